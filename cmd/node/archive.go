@@ -53,7 +53,12 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 			Retention: c.Archive.Retention, Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c),
 			Bootstrap: bootstrapOf(f)},
 		Store: store, Recipients: recipients, Source: source, Log: t.log, Metrics: t.Registry,
-		ChainList: snapshotfile.StateFile(filepath.Join(config.DataDir(c), "member", "backup-chains")),
+		ChainList: t.chainList(), Ownership: firstrestore.Ownership{Backup: t.backup, Cluster: t.Meta.Cluster},
+	}
+	if cfg.Bootstrap == archive.Restored {
+		if err := t.backup.NoteRestored(); err != nil {
+			t.log.Warn().Err(err).Msg("could not record for the backup that this member was restored")
+		}
 	}
 	if c.InitialClusterState == config.StateAuto {
 		cfg.CheckHistory = t.checkHistory
@@ -65,6 +70,10 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	}
 	t.archive, err = archiveactor.Spawn(t.System, cfg)
 	return err
+}
+
+func (t *Troupe) chainList() archiveactor.ChainList {
+	return snapshotfile.StateFile(filepath.Join(config.DataDir(&t.cfg), "member", "backup-chains"))
 }
 
 // bootstrapOf says how a data directory was made, if this is its first start. A restore leaves a snapshot of term 1,

@@ -25,9 +25,6 @@ import (
 	"troupe/raftactor"
 )
 
-// findArchiveTimeout ends a look into an object store that hangs. The member looks again.
-const findArchiveTimeout = 25 * time.Second
-
 // search is the planner of --initial-cluster-state=auto. It starts the member actor and follows it until it has a plan.
 func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err error) {
 	c := &t.cfg
@@ -122,8 +119,6 @@ func (t *Troupe) findArchive(ctx context.Context) member.Archive {
 	if t.cfg.Archive.URL == "" {
 		return member.Archive{}
 	}
-	ctx, cancel := context.WithTimeout(ctx, findArchiveTimeout)
-	defer cancel()
 	return t.backup.Find(ctx)
 }
 

@@ -42,6 +42,7 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 		cfg.Formation = t.admitting(seams)
 	}
 	if seams.Simulation == nil {
+		cfg.Duties = append(cfg.Duties, t.archiveEndChecks()...)
 		cfg.PeerApplied = t.peerApplied
 		cfg.Tasks[member.PollVersions] = func(ctx context.Context) error {
 			versions.Poll(ctx)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -16,13 +17,12 @@ import (
 	"troupe/gateway/formation"
 	"troupe/gateway/lobby"
 	"troupe/gateway/member"
-	"troupe/proto"
 	"troupe/raftactor"
 )
 
 const (
-	// archiveSilenceMax is how long a start waits for the first answer of the object store.
-	archiveSilenceMax = 2 * time.Second
+	// uncheckedPause separates two attempts at an archive that the start could not read.
+	uncheckedPause = 2 * time.Second
 	// recheckPause separates two checks of a member that does not serve its data, and rechecksPerLine its log lines.
 	recheckPause    = 10 * time.Second
 	rechecksPerLine = 6
@@ -38,7 +38,8 @@ func (w withheld) Answer(context.Context, formation.Question) (*formation.Answer
 	return nil, errors.New(lobby.Withheld + "its /readyz says why")
 }
 
-// awaitOwnHistory keeps a member with auto out of raft while its data is another member's, or superseded by a restore.
+// awaitOwnHistory keeps a member with auto out of raft while its data is another member's, superseded by a restore, or
+// an old copy of a sole member's.
 func (t *Troupe) awaitOwnHistory(ctx context.Context, f *datafiles.Files, seams Seams) error {
 	// The member actor reports the other states, and does not run yet.
 	state := prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_member_state",
@@ -46,11 +47,11 @@ func (t *Troupe) awaitOwnHistory(ctx context.Context, f *datafiles.Files, seams 
 	if err := t.Registry.Register(state); err != nil {
 		return err
 	}
-	t.otherOwner = f.CheckOwner(&t.cfg)
 	if t.cfg.InitialClusterState != config.StateAuto {
+		t.otherOwner = f.CheckOwner(&t.cfg)
 		return nil
 	}
-	reason := t.objection(ctx, f.Meta.Cluster)
+	reason := t.objection(ctx, f)
 	if reason == nil {
 		return nil
 	} else if seams.sockets == nil {
@@ -66,49 +67,55 @@ func (t *Troupe) awaitOwnHistory(ctx context.Context, f *datafiles.Files, seams 
 		if actors.Pause(ctx, recheckPause) != nil {
 			return errors.Join(ctx.Err(), closeLobby())
 		}
-		reason = t.objection(ctx, f.Meta.Cluster)
+		now := t.objection(ctx, f)
+		if !isBehind(reason) || !t.historyUnchecked { // an outage of the store does not bring the data up to date
+			reason = now
+		}
 	}
 	return closeLobby()
 }
 
+// checkOwner looks names up only for a member that it could keep down.
+func (t *Troupe) checkOwner(ctx context.Context, f *datafiles.Files) error {
+	err := f.CheckOwner(&t.cfg)
+	if err != nil && t.steps == nil && f.StillAtItsAddress(ctx, &t.cfg, net.DefaultResolver) {
+		return nil
+	}
+	return err
+}
+
 // objection returns why the data must not serve, or nil. An archive that cannot be read keeps no member down.
-func (t *Troupe) objection(ctx context.Context, cluster proto.ClusterID) error {
+func (t *Troupe) objection(ctx context.Context, f *datafiles.Files) error {
+	t.otherOwner = t.checkOwner(ctx, f)
 	if t.otherOwner != nil || t.backup == nil {
 		return t.otherOwner
 	}
-	var chains []string
-	err := t.within(ctx, archiveSilenceMax, func(ctx context.Context) (err error) {
-		chains, err = archive.Archive{Store: t.backup.Store}.ChainNames(ctx)
+	cluster := f.Meta.Cluster
+	sole := solePosition(f)
+	err := t.readArchive(ctx, func(ctx context.Context, b *firstrestore.Backup) error {
+		chains, err := archive.Archive{Store: b.Store}.ChainNames(ctx)
+		if err == nil {
+			err = b.Check(ctx, cluster, chains)
+		}
+		if err == nil && sole != nil {
+			err = t.checkReverted(ctx, b, *sole)
+		}
 		return err
 	})
-	if err == nil {
-		err = t.within(ctx, findArchiveTimeout, func(ctx context.Context) error {
-			return t.backup.Check(ctx, cluster, chains)
-		})
-	}
-	t.historyUnchecked = err != nil && !firstrestore.IsSuperseded(err)
+	t.historyUnchecked = err != nil && !firstrestore.IsSuperseded(err) && !isBehind(err)
 	if !t.historyUnchecked {
 		return err
 	}
 	t.log.Warn().Err(err).Msg("cannot read the backup, so it is checked later whether a restore has replaced this data")
-	return t.backup.LastVerdict()
+	return t.backup.LastVerdict(cluster)
 }
 
-// within does not wait for a call beyond its limit, because one that is blocked in a file system ignores its context.
-func (t *Troupe) within(ctx context.Context, limit time.Duration, call func(context.Context) error) error {
+// readArchive runs a check that delays the start.
+func (t *Troupe) readArchive(ctx context.Context, check func(context.Context, *firstrestore.Backup) error) error {
 	if t.steps != nil { // a simulation has no other goroutines
-		return call(ctx)
+		return check(ctx, t.backup)
 	}
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	done := make(chan error, 1)
-	go func() { done <- call(ctx) }()
-	select {
-	case err := <-done:
-		return err
-	case <-ctx.Done():
-		return fmt.Errorf("no answer from %s within %v", t.backup.Store, limit)
-	}
+	return t.backup.WhileAnswering(ctx, check)
 }
 
 // historyChecks makes up for a check that the start had to leave out. The archive actor checks too before it writes,
@@ -118,7 +125,7 @@ func (t *Troupe) historyChecks() []member.Duty {
 		return nil
 	}
 	checked := false
-	return []member.Duty{{Name: "check the backup", Every: archiveSilenceMax, StuckAfter: actors.Never, Always: true,
+	return []member.Duty{{Name: "check the backup", Every: uncheckedPause, StuckAfter: actors.Never, Always: true,
 		Run: func(ctx context.Context) {
 			if !checked {
 				chains, err := archive.Archive{Store: t.backup.Store}.ChainNames(ctx)

@@ -133,6 +133,7 @@ func (t *Troupe) openFiles(ctx context.Context, seams Seams) (*datafiles.Files, 
 		return nil, err
 	}
 	files := seams.files()
+	files.CheckSurvivor = func(f *datafiles.Files) error { return t.checkSurvivor(ctx, f) }
 	files.CheckPeers = func(m *proto.Membership, self proto.MemberID) error {
 		return bootstrap.CheckOldPeers(ctx, t.peers, m, self)
 	}

@@ -57,6 +57,8 @@ type Archive struct {
 	Command, Failure string
 	// Backup is what the other members are told.
 	Backup formation.Backup
+	// Copy says that the archive belongs to other members, whose cluster may go on writing to it.
+	Copy bool
 }
 
 // findArchive completes the Backup of FindArchive from the other fields.

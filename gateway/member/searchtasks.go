@@ -45,10 +45,11 @@ func searchTask(ctx context.Context, cfg *Config, r run) ended {
 func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 	f, self, source := cfg.Formation, &r.question.From, r.found.Source
 	if !source.Chosen() {
-		now := f.findArchive(ctx).Backup
+		found := f.findArchive(ctx)
+		now := found.Backup
 		if now.Fault != "" {
 			return fmt.Errorf("%w, because of the backup: %s", errOutdated, now.Fault)
-		} else if now != *source {
+		} else if now != *source && !found.Copy {
 			return fmt.Errorf("%w, because some cluster still writes to the backup; to copy a running cluster, use "+
 				"`troupectl backup restore`, and give the copy a --backup-url of its own", errOutdated)
 		}

@@ -17,7 +17,7 @@ const (
 
 // Report is what a member with --backup-url knows of the archive. Members send it to their peers.
 type Report struct {
-	// Restorable says that the end of the member's chain can be restored with its keys.
+	// Restorable says that the archive's latest moment is this cluster's, and can be restored with the member's keys.
 	Restorable bool `json:"restorable"`
 	// Revision and Age are those of the newest restorable moment. Without one, Age is how long the member has waited.
 	Revision      int64         `json:"revision"`
@@ -50,10 +50,14 @@ const (
 	Disk Cause = "disk"
 	// Source is a member that cannot give its data: it lags, lacks a quorum, or cannot read its files.
 	Source Cause = "member"
+	// Owner is an archive that belongs to another cluster.
+	Owner Cause = "owner"
+	// Histories is an archive in which another history could be, or is, the latest.
+	Histories Cause = "histories"
 )
 
 // Causes lists them all.
-func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source} }
+func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source, Owner, Histories} }
 
 func (r Report) recent() bool { return r.Age <= staleFlushes*r.FlushInterval+staleMargin }
 func (r Report) fresh() bool  { return r.Restorable && r.recent() }

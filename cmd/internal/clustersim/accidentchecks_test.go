@@ -66,7 +66,7 @@ func (p *process) history(id proto.ClusterID) *history {
 
 func (p *process) noteRestored(id proto.ClusterID, database []byte, confirming time.Duration) {
 	h := p.history(id)
-	h.restored, h.chosen = database, p.w.accidents.chain != ""
+	h.restored, h.chosen = database, p.w.accidents.chain != "" || p.w.isDrill(p.member)
 	for _, m := range h.list {
 		p.checkComplete(h, p.w.volume(m), confirming)
 	}

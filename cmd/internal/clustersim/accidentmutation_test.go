@@ -24,6 +24,7 @@ const (
 	writerUnchecked    mutation = "archive not read before writing to it"
 	sourceForgotten    mutation = "source of a restore forgotten"
 	verdictForgotten   mutation = "superseded history forgotten at a restart"
+	ownerUnchecked     mutation = "owner of the archive not checked"
 	learnersOnly       mutation = "no healing without a slot for a learner"
 )
 
@@ -57,6 +58,13 @@ func (p *process) mutateStart(cfg *node.Config, s *node.Simulation) {
 	case writerUnchecked:
 		s.Archive = func(cfg archiveactor.Config) archiveactor.Config {
 			cfg.CheckHistory = nil
+			return p.wireArchive(cfg)
+		}
+	case ownerUnchecked:
+		s.Archive = func(cfg archiveactor.Config) archiveactor.Config {
+			if p.w.isDrill(p.member) {
+				cfg.Ownership = nil
+			}
 			return p.wireArchive(cfg)
 		}
 	case sourceForgotten, verdictForgotten:

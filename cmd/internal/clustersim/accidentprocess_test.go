@@ -53,6 +53,7 @@ func (p *process) exitWith(event string, err error) {
 	p.w.note(event, p.member)
 	p.w.logf("%s: %v", p.Name, err)
 	p.w.host(p.member).exit = err
+	p.checkDrillStopsNobody(err)
 	if err != nil && strings.Contains(err.Error(), "a restore has replaced it") {
 		p.w.accidents.knowing = append(p.w.accidents.knowing, p.disk)
 	}
@@ -71,7 +72,10 @@ func (p *process) accidentFlags() node.Config {
 	if cfg.Learner.Role == "" {
 		cfg.Learner.PromoteAfter = cfg.Election
 	}
-	if p.archives() {
+	if w.isDrill(p.member) {
+		cfg.InitialClusterToken += w.accidents.drill.tokenSuffix
+		cfg.InitialRestore.Moment = "latest"
+	} else if p.archives() {
 		cfg.InitialRestore.Moment, cfg.InitialRestore.Chain = w.accidents.restore, w.accidents.chain
 	} else {
 		cfg.Archive.URL = ""
@@ -79,7 +83,7 @@ func (p *process) accidentFlags() node.Config {
 	return cfg
 }
 
-// archives reports whether the member has --backup-url: the voters at home do.
+// archives reports whether the member writes to a --backup-url: the voters at home do.
 func (p *process) archives() bool {
 	return int(p.ID) <= len(p.w.accidents.home) && p.w.host(p.member).role == ""
 }

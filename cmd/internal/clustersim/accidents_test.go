@@ -24,6 +24,7 @@ type accidentRun struct {
 	// knowing are the disks on which a member has found its history superseded.
 	knowing    []*disktest.Disk
 	scratchDir string
+	drill      drill
 }
 
 // host is what such a run adds to a machine.
@@ -43,6 +44,9 @@ func (w *world) host(m *member) *host { return &w.accidents.hosts[m.ID-1] }
 func (w *world) listOf(m *member) []*member {
 	if slices.Contains(w.accidents.home, m) {
 		return w.accidents.home
+	}
+	if w.isDrill(m) {
+		return []*member{m}
 	}
 	return w.accidents.neighbours
 }
@@ -105,6 +109,9 @@ func (w *world) haveAccidents() {
 		w.loseAllVolumes()
 	}
 	for range 2 + w.random.IntN(4) {
+		if w.oneIn(4) {
+			w.practiseRestore()
+		}
 		w.injectAccident()
 		if w.oneIn(3) {
 			w.sleep(w.upTo(5 * time.Second))
@@ -299,6 +306,7 @@ var accidentCoverage = []string{
 	"an archive each", "learner dies", "one volume healed", "all volumes lost", "volumes arrive late", "volume cloned",
 	"volumes swapped", "name points at another member", "restore installed", "restore given up", "start refused",
 	"superseded history serves unknowingly", "member stops serving", "operator chooses a chain",
+	"drill beside its original", "drill while its original is down",
 }
 
 var accidentSuite = suite{simulate: simulateAccidents, seeds: 36, coverage: accidentCoverage, rare: []uint64{115}}

@@ -40,6 +40,9 @@ func (w *world) configureArchive(seed uint64) {
 func (p *process) wireArchive(cfg archiveactor.Config) archiveactor.Config {
 	cfg.Store, cfg.Source = bucketClient{p}, archiveSource{cfg.Source, p}
 	cfg.ChainList, cfg.OriginFile = smallFile{p, &p.chainList}, smallFile{p, &p.originFile}
+	if p.w.accidents == nil { // only there does the node itself have the simulated store
+		cfg.Ownership = nil
+	}
 	cfg.WallClock = func(now time.Time) time.Time { return now.Add(p.clockError) }
 	p.archiver.metrics, p.archiver.readFrom = prometheus.NewRegistry(), map[string]*volume{}
 	cfg.Metrics = p.archiver.metrics

@@ -137,11 +137,12 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 	err := v.Create(ctx, name, data)
 	if err == nil {
 		v.sizes[name], v.bytes = len(data), v.bytes+len(data)
-		if meant != nil && v != meant && !strings.Contains(name, "/parts/") {
+		if meant != nil && v != meant && !strings.Contains(name, "/parts/") && chainOf(name) != name {
 			w.note("object reaches another store", c.p.member)
 			v.strays = append(v.strays, name)
 		}
 		c.noteKeys(v, name)
+		c.p.checkDrillCreated(name)
 		c.p.noteCreated(v, name, data)
 	}
 	w.logf("%s: create %s: %v", c.p.Name, name, err)
@@ -179,7 +180,7 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 }
 
 func (c bucketClient) noteKeys(v *volume, name string) {
-	v.keyed = v.keyed || c.p.archiver.flags.keys != 0 && name != archive.MarkerName
+	v.keyed = v.keyed || c.p.archiver.flags.keys != 0 && chainOf(name) != name
 }
 
 // refusal says why a volume does not take an object.

@@ -106,12 +106,13 @@
 //
 // TestAccidents runs such members with --initial-restore=latest and real archives, one for all or one each, beside a
 // second cluster with the same token. Volumes are lost, missing at a start, mounted late, cloned or swapped, and
-// return. Names lead to the wrong member, and the archive is away.
+// return. Names lead to the wrong member, and the archive is away. Drills restore it under another name.
 //
 //   - The members of one list never serve as two clusters at once.
 //   - No member joins a cluster that its list does not describe, or runs on another member's data.
 //   - An automatic restore has every write that any member has archived.
 //   - A history that a restore has superseded does not start, keep serving or extend an archive that shows the restore.
+//   - A drill writes nothing to the archive, and keeps neither its original nor itself from serving.
 //   - One lost volume heals unattended, also beside a standby or a dead learner, and so does the loss of all.
 //
 // TestDamageAccidents damages the database or the WAL of such members, and crashes them during their repair. A damaged
@@ -141,8 +142,8 @@
 // # Mutations
 //
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
-// TestFormingMutations does the same with four, and TestAccidentMutations with ten. TestCrashMutations leaves out each
-// sync in turn, and lets the database commit without asking the WAL.
+// TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
+// each sync in turn, and lets the database commit without asking the WAL.
 //
 // # Limits
 //

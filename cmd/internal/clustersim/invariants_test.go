@@ -55,6 +55,7 @@ const (
 	ownVolume         invariant = "no member runs on another member's data"
 	restoreComplete   invariant = "an automatic restore loses no archived write"
 	supersededStays   invariant = "a superseded history does not serve once its member can know"
+	drillHarmless     invariant = "a drill writes nothing to the archive of its original, and stops no member"
 	unattended        invariant = "an unambiguous loss heals without an operator"
 	filesAgree        invariant = "after a crash the WAL, the .snap files and the database agree"
 	noFailStop        invariant = "no member panics or refuses to start"

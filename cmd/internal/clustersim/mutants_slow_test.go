@@ -83,6 +83,7 @@ func TestAccidentMutations(t *testing.T) {
 		{writerUnchecked, supersededStays, 102},
 		{sourceForgotten, restoreComplete, 1},
 		{verdictForgotten, supersededStays, 5},
+		{ownerUnchecked, drillHarmless, 1},
 		{learnersOnly, unattended, 16},
 	})
 }

@@ -27,6 +27,12 @@ type Chain struct {
 	// Runs, oldest first, and RunsIncomplete are set by ReadRuns.
 	Runs           []Run
 	RunsIncomplete bool
+	// Begins is the moment of the oldest complete base, or zero.
+	Begins Moment
+	// Partial says that only the end of the chain was read. Spans, Faults, Gap and Bytes may lack what precedes that.
+	Partial bool
+	// Replaced says that the archive's Owner names a successor of the chain's cluster.
+	Replaced bool
 
 	segments []uint64
 	// baseLinks has the SegmentChecksum of each complete base.
@@ -51,14 +57,17 @@ type Span struct {
 }
 
 // Chains describes every chain that holds an object.
-func (a Archive) Chains(ctx context.Context) ([]*Chain, error) {
+func (a Archive) Chains(ctx context.Context) ([]*Chain, error) { return a.describeAll(ctx, a.Chain) }
+
+func (a Archive) describeAll(ctx context.Context, describe func(context.Context, string) (*Chain, error)) (
+	[]*Chain, error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var chains []*Chain
 	for _, name := range names {
-		c, err := a.Chain(ctx, name)
+		c, err := describe(ctx, name)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +75,7 @@ func (a Archive) Chains(ctx context.Context) ([]*Chain, error) {
 			chains = append(chains, c)
 		}
 	}
-	return chains, nil
+	return chains, a.markReplaced(ctx, chains)
 }
 
 // Select returns the chain with a name, or all if that is empty. It fails rather than return none.
@@ -198,6 +207,7 @@ func (a Archive) readBases(ctx context.Context, c *Chain, ids []string) (bases [
 	})
 	if len(bases) > 0 {
 		c.Series = bases[0].Series
+		c.Begins = bases[0].Base.At
 	}
 	return bases, nil
 }

@@ -10,6 +10,7 @@
 //   - A run is consecutive segments that one process has dated without a break; see RunHeader.
 //   - A series is the chains that members have written one after the other, with a gap between each two.
 //   - A history is the series that hold the past of one cluster.
+//   - The owner is the members whose clusters may write to the archive; see Owner.
 package archive
 
 import (

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -80,7 +79,7 @@ func (c *Chain) origin() (o Origin) {
 	case c.Head != nil && c.Head.Segment.Origin != nil:
 		o = *c.Head.Segment.Origin
 	case len(c.Spans) > 0:
-		o.At = c.Spans[0].From
+		o.At = c.Begins
 	case c.Head != nil:
 		o.At = c.Head.Segment.End
 	}
@@ -91,10 +90,7 @@ func (c *Chain) origin() (o Origin) {
 }
 
 // Cluster returns the ID of the cluster that wrote the chain.
-func (c *Chain) Cluster() string {
-	cluster, _, _ := strings.Cut(c.Name, "-")
-	return cluster
-}
+func (c *Chain) Cluster() string { return ClusterOf(c.Name) }
 
 // continues reports whether h is the same cluster as an earlier history, although no writer has proven that.
 //
@@ -107,7 +103,7 @@ func (c *Chain) Cluster() string {
 func (h History) continues(earlier History) bool {
 	o, end := h.first().origin(), h.End()
 	before := slices.DeleteFunc(slices.Clone(earlier), func(c *Chain) bool {
-		return len(c.Spans) > 0 && leadsTo(end, c.Spans[0].From)
+		return len(c.Spans) > 0 && leadsTo(end, c.Begins)
 	})
 	return o.Kind == Running && h[0].Cluster() == earlier[0].Cluster() && leadsTo(before.End(), o.At)
 }
@@ -169,7 +165,8 @@ func later(a, b Moment) bool {
 }
 
 // Supersedes reports whether h is a restore that began after another history had ended, or whether that is only the
-// unreadable remains of a chain that precedes one of h.
+// unreadable remains of a chain that precedes one of h. It orders the histories that the Owner does not: those with one
+// cluster ID, and those of version 0.4.
 func (h History) Supersedes(other History) bool {
 	if c := other[0]; c.Series == "" && !c.mixed {
 		owner, number := ParseChainName(c.Name)

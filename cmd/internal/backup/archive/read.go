@@ -9,8 +9,13 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 )
 
-// readAhead is how many objects are downloaded at a time. It hides the latency of a store behind the replay.
-const readAhead = 6
+const (
+	// readAhead is how many objects are downloaded at a time. It hides the latency of a store behind the replay.
+	readAhead = 6
+	// smallReadAhead takes its place while objects have at most smallBytes. A day has 28,800 segments.
+	smallReadAhead = 48
+	smallBytes     = 256 << 10
+)
 
 // read returns an object's header and, within limit, its payload as it is stored.
 func (a Archive) read(ctx context.Context, name string, limit int64) (*Header, []byte, error) {
@@ -115,16 +120,29 @@ func (a Archive) fetch(ctx context.Context, first, last uint64, name func(uint64
 		defer running.Wait()
 		defer cancel()
 		var queue []chan download
+		width := readAhead
 		for next := first; next <= last || len(queue) > 0; queue = queue[1:] {
-			for ; next <= last && len(queue) < readAhead; next++ {
+			for ; next <= last && len(queue) < width; next++ {
 				done, name := make(chan download, 1), name(next)
+				limit := int64(plainBytesMax)
+				if len(queue) >= readAhead {
+					limit = smallBytes + headerBytesMax + 1
+				}
 				queue = append(queue, done)
 				running.Go(func() {
-					h, stored, err := a.read(ctx, name, plainBytesMax)
+					h, stored, err := a.read(ctx, name, limit)
 					done <- download{h, stored, err}
 				})
 			}
-			batch, err := a.open(<-queue[0])
+			d := <-queue[0]
+			width = min(width+1, smallReadAhead)
+			if d.err == nil && d.header.Payload.Bytes > smallBytes {
+				width = readAhead
+				if int64(len(d.stored)) < d.header.Payload.Bytes {
+					d.header, d.stored, d.err = a.read(ctx, d.header.Name, plainBytesMax)
+				}
+			}
+			batch, err := a.open(d)
 			if !yield(batch, err) || err != nil {
 				return
 			}

@@ -24,7 +24,7 @@ type Tail struct {
 
 // Tail describes the end of a chain.
 func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
-	c := &Chain{Name: name}
+	c := &Chain{Name: name, Partial: true}
 	t := &Tail{Chain: c}
 	ids, err := a.names(ctx, name+"/bases", basePattern, false)
 	if err != nil {

@@ -27,6 +27,9 @@ func causeOf(err error) archivehealth.Cause {
 	if b, known := errors.AsType[causedError](err); known {
 		return b.cause
 	}
+	if errors.Is(err, archive.ErrNotOwner) {
+		return archivehealth.Owner
+	}
 	if archive.Unusable(err) {
 		return archivehealth.Lost
 	}

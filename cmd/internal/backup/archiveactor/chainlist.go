@@ -29,3 +29,12 @@ func formatChainList(joined []chainRef) (text []byte) {
 	}
 	return text
 }
+
+// JoinedSeries returns the series that a member has been part of, or none if its list cannot be read.
+func JoinedSeries(list ChainList) (series []string) {
+	text, _ := list.Read()
+	for _, joined := range parseChainList(text) {
+		series = append(series, joined.series)
+	}
+	return series
+}

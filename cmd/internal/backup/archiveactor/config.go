@@ -26,6 +26,8 @@ type Config struct {
 	Source     Source
 	// CheckHistory, unless nil, runs whenever the member looks for its chain. It joins or begins none while that fails.
 	CheckHistory func(ctx context.Context, chains []string) error
+	// Ownership, unless nil, decides whether the member may write to the store.
+	Ownership Ownership
 	// WallClock, unless nil, replaces the wall clock. It takes a reading of the actor system's, which is monotonic.
 	WallClock func(monotonic time.Time) time.Time
 
@@ -53,6 +55,14 @@ func (c *Config) settings() Settings {
 	s := c.Settings
 	s.keys = archive.KeyIDs(c.Recipients)
 	return s
+}
+
+// Ownership is the right to write to an archive. Both methods fail with archive.ErrNotOwner without it.
+type Ownership interface {
+	// Claim runs before the member joins or begins a chain. It takes the names of the archive's chains.
+	Claim(ctx context.Context, chains []string) error
+	// Confirm runs in each maintenance pass.
+	Confirm(ctx context.Context) error
 }
 
 // ChainList stores the names of the chains that hold this member's history.

@@ -181,6 +181,9 @@ func (c *core) beginRound() {
 	}
 	c.round = &round{marks: slices.Clone(c.times.marks), final: c.stop == stopping}
 	switch {
+	case c.schedule.disowned:
+		c.forgetRestorable()
+		c.leave("the backup was transferred to another cluster")
 	case c.chain.damage != nil:
 		if c.state == writing { // a standby may join again beyond the damage, where the writer goes on
 			c.search.broken = refOf(c.chain.head)

@@ -32,10 +32,12 @@
 // A maintenance pass runs beside the rounds, so that neither delays the other. It lists the chain from its newest base
 // on, takes a base if one is due or requested, and prunes. A standby leaves a due base to the writer for a while.
 // schedule.go decides when, base.go has the steps of a base, and pruning.go chooses what to delete, by monotonic time.
+// latest.go asks, as a restore would, whether the latest moment of the whole archive is this chain's.
 //
 // # Ordering
 //
 //   - A segment is sent unchanged until the store has answered, because an earlier request may still arrive.
+//   - A member joins or begins a chain only once the archive records its cluster as an owner.
 //   - A member checks that the store holds its head before and after it adds a segment.
 //   - A member joins or takes over a chain only if its last segment continues the one before it, or a base names it.
 //   - The data directory lists a chain before the member adds another segment to it.

@@ -34,8 +34,8 @@ type databaseCopy struct {
 }
 
 func newWorker(cfg *Config, now func() time.Time) *worker {
-	return &worker{cfg: cfg, archive: archive.Archive{Store: progressStore{cfg.Store}}, now: now,
-		payload: archive.NewBuilder(cfg.Recipients)}
+	store := objectstore.Observed{Store: cfg.Store, Progress: actors.Progress} // a job of many calls is not stuck
+	return &worker{cfg: cfg, archive: archive.Archive{Store: store}, now: now, payload: archive.NewBuilder(cfg.Recipients)}
 }
 
 // run does a job and returns its result. database is nil unless a base holds a copy.
@@ -55,6 +55,9 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		names, err := w.archive.ChainNames(ctx)
 		if err == nil && w.cfg.CheckHistory != nil {
 			err = w.cfg.CheckHistory(ctx, names)
+		}
+		if err == nil && w.cfg.Ownership != nil {
+			err = w.cfg.Ownership.Claim(ctx, names)
 		}
 		return chainsListed{outcome{err}, names}
 	case readHead:
@@ -79,11 +82,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case saveChainList:
 		return chainListSaved{outcome{w.cfg.ChainList.Write(ctx, formatChainList(j.joined))}}
 	case checkChain:
-		chain, err := w.archive.Tail(ctx, j.head.Chain())
-		if err == nil {
-			err = w.archive.Holds(ctx, j.head)
-		}
-		return chainChecked{outcome{err}, chain}
+		return w.checkChain(ctx, j.head)
 	case copyDatabase:
 		return w.copyDatabase(ctx, archive.NewBaseID(j.wall))
 	case uploadBase:
@@ -119,7 +118,7 @@ func (w *worker) probe(ctx context.Context) (m probed) {
 			m.bootstrap = kind
 		}
 	}
-	// Exclusive depends on the type of the store, which progressStore hides.
+	// Exclusive depends on the type of the store, which objectstore.Observed hides.
 	m.exclusive, m.err = objectstore.Exclusive(ctx, w.cfg.Store, archive.MarkerName, []byte(archive.Marker))
 	return m
 }

@@ -121,6 +121,7 @@ func (c *core) onChainChecked(m chainChecked) {
 		if archive.Unusable(m.err) { // the next round leaves the chain, unless the head was only pruned
 			s.base = nil
 		}
+		s.disowned = errors.Is(m.err, archive.ErrNotOwner)
 		pass.fail("check the chain", m.err)
 		c.endMaintenance()
 		return
@@ -136,6 +137,7 @@ func (c *core) onChainChecked(m chainChecked) {
 		pass.newest = span.Bases[0]
 	}
 	s.base, s.checked = pass.newest, pass.listed
+	c.noteLatest(m.latest)
 	switch {
 	case pass.base != nil:
 		c.verifyBase(fault)

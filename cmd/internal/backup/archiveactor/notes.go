@@ -22,6 +22,7 @@ const (
 	noteChainExpired      noteKind = "a chain of the backup archive has expired"
 	noteRoundFailed       noteKind = "failed to write to the backup archive; it is tried again"
 	noteMaintenanceFailed noteKind = "failed to maintain the backup archive; it is tried again"
+	noteLatestFails       noteKind = "the latest moment of the backup archive cannot be restored"
 	noteRecovered         noteKind = "the backup archive works again"
 )
 

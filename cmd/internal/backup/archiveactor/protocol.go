@@ -239,6 +239,8 @@ type (
 	chainChecked struct {
 		outcome
 		chain *archive.Tail
+		// latest is why a restore of the latest moment would not give this history, although the chain is sound.
+		latest error
 	}
 
 	// copyDatabase opens and checks a snapshot, and draws the ID of a base that begins at a wall time. The shell keeps the

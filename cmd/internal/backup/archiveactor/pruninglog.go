@@ -6,12 +6,13 @@ import (
 	"strings"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
 )
 
 // pruneAndLog logs what the store has deleted, which is less than the plan if its proof is gone or the job ends early.
 // The job writes the line itself, because a member that stops does not wait for its result.
 func (w *worker) pruneAndLog(ctx context.Context, plan archive.Pruning) error {
-	d := &deletions{progressStore: progressStore{w.cfg.Store}}
+	d := &deletions{Store: w.archive.Store}
 	err := archive.Archive{Store: d}.Prune(ctx, plan)
 	if len(d.bases)+d.segments > 0 {
 		w.cfg.Log.Info().Str("chain", plan.Chain).Strs("bases", d.bases).Int("segments", d.segments).
@@ -22,13 +23,13 @@ func (w *worker) pruneAndLog(ctx context.Context, plan archive.Pruning) error {
 
 // deletions is a store that records the IDs of the bases, and the number of segments, that are deleted through it.
 type deletions struct {
-	progressStore
+	objectstore.Store
 	bases    []string
 	segments int
 }
 
 func (d *deletions) Delete(ctx context.Context, name string) error {
-	if err := d.progressStore.Delete(ctx, name); err != nil {
+	if err := d.Store.Delete(ctx, name); err != nil {
 		return err
 	}
 	path := strings.Split(name, "/") // CHAIN/log/NUMBER, CHAIN/bases/ID or CHAIN/parts/ID/NUMBER

@@ -16,6 +16,11 @@ type schedule struct {
 	base *archive.Header
 	// checked is when the listing that found it began.
 	checked time.Time
+	// latest is chainChecked.latest, and latestRetry the pause after it.
+	latest      error
+	latestRetry time.Duration
+	// disowned makes the next round leave the chain, because the archive has become another cluster's.
+	disowned bool
 	// keptPartial is set once a base was kept from which the chain's end cannot be restored, until one succeeds.
 	keptPartial bool
 	// err is the failure of the last maintenance pass, and retry the pause after it.
@@ -46,7 +51,7 @@ func (c *core) maintenanceDue() bool {
 	periodOver := !c.now.Before(s.next)
 	if c.last.err != nil { // the store may be full, and then only pruning helps
 		return periodOver && !c.now.Before(s.nextPrune) && !errors.Is(c.last.err, errUnencrypted) &&
-			len(c.search.joined) > 0
+			!errors.Is(c.last.err, archive.ErrNotOwner) && len(c.search.joined) > 0
 	}
 	if head == nil {
 		return false
@@ -116,6 +121,7 @@ func (c *core) endMaintenance() {
 	default:
 		s.retry = 0
 	}
+	c.scheduleLatestCheck()
 	c.publish()
 	if c.requests.waiting() {
 		c.beginRound()

@@ -14,13 +14,13 @@ func (c *core) publish() {
 		c.emit(note{kind: noteKeysDiffer, err: keysErr})
 	}
 	c.keysDiffer, s.Writer, s.Failing, s.Cause, s.Reason = keysErr != nil, c.state == writing, false, "", ""
-	if err := cmp.Or(c.last.err, keysErr, c.schedule.err); err != nil {
-		s.Failing, s.Cause, s.Reason = true, causeOf(err), fmt.Sprintf("%.500s", err)
+	if err := cmp.Or(c.last.err, keysErr, c.schedule.err, c.schedule.latest); err != nil {
+		s.Failing, s.Cause, s.Reason = true, causeOf(err), fmt.Sprintf("%.1000s", err)
 	}
 	s.checked, s.otherChains = c.schedule.checked, c.otherChains.chains
 	switch head := c.last.head; {
 	case head != nil && c.readable(c.schedule.base, head):
-		c.newestIn, s.Restorable, s.asOf = refOf(head), true, c.last.headTime
+		c.newestIn, s.Restorable, s.asOf = refOf(head), c.schedule.latest == nil, c.last.headTime
 		newest, p := head.Segment.End, c.times.present()
 		if c.last.err == nil && p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
 			newest, s.asOf = p.confirmed, p.confirmed.Time // nothing has changed since

@@ -21,7 +21,7 @@ const (
 	// link would look stalled while the buffer drains.
 	unsentBytesMax = 64 << 10
 	// idleConnectionsMax covers the parallel reads of a restore.
-	idleConnectionsMax = 32
+	idleConnectionsMax = 48
 	idleTimeout        = 30 * time.Second
 )
 

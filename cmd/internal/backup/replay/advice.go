@@ -95,7 +95,7 @@ func Describe(all []archive.History) string {
 		}) {
 			fmt.Fprintf(&list, "\n    --chain %s  (series %s): ", c.Name, cmp.Or(c.Series, "unknown"))
 			if n := len(c.Spans); n > 0 {
-				fmt.Fprintf(&list, "%v to %v", c.Spans[0].From, c.Spans[n-1].To)
+				fmt.Fprintf(&list, "%v to %v", c.Begins, c.Spans[n-1].To)
 			} else {
 				list.WriteString("no usable base")
 			}

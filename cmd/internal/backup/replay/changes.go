@@ -91,7 +91,12 @@ func (r Replayer) Changes(ctx context.Context, chains []*archive.Chain, from, to
 func (l *changeLog) choose(ctx context.Context, chains []*archive.Chain) (spans []span, err error) {
 	var found []archive.History
 	var bounds [2]location
-	for _, candidate := range slices.Backward(archive.Histories(chains)) {
+	all := archive.Histories(chains)
+	if newest, err := Newest(all); err == nil { // it need not have the last time
+		rest := slices.DeleteFunc(all, func(h archive.History) bool { return h[0] == newest[0] })
+		all = slices.Insert(rest, 0, newest)
+	}
+	for _, candidate := range slices.Backward(all) {
 		from, fromErr := l.locate(ctx, candidate, l.from)
 		to, toErr := l.locate(ctx, candidate, l.to)
 		if err := cmp.Or(fromErr, toErr); err != nil {

@@ -71,6 +71,8 @@ type Plan struct {
 	earlier *span
 	// others says which other histories the user may have meant.
 	others error
+	// partial is the history if only its end was read. It may then have more starts.
+	partial archive.History
 }
 
 // End returns the chain that holds the target, and the last moment of its span.
@@ -81,10 +83,10 @@ func (p Plan) End() (chain string, last archive.Moment) {
 // Choose plans the replay to a target. It refuses to guess a history or a time, and to give less than was asked for.
 // Its errors name the flags of `troupectl backup` that would work.
 func (r Replayer) Choose(ctx context.Context, chains []*archive.Chain, t Target) (Plan, error) {
-	all := archive.Histories(chains)
 	if t.Latest() {
-		return chooseLatest(all)
+		return chooseLatest(chains)
 	}
+	all := archive.Histories(chains)
 	var found []archive.History
 	var at location
 	for _, h := range all {
@@ -129,10 +131,15 @@ func unproven(h archive.History) error {
 		"one cluster wrote them:%s", Describe(parts))
 }
 
-// Newest returns the history that "latest" means: the only one, or one that supersedes all others.
+// Newest returns the history that "latest" means: of those that the archive does not record as replaced, the only one,
+// or one that supersedes all others.
 func Newest(all []archive.History) (archive.History, error) {
 	if len(all) == 0 {
 		return nil, archive.ErrNoBase
+	}
+	current := slices.DeleteFunc(slices.Clone(all), func(h archive.History) bool { return h[0].Replaced })
+	if len(current) > 0 {
+		all = current
 	}
 	if slices.ContainsFunc(all[1:], func(h archive.History) bool { return !all[0].Supersedes(h) }) {
 		return nil, ambiguous("the latest moment", all)
@@ -152,26 +159,50 @@ func CheckLatest(h archive.History) error {
 	return nil
 }
 
-func chooseLatest(all []archive.History) (Plan, error) {
-	h, err := Newest(all)
+// Latest is the one verdict on whether the latest moment can be restored. A restore, `backup verify` and the members'
+// metrics all use it. It returns the history that "latest" means, or nil if there is no single one.
+func Latest(chains []*archive.Chain) (archive.History, error) {
+	h, err := Newest(archive.Histories(chains))
 	if err != nil {
+		return nil, err
+	}
+	return h, CheckLatest(h)
+}
+
+// ChainsFor describes the chains as far as a target needs them.
+func ChainsFor(ctx context.Context, a archive.Archive, t Target) ([]*archive.Chain, error) {
+	if t.Latest() {
+		return a.ChainEnds(ctx)
+	}
+	return a.Chains(ctx)
+}
+
+func chooseLatest(chains []*archive.Chain) (Plan, error) {
+	h, err := Latest(chains)
+	if h == nil {
 		return Plan{}, err
 	}
 	var others error
-	if len(all) > 1 {
+	rest := slices.DeleteFunc(archive.Histories(chains), func(other archive.History) bool { return other[0] == h[0] })
+	if len(rest) > 0 {
 		what := "the remains of an earlier chain"
 		if h.Origin().Kind == archive.Restored {
 			what = "what came before that cluster was restored"
+		} else if rest[0][0].Replaced {
+			what = "the history of a former owner"
 		}
-		others = fmt.Errorf("the backup also has %s:%s", what, Describe(all[1:]))
+		others = fmt.Errorf("the backup also has %s:%s", what, Describe(rest))
 	}
-	if err := CheckLatest(h); err != nil {
+	if err != nil {
 		return Plan{}, errors.Join(err, others)
 	}
 	_, last, _ := h.Latest()
 	spans := spansOf(h)
 	p := plan(spans[:slices.IndexFunc(spans, func(s span) bool { return s.Span == last })+1], Target{})
 	p.others = errors.Join(others, unproven(h))
+	if slices.ContainsFunc(h, func(c *archive.Chain) bool { return c.Partial }) {
+		p.partial = h
+	}
 	return p, nil
 }
 

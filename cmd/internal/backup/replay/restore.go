@@ -60,6 +60,27 @@ type Result struct {
 // Restore builds the database of a plan's target at path, without syncing it. read, if set, may read it at the end.
 // After an error the file is gone.
 func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*Store) error) (Result, error) {
+	result, err := r.restore(ctx, p, path, read)
+	if p.partial == nil || !archive.Unusable(err) {
+		return result, err
+	}
+	var chains []*archive.Chain // an earlier base may avoid the fault
+	for _, c := range p.partial {
+		whole, err := r.Archive.Chain(ctx, c.Name)
+		if err != nil {
+			return Result{}, err
+		}
+		chains = append(chains, whole)
+	}
+	wider, err := chooseLatest(chains)
+	if err != nil {
+		return Result{}, err
+	}
+	wider.others = p.others
+	return r.restore(ctx, wider, path, read)
+}
+
+func (r Replayer) restore(ctx context.Context, p Plan, path string, read func(*Store) error) (Result, error) {
 	store, from, err := r.openFirst(ctx, p.starts, path, p.target.Revision)
 	if err != nil {
 		return Result{}, p.withoutBase(err)
@@ -100,7 +121,7 @@ func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed start, fa
 	if len(p.starts) == 0 || !archive.Unusable(fault) {
 		return Result{}, fault
 	}
-	result, err := r.Restore(ctx, p, path, read)
+	result, err := r.restore(ctx, p, path, read)
 	if err != nil {
 		return Result{}, fmt.Errorf("%w\n  another base fails too: %w", fault, withoutAdvice{err})
 	}

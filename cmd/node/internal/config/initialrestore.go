@@ -53,7 +53,8 @@ func (c *Config) validateInitialRestore() error {
 		return nil
 	case !r.IsSet():
 		return errors.New("--initial-restore-chain and --initial-restore-identity-file need --initial-restore")
-	case c.InitialClusterState != StateAuto || c.Archive.URL == "":
+	// A member that has moved starts once with "existing", which neither founds nor restores a cluster.
+	case c.InitialClusterState != StateAuto && c.InitialClusterState != "existing" || c.Archive.URL == "":
 		return errors.New("--initial-restore needs --initial-cluster-state=auto and --backup-url")
 	case strings.Contains(strings.ToUpper(r.IdentityFile), "AGE-SECRET-KEY-"):
 		return errors.New("--initial-restore-identity-file takes the name of a file, not the key")

@@ -30,6 +30,8 @@ type Seams struct {
 	Memory  process.MemoryBudget
 	// CheckPeers can refuse an existing directory because of its other members, before anything changes. It may be nil.
 	CheckPeers func(m *proto.Membership, self proto.MemberID) error
+	// CheckSurvivor can refuse --force-new-cluster, before that changes anything. It may be nil.
+	CheckSurvivor func(*Files) error
 }
 
 // Files is a member's data directory, opened: the database file with what it holds, and the log with what it holds.
@@ -127,6 +129,11 @@ func (f *Files) openBoth(cfg *config.Config, seams Seams, plan Planner) error {
 		return err
 	}
 	if cfg.ForceNewCluster && f.Begun() && !f.Founded {
+		if seams.CheckSurvivor != nil {
+			if err := seams.CheckSurvivor(f); err != nil {
+				return err
+			}
+		}
 		return f.forceAlone(seams.Log)
 	}
 	return nil

@@ -1,6 +1,8 @@
 // Package firstrestore is what --initial-cluster-state=auto does with the archive at --backup-url. It describes the
 // archive to the other members, restores it when all are empty, and keeps data that a restore has replaced from
 // serving again. Package formation decides whether to restore, and on which member.
+//
+// With any initial state, it also decides whether the member may write to the archive, and whether it is behind that.
 package firstrestore
 
 import (
@@ -42,7 +44,12 @@ type Installer func(plan replay.Plan, o snapshotfile.RestoreOptions, finish func
 // Find describes what the backup offers to a new cluster.
 func (b *Backup) Find(ctx context.Context) (found member.Archive) {
 	flags := b.Config.InitialRestore
-	a, chains, err := b.read(ctx)
+	a, chains, err := b.read(ctx, flags)
+	if err == nil && len(chains) > 0 {
+		var owner *archive.Owner
+		owner, err = a.RecordedOwner(ctx)
+		found.Copy = err == nil && owner.Recorded && !b.isMemberOf(owner)
+	}
 	if err != nil {
 		found.Failure = err.Error()
 	} else if len(chains) > 0 {
@@ -78,9 +85,11 @@ func describe(ctx context.Context, a archive.Archive, chains []*archive.Chain,
 	return b
 }
 
-func (b *Backup) read(ctx context.Context) (archive.Archive, []*archive.Chain, error) {
-	a := archive.Archive{Store: b.Store}
-	chains, err := a.Chains(ctx)
+func (b *Backup) read(ctx context.Context, flags config.InitialRestoreConfig) (
+	archive.Archive, []*archive.Chain, error) {
+	a := b.archive()
+	target, _ := config.RestoreTarget(flags) // the latest moment, if the flag is not set
+	chains, err := replay.ChainsFor(ctx, a, target)
 	if err != nil {
 		return a, nil, fmt.Errorf("read the backup at %s: %w", b.Store, err)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
@@ -32,7 +33,7 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 	if err := errors.Join(datafiles.DropFounderID(c, b.Disk), b.Disk.RemoveAll(memoPath(config.DataDir(c)))); err != nil {
 		return err
 	}
-	a, chains, err := b.read(ctx)
+	a, chains, err := b.read(ctx, c.InitialRestore)
 	if err != nil {
 		return err
 	}
@@ -41,7 +42,7 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 			return fmt.Errorf("--initial-restore-identity-file: %w", err)
 		}
 	}
-	r := replay.Replayer{Archive: a, Warn: func(err error) {
+	r := replay.Replayer{Archive: a, Phase: b.phase, Warn: func(err error) {
 		log.Warn().Str("warning", daemonFlags.Replace(err.Error())).Msg("the restore continues despite a problem")
 	}}
 	plan, err := choose(ctx, r, chains, c.InitialRestore)
@@ -51,8 +52,9 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 	log.Info().Stringer("backup", a.Store).Str("initial-restore", c.InitialRestore.Moment).Msg("restoring the backup")
 	o := snapshotfile.RestoreOptions{Members: cluster.Members, BumpRevision: plan.Bump(chains),
 		Self: raftactor.LogMeta{Member: cluster.Member, Cluster: cluster.Cluster}}
+	kept := memoOf(source)
 	finish := func(dataDir string) error {
-		if err := b.KeepSource(dataDir, source); err != nil {
+		if err := b.writeMemo(dataDir, kept); err != nil {
 			return err
 		}
 		return confirm()
@@ -65,7 +67,10 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 	err = install(c, func(dir string) (err error) {
 		o.DataDir = dir
 		restored, err = snapshotfile.RestoreFrom(ctx, o, func(database string, _ int) (err error) {
-			result, err = r.Restore(ctx, plan, database, nil)
+			result, err = r.Restore(ctx, plan, database, func(s *replay.Store) error {
+				kept.Successor = sharesMember(s.State().Membership.Members, cluster.Members)
+				return nil
+			})
 			return err
 		})
 		if err != nil {
@@ -79,6 +84,8 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 	log.Info().Str("chain", result.Chain).Int64("restored-revision", int64(result.Moment.Revision)).
 		Time("restored-time", result.Moment.Time).Int64("revision", restored.Revision).
 		Str("cluster-id", restored.ClusterID).Msg("restored the backup as a new cluster")
+	log.Warn().Stringer("age", time.Since(result.Moment.Time).Round(time.Second)).Stringer("moment", result.Moment).
+		Msg("the cluster has gone back to a backup of this age; later writes exist only on the old volumes, so keep those")
 	return nil
 }
 

@@ -54,7 +54,7 @@ func TestCheck_AVerdictStandsUntilTheOldClusterProvesToBeAlive(t *testing.T) {
 	old.Apply(archivetest.Put("k", "third", 0))
 	old.Segment()
 	must(t, check(t, c, id))
-	must(t, backupOf(t, c).LastVerdict())
+	must(t, backupOf(t, c).LastVerdict(id))
 }
 
 func TestCheck_AnEarlierClusterWhoseClockWasAheadSupersedesNothing(t *testing.T) {
@@ -73,6 +73,7 @@ func TestCheck_ARestoreWithoutABumpSupersedesToo(t *testing.T) {
 func TestCheck_ARestoreThatNeverServedIsOutdatedByLaterWrites(t *testing.T) {
 	c := member(t)
 	old := fill(t, c)
+	must(t, claim(t, c, original))
 	restore(t, c)
 	must(t, check(t, c, restoredCluster))
 	old.Apply(archivetest.Put("k", "third", 0))

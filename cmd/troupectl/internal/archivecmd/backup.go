@@ -10,6 +10,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -29,7 +30,7 @@ func Command(e *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	cmd.AddCommand(listCommand(e), verifyCommand(e), restoreCommand(e), logCommand(e), exportCommand(e),
-		importCommand(e), baseCommand(e), keygenCommand(e))
+		importCommand(e), baseCommand(e), transferCommand(e), keygenCommand(e))
 	return cmd
 }
 
@@ -39,16 +40,21 @@ type source struct {
 	identityFiles               []string
 }
 
-func (s *source) addFlags(cmd *cobra.Command) {
+func (s *source) addStoreFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&s.url, "url", "", "The members' --backup-url: a directory or s3://BUCKET/PREFIX (or TROUPE_BACKUP_URL)")
 	f.StringVar(&s.credentialsFile, "credentials-file", "",
 		"Credentials for S3 (or TROUPE_BACKUP_CREDENTIALS_FILE); the default is the AWS_* variables")
+	cmd.ValidArgsFunction = cobra.NoFileCompletions
+}
+
+func (s *source) addFlags(cmd *cobra.Command) {
+	s.addStoreFlags(cmd)
+	f := cmd.Flags()
 	f.StringArrayVar(&s.identityFiles, "identity-file", nil,
 		"File with the age secret keys of an encrypted backup; repeat it for several files")
 	f.StringVar(&s.chain, "chain", "", "Use only the chain with this name")
 	cli.CompleteFlag(cmd, "chain")
-	cmd.ValidArgsFunction = cobra.NoFileCompletions
 }
 
 // session is an opened backup.
@@ -56,47 +62,77 @@ type session struct {
 	replay.Replayer
 	chains []*archive.Chain
 	bar    cli.ProgressBar
+	// lastRevision is the highest of all chains, also of those that --chain hides.
+	lastRevision int64
 }
 
-func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
+func (s *source) archive() (a archive.Archive, _ error) {
 	url := cmp.Or(s.url, os.Getenv("TROUPE_BACKUP_URL"))
 	if url == "" {
-		return nil, errors.New("name the backup with --url or TROUPE_BACKUP_URL")
+		return a, errors.New("name the backup with --url or TROUPE_BACKUP_URL")
 	}
 	store, err := objectstore.Open(url, cmp.Or(s.credentialsFile, os.Getenv("TROUPE_BACKUP_CREDENTIALS_FILE")))
 	if err != nil {
-		return nil, err
+		return a, err
 	}
-	a := archive.Archive{Store: store}
+	a.Store = store
 	for _, file := range s.identityFiles {
 		if file == "" { // a script's unset variable
 			continue
 		}
 		if strings.HasPrefix(strings.ToUpper(file), "AGE-SECRET-KEY-") {
-			return nil, errors.New("--identity-file takes the name of a file, not the key")
+			return a, errors.New("--identity-file takes the name of a file, not the key")
 		}
 		identities, err := archive.ReadIdentities(file)
 		if err != nil {
-			return nil, err
+			return a, err
 		}
 		a.Identities = append(a.Identities, identities...)
 	}
-	chains, err := a.Chains(ctx)
+	return a, nil
+}
+
+// open describes the whole backup.
+func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
+	return s.openWith(e, func(a archive.Archive) ([]*archive.Chain, error) { return a.Chains(ctx) })
+}
+
+// openFor describes as much of it as a target needs.
+func (s *source) openFor(ctx context.Context, e *cli.Env, t replay.Target) (*session, error) {
+	return s.openWith(e, func(a archive.Archive) ([]*archive.Chain, error) { return replay.ChainsFor(ctx, a, t) })
+}
+
+// listingStep is how many objects are listed between two updates of the progress bar.
+const listingStep = 1000
+
+func (s *source) openWith(e *cli.Env, list func(archive.Archive) ([]*archive.Chain, error)) (*session, error) {
+	a, err := s.archive()
+	if err != nil {
+		return nil, err
+	}
+	bar := cli.NewProgressBar(e.Err)
+	var listed atomic.Int64
+	chains, err := list(archive.Archive{Store: objectstore.Observed{Store: a.Store, Progress: func(context.Context) {
+		if n := listed.Add(1); n%listingStep == 0 {
+			bar.Show(fmt.Sprintf("Listing   %d objects", n))
+		}
+	}}})
+	bar.Clear()
 	if err != nil {
 		return nil, err
 	}
 	if len(chains) == 0 {
 		return nil, fmt.Errorf("there is no continuous backup at %s; --url must be the members' --backup-url", a.Store)
 	}
+	lastRevision := replay.LastRevision(chains)
 	if chains, err = a.Select(chains, s.chain); err != nil {
 		return nil, err
 	}
-	bar := cli.NewProgressBar(e.Err)
 	warn := func(err error) {
 		bar.Clear()
 		fmt.Fprintln(e.Err, "Warning:", cli.Lines(err.Error()))
 	}
-	return &session{replay.Replayer{Archive: a, Phase: bar.Phase, Warn: warn}, chains, bar}, nil
+	return &session{replay.Replayer{Archive: a, Phase: bar.Phase, Warn: warn}, chains, bar, lastRevision}, nil
 }
 
 // scratch is the directory for a database that is not kept.

@@ -49,7 +49,7 @@ func exportCommand(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			s, err := src.open(cmd.Context(), e)
+			s, err := src.openFor(cmd.Context(), e, target)
 			if err != nil {
 				return err
 			}

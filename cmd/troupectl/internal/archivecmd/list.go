@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -55,6 +56,11 @@ func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err 
 		report.Encrypted = report.Encryption == "yes"
 		r.Chains = append(r.Chains, report)
 	}
+	owner, err := s.Archive.RecordedOwner(ctx)
+	if err != nil {
+		return r, err
+	}
+	r.Owner = owner.Newest()
 	if plan, err := s.Choose(ctx, s.chains, replay.Target{}); err != nil {
 		r.LatestError = err.Error()
 	} else {
@@ -93,6 +99,9 @@ func (s *session) encryption(ctx context.Context, c *archive.Chain) (string, err
 
 func (r backupReport) print(w io.Writer) {
 	r.printChains(w)
+	if r.Owner != "" && slices.ContainsFunc(r.Chains, func(c chainReport) bool { return c.Cluster != r.Owner }) {
+		fmt.Fprintln(w, "The backup belongs to cluster", cli.Text(r.Owner))
+	}
 	if r.Latest == nil {
 		fmt.Fprintln(w, "A restore of the latest moment would fail:", cli.Lines(r.LatestError))
 	} else if len(r.Chains) > 1 {

@@ -16,6 +16,8 @@ type backupReport struct {
 	// Latest is what a restore without a target gives. LatestError says why there is none.
 	Latest      *latestReport `json:"latest"`
 	LatestError string        `json:"latest_error,omitempty"`
+	// Owner is the ID of the cluster that has claimed the backup last. Version 0.4 recorded none.
+	Owner string `json:"owner,omitempty"`
 }
 
 type latestReport struct {

@@ -70,7 +70,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	if err = errors.Join(err, o.check(cmd)); err != nil {
 		return err
 	}
-	s, err := o.open(ctx, e)
+	s, err := o.openFor(ctx, e, target)
 	if err != nil {
 		return err
 	}
@@ -79,7 +79,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		return err
 	}
 	if o.snapshotFile != "" {
-		return s.restoreFile(ctx, e, plan, target, o.snapshotFile)
+		return s.restoreFile(ctx, e, plan, o.snapshotFile)
 	}
 	var result replay.Result
 	several := false
@@ -96,7 +96,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	s.warnOfGoingBack(target, r.Revision, result, "restore again with")
+	s.warnOfGoingBack(r.Revision, result, "restore again with")
 	if several {
 		s.warnOfDifferences(result, o.to.time)
 	}
@@ -118,9 +118,9 @@ func (s *session) warnOfDifferences(r replay.Result, timeText string) {
 }
 
 // warnOfGoingBack warns if the restored cluster would start at a revision below one that clients may have seen.
-func (s *session) warnOfGoingBack(target replay.Target, start int64, r replay.Result, remedy string) {
-	seen := replay.LastRevision(s.chains)
-	if target.Latest() || start >= seen {
+func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
+	seen := s.lastRevision
+	if start >= seen {
 		return
 	}
 	bump := replay.BumpFor(seen - int64(r.Moment.Revision))
@@ -128,7 +128,7 @@ func (s *session) warnOfGoingBack(target replay.Target, start int64, r replay.Re
 		"keep stale data\n  %s --bump-revision %d --mark-compacted", seen, start, remedy, bump))
 }
 
-func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, t replay.Target, path string) error {
+func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, path string) error {
 	var result replay.Result
 	info, err := snapshotfile.Create(ctx, path, func(database string) (err error) {
 		result, err = s.Restore(ctx, plan, database, nil)
@@ -138,7 +138,7 @@ func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan,
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	s.warnOfGoingBack(t, info.Revision, result, "restore this file with")
+	s.warnOfGoingBack(info.Revision, result, "restore this file with")
 	return cli.Print(e, struct {
 		replay.Result
 		Path     string            `json:"path"`

@@ -112,27 +112,12 @@ func (s *session) chainFailure(c *archive.Chain, v *replay.Verdict) error {
 	return err
 }
 
-// checkLatest applies a restore's rule. If "latest" could mean several histories, each must be restorable to its end,
-// and none can vouch for the backup's age.
+// checkLatest applies a restore's rule, and --max-age.
 func (s *session) checkLatest(latest *latestReport, now time.Time, maxAge time.Duration) error {
-	all := archive.Histories(s.chains)
-	newest, ambiguous := replay.Newest(all)
-	if ambiguous == nil {
-		all = []archive.History{newest}
+	if _, err := replay.Latest(s.chains); err != nil || maxAge == 0 {
+		return err
 	}
-	var failures []error
-	for _, h := range all {
-		failures = append(failures, replay.CheckLatest(h))
-	}
-	switch {
-	case ambiguous != nil && maxAge > 0:
-		failures = append(failures, ambiguous)
-	case ambiguous != nil:
-		s.Warn(ambiguous)
-	case latest != nil && maxAge > 0:
-		failures = append(failures, checkAge(latest.Moment, now, maxAge))
-	}
-	return errors.Join(failures...)
+	return checkAge(latest.Moment, now, maxAge)
 }
 
 func checkAge(m archive.Moment, now time.Time, maxAge time.Duration) error {

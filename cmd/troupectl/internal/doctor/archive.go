@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -45,10 +46,11 @@ func (j *judgement) continuousBackup(scraped []*member) {
 		return
 	}
 	j.check.Status = passed
+	j.survivors(archiving)
 	switch s := archivehealth.Summarize(reports); {
 	case s.Stale || !s.Restorable && len(s.Failing) > 0:
 		problem := "the continuous backup is stale: " + s.String()
-		if !s.Stale {
+		if !s.Stale || !s.Restorable && slices.ContainsFunc(reports, hasOtherHistory) {
 			problem = "the latest moment of the continuous backup cannot be restored"
 		}
 		fix := "Check that " + names(archiving) + " can write to --backup-url and keep up with the leader; " +
@@ -72,6 +74,32 @@ func (j *judgement) continuousBackup(scraped []*member) {
 		}
 	}
 	j.unprunedChains(archiving)
+}
+
+func hasOtherHistory(m archivehealth.Member) bool { return m.Cause == archivehealth.Histories }
+
+// survivors compares the voters of a cluster without a leader with its archive, before the operator picks one.
+func (j *judgement) survivors(archiving []*member) {
+	voters := filter(j.members, func(m *member) bool { return m.voter() && m.answers() })
+	if len(voters) == 0 || slices.ContainsFunc(voters, (*member).follows) {
+		return
+	}
+	var archived, best int64
+	for _, m := range archiving {
+		archived = max(archived, int64(m.metrics.number("troupe_archive_end_revision")))
+	}
+	for _, m := range voters {
+		best = max(best, m.state.revision, int64(m.metrics.number("etcd_debugging_mvcc_current_revision")))
+	}
+	if archived == 0 {
+		j.find(warning, nil, "it is not known whether the backup reaches further than "+names(voters),
+			fmt.Sprintf("Before you continue from a survivor, compare revision %d with `troupectl backup list`.", best))
+	} else if archived > best {
+		j.find(critical, nil, fmt.Sprintf("the backup reaches further than %s: to revision %d instead of %d",
+			names(voters), archived, best),
+			"If the other voters are gone for good, restore the cluster from the backup, as in docs/recovery.md. "+
+				"Continuing from a survivor would lose those writes.")
+	}
 }
 
 // unprunedChains names the chains of members that are no longer listed. In a store without conditional writes each
@@ -100,10 +128,18 @@ var archiveFixes = map[archivehealth.Cause]string{
 		"mounted.",
 	archivehealth.Source: "The member cannot give its data, and the object store is not at fault. Fix its other " +
 		"findings first.",
+	archivehealth.Owner: "Give a copy its own --backup-url. If this cluster takes the place of the owner, run " +
+		"`troupectl backup transfer`.",
+	archivehealth.Histories: "Compare the histories in `troupectl backup list`: each may have writes that the other " +
+		"lacks. To keep this cluster's, stop whatever writes the other, and move the directories of its chains out of " +
+		"--backup-url.",
 }
 
 func (j *judgement) archiveFailure(m *member, cause archivehealth.Cause) {
 	problem := "its latest attempt at the continuous backup failed" + m.describeOldestJob("archive")
+	if cause == archivehealth.Histories {
+		problem = "its continuous backup holds another history"
+	}
 	fix := archiveFixes[cmp.Or(cause, archivehealth.Store)]
 	if m.archiveReason != "" {
 		problem += ": " + m.archiveReason

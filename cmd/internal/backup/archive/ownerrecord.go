@@ -1,0 +1,158 @@
+package archive
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"troupe/cmd/internal/backup/objectstore"
+)
+
+const (
+	// OwnerPrefix begins the names of the numbered records of the Owner. The last sound one counts.
+	OwnerPrefix   = "troupe-owner-"
+	ownerBytesMax = 16 << 20
+	// ownerAttempts is more than the members that can change the record at once.
+	ownerAttempts = 16
+)
+
+var ownerPattern = regexp.MustCompile(`^` + OwnerPrefix + `\d{12}$`)
+
+// RecordedOwner reads the last sound record. Without one, the owner has no clusters.
+func (a Archive) RecordedOwner(ctx context.Context) (*Owner, error) {
+	names, err := a.names(ctx, "", ownerPattern, false)
+	if err != nil || len(names) == 0 {
+		return &Owner{}, err
+	}
+	number, _ := strconv.ParseUint(strings.TrimPrefix(names[len(names)-1], OwnerPrefix), 10, 64) // twelve digits fit
+	for _, name := range slices.Backward(names) {
+		data, err := a.Store.Read(ctx, name, ownerBytesMax)
+		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
+			return nil, err
+		}
+		o := &Owner{Recorded: true, number: number}
+		lines := bytes.Split(data, []byte("\n"))
+		if len(lines) > 1 && bytes.Equal(data, sealOwner(lines[1])) && json.Unmarshal(lines[1], o) == nil {
+			return o, nil
+		}
+	}
+	return &Owner{number: number}, nil
+}
+
+func sealOwner(text []byte) []byte {
+	lines := fmt.Appendf(nil, "%s%s\n%s\n", magic, formatVersion, text)
+	return fmt.Appendln(lines, checksum(lines))
+}
+
+// Owner returns the recorded owner. An archive without a record belongs to the clusters that have written its chains,
+// whose names are given.
+func (a Archive) Owner(ctx context.Context, names []string) (*Owner, error) {
+	o, err := a.RecordedOwner(ctx)
+	if err != nil || o.Recorded || len(names) == 0 {
+		return o, err
+	}
+	first := ClusterOf(names[0])
+	if !slices.ContainsFunc(names, func(chain string) bool { return ClusterOf(chain) != first }) {
+		o.Clusters = []Claim{{Cluster: first}}
+		return o, nil
+	}
+	heads, err := a.Heads(ctx, names)
+	o.Clusters = unrecordedClaims(heads)
+	return o, err
+}
+
+// unrecordedClaims converts an archive of version 0.4, so that what a restore had replaced there stays replaced.
+func unrecordedClaims(heads []*Chain) (claims []Claim) {
+	all := Histories(heads)
+	for i, h := range slices.Backward(all) {
+		var replaced []*Chain
+		for _, earlier := range all[i+1:] {
+			// Revisions show which is the later restore, even if a clock was wrong.
+			misdated := earlier.Origin().Kind == Restored && earlier.Origin().At.Revision > h.End().Revision
+			if h.Supersedes(earlier) && !misdated {
+				replaced = append(replaced, earlier...)
+			}
+		}
+		claims = slices.DeleteFunc(claims, func(c Claim) bool { return c.Cluster == h[0].Cluster() })
+		claims = append(claims, Claim{Cluster: h[0].Cluster(), Follows: lastSegments(replaced)})
+	}
+	return claims
+}
+
+// AddUnrecorded adds a cluster whose chain a member of version 0.4 has begun, as after a restore during an upgrade.
+func (o *Owner) AddUnrecorded(cluster string, heads []*Chain) {
+	for _, claim := range unrecordedClaims(heads) {
+		if claim.Cluster == cluster {
+			o.Clusters = append(o.Clusters, claim)
+		}
+	}
+}
+
+// UpdateOwner adds a record if edit reports a change. It begins again if somebody else has added one meanwhile.
+func (a Archive) UpdateOwner(ctx context.Context, names []string, edit func(*Owner) (changed bool, err error)) error {
+	for range ownerAttempts {
+		o, err := a.Owner(ctx, names)
+		if err != nil {
+			return err
+		}
+		changed, err := edit(o)
+		if err != nil || !changed {
+			return err
+		}
+		text, _ := json.Marshal(o) // strings and numbers always encode
+		err = a.Store.Create(ctx, fmt.Sprintf("%s%012d", OwnerPrefix, o.number+1), sealOwner(text))
+		if !errors.Is(err, objectstore.ErrExists) {
+			return err
+		}
+	}
+	return fmt.Errorf("the owner of %s keeps changing, or listings do not show its last record", a.Store)
+}
+
+// Transfer gives the archive to a cluster, and returns the IDs of those that may no longer write.
+func (a Archive) Transfer(ctx context.Context, cluster string) (dismissed []string, err error) {
+	names, err := a.ChainNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = a.UpdateOwner(ctx, names, func(o *Owner) (bool, error) {
+		if len(o.Clusters) == 0 {
+			return false, fmt.Errorf("there is no continuous backup at %s", a.Store)
+		}
+		if o.ClaimOf(cluster) == nil { // its members add themselves
+			o.Members = nil
+		}
+		for _, claim := range o.Clusters {
+			o.Dismissed = append(o.Dismissed, claim.Cluster)
+		}
+		for _, chain := range names {
+			o.Dismissed = append(o.Dismissed, ClusterOf(chain))
+		}
+		slices.Sort(o.Dismissed)
+		o.Dismissed = slices.DeleteFunc(slices.Compact(o.Dismissed), func(id string) bool { return id == cluster })
+		o.Clusters = []Claim{{Cluster: cluster, Transferred: true}}
+		dismissed = o.Dismissed
+		return true, nil
+	})
+	return dismissed, err
+}
+
+// markReplaced sets Chain.Replaced.
+func (a Archive) markReplaced(ctx context.Context, chains []*Chain) error {
+	if len(chains) < 2 {
+		return nil
+	}
+	o, err := a.RecordedOwner(ctx)
+	if err != nil {
+		return err
+	}
+	for _, c := range chains {
+		c.Replaced = o.Successor(c.Cluster(), chains) != nil
+	}
+	return nil
+}

@@ -1,0 +1,80 @@
+package replay_test
+
+import (
+	"context"
+	"math/rand/v2"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/objectstore/storetest"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/replay/archivetest"
+)
+
+func requireLatestFromEnds(t *testing.T, store objectstore.Store, want archive.Moment) {
+	t.Helper()
+	r := replay.Replayer{Archive: archive.Archive{Store: store}}
+	chains, err := replay.ChainsFor(t.Context(), r.Archive, replay.Target{})
+	must(t, err)
+	plan, err := r.Choose(t.Context(), chains, replay.Target{})
+	must(t, err)
+	result, err := r.Restore(t.Context(), plan, filepath.Join(t.TempDir(), "db"), nil)
+	must(t, err)
+	if result.Moment.Index != want.Index {
+		t.Fatalf("got %v, want %v", result.Moment, want)
+	}
+}
+
+func TestLatest_AgeAddsOnlyTheNamesOfBases(t *testing.T) {
+	t.Parallel()
+	memory := &storetest.Memory{}
+	h := archivetest.New(t, memory, 1)
+	const days = 5
+	var seen [2]atomic.Int64 // requests and listed names
+	for age := range seen {
+		for range days {
+			h.Base()
+			puts(h, 1)
+			for range 20 {
+				h.Segment()
+			}
+		}
+		store := objectstore.Observed{Store: memory, Progress: func(context.Context) { seen[age].Add(1) }}
+		requireLatestFromEnds(t, store, h.Moment())
+	}
+	if young, old := seen[0].Load(), seen[1].Load(); old != young+days {
+		t.Errorf("the young archive took %d, and the old one %d", young, old)
+	}
+}
+
+func TestLatest_AnEarlierBaseMakesUpForTheNewest(t *testing.T) {
+	t.Parallel()
+	store := &storetest.Memory{Overwrites: true}
+	h := archivetest.New(t, store, 1)
+	h.Base()
+	puts(h, 2)
+	part := archive.PartName(h.Chain, filepath.Base(h.Base().Name), 2)
+	must(t, store.Create(t.Context(), part, []byte("damaged")))
+	requireLatestFromEnds(t, store, h.Moment())
+	must(t, store.Delete(t.Context(), part))
+	requireLatestFromEnds(t, store, h.Moment())
+}
+
+func TestLatest_ALargeSegmentAmongSmallOnes(t *testing.T) {
+	t.Parallel()
+	store := &storetest.Memory{}
+	h := archivetest.New(t, store, 1)
+	h.Base()
+	value := make([]byte, 400<<10)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it does not fail
+	for i := range 100 {
+		if i%40 == 39 {
+			h.Apply(archivetest.Put("large", string(value), 0))
+		}
+		h.Segment()
+	}
+	requireLatestFromEnds(t, store, h.Moment())
+}

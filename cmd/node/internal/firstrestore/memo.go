@@ -1,0 +1,59 @@
+package firstrestore
+
+import (
+	"encoding/json"
+	"path/filepath"
+
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/gateway/formation"
+)
+
+// memo is the file member/backup-check. It counts only for the backup that it names.
+type memo struct {
+	Backup string `json:"backup"`
+	// Source is what the cluster was founded from, until the archive is seen to have a chain of the cluster.
+	Source *formation.Backup `json:"source,omitempty"`
+	// Successor lets the member claim an archive that records no owner, as those of version 0.4 do. It is set if an
+	// operator has restored this directory, or if the restored database had one of the new cluster's members.
+	Successor bool `json:"successor,omitempty"`
+	// Superseded is the result of the last check. It stands while the archive cannot be read, or looks empty.
+	Superseded SupersededError `json:"superseded,omitempty"`
+}
+
+func memoPath(dataDir string) string { return filepath.Join(dataDir, "member", "backup-check") }
+
+// readMemo takes a file that cannot be read for none, so that it cannot keep a member down.
+func (b *Backup) readMemo() (m memo) {
+	text, _ := datafiles.ReadSmall(b.Disk, memoPath(config.DataDir(b.Config)))
+	if json.Unmarshal(text, &m) != nil || m.Backup != b.Store.String() {
+		return memo{}
+	}
+	return m
+}
+
+func (b *Backup) writeMemo(dataDir string, m memo) error {
+	m.Backup = b.Store.String()
+	text, _ := json.Marshal(m) // strings and numbers always encode
+	return datafiles.WriteSmall(b.Disk, memoPath(dataDir), text)
+}
+
+// KeepSource records what a new cluster begins from, unless the operator has chosen that.
+func (b *Backup) KeepSource(dataDir string, source formation.Backup) error {
+	return b.writeMemo(dataDir, memoOf(source))
+}
+
+func memoOf(source formation.Backup) memo {
+	if source.Chosen() {
+		return memo{}
+	}
+	return memo{Source: &source}
+}
+
+// NoteRestored is called at the first start of a restored data directory. One without a memo was restored by hand.
+func (b *Backup) NoteRestored() error {
+	if b.readMemo() != (memo{}) {
+		return nil
+	}
+	return b.writeMemo(config.DataDir(b.Config), memo{Successor: true})
+}

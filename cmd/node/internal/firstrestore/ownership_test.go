@@ -1,0 +1,170 @@
+package firstrestore_test
+
+import (
+	"context"
+	"errors"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/firstrestore"
+	"troupe/proto"
+)
+
+// original is the cluster of fill.
+const original = 0xc1
+
+func archiveOf(t *testing.T, c *config.Config) archive.Archive {
+	return archive.Archive{Store: backupOf(t, c).Store}
+}
+
+func claim(t *testing.T, c *config.Config, cluster proto.ClusterID) error {
+	names, err := archiveOf(t, c).ChainNames(t.Context())
+	must(t, err)
+	return firstrestore.Ownership{Backup: backupOf(t, c), Cluster: cluster}.Claim(t.Context(), names)
+}
+
+// owned returns a member that owns its archive, and another with the same flags and no data.
+func owned(t *testing.T) (c, twin *config.Config, h *archivetest.History) {
+	c, twin = member(t), member(t)
+	twin.Archive = c.Archive
+	h = fill(t, c)
+	must(t, claim(t, c, original))
+	return c, twin, h
+}
+
+func extend(h *archivetest.History) {
+	h.Apply(archivetest.Put("k", "later", 0))
+	h.Segment()
+}
+
+// wantLatest takes "" for an ambiguous archive.
+func wantLatest(t *testing.T, c *config.Config, cluster string) {
+	t.Helper()
+	chains, err := archiveOf(t, c).ChainEnds(t.Context())
+	must(t, err)
+	got := ""
+	if h, _ := replay.Latest(chains); h != nil {
+		got = h[0].Cluster()
+	}
+	if got != cluster {
+		t.Fatalf("the latest moment is that of cluster %q, want %q", got, cluster)
+	}
+}
+
+func TestOwnership_ACopyThatDiffersInOneFlagOnlyReads(t *testing.T) {
+	for flag, change := range map[string]func(*config.Config){
+		"name":    func(c *config.Config) { c.Name = "drill" },
+		"token":   func(c *config.Config) { c.InitialClusterToken = "drill" },
+		"address": func(c *config.Config) { c.AdvertisePeerURLs[0].Host = "127.0.0.2:2380" },
+	} {
+		t.Run(flag, func(t *testing.T) {
+			c, drill, h := owned(t)
+			change(drill)
+			restore(t, drill)
+			wantError(t, claim(t, drill, restoredCluster), "troupectl backup transfer --to b --url")
+			extend(h)
+			must(t, check(t, drill, restoredCluster))
+			addRestored(t, c, h, replay.BumpStep) // as version 0.4 would
+			must(t, check(t, c, original))
+		})
+	}
+}
+
+func TestOwnership_ASuccessorNeedsNoClockButAnOriginalThatHasEnded(t *testing.T) {
+	c, twin, h := owned(t)
+	must(t, claim(t, twin, restoredCluster))
+	must(t, check(t, c, original))
+	addHead(t, c, "b-0001", archive.Moment{Index: 1, Revision: 3, Time: h.Now.Add(-time.Hour)})
+	wantError(t, check(t, c, original), "a restore has replaced it")
+	must(t, check(t, twin, restoredCluster))
+	wantLatest(t, c, "b")
+
+	extend(h)
+	must(t, errors.Join(check(t, c, original), claim(t, c, original)))
+	wantLatest(t, c, "")
+}
+
+func TestOwnership_ATransferOutlastsLateWritesAndCanBeUndone(t *testing.T) {
+	c, site, h := owned(t)
+	site.Name = "elsewhere"
+	restore(t, site)
+	extend(h)
+	_, err := archiveOf(t, c).Transfer(t.Context(), "b")
+	must(t, errors.Join(err, check(t, site, restoredCluster), claim(t, site, restoredCluster)))
+	addRestored(t, c, h, replay.BumpStep)
+	h.Now = h.Now.Add(2 * time.Hour)
+	extend(h)
+	wantLatest(t, c, "b")
+	wantError(t, check(t, c, original), "its backup was transferred")
+	wantError(t, firstrestore.Ownership{Backup: backupOf(t, c), Cluster: original}.Confirm(t.Context()), "belongs to")
+	wantError(t, claim(t, c, 0xd), "belongs to") // a restore at the old site
+
+	_, err = archiveOf(t, c).Transfer(t.Context(), "c1")
+	must(t, errors.Join(err, check(t, c, original), claim(t, c, original)))
+	wantLatest(t, c, "c1")
+}
+
+func TestOwnership_ADamagedRecordYieldsToTheOneBefore(t *testing.T) {
+	c, twin, _ := owned(t)
+	write(t, filepath.Join(c.Archive.URL, archive.OwnerPrefix+"000000000002"), "troupe-archive 1\n{}\n00\n")
+	must(t, claim(t, twin, restoredCluster))
+	twin.Name = "drill"
+	wantError(t, claim(t, twin, 0xd), "belongs to another cluster, b,")
+}
+
+func TestOwnership_OfAnArchiveWithoutARecord(t *testing.T) {
+	c := member(t)
+	fill(t, c)
+	restore(t, c) // its database had none of the new members
+	must(t, backupOf(t, c).NoteRestored())
+	wantError(t, claim(t, c, restoredCluster), "belongs to another cluster, c1,")
+	c.DataDir = t.TempDir() // restored by hand
+	must(t, errors.Join(backupOf(t, c).NoteRestored(), claim(t, c, restoredCluster)))
+}
+
+func TestOwnership_OfARestoreThatAnOlderVersionHasArchivedFirst(t *testing.T) {
+	c, twin, h := owned(t)
+	addRestored(t, c, h, replay.BumpStep)
+	must(t, claim(t, twin, restoredCluster))
+	wantError(t, check(t, c, original), "a restore has replaced it")
+}
+
+func TestCheckReach(t *testing.T) {
+	c := member(t)
+	h := fill(t, c)
+	h.Edit = func(header *archive.Header) { header.Segment.Anchor.Index = header.Segment.Last }
+	extend(h)
+	for p, behind := range map[firstrestore.Position]bool{
+		{Cluster: original, Index: 3, Revision: 3}: true,
+		{Cluster: original, Index: 4, Revision: 3}: false, // only its database lags
+		{Cluster: original, Index: 3, Revision: 4}: false, // no key has changed since
+		{Cluster: 0xd, Index: 1, Revision: 1}:      false,
+	} {
+		if err := backupOf(t, c).CheckReach(t.Context(), p); (err != nil) != behind {
+			t.Errorf("%+v: %v", p, err)
+		}
+	}
+}
+
+func TestWhileAnswering_LimitsSilenceAndNotTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		readEvery := func(pause time.Duration) error {
+			return backupOf(t, member(t)).WhileAnswering(t.Context(), func(ctx context.Context, b *firstrestore.Backup) error {
+				for i := 0; i < 100 && ctx.Err() == nil; i++ {
+					_, _ = b.Store.Read(ctx, "missing", 1) // an answer too
+					time.Sleep(pause)
+				}
+				return nil
+			})
+		}
+		must(t, readEvery(20*time.Second))
+		wantError(t, readEvery(time.Minute), "no answer")
+		time.Sleep(time.Minute) // the check ends
+	})
+}
