@@ -15,8 +15,8 @@ func TestPointInTimeGuide(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup")
 	blocks := guideBlocks(t, "point-in-time-restore.md", "Undo a deleted Kubernetes namespace") // see `just kubernetes`
-	if len(blocks) != 2 {
-		t.Fatalf("the guide has %d code blocks, but the test knows 2", len(blocks))
+	if len(blocks) != 3 {
+		t.Fatalf("the guide has %d code blocks, but the test knows 3", len(blocks))
 	}
 	troupe, err := harness.BinaryPath(harness.Troupe)
 	must(t, err)
@@ -34,10 +34,12 @@ troupectl put /app/size large
 troupectl del /app/ --prefix
 troupectl put /orders/1 paid
 while kill -0 $MEMBER && ! troupectl backup log /orders/ | grep PUT; do sleep 1; done`, `5 +PUT +- +/orders/1\n`)
-	sh.enter(t, blocks[0], `4 +DELETE +- +/app/colour\n\S+ +4 +DELETE +- +/app/size\n$`)
-	sh.enter(t, "BEFORE=3\n"+blocks[1]+"troupectl get / --prefix",
+	sh.enter(t, blocks[0], `4 +DELETE +/app/colour\n4 +DELETE +/app/size\n$`)
+	sh.enter(t, "DELETED=4\n"+blocks[1]+"troupectl get /app/size", `Keys written: 2\n/app/size\nlarge\n$`)
+	sh.enter(t, "troupectl del /app/ --prefix")
+	sh.enter(t, blocks[2]+"troupectl get / --prefix", `4 +DELETE +- +/app/colour\n(?s:.*)`+
 		`create +/app/size\nDry run: .* 2;.*\ncreate +/app/colour\ncreate +/app/size\n`+
-			`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`)
+		`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`)
 
 	// Taking the whole cluster back loses /orders/1.
 	sh.enter(t, `kill $MEMBER; wait $MEMBER || true

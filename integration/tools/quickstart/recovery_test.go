@@ -16,8 +16,7 @@ func TestRecoveryGuide(t *testing.T) {
 		t.Fatalf("the guide has %d code blocks, but the test knows 2", len(blocks))
 	}
 	sh, move := startSites(t)
-	// The strict check would refuse changes until the members have been connected for 5 s.
-	sh.enter(t, move(`export TROUPE_STRICT_RECONFIG_CHECK=false
+	sh.enter(t, move(`unset -f sleep
 CLUSTER=m2=http://127.0.0.1:2380,m3=http://127.0.0.1:3380,m4=http://127.0.0.1:4380
 NAME=m4 PEER_URL=http://127.0.0.1:4380
 for n in 2 3 4; do member $n --initial-cluster $CLUSTER; done

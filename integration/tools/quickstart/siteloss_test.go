@@ -43,7 +43,7 @@ func TestSiteLossGuide(t *testing.T) {
 			sh.enter(t, source.commands, source.outcome)
 			sh.enter(t, move(`kill $(cat m3.pid); wait
 for n in 4 5 6; do
-NAME=m$n DATA_DIR=m$n.etcd PEER_URL=http://127.0.0.1:${n}380
+BUMP=1000000000 NAME=m$n DATA_DIR=m$n.etcd PEER_URL=http://127.0.0.1:${n}380
 `+restore[1]+`member $n --backup-url "$PWD/archive-2"
 done
 troupectl --endpoints $NEW get greeting`), `start at revision 1000000002\ngreeting\nhello\n$`)
