@@ -124,7 +124,11 @@ func (r *roundTrip) write() {
 	client := r.Client(r.t)
 	defer client.Close()
 	name := fmt.Sprint("chapter-", r.chapter)
-	_, err := client.RoleAdd(ctx, name)
+	put, err := client.Put(ctx, name, "")
+	r.must(err)
+	_, err = client.Compact(ctx, put.Header.Revision-8, clientv3.WithCompactPhysical()) // an account lists each revision
+	r.must(err)
+	_, err = client.RoleAdd(ctx, name)
 	r.must(err)
 	_, err = client.RoleGrantPermission(ctx, name, "permitted", "", clientv3.PermissionType(clientv3.PermRead))
 	r.must(err)
