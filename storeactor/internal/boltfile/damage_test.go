@@ -332,3 +332,15 @@ func TestSeal_AnOldSealIsNotTakenForAnotherProgram(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+// A commit ends with measure, and a file can lose its headers during the syncs before that.
+func TestMeasure_ReportsATruncatedFileAsDamage(t *testing.T) {
+	f, err := Open(filepath.Join(t.TempDir(), "db"), smallFile)
+	noError(t, err)
+	defer func() { _ = f.Close() }()
+	noError(t, os.Truncate(f.path, 0))
+	err = f.measure()
+	if !errors.Is(err, dbfile.ErrDamaged) || f.Damage() == nil {
+		t.Fatalf("got %v, and the database has noted %v; want damage in both", err, f.Damage())
+	}
+}

@@ -223,10 +223,12 @@ func syncDirectory(path string) error {
 
 // measure records the sizes of the last commit.
 func (f *File) measure() error {
-	return f.generation.db.View(func(tx *bbolt.Tx) error {
-		f.storeSizes(tx.Size())
-		return nil
-	})
+	tx, err := f.generation.begin(false)
+	if err != nil {
+		return f.noteDamage(err)
+	}
+	f.storeSizes(tx.Size())
+	return tx.Rollback()
 }
 
 func (f *File) storeSizes(total int64) {
