@@ -72,10 +72,19 @@ func (a Archive) LastOf(ctx context.Context, cluster string) (last *Header, _ er
 	if err != nil {
 		return nil, err
 	}
-	heads, err := a.Heads(ctx, slices.DeleteFunc(names, func(chain string) bool { return ClusterOf(chain) != cluster }))
-	histories := Histories(chainsOf(heads, cluster))
-	if err != nil || len(histories) == 0 {
-		return nil, err
+	var heads []*Chain
+	for _, name := range slices.DeleteFunc(names, func(chain string) bool { return ClusterOf(chain) != cluster }) {
+		head, err := a.searchHead(ctx, name)
+		if err != nil && !Unusable(err) {
+			return nil, err
+		}
+		if head != nil {
+			heads = append(heads, &Chain{Name: name, Series: head.Series, Head: head, Partial: true})
+		}
+	}
+	histories := Histories(heads)
+	if len(histories) == 0 {
+		return nil, nil
 	}
 	for _, c := range histories[0] {
 		if last == nil || c.Head.Segment.Last > last.Segment.Last {
@@ -83,4 +92,41 @@ func (a Archive) LastOf(ctx context.Context, cluster string) (last *Header, _ er
 		}
 	}
 	return last, nil
+}
+
+// pageNames is how many names one request to S3 lists.
+const pageNames = 1000
+
+// searchHead is Head for a start, which must not wait for a long listing. It skips ahead by a binary search, and lists
+// from the last segment that this has found. A hole only makes that listing longer.
+func (a Archive) searchHead(ctx context.Context, chain string) (*Header, error) {
+	base, err := a.lastNamedBase(ctx, chain)
+	if err != nil {
+		return nil, err
+	}
+	var from uint64
+	if base != nil {
+		from = base.Base.Segment
+	}
+	overshot := false
+	for step := uint64(pageNames); step >= pageNames; {
+		switch _, err := a.SegmentHeader(ctx, chain, from+step); {
+		case err == nil:
+			from += step
+		case Unusable(err):
+			overshot = true
+		default:
+			return nil, err
+		}
+		if overshot {
+			step /= 2
+		} else {
+			step *= 2
+		}
+	}
+	numbers, _, err := a.numbersIn(ctx, chain+"/log", from, 0)
+	if err != nil || len(numbers) == 0 {
+		return nil, err
+	}
+	return a.SegmentHeader(ctx, chain, numbers[len(numbers)-1])
 }

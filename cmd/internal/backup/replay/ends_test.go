@@ -78,3 +78,20 @@ func TestLatest_ALargeSegmentAmongSmallOnes(t *testing.T) {
 	}
 	requireLatestFromEnds(t, store, h.Moment())
 }
+
+func TestLastOf_ListsOnePageOfALongChain(t *testing.T) {
+	t.Parallel()
+	memory := &storetest.Memory{}
+	h := archivetest.New(t, memory, 1)
+	want := h.Base()
+	for range 5500 {
+		want = h.Segment()
+	}
+	seen := 0
+	a := archive.Archive{Store: objectstore.Observed{Store: memory, Progress: func(context.Context) { seen++ }}}
+	last, err := a.LastOf(t.Context(), archivetest.Cluster)
+	must(t, err)
+	if last.Name != want.Name || seen > 1000 {
+		t.Errorf("got %s after %d requests and names, want %s", last.Name, seen, want.Name)
+	}
+}
