@@ -309,6 +309,7 @@ var accidentCoverage = []string{
 	"drill beside its original", "drill while its original is down",
 }
 
-var accidentSuite = suite{simulate: simulateAccidents, seeds: 36, coverage: accidentCoverage, rare: []uint64{115}}
+var accidentSuite = suite{simulate: simulateAccidents, seeds: 36, coverage: accidentCoverage,
+	rare: []uint64{70117, 70157, 70266, 70303}}
 
 func TestAccidents(t *testing.T) { accidentSuite.run(t) }

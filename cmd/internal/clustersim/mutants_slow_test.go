@@ -74,17 +74,17 @@ func TestFormingMutations(t *testing.T) {
 
 func TestAccidentMutations(t *testing.T) {
 	accidentSuite.requireCaught(t, 1, []mutant{
-		{restoredAlone, oneCluster, 23},
-		{restoreUnconfirmed, restoreComplete, 11},
+		{restoredAlone, oneCluster, 77},
+		{restoreUnconfirmed, restoreComplete, 90},
 		{firstArchive, restoreComplete, 2},
-		{anyAnswer, ownCluster, 28},
-		{anyVolume, ownVolume, 8},
-		{startUnchecked, supersededStays, 4},
-		{writerUnchecked, supersededStays, 102},
-		{sourceForgotten, restoreComplete, 1},
-		{verdictForgotten, supersededStays, 5},
+		{anyAnswer, ownCluster, 42},
+		{anyVolume, ownVolume, 18},
+		{startUnchecked, supersededStays, 12},
+		{writerUnchecked, supersededStays, 117},
+		{sourceForgotten, restoreComplete, 5},
+		{verdictForgotten, supersededStays, 7},
 		{ownerUnchecked, drillHarmless, 1},
-		{learnersOnly, unattended, 16},
+		{learnersOnly, unattended, 23},
 	})
 }
 
