@@ -146,6 +146,7 @@ func TestAuto_RestoresTheLatestMomentAfterLosingAllData(t *testing.T) {
 			}
 		}
 		put(t, c.Members[0], "after the restore")
+		c.awaitLatest(t)
 	})
 }
 
