@@ -17,10 +17,15 @@ import (
 // and m3 fails for four seconds. A client that never reopens its keepalive stream loses its lease if m1 ends that
 // stream, and loses nothing if m1 waits.
 //
-// With a full disk every client is sent away. etcd exits then, which moves those that know another member.
+// With a full disk every client is sent away. etcd exits then, which moves those that know another member. So it is
+// if this member will never catch up, because it is detached or stops. It must then accept no write, even as the last.
 //
 // The member's own calls, such as probes and backups, have no metadata. They never wait, because they are repeated.
 func (s *State) Redirects(call context.Context) bool {
+	r := s.published.Load()
+	if r.Behind && (r.Detached || r.Stopping) {
+		return true
+	}
 	_, fromClient := metadata.FromIncomingContext(call)
 	if !fromClient {
 		return true

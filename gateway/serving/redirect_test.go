@@ -68,6 +68,10 @@ func TestLinearize_FailsEarlyOnlyForAClientThatFollowsAndHasSomewhereToGo(t *tes
 		"behind":             {readiness: behind, raft: led, clientv3: ErrTryElsewhere},
 		"behind, one of two": {readiness: behind, raft: led, needed: true, clientv3: ErrTryElsewhere},
 		"full":               {readiness: behind, raft: led, full: true, clientv3: ErrTryElsewhere, others: ErrTryElsewhere},
+		"detached": {readiness: Readiness{Ready: true, Behind: true, QuorumLost: true, Detached: true}, needed: true,
+			clientv3: ErrTryElsewhere, others: ErrTryElsewhere},
+		"stops for damage": {readiness: Readiness{Ready: true, Behind: true, Stopping: true}, needed: true,
+			clientv3: ErrTryElsewhere, others: ErrTryElsewhere},
 		"stalled disk": {readiness: lost, raft: proto.RaftStatus{Leader: 2, DiskStalledTicks: 70},
 			clientv3: raftactor.ErrDiskStalled},
 	} {
