@@ -10,6 +10,8 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -61,10 +63,12 @@ func (r *round) play() outcome {
 	r.advance(r.victim, 1)
 
 	for _, m := range r.members {
-		lines := m.DamageReports()[reports[m]:]
-		if m != r.victim && len(lines) > 0 {
-			_ = r.report(spread, m, errors.New(lines[0]))
+		if m != r.victim {
+			r.checkNoFalseAlarm(m, m.DamageReports()[reports[m]:])
 		}
+	}
+	if r.fault.file == wal {
+		r.badSegments[id] = append(r.badSegments[id], r.fault.path)
 	}
 	switch {
 	case r.hasRefused():
@@ -74,6 +78,14 @@ func (r *round) play() outcome {
 		return replaced
 	}
 	return harmless
+}
+
+func (r *round) checkNoFalseAlarm(m *clustertest.Member, reports []string) {
+	for _, line := range reports {
+		if !slices.ContainsFunc(r.badSegments[m.ID], func(path string) bool { return strings.Contains(line, path) }) {
+			_ = r.report(spread, m, errors.New(line))
+		}
+	}
 }
 
 // checkRefusal requires that a sole member's refusal names the way out, and that `data verify` refuses too.

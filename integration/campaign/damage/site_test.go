@@ -45,6 +45,9 @@ type site struct {
 	dir          string
 	fixedRecords string
 	stopLoad     func()
+	// badSegments are the paths of the WAL segments that earlier rounds have damaged, by member ID. A member that no
+	// longer needs one keeps it, and reports it again at each start.
+	badSegments map[uint64][]string
 
 	// The rest belongs to the current round.
 	victim *clustertest.Member
@@ -55,7 +58,7 @@ type site struct {
 }
 
 func newSite(t *testing.T, size int, seed uint64) *site {
-	s := &site{t: t, dir: t.TempDir()}
+	s := &site{t: t, dir: t.TempDir(), badSegments: map[uint64][]string{}}
 	s.clients = &clients{model: newModel(seed), findings: &findings{first: map[finding]error{}}}
 	s.members = clustertest.New(t, clustertest.Options{
 		Kinds: clustertest.Of(size, harness.Troupe), Args: append([]string{"--backup-url", s.archiveURL()}, serverArgs...),
