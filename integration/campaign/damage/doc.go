@@ -2,7 +2,7 @@
 //
 // A round injects one fault into the database, a WAL segment or a snapshot file of one member: a flipped bit, a zeroed
 // sector or page, a stale or misplaced page, a truncation, or a missing file. Nine in ten are aimed at bytes in use.
-// The member is stopped, killed, running, running with an empty value cache, or about to send a snapshot as the leader.
+// The member is stopped, killed, running, running with an empty value cache, or the leader of a member that is behind.
 // A seed decides the fault, but not the timing, and so not what lies at the chosen place.
 //
 // All writes follow a model that is planned ahead. Lists, old revisions, previous values and watch events are compared

@@ -42,8 +42,8 @@ const (
 	running moment = "running"
 	// restarted is running with an empty value cache, so that current values are read from the database too.
 	restarted moment = "just restarted"
-	// sending is running as the leader, and about to send its database to a member that is behind.
-	sending moment = "about to send a snapshot"
+	// sending is running as the leader, and about to send the damaged file's contents to a member that is behind.
+	sending moment = "leading a member that is behind"
 )
 
 // fault is the damage of one round.

@@ -117,7 +117,8 @@ func (r *round) rearmRepair() {
 func (r *round) prepareFiles() {
 	r.awaitCall("compact", r.neighbour, r.compact)
 	if r.fault.file == wal && r.random.IntN(20) == 19 {
-		r.fillSegment()
+		r.fillWAL(64, 1e6) // a whole segment
+		r.awaitCall("take a base, so that no restore replays the filler", r.victim, r.takeBase)
 	}
 	r.writeUntil("a "+r.fault.file.name, func() bool { return len(r.fault.file.paths(r.t, r.victim.Dir)) > 0 })
 	if r.fault.kind != stalePage {
@@ -141,18 +142,17 @@ func (r *round) writeUntil(what string, done func() bool) {
 	})
 }
 
-// fillSegment makes the WAL begin a new segment, with large transactions that change nothing.
-func (r *round) fillSegment() {
+// fillWAL sends transactions that change nothing.
+func (r *round) fillWAL(entries, entryBytes int) {
 	filler := &pb.TxnRequest{Failure: []*pb.RequestOp{
-		putOp(&pb.PutRequest{Key: []byte("unused"), Value: bytes.Repeat([]byte{'x'}, 1e6)}),
+		putOp(&pb.PutRequest{Key: []byte("unused"), Value: bytes.Repeat([]byte{'x'}, entryBytes)}),
 	}}
-	for range 64 {
-		r.awaitCall("fill a segment", r.victim, func(ctx context.Context, m *clustertest.Member) error {
+	for range entries {
+		r.awaitCall("fill the WAL", r.victim, func(ctx context.Context, m *clustertest.Member) error {
 			_, err := m.API.Txn(ctx, filler)
 			return err
 		})
 	}
-	r.awaitCall("spare restores the large entries", r.victim, r.takeBase)
 }
 
 // reachMoment leaves the victim stopped or frozen.
@@ -170,7 +170,12 @@ func (r *round) reachMoment() {
 	case sending:
 		r.awaitCall("take the lead", r.victim, r.takeLead)
 		r.kill(r.neighbour)
-		r.advance(r.victim, writesForSnapshot)
+		// A leader sends the smaller of its database and the missed entries.
+		entryBytes := 16 << 10
+		if r.fault.file == wal {
+			entryBytes = 100
+		}
+		r.fillWAL(entriesBehind, entryBytes)
 	}
 	if r.hasRefused() || r.restarts > 0 {
 		r.t.Fatalf("%s has exited before the fault", r.victim)
@@ -218,6 +223,9 @@ func (r *round) chooseProbes() []call {
 func (r *round) probeRunning(probes []call) {
 	if r.fault.moment == sending {
 		r.awaitCall("the member that was behind catches up", r.neighbour, ready)
+		for _, read := range append(r.reads(), r.download) {
+			r.awaitCall("read what it has received", r.neighbour, read)
+		}
 	}
 	for _, probe := range probes {
 		_ = attempt(r.t.Context(), r.victim, probe) // it may refuse

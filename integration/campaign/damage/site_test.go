@@ -26,8 +26,8 @@ const (
 	pollPause = 100 * time.Millisecond
 	// restartsMax is how often the supervisor restarts a member in one round. systemd gives up as well.
 	restartsMax = 5
-	// writesForSnapshot make each member write a snapshot file, and drop the entries that a stopped member lacks.
-	writesForSnapshot = 25
+	// entriesBehind is more than a leader keeps in memory: --snapshot-catchup-entries, and up to 100 others.
+	entriesBehind = 120
 )
 
 var serverArgs = []string{
