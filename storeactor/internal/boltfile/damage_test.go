@@ -307,6 +307,27 @@ func TestSeal_AnotherProgramMayChangeTheRecords(t *testing.T) {
 	}
 }
 
+func TestSeal_RefusedRecordsStayRefusedAfterAnotherProgramsCommits(t *testing.T) {
+	f := openTestFile(t, smallFile)
+	churn(t, f, 0)
+	path := fileWith(t, bytes.ReplaceAll(bytesOf(t, f), []byte("a lease"), []byte("a least")))
+	for commits := range 4 {
+		if _, err := recordsAt(path); !errors.Is(err, dbfile.ErrDamaged) {
+			t.Fatalf("after %d commits: %v", commits, err)
+		}
+		db, err := bbolt.Open(path, fileMode, &bbolt.Options{NoSync: true})
+		noError(t, err)
+		noError(t, db.Update(func(*bbolt.Tx) error { return nil }))
+		noError(t, db.Close())
+	}
+	noError(t, os.WriteFile(path, bytesOf(t, f), fileMode))
+	_, err := recordsAt(path)
+	noError(t, err)
+	if _, err := os.Stat(path + refusalSuffix); !errors.Is(err, os.ErrNotExist) {
+		t.Errorf("the note outlives the damage: %v", err)
+	}
+}
+
 func TestSeal_OutlivesCommitsThatChangeNoRecord(t *testing.T) {
 	f := openTestFile(t, smallFile)
 	churn(t, f, 0)

@@ -18,7 +18,7 @@ type Loader interface {
 }
 
 // Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
-// holds the lock, and dbfile.ErrDamaged, without writing, if the file is not a valid bbolt database.
+// holds the lock, and dbfile.ErrDamaged, without writing to it, if the file is not a valid bbolt database.
 func Open(path string, options Options) (*File, error) { return OpenLoading(path, options, nil) }
 
 // OpenLoading is Open for a caller that needs the whole key bucket. The database, and each snapshot installed later, is
@@ -75,6 +75,9 @@ func prepare(path string, options Options, loader Loader) (checked *manifest, er
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	w, err := checkFile(f, loader, true)
+	if w != nil {
+		w.noteRefusal(err)
+	}
 	if err != nil {
 		return nil, err
 	}

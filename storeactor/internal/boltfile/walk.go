@@ -44,6 +44,7 @@ type walk struct {
 	workersMax    int
 	keepChecksums bool // of the key bucket's records, for the manifest
 	buckets       [bucketCount]storedBucket
+	sealBroken    bool // the pages are sound, but the records are not those that were sealed
 }
 
 // checkPages verifies the checksums and the page structure of a bbolt file. bbolt's own check trusts the offsets
@@ -63,7 +64,10 @@ func checkFile(f *os.File, records Records, keepChecksums bool) (*walk, error) {
 	}
 	w.file = f
 	w.keepChecksums = keepChecksums
-	return w, w.checkAll()
+	if err := w.checkAll(); err != nil {
+		return w, err
+	}
+	return w, w.checkRefusal()
 }
 
 // walkOf prepares a walk over the last commit in the bytes of a file.
@@ -97,7 +101,9 @@ func (w *walk) checkAll() error {
 	if err := w.workers[0].checkFreelist(); err != nil {
 		return err
 	}
-	return w.checkSeal()
+	err := w.checkSeal()
+	w.sealBroken = err != nil
+	return err
 }
 
 // run checks, from the root down, the pages that choose selects on each level.

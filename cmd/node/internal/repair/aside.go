@@ -62,7 +62,7 @@ func (d Dir) Kept() (kept Kept, err error) {
 // isMembers reports whether a name in the snapshot or WAL directory is one that a member writes.
 func isMembers(name string) bool {
 	return name == "db" || name == rolledBackName ||
-		slices.Contains([]string{".wal", ".snap", ".db", ".tmp", ".broken"}, filepath.Ext(name))
+		slices.Contains([]string{".wal", ".snap", ".db", ".tmp", ".broken", ".refused"}, filepath.Ext(name))
 }
 
 // setAside can be repeated after a crash.
