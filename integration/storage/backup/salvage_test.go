@@ -96,3 +96,28 @@ func TestDataSalvage_NamesLostWritesAndRaisesTheRevision(t *testing.T) {
 	wantKey(t, s, "second")
 	equal(t, "revision beyond the lost one", put(t, s, "next") > seen, true)
 }
+
+func TestDataSalvage_DoesNotPreferAnOlderWAL(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Kind: harness.Troupe, Dir: t.TempDir() + "/data"})
+	put(t, s, "first")
+	s.Terminate(t)
+	wal := s.Dir + "/member/wal"
+	must(t, os.CopyFS(s.Dir+".older", os.DirFS(wal)))
+	s.Start(t)
+	_, err := s.Client(t).RoleAdd(harness.Context(t, timeout), "without a revision")
+	must(t, err)
+	s.Terminate(t)
+	must(t, os.RemoveAll(wal))
+	must(t, os.Rename(s.Dir+".older", wal))
+	database := s.Dir + "/member/snap/db"
+	must(t, os.WriteFile(database, bytes.ReplaceAll(read(t, database), []byte("first"), []byte("worst")), 0o600))
+
+	report := succeeds(t, shell(t, refusal(t, s)))
+	equal(t, "a claim that nothing is lost in "+report, strings.Contains(report, "Nothing is lost"), false)
+	putInPlace(t, report)
+	s.Start(t)
+	_, err = s.Client(t).RoleGet(harness.Context(t, timeout), "without a revision")
+	must(t, err)
+}

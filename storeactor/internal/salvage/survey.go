@@ -120,6 +120,9 @@ func (d *Database) intact(bucket proto.Bucket) bool {
 	return len(d.gaps[bucket]) == 0
 }
 
+// IndexIntact reports whether the bucket that holds Index shows no damage.
+func (d *Database) IndexIntact() bool { return d.intact(proto.BucketMeta) }
+
 // eachVersion passes on the records of the key bucket. A revision's record never changes, so it fills gaps in the tree
 // from any page of the file: the leaves below a lost branch, and the copies that earlier commits have left.
 func (d *Database) eachVersion(record func(key, value []byte)) (gaps []boltfile.Gap, strays int) {

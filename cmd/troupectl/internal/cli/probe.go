@@ -84,7 +84,9 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	}
 	f.needsLogin, f.Silent = anonymous(err), status.Code(err) == codes.DeadlineExceeded
 	const noQuorum = "no quorum; start or reconnect a majority of the members"
-	switch {
+	switch detached := slices.IndexFunc(response.GetErrors(), saysDetached); {
+	case detached >= 0:
+		f.text = strings.TrimPrefix(response.Errors[detached], "etcdserver: ")
 	case f.NoQuorum && f.needsLogin:
 		f.text = noQuorum + " (logging in needs a quorum too, a client certificate does not)"
 	case f.NoQuorum:
@@ -109,6 +111,9 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	}
 	return f
 }
+
+// saysDetached recognizes the error in the status of a member whose files have vanished. It includes the remedy.
+func saysDetached(text string) bool { return strings.Contains(text, "no longer at their path") }
 
 // notServing asks the health service, which troupe answers while it starts and other calls wait.
 func notServing(ctx context.Context, client *clientv3.Client) bool {

@@ -92,7 +92,14 @@ func (m *member) plans(ctx context.Context, database *io.SectionReader) ([]*plan
 	if err := m.addWAL(rebuild); err != nil {
 		return nil, err
 	}
-	if rebuild.reach() > 0 && (rebuild.reach() >= rebuild.wal.Last || len(plans) == 0) {
+	// The WAL may be an older copy. Its revision alone does not show that, because leases and users have none.
+	whole := rebuild.reach() >= rebuild.wal.Last
+	if whole && rebuild.reach() < db.Index {
+		whole = !db.IndexIntact()
+		rebuild.unverified = append(rebuild.unverified, fmt.Sprintf("The WAL ends at index %d, but the damaged database "+
+			"claims index %d. If that is true, the writes in between are lost.", rebuild.reach(), db.Index))
+	}
+	if rebuild.reach() > 0 && (whole || len(plans) == 0) {
 		plans = slices.Insert(plans, 0, rebuild)
 	}
 	return plans, nil
