@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
@@ -58,6 +59,13 @@ func (t *Troupe) pinDirectories() error {
 // misplaced returns the path that is known not to lead to its open file, or "".
 func (t *Troupe) misplaced() string {
 	return cmp.Or(storeactor.Misplaced(t.file), t.paths.pinned.Misplaced())
+}
+
+// backInPlace reports whether the paths are known to lead to the open files.
+func (t *Troupe) backInPlace() bool {
+	_, databaseErr := os.Stat(config.FilePathOf(&t.cfg))
+	_, walErr := os.ReadDir(config.WalDirOf(&t.cfg))
+	return databaseErr == nil && walErr == nil && t.misplaced() == ""
 }
 
 // pathChecks detaches the member after two findings in a row. Replacing a symbolic link can explain a single one.
@@ -119,6 +127,9 @@ func (t *Troupe) remainingPhases() []actors.Phase {
 // checkReplaceable is member.CheckReplaceable. A detached member does not answer its peers, so if all lose their
 // directories, the last quorum among them stays.
 func (t *Troupe) checkReplaceable(ctx context.Context) error {
+	if t.backInPlace() {
+		return errors.New("this member's files are back at their path. It had left raft without them, so start it again")
+	}
 	if !repair.Enabled(&t.cfg) {
 		return nil
 	}

@@ -33,6 +33,7 @@ func TestOpen_GivesTheVerdictOfAnOfflineCheck(t *testing.T) {
 		want string
 	}{
 		"database removed":   {"snap/db", nil, damaged},
+		"both removed":       {"*/*[bl]", nil, damaged}, // snap/db and wal/*.wal
 		"database emptied":   {"snap/db", empty, damaged},
 		"database truncated": {"snap/db", func(b []byte) []byte { return b[:9000] }, damaged},
 		"value changed": {"snap/db", func(b []byte) []byte {
@@ -53,7 +54,11 @@ func TestOpen_GivesTheVerdictOfAnOfflineCheck(t *testing.T) {
 		copyDir(t, sound.DataDir, cfg.DataDir)
 		path := filepath.Join(config.DataDir(&cfg), "member", c.file)
 		content, _ := os.ReadFile(path) // some cases create the file
-		noError(t, os.RemoveAll(path))
+		matches, err := filepath.Glob(path)
+		noError(t, err)
+		for _, match := range matches {
+			noError(t, os.RemoveAll(match))
+		}
 		if c.edit != nil {
 			noError(t, os.WriteFile(path, c.edit(content), 0o600))
 		}

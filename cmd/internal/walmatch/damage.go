@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"troupe/cmd/internal/shellword"
 	"troupe/raftactor"
@@ -43,6 +44,17 @@ func (d Dir) LostWAL(db raftactor.DatabaseState) error {
 	}
 	return lostError{fmt.Errorf("the WAL is missing or empty: %s has lost the *.wal files of member %s", d.WALDir(),
 		writer.Member)}
+}
+
+// LostBoth is for a directory with neither a WAL nor an applied entry. It returns an error for which IsDamage holds if
+// a .snap file shows that a member has had data there. Otherwise it returns nil.
+func (d Dir) LostBoth() error {
+	names, _ := d.Disk.List(d.Snap()) // a directory that cannot be read shows nothing
+	if !slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".snap" }) {
+		return nil
+	}
+	return lostError{fmt.Errorf("the database is missing or empty and %s holds no WAL, but the *.snap files in %s are "+
+		"those of a member with data. Check --wal-dir, or delete them to start empty", d.WALDir(), d.Snap())}
 }
 
 // SalvageCommand returns the shell command that saves what is readable into a new directory.

@@ -87,7 +87,9 @@ func (x *Examination) inspectWAL(d Dir) {
 	x.WAL, x.WALErr = raftactor.InspectLog(d.Disk, d.WALDir(), applied)
 	switch {
 	case !errors.Is(x.WALErr, raftactor.ErrLogMissing):
-	case applied == 0, JustRestored(db) && (x.Second == nil || Unused(x.Second)):
+	case applied == 0:
+		x.WALErr = d.LostBoth()
+	case JustRestored(db) && (x.Second == nil || Unused(x.Second)):
 		x.WALErr = nil // the start creates it
 	default:
 		x.WALErr = cmp.Or(d.LostWAL(db),

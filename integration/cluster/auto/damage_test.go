@@ -99,6 +99,19 @@ func TestMembersWhoseDirectoriesAreDeletedHealOrKeepTheLastCopy(t *testing.T) {
 	}
 }
 
+func TestAMemberWhoseFilesComeBackExitsToBeRestarted(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	m := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)}).Members[0]
+	put(t, m, "key")
+	must(t, os.Rename(m.Dir, m.Dir+".moved"))
+	awaitPage(t, m, "/readyz", "503 ", "snapshot save")
+	must(t, os.Symlink(m.Dir+".moved", m.Dir))
+	wantFailure(t, m, "files are back at their path")
+	m.Launch(t)
+	awaitVoters(t, "key", m)
+}
+
 func download(ctx context.Context, t *testing.T, m *clustertest.Member) string {
 	t.Helper()
 	stream, err := m.API.Snapshot(ctx, &pb.SnapshotRequest{})

@@ -247,6 +247,9 @@ func (f *Files) createLog(cfg *config.Config, seams Seams, plan Planner) error {
 	if f.Plan, err = plan(); err != nil {
 		return err
 	}
+	if err := dirOf(cfg, seams.Disk).LostBoth(); err != nil && !f.Plan.Joining { // a leader has what a joiner has lost
+		return err
+	}
 	f.Meta = raftactor.LogMeta{Member: f.Plan.Member, Cluster: f.Plan.Cluster}
 	switch {
 	case f.Meta.Member == 0:
