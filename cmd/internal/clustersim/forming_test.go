@@ -200,17 +200,19 @@ func (w *world) healForming(founders int) {
 	w.heal()
 	r.ambush = nil
 	if len(w.members) >= 2*founders {
-		w.note("longer list given", w.members[0])
-		for _, m := range w.members[:founders] {
-			if r.listed[m] = len(w.members); m.process != nil {
-				m.process.exit(false, w.upTo(time.Second))
-			}
-		}
+		w.giveLongerList(w.members[:founders])
 	}
 	for _, m := range w.members {
 		w.start(m)
 	}
-	if !w.eventually(time.Minute, func() bool { return w.allServe(w.members) || w.lostForGood() }) {
+	settled := func() bool { return w.allServe(w.members) || w.lostForGood() }
+	if !w.eventually(time.Minute, settled) {
+		if m := w.founderHeldBack(founders); m != nil {
+			w.giveLongerList([]*member{m})
+			w.eventually(time.Minute, settled)
+		}
+	}
+	if !settled() {
 		w.fail(liveness, "the members do not all serve%s", w.describeForming())
 		return
 	}
@@ -228,6 +230,33 @@ func (w *world) healForming(founders int) {
 		w.fail(liveness, "the members do not all serve and read%s", w.describeForming())
 	}
 	w.note("all members vote", w.members[0])
+}
+
+func (w *world) giveLongerList(members []*member) {
+	w.note("longer list given", members[0])
+	for _, m := range members {
+		w.forming.listed[m] = len(w.members)
+		if m.process != nil {
+			m.process.exit(false, w.upTo(time.Second))
+		}
+	}
+}
+
+// founderHeldBack returns a founder that rightly asks for a longer list, or nil. It has lost its disk while another
+// founder and a newcomer were learners, so the newcomers could become a quorum if its predecessor were removed.
+func (w *world) founderHeldBack(founders int) *member {
+	learns := func(m *member) bool {
+		return m.process != nil && m.process.troupe != nil && m.process.troupe.Raft.Status().Learner
+	}
+	if !slices.ContainsFunc(w.members[:founders], learns) || !slices.ContainsFunc(w.members[founders:], learns) {
+		return nil
+	}
+	for _, m := range w.members[:founders] {
+		if p := m.process; p != nil && p.searching != nil && strings.Contains(p.searching.Waiting(), "stay a majority") {
+			return m
+		}
+	}
+	return nil
 }
 
 func (w *world) awaitRestoreCommand() {
