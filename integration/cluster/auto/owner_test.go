@@ -26,14 +26,14 @@ func ctl(t *testing.T, m *clustertest.Member, args ...string) harness.Output {
 }
 
 // follow runs the last command that a message quotes, until that succeeds.
-func follow(t *testing.T, m *clustertest.Member, message string) {
+func follow(t *testing.T, m *clustertest.Member, message string, flags ...string) {
 	t.Helper()
 	command := regexp.MustCompile("(?s).*`troupectl (.*?)`").FindStringSubmatch(message)
 	if command == nil {
 		t.Fatalf("no command in %q", message)
 	}
 	clustertest.Retry(t, command[1], func(context.Context) error {
-		if out := ctl(t, m, strings.Fields(command[1])...); out.Code != 0 {
+		if out := ctl(t, m, append(strings.Fields(command[1]), flags...)...); out.Code != 0 {
 			return errors.New(out.Stderr)
 		}
 		return nil
@@ -69,7 +69,11 @@ func TestACopyOnlyReadsTheBackupUntilThatIsTransferred(t *testing.T) {
 	copied.Launch(t)
 	awaitVoters(t, "key", copied)
 
-	follow(t, copied, awaitPage(t, copied, "/backup/status", `"owner"`))
+	out := ctl(t, copied, "backup", "transfer", "--to=abc", "--url", url)
+	if !strings.Contains(out.Stderr, "add --force") {
+		t.Fatalf("a transfer from a running owner: %+v", out)
+	}
+	follow(t, copied, awaitPage(t, copied, "/backup/status", `"owner"`), "--force")
 	awaitBackup(t, drill)
 	ctl(t, original, "backup", "base") // makes it look at once
 	if code := original.ExitCode(t); code == 0 {
@@ -77,7 +81,7 @@ func TestACopyOnlyReadsTheBackupUntilThatIsTransferred(t *testing.T) {
 	}
 	original.Launch(t)
 	copied.Terminate(t)
-	follow(t, original, awaitPage(t, original, "/readyz", "its backup was transferred"))
+	follow(t, original, awaitPage(t, original, "/readyz", "its backup was transferred"), "--force")
 	original.Terminate(t)
 	original.Launch(t)
 	awaitVoters(t, "later", original)

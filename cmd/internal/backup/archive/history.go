@@ -20,9 +20,14 @@ const (
 	Empty OriginKind = "empty"
 	// Restored is a cluster that was restored from a backup.
 	Restored OriginKind = "restored"
+	// Diverged is a cluster that lacks entries of the chain that it was writing, as after its disks were reverted.
+	Diverged OriginKind = "diverged"
 	// Running is a cluster whose start the writer has not seen.
 	Running OriginKind = "running"
 )
+
+// Known reports whether the kind tells how a series began.
+func (k OriginKind) Known() bool { return k == Empty || k == Restored || k == Diverged }
 
 // Origin says where a series came from. Every segment repeats it, so that it outlasts pruning.
 type Origin struct {
@@ -83,7 +88,7 @@ func (c *Chain) origin() (o Origin) {
 	case c.Head != nil:
 		o.At = c.Head.Segment.End
 	}
-	if o.Kind != Empty && o.Kind != Restored {
+	if !o.Kind.Known() {
 		o.Kind = Running
 	}
 	return o

@@ -36,6 +36,8 @@ type Claim struct {
 	Follows map[string]uint64 `json:"follows,omitempty"`
 	// Transferred says that an operator has given the archive to this cluster.
 	Transferred bool `json:"transferred,omitempty"`
+	// Unproven says that no member was recorded when this cluster came, so it may be a drill. It follows no chain.
+	Unproven bool `json:"unproven,omitempty"`
 }
 
 // Fingerprint identifies a member by its flags. It ignores the schemes, which change when TLS is turned on.
@@ -86,7 +88,7 @@ func (o *Owner) Succeed(cluster string, heads []*Chain) (changed bool) {
 	claim := Claim{Cluster: cluster, Follows: lastSegments(heads)}
 	if o.Newest() == cluster {
 		own := o.ClaimOf(cluster)
-		if own.Transferred || maps.Equal(own.Follows, claim.Follows) {
+		if own.Transferred || own.Unproven || maps.Equal(own.Follows, claim.Follows) {
 			return false
 		}
 	}

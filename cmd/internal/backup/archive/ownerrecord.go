@@ -124,9 +124,7 @@ func (a Archive) Transfer(ctx context.Context, cluster string) (dismissed []stri
 		if len(o.Clusters) == 0 {
 			return false, fmt.Errorf("there is no continuous backup at %s", a.Store)
 		}
-		if o.ClaimOf(cluster) == nil { // its members add themselves
-			o.Members = nil
-		}
+		o.Members = nil // some may be a dismissed cluster's; the new owner's add themselves
 		for _, claim := range o.Clusters {
 			o.Dismissed = append(o.Dismissed, claim.Cluster)
 		}

@@ -114,7 +114,7 @@ func (w *worker) probe(ctx context.Context) (m probed) {
 	m.joined = parseChainList(text)
 	if w.cfg.OriginFile != nil {
 		text, _ = w.cfg.OriginFile.Read() // without it the origin is archive.Running, from which no reader concludes much
-		if kind := archive.OriginKind(bytes.TrimSpace(text)); kind == archive.Empty || kind == archive.Restored {
+		if kind := archive.OriginKind(bytes.TrimSpace(text)); kind.Known() {
 			m.bootstrap = kind
 		}
 	}

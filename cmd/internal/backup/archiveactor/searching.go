@@ -189,7 +189,9 @@ func (c *core) onChainCompared(m compared) {
 	case foreign:
 		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
 			c.emit(note{kind: noteDiverged, chain: h.Chain()})
-			s.joined, c.bootstrap, c.headClock = nil, archive.Running, headClock{}
+			s.joined = nil
+			c.bootstrap = archive.Diverged
+			c.headClock = headClock{}
 			c.recordOrigin()
 		}
 	case notRetained:

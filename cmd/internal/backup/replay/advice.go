@@ -78,6 +78,7 @@ func ambiguous(what string, all []archive.History) error {
 var originTexts = map[archive.OriginKind]string{
 	archive.Empty:    "a cluster that was started empty",
 	archive.Restored: "a cluster that was restored from a backup",
+	archive.Diverged: "a cluster that lacks writes of an earlier chain, as on reverted disks",
 	archive.Running:  "a cluster whose start was not archived",
 }
 

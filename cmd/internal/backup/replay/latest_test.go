@@ -14,14 +14,15 @@ import (
 	"troupe/cmd/internal/backup/replay/archivetest"
 )
 
+// series begins at a minute and after some puts, and then has two more puts in as many minutes as it lasts.
+type series struct {
+	kind                 archive.OriginKind
+	begins, after, lasts int
+	sameHistory          string
+}
+
 func TestLatest_AmongSeveralSeries(t *testing.T) {
 	t.Parallel()
-	// series begins at a minute and after some puts, and then has two more puts in as many minutes as it lasts.
-	type series struct {
-		kind                 archive.OriginKind
-		begins, after, lasts int
-		sameHistory          string
-	}
 	const empty, restored, running = archive.Empty, archive.Restored, archive.Running
 	first := series{kind: empty, lasts: 10}
 	for name, c := range map[string]struct {
@@ -47,6 +48,8 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 		"a learner of an empty one": {
 			[]series{first, {kind: empty, begins: 20}, {kind: running, begins: 30, after: 5}}, "c1-0003 c1-0002 c1-0001"},
 		"rolled back": {[]series{first, {kind: running, begins: 20}}, "c1-0002 c1-0001"},
+		"rolled back, and then written to": {
+			[]series{first, {kind: archive.Diverged, begins: 20, after: 5}}, "c1-0002 c1-0001"},
 		"a drill beside the cluster": {
 			[]series{first, {kind: restored, begins: 5, lasts: 1}}, "c1-0001 c1-0002"},
 		"a drill that outlives it": {

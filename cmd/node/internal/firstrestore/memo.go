@@ -17,6 +17,8 @@ type memo struct {
 	// Successor lets the member claim an archive that records no owner, as those of version 0.4 do. It is set if an
 	// operator has restored this directory, or if the restored database had one of the new cluster's members.
 	Successor bool `json:"successor,omitempty"`
+	// ByHand is set in the first case, in which nothing tells a drill from the owner's successor.
+	ByHand bool `json:"by_hand,omitempty"`
 	// Superseded is the result of the last check. It stands while the archive cannot be read, or looks empty.
 	Superseded SupersededError `json:"superseded,omitempty"`
 }
@@ -55,5 +57,5 @@ func (b *Backup) NoteRestored() error {
 	if b.readMemo() != (memo{}) {
 		return nil
 	}
-	return b.writeMemo(config.DataDir(b.Config), memo{Successor: true})
+	return b.writeMemo(config.DataDir(b.Config), memo{Successor: true, ByHand: true})
 }

@@ -27,6 +27,9 @@ func (o Ownership) Claim(ctx context.Context, names []string) error {
 		}
 		changed := o.addMembers(owner)
 		switch {
+		case !owner.Recorded && len(names) > 0 && owner.ClaimOf(cluster) == nil && o.readMemo().ByHand:
+			owner.Clusters = append(owner.Clusters, archive.Claim{Cluster: cluster, Unproven: true})
+			return true, nil
 		case !archive.HasChainOf(names, cluster):
 			heads, err := a.Heads(ctx, names)
 			return owner.Succeed(cluster, heads) || changed, err

@@ -128,6 +128,21 @@ func TestOwnership_OfAnArchiveWithoutARecord(t *testing.T) {
 	must(t, errors.Join(backupOf(t, c).NoteRestored(), claim(t, c, restoredCluster)))
 }
 
+func TestOwnership_ARestoreByHandStopsNoUnrecordedOriginal(t *testing.T) {
+	c, drill := member(t), member(t)
+	drill.Archive = c.Archive
+	drill.Name = "drill"
+	h := fill(t, c)
+	must(t, backupOf(t, drill).NoteRestored())
+	must(t, errors.Join(claim(t, drill, restoredCluster), claim(t, drill, restoredCluster)))
+	addRestored(t, c, h, replay.BumpStep)
+	must(t, errors.Join(check(t, c, original), claim(t, c, original)))
+
+	_, err := archiveOf(t, c).Transfer(t.Context(), "c1")
+	must(t, err)
+	wantError(t, claim(t, drill, 0xd), "belongs to another cluster, c1,")
+}
+
 func TestOwnership_OfARestoreThatAnOlderVersionHasArchivedFirst(t *testing.T) {
 	c, twin, h := owned(t)
 	addRestored(t, c, h, replay.BumpStep)

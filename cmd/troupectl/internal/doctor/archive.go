@@ -53,6 +53,9 @@ func (j *judgement) continuousBackup(scraped []*member) {
 		if !s.Stale || !s.Restorable && slices.ContainsFunc(reports, hasOtherHistory) {
 			problem = "the latest moment of the continuous backup cannot be restored"
 		}
+		if slices.ContainsFunc(reports, isNotOwner) {
+			problem = "this cluster is not backed up: its --backup-url belongs to another"
+		}
 		fix := "Check that " + names(archiving) + " can write to --backup-url and keep up with the leader; " +
 			"the server log has the reason."
 		if len(s.Failing) > 0 {
@@ -75,6 +78,8 @@ func (j *judgement) continuousBackup(scraped []*member) {
 	}
 	j.unprunedChains(archiving)
 }
+
+func isNotOwner(m archivehealth.Member) bool { return m.Cause == archivehealth.Owner }
 
 func hasOtherHistory(m archivehealth.Member) bool { return m.Cause == archivehealth.Histories }
 
