@@ -135,14 +135,20 @@ func (g *Gateway) free() int64 {
 // watches leaves 43 MiB. A put of 1 MiB passes until 32 MiB are left, a fifth watch until 18, and a first call until 2,
 // even on the flood's own connection, because it is of another kind.
 //
-// A single response may exceed its share, and that memory must come from somewhere. So floods also leave the excess
-// free, up to half of the total.
+// A single response may exceed its share, and that memory must come from somewhere. An excess of half the total fits
+// into what floods leave anyway and the spare heap. They also leave the rest of it free, up to another half.
 func (g *Gateway) affords(held, free int64) bool {
 	if free >= held*headroomFactor {
 		return true
 	}
 	total := g.Limits.Bytes
-	return free >= total/4+min(held, total)/8+min(g.Excess(), total/2)
+	return free >= total/4+min(held, total)/8+g.displaced()
+}
+
+// displaced returns how much of Limits.Bytes the largest responses take from floods.
+func (g *Gateway) displaced() int64 {
+	half := g.Limits.Bytes / 2
+	return min(max(g.Excess()-half, 0), half)
 }
 
 // Excess returns by how much the largest responses exceed their share.

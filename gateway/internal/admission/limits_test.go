@@ -104,3 +104,16 @@ func TestLimits_AHugeResponseTakesItsMemoryFromFloods(t *testing.T) {
 		t.Errorf("a flood holds %d bytes, and leaves another client %d calls", flood, modest)
 	}
 }
+
+func TestLimits_OnlyAHugeResponseDisplacesCallsAndThenRisksItsEviction(t *testing.T) {
+	for excess, displaces := range map[int64]bool{30 * mib: false, 100 * mib: true} {
+		g := newGateway(Config{ClientBytes: 68 * mib})
+		woken := false
+		g.budget.wake = func() { woken = true }
+		g.budget.used[bulk].Store(g.budget.max[bulk] + excess)
+		held := fill(g.local, &g.Limits.Streams) * streamBytes
+		if (held < 45*mib) != displaces || woken != displaces || g.budget.overdrawn[bulk].Load() != displaces {
+			t.Errorf("an excess of %d bytes leaves %d to streams; the actor is woken: %t", excess, held, woken)
+		}
+	}
+}

@@ -135,6 +135,9 @@ func (g *Gateway) findRoom(enough func(free int64) bool) bool {
 	if enough(g.free()) {
 		return true
 	}
+	if g.displaced() > 0 && !g.budget.overdrawn[bulk].Swap(true) {
+		g.budget.wake() // a client that does not read such a response is evicted
+	}
 	g.endStalledUploads()
 	return enough(g.free())
 }
