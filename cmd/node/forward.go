@@ -25,7 +25,8 @@ const (
 
 func (t *Troupe) forwarder(calls int) *forward.Forwarder {
 	return forward.New(forward.Config{Status: t.Raft.Status, Membership: t.Membership, WhileLeader: t.Raft.WhileLeader,
-		Timeout: config.RequestTimeout(&t.cfg), CallsMax: calls, Calls: &t.forwarding, Log: t.log})
+		Detached: func() bool { return t.Serving.Detached() },
+		Timeout:  config.RequestTimeout(&t.cfg), CallsMax: calls, Calls: &t.forwarding, Log: t.log})
 }
 
 // leaderRaft is raft with promotions forwarded: only the leader knows whether a learner has caught up.

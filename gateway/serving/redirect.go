@@ -3,6 +3,7 @@ package serving
 import (
 	"context"
 	"strings"
+	"sync"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -62,6 +63,48 @@ func (s *State) IfRedirected(call context.Context, end context.CancelCauseFunc) 
 			end(cause)
 		}
 	}
+}
+
+// RedirectWhenBehind ends a call with ErrTryElsewhere once the member is behind and Redirects holds, until stop is
+// called. It keeps asking, because a member that only lags now may fill its disk or lose its files later.
+func (s *State) RedirectWhenBehind(call context.Context, end context.CancelCauseFunc) (stop func() bool) {
+	w := &behindWatch{state: s, call: call, end: end}
+	w.arm()
+	return w.stop
+}
+
+// behindWatch is the state of RedirectWhenBehind.
+type behindWatch struct {
+	state *State
+	call  context.Context
+	end   context.CancelCauseFunc
+
+	mu      sync.Mutex
+	disarm  func() bool
+	stopped bool
+}
+
+func (w *behindWatch) arm() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.stopped {
+		w.disarm = context.AfterFunc(w.state.KeepingUp(), w.ask)
+	}
+}
+
+func (w *behindWatch) ask() {
+	if w.state.Redirects(w.call) {
+		w.end(ErrTryElsewhere)
+		return
+	}
+	time.AfterFunc(w.state.cfg.ElectionTimeout, w.arm)
+}
+
+func (w *behindWatch) stop() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.stopped = true
+	return w.disarm()
 }
 
 // AwaitDisk holds a call that is not redirected while the WAL's disk is stalled, for at most the request timeout. Raft

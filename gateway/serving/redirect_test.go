@@ -97,3 +97,34 @@ func TestLinearize_FailsEarlyOnlyForAClientThatFollowsAndHasSomewhereToGo(t *tes
 		})
 	}
 }
+
+func TestRedirectWhenBehind_EndsAStreamThatItHadKeptOnceWaitingCannotHelp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := New(Config{Raft: troubledRaft{}, ElectionTimeout: time.Second})
+		watch, end := context.WithCancelCause(clientCall(t, "/etcdserverpb.Watch/Watch"))
+		defer s.RedirectWhenBehind(watch, end)()
+		for _, r := range []Readiness{{Ready: true, Behind: true}, {}, {Behind: true}, {Behind: true, Detached: true}} {
+			s.Publish(r)
+			time.Sleep(time.Minute)
+			if errors.Is(context.Cause(watch), ErrTryElsewhere) != r.Detached {
+				t.Errorf("%+v: %v", r, context.Cause(watch))
+			}
+		}
+	})
+}
+
+func TestAwaitReady_HoldsOtherClientsForEverOnlyIfNoMemberCanServe(t *testing.T) {
+	for elsewhere, want := range map[bool]time.Duration{true: connectTimeout, false: time.Minute} {
+		synctest.Test(t, func(t *testing.T) {
+			s := New(Config{Raft: troubledRaft{until: time.Now().Add(time.Hour)}, ElectionTimeout: time.Second,
+				OthersMayHaveQuorum: func() bool { return elsewhere }})
+			s.Publish(Readiness{Alone: true})
+			defer time.AfterFunc(time.Minute, s.SetReady).Stop()
+			began := time.Now()
+			err := s.AwaitReady(clientCall(t, "/etcdserverpb.KV/Put"), func() bool { return false })
+			if time.Since(began) != want || errors.Is(err, ErrTryElsewhere) != elsewhere {
+				t.Errorf("%v after %v, want an end after %v", err, time.Since(began), want)
+			}
+		})
+	}
+}

@@ -7,6 +7,10 @@ import (
 	"troupe/raftactor"
 )
 
+// connectTimeout is how long gRPC clients wait for a connection's first answer. etcd gives none before it has found a
+// quorum, so that is when their calls fail there.
+const connectTimeout = 20 * time.Second
+
 // Alone reports whether the member has failed to find a quorum and is not ready yet. It serves local calls only.
 func (s *State) Alone() bool { return s.published.Load().Alone && !s.Ready() }
 
@@ -14,7 +18,8 @@ func (s *State) Alone() bool { return s.published.Load().Alone && !s.Ready() }
 // that wait.
 //
 // A member that is alone lets a local call pass, and refuses redirected ones with ErrTryElsewhere. It does that after a
-// pause, so that a client without another member does not use up its retries while the cluster starts.
+// pause, so that a client without another member does not use up its retries while the cluster starts. Other
+// calls are refused after connectTimeout, if another member may serve them.
 func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 	if !s.Ready() {
 		if err := s.awaitReadyOrAlone(ctx, local); err != nil {
@@ -30,6 +35,7 @@ func (s *State) AwaitReady(ctx context.Context, local func() bool) error {
 func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error {
 	s.AwaitingReady.Add(1)
 	defer s.AwaitingReady.Add(-1)
+	began := time.Now()
 	var paused <-chan time.Time
 	for {
 		r := s.published.Load()
@@ -42,7 +48,7 @@ func (s *State) awaitReadyOrAlone(ctx context.Context, local func() bool) error 
 		select {
 		case <-r.replaced:
 		case <-paused:
-			if s.Redirects(ctx) {
+			if s.Redirects(ctx) || time.Since(began) >= connectTimeout && s.othersMayServe() {
 				return ErrTryElsewhere
 			}
 			paused = nil

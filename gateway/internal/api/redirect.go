@@ -11,9 +11,9 @@ import (
 
 // This file applies serving.State.Redirects to streams and connections.
 
-// endWhenBehind ends a call with ErrTryElsewhere if it is redirected when the member falls behind.
+// endWhenBehind ends a call with ErrTryElsewhere if it is redirected while the member is behind.
 func (s *Server) endWhenBehind(call context.Context, end context.CancelCauseFunc) (stop func() bool) {
-	return s.cfg.State.EndWhenBehind(s.cfg.State.IfRedirected(call, end))
+	return s.cfg.State.RedirectWhenBehind(call, end)
 }
 
 // moveRenewals ends a keepalive stream in time for its client to renew elsewhere. A client that may not reopen the

@@ -22,12 +22,14 @@ const (
 	warningPeriod = 5 * time.Second
 )
 
-// Config configures a Forwarder. All fields but Log are required.
+// Config configures a Forwarder. All fields but Detached and Log are required.
 type Config struct {
 	Status     func() *proto.RaftStatus
 	Membership func() *proto.Membership
 	// WhileLeader is raftactor.Client.WhileLeader.
 	WhileLeader func(context.Context, proto.MemberID) (context.Context, context.CancelFunc)
+	// Detached reports that the member has left raft, so that Status no longer follows the leader.
+	Detached func() bool
 	// Timeout limits a call with all its attempts.
 	Timeout time.Duration
 	// CallsMax is how many calls run at a time. Others wait in order, within Timeout.
@@ -52,6 +54,8 @@ type Forwarder struct {
 	slots chan struct{}
 	// firstURL is the position of the peer URL that answered last, so that an unreachable one does not delay every call.
 	firstURL atomic.Int64
+	// guess is the position of the member that answered a detached one last.
+	guess atomic.Int64
 	// warnings is separate from the logger, whose own sampler implements the log level.
 	warnings zerolog.BurstSampler
 }
@@ -100,10 +104,14 @@ func (f *Forwarder) attempt(ctx context.Context, call Call) (done bool, err erro
 	status := f.cfg.Status()
 	sameLeader, cancel := f.cfg.WhileLeader(ctx, status.Leader)
 	defer cancel()
-	if status.IsLeader() {
+	switch {
+	case f.cfg.Detached != nil && f.cfg.Detached():
+		err = f.askEach(ctx, status.Member, call)
+		done = err == nil
+	case status.IsLeader():
 		err = call.Local(ctx)
 		done = !errors.Is(err, call.NotLeader)
-	} else {
+	default:
 		err = f.remote(sameLeader, status.Leader, call)
 		done = err == nil
 	}
@@ -111,6 +119,26 @@ func (f *Forwarder) attempt(ctx context.Context, call Call) (done bool, err erro
 		_ = actors.Pause(sameLeader, retryPause)
 	}
 	return done, err
+}
+
+// askEach tries the other members until one answers, which only the leader does. Each gets its part of the timeout.
+func (f *Forwarder) askEach(ctx context.Context, self proto.MemberID, call Call) error {
+	members := f.cfg.Membership().Members
+	first := int(f.guess.Load())
+	for i := range members {
+		at := (first + i) % len(members)
+		if members[at].ID == self {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, f.cfg.Timeout/time.Duration(len(members)))
+		err := f.remote(limited, members[at].ID, call)
+		cancel()
+		if err == nil {
+			f.guess.Store(int64(at))
+			return nil
+		}
+	}
+	return raftactor.ErrNoLeader
 }
 
 func (f *Forwarder) remote(ctx context.Context, leader proto.MemberID, call Call) error {

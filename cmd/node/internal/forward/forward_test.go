@@ -165,3 +165,15 @@ func TestDo_WarnsOncePerPeriodUnlessTheLoggerIsSilenced(t *testing.T) {
 		})
 	}
 }
+
+func TestDo_ADetachedMemberSearchesForTheLeaderOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, _ := newForwarder(4)
+		f.cfg.Detached = func() bool { return true }
+		var attempts []string
+		err := errors.Join(f.Do(t.Context(), recorded(&attempts)), f.Do(t.Context(), recorded(&attempts)))
+		if got := strings.Join(attempts, " "); err != nil || got != "frozen down up up" {
+			t.Errorf("%s: %v", got, err)
+		}
+	})
+}
