@@ -40,7 +40,7 @@ func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.D
 		return nil
 	}
 	members, keys, found := v2StoreAtStart(d, snapDir, r.Start)
-	keys = v2KeysAfter(keys, r)
+	keys = v2KeysAfter(keys, r, takenOverAt(r, db.Index))
 	if len(keys) > 0 {
 		return V2KeysError(keys)
 	}
@@ -119,8 +119,29 @@ func v2StoreAtStart(d disk.Disk, snapDir string, start wal.SnapshotRecord) (m *p
 	return m, keys, err == nil && len(m.Members) > 0
 }
 
-// v2KeysAfter returns the sorted keys that may exist after the WAL's entries.
-func v2KeysAfter(keys []string, r *wal.Recovered) []string {
+// takenOverAt returns the applied entry with which the member last announced its start, if it ran troupe then. etcd 3.5
+// announces itself with a v2 request.
+func takenOverAt(r *wal.Recovered, applied proto.Index) *raftpb.Entry {
+	for _, e := range slices.Backward(r.Entries) {
+		if e.GetType() != raftpb.EntryNormal || e.GetIndex() > uint64(applied) || len(e.GetData()) == 0 {
+			continue
+		}
+		request, _ := logentry.DecodeCommitted(e.GetData()) // what does not decode announces nobody
+		set := request.GetClusterMemberAttrSet()
+		if set == nil || set.GetMember_ID() != uint64(r.Meta.Member) {
+			continue
+		}
+		if _, isV2 := v2request.Decode(e.GetData()); isV2 {
+			return nil
+		}
+		return e
+	}
+	return nil
+}
+
+// v2KeysAfter returns the sorted keys that may exist after the WAL's entries. Those from before the entry takenOver
+// do not count: troupe has accepted them, perhaps by the laxer rule of version 0.4, and must start again.
+func v2KeysAfter(keys []string, r *wal.Recovered, takenOver *raftpb.Entry) []string {
 	live := v2request.Keys{}
 	for _, key := range keys {
 		live[key] = true
@@ -131,6 +152,9 @@ func v2KeysAfter(keys []string, r *wal.Recovered) []string {
 		}
 	}
 	for _, e := range r.Entries {
+		if e == takenOver {
+			clear(live)
+		}
 		if change, ok := v2request.ChangeOf(e); ok {
 			live.Apply(change)
 		}

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/membershippb"
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
 
@@ -77,6 +79,28 @@ func TestCheckOldEtcd_FindsV2KeysInOmittedEntries(t *testing.T) {
 		test.log.OmittedV2 = []v2request.Change{put}
 		if err := CheckOldEtcd(disktest.New(1), "/snap", &test.log, db); !errors.Is(err, test.want) {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestCheckOldEtcd_AcceptsWhatTroupeHasServed(t *testing.T) {
+	troupe, err := pb.Marshal(&etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{ID: 9},
+		ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{Member_ID: 1,
+			MemberAttributes: &membershippb.Attributes{}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A v2 key, a start of troupe, and a start of etcd 3.5. Three entries are applied.
+	entries := map[rune][]byte{'k': []byte("\x08\x07\x12\x03PUT\x1a\x04/1/a"), 't': troupe,
+		'e': []byte("\x08\x08\x12\x03PUT\x1a\x17/0/members/1/attributes\x22\x02{}")}
+	db := membership.DatabaseState{Index: 3, Membership: &proto.Membership{ClusterVersion: "3.5.0"}}
+	for log, want := range map[string]error{"ekt": nil, "etk": errV2Keys, "kte": errV2Keys, "ekkt": errV2Keys} {
+		r := &wal.Recovered{Meta: wal.LogMeta{Member: 1}}
+		for i, kind := range log {
+			r.Entries = append(r.Entries, &raftpb.Entry{Index: new(uint64(i + 1)), Data: entries[kind]})
+		}
+		if err := CheckOldEtcd(disktest.New(1), "/snap", r, db); !errors.Is(err, want) {
+			t.Errorf("%s: %v", log, err)
 		}
 	}
 }
