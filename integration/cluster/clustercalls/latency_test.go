@@ -31,6 +31,7 @@ func TestLease_ThousandsOfRenewalsOnOneStreamAtALongRoundTrip(t *testing.T) {
 		clustertest.Retry(t, fmt.Sprint("renewals at ", m), func(context.Context) error {
 			ctx, cancel := context.WithCancel(within(t))
 			defer cancel()
+			began := time.Now()
 			stream, err := m.API.LeaseKeepAlive(ctx)
 			if err != nil {
 				return err
@@ -46,7 +47,8 @@ func TestLease_ThousandsOfRenewalsOnOneStreamAtALongRoundTrip(t *testing.T) {
 				if err != nil {
 					return err
 				}
-				if r.GetID() != id || r.GetTTL() != ttls[id] {
+				deducted := ttls[id] - r.GetTTL() // the seconds for which the response has waited for earlier ones
+				if r.GetID() != id || deducted < 0 || deducted > int64(time.Since(began)/time.Second)+1 {
 					t.Fatalf("response %d is %v, want lease %d with TTL %d", i, r, id, ttls[id])
 				}
 			}
