@@ -32,9 +32,9 @@ func TestEvents_ReadingAKeyThatChangesAllTheTimeIsProportional(t *testing.T) {
 			if keys == 1 {
 				all = schema.NewKeyRange([]byte("k0"), nil)
 			}
-			entries, few := v.fewEntries(all)
-			if !few || len(entries) != keys {
-				t.Fatalf("%d entries, few: %v", len(entries), few)
+			var entries []*keyEntry
+			for i := range keys {
+				entries = append(entries, v.entry(fmt.Appendf(nil, "k%d", i)))
 			}
 			next, calls := proto.Revision(1), 0
 			want := proto.Version{Main: 2}

@@ -52,12 +52,13 @@ const (
 	// versionsPerKey is how many versions a compaction drops from an entry in the time that replacing the entry takes.
 	versionsPerKey = 32
 
-	// eventKeysByIndex is how many keys a range may have for its history to be read key by key through the index; above
-	// it the log of changes is scanned, whose cost does not depend on the number of keys.
-	eventKeysByIndex = 1024
-	// eventChangesMax is how many changes one call then looks at, or those of one revision if they are more.
+	// eventKeysFirstTurn is how many keys a search for events walks in the index before it first tries the log.
+	eventKeysFirstTurn = 1024
+	// eventKeysPerChange is how many keys it walks in the time that skipping one change of the log takes.
+	eventKeysPerChange = 4
+	// eventChangesMax is how many changes one call takes from the index, or those of one revision if they are more.
 	eventChangesMax = 4096
-	// eventScanMax is how many changes one call looks at when it scans the log, so that a watcher far behind on a quiet
+	// eventScanMax is how many changes one call skips when it scans the log, so that a watcher far behind on a quiet
 	// range holds its file handle for some tens of milliseconds at a time.
 	eventScanMax = 1 << 16
 )

@@ -220,7 +220,7 @@ func checkEvents(rt *rapid.T, r *rig, n *storetest.Naive) {
 	for next := proto.Revision(from); next <= proto.Revision(n.Revision); {
 		var piece []proto.Event
 		if scan {
-			c := collector{view: v, keys: schema.NewKeyRange(key, end), through: v.revision, bytes: size}
+			c := collector{view: v, keys: schema.NewKeyRange(key, end), through: v.revision, bytes: size, skippedMax: size}
 			c.scan(next)
 			piece, next = c.events, max(c.next, 0)
 			if next == 0 {

@@ -96,12 +96,7 @@ func (v *View) Events(
 		return nil, from, nil
 	}
 	c := collector{view: v, keys: r, through: through, bytes: bytes}
-	if entries, few := v.fewEntries(r); few {
-		c.through = changesThrough(entries, from, through)
-		c.addChanges(changesByIndex(entries, from, c.through))
-	} else {
-		c.scan(from)
-	}
+	c.search(from)
 	if c.err != nil {
 		return nil, from, c.err
 	}
@@ -116,18 +111,6 @@ type keyChange struct {
 	version proto.Version
 	entry   *keyEntry
 	kind    versionKind
-}
-
-// fewEntries gives the entries of the range when they are few; few is false when they are many.
-func (v *View) fewEntries(r schema.KeyRange) (entries []*keyEntry, few bool) {
-	few = true
-	var copier entryCopier
-	v.visit(r, func(e *keyEntry) bool {
-		few = len(entries) < eventKeysByIndex
-		entries = append(entries, copier.keep(e))
-		return few
-	})
-	return entries, few
 }
 
 // changesThrough gives the revision, at least from, up to which the entries have about as many changes as one call may
@@ -171,11 +154,13 @@ type collector struct {
 	keys    schema.KeyRange
 	through proto.Revision
 	bytes   int
+	// skippedMax ends a scan at the next revision.
+	skippedMax int
 
 	events  []proto.Event
 	size    int
-	scanned int            // changes looked at, in range or not
-	last    proto.Revision // of the last one
+	skipped int            // changes outside the range that a scan has looked at
+	last    proto.Revision // of the last change that it has looked at
 	next    proto.Revision // not 0: a bound was reached, go on here
 	err     error
 }
@@ -239,13 +224,14 @@ func (c *collector) scan(from proto.Revision) {
 
 // take adds a stored change if its key is in the range; borrowed says that the bytes belong to the file.
 func (c *collector) take(v proto.Version, tombstone bool, record []byte, borrowed bool) bool {
-	if c.scanned++; c.scanned > eventScanMax && v.Main > c.last {
+	if c.skipped >= c.skippedMax && v.Main > c.last {
 		c.next = v.Main
 		return false
 	}
 	c.last = v.Main
 	key := schema.KeyOfRecord(record)
 	if !c.keys.Contains(key) {
+		c.skipped++
 		return v.Main <= c.through
 	}
 	if c.full(v) {
