@@ -7,6 +7,7 @@ import (
 
 	"troupe/integration/bench/internal/faults"
 	"troupe/integration/bench/internal/floods"
+	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/largedb"
 	"troupe/integration/bench/internal/report"
@@ -22,7 +23,8 @@ func combinable() []runner.Scenario { return slices.Concat(stress.Scenarios(), w
 
 // standalone lists the scenarios that run alone and take no flags of their own.
 func standalone() []runner.Scenario {
-	return append(security.AuthScenarios(), largedb.SnapshotScenario(), security.IdleTLSScenario(),
+	groups := slices.Concat(security.AuthScenarios(), growth.Scenarios())
+	return append(groups, largedb.SnapshotScenario(), security.IdleTLSScenario(),
 		faults.FailoverScenario(), largedb.ScaleScenario(), largedb.UncachedScenario(), faults.SlowDiskScenario())
 }
 
@@ -39,6 +41,8 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 		return workloads.Scenarios(), nil
 	case security.AuthName:
 		return security.AuthScenarios(), nil
+	case growth.Name:
+		return growth.Scenarios(), nil
 	case floods.Name:
 		return floods.Choose(o.Options)
 	case kubernetes.SmallName, kubernetes.LargeName:
@@ -84,6 +88,7 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		workloads.Name, security.AuthName, speed.BackupName, floods.Name, kubernetes.SmallName, kubernetes.LargeName,
+		growth.Name,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

@@ -1,0 +1,82 @@
+// Package growth grows one thing at a time tenfold, to find costs that grow faster than their work.
+package growth
+
+import (
+	"fmt"
+
+	"troupe/integration/bench/internal/report"
+	"troupe/integration/bench/internal/runner"
+)
+
+// Name selects all scenarios of this package.
+const Name = "growth"
+
+const factor = 10
+
+// step does work that is proportional to n, with names that no other n uses.
+type step func(t *runner.Trial, n int) error
+
+// dimension is one thing that grows.
+type dimension struct {
+	name, title string
+	small       int
+	// prepare is not measured, and may be nil.
+	prepare, work step
+}
+
+// Scenarios returns one scenario for each thing that grows.
+func Scenarios() []runner.Scenario {
+	var scenarios []runner.Scenario
+	for _, d := range []dimension{
+		{"keys", "keys are written, listed and deleted", 30_000, nil, cycleKeys},
+		{"versions", "versions of 100 keys are written and compacted", 30_000, nil, cycleVersions},
+		{"ranges", "watches of 1,100 quiet keys each resume", 30, fillRanges, resumeRanges},
+		{"watchers", "watches of different prefixes get an event", 3000, nil, notifyWatchers},
+		{"leases", "leases are granted, get a key and are revoked", 3000, nil, cycleLeases},
+		{"users", "users are added, with a role and a permission", 100, nil, addUsers},
+		{"values", "kB in each of 200 values that are written and read", 100, nil, cycleValues},
+	} {
+		scenarios = append(scenarios, runner.Scenario{
+			Name: "grow-" + d.name, Title: fmt.Sprint(d.small, " ", d.title), Play: d.play,
+			Headlines: []string{"small", "large"},
+			Figures: []report.Figure{
+				{Key: "small", Title: "CPU seconds", Digits: 2},
+				{Key: "large", Title: "with ten times as many", Digits: 2},
+			},
+		})
+	}
+	return scenarios
+}
+
+func (d dimension) play(t *runner.Trial) error {
+	n := t.Count(d.small, 2)
+	if err := d.measure(t, "small", n); err != nil {
+		return err
+	}
+	return d.measure(t, "large", factor*n)
+}
+
+func (d dimension) measure(t *runner.Trial, figure string, n int) error {
+	if d.prepare != nil {
+		if err := d.prepare(t, n); err != nil {
+			return err
+		}
+		if err := t.Sleep(runner.SettleTime); err != nil {
+			return err
+		}
+	}
+	defer t.Profile(figure)()
+	used := t.StartCPU()
+	if err := d.work(t, n); err != nil {
+		return err
+	}
+	if err := t.Sleep(runner.WorkBehind); err != nil {
+		return err
+	}
+	cpu, err := used()
+	t.Set(figure, cpu.Seconds())
+	return err
+}
+
+// nameOf returns the name of item i in the step of size n. Names sort as their numbers do.
+func nameOf(n, i int) string { return fmt.Sprintf("/%d/%08d", n, i) }
