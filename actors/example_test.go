@@ -16,18 +16,26 @@ import (
 
 // The protocol: everything that the actor can be told. It uploads lines in batches, one upload at a time.
 type (
-	message  interface{}
+	message  interface{ isMessage() }
 	line     string              // from clients
 	flushDue struct{}            // its own timer
 	uploaded struct{ err error } // the end of its job
 )
 
+// Only these types are messages, so the compiler refuses any other.
+func (line) isMessage()     {}
+func (flushDue) isMessage() {}
+func (uploaded) isMessage() {}
+
 // The effects: everything that the core can ask for.
 type (
-	effect interface{}
+	effect interface{ isEffect() }
 	arm    struct{ After time.Duration }
 	upload struct{ Lines []line }
 )
+
+func (arm) isEffect()    {}
+func (upload) isEffect() {}
 
 // core makes the decisions. It has no clock, I/O or goroutine, so a transcript can drive it.
 type core struct {
@@ -37,17 +45,20 @@ type core struct {
 func (c *core) step(m message) []effect {
 	switch m := m.(type) {
 	case line:
-		if c.waiting = append(c.waiting, m); len(c.waiting) > 1 || c.uploading != nil {
+		c.waiting = append(c.waiting, m)
+		if len(c.waiting) > 1 || c.uploading != nil {
 			return nil
 		}
 	case flushDue:
-		c.waiting, c.uploading = nil, c.waiting
+		c.uploading = c.waiting
+		c.waiting = nil
 		return []effect{upload{c.uploading}}
 	case uploaded:
 		if m.err != nil {
 			c.waiting = append(c.uploading, c.waiting...)
 		}
-		if c.uploading = nil; len(c.waiting) == 0 {
+		c.uploading = nil
+		if len(c.waiting) == 0 {
 			return nil
 		}
 	}
@@ -82,7 +93,8 @@ func (s *shell) Handle(self actors.Self[message], batch []message) {
 // simulators; without those two fields it runs on goroutines, in real time. testdata/example.txt is a transcript of the
 // same core.
 func Example() {
-	steps, clock := actorstest.NewStepper(1), actorstest.NewManualClock()
+	steps := actorstest.NewStepper(1)
+	clock := actorstest.NewManualClock()
 	sys := actors.NewSystem(actors.Config{Dispatcher: steps, Clock: clock})
 	store := func(_ context.Context, lines []line) error {
 		fmt.Println("uploading", lines)

@@ -150,7 +150,7 @@ func (m pagesMember) WatchStreams(ctx context.Context, streamsMax, watchesMax in
 	if watch, ok := m.s.cfg.Watch.(watchInspector); ok {
 		return watch.Inspect(ctx, streamsMax, watchesMax)
 	}
-	return nil, errors.New("the watch room of this member does not describe its streams")
+	return nil, errors.New("this member cannot list its watch streams")
 }
 
 func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {

@@ -38,7 +38,7 @@ func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
 		{"the store", func() error { return t.spawnStore(f, notify, seams) }},
 		{"the watch hub", func() error { return t.spawnWatch(seams) }},
 		{"the auth actor", t.spawnAuth},
-		{"the lease room", func() error { return t.spawnLeases(seams) }},
+		{"the lease actor", func() error { return t.spawnLeases(seams) }},
 		{"raft", func() error { return t.spawnRaft(f, seams) }},
 		{"the caretaker", t.spawnCaretaker},
 		{"the versions actor", func() error { return t.spawnVersions(peerVersion) }},

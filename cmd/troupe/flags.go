@@ -155,14 +155,17 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 			"compactions. 0 never does.")
 	fs.UintVar(&c.BootstrapDefragMegabytes, "bootstrap-defrag-threshold-megabytes", c.BootstrapDefragMegabytes,
 		"Defragment at start if that gives back at least so many MiB; 0 never does.")
-	fs.DurationVar(&c.BatchInterval, "backend-batch-interval", 0, "How long the file may lag (0 means 500ms).")
-	fs.IntVar(&c.BatchLimit, "backend-batch-limit", 0, "For how many writes the file may lag (0 means 10000).")
+	fs.DurationVar(&c.BatchInterval, "backend-batch-interval", 0,
+		"Longest time between commits to the database; writes are durable in the WAL meanwhile (0 means 500ms).")
+	fs.IntVar(&c.BatchLimit, "backend-batch-limit", 0,
+		"Most writes between commits to the database (0 means 10000).")
 	fs.StringVar(&c.FreelistType, "backend-bbolt-freelist-type", c.FreelistType,
 		"How free pages of the database file are kept in memory: map or array.")
 	fs.BoolVar(&c.MemoryLock, "memory-mlock", c.MemoryLock, "Keep the database file's pages in RAM.")
 	fs.IntVar(&c.CompactionBatchLimit, "compaction-batch-limit", 0,
 		"Revisions deleted in one step of a compaction (0 means 1000).")
-	fs.DurationVar(&c.CompactionSleep, "compaction-sleep-interval", 0, "Pause between two steps (0 means 10ms).")
+	fs.DurationVar(&c.CompactionSleep, "compaction-sleep-interval", 0,
+		"Pause between two steps of a compaction (0 means 10ms).")
 }
 
 func limitFlags(fs *flag.FlagSet, o *options) {
@@ -186,7 +189,7 @@ func monitoringFlags(fs *flag.FlagSet, o *options) {
 	fs.StringVar(&o.metrics, "metrics", o.metrics, "\"basic\", or \"extensive\" for latency histograms of every RPC.")
 	fs.BoolVar(&c.EnablePprof, "enable-pprof", c.EnablePprof, "Serve /debug/pprof where the debug pages are.")
 	fs.DurationVar(&c.WarningUnaryDuration, "warning-unary-request-duration", c.WarningUnaryDuration,
-		"Age from which a unary request is explained in the log.")
+		"Log a warning for each unary request that takes longer than this.")
 	fs.DurationVar(&c.WarningApplyDuration, "warning-apply-duration", c.WarningApplyDuration,
 		"Age from which a slow apply is logged.")
 }

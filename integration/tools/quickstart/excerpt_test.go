@@ -9,7 +9,7 @@ import (
 func TestReadmeQuotesARealActor(t *testing.T) {
 	readme, err := os.ReadFile("../../../README.md")
 	must(t, err)
-	source, err := os.ReadFile("../../../cmd/internal/backup/snapshotactor/actor.go")
+	source, err := os.ReadFile("../../../leaseactor/protocol.go")
 	must(t, err)
 	_, excerpt, _ := strings.Cut(string(readme), "```go\n")
 	excerpt, _, _ = strings.Cut(excerpt, "```")
