@@ -192,6 +192,9 @@ func TestEtcdctl_DefragBesideTheWork(t *testing.T) {
 		t.Errorf("etcdctl defrag says %q", out)
 	}
 	b.stop(t)
+	if _, err := c.Revoke(harness.Context(t, time.Minute), b.lease); err != nil { // or it may expire between the hashes
+		t.Fatal(err)
+	}
 	want := s.Hashes(t)
 	s.Kill(t)
 	s.Start(t)
