@@ -52,7 +52,7 @@ func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err
 		}
 	})
 	t.Member, err = member.Search(t.System, member.Config{Formation: f, Election: c.Election,
-		RequestTimeout: config.RequestTimeout(c), Log: t.log, Metrics: t.Registry})
+		RequestTimeout: config.RequestTimeout(c), Log: t.log, Metrics: t.Registry, Waiting: seams.Waiting})
 	if err != nil {
 		return bootstrap.Plan{}, err
 	}

@@ -36,7 +36,7 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 		Duties: slices.Concat(t.hashChecks(), t.historyChecks(), t.pathChecks()), Entered: t.entered,
 		Heartbeat: c.Heartbeat, Election: c.Election, RequestTimeout: config.RequestTimeout(c),
 		HideLearner: config.AwaitsPromotion(c.Learner), Version: CompatibleVersion, ExplainNoLeader: t.explainNoLeader,
-		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry,
+		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry, Waiting: seams.Waiting,
 	}
 	if c.InitialClusterState == config.StateAuto {
 		cfg.Formation = t.admitting(seams)

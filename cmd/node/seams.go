@@ -27,6 +27,8 @@ type Seams struct {
 	BeforeExit func()
 	// Ready is called once, exactly when client requests are served.
 	Ready func()
+	// Waiting, if set, is told from time to time why the member is not ready yet. It must not block.
+	Waiting func(reason string)
 	// SharedProcess leaves the garbage collector, the memory limit and the timer slack to the host program.
 	SharedProcess bool
 

@@ -60,6 +60,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		printVersion(stdout)
 		return exitOK
 	}
+	warnOfPurge(o, "/")
 	sink, err := newLogSink(&o.log)
 	if err != nil {
 		return refuse(o, err, stderr)
@@ -85,7 +86,7 @@ func refuse(o *options, err error, stderr io.Writer) int {
 	for _, w := range o.warnings {
 		fmt.Fprintln(stderr, "troupe: warning: "+printable.String(w))
 	}
-	for line := range strings.SplitSeq(err.Error(), "\n") {
+	for line := range strings.SplitSeq(findSystemd().explain(err).Error(), "\n") {
 		fmt.Fprintln(stderr, "troupe: "+printable.String(line))
 	}
 	if o.failureLevel(err) == zerolog.FatalLevel {
@@ -110,7 +111,7 @@ func (o *options) failureLevel(err error) zerolog.Level {
 }
 
 func (o *options) logFailure(log zerolog.Logger, err error) {
-	log.WithLevel(o.failureLevel(err)).Err(err).Msg("troupe stops")
+	log.WithLevel(o.failureLevel(err)).Err(findSystemd().explain(err)).Msg("troupe stops")
 }
 
 // untilSignal returns a context that ends on SIGTERM or SIGINT.
@@ -126,19 +127,23 @@ func untilSignal() (context.Context, context.CancelFunc) {
 func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	ctx, stop := untilSignal()
 	defer stop()
+	manager := findSystemd()
+	// Beside the start, because the backups may be on a mount that hangs.
+	go manager.checkBackupDirs(o, func(err error) { log.Warn().Err(err).Msg("backups cannot be written") })
 	seams := node.Seams{
 		Log:        log,
 		LogLevel:   level,
 		LogDropped: sink.Dropped,
 		BeforeExit: sink.close,
+		Waiting:    manager.showWaiting,
 		Ready: func() {
 			// An error only says that nobody supervises us through the socket.
-			_, _ = daemon.SdNotify(false, daemon.SdNotifyReady)
+			_, _ = daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS=")
 		},
 	}
 	if err := node.Run(ctx, o.node, seams); err != nil {
 		o.logFailure(log, err)
-		return exitFailure
+		return manager.exitStatus(err)
 	}
 	if ctx.Err() == nil {
 		// Only a removed member stops cleanly without a signal. It may never have been ready, and systemd restarts a

@@ -34,6 +34,8 @@ type Config struct {
 	Formation *Formation
 	// Entered is told each new state, in the actor's turn. It may be nil.
 	Entered func(State)
+	// Waiting, if set, gets each logged reason why the member does not serve yet. It must not block.
+	Waiting func(reason string)
 
 	Heartbeat, Election, RequestTimeout time.Duration
 	// HideLearner makes the member unhealthy while it is a learner.

@@ -23,6 +23,12 @@ const (
 	noteDetached
 )
 
+func (a *actor) reportWaiting(reason string) {
+	if a.cfg.Waiting != nil {
+		a.cfg.Waiting(reason)
+	}
+}
+
 // log writes the line of a note.
 func (a *actor) log(n note) {
 	const behind = "this member cannot keep up with the cluster; reporting NOT_SERVING and sending clients to " +
@@ -31,10 +37,13 @@ func (a *actor) log(n note) {
 	switch n.kind {
 	case noteUnpublished:
 		line := log.Warn().Err(n.err)
+		reason := n.err.Error()
 		if raft.Leader == 0 && a.cfg.ExplainNoLeader != nil {
-			line = line.Str("hint", a.cfg.ExplainNoLeader())
+			reason = a.cfg.ExplainNoLeader()
+			line = line.Str("hint", reason)
 		}
 		line.Msg("could not publish this member to the cluster yet, trying again")
+		a.reportWaiting("this member waits for its cluster: " + reason)
 	case noteAlone:
 		log.Warn().Msg("found no quorum; serving serializable reads, status and snapshots from local data, " +
 			"which may be stale")
@@ -63,6 +72,7 @@ func (a *actor) log(n note) {
 			text = "this member waits for its repair"
 		}
 		log.Info().Stringer("state", a.core.state).Str("status", n.err.Error()).Msg(text)
+		a.reportWaiting(text + ": " + n.err.Error())
 	case noteDetached:
 		log.Error().Err(n.err).Str("data-dir", a.cfg.DataDir).Msg(serving.DetachedAdvice)
 	case noteLearning:

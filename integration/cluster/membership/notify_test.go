@@ -34,6 +34,9 @@ func TestRemovedWhileDown_NotifiesSystemd(t *testing.T) {
 	}
 	buffer := make([]byte, 4096)
 	n, err := conn.Read(buffer)
+	for err == nil && strings.HasPrefix(string(buffer[:n]), "STATUS=") { // the start is slow
+		n, err = conn.Read(buffer)
+	}
 	if err != nil {
 		t.Fatalf("no notification: %v", err)
 	}

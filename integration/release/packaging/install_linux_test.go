@@ -73,11 +73,13 @@ func serve(t *testing.T, members ...command) (stop func()) {
 		processes = append(processes, cmd)
 	}
 	must(t, socket.SetReadDeadline(time.Now().Add(timeout)))
-	for range members {
+	for ready := 0; ready < len(members); {
 		message := make([]byte, 256)
 		n, _, err := socket.ReadFrom(message)
 		must(t, err)
-		contains(t, string(message[:n]), "READY=1")
+		if strings.HasPrefix(string(message[:n]), "READY=1") {
+			ready++
+		}
 	}
 	return stop
 }

@@ -151,6 +151,9 @@ func TestDaemon_NotifiesSystemdWhenItServes(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, err := conn.Read(buffer)
+	for err == nil && strings.HasPrefix(string(buffer[:n]), "STATUS=") { // the start is slow
+		n, err = conn.Read(buffer)
+	}
 	if err != nil {
 		t.Fatalf("no notification: %v; log:\n%s", err, s.Log().Tail(10))
 	}
