@@ -27,6 +27,7 @@ import (
 )
 
 func main() {
+	limitMemory()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	root := &cobra.Command{
@@ -42,6 +43,7 @@ func main() {
 	root.AddCommand(snapshot.Command(e), archivecmd.Command(e), data.Command(e))
 	root.AddCommand(doctor.Command(e), top.Command(e))
 	root.AddCommand(maintenance.Compact(e), maintenance.Defrag(e), maintenance.Alarm(e), maintenance.MoveLeader(e))
+	root.AddCommand(sleepCommand())
 	root.AddCommand(elsewhere.Commands()...)
 	root.AddCommand(&cobra.Command{
 		Use: "version", Short: "Print troupectl's version", Args: cli.Args(0, 0),

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"net/http"
 	"slices"
 	"strings"
@@ -100,6 +101,8 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	case f.Silent && notServing(caller, client):
 		f.text = "it is running, but serves nothing until it has found a quorum; start a majority of the members, " +
 			"or read in its log why it cannot reach them"
+	case f.Silent && e.lookupFails(caller, net.DefaultResolver, endpoint):
+		f.text = "its host name could not be resolved in time; check the DNS, the member itself may be healthy"
 	case f.Silent:
 		f.text = "no answer; the member is starting, stalled or behind a firewall (--dial-timeout waits longer)"
 	default:

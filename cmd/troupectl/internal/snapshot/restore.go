@@ -1,9 +1,12 @@
 package snapshot
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -19,16 +22,17 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 		Long: "Creates the data directory of one member of a new cluster. Run it for every member with the same file,\n" +
 			"--initial-cluster, --initial-cluster-token and --bump-revision. The flags are those of etcdutl.\n" +
 			"If FILE is the member/snap/db of a stopped member, the writes that only its WAL holds are applied too.\n" +
+			"If FILE is -, the backup is read from standard input.\n" +
 			"For a development cluster, use `troupe dev --restore FILE`.",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := o.Check(); err != nil {
 				return err
 			}
 			bar := cli.NewProgressBar(e.Err)
-			r, err := snapshotfile.Restore(cmd.Context(), args[0], o.RestoreOptions, bar.Phase("Restoring"))
+			r, err := restore(cmd.Context(), e, args[0], o.RestoreOptions, bar.Phase("Restoring"))
 			bar.Clear()
 			if err != nil {
-				return fmt.Errorf("%s was not restored: %w", args[0], withHint(err))
+				return fmt.Errorf("%s was not restored: %w", args[0], err)
 			}
 			if r.SourceWAL != nil && r.SourceWAL.Warning != "" {
 				fmt.Fprintln(e.Err, "Warning:", cli.Text(r.SourceWAL.Warning))
@@ -50,6 +54,21 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 	f.StringVar((*string)(&o.WALEntries), "wal-entries", string(snapshotfile.WALAuto),
 		"For a member's db file: the WAL entries to apply (auto, all, committed or none)")
 	return cmd
+}
+
+func restore(ctx context.Context, e *cli.Env, path string, o snapshotfile.RestoreOptions,
+	progress snapshotfile.Progress) (snapshotfile.Restored, error) {
+	if path == "-" {
+		if input, ok := e.In.(*os.File); ok && cli.IsTerminal(input) {
+			return snapshotfile.Restored{}, errors.New("standard input is a terminal: redirect it from a backup")
+		}
+		return snapshotfile.RestoreStream(ctx, e.In, o, progress)
+	}
+	r, err := snapshotfile.Restore(ctx, path, o, progress)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok && failed.Path == path && errors.Is(err, fs.ErrPermission) {
+		return r, fmt.Errorf("%w (to restore another user's backup, pipe it from `sudo cat`, and give - as FILE)", err)
+	}
+	return r, withHint(err)
 }
 
 // RestoreFlags describe the member that a restore creates.

@@ -32,10 +32,14 @@ func saveCommand(e *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "save FILE", Short: "Download and verify a backup", Args: cli.Args(1, 1),
 		Long: "Downloads a backup from the first endpoint that has a quorum. A single endpoint is used even without one.\n" +
-			"FILE is replaced only by a complete, verified backup. --command-timeout limits the download only if set.",
+			"FILE is replaced only by a complete, verified backup. --command-timeout limits the download only if set.\n" +
+			"If FILE is -, the backup goes to standard output, and only its checksum is verified.",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if args[0] == "" || args[0] == "-" {
-				return errors.New("name a file: a backup on standard output could not be verified")
+			switch args[0] {
+			case "":
+				return errors.New("name a file, or - for standard output")
+			case "-":
+				return saveToOutput(cmd.Context(), e)
 			}
 			r, err := save(cmd.Context(), e, args[0])
 			if err != nil {
@@ -51,9 +55,6 @@ func saveCommand(e *cli.Env) *cobra.Command {
 func save(ctx context.Context, e *cli.Env, path string) (report, error) {
 	if isMemberDatabase(path) {
 		return report{}, errors.New("it is a member's database; to load a backup, use `troupectl snapshot restore`")
-	}
-	if err := e.OneCluster(ctx); errors.Is(err, cli.ErrSeveralClusters) {
-		fmt.Fprintln(e.Err, "Warning: the backup is of the first usable endpoint, but", err)
 	}
 	client, endpoint, err := chooseMember(ctx, e)
 	if err != nil {
@@ -74,6 +75,30 @@ func save(ctx context.Context, e *cli.Env, path string) (report, error) {
 	return r, err
 }
 
+// saveToOutput needs no disk and little memory, so it can run beside a member.
+func saveToOutput(ctx context.Context, e *cli.Env) error {
+	if cli.IsTerminal(e.Out) {
+		return errors.New("standard output is a terminal: redirect it to a file, and use kubectl exec without -t")
+	}
+	client, _, err := chooseMember(ctx, e)
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	ctx, cancel := e.TimeoutOr(ctx, downloadTimeout)
+	defer cancel()
+	bar := cli.NewProgressBar(e.Err)
+	size, err := snapshotfile.Stream(e.Out, func(w io.Writer) error {
+		return download(ctx, client, w, bar.Phase("Saving"))
+	})
+	bar.Clear()
+	if err != nil {
+		return fmt.Errorf("the output is not a complete backup: %w", err)
+	}
+	fmt.Fprintf(e.Err, "Snapshot of %s written; check the copy with `troupectl snapshot verify`\n", cli.Size(size))
+	return nil
+}
+
 // isMemberDatabase reports whether path is the database in a data directory. A running member would not notice that it
 // was replaced, and would keep writing to the deleted file.
 func isMemberDatabase(path string) bool {
@@ -83,6 +108,9 @@ func isMemberDatabase(path string) bool {
 }
 
 func chooseMember(ctx context.Context, e *cli.Env) (*clientv3.Client, string, error) {
+	if err := e.OneCluster(ctx); errors.Is(err, cli.ErrSeveralClusters) {
+		fmt.Fprintln(e.Err, "Warning: the backup is of the first usable endpoint, but", err)
+	}
 	failures := []error{errors.New("no endpoint is usable")}
 	for _, endpoint := range e.Endpoints() {
 		client, err := e.Member(ctx, endpoint)
