@@ -18,7 +18,7 @@ import (
 	"troupe/cmd/node"
 )
 
-// These tests need only Helm. integration/campaign/kubernetes runs the chart.
+// These tests need only Helm. integration/campaign/platforms runs the chart.
 const (
 	chartDir    = "../packaging/chart/troupe"
 	chartValues = "--values=../packaging/chart/testdata/"
@@ -52,9 +52,18 @@ type chartObject struct {
 		PodManagementPolicy      string
 		UpdateStrategy           struct{ Type string }
 		Template                 struct{ Spec chartPod }
-		Ingress                  []struct{ From []struct{} }
-		Groups                   []struct{ Rules []struct{ Expr string } }
-		Endpoints                []struct {
+		Suspend                  bool
+		JobTemplate              struct {
+			Spec struct {
+				Template struct {
+					Metadata struct{ Labels map[string]string }
+					Spec     chartPod
+				}
+			}
+		}
+		Ingress   []struct{ From []struct{} }
+		Groups    []struct{ Rules []struct{ Expr string } }
+		Endpoints []struct {
 			Relabelings []struct{ Replacement string }
 		}
 	}
@@ -110,6 +119,16 @@ func podSettings(t *testing.T, set chartObject) (pods []node.Config) {
 	return pods
 }
 
+// checkVerifyJob requires a pod that reads the members' backup, and that no Service or budget takes for a member.
+func checkVerifyJob(t *testing.T, job chartObject, url string, suspended bool) {
+	t.Helper()
+	pod := job.Spec.JobTemplate.Spec.Template
+	if job.Spec.Suspend != suspended || !slices.Contains(pod.Spec.Containers[0].Args, "--url="+url) ||
+		pod.Metadata.Labels["app.kubernetes.io/name"] == "troupe" || !pod.Spec.SecurityContext.RunAsNonRoot {
+		t.Errorf("%+v", job)
+	}
+}
+
 func TestChart_Defaults(t *testing.T) {
 	t.Parallel()
 	objects := render(t)
@@ -137,6 +156,7 @@ func TestChart_Everything(t *testing.T) {
 	if want := "5 10 0 2000004711 5m 256 https true\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}
+	checkVerifyJob(t, objects["CronJob"], c.Archive.URL, false)
 	source, err := os.ReadFile("../../docs/deploy/alerts.yaml")
 	if err != nil {
 		t.Fatal(err)
@@ -161,6 +181,7 @@ func TestChart_Secrets(t *testing.T) {
 	if c.ClientTLS.TrustedCAFile != "" || !c.PeerTLS.ClientCertAuth || !c.InitialRestore.IsSet() {
 		t.Errorf("%+v", c)
 	}
+	checkVerifyJob(t, objects["CronJob"], c.Archive.URL, true)
 	if rules := objects["NetworkPolicy"].Spec.Ingress; len(rules) != 1 || len(rules[0].From) != 1 {
 		t.Errorf("the policy admits more than the members: %+v", rules)
 	}
@@ -206,6 +227,7 @@ func TestChart_RefusesMistakes(t *testing.T) {
 		"backup.retention=1M":               "with a unit",
 		"backup.retension=30d":              "retension",
 		"leaderPriorities.m1=10":            "leaderPriorities",
+		"backup.verify.schedule=@daily":     "needs backup.url",
 		"tls.peerSecret=p":                  "needs tls.secret",
 		"monitoring.alerts=true":            "needs monitoring.serviceMonitor",
 

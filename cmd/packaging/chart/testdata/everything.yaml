@@ -10,6 +10,7 @@ backup:
   url: s3://backups/production?region=eu-west-1&endpoint=https://s3.example.com
   credentialsSecret: s3
   encryptTo: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]
+  verify: {schedule: "17 3 * * *", maxAge: 10m}
 restore: {moment: 2000004711, chain: c1-000001, identitySecret: backup-key}
 leaderPriorities: [5, 10]
 monitoring: {serviceMonitor: true, alerts: true, labels: {release: prometheus}}

@@ -22,6 +22,7 @@ storage:
   size: 10Gi
   className: ""
 
+# Caches follow limits.memory, or else the node's memory. The request does not bound them.
 resources:
   requests: {cpu: 250m, memory: 512Mi}
 
@@ -56,14 +57,26 @@ backup:
   encryptTo: []
   # With a unit, such as 36h or 30d; 0 keeps all.
   retention: 168h
+  # The CronJob that reads and replays the whole backup, in a pod of its own.
+  verify:
+    # For example "17 3 * * *". Without a schedule it runs only when you start it.
+    schedule: ""
+    # Fail if the backup's latest moment is older than this, such as 10m.
+    maxAge: ""
+    # It needs memory for the index of all keys, as a member does.
+    resources:
+      requests: {cpu: 100m, memory: 256Mi}
+      limits: {memory: 2Gi}
 
 # What to restore from the backup when all members are empty. Without a moment, they wait.
 restore:
   # latest, a revision, or a time such as "2026-12-26 14:02 UTC"
   moment: ""
   chain: ""
-  # A Secret whose key "identity" holds the secret age keys. It need only exist during a restore.
+  # A Secret whose key "identity" holds the secret age keys. It need only exist during a restore or a check.
   identitySecret: ""
+  # Installs no members, but a pod that fills the first volume from a snapshot on its standard input.
+  fromSnapshot: false
 
 # The leader priority of pod 0, 1 and so on, from 0 to 1000. Further pods have 0.
 leaderPriorities: []

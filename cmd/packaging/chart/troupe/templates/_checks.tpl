@@ -2,6 +2,7 @@
 {{- define "troupe.checkValues" -}}
 {{- $v := .Values -}}
 {{- $backup := or $v.backup.url $v.backup.claim -}}
+{{- $schedule := dig "verify" "schedule" "" $v.backup -}}
 {{- $moment := ternary $v.restore.moment "" (kindIs "string" $v.restore.moment) -}}
 {{- $time := `[0-9]{4}-[0-9]{2}-[0-9]{2}[ T][0-9]{2}:[0-9]{2}(:[0-9]{2}(\.[0-9]+)?)?` -}}
 {{- if regexMatch (printf "^%s$" $time) $moment -}}
@@ -24,6 +25,12 @@
   {{- fail "backup.encryptTo and restore.moment need backup.url or backup.claim" -}}
 {{- else if and $v.restore.moment $v.backup.encryptTo (not $v.restore.identitySecret) -}}
   {{- fail "restoring an encrypted backup needs restore.identitySecret" -}}
+{{- else if and $schedule (not $backup) -}}
+  {{- fail "backup.verify.schedule needs backup.url or backup.claim" -}}
+{{- else if and $schedule $v.backup.encryptTo (not $v.restore.identitySecret) -}}
+  {{- fail "checking an encrypted backup needs restore.identitySecret" -}}
+{{- else if and $v.restore.fromSnapshot .Release.IsUpgrade -}}
+  {{- fail "restore.fromSnapshot is only for `helm install`: a snapshot is restored into a new cluster" -}}
 {{- else if and $v.monitoring.alerts (not $v.monitoring.serviceMonitor) -}}
   {{- fail "monitoring.alerts needs monitoring.serviceMonitor, whose job the rules select" -}}
 {{- end -}}

@@ -1,5 +1,6 @@
 {{- include "troupe.checkValues" . }}
 {{- include "troupe.checkUpgrade" . }}
+{{- if not .Values.restore.fromSnapshot }}
 {{- $name := include "troupe.name" . }}
 {{- $scheme := include "troupe.scheme" . }}
 {{- /* The Secrets, by their directory in /etc/troupe. */}}
@@ -36,27 +37,12 @@ spec:
       annotations: {{- toYaml . | nindent 8 }}
       {{- end }}
     spec:
-      automountServiceAccountToken: false
-      # Service links are variables named TROUPE_*, which the server would take for settings.
-      enableServiceLinks: false
-      {{- $security := dict "runAsNonRoot" true "fsGroupChangePolicy" "OnRootMismatch"
-        "seccompProfile" (dict "type" "RuntimeDefault") }}
-      {{- if not .Values.openShift }}
-        {{- $security = merge $security (dict "runAsUser" 65532 "runAsGroup" 65532 "fsGroup" 65532) }}
+      {{- include "troupe.podSettings" . | nindent 6 }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{ toJson . }}
       {{- end }}
-      {{- range $key, $value := .Values.podSecurityContext }}{{ $_ := set $security $key $value }}{{ end }}
-      securityContext: {{ toJson $security }}
-      {{- range $key := list "nodeSelector" "tolerations" "topologySpreadConstraints" "priorityClassName"
-        "serviceAccountName" }}
-        {{- with get $.Values $key }}
-      {{ $key }}: {{ toJson . }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ quote . }}
-        {{- end }}
+      {{- with .Values.priorityClassName }}
+      priorityClassName: {{ quote . }}
       {{- end }}
       affinity:
         podAntiAffinity:
@@ -71,18 +57,15 @@ spec:
           {{- end }}
       containers:
         - name: troupe
-          {{- with .Values.image }}
-          image: {{ printf "%s:%s" .repository (.tag | default $.Chart.AppVersion) | quote }}
-          imagePullPolicy: {{ .pullPolicy | default (ternary "Never" "IfNotPresent" (eq .repository "troupe")) }}
-          {{- end }}
+          {{- include "troupe.containerSettings" . | nindent 10 }}
           command: [troupe]
           args: {{- include "troupe.flags" . | nindent 12 }}
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            # For troupectl, in the startup probe and under kubectl exec.
-            - {name: ETCDCTL_ENDPOINTS, value: "{{ $scheme }}://$(POD).{{ include "troupe.domain" . }}:2379"}
             {{- if eq $scheme "https" }}
+            # For troupectl, in the startup probe and under kubectl exec. The certificate does not name 127.0.0.1.
+            - {name: ETCDCTL_ENDPOINTS, value: "https://$(POD).{{ include "troupe.domain" . }}:2379"}
             - {name: ETCDCTL_CACERT, value: /etc/troupe/tls/ca.crt}
             - {name: ETCDCTL_CERT, value: /etc/troupe/tls/tls.crt}
             - {name: ETCDCTL_KEY, value: /etc/troupe/tls/tls.key}
@@ -103,7 +86,7 @@ spec:
             {{- if .Values.rootPassword.secret }}
             # Unlike a Job, this keeps the pod out of the client Service until authentication is on, also in a cluster
             # that has started empty again. It needs a quorum, so it never gives up.
-            exec: {command: [troupectl, enable-auth]}
+            exec: {command: [troupectl, enable-auth, --command-timeout=20s]}
             failureThreshold: 1000000000
             timeoutSeconds: 30
             {{- else }}
@@ -125,10 +108,10 @@ spec:
           {{- with .Values.resources }}
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          # Nodes send new connections here until they have heard of the pod's deletion.
+          lifecycle:
+            preStop:
+              exec: {command: [troupectl, sleep, 5s]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/etcd}
             {{- if .Values.backup.claim }}
@@ -151,10 +134,5 @@ spec:
   volumeClaimTemplates:
     - metadata:
         name: data
-      spec:
-        accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
-        resources:
-          requests: {storage: {{ .Values.storage.size }}}
+      spec: {{- include "troupe.claim" . | nindent 8 }}
+{{- end }}
