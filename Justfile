@@ -127,15 +127,17 @@ stability *args:
     flags=(-failover.minutes=5); for a in {{args}}; do flags+=("-failover.$a"); done; \
     go test -tags slow -count=1 -v -timeout 0 -parallel 3 ./integration/cluster/failover -run Stability "${flags[@]}"
 
-# kubeadm, kube-apiserver and kubectl on three members, in private namespaces (Linux): just kubernetes objects=300
-kubernetes *args:
-    flags=(); for a in {{args}}; do flags+=("-kubernetes.$a"); done; \
-    go test -tags kubernetes -count=1 -v -timeout 30m ./integration/campaign/kubernetes -skip Chart "${flags[@]}"
+# the manual under systemd, podman, kubeadm and real kubelets (root): just platforms, just platforms release=dist run=Debian
+[positional-arguments]
+platforms *args:
+    flags=(); for a; do case $a in run=*) flags+=("-$a");; *) flags+=("-platforms.$a");; esac; done; \
+    go test -pgo=off -vet=off -tags kubernetes -count=1 -v -parallel 16 -timeout 2h ./integration/campaign/platforms "${flags[@]}"
 
-# the Helm chart: lint and flags, then docs/kubernetes.md on a real control plane, with processes as pods (Linux)
-chart:
+# the Helm chart: lint and flags, then its part of `just platforms`; on your own cluster: just chart kubeconfig=FILE
+[positional-arguments]
+chart *args:
     go test -pgo=off -tags kubernetes -count=1 ./cmd/troupe -run Chart
-    go test -pgo=off -tags kubernetes -count=1 -v -timeout 30m ./integration/campaign/kubernetes -run Chart
+    just platforms run=Chart "$@"
 
 # kill -9 under load, the long form
 durability rounds="100":

@@ -1,0 +1,20 @@
+// Package platforms runs the manual's commands where troupe is deployed. Its tests are behind the build tag
+// "kubernetes"; CONTRIBUTING.md shows how `just platforms` runs them.
+//
+//   - TestDebian installs the package under systemd, and moves three members from Debian's etcd-server and back.
+//   - TestImage runs the image under podman.
+//   - TestKubeadm founds clusters with troupe as their etcd. It kills each leader under load, also with
+//     --etcd-servers-overrides, and brings back a deleted namespace.
+//   - TestKubeadmFlood floods the API server with large ConfigMaps, while no renewal of a lease may fail.
+//   - TestKubeadmMove takes three nodes from etcd to troupe, to a newer build and back, while a client writes.
+//   - TestChart follows docs/kubernetes.md. It can also use a cluster that -platforms.kubeconfig names.
+//
+// The packages come from cmd/packaging/release. The newer build is that of the working tree.
+//
+// # Machines
+//
+// A machine is a Debian root under an overlay, with systemd as PID 1 of its own namespaces (see scripts/). The test
+// first prepares all files, and then runs a copy of itself in new PID, mount and network namespaces. That copy
+// has the machines' bridge, and no route out. However it ends, the kernel ends all machines with it, and the first
+// process removes their disks and their cgroups, which are children of its own.
+package platforms
