@@ -128,6 +128,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	ctx, stop := untilSignal()
 	defer stop()
 	manager := findSystemd()
+	displaces := mayDisplaceEtcd(o.dataDir())
 	// Beside the start, because the backups may be on a mount that hangs.
 	go manager.checkBackupDirs(o, func(err error) { log.Warn().Err(err).Msg("backups cannot be written") })
 	seams := node.Seams{
@@ -143,7 +144,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	}
 	if err := node.Run(ctx, o.node, seams); err != nil {
 		o.logFailure(log, err)
-		return manager.exitStatus(err)
+		return manager.exitStatus(err, displaces)
 	}
 	if ctx.Err() == nil {
 		// Only a removed member stops cleanly without a signal. It may never have been ready, and systemd restarts a

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -50,9 +51,16 @@ func (s systemd) showWaiting(reason string) {
 	_, _ = conn.Write([]byte("STATUS=" + line))
 }
 
-// exitStatus returns the status for a member that has failed.
-func (s systemd) exitStatus(err error) int {
-	if s.socket != "" && errors.Is(err, syscall.EADDRINUSE) {
+// mayDisplaceEtcd is false for a member with data on a machine without etcd. A port in use is then rightly its own.
+func mayDisplaceEtcd(dataDir string) bool {
+	_, noData := os.Stat(filepath.Join(dataDir, "member", "snap", "db"))
+	_, noEtcd := exec.LookPath("etcd")
+	return noData != nil || noEtcd == nil
+}
+
+// exitStatus returns the status for a member that has failed. displaces is mayDisplaceEtcd from before its start.
+func (s systemd) exitStatus(err error, displaces bool) int {
+	if s.socket != "" && displaces && errors.Is(err, syscall.EADDRINUSE) {
 		return exitPortInUse
 	}
 	return exitFailure

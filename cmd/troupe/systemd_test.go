@@ -15,15 +15,33 @@ func TestSystemd_DoesNotRetryAPortInUse(t *testing.T) {
 	inUse := fmt.Errorf("listen: %w", syscall.EADDRINUSE)
 	unit, err := os.ReadFile("../packaging/troupe.service")
 	manager := systemd{"socket"}
-	want := fmt.Sprintf("\nRestartPreventExitStatus=%d\n", manager.exitStatus(inUse))
+	want := fmt.Sprintf("\nRestartPreventExitStatus=%d\n", manager.exitStatus(inUse, true))
 	if err != nil || !strings.Contains(string(unit), want) {
 		t.Errorf("the unit lacks %q: %v", want, err)
 	}
-	if manager.exitStatus(syscall.EADDRNOTAVAIL) != exitFailure {
+	if manager.exitStatus(syscall.EADDRNOTAVAIL, true) != exitFailure {
 		t.Error("an address that the machine does not have yet must be retried")
 	}
-	if (systemd{}).exitStatus(inUse) != exitFailure {
+	if (systemd{}).exitStatus(inUse, true) != exitFailure {
 		t.Error("without systemd the status must be etcd's")
+	}
+}
+
+func TestSystemd_RetriesForAMemberWithDataUnlessEtcdIsInstalled(t *testing.T) {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	if err := os.MkdirAll(dir+"/member/snap", 0o700); err != nil {
+		t.Fatal(err)
+	}
+	for _, step := range []struct {
+		file string
+		want int
+	}{{"other", exitPortInUse}, {"member/snap/db", exitFailure}, {"etcd", exitPortInUse}} {
+		err := os.WriteFile(dir+"/"+step.file, nil, 0o700)
+		got := systemd{"socket"}.exitStatus(syscall.EADDRINUSE, mayDisplaceEtcd(dir))
+		if err != nil || got != step.want {
+			t.Errorf("with %s: status %d, %v", step.file, got, err)
+		}
 	}
 }
 
