@@ -63,6 +63,8 @@ backup:
     schedule: ""
     # Fail if the backup's latest moment is older than this, such as 10m.
     maxAge: ""
+    # For an encrypted backup: as restore.identitySecret, which is the default, but not mounted in the members.
+    identitySecret: ""
     # It needs memory for the index of all keys, as a member does.
     resources:
       requests: {cpu: 100m, memory: 256Mi}

@@ -27,8 +27,8 @@
   {{- fail "restoring an encrypted backup needs restore.identitySecret" -}}
 {{- else if and $schedule (not $backup) -}}
   {{- fail "backup.verify.schedule needs backup.url or backup.claim" -}}
-{{- else if and $schedule $v.backup.encryptTo (not $v.restore.identitySecret) -}}
-  {{- fail "checking an encrypted backup needs restore.identitySecret" -}}
+{{- else if and $schedule $v.backup.encryptTo (not (or $v.restore.identitySecret ($v.backup.verify).identitySecret)) -}}
+  {{- fail "checking an encrypted backup needs backup.verify.identitySecret" -}}
 {{- else if and $v.restore.fromSnapshot .Release.IsUpgrade -}}
   {{- fail "restore.fromSnapshot is only for `helm install`: a snapshot is restored into a new cluster" -}}
 {{- else if and $v.monitoring.alerts (not $v.monitoring.serviceMonitor) -}}

@@ -1,7 +1,9 @@
 {{- $backup := .Values.backup }}
 {{- if or $backup.url $backup.claim }}
 {{- /* After `helm upgrade --reuse-values` from an older chart, there are no such values. */}}
-{{- $verify := $backup.verify | default dict -}}
+{{- $verify := $backup.verify | default dict }}
+{{- $identity := $verify.identitySecret | default .Values.restore.identitySecret }}
+{{- $resources := dict "requests" (dict "cpu" "100m" "memory" "256Mi") "limits" (dict "memory" "2Gi") -}}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -35,13 +37,13 @@ spec:
                 {{- if $backup.credentialsSecret }}
                 - --credentials-file=/etc/troupe/backup/credentials
                 {{- end }}
-                {{- if .Values.restore.identitySecret }}
+                {{- if $identity }}
                 - --identity-file=/etc/troupe/restore/identity
                 {{- end }}
               {{- with .Values.extraEnv }}
               env: {{- toYaml . | nindent 16 }}
               {{- end }}
-              resources: {{ $verify.resources | default .Values.resources | toJson }}
+              resources: {{ $verify.resources | default $resources | toJson }}
               volumeMounts:
                 - {name: scratch, mountPath: /tmp}
                 {{- if $backup.claim }}
@@ -50,18 +52,18 @@ spec:
                 {{- if $backup.credentialsSecret }}
                 - {name: backup, mountPath: /etc/troupe/backup, readOnly: true}
                 {{- end }}
-                {{- if .Values.restore.identitySecret }}
+                {{- if $identity }}
                 - {name: restore, mountPath: /etc/troupe/restore, readOnly: true}
                 {{- end }}
           volumes:
-            - {name: scratch, emptyDir: {}}
+            - {name: scratch, emptyDir: {sizeLimit: {{ .Values.storage.size }}}}
             {{- with $backup.claim }}
             - {name: archive, persistentVolumeClaim: {claimName: {{ quote . }}}}
             {{- end }}
             {{- with $backup.credentialsSecret }}
             - {name: backup, secret: {secretName: {{ quote . }}, defaultMode: 288}} # 0440
             {{- end }}
-            {{- with .Values.restore.identitySecret }}
+            {{- with $identity }}
             - {name: restore, secret: {secretName: {{ quote . }}, optional: true, defaultMode: 288}}
             {{- end }}
 {{- end }}
