@@ -2,10 +2,12 @@ package replay_test
 
 import (
 	"context"
+	"errors"
 	"math/rand/v2"
 	"path/filepath"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
@@ -48,6 +50,31 @@ func TestLatest_AgeAddsOnlyTheNamesOfBases(t *testing.T) {
 	if young, old := seen[0].Load(), seen[1].Load(); old != young+days {
 		t.Errorf("the young archive took %d, and the old one %d", young, old)
 	}
+}
+
+func TestVerify_ReadsTheSegmentsOfAnIdleClusterOnce(t *testing.T) {
+	t.Parallel()
+	memory := &storetest.Memory{}
+	h := archivetest.New(t, memory, 1)
+	const days, segmentsPerDay = 8, 50
+	puts(h, 1)
+	for range days {
+		h.Now = h.Now.Add(24 * time.Hour)
+		h.Base()
+		for range segmentsPerDay {
+			h.Segment()
+		}
+	}
+	var seen atomic.Int64 // requests and listed names
+	store := objectstore.Observed{Store: memory, Progress: func(context.Context) { seen.Add(1) }}
+	v := verify(t, archive.Archive{Store: store})
+	if len(v.Faults) > 0 || v.Compared != days-1 || seen.Load() > 3*days*segmentsPerDay {
+		t.Errorf("after %d requests and names: %+v", seen.Load(), v)
+	}
+	name := archive.SegmentName(h.Chain, 3*segmentsPerDay/2)
+	must(t, memory.Delete(t.Context(), name))
+	must(t, memory.Create(t.Context(), name, []byte("damaged")))
+	wantError(t, errors.Join(verify(t, archive.Archive{Store: memory}).Faults...), name)
 }
 
 func TestLatest_AnEarlierBaseMakesUpForTheNewest(t *testing.T) {

@@ -88,7 +88,8 @@ func (v *verification) span(ctx context.Context, s span) error {
 		}
 		if err == nil {
 			sound = base
-			replayed, err = v.interval(ctx, v.newPlayback(store, start{s, base}, next), replayed)
+			from := start{s.untilIdleBase(base, i+1), base}
+			replayed, err = v.interval(ctx, v.newPlayback(store, from, next), replayed)
 			if err := discard(store, v.path); err != nil {
 				return err
 			}
@@ -100,6 +101,17 @@ func (v *verification) span(ctx context.Context, s span) error {
 		}
 	}
 	return nil
+}
+
+// untilIdleBase ends the span at the base with position next, if no entry lies between from and that. A replay stops
+// only at an entry beyond its target, so from each base of an idle cluster it would read all later segments.
+func (s span) untilIdleBase(from *archive.Header, next int) span {
+	if next < len(s.Bases) && s.Bases[next].Base.At.Index == from.Base.At.Index {
+		s.Span = new(*s.Span)
+		s.Last = max(s.Bases[next].Base.Segment, from.Base.Segment)
+		s.To = from.Base.At
+	}
+	return s
 }
 
 // interval compares a base with the replay that led to it, if any, and returns the digest at the playback's target, if
