@@ -139,8 +139,8 @@ func takenOverAt(r *wal.Recovered, applied proto.Index) *raftpb.Entry {
 	return nil
 }
 
-// v2KeysAfter returns the sorted keys that may exist after the WAL's entries. Those from before the entry takenOver
-// do not count: troupe has accepted them, perhaps by the laxer rule of version 0.4, and must start again.
+// v2KeysAfter returns the sorted keys that may exist after the WAL's entries. Before the entry takenOver, conditional
+// deletions count too. Version 0.4 takes over by that rule, and what it has served must start again.
 func v2KeysAfter(keys []string, r *wal.Recovered, takenOver *raftpb.Entry) []string {
 	live := v2request.Keys{}
 	for _, key := range keys {
@@ -152,8 +152,9 @@ func v2KeysAfter(keys []string, r *wal.Recovered, takenOver *raftpb.Entry) []str
 		}
 	}
 	for _, e := range r.Entries {
-		if e == takenOver {
-			clear(live)
+		request, isV2 := v2request.Decode(e.GetData())
+		if isV2 && request.Method == v2request.Delete && request.Conditional && e.GetIndex() < takenOver.GetIndex() {
+			delete(live, path.Clean(request.Path))
 		}
 		if change, ok := v2request.ChangeOf(e); ok {
 			live.Apply(change)

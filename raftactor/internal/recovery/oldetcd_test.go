@@ -90,11 +90,13 @@ func TestCheckOldEtcd_AcceptsWhatTroupeHasServed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A v2 key, a start of troupe, and a start of etcd 3.5. Three entries are applied.
+	// A v2 key, its conditional deletion, a start of troupe, and a start of etcd 3.5. Four entries are applied.
 	entries := map[rune][]byte{'k': []byte("\x08\x07\x12\x03PUT\x1a\x04/1/a"), 't': troupe,
+		'd': []byte("\x08\x07\x12\x06DELETE\x1a\x04/1/a\x32\x01x"),
 		'e': []byte("\x08\x08\x12\x03PUT\x1a\x17/0/members/1/attributes\x22\x02{}")}
-	db := membership.DatabaseState{Index: 3, Membership: &proto.Membership{ClusterVersion: "3.5.0"}}
-	for log, want := range map[string]error{"ekt": nil, "etk": errV2Keys, "kte": errV2Keys, "ekkt": errV2Keys} {
+	db := membership.DatabaseState{Index: 4, Membership: &proto.Membership{ClusterVersion: "3.5.0"}}
+	for log, want := range map[string]error{"ekdt": nil, "ekt": errV2Keys, "etkd": errV2Keys, "kdte": errV2Keys,
+		"ekkdt": errV2Keys} {
 		r := &wal.Recovered{Meta: wal.LogMeta{Member: 1}}
 		for i, kind := range log {
 			r.Entries = append(r.Entries, &raftpb.Entry{Index: new(uint64(i + 1)), Data: entries[kind]})
