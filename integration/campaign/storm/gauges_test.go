@@ -53,6 +53,7 @@ var freeGauges = map[string]string{
 	"etcd_disk_wal_write_bytes_total":             "a counter that etcd calls a gauge",
 	"etcd_server_proposals_applied_total":         "a counter that etcd calls a gauge",
 	"etcd_server_proposals_committed_total":       "a counter that etcd calls a gauge",
+	"*_last_check_timestamp_seconds":              "time of the last scrub",
 	"*_high_water":                                "a mark that stays is its purpose",
 	"etcd_server_healthcheck":                     "the result of the last check",
 	"troupe_store_quota_used_ratio":               "the storm writes",
