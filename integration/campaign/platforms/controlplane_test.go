@@ -49,7 +49,7 @@ func loadThroughKills(t *testing.T, admin *node, nodes []*node) []*collection {
 	for _, kind := range []string{"ConfigMap", "Secret"} { // Secrets pass through the API server's watch cache
 		c := &collection{kind: kind, admin: admin, acknowledged: map[string]int64{}, watched: map[string]object{}}
 		c.revision = c.list(t).meta.ResourceVersion
-		watchers.Go(func() { c.watch(ctx, t) })
+		watchers.Go(func() { c.watch(ctx, t, admin) })
 		collections = append(collections, c)
 	}
 

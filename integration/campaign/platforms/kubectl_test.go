@@ -111,11 +111,17 @@ func stream(cmd *exec.Cmd, next func(*json.Decoder) error) error {
 }
 
 // watch records events until ctx ends. If the API server ends the watch, it resumes after the last event. It
-// never lists, which would hide a gap.
-func (c *collection) watch(ctx context.Context, t *testing.T) {
-	for {
+// never lists, which would hide a gap. With several servers it visits each in turn, because one that has restarted
+// has no older events in its cache.
+func (c *collection) watch(ctx context.Context, t *testing.T, servers ...*node) {
+	for visit := 0; ; visit++ {
 		path := fmt.Sprint(c.path(), onlyOurs, "&watch=true&resourceVersion=", c.revision)
-		err := stream(c.admin.command(ctx, "kubectl", "get", "--raw", path), func(d *json.Decoder) error {
+		kubectl := []string{"kubectl", "--server", "https://" + servers[visit%len(servers)].ip + ":6443"}
+		if len(servers) > 1 {
+			path += "&timeoutSeconds=15"
+			kubectl = append(kubectl, "--request-timeout=20s")
+		}
+		err := stream(c.admin.command(ctx, append(kubectl, "get", "--raw", path)...), func(d *json.Decoder) error {
 			var event struct {
 				Type   string
 				Object struct {
@@ -141,7 +147,9 @@ func (c *collection) watch(ctx context.Context, t *testing.T) {
 		if ctx.Err() != nil {
 			return
 		}
-		t.Logf("resuming the %s watch: %v", c.kind, err)
+		if err != nil {
+			t.Logf("resuming the %s watch: %v", c.kind, err)
+		}
 		time.Sleep(time.Second)
 	}
 }

@@ -106,7 +106,7 @@ func startSteadyLoad(t *testing.T, nodes []*node) *steadyLoad {
 	for _, kind := range []string{"ConfigMap", "Secret"} {
 		c := &collection{kind: kind, admin: admin, acknowledged: map[string]int64{}, watched: map[string]object{}}
 		c.revision = c.list(t).meta.ResourceVersion
-		watchers.Go(func() { c.watch(t.Context(), t) })
+		watchers.Go(func() { c.watch(t.Context(), t, nodes...) })
 		l.collections = append(l.collections, c)
 	}
 	for _, n := range nodes {
