@@ -111,7 +111,7 @@ func clusterFlags(fs *flag.FlagSet, o *options) {
 	fs.BoolVar(&c.StrictReconfigCheck, "strict-reconfig-check", c.StrictReconfigCheck,
 		"Refuse changes of the members that could cost the quorum.")
 	fs.DurationVar(&c.DowngradeCheckTime, "downgrade-check-time", c.DowngradeCheckTime,
-		"How often the leader looks whether a downgrade is over, because all members run its target version.")
+		"How often the leader checks whether a downgrade is over, because all members run its target version.")
 	fs.IntVar(&c.MaxLearners, "max-learners", c.MaxLearners, "Learners permitted in the cluster.")
 }
 
@@ -138,7 +138,7 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 			"below its default.")
 	fs.IntVar(&c.MaxSnapshots, "max-snapshots", c.MaxSnapshots, "Snapshot files to keep; 0 keeps all (deprecated).")
 	fs.Int64Var(&c.QuotaBytes, "quota-backend-bytes", c.QuotaBytes,
-		"Bound of the database file; 0 means 2 GiB, negative means none.")
+		"Size limit of the database file; 0 means 2 GiB, negative means none.")
 	fs.Var(prefixQuotasValue{o}, flagPrefixQuotas,
 		"Quotas for key prefixes, history included, such as /registry/events/=500MiB,/jobs/=1GB. Puts beyond one are "+
 			"refused, and raise no alarm. May be repeated.")
@@ -191,7 +191,7 @@ func monitoringFlags(fs *flag.FlagSet, o *options) {
 	fs.DurationVar(&c.WarningUnaryDuration, "warning-unary-request-duration", c.WarningUnaryDuration,
 		"Log a warning for each unary request that takes longer than this.")
 	fs.DurationVar(&c.WarningApplyDuration, "warning-apply-duration", c.WarningApplyDuration,
-		"Age from which a slow apply is logged.")
+		"Log a warning if an apply takes longer than this.")
 }
 
 func loggingFlags(fs *flag.FlagSet, o *options) {
