@@ -23,6 +23,12 @@ type countLog struct {
 	since   proto.Revision
 	changes []countChange
 	bytes   int
+	// older serves the revisions before since.
+	older *countMarks
+}
+
+func newCountLog(since proto.Revision) countLog {
+	return countLog{since: since, older: new(countMarks)}
 }
 
 // countChange is the creation (+1) or deletion (-1) of a key.

@@ -317,7 +317,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 	m := &Machine{
 		reader: reader{
 			tree: r.Keys.tree, cache: r.Keys.cache, file: r.View,
-			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: countLog{since: RestoredRevision(r)},
+			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: newCountLog(RestoredRevision(r)),
 		},
 		leases: *r.Keys.leases, keys: r.Keys.keys,
 		applied: r.Index, term: r.Term, membership: r.Membership,

@@ -56,7 +56,7 @@ func (r *reader) readRevision(wanted, current proto.Revision) (proto.Revision, e
 // counted counts the keys of a range at a revision.
 func (r *reader) counted(keys schema.KeyRange, at proto.Revision) codec.RangeResult {
 	var result codec.RangeResult
-	count := counting{recent: at >= r.counts.since}
+	var count counting
 	r.visit(keys, func(e *keyEntry) bool {
 		if _, ok := e.get(at); ok {
 			result.Count++
@@ -92,7 +92,7 @@ func filtersRevisions(q *pb.RangeRequest) bool {
 func (r *reader) inKeyOrder(q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision) (codec.RangeResult, error) {
 	var result codec.RangeResult
 	var failed error
-	count := counting{recent: at >= r.counts.since}
+	var count counting
 	limit := q.Limit
 	if limit <= 0 {
 		limit = math.MaxInt64
@@ -212,7 +212,7 @@ func (r *reader) sortedItems(q *pb.RangeRequest, keys schema.KeyRange, at proto.
 		}
 	}
 	var total int64
-	count := counting{recent: at >= r.counts.since}
+	var count counting
 	var items []rangeItem
 	var copier entryCopier
 	pushed := limitPushed(q) && q.Limit > 0
