@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"math/rand/v2"
 	"os"
 	"sync/atomic"
 	"time"
@@ -40,12 +39,12 @@ type resource struct {
 	// revisions holds the mod revision of each object.
 	revisions []atomic.Int64
 	// order is the order in which objects are updated, and updates counts them.
-	order   []int32
+	order   order
 	updates atomic.Int64
 }
 
 // resources returns the objects of a cluster, with their number scaled by scale and their updates by scale times rate.
-func (s kubeSize) resources(scale, rate float64) []*resource {
+func (s kubeSize) resources(scale, rate float64, scattered bool) []*resource {
 	all := []*resource{
 		{
 			prefix: "/registry/leases/", nameFormat: "kube-node-lease/node-%03[1]d-%08[2]x", valueBytes: nodeLeaseBytes,
@@ -60,15 +59,16 @@ func (s kubeSize) resources(scale, rate float64) []*resource {
 			valueBytes: eventBytes, perSecond: float64(s.replaced * eventWrites),
 		},
 	}
-	random := rand.New(rand.NewPCG(1, 1))
 	for i, full := range []int{s.nodes, s.pods, s.events} {
-		r, objects := all[i], max(int(float64(full)*scale), 1)
+		r := all[i]
 		r.perSecond *= scale * rate
-		r.revisions, r.order = make([]atomic.Int64, objects), make([]int32, objects)
-		for object := range r.order {
-			r.order[object] = int32(object)
-		}
-		random.Shuffle(objects, func(a, b int) { r.order[a], r.order[b] = r.order[b], r.order[a] })
+		r.revisions = make([]atomic.Int64, max(int(float64(full)*scale), 1))
+		r.order = shuffled(len(r.revisions))
+	}
+	if !scattered {
+		pods, events := all[1], all[2]
+		pods.order = podLives(pods)
+		events.order = oldestFirst(len(events.revisions))
 	}
 	return all
 }
@@ -82,7 +82,7 @@ func (r *resource) appendKey(to []byte, object int) []byte {
 func (r *resource) rangeEnd() string { return r.prefix[:len(r.prefix)-1] + "0" }
 
 // next returns the object to update next.
-func (r *resource) next() int { return int(r.order[int(r.updates.Add(1)-1)%len(r.order)]) }
+func (r *resource) next() int { return r.order(int(r.updates.Add(1) - 1)) }
 
 func (r *resource) writesIn(d time.Duration) int { return int(math.Round(r.perSecond * d.Seconds())) }
 
@@ -112,9 +112,9 @@ func seed(ctx context.Context, path string, all []*resource, interval time.Durat
 	}
 	defer func() { err = errors.Join(err, s.commit(), db.Sync(), db.Close()) }()
 	for _, r := range all {
-		s.created[r], s.versions[r] = make([]int64, len(r.order)), make([]int64, len(r.order))
+		s.created[r], s.versions[r] = make([]int64, len(r.revisions)), make([]int64, len(r.revisions))
 	}
-	if err := interleave(ctx, all, func(r *resource) int { return len(r.order) }, s.put); err != nil {
+	if err := interleave(ctx, all, func(r *resource) int { return len(r.revisions) }, s.put); err != nil {
 		return marks, err
 	}
 	for i := range marks {
@@ -147,7 +147,7 @@ func repage(path string, pageBytes int) error {
 // databaseBytes estimates the size of the starting database.
 func databaseBytes(all []*resource, interval time.Duration) (bytes float64) {
 	for _, r := range all {
-		bytes += float64(len(r.order)+2*r.writesIn(interval)) * float64(r.valueBytes+recordOverhead)
+		bytes += float64(len(r.revisions)+2*r.writesIn(interval)) * float64(r.valueBytes+recordOverhead)
 	}
 	return bytes
 }

@@ -16,12 +16,17 @@ const (
 	SmallName = "kubernetes-5k"
 	// LargeName selects 30,000 nodes.
 	LargeName = "kubernetes-30k"
+	// HugeName selects 50,000 nodes.
+	HugeName = "kubernetes-50k"
 	// retainedWAL is how much WAL a member may keep under these loads: the default size.
 	retainedWAL = 4 << 30
 )
 
 // Options are the flags of the Kubernetes scenarios.
 type Options struct {
+	// Scattered overwrites old pods and events evenly, which is the worst case for bbolt.
+	Scattered bool
+
 	phases, troupeFlags   string
 	interval, down, limit time.Duration
 	compactions, patience int
@@ -31,7 +36,8 @@ type Options struct {
 
 // Declare adds the options to a set of flags.
 func (o *Options) Declare(set *flag.FlagSet) {
-	const kube = "kubernetes-5k and -30k: "
+	const kube = "kubernetes: "
+	set.BoolVar(&o.Scattered, "scattered", false, kube+"the worst case: overwrite old pods and events evenly")
 	set.StringVar(&o.phases, "phases", "",
 		kube+"some of load,outage,join,hash,restart; empty: all with three members, load,restart with one")
 	set.DurationVar(&o.interval, "interval", time.Minute, kube+"time between compactions")
@@ -45,9 +51,9 @@ func (o *Options) Declare(set *flag.FlagSet) {
 	set.StringVar(&o.troupeFlags, "troupe-flags", "", kube+"more flags for troupe, separated by commas")
 }
 
-// Scenarios returns both scenarios without checking the options.
+// Scenarios returns all scenarios without checking the options.
 func (o Options) Scenarios() []runner.Scenario {
-	return []runner.Scenario{o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge)}
+	return []runner.Scenario{o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge), o.kubeScenario(kubeHuge)}
 }
 
 // Choose checks the options and returns the scenario of that name.
@@ -62,7 +68,7 @@ func (o Options) Choose(name string) ([]runner.Scenario, error) {
 		if !slices.ContainsFunc(kubePhases, func(p kubePhase) bool { return p.name == wanted }) {
 			return nil, fmt.Errorf("-phases: no phase %q; there are load, outage, join, hash and restart", wanted)
 		}
-		if wanted == outagePhase && name == LargeName {
+		if wanted == outagePhase && name != SmallName {
 			return nil, fmt.Errorf("-phases: %s has one member, and so no follower for an outage", name)
 		}
 	}

@@ -39,6 +39,10 @@ var (
 		nodes: 30_000, pods: 480_000, events: 4_400_000, replaced: 300, apiServers: 2, members: 1,
 		memory: report.AtMost("anonymous", 2000), restart: report.ShareOfEtcd("restart", 1.0/3),
 	}
+	kubeHuge = kubeSize{
+		name: HugeName, title: "50,000 nodes on one member",
+		nodes: 50_000, pods: 800_000, events: 7_300_000, replaced: 500, apiServers: 2, members: 1,
+	}
 	kubeHeadlines = []string{
 		"size", "asked", "rate", "failed writes", "p99", "lag", "cpu", "anonymous", "longest", "growth",
 		"outage snapshots", "outage", "join snapshots", "join written", "join", "restart",
@@ -81,7 +85,7 @@ func (o Options) kubeScenario(size kubeSize) runner.Scenario {
 		Name: size.name, Title: size.title, Limit: o.limit, Headlines: kubeHeadlines,
 		Figures: []report.Figure{{Key: "size", Title: "database at the start, MB", Better: report.Neither}},
 		Play: func(t *runner.Trial) error {
-			k := &kubeRun{Trial: t, Options: o, size: size, resources: size.resources(t.Scale, o.rate)}
+			k := &kubeRun{Trial: t, Options: o, size: size, resources: size.resources(t.Scale, o.rate, o.Scattered)}
 			return k.play()
 		},
 	}

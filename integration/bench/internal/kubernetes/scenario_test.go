@@ -26,19 +26,38 @@ func parseCapacity(t *testing.T, args string) (o Options) {
 }
 
 func TestResources_ScaleObjectsAndRates(t *testing.T) {
-	for want, size := range map[float64]kubeSize{1400: kubeSmall, 5700: kubeLarge} {
-		k := kubeRun{resources: size.resources(0.001, 1000)}
+	for want, size := range map[float64]kubeSize{1400: kubeSmall, 5700: kubeLarge, 9500: kubeHuge} {
+		k := kubeRun{resources: size.resources(0.001, 1000, true)}
 		if got := k.writesPerSecond(); math.Round(got) != want {
 			t.Errorf("%s: %v writes a second, want %v", size.name, got, want)
 		}
 		keys := map[string]bool{}
 		for _, r := range k.resources {
-			for range r.order {
+			for range r.revisions {
 				keys[string(r.appendKey(nil, r.next()))] = true
 			}
 		}
 		if objects := (size.nodes + size.pods + size.events) / 1000; len(keys) != objects {
 			t.Errorf("%s: one round of updates writes %d keys, want %d", size.name, len(keys), objects)
+		}
+	}
+}
+
+func TestResources_PodsAreWrittenWhileYoungAndEventsExpireInOrder(t *testing.T) {
+	all := kubeSmall.resources(0.1, 1, false)
+	pods, events := all[1], all[2]
+	written := map[int][]float64{}
+	for n := range pods.writesIn(time.Minute) {
+		pod := pods.next()
+		written[pod] = append(written[pod], math.Round(float64(n)/pods.perSecond))
+	}
+	pod := pods.order(pods.writesIn(20 * time.Second))
+	if want := []float64{20, 22, 24, 26, 28}; !slices.Equal(written[pod], want) {
+		t.Errorf("a pod is written in the seconds %v, want %v", written[pod], want)
+	}
+	for want := range 100 {
+		if got := events.next(); got != want {
+			t.Fatalf("event %d is replaced before event %d", got, want)
 		}
 	}
 }
