@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,12 +16,16 @@ import (
 )
 
 func TestChart(t *testing.T) {
-	t.Parallel()
+	takeTurn(t)
 	c := newCluster(t)
 	t.Run("LargeBackup", c.testLargeBackup) // alone, because it stops the DNS
-	inParallel(t, map[string]func(*testing.T){
-		"Guide": c.testGuide, "Upgrade": c.testUpgrade, "Rolling": c.testRolling, "Snapshot": c.testSnapshot,
-	})
+	// Two cores carry three clusters at a time.
+	var lanes sync.WaitGroup
+	defer lanes.Wait()
+	lanes.Go(func() { t.Run("Guide", c.testGuide) })
+	lanes.Go(func() { t.Run("Rolling", c.testRolling) })
+	t.Run("Snapshot", c.testSnapshot)
+	t.Run("Upgrade", c.testUpgrade)
 }
 
 // checkVariants has the API server judge the objects of other values. For a StatefulSet, Pod Security only warns.

@@ -56,7 +56,7 @@ func newCluster(t *testing.T) *cluster {
 	}
 	nodes := newNodes(t, 2)
 	c := &cluster{kubeconfig: t.TempDir() + "/config", path: os.Getenv("PATH"), main: nodes[0], doomed: nodes[1]}
-	must(t, c.main.groups.weigh(6)) // it runs four clusters
+	must(t, c.main.groups.weigh(6)) // it runs three clusters
 	c.main.initCluster(t, clusterOptions{})
 	c.doomed.joinWith(t, c.main, "")
 	must(t, os.WriteFile(c.kubeconfig, c.main.read(t, "/etc/kubernetes/admin.conf"), 0o600))

@@ -18,7 +18,7 @@ import (
 	"troupe/integration/harness"
 )
 
-var objects = flag.Int("platforms.objects", 6000, "how many objects kubectl creates")
+var objects = flag.Int("platforms.objects", 1200, "how many objects kubectl creates")
 
 // writers is the number of concurrent kubectl processes for each kind of object.
 const writers = 2

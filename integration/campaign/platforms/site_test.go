@@ -41,7 +41,9 @@ const createBackupClaim = `echo '{"apiVersion":"v1","kind":"PersistentVolumeClai
 // smallRequests let the pods of all tests fit on two cores.
 const smallRequests = "resources: {requests: {cpu: 75m, memory: 128Mi}, limits: {memory: 256Mi}}\n"
 
+// The clients log in all the time, which at the default cost would take more CPU than the pods request.
 const secureValues = smallRequests + `rootPassword: {secret: troupe-root}
+extraArgs: [--bcrypt-cost=4]
 leaderPriorities: [0, 0, 10]
 networkPolicy: {enabled: true, clients: [{ipBlock: {cidr: 0.0.0.0/0}}]}
 `
