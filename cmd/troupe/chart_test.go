@@ -187,6 +187,17 @@ func TestChart_Secrets(t *testing.T) {
 	}
 }
 
+func TestChart_OnlyTheCheckGetsItsOwnKey(t *testing.T) {
+	t.Parallel()
+	for template, want := range map[string]bool{"verify": true, "statefulset": false} {
+		out, err := helm(t, "template", chartDir, "--show-only=templates/"+template+".yaml",
+			"--set=backup.claim=c,backup.encryptTo={age1x},backup.verify.identitySecret=own-key")
+		if err != nil || strings.Contains(out, "own-key") != want || strings.Contains(out, "identity-file") != want {
+			t.Errorf("%s: %v; it should have the key: %t\n%s", template, err, want, out)
+		}
+	}
+}
+
 func TestChart_UserAndGroups(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{
