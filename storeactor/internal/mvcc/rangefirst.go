@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"cmp"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -9,13 +10,10 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// firstItemsMax is the highest limit for which selecting is cheaper than sorting, whatever the order of the revisions.
-const firstItemsMax = 16
-
-// wantsFirstByRevision reports whether a range asks for the few oldest or newest keys, as locks and elections do.
+// wantsFirstByRevision reports whether a range asks for the oldest or newest keys, as locks and elections do.
 func wantsFirstByRevision(q *pb.RangeRequest) bool {
 	return (q.SortTarget == pb.RangeRequest_CREATE || q.SortTarget == pb.RangeRequest_MOD) &&
-		q.Limit > 0 && q.Limit <= firstItemsMax && !limitPushed(q) && knownOrder(q.SortOrder)
+		q.Limit > 0 && !limitPushed(q) && knownOrder(q.SortOrder)
 }
 
 // firstByRevision returns the first Limit+1 items of such a range in their order, and the number of its keys. It walks
@@ -23,45 +21,80 @@ func wantsFirstByRevision(q *pb.RangeRequest) bool {
 // full sort puts those in etcd's order.
 func (r *reader) firstByRevision(q *pb.RangeRequest, keys schema.KeyRange,
 	at proto.Revision) ([]rangeItem, int64, bool) {
-	rank := func(f *found) proto.Revision {
-		revision := f.created
-		if q.SortTarget == pb.RangeRequest_MOD {
-			revision = f.version.Main
-		}
-		if q.SortOrder == pb.RangeRequest_DESCEND {
-			return -revision
-		}
-		return revision
-	}
+	best := selection{query: q}
 	var count int64
-	items := make([]rangeItem, 0, q.Limit+1)
 	r.visit(keys, func(e *keyEntry) bool {
 		f, ok := e.get(at)
 		if !ok {
 			return true
 		}
 		count++
-		if !passesFilters(q, f) {
-			return true
+		if passesFilters(q, f) {
+			best.offer(e.key, &f)
 		}
-		place := len(items)
-		for own := rank(&f); place > 0 && own < rank(&items[place-1].found); {
-			place--
-		}
-		if place == cap(items) {
-			return true
-		}
-		var key []byte
-		if last := len(items) - 1; len(items) == cap(items) {
-			key, items = items[last].key[:0], items[:last]
-		}
-		items = slices.Insert(items, place, rangeItem{key: append(key, e.key...), found: f})
 		return true
 	})
-	for i := 1; i < len(items); i++ {
-		if rank(&items[i-1].found) == rank(&items[i].found) {
+	slices.SortFunc(best.items, best.compare)
+	for i := 1; i < len(best.items); i++ {
+		if best.compare(best.items[i-1], best.items[i]) == 0 {
 			return nil, 0, false
 		}
 	}
-	return items, count, true
+	return best.items, count, true
+}
+
+// selection keeps the first Limit+1 of the items that it is offered.
+type selection struct {
+	query *pb.RangeRequest
+	// Once it is full, items is a heap that begins with the item that ranks last.
+	items []rangeItem
+}
+
+func (s *selection) full() bool { return int64(len(s.items)) > s.query.Limit }
+
+func (s *selection) offer(lentKey []byte, f *found) {
+	if !s.full() {
+		s.items = append(s.items, rangeItem{key: slices.Clone(lentKey), found: *f})
+		for i := len(s.items) / 2; s.full() && i >= 0; i-- {
+			s.sink(i)
+		}
+		return
+	}
+	if last := &s.items[0]; s.rank(f) < s.rank(&last.found) {
+		last.key = append(last.key[:0], lentKey...)
+		last.found = *f
+		s.sink(0)
+	}
+}
+
+// sink moves an item down the heap until no child ranks after it.
+func (s *selection) sink(i int) {
+	for {
+		latest := i
+		for child := 2*i + 1; child <= 2*i+2 && child < len(s.items); child++ {
+			if s.rank(&s.items[child].found) > s.rank(&s.items[latest].found) {
+				latest = child
+			}
+		}
+		if latest == i {
+			return
+		}
+		s.items[i], s.items[latest] = s.items[latest], s.items[i]
+		i = latest
+	}
+}
+
+func (s *selection) compare(a, b rangeItem) int {
+	return cmp.Compare(s.rank(&a.found), s.rank(&b.found))
+}
+
+func (s *selection) rank(f *found) proto.Revision {
+	revision := f.created
+	if s.query.SortTarget == pb.RangeRequest_MOD {
+		revision = f.version.Main
+	}
+	if s.query.SortOrder == pb.RangeRequest_DESCEND {
+		return -revision
+	}
+	return revision
 }

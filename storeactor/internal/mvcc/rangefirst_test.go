@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"reflect"
 	"testing"
@@ -34,7 +35,7 @@ func TestFirstByRevision_AgreesWithTheFullSort(t *testing.T) {
 			MaxCreateRevision: int64(random.IntN(2) * random.IntN(600))}
 		v, keys := r.view(), schema.PrefixRange([]byte("k"))
 		all, total, _ := v.sortedItems(q, keys, v.revision)
-		q.Limit = 1 + random.Int64N(firstItemsMax)
+		q.Limit = 1 + random.Int64N(16)
 		first, count, ok := v.firstByRevision(q, keys, v.revision)
 		if !ok {
 			sorted++
@@ -67,5 +68,27 @@ func TestFirstByRevision_AllocatesNothingPerKey(t *testing.T) {
 	})
 	if allocations > 10 {
 		t.Errorf("%v allocations", allocations)
+	}
+}
+
+func TestFirstByRevision_SelectsAtAnyLimit(t *testing.T) {
+	const keys = 500
+	r := newRig(t)
+	order := rand.New(rand.NewPCG(1, 2)).Perm(keys)
+	for _, key := range order {
+		r.put(fmt.Sprint("k", key), "")
+	}
+	v := r.view()
+	for _, limit := range []int64{16, 17, 100, keys - 1, keys, math.MaxInt64} {
+		q := &pb.RangeRequest{Limit: limit, SortTarget: pb.RangeRequest_CREATE, SortOrder: pb.RangeRequest_ASCEND}
+		items, count, err := v.sortedItems(q, schema.PrefixRange([]byte("k")), v.revision)
+		if err != nil || count != keys || int64(len(items)) != min(limit, keys-1)+1 {
+			t.Fatalf("limit %d: kept %d of %d keys, %v", limit, len(items), count, err)
+		}
+		for i, item := range items {
+			if want := fmt.Sprint("k", order[i]); string(item.key) != want {
+				t.Fatalf("limit %d: item %d is %s, want %s", limit, i, item.key, want)
+			}
+		}
 	}
 }
