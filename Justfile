@@ -145,11 +145,20 @@ durability rounds="100":
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
-# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also kubernetes-30k.
+# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -30k and -50k.
 # troupe and etcd alternating in one run: just bench rows=put-100 rounds=7 out=docs/benchmarks.md
 bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \
     esac; done; go run ./integration/bench "${flags[@]}"
+
+# measure the tables of docs/benchmarks.md anew, and copy the headlines to the README; needs an idle machine
+tables *args:
+    for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} 'rounds=1 scale=0.5' \
+        scenario={growth,thresholds,'b,c,e,f',failover,slow-disk,idle-tls,auth-logins} 'scenario=floods rows=modest length=5s' \
+        'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
+        'scenario=kubernetes-30k compactions=2 phases=load only=troupe'; \
+        do just bench $table out=docs/benchmarks.md {{args}}; done
+    just bench -readme
 
 # take anew the profile that the compiler optimises the daemon with, when what is hot has changed
 pgo:

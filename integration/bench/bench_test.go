@@ -14,7 +14,6 @@ import (
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/speed"
-	"troupe/integration/bench/internal/workloads"
 )
 
 func TestWriteTable_ReplacesOnlyItsOwnPart(t *testing.T) {
@@ -43,9 +42,9 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 	}
 	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[report.Section]bool{}
 	for _, o := range []runner.Options{
-		{Nodes: 1}, {Nodes: 3}, {Scenario: "all"}, {Scenario: "snapshot"},
-		{Scenario: workloads.Name}, {Scenario: "scale"}, {Scenario: "slow-disk"}, {Scenario: speed.BackupName},
-		{Scenario: floods.Name, Nodes: 1}, {Scenario: floods.Name, Nodes: 3},
+		{Nodes: 1}, {Scenario: "all"}, {Scenario: "growth"}, {Scenario: "thresholds"}, {Scenario: "failover"},
+		{Scenario: "slow-disk"}, {Scenario: floods.Name, Nodes: 1}, {Scenario: kubernetes.SmallName},
+		{Scenario: kubernetes.LargeName},
 	} {
 		at := sectionOf(o)
 		before, rest, _ := strings.Cut(string(manual), at.Begin)

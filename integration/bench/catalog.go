@@ -45,7 +45,10 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 		return growth.Scenarios(), nil
 	case floods.Name:
 		return floods.Choose(o.Options)
-	case kubernetes.SmallName, kubernetes.LargeName:
+	case growth.ThresholdsName:
+		s, err := growth.ThresholdScenario(o.Rows)
+		return []runner.Scenario{s}, err
+	case kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName:
 		return o.capacity.Choose(o.Scenario)
 	}
 	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
@@ -66,6 +69,7 @@ func list(o flags) {
 	speed.ListRows(o.Options)
 	others := []runner.Scenario{
 		{Name: speed.BackupName, Title: speed.BackupTitle},
+		{Name: growth.ThresholdsName, Title: growth.ThresholdsTitle},
 		{Name: floods.Name, Title: floods.Title},
 		{Name: speed.PipelineName, Title: speed.PipelineTitle},
 	}
@@ -81,6 +85,14 @@ func namesWorkload(list string) bool {
 	})
 }
 
+// scenarioSection keeps the worst case of a Kubernetes load from replacing the usual one.
+func scenarioSection(o flags) report.Section {
+	if o.capacity.Scattered {
+		return report.NamedSection(o.Scenario + " scattered")
+	}
+	return sectionOf(o.Options)
+}
+
 // sectionOf returns the section of the -out file that this run replaces.
 func sectionOf(o runner.Options) report.Section {
 	switch {
@@ -88,7 +100,7 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		workloads.Name, security.AuthName, speed.BackupName, floods.Name, kubernetes.SmallName, kubernetes.LargeName,
-		growth.Name,
+		kubernetes.HugeName, growth.Name, growth.ThresholdsName,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

@@ -14,7 +14,7 @@
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
 //	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
-//	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also kubernetes-30k
+//	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
 //	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows, -tls and -pin
@@ -48,8 +48,8 @@ import (
 	"time"
 
 	"troupe/integration/bench/internal/floods"
+	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
-	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/rpc"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/speed"
@@ -68,14 +68,15 @@ const nodesMax = 9
 // flags are the command line.
 type flags struct {
 	runner.Options
-	capacity                     kubernetes.Options
-	binary                       string
-	list, readers, greedy, floor bool
+	capacity               kubernetes.Options
+	binary                 string
+	list, readme           bool
+	readers, greedy, floor bool
 }
 
 func parseOptions() flags {
 	var o flags
-	flag.StringVar(&o.Rows, "rows", "", "rows of the speed table, floods or pipeline, separated by commas; empty: all")
+	flag.StringVar(&o.Rows, "rows", "", "rows of the speed table, floods, pipeline or thresholds, with commas; empty: all")
 	flag.StringVar(&o.Scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or a group: all (a to h), workloads, auth")
 	flag.BoolVar(&o.TLS, "tls", false, "the speed table or pipeline with mutual TLS on the client and peer ports")
@@ -91,6 +92,7 @@ func parseOptions() flags {
 	flag.StringVar(&o.Profiles, "profiles", "", "directory for CPU and heap profiles of the servers")
 	flag.StringVar(&o.Out, "out", "", "markdown file whose table is replaced by a summary of this run")
 	flag.StringVar(&o.PGO, "pgo", "", "only write a CPU profile of troupe under these loads to a file, for the compiler")
+	flag.BoolVar(&o.readme, "readme", false, "only copy the headline figures from docs/benchmarks.md to README.md")
 	flag.BoolVar(&o.list, "list", false, "list the rows and scenarios and stop")
 	flag.BoolVar(&o.readers, strings.TrimPrefix(rpc.ReadersFlag, "-"), false,
 		"for this program's own use: the second process")
@@ -98,7 +100,7 @@ func parseOptions() flags {
 		"for this program's own use: a greedy client")
 	flag.BoolVar(&o.floor, strings.TrimPrefix(speed.FloorFlag, "-"), false,
 		"for this program's own use: the empty handlers")
-	flag.BoolVar(&o.Settle, "settle", true, "wait for an idle machine before each trial of a scenario")
+	flag.BoolVar(&o.Settle, "settle", true, "wait for an idle machine before each trial or round")
 	o.capacity.Declare(flag.CommandLine)
 	flag.Parse()
 	return o
@@ -112,8 +114,10 @@ func validate(o runner.Options) error {
 		return errors.New("-nodes applies to floods, pipeline and the speed table only: others start their own members")
 	case o.Pin && o.Scenario != speed.PipelineName:
 		return errors.New("-pin applies to pipeline only")
-	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "":
-		return errors.New("-out replaces all tables of floods: leave out -rows")
+	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "" && o.Rows != "modest":
+		return errors.New("-out replaces all tables of floods: leave out -rows, or select modest")
+	case o.Scenario == growth.ThresholdsName && o.Out != "" && o.Rows != "":
+		return errors.New("-out replaces the whole table of thresholds: leave out -rows")
 	case o.Scenario == floods.Name && o.Length <= 0:
 		return errors.New("-length must be positive")
 	case o.TLS && (o.Scenario != "" && o.Scenario != speed.PipelineName || o.PGO != ""):
@@ -157,6 +161,8 @@ func run() error {
 	case o.list:
 		list(o)
 		return nil
+	case o.readme:
+		return writeReadme()
 	case o.PGO != "":
 		return makeProfile(o)
 	case o.Scenario == speed.BackupName:
@@ -207,7 +213,7 @@ func runScenarios(o flags) error {
 		fmt.Println(earlier.Table(result))
 	}
 	if err == nil && o.Out != "" {
-		return report.WriteTable(o.Out, sectionOf(o.Options), p.Brief(result))
+		return o.Publish(scenarioSection(o), p.Brief(result))
 	}
 	return err
 }

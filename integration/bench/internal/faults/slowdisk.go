@@ -84,12 +84,6 @@ func slowDiskTable(p runner.Plan, troupe, reference report.Values, brief bool) s
 		fmt.Fprintf(&b, " %s |", c.title)
 	}
 	fmt.Fprintf(&b, "\n|%s\n", strings.Repeat("---|", 3+len(slowColumns)))
-	show := func(v report.Values, key string) string {
-		if v == nil {
-			return "-"
-		}
-		return fmt.Sprintf("%.0f", v[key])
-	}
 	for _, r := range slowRows() {
 		worse := false
 		for _, c := range slowColumns {
@@ -100,7 +94,7 @@ func slowDiskTable(p runner.Plan, troupe, reference report.Values, brief bool) s
 		}
 		fmt.Fprintf(&b, "| %d | %s | %g s |", r.members, r.where, r.delay.Seconds())
 		for _, c := range slowColumns {
-			fmt.Fprintf(&b, " %s / %s |", show(troupe, r.key(c.key)), show(reference, r.key(c.key)))
+			fmt.Fprintf(&b, " %s |", report.Figure{}.Pair(r.key(c.key), troupe, reference))
 		}
 		b.WriteString("\n")
 	}

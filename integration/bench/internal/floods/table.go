@@ -121,17 +121,7 @@ func (f floods) table(p runner.Plan, troupe, reference report.Values, _ bool) st
 		}
 		fmt.Fprintf(&b, "| %s |", r.load.title)
 		for _, c := range figures {
-			key, ours, theirs := r.key(c), "-", "-"
-			if troupe != nil {
-				ours = report.FormatValue(troupe[key], c.Digits)
-			}
-			if reference != nil {
-				theirs = report.FormatValue(reference[key], c.Digits)
-			}
-			if troupe != nil && reference != nil {
-				ours = c.Better.Show(troupe[key], reference[key], c.Digits)
-			}
-			fmt.Fprintf(&b, " %s / %s |", ours, theirs)
+			fmt.Fprintf(&b, " %s |", c.Pair(r.key(c), troupe, reference))
 		}
 		b.WriteString("\n")
 	}

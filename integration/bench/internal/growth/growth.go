@@ -1,14 +1,16 @@
-// Package growth grows one thing at a time tenfold, to find costs that grow faster than their work.
+// Package growth looks for costs that grow faster than their work. It grows one thing at a time tenfold, and measures
+// both sides of the constants at which troupe changes its method.
 package growth
 
 import (
 	"fmt"
 
+	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 )
 
-// Name selects all scenarios of this package.
+// Name selects all of Scenarios.
 const Name = "growth"
 
 const factor = 10
@@ -30,6 +32,7 @@ func Scenarios() []runner.Scenario {
 	for _, d := range []dimension{
 		{"keys", "keys are written, listed and deleted", 30_000, nil, cycleKeys},
 		{"versions", "versions of 100 keys are written and compacted", 30_000, nil, cycleVersions},
+		{"limit", "oldest of 3,000 keys are read, 200 times", 10, fillQueue, readOldest},
 		{"ranges", "watches of 1,100 quiet keys each resume", 30, fillRanges, resumeRanges},
 		{"watchers", "watches of different prefixes get an event", 3000, nil, notifyWatchers},
 		{"leases", "leases are granted, get a key and are revoked", 3000, nil, cycleLeases},
@@ -50,30 +53,38 @@ func Scenarios() []runner.Scenario {
 
 func (d dimension) play(t *runner.Trial) error {
 	n := t.Count(d.small, 2)
-	if err := d.measure(t, "small", n); err != nil {
+	if err := measure(t, "small", n, d.prepare, d.work); err != nil {
 		return err
 	}
-	return d.measure(t, "large", factor*n)
+	return measure(t, "large", factor*n, d.prepare, d.work)
 }
 
-func (d dimension) measure(t *runner.Trial, figure string, n int) error {
-	if d.prepare != nil {
-		if err := d.prepare(t, n); err != nil {
+// measure sets a figure to the server's CPU time for the work. If that restarts the server, the new process counts.
+func measure(t *runner.Trial, figure string, n int, prepare, work step) error {
+	if prepare != nil {
+		if err := prepare(t, n); err != nil {
 			return err
 		}
-		if err := t.Sleep(runner.SettleTime); err != nil {
+		if err := t.Sleep(runner.WorkBehind); err != nil {
 			return err
 		}
 	}
 	defer t.Profile(figure)()
-	used := t.StartCPU()
-	if err := d.work(t, n); err != nil {
+	process := t.Server.Pid()
+	before, err := meter.CPUTime(process)
+	if err != nil {
+		return err
+	}
+	if err := work(t, n); err != nil {
 		return err
 	}
 	if err := t.Sleep(runner.WorkBehind); err != nil {
 		return err
 	}
-	cpu, err := used()
+	cpu, err := meter.CPUTime(t.Server.Pid())
+	if t.Server.Pid() == process {
+		cpu -= before
+	}
 	t.Set(figure, cpu.Seconds())
 	return err
 }

@@ -18,8 +18,10 @@ const (
 
 func busyKey(n, i int) string { return "/busy" + nameOf(n, i%versionedKeys) }
 
-func fillRanges(t *runner.Trial, n int) error {
-	if err := write(t, n*rangeKeys, func(i int) string { return fmt.Sprint(nameOf(n, i/rangeKeys), "/", i) }); err != nil {
+func fillRanges(t *runner.Trial, n int) error { return fillRangesOf(t, n, rangeKeys) }
+
+func fillRangesOf(t *runner.Trial, n, keys int) error {
+	if err := write(t, n*keys, func(i int) string { return fmt.Sprint(nameOf(n, i/keys), "/", i) }); err != nil {
 		return err
 	}
 	return write(t, n*changesPerRange, func(i int) string { return busyKey(n, i) })

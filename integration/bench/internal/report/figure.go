@@ -63,6 +63,21 @@ func (f Figure) Line(troupe, etcd Values) string {
 	return fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n", f.Title, show(troupe), show(etcd), ratio, f.Target.Text, met)
 }
 
+// Pair renders the values under a key as one cell, "troupe / etcd". Either side may be missing.
+func (f Figure) Pair(key string, troupe, etcd Values) string {
+	ours, theirs := "-", "-"
+	if troupe != nil {
+		ours = FormatValue(troupe[key], f.Digits)
+	}
+	if etcd != nil {
+		theirs = FormatValue(etcd[key], f.Digits)
+	}
+	if troupe != nil && etcd != nil {
+		ours = f.Better.Show(troupe[key], etcd[key], f.Digits)
+	}
+	return ours + " / " + theirs
+}
+
 // Finite reports whether a value is neither NaN nor infinite.
 func Finite(value float64) bool { return !math.IsNaN(value) && !math.IsInf(value, 0) }
 

@@ -58,7 +58,7 @@ func RunBackup(o runner.Options, at report.Section) error {
 	table, verdicts := backupTable(samples[true], samples[false])
 	fmt.Print(table, "\n", verdicts)
 	if o.Out != "" {
-		return report.WriteTable(o.Out, at, table)
+		return o.Publish(at, table)
 	}
 	return nil
 }

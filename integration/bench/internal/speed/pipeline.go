@@ -78,7 +78,7 @@ func RunPipeline(o runner.Options) error {
 	}
 	servers = slices.DeleteFunc(servers, func(s string) bool { return s == harness.Baseline.String() })
 	section := fmt.Sprintf("%s nodes=%d tls=%t pin=%t", PipelineName, o.Nodes, o.TLS, o.Pin)
-	return report.WriteTable(o.Out, report.NamedSection(section), pipelineTable(results, loads, servers))
+	return o.Publish(report.NamedSection(section), pipelineTable(results, loads, servers))
 }
 
 func pipelineTrial(ctx context.Context, o runner.Options, server string, load pipeline.Load) (report.Values, error) {

@@ -43,14 +43,14 @@ func RunRows(o runner.Options, at report.Section) error {
 	table := results.table(rounds)
 	fmt.Println(table)
 	if o.Out != "" {
-		return report.WriteTable(o.Out, at, results.brief(rounds))
+		return o.Publish(at, results.brief(rounds))
 	}
 	return nil
 }
 
 // runRound starts fresh servers and runs every row on each.
 func runRound(round int, rows []row, o runner.Options, results *results) error {
-	dir, remove, err := meter.ScratchDir(context.Background(), true)
+	dir, remove, err := meter.ScratchDir(context.Background(), o.Settle)
 	if err != nil {
 		return err
 	}

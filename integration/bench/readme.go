@@ -1,0 +1,97 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"troupe/integration/bench/internal/floods"
+	"troupe/integration/bench/internal/kubernetes"
+	"troupe/integration/bench/internal/report"
+)
+
+// headline is a row of the README's table, and the place of its figures in the manual.
+type headline struct {
+	title   string
+	section report.Section
+	// row is a part of the table's line. column is empty if troupe and etcd each have their own.
+	row, column string
+}
+
+var (
+	readmeSection = report.NamedSection("headlines")
+	plainPipeline = report.NamedSection("pipeline nodes=3 tls=false pin=false")
+	tlsPipeline   = report.NamedSection("pipeline nodes=3 tls=true pin=false")
+	// stamps finds each generated table, with its version if it has one.
+	stamps = regexp.MustCompile(`<!-- begin.*-->\n\n(troupe [^;\s]+)?`)
+)
+
+var headlines = []headline{
+	{"Kubernetes-style writes per second, full pipeline, three members, mutual TLS", tlsPipeline, "| guarded", "calls/s"},
+	{"the same without TLS", plainPipeline, "| guarded", "calls/s"},
+	{"linearizable reads per second, full pipeline, three members, mutual TLS", tlsPipeline, "| get", "calls/s"},
+	{"puts per second, 100 clients, one member", report.SpeedSection, "| put, 100 clients", "ops/s"},
+	{"peak memory during those puts, MiB", report.SpeedSection, "| put, 100 clients", "peak RSS MiB"},
+	{"put p99 while another client lists all keys from 50 callers, ms", report.NamedSection(floods.Name),
+		"| 50 lists", "modest put p99, ms"},
+	{"time to the next write after `kill -9` of the leader, p90, ms", report.NamedSection("failover"), "SIGKILL, p90", ""},
+	{"failed requests of about 520 while every sync of three members takes 1.2 s", report.NamedSection("slow-disk"),
+		"| 3 | all | 1.2 s", "failed requests"},
+	{"longest put while 600 MB are defragmented, ms", report.StressSection, "600 MB | longest put meanwhile", ""},
+	{"write p99 under the load of 5,000 Kubernetes nodes, three members, ms", report.NamedSection(kubernetes.SmallName),
+		"write p99", ""},
+}
+
+// writeReadme copies the headlines from the manual into the README. It runs in the repository's root.
+func writeReadme() error {
+	manual, err := os.ReadFile("docs/benchmarks.md")
+	if err != nil {
+		return err
+	}
+	table, err := readmeTable(string(manual))
+	if err != nil {
+		return err
+	}
+	return report.WriteTable("README.md", readmeSection, table)
+}
+
+func readmeTable(manual string) (string, error) {
+	var versions []string
+	for _, stamp := range stamps.FindAllStringSubmatch(manual, -1) {
+		versions = append(versions, stamp[1])
+	}
+	versions = slices.Compact(versions)
+	if len(versions) != 1 || versions[0] == "" {
+		return "", fmt.Errorf("the manual's tables are from the versions %q; run `just tables`", versions)
+	}
+	table := "| | " + versions[0] + " | etcd |\n|---|---|---|\n"
+	for _, h := range headlines {
+		figures := h.figures(manual)
+		if len(figures) < 2 {
+			return "", fmt.Errorf("the manual has no figures for %q", h.title)
+		}
+		table += "| " + h.title + " | " + strings.Join(figures[len(figures)-2:], " | ") + " |\n"
+	}
+	return table, nil
+}
+
+// figures returns a list that ends with troupe's figure and etcd's, or nil.
+func (h headline) figures(manual string) []string {
+	_, section, _ := strings.Cut(manual, h.section.Begin)
+	section, _, _ = strings.Cut(section, h.section.End)
+	column := -1
+	for line := range strings.Lines(section) {
+		cells := strings.Split(strings.Trim(line, "| \n"), " | ")
+		switch {
+		case !strings.Contains(line, h.row):
+			column = max(column, slices.Index(cells, h.column))
+		case h.column == "":
+			return cells
+		case column >= 0 && column < len(cells):
+			return strings.Split(cells[column], " / ")
+		}
+	}
+	return nil
+}
