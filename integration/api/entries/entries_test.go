@@ -7,6 +7,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -75,7 +76,7 @@ func runSeed(t *testing.T, kind harness.Kind, seed uint64, steps int) {
 			p.troupe.Kill(t)
 			p.troupe.Start(t)
 			p.troupeConn = p.troupe.Conn(t)
-			p.generator.forgotten = p.generator.compactions
+			p.generator.forgotten = slices.Clone(p.generator.compactions) // etcd is not restarted
 		}
 		if !p.step(ctx) {
 			t.Fatalf("seed %d, step %d (repeat with -entries.seed=%d -entries.steps=%d):\n%s",

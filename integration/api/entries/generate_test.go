@@ -19,8 +19,10 @@ type generator struct {
 	compact  int64
 	leases   []int64
 	granted  int64
-	// compactions are the revisions of all compactions, forgotten those before troupe's restart.
+	// compactions are the revisions of all compactions, forgotten those whose hash one server may lack.
 	compactions, forgotten []int64
+	// compacting says that the last compaction was not waited for.
+	compacting bool
 	// recreating are the revisions that may have deleted a key and put it again. etcd loses it in a compaction there.
 	recreating []int64
 }
@@ -122,8 +124,7 @@ func (g *generator) pastRevision() int64 {
 }
 
 // hashRevision avoids the compacted revision, where etcd's answer depends on how far its compaction has come. It
-// also avoids compactions before troupe's restart: a server answers with their hashes from memory, even for revision 0,
-// and etcd was not restarted.
+// also avoids forgotten compactions: a server answers with their hashes from memory, even for revision 0.
 func (g *generator) hashRevision() int64 {
 	rev := g.pastRevision()
 	if rev == g.compact || rev == 0 && g.revision == g.compact || slices.Contains(g.forgotten, rev) {
@@ -235,7 +236,21 @@ func (g *generator) observe(request any, a answer) {
 			g.recreating = append(g.recreating, a.revision)
 		}
 	case *pb.CompactionRequest:
-		g.compact = r.Revision
-		g.compactions = append(g.compactions, r.Revision)
+		g.observeCompaction(r)
+	}
+}
+
+// observeCompaction forgets the hashes that depend on timing. etcd stores none for a compaction that begins before the
+// previous one has ended. A server keeps ten, so such a gap also lets an older one stay.
+func (g *generator) observeCompaction(r *pb.CompactionRequest) {
+	const hashesKept = 10
+	g.compact = r.Revision
+	g.compactions = append(g.compactions, r.Revision)
+	if g.compacting || !r.Physical {
+		g.forgotten = append(g.forgotten, r.Revision)
+	}
+	g.compacting = !r.Physical
+	if n := len(g.compactions); n > hashesKept {
+		g.forgotten = append(g.forgotten, g.compactions[n-1-hashesKept])
 	}
 }
