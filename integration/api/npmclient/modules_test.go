@@ -1,3 +1,5 @@
+//go:build compat || long
+
 package npmclient
 
 import (
