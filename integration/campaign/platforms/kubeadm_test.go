@@ -161,5 +161,7 @@ func (n *node) joinWith(t *testing.T, first *node, config string) string {
 	first.await(t, "kubectl -n kube-system get pod etcd-"+first.name) // by which kubeadm finds the members
 	n.write(t, "/root/first.conf", first.read(t, "/etc/kubernetes/admin.conf"))
 	n.write(t, configPath, []byte(joinConfig+config))
-	return n.kubeadm(t, "join")
+	printed := n.kubeadm(t, "join")
+	first.await(t, "kubectl get node "+n.name) // kubeadm does not wait for a worker's kubelet to register
+	return printed
 }
