@@ -1,5 +1,3 @@
-//go:build compat || long
-
 package npmclient
 
 import (
