@@ -4,12 +4,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 )
 
@@ -36,7 +34,8 @@ func buildCommand(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := dependOnSources(root); err != nil {
+	stamp, err := buildStamp(root)
+	if err != nil {
 		return "", err
 	}
 	mode := releaseBuild
@@ -49,24 +48,8 @@ func buildCommand(name string) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return "", err
 	}
-	return path, withFileLock(path+".lock", func() error { return mode.goBuild(root, path, "./cmd/"+name) })
-}
-
-// dependOnSources lists the product's directories. go test reuses a result until a file or directory that the test
-// process opened changes, and does not see what a child process compiles.
-func dependOnSources(root string) error {
-	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case path == root:
-			return err
-		case err != nil:
-			return fs.SkipDir // removed meanwhile, or unreadable and so no source
-		case entry.IsDir() && (strings.HasPrefix(entry.Name(), ".") ||
-			slices.Contains([]string{"integration", "docs", "dist", "testdata"}, entry.Name())):
-			return fs.SkipDir
-		}
-		return nil
-	})
+	build := func() error { return mode.goBuild(root, path, "./cmd/"+name) }
+	return path, withFileLock(path+".lock", func() error { return buildOnce(path, stamp, build) })
 }
 
 // goBuild builds one package of the module in dir.
