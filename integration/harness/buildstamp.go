@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 )
@@ -34,7 +35,8 @@ func buildOnce(path string, stamp []byte, build func() error) error {
 // Listing the sources also makes them inputs of the test. go test reuses a result until a file or directory that the
 // test process opened changes, and does not see what a child process compiles.
 func buildStamp(root string) ([]byte, error) {
-	state := fmt.Appendln(nil, os.Getppid(), os.Getenv("GOFLAGS"))
+	state := fmt.Appendln(nil, os.Getppid(), runtime.Version(), os.Getenv("GOFLAGS"), os.Getenv("CGO_ENABLED"))
+	root += string(filepath.Separator) // or the walk would not enter a root that is a symbolic link
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
 		switch {
 		case path == root:

@@ -9,7 +9,10 @@ import (
 )
 
 func TestBuildOnce_BuildsAgainOnlyAfterAChange(t *testing.T) {
-	root := t.TempDir()
+	root := filepath.Join(t.TempDir(), "link")
+	if err := os.Symlink(t.TempDir(), root); err != nil {
+		t.Fatal(err)
+	}
 	source := filepath.Join(root, "main.go")
 	program := filepath.Join(t.TempDir(), "program")
 	nothing := func() error { return nil }
