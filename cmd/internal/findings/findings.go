@@ -1,0 +1,171 @@
+// Package findings reads and writes member/findings, in which a member keeps what its checks have found.
+//
+// The file has two slots of a fixed size, which are filled before anything is found. A write replaces the older slot in
+// place. So it needs no new space on a full disk, and a crash during it leaves the newer slot whole. A slot is one
+// line: the CRC-32 of a JSON object in hexadecimal, a space, that object, and spaces up to the slot's size.
+//
+// etcd, its tools and earlier releases of troupe leave the file alone.
+package findings
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+const (
+	slotBytes = 16 << 10
+	// textBytesMax bounds each text of a finding, so that one of every kind fits a slot.
+	textBytesMax = 600
+)
+
+// Stored is a finding with the time at which it was last made.
+type Stored struct {
+	proto.Finding
+	At time.Time `json:"at"`
+}
+
+// List holds the last finding of each kind.
+type List []Stored
+
+// Of returns the finding of a kind.
+func (l List) Of(kind proto.FindingKind) (_ Stored, found bool) {
+	i := slices.IndexFunc(l, func(s Stored) bool { return s.Kind == kind })
+	if i < 0 {
+		return Stored{}, false
+	}
+	return l[i], true
+}
+
+// Without returns a copy that lacks the finding of a kind.
+func (l List) Without(kind proto.FindingKind) List {
+	return slices.DeleteFunc(slices.Clone(l), func(s Stored) bool { return s.Kind == kind })
+}
+
+// With returns a copy in which a finding replaces that of its kind. One without evidence keeps the earlier evidence.
+func (l List) With(f proto.Finding, at time.Time) List {
+	if earlier, found := l.Of(f.Kind); found && f.Evidence == "" {
+		f.Evidence = earlier.Evidence
+	}
+	for _, text := range []*string{&f.File, &f.Place, &f.Reason} {
+		if len(*text) > textBytesMax {
+			*text = strings.ToValidUTF8((*text)[:textBytesMax], "")
+		}
+	}
+	return append(l.Without(f.Kind), Stored{f, at.UTC().Truncate(time.Second)})
+}
+
+// slot is the content of one half of the file. An even sequence number belongs to the first half.
+type slot struct {
+	Sequence uint64 `json:"sequence"`
+	Findings List   `json:"findings"`
+}
+
+// Path returns the path of the file in a data directory.
+func Path(dataDir string) string { return filepath.Join(dataDir, "member", "findings") }
+
+// Read returns the stored findings. A file that is missing holds none, and one that cannot be read is an error.
+func Read(d disk.Disk, dataDir string) (List, error) {
+	file, err := d.Open(Path(dataDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	defer func() { _ = file.Close() }() // it was only read
+	newest, _, err := readNewest(file)
+	return newest.Findings, err
+}
+
+// Update replaces the findings by what change makes of them, durably. It creates the file with its space if necessary,
+// and writes nothing if the file is complete and the findings stay the same.
+func Update(d disk.Disk, dataDir string, change func(List) List) error {
+	file, err := d.Open(Path(dataDir))
+	if errors.Is(err, fs.ErrNotExist) {
+		file, err = d.Create(Path(dataDir))
+	}
+	if err != nil {
+		return err
+	}
+	created, err := update(file, change)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", Path(dataDir), err)
+	}
+	if !created {
+		return nil
+	}
+	return d.SyncDir(filepath.Dir(Path(dataDir)), disk.CreateDir)
+}
+
+func update(file disk.File, change func(List) List) (created bool, err error) {
+	newest, size, err := readNewest(file)
+	if err != nil {
+		return false, err
+	}
+	next := slot{Sequence: newest.Sequence + 1, Findings: change(newest.Findings)}
+	created = size < 2*slotBytes
+	if !created && slices.Equal(next.Findings, newest.Findings) {
+		return false, nil
+	}
+	content, err := next.encode()
+	if err != nil {
+		return false, err
+	}
+	if created {
+		// Real bytes, because a hole or an unwritten extent can need space when it is filled.
+		if _, err := file.WriteAt(bytes.Repeat([]byte{' '}, 2*slotBytes-size), int64(size)); err != nil {
+			return false, err
+		}
+	}
+	if _, err := file.WriteAt(content, int64(next.Sequence%2)*slotBytes); err != nil {
+		return false, err
+	}
+	return created, file.Sync(disk.Open)
+}
+
+// readNewest returns the valid slot that was written last, or a zero one, and the size of the file.
+func readNewest(file disk.File) (newest slot, size int, err error) {
+	content := make([]byte, 2*slotBytes)
+	size, err = file.ReadAt(content, 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return slot{}, 0, err
+	}
+	for line := range slices.Chunk(content[:size], slotBytes) {
+		if s, valid := decode(line); valid && s.Sequence > newest.Sequence {
+			newest = s
+		}
+	}
+	return newest, size, nil
+}
+
+func checksumOf(object []byte) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(object)) }
+
+func (s slot) encode() ([]byte, error) {
+	object, err := json.Marshal(s)
+	if err != nil {
+		return nil, err
+	}
+	line := fmt.Appendf(nil, "%s %s", checksumOf(object), object)
+	if len(line) >= slotBytes {
+		return nil, fmt.Errorf("the findings take %d bytes, and the file has space for %d", len(line), slotBytes-1)
+	}
+	line = append(line, bytes.Repeat([]byte{' '}, slotBytes-1-len(line))...)
+	return append(line, '\n'), nil
+}
+
+func decode(line []byte) (s slot, valid bool) {
+	checksum, object, _ := bytes.Cut(bytes.TrimSpace(line), []byte{' '})
+	valid = string(checksum) == checksumOf(object) && json.Unmarshal(object, &s) == nil
+	return s, valid
+}

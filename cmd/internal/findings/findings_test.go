@@ -1,0 +1,100 @@
+package findings
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor/disktest"
+)
+
+const dataDir = "data"
+
+var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
+
+func newDisk(t *testing.T) *disktest.Disk {
+	t.Helper()
+	d := disktest.New(1)
+	if err := d.MakeDir(dataDir + "/member"); err != nil {
+		t.Fatal(err)
+	}
+	if err := Update(d, dataDir, func(l List) List { return l }); err != nil {
+		t.Fatal(err)
+	}
+	return d
+}
+
+func add(d *disktest.Disk, f proto.Finding) error {
+	return Update(d, dataDir, func(l List) List { return l.With(f, noon) })
+}
+
+func read(t *testing.T, d *disktest.Disk) List {
+	t.Helper()
+	list, err := Read(d, dataDir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return list
+}
+
+func TestUpdate_StoresEveryKindOnAFullDisk(t *testing.T) {
+	d := newDisk(t)
+	d.SetSpace(0)
+	long := strings.Repeat("x", 5000)
+	for _, kind := range proto.FindingKinds() {
+		f := proto.Finding{Kind: kind, File: long[:200], Place: long[:100], Reason: long}
+		if kind == proto.DatabaseDamaged || kind == proto.BehindArchive {
+			f.Evidence = long[:proto.EvidenceBytesMax]
+		}
+		if err := add(d, f); err != nil {
+			t.Fatalf("%s: %v", kind, err)
+		}
+	}
+	d.Crash(1)
+	list := read(t, d)
+	damage, _ := list.Of(proto.DatabaseDamaged)
+	if len(list) != len(proto.FindingKinds()) || len(damage.Evidence) != proto.EvidenceBytesMax || !damage.At.Equal(noon) {
+		t.Errorf("read %d findings, with %d bytes of evidence from %v", len(list), len(damage.Evidence), damage.At)
+	}
+}
+
+func TestUpdate_ACrashLeavesTheOldOrTheNewFindings(t *testing.T) {
+	first := proto.Finding{Kind: proto.DatabaseDamaged, Reason: "first", Evidence: "1"}
+	second := proto.Finding{Kind: proto.SegmentDamaged, Reason: "second"}
+	before := List{}.With(first, noon)
+	for seed := range uint64(40) {
+		d := newDisk(t)
+		if err := add(d, first); err != nil {
+			t.Fatal(err)
+		}
+		d.StopAt(1 + int(seed%3))
+		err := add(d, second)
+		d.Crash(seed)
+		got := read(t, d)
+		if !slices.Equal(got, before.With(second, noon)) && (err == nil || !slices.Equal(got, before)) {
+			t.Fatalf("seed %d: after the error %v the file holds %v", seed, err, got)
+		}
+	}
+}
+
+func TestUpdate_WritesNothingWithoutAChange(t *testing.T) {
+	d := newDisk(t)
+	f := proto.Finding{Kind: proto.DatabaseDamaged, Evidence: "1"}
+	if err := add(d, f); err != nil {
+		t.Fatal(err)
+	}
+	d.StopAt(1)
+	if err := add(d, f); err != nil {
+		t.Errorf("the same finding was written again: %v", err)
+	}
+}
+
+func TestWith_KeepsEvidenceThatALaterFindingLacks(t *testing.T) {
+	list := List{}.With(proto.Finding{Kind: proto.DatabaseDamaged, Evidence: "1"}, noon).
+		With(proto.Finding{Kind: proto.DatabaseDamaged, Reason: "later"}, noon)
+	if len(list) != 1 || list[0].Evidence != "1" || list[0].Reason != "later" {
+		t.Errorf("got %v", list)
+	}
+}
