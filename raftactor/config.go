@@ -100,6 +100,9 @@ type Config struct {
 	// Expelled, if set, is told why this member must stop: ErrRemovedFromCluster or ErrDataRolledBack. It is called in
 	// raft's turn, perhaps more than once, and must not wait.
 	Expelled func(error)
+	// Found, if set, is told once of each damaged WAL segment that a reader meets. It is called in the wal actor's turn,
+	// and must not wait.
+	Found func(proto.Finding)
 	// LeadershipChanged, if set, is called in raft's turn once Client.Status has another Leader, Term, LeaderTerm or
 	// Learner. It must not wait.
 	LeadershipChanged func()

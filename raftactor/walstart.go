@@ -27,6 +27,7 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, meter *walact
 		AvailablePercent: cfg.WALAvailablePercent,
 		Reads:            hasTransport,
 		Owner:            own,
+		Found:            cfg.Found,
 		Meter:            meter,
 		Logger:           cfg.Logger,
 	})

@@ -2,7 +2,9 @@ package walactor
 
 import (
 	"errors"
+	"fmt"
 
+	"troupe/proto"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -22,8 +24,13 @@ func reportDamage(err error, tell func(Message) error) bool {
 }
 
 func (a *walActor) onDamaged(m walDamaged) {
-	if a.cfg.Log.Abandon(m.damage) {
-		a.cfg.Logger.Error().Err(m.damage).
-			Msg("a WAL segment is damaged; the member goes on, and the next writes make it obsolete. Check the disk")
+	if !a.cfg.Log.Abandon(m.damage) {
+		return
+	}
+	a.cfg.Logger.Error().Err(m.damage).
+		Msg("a WAL segment is damaged; the member goes on, and the next writes make it obsolete. Check the disk")
+	if a.cfg.Found != nil {
+		a.cfg.Found(proto.Finding{Kind: proto.SegmentDamaged, File: m.damage.File,
+			Place: fmt.Sprintf("byte %d", m.damage.Offset), Reason: m.damage.Error()})
 	}
 }

@@ -14,6 +14,8 @@ func TestTail_GetsPastDamageInTheSegmentBeingWritten(t *testing.T) {
 	w := newHandWAL(t, 1<<16)
 	log := w.actor.cfg.Log
 	log.UseSpares(false)
+	var found []proto.Finding
+	w.actor.cfg.Found = func(f proto.Finding) { found = append(found, f) }
 	tail := NewTail(log, func(context.Context, proto.Index) error { return nil }, func(m Message) error {
 		w.turn(m)
 		return nil
@@ -49,6 +51,9 @@ func TestTail_GetsPastDamageInTheSegmentBeingWritten(t *testing.T) {
 	}
 	if after != 5 {
 		t.Errorf("read up to entry %d of the 5 before the damage", after)
+	}
+	if len(found) != 1 || found[0].Kind != proto.SegmentDamaged || path.Dir(found[0].File) != log.Dir() {
+		t.Errorf("the findings are %+v", found)
 	}
 	w.snapshot()
 	if w.actor.told.Damaged {

@@ -37,6 +37,8 @@ type Config struct {
 	SegmentsKept, SnapFilesKept int
 	// AvailablePercent is the share of the file system that retained segments leave available. It may be 0.
 	AvailablePercent int64
+	// Found, if set, is told once of each damaged segment, in the wal actor's turn.
+	Found func(proto.Finding)
 	// Reads starts the reader actor, without which no Read may be sent.
 	Reads  bool
 	Meter  *Meter
