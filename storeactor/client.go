@@ -29,9 +29,13 @@ type Config struct {
 	Restored *Restored
 	// Log confirms what may be committed to the file.
 	Log CommitLog
-	// Damaged, if set, is called once, from any goroutine, when the database turns out to be damaged. It must not wait.
-	// From then on the store fails all requests, and applies and commits nothing. If it is nil, the store panics.
+	// Damaged, if set, is called once, from any goroutine, when the database turns out to be damaged or unreadable. It
+	// must not wait. From then on the store is halted: it fails all requests, and applies and commits nothing. If both
+	// Damaged and Found are nil, the store panics instead.
 	Damaged func(error)
+	// Found, if set, is called from any goroutine and must not wait. It gets the one finding that halts the store, which
+	// is DatabaseDamaged or FileUnreadable, and each DiskCopyDamaged, which halts nothing.
+	Found func(proto.Finding)
 	// Notify is whom to tell.
 	Notify Notify
 	// LoadAuth builds the auth policy from the records of the three auth buckets, at the start and after an install.
@@ -121,7 +125,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.reportDamageTo(cfg.Damaged)
+	c.reportDamage(&cfg)
 	c.backend, err = backend.Spawn(sys, backend.Config{
 		File: cfg.File, Log: cfg.Log, Store: backend.StoreRef{Ref: c.ref}, Membership: state.Membership,
 		Notify: backend.RaftNotify{Checkpointed: cfg.Notify.Checkpointed, SnapshotPast: cfg.Notify.SnapshotPast},
@@ -130,7 +134,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
 		CompactionPause: cfg.CompactionPause, Launch: cfg.Work, Busy: &out.backendBusy, Stored: &out.stored,
 		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault), CreditBytes: cfg.UnwrittenBytes, Traffic: &out.traffic,
-		HaltOnDamage: cfg.Damaged != nil,
+		HaltOnDamage: cfg.haltsOnDamage(),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)
@@ -148,7 +152,7 @@ func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (star
 	s := &store{
 		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out, walk: c.walk,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth, revisionMax: cfg.RevisionMax,
-		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax), haltOnDamage: cfg.Damaged != nil,
+		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax), haltOnDamage: cfg.haltsOnDamage(),
 	}
 	c.ref, start, err = actors.Reserve(sys, actors.Spec[backend.StoreMessage]{
 		Name: "store",

@@ -2,21 +2,30 @@ package storeactor
 
 import (
 	"troupe/actors"
+	"troupe/proto"
 	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/dbfile"
 )
 
-// Damage returns the damage that has halted the store, or nil. It wraps ErrFileDamaged.
+// Damage returns the error that has halted the store, or nil. It wraps ErrFileDamaged or ErrFileUnreadable.
 func (c *Client) Damage() error { return dbfile.DamageOf(c.file) }
 
-// reportDamageTo passes the file's damage on, and wakes the store so that it answers those who wait.
-func (c *Client) reportDamageTo(damaged func(error)) {
+func (cfg *Config) haltsOnDamage() bool { return cfg.Damaged != nil || cfg.Found != nil }
+
+// reportDamage passes the file's damage on, and wakes the store so that it answers those who wait.
+func (c *Client) reportDamage(cfg *Config) {
 	file, ok := c.file.(dbfile.Checksummed)
-	if !ok || damaged == nil {
+	if !ok || !cfg.haltsOnDamage() {
 		return
 	}
+	damaged, found := cfg.Damaged, cfg.Found
 	file.OnDamage(func(err error) {
-		damaged(err)
+		if finding, ok := proto.FindingOf(err); ok && found != nil {
+			found(finding)
+		}
+		if damaged != nil {
+			damaged(err)
+		}
 		c.ref.Tick()
 	})
 }

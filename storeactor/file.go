@@ -38,11 +38,25 @@ const (
 type BoltOptions boltfile.Options
 
 // OpenBoltFile opens and locks the bbolt database at path, creating it if necessary. It returns ErrFileLocked if
-// another process holds the lock, and ErrFileDamaged, without writing, if the file is not a valid database.
+// another process holds the lock. Without writing, it returns ErrFileDamaged if the file is not a valid database, and
+// ErrFileUnreadable if a read fails.
 func OpenBoltFile(path string, options BoltOptions) (File, error) {
-	f, err := boltfile.OpenLoading(path, boltfile.Options(options), dbread.NewLoader)
+	return OpenBoltFileKnowing(path, options, "")
+}
+
+// OpenBoltFileKnowing is OpenBoltFile with the Evidence of an earlier finding, or "". It returns ErrFileDamaged for as
+// long as that damage may be in the database, also if another program has voided or renewed the checksums since.
+func OpenBoltFileKnowing(path string, options BoltOptions, evidence string) (File, error) {
+	f, err := boltfile.OpenKnowing(path, boltfile.Options(options), dbread.NewLoader, evidence)
 	if err != nil {
 		return nil, err
 	}
 	return f, nil
+}
+
+// ChecksumsMissing reports whether opening the file found data without valid checksums, and computed new ones. That
+// happens after another program has written to it.
+func ChecksumsMissing(file File) bool {
+	f, ok := file.(*boltfile.File)
+	return ok && f.ChecksumsMissing()
 }

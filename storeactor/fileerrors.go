@@ -13,6 +13,9 @@ var (
 	ErrFileLocked = dbfile.ErrLocked
 	// ErrFileDamaged says that the file cannot be read as what it should be; the wrapping text says where and why.
 	ErrFileDamaged = dbfile.ErrDamaged
+	// ErrFileUnreadable says that a read has failed, so the file may be sound or damaged. Like ErrFileDamaged, it comes
+	// with a proto.FindingError.
+	ErrFileUnreadable = dbfile.ErrUnreadable
 	// ErrDiskFull says that there is no space left on the disk of the database file. What was to be written was not.
 	ErrDiskFull = dbfile.ErrDiskFull
 )

@@ -112,6 +112,7 @@ var (
 	statusTransferTimeout = status.Error(codes.Unavailable, "etcdserver: request timed out, leader transfer took too long")
 	statusDiskStalled     = status.Error(codes.Unavailable, "etcdserver: the disk of this member is stalled")
 	statusDamaged         = status.Error(codes.Unavailable, "etcdserver: the database of this member is damaged")
+	statusUnreadable      = status.Error(codes.Unavailable, "etcdserver: the database of this member cannot be read")
 	statusReadInterrupted = status.Error(codes.Unavailable, "etcdserver: read interrupted")
 	statusWatchRestarted  = status.Error(codes.Unavailable, "etcdserver: watch restarted")
 	statusNotReady        = status.Error(codes.Unavailable, "etcdserver: server is starting")
@@ -169,7 +170,8 @@ func isPrefixQuota(err error) bool {
 // etcd's do: there these services are clients of the server, whose errors carry no code. The end of the call and of the
 // member are told as everywhere.
 func WithoutCode(err error) error {
-	if err == nil || errors.Is(err, ErrDraining) || errors.Is(err, storeactor.ErrFileDamaged) {
+	if err == nil || errors.Is(err, ErrDraining) || errors.Is(err, storeactor.ErrFileDamaged) ||
+		errors.Is(err, storeactor.ErrFileUnreadable) {
 		return err
 	}
 	wire := Status(err)

@@ -117,6 +117,7 @@ var errorLines = []mapping{
 	{"storeactor.ErrHashesWaiting", storeactor.ErrHashesWaiting, statusTooManyRequests},
 	{"storeactor.ErrFileLocked", storeactor.ErrFileLocked, nil},
 	{"storeactor.ErrFileDamaged", storeactor.ErrFileDamaged, statusDamaged},
+	{"storeactor.ErrFileUnreadable", storeactor.ErrFileUnreadable, statusUnreadable},
 
 	{"watchactor.ErrCompacted", watchactor.ErrCompacted, rpctypes.ErrGRPCCompacted},
 	{"watchactor.ErrRestarted", watchactor.ErrRestarted, statusWatchRestarted},

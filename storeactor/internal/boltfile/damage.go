@@ -34,10 +34,10 @@ func (f *File) OnDamage(found func(error)) { f.damage.notify.Store(&found) }
 
 // noteDamage passes an error on. If that is damage, the database fails from now on.
 func (f *File) noteDamage(err error) error {
-	if err == nil || !errors.Is(err, dbfile.ErrDamaged) {
+	if !errors.Is(err, dbfile.ErrDamaged) && !errors.Is(err, dbfile.ErrUnreadable) {
 		return err
 	}
-	if f.damage.first.CompareAndSwap(nil, new(fmt.Errorf("%s: %w", f.path, err))) {
+	if f.damage.first.CompareAndSwap(nil, new(dbfile.WithFinding(f.path, fmt.Errorf("%s: %w", f.path, err)))) {
 		if notify := f.damage.notify.Load(); notify != nil {
 			(*notify)(f.Damage())
 		}

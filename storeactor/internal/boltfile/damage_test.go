@@ -311,8 +311,10 @@ func TestSeal_RefusedRecordsStayRefusedAfterAnotherProgramsCommits(t *testing.T)
 	f := openTestFile(t, smallFile)
 	churn(t, f, 0)
 	path := fileWith(t, bytes.ReplaceAll(bytesOf(t, f), []byte("a lease"), []byte("a least")))
+	_, err := recordsAt(path)
+	finding, _ := proto.FindingOf(err)
 	for commits := range 4 {
-		if _, err := recordsAt(path); !errors.Is(err, dbfile.ErrDamaged) {
+		if _, err := OpenKnowing(path, smallFile, nil, finding.Evidence); !errors.Is(err, dbfile.ErrDamaged) {
 			t.Fatalf("after %d commits: %v", commits, err)
 		}
 		db, err := bbolt.Open(path, fileMode, &bbolt.Options{NoSync: true})
@@ -321,11 +323,9 @@ func TestSeal_RefusedRecordsStayRefusedAfterAnotherProgramsCommits(t *testing.T)
 		noError(t, db.Close())
 	}
 	noError(t, os.WriteFile(path, bytesOf(t, f), fileMode))
-	_, err := recordsAt(path)
+	good, err := OpenKnowing(path, smallFile, nil, finding.Evidence)
 	noError(t, err)
-	if _, err := os.Stat(path + refusalSuffix); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the note outlives the damage: %v", err)
-	}
+	noError(t, good.Close())
 }
 
 func TestSeal_OutlivesCommitsThatChangeNoRecord(t *testing.T) {

@@ -74,6 +74,8 @@ type File struct {
 	holds      int           // under the lock; see Hold
 	newLoader  func() Loader // nil if nobody wants the records
 	loaded     Loader        // has seen the database as it is now; nil if none has
+
+	checksumsMissing bool
 }
 
 var _ dbfile.Disk = (*File)(nil)

@@ -13,7 +13,7 @@ func (f *File) Install(path string, check func(dbfile.File) error) error {
 	if _, err := os.Stat(path); err != nil { // bbolt would create it
 		return err
 	}
-	received, err := openChecked(path, f.options, f.newLoader)
+	received, err := openChecked(path, f.options, f.newLoader, "")
 	if err != nil {
 		return f.noteDamage(err) // the snapshot was sound when it arrived
 	}

@@ -24,8 +24,17 @@ func Open(path string, options Options) (*File, error) { return OpenLoading(path
 // OpenLoading is Open for a caller that needs the whole key bucket. The database, and each snapshot installed later, is
 // passed to a new Loader, which TakeLoader then returns.
 func OpenLoading(path string, options Options, newLoader func() Loader) (*File, error) {
-	return openChecked(path, options, newLoader)
+	return OpenKnowing(path, options, newLoader, "")
 }
+
+// OpenKnowing is OpenLoading with the evidence of an earlier finding.
+func OpenKnowing(path string, options Options, newLoader func() Loader, evidence string) (*File, error) {
+	f, err := openChecked(path, options, newLoader, evidence)
+	return f, dbfile.WithFinding(path, err)
+}
+
+// ChecksumsMissing reports whether the open found records that no valid checksums covered.
+func (f *File) ChecksumsMissing() bool { return f.checksumsMissing }
 
 // TakeLoader returns, once, the Loader that has seen the database. It returns nil if there is none, or if the database
 // may have changed since. Only the owner calls it.
@@ -35,7 +44,7 @@ func (f *File) TakeLoader() Loader {
 	return loader
 }
 
-func openChecked(path string, options Options, newLoader func() Loader) (*File, error) {
+func openChecked(path string, options Options, newLoader func() Loader, evidence string) (*File, error) {
 	var loader Loader
 	if newLoader != nil {
 		loader = newLoader()
@@ -45,7 +54,7 @@ func openChecked(path string, options Options, newLoader func() Loader) (*File, 
 		if err := checkHeader(path); err != nil {
 			return nil, err
 		}
-		if checked, err = prepare(path, options, loader); err != nil {
+		if checked, err = prepare(path, options, loader, evidence); err != nil {
 			return nil, describeOpenError(path, err)
 		}
 	}
@@ -54,6 +63,7 @@ func openChecked(path string, options Options, newLoader func() Loader) (*File, 
 		return nil, err
 	}
 	f.newLoader = newLoader
+	f.checksumsMissing = checked.sums != bucketSums{} && !checked.seal.covers(&checked.sums)
 	if f.generation.committed == checked { // otherwise it is new, or buckets have been created
 		f.loaded = loader
 	}
@@ -64,7 +74,7 @@ func openChecked(path string, options Options, newLoader func() Loader) (*File, 
 // the loader, and stores the freelist. It returns what the file's last transaction holds.
 //
 // A read-only open looks only at the meta pages, and its lock keeps other processes from committing meanwhile.
-func prepare(path string, options Options, loader Loader) (checked *manifest, err error) {
+func prepare(path string, options Options, loader Loader, evidence string) (checked *manifest, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -75,8 +85,11 @@ func prepare(path string, options Options, loader Loader) (checked *manifest, er
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	w, err := checkFile(f, loader, true)
-	if w != nil {
-		w.noteRefusal(err)
+	if w != nil && w.sealBroken {
+		return nil, &dbfile.Fault{Err: err, Evidence: w.refusal()}
+	}
+	if err == nil {
+		err = w.checkEvidence(evidence)
 	}
 	if err != nil {
 		return nil, err

@@ -15,22 +15,14 @@ const refusalSuffix = ".refused"
 // refusal is the content of the note about the records that a finished walk has read.
 func (w *walk) refusal() string { return fmt.Sprintf("%x\n", w.sums()) }
 
-// noteRefusal records the verdict of a start. It ignores errors, because the disk may be full or failing, and because a
-// note that is left over matches no other records.
-func (w *walk) noteRefusal(verdict error) {
-	path := w.file.Name() + refusalSuffix
-	switch {
-	case verdict == nil:
-		_ = os.Remove(path)
-	case w.sealBroken:
-		_ = os.WriteFile(path, []byte(w.refusal()), fileMode)
-	}
-}
-
 // checkRefusal fails if a start has refused the same records.
 func (w *walk) checkRefusal() error {
 	note, _ := os.ReadFile(w.file.Name() + refusalSuffix) // there is usually none
-	if string(note) != w.refusal() || w.verified() {
+	return w.checkEvidence(string(note))
+}
+
+func (w *walk) checkEvidence(evidence string) error {
+	if evidence != w.refusal() || w.verified() {
 		return nil
 	}
 	return fmt.Errorf("%w: its records did not match their checksums at an earlier start, and the program that has "+

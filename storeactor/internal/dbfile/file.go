@@ -14,6 +14,7 @@ var (
 	ErrViewCutOff = errors.New("storeactor: the read handle was cut off")
 	ErrLocked     = errors.New("storeactor: the database file is locked by another process")
 	ErrDamaged    = errors.New("storeactor: the database file is damaged")
+	ErrUnreadable = errors.New("storeactor: the database file cannot be read")
 	ErrOnlyCached = errors.New("storeactor: the disk has lost data that the page cache still holds")
 	ErrDiskFull   = errors.New("storeactor: no space left on the disk of the database file")
 )

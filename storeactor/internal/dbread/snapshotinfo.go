@@ -31,7 +31,7 @@ type SnapshotInfo struct {
 func InspectSnapshot(path string) (SnapshotInfo, error) {
 	info, err := inspectSnapshot(path)
 	if err != nil {
-		return SnapshotInfo{}, fmt.Errorf("snapshot %s: %w", path, err)
+		return SnapshotInfo{}, dbfile.WithFinding(path, fmt.Errorf("snapshot %s: %w", path, err))
 	}
 	return info, nil
 }
@@ -125,7 +125,7 @@ func InspectDatabase(f *os.File) (info DatabaseInfo, err error) {
 		info.Verified = found.Verified
 		return err
 	})
-	return info, err
+	return info, dbfile.WithFinding(f.Name(), err)
 }
 
 // InspectView is InspectDatabase for the commit that a view of an open database sees.

@@ -45,7 +45,7 @@ func Restore(file dbfile.File, cacheBytes int64) (*Restored, error) {
 	if err := r.read(keys, cacheBytes); err != nil {
 		view.Release()
 		if f, ok := file.(*boltfile.File); ok {
-			err = fmt.Errorf("read %s: %w", f.Path(), err)
+			err = dbfile.WithFinding(f.Path(), fmt.Errorf("read %s: %w", f.Path(), err))
 		}
 		return nil, err
 	}
