@@ -78,8 +78,15 @@ func (t *Troupe) awaitOwnHistory(ctx context.Context, f *datafiles.Files, seams 
 // checkOwner looks names up only for a member that it could keep down.
 func (t *Troupe) checkOwner(ctx context.Context, f *datafiles.Files) error {
 	err := f.CheckOwner(&t.cfg)
-	if err != nil && t.steps == nil && f.StillAtItsAddress(ctx, &t.cfg, net.DefaultResolver) {
+	if err == nil || t.steps != nil {
+		return err
+	}
+	still, unknown := f.StillAtItsAddress(ctx, &t.cfg, net.DefaultResolver)
+	if still {
 		return nil
+	}
+	if unknown != nil {
+		return fmt.Errorf("it is not known whether its stored peer URL leads here (%w). If it does not, %w", unknown, err)
 	}
 	return err
 }

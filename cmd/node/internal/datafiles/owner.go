@@ -2,11 +2,14 @@ package datafiles
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
+	"syscall"
 
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/node/internal/config"
@@ -37,31 +40,95 @@ func (f *Files) CheckOwner(cfg *config.Config) error {
 }
 
 // StillAtItsAddress overrules a failure of CheckOwner: it reports whether the stored peer URL of the data's member
-// leads to this process, whatever the flags call it. No other process can then be reached as that member.
-func (f *Files) StillAtItsAddress(ctx context.Context, cfg *config.Config, resolver peerurl.Resolver) bool {
-	var own []string
-	for _, u := range slices.Concat(cfg.ListenPeerURLs, cfg.AdvertisePeerURLs) {
-		own = append(own, "http://"+u.Host)
-		if net.ParseIP(u.Hostname()).IsUnspecified() {
-			own = append(own, localURLs(u.Port())...)
+// leads to this process, whatever the flags call it. No other process can then be reached as that member. An error
+// means that this could not be told, so it is worth asking again.
+func (f *Files) StillAtItsAddress(ctx context.Context, cfg *config.Config, resolver peerurl.Resolver) (bool, error) {
+	hosts := &hostLookups{resolver: resolver, found: map[string][]netip.Addr{}}
+	for _, text := range f.Restored.Membership.Member(f.Meta.Member).PeerURLs {
+		stored, err := url.Parse(text)
+		if err != nil {
+			continue
+		}
+		for _, own := range slices.Concat(cfg.ListenPeerURLs, cfg.AdvertisePeerURLs) {
+			if hosts.leadsTo(ctx, stored, &own) {
+				return true, nil
+			}
 		}
 	}
-	comparer := peerurl.NewComparer(resolver)
-	return slices.ContainsFunc(f.Restored.Membership.Member(f.Meta.Member).PeerURLs, func(stored string) bool {
-		u, err := url.Parse(stored)
-		return err == nil && comparer.ContainsAll(ctx, own, []string{"http://" + u.Host})
+	return false, hosts.unknown
+}
+
+// hostLookups looks each host up once, and collects the failures that leave a question open.
+type hostLookups struct {
+	resolver peerurl.Resolver
+	found    map[string][]netip.Addr
+	unknown  error
+}
+
+// leadsTo reports whether a connection to the stored URL is known to arrive at the own one.
+func (h *hostLookups) leadsTo(ctx context.Context, stored, own *url.URL) bool {
+	switch {
+	case stored.Host == own.Host:
+		return true
+	case stored.Port() != own.Port() || own.Port() == "":
+		return false
+	}
+	return slices.ContainsFunc(h.lookUp(ctx, stored.Hostname()), func(ip netip.Addr) bool {
+		if !net.ParseIP(own.Hostname()).IsUnspecified() {
+			return slices.Contains(h.lookUp(ctx, own.Hostname()), ip)
+		}
+		local, err := isLocal(ip)
+		h.unknown = errors.Join(h.unknown, err)
+		return local
 	})
 }
 
-// localURLs returns a URL for each address of this machine.
-func localURLs(port string) (urls []string) {
-	addresses, _ := net.InterfaceAddrs() // without them, the other URLs decide
-	for _, address := range addresses {
-		if network, ok := address.(*net.IPNet); ok {
-			urls = append(urls, "http://"+net.JoinHostPort(network.IP.String(), port))
-		}
+func (h *hostLookups) lookUp(ctx context.Context, host string) []netip.Addr {
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return []netip.Addr{ip.Unmap()}
 	}
-	return urls
+	if host == "localhost" {
+		return []netip.Addr{netip.AddrFrom4([4]byte{127, 0, 0, 1}), netip.IPv6Loopback()}
+	}
+	if ips, ok := h.found[host]; ok {
+		return ips
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerurl.LookupTimeout)
+	defer cancel()
+	ips, err := h.resolver.LookupNetIP(ctx, "ip", host)
+	if dns, ok := errors.AsType[*net.DNSError](err); !ok || !dns.IsNotFound {
+		h.unknown = errors.Join(h.unknown, err)
+	}
+	for i := range ips {
+		ips[i] = ips[i].Unmap()
+	}
+	h.found[host] = ips
+	return ips
+}
+
+// isLocal reports whether an address is this machine's. Listing the addresses needs AF_NETLINK, which the systemd unit
+// forbids, and with ip_nonlocal_bind any address can be bound. So it connects a UDP socket, which sends nothing, and
+// sees whether the kernel would send from the address to itself.
+func isLocal(ip netip.Addr) (bool, error) {
+	const anyPort = 9
+	var from *net.UDPAddr // IPv6 prefers the destination as the source, and would accept a foreign one
+	if ip.Is4() {
+		from = net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)) // IPv4 prefers a primary address, and checks this one
+	}
+	conn, err := net.DialUDP("udp", from, net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, anyPort)))
+	switch errno, _ := errors.AsType[syscall.Errno](err); {
+	case slices.Contains(foreignAddressErrors, errno):
+		return false, nil
+	case err != nil:
+		return false, fmt.Errorf("find out whether %s is an address of this machine: %w", ip, err)
+	}
+	source, err := netip.ParseAddrPort(conn.LocalAddr().String())
+	return source.Addr().WithZone("") == ip.WithZone(""), errors.Join(err, conn.Close())
+}
+
+// foreignAddressErrors are how kernels say that an address is not theirs.
+var foreignAddressErrors = []syscall.Errno{
+	syscall.EADDRNOTAVAIL, syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.EINVAL, syscall.EAFNOSUPPORT,
 }
 
 // shareAddress ignores the scheme, which changes when TLS is turned on.

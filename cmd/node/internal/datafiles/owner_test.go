@@ -1,6 +1,9 @@
 package datafiles
 
 import (
+	"context"
+	"net"
+	"net/netip"
 	"net/url"
 	"strings"
 	"testing"
@@ -35,6 +38,48 @@ func TestCheckOwner(t *testing.T) {
 		err := f.CheckOwner(&config.Config{Name: name, InitialCluster: c.list, AdvertisePeerURLs: []url.URL{*parsed}})
 		if (err == nil) != c.own {
 			t.Errorf("%s: %v", what, err)
+		}
+	}
+}
+
+// stubResolver knows the host "here", fails for "flaky", and denies all others.
+type stubResolver struct{ *net.Resolver }
+
+func (stubResolver) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, error) {
+	if host == "here" {
+		return []netip.Addr{netip.MustParseAddr("::ffff:127.0.0.1")}, nil
+	}
+	return nil, &net.DNSError{Name: host, IsTemporary: host == "flaky", IsNotFound: host != "flaky"}
+}
+
+func TestStillAtItsAddress(t *testing.T) {
+	for _, c := range []struct {
+		stored, listen string
+		still, unknown bool
+	}{
+		{"127.0.0.1:1", "0.0.0.0:1", true, false},
+		{"here:1", "[::]:1", true, false},
+		{"here:1", "localhost:1", true, false},
+		{"flaky:1", "flaky:1", true, false},
+		{"flaky:1 here:1", "0.0.0.0:1", true, false},
+		{"here:1", "0.0.0.0:2", false, false},
+		{"here:1", "127.0.0.2:1", false, false},
+		{"203.0.113.77:1", "0.0.0.0:1", false, false}, // reserved for documentation, and nothing is sent
+		{"gone:1", "0.0.0.0:1", false, false},
+		{"flaky:1", "0.0.0.0:2", false, false},
+		{"flaky:1", "0.0.0.0:1", false, true},
+		{"here:1", "flaky:1", false, true},
+	} {
+		m := proto.Member{ID: 1}
+		for _, address := range strings.Fields(c.stored) {
+			m.PeerURLs = append(m.PeerURLs, "https://"+address)
+		}
+		f := Files{Meta: raftactor.LogMeta{Member: 1},
+			Restored: &storeactor.Restored{Membership: &proto.Membership{Members: []proto.Member{m}}}}
+		cfg := &config.Config{ListenPeerURLs: []url.URL{{Scheme: "http", Host: c.listen}}}
+		still, err := f.StillAtItsAddress(t.Context(), cfg, stubResolver{})
+		if still != c.still || (err != nil) != c.unknown {
+			t.Errorf("%+v: got %t, %v", c, still, err)
 		}
 	}
 }
