@@ -25,6 +25,9 @@ const (
 	Etcd35
 	// LastRelease is the last release of troupe. A test calls RequireLastRelease first.
 	LastRelease
+	// Release04 is troupe 0.4.0, the last without checksums. A test calls RequireRelease first, and belongs in the long
+	// tier, because CI has no time to build a second release.
+	Release04
 )
 
 // String is the name used in messages and directory names.
@@ -40,6 +43,8 @@ func (k Kind) String() string {
 		return "baseline"
 	case LastRelease:
 		return "last-release"
+	case Release04:
+		return "troupe-0.4"
 	}
 	return "troupe"
 }
@@ -49,8 +54,8 @@ func BinaryPath(k Kind) (string, error) {
 	if k == Baseline {
 		return exec.LookPath(os.Getenv("TROUPE_BASELINE_BINARY"))
 	}
-	if k == LastRelease {
-		return lastReleasePath()
+	if path, ok := releasePaths[k]; ok {
+		return path()
 	}
 	if k != Troupe {
 		return PeerPath(k.String())

@@ -11,15 +11,26 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "1d216d4d"
+const lastReleaseCommit = "8e1aba87"
 
-var errNoHistory = errors.New("needs git and a clone with the commit " + lastReleaseCommit +
-	", or its daemon in TROUPE_BASELINE_BINARY")
+var errNoHistory = errors.New("needs git and a clone with the release's commit")
 
-// RequireLastRelease builds the daemon of LastRelease if necessary. It skips the test without the repository's history.
+// releasePaths finds or builds the daemon of each kind that is a release.
+var releasePaths = map[Kind]func() (string, error){
+	LastRelease: releasePath(lastReleaseCommit, "TROUPE_BASELINE_BINARY"),
+	Release04:   releasePath("1d216d4d", "TROUPE_04_BINARY"),
+}
+
+// RequireLastRelease is RequireRelease for LastRelease.
 func RequireLastRelease(t testing.TB) {
 	t.Helper()
-	_, err := lastReleasePath()
+	RequireRelease(t, LastRelease)
+}
+
+// RequireRelease builds the daemon of a release if necessary. It skips the test without the repository's history.
+func RequireRelease(t testing.TB, release Kind) {
+	t.Helper()
+	_, err := releasePaths[release]()
 	if errors.Is(err, errNoHistory) {
 		t.Skip(err)
 	}
@@ -28,21 +39,24 @@ func RequireLastRelease(t testing.TB) {
 	}
 }
 
-var lastReleasePath = sync.OnceValues(func() (string, error) {
-	given := os.Getenv("TROUPE_BASELINE_BINARY")
-	if given != "" {
-		return exec.LookPath(given)
-	}
-	cache, err := cacheDir()
-	if err != nil {
-		return "", err
-	}
-	binary := filepath.Join(cache, "release-"+lastReleaseCommit)
-	return binary, withFileLock(binary+".lock", func() error { return buildLastRelease(binary) })
-})
+// releasePath builds the commit once, unless the variable names its daemon.
+func releasePath(commit, variable string) func() (string, error) {
+	return sync.OnceValues(func() (string, error) {
+		given := os.Getenv(variable)
+		if given != "" {
+			return exec.LookPath(given)
+		}
+		cache, err := cacheDir()
+		if err != nil {
+			return "", err
+		}
+		binary := filepath.Join(cache, "release-"+commit)
+		return binary, withFileLock(binary+".lock", func() error { return buildRelease(commit, variable, binary) })
+	})
+}
 
-// buildLastRelease does nothing if the binary exists.
-func buildLastRelease(binary string) error {
+// buildRelease does nothing if the binary exists.
+func buildRelease(commit, variable, binary string) error {
 	if _, err := os.Stat(binary); err == nil {
 		return nil
 	}
@@ -50,8 +64,8 @@ func buildLastRelease(binary string) error {
 	if err != nil {
 		return err
 	}
-	if err := exec.Command("git", "-C", root, "cat-file", "-e", lastReleaseCommit+"^{commit}").Run(); err != nil {
-		return fmt.Errorf("%w: %w", errNoHistory, err)
+	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
+		return fmt.Errorf("%w %s, or its daemon in %s: %w", errNoHistory, commit, variable, err)
 	}
 	work, err := os.MkdirTemp(filepath.Dir(binary), "build-") // on the same file system, for the rename
 	if err != nil {
@@ -60,7 +74,7 @@ func buildLastRelease(binary string) error {
 	defer func() { _ = os.RemoveAll(work) }()
 	source := filepath.Join(work, "source.tar")
 	for _, words := range [][]string{
-		{"git", "-C", root, "archive", "-o", source, lastReleaseCommit, "--", ".", ":!integration"},
+		{"git", "-C", root, "archive", "-o", source, commit, "--", ".", ":!integration"},
 		{"tar", "-xf", source},
 		{"go", "build", "-pgo=off", "-buildvcs=false", "-ldflags=-w", "-o", "troupe", "./cmd/troupe"},
 	} {

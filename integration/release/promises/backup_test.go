@@ -68,6 +68,9 @@ func TestContinuousBackup_KeepsItsMetricsAndJSONFields(t *testing.T) {
 		return errors.Join(err, requireLines(pages, "/debug/cluster", "/troupe/status"),
 			compare(t, "backup-fields.txt", append(pages, o.found...)))
 	})
+	transfer := &jsonOutput{t: t, endpoint: m.URL}
+	transfer.run(0, "backup transfer", "--to=abcdef", "--force", "--url", url)
+	must(t, compare(t, "transfer-fields.txt", transfer.found))
 }
 
 func isOfBackup(line string) bool {

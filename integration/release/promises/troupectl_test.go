@@ -172,6 +172,7 @@ func (o *jsonOutput) files() {
 	o.run(0, "snapshot verify", file)
 	o.run(0, "snapshot restore", file, "--data-dir", dir)
 	o.run(0, "data verify", dir)
+	o.run(0, "data salvage", dir, "--output-dir", filepath.Join(o.t.TempDir(), "salvaged"))
 	must(o.t, os.WriteFile(filepath.Join(dir, "member/snap/db"), []byte("damaged"), 0o600))
 	o.run(1, "data verify", dir)
 }

@@ -13,7 +13,8 @@ import (
 func pack(t *testing.T, dir, path string) {
 	t.Helper()
 	must(t, filepath.WalkDir(dir, func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && (filepath.Ext(name) == ".tmp" || entry.Type() == fs.ModeSocket) {
+		spare := filepath.Ext(name) == ".tmp" && filepath.Base(name) != syncPointFile
+		if err == nil && (spare || entry.Type() == fs.ModeSocket) {
 			return os.Remove(name)
 		}
 		return err

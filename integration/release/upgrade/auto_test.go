@@ -71,8 +71,9 @@ func wipeAndHeal(t *testing.T, c *clustertest.Cluster, m *clustertest.Member) {
 	}
 }
 
-// history has the fields of a report that come from the archive's keys, runs and origins.
+// history has the fields of a report that come from the archive's keys, runs, origins and owner.
 type history struct {
+	Owner  string
 	Chains []struct{ Chain, Origin, Encryption string }
 	Latest struct {
 		Chain  string

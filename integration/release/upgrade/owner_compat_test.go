@@ -15,11 +15,16 @@ import (
 
 func TestRollingUpgrade_RestoresMidwayAndGoesOnArchiving(t *testing.T) {
 	t.Parallel()
-	harness.RequireLastRelease(t)
+	restoreMidway(t, harness.LastRelease)
+}
+
+// restoreMidway loses all data when one member of three is upgraded from the release.
+func restoreMidway(t *testing.T, release harness.Kind) {
+	harness.RequireRelease(t, release)
 	_, err := harness.BinaryPath(harness.Troupe) // or it would be built while a member is down
 	must(t, err)
 	c := &continuous{root: t.TempDir(), program: harness.TroupeCtlPath(t)}
-	c.Cluster = clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, harness.LastRelease),
+	c.Cluster = clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, release),
 		Args: autoArgs(c.archiveArgs(t)...)})
 	write := func(key string) {
 		clustertest.Retry(t, "put "+key, func(ctx context.Context) error {

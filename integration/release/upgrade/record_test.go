@@ -29,6 +29,9 @@ func TestFixture_EachReleaseIsComplete(t *testing.T) {
 		writeFounding(t, release)
 		writeVacancy(t, release)
 		writeMoving(t, release)
+		writeChecksums(t, release)
+		writeRepairing(t, release)
+		writeTransferred(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)

@@ -25,27 +25,31 @@ func TestRoundTrips_RaiseNoAlarmAndDamageIsSeenAfterwards(t *testing.T) {
 			if other == harness.LastRelease {
 				harness.RequireLastRelease(t)
 			}
-			// The other program comes first, because etcd 3.5 runs only in a cluster that it has founded.
-			args := append([]string{"--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200"}, smallSnapshots...)
-			r := &roundTrip{t: t, other: other}
-			r.Server = harness.Start(t, harness.Options{Kind: other, Args: args, SoundFiles: true})
-			r.write()
-			r.Terminate(t)
-			r.start(harness.Troupe)
-			trips := []func(){r.onlyStart, r.writeAndCrash, r.defragment, r.restoreItsSnapshot}
-			if other == harness.Etcd {
-				trips = append(trips, r.defragmentWithEtcdutl, r.restoreWithEtcdutl)
-			}
-			for i, trip := range trips {
-				t.Log("trip", i+1)
-				r.write()
-				trip()
-				r.start(harness.Troupe)
-				r.Kill(t)
-				r.requireDamageIsSeen([]string{"leased", "permitted"}[i%2]) // a value, or a role's key
-				r.start(harness.Troupe)
-			}
+			makeRoundTrips(t, other)
 		})
+	}
+}
+
+func makeRoundTrips(t *testing.T, other harness.Kind) {
+	// The other program comes first, because etcd 3.5 runs only in a cluster that it has founded.
+	args := append([]string{"--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200"}, smallSnapshots...)
+	r := &roundTrip{t: t, other: other}
+	r.Server = harness.Start(t, harness.Options{Kind: other, Args: args, SoundFiles: true})
+	r.write()
+	r.Terminate(t)
+	r.start(harness.Troupe)
+	trips := []func(){r.onlyStart, r.writeAndCrash, r.defragment, r.restoreItsSnapshot}
+	if other == harness.Etcd {
+		trips = append(trips, r.defragmentWithEtcdutl, r.restoreWithEtcdutl)
+	}
+	for i, trip := range trips {
+		t.Log("trip", i+1)
+		r.write()
+		trip()
+		r.start(harness.Troupe)
+		r.Kill(t)
+		r.requireDamageIsSeen([]string{"leased", "permitted"}[i%2]) // a value, or a role's key
+		r.start(harness.Troupe)
 	}
 }
 
