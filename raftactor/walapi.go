@@ -90,9 +90,6 @@ func LastKnownMembers(d Disk, snapDir string, db DatabaseState, entries []*raftp
 	return recovery.LastKnownMembers(d, snapDir, db, entries)
 }
 
-// LastLogWriter returns whose WAL was last synced in dir, even if its segments are gone. It is zero if that is unknown.
-func LastLogWriter(d Disk, dir string) LogMeta { return wal.LastWriter(d, dir) }
-
 // SaveSnapFile writes a .snap file atomically and durably. It may be retried after an error for which disk.Full holds.
 func SaveSnapFile(d Disk, dir string, s *raftpb.Snapshot) error { return wal.SaveSnapFile(d, dir, s) }
 

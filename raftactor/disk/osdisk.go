@@ -94,6 +94,11 @@ func (osDisk) SyncDir(dir string, point Point) error {
 // osFile is a file of the operating system.
 type osFile struct{ *os.File }
 
+// failed names the file in the error of a system call.
+func (o *osFile) failed(call string, err error) error {
+	return &fs.PathError{Op: call, Path: o.Name(), Err: err}
+}
+
 func (o *osFile) Size() (int64, error) {
 	info, err := o.Stat()
 	if err != nil {
@@ -111,7 +116,7 @@ func (o *osFile) Lock() error {
 		return fmt.Errorf("%w: %s", ErrLocked, o.Name())
 	}
 	if err != nil {
-		return fmt.Errorf("lock %s: %w", o.Name(), err)
+		return o.failed("lock", err)
 	}
 	o.lockAgainstEtcd()
 	return nil

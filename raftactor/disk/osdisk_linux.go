@@ -13,7 +13,7 @@ import (
 // the space was preallocated.
 func (o *osFile) Sync(point Point) error {
 	if err := retryInterrupted(func() error { return unix.Fdatasync(int(o.Fd())) }); err != nil {
-		return fmt.Errorf("fdatasync %s (%s): %w", o.Name(), point, err)
+		return fmt.Errorf("%w (%s)", o.failed("fdatasync", err), point)
 	}
 	return nil
 }
@@ -26,7 +26,7 @@ func (o *osFile) Preallocate(size int64) error {
 	fd := int(o.Fd())
 	var have unix.Stat_t
 	if err := retryInterrupted(func() error { return unix.Fstat(fd, &have) }); err != nil {
-		return fmt.Errorf("stat %s: %w", o.Name(), err)
+		return o.failed("stat", err)
 	}
 	missing := size - have.Blocks*statBlockBytes
 	if have.Size >= size && missing <= 0 {
@@ -43,7 +43,7 @@ func (o *osFile) Preallocate(size int64) error {
 		return o.Truncate(size)
 	}
 	if err != nil {
-		return fmt.Errorf("fallocate %s: %w", o.Name(), err)
+		return o.failed("fallocate", err)
 	}
 	return nil
 }

@@ -45,8 +45,7 @@ func (d *Pinned) Pin(walDir, snapDir string) error {
 	names, err := d.List(walDir)
 	for _, name := range slices.Backward(names) {
 		if filepath.Ext(name) == segmentExtension {
-			d.follow(filepath.Join(walDir, name))
-			break
+			return errors.Join(err, d.follow(filepath.Join(walDir, name)))
 		}
 	}
 	return err
@@ -63,13 +62,14 @@ func (d *Pinned) Unpin() {
 }
 
 // follow makes a segment the newest. If it cannot be opened, none is watched until the next.
-func (d *Pinned) follow(path string) {
-	file, _ := d.open(path, os.O_RDONLY)
+func (d *Pinned) follow(path string) error {
+	file, err := d.open(path, os.O_RDONLY)
 	d.mu.Lock()
 	previous := d.newest
 	d.newest = file
 	d.mu.Unlock()
 	_ = previous.Close() // nothing was written through it
+	return err
 }
 
 // Misplaced returns the path of the newest segment if that path leads to another file or to none. It returns "" if the
@@ -198,7 +198,7 @@ func (d *Pinned) Rename(from, to string) error {
 	case filepath.Ext(to) != segmentExtension:
 		return d.fullIfDeleted(from, err)
 	case err == nil && !d.newestDeleted(): // a new segment does not make up for a lost one
-		d.follow(to)
+		_ = d.follow(to) // the segment has its name
 	case errors.Is(err, fs.ErrNotExist) && d.newestDeleted():
 		return nil
 	}

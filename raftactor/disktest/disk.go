@@ -44,6 +44,8 @@ type Disk struct {
 	// capacity is how many bytes all files may have together; negative for no limit.
 	capacity     int64
 	segmentBytes int64
+	// lastIdentity is the last that a file was given.
+	lastIdentity disk.Identity
 }
 
 var _ disk.Disk = (*Disk)(nil)
@@ -406,6 +408,7 @@ func (d *Disk) HoldsDurably(dir string, content []byte) bool {
 }
 
 // WriteFile makes a file with that content, durable, as if it had always been there. Its directory must exist.
+// It takes over the identity of a file that it replaces, as damage in place does.
 func (d *Disk) WriteFile(name string, content []byte) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -414,6 +417,9 @@ func (d *Disk) WriteFile(name string, content []byte) error {
 		return err
 	}
 	n := &node{}
+	if old := dir.names[base]; old != nil {
+		n.identity = old.identity
+	}
 	n.data, n.size = append([]byte(nil), content...), int64(len(content))
 	n.settle()
 	dir.link(nameChange{base: n})

@@ -84,6 +84,19 @@ func (f *file) Size() (int64, error) {
 	return f.node.size, nil
 }
 
+// Identity implements disk.IdentityOf.
+func (f *file) Identity() (disk.Identity, error) {
+	if err := f.enter(); err != nil {
+		return 0, err
+	}
+	defer f.disk.mu.Unlock()
+	if f.node.identity == 0 {
+		f.disk.lastIdentity++
+		f.node.identity = f.disk.lastIdentity
+	}
+	return f.node.identity, nil
+}
+
 // Truncate implements disk.File.
 func (f *file) Truncate(size int64) error {
 	f.disk.mu.Lock()

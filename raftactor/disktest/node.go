@@ -4,6 +4,8 @@ import (
 	"maps"
 	"math/rand/v2"
 	"slices"
+
+	"troupe/raftactor/disk"
 )
 
 // node is a file or a directory: what is visible, what is durable, and the changes between the two, in order.
@@ -18,6 +20,9 @@ type node struct {
 	durableData []byte
 	durableSize int64
 	changes     []dataChange
+
+	// identity is 0 until somebody asks for it.
+	identity disk.Identity
 
 	// lock is the open file that holds the lock.
 	lock *file

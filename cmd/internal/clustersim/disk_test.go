@@ -172,6 +172,8 @@ func (f slowFile) WriteAt(data []byte, offset int64) (n int, err error) {
 	return n, err
 }
 
+func (f slowFile) Identity() (disk.Identity, error) { return disk.IdentityOf(f.File) }
+
 func (f slowFile) Truncate(size int64) error {
 	return f.p.diskOperation("truncate "+f.kind, func() error { return f.File.Truncate(size) })
 }

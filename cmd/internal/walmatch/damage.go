@@ -3,6 +3,7 @@ package walmatch
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -25,31 +26,43 @@ func IsDamage(err error) bool {
 
 // confirm marks an error of Match as damage, unless the directory of another member or an outdated copy explains it.
 func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseState) error {
-	behind := errors.Is(err, raftactor.ErrFileBehindLog) && d.wrote(wal)
-	// etcd may apply an entry before it has synced it. Only a WAL that troupe wrote must reach its database.
-	ahead := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Repaired &&
-		raftactor.LastLogWriter(d.Disk, d.WALDir()) == wal.Meta
-	if (behind || ahead) && !JustRestored(db) {
+	// etcd may apply an entry before it has synced it, and a copy may take the database after the WAL. Only the WAL
+	// that troupe wrote must reach its database.
+	lost := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Repaired && wal.InPlace
+	if errors.Is(err, raftactor.ErrFileBehindLog) {
+		var failure error
+		if lost, failure = d.wrote(wal); failure != nil {
+			return failure
+		}
+	}
+	if lost && !JustRestored(db) {
 		return lostError{err}
 	}
 	return err
 }
 
 // LostWAL is for a WAL directory without segments. It returns an error for which IsDamage holds if a member of this
-// database last synced its WAL there, which rules out a wrong flag and a missing mount. Otherwise it returns nil.
+// database last synced its WAL there, which rules out a wrong flag and a missing mount. Otherwise it returns nil, or
+// the error of a failed read.
 func (d Dir) LostWAL(db raftactor.DatabaseState) error {
-	writer := raftactor.LastLogWriter(d.Disk, d.WALDir())
-	if db.Membership.Member(writer.Member) == nil || JustRestored(db) || d.SecondWAL(db) != nil {
-		return nil
+	writer, err := raftactor.LookUpLastLogWriter(d.Disk, d.WALDir())
+	if err != nil || db.Membership.Member(writer.Member) == nil || JustRestored(db) {
+		return err
+	}
+	if second, err := d.LookUpSecondWAL(db); second != nil || err != nil {
+		return err
 	}
 	return lostError{fmt.Errorf("the WAL is missing or empty: %s has lost the *.wal files of member %s", d.WALDir(),
 		writer.Member)}
 }
 
 // LostBoth is for a directory with neither a WAL nor an applied entry. It returns an error for which IsDamage holds if
-// a .snap file shows that a member has had data there. Otherwise it returns nil.
+// a .snap file shows that a member has had data there. Otherwise it returns nil, or the error of a failed listing.
 func (d Dir) LostBoth() error {
-	names, _ := d.Disk.List(d.Snap()) // a directory that cannot be read shows nothing
+	names, err := d.Disk.List(d.Snap())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
 	if !slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".snap" }) {
 		return nil
 	}
@@ -73,12 +86,12 @@ func (d Dir) SalvageCommand() string {
 }
 
 // wrote reports whether the WAL is known to be that of the data directory.
-func (d Dir) wrote(wal *raftactor.Recovered) bool {
-	if !d.SeparateWAL() {
-		return true
+func (d Dir) wrote(wal *raftactor.Recovered) (bool, error) {
+	separate, err := d.separateWAL()
+	if err != nil || !separate {
+		return err == nil, err
 	}
-	found, err := d.inSnapDir(SnapFile(wal))
-	return err == nil && found
+	return d.inSnapDir(SnapFile(wal))
 }
 
 // SnapFile returns the name of the .snap file of the WAL's last snapshot.

@@ -37,8 +37,24 @@ func (d Dir) Snap() string { return filepath.Join(d.Data, "member", "snap") }
 // DefaultWAL returns the WAL directory of a member without --wal-dir.
 func (d Dir) DefaultWAL() string { return filepath.Join(d.Data, "member", "wal") }
 
-// SeparateWAL reports whether the WAL is elsewhere than in DefaultWAL.
-func (d Dir) SeparateWAL() bool { return d.WAL != "" && !sameDirectory(d.WAL, d.DefaultWAL()) }
+// SeparateWAL reports whether the WAL is known to be elsewhere than in DefaultWAL.
+func (d Dir) SeparateWAL() bool {
+	separate, _ := d.separateWAL()
+	return separate
+}
+
+func (d Dir) separateWAL() (bool, error) {
+	if d.WAL == "" || filepath.Clean(d.WAL) == d.DefaultWAL() {
+		return false, nil
+	}
+	first, firstErr := os.Stat(d.WAL)
+	second, secondErr := os.Stat(d.DefaultWAL())
+	err := errors.Join(firstErr, secondErr)
+	if proto.IsIOFailure(err) {
+		return false, err
+	}
+	return err != nil || !os.SameFile(first, second), nil
+}
 
 // WALDir returns the directory of the WAL.
 func (d Dir) WALDir() string { return cmp.Or(d.WAL, d.DefaultWAL()) }
@@ -91,7 +107,8 @@ func Match(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 			raftactor.ErrFileBehindLog, db.Index, wal.Start.Index)
 	case db.Index > wal.Last():
 		return fmt.Errorf("%w: the database is at index %d, but the WAL ends at %d: entries are missing (a crash of etcd "+
-			"can leave this; the database then has all data)", raftactor.ErrFileAheadOfLog, db.Index, wal.Last())
+			"or a copy of a running member can leave this; the database then has all data)", raftactor.ErrFileAheadOfLog,
+			db.Index, wal.Last())
 	case db.Index > 0 && len(m.Members) == 0:
 		return errors.New("the database has no members")
 	case Overtaken(wal, db) && uint64(db.Index) <= wal.HardState.GetCommit():
@@ -117,16 +134,25 @@ func onlyConfChanges(wal *raftactor.Recovered, index proto.Index) bool {
 		!slices.ContainsFunc(wal.Entries[:index-wal.After], other)
 }
 
-// SecondWAL returns the WAL in DefaultWAL if the member runs with another one and the database matches it too. It
-// returns nil for a leftover that is outdated, damaged or from another cluster.
-func (d Dir) SecondWAL(db raftactor.DatabaseState) *raftactor.Recovered {
-	if db.Index == 0 || !d.SeparateWAL() {
-		return nil
+// LookUpSecondWAL returns the WAL in DefaultWAL if the member runs with another one and the database matches it too. It
+// returns nil for a leftover that is outdated, damaged or from another cluster, and an error for a failed read.
+func (d Dir) LookUpSecondWAL(db raftactor.DatabaseState) (*raftactor.Recovered, error) {
+	if separate, err := d.separateWAL(); db.Index == 0 || !separate {
+		return nil, err
 	}
 	second, err := raftactor.InspectLog(d.Disk, d.DefaultWAL(), db.Index)
-	if err != nil || Match(second, db) != nil {
-		return nil
+	if proto.IsIOFailure(err) {
+		return nil, err
 	}
+	if err != nil || Match(second, db) != nil {
+		second = nil
+	}
+	return second, nil
+}
+
+// SecondWAL is LookUpSecondWAL for a caller that only gives advice: it returns nil after a failed read, too.
+func (d Dir) SecondWAL(db raftactor.DatabaseState) *raftactor.Recovered {
+	second, _ := d.LookUpSecondWAL(db)
 	return second
 }
 
@@ -157,10 +183,4 @@ func diverge(a, b *raftactor.Recovered) bool {
 		}
 	}
 	return false
-}
-
-func sameDirectory(a, b string) bool {
-	first, firstErr := os.Stat(a)
-	second, secondErr := os.Stat(b)
-	return filepath.Clean(a) == filepath.Clean(b) || firstErr == nil && secondErr == nil && os.SameFile(first, second)
 }

@@ -83,7 +83,9 @@ func (x *Examination) inspectWAL(d Dir) {
 	if x.DatabaseErr != nil {
 		applied = math.MaxUint64 // keeps the fewest entries in memory
 	}
-	x.Second = d.SecondWAL(db)
+	if x.Second, x.WALErr = d.LookUpSecondWAL(db); x.WALErr != nil {
+		return
+	}
 	x.WAL, x.WALErr = raftactor.InspectLog(d.Disk, d.WALDir(), applied)
 	switch {
 	case !errors.Is(x.WALErr, raftactor.ErrLogMissing):

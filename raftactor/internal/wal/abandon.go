@@ -1,17 +1,56 @@
 package wal
 
-import "path"
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+
+	"troupe/raftactor/disk"
+)
 
 // Abandon makes the log independent of a segment in which a Reader has found damage. If the segment is being written,
 // it ends after the next write. Space then asks for a snapshot, after which no start needs it. Abandon reports whether
 // the damage is news.
 func (l *Log) Abandon(damage *LogDamage) bool {
 	s, ok := parseSegmentName(path.Base(damage.File))
-	if !ok || s.number < l.soundFrom || s.number > l.tail().number {
+	if !ok || s.number < l.soundFrom.Load() || s.number > l.tail().number {
 		return false
 	}
-	l.soundFrom = s.number + 1
+	l.soundFrom.Store(s.number + 1)
 	return true
 }
 
-func (l *Log) tailAbandoned() bool { return l.tail().number < l.soundFrom }
+func (l *Log) tailAbandoned() bool { return l.tail().number < l.soundFrom.Load() }
+
+// ReadFailure is a failed read of a part of a segment. It says nothing about the segment's content.
+type ReadFailure struct {
+	File           string
+	Offset, Length int64
+	// Err is the disk's error.
+	Err error
+}
+
+func (f *ReadFailure) Error() string {
+	return fmt.Sprintf("read %s at %d: %v", f.File, f.Offset, f.Err)
+}
+
+// Unwrap returns Err.
+func (f *ReadFailure) Unwrap() error { return f.Err }
+
+// Repeat reads the same part again. It returns nil if that works, or if the part is gone.
+func (f *ReadFailure) Repeat(d disk.Disk) error {
+	file, err := d.Open(f.File)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	if _, err := file.ReadAt(make([]byte, f.Length), f.Offset); !errors.Is(err, io.EOF) {
+		return err
+	}
+	return nil
+}

@@ -6,7 +6,7 @@ import (
 	"io"
 	"path"
 	"slices"
-	"syscall"
+	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -23,6 +23,8 @@ type Reader struct {
 	disk disk.Disk
 	dir  string
 	meta []byte
+	// soundFrom is the log's.
+	soundFrom *atomic.Uint64
 	// marks are where the latest calls began and ended, oldest first. A read scans from the nearest one in its segment.
 	marks []mark
 }
@@ -35,7 +37,9 @@ type Committed struct {
 }
 
 // NewReader returns a Reader of the log's directory. It may be used concurrently with the log.
-func NewReader(l *Log) *Reader { return &Reader{disk: l.disk, dir: l.dir, meta: l.meta} }
+func NewReader(l *Log) *Reader {
+	return &Reader{disk: l.disk, dir: l.dir, meta: l.meta, soundFrom: &l.soundFrom}
+}
 
 // Read returns the entries after an index, up to through: at least one, and no more once they reach bytesMax. The Log
 // must have flushed a hard state that commits through. Read stops there at the latest, so it never meets a write in
@@ -133,8 +137,8 @@ func (r *Reader) scan(name string, s *selection) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		err = s.scan(file, name) // a cut has truncated the preallocated space, which happens once
 	}
-	if errors.Is(err, syscall.EIO) {
-		err = &LogDamage{File: name, Offset: s.at.offset, Reason: err.Error()} // a bad sector stays unreadable
+	if proto.IsIOFailure(err) && s.at.segment < r.soundFrom.Load() {
+		err = fmt.Errorf("%w: %w", ErrNotRetained, err) // the segment was abandoned, so nobody should wait for it
 	}
 	return errors.Join(err, file.Close())
 }

@@ -49,6 +49,7 @@
 // it, unless synced.go shows that the record had been synced. Open also passes over damage in the segments before the
 // last snapshot, and an empty segment that never held a record. Any other invalid record, and any sequence of records
 // that raft cannot have produced, is reported as a [LogDamage] and left unchanged. [Salvage] reads past it.
+// A failed read is none of these: it is returned with the disk's error, and nothing is written.
 //
 // # Snapshot files
 //

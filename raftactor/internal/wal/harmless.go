@@ -32,44 +32,48 @@ func (s *segmentScanner) nextFrame(from int64) (int64, error) {
 
 // onlyForeignBytes reports whether nothing from the offset on resembles a record, as when a file system exposes the
 // blocks of a deleted file. A damaged record keeps its length word, its header or a successor.
-func (s *segmentScanner) onlyForeignBytes() bool {
+func (s *segmentScanner) onlyForeignBytes() (bool, error) {
 	b, err := s.bytes(s.offset, min(frameWordBytes+recordHeaderMax, s.size-s.offset))
 	if err != nil || len(b) < frameWordBytes {
-		return false
+		return false, err
 	}
 	if _, _, err := frameSizes(binary.LittleEndian.Uint64(b)); err == nil {
-		return false
+		return false, nil
 	}
 	header := b[frameWordBytes:]
 	if len(header) > 2 && header[0] == recordTagType && header[2] == recordTagCRC {
-		return false
+		return false, nil
 	}
 	next, err := s.nextFrame(s.offset)
-	return err == nil && next == s.size
+	return next == s.size, err
 }
 
 // splitEmpty separates the segments at the end that hold only zeros, or nothing, from the others. One always remains.
-func splitEmpty(d disk.Disk, dir string, all []segment) (used, empty []segment) {
+func splitEmpty(d disk.Disk, dir string, all []segment) (used, empty []segment, _ error) {
 	n := len(all)
-	for n > 1 && isEmpty(d, path.Join(dir, all[n-1].name())) {
-		n--
+	for ; n > 1; n-- {
+		zero, err := isEmpty(d, path.Join(dir, all[n-1].name()))
+		if err != nil {
+			return nil, nil, err
+		}
+		if !zero {
+			break
+		}
 	}
-	return all[:n:n], all[n:]
+	return all[:n:n], all[n:], nil
 }
 
-// isEmpty is false for a file that cannot be read.
-func isEmpty(d disk.Disk, name string) bool {
+func isEmpty(d disk.Disk, name string) (bool, error) {
 	file, err := d.Open(name)
 	if err != nil {
-		return false
+		return false, fmt.Errorf("open a segment: %w", err)
 	}
 	defer func() { _ = file.Close() }() // it is only read
 	scanner, err := newSegmentScanner(file, name, true)
 	if err != nil {
-		return false
+		return false, err
 	}
-	zero, err := scanner.zeros(0, scanner.size)
-	return err == nil && zero
+	return scanner.zeros(0, scanner.size)
 }
 
 // ignoreEmpty accepts empty segments after the log's last one if they never held a record. A segment is truncated to

@@ -1,6 +1,8 @@
 package wal
 
 import (
+	"cmp"
+	"errors"
 	"hash/crc32"
 	"path"
 	"slices"
@@ -9,36 +11,45 @@ import (
 )
 
 // ReadMeta returns the identity in the newest segment whose head is intact, whatever the state of the rest. It returns
-// zero if there is none.
-func ReadMeta(d disk.Disk, dir string) LogMeta {
-	segments, _ := listAllSegments(d, dir) // a directory that cannot be read has no identity
+// zero if there is none, and an error if a segment that could not be read may have one.
+func ReadMeta(d disk.Disk, dir string) (LogMeta, error) {
+	segments, failure := listAllSegments(d, dir)
 	for _, s := range slices.Backward(segments) {
-		if meta, ok := readSegmentMeta(d, path.Join(dir, s.name())); ok {
-			return meta
+		meta, err := readSegmentMeta(d, path.Join(dir, s.name()))
+		if err == nil {
+			return meta, nil
+		}
+		if !errors.Is(err, ErrDamaged) {
+			failure = cmp.Or(failure, err)
 		}
 	}
-	return LogMeta{}
+	return LogMeta{}, failure
 }
 
-func readSegmentMeta(d disk.Disk, name string) (LogMeta, bool) {
+func readSegmentMeta(d disk.Disk, name string) (LogMeta, error) {
 	file, err := d.Open(name)
 	if err != nil {
-		return LogMeta{}, false
+		return LogMeta{}, err
 	}
 	defer func() { _ = file.Close() }() // it was only read
 	scanner, err := newSegmentScanner(file, name, false)
 	if err != nil {
-		return LogMeta{}, false
+		return LogMeta{}, err
 	}
+	scanner.size = min(scanner.size, sectorBytes) // a bad sector further on must not hide the head
 	seed, frame, _, err := scanner.next()
-	if err != nil || seed.kind != recordCRC {
-		return LogMeta{}, false
+	if err != nil {
+		return LogMeta{}, err
 	}
 	scanner.advance(frame)
 	record, _, _, err := scanner.next()
-	if err != nil || record.kind != recordMetadata || crc32.Update(seed.crc, crcTable, record.data) != record.crc {
-		return LogMeta{}, false
+	if err != nil {
+		return LogMeta{}, err
 	}
 	meta, err := decodeMeta(record.data)
-	return meta, err == nil
+	if err != nil || seed.kind != recordCRC || record.kind != recordMetadata ||
+		crc32.Update(seed.crc, crcTable, record.data) != record.crc {
+		return LogMeta{}, scanner.damage("the segment's head is damaged")
+	}
+	return meta, nil
 }

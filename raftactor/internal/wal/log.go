@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"sync/atomic"
 
 	"troupe/proto"
 	"troupe/raftactor/disk"
@@ -46,9 +47,11 @@ type Log struct {
 	released []segment
 	// empty follow the last segment and never held a record. Open deletes them.
 	empty []segment
-	// soundFrom is the number of the first segment after all that were abandoned.
-	soundFrom uint64
+	// soundFrom is the number of the first segment after all that were abandoned. Readers look at it too.
+	soundFrom atomic.Uint64
 	recorder  syncRecorder
+	// identities are those of the last segment.
+	identities identities
 
 	// spare is the next segment, prepared ahead of need; nil when there is none.
 	spare disk.File
@@ -95,6 +98,7 @@ func (l *Log) fillSegment(s *segment, point disk.Point) error {
 	}
 	l.offset, l.reserved = int64(len(l.encoder.buf)), l.segmentBytes
 	l.encoder.buf = l.encoder.buf[:0]
+	l.identifyTail()
 	return s.file.Sync(point)
 }
 

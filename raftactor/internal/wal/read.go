@@ -39,6 +39,10 @@ type Recovered struct {
 	Uncopied bool
 	// Harmless is damage in segments that hold nothing that a start needs.
 	Harmless []*LogDamage
+	// InPlace means that the SyncPointFile was written for these very files, so that they are no copy.
+	InPlace bool
+	// OriginalLast is set if a SyncPointFile that does not count is ahead of the log. It is the last index noted there.
+	OriginalLast proto.Index
 }
 
 // Last returns the index of the last entry, or After if there is none.
@@ -130,14 +134,17 @@ func loadSegments(d disk.Disk, dir string, segments []segment, omit omission) (*
 		return nil, nil, errors.Join(err, closeSegments(segments))
 	}
 	recovered.Repaired = reader.torn
-	if err := checkSyncPoint(d, dir, &segments[len(segments)-1], reader.valid, recovered); err != nil {
-		return nil, nil, errors.Join(err, closeSegments(segments))
-	}
 	log := &Log{
 		disk: d, dir: dir, meta: reader.meta, segmentBytes: segmentBytesOf(d), segments: segments, meter: noMeter{},
 		offset: reader.end, last: recovered.Last(), encoder: recordEncoder{crc: reader.crc},
 	}
 	log.state.set(recovered.HardState)
+	if log.identities, err = identify(segments); err == nil {
+		err = log.checkSyncPoint(reader.valid, recovered)
+	}
+	if err != nil {
+		return nil, nil, errors.Join(err, closeSegments(segments))
+	}
 	return log, recovered, nil
 }
 
@@ -189,11 +196,13 @@ func (l *logReader) readSegment(s *segmentScanner) error {
 	for count := 0; ; count++ {
 		raw, frame, v, err := s.next()
 		if damage, ok := errors.AsType[*LogDamage](err); ok {
-			if s.last && count >= 2 && s.onlyForeignBytes() {
-				l.torn = true
-				return nil
+			if s.last && count >= 2 {
+				if l.torn, err = s.onlyForeignBytes(); l.torn || err != nil {
+					return err
+				}
 			}
 			l.qualify(damage, raw, count == 0)
+			return damage
 		}
 		if err != nil {
 			return err

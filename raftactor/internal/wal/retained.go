@@ -2,6 +2,7 @@ package wal
 
 import (
 	"errors"
+	"fmt"
 	"path"
 	"slices"
 
@@ -36,7 +37,10 @@ func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recov
 	if err != nil {
 		return nil, nil, err
 	}
-	all, empty := splitEmpty(d, dir, all)
+	all, empty, err := splitEmpty(d, dir, all)
+	if err != nil {
+		return nil, nil, err
+	}
 	log, recovered, err := loadRun(d, dir, lastRun(all), omit, segmentsMin)
 	if err != nil {
 		return nil, nil, err
@@ -50,7 +54,10 @@ func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recov
 
 // loadRun loads the end of a run of segments. If that is damaged, it reads only the segments that a purge would leave.
 func loadRun(d disk.Disk, dir string, run []segment, omit omission, segmentsMin int) (*Log, *Recovered, error) {
-	omit.newestSnapshot = newestSnapshot(d, dir, run)
+	var err error
+	if omit.newestSnapshot, err = newestSnapshot(d, dir, run); err != nil {
+		return nil, nil, err
+	}
 	obsolete := max(0, segmentFor(run, omit.newestSnapshot))
 	skipped := max(0, min(obsolete, len(run)-segmentsMin))
 	log, recovered, err := loadSegments(d, dir, run[skipped:], omit)
@@ -63,6 +70,9 @@ func loadRun(d disk.Disk, dir string, run []segment, omit omission, segmentsMin 
 	if err == nil && recovered.Start.Index >= omit.newestSnapshot {
 		return log, recovered, nil
 	}
+	if err != nil && !errors.Is(err, ErrDamaged) {
+		return nil, nil, err
+	}
 	// The newest snapshot record is not valid, or the log is damaged.
 	if err := closeSegments(run); err != nil {
 		return nil, nil, err
@@ -72,30 +82,33 @@ func loadRun(d disk.Disk, dir string, run []segment, omit omission, segmentsMin 
 }
 
 // newestSnapshot returns the index of the newest snapshot record, or 0. It verifies nothing.
-func newestSnapshot(d disk.Disk, dir string, segments []segment) proto.Index {
+func newestSnapshot(d disk.Disk, dir string, segments []segment) (proto.Index, error) {
 	for _, s := range slices.Backward(segments) {
-		if index, ok := newestSnapshotIn(d, path.Join(dir, s.name())); ok {
-			return index
+		if index, found, err := newestSnapshotIn(d, path.Join(dir, s.name())); found || err != nil {
+			return index, err
 		}
 	}
-	return 0
+	return 0, nil
 }
 
-// newestSnapshotIn returns the highest index among a segment's snapshot records, up to the first unreadable frame.
-func newestSnapshotIn(d disk.Disk, name string) (index proto.Index, found bool) {
+// newestSnapshotIn returns the highest index among a segment's snapshot records, up to the first invalid frame.
+func newestSnapshotIn(d disk.Disk, name string) (index proto.Index, found bool, _ error) {
 	file, err := d.Open(name)
 	if err != nil {
-		return 0, false
+		return 0, false, fmt.Errorf("open a segment: %w", err)
 	}
 	defer func() { _ = file.Close() }()
 	scanner, err := newSegmentScanner(file, name, true)
 	if err != nil {
-		return 0, false
+		return 0, false, err
 	}
 	for {
 		raw, frame, v, err := scanner.next()
+		if errors.Is(err, ErrDamaged) {
+			return index, found, nil
+		}
 		if err != nil || v != frameFound {
-			return index, found
+			return index, found, err
 		}
 		if raw.kind == recordSnapshot {
 			if r, err := decodeSnapshotRecord(raw.data); err == nil {

@@ -46,8 +46,9 @@ func Salvage(d disk.Disk, dir string, after proto.Index) (*Salvaged, error) {
 			return nil, err
 		}
 	}
-	s.EndLost = s.skipped || len(segments) == 0
-	meta, point := readSyncPoint(d, dir)
+	// The note counts beside a copy too: it can only make the result less certain, as does a failure to read it.
+	meta, point, err := readSyncPoint(d, dir)
+	s.EndLost = s.skipped || len(segments) == 0 || err != nil
 	if s.Meta == (LogMeta{}) {
 		s.Meta = meta
 	}

@@ -65,7 +65,7 @@ func (s *segmentScanner) bytes(offset, length int64) ([]byte, error) {
 			if err == nil || errors.Is(err, io.EOF) {
 				err = io.ErrUnexpectedEOF
 			}
-			return nil, fmt.Errorf("read %s at %d: %w", s.path, offset, err)
+			return nil, &ReadFailure{File: s.path, Offset: offset, Length: want, Err: err}
 		}
 	}
 	return s.window[offset-s.windowAt:][:length], nil

@@ -76,7 +76,7 @@ func (l *Log) Space() Space {
 		Free:       l.reserved - l.offset - int64(len(l.encoder.buf)),
 		Reserve:    l.segmentBytes / logReservePart,
 		PerSegment: l.segmentBytes - segmentHeadBytesMax,
-		Damaged:    l.segments[0].number < l.soundFrom,
+		Damaged:    l.segments[0].number < l.soundFrom.Load(),
 	}
 	if l.spare != nil {
 		// Not the sum: an entry that does not fit into the current segment leaves the rest of it unused.

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"io"
+	"io/fs"
 	"path"
+	"syscall"
 
 	"troupe/proto"
 	"troupe/raftactor/disk"
@@ -16,12 +19,50 @@ import (
 //
 // The note follows the sync that it reports, and is not synced itself. A power cut can therefore leave it behind the
 // log, but never ahead. Programs that do not know the file only append, which keeps it true.
+//
+// The note counts only beside the very files that it was written for, so it holds their identities. Beside other files
+// it can be ahead although nothing is lost: cp may take it after the segments of a running member, and `rm DIR/*`
+// leaves it for the older segments that are put there next.
 
 // SyncPointFile is the file's name. etcd warns about files in its WAL directory unless they end in .tmp.
 const SyncPointFile = ".synced.tmp"
 
-// syncPointBytes is five little-endian numbers and their CRC-32C, each of 8 bytes.
-const syncPointBytes = 48
+// The file is little-endian numbers of 8 bytes, within one sector. Version 0.5.0 writes and reads only the first part.
+const (
+	// syncPointBytes is the member, the cluster, the point's three numbers, and a CRC-32C.
+	syncPointBytes = 6 * 8
+	// syncNoteBytes adds the identities, and a CRC-32C of all before it.
+	syncNoteBytes = syncPointBytes + (openSegmentsMin+1)*8
+)
+
+// identities are those of a segment and its predecessors, newest first. The older ones recognize a log that has lost
+// its newest segments.
+type identities [openSegmentsMin]disk.Identity
+
+// next returns the identities of the segment that follows.
+func (ids identities) next(id disk.Identity) identities {
+	copy(ids[1:], ids[:])
+	ids[0] = id
+	return ids
+}
+
+// identify returns the identities of the last of some open segments.
+func identify(segments []segment) (ids identities, _ error) {
+	for _, s := range segments[max(0, len(segments)-len(ids)):] {
+		id, err := disk.IdentityOf(s.file)
+		if err != nil {
+			return ids, err
+		}
+		ids = ids.next(id)
+	}
+	return ids, nil
+}
+
+// identifyTail notes the identity of a new segment. Without it the note does not count, which is no reason to stop.
+func (l *Log) identifyTail() {
+	id, _ := disk.IdentityOf(l.tail().file)
+	l.identities = l.identities.next(id)
+}
 
 // syncPoint is the end of the last record that others may rely on: an entry, a term, a vote or a snapshot record. A
 // commit index does not count, because raft learns it again.
@@ -29,7 +70,8 @@ type syncPoint struct {
 	segment uint64
 	offset  int64
 	// last is the index of the last entry there.
-	last proto.Index
+	last       proto.Index
+	identities identities
 }
 
 // syncRecorder keeps the file up to date. Without a file it does nothing.
@@ -38,7 +80,7 @@ type syncRecorder struct {
 	meta LogMeta
 	// appended is durable after the next sync; recorded is in the file.
 	appended, recorded syncPoint
-	buf                [syncPointBytes]byte
+	buf                [syncNoteBytes]byte
 }
 
 func (r *syncRecorder) write() error {
@@ -47,10 +89,22 @@ func (r *syncRecorder) write() error {
 		uint64(r.appended.offset), uint64(r.appended.last)} {
 		b = binary.LittleEndian.AppendUint64(b, n)
 	}
-	b = binary.LittleEndian.AppendUint64(b, uint64(crc32.Checksum(b, crcTable)))
+	b = appendChecksum(b)
+	for _, id := range r.appended.identities {
+		b = binary.LittleEndian.AppendUint64(b, uint64(id))
+	}
 	r.recorded = r.appended
-	_, err := r.file.WriteAt(b, 0)
+	_, err := r.file.WriteAt(appendChecksum(b), 0)
 	return err
+}
+
+func appendChecksum(b []byte) []byte {
+	return binary.LittleEndian.AppendUint64(b, uint64(crc32.Checksum(b, crcTable)))
+}
+
+func endsWithChecksum(b []byte) bool {
+	end := len(b) - 8
+	return binary.LittleEndian.Uint64(b[end:]) == uint64(crc32.Checksum(b[:end], crcTable))
 }
 
 // synced is called when all that was appended is durable.
@@ -69,7 +123,9 @@ func (r *syncRecorder) close() {
 
 // advanceSyncPoint makes the next sync vouch for all that was appended.
 func (l *Log) advanceSyncPoint() {
-	l.recorder.appended = syncPoint{segment: l.tail().number, offset: l.offset + int64(len(l.encoder.buf)), last: l.last}
+	l.recorder.appended = syncPoint{
+		segment: l.tail().number, offset: l.offset + int64(len(l.encoder.buf)), last: l.last, identities: l.identities,
+	}
 }
 
 // RecordSyncs starts to keep the SyncPointFile. Call it before the first append, and only on a disk that really syncs.
@@ -99,27 +155,40 @@ func (l *Log) startRecorder() (err error) {
 	return r.file.Sync(disk.Open)
 }
 
-// readSyncPoint returns zero values for a file that is missing or damaged, which proves nothing.
-func readSyncPoint(d disk.Disk, dir string) (LogMeta, syncPoint) {
+// readSyncPoint returns zero values for a file that is missing, damaged or not this user's, which proves nothing.
+func readSyncPoint(d disk.Disk, dir string) (meta LogMeta, point syncPoint, _ error) {
 	file, err := d.Open(path.Join(dir, SyncPointFile))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.ENOTDIR) ||
+		errors.Is(err, syscall.EISDIR) {
+		return meta, point, nil
+	}
 	if err != nil {
-		return LogMeta{}, syncPoint{}
+		return meta, point, err
 	}
 	defer func() { _ = file.Close() }() // it is only read
-	var b [syncPointBytes]byte
-	field := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
-	n, _ := file.ReadAt(b[:], 0)
-	if n < len(b) || field(5) != uint64(crc32.Checksum(b[:len(b)-8], crcTable)) {
-		return LogMeta{}, syncPoint{}
+	var b [syncNoteBytes]byte
+	n, err := file.ReadAt(b[:], 0)
+	if err != nil && !errors.Is(err, io.EOF) {
+		return meta, point, err
 	}
-	return LogMeta{Member: proto.MemberID(field(0)), Cluster: proto.ClusterID(field(1))},
-		syncPoint{segment: field(2), offset: int64(field(3)), last: proto.Index(field(4))}
+	if n < syncPointBytes || !endsWithChecksum(b[:syncPointBytes]) {
+		return meta, point, nil
+	}
+	field := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
+	meta = LogMeta{Member: proto.MemberID(field(0)), Cluster: proto.ClusterID(field(1))}
+	point = syncPoint{segment: field(2), offset: int64(field(3)), last: proto.Index(field(4))}
+	if n == len(b) && endsWithChecksum(b[:]) {
+		for i := range point.identities {
+			point.identities[i] = disk.Identity(field(syncPointBytes/8 + i))
+		}
+	}
+	return meta, point, nil
 }
 
-// LastWriter returns whose log was last synced in dir, even if its segments are gone. It is zero if that is unknown.
-func LastWriter(d disk.Disk, dir string) LogMeta {
-	meta, _ := readSyncPoint(d, dir)
-	return meta
+// LastWriter returns whose log was last synced in dir, even if its segments are gone. It is zero if no note says so.
+func LastWriter(d disk.Disk, dir string) (LogMeta, error) {
+	meta, _, err := readSyncPoint(d, dir)
+	return meta, err
 }
 
 // beyond reports whether the point lies after an offset in a segment.
@@ -127,19 +196,30 @@ func (p syncPoint) beyond(segment uint64, offset int64) bool {
 	return p.segment > segment || p.segment == segment && p.offset > offset
 }
 
-// checkSyncPoint refuses a log whose valid records end, at that offset of tail, before what was synced.
-//
-// The file may be that of an earlier log in the directory. A restore or a new cluster with the old token repeats the
-// IDs, so a whole log that has seen no election is not compared either.
-func checkSyncPoint(d disk.Disk, dir string, tail *segment, end int64, r *Recovered) error {
-	meta, point := readSyncPoint(d, dir)
-	unused := r.HardState.GetTerm() <= 1 && !r.Repaired && r.Last() == proto.Index(r.HardState.GetCommit())
-	if meta != r.Meta || unused || !point.beyond(tail.number, end) {
+// writtenFor reports whether the newest segment that both the point and the log know is the same file.
+func (p syncPoint) writtenFor(l *Log) bool {
+	shared := min(p.segment, l.tail().number)
+	noted, found := p.segment-shared, l.tail().number-shared
+	return max(noted, found) < openSegmentsMin && p.identities[noted] != 0 && p.identities[noted] == l.identities[found]
+}
+
+// checkSyncPoint refuses a log whose valid records end, at that offset of its last segment, before what was synced.
+func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
+	meta, point, err := readSyncPoint(l.disk, l.dir)
+	if err != nil || meta != r.Meta {
+		return err
+	}
+	r.InPlace = point.writtenFor(l)
+	if !point.beyond(l.tail().number, end) {
 		return nil
 	}
-	return &LogDamage{File: path.Join(dir, tail.name()), Offset: end, Reason: fmt.Sprintf(
+	if !r.InPlace {
+		r.OriginalLast = point.last
+		return nil
+	}
+	return &LogDamage{File: path.Join(l.dir, l.tail().name()), Offset: end, Reason: fmt.Sprintf(
 		"synced records are missing: the WAL ends at index %d, but %s says that it had reached index %d. "+
-			"If you copied these files from a running member, or put older *.wal files here, the disk is not at fault: "+
+			"If you have overwritten the *.wal files with older ones, the disk is not at fault: "+
 			"delete %[2]s from this directory to accept them as they are",
 		r.Last(), SyncPointFile, point.last)}
 }

@@ -25,6 +25,9 @@ const (
 	// readerInboxMessagesMax and readerInboxBytesMax bound the reader's mailbox: one read is out at a time.
 	readerInboxMessagesMax = 4
 	readerInboxBytesMax    = 1 << 20
+	// A part of a segment counts as damaged once it has failed rereads more reads, rereadPause apart.
+	rereads     = 12
+	rereadPause = 5 * time.Second
 	// snapFilesKept is how many .snap files are kept: etcd's --max-snapshots default.
 	snapFilesKept = 5
 	// walInboxMessagesMax bounds what waits for the disk. raft keeps what does not fit, so this is not a limit on

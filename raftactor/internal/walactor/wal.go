@@ -119,6 +119,7 @@ type walActor struct {
 	cfg    Config
 	core   walCore
 	spares spareKeeper
+	self   actors.Self[Message]
 	ref    actors.Ref[Message]
 	after  func(time.Duration, Message)
 	// seq is the last append that raft was told of, told the room that it was told with it.
@@ -134,10 +135,13 @@ type walActor struct {
 	// none is left.
 	retain, tail Retain
 	retained     bool
+	// rereading is set while a job repeats a failed read.
+	rereading bool
 }
 
 // Start is part of actors.Behavior.
 func (a *walActor) Start(self actors.Self[Message]) error {
+	a.self = self
 	a.ref = self.Ref()
 	a.after = func(d time.Duration, m Message) { self.After(d, m) }
 	a.firstSpare()
@@ -184,6 +188,10 @@ func (a *walActor) manageSegments(m Message) {
 		a.onRetain(m)
 	case walDamaged:
 		a.onDamaged(m)
+	case walUnreadable:
+		a.onUnreadable(m)
+	case walReread:
+		a.onReread(m)
 	}
 }
 

@@ -1,0 +1,51 @@
+package walmatch
+
+import (
+	"io/fs"
+	"path/filepath"
+	"syscall"
+	"testing"
+
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+)
+
+type unreadableDisk struct{ disk.Disk }
+
+func (unreadableDisk) Open(name string) (disk.File, error) {
+	return nil, &fs.PathError{Op: "open", Path: name, Err: syscall.EIO}
+}
+
+func (unreadableDisk) List(dir string) ([]string, error) {
+	return nil, &fs.PathError{Op: "list", Path: dir, Err: syscall.EIO}
+}
+
+func usedDatabase(index proto.Index) raftactor.DatabaseState {
+	return raftactor.DatabaseState{Index: index, Term: 2, Membership: &proto.Membership{Members: []proto.Member{{ID: 1}}}}
+}
+
+func TestDir_TakesNoFailedReadForAnAnswer(t *testing.T) {
+	root := t.TempDir()
+	d := Dir{Disk: unreadableDisk{}, Data: filepath.Join(root, "data"), WAL: filepath.Join(root, "wal")}
+	db := usedDatabase(5)
+	ahead := &raftactor.Recovered{Meta: raftactor.LogMeta{Member: 1}, Start: raftactor.SnapshotRecord{Index: 9}, After: 9}
+	_, secondErr := d.LookUpSecondWAL(db)
+	for name, err := range map[string]error{
+		"LostBoth": d.LostBoth(), "LostWAL": d.LostWAL(db), "LookUpSecondWAL": secondErr,
+		"MatchBoth": d.MatchBoth(ahead, nil, db), "Examine": d.Examine().Refusal(),
+	} {
+		if !proto.IsIOFailure(err) || IsDamage(err) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestMatchBoth_CallsNoCopyDamagedWhoseDatabaseIsAhead(t *testing.T) {
+	for _, inPlace := range []bool{false, true} {
+		wal := &raftactor.Recovered{Meta: raftactor.LogMeta{Member: 1}, After: 4, Repaired: true, InPlace: inPlace}
+		if err := (Dir{}).MatchBoth(wal, nil, usedDatabase(5)); err == nil || IsDamage(err) != inPlace {
+			t.Errorf("in place: %v, error: %v", inPlace, err)
+		}
+	}
+}

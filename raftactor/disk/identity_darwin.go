@@ -1,0 +1,12 @@
+package disk
+
+import "golang.org/x/sys/unix"
+
+// Identity implements IdentityOf by the inode number, which APFS does not use again.
+func (o *osFile) Identity() (Identity, error) {
+	var stat unix.Stat_t
+	if err := retryInterrupted(func() error { return unix.Fstat(int(o.Fd()), &stat) }); err != nil {
+		return 0, o.failed("stat", err)
+	}
+	return Identity(stat.Ino), nil
+}
