@@ -26,9 +26,8 @@ func IsDamage(err error) bool {
 
 // confirm marks an error of Match as damage, unless the directory of another member or an outdated copy explains it.
 func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseState) error {
-	// etcd may apply an entry before it has synced it, and a copy may take the database after the WAL. Only the WAL
-	// that troupe wrote must reach its database.
-	lost := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Repaired && wal.InPlace
+	// etcd may apply an entry before it has synced it. Only a WAL that troupe wrote must reach its database.
+	lost := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Noted && (wal.Repaired || wal.OriginalLast > 0)
 	if errors.Is(err, raftactor.ErrFileBehindLog) {
 		var failure error
 		if lost, failure = d.wrote(wal); failure != nil {

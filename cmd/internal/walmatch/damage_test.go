@@ -41,11 +41,20 @@ func TestDir_TakesNoFailedReadForAnAnswer(t *testing.T) {
 	}
 }
 
-func TestMatchBoth_CallsNoCopyDamagedWhoseDatabaseIsAhead(t *testing.T) {
-	for _, inPlace := range []bool{false, true} {
-		wal := &raftactor.Recovered{Meta: raftactor.LogMeta{Member: 1}, After: 4, Repaired: true, InPlace: inPlace}
-		if err := (Dir{}).MatchBoth(wal, nil, usedDatabase(5)); err == nil || IsDamage(err) != inPlace {
-			t.Errorf("in place: %v, error: %v", inPlace, err)
+func TestMatchBoth_ConfirmsAWALBehindItsDatabaseOnlyIfTroupeWroteIt(t *testing.T) {
+	for name, c := range map[string]struct {
+		wal  raftactor.Recovered
+		lost bool
+	}{
+		"a crash of etcd":                {raftactor.Recovered{Repaired: true}, false},
+		"a crash of etcd after troupe":   {raftactor.Recovered{Noted: true}, false},
+		"a lost tail":                    {raftactor.Recovered{Noted: true, Repaired: true}, true},
+		"a copy that took the WAL first": {raftactor.Recovered{Noted: true, OriginalLast: 5}, true},
+	} {
+		c.wal.Meta.Member = 1
+		c.wal.After = 4
+		if err := (Dir{}).MatchBoth(&c.wal, nil, usedDatabase(5)); err == nil || IsDamage(err) != c.lost {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -39,9 +39,9 @@ type Recovered struct {
 	Uncopied bool
 	// Harmless is damage in segments that hold nothing that a start needs.
 	Harmless []*LogDamage
-	// InPlace means that the SyncPointFile was written for these very files, so that they are no copy.
-	InPlace bool
-	// OriginalLast is set if a SyncPointFile that does not count is ahead of the log. It is the last index noted there.
+	// Noted means that the SyncPointFile is this member's, whether it was written for these files or for their originals.
+	Noted bool
+	// OriginalLast is set if it was written for other files, and is ahead of the log. It is the last index noted there.
 	OriginalLast proto.Index
 }
 

@@ -209,11 +209,11 @@ func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	if err != nil || meta != r.Meta {
 		return err
 	}
-	r.InPlace = point.writtenFor(l)
+	r.Noted = true
 	if !point.beyond(l.tail().number, end) {
 		return nil
 	}
-	if !r.InPlace {
+	if !point.writtenFor(l) {
 		r.OriginalLast = point.last
 		return nil
 	}

@@ -33,7 +33,7 @@ func TestSyncPoint_CountsOnlyBesideTheFilesThatItWasWrittenFor(t *testing.T) {
 			}
 			r, err := Inspect(d, readDir, 30)
 			if kind == "in place" && !errors.Is(err, ErrDamaged) ||
-				kind != "in place" && (err != nil || r.InPlace || r.OriginalLast != 45) {
+				kind != "in place" && (err != nil || !r.Noted || r.OriginalLast != 45) {
 				t.Errorf("%s, without %d segments: %+v, %v", kind, lost, r, err)
 			}
 			if writer, err := LastWriter(d, readDir); writer != readMeta || err != nil {
