@@ -36,6 +36,7 @@ func (m pagesMember) State() health.State {
 		Applied: state.Applied, Revision: state.Revision, DBSize: state.Sizes.Total, Quota: quota,
 		Ready: s.state.Ready(), Stopping: s.state.Stopping(), Behind: s.state.Behind(), Alone: s.state.Alone(),
 		Detached:         s.state.Detached(),
+		Damaged:          s.state.Damaged(),
 		Obstacle:         s.state.StartObstacle(),
 		AwaitedPeer:      s.state.AwaitedPeer(),
 		DatabaseDiskFull: s.store.FileStatus().Full(),

@@ -76,7 +76,7 @@ func FindingOf(err error) (_ Finding, found bool) {
 // ioFailures are the errors with which a disk, a network file system or the kernel fails to serve a call that may
 // succeed later. A direct read of a bad sector gets ENODATA or EILSEQ, and a file system's own checksum gives EBADMSG.
 var ioFailures = []error{syscall.EIO, syscall.ENODATA, syscall.EILSEQ, syscall.EBADMSG, syscall.ENXIO, syscall.ENODEV,
-	syscall.ESTALE, syscall.ENOLINK, syscall.ENOMEM, syscall.EMFILE, syscall.ENFILE}
+	syscall.ESTALE, syscall.ENOLINK, syscall.EMFILE, syscall.ENFILE}
 
 // IsIOFailure reports whether an error of a file operation leaves the condition of the file unknown.
 func IsIOFailure(err error) bool {

@@ -45,6 +45,8 @@ type Finding struct {
 	Earlier string
 	// LeaderURLs are where to enroll.
 	LeaderURLs []string
+	// Replaced says that the cluster has removed the member that the damaged files belong to.
+	Replaced bool
 }
 
 // Assess judges the replies to a question, which was sent to self.ListedURLs or to a leader.

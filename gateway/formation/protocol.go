@@ -56,6 +56,8 @@ const (
 type Question struct {
 	Purpose Purpose  `json:"purpose"`
 	From    Identity `json:"from"`
+	// Former is the member that the caller's damaged files belong to, or 0.
+	Former proto.MemberID `json:"former,omitempty"`
 }
 
 // Stage says whether a member has data.
@@ -96,6 +98,10 @@ type Answer struct {
 	Leader  proto.MemberID  `json:"leader,omitempty"`
 	// Removed says that the caller's ID was removed from the cluster.
 	Removed bool `json:"removed,omitempty"`
+	// FormerRemoved says the same of Question.Former. FormerForcedOut says that --force-new-cluster did that, which only
+	// the member that it ran on knows.
+	FormerRemoved   bool `json:"formerRemoved,omitempty"`
+	FormerForcedOut bool `json:"formerForcedOut,omitempty"`
 }
 
 func (a *Answer) empty() bool { return a.Stage == Empty || a.Stage == Ready }

@@ -19,6 +19,7 @@ import (
 
 	"troupe/gateway/formation"
 	"troupe/gateway/internal/conn"
+	"troupe/gateway/member"
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 )
 
 // Withheld begins what a member waits for that has data, but must not serve it.
-const Withheld = "this member does not serve its data: "
+const Withheld = member.NotServing
 
 // Member is the member actor.
 type Member interface {

@@ -23,14 +23,16 @@ type actor struct {
 	serving actors.Reply[bool]
 	stopped actors.Reply[Outcome]
 	plan    actors.Reply[formation.Plan]
+	delayed actors.Reply[bool]
 }
 
 func newActor(cfg *Config, c *Client, first State) *actor {
 	a := &actor{cfg: cfg, client: c, core: core{cfg: cfg, state: first, running: map[Task]bool{}},
-		serving: c.serving, stopped: c.stopped, plan: c.plan}
+		serving: c.serving, stopped: c.stopped, plan: c.plan, delayed: c.delayed}
 	if cfg.Formation != nil {
-		a.core.search.self = cfg.Formation.Self
+		a.core.search = search{formation: cfg.Formation, self: cfg.Formation.Self}
 	}
+	a.core.opening = opening{active: cfg.Opener != nil, mayEnroll: cfg.Opener == nil}
 	return a
 }
 
@@ -38,7 +40,9 @@ func newActor(cfg *Config, c *Client, first State) *actor {
 func (a *actor) Start(self actors.Self[message]) error {
 	a.self, a.started = self, self.Now()
 	a.Handle(self, nil)
-	if a.core.state == Searching {
+	if a.core.opening.active {
+		a.step(due{timer{taskTimer, look}})
+	} else if a.core.state.searches() {
 		a.step(due{timer{taskTimer, query}})
 	}
 	return nil
@@ -47,6 +51,9 @@ func (a *actor) Start(self actors.Self[message]) error {
 // Handle implements actors.Behavior.
 func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	a.observe()
+	if a.client.archiveAnswered.Swap(false) {
+		a.step(archiveAnswered{})
+	}
 	for _, m := range batch {
 		switch m := m.(type) {
 		case observed:
@@ -66,11 +73,11 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	}
 }
 
-// observe gives the core its facts. Between the search and Begin there are none.
+// observe gives the core its facts. Before Begin there are none, except during a search.
 func (a *actor) observe() {
 	switch {
 	case a.core.state.searches():
-		a.step(observed{Facts{caller: a.cfg.Formation.Caller()}})
+		a.step(observed{Facts{caller: a.core.search.formation.Caller()}})
 	case a.cfg.Observe != nil:
 		a.step(observed{a.cfg.Observe()})
 	}
@@ -79,6 +86,7 @@ func (a *actor) observe() {
 // Stop implements actors.Behavior.
 func (a *actor) Stop() {
 	a.plan.Fail(actors.ErrStopped)
+	a.delayed.Send(false)
 	a.core.admission.Abort(actors.ErrStopped)
 	a.serving.Send(false)
 	a.stopped.Fail(actors.ErrStopped)
@@ -101,8 +109,16 @@ func (a *actor) step(m message) {
 			a.cfg.Serving.Shed()
 		case note:
 			a.log(e)
+		case count:
+			if a.cfg.Count != nil {
+				a.cfg.Count(e.Finding)
+			}
 		case respond:
-			e.to.Send(e.answer)
+			if e.answer == nil {
+				e.to.Fail(errNotServing)
+			} else {
+				e.to.Send(e.answer)
+			}
 		case explain:
 			a.client.waiting.Store(&e.reason)
 		case planned:
@@ -113,7 +129,13 @@ func (a *actor) step(m message) {
 	}
 }
 
+func (a *actor) tellDelay(delayed bool) {
+	a.delayed.Send(delayed)
+	a.delayed = actors.Reply[bool]{}
+}
+
 func (a *actor) endSearch(e planned) {
+	a.tellDelay(false)
 	if e.err != nil {
 		a.plan.Fail(e.err)
 	} else {
@@ -128,6 +150,9 @@ func (a *actor) enter(s State) {
 	if a.cfg.Entered != nil {
 		a.cfg.Entered(s)
 	}
+	if s.delayed() {
+		a.tellDelay(true)
+	}
 	if s == Serving || s.stops() {
 		a.serving.Send(s == Serving)
 		a.serving = actors.Reply[bool]{}
@@ -139,9 +164,9 @@ func (a *actor) enter(s State) {
 }
 
 func (a *actor) run(r run) {
-	cfg, clients := a.cfg, a.clients
+	cfg, client, clients := a.cfg, a.client, a.clients
 	a.self.Go(actors.Job[message]{Name: a.jobName(r.task), Timeout: r.limit, StuckAfter: a.stuckAfter(r.task),
-		Run: func(ctx context.Context) message { return execute(ctx, cfg, clients, r) }})
+		Run: func(ctx context.Context) message { return execute(ctx, cfg, client, clients, r) }})
 }
 
 func (a *actor) jobName(task Task) string {
@@ -157,7 +182,7 @@ func (a *actor) stuckAfter(task Task) time.Duration {
 	switch {
 	case task >= firstDuty:
 		return a.cfg.Duties[task-firstDuty].StuckAfter
-	case task == CheckData || task == SettleVersion || task == Prepare || task == restore:
+	case task == CheckData || task == SettleVersion || task == Prepare || task == restore || task == look:
 		return actors.Never
 	case task == enroll || task == admit:
 		return stuckMargin + 2*a.cfg.admitTimeout()
@@ -166,8 +191,8 @@ func (a *actor) stuckAfter(task Task) time.Duration {
 }
 
 // execute runs a task, outside of the actor.
-func execute(ctx context.Context, cfg *Config, clients Clients, r run) ended {
-	end := ended{task: r.task}
+func execute(ctx context.Context, cfg *Config, client *Client, clients Clients, r run) ended {
+	end := ended{task: r.task, finding: r.finding}
 	switch {
 	case r.task >= firstDuty:
 		cfg.Duties[r.task-firstDuty].Run(ctx)
@@ -175,6 +200,15 @@ func execute(ctx context.Context, cfg *Config, clients Clients, r run) ended {
 		end.change, end.err = admitTask(ctx, cfg, r.question.From)
 	case r.task >= query:
 		return searchTask(ctx, cfg, r)
+	case r.task == look:
+		end.decision = cfg.Opener.Look(ctx, r.learnt)
+	case r.task == askArchive:
+		cfg.Opener.AskArchive(ctx, func() {
+			actors.Progress(ctx)
+			client.noteArchiveAnswer()
+		})
+	case r.task == keep && cfg.Keep != nil:
+		end.err = cfg.Keep(r.finding)
 	case r.task == confirm:
 		if r.overdue != 0 && (cfg.PeerApplied == nil || cfg.PeerApplied(ctx, r.overdue)) {
 			end.peerApplied = r.overdue

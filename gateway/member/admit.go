@@ -79,7 +79,9 @@ func (c *core) runningAnswer(m asked) *formation.Answer {
 		Leader: c.facts.Raft.Leader}
 	if members := c.facts.Members; members != nil {
 		a.Members, a.Removed = members.Members, slices.Contains(members.Removed, m.From.ID)
+		a.FormerRemoved = slices.Contains(members.Removed, m.Former)
 	}
+	a.FormerForcedOut = slices.Contains(c.cfg.Formation.ForcedOut, m.Former)
 	return a
 }
 

@@ -32,6 +32,12 @@ type Config struct {
 	Duties []Duty
 	// Formation is nil without --initial-cluster-state=auto.
 	Formation *Formation
+	// Opener is for Open.
+	Opener Opener
+	// Count is told each finding that is reported, in the actor's turn. Keep then makes it durable, in a job. Both may be
+	// nil.
+	Count func(proto.Finding)
+	Keep  func(proto.Finding) error
 	// Entered is told each new state, in the actor's turn. It may be nil.
 	Entered func(State)
 	// Waiting, if set, gets each logged reason why the member does not serve yet. It must not block.
@@ -79,9 +85,12 @@ type Client struct {
 	// cfg is what Begin gives the actor.
 	cfg        *Config
 	plan       actors.Reply[formation.Plan]
+	delayed    actors.Reply[bool]
 	waiting    atomic.Pointer[string]
 	questions  atomic.Int32
 	admissions *prometheus.CounterVec
+	// archiveAnswered is set by the job askArchive, and cleared by the next turn.
+	archiveAnswered atomic.Bool
 }
 
 // Spawn starts the actor, which stays in Starting until Begin.
@@ -89,7 +98,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) { return spawn(sys, 
 
 func spawn(sys *actors.System, cfg *Config, first State) (c *Client, err error) {
 	c = &Client{serving: actors.NewReply[bool](), stopped: actors.NewReply[Outcome](), cfg: cfg,
-		plan: actors.NewReply[formation.Plan]()}
+		plan: actors.NewReply[formation.Plan](), delayed: actors.NewReply[bool]()}
 	c.state.Store(uint32(first))
 	if err := c.registerMetrics(cfg.Metrics); err != nil {
 		return nil, err
@@ -144,6 +153,12 @@ func (c *Client) Fail(err error) { _ = c.ref.Tell(actors.Normal, leave{cause: er
 // FailAtOnce is Fail for a member whose data cannot be trusted. Its clients are sent elsewhere before it hands over.
 func (c *Client) FailAtOnce(err error) {
 	_ = c.ref.Tell(actors.Normal, leave{cause: err, atOnce: true})
+}
+
+// Report tells the member of a finding. It stores it, and stops serving if its kind calls for that. cause is the error
+// that it would stop with; nil means the finding's reason.
+func (c *Client) Report(f proto.Finding, cause error) {
+	_ = c.ref.Tell(actors.Control, reported{f, cause})
 }
 
 // Detach says that the member's files are no longer at their path. Call it only after Begin.

@@ -38,8 +38,12 @@ type core struct {
 	contact     contact
 	lag         lag
 	stop        stopPlan
+	opening     opening
 	search      search
+	status      status
 	admission   admission
+	// unkept are the findings that are not stored yet, at most one of each kind.
+	unkept []proto.Finding
 }
 
 // handle takes a message and returns its effects, which are valid until the next one.
@@ -54,10 +58,20 @@ func (c *core) handle(now time.Duration, m message) []effect {
 	case detach:
 		c.detach(m)
 	}
-	if !c.state.searches() && c.answerPeers(m) {
-		return c.out
+	if !c.open(m) && !c.keepFindings(m) && (c.state.delayed() || !c.answerPeers(m)) {
+		c.dispatch(m)
 	}
+	c.publish()
+	return c.out
+}
+
+// dispatch gives a message to the function of the current state.
+func (c *core) dispatch(m message) {
 	switch c.state {
+	case Waiting, Withheld:
+		c.notServing(m)
+	case Repairing:
+		c.repairing(m)
 	case Searching:
 		c.searching(m)
 	case Founding:
@@ -75,15 +89,15 @@ func (c *core) handle(now time.Duration, m message) []effect {
 	case Degraded:
 		c.degraded(m)
 	case Detached:
-		c.detached(m)
+		c.withdrawn(m)
+	case Damaged:
+		c.damaged(m)
 	case HandingOver:
 		c.handingOver(m)
 	case Draining:
 		c.draining(m)
 	case Stopped:
 	}
-	c.publish()
-	return c.out
 }
 
 func (c *core) starting(m message) {
@@ -276,6 +290,12 @@ func (c *core) enter(s State) {
 	c.state = s
 	c.publish()
 	c.emit(entered{s})
+}
+
+func (c *core) enterOnce(s State) {
+	if c.state != s {
+		c.enter(s)
+	}
 }
 
 func (c *core) run(task Task, limit time.Duration) {

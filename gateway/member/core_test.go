@@ -17,10 +17,10 @@ import (
 
 var (
 	taskNames = []string{"check-data", "publish", "settle-version", "prepare", "poll-versions", "hand-over", "withdraw",
-		"check-replaceable", "go-away", "close-clients", "confirm", "query", "enroll", "find-backup", "accept", "restore",
-		"admit", "permanent-duty", "leader-duty"}
+		"check-replaceable", "go-away", "close-clients", "confirm", "look", "ask-archive", "keep", "query", "enroll",
+		"find-backup", "accept", "restore", "admit", "permanent-duty", "leader-duty"}
 	noteNames = []string{"unpublished", "alone", "quorum lost", "quorum regained", "slow apply", "disk full", "caught up",
-		"removed", "stopping", "cut off", "waiting", "learning", "detached"}
+		"removed", "stopping", "cut off", "waiting", "learning", "detached", "damaged", "repairing", "not stored"}
 	timerNames = []string{"tick", "task", "grace", "relay"}
 	errorNames = map[string]error{"timeout": raftactor.ErrTimeout, "invalid": raftactor.ErrInvalidRequest,
 		"overload": raftactor.ErrTooManyRequests, "removed": raftactor.ErrRemovedFromCluster, "broken": errors.New("broken")}
@@ -41,6 +41,8 @@ type script struct {
 	facts  Facts
 	timers map[timer]time.Duration
 	out    strings.Builder
+	// keeping is the finding of the last run of keep.
+	keeping proto.Finding
 }
 
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
@@ -79,7 +81,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "detach":
 		s.tell(detach{errorNames[failure]})
 	case "end":
-		m := ended{task: Task(slices.Index(taskNames, d.CmdArgs[0].Key)), err: errorNames[failure]}
+		m := ended{task: Task(slices.Index(taskNames, d.CmdArgs[0].Key)), err: errorNames[failure], finding: s.keeping}
 		d.MaybeScanArgs(t, "index", (*uint64)(&m.index))
 		d.MaybeScanArgs(t, "peer-applied", (*uint64)(&m.peerApplied))
 		if !s.core.running[m.task] {
@@ -90,6 +92,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		var ms int
 		d.ScanArgs(t, "ms", &ms)
 		s.wait(s.now + time.Duration(ms)*time.Millisecond)
+	case "open", "decide", "archive-answers", "report":
+		s.runOpening(t, d)
 	default:
 		s.runFormation(t, d)
 	}
@@ -157,7 +161,12 @@ func (s *script) describe(e effect) string {
 		return "state: " + e.String()
 	case respond, explain, planned, admitted:
 		return describeFormation(e)
+	case count:
+		return "count " + string(e.Kind)
 	case run:
+		if e.task == look || e.task == keep {
+			return s.describeOpening(e)
+		}
 		if e.urls != nil {
 			return fmt.Sprintf("run %s: %s as %v at %v", taskNames[e.task], e.question.Purpose, e.question.From.ID, e.urls)
 		}

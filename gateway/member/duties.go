@@ -59,7 +59,7 @@ func (c *core) runDuties(m message) {
 	case due:
 		switch {
 		case m.task < firstDuty:
-		case c.cfg.Duties[m.task-firstDuty].Always || c.facts.Raft.LeaderTerm != 0:
+		case c.cfg.Duties[m.task-firstDuty].Always || c.facts.Raft.LeaderTerm != 0 && c.state != Damaged:
 			c.run(m.task, 0)
 		default:
 			c.armDuty(m.task)

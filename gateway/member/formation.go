@@ -14,6 +14,9 @@ import (
 // questionsMax keeps the questions of peers from filling the lane that a stop uses too.
 const questionsMax = 32
 
+// firstQuestions is what a search waits for until its first round has ended.
+const firstQuestions = "asking the members of --initial-cluster"
+
 var errTooManyQuestions = errors.New("too many questions at once")
 
 // Formation is what the actor needs for --initial-cluster-state=auto.
@@ -22,7 +25,7 @@ type Formation struct {
 	// AskAll sends a question to all URLs at once, and waits for the replies until the timeout.
 	AskAll func(ctx context.Context, urls []string, q formation.Question, timeout time.Duration) []formation.Reply
 
-	// The next fields are for Search. Caller returns the URL of a peer that has just sent a raft request, or "". It must
+	// The next fields are for a search. Caller returns the URL of a peer that has just sent a raft request, or "". It must
 	// not wait.
 	Caller func() string
 	// Damaged, unless nil, says that the member is not empty: it has damaged files from that cluster.
@@ -45,6 +48,8 @@ type Formation struct {
 	// The other fields are for a member with data.
 	Cluster     proto.ClusterID
 	LearnersMax int
+	// ForcedOut are the members that --force-new-cluster has removed on this one.
+	ForcedOut []proto.MemberID
 	// Linearize waits until everything that was committed before the call is applied.
 	Linearize func(context.Context) error
 	// Change is raftactor.Client.ChangeMembersOn.
@@ -82,24 +87,30 @@ func (c *Config) queryTimeout() time.Duration { return 4 * max(time.Second, c.El
 // admitTimeout covers a read round, a round of questions and a proposal.
 func (c *Config) admitTimeout() time.Duration { return c.queryTimeout() + 2*c.RequestTimeout }
 
-// Search starts the actor of a member that has no data, in the state Searching. It uses only Formation, Election,
-// RequestTimeout, Log and Metrics. Once AwaitPlan has returned, Configure takes the place of Spawn.
-func Search(sys *actors.System, cfg Config) (*Client, error) { return spawn(sys, &cfg, Searching) }
+// Search starts the actor of a member that has no data or damaged files, and leaves those to its caller, unlike Open.
+// It uses only Formation, Election, RequestTimeout, Log and Metrics. Once AwaitPlan has returned, Configure takes the
+// place of Spawn.
+func Search(sys *actors.System, cfg Config) (*Client, error) {
+	if cfg.Formation.Damaged != nil {
+		return spawn(sys, &cfg, Repairing)
+	}
+	return spawn(sys, &cfg, Searching)
+}
 
 // AwaitPlan waits for the end of the search.
 func (c *Client) AwaitPlan(ctx context.Context) (formation.Plan, error) {
 	return actors.Await(ctx, c.ref, c.plan)
 }
 
-// Configure gives the actor of Search the configuration that it uses from Begin on.
+// Configure gives the actor of Open or Search the configuration that it uses from Begin on.
 func (c *Client) Configure(cfg Config) { c.cfg = &cfg }
 
-// Waiting says what a member without data waits for.
+// Waiting says what a delayed start waits for.
 func (c *Client) Waiting() string {
 	if reason := c.waiting.Load(); reason != nil {
 		return *reason
 	}
-	return "asking the members of --initial-cluster"
+	return firstQuestions
 }
 
 // Answer answers a peer's question. It needs Config.Formation.

@@ -31,12 +31,15 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 	switch d.Cmd {
 	case "search":
 		f := &Formation{Self: identity(name, proto.MemberID(id))}
+		state := Searching
 		if d.HasArg("damaged") {
+			state = Repairing
 			f.Damaged = new(formation.Origin)
 			d.ScanArgs(t, "damaged", (*uint64)(&f.Damaged.Cluster))
 		}
-		*s = script{timers: map[timer]time.Duration{}, core: &core{running: map[Task]bool{}, state: Searching,
-			cfg: &Config{Election: time.Second, Formation: f}, search: search{self: f.Self}}}
+		*s = script{timers: map[timer]time.Duration{}, core: &core{running: map[Task]bool{}, state: state,
+			cfg: &Config{Election: time.Second, Formation: f}, search: search{formation: f, self: f.Self},
+			opening: opening{mayEnroll: true}}}
 		s.tell(due{timer{taskTimer, query}})
 	case "caller":
 		s.tell(observed{Facts{caller: name}})
@@ -124,6 +127,10 @@ func parseReply(fields []string) formation.Reply {
 			a.Leader = number(value)
 		case "obstacle":
 			a.Obstacle = value
+		case "former-removed":
+			a.FormerRemoved = true
+		case "forced-out":
+			a.FormerForcedOut = true
 		case "longer-list":
 			a.Listed["m4"] = []string{"u4"}
 		default:
@@ -137,6 +144,9 @@ func parseReply(fields []string) formation.Reply {
 func describeFormation(e effect) string {
 	switch e := e.(type) {
 	case respond:
+		if e.answer == nil {
+			return "answer: an error"
+		}
 		words := []string{"answer:", string(e.answer.Stage), e.answer.Obstacle}
 		if e.answer.Duplicate {
 			words = append(words, "(final)")

@@ -1,6 +1,8 @@
 package member
 
 import (
+	"strings"
+
 	"troupe/gateway/serving"
 	"troupe/raftactor"
 )
@@ -21,6 +23,9 @@ const (
 	noteWaiting
 	noteLearning
 	noteDetached
+	noteDamaged
+	noteRepairing
+	noteUnkept
 )
 
 func (a *actor) reportWaiting(reason string) {
@@ -67,17 +72,34 @@ func (a *actor) log(n note) {
 	case noteCutOff:
 		log.Warn().Err(n.err).Msg("requests were cut off")
 	case noteWaiting:
-		text := "this member has no data yet"
-		if a.cfg.Formation.Damaged != nil {
-			text = "this member waits for its repair"
-		}
-		log.Info().Stringer("state", a.core.state).Str("status", n.err.Error()).Msg(text)
-		a.reportWaiting(text + ": " + n.err.Error())
+		a.logWaiting(n.err.Error())
 	case noteDetached:
 		log.Error().Err(n.err).Str("data-dir", a.cfg.DataDir).Msg(serving.DetachedAdvice)
+	case noteDamaged:
+		log.Error().Err(n.err).Msg(serving.DamagedAdvice)
+	case noteRepairing:
+		log.Error().Err(n.err).Msg("this member's files are damaged; it is repaired once the other members have a quorum")
+	case noteUnkept:
+		log.Error().Err(n.err).Msg("could not store a finding, so a restart may forget it; trying again")
 	case noteLearning:
 		log.Info().Msg("this member has caught up as a learner; clients use the other members until it is promoted")
 	}
+}
+
+// logWaiting says what a delayed start waits for.
+func (a *actor) logWaiting(reason string) {
+	state, text := a.core.state, "this member has no data yet"
+	switch state {
+	case Waiting, Withheld:
+		a.cfg.Log.Error().Stringer("state", state).Str("error", strings.TrimPrefix(reason, NotServing)).
+			Msg("this member does not serve its data")
+		a.reportWaiting(reason)
+		return
+	case Repairing:
+		text = "this member waits for its repair"
+	}
+	a.cfg.Log.Info().Stringer("state", state).Str("status", reason).Msg(text)
+	a.reportWaiting(text + ": " + reason)
 }
 
 // The actions of troupe_member_admissions_total.

@@ -40,15 +40,29 @@ const (
 	Learning
 	// Detached has left raft because its files are no longer at their path. It serves only local calls, such as Snapshot.
 	Detached
+
+	// Waiting could not tell the condition of its files, and looks again. It comes before Starting, as do the next two.
+	Waiting
+	// Withheld has sound files that must not be served: they are another member's, or the archive has newer data.
+	Withheld
+	// Repairing has damaged files, and waits until its cluster has admitted it under a new ID.
+	Repairing
+	// Damaged has lost its database while running. It only votes and appends, until the others can do without it.
+	Damaged
 )
 
 var stateNames = [...]string{"starting", "joining", "serving", "degraded", "handing-over", "draining", "stopped",
-	"searching", "founding", "enrolling", "learning", "detached"}
+	"searching", "founding", "enrolling", "learning", "detached", "waiting", "withheld", "repairing", "damaged"}
 
 func (s State) String() string { return stateNames[s] }
 
-// searches reports whether the member has no data yet.
-func (s State) searches() bool { return s == Searching || s == Founding || s == Enrolling }
+// searches reports whether the member asks its peers for a cluster.
+func (s State) searches() bool {
+	return s == Searching || s == Founding || s == Enrolling || s == Repairing
+}
+
+// delayed reports whether the member's files are not open, and it waits for something.
+func (s State) delayed() bool { return s.searches() || s == Waiting || s == Withheld }
 
 // stops reports whether the stop has begun.
 func (s State) stops() bool { return s == HandingOver || s == Draining || s == Stopped }
@@ -71,8 +85,8 @@ const (
 	PollVersions
 	// HandOver transfers leadership.
 	HandOver
-	// Withdraw takes a Detached member out of raft. CheckReplaceable then repeats, until its error says that the member
-	// may stop.
+	// Withdraw hands leadership over, and stops what a Detached or Damaged member must not run. CheckReplaceable then
+	// repeats, until its error says that the member may stop.
 	Withdraw
 	CheckReplaceable
 	// goAway and closeClients are the methods of Clients.
@@ -81,6 +95,10 @@ const (
 	// confirm makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does a
 	// follower that hears it but cannot answer.
 	confirm
+	// look and askArchive are the methods of Opener. keep is Config.Keep.
+	look
+	askArchive
+	keep
 	// query asks the listed members, and enroll a leader. findBackup looks into the backup URL. accept keeps the
 	// member's ID and the source of the new cluster.
 	query
@@ -96,8 +114,9 @@ const (
 )
 
 var jobNames = [firstDuty]string{"check data", "publish", "settle version", "prepare", "poll versions", "hand over",
-	"leave raft", "look for a quorum", "move clients", "close clients", "confirm quorum", "ask peers", "ask leader",
-	"look for a backup", "keep the ID", "restore", "admit a member"}
+	"leave raft", "look for a quorum", "move clients", "close clients", "confirm quorum", "look at the files",
+	"ask the archive", "store a finding", "ask peers", "ask leader", "look for a backup", "keep the ID", "restore",
+	"admit a member"}
 
 // Facts are what raft and the store have published.
 type Facts struct {
@@ -150,7 +169,14 @@ type (
 	}
 	// detach says that the member's files are no longer at their path.
 	detach struct{ cause error }
-	due    struct{ timer }
+	// reported is a finding of a running member. cause, unless nil, is the error that the member would stop with.
+	reported struct {
+		proto.Finding
+		cause error
+	}
+	// archiveAnswered says that the object store has answered askArchive since the last turn.
+	archiveAnswered struct{}
+	due             struct{ timer }
 	// ended is the end of a task.
 	ended struct {
 		task Task
@@ -164,6 +190,9 @@ type (
 		archive Archive
 		// admit sets the change that it has made.
 		change formation.Change
+		// look sets decision, and keep the finding that it was given.
+		decision Decision
+		finding  proto.Finding
 	}
 	// asked is a peer's question. It may be dropped, and is answered once otherwise.
 	asked struct {
@@ -172,13 +201,15 @@ type (
 	}
 )
 
-func (observed) isMessage() {}
-func (begin) isMessage()    {}
-func (leave) isMessage()    {}
-func (detach) isMessage()   {}
-func (due) isMessage()      {}
-func (ended) isMessage()    {}
-func (asked) isMessage()    {}
+func (observed) isMessage()        {}
+func (begin) isMessage()           {}
+func (leave) isMessage()           {}
+func (detach) isMessage()          {}
+func (reported) isMessage()        {}
+func (archiveAnswered) isMessage() {}
+func (due) isMessage()             {}
+func (ended) isMessage()           {}
+func (asked) isMessage()           {}
 
 // Abort implements actors.Aborter.
 func (m asked) Abort(err error) { m.answer.Fail(err) }
@@ -198,6 +229,11 @@ type (
 		urls     []string
 		// found is what accept and restore act on.
 		found *formation.Finding
+		// formation is what the tasks of the search use.
+		formation *Formation
+		// learnt is for look, and finding for keep.
+		learnt  Learnt
+		finding proto.Finding
 	}
 	// cancel ends the context of a task.
 	cancel struct {
@@ -216,13 +252,16 @@ type (
 		kind noteKind
 		err  error
 	}
+	// count is Config.Count.
+	count struct{ proto.Finding }
+	// respond without an answer says that the member does not serve its data.
 	respond struct {
 		to     actors.Reply[*formation.Answer]
 		answer *formation.Answer
 	}
-	// explain publishes what a member without data waits for.
+	// explain publishes what a delayed start waits for.
 	explain struct{ reason string }
-	// planned ends the search.
+	// planned ends the search of Search, or the looks of Open.
 	planned struct {
 		plan formation.Plan
 		err  error
@@ -242,6 +281,7 @@ func (arm) isEffect()      {}
 func (publish) isEffect()  {}
 func (shed) isEffect()     {}
 func (note) isEffect()     {}
+func (count) isEffect()    {}
 func (respond) isEffect()  {}
 func (explain) isEffect()  {}
 func (planned) isEffect()  {}

@@ -18,14 +18,15 @@ const (
 	confirmPause = time.Second
 	// archivePause separates two looks at the backup while the members cannot decide what to begin from.
 	archivePause = 10 * time.Second
-	// waitingPause separates the lines of a member that keeps waiting, and changePause those of changing reasons.
+	// waitingPause separates the lines of a start that keeps waiting, and changePause those of changing reasons.
 	waitingPause = time.Minute
 	changePause  = 2 * time.Second
 )
 
 // search is the state of a member without data. Package formation has the rules and their reasons.
 type search struct {
-	self formation.Identity
+	formation *Formation
+	self      formation.Identity
 	// caller is the URL of a member of some cluster that has just called, or "".
 	caller string
 	// archive is what the backup URL held at archiveAt. It is nil unless every round since has found all members empty.
@@ -37,6 +38,10 @@ type search struct {
 	staleRound bool
 	// proposed are the IDs that the second round must confirm.
 	proposed []proto.MemberID
+}
+
+// status is what a delayed start has told its operator.
+type status struct {
 	// reason is what the member waits for, and logged the last one that it logged, at loggedAt.
 	reason, logged string
 	loggedAt       time.Duration
@@ -109,7 +114,7 @@ func (c *core) enrolling(m message) {
 	}
 }
 
-// queryPeers is what the three states share. It returns the finding of a round of questions that has just ended.
+// queryPeers is what the states of the search share. It returns the finding of a round that has just ended.
 func (c *core) queryPeers(m message) (found formation.Finding, ok bool) {
 	s := &c.search
 	switch m := m.(type) {
@@ -148,7 +153,7 @@ func (c *core) endRound(m ended) (found formation.Finding, ok bool) {
 // assess returns the finding of a round, unless the member has something to do before it can act on one.
 func (c *core) assess(replies []formation.Reply) (found formation.Finding, ok bool) {
 	s := &c.search
-	if origin := c.cfg.Formation.Damaged; origin != nil {
+	if origin := s.formation.Damaged; origin != nil {
 		return formation.AssessDamaged(&s.self, origin, replies), true
 	}
 	for _, url := range s.self.PeerURLs() { // which it may not reach
@@ -160,7 +165,7 @@ func (c *core) assess(replies []formation.Reply) (found formation.Finding, ok bo
 		s.archive = nil
 	case c.state != Searching:
 	case s.archive == nil || found.Source == nil && c.now-s.archiveAt >= archivePause:
-		c.run(findBackup, 0)
+		c.runOn(findBackup, found)
 		return found, false
 	case found.Source != nil && (s.accepted == nil || *s.accepted != *found.Source):
 		// Nothing is written without a source, because a restore by hand needs an empty directory.
@@ -173,7 +178,8 @@ func (c *core) assess(replies []formation.Reply) (found formation.Finding, ok bo
 
 func (c *core) runOn(task Task, found formation.Finding) {
 	c.running[task] = true
-	c.emit(run{task: task, found: &found, question: formation.Question{Purpose: formation.Confirm, From: c.search.self}})
+	c.emit(run{task: task, found: &found, formation: c.search.formation,
+		question: formation.Question{Purpose: formation.Confirm, From: c.search.self}})
 }
 
 // follow acts on a finding that does not lead to a new cluster.
@@ -193,8 +199,8 @@ func (c *core) follow(found formation.Finding) {
 	case formation.Renew:
 		s.self.ID, s.accepted = raftactor.NewMemberID(s.self.PeerURLs(), s.self.ID.String()), nil
 	}
-	if c.state != state {
-		c.enter(state)
+	if c.state != Repairing {
+		c.enterOnce(state)
 	}
 	if state == Enrolling {
 		c.ask(enroll, formation.Join, found.LeaderURLs)
@@ -224,7 +230,7 @@ func (c *core) emptyAnswer() *formation.Answer {
 		a.Accepts = s.accepted
 	}
 	switch nothing := (formation.Backup{}); {
-	case c.cfg.Formation.Damaged != nil:
+	case s.formation.Damaged != nil:
 		a.Stage = formation.Damaged
 		a.Obstacle = "its files are damaged, and may hold the newest data; its /readyz says what to do"
 	case c.running[restore]:
@@ -240,7 +246,11 @@ func (c *core) emptyAnswer() *formation.Answer {
 
 func (c *core) ask(task Task, purpose formation.Purpose, urls []string) {
 	c.search.staleRound, c.running[task] = false, true
-	c.emit(run{task: task, urls: urls, question: formation.Question{Purpose: purpose, From: c.search.self}})
+	question := formation.Question{Purpose: purpose, From: c.search.self}
+	if origin := c.search.formation.Damaged; origin != nil {
+		question.Former = origin.Member
+	}
+	c.emit(run{task: task, urls: urls, formation: c.search.formation, question: question})
 }
 
 func (c *core) waitAndAsk(reason string) {
@@ -250,10 +260,10 @@ func (c *core) waitAndAsk(reason string) {
 
 // wait publishes what the member waits for, and logs it now and then.
 func (c *core) wait(reason string) {
-	s := &c.search
-	if reason != s.reason {
-		s.reason = reason
-		c.emit(explain{reason})
+	s := &c.status
+	if shown := c.describe(c.state, reason); shown != s.reason {
+		s.reason = shown
+		c.emit(explain{shown})
 	}
 	since := c.now - s.loggedAt
 	if s.logged == "" || since >= waitingPause || reason != s.logged && (since >= changePause || c.state == Founding) {
@@ -262,8 +272,21 @@ func (c *core) wait(reason string) {
 	}
 }
 
-// endSearch leaves the member in Starting, where it waits for Begin.
+// endSearch leaves the member in Starting, where it waits for Begin. With an Opener it first looks at its files again,
+// which creates them for a plan. A damaged member is Repairing until then.
 func (c *core) endSearch(plan formation.Plan, err error) {
-	c.enter(Starting)
-	c.emit(planned{plan, err})
+	if !c.opening.active || err != nil {
+		c.opening = opening{}
+		c.enter(Starting)
+		c.emit(planned{plan, err})
+		return
+	}
+	if plan.Member != 0 {
+		c.opening.learnt.Plan = &plan
+	}
+	c.opening.learnt.Leader = false
+	if c.state != Repairing {
+		c.enter(Starting)
+	}
+	c.look()
 }

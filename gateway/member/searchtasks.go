@@ -14,7 +14,7 @@ var errOutdated = errors.New("the restore was given up")
 
 // searchTask runs a task of the search, outside of the actor.
 func searchTask(ctx context.Context, cfg *Config, r run) ended {
-	f, end, timeout := cfg.Formation, ended{task: r.task}, cfg.queryTimeout()
+	f, end, timeout := r.formation, ended{task: r.task}, cfg.queryTimeout()
 	switch r.task {
 	case query:
 		end.replies = f.AskAll(ctx, r.urls, r.question, timeout)
@@ -43,7 +43,7 @@ func searchTask(ctx context.Context, cfg *Config, r run) ended {
 // confirmRestore looks once more, because a replay takes long enough for volumes to arrive. Their data is then newer
 // than the backup, and this member should join their cluster.
 func confirmRestore(ctx context.Context, cfg *Config, r run) error {
-	f, self, source := cfg.Formation, &r.question.From, r.found.Source
+	f, self, source := r.formation, &r.question.From, r.found.Source
 	if !source.Chosen() {
 		found := f.findArchive(ctx)
 		now := found.Backup

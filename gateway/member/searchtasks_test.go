@@ -25,8 +25,9 @@ func TestConfirmRestore(t *testing.T) {
 				return []formation.Reply{parseReply(strings.Fields("m2 2 empty accepts=5!")), parseReply(strings.Fields(c.m3))}
 			},
 		}}
-		err := confirmRestore(t.Context(), cfg, run{question: formation.Question{From: identity("m1", 1)},
-			found: &formation.Finding{IDs: []proto.MemberID{1, 2, 3}, Source: parseBackup("5!")}})
+		err := confirmRestore(t.Context(), cfg, run{formation: cfg.Formation,
+			question: formation.Question{From: identity("m1", 1)},
+			found:    &formation.Finding{IDs: []proto.MemberID{1, 2, 3}, Source: parseBackup("5!")}})
 		if errors.Is(err, errOutdated) == (name == "unchanged") {
 			t.Errorf("%s: %v", name, err)
 		}

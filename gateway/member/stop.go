@@ -35,6 +35,8 @@ type stopPlan struct {
 	removed          bool
 	began, drainEnds time.Duration
 	drained          bool
+	// awaitsKeep says that only a finding is left to store.
+	awaitsKeep bool
 }
 
 // leave begins the stop.
@@ -54,7 +56,7 @@ func (c *core) leave(m leave) {
 
 func (c *core) cancelTasks() {
 	for _, task := range slices.Sorted(maps.Keys(c.running)) {
-		if task != confirm {
+		if task != confirm && task != keep {
 			c.emit(cancel{task, context.Canceled})
 		}
 	}
@@ -94,7 +96,7 @@ func (c *core) draining(m message) {
 			c.emit(note{noteCutOff, e.err})
 		}
 		if !c.mustHandOver() {
-			c.enter(Stopped)
+			c.finishStop()
 			return
 		}
 		c.enter(HandingOver) // another member that stops has chosen this one meanwhile
@@ -128,7 +130,7 @@ func (c *core) handOver() {
 // was removed cannot serve them.
 func (c *core) endHandOver() {
 	if c.stop.drained {
-		c.enter(Stopped)
+		c.finishStop()
 		return
 	}
 	c.enter(Draining)

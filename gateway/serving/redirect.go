@@ -24,7 +24,7 @@ import (
 // The member's own calls, such as probes and backups, have no metadata. They never wait, because they are repeated.
 func (s *State) Redirects(call context.Context) bool {
 	r := s.published.Load()
-	if r.Behind && (r.Detached || r.Stopping) {
+	if r.Behind && (r.Detached || r.Damaged || r.Stopping) {
 		return true
 	}
 	_, fromClient := metadata.FromIncomingContext(call)

@@ -55,7 +55,14 @@ type Readiness struct {
 	Hidden bool
 	// Detached says that the member's files are no longer at their path. It is then also behind, and has no quorum.
 	Detached bool
+	// Damaged says that the member's database is damaged or cannot be read. Its clients are then treated as if it were
+	// detached.
+	Damaged bool
 }
+
+// DamagedAdvice is what a member tells the operator that has lost its database while running.
+const DamagedAdvice = "this member cannot use its database, so it serves no clients. It keeps voting, and exits once " +
+	"the other members have a quorum without it: do not stop it before that"
 
 // DetachedAdvice is what a detached member tells the operator.
 const DetachedAdvice = "this member's files are no longer at their path, so it accepts no writes. It may hold the " +
@@ -173,6 +180,9 @@ func (s *State) Hidden() bool { return s.published.Load().Hidden }
 
 // Detached reports whether the member's files are no longer at their path.
 func (s *State) Detached() bool { return s.published.Load().Detached }
+
+// Damaged reports whether the member only votes, because it cannot use its database.
+func (s *State) Damaged() bool { return s.published.Load().Damaged }
 
 // SetStopping makes Health report NOT_SERVING for good.
 func (s *State) SetStopping() { s.update(func(r *Readiness) { r.Stopping = true }) }

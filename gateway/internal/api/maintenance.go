@@ -106,6 +106,8 @@ func (s *Server) status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	if s.cfg.State.Detached() {
 		out.Leader = 0 // raft has stopped, so its status is old
 		out.Errors = append(out.Errors, "etcdserver: "+serving.DetachedAdvice)
+	} else if s.cfg.State.Damaged() {
+		out.Errors = append(out.Errors, "etcdserver: "+serving.DamagedAdvice)
 	} else if s.cfg.State.Behind() {
 		out.Errors = append(out.Errors, "etcdserver: this member cannot keep up with the cluster")
 	}

@@ -32,6 +32,8 @@ type Status struct {
 	DiskFull bool `json:"diskFull,omitempty"`
 	// Behind says that the member cannot keep up with the cluster, and sends its clients away.
 	Behind bool `json:"behind,omitempty"`
+	// Damaged says that the member cannot use its database. It only votes, and exits once the others can do without it.
+	Damaged bool `json:"damaged,omitempty"`
 	// Links says for each peer whether the raft transport is connected to it.
 	Links map[proto.MemberID]bool `json:"links"`
 	// LeaderPriority is --leader-priority, and nil for a member that has no such flag.

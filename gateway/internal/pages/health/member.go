@@ -35,6 +35,8 @@ type State struct {
 	Alone bool
 	// Detached says that the member's files are no longer at their path.
 	Detached bool
+	// Damaged says that the member only votes, because it cannot use its database.
+	Damaged bool
 	// Obstacle is what keeps a member that is not ready from a running peer, or "".
 	Obstacle string
 	// AwaitedPeer says which voter has yet to connect to a ready member after its start, or is "".

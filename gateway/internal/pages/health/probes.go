@@ -70,7 +70,7 @@ func Routes(
 func (p *probes) checks() map[string][]check {
 	return map[string][]check{
 		// A member that is starting or stopping is alive: a restart would not help it.
-		"livez": {{"serializable_read", func(ctx context.Context, _ State) string { return p.read(ctx, false) }}},
+		"livez": {{"serializable_read", p.alive}},
 		"readyz": {
 			{"data_corruption", func(_ context.Context, s State) string {
 				return when(s.alarmed(pb.AlarmType_CORRUPT), "alarm activated: CORRUPT")
@@ -110,6 +110,14 @@ func (p *probes) read(ctx context.Context, linearizable bool) string {
 	return ""
 }
 
+// alive passes on a member that has lost its database. A restart would take its vote from a quorum that may need it.
+func (p *probes) alive(ctx context.Context, s State) string {
+	if s.Damaged {
+		return ""
+	}
+	return p.read(ctx, false)
+}
+
 // clientRead also fails while a client's read would be held or refused.
 func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) string {
 	switch {
@@ -117,6 +125,8 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 		return "the member is stopping"
 	case s.Detached:
 		return serving.DetachedAdvice
+	case s.Damaged:
+		return serving.DamagedAdvice
 	case s.Obstacle != "" && linearizable:
 		return "the member has found no quorum: " + s.Obstacle
 	case s.Alone:
@@ -205,7 +215,7 @@ func (p *probes) unhealthy(ctx context.Context, exclude []string, serializable b
 	case s.diskFull() && !slices.Contains(exclude, pb.AlarmType_NOSPACE.String()):
 		return "DISK FULL" // no alarm, because it ends by itself
 	case serializable:
-		reason = p.read(ctx, false)
+		reason = p.alive(ctx, s)
 	case s.Raft.Leader == 0:
 		return "RAFT NO LEADER"
 	default:

@@ -68,7 +68,8 @@ func Summarize(m Member) Summary {
 		when(s.diskFull(), "disk full"),
 		when(s.Raft.DiskStalledTicks > 0, "disk stalled"),
 		when(s.Detached, "files no longer at their path"),
-		when(s.Behind && !s.Detached, "behind the cluster"),
+		when(s.Damaged, "database unusable"),
+		when(s.Behind && !s.Detached && !s.Damaged, "behind the cluster"),
 		when(quorum != QuorumOK, "no answer from a quorum"),
 		when(s.AuthUnsupported, "authentication is enabled but not supported"),
 	}, func(problem string) bool { return problem == "" })
