@@ -51,16 +51,16 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	cfg := archiveactor.Config{
 		Settings: archiveactor.Settings{FlushInterval: c.Archive.FlushInterval, BaseInterval: c.Archive.BaseInterval,
 			Retention: c.Archive.Retention, Cluster: t.Meta.Cluster, Member: t.Meta.Member, LeaseTTLMin: config.LeaseTTLMin(c),
-			Bootstrap: bootstrapOf(f)},
+			Bootstrap: f.Origin()},
 		Store: store, Recipients: recipients, Source: source, Log: t.log, Metrics: t.Registry,
-		ChainList: t.chainList(), Ownership: firstrestore.Ownership{Backup: t.backup, Cluster: t.Meta.Cluster},
+		ChainList: datafiles.ChainList(c), Ownership: firstrestore.Ownership{Backup: t.backup, Cluster: t.Meta.Cluster},
 	}
 	if cfg.Bootstrap == archive.Restored {
 		if err := t.backup.NoteRestored(); err != nil {
 			t.log.Warn().Err(err).Msg("could not record for the backup that this member was restored")
 		}
 	}
-	if c.InitialClusterState == config.StateAuto {
+	if t.history != nil {
 		cfg.CheckHistory = t.checkHistory
 	}
 	if seams.Simulation == nil { // whose data directory is not on disk
@@ -70,22 +70,6 @@ func (t *Troupe) spawnArchive(f *datafiles.Files, seams Seams) error {
 	}
 	t.archive, err = archiveactor.Spawn(t.System, cfg)
 	return err
-}
-
-func (t *Troupe) chainList() archiveactor.ChainList {
-	return snapshotfile.StateFile(filepath.Join(config.DataDir(&t.cfg), "member", "backup-chains"))
-}
-
-// bootstrapOf says how a data directory was made, if this is its first start. A restore leaves a snapshot of term 1,
-// and the first election raises the term.
-func bootstrapOf(f *datafiles.Files) archive.OriginKind {
-	switch r := f.Recovered; {
-	case f.Founded, !f.Begun() && !f.Plan.Joining:
-		return archive.Empty
-	case f.Begun() && r.Start.Index > 0 && r.HardState.GetTerm() == 1:
-		return archive.Restored
-	}
-	return ""
 }
 
 // archiveSource implements archiveactor.Source.

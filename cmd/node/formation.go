@@ -2,17 +2,13 @@ package node
 
 import (
 	"context"
-	"crypto/rand"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"time"
 
-	"troupe/cmd/internal/fatal"
-	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
@@ -25,69 +21,26 @@ import (
 	"troupe/raftactor"
 )
 
-// search is the planner of --initial-cluster-state=auto. It starts the member actor and follows it until it has a plan.
-func (t *Troupe) search(ctx context.Context, seams Seams) (_ bootstrap.Plan, err error) {
+// searching is what a member without usable files needs to find its cluster. It is start.Env.Formation.
+func (t *Troupe) searching(ports *lobby.Lobby, seams Seams) func(proto.MemberID, *formation.Origin) *member.Formation {
 	c := &t.cfg
-	if err := checkListed(c); err != nil {
-		return bootstrap.Plan{}, fatal.Mark(err)
+	return func(id proto.MemberID, damaged *formation.Origin) *member.Formation {
+		return t.formation(id, seams, func(f *member.Formation) {
+			f.Caller = ports.Caller
+			f.Damaged = damaged
+			f.KeepID = func(id proto.MemberID) error { return datafiles.KeepFounderID(c, seams.Disk, id) }
+			f.HasData = func() bool {
+				exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // a failure shows when the WAL is made
+				return exists
+			}
+			f.FindArchive = func(context.Context) member.Archive { return member.Archive{} }
+			if t.backup != nil {
+				f.FindArchive = t.backup.Find
+				f.KeepSource = func(source formation.Backup) error { return t.backup.KeepSource(config.DataDir(c), source) }
+				f.RestoreCluster = t.backup.Restore
+			}
+		})
 	}
-	id, err := datafiles.FounderID(c, seams.Disk)
-	if err != nil {
-		return bootstrap.Plan{}, err
-	} else if id == 0 {
-		id = raftactor.NewMemberID(nil, rand.Text())
-	}
-	ports := lobby.New()
-	f := t.formation(id, seams, func(f *member.Formation) {
-		f.Caller, f.FindArchive = ports.Caller, t.findArchive
-		f.Damaged = t.damage.origin()
-		f.KeepID = func(id proto.MemberID) error { return datafiles.KeepFounderID(c, seams.Disk, id) }
-		f.HasData = func() bool {
-			exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // a failure shows when the WAL is made
-			return exists
-		}
-		if t.backup != nil {
-			f.KeepSource = func(source formation.Backup) error { return t.backup.KeepSource(config.DataDir(c), source) }
-			f.RestoreCluster = t.backup.Restore
-		}
-	})
-	t.Member, err = member.Search(t.System, member.Config{Formation: f, Election: c.Election,
-		RequestTimeout: config.RequestTimeout(c), Log: t.log, Metrics: t.Registry, Waiting: seams.Waiting})
-	if err != nil {
-		return bootstrap.Plan{}, err
-	}
-	if seams.Simulation != nil {
-		seams.Simulation.Searching(t.Member)
-	} else if seams.sockets != nil {
-		closeLobby := t.openLobby(ports, t.damage.inLobby(t.Member), seams.sockets)
-		defer func() { err = errors.Join(err, closeLobby()) }()
-	}
-	return t.Member.AwaitPlan(ctx)
-}
-
-// checkListed requires the same text, because the peers compare URLs without resolving them.
-func checkListed(c *Config) error {
-	if config.Enabled(&c.Discovery) {
-		return errors.New("--initial-cluster-state=auto needs --initial-cluster, and cannot be combined with discovery")
-	}
-	if _, err := config.InitialMembers(c); err != nil {
-		return err
-	}
-	listed, advertised := listOf(c)[c.Name], slices.Sorted(slices.Values(URLStrings(c.AdvertisePeerURLs)))
-	if !slices.Equal(listed, advertised) {
-		return fmt.Errorf("--initial-cluster has %s at %v, and --initial-advertise-peer-urls is %v: with "+
-			"--initial-cluster-state=auto both must be the same text", c.Name, listed, advertised)
-	}
-	return nil
-}
-
-// listOf returns --initial-cluster with sorted URLs. A member with data may have any value there.
-func listOf(c *Config) map[string][]string {
-	listed, _ := config.ParseCluster(c.InitialCluster)
-	for _, urls := range listed {
-		slices.Sort(urls)
-	}
-	return listed
 }
 
 // admitting is what a member with data needs to answer those without.
@@ -95,6 +48,7 @@ func (t *Troupe) admitting(seams Seams) *member.Formation {
 	return t.formation(t.Meta.Member, seams, func(f *member.Formation) {
 		f.Cluster, f.LearnersMax = t.Meta.Cluster, t.cfg.MaxLearners
 		f.Linearize, f.Change = localMember{t}.Linearize, t.Raft.ChangeMembersOn
+		f.ForcedOut = t.forcedOut
 	})
 }
 
@@ -102,7 +56,7 @@ func (t *Troupe) formation(id proto.MemberID, seams Seams, complete func(*member
 	c := &t.cfg
 	token := sha256.Sum256([]byte(c.InitialClusterToken))
 	f := &member.Formation{
-		Self: formation.Identity{ID: id, Name: c.Name, Listed: listOf(c), Token: hex.EncodeToString(token[:]),
+		Self: formation.Identity{ID: id, Name: c.Name, Listed: config.Listed(c), Token: hex.EncodeToString(token[:]),
 			StaysLearner: config.StaysLearner(c.Learner)},
 		AskAll: func(ctx context.Context, urls []string, q formation.Question, timeout time.Duration) []formation.Reply {
 			return formation.AskAll(ctx, t.peerHTTP, urls, q, timeout)
@@ -113,13 +67,6 @@ func (t *Troupe) formation(id proto.MemberID, seams Seams, complete func(*member
 		seams.Simulation.Formation(f)
 	}
 	return f
-}
-
-func (t *Troupe) findArchive(ctx context.Context) member.Archive {
-	if t.cfg.Archive.URL == "" {
-		return member.Archive{}
-	}
-	return t.backup.Find(ctx)
 }
 
 // openLobby lends the sockets to the lobby, until the function that it returns is called.

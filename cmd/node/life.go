@@ -18,8 +18,8 @@ import (
 	"troupe/raftactor"
 )
 
-// spawnMember gives the member actor its facts, tasks and duties.
-func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) {
+// configureMember gives the member actor its facts, tasks and duties.
+func (t *Troupe) configureMember(versions *peers.Versions, seams Seams) error {
 	c := &t.cfg
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
 		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
@@ -31,12 +31,13 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 		Tasks: map[member.Task]func(context.Context) error{
 			member.CheckData: t.checkData, member.Publish: t.publish, member.SettleVersion: t.Versions.Settle,
 			member.Prepare: t.prepare, member.HandOver: t.stepDown,
-			member.Withdraw: t.withdraw, member.CheckReplaceable: t.checkReplaceable,
+			member.Withdraw: t.withdraw, member.CheckReplaceable: t.replaceableCheck(seams),
 		},
 		Duties: slices.Concat(t.hashChecks(), t.historyChecks(), t.pathChecks()), Entered: t.entered,
 		Heartbeat: c.Heartbeat, Election: c.Election, RequestTimeout: config.RequestTimeout(c),
 		HideLearner: config.AwaitsPromotion(c.Learner), Version: CompatibleVersion, ExplainNoLeader: t.explainNoLeader,
 		DataDir: config.DataDir(c), WALDir: config.WalDirOf(c), Log: t.log, Metrics: t.Registry, Waiting: seams.Waiting,
+		Count: t.findings.Count, Keep: t.findings.Keep,
 	}
 	if c.InitialClusterState == config.StateAuto {
 		cfg.Formation = t.admitting(seams)
@@ -54,12 +55,8 @@ func (t *Troupe) spawnMember(versions *peers.Versions, seams Seams) (err error) 
 				member.Duty{Name: "reload TLS files", Every: certs.PollInterval, Always: true, Run: t.reloadTLS})
 		}
 	}
-	if t.Member != nil { // it has searched for the cluster
-		t.Member.Configure(cfg)
-		return nil
-	}
-	t.Member, err = member.Spawn(t.System, cfg)
-	return err
+	t.Member.Configure(cfg)
+	return nil
 }
 
 // entered lets the backups begin when the member is ready, and ends a scheduled one when its stop begins.

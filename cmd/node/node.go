@@ -14,6 +14,7 @@ import (
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/process"
 	"troupe/cmd/node/internal/sockets"
+	"troupe/cmd/node/internal/start"
 	"troupe/gateway"
 	"troupe/raftactor/disk"
 )
@@ -84,7 +85,7 @@ func (t *Troupe) live(ctx context.Context, edge *gateway.Server, ready func()) e
 		ready()
 	}
 	outcome := t.Member.AwaitStopped(context.Background())
-	err := errors.Join(t.referToNextStart(outcome.Failure), t.Stop(context.Background()))
+	err := errors.Join(start.ReferToNextStart(&t.cfg, outcome.Failure), t.Stop(context.Background()))
 	t.log.Info().Str("took", time.Since(outcome.StopBegan).Round(time.Millisecond).String()).Msg("stopped")
 	return err
 }

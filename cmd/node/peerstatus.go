@@ -15,6 +15,7 @@ func (m localMember) Status() peerapi.Status {
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),
 		Links: map[proto.MemberID]bool{}, DiskFull: m.DiskFull(), Behind: m.t.Serving.Behind(),
+		Damaged:        m.t.Store.Damage() != nil,
 		LeaderPriority: new(m.t.cfg.LeaderPriority),
 	}
 	if s.Leads {

@@ -7,12 +7,11 @@ import (
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node/internal/bootstrap"
-	"troupe/cmd/node/internal/config"
-	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/firstrestore"
 	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/transport/peerapi"
 	"troupe/storeactor"
 )
 
@@ -41,22 +40,21 @@ type Simulation struct {
 	Store   objectstore.Store
 	Install firstrestore.Installer
 	// Formation replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given the
-	// member actor when it begins to answer without data.
+	// member actor when it begins to answer before its files are open.
 	Formation func(*member.Formation)
 	Searching func(*member.Client)
+	// Waits makes Assemble wait as Run does while the files cannot be read or are withheld. Otherwise it fails then.
+	Waits bool
 }
 
-// planner returns how a member without a WAL finds its cluster.
-func (t *Troupe) planner(ctx context.Context, seams Seams) datafiles.Planner {
-	return func() (bootstrap.Plan, error) {
-		if t.cfg.InitialClusterState == config.StateAuto {
-			return t.search(ctx, seams)
-		}
+// bootstrapper returns how a member without a WAL and without auto finds its cluster.
+func bootstrapper(cfg *Config, peers *peerapi.Client, seams Seams) func(context.Context) (bootstrap.Plan, error) {
+	return func(ctx context.Context) (bootstrap.Plan, error) {
 		if s := seams.Simulation; s != nil {
 			return bootstrap.Plan{Member: s.Identity.Member, Cluster: s.Identity.Cluster, Members: s.Members,
-				Joining: t.cfg.InitialClusterState == "existing"}, nil
+				Joining: cfg.InitialClusterState == "existing"}, nil
 		}
-		return bootstrap.For(ctx, &t.cfg, t.peers, seams.Log)
+		return bootstrap.For(ctx, cfg, peers, seams.Log)
 	}
 }
 

@@ -15,10 +15,9 @@ import (
 	"troupe/authactor/audit"
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/snapshotactor"
-	"troupe/cmd/node/internal/bootstrap"
-	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/firstrestore"
+	"troupe/cmd/node/internal/start"
 	"troupe/gateway/member"
 	"troupe/gateway/serving"
 	"troupe/leaseactor"
@@ -64,13 +63,16 @@ type Troupe struct {
 	restarted bool
 	// otherOwner says that the data directory is that of another member than the flags describe, or is nil.
 	otherOwner error
-	// historyUnchecked says that the start could not read the archive.
-	historyUnchecked bool
+	// history is nil unless the archive can show that the data is outdated.
+	history *start.History
+	// forcedOut are the members that --force-new-cluster has removed here.
+	forcedOut []proto.MemberID
 	// steps is the dispatcher of a Simulation, or nil.
 	steps actors.Stepping
 
-	damage damageState
-	paths  pathState
+	findings   *start.Findings
+	place      datafiles.Place
+	withdrawal withdrawal
 
 	cfg   Config
 	log   zerolog.Logger
@@ -93,22 +95,6 @@ func Assemble(cfg Config, seams Seams) (*Troupe, error) {
 	return t, nil
 }
 
-// open opens the files of a member. ctx ends a new member's search for its cluster.
-func open(ctx context.Context, cfg Config, seams Seams) (*Troupe, *datafiles.Files, error) {
-	t := &Troupe{System: seams.system(cfg.Name), Registry: seams.Registry, cfg: cfg, log: seams.Log}
-	if seams.Simulation != nil {
-		t.steps, _ = seams.Dispatcher.(actors.Stepping)
-	}
-	t.damage = newDamageState(&t.cfg, seams)
-	t.paths.pinned = seams.pinned
-	f, err := t.openFiles(ctx, seams)
-	if err != nil {
-		return nil, nil, errors.Join(err, actors.StopInOrder(context.Background(), t.phases(), t.log))
-	}
-	t.Meta, t.file, t.restarted = f.Meta, f.File, f.Begun() && !f.Founded
-	return t, f, nil
-}
-
 // start runs wire, which reserves every mailbox, and then starts the actors. They own the files unless it fails.
 func (t *Troupe) start(f *datafiles.Files, wire func() error) error {
 	if err := t.System.Wire(wire); err != nil {
@@ -116,42 +102,6 @@ func (t *Troupe) start(f *datafiles.Files, wire func() error) error {
 	}
 	*f = datafiles.Files{} // what was read at the start must not stay in memory
 	return nil
-}
-
-// openFiles opens the files that flags name and then the data directory, which a mistake in a flag leaves untouched.
-func (t *Troupe) openFiles(ctx context.Context, seams Seams) (*datafiles.Files, error) {
-	err := t.prepareAuth()
-	if err != nil {
-		return nil, err
-	}
-	if t.tls, err = loadTLS(&t.cfg, seams); err != nil {
-		return nil, config.MarkTLS(&t.cfg, err)
-	}
-	t.peerHTTP = transport.NewHTTPClient(dialConfig(&t.cfg, t.tls.peer))
-	t.peers = peerapi.NewClient(t.peerHTTP)
-	if err := t.openBackup(seams); err != nil {
-		return nil, err
-	}
-	files := seams.files()
-	files.CheckSurvivor = func(f *datafiles.Files) error { return t.checkSurvivor(ctx, f) }
-	files.CheckPeers = func(m *proto.Membership, self proto.MemberID) error {
-		return bootstrap.CheckOldPeers(ctx, t.peers, m, self)
-	}
-	f, err := t.openOrRepair(ctx, files, seams)
-	if err != nil {
-		return nil, err
-	}
-	err = t.pinDirectories()
-	if err == nil {
-		err = t.awaitOwnHistory(ctx, f, seams)
-	}
-	if err == nil && seams.Simulation == nil {
-		err = f.CheckRestoredAlone(ctx, t.peers)
-	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return f, nil
 }
 
 // Membership is the published membership.
@@ -164,5 +114,5 @@ func (t *Troupe) Stop(ctx context.Context) error {
 
 func (t *Troupe) stopActors(ctx context.Context) error {
 	defer t.peerHTTP.CloseIdleConnections()
-	return actors.StopInOrder(ctx, t.remainingPhases(), t.log)
+	return actors.StopInOrder(ctx, t.withdrawal.remaining(t.phases()), t.log)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/raftactor/disk"
@@ -70,7 +71,9 @@ func TestOpen_GivesTheVerdictOfAnOfflineCheck(t *testing.T) {
 		seams := Seams{Log: zerolog.Nop()}.withDefaults(&cfg)
 		for range 2 { // a start must not change the verdict
 			check("the check", walmatch.Dir{Disk: disk.ReadOnly(), Data: cfg.DataDir}.Examine().Refusal())
-			f, err := datafiles.Open(&cfg, seams.files(), (&Troupe{cfg: cfg}).planner(t.Context(), seams))
+			f, err := datafiles.Open(&cfg, seams.files(), func() (bootstrap.Plan, error) {
+				return bootstrap.For(t.Context(), &cfg, nil, seams.Log)
+			})
 			check("the start", err)
 			if err == nil {
 				noError(t, f.Close())

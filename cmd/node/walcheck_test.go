@@ -1,7 +1,6 @@
 package node
 
 import (
-	"context"
 	"fmt"
 	"io/fs"
 	"os"
@@ -224,7 +223,7 @@ func TestOpenFiles_CorrectsTheRecordedVoters(t *testing.T) {
 	noError(t, f.Restored.Put(f.File, raftactor.ConfStateRecord(&proto.Membership{Members: []proto.Member{{ID: 7}}})))
 	noError(t, f.Close())
 
-	f, err = datafiles.Open(&cfg, seams.files(), (&Troupe{cfg: cfg}).planner(context.Background(), seams))
+	f, err = datafiles.Open(&cfg, seams.files(), nil) // a directory with a WAL needs no plan
 	noError(t, err)
 	noError(t, f.Close())
 	wal, err = raftactor.InspectLog(disk.OS(), config.WalDirOf(&cfg), 0)

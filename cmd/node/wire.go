@@ -42,7 +42,7 @@ func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
 		{"raft", func() error { return t.spawnRaft(f, seams) }},
 		{"the caretaker", t.spawnCaretaker},
 		{"the versions actor", func() error { return t.spawnVersions(peerVersion) }},
-		{"the member actor", func() error { return t.spawnMember(versions, seams) }},
+		{"the member actor", func() error { return t.configureMember(versions, seams) }},
 		{"the archive actor", func() error { return t.spawnArchive(f, seams) }},
 		{"the backup actor", t.spawnBackups},
 	} {
@@ -103,7 +103,7 @@ func (t *Troupe) spawnStore(f *datafiles.Files, notify storeactor.Notify, seams 
 	cfg := &t.cfg
 	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
 		File: f.File, Restored: f.Restored, Log: seams.CommitLog(t.Raft), Notify: notify,
-		LoadAuth: authactor.LoadPolicy, PrefixQuotas: cfg.PrefixQuotas, Damaged: t.foundDamage,
+		LoadAuth: authactor.LoadPolicy, PrefixQuotas: cfg.PrefixQuotas, Found: t.report,
 		LeaseTTLMin: config.LeaseTTLMin(cfg), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
@@ -145,8 +145,9 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: seams.database(t.Store), Memory: seams.memory.Raft(),
 		LeaderPriority: uint16(cfg.LeaderPriority), Serving: func() bool { return t.Serving.Healthy() },
-		Clients:      func() (uint64, int64) { return t.Serving.Clients.Counts() },
-		DatabaseFull: func() bool { return t.Store.FileStatus().Full() },
+		Clients: func() (uint64, int64) { return t.Serving.Clients.Counts() },
+		// A member that cannot apply must not lead, whatever the reason.
+		DatabaseFull: func() bool { return t.Store.FileStatus().Full() || t.Store.Damage() != nil }, Found: t.report,
 		QuotaBytes:   config.Quota(cfg),
 		CatchUpBytes: config.MemberCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },
 		WALAvailablePercent: config.WALAvailablePercent(cfg), Logger: t.log, Metrics: t.Registry,

@@ -30,9 +30,8 @@ func formatChainList(joined []chainRef) (text []byte) {
 	return text
 }
 
-// JoinedSeries returns the series that a member has been part of, or none if its list cannot be read.
-func JoinedSeries(list ChainList) (series []string) {
-	text, _ := list.Read()
+// SeriesOf returns the series that a member has been part of, from the text of its ChainList.
+func SeriesOf(text []byte) (series []string) {
 	for _, joined := range parseChainList(text) {
 		series = append(series, joined.series)
 	}

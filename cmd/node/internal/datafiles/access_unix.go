@@ -16,11 +16,19 @@ import (
 
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/config"
+	"troupe/proto"
 )
 
 // CheckAccess explains why the data or WAL directory cannot be used. It also finds directories that would only fail
-// later, at the next snapshot or WAL segment. It changes nothing.
+// later, at the next snapshot or WAL segment. It changes nothing, and leaves a failing disk to the start.
 func CheckAccess(cfg *config.Config) error {
+	if err := checkAccess(cfg); !proto.IsIOFailure(err) {
+		return err
+	}
+	return nil
+}
+
+func checkAccess(cfg *config.Config) error {
 	setting := "--data-dir " + config.DataDir(cfg)
 	err := cmp.Or(fatal.Mark(checkDirectory(config.SnapDirOf(cfg))), checkPermissions(config.FilePathOf(cfg),
 		unix.R_OK|unix.W_OK))
@@ -54,7 +62,9 @@ func checkWALAccess(dir string) error {
 func checkDirectory(dir string) error {
 	need := uint32(unix.R_OK | unix.W_OK | unix.X_OK)
 	for ; dir != filepath.Dir(dir); dir, need = filepath.Dir(dir), unix.W_OK|unix.X_OK {
-		if _, err := os.Lstat(dir); err != nil {
+		if _, err := os.Lstat(dir); proto.IsIOFailure(err) {
+			return err
+		} else if err != nil {
 			continue
 		}
 		info, err := os.Stat(dir)

@@ -30,8 +30,16 @@ type Seams struct {
 	Memory  process.MemoryBudget
 	// CheckPeers can refuse an existing directory because of its other members, before anything changes. It may be nil.
 	CheckPeers func(m *proto.Membership, self proto.MemberID) error
-	// CheckSurvivor can refuse --force-new-cluster, before that changes anything. It may be nil.
-	CheckSurvivor func(*Files) error
+	// Evidence is that of the stored finding that the database is damaged, or "".
+	Evidence string
+	// Found gets the findings that do not keep the files from being used. It may be nil.
+	Found func(proto.Finding)
+}
+
+func (s Seams) report(kind proto.FindingKind, file, place, reason string) {
+	if s.Found != nil {
+		s.Found(proto.Finding{Kind: kind, File: file, Place: place, Reason: reason})
+	}
 }
 
 // Files is a member's data directory, opened: the database file with what it holds, and the log with what it holds.
@@ -81,8 +89,8 @@ func checkCluster(cfg *config.Config, seams Seams, plan Planner) error {
 	if err != nil || exists {
 		return err
 	}
-	if _, err := os.Stat(config.FilePathOf(cfg)); err == nil {
-		return nil
+	if _, err := os.Stat(config.FilePathOf(cfg)); err == nil || proto.IsIOFailure(err) {
+		return err
 	}
 	_, err = plan()
 	return err
@@ -125,18 +133,7 @@ func (f *Files) openBoth(cfg *config.Config, seams Seams, plan Planner) error {
 	}
 	f.logOpened(cfg, seams.Log)
 	f.Restored.Membership.ClusterID = f.Meta.Cluster
-	if err := f.correctConfStates(seams); err != nil {
-		return err
-	}
-	if cfg.ForceNewCluster && f.Begun() && !f.Founded {
-		if seams.CheckSurvivor != nil {
-			if err := seams.CheckSurvivor(f); err != nil {
-				return err
-			}
-		}
-		return f.forceAlone(seams.Log)
-	}
-	return nil
+	return f.correctConfStates(seams)
 }
 
 func (f *Files) openDatabase(cfg *config.Config, seams Seams) error {
@@ -173,8 +170,9 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 			Msg("the end of the log was torn by a crash and has been cut off; nothing acknowledged was in it")
 	}
 	for _, damage := range f.Recovered.Harmless {
-		seams.Log.Warn().Str("file", damage.File).Int64("offset", damage.Offset).Str("reason", damage.Reason).
-			Msg("ignored a damaged WAL segment that holds nothing that this member needs; check the disk")
+		seams.report(proto.SegmentDamaged, damage.File, fmt.Sprint("byte ", damage.Offset), fmt.Sprintf("ignored a "+
+			"damaged WAL segment that holds nothing that this member needs; check the disk. At offset %d: %s",
+			damage.Offset, damage.Reason))
 	}
 	if err := f.finishInstall(cfg, seams); err != nil {
 		return err
@@ -210,27 +208,6 @@ func (f *Files) logOpened(cfg *config.Config, log zerolog.Logger) {
 		Uint64("commit-index", commit).Uint64("entries-to-apply", commit-min(commit, uint64(f.Restored.Index))).
 		Uint64("snapshot-index", uint64(r.Start.Index)).Int64("db-size-bytes", f.Restored.Sizes.Total).
 		Int("leases", len(f.Restored.Leases)).Msg("opened the data directory")
-}
-
-// forceAlone is --force-new-cluster.
-func (f *Files) forceAlone(log zerolog.Logger) error {
-	last := f.Recovered.Last()
-	removed, err := raftactor.ForceAlone(f.Log, f.Recovered, f.Restored.Index, f.Restored.Membership)
-	if err != nil {
-		return fmt.Errorf("--force-new-cluster: %w", err)
-	}
-	if len(removed) > 0 {
-		ids, names := make([]string, len(removed)), make([]string, len(removed))
-		for i, id := range removed {
-			ids[i], names[i] = id.String(), f.Restored.Membership.NameOf(id)
-		}
-		log.Warn().Strs("removed", ids).Strs("removed-names", names).
-			Stringer("local-member-id", f.Meta.Member).
-			Uint64("dropped-entries", uint64(last)+uint64(len(removed))-uint64(f.Recovered.Last())).
-			Msg("--force-new-cluster: the other members are removed without their consent; never start them again on " +
-				"their data, and leave the flag out from now on")
-	}
-	return nil
 }
 
 // Begun reports whether the log holds a cluster already, so that --initial-cluster does not count any more.
@@ -291,18 +268,23 @@ func openBolt(cfg *config.Config, s Seams, path string) (storeactor.File, error)
 	if err := config.EnsureDir(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
-	file, err := storeactor.OpenBoltFile(path, storeactor.BoltOptions{
+	file, err := storeactor.OpenBoltFileKnowing(path, storeactor.BoltOptions{
 		QuotaBytes:    cfg.QuotaBytes,
 		NoSync:        cfg.UnsafeNoFsync,
 		ArrayFreelist: cfg.FreelistType == config.FreelistArray,
 		Locked:        cfg.MemoryLock,
-	})
+	}, s.Evidence)
 	switch {
 	case err != nil && cfg.MemoryLock && strings.Contains(err.Error(), "mlock"):
 		return nil, fmt.Errorf("%w (with --memory-mlock, which needs CAP_IPC_LOCK or a limit of locked memory, "+
 			"ulimit -l, above the file's size)", err)
 	case err != nil:
 		return nil, err
+	}
+	if storeactor.ChecksumsMissing(file) {
+		s.report(proto.ChecksumsMissing, path, "", "found no valid checksums in the database, and computed new ones. That "+
+			"is expected after etcd, one of its tools or troupe 0.4 has written to it, but a value that had changed on the "+
+			"disk by then cannot be noticed. In a cluster, `troupectl doctor` compares the members")
 	}
 	if err := removeLeftovers(filepath.Dir(path), s); err != nil {
 		return nil, errors.Join(err, file.Close())

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"troupe/cmd/internal/findings"
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -40,9 +41,11 @@ func KeepFounderID(cfg *config.Config, d raftactor.Disk, id proto.MemberID) erro
 	return WriteSmall(d, founderIDPath(cfg), []byte(id.String()+founderIDSuffix(cfg)))
 }
 
-// DropFounderID makes room for a restore, which needs an empty directory.
-func DropFounderID(cfg *config.Config, d raftactor.Disk) error {
-	return d.RemoveAll(founderIDPath(cfg))
+// DropNotes makes room for a restore, which needs an empty directory. The member has neither a database nor a WAL, so
+// the files that speak of those are obsolete.
+func DropNotes(cfg *config.Config, d raftactor.Disk) error {
+	return errors.Join(d.RemoveAll(founderIDPath(cfg)), d.RemoveAll(findings.Path(config.DataDir(cfg))),
+		d.RemoveAll(forcedOutPath(cfg)))
 }
 
 // forgetFounderID runs once the WAL exists. If the WAL were lost later, the file would bring its ID back.

@@ -28,12 +28,26 @@ func ReadSmall(d raftactor.Disk, path string) ([]byte, error) {
 	return content, nil
 }
 
+// DraftSuffix ends the name under which WriteSmall writes a file before it renames it.
+const DraftSuffix = ".tmp"
+
 // WriteSmall replaces a file atomically and durably.
 func WriteSmall(d raftactor.Disk, path string, content []byte) error {
+	if err := WriteDraft(d, path, content); err != nil {
+		return err
+	}
+	if err := d.Rename(path+DraftSuffix, path); err != nil {
+		return err
+	}
+	return d.SyncDir(filepath.Dir(path), disk.CreateDir)
+}
+
+// WriteDraft is the first step of WriteSmall.
+func WriteDraft(d raftactor.Disk, path string, content []byte) error {
 	if err := d.MakeDir(filepath.Dir(path)); err != nil {
 		return err
 	}
-	file, err := d.Create(path + ".tmp")
+	file, err := d.Create(path + DraftSuffix)
 	if err != nil {
 		return err
 	}
@@ -43,8 +57,5 @@ func WriteSmall(d raftactor.Disk, path string, content []byte) error {
 	if err := errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
-	if err := d.Rename(path+".tmp", path); err != nil {
-		return err
-	}
-	return d.SyncDir(filepath.Dir(path), disk.CreateDir)
+	return nil
 }

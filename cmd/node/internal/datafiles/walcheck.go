@@ -35,7 +35,9 @@ func dirOf(cfg *config.Config, d raftactor.Disk) walmatch.Dir {
 // checkLoneWAL handles a WAL without a database, before an empty database is created for it. As in etcd, a WAL that
 // holds the whole history rebuilds the database.
 func checkLoneWAL(cfg *config.Config, log zerolog.Logger) error {
-	if _, err := os.Lstat(config.FilePathOf(cfg)); !errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Lstat(config.FilePathOf(cfg)); proto.IsIOFailure(err) {
+		return err
+	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	wal, err := raftactor.InspectLog(disk.ReadOnly(), config.WalDirOf(cfg), math.MaxUint64)

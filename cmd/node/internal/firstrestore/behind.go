@@ -10,10 +10,10 @@ import (
 
 // Position is how far a member's data reaches.
 type Position struct {
-	Cluster proto.ClusterID
+	Cluster proto.ClusterID `json:"cluster"`
 	// Index is the last entry that the member would keep. Revision is that of its database, which may lag.
-	Index    proto.Index
-	Revision proto.Revision
+	Index    proto.Index    `json:"index"`
+	Revision proto.Revision `json:"revision"`
 }
 
 // BehindError says that the archive holds writes that a member lacks, and that no peer can send it.

@@ -7,6 +7,7 @@ import (
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/gateway/formation"
+	"troupe/proto"
 )
 
 // memo is the file member/backup-check. It counts only for the backup that it names.
@@ -25,13 +26,16 @@ type memo struct {
 
 func memoPath(dataDir string) string { return filepath.Join(dataDir, "member", "backup-check") }
 
-// readMemo takes a file that cannot be read for none, so that it cannot keep a member down.
-func (b *Backup) readMemo() (m memo) {
-	text, _ := datafiles.ReadSmall(b.Disk, memoPath(config.DataDir(b.Config)))
-	if json.Unmarshal(text, &m) != nil || m.Backup != b.Store.String() {
-		return memo{}
+// readMemo fails only if the disk does. It takes a file that makes no sense for none, so that it keeps no member down.
+func (b *Backup) readMemo() (m memo, _ error) {
+	text, err := datafiles.ReadSmall(b.Disk, memoPath(config.DataDir(b.Config)))
+	if proto.IsIOFailure(err) {
+		return memo{}, err
 	}
-	return m
+	if json.Unmarshal(text, &m) != nil || m.Backup != b.Store.String() {
+		return memo{}, nil
+	}
+	return m, nil
 }
 
 func (b *Backup) writeMemo(dataDir string, m memo) error {
@@ -54,8 +58,8 @@ func memoOf(source formation.Backup) memo {
 
 // NoteRestored is called at the first start of a restored data directory. One without a memo was restored by hand.
 func (b *Backup) NoteRestored() error {
-	if b.readMemo() != (memo{}) {
-		return nil
+	if m, err := b.readMemo(); err != nil || m != (memo{}) {
+		return err
 	}
 	return b.writeMemo(config.DataDir(b.Config), memo{Successor: true, ByHand: true})
 }

@@ -20,14 +20,18 @@ type Ownership struct {
 // Claim records the cluster and this member as the archive's owner, or fails with archive.ErrNotOwner. names are those
 // of the archive's chains.
 func (o Ownership) Claim(ctx context.Context, names []string) error {
+	kept, err := o.readMemo()
+	if err != nil {
+		return err
+	}
 	a, cluster := o.archive(), o.Cluster.String()
 	return a.UpdateOwner(ctx, names, func(owner *archive.Owner) (bool, error) {
-		if !o.mayWrite(owner, cluster) {
+		if !o.mayWrite(owner, cluster, kept) {
 			return false, o.refusal(owner)
 		}
 		changed := o.addMembers(owner)
 		switch {
-		case !owner.Recorded && len(names) > 0 && owner.ClaimOf(cluster) == nil && o.readMemo().ByHand:
+		case !owner.Recorded && len(names) > 0 && owner.ClaimOf(cluster) == nil && kept.ByHand:
 			owner.Clusters = append(owner.Clusters, archive.Claim{Cluster: cluster, Unproven: true})
 			return true, nil
 		case !archive.HasChainOf(names, cluster):
@@ -48,7 +52,7 @@ func (o Ownership) Confirm(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case owner.Recorded && !o.mayWrite(owner, o.Cluster.String()):
+	case owner.Recorded && !o.mayWrite(owner, o.Cluster.String(), memo{}):
 		return o.refusal(owner)
 	case owner.Members[o.Config.Name] != "":
 		return nil
@@ -80,15 +84,16 @@ func (b *Backup) sourceFlags() string {
 	return flags
 }
 
-// mayWrite reports whether this member may write to the archive for a cluster.
-func (b *Backup) mayWrite(owner *archive.Owner, cluster string) bool {
+// mayWrite reports whether this member may write to the archive for a cluster. The memo counts only if the
+// archive records no owner.
+func (b *Backup) mayWrite(owner *archive.Owner, cluster string, kept memo) bool {
 	switch {
 	case len(owner.Clusters) == 0 || owner.ClaimOf(cluster) != nil:
 		return true
 	case slices.Contains(owner.Dismissed, cluster):
 		return false
 	case !owner.Recorded:
-		return b.readMemo().Successor
+		return kept.Successor
 	}
 	return b.isMemberOf(owner)
 }

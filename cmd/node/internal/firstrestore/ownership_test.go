@@ -1,11 +1,9 @@
 package firstrestore_test
 
 import (
-	"context"
 	"errors"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
@@ -165,21 +163,4 @@ func TestCheckReach(t *testing.T) {
 			t.Errorf("%+v: %v", p, err)
 		}
 	}
-}
-
-func TestWhileAnswering_LimitsSilenceAndNotTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		readEvery := func(pause time.Duration) error {
-			return backupOf(t, member(t)).WhileAnswering(t.Context(), func(ctx context.Context, b *firstrestore.Backup) error {
-				for i := 0; i < 100 && ctx.Err() == nil; i++ {
-					_, _ = b.Store.Read(ctx, "missing", 1) // an answer too
-					time.Sleep(pause)
-				}
-				return nil
-			})
-		}
-		must(t, readEvery(20*time.Second))
-		wantError(t, readEvery(time.Minute), "no answer")
-		time.Sleep(time.Minute) // the check ends
-	})
 }

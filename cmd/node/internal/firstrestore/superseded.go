@@ -25,9 +25,14 @@ type SupersededError string
 
 func (e SupersededError) Error() string { return string(e) }
 
-// LastVerdict returns the SupersededError of the last Check that has read the archive, or nil.
+// LastVerdict returns the SupersededError of the last Check that has read the archive, or nil. Any other error means
+// that this is not known.
 func (b *Backup) LastVerdict(cluster proto.ClusterID) error {
-	return b.withChoices(b.readMemo().Superseded, cluster)
+	m, err := b.readMemo()
+	if err != nil {
+		return err
+	}
+	return b.withChoices(m.Superseded, cluster)
 }
 
 func (b *Backup) withChoices(verdict SupersededError, cluster proto.ClusterID) error {
@@ -46,7 +51,10 @@ func (b *Backup) Check(ctx context.Context, cluster proto.ClusterID, names []str
 	if len(names) == 0 {
 		return b.LastVerdict(cluster)
 	}
-	before := b.readMemo()
+	before, err := b.readMemo()
+	if err != nil {
+		return err
+	}
 	now, err := b.judge(ctx, before, cluster.String(), names)
 	if err != nil {
 		return err
@@ -75,7 +83,7 @@ func (b *Backup) judge(ctx context.Context, m memo, cluster string, names []stri
 	case replaced != "" || archive.HasChainOf(names, cluster) || claim != nil && claim.Transferred:
 		m = memo{Backup: m.Backup, Superseded: replaced}
 	case m.Source == nil: // deleting this cluster's chains does not make its data current
-	case b.mayWrite(owner, cluster) || !owner.Recorded && m.Source.Cluster == "":
+	case b.mayWrite(owner, cluster, m) || !owner.Recorded && m.Source.Cluster == "":
 		m.Superseded, err = b.grownSince(ctx, m.Source, cluster)
 	default:
 		m.Superseded = ""

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"syscall"
 
+	"troupe/cmd/internal/findings"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/raftactor/disk"
@@ -72,10 +73,26 @@ func (d Dir) setAside(r *Record) error {
 	if err := datafiles.WriteSmall(d.Disk, filepath.Join(aside, "reason"), []byte(r.Damage+"\n")); err != nil {
 		return err
 	}
+	if err := d.moveFindings(aside); err != nil {
+		return err
+	}
 	if err := d.moveFiles(config.SnapDirOf(d.Config), filepath.Join(aside, "member", "snap"), number); err != nil {
 		return err
 	}
 	return d.moveFiles(config.WalDirOf(d.Config), filepath.Join(aside, "member", "wal"), number)
+}
+
+// moveFindings keeps the findings with the files that they speak of. The record's next write makes the removal durable.
+func (d Dir) moveFindings(aside string) error {
+	path := findings.Path(config.DataDir(d.Config))
+	content, err := datafiles.ReadSmall(d.Disk, path)
+	if err != nil || content == nil {
+		return err
+	}
+	if err := datafiles.WriteSmall(d.Disk, findings.Path(aside), content); err != nil {
+		return err
+	}
+	return d.Disk.Remove(path)
 }
 
 func (d Dir) moveFiles(from, to, number string) error {

@@ -1,11 +1,13 @@
 // Package repair makes room for the replacement of a member whose files are damaged.
 //
-// Nothing changes until the member's own cluster has admitted it under a new ID, which proves that a quorum has the
-// data. Then the file member/repair records each step, so that a start after a crash goes on from there:
+// The damaged files stay as they are until the member's own cluster has admitted it under a new ID, which proves that a
+// quorum has the data. The file member/repair records each step, so that a start after a crash goes on from there:
 //
-//  1. The record is written. From now on the directory does not count as empty, whatever else it holds.
-//  2. The database, the WAL and the snapshot files are set aside, and the record says so.
-//  3. The caller creates a new database and WAL, and the record is removed.
+//  1. Before it asks to be admitted, the member writes a draft of the record, and a probe in each of its directories.
+//     One that cannot write would otherwise be replaced at every start.
+//  2. The record is written. From now on the directory does not count as empty, whatever else it holds.
+//  3. The database, the WAL and the snapshot files are set aside, and the record says so.
+//  4. The caller creates a new database and WAL, and the record is removed.
 //
 // Files that were set aside are never deleted. Those of two repairs prevent a third until the operator removes them.
 // A disk that keeps failing can therefore neither fill up nor keep the membership changing.
@@ -22,6 +24,7 @@ import (
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/gateway/formation"
+	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 )
@@ -64,17 +67,40 @@ func (d Dir) Prepare(damage error, inspect func(path string) (raftactor.Database
 	if err := d.checkSpace(); err != nil {
 		return nil, err
 	}
-	origin := formation.Origin{Cluster: raftactor.ReadLogMeta(d.Disk, config.WalDirOf(d.Config)).Cluster}
-	if origin.Cluster == 0 {
-		db, err := inspect(config.FilePathOf(d.Config))
-		if err != nil || db.Membership == nil || len(db.Membership.Members) == 0 {
-			return nil, errors.New("neither the WAL nor the database tells which cluster it belongs to; check --wal-dir")
-		}
-		for _, m := range db.Membership.Members {
-			origin.Members = append(origin.Members, m.ID)
-		}
+	origin, err := d.origin(inspect)
+	if err != nil {
+		return nil, err
+	}
+	if origin.Asked, err = d.hasDraft(); err != nil {
+		return nil, err
 	}
 	return &Record{Number: slices.Max(append(kept.Repairs, 0)) + 1, Damage: damage.Error(), Origin: origin}, nil
+}
+
+// origin asks the WAL whose the files are, or else the database.
+func (d Dir) origin(inspect func(path string) (raftactor.DatabaseState, error)) (origin formation.Origin, _ error) {
+	meta, walErr := raftactor.LookUpLogMeta(d.Disk, config.WalDirOf(d.Config))
+	if meta.Cluster != 0 {
+		return formation.Origin{Cluster: meta.Cluster, Member: meta.Member}, nil
+	}
+	db, err := inspect(config.FilePathOf(d.Config))
+	if err == nil && db.Membership != nil {
+		for _, m := range db.Membership.Members {
+			origin.Members = append(origin.Members, m.ID)
+			if m.Name == d.Config.Name {
+				origin.Member = m.ID
+			}
+		}
+	}
+	switch {
+	case len(origin.Members) > 0:
+		return origin, nil
+	case proto.IsIOFailure(walErr):
+		return origin, walErr
+	case proto.IsIOFailure(err):
+		return origin, err
+	}
+	return origin, errors.New("neither the WAL nor the database tells which cluster it belongs to; check --wal-dir")
 }
 
 func (d Dir) checkSpace() error {
@@ -155,9 +181,11 @@ func Enabled(c *config.Config) bool {
 	return c.InitialClusterState == config.StateAuto && !c.ForceNewCluster
 }
 
-func (d Dir) write(r *Record) error {
+func (r *Record) encode() []byte {
 	text, _ := json.Marshal(r) // strings and numbers always encode
-	return datafiles.WriteSmall(d.Disk, d.recordPath(), text)
+	return text
 }
+
+func (d Dir) write(r *Record) error { return datafiles.WriteSmall(d.Disk, d.recordPath(), r.encode()) }
 
 func (d Dir) syncRecord() error { return d.Disk.SyncDir(filepath.Dir(d.recordPath()), disk.CreateDir) }

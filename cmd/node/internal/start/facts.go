@@ -1,0 +1,109 @@
+package start
+
+// Facts are all that a start decides on. Each value is one bit, so that a row of the table can name several.
+type Facts struct {
+	Mode  Mode
+	Files Files
+	// Owner, Archive and Earlier are gathered only for sound files.
+	Owner   Owner
+	Archive Archive
+	Earlier Earlier
+	// Room and Writes are gathered only for damaged ones.
+	Room   Room
+	Writes Writes
+}
+
+// Mode is what the flags allow.
+type Mode uint8
+
+// The modes.
+const (
+	// Manual is --initial-cluster-state=new or existing.
+	Manual Mode = 1 << iota
+	// Auto is --initial-cluster-state=auto with peers in --initial-cluster, and AutoAlone without any.
+	Auto
+	AutoAlone
+	// Forced and AutoForced add --force-new-cluster.
+	Forced
+	AutoForced
+)
+
+// Files is the condition of the database, the WAL and the small files beside them. The first that is not sound counts.
+type Files uint8
+
+// The conditions of the files.
+const (
+	// FilesUnknown means that an operation on one of them has failed.
+	FilesUnknown Files = 1 << iota
+	// FilesSound have passed all checks, and are open.
+	FilesSound
+	// FilesAbsent are known not to exist. Without auto they are created at once, for the cluster that the flags name.
+	FilesAbsent
+	// FilesRefused cannot be used, for a reason that a flag, a mount, a lock, a permission or a format can explain.
+	FilesRefused
+	// FilesDamaged were read, and do not hold what was written.
+	FilesDamaged
+	// FilesOnBadSector have a part that has stayed unreadable while the rest could be read.
+	FilesOnBadSector
+	// FilesSetAside were damaged, and a repair has moved them away before it was interrupted.
+	FilesSetAside
+)
+
+// Owner says whose the files are.
+type Owner uint8
+
+// The owners.
+const (
+	OwnerUnknown Owner = 1 << iota
+	// OwnerSelf is the member that the flags describe.
+	OwnerSelf
+	// OwnerOther is another member, as on a cloned or swapped volume.
+	OwnerOther
+)
+
+// Archive is what the archive says about the files.
+type Archive uint8
+
+// The archive's answers.
+const (
+	ArchiveNotAsked Archive = 1 << iota
+	// ArchiveUnknown could not be read in time.
+	ArchiveUnknown
+	// ArchiveAgrees has nothing against them. So it is without an archive.
+	ArchiveAgrees
+	// ArchiveSupersedes shows that a restore has replaced their cluster.
+	ArchiveSupersedes
+	// ArchiveAhead holds writes that they lack, and that no peer can send.
+	ArchiveAhead
+)
+
+// Earlier is what the archive has said when it could last be read.
+type Earlier uint8
+
+// The earlier answers.
+const (
+	EarlierUnknown Earlier = 1 << iota
+	EarlierAgreed
+	EarlierObjected
+)
+
+// Room says whether a repair could be carried through.
+type Room uint8
+
+// The answers to that.
+const (
+	RoomUnknown Room = 1 << iota
+	// RoomAvailable means free space, fewer than two earlier repairs, and files that tell their cluster.
+	RoomAvailable
+	RoomLacking
+)
+
+// Writes says whether the member has just written to each of its directories. It tries that once a leader is known.
+type Writes uint8
+
+// The results of that.
+const (
+	WritesUntried Writes = 1 << iota
+	WritesFailed
+	WritesShown
+)

@@ -1,0 +1,249 @@
+package start
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+
+	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/bootstrap"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/cmd/node/internal/firstrestore"
+	"troupe/cmd/node/internal/repair"
+	"troupe/gateway/formation"
+	"troupe/gateway/member"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// errNoPlan is how a member with auto answers when its files would have to be created, until it has found its cluster.
+var errNoPlan = errors.New("the member has no cluster yet")
+
+// gather returns the facts. Those that do not matter stay unknown.
+func (o *Opener) gather(ctx context.Context, learnt member.Learnt) *look {
+	l := &look{waysOut: o.waysOut(), Facts: Facts{Mode: modeOf(o.Config), Owner: OwnerUnknown, Archive: ArchiveNotAsked,
+		Earlier: EarlierUnknown, Room: RoomUnknown, Writes: WritesUntried}}
+	if learnt.Leader && o.repair != nil {
+		// This comes first. A disk that was away may be back once it takes writes, and its files sound.
+		l.Writes = WritesShown
+		if l.writesErr = o.dir().Draft(o.repair); l.writesErr != nil {
+			l.Writes = WritesFailed
+		}
+	}
+	o.judgeFiles(ctx, l, o.open(ctx, learnt.Plan))
+	if l.Files == FilesSound {
+		o.gatherOwner(ctx, l)
+		o.gatherArchive(l, learnt.ArchiveAsked)
+	}
+	return l
+}
+
+func modeOf(c *config.Config) Mode {
+	auto := c.InitialClusterState == config.StateAuto
+	switch {
+	case c.ForceNewCluster && auto:
+		return AutoForced
+	case c.ForceNewCluster:
+		return Forced
+	case !auto:
+		return Manual
+	case len(config.Listed(c)) < 2:
+		return AutoAlone
+	}
+	return Auto
+}
+
+// open checks and opens the files, or creates them for a plan. It writes to a file only after that has passed its
+// checks. Files that an earlier look has opened stay open while their paths lead to them.
+func (o *Opener) open(ctx context.Context, plan *formation.Plan) error {
+	if f := o.opened.Files; f != nil && storeactor.Misplaced(f.File) == "" {
+		return nil
+	}
+	if err := o.closeFiles(); err != nil {
+		return err
+	}
+	if err := o.continueRepair(plan); err != nil {
+		return err
+	}
+	stored, err := o.Findings.load()
+	if err != nil {
+		return err
+	}
+	seams := o.Seams
+	seams.Found = o.Findings.postpone
+	seams.CheckPeers = func(m *proto.Membership, self proto.MemberID) error { return o.CheckPeers(ctx, m, self) }
+	if damage, found := stored.Of(proto.DatabaseDamaged); found {
+		seams.Evidence = damage.Evidence
+	}
+	f, err := datafiles.Open(o.Config, seams, func() (bootstrap.Plan, error) { return o.planFor(ctx, plan) })
+	if err != nil {
+		return err
+	}
+	o.opened.Files = f
+	err = o.dir().CheckRolledBack(f.Meta.Member)
+	if err == nil {
+		err = o.followHistory(f, stored)
+	}
+	if err != nil {
+		return errors.Join(err, o.closeFiles())
+	}
+	return nil
+}
+
+// continueRepair sets the damaged files aside once the cluster has admitted the member, also if a crash has come
+// between. It leaves a record in o.repair only if they are aside.
+func (o *Opener) continueRepair(plan *formation.Plan) error {
+	record, err := o.dir().Resume()
+	if err != nil {
+		return err
+	}
+	if record == nil && plan != nil && o.repair != nil && !o.repair.Aside {
+		record = new(*o.repair)
+		record.Origin = formation.Origin{Cluster: plan.Cluster, Asked: true}
+		if err := o.dir().Begin(record); err != nil {
+			return err
+		}
+	}
+	o.repair = record
+	return nil
+}
+
+func (o *Opener) planFor(ctx context.Context, found *formation.Plan) (bootstrap.Plan, error) {
+	switch {
+	case found != nil:
+		return *found, nil
+	case o.Config.InitialClusterState == config.StateAuto:
+		return bootstrap.Plan{}, errNoPlan
+	case o.plan != nil:
+		return *o.plan, nil
+	}
+	plan, err := o.Bootstrap(ctx)
+	if err == nil {
+		o.plan = &plan
+	}
+	return plan, err
+}
+
+// judgeFiles derives the facts about the files from the result of opening them.
+func (o *Opener) judgeFiles(ctx context.Context, l *look, err error) {
+	l.Files, l.filesErr = o.condition(err)
+	if l.Files == FilesAbsent || l.Files == FilesSetAside {
+		if err := o.chooseID(); err != nil {
+			l.Files, l.filesErr = o.condition(err)
+		}
+	}
+	o.Findings.noteStart(findingOf(l.Files, l.filesErr))
+	switch {
+	case l.Files&lost == 0:
+	case l.Mode == Auto:
+		o.gatherRoom(l)
+	case l.Mode == Manual && o.Peers != nil:
+		l.filesErr = datafiles.MarkReplaceable(ctx, o.Config, o.Peers, l.filesErr)
+	}
+}
+
+// condition classifies the result of opening the files. Only an error that confirms damage counts as damage.
+func (o *Opener) condition(err error) (Files, error) {
+	if proto.IsIOFailure(err) {
+		return o.suspect.judge(o, err)
+	}
+	o.suspect = suspect{}
+	locked := errors.Is(err, storeactor.ErrFileLocked) || errors.Is(err, raftactor.ErrLogLocked)
+	switch {
+	case err == nil:
+		return FilesSound, nil
+	case errors.Is(err, errNoPlan) && o.repair != nil:
+		return FilesSetAside, errors.New(o.repair.Damage)
+	case errors.Is(err, errNoPlan):
+		return FilesAbsent, nil
+	case datafiles.IsDamage(err), errors.Is(err, raftactor.ErrDataRolledBack):
+		return FilesDamaged, err
+	case locked && o.last != 0 && o.last != member.VerdictSearch:
+		return FilesUnknown, err // an operator's tool examines the files of a member that waits
+	}
+	return FilesRefused, err
+}
+
+// chooseID prepares the questions to the peers.
+func (o *Opener) chooseID() (err error) {
+	if err := config.CheckListed(o.Config); err != nil {
+		return fatal.Mark(err)
+	}
+	if o.id == 0 {
+		o.id, err = datafiles.FounderID(o.Config, o.Seams.Disk)
+	}
+	if o.id == 0 && err == nil {
+		o.id = raftactor.NewMemberID(nil, rand.Text())
+	}
+	return err
+}
+
+func (o *Opener) gatherRoom(l *look) {
+	l.roomErr = o.chooseID()
+	if l.roomErr == nil {
+		var record *repair.Record
+		if record, l.roomErr = o.dir().Prepare(l.damage(), o.Seams.Inspect); l.roomErr == nil {
+			o.repair = record
+		}
+	}
+	switch {
+	case l.roomErr == nil:
+		l.Room = RoomAvailable
+	case !proto.IsIOFailure(l.roomErr):
+		l.Room = RoomLacking
+	}
+}
+
+// gatherOwner looks names up only for a member that the answer could keep down.
+func (o *Opener) gatherOwner(ctx context.Context, l *look) {
+	f := o.opened.Files
+	l.Owner = OwnerSelf
+	if l.ownerErr = f.CheckOwner(o.Config); l.ownerErr == nil {
+		return
+	}
+	l.Owner = OwnerOther
+	if l.Mode == Manual || o.Resolver == nil {
+		return
+	}
+	switch here, err := f.StillAtItsAddress(ctx, o.Config, o.Resolver); {
+	case err != nil:
+		l.Owner = OwnerUnknown
+		l.ownerErr = fmt.Errorf("%w. It is not known whether the stored peer URL still leads here: %w", l.ownerErr, err)
+	case here:
+		l.Owner = OwnerSelf
+		l.ownerErr = nil
+	}
+}
+
+func (o *Opener) gatherArchive(l *look, asked bool) {
+	h := o.history.Load()
+	if h == nil {
+		l.Archive = ArchiveAgrees
+		return
+	}
+	if !asked {
+		return
+	}
+	l.archiveErr = fmt.Errorf("no answer from %s in time", o.Backup.Store)
+	if answer := o.answer.Load(); answer != nil && answer.of == h {
+		l.archiveErr = answer.err
+	}
+	switch finding, behind := proto.FindingOf(l.archiveErr); {
+	case l.archiveErr == nil:
+		l.Archive = ArchiveAgrees
+	case firstrestore.IsSuperseded(l.archiveErr):
+		l.Archive = ArchiveSupersedes
+	case behind && finding.Kind == proto.BehindArchive:
+		l.Archive = ArchiveAhead
+		if l.Mode&forced == 0 {
+			o.Findings.noteStart(finding)
+			h.objection.Store(&finding)
+		}
+	default:
+		l.Archive = ArchiveUnknown
+		l.Earlier, l.earlierErr = h.earlier()
+	}
+}

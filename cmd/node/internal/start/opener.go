@@ -1,0 +1,222 @@
+package start
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/cmd/internal/peerurl"
+	"troupe/cmd/node/internal/bootstrap"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/cmd/node/internal/firstrestore"
+	"troupe/cmd/node/internal/repair"
+	"troupe/gateway/formation"
+	"troupe/gateway/member"
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+const (
+	// firstAnswerMax is how long an object store that is down delays a start.
+	firstAnswerMax = 2 * time.Second
+	// forcedAnswerMax replaces it with --force-new-cluster, whose check cannot be made up for.
+	forcedAnswerMax = 25 * time.Second
+)
+
+// Env is what an Opener works with.
+type Env struct {
+	Config   *config.Config
+	Seams    datafiles.Seams
+	Findings *Findings
+	// Backup is nil without --backup-url.
+	Backup *firstrestore.Backup
+	// Peers and Resolver are nil in a simulation.
+	Peers    *peerapi.Client
+	Resolver peerurl.Resolver
+	Now      func() time.Time
+	Log      zerolog.Logger
+
+	// Bootstrap finds the cluster of a member without a WAL and without auto.
+	Bootstrap func(context.Context) (bootstrap.Plan, error)
+	// CheckPeers is datafiles.Seams.CheckPeers.
+	CheckPeers func(ctx context.Context, m *proto.Membership, self proto.MemberID) error
+	// Formation describes a member with auto to its actor. damaged is nil if it has no files.
+	Formation func(id proto.MemberID, damaged *formation.Origin) *member.Formation
+	// Pin is the last step before the files are served.
+	Pin func() error
+	// Impatient refuses the files where the member would wait or withhold them.
+	Impatient bool
+}
+
+// Opened is a data directory that may be served.
+type Opened struct {
+	*datafiles.Files
+	// History is nil unless the archive must be followed, which it is with auto.
+	History *History
+	// OtherOwner says that the files are those of another member than the flags describe, or is nil.
+	OtherOwner error
+	// ForcedOut are the members that --force-new-cluster has ever removed here.
+	ForcedOut []proto.MemberID
+}
+
+// Opener implements member.Opener.
+type Opener struct {
+	Env
+	// history is that of the open files, and answer what the archive has said of it.
+	history atomic.Pointer[History]
+	answer  atomic.Pointer[archiveAnswer]
+
+	// mu is held during a look, so that Close waits for it. It guards the other fields.
+	mu     sync.Mutex
+	closed bool
+	// last is the verdict of the last look.
+	last   member.Verdict
+	opened Opened
+	// plan is the result of Bootstrap, which must not be repeated: discovery registers the member.
+	plan *bootstrap.Plan
+	// id is what a member without usable files calls itself.
+	id proto.MemberID
+	// repair is the record of the repair that the last look has prepared or resumed, or nil.
+	repair  *repair.Record
+	suspect suspect
+}
+
+// archiveAnswer is a result of History.checkAtStart.
+type archiveAnswer struct {
+	of  *History
+	err error
+}
+
+// Look implements member.Opener.
+func (o *Opener) Look(ctx context.Context, learnt member.Learnt) member.Decision {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.closed {
+		return member.Decision{Verdict: member.VerdictRefuse, Reason: actors.ErrStopped}
+	}
+	l := o.gather(ctx, learnt)
+	row := Decide(l.Facts)
+	if row.Verdict == member.VerdictServe {
+		if err := o.commit(ctx, l); err != nil {
+			o.judgeFiles(ctx, l, errors.Join(err, o.closeFiles()))
+			row = Decide(l.Facts)
+		}
+	}
+	o.Log.Debug().Str("case", row.Name).Msg("looked at the data directory")
+	o.last = row.Verdict
+	return o.decision(row, l)
+}
+
+func (o *Opener) decision(row Row, l *look) member.Decision {
+	d := member.Decision{Verdict: row.Verdict}
+	if row.reason != nil {
+		d.Reason = row.reason(l)
+	}
+	switch d.Verdict {
+	case member.VerdictWait, member.VerdictWithhold:
+		if o.Impatient {
+			return member.Decision{Verdict: member.VerdictRefuse, Reason: fmt.Errorf("%s%w", member.NotServing, d.Reason)}
+		}
+	case member.VerdictAskArchive:
+		o.answer.Store(nil)
+		d.Patience = firstAnswerMax
+		if o.Config.ForceNewCluster {
+			d.Patience = forcedAnswerMax
+		}
+	case member.VerdictSearch:
+		d.Formation = o.Formation(o.id, nil)
+	case member.VerdictRepair, member.VerdictReplace:
+		d.Formation = o.Formation(o.id, new(o.repair.Origin))
+	case member.VerdictServe, member.VerdictRefuse:
+	}
+	return d
+}
+
+// AskArchive implements member.Opener.
+func (o *Opener) AskArchive(ctx context.Context, answered func()) {
+	if h := o.history.Load(); h != nil {
+		o.answer.Store(&archiveAnswer{h, h.checkAtStart(ctx, answered)})
+	}
+}
+
+// commit makes the changes that must wait until it is certain that the files are served.
+func (o *Opener) commit(ctx context.Context, l *look) (err error) {
+	f := o.opened.Files
+	if o.Config.ForceNewCluster {
+		if err := f.ForceAlone(o.Config, o.Seams); err != nil {
+			return err
+		}
+	}
+	if o.opened.ForcedOut, err = datafiles.ForcedOut(o.Config, o.Seams.Disk); err != nil {
+		return err
+	}
+	if err := o.endRepair(); err != nil {
+		return err
+	}
+	if o.Peers != nil {
+		if err := f.CheckRestoredAlone(ctx, o.Peers); err != nil {
+			return err
+		}
+	}
+	o.Findings.settle(l.Archive == ArchiveAgrees)
+	o.opened.OtherOwner = l.ownerErr
+	if l.Archive == ArchiveUnknown {
+		o.Log.Warn().Err(l.archiveErr).Msg("cannot read the backup, which may hold writes that this member lacks")
+	}
+	if h := o.history.Load(); h != nil && l.Mode&automatic != 0 {
+		h.due.Store(l.Archive == ArchiveUnknown)
+		o.opened.History = h
+	}
+	return o.Pin()
+}
+
+// endRepair also drops the draft of a repair that has turned out to be needless.
+func (o *Opener) endRepair() error {
+	dir := o.dir()
+	if err := dir.DropDraft(); err != nil || o.repair == nil {
+		return err
+	}
+	if err := dir.End(); err != nil {
+		return err
+	}
+	o.repair = nil
+	o.Log.Warn().Str("kept-in", dir.AsideDir()).Msg("set the damaged files aside, and joins as a new member; check " +
+		"the disk and then remove them, because the files of two repairs prevent a third")
+	return nil
+}
+
+func (o *Opener) dir() repair.Dir { return repair.Dir{Config: o.Config, Disk: o.Seams.Disk} }
+
+// Take hands the files over, after member.Client.AwaitOpened has succeeded.
+func (o *Opener) Take() Opened {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	opened := o.opened
+	o.opened = Opened{}
+	return opened
+}
+
+// Close waits for a look that is under way, and closes the files unless they were taken.
+func (o *Opener) Close() error {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.closed = true
+	return o.closeFiles()
+}
+
+func (o *Opener) closeFiles() error {
+	f := o.opened.Files
+	o.opened = Opened{}
+	o.history.Store(nil)
+	if f == nil {
+		return nil
+	}
+	return f.Close()
+}

@@ -1,0 +1,88 @@
+package start
+
+import (
+	"errors"
+	"fmt"
+
+	"troupe/cmd/internal/fatal"
+	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/repair"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+// look is the facts of one look, each with the error that explains it, if any.
+type look struct {
+	Facts
+	filesErr, ownerErr, archiveErr, earlierErr, roomErr, writesErr error
+	// waysOut is the advice for damaged files.
+	waysOut string
+}
+
+// The methods of this file are the reasons of the table's rows.
+
+func (l *look) unknownFiles() error {
+	return fatal.Unmark(fmt.Errorf("it cannot tell whether its files are sound, and keeps looking: %w. If this lasts, "+
+		"check the disk", l.filesErr))
+}
+
+func (l *look) refusedFiles() error { return l.filesErr }
+
+func (l *look) damage() error {
+	err := l.filesErr
+	if l.Files != FilesSetAside && !errors.Is(err, raftactor.ErrDataRolledBack) { // those have their advice
+		err = fmt.Errorf("%w. %s", err, l.waysOut)
+	}
+	if l.writesErr != nil {
+		err = fmt.Errorf("%w. It cannot write new files: %w", err, l.writesErr)
+	}
+	if l.Mode&(Auto|AutoAlone) != 0 {
+		return fatal.Unmark(err) // a script would delete the files that a refused repair has spared
+	}
+	return err
+}
+
+func (l *look) unrepaired() error {
+	return fatal.Unmark(fmt.Errorf("%w. This member does not repair itself: %w", l.damage(), l.roomErr))
+}
+
+func (l *look) otherOwner() error { return l.ownerErr }
+
+func (l *look) outdated() error { return l.archiveErr }
+
+func (l *look) outdatedEarlier() error { return l.earlierErr }
+
+func (l *look) notForced() error {
+	return fmt.Errorf("--force-new-cluster has changed nothing, because %w", l.archiveErr)
+}
+
+// waysOut names the copies that could replace damaged files, the best first.
+func (o *Opener) waysOut() string {
+	rejoin := "remove this member and add it again"
+	if repair.Enabled(o.Config) {
+		rejoin = "this member can rejoin"
+	}
+	restore := "go back to a snapshot with `troupectl snapshot restore`"
+	if o.Backup != nil {
+		restore = fmt.Sprintf("restore the archive at %s with `troupectl backup restore`", o.Backup.Store)
+	}
+	salvage := walmatch.Dir{Data: config.DataDir(o.Config), WAL: o.Config.WALDir}.SalvageCommand()
+	return "Keep these files. If other members have a quorum, " + rejoin + " with empty directories. If they have " +
+		"none, but one of them is sound, continue from that one with --force-new-cluster, as in docs/recovery.md. If " +
+		"none is sound, " + restore + ". As a last resort, `" + salvage + "` saves what can be read, which may " +
+		"include wrong values"
+}
+
+// ReferToNextStart completes the failure of a member that has stopped because of a finding. Others pass unchanged.
+func ReferToNextStart(cfg *config.Config, failure error) error {
+	switch {
+	case errors.Is(failure, storeactor.ErrFileDamaged), errors.Is(failure, storeactor.ErrFileUnreadable):
+		return fmt.Errorf("%w. Keep the data directory and start this member again: the start checks all files, and "+
+			"then serves, repairs the member or says how to recover", failure)
+	case errors.Is(failure, raftactor.ErrDataRolledBack) && repair.Enabled(cfg):
+		return fmt.Errorf("%w. Check that the right volume is mounted; on this one, the next start repairs the member",
+			raftactor.ErrDataRolledBack)
+	}
+	return failure
+}

@@ -1,0 +1,150 @@
+package start
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path/filepath"
+	"time"
+
+	"troupe/cmd/node/internal/config"
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+// A failed read says nothing about a file. The path to the disk may be down for some seconds, and then all reads fail.
+// A bad sector is different: it fails at every look, while the blocks around it can be read. Only that is damage.
+
+const (
+	// badSectorAfter is how long one block must fail at every look.
+	badSectorAfter = 30 * time.Second
+	blockBytes     = 4 << 10
+	scanBytes      = 1 << 20
+)
+
+// suspect is the block that the last looks could not read.
+type suspect struct {
+	path   string
+	offset int64
+	since  time.Time
+}
+
+// judge returns the condition of the files after an operation on one of them has failed.
+func (s *suspect) judge(o *Opener, failure error) (Files, error) {
+	path := pathOf(failure)
+	dir := filepath.Dir(filepath.Clean(path))
+	if dir != filepath.Clean(config.SnapDirOf(o.Config)) && dir != filepath.Clean(config.WalDirOf(o.Config)) {
+		*s = suspect{}
+		return FilesUnknown, adviseOnSmallFile(o.Config, path, failure)
+	}
+	offset, alone := findBadBlock(o.Seams.Disk, path, config.FilePathOf(o.Config))
+	switch now := o.Now(); {
+	case !alone:
+		*s = suspect{}
+	case s.path != path || s.offset != offset:
+		*s = suspect{path, offset, now}
+	case now.Sub(s.since) >= badSectorAfter:
+		return FilesOnBadSector, fmt.Errorf("%s is damaged: the block at byte %d has been unreadable for over %v, while "+
+			"others can be read: %w", path, offset, badSectorAfter, failure)
+	}
+	return FilesUnknown, failure
+}
+
+// adviseOnSmallFile names the choice for a file that holds no data. It is not worth a repair.
+func adviseOnSmallFile(c *config.Config, path string, failure error) error {
+	switch filepath.Base(path) {
+	case "findings", "backup-chains", "forced-out":
+		if filepath.Dir(path) == filepath.Join(config.DataDir(c), "member") {
+			return fmt.Errorf("%w (without that file the member would start, but forget what it has noted there)", failure)
+		}
+	}
+	return failure
+}
+
+// pathOf returns the file that an operation has failed on, or "".
+func pathOf(failure error) string {
+	if finding, found := proto.FindingOf(failure); found {
+		return finding.File
+	}
+	if pathErr, found := errors.AsType[*fs.PathError](failure); found {
+		return pathErr.Path
+	}
+	return ""
+}
+
+// findBadBlock returns the first block of a file that cannot be read. alone says that there is one, and that the disk
+// delivers the file's first or last block. For a file of one block, it must deliver the first of the witness.
+func findBadBlock(d disk.Disk, path, witness string) (offset int64, alone bool) {
+	file, err := d.Open(path)
+	if err != nil {
+		return 0, false
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	size, err := file.Size()
+	if err != nil {
+		return 0, false
+	}
+	offset, found := firstBadBlock(file, size)
+	switch {
+	case !found:
+		return 0, false
+	case size > blockBytes:
+		return offset, readable(file, 0, blockBytes) || readable(file, (size-1)/blockBytes*blockBytes, blockBytes)
+	}
+	return offset, readableAt(d, witness, 0)
+}
+
+func firstBadBlock(file io.ReaderAt, size int64) (offset int64, found bool) {
+	buffer := make([]byte, scanBytes)
+	for from := int64(0); from < size; from += scanBytes {
+		if _, err := file.ReadAt(buffer, from); err == nil || errors.Is(err, io.EOF) {
+			continue
+		}
+		for offset = from; offset < min(from+scanBytes, size); offset += blockBytes {
+			if !readable(file, offset, blockBytes) {
+				return offset, true
+			}
+		}
+	}
+	return 0, false
+}
+
+func readable(file io.ReaderAt, offset int64, bytes int) bool {
+	_, err := file.ReadAt(make([]byte, bytes), offset)
+	return err == nil || errors.Is(err, io.EOF)
+}
+
+// readableAt reports whether one block of a file can be read.
+func readableAt(d disk.Disk, path string, offset int64) bool {
+	file, err := d.Open(path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	return readable(file, offset, blockBytes)
+}
+
+// Rereader finds out whether a file that has failed a read can be read again.
+type Rereader struct {
+	Disk disk.Disk
+	Path string
+	// bad is the block that has failed last. The whole file is read only once that one can be.
+	bad int64
+}
+
+// Readable reports whether all of the file can be read now.
+func (r *Rereader) Readable() bool {
+	file, err := r.Disk.Open(r.Path)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	size, err := file.Size()
+	if err != nil || !readable(file, r.bad, blockBytes) {
+		return false
+	}
+	var found bool
+	r.bad, found = firstBadBlock(file, size)
+	return !found
+}

@@ -1,0 +1,127 @@
+package start
+
+import (
+	"errors"
+	"iter"
+	"testing"
+
+	"troupe/gateway/member"
+)
+
+func bits[Fact ~uint8](last Fact) (values []Fact) {
+	for value := Fact(1); value != 0 && value <= last; value <<= 1 {
+		values = append(values, value)
+	}
+	return values
+}
+
+// vary replaces each of some facts by one for each value of a fact.
+func vary[Fact ~uint8](all []Facts, last Fact, field func(*Facts) *Fact) (varied []Facts) {
+	for _, f := range all {
+		for _, value := range bits(last) {
+			*field(&f) = value
+			varied = append(varied, f)
+		}
+	}
+	return varied
+}
+
+func everyCombination() iter.Seq2[Facts, member.Verdict] {
+	all := vary([]Facts{{}}, AutoForced, func(f *Facts) *Mode { return &f.Mode })
+	all = vary(all, FilesSetAside, func(f *Facts) *Files { return &f.Files })
+	all = vary(all, OwnerOther, func(f *Facts) *Owner { return &f.Owner })
+	all = vary(all, ArchiveAhead, func(f *Facts) *Archive { return &f.Archive })
+	all = vary(all, EarlierObjected, func(f *Facts) *Earlier { return &f.Earlier })
+	all = vary(all, RoomLacking, func(f *Facts) *Room { return &f.Room })
+	all = vary(all, WritesShown, func(f *Facts) *Writes { return &f.Writes })
+	return func(yield func(Facts, member.Verdict) bool) {
+		for _, f := range all {
+			if !yield(f, Decide(f).Verdict) {
+				return
+			}
+		}
+	}
+}
+
+func TestTable_HasOneRowForEveryCombination(t *testing.T) {
+	used, combinations := map[string]int{}, 0
+	for f := range everyCombination() {
+		var names []string
+		for _, row := range table {
+			if row.matches(f) {
+				names = append(names, row.Name)
+				used[row.Name]++
+			}
+		}
+		if combinations++; len(names) != 1 {
+			t.Fatalf("%+v has the rows %q", f, names)
+		}
+	}
+	if len(used) != len(table) || combinations != 5*7*3*5*3*3*3 {
+		t.Errorf("%d combinations use %d of %d rows", combinations, len(used), len(table))
+	}
+}
+
+// The rules are stated without the table: each says which facts a verdict needs, or which verdict some facts need.
+func TestTable_KeepsTheRules(t *testing.T) {
+	type facts = Facts
+	type verdict = member.Verdict
+	repairs := func(v verdict) bool { return v == member.VerdictRepair || v == member.VerdictReplace }
+	rules := map[string]func(facts, verdict) bool{
+		"unknown files lead to another look": func(f facts, v verdict) bool {
+			return f.Files != FilesUnknown || v == member.VerdictWait
+		},
+		"only sound files are served": func(f facts, v verdict) bool {
+			return v != member.VerdictServe || f.Files == FilesSound
+		},
+		"only files that are known to be absent count as empty": func(f facts, v verdict) bool {
+			return (v == member.VerdictSearch) == (f.Files == FilesAbsent)
+		},
+		"only confirmed damage is repaired, with auto and known room": func(f facts, v verdict) bool {
+			confirmed := f.Files == FilesDamaged || f.Files == FilesOnBadSector
+			return repairs(v) == (f.Files == FilesSetAside || confirmed && f.Mode == Auto && f.Room == RoomAvailable)
+		},
+		"a member is replaced only once it has shown that it can write": func(f facts, v verdict) bool {
+			return v != member.VerdictReplace || f.Writes == WritesShown
+		},
+		"an unknown owner or a missing answer passes no check": func(f facts, v verdict) bool {
+			answered := f.Archive == ArchiveAgrees || f.Archive == ArchiveUnknown && f.Earlier == EarlierAgreed
+			return v != member.VerdictServe || f.Mode == Manual || f.Owner == OwnerSelf && answered
+		},
+		"an unreadable archive alone keeps no member down": func(f facts, v verdict) bool {
+			fine := f.Files == FilesSound && f.Owner == OwnerSelf && f.Earlier == EarlierAgreed
+			return !fine || f.Archive != ArchiveUnknown || v == member.VerdictServe
+		},
+		"without auto, sound files are served as by etcd": func(f facts, v verdict) bool {
+			return f.Mode != Manual || f.Files != FilesSound || v == member.VerdictServe
+		},
+		"a member exits only on what it has confirmed": func(f facts, v verdict) bool {
+			unrepairable := f.Files&lost != 0 && (f.Mode != Auto || f.Room == RoomLacking)
+			dropsWrites := f.Files == FilesSound && f.Mode&forced != 0 && f.Archive == ArchiveAhead
+			return v != member.VerdictRefuse || f.Files == FilesRefused || unrepairable || dropsWrites
+		},
+	}
+	for name, holds := range rules {
+		for f, v := range everyCombination() {
+			if !holds(f, v) {
+				t.Errorf("%s: broken by %+v, whose row is %q", name, f, Decide(f).Name)
+				break
+			}
+		}
+	}
+}
+
+func TestTable_GivesAReasonWheneverTheMemberIsHeldBack(t *testing.T) {
+	cause := errors.New("the cause")
+	for f, v := range everyCombination() {
+		row := Decide(f)
+		proceeds := v == member.VerdictServe || v == member.VerdictAskArchive || v == member.VerdictSearch
+		if proceeds != (row.reason == nil) {
+			t.Fatalf("%q has a reason: %t", row.Name, !proceeds)
+		}
+		l := &look{Facts: f, filesErr: cause, ownerErr: cause, archiveErr: cause, earlierErr: cause, roomErr: cause}
+		if !proceeds && !errors.Is(row.reason(l), cause) {
+			t.Fatalf("%q does not give its cause: %s", row.Name, row.reason(l))
+		}
+	}
+}
