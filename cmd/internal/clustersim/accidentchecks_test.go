@@ -144,8 +144,8 @@ func (p *process) checkOpened() {
 
 // checkRefusal allows no other failure of a start than those that the accidents call for.
 func (p *process) checkRefusal(err error) {
-	if !slices.ContainsFunc([]string{"does not serve its data", "nothing was restored", errStoreAway.Error(),
-		repairRefusal}, func(text string) bool { return strings.Contains(err.Error(), text) }) {
+	if !slices.ContainsFunc([]string{"nothing was restored", errStoreAway.Error(), repairRefusal},
+		func(text string) bool { return strings.Contains(err.Error(), text) }) {
 		p.w.fail(noFailStop, "%s does not start: %v", p.Name, err)
 	}
 }

@@ -3,6 +3,7 @@ package clustersim
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -31,8 +32,9 @@ func (p *process) mainAmongAccidents() {
 			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Expelled: p.expelled,
 			Archive: p.wireArchive, Store: bucketClient{p}, Install: p.install,
 			Formation: func(f *lifecycle.Formation) { f.AskAll, f.Caller = p.askAll, p.caller },
-			Searching: func(c *lifecycle.Client) { p.searching = c },
+			Searching: func(c *lifecycle.Client) { p.searching = c }, Waits: true,
 		},
+		Waiting: p.noteWaiting,
 	}
 	cfg := p.accidentFlags()
 	p.mutateStart(&cfg, seams.Simulation)
@@ -49,7 +51,17 @@ func (p *process) mainAmongAccidents() {
 	p.exitWith("member stops serving", troupe.Member.AwaitStopped(context.Background()).Failure)
 }
 
-func (p *process) exitWith(event string, err error) {
+// noteWaiting takes what a member logs while it does not serve yet.
+func (p *process) noteWaiting(reason string) {
+	switch {
+	case strings.Contains(reason, "cannot tell whether its files are sound"):
+		p.w.note("member waits for its disk", p.member)
+	case strings.HasPrefix(reason, lifecycle.NotServing):
+		p.noteObjection("data withheld", errors.New(reason))
+	}
+}
+
+func (p *process) noteObjection(event string, err error) {
 	p.w.note(event, p.member)
 	p.w.logf("%s: %v", p.Name, err)
 	p.w.host(p.member).exit = err
@@ -57,6 +69,10 @@ func (p *process) exitWith(event string, err error) {
 	if err != nil && strings.Contains(err.Error(), "a restore has replaced it") {
 		p.w.accidents.knowing = append(p.w.accidents.knowing, p.disk)
 	}
+}
+
+func (p *process) exitWith(event string, err error) {
+	p.noteObjection(event, err)
 	p.exit(false, time.Second+p.w.upTo(2*time.Second))
 }
 

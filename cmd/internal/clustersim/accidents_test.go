@@ -35,8 +35,10 @@ type host struct {
 	wrongHost  *member
 	wrongUntil time.Duration
 	role       proto.LearnerRole
-	// exit is why the last process has ended by itself, or nil.
+	// exit is why the last process has ended by itself or withholds its data, or nil.
 	exit error
+	// Reads of the database fail until unreadableUntil.
+	unreadableUntil time.Duration
 }
 
 func (w *world) host(m *member) *host { return &w.accidents.hosts[m.ID-1] }
@@ -304,7 +306,7 @@ func (w *world) writeToEveryList() {
 
 var accidentCoverage = []string{
 	"an archive each", "learner dies", "one volume healed", "all volumes lost", "volumes arrive late", "volume cloned",
-	"volumes swapped", "name points at another member", "restore installed", "restore given up", "start refused",
+	"volumes swapped", "name points at another member", "restore installed", "restore given up", "data withheld",
 	"superseded history serves unknowingly", "member stops serving", "operator chooses a chain",
 	"drill beside its original", "drill while its original is down",
 }

@@ -74,6 +74,9 @@ type bucket struct {
 	series, earlierSeries []string
 }
 
+// startPatience is the silence of the store after which a start goes on without it.
+const startPatience = 2 * time.Second
+
 // bucketClient is one process's way to the bucket. A call takes effect between two delays.
 type bucketClient struct{ p *process }
 
@@ -103,7 +106,11 @@ func (c bucketClient) call(ctx context.Context, request func(*volume) error) (er
 		return errStoreAway
 	case fault == 1:
 		w.note("object store stalls", c.p.member)
-		w.sleep(w.upTo(requestDelayElections * w.cfg.Election))
+		stall := w.upTo(requestDelayElections * w.cfg.Election)
+		if stall+2*w.archive.latency+jobDelayMax >= startPatience {
+			c.p.storeFailedAt = w.now()
+		}
+		w.sleep(stall)
 	}
 	v := w.volume(c.p.member)
 	err = request(v)

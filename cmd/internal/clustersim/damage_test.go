@@ -3,12 +3,16 @@ package clustersim
 import (
 	"bytes"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	lifecycle "troupe/gateway/member"
+	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
@@ -19,6 +23,8 @@ const (
 	damagedContent = "damaged"
 	repairRecord   = dataDir + "/member/repair"
 	repairRefusal  = "does not repair itself"
+	// draftOperations is about how many disk operations a repair takes before it changes anything.
+	draftOperations = 25
 
 	damageKept = "damaged files are kept, and change only with a quorum and at most twice"
 )
@@ -46,6 +52,9 @@ func (w *world) haveDamage() {
 	w.requireUnattended("the neighbour's first start", r.neighbours)
 	w.requireUnattended("the first start", r.home)
 	r.restore = "latest"
+	w.requirePassingFault()
+	w.requireRemedy(w.anyOf(r.home))
+	w.requireUnattended("the return of the others", r.home)
 	m := w.anyOf(r.home)
 	for earlier := range 1 + w.random.IntN(3) {
 		w.sleep(2*time.Second + w.upTo(2*time.Second))
@@ -54,6 +63,50 @@ func (w *world) haveDamage() {
 	w.requireAllWrites()
 	w.loseAllButDamaged(w.anyOf(r.home))
 	w.heal()
+}
+
+// requirePassingFault restarts some or all members while they cannot read their databases, for up to 12 s.
+func (w *world) requirePassingFault() {
+	home := w.accidents.home
+	ids := map[*member]proto.MemberID{}
+	for _, m := range home {
+		ids[m] = m.process.troupe.Meta.Member
+	}
+	until := w.now() + 2*time.Second + w.upTo(w.upTo(10*time.Second))
+	for _, m := range home[w.random.IntN(len(home)):] {
+		w.host(m).unreadableUntil = until
+		m.process.exit(w.oneIn(2), time.Second)
+	}
+	w.sleep(until - w.now())
+	w.requireUnattended("a passing fault", home)
+	for _, m := range home {
+		if m.process.troupe.Meta.Member != ids[m] || len(keptFiles(m)) > 0 {
+			w.fail(damageKept, "%s was repaired after a passing fault", m.Name)
+		}
+	}
+}
+
+// requireRemedy puts a damaged database right while its member waits for a quorum that needs it.
+func (w *world) requireRemedy(m *member) {
+	id := m.process.troupe.Meta.Member
+	for _, other := range w.others(m)[:len(w.accidents.home)/2] {
+		other.process.exit(false, time.Hour)
+		defer w.start(other)
+	}
+	w.sleep(3 * w.cfg.Election)
+	m.process.exit(false, time.Second)
+	check(m.disk.WriteFile(databasePath, []byte(damagedContent)))
+	repairing := func() bool { return m.process.searching != nil && m.process.searching.State() == lifecycle.Repairing }
+	if !w.eventually(time.Minute, repairing) {
+		w.fail(liveness, "%s does not wait for its repair%s", m.Name, w.describeForming())
+	}
+	p := m.process
+	check(m.disk.Remove(databasePath))
+	check(m.disk.SyncDir(snapDir, disk.CreateDir))
+	if !w.eventually(time.Minute, func() bool { return p.serving }) || p.troupe.Meta.Member != id {
+		w.fail(unattended, "%s does not return after the remedy%s", m.Name, w.describeForming())
+	}
+	w.note("remedy without a restart", m)
 }
 
 // requireRepair damages a member, perhaps among other accidents.
@@ -141,6 +194,9 @@ func (w *world) crashDuringRepair(m *member) {
 	w.start(m)
 	p := m.process
 	p.crashIn = 1 + w.random.IntN(30)
+	if !w.oneIn(4) {
+		p.crashIn += draftOperations
+	}
 	w.eventually(time.Minute, func() bool { return p.dead || p.troupe != nil })
 	p.crashIn = 0
 	if _, err := m.disk.ReadFile(repairRecord); err == nil && p.dead {
@@ -218,13 +274,16 @@ func removeKept(m *member) {
 
 // openUnlessDamaged is openDatabase among accidents. The model is not on the disk, so it follows the WAL aside.
 func (p *process) openUnlessDamaged(path string) (storeactor.File, error) {
+	if p.w.now() < p.w.host(p.member).unreadableUntil {
+		return nil, &fs.PathError{Op: "read", Path: path, Err: syscall.EIO}
+	}
 	if content, _ := p.disk.ReadFile(databasePath); string(content) == damagedContent {
 		return nil, storeactor.ErrFileDamaged
 	}
 	if len(keptFiles(p.member)) > 0 && !must(raftactor.LogExists(p.disk, walDir)) {
 		p.database = storeactor.NewModelFile(p.databaseOptions())
 	}
-	return p.openDatabase(path)
+	return p.reopenDatabase(path)
 }
 
 // inspectAnyDatabase is inspectSnapshot, which also finds the member's own database.
@@ -239,6 +298,7 @@ func (p *process) inspectAnyDatabase(path string) (storeactor.SnapshotInfo, erro
 var damageSuite = suite{simulate: simulateDamage, seeds: 9, coverage: []string{
 	"WAL damaged", "database damaged", "damage found while running", "damage recurs", "damage without a quorum",
 	"repair interrupted", "damaged member repaired", "all others lost with the files aside",
+	"member waits for its disk", "remedy without a restart",
 }}
 
 func TestDamageAccidents(t *testing.T) { damageSuite.run(t) }

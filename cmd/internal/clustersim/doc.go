@@ -117,10 +117,11 @@
 //
 // TestDamageAccidents damages the database or the WAL of such members, and crashes them during their repair. A damaged
 // member heals with every write and keeps its files. It changes nothing without a quorum or when damage recurs, and
-// never counts as empty.
+// never counts as empty. One whose reads fail for a while, or whose files are put right while it waits, returns under
+// its own ID without a restart.
 //
 // A volume changes only while its process is down, and is cloned only once its database names its member. Wrong names
-// misdirect questions, not raft's messages. Clocks are right. A member that would wait with its data exits instead.
+// misdirect questions, not raft's messages. Clocks are right.
 //
 // # Crashes of a single member
 //

@@ -36,7 +36,7 @@ func (p *process) mainWithAuto() {
 		w.note("founder resumes with its ID", p.member)
 	}
 	troupe, err := node.Assemble(cfg, node.Seams{
-		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
+		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.reopenDatabase,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
 		Simulation: &node.Simulation{
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, ReadIndex: w.wrapLeaseRound,
@@ -68,6 +68,12 @@ func (p *process) mainWithAuto() {
 		w.fail(onlyVotersServe, "%s serves", p.Name)
 	}
 	p.serving = true
+}
+
+// reopenDatabase is openDatabase for a start that may look at its files several times, and closes them in between.
+func (p *process) reopenDatabase(path string) (storeactor.File, error) {
+	p.database = p.database.Kill()
+	return p.openDatabase(path)
 }
 
 // awaitAmbush lets a planned fault strike soon after the member has entered its state.
