@@ -34,6 +34,33 @@ func TestAssessDamaged_JoinsOnlyItsOwnCluster(t *testing.T) {
 	}
 }
 
+func TestAssessDamaged_StaysOutOnlyAfterAnOperatorsRemoval(t *testing.T) {
+	self := listing(1, 11, 3)
+	for name, c := range map[string]struct {
+		asked, forced, addedAgain bool
+		want                      Verdict
+	}{
+		"removed":                {want: Wait},
+		"removed at its request": {asked: true, want: Enroll},
+		"forced out":             {forced: true, want: Enroll},
+		"added again":            {addedAgain: true, want: Enroll},
+	} {
+		replies := following(2, 2)
+		for _, r := range replies {
+			r.Answer.FormerRemoved = true
+			r.Answer.Members = r.Answer.Members[1:]
+			if c.addedAgain {
+				r.Answer.Members = append(r.Answer.Members, proto.Member{ID: 4, PeerURLs: self.PeerURLs()})
+			}
+		}
+		replies[1].Answer.FormerForcedOut = c.forced
+		got := AssessDamaged(&self, &Origin{Cluster: 7, Member: 1, Asked: c.asked}, replies)
+		if got.Verdict != c.want || got.Replaced != (c.want == Enroll) {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
 func TestQuorumWithout(t *testing.T) {
 	if !QuorumWithout(1, 7, following(2, 2)) || QuorumWithout(1, 8, following(2, 2)) {
 		t.Error("two of three must be a quorum of their own cluster, and of no other")

@@ -1,6 +1,7 @@
 package auto
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
@@ -110,6 +111,90 @@ func TestAMemberWhoseFilesComeBackExitsToBeRestarted(t *testing.T) {
 	wantFailure(t, m, "files are back at their path")
 	m.Launch(t)
 	awaitVoters(t, "key", m)
+}
+
+// kubeadm rolls an upgrade back in this way, without stopping the pod.
+func TestAMemberWhoseFilesAreReplacedByACopyExitsToBeRestarted(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	m := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)}).Members[0]
+	put(t, m, "key")
+	m.Terminate(t)
+	must(t, os.CopyFS(m.Dir+".saved", os.DirFS(m.Dir)))
+	m.Start(t)
+	must(t, errors.Join(os.RemoveAll(m.Dir), os.CopyFS(m.Dir, os.DirFS(m.Dir+".saved"))))
+	wantFailure(t, m, "have been replaced by others")
+	m.Launch(t)
+	awaitVoters(t, "key", m)
+}
+
+// rot changes a stored value of a running member, and makes the member read it.
+func rot(t *testing.T, m *clustertest.Member, value string) {
+	t.Helper()
+	file, err := os.OpenFile(filepath.Join(m.Dir, "member/snap/db"), os.O_RDWR, 0)
+	must(t, err)
+	defer file.Close()
+	clustertest.Retry(t, "damage on "+m.Name, func(ctx context.Context) error {
+		content, err := io.ReadAll(io.NewSectionReader(file, 0, 1<<30))
+		must(t, err)
+		for at := range content {
+			if bytes.HasPrefix(content[at:], []byte(value)) {
+				_, err := file.WriteAt([]byte{'!'}, int64(at))
+				must(t, err)
+			}
+		}
+		_, _ = m.API.Hash(ctx, &pb.HashRequest{}) // it commits, and reads the whole database
+		if page := get(ctx, m, "/readyz"); !strings.Contains(page, "keeps voting") {
+			return errors.New(page)
+		}
+		return nil
+	})
+}
+
+func TestADamagedLeaderKeepsItsVoteUntilTheOthersHaveAQuorum(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	const value = "a value that rots"
+	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly}})
+	put(t, c.Members[0], value)
+	c.Converge(t)
+	leader := c.Leader(t)
+	away, sound := c.Others(leader)[0], c.Others(leader)[1]
+	away.Terminate(t)
+	rot(t, leader, value)
+	awaitPage(t, leader, "/livez", "200 ")
+	awaitPage(t, leader, "/metrics", "troupe_data_damaged 1", `troupe_findings_total{kind="database-damaged"} 1`)
+	put(t, sound, "with a damaged voter")
+
+	// The third returns. The damaged one leaves, is refused from its files, and is replaced.
+	away.Launch(t)
+	wantFailure(t, leader, "The other members have a quorum without this one")
+	leader.Launch(t)
+	awaitVoters(t, "with a damaged voter", c.Members...)
+	awaitPage(t, leader, "/metrics", "troupe_damaged_files_kept 1")
+}
+
+func TestADamagedMemberThatWasRemovedStaysOut(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly}})
+	m, others := c.Members[0], c.Members[1:]
+	put(t, m, "key")
+	id := m.Status(t).GetHeader().GetMemberId()
+	m.Terminate(t)
+	must(t, os.Truncate(filepath.Join(m.Dir, "member/snap/db"), 9000))
+	clustertest.Retry(t, "the removal", func(ctx context.Context) error {
+		_, err := others[0].API.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
+		if status.Code(err) == codes.NotFound {
+			return nil
+		}
+		return err
+	})
+	awaitVoters(t, "key", others...)
+	m.Launch(t)
+	awaitPage(t, m, "/readyz", "503 ", "has been removed from the cluster")
+	must(t, os.Rename(m.Dir, m.Dir+".aside")) // the remedy, without a restart
+	awaitVoters(t, "key", c.Members...)
 }
 
 func download(ctx context.Context, t *testing.T, m *clustertest.Member) string {

@@ -123,6 +123,38 @@ func TestARevertedDiskIsReported(t *testing.T) {
 	}
 }
 
+func TestARevertedDiskIsFoundOnceTheArchiveCanBeRead(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	store := filepath.Join(t.TempDir(), "store")
+	c := archiving(t, 1, filepath.Join(store, "archive"))
+	m := c.Members[0]
+	awaitBackup(t, c)
+	m.Terminate(t)
+	must(t, os.CopyFS(m.Dir+".old", os.DirFS(m.Dir)))
+	m.Start(t)
+	put(t, m, "key")
+	awaitBackup(t, c)
+	wipe(t, m)
+	must(t, os.Rename(m.Dir+".old", m.Dir))
+	hide := func() { must(t, errors.Join(os.Rename(store, store+".away"), os.Symlink(store, store))) }
+	show := func() { must(t, errors.Join(os.Remove(store), os.Rename(store+".away", store))) }
+
+	hide()
+	m.Start(t)
+	for range 20 { // until its own log is longer than the archive's
+		put(t, m, "other")
+	}
+	show()
+	wantFailure(t, m, "the backup reaches further")
+	m.Launch(t)
+	awaitPage(t, m, "/readyz", "503 ", "the backup reaches further", "has served from that data")
+	m.Terminate(t)
+	hide()
+	m.Launch(t)
+	awaitPage(t, m, "/readyz", "503 ", "the backup reaches further")
+}
+
 func TestASurvivorBehindTheBackupIsReported(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
