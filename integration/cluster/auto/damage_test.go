@@ -156,7 +156,7 @@ func TestADamagedLeaderKeepsItsVoteUntilTheOthersHaveAQuorum(t *testing.T) {
 	t.Parallel()
 	const value = "a value that rots"
 	c := clustertest.Start(t, clustertest.Options{Args: []string{auto, promoteEarly}})
-	put(t, c.Members[0], value)
+	put(t, c.Members[0], value+strings.Repeat(".", 4096)) // a page of its own, which each hash reads anew
 	c.Converge(t)
 	leader := c.Leader(t)
 	away, sound := c.Others(leader)[0], c.Others(leader)[1]
