@@ -135,7 +135,8 @@ func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
 // ErrOldEtcd marks the refusals of CheckOldEtcd, and those of Snapshots.Receive for the same reasons.
 var ErrOldEtcd = recovery.ErrOldEtcd
 
-// CheckOldEtcd refuses a data directory of etcd 3.5 or older whose v2 store holds keys, or other members than db.
+// CheckOldEtcd refuses a data directory of etcd 3.5 or older whose v2 store holds other members than db, or keys
+// beside which no troupe has served.
 func CheckOldEtcd(d Disk, snapDir string, r *Recovered, db DatabaseState) error {
 	return recovery.CheckOldEtcd(d, snapDir, r, db)
 }

@@ -20,6 +20,7 @@ import (
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/recovery"
+	"troupe/raftactor/internal/v2request"
 	"troupe/raftactor/internal/versionsactor"
 	"troupe/raftactor/internal/walactor"
 )
@@ -140,12 +141,12 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 		return err
 	}
 	cfg.Recovered = nil // the actor keeps cfg, which must not keep these entries
-	return c.spawn(sys, &cfg, core)
+	return c.spawn(sys, &cfg, core, reviewV2Keys(&cfg, r))
 }
 
 // spawn reserves raft's mailbox and starts the actors: those that raft tells before raft. After an error none of them
 // is left.
-func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) error {
+func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core, served bool) error {
 	shell := &raftActor{core: core, client: c, cfg: cfg, log: cfg.Logger}
 	ref, start, err := actors.Reserve(sys, actors.Spec[raftcore.Message]{
 		Name:     "raft",
@@ -170,7 +171,8 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core) err
 	if c.wal, err = startWAL(sys, cfg, walReports{c}, meter); err != nil {
 		return err
 	}
-	applies := applyactor.Core{Membership: cfg.Membership, LearnersMax: max(0, cfg.MaxLearners), Version: cfg.Version}
+	applies := applyactor.Core{Membership: cfg.Membership, LearnersMax: max(0, cfg.MaxLearners), Version: cfg.Version,
+		Served: served}
 	if c.apply, err = applyactor.Spawn(sys, applies, cfg.Machine, cfg.Logger, c.complete); err == nil {
 		if cfg.Bind != nil {
 			cfg.Bind(c)
@@ -303,6 +305,9 @@ func (c *Client) prepare(r *etcdserverpb.InternalRaftRequest, encoded *EncodedWr
 	}
 	r.Header.ID = c.ids.Next()
 	r.ID = 0
+	if r.ClusterMemberAttrSet != nil {
+		r.Header.Username = v2request.StartUser
+	}
 	data, err := encoded.Marshal(r)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalidRequest, err)

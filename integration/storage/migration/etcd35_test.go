@@ -137,6 +137,11 @@ func TestEtcd35_SnapshotWithV2KeysIsRefusedUntilTheyAreDeleted(t *testing.T) {
 	if !learner.Log().Wait(harness.Context(t, clustertest.Timeout), "the raft log writes v2 keys") {
 		t.Error("no warning about a later key")
 	}
+	learner.Terminate(t)
+	learner.Start(t)
+	if !learner.Log().Contains("v2 keys may remain") {
+		t.Error("no warning at the next start")
+	}
 }
 
 func changeDatabase(t *testing.T, m *clustertest.Member, change func(*bbolt.Tx) error) {

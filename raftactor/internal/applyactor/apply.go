@@ -12,6 +12,7 @@ import (
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
+	"troupe/raftactor/internal/v2request"
 )
 
 // Machine is the state machine: the store. It executes batches in the order in which it gets them, publishes the state
@@ -57,7 +58,7 @@ func (a *applyActor) execute(w *raftcore.ApplyWork) error {
 	}
 	before := a.core.Membership
 	batch, changes := a.core.apply(w)
-	if len(a.core.v2Keys) > 0 && !a.warnedOfV2Keys {
+	if !a.warnedOfV2Keys && a.core.v2Keys.Any() {
 		a.warnedOfV2Keys = true
 		a.log.Warn().Msg("the raft log writes v2 keys, which troupe does not store: if any still exist, copy them from an " +
 			"etcd member and delete them before troupe leads, and turn --enable-v2 off")
@@ -166,7 +167,7 @@ func (a *applyActor) install(s *proto.Install) error {
 		Uint64("incoming-leader-snapshot-term", uint64(s.Term)).Msg("applying snapshot")
 	a.sayVersions(a.core.Membership, s.Membership)
 	a.core.Membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
-	a.core.v2Keys = nil
+	a.core.v2Keys = v2request.Keys{}
 	a.tell(&raftcore.MembersChanged{Membership: s.Membership})
 	installer, ok := a.machine.(Installer)
 	actors.Must(ok, "a %T cannot install a snapshot", a.machine)

@@ -1,9 +1,6 @@
 package applyactor
 
 import (
-	"maps"
-	"slices"
-
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
@@ -30,16 +27,16 @@ type Core struct {
 	next uint64
 	// installed is set from a leader's snapshot until the next batch, which replaces the conf state that came with it.
 	installed bool
-	// v2Keys are those that entries have written since the start or the last snapshot, both of which require none.
+	// v2Keys are those that entries have written since the start or the last snapshot.
 	v2Keys v2request.Keys
-	// joined is set once this member has applied its own attributes without v2 keys, after which it serves.
-	joined bool
+	// Served is set once troupe has served from this directory. From then on, v2 keys stop no start.
+	Served bool
 }
 
 // holdsSnapshots reports whether v2 keys are about to stop this start. A snapshot would replace their entries, so the
 // next start would not find the keys, and the old etcd would have lost them. A member that already serves holds no
 // snapshot back, because its WAL would grow without end.
-func (a *Core) holdsSnapshots() bool { return !a.joined && len(a.v2Keys) > 0 }
+func (a *Core) holdsSnapshots() bool { return !a.Served && a.v2Keys.Any() }
 
 // apply makes the batch of a work, and the conf changes that raft must be given before the batch is handed on.
 //
@@ -89,9 +86,6 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 		actors.Must(err == nil, "entry %d cannot be decoded: %v", e.GetIndex(), err)
 	}
 	if r == nil {
-		if a.v2Keys == nil {
-			a.v2Keys = v2request.Keys{}
-		}
 		if change, ok := v2request.ChangeOf(e); ok {
 			a.v2Keys.Apply(change)
 		}
@@ -119,10 +113,10 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 // join is called for this member's own attributes: it has caught up and is about to serve. The entry takes effect in
 // any case, but an error stops the start.
 func (a *Core) join() error {
-	if len(a.v2Keys) > 0 {
-		return recovery.V2KeysError(slices.Collect(maps.Keys(a.v2Keys)))
+	if !a.Served && a.v2Keys.Any() {
+		return recovery.V2KeysError(a.v2Keys.Paths())
 	}
-	a.joined = true
+	a.Served = true
 	return nil
 }
 

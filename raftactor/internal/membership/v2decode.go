@@ -6,13 +6,20 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"time"
 
 	"troupe/proto"
 )
 
+// V2File is a key that a client of the v2 API wrote. Expires is zero if it has no TTL.
+type V2File struct {
+	Path, Value string
+	Expires     time.Time
+}
+
 // DecodeV2Store reads the data of a .snap file. It returns the members without their names and client URLs, and the
-// paths of the keys that clients of the v2 API wrote.
-func DecodeV2Store(data []byte) (m *proto.Membership, keys []string, err error) {
+// keys of the v2 API.
+func DecodeV2Store(data []byte) (m *proto.Membership, keys []V2File, err error) {
 	var store struct{ Root *v2Node }
 	if err := json.Unmarshal(data, &store); err != nil {
 		return nil, nil, fmt.Errorf("v2 store: %w", err)
@@ -45,6 +52,23 @@ func DecodeV2Store(data []byte) (m *proto.Membership, keys []string, err error) 
 	return m, keys, nil
 }
 
+// FollowsTakeover reports whether troupe wrote the data of a .snap file, after the member had first served. etcd's
+// history of events is never empty, because it holds the creation of the members.
+func FollowsTakeover(data []byte, id proto.MemberID) bool {
+	var store struct {
+		Root       *v2Node
+		WatcherHub struct {
+			EventHistory struct{ Queue struct{ Size, Capacity int } }
+		}
+	}
+	if json.Unmarshal(data, &store) != nil {
+		return false
+	}
+	events := store.WatcherHub.EventHistory.Queue
+	member := store.Root.children()["0"].children()["members"].children()[id.String()]
+	return events.Capacity > 0 && events.Size == 0 && member.children()["attributes"] != nil
+}
+
 // children is nil for a file and for a missing node.
 func (n *v2Node) children() map[string]*v2Node {
 	if n == nil {
@@ -53,12 +77,12 @@ func (n *v2Node) children() map[string]*v2Node {
 	return n.Children
 }
 
-func (n *v2Node) appendFiles(paths []string) []string {
+func (n *v2Node) appendFiles(files []V2File) []V2File {
 	if n != nil && n.Children == nil {
-		return append(paths, n.Path)
+		return append(files, V2File{n.Path, n.Value, n.ExpireTime})
 	}
 	for _, child := range n.children() {
-		paths = child.appendFiles(paths)
+		files = child.appendFiles(files)
 	}
-	return paths
+	return files
 }

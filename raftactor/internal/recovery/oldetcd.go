@@ -3,9 +3,7 @@ package recovery
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"math"
-	"path"
 	"slices"
 	"strings"
 
@@ -17,7 +15,6 @@ import (
 	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/membership"
-	"troupe/raftactor/internal/v2request"
 	"troupe/raftactor/internal/wal"
 )
 
@@ -36,16 +33,13 @@ const oldEtcdAdvice = "Or run `etcdctl snapshot save` against it, and restore th
 // store from the last .snap file and the WAL, and take their members from it. troupe reads only the database, and its
 // own snapshots would replace that file.
 func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) error {
-	if !usesV2Store(db.Membership) {
-		return nil
+	v2 := FindV2Keys(d, snapDir, r, db)
+	if v2.blocking.Any() {
+		return V2KeysError(v2.blocking.Paths())
 	}
-	members, keys, found := v2StoreAtStart(d, snapDir, r.Start)
-	keys = v2KeysAfter(keys, r, takenOverAt(r, db.Index))
-	if len(keys) > 0 {
-		return V2KeysError(keys)
-	}
-	if !found {
-		return nil // the old etcd cannot use this snapshot either, so the database is all there is
+	members := v2.members
+	if members == nil {
+		return nil // there is no v2 store that the old etcd could use, so the database is all there is
 	}
 	compare := func(learnersMax int) error {
 		return compareMembers(membersAtCommit(members, r.Start.Index, r, db.Index, learnersMax),
@@ -67,7 +61,8 @@ func CheckOldSnapshot(snapshot *raftpb.Snapshot, db *proto.Membership) error {
 		return err
 	}
 	if len(keys) > 0 {
-		return V2KeysError(keys)
+		first := slices.MinFunc(keys, func(a, b membership.V2File) int { return strings.Compare(a.Path, b.Path) })
+		return V2KeysError([]string{first.Path})
 	}
 	return compareMembers(members, db)
 }
@@ -105,62 +100,6 @@ func V2KeysError(keys []string) error {
 	return fmt.Errorf("%w, such as %q, and troupe has no v2 API. Start the old etcd on this directory, copy the keys "+
 		"that you need, delete them all with recursive=true, even expired ones, and turn --enable-v2 off. %s",
 		errV2Keys, strings.TrimPrefix(slices.Min(keys), "/1"), oldEtcdAdvice)
-}
-
-func v2StoreAtStart(d disk.Disk, snapDir string, start wal.SnapshotRecord) (m *proto.Membership, keys []string,
-	found bool) {
-	if start.Index == 0 {
-		return &proto.Membership{}, nil, true
-	}
-	snapshot, err := wal.ReadSnapFile(d, path.Join(snapDir, wal.SnapFileName(start.Term, start.Index)))
-	if err == nil {
-		m, keys, err = membership.DecodeV2Store(snapshot.GetData())
-	}
-	return m, keys, err == nil && len(m.Members) > 0
-}
-
-// takenOverAt returns the applied entry with which the member last announced its start, if it ran troupe then. etcd 3.5
-// announces itself with a v2 request.
-func takenOverAt(r *wal.Recovered, applied proto.Index) *raftpb.Entry {
-	for _, e := range slices.Backward(r.Entries) {
-		if e.GetType() != raftpb.EntryNormal || e.GetIndex() > uint64(applied) || len(e.GetData()) == 0 {
-			continue
-		}
-		request, _ := logentry.DecodeCommitted(e.GetData()) // what does not decode announces nobody
-		set := request.GetClusterMemberAttrSet()
-		if set == nil || set.GetMember_ID() != uint64(r.Meta.Member) {
-			continue
-		}
-		if _, isV2 := v2request.Decode(e.GetData()); isV2 {
-			return nil
-		}
-		return e
-	}
-	return nil
-}
-
-// v2KeysAfter returns the sorted keys that may exist after the WAL's entries. Before the entry takenOver, conditional
-// deletions count too. Version 0.4 takes over by that rule, and what it has served must start again.
-func v2KeysAfter(keys []string, r *wal.Recovered, takenOver *raftpb.Entry) []string {
-	live := v2request.Keys{}
-	for _, key := range keys {
-		live[key] = true
-	}
-	for _, change := range r.OmittedV2 {
-		if change.Index > uint64(r.Start.Index) {
-			live.Apply(change)
-		}
-	}
-	for _, e := range r.Entries {
-		request, isV2 := v2request.Decode(e.GetData())
-		if isV2 && request.Method == v2request.Delete && request.Conditional && e.GetIndex() < takenOver.GetIndex() {
-			delete(live, path.Clean(request.Path))
-		}
-		if change, ok := v2request.ChangeOf(e); ok {
-			live.Apply(change)
-		}
-	}
-	return slices.Sorted(maps.Keys(live))
 }
 
 // membersAtCommit returns the membership that results from m and the committed conf changes after an index. applied

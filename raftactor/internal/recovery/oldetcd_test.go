@@ -83,26 +83,74 @@ func TestCheckOldEtcd_FindsV2KeysInOmittedEntries(t *testing.T) {
 	}
 }
 
-func TestCheckOldEtcd_AcceptsWhatTroupeHasServed(t *testing.T) {
-	troupe, err := pb.Marshal(&etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{ID: 9},
-		ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{Member_ID: 1,
-			MemberAttributes: &membershippb.Attributes{}}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	// A v2 key, its conditional deletion, a start of troupe, and a start of etcd 3.5. Four entries are applied.
-	entries := map[rune][]byte{'k': []byte("\x08\x07\x12\x03PUT\x1a\x04/1/a"), 't': troupe,
-		'd': []byte("\x08\x07\x12\x06DELETE\x1a\x04/1/a\x32\x01x"),
-		'e': []byte("\x08\x08\x12\x03PUT\x1a\x17/0/members/1/attributes\x22\x02{}")}
-	db := membership.DatabaseState{Index: 4, Membership: &proto.Membership{ClusterVersion: "3.5.0"}}
-	for log, want := range map[string]error{"ekdt": nil, "ekt": errV2Keys, "etkd": errV2Keys, "kdte": errV2Keys,
-		"ekkdt": errV2Keys} {
-		r := &wal.Recovered{Meta: wal.LogMeta{Member: 1}}
-		for i, kind := range log {
-			r.Entries = append(r.Entries, &raftpb.Entry{Index: new(uint64(i + 1)), Data: entries[kind]})
+// v2Log has an entry for each letter, from the index first on: a v2 key (k), its deletion (d), and starts of etcd 3.5
+// (e), of an earlier troupe (o), of this one (t), and of an earlier troupe on another member (x).
+func v2Log(t *testing.T, letters string, first int) (entries []*raftpb.Entry) {
+	start := func(id uint64, user string) []byte {
+		data, err := pb.Marshal(&etcdserverpb.InternalRaftRequest{Header: &etcdserverpb.RequestHeader{ID: 9, Username: user},
+			ClusterMemberAttrSet: &membershippb.ClusterMemberAttrSetRequest{Member_ID: id}})
+		if err != nil {
+			t.Fatal(err)
 		}
-		if err := CheckOldEtcd(disktest.New(1), "/snap", r, db); !errors.Is(err, want) {
-			t.Errorf("%s: %v", log, err)
+		return data
+	}
+	data := map[rune][]byte{'k': []byte("\x08\x07\x12\x03PUT\x1a\x04/1/a"),
+		'd': []byte("\x08\x07\x12\x06DELETE\x1a\x04/1/a"),
+		'e': []byte("\x08\x08\x12\x03PUT\x1a\x17/0/members/1/attributes\x22\x02{}"),
+		'o': start(1, ""), 't': start(1, v2request.StartUser), 'x': start(2, "")}
+	for i, letter := range letters {
+		entries = append(entries, &raftpb.Entry{Index: new(uint64(first + i)), Data: data[letter]})
+	}
+	return entries
+}
+
+func v2Verdict(d *disktest.Disk, r *wal.Recovered, db membership.DatabaseState) string {
+	r.Meta.Member = 1
+	switch {
+	case errors.Is(CheckOldEtcd(d, "/snap", r, db), errV2Keys):
+		return "refuses"
+	case FindV2Keys(d, "/snap", r, db).All.Any():
+		return "warns"
+	}
+	return "opens"
+}
+
+func TestCheckOldEtcd_AcceptsWhatTroupeHasServed(t *testing.T) {
+	db := membership.DatabaseState{Index: 4, Membership: &proto.Membership{ClusterVersion: "3.5.0"}}
+	for log, want := range map[string]string{
+		"ek": "refuses", "ekd": "opens", "ekx": "refuses", "eko": "warns", "ekot": "warns", "ekoe": "warns",
+		"eok": "warns", "etk": "warns", "etkt": "warns", "eoek": "refuses", "ekdt": "opens",
+		"ekt":   "refuses", // that start has met the key as it caught up
+		"ekkko": "refuses", // that start is not applied
+	} {
+		for omitted := range min(len(log), int(db.Index)) + 1 {
+			entries := v2Log(t, log, 1)
+			r := &wal.Recovered{Entries: entries[omitted:]}
+			for _, e := range entries[:omitted] {
+				change, _ := v2request.ChangeOf(e)
+				r.OmittedV2 = append(r.OmittedV2, change)
+			}
+			if got := v2Verdict(disktest.New(1), r, db); got != want {
+				t.Errorf("%s, of which %d are omitted: it %s, want that it %s", log, omitted, got, want)
+			}
+		}
+	}
+}
+
+func TestCheckOldEtcd_KnowsATakeoverFromTroupesSnapshot(t *testing.T) {
+	for _, c := range []struct {
+		clientURLs []string
+		log, want  string
+	}{{[]string{"http://a"}, "k", "warns"}, {[]string{"http://a"}, "ek", "refuses"}, {nil, "kt", "refuses"}} {
+		m := &proto.Membership{ClusterVersion: "3.5.0", Members: []proto.Member{{ID: 1, ClientURLs: c.clientURLs}}}
+		d := disktest.New(1)
+		snapshot := membership.SnapshotOf(membership.DatabaseState{Index: 10, Term: 1, Membership: m})
+		if err := errors.Join(d.MakeDir("/snap"), wal.SaveSnapFile(d, "/snap", snapshot)); err != nil {
+			t.Fatal(err)
+		}
+		r := &wal.Recovered{Start: wal.SnapshotRecord{Index: 10, Term: 1}, Entries: v2Log(t, c.log, 11)}
+		if got := v2Verdict(d, r, membership.DatabaseState{Index: 12, Membership: m}); got != c.want {
+			t.Errorf("%+v: it %s", c, got)
 		}
 	}
 }

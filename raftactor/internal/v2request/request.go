@@ -12,19 +12,29 @@ import (
 type Request struct {
 	ID                  uint64
 	Method, Path, Value string
-	// Conditional means that the request fails unless the key has a certain value or index.
-	Conditional bool
-	Recursive   bool
+	// PrevValue and PrevIndex, unless zero, and MustExist and MustNotExist are conditions without which it fails.
+	PrevValue               string
+	PrevIndex               uint64
+	MustExist, MustNotExist bool
+	// Dir names a directory, and Refresh keeps the value.
+	Dir, Recursive, Refresh bool
+	// Expiration is that of the key, or 0, and Time that of a SYNC. Both are in nanoseconds since 1970.
+	Expiration, Time int64
 }
 
 const (
-	fieldID        protowire.Number = 1
-	fieldMethod    protowire.Number = 2
-	fieldPath      protowire.Number = 3
-	fieldValue     protowire.Number = 4
-	fieldPrevValue protowire.Number = 6
-	fieldPrevIndex protowire.Number = 7
-	fieldRecursive protowire.Number = 12
+	fieldID         protowire.Number = 1
+	fieldMethod     protowire.Number = 2
+	fieldPath       protowire.Number = 3
+	fieldValue      protowire.Number = 4
+	fieldDir        protowire.Number = 5
+	fieldPrevValue  protowire.Number = 6
+	fieldPrevIndex  protowire.Number = 7
+	fieldPrevExist  protowire.Number = 8
+	fieldExpiration protowire.Number = 9
+	fieldRecursive  protowire.Number = 12
+	fieldTime       protowire.Number = 15
+	fieldRefresh    protowire.Number = 17
 )
 
 // The methods that change keys.
@@ -32,9 +42,10 @@ const (
 	Put    = "PUT"
 	Post   = "POST"
 	Delete = "DELETE"
+	Sync   = "SYNC"
 )
 
-var methods = []string{Put, Post, Delete, "QGET", "SYNC"}
+var methods = []string{Put, Post, Delete, Sync, "QGET"}
 
 // Decode returns false unless data is a v2 request. Those begin with their ID and method, whereas an
 // InternalRaftRequest does not use field 2.
@@ -70,8 +81,21 @@ func (r *Request) set(field protowire.Number, kind protowire.Type, value []byte)
 		r.Path = text
 	case fieldValue:
 		r.Value = text
-	case fieldPrevValue, fieldPrevIndex:
-		r.Conditional = r.Conditional || number != 0
+	case fieldDir:
+		r.Dir = number != 0
+	case fieldPrevValue:
+		r.PrevValue = text
+	case fieldPrevIndex:
+		r.PrevIndex = number
+	case fieldPrevExist:
+		r.MustExist = number != 0
+		r.MustNotExist = number == 0
+	case fieldExpiration:
+		r.Expiration = int64(number)
+	case fieldTime:
+		r.Time = int64(number)
+	case fieldRefresh:
+		r.Refresh = number != 0
 	case fieldRecursive:
 		r.Recursive = number != 0
 	}

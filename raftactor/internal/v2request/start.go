@@ -1,0 +1,66 @@
+package v2request
+
+import (
+	"strconv"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/encoding/protowire"
+	pb "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+)
+
+// StartUser is the user name in the entry with which troupe announces its start. No member checks that name. It tells
+// the entry from those of earlier versions, which may have served beside v2 keys that they overlooked.
+const StartUser = "troupe"
+
+// fieldAttributes is the field ClusterMemberAttrSet of an InternalRaftRequest.
+const fieldAttributes protowire.Number = 1301
+
+// Program is what has announced a start.
+type Program int
+
+const (
+	// OldEtcd is etcd 3.5 or older, which serves v2 keys.
+	OldEtcd Program = iota + 1
+	// Troupe is troupe 0.6 or later.
+	Troupe
+	// EarlierTroupe is troupe before 0.6, or an etcd that has no v2 API either.
+	EarlierTroupe
+)
+
+// Start is a member's announcement of its name and client URLs.
+type Start struct {
+	Member proto.MemberID
+	By     Program
+}
+
+func v2Start(r Request) (Start, bool) {
+	name, isMember := strings.CutPrefix(r.Path, "/0/members/")
+	name, isAttributes := strings.CutSuffix(name, "/attributes")
+	id, err := strconv.ParseUint(name, 16, 64)
+	return Start{proto.MemberID(id), OldEtcd}, r.Method == Put && isMember && isAttributes && err == nil
+}
+
+// v3Start decodes only the few entries that have the field.
+func v3Start(data []byte) (Start, bool) {
+	for rest := data; len(rest) > 0; {
+		field, _, size := protowire.ConsumeField(rest)
+		if size < 0 {
+			break
+		}
+		rest = rest[size:]
+		if field != fieldAttributes {
+			continue
+		}
+		r := &etcdserverpb.InternalRaftRequest{}
+		err := pb.Unmarshal(data, r)
+		start := Start{proto.MemberID(r.GetClusterMemberAttrSet().GetMember_ID()), EarlierTroupe}
+		if r.GetHeader().GetUsername() == StartUser {
+			start.By = Troupe
+		}
+		return start, err == nil
+	}
+	return Start{}, false
+}
