@@ -24,6 +24,9 @@ type Owner struct {
 	Dismissed []string `json:"dismissed,omitempty"`
 	// Recorded is false for an archive that only versions up to 0.4 have written.
 	Recorded bool `json:"-"`
+	// Damage is set if the last record is unusable. It may have been a transfer, so the owner is unknown, and no earlier
+	// record counts. Clusters then has only the cluster that wrote last, which may go on with its chain.
+	Damage error `json:"-"`
 
 	// number is the highest among the archive's records.
 	number uint64
@@ -72,6 +75,14 @@ func (o *Owner) ClaimOf(cluster string) *Claim {
 		return &o.Clusters[i]
 	}
 	return nil
+}
+
+// Doubt returns Damage, unless the cluster may go on despite it.
+func (o *Owner) Doubt(cluster string) error {
+	if o.ClaimOf(cluster) != nil {
+		return nil
+	}
+	return o.Damage
 }
 
 // Newest returns the ID of the cluster that has claimed the archive last, or "".

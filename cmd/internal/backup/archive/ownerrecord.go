@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// OwnerPrefix begins the names of the numbered records of the Owner. The last sound one counts.
+	// OwnerPrefix begins the names of the numbered records of the Owner. The last one counts.
 	OwnerPrefix   = "troupe-owner-"
 	ownerBytesMax = 16 << 20
 	// ownerAttempts is more than the members that can change the record at once.
@@ -24,25 +24,69 @@ const (
 
 var ownerPattern = regexp.MustCompile(`^` + OwnerPrefix + `\d{12}$`)
 
-// RecordedOwner reads the last sound record. Without one, the owner has no clusters.
+// RecordedOwner reads the last record. Without one, the owner has no clusters.
 func (a Archive) RecordedOwner(ctx context.Context) (*Owner, error) {
 	names, err := a.names(ctx, "", ownerPattern, false)
 	if err != nil || len(names) == 0 {
 		return &Owner{}, err
 	}
-	number, _ := strconv.ParseUint(strings.TrimPrefix(names[len(names)-1], OwnerPrefix), 10, 64) // twelve digits fit
-	for _, name := range slices.Backward(names) {
-		data, err := a.Store.Read(ctx, name, ownerBytesMax)
-		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
-			return nil, err
-		}
-		o := &Owner{Recorded: true, number: number}
-		lines := bytes.Split(data, []byte("\n"))
-		if len(lines) > 1 && bytes.Equal(data, sealOwner(lines[1])) && json.Unmarshal(lines[1], o) == nil {
-			return o, nil
+	name := names[len(names)-1]
+	number, _ := strconv.ParseUint(strings.TrimPrefix(name, OwnerPrefix), 10, 64) // twelve digits fit
+	o := &Owner{Recorded: true, number: number}
+	if a.readOwner(ctx, name, o) == nil {
+		return o, nil
+	}
+	// The record is at fault only if it fails again after the store has answered for other objects.
+	last, err := a.lastWritten(ctx)
+	if err != nil {
+		return nil, err
+	}
+	fault := a.readOwner(ctx, name, o)
+	switch {
+	case fault == nil:
+		return o, nil
+	case ctx.Err() != nil || last == nil && !Unusable(fault):
+		return nil, fault
+	case last == nil:
+		return &Owner{number: number}, nil // there is nothing to own
+	}
+	return &Owner{Recorded: true, number: number, Clusters: []Claim{{Cluster: last.Cluster()}},
+		Damage: fmt.Errorf("the backup's owner is unknown, because %w. Only cluster %s, which wrote last, goes on "+
+			"writing. Name the owner with `troupectl backup transfer --to CLUSTER-ID`", fault, last.Cluster())}, nil
+}
+
+func (a Archive) readOwner(ctx context.Context, name string, o *Owner) error {
+	data, err := a.Store.Read(ctx, name, ownerBytesMax)
+	if errors.Is(err, objectstore.ErrNotFound) {
+		return &ObjectError{name, ErrMissing}
+	}
+	if err != nil {
+		return fmt.Errorf("object %s cannot be read: %w", name, err)
+	}
+	lines := bytes.Split(data, []byte("\n"))
+	if len(lines) < 2 || !bytes.Equal(data, sealOwner(lines[1])) || json.Unmarshal(lines[1], o) != nil {
+		return &ObjectError{name, ErrAltered}
+	}
+	return nil
+}
+
+func (a Archive) lastWritten(ctx context.Context) (*Chain, error) {
+	names, err := a.ChainNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	heads, err := a.Heads(ctx, names)
+	return LastWritten(heads), err
+}
+
+// LastWritten returns the chain whose head has the latest time, or nil if none has a head.
+func LastWritten(chains []*Chain) (last *Chain) {
+	for _, c := range chains {
+		if c.Head != nil && (last == nil || c.Head.Segment.End.Time.After(last.Head.Segment.End.Time)) {
+			last = c
 		}
 	}
-	return &Owner{number: number}, nil
+	return last
 }
 
 func sealOwner(text []byte) []byte {
@@ -95,6 +139,7 @@ func (o *Owner) AddUnrecorded(cluster string, heads []*Chain) {
 }
 
 // UpdateOwner adds a record if edit reports a change. It begins again if somebody else has added one meanwhile.
+// It adds none after a damaged record unless edit clears Damage, because a guess would then pass for a fact.
 func (a Archive) UpdateOwner(ctx context.Context, names []string, edit func(*Owner) (changed bool, err error)) error {
 	for range ownerAttempts {
 		o, err := a.Owner(ctx, names)
@@ -102,7 +147,7 @@ func (a Archive) UpdateOwner(ctx context.Context, names []string, edit func(*Own
 			return err
 		}
 		changed, err := edit(o)
-		if err != nil || !changed {
+		if err != nil || !changed || o.Damage != nil {
 			return err
 		}
 		text, _ := json.Marshal(o) // strings and numbers always encode
@@ -124,6 +169,7 @@ func (a Archive) Transfer(ctx context.Context, cluster string) (dismissed []stri
 		if len(o.Clusters) == 0 {
 			return false, fmt.Errorf("there is no continuous backup at %s", a.Store)
 		}
+		o.Damage = nil
 		o.Members = nil // some may be a dismissed cluster's; the new owner's add themselves
 		for _, claim := range o.Clusters {
 			o.Dismissed = append(o.Dismissed, claim.Cluster)

@@ -31,6 +31,8 @@ type RunHeader struct {
 	ElapsedMillis int64 `json:"elapsed_ms"`
 	// KeysAfter is the last segment before the run that names other keys, or 0.
 	KeysAfter uint64 `json:"keys_after,omitempty"`
+	// FlushMillis is the writer's flush interval. Versions up to 0.5 wrote none.
+	FlushMillis int64 `json:"flush_ms,omitempty"`
 }
 
 // Run is what a chain still holds of a run.

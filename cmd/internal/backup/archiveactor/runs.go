@@ -150,6 +150,7 @@ func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 		run = *before.Run
 	}
 	run.ElapsedMillis, run.KeysAfter = c.elapsed().Milliseconds(), c.keysAfter()
+	run.FlushMillis = c.cfg.FlushInterval.Milliseconds()
 	switch since := p.wall(p.since); {
 	case !run.Since.Time.IsZero() || since.Time.IsZero():
 		// The run has its Since already, or no quorum has confirmed the period yet, so it vouches for nothing.
@@ -178,7 +179,7 @@ func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 
 // firstRun describes the run of a chain's first segment, which ends with a confirmed moment.
 func (c *core) firstRun(p *period, end archive.Moment) *archive.RunHeader {
-	run := &archive.RunHeader{First: 1}
+	run := &archive.RunHeader{First: 1, FlushMillis: c.cfg.FlushInterval.Milliseconds()}
 	if !p.since.Time.IsZero() && p.since.Index <= end.Index {
 		run.Since = end
 	}

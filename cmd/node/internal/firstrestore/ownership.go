@@ -29,6 +29,9 @@ func (o Ownership) Claim(ctx context.Context, names []string) error {
 		if !o.mayWrite(owner, cluster, kept) {
 			return false, o.refusal(owner)
 		}
+		if owner.Damage != nil {
+			o.Log.Warn().Err(owner.Damage).Msg("this cluster goes on with its backup, which may have been transferred")
+		}
 		changed := o.addMembers(owner)
 		switch {
 		case !owner.Recorded && len(names) > 0 && owner.ClaimOf(cluster) == nil && kept.ByHand:
@@ -66,6 +69,9 @@ func (o Ownership) Confirm(ctx context.Context) error {
 }
 
 func (o Ownership) refusal(owner *archive.Owner) error {
+	if owner.Damage != nil {
+		return fmt.Errorf("%w or to this one, %s, which is not backed up: %w", archive.ErrNotOwner, o.Cluster, owner.Damage)
+	}
 	return fmt.Errorf("%w, %s, so this one is not backed up. If it is a copy, give it its own --backup-url, or none. If "+
 		"it takes the place of the other, make sure that that no longer serves, and run `%s`", archive.ErrNotOwner,
 		owner.Newest(), o.transferCommand(o.Cluster.String()))

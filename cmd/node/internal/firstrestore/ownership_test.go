@@ -108,12 +108,40 @@ func TestOwnership_ATransferOutlastsLateWritesAndCanBeUndone(t *testing.T) {
 	wantLatest(t, c, "c1")
 }
 
-func TestOwnership_ADamagedRecordYieldsToTheOneBefore(t *testing.T) {
+func damageRecord(t *testing.T, c *config.Config, number string) {
+	write(t, filepath.Join(c.Archive.URL, archive.OwnerPrefix+"00000000000"+number), "troupe-archive 1\n{}\n00\n")
+}
+
+func TestOwnership_ADamagedRecordUndoesNoTransfer(t *testing.T) {
+	c, site, h := owned(t)
+	site.Name = "elsewhere"
+	_, err := archiveOf(t, c).Transfer(t.Context(), "b")
+	must(t, err)
+	addRestored(t, c, h, replay.BumpStep)
+	wantError(t, check(t, c, original), "its backup was transferred")
+
+	damageRecord(t, c, "2")
+	wantError(t, check(t, c, original), "owner is unknown")
+	wantError(t, backupOf(t, c).LastVerdict(original), "its backup was transferred")
+	wantError(t, claim(t, c, original), "owner is unknown")
+	wantError(t, firstrestore.Ownership{Backup: backupOf(t, c), Cluster: original}.Confirm(t.Context()), "is unknown")
+	must(t, errors.Join(check(t, site, restoredCluster), claim(t, site, restoredCluster)))
+	wantLatest(t, c, "b")
+
+	_, err = archiveOf(t, c).Transfer(t.Context(), "b")
+	must(t, errors.Join(err, claim(t, site, restoredCluster)))
+	wantError(t, check(t, c, original), "its backup was transferred")
+}
+
+func TestOwnership_ADamagedRecordStopsNeitherTheWriterNorARestore(t *testing.T) {
 	c, twin, _ := owned(t)
-	write(t, filepath.Join(c.Archive.URL, archive.OwnerPrefix+"000000000002"), "troupe-archive 1\n{}\n00\n")
-	must(t, claim(t, twin, restoredCluster))
-	twin.Name = "drill"
-	wantError(t, claim(t, twin, 0xd), "belongs to another cluster, b,")
+	damageRecord(t, c, "1")
+	must(t, errors.Join(check(t, c, original), claim(t, c, original)))
+	restore(t, twin)
+	if err := check(t, twin, restoredCluster); firstrestore.IsSuperseded(err) {
+		t.Error(err)
+	}
+	wantError(t, claim(t, twin, restoredCluster), "owner is unknown") // which the writer has not covered up
 }
 
 func TestOwnership_OfAnArchiveWithoutARecord(t *testing.T) {

@@ -76,6 +76,9 @@ func (b *Backup) judge(ctx context.Context, m memo, cluster string, names []stri
 	if err != nil {
 		return m, err
 	}
+	if owner.Damage != nil {
+		return m, owner.Doubt(cluster) // the last verdict stands
+	}
 	replaced, err := b.replacement(ctx, owner, cluster, names)
 	claim := owner.ClaimOf(cluster)
 	switch {

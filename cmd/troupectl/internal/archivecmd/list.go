@@ -60,7 +60,11 @@ func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err 
 	if err != nil {
 		return r, err
 	}
-	r.Owner = owner.Newest()
+	if owner.Damage != nil {
+		r.OwnerError = owner.Damage.Error()
+	} else {
+		r.Owner = owner.Newest()
+	}
 	if plan, err := s.Choose(ctx, s.chains, replay.Target{}); err != nil {
 		r.LatestError = err.Error()
 	} else {
@@ -101,6 +105,9 @@ func (r backupReport) print(w io.Writer) {
 	r.printChains(w)
 	if r.Owner != "" && slices.ContainsFunc(r.Chains, func(c chainReport) bool { return c.Cluster != r.Owner }) {
 		fmt.Fprintln(w, "The backup belongs to cluster", cli.Text(r.Owner))
+	}
+	if r.OwnerError != "" {
+		fmt.Fprintln(w, "Warning:", cli.Lines(r.OwnerError))
 	}
 	if r.Latest == nil {
 		fmt.Fprintln(w, "A restore of the latest moment would fail:", cli.Lines(r.LatestError))

@@ -18,6 +18,8 @@ type backupReport struct {
 	LatestError string        `json:"latest_error,omitempty"`
 	// Owner is the ID of the cluster that has claimed the backup last. Version 0.4 recorded none.
 	Owner string `json:"owner,omitempty"`
+	// OwnerError says why the owner is unknown.
+	OwnerError string `json:"owner_error,omitempty"`
 }
 
 type latestReport struct {

@@ -1,23 +1,17 @@
 package archivecmd
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/proto"
 )
-
-// silenceMin is twice the interval at which an idle cluster writes.
-const silenceMin = 2 * time.Minute
 
 type transferReport struct {
 	Owner     string   `json:"owner"`
@@ -57,32 +51,9 @@ func transferCommand(e *cli.Env) *cobra.Command {
 	}
 	src.addStoreFlags(cmd)
 	cmd.Flags().StringVar(&to, "to", "", "The ID of the cluster that writes the backup from now on")
-	cmd.Flags().BoolVar(&force, "force", false, "Take the backup even from a cluster that has just written to it")
+	cmd.Flags().BoolVar(&force, "force", false, "Take the backup even from a cluster that may still run")
 	cli.CompleteFlag(cmd, "to")
 	return cmd
-}
-
-// checkOwnerIsSilent keeps a command that was pasted from a drill's log from stopping production.
-func checkOwnerIsSilent(ctx context.Context, a archive.Archive, next string) error {
-	names, err := a.ChainNames(ctx)
-	if err != nil {
-		return err
-	}
-	heads, err := a.Heads(ctx, names)
-	if err != nil {
-		return err
-	}
-	for _, c := range heads {
-		if c.Cluster() == next || c.Head == nil {
-			continue
-		}
-		if age := time.Since(c.Head.Segment.End.Time); age < silenceMin {
-			return fmt.Errorf("cluster %s wrote to this backup %v ago, so it may still run. A transfer ends its backup, and "+
-				"stops its members if they use auto. A drill needs no transfer. If that cluster is to go, add --force",
-				c.Cluster(), max(age, 0).Round(time.Second))
-		}
-	}
-	return nil
 }
 
 func (r transferReport) print(w io.Writer) {

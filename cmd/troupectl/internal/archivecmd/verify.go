@@ -84,6 +84,9 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 	if r.backupReport, err = s.report(ctx, math.MaxInt); err != nil {
 		return r, nil, err
 	}
+	if r.OwnerError != "" {
+		failures = append(failures, errors.New(r.OwnerError))
+	}
 	for i, c := range s.chains {
 		verdict, err := s.Verify(ctx, c, database)
 		if err != nil {
