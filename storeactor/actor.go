@@ -152,11 +152,7 @@ func (s *store) Stop() {
 		(&applyBatch{b}).Abort(ErrStopped)
 	}
 	s.queue = nil
-	if s.installing != nil {
-		for _, h := range s.installing.hashes {
-			h.Abort(actors.ErrStopped)
-		}
-	}
+	s.failInstall(actors.ErrStopped)
 	s.out.waiters.stop()
 }
 

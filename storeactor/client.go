@@ -134,7 +134,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		CheckpointBytes: cfg.CheckpointBytes, CompactionBatch: cfg.CompactionBatch,
 		CompactionPause: cfg.CompactionPause, Launch: cfg.Work, Busy: &out.backendBusy, Stored: &out.stored,
 		QuotaBytes: cmp.Or(cfg.QuotaBytes, QuotaBytesDefault), CreditBytes: cfg.UnwrittenBytes, Traffic: &out.traffic,
-		HaltOnDamage: cfg.haltsOnDamage(),
+		HaltOnDamage: cfg.haltsOnDamage(), Found: cfg.Found,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("spawn backend: %w", err)

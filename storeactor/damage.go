@@ -51,6 +51,8 @@ func (s *store) halt(damage error, batch []backend.StoreMessage) {
 		}
 	}
 	s.queue = nil
+	s.failInstall(damage)
+	s.out.compacting.Store(false)
 	s.out.waiters.stop()
 	for _, m := range batch {
 		switch m := m.(type) {

@@ -9,6 +9,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/storetest"
 )
@@ -90,5 +91,36 @@ func TestDamage_HaltsTheStoreWhoeverFindsIt(t *testing.T) {
 				t.Errorf("afterwards the check says %v; %d more reports", err, len(reports))
 			}
 		})
+	}
+}
+
+func TestDamage_AHaltedStoreReportsOneFindingAndKeepsNothing(t *testing.T) {
+	first := newBoltStore(t, Config{})
+	first.send(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("lock"), Value: []byte("owner-a")}})
+	first.fill("other", 1, 3000)
+	first.sum()
+	storetest.NoError(t, errors.Join(first.Stop(first.ctx), first.file.Close()))
+
+	found := make(chan proto.Finding, 2)
+	s := openBoltStore(t, first.path, Config{Found: func(f proto.Finding) { found <- f }, UnwrittenBytes: 1 << 20}, nil)
+	s.rot("owner-a")
+	_, err := s.Range(s.ctx, &pb.RangeRequest{Key: []byte("lock")})
+	finding := storetest.Receive(t, found)
+	if carried, _ := proto.FindingOf(err); carried != finding || finding.Kind != proto.DatabaseDamaged ||
+		finding.File != s.path || finding.Place != "revision 2" || finding.Evidence == "" {
+		t.Errorf("reported %+v; the reader got %v", finding, err)
+	}
+	for range 50 { // far more than the credit
+		if _, err := s.send(storetest.PutOf("later", 1<<17)).Wait(s.ctx); !errors.Is(err, ErrStopped) {
+			t.Fatalf("a later write: %v", err)
+		}
+	}
+	err = s.Install(&proto.Install{Path: s.path + ".snap"})
+	if !errors.Is(err, actors.ErrStopped) || !errors.Is(err, ErrFileDamaged) {
+		t.Errorf("an install: %v", err)
+	}
+	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
+	if len(found) > 0 {
+		t.Errorf("a second finding: %+v", <-found)
 	}
 }

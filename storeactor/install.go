@@ -14,8 +14,12 @@ import (
 // reports the snapshot's index.
 //
 // The file must have passed InspectSnapshot with that same index: a failure to install it stops the member. If the
-// store is stopped first, the file stays at its path for the next start to install.
+// store is stopped first, the file stays at its path for the next start to install. So it does in a halted store,
+// which returns its Damage together with actors.ErrStopped.
 func (c *Client) Install(install *proto.Install) error {
+	if damage := c.Damage(); damage != nil {
+		return fmt.Errorf("install %s: %w: %w", install.Path, actors.ErrStopped, damage)
+	}
 	if !c.installable {
 		return fmt.Errorf("install %s: the store does not run on a bbolt database", install.Path)
 	}
@@ -81,4 +85,14 @@ func (s *store) finishInstall(m *backend.Installed) {
 	for _, h := range in.hashes {
 		s.forwardHash(h)
 	}
+}
+
+// failInstall gives up the install in progress, if any. The snapshot stays at its path.
+func (s *store) failInstall(reason error) {
+	if s.installing != nil {
+		for _, h := range s.installing.hashes {
+			h.Abort(reason)
+		}
+	}
+	s.installing = nil
 }

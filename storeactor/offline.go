@@ -8,6 +8,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/schema"
 )
@@ -16,12 +17,15 @@ import (
 const bumpedRevisionMax = math.MaxInt64 / 2
 
 // InspectDatabase is InspectSnapshot for a backup or the database of a stopped member.
-func InspectDatabase(path string) (DatabaseInfo, error) {
+func InspectDatabase(path string) (DatabaseInfo, error) { return InspectDatabaseKnowing(path, "") }
+
+// InspectDatabaseKnowing is InspectDatabase with the evidence of an earlier finding; see OpenBoltFileKnowing.
+func InspectDatabaseKnowing(path, evidence string) (DatabaseInfo, error) {
 	f, err := os.Open(path)
 	if err != nil {
-		return DatabaseInfo{}, err
+		return DatabaseInfo{}, dbfile.WithFinding(path, err)
 	}
-	return dbread.InspectDatabase(f)
+	return dbread.InspectDatabase(f, evidence)
 }
 
 // ResetDatabase checks the copy of a backup at path and makes it the database of a new cluster: members replace the

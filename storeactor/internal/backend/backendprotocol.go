@@ -106,6 +106,8 @@ type Config struct {
 	Notify RaftNotify
 	// HaltOnDamage says that somebody stops the backend when the file reports damage. Otherwise it panics.
 	HaltOnDamage bool
+	// Found, if set, gets the scrub's findings that halt nothing. It must not wait.
+	Found func(proto.Finding)
 	// Index and Term are those of the file at start.
 	Index proto.Index
 	Term  proto.Term

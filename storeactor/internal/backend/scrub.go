@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"troupe/actors"
+	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
 
@@ -50,9 +51,9 @@ func (s *scrubber) start() {
 	env := s.environment
 	s.self.Go(actors.Job[backendMessage]{Name: jobScrub, Run: func(ctx context.Context) backendMessage {
 		since := env.self.Now()
-		return scrubEnded{env.cfg.File.(dbfile.Checksummed).Scrub(func() error {
+		return scrubEnded{env.cfg.File.(dbfile.Checksummed).Scrub(func(least time.Duration) error {
 			actors.Progress(ctx)
-			err := env.cfg.pause(ctx, min(scrubRest*env.self.Now().Sub(since), scrubPauseMax))
+			err := env.cfg.pause(ctx, max(least, min(scrubRest*env.self.Now().Sub(since), scrubPauseMax)))
 			since = env.self.Now()
 			return err
 		})}
@@ -70,6 +71,9 @@ func (s *scrubber) ended(m scrubEnded) {
 		// A stop would not help: the next start would read the cache too, and a reboot would lose the only good copy.
 		s.cfg.Logger.Error().Err(m.err).
 			Msg("the disk is failing; defragmenting to write the database anew from the page cache; replace the disk")
+		if finding, found := proto.FindingOf(m.err); found && s.cfg.Found != nil {
+			s.cfg.Found(finding)
+		}
 		s.b.defrag.admit(&DefragmentFile{Reply: actors.NewReply[struct{}]()})
 	case !s.b.stopping:
 		s.cfg.Logger.Warn().Err(m.err).Msg("the database could not be checked")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/storetest"
@@ -21,14 +22,18 @@ type scrubbedFile struct {
 func (*scrubbedFile) Damage() error        { return nil }
 func (*scrubbedFile) OnDamage(func(error)) {}
 
-func (f *scrubbedFile) Scrub(func() error) error {
+func (f *scrubbedFile) Scrub(func(time.Duration) error) error {
 	f.scrubs++
 	return f.result
 }
 
 func TestScrub_RunsDailyAndRewritesWhatOnlyTheCacheHolds(t *testing.T) {
 	file, registry := &scrubbedFile{File: modelfile.NewModelFile(modelfile.ModelOptions{})}, prometheus.NewRegistry()
-	b := newSteppedBackend(t, Config{File: file, Metrics: registry})
+	lost := &proto.FindingError{Finding: proto.Finding{Kind: proto.DiskCopyDamaged}, Err: dbfile.ErrOnlyCached}
+	var found []proto.Finding
+	b := newSteppedBackend(t, Config{File: file, Metrics: registry, Found: func(f proto.Finding) {
+		found = append(found, f)
+	}})
 	b.pass(0)
 	for i, step := range []struct {
 		wait, age    time.Duration
@@ -38,7 +43,7 @@ func TestScrub_RunsDailyAndRewritesWhatOnlyTheCacheHolds(t *testing.T) {
 	}{
 		{wait: 23 * time.Hour, age: 23 * time.Hour},
 		{wait: time.Hour, scrubs: 1},
-		{wait: 24 * time.Hour, age: 24 * time.Hour, result: dbfile.ErrOnlyCached, scrubs: 2, defragmented: true},
+		{wait: 24 * time.Hour, age: 24 * time.Hour, result: lost, scrubs: 2, defragmented: true},
 		{wait: time.Hour, scrubs: 3},
 	} {
 		file.result = step.result
@@ -55,5 +60,8 @@ func TestScrub_RunsDailyAndRewritesWhatOnlyTheCacheHolds(t *testing.T) {
 		if file.scrubs != step.scrubs || age != step.age || (jobs > 0) != step.defragmented {
 			t.Errorf("step %d: %d scrubs, the last check is %v old, %d other jobs", i, file.scrubs, age, jobs)
 		}
+	}
+	if len(found) != 1 || found[0] != lost.Finding {
+		t.Errorf("reported %+v", found)
 	}
 }

@@ -128,5 +128,5 @@ func (s *Snapshot) Inspect() (dbread.DatabaseInfo, error) {
 	if err != nil {
 		return dbread.DatabaseInfo{}, err
 	}
-	return dbread.InspectDatabase(os.NewFile(uintptr(fd), "snapshot"))
+	return dbread.InspectDatabase(os.NewFile(uintptr(fd), "snapshot"), "")
 }

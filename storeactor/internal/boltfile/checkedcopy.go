@@ -8,19 +8,17 @@ import (
 
 // Checked implements dbfile.CopyChecker.
 func (v *view) Checked(image io.ReaderAt, size int64) io.ReaderAt {
-	return &checkedCopy{of: v.of, image: image, size: size, transaction: v.manifest.transaction, sums: v.manifest.sums}
+	return &checkedCopy{of: v.of, image: image, size: size, manifest: v.manifest}
 }
 
 // checkedCopy checks the leaves of the key bucket right behind its reader, while they are cached. A check before the
 // copy would miss damage that happens during it. One after the copy would read a large database twice, and keep the
 // receiver waiting until it times out.
 type checkedCopy struct {
-	of    *File
-	image io.ReaderAt
-	size  int64
-	// transaction and sums are the view's.
-	transaction uint64
-	sums        bucketSums
+	of       *File
+	image    io.ReaderAt
+	size     int64
+	manifest *manifest // the view's
 
 	mu     sync.Mutex
 	walk   *walk  // nil before the first read
@@ -81,8 +79,8 @@ func (c *checkedCopy) checkThrough(end int64) error {
 		return err
 	}
 	again.workers[0].added[keyBucket] = c.walk.sums()[keyBucket]
-	if again.meta.transaction == c.transaction { // otherwise the image has later writes, and its seal covers them
-		if err := compareSums(again.sums(), c.sums); err != nil {
+	if again.meta.transaction == c.manifest.transaction { // otherwise the image has later writes, which its seal covers
+		if err := again.compareSums(c.manifest.sums, c.manifest.records, chooseAll); err != nil {
 			return err
 		}
 	}

@@ -1,8 +1,6 @@
 package boltfile
 
 import (
-	"fmt"
-
 	"troupe/storeactor/internal/checksum"
 	"troupe/storeactor/internal/dbfile"
 )
@@ -19,7 +17,7 @@ func (v *view) checkLookup(bucket int, key, value []byte) error {
 	}
 	crc, stored := v.manifest.records.Find(position)
 	if stored != (value != nil) || stored && crc != checksum.Of(key, value) {
-		return wrongRecord(position)
+		return wrongRecord(position, key, value)
 	}
 	return nil
 }
@@ -77,24 +75,19 @@ func (s *scanCheck) record(key, value []byte) error {
 	case !s.next.Before(nil):
 		return wrongSum(string(dbfile.Buckets[s.bucket]))
 	case s.next.CRC() != checksum.Of(key, value):
-		return wrongRecord(s.next.Position())
+		return wrongRecord(s.next.Position(), key, value)
 	default:
 		s.next.Next()
 	}
 	return nil
 }
 
-func (s *scanCheck) end(to []byte) error {
+func (s *scanCheck) end(v *view, to []byte) error {
 	switch {
 	case s.bySum && s.unseen != 0:
-		return wrongSum(string(dbfile.Buckets[s.bucket]))
+		return v.locateIn(s.bucket, -s.unseen)
 	case s.byRecord && s.next.Before(to):
-		return wrongRecord(s.next.Position())
+		return wrongRecord(s.next.Position(), nil, nil)
 	}
 	return nil
-}
-
-func wrongRecord(p checksum.Position) error {
-	return fmt.Errorf("%w: the record of revision %d is missing or does not match its checksum", dbfile.ErrDamaged,
-		p.Revision())
 }

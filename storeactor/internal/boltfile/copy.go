@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 
 	"go.etcd.io/bbolt"
@@ -28,6 +29,8 @@ type generation struct {
 	db       *bbolt.DB
 	file     *os.File // owned by db
 	pageSize int64
+	// mapping is the address of the file when the last transaction began.
+	mapping atomic.Uintptr
 	// committed describes the last commit, and is nil if the database is only inspected. committing describes the one
 	// under way, which a new view may see before it is complete. Both change under the lock of the file.
 	committed, committing *manifest
@@ -39,7 +42,9 @@ type generation struct {
 }
 
 func newGeneration(db *bbolt.DB, file *os.File, committed *manifest) *generation {
-	return &generation{db: db, file: file, pageSize: int64(db.Info().PageSize), committed: committed}
+	g := &generation{db: db, file: file, pageSize: int64(db.Info().PageSize), committed: committed}
+	g.mapping.Store(db.Info().Data)
+	return g
 }
 
 // enter counts a view. It is called under the lock of the file.
@@ -92,7 +97,7 @@ func (f *File) Copy() (dbfile.FileCopy, error) {
 	options := f.options
 	options.NoSync = true // until Become; Flush does it in between
 	options.AddressBytes = f.address
-	copied, err := openUnchecked(path, options, emptyManifest())
+	copied, err := openUnchecked(path, options, emptyManifest(), 0)
 	if err != nil {
 		return nil, errors.Join(describeWriteError(err), os.Remove(path))
 	}

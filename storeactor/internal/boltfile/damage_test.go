@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.etcd.io/bbolt"
 
@@ -119,7 +120,7 @@ func checkedBytes(f *File) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(v.Checked(image, image.Size()), 0, image.Size()))
 }
 
-func noPause() error { return nil }
+func noPause(time.Duration) error { return nil }
 
 // drawFault returns bytes to write over a file, and their place. history has the file after each commit.
 func drawFault(random *rand.Rand, history [][]byte) ([]byte, int) {
@@ -224,14 +225,14 @@ func TestDamage_ALostCommitOrATruncationEndsAllUse(t *testing.T) {
 
 func TestDamage_NoFalseAlarmWhileWritesGoOn(t *testing.T) {
 	f, round := openTestFile(t, Options{NoSync: true}), 0
-	write := func() error {
+	write := func(time.Duration) error {
 		churn(t, f, round)
 		round++
 		return nil
 	}
 	noError(t, f.Scrub(noPause))
 	for range 100 {
-		noError(t, write())
+		noError(t, write(0))
 	}
 	noError(t, f.Scrub(write))
 	if round < 103 {
@@ -305,27 +306,6 @@ func TestSeal_AnotherProgramMayChangeTheRecords(t *testing.T) {
 			noError(t, f.Close())
 		}
 	}
-}
-
-func TestSeal_RefusedRecordsStayRefusedAfterAnotherProgramsCommits(t *testing.T) {
-	f := openTestFile(t, smallFile)
-	churn(t, f, 0)
-	path := fileWith(t, bytes.ReplaceAll(bytesOf(t, f), []byte("a lease"), []byte("a least")))
-	_, err := recordsAt(path)
-	finding, _ := proto.FindingOf(err)
-	for commits := range 4 {
-		if _, err := OpenKnowing(path, smallFile, nil, finding.Evidence); !errors.Is(err, dbfile.ErrDamaged) {
-			t.Fatalf("after %d commits: %v", commits, err)
-		}
-		db, err := bbolt.Open(path, fileMode, &bbolt.Options{NoSync: true})
-		noError(t, err)
-		noError(t, db.Update(func(*bbolt.Tx) error { return nil }))
-		noError(t, db.Close())
-	}
-	noError(t, os.WriteFile(path, bytesOf(t, f), fileMode))
-	good, err := OpenKnowing(path, smallFile, nil, finding.Evidence)
-	noError(t, err)
-	noError(t, good.Close())
 }
 
 func TestSeal_OutlivesCommitsThatChangeNoRecord(t *testing.T) {

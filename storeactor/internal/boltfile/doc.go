@@ -6,7 +6,8 @@
 //     the list of free pages (freelist.go).
 //   - Checksums. Each commit stores the sum of every bucket (seal.go, write.go). Reads, copies and a scrub are
 //     compared with what was written (checkedread.go, checkedcopy.go, scrub.go), and the first damage ends all use of
-//     the database (damage.go).
+//     the database, as does a read that keeps failing (damage.go, faults.go). The evidence of a finding lets a later
+//     open recognize the same damage (locate.go, evidence.go).
 //   - Shared, revocable read transactions, so that a stalled reader cannot pin pages or block a remap (view.go).
 //     A snapshot reads one as a complete file (image.go), and a long scan reads ahead (readahead.go).
 //   - Online replacement. A defragmented copy or a received snapshot is renamed over the database while open views

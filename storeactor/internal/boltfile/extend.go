@@ -17,15 +17,18 @@ import (
 // the view's pages between the new meta pages and those new pages.
 func (v *view) ImageWith(writes []proto.BucketWrite) (*io.SectionReader, error) {
 	old, err := v.Image()
-	if err != nil {
-		return nil, err
+	if err != nil || len(writes) == 0 {
+		return old, err
 	}
 	sparse, err := memoryFile()
 	if err != nil {
 		return nil, err
 	}
 	defer sparse.Close()
-	meta, _ := newestBoltMeta(old, old.Size())
+	meta, _, err := newestBoltMeta(old, old.Size())
+	if err != nil {
+		return nil, err
+	}
 	c := &pageChecker{walk: newWalk(old, meta, nil)}
 	if err := errors.Join(c.copyTree(sparse, meta.root, rootTree), writeHeader(sparse, meta)); err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"go.etcd.io/bbolt"
@@ -83,6 +84,7 @@ var _ dbfile.Disk = (*File)(nil)
 // Path returns the path of the database.
 func (f *File) Path() string { return f.path }
 
+// describeOpenError is for a file whose header has been checked.
 func describeOpenError(path string, err error) error {
 	switch {
 	case err == nil:
@@ -90,8 +92,9 @@ func describeOpenError(path string, err error) error {
 	case errors.Is(err, bolterrors.ErrTimeout):
 		return fmt.Errorf("%w: %s (is another member running on this data directory?)", dbfile.ErrLocked, path)
 	case errors.Is(err, bolterrors.ErrInvalid), errors.Is(err, bolterrors.ErrChecksum),
-		errors.Is(err, bolterrors.ErrVersionMismatch), errors.Is(err, errBoltScan):
-		return fmt.Errorf("%w: %s: %w", dbfile.ErrDamaged, path, err)
+		errors.Is(err, bolterrors.ErrVersionMismatch):
+		// bbolt drops the errors of its own reads of the header.
+		return fmt.Errorf("%w: %s: bbolt has not found the header that was just read: %w", dbfile.ErrUnreadable, path, err)
 	}
 	return fmt.Errorf("open %s: %w", path, err)
 }
@@ -105,25 +108,23 @@ func (o Options) openFile() func(string, int, os.FileMode) (*os.File, error) {
 	return o.OpenFile
 }
 
-// openUnchecked opens a database that is new or has been checked, and holds what the manifest says.
-func openUnchecked(path string, options Options, checked *manifest) (*File, error) {
+// openUnchecked opens a database that is new or has been checked, and holds what the manifest says. The page size is
+// that of its header, or 0. bbolt would otherwise guess one if its read of the header failed.
+func openUnchecked(path string, options Options, checked *manifest, pageSize int64) (*File, error) {
 	address := mappedBytes(addressBytes(path, options))
 	freelist := bbolt.FreelistMapType
 	if options.ArrayFreelist {
 		freelist = bbolt.FreelistArrayType
 	}
-	var file *os.File
-	db, err := openBolt(path, &bbolt.Options{
+	db, file, err := openBolt(path, bbolt.Options{
 		Timeout:         options.lockWait(),
 		NoFreelistSync:  true,
 		FreelistType:    freelist,
 		Mlock:           options.Locked,
 		InitialMmapSize: int(address),
 		NoSync:          options.NoSync,
-		OpenFile: func(path string, flags int, mode os.FileMode) (_ *os.File, err error) {
-			file, err = options.openFile()(path, flags, mode)
-			return file, err
-		},
+		PageSize:        int(pageSize),
+		OpenFile:        options.openFile(),
 	})
 	if err != nil {
 		return nil, describeOpenError(path, err)
@@ -132,23 +133,36 @@ func openUnchecked(path string, options Options, checked *manifest) (*File, erro
 		txs: dbfile.NewTracker(), generation: newGeneration(db, file, checked),
 		options: options, path: path, address: address,
 	}
-	if err := f.createBuckets(); err != nil {
+	if err := catchFaults(f.createBuckets, f.generation.explainFault); err != nil {
 		_ = db.Close()
 		return nil, fmt.Errorf("open the buckets of %s: %w", path, err)
 	}
 	return f, nil
 }
 
-// errBoltScan replaces bbolt's panic on an unreachable or duplicate page while it rebuilds the freelist.
-var errBoltScan = errors.New("the pages of the file do not form a tree")
-
-func openBolt(path string, options *bbolt.Options) (db *bbolt.DB, err error) {
-	defer func() {
-		if reason := recover(); reason != nil {
-			db, err = nil, fmt.Errorf("%w: %v", errBoltScan, reason)
-		}
-	}()
-	return bbolt.Open(path, fileMode, options)
+// openBolt opens a file that is new or has passed checkHeader. A fault then means that a read has failed.
+func openBolt(path string, options bbolt.Options) (db *bbolt.DB, file *os.File, err error) {
+	open := options.OpenFile
+	options.OpenFile = func(path string, flags int, mode os.FileMode) (_ *os.File, err error) {
+		file, err = open(path, flags, mode)
+		return file, err
+	}
+	returned := false
+	err = catchFaults(func() (err error) {
+		db, err = bbolt.Open(path, fileMode, &options)
+		returned = true
+		return err
+	}, func(uintptr) error { return fmt.Errorf("%w: %w", dbfile.ErrUnreadable, errPageFault) })
+	if !returned && file != nil {
+		// The mapping that bbolt leaves behind would hold the lock against the next attempt.
+		_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+		_ = file.Close()
+	}
+	if _, ofFile := errors.AsType[*os.PathError](err); !ofFile && errors.Is(err, syscall.ENOMEM) {
+		// That is a limit on address space or locked memory. It does not pass, and must not look like a failed read.
+		err = errors.New("map or lock the file: " + err.Error())
+	}
+	return db, file, err
 }
 
 // addressBytes is how much address space to reserve. Growing beyond it makes a commit wait for all readers, so it is

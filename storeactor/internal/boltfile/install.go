@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 )
 
@@ -11,17 +12,28 @@ import (
 // process ever finds the database unlocked.
 func (f *File) Install(path string, check func(dbfile.File) error) error {
 	if _, err := os.Stat(path); err != nil { // bbolt would create it
-		return err
+		return f.noteBadSnapshot(path, err)
 	}
 	received, err := openChecked(path, f.options, f.newLoader, "")
 	if err != nil {
-		return f.noteDamage(err) // the snapshot was sound when it arrived
+		return f.noteBadSnapshot(path, err)
 	}
 	if err := check(received); err != nil {
-		return errors.Join(err, received.Close())
+		return errors.Join(f.noteBadSnapshot(path, err), received.Close())
 	}
 	if _, err := (&replacement{File: received, of: f}).rename(); err != nil {
 		return errors.Join(err, received.Close())
 	}
 	return nil
+}
+
+// noteBadSnapshot is noteDamage for a snapshot, which was sound when it arrived. The finding has no evidence, because
+// the next open would hold that against the database.
+func (f *File) noteBadSnapshot(path string, err error) error {
+	err = dbfile.WithFinding(path, err)
+	if finding, found := proto.FindingOf(err); found {
+		finding.Evidence = ""
+		err = &proto.FindingError{Finding: finding, Err: err}
+	}
+	return f.noteDamage(err)
 }

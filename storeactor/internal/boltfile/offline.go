@@ -2,6 +2,7 @@ package boltfile
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"math"
 	"os"
@@ -21,14 +22,10 @@ type Condition struct {
 }
 
 // Inspect checks the pages, buckets and checksums of the database in f, passes its key bucket to records, calls read
-// with a view of it, and closes f. It writes nothing.
-func Inspect(f *os.File, records Records, read func(dbfile.FileView, Condition) error) error {
+// with a view of it, and closes f. It writes nothing. evidence is that of an earlier finding, or "".
+func Inspect(f *os.File, evidence string, records Records, read func(dbfile.FileView, Condition) error) (err error) {
 	defer f.Close()
-	return catchFaults(func() error { return inspect(f, records, read) })
-}
-
-func inspect(f *os.File, records Records, read func(dbfile.FileView, Condition) error) (err error) {
-	w, err := checkPages(f, records)
+	w, err := checkFile(f, records, false, evidence)
 	if err != nil {
 		return err
 	}
@@ -37,8 +34,11 @@ func inspect(f *os.File, records Records, read func(dbfile.FileView, Condition) 
 			return missingBucket(dbfile.Buckets[i])
 		}
 	}
-	_, metas := newestBoltMeta(f, math.MaxInt64)
-	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: lockWaitDefault})
+	_, metas, err := newestBoltMeta(f, math.MaxInt64)
+	if err != nil {
+		return err
+	}
+	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: lockWaitDefault, PageSize: int(w.meta.pageSize)})
 	if err != nil {
 		return describeOpenError(f.Name(), err)
 	}
@@ -63,10 +63,13 @@ func InspectView(of dbfile.FileView, records Records) error {
 	}
 	w, err := walkOf(pages, pages.Size(), records)
 	if err == nil {
-		err = w.checkAll()
+		err = w.run(chooseAll)
 	}
 	if err == nil {
-		err = compareSums(w.sums(), v.manifest.sums)
+		err = cmp.Or(w.workers[0].checkFreelist(), w.compareSums(v.manifest.sums, v.manifest.records, chooseAll))
+	}
+	if err == nil {
+		err = w.checkSeal()
 	}
 	return v.of.noteDamage(err)
 }
@@ -82,7 +85,9 @@ func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) (err e
 	if err != nil {
 		return err
 	}
-	file, err := openDescriptor(f, bbolt.Options{Timeout: lockWaitDefault, NoFreelistSync: true})
+	file, err := openDescriptor(f, bbolt.Options{
+		Timeout: lockWaitDefault, NoFreelistSync: true, PageSize: int(w.meta.pageSize),
+	})
 	if err != nil {
 		return describeOpenError(path, err)
 	}

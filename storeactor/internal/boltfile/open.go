@@ -2,6 +2,7 @@ package boltfile
 
 import (
 	"errors"
+	"fmt"
 	"os"
 
 	"go.etcd.io/bbolt"
@@ -18,7 +19,7 @@ type Loader interface {
 }
 
 // Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
-// holds the lock, and dbfile.ErrDamaged, without writing to it, if the file is not a valid bbolt database.
+// holds the lock, and without writing, dbfile.ErrDamaged for an invalid file and dbfile.ErrUnreadable if a read fails.
 func Open(path string, options Options) (*File, error) { return OpenLoading(path, options, nil) }
 
 // OpenLoading is Open for a caller that needs the whole key bucket. The database, and each snapshot installed later, is
@@ -49,16 +50,17 @@ func openChecked(path string, options Options, newLoader func() Loader, evidence
 	if newLoader != nil {
 		loader = newLoader()
 	}
+	pageSize, err := checkHeader(path)
+	if err != nil {
+		return nil, err
+	}
 	checked := emptyManifest()
-	if info, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) && (err != nil || info.Size() > 0) {
-		if err := checkHeader(path); err != nil {
-			return nil, err
-		}
-		if checked, err = prepare(path, options, loader, evidence); err != nil {
+	if pageSize > 0 {
+		if checked, err = prepare(path, options, pageSize, loader, evidence); err != nil {
 			return nil, describeOpenError(path, err)
 		}
 	}
-	f, err := openUnchecked(path, options, checked)
+	f, err := openUnchecked(path, options, checked, pageSize)
 	if err != nil {
 		return nil, err
 	}
@@ -74,44 +76,42 @@ func openChecked(path string, options Options, newLoader func() Loader, evidence
 // the loader, and stores the freelist. It returns what the file's last transaction holds.
 //
 // A read-only open looks only at the meta pages, and its lock keeps other processes from committing meanwhile.
-func prepare(path string, options Options, loader Loader, evidence string) (checked *manifest, err error) {
+func prepare(path string, options Options, pageSize int64, loader Loader, evidence string) (_ *manifest, err error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
 	}
-	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: options.lockWait()})
+	file, err := openDescriptor(f, bbolt.Options{ReadOnly: true, Timeout: options.lockWait(), PageSize: int(pageSize)})
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	w, err := checkFile(f, loader, true)
-	if w != nil && w.sealBroken {
-		return nil, &dbfile.Fault{Err: err, Evidence: w.refusal()}
-	}
-	if err == nil {
-		err = w.checkEvidence(evidence)
-	}
+	w, err := checkFile(f, loader, true, evidence)
 	if err != nil {
 		return nil, err
 	}
 	if loader == nil || !w.worthStoringFreelist() {
 		return w.manifest(), nil
 	}
-	view, err := file.View()
+	view, err := file.openView()
 	if err != nil {
 		return nil, err
 	}
 	defer view.Release()
-	if loader.Accepts(view) {
-		err = w.storeFreelist(path, options)
+	if uint64(view.tx.ID()) != w.meta.transaction { // a list for an older commit would destroy the newest
+		return nil, fmt.Errorf("%w: two reads of its header disagree", dbfile.ErrUnreadable)
 	}
+	if !loader.Accepts(view) {
+		return w.manifest(), file.Damage()
+	}
+	err = w.storeFreelist(path, options)
 	return w.manifest(), err
 }
 
 // openDescriptor opens the database in f, which it owns from then on, without the setup of a member's database.
 func openDescriptor(f *os.File, options bbolt.Options) (*File, error) {
 	options.OpenFile = func(string, int, os.FileMode) (*os.File, error) { return f, nil }
-	db, err := openBolt(f.Name(), &options)
+	db, _, err := openBolt(f.Name(), options)
 	if err != nil {
 		return nil, err
 	}

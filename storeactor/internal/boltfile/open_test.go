@@ -105,7 +105,7 @@ func metaOf(t *testing.T, path string) boltMeta {
 	f, err := os.Open(path)
 	noError(t, err)
 	defer f.Close()
-	meta, _ := newestBoltMeta(f, 1<<20)
+	meta, _, _ := newestBoltMeta(f, 1<<20)
 	return meta
 }
 

@@ -95,7 +95,8 @@ type boltElement struct {
 }
 
 func damagedPage(id uint64, problem string) error {
-	return fmt.Errorf("%w: page %d %s", dbfile.ErrDamaged, id, problem)
+	place := fmt.Sprint("page ", id)
+	return &dbfile.Fault{Err: fmt.Errorf("%w: %s %s", dbfile.ErrDamaged, place, problem), Place: place}
 }
 
 // load reads the pages from first to before end into the buffer.
@@ -247,6 +248,12 @@ func (c *pageChecker) passRecord(p *boltPage, e boltElement, bucket int) error {
 	}
 	crc := checksum.Of(e.key, value)
 	c.added[bucket] += crc.Term()
+	if c.observe != nil {
+		c.observe(record{bucket, e.key, crc})
+	}
+	if index, found := appliedIndex(bucket, e.key, value); found {
+		c.index = index
+	}
 	if bucket != keyBucket {
 		return nil
 	}

@@ -95,10 +95,10 @@ func (f *leafFinder) descend(at leafPlace, depth int, keys [][]byte) {
 	}
 	branch := slices.Grow(f.branches[depth-1][:0], int(p.size))[:p.size]
 	f.branches[depth-1] = branch
-	if _, err := f.file.ReadAt(branch, p.offset); err != nil {
+	children := int(p.count())
+	if _, err := f.file.ReadAt(branch, p.offset); err != nil || !holdsBranchElements(branch, children) {
 		return
 	}
-	children := int(p.count())
 	for len(keys) > 0 {
 		// The child is the last one whose first key is not above the key.
 		next := max(1, sort.Search(children, func(i int) bool { return bytes.Compare(branchKey(branch, i), keys[0]) > 0 }))
@@ -120,6 +120,21 @@ func (f *leafFinder) descend(at leafPlace, depth int, keys [][]byte) {
 func branchKey(page []byte, i int) []byte {
 	element := page[boltPageHeader+i*boltElementSize:]
 	return element[binary.LittleEndian.Uint32(element):][:binary.LittleEndian.Uint32(element[4:])]
+}
+
+// holdsBranchElements reports whether a page has that many elements, with their keys, and at least one.
+func holdsBranchElements(page []byte, count int) bool {
+	for i := range count {
+		at := int64(boltPageHeader + i*boltElementSize)
+		if at+boltElementSize > int64(len(page)) {
+			return false
+		}
+		distance, size := binary.LittleEndian.Uint32(page[at:]), binary.LittleEndian.Uint32(page[at+4:])
+		if at+int64(distance)+int64(size) > int64(len(page)) {
+			return false
+		}
+	}
+	return count > 0
 }
 
 func branchChild(page []byte, i int) uint64 {

@@ -23,13 +23,13 @@ type DamagedFile struct {
 	stopped func() error
 }
 
-// OpenDamaged reads the headers of a file. Once ctx has ended, no result counts.
+// OpenDamaged reads the headers of a file. Once ctx has ended, no result counts. The caller accounts for failed reads.
 func OpenDamaged(ctx context.Context, file io.ReaderAt, size int64) *DamagedFile {
 	f := &DamagedFile{stopped: ctx.Err}
-	newest, valid := newestBoltMeta(file, size)
+	newest, valid, _ := newestBoltMeta(file, size)
 	if valid > 0 {
 		f.headers = append(f.headers, newest)
-		if older, ok := olderBoltMeta(file, &newest); ok && older.root != newest.root {
+		if older, ok, _ := olderBoltMeta(file, &newest); ok && older.root != newest.root {
 			f.headers = append(f.headers, older)
 		}
 	}
@@ -79,6 +79,8 @@ type Commit struct {
 	sequences [bucketCount]uint64
 	// transaction is 0 if no header names the commit.
 	transaction uint64
+	// sealConfirmed means that the meta page vouches for the seal, in this commit or the one before.
+	sealConfirmed bool
 }
 
 // Commits returns the commits that the headers name and whose root is readable, newest first.
@@ -86,6 +88,7 @@ func (f *DamagedFile) Commits() (commits []*Commit) {
 	for _, header := range f.headers {
 		if c := f.commitAt(f.page(header.root)); c != nil {
 			c.transaction = header.transaction
+			c.sealConfirmed = header.sealHoldsIn > 0 && header.sealHoldsIn+1 >= header.transaction
 			commits = append(commits, c)
 		}
 	}
@@ -154,7 +157,7 @@ func (c *Commit) Compare(read map[proto.Bucket]checksum.Sum) (verified bool, dif
 	}
 	stored[metaBucket] = found[metaBucket]
 	metaSound := s.covers(&stored)
-	if !metaSound && !s.writtenIn(c.transaction) && !s.writtenIn(c.transaction-1) {
+	if !metaSound && !c.sealConfirmed && !s.writtenIn(c.transaction) && !s.writtenIn(c.transaction-1) {
 		return false, nil
 	}
 	for i, name := range dbfile.Buckets {

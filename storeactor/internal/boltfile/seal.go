@@ -1,16 +1,18 @@
 package boltfile
 
 import (
+	"bytes"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"go.etcd.io/bbolt"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/checksum"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // Checksums are stored in the sequence numbers of bbolt's buckets, which etcd neither uses nor hashes. The meta bucket
@@ -44,13 +46,16 @@ type seal uint64
 func (s seal) writtenIn(transaction uint64) bool {
 	return s != 0 && uint32(s>>32) == uint32(transaction)
 }
-func (s seal) covers(sums *bucketSums) bool { return s != 0 && uint32(s) == sums.digest() }
+func (s seal) covers(sums *bucketSums) bool { return s != 0 && s.digest() == sums.digest() }
+func (s seal) transaction() uint64          { return uint64(s >> 32) }
+func (s seal) digest() uint32               { return uint32(s) }
 
 // manifest is what one commit must hold. It comes from a checked walk and the writes since, and is immutable.
 type manifest struct {
 	transaction uint64
 	seal        seal // as stored, so it may be out of date
 	sums        bucketSums
+	index       uint64 // the applied index
 	// records is nil if the key bucket has a key that is no revision. No store runs on such a database.
 	records *checksum.Table
 }
@@ -87,9 +92,21 @@ func (m *manifest) store(buckets *[bucketCount]*bbolt.Bucket) error {
 // of the root, bbolt would silently go on from an older one.
 func (m *manifest) checkRoot(transaction uint64, buckets *[bucketCount]*bbolt.Bucket) error {
 	if transaction != m.transaction || slices.Contains(buckets[:], nil) || seal(buckets[metaBucket].Sequence()) != m.seal {
-		return fmt.Errorf("%w: it has lost its last commit, number %d", dbfile.ErrDamaged, m.transaction)
+		return lostCommit(m.transaction)
 	}
 	return nil
+}
+
+func lostCommit(transaction uint64) error {
+	return fmt.Errorf("%w: it has lost its last commit, number %d", dbfile.ErrDamaged, transaction)
+}
+
+// appliedIndex returns the applied index if a record holds it.
+func appliedIndex(bucket int, key, value []byte) (index uint64, found bool) {
+	if bucket != metaBucket || len(value) != 8 || !bytes.Equal(key, schema.MetaConsistentIndex) {
+		return 0, false
+	}
+	return binary.BigEndian.Uint64(value), true
 }
 
 // storedBucket is a bucket's entry in the root.
@@ -116,55 +133,69 @@ func (w *walk) verified() bool { return w.seal().covers(new(w.sums())) }
 // checkSeal judges a finished walk. Records that differ from the seal are damage only if no other program can have
 // changed them: etcd, its tools and troupe before 0.5 leave the seal as they find it, or drop it when they copy.
 func (w *walk) checkSeal() error {
-	if !w.sealedLast() {
+	missing := slices.IndexFunc(w.buckets[:], func(b storedBucket) bool { return !b.exists })
+	if missing < 0 && w.verified() {
 		return nil
 	}
-	var stored bucketSums
+	if sealed, err := w.sealedLast(); !sealed {
+		return err
+	}
+	w.sealBroken = true
+	if missing >= 0 {
+		return missingBucket(dbfile.Buckets[missing])
+	}
+	return w.compareSums(w.storedSums(), nil, chooseAll)
+}
+
+// storedSums returns the sums that the seal stands for. That of the meta bucket is not stored, so the result only tells
+// whether it differs.
+func (w *walk) storedSums() (stored bucketSums) {
 	for i, b := range w.buckets {
-		if !b.exists {
-			return missingBucket(dbfile.Buckets[i])
-		}
 		stored[i] = checksum.Sum(b.sequence)
 	}
-	if w.verified() {
-		return nil
-	}
-	found := w.sums()
-	stored[metaBucket] = found[metaBucket]
+	stored[metaBucket] = w.sums()[metaBucket]
 	if !w.seal().covers(&stored) {
-		stored[metaBucket] = ^found[metaBucket] // the other buckets do not explain the difference
+		stored[metaBucket] = ^stored[metaBucket] // the other buckets do not explain the difference
 	}
-	return compareSums(found, stored)
+	return stored
+}
+
+// sealedIn reports whether a transaction has written the seal, or has confirmed it in its meta page.
+func (w *walk) sealedIn(transaction uint64) bool {
+	return w.seal().writtenIn(transaction) || w.seal() != 0 && w.meta.sealHoldsIn == transaction
 }
 
 // sealedLast reports whether the last change to the records was made by a program that seals them.
-func (w *walk) sealedLast() bool {
+func (w *walk) sealedLast() (bool, error) {
 	last := w.meta.transaction
-	if w.seal().writtenIn(last) {
-		return true
+	if w.sealedIn(last) {
+		return true, nil
 	}
 	if !w.buckets[metaBucket].exists { // no program deletes it
-		return slices.ContainsFunc(w.buckets[:], func(b storedBucket) bool { return b.sequence != 0 })
+		return slices.ContainsFunc(w.buckets[:], func(b storedBucket) bool { return b.sequence != 0 }), nil
 	}
-	older, valid := olderBoltMeta(w.pages, &w.meta)
+	older, valid, err := olderBoltMeta(w.pages, &w.meta)
 	if !valid {
-		return false
+		return false, err
 	}
 	if older.root == w.meta.root {
 		// A start has committed only a freelist. Every snapshot has two meta pages with one root too, but no list.
-		return w.meta.freelist != boltNoFreelist && w.seal().writtenIn(last-1)
+		return w.meta.freelist != boltNoFreelist && w.sealedIn(last-1), nil
 	}
 	// A lost write of the root brings an old seal back. Another program would have kept that of the commit before.
 	before := newWalk(w.pages, older, nil)
-	err := before.run(func(level []pageRef) ([]pageRef, error) {
+	err = before.run(func(level []pageRef) ([]pageRef, error) {
 		return slices.DeleteFunc(level, func(r pageRef) bool { return r.parent.tree != rootTree }), nil
 	})
-	return err == nil && before.seal().writtenIn(last-1) && before.seal() != w.seal()
+	if errors.Is(err, dbfile.ErrDamaged) {
+		return false, nil // an interrupted commit has reused the pages
+	}
+	return err == nil && before.sealedIn(last-1) && before.seal() != w.seal(), err
 }
 
 // manifest describes what a finished walk has read.
 func (w *walk) manifest() *manifest {
-	m := &manifest{transaction: w.meta.transaction, seal: w.seal(), sums: w.sums()}
+	m := &manifest{transaction: w.meta.transaction, seal: w.seal(), sums: w.sums(), index: w.index}
 	if !w.keepChecksums {
 		return m
 	}
@@ -177,24 +208,6 @@ func (w *walk) manifest() *manifest {
 	}
 	m.records = checksum.Merge(parts...)
 	return m
-}
-
-// compareSums names the buckets whose sums differ.
-func compareSums(found, want bucketSums) error {
-	var names []string
-	for i, name := range dbfile.Buckets {
-		if found[i] != want[i] {
-			names = append(names, string(name))
-		}
-	}
-	if len(names) == 0 {
-		return nil
-	}
-	return wrongSum(strings.Join(names, " and bucket "))
-}
-
-func wrongSum(bucket string) error {
-	return fmt.Errorf("%w: the records of bucket %s do not match their checksum", dbfile.ErrDamaged, bucket)
 }
 
 func missingBucket(name proto.Bucket) error {

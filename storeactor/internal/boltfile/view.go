@@ -21,10 +21,11 @@ const scanGateRecords = 256
 // buckets cache nothing, and its statistics are atomic. Only the rollback must be exclusive, which the gate ensures.
 type view struct {
 	dbfile.Gate
-	tx      *bbolt.Tx
-	file    *os.File
-	of      *File
-	buckets [bucketCount]*bbolt.Bucket // filled at open, only read afterwards
+	tx         *bbolt.Tx
+	file       *os.File
+	of         *File
+	generation *generation
+	buckets    [bucketCount]*bbolt.Bucket // filled at open, only read afterwards
 	// manifest is what the view must hold. It is nil in a database that is only inspected, right after its check.
 	manifest *manifest
 	// spareCursor saves a lookup in the key bucket the allocations of a new one.
@@ -41,6 +42,12 @@ func (f *File) View() (dbfile.FileView, error) {
 }
 
 func (f *File) openView() (*view, error) {
+	v, err := f.beginView()
+	return v, f.noteDamage(err)
+}
+
+// beginView is openView for a caller that decides itself what follows from a failed read.
+func (f *File) beginView() (*view, error) {
 	v := &view{of: f}
 	var g *generation
 	err := f.txs.OpenView(&v.Gate, func() (err error) {
@@ -50,11 +57,12 @@ func (f *File) openView() (*view, error) {
 		}
 		g.enter()
 		v.file = g.file
+		v.generation = g
 		v.manifest = g.committed
 		if g.committing != nil && g.committing.transaction == uint64(v.tx.ID()) {
 			v.manifest = g.committing
 		}
-		return catchFaults(v.openBuckets)
+		return catchFaults(v.openBuckets, g.explainFault)
 	}, func() {
 		_ = v.tx.Rollback()
 		g.leave()
@@ -64,7 +72,7 @@ func (f *File) openView() (*view, error) {
 			_ = v.tx.Rollback()
 			g.leave()
 		}
-		return nil, f.noteDamage(err)
+		return nil, err
 	}
 	return v, nil
 }
@@ -103,7 +111,7 @@ func (v *view) read(name proto.Bucket, access func(bucket int) error) error {
 	if bucket < 0 || v.buckets[bucket] == nil {
 		return nil
 	}
-	return v.of.guard(func() error { return access(bucket) })
+	return v.of.guard(v.generation, func() error { return access(bucket) })
 }
 
 // get returns a value unchecked, or nil.
@@ -179,5 +187,5 @@ func (v *view) scan(bucket int, from, to []byte, f func(key, value []byte) bool)
 			return nil
 		}
 	}
-	return check.end(to)
+	return check.end(v, to)
 }

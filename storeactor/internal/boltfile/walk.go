@@ -44,16 +44,21 @@ type walk struct {
 	workersMax    int
 	keepChecksums bool // of the key bucket's records, for the manifest
 	buckets       [bucketCount]storedBucket
-	sealBroken    bool // the pages are sound, but the records are not those that were sealed
+	index         uint64 // the applied index
+	// observe, if set, gets every record, from several goroutines.
+	observe    func(record)
+	sealBroken bool // the pages are sound, but the records are not those that were sealed
 }
 
 // checkPages verifies the checksums and the page structure of a bbolt file. bbolt's own check trusts the offsets
 // in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
 // One valid meta page is enough, because a crash may tear the other.
-func checkPages(f *os.File, records Records) (*walk, error) { return checkFile(f, records, false) }
+func checkPages(f *os.File, records Records) (*walk, error) {
+	return checkFile(f, records, false, "")
+}
 
-// checkFile is checkPages with the choice to keep the checksum of each record.
-func checkFile(f *os.File, records Records, keepChecksums bool) (*walk, error) {
+// checkFile is checkPages with the choice to keep the checksum of each record, and the evidence of an earlier finding.
+func checkFile(f *os.File, records Records, keepChecksums bool, evidence string) (*walk, error) {
 	stat, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -64,20 +69,16 @@ func checkFile(f *os.File, records Records, keepChecksums bool) (*walk, error) {
 	}
 	w.file = f
 	w.keepChecksums = keepChecksums
-	if err := w.checkAll(); err != nil {
-		return w, err
-	}
-	return w, w.checkRefusal()
+	return w, w.checkKnowing(parseEvidence(evidence))
 }
 
 // walkOf prepares a walk over the last commit in the bytes of a file.
 func walkOf(pages io.ReaderAt, size int64, records Records) (*walk, error) {
-	meta, valid := newestBoltMeta(pages, size)
+	meta, valid, err := newestBoltMeta(pages, size)
+	if err != nil {
+		return nil, err
+	}
 	if valid == 0 {
-		// A view that has ended is no damage.
-		if _, err := (diskReader{pages}).ReadAt(make([]byte, min(size, 1)), 0); err != nil {
-			return nil, err
-		}
 		return nil, fmt.Errorf("%w: no valid bbolt header in a file of %d bytes", dbfile.ErrDamaged, size)
 	}
 	if have := uint64(size / meta.pageSize); have < meta.pages {
@@ -95,19 +96,22 @@ func newWalk(pages io.ReaderAt, meta boltMeta, records Records) *walk {
 
 // checkAll checks all pages, the freelist and the checksums.
 func (w *walk) checkAll() error {
-	if err := w.run(func(level []pageRef) ([]pageRef, error) { return level, nil }); err != nil {
+	if err := w.run(chooseAll); err != nil {
 		return err
 	}
 	if err := w.workers[0].checkFreelist(); err != nil {
 		return err
 	}
-	err := w.checkSeal()
-	w.sealBroken = err != nil
-	return err
+	return w.checkSeal()
 }
 
+// chooser selects the pages of a level that a walk reads.
+type chooser func(level []pageRef) ([]pageRef, error)
+
+func chooseAll(level []pageRef) ([]pageRef, error) { return level, nil }
+
 // run checks, from the root down, the pages that choose selects on each level.
-func (w *walk) run(choose func(level []pageRef) ([]pageRef, error)) error {
+func (w *walk) run(choose chooser) error {
 	if err := w.claim(w.meta.root); err != nil {
 		return err
 	}

@@ -13,23 +13,24 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
-// sealBytes is far more than a commit needs to store only a seal.
-const sealBytes = 1 << 20
-
 // Begin implements dbfile.File.
 func (f *File) Begin() (dbfile.FileWrite, error) {
 	if err := f.txs.BeginWrite(); err != nil {
 		return nil, err
 	}
 	f.loaded = nil
-	tx, err := f.generation.begin(true)
+	var tx *bbolt.Tx
+	err := f.raiseTransaction()
+	if err == nil {
+		tx, err = f.generation.begin(true)
+	}
 	if err != nil {
 		f.txs.EndWrite()
 		return nil, fmt.Errorf("begin a write transaction on %s: %w", f.path, f.noteDamage(err))
 	}
 	last := f.lastManifest()
 	w := &writeTx{file: f, tx: tx, manifest: last.at(uint64(tx.ID()))}
-	err = f.guard(func() error {
+	err = f.guard(f.generation, func() error {
 		w.buckets = bucketsOf(tx)
 		return last.checkRoot(uint64(tx.ID()-1), &w.buckets)
 	})
@@ -67,6 +68,9 @@ func (w *writeTx) Put(bucket proto.Bucket, key, value []byte) error {
 	if err := w.change(bucket, key, edit, func(b *bbolt.Bucket) error { return b.Put(key, value) }); err != nil {
 		return fmt.Errorf("put %x into bucket %s: %w", key, bucket, err)
 	}
+	if index, found := appliedIndex(bucketNumber(bucket), key, value); found {
+		w.manifest.index = index
+	}
 	return nil
 }
 
@@ -91,7 +95,7 @@ func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, writ
 		edit.Position, inTable = checksum.PositionOf(key)
 	}
 	var replaced checksum.Sum
-	err := w.file.guard(func() error {
+	err := w.file.guard(w.file.generation, func() error {
 		if !inTable {
 			if found, old := w.buckets[bucket].Cursor().Seek(key); found != nil && bytes.Equal(found, key) {
 				replaced = checksum.Of(key, old).Term()
@@ -126,30 +130,27 @@ func (w *writeTx) applyEdits() {
 }
 
 // commit seals the transaction and commits it. An empty commit exists to release pages, so it must not fail on a full
-// disk or wait for a larger mapping. It then keeps the old seal, as another program's commit would.
+// disk or wait for a larger mapping. It therefore writes only a meta page.
 func (w *writeTx) commit() error {
 	f := w.file
+	if !w.written {
+		_ = w.tx.Rollback() // beginning it has released the pages
+		return f.commitHeader(w.manifest)
+	}
 	w.applyEdits()
-	if w.written || f.hasSpaceForSeal() {
-		if err := f.guard(func() error { return w.manifest.store(&w.buckets) }); err != nil {
-			return err
-		}
+	if err := f.guard(f.generation, func() error { return w.manifest.store(&w.buckets) }); err != nil {
+		return err
 	}
 	f.txs.Lock()
 	f.generation.committing = w.manifest
 	f.txs.Unlock()
-	if err := f.guard(w.tx.Commit); err != nil {
+	if err := f.guard(f.generation, w.tx.Commit); err != nil {
 		return err
 	}
 	f.txs.Lock()
 	f.generation.committed = w.manifest
 	f.txs.Unlock()
 	return nil
-}
-
-// hasSpaceForSeal is true for an offline database, which reserves no address space and has no views to wait for.
-func (f *File) hasSpaceForSeal() bool {
-	return f.address == 0 || min(f.DiskFree(), f.address-f.Sizes().Total) > sealBytes
 }
 
 // Commit implements dbfile.FileWrite.

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"hash/crc32"
+	"math"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
@@ -73,4 +74,12 @@ func (p Position) compare(q Position) int {
 		return cmp.Compare(p.main, q.main)
 	}
 	return cmp.Compare(p.minor, q.minor)
+}
+
+// IsTerm reports whether a sum is that of a single record. Only one in 2^32 numbers is.
+func (s Sum) IsTerm() bool {
+	const inverse = 0xf1de83e19937733d // of Term's factor
+	s *= inverse
+	s ^= s >> 32
+	return s*inverse-1 <= math.MaxUint32
 }

@@ -106,3 +106,11 @@ func TestTable_TakesAtMostEightBytesForEachVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestIsTerm_TellsOneRecordFromTwo(t *testing.T) {
+	for _, c := range []CRC{0, 1, 0x12345678, 0xffffffff} {
+		if !c.Term().IsTerm() || (c.Term() + CRC(77).Term()).IsTerm() {
+			t.Errorf("wrong for %#x", c)
+		}
+	}
+}

@@ -1,17 +1,21 @@
 package dbfile
 
-import "io"
+import (
+	"io"
+	"time"
+)
 
-// Checksummed is a File that checks what it reads. Once it has found damage, all its reads and writes fail.
+// Checksummed is a File that checks what it reads. After damage or a failed read, all its reads and writes fail.
 type Checksummed interface {
-	// Damage returns the first damage found, which wraps ErrDamaged, or nil. Any goroutine may call it.
+	// Damage returns the error that has ended its use, or nil. It wraps ErrDamaged or ErrUnreadable, and carries a
+	// finding. Any goroutine may call it.
 	Damage() error
 	// OnDamage sets the function that is told of that damage, in whichever goroutine finds it. It must not wait.
 	OnDamage(found func(error))
 	// Scrub reads and checks the whole database from the disk, bypassing the page cache where the system allows that.
-	// It holds no view while it calls pause, whose error ends it. It returns ErrOnlyCached if the disk has lost data
-	// that the cache still holds. Any goroutine may call it.
-	Scrub(pause func() error) error
+	// It holds no view while it calls pause, which waits at least that long, and whose error ends it. It returns
+	// ErrOnlyCached, with a finding, if the disk has lost data that the cache still holds. Any goroutine may call it.
+	Scrub(pause func(least time.Duration) error) error
 }
 
 // DamageOf returns the damage that a file has found, or nil.

@@ -42,7 +42,7 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 		return info, err
 	}
 	var keys keyInspector
-	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, found boltfile.Condition) error {
+	err = boltfile.Inspect(f, "", &keys, func(view dbfile.FileView, found boltfile.Condition) error {
 		if found.TornHeader {
 			return fmt.Errorf("%w: one of the two bbolt headers is invalid", dbfile.ErrDamaged)
 		}
@@ -116,10 +116,10 @@ type DatabaseInfo struct {
 	ConfState *raftpb.ConfState
 }
 
-// InspectDatabase checks f and closes it.
-func InspectDatabase(f *os.File) (info DatabaseInfo, err error) {
+// InspectDatabase checks f and closes it. evidence is that of an earlier finding, or "".
+func InspectDatabase(f *os.File, evidence string) (info DatabaseInfo, err error) {
 	var keys keyInspector
-	err = boltfile.Inspect(f, &keys, func(view dbfile.FileView, found boltfile.Condition) (err error) {
+	err = boltfile.Inspect(f, evidence, &keys, func(view dbfile.FileView, found boltfile.Condition) (err error) {
 		info, err = readDatabaseInfo(view, &keys)
 		info.TornHeader = found.TornHeader
 		info.Verified = found.Verified

@@ -30,10 +30,18 @@ func (k *RestoredKeys) Revision() proto.Revision { return k.revision }
 // the values that are kept in memory later; 0 is the default. On success the caller owns the read handle in the answer.
 // A file without auth revision gets revision 1, as etcd does at its start.
 func Restore(file dbfile.File, cacheBytes int64) (*Restored, error) {
-	var keys boltfile.Loader
-	if f, ok := file.(*boltfile.File); ok {
-		keys = f.TakeLoader()
+	f, onDisk := file.(*boltfile.File)
+	if !onDisk {
+		return restore(file, nil, cacheBytes)
 	}
+	r, err := restore(file, f.TakeLoader(), cacheBytes)
+	if err != nil {
+		return nil, dbfile.WithFinding(f.Path(), fmt.Errorf("read %s: %w", f.Path(), err))
+	}
+	return r, nil
+}
+
+func restore(file dbfile.File, keys boltfile.Loader, cacheBytes int64) (*Restored, error) {
 	if err := writeAuthRevision(file); err != nil {
 		return nil, err
 	}
@@ -44,9 +52,6 @@ func Restore(file dbfile.File, cacheBytes int64) (*Restored, error) {
 	r := &Restored{Buckets: dbread.Buckets{View: view}, Sizes: file.Sizes()}
 	if err := r.read(keys, cacheBytes); err != nil {
 		view.Release()
-		if f, ok := file.(*boltfile.File); ok {
-			err = dbfile.WithFinding(f.Path(), fmt.Errorf("read %s: %w", f.Path(), err))
-		}
 		return nil, err
 	}
 	return r, nil

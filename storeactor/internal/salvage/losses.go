@@ -23,6 +23,10 @@ func (d *Database) Losses() (lost, unverified []string) {
 	if d.Verified {
 		return nil, nil
 	}
+	if d.reader.failure != nil {
+		unverified = append(unverified, fmt.Sprintf("Some pages could not be read (%v). They count as lost here, but "+
+			"may be sound.", d.reader.failure))
+	}
 	if !d.checksummed() {
 		unverified = append(unverified, "No usable checksums cover the database, so any record in it may be changed.")
 	}

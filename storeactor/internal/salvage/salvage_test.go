@@ -65,7 +65,7 @@ func salvaged(t *testing.T, content []byte) (db *Database, report string) {
 	must(t, db.CopyTo(t.Context(), path))
 	file, err := os.Open(path)
 	must(t, err)
-	info, err := dbread.InspectDatabase(file)
+	info, err := dbread.InspectDatabase(file, "")
 	must(t, err)
 	must(t, os.Remove(path))
 	if !info.AuthEnabled && !db.AuthInDoubt() {

@@ -27,6 +27,7 @@ type Database struct {
 	Verified bool
 
 	file   *boltfile.DamagedFile
+	reader *patientReader
 	commit *boltfile.Commit
 	// others are the records outside the key bucket.
 	others records
@@ -42,14 +43,15 @@ type Database struct {
 // Survey reads a file, which must stay open until the last CopyTo. It takes the newest commit that its checksums vouch
 // for, because the WAL can supply what followed. Without one it takes the newest.
 func Survey(ctx context.Context, from io.ReaderAt, size int64) (*Database, error) {
-	file := boltfile.OpenDamaged(ctx, from, size)
+	reader := &patientReader{from: from}
+	file := boltfile.OpenDamaged(ctx, reader, size)
 	commits := file.Commits()
 	if len(commits) == 0 {
 		commits = append(commits, newestCommit(file))
 	}
 	var best *Database
 	for _, commit := range commits {
-		db := &Database{file: file, commit: commit, gaps: map[proto.Bucket][]boltfile.Gap{}}
+		db := &Database{file: file, reader: reader, commit: commit, gaps: map[proto.Bucket][]boltfile.Gap{}}
 		if err := cmp.Or(db.read(), context.Cause(ctx)); err != nil {
 			return nil, err
 		}
@@ -61,6 +63,23 @@ func Survey(ctx context.Context, from io.ReaderAt, size int64) (*Database, error
 		}
 	}
 	return best, nil
+}
+
+// patientReader repeats a read that fails, and keeps the first error that remains.
+type patientReader struct {
+	from    io.ReaderAt
+	failure error
+}
+
+func (r *patientReader) ReadAt(b []byte, offset int64) (int, error) {
+	n, err := r.from.ReadAt(b, offset)
+	if proto.IsIOFailure(err) {
+		n, err = r.from.ReadAt(b, offset)
+	}
+	if proto.IsIOFailure(err) {
+		r.failure = cmp.Or(r.failure, err)
+	}
+	return n, err
 }
 
 // newestCommit returns the root with the highest applied index that the file holds, or one without buckets.

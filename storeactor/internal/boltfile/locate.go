@@ -1,0 +1,169 @@
+package boltfile
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+	"sync"
+
+	"troupe/storeactor/internal/checksum"
+	"troupe/storeactor/internal/dbfile"
+)
+
+// record is a record as it was read. The key is valid only during the call that passes it.
+type record struct {
+	bucket int
+	key    []byte
+	crc    checksum.CRC
+}
+
+// fingerprint identifies a record with its content: a checksum of bucket and key, then the record's. It is stored.
+type fingerprint uint64
+
+func (r record) fingerprint() fingerprint {
+	return fingerprint(checksum.Of([]byte(dbfile.Buckets[r.bucket]), r.key))<<32 | fingerprint(r.crc)
+}
+
+func (r record) place() string {
+	if p, ok := checksum.PositionOf(r.key); ok && r.bucket == keyBucket {
+		return fmt.Sprint("revision ", p.Revision())
+	}
+	return fmt.Sprintf("bucket %s, key %.40q", dbfile.Buckets[r.bucket], r.key)
+}
+
+// explains reports whether a change to this record alone can have added excess to its bucket's sum. What the record
+// would have added before must then be a term, and hardly any number is one.
+func (r record) explains(excess checksum.Sum) bool {
+	before := r.crc.Term() - excess
+	return before == 0 || before.IsTerm()
+}
+
+// locatedDamage is damage with the records that are known to be wrong.
+type locatedDamage struct {
+	error
+	records []fingerprint
+	// complete means that they explain all that the check has found.
+	complete bool
+}
+
+func (d *locatedDamage) Unwrap() error { return d.error }
+
+// suspects collects damaged records, from several goroutines.
+type suspects struct {
+	mu      sync.Mutex
+	records []fingerprint
+	place   string       // of the first
+	excess  checksum.Sum // what their damage has added to the sum
+}
+
+func (s *suspects) add(r record, excess checksum.Sum) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.records) == 0 {
+		s.place = r.place()
+	}
+	if len(s.records) <= evidenceRecordsMax { // one more shows that some are left out
+		s.records = append(s.records, r.fingerprint())
+	}
+	s.excess += excess
+}
+
+// locator finds the records that explain why sums differ. A table names every changed record of the key bucket.
+// Without one, the difference names a record only if no other in its bucket has changed.
+type locator struct {
+	excess   bucketSums
+	table    *checksum.Table // may be nil
+	suspects [bucketCount]suspects
+}
+
+func (l *locator) observe(r record) {
+	excess := l.excess[r.bucket]
+	switch {
+	case excess == 0:
+	case r.bucket == keyBucket && l.table != nil:
+		p, _ := checksum.PositionOf(r.key)
+		if want, stored := l.table.Find(p); stored && want != r.crc {
+			l.suspects[r.bucket].add(r, r.crc.Term()-want.Term())
+		}
+	case r.explains(excess):
+		l.suspects[r.bucket].add(r, excess)
+	}
+}
+
+// result adds the records to the damage. Several that each explain the whole difference prove nothing.
+func (l *locator) result(damage error) error {
+	located := &locatedDamage{error: damage, complete: true}
+	var place, bucketPlace string
+	for i := range l.suspects {
+		s := &l.suspects[i]
+		switch {
+		case l.excess[i] == 0:
+		case s.excess == l.excess[i]:
+			located.records = append(located.records, s.records...)
+			place = cmp.Or(place, s.place)
+		default:
+			located.complete = false
+			bucketPlace = cmp.Or(bucketPlace, "bucket "+string(dbfile.Buckets[i]))
+		}
+	}
+	if place != "" {
+		located.error = fmt.Errorf("%w (%s)", damage, place)
+	}
+	return &dbfile.Fault{Err: located, Place: cmp.Or(place, bucketPlace)}
+}
+
+// compareSums fails unless a finished walk has read the wanted sums. choose selects the pages that they cover.
+func (w *walk) compareSums(want bucketSums, table *checksum.Table, choose chooser) error {
+	var names []string
+	for i, found := range w.sums() {
+		if found != want[i] {
+			names = append(names, string(dbfile.Buckets[i]))
+		}
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return w.locate(wrongSum(strings.Join(names, " and bucket ")), want, table, choose)
+}
+
+// locate reads the pages again to find the damaged records. If that fails, the damage stays unlocated.
+func (w *walk) locate(damage error, want bucketSums, table *checksum.Table, choose chooser) error {
+	l := &locator{table: table}
+	for i, found := range w.sums() {
+		l.excess[i] = found - want[i]
+	}
+	again := newWalk(w.pages, w.meta, nil)
+	again.workersMax = w.workersMax
+	again.observe = l.observe
+	if again.run(choose) != nil {
+		return damage
+	}
+	return l.result(damage)
+}
+
+// locateIn is locate for one bucket of a view, whose sum is too high by excess.
+func (v *view) locateIn(bucket int, excess checksum.Sum) error {
+	l := &locator{}
+	l.excess[bucket] = excess
+	c := v.buckets[bucket].Cursor()
+	for key, value := c.First(); key != nil; key, value = c.Next() {
+		l.observe(record{bucket, key, checksum.Of(key, value)})
+	}
+	return l.result(wrongSum(string(dbfile.Buckets[bucket])))
+}
+
+func wrongSum(bucket string) error {
+	return fmt.Errorf("%w: the records of bucket %s do not match their checksum", dbfile.ErrDamaged, bucket)
+}
+
+// wrongRecord reports that the record at a position is not the one that was written. The key and value are what was
+// found in its place, or nil.
+func wrongRecord(p checksum.Position, key, value []byte) error {
+	err := fmt.Errorf("%w: the record of revision %d is missing or does not match its checksum", dbfile.ErrDamaged,
+		p.Revision())
+	if at, ok := checksum.PositionOf(key); ok && at == p && value != nil {
+		changed := record{keyBucket, key, checksum.Of(key, value)}
+		err = &locatedDamage{error: err, records: []fingerprint{changed.fingerprint()}, complete: true}
+	}
+	return &dbfile.Fault{Err: err, Place: fmt.Sprint("revision ", p.Revision())}
+}
