@@ -25,12 +25,13 @@ func verifyData(t *testing.T, dir string) harness.Output {
 	return out
 }
 
-// repair expects damage and runs the first remedy as printed.
+// repair expects damage and runs the last remedy, the salvage, as printed.
 func repair(t *testing.T, dir, damage string) {
 	t.Helper()
 	out := verifyData(t, dir)
 	fails(t, out, damage)
-	putInPlace(t, succeeds(t, shell(t, strings.Join(decode(t, out.Stdout).Remedies[0].Commands, "\n"))))
+	remedies := decode(t, out.Stdout).Remedies
+	putInPlace(t, succeeds(t, shell(t, strings.Join(remedies[len(remedies)-1].Commands, "\n"))))
 }
 
 func TestDataVerify(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto"
 )
 
 // Command returns the data command.
@@ -32,10 +33,13 @@ func Command(e *cli.Env) *cobra.Command {
 			if err := cli.Print(e, r, r.print); err != nil || r.Starts {
 				return err
 			}
-			if !r.Damaged {
-				return errors.New("troupe will not start on the data directory")
+			switch {
+			case r.Damaged:
+				return errors.New("the data directory is damaged")
+			case r.Unknown:
+				return errors.New("the data directory could not be read completely")
 			}
-			return errors.New("the data directory is damaged")
+			return errors.New("troupe will not start on the data directory")
 		},
 	}
 	verifyCommand.Flags().StringVar(&walDir, "wal-dir", "", "The member's --wal-dir, if it has one")
@@ -56,6 +60,8 @@ const (
 	// statusHarmless is damage that does not stop a start, and statusRefused a reason other than damage that does.
 	statusHarmless status = "harmless"
 	statusRefused  status = "refused"
+	// statusUnknown is a file that could not be read.
+	statusUnknown status = "unknown"
 )
 
 type part string
@@ -65,6 +71,7 @@ const (
 	partWAL         part = "wal"
 	partSnap        part = "snap"
 	partConsistency part = "consistency"
+	partFindings    part = "findings"
 )
 
 type finding struct {
@@ -80,9 +87,11 @@ type remedy struct {
 
 type report struct {
 	// Starts says whether troupe starts on the directory, and Verified whether checksums vouch for its database.
-	Starts   bool      `json:"starts"`
-	Verified bool      `json:"verified"`
-	Damaged  bool      `json:"damaged"`
+	Starts   bool `json:"starts"`
+	Verified bool `json:"verified"`
+	Damaged  bool `json:"damaged"`
+	// Unknown means that a read has failed. Starts is then false.
+	Unknown  bool      `json:"unknown,omitempty"`
 	Findings []finding `json:"findings"`
 	// Remedies are alternatives, the best first.
 	Remedies []remedy `json:"remedies,omitempty"`
@@ -91,6 +100,19 @@ type report struct {
 func (r *report) add(p part, s status, detail string) {
 	r.Findings = append(r.Findings, finding{p, s, detail})
 	r.Damaged = r.Damaged || s == statusDamaged
+	if s == statusUnknown {
+		r.Unknown = true
+		r.Starts = false
+	}
+}
+
+// addFailure adds an error that is damage, unless it is a failed read.
+func (r *report) addFailure(p part, err error) {
+	if proto.IsIOFailure(err) {
+		r.add(p, statusUnknown, err.Error())
+	} else {
+		r.add(p, statusDamaged, err.Error())
+	}
 }
 
 func (r *report) print(w io.Writer) {
@@ -112,6 +134,9 @@ func (r *report) verdict() string {
 	switch {
 	case r.Damaged:
 		return "troupe will not start. Copy the directory before you change it. Then take the first option that applies."
+	case r.Unknown:
+		return "A read has failed, so the files may be sound or damaged. Check the disk, and run this again.\n" +
+			"Only if the read keeps failing, copy what you can, and take the first option that applies."
 	case !r.Starts:
 		return "troupe will not start, for the reason above."
 	case slices.ContainsFunc(r.Findings, func(f finding) bool { return f.Status == statusHarmless }):

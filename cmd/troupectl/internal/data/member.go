@@ -8,7 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
+	"troupe/cmd/internal/findings"
 	"troupe/cmd/internal/walmatch"
+	"troupe/proto"
 	"troupe/raftactor/disk"
 )
 
@@ -18,6 +20,11 @@ type member struct {
 	files walmatch.Dir
 	// lock keeps the member from starting. It is nil without a database.
 	lock disk.File
+	// stored are the member's own findings, unless storedErr is set.
+	stored    findings.List
+	storedErr error
+	// onlyFindingShows means that the database passes its checks, but may still have the damage of a stored finding.
+	onlyFindingShows bool
 }
 
 // openMember returns an error only if the directory cannot be examined. The caller closes the result.
@@ -31,10 +38,11 @@ func openMember(dir, walDir string) (*member, error) {
 	if err == nil {
 		err = m.lock.Lock()
 	}
-	err = obstacle(err)
+	err = cmp.Or(obstacle(err), failedRead(err))
 	if err == nil {
 		m.Examination = files.Examine()
-		err = cmp.Or(obstacle(m.DatabaseErr), obstacle(m.WALErr), obstacle(m.PairErr))
+		m.applyFindings()
+		err = cmp.Or(obstacle(m.DatabaseErr), obstacle(m.WALErr), obstacle(m.PairErr), obstacle(m.storedErr))
 	}
 	if err != nil {
 		m.close()
@@ -49,7 +57,8 @@ func locate(dir, walDir string) (files walmatch.Dir, err error) {
 		return files, err
 	}
 	if _, err := os.ReadDir(filepath.Join(files.Data, "member")); err != nil {
-		return files, cmp.Or(obstacle(err), fmt.Errorf("%s is not the data directory of a member: %w", files.Data, err))
+		return files, cmp.Or(obstacle(err), failedRead(err),
+			fmt.Errorf("%s is not the data directory of a member: %w", files.Data, err))
 	}
 	if walDir != "" {
 		files.WAL, err = filepath.Abs(walDir)
@@ -77,6 +86,14 @@ func obstacle(err error) error {
 		return fmt.Errorf("%w; run this as the owner of the data directory", err)
 	}
 	return nil
+}
+
+// failedRead explains an error that leaves the condition of a file unknown. It returns nil for all others.
+func failedRead(err error) error {
+	if !proto.IsIOFailure(err) {
+		return nil
+	}
+	return fmt.Errorf("%w; that does not show damage: check the disk, and try again", err)
 }
 
 // archived reports whether the member has run with a continuous backup.

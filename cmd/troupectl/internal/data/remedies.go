@@ -20,9 +20,13 @@ import (
 
 const unknownName = "NAME"
 
-// remedies lists the ways to recover, by how much they save.
+const survivorAdvice = "Without a quorum, look for a member whose files are sound: stop all members, and run this on " +
+	"each. Start the sound one with the highest index once with --force-new-cluster, and add the others with empty " +
+	"directories. See \"Continue from a survivor\" in docs/recovery.md."
+
+// remedies lists the ways to recover, the best copy first. A salvage is last, because it can keep a changed value.
 func (v *verifier) remedies() (all []remedy) {
-	if !v.Damaged {
+	if !v.Damaged && !proto.IsIOFailure(v.Refusal()) {
 		if len(v.expendable) == 0 {
 			return nil
 		}
@@ -43,7 +47,7 @@ func (v *verifier) remedies() (all []remedy) {
 		all = append(all, remedy{
 			advice,
 			append(commands, "troupectl member add "+quote(name)+" --learner --peer-urls "+quote(strings.Join(urls, ","))),
-		})
+		}, remedy{survivorAdvice, []string{"troupectl data verify OTHER_DATA_DIR"}})
 	}
 	flags := fmt.Sprintf("--data-dir %s --name %s --initial-cluster %s --initial-advertise-peer-urls %s "+
 		"--initial-cluster-token %s --bump-revision 1000000000 --mark-compacted", quote(v.files.Data+".new"),
@@ -54,15 +58,17 @@ func (v *verifier) remedies() (all []remedy) {
 			[]string{"troupectl backup list --url BACKUP_URL", "troupectl backup restore --url BACKUP_URL " + flags},
 		})
 	}
-	if v.checkSalvageable() == nil {
-		all = append(all, remedy{
-			"Save what is readable into a new directory. The command changes nothing here, and says what is lost.",
-			[]string{v.files.SalvageCommand()},
-		})
-	}
-	return append(all, remedy{
+	all = append(all, remedy{
 		"Stop all members and make a new cluster from a backup. Later writes are lost.",
 		[]string{"troupectl snapshot restore BACKUP " + flags},
+	})
+	if v.checkSalvageable() != nil {
+		return all
+	}
+	return append(all, remedy{
+		"If no sound copy is recent enough, save what is readable into a new directory. A changed value can stay " +
+			"changed. The command changes nothing here, and says what is lost or unverified.",
+		[]string{v.files.SalvageCommand()},
 	})
 }
 

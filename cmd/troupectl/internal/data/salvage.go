@@ -87,7 +87,7 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 		return nil, err
 	}
 	r := &salvaged{Archived: m.archived(), Source: p.source, Applied: raftactor.CountRequests(p.wal.Entries),
-		Lost: p.lost, Unverified: p.unverified, HadPeers: len(members.Members) != 1}
+		Lost: p.lost, Unverified: slices.Concat(p.unverified, m.doubts(p)), HadPeers: len(members.Members) != 1}
 	if r.HadPeers {
 		r.Unverified = append(r.Unverified, fmt.Sprintf("Other members may hold writes after index %d. A request that "+
 			"timed out may have taken effect.", p.reach()))
@@ -98,6 +98,8 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 	}
 	if m.State().Index > 0 && !m.Database.Verified {
 		r.Unverified = append(r.Unverified, "The database shows no damage, but it has "+noChecksums+".")
+	} else if renewed := m.renewedChecksums(); renewed != "" && p.writeBase != nil {
+		r.Unverified = append(r.Unverified, "The database has "+renewed+".")
 	}
 	restored, err := snapshotfile.RestoreFrom(ctx, target, func(path string, _ int) error {
 		db, err := p.build(ctx, path)

@@ -25,7 +25,7 @@ func salvageCommand(e *cli.Env) *cobra.Command {
 		Use: "salvage DIR --output-dir NEW", Short: "Save what is readable in a damaged data directory", Args: cli.Args(1, 1),
 		Long: "Writes what is readable in a stopped member's files to a new directory, as a new cluster of one member.\n" +
 			"It does not change DIR. It says what is lost or unverified, and how to put the result in place.\n" +
-			"While the other members have a quorum, replace the damaged member instead.",
+			"It is the last resort: `data verify` names the better copies, such as a sound member or a backup.",
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.outputDir == "" {
@@ -88,7 +88,8 @@ func (r *salvaged) print(w io.Writer) {
 	printList(w, "Unverified:", r.Unverified)
 	if r.HadPeers {
 		fmt.Fprintln(w, "\nThis is a new cluster of one member. If the other members have a quorum, discard it and replace "+
-			"this member.\nOtherwise stop them, use the result of one member only, and add the others with empty directories.")
+			"this member.\nIf one of them has sound files, discard it and continue that one with --force-new-cluster.\n"+
+			"Otherwise stop them, use the result of one member only, and add the others with empty directories.")
 	}
 	printList(w, "To put it in place, run this, and then start the member with its usual flags:", r.Commands)
 }

@@ -36,6 +36,8 @@ func (p *plan) reach() proto.Index { return p.base.Index + proto.Index(len(p.wal
 func (m *member) checkSalvageable() error {
 	lostData := errors.Is(m.PairErr, raftactor.ErrFileBehindLog) || errors.Is(m.PairErr, raftactor.ErrFileAheadOfLog)
 	switch {
+	case proto.IsIOFailure(m.PairErr):
+		return failedRead(m.PairErr)
 	case errors.Is(m.PairErr, raftactor.ErrOldEtcd):
 		return m.PairErr
 	case m.PairErr != nil && (!lostData || walmatch.JustRestored(m.State())):

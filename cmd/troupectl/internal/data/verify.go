@@ -18,7 +18,8 @@ import (
 // snapFileBytesMax is far above any .snap file, which is read into memory.
 const snapFileBytesMax = 512 << 20
 
-const noChecksums = "no checksums, because etcd or a troupe before 0.5 wrote it last, so a changed value goes unnoticed"
+const noChecksums = "no valid checksums, because etcd, a tool or a troupe before 0.5 wrote it last, so a changed " +
+	"value goes unnoticed"
 
 // verifier reports on one data directory.
 type verifier struct {
@@ -35,6 +36,10 @@ func verify(dir, walDir string) (*report, error) {
 		return nil, err
 	}
 	defer m.close()
+	return m.verify()
+}
+
+func (m *member) verify() (*report, error) {
 	v := &verifier{member: m, report: report{Starts: m.Refusal() == nil}}
 	v.describeDatabase()
 	v.describeWAL()
@@ -42,6 +47,7 @@ func verify(dir, walDir string) (*report, error) {
 		return nil, err
 	}
 	v.describePair()
+	v.describeFindings()
 	v.Remedies = v.remedies()
 	return &v.report, nil
 }
@@ -50,9 +56,11 @@ func (v *verifier) describeDatabase() {
 	db := v.Database
 	switch {
 	case v.DatabaseErr != nil:
-		v.add(partDatabase, statusDamaged, v.DatabaseErr.Error())
+		v.addFailure(partDatabase, v.DatabaseErr)
 	case db != nil:
 		v.describeSoundDatabase(db)
+	case proto.IsIOFailure(v.Refusal()):
+		v.add(partDatabase, statusNote, "it is missing or empty")
 	case !v.Starts:
 		v.add(partDatabase, statusDamaged, "it is missing or empty")
 	case v.WAL != nil:
@@ -64,10 +72,13 @@ func (v *verifier) describeSoundDatabase(db *storeactor.DatabaseInfo) {
 	v.add(partDatabase, statusOK, fmt.Sprintf("%s: revision %d, applied index %d", filepath.Base(v.DatabasePath),
 		db.Revision, db.Index))
 	v.Verified = db.Verified
-	if db.Verified {
-		v.add(partDatabase, statusOK, "checksums vouch for all records")
-	} else {
+	switch renewed := v.renewedChecksums(); {
+	case !db.Verified:
 		v.add(partDatabase, statusNote, "it has "+noChecksums)
+	case renewed != "":
+		v.add(partDatabase, statusNote, "its records match "+renewed)
+	default:
+		v.add(partDatabase, statusOK, "checksums vouch for all records")
 	}
 	if v.DatabasePath != v.files.Database() {
 		v.add(partDatabase, statusNote, "the next start finishes installing this snapshot from the leader")
@@ -83,10 +94,10 @@ func (v *verifier) describeSoundDatabase(db *storeactor.DatabaseInfo) {
 func (v *verifier) describeWAL() {
 	damage, damaged := errors.AsType[*raftactor.LogDamage](v.WALErr)
 	switch {
-	case damaged:
+	case damaged && !proto.IsIOFailure(v.WALErr):
 		v.add(partWAL, statusDamaged, describeDamage(damage))
 	case v.WALErr != nil:
-		v.add(partWAL, statusDamaged, v.WALErr.Error())
+		v.addFailure(partWAL, v.WALErr)
 	case v.WAL != nil:
 		v.describeSoundWAL(v.WAL)
 	case v.Second != nil:
@@ -116,7 +127,7 @@ func describeDamage(d *raftactor.LogDamage) string {
 func (v *verifier) checkSnapFiles() error {
 	names, err := raftactor.ListSnapFiles(disk.ReadOnly(), v.files.Snap())
 	if err != nil {
-		return cmp.Or(obstacle(err), err)
+		return cmp.Or(obstacle(err), failedRead(err), err)
 	}
 	var valid []string
 	for _, name := range names {
@@ -128,6 +139,10 @@ func (v *verifier) checkSnapFiles() error {
 		}
 		if err := obstacle(err); err != nil {
 			return err
+		}
+		if proto.IsIOFailure(err) {
+			v.add(partSnap, statusUnknown, err.Error())
+			continue
 		}
 		v.add(partSnap, statusHarmless, err.Error())
 		v.expendable = append(v.expendable, path)
@@ -162,7 +177,7 @@ func (v *verifier) describePair() {
 	case errors.Is(v.PairErr, raftactor.ErrOldEtcd):
 		v.add(partConsistency, statusRefused, v.PairErr.Error())
 	case v.PairErr != nil:
-		v.add(partConsistency, statusDamaged, v.PairErr.Error())
+		v.addFailure(partConsistency, v.PairErr)
 	case v.WAL == nil || v.Database == nil:
 	case slices.Contains(db.Membership.Removed, v.WAL.Meta.Member):
 		v.Starts = false

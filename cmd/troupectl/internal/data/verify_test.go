@@ -73,7 +73,7 @@ func TestConsistency(t *testing.T) {
 	wantReport(t, good, false, "to replay: 2")
 	must(t, os.Rename(good+"/member/snap/db", behind+"/member/snap/000000000000000a.snap.db"))
 	wantReport(t, behind, false, "finishes installing")
-	wantReport(t, good, true, "1. Save what is readable")
+	wantReport(t, good, true, "2. If no sound copy is recent enough, save what is readable")
 	must(t, os.RemoveAll(good+"/member/snap"))
 	wantReport(t, good, true, "troupectl data salvage "+quote(good))
 	wantReport(t, good, true, "member remove 1")
@@ -114,7 +114,7 @@ func TestEachRecoveryGetsANewToken(t *testing.T) {
 		r, err := verify(dir, "")
 		must(t, err)
 		all := r.Remedies
-		return all[len(all)-1].Commands[0]
+		return all[len(all)-2].Commands[0]
 	}
 	if first := restore(); first == restore() {
 		t.Errorf("printed twice: %s", first)

@@ -103,6 +103,9 @@ func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 		return s
 	}
 	if s.metrics, err = p.scrape(ctx); err != nil {
+		if p.waiting != "" && p.otherMember == "" {
+			s.lobbyMetrics = s.metrics
+		}
 		s.metrics, s.metricsError = nil, err.Error()
 	} else if s.state == nil {
 		s.state = s.metrics.state()

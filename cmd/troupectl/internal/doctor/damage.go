@@ -1,26 +1,129 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"troupe/proto"
 )
 
 const (
 	lastCheckMetric = "troupe_database_last_check_timestamp_seconds"
 	// checkAgeMax leaves room for two daily checks that did not finish.
 	checkAgeMax = 72 * time.Hour
+
+	lastFindingMetric = "troupe_last_finding_timestamp_seconds"
+	// findingAgeMax is how long a stored finding fails the check. After that it is a note.
+	findingAgeMax = 24 * time.Hour
 )
 
-func (m *member) detached() bool {
-	return value(m.metrics.find("troupe_member_state", "state", "detached")) == 1
+// findingTexts say what each kind of finding means, and what to do about it.
+var findingTexts = map[proto.FindingKind]struct{ problem, fix string }{
+	proto.DatabaseDamaged: {"found its database damaged", checkDisk},
+	proto.WALDamaged:      {"found its WAL damaged", checkDisk},
+	proto.FileUnreadable:  {"failed to read one of its files", checkDisk},
+	proto.DiskCopyDamaged: {"found that its disk has lost a part of the database which the page cache still held",
+		"It writes the database anew from the cache. Replace its disk, and do not reboot the machine before that."},
+	proto.SegmentDamaged: {"found a damaged WAL segment that it can do without", checkDisk},
+	proto.RolledBack: {"had lost entries that it had acknowledged",
+		"Check that the right volume is mounted, and that its disk honours fsync."},
+	proto.BehindArchive: {"lacked writes that its continuous backup holds",
+		"Check that the right volume is mounted. Its log has the ways to recover."},
 }
 
-// damage reports what the members know of their own files. One that waits for a repair is a finding of "members".
+const checkDisk = "Check its disk. Its log and member/findings name the file and the place."
+
+// ownMetrics are the metrics that the member's address serves, also while it waits.
+func (m *member) ownMetrics() metrics {
+	if m.metrics != nil {
+		return m.metrics
+	}
+	return m.lobbyMetrics
+}
+
+func (m *member) inState(state string) bool {
+	return value(m.ownMetrics().find("troupe_member_state", "state", state)) == 1
+}
+
+func (m *member) detached() bool { return m.inState("detached") }
+
+// damaged reports whether the member knows that the content of its files is damaged.
+func (m *member) damaged() bool {
+	flagged := m.ownMetrics().number("troupe_data_damaged") == 1 && !m.detached() && !m.inState("waiting")
+	return flagged || m.inState("damaged") || m.inState("repairing")
+}
+
+// damagedMember advises the best copy that is left.
+func (j *judgement) damagedMember(m *member) {
+	problem := "its files are damaged"
+	if m.inState("damaged") {
+		problem = "its database is damaged or unreadable, so it only votes"
+	}
+	server := first(j.members, func(o *member) bool { return o.serves() && !o.damaged() })
+	switch {
+	case server != nil && m.inState("damaged"):
+		j.find(critical, m, problem, "The others have all data. Leave it running: it stops by itself once they have a "+
+			"quorum without it. Its next start repairs it, or says how to replace it.")
+	case server != nil:
+		j.find(critical, m, problem, "The others have a quorum, so nothing is lost. Unless it repairs itself, replace "+
+			"it as in docs/recovery.md.")
+	default:
+		j.find(critical, m, problem, j.bestCopy())
+	}
+}
+
+// bestCopy is the advice for damage in a cluster that shows no quorum.
+func (f facts) bestCopy() string {
+	const withoutSurvivor = "restore the continuous backup or a snapshot. Salvage its files only as the last resort, " +
+		"because that can keep a changed value."
+	if len(f.members) == 1 && f.listError == "" {
+		return "Keep its files, and " + withoutSurvivor
+	}
+	survivor := "a member whose files pass `troupectl data verify`"
+	sound := filter(f.members, func(m *member) bool { return m.voter() && m.answers() && !m.damaged() })
+	if len(sound) > 0 {
+		slices.SortStableFunc(sound, func(a, b *member) int { return cmp.Compare(b.state.committed, a.state.committed) })
+		survivor = sound[0].Name + ", the furthest member that reports no damage,"
+	}
+	return "Keep its files. If the sound members can form a quorum, start them; nothing is lost then. Otherwise continue " +
+		survivor + " with --force-new-cluster, as in docs/recovery.md. If no member is sound, " + withoutSurvivor
+}
+
+// storedFindings reports the last finding of each kind.
+func (j *judgement) storedFindings(m *member) {
+	for _, kind := range proto.FindingKinds() {
+		seconds := value(m.ownMetrics().find(lastFindingMetric, "kind", string(kind)))
+		at := time.Unix(int64(seconds), 0).UTC()
+		when := " at " + at.Format(time.RFC3339)
+		switch text := findingTexts[kind]; {
+		case seconds == 0:
+		case kind == proto.ChecksumsMissing:
+			j.note(m.Name + " found no valid checksums" + when + " and computed new ones, as after a move from etcd")
+		case m.damaged() || j.now.Sub(at) > findingAgeMax: // a damaged member has better advice
+			j.note(m.Name + " " + text.problem + when)
+		default:
+			j.find(warning, m, text.problem+when, text.fix)
+		}
+	}
+}
+
+// damage reports what the members know of their own files.
 func (j *judgement) damage() {
-	if first(j.members, func(m *member) bool { return m.metrics["troupe_data_damaged"] != nil }) == nil {
+	if first(j.members, func(m *member) bool { return m.ownMetrics()["troupe_data_damaged"] != nil }) == nil {
 		j.check.Status = notApplicable
 		return
+	}
+	for _, m := range j.members {
+		if m.damaged() {
+			j.damagedMember(m)
+		} else if m.inState("waiting") {
+			j.find(critical, m, "cannot read its files, which does not show that they are damaged",
+				"Check its disk and its mount, and delete nothing. It goes on by itself once the reads succeed.")
+		}
+		j.storedFindings(m)
 	}
 	var checked []string
 	for _, m := range j.scraped() {

@@ -52,6 +52,8 @@ type sample struct {
 	state                     *state // nil if both failed
 	metrics                   metrics
 	statusError, metricsError string
+	// lobbyMetrics are those of a member that waits. It has no state, and its metrics do not name it.
+	lobbyMetrics metrics
 	// archiveReason is why the continuous backup fails, if the member tells this user.
 	archiveReason string
 }

@@ -47,7 +47,7 @@ func (j *judgement) reachability() {
 		connected, known := j.link(m)
 		removable := known && !connected && server != nil && len(j.hashGroups()) < 2
 		switch {
-		case j.listError != "", m.detached():
+		case j.listError != "", m.detached(), m.inState("damaged"):
 		case m.waiting != "":
 			j.find(warning, m, "is running but waits: "+m.waiting, "It goes on once that is resolved. Its log has more.")
 		case m.statusError == roster.NoEndpoint && connected:
@@ -80,7 +80,7 @@ func (j *judgement) reachability() {
 func (j *judgement) quorum() {
 	restore := "Start or reconnect the missing voters; nothing is lost then. Only if they are gone for good, " +
 		"follow docs/recovery.md."
-	if slices.ContainsFunc(j.members, (*member).detached) {
+	if slices.ContainsFunc(j.members, (*member).detached) || slices.ContainsFunc(j.members, (*member).damaged) {
 		restore = "Restart nobody before you have followed the finding about damage."
 	}
 	voters := filter(j.members, (*member).voter)
