@@ -29,7 +29,9 @@ func markedFile(t *testing.T) (f *File, earlier []byte) {
 	f = openTestFile(t, smallFile)
 	noError(t, dbfile.Commit(f.Begin, indexRecord(8)))
 	earlier = bytesOf(t, f)
-	writes := []proto.BucketWrite{indexRecord(9), {Bucket: proto.BucketMeta, Key: []byte("other"), Value: []byte("value-m;")}}
+	writes := []proto.BucketWrite{
+		indexRecord(9), {Bucket: proto.BucketMeta, Key: []byte("other"), Value: []byte("value-m;")},
+	}
 	for n := range 500 {
 		writes = append(writes,
 			proto.BucketWrite{Bucket: proto.BucketKey, Key: revisionKey(n), Value: fmt.Appendf(nil, "value-%d;", n)},
@@ -117,8 +119,9 @@ func launder(t *testing.T, content []byte, evidence string) (path string) {
 	refusal := damageFinding(t, openKnowing(path, evidence))
 	after, err := os.ReadFile(path)
 	noError(t, err)
-	if refusal.Evidence != evidence || !strings.Contains(refusal.Reason, "member/findings") || !bytes.Equal(before, after) {
-		t.Errorf("refused with %+v; the file is unchanged: %v", refusal, bytes.Equal(before, after))
+	unchanged := bytes.Equal(before, after)
+	if refusal.Evidence != evidence || !strings.Contains(refusal.Reason, "member/findings") || !unchanged {
+		t.Errorf("refused with %+v; the file is unchanged: %v", refusal, unchanged)
 	}
 	return path
 }

@@ -92,7 +92,8 @@ func TestTheBestCopyComesFirst(t *testing.T) {
 	r, err := verify(dir, "")
 	must(t, err)
 	want := []string{"member remove", "--force-new-cluster", "backup restore", "snapshot restore", "data salvage"}
-	if !slices.EqualFunc(r.Remedies, want, func(r remedy, text string) bool { return strings.Contains(fmt.Sprint(r), text) }) {
+	names := func(r remedy, text string) bool { return strings.Contains(fmt.Sprint(r), text) }
+	if !slices.EqualFunc(r.Remedies, want, names) {
 		t.Errorf("got %q", r.Remedies)
 	}
 }

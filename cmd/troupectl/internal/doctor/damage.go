@@ -88,8 +88,9 @@ func (f facts) bestCopy() string {
 		slices.SortStableFunc(sound, func(a, b *member) int { return cmp.Compare(b.state.committed, a.state.committed) })
 		survivor = sound[0].Name + ", the furthest member that reports no damage,"
 	}
-	return "Keep its files. If the sound members can form a quorum, start them; nothing is lost then. Otherwise continue " +
-		survivor + " with --force-new-cluster, as in docs/recovery.md. If no member is sound, " + withoutSurvivor
+	return "Keep its files. If the sound members can form a quorum, start them; nothing is lost then. Otherwise " +
+		"continue " + survivor + " with --force-new-cluster, as in docs/recovery.md. If no member is sound, " +
+		withoutSurvivor
 }
 
 // storedFindings reports the last finding of each kind.
