@@ -94,15 +94,17 @@ func (w *walk) checkKnowing(known evidence) error {
 	found := w.watchFor(known.Records)
 	err := w.checkAll()
 	sealed := w.sealBroken || w.sealedIn(w.meta.transaction)
+	sound := unlocated{Sound: []uint32{w.seal().digest()}, Index: w.index}
 	if err == nil {
 		err = w.checkRefusalNote()
-		sealed = w.seal() != 0
+		sealed = true // until a tool wrote to it
+		sound.Index++ // the seal may be gone, and then only its index tells a good copy of the same commit
 	}
 	switch {
 	case err == nil:
 		err = w.checkEvidence(known, found)
 	case errors.Is(err, dbfile.ErrDamaged) && sealed:
-		known = known.with(err, unlocated{Sound: []uint32{w.seal().digest()}, Index: w.index})
+		known = known.with(err, sound)
 	}
 	if !errors.Is(err, dbfile.ErrDamaged) {
 		return err

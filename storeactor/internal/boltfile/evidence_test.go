@@ -204,6 +204,12 @@ func TestEvidence_HonoursTheNoteOfTheLastRelease(t *testing.T) {
 	if place := damageFinding(t, openKnowing(path, "")).Place; place != "revision 1" {
 		t.Errorf("the place is %q", place)
 	}
+	foreignCommit(t, path, func(tx *bbolt.Tx) error { return tx.Bucket([]byte("meta")).SetSequence(0) })
+	evidence := damageFinding(t, openKnowing(path, "")).Evidence
+	launder(t, bytesOf(t, f), evidence)
+	good, _ := markedFile(t)
+	noError(t, openKnowing(fileWith(t, bytesOf(t, good)), evidence))
+
 	noError(t, errors.Join(os.Remove(path+refusalSuffix), os.Mkdir(path+refusalSuffix, 0o700)))
 	if err := openKnowing(path, ""); err == nil || errors.Is(err, dbfile.ErrDamaged) {
 		t.Errorf("a note that cannot be read: %v", err)
