@@ -271,6 +271,38 @@ tests:
         exp_samples:
           - {labels: '{alertname="TroupeDataDamaged",instance="bad"}', value: 1}
           - {labels: '{alertname="TroupeDamagedFilesKept",instance="repaired"}', value: 1}
+  # The reads of one member fail for a moment, and those of another for good.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x40}
+      - {series: 'troupe_member_state{job="troupe",instance="good",state="waiting"}', values: 0x29 1 0x9}
+      - {series: 'troupe_member_state{job="troupe",instance="bad",state="waiting"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeFilesUnreadable",instance="bad"}', value: 1}]
+  # A finding alerts for a day, and a move from etcd for a quarter of an hour.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x1500}
+      - series: 'troupe_last_finding_timestamp_seconds{job="troupe",instance="good",kind="wal-damaged"}'
+        values: 0x1500
+      - series: 'troupe_last_finding_timestamp_seconds{job="troupe",instance="bad",kind="disk-copy-damaged"}'
+        values: 0 60x1500
+      - series: 'troupe_last_finding_timestamp_seconds{job="troupe",instance="moved",kind="checksums-missing"}'
+        values: 0 60x1500
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="TroupeDamageFound",instance="bad"}', value: 1}
+          - {labels: '{alertname="TroupeChecksumsMissing",instance="moved"}', value: 1}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeDamageFound",instance="bad"}', value: 1}]
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 1450m
+        exp_samples: []
   # One pod is being replaced, and one finds no node.
   - interval: 1m
     input_series:
