@@ -41,6 +41,8 @@ type store struct {
 	walk func(context.Context, func(*View, int) (bool, error)) error
 
 	queue []*proto.Batch // admitted, waiting for credit
+	// received is the last index of the last batch, and discarded what Notify.Discarded was last told.
+	received, discarded proto.Index
 	// replaced are handles that the published state may still name; they are released after the next publish.
 	replaced []FileView
 	// defragmented are to be answered after the next publish, and compacted to be closed: who waits for either may look
@@ -100,6 +102,7 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 		case *applyBatch:
 			actors.Must(s.installing == nil, "entries to apply during an install")
 			s.queue = append(s.queue, m.batch)
+			s.noteReceived(m.batch)
 			s.out.traffic.Note()
 		case *backend.InstallRequest:
 			actors.Must(s.installing == nil, "a second snapshot during an install")

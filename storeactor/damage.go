@@ -57,9 +57,20 @@ func (s *store) halt(damage error, batch []backend.StoreMessage) {
 	for _, m := range batch {
 		switch m := m.(type) {
 		case *applyBatch:
+			s.noteReceived(m.batch)
 			m.Abort(ErrStopped)
 		case actors.Aborter:
 			m.Abort(damage)
 		}
+	}
+	if s.received > max(s.discarded, s.out.state.Load().Applied) && s.notify.Discarded != nil {
+		s.discarded = s.received
+		s.notify.Discarded(s.discarded)
+	}
+}
+
+func (s *store) noteReceived(b *proto.Batch) {
+	if len(b.Commands) > 0 {
+		s.received, _ = b.Last()
 	}
 }

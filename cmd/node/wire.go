@@ -78,6 +78,8 @@ func (t *Troupe) notify() storeactor.Notify {
 				t.announceChange()
 			}
 		},
+		// Raft then goes on without a database. The WAL keeps the entries, because no checkpoint follows.
+		Discarded:    t.Raft.Applied,
 		Checkpointed: t.Raft.Checkpointed,
 		SnapshotPast: t.Raft.SnapshotPast,
 		Installed: func(revision proto.Revision) {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -165,6 +166,13 @@ func TestADamagedLeaderKeepsItsVoteUntilTheOthersHaveAQuorum(t *testing.T) {
 	awaitPage(t, leader, "/livez", "200 ")
 	awaitPage(t, leader, "/metrics", "troupe_data_damaged 1", `troupe_findings_total{kind="database-damaged"} 1`)
 	put(t, sound, "with a damaged voter")
+	committed := float64(sound.Status(t).RaftIndex)
+	clustertest.Retry(t, "raft keeps no entry for the store", func(context.Context) error {
+		if done := leader.Metric(t, "etcd_server_proposals_applied_total"); done < committed {
+			return fmt.Errorf("it is done with %v of %v entries", done, committed)
+		}
+		return nil
+	})
 
 	// The third returns. The damaged one leaves, is refused from its files, and is replaced.
 	away.Launch(t)
