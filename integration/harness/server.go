@@ -81,6 +81,7 @@ type Server struct {
 	exited  chan struct{}
 	exitErr error
 	disk    slowDisk
+	faults  FileFaults
 	// earlierDamage is the part of DamageReports from before the last start.
 	earlierDamage []string
 }
@@ -290,6 +291,8 @@ func (s *Server) Launch() error {
 	exited, start := make(chan struct{}), cmd.Start
 	if s.options.SlowDisk {
 		start = func() error { return s.disk.start(cmd, exited) }
+	} else if s.faults != nil {
+		start = func() error { return s.faults.Start(cmd, exited) }
 	}
 	if err := start(); err != nil {
 		reader.Close()

@@ -16,10 +16,12 @@ import (
 // notification and verdict are the kernel's seccomp_notif and seccomp_notif_resp.
 type (
 	notification struct {
-		id   uint64
-		_    [8]byte
-		call int32
-		_    [60]byte
+		id        uint64
+		thread    uint32
+		_         [4]byte
+		call      int32
+		_         [12]byte
+		arguments [6]uint64
 	}
 	verdict struct {
 		id    uint64
@@ -38,7 +40,7 @@ func (d *slowDisk) start(cmd *exec.Cmd, exited <-chan struct{}) error {
 	go func() {
 		// The child inherits the filter from this thread, on which nothing else may run afterwards.
 		runtime.LockOSThread()
-		if listener, err := filterSyncs(); err != nil {
+		if listener, err := filterCalls(unix.SYS_FALLOCATE, unix.SYS_FSYNC, unix.SYS_FDATASYNC); err != nil {
 			started <- fmt.Errorf("%w: %w", ErrNoSlowDisk, err)
 		} else {
 			err = cmd.Start()
@@ -53,16 +55,16 @@ func (d *slowDisk) start(cmd *exec.Cmd, exited <-chan struct{}) error {
 	return <-started
 }
 
-// filterSyncs installs the filter on the calling thread, and returns the descriptor that reports its syncs.
-func filterSyncs() (listener int, err error) {
-	program := []unix.SockFilter{
-		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}, // the number of the system call
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FALLOCATE, Jt: 3},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FSYNC, Jt: 2},
-		{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: unix.SYS_FDATASYNC, Jt: 1},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
-		{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_USER_NOTIF},
+// filterCalls installs a filter on the calling thread, and returns the descriptor that reports these system calls.
+func filterCalls(calls ...uint32) (listener int, err error) {
+	program := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS}} // the number of the system call
+	for i, call := range calls {
+		toNotify := uint8(len(calls) - i)
+		program = append(program, unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, K: call, Jt: toNotify})
 	}
+	program = append(program,
+		unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW},
+		unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_USER_NOTIF})
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return 0, err
 	}
@@ -76,33 +78,52 @@ func filterSyncs() (listener int, err error) {
 	return int(fd), nil
 }
 
-// listen lets each sync go on after its delay. Both ioctls fail only if the sync was interrupted meanwhile.
+// listen lets each sync go on after its delay.
 func (d *slowDisk) listen(listener int, exited <-chan struct{}) {
 	var held sync.WaitGroup
 	defer held.Wait()
+	eachNotification(listener, exited, func(n notification) {
+		held.Go(func() {
+			var errno unix.Errno
+			if n.call != unix.SYS_FALLOCATE {
+				d.hold(exited)
+			} else if d.full.Load() {
+				errno = unix.ENOSPC
+			}
+			n.answer(listener, errno)
+		})
+	})
+}
+
+// eachNotification passes on the reported calls until no process has the filter, or exited is closed.
+func eachNotification(listener int, exited <-chan struct{}, take func(notification)) {
 	for {
 		select {
 		case <-exited:
 			return
 		default:
 		}
-		if n, _ := unix.Poll([]unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}, listenPollMillis); n <= 0 {
+		polled := []unix.PollFd{{Fd: int32(listener), Events: unix.POLLIN}}
+		if n, _ := unix.Poll(polled, listenPollMillis); n <= 0 {
 			continue
+		}
+		if polled[0].Revents&unix.POLLHUP != 0 {
+			return
 		}
 		var n notification
-		if ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) != 0 {
-			continue
+		if ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&n)) == 0 { // or the call was interrupted
+			take(n)
 		}
-		held.Go(func() {
-			v := verdict{id: n.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE}
-			if n.call != unix.SYS_FALLOCATE {
-				d.hold(exited)
-			} else if d.full.Load() {
-				v = verdict{id: n.id, errno: -int32(unix.ENOSPC)}
-			}
-			_ = ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&v))
-		})
 	}
+}
+
+// answer fails the call with errno, or lets it go on if that is 0.
+func (n *notification) answer(listener int, errno unix.Errno) {
+	v := verdict{id: n.id, errno: -int32(errno)}
+	if errno == 0 {
+		v.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE
+	}
+	_ = ioctl(listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&v)) // fails only if the call was interrupted
 }
 
 func ioctl(fd int, request uintptr, argument unsafe.Pointer) unix.Errno {
