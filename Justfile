@@ -118,6 +118,12 @@ damage *args:
     *) flags+=("-damage.$a");; esac; done; \
     go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/damage "${flags[@]}"
 
+# fail each file operation of a start, a repair and a scrub in turn: just sweep run=Start/alone first=40 last=60 clusters=6
+sweep *args:
+    flags=(-sweep.stride=1); for a in {{args}}; do case $a in clusters=*) flags+=("-parallel=${a#clusters=}");; \
+    run=*) flags+=("-$a");; *) flags+=("-sweep.$a");; esac; done; \
+    go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/sweep "${flags[@]}"
+
 # a lock never has two owners when a living leader is taken for dead: just failover rounds=30
 failover rounds="30":
     rounds={{rounds}}; go test -tags slow -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}
