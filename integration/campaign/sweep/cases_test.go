@@ -3,9 +3,12 @@
 package sweep
 
 import (
+	"context"
 	"regexp"
 	"strings"
 	"sync/atomic"
+
+	"troupe/proto"
 )
 
 // ending is how a member's last run has ended.
@@ -81,7 +84,23 @@ func (s *site) restartSound(how ending, n int, length outage) {
 		if repairs := m.repairs(s.t); m.id != ids[i] || len(repairs) > 0 {
 			s.t.Errorf("%s was sound as member %x, and is now %x after the repairs %v", m.name, ids[i], m.id, repairs)
 		}
+		s.forbidFindings(m)
 	}
+}
+
+var storedFinding = regexp.MustCompile(`(?m)^troupe_last_finding_timestamp_seconds\{kind="(.*)"\} [1-9]`)
+
+// forbidFindings allows only the finding that a read has failed.
+func (s *site) forbidFindings(m *member) {
+	s.await("the metrics", func(ctx context.Context) error {
+		metrics, err := m.get(ctx, "/metrics")
+		for _, match := range storedFinding.FindAllStringSubmatch(metrics, -1) {
+			if proto.FindingKind(match[1]) != proto.FileUnreadable {
+				s.t.Errorf("%s has the finding %s", m.name, match[1])
+			}
+		}
+		return err
+	})
 }
 
 // restartBroken damages a file of the victim, and fails the nth operation on its way through the repair.

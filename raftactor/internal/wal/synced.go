@@ -206,8 +206,12 @@ func (p syncPoint) writtenFor(l *Log) bool {
 // checkSyncPoint refuses a log whose valid records end, at that offset of its last segment, before what was synced.
 func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	meta, point, err := readSyncPoint(l.disk, l.dir)
-	if err != nil || meta != r.Meta {
-		return err
+	if err != nil {
+		return fmt.Errorf("%w (without that file the member would start, but could not tell lost records from a torn "+
+			"write)", err)
+	}
+	if meta != r.Meta {
+		return nil
 	}
 	r.Noted = true
 	if !point.beyond(l.tail().number, end) {

@@ -74,8 +74,13 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 	if installing, err := dir.Installing(wal, db); installing || err != nil {
 		return err
 	}
-	second := dir.SecondWAL(db)
-	err := dir.Check(wal, second, db)
+	second, err := dir.LookUpSecondWAL(db)
+	if err == nil {
+		err = dir.Check(wal, second, db)
+	}
+	if proto.IsIOFailure(err) {
+		return err
+	}
 	if err == nil || errors.Is(err, raftactor.ErrOldEtcd) {
 		f.duplicateWAL = second != nil && walmatch.Unused(second) && walmatch.Unused(wal) && second.Meta == wal.Meta
 		if err == nil && seams.CheckPeers != nil && !cfg.ForceNewCluster {
@@ -132,7 +137,11 @@ func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner)
 		return false, nil
 	}
 	meta := raftactor.LogMeta{Cluster: raftactor.NewClusterID(db.Membership.Members)}
-	if second := dir.SecondWAL(db); second != nil {
+	second, err := dir.LookUpSecondWAL(db)
+	if err != nil {
+		return false, err
+	}
+	if second != nil {
 		if !walmatch.Unused(second) {
 			return false, nil
 		}
