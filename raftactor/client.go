@@ -140,8 +140,12 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 	if err != nil {
 		return err
 	}
+	served, err := reviewV2Keys(&cfg, r)
+	if err != nil {
+		return err
+	}
 	cfg.Recovered = nil // the actor keeps cfg, which must not keep these entries
-	return c.spawn(sys, &cfg, core, reviewV2Keys(&cfg, r))
+	return c.spawn(sys, &cfg, core, served)
 }
 
 // spawn reserves raft's mailbox and starts the actors: those that raft tells before raft. After an error none of them

@@ -33,7 +33,10 @@ const oldEtcdAdvice = "Or run `etcdctl snapshot save` against it, and restore th
 // store from the last .snap file and the WAL, and take their members from it. troupe reads only the database, and its
 // own snapshots would replace that file.
 func CheckOldEtcd(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) error {
-	v2 := FindV2Keys(d, snapDir, r, db)
+	v2, err := FindV2Keys(d, snapDir, r, db)
+	if err != nil {
+		return err
+	}
 	if v2.blocking.Any() {
 		return V2KeysError(v2.blocking.Paths())
 	}

@@ -11,6 +11,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor/disktest"
+	"troupe/raftactor/internal/faildisk"
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/v2request"
 	"troupe/raftactor/internal/wal"
@@ -106,10 +107,12 @@ func v2Log(t *testing.T, letters string, first int) (entries []*raftpb.Entry) {
 
 func v2Verdict(d *disktest.Disk, r *wal.Recovered, db membership.DatabaseState) string {
 	r.Meta.Member = 1
-	switch {
+	switch v2, err := FindV2Keys(d, "/snap", r, db); {
+	case err != nil:
+		return err.Error()
 	case errors.Is(CheckOldEtcd(d, "/snap", r, db), errV2Keys):
 		return "refuses"
-	case FindV2Keys(d, "/snap", r, db).All.Any():
+	case v2.All.Any():
 		return "warns"
 	}
 	return "opens"
@@ -152,5 +155,14 @@ func TestCheckOldEtcd_KnowsATakeoverFromTroupesSnapshot(t *testing.T) {
 		if got := v2Verdict(d, r, membership.DatabaseState{Index: 12, Membership: m}); got != c.want {
 			t.Errorf("%+v: it %s", c, got)
 		}
+	}
+}
+
+func TestCheckOldEtcd_DoesNotPassASnapshotThatItCouldNotRead(t *testing.T) {
+	d := faildisk.Disk{Disk: disktest.New(1), Fails: func() bool { return true }}
+	r := &wal.Recovered{Start: wal.SnapshotRecord{Index: 4, Term: 1}, After: 4}
+	db := membership.DatabaseState{Index: 4, Membership: &proto.Membership{ClusterVersion: "3.5.0"}}
+	if err := CheckOldEtcd(d, "/snap", r, db); !proto.IsIOFailure(err) {
+		t.Error(err)
 	}
 }

@@ -26,12 +26,14 @@ type V2Keys struct {
 }
 
 // FindV2Keys reads the directory of a cluster of version 3.5 or older. Any other has no keys.
-func FindV2Keys(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) *V2Keys {
+func FindV2Keys(d disk.Disk, snapDir string, r *wal.Recovered, db membership.DatabaseState) (*V2Keys, error) {
 	v := &V2Keys{}
 	if !usesV2Store(db.Membership) {
-		return v
+		return v, nil
 	}
-	v.readSnapshot(d, snapDir, r)
+	if err := v.readSnapshot(d, snapDir, r); err != nil {
+		return nil, err
+	}
 	for _, change := range r.OmittedV2 {
 		if change.Index > uint64(r.Start.Index) {
 			v.apply(change, r.Meta.Member, db.Index)
@@ -42,17 +44,21 @@ func FindV2Keys(d disk.Disk, snapDir string, r *wal.Recovered, db membership.Dat
 			v.apply(change, r.Meta.Member, db.Index)
 		}
 	}
-	return v
+	return v, nil
 }
 
-func (v *V2Keys) readSnapshot(d disk.Disk, snapDir string, r *wal.Recovered) {
+// readSnapshot passes over a file that is missing or damaged, but not one that could not be read.
+func (v *V2Keys) readSnapshot(d disk.Disk, snapDir string, r *wal.Recovered) error {
 	if r.Start.Index == 0 {
 		v.members = &proto.Membership{}
-		return
+		return nil
 	}
 	snapshot, err := wal.ReadSnapFile(d, path.Join(snapDir, wal.SnapFileName(r.Start.Term, r.Start.Index)))
+	if proto.IsIOFailure(err) {
+		return err
+	}
 	if err != nil {
-		return
+		return nil //nolint:nilerr // the old etcd could not use it either
 	}
 	members, files, err := membership.DecodeV2Store(snapshot.GetData())
 	if err == nil && len(members.Members) > 0 {
@@ -63,6 +69,7 @@ func (v *V2Keys) readSnapshot(d disk.Disk, snapDir string, r *wal.Recovered) {
 		v.blocking.Add(file.Path, file.Value, file.Expires)
 	}
 	v.Served = membership.FollowsTakeover(snapshot.GetData(), r.Meta.Member)
+	return nil
 }
 
 func (v *V2Keys) apply(c v2request.Change, self proto.MemberID, applied proto.Index) {
