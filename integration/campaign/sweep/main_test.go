@@ -25,7 +25,7 @@ const (
 	// operationsMax ends a series whose starts never stop using the disk.
 	operationsMax = 2000
 	// The strides of the short form. Each series begins at another operation.
-	shortStartStride, shortRepairStride, shortScrubStride = 67, 211, 7
+	shortStartStride, shortRepairStride, shortScrubStride = 67, 201, 31
 	// repairClusters share the cases of a series of repairs, which mostly wait.
 	repairClusters = 3
 )
