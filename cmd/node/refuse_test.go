@@ -113,3 +113,31 @@ func TestAssemble_ANewMemberMustBeInItsClusterAnOldOneNeedNot(t *testing.T) {
 	cfg.InitialCluster = unreadable.InitialCluster
 	live(t, cfg, 1)
 }
+
+// The note of what was synced counts only beside its own segments, so a copy needs the stored finding.
+func TestAssemble_RefusesTheCopyOfAWALThatHasLostSyncedRecords(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t)
+	cfg.UnsafeNoFsync = false
+	live(t, cfg, 1)
+	older := t.TempDir()
+	copyDir(t, cfg.DataDir, older)
+	live(t, cfg, 3)
+	const segment = "member/wal/0000000000000000-0000000000000000.wal"
+	for _, name := range []string{segment, "member/snap/db"} { // the disk has lost the last writes to both
+		content, err := os.ReadFile(filepath.Join(older, name))
+		noError(t, errors.Join(err, os.WriteFile(filepath.Join(cfg.DataDir, name), content[:min(len(content), 1<<20)], 0)))
+	}
+	if err := refused(t, cfg); !errors.Is(err, raftactor.ErrLogDamaged) {
+		t.Fatalf("the reason is %v", err)
+	}
+
+	copied := cfg
+	copied.DataDir = t.TempDir()
+	copyDir(t, cfg.DataDir, copied.DataDir)
+	if err := refused(t, copied); !strings.Contains(err.Error(), "synced records are missing") {
+		t.Fatalf("the reason for the copy is %v", err)
+	}
+	noError(t, os.Remove(filepath.Join(config.WalDirOf(&copied), raftactor.SyncPointFile)))
+	live(t, copied, 1)
+}

@@ -38,6 +38,8 @@ type opening struct {
 	// damage is why the member is repaired. mayEnroll says that the last look has allowed its replacement.
 	damage    error
 	mayEnroll bool
+	// justLooked says that no round of questions has ended since the last look.
+	justLooked bool
 }
 
 // open handles the messages about looks and the archive, in any state. It reports whether the message was one of those.
@@ -125,6 +127,7 @@ func (c *core) decide(d Decision) {
 		}
 		o.damage = d.Reason
 		o.mayEnroll = d.Verdict == VerdictReplace
+		o.justLooked = true
 		o.nextLook = c.now + max(repairPause, rest)
 		c.searchIn(Repairing, d.Formation)
 	}
@@ -175,20 +178,28 @@ func (c *core) repairing(m message) {
 	o := &c.opening
 	leader := found.Verdict == formation.Enroll
 	replaced := found.Replaced && o.mayEnroll // the files' member is gone, so they can never serve again
+	// A silent peer can make a round last longer than the pause between two looks. It must still lead to a request.
+	due := c.now >= o.nextLook && !(o.justLooked && leader && o.mayEnroll)
+	o.justLooked = false
+	reason := found.Reason
+	if e.task == enroll {
+		reason = formation.Refusal(e.replies)
+	}
 	switch {
 	case !leader && found.Verdict != formation.Wait:
 		c.follow(found)
-	case o.active && !replaced && (c.now >= o.nextLook || leader && !o.learnt.Leader):
+	case o.active && !replaced && (due || leader && !o.learnt.Leader):
+		if reason != "" {
+			c.wait(reason)
+		}
 		o.learnt.Leader = leader
 		c.look()
-	case e.task == enroll:
-		c.waitAndAsk(formation.Refusal(e.replies))
-	case leader && o.mayEnroll:
+	case reason != "":
+		c.waitAndAsk(reason)
+	case o.mayEnroll:
 		c.ask(enroll, formation.Join, found.LeaderURLs)
-	case leader:
-		c.waitAndAsk("it has not shown that it can write new files")
 	default:
-		c.waitAndAsk(found.Reason)
+		c.waitAndAsk("it has not shown that it can write new files")
 	}
 }
 

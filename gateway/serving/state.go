@@ -62,7 +62,8 @@ type Readiness struct {
 
 // DamagedAdvice is what a member tells the operator that has lost its database while running.
 const DamagedAdvice = "this member cannot use its database, so it serves no clients. It keeps voting, and exits once " +
-	"the other members have a quorum without it: do not stop it before that"
+	"the other members have a quorum without it: do not stop it before that. If there are only two " +
+	"voters, remove it from the cluster"
 
 // DetachedAdvice is what a detached member tells the operator.
 const DetachedAdvice = "this member's files are no longer at their path, so it accepts no writes. It may hold the " +

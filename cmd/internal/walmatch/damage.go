@@ -7,7 +7,9 @@ import (
 	"path/filepath"
 	"slices"
 
+	"troupe/cmd/internal/findings"
 	"troupe/cmd/internal/shellword"
+	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
 )
@@ -38,6 +40,23 @@ func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseS
 		return lostError{err}
 	}
 	return err
+}
+
+// LostSyncedEvidence is the Evidence of a finding whose LogDamage is LostSynced.
+const LostSyncedEvidence = "synced records are missing"
+
+// checkRefusedCopy refuses a WAL that ends before its note, although it is a copy, if the original was refused for that.
+func (d Dir) checkRefusedCopy(wal *raftactor.Recovered) error {
+	if wal.OriginalLast == 0 {
+		return nil
+	}
+	stored, err := findings.Read(d.Disk, d.Data)
+	if found, _ := stored.Of(proto.WALDamaged); err != nil || found.Evidence != LostSyncedEvidence {
+		return err
+	}
+	return lostError{fmt.Errorf("synced records are missing: the WAL ends at index %d, and a start has found that it "+
+		"had reached index %d. To accept it as it is, delete %s", wal.Last(), wal.OriginalLast,
+		filepath.Join(d.WALDir(), raftactor.SyncPointFile))}
 }
 
 // LostWAL is for a WAL directory without segments. It returns an error for which IsDamage holds if a member of this

@@ -36,6 +36,8 @@ type LogDamage struct {
 	Garbled bool
 	// HidesApplied means that the record's length is invalid, and the entries before it end below the applied index.
 	HidesApplied bool
+	// LostSynced means that only SyncPointFile shows the damage, so that a copy of the segments looks sound.
+	LostSynced bool
 }
 
 // Error names the place and the reason.

@@ -72,6 +72,8 @@ type syncPoint struct {
 	// last is the index of the last entry there.
 	last       proto.Index
 	identities identities
+	// unidentified says that the note has only the part that version 0.5.0 writes.
+	unidentified bool
 }
 
 // syncRecorder keeps the file up to date. Without a file it does nothing.
@@ -177,6 +179,7 @@ func readSyncPoint(d disk.Disk, dir string) (meta LogMeta, point syncPoint, _ er
 	field := func(i int) uint64 { return binary.LittleEndian.Uint64(b[8*i:]) }
 	meta = LogMeta{Member: proto.MemberID(field(0)), Cluster: proto.ClusterID(field(1))}
 	point = syncPoint{segment: field(2), offset: int64(field(3)), last: proto.Index(field(4))}
+	point.unidentified = n == syncPointBytes
 	if n == len(b) && endsWithChecksum(b[:]) {
 		for i := range point.identities {
 			point.identities[i] = disk.Identity(field(syncPointBytes/8 + i))
@@ -217,13 +220,15 @@ func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	if !point.beyond(l.tail().number, end) {
 		return nil
 	}
-	if !point.writtenFor(l) {
+	// A note of 0.5.0 cannot tell a copy, so it counts as it did there: unless the log is whole and has seen no election.
+	unused := r.HardState.GetTerm() <= 1 && !r.Repaired && r.Last() == proto.Index(r.HardState.GetCommit())
+	if counts := point.writtenFor(l) || point.unidentified && !unused; !counts {
 		r.OriginalLast = point.last
 		return nil
 	}
-	return &LogDamage{File: path.Join(l.dir, l.tail().name()), Offset: end, Reason: fmt.Sprintf(
+	return &LogDamage{File: path.Join(l.dir, l.tail().name()), Offset: end, LostSynced: true, Reason: fmt.Sprintf(
 		"synced records are missing: the WAL ends at index %d, but %s says that it had reached index %d. "+
-			"If you have overwritten the *.wal files with older ones, the disk is not at fault: "+
+			"If you have copied older *.wal files here, the disk is not at fault: "+
 			"delete %[2]s from this directory to accept them as they are",
 		r.Last(), SyncPointFile, point.last)}
 }

@@ -32,8 +32,8 @@ func TestSyncPoint_CountsOnlyBesideTheFilesThatItWasWrittenFor(t *testing.T) {
 				change(t, d, path.Join(readDir, SyncPointFile), func(b []byte) []byte { return b[:syncPointBytes] })
 			}
 			r, err := Inspect(d, readDir, 30)
-			if kind == "in place" && !errors.Is(err, ErrDamaged) ||
-				kind != "in place" && (err != nil || !r.Noted || r.OriginalLast != 45) {
+			if kind != "copy" && !errors.Is(err, ErrDamaged) ||
+				kind == "copy" && (err != nil || !r.Noted || r.OriginalLast != 45) {
 				t.Errorf("%s, without %d segments: %+v, %v", kind, lost, r, err)
 			}
 			if writer, err := LastWriter(d, readDir); writer != readMeta || err != nil {

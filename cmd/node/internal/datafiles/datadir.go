@@ -168,7 +168,7 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 	if noted := f.Recovered.OriginalLast; noted > 0 {
 		seams.Log.Warn().Str("directory", config.WalDirOf(cfg)).Uint64("last-index", uint64(f.Recovered.Last())).
 			Uint64("noted-index", uint64(noted)).Msg("the WAL ends before the index in " + raftactor.SyncPointFile +
-			", which was written for other files or by 0.5.0; starting from it as from a copy")
+			", which was written for other files; starting from it as from a copy")
 	} else if f.Recovered.Repaired {
 		seams.Log.Warn().Str("directory", config.WalDirOf(cfg)).
 			Msg("the end of the log was torn by a crash and has been cut off; nothing acknowledged was in it")

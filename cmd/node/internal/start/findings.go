@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/findings"
+	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/repair"
 	"troupe/proto"
@@ -125,7 +126,7 @@ func (f *Findings) settle(archiveAgrees bool) {
 		f.log.Warn().Str("file", p.File).Msg(p.Reason)
 	}
 	err := f.update(func(list findings.List) findings.List {
-		list = list.Without(proto.DatabaseDamaged)
+		list = list.Without(proto.DatabaseDamaged).Without(proto.WALDamaged)
 		if archiveAgrees {
 			list = list.Without(proto.BehindArchive)
 		}
@@ -154,8 +155,12 @@ func findingOf(condition Files, err error) proto.Finding {
 	case errors.Is(err, raftactor.ErrDataRolledBack):
 		return proto.Finding{Kind: proto.RolledBack, Reason: err.Error()}
 	case placed:
-		return proto.Finding{Kind: proto.WALDamaged, File: logDamage.File, Place: fmt.Sprint("byte ", logDamage.Offset),
-			Reason: err.Error()}
+		finding := proto.Finding{Kind: proto.WALDamaged, File: logDamage.File,
+			Place: fmt.Sprint("byte ", logDamage.Offset), Reason: err.Error()}
+		if logDamage.LostSynced {
+			finding.Evidence = walmatch.LostSyncedEvidence
+		}
+		return finding
 	case errors.Is(err, raftactor.ErrFileBehindLog), errors.Is(err, storeactor.ErrFileDamaged):
 		return proto.Finding{Kind: proto.DatabaseDamaged, Reason: err.Error()}
 	}

@@ -2,6 +2,7 @@ package data
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"go.etcd.io/bbolt"
 
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/internal/findings"
 	"troupe/cmd/internal/walmatch"
 	"troupe/proto"
@@ -50,6 +52,13 @@ func TestStoredDamageCountsWhileItIsThere(t *testing.T) {
 	must(t, err)
 	if !strings.Contains(strings.Join(r.Unverified, "\n"), "the damage that a check found at 2026-01-02") {
 		t.Errorf("the salvage doubts only %q", r.Unverified)
+	}
+
+	_, err = snapshotfile.Restore(t.Context(), dir+"/member/snap/db", snapshotfile.RestoreOptions{Name: "m",
+		DataDir: t.TempDir(), InitialCluster: "m=http://127.0.0.1:1", PeerURLs: "http://127.0.0.1:1", SkipHashCheck: true,
+		WALEntries: snapshotfile.WALAuto}, func(int64, int64) {})
+	if !errors.Is(err, storeactor.ErrFileDamaged) {
+		t.Errorf("a restore of the database: %v", err)
 	}
 
 	good, _ := newDirectory(t, 12)

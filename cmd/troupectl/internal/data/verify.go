@@ -115,7 +115,10 @@ func (v *verifier) describeSoundWAL(w *raftactor.Recovered) {
 	for _, damage := range w.Harmless {
 		v.add(partWAL, statusHarmless, describeDamage(damage)+"; a start does not need this part")
 	}
-	if w.Repaired {
+	if w.OriginalLast > 0 {
+		v.add(partWAL, statusNote, fmt.Sprintf("it is a copy that lacks the end of its original, which had reached index %d",
+			w.OriginalLast))
+	} else if w.Repaired {
 		v.add(partWAL, statusNote, "the tail is torn, as after a crash; the next start cuts it off")
 	}
 }

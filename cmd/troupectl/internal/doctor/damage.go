@@ -64,6 +64,9 @@ func (j *judgement) damagedMember(m *member) {
 	}
 	server := first(j.members, func(o *member) bool { return o.serves() && !o.damaged() })
 	switch {
+	case server != nil && m.inState("damaged") && len(filter(j.members, (*member).voter)) == 2:
+		j.find(critical, m, problem, "The other voter has all data, but no quorum without it. Leave it running, and "+
+			"remove it with `troupectl member remove "+m.ID+"`. Then add it again, as in docs/recovery.md.")
 	case server != nil && m.inState("damaged"):
 		j.find(critical, m, problem, "The others have all data. Leave it running: it stops by itself once they have a "+
 			"quorum without it. Its next start repairs it, or says how to replace it.")

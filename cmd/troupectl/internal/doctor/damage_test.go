@@ -73,3 +73,13 @@ func TestJudge_AMemberThatOnlyVotesMustKeepRunning(t *testing.T) {
 		t.Error(out)
 	}
 }
+
+func TestJudge_OneOfTwoVotersThatOnlyVotesMustBeRemoved(t *testing.T) {
+	f := cluster(t, 2, 0)
+	f.members[1].publish(t, "troupe_data_damaged 1\ntroupe_member_state{state=\"damaged\"} 1")
+	f.members[1].readError = "damaged"
+	out := strings.Join(strings.Fields(text(judge(f, testLimits))), " ")
+	if !strings.Contains(out, "member remove "+f.members[1].ID) || strings.Contains(out, "Bring back") {
+		t.Error(out)
+	}
+}

@@ -97,7 +97,7 @@ func (j *judgement) quorum() {
 	}
 	missing := filter(voters, func(m *member) bool {
 		if m.answers() {
-			return !m.follows() || m.readError != ""
+			return !m.follows() || m.readError != "" && !m.inState("damaged") // which reads nothing, but votes
 		}
 		connected, known := j.link(m)
 		if connected || !known {

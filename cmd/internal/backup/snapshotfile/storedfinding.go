@@ -1,0 +1,30 @@
+package snapshotfile
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"troupe/cmd/internal/findings"
+	"troupe/proto"
+	"troupe/raftactor/disk"
+	"troupe/storeactor"
+)
+
+// checkStoredFinding refuses the copy of a member's database if it holds damage that this member has found. The
+// checksums do not show that once another program has written to the file.
+func checkStoredFinding(path, copied string) error {
+	snapDir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil || filepath.Base(snapDir) != "snap" || filepath.Base(filepath.Dir(snapDir)) != "member" {
+		return err
+	}
+	dataDir := filepath.Dir(filepath.Dir(snapDir))
+	stored, err := findings.Read(disk.ReadOnly(), dataDir)
+	damage, _ := stored.Of(proto.DatabaseDamaged)
+	if err != nil || damage.Evidence == "" {
+		return err
+	}
+	if _, err := storeactor.InspectDatabaseKnowing(copied, damage.Evidence); err != nil {
+		return fmt.Errorf("checked against %s: %w", findings.Path(dataDir), err)
+	}
+	return nil
+}
