@@ -31,6 +31,8 @@ type generation struct {
 	pageSize int64
 	// mapping is the address of the file when the last transaction began.
 	mapping atomic.Uintptr
+	// writeLocked says that bbolt has kept its write lock after a panic, so that closing db would wait for ever.
+	writeLocked atomic.Bool
 	// committed describes the last commit, and is nil if the database is only inspected. committing describes the one
 	// under way, which a new view may see before it is complete. Both change under the lock of the file.
 	committed, committing *manifest

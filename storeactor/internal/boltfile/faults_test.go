@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"reflect"
 	"runtime"
 	"runtime/debug"
 	"strings"
@@ -194,4 +196,24 @@ func TestScrub_DoesNotPassWhatItCouldNotOpen(t *testing.T) {
 	if err := f.Scrub(noPause); !errors.Is(err, syscall.EMFILE) || f.Damage() != nil {
 		t.Errorf("scrub: %v; the database has noted %v", err, f.Damage())
 	}
+}
+
+// A stale branch page can make bbolt panic in a rollback. Which page does so depends on its order of allocation, so
+// the test trips another of its assertions there.
+func TestRollback_APanicOfBoltLeavesAFileThatCanBeClosed(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "db")
+	f, err := Open(path, smallFile)
+	noError(t, err)
+	churn(t, f, 0)
+	w, err := f.Begin()
+	noError(t, err)
+	managed := reflect.ValueOf(w.(*writeTx).tx).Elem().FieldByName("managed")
+	*(*bool)(managed.Addr().UnsafePointer()) = true
+	w.Rollback()
+	if !errors.Is(f.Damage(), dbfile.ErrDamaged) {
+		t.Errorf("the damage is %v", f.Damage())
+	}
+	noError(t, f.Close())
+	_, err = recordsAt(path)
+	noError(t, err)
 }

@@ -1,5 +1,10 @@
 package boltfile
 
+import (
+	"errors"
+	"syscall"
+)
+
 // Hold implements dbfile.Disk.
 func (f *File) Hold() (release func()) {
 	f.txs.Lock()
@@ -21,5 +26,8 @@ func (f *File) dropHold() error {
 		return nil
 	}
 	f.reserve.close()
+	if current.writeLocked.Load() { // the mapping stays, and would keep the file's lock
+		return errors.Join(syscall.Flock(int(current.file.Fd()), syscall.LOCK_UN), current.file.Close())
+	}
 	return current.db.Close()
 }

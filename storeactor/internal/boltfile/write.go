@@ -180,8 +180,17 @@ func (w *writeTx) Commit() (dbfile.CommitStats, error) {
 	return stats, nil
 }
 
-// Rollback implements dbfile.FileWrite.
+// Rollback implements dbfile.FileWrite. If a stale page has led bbolt to free a page that it had just allocated, bbolt
+// panics here too, and keeps its write lock.
 func (w *writeTx) Rollback() {
-	_ = w.tx.Rollback()
+	g := w.file.generation
+	err := catchFaults(func() error {
+		_ = w.tx.Rollback() // it may have ended already
+		return nil
+	}, g.explainFault)
+	if err != nil {
+		g.writeLocked.Store(true)
+		_ = w.file.noteDamage(err) // the caller has an error already
+	}
 	w.file.txs.EndWrite()
 }
