@@ -246,5 +246,5 @@ func describeWriteError(err error) error {
 			return fmt.Errorf("%w: %w", dbfile.ErrDiskFull, err)
 		}
 	}
-	return err
+	return withIOError(err)
 }

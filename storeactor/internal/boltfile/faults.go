@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
+	"syscall"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
@@ -102,4 +103,13 @@ func (g *generation) explainFault(address uintptr) error {
 		return unreadableAt(int64(offset), errPageFault)
 	}
 	return fmt.Errorf("%w: it refers to bytes beyond its end", dbfile.ErrDamaged)
+}
+
+// withIOError gives an error back the EIO that bbolt has passed on as text, as it does when it cannot grow a file.
+func withIOError(err error) error {
+	text, failed := strings.CutSuffix(err.Error(), syscall.EIO.Error())
+	if !failed || errors.Is(err, syscall.EIO) {
+		return err
+	}
+	return fmt.Errorf("%s%w", text, syscall.EIO)
 }

@@ -217,3 +217,15 @@ func TestRollback_APanicOfBoltLeavesAFileThatCanBeClosed(t *testing.T) {
 	_, err = recordsAt(path)
 	noError(t, err)
 }
+
+func TestDescribeWriteError_KeepsAFailureThatBoltReportsAsText(t *testing.T) {
+	for text, failure := range map[string]bool{
+		"file resize error: truncate db: " + syscall.EIO.Error():   true,
+		"file sync error: sync db: " + syscall.EIO.Error():         true,
+		"file resize error: truncate db: " + syscall.EFBIG.Error(): false,
+	} {
+		if err := describeWriteError(errors.New(text)); proto.IsIOFailure(err) != failure || err.Error() != text {
+			t.Errorf("%s: got %v", text, err)
+		}
+	}
+}

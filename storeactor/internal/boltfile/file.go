@@ -135,7 +135,7 @@ func openUnchecked(path string, options Options, checked *manifest, pageSize int
 	}
 	if err := catchFaults(f.createBuckets, f.generation.explainFault); err != nil {
 		_ = db.Close()
-		return nil, fmt.Errorf("open the buckets of %s: %w", path, err)
+		return nil, fmt.Errorf("open the buckets of %s: %w", path, withIOError(err))
 	}
 	return f, nil
 }
