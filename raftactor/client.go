@@ -245,6 +245,7 @@ func (c *Client) propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 	result, err := actors.Await(ctx, c.ref, reply)
 	progress := Progress{proposal: p}
 	if err != nil && ctx.Err() != nil {
+		p.message.Abandoned.Store(true)
 		progress.Outcome = reply
 		c.metrics.failed.Inc()
 		if errors.Is(ctx.Err(), context.DeadlineExceeded) {

@@ -42,7 +42,8 @@ type Config struct {
 	TickInterval time.Duration
 	// NoPreVote leaves out the question, before an election, whether it could be won.
 	NoPreVote bool
-	// NoFastFailover ignores Client.ReportDown. So does NoPreVote: one mistaken member would depose a healthy leader.
+	// NoFastFailover ignores Client.ReportDown, and leaves a silent leader to raft's random timer. So does NoPreVote: one
+	// mistaken member would depose a healthy leader.
 	NoFastFailover bool
 	// LeaderPriority is --leader-priority: a leader hands over to a healthy voter that has a higher one.
 	LeaderPriority uint16

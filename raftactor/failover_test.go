@@ -1,13 +1,14 @@
 package raftactor
 
 import (
+	"context"
 	"errors"
+	"slices"
 	"testing"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/raftcore"
@@ -88,14 +89,15 @@ func TestFailover_OneMistakenFollowerChangesNothing(t *testing.T) {
 	}
 }
 
-func TestFailover_AnswersForwardedWritesWithoutSendingThemAgain(t *testing.T) {
+func TestFailover_RepeatsLostWritesOnce(t *testing.T) {
 	for seed := range uint64(10) {
 		r := newClusterRig(t, seed)
 		leader, a, b := r.roles()
 		r.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgProp }
-		var answer error
-		r.check(a.client.ProposeTo(fixture.PutRequest("lost"),
-			actors.ReplyTo(func(_ *proto.Result, err error) { answer = err })))
+		a.put(1)
+		r.settle()
+		r.lose = func(m *raftpb.Message) bool { return proto.MemberID(m.GetTo()) == a.id }
+		a.put(1) // it is committed, but a does not know
 		r.settle()
 		r.lose = nil
 		leader.crash()
@@ -103,9 +105,72 @@ func TestFailover_AnswersForwardedWritesWithoutSendingThemAgain(t *testing.T) {
 		r.steps.Run(1000) // it is forwarded, and comes back undelivered around the report
 		a.client.ReportDown(leader.id)
 		b.client.ReportDown(leader.id)
-		r.runFor(50 * time.Millisecond)
-		if !errors.Is(answer, ErrTimeoutLeaderFail) || len(r.acked) != 1 || len(a.state.Keys) != 1 {
-			t.Fatalf("seed %d: answer %v, acknowledged %v, applied %v", seed, answer, r.acked, a.state.Keys)
+		r.runFor(150 * time.Millisecond)
+		if len(r.acked) != 3 || len(a.state.Keys) != 3 {
+			t.Fatalf("seed %d: acknowledged %v, applied %v", seed, r.acked, a.state.Keys)
 		}
+	}
+}
+
+func TestFailover_DoesNotRepeatAWriteWhoseCallerHasLeft(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, a, _ := r.roles()
+	r.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgProp }
+	left, leave := context.WithCancel(t.Context())
+	leave()
+	if _, err := a.client.Propose(left, fixture.PutRequest("left")); !errors.Is(err, context.Canceled) {
+		t.Fatal(err)
+	}
+	a.put(1)
+	r.settle()
+	r.lose = nil
+	leader.crash()
+	r.runFor(3 * time.Second)
+	if !slices.Equal(a.state.Keys, r.acked) || len(r.acked) != 1 {
+		t.Fatalf("acknowledged %v, applied %v", r.acked, a.state.Keys)
+	}
+}
+
+// silence drops all messages of a member, as if its host had frozen.
+func (r *clusterRig) silence(m *rigMember) {
+	r.lose = func(message *raftpb.Message) bool {
+		return proto.MemberID(message.GetFrom()) == m.id || proto.MemberID(message.GetTo()) == m.id
+	}
+}
+
+func TestFailover_ReplacesASilentLeaderAfterOneElectionTimeout(t *testing.T) {
+	for seed := range uint64(30) {
+		r := newClusterRig(t, seed)
+		leader, a, b := r.roles()
+		term := leader.client.Status().Term
+		r.silence(leader)
+		a.put(1)
+		b.put(1)
+		leader.put(1)
+		if r.runFor(995 * time.Millisecond); a.client.Status().Term != term || b.client.Status().Term != term {
+			t.Fatalf("seed %d: an election before the timeout", seed)
+		}
+		if r.runFor(200 * time.Millisecond); len(r.acked) != 2 || a.client.Status().Term != term+1 {
+			t.Fatalf("seed %d: acknowledged %v after term %d: %+v", seed, r.acked, term, a.client.Status())
+		}
+		r.lose = nil
+		if r.converge(); len(r.acked) != 3 {
+			t.Fatalf("seed %d: acknowledged %v, without the deposed leader's write", seed, r.acked)
+		}
+	}
+}
+
+func TestFailover_KeepsALeaderThatPausesForLessThanTheTimeout(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, a, _ := r.roles()
+	term := leader.client.Status().Term
+	for range 20 {
+		r.silence(leader)
+		r.runFor(800 * time.Millisecond)
+		r.lose = nil
+		r.runFor(time.Second)
+	}
+	if s := a.client.Status(); s.Term != term || s.Leader != leader.id {
+		t.Fatalf("after term %d: %+v", term, s)
 	}
 }

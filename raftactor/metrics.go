@@ -25,6 +25,7 @@ type metrics struct {
 	failedReads       prometheus.Counter
 	heartbeatFailures prometheus.Counter
 	fastFailovers     prometheus.Counter
+	repeated          prometheus.Counter
 	promotions        prometheus.Counter
 	promotionsFailed  *prometheus.CounterVec
 	automaticChanges  *prometheus.CounterVec
@@ -52,6 +53,8 @@ func newMetrics(r prometheus.Registerer, member proto.MemberID, status func() *p
 			Help: "Promotions that failed while this member led, by reason."}, []string{"Reason"}),
 		fastFailovers: declare.NewCounter(prometheus.CounterOpts{Name: "troupe_raft_fast_failovers_total",
 			Help: "Times that this member gave up its leader because it refused connections."}),
+		repeated: declare.NewCounter(prometheus.CounterOpts{Name: "troupe_raft_proposals_repeated_total",
+			Help: "Proposals of this member that were lost with a leader, and proposed again."}),
 		automaticChanges: declare.NewCounterVec(prometheus.CounterOpts{Name: "troupe_raft_automatic_member_changes_total",
 			Help: "Membership changes that this member decided and applied as leader."}, []string{"action"}),
 		placements: newPlacementTransfers(),
@@ -105,6 +108,7 @@ func (m *metrics) count(t raftcore.Tally, pending int) {
 	}
 	m.leaderChanges.Add(float64(t.LeaderChanges))
 	m.failed.Add(float64(t.FailedProposals))
+	m.repeated.Add(float64(t.RepeatedProposals))
 	m.slowReads.Add(float64(t.SlowReads))
 	m.failedReads.Add(float64(t.FailedReads))
 	m.heartbeatFailures.Add(float64(t.LateTicks))

@@ -24,7 +24,8 @@ func condense(messages []*raftpb.Message) (kept []*raftpb.Message) {
 	return kept
 }
 
-// combine returns one message for two of the same type, or nil if both are needed.
+// combine returns one message for two of the same type, or nil if both are needed. Proposals of different terms stay
+// apart: a write that reached the log in another term than its own could be applied twice.
 func combine(first, next *raftpb.Message) *raftpb.Message {
 	if first.GetFrom() != next.GetFrom() || first.GetTerm() != next.GetTerm() {
 		return nil
@@ -40,7 +41,8 @@ func combine(first, next *raftpb.Message) *raftpb.Message {
 	case kind == raftpb.MsgApp && next.GetIndex() == first.GetIndex()+uint64(len(first.GetEntries())),
 		kind == raftpb.MsgProp && len(next.GetEntries()) > 0:
 		return &raftpb.Message{Type: first.Type, To: first.To, From: first.From, Term: first.Term, Index: first.Index,
-			LogTerm: first.LogTerm, Commit: next.Commit, Entries: slices.Concat(first.GetEntries(), next.GetEntries())}
+			LogTerm: first.LogTerm, Commit: next.Commit, Reject: first.Reject,
+			Entries: slices.Concat(first.GetEntries(), next.GetEntries())}
 	}
 	return nil
 }

@@ -30,11 +30,17 @@ func TestCondense(t *testing.T) {
 	const app, ack, beat, prop = raftpb.MsgApp, raftpb.MsgAppResp, raftpb.MsgHeartbeat, raftpb.MsgProp
 	type list = []*raftpb.Message
 	commit, round := &raftpb.Message{Commit: new(uint64(9))}, &raftpb.Message{Context: []byte{1}}
+	term, announced := &raftpb.Message{Term: new(uint64(7))}, &raftpb.Message{Reject: new(true)}
 	for name, c := range map[string]struct{ in, want list }{
 		"appends": {list{at(app, 5, 2), at(app, 7, 0), with(at(app, 7, 1), commit)}, list{with(at(app, 5, 3), commit)}},
 		"stale": {list{at(beat, 0, 0), at(ack, 5, 0), with(at(beat, 0, 0), commit), at(ack, 6, 0)},
 			list{with(at(beat, 0, 0), commit), at(ack, 6, 0)}},
-		"proposals":      {list{at(prop, 0, 1), at(prop, 0, 2)}, list{at(prop, 0, 3)}},
+		"proposals": {list{at(prop, 0, 1), at(prop, 0, 2)}, list{at(prop, 0, 3)}},
+		"marked proposals": {list{with(at(prop, 0, 1), term), with(at(prop, 0, 2), term)},
+			list{with(at(prop, 0, 3), term)}},
+		"proposals of two terms": {in: list{at(prop, 0, 1), with(at(prop, 0, 1), term), at(prop, 0, 1)}},
+		"an announcement": {list{with(at(app, 5, 1), announced), with(at(app, 6, 1), announced)},
+			list{with(at(app, 5, 2), announced)}},
 		"a gap":          {in: list{at(app, 5, 1), at(app, 7, 1)}},
 		"a repetition":   {in: list{at(app, 5, 1), at(app, 5, 1)}},
 		"another term":   {in: list{at(app, 5, 1), with(at(app, 6, 1), &raftpb.Message{Term: new(uint64(4))})}},

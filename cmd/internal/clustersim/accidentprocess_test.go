@@ -27,6 +27,7 @@ func (p *process) mainAmongAccidents() {
 	seams := node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openUnlessDamaged,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
+		Machine: p.witness,
 		Simulation: &node.Simulation{
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectAnyDatabase, ReadIndex: w.wrapLeaseRound,
 			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Expelled: p.expelled,

@@ -51,6 +51,8 @@
 //     or is cancelled as compacted.
 //   - No lease ends before the TTL its holder was told, counted from the request. A lock has one owner.
 //   - A request is applied at most once, and never if it was refused.
+//   - No write times out with an unknown outcome once its member has applied a later term than that of its last attempt,
+//     unless a snapshot hides it. This and "at most once" are also checked in forming clusters and among accidents.
 //   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
 //     leases expire.
 //   - After healing, the archive reaches the last entry. Each of its chains passes replay's Verify. Each span restores
@@ -88,6 +90,14 @@
 // state: a report is about the former store until the member's next look; plaintext ends only when its writer has met
 // an encrypted chain that is new; an object that is on its way when the store is exchanged fails Verify; and a wrong
 // clock that looks just like downtime goes unnoticed.
+//
+// # Failovers
+//
+// TestFailovers has short runs without a backup, in which the leader is killed, loses power, pauses, is cut off, hands
+// over or stops, three times under puts and guarded writes. Every third seed is calm: nothing else goes wrong, and no
+// write to a member that stays up may fail. In the others failures overlap, links misbehave, members are replaced, and
+// snapshots hide writes. Proposals wait in the transport, and then return or reach a restarted member. In half of these
+// runs each process is of an older version at random: it announces nothing, marks nothing, and drops marked proposals.
 //
 // # Forming clusters
 //
@@ -144,7 +154,8 @@
 //
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
 // TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
-// each sync in turn, and lets the database commit without asking the WAL.
+// each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has two bugs of the
+// transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes.
 //
 // # Limits
 //
@@ -167,6 +178,7 @@
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
+//	just sim-failover runs=10000
 //	go test ./cmd/internal/clustersim -run Forming$ -sim.runs=2000
 //	go test ./cmd/internal/clustersim -run Accidents$ -sim.runs=1000
 //	go test ./cmd/internal/clustersim -run Crashes -sim.runs=5000

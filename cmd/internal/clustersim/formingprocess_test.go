@@ -38,6 +38,7 @@ func (p *process) mainWithAuto() {
 	troupe, err := node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.reopenDatabase,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
+		Machine: p.witness,
 		Simulation: &node.Simulation{
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, ReadIndex: w.wrapLeaseRound,
 			Notify:    func(n storeactor.Notify) storeactor.Notify { return n },

@@ -63,6 +63,10 @@ func TestMutations(t *testing.T) {
 	})
 }
 
+func TestFailoverMutations(t *testing.T) {
+	failoverSuite.requireCaught(t, 1, []mutant{{joinedTerms, atMostOnce, 1}, {markIgnored, atMostOnce, 1}})
+}
+
 func TestFormingMutations(t *testing.T) {
 	formingSuite.requireCaught(t, 1, []mutant{
 		{silenceIsEmpty, foundedEmpty, 199},

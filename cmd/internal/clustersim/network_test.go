@@ -105,8 +105,10 @@ func (p *process) Send(messages []*raftpb.Message) {
 		w.traceMessage(m)
 		w.noteCatchUp(w.link(p.ID, to), m)
 		p.checkTransfer(m)
+		p.watchSent(m)
+		p.sendAsOld(m)
 		switch peer := p.peer(to); {
-		case p.intercept(m):
+		case p.intercept(m), p.delayProposal(m):
 		case m.GetType() == raftpb.MsgSnap:
 			w.spawn(p, func() { p.troupe.Raft.ReportSnapshot(to, p.sendSnapshot(m)) })
 		case peer == nil || w.isCut(p.ID, to) && w.link(p.ID, to).refuses:
@@ -160,7 +162,7 @@ func (p *process) transmit(peer *process, m *raftpb.Message) {
 		if inOrder < l.lastArrival && l.lastArrival < arrival {
 			w.count["message overtaken"]++
 		}
-		peer.troupe.Raft.Receive(m)
+		peer.receive(m)
 	})
 }
 
@@ -191,7 +193,9 @@ func (p *process) sendSnapshot(m *raftpb.Message) bool {
 	w.spawn(peer, func() {
 		offer := &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Snapshot: snapshot}
 		peer.receiving = true
+		peer.proposals.offers++
 		err = peer.troupe.Raft.Snapshots().Receive(context.Background(), offer, body)
+		peer.proposals.offers--
 		done = true
 	})
 	w.eventually(5*time.Second, func() bool { return done || peer.dead })

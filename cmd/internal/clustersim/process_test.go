@@ -93,6 +93,9 @@ type process struct {
 	cancelWhenBehind []context.CancelCauseFunc
 	// electedAt is when the process last became the leader.
 	electedAt time.Duration
+	proposals proposalWatch
+	// old says that the process stands for a version that knows no marked proposals.
+	old bool
 	// In crash runs, ready is set once raft has been ready, and batchEnds has the last index of each unpublished batch.
 	ready     bool
 	batchEnds []proto.Index
@@ -108,7 +111,8 @@ func (w *world) start(m *member) {
 	if m.retired || m.process != nil && !m.process.dead {
 		return
 	}
-	p := &process{member: m, w: w, startedAt: w.now()}
+	p := &process{member: m, w: w, startedAt: w.now(), proposals: newProposalWatch()}
+	p.old = w.failovers != nil && w.failovers.mixed && w.oneIn(2)
 	m.process = p
 	w.note("start", m)
 	switch {
@@ -134,7 +138,7 @@ func (p *process) main() {
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
 		Random: w.random.Float64, CommitLog: w.wrapCommitLog,
 		Fatal:   func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
-		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, m} },
+		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, p.witness(m)} },
 		Simulation: &node.Simulation{
 			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
 			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
@@ -175,6 +179,8 @@ func (p *process) propose(r *pb.InternalRaftRequest) (result *proto.Result, err 
 	done := false
 	answer := actors.ReplyTo(func(value *proto.Result, failure error) {
 		result, err, done = value, failure, true
+		p.checkTimeout(r, err)
+		p.checkCalmAnswer(r, err)
 		if e := p.w.applied[idOf(r)]; e != nil && errors.Is(err, e.err) && p.troupe.Store.State().Applied < e.index {
 			p.w.fail(truthfulAnswer, "%s answered entry %d before publishing it", p.Name, e.index)
 		}

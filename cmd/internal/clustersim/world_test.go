@@ -45,6 +45,8 @@ type world struct {
 	forming *formingRun
 	// accidents is nil unless such members also meet accidents of volumes and names, and restore their archive.
 	accidents *accidentRun
+	// failovers is nil unless the run is about the writes that a failing leader takes with it.
+	failovers *failoverRun
 	// crashes is nil unless the run is about the crashes of a single member.
 	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
@@ -215,7 +217,8 @@ func (w *world) startFounders() {
 
 // chaotic reports whether faults of every kind are being injected.
 func (w *world) chaotic() bool {
-	return w.faulty && w.disks == nil && w.network == nil && w.crashes == nil
+	return w.faulty && w.disks == nil && w.network == nil && w.crashes == nil &&
+		(w.failovers == nil || !w.failovers.calm)
 }
 
 // breakAnything injects random faults under load.

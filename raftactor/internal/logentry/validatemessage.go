@@ -56,10 +56,10 @@ func ValidateMessage(m *raftpb.Message, self proto.MemberID) error {
 	return nil
 }
 
-// validateEnvelope checks sender, receiver and term. Proposals and read rounds have no term, and may come back to their
-// sender by way of a deposed leader.
+// validateEnvelope checks sender, receiver and term. Proposals and read rounds without a term may come back to their
+// sender by way of a deposed leader. A proposal with a term is for the leader of that term alone.
 func validateEnvelope(m *raftpb.Message, self proto.MemberID) error {
-	relayed := m.GetType() == raftpb.MsgProp || m.GetType() == raftpb.MsgReadIndex
+	relayed := m.GetType() == raftpb.MsgProp && m.GetTerm() == 0 || m.GetType() == raftpb.MsgReadIndex
 	switch from := m.GetFrom(); {
 	case m.GetTo() != uint64(self):
 		return fmt.Errorf("it is addressed to member %x", m.GetTo())

@@ -106,6 +106,7 @@ func (c *Core) hold(entries []*raftpb.Entry) (confs int) {
 		}
 	}
 	c.applies.held = append(c.applies.held, w)
+	c.repeats.committedTerm = proto.Term(entries[len(entries)-1].GetTerm())
 	return confs
 }
 

@@ -49,7 +49,7 @@ type Config struct {
 	LearnersMax int
 	// NoPreVote leaves out the question before an election; Patient lets the only voter wait for an election timeout.
 	NoPreVote, Patient bool
-	// FastFailover begins an election as soon as the leader is reported down.
+	// FastFailover begins a ranked campaign as soon as the leader is reported down, or silent for the election timeout.
 	FastFailover bool
 	// Priority lets ends of leases pass when apply is behind.
 	Priority bool
@@ -63,6 +63,8 @@ type Config struct {
 // Tally counts what happened in a turn, for the metrics.
 type Tally struct {
 	LeaderChanges, FailedProposals int
+	// RepeatedProposals counts those that were lost with a leader and taken back.
+	RepeatedProposals int
 	// SlowReads counts the times that reads had waited for the request timeout, FailedReads the reads that were refused.
 	// etcd counts the first the same way, and neither a round that is asked again nor a timeout as failed.
 	SlowReads, FailedReads int
@@ -93,6 +95,7 @@ type Core struct {
 	forwarded forwardedQueue
 	catchUp   catchUp
 	failover  failover
+	repeats   repeats
 	disk      diskWatch
 	placer    placer
 	down      downPeers
@@ -211,7 +214,7 @@ func (c *Core) Handle(m Message) {
 		delete(c.catchUp.lastLarge, m.ID)
 		c.onUnreachable(m.ID)
 	case *Undelivered:
-		c.onUndelivered(m.Message.GetEntries())
+		c.onUndelivered(m.Message)
 		c.failover.spareUndelivered()
 	case *PeerDown:
 		c.down[m.ID] = true
@@ -271,6 +274,10 @@ func (c *Core) Advance() []Effect {
 	c.stepProposals()
 	c.startRound()
 	c.absorbReady()
+	for c.repeatLost() {
+		c.stepProposals()
+		c.absorbReady()
+	}
 	c.runBackfills()
 	c.endFailover()
 	c.changes.forwarded = false
@@ -333,6 +340,7 @@ func (c *Core) absorb(ready raft.Ready) {
 		default:
 			c.reportDisk(m)
 			c.attachNote(m)
+			announce(m)
 			peers = append(peers, m)
 		}
 	}
@@ -397,6 +405,7 @@ func (c *Core) onTick(count int) {
 	if !c.SyncingVote() {
 		for range min(count, max(1, c.cfg.ElectionTicks/2)) {
 			c.node.Tick()
+			c.countSilence()
 		}
 	}
 	c.shortenFirstElection()

@@ -31,15 +31,17 @@ func TestCore_Transcripts(t *testing.T) {
 //
 //	start voters=(1,2) term= commit= applied= last= snapshot= request-ticks=   a core whose log has entries 1..last
 //	      catch-up-bytes= database-bytes=                                      with a transport, and a WAL to read
+//	      fast-failover                                                        with ranked campaigns
 //	turn          one message per line of input, then the effects of the turn
 //	stop
 //	tally         what was counted since the last time
+//	repeated      the number of repeated proposals since then
 //
 // Lines of a turn: propose NAME [size=N] [in-term=T] | conf ID | change add|learner|remove|update|promote ID |
 // members N[l][n]... | reached N=TICKS | transfer TO NAME | read NAME | tick N | persisted N | published N |
 // changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
 // log-read entries-from= entries-to= entries-term= log-term= | log-read gone |
-// recv TYPE from=N term=N [index=] [commit=] [reject] [change=N]
+// recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] | those of failoverMessage
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
 // Before members are given, all voters of start have names.
@@ -70,6 +72,8 @@ func (s *coreScript) run(t *testing.T, d *datadriven.TestData) string {
 		n := s.core.TakeTally()
 		return fmt.Sprintf("{leaderChanges:%d failedProposals:%d slowReads:%d failedReads:%d lateTicks:%d}\n",
 			n.LeaderChanges, n.FailedProposals, n.SlowReads, n.FailedReads, n.LateTicks)
+	case "repeated":
+		return fmt.Sprintln(s.core.TakeTally().RepeatedProposals)
 	default:
 		t.Fatalf("unknown command %s", d.Cmd)
 	}
@@ -111,6 +115,7 @@ func (s *coreScript) start(t *testing.T, d *datadriven.TestData) {
 	if d.HasArg("catch-up-bytes") {
 		s.withTransport(t, d)
 	}
+	s.core.cfg.FastFailover = d.HasArg("fast-failover")
 }
 
 // newCoreScript is a script of a lone member whose log has one entry, which is applied.
@@ -233,7 +238,9 @@ func (s *coreScript) message(t *testing.T, line string) {
 	case "recv":
 		s.receive(words[1], args, arg)
 	default:
-		t.Fatalf("unknown message %q", line)
+		if !s.failoverMessage(t, words, arg) {
+			t.Fatalf("unknown message %q", line)
+		}
 	}
 }
 
@@ -255,6 +262,7 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 	if node := arg("change"); node != 0 {
 		m.Entries = append(m.Entries, s.changeEntry("learner", node))
 	}
+	s.addRepeatArguments(m, args)
 	s.core.Handle(&Receive{m})
 }
 

@@ -19,19 +19,27 @@ const (
 	FailoverUnitsPerTick = 10
 	// failoverFirstDelay lets the other followers notice too; until then they ignore pre-votes.
 	failoverFirstDelay = 1
+	// failoverSilenceDelay is one tick. The first tick of a silence comes early by up to that much, here and on the others.
+	failoverSilenceDelay = FailoverUnitsPerTick
 	// failoverStagger separates the campaigns of two members, which would split the vote.
 	failoverStagger = 5
 	// failoverYield is the time left to another member's campaign.
 	failoverYield = 30
 )
 
-// failover is the state of an election that began because the leader's process is gone.
+// failover is the state of a ranked campaign, which begins when the leader's process is gone, or when the leader has
+// been silent for the election timeout.
 //
 // It only shortens the wait: the campaign is an ordinary pre-vote, which followers that still hear the leader ignore.
 type failover struct {
+	// leader was heard last, in heardIn, and silence ticks ago.
+	leader  proto.MemberID
+	heardIn proto.Term
+	silence int
+
 	// term is the lost leader's, and 0 while there is no failover.
 	term proto.Term
-	// until is the tick at which raft's own timer takes over, and next the earliest tick of another failover.
+	// until is the tick at which raft's own timer takes over, and next the earliest tick at which another report counts.
 	until, next int
 	// turn identifies the timer that counts.
 	turn int
@@ -39,7 +47,7 @@ type failover struct {
 	stagger int
 	// supported is the member that this one has yielded to until its own next turn, or 0.
 	supported uint64
-	// inDoubt are the proposals that were forwarded to the lost leader.
+	// inDoubt are the proposals that were forwarded to a leader that is down, and cannot be repeated.
 	inDoubt []*Propose
 }
 
@@ -67,21 +75,59 @@ func (c *Core) onPeerDown(id proto.MemberID) {
 		return
 	}
 	_ = c.node.ForgetLeader() // a local message has no error
-	*f = failover{term: proto.Term(status.GetTerm()), turn: f.turn,
-		until: c.now + c.cfg.ElectionTicks, next: c.now + FailoverPauseElections*c.cfg.ElectionTicks}
+	f.next = c.now + FailoverPauseElections*c.cfg.ElectionTicks
+	f.inDoubt = nil
 	for _, m := range c.proposals.order[c.proposals.head:] {
-		if !m.done && m.Entry == nil {
+		if !m.done && m.Entry == nil && m.attemptTerm == 0 {
 			f.inDoubt = append(f.inDoubt, m)
 		}
 	}
 	c.emit(NoteFailover{id})
+	c.beginFailover(id, proto.Term(status.GetTerm()), failoverFirstDelay)
+}
+
+// hear takes each message that raft is given. One from the lost leader ends the failover.
+func (f *failover) hear(m *raftpb.Message) {
+	term := proto.Term(m.GetTerm())
+	if !fromLeader(m) || term < f.heardIn {
+		return
+	}
+	f.leader, f.heardIn = proto.MemberID(m.GetFrom()), term
+	f.silence = 0
+	if term == f.term {
+		f.end()
+	}
+}
+
+// countSilence runs for each of raft's ticks. At the election timeout raft begins to answer pre-votes, and would
+// campaign at a random time within another timeout. The ranked campaign takes the beginning of that time. It is never
+// earlier than raft's could be, so it is safe for leases under any leader, etcd included.
+func (c *Core) countSilence() {
+	f := &c.failover
+	f.silence++
+	if !c.cfg.FastFailover || f.heardIn == 0 || f.silence != c.cfg.ElectionTicks {
+		return
+	}
+	if status := c.node.BasicStatus(); proto.Term(status.GetTerm()) == f.heardIn {
+		c.beginFailover(f.leader, f.heardIn, failoverSilenceDelay)
+	}
+}
+
+// beginFailover arms this member's first campaign. The connected voters take turns in the order of their IDs.
+func (c *Core) beginFailover(lost proto.MemberID, term proto.Term, delay int) {
+	f := &c.failover
+	f.term = term
+	f.until = c.now + c.cfg.ElectionTicks
+	f.stagger, f.supported = 0, 0
 	for _, voter := range c.conf.GetVoters() {
-		if other := proto.MemberID(voter); other < c.cfg.Member && other != id && !c.gone(other) {
+		if other := proto.MemberID(voter); other < c.cfg.Member && other != lost && !c.gone(other) {
 			f.stagger += failoverStagger
 		}
 	}
-	c.campaignAfter(failoverFirstDelay + f.stagger)
+	c.campaignAfter(delay + f.stagger)
 }
+
+func (f *failover) end() { f.term, f.inDoubt = 0, nil }
 
 func (c *Core) campaignAfter(delay int) {
 	c.failover.turn++
@@ -94,7 +140,7 @@ func (c *Core) failingOver() bool {
 		return false
 	}
 	status := c.node.BasicStatus()
-	return status.Lead == raft.None && proto.Term(status.GetTerm()) == c.failover.term
+	return proto.Term(status.GetTerm()) == c.failover.term
 }
 
 // onCampaignTurn campaigns, and again when all others have had their turn: a pre-vote that came early got no answer.
@@ -154,10 +200,10 @@ func (c *Core) endFailover() {
 				c.fail(m, rafterr.ErrTimeoutLeaderFail)
 			}
 		}
-	case c.term == f.term && c.leader != 0, c.now >= f.until+c.cfg.RequestTicks:
-		// The leader is back, or all proposals in doubt have timed out.
+	case c.now >= f.until+c.cfg.RequestTicks:
+		// All proposals in doubt have timed out.
 	default:
 		return
 	}
-	f.term, f.inDoubt = 0, nil
+	f.end()
 }

@@ -26,6 +26,8 @@ type forwardedEntry struct {
 	entry *raftpb.Entry
 	// deadline is the tick by which its proposer has given up.
 	deadline int
+	// term is the proposer's mark: only the leader of that term may append it. Without one, it is relayed to any leader.
+	term proto.Term
 }
 
 // remove takes out the entries for which gone is true, asking in order of arrival.
@@ -46,9 +48,9 @@ func (q *forwardedQueue) add(f forwardedEntry) {
 
 // onForwarded queues the proposals of another member. The protocol has no way to refuse one: what can neither fit nor
 // wait is dropped, and its proposer times out.
-func (c *Core) onForwarded(entries []*raftpb.Entry) {
-	for _, e := range entries {
-		switch f := (forwardedEntry{e, c.now + c.cfg.RequestTicks}); {
+func (c *Core) onForwarded(m *raftpb.Message) {
+	for _, e := range m.GetEntries() {
+		switch f := (forwardedEntry{e, c.now + c.cfg.RequestTicks, proto.Term(m.GetTerm())}); {
 		case c.forwarded.bytes < limits.ForwardedBytesMax && c.hasRoomForForwarded(e):
 			c.forwarded.add(f)
 		case !c.room.Full && c.awaitingRoom.forwarded.bytes < limits.ForwardedBytesMax:
@@ -68,11 +70,16 @@ func (c *Core) hasRoomForForwarded(e *raftpb.Entry) bool {
 	return !logentry.IsConfChange(e) && err == nil && r != nil && c.claimRoom(bytes, useOf(&Propose{Request: r}))
 }
 
-// takeForwarded removes and returns the forwarded proposals that raft takes now.
-func (c *Core) takeForwarded(leads bool) []*raftpb.Entry {
+// takeForwarded removes and returns the forwarded proposals that raft takes now. leaderTerm is the term in which this
+// member leads, or 0. Proposals that are marked with another term are dropped: their proposers repeat them.
+func (c *Core) takeForwarded(leaderTerm proto.Term) []*raftpb.Entry {
+	leads := leaderTerm != 0
 	entries := make([]*raftpb.Entry, 0, len(c.forwarded.waiting)+len(c.proposals.queued))
 	unapplied := int64(-1) // counted for the first large entry
 	c.forwarded.remove(func(f forwardedEntry) bool {
+		if f.term != 0 && f.term != leaderTerm {
+			return true
+		}
 		// Followers may apply sooner than their leader, and so send more than raft takes: it would drop the whole batch.
 		if size := len(f.entry.GetData()); leads && size > limits.WindowFreeBytes {
 			if unapplied < 0 {
@@ -110,9 +117,12 @@ func (c *Core) removesLastVoter(e *raftpb.Entry) bool {
 // onUndelivered takes back this member's proposals that never left it. They wait for the next tick, because the leader
 // that could not be reached is still the only one known. Membership changes are left to their timeout: their checks
 // would be out of date.
-func (c *Core) onUndelivered(entries []*raftpb.Entry) {
-	for _, e := range entries {
-		if m := c.proposals.proposerOf(e); m != nil && m.Entry == nil && m.change == nil {
+//
+// A message can come back after its proposals were repeated in a later term. Its mark tells it from that attempt.
+func (c *Core) onUndelivered(returned *raftpb.Message) {
+	mark := proto.Term(returned.GetTerm())
+	for _, e := range returned.GetEntries() {
+		if m := c.proposals.proposerOf(e); m != nil && m.Entry == nil && m.change == nil && m.attemptTerm == mark {
 			m.Entry = e
 			c.undelivered = append(c.undelivered, m)
 		}

@@ -50,7 +50,7 @@ func (c *Core) persistSnapshot(m *raftpb.Message) {
 		Data:      m.GetSnapshot().GetData(),
 	}})
 	c.persist(nil, m.GetResponses(), false)
-	// What was sent to the leader may be inside the snapshot, where its result cannot be seen.
+	// What was sent to the leader may be inside the snapshot, where its result cannot be seen. So it is not repeated.
 	for _, p := range slices.Clone(c.proposals.order[c.proposals.head:]) {
 		if !p.done && p.Entry == nil {
 			c.fail(p, rafterr.ErrTimeout)

@@ -7,12 +7,13 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
 )
 
-// What each role does with proposals and reads. A leader appends; a follower lets raft forward, except what is bound to
+// What each role does with proposals and reads. A leader appends; a follower forwards, except what is bound to
 // a term; a member that knows no leader keeps them until there is one, or until the request timeout.
 
 // onPropose takes a proposal or refuses it.
@@ -95,7 +96,13 @@ func (c *Core) stepProposals() {
 	if status.Lead == raft.None || status.LeadTransferee != raft.None {
 		return
 	}
-	entries := c.takeForwarded(leads)
+	leaderTerm := proto.Term(0)
+	if leads {
+		leaderTerm = proto.Term(status.GetTerm())
+	} else {
+		c.forwardMarked(&status)
+	}
+	entries := c.takeForwarded(leaderTerm)
 	if leads == c.leads() {
 		c.queueChange()
 	}
@@ -107,14 +114,13 @@ func (c *Core) stepProposals() {
 	}
 	member := uint64(c.cfg.Member)
 	err := c.node.Step(&raftpb.Message{Type: raftpb.MsgProp.Enum(), From: &member, Entries: entries})
-	for i, m := range c.proposals.queued {
+	for _, m := range c.proposals.queued {
 		if err != nil {
 			c.fail(m, dropError(err))
 		}
-		m.Entry = nil // raft has its own copy
-		c.proposals.queued[i] = nil
+		m.noteAttempt(leaderTerm) // raft has its own copy
 	}
-	c.proposals.queued, c.proposals.queuedBytes = c.proposals.queued[:0], 0
+	c.proposals.clearQueue()
 }
 
 // dropError is why raft would not take proposals: as a leader it has more uncommitted bytes than it may have.
@@ -160,8 +166,8 @@ func (c *Core) sweep() {
 	}
 }
 
-// lateError is the answer to a proposal that has waited for the request timeout. What raft was never given was surely
-// not proposed; etcd lets the deadline of such a request pass in its caller, and a promotion say that nobody leads.
+// lateError is the answer to a proposal that has waited for the request timeout. One that still has its entry will
+// never be applied; etcd lets the deadline of such a request pass in its caller, and a promotion say that nobody leads.
 func (c *Core) lateError(m *Propose) error {
 	switch {
 	case m.Entry == nil:

@@ -60,6 +60,12 @@ func (p *proposals) queue(m *Propose) {
 	p.queuedBytes += int64(logentry.Bytes(m.Entry))
 }
 
+// clearQueue forgets the queued proposals, which have all been sent or given to raft.
+func (p *proposals) clearQueue() {
+	clear(p.queued)
+	p.queued, p.queuedBytes = p.queued[:0], 0
+}
+
 // keep takes a proposal that raft is not given yet.
 func (p *proposals) keep(m *Propose, now, deadline int) {
 	if p.pending == nil {
@@ -90,9 +96,16 @@ func (p *proposals) proposerOf(e *raftpb.Entry) *Propose {
 }
 
 // take removes the proposal of an entry and gives it, nil if there is none. Its answer is then the caller's to give.
+//
+// An entry with a proposal's id and other bytes may be that proposal, encoded again by the leader. Its outcome is then
+// unknown, and it is never repeated.
 func (p *proposals) take(e *raftpb.Entry) *Propose {
-	m := p.proposerOf(e)
+	m := p.pending[logentry.RequestID(e)]
 	if m == nil {
+		return nil
+	}
+	if !bytes.Equal(m.data, e.GetData()) {
+		m.attemptTerm = 0
 		return nil
 	}
 	p.drop(m)

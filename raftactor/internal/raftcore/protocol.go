@@ -1,6 +1,7 @@
 package raftcore
 
 import (
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -46,7 +47,11 @@ type Propose struct {
 	use                   walactor.Use
 	since, deadline, size int
 	done                  bool
+	// attemptTerm is the only term in which the copy that is under way can be appended; 0: any, or it is not repeated.
+	attemptTerm proto.Term
 
+	// Abandoned is set by the sender, at any time, when nobody waits for the answer any more.
+	Abandoned atomic.Bool
 	// Tracked says that the sender bounds its requests itself.
 	Tracked bool
 	// HandedOver is when the actor gave the entry to apply. The core does not use it.

@@ -21,7 +21,7 @@ func (c *Core) onReceive(m *raftpb.Message) {
 	switch m.GetType() {
 	case raftpb.MsgProp:
 		c.countForwarded(m)
-		c.onForwarded(m.GetEntries())
+		c.onForwarded(m)
 		return
 	case raftpb.MsgApp:
 		if !c.admitAppend(m.GetEntries()) {
@@ -57,6 +57,8 @@ func (c *Core) onReceive(m *raftpb.Message) {
 			return // raft panics when it relays a message that has a term
 		}
 	}
+	c.repeats.noteAnnouncement(m)
+	c.failover.hear(m)
 	_ = c.node.Step(m) // a response from a member that is not in the configuration
 }
 

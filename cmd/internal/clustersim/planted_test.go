@@ -1,0 +1,111 @@
+//go:build long
+
+package clustersim
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const (
+	coreDir         = "../../../raftactor/internal/raftcore"
+	plantedVariable = "TROUPE_TEST_PLANTED"
+	// Each mistake gets plantedSeedsMax seeds, in processes of plantedBatch.
+	plantedSeedsMax, plantedBatch = 1000, 10
+)
+
+// mistake replaces a condition in the source of raft's core, which has no seam for it.
+type mistake struct {
+	name, file, right, wrong string
+	checker                  invariant
+}
+
+var mistakes = []mistake{
+	{"marked write relayed", "forwarded.go", "f.term != leaderTerm", "(leads && f.term != leaderTerm)", atMostOnce},
+	{"marked write appended in a later term", "forwarded.go", "f.term != leaderTerm", "!leads", atMostOnce},
+	{"late return taken for the last attempt", "forwarded.go", "m.attemptTerm == mark", "true", atMostOnce},
+	{"repeated within its term", "repeat.go", "m.attemptTerm < c.repeats.committedTerm",
+		"m.attemptTerm <= c.repeats.committedTerm", atMostOnce},
+	{"unmarked write repeated", "repeat.go", "m.attemptTerm != 0", "true", atMostOnce},
+	{"repeated before the new term has committed", "repeat.go", "r.checkedTerm == r.committedTerm",
+		"func() bool { r.committedTerm = c.term; return r.checkedTerm == c.term }()", atMostOnce},
+	{"repeated across a snapshot", "install.go", "p.Entry == nil", "false", atMostOnce},
+	{"marked without an announcement", "repeat.go", "c.repeats.announcedIn != term", "false", lostRepeated},
+	{"never repeated", "repeat.go", "!c.lost(m)", "true", lostRepeated},
+}
+
+// TestPlantedMistakes builds the simulator once with all mistakes, of which a variable switches one on.
+func TestPlantedMistakes(t *testing.T) {
+	program := buildWithMistakes(t)
+	for _, m := range mistakes {
+		t.Run(m.name, func(t *testing.T) {
+			for seed := 1; seed <= plantedSeedsMax; seed += plantedBatch {
+				output, _ := runPlanted(t, program, m.name, seed) // the output tells which checker has failed
+				for line := range strings.Lines(output) {
+					if !strings.Contains(line, fmt.Sprintf("%q violated", m.checker)) {
+						continue
+					}
+					t.Logf("%.200s", strings.TrimSpace(line))
+					if output, err := runPlanted(t, program, "", seed); err != nil {
+						t.Errorf("these seeds also fail without the mistake:\n%s", output)
+					}
+					return
+				}
+			}
+			t.Errorf("no violation of %q in %d seeds", m.checker, plantedSeedsMax)
+		})
+	}
+}
+
+func runPlanted(t *testing.T, program, name string, seed int) (string, error) {
+	command := exec.CommandContext(t.Context(), program, "-test.run=^TestFailovers$", fmt.Sprint("-sim.seed=", seed),
+		fmt.Sprint("-sim.runs=", plantedBatch))
+	command.Env = append(os.Environ(), plantedVariable+"="+name)
+	output, err := command.CombinedOutput()
+	return string(output), err
+}
+
+func buildWithMistakes(t *testing.T) (program string) {
+	check := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	core, err := filepath.Abs(coreDir)
+	check(err)
+	sources := map[string]string{
+		"planted.go": fmt.Sprintf("package raftcore\nimport \"os\"\nvar planted = os.Getenv(%q)", plantedVariable)}
+	for _, m := range mistakes {
+		if sources[m.file] == "" {
+			source, err := os.ReadFile(filepath.Join(core, m.file))
+			check(err)
+			sources[m.file] = string(source)
+		}
+		if !strings.Contains(sources[m.file], m.right) {
+			t.Fatalf("%s no longer has the condition %s", m.file, m.right)
+		}
+		either := fmt.Sprintf("(planted != %[1]q && %[2]s || planted == %[1]q && %[3]s)", m.name, m.right, m.wrong)
+		sources[m.file] = strings.Replace(sources[m.file], m.right, either, 1)
+	}
+	dir, replace := t.TempDir(), map[string]string{}
+	for name, source := range sources {
+		replace[filepath.Join(core, name)] = filepath.Join(dir, name)
+		check(os.WriteFile(filepath.Join(dir, name), []byte(source), 0o600))
+	}
+	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
+	check(err)
+	overlayPath, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "planted.test")
+	check(os.WriteFile(overlayPath, overlay, 0o600))
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-pgo=off", "-vet=off", "-overlay", overlayPath,
+		"-o", program)
+	if output, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, output)
+	}
+	return program
+}
