@@ -114,8 +114,11 @@ func (s *State) AwaitLeader(ctx context.Context) proto.MemberID {
 func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
 	if !s.quorumLost() || !s.Redirects(ctx) {
 		index, err := s.cfg.Raft.ReadIndex(ctx)
-		if !errors.Is(err, raftactor.ErrDiskStalled) || s.Redirects(ctx) {
+		if !errors.Is(err, raftactor.ErrDiskStalled) {
 			return index, err
+		}
+		if s.Redirects(ctx) {
+			return 0, earlyRefusal(ctx, err)
 		}
 		s.AwaitDisk(ctx)
 		return s.cfg.Raft.ReadIndex(ctx)
@@ -124,8 +127,11 @@ func (s *State) readIndex(ctx context.Context) (proto.Index, error) {
 	defer cancel()
 	defer s.afterFunc(s.cfg.ElectionTimeout/2, cancel)()
 	index, err := s.cfg.Raft.ReadIndex(limited)
-	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = raftactor.ErrTimeout
+	switch {
+	case err != nil && limited.Err() != nil && ctx.Err() == nil:
+		err = earlyRefusal(ctx, raftactor.ErrTimeout)
+	case errors.Is(err, raftactor.ErrDiskStalled):
+		err = earlyRefusal(ctx, err)
 	}
 	return index, err
 }

@@ -2,10 +2,12 @@ package serving
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/metadata"
@@ -35,12 +37,31 @@ func (s *State) Redirects(call context.Context) bool {
 }
 
 // Follows reports whether the caller is known to repeat a refused call, and to reopen an ended stream, at its next
-// endpoint. Only clientv3 is, which names its API version in every call. It does not repeat the calls of the Lock and
-// Election services, which may also have written already.
+// endpoint. Only clientv3 is, which names its API version in every call.
+//
+// It repeats every unary call after ErrTryElsewhere, and a Snapshot before its first message. It reopens Watch and
+// LeaseKeepAlive. It never repeats RangeStream. Nor does it repeat the calls of the Lock and Election services, which may
+// also have written already.
 func Follows(call context.Context) bool {
 	method, _ := grpc.Method(call)
-	return strings.HasPrefix(method, "/etcdserverpb.") &&
+	return strings.HasPrefix(method, "/etcdserverpb.") && method != pb.KV_RangeStream_FullMethodName &&
 		len(metadata.ValueFromIncomingContext(call, rpctypes.MetadataClientAPIVersionKey)) > 0
+}
+
+// repeatsWhenUnavailable are the reads that clientv3 repeats after any error with the code Unavailable.
+var repeatsWhenUnavailable = []string{
+	pb.KV_Range_FullMethodName, pb.Cluster_MemberList_FullMethodName, pb.Maintenance_Alarm_FullMethodName,
+	pb.Lease_LeaseTimeToLive_FullMethodName, pb.Lease_LeaseLeases_FullMethodName, pb.Auth_UserGet_FullMethodName,
+	pb.Auth_UserList_FullMethodName, pb.Auth_RoleGet_FullMethodName, pb.Auth_RoleList_FullMethodName,
+}
+
+// earlyRefusal returns the error for a redirected read that fails early for a reason. clientv3 takes a read-only
+// transaction or a login for a write, and would give the reason to its caller instead of trying the next endpoint.
+func earlyRefusal(call context.Context, reason error) error {
+	if method, _ := grpc.Method(call); Follows(call) && !slices.Contains(repeatsWhenUnavailable, method) {
+		return ErrTryElsewhere
+	}
+	return reason
 }
 
 func (s *State) diskFull() bool {

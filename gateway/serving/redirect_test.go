@@ -93,6 +93,13 @@ func TestLinearize_FailsEarlyOnlyForAClientThatFollowsAndHasSomewhereToGo(t *tes
 			}
 			read(c.clientv3, "/etcdserverpb.KV/Range", "client-api-version", "3.7")
 			read(c.others, "/etcdserverpb.KV/Range")
+			read(c.others, "/etcdserverpb.KV/RangeStream", "client-api-version", "3.7")
+			refusal := c.clientv3
+			if refusal != nil {
+				refusal = ErrTryElsewhere // the only error after which clientv3 repeats these
+			}
+			read(refusal, "/etcdserverpb.KV/Txn", "client-api-version", "3.7")
+			read(refusal, "/etcdserverpb.Auth/Authenticate", "client-api-version", "3.7")
 			read(c.others, "/v3lockpb.Lock/Lock", "client-api-version", "3.7")
 		})
 	}

@@ -7,6 +7,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/fair"
+	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
@@ -23,6 +24,9 @@ func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*prot
 		return nil, err
 	}
 	result, err := in.proposeInTurn(ctx, telemetry.CallOf(ctx), r)
+	if errors.Is(err, raftactor.ErrDiskStalled) && in.Redirects(ctx) {
+		return nil, rpcerr.ErrTryElsewhere // nothing was proposed, and clientv3 repeats a write after no other error
+	}
 	return result, in.redirectIfFull(err)
 }
 
