@@ -128,6 +128,11 @@ sweep *args:
 failover rounds="30":
     rounds={{rounds}}; go test -tags slow -count=1 -v -timeout 0 ./integration/cluster/failover -run Lock -failover.rounds=${rounds#rounds=}
 
+# leaders are killed, frozen, cut off and paused under writes: just leader-failures count=200 mixed=24 clusters=4
+leader-failures *args:
+    flags=(-failures.count=200 -failures.mixed=24 -failures.clusters=4); for a in {{args}}; do flags+=("-failures.$a"); done; \
+    go test -pgo=off -vet=off -tags long -count=1 -v -timeout 0 ./integration/campaign/leaderfailures "${flags[@]}"
+
 # seven members, and three far apart, under load without an election: just stability minutes=5 puts=200
 stability *args:
     flags=(-failover.minutes=5); for a in {{args}}; do flags+=("-failover.$a"); done; \
@@ -201,6 +206,11 @@ archive *args:
 sim-cluster *args:
     seed=1; runs=500; log=false; for a in {{args}}; do case $a in seed=*) seed=${a#seed=};; runs=*) runs=${a#runs=};; log=*) log=${a#log=};; esac; done; \
     go test -count=1 -v -timeout 60m ./cmd/internal/clustersim -run 'Seeds|Forming$|Accidents$' -sim.seed=$seed -sim.runs=$runs -sim.log=$log
+
+# simulated failures of the leader, and then the planted mistakes: just sim-failover seed=1 runs=10000
+sim-failover *args:
+    flags=(-sim.runs=10000); for a in {{args}}; do flags+=("-sim.$a"); done; \
+    go test -pgo=off -vet=off -tags slow,long -count=1 -v -timeout 0 ./cmd/internal/clustersim -run 'Failover|Planted' "${flags[@]}"
 
 # archives, Debian packages, container images, the chart and SBOMs in dist/: just release, just release linux/amd64
 release *platforms:
