@@ -10,7 +10,7 @@
 //	go run ./integration/bench -tls                          puts and ranges with mutual TLS; also with -nodes 3
 //	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
 //	go run ./integration/bench -scenario auth                the cost of tokens, and puts during a flood of logins
-//	go run ./integration/bench -scenario failover            from the failure of a leader to the next write
+//	go run ./integration/bench -scenario failover            what clients see when the leader fails
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
 //	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk

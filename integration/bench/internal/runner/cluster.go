@@ -25,6 +25,12 @@ type Cluster []*harness.Server
 // StartCluster starts a member of each kind, and waits until all serve. Each member's number is appended to the
 // directory in options.
 func StartCluster(options harness.Options, kinds ...harness.Kind) (Cluster, error) {
+	return StartClusterAt(options, func(s *harness.Server) string { return s.PeerURL }, kinds...)
+}
+
+// StartClusterAt is StartCluster for members that advertise other peer URLs than they listen on.
+func StartClusterAt(options harness.Options, peerURL func(*harness.Server) string, kinds ...harness.Kind) (
+	Cluster, error) {
 	var c Cluster
 	dir := options.Dir
 	for i, kind := range kinds {
@@ -36,7 +42,7 @@ func StartCluster(options harness.Options, kinds ...harness.Kind) (Cluster, erro
 		}
 		c = append(c, s)
 	}
-	if err := c.bootstrap(options.Args); err != nil {
+	if err := c.bootstrap(options.Args, peerURL); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -48,16 +54,21 @@ func MemberName(i int) string { return fmt.Sprintf("m%d", i+1) }
 
 // Peers returns the value of --initial-cluster.
 func (c Cluster) Peers() string {
+	return c.peersAt(func(s *harness.Server) string { return s.PeerURL })
+}
+
+func (c Cluster) peersAt(peerURL func(*harness.Server) string) string {
 	all := make([]string, len(c))
 	for i, s := range c {
-		all[i] = MemberName(i) + "=" + s.PeerURL
+		all[i] = MemberName(i) + "=" + peerURL(s)
 	}
 	return strings.Join(all, ",")
 }
 
-func (c Cluster) bootstrap(args []string) error {
+func (c Cluster) bootstrap(args []string, peerURL func(*harness.Server) string) error {
 	for i, s := range c {
-		s.SetArgs(append([]string{"--name", MemberName(i), "--initial-cluster", c.Peers()}, args...)...)
+		s.SetArgs(append([]string{"--name", MemberName(i), "--initial-cluster", c.peersAt(peerURL),
+			"--initial-advertise-peer-urls", peerURL(s)}, args...)...)
 		start := s.Launch
 		if i == len(c)-1 {
 			start = s.Run // also waits for the cluster version
