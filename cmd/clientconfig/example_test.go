@@ -13,7 +13,8 @@ import (
 	"troupe/cmd/clientconfig"
 )
 
-// This watch leaves a member that loses its quorum and continues on another without missing an event.
+// This watch leaves a member that loses its quorum and continues on another without missing an event. The
+// configuration also turns on keepalive pings, without which a client never leaves a member that has gone silent.
 func ExampleHealthChecked() {
 	client, err := clientv3.New(clientconfig.HealthChecked("127.0.0.1:2379", "127.0.0.1:22379", "127.0.0.1:32379"))
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -24,7 +25,12 @@ func greet(ctx context.Context) error {
 	}
 	defer func() { _ = cluster.Close() }()
 
-	client, err := clientv3.New(clientv3.Config{Endpoints: cluster.Endpoints()})
+	client, err := clientv3.New(clientv3.Config{
+		Endpoints: cluster.Endpoints(),
+		// Without pings, the client never leaves a member that has gone silent.
+		DialKeepAliveTime:    10 * time.Second,
+		DialKeepAliveTimeout: 5 * time.Second,
+	})
 	if err != nil {
 		return err
 	}

@@ -103,7 +103,7 @@ func clusterFlags(fs *flag.FlagSet, o *options) {
 		"Stand for election at once after a start, instead of after an election timeout.")
 	fs.BoolVar(&c.PreVote, "pre-vote", c.PreVote, "Ask before an election whether it could be won.")
 	fs.BoolVar(&c.FastFailover, "fast-failover", c.FastFailover,
-		"Elect at once when the leader closes its connections and refuses new ones. Off with --pre-vote=false.")
+		"Elect at once when the leader refuses connections, or is silent for the election timeout. Needs --pre-vote.")
 	fs.IntVar(&c.LeaderPriority, "leader-priority", c.LeaderPriority,
 		"From 0 to 1000. The leader hands over to a healthy voter with a higher priority, at most once a minute.")
 	fs.StringVar(&o.priorities, "leader-priorities", o.priorities,
