@@ -40,8 +40,8 @@ func (s *State) Redirects(call context.Context) bool {
 // endpoint. Only clientv3 is, which names its API version in every call.
 //
 // It repeats every unary call after ErrTryElsewhere, and a Snapshot before its first message. It reopens Watch and
-// LeaseKeepAlive. It never repeats RangeStream. Nor does it repeat the calls of the Lock and Election services, which may
-// also have written already.
+// LeaseKeepAlive. It never repeats RangeStream. Nor does it repeat the calls of the Lock and Election services, which
+// may also have written already.
 func Follows(call context.Context) bool {
 	method, _ := grpc.Method(call)
 	return strings.HasPrefix(method, "/etcdserverpb.") && method != pb.KV_RangeStream_FullMethodName &&

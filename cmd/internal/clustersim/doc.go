@@ -51,8 +51,8 @@
 //     or is cancelled as compacted.
 //   - No lease ends before the TTL its holder was told, counted from the request. A lock has one owner.
 //   - A request is applied at most once, and never if it was refused.
-//   - No write times out with an unknown outcome once its member has applied a later term than that of its last attempt,
-//     unless a snapshot hides it. This and "at most once" are also checked in forming clusters and among accidents.
+//   - No write times out with an unknown outcome once its member has applied a later term than its last attempt, unless
+//     a snapshot hides it. This and "at most once" are also checked in forming clusters and among accidents.
 //   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
 //     leases expire.
 //   - After healing, the archive reaches the last entry. Each of its chains passes replay's Verify. Each span restores

@@ -166,7 +166,7 @@ func (p *process) checkCalmAnswer(r *pb.InternalRaftRequest, err error) {
 	}
 }
 
-// delayProposal keeps a proposal in the sender's transport, as a dial or a full socket does, and reports whether it did.
+// delayProposal keeps a proposal in the sender's transport, as a slow dial does, and reports whether it did.
 // Later it comes back as undelivered, or goes to whichever process has the receiver's address by then.
 func (p *process) delayProposal(m *raftpb.Message) bool {
 	w, to := p.w, proto.MemberID(m.GetTo())

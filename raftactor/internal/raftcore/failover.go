@@ -19,7 +19,7 @@ const (
 	FailoverUnitsPerTick = 10
 	// failoverFirstDelay lets the other followers notice too; until then they ignore pre-votes.
 	failoverFirstDelay = 1
-	// failoverSilenceDelay is one tick. The first tick of a silence comes early by up to that much, here and on the others.
+	// failoverSilenceDelay is one tick. The first tick of a silence comes early by up to that much, on every follower.
 	failoverSilenceDelay = FailoverUnitsPerTick
 	// failoverStagger separates the campaigns of two members, which would split the vote.
 	failoverStagger = 5

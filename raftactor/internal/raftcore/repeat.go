@@ -17,9 +17,9 @@ import (
 //  2. Terms never decrease along the log, and this member is given every committed entry in order.
 //  3. So once it is given an entry of a later term without having met the write, that attempt can never commit.
 //
-// Suppose m2 forwards a put to m1 in term 5, m1 freezes, and m3 commits the first entry of term 6. If m3 had the put, it
-// stands before that entry, and m2 has met it. Otherwise m2 sends it to m3. When m1 wakes, it may still append the first
-// copy in term 5, but no majority accepts that any more.
+// Suppose m2 forwards a put to m1 in term 5, m1 freezes, and m3 commits the first entry of term 6. If m3 had the put,
+// it stands before that entry, and m2 has met it. Otherwise m2 sends it to m3. When m1 wakes, it may still append the
+// first copy in term 5, but no majority accepts that any more.
 //
 // The mark is the message's Term, which a MsgProp otherwise lacks. That keeps step 1 true if m1 restarts as another
 // program while the message is on its way. Every older troupe drops such a message as invalid. etcd gives it to raft,
@@ -44,8 +44,8 @@ func fromLeader(m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat
 }
 
-// announce tells a follower that this leader takes marked proposals. Raft, and so etcd, neither sets nor reads Reject in
-// these messages. Appends carry it too, because a follower forwards before the first heartbeat of a term.
+// announce tells a follower that this leader takes marked proposals. Raft, and so etcd, neither sets nor reads Reject
+// in these messages. Appends carry it too, because a follower forwards before the first heartbeat of a term.
 func announce(m *raftpb.Message) {
 	if fromLeader(m) {
 		m.Reject = new(true)
@@ -63,8 +63,8 @@ func (r *repeats) noteAnnouncement(m *raftpb.Message) {
 // that is bound to a term.
 func (m *Propose) repeatable() bool { return m.change == nil && m.Term == 0 }
 
-// noteAttempt records that a proposal has left the queue. term is the only one in which it can be appended, or 0 if that
-// may happen in any.
+// noteAttempt records that a proposal has left the queue. term is the only one in which it can be appended, or 0 if
+// that may happen in any.
 func (m *Propose) noteAttempt(term proto.Term) {
 	m.Entry = nil
 	m.attemptTerm = 0

@@ -90,7 +90,7 @@ func failoverTable(p runner.Plan, troupe, reference report.Values, brief bool) s
 		b.WriteString("\n")
 	}
 	if !brief && troupe != nil {
-		fmt.Fprintf(&b, "\nAfter a freeze, a longest call of at most %d ms at p90: %s. No election after a short pause: %s.\n",
+		fmt.Fprintf(&b, "\nAfter a freeze, a p90 of at most %d ms: %s. No election after a short pause: %s.\n",
 			frozenTarget, report.MetWord(troupe[frozenKey+"/p90"] <= frozenTarget),
 			report.MetWord(troupe[shortPauseKey+"/elections"] == 0))
 	}
