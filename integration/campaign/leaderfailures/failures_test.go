@@ -96,15 +96,18 @@ func TestMixedClustersFailNoMoreWrites(t *testing.T) {
 	for _, other := range []harness.Kind{harness.Etcd35, harness.Etcd, harness.LastRelease} {
 		t.Run(other.String(), func(t *testing.T) {
 			t.Parallel()
-			failedWith := func(kind harness.Kind) (failed int) {
-				t.Run("with "+kind.String(), func(t *testing.T) {
-					o := clustertest.Options{Kinds: []harness.Kind{other, kind, kind}, Partitions: true}
-					failed = failLeaders(t, o, []failure{kill, freeze, cutOff, pause}, *mixed).failed()
-				})
-				return failed
-			}
-			if now, before := failedWith(harness.Troupe), failedWith(harness.LastRelease); now > before {
-				t.Errorf("%d writes have failed, and %d with the last release", now, before)
+			var failed [2]int
+			t.Run("with", func(t *testing.T) { // side by side, so that a busy machine slows both alike
+				for i, kind := range []harness.Kind{harness.Troupe, harness.LastRelease} {
+					t.Run(kind.String(), func(t *testing.T) {
+						t.Parallel()
+						o := clustertest.Options{Kinds: []harness.Kind{other, kind, kind}, Partitions: true}
+						failed[i] = failLeaders(t, o, []failure{kill, freeze, cutOff, pause}, *mixed).failed()
+					})
+				}
+			})
+			if failed[0] > failed[1] {
+				t.Errorf("%d writes have failed, and %d with the last release", failed[0], failed[1])
 			}
 		})
 	}
