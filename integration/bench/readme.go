@@ -60,23 +60,34 @@ func writeReadme() error {
 }
 
 func readmeTable(manual string) (string, error) {
-	var versions []string
 	for _, stamp := range stamps.FindAllStringSubmatch(manual, -1) {
-		versions = append(versions, stamp[1])
+		if stamp[1] == "" {
+			return "", fmt.Errorf("the table at %q does not say which version it measured", strings.TrimSpace(stamp[0]))
+		}
 	}
-	versions = slices.Compact(versions)
-	if len(versions) != 1 || versions[0] == "" {
-		return "", fmt.Errorf("the manual's tables are from the versions %q; run `just tables`", versions)
-	}
-	table := "| | " + versions[0] + " | etcd |\n|---|---|---|\n"
+	usual := headlines[0].version(manual)
+	table := "| | " + usual + " | etcd |\n|---|---|---|\n"
 	for _, h := range headlines {
 		figures := h.figures(manual)
 		if len(figures) < 2 {
 			return "", fmt.Errorf("the manual has no figures for %q", h.title)
 		}
-		table += "| " + h.title + " | " + strings.Join(figures[len(figures)-2:], " | ") + " |\n"
+		title := h.title
+		if version := h.version(manual); version != usual {
+			title += " (" + version + ")"
+		}
+		table += "| " + title + " | " + strings.Join(figures[len(figures)-2:], " | ") + " |\n"
 	}
 	return table, nil
+}
+
+// version returns the version that the headline's table has measured, or "".
+func (h headline) version(manual string) string {
+	_, section, _ := strings.Cut(manual, h.section.Begin)
+	if stamp := stamps.FindStringSubmatch(h.section.Begin + section); stamp != nil {
+		return stamp[1]
+	}
+	return ""
 }
 
 // figures returns a list that ends with troupe's figure and etcd's, or nil.

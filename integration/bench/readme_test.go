@@ -25,13 +25,20 @@ func TestReadme_HasTheManualsFigures(t *testing.T) {
 	}
 }
 
-func TestReadme_RefusesStaleOrMissingTables(t *testing.T) {
+func TestReadme_NamesTheVersionOfARowThatDiffers(t *testing.T) {
+	begin := plainPipeline.Begin + "\n\ntroupe "
+	table, err := readmeTable(strings.Replace(readPage(t, "docs/benchmarks.md"), begin, begin+"9", 1))
+	if err != nil || !strings.Contains(table, "| the same without TLS (troupe 9") {
+		t.Errorf("%v:\n%s", err, table)
+	}
+}
+
+func TestReadme_RefusesUnstampedOrMissingTables(t *testing.T) {
 	manual := readPage(t, "docs/benchmarks.md")
 	for name, edited := range map[string]string{
-		"another version": strings.Replace(manual, "-->\n\ntroupe ", "-->\n\ntroupe 1", 1),
-		"no version":      strings.ReplaceAll(manual, "-->\n\ntroupe ", "-->\n\n"),
-		"no row":          strings.ReplaceAll(manual, "| guarded", "| other"),
-		"no column":       strings.ReplaceAll(manual, "| ops/s", "| other"),
+		"no version": strings.ReplaceAll(manual, "-->\n\ntroupe ", "-->\n\n"),
+		"no row":     strings.ReplaceAll(manual, "| guarded", "| other"),
+		"no column":  strings.ReplaceAll(manual, "| ops/s", "| other"),
 	} {
 		if _, err := readmeTable(edited); err == nil {
 			t.Errorf("%s: no error", name)

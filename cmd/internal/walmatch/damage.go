@@ -45,7 +45,7 @@ func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseS
 // LostSyncedEvidence is the Evidence of a finding whose LogDamage is LostSynced.
 const LostSyncedEvidence = "synced records are missing"
 
-// checkRefusedCopy refuses a WAL that ends before its note, although it is a copy, if the original was refused for that.
+// checkRefusedCopy refuses the copy of a WAL that ends before its note, if the original was refused for that.
 func (d Dir) checkRefusedCopy(wal *raftactor.Recovered) error {
 	if wal.OriginalLast == 0 {
 		return nil

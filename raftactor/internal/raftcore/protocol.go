@@ -49,6 +49,8 @@ type Propose struct {
 	done                  bool
 	// attemptTerm is the only term in which the copy that is under way can be appended; 0: any, or it is not repeated.
 	attemptTerm proto.Term
+	// repeated says that an attempt was lost with a leader.
+	repeated bool
 
 	// Abandoned is set by the sender, at any time, when nobody waits for the answer any more.
 	Abandoned atomic.Bool

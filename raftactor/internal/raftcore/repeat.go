@@ -112,6 +112,7 @@ func (c *Core) repeatLost() (found bool) {
 			c.fail(m, rafterr.ErrTimeoutLeaderFail)
 		default:
 			m.Entry = &raftpb.Entry{Data: m.data}
+			m.repeated = true
 			c.awaitingRoom.own = append(c.awaitingRoom.own, m)
 			c.tally.RepeatedProposals++
 			found = true
