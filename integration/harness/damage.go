@@ -13,7 +13,8 @@ func (s *Server) DamageReports() []string {
 		return reports
 	}
 	for _, line := range s.log.Lines() {
-		if strings.Contains(line, "damage") {
+		said, _, _ := strings.Cut(line, `,"stack":`) // a stack names files such as damage.go
+		if strings.Contains(said, "damage") {
 			reports = append(reports, line)
 		}
 	}
