@@ -90,7 +90,7 @@ func findBadBlock(d disk.Disk, path, witness string) (offset int64, alone bool) 
 	case !found:
 		return 0, false
 	case size > blockBytes:
-		return offset, readable(file, 0, blockBytes) || readable(file, (size-1)/blockBytes*blockBytes, blockBytes)
+		return offset, readable(file, 0) || readable(file, (size-1)/blockBytes*blockBytes)
 	}
 	return offset, readableAt(d, witness, 0)
 }
@@ -102,7 +102,7 @@ func firstBadBlock(file io.ReaderAt, size int64) (offset int64, found bool) {
 			continue
 		}
 		for offset = from; offset < min(from+scanBytes, size); offset += blockBytes {
-			if !readable(file, offset, blockBytes) {
+			if !readable(file, offset) {
 				return offset, true
 			}
 		}
@@ -110,8 +110,8 @@ func firstBadBlock(file io.ReaderAt, size int64) (offset int64, found bool) {
 	return 0, false
 }
 
-func readable(file io.ReaderAt, offset int64, bytes int) bool {
-	_, err := file.ReadAt(make([]byte, bytes), offset)
+func readable(file io.ReaderAt, offset int64) bool {
+	_, err := file.ReadAt(make([]byte, blockBytes), offset)
 	return err == nil || errors.Is(err, io.EOF)
 }
 
@@ -122,7 +122,7 @@ func readableAt(d disk.Disk, path string, offset int64) bool {
 		return false
 	}
 	defer func() { _ = file.Close() }() // it is only read
-	return readable(file, offset, blockBytes)
+	return readable(file, offset)
 }
 
 // Rereader finds out whether a file that has failed a read can be read again.
@@ -141,7 +141,7 @@ func (r *Rereader) Readable() bool {
 	}
 	defer func() { _ = file.Close() }() // it is only read
 	size, err := file.Size()
-	if err != nil || !readable(file, r.bad, blockBytes) {
+	if err != nil || !readable(file, r.bad) {
 		return false
 	}
 	var found bool
