@@ -51,7 +51,7 @@ const (
 	changesMessages = 4096
 	changesBytes    = 16 << 20
 
-	// appliedWait is how long a renewal waits for the entries committed when it came (api.md 0.3): that of an unknown
+	// appliedWait is how long a renewal waits for the entries committed when it came: that of an unknown
 	// lease, or with WaitOnRenew every one.
 	appliedWait = time.Second
 

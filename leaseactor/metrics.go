@@ -5,7 +5,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promauto"
 )
 
-// metrics counts what happens to leases. The first group has etcd's names and buckets (flags-metrics.md 4.2).
+// metrics counts what happens to leases. The first group has etcd's names and buckets, which dashboards read.
 type metrics struct {
 	granted prometheus.Counter
 	revoked prometheus.Counter

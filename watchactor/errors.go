@@ -16,7 +16,7 @@ var (
 	ErrStopped = errors.New("watchactor: stopped")
 )
 
-// Why a create is refused: the texts are etcd's, which clients compare (api.md 3.1).
+// Why a create is refused: the texts are etcd's, which clients compare.
 const (
 	reasonCompacted   = "etcdserver: mvcc: required revision has been compacted"
 	reasonEmptyRange  = "mvcc: watcher range is empty"

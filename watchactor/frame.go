@@ -30,7 +30,7 @@ type Frame struct {
 }
 
 // responseLimit is the size a response must stay below, for servers that accept requests of that many bytes: what a
-// client with default settings of the same cluster can receive (api.md 3.2).
+// client with default settings of the same cluster can receive.
 func responseLimit(requestBytesMax int) int {
 	return requestBytesMax + responseAllowanceBytes - responseOverheadBytes
 }

@@ -8,7 +8,7 @@ import (
 	"troupe/proto"
 )
 
-// rangeOpen is the range end that stands for "every key from here on" (api.md 2.1).
+// rangeOpen is the range end that stands for "every key from here on" in etcd's API.
 const rangeOpen = "\x00"
 
 // Range is what a watch covers, in the literal form of the wire: End empty is the single key Key, End "\x00" is every
@@ -40,7 +40,7 @@ func (r Range) empty() bool {
 }
 
 // rangeOf takes the range of a create request. The slices may belong to a reused buffer, so they are copied; an empty
-// key means the smallest key there can be, as etcd reads it (api.md 2.1).
+// key means the smallest key there can be, as etcd reads it.
 func rangeOf(key, end []byte) Range {
 	if len(key) == 0 {
 		key = []byte{0}

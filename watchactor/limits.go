@@ -9,7 +9,7 @@ import (
 // Every bound of this room, with its reason. The relations between them are tested.
 const (
 	// responseAllowanceBytes is what etcd adds to max-request-bytes for the largest message it receives, and below which
-	// it keeps watch responses when fragmenting (api.md 0.3).
+	// it keeps watch responses when fragmenting.
 	responseAllowanceBytes = 512 << 10
 	// responseOverheadBytes is kept free for what is not an event: header (at most 46 bytes), id, flags.
 	responseOverheadBytes = 128
@@ -98,7 +98,7 @@ const (
 	// catchupRetryDelay is the pause before history is read again when it could not be read.
 	catchupRetryDelay = 10 * time.Millisecond
 
-	// progressIntervalDefault and progressIntervalMin are etcd's (api.md 0.3); progressJitter is the share added at
+	// progressIntervalDefault and progressIntervalMin are etcd's; progressJitter is the share added at
 	// random.
 	progressIntervalDefault = 10 * time.Minute
 	progressIntervalMin     = 100 * time.Millisecond

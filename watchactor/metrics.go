@@ -6,7 +6,7 @@ import (
 	"troupe/actors"
 )
 
-// metrics counts what the room does. The first group has etcd's names (flags-metrics.md 4.2).
+// metrics counts what the room does. The first group has etcd's names, which dashboards read.
 type metrics struct {
 	streams, watches prometheus.Gauge
 	slow, waiting    prometheus.GaugeFunc

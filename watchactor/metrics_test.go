@@ -13,8 +13,7 @@ import (
 	"troupe/actors"
 )
 
-// TestMetrics_HaveEtcdsNames: dashboards read these names, types and buckets (flags-metrics.md 4.2), and sending is
-// counted.
+// TestMetrics_HaveEtcdsNames: dashboards read these names, types and buckets, and sending is counted.
 func TestMetrics_HaveEtcdsNames(t *testing.T) {
 	registry := prometheus.NewPedanticRegistry()
 	m := newModel()

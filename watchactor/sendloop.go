@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// sendLoop is how long the reader of a stream takes to send a frame. The names, types and buckets are etcd's
-// (flags-metrics.md 4.2); what it measures there is measured here: from the return of Next until its next call.
+// sendLoop is how long the reader of a stream takes to send a frame. The names, types and buckets are etcd's,
+// and dashboards read them. What it measures there is measured here: from the return of Next until its next call.
 type sendLoop struct{ stream, perEvent, control, progress prometheus.Histogram }
 
 func newSendLoop() sendLoop {

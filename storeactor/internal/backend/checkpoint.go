@@ -32,7 +32,7 @@ type checkpointPosition struct {
 // checkpointer is the pure core of backend's main duty: it collects what the store sends and says when to ask the log
 // and when to commit.
 //
-// The file may hold index X only when the log has durably stored a hard state with commit >= X (design.md, rule 4.5):
+// The file may hold index X only when the log has durably stored a hard state with commit >= X:
 // otherwise a crash could leave a file that is ahead of the log, and the member would have applied what the cluster may
 // still replace. So each commit takes a question and an answer, and holds exactly the writes up to the answered index;
 // what arrives in between goes into the next one.
