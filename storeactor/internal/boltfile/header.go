@@ -13,7 +13,7 @@ import (
 )
 
 // Layout of a bbolt meta page (go.etcd.io/bbolt, internal/common: a 16-byte page header, then the meta record). Both
-// numbers are in the machine's byte order, which is little endian wherever etcd runs.
+// numbers are in the machine's byte order, and bigendian.go allows only little-endian machines.
 const (
 	boltMetaOffset   = 16
 	boltMetaSize     = 64
