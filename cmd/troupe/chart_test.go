@@ -198,6 +198,14 @@ func TestChart_OnlyTheCheckGetsItsOwnKey(t *testing.T) {
 	}
 }
 
+func TestChart_TheCheckMayOutgrowTheFirstVolumeSize(t *testing.T) {
+	t.Parallel()
+	out, err := helm(t, "template", chartDir, "--show-only=templates/verify.yaml", "--set=backup.claim=c")
+	if err != nil || !strings.Contains(out, "- {name: scratch, emptyDir: {}}\n") {
+		t.Errorf("%v; the scratch volume should have no size limit:\n%s", err, out)
+	}
+}
+
 func TestChart_UserAndGroups(t *testing.T) {
 	t.Parallel()
 	for values, want := range map[string]string{

@@ -56,7 +56,8 @@ spec:
                 - {name: restore, mountPath: /etc/troupe/restore, readOnly: true}
                 {{- end }}
           volumes:
-            - {name: scratch, emptyDir: {sizeLimit: {{ .Values.storage.size }}}}
+            {{- /* storage.size is no bound for the copy: it stays as it was when the claims are enlarged. */}}
+            - {name: scratch, emptyDir: {}}
             {{- with $backup.claim }}
             - {name: archive, persistentVolumeClaim: {claimName: {{ quote . }}}}
             {{- end }}
