@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
@@ -34,7 +35,11 @@ func alertQueries(t *testing.T) (queries []query) {
 	must(t, yaml.Unmarshal([]byte(read(t, alertsFile)), &file))
 	for _, group := range file.Groups {
 		for _, r := range group.Rules {
-			queries = append(queries, query{r.Alert, r.Expr, r.Annotations.Summary})
+			rule := query{r.Alert, r.Expr, r.Annotations.Summary}
+			if slices.Contains(queries, rule) {
+				t.Errorf("the rule %s stands twice", r.Alert)
+			}
+			queries = append(queries, rule)
 		}
 	}
 	if len(queries) == 0 {

@@ -112,22 +112,6 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "The member has computed new checksums. That is expected only after etcd or a tool wrote its database."
-      - alert: TroupeFilesUnreadable
-        expr: troupe_member_state{job=~".*troupe.*",state="waiting"} == 1
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "The member cannot read its files, and keeps trying. Check its disk and mount. Delete nothing."
-      - alert: TroupeDamageFound
-        expr: time() - (troupe_last_finding_timestamp_seconds{job=~".*troupe.*",kind!="checksums-missing"} > 0) < 86400
-        labels: {severity: warning}
-        annotations:
-          summary: "A check of the member's files has found {{ $labels.kind }} within a day. Run troupectl doctor."
-      - alert: TroupeChecksumsMissing
-        expr: time() - (troupe_last_finding_timestamp_seconds{job=~".*troupe.*",kind="checksums-missing"} > 0) < 900
-        labels: {severity: info}
-        annotations:
-          summary: "The member has computed new checksums. That is expected only after etcd or a tool wrote its database."
       - alert: TroupeDamagedFilesKept
         expr: troupe_damaged_files_kept{job=~".*troupe.*"} > 0
         labels: {severity: warning}
