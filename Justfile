@@ -165,11 +165,12 @@ bench *args:
 # measure the tables of docs/benchmarks.md anew, and copy the headlines to the README; needs an idle machine
 tables *args:
     for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} nodes={1,3}' rounds=1 scale=0.5' \
-        scenario={growth,thresholds,'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins} \
+        scenario={growth,'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins} \
         'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
+    just bench scenario=thresholds out=integration/bench/README.md {{args}}
     just bench -readme
 
 # take anew the profile that the compiler optimises the daemon with, when what is hot has changed

@@ -49,7 +49,7 @@ auto-defrag-percent: 40
 #backup-keep: 24
 
 # Continuous backup, restorable to any moment. Mount another machine's disk here, or use S3 and encryption: see
-# docs/continuous-backup.md. A mount needs RequiresMountsFor= under [Unit] in `systemctl edit troupe`.
+# docs/backup.md. A mount needs RequiresMountsFor= under [Unit] in `systemctl edit troupe`.
 #backup-url: /var/lib/troupe/archive
 
 # A port for metrics and health checks only.

@@ -16,7 +16,7 @@ func warnOfPurge(o *options, root string) {
 	for _, dir := range []string{o.dataDir(), o.node.WALDir} {
 		if dir != "" && strings.HasPrefix(realPath(dir)+"/", purged) {
 			o.warn("purging the package etcd-server will delete %s: move it out of /var/lib/etcd first, as "+
-				"docs/from-debian-etcd.md shows", dir)
+				"docs/migrating.md shows", dir)
 		}
 	}
 }

@@ -31,4 +31,20 @@
 // Members that all have the same list, and that are all wiped, cannot tell that from their first start, and found a
 // cluster. The other members cannot tell it from an outage. So the others must never be a quorum by themselves, and a
 // leader grants no change that would make them one.
+//
+// # Guarantees
+//
+//  1. The members of one list never serve as two clusters at once.
+//  2. No member joins a cluster that its list does not name, or runs on another member's data.
+//  3. --initial-restore=latest loses no write that a listed member has archived.
+//  4. Data that a restore has replaced does not serve again, once its member can read that in its archive.
+//
+// They rest on these assumptions:
+//
+//   - All members run version 0.5 or later with auto, and their lists cover a majority.
+//   - Every quorum includes more than half of the list. That is not so after a restore by hand, or while two of five
+//     are being replaced. Only the archive then keeps returning volumes from serving.
+//   - No volume is mounted over a member that runs with data, or cloned before its member has first served.
+//   - A restored cluster owns the archive, and no drill has the same token, names and peer addresses.
+//   - The archive still holds its owner records, and the chain of the restored cluster.
 package formation

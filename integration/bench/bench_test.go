@@ -36,16 +36,16 @@ func TestWriteTable_ReplacesOnlyItsOwnPart(t *testing.T) {
 }
 
 func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../docs/benchmarks.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[report.Section]bool{}
 	for _, o := range []runner.Options{
 		{Nodes: 1}, {Scenario: "all"}, {Scenario: "growth"}, {Scenario: "thresholds"}, {Scenario: "failover"},
 		{Scenario: "slow-disk"}, {Scenario: floods.Name, Nodes: 1}, {Scenario: kubernetes.SmallName},
 		{Scenario: kubernetes.LargeName},
 	} {
+		manual := []byte(readPage(t, "docs/benchmarks.md"))
+		if o.Scenario == "thresholds" {
+			manual = []byte(readPage(t, "integration/bench/README.md"))
+		}
 		at := sectionOf(o)
 		before, rest, _ := strings.Cut(string(manual), at.Begin)
 		_, after, found := strings.Cut(rest, at.End)

@@ -86,8 +86,8 @@
 //   - After healing, the metrics of all members become healthy, and "latest" restores the last revision. That holds
 //     too if clocks stay wrong, or if the store stays full and the retention is shortened.
 //
-// These checks allow what no member or reader can know, as docs/continuous-backup.md and docs/point-in-time-restore.md
-// state: a report is about the former store until the member's next look; plaintext ends only when its writer has met
+// These checks allow what no member or reader can know:
+// a report is about the former store until the member's next look; plaintext ends only when its writer has met
 // an encrypted chain that is new; an object that is on its way when the store is exchanged fails Verify; and a wrong
 // clock that looks just like downtime goes unnoticed.
 //

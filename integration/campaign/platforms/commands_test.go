@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
 
 	"troupe/integration/harness"
+	markdown "troupe/integration/tools/manual"
 )
 
 // limit bounds each wait for a condition.
@@ -25,11 +25,7 @@ func manual(t *testing.T, page, heading string) (blocks []string) {
 	t.Helper()
 	text, err := os.ReadFile(inRepository("docs/" + page))
 	must(t, err)
-	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, block[1])
-	}
+	blocks = markdown.Commands(string(text), heading)
 	if blocks == nil {
 		t.Fatalf("%s has no commands under %q", page, heading)
 	}

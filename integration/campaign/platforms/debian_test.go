@@ -179,9 +179,9 @@ func testDebianMove(t *testing.T) {
 	}
 	onAll(t, machines, "systemctl start --no-block etcd")
 	onAll(t, machines, "systemctl start etcd")
-	follow := func(headings ...string) {
+	follow := func(page string, headings ...string) {
 		for _, heading := range headings {
-			for _, block := range manual(t, "from-debian-etcd.md", heading) {
+			for _, block := range manual(t, page, heading) {
 				onAll(t, machines, "PACKAGE=newer.deb\n"+block)
 			}
 		}
@@ -190,17 +190,18 @@ func testDebianMove(t *testing.T) {
 	first.shell(t, "etcdctl put greeting old")
 	members := first.shell(t, "etcdctl member list")
 
-	follow("Prepare", "Stop etcd", "Start troupe")
+	follow("migrating.md", "Prepare", "Stop etcd", "Start troupe")
 	wantGreeting(t, machines, "troupe", "old")
 	first.shell(t, "etcdctl put greeting lost")
-	follow("Go back")
+	follow("migrating.md", "Go back to etcd-server")
 	wantGreeting(t, machines, "etcd", "old")
 
-	follow("Stop etcd", "Start troupe")
+	follow("migrating.md", "Stop etcd", "Start troupe")
 	wantGreeting(t, machines, "troupe", "old")
 	first.shell(t, "etcdctl put greeting new")
 	onAll(t, machines, makeNewerDeb)
-	follow("Remove etcd", "Upgrade troupe")
+	follow("migrating.md", "Remove etcd")
+	follow("maintenance.md", "Upgrade")
 	onAll(t, machines, "test ! -e /var/lib/etcd/default; cmp /shared/bin/troupe-newer /proc/$("+mainPID+")/exe")
 	first.powerOff(t)
 	first.boot(t)

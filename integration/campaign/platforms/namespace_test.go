@@ -64,7 +64,7 @@ until kubectl get widgets; do sleep 1; done
 
 	const controllers = "pgrep -x kube-controller"
 	stopped := n.shell(t, controllers)
-	guide := manual(t, "point-in-time-restore.md", "Undo a deleted Kubernetes namespace")
+	guide := manual(t, "kubeadm.md", "Undo a deleted namespace")
 	screen := n.shell(t, useArchive+"exec 2>&1\n"+strings.Join(guide, ""))
 	for _, want := range []string{
 		`\nNamespace\n(?s:.*)\nActive\n`, `create +/registry/namespaces/shop\n`, `shop +Active`,

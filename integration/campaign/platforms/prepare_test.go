@@ -20,7 +20,7 @@ const (
 	version           = troupe.Version
 	kubernetesVersion = "v1.34.3"
 	// troupeTag is the tag that docs/kubeadm.md prescribes. newerTag is higher as a semantic version.
-	troupeTag = troupe.CompatibleVersion + "-troupe." + version
+	troupeTag = "3.7.999-troupe." + version
 	newerTag  = troupeTag + ".1"
 )
 

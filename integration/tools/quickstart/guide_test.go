@@ -2,23 +2,21 @@ package quickstart
 
 import (
 	"os"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
+
+	"troupe/integration/tools/manual"
 )
 
-// guideBlocks returns the shell code of a page in docs, except that of the named sections.
-func guideBlocks(t *testing.T, page string, except ...string) (blocks []string) {
+// guideBlocks returns the shell code of the named sections of a page in docs.
+func guideBlocks(t *testing.T, page string, headings ...string) (blocks []string) {
 	text, err := os.ReadFile("../../../docs/" + page)
 	must(t, err)
-	for section := range strings.SplitSeq(string(text), "\n## ") {
-		if title, _, _ := strings.Cut(section, "\n"); slices.Contains(except, title) {
-			continue
+	for _, heading := range headings {
+		commands := manual.Commands(string(text), heading)
+		if len(commands) == 0 {
+			t.Fatalf("%s has no commands under %q", page, heading)
 		}
-		for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-			blocks = append(blocks, match[1])
-		}
+		blocks = append(blocks, commands...)
 	}
 	return blocks
 }

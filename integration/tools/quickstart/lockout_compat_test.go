@@ -5,7 +5,6 @@ package quickstart
 import (
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -15,15 +14,14 @@ import (
 func TestLostRootPasswordGuide(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "the manual")
-	blocks := slices.DeleteFunc(guideBlocks(t, "authentication.md"), func(block string) bool {
-		return !strings.Contains(block, "rescue")
-	})
+	blocks := guideBlocks(t, "security.md", "A lost root password")
 	if len(blocks) != 3 {
 		t.Fatalf("the guide has %d code blocks, but the test knows 3", len(blocks))
 	}
 	sh, move := startSites(t)
 	sh.enter(t, fmt.Sprintf("ln -s %q bin/etcdctl", harness.Peer(t, "etcdctl")))
-	sh.enter(t, regexp.MustCompile(`(?s)new_ca\(\).*\n}\n`).FindString(guideBlocks(t, "tls.md")[0]))
+	certificates := guideBlocks(t, "security.md", "Start a TLS cluster")[0]
+	sh.enter(t, regexp.MustCompile(`(?s)new_ca\(\).*\n}\n`).FindString(certificates))
 	sh.enter(t, move(`member 2 --initial-cluster m2=http://127.0.0.1:2380 --bcrypt-cost 4
 troupectl put greeting hello
 etcdctl user add root:lost; etcdctl auth enable

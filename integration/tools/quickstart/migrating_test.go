@@ -31,7 +31,8 @@ func TestMigratingGuide(t *testing.T) {
 		`OK\n$`, `greeting\nhello\n$`, hashes(4), `removed from cluster`, hashes(3), hashes(3), hashes(3),
 		`(?s)cancel success, cluster version 3\.7.*, 3\.7\.0,`,
 	}
-	blocks := guideBlocks(t, "migrating.md")
+	blocks := guideBlocks(t, "migrating.md", "Before you start", "Try it as a learner", "Swap the binary", "Go back",
+		"Move to new machines", "Finish a move from 3.5")
 	if len(blocks) != len(outcomes) {
 		t.Fatalf("the guide has %d code blocks, but the test knows %d", len(blocks), len(outcomes))
 	}

@@ -14,7 +14,7 @@ func TestPointInTimeGuide(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup")
-	blocks := guideBlocks(t, "point-in-time-restore.md", "Undo a deleted Kubernetes namespace") // see `just platforms`
+	blocks := guideBlocks(t, "recovery.md", "Undo a deletion")
 	if len(blocks) != 3 {
 		t.Fatalf("the guide has %d code blocks, but the test knows 3", len(blocks))
 	}

@@ -11,7 +11,7 @@ func TestRecoveryGuide(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the manual")
-	blocks := guideBlocks(t, "recovery.md", "Restore the cluster")
+	blocks := guideBlocks(t, "recovery.md", "Replace a member")
 	if len(blocks) != 2 {
 		t.Fatalf("the guide has %d code blocks, but the test knows 2", len(blocks))
 	}

@@ -11,7 +11,7 @@ func TestSelfHealingGuide(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "--initial-cluster-state=auto")
 	sh, move := startSites(t)
-	blocks := guideBlocks(t, "self-healing.md")
+	blocks := guideBlocks(t, "clustering.md", "Self-healing")
 	if len(blocks) != 1 {
 		t.Fatalf("the guide has %d code blocks, but the test knows 1", len(blocks))
 	}

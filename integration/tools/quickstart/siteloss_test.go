@@ -29,7 +29,7 @@ func TestSiteLossGuide(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup and read-only learners")
-	blocks, restore := guideBlocks(t, "site-loss.md"), guideBlocks(t, "recovery.md", "Replace a member")
+	blocks, restore := guideBlocks(t, "recovery.md", "A lost site"), guideBlocks(t, "recovery.md", "Restore the cluster")
 	if len(blocks) != 2 || len(restore) != 2 {
 		t.Fatalf("the guides have %d and %d code blocks, but the test knows 2 of each", len(blocks), len(restore))
 	}
@@ -68,7 +68,8 @@ func startSites(t *testing.T) (*shell, func(string) string) {
 	}
 	move := strings.NewReplacer(moves...).Replace
 	sh := startServerShell(t, base)
-	sh.enter(t, move(regexp.MustCompile(`(?s)^member\(\) .*?\n}\n`).FindString(guideBlocks(t, "clustering.md")[0])))
+	bootstrap := guideBlocks(t, "clustering.md", "Bootstrap")[0]
+	sh.enter(t, move(regexp.MustCompile(`(?s)^member\(\) .*?\n}\n`).FindString(bootstrap)))
 	return sh, move
 }
 

@@ -1,4 +1,4 @@
-// Package archive is the format of continuous backups, and reads, describes and prunes them. docs/archive-format.md
+// Package archive is the format of continuous backups, and reads, describes and prunes them. FORMAT.md
 // specifies it.
 //
 // Objects are small and never change. The terms, from the smallest to the largest:

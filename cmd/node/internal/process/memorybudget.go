@@ -21,7 +21,7 @@ type MemoryBudget struct {
 	Clients int64
 }
 
-// BudgetFor divides the memory limit. docs/limits.md has the same table.
+// BudgetFor divides the memory limit. cmd/node/DESIGN.md has the same table.
 //
 // All parts must fit together, because several floods at once fill them all. Clients get what the caches and queues
 // leave, apart from the member's own needs. No part refuses a request for its size alone.

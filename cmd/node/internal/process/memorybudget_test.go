@@ -9,12 +9,12 @@ import (
 	"testing"
 )
 
-func TestBudgetFor_MatchesTheManual(t *testing.T) {
-	manual, err := os.ReadFile("../../../../docs/limits.md")
+func TestBudgetFor_MatchesTheDesign(t *testing.T) {
+	design, err := os.ReadFile("../../DESIGN.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	rows := regexp.MustCompile(`\| 1/(\d+) \| (\d+) MiB \| (\d+) MiB \|`).FindAllStringSubmatch(string(manual), -1)
+	rows := regexp.MustCompile(`\| 1/(\d+) \| (\d+) MiB \| (\d+) MiB \|`).FindAllStringSubmatch(string(design), -1)
 	parts := func(limit int64) []int64 {
 		b := BudgetFor(limit)
 		return []int64{b.Gateway, b.ValueCache, b.Unwritten, b.proposals, b.raftLog, b.raftBacklog, b.WatchRings,
@@ -32,7 +32,7 @@ func TestBudgetFor_MatchesTheManual(t *testing.T) {
 			want = append(want, min(max(limit/n[0], n[1]<<20), n[2]<<20))
 		}
 		if got := parts(limit); !slices.Equal(got, want) {
-			t.Errorf("limit %d: %d, but the manual says %d", limit, got, want)
+			t.Errorf("limit %d: %d, but DESIGN.md says %d", limit, got, want)
 		}
 	}
 	if !slices.Equal(parts(6<<30), parts(math.MaxInt64)) {

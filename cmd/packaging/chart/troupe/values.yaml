@@ -1,4 +1,4 @@
-# docs/kubernetes.md explains these values, and how to grow, shrink, upgrade and restore.
+# docs/kubernetes.md shows how to install, grow, shrink, upgrade and restore.
 
 # The number of members. Remove members before you lower it.
 size: 3
@@ -51,7 +51,8 @@ backup:
   url: ""
   # A Secret whose key "credentials" has the format of ~/.aws/credentials.
   credentialsSecret: ""
-  # Instead of url: an existing ReadWriteMany PersistentVolumeClaim in which the pods' user may write.
+  # Instead of url: an existing ReadWriteMany PersistentVolumeClaim in which the pods' user may write. Most drivers
+  # ignore fsGroup there: give the share to user 65532, or name a group in podSecurityContext.supplementalGroups.
   claim: ""
   # Public age keys.
   encryptTo: []
@@ -109,6 +110,6 @@ podAnnotations: {}
 podSecurityContext: {}
 openShift: false
 
-# Further flags, which override the chart's, and further variables.
+# Further variables, and flags that override the chart's --auto-compaction-retention=1h and --auto-defrag-percent=40.
 extraArgs: []
 extraEnv: []

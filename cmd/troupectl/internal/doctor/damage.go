@@ -133,7 +133,7 @@ func (j *judgement) damage() {
 	for _, m := range j.scraped() {
 		if m.detached() {
 			j.find(critical, m, "its files were deleted, moved or mounted over, so it accepts no writes",
-				"It may hold the only copy of the data. Save that before you stop it; docs/damage.md has the next steps.",
+				"It may hold the only copy of the data. Save that before you stop it; docs/recovery.md has the next steps.",
 				j.command(m, "snapshot", "save", "member-"+m.ID+".db"))
 		}
 		if m.metrics.number("troupe_damaged_files_kept") > 0 {
