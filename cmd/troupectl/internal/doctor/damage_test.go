@@ -75,7 +75,7 @@ func TestJudge_AMemberThatOnlyVotesMustKeepRunning(t *testing.T) {
 }
 
 func TestJudge_OneOfTwoVotersThatOnlyVotesMustBeRemoved(t *testing.T) {
-	f := cluster(t, 2, 0)
+	f := cluster(t, 2, 2)
 	f.members[1].publish(t, "troupe_data_damaged 1\ntroupe_member_state{state=\"damaged\"} 1")
 	f.members[1].readError = "damaged"
 	out := strings.Join(strings.Fields(text(judge(f, testLimits))), " ")
