@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"slices"
 	"strings"
 	"time"
 
@@ -59,6 +60,10 @@ func (p *process) noteWaiting(reason string) {
 		p.w.note("member waits for its disk", p.member)
 	case strings.HasPrefix(reason, lifecycle.NotServing):
 		p.noteObjection("data withheld", errors.New(reason))
+		// An operator restarts a superseded member, which must still know that when the archive is away.
+		if slices.Contains(p.w.accidents.knowing, p.disk) {
+			p.w.clock.AfterFunc(time.Second, func() { p.exit(false, time.Second+p.w.upTo(time.Second)) })
+		}
 	}
 }
 

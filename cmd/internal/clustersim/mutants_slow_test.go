@@ -78,14 +78,14 @@ func TestFormingMutations(t *testing.T) {
 
 func TestAccidentMutations(t *testing.T) {
 	accidentSuite.requireCaught(t, 1, []mutant{
-		{restoredAlone, oneCluster, 77},
-		{restoreUnconfirmed, restoreComplete, 90},
-		{firstArchive, restoreComplete, 2},
-		{anyAnswer, ownCluster, 42},
-		{anyVolume, ownVolume, 18},
-		{startUnchecked, supersededStays, 12},
+		{restoredAlone, oneCluster, 79},
+		{restoreUnconfirmed, restoreComplete, 112},
+		{firstArchive, restoreComplete, 4},
+		{anyAnswer, ownCluster, 70},
+		{anyVolume, ownVolume, 27},
+		{startUnchecked, supersededStays, 14},
 		{writerUnchecked, supersededStays, 117},
-		{sourceForgotten, restoreComplete, 5},
+		{sourceForgotten, restoreComplete, 8},
 		{verdictForgotten, supersededStays, 7},
 		{ownerUnchecked, drillHarmless, 1},
 		{learnersOnly, unattended, 23},
@@ -97,13 +97,14 @@ func TestAccidentMutations(t *testing.T) {
 func TestCrashMutations(t *testing.T) {
 	mutants := []mutant{{unsyncedCommit, filesAgree, 1}, {unconfirmedCommit, filesAgree, 2}}
 	seeds := map[disk.Point]uint64{
-		disk.CreateFile: 20, disk.CreateDir: 4, disk.CreateParent: 8, disk.Confirm: 2, disk.CutTail: 2, disk.CutNew: 31,
-		disk.OpenDir: 3, disk.OpenParent: 3, disk.SnapDir: 2, disk.SnapRecord: 4,
+		disk.CreateFile: 20, disk.CreateDir: 4, disk.Confirm: 2, disk.CutTail: 2, disk.CutNew: 31,
+		disk.OpenDir: 3, disk.SnapDir: 2, disk.SnapRecord: 4,
 	}
 	for _, point := range disk.Points() {
 		switch point {
 		case disk.Broken: // a copy for people to look at; no start reads it
 		case disk.Open: // a sole voter syncs its vote into that segment before anything else; raftactor has the test
+		case disk.CreateParent, disk.OpenParent: // creating member/findings syncs it too; raftactor has the test
 		case disk.Append, disk.CreateDir, disk.CutTail, disk.CutDir, disk.OpenDir:
 			mutants = append(mutants, mutant{skippedSync(point), quorumDurability, max(1, seeds[point])})
 		default:
