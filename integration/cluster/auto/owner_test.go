@@ -137,8 +137,11 @@ func TestARevertedDiskIsFoundOnceTheArchiveCanBeRead(t *testing.T) {
 	awaitBackup(t, c)
 	wipe(t, m)
 	must(t, os.Rename(m.Dir+".old", m.Dir))
-	hide := func() { must(t, errors.Join(os.Rename(store, store+".away"), os.Symlink(store, store))) }
-	show := func() { must(t, errors.Join(os.Remove(store), os.Rename(store+".away", store))) }
+	must(t, os.Rename(store, store+".real"))
+	// The link is replaced in one step, because the member would create a directory where it finds nothing.
+	link := func(to string) { must(t, errors.Join(os.Symlink(to, store+".new"), os.Rename(store+".new", store))) }
+	hide := func() { link(store) }
+	show := func() { link(store + ".real") }
 
 	hide()
 	m.Start(t)
