@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/proto"
 )
 
@@ -43,11 +45,26 @@ func (s *site) endOnFirstHeader(how ending) {
 			return
 		}
 		must(s.t, m.Launch())
-		for range 1 + try%5 { // some of which end in a snapshot, and so in a commit
+		for range 1 + try%3 { // so that some runs make an odd number of commits
 			s.write()
+			s.commit(m)
 		}
+		s.write()
 	}
 	s.t.Fatal("the newest commit is always in the second header")
+}
+
+// commit makes a member commit its writes to the database, which it does before it hashes that file.
+func (s *site) commit(m *member) {
+	s.await("a commit", func(ctx context.Context) error {
+		conn, err := m.Dial()
+		if err != nil {
+			return err
+		}
+		defer conn.Close()
+		_, err = pb.NewMaintenanceClient(conn).Hash(ctx, &pb.HashRequest{})
+		return err
+	})
 }
 
 // restartSound restarts the victims, whose files are sound, and fails the nth operation of each.
