@@ -1,6 +1,7 @@
 package storeactor
 
 import (
+	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
@@ -32,9 +33,11 @@ type store struct {
 	log       zerolog.Logger
 	file      File
 	loadAuth  mvcc.AuthLoader
-	// unwrittenMax is the backend's credit.
+	// unwrittenMax is the backend's credit in this turn.
 	unwrittenMax int64
-	revisionMax  proto.Revision
+	// backendLaneBytes is the credit at the start, for which the backend's mailbox was made.
+	backendLaneBytes int64
+	revisionMax      proto.Revision
 	// haltOnDamage says that somebody stops the store when the file reports damage. Otherwise it panics.
 	haltOnDamage bool
 	// walk is the Client's, for jobs.
@@ -72,6 +75,8 @@ type published struct {
 	stored backend.StoredHashes
 	// traffic is told of each read and each batch of entries.
 	traffic backend.Traffic
+	// queueLimit is the credit that Client.LimitQueue has set; 0 before its first call.
+	queueLimit atomic.Int64
 }
 
 // Start implements actors.Behavior.
@@ -97,6 +102,7 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 		s.halt(damage, batch)
 		return
 	}
+	s.unwrittenMax = cmp.Or(s.out.queueLimit.Load(), s.backendLaneBytes)
 	for _, m := range batch {
 		switch m := m.(type) {
 		case *applyBatch:
@@ -236,7 +242,7 @@ func (s *store) finish(request *mvcc.CompactFile) {
 		s.backend.Write(&backend.Write{
 			Batch: o.Writes, Index: state.Applied, Term: state.Term, ConfState: o.ConfState,
 			Membership: state.Membership, Revision: state.Revision, Bytes: o.Bytes,
-			Excess: backend.Excess(o.Bytes, m.Outstanding(), s.unwrittenMax),
+			Excess: backend.Excess(o.Bytes, m.Outstanding(), min(s.unwrittenMax, s.backendLaneBytes)),
 		})
 	}
 	if request != nil {

@@ -152,7 +152,7 @@ func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (star
 	s := &store{
 		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out, walk: c.walk,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth, revisionMax: cfg.RevisionMax,
-		unwrittenMax: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax), haltOnDamage: cfg.haltsOnDamage(),
+		backendLaneBytes: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax), haltOnDamage: cfg.haltsOnDamage(),
 	}
 	c.ref, start, err = actors.Reserve(sys, actors.Spec[backend.StoreMessage]{
 		Name: "store",

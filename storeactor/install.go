@@ -38,7 +38,6 @@ type installation struct {
 func (s *store) forwardInstall() {
 	if in := s.installing; in != nil && !in.forwarded && len(s.queue) == 0 {
 		in.forwarded = true
-		in.request.CacheBytes = s.machine.CacheBytes()
 		s.backend.Install(in.request)
 	}
 }

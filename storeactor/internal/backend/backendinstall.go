@@ -61,7 +61,7 @@ func (b *backend) switchDatabase(m *InstallRequest) (*mvcc.Restored, error) {
 	if err := b.cfg.File.(dbfile.Installer).Install(m.Path, check); err != nil {
 		return nil, err
 	}
-	r, err := mvcc.Restore(b.cfg.File, m.CacheBytes)
+	r, err := mvcc.Restore(b.cfg.File, 0) // the store gives the cache its bound
 	if err != nil {
 		return nil, err
 	}

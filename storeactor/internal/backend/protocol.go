@@ -173,8 +173,6 @@ type InstallRequest struct {
 	*proto.Install
 	// Store receives the installed report.
 	Store actors.Ref[StoreMessage]
-	// CacheBytes is the limit of the value cache; the store fills it in.
-	CacheBytes int64
 }
 
 // Installed reports that the snapshot is now the database. The backend sends it on the Control lane, after its last

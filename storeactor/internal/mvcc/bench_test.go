@@ -21,8 +21,7 @@ func filledRig(b *testing.B, n int, cold bool) *rig {
 	r.cache = 1 << 30
 	r.restart()
 	if cold {
-		r.m.cache.Max = 0
-		r.m.cache.Sweep(4 * n)
+		r.m.cache.Limit(0)
 	}
 	return r
 }

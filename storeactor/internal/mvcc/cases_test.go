@@ -493,7 +493,7 @@ func TestView_StaysWhatItWasWhileAllIsCompacted(t *testing.T) {
 	}
 	r.delete("a")
 	r.checkpoint()
-	r.m.cache.Max = 0
+	r.m.cache.Limit(0)
 	s := r.m.State()
 	if !s.file.Retain() {
 		t.Fatal("no handle")
@@ -531,7 +531,7 @@ func TestView_StaysWhatItWasWhileAllIsCompacted(t *testing.T) {
 func TestCache_WritesStayWithinItsBoundAndReadable(t *testing.T) {
 	const bound, valueBytes = 64 << 10, 1 << 10
 	r := newRig(t)
-	r.m.cache.Max = bound
+	r.m.cache.Limit(bound)
 	for i := range 8 * bound / valueBytes {
 		r.mustRun(storetest.PutOf(strconv.Itoa(i), valueBytes))
 		if held := r.m.cache.Bytes(); held > bound {

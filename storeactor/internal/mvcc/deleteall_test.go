@@ -17,7 +17,7 @@ import (
 // leasedRig has n keys on one lease and as many on none, all of which the file holds.
 func leasedRig(tb testing.TB, n int) *rig {
 	r := newRig(tb)
-	r.m.cache.Max = 1 << 30
+	r.m.cache.Limit(1 << 30)
 	_, _ = r.run(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 7, TTL: 600}}, false)
 	attachAll(r, n)
 	return r

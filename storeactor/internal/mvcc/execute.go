@@ -343,6 +343,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 
 // Successor makes the machine of an installed snapshot, with this one's settings.
 func (m *Machine) Successor(r *Restored) *Machine {
+	r.Keys.cache = m.cache.Successor()
 	next := NewMachine(r, m.leaseTTLMin, m.quota)
 	next.Attach(m.now, m.reopen)
 	next.SetPrefixQuotas(m.tally.quotas())
@@ -368,6 +369,3 @@ func (m *Machine) SweepCache() {
 	m.cache.GrowFor(m.keys)
 	m.cache.Sweep(cacheSweepValues + 4*m.out.puts)
 }
-
-// CacheBytes is the bound of the cache.
-func (m *Machine) CacheBytes() int64 { return m.cache.Max }

@@ -60,7 +60,7 @@ func putKubernetesKeys(m *Machine, keys int) {
 // emptyMachine returns a machine that caches no value.
 func emptyMachine(tb testing.TB) *Machine {
 	m := newRig(tb).m
-	m.cache.Max = 0
+	m.cache.Limit(0)
 	return m
 }
 

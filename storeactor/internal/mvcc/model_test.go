@@ -25,7 +25,7 @@ func TestMachine_IsTheNaiveStore(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		r := newRig(t)
 		if rapid.Bool().Draw(rt, "tiny cache") {
-			r.m.cache.Max = 40
+			r.m.cache.Limit(40)
 		}
 		n := storetest.NewNaive()
 		for range rapid.IntRange(1, 40).Draw(rt, "steps") {

@@ -139,3 +139,6 @@ func (v leaseView) visitKeys(id proto.LeaseID, f func(key []byte) bool) {
 
 // Retain takes one reference on the file handle of the state; false when that has been released.
 func Retain(s *State) bool { return s.file.Retain() }
+
+// LimitCache is valuecache.Cache.Limit for the cache of the state. The bound also holds for all later states.
+func LimitCache(s *State, bytes int64) (held int64) { return s.cache.Limit(bytes) }

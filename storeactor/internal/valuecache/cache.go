@@ -88,32 +88,71 @@ func (t *cacheTable) evict(value *cachedValue, slot *cacheSlot) {
 // Cache holds current values in memory. What it drops is in `recent` or in the database. A hand moves over the
 // slots and drops what was not read since it last passed (second chance), so readers touch only atomic fields.
 //
-// It never holds more than Max. Readers and the sweep keep it at its target, which leaves space for new writes.
+// It never holds more than its bound. Readers and the sweep keep it at its target, which leaves space for new writes.
 type Cache struct {
 	table atomic.Pointer[cacheTable]
-	Max   int64
-	hand  int // the slot the sweep goes on with
+	// bound is shared with the cache's successors, so that a Limit during a replacement is not lost.
+	bound *atomic.Int64
+	// hand is the slot the sweep goes on with. If Sweep and Limit run at once, some slots are merely visited twice.
+	hand atomic.Int64
 }
 
 // New returns an empty cache of at most max bytes.
 func New(max int64) *Cache {
-	c := &Cache{Max: max}
+	bound := new(atomic.Int64)
+	bound.Store(max)
+	return newCache(bound)
+}
+
+// Successor returns an empty cache that shares its bound with c.
+func (c *Cache) Successor() *Cache { return newCache(c.bound) }
+
+func newCache(bound *atomic.Int64) *Cache {
+	c := &Cache{bound: bound}
 	c.table.Store(&cacheTable{slots: make([]cacheSlot, cacheSlotsMin)})
 	return c
 }
 
+// Limit sets the bound, drops the values that exceed it, and returns the bytes that are left. Any goroutine.
+func (c *Cache) Limit(bytes int64) (held int64) {
+	c.bound.Store(max(bytes, 0))
+	return c.trim()
+}
+
+// trim drops values until the cache is within its bound, and returns the bytes that are left. The hand's first lap
+// spares the values in use. The second does not, because readers could mark them again for ever.
+func (c *Cache) trim() (held int64) {
+	t := c.table.Load()
+	bound := c.bound.Load()
+	if held := t.bytes.Load(); held <= bound {
+		return held
+	}
+	lap := int64(len(t.slots))
+	hand := c.hand.Load()
+	for step := int64(0); step < 2*lap && t.bytes.Load() > bound; step++ {
+		hand = (hand + 1) & (lap - 1)
+		slot := &t.slots[hand]
+		if value := slot.Load(); value != nil && (step >= lap || !value.used.Swap(false)) {
+			t.evict(value, slot)
+		}
+	}
+	c.hand.Store(hand)
+	return t.bytes.Load()
+}
+
 // target leaves space for the largest value that fits.
-func (c *Cache) target() int64 { return c.Max - c.Max/cacheValueShare }
+func target(bound int64) int64 { return bound - bound/cacheValueShare }
 
 // Keep takes a value just written, if there is space. Otherwise readers find it in `recent` until the database has it.
-func (c *Cache) Keep(v proto.Version, encoded []byte) { c.add(v, encoded, c.Max) }
+func (c *Cache) Keep(v proto.Version, encoded []byte) { c.add(v, encoded, c.bound.Load()) }
 
 // Fill takes a value that a reader has read from the database, if there is space. Any goroutine.
-func (c *Cache) Fill(v proto.Version, encoded []byte) { c.add(v, encoded, c.target()) }
+func (c *Cache) Fill(v proto.Version, encoded []byte) { c.add(v, encoded, target(c.bound.Load())) }
 
 func (c *Cache) add(v proto.Version, encoded []byte, limit int64) {
 	t, cost := c.table.Load(), Cost(encoded)
-	if len(encoded) == 0 || cost > c.Max/cacheValueShare {
+	bound := c.bound.Load()
+	if len(encoded) == 0 || cost > bound/cacheValueShare {
 		return
 	}
 	if t.bytes.Add(cost) > limit {
@@ -121,6 +160,9 @@ func (c *Cache) add(v proto.Version, encoded []byte, limit int64) {
 		return
 	}
 	t.place(&cachedValue{version: v, encoded: encoded})
+	if now := c.bound.Load(); now < limit && t.bytes.Load() > now {
+		c.Retire(v) // a Limit has lowered the bound meanwhile, and may have missed this value
+	}
 }
 
 // Load returns the cached bytes or nil. Any goroutine.
@@ -145,34 +187,38 @@ func (c *Cache) Retire(v proto.Version) {
 
 // Sweep examines up to so many values while the cache is over its target. Store's turn only.
 func (c *Cache) Sweep(values int) {
-	t, target := c.table.Load(), c.target()
+	t, target := c.table.Load(), target(c.bound.Load())
+	hand := c.hand.Load()
 	for budget := values * cacheSweepEmptySlots; budget > 0 && t.bytes.Load() > target; budget-- {
-		c.hand = (c.hand + 1) & (len(t.slots) - 1)
-		slot := &t.slots[c.hand]
+		hand = (hand + 1) & int64(len(t.slots)-1)
+		slot := &t.slots[hand]
 		if value := slot.Load(); value != nil {
 			if budget -= cacheSweepEmptySlots; !value.used.Swap(false) {
 				t.evict(value, slot)
 			}
 		}
 	}
+	c.hand.Store(hand)
 }
 
 // GrowFor makes two slots for each key, as far as the bound can fill them. What readers add to the old table meanwhile
-// is dropped with it. Store's turn only.
+// is dropped with it. The table never shrinks, or a bound that goes up and down would rebuild it each time. Store's
+// turn only.
 func (c *Cache) GrowFor(keys int) {
-	old, slots := c.table.Load(), min(2*int64(keys), c.Max/cacheBytesPerSlot)
+	old, slots := c.table.Load(), min(2*int64(keys), c.bound.Load()/cacheBytesPerSlot)
 	if slots <= int64(len(old.slots)) {
 		return
 	}
 	t := &cacheTable{slots: make([]cacheSlot, 1<<bits.Len64(uint64(slots-1)))}
 	for i := range old.slots {
-		if value := old.slots[i].Load(); value != nil && t.bytes.Load()+Cost(value.encoded) <= c.Max {
+		if value := old.slots[i].Load(); value != nil && t.bytes.Load()+Cost(value.encoded) <= c.bound.Load() {
 			t.bytes.Add(Cost(value.encoded))
 			t.place(value)
 		}
 	}
 	c.table.Store(t)
+	c.trim() // a Limit during the copy has trimmed only the old table
 }
 
-// Bytes is what the cache counts against Max.
+// Bytes is what the cache counts against its bound.
 func (c *Cache) Bytes() int64 { return c.table.Load().bytes.Load() }

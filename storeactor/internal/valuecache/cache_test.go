@@ -45,7 +45,7 @@ func TestCache_CountsExactlyUnderConcurrentUse(t *testing.T) {
 			held += Cost(value.encoded)
 		}
 	}
-	if counted := table.bytes.Load(); counted != held || held == 0 || held > c.Max {
+	if counted := table.bytes.Load(); counted != held || held == 0 || held > c.bound.Load() {
 		t.Errorf("the cache counts %d bytes and holds %d", counted, held)
 	}
 }
@@ -77,6 +77,80 @@ func TestCache_KeepsItsValuesWhenItGrows(t *testing.T) {
 	for i := range versions {
 		if got := c.Load(versionNumber(i)); !bytes.Equal(got, valueNumber(i)) {
 			t.Errorf("version %d has the value %q", i, got)
+		}
+	}
+}
+
+func TestCache_LimitDropsUnreadValuesFirstAndCanRiseAgain(t *testing.T) {
+	const versions = 100
+	cost := Cost(valueNumber(0))
+	c := New(1 << 20)
+	fill := func() {
+		for i := range versions {
+			c.Keep(versionNumber(i), valueNumber(i))
+		}
+	}
+	fill()
+	c.Load(versionNumber(7))
+	for _, step := range []struct{ limit, held int64 }{{1 << 30, versions * cost}, {20*cost + 1, 20 * cost}} {
+		if held := c.Limit(step.limit); held != step.held {
+			t.Errorf("limit %d: %d bytes are held, want %d", step.limit, held, step.held)
+		}
+	}
+	if c.Load(versionNumber(7)) == nil {
+		t.Error("the value in use was dropped")
+	}
+	for _, limit := range []int64{0, -1} {
+		held := c.Limit(limit)
+		fill()
+		if held != 0 || c.Bytes() != 0 {
+			t.Errorf("limit %d: %d bytes are held, and %d after writes", limit, held, c.Bytes())
+		}
+	}
+	c.Limit(4 << 20)
+	c.GrowFor(1 << 30)
+	fill()
+	if slots := len(c.table.Load().slots); c.Bytes() != versions*cost || slots != 4<<20/cacheBytesPerSlot {
+		t.Errorf("after a rise: %d bytes in %d slots", c.Bytes(), slots)
+	}
+}
+
+func TestCache_SuccessorFollowsALimitOnItsPredecessor(t *testing.T) {
+	old := New(1 << 20)
+	next := old.Successor()
+	old.Limit(0)
+	next.Keep(versionNumber(1), valueNumber(1))
+	if next.Bytes() != 0 {
+		t.Errorf("%d bytes are held", next.Bytes())
+	}
+}
+
+// The bound goes up and down, and ends at 0, while a reader fills and the store writes, sweeps and grows the table.
+func TestCache_LimitHoldsUnderConcurrentUse(t *testing.T) {
+	const versions = 2_000
+	for range 20 {
+		c := New(1 << 20)
+		var users sync.WaitGroup
+		users.Go(func() {
+			for i := range versions {
+				c.Fill(versionNumber(versions+i), valueNumber(versions+i))
+				c.Load(versionNumber(i))
+			}
+		})
+		users.Go(func() {
+			for i := range versions {
+				c.Keep(versionNumber(i), valueNumber(i))
+				c.GrowFor(4 * i)
+				c.Sweep(2)
+			}
+		})
+		for i := range versions {
+			c.Limit(1 << (10 + i%12))
+		}
+		c.Limit(0)
+		users.Wait()
+		if c.Bytes() != 0 {
+			t.Fatalf("%d bytes are held", c.Bytes())
 		}
 	}
 }

@@ -1,0 +1,82 @@
+package storeactor
+
+import (
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/storeactor/internal/storetest"
+)
+
+func TestLimitMemory_EmptiesTheCacheAndOutlastsAnInstall(t *testing.T) {
+	s := newBoltStore(t, Config{})
+	read := func(key string) {
+		t.Helper()
+		_, err := s.Range(s.ctx, &pb.RangeRequest{Key: []byte(key)})
+		storetest.NoError(t, err)
+	}
+	s.LimitMemory(1 << 20)
+	s.fill("old", 1, 1000)
+	if held := s.LimitMemory(1 << 20); held < 1000 {
+		t.Errorf("%d bytes are held after a put", held)
+	}
+	if held := s.LimitMemory(0); held != 0 {
+		t.Errorf("%d bytes are held without a cache", held)
+	}
+	read("old")
+	s.install(newLeader(t).snapshotFor(s))
+	read("new")
+	if held := s.LimitMemory(1 << 20); held != 0 {
+		t.Errorf("the cache of the snapshot took %d bytes", held)
+	}
+	read("new")
+	if held := s.LimitMemory(1 << 20); held == 0 {
+		t.Error("the cache stays empty after its bound has risen")
+	}
+}
+
+// The clock stands still, so no commit here waits for the checkpoint interval.
+func TestLimitQueue_ALoweredBoundHoldsWritesUntilTheCommit(t *testing.T) {
+	s := newStalledStore(t, 64<<20, false)
+	for range 8 {
+		s.put(1 << 20)
+	}
+	s.LimitQueue(4 << 20)
+	s.release()
+	for range 16 {
+		s.put(1 << 20)
+		if unwritten := s.State().Unwritten; unwritten > 6<<20 {
+			t.Fatalf("%d bytes are unwritten", unwritten)
+		}
+	}
+}
+
+func TestLimitQueue_ZeroPassesOneWriteForEachCommit(t *testing.T) {
+	s := newStage(t)
+	s.client.LimitQueue(0)
+	answered := 0
+	for range 2 {
+		s.apply(s.batch(&answered, storetest.PutOf("a", 1)))
+		s.run()
+	}
+	if answered != 1 {
+		t.Fatalf("%d were answered before a commit", answered)
+	}
+	s.checkpoint(1, 2)
+	s.run()
+	if answered != 2 {
+		t.Fatalf("%d were answered after it", answered)
+	}
+}
+
+func TestLimitQueue_ARaisedBoundDoesNotFillTheBackendsMailbox(t *testing.T) {
+	const credit = 64 << 10
+	s := newStalledStore(t, credit, false)
+	s.LimitQueue(16 * credit)
+	for range 8 {
+		s.put(credit)
+	}
+	if lane := s.backendLane(); lane.Rejected > 0 || lane.Fill() >= 1 {
+		t.Errorf("%d of %d bytes, %d refused", lane.Bytes, lane.Bound.Bytes, lane.Rejected)
+	}
+}
