@@ -56,6 +56,8 @@ type Client struct {
 	invalidLog zerolog.Logger
 	// invalidRate is separate because Logger.Sample would replace the sampler that implements the log level.
 	invalidRate *zerolog.BurstSampler
+	// memory is what LimitMemory has set.
+	memory limits.LiveMemory
 }
 
 // Spawn starts the three actors. A new cluster's first entries are durable when it returns. The member then campaigns
@@ -69,7 +71,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 }
 
 // NewClient returns the address of a raft that is not spawned yet, for the machine and the transport that Config needs.
-// Until Client.Spawn has returned, only Snapshots and Stop may be called.
+// Until Client.Spawn has returned, only Snapshots, LimitMemory and Stop may be called.
 func NewClient() *Client {
 	c := new(Client)
 	c.snapshots.client = c
@@ -134,7 +136,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 		Patient:         cfg.Patient,
 		Logger:          raftLogger{cfg.Logger},
 		NextID:          c.ids.Next,
-		Bytes:           cfg.byteLimits(),
+		Bytes:           c.byteLimits(&cfg),
 		Placement:       cfg.placement(),
 	})
 	if err != nil {

@@ -78,6 +78,19 @@ func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 	r.converge()
 }
 
+func TestCluster_GoesOnWhenItsMemoryIsLowered(t *testing.T) {
+	r := newClusterRig(t, 1)
+	leader, follower, _ := r.roles()
+	for _, bytes := range []int64{1 << 20, 1, 1 << 20} {
+		for _, m := range r.members {
+			m.client.LimitMemory(Memory{Log: bytes, Backlog: bytes})
+		}
+		leader.mustPut(1 << 10)
+		follower.mustPut(1 << 10)
+	}
+	r.converge()
+}
+
 func TestEntryBytesMax_BoundsMaxRequestBytes(t *testing.T) {
 	cfg := Config{MaxRequestBytes: math.MaxInt}
 	if err := cfg.complete(); !errors.Is(err, ErrConfig) || cfg.MaxRequestBytes != EntryBytesMax {

@@ -2,6 +2,7 @@ package limits
 
 import (
 	"cmp"
+	"sync/atomic"
 
 	"troupe/raftactor/internal/wal"
 )
@@ -20,12 +21,25 @@ type Memory struct {
 	Backlog int64
 }
 
+// LiveMemory holds the bounds that any goroutine may change while raft runs. In the zero value none is set.
+type LiveMemory struct {
+	log, backlog atomic.Int64
+}
+
+// Set replaces Memory.Log and Memory.Backlog. A bound that is not positive returns to its configured value.
+func (l *LiveMemory) Set(m Memory) {
+	l.log.Store(max(m.Log, 0))
+	l.backlog.Store(max(m.Backlog, 0))
+}
+
 // Bytes are the limits in bytes that depend on the configuration. The zero value gives the defaults.
 type Bytes struct {
 	Memory
 	// RaisedBy is how far MaxRequestBytes exceeds its default. Queues grow by as much, so that the largest request
 	// and ordinary traffic do not shut each other out.
 	RaisedBy int
+	// Live overrides Memory where it is set. It may be nil.
+	Live *LiveMemory
 }
 
 // NewBytes returns the limits of a member with that Config.Memory and Config.MaxRequestBytes.
@@ -33,11 +47,29 @@ func NewBytes(m Memory, requestBytesMax int) Bytes {
 	return Bytes{Memory: m, RaisedBy: max(0, requestBytesMax-MaxRequestBytesDefault)}
 }
 
-// LogBytes is Memory.Log or its default.
-func (b Bytes) LogBytes() uint64 { return uint64(cmp.Or(b.Log, LogBytesMax)) }
+// LogBytes is the current Memory.Log or its default.
+func (b Bytes) LogBytes() uint64 {
+	configured := cmp.Or(b.Log, LogBytesMax)
+	if b.Live == nil {
+		return uint64(configured)
+	}
+	bytes := cmp.Or(b.Live.log.Load(), configured)
+	// Applied entries count in the backlog. If they filled it, a follower would drop every append that arrives while
+	// it applies the previous one.
+	if backlog := b.Live.backlog.Load(); backlog > 0 {
+		bytes = min(bytes, backlog/2)
+	}
+	return uint64(bytes)
+}
 
-// BacklogBytes is Memory.Backlog or its default.
-func (b Bytes) BacklogBytes() uint64 { return uint64(cmp.Or(b.Backlog, logBytesBacklogMax)) }
+// BacklogBytes is the current Memory.Backlog or its default.
+func (b Bytes) BacklogBytes() uint64 {
+	configured := cmp.Or(b.Backlog, logBytesBacklogMax)
+	if b.Live == nil {
+		return uint64(configured)
+	}
+	return uint64(cmp.Or(b.Live.backlog.Load(), configured))
+}
 
 // Pending bounds the proposals without an answer, and the normal lane of raft's mailbox.
 func (b Bytes) Pending() int {

@@ -21,3 +21,23 @@ func TestLimits_RaftTakesWhatIsAdmitted(t *testing.T) {
 		t.Errorf("the ends of leases take %d bytes each", n)
 	}
 }
+
+func TestLiveMemory_OverridesTheConfiguredBounds(t *testing.T) {
+	b := NewBytes(Memory{Proposals: 1, Log: 10, Backlog: 40}, 0)
+	b.Live = new(LiveMemory)
+	for _, c := range []struct {
+		set          Memory
+		log, backlog uint64
+	}{
+		{Memory{}, 10, 40},
+		{Memory{Proposals: 9, Log: 2, Backlog: 20}, 2, 20},
+		{Memory{Log: 64, Backlog: 256}, 64, 256},
+		{Memory{Log: 64, Backlog: 20}, 10, 20},
+		{Memory{Log: -1, Backlog: -1}, 10, 40},
+	} {
+		b.Live.Set(c.set)
+		if b.LogBytes() != c.log || b.BacklogBytes() != c.backlog || b.Pending() != 1 {
+			t.Errorf("%+v: log %d, backlog %d, proposals %d", c.set, b.LogBytes(), b.BacklogBytes(), b.Pending())
+		}
+	}
+}

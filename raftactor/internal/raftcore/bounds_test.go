@@ -223,3 +223,23 @@ func TestCore_TakesNoSnapshotWhileTheyAreHeld(t *testing.T) {
 		}
 	}
 }
+
+func TestCore_ALoweredBacklogHoldsAFollowerOnlyUntilItHasApplied(t *testing.T) {
+	s := &coreScript{}
+	s.begin(t, []uint64{1, 2, 3}, 1, 3, 3, 3, 0, 70, false)
+	s.core.cfg.Bytes.Live = new(limits.LiveMemory)
+	s.turn(t, "recv MsgApp from=2 term=1 index=3 log-term=1 commit=5 entries-from=4 entries-to=9 entries-term=1")
+	s.turn(t, fmt.Sprint("persisted ", s.core.appends.last))
+	s.core.cfg.Bytes.Live.Set(limits.Memory{Log: 1, Backlog: 2})
+	const next = "recv MsgApp from=2 term=1 index=9 log-term=1 commit=5 entries-from=10 entries-to=10 entries-term=1"
+	s.turn(t, next)
+	if last := s.core.log.last(); last != 9 {
+		t.Fatalf("while apply is behind, the log ends at %d", last)
+	}
+	// The entries that are not committed still exceed the bound.
+	s.turn(t, "published 5")
+	s.turn(t, next)
+	if first, last := s.core.log.offset+1, s.core.log.last(); first != 6 || last != 10 {
+		t.Errorf("the log holds entries %d to %d", first, last)
+	}
+}
