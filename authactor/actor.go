@@ -31,13 +31,13 @@ const (
 	loginLane = actors.Normal
 )
 
-// message is a *job or a policyChanged.
+// message is a *job or a tokenWorkDue.
 type message interface{ isMessage() }
 
-type policyChanged struct{}
+type tokenWorkDue struct{}
 
-func (*job) isMessage()          {}
-func (policyChanged) isMessage() {}
+func (*job) isMessage()         {}
+func (tokenWorkDue) isMessage() {}
 
 // job is one bcrypt computation.
 type job struct {
@@ -74,7 +74,7 @@ func (c *Client) spawnWorkers(sys *actors.System) error {
 		w.ref, err = actors.Spawn(sys, actors.Spec[message]{
 			Name: fmt.Sprintf("auth/%d", i+1), Kind: "auth", Policy: policy,
 			Behavior: func() actors.Behavior[message] { return w },
-			Tick:     func(int) message { return policyChanged{} },
+			Tick:     func(int) message { return tokenWorkDue{} },
 		})
 		if err != nil {
 			return errors.Join(err, c.Stop(context.Background()))
@@ -120,6 +120,23 @@ func (c *Client) pending() (jobs int64) {
 	return jobs
 }
 
+// signal makes the first worker call doTokenWork, for callers that must not wait for a sweep or for the server log.
+func (c *Client) signal(due *atomic.Bool) {
+	due.Store(true)
+	c.workers[0].ref.Tick()
+}
+
+func (c *Client) doTokenWork() {
+	if c.sweepDue.Swap(false) {
+		c.simple.sweep()
+	}
+	if c.warningDue.Swap(false) {
+		c.cfg.Logger.Warn().Int64("dropped", c.simple.dropped.Swap(0)).Int64("kept", c.simple.tokens.len()).
+			Msg("memory is short: dropped valid auth tokens, whose clients must log in again; " +
+				"lower --auth-token-ttl, use JWTs, or give the member more memory")
+	}
+}
+
 func (*worker) Start(actors.Self[message]) error { return nil }
 func (*worker) Stop()                            {}
 
@@ -127,7 +144,7 @@ func (w *worker) Handle(_ actors.Self[message], batch []message) {
 	for _, m := range batch {
 		switch j, isJob := m.(*job); {
 		case !isJob:
-			w.client.simple.sweep()
+			w.client.doTokenWork()
 		case w.client.stopping.Load():
 			j.Abort(actors.ErrStopped)
 		case j.ctx.Err() != nil:

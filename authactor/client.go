@@ -10,6 +10,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/rs/zerolog"
 	"golang.org/x/crypto/bcrypt"
 
 	"troupe/actors"
@@ -43,23 +44,29 @@ type Config struct {
 	Workers int
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
+	// Logger may be nil.
+	Logger *zerolog.Logger
 }
 
 // Client identifies callers. It is safe for concurrent use.
 type Client struct {
-	cfg                Config
-	workers            []*worker
-	usual              int // how many of the workers take jobs while the queues are short
-	simple             *simpleTokens
-	jwt                *jwtTokens // nil with simple tokens
-	stopping           atomic.Bool
-	inputBytes         atomic.Int64 // of the callers that count against inputBytesMax
-	computed, rejected prometheus.Counter
+	cfg      Config
+	workers  []*worker
+	usual    int // how many of the workers take jobs while the queues are short
+	simple   *simpleTokens
+	jwt      *jwtTokens // nil with simple tokens
+	stopping atomic.Bool
+	// sweepDue and warningDue say what the first worker has been signalled for.
+	sweepDue, warningDue atomic.Bool
+	inputBytes           atomic.Int64 // of the callers that count against inputBytesMax
+	computed, rejected   prometheus.Counter
 }
 
 // Spawn starts the pool of auth actors.
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.BcryptCost = cmp.Or(cfg.BcryptCost, bcrypt.DefaultCost)
+	cfg.SimpleTokenTTL = cmp.Or(cfg.SimpleTokenTTL, tokenTTLDefault)
+	cfg.Logger = cmp.Or(cfg.Logger, new(zerolog.Nop()))
 	usual := max(1, cmp.Or(cfg.Workers, sys.Processors()/2))
 	cfg.Workers = max(1, cmp.Or(cfg.Workers, sys.Processors()))
 	switch {
@@ -68,7 +75,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	case cfg.BcryptCost < bcrypt.MinCost || cfg.BcryptCost > bcrypt.MaxCost:
 		return nil, fmt.Errorf("authactor: %w", bcrypt.InvalidCostError(cfg.BcryptCost))
 	}
-	c := &Client{cfg: cfg, simple: newSimpleTokens(cfg.State, sys.Clock(), cmp.Or(cfg.SimpleTokenTTL, tokenTTLDefault))}
+	c := &Client{cfg: cfg}
+	c.simple = newSimpleTokens(&cfg, sys.Clock(), func() { c.signal(&c.warningDue) })
 	if cfg.Tokens.jwt != nil {
 		c.jwt = newJWTTokens(cfg.Tokens.jwt, sys.Clock())
 	}
@@ -134,7 +142,14 @@ func (c *Client) LoginsApplied(logins []proto.Login) {
 }
 
 // PolicyChanged lets the actor free revoked tokens and earlier policies. It never blocks.
-func (c *Client) PolicyChanged() { c.workers[0].ref.Tick() }
+func (c *Client) PolicyChanged() { c.signal(&c.sweepDue) }
+
+// LimitMemory bounds the table of simple tokens, which has no bound before the first call. If it holds more, the call
+// drops the least recently used tokens before it returns, but keeps 10,000 under any limit. held is what the remaining
+// ones take.
+//
+// It waits for no actor and no I/O, and may be called from an actor's turn.
+func (c *Client) LimitMemory(bytes int64) (held int64) { return c.simple.limit(bytes) }
 
 // Stop ends the actors. Waiting logins fail with actors.ErrStopped. A computation that outlasts ctx finishes on its own
 // and loses nothing, so it is no error.

@@ -3,10 +3,13 @@ package authactor
 import (
 	"context"
 	"regexp"
+	"runtime"
+	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
@@ -86,21 +89,107 @@ func TestSimpleToken_MadeUp(t *testing.T) {
 	}
 }
 
-func TestSimpleToken_EvictsLeastRecentlyUsed(t *testing.T) {
+func TestSimpleToken_NeedsItsSecretAndItsSpelling(t *testing.T) {
+	m := newTestMember(t, Config{})
+	token := m.login("alice", "pw", nil)
+	m.rejects("0" + token[1:])
+	m.rejects(token[:secretLength-1] + "0" + token[secretLength:])
+	m.rejects(strings.Replace(token, ".", ".0", 1))
+	m.accepts(token)
+}
+
+// addTokens applies n logins of alice.
+func (m *testMember) addTokens(n int) {
+	policy, index := m.cfg.State()
+	for range n {
+		index++
+		who := proto.Identity{User: strings.Clone("alice")}
+		m.LoginsApplied([]proto.Login{{Identity: who, Index: index, Secret: "abcdefghijklmnop", Policy: policy}})
+	}
+	m.published.Store(&publishedPolicy{policy, index})
+}
+
+func TestLimitMemory_DropsTheLeastRecentlyUsedTokens(t *testing.T) {
 	m := newTestMember(t, Config{})
 	used, unused := m.login("alice", "pw", nil), m.login("alice", "pw", nil)
+	m.addTokens(110_000)
 	m.accepts(used)
 	var sweeps sync.WaitGroup
-	for i := range simpleTokensMax - 1 {
-		m.LoginsApplied([]proto.Login{{Index: proto.Index(100 + i), Secret: "abcdefghijklmnop", Policy: m.Policy()}})
-		if i%20_000 == 0 {
-			sweeps.Go(m.simple.sweep)
+	for _, step := range []struct{ allowed, kept int64 }{
+		{1 << 40, 110_002}, {50_000, 50_000}, {0, simpleTokensMin}, {-1, simpleTokensMin},
+	} {
+		sweeps.Go(m.simple.sweep)
+		if held := m.LimitMemory(step.allowed * simpleTokenBytes); held != step.kept*simpleTokenBytes {
+			t.Errorf("with space for %d tokens, %d bytes are held", step.allowed, held)
 		}
 	}
 	sweeps.Wait()
 	m.accepts(used)
 	m.rejects(unused)
-	if n := len(m.simple.tokens); n != simpleTokensMax {
-		t.Errorf("%d tokens", n)
+	m.accepts(m.login("alice", "pw", nil))
+	if n := m.simple.count(); n != simpleTokensMin {
+		t.Errorf("%d tokens after a login at the limit", n)
 	}
+}
+
+func TestSimpleToken_SweepSkipsTokensThatWereDroppedMeanwhile(t *testing.T) {
+	m := newTestMember(t, Config{})
+	m.addTokens(2 * simpleTokensMin)
+	seen := 0
+	for range m.simple.tokens.all {
+		m.LimitMemory(0)
+		seen++
+	}
+	if seen != simpleTokensMin && seen != simpleTokensMin+1 { // the first may be one of the dropped
+		t.Errorf("%d tokens were visited", seen)
+	}
+}
+
+func TestLimitMemory_WarnsOnceAMinuteOfValidTokens(t *testing.T) {
+	var log strings.Builder
+	m := newTestMember(t, Config{Logger: new(zerolog.New(&log)), SimpleTokenTTL: time.Hour})
+	m.LimitMemory(0)
+	for _, step := range []struct {
+		after  time.Duration
+		logins int
+		want   string
+	}{
+		{0, simpleTokensMin, ""},
+		{0, 3, `"dropped":3,`},
+		{time.Second, 4, ""},
+		{dropWarningInterval, 1, `"dropped":5,`},
+		{2 * time.Hour, 1, ""}, // expired tokens make space
+	} {
+		log.Reset()
+		m.clock.Advance(step.after)
+		m.addTokens(step.logins)
+		m.steps.Run(100)
+		if got := log.String(); !strings.Contains(got, step.want) || step.want == "" && got != "" {
+			t.Errorf("%+v: logged %q", step, got)
+		}
+	}
+}
+
+func TestLimitMemory_CountsWhatTheHeapHolds(t *testing.T) {
+	m := newTestMember(t, Config{})
+	heap := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	empty := heap()
+	for _, step := range []struct{ logins, allowed int }{
+		{110_000, 110_000}, {10_000, 120_000}, {0, 91_000}, {200_000, 91_000}, {0, 50_000}, {0, simpleTokensMin},
+	} {
+		m.LimitMemory(int64(step.allowed) * simpleTokenBytes)
+		m.addTokens(step.logins)
+		held := m.LimitMemory(int64(step.allowed) * simpleTokenBytes)
+		used := heap() - empty
+		t.Logf("%+v: %d bytes for each token", step, used/int64(step.allowed))
+		if used > held || used < held/2 {
+			t.Errorf("%+v: %d bytes are counted, and the heap holds %d", step, held, used)
+		}
+	}
+	runtime.KeepAlive(m)
 }
