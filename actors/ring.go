@@ -3,6 +3,7 @@ package actors
 import (
 	"runtime"
 	"sync"
+	"sync/atomic"
 )
 
 // ringEntryBytes is what an entry counts for in the bound of its RingSet, in addition to its own size.
@@ -18,8 +19,10 @@ const ringEntryBytes = 192
 // V is the type of the values, T that of the tag by which a consumer knows a cursor. One mutex guards the set with its
 // rings, readers and cursors, so all their methods are safe for any goroutine.
 type RingSet[V, T any] struct {
+	// bytesMax and held, a copy of stats.Bytes, let SetLimit skip the mutex when there is nothing to evict.
+	bytesMax, held atomic.Int64
+
 	mu             sync.Mutex
-	bytesMax       int64
 	readerBound    Bound
 	oldest, newest *ringEntry[V, T]
 	stats          RingStats
@@ -41,7 +44,31 @@ type RingStats struct {
 // NewRingSet returns a set that holds at most bytes, or one entry of any size. A reader may lag by perReader plus its
 // largest entry, and each cursor by one entry in any case.
 func NewRingSet[V, T any](bytes int64, perReader Bound) *RingSet[V, T] {
-	return &RingSet[V, T]{bytesMax: bytes, readerBound: perReader}
+	s := &RingSet[V, T]{readerBound: perReader}
+	s.bytesMax.Store(bytes)
+	return s
+}
+
+// Limit returns the bound of the set in bytes.
+func (s *RingSet[V, T]) Limit() int64 { return s.bytesMax.Load() }
+
+// SetLimit changes the bound of the set, evicts the oldest entries until the rest fit, and returns the size of the rest.
+// Unlike Append, it makes no exception for a single large entry. It takes no lock if everything fits.
+func (s *RingSet[V, T]) SetLimit(bytes int64) (held int64) {
+	s.bytesMax.Store(bytes)
+	if held = s.held.Load(); held <= bytes {
+		return held
+	}
+	s.mu.Lock()
+	defer s.unlockAndWake()
+	s.evictTo(bytes)
+	return s.stats.Bytes
+}
+
+func (s *RingSet[V, T]) evictTo(bytes int64) {
+	for s.oldest != nil && s.stats.Bytes > bytes {
+		s.oldest.ring.evict()
+	}
 }
 
 // Stats returns the current totals.
@@ -74,7 +101,12 @@ type Entry[V any] struct {
 	First, Last int64
 	// Bytes counts for the bounds, Items only for RingStats.
 	Bytes, Items int64
+	// Overhead is the memory that the value takes beyond Bytes. It counts for the set, but not for a reader's lag.
+	Overhead int64
 }
+
+// memory is what the entry counts for in its set.
+func (e *Entry[V]) memory() int64 { return e.Bytes + e.Overhead + ringEntryBytes }
 
 type ringEntry[V, T any] struct {
 	Entry[V]
@@ -137,9 +169,7 @@ func (r *Ring[V, T]) append(e *ringEntry[V, T]) {
 	s := r.set
 	s.mu.Lock()
 	defer s.unlockAndWake()
-	for s.oldest != nil && s.stats.Bytes+e.Bytes+ringEntryBytes > s.bytesMax {
-		s.oldest.ring.evict()
-	}
+	s.evictTo(s.Limit() - e.memory())
 	r.link(e)
 	for i := 0; i < len(r.joined); {
 		c := r.joined[i]
@@ -177,12 +207,13 @@ func (r *Ring[V, T]) link(e *ringEntry[V, T]) {
 	r.tail, s.newest = e, e
 	r.last = max(r.last, e.Last)
 	r.end = ringOffset{r.end.entries + 1, r.end.bytes + e.Bytes, r.end.items + e.Items}
-	s.stats.Bytes += e.Bytes + ringEntryBytes
+	s.stats.Bytes += e.memory()
+	s.held.Store(s.stats.Bytes)
 }
 
 // evict frees the first entry. The cursors that still need it fall off.
 func (r *Ring[V, T]) evict() {
-	for i := len(r.joined) - 1; i >= 0; i-- {
+	for i := len(r.joined) - 1; i >= 0 && r.head.cursors > 0; i-- {
 		if c := r.joined[i]; c.next == r.head {
 			c.fallOff()
 		}
@@ -192,6 +223,9 @@ func (r *Ring[V, T]) evict() {
 
 // trim frees the entries that every cursor has passed.
 func (r *Ring[V, T]) trim() {
+	if r.head == nil || r.head.cursors > 0 {
+		return
+	}
 	s := r.set
 	for e := r.head; e != nil && e.cursors == 0; e = r.head {
 		r.head = e.next
@@ -208,6 +242,7 @@ func (r *Ring[V, T]) trim() {
 		} else {
 			e.newer.older = e.older
 		}
-		s.stats.Bytes -= e.Bytes + ringEntryBytes
+		s.stats.Bytes -= e.memory()
 	}
+	s.held.Store(s.stats.Bytes)
 }

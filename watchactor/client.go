@@ -180,6 +180,17 @@ func (c *Client) Reset(revision proto.Revision) {
 	c.tellHub(gap{last: revision})
 }
 
+// LimitMemory sets the bound of all rings together, in place of Config.OutboxTotalBytes. If they hold more, it evicts
+// their oldest entries before it returns, and the watches that needed those continue from history. It returns what the
+// rings hold then. It waits for no actor, and takes no lock unless it evicts.
+func (c *Client) LimitMemory(bytes int64) (held int64) { return c.rings.SetLimit(bytes) }
+
+// batchBytesMax is how much the groups may encode of one batch. They do so before the rings can count or evict it, so
+// this bound does not grow with the memory that is lent to the rings.
+func (c *Client) batchBytesMax() int64 {
+	return min(c.rings.Limit(), max(c.cfg.OutboxTotalBytes, outboxTotalDefault))
+}
+
 // Lost is the earlier name of Reset.
 func (c *Client) Lost(through proto.Revision) { c.Reset(through) }
 

@@ -31,6 +31,26 @@ type run struct {
 	header proto.Revision
 }
 
+// overhead estimates the heap that the run's slices keep alive beyond its encoded bytes. For small events that is as
+// much again.
+func (r *run) overhead() int64 {
+	bytes := allocated(cap(r.marks)*markBytes) + cap(r.pieces)*sliceBytes
+	for _, p := range r.pieces {
+		bytes += allocated(len(p)) - len(p)
+	}
+	return int64(bytes)
+}
+
+// allocated estimates what Go's allocator takes for an object: whole pages for a large one, and otherwise a size class,
+// which is up to about an eighth larger.
+func allocated(bytes int) int {
+	const smallMax, page = 32 << 10, 8 << 10
+	if bytes > smallMax {
+		return (bytes + page - 1) / page * page
+	}
+	return bytes + bytes/8
+}
+
 // eventMark ends one event: its revision and where it ends, in bytes from the start of the run.
 type eventMark struct {
 	revision proto.Revision

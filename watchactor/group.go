@@ -139,6 +139,7 @@ func (g *group) encode(t *topic, events []proto.Event) {
 		r := runs[as]
 		f.ring.Append(actors.Entry[*run]{
 			Value: r, First: int64(r.first), Last: int64(r.last), Bytes: int64(r.bytes + frameBytes), Items: int64(len(r.marks)),
+			Overhead: r.overhead(),
 		})
 	}
 }

@@ -121,7 +121,7 @@ func (h *hub) route(b published) {
 			}
 		})
 	}
-	space := h.client.cfg.OutboxTotalBytes
+	space := h.client.batchBytesMax()
 	for _, g := range touched {
 		if events := b.events[g.window.start:g.window.end]; space > 0 {
 			g.tell(published{events, b.revision, b.bytes})

@@ -50,6 +50,9 @@ const (
 	joinedFrameBytesMax = 64 << 10
 	// frameBytes is what a frame counts for beyond its events.
 	frameBytes = 96
+	// markBytes and sliceBytes are the sizes of an eventMark and of a slice header.
+	markBytes  = 16
+	sliceBytes = 24
 
 	// requestsMax and requestBytesMax bound the requests of one stream that are unhandled or whose answer the client has
 	// not taken; past them the stream's requests are not read. etcd buffers 16 control answers; clients that open

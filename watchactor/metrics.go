@@ -14,7 +14,7 @@ type metrics struct {
 	sendLoop         sendLoop
 
 	groups                                                 prometheus.Gauge
-	buffered, onTheWay, cached                             prometheus.GaugeFunc
+	buffered, limit, onTheWay, cached                      prometheus.GaugeFunc
 	lost                                                   prometheus.CounterFunc
 	encoded, crowded, history, historyBytes, historyServed prometheus.Counter
 }
@@ -51,6 +51,8 @@ func newMetrics(c *Client) *metrics {
 		historyServed: counter("troupe_watch_history_served_total",
 			"Times a watch that is behind used a piece of history; many share one piece."),
 		buffered: computed("troupe_watch_outbox_bytes", "Bytes of encoded events that wait for watch streams.", c.buffered),
+		limit: computed("troupe_watch_outbox_limit_bytes", "Bytes that the events waiting for watch streams may take now.",
+			c.rings.Limit),
 		crowded: counter("troupe_watch_crowded_total",
 			"Times a batch was left to history because the mailbox of the hub or a group was full."),
 		onTheWay: computed("troupe_watch_transit_bytes", "Bytes of batches that wait in the mailboxes of watch groups.",
@@ -73,7 +75,7 @@ func (m *metrics) register(r prometheus.Registerer) error {
 	for _, c := range []prometheus.Collector{
 		m.sendLoop.stream, m.sendLoop.perEvent, m.sendLoop.control, m.sendLoop.progress,
 		m.streams, m.watches, m.slow, m.waiting, m.events, m.encoded, m.groups, m.buffered, m.lost, m.history,
-		m.historyBytes, m.historyServed, m.cached, m.crowded, m.onTheWay,
+		m.historyBytes, m.historyServed, m.cached, m.crowded, m.onTheWay, m.limit,
 	} {
 		if err := r.Register(c); err != nil {
 			return err

@@ -35,7 +35,7 @@ func (s *Stream) GiveBack(bytes int) {
 	s.client.lent.Add(int64(-bytes))
 }
 
-// Full reports whether the rings and the lent bytes together reach twice Config.OutboxTotalBytes.
-func (c *Client) Full() bool { return c.buffered() >= 2*c.cfg.OutboxTotalBytes }
+// Full reports whether the rings and the lent bytes together reach twice the bound of the rings.
+func (c *Client) Full() bool { return c.buffered()/2 >= c.rings.Limit() }
 
 func (c *Client) buffered() int64 { return c.rings.Stats().Bytes + c.lent.Load() }
