@@ -75,3 +75,17 @@ func Remove(dir string) (err error) {
 	}
 	return err
 }
+
+// Container makes a memory cgroup for a single member. It returns the words that make a command run in it, and a
+// function that removes it after the member has ended.
+func Container(bytes int) (prefix []string, remove func() error, err error) {
+	group, err := New("memory")
+	if err != nil {
+		return nil, nil, err
+	}
+	prefix, err = Limit(group, "m1", "memory.limit_in_bytes", "memory.max", bytes)
+	if err != nil {
+		return nil, nil, errors.Join(err, Remove(group))
+	}
+	return prefix, func() error { return Remove(group) }, nil
+}

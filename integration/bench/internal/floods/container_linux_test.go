@@ -8,10 +8,12 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/harness"
@@ -25,9 +27,14 @@ func must(t *testing.T, err error) {
 	}
 }
 
+func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
+	t.Run("plain", func(t *testing.T) { floodSmallContainer(t, false) })
+	t.Run("lent", func(t *testing.T) { floodSmallContainer(t, true) })
+}
+
 // The loaded keys exceed the value cache, and the large values fill the raft log and the stalled watches' rings.
 // They are written beforehand, so that each list has its full 127 MB on a slow machine too.
-func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
+func floodSmallContainer(t *testing.T, lent bool) {
 	const containerBytes, length = 256 << 20, 30 * time.Second
 	server := startInCgroup(t, containerBytes)
 	ctx := harness.Context(t, 5*time.Minute)
@@ -40,7 +47,7 @@ func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
 	for i, load := range floodLoads() {
 		if slices.Contains([]string{"puts", "large-puts", "gets", "lists", "grants"}, load.name) {
 			orders = append(orders, greedyOrder{Load: load.name, Callers: load.callers, Keys: floodKeys,
-				Endpoint: server.Endpoint(), From: fmt.Sprint("127.0.0.", i+1), Connections: 1})
+				Endpoint: server.Endpoint(), From: fmt.Sprint("127.0.0.", i+1), Connections: 1, ListEnd: runner.BulkPrefix})
 		}
 	}
 	large := orders[slices.IndexFunc(orders, func(o greedyOrder) bool { return o.Load == "large-puts" })]
@@ -49,15 +56,20 @@ func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
 	greedy, err := startGreedy(ctx, orders)
 	must(t, err)
 	defer greedy.end()
+	if lent {
+		watcher := fillCachesAndRings(ctx, t, server)
+		defer watcher.log(t)
+	}
+	t.Logf("anonymous memory before the floods: %d MiB", anonymousBytes(server)>>20)
 	_, err = greedy.poll()
 	must(t, err)
 	peak := 0
 	for end := time.Now().Add(length); time.Now().Before(end) && server.Running(); time.Sleep(20 * time.Millisecond) {
 		peak = max(peak, anonymousBytes(server))
 	}
+	t.Logf("peak anonymous memory: %d MiB", peak>>20)
 	reports, err := greedy.poll()
 	must(t, err)
-	t.Logf("peak anonymous memory: %d MiB", peak>>20)
 	for i, r := range reports {
 		t.Logf("%s: %d served, %d failed %s", orders[i].Load, r.Calls, r.Failed, r.FirstFailure)
 	}
@@ -68,15 +80,78 @@ func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
 	must(t, err)
 }
 
+// fillCachesAndRings makes a member use all the memory that it may give to values and events. It writes and reads
+// 150 MB of values, while a watcher of them falls behind. They sort after the floods' keys, and are not in their lists.
+func fillCachesAndRings(ctx context.Context, t *testing.T, server *harness.Server) *slowWatcher {
+	const keys, pageKeys, behindBytesMin = 15_000, 100, 100e6
+	watcher := startSlowWatcher(ctx, t, server)
+	must(t, runner.LoadBulk(&runner.Trial{Ctx: ctx, Server: server}, keys))
+	conn := server.Conn(t)
+	for first := 0; first < keys; first += pageKeys {
+		page := &pb.RangeRequest{Key: runner.BulkKey(first), RangeEnd: runner.BulkKey(first + pageKeys)}
+		must(t, callUndecoded(ctx, conn, pb.KV_Range_FullMethodName, page))
+	}
+	if err := watcher.ended.Load(); err != nil {
+		t.Fatalf("the slow watcher ended before the floods: %v", *err)
+	}
+	if behind := (keys - watcher.events.Load()) * runner.BulkValueBytes; behind < behindBytesMin {
+		t.Fatalf("the slow watcher is only %d bytes behind", behind)
+	}
+	return watcher
+}
+
+// slowWatcher reads the events of runner.LoadBulk at 500 kB a second.
+type slowWatcher struct {
+	events atomic.Int64
+	ended  atomic.Pointer[error]
+}
+
+func startSlowWatcher(ctx context.Context, t *testing.T, server *harness.Server) *slowWatcher {
+	const pausePerEvent = 20 * time.Millisecond
+	// A window that grows would move the backlog from the member into this process.
+	conn, err := grpc.NewClient("passthrough:///"+server.Endpoint(), grpc.WithTransportCredentials(server.Credentials()),
+		grpc.WithStaticStreamWindowSize(64<<10), grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
+	must(t, err)
+	t.Cleanup(func() { conn.Close() })
+	stream, err := pb.NewWatchClient(conn).Watch(ctx)
+	must(t, err)
+	must(t, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+		CreateRequest: &pb.WatchCreateRequest{Key: []byte(runner.BulkPrefix), RangeEnd: []byte(runner.BulkEnd)}}}))
+	_, err = stream.Recv()
+	must(t, err)
+	w := &slowWatcher{}
+	go func() {
+		for {
+			response, err := stream.Recv()
+			if response.GetCanceled() {
+				err = fmt.Errorf("canceled: %s", response.CancelReason)
+			}
+			if err != nil {
+				w.ended.Store(&err)
+				return
+			}
+			w.events.Add(int64(len(response.Events)))
+			time.Sleep(time.Duration(len(response.Events)) * pausePerEvent)
+		}
+	}()
+	return w
+}
+
+// log tells how the watcher fared. Floods may end it.
+func (w *slowWatcher) log(t *testing.T) {
+	t.Logf("the slow watcher read %d events", w.events.Load())
+	if err := w.ended.Load(); err != nil {
+		t.Logf("the slow watcher ended: %v", *err)
+	}
+}
+
 func startInCgroup(t *testing.T, bytes int) *harness.Server {
-	group, err := cgroup.New("memory")
+	prefix, remove, err := cgroup.Container(bytes)
 	if errors.Is(err, cgroup.ErrUnavailable) {
 		t.Skip(err)
 	}
 	must(t, err)
-	t.Cleanup(func() { must(t, cgroup.Remove(group)) })
-	prefix, err := cgroup.Limit(group, "m1", "memory.limit_in_bytes", "memory.max", bytes)
-	must(t, err)
+	t.Cleanup(func() { must(t, remove()) })
 	return harness.Start(t, harness.Options{Prefix: prefix, Args: []string{runner.LargeQuotaFlag}})
 }
 

@@ -2,6 +2,7 @@ package floods
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -43,6 +44,8 @@ type greedyOrder struct {
 	// Keys is the number of loaded keys, and Revision the revision after loading.
 	Keys     int
 	Revision int64
+	// ListEnd, if set, keeps the keys from it on out of the lists.
+	ListEnd string
 }
 
 // greedyReport counts the calls that have ended so far.
@@ -171,6 +174,11 @@ func greedyPut(size int) greedyCall {
 func greedyGet(ctx context.Context, conn *grpc.ClientConn, order *greedyOrder, caller int) error {
 	return callUndecoded(ctx, conn, pb.KV_Range_FullMethodName,
 		&pb.RangeRequest{Key: []byte(floodKey(caller % order.Keys))})
+}
+
+func greedyList(ctx context.Context, conn *grpc.ClientConn, order *greedyOrder, _ int) error {
+	return callUndecoded(ctx, conn, pb.KV_Range_FullMethodName,
+		&pb.RangeRequest{Key: []byte(allKeys), RangeEnd: []byte(cmp.Or(order.ListEnd, allKeys))})
 }
 
 // oldestKey is the query with which a lock recipe finds the owner.

@@ -21,7 +21,6 @@ type floodLoad struct {
 }
 
 func floodLoads() []floodLoad {
-	list := repeated(pb.KV_Range_FullMethodName, &pb.RangeRequest{Key: []byte(allKeys), RangeEnd: []byte(allKeys)})
 	sorted := repeated(pb.KV_Range_FullMethodName, oldestKey())
 	grant := repeated(pb.Lease_LeaseGrant_FullMethodName, &pb.LeaseGrantRequest{TTL: greedyTTL})
 	return []floodLoad{
@@ -29,7 +28,7 @@ func floodLoads() []floodLoad {
 		{name: "puts", title: "5,000 puts of 256 bytes", callers: 5000, call: greedyPut(256), alone: true, shared: true},
 		{name: "large-puts", title: "500 puts of 200 kB", callers: 500, call: greedyPut(greedyLargeSize), alone: true},
 		{name: "gets", title: "5,000 gets", callers: 5000, call: greedyGet, alone: true, shared: true},
-		{name: "lists", title: "50 lists of all keys", callers: 50, call: list, alone: true},
+		{name: "lists", title: "50 lists of all keys", callers: 50, call: greedyList, alone: true},
 		{name: "sorted", title: "200 ranges sorted by create revision, limit 1", callers: 200, call: sorted},
 		{name: "txns", title: "200 transactions of a put and a sorted range", callers: 200, call: greedyTxn, shared: true},
 		{name: "grants", title: "2,000 lease grants", callers: 2000, call: grant},
