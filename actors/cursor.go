@@ -7,6 +7,9 @@ type Reader[V, T any] struct {
 	wake    chan struct{}
 	stats   ReaderStats
 	largest int64 // entry since the reader last had nothing to read
+	// onLag is called once when the unread bytes exceed lagBytes.
+	onLag    func()
+	lagBytes int64
 }
 
 // ReaderStats describes a Reader. An entry counts once for each cursor.
@@ -36,6 +39,20 @@ func (r *Reader[V, T]) Stats() ReaderStats {
 	r.set.mu.Lock()
 	defer r.set.mu.Unlock()
 	return r.stats
+}
+
+// LagsOrNotify reports whether the reader has more than bytes unread. If not, notify is called once when it has, in
+// place of any earlier function. It runs in the producer's goroutine, outside the set's lock, and must not wait.
+func (r *Reader[V, T]) LagsOrNotify(bytes int64, notify func()) bool {
+	r.set.mu.Lock()
+	defer r.set.mu.Unlock()
+	if r.stats.Bytes > bytes {
+		r.onLag = nil
+		return true
+	}
+	r.onLag = notify
+	r.lagBytes = bytes
+	return false
 }
 
 // Ready appends the tags of the cursors that have become ready since the last call: those that were added, received an
@@ -78,6 +95,10 @@ func (r *Reader[V, T]) admit(e *ringEntry[V, T]) {
 	r.stats.Bytes += e.Bytes
 	r.largest = max(r.largest, e.Bytes)
 	r.set.stats.Items += e.Items
+	if r.stats.Bytes > r.lagBytes && r.onLag != nil {
+		r.set.lagged = append(r.set.lagged, r.onLag)
+		r.onLag = nil
+	}
 }
 
 func (r *Reader[V, T]) release(entries, bytes, items int64) {
@@ -157,6 +178,26 @@ func (c *Cursor[V, T]) Rejoin() {
 	defer c.reader.set.mu.Unlock()
 	if !c.joined && !c.closed {
 		c.join()
+	}
+}
+
+// Unread returns the bytes of the entries that the cursor has yet to pass.
+func (c *Cursor[V, T]) Unread() int64 {
+	c.reader.set.mu.Lock()
+	defer c.reader.set.mu.Unlock()
+	if c.next == nil {
+		return 0
+	}
+	return c.ring.end.bytes - c.next.offset.bytes
+}
+
+// Drop makes the cursor fall off if it has unread entries.
+func (c *Cursor[V, T]) Drop() {
+	c.reader.set.mu.Lock()
+	defer c.reader.set.unlockAndWake()
+	if c.next != nil {
+		c.fallOff()
+		c.ring.trim()
 	}
 }
 

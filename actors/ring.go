@@ -27,6 +27,7 @@ type RingSet[V, T any] struct {
 	oldest, newest *ringEntry[V, T]
 	stats          RingStats
 	woken          []*Reader[V, T] // to wake after unlocking
+	lagged         []func()        // to call after unlocking
 }
 
 // RingStats describes a RingSet.
@@ -52,7 +53,7 @@ func NewRingSet[V, T any](bytes int64, perReader Bound) *RingSet[V, T] {
 // Limit returns the bound of the set in bytes.
 func (s *RingSet[V, T]) Limit() int64 { return s.bytesMax.Load() }
 
-// SetLimit changes the bound of the set, evicts the oldest entries until the rest fit, and returns the size of the rest.
+// SetLimit changes the bound of the set, evicts the oldest entries until the rest fit, and returns their size.
 // Unlike Append, it makes no exception for a single large entry. It takes no lock if everything fits.
 func (s *RingSet[V, T]) SetLimit(bytes int64) (held int64) {
 	s.bytesMax.Store(bytes)
@@ -83,11 +84,17 @@ func (s *RingSet[V, T]) Stats() RingStats {
 const wakesPerYield = 512
 
 func (s *RingSet[V, T]) unlockAndWake() {
-	woken := s.woken
-	s.woken = nil
+	woken, lagged := s.woken, s.lagged
+	s.woken, s.lagged = nil, nil
 	s.mu.Unlock()
 	for i, r := range woken {
 		r.Wake()
+		if (i+1)%wakesPerYield == 0 {
+			runtime.Gosched()
+		}
+	}
+	for i, notify := range lagged {
+		notify()
 		if (i+1)%wakesPerYield == 0 {
 			runtime.Gosched()
 		}

@@ -134,7 +134,7 @@ func TestBacklog_IsBoundedInBytes(t *testing.T) {
 	for range 500 {
 		c.Publish(m.batch([]op{{"k", make([]byte, value)}}))
 		step.Run(1000)
-		if held := c.buffered(); held > bound+2*value+5000 {
+		if held := c.buffered(); held > (bound+2*value)*9/8+5000 { // an eighth for the allocator
 			t.Fatalf("%d bytes are held", held)
 		}
 	}
@@ -234,8 +234,9 @@ func TestRetired_IsBounded(t *testing.T) {
 // TestLimits_Fit states the relations between the bounds.
 func TestLimits_Fit(t *testing.T) {
 	for name, ok := range map[string]bool{
-		"an outbox holds a response": outboxBytesDefault > requestBytesDefault+responseAllowanceBytes,
-		"the total exceeds one":      outboxTotalDefault > outboxBytesDefault,
+		"one response is no lag":     lagBytesMin > requestBytesDefault+responseAllowanceBytes,
+		"the total exceeds a lag":    outboxTotalDefault > lagBytesMin,
+		"an outbox exceeds etcd's":   outboxBytesDefault > stalledEntriesMax*requestBytesDefault,
 		"requests fit the lane":      streamControlBytes > 2*requestBytesMax,
 		"the cache holds pieces":     8*catchupBytesMax < cacheBytesMax,
 		"pieces are small responses": catchupBytesMax < responseBytesWanted && responseBytesWanted < requestBytesDefault,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -32,7 +33,8 @@ type Config struct {
 	// cancel reason, empty when it is permitted. It runs in the caller's goroutine and may wait. nil permits everything.
 	Permit func(ctx context.Context, r *etcdserverpb.WatchCreateRequest) (refusal string)
 	// OutboxBytes bounds the unread events of one stream, and OutboxTotalBytes the memory of all rings. Beyond either,
-	// watches continue from history.
+	// watches continue from history. Without OutboxBytes a stream may have 256 MiB unread while its client reads, and
+	// less once it has stalled. OutboxTotalBytes applies until Client.LimitMemory is called.
 	OutboxBytes      int
 	OutboxTotalBytes int64
 	// QueueBytes bounds the events that wait for the hub. A group gets half as much, and cached history a quarter.
@@ -56,10 +58,15 @@ func (c *Config) complete() error {
 	c.MaxRequestBytes = cmp.Or(c.MaxRequestBytes, requestBytesDefault)
 	c.ProgressInterval = cmp.Or(c.ProgressInterval, progressIntervalDefault)
 	c.ProgressInterval = max(c.ProgressInterval, progressIntervalMin)
-	c.OutboxBytes = cmp.Or(c.OutboxBytes, outboxBytesDefault)
 	c.OutboxTotalBytes = cmp.Or(c.OutboxTotalBytes, outboxTotalDefault)
 	c.Groups = cmp.Or(c.Groups, groupsDefault)
 	c.bounds = cmp.Or(c.bounds, &boundsDefault)
+	if c.OutboxBytes != 0 { // it is then the only bound of a stream
+		b := *c.bounds
+		b.lagBytes = math.MaxInt64
+		c.bounds = &b
+	}
+	c.OutboxBytes = cmp.Or(c.OutboxBytes, outboxBytesDefault)
 	if c.QueueBytes > 0 {
 		b := *c.bounds
 		b.hub.Bytes, b.group.Bytes, b.cacheBytes = c.QueueBytes, c.QueueBytes/2, int(c.QueueBytes/4)

@@ -29,7 +29,8 @@ func TestLimitMemory_EvictsTheOldestAtOnce(t *testing.T) {
 	if held := c.LimitMemory(all - 1); held != all/2 || held != c.buffered() {
 		t.Errorf("%d of %d bytes are left", held, all)
 	}
-	if older, newer := list[0].stream.reader.Stats(), list[1].stream.reader.Stats(); older.Behind != 1 || newer.Behind != 0 {
+	older, newer := list[0].stream.reader.Stats(), list[1].stream.reader.Stats()
+	if older.Behind != 1 || newer.Behind != 0 {
 		t.Errorf("the older stream has %+v, the newer %+v", older, newer)
 	}
 	if shown := testutil.ToFloat64(c.metrics.limit); shown != float64(all-1) {

@@ -36,12 +36,18 @@ const (
 	// ranges are many more than controllers watch; each costs an actor.
 	groupsDefault = 1024
 
-	// outboxBytesDefault is how much a stream buffers for a client that reads slowly: two of the largest responses. More
-	// only makes a slow client's data older.
-	outboxBytesDefault = 4 << 20
-	// streamEntriesMax is the same bound in ring entries. With the default in bytes, that one is reached first.
-	streamEntriesMax = 1 << 16
-	// outboxTotalDefault bounds the memory of all rings. It takes two dozen stalled streams of different ranges to fill.
+	// outboxBytesDefault and streamEntriesMax bound what a stream has unread while its client reads. They stop a client
+	// that is always too slow from taking all free memory. etcd buffers 128 responses: that is 192 MiB of the largest
+	// values, or 128,000 revisions for a watcher that has fallen behind, which are 250 MiB at 2 KiB each.
+	outboxBytesDefault = 256 << 20
+	streamEntriesMax   = 1 << 18
+	// lagBytesMin is the unread size above which a stream lags: two of the largest responses.
+	lagBytesMin = 4 << 20
+	// stalledEntriesMax is how many responses etcd buffers for a stream, apart from one for each watcher.
+	stalledEntriesMax = 128
+	// stallTime is how long the client of a lagging stream may take no response.
+	stallTime = 5 * time.Second
+	// outboxTotalDefault bounds the memory of all rings until Client.LimitMemory is called.
 	outboxTotalDefault = 96 << 20
 	// reserveBytesMin is the size from which a response needs Credit. Flow control bounds smaller ones per stream.
 	reserveBytesMin = 2 << 10
@@ -117,6 +123,7 @@ type bounds struct {
 	catchupBytes, cacheBytes int
 	extraBytes               int
 	eventCost, mebibyteCost  time.Duration
+	lagBytes, stalledEntries int64
 }
 
 // boundsDefault is what runs in production.
@@ -125,5 +132,5 @@ var boundsDefault = bounds{
 	group:        actors.Bound{Messages: groupInboxMessages, Bytes: groupInboxBytes},
 	history:      actors.Bound{Messages: historyInboxMessages, Bytes: historyInboxBytes},
 	catchupBytes: catchupBytesMax, cacheBytes: cacheBytesMax, eventCost: eventCost, mebibyteCost: mebibyteCost,
-	extraBytes: extraBytesMax,
+	extraBytes: extraBytesMax, lagBytes: lagBytesMin, stalledEntries: stalledEntriesMax,
 }

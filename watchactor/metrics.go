@@ -35,7 +35,7 @@ func newMetrics(c *Client) *metrics {
 		streams:  gauge("etcd_debugging_mvcc_watch_stream_total", "Total number of watch streams."),
 		watches:  gauge("etcd_debugging_mvcc_watcher_total", "Total number of watchers."),
 		slow: computed("etcd_debugging_mvcc_slow_watcher_total", "Total number of unsynced slow watchers.",
-			func() int64 { return int64(c.rings.Stats().Behind) }),
+			c.slowWatches),
 		waiting: computed("etcd_debugging_mvcc_pending_events_total", "Total number of pending events to be sent.",
 			func() int64 { return c.rings.Stats().Items }),
 		events: counter("etcd_debugging_mvcc_events_total", "Total number of events sent by this member."),

@@ -157,7 +157,7 @@ func (s *Stream) beginRound() bool {
 	b := s.progress.barrier
 	passed := b != nil && b.pending.Load() == 0 // before Ready, which then reports everything ahead of the barrier
 	s.round, s.turn = s.reader.Ready(s.round[:0]), 0
-	if passed && len(s.round) == 0 {
+	if passed && (len(s.round) == 0 || s.lagging()) { // a long backlog must not hold up requests and other watches
 		s.finishProgress()
 		return true
 	}
@@ -241,6 +241,7 @@ func (s *Stream) send(p *pull, f Frame) {
 	if f.control {
 		s.release(1, 0)
 	}
+	s.stall.moved = true
 	p.frame, p.found = f, true
 }
 

@@ -108,7 +108,7 @@ func TestNext_MergesOnlyWhatHasQueuedUp(t *testing.T) {
 
 func TestNext_RevisionLargerThanTheBacklogSurvivesCompaction(t *testing.T) {
 	f := watching(t, "k")
-	for _, bytes := range []int{1, 2 * outboxBytesDefault, 1} {
+	for _, bytes := range []int{1, 2 * lagBytesMin, 1} {
 		f.write("k", bytes)
 	}
 	f.model.compacted = f.model.revision
@@ -126,6 +126,7 @@ func TestNext_QuietWatchFallsBackToTheFirstRevisionItMissed(t *testing.T) {
 	f.model.compacted = f.model.revision
 	for range 10 {
 		f.write("k", 1<<20)
+		f.client.LimitMemory(4 << 20)
 	}
 	if held, encoded := f.client.buffered(), testutil.ToFloat64(f.client.metrics.encoded); held != 0 || encoded == 10 {
 		t.Errorf("a stalled stream holds %d bytes, after %v encodings", held, encoded)

@@ -79,17 +79,18 @@ func (s *Stream) markDue() {
 	slices.SortFunc(p.due, func(a, b *watch) int { return cmp.Compare(a.id, b.id) })
 }
 
-// beginProgress sends a barrier if one is needed. Requests wait until no watch is behind.
+// beginProgress sends a barrier if one is needed. Requests wait until no watch is behind and the stream does not lag.
 func (s *Stream) beginProgress() {
 	p := &s.progress
-	if p.barrier == nil && (len(p.due) > 0 || p.wanted > 0 && s.reader.Stats().Behind == 0) {
+	if p.barrier == nil && (len(p.due) > 0 || p.wanted > 0 && s.reader.Stats().Behind == 0 && !s.lagging()) {
 		p.barrier = &barrier{stream: s, revision: s.client.revision()}
 		p.barrier.pending.Store(1)
 		s.client.tellHub(p.barrier)
 	}
 }
 
-// finishProgress runs when the barrier has passed and the rings have nothing more up to its revision.
+// finishProgress runs when the barrier has passed and the rings have nothing more up to its revision. On a lagging
+// stream they may have more, for the watches in s.round.
 func (s *Stream) finishProgress() {
 	p := &s.progress
 	if s.reason() != nil {
@@ -106,11 +107,11 @@ func (s *Stream) finishProgress() {
 func (s *Stream) reportProgress(at proto.Revision) {
 	p := &s.progress
 	for _, w := range p.due {
-		if _, behind := w.cursor.Position(); !behind && !w.removed && w.quiet && w.start <= at {
+		if !w.removed && w.quiet && w.start <= at && w.sentThrough(at) {
 			s.control = append(s.control, Frame{WatchID: w.id, HeaderRevision: at})
 		}
 	}
-	if p.wanted == 0 || s.reader.Stats().Behind > 0 {
+	if p.wanted == 0 || s.reader.Stats().Behind > 0 || len(s.round) > 0 {
 		return // requests wait for another barrier
 	}
 	if s.startsAfter(at) {
@@ -121,4 +122,14 @@ func (s *Stream) reportProgress(at proto.Revision) {
 		}
 	}
 	p.wanted = 0
+}
+
+// sentThrough reports whether the watch has no unsent event up to a revision that its ring has reached.
+func (w *watch) sentThrough(revision proto.Revision) bool {
+	unsent := false
+	behind := w.cursor.Peek(func(r *run, _ int64) bool {
+		unsent = r.first <= revision
+		return false
+	})
+	return !behind && !unsent
 }

@@ -33,6 +33,7 @@ type (
 	// groupFailed tells the hub that a group has panicked.
 	groupFailed struct{ group groupID }
 	// recheck travels through the hub to every stream with an Access. It is a tick, so at most one waits per actor.
+	// A stream also gets it when it begins to lag.
 	recheck struct{}
 	// overflow is the marker of a full mailbox: the later messages in order, with gaps in place of batches.
 	overflow struct{ messages []message }
@@ -111,6 +112,10 @@ func (m request) Size() int { return m.bytes }
 // progressDue is the timer of periodic progress notifications.
 type progressDue struct{}
 
+// stallDue is the timer of a lagging stream.
+type stallDue struct{}
+
 func (request) streamMessage()     {}
 func (progressDue) streamMessage() {}
+func (stallDue) streamMessage()    {}
 func (recheck) streamMessage()     {}

@@ -92,9 +92,15 @@ func newWorld(t *testing.T, seed uint64) *world {
 		eventCost: time.Duration(w.random.IntN(2)) * time.Millisecond, extraBytes: 6000,
 	}
 	sys := actors.NewSystem(actors.Config{Name: "seeded", Clock: w.clock, Dispatcher: w.step})
+	outbox := 3000
+	if seed%2 == 0 { // the stream's bound then depends on whether it has stalled
+		outbox = 0
+		low.lagBytes = w.random.Int64N(3000)
+		low.stalledEntries = w.random.Int64N(4)
+	}
 	c, err := Spawn(sys, Config{
 		History: w.model, Random: w.random.Float64, ProgressInterval: time.Second, Groups: 2,
-		MaxRequestBytes: 500 + w.random.IntN(3000) - responseAllowanceBytes, OutboxBytes: 3000,
+		MaxRequestBytes: 500 + w.random.IntN(3000) - responseAllowanceBytes, OutboxBytes: outbox,
 		OutboxTotalBytes: int64(1000 + w.random.IntN(30_000)), bounds: &low,
 	})
 	if err != nil {
@@ -164,9 +170,18 @@ func (w *world) act() {
 		w.client.Lost(w.model.revision)
 	case n < 97 && len(w.gone) > 0:
 		w.gone[w.random.IntN(len(w.gone))].transport(1)
+	case n < 98:
+		w.limitMemory()
 	default:
 		c := w.pick()
 		c.slow = 1 + w.random.IntN(40)
+	}
+}
+
+func (w *world) limitMemory() {
+	limit := w.random.Int64N(100_000)
+	if held := w.client.LimitMemory(limit); held > limit || held != w.client.rings.Stats().Bytes {
+		w.failf("%d bytes are reported under a limit of %d, and the rings have %+v", held, limit, w.client.rings.Stats())
 	}
 }
 

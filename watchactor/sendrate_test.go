@@ -29,7 +29,10 @@ type busyMember struct {
 
 func newBusyMember(t *testing.T, streams int) *busyMember {
 	b := &busyMember{t: t, seen: make([]int, streams)}
-	b.client, b.model, b.step = steppedRoom(t, func(_ *Config, low *bounds) { *low = boundsDefault })
+	b.client, b.model, b.step = steppedRoom(t, func(cfg *Config, low *bounds) {
+		*low = boundsDefault
+		cfg.OutboxBytes = lagBytesMin // so that a short stall sends a stream to history
+	})
 	b.clock, b.model.forget = b.client.sys.Clock().(*actorstest.ManualClock), true
 	for range streams {
 		f := newFollower(t, b.client)

@@ -50,6 +50,7 @@ type Stream struct {
 	rate       sendRate
 	progress   progressState
 	catchup    catchupState
+	stall      stallState
 }
 
 // Number is the number in the name of the stream's actor, watch/stream/N, by which Inspect names it.
@@ -186,11 +187,14 @@ func (a streamActor) Handle(_ actors.Self[streamMessage], batch []streamMessage)
 			s.handle(m)
 		case progressDue:
 			s.markDue()
-		case recheck: // done above
+		case stallDue:
+			s.checkStall()
+		case recheck: // done above and below
 		default:
 			actors.Must(false, "stream %d got a message of unknown kind %T", s.id, m)
 		}
 	}
+	s.armStall()
 }
 
 // Stop implements actors.Behavior.
