@@ -102,9 +102,13 @@ parity *args:
 clients:
     go test -pgo=off -tags long -count=1 -v ./integration/api/npmclient
 
-# five floods at once on a member in a cgroup of 256 MiB, ten times, as root
-floods:
-    go test -pgo=off -tags long -count=10 -v -timeout 0 ./integration/bench/internal/floods -run SmallContainer
+# five floods at once on a member in a cgroup of 256 MiB, also with full caches, ten times, as root: just floods 1 lent
+floods count="10" subtest="":
+    go test -pgo=off -tags long -count={{count}} -v -timeout 0 ./integration/bench/internal/floods -run 'SmallContainer/{{subtest}}'
+
+# six loads at three times the size that kills etcd, on a member in a cgroup of 256 MiB, as root: just overload lists
+overload load="":
+    go test -pgo=off -tags long -count=1 -v ./integration/bench/internal/capacity -run 'Overload/{{load}}'
 
 # power cuts on real file systems, as root: just powercut cuts=500 fs=xfs seed=17 clusters=3
 powercut *args:
@@ -165,7 +169,7 @@ bench *args:
 # measure the tables of docs/benchmarks.md anew, and copy the headlines to the README; needs an idle machine
 tables *args:
     for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} nodes={1,3}' rounds=1 scale=0.5' \
-        scenario={growth,'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins} \
+        scenario={growth,'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins,capacity} \
         'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \

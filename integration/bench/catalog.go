@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"troupe/integration/bench/internal/capacity"
 	"troupe/integration/bench/internal/faults"
 	"troupe/integration/bench/internal/floods"
 	"troupe/integration/bench/internal/growth"
@@ -71,6 +72,7 @@ func list(o flags) {
 		{Name: speed.BackupName, Title: speed.BackupTitle},
 		{Name: growth.ThresholdsName, Title: growth.ThresholdsTitle},
 		{Name: floods.Name, Title: floods.Title},
+		{Name: capacity.Name, Title: capacity.Title},
 		{Name: speed.PipelineName, Title: speed.PipelineTitle},
 	}
 	for _, s := range slices.Concat(combinable(), standalone(), o.capacity.Scenarios(), others) {
@@ -100,7 +102,7 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		workloads.Name, security.AuthName, speed.BackupName, floods.Name, kubernetes.SmallName, kubernetes.LargeName,
-		kubernetes.HugeName, growth.Name, growth.ThresholdsName,
+		kubernetes.HugeName, growth.Name, growth.ThresholdsName, capacity.Name,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

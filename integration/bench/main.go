@@ -17,6 +17,7 @@
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
 //	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
+//	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows
 //	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows, -tls and -pin
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
@@ -47,6 +48,7 @@ import (
 	"syscall"
 	"time"
 
+	"troupe/integration/bench/internal/capacity"
 	"troupe/integration/bench/internal/floods"
 	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
@@ -76,7 +78,8 @@ type flags struct {
 
 func parseOptions() flags {
 	var o flags
-	flag.StringVar(&o.Rows, "rows", "", "rows of the speed table, floods, pipeline or thresholds, with commas; empty: all")
+	flag.StringVar(&o.Rows, "rows", "",
+		"rows of the speed table, floods, capacity, pipeline or thresholds, with commas; empty: all")
 	flag.StringVar(&o.Scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or a group: all (a to h), workloads, auth")
 	flag.BoolVar(&o.TLS, "tls", false, "the speed table or pipeline with mutual TLS on the client and peer ports")
@@ -118,6 +121,10 @@ func validate(o runner.Options) error {
 		return errors.New("-out replaces all tables of floods: leave out -rows, or select modest")
 	case o.Scenario == growth.ThresholdsName && o.Out != "" && o.Rows != "":
 		return errors.New("-out replaces the whole table of thresholds: leave out -rows")
+	case o.Scenario == capacity.Name && o.Out != "" && (o.Rows != "" || o.Only != ""):
+		return errors.New("-out replaces the whole table of capacity: leave out -rows and -only")
+	case o.Scenario == capacity.Name && (o.Profiles != "" || o.Scale != 1):
+		return errors.New("-scenario capacity chooses its sizes and ends members early: leave out -scale and -profiles")
 	case o.Scenario == floods.Name && o.Length <= 0:
 		return errors.New("-length must be positive")
 	case o.TLS && (o.Scenario != "" && o.Scenario != speed.PipelineName || o.PGO != ""):
@@ -158,6 +165,9 @@ func run() error {
 	case o.list && o.Scenario == floods.Name:
 		floods.ListRows()
 		return nil
+	case o.list && o.Scenario == capacity.Name:
+		capacity.ListRows()
+		return nil
 	case o.list:
 		list(o)
 		return nil
@@ -169,6 +179,8 @@ func run() error {
 		return speed.RunBackup(o.Options, sectionOf(o.Options))
 	case o.Scenario == speed.PipelineName:
 		return speed.RunPipeline(o.Options)
+	case o.Scenario == capacity.Name:
+		return capacity.Run(o.Options, sectionOf(o.Options))
 	case o.Scenario != "":
 		return runScenarios(o)
 	default:
