@@ -166,6 +166,18 @@ func (r *Ring[V, T]) Skip(last int64) bool {
 // Append adds an entry and wakes the readers that had nothing to read.
 func (r *Ring[V, T]) Append(e Entry[V]) { r.append(&ringEntry[V, T]{Entry: e}) }
 
+// AppendIfFree is Append if the entry fits in the set without an eviction. It reports whether it did.
+func (r *Ring[V, T]) AppendIfFree(e Entry[V]) bool {
+	s := r.set
+	s.mu.Lock()
+	defer s.unlockAndWake()
+	if s.stats.Bytes+e.memory() > s.Limit() {
+		return false
+	}
+	r.deliver(&ringEntry[V, T]{Entry: e})
+	return true
+}
+
 // Gap records that the producer has missed the positions first to last. A cursor that reaches the gap is behind until
 // it has passed last.
 func (r *Ring[V, T]) Gap(first, last int64) {
@@ -177,6 +189,10 @@ func (r *Ring[V, T]) append(e *ringEntry[V, T]) {
 	s.mu.Lock()
 	defer s.unlockAndWake()
 	s.evictTo(s.Limit() - e.memory())
+	r.deliver(e)
+}
+
+func (r *Ring[V, T]) deliver(e *ringEntry[V, T]) {
 	r.link(e)
 	for i := 0; i < len(r.joined); {
 		c := r.joined[i]

@@ -58,8 +58,7 @@ func (s *Stream) catchUp(p *pull) {
 	case read != nil && read.result != nil:
 		s.sendPiece(p, w, read.result, from, revision)
 	case from < compacted:
-		s.remove(w)
-		s.reportCompacted(w.id, compacted)
+		s.sendRescued(p, w, from, revision, compacted)
 	case read != nil: // history is unavailable for a moment
 		s.pause(catchupRetryDelay)
 	case p.covers(c.cfg.bounds.catchupBytes + extra):
@@ -95,7 +94,7 @@ func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision pro
 		w.cursor.Rejoin()
 	}
 	if f.events == 0 {
-		w.cursor.Advance(int64(through))
+		w.advance(through)
 		return
 	}
 	if s.sendEvents(p, w, f, events, through); from > s.catchup.backlog {

@@ -86,6 +86,7 @@ type Client struct {
 	limit   int // of one response, in bytes
 	rings   *actors.RingSet[*run, *watch]
 	cache   pieceCache
+	rescues rescueQueue
 	pacer   pacer
 	metrics *metrics
 	hub     actors.Ref[message]
@@ -125,6 +126,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	var err error
 	c.history, err = spawnShared(c, actors.Spec[*historyRead]{
 		Name: "watch/history", Policy: actors.Reject[*historyRead](cfg.bounds.history),
+		Tick:     func(int) *historyRead { return &historyRead{rescue: true} },
 		Behavior: func() actors.Behavior[*historyRead] { return &historyReader{client: c} },
 	})
 	if err != nil {

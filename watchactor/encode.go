@@ -31,6 +31,14 @@ type run struct {
 	header proto.Revision
 }
 
+// entry describes the run to a ring.
+func (r *run) entry() actors.Entry[*run] {
+	return actors.Entry[*run]{
+		Value: r, First: int64(r.first), Last: int64(r.last), Bytes: int64(r.bytes + frameBytes), Items: int64(len(r.marks)),
+		Overhead: r.overhead(),
+	}
+}
+
 // overhead estimates the heap that the run's slices keep alive beyond its encoded bytes. For small events that is as
 // much again.
 func (r *run) overhead() int64 {

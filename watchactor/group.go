@@ -80,6 +80,7 @@ func (g *group) subscribe(w *watch) {
 	f := &t.feeds[t.find(w.as)]
 	f.watches++
 	f.ring.Add(w.cursor)
+	w.subscribed.Store(true)
 }
 
 func (g *group) unsubscribe(w *watch) {
@@ -136,10 +137,6 @@ func (g *group) encode(t *topic, events []proto.Event) {
 			runs[as].header = g.revision
 			g.client.metrics.encoded.Inc()
 		}
-		r := runs[as]
-		f.ring.Append(actors.Entry[*run]{
-			Value: r, First: int64(r.first), Last: int64(r.last), Bytes: int64(r.bytes + frameBytes), Items: int64(len(r.marks)),
-			Overhead: r.overhead(),
-		})
+		f.ring.Append(runs[as].entry())
 	}
 }

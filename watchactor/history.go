@@ -12,7 +12,8 @@ import (
 // historyRead asks for the piece of history with a watch's next events. A stream has at most one under way, so the
 // reader's mailbox serves streams in turn.
 type historyRead struct {
-	stream *Stream // nil in the timer message that empties the cache
+	stream *Stream // nil in the timer message that empties the cache, and in a tick
+	rescue bool    // marks the tick that continues the rescues
 	watch  *watch
 	from   proto.Revision
 	extra  int    // bytes to read beyond the usual size of a piece
@@ -37,15 +38,25 @@ type historyReader struct {
 }
 
 // Start implements actors.Behavior.
-func (*historyReader) Start(actors.Self[*historyRead]) error { return nil }
+func (h *historyReader) Start(actors.Self[*historyRead]) error {
+	h.client.rescues.setClosed(false)
+	return nil
+}
 
 // Stop implements actors.Behavior.
-func (h *historyReader) Stop() { h.client.cache.clear() }
+func (h *historyReader) Stop() {
+	h.client.cache.clear()
+	h.client.rescues.setClosed(true)
+}
 
 // Handle implements actors.Behavior.
 func (h *historyReader) Handle(self actors.Self[*historyRead], batch []*historyRead) {
 	for _, m := range batch {
 		switch {
+		case m.rescue:
+			if h.client.rescueStep() {
+				self.Ref().Tick()
+			}
 		case m.stream == nil:
 			h.armed = false
 			h.client.cache.clear()
@@ -67,23 +78,31 @@ func (h *historyReader) read(m *historyRead) *piece {
 		return p // read for another stream while this one waited
 	}
 	wanted := c.cfg.bounds.catchupBytes + m.extra
-	events, next, err := history.Events(w.keys, m.from, revision, wanted)
+	p, err := c.readPiece(history, piece{keys: w.keys, as: w.as, from: m.from, revision: revision}, wanted)
 	if err != nil && !errors.Is(err, ErrCompacted) {
 		c.cfg.Log.Error().Err(err).Str("range", w.keys.name()).Int64("revision", int64(m.from)).
 			Msg("history cannot be read; the watch streams that need it end, and clients open them again")
 		m.stream.fail(ErrStreamFailed)
 	}
-	if err != nil || next == m.from {
-		return nil
+	if p != nil {
+		c.cache.add(p)
 	}
-	actors.Must(next > m.from, "history read from revision %d and came to %d", m.from, next)
-	p := &piece{
-		keys: w.keys, as: w.as, from: m.from, through: min(next-1, revision), revision: revision,
-		bytes: len(w.keys.Key) + len(w.keys.End),
+	return p
+}
+
+// readPiece completes a piece that has its range, variant and first revision, with about wanted bytes of events up to
+// p.revision. It returns nil if history is compacted or unavailable.
+func (c *Client) readPiece(history History, p piece, wanted int) (*piece, error) {
+	events, next, err := history.Events(p.keys, p.from, p.revision, wanted)
+	if err != nil || next == p.from {
+		return nil, err
 	}
+	actors.Must(next > p.from, "history read from revision %d and came to %d", p.from, next)
+	p.through = min(next-1, p.revision)
+	p.bytes = len(p.keys.Key) + len(p.keys.End)
 	_, p.compacted = history.Position()
 	bytesMax := 2 * wanted // Events does not count previous values
-	if p.run = encodeRun(events, w.as, previousAfter(p.compacted, history, events), bytesMax); p.run != nil {
+	if p.run = encodeRun(events, p.as, previousAfter(p.compacted, history, events), bytesMax); p.run != nil {
 		if p.run.bytes >= bytesMax && p.run.last < events[len(events)-1].Version.Main {
 			p.through = p.run.last
 		}
@@ -96,8 +115,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 	}
 	c.metrics.history.Inc()
 	c.metrics.historyBytes.Add(float64(bytes))
-	c.cache.add(p)
-	return p
+	return &p, nil
 }
 
 // pieceCache keeps the pieces read last. A watch that enters a piece anywhere leaves it at its end, so watches that are

@@ -3,6 +3,8 @@ package watchactor
 import (
 	"cmp"
 	"slices"
+
+	"troupe/actors"
 )
 
 // The rings keep a stream's events while they have memory, because a compaction cannot take events from a ring. For a
@@ -18,6 +20,8 @@ import (
 type stallState struct {
 	armed bool
 	moved bool // the client has taken a response since the timer was set
+	// dropped says that the stream has given up a backlog, and its client has taken nothing since.
+	dropped bool
 }
 
 // lagging reports whether the stream has so much unread that it may take long to send.
@@ -34,7 +38,8 @@ func (s *Stream) armStall() {
 	if s.stall.armed || !s.reader.LagsOrNotify(s.client.cfg.bounds.lagBytes, s.tick) {
 		return
 	}
-	s.stall = stallState{armed: true}
+	s.stall.armed = true
+	s.stall.moved = false
 	s.progress.self.After(stallTime, stallDue{})
 }
 
@@ -51,31 +56,36 @@ func (s *Stream) checkStall() {
 	if !s.overflows(len(backlogs)) {
 		return
 	}
+	s.stall.dropped = true
 	for _, b := range backlogs {
 		if !s.lagging() {
 			return
 		}
-		b.watch.cursor.Drop()
+		b.cursor.Drop()
 	}
 }
 
-// backlog is what a watch has unread in its ring.
+// backlog is what a cursor has unread.
 type backlog struct {
-	watch *watch
-	bytes int64
+	cursor *actors.Cursor[*run, *watch]
+	bytes  int64
 }
 
-// backlogs lists the watches with unread entries, the largest backlog first.
+// backlogs lists the cursors with unread entries, the largest backlog first.
 func (s *Stream) backlogs() []backlog {
 	var list []backlog
-	for _, w := range s.watches {
-		if bytes := w.cursor.Unread(); bytes > 0 {
-			list = append(list, backlog{w, bytes})
+	add := func(cursor *actors.Cursor[*run, *watch]) {
+		if bytes := cursor.Unread(); bytes > 0 {
+			list = append(list, backlog{cursor, bytes})
 		}
 	}
-	slices.SortFunc(list, func(a, b backlog) int {
-		return cmp.Or(cmp.Compare(b.bytes, a.bytes), cmp.Compare(a.watch.id, b.watch.id))
-	})
+	for _, w := range sortedValues(s.watches) {
+		add(w.cursor)
+		for _, r := range w.rescued {
+			add(r.cursor)
+		}
+	}
+	slices.SortStableFunc(list, func(a, b backlog) int { return cmp.Compare(b.bytes, a.bytes) })
 	return list
 }
 

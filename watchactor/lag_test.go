@@ -42,14 +42,18 @@ func (r *lagRig) write(key string, count, bytes int) {
 }
 
 func (r *lagRig) compact() {
-	r.model.compacted = r.model.revision
+	r.model.compacted = r.model.revision // unannounced, so that only the ring can have the events
 	r.client.Publish(r.model.batch())
 	r.step.Run(100_000)
 }
 
+func (r *lagRig) clock() *actorstest.ManualClock {
+	return r.client.sys.Clock().(*actorstest.ManualClock)
+}
+
 func (r *lagRig) wait(d time.Duration) {
 	for range d / time.Second {
-		r.client.sys.Clock().(*actorstest.ManualClock).Advance(time.Second)
+		r.clock().Advance(time.Second)
 		r.step.Run(1000)
 	}
 }

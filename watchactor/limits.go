@@ -100,6 +100,15 @@ const (
 	historyInboxMessages = 1 << 16
 	historyInboxBytes    = 16 << 20
 
+	// rescueBytesMax and rescueTime bound the reading for one compaction. Until it ends, the store cannot reuse the pages
+	// that the compaction frees.
+	rescueBytesMax = outboxBytesDefault
+	rescueTime     = 10 * time.Second
+	// rescueStepReads is how many pieces a rescue reads before the streams' requests get a turn.
+	rescueStepReads = 16
+	// rescuesMax is how many compactions may wait for their rescue. One more has none.
+	rescuesMax = 16
+
 	// retiredIDsMax is how many ids of watches cancelled by compaction a stream remembers, so that a client that cancels
 	// such a watch gets the answer etcd gives.
 	retiredIDsMax = 1024

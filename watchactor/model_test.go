@@ -20,6 +20,7 @@ type model struct {
 	// forget makes events come without the previous value, so that it is read by version.
 	forget bool
 	reads  int
+	pasts  int // that are not released
 	// busy is how many reads of history have to be asked again.
 	busy int
 	// race, if set, runs between two readings of the state within one turn, as another goroutine may.
@@ -107,6 +108,23 @@ func marshal(m pb.Message) []byte {
 		panic(err)
 	}
 	return b
+}
+
+// pastModel is a copy of the model from before a compaction.
+type pastModel struct {
+	model
+	origin *model
+}
+
+func (p *pastModel) Release() { p.origin.pasts-- }
+
+// compact compacts as the store does, which announces it first.
+func (m *model) compact(c *Client, revision proto.Revision) {
+	past := &pastModel{model: *m, origin: m}
+	past.race = nil
+	m.pasts++
+	c.Compacting(revision, past)
+	m.compacted = revision
 }
 
 func (m *model) Position() (proto.Revision, proto.Revision) {

@@ -175,6 +175,7 @@ func (s *Stream) readRing(p *pull, w *watch) {
 	if p.reserved > 0 {
 		mergeMax = min(mergeMax-1, p.reserved) + 1
 	}
+	w.trimRescued()
 	var f Frame
 	var last span
 	deferred := false
@@ -206,7 +207,7 @@ func (s *Stream) sendEvents(p *pull, w *watch, f Frame, last span, through proto
 	if w.removed {
 		return
 	}
-	w.cursor.Advance(int64(through))
+	w.advance(through)
 	w.quiet = false
 	s.client.metrics.events.Add(float64(f.events))
 	if f.bytes >= reserveBytesMin { // small responses are spared the clock
@@ -242,6 +243,7 @@ func (s *Stream) send(p *pull, f Frame) {
 		s.release(1, 0)
 	}
 	s.stall.moved = true
+	s.stall.dropped = false
 	p.frame, p.found = f, true
 }
 

@@ -258,7 +258,14 @@ func (w *world) race() {
 }
 
 func (w *world) compact() {
-	w.model.compacted = max(w.model.compacted, w.model.revision-proto.Revision(w.random.IntN(12)))
+	revision := w.model.revision - proto.Revision(w.random.IntN(12))
+	switch {
+	case revision <= w.model.compacted:
+	case w.random.IntN(4) == 0: // as a snapshot does
+		w.model.compacted = revision
+	default:
+		w.model.compact(w.client, revision)
+	}
 }
 
 // breakHub makes the hub panic; its mailbox is lost with it, and every stream ends.
@@ -597,6 +604,9 @@ func (w *world) finish() {
 				w.failf("watch %d of %v never saw %s@%d (now %d)", id, watch.keys, e.Key, e.Version.Main, w.model.revision)
 			}
 		}
+		if stats := c.stream.reader.Stats(); stats.Depth != 0 {
+			w.failf("a stream that has read everything holds %+v", stats)
+		}
 		c.stream.Close()
 	}
 	for _, c := range append(w.gone, w.clients...) {
@@ -615,7 +625,7 @@ func (w *world) checkEmpty() {
 		"streams": testutil.ToFloat64(m.streams), "watches": testutil.ToFloat64(m.watches),
 		"slow": testutil.ToFloat64(m.slow), "pending": testutil.ToFloat64(m.waiting),
 		"groups": testutil.ToFloat64(m.groups), "bytes": testutil.ToFloat64(m.buffered),
-		"bytes on their way": testutil.ToFloat64(m.onTheWay),
+		"bytes on their way": testutil.ToFloat64(m.onTheWay), "views of the past": float64(w.model.pasts),
 		"registered streams": float64(len(w.client.streams)), "registered groups": float64(len(w.client.groups)),
 	} {
 		if n != 0 {

@@ -28,7 +28,7 @@ type Stream struct {
 	sending sending
 
 	// mu guards the rest. The stream's actor holds it to handle a request, and the caller of Next to build a response.
-	// Neither waits meanwhile, and no other actor takes it.
+	// The history reader takes it once for each compaction. None of them waits meanwhile.
 	mu      sync.Mutex
 	watches map[int64]*watch
 	nextID  int64

@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -26,8 +27,10 @@ type watch struct {
 	quiet   bool // nothing was sent since the last progressDue
 	queued  bool // is in catchupState.queue
 	removed bool
+	rescued []rescued // one for each compaction that has overtaken it, oldest first
 
-	group groupID // belongs to the hub
+	group      groupID     // belongs to the hub
+	subscribed atomic.Bool // its cursor has a ring
 }
 
 // handleHeld tries the held requests again, in order.
@@ -156,6 +159,7 @@ func (s *Stream) remove(watches ...*watch) {
 	for _, w := range watches {
 		w.removed = true
 		w.cursor.Close()
+		w.trimRescued()
 		delete(s.watches, w.id)
 	}
 	s.client.metrics.watches.Sub(float64(len(watches)))

@@ -1,0 +1,282 @@
+package watchactor
+
+import (
+	"cmp"
+	"errors"
+	"math/bits"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"troupe/actors"
+	"troupe/proto"
+)
+
+// A watch reads history at its client's pace, so a compaction can overtake it. etcd's watcher survives that, because
+// etcd has read its backlog into memory long before. To do the same would cost memory for every watcher that resumes.
+//
+// Here the backlog is read only when a compaction comes. The store hands over the history as it was just before, and
+// the history reader copies what the overtaken watches still need into rings of their own: it rescues it. Those rings
+// share the bounds of all others, and lose their entries by the same rules.
+
+// Past is the history as it was before a compaction. It is used by one goroutine at a time.
+type Past interface {
+	History
+	// Release ends its use.
+	Release()
+}
+
+// Compacting announces a compaction at a revision, so that the watches that it overtakes can get their events from
+// before. Call it in the store's turn, before History.Position shows the compaction. It never waits, and the Client
+// releases before within seconds. Without this call, those watches are cancelled.
+func (c *Client) Compacting(revision proto.Revision, before Past) {
+	r := &rescue{past: before, until: revision, bytesLeft: rescueBytesMax, deadline: c.sys.Clock().Now().Add(rescueTime)}
+	if c.unwatched.Load() || !c.rescues.add(r) {
+		before.Release()
+		return
+	}
+	c.history.Tick()
+}
+
+// rescue is the reading for one compaction. It belongs to the history reader.
+type rescue struct {
+	past      Past
+	until     proto.Revision // the compact revision, from which the store still has everything
+	feeds     []*rescueFeed  // that are incomplete, in the order of reading
+	begun     bool
+	bytesLeft int
+	deadline  time.Time
+}
+
+// rescueKey says which watches share a ring. Distances to the compaction differ by less than a factor of two among
+// them, so a watch that is too far behind to be rescued does not take a near one with it.
+type rescueKey struct {
+	keys     Range
+	as       variant
+	distance int
+}
+
+// rescueFeed is one ring of a rescue.
+type rescueFeed struct {
+	rescueKey
+	from    proto.Revision // what to read next
+	ring    *actors.Ring[*run, *watch]
+	cursors []*actors.Cursor[*run, *watch]
+}
+
+// rescued is a watch's cursor in the ring of a rescue, which has its events below a revision.
+type rescued struct {
+	cursor *actors.Cursor[*run, *watch]
+	until  proto.Revision
+}
+
+// rescueQueue holds the rescues that have not ended, oldest first.
+type rescueQueue struct {
+	mu     sync.Mutex
+	list   []*rescue
+	closed bool // the history reader does not run
+	// announced counts the rescues that have yet to find their watches. Meanwhile no watch is cancelled as compacted.
+	announced atomic.Int32
+}
+
+func (q *rescueQueue) add(r *rescue) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed || len(q.list) == rescuesMax {
+		return false
+	}
+	q.list = append(q.list, r)
+	q.announced.Add(1)
+	return true
+}
+
+func (q *rescueQueue) all() []*rescue {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return slices.Clone(q.list)
+}
+
+func (q *rescueQueue) endFirst() {
+	q.mu.Lock()
+	r := shift(&q.list)
+	q.mu.Unlock()
+	r.past.Release()
+}
+
+// setClosed ends all rescues. The reader only stops or restarts together with all streams, so no watch waits for them.
+func (q *rescueQueue) setClosed(closed bool) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	for _, r := range q.list {
+		r.past.Release()
+	}
+	q.list = nil
+	q.closed = closed
+	q.announced.Store(0)
+}
+
+// rescueStep does a short part of the oldest rescue, and reports whether there is more to do.
+func (c *Client) rescueStep() bool {
+	list := c.rescues.all()
+	if len(list) == 0 {
+		return false
+	}
+	for _, r := range list {
+		if !r.begun {
+			r.begin(c)
+			c.rescues.announced.Add(-1)
+		}
+	}
+	r := list[0]
+	for reads := 0; reads < rescueStepReads && len(r.feeds) > 0; reads++ {
+		if !r.read(c, r.feeds[0]) {
+			shift(&r.feeds)
+		}
+	}
+	if len(r.feeds) > 0 {
+		return true
+	}
+	c.rescues.endFirst()
+	return len(list) > 1
+}
+
+// begin gives each overtaken watch a cursor. The nearest watches are read for first, since they tend to need least.
+func (r *rescue) begin(c *Client) {
+	r.begun = true
+	_, compacted := r.past.Position()
+	feeds := make(map[rescueKey]*rescueFeed)
+	for _, s := range c.listStreams() {
+		if s.reader.Stats().Behind > 0 {
+			r.addStream(s, compacted, feeds)
+		}
+	}
+	slices.SortStableFunc(r.feeds, func(a, b *rescueFeed) int { return cmp.Compare(b.from, a.from) })
+}
+
+func (r *rescue) addStream(s *Stream, compacted proto.Revision, feeds map[rescueKey]*rescueFeed) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stall.dropped {
+		return
+	}
+	for _, w := range sortedValues(s.watches) {
+		from, behind := w.needsFrom()
+		if !behind || from < compacted || from >= r.until {
+			continue
+		}
+		key := rescueKey{w.keys, w.as, bits.Len64(uint64(r.until - from))}
+		f := feeds[key]
+		if f == nil {
+			f = &rescueFeed{rescueKey: key, from: from, ring: s.client.rings.NewRing(0)}
+			feeds[key] = f
+			r.feeds = append(r.feeds, f)
+		}
+		cursor := s.reader.NewCursor(w, int64(from-1))
+		f.ring.Add(cursor)
+		f.cursors = append(f.cursors, cursor)
+		f.from = min(f.from, from)
+		w.rescued = append(w.rescued, rescued{cursor, r.until})
+	}
+}
+
+// read appends one piece to a feed's ring, and reports whether the feed needs more.
+func (r *rescue) read(c *Client, f *rescueFeed) bool {
+	last := r.until - 1
+	if f.ring.Skip(int64(last)) {
+		return false // its watches have ended or fallen off
+	}
+	if r.bytesLeft <= 0 || c.sys.Clock().Now().After(r.deadline) {
+		f.abandon(last)
+		return false
+	}
+	p, err := c.readPiece(r.past, piece{keys: f.keys, as: f.as, from: f.from, revision: last}, c.cfg.bounds.catchupBytes)
+	if err != nil && !errors.Is(err, ErrCompacted) {
+		c.cfg.Log.Error().Err(err).Str("range", f.keys.name()).Int64("revision", int64(f.from)).
+			Msg("history cannot be read; the watches that a compaction has overtaken are cancelled")
+	}
+	if p == nil {
+		f.abandon(last)
+		return false
+	}
+	r.bytesLeft -= p.bytes
+	// Watches that keep up must not lose their entries to a rescue.
+	if p.run != nil && !f.ring.AppendIfFree(p.run.entry()) {
+		f.abandon(last)
+		return false
+	}
+	f.from = p.through + 1
+	if f.from > last && (p.run == nil || p.run.last < last) {
+		end := &run{first: last, last: last} // has no events, and moves the watches past the rest
+		if !f.ring.AppendIfFree(end.entry()) {
+			f.abandon(last)
+		}
+	}
+	return f.from <= last
+}
+
+// abandon frees what has been read, because it cannot save the feed's watches.
+func (f *rescueFeed) abandon(last proto.Revision) {
+	for _, cursor := range f.cursors {
+		cursor.Drop()
+	}
+	f.ring.Gap(int64(min(f.from, last)), int64(last))
+}
+
+// needsFrom returns the first revision for which a watch that is behind depends on the store's history.
+func (w *watch) needsFrom() (from proto.Revision, behind bool) {
+	if !w.subscribed.Load() {
+		return 0, false // its cursor must not be reported as ready before it has a ring
+	}
+	position, behind := w.cursor.Position()
+	from = proto.Revision(position) + 1
+	if n := len(w.rescued); n > 0 {
+		from = max(from, w.rescued[n-1].until)
+	}
+	return from, behind
+}
+
+// advance consumes the watch's events up to a revision.
+func (w *watch) advance(through proto.Revision) {
+	w.cursor.Advance(int64(through))
+	w.trimRescued()
+	if len(w.rescued) > 0 {
+		w.rescued[0].cursor.Advance(int64(through))
+	}
+}
+
+// trimRescued closes the cursors of rescues that the watch has passed, and all of them once it is no longer behind.
+func (w *watch) trimRescued() {
+	if len(w.rescued) == 0 {
+		return
+	}
+	position, behind := w.cursor.Position()
+	for len(w.rescued) > 0 && (!behind || proto.Revision(position)+1 >= w.rescued[0].until) {
+		shift(&w.rescued).cursor.Close()
+	}
+}
+
+// sendRescued serves the first watch that is behind, whose next revision is compacted, or cancels it.
+func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.Revision) {
+	if len(w.rescued) == 0 && s.client.rescues.announced.Load() > 0 {
+		s.pause(catchupRetryDelay)
+		return
+	}
+	var next *run
+	lost := len(w.rescued) == 0 || w.rescued[0].cursor.Peek(func(r *run, _ int64) bool {
+		next = r
+		return false
+	})
+	switch {
+	case lost:
+		s.remove(w)
+		s.reportCompacted(w.id, compacted)
+	case next == nil: // not read yet; the cursor will report the watch again
+		s.catchup.pop()
+		s.catchup.turn = len(s.catchup.queue) > 0
+	case len(next.marks) == 0:
+		s.sendPiece(p, w, &piece{through: next.last}, from, revision)
+	case p.covers(s.client.cfg.bounds.catchupBytes + s.extraBytes()):
+		s.sendPiece(p, w, &piece{through: next.last, run: next}, from, revision)
+	}
+}
