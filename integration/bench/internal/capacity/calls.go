@@ -38,6 +38,7 @@ func prepareCalls(t *trial) (step, error) {
 		}
 		calls := make([]grpc.ClientStream, 0, size)
 		for i := 0; i < size && t.ctx.Err() == nil; i++ {
+			t.offered.Add(1)
 			call, err := conn.NewStream(ctx, &grpc.StreamDesc{}, pb.KV_Put_FullMethodName, grpc.ForceCodecV2(rpc.RawCodec{}))
 			if !t.check("start a put", err) {
 				continue
@@ -75,6 +76,7 @@ func prepareLists(t *trial) (step, error) {
 		for i := range size {
 			far.Go(func() {
 				sleep(ctx, listStarts*time.Duration(i)/time.Duration(size))
+				t.offered.Add(1)
 				conn, err := link{bytesPerSecond: slowBytesPerSecond}.connect(ctx, t.server.Endpoint())
 				if t.check("connect", err) {
 					t.check("a slow list", list(ctx, conn, slowListLimit))

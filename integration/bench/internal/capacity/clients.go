@@ -47,6 +47,7 @@ func (g *group[C]) grow(
 	var starts sync.WaitGroup
 	for i := len(g.clients); i < size && ctx.Err() == nil; i++ {
 		slots <- struct{}{}
+		t.offered.Add(1)
 		release := sync.OnceFunc(func() { <-slots })
 		if t.persists {
 			time.AfterFunc(startPatience, release)

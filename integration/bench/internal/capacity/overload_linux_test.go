@@ -39,7 +39,7 @@ func TestOverload_SparesTheMemberAndAModestClient(t *testing.T) {
 
 // overload repeats the load's step. Clients that were refused try again in the next one.
 func overload(t *testing.T, l load, size int) {
-	const length, aftermath = 20 * time.Second, time.Second
+	const aftermath = time.Second
 	flood, err := startTrial(t.Context(), harness.Troupe, t.TempDir(), smallMiB)
 	if errors.Is(err, cgroup.ErrUnavailable) {
 		t.Skip(err)
@@ -49,14 +49,15 @@ func overload(t *testing.T, l load, size int) {
 	flood.persists = true
 	modest, err := startModest(t.Context(), flood.server.Endpoint())
 	must(t, err)
-	step, err := l.prepare(flood)
-	must(t, err)
-
 	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
 	var running sync.WaitGroup
 	var modestErr error
 	running.Go(func() { modestErr = modest.run(ctx) })
-	time.AfterFunc(length, flood.stop)
+	step, err := l.prepare(flood)
+	must(t, err)
+
+	go endFlood(flood, size)
 	for flood.ctx.Err() == nil {
 		step(size)
 	}
@@ -73,6 +74,22 @@ func overload(t *testing.T, l load, size int) {
 	if modestErr != nil {
 		t.Errorf("the modest client: %v", modestErr)
 	}
+	if offered := int(flood.offered.Load()); offered < size {
+		t.Errorf("the run proves too little: only %d of %d clients or calls were started", offered, size)
+	}
+}
+
+// endFlood stops the load after 20 s. On a slow machine it waits longer, until 5 s after the full size was offered.
+func endFlood(flood *trial, size int) {
+	const length, atFullSize = 20 * time.Second, 5 * time.Second
+	defer flood.stop()
+	ctx, cancel := context.WithTimeout(flood.ctx, bulkLimit)
+	defer cancel()
+	sleep(ctx, length-atFullSize)
+	for int(flood.offered.Load()) < size && ctx.Err() == nil {
+		sleep(ctx, 100*time.Millisecond)
+	}
+	sleep(ctx, atFullSize)
 }
 
 // modestClient has a lease, and a key that it puts, gets and watches.

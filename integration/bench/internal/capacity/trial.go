@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"troupe/integration/bench/internal/meter"
@@ -31,6 +32,8 @@ type trial struct {
 	stop context.CancelFunc
 	// persists keeps the load going after an error. A search has no use for the rest of a size that failed.
 	persists bool
+	// offered counts the clients or calls that the load has started.
+	offered atomic.Int64
 
 	stopSampling    func()
 	removeContainer func() error
