@@ -129,11 +129,11 @@ func measure(ctx context.Context, o runner.Options, r row, kind harness.Kind, s 
 				return found, err
 			}
 			step, err = r.load.prepare(t)
-			if err != nil {
-				return found, fmt.Errorf("prepare the load: %w", err)
-			}
+			t.check("prepare the load", err)
 		}
-		step(size)
+		if t.ctx.Err() == nil {
+			step(size)
+		}
 		if ctx.Err() != nil {
 			return found, context.Cause(ctx)
 		}

@@ -40,7 +40,7 @@ func loads() []load {
 		{name: "json", title: "JSON watches", prepare: prepareJSONWatches, grows: true,
 			small: 2400, large: 10_000, sizeMax: connectionsMax},
 		{name: "calls", title: "asynchronous puts on one connection", prepare: prepareCalls,
-			small: 11_000, large: 12_000, sizeMax: 200_000},
+			small: 11_000, large: 14_000, sizeMax: 200_000},
 		{name: "lists", title: "lists of 8 MB on slow links", prepare: prepareLists,
 			small: 13, large: 55, sizeMax: 400},
 		{name: "suspended", title: "suspended watchers of a 1 MB value", prepare: prepareSuspended,
