@@ -19,7 +19,7 @@ import (
 
 // killsEtcd has the size of each load at which etcd is killed in 256 MiB: the smallest that
 // "just bench scenario=capacity rows=256 only=etcd" reported as killed, rounded up. For clients and calls, errors end
-// that search first, so larger sizes were tried one by one, each on a fresh member and ignoring errors.
+// that search first, so larger sizes were tried one by one, each on a fresh member.
 var killsEtcd = map[string]int{
 	"clients": 2800, "json": 2900, "calls": 20_000, "lists": 15, "suspended": 45, "lagging": 1200,
 }

@@ -44,7 +44,7 @@ func loads() []load {
 		{name: "lists", title: "lists of 8 MB on slow links", prepare: prepareLists,
 			small: 13, large: 55, sizeMax: 400},
 		{name: "suspended", title: "suspended watchers of a 1 MB value", prepare: prepareSuspended,
-			small: 42, large: 180, sizeMax: 1000},
+			small: 42, large: 210, sizeMax: 1000},
 		{name: "lagging", title: "lagging watch streams", prepare: prepareLagging, grows: true,
 			small: 1060, large: 4400, sizeMax: 20_000},
 	}
