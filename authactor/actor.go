@@ -21,10 +21,6 @@ const (
 	inputBytesMax  = 4 << 20
 )
 
-// longQueue is the number of jobs for each worker from which bcrypt gets all processors, as in etcd, and not half. At
-// the default cost that is a wait of several seconds, which the clients of a fleet that starts may not have.
-const longQueue = 100
-
 // New passwords overtake logins, so that root can change one during a flood.
 const (
 	hashLane  = actors.Control
@@ -87,10 +83,7 @@ func (c *Client) spawnWorkers(sys *actors.System) error {
 // submit gives a job to the worker that has the fewest, and waits for space in its mailbox.
 func (c *Client) submit(lane actors.Lane, j *job) {
 	byPending := func(a, b *worker) int { return cmp.Compare(a.pending.Load(), b.pending.Load()) }
-	j.worker = slices.MinFunc(c.workers[:c.usual], byPending)
-	if j.worker.pending.Load() >= longQueue {
-		j.worker = slices.MinFunc(c.workers, byPending)
-	}
+	j.worker = slices.MinFunc(c.workers, byPending)
 	j.worker.pending.Add(1)
 	if err := j.worker.ref.Offer(j.ctx, lane, j); err != nil {
 		j.Abort(err)

@@ -40,7 +40,7 @@ type Config struct {
 	SimpleTokenTTL time.Duration
 	// BcryptCost applies to new passwords; 0 means 10.
 	BcryptCost int
-	// Workers bounds the concurrent bcrypt computations; 0 means half of GOMAXPROCS, or all while very many wait.
+	// Workers bounds the concurrent bcrypt computations; 0 means GOMAXPROCS.
 	Workers int
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
@@ -50,12 +50,13 @@ type Config struct {
 
 // Client identifies callers. It is safe for concurrent use.
 type Client struct {
-	cfg      Config
-	workers  []*worker
-	usual    int // how many of the workers take jobs while the queues are short
-	simple   *simpleTokens
-	jwt      *jwtTokens // nil with simple tokens
-	stopping atomic.Bool
+	cfg        Config
+	workers    []*worker
+	clock      actors.Clock
+	processors int
+	simple     *simpleTokens
+	jwt        *jwtTokens // nil with simple tokens
+	stopping   atomic.Bool
 	// sweepDue and warningDue say what the first worker has been signalled for.
 	sweepDue, warningDue atomic.Bool
 	inputBytes           atomic.Int64 // of the callers that count against inputBytesMax
@@ -67,7 +68,6 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.BcryptCost = cmp.Or(cfg.BcryptCost, bcrypt.DefaultCost)
 	cfg.SimpleTokenTTL = cmp.Or(cfg.SimpleTokenTTL, tokenTTLDefault)
 	cfg.Logger = cmp.Or(cfg.Logger, new(zerolog.Nop()))
-	usual := max(1, cmp.Or(cfg.Workers, sys.Processors()/2))
 	cfg.Workers = max(1, cmp.Or(cfg.Workers, sys.Processors()))
 	switch {
 	case cfg.State == nil || cfg.CatchUp == nil:
@@ -75,12 +75,11 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	case cfg.BcryptCost < bcrypt.MinCost || cfg.BcryptCost > bcrypt.MaxCost:
 		return nil, fmt.Errorf("authactor: %w", bcrypt.InvalidCostError(cfg.BcryptCost))
 	}
-	c := &Client{cfg: cfg}
+	c := &Client{cfg: cfg, clock: sys.Clock(), processors: sys.Processors()}
 	c.simple = newSimpleTokens(&cfg, sys.Clock(), func() { c.signal(&c.warningDue) })
 	if cfg.Tokens.jwt != nil {
 		c.jwt = newJWTTokens(cfg.Tokens.jwt, sys.Clock())
 	}
-	c.usual = usual
 	if err := c.spawnWorkers(sys); err != nil {
 		return nil, err
 	}

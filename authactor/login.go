@@ -153,11 +153,11 @@ func (c *Client) compare(policy *Policy, name, password string) error {
 	if unusable != nil {
 		hash = decoyHash(c.cfg.BcryptCost)
 	}
-	mismatch := bcrypt.CompareHashAndPassword(hash, []byte(password))
+	matches := passwordMatches(hash, password, c.newPacer().afterRound)
 	switch {
 	case user.GetOptions().GetNoPassword():
 		return ErrNoPassword
-	case unusable != nil || mismatch != nil:
+	case unusable != nil || !matches:
 		return ErrAuthFailed
 	}
 	return nil

@@ -163,7 +163,7 @@ func TestLogin_AnyNumberOfCallersWaitButTheirBytesAreBounded(t *testing.T) {
 	})
 }
 
-func TestLogin_ALongQueueGetsAllProcessors(t *testing.T) {
+func TestLogin_UsesAllProcessorsAndGivesWayBeyondHalf(t *testing.T) {
 	policy, _ := newTestMember(t, Config{}).cfg.State()
 	synctest.Test(t, func(t *testing.T) {
 		c, err := Spawn(actors.NewSystem(actors.Config{}), Config{BcryptCost: bcrypt.MinCost,
@@ -175,14 +175,11 @@ func TestLogin_ALongQueueGetsAllProcessors(t *testing.T) {
 		var began atomic.Int64
 		busy := make(chan struct{})
 		all := int64(runtime.GOMAXPROCS(0))
-		half := max(1, all/2)
-		for _, step := range []struct{ more, running int64 }{{half * longQueue, half}, {all - half, all}} {
-			for range step.more {
-				callers.Go(func() { _ = c.compute(t.Context(), loginLane, 1, func() { began.Add(1); <-busy }) })
-				synctest.Wait()
-			}
-			if began.Load() != step.running {
-				t.Errorf("%d computations run while %d wait, want %d", began.Load(), c.pending(), step.running)
+		for logins := int64(1); logins <= all+1; logins++ {
+			callers.Go(func() { _ = c.compute(t.Context(), loginLane, 1, func() { began.Add(1); <-busy }) })
+			synctest.Wait()
+			if crowded := c.newPacer().crowded(); began.Load() != min(logins, all) || crowded != (2*logins > all) {
+				t.Errorf("of %d logins on %d processors, %d run; crowded: %t", logins, all, began.Load(), crowded)
 			}
 		}
 		close(busy)
