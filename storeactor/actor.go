@@ -140,6 +140,7 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 		s.halt(damage, nil)
 		return
 	}
+	s.announceCompaction()
 	request := s.compact()
 	s.machine.SweepCache()
 	s.finish(request)
@@ -188,6 +189,16 @@ func (s *store) execute() {
 		s.queue = nil
 	}
 	s.changed = s.changed || n > 0
+}
+
+// announceCompaction hands out the history that the compactions of this turn are about to remove.
+func (s *store) announceCompaction() {
+	if s.notify.Compacting == nil {
+		return
+	}
+	if revision, before := s.machine.Uncompacted(); before != nil {
+		s.notify.Compacting(revision, before)
+	}
 }
 
 // compact does one step of the compaction under way, when the pause after the last one is over.

@@ -50,6 +50,9 @@ type Notify struct {
 	Leases func([]proto.LeaseChange)
 	// Events is told what a turn did to keys, or that the compact revision moved; after publishing, before answers.
 	Events func(*proto.EventBatch)
+	// Compacting is told the revision of a compaction before its state is published. It owns before, a view that still
+	// has the history that the compaction removes, and must release it soon.
+	Compacting func(revision proto.Revision, before *View)
 	// Installed is told the revision of an installed snapshot, after its state is published and before Applied and
 	// Checkpointed are told its index. Leases and Events are told nothing about what the snapshot changed.
 	Installed func(revision proto.Revision)

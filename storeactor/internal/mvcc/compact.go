@@ -31,12 +31,29 @@ func (m *Machine) compact(rev proto.Revision) (*proto.Result, error) {
 	case rev > m.revision:
 		return nil, schema.ErrFutureRevision
 	}
+	if !m.out.Compacted {
+		m.out.compactedBefore = m.compacted
+	}
 	m.compacted = rev
 	m.out.Compacted = true
 	m.out.Tally.Ranges++ // etcd reads a key to learn the revision
 	m.out.put(proto.BucketMeta, schema.MetaScheduled, schema.AppendVersionKey(nil, proto.Version{Main: rev}))
 	c := m.schedule(rev)
 	return &proto.Result{Revision: m.revision, Done: c.done}, nil
+}
+
+// Uncompacted returns the revision of the last compaction since TakeOutput, and a view that still has the history that
+// those compactions remove. The view is nil if there was none. Call it before CompactStep, which begins to remove it.
+func (m *Machine) Uncompacted() (proto.Revision, *View) {
+	if !m.out.Compacted {
+		return 0, nil
+	}
+	s := m.State()
+	s.Compacted = m.out.compactedBefore
+	if !Retain(s) {
+		return 0, nil
+	}
+	return m.compacted, NewView(s)
 }
 
 // schedule queues a compaction. One that waits behind the one being worked on is not done for itself when a later one

@@ -92,6 +92,9 @@ type Output struct {
 	AuthChanged bool
 
 	versionKeys []byte // slab for the keys of versions
+
+	// compactedBefore is the compact revision that the first of the compactions replaced.
+	compactedBefore proto.Revision
 }
 
 // answer is what one waiter gets after the state is published.
