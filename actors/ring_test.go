@@ -156,3 +156,63 @@ func TestRing_EveryCursorSeesEveryValueOnce(t *testing.T) {
 		}
 	}
 }
+
+func TestRing_AppendIfFreeEvictsNothing(t *testing.T) {
+	set := actors.NewRingSet[int64, int](25_000, bound(100))
+	ring, c := followNewRing(set, set.NewReader())
+	appendAt(ring, 1, 10_000)
+	if ring.AppendIfFree(actors.Entry[int64]{First: 2, Last: 2, Bytes: 10_000, Overhead: 10_000}) {
+		t.Error("an entry was taken whose overhead does not fit")
+	}
+	if !ring.AppendIfFree(actors.Entry[int64]{First: 2, Last: 2, Bytes: 10_000}) || c.Unread() != 20_000 {
+		t.Errorf("%d bytes are unread", c.Unread())
+	}
+	expectCursor(t, c, 0, false)
+}
+
+func TestReader_NotifiesOnceWhenItLags(t *testing.T) {
+	set := actors.NewRingSet[int64, int](1<<20, bound(100))
+	reader := set.NewReader()
+	ring, c := followNewRing(set, reader)
+	var seen []int64
+	notify := func() { seen = append(seen, reader.Stats().Bytes) } // would deadlock under the set's lock
+	if reader.LagsOrNotify(20, notify) {
+		t.Fatal("an empty reader lags")
+	}
+	for i := range int64(5) {
+		appendAt(ring, i+1, 10)
+	}
+	if !slices.Equal(seen, []int64{30}) || !reader.LagsOrNotify(20, notify) {
+		t.Errorf("notified at %v bytes", seen)
+	}
+	c.Drop()
+	expectCursor(t, c, 0, true)
+	if held := set.SetLimit(1 << 20); held != 0 {
+		t.Errorf("%d bytes are left", held)
+	}
+}
+
+func BenchmarkRingSet_SetLimit(b *testing.B) {
+	b.Run("nothing to evict", func(b *testing.B) {
+		set := actors.NewRingSet[int64, int](1<<20, bound(100))
+		for b.Loop() {
+			set.SetLimit(1 << 30)
+		}
+	})
+	// The worst case for eviction: no two cursors are at the same entry.
+	b.Run("2000 cursors and 100000 entries", func(b *testing.B) {
+		for b.Loop() {
+			b.StopTimer()
+			set := actors.NewRingSet[int64, int](1<<40, actors.Bound{Messages: 1 << 20, Bytes: 1 << 40})
+			ring := set.NewRing(0)
+			for i := range int64(100_000) {
+				if i < 2000 {
+					ring.Add(set.NewReader().NewCursor(0, i))
+				}
+				appendAt(ring, i+1, 100)
+			}
+			b.StartTimer()
+			set.SetLimit(0)
+		}
+	})
+}

@@ -12,8 +12,8 @@ import (
 // historyRead asks for the piece of history with a watch's next events. A stream has at most one under way, so the
 // reader's mailbox serves streams in turn.
 type historyRead struct {
-	stream *Stream // nil in the timer message that empties the cache, and in a tick
-	rescue bool    // marks the tick that continues the rescues
+	stream *Stream // nil in the timer message that empties the cache, and in that of a rescue
+	rescue bool    // marks the message that continues the rescues
 	watch  *watch
 	from   proto.Revision
 	extra  int    // bytes to read beyond the usual size of a piece
@@ -54,7 +54,8 @@ func (h *historyReader) Handle(self actors.Self[*historyRead], batch []*historyR
 	for _, m := range batch {
 		switch {
 		case m.rescue:
-			if h.client.rescueStep() {
+			// Ticks go ahead of the mailbox, so a series of them would starve the streams.
+			if h.client.rescueStep() && self.Ref().Tell(actors.Normal, m) != nil {
 				self.Ref().Tick()
 			}
 		case m.stream == nil:
@@ -63,6 +64,7 @@ func (h *historyReader) Handle(self actors.Self[*historyRead], batch []*historyR
 		case m.stream.reason() == nil:
 			m.result = h.read(m)
 			m.stream.resume()
+			h.client.rescueStep() // a rescue has a deadline, and cannot wait for a long queue
 			if !h.armed {
 				h.armed = true
 				self.After(cacheLifetime, new(historyRead))

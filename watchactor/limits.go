@@ -104,8 +104,8 @@ const (
 	// that the compaction frees.
 	rescueBytesMax = outboxBytesDefault
 	rescueTime     = 10 * time.Second
-	// rescueStepReads is how many pieces a rescue reads before the streams' requests get a turn.
-	rescueStepReads = 16
+	// rescueStepReads is how many pieces a rescue reads for each that a stream gets.
+	rescueStepReads = 4
 	// rescuesMax is how many compactions may wait for their rescue. One more has none.
 	rescuesMax = 16
 

@@ -147,3 +147,19 @@ func TestRescue_ReleasesEveryView(t *testing.T) {
 	r.model.compact(r.client, r.model.revision)
 	r.expectNothingHeld()
 }
+
+func TestRescue_DoesNotStarveOtherReads(t *testing.T) {
+	r := newLagRig(t)
+	r.write("k", 100, catchupBytesMax)
+	r.resume(2)
+	r.model.compact(r.client, r.model.revision)
+	other := newFollower(t, r.client)
+	other.watch(&pb.WatchCreateRequest{Key: []byte("k"), StartRevision: int64(r.model.revision)})
+	for other.seen[0] == 0 && r.model.pasts > 0 {
+		r.step.Step()
+		other.read(1)
+	}
+	if r.model.pasts == 0 {
+		t.Error("the other stream has waited for the whole rescue")
+	}
+}
