@@ -94,6 +94,16 @@ func (c *crowd) event(a *api, i int, e *mvccpb.Event) {
 	c.version[i]++
 }
 
+// awaitStall waits until the member has given up the crowd's backlog. 10,000 events of 2 KiB are five times what a
+// stalled stream may keep.
+func awaitStall(t *testing.T, s *harness.Server) {
+	t.Helper()
+	awaitMetric(t, s, "troupe_watch_resyncs_total", "counts buffers that were given up",
+		func(n float64) bool { return n > 0 })
+	awaitMetric(t, s, "troupe_watch_outbox_bytes", "falls to what a stalled stream may keep",
+		func(n float64) bool { return n <= outboxMost })
+}
+
 // T06 (etcd-io/etcd#17529): 500 watches with previous values on a stream that is not read for a while: nobody's events
 // are skipped, and what waits for the client is bounded.
 func TestWatch_CrowdedStreamThatPausesLosesNothing(t *testing.T) {
@@ -105,13 +115,7 @@ func TestWatch_CrowdedStreamThatPausesLosesNothing(t *testing.T) {
 	value := make([]byte, crowdBytes)
 	a.putMany(crowdWatches*crowdRounds, func(i int) (string, []byte) { return crowdKey(i), value })
 	if !harness.EtcdStandsIn() {
-		// 10,000 events of 2 KiB are five times an outbox: the bound was reached, and kept.
-		if held := metric(t, s, "troupe_watch_outbox_bytes"); held > outboxMost {
-			t.Errorf("%.0f bytes wait for a client that does not read", held)
-		}
-		// No buffer given up: then the test would prove nothing. What was put is told a little later.
-		awaitMetric(t, s, "troupe_watch_resyncs_total", "counts buffers that were given up",
-			func(n float64) bool { return n > 0 })
+		awaitStall(t, s)
 	}
 	if cancelled := c.read(a); cancelled > 0 {
 		t.Errorf("%d watches were cancelled, though nothing was compacted", cancelled)
@@ -134,6 +138,9 @@ func TestWatch_CrowdOvertakenByCompactionIsTold(t *testing.T) {
 		if part < parts-1 {
 			a.compact(a.put("elsewhere", "1"))
 		}
+	}
+	if !harness.EtcdStandsIn() {
+		awaitStall(t, s)
 	}
 	cancelled := c.read(a)
 	t.Logf("%d of %d watches were cancelled", cancelled, crowdWatches)

@@ -16,7 +16,7 @@ const (
 	// outboxesMost is all outboxes together: twice 96 MiB, and one more delivery of a megabyte for each of a hundred
 	// streams.
 	outboxesMost = 400 << 20
-	// outboxMost is one outbox: 4 MiB and one more delivery.
+	// outboxMost is what a stalled stream keeps of many small events: 4 MiB and one more delivery.
 	outboxMost = 8 << 20
 	// responseMost is the largest response that is not one revision alone: the default request limit of 1.5 MiB and
 	// 512 KiB beside it.

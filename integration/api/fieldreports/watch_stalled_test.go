@@ -14,14 +14,19 @@ import (
 const (
 	stalledStreams     = 100
 	stalledConnections = 20
-	stalledValues      = 16
-	stalledBytes       = 1 << 20
+	stalledBytes       = 16 << 20 // of all values
 )
 
 // T09 (etcd-io/etcd#16839, #18965): clients that stop reading cost a bounded number of bytes; when they read again they
 // have missed nothing.
 func TestWatch_ClientsThatDoNotReadCostABoundedBuffer(t *testing.T) {
 	harness.Slow(t)
+	t.Run("as many values as etcd buffers", func(t *testing.T) { stallStreams(t, 16, true) })
+	t.Run("more values", func(t *testing.T) { stallStreams(t, 512, false) })
+}
+
+// stallStreams writes so many values while no stream reads. kept says whether the member is to keep them in memory.
+func stallStreams(t *testing.T, values int, kept bool) {
 	s := harness.Start(t, harness.Options{})
 	a := newAPI(t, s)
 	streams := make([]pb.Watch_WatchClient, stalledStreams)
@@ -36,9 +41,9 @@ func TestWatch_ClientsThatDoNotReadCostABoundedBuffer(t *testing.T) {
 		}
 	}
 	most := 0.0
-	for range stalledValues {
-		a.put("large", string(make([]byte, stalledBytes)))
-		if !harness.EtcdStandsIn() {
+	for i := range values {
+		a.put("large", string(make([]byte, stalledBytes/values)))
+		if !harness.EtcdStandsIn() && (i+1)%(values/16) == 0 {
 			most = max(most, metric(t, s, "troupe_watch_outbox_bytes"))
 		}
 	}
@@ -46,12 +51,15 @@ func TestWatch_ClientsThatDoNotReadCostABoundedBuffer(t *testing.T) {
 		if most > outboxesMost {
 			t.Errorf("%.0f bytes wait for clients that do not read", most)
 		}
-		// Sixteen megabytes are four outboxes: every watch has lost its buffer, or never got one.
-		awaitMetric(t, s, "etcd_debugging_mvcc_slow_watcher_total", "counts all that do not read",
-			func(v float64) bool { return v == stalledStreams })
+		if !kept {
+			awaitMetric(t, s, "troupe_watch_resyncs_total", "counts a lost buffer for every watch",
+				func(v float64) bool { return v >= stalledStreams })
+			awaitMetric(t, s, "etcd_debugging_mvcc_slow_watcher_total", "counts all that do not read",
+				func(v float64) bool { return v == stalledStreams })
+		}
 	}
 	err := asManyTimes(a.ctx, stalledConnections, stalledStreams, func(_ context.Context, i int) error {
-		return readVersions(streams[i], stalledValues)
+		return readVersions(streams[i], int64(values))
 	})
 	if err != nil {
 		t.Fatal(err)

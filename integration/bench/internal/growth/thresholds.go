@@ -40,7 +40,7 @@ var thresholds = []threshold{
 	{"freelistFileBytesMin", "a member with n MB starts", [2]int{12, 20}, fillMegabytes, restart},
 	{"eventKeysFirstTurn", "50 watches of n quiet keys resume", [2]int{1000, 1100}, fillFewRanges, resumeFewRanges},
 	{"groupsDefault", "n watched ranges get events", [2]int{1000, 1100}, nil, notifyOften},
-	{"outboxBytesDefault", "streams pause while n MB are written", [2]int{3, 6}, nil, readLate},
+	{"lagBytesMin", "streams pause while n MB are written", [2]int{3, 6}, nil, readLate},
 	{"cacheBytesMax", "one watch after another reads n MB of history", [2]int{7, 10}, fillMegabytes, rereadHistory},
 	{"wheelSlots", "1,000 leases of n seconds expire", [2]int{4, 7}, nil, outliveLeases},
 	{"revokedKeysMax", "leases with n keys expire", [2]int{2000, 2100}, nil, expireLeases},
