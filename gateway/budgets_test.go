@@ -51,33 +51,13 @@ func TestBudgets_ASecondRequestMessageLeaksNothing(t *testing.T) {
 	}
 }
 
-// fillRequests reserves all but left bytes of the share of a kind, as another client.
-func fillRequests(t *testing.T, e *edge, kind admission.Kind, left int64) (release func()) {
-	t.Helper()
-	r := e.admission.Session(t.Context()).Reservation(kind)
-	if !r.Admit(e.admission.Bound(kind) - left) {
-		t.Fatal("the share is already full")
-	}
-	return r.Release
+// withMemory gives the pool a capacity.
+func withMemory(bytes int64) func(*Config) {
+	return func(c *Config) { c.AnswerBytesMax, c.ClientBytesMax = bytes/2, bytes/2 }
 }
 
-// fillQueue leaves memory for connections and small calls, but not for a large request that must wait.
-func fillQueue(t *testing.T, e *edge) (release func()) {
-	t.Helper()
-	return leaveMemory(t, e, 6<<20)
-}
-
-// fewClients makes the clients' memory so small that what fillQueue leaves admits new connections.
-func fewClients(c *Config) { c.ClientBytesMax = 32 << 20 }
-
-// reserved returns the reservation of a response.
-func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
-	reserver := g.Reserver(context.Background(), admission.Response)
-	return reserver.Take(bytes)
-}
-
-// smallBudget leaves no reserve for counted requests, and makes responses above 4 KiB bulk.
-func smallBudget(c *Config) { c.AnswerBytesMax = 1 << 20 }
+// smallMemory has space for one response of 3 MiB, and not for two.
+var smallMemory = withMemory(6 << 20)
 
 // useClock runs the gateway actor by a clock.
 func useClock(c *Config, clock actors.Clock) {
@@ -143,16 +123,27 @@ func connectionsFor(n int64) func(*Server) {
 	return func(s *Server) { s.admission.Limits.Connections, s.admission.Limits.PortReserve = n, 2 }
 }
 
-// leaveMemory takes all but so many bytes of the clients' memory, as another client.
+// leaveMemory takes all but so many bytes of the pool, as another client. The reserve stays free.
 func leaveMemory(t *testing.T, e *edge, left int64) (release func()) {
 	t.Helper()
-	r := e.admission.Session(t.Context()).Reservation(admission.Request)
-	err := r.Expect(e.admission.Limits.Bytes - gateShown(e, "client_bytes") - left)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return r.Release
+	reserver := e.admission.Reserver(t.Context(), admission.Watch) // which a stop does not wait for
+	return reserver.Take(int(e.admission.Capacity() - gateShown(e, "client_bytes") - left)).Release
 }
 
-// What a connection must find free for each call and each stream that it holds.
-const callHeadroom, streamHeadroom = 2048 << 10, 3584 << 10
+// littleMemory is a rest of the default pool that admits connections and small calls, but no request of 200 KiB.
+const littleMemory = 16 << 20
+
+// takeAllMemory fills the pool, and then the reserve with the calls of other clients.
+func takeAllMemory(e *edge) {
+	reserver := e.admission.Reserver(context.Background(), admission.Watch)
+	reserver.Take(int(e.admission.Capacity()))
+	for full := false; !full; {
+		s := e.admission.Open(nil)
+		for s.Charge(&e.admission.Limits.Operators) == nil {
+		}
+		full = s.Calls() == 0
+	}
+}
+
+// manyCalls is more than one connection may take from the reserve.
+const manyCalls = 32

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"testing"
 
@@ -11,10 +12,12 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/encoding/protowire"
 	protobuf "google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -86,7 +89,8 @@ func newKeysEdge(t testing.TB, bytesMax int64, sizes ...int) (*edge, *keysRoom) 
 	}
 	return newReadyEdge(t, func(c *Config) {
 		room.fakeRoom = c.Store.(*fakeRoom)
-		c.Store, c.AnswerBytesMax = room, bytesMax
+		c.Store = room
+		withMemory(bytesMax)(c)
 	}), room
 }
 
@@ -161,20 +165,51 @@ func TestGather_ManyReadersStayWithinTheBound(t *testing.T) {
 	}
 }
 
-// An answer larger than the whole bound is made when it is alone.
-func TestGather_LargerThanTheBoundGoesAlone(t *testing.T) {
-	sizes := make([]int, 12)
-	for i := range sizes {
-		sizes[i] = 1 << 20
-	}
-	e, _ := newKeysEdge(t, 1<<20, sizes...)
-	for range 2 {
+// The first values suggest 5 GB. Neither an idle pool nor a wait for a crowded one may go by that.
+func TestGather_AFewLargeValuesBeforeManySmallOnesAreServed(t *testing.T) {
+	sizes := append(slices.Repeat([]int{512 << 10}, 12), make([]int, 10_000)...)
+	e, _ := newKeysEdge(t, 32<<20, sizes...)
+	listed := make(chan error, 1)
+	list := func() {
 		got, err := pb.NewKVClient(e.conn).Range(within(t), &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")},
 			grpc.MaxCallRecvMsgSize(64<<20))
-		if err != nil || len(got.Kvs) != len(sizes) {
-			t.Fatalf("%d keys: %v", len(got.GetKvs()), err)
+		if err == nil && len(got.Kvs) != len(sizes) {
+			err = fmt.Errorf("%d keys", len(got.Kvs))
 		}
+		listed <- err
 	}
+	list()
+	if err := <-listed; err != nil {
+		t.Fatalf("alone: %v", err)
+	}
+	stays, leaves := reserved(e.admission, 8<<20), reserved(e.admission, 18<<20)
+	defer stays.Release()
+	go list()
+	eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 })
+	leaves.Release()
+	if err := receive(t, listed); err != nil {
+		t.Errorf("after a wait: %v", err)
+	}
+}
+
+// A list that can never fit is refused when that is certain, and does not wait.
+func TestGather_LargerThanThePoolIsRefusedAtOnce(t *testing.T) {
+	const size = 64 << 10
+	e, room := newKeysEdge(t, 8<<20, slices.Repeat([]int{size}, 160)...)
+	all := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}
+	_, err := pb.NewKVClient(e.conn).Range(within(t), all)
+	wantCode(t, err, status.Code(rpcerr.Status(ErrTooManyAnswers)))
+	room.mu.Lock()
+	if room.held != 0 || room.heldMost > 8<<20 {
+		t.Errorf("%d bytes were read, and %d are left", room.heldMost, room.held)
+	}
+	room.mu.Unlock()
+	all.Limit = 50
+	if page, err := pb.NewKVClient(e.conn).Range(within(t), all); err != nil || len(page.Kvs) != 50 {
+		t.Errorf("a page has %d keys: %v", len(page.GetKvs()), err)
+	}
+	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	wantPage(t, e, "/metrics", "troupe_gateway_answers_refused_total 1")
 }
 
 // A read of the past that a compaction passes is refused; one of what is current begins again, but not for ever.

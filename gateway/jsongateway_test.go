@@ -80,14 +80,13 @@ func TestJSON_ConnectionsMayTakeAllButTheReserve(t *testing.T) {
 
 // However many send however much, what is read and not decoded is bounded; small requests pass all the same.
 func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
-	e := newReadyEdge(t, func(c *Config) { smallBudget(c); fewClients(c) })
-	release := fillRequests(t, e, admission.JSONBody, 1)
-	filled, large := e.admission.Used(admission.JSONBody), `{"key":"`+strings.Repeat("A", 50<<10)
+	e := newReadyEdge(t, nil)
+	large := `{"key":"` + strings.Repeat("A", 200<<10)
 	hoarder := openJSON(t, e, "/v3/kv/put", large, len(large)+2)
-	eventually(t, "the body is read", func() bool {
-		return e.admission.Used(admission.JSONBody)-filled == int64(len(large))
+	eventually(t, "the body is read, into a buffer that doubles", func() bool {
+		return e.admission.Used(admission.JSONBody) == 2*int64(len(large))
 	})
-	fillQueue(t, e)
+	release := leaveMemory(t, e, littleMemory)
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/watch", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
@@ -95,39 +94,44 @@ func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 	release()
 	eventually(t, "the bytes are given back", func() bool { return e.admission.Used(admission.JSONBody) == 0 })
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusOK, `"header"`)
-	if n := e.admission.Used(admission.JSONBody); n != 0 {
-		t.Errorf("%d bytes are left", n)
-	}
+	eventually(t, "nothing is left", func() bool { return e.admission.Used(admission.JSONBody) == 0 })
 }
 
 // An object of two bytes makes a message of many: what is decoded counts, not only what is read.
 func TestJSON_BodiesCountWithWhatTheyAreDecodedTo(t *testing.T) {
 	const objects = 3000
-	e := newBoundedEdge(t, fewClients, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
+	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyBytesMax = 3 * objects / 2 * jsonapi.ObjectBytes })
 	e.ready()
-	fillRequests(t, e, admission.JSONBody, 1)
-	filled := e.admission.Used(admission.JSONBody)
 	put := func(n int) string { return `{"key":"aw==","nothing":[{}` + strings.Repeat(`,{}`, n-1) + `]}` }
 	wantJSON(t, e, "/v3/kv/put", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
 	wantJSON(t, e, "/v3/watch", put(2*objects), http.StatusBadRequest, "etcdserver: request is too large")
+	release := leaveMemory(t, e, littleMemory)
+	wantJSON(t, e, "/v3/kv/put", put(objects), http.StatusTooManyRequests, tooManyRequests)
+	wantJSON(t, e, "/v3/kv/put", jsonPut(len(put(objects))), http.StatusOK, `"header"`)
+	release()
 	waiting, letGo := slowPut(e)
 	hoarder := openJSON(t, e, "/v3/kv/put", put(objects), len(put(objects)))
 	receive(t, waiting)
-	if n := e.admission.Used(admission.JSONBody) - filled; n < objects*jsonapi.ObjectBytes {
-		t.Errorf("%d bytes are counted", n)
+	if n := e.admission.Used(admission.JSONBody); n > 100 {
+		t.Errorf("%d bytes are counted for a put of which only the key is left", n)
 	}
-	fillQueue(t, e)
-	wantJSON(t, e, "/v3/kv/put", put(objects), http.StatusTooManyRequests, tooManyRequests)
 	close(letGo)
-	answer, err := http.ReadResponse(bufio.NewReader(hoarder), nil)
+	wantAnswer(t, bufio.NewReader(hoarder), http.StatusOK, `"header"`)
+	eventually(t, "the bytes are given back", func() bool { return e.admission.Used(admission.JSONBody) == 0 })
+}
+
+// wantAnswer checks that the next response of a connection has a code and a text in it.
+func wantAnswer(t *testing.T, from *bufio.Reader, code int, text string) {
+	t.Helper()
+	answer, err := http.ReadResponse(from, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		t.Errorf("the put: %s", answer.Status)
+	body, err := io.ReadAll(answer.Body)
+	if err != nil || answer.StatusCode != code || !strings.Contains(string(body), text) {
+		t.Errorf("%s %s, %v; want %d with %q", answer.Status, body, err, code, text)
 	}
-	eventually(t, "the bytes are given back", func() bool { return e.admission.Used(admission.JSONBody) == filled })
 }
 
 func TestJSON_ABodyThatNeverComesIsNotWaitedFor(t *testing.T) {
@@ -281,7 +285,7 @@ func largeRange(e *edge, size int) {
 	})
 }
 
-// A large answer is in the ledger with what it takes as text, until its client has read it or is gone.
+// A large answer is in the ledger with its encoding, until its client has read it or is gone.
 func TestJSON_LargeAnswersCountUntilTheyAreRead(t *testing.T) {
 	const size = 16 << 20 // more than the kernel keeps for a connection
 	e := newReadyEdge(t, nil)
@@ -292,9 +296,9 @@ func TestJSON_LargeAnswersCountUntilTheyAreRead(t *testing.T) {
 	}
 	reader := openJSON(t, e, "/v3/kv/range", aRange, len(aRange))
 	quitter := openJSON(t, e, "/v3/kv/range", aRange, len(aRange))
-	eventually(t, "both answers are in flight", func() bool { return inUse() >= 2*jsonapi.ResponseWeight*size })
+	eventually(t, "both answers are in flight", func() bool { return inUse() >= 2*size })
 	quitter.Close()
-	eventually(t, "one is given back", func() bool { return inUse() < 2*size*jsonapi.ResponseWeight })
+	eventually(t, "one is given back", func() bool { return inUse() < 2*size })
 	answer, err := http.ReadResponse(bufio.NewReader(reader), nil)
 	if err != nil {
 		t.Fatal(err)
@@ -325,7 +329,7 @@ func TestJSON_AWatchThatIsNotReadTakesOneResponse(t *testing.T) {
 	}()
 	eventually(t, "the client holds it up", func() bool {
 		inUse := e.admission.Stats().ResponseBytes
-		return len(stream.frames) > 4 && inUse > jsonapi.ResponseWeight*int64(len(event))/2
+		return len(stream.frames) > 4 && inUse > int64(len(event))/2
 	})
 	reader.Close()
 	receive(t, stream.closed)
@@ -396,7 +400,7 @@ func encode(t *testing.T, m protobuf.Message) []byte {
 // The gateway's calls are calls like any other: they take places, and are counted. An overload is no fault of the
 // member's: the status of HTTP says so, whatever the code of gRPC is.
 func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
-	e := newReadyEdge(t, func(c *Config) { c.ClientBytesMax = 16 << 20 })
+	e := newReadyEdge(t, withMemory(16<<20))
 	letGo := blockReads(t, e)
 	ended := flood(t, e, 1)
 	release := leaveMemory(t, e, 0)
@@ -406,14 +410,12 @@ func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
 	letGo()
 	ended()
 	wantJSON(t, e, "/v3/kv/range", aRange, http.StatusOK, `"header"`)
-	create := `{"create_request":{"key":"aw=="}}`
-	watch := openJSON(t, e, "/v3/watch", create, len(create))
-	eventually(t, "the watch has its place", func() bool { return e.admission.Limits.Streams.Open() == 1 })
-	release = leaveMemory(t, e, streamHeadroom*3/4)
-	wantJSON(t, e, "/v3/watch", create, http.StatusTooManyRequests, refused)
+	p := serveTLS(t, e.ServeClients, false)
+	client := p.http(t, "h2")
+	p.watchJSON(t, client) // which has the connection kept
+	release = leaveMemory(t, e, 0)
+	wantFetched(t, client, "https://"+p.addr+"/v3/watch", aWatch, "HTTP/2.0 429")
 	release()
-	watch.Close()
-	eventually(t, "the place is free", func() bool { return e.admission.Limits.Streams.Open() == 0 })
 	e.room.set(func() {
 		e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) {
 			return nil, raftactor.ErrTooManyRequests

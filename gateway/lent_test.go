@@ -124,8 +124,8 @@ func TestWatch_WhatWasLentComesBackWhenItsConnectionCloses(t *testing.T) {
 
 func TestWatch_AStalledClientIsEvictedForOneThatReads(t *testing.T) {
 	clock := actorstest.NewManualClock()
-	e := newReadyEdge(t, func(c *Config) { smallBudget(c); useClock(c, clock) })
-	frame := WatchFrame{Revision: 4, Events: blob(1<<20, 1<<20)}
+	e := newReadyEdge(t, func(c *Config) { smallMemory(c); useClock(c, clock) })
+	frame := WatchFrame{Revision: 4, Events: blob(3<<20, 1<<20)}
 	stalled, stalledClient, _ := deafWatch(t, e)
 	stalled.frames <- frame
 	if _, err := stalledClient.Header(); err != nil {

@@ -17,9 +17,9 @@ const (
 	txnOpsDefault = 128
 	// quotaBytesDefault is etcd's quota when the flag is 0: 2 GiB.
 	quotaBytesDefault = 2 << 30
-	// budgetBytesDefault is the memory for the requests and responses of all clients. Its shares are reached only under
-	// overload, and seldom together.
-	budgetBytesDefault = 1 << 30
+	// answerBytesDefault and clientBytesDefault add up to the memory for clients, where nothing measures it.
+	answerBytesDefault = 1 << 30
+	clientBytesDefault = 4 << 30
 	// headerListBytesMax bounds the metadata of one call; tokens are the largest and have a few KiB. grpc-go's default is
 	// 16 MiB, which every stream of a connection could hold.
 	headerListBytesMax = 64 << 10
@@ -28,9 +28,10 @@ const (
 	stopGrace = 300 * time.Millisecond
 	// handshakeTimeout is how long a gRPC connection may take from its preface to its first settings frame.
 	handshakeTimeout = 10 * time.Second
-	// connectionBufferBytes is the read and the write buffer of a gRPC connection: larger ones mean fewer system calls
-	// when many small answers leave together (measured: reference figures of the project, a quarter less CPU per call).
-	connectionBufferBytes = 128 << 10
+	// readBufferBytes and writeBufferBytes are the buffers of a gRPC connection: larger ones mean fewer system calls when
+	// many small answers leave together. The second is smaller, because each busy or blocked connection holds one.
+	readBufferBytes  = 128 << 10
+	writeBufferBytes = 64 << 10
 	// windowBytes is the flow-control window of a stream and of a shared connection: what a client may send before the
 	// handler reads. It holds most requests whole. It is fixed, because grpc-go otherwise measures the connection with a
 	// ping for nearly every small request, which costs the server a read, a write and two wake-ups each; and because a

@@ -164,7 +164,7 @@ func TestLine_CallsThatWaitTakeNoPlaceFromThoseThatRelease(t *testing.T) {
 	e.hold(t, 1)
 	first, second := e.lock(within(t), 2), e.lock(within(t), 3)
 	one, other := e.watched(t), e.watched(t)
-	leaveMemory(t, e.edge, 2*streamHeadroom)
+	leaveMemory(t, e.edge, 0)
 	wantStatus(t, <-e.lock(within(t), 4), codes.Unknown, "etcdserver: too many requests")
 	wantPage(t, e.edge, "/metrics", `troupe_gateway_rejected_total{kind="turn"} 1`)
 	e.unlock(t, "l/1")

@@ -70,11 +70,10 @@ func wantPage(t *testing.T, e *edge, path string, lines ...string) {
 
 // However many reads and puts are in flight, leases are renewed, and operators and probes are answered.
 func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
-	const bound = 8
 	e := newReadyEdge(t, nil)
 	letGo := blockReads(t, e)
-	ended := flood(t, e, bound)
-	leaveMemory(t, e, bound*callHeadroom)
+	ended := flood(t, e, manyCalls)
+	leaveMemory(t, e, 0)
 	ctx := within(t)
 	for range 3 {
 		_, err := pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{Key: []byte("k")})
@@ -112,7 +111,7 @@ func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 	wantPage(t, e, "/health")
 	// A call gives its place back behind its answer.
 	eventually(t, "only the renewals have a place", func() bool { return e.admission.Limits.Leases.Open() == 1 })
-	wantPage(t, e, "/metrics", `troupe_gateway_open{kind="request"} 8`,
+	wantPage(t, e, "/metrics", `troupe_gateway_open{kind="request"} 32`,
 		`troupe_gateway_rejected_total{kind="request"} 4`, `troupe_gateway_open{kind="lease_request"} 1`,
 		`grpc_server_handled_total{grpc_code="Unknown",grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 3`,
 		`grpc_server_started_total{grpc_method="Put",grpc_service="etcdserverpb.KV",grpc_type="unary"} 3`)
@@ -126,13 +125,12 @@ func TestOverload_FloodOfRequestsIsRefusedAndLeavesLeasesAlone(t *testing.T) {
 
 // A bound on one connection keeps a client from the places of others, and from nothing that leases need.
 func TestOverload_OneConnectionCannotHaveAllPlaces(t *testing.T) {
-	const bound = 3
 	e := newReadyEdge(t, nil)
 	other := dialGRPC(t, e)
 	connect(t, other)
 	letGo := blockReads(t, e)
-	ended := flood(t, e, bound)
-	leaveMemory(t, e, bound*callHeadroom)
+	ended := flood(t, e, manyCalls)
+	leaveMemory(t, e, 0)
 	ctx := within(t)
 	_, err := pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{Key: []byte("k")})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
@@ -170,7 +168,6 @@ func dialGRPC(t *testing.T, e *edge) *grpc.ClientConn {
 func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	connect(t, e.conn)
-	leaveMemory(t, e, streamHeadroom*5/2)
 	var cancels []context.CancelFunc
 	open := func() (pb.Watch_WatchClient, error) {
 		ctx, cancel := context.WithCancel(within(t))
@@ -190,6 +187,7 @@ func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+	release := leaveMemory(t, e, 0)
 	_, err := open()
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if _, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k")}); err != nil {
@@ -197,8 +195,9 @@ func TestOverload_WatchStreamsAreBounded(t *testing.T) {
 	}
 	cancels[0]()
 	eventually(t, "a place is free", func() bool { return e.admission.Limits.Streams.Open() == 1 })
+	release()
 	if _, err := open(); err != nil {
-		t.Errorf("a stream after another has ended: %v", err)
+		t.Errorf("a stream after the shortage: %v", err)
 	}
 }
 
@@ -280,8 +279,8 @@ func largeReads(e *edge, bytes int) {
 // A client that asks for large answers and reads none holds bounded memory, keeps others waiting, not renewals, and
 // gives all back when it leaves.
 func TestOverload_ClientThatNeverReadsIsBoundedAndGivesBack(t *testing.T) {
-	const size, bound = 4 << 20, 72 << 20 // three fill the share of bulk responses
-	e := newReadyEdge(t, func(c *Config) { c.AnswerBytesMax = bound })
+	const size, bound = 4 << 20, 17 << 20 // three leave too little for a fourth, whoever asks
+	e := newReadyEdge(t, withMemory(bound))
 	largeReads(e, size)
 	deaf := dialGRPC(t, e)
 	for range 10 {
@@ -323,9 +322,9 @@ func TestOverload_ClientThatNeverReadsIsBoundedAndGivesBack(t *testing.T) {
 
 // Without a disconnect, a client that reads nothing is closed when others have waited for long, who then get theirs.
 func TestOverload_StalledReaderIsClosedOnlyWhileOthersWait(t *testing.T) {
-	const size = 4 << 20
+	const size = 3 << 20
 	clock := actorstest.NewManualClock()
-	e := newReadyEdge(t, func(c *Config) { smallBudget(c); useClock(c, clock) })
+	e := newReadyEdge(t, func(c *Config) { smallMemory(c); useClock(c, clock) })
 	largeReads(e, size)
 	deaf := dialGRPC(t, e)
 	stream, err := deaf.NewStream(within(t), &grpc.StreamDesc{ServerStreams: true}, "/etcdserverpb.KV/Range",
@@ -339,8 +338,12 @@ func TestOverload_StalledReaderIsClosedOnlyWhileOthersWait(t *testing.T) {
 	awaitInFlight(t, e, size)
 	// A late write or a delayed TCP acknowledgement would look like a client that reads.
 	eventually(t, "the client's window is full", func() bool { return e.conns.list()[0].Output().Delivered >= 64<<10 })
-	if _, armed := clock.Next(); armed {
-		t.Fatal("a timer runs though nobody waits")
+	for range 5 {
+		clock.Advance(time.Minute)
+		connect(t, e.conn)
+	}
+	if e.admission.Stats().ResponseBytes < size {
+		t.Fatal("it was evicted though nobody waits")
 	}
 	waits := make(chan error, 1)
 	go func() {

@@ -84,7 +84,8 @@ func (m pagesMember) Actors(perKind int) *actors.Picture {
 func (m pagesMember) Load() pages.Load {
 	s := m.s
 	g := pages.Load{Connections: s.conns.Len(), Requests: s.admission.Work.Count(),
-		AnswerBytes: s.admission.Stats().ResponseBytes, AnswerBytesBound: s.cfg.AnswerBytesMax, Budget: s.admission.Shares()}
+		AnswerBytes: s.admission.Stats().ResponseBytes, AnswerBytesBound: s.admission.Capacity(),
+		Budget: s.admission.Shares()}
 	for _, one := range s.admission.Usage() {
 		g.Limits = append(g.Limits, pages.Limit{Name: one.Name, Open: one.Open, Bound: one.Max})
 	}

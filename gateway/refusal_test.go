@@ -1,13 +1,11 @@
 package gateway
 
 import (
-	"encoding/base64"
-	"fmt"
 	"net/http"
-	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/codes"
 
 	"troupe/gateway/internal/admission"
@@ -76,18 +74,14 @@ func TestRefusal_ACampaignThatChangedItsValueIsNotRefused(t *testing.T) {
 }
 
 // The body of this response is below the size from which responses are counted; with its header it is above.
-func TestRefusal_AnAppliedJSONWriteIsAnsweredWhenTheBudgetIsFull(t *testing.T) {
-	e := newReadyEdge(t, smallBudget)
-	defer reserved(e.admission, 1<<20).Release()
-	value := base64.StdEncoding.EncodeToString(make([]byte, admission.CountedBytesMin-20))
-	for range 2 {
-		body := fmt.Sprintf(`{"key":"aw==","value":%q,"prev_kv":true}`, value)
-		r, err := httpClient.Post("http://"+e.addr+"/v3/kv/put", "application/json", strings.NewReader(body))
-		if err != nil {
-			t.Fatal(err)
+func TestRefusal_AnAppliedJSONWriteIsAnsweredWhenThePoolIsFull(t *testing.T) {
+	e := newReadyEdge(t, smallMemory)
+	e.room.set(func() {
+		e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) {
+			takeAllMemory(e)
+			previous := &mvccpb.KeyValue{Key: []byte("k"), Value: make([]byte, admission.CountedBytesMin-12)}
+			return e.room.result(&pb.PutResponse{PrevKv: previous}), nil
 		}
-		if _ = r.Body.Close(); r.StatusCode != http.StatusOK {
-			t.Errorf("%s after %d applied puts", r.Status, len(e.room.proposed()))
-		}
-	}
+	})
+	wantJSON(t, e, "/v3/kv/put", `{"key":"aw==","prev_kv":true}`, http.StatusOK, `"prev_kv"`)
 }

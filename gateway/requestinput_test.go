@@ -2,6 +2,7 @@ package gateway
 
 import (
 	"bytes"
+	"fmt"
 	"slices"
 	"testing"
 
@@ -13,12 +14,11 @@ import (
 	"troupe/storeactor"
 )
 
-// The number of calls bounds no memory: what large requests hold until they are answered is bounded together. Beyond it
-// and its queue, more are refused, and everything that is small passes.
+// The number of calls bounds no memory: what large requests hold until they are answered is bounded together. Beyond
+// that, more are refused, and everything that is small passes.
 func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
-	e := newReadyEdge(t, fewClients)
-	fillRequests(t, e, admission.Txn, size)
+	e := newReadyEdge(t, nil)
 	letGo := blockReads(t, e)
 	kv, ctx, first := pb.NewKVClient(e.conn), within(t), make(chan error, 1)
 	go func() {
@@ -27,7 +27,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 		first <- err
 	}()
 	eventually(t, "the first is in flight", func() bool { return e.admission.Used(admission.Request) > size })
-	emptyQueue := fillQueue(t, e)
+	release := leaveMemory(t, e, littleMemory)
 
 	_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
@@ -43,14 +43,14 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	if _, err := healthpb.NewHealthClient(e.conn).Check(ctx, &healthpb.HealthCheckRequest{}); err != nil {
 		t.Errorf("gRPC health: %v", err)
 	}
-	openWatch(t, e, make([]byte, 40<<10)) // from the reserve
+	openWatch(t, e, make([]byte, 40<<10))
 	e.watched(t)
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="request_bytes"} 2`,
-		`troupe_gateway_open_bound{kind="request_bytes"} 1.34217728e+08`)
+		fmt.Sprint(`troupe_gateway_open_bound{kind="request_bytes"} `, float64(e.admission.Capacity())))
 	if open := gateShown(e, "request_bytes"); open != e.admission.Used(admission.Request) {
 		t.Errorf("the debug page shows %d", open)
 	}
-	emptyQueue()
+	release()
 	letGo()
 	if err := <-first; err != nil {
 		t.Errorf("the one that was admitted: %v", err)
@@ -59,27 +59,22 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 	if _, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)}); err != nil {
 		t.Errorf("a large put afterwards: %v", err)
 	}
-	if _, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 2*size)}); err != nil {
-		t.Errorf("one that is larger than what is left: %v", err)
-	}
 }
 
 // Large messages on streams count until they have been passed on.
 func TestInput_LargeMessagesOnStreamsAreBoundedTogether(t *testing.T) {
 	const size = 200 << 10
-	e := newReadyEdge(t, fewClients)
-	release := fillRequests(t, e, admission.Control, 0)
-	emptyQueue := fillQueue(t, e)
+	e := newReadyEdge(t, nil)
+	release := leaveMemory(t, e, littleMemory)
 	refused := openWatch(t, e, make([]byte, size))
 	e.watched(t)
 	_, err := refused.Recv()
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	openWatch(t, e, []byte("small"))
 	e.watched(t)
-	emptyQueue()
 	if _, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("a"),
-		Value: make([]byte, 64<<10)}); err != nil {
-		t.Errorf("a large put: %v", err)
+		Value: make([]byte, 32<<10)}); err != nil {
+		t.Errorf("a modest put: %v", err)
 	}
 	release()
 	passed := openWatch(t, e, make([]byte, size))
@@ -117,7 +112,7 @@ func gateShown(e *edge, name string) int64 {
 
 // Nested transactions in flight are bounded together: more are refused, small ones pass, and all is given back.
 func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
-	e := newReadyEdge(t, fewClients)
+	e := newReadyEdge(t, nil)
 	large, small := new(pb.TxnRequest), new(pb.TxnRequest)
 	nested := func(ops []*pb.RequestOp) []*pb.RequestOp {
 		return []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: ops}}}}
@@ -131,18 +126,15 @@ func TestTxnInput_LargeOnesAreBoundedTogether(t *testing.T) {
 		t.Fatal(err)
 	}
 	kv := pb.NewKVClient(e.conn)
-	release := fillRequests(t, e, admission.Request, 0)
-	emptyQueue := fillQueue(t, e)
+	release := leaveMemory(t, e, littleMemory)
 	_, err := kv.Txn(within(t), large)
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if _, err := kv.Txn(within(t), small); err != nil {
 		t.Errorf("a small one: %v", err)
 	}
 	release()
-	emptyQueue()
-	fillRequests(t, e, admission.Request, 1)
-	if _, err := kv.Txn(within(t), large); err != nil { // larger than what is left
-		t.Errorf("a large one alone: %v", err)
+	if _, err := kv.Txn(within(t), large); err != nil {
+		t.Errorf("a large one afterwards: %v", err)
 	}
 	eventually(t, "the room is given back", func() bool { return e.admission.Used(admission.Txn) == 0 })
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="txn_bytes"} 1`)

@@ -263,7 +263,7 @@ func TestServe_LearnerServesOnlyStatusAndSerializableReads(t *testing.T) {
 
 // A reader must get all of a large answer, and the memory must be given back whether the client reads it or leaves.
 func TestServe_LargeAnswersAreCountedAndGivenBack(t *testing.T) {
-	e := newReadyEdge(t, func(c *Config) { c.AnswerBytesMax = 8 << 20 })
+	e := newReadyEdge(t, withMemory(8<<20))
 	value := make([]byte, 4<<20)
 	e.room.set(func() {
 		e.room.keys["big"] = &mvccpb.KeyValue{Key: []byte("big"), Value: value}

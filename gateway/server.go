@@ -40,6 +40,9 @@ type Actors interface {
 	Collector() prometheus.Collector
 }
 
+// Memory is the memory of the process, as far as clients may use it.
+type Memory = admission.Memory
+
 // Versions are the versions this member reports.
 type Versions struct {
 	// Server is the compatibility version, for example 3.7.3: clients turn features on by it.
@@ -95,10 +98,10 @@ type Config struct {
 	QuotaBytes int64
 	// ConcurrentStreamsMax is --max-concurrent-streams, per connection.
 	ConcurrentStreamsMax uint32
-	// AnswerBytesMax is the memory budget for large requests, responses and watch events in flight.
-	AnswerBytesMax int64
-	// ClientBytesMax is the memory for connections, calls and the requests that wait for that budget; 0 is 4 GiB.
-	ClientBytesMax int64
+	// Memory says how much connections, calls, requests and unsent responses may hold together. It may be nil.
+	Memory Memory
+	// Without Memory, they may hold the sum of AnswerBytesMax and ClientBytesMax, which are 1 and 4 GiB if 0.
+	AnswerBytesMax, ClientBytesMax int64
 	// KeepaliveMinTime, KeepaliveInterval and KeepaliveTimeout are the --grpc-keepalive flags.
 	KeepaliveMinTime, KeepaliveInterval, KeepaliveTimeout time.Duration
 	// SlowRequest is --warning-unary-request-duration.
@@ -169,7 +172,8 @@ func (c *Config) fillDefaults() error {
 	c.RequestBytesMax = cmp.Or(c.RequestBytesMax, requestBytesDefault)
 	c.TxnOpsMax = cmp.Or(c.TxnOpsMax, txnOpsDefault)
 	c.ConcurrentStreamsMax = cmp.Or(c.ConcurrentStreamsMax, math.MaxUint32)
-	c.AnswerBytesMax = cmp.Or(c.AnswerBytesMax, budgetBytesDefault)
+	c.AnswerBytesMax = cmp.Or(c.AnswerBytesMax, answerBytesDefault)
+	c.ClientBytesMax = cmp.Or(c.ClientBytesMax, clientBytesDefault)
 	c.KeepaliveMinTime = cmp.Or(c.KeepaliveMinTime, keepaliveMinTimeDefault)
 	c.KeepaliveInterval = cmp.Or(c.KeepaliveInterval, keepaliveIntervalDefault)
 	c.KeepaliveTimeout = cmp.Or(c.KeepaliveTimeout, keepaliveTimeoutDefault)
@@ -225,9 +229,9 @@ func New(cfg Config) (*Server, error) {
 	}
 	raft, store := fullRaft(cfg.Raft), fullStore(cfg.Store)
 	system, _ := cfg.Actors.(*actors.System)
-	admitter, err := admission.Start(admission.Config{System: system, Bytes: cfg.AnswerBytesMax,
-		ClientBytes: cfg.ClientBytesMax, Descriptors: int64(descriptorLimit()), Registry: cfg.Registry, Log: cfg.Log,
-		Gates: fair.Config{Applying: raft.Applying}})
+	admitter, err := admission.Start(admission.Config{System: system, Memory: cfg.Memory,
+		Bytes: cfg.AnswerBytesMax + cfg.ClientBytesMax, Descriptors: int64(descriptorLimit()), Registry: cfg.Registry,
+		Log: cfg.Log, Gates: fair.Config{Applying: raft.Applying}})
 	if err != nil {
 		return nil, err
 	}
@@ -304,8 +308,8 @@ func (s *Server) options() []grpc.ServerOption {
 		grpc.Creds(conn.Credentials()),
 		grpc.ForceServerCodecV2(s.codec),
 		grpc.NumStreamWorkers(streamWorkers),
-		grpc.ReadBufferSize(connectionBufferBytes),
-		grpc.WriteBufferSize(connectionBufferBytes),
+		grpc.ReadBufferSize(readBufferBytes),
+		grpc.WriteBufferSize(writeBufferBytes),
 		grpc.StaticStreamWindowSize(windowBytes),
 		grpc.StaticConnWindowSize(conn.WindowBytes),
 		grpc.ConnectionTimeout(handshakeTimeout),

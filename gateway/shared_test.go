@@ -167,7 +167,7 @@ func TestProxied_AnErrorFollowsAHeaderOfItsOwn(t *testing.T) {
 
 func TestShared_AStalledProxyIsDisconnected(t *testing.T) {
 	clock := actorstest.NewManualClock()
-	e := newReadyEdge(t, func(c *Config) { smallBudget(c); useClock(c, clock) })
+	e := newReadyEdge(t, func(c *Config) { smallMemory(c); useClock(c, clock) })
 	p := newProxy(t, e, 1<<20)
 	p.putJSON(t, 3)
 	if _, err := pb.NewWatchClient(p.grpc).Watch(within(t)); err != nil {

@@ -33,7 +33,7 @@ func stallUpload(t *testing.T, client *http.Client, url, contentType, start stri
 
 func TestStalledUploads_HoldWhatTheySentUntilMemoryIsShort(t *testing.T) {
 	t.Parallel()
-	e := newReadyEdge(t, fewClients)
+	e := newReadyEdge(t, nil)
 	p := serveTLS(t, e.ServeClients, false)
 	const oneMiB = "\x00\x00\x10\x00\x00"
 	url := "https://" + p.addr
@@ -51,7 +51,7 @@ func TestStalledUploads_HoldWhatTheySentUntilMemoryIsShort(t *testing.T) {
 	eventually(t, "a shortage ends them", func() bool {
 		release := leaveMemory(t, e, 0)
 		request := e.admission.Session(t.Context()).Reservation(admission.Request)
-		_ = request.Expect(1 << 20)
+		_ = request.Admit(1<<20, 0)
 		request.Release()
 		release()
 		return queuedBytes(e)+gateShown(e, "json_bytes") == 0

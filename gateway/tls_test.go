@@ -223,7 +223,7 @@ func TestTLS_ConcurrentHTTP2RequestsAreBounded(t *testing.T) {
 	client := p.http(t, "h2")
 	p.watchJSON(t, client)
 	p.watchJSON(t, client)
-	leaveMemory(t, e, 0)
+	takeAllMemory(e)
 	wantFetched(t, client, "https://"+p.addr+"/health", "", "HTTP/2.0 429")
 	wantFetched(t, p.http(t, "h2"), "https://"+p.addr+"/health", "", "HTTP/2.0 200")
 }
@@ -243,7 +243,7 @@ func TestTLS_IdleAndSilentConnectionsAreEvicted(t *testing.T) {
 
 func TestTLS_AStalledClientIsDisconnected(t *testing.T) {
 	clock := actorstest.NewManualClock()
-	e := newReadyEdge(t, func(c *Config) { smallBudget(c); useClock(c, clock) })
+	e := newReadyEdge(t, func(c *Config) { smallMemory(c); useClock(c, clock) })
 	p := serveTLS(t, e.ServeClients, false)
 	if _, err := pb.NewWatchClient(p.grpc(t)).Watch(within(t)); err != nil {
 		t.Fatal(err)

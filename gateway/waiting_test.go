@@ -2,12 +2,10 @@ package gateway
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"io"
 	"net/http"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -18,7 +16,7 @@ import (
 	"troupe/gateway/internal/admission"
 )
 
-// queuedBytes returns the size of the requests that wait for memory.
+// queuedBytes returns the size of the requests that are arriving.
 func queuedBytes(e *edge) int64 { return gateShown(e, "queued_bytes") }
 
 // jsonPut is a put whose text has about size bytes.
@@ -26,7 +24,7 @@ func jsonPut(size int) string {
 	return `{"key":"aw==","value":"` + strings.Repeat("AAAA", size/4) + `"}`
 }
 
-func TestWaiting_LargeRequestsOfEveryKindWaitForTheirShare(t *testing.T) {
+func TestWaiting_LargeRequestsOfEveryKindAreRefusedAtOnceAndPassLater(t *testing.T) {
 	const size = 200 << 10
 	for kind, call := range map[admission.Kind]func(*edge) error{
 		admission.Request: func(e *edge) error {
@@ -45,51 +43,31 @@ func TestWaiting_LargeRequestsOfEveryKindWaitForTheirShare(t *testing.T) {
 		},
 	} {
 		e := newReadyEdge(t, nil)
-		release := fillRequests(t, e, kind, 0)
-		var callers sync.WaitGroup
-		for range 5 {
-			callers.Go(func() {
-				if err := call(e); err != nil {
-					t.Errorf("kind %d: %v", kind, err)
-				}
-			})
+		release := leaveMemory(t, e, littleMemory)
+		if err := call(e); err == nil || !strings.Contains(err.Error(), tooManyRequests) || len(e.room.proposed()) > 0 {
+			t.Errorf("kind %d: %v, with %d proposals", kind, err, len(e.room.proposed()))
 		}
-		eventually(t, "all have arrived and wait", func() bool { return queuedBytes(e) >= 5*size })
 		release()
-		callers.Wait()
+		if err := call(e); err != nil {
+			t.Errorf("kind %d: %v", kind, err)
+		}
 		eventually(t, "the memory is free", func() bool { return queuedBytes(e)+e.admission.Used(kind) == 0 })
-	}
-}
-
-func TestWaiting_ARequestWhoseCallerLeavesIsNotProposed(t *testing.T) {
-	e := newReadyEdge(t, nil)
-	release := fillRequests(t, e, admission.Request, 0)
-	ctx, leave := context.WithCancel(within(t))
-	go func() {
-		_, _ = pb.NewKVClient(e.conn).Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, 200<<10)})
-	}()
-	eventually(t, "it waits", func() bool { return queuedBytes(e) > 0 })
-	leave()
-	eventually(t, "it has left", func() bool { return queuedBytes(e)+e.admission.Limits.Requests.Open() == 0 })
-	if release(); len(e.room.proposed()) > 0 {
-		t.Error("it was proposed")
 	}
 }
 
 func TestWaiting_LoginsTakeNoSlotOfOtherCalls(t *testing.T) {
 	e := newReadyEdge(t, nil)
 	connect(t, e.conn)
-	leaveMemory(t, e, 0)
+	takeAllMemory(e)
 	_, _ = pb.NewAuthClient(e.conn).Authenticate(within(t), &pb.AuthenticateRequest{})
 	wantPage(t, e, "/metrics", `troupe_gateway_rejected_total{kind="login"} 1`)
 }
 
-func TestJSON_ABodyMayTakeAnyTimeWhileItMovesOrWaitsForMemory(t *testing.T) {
+func TestJSON_ABodyMayTakeAnyTimeWhileItMoves(t *testing.T) {
 	t.Parallel()
 	const timeout, steps, stepBytes = 2 * time.Second, 12, 32 << 10
 	e := newBoundedEdge(t, nil, func(s *Server) { s.json.BodyTimeout = timeout })
 	e.ready()
-	release := fillRequests(t, e, admission.JSONBody, 0)
 	body := jsonPut(steps * stepBytes)
 	plain, socket := openJSON(t, e, "/v3/kv/put", "", len(body)), dialSocket(t, e, "/v3/kv/put")
 	message, err := socket.Writer(within(t), websocket.MessageText)
@@ -97,9 +75,6 @@ func TestJSON_ABodyMayTakeAnyTimeWhileItMovesOrWaitsForMemory(t *testing.T) {
 		_, err = io.CopyN(io.MultiWriter(plain, message), rest, stepBytes)
 	}
 	_ = message.Close()
-	eventually(t, "both wait", func() bool { return queuedBytes(e) >= 2*int64(len(body)) })
-	time.Sleep(timeout + timeout/10)
-	release()
 	_ = plain.SetReadDeadline(time.Now().Add(testPatience))
 	if line, err := bufio.NewReader(plain).ReadString('\n'); !strings.Contains(line, "200 OK") {
 		t.Errorf("HTTP: %q, %v", line, err)

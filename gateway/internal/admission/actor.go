@@ -35,6 +35,12 @@ func (a actor) Handle(self actors.Self[message], batch []message) {
 	for _, answer := range out.answers {
 		answer.to <- answer.err
 	}
+	if out.remeasure {
+		self.Go(actors.Job[message]{Name: "remeasure", Run: func(context.Context) message {
+			a.gateway.remeasure()
+			return released{}
+		}})
+	}
 	if out.needsCheck && !self.Armed(checkTimer) {
 		self.Arm(checkTimer, checkInterval, check{})
 	}
@@ -59,7 +65,7 @@ func (a actor) evict(self actors.Self[message], e eviction) {
 	client := e.session.client
 	g.evicted.Inc()
 	g.log.Warn().Stringer("remote", client.RemoteAddr()).Int64("bytes", e.session.Unsent()).Stringer("stalled", e.stalled).
-		Msg("client does not read its answers while others wait for their memory, closing its connection")
+		Msg("client does not read its answers while memory is short, closing its connection")
 	self.Go(actors.Job[message]{Name: "evict", Run: func(context.Context) message {
 		_ = client.Close() // it sends to this actor, and may wait for space in the mailbox
 		return released{}

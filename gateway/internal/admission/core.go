@@ -11,7 +11,7 @@ import (
 	"troupe/gateway/internal/conn"
 )
 
-// waitMax is how long a read or a request waits while its queue does not move. Evictions take less.
+// waitMax is how long a read waits while the queue does not move. Evictions take less.
 const waitMax = 30 * time.Second
 
 // message is an input of the core.
@@ -28,6 +28,8 @@ type effects struct {
 	evictions []eviction
 	// needsCheck asks for a check within checkInterval.
 	needsCheck bool
+	// remeasure asks for a new measurement of the memory, which may let waiters go on.
+	remeasure bool
 }
 
 type answer struct {
@@ -37,13 +39,13 @@ type answer struct {
 
 // core is the state of the gateway actor.
 type core struct {
-	budget *budget
+	pool *pool
 	// sessions has each session's output at the last check that saw it read.
 	sessions map[*Session]conn.Output
-	// queues has the waiters in order of arrival. An empty queue stays until the next check, as evidence of a shortage.
-	queues   map[queueKey]*list.List
+	// queues has each session's waiters. An empty queue stays until the next check, as evidence of a shortage.
+	queues   map[*Session]*list.List
 	arrivals uint64
-	granted  [shares]time.Time // when a waiter was last served
+	granted  time.Time // when a waiter was last served
 
 	limits        *Limits
 	downloads     []*Download // those that have a slot
@@ -52,14 +54,9 @@ type core struct {
 	out           effects
 }
 
-type queueKey struct {
-	session *Session
-	share   share
-}
-
-func newCore(b *budget, limits *Limits) *core {
-	return &core{budget: b, limits: limits, sessions: make(map[*Session]conn.Output),
-		queues: make(map[queueKey]*list.List)}
+func newCore(p *pool, limits *Limits) *core {
+	return &core{pool: p, limits: limits, sessions: make(map[*Session]conn.Output),
+		queues: make(map[*Session]*list.List)}
 }
 
 // step handles messages, then serves everybody who can be served.
@@ -80,7 +77,7 @@ func (c *core) step(now time.Time, batch ...message) effects {
 		return done
 	})
 	waiting := len(c.queues) > 0 || len(c.nextDownloads) > 0
-	c.out.needsCheck = waiting || c.budget.overdrawn[responses].Load() || c.budget.overdrawn[bulk].Load()
+	c.out.needsCheck = waiting || c.pool.tight()
 	return c.out
 }
 
@@ -89,82 +86,83 @@ func (c *core) answer(to reply, err error) { c.out.answers = append(c.out.answer
 // grant serves the head of each queue if it fits, first those whose sessions hold least. It reports whether any did.
 func (c *core) grant(now time.Time) (served bool) {
 	var heads []*waiter
-	for key, queue := range c.queues {
-		if queue.Len() == 0 {
-			continue
-		}
-		w := queue.Front().Value.(*waiter)
-		fits := func(from share) bool { return c.budget.fits(from, c.budget.used[from].Load(), w.bytes) }
-		if fits(key.share) || key.session.mayUseReserve(key.share, 0, w.bytes) && fits(reserve) {
-			w.rank = key.session.held[key.share].Load()
+	for s, queue := range c.queues {
+		if queue.Len() > 0 {
+			w := queue.Front().Value.(*waiter)
+			w.sessionBytes = s.responseBytes.Load()
 			heads = append(heads, w)
 		}
 	}
 	slices.SortFunc(heads, func(a, b *waiter) int {
-		return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.arrival, b.arrival))
+		return cmp.Or(cmp.Compare(a.sessionBytes, b.sessionBytes), cmp.Compare(a.arrival, b.arrival))
 	})
+	var owed int64
 	for _, w := range heads {
-		if w.reservation.grow(w.bytes, true) {
-			c.granted[w.share], served = now, true
+		if w.reservation.grow(w.bytes, 0, headroomBehind(owed)) {
+			c.granted = now
+			served = true
 			c.dequeue(w, nil)
+		} else if owed == 0 && w.sessionBytes <= allowanceBytes {
+			owed = w.bytes
 		}
 	}
+	c.pool.owed.Store(owed)
 	return served
 }
 
-// waiter asks for memory for a request or a response.
+// waiter asks for memory for a response.
 type waiter struct {
 	reply       reply
 	reservation *Reservation
 	bytes       int64
 
 	// The core sets these.
-	queueKey
-	element *list.Element // nil unless queued
-	arrival uint64
-	since   time.Time
-	rank    int64
+	element      *list.Element // nil unless queued
+	arrival      uint64
+	since        time.Time
+	sessionBytes int64
 }
 
 func (w *waiter) apply(c *core, now time.Time) {
-	r := w.reservation
-	w.queueKey = queueKey{r.session, c.budget.shareOf(r.kind, w.bytes)}
-	if c.queues[w.queueKey] == nil {
-		c.queues[w.queueKey] = list.New()
+	s := w.reservation.session
+	if c.queues[s] == nil {
+		c.queues[s] = list.New()
 	}
 	c.arrivals++
-	w.element, w.arrival, w.since = c.queues[w.queueKey].PushBack(w), c.arrivals, now
-	c.countQueued(w, 1)
+	w.arrival, w.since = c.arrivals, now
+	w.element = enqueue(c.queues[s], w)
+	c.pool.queued.Add(1)
+}
+
+// enqueue lets a waiter pass those that are much larger, so that a connection's events do not wait for its huge list.
+func enqueue(queue *list.List, w *waiter) *list.Element {
+	for e := queue.Back(); e != nil; e = e.Prev() {
+		if e.Value.(*waiter).bytes <= 2*w.bytes {
+			return queue.InsertAfter(w, e)
+		}
+	}
+	return queue.PushFront(w)
 }
 
 func (c *core) dequeue(w *waiter, err error) {
-	c.queues[w.queueKey].Remove(w.element)
+	c.queues[w.reservation.session].Remove(w.element)
 	w.element = nil
-	c.countQueued(w, -1)
+	c.pool.queued.Add(-1)
 	c.answer(w.reply, err)
 }
 
-func (c *core) countQueued(w *waiter, change int) {
-	c.budget.queued[w.share].Add(int64(change))
-	w.session.queued[w.share].Add(int64(change))
-}
-
-// expire refuses the reads and requests that have waited too long, and forgets empty queues.
+// expire refuses the reads that have waited too long, and forgets empty queues.
 func (c *core) expire(now time.Time) {
-	for key, queue := range c.queues {
-		for e := queue.Front(); e != nil && now.Sub(c.granted[key.share]) >= waitMax; {
+	for s, queue := range c.queues {
+		for e := queue.Front(); e != nil && now.Sub(c.granted) >= waitMax; {
 			w := e.Value.(*waiter)
 			e = e.Next()
-			switch kind := w.reservation.kind; {
-			case now.Sub(w.since) < waitMax:
-			case kind < Response:
-				c.dequeue(w, ErrTooManyCalls)
-			case kind == Response:
+			if w.reservation.kind == Response && now.Sub(w.since) >= waitMax {
 				c.dequeue(w, ErrTooManyAnswers)
 			}
 		}
 		if queue.Len() == 0 {
-			delete(c.queues, key)
+			delete(c.queues, s)
 		}
 	}
 }
@@ -178,7 +176,7 @@ func (m cancelled) apply(c *core, _ time.Time) {
 	}
 }
 
-// released is the tick: a counter has gone down, or a share is overdrawn.
+// released is the tick: a counter has gone down, or memory is tight.
 type released struct{}
 
 func (released) apply(*core, time.Time) {}
@@ -199,6 +197,6 @@ type drain struct {
 }
 
 func (m drain) apply(c *core, _ time.Time) {
-	c.budget.draining.Store(true)
+	c.pool.draining.Store(true)
 	c.drains = append(c.drains, m)
 }

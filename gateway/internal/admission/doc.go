@@ -1,22 +1,20 @@
-// Package admission decides what clients may hold in the gateway: a memory budget, a queue for it, and a deadline for
-// whoever holds some. Connections, calls and queued requests are charged to Limits.Bytes, and refused only when that
-// or the descriptors are short (limits.go), and after stalled uploads have been ended (upload.go).
+// Package admission decides what clients may hold in the gateway.
 //
-// # The budget
+// # The pool
 //
-// Every large request and response has a Reservation. The budget is divided into shares, so that calls, stream
-// messages, JSON bodies, responses and very large responses cannot starve or deadlock each other. A share grants any
-// reservation while it is not full, so it is exceeded by at most one, and no response is too large to be served. The
-// last share is a reserve, of which each Session (one connection) gets a little when others have filled a share.
+// Connections, calls, requests and responses are all charged to one pool, whose capacity Memory measures (pool.go). One
+// rule decides who gets more: the more a connection holds, the more it must leave free. Beside the pool is a small
+// reserve for connections that hold very little. What fits neither is refused, except for a response, which waits.
+// Before that, stalled uploads are ended (upload.go) and the memory is measured again.
 //
 // # The actor
 //
-// While nobody is queued, handlers reserve and release on shared counters and the actor sleeps. A request or response
-// that does not fit is queued by the actor, which serves the session that holds least first. A queued request is in
-// memory already, though not decoded, so it counts against Limits.Bytes meanwhile. While memory is short, the
-// actor also evicts clients that do not read.
+// While nobody is queued, handlers charge and release on shared counters and the actor sleeps. A response that does not
+// fit is queued by the actor, which serves the Session (one connection) that holds least first. While memory is short,
+// the actor also evicts clients that do not read (evict.go).
 //
-// The actor publishes the length of a queue before it reads the counters, and a handler updates the counters before it
-// reads that length and ticks the actor, so no wake-up is lost. Ticks take no space in the mailbox; all other senders
-// wait for space. The decisions are made by core, which has no clock, goroutine or socket.
+// The actor publishes the length of the queue before it reads the counters, and a handler releases a reservation before
+// it reads that length and ticks the actor, so no wake-up is lost. What calls and connections free is noticed at the
+// next look at the memory, or the next check. Ticks take no space in the mailbox; all other senders wait for space. The
+// decisions are made by core, which has no clock, goroutine or socket.
 package admission

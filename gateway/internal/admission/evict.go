@@ -1,18 +1,18 @@
 package admission
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"troupe/gateway/internal/conn"
 )
 
 const (
-	// checkInterval is how often clients are checked while memory is short.
-	checkInterval = 3 * time.Second
-	// stallMax is how long a client may read nothing while one that does read waits for its memory.
+	// checkInterval is how often clients are checked while memory is tight.
+	checkInterval = time.Second
+	// stallMax is how long a response may stay unread while memory is short.
 	stallMax = 15 * time.Second
-	// stuckMax is how long a single response may stay unread while anybody waits for its memory.
-	stuckMax = 2 * time.Minute
 	// readStep is how much a socket must deliver to count as reading. Responses alone do not show a slow reader: the
 	// send queue holds megabytes, and gRPC spreads its writes over all streams.
 	readStep = 64 << 10
@@ -25,13 +25,14 @@ type eviction struct {
 	session  *Session
 	download *Download
 	stalled  time.Duration
+	unread   int64 // bytes of the session
 }
 
 // check is the timer's message. It has the output of each session with unsent responses.
 type check map[*Session]conn.Output
 
 func (m check) apply(c *core, now time.Time) {
-	stalled := make(map[*Session]time.Duration, len(m))
+	var stalled []eviction
 	for s, output := range m {
 		before, open := c.sessions[s]
 		if !open {
@@ -39,33 +40,40 @@ func (m check) apply(c *core, now time.Time) {
 		}
 		if output.Delivered-before.Delivered >= readStep {
 			c.sessions[s] = output
-			s.progress.moved.Store(true)
 			if min(before.Queued, output.Queued) >= backlogMin {
 				s.noteProgress()
 			}
 		}
-		stalled[s] = s.progress.stalled(now)
-	}
-	// short has the shares that anybody has waited for since the last check, urgent those that a reading client has.
-	var short, urgent, overdrawn [shares]bool
-	for of := range shares {
-		overdrawn[of] = c.budget.overdrawn[of].Swap(false)
-	}
-	for key := range c.queues {
-		short[key.share] = true
-		urgent[key.share] = urgent[key.share] || stalled[key.session] == 0
-	}
-	short[reserve], urgent[reserve] = short[responses] || short[bulk], urgent[responses] || urgent[bulk]
-	for s, silent := range stalled {
-		for of, stuck := range s.stuck(now) {
-			if stuck >= stallMax && (overdrawn[of] || urgent[of] && silent >= stallMax) || short[of] && stuck >= stuckMax {
-				c.out.evictions = append(c.out.evictions, eviction{session: s, stalled: stuck})
-				delete(c.sessions, s)
-				break
-			}
+		bytes, longest := s.unread(now)
+		if bytes > 0 {
+			stalled = append(stalled, eviction{session: s, stalled: longest, unread: bytes})
 		}
 	}
+	waiting := len(c.queues) > 0
+	if c.pool.refused.Swap(false) || waiting || c.pool.free() < 0 {
+		c.evict(stalled)
+	}
+	c.out.remeasure = waiting
 	c.expire(now)
+}
+
+// evict is the rule for a shortage: the stalled connections are closed, the largest first, until what they hold is too
+// little to keep any response waiting. So a flood of calls does not cost a client its connection for one unread event.
+func (c *core) evict(stalled []eviction) {
+	slices.SortFunc(stalled, func(a, b eviction) int { return cmp.Compare(b.unread, a.unread) })
+	var unread int64
+	for _, e := range stalled {
+		unread += e.unread
+	}
+	harmless := c.pool.forMessages() / headroomDivisor
+	for _, e := range stalled {
+		if min(unread, c.pool.responseBytes()) <= harmless { // the second counts a shared event once
+			return
+		}
+		unread -= e.unread
+		c.out.evictions = append(c.out.evictions, e)
+		delete(c.sessions, e.session)
+	}
 }
 
 // noteProgress records progress for every unsent response: on a saturated connection, each may just await its turn.
@@ -77,12 +85,16 @@ func (s *Session) noteProgress() {
 	}
 }
 
-// stuck returns, for each share, the longest time for which one of the session's unsent responses has not moved.
-func (s *Session) stuck(now time.Time) (longest [shares]time.Duration) {
+// unread returns the size of the session's responses that have not moved for stallMax, and the longest such time.
+func (s *Session) unread(now time.Time) (bytes int64, longest time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r := range s.unsent {
-		longest[r.share] = max(longest[r.share], r.progress.stalled(now))
+		stalled := r.progress.stalled(now)
+		if stalled >= stallMax {
+			bytes += r.bytes
+			longest = max(longest, stalled)
+		}
 	}
-	return longest
+	return bytes, longest
 }

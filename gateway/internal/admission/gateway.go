@@ -28,10 +28,9 @@ var mailbox = actors.Bound{Messages: 16 << 10, Bytes: 1 << 20}
 type Config struct {
 	// System runs the actor. If it is nil or already has a gateway, a private system is used.
 	System *actors.System
-	// Bytes is the memory budget.
-	Bytes int64
-	// ClientBytes is Limits.Bytes; 0 is 4 GiB.
-	ClientBytes int64
+	// Memory gives the pool its capacity. Without it, the capacity is Bytes.
+	Memory Memory
+	Bytes  int64
 	// Descriptors is the process's limit of open files, or 0 if that is not known.
 	Descriptors int64
 	Gates       fair.Config
@@ -50,7 +49,7 @@ type Gateway struct {
 	// Gates make clients take turns.
 	Gates *fair.Gates
 
-	budget      budget
+	pool        pool
 	uploads     uploads
 	connections atomic.Int64
 	local       *Session
@@ -88,11 +87,11 @@ func newGateway(cfg Config) *Gateway {
 	g.logRate.Burst, g.logRate.Period = 1, time.Second
 	g.uploads.epoch = time.Now()
 	g.uploads.open = make(map[*Upload]struct{})
-	g.budget.divide(cfg.Bytes)
-	g.budget.wake = func() { g.ref.Tick() }
-	g.Work.budget, g.Pages.budget = &g.budget, &g.budget
+	g.pool.init(cmp.Or(cfg.Memory, Memory(fixedMemory(cfg.Bytes))))
+	g.pool.wake = func() { g.ref.Tick() }
+	g.Work.pool, g.Pages.pool = &g.pool, &g.pool
 	g.local = g.newSession(nil)
-	g.setLimits(cmp.Or(cfg.ClientBytes, clientBytesDefault), cfg.Descriptors)
+	g.setLimits(cfg.Descriptors)
 	g.registerMetrics(cfg)
 	return g
 }
@@ -102,7 +101,7 @@ func (g *Gateway) spawn(system *actors.System) (err error) {
 	g.ref, err = actors.Spawn(system, actors.Spec[message]{
 		Name:     "gateway",
 		Policy:   actors.Batch[message](mailbox, mailbox),
-		Behavior: func() actors.Behavior[message] { return actor{g, newCore(&g.budget, &g.Limits)} },
+		Behavior: func() actors.Behavior[message] { return actor{g, newCore(&g.pool, &g.Limits)} },
 		Tick:     func(int) message { return released{} },
 	})
 	return err
@@ -129,10 +128,31 @@ func (g *Gateway) ask(ctx context.Context, m message, answer reply, cancel messa
 	}
 }
 
+// findRoom reports whether something fits. If not at first, it ends the stalled uploads and measures again.
+func (g *Gateway) findRoom(fits func() bool) bool {
+	if fits() {
+		return true
+	}
+	g.endStalledUploads()
+	g.remeasure()
+	return fits()
+}
+
+func (g *Gateway) remeasure() {
+	g.pool.memory.Remeasure()
+	g.pool.look()
+}
+
+// AwaitCollection comes before memory is allocated for a client. It waits while garbage endangers the process.
+func (g *Gateway) AwaitCollection() { g.pool.memory.AwaitCollection() }
+
+// Short reports whether responses wait for memory.
+func (g *Gateway) Short() bool { return g.pool.queued.Load() > 0 }
+
 // Drain waits until Work has ended and its responses are written, or fails with the context's cause. The caller must
 // already refuse new work. Watch events are not waited for.
 func (g *Gateway) Drain(ctx context.Context) error {
-	return cmp.Or(g.awaitZero(ctx, &g.Work.count), g.awaitZero(ctx, &g.budget.byKind[Response]))
+	return cmp.Or(g.awaitZero(ctx, &g.Work.count), g.awaitZero(ctx, &g.pool.byKind[Response]))
 }
 
 // Stop waits until Pages have ended, and stops the actor. The caller has closed all connections.
@@ -159,8 +179,8 @@ func (g *Gateway) awaitZero(ctx context.Context, count *atomic.Int64) error {
 // Activity counts running handlers. A handler enters before it checks whether the server is stopping, so none can
 // begin its work after a drain has seen zero.
 type Activity struct {
-	budget *budget
-	count  atomic.Int64
+	pool  *pool
+	count atomic.Int64
 }
 
 // Enter counts a handler.
@@ -168,8 +188,8 @@ func (a *Activity) Enter() { a.count.Add(1) }
 
 // Leave undoes Enter.
 func (a *Activity) Leave() {
-	if a.count.Add(-1) == 0 && a.budget.draining.Load() {
-		a.budget.wake()
+	if a.count.Add(-1) == 0 && a.pool.draining.Load() {
+		a.pool.wake()
 	}
 }
 

@@ -16,7 +16,7 @@ type Usage struct {
 
 // Usage lists the connections, the calls and the bytes of requests by kind.
 func (g *Gateway) Usage() (all []Usage) {
-	l := &g.Limits
+	l, capacity := &g.Limits, g.Capacity()
 	for _, kind := range []*conn.Kind{&l.GRPC, &l.JSON, &l.HTTP, &l.Metrics} {
 		all = append(all, Usage{kind.Name, kind.Open(), g.connectionsBound()})
 	}
@@ -24,19 +24,22 @@ func (g *Gateway) Usage() (all []Usage) {
 		all = append(all, Usage{calls.Name, calls.Open(), calls.Bound()})
 	}
 	for kind := range Response {
-		all = append(all, Usage{kindNames[kind], g.Used(kind), g.Bound(kind)})
+		all = append(all, Usage{kindNames[kind], g.Used(kind), capacity})
 	}
-	return append(all, Usage{queuedKind, g.budget.queuedBytes.Load(), l.Bytes},
-		Usage{clientKind, l.Bytes - g.free(), l.Bytes})
+	return append(all, Usage{queuedKind, g.pool.arriving.Load(), capacity},
+		Usage{clientKind, g.pool.held.Load(), capacity})
 }
 
 // Used returns the bytes reserved for a kind.
-func (g *Gateway) Used(kind Kind) int64 { return g.budget.byKind[kind].Load() }
+func (g *Gateway) Used(kind Kind) int64 { return g.pool.byKind[kind].Load() }
 
-// Bound returns the size of the share from which a kind of request reserves.
-func (g *Gateway) Bound(kind Kind) int64 { return g.budget.max[g.budget.shareOf(kind, 0)] }
+// Capacity returns what clients may hold in all.
+func (g *Gateway) Capacity() int64 {
+	g.pool.look()
+	return g.pool.capacity.Load()
+}
 
-// Stats describes the responses in the budget, including those of watches.
+// Stats describes the responses in the pool, including those of watches.
 type Stats struct {
 	ResponseBytes, HighWater int64
 	// Waiting is the length of the queue. Refused counts the reads that were refused there.
@@ -45,7 +48,7 @@ type Stats struct {
 
 // Stats returns the current numbers.
 func (g *Gateway) Stats() Stats {
-	return Stats{g.budget.responseBytes(), g.budget.highWater.Load(), g.budget.responsesQueued(), g.refused.Load()}
+	return Stats{g.pool.responseBytes(), g.pool.highWater.Load(), g.pool.queued.Load(), g.refused.Load()}
 }
 
 func (g *Gateway) registerMetrics(cfg Config) {
@@ -58,19 +61,19 @@ func (g *Gateway) registerMetrics(cfg Config) {
 	g.debugEvicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_debug_connections_rejected_total",
 		Help: "Connections on --debug-listen-urls that were closed for new ones."})
 	g.evicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_gateway_stalled_connections_total",
-		Help: "Connections closed because their clients did not read while others waited for the memory."})
+		Help: "Connections closed because their clients did not read while memory was short."})
 	with.NewCounterFunc(prometheus.CounterOpts{Name: "troupe_gateway_answers_refused_total",
 		Help: "Reads refused while waiting for memory."}, func() float64 { return float64(g.refused.Load()) })
 	gauge := func(name, help string, labels prometheus.Labels, value func() int64) {
 		with.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help, ConstLabels: labels},
 			func() float64 { return float64(value()) })
 	}
-	gauge("troupe_gateway_answer_bytes_in_flight", "Bytes reserved for unsent responses.", nil, g.budget.responseBytes)
-	gauge("troupe_gateway_answer_bytes_bound", "The gateway's memory budget.", nil, func() int64 { return cfg.Bytes })
+	gauge("troupe_gateway_answer_bytes_in_flight", "Bytes reserved for unsent responses.", nil, g.pool.responseBytes)
+	gauge("troupe_gateway_answer_bytes_bound", "The memory that clients may hold in all.", nil, g.Capacity)
 	gauge("troupe_gateway_answer_bytes_high_water", "The peak of troupe_gateway_answer_bytes_in_flight.", nil,
-		g.budget.highWater.Load)
+		g.pool.highWater.Load)
 	gauge("troupe_gateway_answer_waiters", "Reads and watch streams that wait for memory.", nil,
-		g.budget.responsesQueued)
+		g.pool.queued.Load)
 	for i, u := range g.Usage() {
 		kind := prometheus.Labels{"kind": u.Name}
 		gauge("troupe_gateway_open", "Calls, connections and bytes in use, by kind.", kind,
@@ -94,7 +97,7 @@ func (g *Gateway) warnLimit(kind string, bound int64) *zerolog.Event {
 	return g.log.Warn().Str("kind", kind).Int64("bound", bound)
 }
 
-// Share is one part of the budget, with the number of responses queued for it.
+// Share is the pool or its reserve, with the number of responses queued for it.
 type Share struct {
 	Name    string `json:"name"`
 	Bytes   int64  `json:"bytes"`
@@ -102,13 +105,12 @@ type Share struct {
 	Waiting int64  `json:"waiting"`
 }
 
-// Shares returns the use of the whole budget.
-func (g *Gateway) Shares() (all []Share) {
-	b := &g.budget
-	names := [shares]string{requests: "requests", control: "control", bodies: "json", responses: "responses", bulk: "bulk",
-		reserve: "reserve"}
-	for i, name := range names {
-		all = append(all, Share{name, b.used[i].Load(), b.max[i], b.queued[i].Load()})
+// Shares returns the use of the pool and of its reserve.
+func (g *Gateway) Shares() []Share {
+	p := &g.pool
+	reserved := p.reserved.Load()
+	return []Share{
+		{Name: "pool", Bytes: p.held.Load() - reserved, Bound: g.Capacity(), Waiting: p.queued.Load()},
+		{Name: "reserve", Bytes: reserved, Bound: p.reserveMax()},
 	}
-	return all
 }

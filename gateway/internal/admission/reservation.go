@@ -1,8 +1,6 @@
 package admission
 
 import (
-	"context"
-	"errors"
 	"math"
 	"sync/atomic"
 	"time"
@@ -12,150 +10,130 @@ import (
 type Reservation struct {
 	session *Session
 	kind    Kind
+
 	// The session's lock guards these.
-	share  share
-	bytes  int64
-	queued int64 // what it counts for in budget.queuedBytes; then bytes is 0
+	bytes     int64
+	allocated int64 // the part of bytes that exists already
+	reserved  int64 // the part that the reserve has admitted
+	shared    []Part
+	written   chan<- struct{} // see Reserver.TakeAwaited
 
 	progress progress
 }
 
-// Admit grows the reservation of a request to bytes, if that is possible without waiting.
-func (r *Reservation) Admit(bytes int64) bool { return r.grow(bytes, false) }
-
-// Buffer accounts for the bytes of a request that have arrived, without waiting. If its share is full, the request
-// counts as queued instead, and the caller must not decode it before Await. It fails with ErrTooManyCalls if the queue
-// is full too.
-func (r *Reservation) Buffer(bytes int64) error {
-	if r.Admit(bytes) {
-		return nil
-	}
-	return r.Expect(bytes)
+// Admit grows the reservation of a request to bytes, of which allocated exist already. It fails with ErrTooManyCalls,
+// and has then released the reservation.
+func (r *Reservation) Admit(bytes, allocated int64) error {
+	return r.admit(bytes, allocated, headroom)
 }
 
-// Expect counts a request that must wait against Limits.Bytes instead of its share. It fails with ErrTooManyCalls,
-// though never for the request's size alone.
-func (r *Reservation) Expect(bytes int64) error {
-	g := r.session.gateway
-	held, grown := r.queue(bytes)
-	if !grown || g.findRoom(func(free int64) bool { return g.affords(held, free+bytes) }) {
+// headroomRule is the type of headroom.
+type headroomRule func(held, whole int64) int64
+
+func (r *Reservation) admit(bytes, allocated int64, rule headroomRule) error {
+	if r.session.gateway.findRoom(func() bool { return r.grow(bytes, allocated, rule) }) {
 		return nil
 	}
 	return r.refuse()
 }
 
-// queue makes the request count for bytes against Limits.Bytes. It returns what its session's requests count for.
-func (r *Reservation) queue(bytes int64) (held int64, grown bool) {
-	s := r.session
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r.bytes > 0 {
-		r.resize(0) // or requests that grow could deadlock
-	}
-	change := bytes - r.queued
-	r.queued = bytes
-	s.gateway.budget.queuedBytes.Add(change)
-	return s.queuedBytes.Add(change), change > 0
-}
-
 func (r *Reservation) refuse() error {
 	r.Release()
 	g := r.session.gateway
-	g.reject(kindNames[r.kind], g.Limits.Bytes)
+	g.pool.noteRefusal()
+	g.reject(kindNames[r.kind], g.pool.capacity.Load())
 	return ErrTooManyCalls
 }
 
-// Await grows the reservation of a request to bytes, and waits if its share is full. It fails with the context's
-// cause, with actors.ErrStopped, or with ErrTooManyCalls if the queue is full or does not move.
-func (r *Reservation) Await(ctx context.Context, bytes int64) error {
-	if r.Admit(bytes) {
-		return nil
-	}
-	if err := r.Expect(bytes); err != nil {
-		return err
-	}
-	if r.kind == JSONBody { // only these take their share while they arrive
-		r.session.gateway.endStalledUploads()
-	}
-	g, w := r.session.gateway, &waiter{reply: make(reply, 1), reservation: r, bytes: bytes}
-	err := g.ask(ctx, w, w.reply, cancelled{w})
-	if err != nil {
-		r.Release()
-	}
-	if errors.Is(err, ErrTooManyCalls) {
-		g.reject(kindNames[r.kind], g.Bound(r.kind))
-	}
-	return err
-}
-
-// grow makes the reservation at least bytes, if that fits. Only the head of a queue may pass those that are queued.
-func (r *Reservation) grow(bytes int64, head bool) bool {
-	s, b := r.session, &r.session.gateway.budget
+// grow makes the reservation at least bytes, if that fits.
+func (r *Reservation) grow(bytes, allocated int64, rule headroomRule) bool {
+	s, p := r.session, &r.session.gateway.pool
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if bytes <= r.bytes {
+	more := bytes - r.bytes
+	if more <= 0 {
+		r.resize(r.bytes, max(allocated, r.allocated))
 		return true
 	}
-	from := b.shareOf(r.kind, bytes)
-	// A response that has begun may go on, because it then ends sooner.
-	if (head || r.in(from) > 0 || b.queued[from].Load() == 0) && b.take(from, r.in(from), bytes) {
-		r.record(from, bytes)
-		return true
+	held, whole := r.sessionBytes().Load()+more, p.forMessages()
+	needed := more
+	if r.kind == Watch {
+		// One revision can be larger than the pool. It is mostly in memory already, and could not be sent any later.
+		needed = min(more, max(whole, 0)/2)
 	}
-	if (head || s.queued[from].Load() == 0) && s.mayUseReserve(from, r.in(reserve), bytes) &&
-		b.take(reserve, r.in(reserve), bytes) {
-		r.record(reserve, bytes)
-		return true
+	if !p.take(more, needed+rule(held, whole)) {
+		if !p.takeReserve(more, held, r.rank()) {
+			return false
+		}
+		r.reserved += more
+		p.held.Add(more)
 	}
-	return false
+	r.record(bytes, max(allocated, r.allocated), more)
+	return true
 }
 
-// in returns how much of a share the reservation holds.
-func (r *Reservation) in(of share) int64 {
-	if r.share != of {
-		return 0
+func (r *Reservation) rank() rank {
+	if r.kind < Response {
+		return requestRank
 	}
-	return r.bytes
+	return responseRank
+}
+
+// sessionBytes returns the counter of what its connection holds, of requests or of responses.
+func (r *Reservation) sessionBytes() *atomic.Int64 {
+	if r.kind < Response {
+		return &r.session.requestBytes
+	}
+	return &r.session.responseBytes
 }
 
 // resize sets the size whether or not it fits. The caller holds the session's lock.
-func (r *Reservation) resize(bytes int64) {
-	b, to := &r.session.gateway.budget, r.share
-	if proper := b.shareOf(r.kind, bytes); r.bytes == 0 || proper == bulk && bytes > r.bytes {
-		to = proper
+func (r *Reservation) resize(bytes, allocated int64) {
+	if bytes == r.bytes && allocated == r.allocated {
+		return
 	}
-	b.used[to].Add(max(bytes-r.in(to), 0))
-	r.record(to, bytes)
+	p := &r.session.gateway.pool
+	again := r.unshare()
+	r.allocated -= again
+	change := bytes - r.bytes + again
+	p.held.Add(change)
+	r.record(bytes, allocated, change)
+	p.wakeWaiters()
 }
 
-// record completes a change whose growth has been taken from the share. It frees memory last, so that the metrics never
-// show the next holder beside this one. The caller holds the session's lock.
-func (r *Reservation) record(to share, bytes int64) {
-	s, b := r.session, &r.session.gateway.budget
-	from, kept := r.share, min(r.in(to), bytes)
-	freed := r.bytes - kept
-	s.held[to].Add(bytes - kept)
-	b.count(r.kind, bytes-r.bytes)
-	r.share, r.bytes = to, bytes
-	if r.queued > 0 {
-		b.queuedBytes.Add(-r.queued)
-		s.queuedBytes.Add(-r.queued)
-		r.queued = 0
+// record completes a change by which the pool has been charged. The caller holds the session's lock.
+func (r *Reservation) record(bytes, allocated, change int64) {
+	p := &r.session.gateway.pool
+	r.sessionBytes().Add(bytes - r.bytes)
+	p.count(r.kind, change)
+	if r.reserved > bytes {
+		p.reserved.Add(bytes - r.reserved)
+		r.reserved = bytes
 	}
-	if freed > 0 {
-		s.held[from].Add(-freed)
-		b.used[from].Add(-freed)
-		if b.awaited() || b.draining.Load() {
-			b.wake()
-		}
+	grown := allocated - r.allocated
+	r.bytes, r.allocated = bytes, allocated
+	if bytes == 0 && r.written != nil {
+		r.written <- struct{}{}
+		r.written = nil
 	}
+	p.record(change, grown)
+}
+
+// Keep says that bytes exist now, and that no more will. It releases the rest of the reservation.
+func (r *Reservation) Keep(bytes int64) {
+	if r.session == nil {
+		return
+	}
+	r.session.mu.Lock()
+	defer r.session.mu.Unlock()
+	bytes = min(bytes, r.bytes)
+	r.resize(bytes, bytes)
 }
 
 // Progress records that the client has read a part of the response. It does nothing on nil.
 func (r *Reservation) Progress() {
 	if r != nil {
 		r.progress.moved.Store(true)
-		r.session.progress.moved.Store(true)
 	}
 }
 
@@ -167,10 +145,10 @@ func (r *Reservation) Shrink(bytes int64) {
 	s := r.session
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	r.resize(max(r.bytes-bytes, 0))
-	if _, sending := s.unsent[r]; sending && r.bytes == 0 {
+	left := max(r.bytes-bytes, 0)
+	r.resize(left, min(left, r.allocated))
+	if left == 0 {
 		delete(s.unsent, r)
-		r.Progress()
 	}
 }
 

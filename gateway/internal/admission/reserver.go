@@ -8,22 +8,15 @@ import (
 // CountedBytesMin is the size from which a response needs a reservation. A smaller one costs less than its call.
 const CountedBytesMin = 2 << 10
 
-type weightKey struct{}
-
-// WithWeight makes each byte of a call's responses count weight times, for an encoding that takes more memory.
-func WithWeight(ctx context.Context, weight int64) context.Context {
-	return context.WithValue(ctx, weightKey{}, weight)
-}
-
 // Reserver reserves memory for the next response of a call. Small responses cost it no lock and no allocation. It is
 // for one goroutine, which ends with Take or Release. It implements watchactor.Credit.
 type Reserver struct {
 	gateway *Gateway
 	call    context.Context
 	kind    Kind
-	session *Session // looked up with weight, for the first large response
-	weight  int64
+	session *Session // looked up for the first large response
 	next    *Reservation
+	begun   bool // next has taken its turn
 }
 
 // Reserver returns an empty reserver for a call. The kind is Response or Watch.
@@ -31,25 +24,32 @@ func (g *Gateway) Reserver(call context.Context, kind Kind) Reserver {
 	return Reserver{gateway: g, call: call, kind: kind}
 }
 
-// weigh prepares r.next and returns what a response counts for.
-func (r *Reserver) weigh(bytes int) int64 {
+// reservation returns that of the next response.
+func (r *Reserver) reservation() *Reservation {
 	if r.session == nil {
-		weight, _ := r.call.Value(weightKey{}).(int64)
-		r.session, r.weight = r.gateway.Session(r.call), max(weight, 1)
+		r.session = r.gateway.Session(r.call)
 	}
 	if r.next == nil {
 		r.next = &Reservation{session: r.session, kind: r.kind}
 	}
-	return int64(bytes) * r.weight
+	return r.next
 }
 
-// Try reserves at least bytes in total, if that is possible without waiting.
-func (r *Reserver) Try(bytes int) bool {
+// Try reserves at least bytes in total, of which allocated exist already, if that is possible without waiting.
+func (r *Reserver) Try(bytes, allocated int) bool {
 	if bytes < CountedBytesMin {
 		return true
 	}
-	weighed := r.weigh(bytes)
-	return r.next.grow(weighed, false)
+	if bytes > allowanceBytes && r.gateway.pool.overdrawn() {
+		return false // even if it has been reserved: the measurement on which that rested was wrong
+	}
+	owed := r.gateway.pool.owed.Load()
+	if r.begun {
+		owed = 0 // it then ends sooner
+	}
+	fits := r.reservation().grow(int64(bytes), int64(allocated), headroomBehind(owed))
+	r.begun = fits && bytes > allowanceBytes
+	return fits
 }
 
 // Reserve reserves at least bytes in total; 0 releases. It holds nothing while it waits, and neither should the caller.
@@ -58,20 +58,30 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	if bytes == 0 {
 		r.Release()
 	}
-	if r.Try(bytes) {
+	if r.Try(bytes, 0) {
 		return nil
 	}
 	r.Release()
-	w := &waiter{reply: make(reply, 1), reservation: r.next, bytes: r.weigh(bytes)}
-	err := r.gateway.ask(ctx, w, w.reply, cancelled{w})
+	g := r.gateway
+	if g.findRoom(func() bool { return r.Try(bytes, 0) }) {
+		return nil
+	}
+	err := ErrTooManyAnswers
+	if r.kind == Watch || g.pool.couldFit(int64(bytes)) {
+		w := &waiter{reply: make(reply, 1), reservation: r.reservation(), bytes: int64(bytes)}
+		err = g.ask(ctx, w, w.reply, cancelled{w})
+		r.begun = err == nil
+	}
 	if errors.Is(err, ErrTooManyAnswers) {
-		r.gateway.refused.Add(1)
+		g.refused.Add(1)
+		g.warnLimit("response_bytes", g.pool.capacity.Load()).Int("bytes", bytes).
+			Msg("a response does not fit into memory; paginate the read, or raise the memory limit")
 	}
 	return err
 }
 
 // Take returns the reservation of a finished response, or nil for a small one, and leaves the reserver empty. It never
-// waits, and exceeds the budget if too little was reserved: a write that has been applied must be answered. From now
+// waits, and exceeds the capacity if too little was reserved: a write that has been applied must be answered. From now
 // on the client is expected to read, and the end of its session releases the reservation.
 func (r *Reserver) Take(bytes int) *Reservation {
 	if bytes < CountedBytesMin {
@@ -79,24 +89,29 @@ func (r *Reserver) Take(bytes int) *Reservation {
 		r.next = nil
 		return nil
 	}
-	weighed := r.weigh(bytes)
-	taken, s := r.next, r.session
+	return r.TakeAwaited(bytes, nil)
+}
+
+// TakeAwaited is Take for a response of any size above 0. Unless written is nil, it gets one value when the reservation
+// has been released, and must have space for that.
+func (r *Reserver) TakeAwaited(bytes int, written chan<- struct{}) *Reservation {
+	taken, s := r.reservation(), r.session
 	r.next = nil
+	r.begun = false
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	taken.written = written
+	taken.resize(int64(bytes), int64(bytes))
 	if s.unsent == nil {
-		weighed = 0 // closed
+		taken.resize(0, 0) // closed
 	} else {
 		s.unsent[taken] = struct{}{}
 	}
-	b := &r.gateway.budget
-	if of := b.shareOf(r.kind, weighed); weighed > taken.bytes && b.used[of].Load() >= 2*b.max[of] {
-		b.overdrawn[of].Store(true)
-		b.wake()
-	}
-	taken.resize(weighed)
 	return taken
 }
 
 // Release releases what has been reserved and not taken.
-func (r *Reserver) Release() { r.next.Release() }
+func (r *Reserver) Release() {
+	r.next.Release()
+	r.begun = false
+}

@@ -26,18 +26,16 @@ type Client interface {
 
 // Session is what one connection holds. It implements conn.Session.
 type Session struct {
-	gateway     *Gateway
-	client      Client
-	calls       [callKinds]atomic.Int64
-	streams     atomic.Int64
-	queuedBytes atomic.Int64         // its part of budget.queuedBytes
-	announced   atomic.Int64         // what its uploads have yet to send
-	uploaded    atomic.Int64         // when one of them last advanced, by uploads.now
-	held        [shares]atomic.Int64 // written under mu
-	queued      [shares]atomic.Int64 // written by the actor
-	progress    progress
-	fair        fair.Connection
-	name        atomic.Pointer[string] // of the certificate or the address, once a call has asked
+	gateway                     *Gateway
+	client                      Client
+	calls                       [callKinds]atomic.Int64
+	reserved                    [callKinds]atomic.Int64 // how many of the calls the reserve has admitted
+	streams                     atomic.Int64
+	requestBytes, responseBytes atomic.Int64 // of its reservations; written under mu
+	announced                   atomic.Int64 // what its uploads have yet to be charged
+	uploaded                    atomic.Int64 // when one of them last advanced, by uploads.now
+	fair                        fair.Connection
+	name                        atomic.Pointer[string] // of the certificate or the address, once a call has asked
 
 	mu     sync.Mutex
 	unsent map[*Reservation]struct{}                   // responses that wait for the client; nil once closed
@@ -48,6 +46,7 @@ type Session struct {
 func (g *Gateway) Open(client Client) *Session {
 	s := g.newSession(client)
 	g.connections.Add(1)
+	g.pool.charge(connectionBytes)
 	g.send(opened{s})
 	return s
 }
@@ -72,38 +71,34 @@ func (s *Session) self() *Session { return s }
 func (s *Session) Closed() {
 	s.mu.Lock()
 	for r := range s.unsent {
-		r.resize(0)
+		r.resize(0, 0)
 	}
 	s.unsent = nil
 	s.mu.Unlock()
 	s.fair.Close()
 	s.gateway.connections.Add(-1)
+	s.gateway.pool.charge(-connectionBytes)
 	s.gateway.send(closed{s})
 }
 
+// AwaitCollection is that of the Gateway.
+func (s *Session) AwaitCollection() { s.gateway.AwaitCollection() }
+
 // Reservation returns an empty reservation for a request.
 func (s *Session) Reservation(kind Kind) Reservation { return Reservation{session: s, kind: kind} }
-
-// mayUseReserve reports whether a reservation that holds own bytes of the reserve may grow there. One response may
-// exceed the allowance, so that a client that reads always gets its next one.
-func (s *Session) mayUseReserve(instead share, own, bytes int64) bool {
-	left := s.gateway.budget.allowance - (s.held[reserve].Load() - own)
-	return left >= bytes || instead >= responses && left > 0
-}
 
 // Enter counts a call. It fails with ErrTooManyCalls, or with context.Canceled if the client has closed its
 // connection; otherwise the caller calls Leave.
 func (s *Session) Enter(limit *Limit) error {
 	g := s.gateway
-	mayUseReserve := limit.vital || limit == &g.Limits.Logins // an operator may have to log in first
-	if !mayUseReserve && s.client != nil && !s.client.Kept() {
-		if g.free() < keepHeadroom {
-			g.endStalledUploads()
-		}
+	vital := limit.rank >= leaseRank || limit == &g.Limits.Logins // an operator may have to log in first
+	if !vital && s.client != nil && !s.client.Kept() {
+		g.findRoom(g.affordsConnection)
 		if s.client.Keep() != nil {
 			return context.Canceled
 		}
 		if !s.client.Kept() {
+			g.pool.noteRefusal()
 			g.reject(kindName(s.client.Kind()), g.connectionsBound())
 			return ErrTooManyCalls
 		}
@@ -113,25 +108,43 @@ func (s *Session) Enter(limit *Limit) error {
 
 // Charge is Enter for an HTTP request, which may be a probe and so needs no kept connection.
 func (s *Session) Charge(limit *Limit) error {
-	g := s.gateway
+	p := &s.gateway.pool
 	limit.open.Add(1)
+	p.charge(limit.cost)
 	held := s.calls[limit.index].Add(1) * limit.cost
-	var extra int64
-	if limit.vital {
-		extra = max(g.Limits.Bytes/8-held, 0) // the reserve is not for a flood
-	}
-	if g.findRoom(func(free int64) bool { return g.affords(held, free+extra) }) {
+	if s.gateway.findRoom(func() bool { return p.affordsCalls(held) || s.useReserve(limit, held) }) {
 		return nil
 	}
-	s.Leave(limit)
+	s.uncharge(limit)
+	p.noteRefusal()
 	limit.Reject()
 	return ErrTooManyCalls
 }
 
-// Leave undoes Enter or Charge.
+func (s *Session) useReserve(limit *Limit, held int64) bool {
+	if !s.gateway.pool.takeReserve(limit.cost, held, limit.rank) {
+		return false
+	}
+	s.reserved[limit.index].Add(1)
+	return true
+}
+
+// Leave undoes Enter or Charge. Whichever call ends first gives back what the session has of the reserve.
 func (s *Session) Leave(limit *Limit) {
+	s.uncharge(limit)
+	reserved := &s.reserved[limit.index]
+	for n := reserved.Load(); n > 0; n = reserved.Load() {
+		if reserved.CompareAndSwap(n, n-1) {
+			s.gateway.pool.reserved.Add(-limit.cost)
+			return
+		}
+	}
+}
+
+func (s *Session) uncharge(limit *Limit) {
 	limit.open.Add(-1)
 	s.calls[limit.index].Add(-1)
+	s.gateway.pool.charge(-limit.cost)
 }
 
 // Calls returns the number of open calls, including streams.

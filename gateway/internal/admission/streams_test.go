@@ -11,7 +11,7 @@ import (
 func TestEndStreams_HandlersRunBeforeAllHaveBeenWoken(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	const streams = 100 * endsPerYield
-	s := newWorld().open()
+	s := newWorld(gib).open()
 	var handlers sync.WaitGroup
 	var woken atomic.Int64
 	var most int64

@@ -16,6 +16,9 @@ const (
 	// releaseWaitMax bounds the wait for the handlers of interrupted uploads, which only need a processor.
 	releaseWaitMax = time.Second
 
+	// Copies is how often a request is in memory while it is decoded: as it has arrived, and as a message.
+	Copies = 2
+
 	// stalledKind names the uploads that were ended for others.
 	stalledKind = "stalled_upload"
 )
@@ -40,9 +43,9 @@ func (all *uploads) now() time.Duration { return time.Since(all.epoch) }
 type Upload struct {
 	reservation *Reservation
 	interrupt   func()
-	// length is the announced size, and missing the part of it that is not charged yet.
-	length, missing int64
-	advanced        atomic.Int64 // by uploads.now
+	// length is the announced size, and received the part of it that is charged.
+	length, received int64
+	advanced         atomic.Int64 // by uploads.now
 }
 
 // Track begins an upload whose caller does the charging. interrupt must not wait, and must lead to End. It is not
@@ -62,41 +65,41 @@ func (r *Reservation) Track(interrupt func()) *Upload {
 // An announcement takes no memory, so it counts against nobody but its own connection. A client sends the frames of its
 // calls in turn: of 1,000 puts of 1 MB, most would otherwise be refused only when half sent.
 func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) {
-	s := r.session
-	fits := s.gateway.findRoom(func(free int64) bool {
-		announced := s.announced.Load()
-		return s.gateway.affords(s.queuedBytes.Load()+announced+length, free-announced)
+	s, p := r.session, &r.session.gateway.pool
+	fits := s.gateway.findRoom(func() bool {
+		announced := s.announced.Load() + Copies*length
+		held := s.requestBytes.Load() + announced
+		return p.free()-announced >= headroom(held, p.forMessages()) || held <= allowanceBytes // Grow asks the reserve
 	})
 	if !fits {
 		return nil, r.refuse()
 	}
-	s.announced.Add(length)
+	s.announced.Add(Copies * length)
 	u := r.Track(interrupt)
 	u.length = length
-	u.missing = length
 	return u, nil
 }
 
-// Grow charges the first bytes of the request. It fails with ErrTooManyCalls, though never for their number alone.
-//
-// It needs less free memory than Announce. Otherwise, in a flood, new uploads would keep taking the memory of those
-// that are half done, and none would finish.
+// Grow charges the first bytes of the request, and the copy that decoding will make. It fails with ErrTooManyCalls.
 func (u *Upload) Grow(bytes int64) error {
 	s := u.reservation.session
 	u.noteProgress()
-	u.setMissing(u.length - bytes)
-	held, _ := u.reservation.queue(bytes)
-	headroom := min(held*headroomFactor, s.gateway.Limits.Bytes/6)
-	if s.gateway.findRoom(func(free int64) bool { return free+bytes >= headroom }) {
-		return nil
-	}
-	return u.reservation.refuse()
+	s.announced.Add(Copies * (u.received - bytes))
+	s.gateway.pool.arriving.Add(bytes - u.received)
+	u.received = bytes
+	return u.reservation.admit(Copies*bytes, bytes, uploadHeadroom)
 }
+
+// uploadHeadroom is less than an announcement needs. Otherwise, in a flood, new uploads would keep taking the memory of
+// those that are half done, and none would finish.
+func uploadHeadroom(held, whole int64) int64 { return headroom(held, whole) * 2 / 3 }
 
 // End reports whether the upload was interrupted, and has then released its memory. It must be called once.
 func (u *Upload) End() (interrupted bool) {
-	u.setMissing(0)
-	all := &u.reservation.session.gateway.uploads
+	s := u.reservation.session
+	s.announced.Add(Copies * (u.received - u.length))
+	s.gateway.pool.arriving.Add(-u.received)
+	all := &s.gateway.uploads
 	all.mu.Lock()
 	defer all.mu.Unlock()
 	_, open := all.open[u]
@@ -113,11 +116,6 @@ func (u *Upload) End() (interrupted bool) {
 	return true
 }
 
-func (u *Upload) setMissing(bytes int64) {
-	u.reservation.session.announced.Add(bytes - u.missing)
-	u.missing = bytes
-}
-
 func (u *Upload) noteProgress() {
 	s := u.reservation.session
 	now := int64(s.gateway.uploads.now())
@@ -130,24 +128,12 @@ func (u *Upload) stalled(now time.Duration) bool {
 		now-time.Duration(u.advanced.Load()) >= uploadSilenceMax
 }
 
-// findRoom reports whether the free part of Limits.Bytes is enough, if necessary without the stalled uploads.
-func (g *Gateway) findRoom(enough func(free int64) bool) bool {
-	if enough(g.free()) {
-		return true
-	}
-	if g.displaced() > 0 && !g.budget.overdrawn[bulk].Swap(true) {
-		g.budget.wake() // a client that does not read such a response is evicted
-	}
-	g.endStalledUploads()
-	return enough(g.free())
-}
-
 // endStalledUploads returns when their memory is free.
 func (g *Gateway) endStalledUploads() {
 	count, ended := g.uploads.interruptStalled()
 	if count > 0 {
 		g.rejected.WithLabelValues(stalledKind).Add(float64(count))
-		g.warnLimit(stalledKind, g.Limits.Bytes).Int("requests", count).
+		g.warnLimit(stalledKind, g.pool.capacity.Load()).Int("requests", count).
 			Msg("memory is short, ending the requests that their clients have stopped sending")
 	}
 	if ended != nil {

@@ -24,7 +24,7 @@ func beginUpload(s *Session, length int64, interrupted *atomic.Int64) (u *Upload
 
 func TestUpload_AnAnnouncementCountsOnlyAgainstItsConnection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGateway(Config{ClientBytes: 96 * mib})
+		g := newGateway(Config{Bytes: 96 * mib})
 		for range 10 {
 			s, begun := g.newSession(nil), 0
 			for range 100 {
@@ -32,8 +32,9 @@ func TestUpload_AnAnnouncementCountsOnlyAgainstItsConnection(t *testing.T) {
 					begun++
 				}
 			}
-			if begun != 64 || g.free() != g.Limits.Bytes {
-				t.Fatalf("%d uploads have begun, and %d bytes are free", begun, g.free())
+			surplus := g.pool.free() - s.announced.Load() - headroom(s.announced.Load(), 96*mib)
+			if surplus < 0 || surplus > 2*Copies*mib || g.pool.free() != 96*mib {
+				t.Fatalf("%d uploads have begun, and %d bytes are free", begun, g.pool.free())
 			}
 		}
 	})
@@ -41,7 +42,7 @@ func TestUpload_AnAnnouncementCountsOnlyAgainstItsConnection(t *testing.T) {
 
 func TestUpload_AStalledOneGoesFirstAndOnlyInAShortage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGateway(Config{ClientBytes: 96 * mib})
+		g := newGateway(Config{Bytes: 96 * mib})
 		var silent, slow, forgotten atomic.Int64
 		proxy := g.newSession(nil)
 		stalled, errStalled := beginUpload(g.newSession(nil), 31*mib, &silent)
@@ -71,14 +72,14 @@ func TestUpload_AStalledOneGoesFirstAndOnlyInAShortage(t *testing.T) {
 // Each client sends a frame in turn, and begins again as soon as it is refused.
 func TestUpload_SomeOfACrowdFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newGateway(Config{ClientBytes: 64 * mib})
+		g := newGateway(Config{Bytes: 64 * mib})
 		crowd := make([]*Upload, 1000)
 		for range mib / (16 * kib) {
 			for i, u := range crowd {
 				if u == nil {
 					u, _ = beginUpload(g.newSession(nil), mib, nil)
 				}
-				if u != nil && u.Grow(u.length-u.missing+16*kib) != nil {
+				if u != nil && u.Grow(u.received+16*kib) != nil {
 					u.End()
 					u = nil
 				}
@@ -87,12 +88,12 @@ func TestUpload_SomeOfACrowdFinish(t *testing.T) {
 		}
 		finished := 0
 		for _, u := range crowd {
-			if u != nil && u.missing == 0 {
+			if u != nil && u.received == u.length {
 				finished++
 			}
 		}
-		if finished < 40 || g.free() < g.Limits.Bytes/8 {
-			t.Errorf("%d have finished, and %d bytes are free", finished, g.free())
+		if finished < 40/Copies || g.pool.free() < uploadHeadroom(Copies*mib, 64*mib)-mib {
+			t.Errorf("%d have finished, and %d bytes are free", finished, g.pool.free())
 		}
 	})
 }
@@ -103,22 +104,10 @@ func (closedClient) Kept() bool  { return false }
 func (closedClient) Keep() error { return net.ErrClosed }
 
 func TestEnter_AClientThatHasLeftIsNoRefusal(t *testing.T) {
-	g := newGateway(Config{})
+	g := newGateway(Config{Bytes: gib})
 	err := g.newSession(closedClient{}).Enter(&g.Limits.Requests)
 	refusals := testutil.ToFloat64(g.rejected.WithLabelValues(halfOpenKind))
 	if !errors.Is(err, context.Canceled) || refusals != 0 {
 		t.Errorf("%v, %v refusals", err, refusals)
-	}
-}
-
-func TestBudget_TheSharesFitIntoIt(t *testing.T) {
-	for bytes := int64(mib); bytes <= gib; bytes *= 2 {
-		var sum int64
-		for _, s := range newGateway(Config{Bytes: bytes}).Shares() {
-			sum += s.Bound
-		}
-		if sum > bytes {
-			t.Errorf("the shares of %d bytes have %d", bytes, sum)
-		}
 	}
 }

@@ -17,6 +17,9 @@ import (
 
 // A read that has to wait for memory discards what it has read and starts again: fifty waiting readers would otherwise
 // hold fifty whole responses. A range in key order is read in pieces, so that it finds out early.
+//
+// While memory is free, a range reserves only what it has read. The size of the rest is a guess, which is far too high
+// if a few large values come before many small ones. So the guess counts only in a shortage, and is bounded.
 const (
 	// pieceBytes is how much of a range is read at a time, before memory is reserved for it.
 	pieceBytes = 1 << 20
@@ -24,8 +27,10 @@ const (
 	pieceKeysMin, pieceKeysMax = 8, 2048
 	// pieceKeyBytesFirst is the cautious guess for a key with its value before anything has been read.
 	pieceKeyBytesFirst = 32 << 10
-	// unplannedBytesMax is the size from which it is worth counting the remaining keys to reserve the whole at once.
+	// unplannedBytesMax is the size from which a range reserves its whole size at once, if others wait.
 	unplannedBytesMax = 4 << 20
+	// guessDivisor gives the part of the pool that a range may reserve beyond what it has read.
+	guessDivisor = 4
 	// gatherTriesMax is how often a range starts again, because it was underestimated or a compaction passed it.
 	gatherTriesMax = 8
 )
@@ -41,18 +46,22 @@ func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*wire.Response
 	s.cfg.Store.NoteRange()
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
 	defer reserver.Release()
+	needed := 0
 	for try := 0; ; try++ {
-		out, last := new(wire.Response), try == gatherTriesMax
-		needed, err := s.readPieces(ctx, q, out, func(bytes int) bool { return reserver.Try(bytes) || last })
+		out := new(wire.Response)
+		var err error
+		needed, err = s.readPieces(ctx, q, out, &reserver, needed)
 		if needed == 0 && err == nil {
 			out.Reservation = reserver.Take(out.Len())
 			return out, nil
 		}
 		out.Release()
-		if errors.Is(err, storeactor.ErrCompacted) && q.Revision <= 0 && !last {
+		switch {
+		case try == gatherTriesMax:
+			return nil, cmp.Or(err, admission.ErrTooManyAnswers)
+		case errors.Is(err, storeactor.ErrCompacted) && q.Revision <= 0:
 			continue // the client asked for the current revision, and a compaction has passed it
-		}
-		if err == nil {
+		case err == nil:
 			err = reserver.Reserve(ctx, needed)
 		}
 		if err != nil {
@@ -61,17 +70,18 @@ func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*wire.Response
 	}
 }
 
-// readPieces reads a range into out, at one revision. If reserve refuses, it returns the estimated size of the whole.
-func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.Response, reserve func(bytes int) bool) (
-	needed int, err error) {
+// readPieces reads a range into out, at one revision. planned bytes are reserved already. If the range
+// does not fit, it returns how many to wait for.
+func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.Response, reserver *admission.Reserver,
+	planned int) (needed int, err error) {
 	piece := &pb.RangeRequest{Key: q.Key, RangeEnd: q.RangeEnd, Revision: q.Revision, KeysOnly: q.KeysOnly,
 		Serializable: q.Serializable}
 	limit, keyBytes := cmp.Or(max(q.Limit, 0), math.MaxInt64), s.keyBytes.Load()
 	var from []byte
 	var keys int64
-	for bytes, planned, done := 0, 0, false; !done; {
+	for bytes, done := 0, false; !done; {
 		next := min(max(pieceBytes/keyBytes, pieceKeysMin), pieceKeysMax, limit-keys)
-		if planned == 0 && s.cfg.Admission.Excess() > 0 {
+		if planned == 0 && s.cfg.Admission.Short() {
 			next = min(next, max(4*keys, pieceKeysMin)) // there is no memory for a wrong guess
 		}
 		chunk, err := s.cfg.Guard.RangeChunk(ctx, piece, from, next)
@@ -85,11 +95,11 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 		}
 		from, keys, bytes = chunk.Next, keys+chunk.Keys, bytes+chunk.Result.Body.Len()
 		keyBytes, done = int64(bytes)/max(keys, 1)+1, from == nil || keys >= limit
-		refused := !done && bytes > planned && !reserve(bytes)
+		refused := !reserver.Try(bytes, bytes)
 		if refused { // counting takes time, in which a crowd of readers would hold its pieces without a reservation
 			out.Release()
 			*out = wire.Response{Count: out.Count}
-		} else if !done && (bytes <= planned || bytes < unplannedBytesMax) {
+		} else if !done && (bytes <= planned || bytes < unplannedBytesMax || !s.cfg.Admission.Short()) {
 			continue
 		}
 		if out.Count == 0 { // the rest is counted once, for both the estimate and the response
@@ -101,7 +111,11 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 			out.Count += keys
 		}
 		rest := (min(out.Count, limit) - keys) * keyBytes
-		if planned = bytes + int(min(rest+rest/16, math.MaxInt32)); refused || !reserve(planned) {
+		planned = bytes
+		if rest > 0 {
+			planned += int(min(rest+rest/16, s.cfg.Admission.Capacity()/guessDivisor))
+		}
+		if refused || !done && !reserver.Try(planned, bytes) {
 			return planned, nil
 		}
 	}
@@ -117,7 +131,7 @@ func (s *Server) readWhole(ctx context.Context, read func() (*proto.Result, erro
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
 	defer reserver.Release()
 	result, err := read()
-	if err == nil && !reserver.Try(result.Body.Len()) {
+	if err == nil && !reserver.Try(result.Body.Len(), result.Body.Len()) {
 		needed := result.Body.Len()
 		upstream.Release(result)
 		if err := reserver.Reserve(ctx, needed); err != nil {

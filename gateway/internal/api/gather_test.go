@@ -19,7 +19,7 @@ import (
 
 func TestReadWhole_LetsGoWhileItWaits(t *testing.T) {
 	e := newTestServer(t)
-	other := reserved(e.cfg.Admission, 1<<20)
+	other := reserved(e.cfg.Admission, 768<<10)
 	var mu sync.Mutex
 	held, reads := 0, 0
 	read := func() (*proto.Result, error) {

@@ -83,7 +83,7 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		c, in := &r.call, P(&r.message)
 		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax, Write: &c.Write}
 		defer r.input.Release()
-		err := s.cfg.Codec.Receive(stream.Context(), &r.input, stream, true)
+		err := s.cfg.Codec.Receive(&r.input, stream, true)
 		if r.input.Refused() {
 			return m.counters.Refused(rpcerr.Status(err))
 		} else if err != nil {

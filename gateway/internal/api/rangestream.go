@@ -82,7 +82,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 		}
 		from = chunk.Next
 		switch { // twice as many keys while chunks are small, half as many when they are too large
-		case chunk.Bytes < s.cfg.RequestBytesMax/2:
+		case chunk.Bytes < s.cfg.RequestBytesMax/2 && chunk.Keys == keys: // the store may have ended it early
 			keys *= 2
 		case chunk.Bytes > 2*s.cfg.RequestBytesMax:
 			keys = max(keys/2, 1)

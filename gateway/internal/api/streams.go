@@ -118,7 +118,7 @@ func (s *stream) receive(m protobuf.Message) error {
 	s.input.Release()
 	s.input = wire.Request{Into: m, Session: s.session, Kind: admission.Control}
 	single := s.api != apiWatch && s.api != apiKeepAlive
-	err := s.server.cfg.Codec.Receive(s.ctx, &s.input, s.ServerStream, single)
+	err := s.server.cfg.Codec.Receive(&s.input, s.ServerStream, single)
 	s.counters.Received.Inc()
 	if err == nil {
 		s.recordMessage(nil, &usage.Counts{Calls: 1, ReceivedBytes: int64(s.input.Bytes)})

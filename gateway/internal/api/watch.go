@@ -35,6 +35,7 @@ func (s *Server) watch(stream *stream) error {
 	// One response serves the whole stream: it is encoded when send returns.
 	var out wire.Response
 	var frame upstream.WatchFrame
+	backlog := wire.NewBacklog()
 	var pinned *admission.Reservation // for a revision that is being sent in fragments
 	defer func() { pinned.Release() }()
 	defer stream.session.YieldIfCrowded()
@@ -53,19 +54,31 @@ func (s *Server) watch(stream *stream) error {
 		}
 		if frame.Pinned > 0 {
 			pinned = reserver.Take(frame.Pinned)
+			pinned.Share(revisionOf(&frame))
 		}
 		out = wire.Response{Header: s.header(frame.Revision), Frame: &frame, Body: proto.Body{Pieces: frame.Events}}
-		out.Reservation = reserver.Take(out.Len())
+		out.Reservation = backlog.Take(&reserver, out.Len())
 		err := stream.send(&out)
 		if pinned.Progress(); !frame.Fragment {
 			pinned.Release()
 			pinned = nil
 		}
 		out, frame = wire.Response{}, upstream.WatchFrame{} // a stream that rests holds nothing
+		if err == nil {
+			err = backlog.Wait(stream.ctx)
+		}
 		if err != nil {
 			return watchEnd(stream.ctx, err)
 		}
 	}
+}
+
+// revisionOf names a revision by the bytes of its first fragment, which all its watchers share.
+func revisionOf(first *upstream.WatchFrame) []admission.Part {
+	if len(first.Events) == 0 || len(first.Events[0]) == 0 {
+		return nil
+	}
+	return []admission.Part{{First: &first.Events[0][0], Bytes: first.Pinned}}
 }
 
 // lostPermission reports whether a frame cancels a running watch that is no longer permitted.

@@ -16,8 +16,8 @@ import (
 // For example, 874 watches fill a limit of 1,024 descriptors. The next client is accepted into its port's reserve but
 // not kept, so the application refuses its watch with an error. The probe that comes after it is answered.
 type Budget interface {
-	// MayKeep reports whether one more connection may be kept.
-	MayKeep(kept int64) bool
+	// MayKeep reports whether one more connection may be kept. again says that it has been kept for an earlier request.
+	MayKeep(kept int64, again bool) bool
 	// EvictableMax returns how many evictable connections all ports may have, and how many each may have in any case.
 	EvictableMax(kept int64) (all, reserve int64)
 	// Evicting is called before a connection is closed for a new one.
@@ -146,9 +146,10 @@ func (c *Conn) EndRequest() {
 // keep makes an evictable connection a kept one, if the budget allows. The caller holds the set's lock.
 func (c *Conn) keep() {
 	s := c.set
-	if c.element != nil && (s.Budget == nil || s.Budget.MayKeep(s.kept)) {
+	if c.element != nil && (s.Budget == nil || s.Budget.MayKeep(s.kept, c.everKept)) {
 		c.unlist()
 		c.kept.Store(true)
+		c.everKept = true
 		s.kept++
 	}
 }

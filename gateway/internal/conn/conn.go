@@ -43,6 +43,7 @@ type Conn struct {
 
 	// These are written under the set's lock.
 	kept      atomic.Bool
+	everKept  bool
 	kind      atomic.Pointer[Kind]
 	requests  int
 	element   *list.Element // in port.evictable

@@ -54,7 +54,7 @@ func expect(t *testing.T, from io.Reader, want string) {
 // descriptors is a Budget for so many connections, with a reserve of two.
 type descriptors int64
 
-func (d descriptors) MayKeep(kept int64) bool { return kept < int64(d) }
+func (d descriptors) MayKeep(kept int64, _ bool) bool { return kept < int64(d) }
 
 func (d descriptors) EvictableMax(kept int64) (all, reserve int64) { return int64(d) - kept, 2 }
 

@@ -124,5 +124,6 @@ func (in *Intake) Read(ctx context.Context, kind ReadKind, run func() (*proto.Re
 		return nil, err
 	}
 	defer func() { c.Scanned += leave(&pass, result) }()
+	in.cfg.Admission.AwaitCollection() // here, because the read has nothing yet that is not charged
 	return run()
 }

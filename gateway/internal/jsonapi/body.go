@@ -15,7 +15,6 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/rpcerr"
 )
 
 var errStalled = status.Error(codes.DeadlineExceeded, "etcdserver: the request stalled while memory was short")
@@ -32,7 +31,6 @@ type body struct {
 	extended             int64  // the offset at which the timeout was last restarted
 	unread               []byte // what an earlier decoder had read ahead
 	memory               admission.Reservation
-	reserved             int64 // the size of memory
 	// untimed says that a stream may be silent: it is not in the middle of a large one.
 	untimed bool
 
@@ -148,46 +146,20 @@ func (b *body) extendTimeout() {
 	}
 }
 
-// buffer accounts for size bytes of text. It never waits: on HTTP/2, an unread body takes the window of the requests
-// that share its connection, and those may hold the memory that it waits for.
+// buffer accounts for size bytes of text.
 func (b *body) buffer(size int64) error {
-	if size <= max(bodyBytesFree, b.reserved) {
-		return nil
-	}
-	if b.memory.Buffer(size) != nil {
-		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
-	}
-	b.reserved = size
-	return nil
-}
-
-// reserve waits for the memory to decode a message that has arrived.
-func (b *body) reserve(size int64) error {
-	size = max(size, b.reserved)
 	if size <= bodyBytesFree {
 		return nil
 	}
-	b.reserved = size
-	if b.memory.Admit(size) {
-		return nil
-	}
-	b.call.onPause() // the wait is not the client's fault
-	defer b.extendTimeout()
-	switch err := b.memory.Await(b.call.ctx, size); {
-	case errors.Is(err, admission.ErrTooManyCalls):
-		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
-	case err != nil:
-		return b.fail(rpcerr.Status(err))
-	}
-	return nil
+	return b.reserve(bufferCopies*size, size)
 }
 
-// keep lowers the reservation to size.
-func (b *body) keep(size int64) {
-	if size < b.reserved {
-		b.memory.Shrink(b.reserved - size)
-		b.reserved = size
+// reserve charges bytes, of which allocated exist already.
+func (b *body) reserve(bytes, allocated int64) error {
+	if b.memory.Admit(bytes, allocated) != nil {
+		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
 	}
+	return nil
 }
 
 // next decodes the next message into m and returns its protobuf encoding, or io.EOF. The handler decodes that again,
@@ -207,8 +179,12 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 	if size > b.call.handler.BodyBytesMax {
 		return nil, b.fail(rpctypes.ErrGRPCRequestTooLarge)
 	}
-	if err := b.reserve(size); err != nil {
-		return nil, err
+	if size > bodyBytesFree {
+		arrived := int64(len(text))
+		if err := b.reserve(size+(decodeCopies-1)*arrived, arrived); err != nil {
+			return nil, err
+		}
+		b.call.handler.Admission.AwaitCollection()
 	}
 	if err := format.UnmarshalOptions.Unmarshal(text, m); err != nil {
 		return nil, b.fail(status.Error(codes.InvalidArgument, err.Error()))
@@ -222,6 +198,7 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 		return nil, b.fail(status.Errorf(codes.ResourceExhausted, "grpc: received message larger than max (%d vs. %d)",
 			len(encoded), limit))
 	}
+	b.memory.Keep(int64(len(encoded))) // the handler charges what it decodes from that
 	return encoded, nil
 }
 

@@ -29,9 +29,8 @@ type call struct {
 	end  context.CancelCauseFunc
 	body body
 	// onMessage runs when a message with a deadline is decoded: a single one, or one for which onLargeMessage has run.
-	// onLargeMessage starts the deadline anew, and onPause lifts it until then. onBodyRead runs when a call with one
-	// request has read its body.
-	onMessage, onLargeMessage, onPause, onBodyRead func()
+	// onLargeMessage starts the deadline anew. onBodyRead runs when a call with one request has read its body.
+	onMessage, onLargeMessage, onBodyRead func()
 	// interrupt makes the current read of the body fail. It does not wait.
 	interrupt func()
 	// reader is the goroutine that reads a stream of requests.
@@ -67,15 +66,15 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 	}
 	if err == nil {
 		err = c.route.Handler(nil, s)
-		defer c.sending.Load().Release()
+		defer s.reply.free()
 	}
-	ctx = runtime.NewServerMetadataContext(c.ctx, runtime.ServerMetadata{})
 	if err != nil {
+		ctx = runtime.NewServerMetadataContext(c.ctx, runtime.ServerMetadata{})
 		err = cmp.Or(c.body.failure(), err)
 		runtime.HTTPError(ctx, mux, format, w, r, &runtime.HTTPStatusError{HTTPStatus: httpStatus(err), Err: err})
 		return
 	}
-	runtime.ForwardResponseMessage(ctx, mux, format, w, r, s.response)
+	_ = s.reply.writeTo(w) // it fails if the client has gone
 }
 
 // readRequests returns the encoded requests. A single one is read at once.
@@ -123,10 +122,9 @@ func (c *call) readStream(requests chan<- []byte) {
 			return
 		}
 		c.trackWatches(m)
-		c.body.keep(int64(len(request))) // the handler of a stalled client may not take it for minutes
 		select {
 		case requests <- request:
-			c.body.keep(0)
+			c.body.memory.Release()
 		case <-c.ctx.Done():
 			return
 		}

@@ -74,7 +74,7 @@ type callKey struct{}
 
 // ServeHTTP serves one call.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	request := admission.WithWeight(r.Context(), ResponseWeight)
+	request := r.Context()
 	if client := conn.Of(request); client != nil {
 		client.CountAs(&h.Admission.Limits.JSON)
 	}
@@ -111,7 +111,7 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	startTimeout := func() { readUntil(time.Now().Add(h.BodyTimeout)) }
 	c.onBodyRead = func() { readUntil(time.Time{}) }
 	c.interrupt = func() { readUntil(time.Unix(1, 0)) }
-	c.onLargeMessage, c.onPause = startTimeout, c.onBodyRead
+	c.onLargeMessage = startTimeout
 	if c.route.ClientStreams {
 		c.onMessage = c.onBodyRead
 		_ = control.EnableFullDuplex() // or net/http reads the whole body before it responds

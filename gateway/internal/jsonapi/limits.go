@@ -9,11 +9,17 @@ const (
 	// ObjectBytes is the memory of a nested message, however short its text: twice the largest in a transaction, because
 	// a request is decoded from JSON and then again by its handler.
 	ObjectBytes = 256
-	// ResponseWeight is the memory that a response takes for each byte of its protobuf encoding: it is decoded, and its
-	// text is up to three times as long.
-	ResponseWeight = 8
+	// bufferCopies is the memory of a body for each byte that has arrived: the decoder doubles its buffer. While it is
+	// decoded, decodeCopies adds the message's text, the message and its encoding.
+	bufferCopies = 2
+	decodeCopies = 5
+	// wholeBytesMax is the largest protobuf encoding that is turned into text at once; see pieceWriter.
+	wholeBytesMax = 32 << 10
+	// wholeCopies is the memory that it takes to do so for each byte of the encoding: that is decoded, and its text is
+	// up to three times as long.
+	wholeCopies = 8
 	// bodyBytesFree is what a body may hold without a reservation, so that small requests pass when large ones have used
-	// up the budget. It is no more than the connection itself costs.
+	// up the memory. It is no more than the connection itself costs.
 	bodyBytesFree = 16 << 10
 	// bodyBytesDefault is the default of Handler.BodyBytesMax, unless the largest message needs more.
 	bodyBytesDefault = 128 << 20

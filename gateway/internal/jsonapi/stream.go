@@ -11,11 +11,6 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-	protobuf "google.golang.org/protobuf/proto"
-
-	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/rpcerr"
-	"troupe/gateway/internal/wire"
 )
 
 // stream is a call as its gRPC handler sees it.
@@ -23,8 +18,8 @@ type stream struct {
 	call     *call
 	ctx      context.Context
 	requests <-chan []byte
-	// response is that of a unary call. It is written after the handler returns, so a slow client holds no call slot.
-	response protobuf.Message
+	// reply is that of a unary call. It is written after the handler returns, so a slow client holds no call slot.
+	reply reply
 
 	mu      sync.Mutex // a write may outlast the handler
 	w       http.ResponseWriter
@@ -62,27 +57,21 @@ func (s *stream) RecvMsg(m any) error {
 // SendMsg implements grpc.ServerStream.
 func (s *stream) SendMsg(m any) error {
 	c := s.call
-	response, held, err := s.decode(m)
+	out, err := s.prepare(m)
 	if err != nil {
-		held.Release()
 		return err
 	}
-	c.sending.Store(held)
+	c.sending.Store(out.reservation)
 	if !c.route.ServerStreams {
 		s.start()
-		s.response = response
+		s.reply = out
 		return nil
-	}
-	line, err := format.line("result", response)
-	if err != nil {
-		held.Release()
-		return status.Error(codes.Internal, err.Error())
 	}
 	// A write to a stalled client outlasts the call, but the sender must not: it may hold a snapshot and its slot.
 	written := make(chan error, 1)
 	go func() {
-		err := s.write(line, response)
-		held.Release()
+		err := s.write(&out)
+		out.free()
 		written <- err
 	}()
 	select {
@@ -93,41 +82,8 @@ func (s *stream) SendMsg(m any) error {
 	}
 }
 
-// decode turns what a handler sends into a message. It takes over the reservation, or makes one, which the caller
-// releases even after an error. It waits for memory only if the call has had no effect or is a stream.
-func (s *stream) decode(m any) (response protobuf.Message, held *admission.Reservation, err error) {
-	h, refusable := s.call.handler, s.call.route.ServerStreams
-	switch m := m.(type) {
-	case *wire.Response:
-		held, m.Reservation = m.Reservation, nil
-	case *pb.LeaseLeasesResponse, *pb.MemberListResponse: // large reads that their handlers do not count
-		refusable = true
-	}
-	data, err := h.Codec.Marshal(m)
-	if err != nil {
-		return nil, held, status.Error(codes.Internal, err.Error())
-	}
-	defer data.Free()
-	if held == nil {
-		reserver := h.Admission.Reserver(s.ctx, admission.Response)
-		if refusable {
-			if err := reserver.Reserve(s.ctx, data.Len()); err != nil {
-				return nil, nil, rpcerr.Status(err)
-			}
-		}
-		held = reserver.Take(data.Len())
-	}
-	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
-	defer whole.Free()
-	response = s.call.route.response.New().Interface()
-	if err := protobuf.Unmarshal(whole.ReadOnlyData(), response); err != nil {
-		return nil, held, status.Error(codes.Internal, err.Error())
-	}
-	return response, held, nil
-}
-
 // write writes one response of a stream, unless the call has ended.
-func (s *stream) write(line []byte, response protobuf.Message) error {
+func (s *stream) write(out *reply) error {
 	c := s.call
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,11 +91,13 @@ func (s *stream) write(line []byte, response protobuf.Message) error {
 		return statusOf(c.ctx)
 	}
 	s.start()
-	if _, err := s.w.Write(line); err != nil || http.NewResponseController(s.w).Flush() != nil {
+	if out.writeTo(s.w) != nil || http.NewResponseController(s.w).Flush() != nil {
 		c.end(errClientGone)
 		return errClientGone
 	}
-	c.trackWatches(response)
+	if out.created {
+		c.trackWatches(&pb.WatchResponse{Created: true})
+	}
 	return nil
 }
 

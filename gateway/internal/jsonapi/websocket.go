@@ -75,7 +75,6 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 	c.body.from = s
 	c.interrupt = s.abort
 	c.onLargeMessage = func() { silent.Reset(h.BodyTimeout) }
-	c.onPause = func() { silent.Stop() }
 	c.onMessage = func() {
 		silent.Stop()
 		c.body.complete.Store(!c.route.ClientStreams)
@@ -186,12 +185,17 @@ func (s *socket) WriteHeader(int) {}
 // Flush implements http.Flusher.
 func (s *socket) Flush() {}
 
-// Write sends one line as one message. After a protocol violation, the client gets only the close frame.
-func (s *socket) Write(line []byte) (int, error) {
+// beginMessage implements messageWriter. After a protocol violation, the client gets only the close frame.
+func (s *socket) beginMessage() (io.WriteCloser, error) {
 	if s.broken.Load() {
-		return 0, errClientGone
+		return nil, errClientGone
 	}
-	message, err := s.conn.Writer(s.ctx, websocket.MessageText)
+	return s.conn.Writer(s.ctx, websocket.MessageText)
+}
+
+// Write sends one line as one message.
+func (s *socket) Write(line []byte) (int, error) {
+	message, err := s.beginMessage()
 	if err != nil {
 		return 0, err
 	}

@@ -113,10 +113,10 @@ func (l Limit) Awaited() string {
 	return strings.ReplaceAll(what, "_", " ")
 }
 
-// Reached reports whether ordinary calls are refused. The last quarter of client_bytes is a reserve.
+// Reached reports whether calls are refused. For client_bytes, that begins with the connection that holds most.
 func (l Limit) Reached() bool {
 	if l.Name == "client_bytes" {
-		return float64(l.Open) >= 0.74*float64(l.Bound)
+		return float64(l.Open) >= 0.77*float64(l.Bound)
 	}
 	return l.Open >= cmp.Or(l.Bound, math.MaxInt64)
 }

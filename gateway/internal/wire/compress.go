@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/status"
 
+	"troupe/gateway/internal/admission"
 	"troupe/proto"
 )
 
@@ -63,7 +64,8 @@ func (s *compressedStream) SendMsg(m any) error {
 			math.MaxInt32)
 	}
 	response.Reservation.Shrink(int64(max(plainBytes-body.Len(), 0)))
-	data := lend(nil, body, response.Reservation)
+	// lend would release a tiny body at once, and a Backlog would take it for written.
+	data := (&Response{Prefix: []byte{}, Body: body, Reservation: response.Reservation}).splice()
 	defer data.Free()
 	header := binary.BigEndian.AppendUint32([]byte{1}, uint32(body.Len()))
 	options := reflect.New(s.write.Type().In(2).Elem())
@@ -120,7 +122,8 @@ func (c *chunks) Write(p []byte) (int, error) {
 }
 
 // decompress expands a request up to ReceivedBytesMax. The caller frees the result, also after an error.
-func (c *Codec) decompress(compressor encoding.Compressor, data mem.BufferSlice) (mem.BufferSlice, error) {
+func (c *Codec) decompress(in *Request, compressor encoding.Compressor, data mem.BufferSlice) (
+	mem.BufferSlice, error) {
 	compressed := data.Reader()
 	defer func() { _ = compressed.Close() }()
 	from, err := compressor.Decompress(compressed)
@@ -130,7 +133,11 @@ func (c *Codec) decompress(compressor encoding.Compressor, data mem.BufferSlice)
 	if closer, pooled := from.(io.Closer); pooled {
 		defer func() { _ = closer.Close() }()
 	}
-	plain, err := mem.ReadAll(io.LimitReader(from, int64(c.ReceivedBytesMax)+1), buffers)
+	limited := io.LimitReader(from, int64(c.ReceivedBytesMax)+1)
+	plain, err := mem.ReadAll(&chargedReader{from: limited, request: in}, buffers)
+	if in.Refused() {
+		return plain, in.refusal
+	}
 	if err != nil {
 		return plain, status.Errorf(codes.Internal, "grpc: failed to read decompressed data: %v", err)
 	}
@@ -139,4 +146,21 @@ func (c *Codec) decompress(compressor encoding.Compressor, data mem.BufferSlice)
 			"grpc: received message after decompression larger than max %d", c.ReceivedBytesMax)
 	}
 	return plain, nil
+}
+
+// chargedReader charges a request while it is expanded. A frame of 2 KB can become 2 MB.
+type chargedReader struct {
+	from    io.Reader
+	request *Request
+	bytes   int64
+}
+
+// Read implements io.Reader.
+func (r *chargedReader) Read(p []byte) (int, error) {
+	n, err := r.from.Read(p)
+	r.bytes += int64(n)
+	if r.bytes > requestBytesFree && !r.request.reserve(r.request.Kind, admission.Copies*r.bytes, r.bytes) {
+		return n, r.request.refusal
+	}
+	return n, err
 }

@@ -1,10 +1,10 @@
 package wire
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"io"
+	"time"
 
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
@@ -19,6 +19,9 @@ import (
 
 // frameBytes is the size up to which a message arrives at once, in one HTTP/2 frame.
 const frameBytes = 16 << 10
+
+// quickStep is the time within which a step of an upload must arrive for the next one to be larger.
+const quickStep = time.Second
 
 var errSurplusMessage = status.Error(codes.Internal,
 	"cardinality violation: received multiple request messages for non-client-streaming RPC")
@@ -36,11 +39,10 @@ type transportStream interface {
 //
 // RecvMsg shows a message only when it is complete, and a client sends the frames of its calls in turn. So 1,000 puts
 // of 1 MB would take 1 GB before the first could be refused. The errors are those of RecvMsg.
-func (c *Codec) Receive(call context.Context, in *Request, stream grpc.ServerStream, single bool) error {
-	in.call = call
+func (c *Codec) Receive(in *Request, stream grpc.ServerStream, single bool) error {
 	from, direct := grpc.ServerTransportStreamFromContext(stream.Context()).(transportStream)
 	if !direct || from.ReadMessageHeader(in.header[:]) != nil {
-		return in.Receive(call, stream)
+		return in.Receive(stream)
 	}
 	length := int64(binary.BigEndian.Uint32(in.header[1:]))
 	if length > int64(c.ReceivedBytesMax) {
@@ -59,7 +61,7 @@ func (c *Codec) Receive(call context.Context, in *Request, stream grpc.ServerStr
 	case err != nil:
 		return readStatus(err)
 	case compressor != nil:
-		data, err = c.decompress(compressor, data)
+		data, err = c.decompress(in, compressor, data)
 		defer data.Free()
 		if err != nil {
 			return err
@@ -96,7 +98,7 @@ func readStatus(err error) error {
 }
 
 // read returns a message's bytes, which the caller frees also after an error. For a single message it waits for the end
-// of the input too, or a client that stalled just before that would keep a share of the budget.
+// of the input too, or a client that stalled just before that would keep its memory.
 func (in *Request) read(from transportStream, length int, single bool) (data mem.BufferSlice, err error) {
 	if length <= frameBytes {
 		data, err = from.Read(length)
@@ -137,12 +139,14 @@ func (in *Request) announce(from transportStream, length int) (upload *admission
 
 // readInSteps charges what has arrived and the step that it waits for, which is a frame. Beyond two flow-control
 // windows the steps double: only a long read widens the window, and a huge request would take a round trip for each.
+// They stay short in time, because an upload shows progress only between them.
 func (in *Request) readInSteps(from transportStream, length int, upload *admission.Upload) (mem.BufferSlice, error) {
 	data, err := from.Read(frameBytes - len(in.header))
+	step, began := frameBytes, time.Now()
 	for received := data.Len(); err == nil && received < length; {
-		step := frameBytes
 		if received >= 2*demux.WindowBytes {
-			step = received
+			step = nextStep(step, time.Since(began))
+			began = time.Now()
 		}
 		step = min(step, length-received)
 		received += step
@@ -155,4 +159,11 @@ func (in *Request) readInSteps(from transportStream, length int, upload *admissi
 		data = append(data, more...)
 	}
 	return data, err
+}
+
+func nextStep(step int, took time.Duration) int {
+	if took < quickStep {
+		return 2 * step
+	}
+	return max(step/2, frameBytes)
 }

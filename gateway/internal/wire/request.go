@@ -1,8 +1,6 @@
 package wire
 
 import (
-	"context"
-
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/mem"
@@ -26,18 +24,16 @@ type Request struct {
 	// Bytes is the size of the encoded message, once it has been received.
 	Bytes int
 
-	call        context.Context // ends a wait for memory
 	reservation admission.Reservation
 	refusal     error
-	expected    bool // the reservation was made before the message arrived
+	expected    bool // there is a reservation
 	received    bool
 	header      [5]byte // of a gRPC message: whether it is compressed, and its length
 }
 
-// Receive reads the message of a call, and waits for its memory. It fails as admission.Reservation.Await or the stream
+// Receive reads the message of a call, and reserves its memory. It fails as admission.Reservation.Admit or the stream
 // does. The caller calls Release in any case, when the call is over.
-func (in *Request) Receive(call context.Context, stream grpc.ServerStream) error {
-	in.call = call
+func (in *Request) Receive(stream grpc.ServerStream) error {
 	if err := stream.RecvMsg(in); err != nil {
 		return err
 	}
@@ -53,10 +49,12 @@ func (in *Request) decode(data mem.BufferSlice) error {
 		return nil // grpc-go decodes a surplus message into the same value, and then fails the call
 	}
 	in.received, in.Bytes = true, data.Len()
-	if in.Bytes > requestBytesFree && !in.reserve(in.Kind, int64(in.Bytes)) {
+	if in.Bytes > requestBytesFree && !in.reserve(in.Kind, admission.Copies*int64(in.Bytes), int64(in.Bytes)) {
 		return nil
 	}
+	in.Session.AwaitCollection()
 	if in.Write != nil && in.Write.Read(in.Into, in.Bytes, data.CopyTo) {
+		in.keep(int64(in.Bytes)) // the message refers to the bytes of its entry
 		return nil
 	}
 	buffer := data.MaterializeToBuffer(mem.DefaultBufferPool())
@@ -67,14 +65,22 @@ func (in *Request) decode(data mem.BufferSlice) error {
 	return requestDecoder.Unmarshal(buffer.ReadOnlyData(), in.Into)
 }
 
-// reserve waits for a share, or notes that the request is refused.
-func (in *Request) reserve(kind admission.Kind, bytes int64) bool {
+// reserve charges bytes, of which allocated exist already, or notes that the request is refused.
+func (in *Request) reserve(kind admission.Kind, bytes, allocated int64) bool {
 	if !in.expected || kind != in.Kind {
 		in.Release()
 		in.reservation = in.Session.Reservation(kind)
+		in.expected = true
 	}
-	in.refusal = in.reservation.Await(in.call, bytes)
+	in.refusal = in.reservation.Admit(bytes, allocated)
 	return in.refusal == nil
+}
+
+// keep lowers the reservation to what the decoded request holds.
+func (in *Request) keep(bytes int64) {
+	if in.expected {
+		in.reservation.Keep(bytes)
+	}
 }
 
 // Release releases the reservation.

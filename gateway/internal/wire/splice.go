@@ -16,6 +16,8 @@ const (
 	pooledBytesMin = 1 << 10
 	// chunkBytes is the size of the store's pooled pieces, and the step in which a client is seen to read.
 	chunkBytes = 64 << 10
+	// copiedBytesMax is the size up to which a response is always copied.
+	copiedBytesMax = chunkBytes / 2
 )
 
 // buffers has close size classes, so that an unsent response takes little more than is reserved for it. gRPC's own pool
@@ -30,7 +32,10 @@ func (a *Response) splice() mem.BufferSlice {
 	prefix := a.prefix(space[:0])
 	size := len(prefix) + a.Len()
 	// A pooled body below chunkBytes would pin more than its size.
-	if a.Reservation != nil && (size > chunkBytes || size > chunkBytes/2 && a.Body.Release == nil) {
+	if a.Reservation != nil && (size > chunkBytes || size > copiedBytesMax && a.Body.Release == nil) {
+		if a.Frame != nil {
+			a.Reservation.Share(lentParts(a.Body.Pieces))
+		}
 		out := append(make(mem.BufferSlice, 0, 2+len(a.More)+size/chunkBytes), mem.SliceBuffer(slices.Clone(prefix)))
 		out = lend(out, a.Body, a.Reservation)
 		for _, body := range a.More {
@@ -48,6 +53,16 @@ func (a *Response) splice() mem.BufferSlice {
 	b := pool.Get(size)
 	a.appendTo(append((*b)[:0], prefix...))
 	return mem.BufferSlice{mem.NewBuffer(b, pool)}
+}
+
+// lentParts names the pieces that lend does not copy.
+func lentParts(pieces [][]byte) (parts []admission.Part) {
+	for _, piece := range pieces {
+		if len(piece) > pooledBytesMin {
+			parts = append(parts, admission.Part{First: &piece[0], Bytes: len(piece)})
+		}
+	}
+	return parts
 }
 
 // lend appends a body to out. Runs of small pieces are copied, and so is a small last piece. Any other small piece is

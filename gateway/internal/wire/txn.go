@@ -14,7 +14,7 @@ import (
 //
 //   - Of a list at the top that is longer than CheckTxn lets through, only as much is decoded as makes it be refused.
 //   - A nested transaction may come to the same number of operations and be legal. What all transactions in flight are
-//     decoded to is reserved in the budget, and further ones wait.
+//     decoded to is charged to the pool.
 //
 // Other requests have no need of it. The lists of WatchCreateRequest, MemberAddRequest and MemberUpdateRequest hold
 // numbers and strings, not messages: 16 bytes at most for two of the wire. LeaseCheckpointRequest is not served.
@@ -34,7 +34,8 @@ func (in *Request) decodeTxn(b []byte, into *pb.TxnRequest) error {
 	if int64(len(b))/2*txnMessageBytes > txnBytesFree { // a message is at least two bytes
 		w := &txnWalk{listMax: in.TxnOpsMax}
 		b = b[:w.walk(b)]
-		if bytes := w.messages * txnMessageBytes; bytes > txnBytesFree && !in.reserve(admission.Txn, bytes+int64(len(b))) {
+		messageBytes, arrived := w.messages*txnMessageBytes, int64(len(b))
+		if messageBytes > txnBytesFree && !in.reserve(admission.Txn, messageBytes+admission.Copies*arrived, arrived) {
 			return nil
 		}
 	}

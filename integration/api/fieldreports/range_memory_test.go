@@ -25,7 +25,10 @@ const (
 	listKeys       = 320
 	listValueBytes = 100 << 10
 	listReaders    = 40
-	listMemoryMax  = 1100 << 20
+	// Without a limit the member would hold as many lists as fit the machine.
+	listMemoryLimit = 512 << 20
+	// The resident size also has the program and the mapped database.
+	listMemoryMax = listMemoryLimit + 256<<20
 )
 
 // fillList writes the keys list/000 and on, and gives the last revision.
@@ -93,7 +96,7 @@ func answersInFlight(t *testing.T, s *harness.Server) {
 func TestRange_ManyLargeListsHoldABoundedNumberOfBytes(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd holds them all")
-	s := harness.Start(t, harness.Options{})
+	s := harness.Start(t, harness.Options{Env: []string{fmt.Sprint("GOMEMLIMIT=", listMemoryLimit)}})
 	a := newAPI(t, s)
 	fillList(a)
 	granted, err := pb.NewLeaseClient(a.conn).LeaseGrant(a.ctx, &pb.LeaseGrantRequest{TTL: 600})

@@ -24,14 +24,17 @@ func TestPages_ShowTheQueueForMemory(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = conn.Close() }()
-	if _, err := m.client(t).Put(ctx, "large", strings.Repeat("v", 1<<20)); err != nil {
-		t.Fatal(err)
+	keys, client := strings.Split("abcdefghij", ""), m.client(t) // the watchers of one key would share its event
+	for _, key := range keys {
+		if _, err := client.Put(ctx, key, strings.Repeat("v", 1<<20)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	for range 32 { // streams that are never read
+	for _, key := range keys { // streams that are never read
 		stream, err := pb.NewWatchClient(conn).Watch(ctx)
 		if err == nil {
 			err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
-				CreateRequest: &pb.WatchCreateRequest{Key: []byte("large"), StartRevision: 1}}})
+				CreateRequest: &pb.WatchCreateRequest{Key: []byte(key), StartRevision: 1}}})
 		}
 		if err != nil {
 			t.Fatal(err)

@@ -47,7 +47,7 @@ func startMemberWithBudget(t *testing.T, budget int64) *member {
 		Versions: gateway.Versions{Server: node.CompatibleVersion, Troupe: node.Version},
 		Raft:     troupe.Raft, Store: gateway.StoreRoom(troupe.Store), Watch: gateway.WatchRoom(troupe.Watch),
 		Leases: troupe.Leases, Actors: troupe.System, Registry: prometheus.NewRegistry(), Log: zerolog.Nop(),
-		AnswerBytesMax: budget})
+		AnswerBytesMax: budget / 2, ClientBytesMax: budget / 2})
 	if err != nil {
 		t.Fatal(err)
 	}

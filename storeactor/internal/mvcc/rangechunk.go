@@ -13,7 +13,7 @@ import (
 
 // chunkBytesMax ends a limited chunk in key order early. Callers guess the limit from earlier values, and reserve
 // memory only afterwards: 2,000 values of 200 kB after small ones would take 400 MB that nothing accounts for.
-const chunkBytesMax = 8 << 20
+const chunkBytesMax = 3 << 20
 
 // RangeChunk is a piece of a range that is read bit by bit at one revision.
 type RangeChunk struct {

@@ -1,0 +1,74 @@
+package admission
+
+import "sync"
+
+// Part names bytes that several responses may hold at once, such as an event that goes to many watchers.
+type Part struct {
+	First *byte
+	Bytes int
+}
+
+// sharedParts counts the reservations that hold each part, so that the pool is charged for it once.
+type sharedParts struct {
+	mu      sync.Mutex
+	holders map[Part]int
+}
+
+// join adds a holder to each part. It returns the bytes of those that had one already.
+func (s *sharedParts) join(parts []Part) (bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.holders == nil {
+		s.holders = make(map[Part]int)
+	}
+	for _, part := range parts {
+		if s.holders[part] > 0 {
+			bytes += int64(part.Bytes)
+		}
+		s.holders[part]++
+	}
+	return bytes
+}
+
+// leave undoes join. It returns the bytes of the parts that still have a holder.
+func (s *sharedParts) leave(parts []Part) (bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, part := range parts {
+		s.holders[part]--
+		if s.holders[part] > 0 {
+			bytes += int64(part.Bytes)
+		} else {
+			delete(s.holders, part)
+		}
+	}
+	return bytes
+}
+
+// Share says that the response refers to these parts and has no copy of them. That lasts until its size changes. Its
+// connection still counts as holding all of it. It does nothing on nil, and must be called at most once.
+func (r *Reservation) Share(parts []Part) {
+	if r == nil || len(parts) == 0 {
+		return
+	}
+	s, p := r.session, &r.session.gateway.pool
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.bytes == 0 {
+		return // the connection has closed
+	}
+	r.shared = parts
+	twice := p.shared.join(parts)
+	p.count(r.kind, -twice)
+	p.charge(-twice)
+	p.wakeWaiters()
+}
+
+// unshare undoes Share, and returns the bytes that are to be charged again. The caller holds the session's lock.
+func (r *Reservation) unshare() (bytes int64) {
+	if r.shared != nil {
+		bytes = r.session.gateway.pool.shared.leave(r.shared)
+		r.shared = nil
+	}
+	return bytes
+}

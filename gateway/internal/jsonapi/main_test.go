@@ -1,0 +1,9 @@
+package jsonapi
+
+import (
+	"testing"
+
+	"troupe/gateway/internal/testmain"
+)
+
+func TestMain(m *testing.M) { testmain.Run(m) }

@@ -1,0 +1,181 @@
+package jsonapi
+
+import (
+	"bufio"
+	"encoding/base64"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"slices"
+
+	"google.golang.org/grpc/mem"
+	"google.golang.org/protobuf/encoding/protowire"
+	protobuf "google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+)
+
+// pieceWriter turns a large protobuf encoding into the text that format would make of it, one piece at a time.
+//
+// Decoding a whole list and then encoding it takes up to eight times its size, and a slow client would hold the text
+// for minutes. Here a response never takes more than its encoding, which is freed as it is read.
+//
+// It walks the fields of a large message. An element of a list, and a field that is large itself, is written at once.
+// The other fields are collected, and written in the order of their numbers, which is their order in etcd's messages.
+// The elements of a list must not be separated by another list or a large field; no encoder does that.
+type pieceWriter struct {
+	from    *mem.Reader
+	to      *bufio.Writer
+	scratch []byte
+	err     error // the first
+}
+
+// object is the state of a large message that is being written.
+type object struct {
+	// collected has the small fields that are not written yet.
+	collected protoreflect.Message
+	// list is the field whose elements are being written, or nil.
+	list protoreflect.FieldDescriptor
+	// separator goes before the next field.
+	separator string
+}
+
+// message writes the message that the next bytes encode.
+func (p *pieceWriter) message(of protoreflect.MessageDescriptor, bytes int) {
+	kind, err := protoregistry.GlobalTypes.FindMessageByName(of.FullName())
+	if p.failed(err) {
+		return
+	}
+	o := object{collected: kind.New()}
+	if bytes <= wholeBytesMax {
+		p.merge(o.collected, p.read(p.scratch[:0], bytes))
+		p.write(p.marshal(o.collected))
+		return
+	}
+	p.text("{")
+	for end := p.from.Remaining() - bytes; p.from.Remaining() > end && p.err == nil; {
+		p.field(&o)
+	}
+	p.writeCollected(&o, protowire.MaxValidNumber)
+	p.text("}")
+}
+
+// field reads one field of an object.
+func (p *pieceWriter) field(o *object) {
+	tag := p.varint()
+	value := p.varint() // of a number; otherwise the length
+	number, encoding := protowire.DecodeTag(tag)
+	field := o.collected.Descriptor().Fields().ByNumber(number)
+	head := protowire.AppendVarint(protowire.AppendVarint(p.scratch[:0], tag), value)
+	switch {
+	case encoding == protowire.VarintType:
+		p.merge(o.collected, head)
+	case encoding != protowire.BytesType || value > uint64(p.from.Remaining()):
+		p.failed(fmt.Errorf("gateway: bad field %d in %s", number, o.collected.Descriptor().FullName()))
+	case field != nil && field.Message() != nil && (field.IsList() || value > wholeBytesMax):
+		p.beginValue(o, field)
+		p.message(field.Message(), int(value))
+	case field != nil && field.Kind() == protoreflect.BytesKind && value > wholeBytesMax:
+		p.beginValue(o, field)
+		p.base64(int64(value))
+	default:
+		p.merge(o.collected, p.read(head, int(value)))
+	}
+}
+
+// beginValue writes what goes before a field's value, or before the next element of its list.
+func (p *pieceWriter) beginValue(o *object, field protoreflect.FieldDescriptor) {
+	if o.list == field {
+		p.text(",")
+		return
+	}
+	p.writeCollected(o, field.Number())
+	p.text(o.separator + `"` + field.TextName() + `":`)
+	o.separator = ","
+	if field.IsList() {
+		o.list = field
+		p.text("[")
+	}
+}
+
+// writeCollected ends the current list, and writes the collected fields that come before a number.
+func (p *pieceWriter) writeCollected(o *object, before protowire.Number) {
+	if o.list != nil {
+		o.list = nil
+		p.text("]")
+	}
+	due := o.collected.New()
+	o.collected.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
+		if field.Number() < before {
+			due.Set(field, value)
+			o.collected.Clear(field)
+		}
+		return true
+	})
+	text := p.marshal(due)
+	if len(text) > len("{}") {
+		p.text(o.separator)
+		p.write(text[1 : len(text)-1])
+		o.separator = ","
+	}
+}
+
+func (p *pieceWriter) base64(bytes int64) {
+	p.text(`"`)
+	encoder := base64.NewEncoder(base64.StdEncoding, p.to)
+	p.scratch = slices.Grow(p.scratch[:0], wholeBytesMax/4)
+	_, err := io.CopyBuffer(encoder, io.LimitReader(p.from, bytes), p.scratch[:cap(p.scratch)])
+	p.failed(err)
+	p.failed(encoder.Close())
+	p.text(`"`)
+}
+
+func (p *pieceWriter) varint() uint64 {
+	value, err := binary.ReadUvarint(p.from)
+	p.failed(err)
+	return value
+}
+
+// read appends the next bytes to head. The result is valid until the next read.
+func (p *pieceWriter) read(head []byte, bytes int) []byte {
+	p.scratch = slices.Grow(head, bytes)[:len(head)+bytes]
+	_, err := io.ReadFull(p.from, p.scratch[len(head):])
+	p.failed(err)
+	return p.scratch
+}
+
+func (p *pieceWriter) merge(into protoreflect.Message, encoded []byte) {
+	p.failed(protobuf.UnmarshalOptions{Merge: true}.Unmarshal(encoded, into.Interface()))
+}
+
+func (p *pieceWriter) marshal(m protoreflect.Message) []byte {
+	text, err := format.Marshal(m.Interface())
+	p.failed(err)
+	return text
+}
+
+func (p *pieceWriter) write(text []byte) {
+	_, err := p.to.Write(text)
+	p.failed(err)
+}
+
+func (p *pieceWriter) text(text string) {
+	_, err := p.to.WriteString(text)
+	p.failed(err)
+}
+
+// failed records an error, and reports whether there has been one.
+func (p *pieceWriter) failed(err error) bool {
+	if p.err == nil {
+		p.err = err
+	}
+	return p.err != nil
+}
+
+// flush returns the first error.
+func (p *pieceWriter) flush() error {
+	if p.err == nil {
+		p.err = p.to.Flush()
+	}
+	return p.err
+}

@@ -1,0 +1,136 @@
+package jsonapi
+
+import (
+	"bufio"
+	"io"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/mem"
+	"google.golang.org/grpc/status"
+	protobuf "google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/wire"
+)
+
+// reply is a response that waits to be written. It holds one encoding, and its reservation has the size of that.
+type reply struct {
+	reservation *admission.Reservation
+	// text is all of a small response.
+	text []byte
+	// created says that it confirms a watch.
+	created bool
+
+	// encoded is the protobuf encoding of a large one, which becomes text as the client reads.
+	encoded *mem.Reader
+	message protoreflect.MessageDescriptor
+	line    bool // of a stream
+}
+
+// prepare turns what a handler sends into a reply, which the caller frees.
+func (s *stream) prepare(m any) (reply, error) {
+	route := s.call.route
+	spliced, _ := m.(*wire.Response)
+	if spliced == nil || spliced.Len() <= wholeBytesMax {
+		return s.prepareText(m)
+	}
+	data, err := s.call.handler.Codec.Marshal(m)
+	if err != nil {
+		spliced.Reservation.Release()
+		return reply{}, status.Error(codes.Internal, err.Error())
+	}
+	defer data.Free()
+	return reply{reservation: spliced.Reservation, encoded: data.Reader(), message: route.response.Descriptor(),
+		line: route.ServerStreams}, nil
+}
+
+// prepareText makes the whole text. It waits for memory only if the call has had no effect or is a stream.
+func (s *stream) prepareText(m any) (out reply, err error) {
+	h, route := s.call.handler, s.call.route
+	mayWait := route.ServerStreams
+	switch m := m.(type) {
+	case *wire.Response:
+		mayWait = false // it has done so
+		defer m.Reservation.Release()
+	case *pb.LeaseLeasesResponse, *pb.MemberListResponse: // large reads that their handlers do not count
+		mayWait = true
+	}
+	data, err := h.Codec.Marshal(m)
+	if err != nil {
+		return reply{}, status.Error(codes.Internal, err.Error())
+	}
+	defer data.Free()
+	reserver := h.Admission.Reserver(s.ctx, admission.Response)
+	defer reserver.Release()
+	if mayWait && data.Len() >= admission.CountedBytesMin {
+		err = reserver.Reserve(s.ctx, wholeCopies*data.Len())
+		if err != nil {
+			return reply{}, rpcerr.Status(err)
+		}
+	}
+	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
+	defer whole.Free()
+	response := route.response.New().Interface()
+	err = protobuf.Unmarshal(whole.ReadOnlyData(), response)
+	if err == nil && route.ServerStreams {
+		out.text, err = format.line("result", response)
+	} else if err == nil {
+		out.text, err = format.Marshal(response)
+	}
+	if err != nil {
+		return reply{}, status.Error(codes.Internal, err.Error())
+	}
+	watch, _ := response.(*pb.WatchResponse)
+	out.created = watch.GetCreated()
+	out.reservation = reserver.Take(len(out.text))
+	return out, nil
+}
+
+// messageWriter is a writer that separates responses by frames, and not by newlines.
+type messageWriter interface {
+	beginMessage() (io.WriteCloser, error)
+}
+
+// writeTo writes the reply. It may be called once.
+func (r *reply) writeTo(w io.Writer) error {
+	if r.encoded == nil {
+		_, err := w.Write(r.text)
+		return err
+	}
+	framed, isFramed := w.(messageWriter)
+	if !isFramed {
+		return r.writePieces(w, "}\n")
+	}
+	message, err := framed.beginMessage()
+	if err != nil {
+		return err
+	}
+	err = r.writePieces(message, "}")
+	if err != nil {
+		return err
+	}
+	return message.Close()
+}
+
+func (r *reply) writePieces(w io.Writer, lineEnd string) error {
+	p := pieceWriter{from: r.encoded, to: bufio.NewWriterSize(w, wholeBytesMax)}
+	if r.line {
+		p.text(`{"result":`)
+	}
+	p.message(r.message, r.encoded.Remaining())
+	if r.line {
+		p.text(lineEnd)
+	}
+	return p.flush()
+}
+
+// free releases what the reply still holds.
+func (r *reply) free() {
+	if r.encoded != nil {
+		_ = r.encoded.Close() // never fails
+	}
+	r.reservation.Release()
+}
