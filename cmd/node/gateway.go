@@ -7,12 +7,13 @@ import (
 	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
+	"troupe/cmd/node/internal/process"
 	"troupe/cmd/node/internal/sockets"
 	"troupe/gateway"
 )
 
 // newGateway puts the gateway in front of the actors.
-func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
+func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server, error) {
 	c := &t.cfg
 	space := &peers.LeaderSpace{Client: t.peers, Cluster: t.Meta.Cluster, Status: t.Raft.Status, Membership: t.Membership}
 	var archive gateway.Archive
@@ -31,8 +32,7 @@ func newGateway(t *Troupe, seams Seams) (*gateway.Server, error) {
 		Auth: t.Auth, Audit: auditor, CertAuth: c.ClientTLS.ClientCertAuth,
 		Actors: t.System, Registry: t.Registry, Log: t.log,
 		RequestBytesMax: config.RequestBytes(c), TxnOpsMax: c.MaxTxnOps, QuotaBytes: c.QuotaBytes,
-		ConcurrentStreamsMax: c.MaxConcurrentStreams, AnswerBytesMax: seams.memory.Gateway,
-		ClientBytesMax: seams.memory.Clients, Queues: t.queues,
+		ConcurrentStreamsMax: c.MaxConcurrentStreams, Memory: memory, Queues: t.queues,
 		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
 		RequestTimes: t.own.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof,
@@ -100,4 +100,13 @@ func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
 	serveGroup(bound.Pages, clients, edge.ServePages)
 	serveGroup(bound.Metrics, t.tls.client.NewAcceptor(certs.MetricsPort), edge.ServeMetrics)
 	serveGroup(bound.Debug, t.tls.client.NewAcceptor(certs.DebugPort), edge.ServeDebug)
+}
+
+// borrowers are the caches and queues that use the memory that clients leave.
+func borrowers(t *Troupe) process.Borrowers {
+	return process.Borrowers{Tokens: t.Auth.LimitMemory, WatchRings: t.Watch.LimitMemory, ValueCache: t.Store.LimitMemory,
+		Queues: func(budget process.MemoryBudget) {
+			t.Store.LimitQueue(budget.Unwritten)
+			t.Raft.LimitMemory(budget.Raft())
+		}}
 }

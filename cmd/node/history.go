@@ -24,7 +24,22 @@ func (h history) Events(r watchactor.Range, from, through proto.Revision, bytes 
 	[]proto.Event, proto.Revision, error) {
 	v := h.store.View()
 	defer v.Release()
-	events, next, err := v.Events(storeactor.NewKeyRange([]byte(r.Key), []byte(r.End)), from, through, bytes)
+	return past{v}.Events(r, from, through, bytes)
+}
+
+// past is the history of one view, as a watchactor.Past.
+type past struct{ *storeactor.View }
+
+// Position is part of watchactor.History.
+func (v past) Position() (revision, compacted proto.Revision) {
+	s := v.State()
+	return s.Revision, s.Compacted
+}
+
+// Events is part of watchactor.History.
+func (v past) Events(r watchactor.Range, from, through proto.Revision, bytes int) (
+	[]proto.Event, proto.Revision, error) {
+	events, next, err := v.View.Events(storeactor.NewKeyRange([]byte(r.Key), []byte(r.End)), from, through, bytes)
 	switch {
 	case errors.Is(err, storeactor.ErrViewCutOff):
 		return nil, from, nil

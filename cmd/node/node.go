@@ -23,17 +23,20 @@ import (
 // configuration must be valid (Config.Validate).
 func Run(ctx context.Context, cfg Config, seams Seams) error {
 	config.LogConfiguration(seams.Log, &cfg)
+	running, end := context.WithCancel(context.Background())
+	defer end()
+	var limit process.MemoryLimit
 	if seams.SharedProcess {
 		cfg = withAbsoluteDirs(cfg)
-		seams.memory = process.BudgetFor(process.FindMemoryLimit(process.CgroupLimit).Bytes)
+		limit = process.FindMemoryLimit(process.CgroupLimit)
+		limit.ShareProcess()
 	} else {
 		process.EnsureTwoProcessors()
 		process.TuneTimers(&seams.Log)
-		seams.memory = process.TuneMemory(&seams.Log, process.CgroupLimit)
-		tuning, endTuning := context.WithCancel(context.Background())
-		defer endTuning()
-		process.GiveMemoryBack(tuning)
+		limit = process.TuneMemory(&seams.Log, process.CgroupLimit)
+		process.GiveMemoryBack(running)
 	}
+	seams.memory = process.BudgetFor(limit.Bytes)
 	if seams.Disk == nil {
 		if err := datafiles.CheckAccess(&cfg); err != nil {
 			return err
@@ -59,7 +62,7 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	var edge *gateway.Server
 	if err := t.start(files, func() (err error) {
 		if err = t.wire(files, seams); err == nil {
-			edge, err = newGateway(t, seams)
+			edge, err = newGateway(t, seams, process.NewMemoryPool(running, limit, borrowers(t)))
 		}
 		return err
 	}); err != nil {

@@ -56,7 +56,7 @@ type Seams struct {
 	// Simulation replaces the peer network.
 	Simulation *Simulation
 
-	// memory is set by Run, from the process's memory limit.
+	// memory has the first bounds of caches and queues. Run sets it from the process's memory limit.
 	memory process.MemoryBudget
 	// sockets is set by Run too. A member without data answers on them while it searches.
 	sockets *sockets.Listeners

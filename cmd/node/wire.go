@@ -67,6 +67,9 @@ func (t *Troupe) notify() storeactor.Notify {
 	return storeactor.Notify{
 		Leases: func(changes []proto.LeaseChange) { t.Leases.Changed(changes) },
 		Events: func(b *proto.EventBatch) { t.Watch.Publish(b) },
+		Compacting: func(revision proto.Revision, before *storeactor.View) {
+			t.Watch.Compacting(revision, past{before})
+		},
 		Applied: func(index proto.Index) {
 			t.Raft.Applied(index)
 			t.Member.Applied(index)
@@ -118,8 +121,8 @@ func (t *Troupe) spawnWatch(seams Seams) (err error) {
 	cfg := &t.cfg
 	t.Watch, err = watchactor.Spawn(t.System, watchactor.Config{
 		History: history{t.Store}, MaxRequestBytes: config.RequestBytes(cfg), ProgressInterval: cfg.WatchProgressInterval,
-		OutboxTotalBytes: seams.memory.WatchRings, QueueBytes: seams.memory.WatchQueues,
-		Random: seams.Random, Metrics: t.Registry, Log: t.log,
+		QueueBytes: seams.memory.WatchQueues,
+		Random:     seams.Random, Metrics: t.Registry, Log: t.log,
 	})
 	return err
 }

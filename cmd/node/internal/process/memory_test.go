@@ -16,19 +16,20 @@ import (
 
 func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 	const mib = 1 << 20
-	now, allocated := time.Unix(1, 0), uint64(0)
-	g := gcTuner{slackMax: heapSlackBytes, at: now}
+	now, allocated := time.Unix(1, 0), int64(0)
+	g := gcTuner{at: now}
 	for _, c := range []struct {
 		name            string
 		after           time.Duration
-		allocated, live uint64
+		allocated, live int64
 		want            int
 	}{
 		{"light load", 10 * time.Second, 16 * mib, 16 * mib, gcPercentMin},
 		{"a collection every second", time.Second, 16 * mib, 16 * mib, gcPercentMin},
-		{"moderate load", 250 * time.Millisecond, 16 * mib, 16 * mib, 200},
+		{"moderate load", gcInterval / 2, 16 * mib, 16 * mib, 200},
 		{"heavy load", 100 * time.Millisecond, 32 * mib, 16 * mib, 275},
 		{"no time between collections", 0, 32 * mib, 16 * mib, 275},
+		{"the start", time.Millisecond, 2 * mib, 2 * mib, 200},
 		{"tiny heap", 100 * time.Millisecond, 32 * mib, mib, gcPercentMax},
 		{"large heap", time.Second, 1024 * mib, 1024 * mib, gcPercentMin},
 		{"idle again", 2 * time.Minute, mib, 16 * mib, gcPercentMin},

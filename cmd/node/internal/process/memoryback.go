@@ -5,8 +5,6 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
-	"syscall"
 	"time"
 
 	"troupe/actors"
@@ -20,11 +18,12 @@ import (
 // 14 to 24 % more CPU for loads of a second with pauses of five between them, where a page fault takes 13 us; after
 // half a minute of calm it is paid once.
 const (
-	// memoryLook is how often it looks, memoryCalmAfter for how long all looks have to be calm: less CPU used than
-	// memoryCalmLoad, in processors.
+	// memoryLook is how often it looks, memoryCalmAfter for how long all looks have to be calm: fewer bytes
+	// allocated in a second than memoryCalmRate, which is about 100 writes. A member that works uses its pages again,
+	// however little CPU that takes.
 	memoryLook      = 2 * time.Second
 	memoryCalmAfter = 30 * time.Second
-	memoryCalmLoad  = 0.2
+	memoryCalmRate  = 1 << 20
 	// memoryExcessMin and memoryExcessShare are how much more than the live heap is worth a collection: 64 MiB, or a
 	// quarter of a large heap.
 	memoryExcessMin   = 64 << 20
@@ -38,8 +37,9 @@ const (
 type heldMemory struct {
 	// live is what the last collection found alive, held what the heap holds of the system's memory.
 	live, held uint64
-	period     time.Duration
-	cpu        time.Duration
+	// allocated is the size of the objects made in the period since the last look.
+	allocated uint64
+	period    time.Duration
 }
 
 // memoryBack decides when memory is given back. It is a pure core.
@@ -50,7 +50,8 @@ type memoryBack struct {
 
 // due takes a look and says whether memory should be given back now.
 func (b *memoryBack) due(h heldMemory) bool {
-	if b.calm += h.period; float64(h.cpu) > memoryCalmLoad*float64(h.period) {
+	b.calm += h.period
+	if float64(h.allocated) > memoryCalmRate*h.period.Seconds() {
 		b.calm = 0
 	}
 	excess := h.held - min(h.live, h.held)
@@ -91,44 +92,24 @@ func ForgetStart() {
 	}
 }
 
-// memoryMeter reads what the heap holds, and the CPU used since the last look.
+// memoryMeter reads what the heap holds, and what has been allocated since the last look.
 type memoryMeter struct {
-	at     time.Time
-	cpu    time.Duration
-	sample [4]metrics.Sample
+	meter     *meter
+	at        time.Time
+	allocated int64
 }
 
 func newMemoryMeter() *memoryMeter {
-	m := &memoryMeter{sample: [4]metrics.Sample{
-		{Name: liveHeapMetric}, {Name: "/memory/classes/heap/objects:bytes"}, {Name: "/memory/classes/heap/unused:bytes"},
-		{Name: "/memory/classes/heap/free:bytes"},
-	}}
+	m := &memoryMeter{meter: newMeter()}
 	m.read()
 	return m
 }
 
 func (m *memoryMeter) read() heldMemory {
-	now, cpu := time.Now(), processCPU()
-	metrics.Read(m.sample[:])
-	h := heldMemory{period: now.Sub(m.at), cpu: cpu - m.cpu}
-	for i, s := range m.sample {
-		switch {
-		case s.Value.Kind() != metrics.KindUint64: // unknown to this version of Go: nothing is ever due
-		case i == 0:
-			h.live = s.Value.Uint64()
-		default:
-			h.held += s.Value.Uint64()
-		}
-	}
-	m.at, m.cpu = now, cpu
+	now, heap := time.Now(), m.meter.read()
+	h := heldMemory{live: uint64(heap.live), held: uint64(heap.objects + heap.gaps + heap.free),
+		allocated: uint64(heap.allocated - m.allocated), period: now.Sub(m.at)}
+	m.at = now
+	m.allocated = heap.allocated
 	return h
-}
-
-// processCPU is the CPU time the process has used; 0 where it cannot be known, which looks like no load.
-func processCPU() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

@@ -12,10 +12,10 @@ const mebibyte = 1 << 20
 func TestMemoryBack_IsDueWhenCalmAndMuchIsHeld(t *testing.T) {
 	look := func(live, held uint64) heldMemory {
 		const period = memoryCalmAfter / 2
-		return heldMemory{live: live * mebibyte, held: held * mebibyte, period: period, cpu: period / 100}
+		return heldMemory{live: live * mebibyte, held: held * mebibyte, period: period, allocated: mebibyte}
 	}
 	busy := look(200, 400)
-	busy.cpu = busy.period / 2
+	busy.allocated = 30 * mebibyte // 200 writes a second
 	for name, c := range map[string]struct {
 		looks []heldMemory
 		due   bool
@@ -43,7 +43,7 @@ func TestMemoryBack_KeepsItsPagesFromOneBurstToTheNext(t *testing.T) {
 	for second := range 600 {
 		look := heldMemory{live: 50 * mebibyte, held: 200 * mebibyte, period: time.Second}
 		if second%15 == 0 {
-			look.cpu = time.Second
+			look.allocated = 100 * mebibyte
 		}
 		if b.due(look) {
 			t.Fatalf("due in second %d of a load that comes every 15", second)
@@ -81,7 +81,7 @@ func TestMemoryBack_MeterSeesGarbage(t *testing.T) {
 		t.Fatalf("64 MiB more, and held went from %d to %d", before.held, full.held)
 	}
 	debug.FreeOSMemory()
-	if after := m.read(); after.held > full.held-32*mebibyte || after.period <= 0 || after.cpu <= 0 {
+	if after := m.read(); after.held > full.held-32*mebibyte || after.period <= 0 || full.allocated < 32*mebibyte {
 		t.Fatalf("after a collection %+v, before %+v", after, full)
 	}
 }

@@ -17,8 +17,7 @@ func TestBudgetFor_MatchesTheDesign(t *testing.T) {
 	rows := regexp.MustCompile(`\| 1/(\d+) \| (\d+) MiB \| (\d+) MiB \|`).FindAllStringSubmatch(string(design), -1)
 	parts := func(limit int64) []int64 {
 		b := BudgetFor(limit)
-		return []int64{b.Gateway, b.ValueCache, b.Unwritten, b.proposals, b.raftLog, b.raftBacklog, b.WatchRings,
-			b.WatchQueues, b.gcSlack}
+		return []int64{b.ValueCache, b.Unwritten, b.raftLog, b.raftBacklog, b.proposals, b.WatchQueues}
 	}
 	for _, limit := range []int64{0, 115 << 20, 160 << 20, 400 << 20, 1 << 30, math.MaxInt64} {
 		var want []int64

@@ -13,6 +13,13 @@ import (
 	"github.com/KimMachineGun/automemlimit/memlimit"
 )
 
+// The sources of a memory limit, as the log names them.
+const (
+	fromGo        = "GOMEMLIMIT"
+	fromContainer = "cgroup"
+	fromMachine   = "machine"
+)
+
 // MemoryLimit is the memory that the process may use.
 type MemoryLimit struct {
 	// Bytes is math.MaxInt64 if nothing is known.
@@ -25,19 +32,27 @@ type MemoryLimit struct {
 
 // FindMemoryLimit returns the least of Go's own limit and the usable parts of the container's and the machine's memory.
 func FindMemoryLimit(containerLimit memlimit.Provider) MemoryLimit {
-	limit := MemoryLimit{Bytes: debug.SetMemoryLimit(-1), source: "GOMEMLIMIT"}
+	limit := MemoryLimit{Bytes: debug.SetMemoryLimit(-1), source: fromGo}
 	container, err := containerLimit()
 	if err == nil {
 		limit.container = container
-		limit.lower("cgroup", container)
+		limit.lower(fromContainer, container)
 	} else if !errors.Is(err, memlimit.ErrNoLimit) {
 		limit.containerErr = err
 	}
 	machine, err := memlimit.FromSystem()
 	if err == nil {
-		limit.lower("machine", machine)
+		limit.lower(fromMachine, machine)
 	}
 	return limit
+}
+
+// ShareProcess lowers the limit for a member whose host program controls the garbage collector. Unless that has a
+// limit too, it lets the heap grow to twice what is in use.
+func (l *MemoryLimit) ShareProcess() {
+	if l.source != fromGo {
+		l.Bytes /= 2
+	}
 }
 
 func (l *MemoryLimit) lower(source string, bytes uint64) {

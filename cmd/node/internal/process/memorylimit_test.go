@@ -43,13 +43,3 @@ func TestMemoryHigh_IsTheLeastOnTheWayToTheOwnCgroup(t *testing.T) {
 		}
 	}
 }
-
-func TestBudgetFor_AllPartsFitTogether(t *testing.T) {
-	for limit := int64(115 << 20); limit < 1<<40; limit += limit / 50 {
-		b := BudgetFor(limit)
-		spare := limit - b.total()
-		if spare < 0 || limit >= 172<<20 && spare < limit/indexDivisor+runtimeBytes {
-			t.Errorf("of %d MiB, the parts leave %d", limit>>20, spare>>20)
-		}
-	}
-}

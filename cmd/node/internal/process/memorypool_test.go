@@ -1,0 +1,185 @@
+package process
+
+import (
+	"runtime"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// borrower holds as much as it wants, within its bound.
+type borrower struct{ wants, held int64 }
+
+func (b *borrower) limit(bytes int64) int64 {
+	b.held = min(b.wants, bytes)
+	return b.held
+}
+
+// poolRig is a pool over a process whose memory the test decides.
+type poolRig struct {
+	*MemoryPool
+	tokens, rings, cache borrower
+	queues               MemoryBudget
+	// own is what the member holds itself, and clients what its clients have allocated.
+	own, clients int64
+	heap         measurement
+}
+
+const (
+	rigLimit = 240 * mebibyte
+	rigRoom  = rigLimit - rigLimit/garbageDivisor
+)
+
+func newPoolRig(source string, own int64) *poolRig {
+	r := &poolRig{own: own}
+	borrowers := Borrowers{Tokens: r.tokens.limit, WatchRings: r.rings.limit, ValueCache: r.cache.limit,
+		Queues: func(budget MemoryBudget) { r.queues = budget }}
+	limit := MemoryLimit{Bytes: rigLimit, source: source}
+	if source == fromContainer {
+		limit.container = 256 * mebibyte
+	}
+	r.MemoryPool = newMemoryPool(limit, borrowers, func() measurement { return r.heap }, r.collectGarbage)
+	r.collectGarbage()
+	r.hold(0)
+	return r
+}
+
+func (r *poolRig) collectGarbage() {
+	r.heap.collections++
+	r.heap.live = r.own + r.clients + r.borrowed()
+	r.heap.objects = r.heap.live
+}
+
+func (r *poolRig) borrowed() int64 { return r.tokens.held + r.rings.held + r.cache.held }
+
+// hold makes clients hold so many bytes, and returns the capacity.
+func (r *poolRig) hold(bytes int64) int64 {
+	r.clients = bytes
+	return r.Capacity(bytes, bytes)
+}
+
+func TestMemoryPool_ClientsGetAllThatTheMemberDoesNotNeed(t *testing.T) {
+	for name, c := range map[string]struct {
+		source    string
+		own, want int64
+	}{
+		"a small member":            {fromContainer, 10 * mebibyte, rigRoom - 10*mebibyte},
+		"a large index":             {fromContainer, 150 * mebibyte, rigRoom - 150*mebibyte},
+		"an index beyond the limit": {fromGo, 2 * rigLimit, capacityMin},
+		"a machine of many":         {fromMachine, 10 * mebibyte, rigLimit / 2},
+	} {
+		r := newPoolRig(c.source, c.own)
+		r.cache.wants = rigLimit
+		for _, held := range []int64{0, 20 * mebibyte, 0} {
+			r.hold(held)
+			r.collectGarbage()
+			if got := r.hold(held); got != c.want {
+				t.Errorf("%s, holding %d: capacity %d, want %d", name, held, got, c.want)
+			}
+		}
+	}
+}
+
+func TestMemoryPool_ALargeChargeIsNotTakenForMeasured(t *testing.T) {
+	r := newPoolRig(fromContainer, 100*mebibyte)
+	want := r.hold(0)
+	r.collectGarbage()
+	if got := r.hold(80 * mebibyte); got != want {
+		t.Errorf("charged after a collection: capacity %d, want %d", got, want)
+	}
+	r.hold(0)
+	r.Capacity(80*mebibyte, 0)
+	r.collectGarbage()
+	if got := r.Capacity(80*mebibyte, 0); got != want {
+		t.Errorf("reserved, but not allocated: capacity %d, want %d", got, want)
+	}
+}
+
+func TestMemoryPool_WhatNobodyHasChargedLowersTheCapacity(t *testing.T) {
+	r := newPoolRig(fromContainer, 10*mebibyte)
+	before := r.hold(50 * mebibyte)
+	r.clients += 30 * mebibyte
+	r.collectGarbage()
+	if got := r.hold(50 * mebibyte); got != before-30*mebibyte {
+		t.Errorf("the capacity went from %d to %d", before, got)
+	}
+}
+
+func TestMemoryPool_LentMemoryIsBackWhenTheChargeReturns(t *testing.T) {
+	r := newPoolRig(fromContainer, 10*mebibyte)
+	r.tokens.wants, r.rings.wants, r.cache.wants = 20*mebibyte, rigLimit, rigLimit
+	capacity := r.hold(0)
+	idle := r.queues
+	if r.tokens.held != r.tokens.wants || r.rings.held < capacity/2 || r.cache.held != 0 {
+		t.Errorf("of %d, tokens have %d, rings %d and the cache %d", capacity, r.tokens.held, r.rings.held, r.cache.held)
+	}
+	const kept = WatchRingBytesMin + rigLimit/tokenDivisor
+	for held := int64(0); held <= capacity; held += capacity / 8 {
+		r.hold(held)
+		if held+r.borrowed() > capacity+kept {
+			t.Errorf("clients hold %d of %d, and %d are lent", held, capacity, r.borrowed())
+		}
+	}
+	if r.borrowed() != kept || r.queues != BudgetFor(0) || idle == r.queues {
+		t.Errorf("a full member lends %d, and its queues have %+v", r.borrowed(), r.queues)
+	}
+}
+
+func TestMemoryPool_RemeasuresOnceInAFlood(t *testing.T) {
+	r := newPoolRig(fromContainer, 200*mebibyte)
+	r.own = 10 * mebibyte
+	r.Remeasure()
+	if got := r.hold(0); got != rigRoom-r.own {
+		t.Errorf("the capacity is %d after the memory was freed", got)
+	}
+	r.nextRemeasure = r.nextRemeasure.Add(time.Hour) // however slow this test is
+	before := r.heap.collections
+	r.Remeasure()
+	if r.heap.collections != before {
+		t.Error("it has collected again")
+	}
+}
+
+func TestMemoryPool_CallsWaitForTheCollectorOnlyIfThatSavesTheProcess(t *testing.T) {
+	for name, c := range map[string]struct {
+		source       string
+		own, garbage int64
+		waits        bool
+	}{
+		"garbage within the limit":     {fromContainer, 100, 120, false},
+		"garbage near the container's": {fromContainer, 100, 145, true},
+		"no garbage":                   {fromContainer, 245, 1, false},
+		"a limit that kills nobody":    {fromGo, 100, 500, false},
+	} {
+		r := newPoolRig(c.source, c.own*mebibyte)
+		r.heap.objects += c.garbage * mebibyte
+		r.hold(0)
+		before := r.heap.collections
+		r.AwaitCollection()
+		r.AwaitCollection()
+		if got := r.heap.collections - before; got > 1 || (got == 1) != c.waits {
+			t.Errorf("%s: %d collections", name, got)
+		}
+	}
+}
+
+func TestMemoryPool_MeasuresTheRealHeapWithoutClients(t *testing.T) {
+	const size = 64 * mebibyte
+	var rings atomic.Int64
+	none := func(int64) int64 { return 0 }
+	pool := NewMemoryPool(t.Context(), MemoryLimit{Bytes: 1 << 30, source: fromGo}, Borrowers{Tokens: none,
+		ValueCache: none, Queues: func(MemoryBudget) {}, WatchRings: func(bytes int64) int64 {
+			rings.Store(bytes)
+			return 0
+		}})
+	runtime.GC()
+	pool.Capacity(0, 0)
+	before := rings.Load()
+	index := make([]byte, size)
+	for end := time.Now().Add(time.Minute); rings.Load() > before-size/2; runtime.GC() {
+		if time.Now().After(end) {
+			t.Fatalf("the rings may hold %d bytes, and %d before the heap grew", rings.Load(), before)
+		}
+	}
+	runtime.KeepAlive(index)
+}
