@@ -17,6 +17,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
 	"troupe/storeactor"
@@ -182,8 +183,9 @@ func TestGather_AFewLargeValuesBeforeManySmallOnesAreServed(t *testing.T) {
 	if err := <-listed; err != nil {
 		t.Fatalf("alone: %v", err)
 	}
-	stays, leaves := reserved(e.admission, 8<<20), reserved(e.admission, 18<<20)
-	defer stays.Release()
+	others := e.admission.Reserver(t.Context(), admission.Response)
+	defer others.Take(8 << 20).Release()
+	leaves := others.Take(18 << 20)
 	go list()
 	eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 })
 	leaves.Release()

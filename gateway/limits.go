@@ -28,10 +28,9 @@ const (
 	stopGrace = 300 * time.Millisecond
 	// handshakeTimeout is how long a gRPC connection may take from its preface to its first settings frame.
 	handshakeTimeout = 10 * time.Second
-	// readBufferBytes and writeBufferBytes are the buffers of a gRPC connection: larger ones mean fewer system calls when
-	// many small answers leave together. The second is smaller, because each busy or blocked connection holds one.
-	readBufferBytes  = 128 << 10
-	writeBufferBytes = 64 << 10
+	// connectionBufferBytes is the read and the write buffer of a gRPC connection, as in etcd. Each busy or blocked
+	// connection holds them, so larger ones would make up most of a small member's heap.
+	connectionBufferBytes = 32 << 10
 	// windowBytes is the flow-control window of a stream and of a shared connection: what a client may send before the
 	// handler reads. It holds most requests whole. It is fixed, because grpc-go otherwise measures the connection with a
 	// ping for nearly every small request, which costs the server a read, a write and two wake-ups each; and because a

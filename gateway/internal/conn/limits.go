@@ -42,7 +42,7 @@ const (
 	pingAckDelay   = 20 * time.Millisecond
 	joinedBytesMax = 4 << 10
 	// oneRecordBytes fit the smallest record that crypto/tls writes. batchBytesMax is the most plaintext that is
-	// encrypted for one socket write: a full write buffer of gRPC.
+	// encrypted for one socket write.
 	oneRecordBytes = 1 << 10
 	batchBytesMax  = 128 << 10
 )
