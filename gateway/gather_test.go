@@ -237,3 +237,61 @@ func TestGather_CompactionThatPassesTheRange(t *testing.T) {
 	wantStatus(t, ask(0, 1000), codes.OutOfRange, compacted)
 	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 }
+
+// meteredRoom answers a transaction after it has reported to the call's meter that it loaded so many bytes.
+type meteredRoom struct {
+	*fakeRoom
+	loads int
+}
+
+func (r meteredRoom) Txn(ctx context.Context, t *pb.TxnRequest) (*proto.Result, error) {
+	for loaded := 1 << 20; loaded <= r.loads; loaded += 1 << 20 {
+		if err := ctx.(storeactor.Meter).Loaded(loaded); err != nil {
+			return nil, err
+		}
+	}
+	return r.fakeRoom.Txn(ctx, t)
+}
+
+func rangeOp(key, end string) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{
+		RequestRange: &pb.RangeRequest{Key: []byte(key), RangeEnd: []byte(end)}}}
+}
+
+func TestWholeRead_WaitsOrIsRefusedWhileItLoads(t *testing.T) {
+	for loads, want := range map[int]error{8 << 20: nil, 100 << 20: rpcerr.Status(ErrTooManyAnswers)} {
+		e := newReadyEdge(t, func(c *Config) {
+			withMemory(64 << 20)(c)
+			c.Store = meteredRoom{c.Store.(*fakeRoom), loads}
+		})
+		others := e.admission.Reserver(t.Context(), admission.Response)
+		crowd, answered := others.Take(48<<20), make(chan error, 1)
+		go func() {
+			_, err := pb.NewKVClient(e.conn).Txn(within(t), &pb.TxnRequest{Success: []*pb.RequestOp{rangeOp("a", "z")}})
+			answered <- err
+		}()
+		eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 })
+		crowd.Release()
+		wantCode(t, receive(t, answered), status.Code(want))
+		eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	}
+}
+
+func TestWrite_ThatReturnsManyValuesWaitsBeforeItIsProposed(t *testing.T) {
+	e, _ := newKeysEdge(t, 64<<20, make([]int, 1000)...)
+	kv, others := pb.NewKVClient(e.conn), e.admission.Reserver(t.Context(), admission.Response)
+	crowd, answered := others.Take(52<<20), make(chan error, 1)
+	write := func(read *pb.RequestOp) error {
+		_, err := kv.Txn(within(t), &pb.TxnRequest{Success: []*pb.RequestOp{putOp([]byte("w")), read}})
+		return err
+	}
+	go func() { answered <- write(rangeOp("a", "z")) }()
+	eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 })
+	if err := write(rangeOp("a", "")); err != nil || len(e.room.proposed()) != 1 {
+		t.Errorf("a write that returns one value: %v, with %d proposals", err, len(e.room.proposed()))
+	}
+	crowd.Release()
+	if err := receive(t, answered); err != nil {
+		t.Error(err)
+	}
+}

@@ -247,8 +247,10 @@ func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error
 		*v = View{} // an idle view must not hold a state
 		views.Put(v)
 	}()
+	meter, _ := ctx.(Meter)
 	for {
 		mvcc.Show(v, c.retained())
+		mvcc.ReportTo(v, meter)
 		result, err := f(v)
 		v.Release()
 		if !errors.Is(err, ErrViewCutOff) {

@@ -21,3 +21,6 @@ func (c *Client) LimitQueue(bytes int64) {
 	// The backend's mailbox has no space for the writes of a larger credit.
 	c.out.queueLimit.Store(min(max(bytes, 1), backend.BackendBytesOutstandingMax))
 }
+
+// Meter bounds the memory of a read. If the context of Range or Txn implements it, they call it after each MiB.
+type Meter = mvcc.Meter

@@ -1,6 +1,8 @@
 package storeactor
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -78,5 +80,40 @@ func TestLimitQueue_ARaisedBoundDoesNotFillTheBackendsMailbox(t *testing.T) {
 	}
 	if lane := s.backendLane(); lane.Rejected > 0 || lane.Fill() >= 1 {
 		t.Errorf("%d of %d bytes, %d refused", lane.Bytes, lane.Bound.Bytes, lane.Rejected)
+	}
+}
+
+// boundedCall is a context that ends reads beyond a size.
+type boundedCall struct {
+	context.Context
+	bytesMax int
+}
+
+var errBeyondBound = errors.New("beyond the bound")
+
+func (c boundedCall) Loaded(bytes int) error {
+	if bytes > c.bytesMax {
+		return errBeyondBound
+	}
+	return nil
+}
+
+func TestMeter_EndsAReadThatLoadsTooMuch(t *testing.T) {
+	s := newBoltStore(t, Config{})
+	s.fill("k", 30, 100<<10)
+	all := func(target pb.RangeRequest_SortTarget) *pb.RangeRequest {
+		return &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, SortTarget: target, SortOrder: pb.RangeRequest_DESCEND}
+	}
+	for _, target := range []pb.RangeRequest_SortTarget{pb.RangeRequest_KEY, pb.RangeRequest_MOD, pb.RangeRequest_VALUE} {
+		for bytesMax, want := range map[int]error{2 << 20: errBeyondBound, 4 << 20: nil} {
+			if _, err := s.Range(boundedCall{s.ctx, bytesMax}, all(target)); !errors.Is(err, want) {
+				t.Errorf("sorted by %v, within %d bytes: %v", target, bytesMax, err)
+			}
+		}
+	}
+	read := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: all(pb.RangeRequest_KEY)}}
+	twice := &pb.TxnRequest{Success: []*pb.RequestOp{read, read}}
+	if _, err := s.Txn(boundedCall{s.ctx, 4 << 20}, twice); !errors.Is(err, errBeyondBound) {
+		t.Errorf("two ranges that each fit: %v", err)
 	}
 }

@@ -14,6 +14,9 @@ import (
 // waitMax is how long a read waits while the queue does not move. Evictions take less.
 const waitMax = 30 * time.Second
 
+// growthWaitMax is how long a read that is larger than the pool waits for new measurements to find more capacity.
+const growthWaitMax = 3 * time.Second
+
 // message is an input of the core.
 type message interface {
 	apply(c *core, now time.Time)
@@ -154,10 +157,13 @@ func (c *core) dequeue(w *waiter, err error) {
 // expire refuses the reads that have waited too long, and forgets empty queues.
 func (c *core) expire(now time.Time) {
 	for s, queue := range c.queues {
-		for e := queue.Front(); e != nil && now.Sub(c.granted) >= waitMax; {
+		for e := queue.Front(); e != nil; {
 			w := e.Value.(*waiter)
 			e = e.Next()
-			if w.reservation.kind == Response && now.Sub(w.since) >= waitMax {
+			waited := now.Sub(w.since)
+			standsStill := min(waited, now.Sub(c.granted)) >= waitMax
+			tooLarge := waited >= growthWaitMax && !couldFit(w.bytes, c.pool.capacity.Load())
+			if w.reservation.kind == Response && (standsStill || tooLarge) {
 				c.dequeue(w, ErrTooManyAnswers)
 			}
 		}

@@ -360,3 +360,12 @@ func TestCore_ADownloadThatStallsLaterLosesItsSlotToOneThatWaits(t *testing.T) {
 		t.Errorf("evicted %v for one download", w.evicted)
 	}
 }
+
+func TestCore_AReadThatTheIndexHasLeftNoRoomForIsRefusedSoon(t *testing.T) {
+	w := newWorld(gib)
+	w.setCapacity(100 * mib)
+	read := w.respond(w.open(), Response, 200*mib)
+	if w.pass(growthWaitMax); !errors.Is(w.answers[read.reply], ErrTooManyAnswers) {
+		t.Errorf("got %v", w.answers[read.reply])
+	}
+}

@@ -164,11 +164,8 @@ func (p *pool) take(bytes, needed int64) bool {
 	}
 }
 
-// couldFit reports whether a response would fit beside nothing else.
-func (p *pool) couldFit(bytes int64) bool {
-	highest := p.highest.Load()
-	return bytes+headroom(bytes, highest) <= highest
-}
+// couldFit reports whether a response would fit into a pool that held nothing else.
+func couldFit(bytes, capacity int64) bool { return bytes+headroom(bytes, capacity) <= capacity }
 
 func (p *pool) reserveMax() int64 { return p.highest.Load() / reserveDivisor }
 

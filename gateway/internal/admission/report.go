@@ -94,7 +94,8 @@ func (g *Gateway) warnLimit(kind string, bound int64) *zerolog.Event {
 	if !g.logRate.Sample(zerolog.WarnLevel) {
 		return nil
 	}
-	return g.log.Warn().Str("kind", kind).Int64("bound", bound)
+	return g.log.Warn().Str("kind", kind).Int64("bound", bound).
+		Int64("client-bytes", g.pool.held.Load()).Int64("client-bytes-bound", g.pool.capacity.Load())
 }
 
 // Share is the pool or its reserve, with the number of responses queued for it.

@@ -66,18 +66,24 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	if g.findRoom(func() bool { return r.Try(bytes, 0) }) {
 		return nil
 	}
-	err := ErrTooManyAnswers
-	if r.kind == Watch || g.pool.couldFit(int64(bytes)) {
-		w := &waiter{reply: make(reply, 1), reservation: r.reservation(), bytes: int64(bytes)}
-		err = g.ask(ctx, w, w.reply, cancelled{w})
-		r.begun = err == nil
+	if r.kind != Watch && !couldFit(int64(bytes), g.pool.highest.Load()) {
+		return g.RefuseResponse(bytes)
 	}
+	w := &waiter{reply: make(reply, 1), reservation: r.reservation(), bytes: int64(bytes)}
+	err := g.ask(ctx, w, w.reply, cancelled{w})
 	if errors.Is(err, ErrTooManyAnswers) {
-		g.refused.Add(1)
-		g.warnLimit("response_bytes", g.pool.capacity.Load()).Int("bytes", bytes).
-			Msg("a response does not fit into memory; paginate the read, or raise the memory limit")
+		return g.RefuseResponse(bytes)
 	}
+	r.begun = err == nil
 	return err
+}
+
+// RefuseResponse counts and logs a read that gets no memory, and returns ErrTooManyAnswers.
+func (g *Gateway) RefuseResponse(bytes int) error {
+	g.refused.Add(1)
+	g.warnLimit("response_bytes", g.pool.capacity.Load()).Int("bytes", bytes).
+		Msg("a response does not fit into memory; paginate the read, or raise the memory limit")
+	return ErrTooManyAnswers
 }
 
 // Take returns the reservation of a finished response, or nil for a small one, and leaves the reserver empty. It never

@@ -57,9 +57,9 @@ func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*wire.Response
 		}
 		out.Release()
 		switch {
-		case try == gatherTriesMax:
-			return nil, cmp.Or(err, admission.ErrTooManyAnswers)
-		case errors.Is(err, storeactor.ErrCompacted) && q.Revision <= 0:
+		case err == nil && try == gatherTriesMax:
+			err = s.cfg.Admission.RefuseResponse(needed)
+		case errors.Is(err, storeactor.ErrCompacted) && q.Revision <= 0 && try < gatherTriesMax:
 			continue // the client asked for the current revision, and a compaction has passed it
 		case err == nil:
 			err = reserver.Reserve(ctx, needed)

@@ -70,6 +70,9 @@ func (s *Server) Range(ctx context.Context, r *pb.RangeRequest) (*wire.Response,
 		if inPieces(r) {
 			return s.gather(ctx, r)
 		}
+		if len(r.RangeEnd) > 0 {
+			return s.readGrowing(ctx, func(ctx context.Context) (*proto.Result, error) { return s.cfg.Guard.Range(ctx, r) })
+		}
 		return s.readWhole(ctx, func() (*proto.Result, error) {
 			return s.cfg.Guard.Range(ctx, r)
 		})
@@ -88,7 +91,7 @@ func (s *Server) DeleteRange(ctx context.Context, r *pb.DeleteRangeRequest) (*wi
 	if err := storeactor.CheckDeleteRange(r); err != nil {
 		return nil, err
 	}
-	return s.write(ctx, &pb.InternalRaftRequest{DeleteRange: r})
+	return s.writeReturningValues(ctx, &pb.InternalRaftRequest{DeleteRange: r})
 }
 
 // Txn runs a transaction: through the log if it may write, else against the published state.
@@ -99,13 +102,13 @@ func (s *Server) Txn(ctx context.Context, r *pb.TxnRequest) (*wire.Response, err
 	}
 	if storeactor.TxnReadOnly(r) {
 		return s.read(ctx, "ReadonlyTxn", storeactor.TxnSerializable(r), func(ctx context.Context) (*wire.Response, error) {
-			return s.readWhole(ctx, func() (*proto.Result, error) { return s.cfg.Guard.ReadTxn(ctx, r) })
+			return s.readGrowing(ctx, func(ctx context.Context) (*proto.Result, error) { return s.cfg.Guard.ReadTxn(ctx, r) })
 		})
 	}
 	if s.cfg.Guard.Enabled() && !namesKey(r) {
 		return s.keylessTxn(ctx, r)
 	}
-	return s.write(ctx, &pb.InternalRaftRequest{Txn: r})
+	return s.writeReturningValues(ctx, &pb.InternalRaftRequest{Txn: r})
 }
 
 // write proposes a request whose response is what apply made of it.

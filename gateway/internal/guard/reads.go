@@ -124,3 +124,8 @@ func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto
 		return &proto.Result{Revision: state.Revision, Body: proto.Body{Pieces: [][]byte{outcome.Response}}}, err
 	})
 }
+
+// ValuesReturned is that of the Intake. It reveals nothing to the caller, so it needs no permission.
+func (g *Guard) ValuesReturned(r *pb.InternalRaftRequest) int64 {
+	return g.cfg.Intake.ValuesReturned(r)
+}

@@ -47,6 +47,51 @@ func (in *Intake) KindOfLease(id proto.LeaseID) ReadKind {
 	return PieceRead
 }
 
+// ValuesReturned returns how many values the ranges of a write would return now, or 0 if they are few.
+func (in *Intake) ValuesReturned(r *pb.InternalRaftRequest) int64 {
+	values := in.valuesDeleted(r.DeleteRange) + in.valuesOfTxn(r.Txn)
+	if values <= fewValues {
+		return 0
+	}
+	return values
+}
+
+func (in *Intake) valuesOfTxn(t *pb.TxnRequest) int64 {
+	if t == nil {
+		return 0
+	}
+	return max(in.valuesOfOps(t.Success), in.valuesOfOps(t.Failure))
+}
+
+func (in *Intake) valuesOfOps(ops []*pb.RequestOp) (values int64) {
+	for _, op := range ops {
+		values += in.valuesRead(op.GetRequestRange()) + in.valuesDeleted(op.GetRequestDeleteRange()) +
+			in.valuesOfTxn(op.GetRequestTxn())
+	}
+	return values
+}
+
+func (in *Intake) valuesDeleted(r *pb.DeleteRangeRequest) int64 {
+	if !r.GetPrevKv() {
+		return 0
+	}
+	return in.valuesRead(&pb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd})
+}
+
+func (in *Intake) valuesRead(r *pb.RangeRequest) int64 {
+	if len(r.GetRangeEnd()) == 0 || r.CountOnly || r.KeysOnly {
+		return 0
+	}
+	if r.Limit > 0 && r.Limit <= fewValues {
+		return r.Limit // the recipes for locks
+	}
+	keys, _ := in.cfg.Store.CountFrom(&pb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd}, r.Key) // apply reports an error
+	if r.Limit > 0 {
+		return min(keys, r.Limit)
+	}
+	return keys
+}
+
 // readSize adds up the keys that a read will look at and the values that it will load.
 type readSize struct {
 	store        upstream.FullStore

@@ -48,6 +48,8 @@ type Call struct {
 	User string
 	// Probe marks a health check, which never waits for other clients.
 	Probe bool
+	// Meter, unless it is nil, bounds the memory of the running read.
+	Meter func(loaded int) error
 	// Scanned is how many keys the call has looked at, and Waited how long it has waited for other clients' calls.
 	Scanned int64
 	Waited  time.Duration
@@ -104,6 +106,14 @@ func CallOf(ctx context.Context) *Call {
 	c := new(Call)
 	c.Begin(ctx)
 	return c
+}
+
+// Loaded implements storeactor.Meter.
+func (c *Call) Loaded(bytes int) error {
+	if c.Meter == nil {
+		return nil
+	}
+	return c.Meter(bytes)
 }
 
 // Active is Took without the time spent waiting for other clients.

@@ -164,11 +164,11 @@ func (r *reader) answerKey(q *pb.RangeRequest) (*proto.Result, error) {
 // shown gives the encoded KeyValue as the range shows it.
 func (r *reader) shown(q *pb.RangeRequest, key []byte, f found) ([]byte, error) {
 	if !q.KeysOnly {
-		return r.value(f)
+		return r.load(r.value(f))
 	}
 	if q.SortTarget != pb.RangeRequest_VALUE {
 		kv := codec.KeyValue{Key: key, Create: f.created, Mod: f.version.Main, Version: f.number}
-		return kv.Encode(), nil
+		return r.load(kv.Encode(), nil)
 	}
 	b, err := r.value(f)
 	if err != nil {
@@ -265,7 +265,7 @@ func (r *reader) sortItems(q *pb.RangeRequest, items []rangeItem) error {
 	}
 	if q.SortTarget == pb.RangeRequest_VALUE {
 		for i := range items {
-			kv, err := r.value(items[i].found)
+			kv, err := r.load(r.value(items[i].found))
 			if err != nil {
 				return err
 			}

@@ -25,6 +25,8 @@ type MemoryLimit struct {
 	// Bytes is math.MaxInt64 if nothing is known.
 	Bytes  int64
 	source string
+	// enforced is what the container and the machine allow. Passing GOMEMLIMIT kills nobody.
+	enforced int64
 
 	container    uint64 // 0 without a limit
 	containerErr error
@@ -32,7 +34,7 @@ type MemoryLimit struct {
 
 // FindMemoryLimit returns the least of Go's own limit and the usable parts of the container's and the machine's memory.
 func FindMemoryLimit(containerLimit memlimit.Provider) MemoryLimit {
-	limit := MemoryLimit{Bytes: debug.SetMemoryLimit(-1), source: fromGo}
+	limit := MemoryLimit{Bytes: debug.SetMemoryLimit(-1), source: fromGo, enforced: math.MaxInt64}
 	container, err := containerLimit()
 	if err == nil {
 		limit.container = container
@@ -52,11 +54,15 @@ func FindMemoryLimit(containerLimit memlimit.Provider) MemoryLimit {
 func (l *MemoryLimit) ShareProcess() {
 	if l.source != fromGo {
 		l.Bytes /= 2
+		l.enforced /= 2
 	}
 }
 
 func (l *MemoryLimit) lower(source string, bytes uint64) {
 	usable := float64(bytes) * memoryLimitShare
+	if usable < float64(l.enforced) {
+		l.enforced = int64(usable)
+	}
 	if usable < float64(l.Bytes) {
 		l.Bytes = int64(usable)
 		l.source = source

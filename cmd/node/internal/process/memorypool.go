@@ -13,8 +13,8 @@ const (
 	// garbageDivisor gives the part of the limit that is left to garbage. With less, a busy member would do little but
 	// collect.
 	garbageDivisor = 8
-	// Clients get a part of the limit, and at least capacityMin, whatever else the process holds. An index that has
-	// outgrown GOMEMLIMIT makes the member slow, and must not make it refuse everybody.
+	// Clients get a part of the limit, and at least capacityMin, whatever else the process holds. A large index
+	// must not make the member refuse everybody.
 	capacityDivisor = 8
 	capacityMin     = 32 << 20
 	// lentShare of the memory that clients leave is lent. The rest is for queues, and spares the collector work.
@@ -46,7 +46,7 @@ type Borrowers struct {
 // Lent memory comes back before a flood can take it, because the charge that needs it makes the borrowers drop it, in
 // the same goroutine.
 type MemoryPool struct {
-	limit int64
+	limit, enforced int64
 	// capacityMax bounds the capacity, and danger is the use beyond which the process is about to be killed.
 	capacityMax, danger int64
 	borrowers           Borrowers
@@ -57,6 +57,8 @@ type MemoryPool struct {
 	collections int64
 	// room is what the last collection has left for clients and borrowers.
 	room int64
+	// softRoom is what clients get beside an index that has outgrown GOMEMLIMIT, as far as that is safe.
+	softRoom int64
 	// These are as of the last look. lent lacks what borrowers keep in any case.
 	held, allocated, lent int64
 
@@ -74,8 +76,8 @@ func NewMemoryPool(ctx context.Context, limit MemoryLimit, borrowers Borrowers) 
 }
 
 func newMemoryPool(limit MemoryLimit, borrowers Borrowers, measure func() measurement, collect func()) *MemoryPool {
-	p := &MemoryPool{limit: limit.Bytes, capacityMax: limit.Bytes, danger: math.MaxInt64, borrowers: borrowers,
-		measure: measure, collect: collect, collections: -1}
+	p := &MemoryPool{limit: limit.Bytes, enforced: limit.enforced, capacityMax: limit.Bytes, danger: math.MaxInt64,
+		borrowers: borrowers, measure: measure, collect: collect, collections: -1}
 	if limit.source == fromMachine {
 		p.capacityMax /= 2 // other processes need memory too
 	}
@@ -90,7 +92,7 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.look(held, allocated)
-	return max(p.room, p.limit/capacityDivisor, capacityMin)
+	return max(p.room, p.softRoom, p.limit/capacityDivisor, capacityMin)
 }
 
 func (p *MemoryPool) lookAgain() {
@@ -107,6 +109,7 @@ func (p *MemoryPool) look(held, allocated int64) {
 		own := max(m.live+m.overhead-p.allocated-p.lent, 0)
 		p.collections = m.collections
 		p.room = min(p.limit-max(p.limit/garbageDivisor, m.gaps)-own, p.capacityMax)
+		p.softRoom = min(p.limit/2, p.enforced-max(p.enforced/garbageDivisor, m.gaps)-own)
 	}
 	p.endangered.Store(m.inUse() > p.danger && m.objects-m.live > p.limit/garbageDivisor/4)
 	p.held = held

@@ -34,7 +34,10 @@ func newPoolRig(source string, own int64) *poolRig {
 	r := &poolRig{own: own}
 	borrowers := Borrowers{Tokens: r.tokens.limit, WatchRings: r.rings.limit, ValueCache: r.cache.limit,
 		Queues: func(budget MemoryBudget) { r.queues = budget }}
-	limit := MemoryLimit{Bytes: rigLimit, source: source}
+	limit := MemoryLimit{Bytes: rigLimit, source: source, enforced: rigLimit}
+	if source == fromGo {
+		limit.enforced = 4 * rigLimit
+	}
 	if source == fromContainer {
 		limit.container = 256 * mebibyte
 	}
@@ -63,10 +66,12 @@ func TestMemoryPool_ClientsGetAllThatTheMemberDoesNotNeed(t *testing.T) {
 		source    string
 		own, want int64
 	}{
-		"a small member":            {fromContainer, 10 * mebibyte, rigRoom - 10*mebibyte},
-		"a large index":             {fromContainer, 150 * mebibyte, rigRoom - 150*mebibyte},
-		"an index beyond the limit": {fromGo, 2 * rigLimit, capacityMin},
-		"a machine of many":         {fromMachine, 10 * mebibyte, rigLimit / 2},
+		"a small member":                  {fromContainer, 10 * mebibyte, rigRoom - 10*mebibyte},
+		"a large index":                   {fromContainer, 150 * mebibyte, rigRoom - 150*mebibyte},
+		"an index near the limit":         {fromContainer, rigRoom, capacityMin},
+		"an index beyond GOMEMLIMIT":      {fromGo, 2 * rigLimit, rigLimit / 2},
+		"an index that fills the machine": {fromGo, 4 * rigLimit, capacityMin},
+		"a machine of many":               {fromMachine, 10 * mebibyte, rigLimit / 2},
 	} {
 		r := newPoolRig(c.source, c.own)
 		r.cache.wants = rigLimit

@@ -1,0 +1,82 @@
+package api
+
+import (
+	"context"
+	"errors"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/telemetry"
+	"troupe/gateway/internal/upstream"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+)
+
+// wholeCopies is how often the values of a whole read are in memory at its end: as loaded, and in the response.
+const wholeCopies = 2
+
+// errNoRoom ends a read that must wait for memory and start again.
+var errNoRoom = errors.New("gateway: the read does not fit into memory now")
+
+// readGrowing is readWhole for a read that may be of any size, such as a sorted range or a transaction. It reserves
+// memory as the store loads values, because the finished response could be larger than the process.
+func (s *Server) readGrowing(ctx context.Context, read func(context.Context) (*proto.Result, error)) (
+	*wire.Response, error) {
+	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
+	defer reserver.Release()
+	needed := 0
+	call := telemetry.CallOf(ctx)
+	defer func() { call.Meter = nil }()
+	call.Meter = func(loaded int) error {
+		if reserver.Try(wholeCopies*loaded, loaded) {
+			return nil
+		}
+		needed = wholeCopies*loaded + int(s.cfg.Admission.Capacity()/guessDivisor)
+		return errNoRoom
+	}
+	for try := 0; ; try++ {
+		result, err := read(call)
+		switch {
+		case err == nil && reserver.Try(result.Body.Len(), result.Body.Len()):
+			out := s.response(result)
+			out.Reservation = reserver.Take(out.Len())
+			return out, nil
+		case err == nil:
+			needed = result.Body.Len()
+			upstream.Release(result)
+		case !errors.Is(err, errNoRoom):
+			return nil, err
+		}
+		if try == gatherTriesMax {
+			return nil, s.cfg.Admission.RefuseResponse(needed)
+		}
+		err = reserver.Reserve(ctx, needed)
+		if err != nil {
+			return nil, err
+		}
+	}
+}
+
+// writeReturningValues is write for a request whose response may have many values. Once applied it must be answered,
+// whatever memory is left. So it first waits for a guess of that size. Clients that do not read then cannot pile
+// up more.
+func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftRequest) (*wire.Response, error) {
+	values := s.cfg.Guard.ValuesReturned(r)
+	if values == 0 {
+		return s.write(ctx, r)
+	}
+	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
+	defer reserver.Release()
+	err := reserver.Reserve(ctx, int(min(values*s.keyBytes.Load(), s.cfg.Admission.Capacity()/guessDivisor)))
+	if err != nil {
+		return nil, err
+	}
+	result, err := s.cfg.Guard.Propose(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	out := s.response(result)
+	out.Reservation = reserver.Take(out.Len())
+	return out, nil
+}

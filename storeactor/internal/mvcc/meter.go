@@ -1,0 +1,24 @@
+package mvcc
+
+// meterStepShift makes a read report to its Meter after each MiB.
+const meterStepShift = 20
+
+// Meter bounds the memory of a read.
+type Meter interface {
+	// Loaded is told how many bytes of keys and values the read has loaded so far. Its error ends the read. It must not
+	// wait.
+	Loaded(bytes int) error
+}
+
+// ReportTo gives a view its meter, which may be nil.
+func ReportTo(v *View, meter Meter) { v.meter = meter }
+
+// load counts a key and value that the read keeps until its end.
+func (r *reader) load(kv []byte, err error) ([]byte, error) {
+	before := r.loaded
+	r.loaded += len(kv)
+	if err != nil || r.meter == nil || r.loaded>>meterStepShift == before>>meterStepShift {
+		return kv, err
+	}
+	return kv, r.meter.Loaded(r.loaded)
+}
