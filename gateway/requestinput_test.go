@@ -26,7 +26,7 @@ func TestInput_LargeRequestsInFlightAreBoundedTogether(t *testing.T) {
 			SortTarget: pb.RangeRequest_VALUE, SortOrder: pb.RangeRequest_ASCEND})
 		first <- err
 	}()
-	eventually(t, "the first is in flight", func() bool { return e.admission.Used(admission.Request) > size })
+	eventually(t, "the first is in flight", func() bool { return e.admission.Work.Count() == 1 })
 	release := leaveMemory(t, e, littleMemory)
 
 	_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)})

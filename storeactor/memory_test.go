@@ -3,6 +3,7 @@ package storeactor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -100,7 +101,9 @@ func (c boundedCall) Loaded(bytes int) error {
 
 func TestMeter_EndsAReadThatLoadsTooMuch(t *testing.T) {
 	s := newBoltStore(t, Config{})
-	s.fill("k", 30, 100<<10)
+	for i := range 30 {
+		s.fill(fmt.Sprint("k", i), 1, 110<<10)
+	}
 	all := func(target pb.RangeRequest_SortTarget) *pb.RangeRequest {
 		return &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}, SortTarget: target, SortOrder: pb.RangeRequest_DESCEND}
 	}

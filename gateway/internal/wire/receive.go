@@ -67,6 +67,7 @@ func (c *Codec) Receive(in *Request, stream grpc.ServerStream, single bool) erro
 			return err
 		}
 	}
+	in.Session.AwaitCollection()
 	err = c.Unmarshal(data, in)
 	if err != nil {
 		return status.Errorf(codes.Internal, "grpc: failed to unmarshal the received message: %v", err)

@@ -52,7 +52,6 @@ func (in *Request) decode(data mem.BufferSlice) error {
 	if in.Bytes > requestBytesFree && !in.reserve(in.Kind, admission.Copies*int64(in.Bytes), int64(in.Bytes)) {
 		return nil
 	}
-	in.Session.AwaitCollection()
 	if in.Write != nil && in.Write.Read(in.Into, in.Bytes, data.CopyTo) {
 		in.keep(int64(in.Bytes)) // the message refers to the bytes of its entry
 		return nil
