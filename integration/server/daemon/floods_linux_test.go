@@ -106,7 +106,7 @@ func TestDaemon_FloodsAreRefusedWithinTheMemoryLimit(t *testing.T) {
 	streams := flood{20, 1000, func(ctx context.Context, _ *testing.T, _ *harness.Server, c *grpc.ClientConn) error {
 		return watchOn(ctx, c)
 	}}
-	connections := flood{20, 100, func(ctx context.Context, t *testing.T, s *harness.Server, _ *grpc.ClientConn) error {
+	connections := flood{20, 230, func(ctx context.Context, t *testing.T, s *harness.Server, _ *grpc.ClientConn) error {
 		c := s.Conn(t)
 		return reconnecting(func() error { return watchOn(ctx, c) })
 	}}

@@ -30,7 +30,7 @@ func atOnce(t *testing.T, n int, call func(i int) error) {
 	}
 }
 
-// With this limit raft takes 16 MiB of proposals, and one connection may queue 21 MiB of requests.
+// With this limit raft takes 16 MiB of proposals, and one connection may hold 24 MiB of requests.
 func TestDaemon_LargePutsWaitForEachOther(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()

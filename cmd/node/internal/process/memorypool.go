@@ -17,6 +17,8 @@ const (
 	// must not make the member refuse everybody.
 	capacityDivisor = 8
 	capacityMin     = 32 << 20
+	// softCapacityMin takes its place under GOMEMLIMIT, as far as the container and the machine have room.
+	softCapacityMin = 64 << 20
 	// lentShare of the memory that clients leave is lent. The rest is for queues, and spares the collector work.
 	lentShare = 0.6
 	// tokenDivisor gives the part of the limit that tokens keep in a shortage, so that a flood logs nobody out.
@@ -109,7 +111,7 @@ func (p *MemoryPool) look(held, allocated int64) {
 		own := max(m.live+m.overhead-p.allocated-p.lent, 0)
 		p.collections = m.collections
 		p.room = min(p.limit-max(p.limit/garbageDivisor, m.gaps)-own, p.capacityMax)
-		p.softRoom = min(p.limit/2, p.enforced-max(p.enforced/garbageDivisor, m.gaps)-own)
+		p.softRoom = min(max(p.limit/2, softCapacityMin), p.enforced-max(p.enforced/garbageDivisor, m.gaps)-own)
 	}
 	p.endangered.Store(m.inUse() > p.danger && m.objects-m.live > p.limit/garbageDivisor/4)
 	p.held = held
