@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -80,13 +81,16 @@ func floodSmallContainer(t *testing.T, lent bool) {
 	must(t, err)
 }
 
-// fillCachesAndRings makes a member use all the memory that it may give to values and events. It writes and reads
-// 150 MB of values, while a watcher of them falls behind. They sort after the floods' keys, and are not in their lists.
+// fillCachesAndRings makes a member use the memory that it may give to values and events. It writes and reads 80 MB of
+// values, while a watcher of them falls behind. With many more, the watcher would lose its backlog and free the rings.
+// The values sort after the floods' keys, and are not in their lists.
 func fillCachesAndRings(ctx context.Context, t *testing.T, server *harness.Server) *slowWatcher {
-	const keys, pageKeys, behindBytesMin = 15_000, 100, 100e6
+	const keys, pageKeys, lentBytesMin = 8000, 100, 60e6
 	watcher := startSlowWatcher(ctx, t, server)
-	must(t, runner.LoadBulk(&runner.Trial{Ctx: ctx, Server: server}, keys))
-	conn := server.Conn(t)
+	conn, value := server.Conn(t), make([]byte, runner.BulkValueBytes)
+	for i := range keys { // one by one, or the hub's queue would overflow, and the watcher read history
+		must(t, callUndecoded(ctx, conn, pb.KV_Put_FullMethodName, &pb.PutRequest{Key: runner.BulkKey(i), Value: value}))
+	}
 	for first := 0; first < keys; first += pageKeys {
 		page := &pb.RangeRequest{Key: runner.BulkKey(first), RangeEnd: runner.BulkKey(first + pageKeys)}
 		must(t, callUndecoded(ctx, conn, pb.KV_Range_FullMethodName, page))
@@ -94,13 +98,17 @@ func fillCachesAndRings(ctx context.Context, t *testing.T, server *harness.Serve
 	if err := watcher.ended.Load(); err != nil {
 		t.Fatalf("the slow watcher ended before the floods: %v", *err)
 	}
-	if behind := (keys - watcher.events.Load()) * runner.BulkValueBytes; behind < behindBytesMin {
-		t.Fatalf("the slow watcher is only %d bytes behind", behind)
+	_, metrics := server.Page(t, "/metrics")
+	_, gauge, _ := strings.Cut(metrics, "\ntroupe_watch_outbox_bytes ")
+	var lent float64
+	if _, err := fmt.Sscan(gauge, &lent); err != nil || lent < lentBytesMin {
+		t.Fatalf("the rings hold %.0f bytes: %v", lent, err)
 	}
+	t.Logf("lent to the rings: %.0f MiB", lent/(1<<20))
 	return watcher
 }
 
-// slowWatcher reads the events of runner.LoadBulk at 500 kB a second.
+// slowWatcher reads the events of the bulk keys at 500 kB a second.
 type slowWatcher struct {
 	events atomic.Int64
 	ended  atomic.Pointer[error]
