@@ -76,6 +76,8 @@ type pool struct {
 
 	// held is all that is charged, and allocated the part of it that exists already.
 	held, allocated atomic.Int64
+	// calls is the part of held that connections and calls take.
+	calls atomic.Int64
 	// moved adds up all changes. Memory is asked for the capacity whenever a bit from lookShift upwards changes.
 	moved     atomic.Int64
 	lookShift int
@@ -143,13 +145,7 @@ func (p *pool) affordsCalls(held int64) bool { return p.free() >= headroom(held,
 
 // forMessages returns the whole of which requests and responses leave headroom. It lacks what connections and calls
 // hold, or a member with many clients could never send a large response.
-func (p *pool) forMessages() int64 {
-	whole := p.free()
-	for kind := range kinds {
-		whole += p.byKind[kind].Load()
-	}
-	return whole
-}
+func (p *pool) forMessages() int64 { return p.capacity.Load() - p.calls.Load() }
 
 // take charges bytes if at least so many are free. The caller then calls record.
 func (p *pool) take(bytes, needed int64) bool {
@@ -182,6 +178,12 @@ func (p *pool) takeReserve(bytes, held int64, as rank) bool {
 	}
 	p.reserved.Add(-bytes)
 	return false
+}
+
+// chargeCall is charge for a connection or a call.
+func (p *pool) chargeCall(bytes int64) {
+	p.calls.Add(bytes)
+	p.charge(bytes)
 }
 
 // charge adds bytes that exist, whether or not they fit. Negative bytes release.

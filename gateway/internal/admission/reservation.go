@@ -68,6 +68,7 @@ func (r *Reservation) grow(bytes, allocated int64, rule headroomRule) bool {
 		r.reserved += more
 		p.held.Add(more)
 	}
+	p.count(r.kind, more)
 	r.record(bytes, max(allocated, r.allocated), more)
 	return true
 }
@@ -96,6 +97,7 @@ func (r *Reservation) resize(bytes, allocated int64) {
 	again := r.unshare()
 	r.allocated -= again
 	change := bytes - r.bytes + again
+	p.count(r.kind, change) // first, so that the metrics never show the next holder beside this one
 	p.held.Add(change)
 	r.record(bytes, allocated, change)
 	p.wakeWaiters()
@@ -105,7 +107,6 @@ func (r *Reservation) resize(bytes, allocated int64) {
 func (r *Reservation) record(bytes, allocated, change int64) {
 	p := &r.session.gateway.pool
 	r.sessionBytes().Add(bytes - r.bytes)
-	p.count(r.kind, change)
 	if r.reserved > bytes {
 		p.reserved.Add(bytes - r.reserved)
 		r.reserved = bytes

@@ -46,7 +46,7 @@ type Session struct {
 func (g *Gateway) Open(client Client) *Session {
 	s := g.newSession(client)
 	g.connections.Add(1)
-	g.pool.charge(connectionBytes)
+	g.pool.chargeCall(connectionBytes)
 	g.send(opened{s})
 	return s
 }
@@ -77,7 +77,7 @@ func (s *Session) Closed() {
 	s.mu.Unlock()
 	s.fair.Close()
 	s.gateway.connections.Add(-1)
-	s.gateway.pool.charge(-connectionBytes)
+	s.gateway.pool.chargeCall(-connectionBytes)
 	s.gateway.send(closed{s})
 }
 
@@ -110,7 +110,7 @@ func (s *Session) Enter(limit *Limit) error {
 func (s *Session) Charge(limit *Limit) error {
 	p := &s.gateway.pool
 	limit.open.Add(1)
-	p.charge(limit.cost)
+	p.chargeCall(limit.cost)
 	held := s.calls[limit.index].Add(1) * limit.cost
 	if s.gateway.findRoom(func() bool { return p.affordsCalls(held) || s.useReserve(limit, held) }) {
 		return nil
@@ -144,7 +144,7 @@ func (s *Session) Leave(limit *Limit) {
 func (s *Session) uncharge(limit *Limit) {
 	limit.open.Add(-1)
 	s.calls[limit.index].Add(-1)
-	s.gateway.pool.charge(-limit.cost)
+	s.gateway.pool.chargeCall(-limit.cost)
 }
 
 // Calls returns the number of open calls, including streams.
