@@ -2,6 +2,8 @@ package authactor
 
 import (
 	"context"
+	"os"
+	"os/exec"
 	"regexp"
 	"runtime"
 	"strings"
@@ -170,7 +172,17 @@ func TestLimitMemory_WarnsOnceAMinuteOfValidTokens(t *testing.T) {
 	}
 }
 
+// It runs in a process of its own, because what earlier tests have left would be freed while it measures.
 func TestLimitMemory_CountsWhatTheHeapHolds(t *testing.T) {
+	const alone = "TROUPE_TEST_OWN_HEAP"
+	if os.Getenv(alone) == "" {
+		child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+		child.Env = append(os.Environ(), alone+"=1")
+		if out, err := child.CombinedOutput(); err != nil {
+			t.Fatalf("%v: %s", err, out)
+		}
+		return
+	}
 	m := newTestMember(t, Config{})
 	heap := func() int64 {
 		var stats runtime.MemStats
