@@ -13,11 +13,11 @@ func TestPeers_AreTheVersionsThatWeCompareWith(t *testing.T) {
 		"etcd": {"--version"}, "etcdctl": {"version"}, "etcdutl": {"version"},
 	} {
 		out := Run(t, Command{Program: Peer(t, name), Args: args, Limit: time.Minute})
-		if out.Code != 0 || !strings.Contains(out.Stdout, "3.7.3") {
+		if out.Code != 0 || !strings.Contains(out.Stdout, "3.7.5") {
 			t.Errorf("%s: code %d, output %s%s", name, out.Code, out.Stdout, out.Stderr)
 		}
 	}
-	for name, version := range map[string]string{"etcd-3.6": "3.6.12", "etcd-3.5": "3.5.30"} {
+	for name, version := range map[string]string{"etcd-3.6": "3.6.12", "etcd-3.5": "3.5.37"} {
 		out := Run(t, Command{Program: Peer(t, name), Args: []string{"--version"}, Limit: time.Minute})
 		if out.Code != 0 || !strings.Contains(out.Stdout, version) {
 			t.Errorf("%s: code %d, output %s%s", name, out.Code, out.Stdout, out.Stderr)

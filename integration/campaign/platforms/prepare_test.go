@@ -27,7 +27,7 @@ const (
 var etcdReleases = map[string]struct {
 	kind harness.Kind
 	tag  string
-}{"3.5": {harness.Etcd35, "3.5.30-0"}, "3.6": {harness.Etcd36, "3.6.12-0"}}
+}{"3.5": {harness.Etcd35, "3.5.37-0"}, "3.6": {harness.Etcd36, "3.6.12-0"}}
 
 // fillShared collects what the machines find in /shared.
 const fillShared = `mkdir -p shared/{bin,dist,images}
