@@ -36,6 +36,7 @@ type backend struct {
 	snapshots   snapshotter
 	defrag      defragmenter
 	scrubs      scrubber
+	mapping     populator
 	lowering    lowering
 
 	// installing waits for a running defragmentation to end.
@@ -73,6 +74,7 @@ func newBackend(cfg Config, metrics *fileMetrics) *backend {
 	p := part{environment: b.environment, b: b}
 	b.disk.part, b.compactions.part, b.hashes.part, b.snapshots.part, b.defrag.part = p, p, p, p, p
 	b.scrubs.part = p
+	b.mapping.part = p
 	return b
 }
 
@@ -92,6 +94,7 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 	dbfile.DiskOf(b.cfg.File).HoldReserve()
 	dbfile.DiskOf(b.cfg.File).OnReclaim(self.Ref().Tick)
 	b.scrubs.passed() // opening the database has checked all of it
+	b.mapping.advance()
 	SayReady(b.cfg.Logger, b.cfg.Membership, b.filed.storageVersion)
 	return nil
 }
@@ -168,6 +171,8 @@ func (b *backend) take(m backendMessage) {
 		b.scrubs.start()
 	case scrubEnded:
 		b.scrubs.ended(m)
+	case populateEnded:
+		b.mapping.ended(m)
 	case turnDue:
 	default:
 		actors.Must(false, "backend got a %T", m)
@@ -191,6 +196,7 @@ func (b *backend) advance() {
 	b.snapshots.advance()
 	b.compactions.advance()
 	b.defrag.advance()
+	b.mapping.advance()
 
 	// Any commit above may have found the disk full, or replaced a handle.
 	b.disk.turnAway()

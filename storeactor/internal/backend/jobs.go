@@ -14,6 +14,7 @@ const (
 	jobExtendSnapshot = "extend snapshot"
 	jobDefragment     = "defragment"
 	jobScrub          = "scrub"
+	jobPopulate       = "populate"
 	jobReclaim        = "reclaim"
 )
 

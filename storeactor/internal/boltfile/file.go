@@ -54,6 +54,8 @@ type Options struct {
 	AtCopyStep func(dbfile.CopyStep) error
 	// OpenFile replaces os.OpenFile. For tests of disks that fail.
 	OpenFile func(path string, flags int, mode os.FileMode) (*os.File, error)
+	// MemoryBytes is the size up to which the database fits into memory. A store then maps all its pages in advance.
+	MemoryBytes int64
 }
 
 // File is an open bbolt database. It implements dbfile.File, dbfile.Installer and dbfile.Disk.

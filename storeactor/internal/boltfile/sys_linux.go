@@ -17,6 +17,14 @@ func prefetch(f *os.File, from, to int64) {
 	}
 }
 
+// populate maps pages as if they were read, but returns an error where a read would fault.
+func populate(address, bytes uintptr) error {
+	if _, _, errno := unix.Syscall(unix.SYS_MADVISE, address, bytes, unix.MADV_POPULATE_READ); errno != 0 {
+		return os.NewSyscallError("madvise", errno)
+	}
+	return nil
+}
+
 // majorFaults returns how many page faults of this process have waited for a disk.
 func majorFaults() int64 {
 	var usage unix.Rusage

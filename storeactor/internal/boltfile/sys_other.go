@@ -10,6 +10,8 @@ import (
 // prefetch does nothing on these systems.
 func prefetch(*os.File, int64, int64) {}
 
+func populate(uintptr, uintptr) error { return errors.ErrUnsupported }
+
 // majorFaults is not needed without prefetch.
 func majorFaults() int64 { return 0 }
 

@@ -272,11 +272,13 @@ func openBolt(cfg *config.Config, s Seams, path string) (storeactor.File, error)
 	if err := config.EnsureDir(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
+	memory := process.FindMemoryLimit(process.CgroupLimit)
 	file, err := storeactor.OpenBoltFileKnowing(path, storeactor.BoltOptions{
 		QuotaBytes:    cfg.QuotaBytes,
 		NoSync:        cfg.UnsafeNoFsync,
 		ArrayFreelist: cfg.FreelistType == config.FreelistArray,
 		Locked:        cfg.MemoryLock,
+		MemoryBytes:   memory.Enforced(),
 	}, s.Evidence)
 	switch {
 	case err != nil && cfg.MemoryLock && strings.Contains(err.Error(), "mlock"):

@@ -49,6 +49,9 @@ func FindMemoryLimit(containerLimit memlimit.Provider) MemoryLimit {
 	return limit
 }
 
+// Enforced returns what the container and the machine allow. Unlike GOMEMLIMIT, it also bounds the page cache.
+func (l *MemoryLimit) Enforced() int64 { return l.enforced }
+
 // ShareProcess lowers the limit for a member whose host program controls the garbage collector. Unless that has a
 // limit too, it lets the heap grow to twice what is in use.
 func (l *MemoryLimit) ShareProcess() {

@@ -1,0 +1,59 @@
+package boltfile
+
+import "troupe/storeactor/internal/dbfile"
+
+// populateStepBytes is how much one call maps. It holds a lock of the address space, which the heap needs to grow.
+const populateStepBytes = 4 << 20
+
+var _ dbfile.Populator = (*File)(nil)
+
+// populated is the start of one mapping whose pages have been mapped.
+type populated struct {
+	address uintptr
+	bytes   int64
+}
+
+// populatedBytes starts at 0 again when bbolt has moved its mapping.
+func (g *generation) populatedBytes() int64 {
+	p := g.populated.Load()
+	if p == nil || p.address != g.mapping.Load() {
+		return 0
+	}
+	return p.bytes
+}
+
+// Unpopulated implements dbfile.Populator.
+func (f *File) Unpopulated() bool {
+	size := f.Sizes().Total
+	if size > f.options.MemoryBytes || f.options.Locked {
+		return false
+	}
+	f.txs.Lock()
+	defer f.txs.Unlock()
+	return size-f.generation.populatedBytes() >= populateStepBytes
+}
+
+// Populate implements dbfile.Populator. Each step has its own view, which keeps the mapping in place.
+func (f *File) Populate() error {
+	v, err := f.beginView()
+	if err != nil {
+		return err
+	}
+	defer v.Release()
+	if !v.Enter() {
+		return dbfile.ErrViewCutOff
+	}
+	defer v.Leave()
+	address := v.tx.DB().Info().Data
+	from := v.generation.populatedBytes()
+	to := from + populateStepBytes
+	if to > v.tx.Size() { // a smaller database has replaced the one that was asked about
+		return nil
+	}
+	prefetch(v.file, from, to) // bbolt has turned the kernel's own read-ahead off
+	if err := populate(address+uintptr(from), populateStepBytes); err != nil {
+		return err
+	}
+	v.generation.populated.Store(&populated{address: address, bytes: to})
+	return nil
+}

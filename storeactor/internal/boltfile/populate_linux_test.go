@@ -1,0 +1,73 @@
+package boltfile
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+// populatedResident maps all that is due, and returns how much of the database the kernel then has mapped.
+func populatedResident(t *testing.T, f *File) int64 {
+	t.Helper()
+	for steps := 0; f.Unpopulated(); steps++ {
+		err := f.Populate()
+		if errors.Is(err, syscall.EINVAL) {
+			t.Skip("needs Linux 5.14")
+		}
+		if err != nil || steps > 10 {
+			t.Fatalf("step %d: %v", steps, err)
+		}
+	}
+	maps, err := os.ReadFile("/proc/self/smaps")
+	noError(t, err)
+	_, mapping, _ := strings.Cut(string(maps), fmt.Sprintf("\n%x-", f.generation.db.Info().Data))
+	_, field, _ := strings.Cut(mapping, "Rss:")
+	var kibibytes int64
+	_, err = fmt.Sscan(field, &kibibytes)
+	noError(t, err)
+	return kibibytes << 10
+}
+
+func TestPopulate_FollowsTheDatabaseWhileItFits(t *testing.T) {
+	const memory = 40 << 20
+	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{NoSync: true, AddressBytes: 16 << 20, MemoryBytes: memory})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, f.Close()) })
+	expectMapped := func(when string) {
+		t.Helper()
+		if mapped := populatedResident(t, f); mapped < f.Sizes().Total-populateStepBytes {
+			t.Errorf("%s: %d of %d bytes are mapped", when, mapped, f.Sizes().Total)
+		}
+	}
+	putRecords(t, f.Begin, 8000)
+	expectMapped("after it has grown")
+	putRecords(t, f.Begin, 8000)
+	expectMapped("after it has outgrown its mapping")
+
+	copied, err := f.Copy()
+	noError(t, err)
+	putRecords(t, copied.Begin, 8000)
+	_, err = copied.Become()
+	noError(t, err)
+	expectMapped("after a defragmentation")
+
+	putRecords(t, f.Begin, 24_000)
+	if f.Sizes().Total <= memory || f.Unpopulated() {
+		t.Errorf("a database of %d bytes is to be mapped: %t", f.Sizes().Total, f.Unpopulated())
+	}
+}
+
+func TestPopulate_AFailureIsNoDamage(t *testing.T) {
+	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{NoSync: true, MemoryBytes: 1 << 30})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, f.Close()) })
+	putRecords(t, f.Begin, 4000)
+	noError(t, os.Truncate(f.Path(), populateStepBytes/2))
+	if err := f.Populate(); err == nil || f.Damage() != nil || f.OpenViews() > 0 {
+		t.Errorf("error %v, damage %v, %d open views", err, f.Damage(), f.OpenViews())
+	}
+}
