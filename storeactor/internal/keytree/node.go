@@ -5,8 +5,8 @@ import "slices"
 // The first write to a node after a Copy copies the node, so these limits trade the cost of a write against the memory
 // per key. A node is joined with a neighbour when it is below a quarter of its limits and both fit into one.
 const (
-	leafKeysMax  = 48
-	leafBytesMax = 2048 // a single key may exceed it
+	leafKeysMax  = 96
+	leafBytesMax = 4096 // a single key may exceed it
 	childrenMax  = 32
 )
 
@@ -78,7 +78,7 @@ func (n *node[R]) set(key, data []byte, ref R) (keys, deleted int) {
 		if child.tooLarge() {
 			separator, right := child.split()
 			n.children = slices.Insert(n.children, i+1, right)
-			n.separators = slices.Concat(n.separators[:i], []string{separator}, n.separators[i:])
+			n.separators = joinSeparators(n.separators[:i], []string{separator}, n.separators[i:])
 		}
 	}
 	n.keys, n.deleted = n.keys+keys, n.deleted+deleted
@@ -105,7 +105,7 @@ func (n *node[R]) split() (separator string, right *node[R]) {
 
 // newBranch makes a branch from copies of the slices.
 func newBranch[R Ref](owner uint64, children []*node[R], separators []string) *node[R] {
-	n := &node[R]{owner: owner, children: slices.Clone(children), separators: slices.Clone(separators)}
+	n := &node[R]{owner: owner, children: slices.Clone(children), separators: joinSeparators(separators)}
 	for _, child := range children {
 		n.keys, n.deleted = n.keys+child.keys, n.deleted+child.deleted
 	}
@@ -155,7 +155,7 @@ func (n *node[R]) joinChildren(i int) {
 		left.joinLeaf(right)
 	} else {
 		left.children = slices.Concat(left.children, right.children)
-		left.separators = slices.Concat(left.separators, n.separators[i:i+1], right.separators)
+		left.separators = joinSeparators(left.separators, n.separators[i:i+1], right.separators)
 	}
 	left.keys, left.deleted = left.keys+right.keys, left.deleted+right.deleted
 	n.dropChild(i + 1)
@@ -165,7 +165,7 @@ func (n *node[R]) dropChild(i int) {
 	n.children = slices.Delete(n.children, i, i+1)
 	if len(n.separators) > 0 {
 		i = max(i-1, 0)
-		n.separators = slices.Concat(n.separators[:i], n.separators[i+1:])
+		n.separators = joinSeparators(n.separators[:i], n.separators[i+1:])
 	}
 }
 
