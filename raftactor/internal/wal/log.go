@@ -305,9 +305,12 @@ func (l *Log) Release(upTo proto.Index) error {
 
 // Purge deletes released segments, oldest first, while the log has more than keep segments. It may be retried after an
 // error. Deletions are not synced: recovery does not need the segments that reappear after a crash.
-func (l *Log) Purge(keep int) error {
+func (l *Log) Purge(keep int) error { return l.PurgeWith(keep, l.disk.Remove) }
+
+// PurgeWith is Purge with a function in place of the disk's Remove.
+func (l *Log) PurgeWith(keep int, remove func(path string) error) error {
 	for len(l.released) > 0 && l.Segments() > keep {
-		err := l.disk.Remove(path.Join(l.dir, l.released[0].name()))
+		err := remove(path.Join(l.dir, l.released[0].name()))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("purge the log: %w", err)
 		}

@@ -16,6 +16,11 @@ const (
 	// purgeInterval is the pause between deletions of segments. One takes about 30 ms on a file system that discards
 	// freed blocks. This pace keeps up with over 200 MB/s of writes.
 	purgeInterval = 250 * time.Millisecond
+	// A deleted segment shrinks by reclaimStepBytes every reclaimInterval, which keeps up with 160 MB/s of writes.
+	reclaimStepBytes = 4 << 20
+	reclaimInterval  = 25 * time.Millisecond
+	// reclaimFilesMax bounds the deleted segments that still hold disk space. Further ones are freed at once.
+	reclaimFilesMax = 4
 	// freeSegmentsMin is the free space, in segments, that retention leaves beyond the database's size: about 1 GB, which
 	// is more than a member writes in a purgeInterval.
 	freeSegmentsMin = 16

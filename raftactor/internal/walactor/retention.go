@@ -52,6 +52,9 @@ func (a *walActor) purgeSegments(n int) {
 	if configured < 0 {
 		return
 	}
+	if len(a.deleted) > 0 && a.shortOfSpace() {
+		a.freeDeleted() // first, so that no retained segment goes in their place
+	}
 	before := log.Segments()
 	wanted := max(configured, a.segmentsFor(a.retain), a.segmentsFor(a.tail))
 	surplus := func() int { return max(0, min(log.Released(), log.Segments()-configured)) }
@@ -63,7 +66,7 @@ func (a *walActor) purgeSegments(n int) {
 	case a.retained:
 		keep = max(configured, min(keep, before-a.segmentsShort()))
 	}
-	if err := log.Purge(keep); err != nil {
+	if err := log.PurgeWith(keep, a.removeSegment); err != nil {
 		a.cfg.Logger.Warn().Err(err).Msg("old segments could not be deleted")
 		a.purgeFailed = true
 	} else if !a.purgeScheduled && surplus() > 0 {
@@ -85,9 +88,13 @@ func (a *walActor) segmentsFor(r Retain) int {
 // segmentsShort returns how many segments must go to restore the free space that retention must leave.
 func (a *walActor) segmentsShort() int {
 	size := a.cfg.Log.SegmentBytes()
-	missing := max(a.retain.DatabaseBytes, a.tail.DatabaseBytes) + freeSegmentsMin*size - disk.FreeBytes(a.cfg.Disk,
-		a.cfg.Log.Dir())
+	missing := a.freeBytesMin() - disk.FreeBytes(a.cfg.Disk, a.cfg.Log.Dir())
 	return int((max(0, missing, a.shareShortBytes()) + size - 1) / size)
+}
+
+// freeBytesMin returns the free space that retained and deleted segments must leave.
+func (a *walActor) freeBytesMin() int64 {
+	return max(a.retain.DatabaseBytes, a.tail.DatabaseBytes) + freeSegmentsMin*a.cfg.Log.SegmentBytes()
 }
 
 // shareShortBytes returns how much must go to make Config.AvailablePercent of the file system available. If something

@@ -137,6 +137,8 @@ type walActor struct {
 	retained     bool
 	// rereading is set while a job repeats a failed read.
 	rereading bool
+	// deleted are the segments whose space has yet to be freed. A job is running for the first.
+	deleted []*deletedSegment
 }
 
 // Start is part of actors.Behavior.
@@ -192,6 +194,8 @@ func (a *walActor) manageSegments(m Message) {
 		a.onUnreadable(m)
 	case walReread:
 		a.onReread(m)
+	case walReclaimed:
+		a.onReclaimed()
 	}
 }
 
@@ -204,6 +208,7 @@ func (a *walActor) Stop() {
 	if err := a.cfg.Log.Close(); err != nil {
 		a.cfg.Logger.Error().Err(err).Msg("the log could not be closed cleanly")
 	}
+	a.freeDeleted()
 }
 
 func (a *walActor) write(e writeLog) {

@@ -185,9 +185,10 @@ func (a *walActor) onSpare(m *walSpare) {
 // segments keeps all.
 func (a *walActor) freeSpace() bool {
 	log := a.cfg.Log
+	reclaimed := a.freeDeleted()
 	before := log.Released()
 	if before == 0 || a.cfg.SegmentsKept < 0 {
-		return false
+		return reclaimed
 	}
 	if err := log.Purge(0); err != nil {
 		a.cfg.Logger.Warn().Err(err).Msg("old segments could not be deleted")
@@ -197,7 +198,7 @@ func (a *walActor) freeSpace() bool {
 		a.cfg.Logger.Warn().Int("segments", freed).
 			Msg("the disk of the log is full, segments that no start needs were deleted")
 	}
-	return freed > 0
+	return reclaimed || freed > 0
 }
 
 // tellRoom tells raft of room that has changed without an append.

@@ -1,0 +1,44 @@
+package disk
+
+import (
+	"os"
+
+	"golang.org/x/sys/unix"
+)
+
+// Unlink implements the function of that name.
+func (osDisk) Unlink(path string) (File, error) { return new(Pinned).Unlink(path) }
+
+// Unlink implements the function of that name.
+func (d *Pinned) Unlink(path string) (File, error) {
+	// Without O_NONBLOCK, the call would wait for another process to give up its lease.
+	file, err := d.open(path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK)
+	if err != nil {
+		return nil, d.Remove(path)
+	}
+	err = d.Remove(path)
+	if err != nil || !isLastReference(file) {
+		_ = file.Close() // nothing was written through it
+		return nil, err
+	}
+	return &osFile{file}, nil
+}
+
+// isLastReference reports whether a file has no name left and nobody else has it open or mapped. The kernel grants a
+// write lease only to the sole user. Network and overlay file systems do not know all users, so only ext4 and XFS
+// are trusted. The store's boltfile package has the same rule.
+func isLastReference(f *os.File) bool {
+	var stat unix.Stat_t
+	var fs unix.Statfs_t
+	if unix.Fstat(int(f.Fd()), &stat) != nil || stat.Nlink != 0 || unix.Fstatfs(int(f.Fd()), &fs) != nil {
+		return false
+	}
+	if fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC {
+		return false
+	}
+	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
+		return false
+	}
+	_, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK)
+	return err == nil
+}
