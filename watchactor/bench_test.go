@@ -86,9 +86,11 @@ func publish(b *testing.B, streams, watches int) {
 
 // BenchmarkRoute_ManyRanges routes a put past 1,000 ranges that do not hold it and one that does.
 func BenchmarkRoute_ManyRanges(b *testing.B) {
-	h := newHub(nil, nil)
+	c, _, _ := steppedRoom(b, nil)
+	h := newHub(c, nil)
 	for i := range 1000 {
-		h.ranges.put(Range{Key: fmt.Sprintf("/registry/%04d/", i), End: fmt.Sprintf("/registry/%04d0", i)}, new(route))
+		keys := Range{Key: fmt.Sprintf("/registry/%04d/", i), End: fmt.Sprintf("/registry/%04d0", i)}
+		h.ranges.put(keys, &watchedRange{keys: keys, group: new(route)})
 	}
 	batch := newModel().batch([]op{put("/registry/0500/default/pod", "v")})
 	b.ReportAllocs()

@@ -33,6 +33,26 @@ func (t *topic) find(as variant) int {
 	return slices.IndexFunc(t.feeds, func(f feed) bool { return f.as == as })
 }
 
+func (t *topic) gap(first, last proto.Revision) {
+	for _, f := range t.feeds {
+		f.ring.Gap(int64(first), int64(last))
+	}
+}
+
+// own returns the topic's events in a window that has so many of them.
+func (t *topic) own(events []proto.Event, matches int32) []proto.Event {
+	if int(matches) == len(events) {
+		return events
+	}
+	own := make([]proto.Event, 0, matches)
+	for i := range events {
+		if t.keys.Contains(events[i].Key) {
+			own = append(own, events[i])
+		}
+	}
+	return own
+}
+
 // Start implements actors.Behavior.
 func (*group) Start(actors.Self[message]) error { return nil }
 
@@ -45,14 +65,15 @@ func (g *group) Handle(self actors.Self[message], batch []message) {
 		switch m := m.(type) {
 		case published:
 			g.publish(m)
+		case *sharedBatch:
+			for _, p := range m.parts {
+				g.publishPart(p)
+			}
 		case gap:
 			g.revision = m.last
-			g.topics.each(func(t *topic) {
-				for _, f := range t.feeds {
-					f.ring.Gap(int64(m.first), int64(m.last))
-				}
-			})
+			g.topics.each(func(t *topic) { t.gap(m.first, m.last) })
 		case subscribe:
+			g.revision = max(g.revision, m.routed)
 			g.subscribe(m.watch)
 		case unsubscribe:
 			for _, w := range m {
@@ -106,22 +127,23 @@ func (g *group) publish(b published) {
 	}
 	for _, t := range touched {
 		events := b.events[t.window.start:t.window.end]
-		if int(t.window.matches) < len(events) {
-			own := make([]proto.Event, 0, t.window.matches)
-			for i := range events {
-				if t.keys.Contains(events[i].Key) {
-					own = append(own, events[i])
-				}
-			}
-			events = own
-		}
-		g.encode(t, events)
+		g.encode(t, t.own(events, t.window.matches), b.revision)
 		t.window = window{}
 	}
 }
 
+func (g *group) publishPart(p part) {
+	g.revision = max(g.revision, p.last) // the gap of another range may reach further
+	t, _ := g.topics.get(p.keys)
+	if p.events == nil {
+		t.gap(p.first, p.last)
+		return
+	}
+	g.encode(t, t.own(p.events, p.matches), p.last)
+}
+
 // encode appends a topic's events to its rings. Variants with equal results share one encoding.
-func (g *group) encode(t *topic, events []proto.Event) {
+func (g *group) encode(t *topic, events []proto.Event, revision proto.Revision) {
 	var has contents
 	for i := range events {
 		has.add(&events[i])
@@ -129,12 +151,12 @@ func (g *group) encode(t *topic, events []proto.Event) {
 	var runs [variants]*run
 	for _, f := range t.feeds {
 		as, some := has.reduce(f.as)
-		if !some || f.ring.Skip(int64(g.revision)) {
+		if !some || f.ring.Skip(int64(revision)) {
 			continue
 		}
 		if runs[as] == nil {
 			runs[as] = encodeRun(events, as, previousAfter(0, g.client.cfg.History, events), math.MaxInt)
-			runs[as].header = g.revision
+			runs[as].header = revision
 			g.client.metrics.encoded.Inc()
 		}
 		f.ring.Append(runs[as].entry())

@@ -15,9 +15,10 @@ type hub struct {
 	lastGroup *groupID       // survives a restart
 	revision  proto.Revision // everything up to here has been routed
 	groups    map[groupID]*route
-	ranges    matchIndex[*route]
-	// points has all watches of single keys, and rest the ranges beyond Config.Groups. Both receive every batch.
+	ranges    matchIndex[*watchedRange]
+	// points has all watches of single keys, and receives every batch. The ranges beyond Config.Groups share rest.
 	points, rest *route
+	ownGroups    int                          // the number of other groups, which have one range each
 	streams      map[streamID]map[groupID]int // number of watches
 	barriers     []*barrier                   // ahead of revision
 }
@@ -26,7 +27,13 @@ type hub struct {
 type route struct {
 	id      groupID
 	ref     actors.Ref[message]
-	keys    Range // zero for points and rest
+	watches int
+}
+
+// watchedRange is what the hub knows about a range that is not a single key.
+type watchedRange struct {
+	keys    Range
+	group   *route
 	watches int
 	// withPrevious is how many of the watches ask for previous values.
 	withPrevious int
@@ -105,40 +112,51 @@ func (h *hub) handle(m message) {
 	}
 }
 
-// route sends each group its part of a batch. Groups encode at the same time, before the rings can evict anything, so
-// those whose parts the rings could not hold get a gap.
+// route sends each range's part of a batch to its group. Ranges whose parts the rings could not hold get a gap.
+// Otherwise many groups would encode before the rings can evict anything, and the shared group would encode one part
+// after another only to evict them again.
 func (h *hub) route(b published) {
 	if b.revision <= h.revision {
 		return // part of the state that the hub read on waking
 	}
 	h.revision = b.revision
-	touched, previousBytes := make([]*route, 0, 8), 0
+	touched, previousBytes := make([]*watchedRange, 0, 8), 0
 	for i := range b.events {
 		previousBytes += len(b.events[i].PreviousKeyValue)
-		h.ranges.match(b.events[i].Key, func(g *route) {
-			if g.window.add(i) {
-				touched = append(touched, g)
+		h.ranges.match(b.events[i].Key, func(r *watchedRange) {
+			if r.window.add(i) {
+				touched = append(touched, r)
 			}
 		})
 	}
 	space := h.client.batchBytesMax()
-	for _, g := range touched {
-		if events := b.events[g.window.start:g.window.end]; space > 0 {
-			g.tell(published{events, b.revision, b.bytes})
-		} else {
-			g.tell(gap{events[0].Version.Main, b.revision})
+	var shared []part
+	for i, r := range touched {
+		p := part{keys: r.keys, matches: r.window.matches, first: b.events[r.window.start].Version.Main, last: b.revision}
+		if space > 0 {
+			p.events = b.events[r.window.start:r.window.end]
+		}
+		switch {
+		case r.group == h.rest:
+			shared = slices.Grow(shared, len(touched)-i) // allocates only for the first part
+			shared = append(shared, p)
+		case p.events == nil:
+			r.group.tell(gap{p.first, p.last})
+		default:
+			r.group.tell(published{p.events, b.revision, b.bytes})
 		}
 		bytes := b.bytes
-		if g.withPrevious == 0 {
+		if r.withPrevious == 0 {
 			bytes -= previousBytes
 		}
-		space -= int64(bytes) * int64(g.window.matches) / int64(len(b.events))
-		g.window = window{}
+		space -= int64(bytes) * int64(r.window.matches) / int64(len(b.events))
+		r.window = window{}
 	}
-	for _, g := range [...]*route{h.points, h.rest} {
-		if g != nil && len(b.events) > 0 {
-			g.tell(b)
-		}
+	if len(shared) > 0 {
+		h.rest.tell(&sharedBatch{shared, b.bytes})
+	}
+	if h.points != nil && len(b.events) > 0 {
+		h.points.tell(b)
 	}
 }
 
@@ -159,15 +177,55 @@ func (h *hub) forward(b *barrier) bool {
 func (h *hub) subscribe(w *watch) {
 	g := h.groupFor(w.keys)
 	g.watches++
-	if w.as&variantPrevious != 0 {
-		g.withPrevious++
+	m := subscribe{watch: w}
+	if g != h.points && h.joinRange(w, g) {
+		m.routed = h.revision
 	}
 	w.group = g.id
 	if h.streams[w.stream] == nil {
 		h.streams[w.stream] = make(map[groupID]int)
 	}
 	h.streams[w.stream][g.id]++
-	g.tell(subscribe{w})
+	g.tell(m)
+}
+
+// joinRange counts a watch in its range, and reports whether it is the first.
+func (h *hub) joinRange(w *watch, g *route) bool {
+	r, found := h.ranges.get(w.keys)
+	if !found {
+		r = &watchedRange{keys: w.keys, group: g}
+		h.ranges.put(w.keys, r)
+	}
+	r.watches++
+	if w.as&variantPrevious != 0 {
+		r.withPrevious++
+	}
+	return !found
+}
+
+// leaveRange undoes joinRange, and forgets a range with its last watch.
+func (h *hub) leaveRange(w *watch) {
+	r, _ := h.ranges.get(w.keys)
+	r.watches--
+	if w.as&variantPrevious != 0 {
+		r.withPrevious--
+	}
+	if r.watches == 0 {
+		h.ranges.remove(w.keys)
+	}
+}
+
+// forgetRanges removes the ranges of a group that has failed.
+func (h *hub) forgetRanges(g *route) {
+	var lost []Range
+	h.ranges.each(func(r *watchedRange) {
+		if r.group == g {
+			lost = append(lost, r.keys)
+		}
+	})
+	for _, keys := range lost {
+		h.ranges.remove(keys)
+	}
 }
 
 // unsubscribe sends one message per group, so that the end of a large stream does not fill a mailbox.
@@ -175,8 +233,8 @@ func (h *hub) unsubscribe(watches unsubscribe) {
 	byGroup := make(map[groupID]unsubscribe)
 	for _, w := range watches {
 		if g := h.groups[w.group]; g != nil { // else the group or an earlier hub has failed
-			if w.as&variantPrevious != 0 {
-				g.withPrevious--
+			if g != h.points {
+				h.leaveRange(w)
 			}
 			byGroup[w.group] = append(byGroup[w.group], w)
 			h.release(w.stream, w.group, 1)
@@ -212,13 +270,14 @@ func (h *hub) retire(g *route) {
 	case h.rest:
 		h.rest = nil
 	default:
-		h.ranges.remove(g.keys)
+		h.ownGroups--
 	}
 }
 
 // failGroup ends every stream with a watch in a group that has panicked.
 func (h *hub) failGroup(group groupID) {
 	if g := h.groups[group]; g != nil {
+		h.forgetRanges(g)
 		h.retire(g)
 	}
 	for _, id := range sortedKeys(h.streams) {
@@ -233,25 +292,24 @@ func (h *hub) failGroup(group groupID) {
 
 // groupFor finds or starts the group for a new watch.
 func (h *hub) groupFor(keys Range) *route {
-	g, found := h.ranges.get(keys)
+	r, found := h.ranges.get(keys)
 	switch {
 	case found:
+		return r.group
 	case keys.Point():
 		if h.points == nil {
 			h.points = h.spawn("points")
 		}
-		g = h.points
-	case h.ranges.size() >= h.client.cfg.Groups:
+		return h.points
+	case h.ownGroups >= h.client.cfg.Groups:
 		if h.rest == nil {
 			h.rest = h.spawn("overflow")
 		}
-		g = h.rest
+		return h.rest
 	default:
-		g = h.spawn(keys.name())
-		g.keys = keys
-		h.ranges.put(keys, g)
+		h.ownGroups++
+		return h.spawn(keys.name())
 	}
-	return g
 }
 
 func (h *hub) spawn(name string) *route {

@@ -32,6 +32,11 @@ const (
 	groupInboxMessages = 2048
 	groupInboxBytes    = 16 << 20
 
+	// sharedMailboxesMax bounds what the ranges of the shared group keep beyond its mailbox, in mailboxes.
+	sharedMailboxesMax = 4
+	// partBytes is the size of a part.
+	partBytes = 80
+
 	// groupsDefault is how many ranges get a group of their own; the rest share the overflow group. A thousand distinct
 	// ranges are many more than controllers watch; each costs an actor.
 	groupsDefault = 1024

@@ -336,7 +336,10 @@ func TestRouting_EncodesNoMoreOfABatchThanTheRingsHold(t *testing.T) {
 	for i := range events {
 		txns = append(txns, []op{{fmt.Sprint("k", i), make([]byte, 1000)}})
 	}
-	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxTotalBytes = fitting * events * 1000 })
+	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) {
+		cfg.OutboxTotalBytes = fitting * events * 1000
+		cfg.Groups = ranges / 2
+	})
 	var list []*follower
 	for i := range ranges {
 		list = append(list, newFollower(t, c))

@@ -27,7 +27,11 @@ type (
 	// gap replaces the batches of the revisions first to last. first is 0 if only the hub knows it.
 	gap struct{ first, last proto.Revision }
 	// subscribe adds a new watch's cursor to the ring of its range and variant.
-	subscribe struct{ watch *watch }
+	subscribe struct {
+		watch *watch
+		// routed is the hub's revision if the range is new to its group, which has got none of its events up to there.
+		routed proto.Revision
+	}
 	// unsubscribe lists watches that have ended.
 	unsubscribe []*watch
 	// groupFailed tells the hub that a group has panicked.
@@ -36,7 +40,10 @@ type (
 	// A stream also gets it when it begins to lag.
 	recheck struct{}
 	// overflow is the marker of a full mailbox: the later messages in order, with gaps in place of batches.
-	overflow struct{ messages []message }
+	overflow struct {
+		messages []message
+		shared   sharedBacklog
+	}
 )
 
 func (published) message()   {}
@@ -69,16 +76,34 @@ func (w *window) add(i int) bool {
 // gapPolicy drops the batches that do not fit, and keeps the rest: two messages per watch and a barrier per stream.
 func (c *Client) gapPolicy(b actors.Bound) actors.Policy[message] {
 	more := func(marker, m message) message {
-		if _, ok := m.(published); ok {
+		if dropped := marker.(*overflow).add(m); dropped {
 			c.metrics.crowded.Inc()
 		}
-		marker.(*overflow).add(m)
 		return marker
 	}
-	return actors.Resync(b, func(first message) message { return more(new(overflow), first) }, more)
+	lost := func(first message) message { return more(&overflow{shared: sharedBacklog{bound: b}}, first) }
+	return actors.Resync(b, lost, more)
 }
 
-func (o *overflow) add(m message) {
+// Size is that of the batches that the marker keeps.
+func (o *overflow) Size() int { return int(o.shared.bytes) }
+
+// add takes a message that did not fit, and reports whether it dropped a batch or a part of one.
+func (o *overflow) add(m message) bool {
+	if b, ok := m.(*sharedBatch); ok {
+		queued, dropped := o.shared.add(b)
+		if queued != nil {
+			o.messages = append(o.messages, queued)
+		}
+		return dropped
+	}
+	clear(o.shared.gaps)
+	o.addWithoutEvents(m)
+	_, dropped := m.(published)
+	return dropped
+}
+
+func (o *overflow) addWithoutEvents(m message) {
 	if p, ok := m.(published); ok {
 		if len(p.events) == 0 {
 			return

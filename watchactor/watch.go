@@ -114,7 +114,7 @@ func (s *Stream) create(r *etcdserverpb.WatchCreateRequest, refusal string) {
 	w.cursor = s.reader.NewCursor(w, int64(sent))
 	s.watches[w.id] = w
 	s.client.metrics.watches.Inc()
-	s.client.tellHub(subscribe{w})
+	s.client.tellHub(subscribe{watch: w})
 	if w.notify {
 		s.armProgress()
 	}
