@@ -37,9 +37,9 @@ const (
 	// partBytes is the size of a part.
 	partBytes = 80
 
-	// groupsDefault is how many ranges get a group of their own; the rest share the overflow group. A thousand distinct
-	// ranges are many more than controllers watch; each costs an actor.
-	groupsDefault = 1024
+	// groupsDefault is how many ranges get a group of their own; the rest share the overflow group. A batch wakes each
+	// group that it touches, and with 1,000 groups that doubles the member's CPU time.
+	groupsDefault = 32
 
 	// outboxBytesDefault and streamEntriesMax bound what a stream has unread while its client reads. They stop a client
 	// that is always too slow from taking all free memory. etcd buffers 128 responses: that is 192 MiB of the largest
