@@ -150,6 +150,8 @@ func (b *backend) take(m backendMessage) {
 		b.cancelJobs()
 	case *commitConfirmed:
 		b.confirmed(m)
+	case *stepRead:
+		b.compactions.read(m)
 	case hashDone:
 		b.hashes.ended()
 	case snapshotDone:

@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"math"
 	"time"
@@ -17,6 +19,8 @@ import (
 type compactor struct {
 	part
 	queue []*deletion // the first one is under way
+	// reading says that the job which reads a step has yet to report.
+	reading bool
 	// scheduled is the newest compaction that an earlier process began; previous is the compact revision before the next.
 	scheduled, previous proto.Revision
 	// valuesDropped is the last compaction some of whose obsolete values were never written, so that no hash covers them.
@@ -70,10 +74,10 @@ func (c *compactor) advance() {
 		c.settle(d)
 		return
 	}
+	d.takeNext()
+	c.readNext(d)
 	if len(d.current.writes) == 0 {
-		var err error
-		d.current, err = d.step(c.b.view, func() bool { return c.self.Now().Sub(start) > d.stepTime() })
-		mustWrite("read for a compaction", err)
+		return
 	}
 	c.b.disk.tryDeletion(&fileCommit{
 		bytes:  int64(d.current.bytes),
@@ -85,6 +89,45 @@ func (c *compactor) advance() {
 			c.stepped(d, start)
 		},
 	})
+}
+
+// stepRead is the report of the job that reads a step. After an install nobody uses its deletion any more.
+type stepRead struct {
+	of   *deletion
+	step deletionStep
+	err  error
+}
+
+func (*stepRead) backendMessage() {}
+
+// readNext has the next step read while the current one and checkpoints are committed.
+func (c *compactor) readNext(d *deletion) {
+	if c.reading || d.next != nil || d.current.done || c.b.stopping {
+		return
+	}
+	c.reading = true
+	file := c.cfg.File
+	reader := d.reader
+	speed := d.speed
+	c.self.Go(actors.Job[backendMessage]{Name: jobReadCompaction, Run: func(ctx context.Context) backendMessage {
+		view, err := file.View()
+		if err != nil {
+			return &stepRead{of: d, err: err}
+		}
+		defer view.Release()
+		step, err := reader.step(ctx, view, speed)
+		return &stepRead{of: d, step: step, err: err}
+	}})
+}
+
+// read takes the job's report.
+func (c *compactor) read(m *stepRead) {
+	c.reading = false
+	if errors.Is(m.err, dbfile.ErrClosed) {
+		return // a stop has timed out and closed the database
+	}
+	mustWrite("read for a compaction", m.err)
+	m.of.next = &m.step
 }
 
 // stepped follows a commit of a compaction and arms the next one.

@@ -31,9 +31,6 @@ func (r *deletedRun) add(v proto.Version, key, value []byte) {
 	r.size += uint32(len(key) + len(value))
 }
 
-// counts reports whether the hash covers a deleted version. A nil hash covers none.
-func (c *compactionHash) counts(v proto.Version) bool { return c != nil && v.Main > c.previous }
-
 // compute reads a view that has all deletions of this compaction and none of a later one.
 func (c *compactionHash) compute(view dbfile.FileView) (HashResult, error) {
 	sum, deleted := emptyKeyHash, c.deleted

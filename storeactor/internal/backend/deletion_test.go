@@ -73,17 +73,15 @@ func TestDeletion_StepsAreBoundedAndReadWhatTheyDelete(t *testing.T) {
 		d := newDeletion(removing(proto.Revision(c.records), proto.Revision(c.nth)), -1, 0, c.limit)
 		var got []int
 		for done := false; !done && len(got) < 10; {
-			step, err := d.step(view, inTime)
+			step, err := d.reader.step(t.Context(), view, 1)
 			storetest.NoError(t, err)
 			got, done = append(got, step.deletes), step.done
 		}
-		if !slices.Equal(got, c.want) || view.read > 2*d.deleted {
+		if !slices.Equal(got, c.want) || view.read > 2*c.records/c.nth {
 			t.Errorf("%s: steps of %v read %d records, want steps of %v", name, got, view.read, c.want)
 		}
 	}
 }
-
-func inTime() bool { return false }
 
 // prefetchingView requires that a record is announced before it is read.
 type prefetchingView struct {
@@ -107,17 +105,15 @@ func (v prefetchingView) Scan(bucket proto.Bucket, from, to []byte, f func(key, 
 	return v.FileView.Scan(bucket, from, to, f)
 }
 
-func TestDeletion_OnASlowDiskStepsEndEarlyAndAnnounceTheirRecords(t *testing.T) {
+func TestDeletion_StepsAnnounceTheirRecords(t *testing.T) {
 	const records = 4*compactionAhead + 2
 	file := modelfile.NewModelFile(modelfile.ModelOptions{})
 	storetest.NoError(t, dbfile.Commit(file.Begin, recordsOf(records, 1)...))
 	view := prefetchingView{viewOf(t, file), map[string]bool{}, t}
 	d := newDeletion(removing(records, 2), -1, 0, records)
-	for n := 1; n <= records/2; n++ {
-		step, err := d.step(view, func() bool { return true })
-		if err != nil || step.deletes != 1 || step.done != (n == records/2) {
-			t.Fatalf("step %d deletes %d, done: %t, %v", n, step.deletes, step.done, err)
-		}
+	step, err := d.reader.step(t.Context(), view, 1)
+	if err != nil || step.deletes != records/2 || !step.done {
+		t.Fatalf("the step deletes %d, done: %t, %v", step.deletes, step.done, err)
 	}
 }
 
@@ -200,27 +196,41 @@ func TestCompaction_SpeedsUpOnlyWhenBehindTheWrites(t *testing.T) {
 	}
 }
 
-// Each record takes 1 ms to read, so it is the time that ends a step.
-func TestDeletion_TakesLongerStepsOnlyToKeepUp(t *testing.T) {
-	const records = 4000
-	file := modelfile.NewModelFile(modelfile.ModelOptions{})
-	storetest.NoError(t, dbfile.Commit(file.Begin, recordsOf(2*records, 1)...))
-	view := viewOf(t, file)
-	for writesPerStep, want := range map[int]int{0: 50, 20: 50, 150: 400} {
-		d, largest := newDeletion(removing(2*records, 2), -1, 0, records), 0
-		for range records {
-			var took time.Duration
-			step, err := d.step(view, func() bool { took += time.Millisecond; return took >= d.stepTime() })
+// endingView is cut off after so many records.
+type endingView struct {
+	dbfile.FileView
+	left int
+}
+
+func (v *endingView) Scan(bucket proto.Bucket, from, to []byte, f func(key, value []byte) bool) error {
+	err := v.FileView.Scan(bucket, from, to, func(key, value []byte) bool {
+		v.left--
+		return v.left >= 0 && f(key, value)
+	})
+	if v.left < 0 {
+		return dbfile.ErrViewCutOff
+	}
+	return err
+}
+
+func TestDeletion_LosesNoRecordWhenItsViewIsCutOff(t *testing.T) {
+	const records = 40
+	for _, nth := range []proto.Revision{1, 2} {
+		file := modelfile.NewModelFile(modelfile.ModelOptions{})
+		storetest.NoError(t, dbfile.Commit(file.Begin, recordsOf(records, 1)...))
+		want, err := (&compactionHash{revision: records, previous: -1}).compute(viewOf(t, file))
+		storetest.NoError(t, err)
+		d := newDeletion(removing(records, nth), -1, 0, records)
+		for n := 0; n < 2*records && !d.committed(); n++ {
+			step, err := d.reader.step(t.Context(), &endingView{viewOf(t, file), n % 4}, 1)
 			storetest.NoError(t, err)
-			if step.done {
-				break
-			}
-			largest, d.written = max(largest, step.deletes), d.written+writesPerStep
-			d.pace(0)
+			d.next = &step
+			d.takeNext()
+			storetest.NoError(t, dbfile.Commit(file.Begin, d.piece()...))
 		}
-		if largest != want || d.deleted != records || d.written > records*6/10 {
-			t.Errorf("%d writes per step: steps of up to %d deleted %d during %d writes",
-				writesPerStep, largest, d.deleted, d.written)
+		got, err := d.hash.compute(viewOf(t, file))
+		if err != nil || got != want || d.deleted != records/int(nth) || !d.current.done {
+			t.Errorf("every %d: %d deleted, hash %+v, want %+v: %v", nth, d.deleted, got, want, err)
 		}
 	}
 }

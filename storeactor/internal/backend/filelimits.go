@@ -18,13 +18,10 @@ const (
 
 	// compactionBatchDefault is how many revisions one step of a compaction deletes: etcd's 1,000.
 	compactionBatchDefault = 1_000
-	// compactionBatchBytes ends a step earlier when its records are large or scattered: checkpoints wait while they are
-	// read, and the WAL's fsync waits behind the pages that the commit rewrites. Each place in the file counts for
-	// compactionSeekBytes, one page.
+	// compactionBatchBytes ends a step earlier when its records are large or scattered: the WAL's fsync waits behind
+	// the pages that the commit rewrites. Each place in the file counts for compactionSeekBytes, one page.
 	compactionBatchBytes = 4 << 20
 	compactionSeekBytes  = 4 << 10
-	// compactionStepTime ends a step whose records are not cached, before the store's credit runs out and writes wait.
-	compactionStepTime = 50 * time.Millisecond
 	// compactionAhead is how many records have their pages read together.
 	compactionAhead = 256
 	// A compaction is behind while it has deleted less than compactionLead records for each one written since it began.
@@ -32,8 +29,6 @@ const (
 	// its steps larger and its pauses shorter, by up to compactionSpeedMax.
 	compactionLead     = 3
 	compactionSpeedMax = 8
-	// Below compactionLeadMin it might not end before the next one, so compactionStepTime grows by the same factor.
-	compactionLeadMin = 2
 	// compactionShrink divides a commit of deletions that found the disk full. Four retries reach one record from the
 	// default step. They keep their pauses, because bbolt may walk the file after a failed commit.
 	compactionShrink = 8

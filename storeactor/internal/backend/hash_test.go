@@ -73,8 +73,10 @@ func TestHash_GoldenNumbersOfEtcd(t *testing.T) {
 	}
 	check("before the deletions")
 	d := newDeletion(&mvcc.CompactFile{Revision: 4, Removed: mvcc.NewRemoved([]proto.Version{{Main: 2}})}, -1, 0, 1)
-	step, err := d.step(viewOf(t, file), inTime)
+	step, err := d.reader.step(t.Context(), viewOf(t, file), 1)
 	storetest.NoError(t, err)
+	d.next = &step
+	d.takeNext()
 	storetest.NoError(t, dbfile.Commit(file.Begin, step.writes...))
 	if got, err := d.hash.compute(viewOf(t, file)); err != nil || got.Hash != compactionHash || !step.done {
 		t.Errorf("hash %+v (%v) after %+v, etcd's is %d", got, err, step, compactionHash)

@@ -14,6 +14,7 @@ const (
 	jobExtendSnapshot = "extend snapshot"
 	jobDefragment     = "defragment"
 	jobScrub          = "scrub"
+	jobReadCompaction = "read compaction"
 	jobPopulate       = "populate"
 	jobReclaim        = "reclaim"
 )
@@ -35,14 +36,14 @@ func (b *backend) startJob(name string, run func(context.Context) backendMessage
 
 // cancelJobs ends the jobs for which a stop waits. Extending a snapshot is one step, and cannot be cancelled.
 func (b *backend) cancelJobs() {
-	for _, name := range []string{jobHash, jobCopySnapshot, jobDefragment} {
+	for _, name := range []string{jobHash, jobCopySnapshot, jobDefragment, jobReadCompaction} {
 		b.self.Cancel(name, actors.ErrStopped)
 	}
 }
 
 // busy reports whether a job that reads the database has yet to report.
 func (b *backend) busy() bool {
-	return b.hashes.busy() || b.snapshots.busy() || b.defrag.busy()
+	return b.hashes.busy() || b.snapshots.busy() || b.defrag.busy() || b.compactions.reading
 }
 
 // reclaim starts a job for each of the database's tasks. They touch only files that it no longer uses, so a stop does

@@ -1,0 +1,109 @@
+package backend
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"troupe/actors"
+	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/schema"
+)
+
+// deletionStep is what one step found.
+type deletionStep struct {
+	// writes are the deletions, and after the last step the finished revision.
+	writes []proto.BucketWrite
+	// deletes is how many records go, bytes what the writes hold.
+	deletes, bytes int
+	// cost estimates the bytes that the step reads and that its commit rewrites.
+	cost int
+	// hashed are the records that the compaction's hash covers.
+	hashed []deletedRun
+	// done says that nothing is left behind this step.
+	done bool
+}
+
+// stepReader reads the records that a compaction deletes, a step at a time. It may wait for the disk, so a job runs it.
+type stepReader struct {
+	request *mvcc.CompactFile
+	// previous is the compact revision before the request's. The hash covers the deleted records above it.
+	previous proto.Revision
+	// limit is how many records one step deletes at speed 1; it ends earlier when they are large or scattered.
+	limit int
+	// ahead are the next versions, taken from the request so that their pages can be read together.
+	ahead []proto.Version
+}
+
+// step takes the next records to delete. It ends early, and may be empty, if ctx ends or the view is cut off.
+func (r *stepReader) step(ctx context.Context, view dbfile.FileView, speed int) (deletionStep, error) {
+	var s deletionStep
+	for r.lookAhead(ctx, view) && !r.full(&s, speed) && ctx.Err() == nil {
+		err := r.takeAdjacent(view, &s, speed)
+		if errors.Is(err, dbfile.ErrViewCutOff) {
+			return s, nil
+		}
+		if err != nil {
+			return deletionStep{}, err
+		}
+	}
+	s.done = len(r.ahead) == 0
+	if s.done {
+		s.writes = append(s.writes, proto.BucketWrite{
+			Bucket: proto.BucketMeta, Key: schema.MetaFinished,
+			Value: schema.AppendVersionKey(nil, proto.Version{Main: r.request.Revision}),
+		})
+	}
+	return s, nil
+}
+
+// lookAhead fills ahead if it is empty, and reports whether a version is left.
+func (r *stepReader) lookAhead(ctx context.Context, view dbfile.FileView) bool {
+	if len(r.ahead) > 0 {
+		return true
+	}
+	actors.Progress(ctx)
+	removed := r.request.Removed
+	for next, more := removed.First(); more && len(r.ahead) < compactionAhead; next, more = removed.First() {
+		r.ahead = append(r.ahead, next)
+		removed.DropFirst()
+	}
+	mvcc.Prefetch(view, slices.Values(r.ahead), true)
+	return len(r.ahead) > 0
+}
+
+func (r *stepReader) full(s *deletionStep, speed int) bool {
+	return s.deletes/speed >= r.limit || s.cost/speed >= compactionBatchBytes
+}
+
+// takeAdjacent adds the record of the first removed version to the step, and the removed records that directly follow
+// it in the file.
+func (r *stepReader) takeAdjacent(view dbfile.FileView, s *deletionStep, speed int) error {
+	first, before, adjacent := r.ahead[0], s.deletes, deletedRun{}
+	s.cost += compactionSeekBytes
+	err := view.Scan(proto.BucketKey, schema.AppendVersionKey(nil, first), nil, func(key, value []byte) bool {
+		next := r.ahead[0]
+		s.cost += len(key) + len(value) // a record that stays is rewritten with the page
+		if v, _, ok := schema.ParseVersionKey(key); !ok || v != next {
+			return false
+		}
+		s.writes = append(s.writes, proto.BucketWrite{Bucket: proto.BucketKey, Key: bytes.Clone(key), Delete: true})
+		s.deletes++
+		s.bytes += len(key)
+		if next.Main > r.previous {
+			adjacent.add(next, key, value)
+		}
+		r.ahead = r.ahead[1:]
+		return len(r.ahead) > 0 && !r.full(s, speed)
+	})
+	if err == nil && s.deletes == before {
+		r.ahead = r.ahead[1:] // the file does not have it
+	}
+	if adjacent.size > 0 {
+		s.hashed = append(s.hashed, adjacent)
+	}
+	return err
+}
