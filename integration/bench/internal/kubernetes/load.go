@@ -17,19 +17,16 @@ const (
 	// fullRate is the share of the asked writes that counts as all of them: some are in flight when the load ends.
 	fullRate = 0.99
 	// keepingUp is the share of the asked writes below which an interval counts against -patience.
-	keepingUp     = 0.9
-	latencyTarget = 100 // ms
-	latencyShare  = 20
-	growthTarget  = 2 // percent
+	keepingUp    = 0.9
+	growthTarget = 2 // percent
 )
 
-// fastOrFarBelowEtcd asks for a latency under latencyTarget, or at most a twentieth of etcd's.
-func fastOrFarBelowEtcd(key string) report.Target {
+// latencyTarget asks for a latency under the size's bound.
+func (s kubeSize) latencyTarget(key string) report.Target {
+	bound := float64(s.p99.Milliseconds())
 	return report.Target{
-		Text: fmt.Sprintf("under %d, or 1/%d of etcd's", latencyTarget, latencyShare),
-		Met: func(troupe, etcd report.Values) bool {
-			return troupe[key] < latencyTarget || troupe[key] <= etcd[key]/latencyShare
-		},
+		Text: fmt.Sprintf("under %.0f", bound),
+		Met:  func(troupe, _ report.Values) bool { return troupe[key] < bound },
 	}
 }
 
@@ -43,13 +40,15 @@ func (o Options) loadFigures(size kubeSize) []report.Figure {
 		{Key: "duration", Title: "duration of the load, s", Better: report.Neither},
 		{Key: "failed writes", Title: "failed writes", Target: report.AtMost("failed writes", 0)},
 		{Key: "p50", Title: "write p50, ms", Digits: 1},
-		{Key: "p99", Title: "write p99, ms", Target: fastOrFarBelowEtcd("p99")},
-		{Key: "lag", Title: "watch lag p99, ms", Target: fastOrFarBelowEtcd("lag")},
+		{Key: "p99", Title: "write p99, ms", Target: size.latencyTarget("p99")},
+		{Key: "lag", Title: "watch lag p99, ms", Target: size.latencyTarget("lag")},
 		{Key: "lost", Title: "events not delivered", Target: report.AtMost("lost", 0)},
 		{Key: "cpu", Title: "CPU of all members per write, us"},
 		{Key: "own cpu", Title: "CPU of the load generator per write, us", Better: report.Neither},
 		{Key: "anonymous", Title: "peak anonymous memory of a member, MB", Target: size.memory},
+		{Key: "mapped", Title: "peak mapped pages of a member, MB", Better: report.Neither},
 	}
+	figures = append(figures, busyFigures()...)
 	for n := 1; n <= o.compactions; n++ {
 		key := compactionKey(n)
 		figures = append(figures,
@@ -79,8 +78,12 @@ func (k *kubeRun) steadyLoad() error {
 		return err
 	}
 	peak := watchMemory(k.members)
+	setBusy := k.watchActors()
 	after, err := k.runIntervals(f, before)
-	k.Set("anonymous", peak())
+	setBusy()
+	anonymous, mapped := peak()
+	k.Set("anonymous", anonymous)
+	k.Set("mapped", mapped)
 	if err != nil {
 		return err
 	}
@@ -187,21 +190,26 @@ func (k *kubeRun) usage(f *traffic) (usage, error) {
 }
 
 // anonymousMegabytes returns the anonymous memory of the member that has most.
-func anonymousMegabytes(c runner.Cluster) (most float64) {
+func anonymousMegabytes(c runner.Cluster) float64 { return mostMegabytes(c, meter.AnonymousMemory) }
+
+func mostMegabytes(c runner.Cluster, read func(pid int) (float64, error)) (most float64) {
 	for _, s := range c {
-		if mebibytes, err := meter.AnonymousMemory(s.Pid()); err == nil {
+		if mebibytes, err := read(s.Pid()); err == nil {
 			most = max(most, mebibytes*(1<<20)/meter.Megabyte)
 		}
 	}
 	return most
 }
 
-// watchMemory samples anonymousMegabytes until the returned function is called, which returns the peak.
-func watchMemory(c runner.Cluster) (peak func() float64) {
-	var most float64
-	stop := meter.Repeat(func() { most = max(most, anonymousMegabytes(c)) })
-	return func() float64 {
+// watchMemory samples the members' memory until the returned function is called, which returns the peaks in MB.
+func watchMemory(c runner.Cluster) (peak func() (anonymous, mapped float64)) {
+	var anonymous, mapped float64
+	stop := meter.Repeat(func() {
+		anonymous = max(anonymous, anonymousMegabytes(c))
+		mapped = max(mapped, mostMegabytes(c, meter.MappedMemory))
+	})
+	return func() (float64, float64) {
 		stop()
-		return most
+		return anonymous, mapped
 	}
 }

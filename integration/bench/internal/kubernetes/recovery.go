@@ -283,7 +283,10 @@ func (k *kubeRun) restart() error {
 		return err
 	}
 	peak := watchMemory(runner.Cluster{member.Server})
-	defer func() { k.Set("restart anonymous", peak()) }()
+	defer func() {
+		anonymous, _ := peak()
+		k.Set("restart anonymous", anonymous)
+	}()
 	if err := awaitServing(&member); err != nil {
 		return err
 	}

@@ -27,25 +27,27 @@ type kubeSize struct {
 	nodes, pods, events, replaced int
 	apiServers, members           int
 	memory, restart               report.Target
+	// p99 bounds the write latency and the watch lag.
+	p99 time.Duration
 }
 
 var (
 	kubeSmall = kubeSize{
-		name: SmallName, title: "5,000 nodes on three members",
+		name: SmallName, title: "5,000 nodes on three members", p99: 100 * time.Millisecond,
 		nodes: 5000, pods: 150_000, events: 300_000, replaced: 100, apiServers: 3, members: 3,
 	}
 	kubeLarge = kubeSize{
-		name: LargeName, title: "30,000 nodes on one member",
+		name: LargeName, title: "30,000 nodes on one member", p99: 100 * time.Millisecond,
 		nodes: 30_000, pods: 480_000, events: 4_400_000, replaced: 300, apiServers: 2, members: 1,
 		memory: report.AtMost("anonymous", 2000), restart: report.ShareOfEtcd("restart", 1.0/3),
 	}
 	kubeHuge = kubeSize{
-		name: HugeName, title: "50,000 nodes on one member",
+		name: HugeName, title: "50,000 nodes on one member", p99: 250 * time.Millisecond,
 		nodes: 50_000, pods: 800_000, events: 7_300_000, replaced: 500, apiServers: 2, members: 1,
 	}
 	kubeHeadlines = []string{
-		"size", "asked", "rate", "failed writes", "p99", "lag", "cpu", "anonymous", "longest", "growth",
-		"outage snapshots", "outage", "join snapshots", "join written", "join", "restart",
+		"size", "asked", "rate", "failed writes", "p50", "p99", "lag", "cpu", "own cpu", "anonymous", "mapped",
+		"longest", "growth", "outage snapshots", "outage", "join snapshots", "join written", "join", "restart",
 	}
 )
 
@@ -82,7 +84,7 @@ func (o Options) selects(phase string, size kubeSize) bool {
 
 func (o Options) kubeScenario(size kubeSize) runner.Scenario {
 	s := runner.Scenario{
-		Name: size.name, Title: size.title, Limit: o.limit, Headlines: kubeHeadlines,
+		Name: size.name, Title: size.title, Limit: o.limit, Headlines: slices.Concat(kubeHeadlines, busyKeys()),
 		Figures: []report.Figure{{Key: "size", Title: "database at the start, MB", Better: report.Neither}},
 		Play: func(t *runner.Trial) error {
 			k := &kubeRun{Trial: t, Options: o, size: size, resources: size.resources(t.Scale, o.rate, o.Scattered)}

@@ -73,7 +73,7 @@ func TestEventLags_CountFromTheNewValue(t *testing.T) {
 		t.Fatal(err)
 	}
 	lags := eventLags{time.Second}
-	if err := lags.Take(data); err != nil {
+	if err := lags.read(data.Materialize()); err != nil {
 		t.Fatal(err)
 	}
 	for i := range lags {

@@ -54,6 +54,9 @@ func ResidentMemory(pid int) (float64, error) { return memoryLine(pid, "VmRSS:")
 // AnonymousMemory gives the part of the resident set that is not a mapped file, in MiB: what the kernel cannot drop.
 func AnonymousMemory(pid int) (float64, error) { return memoryLine(pid, "RssAnon:") }
 
+// MappedMemory gives the resident pages of mapped files in MiB. They are page cache, which the kernel can drop.
+func MappedMemory(pid int) (float64, error) { return memoryLine(pid, "RssFile:") }
+
 func memoryLine(pid int, name string) (float64, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
