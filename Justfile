@@ -169,12 +169,14 @@ bench *args:
 # measure the tables of docs/benchmarks.md anew, and copy the headlines to the README; needs an idle machine
 tables *args:
     for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} nodes={1,3}' rounds=1 scale=0.5' \
-        scenario={growth,'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins,capacity} \
+        scenario={'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins,capacity} \
+        'scenario=growth -settle=false' 'scenario=oversized only=troupe' \
         'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
+        'scenario=kubernetes-10k compactions=2 down=20s outlast=0.1 only=troupe' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    just bench scenario=thresholds out=integration/bench/README.md {{args}}
+    just bench scenario=thresholds -settle=false out=integration/bench/README.md {{args}}
     just bench -readme
 
 # take anew the profile that the compiler optimises the daemon with, when what is hot has changed

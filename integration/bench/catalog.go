@@ -26,7 +26,8 @@ func combinable() []runner.Scenario { return slices.Concat(stress.Scenarios(), w
 func standalone() []runner.Scenario {
 	groups := slices.Concat(security.AuthScenarios(), growth.Scenarios())
 	return append(groups, largedb.SnapshotScenario(), security.IdleTLSScenario(),
-		faults.FailoverScenario(), largedb.ScaleScenario(), largedb.UncachedScenario(), faults.SlowDiskScenario())
+		faults.FailoverScenario(), largedb.ScaleScenario(), largedb.UncachedScenario(), largedb.OversizedScenario(),
+		faults.SlowDiskScenario())
 }
 
 func named(name string) func(runner.Scenario) bool {
@@ -49,7 +50,7 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 	case growth.ThresholdsName:
 		s, err := growth.ThresholdScenario(o.Rows)
 		return []runner.Scenario{s}, err
-	case kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName:
+	case kubernetes.SmallName, kubernetes.MediumName, kubernetes.LargeName, kubernetes.HugeName:
 		return o.capacity.Choose(o.Scenario)
 	}
 	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
@@ -102,7 +103,7 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		workloads.Name, security.AuthName, speed.BackupName, floods.Name, kubernetes.SmallName, kubernetes.LargeName,
-		kubernetes.HugeName, growth.Name, growth.ThresholdsName, capacity.Name,
+		kubernetes.MediumName, kubernetes.HugeName, growth.Name, growth.ThresholdsName, capacity.Name,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

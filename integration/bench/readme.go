@@ -33,7 +33,7 @@ var headlines = []headline{
 	{"the same without TLS", plainPipeline, "| guarded", "calls/s"},
 	{"linearizable reads per second, full pipeline, three members, mutual TLS", tlsPipeline, "| get", "calls/s"},
 	{"puts per second, 100 clients, one member", report.SpeedSection, "| put, 100 clients", "ops/s"},
-	{"peak memory during those puts, MiB", report.SpeedSection, "| put, 100 clients", "peak RSS MiB"},
+	{"peak anonymous memory during those puts, MiB", report.SpeedSection, "| put, 100 clients", "peak anonymous MiB"},
 	{"put p99 while another client lists all keys from 50 callers, ms", report.NamedSection(floods.Name),
 		"| 50 lists", "modest put p99, ms"},
 	{"failed calls on the other members when the leader freezes, at 50 writes a second", report.NamedSection("failover"),
@@ -44,6 +44,11 @@ var headlines = []headline{
 	{"longest put while 600 MB are defragmented, ms", report.StressSection, "600 MB | longest put meanwhile", ""},
 	{"write p99 under the load of 5,000 Kubernetes nodes, three members, ms", report.NamedSection(kubernetes.SmallName),
 		"write p99", ""},
+}
+
+// residentHeadline stands in for that of anonymous memory while the manual's speed table has a column of RSS.
+var residentHeadline = headline{
+	"peak memory during those puts, MiB", report.SpeedSection, "| put, 100 clients", "peak RSS MiB",
 }
 
 // writeReadme copies the headlines from the manual into the README. It runs in the repository's root.
@@ -68,6 +73,9 @@ func readmeTable(manual string) (string, error) {
 	usual := headlines[0].version(manual)
 	table := "| | " + usual + " | etcd |\n|---|---|---|\n"
 	for _, h := range headlines {
+		if h.column == "peak anonymous MiB" && h.figures(manual) == nil {
+			h = residentHeadline
+		}
 		figures := h.figures(manual)
 		if len(figures) < 2 {
 			return "", fmt.Errorf("the manual has no figures for %q", h.title)

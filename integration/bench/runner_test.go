@@ -76,7 +76,8 @@ func TestBrief_ShowsHeadlinesAndEveryLossButNoTarget(t *testing.T) {
 		{Key: "rate", Title: "rate", Better: report.Higher},
 		{Key: "size", Title: "size", Better: report.Neither},
 	}}
-	got := runner.Plan{Scenarios: []runner.Scenario{s}, Scale: 1, Rounds: 1}.Brief(&runner.Played{
+	p := runner.Plan{Scenarios: []runner.Scenario{s}, Reference: harness.Etcd, Scale: 1, Rounds: 1}
+	got := p.Brief(&runner.Played{
 		Values: map[string]map[harness.Kind][]report.Values{"f": {
 			harness.Troupe: {{"late": 5, "won": 1, "tied": 105, "lost": 120, "rate": 80, "size": 900}},
 			harness.Etcd:   {{"late": 9, "won": 2, "tied": 100, "lost": 100, "rate": 100, "size": 100}},

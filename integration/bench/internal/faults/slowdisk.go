@@ -13,6 +13,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"golang.org/x/sync/errgroup"
 
 	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
@@ -105,17 +106,22 @@ func playSlowDisks(t *runner.Trial) error {
 	t.Server.Close() // only its kind and directory are needed
 	rows := slowRows()
 	clusters, loads := make([]runner.Cluster, len(rows)), make([]slowLoad, len(rows))
+	defer func() { slices.Concat(clusters...).Close() }()
+	var starts errgroup.Group
+	starts.SetLimit(clustersAtOnce)
 	for i, r := range rows {
-		options := harness.Options{Dir: filepath.Join(filepath.Dir(t.Server.Dir), fmt.Sprint(i)), SlowDisk: true}
-		c, err := runner.StartCluster(options, clustertest.Of(r.members, t.Server.Kind)...)
-		if err != nil {
+		starts.Go(func() (err error) {
+			options := harness.Options{Dir: filepath.Join(filepath.Dir(t.Server.Dir), fmt.Sprint(i)), SlowDisk: true}
+			clusters[i], err = runner.StartCluster(options, clustertest.Of(r.members, t.Server.Kind)...)
+			if err != nil {
+				return err
+			}
+			_, err = clusters[i].LeadFromFirst(t.Ctx)
 			return err
-		}
-		defer c.Close()
-		if _, err := c.LeadFromFirst(t.Ctx); err != nil {
-			return err
-		}
-		clusters[i] = c
+		})
+	}
+	if err := starts.Wait(); err != nil {
+		return err
 	}
 	var group sync.WaitGroup
 	errs, length := make([]error, len(rows)), time.Duration(t.Count(slowSeconds, 1))*time.Second

@@ -1,13 +1,16 @@
 package kubernetes
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"time"
 
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/rpc"
+	"troupe/integration/harness"
 )
 
 const busyTarget = 50 // percent
@@ -37,15 +40,28 @@ var busyShares = []busyShare{
 
 func (b busyShare) key() string { return "busy " + b.kind + b.detail }
 
-// percent returns NaN for a server without such actors.
-func (b busyShare) percent(before, after report.Values, elapsed time.Duration) float64 {
-	turns := fmt.Sprintf("troupe_actor_turn_seconds_sum{kind=%q}", b.kind)
-	if _, ok := after[turns]; !ok {
-		return math.NaN()
+func (b busyShare) metric() string {
+	return fmt.Sprintf("troupe_actor_turn_seconds_sum{kind=%q}", b.kind)
+}
+
+// scrape is a member's metrics at one moment.
+type scrape struct {
+	at     time.Time
+	values report.Values
+}
+
+// percent measures from the first scrape in which the actor's turns count to the last one. The metric leaves out an
+// actor's first 32 turns, so an earlier start would subtract the fsyncs of turns that were never added. Without such a
+// scrape, as for etcd, it returns NaN.
+func (b busyShare) percent(earlier []scrape, last scrape) float64 {
+	for _, first := range earlier {
+		if first.values[b.metric()] > 0 {
+			seconds := last.values[b.metric()] - first.values[b.metric()]
+			seconds -= last.values[b.without] - first.values[b.without]
+			return 100 * seconds / last.at.Sub(first.at).Seconds()
+		}
 	}
-	seconds := after[turns] - before[turns]
-	seconds -= after[b.without] - before[b.without]
-	return 100 * max(seconds, 0) / elapsed.Seconds()
+	return math.NaN()
 }
 
 func busyKeys() (keys []string) {
@@ -68,21 +84,47 @@ func busyFigures() (figures []report.Figure) {
 // watchActors returns a function that records the busy shares since this call. They are those of the first member,
 // which starts as the leader.
 func (k *kubeRun) watchActors() (record func()) {
-	before, errBefore := rpc.Scrape(k.Server.HTTPClient(), k.Server.URL)
-	begin := time.Now()
+	ctx, stop := context.WithCancel(k.Ctx)
+	scraped := make(chan []scrape, 1)
+	go func() { scraped <- k.scrapeUntilCounted(ctx) }()
 	return func() {
-		after, errAfter := rpc.Scrape(k.Server.HTTPClient(), k.Server.URL)
-		elapsed := time.Since(begin)
-		err := errors.Join(errBefore, errAfter)
-		if err == nil && after["etcd_server_is_leader"] != 1 {
+		stop()
+		earlier := <-scraped
+		last, err := k.scrape()
+		if err == nil && last.values["etcd_server_is_leader"] != 1 {
 			err = errors.New("the leader has changed")
 		}
 		if err != nil {
 			k.Note("no busy shares: %v", err)
-			after = nil
+			earlier = nil
 		}
 		for _, b := range busyShares {
-			k.Set(b.key(), b.percent(before, after, elapsed))
+			k.Set(b.key(), b.percent(earlier, last))
 		}
 	}
+}
+
+// scrapeUntilCounted scrapes every second until the turns of all actors count.
+func (k *kubeRun) scrapeUntilCounted(ctx context.Context) (all []scrape) {
+	if k.Server.Kind == harness.Etcd {
+		return nil
+	}
+	for {
+		if now, err := k.scrape(); err == nil {
+			all = append(all, now)
+			if !slices.ContainsFunc(busyShares, func(b busyShare) bool { return now.values[b.metric()] == 0 }) {
+				return all
+			}
+		}
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return all
+		}
+	}
+}
+
+func (k *kubeRun) scrape() (scrape, error) {
+	values, err := rpc.Scrape(k.Server.HTTPClient(), k.Server.URL)
+	return scrape{time.Now(), values}, err
 }

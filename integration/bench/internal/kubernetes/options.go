@@ -18,9 +18,14 @@ const (
 	LargeName = "kubernetes-30k"
 	// HugeName selects 50,000 nodes.
 	HugeName = "kubernetes-50k"
+	// mediumThousands is the largest cluster, in thousands of nodes, that runs on three members.
+	mediumThousands = 10
 	// retainedWAL is how much WAL a member may keep under these loads: the default size.
 	retainedWAL = 4 << 30
 )
+
+// MediumName selects the largest cluster on three members.
+var MediumName = fmt.Sprintf("kubernetes-%dk", mediumThousands)
 
 // Options are the flags of the Kubernetes scenarios.
 type Options struct {
@@ -53,7 +58,9 @@ func (o *Options) Declare(set *flag.FlagSet) {
 
 // Scenarios returns all scenarios without checking the options.
 func (o Options) Scenarios() []runner.Scenario {
-	return []runner.Scenario{o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge), o.kubeScenario(kubeHuge)}
+	return []runner.Scenario{
+		o.kubeScenario(kubeSmall), o.kubeScenario(kubeMedium), o.kubeScenario(kubeLarge), o.kubeScenario(kubeHuge),
+	}
 }
 
 // Choose checks the options and returns the scenario of that name.
@@ -68,7 +75,7 @@ func (o Options) Choose(name string) ([]runner.Scenario, error) {
 		if !slices.ContainsFunc(kubePhases, func(p kubePhase) bool { return p.name == wanted }) {
 			return nil, fmt.Errorf("-phases: no phase %q; there are load, outage, join, hash and restart", wanted)
 		}
-		if wanted == outagePhase && name != SmallName {
+		if wanted == outagePhase && name != SmallName && name != MediumName {
 			return nil, fmt.Errorf("-phases: %s has one member, and so no follower for an outage", name)
 		}
 	}

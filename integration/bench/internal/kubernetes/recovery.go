@@ -116,16 +116,58 @@ func (k *kubeRun) awaitCatchUp(s *harness.Server) error {
 	})
 }
 
-func (Options) joinFigures(kubeSize) []report.Figure {
+func (Options) joinFigures(size kubeSize) []report.Figure {
+	who := "new member on a slow link"
+	if size.replacesFollower {
+		who = "a follower's replacement joins"
+	}
 	return append([]report.Figure{
-		{Key: "join snapshots", Title: "new member on a slow link: snapshots", Target: report.AtMost("join snapshots", 1)},
+		{Key: "join snapshots", Title: who + ": snapshots", Target: report.AtMost("join snapshots", 1)},
 		{Key: "join written", Title: "join: written during the first snapshot, MB", Better: report.Neither},
 		{Key: "join", Title: "join: from that snapshot until it has caught up, s", Digits: 1},
 	}, recoveryFigures(joinPhase)...)
 }
 
-// join adds a learner whose peer URL is behind a slow link, and promotes it once it has caught up.
+// join adds a member under load. If it replaces a follower, the API servers use the other members.
 func (k *kubeRun) join() error {
+	if !k.size.replacesFollower {
+		return k.trafficDuring(joinPhase, k.members, k.addMember)
+	}
+	if _, err := k.members.LeadFromFirst(k.Ctx); err != nil {
+		return err
+	}
+	return k.trafficDuring(joinPhase, k.members[:len(k.members)-1], func(f *traffic) error {
+		if err := k.removeLastMember(); err != nil {
+			return err
+		}
+		return k.addMember(f)
+	})
+}
+
+// removeLastMember removes a member from the cluster. Its data stays: deleting it would stall the others' disk.
+func (k *kubeRun) removeLastMember() error {
+	last := len(k.members) - 1
+	err := k.changeMembers(func(ctx context.Context, client pb.ClusterClient) error {
+		list, err := client.MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
+		for _, m := range list.GetMembers() {
+			if m.Name == runner.MemberName(last) {
+				_, err = client.MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.ID})
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	removed := k.members[last]
+	k.members = k.members[:last]
+	k.removed++
+	removed.Close()
+	return nil
+}
+
+// addMember adds a learner whose peer URL is behind a slow link, and promotes it once it has caught up.
+func (k *kubeRun) addMember(f *traffic) error {
 	if err := k.SetSize("join size"); err != nil {
 		return err
 	}
@@ -147,7 +189,7 @@ func (k *kubeRun) join() error {
 	k.Note("join: the link takes %.0f s for %.0f MB", transfer.Seconds(), k.Values["join size"])
 	id, err := k.addLearner(learner, "http://"+link)
 	if err == nil {
-		err = k.trafficDuring(joinPhase, k.members, func(f *traffic) error { return k.measureJoin(f, learner, transfer) })
+		err = k.measureJoin(f, learner, transfer)
 	}
 	if err == nil {
 		err = k.changeMembers(func(ctx context.Context, client pb.ClusterClient) error {
@@ -183,6 +225,8 @@ func (k *kubeRun) changeMembers(change func(context.Context, pb.ClusterClient) e
 }
 
 func (k *kubeRun) measureJoin(f *traffic, learner *harness.Server, transfer time.Duration) error {
+	begin := time.Now()
+	bytesBefore := f.bytes.Load()
 	if err := learner.Launch(); err != nil {
 		return err
 	}
@@ -192,8 +236,8 @@ func (k *kubeRun) measureJoin(f *traffic, learner *harness.Server, transfer time
 		return fmt.Errorf("the new member received no snapshot; its log ends with:\n%s", learner.Log().Ending())
 	}
 	saved := time.Now()
-	k.Set("join written", float64(f.bytes.Load())/meter.Megabyte)
-	k.Note("join: snapshot saved after %.0f s and %.0f MB of writes", saved.Sub(f.begin).Seconds(),
+	k.Set("join written", float64(f.bytes.Load()-bytesBefore)/meter.Megabyte)
+	k.Note("join: snapshot saved after %.0f s and %.0f MB of writes", saved.Sub(begin).Seconds(),
 		k.Values["join written"])
 	defer k.Profile(joinPhase)()
 	if err := k.awaitCatchUp(learner); err != nil {
@@ -270,11 +314,11 @@ func (Options) restartFigures(size kubeSize) []report.Figure {
 	}
 }
 
-// restart restarts the last of the original members, without load.
+// restart restarts the last of the original members or its replacement, without load.
 func (k *kubeRun) restart() error {
 	k.stopCompactor()
 	member := *k.Trial
-	member.Server = k.members[k.size.members-1]
+	member.Server = k.members[min(k.size.members, len(k.members))-1]
 	if err := stopCleanly(&member); err != nil {
 		return err
 	}

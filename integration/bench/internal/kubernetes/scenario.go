@@ -29,6 +29,8 @@ type kubeSize struct {
 	memory, restart               report.Target
 	// p99 bounds the write latency and the watch lag.
 	p99 time.Duration
+	// replacesFollower makes the join phase remove a follower before it adds a member.
+	replacesFollower bool
 }
 
 var (
@@ -36,7 +38,8 @@ var (
 		name: SmallName, title: "5,000 nodes on three members", p99: 100 * time.Millisecond,
 		nodes: 5000, pods: 150_000, events: 300_000, replaced: 100, apiServers: 3, members: 3,
 	}
-	kubeLarge = kubeSize{
+	kubeMedium = kubeLarge.onThreeMembers(MediumName, mediumThousands)
+	kubeLarge  = kubeSize{
 		name: LargeName, title: "30,000 nodes on one member", p99: 100 * time.Millisecond,
 		nodes: 30_000, pods: 480_000, events: 4_400_000, replaced: 300, apiServers: 2, members: 1,
 		memory: report.AtMost("anonymous", 2000), restart: report.ShareOfEtcd("restart", 1.0/3),
@@ -47,9 +50,20 @@ var (
 	}
 	kubeHeadlines = []string{
 		"size", "asked", "rate", "failed writes", "p50", "p99", "lag", "cpu", "own cpu", "anonymous", "mapped",
-		"longest", "growth", "outage snapshots", "outage", "join snapshots", "join written", "join", "restart",
+		"longest", "growth", "outage snapshots", "outage", "outage failed", "outage p99",
+		"join snapshots", "join written", "join", "join failed", "join p99", "restart",
 	}
 )
+
+// onThreeMembers returns a cluster of so many thousand nodes, in the proportions of s.
+func (s kubeSize) onThreeMembers(name string, thousands int) kubeSize {
+	scaled := func(n int) int { return n * thousands / (s.nodes / 1000) }
+	return kubeSize{
+		name: name, title: fmt.Sprintf("%d,000 nodes on three members", thousands), p99: s.p99,
+		nodes: scaled(s.nodes), pods: scaled(s.pods), events: scaled(s.events), replaced: scaled(s.replaced),
+		apiServers: s.apiServers, members: 3, replacesFollower: true,
+	}
+}
 
 const (
 	loadPhase, outagePhase, joinPhase, hashPhase, restartPhase = "load", "outage", "join", "hash", "restart"
@@ -106,6 +120,8 @@ type kubeRun struct {
 	size      kubeSize
 	resources []*resource
 	members   runner.Cluster
+	// removed counts the former members, whose directories still exist.
+	removed int
 	// revision is the highest that a write has returned.
 	revision atomic.Int64
 	// firstTarget is the revision of the first compaction. The compactor starts with the first traffic.
@@ -277,6 +293,6 @@ func (k *kubeRun) restoreEmpty() error {
 }
 
 func (k *kubeRun) newMember() (*harness.Server, error) {
-	dir := k.Server.Dir + "-" + runner.MemberName(len(k.members))
+	dir := k.Server.Dir + "-" + runner.MemberName(len(k.members)+k.removed)
 	return harness.NewServer(harness.Options{Kind: k.Server.Kind, Dir: dir})
 }

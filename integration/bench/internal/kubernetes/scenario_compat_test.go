@@ -22,8 +22,9 @@ func TestCapacityScenarios_Finish(t *testing.T) {
 		want     report.Values
 		measured []string
 	}{
-		SmallName: {report.Values{"hash members": 4}, []string{"p99", "outage", "join", "join snapshots", "restart"}},
-		LargeName: {report.Values{"failed writes": 0, "lost": 0}, []string{"p99", "lag", "anonymous", "restart"}},
+		SmallName:  {report.Values{"hash members": 4}, []string{"p99", "outage", "join", "join snapshots", "restart"}},
+		MediumName: {report.Values{"hash members": 3}, []string{"outage", "join", "join snapshots", "restart"}},
+		LargeName:  {report.Values{"failed writes": 0, "lost": 0}, []string{"p99", "lag", "anonymous", "restart"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

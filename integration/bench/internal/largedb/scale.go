@@ -55,8 +55,8 @@ func ScaleScenario() runner.Scenario {
 			name := step.name + " at " + size
 			s.Figures = append(s.Figures,
 				report.Figure{Key: name, Title: name + ", s per GB", Digits: 2},
-				report.Figure{Key: name + " rss", Title: name + ", peak RSS, MiB"},
 				report.Figure{Key: name + " anonymous", Title: name + ", peak anonymous MiB"},
+				runner.MappedFigure(name+" anonymous"),
 			)
 		}
 		s.Figures = append(s.Figures,
@@ -112,8 +112,8 @@ func playSize(t *runner.Trial, size string, keys int) error {
 		}
 		seconds := t.Values[name+" seconds"]
 		t.Set(name, seconds*meter.Gigabyte/bytes)
-		t.Note("%s: %.0f MB in %.2f s, %.2f s per GB, peak RSS %.0f MiB, anonymous %.0f MiB",
-			name, t.Values[size], seconds, t.Values[name], t.Values[name+" rss"], t.Values[name+" anonymous"])
+		t.Note("%s: %.0f MB in %.2f s, %.2f s per GB, peak anonymous %.0f MiB",
+			name, t.Values[size], seconds, t.Values[name], t.Values[name+" anonymous"])
 	}
 	return nil
 }
@@ -163,23 +163,16 @@ func scaleCatchUp(t *runner.Trial, name string, keys int) error {
 
 // measureStep records the duration of work and a server's peak memory during it.
 func measureStep(t *runner.Trial, name string, s *harness.Server, work func() error) error {
-	meter.ResetPeak(s.Pid())
-	var anonymous float64
-	stop := meter.Repeat(func() { // the kernel keeps no high-water mark of anonymous memory
-		if now, err := meter.AnonymousMemory(s.Pid()); err == nil {
-			anonymous = max(anonymous, now)
-		}
-	})
+	memory := meter.WatchMemory(s.Pid())
+	defer memory.Stop()
 	begin := time.Now()
 	err := work()
 	t.Set(name+" seconds", time.Since(begin).Seconds())
-	stop()
 	if err != nil {
 		return err
 	}
-	peak, err := meter.PeakMemory(s.Pid())
-	t.Set(name+" rss", peak)
-	t.Set(name+" anonymous", anonymous)
+	peak, err := memory.Peak()
+	t.SetMemory(name+" anonymous", peak)
 	return err
 }
 

@@ -40,7 +40,8 @@ func SnapshotScenario() runner.Scenario {
 			{Key: "cpu", Title: "sender's CPU, s", Digits: 2},
 			{Key: "saved", Title: "until the new member has saved the snapshot, s", Digits: 2},
 			{Key: "time", Title: "until the new member serves, s", Digits: 2},
-			{Key: "receiver", Title: "new member's peak RSS, MiB"},
+			{Key: "receiver", Title: "new member's peak anonymous memory, MiB"},
+			runner.MappedFigure("receiver"),
 			runner.FailedFigure,
 		},
 		Play: playSnapshot,
@@ -78,11 +79,6 @@ func playSnapshot(t *runner.Trial) error {
 	if err := measureJoin(t, learner); err != nil {
 		return err
 	}
-	peak, err := meter.PeakMemory(learner.Pid())
-	if err != nil {
-		return err
-	}
-	t.Set("receiver", peak)
 	return checkJoin(t, learner, keys)
 }
 
@@ -114,6 +110,8 @@ func measureJoin(t *runner.Trial, learner *harness.Server) error {
 	if err := learner.Launch(); err != nil {
 		return err
 	}
+	memory := meter.WatchMemory(learner.Pid())
+	defer memory.Stop()
 	ready := make(chan error, 1)
 	var saved time.Duration
 	go func() {
@@ -146,7 +144,9 @@ func measureJoin(t *runner.Trial, learner *harness.Server) error {
 	t.Set("heap", base)
 	t.Set("extra", peak-base)
 	t.Set("cpu", used.Seconds())
-	return err
+	receiver, errMemory := memory.Peak()
+	t.SetMemory("receiver", receiver)
+	return errors.Join(err, errMemory)
 }
 
 // checkJoin verifies that the learner has all keys.

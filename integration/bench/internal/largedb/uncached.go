@@ -57,7 +57,8 @@ func playUncached(t *runner.Trial) error {
 		return err
 	}
 	t.Set("start", start.Seconds())
-	if err := measureCPU(t, "list", func(kv pb.KVClient) error { return listAll(t, kv, keys) }); err != nil {
+	list := func(kv pb.KVClient) error { return listAll(t, kv, keys, uncachedPageKeys) }
+	if err := measureCPU(t, "list", list); err != nil {
 		return err
 	}
 	return measureCPU(t, "compaction", func(kv pb.KVClient) error {
@@ -76,9 +77,9 @@ func measureCPU(t *runner.Trial, name string, work func(pb.KVClient) error) erro
 	return err
 }
 
-func listAll(t *runner.Trial, kv pb.KVClient, keys int) error {
-	for first := 0; first < keys; first += uncachedPageKeys {
-		end := min(first+uncachedPageKeys, keys)
+func listAll(t *runner.Trial, kv pb.KVClient, keys, pageKeys int) error {
+	for first := 0; first < keys; first += pageKeys {
+		end := min(first+pageKeys, keys)
 		page, err := kv.Range(t.Ctx, &pb.RangeRequest{Key: runner.BulkKey(first), RangeEnd: runner.BulkKey(end)})
 		if err != nil {
 			return err

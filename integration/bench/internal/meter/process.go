@@ -39,18 +39,6 @@ func CPUTime(pid int) (time.Duration, error) {
 	return time.Duration(user+system) * clockTick, errors.Join(errUser, errSystem)
 }
 
-// ResetPeak sets the process's memory high-water mark to what it uses now. Where that is not allowed the mark stays the
-// one since the start of the process.
-func ResetPeak(pid int) {
-	_ = os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
-}
-
-// PeakMemory gives the high-water mark of the resident set in MiB.
-func PeakMemory(pid int) (float64, error) { return memoryLine(pid, "VmHWM:") }
-
-// ResidentMemory gives the resident set in MiB, with what the process has of mapped files.
-func ResidentMemory(pid int) (float64, error) { return memoryLine(pid, "VmRSS:") }
-
 // AnonymousMemory gives the part of the resident set that is not a mapped file, in MiB: what the kernel cannot drop.
 func AnonymousMemory(pid int) (float64, error) { return memoryLine(pid, "RssAnon:") }
 

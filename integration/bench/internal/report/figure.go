@@ -13,6 +13,8 @@ type Figure struct {
 	Digits     int
 	Target     Target
 	Better     Direction
+	// Beside is the key of an earlier figure. The manual shows this figure whenever it shows that one.
+	Beside string
 }
 
 // Values are the figures of one server by key.

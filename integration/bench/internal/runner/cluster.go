@@ -111,6 +111,15 @@ func (c Cluster) Endpoints() string {
 	return strings.Join(all, ",")
 }
 
+// WatchMemory samples the sum of the members' memory.
+func (c Cluster) WatchMemory() *meter.MemoryWatch {
+	pids := make([]int, len(c))
+	for i, s := range c {
+		pids[i] = s.Pid()
+	}
+	return meter.WatchMemory(pids...)
+}
+
 // SumOver adds up a reading of every member's process.
 func SumOver[T time.Duration | float64](c Cluster, read func(pid int) (T, error)) (T, error) {
 	var sum T

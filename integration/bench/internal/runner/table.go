@@ -64,20 +64,23 @@ func (p Plan) Brief(result *Played) string {
 	if p.Scale != 1 {
 		fmt.Fprintf(&b, " The load is scaled by %g.", p.Scale)
 	}
-	b.WriteString("\n\n| scenario | figure | troupe | etcd |\n|---|---|---|---|\n")
+	fmt.Fprintf(&b, "\n\n| scenario | figure | troupe | %s |\n|---|---|---|---|\n", p.Reference)
 	for _, s := range p.Scenarios {
 		rounds := result.Values[s.Name]
-		troupe, etcd := Medians(s, rounds[harness.Troupe]), Medians(s, rounds[harness.Etcd])
+		troupe, etcd := Medians(s, rounds[harness.Troupe]), Medians(s, rounds[p.Reference])
 		if s.Table != nil {
 			return s.Table(p, troupe, etcd, true)
 		}
 		title := s.Title
+		shown := map[string]bool{}
 		for _, f := range s.Figures {
 			ours, theirs := report.FormatValue(troupe[f.Key], f.Digits), "-"
 			if etcd != nil {
 				ours, theirs = f.Better.Show(troupe[f.Key], etcd[f.Key], f.Digits), report.FormatValue(etcd[f.Key], f.Digits)
 			}
-			if slices.Contains(s.Headlines, f.Key) || etcd != nil && f.Better.Loses(troupe[f.Key], etcd[f.Key]) {
+			loses := etcd != nil && f.Better.Loses(troupe[f.Key], etcd[f.Key])
+			if loses || slices.Contains(s.Headlines, f.Key) || shown[f.Beside] {
+				shown[f.Key] = true
 				fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", title, f.Title, ours, theirs)
 				title = ""
 			}

@@ -27,10 +27,16 @@ const (
 
 // Figures that several scenarios show.
 var (
-	PeakFigure   = report.Figure{Key: PeakKey, Title: "peak RSS, MiB"}
-	FailedFigure = report.Figure{Key: FailedKey, Title: "requests that failed meanwhile",
+	PeakFigure       = report.Figure{Key: PeakKey, Title: "peak anonymous memory, MiB"}
+	PeakMappedFigure = MappedFigure(PeakKey)
+	FailedFigure     = report.Figure{Key: FailedKey, Title: "requests that failed meanwhile",
 		Target: report.AtMost(FailedKey, 0)}
 )
+
+// MappedFigure shows the mapped pages that Trial.SetMemory records beside the anonymous memory. They are not judged.
+func MappedFigure(key string) report.Figure {
+	return report.Figure{Key: key + " mapped", Title: "mapped pages beside it, MiB", Better: report.Neither, Beside: key}
+}
 
 // Trial is one run of a scenario on one server with fresh data.
 type Trial struct {
@@ -44,6 +50,12 @@ type Trial struct {
 
 // Set records a figure.
 func (t *Trial) Set(key string, value float64) { t.Values[key] = value }
+
+// SetMemory records the anonymous memory under the key, and the mapped pages for its MappedFigure.
+func (t *Trial) SetMemory(key string, m meter.Memory) {
+	t.Set(key, m.Anonymous)
+	t.Set(MappedFigure(key).Key, m.Mapped)
+}
 
 // Count scales a number of things, and gives at least the floor: below it the situation would not arise.
 func (t *Trial) Count(full, floor int) int { return max(int(float64(full)*t.Scale), min(full, floor)) }
@@ -66,15 +78,16 @@ func (t *Trial) Sleep(d time.Duration) error {
 // StartCPU returns a function that tells how much CPU time the server has used since this call.
 func (t *Trial) StartCPU() func() (time.Duration, error) { return Cluster{t.Server}.StartCPU() }
 
-// Measured runs work, with profiles if they are wanted, and records the server's peak RSS during it.
+// Measured runs work, with profiles if they are wanted, and records the server's peak memory during it.
 func (t *Trial) Measured(work func() error) error {
-	meter.ResetPeak(t.Server.Pid())
+	memory := meter.WatchMemory(t.Server.Pid())
+	defer memory.Stop()
 	defer t.Profile("load")()
 	if err := work(); err != nil {
 		return err
 	}
-	peak, err := meter.PeakMemory(t.Server.Pid())
-	t.Set(PeakKey, peak)
+	peak, err := memory.Peak()
+	t.SetMemory(PeakKey, peak)
 	return err
 }
 

@@ -29,13 +29,17 @@ const (
 func IdleTLSScenario() runner.Scenario {
 	return runner.Scenario{
 		Name: idleTLSName, Title: "10,000 idle gRPC connections with mutual TLS, after one range each",
-		Headlines: []string{"each"},
+		Headlines: []string{"idle", "each"},
 		NeedsTLS:  true, NeedsPprof: true,
 		Figures: []report.Figure{
-			{Key: "before", Title: "RSS before, MiB"},
-			{Key: "connected", Title: "RSS right after connecting, MiB"},
-			{Key: "idle", Title: "RSS after 40 s idle, MiB", Target: report.ShareOfEtcd("idle", 1)},
-			{Key: "each", Title: "RSS per idle connection, KiB", Digits: 1, Target: report.ShareOfEtcd("each", 1)},
+			{Key: "before", Title: "anonymous memory before, MiB"},
+			runner.MappedFigure("before"),
+			{Key: "connected", Title: "anonymous memory right after connecting, MiB"},
+			runner.MappedFigure("connected"),
+			{Key: "idle", Title: "anonymous memory after 40 s idle, MiB", Target: report.ShareOfEtcd("idle", 1)},
+			runner.MappedFigure("idle"),
+			{Key: "each", Title: "anonymous memory per idle connection, KiB", Digits: 1,
+				Target: report.ShareOfEtcd("each", 1)},
 			{Key: "heap", Title: "live heap after a forced collection, MiB"},
 			{Key: "stacks", Title: "goroutine stacks, MiB"},
 			{Key: "cpu", Title: "server CPU per connection, ms", Digits: 2},
@@ -51,31 +55,31 @@ func playIdleTLS(t *runner.Trial) error {
 		return err
 	}
 	defer conns.Close()
-	before, errBefore := meter.ResidentMemory(pid)
+	before, errBefore := meter.ReadMemory(pid)
 	cpuBefore, errCPU := meter.CPUTime(pid)
 	if err := errors.Join(errBefore, errCPU, rangeOnEach(t.Ctx, conns)); err != nil {
 		return err
 	}
-	connected, errConnected := meter.ResidentMemory(pid)
+	connected, errConnected := meter.ReadMemory(pid)
 	cpuAfter, errCPU := meter.CPUTime(pid)
 	if err := errors.Join(errConnected, errCPU, t.Sleep(idleTLSWait)); err != nil {
 		return err
 	}
-	idle, errIdle := meter.ResidentMemory(pid)
+	idle, errIdle := meter.ReadMemory(pid)
 	for i, c := range conns {
 		if state := c.GetState(); state != connectivity.Ready {
 			return fmt.Errorf("connection %d did not stay open: %v", i, state)
 		}
 	}
-	t.Set("before", before)
-	t.Set("connected", connected)
-	t.Set("idle", idle)
-	t.Set("each", (idle-before)*1024/float64(n))
+	t.SetMemory("before", before)
+	t.SetMemory("connected", connected)
+	t.SetMemory("idle", idle)
+	t.Set("each", (idle.Anonymous-before.Anonymous)*1024/float64(n))
 	t.Set("cpu", (cpuAfter-cpuBefore).Seconds()*1000/float64(n))
 	return errors.Join(errIdle, measureLiveMemory(t))
 }
 
-// measureLiveMemory reports the memory in use. RSS also depends on how long ago the garbage collector last ran.
+// measureLiveMemory reports the memory in use. Anonymous memory also depends on when the collector last ran.
 func measureLiveMemory(t *runner.Trial) error {
 	client := t.Server.HTTPClient()
 	if _, err := rpc.Fetch(t.Ctx, client, t.Server.URL+"/debug/pprof/heap?gc=1"); err != nil {

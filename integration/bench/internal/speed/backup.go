@@ -100,6 +100,8 @@ func backupTrial(ctx context.Context, o runner.Options, archives bool) (sample, 
 		return sample{}, err
 	}
 	defer c.Close()
+	memory := c.WatchMemory()
+	defer memory.Stop()
 	defer c.Profile(o.Profiles, fmt.Sprint(BackupName, "-", archives))()
 	ctx, cancel := context.WithTimeout(ctx, runner.TrialLimit)
 	defer cancel()
@@ -115,7 +117,10 @@ func backupTrial(ctx context.Context, o runner.Options, archives bool) (sample, 
 		return s, err
 	}
 	s.cpu = float64(used.Microseconds()) / float64(puts)
-	if s.peak, err = runner.SumOver(c, meter.PeakMemory); err != nil || !archives {
+	peak, err := memory.Peak()
+	s.peak = peak.Anonymous
+	s.mapped = peak.Mapped
+	if err != nil || !archives {
 		return s, err
 	}
 	return s, requireArchived(c, puts+1)

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/harness"
 )
@@ -20,7 +19,8 @@ type sample struct {
 	rate     float64 // requests per second
 	p50, p99 float64 // ms
 	cpu      float64 // server CPU per request, us
-	peak     float64 // peak resident set, MiB
+	peak     float64 // peak anonymous memory, MiB
+	mapped   float64 // peak mapped pages, MiB
 }
 
 // merge makes one sample of the pieces of a row, which have equally many requests: rate and CPU of them all, the mean
@@ -34,6 +34,7 @@ func merge(pieces []sample) sample {
 		all.p99 += p.p99 / n
 		all.cpu += p.cpu / n
 		all.peak = max(all.peak, p.peak)
+		all.mapped = max(all.mapped, p.mapped)
 	}
 	all.rate = n / seconds
 	return all
@@ -55,9 +56,8 @@ func measure(c runner.Cluster, r row, scale float64) (sample, error) {
 	cmd := exec.Command(tool, append(args, "--total", strconv.Itoa(total))...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	for _, s := range c {
-		meter.ResetPeak(s.Pid())
-	}
+	memory := c.WatchMemory()
+	defer memory.Stop()
 	cpu := c.StartCPU()
 	if err := cmd.Run(); err != nil {
 		return sample{}, fmt.Errorf("%w\n%.2000s", err, stderr.String())
@@ -72,7 +72,9 @@ func measure(c runner.Cluster, r row, scale float64) (sample, error) {
 		return sample{}, fmt.Errorf("%w:\n%.2000s", err, stdout.String())
 	}
 	result.cpu = float64(used.Microseconds()) / float64(total)
-	result.peak, err = runner.SumOver(c, meter.PeakMemory)
+	peak, err := memory.Peak()
+	result.peak = peak.Anonymous
+	result.mapped = peak.Mapped
 	return result, err
 }
 

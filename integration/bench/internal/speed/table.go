@@ -44,7 +44,8 @@ var columns = []struct {
 	{"p50 ms", func(s sample) float64 { return s.p50 }, 2, report.Lower},
 	{p99Column, func(s sample) float64 { return s.p99 }, 2, report.Lower},
 	{cpuColumn, func(s sample) float64 { return s.cpu }, 1, report.Lower},
-	{"peak RSS MiB", func(s sample) float64 { return s.peak }, 0, report.Lower},
+	{"peak anonymous MiB", func(s sample) float64 { return s.peak }, 0, report.Lower},
+	{"mapped MiB", func(s sample) float64 { return s.mapped }, 0, report.Neither},
 }
 
 // table renders the run as markdown: for each row one line for each server, median and in parentheses the lowest and

@@ -33,7 +33,8 @@ func catchupScenario() runner.Scenario {
 			{Key: "seconds", Title: "until all have the whole history, s", Digits: 1,
 				Target: report.ShareOfEtcd("seconds", 0.5)},
 			{Key: "cpu", Title: "server CPU per delivered event, us", Digits: 2},
-			{Key: "peak", Title: "peak RSS while they read, MiB", Digits: 0},
+			{Key: "peak", Title: "peak anonymous memory while they read, MiB"},
+			runner.MappedFigure("peak"),
 		},
 		Play: playCatchup,
 	}
@@ -54,7 +55,8 @@ func playCatchup(t *runner.Trial) error {
 	if err := t.Sleep(runner.BaselineTime); err != nil {
 		return err
 	}
-	meter.ResetPeak(t.Server.Pid())
+	memory := meter.WatchMemory(t.Server.Pid())
+	defer memory.Stop()
 	profile := t.Profile("while")
 	cpu := t.StartCPU()
 	begin := time.Now()
@@ -82,8 +84,8 @@ func playCatchup(t *runner.Trial) error {
 	t.Set("p99 while", while.Quantile(0.99))
 	t.Set("seconds", report.Seconds)
 	t.Set("cpu", float64(used.Microseconds())/float64(revisions*catchupWatchers))
-	peak, err := meter.PeakMemory(t.Server.Pid())
-	t.Set("peak", peak)
+	peak, err := memory.Peak()
+	t.SetMemory("peak", peak)
 	return err
 }
 

@@ -34,13 +34,15 @@ func fanoutScenario() runner.Scenario {
 				Target: report.ShareOfEtcd("cpu", fanoutShare),
 			},
 			{Key: "p99", Title: "put p99, ms", Digits: 1},
-			{Key: "peak", Title: "peak RSS, MiB", Digits: 0},
+			{Key: "peak", Title: "peak anonymous memory, MiB"},
+			runner.MappedFigure("peak"),
 			{
 				Key: "cpu each", Title: "server CPU per delivered event, a stream each, us", Digits: 2,
 				Target: report.ShareOfEtcd("cpu each", fanoutShare),
 			},
 			{Key: "p99 each", Title: "put p99, a stream each, ms", Digits: 1},
-			{Key: "peak each", Title: "peak RSS, a stream each, MiB", Digits: 0},
+			{Key: "peak each", Title: "peak anonymous memory, a stream each, MiB"},
+			runner.MappedFigure("peak each"),
 		},
 		Play: playFanout,
 	}
@@ -70,7 +72,8 @@ func fanOut(t *runner.Trial, streams, watches int, suffix string) error {
 		return err
 	}
 	defer c.End()
-	meter.ResetPeak(t.Server.Pid())
+	memory := meter.WatchMemory(t.Server.Pid())
+	defer memory.Stop()
 	cpu := t.StartCPU()
 	profile := t.Profile("fanout" + suffix)
 	begin := time.Now()
@@ -93,7 +96,7 @@ func fanOut(t *runner.Trial, streams, watches int, suffix string) error {
 	}
 	t.Set("cpu"+suffix, float64(used.Microseconds())/float64(streams*watches*at.Sent()))
 	t.Set("p99"+suffix, meter.Within(timings, begin, time.Now()).Quantile(0.99))
-	peak, err := meter.PeakMemory(t.Server.Pid())
-	t.Set("peak"+suffix, peak)
+	peak, err := memory.Peak()
+	t.SetMemory("peak"+suffix, peak)
 	return err
 }

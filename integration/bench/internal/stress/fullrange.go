@@ -27,8 +27,10 @@ func rangesScenario() runner.Scenario {
 		Headlines: []string{"over"},
 		Figures: []report.Figure{
 			{Key: "cpu", Title: "server CPU per GB, s", Digits: 2, Target: report.ShareOfEtcd("cpu", 0.5)},
-			{Key: "over", Title: "peak RSS over the base, MiB", Digits: 0, Target: report.ShareOfEtcd("over", 0.5)},
-			{Key: "base", Title: "RSS before, MiB", Digits: 0},
+			{Key: "over", Title: "peak anonymous memory over the base, MiB", Target: report.ShareOfEtcd("over", 0.5)},
+			runner.MappedFigure("over"),
+			{Key: "base", Title: "anonymous memory before, MiB"},
+			runner.MappedFigure("base"),
 			{Key: "seconds", Title: "until all are read, s", Digits: 1},
 			{Key: "p99 before", Title: "put p99 before, ms", Digits: 1},
 			{Key: "p99 while", Title: "put p99 while, ms", Digits: 1},
@@ -51,11 +53,12 @@ func playRanges(t *runner.Trial) error {
 	if err := t.Sleep(runner.BaselineTime); err != nil {
 		return err
 	}
-	base, err := meter.ResidentMemory(t.Server.Pid())
+	base, err := meter.ReadMemory(t.Server.Pid())
 	if err != nil {
 		return err
 	}
-	meter.ResetPeak(t.Server.Pid())
+	memory := meter.WatchMemory(t.Server.Pid())
+	defer memory.Stop()
 	cpu := t.StartCPU()
 	profile := t.Profile("ranges")
 	begin := time.Now()
@@ -76,7 +79,7 @@ func playRanges(t *runner.Trial) error {
 	if err != nil {
 		return err
 	}
-	peak, err := meter.PeakMemory(t.Server.Pid())
+	peak, err := memory.Peak()
 	if err != nil {
 		return err
 	}
@@ -90,8 +93,8 @@ func playRanges(t *runner.Trial) error {
 		total += one
 	}
 	t.Set("cpu", used.Seconds()/(float64(total)/1e9))
-	t.Set("base", base)
-	t.Set("over", peak-base)
+	t.SetMemory("base", base)
+	t.SetMemory("over", meter.Memory{Anonymous: peak.Anonymous - base.Anonymous, Mapped: peak.Mapped - base.Mapped})
 	t.Set("seconds", end.Sub(begin).Seconds())
 	t.Set("p99 before", meter.Within(timings, quiet, begin).Quantile(0.99))
 	t.Set("p99 while", meter.Overlapping(timings, begin, end).Quantile(0.99))

@@ -27,18 +27,20 @@ const (
 func millionScenario() runner.Scenario {
 	return runner.Scenario{
 		Name: "g", Title: "1,000,000 keys of 64 bytes with values of 256",
-		Headlines: []string{"rss", "restart"},
+		Headlines: []string{"rest", "restart"},
 		Figures: []report.Figure{
-			{Key: "rss", Title: "RSS at rest after loading, MiB", Target: report.ShareOfEtcd("rss", 1)},
-			{Key: "anonymous", Title: "anonymous memory after loading, MiB"},
-			{Key: "peak", Title: "peak RSS while loading, MiB"},
+			{Key: "rest", Title: "anonymous memory at rest after loading, MiB", Target: report.ShareOfEtcd("rest", 1)},
+			runner.MappedFigure("rest"),
+			{Key: "peak", Title: "peak anonymous memory while loading, MiB"},
+			runner.MappedFigure("peak"),
 			{
 				Key: "restart", Title: "restart until a linearizable count, s", Digits: 2,
 				Target: report.ShareOfEtcd("restart", 0.5),
 			},
 			{Key: "restart cpu", Title: "CPU of the restart, s", Digits: 2},
-			{Key: "rss again", Title: "RSS at rest after the restart, MiB", Target: report.ShareOfEtcd("rss again", 1)},
-			{Key: "anonymous again", Title: "anonymous memory after the restart, MiB"},
+			{Key: "rest again", Title: "anonymous memory at rest after the restart, MiB",
+				Target: report.ShareOfEtcd("rest again", 1)},
+			runner.MappedFigure("rest again"),
 		},
 		Play: playMillion,
 	}
@@ -50,6 +52,8 @@ func playMillion(t *runner.Trial) error {
 		k := fmt.Sprintf("million/%08d/", i)
 		return k + strings.Repeat("k", millionKeyBytes-len(k))
 	}
+	memory := meter.WatchMemory(t.Server.Pid())
+	defer memory.Stop()
 	value := make([]byte, millionValueBytes)
 	if err := runner.LoadKeys(t, keys, key, value, nil); err != nil {
 		return err
@@ -61,11 +65,11 @@ func playMillion(t *runner.Trial) error {
 	if err := memoryAtRest(t, ""); err != nil {
 		return err
 	}
-	peak, err := meter.PeakMemory(t.Server.Pid())
+	peak, err := memory.Peak()
 	if err != nil {
 		return err
 	}
-	t.Set("peak", peak)
+	t.SetMemory("peak", peak)
 	if err := runner.StopServer(t, syscall.SIGTERM); err != nil {
 		return err
 	}
@@ -90,16 +94,11 @@ func memoryAtRest(t *runner.Trial, suffix string) error {
 	if err := t.Sleep(millionSettle); err != nil {
 		return err
 	}
-	resident, err := meter.ResidentMemory(t.Server.Pid())
+	resident, err := meter.ReadMemory(t.Server.Pid())
 	if err != nil {
 		return err
 	}
-	anonymous, err := meter.AnonymousMemory(t.Server.Pid())
-	if err != nil {
-		return err
-	}
-	t.Set("rss"+suffix, resident)
-	t.Set("anonymous"+suffix, anonymous)
+	t.SetMemory("rest"+suffix, resident)
 	t.Heap("rest" + suffix)
 	return nil
 }

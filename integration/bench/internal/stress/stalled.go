@@ -17,8 +17,8 @@ const (
 	// stalledWrites is how much history piles up: 32 MiB for each stream, 6.25 GiB to deliver in all.
 	stalledWrites = 512
 	// stalledMeasured is how many times as many writes are measured before that, and while nobody reads.
-	stalledMeasured = 5
-	stalledRSSMax   = 600 // MiB
+	stalledMeasured  = 5
+	stalledMemoryMax = 600 // MiB
 	// stalledNoise is how far two p99 of the same situation are apart on a shared machine.
 	stalledNoise = 1.25
 )
@@ -43,8 +43,10 @@ func stalledScenario() runner.Scenario {
 			// The writes that they leave unread are a fifth of those that are measured while nobody reads.
 			{Key: "p95 unread", Title: "put p95 of what they leave unread, ms", Digits: 1},
 			{Key: "p50 reading", Title: "put p50 while all read again, ms", Digits: 2},
-			{Key: "peak stopped", Title: "peak RSS while nobody reads, MiB", Digits: 0},
-			{Key: "peak", Title: "peak RSS, MiB", Digits: 0, Target: report.AtMost("peak", stalledRSSMax)},
+			{Key: "peak stopped", Title: "peak anonymous memory while nobody reads, MiB"},
+			runner.MappedFigure("peak stopped"),
+			{Key: "peak", Title: "peak anonymous memory, MiB", Target: report.AtMost("peak", stalledMemoryMax)},
+			runner.MappedFigure("peak"),
 			{Key: "seconds", Title: "until all have everything, s", Digits: 1},
 			{
 				Key: "lost", Title: "streams without complete sequence or compaction cancel", Digits: 0,
@@ -69,7 +71,10 @@ func playStalled(t *runner.Trial) error {
 	if err != nil {
 		return err
 	}
-	meter.ResetPeak(t.Server.Pid())
+	memory := meter.WatchMemory(t.Server.Pid())
+	defer memory.Stop()
+	memoryStopped := meter.WatchMemory(t.Server.Pid())
+	defer memoryStopped.Stop()
 	c, err := rpc.StartReaders(t.Ctx, rpc.ReadersOrder{
 		Endpoint: t.Server.Endpoint(), Connections: stalledConnections, Streams: stalledStreams, Watches: 1,
 		Key: "watched/", End: "watched0", Start: last + 1, Events: limited.Sent(), Hold: true,
@@ -90,7 +95,7 @@ func playStalled(t *runner.Trial) error {
 		return err
 	}
 	stopped := unread.With(further)
-	peakStopped, err := meter.PeakMemory(t.Server.Pid())
+	peakStopped, err := memoryStopped.Peak()
 	if err != nil {
 		return err
 	}
@@ -98,8 +103,13 @@ func playStalled(t *runner.Trial) error {
 	t.Set("p99 before", before.Quantile(0.99))
 	t.Set("p95 unread", unread.Quantile(0.95))
 	t.Set("p99 stopped", stopped.Quantile(0.99))
-	t.Set("peak stopped", peakStopped)
-	return readAgain(t, c)
+	t.SetMemory("peak stopped", peakStopped)
+	if err := readAgain(t, c); err != nil {
+		return err
+	}
+	peak, err := memory.Peak()
+	t.SetMemory("peak", peak)
+	return err
 }
 
 // putsToTheEnd lets a probe send all it has to send.
@@ -135,7 +145,5 @@ func readAgain(t *runner.Trial, c *rpc.Child) error {
 	t.Set("p50 reading", reading.Quantile(0.5))
 	t.Set("seconds", report.Seconds)
 	t.Set("lost", float64(stalledStreams-report.Complete-report.Cancelled))
-	peak, err := meter.PeakMemory(t.Server.Pid())
-	t.Set("peak", peak)
-	return err
+	return nil
 }

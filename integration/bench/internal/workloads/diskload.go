@@ -34,7 +34,7 @@ func largePutsScenario(name, rate, headline string, full runner.Pace) runner.Sce
 			{Key: "p50", Title: "put p50, ms", Digits: 1},
 			{Key: "p99", Title: "put p99, ms", Digits: 1, Target: report.BelowEtcd("p99")},
 			{Key: "max", Title: "longest put, ms", Digits: 1},
-			runner.PeakFigure,
+			runner.PeakFigure, runner.PeakMappedFigure,
 		},
 		Play: func(t *runner.Trial) error {
 			at := full
@@ -61,7 +61,7 @@ func afterDefragScenario() runner.Scenario {
 			{Key: "max during", Title: "longest put during it, ms", Digits: 1},
 			{Key: "p99", Title: "put p99 after it, ms", Digits: 1, Target: report.BelowEtcd("p99")},
 			{Key: "max", Title: "longest put after it, ms", Digits: 1},
-			runner.PeakFigure, runner.FailedFigure,
+			runner.PeakFigure, runner.PeakMappedFigure, runner.FailedFigure,
 		},
 		Play: playAfterDefrag,
 	}
@@ -110,7 +110,7 @@ func downloadScenario() runner.Scenario {
 			{Key: "size", Title: "snapshot size, MB", Better: report.Neither},
 			{Key: "seconds", Title: "download, s", Digits: 2, Target: report.BelowEtcd("seconds")},
 			{Key: "cpu", Title: "server CPU, s", Digits: 2},
-			runner.PeakFigure,
+			runner.PeakFigure, runner.PeakMappedFigure,
 		},
 		Play: playDownload,
 	}

@@ -25,7 +25,7 @@ const (
 	smallValueBytes = 256
 	smallClients    = 100
 	smallOperations = 100_000
-	smallRSSTarget  = 100 // MiB, kubeadm's memory request for etcd
+	smallPeakTarget = 100 // MiB, kubeadm's memory request for etcd
 
 	objectPrefix, objectEnd        = "/registry/pods/", "/registry/pods0"
 	objectBytesMin, objectBytesMax = 1 << 10, 4 << 10
@@ -68,7 +68,8 @@ func smallRequestsScenario() runner.Scenario {
 		Figures: []report.Figure{
 			{Key: "rate", Title: "operations per second", Better: report.Higher},
 			{Key: "cpu", Title: "server CPU per operation, us", Digits: 1},
-			{Key: runner.PeakKey, Title: runner.PeakFigure.Title, Target: report.AtMost(runner.PeakKey, smallRSSTarget)},
+			{Key: runner.PeakKey, Title: runner.PeakFigure.Title, Target: report.AtMost(runner.PeakKey, smallPeakTarget)},
+			runner.PeakMappedFigure,
 		},
 		Play: playSmallRequests,
 	}
@@ -107,7 +108,7 @@ func kubernetesScenario() runner.Scenario {
 			{Key: "rate", Title: "operations per second", Better: report.Higher},
 			{Key: "cpu", Title: "server CPU per operation, us", Digits: 1,
 				Target: report.ShareOfEtcd("cpu", kubernetesCPUTarget)},
-			runner.PeakFigure,
+			runner.PeakFigure, runner.PeakMappedFigure,
 		},
 		Play: playKubernetes,
 	}

@@ -36,7 +36,7 @@ func lagFigures(key string, goal report.Target) []report.Figure {
 		{Key: "p99", Title: "event lag p99, ms", Digits: 1, Target: targets["p99"]},
 		{Key: "max", Title: "longest event lag, ms", Digits: 1, Target: targets["max"]},
 		{Key: "put p99", Title: "put p99, ms", Digits: 1},
-		runner.PeakFigure,
+		runner.PeakFigure, runner.PeakMappedFigure,
 	}
 }
 

@@ -11,6 +11,6 @@ func Scenarios() []runner.Scenario {
 		watchLagScenario(), stalledLagScenario(), manyStalledScenario(),
 		largePutsScenario("large-puts", "closed loop", "rate", runner.Pace{Clients: 4, Requests: 2000}),
 		largePutsScenario("large-puts-paced", "400 puts/s", "p99", runner.Pace{Clients: 4, PerSecond: 400, Requests: 1000}),
-		afterDefragScenario(), downloadScenario(), smallRequestsScenario(), kubernetesScenario(),
+		afterDefragScenario(), downloadScenario(), smallRequestsScenario(), kubernetesScenario(), keepAlivesScenario(),
 	}
 }

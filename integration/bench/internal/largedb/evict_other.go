@@ -1,0 +1,7 @@
+//go:build !linux
+
+package largedb
+
+import "errors"
+
+func evict(string) error { return errors.ErrUnsupported }
