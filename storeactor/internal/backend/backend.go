@@ -94,7 +94,6 @@ func (b *backend) Start(self actors.Self[backendMessage]) error {
 	dbfile.DiskOf(b.cfg.File).HoldReserve()
 	dbfile.DiskOf(b.cfg.File).OnReclaim(self.Ref().Tick)
 	b.scrubs.passed() // opening the database has checked all of it
-	b.mapping.advance()
 	SayReady(b.cfg.Logger, b.cfg.Membership, b.filed.storageVersion)
 	return nil
 }

@@ -24,7 +24,7 @@ func (f *mappedFile) Populate() error {
 	return f.err
 }
 
-func TestPopulate_FollowsTheStartAndCommitsAndPausesAfterAFailure(t *testing.T) {
+func TestPopulate_FollowsCommitsAndPausesAfterAFailure(t *testing.T) {
 	file := &mappedFile{File: modelfile.NewModelFile(modelfile.ModelOptions{}), steps: 3}
 	b := newSteppedBackend(t, Config{File: file})
 	expect := func(when string, calls int) {
@@ -33,8 +33,8 @@ func TestPopulate_FollowsTheStartAndCommitsAndPausesAfterAFailure(t *testing.T) 
 			t.Fatalf("%s: %d calls, want %d", when, file.calls, calls)
 		}
 	}
-	b.pass(0)
-	expect("at the start", 3)
+	b.write(recordsOf(1, 1))
+	expect("after a commit", 3)
 	file.steps = 2
 	file.err = errors.ErrUnsupported
 	b.write(recordsOf(1, 1))

@@ -54,7 +54,7 @@ type Options struct {
 	AtCopyStep func(dbfile.CopyStep) error
 	// OpenFile replaces os.OpenFile. For tests of disks that fail.
 	OpenFile func(path string, flags int, mode os.FileMode) (*os.File, error)
-	// MemoryBytes is the size up to which the database fits into memory. A store then maps all its pages in advance.
+	// MemoryBytes is the size up to which the database fits into memory. All its pages are then mapped in advance.
 	MemoryBytes int64
 }
 

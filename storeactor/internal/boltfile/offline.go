@@ -25,7 +25,7 @@ type Condition struct {
 // with a view of it, and closes f. It writes nothing. evidence is that of an earlier finding, or "".
 func Inspect(f *os.File, evidence string, records Records, read func(dbfile.FileView, Condition) error) (err error) {
 	defer f.Close()
-	w, err := checkFile(f, records, false, evidence)
+	w, err := checkFile(f, records, checkOptions{evidence: evidence})
 	if err != nil {
 		return err
 	}

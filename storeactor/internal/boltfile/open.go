@@ -64,6 +64,7 @@ func openChecked(path string, options Options, newLoader func() Loader, evidence
 	if err != nil {
 		return nil, err
 	}
+	f.populateAll()
 	f.newLoader = newLoader
 	f.checksumsMissing = checked.sums != bucketSums{} && !checked.seal.covers(&checked.sums)
 	if f.generation.committed == checked { // otherwise it is new, or buckets have been created
@@ -86,7 +87,9 @@ func prepare(path string, options Options, pageSize int64, loader Loader, eviden
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	w, err := checkFile(f, loader, true, evidence)
+	w, err := checkFile(f, loader, checkOptions{
+		keepChecksums: true, evidence: evidence, mapping: file.generation.mappingWithin(options.MemoryBytes),
+	})
 	if err != nil {
 		return nil, err
 	}

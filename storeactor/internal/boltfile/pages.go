@@ -114,6 +114,7 @@ func (c *pageChecker) checkSpan(s *span) error {
 	if err := c.load(first, s.end); err != nil {
 		return err
 	}
+	c.keepCached(first, s.end)
 	for _, ref := range s.refs {
 		p, err := c.page(ref.id, c.buffer[int64(ref.id-first)*c.meta.pageSize:])
 		switch {

@@ -1,6 +1,10 @@
 package boltfile
 
-import "troupe/storeactor/internal/dbfile"
+import (
+	"os"
+
+	"troupe/storeactor/internal/dbfile"
+)
 
 // populateStepBytes is how much one call maps. It holds a lock of the address space, which the heap needs to grow.
 const populateStepBytes = 4 << 20
@@ -56,4 +60,34 @@ func (f *File) Populate() error {
 	}
 	v.generation.populated.Store(&populated{address: address, bytes: to})
 	return nil
+}
+
+// populateAll maps a database that has just been checked, and so is cached. After a failure its owner tries again.
+func (f *File) populateAll() {
+	for f.Unpopulated() {
+		if f.Populate() != nil {
+			return
+		}
+	}
+}
+
+// mappingWithin returns the address of a file that fits into so much memory, and otherwise 0.
+func (g *generation) mappingWithin(memory int64) uintptr {
+	info, err := g.file.Stat()
+	if err != nil || info.Size() > memory {
+		return 0
+	}
+	return g.mapping.Load()
+}
+
+// keepCached maps pages that a check has read. Checking a large file takes so long that the kernel may otherwise drop
+// them before it is opened, and the start would read them twice.
+func (w *walk) keepCached(first, end uint64) {
+	if w.mapping == 0 {
+		return
+	}
+	size := uintptr(w.meta.pageSize)
+	from := uintptr(first) * size
+	from -= from % uintptr(os.Getpagesize())
+	_ = populate(w.mapping+from, uintptr(end)*size-from) // the check does not depend on it
 }

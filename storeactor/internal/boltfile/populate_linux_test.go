@@ -55,6 +55,14 @@ func TestPopulate_FollowsTheDatabaseWhileItFits(t *testing.T) {
 	noError(t, err)
 	expectMapped("after a defragmentation")
 
+	noError(t, f.Close())
+	f, err = Open(f.Path(), f.options)
+	noError(t, err)
+	if f.Unpopulated() {
+		t.Error("opening has left pages to map")
+	}
+	expectMapped("after a start")
+
 	putRecords(t, f.Begin, 24_000)
 	if f.Sizes().Total <= memory || f.Unpopulated() {
 		t.Errorf("a database of %d bytes is to be mapped: %t", f.Sizes().Total, f.Unpopulated())

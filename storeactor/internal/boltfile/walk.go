@@ -34,6 +34,7 @@ type Records interface {
 // file and not of the keys: once bbolt has reused freed pages the two are unrelated, and a depth-first walk of a
 // database that is not cached would cost one disk seek per page.
 type walk struct {
+	checkOptions
 	file    *os.File // nil for the image of a view
 	pages   io.ReaderAt
 	meta    boltMeta
@@ -41,10 +42,9 @@ type walk struct {
 	used    []atomic.Uint64 // one bit per page
 	workers []*pageChecker
 
-	workersMax    int
-	keepChecksums bool // of the key bucket's records, for the manifest
-	buckets       [bucketCount]storedBucket
-	index         uint64 // the applied index
+	workersMax int
+	buckets    [bucketCount]storedBucket
+	index      uint64 // the applied index
 	// observe, if set, gets every record, from several goroutines.
 	observe    func(record)
 	sealBroken bool // the pages are sound, but the records are not those that were sealed
@@ -54,11 +54,18 @@ type walk struct {
 // in the mapped pages and runs in a goroutine of its own, where a damaged page would crash the process.
 // One valid meta page is enough, because a crash may tear the other.
 func checkPages(f *os.File, records Records) (*walk, error) {
-	return checkFile(f, records, false, "")
+	return checkFile(f, records, checkOptions{})
 }
 
-// checkFile is checkPages with the choice to keep the checksum of each record, and the evidence of an earlier finding.
-func checkFile(f *os.File, records Records, keepChecksums bool, evidence string) (*walk, error) {
+// checkOptions are what a member's start adds to a check.
+type checkOptions struct {
+	keepChecksums bool    // of the key bucket's records, for the manifest
+	evidence      string  // of an earlier finding
+	mapping       uintptr // if not 0, a mapping of the file in which to populate what has been read
+}
+
+// checkFile is checkPages with options.
+func checkFile(f *os.File, records Records, options checkOptions) (*walk, error) {
 	stat, err := f.Stat()
 	if err != nil {
 		return nil, err
@@ -68,8 +75,8 @@ func checkFile(f *os.File, records Records, keepChecksums bool, evidence string)
 		return nil, err
 	}
 	w.file = f
-	w.keepChecksums = keepChecksums
-	return w, w.checkKnowing(parseEvidence(evidence))
+	w.checkOptions = options
+	return w, w.checkKnowing(parseEvidence(options.evidence))
 }
 
 // walkOf prepares a walk over the last commit in the bytes of a file.
