@@ -133,7 +133,7 @@ func (c *entryCopier) keep(e *keyEntry) *keyEntry {
 	}
 	kept := &c.entries.take(1, bulkChunkKeys)[0]
 	*kept = *e
-	kept.key, kept.live.versions = c.keepKey(e), c.versions.take(len(e.live.versions), packedVersionsMax*bulkChunkKeys)
+	kept.key, kept.live.versions = c.keepKey(e), c.versions.take(len(e.live.versions), copiedVersions)
 	copy(kept.live.versions, e.live.versions)
 	return kept
 }

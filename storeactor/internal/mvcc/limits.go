@@ -32,7 +32,9 @@ const (
 
 	// packedVersionsMax is how many versions a key may have and still be encoded in the index's leaf. Each write of such
 	// a key copies the leaf's bytes, and each read decodes all its versions.
-	packedVersionsMax = 4
+	packedVersionsMax = 16
+	// copiedVersions is how many versions of copied entries share a piece of memory.
+	copiedVersions = 4 * bulkChunkKeys
 
 	// bulkChunkKeys is how many tombstones of a deletion share a piece of memory, and so how many a single one can keep
 	// from being freed; bulkChunkBytes is the same for their encodings. bulkVersionsMax is the number of versions of a key

@@ -50,6 +50,18 @@ func (w *writing) next() proto.Version {
 	return v
 }
 
+// entryToPut returns the entry of a key, or nil. It is valid until the next lookup, but its key may be kept.
+//
+// A packed entry has space for the new version for as long as the result is packed too. So the tree never refers to it.
+func (m *Machine) entryToPut(key []byte) *keyEntry {
+	packed, e, found := m.tree.keys().Get(key)
+	if found && e == nil {
+		e = m.lent.unpack(bytes.Clone(key), packed)
+		e.live.versions = m.lent.versions[:len(e.live.versions)]
+	}
+	return e
+}
+
 // put stores a value. e is the key's entry, nil when the index has none. The key is copied for a new life only; the
 // value is copied once, into its encoding, which then is at the same time what the file stores, what watchers get,
 // what readers get and what the cache holds.
@@ -112,7 +124,7 @@ func (m *Machine) record(v proto.Version, tombstone bool, stored []byte, event p
 
 // put executes a put that stands alone.
 func (m *Machine) put(r *pb.PutRequest) (*proto.Result, error) {
-	e := m.entry(r.Key)
+	e := m.entryToPut(r.Key)
 	if err := m.checkPut(r, e); err != nil {
 		return nil, err
 	}

@@ -210,7 +210,7 @@ func (w *writing) txn(p *txnPath, waited bool) *codec.TxnResult {
 			actors.Must(err == nil, "a checked range failed in a txn: %v", err)
 			result.Ops[i] = codec.OpResult{Kind: codec.OpRange, Revision: w.current(), Ranged: ranged}
 		case *pb.RequestOp_RequestPut:
-			previous := w.putRequest(v.RequestPut, w.m.entry(v.RequestPut.Key))
+			previous := w.putRequest(v.RequestPut, w.m.entryToPut(v.RequestPut.Key))
 			result.Ops[i] = codec.OpResult{Kind: codec.OpPut, Revision: w.main}
 			if previous != nil {
 				result.Ops[i].Previous = [][]byte{previous}

@@ -28,7 +28,7 @@ type threshold struct {
 func (h threshold) figure(side int) string { return fmt.Sprint(h.constant, "/", h.sides[side]) }
 
 var thresholds = []threshold{
-	{"packedVersionsMax", "keys with n versions are written and listed", [2]int{4, 5}, nil, listVersions},
+	{"packedVersionsMax", "keys with n versions are written and listed", [2]int{16, 17}, nil, listVersions},
 	{"bulkVersionsMax", "keys with n versions are deleted", [2]int{4, 8}, fillVersions, deleteVersions},
 	{"countWalkMax", "ranges of n keys are counted", [2]int{120, 140}, fillKeys, countRange},
 	{"countLogBytesMax", "a paged list from before n new keys", [2]int{15_000, 25_000}, fillAndGoOn, listThePast},
@@ -39,7 +39,7 @@ var thresholds = []threshold{
 	{"hashAtOnceBytes", "n MB are compacted ten times", [2]int{28, 36}, fillMegabytes, compactOften},
 	{"freelistFileBytesMin", "a member with n MB starts", [2]int{12, 20}, fillMegabytes, restart},
 	{"eventKeysFirstTurn", "50 watches of n quiet keys resume", [2]int{1000, 1100}, fillFewRanges, resumeFewRanges},
-	{"groupsDefault", "n watched ranges get events", [2]int{1000, 1100}, nil, notifyOften},
+	{"groupsDefault", "n watched ranges get events", [2]int{32, 1000}, nil, notifyOften},
 	{"lagBytesMin", "streams pause while n MB are written", [2]int{3, 6}, nil, readLate},
 	{"cacheBytesMax", "one watch after another reads n MB of history", [2]int{7, 10}, fillMegabytes, rereadHistory},
 	{"wheelSlots", "1,000 leases of n seconds expire", [2]int{4, 7}, nil, outliveLeases},
