@@ -5,13 +5,16 @@ import (
 	"compress/gzip"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
+	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/speed"
@@ -22,6 +25,8 @@ import (
 const (
 	pgoScenarios = "a,e,h,kubernetes-mix"
 	pgoScale     = 0.3
+	// pgoClusterScale is the part of the largest Kubernetes cluster's objects that gets all of its writes.
+	pgoClusterScale = 0.15
 	// stringTableField is the field of a profile with all its strings (profile.proto of pprof).
 	stringTableField = 6
 )
@@ -46,7 +51,13 @@ func makeProfile(o flags) error {
 	if err := runScenarios(o); err != nil {
 		return err
 	}
-	parts, err := filepath.Glob(filepath.Join(dir, "*", runner.CPUProfilePrefix+"*"))
+	o.Scenario = kubernetes.HugeName
+	o.Scale = pgoClusterScale
+	o.capacity = o.capacity.ForProfile(pgoClusterScale)
+	if err := runScenarios(o); err != nil {
+		return err
+	}
+	parts, err := cpuProfiles(dir)
 	if err != nil {
 		return err
 	}
@@ -63,6 +74,17 @@ func makeProfile(o flags) error {
 		return fmt.Errorf("merged profile: %w", err)
 	}
 	return os.WriteFile(o.PGO, profile, 0o644)
+}
+
+// cpuProfiles lists the CPU profiles in and below a directory.
+func cpuProfiles(dir string) (paths []string, err error) {
+	err = filepath.WalkDir(dir, func(path string, entry fs.DirEntry, err error) error {
+		if err == nil && strings.HasPrefix(entry.Name(), runner.CPUProfilePrefix) {
+			paths = append(paths, path)
+		}
+		return err
+	})
+	return paths, err
 }
 
 // withoutPaths gives the compressed profile with file names instead of paths: those of the machine it was taken on
