@@ -28,12 +28,9 @@ const (
 	stopGrace = 300 * time.Millisecond
 	// handshakeTimeout is how long a gRPC connection may take from its preface to its first settings frame.
 	handshakeTimeout = 10 * time.Second
-	// readBufferBytes is the read buffer of a gRPC connection. It is held only while its frames are parsed, so few exist
-	// at a time. A quarter of it makes pipelined writes a tenth slower.
-	readBufferBytes = 128 << 10
-	// writeBufferBytes is its write buffer, as in etcd. Each busy or blocked connection holds one, so larger ones would
-	// make up most of a small member's heap.
-	writeBufferBytes = 32 << 10
+	// connectionBufferBytes is the read and the write buffer of a gRPC connection, as in etcd. Each busy or blocked
+	// connection holds them, so larger ones would make up most of a small member's heap.
+	connectionBufferBytes = 32 << 10
 	// windowBytes is the flow-control window of a stream and of a shared connection: what a client may send before the
 	// handler reads. It holds most requests whole. It is fixed, because grpc-go otherwise measures the connection with a
 	// ping for nearly every small request, which costs the server a read, a write and two wake-ups each; and because a
