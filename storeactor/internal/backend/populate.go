@@ -16,7 +16,7 @@ type populateEnded struct{ err error }
 
 func (populateEnded) backendMessage() {}
 
-// populator maps the pages of a database after it has grown or was defragmented; see dbfile.Populator.
+// populator maps the pages that the start has left, and those that are new; see dbfile.Populator.
 type populator struct {
 	part
 	running   bool

@@ -54,8 +54,9 @@ type Options struct {
 	AtCopyStep func(dbfile.CopyStep) error
 	// OpenFile replaces os.OpenFile. For tests of disks that fail.
 	OpenFile func(path string, flags int, mode os.FileMode) (*os.File, error)
-	// MemoryBytes is the size up to which the database fits into memory. All its pages are then mapped in advance.
-	MemoryBytes int64
+	// CacheBytes returns how much memory is left for the page cache. A database that fits has all its pages mapped in
+	// advance. With nil none does.
+	CacheBytes func() int64
 }
 
 // File is an open bbolt database. It implements dbfile.File, dbfile.Installer and dbfile.Disk.

@@ -64,7 +64,7 @@ func openChecked(path string, options Options, newLoader func() Loader, evidence
 	if err != nil {
 		return nil, err
 	}
-	f.populateAll()
+	f.populateChecked()
 	f.newLoader = newLoader
 	f.checksumsMissing = checked.sums != bucketSums{} && !checked.seal.covers(&checked.sums)
 	if f.generation.committed == checked { // otherwise it is new, or buckets have been created
@@ -88,7 +88,7 @@ func prepare(path string, options Options, pageSize int64, loader Loader, eviden
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	w, err := checkFile(f, loader, checkOptions{
-		keepChecksums: true, evidence: evidence, mapping: file.generation.mappingWithin(options.MemoryBytes),
+		keepChecksums: true, evidence: evidence, mapping: file.generation.mappingToPopulate(options),
 	})
 	if err != nil {
 		return nil, err

@@ -29,12 +29,15 @@ func (g *generation) populatedBytes() int64 {
 // Unpopulated implements dbfile.Populator.
 func (f *File) Unpopulated() bool {
 	size := f.Sizes().Total
-	if size > f.options.MemoryBytes || f.options.Locked {
-		return false
-	}
 	f.txs.Lock()
-	defer f.txs.Unlock()
-	return size-f.generation.populatedBytes() >= populateStepBytes
+	done := f.generation.populatedBytes()
+	f.txs.Unlock()
+	return size-done >= populateStepBytes && f.options.populates(size)
+}
+
+// populates reports whether a database of that size is mapped in advance. Locking it does that anyway.
+func (o Options) populates(size int64) bool {
+	return o.CacheBytes != nil && !o.Locked && size <= o.CacheBytes()
 }
 
 // Populate implements dbfile.Populator. Each step has its own view, which keeps the mapping in place.
@@ -62,8 +65,12 @@ func (f *File) Populate() error {
 	return nil
 }
 
-// populateAll maps a database that has just been checked, and so is cached. After a failure its owner tries again.
-func (f *File) populateAll() {
+// populateChecked maps a database that has just been checked, while that has left it cached. The check skips free
+// pages, and the start must not wait for many of those. Such a database is left to its owner, as after a failure.
+func (f *File) populateChecked() {
+	if sizes := f.Sizes(); sizes.InUse < sizes.Total/4*3 {
+		return
+	}
 	for f.Unpopulated() {
 		if f.Populate() != nil {
 			return
@@ -71,10 +78,10 @@ func (f *File) populateAll() {
 	}
 }
 
-// mappingWithin returns the address of a file that fits into so much memory, and otherwise 0.
-func (g *generation) mappingWithin(memory int64) uintptr {
+// mappingToPopulate returns the address of a file that fits into memory, and otherwise 0.
+func (g *generation) mappingToPopulate(options Options) uintptr {
 	info, err := g.file.Stat()
-	if err != nil || info.Size() > memory {
+	if err != nil || !options.populates(info.Size()) {
 		return 0
 	}
 	return g.mapping.Load()

@@ -10,6 +10,8 @@ import (
 	"testing"
 )
 
+func testCache() int64 { return 40 << 20 }
+
 // populatedResident maps all that is due, and returns how much of the database the kernel then has mapped.
 func populatedResident(t *testing.T, f *File) int64 {
 	t.Helper()
@@ -33,8 +35,7 @@ func populatedResident(t *testing.T, f *File) int64 {
 }
 
 func TestPopulate_FollowsTheDatabaseWhileItFits(t *testing.T) {
-	const memory = 40 << 20
-	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{NoSync: true, AddressBytes: 16 << 20, MemoryBytes: memory})
+	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{NoSync: true, AddressBytes: 16 << 20, CacheBytes: testCache})
 	noError(t, err)
 	t.Cleanup(func() { noError(t, f.Close()) })
 	expectMapped := func(when string) {
@@ -64,13 +65,23 @@ func TestPopulate_FollowsTheDatabaseWhileItFits(t *testing.T) {
 	expectMapped("after a start")
 
 	putRecords(t, f.Begin, 24_000)
-	if f.Sizes().Total <= memory || f.Unpopulated() {
+	if f.Sizes().Total <= testCache() || f.Unpopulated() {
 		t.Errorf("a database of %d bytes is to be mapped: %t", f.Sizes().Total, f.Unpopulated())
 	}
 }
 
+func TestPopulate_AStartDoesNotWaitForFreePages(t *testing.T) {
+	path := writeDatabase(t, largeSizes(), func(i int) bool { return i > 100 })
+	f, err := Open(path, Options{NoSync: true, CacheBytes: testCache})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, f.Close()) })
+	if mapped := f.generation.populatedBytes(); mapped > 0 || !f.Unpopulated() {
+		t.Errorf("the start has mapped %d bytes of %+v", mapped, f.Sizes())
+	}
+}
+
 func TestPopulate_AFailureIsNoDamage(t *testing.T) {
-	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{NoSync: true, MemoryBytes: 1 << 30})
+	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{NoSync: true, CacheBytes: testCache})
 	noError(t, err)
 	t.Cleanup(func() { noError(t, f.Close()) })
 	putRecords(t, f.Begin, 4000)

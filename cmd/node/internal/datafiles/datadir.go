@@ -278,7 +278,7 @@ func openBolt(cfg *config.Config, s Seams, path string) (storeactor.File, error)
 		NoSync:        cfg.UnsafeNoFsync,
 		ArrayFreelist: cfg.FreelistType == config.FreelistArray,
 		Locked:        cfg.MemoryLock,
-		MemoryBytes:   memory.Enforced(),
+		CacheBytes:    memory.LeftForCache,
 	}, s.Evidence)
 	switch {
 	case err != nil && cfg.MemoryLock && strings.Contains(err.Error(), "mlock"):

@@ -49,8 +49,17 @@ func FindMemoryLimit(containerLimit memlimit.Provider) MemoryLimit {
 	return limit
 }
 
-// Enforced returns what the container and the machine allow. Unlike GOMEMLIMIT, it also bounds the page cache.
-func (l *MemoryLimit) Enforced() int64 { return l.enforced }
+// cacheShare is the part of a container or machine that the process and its database's pages may fill together.
+const cacheShare = 0.95
+
+// LeftForCache returns the memory that the process now leaves to the page cache. GOMEMLIMIT does not bound that.
+func (l *MemoryLimit) LeftForCache() int64 {
+	if l.enforced == math.MaxInt64 {
+		return l.enforced
+	}
+	m := newMeter().read()
+	return int64(float64(l.enforced)/memoryLimitShare*cacheShare) - m.inUse() - m.free
+}
 
 // ShareProcess lowers the limit for a member whose host program controls the garbage collector. Unless that has a
 // limit too, it lets the heap grow to twice what is in use.

@@ -2,6 +2,7 @@ package process
 
 import (
 	"math"
+	"runtime"
 	"runtime/debug"
 	"testing"
 	"testing/fstest"
@@ -42,4 +43,15 @@ func TestMemoryHigh_IsTheLeastOnTheWayToTheOwnCgroup(t *testing.T) {
 			t.Errorf("%q: %d, want %d", own, got, want)
 		}
 	}
+}
+
+func TestLeftForCache_LacksTheHeapAndIgnoresGosLimit(t *testing.T) {
+	const container, held = 1 << 40, 16 << 20
+	limit := MemoryLimit{Bytes: 1 << 20, enforced: math.MaxInt64}
+	limit.lower(fromContainer, container)
+	heap := make([]byte, held)
+	if left := float64(limit.LeftForCache()); left > container*cacheShare-held || left < container*memoryLimitShare {
+		t.Errorf("%.0f of %d bytes are left", left, int64(container))
+	}
+	runtime.KeepAlive(heap)
 }
