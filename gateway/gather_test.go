@@ -295,3 +295,25 @@ func TestWrite_ThatReturnsManyValuesWaitsBeforeItIsProposed(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestWrite_ThatKeepsReturningSmallValuesStopsWaiting(t *testing.T) {
+	e, room := newKeysEdge(t, 64<<20, make([]int, 1000)...)
+	e.room.mu.Lock()
+	e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) {
+		return e.room.result(&pb.DeleteRangeResponse{PrevKvs: room.kvs}), nil
+	}
+	e.room.mu.Unlock()
+	write := func() {
+		t.Helper()
+		all := &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z"), PrevKv: true}
+		if _, err := pb.NewKVClient(e.conn).DeleteRange(within(t), all); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for range 20 {
+		write()
+	}
+	others := e.admission.Reserver(t.Context(), admission.Response)
+	defer others.Take(52 << 20).Release() // the first guess would wait for these
+	write()
+}

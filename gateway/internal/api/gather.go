@@ -119,11 +119,16 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 			return planned, nil
 		}
 	}
-	if old := s.keyBytes.Load(); keys >= pieceKeysMin {
-		s.keyBytes.Store(old + (keyBytes-old)/4) // losing an update to another reader does no harm
-	}
+	s.noteKeyBytes(keys, keyBytes)
 	out.Prefix = out.Header.RangePrefix(from != nil, out.Count)
 	return 0, nil
+}
+
+// noteKeyBytes moves the guess for a key with its value towards the mean of a response with so many keys.
+func (s *Server) noteKeyBytes(keys, mean int64) {
+	if old := s.keyBytes.Load(); keys >= pieceKeysMin {
+		s.keyBytes.Store(old + (mean-old)/4) // losing an update to another call does no harm
+	}
 }
 
 // readWhole answers a read whose size is known only afterwards. It waits for memory at most once.

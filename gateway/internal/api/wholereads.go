@@ -16,6 +16,9 @@ import (
 // wholeCopies is how often the values of a whole read are in memory at its end: as loaded, and in the response.
 const wholeCopies = 2
 
+// keyValueBytesMin is the least that a key with its revisions takes in a response.
+const keyValueBytesMin = 10
+
 // errNoRoom ends a read that must wait for memory and start again.
 var errNoRoom = errors.New("gateway: the read does not fit into memory now")
 
@@ -75,6 +78,9 @@ func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftReq
 	result, err := s.cfg.Guard.Propose(ctx, r)
 	if err != nil {
 		return nil, err
+	}
+	if mean := int64(result.Body.Len()) / values; mean >= keyValueBytesMin { // otherwise another branch has run
+		s.noteKeyBytes(values, mean)
 	}
 	out := s.response(result)
 	out.Reservation = reserver.Take(out.Len())
