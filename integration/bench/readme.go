@@ -46,11 +46,6 @@ var headlines = []headline{
 		"write p99", ""},
 }
 
-// residentHeadline stands in for that of anonymous memory while the manual's speed table has a column of RSS.
-var residentHeadline = headline{
-	"peak memory during those puts, MiB", report.SpeedSection, "| put, 100 clients", "peak RSS MiB",
-}
-
 // writeReadme copies the headlines from the manual into the README. It runs in the repository's root.
 func writeReadme() error {
 	manual, err := os.ReadFile("docs/benchmarks.md")
@@ -73,9 +68,6 @@ func readmeTable(manual string) (string, error) {
 	usual := headlines[0].version(manual)
 	table := "| | " + usual + " | etcd |\n|---|---|---|\n"
 	for _, h := range headlines {
-		if h.column == "peak anonymous MiB" && h.figures(manual) == nil {
-			h = residentHeadline
-		}
 		figures := h.figures(manual)
 		if len(figures) < 2 {
 			return "", fmt.Errorf("the manual has no figures for %q", h.title)

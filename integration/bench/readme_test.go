@@ -33,14 +33,6 @@ func TestReadme_NamesTheVersionOfARowThatDiffers(t *testing.T) {
 	}
 }
 
-func TestReadme_NamesAnonymousMemory(t *testing.T) {
-	manual := strings.ReplaceAll(readPage(t, "docs/benchmarks.md"), "peak RSS MiB", "peak anonymous MiB")
-	table, err := readmeTable(manual)
-	if err != nil || !strings.Contains(table, "| peak anonymous memory during those puts") {
-		t.Errorf("%v:\n%s", err, table)
-	}
-}
-
 func TestReadme_RefusesUnstampedOrMissingTables(t *testing.T) {
 	manual := readPage(t, "docs/benchmarks.md")
 	for name, edited := range map[string]string{
