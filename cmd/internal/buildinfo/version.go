@@ -10,7 +10,7 @@ import (
 const Number = "0.6.0"
 
 // Compatible is the etcd version whose behaviour this version has.
-const Compatible = "3.7.3"
+const Compatible = "3.7.5"
 
 const shortHashLength = 7
 

@@ -23,8 +23,13 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// versionRaised begins the report about the one constant whose value changes with each release.
-const versionRaised = "./cmd/node.Version: value changed from "
+// versionRaised reports whether a change is to the value of troupe's version, or to the patch release of etcd that it
+// matches. Both rise from release to release.
+func versionRaised(message string) bool {
+	return strings.HasPrefix(message, "./cmd/node.Version: value changed from ") ||
+		strings.HasPrefix(message, "./cmd/node.CompatibleVersion: value changed from ") &&
+			strings.Count(message, `"3.7.`) == 2
+}
 
 // movedInternal has the new path of each internal package whose types a release showed in its API.
 var movedInternal = map[string]string{
@@ -80,7 +85,7 @@ func breaks(oldDir, newDir string) ([]string, error) {
 	}
 	var found []string
 	for _, change := range apidiff.ModuleChanges(before, after).Changes {
-		if !change.Compatible && !strings.HasPrefix(change.Message, versionRaised) {
+		if !change.Compatible && !versionRaised(change.Message) {
 			found = append(found, change.Message)
 		}
 	}
