@@ -27,7 +27,7 @@ func troupectlPath(t *testing.T) string {
 var (
 	subcommandLine = regexp.MustCompile(`(?m)^  (\S+) `)
 	// flagLine matches the short name, the long name, the placeholder for a value, and the default.
-	flagLine = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+)( \S+)?  .*?(?: \(default (.*)\))?$`)
+	flagLine = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+)(?:\[=true\|false\])?( \S+)?  .*?(?: \(default (.*)\))?$`)
 )
 
 func TestTroupectlCommands_KeepNamesFlagsAndDefaults(t *testing.T) {
