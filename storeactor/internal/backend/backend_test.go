@@ -357,7 +357,7 @@ func runBackendWorld(
 			return compactions, hashes, err
 		}
 		l := w.life
-		for n := 80 + w.random.IntN(150); n > 0 && !l.crashed && l.failure == nil; n-- {
+		for n := 110 + w.random.IntN(200); n > 0 && !l.crashed && l.failure == nil; n-- {
 			l.act()
 		}
 		err := w.crash()
