@@ -168,7 +168,7 @@ bench *args:
 
 # measure the tables of docs/benchmarks.md anew, and copy the headlines to the README; needs an idle machine
 tables *args:
-    for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} nodes={1,3}' rounds=1 scale=0.5' \
+    for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} {rounds=3,'nodes=3 rounds=1'}' scale=0.3' \
         scenario={'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins,capacity} \
         'scenario=growth -settle=false' 'scenario=oversized only=troupe' \
         'scenario=floods rows=modest length=5s' \
