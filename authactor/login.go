@@ -153,7 +153,9 @@ func (c *Client) compare(policy *Policy, name, password string) error {
 	if unusable != nil {
 		hash = decoyHash(c.cfg.BcryptCost)
 	}
-	matches := passwordMatches(hash, password, c.newPacer().afterRound)
+	var polls pollWaiter
+	defer polls.close()
+	matches := passwordMatches(hash, password, c.newPacer(polls.wait).afterRound)
 	switch {
 	case user.GetOptions().GetNoPassword():
 		return ErrNoPassword

@@ -178,7 +178,7 @@ func TestLogin_UsesAllProcessorsAndGivesWayBeyondHalf(t *testing.T) {
 		for logins := int64(1); logins <= all+1; logins++ {
 			callers.Go(func() { _ = c.compute(t.Context(), loginLane, 1, func() { began.Add(1); <-busy }) })
 			synctest.Wait()
-			if crowded := c.newPacer().crowded(); began.Load() != min(logins, all) || crowded != (2*logins > all) {
+			if crowded := c.newPacer(nil).crowded(); began.Load() != min(logins, all) || crowded != (2*logins > all) {
 				t.Errorf("of %d logins on %d processors, %d run; crowded: %t", logins, all, began.Load(), crowded)
 			}
 		}

@@ -1,18 +1,9 @@
 package authactor
 
-import (
-	"runtime"
-	"time"
-)
+import "time"
 
-const (
-	// yieldRounds of bcrypt take about 0.25 ms. After them the goroutines that are ready get the processor.
-	yieldRounds = 4
-	// sleepRounds take about 4 ms. After them the computation sleeps instead, because Go polls the network only on an idle
-	// processor, and otherwise every 10 to 20 ms. Such a sleep can last 1 ms, so more of them would slow logins down.
-	sleepRounds = 64
-	sleepLength = 50 * time.Microsecond
-)
+// pauseRounds of bcrypt take about 0.5 ms. After them the requests that have arrived get the processor.
+const pauseRounds = 8
 
 // pacer makes one password check give way to requests.
 //
@@ -22,37 +13,32 @@ const (
 // check that has spent half of its time in pauses skips the next ones.
 type pacer struct {
 	// crowded reports whether checks occupy more than half of the processors.
-	crowded      func() bool
-	now          func() time.Time
-	yield, sleep func()
+	crowded func() bool
+	now     func() time.Time
+	pause   func()
 
 	began  time.Time
 	paused time.Duration
 }
 
-func (c *Client) newPacer() *pacer {
+func (c *Client) newPacer(pause func()) *pacer {
 	return &pacer{
 		crowded: func() bool { return c.pending() > int64(c.processors/2) },
 		now:     c.clock.Now,
-		yield:   runtime.Gosched,
-		sleep:   func() { time.Sleep(sleepLength) },
+		pause:   pause,
 		began:   c.clock.Now(),
 	}
 }
 
 // afterRound pauses if that is due after so many rounds.
 func (p *pacer) afterRound(rounds uint64) {
-	if rounds%yieldRounds != 0 || !p.crowded() {
+	if rounds%pauseRounds != 0 || !p.crowded() {
 		return
 	}
 	before := p.now()
 	if p.paused > before.Sub(p.began)/2 {
 		return
 	}
-	if rounds%sleepRounds == 0 {
-		p.sleep()
-	} else {
-		p.yield()
-	}
+	p.pause()
 	p.paused += p.now().Sub(before)
 }
