@@ -42,7 +42,7 @@ func (a *leaseActor) Handle(_ actors.Self[message], batch []message) {
 // publish shows what the core has now, if it is something else than before.
 func (a *leaseActor) publish() {
 	if i := a.core.inspect(); i != *a.shown.Load() {
-		a.shown.Store(&i)
+		a.shown.Store(new(i)) // &i would allocate in every turn
 	}
 }
 

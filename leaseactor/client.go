@@ -125,7 +125,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		Behavior: func() actors.Behavior[message] {
 			return &leaseActor{cfg: &c.cfg, metrics: m, began: c.began, shown: &c.shown}
 		},
-		Tick: func(int) message { return ticked{} },
+		Tick:   func(int) message { return ticked{} },
+		Pinned: true, // on the path of every renewal
 	})
 	if err != nil {
 		return nil, err
@@ -177,8 +178,15 @@ func (c *Client) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 }
 
 func (c *Client) renew(ctx context.Context, id proto.LeaseID) (int64, error) {
-	reply := actors.NewReply[int64]()
-	return exchange(ctx, c, &renew{id, []actors.Reply[int64]{reply}}, reply)
+	var call struct { // one allocation
+		message renew
+		slot    actors.ReplySlot[int64]
+		replies [1]actors.Reply[int64]
+	}
+	reply := call.slot.Reply()
+	call.replies[0] = reply
+	call.message = renew{id, call.replies[:]}
+	return exchange(ctx, c, &call.message, reply)
 }
 
 // Remaining gives the seconds a lease has left, truncated and 0 or less when it has expired and is about to be
