@@ -136,6 +136,9 @@ type mapping struct {
 // Status turns a domain error into the error that the client gets. Errors that carry a status already pass; what is
 // not in the table arrives as Unknown with its text, as with etcd.
 func Status(err error) error {
+	if err == context.Canceled { //nolint:errorlint // most streams end with it, and need not search the table
+		return statusCanceled
+	}
 	for i := range errorLines { // a map would panic on an error of a type that cannot be compared
 		if m := &errorLines[i]; m.wire != nil && err == m.err { //nolint:errorlint // what wraps comes after what has a status
 			return m.wire
