@@ -91,8 +91,8 @@ const (
 	// make up for the longest pause with larger pieces.
 	sendRateWindow = 250 * time.Millisecond
 	// eventCost and mebibyteCost estimate the processor time to send history and to decode it in a client.
-	eventCost    = 8 * time.Microsecond
-	mebibyteCost = 5 * time.Millisecond
+	eventCost    = 4 * time.Microsecond
+	mebibyteCost = 3 * time.Millisecond
 	// pauseMin is the least cost for which a stream pauses. pauseMax is its longest pause, however many others catch up.
 	pauseMin = 500 * time.Microsecond
 	pauseMax = 250 * time.Millisecond
