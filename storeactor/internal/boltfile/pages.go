@@ -12,6 +12,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/checksum"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // Layout of bbolt's pages. A page header holds id (8 bytes), type (2), element count (2) and overflow pages (4).
@@ -66,7 +67,8 @@ func (r pageRef) inKeyBucket() bool { return r.parent.tree == keyTree }
 type pageChecker struct {
 	*walk
 	record   func(key, value []byte) // nil if nobody wants the records
-	children []pageRef               // of the pages checked on this level
+	children []pageRef               // of the pages checked since the last branch began
+	earlier  [][]pageRef             // the other children on this level
 	buffer   []byte                  // the current span
 	value    []byte                  // a value that reaches beyond it
 
@@ -190,7 +192,7 @@ func (c *pageChecker) checkElements(p *boltPage, ref pageRef) error {
 	tree := ref.parent.tree
 	var branch *parent
 	if p.kind() == boltBranchPage {
-		branch = &parent{tree: tree, bucket: ref.parent.bucket}
+		branch = c.beginBranch(ref.parent, p.count())
 	} else if tree == keyTree {
 		if !bytes.Equal(low, c.nextLeaf) {
 			c.checksums.EndRun()
@@ -226,6 +228,15 @@ func (c *pageChecker) checkElements(p *boltPage, ref pageRef) error {
 		branch.keys = append(branch.keys, high...)
 	}
 	return nil
+}
+
+// beginBranch makes space for the children of a branch page. One growing list for a whole level would leave four times
+// its size as garbage.
+func (c *pageChecker) beginBranch(above *parent, children int64) *parent {
+	c.earlier = append(c.earlier, c.children)
+	c.children = make([]pageRef, 0, children)
+	keys := make([]byte, 0, (children+1)*schema.TombstoneKeyBytes)
+	return &parent{keys: keys, tree: above.tree, bucket: above.bucket}
 }
 
 // queue claims a page for the next level. Its keys begin at low.

@@ -216,9 +216,12 @@ func (w *walk) checkLevel(level []pageRef) (children []pageRef, err error) {
 			return nil, spans[i].err
 		}
 	}
-	found := make([][]pageRef, workers)
-	for i, c := range w.workers[:workers] {
-		found[i], c.children = c.children, nil
+	var found [][]pageRef
+	for _, c := range w.workers[:workers] {
+		found = append(found, c.earlier...)
+		found = append(found, c.children)
+		c.earlier = nil
+		c.children = nil
 	}
 	return slices.Concat(found...), nil
 }
