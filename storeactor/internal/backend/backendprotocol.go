@@ -134,7 +134,7 @@ type Config struct {
 	// Launch, if set, is actors.Job.Launch for hashes, snapshots and defragmentations. They then do not pause, because it
 	// may run them in the backend's turn.
 	Launch func(run func())
-	// Busy is where the backend publishes whether one of those is under way.
+	// Busy is where the backend publishes whether one of those, or the reading of a compaction's step, is under way.
 	Busy *atomic.Bool
 	// Stored is where the hashes of finished compactions are published.
 	Stored *StoredHashes

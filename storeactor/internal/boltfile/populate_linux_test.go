@@ -8,6 +8,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"go.etcd.io/bbolt"
 )
 
 func testCache() int64 { return 40 << 20 }
@@ -24,9 +26,15 @@ func populatedResident(t *testing.T, f *File) int64 {
 			t.Fatalf("step %d: %v", steps, err)
 		}
 	}
+	return resident(t, f.generation.db.Info().Data)
+}
+
+// resident returns how many bytes of the mapping at an address are mapped.
+func resident(t *testing.T, address uintptr) int64 {
+	t.Helper()
 	maps, err := os.ReadFile("/proc/self/smaps")
 	noError(t, err)
-	_, mapping, _ := strings.Cut(string(maps), fmt.Sprintf("\n%x-", f.generation.db.Info().Data))
+	_, mapping, _ := strings.Cut(string(maps), fmt.Sprintf("\n%x-", address))
 	_, field, _ := strings.Cut(mapping, "Rss:")
 	var kibibytes int64
 	_, err = fmt.Sscan(field, &kibibytes)
@@ -67,6 +75,24 @@ func TestPopulate_FollowsTheDatabaseWhileItFits(t *testing.T) {
 	putRecords(t, f.Begin, 24_000)
 	if f.Sizes().Total <= testCache() || f.Unpopulated() {
 		t.Errorf("a database of %d bytes is to be mapped: %t", f.Sizes().Total, f.Unpopulated())
+	}
+}
+
+func TestPopulate_TheCheckMapsWhatItHasRead(t *testing.T) {
+	descriptor, err := os.Open(writeDatabase(t, largeSizes(), nil))
+	noError(t, err)
+	f, err := openDescriptor(descriptor, bbolt.Options{ReadOnly: true})
+	noError(t, err)
+	t.Cleanup(func() { noError(t, f.Close()) })
+	address := f.generation.mappingToPopulate(Options{CacheBytes: testCache})
+	if errors.Is(populate(address, 1), syscall.EINVAL) {
+		t.Skip("needs Linux 5.14")
+	}
+	w, err := checkFile(descriptor, nil, checkOptions{mapping: address})
+	noError(t, err)
+	size := int64(w.meta.pages) * w.meta.pageSize
+	if mapped := resident(t, address); mapped < size/2 {
+		t.Errorf("%d of %d bytes are mapped", mapped, size)
 	}
 }
 

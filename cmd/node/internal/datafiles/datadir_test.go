@@ -3,10 +3,12 @@ package datafiles
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"testing"
 
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/config"
+	"troupe/proto"
 	"troupe/raftactor"
 )
 
@@ -33,5 +35,27 @@ func TestOpen_CreatesNothingWithoutAPlanAndKeepsTheFirstIdentity(t *testing.T) {
 		if err := f.Close(); err != nil {
 			t.Fatal(err)
 		}
+	}
+}
+
+func TestOpenBolt_HasADatabaseMappedThatFitsIntoMemory(t *testing.T) {
+	cfg := config.Default()
+	cfg.UnsafeNoFsync = true
+	file, err := openBolt(&cfg, Seams{}, filepath.Join(t.TempDir(), "snap", "db"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = file.Close() })
+	w, err := file.Begin()
+	if err != nil {
+		t.Fatal(err)
+	}
+	errPut := w.Put(proto.BucketMeta, []byte("large"), make([]byte, 8<<20))
+	_, err = w.Commit()
+	if err != nil || errPut != nil {
+		t.Fatal(errPut, err)
+	}
+	if !file.(interface{ Unpopulated() bool }).Unpopulated() {
+		t.Error("the new pages are not to be mapped")
 	}
 }
