@@ -173,7 +173,7 @@ tables *args:
         'scenario=growth -settle=false' 'scenario=oversized only=troupe' \
         'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
-        'scenario=kubernetes-10k compactions=2 down=20s outlast=0.1 only=troupe' \
+        'scenario=kubernetes-15k compactions=2 down=20s outlast=0.1 only=troupe' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
     just bench scenario=thresholds -settle=false out=integration/bench/README.md {{args}}

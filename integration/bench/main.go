@@ -52,7 +52,6 @@ import (
 	"troupe/integration/bench/internal/floods"
 	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
-	"troupe/integration/bench/internal/largedb"
 	"troupe/integration/bench/internal/rpc"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/speed"
@@ -134,7 +133,7 @@ func validate(o runner.Options) error {
 		return fmt.Errorf("-only %s: must be troupe or %s", o.Only, o.Reference())
 	case o.Etcd && (o.Baseline == "" || o.Scenario == ""):
 		return errors.New("-etcd needs -baseline and -scenario")
-	case o.Reference() != harness.Etcd && o.Out != "" && o.Scenario != largedb.OversizedName:
+	case o.Reference() != harness.Etcd && o.Out != "":
 		return errors.New("-out records comparisons with etcd: leave out -baseline, or add -etcd")
 	case o.Out != "" && namesWorkload(o.Scenario):
 		return errors.New("-out replaces the whole table of workloads: use -scenario workloads")

@@ -19,7 +19,7 @@ const (
 	// HugeName selects 50,000 nodes.
 	HugeName = "kubernetes-50k"
 	// mediumThousands is the largest cluster, in thousands of nodes, that runs on three members.
-	mediumThousands = 10
+	mediumThousands = 15
 	// retainedWAL is how much WAL a member may keep under these loads: the default size.
 	retainedWAL = 4 << 30
 )

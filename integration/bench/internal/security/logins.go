@@ -28,11 +28,12 @@ const (
 func loginScenario() runner.Scenario {
 	return runner.Scenario{
 		Name: "auth-logins", Title: "400 puts/s while 64 clients log in continuously, at the default bcrypt cost",
-		Headlines: []string{"during"},
+		Headlines: []string{"during", "puts", "logins"},
 		Figures: []report.Figure{
 			{Key: "before", Title: "put p99 before, ms", Digits: 1},
 			{Key: "during", Title: "put p99 during the logins, ms", Digits: 1},
 			report.FactorFigure("during", "relative to before", loginP99Target),
+			{Key: "puts", Title: "puts per second during the logins", Better: report.Higher},
 			{Key: "logins", Title: "successful logins per second", Digits: 1, Better: report.Higher},
 			{Key: "rejected", Title: "rejected logins per second"},
 			{Key: runner.FailedKey, Title: "failed puts", Target: report.AtMost(runner.FailedKey, 0)},
@@ -64,7 +65,9 @@ func playLogins(t *runner.Trial) error {
 		errFlood := floodLogins(t, length)
 		timings := puts.Stop(t)
 		t.Set("before", meter.Within(timings, began, flooded).Quantile(0.99))
-		t.Set("during", meter.Overlapping(timings, flooded, flooded.Add(length)).Quantile(0.99))
+		during := meter.Overlapping(timings, flooded, flooded.Add(length))
+		t.Set("during", during.Quantile(0.99))
+		t.Set("puts", float64(len(during))/length.Seconds())
 		t.Set("during"+report.FactorSuffix, t.Values["during"]/t.Values["before"])
 		return errors.Join(errRest, errFlood)
 	})
