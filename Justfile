@@ -160,7 +160,7 @@ durability rounds="100":
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
-# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -30k and -50k.
+# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -15k, -30k and -50k.
 # troupe and etcd alternating in one run: just bench rows=put-100 rounds=7 out=docs/benchmarks.md
 bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \
@@ -169,14 +169,14 @@ bench *args:
 # measure the tables of docs/benchmarks.md anew, and copy the headlines to the README; needs an idle machine
 tables *args:
     for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} {rounds=3,'nodes=3 rounds=1'}' scale=0.3' \
-        scenario={'b,c,e,f',workloads,scale,snapshot,failover,slow-disk,idle-tls,auth-logins,capacity} \
+        scenario={'b,c,e,f',workloads,snapshot,idle-tls,auth-logins}' rounds=3' scenario={scale,failover,slow-disk,capacity} \
         'scenario=growth -settle=false' 'scenario=oversized only=troupe' \
         'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         'scenario=kubernetes-15k compactions=2 down=20s outlast=0.1 only=troupe' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    just bench scenario=thresholds -settle=false out=integration/bench/README.md {{args}}
+    just bench scenario=thresholds rounds=3 -settle=false out=integration/bench/README.md {{args}}
     just bench -readme
 
 # take anew the profile that the compiler optimises the daemon with, when what is hot has changed
