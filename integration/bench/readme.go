@@ -41,7 +41,7 @@ var headlines = []headline{
 	{"the longest of those calls, p90, ms", report.NamedSection("failover"), "| frozen", "longest call p90, ms"},
 	{"failed requests of about 520 while every sync of three members takes 1.2 s", report.NamedSection("slow-disk"),
 		"| 3 | all | 1.2 s", "failed requests"},
-	{"longest put while 600 MB are defragmented, ms", report.StressSection, "600 MB | longest put meanwhile", ""},
+	{"longest put while 600 MB are defragmented, ms", report.StressSection, "| longest put meanwhile", ""},
 	{"write p99 under the load of 5,000 Kubernetes nodes, three members, ms", report.NamedSection(kubernetes.SmallName),
 		"write p99", ""},
 }
