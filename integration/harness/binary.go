@@ -28,6 +28,8 @@ const (
 	// Release04 is troupe 0.4.0, the last without checksums. A test calls RequireRelease first, and belongs in the long
 	// tier, because CI has no time to build a second release.
 	Release04
+	// Release05 is troupe 0.5.0, the last that drops marked proposals. Its tests also belong in the long tier.
+	Release05
 )
 
 // String is the name used in messages and directory names.
@@ -45,6 +47,8 @@ func (k Kind) String() string {
 		return "last-release"
 	case Release04:
 		return "troupe-0.4"
+	case Release05:
+		return "troupe-0.5"
 	}
 	return "troupe"
 }

@@ -11,13 +11,14 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "8e1aba87"
+const lastReleaseCommit = "51f6d2cc"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 
 // releasePaths finds or builds the daemon of each kind that is a release.
 var releasePaths = map[Kind]func() (string, error){
 	LastRelease: releasePath(lastReleaseCommit, "TROUPE_BASELINE_BINARY"),
+	Release05:   releasePath("8e1aba87", "TROUPE_05_BINARY"),
 	Release04:   releasePath("1d216d4d", "TROUPE_04_BINARY"),
 }
 

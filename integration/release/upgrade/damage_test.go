@@ -24,7 +24,7 @@ const (
 	syncPointFile = ".synced.tmp"
 )
 
-// writeChecksums stores a sound member, and a damaged copy in which only db.refused still tells of the damage.
+// writeChecksums stores a sound member, and a damaged copy in which only member/findings still tells of the damage.
 func writeChecksums(t *testing.T, release string) {
 	root := t.TempDir()
 	c := newSole(t, root)
@@ -103,6 +103,18 @@ func requireRefusal(t *testing.T, dir string) {
 	}
 }
 
+// requireRefusalByNote requires that the release's note of the damage, and nothing else, keeps dir refused.
+func requireRefusalByNote(t *testing.T, dir string) {
+	t.Helper()
+	withoutNote := filepath.Join(t.TempDir(), "data")
+	harness.CopyDir(t, dir, withoutNote)
+	for _, note := range []string{"member/snap/db.refused", "member/findings"} { // of 0.5.0, and of later releases
+		must(t, os.RemoveAll(filepath.Join(withoutNote, note)))
+	}
+	troupectl(t, "data", "verify", withoutNote)
+	requireRefusal(t, dir)
+}
+
 func requireFile(t *testing.T, dir, name string) {
 	t.Helper()
 	_, err := os.Stat(filepath.Join(dir, name))
@@ -120,8 +132,7 @@ func TestChecksums_PassSoundFilesAndKeepDamagedOnesRefused(t *testing.T) {
 		changeRecord(t, changed)
 		requireRefusal(t, changed)
 
-		requireFile(t, root, refusedDir+"/member/snap/db.refused")
-		requireRefusal(t, filepath.Join(root, refusedDir))
+		requireRefusalByNote(t, filepath.Join(root, refusedDir))
 
 		troupectl(t, "data", "verify", m.Dir)
 		m.ForbidDamageReports(t)

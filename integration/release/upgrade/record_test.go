@@ -32,6 +32,7 @@ func TestFixture_EachReleaseIsComplete(t *testing.T) {
 		writeChecksums(t, release)
 		writeRepairing(t, release)
 		writeTransferred(t, release)
+		writeForcedOut(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)
