@@ -1,0 +1,94 @@
+package history
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"troupe/proto"
+)
+
+// observe puts every change that an event or an answer shows into the log.
+func (c *checker) observe() {
+	var deliveries []*delivery
+	for _, w := range c.watches {
+		deliveries = append(deliveries, w.deliveries...)
+	}
+	slices.SortStableFunc(deliveries, func(a, b *delivery) int { return cmp.Compare(a.at, b.at) })
+	for _, d := range deliveries {
+		for _, e := range d.response.Events {
+			c.verdict.Events++
+			c.learn(changeOf(e, event{d, e}))
+			c.learnKeys(event{d, e}, true, e.PrevKv)
+		}
+	}
+	for _, op := range c.operations {
+		for _, s := range op.steps() {
+			c.learnKeys(op.call, !s.GetRequestRange().GetKeysOnly(), s.answer.GetResponseRange().GetKvs()...)
+			c.learnKeys(op.call, true, s.answer.GetResponsePut().GetPrevKv())
+			c.learnKeys(op.call, true, s.answer.GetResponseDeleteRange().GetPrevKvs()...)
+		}
+	}
+	for _, answered := range c.calls {
+		if response, ok := answered.response.(*proto.LeaderResponse); ok {
+			c.learnKeys(answered, true, leaderIn(response))
+		}
+	}
+}
+
+func (c *checker) learnKeys(source evidence, hasValue bool, kvs ...*mvccpb.KeyValue) {
+	for _, kv := range kvs {
+		if kv != nil {
+			c.learn(putOf(kv, hasValue, source))
+		}
+	}
+}
+
+// learn adds a change, or what it tells beyond an earlier account of it. It returns the change that the log has.
+func (c *checker) learn(told *change) *change {
+	if !c.scope.has(told.key) {
+		return nil
+	}
+	known := c.log.add(told)
+	if !known.agrees(told) {
+		c.report(RightAnswer, fmt.Sprintf("two accounts of %v differ: %s, and %s", known, known.details(), told.details()),
+			known.source, told.source)
+		return known
+	}
+	if !known.hasValue {
+		known.value, known.lease, known.hasValue = told.value, told.lease, told.hasValue
+	}
+	if known.version == 0 {
+		known.create, known.version = told.create, told.version
+	}
+	return known
+}
+
+func (c *change) details() string {
+	if c.deleted {
+		return "deleted"
+	}
+	return fmt.Sprintf("value %q, lease %x, version %d, created at %d", c.value, c.lease, c.version, c.create)
+}
+
+func changeOf(e *mvccpb.Event, source evidence) *change {
+	if e.Type == mvccpb.Event_DELETE {
+		return &change{key: string(e.Kv.GetKey()), revision: e.Kv.GetModRevision(), deleted: true, source: source}
+	}
+	return putOf(e.Kv, true, source)
+}
+
+func putOf(kv *mvccpb.KeyValue, hasValue bool, source evidence) *change {
+	return &change{
+		key: string(kv.GetKey()), revision: kv.GetModRevision(), value: string(kv.GetValue()), lease: kv.GetLease(),
+		hasValue: hasValue, create: kv.GetCreateRevision(), version: kv.GetVersion(), source: source,
+	}
+}
+
+func leaderIn(response *proto.LeaderResponse) *mvccpb.KeyValue {
+	kv := response.Kv
+	return &mvccpb.KeyValue{Key: kv.GetKey(), Value: kv.GetValue(), Lease: kv.GetLease(),
+		CreateRevision: kv.GetCreateRevision(), ModRevision: kv.GetModRevision(), Version: kv.GetVersion()}
+}

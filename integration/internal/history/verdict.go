@@ -1,0 +1,103 @@
+package history
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Guarantee is one item of the list in docs/concepts.md, in its words.
+type Guarantee string
+
+// The guarantees.
+const (
+	Serializability Guarantee = "Strict serializability"
+	Durability      Guarantee = "Durability"
+	AtMostOnce      Guarantee = "A write is applied at most once"
+	Failover        Guarantee = "The leader's failure fails no write"
+	AbandonedWrite  Guarantee = "An abandoned write is dropped"
+	RightAnswer     Guarantee = "A damaged disk gives no wrong answer"
+	RevisionOrder   Guarantee = "Revisions never decrease"
+	WatchEvents     Guarantee = "A watch gets each event once"
+	LeaseLasts      Guarantee = "A lease never expires early"
+	LeaseEnds       Guarantee = "A lease that nobody renews ends"
+	OneOwner        Guarantee = "A lock has one owner"
+	WaiterLeaves    Guarantee = "A waiter that has left holds nobody up"
+	TrueExpiry      Guarantee = "A waiter hears \"expired\" only if its lease has ended"
+)
+
+// Guarantees lists all that the checker checks.
+var Guarantees = []Guarantee{
+	Serializability, Durability, AtMostOnce, Failover, AbandonedWrite, RightAnswer, RevisionOrder, WatchEvents,
+	LeaseLasts, LeaseEnds, OneOwner, WaiterLeaves, TrueExpiry,
+}
+
+// Violation is one breach of a guarantee.
+type Violation struct {
+	Guarantee Guarantee
+	// Problem says in one sentence what is wrong.
+	Problem  string
+	evidence []evidence
+}
+
+// Error returns the problem, and the calls and events that show it in the order in which they began.
+func (v Violation) Error() string {
+	lines := []string{fmt.Sprintf("%s: %s", v.Guarantee, v.Problem)}
+	byTime := func(a, b evidence) int { return cmp.Compare(a.began(), b.began()) }
+	for _, e := range slices.SortedStableFunc(slices.Values(v.evidence), byTime) {
+		lines = append(lines, "    "+e.String())
+	}
+	return strings.Join(lines, "\n")
+}
+
+// Verdict is the result of a check.
+type Verdict struct {
+	// Violations are in the order in which they were found.
+	Violations []Violation
+	// Answered counts the calls that succeeded, by method. Unknown counts the writes with an unknown outcome.
+	Answered map[string]int
+	Unknown  int
+	// Events counts what watches received.
+	Events int
+}
+
+// Of returns the violations of one guarantee.
+func (v Verdict) Of(guarantee Guarantee) []Violation {
+	return slices.DeleteFunc(slices.Clone(v.Violations), func(x Violation) bool { return x.Guarantee != guarantee })
+}
+
+// Without leaves out the violations of some guarantees, for a cluster with members that do not give them.
+func (v Verdict) Without(guarantees ...Guarantee) Verdict {
+	v.Violations = slices.DeleteFunc(slices.Clone(v.Violations), func(x Violation) bool {
+		return slices.Contains(guarantees, x.Guarantee)
+	})
+	return v
+}
+
+// Err returns nil if every guarantee held. Otherwise it shows, for each that did not, the violation with the shortest
+// evidence. A history without any answer proves nothing, and is an error too.
+func (v Verdict) Err() error {
+	var errs []error
+	for _, guarantee := range Guarantees {
+		if all := v.Of(guarantee); len(all) > 0 {
+			shortest := slices.MinFunc(all, func(a, b Violation) int { return cmp.Compare(len(a.evidence), len(b.evidence)) })
+			errs = append(errs, fmt.Errorf("%w\n    (violations of this guarantee: %d)", shortest, len(all)))
+		}
+	}
+	if len(v.Answered) == 0 {
+		errs = append(errs, errors.New("no call was answered"))
+	}
+	return errors.Join(errs...)
+}
+
+// String says how much was checked.
+func (v Verdict) String() string {
+	answered := 0
+	for _, n := range v.Answered {
+		answered += n
+	}
+	return fmt.Sprintf("%d answers, %d writes with an unknown outcome, %d events, %d violations",
+		answered, v.Unknown, v.Events, len(v.Violations))
+}
