@@ -71,7 +71,7 @@ var troupePath = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv("TROUPE_TEST_BINARY"); path != "" {
 		return path, nil
 	}
-	return buildCommand("troupe")
+	return BuildWithMistake(os.Getenv("TROUPE_TEST_MISTAKE"))
 })
 
 // EtcdStandsIn reports whether etcd runs in the place of troupe, which proves the tests themselves.

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"troupe/integration/internal/planted"
 )
 
 // buildMode is one way of compiling the programs that the harness runs.
@@ -25,7 +27,12 @@ var (
 )
 
 // buildCommand builds a program of this source tree's cmd folder, and returns its path.
-func buildCommand(name string) (string, error) {
+func buildCommand(name string) (string, error) { return buildWithMistake(name, "") }
+
+// BuildWithMistake builds the daemon with a mistake of package planted, or without for "", and returns its path.
+func BuildWithMistake(mistake string) (string, error) { return buildWithMistake("troupe", mistake) }
+
+func buildWithMistake(name, mistake string) (string, error) {
 	root, err := ModuleRoot()
 	if err != nil {
 		return "", err
@@ -44,11 +51,20 @@ func buildCommand(name string) (string, error) {
 	}
 	// One place per source tree; go build leaves the file alone when it is current.
 	sum := sha256.Sum256([]byte(root))
-	path := filepath.Join(cache, "troupe-"+hex.EncodeToString(sum[:8]), mode.name, name)
+	path := filepath.Join(cache, "troupe-"+hex.EncodeToString(sum[:8]), mode.name, mistake, name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return "", err
 	}
-	build := func() error { return mode.goBuild(root, path, "./cmd/"+name) }
+	build := func() error {
+		if mistake != "" {
+			overlay, err := planted.Overlay(root, filepath.Dir(path), mistake)
+			if err != nil {
+				return err
+			}
+			mode.flags = append(slices.Clone(mode.flags), "-overlay", overlay)
+		}
+		return mode.goBuild(root, path, "./cmd/"+name)
+	}
 	return path, withFileLock(path+".lock", func() error { return buildOnce(path, stamp, build) })
 }
 
