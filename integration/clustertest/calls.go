@@ -10,13 +10,26 @@ import (
 
 const (
 	callInterval = 25 * time.Millisecond
-	// The workload contends on hotKeys keys and moves to new ones after callsPerKeySet calls. That bounds the history of
-	// each key, for which Porcupine needs quadratic memory, and leaves old keys that snapshots must preserve.
+	// The workload contends on hotKeys keys and moves to new ones after callsPerKeySet calls. That leaves old keys, which
+	// snapshots must preserve.
 	hotKeys        = 4
 	callsPerKeySet = 1000
 )
 
-var mix = [...]opKind{opGet, opGet, opGet, opPut, opPut, opSwap, opSwap, opDelete}
+// operation is one call of the workload.
+type operation struct {
+	*Workload
+	client *client
+	// set is the prefix of the hot keys. The value is unique to the operation.
+	set, key, value []byte
+	// expect is the key's last known mod revision.
+	expect int64
+}
+
+var mix = [...]func(operation, context.Context){
+	operation.get, operation.get, operation.list, operation.getStale,
+	operation.put, operation.put, operation.swap, operation.swap, operation.delete,
+}
 
 // issue starts calls at a fixed rate without waiting for answers, so a paused member wakes up to reads that were sent
 // after it lost leadership. The calls' timeout bounds how many are in flight.
@@ -31,90 +44,92 @@ func (w *Workload) issue(ctx context.Context, c *client) {
 			return
 		case <-ticker.C:
 			w.callers.Go(func() {
-				op := w.nextOperation(c)
-				op.call = time.Since(w.began)
-				op.unknown = op.send(ctx, c.api) != nil
-				op.done = time.Since(w.began)
-				w.record(c, op)
+				ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
+				defer cancel()
+				op, send := w.nextOperation(c)
+				send(op, ctx)
 			})
 		}
 	}
 }
 
-func (w *Workload) nextOperation(c *client) operation {
+func (w *Workload) nextOperation(c *client) (operation, func(operation, context.Context)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.issued++
-	key := fmt.Sprint(keyPrefix, w.issued/callsPerKeySet*hotKeys+w.random.IntN(hotKeys))
-	return operation{
-		member: c.name, kind: mix[w.random.IntN(len(mix))],
-		key: key, value: fmt.Sprint("v", w.issued), expect: w.modified[key],
-	}
+	set := fmt.Sprint(WorkloadPrefix, w.issued/callsPerKeySet, "/")
+	key := fmt.Sprint(set, w.random.IntN(hotKeys))
+	op := operation{Workload: w, client: c, set: []byte(set), key: []byte(key), value: fmt.Append(nil, "v", w.issued),
+		expect: w.modified[key]}
+	return op, mix[w.random.IntN(len(mix))]
 }
 
-func (w *Workload) record(c *client, op operation) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
+// count notes an acknowledged call, and the mod revision that it has shown the key to have.
+func (op operation) count(calls *int, modified int64) {
+	op.mu.Lock()
+	defer op.mu.Unlock()
+	*calls++
+	op.modified[string(op.key)] = modified
+}
+
+func (op operation) get(ctx context.Context) {
+	r, err := op.client.api.Range(ctx, &pb.RangeRequest{Key: op.key})
 	switch {
-	case op.unknown && op.kind == opGet:
-		return
-	case op.unknown:
-	case op.wrote:
-		c.writes++
-		w.modified[op.key] = op.revision
-	case op.kind == opGet:
-		c.reads++
-		w.modified[op.key] = op.read.revision
-	}
-	w.history.operations = append(w.history.operations, op)
-}
-
-// send makes the call and stores its result in op.
-func (op *operation) send(ctx context.Context, kv pb.KVClient) error {
-	ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
-	defer cancel()
-	switch op.kind {
-	case opGet:
-		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(op.key)})
-		op.revision, op.read = r.GetHeader().GetRevision(), versionIn(r)
-		return err
-	case opPut:
-		r, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(op.key), Value: []byte(op.value)})
-		op.revision, op.wrote = r.GetHeader().GetRevision(), err == nil
-		return err
+	case err != nil:
+	case len(r.Kvs) == 0:
+		op.count(&op.client.reads, 0)
 	default:
-		r, err := kv.Txn(ctx, op.txn())
-		op.revision, op.wrote = r.GetHeader().GetRevision(), r.GetSucceeded()
-		if responses := r.GetResponses(); len(responses) > 0 {
-			op.read = versionIn(responses[0].GetResponseRange())
-		}
-		return err
+		op.count(&op.client.reads, r.Kvs[0].ModRevision)
 	}
 }
 
-func (op *operation) txn() *pb.TxnRequest {
-	key := []byte(op.key)
-	put := func(key []byte) *pb.RequestOp {
-		return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: []byte(op.value)}}}
-	}
-	if op.kind == opDelete {
-		return &pb.TxnRequest{Success: []*pb.RequestOp{
-			{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}},
-			put([]byte(markerKey)),
-		}}
-	}
-	return &pb.TxnRequest{
-		Compare: []*pb.Compare{
-			{Key: key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: op.expect}},
-		},
-		Success: []*pb.RequestOp{put(key)},
-		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key}}}},
+func (op operation) getStale(ctx context.Context) {
+	_, _ = op.client.api.Range(ctx, &pb.RangeRequest{Key: op.key, Serializable: true}) // the history has the result
+}
+
+// list reads the hot keys and the marker at one revision, so it would see a part of a transaction.
+func (op operation) list(ctx context.Context) {
+	_, _ = op.client.api.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{ // the history has the result
+		rangeOp(&pb.RangeRequest{Key: op.set, RangeEnd: fmt.Appendf(nil, "%s%d", op.set, hotKeys)}),
+		rangeOp(&pb.RangeRequest{Key: []byte(markerKey)}),
+	}})
+}
+
+func (op operation) put(ctx context.Context) {
+	if r, err := op.client.api.Put(ctx, &pb.PutRequest{Key: op.key, Value: op.value}); err == nil {
+		op.count(&op.client.writes, r.Header.Revision)
 	}
 }
 
-func versionIn(r *pb.RangeResponse) version {
-	if len(r.GetKvs()) == 0 {
-		return version{}
+// swap puts if the mod revision is as expected, and reads otherwise.
+func (op operation) swap(ctx context.Context) {
+	unchanged := &pb.Compare{Key: op.key, Target: pb.Compare_MOD,
+		TargetUnion: &pb.Compare_ModRevision{ModRevision: op.expect}}
+	r, _ := op.client.api.Txn(ctx, &pb.TxnRequest{
+		Compare: []*pb.Compare{unchanged},
+		Success: []*pb.RequestOp{putOp(op.key, op.value)},
+		Failure: []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: op.key})},
+	})
+	if r.GetSucceeded() {
+		op.count(&op.client.writes, r.Header.Revision)
 	}
-	return version{string(r.Kvs[0].Value), r.Kvs[0].ModRevision}
+}
+
+// delete also puts its value under markerKey, which tells it from other deletions of the key.
+func (op operation) delete(ctx context.Context) {
+	_, err := op.client.api.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{
+		{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: op.key}}},
+		putOp([]byte(markerKey), op.value),
+	}})
+	if err == nil {
+		op.count(&op.client.writes, 0)
+	}
+}
+
+func putOp(key, value []byte) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: value}}}
+}
+
+func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
 }

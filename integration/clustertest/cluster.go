@@ -124,7 +124,8 @@ func (c *Cluster) NewMember(t testing.TB, kind harness.Kind) *Member {
 	if c.options.SoundFiles {
 		s.ForbidDamageReports(t)
 	}
-	m := &Member{Server: s, Name: fmt.Sprint("m", c.created), PeerURL: s.PeerURL, API: c.dial(t, s), cluster: c}
+	m := &Member{Server: s, Name: fmt.Sprint("m", c.created), PeerURL: s.PeerURL, conn: c.dial(t, s), cluster: c}
+	m.API = apiOver(m.conn)
 	if c.options.Partitions {
 		m.PeerURL = c.network.startProxy(t, m)
 	}

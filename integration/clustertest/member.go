@@ -14,6 +14,7 @@ import (
 	"google.golang.org/grpc/backoff"
 
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 // API holds a member's gRPC clients. They repeat a call only after logging in (see Cluster.EnableAuth), and they
@@ -40,6 +41,7 @@ type Member struct {
 	API  API
 
 	cluster   *Cluster
+	conn      *grpc.ClientConn
 	proxy     *proxyPort // nil without Options.Partitions
 	bootstrap []string   // the --initial-cluster* flags
 	serving   bool       // it became ready and is not expected to exit
@@ -48,7 +50,7 @@ type Member struct {
 	learner   bool
 }
 
-func (c *Cluster) dial(t testing.TB, s *harness.Server) API {
+func (c *Cluster) dial(t testing.TB, s *harness.Server) *grpc.ClientConn {
 	t.Helper()
 	const redial = 100 * time.Millisecond
 	conn, err := grpc.NewClient("passthrough:///"+s.Endpoint(),
@@ -62,10 +64,19 @@ func (c *Cluster) dial(t testing.TB, s *harness.Server) API {
 		t.Fatalf("dial %s: %v", s.URL, err)
 	}
 	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+func apiOver(conn grpc.ClientConnInterface) API {
 	return API{
 		pb.NewKVClient(conn), pb.NewWatchClient(conn), pb.NewLeaseClient(conn),
 		pb.NewClusterClient(conn), pb.NewMaintenanceClient(conn), pb.NewAuthClient(conn),
 	}
+}
+
+// Recorded returns the member's API for a client whose calls go into a history. It is safe for concurrent use.
+func (m *Member) Recorded(calls *history.Recorder, client string) API {
+	return apiOver(calls.Conn(client, m.Name, m.conn))
 }
 
 // String returns the member's name and kind.
@@ -81,6 +92,7 @@ func (m *Member) Launch(t testing.TB) {
 		t.Fatalf("%s is already running", m)
 	}
 	m.checkNoPanic(t)
+	m.cluster.workload.leaves(m)
 	identity := []string{"--name", m.Name, "--initial-advertise-peer-urls", m.PeerURL}
 	m.Server.SetArgs(slices.Concat(identity, m.bootstrap, m.cluster.options.Args, m.Args)...)
 	if err := m.Server.Launch(); err != nil {
@@ -193,6 +205,7 @@ func (m *Member) expectExit(t testing.TB) {
 	t.Helper()
 	m.requireRunning(t)
 	m.serving = false
+	m.cluster.workload.leaves(m)
 }
 
 func (m *Member) requireRunning(t testing.TB) {

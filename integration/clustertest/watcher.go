@@ -8,6 +8,9 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+// responsesPerProgress is how often a watcher asks for a progress notification.
+const responsesPerProgress = 8
+
 // watch keeps a watch open on one member, resuming after the last revision it received.
 func (w *Workload) watch(ctx context.Context, c *client) {
 	for ctx.Err() == nil {
@@ -22,6 +25,7 @@ func (w *Workload) watchOnce(ctx context.Context, c *client) {
 	defer cancel()
 	w.mu.Lock()
 	c.closeStream = cancel
+	create := &pb.WatchCreateRequest{Key: []byte(WorkloadPrefix), RangeEnd: []byte(keysEnd), StartRevision: c.through + 1}
 	w.mu.Unlock()
 	ctx, err := w.cluster.AsRoot(ctx, c.api)
 	if err != nil {
@@ -31,18 +35,21 @@ func (w *Workload) watchOnce(ctx context.Context, c *client) {
 	if err != nil {
 		return
 	}
-	create := &pb.WatchCreateRequest{Key: []byte(keyPrefix), RangeEnd: []byte(keysEnd), StartRevision: c.log.through + 1}
 	if stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) != nil {
 		return
 	}
-	for {
+	for n := 1; ; n++ {
 		r, err := stream.Recv()
 		if err != nil {
 			return
 		}
-		w.recordWatch(c, r)
+		w.advance(c, r)
 		if r.Canceled {
 			return
+		}
+		if n%responsesPerProgress == 0 {
+			// Recv reports a broken stream.
+			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{}})
 		}
 	}
 }
@@ -55,36 +62,20 @@ func (w *Workload) reconnectWatch(c *client) {
 	}
 }
 
-func (w *Workload) recordWatch(c *client, r *pb.WatchResponse) {
+// advance notes where the client's next watch continues.
+func (w *Workload) advance(c *client, r *pb.WatchResponse) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, e := range r.Events {
-		revision := e.Kv.ModRevision
-		c.log.events = append(c.log.events, event{string(e.Kv.Key), version{string(e.Kv.Value), revision}})
-		c.log.through, w.watched = max(c.log.through, revision), max(w.watched, revision)
-		if _, ok := w.history.seen[revision]; !ok {
-			w.history.seen[revision] = time.Since(w.began)
-		}
+		c.through = max(c.through, e.Kv.ModRevision)
+		w.watched = max(w.watched, e.Kv.ModRevision)
 	}
-	switch {
-	case r.CompactRevision == 0:
-	case r.CompactRevision <= c.log.through || r.CompactRevision > w.compacted:
-		w.watchErr = fmt.Errorf("%w: %s canceled it after revision %d as compacted at %d; the last compaction was at %d",
-			errWatch, c.name, c.log.through, r.CompactRevision, w.compacted)
-	default:
-		w.startWatchLog(c, r.CompactRevision)
-	}
-}
-
-// startWatchLog makes the client's watch continue after the revision. The caller holds mu.
-func (w *Workload) startWatchLog(c *client, after int64) {
-	c.log = &watchLog{member: c.name, after: after, through: after}
-	w.history.watches = append(w.history.watches, c.log)
+	c.through = max(c.through, r.CompactRevision)
 }
 
 func (c *client) watchedThrough(revision int64) error {
-	if c.log.through < revision {
-		return fmt.Errorf("the watch is at revision %d, want %d", c.log.through, revision)
+	if c.through < revision {
+		return fmt.Errorf("the watch is at revision %d, want %d", c.through, revision)
 	}
 	return nil
 }

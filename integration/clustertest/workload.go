@@ -2,7 +2,6 @@ package clustertest
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync"
@@ -11,46 +10,53 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/integration/internal/callers"
+	"troupe/integration/internal/history"
 )
 
 const (
-	keyPrefix = "workload/"
-	keysEnd   = "workload0"
-	markerKey = keyPrefix + "deleted"
-	fenceKey  = keyPrefix + "fence"
+	// WorkloadPrefix begins every key that a workload checks.
+	WorkloadPrefix = "workload/"
+	keysEnd        = "workload0"
+	markerKey      = WorkloadPrefix + "deleted"
+	fenceKey       = WorkloadPrefix + "fence"
+	// Patience is the workload's history.Options.Patience. It is longer than the request timeout.
+	Patience = 9 * time.Second
 )
 
-// Workload sends 40 gets, puts, compare-and-swap transactions and deletes per second to each voter, watches each
-// voter, and records what it sees. It follows membership changes. A test may write outside "workload/" meanwhile, but
-// must compact only through Compact.
+// Workload sends 40 reads, puts, transactions and deletes per second to each voter, watches each voter, and records
+// what it sees. It follows membership changes. A test may write outside WorkloadPrefix meanwhile, or inside through
+// History, but must compact only through Compact.
 type Workload struct {
+	// History has the calls, and the times in which each member was ready.
+	History *history.Recorder
+
 	cluster *Cluster
-	began   time.Time
 	base    int64 // the revision before the first operation
 	clients map[*Member]*client
+	crowd   *callers.Crowd // nil without AddImpatientCallers
 
 	ctx               context.Context
 	cancel            context.CancelFunc
 	draining          chan struct{} // closed to stop new calls
 	callers, watchers sync.WaitGroup
 
-	mu        sync.Mutex
-	random    *rand.Rand
-	issued    int
-	modified  map[string]int64 // the last known mod revision of each key
-	watched   int64            // the highest revision that any watcher received
-	compacted int64            // the highest revision that Compact asked for
-	watchErr  error
-	history   history
+	mu       sync.Mutex
+	random   *rand.Rand
+	issued   int
+	modified map[string]int64 // the last known mod revision of each key
+	watched  int64            // the highest revision that any watcher received
 }
 
 // client is the workload's state for one member. Workload.mu guards the fields from reads on.
 type client struct {
-	name          string
-	api           API
-	cancel        context.CancelFunc
-	reads, writes int // acknowledged
-	log           *watchLog
+	api    API
+	cancel context.CancelFunc
+	// endReady ends the time in which the member counts as ready.
+	endReady      func()
+	reads, writes int   // acknowledged
+	through       int64 // the watch has passed this revision
 	closeStream   context.CancelFunc
 }
 
@@ -58,15 +64,16 @@ type client struct {
 func (c *Cluster) StartWorkload(t testing.TB, seed uint64) *Workload {
 	t.Helper()
 	w := &Workload{
-		cluster: c, began: time.Now(), clients: map[*Member]*client{}, draining: make(chan struct{}),
+		cluster: c, clients: map[*Member]*client{}, draining: make(chan struct{}),
 		random: rand.New(rand.NewPCG(seed, 0)), modified: map[string]int64{},
-		history: history{seen: map[int64]time.Duration{}, final: map[string]map[string]version{}},
 	}
 	Retry(t, "clear the workload's keys", func(ctx context.Context) error {
-		r, err := c.Leader(t).API.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(keyPrefix), RangeEnd: []byte(keysEnd)})
+		all := &pb.DeleteRangeRequest{Key: []byte(WorkloadPrefix), RangeEnd: []byte(keysEnd)}
+		r, err := c.Leader(t).API.DeleteRange(ctx, all)
 		w.base = r.GetHeader().GetRevision()
 		return err
 	})
+	w.History = history.NewRecorder(history.Options{Prefix: WorkloadPrefix, Base: w.base, Patience: Patience})
 	w.ctx, w.cancel = context.WithCancel(t.Context())
 	t.Cleanup(w.stop)
 	c.workload = w
@@ -76,29 +83,60 @@ func (c *Cluster) StartWorkload(t testing.TB, seed uint64) *Workload {
 	return w
 }
 
+// AddImpatientCallers adds clients that time out, try again and move between the members, with leases, locks and
+// elections. They need a cluster without TLS and authentication.
+func (w *Workload) AddImpatientCallers(seed uint64) {
+	w.crowd = callers.Start(w.ctx, w.History, WorkloadPrefix, seed, w.endpoints())
+}
+
+func (w *Workload) endpoints() (endpoints []callers.Endpoint) {
+	for _, m := range w.cluster.Members {
+		if w.clients[m] != nil {
+			endpoints = append(endpoints, callers.Endpoint{Name: m.Name, URL: m.URL, Conn: m.conn})
+		}
+	}
+	return endpoints
+}
+
+// attach is called whenever a member has become ready, or a voter.
 func (w *Workload) attach(m *Member) {
-	if w == nil || m.learner || w.clients[m] != nil {
+	if w == nil || m.learner {
 		return
 	}
-	ctx, cancel := context.WithCancel(w.ctx)
-	c := &client{name: m.Name, api: m.API, cancel: cancel}
-	w.clients[m] = c
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.startWatchLog(c, w.base)
-	w.callers.Go(func() { w.issue(ctx, c) })
-	w.watchers.Go(func() { w.watch(ctx, c) })
+	c := w.clients[m]
+	if c == nil {
+		ctx, cancel := context.WithCancel(w.ctx)
+		c = &client{api: m.Recorded(w.History, "steady"), cancel: cancel, endReady: func() {}, through: w.base}
+		w.clients[m] = c
+		w.callers.Go(func() { w.issue(ctx, c) })
+		w.watchers.Go(func() { w.watch(ctx, c) })
+		w.crowd.SetEndpoints(w.endpoints())
+	}
+	if m.serving {
+		c.endReady()
+		c.endReady = w.History.Assume(history.Ready, m.Name)
+	}
+}
+
+// leaves is called before a member's process ends.
+func (w *Workload) leaves(m *Member) {
+	if w != nil && w.clients[m] != nil {
+		w.clients[m].endReady()
+	}
 }
 
 func (w *Workload) detach(m *Member) {
 	if w != nil && w.clients[m] != nil {
+		w.leaves(m)
 		w.clients[m].cancel()
 		delete(w.clients, m)
+		w.crowd.SetEndpoints(w.endpoints())
 	}
 }
 
 func (w *Workload) stop() {
 	w.cancel()
+	w.crowd.Stop()
 	w.callers.Wait()
 	w.watchers.Wait()
 	w.cluster.workload = nil
@@ -137,9 +175,6 @@ func (w *Workload) await(t testing.TB, members []*Member, condition func(*client
 			w.cluster.Live(t) // fails at once if a member has crashed
 			w.mu.Lock()
 			defer w.mu.Unlock()
-			if w.watchErr != nil {
-				t.Fatal(w.watchErr)
-			}
 			return condition(w.clients[m])
 		})
 	}
@@ -149,60 +184,51 @@ func (w *Workload) await(t testing.TB, members []*Member, condition func(*client
 func (w *Workload) Compact(t testing.TB) {
 	t.Helper()
 	w.mu.Lock()
-	w.compacted = max(w.watched, w.base)
-	request := &pb.CompactionRequest{Revision: w.compacted}
+	request := &pb.CompactionRequest{Revision: max(w.watched, w.base)}
 	w.mu.Unlock()
 	Retry(t, "compact", func(ctx context.Context) error {
-		_, err := w.cluster.Leader(t).API.Compact(ctx, request)
+		_, err := w.cluster.Leader(t).Recorded(w.History, "operator").Compact(ctx, request)
 		return unless(err, rpctypes.ErrGRPCCompacted)
 	})
 }
 
-// Check stops the workload. It requires that every live voter still makes progress, the history is linearizable, no
-// write was lost or applied twice, all watches were complete and ordered, and HashKV is equal.
+// Check requires that Finish finds every guarantee kept, and that HashKV is equal.
 func (w *Workload) Check(t testing.TB) {
 	t.Helper()
-	w.Progress(t, 20)
-	close(w.draining)
-	w.callers.Wait()
-	h, live := &w.history, w.cluster.Live(t)
-	// A write that is still undecided either precedes the fence, or was observed by no operation.
-	Retry(t, "write the fence", func(ctx context.Context) error {
-		r, err := w.cluster.Leader(t).API.Put(ctx, &pb.PutRequest{Key: []byte(fenceKey), Value: []byte("fence")})
-		h.end = r.GetHeader().GetRevision()
-		return err
-	})
-	w.await(t, live, func(c *client) error { return c.watchedThrough(h.end) })
-	w.stop()
-	for _, m := range live {
-		h.final[m.Name] = readKeys(t, m, h.end)
-	}
-	began := time.Now()
-	if err := errors.Join(w.watchErr, h.check()); err != nil {
+	if err := w.Finish(t).Err(); err != nil {
 		t.Fatal(err)
 	}
-	unknown := 0
-	for _, op := range h.operations {
-		if op.unknown {
-			unknown++
-		}
-	}
-	t.Logf("checked %d acknowledged operations, %d unacknowledged writes and %d revisions in %v",
-		len(h.operations)-unknown, unknown, len(h.seen), time.Since(began).Round(time.Millisecond))
 	w.cluster.Converge(t)
 }
 
-func readKeys(t testing.TB, m *Member, revision int64) map[string]version {
+// Finish requires that every live voter still makes progress. It then stops the workload, reads all its keys from each
+// of them, and returns the checker's verdict.
+func (w *Workload) Finish(t testing.TB) history.Verdict {
 	t.Helper()
-	keys := map[string]version{}
-	Retry(t, "read the keys of "+m.String(), func(ctx context.Context) error {
-		r, err := m.API.Range(ctx, &pb.RangeRequest{
-			Key: []byte(keyPrefix), RangeEnd: []byte(keysEnd), Revision: revision, Serializable: true,
-		})
-		for _, kv := range r.GetKvs() {
-			keys[string(kv.Key)] = version{string(kv.Value), kv.ModRevision}
-		}
+	w.Progress(t, 20)
+	close(w.draining)
+	w.crowd.Stop()
+	w.callers.Wait()
+	live := w.cluster.Live(t)
+	// A write that is still undecided either precedes the fence, or was observed by no operation.
+	var end int64
+	Retry(t, "write the fence", func(ctx context.Context) error {
+		r, err := w.cluster.Leader(t).Recorded(w.History, "operator").Put(ctx, &pb.PutRequest{Key: []byte(fenceKey)})
+		end = r.GetHeader().GetRevision()
 		return err
 	})
-	return keys
+	w.await(t, live, func(c *client) error { return c.watchedThrough(end) })
+	w.stop()
+	for _, m := range live {
+		// A learner serves only serializable reads.
+		all := &pb.RangeRequest{Key: []byte(WorkloadPrefix), RangeEnd: []byte(keysEnd), Revision: end, Serializable: true}
+		Retry(t, "read the keys of "+m.String(), func(ctx context.Context) error {
+			_, err := m.Recorded(w.History, "operator").Range(ctx, all)
+			return err
+		})
+	}
+	began := time.Now()
+	verdict := w.History.Check()
+	t.Logf("checked in %v: %v", time.Since(began).Round(time.Millisecond), verdict)
+	return verdict
 }
