@@ -88,6 +88,12 @@ chaos *args:
     flags=(-chaos.minutes=20); for a in {{args}}; do flags+=("-chaos.$a"); done; \
     go test -tags long -count=1 -v -timeout 0 ./integration/campaign/chaos "${flags[@]}"
 
+# every guarantee, with callers that time out and try again: just guarantees faults=300 seed=17 server=etcd run=Planted
+guarantees *args:
+    flags=(-run=TestGuarantees -guarantees.faults=300 -guarantees.clusters=3); for a in {{args}}; do case $a in run=*) flags+=("-$a");; \
+    *) flags+=("-guarantees.$a");; esac; done; \
+    go test -pgo=off -vet=off -tags long -count=1 -v -timeout 0 ./integration/campaign/guarantees "${flags[@]}"
+
 # members with --initial-cluster-state=auto lose their data under load: just wipes rounds=50 megabytes=100 seed=17
 wipes *args:
     flags=(-wipes.rounds=50 -wipes.megabytes=100 -wipes.ttl=10 -wipes.defaults); for a in {{args}}; do flags+=("-wipes.$a"); done; \
