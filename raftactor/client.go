@@ -201,7 +201,7 @@ func (c *Client) NextRequestID() proto.RequestID { return proto.RequestID(c.ids.
 // the members of the cluster and must not be changed. ErrRequestTooLarge, ErrInvalidRequest, ErrTooManyRequests,
 // ErrDiskStalled, ErrNoSpace, ErrNeverProposed: nothing was proposed. ErrTimeout (also when ctx's deadline passes),
 // ErrTimeoutLeaderFail, ErrStopped, or the cause of ctx when it was cancelled: the request may still be applied. All
-// other errors are the state machine's.
+// other errors are the state machine's. A request that has not left the member when ctx ends is dropped.
 func (c *Client) Propose(ctx context.Context, r *etcdserverpb.InternalRaftRequest) (*proto.Result, error) {
 	result, _, err := c.propose(ctx, r, nil, false)
 	return result, err
@@ -240,21 +240,16 @@ func (c *Client) propose(ctx context.Context, r *etcdserverpb.InternalRaftReques
 	}
 	reply := p.slot.Reply()
 	p.message.Answer, p.message.Tracked = reply, tracked
+	p.message.Caller = ctx
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
 		return nil, Progress{}, rafterr.FromRuntime(err)
 	}
 	result, err := actors.Await(ctx, c.ref, reply)
-	progress := Progress{proposal: p}
 	if err != nil && ctx.Err() != nil {
-		p.message.Abandoned.Store(true)
-		progress.Outcome = reply
-		c.metrics.failed.Inc()
-		if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-			err = ErrTimeout // the outcome is as unknown as after the member's own timeout
-		}
+		return c.afterLeaving(ctx, p, reply, err)
 	}
-	return result, progress, rafterr.FromRuntime(err)
+	return result, Progress{proposal: p}, rafterr.FromRuntime(err)
 }
 
 // ProposeInTerm is Propose for actors: it never waits, and proposes only while this member leads in that term, checked
@@ -280,16 +275,7 @@ func (c *Client) ProposeInTerm(t proto.Term, r *etcdserverpb.InternalRaftRequest
 // ProposeTo is Propose for actors: it never waits. It is for what does not depend on who leads, such as this member's
 // own alarms. The answer is given through answer unless ProposeTo itself returns an error.
 func (c *Client) ProposeTo(r *etcdserverpb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error {
-	p, err := c.prepare(r, nil)
-	if err != nil {
-		return err
-	}
-	p.message.Answer = answer
-	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
-		c.metrics.failed.Inc()
-		return rafterr.FromRuntime(err)
-	}
-	return nil
+	return c.ProposeFor(nil, r, answer)
 }
 
 // proposal is a propose and what most need beside it, in one piece: a header for a request without one, and the slot of

@@ -417,12 +417,14 @@ func TestMember_AttributesAndVersionReachTheBatch(t *testing.T) {
 func TestMember_TracksAProposalWhoseCallerHasLeft(t *testing.T) {
 	n := startNode(t, t.TempDir(), func(*Config, *testMachine) {})
 	defer n.stop(t)
+	n.put(t, "before")
 	gate := make(chan struct{})
 	n.machine.mu.Lock()
 	n.machine.gate = gate
 	n.machine.mu.Unlock()
 	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
+	defer cancel()
+	leaveOnceApplying(t, n, cancel)
 	_, progress, err := n.client.ProposeTracked(ctx, fixture.PutRequest("a"), nil)
 	close(gate)
 	if !errors.Is(err, context.Canceled) || !progress.Outcome.Valid() {

@@ -41,7 +41,7 @@ func (c *Client) ChangeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 
 func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Member) (*proto.Membership, error) {
 	reply := actors.NewReply[*proto.Result]()
-	if err := c.ChangeMembersTo(verb, m, reply); err != nil {
+	if err := c.proposeChange(ctx, 0, nil, verb, m, reply); err != nil {
 		return nil, err
 	}
 	result, err := reply.Wait(ctx)
@@ -54,7 +54,7 @@ func (c *Client) changeMembers(ctx context.Context, verb MemberVerb, m proto.Mem
 // ChangeMembersTo is ChangeMembers for actors: it never waits. The result is sent to answer unless ChangeMembersTo
 // itself returns an error.
 func (c *Client) ChangeMembersTo(verb MemberVerb, m proto.Member, answer actors.Reply[*proto.Result]) error {
-	return c.proposeChange(0, nil, verb, m, answer)
+	return c.proposeChange(nil, 0, nil, verb, m, answer)
 }
 
 // ChangeMembersOn is ChangeMembers for a decision that a leader has made in a term, on a membership that the store has
@@ -65,15 +65,15 @@ func (c *Client) ChangeMembersOn(ctx context.Context, term proto.Term, basis *pr
 		return ErrNotLeader
 	}
 	reply := actors.NewReply[*proto.Result]()
-	if err := c.proposeChange(term, basis, verb, m, reply); err != nil {
+	if err := c.proposeChange(ctx, term, basis, verb, m, reply); err != nil {
 		return err
 	}
 	_, err := actors.Await(ctx, c.ref, reply)
 	return rafterr.FromRuntime(err)
 }
 
-func (c *Client) proposeChange(term proto.Term, basis *proto.Membership, verb MemberVerb, m proto.Member,
-	answer actors.Reply[*proto.Result]) error {
+func (c *Client) proposeChange(caller Caller, term proto.Term, basis *proto.Membership, verb MemberVerb,
+	m proto.Member, answer actors.Reply[*proto.Result]) error {
 	id, ch := c.ids.Next(), raftcore.MemberChange{ID: m.ID, DecidedOn: basis}
 	var member []byte
 	switch verb {
@@ -90,6 +90,7 @@ func (c *Client) proposeChange(term proto.Term, basis *proto.Membership, verb Me
 		ch.Kind, ch.Promotes, member = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(m.ID)
 	}
 	p := ch.Proposal(id, member, answer)
+	p.Caller = caller
 	if p.Term = term; len(p.Entry.GetData()) > c.requestBytesMax {
 		return ErrRequestTooLarge
 	}

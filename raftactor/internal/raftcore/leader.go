@@ -141,8 +141,8 @@ func (c *Core) refuseOutOfTerm(leads bool, term uint64) {
 		case m.done: // swept while there was no leader
 		case m.Term != 0 && (!leads || uint64(m.Term) != term):
 			c.fail(m, rafterr.ErrNotLeader)
-		case m.repeated && m.Abandoned.Load(): // its caller has left while it waited for a leader or for WAL space
-			c.fail(m, rafterr.ErrTimeoutLeaderFail)
+		case m.abandoned():
+			c.dropAbandoned(m)
 		default:
 			kept = append(kept, m)
 			c.proposals.queuedBytes += int64(logentry.Bytes(m.Entry))

@@ -1,7 +1,6 @@
 package raftcore
 
 import (
-	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -49,11 +48,9 @@ type Propose struct {
 	done                  bool
 	// attemptTerm is the only term in which the copy that is under way can be appended; 0: any, or it is not repeated.
 	attemptTerm proto.Term
-	// repeated says that an attempt was lost with a leader.
-	repeated bool
 
-	// Abandoned is set by the sender, at any time, when nobody waits for the answer any more.
-	Abandoned atomic.Bool
+	// Caller, unless it is nil, may leave. The proposal is then dropped if it is still in this member (abandon.go).
+	Caller Caller
 	// Tracked says that the sender bounds its requests itself.
 	Tracked bool
 	// HandedOver is when the actor gave the entry to apply. The core does not use it.

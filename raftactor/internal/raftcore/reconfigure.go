@@ -64,6 +64,10 @@ func (c *Core) queueChange() {
 		m := c.changes.waiting[0]
 		c.changes.waiting[0] = nil
 		c.changes.waiting = c.changes.waiting[1:]
+		if m.abandoned() {
+			c.dropAbandoned(m)
+			continue
+		}
 		err := c.changeError(m.change)
 		if c.outdated(m) {
 			err = errDecisionOutdated

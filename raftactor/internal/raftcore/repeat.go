@@ -7,7 +7,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
-	"troupe/raftactor/internal/rafterr"
 )
 
 // A write that was lost with a leader is proposed again, but only on proof that its first copy can never commit.
@@ -96,9 +95,7 @@ func (c *Core) lost(m *Propose) bool {
 }
 
 // repeatLost takes back the lost proposals, once for each new term in the committed log, and reports whether there were
-// any. They keep their deadlines, and wait for WAL space like new ones.
-//
-// A write whose caller has left is failed instead. That caller may have sent a newer write, which it would overwrite.
+// any. They keep their deadlines, and wait for WAL space like new ones. One whose caller has left is no repeat.
 func (c *Core) repeatLost() (found bool) {
 	r := &c.repeats
 	if r.checkedTerm == r.committedTerm {
@@ -108,11 +105,10 @@ func (c *Core) repeatLost() (found bool) {
 	for _, m := range slices.Clone(c.proposals.order[c.proposals.head:]) {
 		switch {
 		case !c.lost(m):
-		case m.Abandoned.Load():
-			c.fail(m, rafterr.ErrTimeoutLeaderFail)
+		case m.abandoned():
+			c.dropAbandoned(m)
 		default:
 			m.Entry = &raftpb.Entry{Data: m.data}
-			m.repeated = true
 			c.awaitingRoom.own = append(c.awaitingRoom.own, m)
 			c.tally.RepeatedProposals++
 			found = true

@@ -1,6 +1,7 @@
 package raftcore
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -27,7 +28,7 @@ func (s *coreScript) failoverMessage(t *testing.T, words []string, arg func(stri
 		s.core.Handle(&Undelivered{Receive{&raftpb.Message{Type: raftpb.MsgProp.Enum(), Term: new(arg("term")),
 			Entries: []*raftpb.Entry{{Data: s.pending(words[1]).data}}}}})
 	case "abandon":
-		s.pending(words[1]).Abandoned.Store(true)
+		s.pending(words[1]).Caller = goneCaller{}
 	case "down":
 		s.core.Handle(&PeerDown{proto.MemberID(number(t, words[1]))})
 	case "campaign-turn":
@@ -133,3 +134,8 @@ func TestLibrary_IgnoresTheAnnouncement(t *testing.T) {
 		}
 	}
 }
+
+// goneCaller has left.
+type goneCaller struct{}
+
+func (goneCaller) Err() error { return context.Canceled }

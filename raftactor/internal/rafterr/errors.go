@@ -23,8 +23,8 @@ var (
 	ErrNoLeader = errors.New("etcdserver: no leader")
 	// ErrNotLeader says that the member does not lead, or not in the term asked for. Nothing was proposed.
 	ErrNotLeader = errors.New("etcdserver: not leader")
-	// ErrNeverProposed says that the request timeout has passed without a leader that could take the request. Nothing was
-	// proposed.
+	// ErrNeverProposed says that the request timeout has passed without a leader that could take the request, or that
+	// its caller left while this member held it. It is never applied.
 	ErrNeverProposed = errors.New("raftactor: no leader took the request in time, nothing was proposed")
 	// ErrTransferTimeout says that the member to which leadership was handed over has not come to lead in time.
 	ErrTransferTimeout = errors.New("etcdserver: request timed out, leader transfer took too long")
