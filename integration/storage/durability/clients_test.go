@@ -11,6 +11,7 @@ import (
 	"google.golang.org/grpc"
 
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 const (
@@ -18,9 +19,32 @@ const (
 	keysPerClient = 6
 )
 
+// tally says how far the clients have come, across all rounds. What they did is in the history.
+type tally struct {
+	sync.Mutex
+	puts, deletes int
+	// compacted is the highest compaction that was acknowledged.
+	compacted int64
+	leases    []int64
+}
+
+func (t *tally) note(change func()) {
+	t.Lock()
+	defer t.Unlock()
+	change()
+}
+
+// enough reports whether each kind of write was acknowledged often enough for the test to mean something.
+func (t *tally) enough() bool {
+	t.Lock()
+	defer t.Unlock()
+	return t.puts >= 100 && t.deletes >= 20 && t.compacted > 0
+}
+
 // load runs the eight clients against the server until it dies under them.
 type load struct {
-	ledger *ledger
+	calls  *history.Recorder
+	done   *tally
 	server *harness.Server
 	round  int
 	killed atomic.Bool // from here on requests may fail
@@ -41,7 +65,8 @@ func (l *load) run(ctx context.Context) {
 			}
 			defer conn.Close()
 			random := rand.New(rand.NewPCG(uint64(l.round), uint64(client)))
-			for number := 0; l.request(ctx, conn, random, client, number); number++ {
+			recorded := l.calls.Conn(fmt.Sprint("client ", client), "", conn)
+			for number := 0; l.request(ctx, recorded, random, client, number); number++ {
 			}
 			if !l.killed.Load() {
 				l.fail(fmt.Errorf("a request of client %d failed before the kill", client))
@@ -58,88 +83,51 @@ func (l *load) fail(err error) {
 }
 
 // request sends one request and reports whether the server still answers.
-func (l *load) request(ctx context.Context, conn *grpc.ClientConn, random *rand.Rand, client, number int) bool {
+func (l *load) request(ctx context.Context, conn grpc.ClientConnInterface, random *rand.Rand, client, number int) bool {
 	key := fmt.Sprintf("client %d/key %d", client, random.IntN(keysPerClient))
 	switch n := random.IntN(1000); {
 	case n < 680:
-		value := fmt.Sprintf("round %d number %d", l.round, number)
-		return l.write(ctx, conn, write{key: key, value: value}, 0)
+		return l.put(ctx, conn, key, fmt.Sprintf("round %d number %d", l.round, number), 0)
 	case n < 880:
-		return l.write(ctx, conn, write{key: key, deleted: true}, 0)
+		_, err := pb.NewKVClient(conn).DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(key)})
+		return l.count(err, func() { l.done.deletes++ })
 	case n < 910:
 		id := int64(l.round)*1_000_000 + int64(client)*100_000 + int64(number) + 1
 		return l.grant(ctx, conn, id, fmt.Sprintf("client %d/leased %d/%d", client, l.round, number))
 	case n < 914:
 		return l.compact(ctx, conn, random)
 	default:
-		r, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(key)})
-		if err == nil {
-			l.check(key, r)
-		}
+		_, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 		return err == nil
 	}
 }
 
-// check compares a linearizable read with the last write of the same client: nobody else writes the key.
-func (l *load) check(key string, r *pb.RangeResponse) {
-	l.ledger.saw(r.Header.Revision)
-	l.ledger.mu.Lock()
-	last, known := l.ledger.last[key]
-	l.ledger.mu.Unlock()
-	exists := len(r.Kvs) == 1
-	if known && (exists == last.deleted || exists && string(r.Kvs[0].Value) != last.value) {
-		l.fail(fmt.Errorf("a linearizable read does not show the client's own last write, %v: %v", last, r.Kvs))
+// count notes a request that was acknowledged, and reports whether it was.
+func (l *load) count(err error, change func()) bool {
+	if err == nil {
+		l.done.note(change)
 	}
+	return err == nil
 }
 
-func (l *load) write(ctx context.Context, conn *grpc.ClientConn, w write, lease int64) bool {
-	l.ledger.begin(w)
-	kv := pb.NewKVClient(conn)
-	hit := true
-	if w.deleted {
-		r, err := kv.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: []byte(w.key)})
-		if err != nil {
-			return false
-		}
-		w.revision, hit = r.Header.Revision, r.Deleted == 1
-	} else {
-		r, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(w.key), Value: []byte(w.value), Lease: lease})
-		if err != nil {
-			return false
-		}
-		w.revision = r.Header.Revision
-	}
-	if err := l.ledger.acknowledge(w, hit); err != nil {
-		l.fail(err)
-	}
-	return true
+func (l *load) put(ctx context.Context, conn grpc.ClientConnInterface, key, value string, lease int64) bool {
+	_, err := pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: lease})
+	return l.count(err, func() { l.done.puts++ })
 }
 
 // grant makes a lease that outlives the test and attaches a key to it.
-func (l *load) grant(ctx context.Context, conn *grpc.ClientConn, id int64, key string) bool {
-	r, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 100_000})
-	if err != nil {
-		return false
-	}
-	l.ledger.granted(r.ID, "")
-	if !l.write(ctx, conn, write{key: key, value: "leased"}, id) {
-		return false
-	}
-	l.ledger.granted(r.ID, key)
-	return true
+func (l *load) grant(ctx context.Context, conn grpc.ClientConnInterface, id int64, key string) bool {
+	_, err := pb.NewLeaseClient(conn).LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id, TTL: 100_000})
+	return l.count(err, func() { l.done.leases = append(l.done.leases, id) }) && l.put(ctx, conn, key, "leased", id)
 }
 
 // compact compacts at the head or a little behind it; that another client was faster is no failure.
-func (l *load) compact(ctx context.Context, conn *grpc.ClientConn, random *rand.Rand) bool {
-	revision := l.ledger.head()
+func (l *load) compact(ctx context.Context, conn grpc.ClientConnInterface, random *rand.Rand) bool {
+	revision := l.calls.Revision()
 	if random.IntN(2) == 0 {
 		revision -= random.Int64N(40)
 	}
-	l.ledger.compacting(revision)
 	request := &pb.CompactionRequest{Revision: revision, Physical: random.IntN(2) == 0}
 	_, err := pb.NewKVClient(conn).Compact(ctx, request)
-	if err == nil {
-		l.ledger.compacted(revision)
-	}
-	return err == nil || isCompacted(err)
+	return l.count(err, func() { l.done.compacted = max(l.done.compacted, revision) }) || isCompacted(err)
 }

@@ -1,10 +1,12 @@
 package durability
 
 import (
+	"bytes"
 	"context"
 	"flag"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 var roundsFlag = flag.Int("durability.rounds", 0, "kill -9 rounds; 0: TROUPE_DURABILITY_ROUNDS, or the short form")
@@ -42,32 +45,35 @@ func rounds() int {
 func TestDurability_KillNineLosesNothingThatWasAcknowledged(t *testing.T) {
 	// Small settings make the rare things frequent: snapshots of the log, compaction in several steps.
 	s := harness.Start(t, harness.Options{Args: []string{"--snapshot-count=500", "--compaction-batch-limit=50"}})
-	book := newLedger()
+	calls, done := history.NewRecorder(history.Options{}), &tally{}
 	// The lazy watch resumes only now and then, so that compactions overtake it.
-	watch, lazy := newWatcher(s, book), newWatcher(s, book)
-	for round := range rounds() {
-		hash := runRound(t, s, book, watch, round)
+	watch, lazy := newWatcher(s, calls), newWatcher(s, calls)
+	for round := 0; round < rounds() && !t.Failed(); round++ {
+		hash := runRound(t, s, calls, done, watch, round)
 		s.Start(t)
-		head := verify(t, s, book, hash)
-		resume(t, s, book, watch, head)
+		head := verify(t, s, calls, done, hash)
+		resume(t, watch, head)
+		resume(t, newWatcher(s, calls), head)
 		if round%3 == 2 {
-			resume(t, s, book, lazy, head)
-		}
-		if t.Failed() {
-			t.Fatalf("round %d of the kills", round)
+			resume(t, lazy, head)
 		}
 	}
-	if c := book.counts; !book.enough() || c.unanswered == 0 {
-		t.Errorf("the load was too small to prove anything: %+v", c)
+	verdict := calls.Check()
+	if err := verdict.Err(); err != nil {
+		t.Fatal(err)
 	}
-	t.Logf("%+v, revision %d, compacted %d, %d gaps", book.counts, book.revision, book.compact, len(lazy.gaps))
+	if !done.enough() || verdict.Unknown == 0 {
+		t.Errorf("the load was too small to prove anything: %v", verdict.Answered)
+	}
+	t.Logf("%v; compacted %d, %d gaps", verdict, done.compacted, lazy.gaps)
 }
 
 // runRound runs the load and a watch, kills the server at a random moment, and gives the last hash seen before.
-func runRound(t *testing.T, s *harness.Server, book *ledger, watch *watcher, round int) *pb.HashKVResponse {
+func runRound(t *testing.T, s *harness.Server, calls *history.Recorder, done *tally, watch *watcher,
+	round int) *pb.HashKVResponse {
 	t.Helper()
 	ctx := harness.Context(t, time.Minute)
-	l := &load{ledger: book, server: s, round: round}
+	l := &load{calls: calls, done: done, server: s, round: round}
 	watched, hashed := make(chan struct{}), make(chan *pb.HashKVResponse, 1)
 	go func() { defer close(watched); watch.follow(ctx, 0) }()
 	go func() { hashed <- hashUntilDead(ctx, s) }()
@@ -76,7 +82,7 @@ func runRound(t *testing.T, s *harness.Server, book *ledger, watch *watcher, rou
 	random := rand.New(rand.NewPCG(uint64(round), clientCount))
 	time.Sleep(killSoonest + time.Duration(random.Int64N(int64(killLatest-killSoonest))))
 	// On a slow machine the last round makes up for the load that the others had no time for.
-	for round == rounds()-1 && !book.enough() && ctx.Err() == nil {
+	for round == rounds()-1 && !done.enough() && ctx.Err() == nil {
 		time.Sleep(killSoonest)
 	}
 	l.killed.Store(true)
@@ -108,90 +114,47 @@ func hashUntilDead(ctx context.Context, s *harness.Server) (last *pb.HashKVRespo
 	}
 }
 
-// verify compares the restarted server with the ledger and gives the server's revision.
-func verify(t *testing.T, s *harness.Server, book *ledger, hash *pb.HashKVResponse) int64 {
+// verify reads the restarted server's keys, leases and history for the checker, and gives the server's revision.
+func verify(t *testing.T, s *harness.Server, calls *history.Recorder, done *tally, hash *pb.HashKVResponse) int64 {
 	t.Helper()
 	ctx := harness.Context(t, time.Minute)
 	conn := s.Conn(t)
-	all, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
+	recorded := calls.Conn("reader", "", conn)
+	all, err := pb.NewKVClient(recorded).Range(ctx, &pb.RangeRequest{Key: []byte{0}, RangeEnd: []byte{0}})
 	if err != nil {
 		t.Fatalf("range after restart: %v", err)
 	}
-	if all.Header.Revision < book.revision {
-		t.Errorf("revision went back from %d to %d", book.revision, all.Header.Revision)
+	// An acknowledged compaction is still in force.
+	request := &pb.RangeRequest{Key: []byte{0}, Revision: max(done.compacted-1, 0), Limit: 1}
+	if _, err := pb.NewKVClient(recorded).Range(ctx, request); err != nil && !isCompacted(err) {
+		t.Errorf("range at revision %d: %v", request.Revision, err)
 	}
-	verifyKeys(t, book, all)
-	verifyCompaction(ctx, t, conn, book)
-	verifyLeases(ctx, t, conn, book)
+	verifyLeases(ctx, t, recorded, done.leases, all)
 	verifyHash(ctx, t, conn, hash)
-	book.saw(all.Header.Revision)
 	return all.Header.Revision
 }
 
-// resume lets a watch go on where it was, up to the server's revision, and checks what it has seen.
-func resume(t *testing.T, s *harness.Server, book *ledger, watch *watcher, head int64) {
+// resume lets a watch go on where it was, up to the server's revision.
+func resume(t *testing.T, watch *watcher, head int64) {
 	t.Helper()
-	ctx := harness.Context(t, time.Minute)
-	watch.follow(ctx, head)
-	if watch.broken != nil {
-		t.Errorf("watch: %v", watch.broken)
-		return
-	}
+	watch.follow(harness.Context(t, time.Minute), head)
 	if watch.last < head {
 		t.Errorf("watch resumed to revision %d, the server is at %d", watch.last, head)
 	}
-	verifyHistory(ctx, t, s, book, watch)
 }
 
-func verifyKeys(t *testing.T, book *ledger, all *pb.RangeResponse) {
+// verifyLeases requires that each lease has time left, and knows the keys that name it.
+func verifyLeases(ctx context.Context, t *testing.T, conn grpc.ClientConnInterface, leases []int64,
+	all *pb.RangeResponse) {
 	t.Helper()
-	values := map[string]string{}
+	attached := map[int64][][]byte{}
 	for _, kv := range all.Kvs {
-		values[string(kv.Key)] = string(kv.Value)
+		attached[kv.Lease] = append(attached[kv.Lease], kv.Key)
 	}
-	keys := map[string]bool{}
-	for key := range values {
-		keys[key] = true
-	}
-	for key := range book.last {
-		keys[key] = true
-	}
-	for key := range book.open {
-		keys[key] = true
-	}
-	for key := range keys {
-		value, exists := values[key]
-		if err := book.settle(key, value, exists); err != nil {
-			t.Errorf("after restart: %v", err)
-		}
-	}
-}
-
-// verifyCompaction checks that an acknowledged compaction is still in force.
-func verifyCompaction(ctx context.Context, t *testing.T, conn *grpc.ClientConn, book *ledger) {
-	t.Helper()
-	if book.compact < 2 {
-		return
-	}
-	request := &pb.RangeRequest{Key: []byte{0}, Revision: book.compact - 1, Limit: 1}
-	if _, err := pb.NewKVClient(conn).Range(ctx, request); !isCompacted(err) {
-		t.Errorf("revision %d can be read although %d was compacted: %v", request.Revision, book.compact, err)
-	}
-}
-
-func verifyLeases(ctx context.Context, t *testing.T, conn *grpc.ClientConn, book *ledger) {
-	t.Helper()
-	for id, key := range book.leases {
+	for _, id := range leases {
 		r, err := pb.NewLeaseClient(conn).LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: id, Keys: true})
-		if err != nil {
-			t.Errorf("lease %d: %v", id, err)
-			continue
-		}
-		if r.TTL <= 0 || r.GrantedTTL != 100_000 {
-			t.Errorf("acknowledged lease %d is missing: %v", id, r)
-		}
-		if key != "" && (len(r.Keys) != 1 || string(r.Keys[0]) != key) {
-			t.Errorf("lease %d has keys %q, not %q", id, r.Keys, key)
+		if r.GetTTL() <= 0 || !slices.EqualFunc(r.Keys, attached[id], bytes.Equal) {
+			t.Errorf("lease %d with the keys %q is %v, %v", id, attached[id], r, err)
 		}
 	}
 }
@@ -212,38 +175,5 @@ func verifyHash(ctx context.Context, t *testing.T, conn *grpc.ClientConn, before
 	} else if after.CompactRevision == before.CompactRevision && after.Hash != before.Hash {
 		t.Errorf("HashKV at revision %d was %d before the kill and is %d after it",
 			before.HashRevision, before.Hash, after.Hash)
-	}
-}
-
-// verifyHistory compares three accounts of the same writes: what was acknowledged, what the resumed watch was shown,
-// and what a fresh watch is shown now.
-func verifyHistory(ctx context.Context, t *testing.T, s *harness.Server, book *ledger, watch *watcher) {
-	t.Helper()
-	fresh := newWatcher(s, book)
-	fresh.follow(ctx, watch.last)
-	if fresh.broken != nil {
-		t.Errorf("fresh watch: %v", fresh.broken)
-	}
-	for revision, w := range book.acked {
-		if seen, ok := watch.events[revision]; !ok && !watch.missed(revision) {
-			t.Errorf("the resumed watch never showed: %v", w)
-		} else if ok && seen != w {
-			t.Errorf("the resumed watch showed %v for %v", seen, w)
-		}
-		if seen, ok := fresh.events[revision]; !ok && !fresh.missed(revision) {
-			t.Errorf("the history has lost: %v", w)
-		} else if ok && seen != w {
-			t.Errorf("the history shows %v for %v", seen, w)
-		}
-	}
-	for revision, w := range watch.events {
-		if seen, ok := fresh.events[revision]; ok && seen != w || !ok && !fresh.missed(revision) {
-			t.Errorf("a watch was shown %v, the history now has %v", w, seen)
-		}
-	}
-	for revision := range fresh.events {
-		if _, ok := watch.events[revision]; !ok && !watch.missed(revision) {
-			t.Errorf("the resumed watch has no event at revision %d", revision)
-		}
 	}
 }
