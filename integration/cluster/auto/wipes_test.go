@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -17,6 +16,7 @@ import (
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 var (
@@ -90,6 +90,7 @@ func awaitLogOrVote(t *testing.T, m *clustertest.Member, text string) {
 
 // load is clients that list all members and have no other option. Each keeps a lease alive, watches and writes.
 type load struct {
+	calls   *history.Recorder
 	clients []*clientv3.Client
 	leases  []clientv3.LeaseID
 	stop    context.CancelFunc
@@ -103,13 +104,15 @@ func startLoad(t *testing.T, c *clustertest.Cluster) *load {
 	const clients, valueBytes = 12, 10_000
 	ctx, stop := context.WithCancel(t.Context())
 	l := &load{stop: stop, written: make([]atomic.Int64, clients)}
+	l.calls = history.NewRecorder(history.Options{Prefix: "client/", UnrecordedCompactions: true})
 	t.Cleanup(l.running.Wait)
 	var endpoints []string
 	for _, m := range c.Members {
 		endpoints = append(endpoints, m.URL)
 	}
-	for range clients {
-		client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop()})
+	for i := range clients {
+		client, err := clientv3.New(clientv3.Config{Endpoints: endpoints, Logger: zap.NewNop(),
+			DialOptions: l.calls.DialOptions(fmt.Sprint("client ", i))})
 		must(t, err)
 		t.Cleanup(func() { _ = client.Close() })
 		l.clients = append(l.clients, client)
@@ -176,27 +179,18 @@ func (l *load) progress(t *testing.T) {
 
 func (l *load) check(t *testing.T) {
 	t.Helper()
-	ctx, total := harness.Context(t, clustertest.Timeout), int64(0)
+	ctx := harness.Context(t, clustertest.Timeout)
 	for i, client := range l.clients {
 		left, err := client.TimeToLive(ctx, l.leases[i])
 		if must(t, err); left.TTL < 0 {
 			t.Errorf("the lease of client %d has ended", i)
 		}
-		written := l.written[i].Load()
-		found, err := client.Get(ctx, prefixOf(i), clientv3.WithPrefix(), clientv3.WithKeysOnly())
+		_, err = client.Get(ctx, prefixOf(i), clientv3.WithPrefix())
 		must(t, err)
-		stored := map[string]bool{}
-		for _, kv := range found.Kvs {
-			stored[strings.TrimPrefix(string(kv.Key), prefixOf(i))] = true
-		}
-		for n := range written {
-			if !stored[fmt.Sprint(n)] {
-				t.Fatalf("write %d of client %d is lost", n, i)
-			}
-		}
-		total += written
 	}
 	l.stop()
 	l.running.Wait()
-	t.Logf("%d acknowledged writes and %d leases are there", total, len(l.leases))
+	verdict := l.calls.Check()
+	must(t, verdict.Err())
+	t.Log(verdict)
 }

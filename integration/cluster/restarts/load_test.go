@@ -14,6 +14,7 @@ import (
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 const (
@@ -49,6 +50,7 @@ func connect(t *testing.T, cfg clientv3.Config) *clientv3.Client {
 // load sends puts, transactions and gets through one client, watches them and keeps a lease alive. Every write has a
 // key of its own, so a doubled write shows as version 2.
 type load struct {
+	history  *history.Recorder
 	client   *clientv3.Client
 	prefix   string
 	stopping atomic.Bool
@@ -59,14 +61,15 @@ type load struct {
 	slowest  time.Duration
 	failures map[string]int
 	answers  map[uint64]int // by member
-	written  int
-	events   map[string]int // by key
+	watched  int64          // the revision of the last event
 	renewals int
 }
 
 func startLoad(t *testing.T, prefix string, cfg clientv3.Config) *load {
-	l := &load{client: connect(t, cfg), prefix: prefix,
-		failures: map[string]int{}, answers: map[uint64]int{}, events: map[string]int{}}
+	calls := history.NewRecorder(history.Options{Prefix: prefix})
+	cfg.DialOptions = append(cfg.DialOptions, calls.DialOptions("client")...)
+	l := &load{history: calls, client: connect(t, cfg), prefix: prefix,
+		failures: map[string]int{}, answers: map[uint64]int{}}
 	needsLeader := clientv3.WithRequireLeader(t.Context())
 	lease, err := l.client.Grant(harness.Context(t, clustertest.Timeout), 10)
 	must(t, err)
@@ -100,7 +103,7 @@ func (l *load) record(change func()) {
 func (l *load) watch(ctx context.Context, from int64) {
 	for response := range l.client.Watch(ctx, l.prefix, clientv3.WithPrefix(), clientv3.WithRev(from)) {
 		for _, event := range response.Events {
-			l.record(func() { l.events[string(event.Kv.Key)]++ })
+			l.record(func() { l.watched = event.Kv.ModRevision })
 		}
 	}
 	l.record(func() { l.failures["watch ended"]++ })
@@ -115,15 +118,9 @@ func (l *load) step(ctx context.Context, key string, txn bool) {
 	if _, ok := l.call(ctx, "write", write); !ok {
 		return
 	}
-	read, ok := l.call(ctx, "get", clientv3.OpGet(key))
-	l.record(func() {
-		l.written++
-		if ok && read.Get().Count == 0 {
-			l.failures["stale read"]++
-		} else if ok {
-			l.answers[read.Get().Header.MemberId]++
-		}
-	})
+	if read, ok := l.call(ctx, "get", clientv3.OpGet(key)); ok {
+		l.record(func() { l.answers[read.Get().Header.MemberId]++ })
+	}
 }
 
 func (l *load) call(ctx context.Context, kind string, op clientv3.Op) (clientv3.OpResponse, bool) {
@@ -177,17 +174,21 @@ func (l *load) stop(t *testing.T) {
 func (l *load) check(t *testing.T) {
 	stored, err := l.client.Get(harness.Context(t, clustertest.Timeout), l.prefix, clientv3.WithPrefix())
 	must(t, err)
+	var last int64
+	for _, kv := range stored.Kvs {
+		last = max(last, kv.ModRevision)
+		// To the history, a write that clientv3 repeats is two calls, which may both be applied.
+		if kv.Version != 1 {
+			t.Errorf("%s has version %d", kv.Key, kv.Version)
+		}
+	}
 	l.await(t, "all events and another renewal", func() bool {
-		return len(l.failures) > 0 || len(l.events) >= len(stored.Kvs) && l.renewals > 0
+		return len(l.failures) > 0 || l.watched >= last && l.renewals > 0
 	})
+	must(t, l.history.Check().Err())
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.failures) > 0 || len(stored.Kvs) != l.written {
-		t.Fatalf("%s; %d keys for %d writes", l.summary(), len(stored.Kvs), l.written)
-	}
-	for _, kv := range stored.Kvs {
-		if events := l.events[string(kv.Key)]; kv.Version != 1 || events != 1 {
-			t.Errorf("%s has version %d and %d events", kv.Key, kv.Version, events)
-		}
+	if len(l.failures) > 0 {
+		t.Fatal(l.summary())
 	}
 }
