@@ -50,6 +50,9 @@ func TestChaos(t *testing.T) {
 				Kinds: kinds, Args: serverArgs(), Partitions: true, SlowDisks: true, SoundFiles: true,
 			})
 			r := &run{Cluster: c, t: t, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, uint64(size)))}
+			if !*etcd35 { // whose Lock service gives fewer guarantees
+				r.load.AddImpatientCallers(*seed)
+			}
 			end := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
 			r.load.Progress(t, 5)
 			r.round()

@@ -2,7 +2,7 @@
 // partitions, full restarts, member replacement, and slow, hung and full disks, some of them two at once, mixed with
 // snapshots, compaction and defragmentation. At the end a backup is restored into a cluster of another size.
 //
-// Package clustertest checks the resulting history. This package checks progress: a renewed lease outlives each fault,
+// Package history checks what the clients saw. This package checks progress: a renewed lease outlives each fault,
 // and under a disk fault leadership settles and the members with working disks fail no request.
 //
 // By default every fault occurs once. The shortest run, and a long one:

@@ -43,6 +43,18 @@ func (r *run) awaitExpiry(id int64) {
 	})
 }
 
+func (r *run) revokeAll() {
+	clustertest.Retry(r.t, "revoke all leases", func(ctx context.Context) error {
+		api := r.Leader(r.t).API
+		all, err := api.LeaseLeases(ctx, &pb.LeaseLeasesRequest{})
+		for _, lease := range all.GetLeases() {
+			_, failure := api.LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: lease.ID})
+			err = errors.Join(err, failure)
+		}
+		return err
+	})
+}
+
 // keepLease grants a lease and renews it through every member, until the result checks that it lives.
 func (r *run) keepLease() (check func()) {
 	id := r.grant(keptTTL)

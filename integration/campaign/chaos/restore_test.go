@@ -13,6 +13,7 @@ import (
 
 // restoreInto replaces the cluster by one of another size from its backup, and injects faults that use snapshots.
 func (r *run) restoreInto(size int) {
+	r.revokeAll() // or an expiry could come between the hash and the backup
 	lease, backup := r.grant(time.Hour), filepath.Join(r.t.TempDir(), "backup.db")
 	want := r.Converge(r.t)
 	r.troupectl("snapshot", "save", backup, "--endpoints", r.anyMember().URL, "--dial-timeout=1m")

@@ -1,5 +1,5 @@
 // Package leaderfailures kills, freezes, cuts off and pauses the leaders of real clusters, while the other members get
-// every kind of write. None of those may fail or be applied twice, and the cluster's history must be linearizable.
+// every kind of write. None of those may fail, and package history must find every guarantee kept.
 //
 // Clusters that are mixed with etcd 3.5, etcd 3.7 or the last release may fail writes, but no more than the same
 // cluster does with the last release in place of this version.

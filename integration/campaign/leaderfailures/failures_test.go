@@ -58,19 +58,19 @@ func pause(t *testing.T, _ *clustertest.Cluster, leader *clustertest.Member, rou
 // failLeaders lets each member lead and fail in turn, and returns what the writes to the others came to.
 func failLeaders(t *testing.T, o clustertest.Options, failures []failure, rounds int) *tally {
 	c := clustertest.Start(t, o)
-	history, writes := c.StartWorkload(t, 1), newWriter(t, c)
+	load := c.StartWorkload(t, 1)
+	writes := newSender(t, c, load.History)
 	for round := range rounds {
 		leader := c.Members[round%len(c.Members)]
 		c.MoveLeader(t, leader)
-		history.Progress(t, 2)
+		load.Progress(t, 2)
 		stop := writes.start(t, c.Others(leader))
 		time.Sleep(warmUp)
 		failures[round%len(failures)](t, c, leader, round)
 		c.Leader(t)
 		stop()
 	}
-	history.Check(t)
-	writes.check(t, c.Leader(t))
+	load.Check(t)
 	t.Logf("%d failures: %v", rounds, &writes.tally)
 	return &writes.tally
 }

@@ -4,7 +4,6 @@ package leaderfailures
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"sync"
 	"testing"
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/grpc"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/internal/history"
 	"troupe/proto"
 )
 
@@ -21,13 +21,11 @@ const (
 	writeInterval = 25 * time.Millisecond
 	// callTimeout is longer than the request timeout, which etcd does not apply to every call.
 	callTimeout = 10 * time.Second
-	// counterKey is put again and again, so its version counts. Every key under oncePrefix is written by one request.
-	counterKey, oncePrefix, onceEnd = "counter", "once/", "once0"
+	// counterKey is put again and again. Every key under oncePrefix is written by one request.
+	counterKey, oncePrefix = clustertest.WorkloadPrefix + "counter", clustertest.WorkloadPrefix + "once/"
 	// holderLease holds the locks and the elections, and outlasts every run.
 	holderLease, leaseSeconds = 1, 24 * 3600
 )
-
-var errWrongAnswer = errors.New("the write met its own effect")
 
 // tally is what the writes came to.
 type tally struct {
@@ -52,26 +50,21 @@ func (t *tally) String() string {
 // target is a member's API.
 type target struct {
 	clustertest.API
-	conn *grpc.ClientConn
+	conn grpc.ClientConnInterface
 }
 
-// writer sends every kind of write, without waiting for the one before.
-type writer struct {
+// sender sends every kind of write, without waiting for the one before. The history judges their effects.
+type sender struct {
 	ctx    context.Context
+	calls  *history.Recorder
 	issued int64
 
 	mu sync.Mutex
 	tally
-	// counted and uncertain are the puts of the counter that were acknowledged, and that failed.
-	counted, uncertain int64
-	// written are the keys under oncePrefix whose write was acknowledged.
-	written map[string]bool
-	wrong   error
 }
 
-func newWriter(t *testing.T, c *clustertest.Cluster) *writer {
-	w := &writer{ctx: t.Context(), issued: holderLease,
-		tally: tally{failures: map[string]int{}}, written: map[string]bool{}}
+func newSender(t *testing.T, c *clustertest.Cluster, calls *history.Recorder) *sender {
+	w := &sender{ctx: t.Context(), calls: calls, issued: holderLease, tally: tally{failures: map[string]int{}}}
 	if _, err := c.Leader(t).API.LeaseGrant(w.ctx, &pb.LeaseGrantRequest{ID: holderLease, TTL: leaseSeconds}); err != nil {
 		t.Fatal(err)
 	}
@@ -79,10 +72,10 @@ func newWriter(t *testing.T, c *clustertest.Cluster) *writer {
 }
 
 // start writes to the members in turn. stop waits for the answers.
-func (w *writer) start(t *testing.T, members []*clustertest.Member) (stop func()) {
+func (w *sender) start(t *testing.T, members []*clustertest.Member) (stop func()) {
 	kinds := []func(context.Context, target, int64) error{
-		w.count, w.putOnce, w.guardedWrite, w.count, w.guardedWrite, w.deleteAndPut, grantAndRevoke, addRole, lock,
-		w.count, campaign,
+		countUp, putOnce, guardedWrite, countUp, guardedWrite, deleteAndPut, grantAndRevoke, addRole, lock,
+		countUp, campaign,
 	}
 	var targets []target
 	for _, m := range members {
@@ -91,7 +84,7 @@ func (w *writer) start(t *testing.T, members []*clustertest.Member) (stop func()
 			t.Fatal(err)
 		}
 		t.Cleanup(func() { _ = conn.Close() })
-		targets = append(targets, target{m.API, conn})
+		targets = append(targets, target{m.Recorded(w.calls, "sender"), w.calls.Conn("sender", m.Name, conn)})
 	}
 	running, end := context.WithCancel(w.ctx)
 	var calls sync.WaitGroup
@@ -108,7 +101,7 @@ func (w *writer) start(t *testing.T, members []*clustertest.Member) (stop func()
 	}
 }
 
-func (w *writer) call(write func(context.Context, target, int64) error, to target, n int64) {
+func (w *sender) call(write func(context.Context, target, int64) error, to target, n int64) {
 	ctx, cancel := context.WithTimeout(w.ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
@@ -116,63 +109,40 @@ func (w *writer) call(write func(context.Context, target, int64) error, to targe
 	took := time.Since(began)
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	switch {
-	case errors.Is(err, errWrongAnswer):
-		w.wrong = err
-	case err != nil:
+	if err != nil {
 		w.failures[err.Error()]++
-	default:
-		w.acknowledged++
-		w.longest = max(w.longest, took)
+		return
 	}
+	w.acknowledged++
+	w.longest = max(w.longest, took)
 }
 
-func (w *writer) count(ctx context.Context, to target, _ int64) error {
+func countUp(ctx context.Context, to target, _ int64) error {
 	_, err := to.Put(ctx, &pb.PutRequest{Key: []byte(counterKey)})
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err == nil {
-		w.counted++
-	} else {
-		w.uncertain++
-	}
 	return err
 }
 
 func onceKey(n int64) []byte { return fmt.Append(nil, oncePrefix, n) }
 
-// expect notes the effect of a write, if it was acknowledged.
-func (w *writer) expect(n int64, err error) error {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if err == nil {
-		w.written[string(onceKey(n))] = true
-	}
+func putOnce(ctx context.Context, to target, n int64) error {
+	_, err := to.Put(ctx, &pb.PutRequest{Key: onceKey(n)})
 	return err
 }
 
-func (w *writer) putOnce(ctx context.Context, to target, n int64) error {
-	_, err := to.Put(ctx, &pb.PutRequest{Key: onceKey(n)})
-	return w.expect(n, err)
-}
-
 // guardedWrite creates a key. A second application would take the other branch, and raise the key's version.
-func (w *writer) guardedWrite(ctx context.Context, to target, n int64) error {
+func guardedWrite(ctx context.Context, to target, n int64) error {
 	put := []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: onceKey(n)}}}}
-	r, err := to.Txn(ctx, &pb.TxnRequest{Success: put, Failure: put, Compare: []*pb.Compare{
+	_, err := to.Txn(ctx, &pb.TxnRequest{Success: put, Failure: put, Compare: []*pb.Compare{
 		{Key: onceKey(n), Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{}}}})
-	if err == nil && !r.Succeeded {
-		return fmt.Errorf("%w: transaction %d", errWrongAnswer, n)
-	}
-	return w.expect(n, err)
+	return err
 }
 
 // deleteAndPut begins with a deletion. If that were applied again later, it would remove the put's key.
-func (w *writer) deleteAndPut(ctx context.Context, to target, n int64) error {
+func deleteAndPut(ctx context.Context, to target, n int64) error {
 	if _, err := to.DeleteRange(ctx, &pb.DeleteRangeRequest{Key: onceKey(n)}); err != nil {
 		return err
 	}
-	return w.putOnce(ctx, to, n)
+	return putOnce(ctx, to, n)
 }
 
 func grantAndRevoke(ctx context.Context, to target, n int64) error {
@@ -196,30 +166,4 @@ func lock(ctx context.Context, to target, n int64) error {
 func campaign(ctx context.Context, to target, n int64) error {
 	request := &proto.CampaignRequest{Name: onceKey(n), Lease: holderLease}
 	return to.conn.Invoke(ctx, "/v3electionpb.Election/Campaign", request, new(proto.CampaignResponse))
-}
-
-// check requires that each acknowledged write was applied once, and each failed one at most once.
-func (w *writer) check(t *testing.T, m *clustertest.Member) {
-	var keys, counter *pb.RangeResponse
-	clustertest.Retry(t, "read the written keys", func(ctx context.Context) (err error) {
-		if keys, err = m.API.Range(ctx, &pb.RangeRequest{Key: []byte(oncePrefix), RangeEnd: []byte(onceEnd)}); err == nil {
-			counter, err = m.API.Range(ctx, &pb.RangeRequest{Key: []byte(counterKey)})
-		}
-		return err
-	})
-	if w.wrong != nil {
-		t.Error(w.wrong)
-	}
-	for _, kv := range keys.Kvs {
-		if kv.Version != 1 {
-			t.Errorf("%s was written %d times", kv.Key, kv.Version)
-		}
-		delete(w.written, string(kv.Key))
-	}
-	if len(w.written) > 0 {
-		t.Errorf("acknowledged keys are missing: %v", w.written)
-	}
-	if len(counter.Kvs) == 0 || counter.Kvs[0].Version < w.counted || counter.Kvs[0].Version > w.counted+w.uncertain {
-		t.Errorf("after %d acknowledged and %d failed puts the counter is %v", w.counted, w.uncertain, counter.Kvs)
-	}
 }

@@ -18,8 +18,10 @@ import (
 
 const (
 	leaseSeconds = 10
+	// The history checks the keys under appPrefix.
+	appPrefix, watchedPrefix, watchedEnd = "app/", "app/watched/", "app/watched0"
 	// lastKey is written after the faults. Every watch that has not ended must report it.
-	lastKey = "watched/last"
+	lastKey = watchedPrefix + "last"
 )
 
 // load is what the clients do.
@@ -53,9 +55,6 @@ type clients struct {
 	leases    []*lease
 	// watches has a channel for each watch, which is closed when that has ended or has reported lastKey.
 	watches []chan struct{}
-
-	ackedMu sync.Mutex
-	acked   []string
 }
 
 type lease struct {
@@ -126,7 +125,7 @@ func (c *clients) hold(ctx context.Context, l *lease) error {
 
 // watch opens a watch. The first few get every write, and the others only the last.
 func (c *clients) watch(ctx context.Context, number int, done chan struct{}) error {
-	prefix, kind := "watched/", "plain"
+	prefix, kind := watchedPrefix, "plain"
 	if number >= 4 {
 		prefix = lastKey
 	}
@@ -195,17 +194,14 @@ func (c *clients) work(ctx, faulty context.Context) {
 }
 
 func (c *clients) put(ctx context.Context, number int) error {
-	began, key, size := time.Now(), fmt.Sprint("watched/", number), 100
+	began, key, size := time.Now(), fmt.Sprint(watchedPrefix, number), 100
 	if number%2 == 1 {
-		key, size = fmt.Sprint("large/", number), c.valueBytes
+		key, size = fmt.Sprint(appPrefix, "large/", number), c.valueBytes
 	}
 	if _, err := c.client.Put(ctx, key, strings.Repeat("v", size)); err != nil {
 		return err
 	}
 	c.since(WriteLatency, began)
-	c.ackedMu.Lock()
-	defer c.ackedMu.Unlock()
-	c.acked = append(c.acked, key)
 	return nil
 }
 
@@ -231,7 +227,7 @@ func (c *clients) lock(ctx context.Context, number int) error {
 	return mutex.Unlock(ctx)
 }
 
-// inspect looks for lost writes, lost leases and silent watches.
+// inspect looks for broken guarantees, lost leases and silent watches.
 func (c *clients) inspect(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*callTimeout)
 	defer cancel()
@@ -254,25 +250,19 @@ func (c *clients) inspect(ctx context.Context) {
 		await(SilentWatches, done)
 	}
 	await(PlainWatches, c.plain.watched)
+	for _, violation := range c.history.Check().Violations {
+		c.count(Violations, violation)
+	}
 }
 
 func (c *clients) findLosses(ctx context.Context, client *clientv3.Client) error {
-	stored, err := client.Get(ctx, "", clientv3.WithPrefix(), clientv3.WithKeysOnly())
-	if err != nil {
+	// The history has the result.
+	if _, err := client.Get(ctx, appPrefix, clientv3.WithPrefix(), clientv3.WithKeysOnly()); err != nil {
 		return err
 	}
 	living, err := client.Leases(ctx)
 	if err != nil {
 		return err
-	}
-	exists := map[string]bool{}
-	for _, kv := range stored.Kvs {
-		exists[string(kv.Key)] = true
-	}
-	for _, key := range c.acked {
-		if !exists[key] {
-			c.count(LostWrites, errors.New(key))
-		}
 	}
 	if !slices.Contains(living.Leases, clientv3.LeaseStatus{ID: c.plain.lease}) {
 		c.count(PlainLeases, errors.New("it expired"))

@@ -23,6 +23,7 @@ import (
 	"troupe/integration/campaign/parity/internal/wan"
 	"troupe/integration/harness"
 	"troupe/integration/harness/cgroup"
+	"troupe/integration/internal/history"
 	"troupe/integration/testpki"
 )
 
@@ -54,7 +55,11 @@ type cluster struct {
 	members []*member
 	// loggedIn says that clients need a password by now.
 	loggedIn bool
+	// history has the calls of all clients that connect makes.
+	history *history.Recorder
 }
+
+func newHistory() *history.Recorder { return history.NewRecorder(history.Options{Prefix: appPrefix}) }
 
 type member struct {
 	host                  wan.Host
@@ -71,7 +76,7 @@ type member struct {
 }
 
 func newCluster(s Scenario, dir string) (*cluster, error) {
-	c := &cluster{scenario: s, dir: filepath.Join(dir, workDir), network: wan.New(1)}
+	c := &cluster{scenario: s, dir: filepath.Join(dir, workDir), network: wan.New(1), history: newHistory()}
 	if s.Crowd != "" {
 		c.network.MTU = 32 << 10 // or routing its packets would be the bottleneck
 	}
@@ -258,7 +263,8 @@ func (m *member) diskUse() (bytes int64) {
 
 // connect returns a client with default options, which ends with ctx.
 func (c *cluster) connect(ctx context.Context, members ...*member) (*clientv3.Client, error) {
-	config := clientv3.Config{Context: ctx, TLS: c.tls, Logger: zap.NewNop()}
+	config := clientv3.Config{Context: ctx, TLS: c.tls, Logger: zap.NewNop(),
+		DialOptions: c.history.DialOptions("client")}
 	for _, m := range members {
 		config.Endpoints = append(config.Endpoints, m.url)
 	}

@@ -12,7 +12,7 @@ type Row string
 
 // The rows.
 const (
-	LostWrites    Row = "lost writes"
+	Violations    Row = "broken guarantees"
 	FailedWrites  Row = "failed writes"
 	FailedReads   Row = "failed reads"
 	FailedLocks   Row = "failed locks"
@@ -45,7 +45,7 @@ type margin struct {
 }
 
 var margins = []margin{
-	{LostWrites, 0, 0},
+	{Violations, 0, 0},
 	// Calls begin ten times a second, and an election's length varies by a second.
 	{FailedWrites, 1.1, 3}, {FailedReads, 1.1, 3}, {FailedLocks, 1.1, 1},
 	{FailedClients, 1.1, 0}, {FailedCrowd, 1.1, 0}, {FailedEvents, 1, 0},

@@ -81,7 +81,7 @@ func crowdChild(text string) error {
 }
 
 func startAtOnce(order crowd, config *tls.Config, measured *tally) {
-	c := &cluster{tls: config, loggedIn: order.LoggedIn}
+	c := &cluster{tls: config, loggedIn: order.LoggedIn, history: newHistory()}
 	for _, url := range order.URLs {
 		c.members = append(c.members, &member{url: url})
 	}

@@ -84,7 +84,7 @@ func (p *plainClient) watch(ctx context.Context) error {
 		return err
 	}
 	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{ // Recv has the error
-		CreateRequest: &pb.WatchCreateRequest{Key: []byte("watched/"), RangeEnd: []byte("watched0")}}})
+		CreateRequest: &pb.WatchCreateRequest{Key: []byte(watchedPrefix), RangeEnd: []byte(watchedEnd)}}})
 	if _, err := nextEvents(stream); err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func TestWorse(t *testing.T) {
 		want         []Row
 	}{
 		"one lease":             {values{LostLeases: 1}, values{LostLeases: 0}, []Row{LostLeases}},
-		"a write lost by both":  {values{LostWrites: 1}, values{LostWrites: 1}, []Row{LostWrites}},
+		"a write lost by both":  {values{Violations: 1}, values{Violations: 1}, []Row{Violations}},
 		"noise":                 {values{FailedWrites: 22}, values{FailedWrites: 20}, nil},
 		"better":                {values{Elections: 0}, values{Elections: 3}, nil},
 		"not measured for etcd": {values{ReadLatency: 900}, values{}, nil},

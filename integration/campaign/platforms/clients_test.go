@@ -18,6 +18,7 @@ import (
 	"go.uber.org/zap"
 	"google.golang.org/grpc"
 
+	"troupe/integration/internal/history"
 	"troupe/integration/testpki"
 )
 
@@ -28,10 +29,11 @@ func (s *site) dial(ctx context.Context, _ string) (net.Conn, error) {
 }
 
 // throughService calls f with a new client of the chart's Service.
-func (s *site) throughService(password string, f func(context.Context, *clientv3.Client) error) error {
+func (s *site) throughService(password string, f func(context.Context, *clientv3.Client) error,
+	options ...grpc.DialOption) error {
 	ctx, cancel := context.WithTimeout(s.t.Context(), 5*time.Second)
 	defer cancel()
-	c, err := s.newClient(ctx, password)
+	c, err := s.newClient(ctx, password, options...)
 	if err != nil {
 		return err
 	}
@@ -40,10 +42,10 @@ func (s *site) throughService(password string, f func(context.Context, *clientv3
 }
 
 // newClient returns a client whose only endpoint is the Service. Any password is root's.
-func (s *site) newClient(ctx context.Context, password string) (*clientv3.Client, error) {
+func (s *site) newClient(ctx context.Context, password string, options ...grpc.DialOption) (*clientv3.Client, error) {
 	config := clientv3.Config{
 		Endpoints: []string{"troupe-client." + s.namespace + ".svc:2379"}, Context: ctx, Logger: zap.NewNop(),
-		DialOptions: []grpc.DialOption{grpc.WithContextDialer(s.dial)},
+		DialOptions: append(options, grpc.WithContextDialer(s.dial)),
 	}
 	if s.ca != nil {
 		config.TLS = s.ca.Issue(testpki.Spec{CN: "app"}).ClientConfig(s.ca)
@@ -96,13 +98,14 @@ func (s *site) startWithoutPassword() (denials *atomic.Int64) {
 type writer struct {
 	site         *site
 	password     string
+	calls        *history.Recorder
 	acknowledged atomic.Int64
 	stop         func()
 }
 
 func (s *site) startWriter() *writer {
 	password := s.shell("kubectl get secret troupe-root -o 'go-template={{base64decode .data.password}}'")
-	w := &writer{site: s, password: password}
+	w := &writer{site: s, password: password, calls: history.NewRecorder(history.Options{Prefix: "load/"})}
 	w.stop = keep(s.t, clientPause, func() {
 		_ = s.throughService(w.password, func(ctx context.Context, c *clientv3.Client) error {
 			for range 20 {
@@ -113,7 +116,7 @@ func (s *site) startWriter() *writer {
 				pause(ctx, clientPause)
 			}
 			return nil
-		})
+		}, w.calls.DialOptions("writer")...)
 	})
 	return w
 }
@@ -131,20 +134,18 @@ func (w *writer) check(t *testing.T) {
 	w.verify(t)
 }
 
-// verify requires that the cluster has every acknowledged key.
+// verify reads all keys, and has the history checked.
 func (w *writer) verify(t *testing.T) {
 	t.Helper()
-	want := w.acknowledged.Load()
 	eventually(t, "the client reads", func() error {
 		return w.site.throughService(w.password, func(ctx context.Context, c *clientv3.Client) error {
-			r, err := c.Get(ctx, "load/", clientv3.WithRange(fmt.Sprintf("load/%09d", want)), clientv3.WithCountOnly())
-			if err == nil && r.Count != want {
-				t.Fatalf("%d of %d acknowledged keys are there", r.Count, want)
-			}
+			_, err := c.Get(ctx, "load/", clientv3.WithPrefix())
 			return err
-		})
+		}, w.calls.DialOptions("reader")...)
 	})
-	t.Logf("all %d acknowledged keys are there", want)
+	verdict := w.calls.Check()
+	must(t, verdict.Err())
+	t.Log(verdict)
 }
 
 // mark writes one key.
