@@ -164,6 +164,9 @@ func (s *Server) SetArgs(args ...string) { s.options.Args = args }
 // SetEnv replaces Options.Env for the next start.
 func (s *Server) SetEnv(env ...string) { s.options.Env = env }
 
+// UseProgram makes the next start run another build of the same kind.
+func (s *Server) UseProgram(path string) { s.binary = path }
+
 // UseKind makes the next start run the other program on the same directory and ports.
 func (s *Server) UseKind(t testing.TB, k Kind) {
 	t.Helper()

@@ -5,17 +5,26 @@ package guarantees
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/internal/callers"
 	"troupe/integration/internal/history"
 )
 
-// election is the members' election timeout.
-const election = time.Second
+const (
+	// election is the members' election timeout.
+	election = time.Second
+	// writePause is short enough that a write is lost with nearly every leader.
+	writePause = 20 * time.Millisecond
+)
 
 // fault ends with all members running and connected.
 type fault struct {
@@ -34,12 +43,16 @@ var faults = []fault{
 	{"cut a follower off", func(r *run) { r.cutOff(r.follower()) }},
 }
 
+// calm is the only stretch in which the checker demands that leases end and waiters go.
+var calm = fault{"pause whoever leads, again and again", (*run).pauseLeaders}
+
 // run is one cluster under test.
 type run struct {
 	*clustertest.Cluster
 	t      *testing.T
 	load   *clustertest.Workload
 	random *rand.Rand
+	puts   atomic.Int64
 }
 
 func (r *run) follower() *clustertest.Member {
@@ -52,14 +65,29 @@ func (r *run) hold(least, most time.Duration) {
 	time.Sleep(least + time.Duration(r.random.Int64N(int64(most-least))))
 }
 
-// failLeader injects a fault into the leader. The other members keep their quorum.
+// failLeader injects a fault into the leader. The other members keep their quorum, so each gets a writer with patience.
 func (r *run) failLeader(inject func(*clustertest.Member)) {
 	leader := r.Leader(r.t)
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	failing, recovered := context.WithCancel(r.t.Context())
+	defer recovered()
 	for _, m := range r.Others(leader) {
-		defer r.load.History.Assume(history.Quorate, m.Name)()
+		writers.Go(func() {
+			defer r.load.History.Assume(history.Quorate, m.Name)()
+			for ; failing.Err() == nil; time.Sleep(writePause) {
+				r.putPatiently(m)
+			}
+		})
 	}
 	inject(leader)
-	r.load.Progress(r.t, 3)
+}
+
+func (r *run) putPatiently(m *clustertest.Member) {
+	ctx, cancel := context.WithTimeout(r.t.Context(), clustertest.Patience+election)
+	defer cancel()
+	put := &pb.PutRequest{Key: []byte(clustertest.WorkloadPrefix + "patient"), Value: fmt.Append(nil, r.puts.Add(1))}
+	_, _ = m.Recorded(r.load.History, "patient").Put(ctx, put) // the history has the result
 }
 
 func (r *run) kill(m *clustertest.Member) {

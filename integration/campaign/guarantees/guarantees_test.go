@@ -21,7 +21,7 @@ var (
 	server     = flag.String("guarantees.server", "troupe", "troupe, etcd or last-release")
 )
 
-// faultsPerCalm is how many faults come between two calm stretches, in which leases must end and waiters go.
+// faultsPerCalm is how many faults come between two calm stretches.
 const faultsPerCalm = 24
 
 // methods must each have been answered, or a verdict would prove little.
@@ -41,7 +41,7 @@ func TestGuarantees(t *testing.T) {
 	for n := range *clusters {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			t.Parallel()
-			r := start(t, clustertest.Options{Kinds: clustertest.Of(3, kinds[i])}, *seed+uint64(n))
+			r := start(t, prepare(t, kinds[i]), *seed+uint64(n))
 			verdict := r.campaign((*faultCount + n) / *clusters)
 			t.Logf("answers: %v", verdict.Answered)
 			if err := verdict.Err(); err != nil {
@@ -57,10 +57,13 @@ func TestGuarantees(t *testing.T) {
 	}
 }
 
-func start(t *testing.T, o clustertest.Options, seed uint64) *run {
-	o.Partitions = true
-	o.Args = []string{fmt.Sprint("--election-timeout=", election.Milliseconds())}
-	c := clustertest.Start(t, o)
+func prepare(t *testing.T, kind harness.Kind) *clustertest.Cluster {
+	return clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Partitions: true,
+		Args: []string{fmt.Sprint("--election-timeout=", election.Milliseconds())}})
+}
+
+func start(t *testing.T, c *clustertest.Cluster, seed uint64) *run {
+	c.Start(t)
 	r := &run{Cluster: c, t: t, load: c.StartWorkload(t, seed), random: rand.New(rand.NewPCG(seed, 1))}
 	r.load.AddImpatientCallers(seed)
 	r.load.Progress(t, 5)
@@ -78,7 +81,7 @@ func (r *run) campaign(count int) history.Verdict {
 		r.inject(faults[order[0]])
 		order = order[1:]
 		if n%faultsPerCalm == 0 || n == count {
-			r.inject(fault{"pause whoever leads, again and again", (*run).pauseLeaders})
+			r.inject(calm)
 		}
 	}
 	return r.load.Finish(r.t)

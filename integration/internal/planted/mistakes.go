@@ -10,4 +10,44 @@ var Mistakes = []Mistake{
 		right: "w.put(e, r.Key, value, lease)",
 		wrong: "if w.m.applied%29 != 0 { w.put(e, r.Key, value, lease) }",
 	},
+	{
+		Name: "write-applied-twice", Breaks: history.AtMostOnce, file: "storeactor/internal/mvcc/execute.go",
+		right: "return m.put(r.Put)",
+		wrong: "if index%29 == 0 { m.put(r.Put) }; return m.put(r.Put)",
+	},
+	{
+		Name: "changed-value", Breaks: history.RightAnswer, file: "storeactor/internal/mvcc/put.go",
+		right: "w.put(e, r.Key, value, lease)",
+		wrong: "if w.m.applied%29 == 0 { value = bytes.ToUpper(value) }; w.put(e, r.Key, value, lease)",
+	},
+	{
+		Name: "read-without-quorum", Breaks: history.Serializability, file: "gateway/internal/api/kv.go",
+		right: "err = s.cfg.Linearize(ctx)",
+		wrong: "",
+	},
+	{
+		Name: "old-revision-served", Breaks: history.RevisionOrder, file: "gateway/internal/api/kv.go",
+		right: "out, err = run(ctx)",
+		wrong: "if out, err = run(ctx); err == nil && serializable { out.Header.Revision -= 10 }",
+	},
+	{
+		Name: "skipped-event", Breaks: history.WatchEvents, file: "watchactor/encode.go",
+		right: "!e.variant.passes(ev)",
+		wrong: "!e.variant.passes(ev) || ev.Version.Main%29 == 0",
+	},
+	{
+		Name: "lost-write-not-repeated", Breaks: history.Failover, file: "raftactor/internal/raftcore/repeat.go",
+		right: "case !c.lost(m):",
+		wrong: "case true:",
+	},
+	{
+		Name: "abandoned-write-kept", Breaks: history.AbandonedWrite, file: "raftactor/internal/raftcore/abandon.go",
+		right: "m.Caller != nil && m.Caller.Err() != nil",
+		wrong: "false",
+	},
+	{
+		Name: "short-lease", Breaks: history.LeaseLasts, file: "leaseactor/core.go",
+		right: "tick(seconds)*c.ticksPerSecond + 1",
+		wrong: "tick(seconds)*c.ticksPerSecond*3/4",
+	},
 }
