@@ -131,6 +131,8 @@ func (c *checker) checkKey(shown evidence, key string, revision int64, got *mvcc
 	switch {
 	case !c.scope.has(key):
 		return true
+	case got != nil && string(got.Key) != key:
+		c.report(RightAnswer, fmt.Sprintf("%q is shown as the previous value of %q", got.Key, key), shown)
 	case got == nil && (last == nil || last.deleted || c.mayHide(key, revision).deletion):
 		return true
 	case got != nil && last != nil && last.revision == got.ModRevision:

@@ -139,6 +139,27 @@ var keyExamples = []example{
 		s.put("a", "1", 2)
 		s.list(2, kv("a", "x", 2))
 	}},
+	{"version 0", RightAnswer, func(s *script) {
+		s.put("a", "1", 2)
+		changed := kv("a", "1", 2)
+		changed.Version = 0
+		s.list(2, changed)
+	}},
+	{"deletion with a lease", RightAnswer, func(s *script) {
+		s.put("a", "1", 2)
+		s.delete("a", 3)
+		s.events(kv("a", "1", 2), leased(1, gone("a", 3)))
+	}},
+	{"previous value of another key", RightAnswer, func(s *script) {
+		s.swap(0, "1", true, 2)
+		put := s.put("a", "2", 3)
+		put.request.(*pb.PutRequest).PrevKv = true
+		put.response.(*pb.PutResponse).PrevKv = kv("b", "1", 2)
+	}},
+	{"event with a huge revision", RightAnswer, func(s *script) {
+		s.put("a", "1", 2)
+		s.events(kv("a", "1", 2), kv("b", "1", 1<<60))
+	}},
 	{"key that nobody wrote", RightAnswer, func(s *script) { s.list(2, kv("a", "1", 2)) }},
 	{"write seen before its call", RightAnswer, func(s *script) {
 		s.events(kv("a", "1", 2))

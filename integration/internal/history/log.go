@@ -79,6 +79,17 @@ type log struct {
 	// byKey has each key's changes in the order of their revisions.
 	byKey      btree.Map[string, []*change]
 	byRevision map[int64][]*change
+	// revisions are the keys of byRevision in their order. They are set by replay.
+	revisions []int64
+}
+
+// between returns the revisions above after, and at or below through. A wrong answer can name any number, so counting
+// up to it might not end.
+func (l *log) between(after, through int64) []int64 {
+	count := func(limit int64) int {
+		return sort.Search(len(l.revisions), func(i int) bool { return l.revisions[i] > limit })
+	}
+	return l.revisions[count(after):count(max(after, through))]
 }
 
 // add returns the change that the log has for the same key and revision, which is c itself if there was none.

@@ -20,6 +20,7 @@ func (c *checker) observe() {
 	for _, d := range deliveries {
 		for _, e := range d.response.Events {
 			c.verdict.Events++
+			c.checkForm(event{d, e}, e.Kv, e.Type == mvccpb.Event_DELETE)
 			c.learn(changeOf(e, event{d, e}))
 			c.learnKeys(event{d, e}, true, e.PrevKv)
 		}
@@ -41,8 +42,21 @@ func (c *checker) observe() {
 func (c *checker) learnKeys(source evidence, hasValue bool, kvs ...*mvccpb.KeyValue) {
 	for _, kv := range kvs {
 		if kv != nil {
+			c.checkForm(source, kv, false)
 			c.learn(putOf(kv, hasValue, source))
 		}
+	}
+}
+
+// checkForm rejects what the log would not compare: it takes version 0 for unknown, and of a deletion it keeps only the
+// key and the revision.
+func (c *checker) checkForm(source evidence, kv *mvccpb.KeyValue, deleted bool) {
+	possible := kv.GetVersion() > 0 && kv.GetCreateRevision() > 0 && kv.GetModRevision() >= kv.GetCreateRevision()
+	if deleted {
+		possible = cmp.Or(kv.GetVersion(), kv.GetCreateRevision(), kv.GetLease()) == 0 && len(kv.GetValue()) == 0
+	}
+	if !possible && c.scope.has(string(kv.GetKey())) {
+		c.report(RightAnswer, fmt.Sprintf("no write makes %s", describe(kv)), source)
 	}
 }
 

@@ -26,7 +26,8 @@ func objection(guarantee Guarantee, problem string, shown ...evidence) *Violatio
 func (c *checker) replay() {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(c.log.byRevision)), maps.Keys(c.writers))
 	slices.Sort(all)
-	for _, revision := range slices.Compact(all) {
+	c.log.revisions = slices.Compact(all)
+	for _, revision := range c.log.revisions {
 		if writer := c.writers[revision]; writer != nil {
 			c.apply(writer, c.effects(writer, writer.steps(), revision), revision)
 		} else if revision > c.Base {

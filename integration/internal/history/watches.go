@@ -74,7 +74,7 @@ func (c *checker) objectToDelivery(d *delivery, passed int64) *Violation {
 	events := slices.DeleteFunc(slices.Clone(d.response.Events), func(e *mvccpb.Event) bool {
 		return !c.scope.has(string(e.Kv.GetKey()))
 	})
-	for revision := passed + 1; revision <= d.through(); revision++ {
+	for _, revision := range c.log.between(passed, d.through()) {
 		for _, want := range c.log.byRevision[revision] {
 			if !d.watch.wants(want) {
 				continue
