@@ -198,9 +198,13 @@ cover packages=rooms:
 proto:
     go generate ./proto
 
-# exactly what CI runs
-ci:
-    bash .ci/run
+# the gate, exactly as CI runs it, or some of its steps: just ci, just ci lint race
+ci *steps:
+    bash .ci/run {{steps}}
+
+# the checks that are too long for the gate, or some of them: just full, just full campaigns
+full *steps:
+    bash .ci/full {{steps}}
 
 # rolling restarts under clientv3 load, with etcd's failures for comparison
 restarts count="30":

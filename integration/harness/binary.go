@@ -26,7 +26,7 @@ const (
 	// LastRelease is the last release of troupe. A test calls RequireLastRelease first.
 	LastRelease
 	// Release04 is troupe 0.4.0, the last without checksums. A test calls RequireRelease first, and belongs in the long
-	// tier, because CI has no time to build a second release.
+	// tier, because .ci/full has no time to build a second release.
 	Release04
 	// Release05 is troupe 0.5.0, the last that drops marked proposals. Its tests also belong in the long tier.
 	Release05

@@ -11,7 +11,7 @@ import (
 	"troupe/integration/harness"
 )
 
-// CI runs this test early, so that the upgrade finds the release in the cache.
+// .ci/full runs this test early, so that the upgrade finds the release in the cache.
 func TestLastRelease_Builds(t *testing.T) { harness.RequireLastRelease(t) }
 
 func TestRollingUpgrade_HealsAndArchivesAcrossVersions(t *testing.T) {
