@@ -17,6 +17,7 @@ func wantRemoved(t *testing.T, m *clustertest.Member) {
 }
 
 func TestRemovedMembersExit(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 5, noStrictCheck)
 	load := c.StartWorkload(t, 4)

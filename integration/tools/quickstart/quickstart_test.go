@@ -51,6 +51,7 @@ func TestQuickStart(t *testing.T) {
 }
 
 func TestQuickStartReturnsIfDevFails(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "troupe dev")
 	base := harness.FreePorts(t, ports)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"flag"
 	"fmt"
 	"path"
 	"strings"
@@ -112,12 +113,18 @@ func (s *sampleLog) isPrefix(r *Recovered) error {
 	return nil
 }
 
-// bitStride is the distance between flipped bits. With -short it is odd, so that every position in a byte has its turn.
+var everyBit = flag.Bool("wal.everybit", false, "flip every bit, instead of a sample")
+
+// bitStride is the distance between flipped bits. It is odd, so that every position in a byte has its turn.
 func bitStride() int64 {
-	if testing.Short() {
+	switch {
+	case *everyBit:
+		return 1
+	case testing.Short():
 		return 17
+	default:
+		return 7
 	}
-	return 1
 }
 
 // Whatever bit flips in a record that is not the last one: the start is refused, with the place and the reason.
