@@ -21,8 +21,8 @@ var layers = map[string][][]string{
 		{"dbread"}, {"mvcc", "salvage"}, {"backend"}, {"caretaker"}, {""},
 	},
 	"raftactor/internal": {
-		{"wal", "snapdb", "promotion", "placement"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"}, {"logentry"},
-		{"walactor"}, {"raftcore", "versionsactor", "recovery"}, {"applyactor"},
+		{"wal", "snapdb", "promotion", "placement", "parcel"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"},
+		{"logentry"}, {"walactor"}, {"raftcore", "versionsactor", "recovery"}, {"applyactor"},
 	},
 	"gateway": {
 		{"serving", "nospace", "usage", "formation"}, {"member"}, {"conn", "clusterview", "upstream", "fair"}, {"admission"},

@@ -139,9 +139,7 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		case raftcore.HandOver:
 			a.handOver(e.Work)
 		case raftcore.SendPeers:
-			if a.cfg.Peers != nil {
-				a.cfg.Peers.Send(e.Messages)
-			}
+			a.send(e.Messages)
 		case raftcore.Refuse:
 			e.Answer.Fail(e.Err)
 		case raftcore.Accept:

@@ -5,16 +5,27 @@ import (
 	"errors"
 
 	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
 	"troupe/proto"
-	"troupe/raftactor/internal/raftcore"
+	"troupe/raftactor/internal/parcel"
 	"troupe/raftactor/internal/rafterr"
 )
 
 // Caller is whoever waits for a write. A context.Context is one. Once its Err is not nil, a write that has not left
 // the member is dropped, and answered with ErrNeverProposed.
-type Caller = raftcore.Caller
+type Caller = parcel.Caller
+
+// Parcel is a forwarded proposal with the callers of its entries.
+type Parcel = parcel.Parcel
+
+// Forwarder is a Peers in which proposals may wait. It is given each MsgProp through Forward instead of Send.
+type Forwarder interface {
+	// Forward is Send for one parcel. Before the first byte is written, it splits the parcel, and passes the abandoned
+	// part to Client.ReportUndelivered.
+	Forward(Parcel)
+}
 
 type outcomeKey struct{}
 
@@ -54,4 +65,22 @@ func (c *Client) afterLeaving(ctx context.Context, p *proposal, reply actors.Rep
 		cause = ErrTimeout // the outcome is as unknown as after the member's own timeout
 	}
 	return nil, Progress{Outcome: reply, proposal: p}, rafterr.FromRuntime(cause)
+}
+
+// send gives messages to the peers in their order, and proposals with their callers.
+func (a *raftActor) send(messages []*raftpb.Message) {
+	if a.cfg.Peers == nil {
+		return
+	}
+	next := 0
+	if forwarder, ok := a.cfg.Peers.(Forwarder); ok {
+		for i, m := range messages {
+			if m.GetType() == raftpb.MsgProp {
+				a.cfg.Peers.Send(messages[next:i])
+				forwarder.Forward(a.core.ParcelOf(m))
+				next = i + 1
+			}
+		}
+	}
+	a.cfg.Peers.Send(messages[next:])
 }

@@ -52,3 +52,12 @@ func TestOutcome_AWriteThatHasLeftIsAwaited(t *testing.T) {
 		t.Errorf("got %v, %v", result, err)
 	}
 }
+
+// A client that was never spawned has no mailbox to which it could send the transfer.
+func TestMoveLeader_DoesNotBeginForACallerThatHasLeft(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if err := NewClient().MoveLeader(ctx, 2); !errors.Is(err, context.Canceled) {
+		t.Errorf("got %v", err)
+	}
+}

@@ -103,6 +103,9 @@ func (c *Client) CountRefusedPromotion(reason error) { c.metrics.promoted(reason
 // MoveLeader hands leadership over to a voter and waits until it leads. ErrNotLeader, ErrBadTransferee: nothing was
 // begun; ErrTransferTimeout: it has not come to lead within the request timeout.
 func (c *Client) MoveLeader(ctx context.Context, to proto.MemberID) error {
+	if ctx.Err() != nil {
+		return context.Cause(ctx) // the caller may have moved leadership elsewhere since
+	}
 	return c.transfer(ctx, actors.Normal, &raftcore.Transfer{To: to})
 }
 

@@ -123,8 +123,9 @@ func (p *peer) retire() {
 	time.AfterFunc(p.t.flushTimeout, p.cancel)
 }
 
-// enqueue reports whether the mailbox took m.
-func (p *peer) enqueue(m *raftpb.Message) bool {
+// enqueue reports whether the mailbox took o.
+func (p *peer) enqueue(o outgoing) bool {
+	m := o.Message
 	lane := actors.Control
 	if m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgProp {
 		lane = actors.Normal
@@ -133,7 +134,7 @@ func (p *peer) enqueue(m *raftpb.Message) bool {
 	if m.GetType() == raftpb.MsgApp && (p.writers[codec.Appends].Load() != nil || p.writers[kind].Load() == nil) {
 		kind = codec.Appends // unless only the other stream is open
 	}
-	err := p.senders[kind].Tell(lane, outgoing{m})
+	err := p.senders[kind].Tell(lane, o)
 	if errors.Is(err, actors.ErrFull) {
 		p.metrics.sent.failures.Inc()
 		p.log.problem("full").Stringer("message-type", m.GetType()).

@@ -17,6 +17,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/raftactor/internal/parcel"
 	"troupe/raftactor/transport/internal/codec"
 )
 
@@ -51,7 +52,7 @@ func (e *epoch) await(event <-chan struct{}) {
 // are dropped without an attempt, which empties the mailbox of a dead peer. A stream that opens gets the rest.
 //
 // The turn ends with a pause that grows with the running requests. What gathers in the mailbox meanwhile is condensed.
-func (s *sender) sendByPipeline(messages []*raftpb.Message) {
+func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex) {
 	if s.posted.Load() {
 		messages = condense(messages)
 	}
@@ -59,7 +60,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 		m, e := messages[0], s.epochs[s.kind].Load() // before the stream, whose opening ends it
 		if w := s.writers[s.kind].Load(); w != nil {
 			for _, m := range messages {
-				w.add(m)
+				s.addWanted(w, callers.parcelOf(m))
 			}
 			s.sendByStream(w, nil)
 			return
@@ -77,7 +78,12 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 		case <-e.over:
 			continue
 		}
-		written, done := s.startPost(e.ctx, m)
+		wanted := s.t.withoutAbandoned(callers.parcelOf(m))
+		if wanted.Message == nil {
+			<-s.posts
+			continue
+		}
+		written, done := s.startPost(e.ctx, wanted)
 		if !overlap {
 			e.await(done)
 		} else if isAppend := m.GetType() == raftpb.MsgApp; isAppend || len(messages) == 0 {
@@ -94,7 +100,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message) {
 
 // startPost posts m in the background, and then frees the slot that the caller took. written is closed no later than
 // done.
-func (s *sender) startPost(ctx context.Context, m *raftpb.Message) (written, done chan struct{}) {
+func (s *sender) startPost(ctx context.Context, m parcel.Parcel) (written, done chan struct{}) {
 	written, done = make(chan struct{}), make(chan struct{})
 	wrote := sync.OnceFunc(func() { close(written) })
 	go func() {
@@ -109,8 +115,10 @@ func (s *sender) startPost(ctx context.Context, m *raftpb.Message) (written, don
 	return written, done
 }
 
-// post makes one request and reports whether the peer took the message.
-func (p *peer) post(ctx context.Context, m *raftpb.Message, wrote func()) bool {
+// post makes one request and reports whether the peer took the message, or it went back because a caller left during
+// the dial.
+func (p *peer) post(ctx context.Context, wanted parcel.Parcel, wrote func()) bool {
+	m := wanted.Message
 	data, err := pb.Marshal(m)
 	actors.Must(err == nil, "encode raft message: %v", err)
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -119,9 +127,14 @@ func (p *peer) post(ctx context.Context, m *raftpb.Message, wrote func()) bool {
 	patience := p.t.cfg.ReadTimeout + time.Duration(len(data))*time.Second/slowLinkBytesPerSecond
 	timeout := time.AfterFunc(math.MaxInt64, func() { cancel(errNoResponse) })
 	defer timeout.Stop()
-	var connected atomic.Bool
+	var connected, abandoned atomic.Bool
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GotConn: func(httptrace.GotConnInfo) {
+		GotConn: func(got httptrace.GotConnInfo) {
+			if wanted.Abandoned() {
+				abandoned.Store(true)
+				cancel(nil)
+				_ = got.Conn.Close() // net/http writes after this call, also if the context has ended
+			}
 			connected.Store(true)
 			timeout.Reset(patience)
 		},
@@ -130,6 +143,10 @@ func (p *peer) post(ctx context.Context, m *raftpb.Message, wrote func()) bool {
 	// net/http repeats a POST only if it wrote none of it.
 	err = p.do(ctx, request{via: p.t.pipeline, method: http.MethodPost, path: pathPipeline,
 		contentType: "application/protobuf", body: bytes.NewReader(data), status: http.StatusNoContent})
+	if abandoned.Load() {
+		p.t.undelivered(m)
+		return true
+	}
 	p.posted.Store(err == nil)
 	if err != nil {
 		p.status.failed(err)

@@ -4,17 +4,18 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
+	"troupe/raftactor/internal/parcel"
 	"troupe/raftactor/transport/internal/codec"
 )
 
 // outgoing is a message in a peer's mailbox. The zero value asks for a link heartbeat.
-type outgoing struct{ message *raftpb.Message }
+type outgoing parcel.Parcel
 
 // Size estimates the encoded size.
 func (o outgoing) Size() int {
 	const messageOverhead, entryOverhead = 64, 24
-	size := messageOverhead + len(o.message.GetContext())
-	for _, entry := range o.message.GetEntries() {
+	size := messageOverhead + len(o.Message.GetContext())
+	for _, entry := range o.Message.GetEntries() {
 		size += entryOverhead + len(entry.GetData())
 	}
 	return size
@@ -55,11 +56,11 @@ func (s *sender) Handle(_ actors.Self[outgoing], batch []outgoing) {
 	} else {
 		var messages []*raftpb.Message
 		for _, o := range batch {
-			if o.message != nil {
-				messages = append(messages, o.message)
+			if o.Message != nil {
+				messages = append(messages, o.Message)
 			}
 		}
-		s.sendByPipeline(messages)
+		s.sendByPipeline(messages, indexCallers(batch))
 	}
 	if s.lost > 0 {
 		s.metrics.sent.failures.Add(float64(s.lost))
@@ -70,8 +71,8 @@ func (s *sender) Handle(_ actors.Self[outgoing], batch []outgoing) {
 
 func (s *sender) sendByStream(w *streamWriter, batch []outgoing) {
 	for _, o := range batch {
-		if o.message != nil {
-			w.add(o.message)
+		if o.Message != nil {
+			s.addWanted(w, parcel.Parcel(o))
 		} else {
 			w.addHeartbeat()
 		}

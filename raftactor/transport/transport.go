@@ -100,7 +100,7 @@ func (t *Transport) Send(messages []*raftpb.Message) {
 			if p == nil || !p.startSnapshot(m) {
 				t.raft.ReportSnapshot(to, false)
 			}
-		case p == nil || !p.enqueue(m):
+		case p == nil || !p.enqueue(outgoing{Message: m}):
 			t.undelivered(m)
 			t.raft.ReportUnreachable(to)
 		}

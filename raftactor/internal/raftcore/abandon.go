@@ -1,6 +1,11 @@
 package raftcore
 
-import "troupe/raftactor/internal/rafterr"
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/raftactor/internal/parcel"
+	"troupe/raftactor/internal/rafterr"
+)
 
 // A write that has not left this member is dropped once its caller has left. That caller may have sent a newer write
 // through another member, which the older one would overwrite.
@@ -10,15 +15,22 @@ import "troupe/raftactor/internal/rafterr"
 //
 // The rule stands where a write leaves, not where it waits. Every proposal, be it new, returned or repeated, passes the
 // queue on its way to the log or to the transport, and the queue asks its caller in the turn in which it goes.
-
-// Caller is whoever waits for a proposal. A context.Context is one. It is asked from any goroutine, and must not wait.
-type Caller interface {
-	// Err is nil until the caller has left.
-	Err() error
-}
+// A forwarded proposal may then wait in the transport. That asks again before it writes the first byte, and returns
+// the entries whose callers have left.
 
 // abandoned reports whether the proposal's caller has left.
-func (m *Propose) abandoned() bool { return m.Caller != nil && m.Caller.Err() != nil }
+func (m *Propose) abandoned() bool { return parcel.Left(m.Caller) }
+
+// ParcelOf adds the callers to a MsgProp of this turn. The entries that this member only relays have none.
+func (c *Core) ParcelOf(m *raftpb.Message) parcel.Parcel {
+	callers := make([]parcel.Caller, len(m.GetEntries()))
+	for i, e := range m.GetEntries() {
+		if own := c.proposals.proposerOf(e); own != nil {
+			callers[i] = own.Caller
+		}
+	}
+	return parcel.Parcel{Message: m, Callers: callers}
+}
 
 // dropAbandoned ends a proposal of which no copy can commit. The client has counted it as failed.
 func (c *Core) dropAbandoned(m *Propose) {

@@ -122,7 +122,11 @@ func (c *Core) removesLastVoter(e *raftpb.Entry) bool {
 func (c *Core) onUndelivered(returned *raftpb.Message) {
 	mark := proto.Term(returned.GetTerm())
 	for _, e := range returned.GetEntries() {
-		if m := c.proposals.proposerOf(e); m != nil && m.Entry == nil && m.change == nil && m.attemptTerm == mark {
+		switch m := c.proposals.proposerOf(e); {
+		case m == nil || m.Entry != nil:
+		case m.change != nil && m.abandoned():
+			c.dropAbandoned(m) // the next change need not wait for its timeout
+		case m.change == nil && m.attemptTerm == mark:
 			m.Entry = e
 			c.undelivered = append(c.undelivered, m)
 		}

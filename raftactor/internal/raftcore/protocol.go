@@ -9,6 +9,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/parcel"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
 )
@@ -50,7 +51,7 @@ type Propose struct {
 	attemptTerm proto.Term
 
 	// Caller, unless it is nil, may leave. The proposal is then dropped if it is still in this member (abandon.go).
-	Caller Caller
+	Caller parcel.Caller
 	// Tracked says that the sender bounds its requests itself.
 	Tracked bool
 	// HandedOver is when the actor gave the entry to apply. The core does not use it.
