@@ -166,6 +166,8 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 			a.self.After(a.duration(e.Rounds)/limits.ReadOverlapsPerTick, &raftcore.OverlapDue{})
 		case raftcore.NoteFailover:
 			a.noteFailover(e)
+		case raftcore.NotePatience:
+			a.notePatience()
 		case raftcore.NoteLeader:
 			a.noteLeader(e)
 		case raftcore.NoteStall:

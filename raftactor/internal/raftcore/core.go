@@ -95,6 +95,7 @@ type Core struct {
 	forwarded forwardedQueue
 	catchUp   catchUp
 	failover  failover
+	patience  patience
 	repeats   repeats
 	disk      diskWatch
 	placer    placer
@@ -374,6 +375,7 @@ func (c *Core) onSoftState(s *raft.SoftState) {
 		if leader != 0 {
 			c.tally.LeaderChanges++
 			c.electedAt = c.now
+			c.noteSuccessor(leader)
 			c.sweepForwarded() // what did not reach the old leader need not wait for a tick
 		}
 		c.reads.void()
@@ -404,10 +406,13 @@ func (c *Core) onTick(count int) {
 	}
 	if !c.SyncingVote() {
 		for range min(count, max(1, c.cfg.ElectionTicks/2)) {
-			c.node.Tick()
+			if !c.withholdsTick() {
+				c.node.Tick()
+			}
 			c.countSilence()
 		}
 	}
+	c.agePatience()
 	c.shortenFirstElection()
 	c.watchFollowers()
 	c.sweep()

@@ -36,6 +36,8 @@ type failover struct {
 	leader  proto.MemberID
 	heardIn proto.Term
 	silence int
+	// extra is how much longer than the election timeout this silence may last (patience.go).
+	extra int
 
 	// term is the lost leader's, and 0 while there is no failover.
 	term proto.Term
@@ -82,33 +84,41 @@ func (c *Core) onPeerDown(id proto.MemberID) {
 			f.inDoubt = append(f.inDoubt, m)
 		}
 	}
+	c.patience.noteRealFailure()
 	c.emit(NoteFailover{id})
 	c.beginFailover(id, proto.Term(status.GetTerm()), failoverFirstDelay)
 }
 
 // hear takes each message that raft is given. One from the lost leader ends the failover.
-func (f *failover) hear(m *raftpb.Message) {
+func (f *failover) hear(m *raftpb.Message, extra int) {
 	term := proto.Term(m.GetTerm())
 	if !fromLeader(m) || term < f.heardIn {
 		return
 	}
 	f.leader, f.heardIn = proto.MemberID(m.GetFrom()), term
 	f.silence = 0
+	f.extra = extra
 	if term == f.term {
 		f.end()
 	}
 }
 
-// countSilence runs for each of raft's ticks. At the election timeout raft begins to answer pre-votes, and would
+// countSilence runs for each tick. At the election timeout raft begins to answer pre-votes, and would
 // campaign at a random time within another timeout. The ranked campaign takes the beginning of that time. It is never
 // earlier than raft's could be, so it is safe for leases under any leader, etcd included.
 func (c *Core) countSilence() {
 	f := &c.failover
 	f.silence++
-	if !c.cfg.FastFailover || f.heardIn == 0 || f.silence != c.cfg.ElectionTicks {
+	if !c.cfg.FastFailover || f.heardIn == 0 || f.silence < c.cfg.ElectionTicks {
 		return
 	}
-	if status := c.node.BasicStatus(); proto.Term(status.GetTerm()) == f.heardIn {
+	if status := c.node.BasicStatus(); proto.Term(status.GetTerm()) != f.heardIn {
+		return
+	}
+	if f.silence == c.cfg.ElectionTicks {
+		c.suspectLeader(f.leader)
+	}
+	if f.silence == c.cfg.ElectionTicks+f.extra {
 		c.beginFailover(f.leader, f.heardIn, failoverSilenceDelay)
 	}
 }

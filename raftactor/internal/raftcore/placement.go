@@ -184,6 +184,7 @@ func (c *Core) placementView() *placement.View {
 // noticeTransfer begins the pause on each member that takes part in a transfer, also in one that an etcd leader began.
 func (c *Core) noticeTransfer(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgTimeoutNow || m.GetType() == raftpb.MsgVote && string(m.GetContext()) == transferContext {
+		c.patience = patience{}
 		c.placer.pause.Begin(c.uptime())
 	}
 }

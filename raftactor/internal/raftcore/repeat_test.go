@@ -17,18 +17,22 @@ import (
 //
 //	undelivered NAME term=N    the transport returns the proposal with that mark
 //	abandon NAME               its caller leaves
+//	silence N                  N single ticks, in which raft's random timer does not fire
 //	down ID                    the transport reports that member's process gone
 //	campaign-turn N            the timer of a failover
 //
-// A recv may say announces, and carries=NAME or rewrites=NAME for one entry with that proposal's bytes or only its ID.
+// A recv may say announces or transfer, and carries=NAME or rewrites=NAME for one entry with that proposal's bytes or
+// only its ID.
 func (s *coreScript) failoverMessage(t *testing.T, words []string, arg func(string) uint64) bool {
 	t.Helper()
 	switch words[0] {
 	case "undelivered":
 		s.core.Handle(&Undelivered{Receive{&raftpb.Message{Type: raftpb.MsgProp.Enum(), Term: new(arg("term")),
-			Entries: []*raftpb.Entry{{Data: s.pending(words[1]).data}}}}})
+			Entries: []*raftpb.Entry{s.entryOf(words[1])}}}})
 	case "abandon":
 		s.pending(words[1]).Caller = goneCaller{}
+	case "silence":
+		s.silence(int(number(t, words[1])))
 	case "down":
 		s.core.Handle(&PeerDown{proto.MemberID(number(t, words[1]))})
 	case "campaign-turn":
@@ -46,6 +50,9 @@ func (s *coreScript) pending(name string) *Propose {
 
 // addRepeatArguments completes a received message.
 func (s *coreScript) addRepeatArguments(m *raftpb.Message, args map[string]string) {
+	if _, transfer := args["transfer"]; transfer {
+		m.Context = []byte(transferContext)
+	}
 	if _, announces := args["announces"]; announces {
 		announce(m)
 	}
@@ -61,6 +68,8 @@ func (s *coreScript) printFailoverEffect(e Effect) {
 	switch e := e.(type) {
 	case ArmCampaign:
 		fmt.Fprintf(&s.out, "campaign turn %d after %d tenths of a tick\n", e.Turn, e.Delay)
+	case NotePatience:
+		s.out.WriteString("note patience\n")
 	case NoteFailover:
 		fmt.Fprintf(&s.out, "note leader %v is down\n", e.Leader)
 	default:
@@ -139,3 +148,21 @@ func TestLibrary_IgnoresTheAnnouncement(t *testing.T) {
 type goneCaller struct{}
 
 func (goneCaller) Err() error { return context.Canceled }
+
+// entryOf returns the entry of a pending proposal.
+func (s *coreScript) entryOf(name string) *raftpb.Entry {
+	m := s.pending(name)
+	if m.change != nil {
+		return &raftpb.Entry{Type: raftpb.EntryConfChange.Enum(), Data: m.data}
+	}
+	return &raftpb.Entry{Data: m.data}
+}
+
+// silence lets ticks pass for the failover alone, so that a transcript does not depend on raft's random timer.
+func (s *coreScript) silence(ticks int) {
+	for range ticks {
+		s.core.now++
+		s.core.countSilence()
+		s.core.agePatience()
+	}
+}

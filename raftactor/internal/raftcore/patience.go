@@ -1,0 +1,131 @@
+package raftcore
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+)
+
+// Each election restarts every lease. If whoever leads keeps falling silent for a little more than the election
+// timeout, as under overload, quick failovers would keep a dead client's lease alive for ever. So a member that has
+// seen two short silences becomes patient: it waits for two election timeouts, which is the longest that etcd waits.
+//
+// A silence is short if it reaches one election timeout, and the silent leader is heard again within two.
+//
+//	event                                                    count of short silences
+//	a short silence, with or without an election             plus one
+//	this member is replaced as the leader, not by transfer   plus one
+//	a longer silence, or the leader's process is gone        zero, unless the member is patient
+//	a transfer of leadership                                 zero
+//	patienceElections without a short silence                zero
+//
+// Suppose m1 pauses, and m2 takes over. m1 wakes and greets m3, which would otherwise not hear from it. All three have
+// now counted one. After m2's pause they have counted two, and the third pause causes no election.
+//
+// A patient follower also withholds raft's ticks for the first timeout of a silence. Raft's random timer therefore
+// cannot fire early, and raft ignores the pre-votes of members that are not patient. A leader that is reported down is
+// still replaced at once.
+
+const (
+	// shortSilencesMax is the count at which a member is patient. A single one must not slow the next failover.
+	shortSilencesMax = 2
+	// patienceElections is for how many election timeouts a short silence is remembered. Pauses that are minutes apart
+	// still keep a lease of minutes alive.
+	patienceElections = 600
+)
+
+// patience is what a member knows of its leaders' silences. Times are in ticks.
+type patience struct {
+	// count is the number of short silences, and countedAt the end of the last one.
+	count, countedAt int
+	// silent is the leader whose silence has reached the election timeout, or 0. It is short if it ends by shortUntil.
+	silent     proto.MemberID
+	shortUntil int
+	// led says that the last known leader is this member.
+	led bool
+}
+
+// NotePatience logs that this member has become patient.
+type NotePatience struct{}
+
+func (NotePatience) effect() {}
+
+func (p *patience) patient() bool { return p.count >= shortSilencesMax }
+
+// extraSilence is how much longer than the election timeout a leader may be silent.
+func (c *Core) extraSilence() int {
+	if c.patience.patient() {
+		return c.cfg.ElectionTicks
+	}
+	return 0
+}
+
+// withholdsTick reports whether raft must not see the next tick.
+func (c *Core) withholdsTick() bool {
+	f := &c.failover
+	if f.silence >= f.extra {
+		return false
+	}
+	status := c.node.BasicStatus()
+	return status.RaftState == raft.StateFollower && proto.MemberID(status.Lead) == f.leader
+}
+
+// suspectLeader runs when a leader has been silent for the election timeout.
+func (c *Core) suspectLeader(id proto.MemberID) {
+	c.patience.silent = id
+	c.patience.shortUntil = c.now + c.cfg.ElectionTicks
+}
+
+// hearSuspect takes each message that raft is given. Any from the silent leader shows that it is alive.
+func (c *Core) hearSuspect(m *raftpb.Message) {
+	if p := &c.patience; p.silent != 0 && p.silent == proto.MemberID(m.GetFrom()) {
+		p.silent = 0
+		c.countShortSilence()
+	}
+}
+
+func (c *Core) countShortSilence() {
+	p := &c.patience
+	p.count++
+	p.countedAt = c.now
+	if p.count == shortSilencesMax {
+		c.emit(NotePatience{})
+	}
+}
+
+// noteRealFailure runs when a leader turns out to have deserved its replacement.
+func (p *patience) noteRealFailure() {
+	p.silent = 0
+	if !p.patient() {
+		p.count = 0
+	}
+}
+
+// agePatience runs once for each Tick.
+func (c *Core) agePatience() {
+	p := &c.patience
+	if p.silent != 0 && c.now > p.shortUntil {
+		p.noteRealFailure()
+	}
+	if c.now-p.countedAt >= patienceElections*c.cfg.ElectionTicks {
+		p.count = 0
+	}
+}
+
+// noteSuccessor runs when a leader becomes known. If that has replaced this member, the other followers are greeted
+// with a heartbeat response, which raft ignores on a follower.
+func (c *Core) noteSuccessor(leader proto.MemberID) {
+	replaced := c.patience.led && leader != c.cfg.Member
+	c.patience.led = leader == c.cfg.Member
+	if !replaced || !c.cfg.FastFailover {
+		return
+	}
+	c.countShortSilence()
+	for _, id := range c.voterIDs() {
+		if id != c.cfg.Member && id != leader {
+			c.send([]*raftpb.Message{{Type: raftpb.MsgHeartbeatResp.Enum(), From: new(uint64(c.cfg.Member)),
+				To: new(uint64(id)), Term: new(uint64(c.term))}})
+		}
+	}
+}

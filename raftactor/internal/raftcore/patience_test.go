@@ -1,0 +1,20 @@
+package raftcore
+
+import "testing"
+
+func TestPatience_EndsWhenSilencesNoLongerRecur(t *testing.T) {
+	s := &coreScript{}
+	s.begin(t, []uint64{1, 2, 3}, 1, 1, 1, 1, 0, 70, false)
+	s.core.cfg.FastFailover = true
+	const heartbeat = "recv MsgHeartbeat from=2 term=1 commit=1"
+	s.turn(t, heartbeat, "tick 5", "tick 5", heartbeat, "tick 5", "tick 5", heartbeat)
+	for range patienceElections * s.core.cfg.ElectionTicks {
+		if s.core.failover.extra == 0 {
+			t.Fatalf("not patient at tick %d", s.core.now)
+		}
+		s.turn(t, "tick 1", heartbeat)
+	}
+	if s.core.failover.extra != 0 {
+		t.Error("still patient")
+	}
+}
