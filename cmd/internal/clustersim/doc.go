@@ -30,6 +30,7 @@
 //   - Members crash, also between the disk operations of a snapshot install, pause, stop cleanly and hand over
 //     leadership. A member is replaced by an operator, with automatic promotion, or by a standby.
 //   - Followers are told that a peer is down when its process has exited, and falsely about a living leader.
+//   - Callers leave their writes, at once or later, and write again through any member.
 //   - Jobs start up to two election timeouts late.
 //   - The object store refuses calls, stalls, loses answers, stores an object long after its sender has given up, or is
 //     away while the WALs move on.
@@ -51,6 +52,7 @@
 //     or is cancelled as compacted.
 //   - No lease ends before the TTL its holder was told, counted from the request. A lock has one owner.
 //   - A request is applied at most once, and never if it was refused.
+//   - A write that has not left its member when its caller leaves is never applied, and is not sent again.
 //   - No write times out with an unknown outcome once its member has applied a later term than its last attempt, unless
 //     a snapshot hides it. This and "at most once" are also checked in forming clusters and among accidents.
 //   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
@@ -98,6 +100,10 @@
 // write to a member that stays up may fail. In the others failures overlap, links misbehave, members are replaced, and
 // snapshots hide writes. Proposals wait in the transport, and then return or reach a restarted member. In half of these
 // runs each process is of an older version at random: it announces nothing, marks nothing, and drops marked proposals.
+//
+// In TestSilences whoever leads is paused or cut off eight times, for 1.05 to 1.9 election timeouts, with every other
+// seed after two failures of any kind. No write fails under the pauses. Up to 1.75 timeouts they cause two elections at
+// most, and a lease that nobody renews ends. The first failover stays quick, and so does that of a dead process.
 //
 // # Forming clusters
 //
@@ -154,8 +160,9 @@
 //
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
 // TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
-// each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has two bugs of the
-// transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes.
+// each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
+// transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
+// into that for dropping them, and four into that for recurring silences.
 //
 // # Limits
 //

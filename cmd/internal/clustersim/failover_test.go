@@ -10,6 +10,7 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/raftactor"
 )
 
 const (
@@ -27,7 +28,8 @@ var failoverSuite = suite{simulate: simulateFailover, seeds: 90, coverage: []str
 	"follower misses a term", "member added", "member removed", "snapshot installed", "message duplicated",
 	"write forwarded again in a later term", "write hidden by a snapshot", "write lost by an older version",
 	"proposal returned late", "proposal reaches the next process", "proposal repeated to the next process",
-	"marked proposal reaches an older version",
+	"marked proposal reaches an older version", "caller leaves a write in raft's mailbox",
+	"caller leaves a write that its member holds", "abandoned write left out by the transport", "leader stutters",
 }}
 
 func TestFailovers(t *testing.T) { failoverSuite.run(t) }
@@ -73,6 +75,8 @@ func (w *world) failLeaders() {
 			w.failLeaderAndRecover()
 		case w.oneIn(6):
 			w.hideTerm()
+		case w.oneIn(10):
+			w.stutter()
 		default:
 			w.failLeader(w.upTo(3 * w.cfg.Election))
 			w.sleep(w.upTo(2 * w.cfg.Election))
@@ -181,7 +185,11 @@ func (p *process) delayProposal(m *raftpb.Message) bool {
 	if repeats && p.peer(to) != nil && !w.isCut(p.ID, to) {
 		p.transmit(first, gproto.CloneOf(m))
 	}
+	parcel := raftactor.Parcel{Message: m, Callers: p.proposals.forwarding}
 	p.AfterFunc(w.upTo(4*w.cfg.Election), func() {
+		if m = p.withoutAbandoned(parcel, !repeats); m == nil {
+			return
+		}
 		if w.bug == joinedTerms && m.GetTerm() != 0 {
 			m.Term = new(uint64(p.troupe.Raft.Status().Term))
 		}

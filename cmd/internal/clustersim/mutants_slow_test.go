@@ -64,7 +64,9 @@ func TestMutations(t *testing.T) {
 }
 
 func TestFailoverMutations(t *testing.T) {
-	failoverSuite.requireCaught(t, 1, []mutant{{joinedTerms, atMostOnce, 1}, {markIgnored, atMostOnce, 1}})
+	failoverSuite.requireCaught(t, 1, []mutant{
+		{joinedTerms, atMostOnce, 83}, {markIgnored, atMostOnce, 4}, {abandonedSent, abandonedDropped, 7},
+	})
 }
 
 func TestFormingMutations(t *testing.T) {

@@ -37,6 +37,20 @@ var mistakes = []mistake{
 	{"repeated across a snapshot", "install.go", "p.Entry == nil", "false", atMostOnce},
 	{"marked without an announcement", "repeat.go", "c.repeats.announcedIn != term", "false", lostRepeated},
 	{"never repeated", "repeat.go", "!c.lost(m)", "true", lostRepeated},
+	{"abandoned write stays queued", "leader.go", "m.abandoned()", "false", abandonedDropped},
+	{"forwarded without its caller", "abandon.go", "own != nil", "false", abandonedDropped},
+	{"never patient", "patience.go", "p.count >= shortSilencesMax", "false", silencesEnd},
+	{"always patient", "patience.go", "c.patience.patient()", "true", failoverIsFast},
+	{"raft's timer runs on", "patience.go", "f.silence >= f.extra", "true", silencesEnd},
+	{"replaced leader greets nobody", "patience.go", "id != leader", "false", silencesEnd},
+}
+
+// test is the one whose runs have the mistake's checker.
+func (m mistake) test() string {
+	if m.checker == silencesEnd || m.checker == failoverIsFast {
+		return "TestSilences"
+	}
+	return "TestFailovers"
 }
 
 // TestPlantedMistakes builds the simulator once with all mistakes, of which a variable switches one on.
@@ -45,13 +59,13 @@ func TestPlantedMistakes(t *testing.T) {
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
 			for seed := 1; seed <= plantedSeedsMax; seed += plantedBatch {
-				output, _ := runPlanted(t, program, m.name, seed) // the output tells which checker has failed
+				output, _ := runPlanted(t, program, m.test(), m.name, seed) // the output tells which checker has failed
 				for line := range strings.Lines(output) {
 					if !strings.Contains(line, fmt.Sprintf("%q violated", m.checker)) {
 						continue
 					}
 					t.Logf("%.200s", strings.TrimSpace(line))
-					if output, err := runPlanted(t, program, "", seed); err != nil {
+					if output, err := runPlanted(t, program, m.test(), "", seed); err != nil {
 						t.Errorf("these seeds also fail without the mistake:\n%s", output)
 					}
 					return
@@ -62,8 +76,8 @@ func TestPlantedMistakes(t *testing.T) {
 	}
 }
 
-func runPlanted(t *testing.T, program, name string, seed int) (string, error) {
-	command := exec.CommandContext(t.Context(), program, "-test.run=^TestFailovers$", fmt.Sprint("-sim.seed=", seed),
+func runPlanted(t *testing.T, program, test, name string, seed int) (string, error) {
+	command := exec.CommandContext(t.Context(), program, "-test.run=^"+test+"$", fmt.Sprint("-sim.seed=", seed),
 		fmt.Sprint("-sim.runs=", plantedBatch))
 	command.Env = append(os.Environ(), plantedVariable+"="+name)
 	output, err := command.CombinedOutput()

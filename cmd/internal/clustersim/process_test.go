@@ -185,7 +185,7 @@ func (p *process) propose(r *pb.InternalRaftRequest) (result *proto.Result, err 
 			p.w.fail(truthfulAnswer, "%s answered entry %d before publishing it", p.Name, e.index)
 		}
 	})
-	if refusal := p.troupe.Raft.ProposeTo(r, answer); refusal != nil {
+	if refusal := p.proposeAndMaybeLeave(r, answer); refusal != nil {
 		return nil, refusal
 	}
 	p.await(func() bool { return done })

@@ -24,10 +24,14 @@ type proposalWatch struct {
 	offers int
 	// written are the keys that were put, in runs without a model of the log. Those write each key once.
 	written map[string]bool
+	// callers are those that may leave, by request ID. forwarding are those of the proposal that is being sent.
+	callers    map[uint64]*leavingCaller
+	forwarding []raftactor.Caller
 }
 
 func newProposalWatch() proposalWatch {
-	return proposalWatch{forwardedIn: map[uint64]proto.Term{}, written: map[string]bool{}}
+	return proposalWatch{forwardedIn: map[uint64]proto.Term{}, written: map[string]bool{},
+		callers: map[uint64]*leavingCaller{}}
 }
 
 // witness shows the proposal checker what raft hands to the store.
@@ -47,6 +51,7 @@ func (v witness) Apply(b *proto.Batch) error {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		seen.appliedTerm = c.Term
+		v.p.checkNotAbandoned(c)
 		if put := c.Request.GetPut(); put != nil && v.p.w.forming != nil {
 			if seen.written[string(put.Key)] {
 				v.p.w.fail(atMostOnce, "%s applies %v again as entry %d", v.p.Name, put, c.Index)
