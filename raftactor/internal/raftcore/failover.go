@@ -38,6 +38,8 @@ type failover struct {
 	silence int
 	// extra is how much longer than the election timeout this silence may last (patience.go).
 	extra int
+	// reportedDown says that the leader has been reported down since.
+	reportedDown bool
 
 	// term is the lost leader's, and 0 while there is no failover.
 	term proto.Term
@@ -73,7 +75,11 @@ func (NoteFailover) effect() {}
 
 func (c *Core) onPeerDown(id proto.MemberID) {
 	f, status := &c.failover, c.node.BasicStatus()
-	if !c.cfg.FastFailover || c.now < f.next || status.RaftState != raft.StateFollower || status.Lead != uint64(id) {
+	if !c.cfg.FastFailover || status.RaftState != raft.StateFollower || status.Lead != uint64(id) {
+		return
+	}
+	c.endPatience()
+	if c.now < f.next {
 		return
 	}
 	_ = c.node.ForgetLeader() // a local message has no error
@@ -84,7 +90,6 @@ func (c *Core) onPeerDown(id proto.MemberID) {
 			f.inDoubt = append(f.inDoubt, m)
 		}
 	}
-	c.patience.noteRealFailure()
 	c.emit(NoteFailover{id})
 	c.beginFailover(id, proto.Term(status.GetTerm()), failoverFirstDelay)
 }
@@ -98,6 +103,7 @@ func (f *failover) hear(m *raftpb.Message, extra int) {
 	f.leader, f.heardIn = proto.MemberID(m.GetFrom()), term
 	f.silence = 0
 	f.extra = extra
+	f.reportedDown = false
 	if term == f.term {
 		f.end()
 	}
@@ -115,7 +121,7 @@ func (c *Core) countSilence() {
 	if status := c.node.BasicStatus(); proto.Term(status.GetTerm()) != f.heardIn {
 		return
 	}
-	if f.silence == c.cfg.ElectionTicks {
+	if f.silence == c.cfg.ElectionTicks && !f.reportedDown {
 		c.suspectLeader(f.leader)
 	}
 	if f.silence == c.cfg.ElectionTicks+f.extra {

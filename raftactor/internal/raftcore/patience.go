@@ -15,8 +15,8 @@ import (
 //
 //	event                                                    count of short silences
 //	a short silence, with or without an election             plus one
-//	this member is replaced as the leader, not by transfer   plus one
-//	a longer silence, or the leader's process is gone        zero, unless the member is patient
+//	this member is replaced as the leader, not by transfer   plus one, or one if it was patient
+//	a longer silence, or the leader's process is gone        zero
 //	a transfer of leadership                                 zero
 //	patienceElections without a short silence                zero
 //
@@ -24,8 +24,8 @@ import (
 // now counted one. After m2's pause they have counted two, and the third pause causes no election.
 //
 // A patient follower also withholds raft's ticks for the first timeout of a silence. Raft's random timer therefore
-// cannot fire early, and raft ignores the pre-votes of members that are not patient. A leader that is reported down is
-// still replaced at once.
+// cannot fire early, and raft ignores the pre-votes of members that are not patient. A leader that is reported down gets
+// no patience.
 
 const (
 	// shortSilencesMax is the count at which a member is patient. A single one must not slow the next failover.
@@ -94,19 +94,20 @@ func (c *Core) countShortSilence() {
 	}
 }
 
-// noteRealFailure runs when a leader turns out to have deserved its replacement.
-func (p *patience) noteRealFailure() {
-	p.silent = 0
-	if !p.patient() {
-		p.count = 0
-	}
+// endPatience runs when the leader is reported down. Its silence does not count, even if it restarts quickly.
+func (c *Core) endPatience() {
+	c.patience = patience{}
+	f := &c.failover
+	f.reportedDown = true
+	f.extra = min(f.extra, f.silence) // the ticks that raft has missed already
 }
 
 // agePatience runs once for each Tick.
 func (c *Core) agePatience() {
 	p := &c.patience
 	if p.silent != 0 && c.now > p.shortUntil {
-		p.noteRealFailure()
+		p.silent = 0
+		p.count = 0
 	}
 	if c.now-p.countedAt >= patienceElections*c.cfg.ElectionTicks {
 		p.count = 0
@@ -120,6 +121,9 @@ func (c *Core) noteSuccessor(leader proto.MemberID) {
 	c.patience.led = leader == c.cfg.Member
 	if !replaced || !c.cfg.FastFailover {
 		return
+	}
+	if c.patience.patient() {
+		c.patience.count = 0 // so were the others, and they have seen a long silence
 	}
 	c.countShortSilence()
 	for _, id := range c.voterIDs() {
