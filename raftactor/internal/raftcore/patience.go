@@ -24,8 +24,8 @@ import (
 // now counted one. After m2's pause they have counted two, and the third pause causes no election.
 //
 // A patient follower also withholds raft's ticks for the first timeout of a silence. Raft's random timer therefore
-// cannot fire early, and raft ignores the pre-votes of members that are not patient. A leader that is reported down gets
-// no patience.
+// cannot fire early, and raft ignores the pre-votes of members that are not patient. A leader that is reported down
+// gets no patience.
 
 const (
 	// shortSilencesMax is the count at which a member is patient. A single one must not slow the next failover.
