@@ -27,7 +27,7 @@ var layers = map[string][][]string{
 	"gateway": {
 		{"serving", "nospace", "usage", "formation"}, {"member"}, {"conn", "clusterview", "upstream", "fair"}, {"admission"},
 		{"rpcerr", "httpserver", "lobby"},
-		{"wire", "telemetry"}, {"intake"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
+		{"wire", "telemetry", "lockqueue"}, {"intake"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
 	},
 	"cmd/node": {
 		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config"},

@@ -31,6 +31,9 @@ import (
 
 // fakeRoom stands for all rooms behind the gateway: a map with one revision counter, applied at once.
 type fakeRoom struct {
+	// awaitsOutcome answers a proposal even if its caller has left meanwhile, as raftactor.WithOutcome asks.
+	awaitsOutcome bool
+
 	chunkKeys int64                  // keys that RangeChunk has
 	chunkHook func()                 // called by RangeChunk first, if set
 	rangeHook func(*pb.RangeRequest) // called by Range first, without the lock, if set
@@ -94,7 +97,7 @@ func (f *fakeRoom) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*pro
 	defer f.mu.Unlock()
 	f.proposals = append(f.proposals, r)
 	result, err := f.execute(r)
-	if ctx.Err() != nil {
+	if ctx.Err() != nil && !f.awaitsOutcome {
 		return nil, context.Cause(ctx)
 	}
 	return result, err

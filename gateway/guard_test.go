@@ -19,6 +19,7 @@ import (
 	"troupe/authactor"
 	"troupe/authactor/audit"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/lockqueue"
 	"troupe/proto"
 	"troupe/watchactor"
 )
@@ -185,11 +186,20 @@ func TestGuard_DeniedLockKeepsTheKeyOfAnEarlierCall(t *testing.T) {
 		if entry.Header.Username == "ann" {
 			r.apply(&pb.InternalRaftRequest{AuthUserRevokeRole: &pb.AuthUserRevokeRoleRequest{Name: "ann", Role: "root"}})
 		}
-		return r.edge.room.result(&pb.TxnResponse{Responses: []*pb.ResponseOp{
-			{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}}}}), nil
+		read := &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}}
+		return r.edge.room.result(&pb.TxnResponse{Responses: []*pb.ResponseOp{read, read}}), nil
 	}
 	err := r.edge.invoke(r.ann, "/v3lockpb.Lock/Lock", &proto.LockRequest{Name: []byte("l"), Lease: 7})
 	if proposed := r.edge.room.proposed(); err == nil || len(proposed) != 1 {
+		t.Errorf("got %v after proposing %v", err, proposed)
+	}
+}
+
+// A timeout may come before the check of the permission, so it does not show that the caller may write the key.
+func TestGuard_LockThatNeverJoinedIsNotWithdrawnAsRoot(t *testing.T) {
+	r := newGuardRig(t)
+	_, err := r.edge.guard.Withdraw(r.ann, lockqueue.Resign(&proto.LeaderKey{Key: []byte("l/7")}), []byte("l/7"), false)
+	if proposed := r.edge.room.proposed(); !rpcerr.IsDenial(err) || len(proposed) != 0 {
 		t.Errorf("got %v after proposing %v", err, proposed)
 	}
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
+	"troupe/storeactor"
 	"troupe/watchactor"
 )
 
@@ -27,6 +29,7 @@ func newLineEdge(t *testing.T, bound func(*Server)) lineEdge {
 	e := lineEdge{newBoundedEdge(t, nil, bound)}
 	e.ready()
 	e.room.set(func() {
+		e.room.awaitsOutcome = true
 		e.room.txnFn = func(r *pb.TxnRequest) (*proto.Result, error) { return e.room.lineTxn(r), nil }
 		e.room.proposeFn = func(r *pb.InternalRaftRequest) (*proto.Result, error) { return e.room.lineEntry(r) }
 	})
@@ -63,40 +66,50 @@ func (f *fakeRoom) remove(key string) {
 	}
 }
 
-// lineTxn executes a transaction that compares creation revisions.
-func (f *fakeRoom) lineTxn(r *pb.TxnRequest) *proto.Result {
-	out := &pb.TxnResponse{Succeeded: true}
-	for _, c := range r.Compare {
-		out.Succeeded = out.Succeeded && f.keys[string(c.Key)].GetCreateRevision() == c.GetCreateRevision()
+// holds evaluates a comparison of a transaction of package lockqueue.
+func (f *fakeRoom) holds(c *pb.Compare) bool {
+	switch kv := f.keys[string(c.Key)]; {
+	case len(c.RangeEnd) > 0:
+		return len(f.found(&pb.RangeRequest{Key: c.Key, RangeEnd: c.RangeEnd, MaxCreateRevision: c.GetCreateRevision()})) == 0
+	case c.Target == pb.Compare_VERSION:
+		return kv.GetVersion() == c.GetVersion()
+	case c.Target == pb.Compare_MOD:
+		return kv.GetModRevision() == c.GetModRevision()
+	default:
+		return kv.GetCreateRevision() == c.GetCreateRevision()
 	}
+}
+
+// lineTxn executes such a transaction.
+func (f *fakeRoom) lineTxn(r *pb.TxnRequest) *proto.Result {
+	out := &pb.TxnResponse{Succeeded: !slices.ContainsFunc(r.Compare, func(c *pb.Compare) bool { return !f.holds(c) })}
 	ops := r.Success
 	if !out.Succeeded {
 		ops = r.Failure
 	}
 	for _, op := range ops {
+		response := &pb.ResponseOp{}
 		switch {
 		case op.GetRequestPut() != nil:
 			put := op.GetRequestPut()
 			f.state.Revision++
-			rev := int64(f.state.Revision)
-			kv := &mvccpb.KeyValue{Key: put.Key, Value: put.Value, Lease: put.Lease, CreateRevision: rev, ModRevision: rev}
-			if old := f.keys[string(put.Key)]; old != nil {
-				kv.CreateRevision = old.CreateRevision
-			}
-			f.keys[string(put.Key)] = kv
-			out.Responses = append(out.Responses, &pb.ResponseOp{})
+			rev, old := int64(f.state.Revision), f.keys[string(put.Key)]
+			f.keys[string(put.Key)] = &mvccpb.KeyValue{Key: put.Key, Value: put.Value, Lease: put.Lease, ModRevision: rev,
+				CreateRevision: cmp.Or(old.GetCreateRevision(), rev), Version: old.GetVersion() + 1}
 		case op.GetRequestDeleteRange() != nil:
 			f.remove(string(op.GetRequestDeleteRange().Key))
-			out.Responses = append(out.Responses, &pb.ResponseOp{})
+		case op.GetRequestTxn() != nil:
+			f.lineTxn(op.GetRequestTxn())
 		default:
-			out.Responses = append(out.Responses, &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{
-				ResponseRange: &pb.RangeResponse{Kvs: f.found(op.GetRequestRange())}}})
+			response.Response = &pb.ResponseOp_ResponseRange{
+				ResponseRange: &pb.RangeResponse{Kvs: f.found(op.GetRequestRange())}}
 		}
+		out.Responses = append(out.Responses, response)
 	}
 	return f.result(out)
 }
 
-// found gives the youngest key of a range that is not younger than asked for.
+// found gives the youngest key of a range that is not younger than asked for, or the oldest if the order ascends.
 func (f *fakeRoom) found(r *pb.RangeRequest) (kvs []*mvccpb.KeyValue) {
 	for key, kv := range f.keys {
 		inside := key == string(r.Key) || len(r.RangeEnd) > 0 && key >= string(r.Key) && key < string(r.RangeEnd)
@@ -105,6 +118,9 @@ func (f *fakeRoom) found(r *pb.RangeRequest) (kvs []*mvccpb.KeyValue) {
 		}
 	}
 	slices.SortFunc(kvs, func(a, b *mvccpb.KeyValue) int { return int(b.CreateRevision - a.CreateRevision) })
+	if r.SortOrder == pb.RangeRequest_ASCEND {
+		slices.Reverse(kvs)
+	}
 	return kvs[:min(len(kvs), 1)]
 }
 
@@ -231,6 +247,7 @@ func TestLine_EndOfTheCallWhileThePlaceIsTakenGivesItUp(t *testing.T) {
 	})
 	err := e.invoke(ctx, "/v3lockpb.Lock/Lock", &proto.LockRequest{Name: []byte("l"), Lease: 2})
 	wantStatus(t, err, codes.Canceled, "context canceled")
+	e.nobodyWaits(t)
 	if e.has("l/2") {
 		t.Error("the place is still taken")
 	}
@@ -301,12 +318,21 @@ func TestLine_DrainEndsTheWaitAndGivesThePlaceUp(t *testing.T) {
 	}
 }
 
-func TestLine_LostPlaceEndsTheWaitAtOnce(t *testing.T) {
+func TestLine_LostPlaceIsTakenAgainWhileTheLeaseLives(t *testing.T) {
 	e := newLineEdge(t, func(*Server) {})
 	e.hold(t, 1)
 	waiting := e.lock(within(t), 2)
 	watch := e.watched(t)
 	e.room.set(func() { e.room.remove("l/2") })
+	watch.frames <- deletion
+	watch = e.watched(t)
+	if !e.has("l/2") {
+		t.Error("the place was not taken again")
+	}
+	e.room.set(func() {
+		e.room.remove("l/2")
+		e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) { return nil, storeactor.ErrLeaseNotFound }
+	})
 	watch.frames <- deletion
 	wantStatus(t, <-waiting, codes.Unknown, "mutex: session is expired")
 }

@@ -39,9 +39,28 @@ func TestRefusal_ALockThatLeavesItsKeyBehindIsNotRefused(t *testing.T) {
 		}
 		watch.frames <- deletion
 		wantStatus(t, <-waiting, codes.Unknown, want)
-		if e.has("l/2") != stays {
-			t.Errorf("after %q the key exists: %v", want, !stays)
+		if !stays && e.has("l/2") {
+			t.Errorf("after %q the key exists", want)
 		}
+		eventually(t, "the withdrawal is repeated", func() bool { return !e.has("l/2") })
+	}
+}
+
+// The value makes this call too large for the memory of cleanups that outlive their handlers.
+func TestRefusal_TheAnswerWaitsForACleanupThatDoesNotFit(t *testing.T) {
+	e := newLineEdge(t, func(*Server) {})
+	e.hold(t, 1)
+	ctx, done := within(t), make(chan error, 1)
+	go func() {
+		done <- e.invoke(ctx, "/v3electionpb.Election/Campaign",
+			&proto.CampaignRequest{Name: []byte("l"), Lease: 2, Value: make([]byte, 1400<<10)})
+	}()
+	watch := e.watched(t)
+	e.refuseProposal(1)
+	watch.frames <- WatchFrame{Canceled: true, CancelReason: "not for you"}
+	wantStatus(t, <-done, codes.Unknown, "not for you")
+	if e.has("l/2") {
+		t.Error("the answer came before the repeated withdrawal")
 	}
 }
 
@@ -62,15 +81,14 @@ func TestRefusal_ACampaignLeavesAnEarlierCandidacyAlone(t *testing.T) {
 func TestRefusal_ACampaignThatChangedItsValueIsNotRefused(t *testing.T) {
 	e := newLineEdge(t, func(*Server) {})
 	e.hold(t, 1)
+	e.lock(within(t), 2)
+	e.watched(t)
 	e.room.set(func() {
 		e.room.txnFn = func(*pb.TxnRequest) (*proto.Result, error) { return nil, ErrTooManyAnswers }
 	})
 	err := e.invoke(within(t), "/v3electionpb.Election/Campaign",
-		&proto.CampaignRequest{Name: []byte("l"), Lease: 1, Value: []byte("new")})
+		&proto.CampaignRequest{Name: []byte("l"), Lease: 2, Value: []byte("new")})
 	wantStatus(t, err, codes.Unknown, timedOut)
-	if !e.has("l/1") {
-		t.Error("the leader's key was deleted")
-	}
 }
 
 // The body of this response is below the size from which responses are counted; with its header it is above.

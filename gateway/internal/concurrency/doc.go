@@ -4,5 +4,6 @@
 // leads. The layout is that of clientv3's concurrency package (name, slash, lease in lower-case hex), so both kinds of
 // client can share a queue. A key ends with its lease.
 //
-// A waiter watches only the key just ahead and its own, so one release wakes one waiter.
+// Package lockqueue decides the steps of Lock and Campaign, and this one executes them. A waiter watches only the key
+// just ahead and its own, so one release wakes one waiter.
 package concurrency

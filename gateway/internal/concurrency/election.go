@@ -3,79 +3,50 @@ package concurrency
 import (
 	"bytes"
 	"context"
-	"errors"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/protobuf/encoding/protowire"
 	protobuf "google.golang.org/protobuf/proto"
 
-	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
+	"troupe/gateway/lockqueue"
 	"troupe/proto"
 )
 
 // Campaign waits until the candidate is elected. A candidate whose lease stands already only changes its value.
 func (s *Service) Campaign(ctx context.Context, r *proto.CampaignRequest) (*proto.CampaignResponse, error) {
-	p, err := s.takePlace(ctx, r.Name, r.Lease, r.Value)
-	if err != nil {
-		return nil, rpcerr.WithoutCode(err)
-	}
-	if p.found != nil && !bytes.Equal(p.found.Value, r.Value) {
-		_, err = s.changeValue(ctx, p.key, p.created, r.Value, p.lease)
-		p.changed = err == nil
-	}
-	if err == nil {
-		_, err = s.awaitTurn(ctx, p)
-	}
-	if err != nil {
-		return nil, rpcerr.WithoutCode(s.abandon(ctx, p, err, rpcerr.ErrCandidateExpired))
-	}
-	return &proto.CampaignResponse{Header: ownHeader(p.header),
-		Leader: &proto.LeaderKey{Name: p.name, Key: p.key, Rev: p.created, Lease: int64(p.lease)}}, nil
+	return s.run(ctx, lockqueue.Campaign(r), len(r.Name)+len(r.Value))
 }
 
 // Proclaim changes the leader's value. A leader that names no lease gets one, as etcd has it.
 func (s *Service) Proclaim(ctx context.Context, r *proto.ProclaimRequest) (*proto.ProclaimResponse, error) {
-	leader := r.Leader
-	if leader == nil {
+	if r.Leader == nil {
 		return nil, rpcerr.ErrLeaderMissing
 	}
-	lease, granted := proto.LeaseID(leader.Lease), leader.Lease == 0
+	leader := &proto.LeaderKey{Key: r.Leader.Key, Rev: r.Leader.Rev, Lease: r.Leader.Lease}
+	granted := leader.Lease == 0
 	if granted {
 		var err error
-		if lease, err = s.grantForPlace(ctx); err != nil {
+		if leader.Lease, err = s.grant(ctx); err != nil {
 			return nil, rpcerr.WithoutCode(err)
 		}
 	}
-	header, err := s.changeValue(ctx, leader.Key, leader.Rev, r.Value, lease)
-	if err != nil {
-		if granted && errors.Is(err, rpcerr.ErrElectionNotLeader) {
-			s.revoke(ctx, lease)
-		}
+	out := new(pb.TxnResponse)
+	if err := decoded(out)(s.Handlers.Txn(ctx, lockqueue.Proclaim(leader, r.Value))); err != nil {
+		// The key may have moved to a granted lease, and revoking that would end the leadership.
 		return nil, rpcerr.WithoutCode(err)
 	}
-	return &proto.ProclaimResponse{Header: ownHeader(header)}, nil
-}
-
-// changeValue puts a value under a key if it is still the one that was created at a revision, else it fails with
-// ErrElectionNotLeader.
-func (s *Service) changeValue(ctx context.Context, key []byte, created int64, value []byte, lease proto.LeaseID) (
-	*pb.ResponseHeader, error) {
-	out := new(pb.TxnResponse)
-	err := decoded(out)(s.Handlers.Txn(ctx, &pb.TxnRequest{
-		Compare: []*pb.Compare{createdAt(key, created)},
-		Success: []*pb.RequestOp{putOp(key, value, lease)},
-	}))
-	if err != nil {
-		return nil, err
-	}
 	if !out.Succeeded {
-		return nil, rpcerr.ErrElectionNotLeader
+		if granted {
+			_ = s.revoke(ctx, leader.Lease) // it has no key, and expires by itself
+		}
+		return nil, rpcerr.WithoutCode(rpcerr.ErrElectionNotLeader)
 	}
-	return out.Header, nil
+	return &proto.ProclaimResponse{Header: ownHeader(out.Header)}, nil
 }
 
 // Resign gives the lead up, or the place of a candidate. Who has lost it already need not.
@@ -84,7 +55,7 @@ func (s *Service) Resign(ctx context.Context, r *proto.ResignRequest) (*proto.Re
 		return nil, rpcerr.ErrLeaderMissing
 	}
 	out := new(pb.TxnResponse)
-	if err := decoded(out)(s.Handlers.Txn(ctx, guard.Removal(r.Leader.Key, r.Leader.Rev))); err != nil {
+	if err := decoded(out)(s.Handlers.Txn(ctx, lockqueue.Resign(r.Leader))); err != nil {
 		return nil, rpcerr.WithoutCode(err)
 	}
 	return &proto.ResignResponse{Header: ownHeader(out.Header)}, nil
@@ -112,6 +83,11 @@ func (s *Service) firstInQueue(ctx context.Context, queue []byte) (*pb.ResponseH
 	}
 	return out.Header, out.Kvs[0], nil
 }
+
+// queueOf is the prefix of the keys of a queue, endOf the first key behind them.
+func queueOf(name []byte) []byte { return slices.Concat(name, []byte{'/'}) }
+
+func endOf(queue []byte) []byte { return slices.Concat(queue[:len(queue)-1], []byte{'/' + 1}) }
 
 // fieldLeaderKV is the field of LeaderResponse behind its header.
 const fieldLeaderKV = 2

@@ -6,20 +6,17 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/lockqueue"
 	"troupe/proto"
 )
 
 // Lock waits for a lock. Whoever has it under the same lease gets it again at once.
 func (s *Service) Lock(ctx context.Context, r *proto.LockRequest) (*proto.LockResponse, error) {
-	p, err := s.takePlace(ctx, r.Name, r.Lease, nil)
+	owner, err := s.run(ctx, lockqueue.Lock(r), len(r.Name))
 	if err != nil {
-		return nil, rpcerr.WithoutCode(err)
+		return nil, err
 	}
-	header, err := s.awaitTurn(ctx, p)
-	if err != nil {
-		return nil, rpcerr.WithoutCode(s.abandon(ctx, p, err, rpcerr.ErrLockExpired))
-	}
-	return &proto.LockResponse{Header: ownHeader(header), Key: p.key}, nil
+	return &proto.LockResponse{Header: owner.Header, Key: owner.Leader.Key}, nil
 }
 
 // Unlock deletes a key, whoever asks: that is all etcd does.

@@ -2,6 +2,7 @@ package concurrency
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -39,6 +40,9 @@ type Service struct {
 	// EndWhenBehind ends a wait whose client is sent elsewhere, because this member would no longer see its turn come.
 	EndWhenBehind func(context.Context, context.CancelCauseFunc) (stop func() bool)
 	Log           zerolog.Logger
+
+	// cleanupBytes is what the cleanups hold that have outlived their handlers.
+	cleanupBytes atomic.Int64
 }
 
 // decoded returns a function that decodes a handler's result.

@@ -169,22 +169,6 @@ func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.
 	}
 }
 
-// Withdraw deletes the key that a failed Lock or Campaign was permitted to write. If the caller's token or permission
-// has ended since, the member does it as root: the key would block every waiter behind it.
-func (g *Guard) Withdraw(ctx context.Context, key []byte, created int64) error {
-	result, err := g.Propose(ctx, &pb.InternalRaftRequest{Txn: Removal(key, created)})
-	for attempt := 0; rpcerr.IsDenial(err) && attempt < authAttemptsMax; attempt++ {
-		result, err = g.cfg.Intake.Propose(ctx, &pb.InternalRaftRequest{Txn: Removal(key, created),
-			Header: &pb.RequestHeader{Username: "root", AuthRevision: g.cfg.Auth.Policy().Revision()}})
-		g.audit(ctx, audit.Record{Kind: audit.Write, Operation: "Withdraw",
-			Targets: []audit.Target{{Op: "delete", Key: key}}}, err)
-	}
-	if err == nil {
-		upstream.Release(result)
-	}
-	return err
-}
-
 // RefuseInvalid returns the error for an invalid write. As in etcd a full quota comes first, unless authentication is
 // enabled: then only a permitted request may raise the alarm.
 func (g *Guard) RefuseInvalid(cost int, invalid error) error {
@@ -226,16 +210,6 @@ func (g *Guard) administer(ctx context.Context, operation string, member proto.M
 	g.audit(ctx, audit.Record{Kind: audit.Write, User: who.User, Operation: operation,
 		Targets: []audit.Target{target}}, err)
 	return err
-}
-
-// Removal returns a transaction that deletes a key if it still has a creation revision.
-func Removal(key []byte, created int64) *pb.TxnRequest {
-	return &pb.TxnRequest{
-		Compare: []*pb.Compare{{Key: key, Target: pb.Compare_CREATE, Result: pb.Compare_EQUAL,
-			TargetUnion: &pb.Compare_CreateRevision{CreateRevision: created}}},
-		Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{
-			RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}}},
-	}
 }
 
 // redirectIfUnchecked sends a write to another member if the check of its token timed out: this one has not applied the

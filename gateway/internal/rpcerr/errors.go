@@ -43,7 +43,7 @@ var (
 	ErrWatchCanceled = errors.New("gateway: watch canceled")
 	// ErrWatchPermissionLost ends a watch stream so that its client logs in again and resumes its watches.
 	ErrWatchPermissionLost = errors.New("gateway: a watch has lost its permission")
-	// ErrLockExpired ends the wait for a lock whose key is gone: its lease has ended, or somebody has deleted it.
+	// ErrLockExpired ends the wait for a lock whose lease has ended.
 	ErrLockExpired = errors.New("gateway: lock: session is expired")
 	// ErrCandidateExpired is the same for an election.
 	ErrCandidateExpired = errors.New("gateway: election: session is expired")

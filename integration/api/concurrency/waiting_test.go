@@ -142,7 +142,7 @@ func TestLockService_StopFreesWhatWaits(t *testing.T) {
 	}
 }
 
-// Who has lost its place will never get a turn, and is told at once, also while the holder stays.
+// A waiter whose lease has ended is told at once, also while the holder stays. One whose key is deleted queues again.
 func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
@@ -168,13 +168,16 @@ func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
 	if _, err := c.client.Delete(ctx, "l/3"); err != nil {
 		t.Fatalf("delete: %v", err)
 	}
-	for _, done := range []<-chan result[*proto.LockResponse]{expired, deleted} {
-		if _, err := await(t, done); status.Convert(err).Message() != "mutex: session is expired" {
-			t.Errorf("lock: %v", err)
-		}
+	if _, err := await(t, expired); status.Convert(err).Message() != "mutex: session is expired" {
+		t.Errorf("lock: %v", err)
 	}
 	if _, err := await(t, candidate); status.Convert(err).Message() != "election: session is expired" {
 		t.Errorf("campaign: %v", err)
+	}
+	c.inLine(ctx, "l", 2)
+	c.revoke(ctx, 1)
+	if got, err := await(t, deleted); err != nil || string(got.Key) != "l/3" {
+		t.Errorf("lock after the deletion of its key: %v, %v", got, err)
 	}
 }
 

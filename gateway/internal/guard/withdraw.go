@@ -1,0 +1,33 @@
+package guard
+
+import (
+	"bytes"
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/authactor/audit"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/upstream"
+)
+
+// Withdraw proposes the transaction that takes the key of a failed Lock or Campaign out of its queue.
+//
+// permitted says that the call was allowed to write the key. If its token or permission has ended since, the member
+// then withdraws as root, because the key would block every waiter behind it.
+func (g *Guard) Withdraw(ctx context.Context, txn *pb.TxnRequest, key []byte, permitted bool) (*pb.TxnResponse, error) {
+	result, err := g.Propose(ctx, &pb.InternalRaftRequest{Txn: txn})
+	for attempt := 0; permitted && rpcerr.IsDenial(err) && attempt < authAttemptsMax; attempt++ {
+		result, err = g.cfg.Intake.Propose(ctx, &pb.InternalRaftRequest{Txn: protobuf.CloneOf(txn),
+			Header: &pb.RequestHeader{Username: "root", AuthRevision: g.cfg.Auth.Policy().Revision()}})
+		g.audit(ctx, audit.Record{Kind: audit.Write, Operation: "Withdraw",
+			Targets: []audit.Target{{Op: "delete", Key: key}}}, err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer upstream.Release(result)
+	out := new(pb.TxnResponse)
+	return out, protobuf.Unmarshal(bytes.Join(result.Body.Pieces, nil), out)
+}

@@ -1,0 +1,142 @@
+package lockqueue
+
+import (
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"troupe/proto"
+)
+
+// queue builds the transactions of one key. The layout is that of clientv3's concurrency package: the name, a slash,
+// and the lease in lower-case hex.
+type queue struct{ prefix, end, key []byte }
+
+func newQueue(name []byte, lease string) queue {
+	prefix := slices.Concat(name, []byte{'/'})
+	return queue{prefix: prefix, end: slices.Concat(name, []byte{'/' + 1}), key: slices.Concat(prefix, []byte(lease))}
+}
+
+// join creates the key and returns the one just ahead. If the key exists, it returns that and the first one.
+func (q queue) join(value []byte, lease int64) *pb.TxnRequest {
+	first := &pb.RangeRequest{Key: q.prefix, RangeEnd: q.end, Limit: 1, KeysOnly: true,
+		SortOrder: pb.RangeRequest_ASCEND, SortTarget: pb.RangeRequest_CREATE}
+	return &pb.TxnRequest{
+		Compare: []*pb.Compare{createdAt(q.key, 0)},
+		Success: []*pb.RequestOp{rangeOp(q.last()), putOp(&pb.PutRequest{Key: q.key, Value: value, Lease: lease})},
+		Failure: []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: q.key}), rangeOp(first)},
+	}
+}
+
+// changeValue fails if the key was written after a revision. So it cannot overwrite a later call's value, however late
+// it is applied.
+func (q queue) changeValue(modified int64, value []byte, lease int64) *pb.TxnRequest {
+	return &pb.TxnRequest{
+		Compare: []*pb.Compare{{Key: q.key, Target: pb.Compare_MOD,
+			TargetUnion: &pb.Compare_ModRevision{ModRevision: modified}}},
+		Success: []*pb.RequestOp{putOp(&pb.PutRequest{Key: q.key, Value: value, Lease: lease})},
+	}
+}
+
+// look returns the key and the one just ahead.
+func (q queue) look(created int64) *pb.TxnRequest {
+	return &pb.TxnRequest{Success: []*pb.RequestOp{q.ownOp(), rangeOp(q.ahead(created))}}
+}
+
+// lookAtCreation returns the key that was just ahead when this one was created.
+func (q queue) lookAtCreation(created int64) *pb.TxnRequest {
+	ahead := q.ahead(created)
+	ahead.Revision = created
+	return &pb.TxnRequest{Success: []*pb.RequestOp{rangeOp(ahead)}}
+}
+
+// rewrite raises the key's version from 1 to 2, or else returns the key.
+func (q queue) rewrite(created int64) *pb.TxnRequest {
+	return &pb.TxnRequest{
+		Compare: []*pb.Compare{createdAt(q.key, created), q.unwritten()},
+		Success: []*pb.RequestOp{putOp(&pb.PutRequest{Key: q.key, IgnoreValue: true, IgnoreLease: true})},
+		Failure: []*pb.RequestOp{q.ownOp()},
+	}
+}
+
+// withdrawal deletes the key with a create revision unless it is first. With evenIfFirst, it also deletes a first key
+// of version 1. Its second response has the key that is left. It has no put, so NOSPACE does not refuse it.
+func (q queue) withdrawal(created int64, evenIfFirst bool) *pb.TxnRequest {
+	// A comparison over a range must hold for every key in it.
+	isFirst := &pb.Compare{Key: q.prefix, RangeEnd: q.end, Target: pb.Compare_CREATE, Result: pb.Compare_GREATER,
+		TargetUnion: &pb.Compare_CreateRevision{CreateRevision: created - 1}}
+	byPosition := &pb.TxnRequest{Compare: []*pb.Compare{isFirst}, Failure: []*pb.RequestOp{deleteOp(q.key)}}
+	if evenIfFirst {
+		byPosition.Success = []*pb.RequestOp{txnOp(onlyIf(q.unwritten(), deleteOp(q.key)))}
+	}
+	deletion := onlyIf(createdAt(q.key, created), txnOp(byPosition))
+	return &pb.TxnRequest{Success: []*pb.RequestOp{txnOp(deletion), q.ownOp()}}
+}
+
+// Proclaim returns the transaction that changes a leader's value and lease. It fails if the leader's key is gone.
+func Proclaim(leader *proto.LeaderKey, value []byte) *pb.TxnRequest {
+	put := &pb.PutRequest{Key: leader.Key, Value: value, Lease: leader.Lease}
+	return onlyIf(createdAt(leader.Key, leader.Rev), putOp(put))
+}
+
+// Resign returns the transaction that deletes a leader's key, but no later key of the same name.
+func Resign(leader *proto.LeaderKey) *pb.TxnRequest {
+	return onlyIf(createdAt(leader.Key, leader.Rev), deleteOp(leader.Key))
+}
+
+func (q queue) last() *pb.RangeRequest {
+	return &pb.RangeRequest{Key: q.prefix, RangeEnd: q.end, Limit: 1, KeysOnly: true,
+		SortOrder: pb.RangeRequest_DESCEND, SortTarget: pb.RangeRequest_CREATE}
+}
+
+func (q queue) ahead(created int64) *pb.RangeRequest {
+	r := q.last()
+	r.MaxCreateRevision = created - 1
+	return r
+}
+
+func (q queue) ownOp() *pb.RequestOp { return rangeOp(&pb.RangeRequest{Key: q.key, KeysOnly: true}) }
+
+func (q queue) unwritten() *pb.Compare {
+	return &pb.Compare{Key: q.key, Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{Version: 1}}
+}
+
+func createdAt(key []byte, revision int64) *pb.Compare {
+	return &pb.Compare{Key: key, Target: pb.Compare_CREATE,
+		TargetUnion: &pb.Compare_CreateRevision{CreateRevision: revision}}
+}
+
+func onlyIf(c *pb.Compare, op *pb.RequestOp) *pb.TxnRequest {
+	return &pb.TxnRequest{Compare: []*pb.Compare{c}, Success: []*pb.RequestOp{op}}
+}
+
+func putOp(r *pb.PutRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: r}}
+}
+
+func rangeOp(r *pb.RangeRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: r}}
+}
+
+func deleteOp(key []byte) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: key}}}
+}
+
+func txnOp(r *pb.TxnRequest) *pb.RequestOp {
+	return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: r}}
+}
+
+// deletionOf watches for a key's deletion after a revision.
+func deletionOf(key []byte, after int64) *pb.WatchCreateRequest {
+	return &pb.WatchCreateRequest{Key: key, StartRevision: after + 1,
+		Filters: []pb.WatchCreateRequest_FilterType{pb.WatchCreateRequest_NOPUT}}
+}
+
+// keyAt returns the key that a transaction's nth operation has read, or nil.
+func keyAt(r *pb.TxnResponse, n int) *mvccpb.KeyValue {
+	if kvs := r.GetResponses()[n].GetResponseRange().GetKvs(); len(kvs) > 0 {
+		return kvs[0]
+	}
+	return nil
+}

@@ -1,0 +1,89 @@
+package concurrency
+
+import (
+	"context"
+	"syscall"
+	"testing"
+	"time"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+	"troupe/proto"
+)
+
+// The first calls time out while the leader is frozen. Their cleanup runs beside the calls that repeat them.
+func TestLockService_ACallThatTimedOutTakesNothingFromItsRepeat(t *testing.T) {
+	t.Parallel()
+	harness.TroupeOnly(t, "the gauge of running calls")
+	cluster := clustertest.Start(t, clustertest.Options{})
+	ctx := harness.Context(t, 2*limit)
+	leader := cluster.Leader(t)
+	followers := cluster.Others(leader)
+	here, there := servicesOf(t, followers[0].Server), servicesOf(t, followers[1].Server)
+	here.grant(ctx, 1, 600)
+	there.grant(ctx, 2, 600)
+	rival, err := here.lock(ctx, "held", 2)
+	if err != nil {
+		t.Fatalf("lock: %v", err)
+	}
+	leader.Freeze(t)
+	for _, name := range []string{"free", "held"} {
+		short, cancel := context.WithTimeout(ctx, 200*time.Millisecond)
+		_, _ = here.lock(short, name, 1) // a slow test may see the next leader's answer
+		cancel()
+	}
+	leader.Signal(syscall.SIGCONT)
+	ask := func(name string) <-chan result[*proto.LockResponse] {
+		return waiting(func() (*proto.LockResponse, error) { return there.lock(ctx, name, 1) })
+	}
+	answers := []<-chan result[*proto.LockResponse]{ask("free"), ask("held")}
+	clustertest.Retry(t, "unlock", func(ctx context.Context) error {
+		_, err := there.unlock(ctx, rival.Key)
+		return err
+	})
+	for _, done := range answers {
+		if _, err := await(t, done); err != nil {
+			t.Fatalf("the repeated lock: %v", err)
+		}
+	}
+	gaugesReach(t, here.server, turnsOpen, "0")
+	for _, key := range []string{"free/1", "held/1"} {
+		if r, err := there.client.Get(ctx, key); err != nil || len(r.Kvs) != 1 {
+			t.Errorf("the owner's key %s: %v, %v", key, r, err)
+		}
+	}
+}
+
+// Only the first repeat that succeeds with a key that had to wait writes anything.
+func TestLockService_ARepeatRewritesOnlyAKeyThatHadToWait(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd rewrites no key")
+	c := servicesOf(t, harness.Start(t, harness.Options{}))
+	ctx := harness.Context(t, limit)
+	wantVersion := func(lease, want int64) {
+		t.Helper()
+		for range 2 {
+			elected, err := c.campaign(ctx, "e", lease, "v")
+			if err != nil {
+				t.Fatalf("campaign: %v", err)
+			}
+			r, err := c.client.Get(ctx, string(elected.Leader.Key))
+			if err != nil || len(r.Kvs) != 1 {
+				t.Fatalf("get: %v, %v", r, err)
+			}
+			if kv := r.Kvs[0]; kv.Version != want || kv.Lease != lease || string(kv.Value) != "v" {
+				t.Errorf("got %v, want version %d", kv, want)
+			}
+		}
+	}
+	wantVersion(c.grant(ctx, 1, 600), 1)
+	c.grant(ctx, 2, 600)
+	second := waiting(func() (*proto.CampaignResponse, error) { return c.campaign(ctx, "e", 2, "v") })
+	c.inLine(ctx, "e", 2)
+	c.revoke(ctx, 1)
+	if _, err := await(t, second); err != nil {
+		t.Fatalf("campaign: %v", err)
+	}
+	wantVersion(2, 2)
+}
