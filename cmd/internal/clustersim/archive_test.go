@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -218,11 +219,11 @@ func (w *world) restoreExactly(r replay.Replayer, chains []*archive.Chain, t rep
 	if err != nil {
 		return archive.Moment{}, err
 	}
-	var keys keyspace
+	keys := keyspace{}
 	var state *storeactor.State
 	result, err := r.Restore(ctx, plan, path, func(store *replay.Store) error {
 		state = store.State()
-		return store.Keys(ctx, keyOf(0), keyOf(len(keys)), func(kv *mvccpb.KeyValue) error {
+		return store.Keys(ctx, keyOf(0), keyOf(lockSlot+1), func(kv *mvccpb.KeyValue) error {
 			keys[slotOf(kv.Key)] = recordOf(kv)
 			return nil
 		})
@@ -237,7 +238,7 @@ func (w *world) restoreExactly(r replay.Replayer, chains []*archive.Chain, t rep
 	switch {
 	case int(at.Index) >= len(log):
 		err = fmt.Errorf("the cluster's log ends at %d", len(log)-1)
-	case state.Applied != at.Index || state.Revision != at.Revision || keys != log[at.Index].keys:
+	case state.Applied != at.Index || state.Revision != at.Revision || !maps.Equal(keys, log[at.Index].keys):
 		err = fmt.Errorf("has %v at index %d, want %v at %+v", keys, state.Applied, log[at.Index].keys, at)
 	default:
 		err = log[at.Index].differsFrom(state)

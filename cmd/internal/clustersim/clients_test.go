@@ -1,6 +1,7 @@
 package clustersim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,9 +40,15 @@ func idOf(r *pb.InternalRaftRequest) requestID {
 
 // write proposes a request as a user and checks the answer against the log. It returns nil unless it succeeded.
 func (p *process) write(user string, r *pb.InternalRaftRequest) *proto.Result {
+	result, _ := p.writeFor(nil, user, r) // which has checked the error
+	return result
+}
+
+// writeFor is write for a given caller. Without one, the seed decides whether the caller leaves.
+func (p *process) writeFor(caller raftactor.Caller, user string, r *pb.InternalRaftRequest) (*proto.Result, error) {
 	w := p.w
 	r.Header = &pb.RequestHeader{Username: user, AuthRevision: p.troupe.Auth.Policy().Revision()}
-	result, err := p.propose(r)
+	result, err := p.proposeFor(caller, r)
 	e := w.applied[idOf(r)]
 	switch {
 	case w.crashes != nil && p.givesUpNeedlessly(err):
@@ -59,11 +66,11 @@ func (p *process) write(user string, r *pb.InternalRaftRequest) *proto.Result {
 		w.fail(truthfulAnswer, "%s answered %+v, %v to %v; want revision %d, %v", p.Name, result, err, r, e.revision, e.err)
 	case err == nil:
 		w.count["write acknowledged"]++
-		return result
+		return result, nil
 	case e.authorize(r) != nil:
 		w.count["write denied"]++
 	}
-	return nil
+	return nil, cmp.Or(err, errRunEnded) // a success that comes here has failed the run
 }
 
 func (w *world) writeAsRoot(p *process, r *pb.InternalRaftRequest) bool {

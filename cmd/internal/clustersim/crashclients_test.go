@@ -134,7 +134,7 @@ func (p *process) deleteAndCompact() {
 	}
 }
 
-func (w *world) drawKey() []byte { return keyOf(w.random.IntN(len(keyspace{}))) }
+func (w *world) drawKey() []byte { return keyOf(w.random.IntN(lockSlot + 1)) }
 
 func (w *world) drawLease() int64 { return 1 + w.random.Int64N(leaseIDs) }
 
@@ -182,7 +182,7 @@ func (w *world) drawTxn() *pb.TxnRequest {
 		deletion := &pb.DeleteRangeRequest{Key: keyOf(0), RangeEnd: w.drawKey()}
 		txn.Success = []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: deletion}}}
 	}
-	for _, slot := range w.random.Perm(len(keyspace{}))[:1+w.random.IntN(3)] {
+	for _, slot := range w.random.Perm(lockSlot + 1)[:1+w.random.IntN(3)] {
 		txn.Success = append(txn.Success, putOp(w.drawPut(keyOf(slot))))
 	}
 	return txn

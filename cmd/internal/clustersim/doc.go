@@ -11,8 +11,8 @@
 // A run of TestSeeds starts three or five members, injects faults under load, heals the cluster, waits for it to
 // recover, and restores its archive.
 //
-// Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock, as
-// three users whose access changes meanwhile. An operator hashes and defragments members.
+// Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock (see
+// Locks), as three users whose access changes meanwhile. An operator hashes and defragments members.
 //
 // With every fifth seed, the cluster is first restored from a backup of a cluster of another size. With every fourth,
 // only disks fail, for 18 s, and the cluster must make progress meanwhile. With every eighth, members have
@@ -50,7 +50,7 @@
 //     that takes too many steps, the order of the log is checked instead.
 //   - A watch gets every event once, in order, in whole revisions and before a progress notification that covers it,
 //     or is cancelled as compacted.
-//   - No lease ends before the TTL its holder was told, counted from the request. A lock has one owner.
+//   - No lease ends before the TTL its holder was told, counted from the request.
 //   - A request is applied at most once, and never if it was refused.
 //   - A write that has not left its member when its caller leaves is never applied, and is not sent again.
 //   - No write times out with an unknown outcome once its member has applied a later term than its last attempt, unless
@@ -104,6 +104,21 @@
 // In TestSilences whoever leads is paused or cut off eight times, for 1.05 to 1.9 election timeouts, with every other
 // seed after two failures of any kind. No write fails under the pauses. Up to 1.75 timeouts they cause two elections at
 // most, and a lease that nobody renews ends. The first failover stays quick, and so does that of a dead process.
+//
+// # Locks
+//
+// Clients call Lock, Unlock, Campaign, Proclaim and Resign through package lockqueue. They have short deadlines, long
+// ones or none, and may leave just as their turn comes. They ask again with the same lease at any member, also while
+// the earlier call runs. Some bring no lease, let it expire, or walk away while it lives. Steps are refused at random.
+// TestLocks has short runs of four such clients and two faults. These invariants hold there and in TestSeeds:
+//
+//   - A call answers with a key only if that was first in the queue after the call's last wait.
+//   - Once a call has done so, the key goes only by Unlock, Resign, a deletion or its lease's end.
+//   - Only a lease that has ended is called expired, and a refusal leaves the keys as they were.
+//   - A call that fails withdraws its key and revokes a granted lease, unless its member stops or stays out of reach.
+//     A first key may stay only if the call cannot know that it has created it behind another, or if it was rewritten.
+//   - A Campaign that was left overwrites no later call's value, and no key is rewritten needlessly.
+//   - After healing, every waiter gets its turn.
 //
 // # Forming clusters
 //
@@ -163,13 +178,15 @@
 // each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
 // into that for dropping them, and four into that for recurring silences.
+// TestPlantedLockMistakes compiles twelve into package lockqueue, and TestLockMutations has one more.
 //
 // # Limits
 //
-// The gateway (tokens, its permission checks, the Lock service, connections), the HTTP transport with its failure
-// detection and forwarded renewals, and bbolt do not run here. Clocks do not drift. Leaked goroutines, gauges after a
-// stop and memory bounds are not checked. In a cluster, a full disk refuses new files and commits, but never a write to
-// an open WAL segment. A restore writes the WAL with the product's code, and edits the model database as etcdutl would.
+// The gateway (tokens, its permission checks, connections), the HTTP transport with its failure detection and forwarded
+// renewals, and bbolt do not run here. A waiter for the lock follows the model's events instead of a watch stream.
+// Clocks do not drift. Leaked goroutines, gauges after a stop and memory bounds are not checked. In a cluster, a full
+// disk refuses new files and commits, but never a write to an open WAL segment. A restore writes the WAL with the
+// product's code, and edits the model database as etcdutl would.
 //
 // The archive's bases are model databases of one part. They are restored by package replay, but without bbolt's page
 // check, and no data directory is written. The object store has conditional writes and loses no single object; neither
@@ -186,6 +203,7 @@
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
 //	just sim-failover runs=10000
+//	go test ./cmd/internal/clustersim -run Locks$ -sim.runs=10000 -timeout 0
 //	go test ./cmd/internal/clustersim -run Forming$ -sim.runs=2000
 //	go test ./cmd/internal/clustersim -run Accidents$ -sim.runs=1000
 //	go test ./cmd/internal/clustersim -run Crashes -sim.runs=5000

@@ -3,6 +3,7 @@ package clustersim
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -28,7 +29,6 @@ const (
 	linearizable      invariant = "the history is linearizable"
 	watchComplete     invariant = "a watch sees every event once, in order"
 	leaseHolds        invariant = "no lease ends earlier than its holder was told"
-	lockExclusive     invariant = "a lock has one owner"
 	atMostOnce        invariant = "a request is applied at most once"
 	truthfulAnswer    invariant = "every request gets one true answer"
 	standbyReplaces   invariant = "a standby replaces exactly one voter"
@@ -151,6 +151,7 @@ func (w *world) commit(c *proto.Command, request []byte) {
 	case c.Request.LeaseRevoke != nil:
 		w.leaseEnded(w.leases[c.Request.LeaseRevoke.ID-1])
 	}
+	w.followQueue(c.Request, e)
 }
 
 func (w *world) onQuorum(membership *proto.Membership, request []byte) bool {
@@ -338,7 +339,8 @@ func (p *process) readKeys() keyspace {
 }
 
 // checkKeys reads all keys at a revision, or the current ones for 0.
-func (p *process) checkKeys(view *storeactor.View, revision int64, want keyspace) (keys keyspace) {
+func (p *process) checkKeys(view *storeactor.View, revision int64, want keyspace) keyspace {
+	keys := keyspace{}
 	result, err := view.Range(&pb.RangeRequest{Key: unbounded, RangeEnd: unbounded, Revision: revision})
 	var response pb.RangeResponse
 	if err == nil {
@@ -347,9 +349,9 @@ func (p *process) checkKeys(view *storeactor.View, revision int64, want keyspace
 	wellFormed := int(response.Count) == len(response.Kvs)
 	for i, kv := range response.Kvs {
 		keys[slotOf(kv.Key)] = recordOf(kv)
-		wellFormed = wellFormed && (i == 0 || slotOf(response.Kvs[i-1].Key) < slotOf(kv.Key))
+		wellFormed = wellFormed && (i == 0 || bytes.Compare(response.Kvs[i-1].Key, kv.Key) < 0)
 	}
-	if err != nil || !wellFormed || keys != want {
+	if err != nil || !wellFormed || !maps.Equal(keys, want) {
 		p.w.fail(statesMatch, "%s at index %d, revision %d has %v (%v), want %v", p.Name, view.State().Applied, revision,
 			&response, err, want)
 	}

@@ -16,8 +16,7 @@ type lease struct {
 	promised time.Duration
 	ended    time.Duration // 0 while it exists
 	released bool          // the holder has asked to revoke it
-	locked   bool
-	kept     bool // the holder never stops renewing
+	kept     bool          // the holder never stops renewing
 }
 
 func (w *world) promise(l *lease, from time.Duration, ttl int64) {
@@ -39,10 +38,15 @@ func (w *world) checkLease(l *lease) {
 	}
 }
 
+func (w *world) newLease() *lease {
+	l := &lease{id: int64(len(w.leases) + 1)}
+	w.leases = append(w.leases, l)
+	return l
+}
+
 // grant returns a new lease, or nil if the request did not succeed in time.
 func (w *world) grant(p *process, ttl int64) *lease {
-	l, asked := &lease{id: int64(len(w.leases) + 1)}, w.now()
-	w.leases = append(w.leases, l)
+	l, asked := w.newLease(), w.now()
 	if !w.writeAsRoot(p, &pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: l.id, TTL: ttl}}) {
 		return nil
 	}
@@ -63,10 +67,10 @@ func (w *world) lockClient() {
 // hold renews at one member for as long as that answers, as a keepalive stream does. It returns false if it gave up.
 func (w *world) hold(l *lease) bool {
 	p := w.leader()
+	if w.oneIn(2) {
+		w.spawn(nil, func() { w.contend(l) })
+	}
 	for n := w.random.IntN(20); n > 0 && w.faulty; n-- {
-		if !l.locked && w.oneIn(4) {
-			w.tryLock(w.anyProcess(), l)
-		}
 		if !w.renewAt(p, l) {
 			if p = w.leader(); !w.oneIn(3) {
 				return false
@@ -99,21 +103,4 @@ func (p *process) renew(l *lease) bool {
 		w.fail(leaseHolds, "%s says that lease %d is gone, but it exists", p.Name, l.id)
 	}
 	return false
-}
-
-func (w *world) tryLock(p *process, l *lease) {
-	owns := func(l *lease) bool { return l.locked && !l.released && w.now() < l.promised }
-	p.call("lock", w.patience(), func() bool {
-		if result := p.write("root", w.compareAndPut("", l.id, lockSlot)); result == nil || !w.txnSucceeded(result) {
-			return false
-		}
-		l.locked = true
-		w.count["lock acquired"]++
-		for _, other := range w.leases {
-			if other != l && owns(other) && owns(l) {
-				w.fail(lockExclusive, "leases %d and %d both hold the lock", l.id, other.id)
-			}
-		}
-		return true
-	})
 }

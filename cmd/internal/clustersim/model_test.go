@@ -2,7 +2,10 @@ package clustersim
 
 import (
 	"bytes"
+	"fmt"
 	"maps"
+	"slices"
+	"strconv"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -11,14 +14,29 @@ import (
 	"troupe/storeactor"
 )
 
-// The keys are "a" to "d": three registers and a lock.
+// The keys are "a" to "d": three registers, and the name of a lock. The lock's queue has a slot for each lease.
 const (
 	registerCount = 3
 	lockSlot      = registerCount
+	queueSlots    = lockSlot + 2
 )
 
-func keyOf(slot int) []byte { return []byte{byte('a' + slot)} }
-func slotOf(key []byte) int { return int(key[0] - 'a') }
+func keyOf(slot int) []byte {
+	if slot > queueSlots {
+		return fmt.Appendf(keyOf(lockSlot), "/%x", slot-queueSlots)
+	}
+	return []byte{byte('a' + slot)}
+}
+
+func slotOf(key []byte) int {
+	if len(key) <= len("d/") {
+		return int(key[0] - 'a')
+	}
+	lease, _ := strconv.ParseInt(string(key[len("d/"):]), 16, 64) // checkKeys notices a wrong key
+	return queueSlot(lease)
+}
+
+func queueSlot(lease int64) int { return queueSlots + int(lease) }
 
 // unbounded, as both ends of a range, selects every key.
 var unbounded = []byte{0}
@@ -28,6 +46,7 @@ func inRange(slot int, key, end []byte) bool {
 	if len(end) == 0 {
 		return slot == slotOf(key)
 	}
+	slot = min(slot, lockSlot) // the queue lies between "d" and "e"
 	return bytes.Equal(end, unbounded) || slotOf(key) <= slot && slot < slotOf(end)
 }
 
@@ -41,7 +60,18 @@ func recordOf(kv *mvccpb.KeyValue) record {
 	return record{string(kv.Value), kv.CreateRevision, kv.ModRevision, kv.Version, kv.Lease}
 }
 
-type keyspace [registerCount + 1]record
+// keyspace has the keys that exist, by slot.
+type keyspace map[int]record
+
+// first returns the create revision of the first key in the lock's queue, or 0.
+func (keys keyspace) first() (created int64) {
+	for slot, k := range keys {
+		if slot > queueSlots && (created == 0 || k.created < created) {
+			created = k.created
+		}
+	}
+	return created
+}
 
 // event is a change of a key. A deletion has only the modified revision.
 type event struct {
@@ -66,7 +96,8 @@ type model struct {
 const writerRole = "writer"
 
 func newModel() model {
-	return model{revision: 1, compacted: -1, leases: map[int64]int64{}, authRevision: 1, hasRole: map[string]bool{}}
+	return model{revision: 1, compacted: -1, keys: keyspace{}, leases: map[int64]int64{}, authRevision: 1,
+		hasRole: map[string]bool{}}
 }
 
 // apply executes a request and returns the error that its client must get.
@@ -106,39 +137,71 @@ func (m *model) apply(r *pb.InternalRaftRequest) error {
 }
 
 func (m *model) put(r *pb.PutRequest) {
-	k := &m.keys[slotOf(r.Key)]
+	slot := slotOf(r.Key)
+	k := m.keys[slot]
 	if k.version++; k.version == 1 {
 		k.created = m.revision + 1
 	}
-	k.value, k.modified, k.lease = string(r.Value), m.revision+1, r.Lease
-	m.events = append(m.events, event{slotOf(r.Key), *k})
+	k.modified = m.revision + 1
+	if !r.IgnoreValue {
+		k.value = string(r.Value)
+	}
+	if !r.IgnoreLease {
+		k.lease = r.Lease
+	}
+	m.keys = maps.Clone(m.keys)
+	m.keys[slot] = k
+	m.events = append(m.events, event{slot, k})
 }
 
 func (m *model) delete(slot int) {
-	if m.keys[slot].version > 0 {
-		m.keys[slot] = record{}
-		m.events = append(m.events, event{slot, record{modified: m.revision + 1}})
-	}
+	m.keys = maps.Clone(m.keys)
+	delete(m.keys, slot)
+	m.events = append(m.events, event{slot, record{modified: m.revision + 1}})
 }
 
 func (m *model) deleteRange(r *pb.DeleteRangeRequest) {
-	for slot := range m.keys {
+	for _, slot := range slices.Sorted(maps.Keys(m.keys)) {
 		if inRange(slot, r.Key, r.RangeEnd) {
 			m.delete(slot)
 		}
 	}
 }
 
-// txn executes a transaction that compares versions or values for equality, and puts or deletes.
-func (m *model) txn(r *pb.TxnRequest) error {
-	ops := r.Success
-	for _, c := range r.Compare {
-		k := m.keys[slotOf(c.Key)]
-		if c.Target == pb.Compare_VERSION && k.version != c.GetVersion() ||
-			c.Target == pb.Compare_VALUE && k.value != string(c.GetValue()) {
-			ops = r.Failure
+// holds evaluates a comparison for equality, or the one that asks whether a key is first in the lock's queue.
+func (m *model) holds(c *pb.Compare) bool {
+	switch k := m.keys[slotOf(c.Key)]; {
+	case len(c.RangeEnd) > 0:
+		return m.keys.first() > c.GetCreateRevision()
+	case c.Target == pb.Compare_VERSION:
+		return k.version == c.GetVersion()
+	case c.Target == pb.Compare_CREATE:
+		return k.created == c.GetCreateRevision()
+	case c.Target == pb.Compare_MOD:
+		return k.modified == c.GetModRevision()
+	default:
+		return k.value == string(c.GetValue())
+	}
+}
+
+// chosen returns the operations that a transaction executes, with those of nested ones in their places.
+func (m *model) chosen(r *pb.TxnRequest) (ops []*pb.RequestOp) {
+	branch := r.Success
+	if slices.ContainsFunc(r.Compare, func(c *pb.Compare) bool { return !m.holds(c) }) {
+		branch = r.Failure
+	}
+	for _, op := range branch {
+		if nested := op.GetRequestTxn(); nested != nil {
+			ops = append(ops, m.chosen(nested)...)
+		} else {
+			ops = append(ops, op)
 		}
 	}
+	return ops
+}
+
+func (m *model) txn(r *pb.TxnRequest) error {
+	ops := m.chosen(r)
 	for _, op := range ops {
 		if id := op.GetRequestPut().GetLease(); id != 0 && m.leases[id] == 0 {
 			return storeactor.ErrLeaseNotFound
@@ -147,8 +210,8 @@ func (m *model) txn(r *pb.TxnRequest) error {
 	for _, op := range ops {
 		if put := op.GetRequestPut(); put != nil {
 			m.put(put)
-		} else {
-			m.deleteRange(op.GetRequestDeleteRange())
+		} else if deletion := op.GetRequestDeleteRange(); deletion != nil {
+			m.deleteRange(deletion)
 		}
 	}
 	return nil
@@ -172,6 +235,7 @@ func (m *model) attached(lease int64) (slots []int) {
 			slots = append(slots, slot)
 		}
 	}
+	slices.Sort(slots)
 	return slots
 }
 
@@ -188,7 +252,7 @@ func (m *model) eventsIn(key, end []byte, from, through int64) (events []event) 
 func (m *model) authorize(r *pb.InternalRaftRequest) error {
 	user := r.Header.GetUsername()
 	if r.Put != nil || r.DeleteRange != nil || r.Txn != nil ||
-		r.LeaseRevoke != nil && user != "root" && m.keys[lockSlot].lease == r.LeaseRevoke.ID {
+		r.LeaseRevoke != nil && user != "root" && len(m.attached(r.LeaseRevoke.ID)) > 0 {
 		return m.access(user, r.Header.GetAuthRevision())
 	}
 	return nil

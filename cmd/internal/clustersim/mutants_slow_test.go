@@ -69,6 +69,10 @@ func TestFailoverMutations(t *testing.T) {
 	})
 }
 
+func TestLockMutations(t *testing.T) {
+	lockSuite.requireCaught(t, 1, []mutant{{blindValueChange, valueStays, 1}})
+}
+
 func TestFormingMutations(t *testing.T) {
 	formingSuite.requireCaught(t, 1, []mutant{
 		{silenceIsEmpty, foundedEmpty, 199},

@@ -8,18 +8,18 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
 
 const (
-	coreDir         = "../../../raftactor/internal/raftcore"
 	plantedVariable = "TROUPE_TEST_PLANTED"
 	// Each mistake gets plantedSeedsMax seeds, in processes of plantedBatch.
 	plantedSeedsMax, plantedBatch = 1000, 10
 )
 
-// mistake replaces a condition in the source of raft's core, which has no seam for it.
+// mistake replaces a condition in the source of a core, which has no seam for it.
 type mistake struct {
 	name, file, right, wrong string
 	checker                  invariant
@@ -50,12 +50,19 @@ func (m mistake) test() string {
 	if m.checker == silencesEnd || m.checker == failoverIsFast {
 		return "TestSilences"
 	}
+	if slices.Contains(lockMistakes, m) {
+		return "TestLocks"
+	}
 	return "TestFailovers"
 }
 
-// TestPlantedMistakes builds the simulator once with all mistakes, of which a variable switches one on.
 func TestPlantedMistakes(t *testing.T) {
-	program := buildWithMistakes(t)
+	requireFound(t, "../../../raftactor/internal/raftcore", mistakes)
+}
+
+// requireFound builds the simulator once with all mistakes of a package, of which a variable switches one on.
+func requireFound(t *testing.T, coreDir string, mistakes []mistake) {
+	program := buildWithMistakes(t, coreDir, mistakes)
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
 			for seed := 1; seed <= plantedSeedsMax; seed += plantedBatch {
@@ -84,7 +91,7 @@ func runPlanted(t *testing.T, program, test, name string, seed int) (string, err
 	return string(output), err
 }
 
-func buildWithMistakes(t *testing.T) (program string) {
+func buildWithMistakes(t *testing.T, coreDir string, mistakes []mistake) (program string) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -94,7 +101,8 @@ func buildWithMistakes(t *testing.T) (program string) {
 	core, err := filepath.Abs(coreDir)
 	check(err)
 	sources := map[string]string{
-		"planted.go": fmt.Sprintf("package raftcore\nimport \"os\"\nvar planted = os.Getenv(%q)", plantedVariable)}
+		"planted.go": fmt.Sprintf("package %s\nimport \"os\"\nvar planted = os.Getenv(%q)", filepath.Base(core),
+			plantedVariable)}
 	for _, m := range mistakes {
 		if sources[m.file] == "" {
 			source, err := os.ReadFile(filepath.Join(core, m.file))
@@ -104,8 +112,9 @@ func buildWithMistakes(t *testing.T) (program string) {
 		if !strings.Contains(sources[m.file], m.right) {
 			t.Fatalf("%s no longer has the condition %s", m.file, m.right)
 		}
-		either := fmt.Sprintf("(planted != %[1]q && %[2]s || planted == %[1]q && %[3]s)", m.name, m.right, m.wrong)
-		sources[m.file] = strings.Replace(sources[m.file], m.right, either, 1)
+		right := strings.TrimPrefix(m.right, "if ") // which may stand there to tell the place
+		either := fmt.Sprintf("(planted != %[1]q && (%[2]s) || planted == %[1]q && %[3]s)", m.name, right, m.wrong)
+		sources[m.file] = strings.Replace(sources[m.file], m.right, strings.Replace(m.right, right, either, 1), 1)
 	}
 	dir, replace := t.TempDir(), map[string]string{}
 	for name, source := range sources {

@@ -175,7 +175,11 @@ func (p *process) Stop(context.Context) error {
 }
 
 // propose waits for the answer to a request. When the member sends the store's answer, the entry must be published.
-func (p *process) propose(r *pb.InternalRaftRequest) (result *proto.Result, err error) {
+func (p *process) propose(r *pb.InternalRaftRequest) (*proto.Result, error) {
+	return p.proposeFor(nil, r)
+}
+
+func (p *process) proposeFor(caller raftactor.Caller, r *pb.InternalRaftRequest) (result *proto.Result, err error) {
 	done := false
 	answer := actors.ReplyTo(func(value *proto.Result, failure error) {
 		result, err, done = value, failure, true
@@ -185,7 +189,13 @@ func (p *process) propose(r *pb.InternalRaftRequest) (result *proto.Result, err 
 			p.w.fail(truthfulAnswer, "%s answered entry %d before publishing it", p.Name, e.index)
 		}
 	})
-	if refusal := p.proposeAndMaybeLeave(r, answer); refusal != nil {
+	send := p.proposeAndMaybeLeave
+	if caller != nil {
+		send = func(r *pb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error {
+			return p.troupe.Raft.ProposeFor(caller, r, answer)
+		}
+	}
+	if refusal := send(r, answer); refusal != nil {
 		return nil, refusal
 	}
 	p.await(func() bool { return done })
@@ -314,6 +324,10 @@ func (p *process) runTurn(turn func()) {
 		p.cancelWhenBehind = nil
 	}
 	p.checkPublished()
+	p.wakeWaiters()
+}
+
+func (p *process) wakeWaiters() {
 	p.waiters = slices.DeleteFunc(p.waiters, func(v waiter) bool {
 		met := v.condition()
 		if met {

@@ -68,6 +68,7 @@ type world struct {
 	leaders        map[proto.Term]*member
 	highestTerm    proto.Term
 	leases         []*lease
+	lock           lockHistory
 	operations     []*operation
 	logicalTime    int64
 
