@@ -41,13 +41,33 @@ var Mistakes = []Mistake{
 		wrong: "case true:",
 	},
 	{
-		Name: "abandoned-write-kept", Breaks: history.AbandonedWrite, file: "raftactor/internal/raftcore/abandon.go",
-		right: "m.Caller != nil && m.Caller.Err() != nil",
+		Name: "abandoned-write-kept", Breaks: history.AbandonedWrite, file: "raftactor/internal/parcel/parcel.go",
+		right: "c != nil && c.Err() != nil",
 		wrong: "false",
 	},
 	{
 		Name: "short-lease", Breaks: history.LeaseLasts, file: "leaseactor/core.go",
 		right: "tick(seconds)*c.ticksPerSecond + 1",
 		wrong: "tick(seconds)*c.ticksPerSecond*3/4",
+	},
+	{
+		Name: "no-patience", Breaks: history.LeaseEnds, file: "raftactor/internal/raftcore/patience.go",
+		right: "return p.count >= shortSilencesMax",
+		wrong: "return false",
+	},
+	{
+		Name: "owner-withdrawn", Breaks: history.OneOwner, file: "gateway/lockqueue/cleanup.go",
+		right: "p.ours && p.behind && !p.rewritten",
+		wrong: "true",
+	},
+	{
+		Name: "waiter-not-withdrawn", Breaks: history.WaiterLeaves, file: "gateway/lockqueue/cleanup.go",
+		right: "p.created == 0 && !p.unsure",
+		wrong: "true",
+	},
+	{
+		Name: "vanished-key-called-expired", Breaks: history.TrueExpiry, file: "gateway/lockqueue/call.go",
+		right: "c.place = place{}\n\treturn c.join()",
+		wrong: "return c.fail(c.expired())",
 	},
 }
