@@ -92,13 +92,13 @@ func TestNoWriteFails(t *testing.T) {
 }
 
 func TestMixedClustersFailNoMoreWrites(t *testing.T) {
-	harness.RequireLastRelease(t)
-	for _, other := range []harness.Kind{harness.Etcd35, harness.Etcd, harness.LastRelease} {
+	harness.RequireRelease(t, harness.Release05)
+	for _, other := range []harness.Kind{harness.Etcd35, harness.Etcd, harness.Release05} {
 		t.Run(other.String(), func(t *testing.T) {
 			t.Parallel()
 			var failed [2]int
 			t.Run("with", func(t *testing.T) { // side by side, so that a busy machine slows both alike
-				for i, kind := range []harness.Kind{harness.Troupe, harness.LastRelease} {
+				for i, kind := range []harness.Kind{harness.Troupe, harness.Release05} {
 					t.Run(kind.String(), func(t *testing.T) {
 						t.Parallel()
 						o := clustertest.Options{Kinds: []harness.Kind{other, kind, kind}, Partitions: true}
@@ -107,7 +107,7 @@ func TestMixedClustersFailNoMoreWrites(t *testing.T) {
 				}
 			})
 			if failed[0] > failed[1] {
-				t.Errorf("%d writes have failed, and %d with the last release", failed[0], failed[1])
+				t.Errorf("%d writes have failed, and %d with 0.5.0", failed[0], failed[1])
 			}
 		})
 	}
