@@ -109,15 +109,16 @@
 //
 // Clients call Lock, Unlock, Campaign, Proclaim and Resign through package lockqueue. They have short deadlines, long
 // ones or none, and may leave just as their turn comes. They ask again with the same lease at any member, also while
-// the earlier call runs. Some bring no lease, let it expire, or walk away while it lives. Steps are refused at random.
-// TestLocks has short runs of four such clients and two faults. These invariants hold there and in TestSeeds:
+// the earlier call runs. Some bring no lease, let it expire, or walk away while it lives. Steps are refused at random,
+// or lose their outcome. TestLocks has short runs of four such clients and two faults. These invariants hold there and
+// in TestSeeds:
 //
 //   - A call answers with a key only if that was first in the queue after the call's last wait.
 //   - Once a call has done so, the key goes only by Unlock, Resign, a deletion or its lease's end.
 //   - Only a lease that has ended is called expired, and a refusal leaves the keys as they were.
 //   - A call that fails withdraws its key and revokes a granted lease, unless its member stops or stays out of reach.
 //     A first key may stay only if the call cannot know that it has created it behind another, or if it was rewritten.
-//   - A Campaign that was left overwrites no later call's value, and no key is rewritten needlessly.
+//   - A Campaign overwrites no value that was written after its join, and no key is rewritten needlessly.
 //   - After healing, every waiter gets its turn.
 //
 // # Forming clusters

@@ -47,6 +47,8 @@ type lockCall struct {
 	// place is the key that the call's last join has met, unless that join was applied after one of its withdrawals.
 	place     *place
 	withdrawn bool
+	// joinedAt is the index of that join.
+	joinedAt proto.Index
 	// lastWrite is the error of the last Write.
 	lastWrite      error
 	failedCleanups int
@@ -176,7 +178,11 @@ func (c *lockCall) transact(action lockqueue.Action, txn *pb.TxnRequest) (*pb.Tx
 	if c.p.w.bug == blindValueChange && action == lockqueue.Write && txn.Compare[0].Target == pb.Compare_MOD {
 		txn.Compare = lockqueue.Resign(&proto.LeaderKey{Key: keyOf(c.place.slot), Rev: c.place.created}).Compare
 	}
-	return c.response(c.propose(action, &pb.InternalRaftRequest{Txn: txn}))
+	result, err := c.propose(action, &pb.InternalRaftRequest{Txn: txn})
+	if err == nil && c.p.w.chaotic() && c.p.w.oneIn(30) {
+		return nil, raftactor.ErrTimeout // as if a snapshot had hidden the outcome
+	}
+	return c.response(result, err)
 }
 
 func (c *lockCall) response(result *proto.Result, err error) (*pb.TxnResponse, error) {

@@ -18,7 +18,7 @@ const (
 	expiryIsTrue  invariant = "only a lease that has ended is called expired"
 	waiterLeaves  invariant = "a waiter that has left is withdrawn"
 	refusalIsTrue invariant = "a refused Lock or Campaign leaves the keys as they were"
-	valueStays    invariant = "a Campaign that was left overwrites no later call's value"
+	valueStays    invariant = "a Campaign overwrites no value that was written after its join"
 	fewRewrites   invariant = "a key is rewritten only if it may have been created behind another"
 
 	// A call may give up its cleanup after cleanupsMin attempts.
@@ -80,13 +80,14 @@ func (w *world) followQueue(r *pb.InternalRaftRequest, e *entry) {
 		case change.version == 1:
 			w.keyCreated(change, write.call, before)
 		default:
-			w.keyWritten(w.lock.place(old.created), write, change.value != old.value)
+			w.keyWritten(w.lock.place(old.created), write, old, change.record)
 		}
 	}
 	switch c := write.call; {
 	case write.action == lockqueue.Withdraw:
 		c.withdrawn = true
 	case write.action == lockqueue.Write && isJoin(r.Txn) && e.err == nil && !c.withdrawn:
+		c.joinedAt = e.index
 		c.place = w.lock.place(e.keys[queueSlot(c.lease.id)].created)
 	}
 }
@@ -103,13 +104,14 @@ func (w *world) keyCreated(key event, c *lockCall, before *entry) {
 		&place{slot: key.slot, created: key.created, creator: c, writer: c, behind: before.keys.first() != 0})
 }
 
-func (w *world) keyWritten(v *place, write lockWrite, newValue bool) {
+func (w *world) keyWritten(v *place, write lockWrite, old, now record) {
+	newValue := now.value != old.value
 	switch c := write.call; {
 	case write.action != lockqueue.Write:
 		w.count["value proclaimed"]++
 		v.writer = c
-	case newValue && c.left != 0 && c.left < v.writer.began:
-		w.fail(valueStays, "call %d was left at %d, and overwrites the value of call %d", c.began, c.left, v.writer.began)
+	case newValue && old.value != w.log[c.joinedAt].keys[v.slot].value:
+		w.fail(valueStays, "call %d overwrites the later value of call %d", c.began, v.writer.began)
 	case newValue:
 		w.count["value changed by a Campaign"]++
 		v.writer = c
