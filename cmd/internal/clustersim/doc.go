@@ -178,7 +178,7 @@
 // TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
 // each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
-// into that for dropping them, and four into that for recurring silences.
+// into that for dropping them, and three into that for recurring silences.
 // TestPlantedLockMistakes compiles twelve into package lockqueue, and TestLockMutations has one more.
 //
 // # Limits

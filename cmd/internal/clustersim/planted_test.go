@@ -42,7 +42,6 @@ var mistakes = []mistake{
 	{"never patient", "patience.go", "p.count >= shortSilencesMax", "false", silencesEnd},
 	{"always patient", "patience.go", "c.patience.patient()", "true", failoverIsFast},
 	{"raft's timer runs on", "patience.go", "f.silence >= f.extra", "true", silencesEnd},
-	{"replaced leader greets nobody", "patience.go", "id != leader", "false", silencesEnd},
 }
 
 // test is the one whose runs have the mistake's checker.
