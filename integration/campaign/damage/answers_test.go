@@ -11,14 +11,15 @@ import (
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/protobuf/proto"
 
 	"troupe/integration/clustertest"
 )
 
 const (
 	attemptTimeout = 5 * time.Second
+	leaseCount     = 4
 	leaseTTL       = 100_000
 	userName       = "alice"
 	roleName       = "reader"
@@ -45,46 +46,36 @@ func (c *clients) reads() []call {
 }
 
 func (c *clients) listCurrent(ctx context.Context, m *clustertest.Member) error {
-	acknowledged := c.acknowledged.Load()
-	r, err := m.API.Range(ctx, &pb.RangeRequest{Key: allKeys, RangeEnd: allKeys})
-	switch {
-	case err != nil:
-		return err
-	case r.Header.Revision < acknowledged:
-		return c.report(lostWrite, m, fmt.Errorf("it is at revision %d of %d", r.Header.Revision, acknowledged))
-	case c.model.eventsAt(r.Header.Revision) == nil:
-		return c.report(wrongAnswer, m, fmt.Errorf("nobody has written revision %d", r.Header.Revision))
-	}
-	return c.report(wrongAnswer, m, difference(r.Kvs, c.model.list(r.Header.Revision)))
+	_, err := m.Recorded(c.calls, "reader").Range(ctx, &pb.RangeRequest{Key: allKeys, RangeEnd: allKeys})
+	return err
 }
 
 // listOldest reads versions that have been replaced, which are never in the value cache.
 func (c *clients) listOldest(ctx context.Context, m *clustertest.Member) error {
-	revision := max(c.compacted.Load(), 2)
-	r, err := m.API.Range(ctx, &pb.RangeRequest{Key: allKeys, RangeEnd: allKeys, Revision: revision, Serializable: true})
-	if errors.Is(err, rpctypes.ErrGRPCCompacted) {
-		return c.report(wrongAnswer, m, fmt.Errorf("revision %d: %w", revision, err))
-	}
-	if err != nil {
-		return err
-	}
-	return c.report(wrongAnswer, m, difference(r.Kvs, c.model.list(revision)))
-}
-
-func (c *clients) replayHistory(ctx context.Context, m *clustertest.Member) error {
-	_, err := c.watch(ctx, m, max(c.compacted.Load()+1, 2), c.acknowledged.Load())
+	oldest := &pb.RangeRequest{Key: allKeys, RangeEnd: allKeys, Revision: max(c.compacted.Load(), 2), Serializable: true}
+	_, err := m.Recorded(c.calls, "reader").Range(ctx, oldest)
 	return err
 }
 
-// watch checks the events of the revisions from next to last, and returns the revision at which to go on.
+func (c *clients) replayHistory(ctx context.Context, m *clustertest.Member) error {
+	_, err := c.watch(ctx, m, max(c.compacted.Load()+1, 2), c.calls.Revision())
+	return err
+}
+
 func (c *clients) watch(ctx context.Context, m *clustertest.Member, next, last int64) (int64, error) {
+	create := &pb.WatchCreateRequest{Key: allKeys, RangeEnd: allKeys, StartRevision: next, PrevKv: true}
+	return watchThrough(ctx, m.Recorded(c.calls, "watcher"), create, last)
+}
+
+// watchThrough receives a watch's events up to the revision last, and returns the revision at which to go on.
+func watchThrough(ctx context.Context, api pb.WatchClient, create *pb.WatchCreateRequest, last int64) (int64, error) {
+	next := create.StartRevision
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	stream, err := m.API.Watch(ctx)
+	stream, err := api.Watch(ctx)
 	if err != nil {
 		return next, err
 	}
-	create := &pb.WatchCreateRequest{Key: allKeys, RangeEnd: allKeys, StartRevision: next, PrevKv: true}
 	err = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 	if err != nil {
 		return next, err
@@ -94,41 +85,20 @@ func (c *clients) watch(ctx context.Context, m *clustertest.Member, next, last i
 		switch {
 		case err != nil:
 			return next, err
-		case r.CompactRevision > c.compacted.Load():
-			return next, c.report(wrongEvent, m, fmt.Errorf("nobody has compacted at %d", r.CompactRevision))
 		case r.Canceled:
 			return max(next, r.CompactRevision+1), fmt.Errorf("the watch was cancelled: %v", r)
-		}
-		for events := r.Events; len(events) > 0; next++ {
-			events, err = c.takeRevision(events, next)
-			if err != nil {
-				return next, c.report(wrongEvent, m, fmt.Errorf("revision %d: %w", next, err))
-			}
+		case len(r.Events) > 0:
+			next = r.Events[len(r.Events)-1].Kv.GetModRevision() + 1
 		}
 	}
 	return next, nil
 }
 
-// takeRevision checks that the events begin with all those of a revision, and returns the rest.
-func (c *clients) takeRevision(events []*mvccpb.Event, revision int64) ([]*mvccpb.Event, error) {
-	want := c.model.eventsAt(revision)
-	if want == nil {
-		return nil, errors.New("nobody has written it")
-	}
-	got := events[:min(len(want), len(events))]
-	for i, event := range got {
-		if event.PrevKv == nil && revision <= c.compacted.Load() {
-			event.PrevKv = want[i].PrevKv // a compaction may have removed it
-		}
-	}
-	return events[len(got):], difference(got, want)
-}
-
 // createRecords stores what readLeases and readAuth expect. It may be repeated.
-func createRecords(ctx context.Context, m *clustertest.Member) error {
+func (c *clients) createRecords(ctx context.Context, m *clustertest.Member) error {
 	var errs []error
 	for id := range int64(leaseCount) {
-		_, err := m.API.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id + 1, TTL: leaseTTL})
+		_, err := m.Recorded(c.calls, "operator").LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: id + 1, TTL: leaseTTL})
 		errs = append(errs, err)
 	}
 	_, errRole := m.API.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: roleName})
@@ -151,7 +121,7 @@ func (c *clients) readLeases(ctx context.Context, m *clustertest.Member) error {
 		return c.report(wrongAnswer, m, fmt.Errorf("the leases are %v", list.Leases))
 	}
 	for _, lease := range list.Leases {
-		r, err := m.API.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: lease.ID})
+		r, err := m.Recorded(c.calls, "reader").LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: lease.ID})
 		if err != nil {
 			return err
 		}
@@ -173,6 +143,8 @@ func (c *clients) readAuth(ctx context.Context, m *clustertest.Member) error {
 		return err
 	case !slices.Equal(user.Roles, []string{roleName}):
 		return c.report(wrongAnswer, m, fmt.Errorf("the user has the roles %q", user.Roles))
+	case len(role.Perm) != 1 || !proto.Equal(role.Perm[0], permission):
+		return c.report(wrongAnswer, m, fmt.Errorf("the role has the permissions %v", role.Perm))
 	}
-	return c.report(wrongAnswer, m, difference(role.Perm, []*authpb.Permission{permission}))
+	return nil
 }

@@ -4,7 +4,6 @@ package damage
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -16,8 +15,6 @@ import (
 
 	"go.etcd.io/bbolt"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-	"google.golang.org/protobuf/proto"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -37,7 +34,7 @@ func (s *site) download(ctx context.Context, m *clustertest.Member) error {
 	}
 	path := filepath.Join(s.dir, "downloaded.db")
 	must(s.t, os.WriteFile(path, data, 0o600))
-	_, err = s.checkBackup(path)
+	_, err = s.readBackup(path, "a snapshot of "+m.Name)
 	return s.report(wrongSnapshot, m, err)
 }
 
@@ -51,7 +48,7 @@ func (s *site) takeBase(ctx context.Context, m *clustertest.Member) error {
 	return s.report(wrongArchive, m, err)
 }
 
-// restoreArchive restores the archive's latest moment, checks it, and returns its revision.
+// restoreArchive restores the archive's latest moment, reads it, and returns its revision.
 func (s *site) restoreArchive() (int64, error) {
 	path := filepath.Join(s.dir, "restored.db")
 	must(s.t, os.RemoveAll(path))
@@ -59,12 +56,12 @@ func (s *site) restoreArchive() (int64, error) {
 	if out.Code != 0 {
 		return 0, fmt.Errorf("the restore failed: %s", out.Stderr)
 	}
-	return s.checkBackup(path)
+	return s.readBackup(path, "the archive")
 }
 
 // awaitArchive waits until the archive restores every acknowledged write.
 func (s *site) awaitArchive() {
-	want := s.acknowledged.Load()
+	want := s.calls.Revision()
 	s.await("the archive is complete", func() error {
 		got, err := s.restoreArchive()
 		if err == nil && got < want {
@@ -78,8 +75,9 @@ func (s *site) troupectl(args ...string) harness.Output {
 	return harness.Run(s.t, harness.Command{Program: harness.TroupeCtlPath(s.t), Args: args})
 }
 
-// checkBackup compares a snapshot file with the model, and returns its revision. It uses none of troupe's code.
-func (s *site) checkBackup(path string) (revision int64, err error) {
+// readBackup puts every version in a snapshot file into the history, and returns its revision. It uses none of troupe's
+// code. The name stands for the file in the checker's messages.
+func (s *site) readBackup(path, name string) (revision int64, err error) {
 	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
 	defer func() {
 		reason := recover()
@@ -93,49 +91,16 @@ func (s *site) checkBackup(path string) (revision int64, err error) {
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
 	err = db.View(func(tx *bbolt.Tx) error {
-		revision, err = s.checkVersions(tx.Bucket([]byte("key")))
+		file, err := readVersions(tx.Bucket([]byte("key")))
+		if err != nil {
+			return err
+		}
+		revision = file.revision()
+		err = file.readThrough(s.t.Context(), s.calls.Conn("reader", name, file), s.compacted.Load())
 		return errors.Join(err, s.checkFixedRecords(tx))
 	})
 	return revision, err
 }
-
-// checkVersions requires that each record is a version of the model, and that only compacted ones are missing.
-func (s *site) checkVersions(bucket *bbolt.Bucket) (revision int64, err error) {
-	found := map[*mvccpb.KeyValue]bool{}
-	err = bucket.ForEach(func(key, value []byte) error {
-		revision = int64(binary.BigEndian.Uint64(key))
-		sub := binary.BigEndian.Uint64(key[9:])
-		events := s.model.eventsAt(revision)
-		if sub >= uint64(len(events)) || key[8] != '_' || (string(key[17:]) == "t") != isDeletion(events[sub]) {
-			return fmt.Errorf("nobody has written the record %x", key)
-		}
-		got := &mvccpb.KeyValue{}
-		err := proto.Unmarshal(value, got)
-		if isDeletion(events[sub]) {
-			got.ModRevision = revision // a tombstone holds only the key
-		}
-		found[events[sub].Kv] = true
-		return errors.Join(err, difference([]*mvccpb.KeyValue{got}, []*mvccpb.KeyValue{events[sub].Kv}))
-	})
-	if err != nil {
-		return 0, err
-	}
-	oldest := max(min(s.compacted.Load(), revision), 2)
-	needed := s.model.list(oldest)
-	for r := oldest + 1; r <= revision; r++ {
-		for _, event := range s.model.eventsAt(r) {
-			needed = append(needed, event.Kv)
-		}
-	}
-	for _, kv := range needed {
-		if !found[kv] {
-			return 0, fmt.Errorf("it lacks revision %d of %s", kv.ModRevision, kv.Key)
-		}
-	}
-	return revision, nil
-}
-
-func isDeletion(event *mvccpb.Event) bool { return event.Type == mvccpb.Event_DELETE }
 
 // checkFixedRecords compares the buckets that the load does not change with those of the first backup, which precedes
 // all faults.

@@ -5,8 +5,9 @@
 // The member is stopped, killed, running, running with an empty value cache, or the leader of a member that is behind.
 // A seed decides the fault, but not the timing, and so not what lies at the chosen place.
 //
-// All writes follow a model that is planned ahead. Lists, old revisions, previous values and watch events are compared
-// with it, and so is each downloaded snapshot and each restore from the archive. A damaged member may fail any call.
+// Writes compare and return the previous values. They are recorded, and so are lists, reads of old revisions, watches,
+// and every version in each downloaded snapshot and each restore from the archive. Package history judges them after
+// each round. The leases, a user and a role are compared directly. A damaged member may fail any call.
 //
 // Three members run with --initial-cluster-state=auto, and a supervisor restarts one that exits. They must become three
 // ready voters again, with every acknowledged write. A sole member must serve the right data, or refuse to start.

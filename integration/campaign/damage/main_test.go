@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"troupe/integration/harness"
 )
@@ -78,6 +80,15 @@ func (s *series) runRound(place *site) {
 
 func (s *series) record(r *round, seed uint64, result outcome) {
 	var outcomes []outcome
+	began := time.Now()
+	verdict := r.calls.Check()
+	checked := fmt.Sprintf("checked in %v: %v", time.Since(began).Round(time.Millisecond), verdict)
+	if err := verdict.Err(); err != nil {
+		r.t.Error(err)
+	}
+	for _, v := range verdict.Violations {
+		outcomes = append(outcomes, outcome(strings.ToUpper("broken: "+string(v.Guarantee))))
+	}
 	for f, err := range r.found() {
 		r.t.Errorf("%s at %s: %v", f.outcome, f.member, err)
 		outcomes = append(outcomes, f.outcome)
@@ -94,7 +105,7 @@ func (s *series) record(r *round, seed uint64, result outcome) {
 	slices.Sort(outcomes)
 	outcomes = slices.Compact(outcomes)
 	s.results.add(r.fault, outcomes...)
-	r.t.Logf("seed %d, %s of %d: %s: %s", seed, r.victim.Name, s.size, r.fault, outcomes)
+	r.t.Logf("seed %d, %s of %d: %s: %s; %s", seed, r.victim.Name, s.size, r.fault, outcomes, checked)
 	if r.t.Failed() && *keepDir != "" {
 		r.keepEvidence(filepath.Join(*keepDir, fmt.Sprintf("members-%d-seed-%d", s.size, seed)))
 	}

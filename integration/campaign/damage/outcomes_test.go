@@ -24,14 +24,14 @@ const (
 	refused  outcome = "refused"
 )
 
-// The outcomes that fail. A round can have several.
+// The outcomes that fail. So does each guarantee that the checker finds broken. A round can have several.
 const (
-	wrongAnswer   outcome = "WRONG ANSWER"
-	wrongEvent    outcome = "WRONG EVENT"
+	// wrongAnswer is about the leases, the user or the role.
+	wrongAnswer outcome = "WRONG ANSWER"
+	// wrongSnapshot and wrongArchive: the file is malformed, or has other leases, users, roles or alarms.
 	wrongSnapshot outcome = "WRONG SNAPSHOT"
 	wrongArchive  outcome = "WRONG ARCHIVE"
-	lostWrite     outcome = "LOST WRITE"
-	// spread: a member with a sound disk has served wrong data, reported damage or exited.
+	// spread: a member with a sound disk has caused one of those, reported damage or exited.
 	spread outcome = "SPREAD"
 	// stuck: the cluster is not whole again, or a sole member neither serves nor refuses.
 	stuck outcome = "STUCK"

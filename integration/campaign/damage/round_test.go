@@ -36,7 +36,8 @@ func (r *round) play() outcome {
 	i := r.random.IntN(len(r.members))
 	r.victim = r.members[i]
 	r.neighbour = r.members[(i+1)%len(r.members)]
-	r.restarts = 0
+	r.supervisor.Faulty = []*clustertest.Member{r.victim}
+	r.supervisor.Restarts = 0
 	r.logs = nil
 	id := r.victim.ID
 	reports := map[*clustertest.Member]int{}
@@ -177,7 +178,7 @@ func (r *round) reachMoment() {
 		}
 		r.fillWAL(entriesBehind, entryBytes)
 	}
-	if r.hasRefused() || r.restarts > 0 {
+	if r.hasRefused() || r.supervisor.Restarts > 0 {
 		r.t.Fatalf("%s has exited before the fault", r.victim)
 	}
 	if r.fault.hitsARunningMember() {
@@ -232,7 +233,7 @@ func (r *round) probeRunning(probes []call) {
 	}
 	if r.fault.divertsWrites() {
 		r.await("the member notices that its file is gone", func() error {
-			if r.restarts == 0 && attempt(r.t.Context(), r.victim, r.write) == nil {
+			if r.supervisor.Restarts == 0 && attempt(r.t.Context(), r.victim, r.write) == nil {
 				return fmt.Errorf("%s acknowledges writes", r.victim)
 			}
 			return nil

@@ -20,6 +20,7 @@ import (
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 const (
@@ -39,8 +40,9 @@ var serverArgs = []string{
 // site is a cluster with its clients, its archive, and a supervisor that restarts a member that exits.
 type site struct {
 	*clients
-	t       *testing.T
-	members []*clustertest.Member
+	t          *testing.T
+	members    []*clustertest.Member
+	supervisor clustertest.Supervisor[*clustertest.Member]
 	// dir holds the archive, the backups, and the evidence of the current round.
 	dir          string
 	fixedRecords string
@@ -52,18 +54,24 @@ type site struct {
 	// The rest belongs to the current round.
 	victim *clustertest.Member
 	// down is the member that the round has stopped, or nil.
-	down     *clustertest.Member
-	restarts int
-	logs     []*harness.Log
+	down *clustertest.Member
+	logs []*harness.Log
 }
 
 func newSite(t *testing.T, size int, seed uint64) *site {
 	s := &site{t: t, dir: t.TempDir(), badSegments: map[uint64][]string{}}
-	s.clients = &clients{model: newModel(seed), findings: &findings{first: map[finding]error{}}}
+	s.clients = &clients{
+		findings: &findings{first: map[finding]error{}}, calls: history.NewRecorder(history.Options{}),
+		writer: newWriter(seed),
+	}
 	s.members = clustertest.New(t, clustertest.Options{
 		Kinds: clustertest.Of(size, harness.Troupe), Args: append([]string{"--backup-url", s.archiveURL()}, serverArgs...),
 		Env: []string{"GOMAXPROCS=1"}, // many nearly idle members would spend their time waking threads
 	}).Members
+	s.supervisor = clustertest.Supervisor[*clustertest.Member]{
+		Members: s.members, Launch: s.launch, PollPause: pollPause, RestartsMax: restartsMax,
+		StaysDown: func(m *clustertest.Member) bool { return m == s.down || s.hasRefused() },
+	}
 	return s
 }
 
@@ -74,7 +82,7 @@ func (s *site) start() {
 		m.Launch(s.t)
 	}
 	first := s.members[0]
-	s.awaitCall("store leases, a user and a role", first, createRecords)
+	s.awaitCall("store leases, a user and a role", first, s.createRecords)
 	s.advance(first, 10)
 	s.awaitCall("save the first backup", first, s.download)
 	s.awaitWhole()
@@ -85,21 +93,24 @@ func (s *site) start() {
 // await supervises the members until check returns nil, or a sole member refuses to run. It ends the test if check
 // fails after a finding, or for too long.
 func (s *site) await(what string, check func() error) {
-	deadline := time.Now().Add(clustertest.Timeout)
-	for !s.hasRefused() {
-		s.supervise()
+	err := s.supervisor.Await(func() error {
+		if s.hasRefused() {
+			return nil
+		}
 		err := check()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			_ = s.report(stuck, s.victim, err)
-		}
-		if len(s.found()) > 0 {
+		if err != nil && len(s.found()) > 0 {
 			s.t.Fatalf("%s: %.300v", what, err)
 		}
-		time.Sleep(pollPause)
+		return err
+	})
+	if err == nil {
+		return
 	}
+	result := stuck
+	if errors.Is(err, clustertest.ErrUnexpectedExit) {
+		result = spread
+	}
+	s.t.Fatalf("%s: %v", what, s.report(result, s.victim, err))
 }
 
 func (s *site) awaitCall(what string, m *clustertest.Member, do call) {
@@ -109,21 +120,6 @@ func (s *site) awaitCall(what string, m *clustertest.Member, do call) {
 func (s *site) advance(via *clustertest.Member, writes int) {
 	for range writes {
 		s.awaitCall("write", via, s.write)
-	}
-}
-
-func (s *site) supervise() {
-	for _, m := range s.members {
-		switch {
-		case m.Running(), m == s.down, s.hasRefused():
-		case m != s.victim:
-			_ = s.report(spread, m, fmt.Errorf("it has exited:\n%s", m.Log().Ending()))
-		case s.restarts == restartsMax:
-			_ = s.report(stuck, m, fmt.Errorf("it exits at every start:\n%s", m.Log().Ending()))
-		default:
-			s.restarts++
-			s.launch(m)
-		}
 	}
 }
 
