@@ -8,6 +8,8 @@
 // --initial-cluster-state=auto. It must return under its own ID with all acknowledged writes, without a repair. It must
 // not report damage, and its database must never lose its newest commit, not even if the WAL could make up for that.
 //
+// Every write and read is recorded, and package history judges them after each case.
+//
 // A member whose database or WAL is really damaged must become a voter again, with one repair and one new ID. Its
 // damaged file must be kept unchanged.
 //

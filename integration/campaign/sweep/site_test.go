@@ -16,7 +16,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 const (
@@ -46,23 +48,23 @@ type member struct {
 	// root holds the data directory and walDir.
 	root, walDir string
 	id           uint64
-	// diedAt is when the supervisor noticed an exit, or zero.
-	diedAt time.Time
 }
+
+func (m *member) String() string { return m.name }
 
 // site is a cluster with a supervisor that restarts a victim that exits.
 type site struct {
 	t                *testing.T
 	members, victims []*member
-	// values are the acknowledged writes.
-	values          map[string]string
-	writes, ballast int
+	supervisor       clustertest.Supervisor[*member]
+	calls            *history.Recorder
+	writes, ballast  int
 	// faults are those of the current case, one for each victim.
 	faults []*fault
 }
 
 func newSite(t *testing.T, l layout) *site {
-	s := &site{t: t, values: map[string]string{}, ballast: l.ballast}
+	s := &site{t: t, calls: history.NewRecorder(history.Options{}), ballast: l.ballast}
 	var cluster []string
 	for i := range l.members {
 		root, err := filepath.EvalSymlinks(t.TempDir())
@@ -74,6 +76,10 @@ func newSite(t *testing.T, l layout) *site {
 		cluster = append(cluster, m.name+"="+m.PeerURL)
 	}
 	s.victims = s.members[:l.victims]
+	s.supervisor = clustertest.Supervisor[*member]{
+		Members: s.members, Faulty: s.victims, Launch: func(m *member) { must(t, m.Launch()) },
+		RestartPause: restartPause, PollPause: pollPause, Timeout: *timeout,
+	}
 	for _, m := range s.members {
 		args := append([]string{"--name", m.name, "--initial-cluster", strings.Join(cluster, ",")}, serverArgs...)
 		if l.auto {
@@ -99,32 +105,13 @@ func newSite(t *testing.T, l layout) *site {
 // await supervises the members until check returns nil.
 func (s *site) await(what string, check func(context.Context) error) {
 	s.t.Helper()
-	for deadline := time.Now().Add(*timeout); ; time.Sleep(pollPause) {
-		s.supervise()
+	err := s.supervisor.Await(func() error {
 		ctx, cancel := context.WithTimeout(s.t.Context(), callTimeout)
-		err := check(ctx)
-		cancel()
-		if err == nil {
-			return
-		}
-		if time.Now().After(deadline) {
-			s.t.Fatalf("%s: not within %v: %.700v", what, *timeout, err)
-		}
-	}
-}
-
-func (s *site) supervise() {
-	for _, m := range s.members {
-		switch {
-		case m.Running():
-		case !slices.Contains(s.victims, m):
-			s.t.Fatalf("%s has exited, although its disk is sound", m.name)
-		case m.diedAt.IsZero():
-			m.diedAt = time.Now()
-		case time.Since(m.diedAt) >= restartPause:
-			m.diedAt = time.Time{}
-			must(s.t, m.Launch())
-		}
+		defer cancel()
+		return check(ctx)
+	})
+	if err != nil {
+		s.t.Fatalf("%s: %v", what, err)
 	}
 }
 
@@ -134,18 +121,19 @@ func (s *site) write() string {
 	key := fmt.Sprint("key-", s.writes%keys)
 	value := fmt.Sprintf("value-%06d", s.writes)
 	s.put(key, value)
-	s.values[key] = value
 	return value
 }
 
 func (s *site) put(key, value string) {
+	m := s.members[len(s.members)-1]
 	s.await("write", func(ctx context.Context) error {
-		conn, err := s.members[len(s.members)-1].Dial()
+		conn, err := m.Dial()
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
-		_, err = pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
+		kv := pb.NewKVClient(s.calls.Conn("writer", m.name, conn))
+		_, err = kv.Put(ctx, &pb.PutRequest{Key: []byte(key), Value: []byte(value)})
 		return err
 	})
 }
@@ -157,11 +145,13 @@ func (s *site) awaitWhole() {
 		s.await(m.name+" is ready", m.ready)
 	}
 	for _, m := range s.victims {
-		s.await(m.name+" serves as a voter", func(ctx context.Context) error { return s.checkMember(ctx, m) })
+		s.await(m.name+" serves as a voter", func(ctx context.Context) error { return s.readAsVoter(ctx, m) })
 	}
+	must(s.t, s.calls.Check().Err())
 }
 
-func (s *site) checkMember(ctx context.Context, m *member) error {
+// readAsVoter reads all keys but the ballast, once the member lists only voters.
+func (s *site) readAsVoter(ctx context.Context, m *member) error {
 	conn, err := m.Dial()
 	if err != nil {
 		return err
@@ -175,18 +165,9 @@ func (s *site) checkMember(ctx context.Context, m *member) error {
 		return fmt.Errorf("%s lists the members %v", m.name, list.Members)
 	}
 	m.id = list.Header.MemberId
-	got, err := pb.NewKVClient(conn).Range(ctx, &pb.RangeRequest{Key: []byte("key-"), RangeEnd: []byte{0}})
-	if err != nil {
-		return err
-	}
-	wrong := len(got.Kvs) != len(s.values)
-	for _, kv := range got.Kvs {
-		wrong = wrong || string(kv.Value) != s.values[string(kv.Key)]
-	}
-	if wrong {
-		s.t.Fatalf("%s serves %v instead of %v", m.name, got.Kvs, s.values)
-	}
-	return nil
+	kv := pb.NewKVClient(s.calls.Conn("reader", m.name, conn))
+	_, err = kv.Range(ctx, &pb.RangeRequest{Key: []byte("key-"), RangeEnd: []byte{0}})
+	return err
 }
 
 func (m *member) ready(ctx context.Context) error {
