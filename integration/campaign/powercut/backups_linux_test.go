@@ -26,9 +26,9 @@ func (l *life) troupectl(args ...string) {
 
 // restore saves a backup to the spare volume and restores it there, with a cut after the first and during the second.
 func (l *life) restore() {
-	file, revision := filepath.Join(l.spare.dir, "backup.db"), l.ledger.revision()
+	file, revision := filepath.Join(l.spare.dir, "backup.db"), l.load.revision()
 	m := l.anyMember()
-	l.ledger.check(l.t, m, revision) // a backup holds what its member has applied
+	l.load.read(l.t, m) // a backup holds what its member has applied
 	l.troupectl("--endpoints", m.URL, "--dial-timeout=1m", "--command-timeout=1m", "snapshot", "save", file)
 	l.cutVolumes("backup", []*volume{l.spare}, func() {})
 	if !l.cutRestore("restore", revision, "snapshot", "restore", file) {
@@ -116,7 +116,9 @@ func (l *life) exists(path string) bool {
 func (l *life) checkRestored(revision int64) {
 	m := l.restored.Members[0]
 	m.Start(l.t)
-	l.ledger.check(l.t, m, revision)
+	if got := l.load.readCopy(l.t, m); got < revision {
+		l.t.Fatalf("the restored copy has revision %d, want at least %d", got, revision)
+	}
 	m.Kill(l.t)
 	must(l.t, os.RemoveAll(m.Dir))
 }

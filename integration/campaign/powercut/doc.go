@@ -8,6 +8,9 @@
 // same hash. The archive must verify, and restore the revision that the members reported as archived. A backup or a
 // restore that reported success must be whole.
 //
+// The writes are recorded, and so is a read of all keys after each cut and from each restored copy. Package history
+// judges them. A failure lists the cuts with their times in that history.
+//
 // The method does not tear a sector or reorder the writes in a disk's cache. A missing sync of a directory shows only
 // if no other sync commits the journal before the cut. A cluster rarely lives long enough to fill a WAL segment.
 // The simulators cover these.

@@ -3,9 +3,11 @@
 package powercut
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -29,7 +31,7 @@ type life struct {
 	t       *testing.T
 	random  *rand.Rand
 	cluster *clustertest.Cluster
-	ledger  *ledger
+	load    *load
 	volumes map[*clustertest.Member]*volume
 	// archive holds the continuous backup. It loses power when all members do.
 	archive *volume
@@ -40,14 +42,14 @@ type life struct {
 	compacted int64
 	stopLoad  func()
 	cuts      map[string]int
-	total     int
-	last      string
+	// made describes each cut, with its time in the history.
+	made []string
 }
 
 func newLife(t *testing.T, seed uint64) *life {
 	harness.TroupeCtlPath(t) // builds it before any member runs
 	l := &life{
-		t: t, random: rand.New(rand.NewPCG(seed, 0)), ledger: newLedger(seed), archive: newVolume(t), spare: newVolume(t),
+		t: t, random: rand.New(rand.NewPCG(seed, 0)), load: newLoad(seed), archive: newVolume(t), spare: newVolume(t),
 		volumes: map[*clustertest.Member]*volume{}, cuts: map[string]int{}, stopLoad: func() {},
 	}
 	size, flags := 3, slices.Concat(quick, []string{"--backup-url", l.archiveURL(), "--backup-flush-interval=50ms",
@@ -78,30 +80,39 @@ func (l *life) giveVolume(m *clustertest.Member) {
 	m.Dir = filepath.Join(l.volumes[m].dir, "data")
 }
 
-// run plays rounds of all scenes, in random order, until there have been enough cuts.
+// run plays rounds of all scenes, in random order, until there have been enough cuts. It checks the history after each
+// round. Every cut adds a read of all keys to that, so a check after each cut would take much longer.
 func (l *life) run(cuts int) {
-	defer func() {
+	defer func() { // also after Fatal, which a loss may have caused
 		l.stopLoad()
-		if l.t.Failed() {
-			l.t.Logf("failed after cut %d (%s)", l.total, l.last)
+		began := time.Now()
+		verdict := l.load.calls.Check()
+		l.t.Logf("%d cuts: %v; checked in %v: %v", len(l.made), l.cuts, time.Since(began).Round(time.Millisecond), verdict)
+		if err := verdict.Err(); err != nil {
+			l.t.Error(err)
 		}
-		l.t.Logf("%d cuts, %d acknowledged writes: %v", l.total, len(l.ledger.revisions), l.cuts)
+		if l.t.Failed() {
+			l.t.Logf("failed after cut %d:\n%s", len(l.made), strings.Join(l.made, "\n"))
+		}
 	}()
 	l.cluster.Start(l.t)
 	scenes := []func(){l.writes, l.compaction, l.defragmentation, l.snapshotInstall, l.replacement, l.restore, l.archiving}
-	for i := 0; l.total < cuts && !l.t.Failed(); i++ {
-		scenes[i%len(scenes)]()
-		if (i+1)%len(scenes) == 0 {
+	for i := 0; len(l.made) < cuts && !l.t.Failed(); i++ {
+		if i > 0 && i%len(scenes) == 0 {
+			if l.load.calls.Check().Err() != nil {
+				return
+			}
 			l.random.Shuffle(len(scenes), func(a, b int) { scenes[a], scenes[b] = scenes[b], scenes[a] })
 		}
+		scenes[i%len(scenes)]()
 	}
 }
 
 // startLoad writes until the next cut. It returns once writes are being acknowledged.
 func (l *life) startLoad() {
 	l.stopLoad()
-	l.stopLoad = l.ledger.load(l.t.Context(), l.cluster.Live(l.t))
-	l.ledger.await(l.t, 1)
+	l.stopLoad = l.load.start(l.t.Context(), l.cluster.Live(l.t))
+	l.load.await(l.t, 1)
 }
 
 // pause sleeps for up to limit. Short pauses are likelier, so that steps of any length are hit.
@@ -143,7 +154,7 @@ func (l *life) cut(during string, victims []*clustertest.Member) {
 
 // cutVolumes is the part of a cut that follows the signal. awaitExit returns when no process uses the volumes.
 func (l *life) cutVolumes(during string, volumes []*volume, awaitExit func()) {
-	l.total, l.last = l.total+1, during
+	l.made = append(l.made, fmt.Sprintf("at %.3f s: cut during %s", l.load.calls.Elapsed().Seconds(), during))
 	l.cuts[during]++
 	tear, pages := l.random.IntN(3) == 0, rand.New(rand.NewPCG(l.random.Uint64(), 0))
 	for _, v := range volumes {
@@ -158,13 +169,13 @@ func (l *life) cutVolumes(during string, volumes []*volume, awaitExit func()) {
 	}
 }
 
-// recover starts the members that are down and checks the cluster. If all three are down, two must have every write
+// recover starts the members that are down and reads all keys. If all three are down, two must have every write
 // before the third comes back.
 func (l *life) recover() {
 	absent := l.anyMember()
 	if first := l.cluster.Others(absent); len(first) == 2 && len(l.cluster.Live(l.t)) == 0 {
 		l.start(first)
-		l.ledger.check(l.t, first[0], l.ledger.revision())
+		l.load.read(l.t, first[0])
 	}
 	l.recoverTogether()
 }
@@ -172,7 +183,7 @@ func (l *life) recover() {
 // recoverTogether is recover for a cluster whose quorum may need every member.
 func (l *life) recoverTogether() {
 	l.cluster.Start(l.t)
-	l.ledger.check(l.t, l.cluster.Leader(l.t), l.ledger.revision())
+	l.load.read(l.t, l.cluster.Leader(l.t))
 	if hash := l.cluster.Converge(l.t); l.compacted > 0 && hash.Compacted < l.compacted {
 		l.t.Fatalf("the compaction at %d was acknowledged, but the members have %d", l.compacted, hash.Compacted)
 	}

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"troupe/integration/harness"
+	"troupe/integration/internal/history"
 )
 
 var (
@@ -71,7 +72,7 @@ func TestPowerCuts_FailWithoutFsync(t *testing.T) {
 		"-test.run=^TestPowerCuts$", "-powercut.nofsync", "-powercut.fs=" + *fileSystem,
 		fmt.Sprint("-powercut.seed=", singleMemberEvery),
 	}})
-	harm := regexp.MustCompile(`acknowledged writes are lost|did not become ready`)
+	harm := regexp.MustCompile(string(history.Durability) + ": |did not become ready")
 	afterCut := regexp.MustCompile(`failed after cut [1-9]`)
 	if out.Code == 0 || !harm.MatchString(out.Stdout) || !afterCut.MatchString(out.Stdout) {
 		t.Fatalf("a member with --unsafe-no-fsync must lose data in a cut: %+v", out)

@@ -37,10 +37,10 @@ func (l *life) cutCall(during string, m *clustertest.Member, call func(context.C
 }
 
 func (l *life) compaction() {
-	m, revision := l.anyMember(), l.ledger.revision()
+	m, revision := l.anyMember(), l.load.revision()
 	request := &pb.CompactionRequest{Revision: revision, Physical: l.random.IntN(2) == 0}
 	if l.cutCall("compaction", m, func(ctx context.Context) error {
-		_, err := m.API.Compact(ctx, request)
+		_, err := m.Recorded(l.load.calls, "operator").Compact(ctx, request)
 		return err
 	}) {
 		l.compacted = revision
@@ -65,7 +65,7 @@ func (l *life) snapshotInstall() {
 	m := l.anyMember()
 	m.Kill(l.t)
 	l.startLoad()
-	l.ledger.await(l.t, entriesForSnapshot)
+	l.load.await(l.t, entriesForSnapshot)
 	l.cutInstall("snapshot install", m)
 	l.recover()
 }
@@ -98,7 +98,7 @@ func (l *life) replacement() {
 	c.Announce(l.t, joiner, true)
 
 	l.startLoad()
-	if l.random.IntN(2) == 0 && l.ledger.revision() > 2*entriesForSnapshot {
+	if l.random.IntN(2) == 0 && l.load.revision() > 2*entriesForSnapshot {
 		l.cutInstall("first snapshot", joiner)
 	} else {
 		joiner.Launch(l.t)
