@@ -321,6 +321,7 @@ func TestLine_DrainEndsTheWaitAndGivesThePlaceUp(t *testing.T) {
 func TestLine_LostPlaceIsTakenAgainWhileTheLeaseLives(t *testing.T) {
 	e := newLineEdge(t, func(*Server) {})
 	e.hold(t, 1)
+	e.room.set(func() { e.room.leases = map[int64]int64{2: 60} })
 	waiting := e.lock(within(t), 2)
 	watch := e.watched(t)
 	e.room.set(func() { e.room.remove("l/2") })
@@ -331,7 +332,8 @@ func TestLine_LostPlaceIsTakenAgainWhileTheLeaseLives(t *testing.T) {
 	}
 	e.room.set(func() {
 		e.room.remove("l/2")
-		e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) { return nil, storeactor.ErrLeaseNotFound }
+		delete(e.room.leases, 2)
+		e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) { return nil, storeactor.ErrNoSpace }
 	})
 	watch.frames <- deletion
 	wantStatus(t, <-waiting, codes.Unknown, "mutex: session is expired")

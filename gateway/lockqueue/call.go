@@ -28,6 +28,9 @@ type Call struct {
 	place place
 	// joined is the header of the last join that succeeded, and nil before the first.
 	joined *pb.ResponseHeader
+	// joinedAgain says that the key has vanished once. One that the call finds after that is a later call's, and keeps
+	// its value.
+	joinedAgain bool
 	// changedValue says that this call has replaced the value of a key that it found.
 	changedValue bool
 
@@ -105,8 +108,7 @@ func (c *Call) join() Step {
 func (c *Call) onJoined(r Result) Step {
 	switch {
 	case errors.Is(r.Err, storeactor.ErrLeaseNotFound) && c.joined != nil:
-		c.granted = false // nothing is left to revoke
-		return c.fail(c.expired())
+		return c.expired()
 	case outcomeUnknown(r.Err):
 		c.place = place{unsure: true}
 		return c.fail(r.Err)
@@ -122,11 +124,12 @@ func (c *Call) onJoined(r Result) Step {
 	return c.waitBehind(ahead, c.joined)
 }
 
-func (c *Call) expired() error {
+func (c *Call) expired() Step {
+	c.granted = false // nothing is left to revoke
 	if c.campaign {
-		return rpcerr.ErrCandidateExpired
+		return c.fail(rpcerr.ErrCandidateExpired)
 	}
-	return rpcerr.ErrLockExpired
+	return c.fail(rpcerr.ErrLockExpired)
 }
 
 // found goes on with a key that another call has created.
@@ -134,7 +137,7 @@ func (c *Call) found(own, first *mvccpb.KeyValue) Step {
 	c.place = place{created: own.GetCreateRevision(), rewritten: own.GetVersion() > 1,
 		first: own.GetCreateRevision() == first.GetCreateRevision()}
 	switch {
-	case c.campaign && !bytes.Equal(own.GetValue(), c.value):
+	case c.campaign && !c.joinedAgain && !bytes.Equal(own.GetValue(), c.value):
 		c.state = c.onValueChanged
 		return Step{Action: Write, Txn: c.queue.changeValue(own.GetModRevision(), c.value, c.lease)}
 	case c.place.first:
@@ -170,15 +173,29 @@ func (c *Call) onLooked(r Result) Step {
 	}
 	own := keyAt(r.Txn, 0)
 	if own.GetCreateRevision() != c.place.created {
-		return c.joinAgain()
+		return c.vanished(keyAt(r.Txn, 1) != nil)
 	}
 	c.place.rewritten = own.GetVersion() > 1
 	return c.waitBehind(keyAt(r.Txn, 1), r.Txn.GetHeader())
 }
 
-// joinAgain is rule 4.
-func (c *Call) joinAgain() Step {
+// vanished is rule 4. neverFirst says that a key which was ahead of the lost one is still there.
+func (c *Call) vanished(neverFirst bool) Step {
+	mayJoin := neverFirst || !c.place.ours
 	c.place = place{}
+	c.state = func(r Result) Step { return c.onLeaseSought(r, mayJoin) }
+	return Step{Action: FindLease, Lease: c.lease}
+}
+
+// onLeaseSought takes a lease for alive if the question has failed. A join would still tell.
+func (c *Call) onLeaseSought(r Result, mayJoin bool) Step {
+	switch {
+	case errors.Is(r.Err, storeactor.ErrLeaseNotFound):
+		return c.expired()
+	case !mayJoin:
+		return c.fail(rpcerr.ErrWaiterDeleted)
+	}
+	c.joinedAgain = true
 	return c.join()
 }
 
@@ -227,7 +244,7 @@ func (c *Call) onRewritten(r Result) Step {
 	case r.Err != nil:
 		return c.fail(r.Err)
 	case !r.Txn.GetSucceeded() && keyAt(r.Txn, 0).GetCreateRevision() != c.place.created:
-		return c.joinAgain()
+		return c.vanished(false)
 	}
 	c.place.rewritten = true
 	return c.own(r.Txn.GetHeader())

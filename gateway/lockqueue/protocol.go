@@ -11,7 +11,7 @@ import (
 // Action says what a Step asks for.
 type Action string
 
-// The actions. Only Grant, Write, Read and Watch may be cut short because the caller has left.
+// The actions. Only Grant, Write, Read, Watch and FindLease may be cut short because the caller has left.
 const (
 	// Grant grants a lease for a caller that has brought none.
 	Grant Action = "grant"
@@ -21,6 +21,8 @@ const (
 	Read Action = "read"
 	// Watch waits until one of Watches has an event, or may have missed one.
 	Watch Action = "watch"
+	// FindLease asks whether Lease exists. If it does not, the error is storeactor.ErrLeaseNotFound.
+	FindLease Action = "find lease"
 	// Withdraw proposes Txn after Delay.
 	Withdraw Action = "withdraw"
 	// Revoke revokes Lease after Delay.

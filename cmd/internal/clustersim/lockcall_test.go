@@ -129,6 +129,10 @@ func (c *lockCall) execute(step lockqueue.Step) (r lockqueue.Result) {
 		r.Txn, r.Err = c.read(step.Txn)
 	case lockqueue.Watch:
 		r.Err = c.watch(step.Watches)
+	case lockqueue.FindLease:
+		if r.Err = c.refusal(); r.Err == nil && c.lease.ended != 0 {
+			r.Err = storeactor.ErrLeaseNotFound
+		}
 	case lockqueue.Revoke:
 		c.lease.released = c.lease.released || c.granted
 		c.p.w.count["granted lease revoked"]++

@@ -19,6 +19,7 @@ const (
 	waiterLeaves  invariant = "a waiter that has left is withdrawn"
 	refusalIsTrue invariant = "a refused Lock or Campaign leaves the keys as they were"
 	valueStays    invariant = "a Campaign overwrites no value that was written after its join"
+	staysReleased invariant = "a call does not take a lock again that was released after it had queued for it"
 	fewRewrites   invariant = "a key is rewritten only if it may have been created behind another"
 
 	// A call may give up its cleanup after cleanupsMin attempts.
@@ -99,6 +100,9 @@ func isJoin(txn *pb.TxnRequest) bool {
 func (w *world) keyCreated(key event, c *lockCall, before *entry) {
 	if c.place != nil {
 		w.count["waiter queued again"]++
+		if c.place.creator == c && c.place.owned {
+			w.fail(staysReleased, "call %d creates %s again", c.began, keyOf(key.slot))
+		}
 	}
 	w.lock.places = append(w.lock.places,
 		&place{slot: key.slot, created: key.created, creator: c, writer: c, behind: before.keys.first() != 0})
@@ -149,6 +153,8 @@ func (c *lockCall) checkAnswer() {
 		if c.lease.ended == 0 {
 			w.fail(expiryIsTrue, "call %d calls lease %d expired", c.began, c.lease.id)
 		}
+	case v != nil && v.creator == c && v.owned && v.goneAt != 0:
+		w.count["turn missed"]++
 	case isAny(c.err, refusals):
 		w.count["lock call refused"]++
 		if v != nil && v.goneAt == 0 && (v.creator == c || v.writer == c) {

@@ -12,6 +12,7 @@ var lockMistakes = []mistake{
 	{"needless rewrite", "call.go", "keyAt(r.Txn, 0) == nil", "false", fewRewrites},
 	{"vanished key called expired", "call.go", "errors.Is(r.Err, storeactor.ErrLeaseNotFound)", "c.place.created == 0",
 		expiryIsTrue},
+	{"released lock taken again", "call.go", "!mayJoin", "false", staysReleased},
 	{"vanished key not noticed", "call.go", "own.GetCreateRevision() != c.place.created", "false", lockExclusive},
 	{"no withdrawal", "cleanup.go", "p.created == 0 && !p.unsure", "true", waiterLeaves},
 	{"no withdrawal of a first key", "cleanup.go", "!p.rewritten", "false", waiterLeaves},

@@ -24,7 +24,7 @@ var lockSuite = suite{simulate: simulateLocks, seeds: 90, coverage: []string{
 	"creation of a key compacted", "waiting key withdrawn", "first key withdrawn", "first key stays",
 	"rewritten key stays", "key withdrawn after an unknown outcome", "cleanup repeated", "granted lease revoked",
 	"waiter queued again", "waiter's lease expired", "lock write dropped", "lock call refused",
-	"value changed by a Campaign", "value proclaimed",
+	"value changed by a Campaign", "value proclaimed", "turn missed",
 }}
 
 func TestLocks(t *testing.T) { lockSuite.run(t) }

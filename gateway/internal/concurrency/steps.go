@@ -2,9 +2,11 @@ package concurrency
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
@@ -12,6 +14,7 @@ import (
 	"troupe/gateway/lockqueue"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/storeactor"
 )
 
 const (
@@ -80,6 +83,8 @@ func (s *Service) execute(ctx context.Context, step lockqueue.Step) (r lockqueue
 		r.Err = decoded(r.Txn)(s.Handlers.Txn(ctx, step.Txn))
 	case lockqueue.Watch:
 		r.Err = s.awaitEvent(ctx, step.Watches)
+	case lockqueue.FindLease:
+		r.Err = s.findLease(ctx, step.Lease)
 	case lockqueue.Withdraw:
 		r.Txn, r.Err = s.Guard.Withdraw(context.WithoutCancel(ctx), step.Txn, step.Key, step.Permitted)
 		s.noteCleanup(r.Err)
@@ -94,6 +99,14 @@ func (s *Service) grant(ctx context.Context) (int64, error) {
 	out := new(pb.LeaseGrantResponse)
 	err := decoded(out)(s.Handlers.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: int64(placeLeaseTTL / time.Second)}))
 	return out.ID, err
+}
+
+func (s *Service) findLease(ctx context.Context, lease int64) error {
+	_, _, exists, err := s.Guard.Remaining(ctx, proto.LeaseID(lease))
+	if err == nil && !exists || errors.Is(rpcerr.Status(err), rpctypes.ErrGRPCLeaseNotFound) {
+		return storeactor.ErrLeaseNotFound
+	}
+	return err
 }
 
 // revoke ends a lease that was granted here, also if the caller has left.

@@ -47,6 +47,8 @@ var (
 	ErrLockExpired = errors.New("gateway: lock: session is expired")
 	// ErrCandidateExpired is the same for an election.
 	ErrCandidateExpired = errors.New("gateway: election: session is expired")
+	// ErrWaiterDeleted ends a Lock or Campaign whose key is gone while its lease lives, if it must not queue again.
+	ErrWaiterDeleted = errors.New("gateway: the waiter's key was deleted")
 	// ErrElectionNotLeader refuses a proclamation of somebody who does not lead any more.
 	ErrElectionNotLeader = errors.New("gateway: election: not leader")
 	// ErrElectionNoLeader answers who asks for the leader of an election that has none.
@@ -99,6 +101,8 @@ var (
 var (
 	// etcd announces a victory to a candidate whose key is gone.
 	statusCandidateExpired = status.Error(codes.Unknown, "election: session is expired")
+	// etcd calls the session expired instead, although the lease lives.
+	statusWaiterDeleted = status.Error(codes.Unknown, "concurrency: the waiting key was deleted")
 
 	statusUnknownAlarm   = status.Error(codes.InvalidArgument, "etcdserver: unknown alarm type or action")
 	statusInvalidRequest = status.Error(codes.InvalidArgument, "etcdserver: invalid request")

@@ -142,7 +142,7 @@ func TestErrors_WireCodesAndTexts(t *testing.T) {
 // concurrencyStatuses have the texts of clientv3's concurrency package, which etcd's Lock and Election services are
 // clients of.
 var concurrencyStatuses = []error{statusLockExpired, statusCandidateExpired, statusNotElected, statusNobodyElected,
-	statusLeaderMissing}
+	statusLeaderMissing, statusWaiterDeleted}
 
 // Errors of what the Lock and Election services ask of the others arrive without a code, those that end the call itself
 // with theirs.

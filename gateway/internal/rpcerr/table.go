@@ -34,6 +34,7 @@ var errorLines = []mapping{
 	{"gateway.ErrNotImplemented", ErrNotImplemented, statusNotImplemented},
 	{"gateway.ErrLockExpired", ErrLockExpired, statusLockExpired},
 	{"gateway.ErrCandidateExpired", ErrCandidateExpired, statusCandidateExpired},
+	{"gateway.ErrWaiterDeleted", ErrWaiterDeleted, statusWaiterDeleted},
 	{"gateway.ErrElectionNotLeader", ErrElectionNotLeader, statusNotElected},
 	{"gateway.ErrElectionNoLeader", ErrElectionNoLeader, statusNobodyElected},
 	{"gateway.ErrLeaderMissing", ErrLeaderMissing, statusLeaderMissing},

@@ -79,13 +79,6 @@ func (c *Call) Rest() {
 	c.last = now
 }
 
-// Outlive makes a call for a part of this one that goes on when the client leaves. The caller passes it to Join.
-func (c *Call) Outlive() *Call {
-	part := new(Call)
-	part.Begin(context.WithoutCancel(c.Context))
-	return part
-}
-
 // Join adds the times of a part.
 func (c *Call) Join(part *Call) {
 	for p, spent := range part.spent {

@@ -31,9 +31,9 @@ var Mistakes = []Mistake{
 		wrong: "if out, err = run(ctx); err == nil && serializable { out.Header.Revision -= 10 }",
 	},
 	{
-		Name: "skipped-event", Breaks: history.WatchEvents, file: "watchactor/encode.go",
-		right: "!e.variant.passes(ev)",
-		wrong: "!e.variant.passes(ev) || ev.Version.Main%29 == 0",
+		Name: "skipped-event", Breaks: history.WatchEvents, file: "storeactor/internal/mvcc/put.go",
+		right: "m.out.Events = append(m.out.Events, event)",
+		wrong: "if v.Main%29 != 0 { m.out.Events = append(m.out.Events, event) }",
 	},
 	{
 		Name: "lost-write-not-repeated", Breaks: history.Failover, file: "raftactor/internal/raftcore/repeat.go",
@@ -67,7 +67,7 @@ var Mistakes = []Mistake{
 	},
 	{
 		Name: "vanished-key-called-expired", Breaks: history.TrueExpiry, file: "gateway/lockqueue/call.go",
-		right: "c.place = place{}\n\treturn c.join()",
-		wrong: "return c.fail(c.expired())",
+		right: "c.joinedAgain = true",
+		wrong: "return c.expired()",
 	},
 }
