@@ -14,7 +14,8 @@ import (
 // A silence is short if it reaches one election timeout, and the silent leader is heard again within two.
 //
 //	event                                                    count of short silences
-//	a short silence, with or without an election             plus one
+//	a short silence that ends in an election                 plus one
+//	a short silence without an election                      plus one if the member is patient already
 //	this member is replaced as the leader, not by transfer   plus one, or one if it was patient
 //	a longer silence, or the leader's process is gone        zero
 //	a transfer of leadership                                 zero
@@ -22,6 +23,8 @@ import (
 //
 // Suppose m1 pauses, and m2 takes over. m1 wakes and greets m3, which would otherwise not hear from it. All three have
 // now counted one. After m2's pause they have counted two, and the third pause causes no election.
+//
+// A silence without an election restarts no lease, and may be the follower's own fault. It makes nobody patient.
 //
 // A patient follower also withholds raft's ticks for the first timeout of a silence. Raft's random timer therefore
 // cannot fire early, and raft ignores the pre-votes of members that are not patient. A leader that is reported down
@@ -39,9 +42,12 @@ const (
 type patience struct {
 	// count is the number of short silences, and countedAt the end of the last one.
 	count, countedAt int
-	// silent is the leader whose silence has reached the election timeout, or 0. It is short if it ends by shortUntil.
+	// silent is the leader whose silence has reached the election timeout, or 0. It led in silentIn. returned says that
+	// it has been heard again by shortUntil.
 	silent     proto.MemberID
+	silentIn   proto.Term
 	shortUntil int
+	returned   bool
 	// led says that the last known leader is this member.
 	led bool
 }
@@ -73,13 +79,23 @@ func (c *Core) withholdsTick() bool {
 
 // suspectLeader runs when a leader has been silent for the election timeout.
 func (c *Core) suspectLeader(id proto.MemberID) {
-	c.patience.silent = id
-	c.patience.shortUntil = c.now + c.cfg.ElectionTicks
+	p := &c.patience
+	p.silent = id
+	p.silentIn = c.failover.heardIn
+	p.shortUntil = c.now + c.cfg.ElectionTicks
+	p.returned = false
 }
 
-// hearSuspect takes each message that raft is given. Any from the silent leader shows that it is alive.
+// hearSuspect takes each message that raft is given. Any from the silent leader shows that it is alive. It may come
+// before or after the election.
 func (c *Core) hearSuspect(m *raftpb.Message) {
-	if p := &c.patience; p.silent != 0 && p.silent == proto.MemberID(m.GetFrom()) {
+	p := &c.patience
+	if p.silent == 0 {
+		return
+	}
+	p.returned = p.returned || p.silent == proto.MemberID(m.GetFrom())
+	status := c.node.BasicStatus()
+	if p.returned && (p.patient() || proto.Term(status.GetTerm()) > p.silentIn) {
 		p.silent = 0
 		c.countShortSilence()
 	}
@@ -107,7 +123,9 @@ func (c *Core) agePatience() {
 	p := &c.patience
 	if p.silent != 0 && c.now > p.shortUntil {
 		p.silent = 0
-		p.count = 0
+		if !p.returned {
+			p.count = 0
+		}
 	}
 	if c.now-p.countedAt >= patienceElections*c.cfg.ElectionTicks {
 		p.count = 0

@@ -6,8 +6,10 @@ func TestPatience_EndsWhenSilencesNoLongerRecur(t *testing.T) {
 	s := &coreScript{}
 	s.begin(t, []uint64{1, 2, 3}, 1, 1, 1, 1, 0, 70, false)
 	s.core.cfg.FastFailover = true
-	const heartbeat = "recv MsgHeartbeat from=2 term=1 commit=1"
-	s.turn(t, heartbeat, "tick 5", "tick 5", heartbeat, "tick 5", "tick 5", heartbeat)
+	const heartbeat = "recv MsgHeartbeat from=2 term=3 commit=1"
+	s.turn(t, "recv MsgHeartbeat from=2 term=1 commit=1", "silence 10", "recv MsgHeartbeat from=3 term=2 commit=1",
+		"recv MsgHeartbeatResp from=2 term=2")
+	s.turn(t, "silence 10", heartbeat, "recv MsgHeartbeatResp from=3 term=3", heartbeat)
 	for range patienceElections * s.core.cfg.ElectionTicks {
 		if s.core.failover.extra == 0 {
 			t.Fatalf("not patient at tick %d", s.core.now)
