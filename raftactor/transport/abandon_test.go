@@ -91,16 +91,16 @@ func TestPipelineLeavesOutAWriteWhoseCallerLeftWhileItWaited(t *testing.T) {
 	wantProposal(t, a.returned.wait(t, 1)[0], "old")
 }
 
-func TestPipelineReturnsAProposalWhoseCallerLeftDuringTheDial(t *testing.T) {
+func TestPipelineLeavesOutAWriteWhoseCallerLeftDuringTheDial(t *testing.T) {
 	t.Parallel()
 	var posts record[*raftpb.Message]
 	release := make(chan struct{})
 	close(release)
 	a := postsTo(t, &posts, release)
 	a.Forward(oldAndOther(leavesAfter(1)))
-	wantProposal(t, a.returned.wait(t, 1)[0], "old", "other")
-	a.send(message(raftpb.MsgVote, 1, 2))
-	if got := posts.wait(t, 1)[0]; got.GetType() != raftpb.MsgVote || len(a.unreachable.all()) > 0 {
-		t.Errorf("the peer got %v, and %v are unreachable", got, a.unreachable.all())
+	wantProposal(t, a.returned.wait(t, 1)[0], "old")
+	wantProposal(t, posts.wait(t, 1)[0], "other")
+	if unreachable := a.unreachable.all(); len(unreachable) > 0 {
+		t.Errorf("%v are unreachable", unreachable)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"io"
 	"math"
 	"net/http"
@@ -107,7 +108,15 @@ func (s *sender) startPost(ctx context.Context, m parcel.Parcel) (written, done 
 		defer func() { <-s.posts }()
 		defer close(done)
 		defer wrote()
-		if !s.post(ctx, m, wrote) {
+		err := s.post(ctx, m, wrote)
+		// Each round leaves out at least one entry.
+		for errors.Is(err, errCallerLeft) {
+			if m = s.t.withoutAbandoned(m); m.Message == nil {
+				return
+			}
+			err = s.post(ctx, m, wrote)
+		}
+		if err != nil {
 			s.metrics.sent.failures.Inc()
 			s.t.raft.ReportUnreachable(s.id)
 		}
@@ -115,9 +124,11 @@ func (s *sender) startPost(ctx context.Context, m parcel.Parcel) (written, done 
 	return written, done
 }
 
-// post makes one request and reports whether the peer took the message, or it went back because a caller left during
-// the dial.
-func (p *peer) post(ctx context.Context, wanted parcel.Parcel, wrote func()) bool {
+// errCallerLeft says that nothing was sent, because a caller left during the dial.
+var errCallerLeft = errors.New("a proposal's caller has left")
+
+// post makes one request. The result is nil if the peer took the message.
+func (p *peer) post(ctx context.Context, wanted parcel.Parcel, wrote func()) error {
 	m := wanted.Message
 	data, err := pb.Marshal(m)
 	actors.Must(err == nil, "encode raft message: %v", err)
@@ -144,8 +155,7 @@ func (p *peer) post(ctx context.Context, wanted parcel.Parcel, wrote func()) boo
 	err = p.do(ctx, request{via: p.t.pipeline, method: http.MethodPost, path: pathPipeline,
 		contentType: "application/protobuf", body: bytes.NewReader(data), status: http.StatusNoContent})
 	if abandoned.Load() {
-		p.t.undelivered(m)
-		return true
+		return errCallerLeft
 	}
 	p.posted.Store(err == nil)
 	if err != nil {
@@ -154,11 +164,11 @@ func (p *peer) post(ctx context.Context, wanted parcel.Parcel, wrote func()) boo
 		if !connected.Load() {
 			p.t.undelivered(m)
 		}
-		return false
+		return err
 	}
 	p.metrics.sent.bytes.Add(float64(len(data)))
 	p.status.posted()
-	return true
+	return nil
 }
 
 // servePipeline receives one message.
