@@ -323,6 +323,12 @@ var leaseExamples = []example{
 		s.list(1)
 		s.call("LeaseGrant", &pb.LeaseGrantRequest{ID: 1, TTL: 5}, errLeaseExists)
 	}},
+	{"dead lease without keys lives on", LeaseEnds, func(s *script) {
+		s.assume(Calm, "")
+		s.grant(1, 5, 1)
+		s.wait(15)
+		s.putUnder(1, "a", "1", 2)
+	}},
 	{"dead lease lives on", LeaseEnds, func(s *script) {
 		registered(s)
 		s.assume(Calm, "")
@@ -407,6 +413,24 @@ var lockExamples = []example{
 	{"false expiry", TrueExpiry, func(s *script) {
 		s.owned()
 		s.lock(2, errLockExpired)
+	}},
+	{"a refused call leaves its key", AtMostOnce, func(s *script) {
+		s.owned()
+		s.lock(2, "etcdserver: too many requests")
+		s.events(leased(2, kv("l/2", "", 3)))
+		s.put("a", "1", 4)
+	}},
+	{"a waiter that has left inherits the lock", WaiterLeaves, func(s *script) {
+		s.assume(Ready, "m1")
+		s.assume(Calm, "")
+		s.owned()
+		s.lock(2, left)
+		s.wait(5)
+		s.list(3, leased(1, kv("l/1", "", 2)), leased(2, kv("l/2", "", 3)))
+		s.unlock("l/1", 4)
+		s.events(leased(2, kv("l/2", "", 3)), gone("l/1", 4))
+		s.wait(5)
+		s.list(4, leased(2, kv("l/2", "", 3)))
 	}},
 	{"a waiter stays after its member's end", "", func(s *script) { waiterStays(s, "m2") }},
 	{"a waiter stays", WaiterLeaves, func(s *script) { waiterStays(s, "m1") }},

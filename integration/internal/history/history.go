@@ -71,7 +71,7 @@ const (
 	// that left meanwhile.
 	Leaderless Condition = "is cut off and knows no leader"
 	// Calm means that all members run and reach each other, and that none pauses for two election timeouts. It names no
-	// member.
+	// member. No earlier fault may have lasted longer than Options.Patience, or a member may have given up a withdrawal.
 	Calm Condition = "the cluster is calm"
 )
 

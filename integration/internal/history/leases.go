@@ -37,6 +37,8 @@ const (
 	reportGone
 	// reportRunOut is the leader's word that the time is up. Its successor may still restart the lease.
 	reportRunOut
+	// reportTimeLeft is the opposite, from a leader that may not have applied a revocation yet.
+	reportTimeLeft
 )
 
 func (c *checker) lease(id int64) *lease {
@@ -72,6 +74,7 @@ func (c *checker) indexLease(recorded *call, op *operation) {
 		say(l.id, reportRunOut, answered && ttlOf(recorded) <= 0)
 	case *pb.LeaseTimeToLiveRequest:
 		say(request.ID, reportRunOut, ttlOf(recorded) < 0)
+		say(request.ID, reportTimeLeft, ttlOf(recorded) > 0)
 		c.checkGrantedTTL(recorded)
 	case *pb.LeaseRevokeRequest:
 		l := c.lease(request.ID)
@@ -200,7 +203,7 @@ func (c *checker) checkRevocations(l *lease) {
 	}
 }
 
-// checkLeaseEnds requires that the keys of a lease go once the cluster has been calm for long enough without a renewal.
+// checkLeaseEnds requires that a lease and its keys go once the cluster has been calm long enough without a renewal.
 func (c *checker) checkLeaseEnds(l *lease) {
 	if l.grant == nil {
 		return
@@ -210,6 +213,12 @@ func (c *checker) checkLeaseEnds(l *lease) {
 	later := c.timeline.ceiling(due)
 	if calm == nil || later.source == nil {
 		return
+	}
+	for _, r := range l.reports {
+		if (r.kind == reportExists || r.kind == reportTimeLeft) && r.begin > due {
+			c.report(LeaseEnds, fmt.Sprintf("lease %x still exists long after its last renewal", l.id), last, calm, r.call)
+			return
+		}
 	}
 	for _, put := range c.keysAt(l, later.revision) {
 		if !c.mayHide(put.key, later.revision).deletion {

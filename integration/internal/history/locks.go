@@ -66,11 +66,21 @@ func (c *checker) contenderCauses(seen []*change) (causes []cause) {
 		case answered && (changed.deleted || changed.revision > c.timeline.ceiling(contender.end).revision):
 		case changed.deleted:
 			causes = append(causes, cause{objection: c.objectToWithdrawal(contender, changed)})
-		case c.mayPut(contender, changed):
+		case !c.mayPut(contender, changed):
+		case contender.failedWith(refusals...) && c.outlasts(changed, contender):
+			problem := fmt.Sprintf("a refused call left %v behind", changed)
+			causes = append(causes, cause{objection: objection(AtMostOnce, problem, contender)})
+		default:
 			causes = append(causes, cause{objection: c.objectToAbandoned(contender, changed)})
 		}
 	}
 	return causes
+}
+
+// outlasts reports whether a put was still there for certain after a call had ended.
+func (c *checker) outlasts(put *change, ended *call) bool {
+	later := c.timeline.ceiling(ended.end).revision
+	return c.log.get(put.key, later) == put && !c.mayHide(put.key, later).deletion
 }
 
 // mayPut reports whether a put has a contender's lease, and its value or the one that the key had.
@@ -183,7 +193,8 @@ func (c *checker) checkLeader(query *call) {
 }
 
 // checkWaiterLeaves requires that a key stops waiting once all its calls have ended, unless a member that had one of
-// them has gone. A key that is first may stay: its owner may have been told so.
+// them has gone. A key that has become first may stay, because a call may have answered so. That does not excuse the
+// key of a single call which still waited long after its caller had left.
 func (c *checker) checkWaiterLeaves(key string) {
 	last := slices.MaxFunc(c.contenders[key], byEnd)
 	due, calm := c.calmFor(c.Patience, last.end)
@@ -197,8 +208,15 @@ func (c *checker) checkWaiterLeaves(key string) {
 		}
 	}
 	own := c.log.get(key, later.revision)
-	if own != nil && !c.mayHide(key, later.revision).deletion && c.ahead(own, later.revision) != nil {
-		problem := fmt.Sprintf("%q still waits at revision %d, %.1f s after its last call ended",
+	if own == nil || c.mayHide(key, later.revision).deletion {
+		return
+	}
+	waitingAt := later.revision
+	if len(c.contenders[key]) == 1 && last.response == nil {
+		waitingAt = c.timeline.ceiling(due - c.Patience/2).revision
+	}
+	if c.ahead(own, waitingAt) != nil {
+		problem := fmt.Sprintf("%q is still there at revision %d, %.1f s after its last call ended",
 			key, later.revision, (later.at - last.end).Seconds())
 		c.report(WaiterLeaves, problem, last, own.source, calm, later.source)
 	}

@@ -17,6 +17,7 @@ const (
 	errLeaseExists     = "etcdserver: lease already exists"
 	errLockExpired     = "mutex: session is expired"
 	errCampaignExpired = "election: session is expired"
+	errWaiterDeleted   = "concurrency: the waiting key was deleted"
 	errNotLeader       = "election: not leader"
 	errNobodyElected   = "election: no leader"
 )
@@ -25,13 +26,15 @@ var (
 	// rejections are errors that follow from the store's state. The member has done its work.
 	rejections = []string{
 		errCompacted, errFutureRevision, errLeaseNotFound, errLeaseExists, errLockExpired, errCampaignExpired,
-		errNotLeader, errNobodyElected,
+		errWaiterDeleted, errNotLeader, errNobodyElected,
 	}
-	// refusals are failures after which a request is known to have had no effect.
+	// refusals are failures after which a call is known to have had no effect.
 	refusals = []string{
-		"etcdserver: too many requests", "etcdserver: no leader", "etcdserver: permission denied",
-		"etcdserver: invalid auth token", "etcdserver: request is too large",
+		"etcdserver: too many requests", "etcdserver: request is too large", "etcdserver: mvcc: database space exceeded",
+		"etcdserver: corrupt cluster", "etcdserver: the disk of this member is stalled", "there is no connection available",
 	}
+	// denials say the same of one request. They may also end a Lock or Campaign that has queued.
+	denials = []string{"etcdserver: no leader", "etcdserver: permission denied", "etcdserver: invalid auth token"}
 )
 
 // failedWith reports whether the call's error has one of the texts.
@@ -41,7 +44,7 @@ func (c *call) failedWith(texts ...string) bool {
 
 // unknown reports whether the call may have taken effect without saying so, or may still take it.
 func (c *call) unknown() bool {
-	return c.response == nil && !c.failedWith(rejections...) && !c.failedWith(refusals...)
+	return c.response == nil && !c.failedWith(rejections...) && !c.failedWith(refusals...) && !c.failedWith(denials...)
 }
 
 // revision returns the revision in the response's header, or 0.
