@@ -11,6 +11,7 @@ import (
 	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/largedb"
+	"troupe/integration/bench/internal/locks"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/security"
@@ -27,7 +28,7 @@ func standalone() []runner.Scenario {
 	groups := slices.Concat(security.AuthScenarios(), growth.Scenarios())
 	return append(groups, largedb.SnapshotScenario(), security.IdleTLSScenario(),
 		faults.FailoverScenario(), largedb.ScaleScenario(), largedb.UncachedScenario(), largedb.OversizedScenario(),
-		faults.SlowDiskScenario())
+		faults.SlowDiskScenario(), locks.Scenario())
 }
 
 func named(name string) func(runner.Scenario) bool {
