@@ -118,6 +118,7 @@
 //   - Only a lease that has ended is called expired, and a refusal leaves the keys as they were.
 //   - A call that fails withdraws its key and revokes a granted lease, unless its member stops or stays out of reach.
 //     A first key may stay only if the call cannot know that it has created it behind another, or if it was rewritten.
+//   - A call does not create its key again after another call has owned and released it.
 //   - A Campaign overwrites no value that was written after its join, and no key is rewritten needlessly.
 //   - After healing, every waiter gets its turn.
 //
@@ -179,7 +180,7 @@
 // each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
 // into that for dropping them, and three into that for recurring silences.
-// TestPlantedLockMistakes compiles twelve into package lockqueue, and TestLockMutations has one more.
+// TestPlantedLockMistakes compiles thirteen into package lockqueue, and TestLockMutations has one more.
 //
 // # Limits
 //
