@@ -254,6 +254,9 @@ func (c *lockCall) watch(watches []*pb.WatchCreateRequest) error {
 		return deleted
 	})
 	w.lock.waiting = slices.DeleteFunc(w.lock.waiting, func(other *lockCall) bool { return other == c })
+	if w.failovers != nil && w.faulty && w.oneIn(4) {
+		w.sleep(w.upTo(w.cfg.Election)) // the handler is slow to wake, so another call may take its turn
+	}
 	c.since = w.head().index
 	return c.interruption()
 }

@@ -153,7 +153,7 @@ func (c *lockCall) checkAnswer() {
 		if c.lease.ended == 0 {
 			w.fail(expiryIsTrue, "call %d calls lease %d expired", c.began, c.lease.id)
 		}
-	case v != nil && v.creator == c && v.owned && v.goneAt != 0:
+	case c.left == 0 && v != nil && v.creator == c && v.owned && v.goneAt != 0:
 		w.count["turn missed"]++
 	case isAny(c.err, refusals):
 		w.count["lock call refused"]++
