@@ -75,15 +75,8 @@ func ask(ctx context.Context, conn *grpc.ClientConn, method string, q *pb.RangeR
 	return stream, err
 }
 
-// highestBound must be asked of an empty member. The bound is measured after each collection, and falls as the member's
-// own memory grows, so a later one says nothing about an earlier peak.
-func highestBound(t *testing.T, s *harness.Server) float64 {
-	t.Helper()
-	return metric(t, s, "troupe_gateway_answer_bytes_bound")
-}
-
 // answersInFlight waits until no large answer is left and checks that there were never more bytes than the bound.
-func answersInFlight(t *testing.T, s *harness.Server, bound float64) {
+func answersInFlight(t *testing.T, s *harness.Server) {
 	t.Helper()
 	harness.Eventually(t, limit, "the bytes of answers go back to zero", func() error {
 		if n := metric(t, s, "troupe_gateway_answer_bytes_in_flight"); n != 0 {
@@ -92,6 +85,7 @@ func answersInFlight(t *testing.T, s *harness.Server, bound float64) {
 		return nil
 	})
 	most := metric(t, s, "troupe_gateway_answer_bytes_high_water")
+	bound := metric(t, s, "troupe_gateway_answer_bytes_bound")
 	if most > bound || most == 0 {
 		t.Errorf("%.0f bytes of answers were in flight, the bound is %.0f", most, bound)
 	}
@@ -103,7 +97,6 @@ func TestRange_ManyLargeListsHoldABoundedNumberOfBytes(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd holds them all")
 	s := harness.Start(t, harness.Options{Env: []string{fmt.Sprint("GOMEMLIMIT=", listMemoryLimit)}})
-	bound := highestBound(t, s)
 	a := newAPI(t, s)
 	fillList(a)
 	granted, err := pb.NewLeaseClient(a.conn).LeaseGrant(a.ctx, &pb.LeaseGrantRequest{TTL: 600})
@@ -150,7 +143,7 @@ func TestRange_ManyLargeListsHoldABoundedNumberOfBytes(t *testing.T) {
 		})
 	}
 	wait.Wait()
-	answersInFlight(t, s, bound)
+	answersInFlight(t, s)
 	if resident := metric(t, s, "process_resident_memory_bytes"); resident > listMemoryMax {
 		t.Errorf("%.0f bytes are resident afterwards", resident)
 	}
@@ -163,7 +156,6 @@ func TestRange_StreamedListsAreTheListAndAbandonedOnesCostNothing(t *testing.T) 
 	t.Parallel()
 	harness.TroupeOnly(t, "the official server of this version needs a flag for RangeStream, and has no such gauge")
 	s := harness.Start(t, harness.Options{})
-	bound := highestBound(t, s)
 	a := newAPI(t, s)
 	revision := fillList(a)
 	whole, err := a.kv.Range(a.ctx, listRange(revision))
@@ -205,7 +197,7 @@ func TestRange_StreamedListsAreTheListAndAbandonedOnesCostNothing(t *testing.T) 
 	reading.Wait()
 	close(stop)
 	writing.Wait()
-	answersInFlight(t, s, bound)
+	answersInFlight(t, s)
 }
 
 func readStream(ctx context.Context, conn *grpc.ClientConn, revision int64) (kvs []*mvccpb.KeyValue, err error) {
