@@ -15,6 +15,9 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, meter *walact
 	if cfg.startWAL != nil {
 		return cfg.startWAL(own)
 	}
+	if err := registerExtent(cfg.Metrics, cfg.Log); err != nil {
+		return nil, fmt.Errorf("metrics of the WAL: %w", err)
+	}
 	cfg.Log.PrepareEarlier(int64(cfg.byteLimits().RaisedBy))
 	_, hasTransport := cfg.Peers.(Transport)
 	return walactor.Spawn(sys, walactor.Config{

@@ -64,7 +64,8 @@ type Log struct {
 	// offset is the write position in the last segment; reserved is its preallocated size.
 	offset, reserved int64
 	// last is the index of the last entry appended.
-	last proto.Index
+	last   proto.Index
+	extent sharedExtent
 	// state is the last hard state appended.
 	state stateFields
 	// unsynced is set while bytes were written that no sync has covered.
@@ -104,6 +105,13 @@ func (l *Log) fillSegment(s *segment, point disk.Point) error {
 
 func (l *Log) tail() *segment { return &l.segments[len(l.segments)-1] }
 
+func (l *Log) oldest() segment {
+	if len(l.released) > 0 {
+		return l.released[0]
+	}
+	return l.segments[0]
+}
+
 // Append buffers entries and a hard state, in this order, so that any prefix of the log has a commit index that its
 // entries reach. hs may be nil or empty. The entries must follow on the last one or overwrite a part of the log.
 func (l *Log) Append(hs *raftpb.HardState, entries []*raftpb.Entry) error {
@@ -122,6 +130,7 @@ func (l *Log) Append(hs *raftpb.HardState, entries []*raftpb.Entry) error {
 		l.last = index
 	}
 	if len(entries) > 0 {
+		l.extent.endAt(l.last, proto.Term(entries[len(entries)-1].GetTerm()))
 		l.advanceSyncPoint()
 	}
 	if hs == nil || hs.GetTerm() == 0 && hs.GetVote() == 0 && hs.GetCommit() == 0 {
@@ -236,6 +245,10 @@ func (l *Log) AppendSnapshotWithState(r SnapshotRecord, hs *raftpb.HardState) er
 		return l.fail(err)
 	}
 	l.last = max(l.last, r.Index)
+	if r.Index > l.Commit() { // the leader's
+		l.extent.endAt(r.Index, r.Term)
+		l.extent.dropThrough(r.Index)
+	}
 	if err := l.Append(hs, nil); err != nil {
 		return err
 	}
@@ -315,6 +328,7 @@ func (l *Log) PurgeWith(keep int, remove func(path string) error) error {
 			return fmt.Errorf("purge the log: %w", err)
 		}
 		l.released = l.released[1:]
+		l.extent.dropThrough(l.oldest().before())
 	}
 	return nil
 }

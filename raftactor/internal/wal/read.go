@@ -29,6 +29,10 @@ type Recovered struct {
 	// After and AfterTerm identify the entry before Entries. That is Start, unless applied entries were omitted.
 	After     proto.Index
 	AfterTerm proto.Term
+	// Installed is the last snapshot from a leader or a restore among the segments that were read, and Purged the index
+	// before the oldest of those segments. The entries after both are on disk, even if Entries lacks them.
+	Installed SnapshotRecord
+	Purged    proto.Index
 	// OmittedChanges are the conf changes among the omitted entries. Some may be older than Start.
 	OmittedChanges []*raftpb.Entry
 	// OmittedV2 are the changes of v2 keys among them, likewise.

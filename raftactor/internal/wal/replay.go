@@ -23,6 +23,8 @@ import (
 type logCollector struct {
 	start   SnapshotRecord
 	started bool
+	// installed is the last record from a leader that has become valid.
+	installed SnapshotRecord
 	// floor is the index before the oldest segment's first entry. Snapshot records below it are unusable, because the
 	// entries that follow them may have been purged.
 	floor proto.Index
@@ -192,6 +194,7 @@ func (c *logCollector) hardState(hs *raftpb.HardState) error {
 	}
 	if c.ahead != nil && commit >= c.ahead.record.Index {
 		c.start, c.started = c.ahead.record, true
+		c.installed = c.ahead.record
 		if c.ahead.passed || commit > c.ahead.chain.last() {
 			c.chain.drop(c.ahead.record)
 		} else {
@@ -261,6 +264,6 @@ func (c *logCollector) finish() (*Recovered, error) {
 	return &Recovered{
 		Start: c.start, HardState: c.state, Entries: c.chain.entries,
 		After: c.chain.base, AfterTerm: proto.Term(c.chain.baseTerm), OmittedChanges: c.chain.omittedChanges,
-		OmittedV2: c.chain.omittedV2,
+		OmittedV2: c.chain.omittedV2, Installed: c.installed, Purged: c.floor,
 	}, nil
 }

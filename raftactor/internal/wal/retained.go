@@ -49,6 +49,8 @@ func load(d disk.Disk, dir string, omit omission, segmentsMin int) (*Log, *Recov
 		return nil, nil, errors.Join(err, closeSegments(log.segments))
 	}
 	log.released = slices.Clone(all[:len(all)-len(log.segments)])
+	log.extent.endAt(recovered.Last(), recovered.TermAt(recovered.Last()))
+	log.extent.dropThrough(max(recovered.Installed.Index, lastRun(all)[0].before()))
 	return log, recovered, nil
 }
 

@@ -20,6 +20,8 @@ type Salvaged struct {
 	Entries []*raftpb.Entry
 	// Commit is the highest commit index read. Last is the last index that the log is known to have held.
 	Commit, Last proto.Index
+	// LastTerm is the term of the last entry read.
+	LastTerm proto.Term
 	// EndLost means that the end of the log is unreadable, so that it may have gone beyond Last.
 	EndLost bool
 	// FromEmpty means that the log provably began with an empty database, and not with a restored one.
@@ -148,6 +150,7 @@ func (s *salvager) entry(data []byte) error {
 	// A restore writes its snapshot record before the first election.
 	s.FromEmpty = s.FromEmpty || s.pristine && e.GetTerm() > 1
 	s.Last = index
+	s.LastTerm = proto.Term(e.GetTerm())
 	s.term = e.GetTerm()
 	s.skipped = false
 	return nil
