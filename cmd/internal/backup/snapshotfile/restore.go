@@ -26,7 +26,7 @@ type RestoreOptions struct {
 	SkipHashCheck   bool
 	// BumpRevision, if positive, is added to the revision, which is then marked as compacted.
 	BumpRevision uint64
-	// SourceWALDir is the WAL of the member whose database is restored; the default is the one beside that file.
+	// SourceWALDir is the WAL for a member's database, its own or another member's. The default is the one beside it.
 	SourceWALDir string
 	// WALEntries defaults to WALAuto.
 	WALEntries WALEntries

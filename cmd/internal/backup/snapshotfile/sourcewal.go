@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"troupe/cmd/internal/walmatch"
 	"troupe/proto"
@@ -74,7 +75,7 @@ func walBeside(path string) (string, error) {
 	return dir, nil
 }
 
-// applySourceWAL brings the copy of a member's database up to date with that member's WAL, which it only reads. It
+// applySourceWAL brings the copy of a member's database up to date with a WAL, which it only reads. It
 // returns nil for a backup, which is complete.
 func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database string, info Info, members int) (
 	*SourceWAL, error) {
@@ -107,39 +108,54 @@ func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database st
 		return nil, err
 	}
 	state := raftactor.DatabaseState{Index: db.Index, Term: db.Term, Membership: db.Membership}
-	wal, err := readSourceWAL(source, dir, state)
+	wal, warning, err := o.readSourceWAL(source, dir, state)
 	if errors.Is(err, raftactor.ErrFileAheadOfLog) && !required {
 		return &SourceWAL{Warning: fmt.Sprintf("the WAL in %s is older than the database and was not used. If the member "+
 			"ran with --wal-dir, restore again with --source-wal-dir to keep its last writes", dir)}, nil
+	}
+	if errors.Is(err, walmatch.ErrGap) || errors.Is(err, walmatch.ErrOwnWALAhead) {
+		return nil, fmt.Errorf("the WAL in %s cannot be applied: %w. `troupectl data verify` with the directories of all "+
+			"members says what can be restored, and what that gives up", dir, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the WAL in %s cannot be applied: %w. Pass the member's WAL with --source-wal-dir; %s", dir,
 			err, withoutWAL)
 	}
-	return o.applyEntries(ctx, database, dir, wal, state, members)
+	result, err := o.applyEntries(ctx, database, dir, wal, state, members)
+	if err == nil && warning != "" {
+		result.Warning = strings.TrimSuffix(warning+"; "+result.Warning, "; ")
+	}
+	return result, err
 }
 
-func readSourceWAL(source, dir string, db raftactor.DatabaseState) (*raftactor.Recovered, error) {
-	wal, err := raftactor.InspectLog(disk.ReadOnly(), dir, db.Index)
+func (o *RestoreOptions) readSourceWAL(source, dir string, db raftactor.DatabaseState) (
+	wal *raftactor.Recovered, warning string, err error) {
+	wal, err = raftactor.InspectLog(disk.ReadOnly(), dir, db.Index)
 	if damage, ok := errors.AsType[*raftactor.LogDamage](err); ok {
-		return nil, fmt.Errorf("%s is damaged at offset %d (see `troupectl data verify`)", damage.File, damage.Offset)
+		return nil, "", fmt.Errorf("%s is damaged at offset %d (see `troupectl data verify`)", damage.File, damage.Offset)
 	}
 	if err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if db.Index < wal.Start.Index {
 		received := filepath.Join(filepath.Dir(source), walmatch.ReceivedDatabase(wal))
 		if _, err := storeactor.InspectDatabase(received); err == nil {
-			return nil, fmt.Errorf("the member was installing a newer database; restore %s instead", received)
+			return nil, "", fmt.Errorf("the member was installing a newer database; restore %s instead", received)
+		}
+	}
+	if o.SourceWALDir != "" {
+		joined, warning, err := joinOtherWAL(source, db, walmatch.Source{Disk: disk.ReadOnly(), Dir: dir, WAL: wal})
+		if joined != nil || err != nil {
+			return joined, warning, err
 		}
 	}
 	if err := walmatch.Match(wal, db); err != nil {
-		return nil, err
+		return nil, "", err
 	}
 	if walmatch.Overtaken(wal, db) {
-		return nil, raftactor.ErrFileAheadOfLog
+		return nil, "", raftactor.ErrFileAheadOfLog
 	}
-	return wal, nil
+	return wal, "", nil
 }
 
 // applyEntries chooses the entries and applies them. The commit index reaches the WAL late, so the last acknowledged
@@ -171,7 +187,7 @@ func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string,
 	}
 	if !sole {
 		result.Warning = "the member was not the only voter, so another one may hold later writes; " +
-			"`troupectl data verify` shows the last index of each"
+			"`troupectl data verify` with the directories of all members ranks them"
 	}
 	if result.Applied == 0 {
 		return result, nil

@@ -50,7 +50,8 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 	f := cmd.Flags()
 	o.Add(f)
 	f.BoolVar(&o.SkipHashCheck, "skip-hash-check", false, skipHashUsage)
-	f.StringVar(&o.SourceWALDir, "source-wal-dir", "", "For a member's db file: its WAL, if that is not in member/wal")
+	f.StringVar(&o.SourceWALDir, "source-wal-dir", "",
+		"For a member's db file: its WAL, if that is not in member/wal, or another member's that reaches further")
 	f.StringVar((*string)(&o.WALEntries), "wal-entries", string(snapshotfile.WALAuto),
 		"For a member's db file: the WAL entries to apply (auto, all, committed or none)")
 	return cmd

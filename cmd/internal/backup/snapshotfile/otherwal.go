@@ -1,0 +1,42 @@
+package snapshotfile
+
+import (
+	"troupe/cmd/internal/walmatch"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+)
+
+const uncomparedWarning = "the database's own WAL is not beside it or cannot be read, so it may hold later writes, " +
+	"and only the terms and member IDs show that the files have one history"
+
+// joinOtherWAL returns the log that brings the database at path up to the end of another member's WAL. It returns nil
+// if nothing shows that the source is another member's: it may be the member's own --wal-dir.
+func joinOtherWAL(path string, db raftactor.DatabaseState, source walmatch.Source) (log *raftactor.Recovered,
+	warning string, err error) {
+	dir, err := walBeside(path)
+	if err != nil {
+		return nil, "", err
+	}
+	if dir == "" && db.Index >= source.WAL.Start.Index ||
+		dir != "" && raftactor.ReadLogMeta(disk.ReadOnly(), dir) == source.WAL.Meta {
+		return nil, "", nil
+	}
+	own := ownWAL(dir, db, source.WAL.Meta)
+	if own == nil {
+		warning = uncomparedWarning
+	}
+	log, err = walmatch.Join(db, own, source)
+	return log, warning, err
+}
+
+// ownWAL returns the WAL in dir, or nil if it is unreadable or the leftover of an earlier cluster.
+func ownWAL(dir string, db raftactor.DatabaseState, other raftactor.LogMeta) *raftactor.Recovered {
+	if dir == "" {
+		return nil
+	}
+	wal, err := raftactor.InspectLog(disk.ReadOnly(), dir, db.Index)
+	if err != nil || wal.Meta.Cluster != other.Cluster && walmatch.Match(wal, db) != nil {
+		return nil
+	}
+	return wal
+}
