@@ -2,9 +2,11 @@
 package data
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -17,29 +19,21 @@ import (
 func Command(e *cli.Env) *cobra.Command {
 	var walDir string
 	verifyCommand := &cobra.Command{
-		Use: "verify DIR", Short: "Check the WAL, .snap files and database of a stopped member", Args: cli.Args(1, 1),
+		Use: "verify DIR...", Short: "Check the WAL, .snap files and database of stopped members",
 		Long: "Checks a data directory of troupe or etcd without changing it. If troupe would not start on it, it\n" +
-			"says what can be saved and how, and exits with 1.",
+			"says what can be saved and how, and exits with 1.\n" +
+			"Given the directories of several members, it ranks them by their logs, and lists the ways to continue\n" +
+			"without a quorum, with the entries that each gives up.",
+		Args:              cli.Args(1, math.MaxInt),
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			var r *report
-			_, err := cli.Interruptible(cmd.Context(), func() (_ string, err error) {
-				r, err = verify(args[0], walDir)
-				return "", err
-			})
-			if err != nil {
-				return err
+			if len(args) == 1 {
+				return run(cmd.Context(), e, func() (*report, error) { return verify(args[0], walDir) })
 			}
-			if err := cli.Print(e, r, r.print); err != nil || r.Starts {
-				return err
+			if walDir != "" {
+				return errors.New("--wal-dir is for one directory: to compare several, " + linkWAL)
 			}
-			switch {
-			case r.Damaged:
-				return errors.New("the data directory is damaged")
-			case r.Unknown:
-				return errors.New("the data directory could not be read completely")
-			}
-			return errors.New("troupe will not start on the data directory")
+			return run(cmd.Context(), e, func() (*comparison, error) { return compare(args) })
 		},
 	}
 	verifyCommand.Flags().StringVar(&walDir, "wal-dir", "", "The member's --wal-dir, if it has one")
@@ -49,6 +43,27 @@ func Command(e *cli.Env) *cobra.Command {
 	}
 	cmd.AddCommand(verifyCommand, salvageCommand(e))
 	return cmd
+}
+
+// result is what `data verify` prints.
+type result interface {
+	print(io.Writer)
+	failure() error
+}
+
+func run[R result](ctx context.Context, e *cli.Env, examine func() (R, error)) error {
+	var r R
+	_, err := cli.Interruptible(ctx, func() (_ string, err error) {
+		r, err = examine()
+		return "", err
+	})
+	if err != nil {
+		return err
+	}
+	if err := cli.Print(e, r, r.print); err != nil {
+		return err
+	}
+	return r.failure()
 }
 
 type status string
@@ -80,6 +95,13 @@ type finding struct {
 	Detail string `json:"detail"`
 }
 
+// logEnd is what a WAL holds.
+type logEnd struct {
+	LastTerm    proto.Term  `json:"last_term"`
+	LastIndex   proto.Index `json:"last_index"`
+	CommitIndex proto.Index `json:"commit_index"`
+}
+
 type remedy struct {
 	Advice   string   `json:"advice"`
 	Commands []string `json:"commands"`
@@ -93,6 +115,8 @@ type report struct {
 	// Unknown means that a read has failed. Starts is then false.
 	Unknown  bool      `json:"unknown,omitempty"`
 	Findings []finding `json:"findings"`
+	// Log is nil without a sound WAL.
+	Log *logEnd `json:"log,omitempty"`
 	// Remedies are alternatives, the best first.
 	Remedies []remedy `json:"remedies,omitempty"`
 }
@@ -115,12 +139,29 @@ func (r *report) addFailure(p part, err error) {
 	}
 }
 
-func (r *report) print(w io.Writer) {
+// failure returns the error with which the command ends.
+func (r *report) failure() error {
+	switch {
+	case r.Starts:
+		return nil
+	case r.Damaged:
+		return errors.New("the data directory is damaged")
+	case r.Unknown:
+		return errors.New("the data directory could not be read completely")
+	}
+	return errors.New("troupe will not start on the data directory")
+}
+
+func (r *report) printFindings(w io.Writer) {
 	var rows [][]string
 	for _, f := range r.Findings {
 		rows = append(rows, []string{string(f.Part), string(f.Status), f.Detail})
 	}
 	cli.Table(w, rows)
+}
+
+func (r *report) print(w io.Writer) {
+	r.printFindings(w)
 	fmt.Fprintf(w, "\n%s\n", r.verdict())
 	for i, option := range r.Remedies {
 		fmt.Fprintf(w, "\n%d. %s\n", i+1, cli.Text(option.Advice))

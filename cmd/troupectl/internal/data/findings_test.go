@@ -100,7 +100,7 @@ func TestTheBestCopyComesFirst(t *testing.T) {
 	must(t, os.WriteFile(dir+"/member/backup-origin", nil, 0o600))
 	r, err := verify(dir, "")
 	must(t, err)
-	want := []string{"member remove", "--force-new-cluster", "backup restore", "snapshot restore", "data salvage"}
+	want := []string{"member remove", "OTHER_DATA_DIR", "backup restore", "snapshot restore", "data salvage"}
 	names := func(r remedy, text string) bool { return strings.Contains(fmt.Sprint(r), text) }
 	if !slices.EqualFunc(r.Remedies, want, names) {
 		t.Errorf("got %q", r.Remedies)

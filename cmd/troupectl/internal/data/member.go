@@ -51,6 +51,20 @@ func openMember(dir, walDir string) (*member, error) {
 	return m, nil
 }
 
+// linkWAL is the remedy for a member with --wal-dir among several.
+const linkWAL = "make each member/wal a link to its member's --wal-dir, or an empty directory if the WAL is lost"
+
+// openMemberWithItsWAL is openMember for one of several directories, which cannot have a --wal-dir.
+func openMemberWithItsWAL(dir string) (*member, error) {
+	m, err := openMember(dir, "")
+	if errors.Is(err, errNoWALDir) {
+		return nil, fmt.Errorf("it %w: %s", errNoWALDir, linkWAL)
+	}
+	return m, err
+}
+
+var errNoWALDir = errors.New("has no WAL directory")
+
 func locate(dir, walDir string) (files walmatch.Dir, err error) {
 	files.Disk = disk.ReadOnly()
 	if files.Data, err = filepath.Abs(dir); err != nil {
@@ -65,8 +79,8 @@ func locate(dir, walDir string) (files walmatch.Dir, err error) {
 		return files, err
 	}
 	if _, err := os.Stat(files.WALDir()); errors.Is(err, fs.ErrNotExist) {
-		return files, fmt.Errorf("%s has no WAL directory: if the member runs with --wal-dir, pass it here too; "+
-			"if the WAL is lost, pass --wal-dir %s", files.Data, quote(files.WALDir()))
+		return files, fmt.Errorf("%s %w: if the member runs with --wal-dir, pass it here too; "+
+			"if the WAL is lost, pass --wal-dir %s", files.Data, errNoWALDir, quote(files.WALDir()))
 	}
 	return files, nil
 }

@@ -13,6 +13,7 @@ import (
 
 	"troupe/cmd/internal/shellword"
 	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/copies"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -20,9 +21,30 @@ import (
 
 const unknownName = "NAME"
 
-const survivorAdvice = "Without a quorum, look for a member whose files are sound: stop all members, and run this on " +
-	"each. Start the sound one with the highest index once with --force-new-cluster, and add the others with empty " +
-	"directories. See \"Continue from a survivor\" in docs/recovery.md."
+// compareCommand ranks this directory among those of the other members.
+func (m *member) compareCommand() string {
+	return "troupectl data verify " + quote(m.files.Data) + " OTHER_DATA_DIR..."
+}
+
+// survivors is the remedy for a cluster without a quorum. One directory does not show which copy is the best.
+func (v *verifier) survivors() remedy {
+	holds := "These files"
+	if v.Log != nil {
+		holds = fmt.Sprintf("This WAL is sound and ends at index %d of term %d. It", v.Log.LastIndex, v.Log.LastTerm)
+	}
+	return remedy{"Without a quorum, compare before you use --force-new-cluster or restore anything. " + holds +
+		" may hold acknowledged writes that the sound members lack. Stop all members, and bring their directories to one " +
+		"machine. This command ranks them, and says what each choice gives up.", []string{v.compareCommand()}}
+}
+
+// backupCost says what a restore from a backup gives up.
+func (v *verifier) backupCost() string {
+	const unknown = " All writes after the backup are lost, and their number cannot be known here."
+	if v.Log == nil {
+		return unknown
+	}
+	return fmt.Sprintf("%s This WAL reaches index %d.", unknown, v.Log.LastIndex)
+}
 
 // remedies lists the ways to recover, the best copy first. A salvage is last, because it can keep a changed value.
 func (v *verifier) remedies() (all []remedy) {
@@ -39,27 +61,28 @@ func (v *verifier) remedies() (all []remedy) {
 		if !strings.HasPrefix(v.files.WALDir(), v.files.Data+"/") {
 			commands = append(commands, setSegmentsAside(v.files.WALDir())...)
 		}
-		advice := "If other members have a quorum, nothing is lost. Replace this one, start it with the settings that " +
-			"`member add` prints, and run `troupectl member promote` with its new ID if it was a voter."
+		advice := "If the other members serve without this one, nothing is lost. Replace this one, start it with the " +
+			"settings that `member add` prints, and run `troupectl member promote` with its new ID if it was a voter."
 		if name == unknownName {
 			advice += " First look up the values in capitals with `troupectl member list`."
 		}
 		all = append(all, remedy{
 			advice,
 			append(commands, "troupectl member add "+quote(name)+" --learner --peer-urls "+quote(strings.Join(urls, ","))),
-		}, remedy{survivorAdvice, []string{"troupectl data verify OTHER_DATA_DIR"}})
+		}, v.survivors())
 	}
 	flags := fmt.Sprintf("--data-dir %s --name %s --initial-cluster %s --initial-advertise-peer-urls %s "+
 		"--initial-cluster-token %s --bump-revision 1000000000 --mark-compacted", quote(v.files.Data+".new"),
-		quote(name), quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")), newToken())
+		quote(name), quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")), copies.NewToken())
 	if v.archived() {
 		all = append(all, remedy{
-			"This member has a continuous backup. If it reaches far enough, stop all members and make a new cluster from it.",
+			"This member has a continuous backup. If it reaches far enough, stop all members and make a new cluster from it." +
+				v.backupCost(),
 			[]string{"troupectl backup list --url BACKUP_URL", "troupectl backup restore --url BACKUP_URL " + flags},
 		})
 	}
 	all = append(all, remedy{
-		"Stop all members and make a new cluster from a backup. Later writes are lost.",
+		"Stop all members and make a new cluster from a backup." + v.backupCost(),
 		[]string{"troupectl snapshot restore BACKUP " + flags},
 	})
 	if v.checkSalvageable() != nil {
@@ -85,9 +108,6 @@ func (v *verifier) wrongWAL() []remedy {
 	}
 	return nil
 }
-
-// newToken returns a cluster token. With that of an earlier recovery, a new cluster would get the damaged one's IDs.
-func newToken() string { return "recovered-" + rand.Text()[:8] }
 
 // moveDefaultWAL returns the commands that replace the WAL in --wal-dir with the one in the data directory.
 func (m *member) moveDefaultWAL() []string {
@@ -122,7 +142,8 @@ func (v *verifier) members() *proto.Membership {
 // identity describes this member, with placeholders for what the damage hides.
 func (v *verifier) identity() (id, name string, peerURLs []string) {
 	id = "MEMBER_ID"
-	meta := raftactor.LastLogWriter(v.files.Disk, v.files.WALDir())
+	dir := v.files.WALDir()
+	meta := cmp.Or(raftactor.LastLogWriter(v.files.Disk, dir), raftactor.ReadLogMeta(v.files.Disk, dir))
 	if v.WAL != nil {
 		meta = v.WAL.Meta
 	}

@@ -11,6 +11,7 @@ import (
 
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/troupectl/internal/copies"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -110,6 +111,8 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 		return nil, err
 	}
 	r.Restored = restored
+	r.LastIndex = p.reach()
+	r.compare = m.compareCommand()
 	r.Commands = m.putInPlace(restored)
 	return r, nil
 }
@@ -132,7 +135,7 @@ func newCluster(members *proto.Membership, p *plan, o salvageOptions) (target sn
 		return target, errors.New("the files do not say which member this is: pass its --initial-advertise-peer-urls")
 	}
 	name := cmp.Or(self.Name, "default") // a member publishes its name when it starts
-	return snapshotfile.RestoreOptions{DataDir: o.outputDir, Name: name, PeerURLs: urls, Token: newToken(),
+	return snapshotfile.RestoreOptions{DataDir: o.outputDir, Name: name, PeerURLs: urls, Token: copies.NewToken(),
 		InitialCluster: name + "=" + strings.ReplaceAll(urls, ",", ","+name+"=")}, nil
 }
 

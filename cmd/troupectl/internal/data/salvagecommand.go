@@ -14,6 +14,7 @@ import (
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/snapshot"
+	"troupe/proto"
 )
 
 const archiveNote = "This member has a continuous backup, which this damage does not affect. See how far it reaches " +
@@ -25,7 +26,7 @@ func salvageCommand(e *cli.Env) *cobra.Command {
 		Use: "salvage DIR --output-dir NEW", Short: "Save what is readable in a damaged data directory", Args: cli.Args(1, 1),
 		Long: "Writes what is readable in a stopped member's files to a new directory, as a new cluster of one member.\n" +
 			"It does not change DIR. It says what is lost or unverified, and how to put the result in place.\n" +
-			"It is the last resort: `data verify` names the better copies, such as a sound member or a backup.",
+			"It is the last resort: `data verify` with the directories of all members says whether a sound copy holds as much.",
 		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if o.outputDir == "" {
@@ -64,6 +65,10 @@ type salvaged struct {
 	HadPeers bool `json:"had_peers"`
 	// Commands put the result in place.
 	Commands []string `json:"commands"`
+	// LastIndex is the index of the last entry that the result includes.
+	LastIndex proto.Index `json:"last_index"`
+	// compare is the command that ranks the original among the other members' directories.
+	compare string
 }
 
 func (r *salvaged) print(w io.Writer) {
@@ -87,9 +92,12 @@ func (r *salvaged) print(w io.Writer) {
 	printList(w, "Lost:", r.Lost)
 	printList(w, "Unverified:", r.Unverified)
 	if r.HadPeers {
-		fmt.Fprintln(w, "\nThis is a new cluster of one member. If the other members have a quorum, discard it and replace "+
-			"this member.\nIf one of them has sound files, discard it and continue that one with --force-new-cluster.\n"+
-			"Otherwise stop them, use the result of one member only, and add the others with empty directories.")
+		fmt.Fprintf(w, "\nThis is a new cluster of one member, with the entries up to index %d.\n"+
+			"If the other members serve without this one, they have every write: replace this member instead.\n"+
+			"Otherwise keep it and the original, because a sound member may lack some of these entries. Stop all members.\n"+
+			"This command says how many, and whether a sound database and this member's WAL together hold them all:\n"+
+			"    %s\nUse the result of one member only, and add the others with empty directories.\n", r.LastIndex,
+			cli.Text(r.compare))
 	}
 	printList(w, "To put it in place, run this, and then start the member with its usual flags:", r.Commands)
 }

@@ -40,6 +40,16 @@ func verify(dir, walDir string) (*report, error) {
 }
 
 func (m *member) verify() (*report, error) {
+	v, err := m.examine()
+	if err != nil {
+		return nil, err
+	}
+	v.describePeers()
+	v.Remedies = v.remedies()
+	return &v.report, nil
+}
+
+func (m *member) examine() (*verifier, error) {
 	v := &verifier{member: m, report: report{Starts: m.Refusal() == nil}}
 	v.describeDatabase()
 	v.describeWAL()
@@ -48,8 +58,19 @@ func (m *member) verify() (*report, error) {
 	}
 	v.describePair()
 	v.describeFindings()
-	v.Remedies = v.remedies()
-	return &v.report, nil
+	return v, nil
+}
+
+// describePeers warns that one directory does not show which member to continue from.
+func (v *verifier) describePeers() {
+	if v.Log == nil || !v.mayHavePeers() {
+		return
+	}
+	v.add(partWAL, statusNote, "other members may hold later writes; to rank their logs, pass all directories at once")
+	if tail := v.Log.LastIndex - v.Log.CommitIndex; tail > 0 && v.Starts {
+		v.add(partWAL, statusNote, fmt.Sprintf("entries after the commit index, which may be acknowledged writes, and "+
+			"which --force-new-cluster gives up: %d", tail))
+	}
 }
 
 func (v *verifier) describeDatabase() {
@@ -110,8 +131,10 @@ func (v *verifier) describeWAL() {
 }
 
 func (v *verifier) describeSoundWAL(w *raftactor.Recovered) {
-	v.add(partWAL, statusOK, fmt.Sprintf("member %s of cluster %s: snapshot index %d, commit index %d, last index %d",
-		w.Meta.Member, w.Meta.Cluster, w.Start.Index, w.HardState.GetCommit(), w.Last()))
+	end := walmatch.EndOf(w)
+	v.Log = &logEnd{LastTerm: end.Term, LastIndex: end.Index, CommitIndex: proto.Index(w.HardState.GetCommit())}
+	v.add(partWAL, statusOK, fmt.Sprintf("member %s of cluster %s: snapshot index %d, commit index %d, last %s",
+		w.Meta.Member, w.Meta.Cluster, w.Start.Index, w.HardState.GetCommit(), end))
 	for _, damage := range w.Harmless {
 		v.add(partWAL, statusHarmless, describeDamage(damage)+"; a start does not need this part")
 	}

@@ -96,7 +96,12 @@ func (j *judgement) survivors(archiving []*member) {
 	for _, m := range voters {
 		best = max(best, m.state.revision, int64(m.metrics.number("etcd_debugging_mvcc_current_revision")))
 	}
-	if archived == 0 {
+	if archived > best && slices.ContainsFunc(j.members, (*member).damaged) {
+		j.find(critical, nil, fmt.Sprintf("the backup reaches further than the databases of %s: to revision %d instead "+
+			"of %d", names(voters), archived, best),
+			"A damaged member's WAL may reach further still. Unless a choice above loses nothing, compare the "+
+				"revision that its restore prints with the backup's, and take the higher.")
+	} else if archived == 0 {
 		j.find(warning, nil, "it is not known whether the backup reaches further than "+names(voters),
 			fmt.Sprintf("Before you continue from a survivor, compare revision %d with `troupectl backup list`.", best))
 	} else if archived > best {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/copies"
 )
 
 type options struct {
@@ -63,6 +64,7 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 		return err
 	}
 	f.flags = connectionFlags(cmd)
+	f.token = copies.NewToken()
 	for _, name := range []string{"cert", "cacert"} {
 		if path := cmd.Flag(name).Value.String(); path != "" {
 			f.ownCertificates = append(f.ownCertificates, certificateFile(path))

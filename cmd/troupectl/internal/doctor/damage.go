@@ -1,9 +1,8 @@
 package doctor
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
+	"math"
 	"strings"
 	"time"
 
@@ -18,6 +17,9 @@ const (
 	lastFindingMetric = "troupe_last_finding_timestamp_seconds"
 	// findingAgeMax is how long a stored finding fails the check. After that it is a note.
 	findingAgeMax = 24 * time.Hour
+
+	diskFullMetric = "troupe_disk_full_in_seconds"
+	diskLastsMax   = 365 * 24 * time.Hour
 )
 
 // findingTexts say what each kind of finding means, and what to do about it.
@@ -60,7 +62,7 @@ func (m *member) damaged() bool {
 func (j *judgement) damagedMember(m *member) {
 	problem := "its files are damaged"
 	if m.inState("damaged") {
-		problem = "its database is damaged or unreadable, so it only votes"
+		problem = "its database is damaged or unreadable, so it only votes" + m.diskLasts()
 	}
 	server := first(j.members, func(o *member) bool { return o.serves() && !o.damaged() })
 	switch {
@@ -68,8 +70,11 @@ func (j *judgement) damagedMember(m *member) {
 		j.find(critical, m, problem, "The other voter has all data, but no quorum without it. Leave it running, and "+
 			"remove it with `troupectl member remove "+m.ID+"`. Then add it again, as in docs/recovery.md.")
 	case server != nil && m.inState("damaged"):
-		j.find(critical, m, problem, "The others have all data. Leave it running: it stops by itself once they have a "+
-			"quorum without it. Its next start repairs it, or says how to replace it.")
+		j.find(critical, m, problem, "Leave it running, and bring back any missing voter: the quorum may need its vote "+
+			"and its WAL. It stops by itself once the others have caught up and can commit without it. Its next start "+
+			"repairs it, or says how to replace it.")
+	case m.inState("damaged"):
+		j.find(critical, m, problem, "Leave it running, because it votes and passes on its WAL. "+j.bestCopy())
 	case server != nil:
 		j.find(critical, m, problem, "The others have a quorum, so nothing is lost. Unless it repairs itself, replace "+
 			"it as in docs/recovery.md.")
@@ -78,22 +83,34 @@ func (j *judgement) damagedMember(m *member) {
 	}
 }
 
-// bestCopy is the advice for damage in a cluster that shows no quorum.
+// bestCopy is the advice for damage in a cluster that shows no quorum. The finding about the quorum has the choices.
 func (f facts) bestCopy() string {
-	const withoutSurvivor = "restore the continuous backup or a snapshot. Salvage its files only as the last resort, " +
-		"because that can keep a changed value."
 	if len(f.members) == 1 && f.listError == "" {
-		return "Keep its files, and " + withoutSurvivor
+		return "Keep its files, and restore the continuous backup or a snapshot, which gives up all later writes. " +
+			"Salvage its files only as the last resort, because that can keep a changed value. `troupectl data verify` " +
+			"says how far its WAL reaches."
 	}
-	survivor := "a member whose files pass `troupectl data verify`"
-	sound := filter(f.members, func(m *member) bool { return m.voter() && m.answers() && !m.damaged() })
-	if len(sound) > 0 {
-		slices.SortStableFunc(sound, func(a, b *member) int { return cmp.Compare(b.state.committed, a.state.committed) })
-		survivor = sound[0].Name + ", the furthest member that reports no damage,"
+	return "Keep its files: they may hold acknowledged writes that the sound members lack. If those can form a quorum, " +
+		"start them; nothing is lost then. Otherwise continue from no member before you have compared the logs, as any " +
+		"finding about the quorum does, or `troupectl data verify` with the directories of all members."
+}
+
+// diskLasts says how long a member that only votes can go on appending. Its WAL is not purged meanwhile.
+func (m *member) diskLasts() string {
+	const grows = "; its WAL only grows, and "
+	series := m.metrics.first(diskFullMetric)
+	switch seconds := value(series); {
+	case series == nil || math.IsNaN(seconds):
+		return grows + "it is unknown how long its disk will last"
+	case math.IsInf(seconds, 1):
+		return "; its WAL is not growing at present, so its disk will last"
+	case seconds > diskLastsMax.Seconds():
+		return grows + "its disk will last for more than a year at the recent rate"
+	case seconds >= 2*24*3600:
+		return fmt.Sprintf("%sits disk will be full in about %.0f days", grows, seconds/(24*3600))
+	default:
+		return grows + "its disk will be full in about " + (time.Duration(max(seconds, 0)) * time.Second).String()
 	}
-	return "Keep its files. If the sound members can form a quorum, start them; nothing is lost then. Otherwise " +
-		"continue " + survivor + " with --force-new-cluster, as in docs/recovery.md. If no member is sound, " +
-		withoutSurvivor
 }
 
 // storedFindings reports the last finding of each kind.

@@ -42,9 +42,9 @@ func TestJudge_NamesTheBestCopy(t *testing.T) {
 		want        []string
 	}{
 		{3, 2, "repairing", []string{"nothing is lost"}},
-		{3, 1, "repairing", []string{"form a quorum", "continue m0,", "--force-new-cluster", "snapshot", "Salvage"}},
-		{3, 0, "repairing", []string{"data verify", "--force-new-cluster", "snapshot", "Salvage"}},
-		{1, 0, "repairing", []string{"snapshot", "Salvage"}},
+		{3, 1, "repairing", []string{"may hold acknowledged writes", "form a quorum", "compared the logs"}},
+		{3, 0, "repairing", []string{"may hold acknowledged writes", "data verify"}},
+		{1, 0, "repairing", []string{"snapshot", "gives up all later writes", "Salvage"}},
 		{3, 1, "waiting", []string{"delete nothing"}},
 	} {
 		f := cluster(t, c.members, c.up)

@@ -21,6 +21,8 @@ type facts struct {
 	ownCertificates []certificate
 	// flags are the connection flags that printed commands need.
 	flags []string
+	// token is a new cluster token, for the commands that make a new cluster.
+	token string
 }
 
 // member holds the facts about one member.

@@ -78,21 +78,16 @@ func (j *judgement) reachability() {
 }
 
 func (j *judgement) quorum() {
-	restore := "Start or reconnect the missing voters; nothing is lost then. Only if they are gone for good, " +
-		"follow docs/recovery.md."
-	if slices.ContainsFunc(j.members, (*member).detached) || slices.ContainsFunc(j.members, (*member).damaged) {
-		restore = "Restart nobody before you have followed the finding about damage."
-	}
 	voters := filter(j.members, (*member).voter)
 	if j.listError != "" {
 		if up := filter(voters, (*member).answers); len(up) > 0 && !slices.ContainsFunc(up, (*member).follows) {
-			j.find(critical, nil, "no quorum: no leader is known to "+names(up), restore)
+			j.noQuorum("no quorum: no leader is known to " + names(up))
 		}
 		return
 	}
 	if j.server() == nil {
-		j.find(critical, nil, fmt.Sprintf("no quorum: no voter completes a linearizable read; %d of %d answer, %d must "+
-			"reach each other", len(filter(voters, (*member).answers)), len(voters), j.majority()), restore)
+		j.noQuorum(fmt.Sprintf("no quorum: no voter completes a linearizable read; %d of %d answer, %d must "+
+			"reach each other", len(filter(voters, (*member).answers)), len(voters), j.majority()))
 		return
 	}
 	missing := filter(voters, func(m *member) bool {
@@ -125,6 +120,9 @@ func (j *judgement) lag() {
 		committed = max(committed, m.earlier.state.committed)
 	}
 	for _, m := range members {
+		if m.inState("damaged") { // it applies nothing, and has a finding of its own
+			continue
+		}
 		if behind := committed - min(committed, m.state.applied); behind > j.limits.lag {
 			j.find(warning, m, fmt.Sprintf("is %d entries behind", behind),
 				"A member that has just started catches up by itself. Otherwise check its disk and its link to the leader.")

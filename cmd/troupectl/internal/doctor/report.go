@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/copies"
 )
 
 // severity sorts the worst first.
@@ -58,6 +58,8 @@ type finding struct {
 	Problem  string   `json:"problem"`
 	Fix      string   `json:"fix"`
 	Commands []string `json:"commands,omitempty"`
+	// Choices are the ways to continue without a quorum, the best first. Commands come before them.
+	Choices []copies.Choice `json:"choices,omitempty"`
 }
 
 func summarize(m *member) summary {
@@ -97,11 +99,9 @@ func (r report) write(w io.Writer) {
 		_, _ = fmt.Fprintf(w, "\n%s [%s] %s: %s\n  %s\n", strings.ToUpper(string(f.Severity)), f.Check,
 			cli.Text(cmp.Or(f.Member, "cluster")), cli.Text(f.Problem), cli.Text(f.Fix))
 		for _, command := range f.Commands {
-			if unprintable(command) { // escaping would change what the shell does with it
-				command = "# " + strconv.Quote(command)
-			}
-			_, _ = fmt.Fprintln(w, "    "+command)
+			_, _ = fmt.Fprintln(w, "    "+printable(command))
 		}
+		copies.Print(w, "  ", f.Choices, printable)
 	}
 	_, _ = fmt.Fprintln(w)
 	var reasons []string

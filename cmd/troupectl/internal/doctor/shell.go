@@ -2,6 +2,7 @@ package doctor
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -10,6 +11,14 @@ import (
 
 func unprintable(s string) bool {
 	return strings.ContainsFunc(s, func(r rune) bool { return !unicode.IsPrint(r) || r == unicode.ReplacementChar })
+}
+
+// printable turns a command that is not printable into a comment. Escaping would change what the shell does with it.
+func printable(command string) string {
+	if unprintable(command) {
+		return "# " + strconv.Quote(command)
+	}
+	return command
 }
 
 // command returns a troupectl command that is addressed to a member.

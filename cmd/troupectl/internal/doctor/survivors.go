@@ -1,0 +1,140 @@
+package doctor
+
+import (
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/copies"
+	"troupe/proto"
+)
+
+const (
+	walFirstIndex = "troupe_wal_first_index"
+	walLastIndex  = "troupe_wal_last_index"
+	walLastTerm   = "troupe_wal_last_term"
+
+	// copiesDir is where the advice has the operator gather the data directories. No member publishes its own path.
+	copiesDir     = "copies"
+	compareCopies = "troupectl data verify " + copiesDir + "/*"
+)
+
+// plainName matches the names that can stand in a path and in --initial-cluster.
+var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
+
+// showsLog is false for etcd, for troupe before 0.7, and for a member that has not started raft.
+func (m *member) showsLog() bool { return m.answers() && m.metrics[walLastIndex] != nil }
+
+// noQuorum reports a cluster without a quorum. If waiting may not help, it ranks the members' logs and lists the ways
+// to continue.
+func (j *judgement) noQuorum(problem string) {
+	const start = "Start or reconnect the missing voters; nothing is lost then."
+	lost := func(m *member) bool { return m.voter() && (!m.answers() || m.damaged()) }
+	switch {
+	case slices.ContainsFunc(j.members, (*member).detached):
+		j.find(critical, nil, problem, "Restart nobody before you have followed the finding about damage.")
+		return
+	case j.listError == "" && !slices.ContainsFunc(j.members, lost):
+		j.find(critical, nil, problem, start+" Only if they are gone for good, follow docs/recovery.md.")
+		return
+	}
+	fix := []string{start}
+	if len(filter(j.members, func(m *member) bool { return m.voter() && m.answers() })) >= j.majority() {
+		fix = append(fix, "If a member is still catching up, wait for it, and run doctor again.")
+	}
+	if voting := filter(j.members, func(m *member) bool { return m.inState("damaged") }); len(voting) > 0 {
+		fix = append(fix, "Do not restart "+names(voting)+", which would then neither vote nor pass on its WAL.")
+	}
+	set, obstacle := j.copies()
+	if obstacle == "" {
+		fix = append(fix, j.describeLogs(set))
+	}
+	fix = append(fix, "Only if no quorum can return, stop all members, and copy each data directory that is left to "+
+		copiesDir+"/NAME on one machine, with the files of any --wal-dir in its member/wal."+j.describeOddNames())
+	const compare = " This command ranks all copies, and says what each choice gives up."
+	f := finding{Check: j.check.Name, Severity: critical, Problem: problem, Commands: []string{compareCopies}}
+	switch {
+	case obstacle != "":
+		fix = append(fix, obstacle+", so the loss cannot be known here."+compare)
+	case !set.Complete():
+		fix = append(fix, set.Doubt()+compare+" If their files are gone, take the first choice below it.")
+		f.Choices = set.Choices()
+	default:
+		fix = append(fix, "Then take the first choice. If it is refused, `"+compareCopies+"` has the others.")
+		f.Choices = set.Choices()
+		f.Commands = nil
+	}
+	f.Fix = strings.Join(fix, " ")
+	j.report.Findings = append(j.report.Findings, f)
+}
+
+// copies describes the files of the members that run raft, or says what prevents that.
+func (f facts) copies() (set *copies.Set, obstacle string) {
+	running := filter(f.members, (*member).answers)
+	switch silent := filter(running, func(m *member) bool { return !m.showsLog() }); {
+	case f.listError != "":
+		return nil, "The voters are not known"
+	case len(running) == 0:
+		return nil, "No member shows its log"
+	case len(silent) > 0:
+		return nil, "The end of the log is not visible on " + names(silent)
+	}
+	set = &copies.Set{Token: f.token, Voters: len(filter(f.members, (*member).voter))}
+	first := map[*copies.Copy]proto.Index{}
+	for _, m := range f.members {
+		if m.answers() {
+			c := f.copyOf(m)
+			set.Copies = append(set.Copies, c)
+			first[c] = proto.Index(m.metrics.number(walFirstIndex))
+		} else if m.voter() {
+			set.Unseen = append(set.Unseen, m.Name)
+		}
+	}
+	// The database's own WAL brings it up to its commit index.
+	set.Joins = func(database, wal *copies.Copy) bool { return database == wal || first[wal] <= database.Commit+1 }
+	return set, ""
+}
+
+func (f facts) copyOf(m *member) *copies.Copy {
+	name := f.copyName(m)
+	dir := path.Join(copiesDir, name)
+	c := &copies.Copy{Label: m.Name, Name: name, PeerURLs: m.PeerURLs, WAL: dir + "/member/wal"}
+	c.End = walmatch.Position{Term: proto.Term(m.metrics.number(walLastTerm)),
+		Index: proto.Index(m.metrics.number(walLastIndex))}
+	c.Commit = min(proto.Index(m.state.committed), c.End.Index) // raft may be ahead of its disk
+	if m.damaged() {
+		c.Salvage = "troupectl data salvage " + dir + " --output-dir " + name + ".salvaged"
+	} else {
+		c.Database = dir + "/member/snap/db"
+		c.Forceable = m.voter()
+	}
+	return c
+}
+
+// copyName is the member's name, or its ID if the name is not fit for a command.
+func (f facts) copyName(m *member) string {
+	twin := func(other *member) bool { return other != m && other.Name == m.Name }
+	if !plainName.MatchString(m.Name) || slices.ContainsFunc(f.members, twin) {
+		return m.ID
+	}
+	return m.Name
+}
+
+func (f facts) describeOddNames() string {
+	odd := filter(f.members, func(m *member) bool { return m.ID != "" && f.copyName(m) != m.Name })
+	if f.listError != "" || len(odd) == 0 {
+		return ""
+	}
+	return " For " + names(odd) + ", NAME is the member ID."
+}
+
+func (f facts) describeLogs(set *copies.Set) string {
+	var logs []string
+	for _, c := range set.Ranked() {
+		logs = append(logs, c.Describe())
+	}
+	return fmt.Sprintf("The logs, the furthest first: %s.", strings.Join(logs, "; "))
+}
