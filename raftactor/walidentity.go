@@ -1,6 +1,18 @@
 package raftactor
 
-import "troupe/raftactor/internal/wal"
+import (
+	"troupe/proto"
+	"troupe/raftactor/internal/recovery"
+	"troupe/raftactor/internal/wal"
+)
+
+// LogOrigin is what a WAL shows about where its member's files come from.
+type LogOrigin = recovery.Origin
+
+// TraceLogOrigin reads the whole WAL of the member self. It takes no lock, and nobody may be writing to the WAL.
+func TraceLogOrigin(d Disk, dir string, self proto.MemberID) (LogOrigin, error) {
+	return recovery.TraceOrigin(d, dir, self)
+}
 
 // LookUpLogMeta returns whose WAL a directory holds, also if it is damaged. It returns zero if no segment says so, and
 // an error if one that could not be read may.

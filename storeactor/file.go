@@ -1,6 +1,7 @@
 package storeactor
 
 import (
+	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/dbread"
@@ -53,6 +54,10 @@ func OpenBoltFileKnowing(path string, options BoltOptions, evidence string) (Fil
 	}
 	return f, nil
 }
+
+// EvidenceIndex returns the applied index of the database in which a finding was made. It returns 0 if the Evidence
+// does not say, as when it names the damaged records.
+func EvidenceIndex(evidence string) proto.Index { return proto.Index(boltfile.EvidenceIndex(evidence)) }
 
 // ChecksumsMissing reports whether opening the file found data without valid checksums, and computed new ones. That
 // happens after another program has written to it.

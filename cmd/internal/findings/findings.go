@@ -4,7 +4,8 @@
 // place. So it needs no new space on a full disk, and a crash during it leaves the newer slot whole. A slot is one
 // line: the CRC-32 of a JSON object in hexadecimal, a space, that object, and spaces up to the slot's size.
 //
-// etcd, its tools and earlier releases of troupe leave the file alone.
+// etcd, its tools and troupe before 0.6.0 leave the file alone, also when they replace the files that it speaks of.
+// Package walmatch tells which findings still count. 0.6.0 ignores a finding's "owner", and drops it when it writes.
 package findings
 
 import (
@@ -33,8 +34,21 @@ const (
 // Stored is a finding with the time at which it was last made.
 type Stored struct {
 	proto.Finding
-	At time.Time `json:"at"`
+	At    time.Time `json:"at"`
+	Owner Owner     `json:"owner,omitzero"`
 }
+
+// Owner is the member in whose files a finding was made, as its WAL names it.
+type Owner struct {
+	Member  proto.MemberID  `json:"member"`
+	Cluster proto.ClusterID `json:"cluster"`
+}
+
+// Unknown reports whether 0.6.0 has stored the finding, or no WAL could be read.
+func (o Owner) Unknown() bool { return o == Owner{} }
+
+// Differs reports whether two owners are known to be different members.
+func (o Owner) Differs(other Owner) bool { return o != other && !o.Unknown() && !other.Unknown() }
 
 // List holds the last finding of each kind.
 type List []Stored
@@ -53,9 +67,13 @@ func (l List) Without(kind proto.FindingKind) List {
 	return slices.DeleteFunc(slices.Clone(l), func(s Stored) bool { return s.Kind == kind })
 }
 
-// With returns a copy in which a finding replaces that of its kind. One without evidence keeps the earlier evidence.
-func (l List) With(f proto.Finding, at time.Time) List {
-	if earlier, found := l.Of(f.Kind); found && f.Evidence == "" {
+// With is WithOwned for a finding whose owner is unknown.
+func (l List) With(f proto.Finding, at time.Time) List { return l.WithOwned(f, Owner{}, at) }
+
+// WithOwned returns a copy in which a finding replaces that of its kind. One without evidence keeps the earlier
+// evidence, unless that is another member's.
+func (l List) WithOwned(f proto.Finding, owner Owner, at time.Time) List {
+	if earlier, found := l.Of(f.Kind); found && f.Evidence == "" && !earlier.Owner.Differs(owner) {
 		f.Evidence = earlier.Evidence
 	}
 	for _, text := range []*string{&f.File, &f.Place, &f.Reason} {
@@ -63,7 +81,7 @@ func (l List) With(f proto.Finding, at time.Time) List {
 			*text = strings.ToValidUTF8((*text)[:textBytesMax], "")
 		}
 	}
-	return append(l.Without(f.Kind), Stored{f, at.UTC().Truncate(time.Second)})
+	return append(l.Without(f.Kind), Stored{f, at.UTC().Truncate(time.Second), owner})
 }
 
 // slot is the content of one half of the file. An even sequence number belongs to the first half.

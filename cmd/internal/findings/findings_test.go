@@ -1,6 +1,7 @@
 package findings
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,8 @@ import (
 const dataDir = "data"
 
 var noon = time.Date(2026, 1, 2, 12, 0, 0, 0, time.UTC)
+
+var longestOwner = Owner{Member: math.MaxUint64, Cluster: math.MaxUint64}
 
 func newDisk(t *testing.T) *disktest.Disk {
 	t.Helper()
@@ -27,7 +30,7 @@ func newDisk(t *testing.T) *disktest.Disk {
 }
 
 func add(d *disktest.Disk, f proto.Finding) error {
-	return Update(d, dataDir, func(l List) List { return l.With(f, noon) })
+	return Update(d, dataDir, func(l List) List { return l.WithOwned(f, longestOwner, noon) })
 }
 
 func read(t *testing.T, d *disktest.Disk) List {
@@ -63,7 +66,7 @@ func TestUpdate_StoresEveryKindOnAFullDisk(t *testing.T) {
 func TestUpdate_ACrashLeavesTheOldOrTheNewFindings(t *testing.T) {
 	first := proto.Finding{Kind: proto.DatabaseDamaged, Reason: "first", Evidence: "1"}
 	second := proto.Finding{Kind: proto.SegmentDamaged, Reason: "second"}
-	before := List{}.With(first, noon)
+	before := List{}.WithOwned(first, longestOwner, noon)
 	for seed := range uint64(40) {
 		d := newDisk(t)
 		if err := add(d, first); err != nil {
@@ -73,7 +76,7 @@ func TestUpdate_ACrashLeavesTheOldOrTheNewFindings(t *testing.T) {
 		err := add(d, second)
 		d.Crash(seed)
 		got := read(t, d)
-		if !slices.Equal(got, before.With(second, noon)) && (err == nil || !slices.Equal(got, before)) {
+		if !slices.Equal(got, before.WithOwned(second, longestOwner, noon)) && (err == nil || !slices.Equal(got, before)) {
 			t.Fatalf("seed %d: after the error %v the file holds %v", seed, err, got)
 		}
 	}
@@ -96,5 +99,28 @@ func TestWith_KeepsEvidenceThatALaterFindingLacks(t *testing.T) {
 		With(proto.Finding{Kind: proto.DatabaseDamaged, Reason: "later"}, noon)
 	if len(list) != 1 || list[0].Evidence != "1" || list[0].Reason != "later" {
 		t.Errorf("got %v", list)
+	}
+}
+
+func TestWithOwned_KeepsNoEvidenceOfAnotherMember(t *testing.T) {
+	list := List{}.WithOwned(proto.Finding{Kind: proto.DatabaseDamaged, Evidence: "1"}, Owner{1, 7}, noon).
+		WithOwned(proto.Finding{Kind: proto.DatabaseDamaged}, Owner{2, 7}, noon)
+	if len(list) != 1 || list[0].Evidence != "" || list[0].Owner.Member != 2 {
+		t.Errorf("got %v", list)
+	}
+}
+
+// 0.6.0 decodes a slot with encoding/json, which ignores the field that it does not know.
+func TestSlot_DiffersFromThatOfTheLastReleaseOnlyByTheOwner(t *testing.T) {
+	const old = `{"sequence":1,"findings":[{"kind":"wal-damaged","file":"f","reason":"r","at":"2026-01-02T12:00:00Z"`
+	for owner, want := range map[Owner]string{{}: old + `}]}`, {1, 7}: old + `,"owner":{"member":1,"cluster":7}}]}`} {
+		list := List{}.WithOwned(proto.Finding{Kind: proto.WALDamaged, File: "f", Reason: "r"}, owner, noon)
+		line, err := slot{Sequence: 1, Findings: list}.encode()
+		if got := strings.TrimSpace(string(line)); err != nil || got != checksumOf([]byte(want))+" "+want {
+			t.Errorf("got %s: %v", got, err)
+		}
+		if read, valid := decode(line); !valid || !slices.Equal(read.Findings, list) {
+			t.Errorf("read %v", read)
+		}
 	}
 }

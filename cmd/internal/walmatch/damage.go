@@ -46,12 +46,18 @@ func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseS
 const LostSyncedEvidence = "synced records are missing"
 
 // checkRefusedCopy refuses the copy of a WAL that ends before its note, if the original was refused for that.
-func (d Dir) checkRefusedCopy(wal *raftactor.Recovered) error {
+func (d Dir) checkRefusedCopy(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if wal.OriginalLast == 0 {
 		return nil
 	}
 	stored, err := findings.Read(d.Disk, d.Data)
-	if found, _ := stored.Of(proto.WALDamaged); err != nil || found.Evidence != LostSyncedEvidence {
+	found, _ := stored.Of(proto.WALDamaged)
+	if err != nil || found.Evidence != LostSyncedEvidence {
+		return err
+	}
+	p, err := d.describeWAL(true)
+	p.db = db
+	if err != nil || p.replaces(found) != "" {
 		return err
 	}
 	return lostError{fmt.Errorf("synced records are missing: the WAL ends at index %d, and a start has found that it "+

@@ -20,7 +20,7 @@ func (d Dir) Check(wal, second *raftactor.Recovered, db raftactor.DatabaseState)
 	if err := d.MatchBoth(wal, second, db); err != nil {
 		return err
 	}
-	if err := d.checkRefusedCopy(wal); err != nil {
+	if err := d.checkRefusedCopy(wal, db); err != nil {
 		return err
 	}
 	return raftactor.CheckOldEtcd(d.Disk, d.Snap(), wal, db)

@@ -59,3 +59,11 @@ func RequestID(e *raftpb.Entry) uint64 {
 func (g *RequestIDs) Next() uint64 {
 	return g.Prefix | g.suffix.Add(1)&(1<<(64-requestIDMemberBits)-1)
 }
+
+// IssuerStartedAfter reports whether the process that has given out an id started after t, by its own clock. The id's
+// clock wraps every 35 years, so half of that is the longest distance that counts.
+func IssuerStartedAfter(id uint64, t time.Time) bool {
+	const mask = 1<<requestIDClockBits - 1
+	later := int64(id>>requestIDCounterBits&mask) - t.UnixMilli()&mask
+	return 0 < later && later < mask/2
+}

@@ -164,6 +164,8 @@ type logReader struct {
 	valid, end int64
 	// torn means that the last segment must be truncated at end.
 	torn bool
+	// visit, if set, gets each entry.
+	visit func(*raftpb.Entry)
 }
 
 func (l *logReader) read(segments []segment) (*Recovered, error) {
@@ -291,6 +293,9 @@ func (l *logReader) take(raw rawRecord, count int, place recordPos) error {
 		entry, err := decodeEntry(raw.data)
 		if err != nil {
 			return err
+		}
+		if l.visit != nil {
+			l.visit(entry)
 		}
 		return l.collect.entry(entry)
 	case recordState:

@@ -48,6 +48,15 @@ func parseEvidence(text string) (e evidence) {
 	return e
 }
 
+// EvidenceIndex returns the applied index of a database with unlocated damage, or 0 if the evidence names none.
+func EvidenceIndex(text string) uint64 {
+	var e evidence
+	if json.Unmarshal([]byte(text), &e) != nil || e.Unlocated == nil {
+		return 0
+	}
+	return e.Unlocated.Index
+}
+
 func (e evidence) String() string {
 	if len(e.Records) == 0 && e.Unlocated == nil {
 		return ""

@@ -5,20 +5,21 @@ import (
 	"path/filepath"
 
 	"troupe/cmd/internal/findings"
+	"troupe/cmd/internal/walmatch"
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
 
 // checkStoredFinding refuses the copy of a member's database if it holds damage that this member has found. The
-// checksums do not show that once another program has written to the file.
-func checkStoredFinding(path, copied string) error {
+// checksums do not show that once another program has written to the file. walDir is that member's --wal-dir.
+func checkStoredFinding(path, walDir, copied string) error {
 	snapDir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil || filepath.Base(snapDir) != "snap" || filepath.Base(filepath.Dir(snapDir)) != "member" {
 		return err
 	}
 	dataDir := filepath.Dir(filepath.Dir(snapDir))
-	stored, err := findings.Read(disk.ReadOnly(), dataDir)
+	stored, _, err := walmatch.Dir{Disk: disk.ReadOnly(), Data: dataDir, WAL: walDir}.Findings()
 	damage, _ := stored.Of(proto.DatabaseDamaged)
 	if err != nil || damage.Evidence == "" {
 		return err

@@ -101,12 +101,12 @@ func TestPrepare_NeverReadsAWrongClusterFromADamagedWAL(t *testing.T) {
 
 func TestCheckRolledBack_HoldsForOneMemberUntilTheOperatorDecides(t *testing.T) {
 	d, _ := damaged(t)
-	must(t, d.MarkRolledBack(2), d.CheckRolledBack(1), d.MarkRolledBack(1))
-	if err := d.CheckRolledBack(1); !errors.Is(err, raftactor.ErrDataRolledBack) {
+	must(t, d.MarkRolledBack(2), d.CheckRolledBack(1, false), d.MarkRolledBack(1))
+	if err := d.CheckRolledBack(1, false); !errors.Is(err, raftactor.ErrDataRolledBack) {
 		t.Errorf("got %v", err)
 	}
 	for _, force := range []bool{true, false} {
 		d.Config.ForceNewCluster = force
-		must(t, d.CheckRolledBack(1))
+		must(t, d.CheckRolledBack(1, false))
 	}
 }

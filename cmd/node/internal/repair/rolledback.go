@@ -23,13 +23,14 @@ func (d Dir) MarkRolledBack(id proto.MemberID) error {
 }
 
 // CheckRolledBack returns raftactor.ErrDataRolledBack if the member's WAL is marked. A start with repairs disabled is
-// the operator's decision to use the data, and removes the mark.
-func (d Dir) CheckRolledBack(id proto.MemberID) error {
+// the operator's decision to use the data, and removes the mark. So does one on files that are known to have replaced
+// the marked ones: a restore can repeat the member's ID.
+func (d Dir) CheckRolledBack(id proto.MemberID, replaced bool) error {
 	marked, err := datafiles.ReadSmall(d.Disk, d.rolledBackPath())
 	if err != nil || marked == nil {
 		return err
 	}
-	if string(marked) == id.String() && Enabled(d.Config) {
+	if string(marked) == id.String() && Enabled(d.Config) && !replaced {
 		return fmt.Errorf("%w: a leader has found that the WAL in %s lacks entries. If the newer files are back, remove %s",
 			raftactor.ErrDataRolledBack, config.WalDirOf(d.Config), d.rolledBackPath())
 	}

@@ -3,6 +3,7 @@ package start
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -32,6 +33,8 @@ type Findings struct {
 	// noted is the finding of the last look, and postponed those that count only if the files are served.
 	noted     proto.Finding
 	postponed findings.List
+	// outdated are the stored findings that the last look has found to be about other files.
+	outdated []walmatch.Outdated
 	// loaded has the kinds that last shows already.
 	loaded sync.Map
 }
@@ -81,22 +84,33 @@ func (f *Findings) Keep(finding proto.Finding) error {
 			return err
 		}
 	}
-	return f.update(func(list findings.List) findings.List { return list.With(finding, f.now()) })
+	owner, _ := f.files().Owner() // a finding without one is better than none
+	return f.update(func(list findings.List) findings.List { return list.WithOwned(finding, owner, f.now()) })
+}
+
+func (f *Findings) files() walmatch.Dir {
+	return walmatch.Dir{Disk: f.dir.Disk, Data: config.DataDir(f.dir.Config), WAL: f.dir.Config.WALDir}
 }
 
 func (f *Findings) update(change func(findings.List) findings.List) error {
 	return findings.Update(f.dir.Disk, config.DataDir(f.dir.Config), change)
 }
 
-// load returns the stored findings, and shows them in the metrics.
-func (f *Findings) load() (findings.List, error) {
-	list, err := findings.Read(f.dir.Disk, config.DataDir(f.dir.Config))
+// load returns the stored findings about the present files, and shows them in the metrics. The others stay stored until
+// these files are served, because a wrong volume may be mounted.
+func (f *Findings) load() (list findings.List, err error) {
+	list, f.outdated, err = f.files().Findings()
 	for _, stored := range list {
 		if _, shown := f.loaded.LoadOrStore(stored.Kind, true); !shown {
 			f.last.WithLabelValues(string(stored.Kind)).Set(float64(stored.At.Unix()))
 		}
 	}
 	return list, err
+}
+
+// isOutdated reports whether the stored finding of a kind is about other files.
+func (f *Findings) isOutdated(kind proto.FindingKind) bool {
+	return slices.ContainsFunc(f.outdated, func(o walmatch.Outdated) bool { return o.Kind == kind })
 }
 
 // noteStart takes the finding of a look, which may be zero, or the same as that of the last. It stores only one with
@@ -118,20 +132,31 @@ func (f *Findings) noteStart(finding proto.Finding) {
 // postpone takes a finding that does not keep the files from being served.
 func (f *Findings) postpone(finding proto.Finding) { f.postponed = f.postponed.With(finding, f.now()) }
 
-// settle runs when the files are about to be served. It drops the findings that the checks have just ruled out, stores
-// the postponed ones, and reserves the space for later ones. A member that cannot do that serves all the same.
-func (f *Findings) settle(archiveAgrees bool) {
+// settle runs when the files of owner are about to be served. It drops the findings that are about other files or that
+// the checks have just ruled out, stores the postponed ones, and reserves the space for later ones. A member that
+// cannot do that serves all the same.
+func (f *Findings) settle(owner findings.Owner, archiveAgrees bool) {
+	for _, o := range f.outdated {
+		f.log.Info().Str("kind", string(o.Kind)).Time("found-at", o.At).Str("because", o.Because).
+			Msg("dropped a finding about earlier files")
+	}
 	for _, p := range f.postponed {
 		f.Count(p.Finding)
 		f.log.Warn().Str("file", p.File).Msg(p.Reason)
 	}
 	err := f.update(func(list findings.List) findings.List {
 		list = list.Without(proto.DatabaseDamaged).Without(proto.WALDamaged)
+		list = slices.DeleteFunc(list, func(s findings.Stored) bool { return f.isOutdated(s.Kind) || s.Owner.Differs(owner) })
+		for i := range list {
+			if list[i].Kind == proto.RolledBack {
+				list[i].Evidence = "" // its mark is gone, so it only tells what has happened
+			}
+		}
 		if archiveAgrees {
 			list = list.Without(proto.BehindArchive)
 		}
 		for _, p := range f.postponed {
-			list = list.With(p.Finding, p.At)
+			list = list.WithOwned(p.Finding, owner, p.At)
 		}
 		return list
 	})

@@ -83,7 +83,7 @@ func (o *Opener) open(ctx context.Context, plan *formation.Plan) error {
 		return err
 	}
 	o.opened.Files = f
-	err = o.dir().CheckRolledBack(f.Meta.Member)
+	err = o.dir().CheckRolledBack(f.Meta.Member, o.Findings.isOutdated(proto.RolledBack))
 	if err == nil {
 		err = o.followHistory(f, stored)
 	}

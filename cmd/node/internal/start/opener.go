@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/cmd/internal/findings"
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/config"
@@ -165,7 +166,7 @@ func (o *Opener) commit(ctx context.Context, l *look) (err error) {
 			return err
 		}
 	}
-	o.Findings.settle(l.Archive == ArchiveAgrees)
+	o.Findings.settle(findings.Owner{Member: f.Meta.Member, Cluster: f.Meta.Cluster}, l.Archive == ArchiveAgrees)
 	o.opened.OtherOwner = l.ownerErr
 	if l.Archive == ArchiveUnknown {
 		o.Log.Warn().Err(l.archiveErr).Msg("cannot read the backup, which may hold writes that this member lacks")

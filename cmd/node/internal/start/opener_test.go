@@ -13,6 +13,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
+	"go.etcd.io/bbolt"
 
 	"troupe/cmd/internal/findings"
 	"troupe/cmd/node/internal/config"
@@ -201,6 +202,35 @@ func TestLook_DropsOnlyTheFindingsThatItHasRuledOut(t *testing.T) {
 	list, err := findings.Read(&r.disk, r.cfg.DataDir)
 	if err != nil || len(list) != 1 || list[0].Kind != proto.SegmentDamaged {
 		t.Errorf("the findings are %v: %v", list, err)
+	}
+}
+
+func TestLook_HoldsAFindingOnlyAgainstTheFilesOfItsMember(t *testing.T) {
+	for _, found := range []proto.Finding{
+		{Kind: proto.DatabaseDamaged, Evidence: `{"unlocated":{"sound":[1],"index":0}}`},
+		{Kind: proto.RolledBack, Evidence: "1"},
+	} {
+		r := newRig(t)
+		db, err := bbolt.Open(r.path("member/snap/db"), 0o600, &bbolt.Options{NoSync: true, NoFreelistSync: true})
+		check(t, err)
+		voidSeal := func(tx *bbolt.Tx) error { return tx.Bucket([]byte("meta")).Put([]byte("other"), nil) }
+		check(t, errors.Join(db.Update(voidSeal), db.Close()))
+		check(t, r.opener.Findings.Keep(found))
+		check(t, r.opener.Findings.Keep(proto.Finding{Kind: proto.SegmentDamaged}))
+		r.want(member.VerdictRepair, member.Learnt{})
+
+		// The files become those of the same member in another cluster, and everything else stays.
+		segments, err := filepath.Glob(r.path("member/wal/*.wal"))
+		check(t, errors.Join(err, os.Remove(segments[0])))
+		meta := raftactor.LogMeta{Member: 1, Cluster: 8}
+		check(t, raftactor.CreateFoundedLog(&r.disk, r.path("new"), meta, founded.Members))
+		check(t, os.Rename(r.path("new/"+filepath.Base(segments[0])), segments[0]))
+		r.restart()
+		r.want(member.VerdictServe, member.Learnt{})
+		list, err := findings.Read(&r.disk, r.cfg.DataDir)
+		if err != nil || len(list.Without(proto.ChecksumsMissing)) > 0 {
+			t.Errorf("%s: the findings are still %v: %v", found.Kind, list, err)
+		}
 	}
 }
 

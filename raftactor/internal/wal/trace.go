@@ -1,0 +1,54 @@
+package wal
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"path"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+// Extent says which part of its cluster's history a log has recorded.
+type Extent struct {
+	// Purged is the index up to which segments have been deleted, or 0.
+	Purged proto.Index
+	// Installed is the index of the last snapshot that came from a leader or a restore, or 0. The log skips the entries
+	// before it.
+	Installed proto.Index
+	Last      proto.Index
+	// IdentitiesNoted means that the last troupe to run on the log was 0.6.0 or later, as its SyncPointFile shows.
+	IdentitiesNoted bool
+}
+
+// Trace reads all segments, and calls visit with each entry, also with those that a later one overwrites. It takes no
+// lock, so the caller may have the log open, but nobody may be writing to it.
+func Trace(d disk.Disk, dir string, visit func(*raftpb.Entry)) (_ Extent, err error) {
+	segments, err := listSegments(d, dir)
+	if err != nil {
+		return Extent{}, err
+	}
+	if len(segments) == 0 {
+		return Extent{}, fmt.Errorf("%w: %s", ErrMissing, dir)
+	}
+	defer func() { err = errors.Join(err, closeSegments(segments)) }()
+	for i := range segments {
+		file, err := d.Open(path.Join(dir, segments[i].name()))
+		if err != nil {
+			return Extent{}, fmt.Errorf("open a segment: %w", err)
+		}
+		segments[i].file = file
+	}
+	reader := logReader{dir: dir, collect: newLogCollector(segments[0].first), visit: visit}
+	reader.collect.omission = omission{applied: math.MaxUint64}
+	recovered, err := reader.read(segments)
+	if err != nil {
+		return Extent{}, err
+	}
+	writer, point, err := readSyncPoint(d, dir)
+	return Extent{Purged: reader.collect.floor, Installed: reader.collect.installed, Last: recovered.Last(),
+		IdentitiesNoted: writer == recovered.Meta && !point.unidentified}, err
+}

@@ -1,0 +1,54 @@
+package wal
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+)
+
+func TestTrace_TellsALeadersSnapshotFromALocalOne(t *testing.T) {
+	installs := 0
+	for seed := range uint64(40) {
+		d := smallSegments(seed)
+		h := newHistory(t, d, readDir, seed)
+		for range 40 {
+			must(t, h.step())
+		}
+		must(t, h.log.Sync())
+		var visited uint64
+		extent, err := Trace(d, readDir, func(e *raftpb.Entry) { visited = e.GetIndex() })
+		want := Extent{Installed: proto.Index(h.installed), Last: proto.Index(h.last)}
+		if err != nil || extent != want || h.last > h.installed && visited != h.last {
+			t.Fatalf("seed %d: got %+v after entry %d, want %+v: %v", seed, extent, visited, want, err)
+		}
+		if h.installed > 0 {
+			installs++
+		}
+	}
+	if installs == 0 || installs == 40 {
+		t.Errorf("%d of 40 logs have a leader's snapshot", installs)
+	}
+}
+
+func TestTrace_ReportsPurgedSegmentsAndTheLastWriter(t *testing.T) {
+	d := smallSegments(1)
+	h := newHistory(t, d, readDir, 1)
+	must(t, h.log.RecordSyncs())
+	for range 30 {
+		h.commit = h.last
+		must(t, h.append(2))
+	}
+	must(t, h.log.AppendSnapshot(h.record(h.commit)))
+	must(t, h.log.Release(proto.Index(h.commit)))
+	must(t, h.log.Purge(2))
+	extent, err := Trace(d, readDir, func(*raftpb.Entry) {})
+	if err != nil || extent.Purged == 0 || extent.Installed != 0 || !extent.IdentitiesNoted {
+		t.Errorf("got %+v: %v", extent, err)
+	}
+	change(t, d, readDir+"/"+SyncPointFile, func(b []byte) []byte { return b[:syncPointBytes] }) // as 0.5.0 writes it
+	if extent, err = Trace(d, readDir, func(*raftpb.Entry) {}); err != nil || extent.IdentitiesNoted {
+		t.Errorf("after 0.5.0: %+v: %v", extent, err)
+	}
+}
