@@ -8,14 +8,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"troupe/cmd/internal/findings"
 	"troupe/proto"
 	"troupe/storeactor"
 )
 
 // applyFindings reads what the member's own checks have found, and refuses the database if a start would.
 func (m *member) applyFindings() {
-	m.stored, m.storedErr = findings.Read(m.files.Disk, m.files.Data)
+	m.stored, _, m.storedErr = m.files.Findings()
 	damage, _ := m.stored.Of(proto.DatabaseDamaged)
 	if damage.Evidence == "" || m.DatabaseErr != nil {
 		return
