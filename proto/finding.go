@@ -73,8 +73,9 @@ func FindingOf(err error) (_ Finding, found bool) {
 	return carrier.Finding, true
 }
 
-// ioFailures are the errors with which a disk, a network file system or the kernel fails to serve a call that may
-// succeed later. A direct read of a bad sector gets ENODATA or EILSEQ, and a file system's own checksum gives EBADMSG.
+// ioFailures are the errors with which a disk, a network file system or the kernel fails to serve a call, whatever the
+// file holds. A direct read of a bad sector gets ENODATA or EILSEQ, and a file system's own checksum gives EBADMSG.
+// Whether it helps to wait depends on the operation too, which the start of a member judges.
 var ioFailures = []error{syscall.EIO, syscall.ENODATA, syscall.EILSEQ, syscall.EBADMSG, syscall.ENXIO, syscall.ENODEV,
 	syscall.ESTALE, syscall.ENOLINK, syscall.EMFILE, syscall.ENFILE}
 

@@ -229,3 +229,15 @@ func TestDescribeWriteError_KeepsAFailureThatBoltReportsAsText(t *testing.T) {
 		}
 	}
 }
+
+func TestWithOperation_TellsAFailedMappingFromAFailedRead(t *testing.T) {
+	for cause, want := range map[error]string{
+		syscall.ENODEV: "mmap", &os.PathError{Op: "read", Path: "db", Err: syscall.ENODEV}: "read",
+	} {
+		err := dbfile.WithFinding("db", describeOpenError("db", withOperation("db", cause)))
+		failed, found := errors.AsType[*os.PathError](err)
+		if !found || failed.Op != want || !proto.IsIOFailure(err) || errors.Is(err, dbfile.ErrDamaged) {
+			t.Errorf("%v has become %v", cause, err)
+		}
+	}
+}

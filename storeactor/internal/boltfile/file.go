@@ -161,11 +161,20 @@ func openBolt(path string, options bbolt.Options) (db *bbolt.DB, file *os.File, 
 		_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
 		_ = file.Close()
 	}
-	if _, ofFile := errors.AsType[*os.PathError](err); !ofFile && errors.Is(err, syscall.ENOMEM) {
+	return db, file, withOperation(path, err)
+}
+
+// withOperation names the call that has failed where bbolt returns only an error number.
+func withOperation(path string, err error) error {
+	switch _, named := errors.AsType[*os.PathError](err); {
+	case named:
+	case errors.Is(err, syscall.ENOMEM):
 		// That is a limit on address space or locked memory. It does not pass, and must not look like a failed read.
-		err = errors.New("map or lock the file: " + err.Error())
+		return errors.New("map or lock the file: " + err.Error())
+	case errors.Is(err, syscall.ENODEV):
+		return &os.PathError{Op: "mmap", Path: path, Err: err}
 	}
-	return db, file, err
+	return err
 }
 
 // addressBytes is how much address space to reserve. Growing beyond it makes a commit wait for all readers, so it is

@@ -39,7 +39,7 @@ const (
 	FilesSound
 	// FilesAbsent are known not to exist. Without auto they are created at once, for the cluster that the flags name.
 	FilesAbsent
-	// FilesRefused cannot be used, for a reason that a flag, a mount, a lock, a permission or a format can explain.
+	// FilesRefused cannot be used, for a reason that a flag, a mount, a lock, a limit or a format can explain.
 	FilesRefused
 	// FilesDamaged were read, and do not hold what was written.
 	FilesDamaged

@@ -11,6 +11,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/cmd/internal/fatal"
 	"troupe/cmd/internal/findings"
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/node/internal/bootstrap"
@@ -85,8 +86,9 @@ type Opener struct {
 	// id is what a member without usable files calls itself.
 	id proto.MemberID
 	// repair is the record of the repair that the last look has prepared or resumed, or nil.
-	repair  *repair.Record
-	suspect suspect
+	repair   *repair.Record
+	suspect  suspect
+	obstacle obstacle
 }
 
 // archiveAnswer is a result of History.checkAtStart.
@@ -109,6 +111,11 @@ func (o *Opener) Look(ctx context.Context, learnt member.Learnt) member.Decision
 			o.judgeFiles(ctx, l, errors.Join(err, o.closeFiles()))
 			row = Decide(l.Facts)
 		}
+	}
+	if refusal := o.obstacle.judge(l.failure(), o.Now()); refusal != nil {
+		l.Files = FilesRefused
+		l.filesErr = fatal.Unmark(refusal)
+		row = Decide(l.Facts)
 	}
 	o.Log.Debug().Str("case", row.Name).Msg("looked at the data directory")
 	o.last = row.Verdict

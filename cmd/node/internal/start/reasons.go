@@ -1,6 +1,7 @@
 package start
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -8,6 +9,7 @@ import (
 	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/repair"
+	"troupe/gateway/member"
 	"troupe/raftactor"
 	"troupe/storeactor"
 )
@@ -20,11 +22,26 @@ type look struct {
 	waysOut string
 }
 
-// The methods of this file are the reasons of the table's rows.
+// failure returns the error of the file operation that the member would wait for, or nil.
+func (l *look) failure() error {
+	switch {
+	case Decide(l.Facts).Verdict != member.VerdictWait:
+		return nil
+	case l.Files == FilesUnknown:
+		return l.filesErr
+	}
+	return cmp.Or(l.roomErr, l.earlierErr)
+}
+
+// The other methods of this file are the reasons of the table's rows.
 
 func (l *look) unknownFiles() error {
-	return fatal.Unmark(fmt.Errorf("it cannot tell whether its files are sound, and keeps looking: %w. If this lasts, "+
-		"check the disk", l.filesErr))
+	remedy := "check the disk"
+	if kind := lastingFailureOf(l.filesErr); kind != nil {
+		remedy = kind.remedy
+	}
+	return fatal.Unmark(fmt.Errorf("it cannot tell whether its files are sound, and keeps looking: %w. If this lasts, %s",
+		l.filesErr, remedy))
 }
 
 func (l *look) refusedFiles() error { return l.filesErr }
