@@ -114,13 +114,21 @@ func (c *Cluster) memberConfig(name string, o Options) (node.Config, error) {
 	return cfg, nil
 }
 
-// start starts all members at once, because none is ready without a quorum. It returns the first failure.
+// start starts all members at once, because none is ready without a quorum. It returns the first failure. If ctx ends,
+// it returns what each member waits for, because one may hold up the others.
 func (c *Cluster) start(ctx context.Context) error {
-	starts, ctx := errgroup.WithContext(ctx)
-	for _, m := range c.Members {
-		starts.Go(func() error { return m.Start(ctx) })
+	errs := make([]error, len(c.Members))
+	starts, untilFailure := errgroup.WithContext(ctx)
+	for i, m := range c.Members {
+		starts.Go(func() error {
+			errs[i] = m.Start(untilFailure)
+			return errs[i]
+		})
 	}
-	return starts.Wait()
+	if err := starts.Wait(); ctx.Err() == nil {
+		return err
+	}
+	return errors.Join(errs...)
 }
 
 // Endpoints returns the client URLs of all members, running or not.

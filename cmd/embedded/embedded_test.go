@@ -3,6 +3,7 @@ package embedded_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"net/url"
 	"os"
@@ -138,6 +139,25 @@ func TestStart_FailsWithTheCauseAndLeavesNothing(t *testing.T) {
 				t.Errorf("left %v behind", left)
 			}
 		})
+	}
+}
+
+func TestStart_SaysWhatEachMemberWaitsFor(t *testing.T) {
+	// Each member would found a cluster with one that does not exist.
+	o := embedded.Options{Members: 2, Configure: func(c *node.Config) {
+		c.InitialClusterState = "auto"
+		c.InitialCluster = fmt.Sprintf("%s=%s,peer-of-%[1]s=unix://absent:0", c.Name, &c.AdvertisePeerURLs[0])
+	}}
+	for patience := 200 * time.Millisecond; ; patience *= 2 { // a slow machine has not asked for that one yet
+		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		_, err := embedded.Start(ctx, o)
+		cancel()
+		if !errors.Is(err, context.DeadlineExceeded) || patience > time.Minute {
+			t.Fatalf("after %v: %v", patience, err)
+		}
+		if strings.Contains(err.Error(), "for peer-of-m1") && strings.Contains(err.Error(), "for peer-of-m2") {
+			return
+		}
 	}
 }
 

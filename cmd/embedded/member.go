@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/rs/zerolog"
 
@@ -26,6 +27,17 @@ type run struct {
 	stop         context.CancelFunc
 	ready, ended chan struct{}
 	err          error // set before ended is closed
+	// waitsFor is the last reason that the member has given for not being ready, or nil.
+	waitsFor atomic.Pointer[string]
+}
+
+func (r *run) noteWaiting(reason string) { r.waitsFor.Store(&reason) }
+
+func (r *run) lastWait() string {
+	if reason := r.waitsFor.Load(); reason != nil {
+		return *reason
+	}
+	return "this member is still opening its files, or waits for a quorum"
 }
 
 // Name returns the member's name.
@@ -35,7 +47,7 @@ func (m *Member) Name() string { return m.cfg.Name }
 func (m *Member) Endpoints() []string { return node.URLStrings(m.cfg.AdvertiseClientURLs) }
 
 // Start starts the member unless it runs, and waits until it serves, which needs a quorum. If ctx ends first, the
-// member goes on starting.
+// error says what the member waits for, and the member goes on starting.
 func (m *Member) Start(ctx context.Context) error {
 	r := m.launch()
 	if r == nil {
@@ -45,7 +57,7 @@ func (m *Member) Start(ctx context.Context) error {
 	case <-r.ready:
 	case <-r.ended:
 	case <-ctx.Done():
-		return fmt.Errorf("%s is not ready: %w", m.Name(), context.Cause(ctx))
+		return fmt.Errorf("%s is not ready: %w: %s", m.Name(), context.Cause(ctx), r.lastWait())
 	}
 	select {
 	case <-r.ended:
@@ -71,7 +83,8 @@ func (m *Member) launch() *run {
 	go func() {
 		defer close(r.ended)
 		defer stop()
-		r.err = node.Run(ctx, m.cfg, node.Seams{Log: m.log, SharedProcess: true, Ready: func() { close(r.ready) }})
+		r.err = node.Run(ctx, m.cfg, node.Seams{Log: m.log, SharedProcess: true, Ready: func() { close(r.ready) },
+			Waiting: r.noteWaiting})
 	}()
 	m.run = r
 	return r

@@ -2,6 +2,7 @@ package dev
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -13,6 +14,9 @@ import (
 const (
 	probeTimeout = time.Second
 	logTailBytes = 4096
+	// reportPause is how long a member may take to start before its reason is printed, and separates two such lines.
+	reportPause    = 5 * time.Second
+	reasonBytesMax = 4096
 )
 
 // member is one member and its current process. Only the goroutine of Run uses it.
@@ -22,6 +26,9 @@ type member struct {
 
 	cmd   *exec.Cmd // nil while the member is down
 	ready bool      // the current process has served a linearizable read
+	// waitsFor is the last reason that the process has given for not being ready, and reported the last one printed.
+	waitsFor, reported string
+	reportAt           time.Time
 }
 
 // start launches the process and sends the member to exited when the process ends.
@@ -46,6 +53,9 @@ func (m *member) start(environ []string, exited chan<- *member) error {
 		return err
 	}
 	m.cmd, m.ready = cmd, false
+	m.waitsFor = ""
+	m.reported = ""
+	m.reportAt = time.Now().Add(reportPause)
 	go func() {
 		_ = cmd.Wait() // the outcome is in cmd.ProcessState
 		exited <- m
@@ -54,7 +64,7 @@ func (m *member) start(environ []string, exited chan<- *member) error {
 }
 
 // serves reports whether the member can serve a linearizable read. Unlike /health, this check ignores alarms: a
-// cluster has to start for its alarm to be cleared.
+// cluster has to start for its alarm to be cleared. It notes the reason of a refusal.
 func (m *member) serves(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -68,7 +78,24 @@ func (m *member) serves(ctx context.Context) bool {
 		return false
 	}
 	defer response.Body.Close()
-	return response.StatusCode == http.StatusOK
+	if response.StatusCode == http.StatusOK {
+		return true
+	}
+	if reason, err := io.ReadAll(io.LimitReader(response.Body, reasonBytesMax)); err == nil {
+		text := strings.TrimPrefix(string(reason), "[-]linearizable_read failed: ")
+		m.waitsFor = strings.Join(strings.Fields(text), " ")
+	}
+	return false
+}
+
+// reportWait prints what a member waits for that is slow to start, unless that has been printed already.
+func (m *member) reportWait(out io.Writer) {
+	if m.waitsFor == m.reported || time.Now().Before(m.reportAt) {
+		return
+	}
+	fmt.Fprintf(out, "%s is not ready: %s\n", m.name, m.waitsFor)
+	m.reported = m.waitsFor
+	m.reportAt = time.Now().Add(reportPause)
 }
 
 // lastLogLine returns the line in which a failed member says why, or the reason that it cannot be read.

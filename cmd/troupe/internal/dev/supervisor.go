@@ -125,6 +125,9 @@ func (s *supervisor) probe(ctx context.Context) {
 		}
 		m.ready = m.serves(ctx)
 		all = all && m.ready
+		if !m.ready {
+			m.reportWait(s.out)
+		}
 		if m.ready && s.started {
 			fmt.Fprintf(s.out, "%s (pid %d) is back\n", m.name, m.cmd.Process.Pid)
 		}
