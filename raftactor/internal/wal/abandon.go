@@ -54,3 +54,29 @@ func (f *ReadFailure) Repeat(d disk.Disk) error {
 	}
 	return nil
 }
+
+// blockBytes is the least that the kernel reads from a disk, and so what one bad sector makes unreadable.
+const blockBytes = 4 << 10
+
+// OthersReadable reports whether the disk delivers some block of the segment. It tries the first, and then others at
+// doubling distances. A cached block proves nothing, and neither does one of zeros, which may never have been written.
+func (f *ReadFailure) OthersReadable(d disk.Disk) bool {
+	file, err := d.Open(f.File)
+	if err != nil {
+		return false
+	}
+	defer func() { _ = file.Close() }() // it is only read
+	size, err := file.Size()
+	if err != nil {
+		return false
+	}
+	disk.Uncache(file)
+	block := make([]byte, blockBytes)
+	for offset := int64(0); offset < size; offset = max(2*offset, blockBytes) {
+		n, err := file.ReadAt(block, offset)
+		if (err == nil || errors.Is(err, io.EOF)) && !allZero(block[:n]) {
+			return true
+		}
+	}
+	return false
+}

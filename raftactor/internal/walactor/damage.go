@@ -17,7 +17,7 @@ type walDamaged struct{ damage *wal.LogDamage }
 // walUnreadable reports in the same way that such a read has failed. That is no damage yet: a job reads the part again.
 type walUnreadable struct{ failure *wal.ReadFailure }
 
-// walReread is that job's report. damage is nil if the part could be read.
+// walReread is that job's report. damage is nil if the part could be read, or nothing else could.
 type walReread struct{ damage *wal.LogDamage }
 
 func (walDamaged) walMessage()    {}
@@ -48,7 +48,8 @@ func (a *walActor) onDamaged(m walDamaged) {
 	}
 }
 
-// onUnreadable tells a bad sector from a passing fault. One job runs at a time.
+// onUnreadable tells a bad sector from a passing fault. A bad sector fails each time, while other blocks can be read.
+// If the whole disk is away, the segment stays unknown, and the next failed read begins anew. One job runs at a time.
 func (a *walActor) onUnreadable(m walUnreadable) {
 	if a.rereading {
 		return
@@ -61,9 +62,13 @@ func (a *walActor) onUnreadable(m walUnreadable) {
 			if actors.Pause(ctx, rereadPause) != nil || !proto.IsIOFailure(m.failure.Repeat(d)) {
 				return walReread{}
 			}
+			if !m.failure.OthersReadable(d) {
+				return walReread{}
+			}
 		}
 		return walReread{&wal.LogDamage{File: m.failure.File, Offset: m.failure.Offset,
-			Reason: fmt.Sprintf("it has been unreadable for %v: %v", rereads*rereadPause, m.failure.Err)}}
+			Reason: fmt.Sprintf("it has been unreadable for %v, while other blocks can be read: %v", rereads*rereadPause,
+				m.failure.Err)}}
 	}})
 }
 
