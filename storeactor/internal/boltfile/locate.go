@@ -145,9 +145,12 @@ func (w *walk) locate(damage error, want bucketSums, table *checksum.Table, choo
 func (v *view) locateIn(bucket int, excess checksum.Sum) error {
 	l := &locator{}
 	l.excess[bucket] = excess
-	c := v.buckets[bucket].Cursor()
-	for key, value := c.First(); key != nil; key, value = c.Next() {
+	c := cursor{tree: &v.trees[bucket]}
+	for key, value := c.seek(nil); key != nil; key, value = c.next() {
 		l.observe(record{bucket, key, checksum.Of(key, value)})
+	}
+	if c.err != nil {
+		return c.err
 	}
 	return l.result(wrongSum(string(dbfile.Buckets[bucket])))
 }

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"sync/atomic"
 	"unsafe"
 
 	"go.etcd.io/bbolt"
@@ -26,10 +25,9 @@ type view struct {
 	of         *File
 	generation *generation
 	buckets    [bucketCount]*bbolt.Bucket // filled at open, only read afterwards
+	trees      [bucketCount]tree          // likewise
 	// manifest is what the view must hold. It is nil in a database that is only inspected, right after its check.
 	manifest *manifest
-	// spareCursor saves a lookup in the key bucket the allocations of a new one.
-	spareCursor atomic.Pointer[bbolt.Cursor]
 }
 
 // View implements dbfile.File.
@@ -77,19 +75,12 @@ func (f *File) beginView() (*view, error) {
 	return v, nil
 }
 
-func (v *view) openBuckets() error {
-	v.buckets = bucketsOf(v.tx)
-	if v.manifest == nil {
-		return nil
+func (v *view) openBuckets() (err error) {
+	v.buckets, v.trees, err = openBuckets(v.tx)
+	if err != nil || v.manifest == nil {
+		return err
 	}
 	return v.manifest.checkRoot(uint64(v.tx.ID()), &v.buckets)
-}
-
-func bucketsOf(tx *bbolt.Tx) (buckets [bucketCount]*bbolt.Bucket) {
-	for i, name := range dbfile.Buckets {
-		buckets[i] = tx.Bucket([]byte(name))
-	}
-	return buckets
 }
 
 // OpenViews implements dbfile.File.
@@ -114,27 +105,13 @@ func (v *view) read(name proto.Bucket, access func(bucket int) error) error {
 	return v.of.guard(v.generation, func() error { return access(bucket) })
 }
 
-// get returns a value unchecked, or nil.
-func (v *view) get(bucket int, key []byte) []byte {
-	if bucket != keyBucket {
-		return v.buckets[bucket].Get(key)
-	}
-	c := v.spareCursor.Swap(nil)
-	if c == nil {
-		c = v.buckets[bucket].Cursor()
-	}
-	found, value := c.Seek(key)
-	v.spareCursor.Store(c)
-	if !bytes.Equal(found, key) {
-		return nil
-	}
-	return value
-}
-
 // Append implements dbfile.FileView.
 func (v *view) Append(to []byte, name proto.Bucket, key []byte) (_ []byte, found bool, err error) {
 	err = v.read(name, func(bucket int) error {
-		value := v.get(bucket, key)
+		value, err := v.trees[bucket].get(key)
+		if err != nil {
+			return err
+		}
 		if err := v.checkLookup(bucket, key, value); err != nil {
 			return err
 		}
@@ -148,10 +125,10 @@ func (v *view) Append(to []byte, name proto.Bucket, key []byte) (_ []byte, found
 // ValueSize implements dbfile.FileView. It reads no value, and so checks none.
 func (v *view) ValueSize(name proto.Bucket, key []byte) (size int, found bool, err error) {
 	err = v.read(name, func(bucket int) error {
-		value := v.get(bucket, key)
+		value, err := v.trees[bucket].get(key)
 		size = len(value)
 		found = value != nil
-		return nil
+		return err
 	})
 	return size, found, err
 }
@@ -162,12 +139,12 @@ func (v *view) Scan(name proto.Bucket, from, to []byte, f func(key, value []byte
 }
 
 func (v *view) scan(bucket int, from, to []byte, f func(key, value []byte) bool) error {
-	c := v.buckets[bucket].Cursor()
+	c := cursor{tree: &v.trees[bucket]}
 	check := v.checkScan(bucket, from, to)
 	n := 0
 	var ahead readAhead
 	mapping := v.tx.DB().Info().Data
-	for key, value := c.Seek(from); key != nil; key, value = c.Next() {
+	for key, value := c.seek(from); key != nil; key, value = c.next() {
 		// A long scan must not block CutOff.
 		if n++; n%scanGateRecords == 0 && v.Ended() {
 			return dbfile.ErrViewCutOff
@@ -175,17 +152,18 @@ func (v *view) scan(bucket int, from, to []byte, f func(key, value []byte) bool)
 		if to != nil && bytes.Compare(key, to) >= 0 {
 			break
 		}
-		// The records of a small bucket may be a copy outside the mapping.
-		if offset := uintptr(unsafe.Pointer(unsafe.SliceData(key))) - mapping; uint64(offset) < uint64(v.tx.Size()) {
-			first, end := ahead.next(int64(offset), int64(len(key)+len(value)))
-			prefetch(v.file, first, end)
-		}
+		offset := uintptr(unsafe.Pointer(unsafe.SliceData(key))) - mapping
+		first, end := ahead.next(int64(offset), int64(len(key)+len(value)))
+		prefetch(v.file, first, end)
 		if err := check.record(key, value); err != nil {
 			return err
 		}
 		if !f(key, value) {
 			return nil
 		}
+	}
+	if c.err != nil {
+		return c.err
 	}
 	return check.end(v, to)
 }

@@ -1,7 +1,6 @@
 package boltfile
 
 import (
-	"bytes"
 	"fmt"
 	"time"
 
@@ -30,8 +29,10 @@ func (f *File) Begin() (dbfile.FileWrite, error) {
 	}
 	last := f.lastManifest()
 	w := &writeTx{file: f, tx: tx, manifest: last.at(uint64(tx.ID()))}
-	err = f.guard(f.generation, func() error {
-		w.buckets = bucketsOf(tx)
+	err = f.guard(f.generation, func() (err error) {
+		if w.buckets, w.trees, err = openBuckets(tx); err != nil {
+			return err
+		}
 		return last.checkRoot(uint64(tx.ID()-1), &w.buckets)
 	})
 	if err != nil {
@@ -56,6 +57,7 @@ type writeTx struct {
 	file    *File
 	tx      *bbolt.Tx
 	buckets [bucketCount]*bbolt.Bucket
+	trees   [bucketCount]tree // as of the last commit
 	// manifest describes the coming commit, except for the edits to the key bucket.
 	manifest *manifest
 	edits    []checksum.Edit
@@ -65,6 +67,9 @@ type writeTx struct {
 // Put implements dbfile.FileWrite.
 func (w *writeTx) Put(bucket proto.Bucket, key, value []byte) error {
 	edit := checksum.Edit{CRC: checksum.Of(key, value)}
+	if value == nil {
+		value = []byte{} // or bbolt's Get would not tell it from a missing record
+	}
 	if err := w.change(bucket, key, edit, func(b *bbolt.Bucket) error { return b.Put(key, value) }); err != nil {
 		return fmt.Errorf("put %x into bucket %s: %w", key, bucket, err)
 	}
@@ -96,8 +101,12 @@ func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, writ
 	}
 	var replaced checksum.Sum
 	err := w.file.guard(w.file.generation, func() error {
+		// bbolt changes no branch before the commit, so it takes this very path.
+		if _, err := w.trees[bucket].get(key); err != nil {
+			return err
+		}
 		if !inTable {
-			if found, old := w.buckets[bucket].Cursor().Seek(key); found != nil && bytes.Equal(found, key) {
+			if old := w.buckets[bucket].Get(key); old != nil {
 				replaced = checksum.Of(key, old).Term()
 			}
 		}
