@@ -16,7 +16,7 @@ import (
 
 // Origin is what a WAL shows about where its member's files come from.
 type Origin struct {
-	wal.Extent
+	wal.Traced
 	// Joined is the index of the entry that has added the member to its cluster, or 0 if the WAL lacks that.
 	Joined proto.Index
 	// firstRequest is the ID of the oldest request in the WAL, or 0.
@@ -30,7 +30,7 @@ func (o Origin) BeganAfter(t time.Time) bool {
 
 // TraceOrigin reads the whole WAL of a member, as wal.Trace does.
 func TraceOrigin(d disk.Disk, dir string, self proto.MemberID) (o Origin, err error) {
-	o.Extent, err = wal.Trace(d, dir, func(e *raftpb.Entry) {
+	o.Traced, err = wal.Trace(d, dir, func(e *raftpb.Entry) {
 		if o.firstRequest == 0 {
 			o.firstRequest = logentry.RequestID(e)
 		}

@@ -32,8 +32,9 @@ type logCollector struct {
 	// ahead is a record from the leader that is not valid yet, with the entries that may follow it.
 	ahead *aheadSnapshot
 	state *raftpb.HardState
-	// installed is the index of the last such record that has replaced the entries before it.
-	installed proto.Index
+	// skippedTo is the index of the last such record that has replaced the entries before it. Unlike installed, it
+	// leaves out one that the log has passed.
+	skippedTo proto.Index
 	omission
 }
 
@@ -201,7 +202,7 @@ func (c *logCollector) hardState(hs *raftpb.HardState) error {
 			c.chain.drop(c.ahead.record)
 		} else {
 			c.chain = c.ahead.chain
-			c.installed = c.ahead.record.Index
+			c.skippedTo = c.ahead.record.Index
 		}
 		c.ahead = nil
 	}

@@ -12,8 +12,8 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Extent says which part of its cluster's history a log has recorded.
-type Extent struct {
+// Traced says which part of its cluster's history a log has recorded.
+type Traced struct {
 	// Purged is the index up to which segments have been deleted, or 0.
 	Purged proto.Index
 	// Installed is the index of the last snapshot that came from a leader or a restore, or 0. The log skips the entries
@@ -26,19 +26,19 @@ type Extent struct {
 
 // Trace reads all segments, and calls visit with each entry, also with those that a later one overwrites. It takes no
 // lock, so the caller may have the log open, but nobody may be writing to it.
-func Trace(d disk.Disk, dir string, visit func(*raftpb.Entry)) (_ Extent, err error) {
+func Trace(d disk.Disk, dir string, visit func(*raftpb.Entry)) (_ Traced, err error) {
 	segments, err := listSegments(d, dir)
 	if err != nil {
-		return Extent{}, err
+		return Traced{}, err
 	}
 	if len(segments) == 0 {
-		return Extent{}, fmt.Errorf("%w: %s", ErrMissing, dir)
+		return Traced{}, fmt.Errorf("%w: %s", ErrMissing, dir)
 	}
 	defer func() { err = errors.Join(err, closeSegments(segments)) }()
 	for i := range segments {
 		file, err := d.Open(path.Join(dir, segments[i].name()))
 		if err != nil {
-			return Extent{}, fmt.Errorf("open a segment: %w", err)
+			return Traced{}, fmt.Errorf("open a segment: %w", err)
 		}
 		segments[i].file = file
 	}
@@ -46,9 +46,9 @@ func Trace(d disk.Disk, dir string, visit func(*raftpb.Entry)) (_ Extent, err er
 	reader.collect.omission = omission{applied: math.MaxUint64}
 	recovered, err := reader.read(segments)
 	if err != nil {
-		return Extent{}, err
+		return Traced{}, err
 	}
 	writer, point, err := readSyncPoint(d, dir)
-	return Extent{Purged: reader.collect.floor, Installed: reader.collect.installed, Last: recovered.Last(),
+	return Traced{Purged: reader.collect.floor, Installed: reader.collect.skippedTo, Last: recovered.Last(),
 		IdentitiesNoted: writer == recovered.Meta && !point.unidentified}, err
 }

@@ -18,10 +18,10 @@ func TestTrace_TellsALeadersSnapshotFromALocalOne(t *testing.T) {
 		}
 		must(t, h.log.Sync())
 		var visited uint64
-		extent, err := Trace(d, readDir, func(e *raftpb.Entry) { visited = e.GetIndex() })
-		want := Extent{Installed: proto.Index(h.installed), Last: proto.Index(h.last)}
-		if err != nil || extent != want || h.last > h.installed && visited != h.last {
-			t.Fatalf("seed %d: got %+v after entry %d, want %+v: %v", seed, extent, visited, want, err)
+		traced, err := Trace(d, readDir, func(e *raftpb.Entry) { visited = e.GetIndex() })
+		want := Traced{Installed: proto.Index(h.installed), Last: proto.Index(h.last)}
+		if err != nil || traced != want || h.last > h.installed && visited != h.last {
+			t.Fatalf("seed %d: got %+v after entry %d, want %+v: %v", seed, traced, visited, want, err)
 		}
 		if h.installed > 0 {
 			installs++
@@ -43,12 +43,12 @@ func TestTrace_ReportsPurgedSegmentsAndTheLastWriter(t *testing.T) {
 	must(t, h.log.AppendSnapshot(h.record(h.commit)))
 	must(t, h.log.Release(proto.Index(h.commit)))
 	must(t, h.log.Purge(2))
-	extent, err := Trace(d, readDir, func(*raftpb.Entry) {})
-	if err != nil || extent.Purged == 0 || extent.Installed != 0 || !extent.IdentitiesNoted {
-		t.Errorf("got %+v: %v", extent, err)
+	traced, err := Trace(d, readDir, func(*raftpb.Entry) {})
+	if err != nil || traced.Purged == 0 || traced.Installed != 0 || !traced.IdentitiesNoted {
+		t.Errorf("got %+v: %v", traced, err)
 	}
 	change(t, d, readDir+"/"+SyncPointFile, func(b []byte) []byte { return b[:syncPointBytes] }) // as 0.5.0 writes it
-	if extent, err = Trace(d, readDir, func(*raftpb.Entry) {}); err != nil || extent.IdentitiesNoted {
-		t.Errorf("after 0.5.0: %+v: %v", extent, err)
+	if traced, err = Trace(d, readDir, func(*raftpb.Entry) {}); err != nil || traced.IdentitiesNoted {
+		t.Errorf("after 0.5.0: %+v: %v", traced, err)
 	}
 }
