@@ -55,7 +55,7 @@ func Restore(ctx context.Context, path string, o RestoreOptions, progress Progre
 			return err
 		}, nil)
 		if err == nil {
-			err = checkStoredFinding(path, o.SourceWALDir, database)
+			err = checkStoredFinding(path, database)
 		}
 		if err == nil {
 			r.SourceWAL, err = o.applySourceWAL(ctx, path, database, r.Snapshot, members)

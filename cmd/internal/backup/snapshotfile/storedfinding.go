@@ -12,14 +12,15 @@ import (
 )
 
 // checkStoredFinding refuses the copy of a member's database if it holds damage that this member has found. The
-// checksums do not show that once another program has written to the file. walDir is that member's --wal-dir.
-func checkStoredFinding(path, walDir, copied string) error {
+// checksums do not show that once another program has written to the file.
+func checkStoredFinding(path, copied string) error {
 	snapDir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil || filepath.Base(snapDir) != "snap" || filepath.Base(filepath.Dir(snapDir)) != "member" {
 		return err
 	}
 	dataDir := filepath.Dir(filepath.Dir(snapDir))
-	stored, _, err := walmatch.Dir{Disk: disk.ReadOnly(), Data: dataDir, WAL: walDir}.Findings()
+	// Only the WAL beside the database can show whose that is. The restore may have been given another member's.
+	stored, _, err := walmatch.Dir{Disk: disk.ReadOnly(), Data: dataDir}.Findings()
 	damage, _ := stored.Of(proto.DatabaseDamaged)
 	if err != nil || damage.Evidence == "" {
 		return err
