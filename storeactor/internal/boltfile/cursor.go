@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
-	"sort"
 	"unsafe"
 
 	"go.etcd.io/bbolt"
@@ -89,16 +88,12 @@ func (t *tree) page(id uint64) (p mappedPage, _ error) {
 	return p, nil
 }
 
-// element returns the key of an element, and in a leaf its value. The key is nil if they lie outside the file.
-func (p *mappedPage) element(i int) (key, value []byte) {
+// record returns an element of a leaf. The key is nil if it lies outside the file.
+func (p *mappedPage) record(i int) (key, value []byte) {
 	e := p.bytes[boltPageHeader+i*boltElementSize:]
-	field := func(n int) uint64 { return uint64(binary.LittleEndian.Uint32(e[4*n:])) }
-	keyAt, keySize, valueSize := field(1), field(2), field(3)
-	if p.branch {
-		keyAt, keySize, valueSize = field(0), field(1), 0
-	}
-	valueAt := keyAt + keySize
-	end := valueAt + valueSize
+	keyAt := uint64(binary.LittleEndian.Uint32(e[4:]))
+	valueAt := keyAt + uint64(binary.LittleEndian.Uint32(e[8:]))
+	end := valueAt + uint64(binary.LittleEndian.Uint32(e[12:]))
 	if end > uint64(len(e)) {
 		return nil, nil
 	}
@@ -108,21 +103,31 @@ func (p *mappedPage) element(i int) (key, value []byte) {
 // search returns the element of a leaf that has the key or the next one, or that of a branch whose child may have it.
 // It takes the same steps as bbolt, so the two agree on a page whose keys are out of order.
 func (p *mappedPage) search(key []byte) (int, error) {
-	var exact, outside bool
-	i := sort.Search(p.count, func(i int) bool {
-		found, _ := p.element(i)
-		order := bytes.Compare(found, key)
-		exact = exact || order == 0
-		outside = outside || found == nil
-		return order >= 0
-	})
-	if outside {
-		return 0, damagedPage(p.id, "points beyond its end")
+	keyField := 4 // a leaf's element begins with flags
+	if p.branch {
+		keyField = 0
 	}
-	if p.branch && !exact && i > 0 {
-		i--
+	exact := false
+	low, high := 0, p.count
+	for low < high {
+		middle := (low + high) / 2
+		e := p.bytes[boltPageHeader+middle*boltElementSize:]
+		keyAt := uint64(binary.LittleEndian.Uint32(e[keyField:]))
+		end := keyAt + uint64(binary.LittleEndian.Uint32(e[keyField+4:]))
+		if end > uint64(len(e)) {
+			return 0, damagedPage(p.id, "points beyond its end")
+		}
+		if order := bytes.Compare(e[keyAt:end], key); order < 0 {
+			low = middle + 1
+		} else {
+			high = middle
+			exact = exact || order == 0
+		}
 	}
-	return i, nil
+	if p.branch && !exact && low > 0 {
+		low--
+	}
+	return low, nil
 }
 
 // get returns the value of a key, or nil. It allocates nothing.
@@ -141,7 +146,7 @@ func (t *tree) get(key []byte) ([]byte, error) {
 			id = branchChild(p.bytes, i)
 			continue
 		}
-		if found, value := p.element(i); bytes.Equal(found, key) {
+		if found, value := p.record(i); bytes.Equal(found, key) {
 			return value, nil
 		}
 		return nil, nil
@@ -216,7 +221,7 @@ func (c *cursor) current() (key, value []byte) {
 		case step.branch:
 			c.err = c.descend(branchChild(step.bytes, step.at), nil)
 		default:
-			if key, value = step.element(step.at); key != nil {
+			if key, value = step.record(step.at); key != nil {
 				return key, value
 			}
 			c.err = damagedPage(step.id, "points beyond its end")
