@@ -66,7 +66,8 @@ func (v *verifier) describePeers() {
 	if v.Log == nil || !v.mayHavePeers() {
 		return
 	}
-	v.add(partWAL, statusNote, "other members may hold later writes; to rank their logs, pass all directories at once")
+	v.add(partWAL, statusNote, "other members may hold later writes, and one directory cannot show how many; pass all "+
+		"at once to rank them")
 	if tail := v.Log.LastIndex - v.Log.CommitIndex; tail > 0 && v.Starts {
 		v.add(partWAL, statusNote, fmt.Sprintf("entries after the commit index, which may be acknowledged writes, and "+
 			"which --force-new-cluster gives up: %d", tail))
