@@ -128,6 +128,12 @@ damage *args:
     *) flags+=("-damage.$a");; esac; done; \
     go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/damage "${flags[@]}"
 
+# a damaged database, and a member that is down, behind, slow or lost: just double-faults rounds=100 seed=17 clusters=6
+double-faults *args:
+    flags=(-doublefaults.rounds=100); for a in {{args}}; do case $a in clusters=*) flags+=("-parallel=${a#clusters=}");; \
+    *) flags+=("-doublefaults.$a");; esac; done; \
+    go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/doublefaults "${flags[@]}"
+
 # fail each file operation of a start, a repair and a scrub in turn: just sweep run=Start/alone first=40 last=60 clusters=6
 sweep *args:
     flags=(-sweep.stride=1); for a in {{args}}; do case $a in clusters=*) flags+=("-parallel=${a#clusters=}");; \

@@ -147,6 +147,12 @@ func (m *Member) ExitCode(t testing.TB) int {
 	return m.Server.ExitCode(t)
 }
 
+// ExpectWithdrawal marks a member that is about to stop serving. It no longer counts as live, and may exit at any time.
+func (m *Member) ExpectWithdrawal(t testing.TB) {
+	t.Helper()
+	m.expectExit(t)
+}
+
 // Freeze pauses the process with SIGSTOP.
 func (m *Member) Freeze(t testing.TB) {
 	t.Helper()

@@ -75,7 +75,7 @@ func (c *Cluster) StartWorkload(t testing.TB, seed uint64) *Workload {
 	})
 	w.History = history.NewRecorder(history.Options{Prefix: WorkloadPrefix, Base: w.base, Patience: Patience})
 	w.ctx, w.cancel = context.WithCancel(t.Context())
-	t.Cleanup(w.stop)
+	t.Cleanup(w.Stop)
 	c.workload = w
 	for _, m := range c.Members {
 		w.attach(m)
@@ -134,7 +134,8 @@ func (w *Workload) detach(m *Member) {
 	}
 }
 
-func (w *Workload) stop() {
+// Stop ends the workload without a check, for a test whose cluster cannot go on.
+func (w *Workload) Stop() {
 	w.cancel()
 	w.crowd.Stop()
 	w.callers.Wait()
@@ -218,7 +219,7 @@ func (w *Workload) Finish(t testing.TB) history.Verdict {
 		return err
 	})
 	w.await(t, live, func(c *client) error { return c.watchedThrough(end) })
-	w.stop()
+	w.Stop()
 	for _, m := range live {
 		// A learner serves only serializable reads.
 		all := &pb.RangeRequest{Key: []byte(WorkloadPrefix), RangeEnd: []byte(keysEnd), Revision: end, Serializable: true}
