@@ -127,6 +127,7 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		case raftcore.PublishStatus:
 			a.publish(e.View)
 		case raftcore.PersistLog:
+			a.client.appended.Add(int64(e.Append.Size()))
 			a.tellWAL(e.Append)
 		case raftcore.ConfirmLog:
 			a.tellWAL(e.Confirm)
@@ -172,6 +173,8 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 			a.noteLeader(e)
 		case raftcore.NoteStall:
 			a.noteStall(e)
+		case raftcore.NoteMachineless:
+			a.noteMachineless(e)
 		case raftcore.NoteSlowLeader:
 			a.noteSlowLeader(e)
 		case raftcore.PublishPlacement:

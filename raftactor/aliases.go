@@ -45,6 +45,7 @@ var (
 	ErrTooManyLearners    = rafterr.ErrTooManyLearners
 	ErrRemovedFromCluster = rafterr.ErrRemovedFromCluster
 	ErrDataRolledBack     = rafterr.ErrDataRolledBack
+	ErrLogContradicts     = rafterr.ErrLogContradicts
 	ErrConfig             = rafterr.ErrConfig
 	ErrFileBehindLog      = rafterr.ErrFileBehindLog
 	ErrFileAheadOfLog     = rafterr.ErrFileAheadOfLog

@@ -46,6 +46,8 @@ type Client struct {
 	durableCommit atomic.Uint64
 	// appendBytes is the size of the leader's entries that wait in raft's mailbox.
 	appendBytes atomic.Int64
+	// appended is what AppendedBytes returns.
+	appended atomic.Int64
 	// syncingVote is what raft said last about its vote.
 	syncingVote atomic.Bool
 	placement   placementState

@@ -98,8 +98,8 @@ type Config struct {
 	Database Database
 	// DatabaseFull, if set, reports whether the disk of the database is full. It must not wait.
 	DatabaseFull func() bool
-	// Expelled, if set, is told why this member must stop: ErrRemovedFromCluster or ErrDataRolledBack. It is called in
-	// raft's turn, perhaps more than once, and must not wait.
+	// Expelled, if set, is told why this member must stop: ErrRemovedFromCluster, ErrDataRolledBack or ErrLogContradicts.
+	// It is called in raft's turn, perhaps more than once, and must not wait.
 	Expelled func(error)
 	// Found, if set, is told once of each damaged WAL segment that a reader meets. It is called in the wal actor's turn,
 	// and must not wait.

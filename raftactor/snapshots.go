@@ -37,6 +37,8 @@ type Snapshots struct {
 	meter    *walactor.Meter
 	// receiving is held while a snapshot is received, so that they take the disk space of one.
 	receiving sync.Mutex
+	// taken is the last snapshot that raft may have taken. Without a state machine, its file stays for the next start.
+	taken proto.Index
 }
 
 var (
@@ -75,6 +77,9 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 	if s.client.view.Load().Installing {
 		return errSnapshotBusy
 	}
+	if err := s.dir.KeepOnly(s.taken); err != nil {
+		return fmt.Errorf("delete an obsolete database snapshot: %w", err)
+	}
 	install, err := s.save(m.GetSnapshot(), database)
 	if err != nil {
 		return err
@@ -86,6 +91,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 	// Only raft's answer tells whether the WAL refers to the file, so the sender's going away does not end the wait.
 	taken, err := actors.Await(context.WithoutCancel(ctx), s.client.ref, offer.Taken)
 	if taken || err != nil {
+		s.taken = install.Index
 		return err
 	}
 	return s.dir.Remove(install.Index)

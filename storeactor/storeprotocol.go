@@ -74,6 +74,8 @@ type Notify struct {
 	Halted func()
 	// Discarded takes the place of Applied once the database is damaged or unreadable. It is told the last index that the
 	// store has been given and will never apply, so that nobody keeps entries in memory for it.
+	//
+	// Deprecated: tell raft of the damage, with raftactor.Client.LoseMachine.
 	Discarded func(proto.Index)
 }
 

@@ -34,6 +34,8 @@ type applyActor struct {
 	warnedOfV2Keys bool
 	// snapshotsHeld is what raft was last told.
 	snapshotsHeld bool
+	// machineLost says that works only change the membership.
+	machineLost bool
 }
 
 // Start is part of actors.Behavior.
@@ -48,11 +50,18 @@ func (a *applyActor) Handle(_ actors.Self[*raftcore.ApplyWork], works []*raftcor
 				"the state machine refused a batch within its credit: %v", err)
 			w.Abort(err)
 		}
+		if a.machineLost && a.core.next > 0 {
+			a.tell(&raftcore.Skipped{Index: proto.Index(a.core.next - 1)})
+		}
 	}
 }
 
 // execute hands one work to the machine.
 func (a *applyActor) execute(w *raftcore.ApplyWork) error {
+	if w.MachineLost {
+		a.machineLost = true
+		return nil
+	}
 	if w.Install != nil {
 		return a.install(w.Install)
 	}
@@ -78,6 +87,9 @@ func (a *applyActor) execute(w *raftcore.ApplyWork) error {
 	if a.core.Membership != before {
 		a.logMembers(before, a.core.Membership)
 		a.tell(&raftcore.MembersChanged{Membership: a.core.Membership})
+	}
+	if a.machineLost {
+		return rafterr.ErrStopped
 	}
 	return a.machine.Apply(batch)
 }
@@ -169,6 +181,9 @@ func (a *applyActor) install(s *proto.Install) error {
 	a.core.Membership, a.core.next, a.core.installed = s.Membership, uint64(s.Index)+1, true
 	a.core.v2Keys = v2request.Keys{}
 	a.tell(&raftcore.MembersChanged{Membership: s.Membership})
+	if a.machineLost {
+		return nil
+	}
 	installer, ok := a.machine.(Installer)
 	actors.Must(ok, "a %T cannot install a snapshot", a.machine)
 	return installer.Install(s)

@@ -21,6 +21,8 @@ const (
 	Ping
 	// Pong proves that messages flow both ways.
 	Pong
+	// Machineless is the report of a follower that has lost its state machine.
+	Machineless
 )
 
 // Note is what members tell each other in heartbeats and their responses. It uses the fields RejectHint, Vote and

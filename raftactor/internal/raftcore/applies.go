@@ -165,11 +165,18 @@ func (c *Core) AwaitsPublished() bool {
 // onPublished moves the applied index: raft's as far as its conf changes are known, and the credit.
 func (c *Core) onPublished(index proto.Index) {
 	c.published = max(c.published, index)
-	for len(c.applies.handed) > 0 && c.applies.handed[0] <= uint64(c.published) {
+	c.onConsumed(index)
+}
+
+func (c *Core) onConsumed(index proto.Index) {
+	c.consumed = max(c.consumed, index)
+	for len(c.applies.handed) > 0 && c.applies.handed[0] <= uint64(c.consumed) {
 		c.applies.handed = c.applies.handed[1:]
 	}
-	if c.installing != nil && c.published >= c.installing.Index {
-		c.emit(NoteInstalled{c.installing.Index})
+	if c.installing != nil && c.consumed >= c.installing.Index {
+		if c.published >= c.installing.Index {
+			c.emit(NoteInstalled{c.installing.Index})
+		}
 		c.installing = nil
 	}
 	c.release()
@@ -201,7 +208,7 @@ func (c *Core) release() {
 	q := &c.applies
 	for len(q.outstanding) > 0 {
 		o := &q.outstanding[0]
-		if o.last > uint64(c.published) || o.confs > 0 {
+		if o.last > uint64(c.consumed) || o.confs > 0 {
 			break
 		}
 		if o.response != nil {
@@ -212,7 +219,9 @@ func (c *Core) release() {
 		q.outstanding = q.outstanding[1:]
 		c.answerConfs()
 	}
-	c.publishedTerm = c.termAt(min(c.published, proto.Index(q.released)))
+	if !c.machineless {
+		c.publishedTerm = c.termAt(min(c.published, proto.Index(q.released)))
+	}
 	if c.cfg.HasTransport {
 		c.log.offered = q.released
 	}

@@ -39,7 +39,11 @@ type backfill struct {
 	checkDue bool
 	// heardAt is the last tick at which the follower had answered within an election timeout.
 	heardAt int
+	// overlap is set while a machineless leader looks for another place to begin.
+	overlap *overlapSearch
 }
+
+func (b *backfill) follower() proto.MemberID { return proto.MemberID(b.snapshot.GetTo()) }
 
 type sentAppend struct {
 	last  uint64
@@ -83,6 +87,8 @@ func (c *Core) onAppendResponse(m *raftpb.Message) {
 	case !m.GetReject():
 		b.located = true
 		b.acknowledge(index)
+	case b.overlap != nil && index > b.sent:
+		b.overlap.onRejection(m)
 	case index > b.acked && index <= b.sent:
 		// An append was lost, or dropped by a follower whose apply or disk is behind.
 		b.sent, b.inFlight, b.cautious, b.paused, b.pausedAt = b.acked, nil, true, true, c.now
@@ -90,6 +96,9 @@ func (c *Core) onAppendResponse(m *raftpb.Message) {
 }
 
 func (b *backfill) acknowledge(index uint64) {
+	if b.overlap != nil && index >= b.overlap.low {
+		b.overlap = nil
+	}
 	if index > b.acked {
 		b.acked, b.sent, b.cautious = index, max(b.sent, index), false
 		b.inFlight = slices.DeleteFunc(b.inFlight, func(a sentAppend) bool { return a.last <= index })
@@ -146,20 +155,41 @@ func (c *Core) runBackfills() {
 			return
 		}
 		b.acknowledge(p.Match)
-		answered := done.backfill == b && done.after == b.sent
-		if b.located && b.acked == 0 || answered && done.result.Err != nil {
-			c.noteSnapshotSent(b.snapshot) // a new member, or one that the WAL cannot help
+		switch {
+		case c.continueBackfill(b, done):
+			u.backfills[b.follower()] = b
+		case c.machineless:
+			c.strand(b.follower())
+		default:
+			c.noteSnapshotSent(b.snapshot)
 			c.emit(SendPeers{[]*raftpb.Message{b.snapshot}})
-			return
 		}
-		u.backfills[proto.MemberID(id)] = b
-		if answered {
-			c.sendFound(b, done.result.Found)
-		}
-		c.sendCheck(b)
-		c.readAhead(b)
 	})
 }
+
+// continueBackfill takes the next step, and reports whether the WAL may still help. done is the last read.
+func (c *Core) continueBackfill(b *backfill, done pendingRead) bool {
+	if b.overlap != nil {
+		return c.searchOverlap(b, done)
+	}
+	answered := done.backfill == b && done.after == b.sent
+	if b.located && b.acked == 0 || answered && done.result.Err != nil { // a new member, or entries that are gone
+		if !c.machineless {
+			return false
+		}
+		c.beginOverlapSearch(b)
+		return c.searchOverlap(b, pendingRead{})
+	}
+	if answered {
+		c.sendFound(b, done.result.Found)
+	}
+	c.sendCheck(b)
+	c.readAhead(b)
+	return true
+}
+
+// readableThrough is the last entry that may be read from the WAL.
+func (c *Core) readableThrough() uint64 { return min(c.appends.commit, c.applies.released) }
 
 func (c *Core) sendFound(b *backfill, found wal.Committed) {
 	last := found.Entries[len(found.Entries)-1]
@@ -191,11 +221,11 @@ func (c *Core) sendAppend(b *backfill, prev, prevTerm uint64, entries []*raftpb.
 
 // readAhead asks for the follower's next entries, if the reader is idle and they are not in memory.
 func (c *Core) readAhead(b *backfill) {
-	through := min(c.appends.commit, c.applies.released)
+	through := c.readableThrough()
 	if c.catchUp.read.backfill != nil || !b.located || !b.hasWindow() || b.sent >= min(c.log.offset, through) {
 		return
 	}
-	id := proto.MemberID(b.snapshot.GetTo())
+	id := b.follower()
 	read := &walactor.Read{For: id, After: proto.Index(b.sent), Through: proto.Index(through)}
 	if !b.etcd && c.cfg.IsEtcd != nil && c.cfg.IsEtcd(id) {
 		b.etcd, b.started = true, false

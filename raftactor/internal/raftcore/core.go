@@ -111,7 +111,10 @@ type Core struct {
 	// restored is the index of the last snapshot accepted from a leader; installing is set until the store has it.
 	restored   proto.Index
 	installing *proto.Install
-	// rolledBack says that this member has lost entries that it had acknowledged.
+	// machineless says that the member has lost its state machine (machineless.go).
+	machineless bool
+	relay       relay
+	// rolledBack says that this member has lost entries that it had acknowledged, or that the others have.
 	rolledBack        bool
 	firstElectionOver bool
 
@@ -132,7 +135,9 @@ type Core struct {
 	readyIn   proto.Term
 	ticked    bool // time has passed in this turn
 	published proto.Index
-	// publishedTerm is the term of the entry at published, 0 while unknown.
+	// consumed is the index up to which entries count as applied: published, or skipped for want of a machine.
+	consumed proto.Index
+	// publishedTerm is the term of the entry at published, 0 while unknown and without a machine.
 	publishedTerm proto.Term
 
 	snapshotIndex proto.Index
@@ -184,6 +189,7 @@ func New(cfg Config) (*Core, error) {
 		hard:          hard,
 		campaign:      !cfg.Patient,
 		published:     cfg.AppliedAtStart,
+		consumed:      cfg.AppliedAtStart,
 		snapshotIndex: cfg.SnapshotAtStart,
 		members:       cfg.Members,
 		catchUp:       newCatchUp(),
@@ -241,6 +247,10 @@ func (c *Core) Handle(m Message) {
 		c.onSnapshotFailed()
 	case *Published:
 		c.onPublished(m.Index)
+	case *MachineLost:
+		c.onMachineLost()
+	case *Skipped:
+		c.onConsumed(m.Index)
 	case *ConfChanged:
 		c.onConfChanged(m)
 	case *MembersChanged:
@@ -272,6 +282,7 @@ func (c *Core) Advance() []Effect {
 		c.forgetReturned()
 	}
 	c.campaignAtStart()
+	c.passLeadershipOn()
 	c.stepProposals()
 	c.startRound()
 	c.absorbReady()

@@ -41,7 +41,7 @@ func TestCore_Transcripts(t *testing.T) {
 // members N[l][n]... | reached N=TICKS | transfer TO NAME | read NAME | tick N | persisted N | published N |
 // changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
 // log-read entries-from= entries-to= entries-term= log-term= | log-read gone |
-// recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] | those of failoverMessage
+// recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] | those of failoverMessage and machinelessMessage
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
 // Before members are given, all voters of start have names.
@@ -238,7 +238,7 @@ func (s *coreScript) message(t *testing.T, line string) {
 	case "recv":
 		s.receive(words[1], args, arg)
 	default:
-		if !s.failoverMessage(t, words, arg) {
+		if !s.failoverMessage(t, words, arg) && !s.machinelessMessage(t, words) {
 			t.Fatalf("unknown message %q", line)
 		}
 	}
@@ -263,6 +263,7 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 		m.Entries = append(m.Entries, s.changeEntry("learner", node))
 	}
 	s.addRepeatArguments(m, args)
+	addMachinelessArguments(m, args, arg)
 	s.core.Handle(&Receive{m})
 }
 
@@ -491,6 +492,10 @@ func (s *coreScript) entryName(e *raftpb.Entry) string {
 }
 
 func (s *coreScript) handOver(w *ApplyWork) {
+	if w.MachineLost {
+		s.out.WriteString("apply without a machine\n")
+		return
+	}
 	if w.Install != nil {
 		fmt.Fprintf(&s.out, "install %d\n", w.Install.Index)
 		return

@@ -83,7 +83,7 @@ func (c *Core) takeForwarded(leaderTerm proto.Term) []*raftpb.Entry {
 		// Followers may apply sooner than their leader, and so send more than raft takes: it would drop the whole batch.
 		if size := len(f.entry.GetData()); leads && size > limits.WindowFreeBytes {
 			if unapplied < 0 {
-				unapplied = c.log.bytesAfter(uint64(c.published))
+				unapplied = c.log.bytesAfter(uint64(c.consumed))
 			}
 			if unapplied >= int64(c.cfg.Bytes.Pending()/2) {
 				return false

@@ -18,6 +18,7 @@ import (
 //  2. wal writes the snapshot record and a hard state that commits it. From here on a start finishes the install
 //     (FinishInstall), so raft acknowledges the snapshot and appends the entries after it.
 //  3. apply and the store switch, behind the batches they already have. Later entries are held until that is published.
+//     Without a state machine, apply only takes the membership, and the file stays for the next start.
 
 // onOfferSnapshot steps a snapshot. Raft ignores one that is out of date or that its log already covers.
 func (c *Core) onOfferSnapshot(m *OfferSnapshot) {

@@ -59,10 +59,10 @@ func GapMax(r *etcdserverpb.InternalRaftRequest, priority bool) uint64 {
 	return limits.ApplyGapMax
 }
 
-// gap is the number of committed entries that are not published.
+// gap is the number of committed entries that do not count as applied yet.
 func (c *Core) gap() uint64 {
-	if commit := c.hard.GetCommit(); commit > uint64(c.published) {
-		return commit - uint64(c.published)
+	if commit := c.hard.GetCommit(); commit > uint64(c.consumed) {
+		return commit - uint64(c.consumed)
 	}
 	return 0
 }

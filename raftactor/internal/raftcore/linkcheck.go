@@ -79,7 +79,9 @@ func (c *Core) attachNote(m *raftpb.Message) {
 		}
 	} else {
 		n.Priority = c.cfg.Placement.Priority
-		if c.checksLinks() {
+		if c.machineless {
+			n.Kind = placement.Machineless
+		} else if c.checksLinks() {
 			n.Kind, n.Links, n.Load = placement.LinkCheck, c.links(), c.placer.load.own
 		}
 	}
@@ -110,7 +112,8 @@ func (c *Core) links() placement.Links {
 func (c *Core) readyToLead() bool {
 	cfg := &c.cfg.Placement
 	paused := c.disk.stepDownAt != 0 && time.Duration(c.now-c.disk.stepDownAt)*cfg.TickInterval < slowDiskPause
-	return !paused && c.installing == nil && c.keepsUp(uint64(c.published)) && (cfg.Serving == nil || cfg.Serving())
+	return !paused && !c.machineless && c.installing == nil && c.keepsUp(uint64(c.published)) &&
+		(cfg.Serving == nil || cfg.Serving())
 }
 
 // takeNote reads what a message says about placement, and reports whether it is a ping or a pong. Raft must not see

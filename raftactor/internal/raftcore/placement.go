@@ -175,7 +175,7 @@ func (c *Core) placementView() *placement.View {
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id := proto.MemberID(raftID); !p.IsLearner && id != c.cfg.Member {
 			v.Followers = append(v.Followers, placement.Follower{ID: id, Heard: c.heard(id), Connected: !c.gone(id),
-				Sound: c.disk.sound[id], CaughtUp: c.keepsUp(p.Match), Report: c.placer.reports[id]})
+				Sound: c.fitToLead(id), CaughtUp: c.keepsUp(p.Match), Report: c.placer.reports[id]})
 		}
 	})
 	return v

@@ -212,6 +212,8 @@ type ApplyWork struct {
 	Bytes   int
 	// Install, if set, stands in for entries: the state after all that came before is replaced by a snapshot.
 	Install *proto.Install
+	// MachineLost stands in for entries too, outside the credit: apply answers with Skipped, now and after each work.
+	MachineLost bool
 }
 
 // Size counts the entries.

@@ -24,7 +24,7 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		c.onForwarded(m)
 		return
 	case raftpb.MsgApp:
-		if !c.admitAppend(m.GetEntries()) {
+		if c.contradicts(m) || !c.admitAppend(m.GetEntries()) {
 			return
 		}
 	case raftpb.MsgHeartbeat:
@@ -34,6 +34,7 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		}
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp:
 		if m.GetIndex() > c.log.last() {
+			c.showLogEnd(m)
 			return // it answers entries that this member never sent
 		}
 		c.expectUntil(proto.MemberID(m.GetFrom()), c.now+c.cfg.ElectionTicks)

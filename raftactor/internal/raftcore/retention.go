@@ -17,8 +17,14 @@ type RetainLog struct{ Retain walactor.Retain }
 
 func (RetainLog) effect() {}
 
+// wholeLog is the limit of a member that has no snapshot to send instead.
+const wholeLog = math.MaxInt64 / 2
+
 // catchUpBytes is how much of the WAL is kept for a member. More than a snapshot's size would not be sent.
 func (c *Core) catchUpBytes(id proto.MemberID) int64 {
+	if c.machineless {
+		return wholeLog
+	}
 	if _, ok := c.catchUp.snapshots[id]; ok {
 		// Another snapshot would leave it as far behind. A link that outruns the writes, as it must for the member to
 		// catch up at all, carries the database before as many bytes are written.
@@ -35,7 +41,7 @@ func (c *Core) catchUpBytes(id proto.MemberID) int64 {
 // smaller. Up to CatchUpEntries are sent anyway, as by etcd, because a snapshot needs room for a second database and
 // can cancel the member's watches.
 func (c *Core) backlogBytes(id proto.MemberID, entries uint64, etcd bool) int64 {
-	if _, ok := c.catchUp.snapshots[id]; ok {
+	if _, ok := c.catchUp.snapshots[id]; ok || c.machineless {
 		return c.catchUpBytes(id)
 	}
 	allowed, forEtcd, worth := c.cfg.CatchUpBytes, int64(limits.CatchUpBytesEtcd), c.snapshotBytes()
@@ -88,8 +94,11 @@ func (c *Core) retainLog() {
 }
 
 // retention works out what the other members may need. Only a leader knows their progress. The others may lead next,
-// so they keep what they have while there is no leader or a member is unreachable.
+// so they keep what they have while there is no leader or a member is unreachable. A machineless member always does.
 func (c *Core) retention() walactor.Retain {
+	if c.machineless {
+		return walactor.Retain{Bytes: wholeLog}
+	}
 	u, r := &c.catchUp, walactor.Retain{After: math.MaxUint64}
 	need := func(id proto.MemberID, after uint64) {
 		if bytes := c.catchUpBytes(id); id != c.cfg.Member && bytes > 0 {

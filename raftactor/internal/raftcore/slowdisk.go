@@ -117,7 +117,7 @@ func (c *Core) stepDownForSpeed() {
 		return
 	}
 	// A full disk is worse than a slow one, but unlike a stalled one it still lets a leader renew leases.
-	if to := c.successor(); c.disk.sound[to] || to != 0 && c.stalled() {
+	if to := c.successor(); c.fitToLead(to) || to != 0 && c.stalled() {
 		c.disk.stepDownAt = c.now + patience
 		c.emit(NoteSlowLeader{To: to, Silent: silent, Others: others})
 		c.handLeadershipOver()

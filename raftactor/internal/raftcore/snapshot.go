@@ -86,9 +86,10 @@ func (c *Core) onSnapshotFailed() {
 }
 
 // takeSnapshot makes a snapshot of the checkpoint, unless one is being made, was without room a moment ago, they
-// are held, or a leader's has overtaken it.
+// are held, the file is lost, or a leader's has overtaken it.
 func (c *Core) takeSnapshot(m *Checkpointed) {
-	if c.snapshotting || c.snapshotsHeld || m.Index <= c.restored || c.snapshotDelay > 0 && c.now < c.snapshotAt {
+	if c.snapshotting || c.snapshotsHeld || c.machineless || m.Index <= c.restored ||
+		c.snapshotDelay > 0 && c.now < c.snapshotAt {
 		return
 	}
 	actors.Must(uint64(m.Index) <= c.hard.GetCommit(), "the file holds index %d, but only %d is committed",

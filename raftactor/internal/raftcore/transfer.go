@@ -79,7 +79,7 @@ func (c *Core) stepDownForSpace() {
 	switch {
 	case !c.diskFull():
 		t.spacePause, t.spaceTerm = 0, 0
-	case !c.leads() || !c.disk.sound[c.successor()]:
+	case !c.leads() || !c.fitToLead(c.successor()):
 	case c.term != t.spaceTerm && c.now >= t.spaceAt+t.spacePause:
 		t.spaceAt, t.spaceTerm, t.spacePause = c.now, c.term, max(2*t.spacePause, c.cfg.RequestTicks)
 		c.handLeadershipOver()
@@ -89,14 +89,16 @@ func (c *Core) stepDownForSpace() {
 	}
 }
 
-// successor returns the live voter that has most of the log, 0 if there is none. Those with a sound disk come first,
-// and among them the healthy ones of highest priority.
+// successor returns the live voter that has most of the log, 0 if there is none. Those with a state machine come
+// first, among them those with a sound disk, and among them the healthy ones of highest priority.
 func (c *Core) successor() proto.MemberID {
 	best, match := proto.MemberID(0), uint64(0)
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
 		id := proto.MemberID(raftID)
 		better := p.Match >= match
-		if c.disk.sound[id] != c.disk.sound[best] {
+		if best != 0 && c.lacksMachine(id) != c.lacksMachine(best) {
+			better = c.lacksMachine(best)
+		} else if c.disk.sound[id] != c.disk.sound[best] {
 			better = c.disk.sound[id]
 		} else if rank, other := c.placer.planner.Rank(id), c.placer.planner.Rank(best); best != 0 && rank != other {
 			better = rank > other

@@ -77,6 +77,8 @@ var (
 	ErrRemovedFromCluster = errors.New("the member has been permanently removed from the cluster")
 	// ErrDataRolledBack says that the data directory was wiped or replaced by an older copy.
 	ErrDataRolledBack = errors.New("the data is older than what this member acknowledged")
+	// ErrLogContradicts says that this member has committed entries in whose place the leader has others.
+	ErrLogContradicts = errors.New("this member's committed log contradicts the leader's log")
 )
 
 // Errors that stop a start.

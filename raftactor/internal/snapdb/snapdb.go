@@ -103,10 +103,13 @@ func (d Dir) Promote(index proto.Index, database string, check func(path string)
 func (d Dir) Remove(index proto.Index) error { return d.Disk.Remove(d.Path(index)) }
 
 // Clear deletes every received database, whole or not.
-func (d Dir) Clear() error {
+func (d Dir) Clear() error { return d.KeepOnly(0) }
+
+// KeepOnly is Clear, except for the database of the snapshot at index.
+func (d Dir) KeepOnly(index proto.Index) error {
 	names, err := d.Disk.List(d.Name)
 	for _, name := range names {
-		if name == temporary || strings.HasSuffix(name, suffix) {
+		if name == temporary || strings.HasSuffix(name, suffix) && name != path.Base(d.Path(index)) {
 			err = errors.Join(err, d.Disk.Remove(path.Join(d.Name, name)))
 		}
 	}

@@ -34,6 +34,8 @@ type Status struct {
 	Behind bool `json:"behind,omitempty"`
 	// Damaged says that the member cannot use its database. It only votes, and exits once the others can do without it.
 	Damaged bool `json:"damaged,omitempty"`
+	// Stopping says that the member is about to exit.
+	Stopping bool `json:"stopping,omitempty"`
 	// Links says for each peer whether the raft transport is connected to it.
 	Links map[proto.MemberID]bool `json:"links"`
 	// LeaderPriority is --leader-priority, and nil for a member that has no such flag.

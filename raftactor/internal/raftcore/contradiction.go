@@ -1,0 +1,59 @@
+package raftcore
+
+import (
+	"fmt"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
+)
+
+// A leader has every committed entry, unless a majority was put back in time, for example from volume snapshots. It
+// then writes another history. A member that has committed more of the first one can never follow: raft neither
+// replaces a committed entry nor says why. So that member exits with the reason.
+
+// contradicts reports whether an append names an entry that differs from one that this member has committed.
+func (c *Core) contradicts(m *raftpb.Message) bool {
+	if m.GetTerm() < uint64(c.term) || m.GetIndex() > c.hard.GetCommit() {
+		return false
+	}
+	if c.expelIfOther(m, m.GetIndex(), m.GetLogTerm()) {
+		return true
+	}
+	for _, e := range m.GetEntries() {
+		if e.GetIndex() > c.hard.GetCommit() {
+			break
+		}
+		if c.expelIfOther(m, e.GetIndex(), e.GetTerm()) {
+			return true
+		}
+	}
+	return false
+}
+
+// expelIfOther takes this member out of raft if its committed entry at index cannot have that term. Of an entry that
+// has left the memory, it knows that the term is at most that of a later one. A term of 0 is unknown.
+func (c *Core) expelIfOther(m *raftpb.Message, index, term uint64) bool {
+	own := uint64(c.termAt(proto.Index(max(index, c.log.offset))))
+	if own == 0 || term == 0 || own == term || index < c.log.offset && term < own {
+		return false
+	}
+	c.rolledBack = true
+	c.emit(Expel{fmt.Errorf("%w: this member has committed %d entries, and leader %x has another entry %d. The other "+
+		"members were probably put back to an earlier time, so these files may hold writes that they lack. Keep the "+
+		"files: move them aside, and replace this member", rafterr.ErrLogContradicts, c.hard.GetCommit(), m.GetFrom(),
+		index)})
+	return true
+}
+
+// showLogEnd answers a follower that claims to have committed more than this leader's log holds. No ordinary append
+// may ever reach that follower, and this one lets it see the contradiction.
+func (c *Core) showLogEnd(m *raftpb.Message) {
+	if m.GetType() != raftpb.MsgAppResp || m.GetReject() || !c.leads() || m.GetTerm() != uint64(c.term) {
+		return
+	}
+	last := c.log.last()
+	c.send([]*raftpb.Message{{Type: raftpb.MsgApp.Enum(), From: m.To, To: m.From, Term: m.Term,
+		Index: &last, LogTerm: new(uint64(c.termAt(proto.Index(last))))}})
+}
