@@ -85,7 +85,7 @@ func (t *Troupe) awaitFiles(ctx context.Context, o *start.Opener, ports *lobby.L
 	if err != nil {
 		return err
 	}
-	if err := t.Registry.Register(damagedGauge(t.Member)); err != nil {
+	if err := t.registerWithdrawalMetrics(); err != nil {
 		return err
 	}
 	switch {

@@ -16,15 +16,16 @@ func (m localMember) Status() peerapi.Status {
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),
 		Links: map[proto.MemberID]bool{}, DiskFull: m.DiskFull(), Behind: m.t.Serving.Behind(),
 		Damaged:        m.t.Store.Damage() != nil,
+		Stopping:       m.t.Serving.Stopping(),
 		LeaderPriority: new(m.t.cfg.LeaderPriority),
 	}
 	if s.Leads {
 		s.Placement = new(m.t.Raft.Placement())
 	}
-	if members := m.Membership(); members != nil && m.t.transport != nil {
+	if members := m.Membership(); members != nil && m.t.links != nil {
 		for _, peer := range members.Members {
 			if peer.ID != s.ID {
-				_, s.Links[peer.ID] = m.t.transport.Reached(peer.ID)
+				_, s.Links[peer.ID] = m.t.links.Reached(peer.ID)
 			}
 		}
 	}

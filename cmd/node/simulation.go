@@ -16,7 +16,7 @@ import (
 )
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
-// Assemble, not with Run. Peers are assumed to run this member's version. All but Archive, Store and Install
+// Assemble, not with Run. Peers are assumed to run this member's version. All but Archive, Peer, Store and Install
 // are required; the last two only with --initial-cluster-state=auto.
 type Simulation struct {
 	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
@@ -43,6 +43,9 @@ type Simulation struct {
 	// member actor when it begins to answer before its files are open.
 	Formation func(*member.Formation)
 	Searching func(*member.Client)
+	// Peer returns the member that answers a question at a peer URL, or nil. It may take time. Without it, a member that
+	// has lost its database asks the network.
+	Peer func(peerURL string) *Troupe
 	// Waits makes Assemble wait as Run does while the files cannot be read or are withheld. Otherwise it fails then.
 	Waits bool
 }

@@ -55,6 +55,8 @@ type Troupe struct {
 	tokens    authactor.TokenOptions
 	audit     *audit.Log // nil without --audit-log
 	peerHTTP  *http.Client
+	// links is the transport, or a Simulation's.
+	links raftactor.Peers
 	// learnerRoles maps the ID of a learner to the role that it last reported.
 	learnerRoles sync.Map
 	// forwarding counts the calls that wait for the leader.
@@ -73,6 +75,7 @@ type Troupe struct {
 	findings   *start.Findings
 	place      datafiles.Place
 	withdrawal withdrawal
+	forecast   datafiles.Forecast
 
 	cfg   Config
 	log   zerolog.Logger
@@ -114,5 +117,5 @@ func (t *Troupe) Stop(ctx context.Context) error {
 
 func (t *Troupe) stopActors(ctx context.Context) error {
 	defer t.peerHTTP.CloseIdleConnections()
-	return actors.StopInOrder(ctx, t.withdrawal.remaining(t.phases()), t.log)
+	return actors.StopInOrder(ctx, t.withdrawal.remaining(t.phases(), t.steps), t.log)
 }

@@ -81,8 +81,6 @@ func (t *Troupe) notify() storeactor.Notify {
 				t.announceChange()
 			}
 		},
-		// Raft then goes on without a database. The WAL keeps the entries, because no checkpoint follows.
-		Discarded:    t.Raft.Applied,
 		Checkpointed: t.Raft.Checkpointed,
 		SnapshotPast: t.Raft.SnapshotPast,
 		Installed: func(revision proto.Revision) {
@@ -150,9 +148,8 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		MaxRequestBytes: cfg.MaxRequestBytes, Version: CompatibleVersion, PriorityRequest: cfg.PriorityRequest,
 		Machine: seams.Machine(t.Store), Database: seams.database(t.Store), Memory: seams.memory.Raft(),
 		LeaderPriority: uint16(cfg.LeaderPriority), Serving: func() bool { return t.Serving.Healthy() },
-		Clients: func() (uint64, int64) { return t.Serving.Clients.Counts() },
-		// A member that cannot apply must not lead, whatever the reason.
-		DatabaseFull: func() bool { return t.Store.FileStatus().Full() || t.Store.Damage() != nil }, Found: t.report,
+		Clients:      func() (uint64, int64) { return t.Serving.Clients.Counts() },
+		DatabaseFull: func() bool { return t.Store.FileStatus().Full() }, Found: t.report,
 		QuotaBytes:   config.Quota(cfg),
 		CatchUpBytes: config.MemberCatchUpBytes(cfg), DatabaseBytes: func() int64 { return t.Store.Sizes().Total },
 		WALAvailablePercent: config.WALAvailablePercent(cfg), Logger: t.log, Metrics: t.Registry,
@@ -169,6 +166,7 @@ func (t *Troupe) spawnRaft(f *datafiles.Files, seams Seams) error {
 		}
 		raft.Peers, raft.Expelled, raft.LearnerPolicy = t.transport, t.expelled, t.askLearner
 	}
+	t.links = raft.Peers
 	return t.Raft.Spawn(t.System, raft)
 }
 

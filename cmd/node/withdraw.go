@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -18,6 +19,7 @@ import (
 	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
 
@@ -35,20 +37,25 @@ var (
 
 // withdrawal runs at most once, and not after the final stop has begun.
 type withdrawal struct {
-	once sync.Once
+	once    sync.Once
+	running atomic.Bool
 	// kept are the phases that it has left running, or nil if it has not run. It may be read after once.
 	kept []string
 }
 
 // withdraw is member.Withdraw.
 func (t *Troupe) withdraw(ctx context.Context) error {
-	if t.Raft.Status().IsLeader() && t.hasOtherVoters() {
+	if !t.Serving.Detached() {
+		t.Raft.LoseMachine() // raft hands leadership over by itself, when another member can take it
+	} else if t.Raft.Status().IsLeader() && t.hasOtherVoters() {
 		limited, cancel := context.WithTimeout(ctx, 2*t.cfg.Election)
 		_ = t.stepDown(limited) // it logs a failure, after which the others elect a leader, or raft tries again
 		cancel()
 	}
 	w := &t.withdrawal
 	w.once.Do(func() {
+		w.running.Store(true)
+		defer w.running.Store(false)
 		w.kept = keptWhenDamaged
 		if t.Serving.Detached() {
 			w.kept = keptWhenDetached
@@ -61,8 +68,14 @@ func (t *Troupe) withdraw(ctx context.Context) error {
 	return nil
 }
 
-// remaining returns the phases that the withdrawal has left, after waiting for it or ruling it out.
-func (w *withdrawal) remaining(phases []actors.Phase) []actors.Phase {
+// remaining returns the phases that the withdrawal has left, after waiting for it or ruling it out. A simulation
+// must step instead of waiting.
+func (w *withdrawal) remaining(phases []actors.Phase, steps actors.Stepping) []actors.Phase {
+	for steps != nil && w.running.Load() {
+		if !steps.Step() {
+			break
+		}
+	}
 	w.once.Do(func() {})
 	if w.kept == nil {
 		return phases
@@ -73,19 +86,34 @@ func (w *withdrawal) remaining(phases []actors.Phase) []actors.Phase {
 // replaceableCheck returns member.CheckReplaceable.
 func (t *Troupe) replaceableCheck(seams Seams) func(context.Context) error {
 	database := &start.Rereader{Disk: seams.Disk, Path: config.FilePathOf(&t.cfg)}
+	relief := &peers.Relief{Client: t.peers, Self: t.Meta, Timeout: config.RequestTimeout(&t.cfg),
+		Ask: peers.AnyOtherVoter, Raft: t.Raft.Status}
+	if s := seams.Simulation; s != nil && s.Peer != nil {
+		relief.Client, relief.Ask = simulatedPeers(s.Peer), askInTurn
+	}
 	return func(ctx context.Context) error {
 		if t.Serving.Detached() {
 			return t.checkDetached(ctx)
 		}
+		t.forecastDisk(seams)
 		failure := t.Store.Damage()
 		if errors.Is(failure, storeactor.ErrFileUnreadable) && database.Readable() {
 			return fmt.Errorf("%w. It can be read again", failure)
 		}
-		if peers.QuorumWithout(ctx, t.peers, t.Meta, t.Membership(), t.Raft.Status().Leader, config.RequestTimeout(&t.cfg)) {
+		if relief.Check(ctx, t.Membership()) {
 			return fmt.Errorf("%w. The other members have a quorum without this one", failure)
 		}
 		return nil
 	}
+}
+
+// forecastDisk notes the growth of a WAL that no snapshot shortens any more.
+func (t *Troupe) forecastDisk(seams Seams) {
+	free := disk.FreeBytes(seams.Disk, config.WalDirOf(&t.cfg))
+	if t.Raft.Status().LogFull {
+		free = 0
+	}
+	t.forecast.Observe(t.System.Clock().Now(), t.Raft.AppendedBytes(), free)
 }
 
 // checkDetached asks through formation. A detached member does not answer its peers, so if all lose their directories,
@@ -130,6 +158,13 @@ func (t *Troupe) expelled(err error) {
 	}
 	t.Member.Report(proto.Finding{Kind: proto.RolledBack, File: config.WalDirOf(&t.cfg), Reason: err.Error(),
 		Evidence: t.Meta.Member.String()}, err)
+}
+
+func (t *Troupe) registerWithdrawalMetrics() error {
+	lasts := prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: "troupe_disk_full_in_seconds",
+		Help: "How long the WAL's disk lasts at the last ten minutes' growth, while the member only votes; otherwise NaN."},
+		t.forecast.Seconds)
+	return errors.Join(t.Registry.Register(damagedGauge(t.Member)), t.Registry.Register(lasts))
 }
 
 func damagedGauge(m *member.Client) prometheus.Collector {

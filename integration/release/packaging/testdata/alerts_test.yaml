@@ -271,6 +271,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="TroupeDataDamaged",instance="bad"}', value: 1}
           - {labels: '{alertname="TroupeDamagedFilesKept",instance="repaired"}', value: 1}
+  # One member is sound, and the WALs of three that only vote grow at different rates.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="troupe",instance="bad"}', values: 1x40}
+      - {series: 'troupe_disk_full_in_seconds{job="troupe",instance="good"}', values: NaN+0x40}
+      - {series: 'troupe_disk_full_in_seconds{job="troupe",instance="idle"}', values: Inf+0x40}
+      - {series: 'troupe_disk_full_in_seconds{job="troupe",instance="slow"}', values: 900000x40}
+      - {series: 'troupe_disk_full_in_seconds{job="troupe",instance="bad"}', values: 9000-60x40}
+    alert_rule_test:
+      - eval_time: 30m
+        alertname: TroupeDamagedMemberFillsDisk
+        exp_alerts:
+          - exp_labels: {job: troupe, instance: bad, severity: critical}
+            exp_annotations:
+              summary: >-
+                The quorum needs a damaged member whose WAL fills its disk in 2h 0m 0s.
+                Start the other members, or add space.
   # The reads of one member fail for a moment, and those of another for good.
   - interval: 1m
     input_series:

@@ -96,6 +96,14 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The member's files are damaged or no longer at their path. Read its /readyz before you stop it."
+      - alert: TroupeDamagedMemberFillsDisk
+        expr: troupe_disk_full_in_seconds{job=~".*troupe.*"} < 86400
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: >-
+            The quorum needs a damaged member whose WAL fills its disk in {{ $value | humanizeDuration }}.
+            Start the other members, or add space.
       - alert: TroupeFilesUnreadable
         expr: troupe_member_state{job=~".*troupe.*",state="waiting"} == 1
         for: 1m

@@ -1,0 +1,47 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+var errNoAnswer = errors.New("the simulated peer does not answer")
+
+// simulatedPeers is Simulation.Peer as a peers.Client.
+type simulatedPeers func(peerURL string) *Troupe
+
+func (s simulatedPeers) Members(_ context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error) {
+	peer := s(peerURL)
+	if peer == nil {
+		return nil, 0, errNoAnswer
+	}
+	return peer.Membership().Members, peer.Meta.Cluster, nil
+}
+
+func (s simulatedPeers) Status(_ context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
+	peerapi.Status, error) {
+	peer := s(peerURL)
+	if peer == nil || peer.Meta.Cluster != cluster || peer.Meta.Member != id {
+		return peerapi.Status{}, errNoAnswer
+	}
+	return localMember{peer}.Status(), nil
+}
+
+func (simulatedPeers) StatusFromMetrics(context.Context, string, proto.MemberID) (peerapi.Status, error) {
+	return peerapi.Status{}, errNoAnswer
+}
+
+// askInTurn is peers.AnyOtherVoter without goroutines.
+func askInTurn(ctx context.Context, members *proto.Membership, self proto.MemberID, _ time.Duration,
+	ask func(ctx context.Context, id proto.MemberID, peerURL string) bool) bool {
+	for _, m := range members.Members {
+		if m.ID != self && !m.IsLearner && ask(ctx, m.ID, m.PeerURLs[0]) {
+			return true
+		}
+	}
+	return false
+}
