@@ -240,7 +240,7 @@ func (w *world) changeMembers(verb raftactor.MemberVerb, m proto.Member, done fu
 func (w *world) heal() {
 	w.faulty, w.slowNetworkUntil = false, 0
 	for _, p := range w.processes() {
-		p.stalledUntil, p.slowUntil, p.walFullUntil, p.databaseFullUntil = 0, 0, 0, 0
+		p.stalledUntil, p.slowUntil, p.walFullUntil, p.databaseFullUntil, p.throttledUntil = 0, 0, 0, 0, 0
 		p.resume()
 		w.start(p.member)
 		for _, m := range w.members {

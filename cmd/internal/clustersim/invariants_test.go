@@ -206,6 +206,9 @@ func (p *process) checkPublished() {
 		return
 	}
 	p.checkLeadership()
+	if w.voters != nil {
+		p.checkWithdrawal()
+	}
 	p.checkLife()
 	if w.crashes != nil {
 		p.checkReady()
@@ -269,6 +272,9 @@ func (p *process) checkLeadership() {
 	}
 	if w.network != nil {
 		w.network.elected(w.now())
+	}
+	if p.damage != nil {
+		w.note("damaged member leads", p.member)
 	}
 	p.electedAt = w.now()
 	p.led, w.leaders[status.Term], w.highestTerm = status.Term, p.member, max(w.highestTerm, status.Term)

@@ -31,7 +31,8 @@ type link struct {
 }
 
 // noteCatchUp counts how the catch-ups from the WAL go on.
-func (w *world) noteCatchUp(l *link, m *raftpb.Message) {
+func (p *process) noteCatchUp(l *link, m *raftpb.Message) {
+	w := p.w
 	switch kind := m.GetType(); {
 	case kind != raftpb.MsgApp && kind != raftpb.MsgSnap:
 		return
@@ -39,6 +40,9 @@ func (w *world) noteCatchUp(l *link, m *raftpb.Message) {
 		w.count["snapshot in place of the WAL"]++
 	case l.asked && len(m.GetEntries()) > 0:
 		w.count["catch-up from the WAL"]++
+		if p.damage != nil {
+			w.count["damaged member sends its WAL"]++
+		}
 	}
 	l.asked = m.GetType() == raftpb.MsgApp && m.GetIndex() == 0 && len(m.GetEntries()) == 0
 }
@@ -67,11 +71,13 @@ func (w *world) isCut(from, to proto.MemberID) bool { return w.now() < w.link(fr
 
 // listener returns the process that accepts a member's messages, or nil.
 func (w *world) listener(id proto.MemberID) *process {
-	if p := w.machine(id).process; p != nil && !p.dead && p.troupe != nil && (id <= membersMax || id == p.raftID()) {
+	if p := w.machine(id).process; p != nil && p.listens() && (id <= membersMax || id == p.raftID()) {
 		return p
 	}
 	return nil
 }
+
+func (p *process) listens() bool { return !p.dead && p.troupe != nil && !p.outOfRaft }
 
 // peer is listener, except that it refuses another cluster as the transport does. An ID that was offered to a founder
 // can come to be listed by two clusters.
@@ -103,7 +109,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 	for _, m := range messages {
 		to := proto.MemberID(m.GetTo())
 		w.traceMessage(m)
-		w.noteCatchUp(w.link(p.ID, to), m)
+		p.noteCatchUp(w.link(p.ID, to), m)
 		p.checkTransfer(m)
 		p.watchSent(m)
 		p.sendAsOld(m)
@@ -118,6 +124,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 				p.troupe.Raft.ReportUndelivered(m)
 			}
 		case w.isCut(p.ID, to):
+		case m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 && w.now() < peer.throttledUntil:
 		case w.glitch():
 			w.count["message lost"]++
 		case m.GetType() == raftpb.MsgProp: // never duplicated; the leader writes to its entries
@@ -179,6 +186,7 @@ func (p *process) sendSnapshot(m *raftpb.Message) bool {
 		w.fail(noFailStop, "%s cannot read its snapshot: %v", p.Name, err)
 	}
 	w.sleep(w.upTo(10 * w.latency))
+	w.eventually(time.Minute, func() bool { return w.now() >= w.machine(to).throttledUntil })
 	peer := p.peer(to)
 	if peer == nil || w.isCut(p.ID, to) {
 		return false
@@ -197,6 +205,9 @@ func (p *process) sendSnapshot(m *raftpb.Message) bool {
 		peer.proposals.offers++
 		err = peer.troupe.Raft.Snapshots().Receive(context.Background(), offer, body)
 		peer.proposals.offers--
+		if err == nil && peer.damage != nil {
+			w.note("damaged member gets a snapshot", peer.member)
+		}
 		done = true
 	})
 	w.eventually(5*time.Second, func() bool { return done || peer.dead })

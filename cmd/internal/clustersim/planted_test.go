@@ -49,6 +49,9 @@ func (m mistake) test() string {
 	if m.checker == silencesEnd || m.checker == failoverIsFast {
 		return "TestSilences"
 	}
+	if slices.Contains(voterMistakes, m) {
+		return "TestDamagedVoters"
+	}
 	if slices.Contains(lockMistakes, m) {
 		return "TestLocks"
 	}
@@ -59,7 +62,7 @@ func TestPlantedMistakes(t *testing.T) {
 	requireFound(t, "../../../raftactor/internal/raftcore", mistakes)
 }
 
-// requireFound builds the simulator once with all mistakes of a package, of which a variable switches one on.
+// requireFound builds the simulator once with all mistakes below a directory, of which a variable switches one on.
 func requireFound(t *testing.T, coreDir string, mistakes []mistake) {
 	program := buildWithMistakes(t, coreDir, mistakes)
 	for _, m := range mistakes {
@@ -99,10 +102,11 @@ func buildWithMistakes(t *testing.T, coreDir string, mistakes []mistake) (progra
 	}
 	core, err := filepath.Abs(coreDir)
 	check(err)
-	sources := map[string]string{
-		"planted.go": fmt.Sprintf("package %s\nimport \"os\"\nvar planted = os.Getenv(%q)", filepath.Base(core),
-			plantedVariable)}
+	sources := map[string]string{}
 	for _, m := range mistakes {
+		dir := filepath.Dir(m.file)
+		sources[filepath.Join(dir, "planted.go")] = fmt.Sprintf("package %s\nimport \"os\"\nvar planted = os.Getenv(%q)",
+			filepath.Base(filepath.Join(core, dir)), plantedVariable)
 		if sources[m.file] == "" {
 			source, err := os.ReadFile(filepath.Join(core, m.file))
 			check(err)
@@ -117,8 +121,9 @@ func buildWithMistakes(t *testing.T, coreDir string, mistakes []mistake) (progra
 	}
 	dir, replace := t.TempDir(), map[string]string{}
 	for name, source := range sources {
-		replace[filepath.Join(core, name)] = filepath.Join(dir, name)
-		check(os.WriteFile(filepath.Join(dir, name), []byte(source), 0o600))
+		copied := filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
+		replace[filepath.Join(core, name)] = copied
+		check(os.WriteFile(copied, []byte(source), 0o600))
 	}
 	overlay, err := json.Marshal(map[string]map[string]string{"Replace": replace})
 	check(err)

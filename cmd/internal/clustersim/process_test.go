@@ -54,6 +54,7 @@ type member struct {
 	clockError time.Duration
 	// clockBehind is how far the clock of all actors has been set back between starts.
 	clockBehind time.Duration
+	voter
 }
 
 // process is one run of a member's program. It is the dispatcher, clock and transport of its actors.
@@ -99,6 +100,7 @@ type process struct {
 	// In crash runs, ready is set once raft has been ready, and batchEnds has the last index of each unpublished batch.
 	ready     bool
 	batchEnds []proto.Index
+	withdrawal
 }
 
 type waiter struct {
@@ -108,7 +110,7 @@ type waiter struct {
 
 // start runs the member's program, unless it is running or retired.
 func (w *world) start(m *member) {
-	if m.retired || m.process != nil && !m.process.dead {
+	if m.retired || m.staysDown() || m.process != nil && !m.process.dead {
 		return
 	}
 	p := &process{member: m, w: w, startedAt: w.now(), proposals: newProposalWatch()}
@@ -135,14 +137,14 @@ func (p *process) main() {
 	p.applyBackupFlags(&cfg)
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
-		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
+		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDamageable,
 		Random: w.random.Float64, CommitLog: w.wrapCommitLog,
 		Fatal:   func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
 		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, p.witness(m)} },
 		Simulation: &node.Simulation{
 			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
 			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
-			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive,
+			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive, Peer: p.answering,
 		},
 	})
 	if err != nil {
@@ -150,7 +152,7 @@ func (p *process) main() {
 		return
 	}
 	life := p.troupe.Member
-	if life.Begin(p); life.AwaitServing(context.Background()) && !p.drained {
+	if life.Begin(p); life.AwaitServing(context.Background()) && !p.drained && !p.withdrawn() {
 		p.serving = true
 		for i := range p.watchers {
 			w.spawn(p, func() { p.watch(i) })
@@ -158,7 +160,7 @@ func (p *process) main() {
 	}
 	outcome := life.AwaitStopped(context.Background())
 	p.stopping = true
-	if err := errors.Join(outcome.Failure, p.troupe.Stop(context.Background())); err != nil {
+	if err := errors.Join(outcome.Failure, p.troupe.Stop(context.Background())); !p.expects(err) {
 		w.fail(noFailStop, "%s does not stop: %v", p.Name, err)
 	}
 	w.note("clean stop", p.member)
@@ -183,6 +185,9 @@ func (p *process) proposeFor(caller raftactor.Caller, r *pb.InternalRaftRequest)
 	done := false
 	answer := actors.ReplyTo(func(value *proto.Result, failure error) {
 		result, err, done = value, failure, true
+		if p.damage != nil && errors.Is(err, storeactor.ErrStopped) {
+			err = raftactor.ErrStopped // a client gets the same error for both
+		}
 		p.checkTimeout(r, err)
 		p.checkCalmAnswer(r, err)
 		if e := p.w.applied[idOf(r)]; e != nil && errors.Is(err, e.err) && p.troupe.Store.State().Applied < e.index {
@@ -207,7 +212,9 @@ func (p *process) expelled(err error) {
 		p.troupe.Member.Fail(err)
 		return
 	}
-	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !slices.Contains(p.w.membership().Removed, p.ID) {
+	// A member without a database may meet its removal before any other has applied that.
+	removed := p.damage != nil || slices.Contains(p.w.membership().Removed, p.ID)
+	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !removed {
 		p.w.fail(noFailStop, "%s was expelled: %v", p.Name, err)
 	}
 	p.retired = true
@@ -217,6 +224,7 @@ func (p *process) expelled(err error) {
 // stop signals the process. It runs in a task of p.
 func (p *process) stop() {
 	if p.troupe != nil {
+		p.signalled = true
 		p.troupe.Member.Shutdown(context.Canceled)
 	}
 }
@@ -269,6 +277,9 @@ func (p *process) interrupt(f func()) {
 }
 
 func (p *process) resume() {
+	if p.paused {
+		p.resumedAt = p.w.now()
+	}
 	deferred := p.deferred
 	p.paused, p.deferred = false, nil
 	for _, f := range deferred {

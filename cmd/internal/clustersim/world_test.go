@@ -47,6 +47,8 @@ type world struct {
 	accidents *accidentRun
 	// failovers is nil unless the run is about the writes that a failing leader takes with it.
 	failovers *failoverRun
+	// voters is nil unless members lose their databases while they run.
+	voters *voterRun
 	// crashes is nil unless the run is about the crashes of a single member.
 	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
@@ -312,7 +314,7 @@ func (w *world) describe() string {
 			fmt.Fprintf(&text, ", watch from %d", v.from)
 		}
 		if p.troupe != nil {
-			fmt.Fprintf(&text, ", %+v", *p.troupe.Raft.Status())
+			fmt.Fprintf(&text, ", %v, %+v", p.life, *p.troupe.Raft.Status())
 		}
 		for _, c := range p.calls {
 			fmt.Fprintf(&text, ", unanswered %s", c.name)

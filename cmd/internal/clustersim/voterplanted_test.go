@@ -1,0 +1,24 @@
+//go:build long
+
+package clustersim
+
+import "testing"
+
+const (
+	raftCore = "raftactor/internal/raftcore/"
+	apply    = "raftactor/internal/applyactor/apply.go"
+)
+
+var voterMistakes = []mistake{
+	{"the WAL is sent only while that is cheaper than a snapshot", raftCore + "retention.go", "ok || c.machineless", "ok",
+		quorumServes},
+	{"a follower counts however far it is behind", "cmd/node/internal/peers/quorum.go", "s.Applied >= owed && !s.Behind",
+		"true", leavesLast},
+	{"a snapshot never counts as applied", apply, "a.machineLost && a.core.next > 0",
+		"(a.machineLost && a.core.next > 0 && w.Install == nil)", quorumServes},
+	{"leadership stays without a state machine", raftCore + "machineless.go", "c.now < r.nextAt", "true", quorumServes},
+	{"no search for an overlap", raftCore + "overlap.go", "s.low > s.high", "true", quorumServes},
+	{"no other WAL gets a turn", raftCore + "machineless.go", "!needsOtherWAL", "(needsOtherWAL || true)", quorumServes},
+}
+
+func TestPlantedVoterMistakes(t *testing.T) { requireFound(t, "../../..", voterMistakes) }
