@@ -122,6 +122,17 @@
 //   - A Campaign overwrites no value that was written after its join, and no key is rewritten needlessly.
 //   - After healing, every waiter gets its turn.
 //
+// # Damaged voters
+//
+// In TestDamagedVoters, running members of clusters of three or five find their databases damaged. Meanwhile others are
+// absent, return over a slow link, or are lost with the newest entries, and a damaged member falls behind until it needs
+// a snapshot. Three runs in four add the faults above, members that are detached, and damage in old WAL segments.
+//
+//   - Once passing faults have ended, the checker reads the disks. If a majority of the voters runs, and their WALs lead
+//     from a sound database to the end of the log, every sound voter writes and reads, and a lease is renewed.
+//   - A damaged member leaves only when a majority of the others has what it had committed three seconds earlier.
+//   - It does leave once they can do without it. After a remedy its files start, also with a snapshot among them.
+//
 // # Forming clusters
 //
 // TestForming has runs of its own, in which every member has --initial-cluster-state=auto and starts without data. A
@@ -181,6 +192,7 @@
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
 // into that for dropping them, and three into that for recurring silences.
 // TestPlantedLockMistakes compiles thirteen into package lockqueue, and TestLockMutations has one more.
+// TestPlantedVoterMistakes compiles six into the rules for damaged members.
 //
 // # Limits
 //
@@ -206,6 +218,7 @@
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
 //	just sim-failover runs=10000
 //	go test ./cmd/internal/clustersim -run Locks$ -sim.runs=10000 -timeout 0
+//	go test ./cmd/internal/clustersim -run DamagedVoters -sim.runs=10000 -timeout 0
 //	go test ./cmd/internal/clustersim -run Forming$ -sim.runs=2000
 //	go test ./cmd/internal/clustersim -run Accidents$ -sim.runs=1000
 //	go test ./cmd/internal/clustersim -run Crashes -sim.runs=5000
