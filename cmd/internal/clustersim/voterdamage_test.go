@@ -10,6 +10,7 @@ import (
 	lifecycle "troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
 
@@ -107,33 +108,46 @@ func (w *world) damageDatabase(p *process) {
 	})
 }
 
-// damageOldSegment flips a bit in the oldest WAL segment, if no start needs that.
+// damageOldSegment flips a bit in the oldest WAL segment, once no start needs that any more.
 func (w *world) damageOldSegment(p *process) {
 	names, _ := p.disk.List(walDir) // a new member has none
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })
 	if len(names) < 2 || p.segmentDamaged {
 		return
 	}
-	path := walDir + "/" + slices.Min(names)
-	content := must(p.disk.ReadFile(path))
-	flip := func() {
-		content[len(content)/2] ^= 0x10
-		file := must(p.disk.Open(path))
-		must(file.WriteAt(content[len(content)/2:][:1], int64(len(content)/2)))
-		check(file.Close())
-	}
-	if flip(); !p.startsFromSyncedSnapshot() {
-		flip()
-		return
-	}
-	w.note("old segment damaged", p.member)
-	p.segmentDamaged = true
+	segment := walDir + "/" + slices.Min(names)
+	p.flipBit(segment)
+	without := p.startIndex()
+	p.flipBit(segment)
+	w.spawn(p, func() {
+		// A snapshot is known to be durable when the next one is written.
+		if without > 0 && w.eventually(4*w.cfg.Election, func() bool { return p.startIndex() > without }) &&
+			w.faulty && !p.segmentDamaged && p.flipBit(segment) {
+			w.note("old segment damaged", p.member)
+			p.segmentDamaged = true
+		}
+	})
 }
 
-// startsFromSyncedSnapshot reports whether a start would accept the WAL, also after a power loss.
-func (p *process) startsFromSyncedSnapshot() bool {
+// flipBit reports whether the file still exists.
+func (p *process) flipBit(path string) bool {
+	content, err := p.disk.ReadFile(path)
+	if err != nil {
+		return false
+	}
+	file := must(p.disk.Open(path))
+	must(file.WriteAt([]byte{content[len(content)/2] ^ 0x10}, int64(len(content)/2)))
+	check(errors.Join(file.Sync(disk.SnapFile), file.Close()))
+	return true
+}
+
+// startIndex returns the snapshot from which a start would read the WAL, or 0 if it could not.
+func (p *process) startIndex() proto.Index {
 	log, err := raftactor.InspectLog(unlocked{p.disk}, walDir, 0)
-	return err == nil && log.Start.Index > 0 && p.w.now() >= p.stalledUntil && p.w.now() >= p.slowUntil
+	if err != nil {
+		return 0
+	}
+	return log.Start.Index
 }
 
 // detach takes a member's files from their path. The operator puts them back, and restarts it.
