@@ -158,7 +158,8 @@ func (t *Troupe) explainNoLeader() string {
 		return "this member cannot reach a leader: " + obstacle
 	}
 	return "there is no leader: start a majority of the voters; only if they are lost for good, " +
-		"--force-new-cluster makes this member the only one again"
+		"--force-new-cluster makes this member the only one again. That gives up the writes which it lacks: " +
+		"troupectl doctor says how many"
 }
 
 func (t *Troupe) peerObstacle() string {

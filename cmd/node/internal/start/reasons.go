@@ -86,9 +86,9 @@ func (o *Opener) waysOut() string {
 	}
 	salvage := walmatch.Dir{Data: config.DataDir(o.Config), WAL: o.Config.WALDir}.SalvageCommand()
 	return "Keep these files. If other members have a quorum, " + rejoin + " with empty directories. If they have " +
-		"none, but one of them is sound, continue from that one with --force-new-cluster, as in docs/recovery.md. If " +
-		"none is sound, " + restore + ". As a last resort, `" + salvage + "` saves what can be read, which may " +
-		"include wrong values"
+		"none, these files may hold writes that the others lack: `troupectl data verify` with the directories of all " +
+		"members says how to keep them. If no member is sound, " + restore + ". As a last resort, `" + salvage +
+		"` saves what can be read, which may include wrong values"
 }
 
 // ReferToNextStart completes the failure of a member that has stopped because of a finding. Others pass unchanged.
