@@ -76,6 +76,7 @@ var errorLines = []mapping{
 	{"raftactor.ErrConfig", raftactor.ErrConfig, nil},
 	{"raftactor.ErrRemovedFromCluster", raftactor.ErrRemovedFromCluster, nil},
 	{"raftactor.ErrDataRolledBack", raftactor.ErrDataRolledBack, nil},
+	{"raftactor.ErrLogContradicts", raftactor.ErrLogContradicts, nil},
 	{"raftactor.ErrOldEtcd", raftactor.ErrOldEtcd, nil},
 	{"raftactor.ErrFileBehindLog", raftactor.ErrFileBehindLog, nil},
 	{"raftactor.ErrFileAheadOfLog", raftactor.ErrFileAheadOfLog, nil},
