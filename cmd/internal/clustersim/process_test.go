@@ -212,9 +212,7 @@ func (p *process) expelled(err error) {
 		p.troupe.Member.Fail(err)
 		return
 	}
-	// A member without a database may meet its removal before any other has applied that.
-	removed := p.damage != nil || slices.Contains(p.w.membership().Removed, p.ID)
-	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !removed {
+	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !p.w.isRemoved(p.ID) {
 		p.w.fail(noFailStop, "%s was expelled: %v", p.Name, err)
 	}
 	p.retired = true

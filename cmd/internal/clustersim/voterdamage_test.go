@@ -162,6 +162,14 @@ func (w *world) detach(p *process, duration time.Duration) {
 	})
 }
 
+// isRemoved also asks the members without a database, which may meet a removal before any other has applied it.
+func (w *world) isRemoved(id proto.MemberID) bool {
+	return slices.Contains(w.membership().Removed, id) || slices.ContainsFunc(w.members, func(m *member) bool {
+		p := m.process
+		return p != nil && p.damage != nil && p.members != nil && slices.Contains(p.members.Removed, id)
+	})
+}
+
 func (p *process) withdrawn() bool { return p.damage != nil || p.life == lifecycle.Detached }
 
 // expects reports whether a process may end with that error.

@@ -25,7 +25,9 @@ type watcher struct {
 // watcher, which may be ahead of this member.
 func (p *process) watch(i int) {
 	for p.serving {
-		if err := p.watchOnce(p.watchers[i]); err != nil {
+		if err := p.watchOnce(p.watchers[i]); p.damage != nil && errors.Is(err, watchactor.ErrStreamFailed) {
+			return
+		} else if err != nil {
 			p.w.fail(watchComplete, "watch on %s: %v", p.Name, err)
 			return
 		}
