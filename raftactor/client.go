@@ -46,6 +46,8 @@ type Client struct {
 	durableCommit atomic.Uint64
 	// appendBytes is the size of the leader's entries that wait in raft's mailbox.
 	appendBytes atomic.Int64
+	// members is what Members returns.
+	members atomic.Pointer[proto.Membership]
 	// appended is what AppendedBytes returns.
 	appended atomic.Int64
 	// syncingVote is what raft said last about its vote.
@@ -103,6 +105,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 	}
 	c.ids = logentry.NewRequestIDs(cfg.Meta.Member, sys.Clock().Now(), r.Entries)
 	c.requestBytesMax = cfg.MaxRequestBytes
+	c.members.Store(cfg.Membership)
 	c.invalidLog, c.invalidRate = cfg.Logger, &zerolog.BurstSampler{Burst: 1, Period: time.Second}
 	c.view.Store(&raftcore.View{Status: &proto.RaftStatus{Member: cfg.Meta.Member, Applied: cfg.AppliedAtStart}})
 	if c.metrics, err = newMetrics(cfg.Metrics, cfg.Meta.Member, c.Status, c.appliedNow); err != nil {

@@ -1,10 +1,16 @@
 package raftactor
 
-import "troupe/raftactor/internal/raftcore"
+import (
+	"troupe/proto"
+	"troupe/raftactor/internal/raftcore"
+)
 
 // LoseMachine says that Config.Machine will publish nothing more. It is given no further entry or snapshot, and the
 // member goes on voting and appending, serves followers from its WAL, and hands leadership on. It never waits.
 func (c *Client) LoseMachine() { c.complete(&raftcore.MachineLost{}) }
+
+// Members returns the membership that raft follows. Unlike the machine's, it stays current after LoseMachine.
+func (c *Client) Members() *proto.Membership { return c.members.Load() }
 
 // AppendedBytes returns about how much raft has appended to the WAL since the start. It never waits.
 func (c *Client) AppendedBytes() int64 { return c.appended.Load() }

@@ -75,6 +75,7 @@ func (a *raftActor) followMembers() {
 		return
 	}
 	a.members = m
+	a.client.members.Store(m)
 	if t, ok := a.cfg.Peers.(Transport); ok {
 		t.SetMembers(m)
 	}

@@ -37,7 +37,8 @@ type Snapshots struct {
 	meter    *walactor.Meter
 	// receiving is held while a snapshot is received, so that they take the disk space of one.
 	receiving sync.Mutex
-	// taken is the last snapshot that raft may have taken. Without a state machine, its file stays for the next start.
+	// taken is the last snapshot that raft may have taken. Without a state machine, its file stays for the next start,
+	// and is deleted when the one after its successor arrives.
 	taken proto.Index
 }
 

@@ -31,7 +31,13 @@ func (t *Troupe) peerHandler() http.Handler {
 // localMember implements peerapi.Member.
 type localMember struct{ t *Troupe }
 
-func (m localMember) Membership() *proto.Membership { return m.t.Membership() }
+// Membership is raft's if the database is lost, because the store then publishes no change.
+func (m localMember) Membership() *proto.Membership {
+	if m.t.Store.Damage() != nil {
+		return m.t.Raft.Members()
+	}
+	return m.t.Membership()
+}
 
 func (m localMember) Versions() peerapi.Versions {
 	v := peerapi.Versions{Server: CompatibleVersion, Storage: m.t.Store.StorageVersion(), Troupe: Version}

@@ -19,7 +19,7 @@ func (s simulatedPeers) Members(_ context.Context, peerURL string) ([]proto.Memb
 	if peer == nil {
 		return nil, 0, errNoAnswer
 	}
-	return peer.Membership().Members, peer.Meta.Cluster, nil
+	return localMember{peer}.Membership().Members, peer.Meta.Cluster, nil
 }
 
 func (s simulatedPeers) Status(_ context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
@@ -31,8 +31,8 @@ func (s simulatedPeers) Status(_ context.Context, peerURL string, cluster proto.
 	return localMember{peer}.Status(), nil
 }
 
-func (simulatedPeers) StatusFromMetrics(context.Context, string, proto.MemberID) (peerapi.Status, error) {
-	return peerapi.Status{}, errNoAnswer
+func (simulatedPeers) DowngradeEnabled(context.Context, string) (bool, error) {
+	return false, errNoAnswer
 }
 
 // askInTurn is peers.AnyOtherVoter without goroutines.

@@ -87,7 +87,7 @@ func (w *withdrawal) remaining(phases []actors.Phase, steps actors.Stepping) []a
 func (t *Troupe) replaceableCheck(seams Seams) func(context.Context) error {
 	database := &start.Rereader{Disk: seams.Disk, Path: config.FilePathOf(&t.cfg)}
 	relief := &peers.Relief{Client: t.peers, Self: t.Meta, Timeout: config.RequestTimeout(&t.cfg),
-		Ask: peers.AnyOtherVoter, Raft: t.Raft.Status}
+		Lag: 2 * t.cfg.Election, Ask: peers.AnyOtherVoter, Raft: t.Raft.Status}
 	if s := seams.Simulation; s != nil && s.Peer != nil {
 		relief.Client, relief.Ask = simulatedPeers(s.Peer), askInTurn
 	}
@@ -100,7 +100,7 @@ func (t *Troupe) replaceableCheck(seams Seams) func(context.Context) error {
 		if errors.Is(failure, storeactor.ErrFileUnreadable) && database.Readable() {
 			return fmt.Errorf("%w. It can be read again", failure)
 		}
-		if relief.Check(ctx, t.Membership()) {
+		if relief.Check(ctx, t.Raft.Members()) {
 			return fmt.Errorf("%w. The other members have a quorum without this one", failure)
 		}
 		return nil

@@ -2,6 +2,7 @@ package peers
 
 import (
 	"context"
+	"math"
 	"sync"
 	"time"
 
@@ -14,14 +15,15 @@ import (
 type Client interface {
 	Members(ctx context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error)
 	Status(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (peerapi.Status, error)
-	StatusFromMetrics(ctx context.Context, clientURL string, id proto.MemberID) (peerapi.Status, error)
+	DowngradeEnabled(ctx context.Context, peerURL string) (bool, error)
 }
 
 // Relief finds out when the other voters can do without a member that has lost its database.
 type Relief struct {
-	Client  Client
-	Self    raftactor.LogMeta
-	Timeout time.Duration
+	Client Client
+	Self   raftactor.LogMeta
+	// Timeout bounds a round of questions, and Lag how long an etcd member may need to catch up.
+	Timeout, Lag time.Duration
 	// Ask is AnyOtherVoter, or what a simulation has in its place.
 	Ask func(ctx context.Context, members *proto.Membership, self proto.MemberID, timeout time.Duration,
 		ask func(ctx context.Context, id proto.MemberID, peerURL string) bool) bool
@@ -34,26 +36,19 @@ type Relief struct {
 }
 
 // Check reports whether the other voters are known to have caught up, and to be a quorum. It takes two calls to know
-// that, which must not overlap. This member publishes no entries, so known may be an old membership, and the leader is
-// asked for its own.
+// that, which must not overlap. This member may be behind, so known only serves to find the leader, which is asked
+// for the membership.
 func (r *Relief) Check(ctx context.Context, known *proto.Membership) bool {
 	leader, owed := r.Raft().Leader, r.owed
 	r.owed = 0
-	if leader == 0 || leader == r.Self.Member {
+	if leader == r.Self.Member || known.Member(leader) == nil {
 		return false
 	}
-	if known.Member(leader) == nil {
-		known = r.membersAt(ctx, known, func(m *proto.Membership) bool { return m.Member(leader) != nil })
-	}
-	if known.Member(leader) == nil {
-		return false
-	}
-	onlyLeader := &proto.Membership{Members: []proto.Member{{ID: leader, PeerURLs: known.Member(leader).PeerURLs}}}
-	members := r.membersAt(ctx, onlyLeader, func(*proto.Membership) bool { return true })
+	members := r.membersAt(ctx, known.Member(leader))
 	var mu sync.Mutex
 	statuses := map[proto.MemberID]peerapi.Status{}
 	completes := func(ctx context.Context, id proto.MemberID, url string) bool {
-		status, err := r.status(ctx, members.Member(id), url)
+		status, err := r.status(ctx, id, url, leader, members)
 		mu.Lock()
 		defer mu.Unlock()
 		if err == nil {
@@ -68,40 +63,46 @@ func (r *Relief) Check(ctx context.Context, known *proto.Membership) bool {
 	return spared && owed != 0
 }
 
-// status asks one member. An etcd member tells how far it is only in its metrics.
-func (r *Relief) status(ctx context.Context, m *proto.Member, peerURL string) (peerapi.Status, error) {
-	status, err := r.Client.Status(ctx, peerURL, r.Self.Cluster, m.ID)
+// status asks one member. An etcd member tells nothing about itself. But it answers the question about a downgrade only
+// after a linearizable read, and so when it follows a leader and has applied all that is committed.
+func (r *Relief) status(ctx context.Context, id proto.MemberID, peerURL string, leader proto.MemberID,
+	members *proto.Membership) (peerapi.Status, error) {
+	status, err := r.Client.Status(ctx, peerURL, r.Self.Cluster, id)
 	if err != nil || status.ID != 0 {
 		return status, err
 	}
-	for _, url := range m.ClientURLs {
-		if status, err := r.Client.StatusFromMetrics(ctx, url, m.ID); err == nil {
-			return status, nil
-		}
+	ctx, cancel := context.WithTimeout(ctx, r.Lag)
+	defer cancel()
+	if _, err := r.Client.DowngradeEnabled(ctx, peerURL); err != nil {
+		return status, err
+	}
+	status = peerapi.Status{Leads: id == leader, Follows: id != leader, Applied: math.MaxUint64,
+		Links: map[proto.MemberID]bool{}}
+	for _, m := range members.Members {
+		status.Links[m.ID] = true // a follower that it does not reach soon says so itself
 	}
 	return status, nil
 }
 
-// membersAt returns the first membership that one of some voters reports and accept takes, or an empty one.
-func (r *Relief) membersAt(ctx context.Context, asked *proto.Membership,
-	accept func(*proto.Membership) bool) *proto.Membership {
+// membersAt returns the membership that the leader reports, or an empty one.
+func (r *Relief) membersAt(ctx context.Context, leader *proto.Member) *proto.Membership {
 	found := new(proto.Membership)
 	var first sync.Once
 	reports := func(ctx context.Context, _ proto.MemberID, url string) bool {
 		members, cluster, err := r.Client.Members(ctx, url)
-		reported := &proto.Membership{Members: members}
-		if err != nil || cluster != r.Self.Cluster || !accept(reported) {
+		if err != nil || cluster != r.Self.Cluster {
 			return false
 		}
-		first.Do(func() { found = reported })
+		first.Do(func() { found.Members = members })
 		return true
 	}
+	asked := &proto.Membership{Members: []proto.Member{{ID: leader.ID, PeerURLs: leader.PeerURLs}}}
 	r.Ask(ctx, asked, r.Self.Member, r.Timeout, reports)
 	return found
 }
 
 // canSpare reports whether a sound leader, and the voters that follow it and have an index, are a majority without one
-// member. A member that does not say how far it is does not count.
+// member.
 //
 // Another member without a database counts only if its ID is higher. If m1 and m2 are both damaged, m1 therefore leaves
 // and is repaired while m2 votes, and then m2.

@@ -2,7 +2,6 @@ package peers
 
 import (
 	"context"
-	"errors"
 	"testing"
 	"time"
 
@@ -61,49 +60,66 @@ func TestCanSpare(t *testing.T) {
 	}
 }
 
-// etcdPeers tell how far they are only at their client URLs.
-type etcdPeers struct {
-	members []proto.Member
-	metrics map[proto.MemberID]peerapi.Status
+// fakePeers are members 2 and 3. One without a status is an etcd member.
+type fakePeers struct {
+	members  []proto.Member
+	statuses map[proto.MemberID]peerapi.Status
+	// lagging is the peer URL at which a linearizable read does not end.
+	lagging string
 }
 
-func (e *etcdPeers) Members(context.Context, string) ([]proto.Member, proto.ClusterID, error) {
-	return e.members, 1, nil
+func (f *fakePeers) Members(context.Context, string) ([]proto.Member, proto.ClusterID, error) {
+	return f.members, 1, nil
 }
 
-func (e *etcdPeers) Status(context.Context, string, proto.ClusterID, proto.MemberID) (peerapi.Status, error) {
-	return peerapi.Status{}, nil
+func (f *fakePeers) Status(_ context.Context, _ string, _ proto.ClusterID, id proto.MemberID) (peerapi.Status, error) {
+	return f.statuses[id], nil
 }
 
-func (e *etcdPeers) StatusFromMetrics(_ context.Context, _ string, id proto.MemberID) (peerapi.Status, error) {
-	if s, known := e.metrics[id]; known {
-		return s, nil
+func (f *fakePeers) DowngradeEnabled(ctx context.Context, peerURL string) (bool, error) {
+	if peerURL == f.lagging {
+		<-ctx.Done()
+		return false, ctx.Err()
 	}
-	return peerapi.Status{}, errors.New("refused")
+	return false, nil
+}
+
+// newRelief returns the check of member 1, whose leader is 2.
+func newRelief(t *testing.T) (peers *fakePeers, check func() bool) {
+	peers = &fakePeers{}
+	for i, url := range []string{"one", "two", "three"} {
+		peers.members = append(peers.members, proto.Member{ID: proto.MemberID(i + 1), PeerURLs: []string{url}})
+	}
+	relief := &Relief{Client: peers, Self: raftactor.LogMeta{Member: 1, Cluster: 1}, Timeout: time.Minute,
+		Lag: time.Millisecond, Ask: AnyOtherVoter,
+		Raft: func() *proto.RaftStatus { return &proto.RaftStatus{Leader: 2, Commit: 5} }}
+	return peers, func() bool { return relief.Check(t.Context(), &proto.Membership{Members: peers.members}) }
 }
 
 func TestRelief_WaitsUntilTheOthersHaveWhatWasCommittedAtTheLastCheck(t *testing.T) {
-	peers := &etcdPeers{}
-	for id := range proto.MemberID(3) {
-		peers.members = append(peers.members, proto.Member{ID: id + 1, PeerURLs: []string{"p"}, ClientURLs: []string{"c"}})
-	}
-	relief := &Relief{Client: peers, Self: raftactor.LogMeta{Member: 1, Cluster: 1}, Timeout: time.Minute,
-		Ask: AnyOtherVoter, Raft: func() *proto.RaftStatus { return &proto.RaftStatus{Leader: 2, Commit: 5} }}
-	check := func() bool { return relief.Check(t.Context(), &proto.Membership{Members: peers.members}) }
-	for range 3 {
-		if check() {
-			t.Fatal("members count whose position is unknown")
-		}
-	}
+	peers, check := newRelief(t)
 	for _, step := range []struct {
 		leader, follower proto.Index
 		want             bool
 	}{{100, 100, false}, {200, 99, false}, {300, 199, false}, {400, 300, true}} {
-		peers.metrics = map[proto.MemberID]peerapi.Status{
+		peers.statuses = map[proto.MemberID]peerapi.Status{
 			2: {ID: 2, Leads: true, Commit: step.leader, Applied: step.leader, Links: map[proto.MemberID]bool{3: true}},
 			3: {ID: 3, Follows: true, Applied: step.follower}}
 		if got := check(); got != step.want {
 			t.Errorf("%+v: got %t", step, got)
 		}
+	}
+}
+
+func TestRelief_CountsAnEtcdMemberOnceItReadsLinearizably(t *testing.T) {
+	peers, check := newRelief(t)
+	peers.lagging = "three"
+	for range 3 {
+		if check() {
+			t.Fatal("a member counts that is behind")
+		}
+	}
+	if peers.lagging = ""; !check() {
+		t.Error("two etcd members that have caught up are no quorum")
 	}
 }
