@@ -125,11 +125,11 @@
 // # Damaged voters
 //
 // In TestDamagedVoters, running members of clusters of three or five find their databases damaged. Meanwhile others are
-// absent, return over a slow link, or are lost with the newest entries, and a damaged member falls behind until it needs
-// a snapshot. Three runs in four add the faults above, members that are detached, and damage in old WAL segments.
+// absent, return over a slow link, or are lost with the newest entries, and a damaged member falls behind until it
+// needs a snapshot. Three runs in four add the faults above, detached members, and damage in old WAL segments.
 //
-//   - Once passing faults have ended, the checker reads the disks. If a majority of the voters runs, and their WALs lead
-//     from a sound database to the end of the log, every sound voter writes and reads, and a lease is renewed.
+//   - Once passing faults have ended, the checker reads the disks. If a majority of the voters runs, and their WALs
+//     lead from a sound database to the end of the log, every sound voter writes and reads, and a lease is renewed.
 //   - A damaged member leaves only when a majority of the others has what it had committed three seconds earlier.
 //   - It does leave once they can do without it. After a remedy its files start, also with a snapshot among them.
 //
@@ -201,6 +201,8 @@
 // Clocks do not drift. Leaked goroutines, gauges after a stop and memory bounds are not checked. In a cluster, a full
 // disk refuses new files and commits, but never a write to an open WAL segment. A restore writes the WAL with the
 // product's code, and edits the model database as etcdutl would.
+//
+// A member whose next start would find its damage again stays down, and no database is unreadable while it runs.
 //
 // The archive's bases are model databases of one part. They are restored by package replay, but without bbolt's page
 // check, and no data directory is written. The object store has conditional writes and loses no single object; neither
