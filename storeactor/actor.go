@@ -77,6 +77,8 @@ type published struct {
 	traffic backend.Traffic
 	// queueLimit is the credit that Client.LimitQueue has set; 0 before its first call.
 	queueLimit atomic.Int64
+	// budget is what Client.AnswerWithin has set.
+	budget atomic.Pointer[Budget]
 }
 
 // Start implements actors.Behavior.
@@ -135,6 +137,10 @@ func (s *store) Handle(self actors.Self[backend.StoreMessage], batch []backend.S
 			s.resting = false
 		case workDue:
 		}
+	}
+	if budget := s.out.budget.Load(); budget != nil {
+		s.machine.AnswerWithin(*budget)
+		defer s.machine.ReturnBudget()
 	}
 	if damage := dbfile.UnlessDamaged(s.file, s.execute); damage != nil {
 		s.halt(damage, nil)

@@ -25,6 +25,7 @@ var (
 	ErrLeaseNotFound    = schema.ErrLeaseNotFound
 	ErrLeaseExists      = schema.ErrLeaseExists
 	ErrLeaseTTLTooLarge = schema.ErrLeaseTTLTooLarge
+	ErrAnswerTooLarge   = schema.ErrAnswerTooLarge
 	ErrNoSpace          = schema.ErrNoSpace
 	ErrCorrupt          = schema.ErrCorrupt
 	ErrAuthNotEnabled   = schema.ErrAuthNotEnabled

@@ -24,7 +24,7 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 	if t.audit != nil {
 		auditor = t.audit
 	}
-	return gateway.New(gateway.Config{
+	edge, err := gateway.New(gateway.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster,
 		Versions: gateway.Versions{Server: CompatibleVersion, Troupe: Version},
 		Raft:     t.forwardingRaft(),
@@ -48,6 +48,10 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing" ||
 			c.InitialClusterState == config.StateAuto && !t.votes(),
 	})
+	if err == nil {
+		t.Store.AnswerWithin(edge.AnswerMemory())
+	}
+	return edge, err
 }
 
 func (t *Troupe) cannotDialLeader() bool {

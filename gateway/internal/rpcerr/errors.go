@@ -117,6 +117,9 @@ var (
 	statusDiskStalled     = status.Error(codes.Unavailable, "etcdserver: the disk of this member is stalled")
 	statusDamaged         = status.Error(codes.Unavailable, "etcdserver: the database of this member is damaged")
 	statusUnreadable      = status.Error(codes.Unavailable, "etcdserver: the database of this member cannot be read")
+	// statusAnswerTooLarge has no code that a client could take for a refusal, or for a reason to try again.
+	statusAnswerTooLarge = status.Error(codes.Internal, "etcdserver: the write was applied, but its response does not "+
+		"fit into this member's memory; read the values in pages, at the revision before it")
 	statusReadInterrupted = status.Error(codes.Unavailable, "etcdserver: read interrupted")
 	statusWatchRestarted  = status.Error(codes.Unavailable, "etcdserver: watch restarted")
 	statusNotReady        = status.Error(codes.Unavailable, "etcdserver: server is starting")

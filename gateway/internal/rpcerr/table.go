@@ -110,6 +110,7 @@ var errorLines = []mapping{
 	{"storeactor.ErrUnknownEnum", storeactor.ErrUnknownEnum, statusUnknownEnum},
 	{"storeactor.ErrChunkOrder", storeactor.ErrChunkOrder, statusChunkOrder},
 	{"storeactor.ErrChunkFilters", storeactor.ErrChunkFilters, statusChunkFilters},
+	{"storeactor.ErrAnswerTooLarge", storeactor.ErrAnswerTooLarge, statusAnswerTooLarge},
 	{"storeactor.ErrStopped", storeactor.ErrStopped, rpctypes.ErrGRPCStopped},
 	{"storeactor.ErrFileClosed", storeactor.ErrFileClosed, rpctypes.ErrGRPCStopped},
 	{"storeactor.ErrViewCutOff", storeactor.ErrViewCutOff, statusReadInterrupted},

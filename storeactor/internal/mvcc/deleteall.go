@@ -25,53 +25,46 @@ func (s *slab[T]) take(n, chunkMax int) []T {
 	return taken
 }
 
-// bulkDeletion deletes the keys of one revision, during which nothing else is executed. Deleting one key takes half a
-// dozen small allocations; here they are shared.
+// bulkDeletion deletes the keys of one revision, during which nothing else is executed. The index cannot change during
+// a walk, so a walk offers a few entries, and they are deleted before the next.
 type bulkDeletion struct {
-	entries     slab[keyEntry]
-	generations slab[generation]
-	versions    slab[proto.Version]
-	bytes       slab[byte]
+	doomed []*keyEntry
+	copier entryCopier
+	bytes  slab[byte]
 }
 
-// deleteAll stores tombstones for entries of the index, all alive, in ascending order. They lose their leases.
-func (w *writing) deleteAll(doomed []*keyEntry) {
+// offer takes a lent entry that is alive, and reports whether the walk may go on.
+func (b *bulkDeletion) offer(e *keyEntry) bool {
+	b.doomed = append(b.doomed, b.copier.keep(e))
+	return len(b.doomed) < bulkStepKeys
+}
+
+// expectDeletions makes space for so many changes at once. Lists that grew would leave several times their size behind.
+func (w *writing) expectDeletions(keys int) {
+	out := &w.m.out
+	out.Events = slices.Grow(out.Events, keys)
+	out.Writes = slices.Grow(out.Writes, keys+1) // a revocation also deletes its lease
+}
+
+// deleteOffered stores tombstones for the offered entries, which must be in ascending order. They lose their leases.
+func (w *writing) deleteOffered(b *bulkDeletion) {
 	m := w.m
-	var b bulkDeletion
-	m.out.Events = slices.Grow(m.out.Events, len(doomed))
-	m.out.Writes = slices.Grow(m.out.Writes, len(doomed))
-	for _, e := range doomed {
+	for _, e := range b.doomed {
 		v := w.next()
-		event := proto.Event{Version: v, Kind: proto.EventDelete, Key: e.key}
+		event := proto.Event{Version: v, Kind: proto.EventDelete}
 		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
 		kv := codec.KeyValue{Key: e.key}
 		n := kv.Size()
 		buffer := b.bytes.take(codec.TombstoneSize(e.key, v.Main), bulkChunkBytes)
 		event.KeyValue = codec.AppendTombstone(buffer[:0], e.key, v.Main)
-		m.obsolete.replacing(e, v.Main)
+		event.Key = event.KeyValue[n-len(e.key) : n : n] // the record ends with its key
+		m.obsolete.deleting(e, event.Key, v.Main)
 		m.cache.Retire(e.live.last())
-		m.tree.Set(b.withTombstone(e, v))
+		m.tree.SetDeleted(e, v)
 		m.leases.move(e.key, e.lease, 0)
 		m.keys--
-		m.counts.add(e.key, v.Main, -1)
+		m.counts.add(event.Key, v.Main, -1)
 		m.record(v, true, event.KeyValue[:n:n], event)
 	}
-}
-
-// withTombstone is keyEntry.withTombstone with the memory of the bulk.
-func (b *bulkDeletion) withTombstone(e *keyEntry, v proto.Version) *keyEntry {
-	n := &b.entries.take(1, bulkChunkKeys)[0]
-	n.key, n.closed = e.key, e.closed
-	g := e.live
-	if old := g.versions; cap(old) == len(old) && len(old) < bulkVersionsMax {
-		g.versions = b.versions.take(len(old)+1, 2*bulkChunkKeys)[:len(old)]
-		copy(g.versions, old)
-	}
-	g.versions = append(g.versions, v)
-	g.number++
-	if cap(n.closed) == 0 {
-		n.closed = b.generations.take(1, bulkChunkKeys)[:0]
-	}
-	n.closed = append(n.closed, g)
-	return n
+	b.doomed = b.doomed[:0]
 }

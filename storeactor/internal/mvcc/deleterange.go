@@ -1,6 +1,8 @@
 package mvcc
 
 import (
+	"slices"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
@@ -8,35 +10,52 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// deleteRange executes a deletion that stands alone. It cannot fail; without a match the revision stays.
-func (m *Machine) deleteRange(r *pb.DeleteRangeRequest) (*proto.Result, error) {
-	w := m.begin()
+// deleteRange executes a deletion that stands alone. Only its response can fail; without a match the revision stays.
+func (m *Machine) deleteRange(r *pb.DeleteRangeRequest, waited bool) (*proto.Result, error) {
+	w := m.begin(waited)
 	op := w.deleteRequest(r)
 	w.end()
+	if !w.answers {
+		return w.noResult()
+	}
 	return codec.NewResult(m.revision, &op), nil
 }
 
 // deleteRequest deletes all living keys of a range, in order.
 func (w *writing) deleteRequest(r *pb.DeleteRangeRequest) codec.OpResult {
-	op := codec.OpResult{Kind: codec.OpDelete}
-	var doomed []*keyEntry
-	var copier entryCopier
-	w.m.visit(schema.NewKeyRange(r.Key, r.RangeEnd), func(e *keyEntry) bool {
-		if e.alive() {
-			doomed = append(doomed, copier.keep(e))
+	m, op := w.m, codec.OpResult{Kind: codec.OpDelete}
+	var b bulkDeletion
+	for keys, more := schema.NewKeyRange(r.Key, r.RangeEnd), true; more; {
+		m.visit(keys, func(e *keyEntry) bool { return !e.alive() || b.offer(e) })
+		if more = len(b.doomed) == bulkStepKeys; more {
+			if op.Deleted == 0 {
+				w.expectDeletions(int(m.living(keys)))
+			}
+			keys.From = append(slices.Clone(b.doomed[bulkStepKeys-1].key), 0)
 		}
-		return true
-	})
-	if r.PrevKv {
-		w.m.out.Tally.Ranges++
-		op.Previous = make([][]byte, len(doomed))
-		for i, e := range doomed {
-			op.Previous[i] = w.m.mustHead(e)
+		if r.PrevKv {
+			op.Previous = w.appendHeads(op.Previous, b.doomed)
 		}
+		op.Deleted += int64(len(b.doomed))
+		w.deleteOffered(&b)
 	}
-	w.deleteAll(doomed)
-	op.Deleted = int64(len(doomed))
+	if r.PrevKv {
+		m.out.Tally.Ranges++
+	}
 	op.Revision = w.current()
-	w.m.out.Tally.Deletes++
+	m.out.Tally.Deletes++
 	return op
+}
+
+// appendHeads appends the entries' values for the response. It returns nil if there will be none.
+func (w *writing) appendHeads(values [][]byte, entries []*keyEntry) [][]byte {
+	for _, e := range entries {
+		if !w.answers {
+			return nil
+		}
+		value := w.m.mustHead(e)
+		w.keepForAnswer(value)
+		values = append(values, value)
+	}
+	return values
 }

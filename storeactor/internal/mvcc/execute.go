@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 	"time"
 
@@ -52,8 +53,9 @@ type Machine struct {
 	compactions []*compaction // in order; the first one is being worked on
 	obsolete    obsoleteKeys
 
-	credit credit
-	out    Output
+	credit  credit
+	answers answerMeter
+	out     Output
 
 	// now is the shell's clock, with which each entry is timed; nil: none is. lapped is its time at the last lap.
 	now    func() time.Time
@@ -192,7 +194,7 @@ func (m *Machine) Execute(b *proto.Batch) {
 // Applied returns the index of the last command that was executed to its end.
 func (m *Machine) Applied() proto.Index { return m.applied }
 
-// command executes one command. Exactly one of result and err is set.
+// command executes one command. For a waiter, exactly one of result and err is set.
 func (m *Machine) command(c *proto.Command) (*proto.Result, error) {
 	switch {
 	case c.Refused != nil:
@@ -204,8 +206,9 @@ func (m *Machine) command(c *proto.Command) (*proto.Result, error) {
 	}
 	overQuota := m.quota > 0 && m.overQuota(c.Request)
 	m.scanned = 0
+	m.beginAnswer()
 	result, err := m.withScanned(m.request(c.Request, c.Index, c.Answer != nil))
-	if err == nil && overQuota {
+	if overQuota && (err == nil || errors.Is(err, schema.ErrAnswerTooLarge)) {
 		m.out.OverQuota = true
 	}
 	return result, err
@@ -237,9 +240,9 @@ func (m *Machine) request(r *pb.InternalRaftRequest, index proto.Index, waited b
 		m.out.Tally.Ranges++
 		return m.answerRange(r.Range)
 	case r.Put != nil:
-		return m.put(r.Put)
+		return m.put(r.Put, waited)
 	case r.DeleteRange != nil:
-		return m.deleteRange(r.DeleteRange)
+		return m.deleteRange(r.DeleteRange, waited)
 	case r.Txn != nil:
 		return m.txn(r.Txn, waited)
 	case r.Compaction != nil:

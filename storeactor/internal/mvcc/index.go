@@ -39,8 +39,8 @@ func (r *reader) entry(key []byte) *keyEntry { return r.tree.Get(key) }
 func (r *reader) peek(key []byte) *keyEntry {
 	r.scanned++
 	packed, e, found := r.tree.keys().Get(key)
-	if found && e == nil {
-		return r.lent.unpack(key, packed)
+	if found && isPacked(e) {
+		return r.lent.unpack(key, packed, e)
 	}
 	return e
 }
@@ -62,8 +62,8 @@ func (r *reader) visit(keys schema.KeyRange, f func(e *keyEntry) bool) {
 		if !open && string(key) >= string(keys.To) {
 			return false
 		}
-		if r.scanned++; e == nil {
-			e = r.lent.unpack(key, packed)
+		if r.scanned++; isPacked(e) {
+			e = r.lent.unpack(key, packed, e)
 		}
 		return f(e)
 	})

@@ -81,7 +81,7 @@ func (b *indexBuilder) closeEntry() {
 		return
 	case e.packable():
 		var buffer [packedBytesMax]byte
-		b.index.Add(e.key, e.appendPacked(buffer[:0]), nil)
+		b.index.Add(e.key, e.appendPacked(buffer[:0]), e.packedRef())
 	default:
 		e.key = bytes.Clone(e.key)
 		b.index.Add(e.key, nil, e)

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/keytree"
@@ -11,10 +12,16 @@ import (
 // keyTree is the ordered index of all keys, including deleted ones until a compaction drops them. It copies on write,
 // so any number of goroutines may read a published copy without a lock while the store changes its own.
 //
-// Most keys are alive, have no tombstone and have few versions. Such a key is packed: its numbers are encoded in the
+// Most keys have one life, ended or not, with few versions. Such a key is packed: its numbers are encoded in the
 // tree's leaf, where the garbage collector need not follow them, and its keyEntry exists only while somebody looks at
 // it. For any other key, the leaf refers to the entry.
 type keyTree keytree.Tree[*keyEntry]
+
+// buried is the reference of every packed key that is deleted. It only tells the tree not to count the key.
+var buried = new(keyEntry)
+
+// isPacked reports whether a key with that reference has its entry in the leaf.
+func isPacked(ref *keyEntry) bool { return ref == nil || ref == buried }
 
 func (t *keyTree) keys() *keytree.Tree[*keyEntry] { return (*keytree.Tree[*keyEntry])(t) }
 
@@ -31,7 +38,20 @@ func (t *keyTree) Set(e *keyEntry) {
 		return
 	}
 	var buffer [packedBytesMax]byte
-	t.keys().Set(e.key, e.appendPacked(buffer[:0]), nil)
+	t.keys().Set(e.key, e.appendPacked(buffer[:0]), e.packedRef())
+}
+
+// SetDeleted replaces a living entry by that after a deletion at v.
+func (t *keyTree) SetDeleted(e *keyEntry, v proto.Version) {
+	if len(e.closed) > 0 || len(e.live.versions) >= packedVersionsMax {
+		t.Set(e.withTombstone(v))
+		return
+	}
+	var versions [packedVersionsMax]proto.Version
+	var buffer [packedBytesMax]byte
+	ended := generation{created: e.live.created, number: e.live.number + 1,
+		versions: append(append(versions[:0], e.live.versions...), v)}
+	t.keys().Set(e.key, ended.appendPacked(buffer[:0]), buried)
 }
 
 // Delete removes the entry of a key.
@@ -40,8 +60,8 @@ func (t *keyTree) Delete(key []byte) { t.keys().Delete(key) }
 // Get returns the entry of a key, which the caller may keep, or nil.
 func (t *keyTree) Get(key []byte) *keyEntry {
 	packed, e, found := t.keys().Get(key)
-	if found && e == nil {
-		return new(unpackedEntry).unpack(bytes.Clone(key), packed)
+	if found && isPacked(e) {
+		return new(unpackedEntry).unpack(bytes.Clone(key), packed, e)
 	}
 	return e
 }
@@ -51,8 +71,8 @@ func (t *keyTree) Get(key []byte) *keyEntry {
 func (t *keyTree) Ascend(from []byte, f func(e *keyEntry) bool) {
 	var lent unpackedEntry
 	t.keys().Ascend(from, func(key, packed []byte, e *keyEntry) bool {
-		if e == nil {
-			e = lent.unpack(key, packed)
+		if isPacked(e) {
+			e = lent.unpack(key, packed, e)
 		}
 		return f(e)
 	})
@@ -62,24 +82,40 @@ func (t *keyTree) Ascend(from []byte, f func(e *keyEntry) bool) {
 func (e *keyEntry) Deleted() bool { return !e.alive() }
 
 func (e *keyEntry) packable() bool {
-	return len(e.closed) == 0 && e.alive() && len(e.live.versions) <= packedVersionsMax
+	if e.alive() {
+		return len(e.closed) == 0 && len(e.live.versions) <= packedVersionsMax
+	}
+	return len(e.closed) == 1 && len(e.closed[0].versions) <= packedVersionsMax
+}
+
+// packedRef returns the reference of a packable entry.
+func (e *keyEntry) packedRef() *keyEntry {
+	if e.alive() {
+		return nil
+	}
+	return buried
 }
 
 // packedBytesMax is the size of a count, two varints for the key and for each version, and a lease.
 const packedBytesMax = 1 + (2+2*packedVersionsMax)*binary.MaxVarintLen64 + 8
 
-// appendPacked encodes a packable entry without its key. Each main revision is relative to the one before it, and the
-// first to the creation. Lease IDs are large numbers, so they are not varints.
+// appendPacked encodes a packable entry without its key. Lease IDs are large numbers, so they are not varints.
 func (e *keyEntry) appendPacked(to []byte) []byte {
-	before := e.live.created.Main
-	to = append(to, byte(len(e.live.versions)))
-	to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(before)), uint64(e.live.number))
-	for _, v := range e.live.versions {
-		to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(v.Main-before)), uint64(v.Sub))
-		before = v.Main
-	}
+	to = e.generation(0).appendPacked(to)
 	if e.lease != 0 {
 		to = binary.LittleEndian.AppendUint64(to, uint64(e.lease))
+	}
+	return to
+}
+
+// appendPacked encodes each main revision relative to the one before it, and the first to the creation.
+func (g *generation) appendPacked(to []byte) []byte {
+	before := g.created.Main
+	to = append(to, byte(len(g.versions)))
+	to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(before)), uint64(g.number))
+	for _, v := range g.versions {
+		to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(v.Main-before)), uint64(v.Sub))
+		before = v.Main
 	}
 	return to
 }
@@ -87,14 +123,15 @@ func (e *keyEntry) appendPacked(to []byte) []byte {
 // unpackedEntry is a packable entry and its versions in one allocation.
 type unpackedEntry struct {
 	keyEntry
+	ended    [1]generation
 	versions [packedVersionsMax]proto.Version
 }
 
 // unpack overwrites u, which must be zero or unpacked before, with what appendPacked has encoded.
-func (u *unpackedEntry) unpack(key, packed []byte) *keyEntry {
+func (u *unpackedEntry) unpack(key, packed []byte, ref *keyEntry) *keyEntry {
 	count := int(packed[0])
 	main, at := packedNumber(packed, 1)
-	u.key, u.lease, u.live.created.Main = key, 0, proto.Revision(main)
+	u.key, u.closed, u.lease, u.live.created.Main = key, nil, 0, proto.Revision(main)
 	u.live.number, at = packedNumber(packed, at)
 	u.live.versions = u.versions[:count:count]
 	for i := range u.live.versions {
@@ -107,7 +144,21 @@ func (u *unpackedEntry) unpack(key, packed []byte) *keyEntry {
 	if at < len(packed) {
 		u.lease = proto.LeaseID(binary.LittleEndian.Uint64(packed[at:]))
 	}
+	if ref == buried {
+		u.ended[0] = u.live
+		u.closed, u.live = u.ended[:], generation{}
+	}
 	return &u.keyEntry
+}
+
+// ownClosed returns the closed generations of an entry that may be lent, for an entry that stays.
+func (e *keyEntry) ownClosed() []generation {
+	if e.alive() || !e.packable() {
+		return e.closed
+	}
+	ended := e.closed[0]
+	ended.versions = slices.Clone(ended.versions)
+	return []generation{ended}
 }
 
 // packedNumber returns the varint at an offset and the offset behind it. Unlike binary.Uvarint it is inlined.
@@ -122,9 +173,10 @@ func packedNumber(packed []byte, at int) (n int64, next int) {
 
 // entryCopier turns lent entries into entries that may be kept. Its copies share allocations.
 type entryCopier struct {
-	entries  slab[keyEntry]
-	versions slab[proto.Version]
-	keys     slab[byte]
+	entries     slab[keyEntry]
+	generations slab[generation]
+	versions    slab[proto.Version]
+	keys        slab[byte]
 }
 
 func (c *entryCopier) keep(e *keyEntry) *keyEntry {
@@ -133,8 +185,12 @@ func (c *entryCopier) keep(e *keyEntry) *keyEntry {
 	}
 	kept := &c.entries.take(1, bulkChunkKeys)[0]
 	*kept = *e
-	kept.key, kept.live.versions = c.keepKey(e), c.versions.take(len(e.live.versions), copiedVersions)
-	copy(kept.live.versions, e.live.versions)
+	if !e.alive() {
+		kept.closed = append(c.generations.take(1, bulkChunkKeys)[:0], e.closed...)
+	}
+	g, lent := kept.generation(0), e.generation(0).versions
+	kept.key, g.versions = c.keepKey(e), c.versions.take(len(lent), copiedVersions)
+	copy(g.versions, lent)
 	return kept
 }
 

@@ -109,12 +109,7 @@ func (m *Machine) leaseRevoke(r *pb.LeaseRevokeRequest) (*proto.Result, error) {
 	if !ok {
 		return nil, schema.ErrLeaseNotFound
 	}
-	if doomed := m.entriesOf(id); len(doomed) > 0 {
-		w := m.begin()
-		w.deleteAll(doomed)
-		m.out.Tally.Deletes += len(doomed)
-		w.end()
-	}
+	m.deleteKeysOf(id)
 	m.leases.table.Delete(l)
 	m.leases.dirty = true
 	m.out.Leases = append(m.out.Leases, proto.LeaseChange{Kind: proto.LeaseRevoked, Lease: l})
@@ -122,19 +117,28 @@ func (m *Machine) leaseRevoke(r *pb.LeaseRevokeRequest) (*proto.Result, error) {
 	return codec.BytesResult(m.revision, nil), nil
 }
 
-// entriesOf gives the index entries of the keys attached to a lease, in order. All of them are alive, as a deletion
-// detaches.
-func (m *Machine) entriesOf(id proto.LeaseID) (entries []*keyEntry) {
-	var copier entryCopier
-	m.leases.visitKeys(id, func(key []byte) bool {
-		e := m.peek(key)
-		if e == nil || !e.alive() {
-			actors.Must(false, "lease %d has the key %q, which does not exist", id, key)
-		}
-		entries = append(entries, copier.keep(e))
+// deleteKeysOf deletes the keys attached to a lease, in order. All of them are alive, as a deletion detaches.
+func (m *Machine) deleteKeysOf(id proto.LeaseID) {
+	keys := 0
+	m.leases.visitKeys(id, func([]byte) bool {
+		keys++
 		return true
 	})
-	return entries
+	w := m.begin(false)
+	w.expectDeletions(keys)
+	var b bulkDeletion
+	for left := keys; left > 0; left -= bulkStepKeys {
+		m.leases.visitKeys(id, func(key []byte) bool {
+			e := m.peek(key)
+			if e == nil || !e.alive() {
+				actors.Must(false, "lease %d has the key %q, which does not exist", id, key)
+			}
+			return b.offer(e)
+		})
+		w.deleteOffered(&b)
+	}
+	m.out.Tally.Deletes += keys
+	w.end()
 }
 
 // leaseCheckpoint sets what remains of leases; unknown ones are ignored. It is stored from cluster version 3.6 on.

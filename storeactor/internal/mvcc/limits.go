@@ -37,11 +37,11 @@ const (
 	copiedVersions = 4 * bulkChunkKeys
 
 	// bulkChunkKeys is how many tombstones of a deletion share a piece of memory, and so how many a single one can keep
-	// from being freed; bulkChunkBytes is the same for their encodings. bulkVersionsMax is the number of versions of a key
-	// up to which its list is copied into such a piece.
-	bulkChunkKeys   = 64
-	bulkChunkBytes  = 4 << 10
-	bulkVersionsMax = 8
+	// from being freed; bulkChunkBytes is the same for their encodings. bulkStepKeys is how many entries a deletion
+	// takes out of the index at a time.
+	bulkChunkKeys  = 64
+	bulkChunkBytes = 4 << 10
+	bulkStepKeys   = 256
 
 	// countWalkMax is how many entries are walked over for a count before it is taken from their positions, which costs
 	// less than that, and from the countLog, which may cost more.

@@ -15,10 +15,18 @@ func ReportTo(v *View, meter Meter) { v.meter = meter }
 
 // load counts a key and value that the read keeps until its end.
 func (r *reader) load(kv []byte, err error) ([]byte, error) {
-	before := r.loaded
-	r.loaded += len(kv)
-	if err != nil || r.meter == nil || r.loaded>>meterStepShift == before>>meterStepShift {
+	if err != nil {
 		return kv, err
 	}
-	return kv, r.meter.Loaded(r.loaded)
+	return kv, r.hold(len(kv))
+}
+
+// hold counts bytes that the read keeps until its end.
+func (r *reader) hold(bytes int) error {
+	before := r.loaded
+	r.loaded += bytes
+	if r.meter == nil || r.loaded>>meterStepShift == before>>meterStepShift {
+		return nil
+	}
+	return r.meter.Loaded(r.loaded)
 }

@@ -39,10 +39,17 @@ func newObsoleteKeys(tree *keyTree) obsoleteKeys {
 	return o
 }
 
-// replacing is called before a put or a deletion at rev replaces an entry.
+// replacing is called before a put at rev replaces an entry.
 func (o obsoleteKeys) replacing(e *keyEntry, rev proto.Revision) {
 	if e.alive() && !e.hasHistory() {
 		o.queue.Load(obsoleteKey{rev, o.copier.keepKey(e)})
+	}
+}
+
+// deleting is replacing for a caller that has a copy of the key which lasts until the compaction anyway.
+func (o obsoleteKeys) deleting(e *keyEntry, key []byte, rev proto.Revision) {
+	if !e.hasHistory() {
+		o.queue.Load(obsoleteKey{rev, key})
 	}
 }
 

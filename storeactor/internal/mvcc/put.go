@@ -19,10 +19,12 @@ type writing struct {
 	sub  proto.SubRevision
 	// counted is the operations counted before it.
 	counted int
+	// answers says that somebody gets a response, so that its values are loaded. unanswerable says that it was too large.
+	answers, unanswerable bool
 }
 
-func (m *Machine) begin() writing {
-	return writing{m: m, main: m.revision + 1, counted: m.out.Tally.operations()}
+func (m *Machine) begin(waited bool) writing {
+	return writing{m: m, main: m.revision + 1, counted: m.out.Tally.operations(), answers: waited}
 }
 
 // current is the newest revision that operations of this writing see: its own once it has changed something.
@@ -55,8 +57,8 @@ func (w *writing) next() proto.Version {
 // A packed entry has space for the new version for as long as the result is packed too. So the tree never refers to it.
 func (m *Machine) entryToPut(key []byte) *keyEntry {
 	packed, e, found := m.tree.keys().Get(key)
-	if found && e == nil {
-		e = m.lent.unpack(bytes.Clone(key), packed)
+	if found && isPacked(e) {
+		e = m.lent.unpack(bytes.Clone(key), packed, e)
 		e.live.versions = m.lent.versions[:len(e.live.versions)]
 	}
 	return e
@@ -76,7 +78,7 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	case e.alive():
 		kv.Create, kv.Version = e.live.created.Main, e.live.number+1
 	default:
-		e = &keyEntry{key: bytes.Clone(key), closed: e.closed} // the old key may be part of a slab
+		e = &keyEntry{key: bytes.Clone(key), closed: e.ownClosed()} // the old key may be part of a slab
 	}
 	if !e.alive() {
 		m.keys++
@@ -123,14 +125,17 @@ func (m *Machine) record(v proto.Version, tombstone bool, stored []byte, event p
 }
 
 // put executes a put that stands alone.
-func (m *Machine) put(r *pb.PutRequest) (*proto.Result, error) {
+func (m *Machine) put(r *pb.PutRequest, waited bool) (*proto.Result, error) {
 	e := m.entryToPut(r.Key)
 	if err := m.checkPut(r, e); err != nil {
 		return nil, err
 	}
-	w := m.begin()
+	w := m.begin(waited)
 	previous := w.putRequest(r, e)
 	w.end()
+	if w.unanswerable {
+		return w.noResult()
+	}
 	if previous == nil {
 		return &proto.Result{Revision: m.revision}, nil
 	}
@@ -166,12 +171,12 @@ func (w *writing) putRequest(r *pb.PutRequest, e *keyEntry) (previous []byte) {
 		if r.IgnoreLease {
 			lease = e.lease
 		}
-		if r.PrevKv || r.IgnoreValue {
+		if wanted := r.PrevKv && w.answers; wanted || r.IgnoreValue {
 			encoded := w.m.mustHead(e)
 			if r.IgnoreValue {
 				value = mustParse(encoded, e.live.last()).Value
 			}
-			if r.PrevKv {
+			if wanted && w.keepForAnswer(encoded) {
 				previous = encoded
 			}
 		}

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -10,6 +11,8 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
+var errTie = errors.New("two of the first keys have the same revision")
+
 // wantsFirstByRevision reports whether a range asks for the oldest or newest keys, as locks and elections do.
 func wantsFirstByRevision(q *pb.RangeRequest) bool {
 	return (q.SortTarget == pb.RangeRequest_CREATE || q.SortTarget == pb.RangeRequest_MOD) &&
@@ -17,12 +20,13 @@ func wantsFirstByRevision(q *pb.RangeRequest) bool {
 }
 
 // firstByRevision returns the first Limit+1 items of such a range in their order, and the number of its keys. It walks
-// the index once and keeps nothing else. It returns false if two of the items have the same revision, because only the
+// the index once and keeps nothing else. It returns errTie if two of the items have the same revision, because only the
 // full sort puts those in etcd's order.
 func (r *reader) firstByRevision(q *pb.RangeRequest, keys schema.KeyRange,
-	at proto.Revision) ([]rangeItem, int64, bool) {
+	at proto.Revision) ([]rangeItem, int64, error) {
 	best := selection{query: q}
 	var count int64
+	var failed error
 	r.visit(keys, func(e *keyEntry) bool {
 		f, ok := e.get(at)
 		if !ok {
@@ -30,17 +34,23 @@ func (r *reader) firstByRevision(q *pb.RangeRequest, keys schema.KeyRange,
 		}
 		count++
 		if passesFilters(q, f) {
+			if !best.full() {
+				failed = r.hold(rangeItemBytes + len(e.key))
+			}
 			best.offer(e.key, &f)
 		}
-		return true
+		return failed == nil
 	})
+	if failed != nil {
+		return nil, 0, failed
+	}
 	slices.SortFunc(best.items, best.compare)
 	for i := 1; i < len(best.items); i++ {
 		if best.compare(best.items[i-1], best.items[i]) == 0 {
-			return nil, 0, false
+			return nil, 0, errTie
 		}
 	}
-	return best.items, count, true
+	return best.items, count, nil
 }
 
 // selection keeps the first Limit+1 of the items that it is offered.

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -36,8 +37,8 @@ func TestFirstByRevision_AgreesWithTheFullSort(t *testing.T) {
 		v, keys := r.view(), schema.PrefixRange([]byte("k"))
 		all, total, _ := v.sortedItems(q, keys, v.revision)
 		q.Limit = 1 + random.Int64N(16)
-		first, count, ok := v.firstByRevision(q, keys, v.revision)
-		if !ok {
+		first, count, err := v.firstByRevision(q, keys, v.revision)
+		if errors.Is(err, errTie) {
 			sorted++
 			continue
 		}

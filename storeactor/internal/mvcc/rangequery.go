@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"errors"
 	"math"
 	"sort"
 
@@ -20,6 +21,9 @@ type rangeItem struct {
 	kv    []byte // encoded, once loaded
 	value []byte // for sorting by value
 }
+
+// rangeItemBytes is the size of a rangeItem.
+const rangeItemBytes = 112
 
 // ranged executes a range as of `current`, the newest revision the caller may see, and leaves out nothing that etcd
 // 3.7.3 does: the limit is pushed down only in key order and without filters; the count ignores limit and filters;
@@ -207,27 +211,41 @@ func (r *reader) filteredAndSorted(q *pb.RangeRequest, keys schema.KeyRange,
 // sortedItems returns at least the first Limit+1 items of a range in their order, and the number of its keys.
 func (r *reader) sortedItems(q *pb.RangeRequest, keys schema.KeyRange, at proto.Revision) ([]rangeItem, int64, error) {
 	if wantsFirstByRevision(q) {
-		if items, total, ok := r.firstByRevision(q, keys, at); ok {
-			return items, total, nil
+		if items, total, err := r.firstByRevision(q, keys, at); !errors.Is(err, errTie) {
+			return items, total, err
 		}
 	}
 	var total int64
 	var count counting
 	var items []rangeItem
 	var copier entryCopier
-	pushed := limitPushed(q) && q.Limit > 0
+	var failed error
+	// In key order only the first or the last items matter.
+	first := q.Limit > 0 && (limitPushed(q) || defaultOrder(q))
+	last := q.Limit > 0 && q.SortTarget == pb.RangeRequest_KEY && q.SortOrder == pb.RangeRequest_DESCEND
 	r.visit(keys, func(e *keyEntry) bool {
-		if f, ok := e.get(at); ok {
-			total++
-			if pushed && int64(len(items)) > q.Limit {
-				return count.goOn()
-			}
-			if passesFilters(q, f) {
-				items = append(items, rangeItem{key: copier.keepKey(e), found: f})
-			}
+		f, ok := e.get(at)
+		if !ok {
+			return true
 		}
-		return true
+		total++
+		enough := int64(len(items)) > q.Limit
+		switch {
+		case first && enough:
+			return count.goOn()
+		case !passesFilters(q, f):
+			return true
+		case last && enough:
+			items = items[1:]
+		default:
+			failed = r.hold(rangeItemBytes + len(e.key))
+		}
+		items = append(items, rangeItem{key: copier.keepKey(e), found: f})
+		return failed == nil
 	})
+	if failed != nil {
+		return nil, 0, failed
+	}
 	if count.cut {
 		total = r.livingAt(keys, at)
 	}

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"cmp"
+	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -41,11 +42,11 @@ func (m *Machine) txn(r *pb.TxnRequest, waited bool) (*proto.Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := m.begin()
-	result := w.txn(path, waited)
+	w := m.begin(waited)
+	result := w.txn(path)
 	w.end()
-	if !waited {
-		return nil, nil
+	if !w.answers {
+		return w.noResult()
 	}
 	return codec.NewResult(m.revision, result), nil
 }
@@ -195,18 +196,22 @@ func (r *reader) checkTxnPut(put *pb.PutRequest, lease func(proto.LeaseID) (prot
 }
 
 // txn executes the operations of a path whose checks have passed.
-func (w *writing) txn(p *txnPath, waited bool) *codec.TxnResult {
+func (w *writing) txn(p *txnPath) *codec.TxnResult {
 	ops := p.ops()
 	result := &codec.TxnResult{Succeeded: p.succeeded, Ops: make([]codec.OpResult, len(ops))}
 	nested := p.nested
 	for i, op := range ops {
 		switch v := op.GetRequest().(type) {
 		case *pb.RequestOp_RequestRange:
-			if !waited {
+			if !w.answers {
 				continue
 			}
 			w.m.out.Tally.Ranges++
 			ranged, err := w.m.ranged(v.RequestRange, w.current())
+			if errors.Is(err, schema.ErrAnswerTooLarge) {
+				w.giveUpAnswer()
+				continue
+			}
 			actors.Must(err == nil, "a checked range failed in a txn: %v", err)
 			result.Ops[i] = codec.OpResult{Kind: codec.OpRange, Revision: w.current(), Ranged: ranged}
 		case *pb.RequestOp_RequestPut:
@@ -218,7 +223,7 @@ func (w *writing) txn(p *txnPath, waited bool) *codec.TxnResult {
 		case *pb.RequestOp_RequestDeleteRange:
 			result.Ops[i] = w.deleteRequest(v.RequestDeleteRange)
 		case *pb.RequestOp_RequestTxn:
-			result.Ops[i] = codec.OpResult{Kind: codec.OpTxn, Txn: w.txn(nested[0], waited)}
+			result.Ops[i] = codec.OpResult{Kind: codec.OpTxn, Txn: w.txn(nested[0])}
 			nested = nested[1:]
 		}
 	}

@@ -80,6 +80,18 @@ func (v *View) Value(version proto.Version) ([]byte, bool) {
 	return b, ok && err == nil
 }
 
+// ValueSize gives the length of what Value would give, or 0. It copies nothing.
+func (v *View) ValueSize(version proto.Version) int {
+	if b := v.recent.find(version); b != nil {
+		return len(b)
+	}
+	size, _, err := v.file.ValueSize(proto.BucketKey, schema.AppendVersionKey(v.versionKey[:0], version))
+	if err != nil {
+		return 0
+	}
+	return size
+}
+
 // Events gives the changes of a range with from <= revision <= through, in order and in whole revisions: it ends
 // after the first revision with which the events' bytes, or the changes looked at, reach a bound, so it always makes
 // progress. next is the revision to go on with; it is above `through` or the state's revision when nothing is left.

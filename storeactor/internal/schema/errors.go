@@ -46,6 +46,8 @@ var (
 	ErrChunkOrder   = errors.New("storeactor: a range in chunks cannot be sorted")
 	ErrChunkFilters = errors.New("storeactor: a range in chunks cannot be filtered")
 
+	// ErrAnswerTooLarge says that a write was applied, and that the values of its response do not fit into memory.
+	ErrAnswerTooLarge = errors.New("storeactor: the write was applied, but its response does not fit into memory")
 	// ErrStopped says that the store has been stopped.
 	ErrStopped = errors.New("storeactor: stopped")
 )

@@ -1,0 +1,89 @@
+package mvcc
+
+import (
+	"fmt"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/schema"
+)
+
+const (
+	// answerFreeBytes is what the response to a write may load in any shortage: a few of the largest values.
+	answerFreeBytes = 8 << 20
+	// answerCopies is how often a loaded value exists until its response is encoded.
+	answerCopies = 2
+)
+
+// Budget is the memory that the responses to writes share with all other clients. No method may wait.
+type Budget interface {
+	// Take charges bytes if they are free, and reports whether it did.
+	Take(bytes int64) bool
+	// Return releases what Take has charged.
+	Return(bytes int64)
+}
+
+// answerMeter bounds what the store loads for the callers of writes. A write is applied in any case, as on the members
+// that have no caller. Only its response can fail.
+type answerMeter struct {
+	budget Budget
+	// taken is what this turn has charged, and own the part of it for the present entry.
+	taken, own int64
+}
+
+// Loaded implements Meter.
+func (a *answerMeter) Loaded(bytes int) error {
+	if a.budget == nil || bytes < answerFreeBytes {
+		return nil
+	}
+	more := answerCopies*int64(bytes) - a.own
+	if !a.budget.Take(more) {
+		return schema.ErrAnswerTooLarge
+	}
+	a.taken += more
+	a.own += more
+	return nil
+}
+
+// AnswerWithin sets the budget of a turn's responses, which may be nil. ReturnBudget must follow when they are sent.
+func (m *Machine) AnswerWithin(budget Budget) {
+	m.answers.budget = budget
+	m.meter = &m.answers
+}
+
+// ReturnBudget releases what the responses of a turn have charged. Their callers hold the memory from now on.
+func (m *Machine) ReturnBudget() {
+	if a := &m.answers; a.taken > 0 {
+		a.budget.Return(a.taken)
+		a.taken = 0
+	}
+}
+
+// beginAnswer starts to count for another entry.
+func (m *Machine) beginAnswer() {
+	m.loaded = 0
+	m.answers.own = 0
+}
+
+// keepForAnswer counts a value that the response holds. It reports whether the response can still be given.
+func (w *writing) keepForAnswer(kv []byte) bool {
+	if _, err := w.m.load(kv, nil); err != nil {
+		w.giveUpAnswer()
+	}
+	return w.answers
+}
+
+func (w *writing) giveUpAnswer() {
+	w.answers = false
+	w.unanswerable = true
+}
+
+// failure returns why a write that has been applied has no response, or nil.
+func (w *writing) failure() error {
+	if !w.unanswerable {
+		return nil
+	}
+	return fmt.Errorf("%w: at revision %d", schema.ErrAnswerTooLarge, w.current())
+}
+
+// noResult is the outcome of a write whose response nobody gets.
+func (w *writing) noResult() (*proto.Result, error) { return nil, w.failure() }
