@@ -21,6 +21,8 @@ type catchupState struct {
 	// are not paced: they would have been sent anyway, and pacing them could keep the stream behind for ever.
 	backlog proto.Revision
 	stepped time.Time // when the stream last took a step
+	// need is what the next read for queue[0] must reserve for a large revision, or 0.
+	need int
 }
 
 // step notes that the stream takes a step. After a stall it begins anew, so that what has piled up meanwhile is paced.
@@ -39,7 +41,10 @@ func (c *catchupState) add(w *watch) {
 }
 
 // pop removes the first watch. Its cursor reports it again if it is still behind after advancing.
-func (c *catchupState) pop() { shift(&c.queue).queued = false }
+func (c *catchupState) pop() {
+	shift(&c.queue).queued = false
+	c.need = 0
+}
 
 // catchUp moves the first watch that is behind one step forward.
 func (s *Stream) catchUp(p *pull) {
@@ -55,20 +60,23 @@ func (s *Stream) catchUp(p *pull) {
 	case !behind: // it has ended, and leaves its turn to the next
 		s.catchup.pop()
 		s.catchup.turn = len(s.catchup.queue) > 0
+	case read != nil && read.result != nil && read.result.need > 0:
+		s.reserveForRevision(p, w, read.result)
 	case read != nil && read.result != nil:
 		s.sendPiece(p, w, read.result, from, revision)
 	case from < compacted:
 		s.sendRescued(p, w, from, revision, compacted)
 	case read != nil: // history is unavailable for a moment
 		s.pause(catchupRetryDelay)
-	case p.covers(c.cfg.bounds.catchupBytes + extra):
+	case p.covers(c.cfg.bounds.catchupBytes + extra + s.catchup.need):
 		if cached := c.cache.find(w, from, compacted); cached != nil {
 			s.sendPiece(p, w, cached, from, revision)
 			return
 		}
 		s.catchup.busy.Store(true)
 		// Previous values double a piece. With a third of extra, it still fits one response.
-		s.catchup.read = &historyRead{stream: s, watch: w, from: from, extra: extra / 3}
+		s.catchup.read = &historyRead{stream: s, watch: w, from: from, extra: extra / 3,
+			allowed: max(p.reserved, c.cfg.bounds.cacheBytes)}
 		if c.history.Tell(actors.Normal, s.catchup.read) != nil {
 			s.catchup.read = nil
 			s.pause(catchupRetryDelay)

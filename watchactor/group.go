@@ -154,6 +154,10 @@ func (g *group) encode(t *topic, events []proto.Event, revision proto.Revision) 
 		if !some || f.ring.Skip(int64(revision)) {
 			continue
 		}
+		if runs[as] == nil && !g.client.fitsRings(events, as) {
+			f.ring.Gap(int64(events[0].Version.Main), int64(revision))
+			continue
+		}
 		if runs[as] == nil {
 			runs[as] = encodeRun(events, as, previousAfter(0, g.client.cfg.History, events), math.MaxInt)
 			runs[as].header = revision

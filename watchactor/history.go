@@ -12,12 +12,13 @@ import (
 // historyRead asks for the piece of history with a watch's next events. A stream has at most one under way, so the
 // reader's mailbox serves streams in turn.
 type historyRead struct {
-	stream *Stream // nil in the timer message that empties the cache, and in that of a rescue
-	rescue bool    // marks the message that continues the rescues
-	watch  *watch
-	from   proto.Revision
-	extra  int    // bytes to read beyond the usual size of a piece
-	result *piece // set before the stream resumes; nil if history is compacted or unavailable
+	stream  *Stream // nil in the timer message that empties the cache, and in that of a rescue
+	rescue  bool    // marks the message that continues the rescues
+	watch   *watch
+	from    proto.Revision
+	extra   int    // bytes to read beyond the usual size of a piece
+	allowed int    // bytes of previous values that may be loaded
+	result  *piece // set before the stream resumes; nil if history is compacted or unavailable
 }
 
 // piece is the encoded events of one range and variant in the revisions from to through. It is immutable.
@@ -29,6 +30,8 @@ type piece struct {
 	revision, compacted proto.Revision
 	run                 *run // nil if there are no events
 	bytes               int
+	// need is the memory for the previous values of the revision through, if that was not allowed. Nothing was read then.
+	need int
 }
 
 // historyReader is the actor that reads history, one piece at a time.
@@ -80,13 +83,13 @@ func (h *historyReader) read(m *historyRead) *piece {
 		return p // read for another stream while this one waited
 	}
 	wanted := c.cfg.bounds.catchupBytes + m.extra
-	p, err := c.readPiece(history, piece{keys: w.keys, as: w.as, from: m.from, revision: revision}, wanted)
+	p, err := c.readPiece(history, piece{keys: w.keys, as: w.as, from: m.from, revision: revision}, wanted, m.allowed)
 	if err != nil && !errors.Is(err, ErrCompacted) {
 		c.cfg.Log.Error().Err(err).Str("range", w.keys.name()).Int64("revision", int64(m.from)).
 			Msg("history cannot be read; the watch streams that need it end, and clients open them again")
 		m.stream.fail(ErrStreamFailed)
 	}
-	if p != nil {
+	if p != nil && p.need == 0 {
 		c.cache.add(p)
 	}
 	return p
@@ -94,7 +97,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 
 // readPiece completes a piece that has its range, variant and first revision, with about wanted bytes of events up to
 // p.revision. It returns nil if history is compacted or unavailable.
-func (c *Client) readPiece(history History, p piece, wanted int) (*piece, error) {
+func (c *Client) readPiece(history History, p piece, wanted, allowed int) (*piece, error) {
 	events, next, err := history.Events(p.keys, p.from, p.revision, wanted)
 	if err != nil || next == p.from {
 		return nil, err
@@ -104,6 +107,14 @@ func (c *Client) readPiece(history History, p piece, wanted int) (*piece, error)
 	p.bytes = len(p.keys.Key) + len(p.keys.End)
 	_, p.compacted = history.Position()
 	bytesMax := 2 * wanted // Events does not count previous values
+	switch n, need := loadable(history, events, p.as, bytesMax, allowed); {
+	case n == len(events):
+	case n == 0:
+		p.through, p.need = events[0].Version.Main, need
+		return &p, nil
+	default:
+		events, p.through = events[:n], events[n].Version.Main-1
+	}
 	if p.run = encodeRun(events, p.as, previousAfter(p.compacted, history, events), bytesMax); p.run != nil {
 		if p.run.bytes >= bytesMax && p.run.last < events[len(events)-1].Version.Main {
 			p.through = p.run.last

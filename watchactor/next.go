@@ -30,6 +30,7 @@ func (s *Stream) NextWith(ctx context.Context, credit Credit) (Frame, error) {
 	if credit == nil {
 		p.reserved = math.MaxInt
 	}
+	p.credit = credit
 	for {
 		err := s.pull(&p)
 		switch {
@@ -71,6 +72,7 @@ func (s *Stream) wait(ctx context.Context) error {
 
 // pull is an attempt to build a response.
 type pull struct {
+	credit   Credit
 	reserved int
 	frame    Frame
 	found    bool

@@ -190,12 +190,13 @@ func (r *rescue) read(c *Client, f *rescueFeed) bool {
 		f.abandon(last)
 		return false
 	}
-	p, err := c.readPiece(r.past, piece{keys: f.keys, as: f.as, from: f.from, revision: last}, c.cfg.bounds.catchupBytes)
+	p, err := c.readPiece(r.past, piece{keys: f.keys, as: f.as, from: f.from, revision: last}, c.cfg.bounds.catchupBytes,
+		int(c.rings.Limit()))
 	if err != nil && !errors.Is(err, ErrCompacted) {
 		c.cfg.Log.Error().Err(err).Str("range", f.keys.name()).Int64("revision", int64(f.from)).
 			Msg("history cannot be read; the watches that a compaction has overtaken are cancelled")
 	}
-	if p == nil {
+	if p == nil || p.need > 0 {
 		f.abandon(last)
 		return false
 	}

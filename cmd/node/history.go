@@ -57,6 +57,13 @@ func (h history) Value(version proto.Version) ([]byte, bool) {
 	return v.Value(version)
 }
 
+// ValueSize is watchactor.Sizer.
+func (h history) ValueSize(version proto.Version) int {
+	v := h.store.View()
+	defer v.Release()
+	return v.ValueSize(version)
+}
+
 // Prefetch is watchactor.Prefetcher.
 func (h history) Prefetch(versions iter.Seq[proto.Version]) { h.store.Prefetch(versions) }
 

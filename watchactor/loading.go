@@ -1,0 +1,95 @@
+package watchactor
+
+import (
+	"fmt"
+	"math"
+
+	"troupe/proto"
+)
+
+// An event names its previous value, and a deletion of few bytes can name more of them than the member has memory. So
+// their size is measured before they are loaded. A group leaves what is too large for the rings to the history reader,
+// which loads it only for a stream that has reserved the memory. A watch that could never get it is cancelled.
+
+// unmeasuredMax is how many previous values are loaded without a look at their size.
+const unmeasuredMax = 4
+
+// Sizer is a History that can tell the size of a value without loading it.
+type Sizer interface {
+	// ValueSize returns the length of what Value would, or 0.
+	ValueSize(v proto.Version) int
+}
+
+// BoundedCredit is a Credit that knows what it can never give.
+type BoundedCredit interface {
+	// CouldReserve reports whether so many bytes would fit if no other client held anything. It must not wait.
+	CouldReserve(bytes int) bool
+}
+
+// loadable returns how many of the events, in whole revisions, can get their previous values within allowed bytes. It
+// stops at the revision that reaches wanted. If not even the first revision fits, need is what that takes.
+func loadable(history History, events []proto.Event, as variant, wanted, allowed int) (n, need int) {
+	sizer, measures := history.(Sizer)
+	if !measures || as&variantPrevious == 0 || !lacksMany(events) {
+		return len(events), 0
+	}
+	if prefetcher, ok := history.(Prefetcher); ok {
+		prefetcher.Prefetch(missingPrevious(events))
+	}
+	for i := range events {
+		e := &events[i]
+		if e.PreviousKeyValue == nil && e.Previous != (proto.Version{}) && as.passes(e) {
+			need += loadedBytes(sizer.ValueSize(e.Previous))
+		}
+		if i+1 < len(events) && events[i+1].Version.Main == e.Version.Main {
+			continue
+		}
+		if need > allowed {
+			break
+		}
+		if n = i + 1; need >= wanted {
+			break
+		}
+	}
+	return n, need
+}
+
+func lacksMany(events []proto.Event) bool {
+	missing := 0
+	for range missingPrevious(events) {
+		if missing++; missing > unmeasuredMax {
+			return true
+		}
+	}
+	return false
+}
+
+// loadedBytes is the memory that a value takes on its way into a run. A small one is copied.
+func loadedBytes(size int) int {
+	if size < spliceBytesMin {
+		return 2 * size
+	}
+	return size
+}
+
+// fitsRings reports whether a group may load the previous values of a batch.
+func (c *Client) fitsRings(events []proto.Event, as variant) bool {
+	n, _ := loadable(c.cfg.History, events, as, math.MaxInt, int(c.batchBytesMax()))
+	return n == len(events)
+}
+
+// reserveForRevision makes a watch's next read wait for the memory of a large revision, or cancels the watch. To its
+// client that revision is as good as compacted: it can read the keys again, and watch from the next.
+func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
+	if credit, bounded := p.credit.(BoundedCredit); !bounded || credit.CouldReserve(large.need) {
+		s.catchup.need = large.need
+		s.catchup.turn = true
+		return
+	}
+	s.client.cfg.Log.Warn().Str("range", w.keys.name()).Int64("revision", int64(large.through)).Int("bytes", large.need).
+		Msg("the previous values of a revision do not fit into memory; a watch that asks for them is cancelled")
+	s.remove(w)
+	s.reportCompacted(w.id, large.through+1)
+	s.control[len(s.control)-1].CancelReason = fmt.Sprintf(
+		"etcdserver: the previous values of revision %d do not fit into this member's memory", large.through)
+}
