@@ -44,13 +44,7 @@ func (t *topic) own(events []proto.Event, matches int32) []proto.Event {
 	if int(matches) == len(events) {
 		return events
 	}
-	own := make([]proto.Event, 0, matches)
-	for i := range events {
-		if t.keys.Contains(events[i].Key) {
-			own = append(own, events[i])
-		}
-	}
-	return own
+	return (&part{keys: t.keys, events: events, matches: matches}).copyOwn()
 }
 
 // Start implements actors.Behavior.

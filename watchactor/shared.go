@@ -8,7 +8,7 @@ import (
 // sharedBatch is a batch for the group that ranges share. It has a part for each of those ranges that it touches.
 type sharedBatch struct {
 	parts []part
-	bytes int // of the whole batch, which any part with events pins
+	bytes int // of the whole batch, which any window pins, or of the copies that a backlog keeps
 }
 
 func (*sharedBatch) message() {}
@@ -22,6 +22,27 @@ type part struct {
 	events      []proto.Event
 	matches     int32 // how many of the events are in the range
 	first, last proto.Revision
+}
+
+// ownBytes is the size of the events that are in the part's range.
+func (p *part) ownBytes() (bytes int) {
+	for i := range p.events {
+		if p.keys.Contains(p.events[i].Key) {
+			bytes += p.events[i].Size()
+		}
+	}
+	return bytes
+}
+
+// copyOwn returns those events in a list of their own.
+func (p *part) copyOwn() []proto.Event {
+	own := make([]proto.Event, 0, p.matches)
+	for i := range p.events {
+		if p.keys.Contains(p.events[i].Key) {
+			own = append(own, p.events[i])
+		}
+	}
+	return own
 }
 
 // sharedBacklog decides what the shared group keeps once its mailbox is full. If all later batches became a gap, a
@@ -48,8 +69,9 @@ func (l *sharedBacklog) add(b *sharedBatch) (queued *sharedBatch, dropped bool) 
 			dropped = true
 			continue
 		}
-		if p.events != nil && l.reserve(p.keys, b.bytes) {
-			queued.bytes = b.bytes
+		if bytes := p.ownBytes(); p.events != nil && l.reserve(p.keys, bytes) {
+			p.events = p.copyOwn() // a window would pin the events of the other ranges
+			queued.bytes += bytes
 		} else {
 			p.events = nil
 			dropped = true
@@ -64,11 +86,11 @@ func (l *sharedBacklog) add(b *sharedBatch) (queued *sharedBatch, dropped bool) 
 			l.gaps[p.keys] = &queued.parts[i]
 		}
 	}
-	l.bytes += int64(queued.Size())
+	l.bytes += int64(len(queued.parts) * partBytes)
 	return queued, dropped
 }
 
-// reserve counts a batch against the bound of a range, and reports whether the range may keep it.
+// reserve counts a part against the bound of a range, and reports whether the range may keep it.
 func (l *sharedBacklog) reserve(keys Range, bytes int) bool {
 	used := l.used[keys]
 	if used.Messages >= l.bound.Messages || used.Bytes >= l.bound.Bytes || l.bytes/sharedMailboxesMax >= l.bound.Bytes {
@@ -77,5 +99,6 @@ func (l *sharedBacklog) reserve(keys Range, bytes int) bool {
 	used.Messages++
 	used.Bytes += int64(bytes)
 	l.used[keys] = used
+	l.bytes += int64(bytes)
 	return true
 }

@@ -9,6 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/actors/actorstest"
+	"troupe/proto"
 )
 
 // followPrefixes opens a stream for each prefix. The hub sees them in this order.
@@ -84,7 +85,8 @@ func TestSharedGroup_ItsRangesCanBeWatchedAfterItFailed(t *testing.T) {
 func TestSharedBacklog_BoundsAllRangesTogether(t *testing.T) {
 	const bytes = 1 << 20
 	backlog := sharedBacklog{bound: actors.Bound{Messages: 10, Bytes: bytes}}
-	events := newModel().batch([]op{put("k", "v")}).Events
+	events := []proto.Event{{Key: []byte("k")}}
+	events[0].KeyValue = make([]byte, bytes-events[0].Size())
 	pinned := 0
 	for i := range 100 {
 		only := part{keys: Range{Key: "k", End: fmt.Sprint("l", i)}, events: events}
@@ -93,5 +95,24 @@ func TestSharedBacklog_BoundsAllRangesTogether(t *testing.T) {
 	}
 	if pinned != sharedMailboxesMax*bytes {
 		t.Errorf("%d bytes are kept", pinned)
+	}
+}
+
+func TestSharedGroup_AQuietRangeIsNotChargedForTheFloodInItsBatches(t *testing.T) {
+	const batches = 100
+	c, m, step := steppedRoom(t, func(cfg *Config, b *bounds) {
+		cfg.Groups = 1
+		b.group.Bytes = 64 << 10
+	})
+	list := followPrefixes(t, c, step, "own", "flooded", "quiet")
+	for range batches {
+		c.Publish(m.batch([]op{put("quiet", "v")}, []op{{"flooded", make([]byte, 16<<10)}}, []op{put("quiet", "w")}))
+	}
+	step.Run(100_000)
+	if testutil.ToFloat64(c.metrics.crowded) == 0 {
+		t.Fatal("the flood has not filled the mailbox")
+	}
+	if readAll(step, list[2:]); list[2].seen[0] != 2*batches || m.reads != 0 {
+		t.Errorf("the quiet range got %d events, with %d reads of history", list[2].seen[0], m.reads)
 	}
 }
