@@ -14,7 +14,7 @@ const (
 	// stallMax is how long a response may stay unread while memory is short.
 	stallMax = 15 * time.Second
 	// readStep is how much a socket must deliver to count as reading. Responses alone do not show a slow reader: the
-	// send queue holds megabytes, and gRPC spreads its writes over all streams.
+	// send queue may hold many, and gRPC spreads its writes over all streams.
 	readStep = 64 << 10
 	// backlogMin is the send queue from which the network is the bottleneck: one HTTP/2 frame.
 	backlogMin = 16 << 10

@@ -46,7 +46,10 @@ func Listen(cfg *config.Config) (*Listeners, error) {
 	l := &Listeners{}
 	places := []*[]*Socket{&l.Peers, &l.Clients, &l.Pages, &l.Metrics, &l.Debug}
 	for i, g := range config.ListenGroups(cfg) {
-		out := places[i]
+		out, options := places[i], socketOptions(cfg)
+		if out != &l.Peers {
+			options = limitUnsent(options)
+		}
 		for _, u := range g.URLs {
 			// As in etcd, a peer address serves either TLS or plaintext.
 			shared := slices.IndexFunc(*out, func(s *Socket) bool { return s.complements(u) })
@@ -55,7 +58,7 @@ func Listen(cfg *config.Config) (*Listeners, error) {
 				s.Plain, s.Secure = true, true
 				continue
 			}
-			s, err := listenOn(&u, socketOptions(cfg))
+			s, err := listenOn(&u, options)
 			if err != nil {
 				err = fmt.Errorf("%s %s: %w", g.Flag, u.String(), err)
 				if out != &l.Debug && !config.IsUnix(u) { // etcd has no debug port, and replaces a socket file
