@@ -200,7 +200,7 @@ func TestGather_LargerThanThePoolIsRefusedAtOnce(t *testing.T) {
 	e, room := newKeysEdge(t, 8<<20, slices.Repeat([]int{size}, 160)...)
 	all := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}
 	_, err := pb.NewKVClient(e.conn).Range(within(t), all)
-	wantCode(t, err, status.Code(rpcerr.Status(ErrTooManyAnswers)))
+	wantCode(t, err, codes.FailedPrecondition)
 	room.mu.Lock()
 	if room.held != 0 || room.heldMost > 8<<20 {
 		t.Errorf("%d bytes were read, and %d are left", room.heldMost, room.held)
@@ -259,7 +259,7 @@ func rangeOp(key, end string) *pb.RequestOp {
 }
 
 func TestWholeRead_WaitsOrIsRefusedWhileItLoads(t *testing.T) {
-	for loads, want := range map[int]error{8 << 20: nil, 100 << 20: rpcerr.Status(ErrTooManyAnswers)} {
+	for loads, want := range map[int]error{8 << 20: nil, 100 << 20: rpcerr.Status(rpcerr.ErrExceedsMemory)} {
 		e := newReadyEdge(t, func(c *Config) {
 			withMemory(64 << 20)(c)
 			c.Store = meteredRoom{c.Store.(*fakeRoom), loads}

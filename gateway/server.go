@@ -43,6 +43,9 @@ type Actors interface {
 // Memory is the memory of the process, as far as clients may use it.
 type Memory = admission.Memory
 
+// ResizableMemory is a Memory whose limit can fall while the server runs.
+type ResizableMemory = admission.ResizableMemory
+
 // Versions are the versions this member reports.
 type Versions struct {
 	// Server is the compatibility version, for example 3.7.3: clients turn features on by it.

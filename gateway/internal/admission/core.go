@@ -163,7 +163,11 @@ func (c *core) expire(now time.Time) {
 			waited := now.Sub(w.since)
 			standsStill := min(waited, now.Sub(c.granted)) >= waitMax
 			tooLarge := waited >= growthWaitMax && !couldFit(w.bytes, c.pool.capacity.Load())
-			if w.reservation.kind == Response && (standsStill || tooLarge) {
+			switch {
+			case w.reservation.kind != Response:
+			case tooLarge && c.pool.quiet():
+				c.dequeue(w, ErrExceedsMemory)
+			case tooLarge || standsStill:
 				c.dequeue(w, ErrTooManyAnswers)
 			}
 		}

@@ -365,6 +365,16 @@ func TestCore_AReadThatTheIndexHasLeftNoRoomForIsRefusedSoon(t *testing.T) {
 	w := newWorld(gib)
 	w.setCapacity(100 * mib)
 	read := w.respond(w.open(), Response, 200*mib)
+	if w.pass(growthWaitMax); !errors.Is(w.answers[read.reply], ErrExceedsMemory) {
+		t.Errorf("got %v", w.answers[read.reply])
+	}
+}
+
+func TestCore_AReadMayBeRetriedIfAFloodCanExplainTheLowCapacity(t *testing.T) {
+	w := newWorld(gib)
+	w.respond(w.open(), Response, 50*mib)
+	w.setCapacity(100 * mib)
+	read := w.respond(w.open(), Response, 200*mib)
 	if w.pass(growthWaitMax); !errors.Is(w.answers[read.reply], ErrTooManyAnswers) {
 		t.Errorf("got %v", w.answers[read.reply])
 	}

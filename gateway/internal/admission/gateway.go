@@ -19,6 +19,8 @@ var (
 	ErrTooManyCalls = errors.New("gateway: too many calls in flight")
 	// ErrTooManyAnswers refuses a read that cannot wait for memory any longer.
 	ErrTooManyAnswers = errors.New("gateway: too many large answers in flight")
+	// ErrExceedsMemory refuses a request or a response that would not fit even if no other client held anything.
+	ErrExceedsMemory = errors.New("gateway: the message is larger than the memory for clients")
 )
 
 // mailbox bounds the actor's mailbox and one turn. Senders wait when it is full.

@@ -131,7 +131,7 @@ func TestGateway_AReadLargerThanThePoolIsRefusedAtOnceAndAWatchResponseIsSent(t 
 	synctest.Test(t, func(t *testing.T) {
 		g, began := start(t, nil), time.Now()
 		read, watch := g.Reserver(t.Context(), Response), g.Reserver(t.Context(), Watch)
-		if err := read.Reserve(within(t), capacity); !errors.Is(err, ErrTooManyAnswers) || g.Stats().Refused != 1 {
+		if err := read.Reserve(within(t), capacity); !errors.Is(err, ErrExceedsMemory) || g.Stats().Refused != 1 {
 			t.Errorf("the read: %v, %+v", err, g.Stats())
 		}
 		if err := watch.Reserve(within(t), 10*capacity); err != nil || time.Since(began) > 0 {
@@ -177,7 +177,7 @@ func TestGateway_NoReadWaitsInAnEmptyPool(t *testing.T) {
 			read := g.Reserver(t.Context(), Response)
 			err := read.Reserve(within(t), bytes)
 			fits := int64(bytes)+headroom(int64(bytes), capacity) <= capacity
-			if fits && err != nil || !fits && !errors.Is(err, ErrTooManyAnswers) || time.Since(began) > 0 {
+			if fits && err != nil || !fits && !errors.Is(err, ErrExceedsMemory) || time.Since(began) > 0 {
 				t.Fatalf("%d of %d bytes: %v after %v", bytes, capacity, err, time.Since(began))
 			}
 			read.Release()

@@ -82,7 +82,7 @@ func TestLimits_ARequestOfAnyKindMayTakeMostOfThePool(t *testing.T) {
 		if err := r.Admit(28*mib, 0); err != nil {
 			t.Errorf("%s: %v", kindNames[kind], err)
 		}
-		if err := r.Admit(40*mib, 0); !errors.Is(err, ErrTooManyCalls) || r.bytes != 0 {
+		if err := r.Admit(40*mib, 0); !errors.Is(err, ErrExceedsMemory) || r.bytes != 0 {
 			t.Errorf("%s: all of the pool: %v, and %d bytes stay", kindNames[kind], err, r.bytes)
 		}
 	}

@@ -17,6 +17,13 @@ type Memory interface {
 	AwaitCollection()
 }
 
+// ResizableMemory is a Memory whose limit can fall. The pool then forgets the capacity that it had before.
+type ResizableMemory interface {
+	Memory
+	// CapacityMax returns the most that Capacity can return under the present limit.
+	CapacityMax() int64
+}
+
 // fixedMemory is a Memory of so many bytes, whatever the process holds.
 type fixedMemory int64
 
@@ -80,9 +87,9 @@ type pool struct {
 	calls atomic.Int64
 	// moved adds up all changes. Memory is asked for the capacity whenever a bit from lookShift upwards changes.
 	moved     atomic.Int64
-	lookShift int
+	lookShift atomic.Int64
 	looking   sync.Mutex
-	// capacity is the last answer, and highest the greatest so far.
+	// capacity is the last answer, and highest the greatest so far that the present limit allows.
 	capacity, highest atomic.Int64
 
 	// reserved is the part of held that only the reserve has admitted.
@@ -101,11 +108,20 @@ type pool struct {
 }
 
 func (p *pool) init(memory Memory) {
-	capacity := memory.Capacity(0, 0)
 	p.memory = memory
+	p.setCapacity(memory.Capacity(0, 0))
+}
+
+// setCapacity also sets what derives from the capacity.
+func (p *pool) setCapacity(capacity int64) {
+	highest := p.highest.Load()
+	if memory, ok := p.memory.(ResizableMemory); ok {
+		highest = min(highest, memory.CapacityMax())
+	}
+	highest = max(highest, capacity)
 	p.capacity.Store(capacity)
-	p.highest.Store(capacity)
-	p.lookShift = bits.Len64(uint64(min(capacity/lookDivisor, lookBytesMax)) / 2)
+	p.highest.Store(highest)
+	p.lookShift.Store(int64(bits.Len64(uint64(min(highest/lookDivisor, lookBytesMax)) / 2)))
 }
 
 // free is negative after what cannot be refused, such as the response to a write, or when the capacity has fallen.
@@ -113,6 +129,10 @@ func (p *pool) free() int64 { return p.capacity.Load() - p.held.Load() }
 
 // overdrawn reports whether clients hold so much more than they may that the garbage has no space left.
 func (p *pool) overdrawn() bool { return -p.free() > p.capacity.Load()/headroomDivisor }
+
+// quiet reports whether clients hold too little to distort the measurement. Otherwise the capacity may rise again when
+// they have left.
+func (p *pool) quiet() bool { return p.held.Load() <= p.capacity.Load()/headroomDivisor }
 
 // headroom is the rule for refusing: it returns what must stay free if a connection holds so many bytes of one kind.
 //
@@ -198,7 +218,8 @@ func (p *pool) record(held, allocated int64) {
 	p.allocated.Add(allocated)
 	change := max(held, -held, allocated, -allocated)
 	moved := p.moved.Add(change)
-	if moved>>p.lookShift != (moved-change)>>p.lookShift {
+	shift := p.lookShift.Load()
+	if moved>>shift != (moved-change)>>shift {
 		p.look()
 	}
 }
@@ -206,9 +227,7 @@ func (p *pool) record(held, allocated int64) {
 // look renews the capacity.
 func (p *pool) look() {
 	p.looking.Lock()
-	capacity := p.memory.Capacity(p.held.Load(), p.allocated.Load())
-	p.capacity.Store(capacity)
-	p.highest.Store(max(p.highest.Load(), capacity))
+	p.setCapacity(p.memory.Capacity(p.held.Load(), p.allocated.Load()))
 	p.looking.Unlock()
 	if p.tight() {
 		p.wake()

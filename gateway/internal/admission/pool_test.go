@@ -151,3 +151,29 @@ func TestPool_AnHTTPClientThatWasThereFirstIsKeptAgain(t *testing.T) {
 		t.Error("only descriptors may be too short for a connection that has been served before")
 	}
 }
+
+// resizedMemory is a fakeMemory in a container whose limit a test sets.
+type resizedMemory struct {
+	fakeMemory
+	limit int64
+}
+
+func (m *resizedMemory) CapacityMax() int64 { return m.limit }
+
+func TestPool_WhatDerivesFromTheCapacityFollowsTheLimit(t *testing.T) {
+	memory := &resizedMemory{fakeMemory{capacity: gib}, gib}
+	g := newGateway(Config{Memory: memory})
+	for _, c := range []struct{ limit, capacity, want int64 }{
+		{gib, 96 * mib, gib}, // only a measurement
+		{96 * mib, 64 * mib, 96 * mib},
+		{gib, 768 * mib, 768 * mib},
+	} {
+		memory.limit = c.limit
+		memory.capacity = c.capacity
+		g.pool.look()
+		reserve, step := g.pool.reserveMax(), int64(1)<<g.pool.lookShift.Load()
+		if reserve != c.want/reserveDivisor || step > c.want/lookDivisor || step < c.want/lookDivisor/2 {
+			t.Errorf("%+v: the reserve is %d, and a look follows %d bytes", c, reserve, step)
+		}
+	}
+}

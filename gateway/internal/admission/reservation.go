@@ -21,8 +21,8 @@ type Reservation struct {
 	progress progress
 }
 
-// Admit grows the reservation of a request to bytes, of which allocated exist already. It fails with ErrTooManyCalls,
-// and has then released the reservation.
+// Admit grows the reservation of a request to bytes, of which allocated exist already. It fails with ErrTooManyCalls
+// or ErrExceedsMemory, and has then released the reservation.
 func (r *Reservation) Admit(bytes, allocated int64) error {
 	return r.admit(bytes, allocated, headroom)
 }
@@ -34,14 +34,17 @@ func (r *Reservation) admit(bytes, allocated int64, rule headroomRule) error {
 	if r.session.gateway.findRoom(func() bool { return r.grow(bytes, allocated, rule) }) {
 		return nil
 	}
-	return r.refuse()
+	return r.refuse(bytes)
 }
 
-func (r *Reservation) refuse() error {
+func (r *Reservation) refuse(bytes int64) error {
 	r.Release()
 	g := r.session.gateway
 	g.pool.noteRefusal()
 	g.reject(kindNames[r.kind], g.pool.capacity.Load())
+	if !couldFit(bytes, g.pool.highest.Load()) {
+		return ErrExceedsMemory
+	}
 	return ErrTooManyCalls
 }
 

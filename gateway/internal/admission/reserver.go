@@ -53,7 +53,8 @@ func (r *Reserver) Try(bytes, allocated int) bool {
 }
 
 // Reserve reserves at least bytes in total; 0 releases. It holds nothing while it waits, and neither should the caller.
-// It fails with the context's cause, with actors.ErrStopped or, except for a watch, with ErrTooManyAnswers.
+// It fails with the context's cause, with actors.ErrStopped or, except for a watch, with ErrTooManyAnswers or
+// ErrExceedsMemory.
 func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	if bytes == 0 {
 		r.Release()
@@ -67,23 +68,25 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 		return nil
 	}
 	if r.kind != Watch && !couldFit(int64(bytes), g.pool.highest.Load()) {
-		return g.RefuseResponse(bytes)
+		return g.refuseResponse(bytes, ErrExceedsMemory)
 	}
 	w := &waiter{reply: make(reply, 1), reservation: r.reservation(), bytes: int64(bytes)}
 	err := g.ask(ctx, w, w.reply, cancelled{w})
-	if errors.Is(err, ErrTooManyAnswers) {
-		return g.RefuseResponse(bytes)
+	if errors.Is(err, ErrTooManyAnswers) || errors.Is(err, ErrExceedsMemory) {
+		return g.refuseResponse(bytes, err)
 	}
 	r.begun = err == nil
 	return err
 }
 
 // RefuseResponse counts and logs a read that gets no memory, and returns ErrTooManyAnswers.
-func (g *Gateway) RefuseResponse(bytes int) error {
+func (g *Gateway) RefuseResponse(bytes int) error { return g.refuseResponse(bytes, ErrTooManyAnswers) }
+
+func (g *Gateway) refuseResponse(bytes int, reason error) error {
 	g.refused.Add(1)
 	g.warnLimit("response_bytes", g.pool.capacity.Load()).Int("bytes", bytes).
 		Msg("a response does not fit into memory; paginate the read, or raise the memory limit")
-	return ErrTooManyAnswers
+	return reason
 }
 
 // Take returns the reservation of a finished response, or nil for a small one, and leaves the reserver empty. It never

@@ -60,7 +60,7 @@ func (r *Reservation) Track(interrupt func()) *Upload {
 	return u
 }
 
-// Announce is Track for a request of known length, which is charged by Upload.Grow. It fails with ErrTooManyCalls.
+// Announce is Track for a request of known length, which is charged by Upload.Grow. It fails as Admit does.
 //
 // An announcement takes no memory, so it counts against nobody but its own connection. A client sends the frames of its
 // calls in turn: of 1,000 puts of 1 MB, most would otherwise be refused only when half sent.
@@ -72,7 +72,7 @@ func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) 
 		return p.free()-announced >= headroom(held, p.forMessages()) || held <= allowanceBytes // Grow asks the reserve
 	})
 	if !fits {
-		return nil, r.refuse()
+		return nil, r.refuse(Copies * length)
 	}
 	s.announced.Add(Copies * length)
 	u := r.Track(interrupt)
@@ -80,7 +80,7 @@ func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) 
 	return u, nil
 }
 
-// Grow charges the first bytes of the request, and the copy that decoding will make. It fails with ErrTooManyCalls.
+// Grow charges the first bytes of the request, and the copy that decoding will make. It fails as Admit does.
 func (u *Upload) Grow(bytes int64) error {
 	s := u.reservation.session
 	u.noteProgress()

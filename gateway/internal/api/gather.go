@@ -41,7 +41,7 @@ func inPieces(q *pb.RangeRequest) bool {
 		storeactor.CheckRangeStream(q) == nil
 }
 
-// gather answers a range for which inPieces holds. Errors: as of Store.RangeChunk; ErrTooManyAnswers.
+// gather answers a range for which inPieces holds. Errors: as of Store.RangeChunk and Reserver.Reserve.
 func (s *Server) gather(ctx context.Context, q *pb.RangeRequest) (*wire.Response, error) {
 	s.cfg.Store.NoteRange()
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)

@@ -52,7 +52,6 @@ type Gates struct {
 
 // Start spawns the actors of the gates.
 func Start(system *actors.System, cfg Config) (*Gates, error) {
-	procs := int64(runtime.GOMAXPROCS(0))
 	g := new(Gates)
 	g.writes.resize = func() {
 		// While no write ends, the writes in flight grow older. If the store is idle, they wait for their commit, and the
@@ -65,8 +64,7 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 	g.reads.name, g.scans.name = "gateway/reads", "gateway/scans"
 	g.resizeWindow()
 	g.uploads.capacity.Store(uploadsCapacity)
-	g.reads.capacity.Store(procs * readsCapacity)
-	g.scans.capacity.Store(min(max(procs, scansMin), scansMax))
+	g.SetProcessors(runtime.GOMAXPROCS(0))
 	g.reservedScan.capacity.Store(1)
 	for i, one := range g.all() {
 		one.index, one.clients = i, &g.clients
@@ -75,6 +73,12 @@ func Start(system *actors.System, cfg Config) (*Gates, error) {
 		}
 	}
 	return g, nil
+}
+
+// SetProcessors sizes the gates for reads. Calls that wait notice when the next one leaves.
+func (g *Gates) SetProcessors(count int) {
+	g.reads.capacity.Store(int64(count) * readsCapacity)
+	g.scans.capacity.Store(min(max(int64(count), scansMin), scansMax))
 }
 
 func (g *Gates) resizeWindow() { g.writes.capacity.Store(g.window.size(now())) }

@@ -15,6 +15,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
 )
 
 var errStalled = status.Error(codes.DeadlineExceeded, "etcdserver: the request stalled while memory was short")
@@ -156,7 +157,11 @@ func (b *body) buffer(size int64) error {
 
 // reserve charges bytes, of which allocated exist already.
 func (b *body) reserve(bytes, allocated int64) error {
-	if b.memory.Admit(bytes, allocated) != nil {
+	err := b.memory.Admit(bytes, allocated)
+	if errors.Is(err, admission.ErrExceedsMemory) {
+		return b.fail(rpcerr.Status(err))
+	}
+	if err != nil {
 		return b.fail(rpctypes.ErrGRPCRequestTooManyRequests)
 	}
 	return nil

@@ -33,6 +33,8 @@ var (
 	ErrTooManyAnswers = admission.ErrTooManyAnswers
 	// ErrTooManyCalls refuses a call while as many of its kind, or on its connection, are in flight as there may be.
 	ErrTooManyCalls = admission.ErrTooManyCalls
+	// ErrExceedsMemory refuses a request or a response for which the member will not have memory later either.
+	ErrExceedsMemory = admission.ErrExceedsMemory
 	// ErrNotReady is not returned any more: calls wait for the member to become ready. Package gateway exports it.
 	ErrNotReady = serving.ErrNotReady
 	// ErrTryElsewhere refuses a request, or ends a stream, that this member cannot serve and another one may.
@@ -103,6 +105,10 @@ var (
 	statusCandidateExpired = status.Error(codes.Unknown, "election: session is expired")
 	// etcd calls the session expired instead, although the lease lives.
 	statusWaiterDeleted = status.Error(codes.Unknown, "concurrency: the waiting key was deleted")
+
+	// Clients and proxies retry after ResourceExhausted, and its HTTP status 429.
+	statusExceedsMemory = status.Error(codes.FailedPrecondition, "etcdserver: the request or its response is too large "+
+		"for this member's memory, and a retry cannot help: paginate or split it, or raise the memory limit")
 
 	statusUnknownAlarm   = status.Error(codes.InvalidArgument, "etcdserver: unknown alarm type or action")
 	statusInvalidRequest = status.Error(codes.InvalidArgument, "etcdserver: invalid request")

@@ -21,6 +21,7 @@ var errorLines = []mapping{
 	{"gateway.ErrNotForLearner", ErrNotForLearner, rpctypes.ErrGRPCNotSupportedForLearner},
 	{"gateway.ErrTooManyAnswers", ErrTooManyAnswers, statusTooManyRequests},
 	{"gateway.ErrTooManyCalls", ErrTooManyCalls, statusTooManyRequests},
+	{"gateway.ErrExceedsMemory", ErrExceedsMemory, statusExceedsMemory},
 	{"gateway.ErrNotReady", ErrNotReady, statusNotReady},
 	{"gateway.ErrTryElsewhere", ErrTryElsewhere, statusTryElsewhere},
 	{"gateway.ErrDraining", ErrDraining, rpctypes.ErrGRPCStopped},
