@@ -25,18 +25,12 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 	config.LogConfiguration(seams.Log, &cfg)
 	running, end := context.WithCancel(context.Background())
 	defer end()
-	var limit process.MemoryLimit
 	if seams.SharedProcess {
 		cfg = withAbsoluteDirs(cfg)
-		limit = process.FindMemoryLimit(process.CgroupLimit)
-		limit.ShareProcess()
-	} else {
-		process.EnsureTwoProcessors()
-		process.TuneTimers(&seams.Log)
-		limit = process.TuneMemory(&seams.Log, process.CgroupLimit)
-		process.GiveMemoryBack(running)
 	}
-	seams.memory = process.BudgetFor(limit.Bytes)
+	limits := newResources(running, &seams.Log, seams.SharedProcess)
+	seams.resources = limits
+	seams.memory = limits.memory.Limit().Budget()
 	if seams.Disk == nil {
 		if err := datafiles.CheckAccess(&cfg); err != nil {
 			return err
@@ -59,10 +53,13 @@ func Run(ctx context.Context, cfg Config, seams Seams) error {
 		}
 		return errors.Join(err, bound.Close())
 	}
+	seams.memory = limits.memory.Limit().Budget() // the start may have waited for long
 	var edge *gateway.Server
 	if err := t.start(files, func() (err error) {
 		if err = t.wire(files, seams); err == nil {
-			edge, err = newGateway(t, seams, process.NewMemoryPool(running, limit, borrowers(t)))
+			limits.pool = process.NewMemoryPool(running, limits.memory, borrowers(t))
+			edge, err = newGateway(t, seams, limits.pool)
+			limits.gateway = edge
 		}
 		return err
 	}); err != nil {

@@ -58,6 +58,8 @@ type Seams struct {
 
 	// memory has the first bounds of caches and queues. Run sets it from the process's memory limit.
 	memory process.MemoryBudget
+	// resources is set by Run too.
+	resources *resources
 	// sockets is set by Run too. A member without data answers on them while it searches.
 	sockets *sockets.Listeners
 	// pinned is set by Run too, unless Disk is replaced.
@@ -116,5 +118,5 @@ func (s Seams) database(store *storeactor.Client) database {
 // files is the part that the data directory needs.
 func (s Seams) files() datafiles.Seams {
 	return datafiles.Seams{Log: s.Log, Disk: s.Disk, OpenFile: s.OpenFile, Memory: s.memory,
-		Inspect: s.database(nil).Inspect}
+		Inspect: s.database(nil).Inspect, CacheBytes: s.resources.leftForCache()}
 }

@@ -96,7 +96,8 @@ func answersInFlight(t *testing.T, s *harness.Server) {
 func TestRange_ManyLargeListsHoldABoundedNumberOfBytes(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd holds them all")
-	s := harness.Start(t, harness.Options{Env: []string{fmt.Sprint("GOMEMLIMIT=", listMemoryLimit)}})
+	container := harness.NewContainer(t, listMemoryLimit*10/9) // a member uses nine tenths
+	s := harness.Start(t, harness.Options{Env: container.Env()})
 	a := newAPI(t, s)
 	fillList(a)
 	granted, err := pb.NewLeaseClient(a.conn).LeaseGrant(a.ctx, &pb.LeaseGrantRequest{TTL: 600})

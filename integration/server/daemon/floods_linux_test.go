@@ -122,7 +122,7 @@ func TestDaemon_FloodsAreRefusedWithinTheMemoryLimit(t *testing.T) {
 		"writes on many connections": {writers}, "writes, then streams": {writes, streams}} {
 		t.Run(name, func(t *testing.T) {
 			s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"},
-				Env: []string{fmt.Sprint("GOMEMLIMIT=", containerBytes*9/10)}}) // as the member does in a container
+				Env: harness.NewContainer(t, containerBytes).Env()})
 			ctx := harness.Context(t, 3*time.Minute)
 			lease, err := s.Client(t).Grant(ctx, 600)
 			if err != nil {

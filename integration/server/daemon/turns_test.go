@@ -34,7 +34,8 @@ func atOnce(t *testing.T, n int, call func(i int) error) {
 func TestDaemon_LargePutsWaitForEachOther(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}, Env: []string{"GOMEMLIMIT=64MiB"}})
+	container := harness.NewContainer(t, 96<<20)
+	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}, Env: container.Env()})
 	client, ctx, value := s.Client(t), harness.Context(t, 2*time.Minute), strings.Repeat("v", 1<<20)
 	atOnce(t, 20, func(i int) error {
 		_, err := client.Put(ctx, fmt.Sprint("large/", i), value)

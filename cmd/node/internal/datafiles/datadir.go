@@ -28,6 +28,8 @@ type Seams struct {
 	// Inspect describes the database of a leader's snapshot.
 	Inspect func(path string) (raftactor.DatabaseState, error)
 	Memory  process.MemoryBudget
+	// CacheBytes returns how much memory is left for the page cache. It may be nil.
+	CacheBytes func() int64
 	// CheckPeers can refuse an existing directory because of its other members, before anything changes. It may be nil.
 	CheckPeers func(m *proto.Membership, self proto.MemberID) error
 	// Evidence is that of the stored finding that the database is damaged, or "".
@@ -272,13 +274,12 @@ func openBolt(cfg *config.Config, s Seams, path string) (storeactor.File, error)
 	if err := config.EnsureDir(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
-	memory := process.FindMemoryLimit(process.CgroupLimit)
 	file, err := storeactor.OpenBoltFileKnowing(path, storeactor.BoltOptions{
 		QuotaBytes:    cfg.QuotaBytes,
 		NoSync:        cfg.UnsafeNoFsync,
 		ArrayFreelist: cfg.FreelistType == config.FreelistArray,
 		Locked:        cfg.MemoryLock,
-		CacheBytes:    memory.LeftForCache,
+		CacheBytes:    s.CacheBytes,
 	}, s.Evidence)
 	switch {
 	case err != nil && cfg.MemoryLock && strings.Contains(err.Error(), "mlock"):

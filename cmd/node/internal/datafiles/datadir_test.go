@@ -41,7 +41,8 @@ func TestOpen_CreatesNothingWithoutAPlanAndKeepsTheFirstIdentity(t *testing.T) {
 func TestOpenBolt_HasADatabaseMappedThatFitsIntoMemory(t *testing.T) {
 	cfg := config.Default()
 	cfg.UnsafeNoFsync = true
-	file, err := openBolt(&cfg, Seams{}, filepath.Join(t.TempDir(), "snap", "db"))
+	seams := Seams{CacheBytes: func() int64 { return 1 << 30 }}
+	file, err := openBolt(&cfg, seams, filepath.Join(t.TempDir(), "snap", "db"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,12 +2,10 @@ package process
 
 import (
 	"context"
-	"math"
 	"os"
 	"runtime/debug"
 	"time"
 
-	"github.com/KimMachineGun/automemlimit/memlimit"
 	"github.com/rs/zerolog"
 )
 
@@ -43,21 +41,16 @@ func (g *gcTuner) collected(now time.Time, allocated, live int64) int {
 }
 
 // TuneMemory gives the collector the memory limit, and keeps its percentage in step with the heap and the load unless
-// the operator has set GOGC. It says once what is in force, and returns the limit.
-func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryLimit {
-	limit := FindMemoryLimit(containerLimit)
-	debug.SetMemoryLimit(limit.Bytes)
-	if limit.Bytes < memoryLimitMin {
-		log.Warn().Int64("memory-limit", limit.Bytes).Int64("needed-bytes", memoryLimitMin).
+// the operator has set GOGC. It says once what is in force.
+func TuneMemory(ctx context.Context, log *zerolog.Logger) *Memory {
+	memory, err := newMemory(log, ownCgroup(), false)
+	limit := memory.Limit()
+	if limit.steering < memoryLimitMin {
+		log.Warn().Int64("memory-limit", limit.steering).Int64("needed-bytes", memoryLimitMin).
 			Msg("the smallest caches and queues exceed the memory limit when all are full; raise the limit")
 	}
-	line := log.Info().AnErr("container-limit-unknown", limit.containerErr)
-	if limit.container > 0 {
-		line.Uint64("container-limit", limit.container)
-	}
-	if limit.Bytes != math.MaxInt64 {
-		line.Str("memory-limit-from", limit.source).Int64("memory-limit", limit.Bytes)
-	}
+	afterEachCollection(ctx, func() { memory.Limit() }) // a start reads the index before any duty runs
+	line := limit.describe(log.Info().AnErr("container-limit-unknown", err))
 	if text := os.Getenv("GOGC"); text != "" {
 		line.Str("gc-percent", text)
 	} else {
@@ -69,5 +62,5 @@ func TuneMemory(log *zerolog.Logger, containerLimit memlimit.Provider) MemoryLim
 		line.Str("gc-percent", "by heap size")
 	}
 	line.Msg("memory settings")
-	return limit
+	return memory
 }

@@ -4,8 +4,10 @@ import (
 	"bytes"
 	"math"
 	"os"
+	"path/filepath"
 	"runtime"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -41,7 +43,21 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 	}
 }
 
-func oneGigabyte() (uint64, error) { return 1e9, nil }
+// inContainer gives the test a cgroup with that text in memory.max, and returns a function that changes its files.
+func inContainer(t *testing.T, limit string) (write func(name, text string)) {
+	dir := t.TempDir()
+	t.Setenv(testCgroupVariable, dir)
+	write = func(name, text string) {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(text+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("memory.max", limit)
+	write("memory.stat", "")
+	return write
+}
+
+var oneGigabyte = strconv.Itoa(1e9)
 
 func TestTuneMemory_FollowsTheContainerLimit(t *testing.T) {
 	keepSettings(t)
@@ -53,18 +69,19 @@ func TestTuneMemory_FollowsTheContainerLimit(t *testing.T) {
 	}
 	ofMachine := int64(float64(machine) * memoryLimitShare)
 	for _, c := range []struct {
-		container memlimit.Provider
+		container string
 		want      int64
 		logged    string
 	}{
 		{oneGigabyte, 9e8, `"container-limit":1000000000`},
-		{func() (uint64, error) { return 0, memlimit.ErrNoLimit }, ofMachine, `"memory-limit-from":"machine"`},
-		{func() (uint64, error) { return 0, os.ErrPermission }, ofMachine, "permission denied"},
+		{"max", ofMachine, `"memory-limit-from":"machine"`},
+		{"much", ofMachine, `"container-limit-unknown":"memory.max: `},
 	} {
 		debug.SetMemoryLimit(math.MaxInt64)
 		var out bytes.Buffer
 		log := zerolog.New(&out)
-		TuneMemory(&log, c.container)
+		inContainer(t, c.container)
+		TuneMemory(t.Context(), &log)
 		if got := debug.SetMemoryLimit(-1); got != c.want || !strings.Contains(out.String(), c.logged) {
 			t.Errorf("limit %d, log %s; want %d and %s", got, &out, c.want, c.logged)
 		}
@@ -89,7 +106,8 @@ func TestTuneMemory_TheOperatorsSettingsWinAndAreSaidOnce(t *testing.T) {
 	debug.SetGCPercent(70)
 	var out bytes.Buffer
 	log := zerolog.New(&out)
-	TuneMemory(&log, oneGigabyte)
+	inContainer(t, oneGigabyte)
+	TuneMemory(t.Context(), &log)
 	if limit := debug.SetMemoryLimit(-1); limit != 512<<20 {
 		t.Errorf("the limit is %d", limit)
 	}
@@ -115,7 +133,7 @@ func TestTuneMemory_ThePercentageFallsAsTheHeapGrows(t *testing.T) {
 	t.Setenv("GOGC", "")
 	debug.SetMemoryLimit(math.MaxInt64)
 	log := zerolog.Nop()
-	TuneMemory(&log, oneGigabyte)
+	TuneMemory(t.Context(), &log)
 	debug.SetGCPercent(gcPercentMax)
 	ballast = make([]byte, 2*heapSlackBytes)
 	defer func() { ballast = nil }()

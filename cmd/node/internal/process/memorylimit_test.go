@@ -1,57 +1,60 @@
 package process
 
-import (
-	"math"
-	"runtime"
-	"runtime/debug"
-	"testing"
-	"testing/fstest"
-)
+import "testing"
 
-func TestFindMemoryLimit_TakesTheLeast(t *testing.T) {
-	keepSettings(t)
-	for _, c := range []struct {
-		runtime   int64
-		container uint64
-		want      string
+func TestMemoryFacts_Limit(t *testing.T) {
+	const machine = 10_000 * mebibyte
+	in := func(limit, others int64) allowance { return allowance{limit * mebibyte, others * mebibyte} }
+	for name, c := range map[string]struct {
+		goLimit                         int64
+		container                       allowance
+		shared                          bool
+		source                          string
+		steering, enforced, capacityMax int64
 	}{
-		{math.MaxInt64, 512 << 20, "cgroup"},
-		{4 << 30, 512 << 20, "cgroup"},
-		{400 << 20, 512 << 20, "GOMEMLIMIT"},
-		{1 << 60, math.MaxUint64, "machine"},
+		"a machine":                          {0, in(0, 0), false, fromMachine, 9000, 9000, 4500},
+		"a container":                        {0, in(1000, 0), false, fromContainer, 900, 900, 900},
+		"a container above the machine":      {0, in(20_000, 0), false, fromMachine, 9000, 9000, 4500},
+		"a container with a tmpfs":           {0, in(1000, 400), false, fromContainer, 540, 540, 900},
+		"GOMEMLIMIT above the container":     {4000, in(1000, 0), false, fromContainer, 900, 900, 900},
+		"GOMEMLIMIT in a container":          {100, in(1000, 0), false, fromGo, 100, 900, 900},
+		"GOMEMLIMIT on a machine":            {100, in(0, 0), false, fromGo, 100, 9000, 4500},
+		"GOMEMLIMIT grants most of it":       {8000, in(0, 0), false, fromGo, 8000, 9000, 8000},
+		"a host without a limit":             {0, in(1000, 0), true, fromContainer, 450, 450, 450},
+		"a host with a limit":                {800, in(1000, 0), true, fromGo, 800, 900, 900},
+		"a host with a limit, and a sibling": {900, in(1000, 100), true, fromContainer, 810, 810, 900},
 	} {
-		debug.SetMemoryLimit(c.runtime)
-		got := FindMemoryLimit(func() (uint64, error) { return c.container, nil })
-		if got.source != c.want || got.Bytes > c.runtime || uint64(got.Bytes) > c.container {
-			t.Errorf("%+v: got %+v", c, got)
+		facts := memoryFacts{goLimit: c.goLimit * mebibyte, machine: machine, container: c.container, shared: c.shared}
+		if c.goLimit == 0 {
+			facts.goLimit = noLimit
+		}
+		got := facts.limit()
+		if got.source != c.source || got.steering != c.steering*mebibyte || got.enforced != c.enforced*mebibyte ||
+			got.capacityMax != c.capacityMax*mebibyte {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }
 
-func TestMemoryHigh_IsTheLeastOnTheWayToTheOwnCgroup(t *testing.T) {
-	root := fstest.MapFS{
-		"sys/fs/cgroup/memory.high":       {Data: []byte("900\n")},
-		"sys/fs/cgroup/a/memory.high":     {Data: []byte("500\n")},
-		"sys/fs/cgroup/a/b/memory.high":   {Data: []byte("max\n")},
-		"sys/fs/cgroup/a/b/c/memory.high": {Data: []byte("100\n")},
+func TestMemoryFacts_AFullContainerLeavesTheLeastThatCanRun(t *testing.T) {
+	got := memoryFacts{goLimit: noLimit, machine: noLimit, container: allowance{1 << 30, 2 << 30}}.limit()
+	if got.available != availableMin || got.steering != usable(availableMin) {
+		t.Errorf("%+v", got)
 	}
-	for own, want := range map[string]uint64{
-		"0::/": 900, "0::/a/b": 500, "1:cpu:/\n0::/a/b/c": 100, "4:memory:/a": math.MaxUint64,
-	} {
-		root["proc/self/cgroup"] = &fstest.MapFile{Data: []byte(own + "\n")}
-		if got := memoryHigh(root); got != want {
-			t.Errorf("%q: %d, want %d", own, got, want)
-		}
+}
+
+func TestMemoryLimit_GosLimitRefusesNoProposal(t *testing.T) {
+	limit := memoryFacts{goLimit: 100 * mebibyte, machine: 1 << 40}.limit()
+	want := BudgetFor(100 * mebibyte)
+	want.proposals = BudgetFor(noLimit).proposals
+	if got := limit.Budget(); got != want {
+		t.Errorf("%+v, want %+v", got, want)
 	}
 }
 
 func TestLeftForCache_LacksTheHeapAndIgnoresGosLimit(t *testing.T) {
-	const container, held = 1 << 40, 16 << 20
-	limit := MemoryLimit{Bytes: 1 << 20, enforced: math.MaxInt64}
-	limit.lower(fromContainer, container)
-	heap := make([]byte, held)
-	if left := float64(limit.LeftForCache()); left > container*cacheShare-held || left < container*memoryLimitShare {
-		t.Errorf("%.0f of %d bytes are left", left, int64(container))
+	limit := memoryFacts{goLimit: 1, machine: noLimit, container: allowance{limit: 1100 << 20, others: 100 << 20}}.limit()
+	if left := limit.leftForCache(measurement{objects: 40 << 20, free: 10 << 20}); left != 900<<20 {
+		t.Errorf("%d bytes are left", left)
 	}
-	runtime.KeepAlive(heap)
 }

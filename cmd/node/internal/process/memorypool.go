@@ -2,7 +2,6 @@ package process
 
 import (
 	"context"
-	"math"
 	"runtime"
 	"sync"
 	"sync/atomic"
@@ -17,8 +16,6 @@ const (
 	// must not make the member refuse everybody.
 	capacityDivisor = 8
 	capacityMin     = 32 << 20
-	// softCapacityMin takes its place under GOMEMLIMIT, as far as the container and the machine have room.
-	softCapacityMin = 64 << 20
 	// lentShare of the memory that clients leave is lent. The rest is for queues, and spares the collector work.
 	lentShare = 0.6
 	// tokenDivisor gives the part of the limit that tokens keep in a shortage, so that a flood logs nobody out.
@@ -43,24 +40,20 @@ type Borrowers struct {
 // Dividing the limit in advance would refuse clients while most parts are empty. Here nothing is set aside. After each
 // garbage collection the pool knows what the process holds. It subtracts what clients and borrowers held at that
 // moment. The rest is the member's own: the index, leases, queues, and whatever no estimate has covered. Clients may
-// have all that this leaves of the limit.
+// have all that this leaves of the enforced limit. Only what it leaves of GOMEMLIMIT is lent.
 //
 // Lent memory comes back before a flood can take it, because the charge that needs it makes the borrowers drop it, in
 // the same goroutine.
 type MemoryPool struct {
-	limit, enforced int64
-	// capacityMax bounds the capacity, and danger is the use beyond which the process is about to be killed.
-	capacityMax, danger int64
-	borrowers           Borrowers
-	measure             func() measurement
-	collect             func()
+	memory    *Memory
+	borrowers Borrowers
+	limit     func() *MemoryLimit
+	measure   func() measurement
+	collect   func()
 
-	mu          sync.Mutex
-	collections int64
-	// room is what the last collection has left for clients and borrowers.
-	room int64
-	// softRoom is what clients get beside an index that has outgrown GOMEMLIMIT, as far as that is safe.
-	softRoom int64
+	mu sync.Mutex
+	// These are as of the last collection: the member's own memory, and the free slots between objects.
+	collections, own, gaps int64
 	// These are as of the last look. lent lacks what borrowers keep in any case.
 	held, allocated, lent int64
 
@@ -71,56 +64,69 @@ type MemoryPool struct {
 }
 
 // NewMemoryPool returns a pool that lends to borrowers until ctx ends.
-func NewMemoryPool(ctx context.Context, limit MemoryLimit, borrowers Borrowers) *MemoryPool {
-	p := newMemoryPool(limit, borrowers, newMeter().read, runtime.GC)
+func NewMemoryPool(ctx context.Context, memory *Memory, borrowers Borrowers) *MemoryPool {
+	p := newMemoryPool(memory.Limit, borrowers, newMeter().read, runtime.GC)
+	p.memory = memory
 	afterEachCollection(ctx, p.lookAgain) // the index also grows on a member that has no clients
 	return p
 }
 
-func newMemoryPool(limit MemoryLimit, borrowers Borrowers, measure func() measurement, collect func()) *MemoryPool {
-	p := &MemoryPool{limit: limit.Bytes, enforced: limit.enforced, capacityMax: limit.Bytes, danger: math.MaxInt64,
-		borrowers: borrowers, measure: measure, collect: collect, collections: -1}
-	if limit.source == fromMachine {
-		p.capacityMax /= 2 // other processes need memory too
+func newMemoryPool(limit func() *MemoryLimit, borrowers Borrowers, measure func() measurement,
+	collect func()) *MemoryPool {
+	return &MemoryPool{limit: limit, borrowers: borrowers, measure: measure, collect: collect, collections: -1}
+}
+
+// Follow adapts the pool to the container, also on a member that is idle. It may wait for a garbage collection.
+func (p *MemoryPool) Follow() {
+	fallen := p.memory.Follow()
+	p.lookAgain()
+	if fallen {
+		p.memory.shrink()
 	}
-	if limit.container > 0 {
-		p.danger = int64(float64(limit.container) * dangerShare)
-	}
-	return p
 }
 
 // Capacity implements gateway.Memory.
 func (p *MemoryPool) Capacity(held, allocated int64) int64 {
+	limit := p.limit()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.look(held, allocated)
-	return max(p.room, p.softRoom, p.limit/capacityDivisor, capacityMin)
+	p.look(limit, held, allocated)
+	return max(p.room(limit, limit.enforced), limit.enforced/capacityDivisor, capacityMin)
 }
 
+// CapacityMax implements gateway.ResizableMemory.
+func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, capacityMin) }
+
 func (p *MemoryPool) lookAgain() {
+	limit := p.limit()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.look(p.held, p.allocated)
+	p.look(limit, p.held, p.allocated)
+}
+
+// room returns what the member leaves of so many bytes for clients and borrowers. The caller holds mu.
+func (p *MemoryPool) room(limit *MemoryLimit, bytes int64) int64 {
+	return min(bytes-max(bytes/garbageDivisor, p.gaps)-p.own, limit.capacityMax)
 }
 
 // look takes a measurement and lends anew. The caller holds mu.
-func (p *MemoryPool) look(held, allocated int64) {
+func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
 	m := p.measure()
 	if m.collections != p.collections {
 		// The collection has ended since the last look, so it has not seen the charge that causes this one.
-		own := max(m.live+m.overhead-p.allocated-p.lent, 0)
+		p.own = max(m.live+m.overhead-p.allocated-p.lent, 0)
 		p.collections = m.collections
-		p.room = min(p.limit-max(p.limit/garbageDivisor, m.gaps)-own, p.capacityMax)
-		p.softRoom = min(max(p.limit/2, softCapacityMin), p.enforced-max(p.enforced/garbageDivisor, m.gaps)-own)
+		p.gaps = m.gaps
 	}
-	p.endangered.Store(m.inUse() > p.danger && m.objects-m.live > p.limit/garbageDivisor/4)
+	nearKill := limit.container.limit > 0 && float64(m.inUse()) > float64(limit.available)*dangerShare
+	p.endangered.Store(nearKill && m.objects-m.live > limit.steering/garbageDivisor/4)
 	p.held = held
 	p.allocated = allocated
-	p.lend(max(p.room-held, 0))
+	p.lend(max(p.room(limit, limit.steering)-held, 0), limit.steering/tokenDivisor)
 }
 
 // lend offers the memory first to those whose clients would miss it most. Each gets what the ones before it leave.
-func (p *MemoryPool) lend(spare int64) {
+func (p *MemoryPool) lend(spare, tokensMin int64) {
 	budget := BudgetFor(spare)
 	p.borrowers.Queues(budget)
 	left := int64(float64(spare) * lentShare)
@@ -130,7 +136,7 @@ func (p *MemoryPool) lend(spare int64) {
 		left = max(left-lent, 0)
 		p.lent += lent
 	}
-	offer(p.borrowers.Tokens, p.limit/tokenDivisor, left)
+	offer(p.borrowers.Tokens, tokensMin, left)
 	offer(p.borrowers.WatchRings, WatchRingBytesMin, left)
 	offer(p.borrowers.ValueCache, 0, budget.ValueCache)
 }

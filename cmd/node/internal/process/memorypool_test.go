@@ -5,6 +5,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/rs/zerolog"
 )
 
 // borrower holds as much as it wants, within its bound.
@@ -34,14 +36,19 @@ func newPoolRig(source string, own int64) *poolRig {
 	r := &poolRig{own: own}
 	borrowers := Borrowers{Tokens: r.tokens.limit, WatchRings: r.rings.limit, ValueCache: r.cache.limit,
 		Queues: func(budget MemoryBudget) { r.queues = budget }}
-	limit := MemoryLimit{Bytes: rigLimit, source: source, enforced: rigLimit}
-	if source == fromGo {
+	limit := &MemoryLimit{steering: rigLimit, enforced: rigLimit, capacityMax: rigLimit}
+	switch source {
+	case fromGo:
 		limit.enforced = 4 * rigLimit
+		limit.capacityMax = limit.enforced
+	case fromMachine:
+		limit.capacityMax /= 2
+	case fromContainer:
+		limit.available = 256 * mebibyte
+		limit.container.limit = limit.available
 	}
-	if source == fromContainer {
-		limit.container = 256 * mebibyte
-	}
-	r.MemoryPool = newMemoryPool(limit, borrowers, func() measurement { return r.heap }, r.collectGarbage)
+	r.MemoryPool = newMemoryPool(func() *MemoryLimit { return limit }, borrowers, func() measurement { return r.heap },
+		r.collectGarbage)
 	r.collectGarbage()
 	r.hold(0)
 	return r
@@ -69,8 +76,9 @@ func TestMemoryPool_ClientsGetAllThatTheMemberDoesNotNeed(t *testing.T) {
 		"a small member":                  {fromContainer, 10 * mebibyte, rigRoom - 10*mebibyte},
 		"a large index":                   {fromContainer, 150 * mebibyte, rigRoom - 150*mebibyte},
 		"an index near the limit":         {fromContainer, rigRoom, capacityMin},
-		"an index beyond GOMEMLIMIT":      {fromGo, 2 * rigLimit, rigLimit / 2},
-		"an index that fills the machine": {fromGo, 4 * rigLimit, capacityMin},
+		"an index beyond GOMEMLIMIT":      {fromGo, 2 * rigLimit, 4*rigRoom - 2*rigLimit},
+		"a small member with GOMEMLIMIT":  {fromGo, 10 * mebibyte, 4*rigRoom - 10*mebibyte},
+		"an index that fills the machine": {fromGo, 4 * rigLimit, 4 * rigLimit / capacityDivisor},
 		"a machine of many":               {fromMachine, 10 * mebibyte, rigLimit / 2},
 	} {
 		r := newPoolRig(c.source, c.own)
@@ -130,6 +138,17 @@ func TestMemoryPool_LentMemoryIsBackWhenTheChargeReturns(t *testing.T) {
 	}
 }
 
+func TestMemoryPool_LendsOnlyWithinGosLimit(t *testing.T) {
+	r := newPoolRig(fromGo, 10*mebibyte)
+	r.rings.wants = 4 * rigLimit
+	if r.hold(0); r.rings.held > rigRoom || r.rings.held < rigRoom/2 {
+		t.Errorf("the rings hold %d", r.rings.held)
+	}
+	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != BudgetFor(0) {
+		t.Errorf("beyond the limit the rings hold %d, and the queues have %+v", r.rings.held, r.queues)
+	}
+}
+
 func TestMemoryPool_RemeasuresOnceInAFlood(t *testing.T) {
 	r := newPoolRig(fromContainer, 200*mebibyte)
 	r.own = 10 * mebibyte
@@ -171,12 +190,8 @@ func TestMemoryPool_CallsWaitForTheCollectorOnlyIfThatSavesTheProcess(t *testing
 func TestMemoryPool_MeasuresTheRealHeapWithoutClients(t *testing.T) {
 	const size = 64 * mebibyte
 	var rings atomic.Int64
-	none := func(int64) int64 { return 0 }
-	pool := NewMemoryPool(t.Context(), MemoryLimit{Bytes: 1 << 30, source: fromGo}, Borrowers{Tokens: none,
-		ValueCache: none, Queues: func(MemoryBudget) {}, WatchRings: func(bytes int64) int64 {
-			rings.Store(bytes)
-			return 0
-		}})
+	inContainer(t, oneGigabyte)
+	pool := NewMemoryPool(t.Context(), SharedMemory(new(zerolog.Nop())), lendToRings(rings.Store))
 	runtime.GC()
 	pool.Capacity(0, 0)
 	before := rings.Load()
