@@ -9,7 +9,7 @@ func (g *Gateway) AnswerMemory() AnswerMemory { return AnswerMemory{&g.pool} }
 
 // Take charges bytes if they are free, and reports whether it did.
 func (a AnswerMemory) Take(bytes int64) bool {
-	if !a.pool.take(bytes, bytes) {
+	if _, taken := a.pool.take(bytes, bytes); !taken {
 		return false
 	}
 	a.pool.record(bytes, bytes/2)

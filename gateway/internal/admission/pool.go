@@ -98,7 +98,9 @@ type pool struct {
 	shared    sharedParts
 	byKind    [kinds]atomic.Int64
 	highWater atomic.Int64 // of responseBytes
-	arriving  atomic.Int64 // what has arrived of the uploads
+	// highWaterBound is the capacity under which a response last raised highWater. What cannot be refused leaves it.
+	highWaterBound atomic.Int64
+	arriving       atomic.Int64 // what has arrived of the uploads
 	// refused says that something was refused since the last check.
 	refused atomic.Bool
 	// Only the actor writes these.
@@ -110,6 +112,7 @@ type pool struct {
 func (p *pool) init(memory Memory) {
 	p.memory = memory
 	p.setCapacity(memory.Capacity(0, 0))
+	p.highWaterBound.Store(p.capacity.Load())
 }
 
 // setCapacity also sets what derives from the capacity.
@@ -167,15 +170,16 @@ func (p *pool) affordsCalls(held int64) bool { return p.free() >= headroom(held,
 // hold, or a member with many clients could never send a large response.
 func (p *pool) forMessages() int64 { return p.capacity.Load() - p.calls.Load() }
 
-// take charges bytes if at least so many are free. The caller then calls record.
-func (p *pool) take(bytes, needed int64) bool {
+// take charges bytes if at least so many are free, and returns the capacity on which it has decided. The caller then
+// calls record.
+func (p *pool) take(bytes, needed int64) (capacity int64, taken bool) {
 	for {
-		held := p.held.Load()
-		if p.capacity.Load()-held < needed {
-			return false
+		held, capacity := p.held.Load(), p.capacity.Load()
+		if capacity-held < needed {
+			return capacity, false
 		}
 		if p.held.CompareAndSwap(held, held+bytes) {
-			return true
+			return capacity, true
 		}
 	}
 }
@@ -240,12 +244,13 @@ func (p *pool) tight() bool {
 	return p.queued.Load() > 0 || p.refused.Load() || p.responseBytes() > max(p.free(), 0)
 }
 
-// count records a change in the usage of a kind.
-func (p *pool) count(kind Kind, change int64) {
+// count records a change in the usage of a kind, and reports whether that has raised highWater.
+func (p *pool) count(kind Kind, change int64) (peak bool) {
 	p.byKind[kind].Add(change)
 	for now := p.responseBytes(); ; {
-		if high := p.highWater.Load(); now <= high || p.highWater.CompareAndSwap(high, now) {
-			return
+		high := p.highWater.Load()
+		if now <= high || p.highWater.CompareAndSwap(high, now) {
+			return now > high
 		}
 	}
 }

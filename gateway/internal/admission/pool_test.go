@@ -177,3 +177,15 @@ func TestPool_WhatDerivesFromTheCapacityFollowsTheLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestPool_KeepsTheCapacityThatAdmittedThePeak(t *testing.T) {
+	w := newWorld(gib)
+	w.setCapacity(500 * mib)
+	list := Reserver{gateway: w.Gateway, kind: Response, session: w.open()}
+	list.Try(300*mib, 0)
+	w.setCapacity(200 * mib)
+	list.Take(300*mib + kib) // its header
+	if peak, bound := w.Stats().HighWater, w.pool.highWaterBound.Load(); peak != 300*mib+kib || bound != 500*mib {
+		t.Errorf("a peak of %d under a capacity of %d", peak, bound)
+	}
+}

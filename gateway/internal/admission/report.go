@@ -72,6 +72,8 @@ func (g *Gateway) registerMetrics(cfg Config) {
 	gauge("troupe_gateway_answer_bytes_bound", "The memory that clients may hold in all.", nil, g.Capacity)
 	gauge("troupe_gateway_answer_bytes_high_water", "The peak of troupe_gateway_answer_bytes_in_flight.", nil,
 		g.pool.highWater.Load)
+	gauge("troupe_gateway_answer_capacity_at_high_water",
+		"What troupe_gateway_answer_bytes_bound was when that peak was admitted.", nil, g.pool.highWaterBound.Load)
 	gauge("troupe_gateway_answer_waiters", "Reads and watch streams that wait for memory.", nil,
 		g.pool.queued.Load)
 	for i, u := range g.Usage() {

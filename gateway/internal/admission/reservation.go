@@ -64,14 +64,17 @@ func (r *Reservation) grow(bytes, allocated int64, rule headroomRule) bool {
 		// One revision can be larger than the pool. It is mostly in memory already, and could not be sent any later.
 		needed = min(more, max(whole, 0)/2)
 	}
-	if !p.take(more, needed+rule(held, whole)) {
+	capacity, taken := p.take(more, needed+rule(held, whole))
+	if !taken {
 		if !p.takeReserve(more, held, r.rank()) {
 			return false
 		}
 		r.reserved += more
 		p.held.Add(more)
 	}
-	p.count(r.kind, more)
+	if p.count(r.kind, more) && taken {
+		p.highWaterBound.Store(capacity)
+	}
 	r.record(bytes, max(allocated, r.allocated), more)
 	return true
 }

@@ -85,9 +85,9 @@ func answersInFlight(t *testing.T, s *harness.Server) {
 		return nil
 	})
 	most := metric(t, s, "troupe_gateway_answer_bytes_high_water")
-	bound := metric(t, s, "troupe_gateway_answer_bytes_bound")
+	bound := metric(t, s, "troupe_gateway_answer_capacity_at_high_water") // each collection changes the bound
 	if most > bound || most == 0 {
-		t.Errorf("%.0f bytes of answers were in flight, the bound is %.0f", most, bound)
+		t.Errorf("%.0f bytes of answers were in flight, the bound was %.0f", most, bound)
 	}
 }
 
