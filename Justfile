@@ -128,6 +128,11 @@ damage *args:
     *) flags+=("-damage.$a");; esac; done; \
     go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/damage "${flags[@]}"
 
+# halve and double members' memory limits under load (needs a cgroup): just resize changes=100 seed=17
+resize *args:
+    flags=(-resize.changes=100); for a in {{args}}; do flags+=("-resize.$a"); done; \
+    go test -pgo=off -tags long -count=1 -v -timeout 0 ./integration/campaign/resize "${flags[@]}"
+
 # a damaged database, and a member that is down, behind, slow or lost: just double-faults rounds=100 seed=17 clusters=6
 double-faults *args:
     flags=(-doublefaults.rounds=100); for a in {{args}}; do case $a in clusters=*) flags+=("-parallel=${a#clusters=}");; \

@@ -164,6 +164,9 @@ func (s *Server) SetArgs(args ...string) { s.options.Args = args }
 // SetEnv replaces Options.Env for the next start.
 func (s *Server) SetEnv(env ...string) { s.options.Env = env }
 
+// SetPrefix replaces Options.Prefix for the next start.
+func (s *Server) SetPrefix(words ...string) { s.options.Prefix = words }
+
 // UseProgram makes the next start run another build of the same kind.
 func (s *Server) UseProgram(path string) { s.binary = path }
 

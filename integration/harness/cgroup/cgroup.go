@@ -61,6 +61,15 @@ func Limit(run, name, file1, file2 string, limit int) (prefix []string, err erro
 	return prefix, os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, limit), 0)
 }
 
+// Resize changes the memory limit of a member's cgroup. Version 1 fails with EBUSY if the member holds more.
+func Resize(run, name string, bytes int64) error {
+	dir, file := filepath.Join(run, name), "memory.limit_in_bytes"
+	if isVersion2(dir) {
+		file = "memory.max"
+	}
+	return os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, bytes), 0)
+}
+
 // Remove removes a run's cgroup, which is busy until the kernel has ended its processes.
 func Remove(dir string) (err error) {
 	for range 100 {

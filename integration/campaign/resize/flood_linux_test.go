@@ -1,0 +1,82 @@
+//go:build long
+
+package resize
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+
+	"troupe/actors"
+	"troupe/integration/clustertest"
+)
+
+const (
+	// The lists of all readers together are larger than largeBytes.
+	listKeys, valueBytes, readers = 100, 100 << 10, 40
+	// holdTime is how long a reader leaves its list unread.
+	holdTime   = 400 * time.Millisecond
+	writePause = 20 * time.Millisecond
+)
+
+func listPut(i int) *pb.PutRequest {
+	return &pb.PutRequest{Key: fmt.Appendf(nil, "list/%03d", i%listKeys), Value: make([]byte, valueBytes)}
+}
+
+func fillList(t *testing.T, m *clustertest.Member) {
+	for i := range listKeys {
+		clustertest.Retry(t, "fill the list", func(ctx context.Context) error {
+			_, err := m.API.Put(ctx, listPut(i))
+			return err
+		})
+	}
+}
+
+// flood is clients of one member that rewrite a list, and ask for it without reading it. Their calls may be refused.
+type flood struct {
+	cancel  context.CancelFunc
+	conn    *grpc.ClientConn
+	clients sync.WaitGroup
+}
+
+func startFlood(t *testing.T, m *clustertest.Member) *flood {
+	conn, err := m.Dial()
+	must(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	f := &flood{cancel: cancel, conn: conn}
+	f.clients.Go(func() {
+		for i := 0; actors.Pause(ctx, writePause) == nil; i++ {
+			_, _ = m.API.Put(ctx, listPut(i))
+		}
+	})
+	for i := range readers {
+		f.clients.Go(func() {
+			_ = actors.Pause(ctx, holdTime*time.Duration(i)/readers)
+			for ctx.Err() == nil {
+				f.holdList(ctx)
+			}
+		})
+	}
+	return f
+}
+
+func (f *flood) holdList(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, holdTime)
+	defer cancel()
+	stream, err := f.conn.NewStream(ctx, &grpc.StreamDesc{}, pb.KV_Range_FullMethodName)
+	if err == nil {
+		_ = stream.SendMsg(&pb.RangeRequest{Key: []byte("list/"), RangeEnd: []byte("list0")})
+	}
+	<-ctx.Done()
+}
+
+func (f *flood) stop() {
+	f.cancel()
+	f.clients.Wait()
+	_ = f.conn.Close()
+}
