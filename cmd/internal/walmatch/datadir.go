@@ -83,7 +83,7 @@ func (d Dir) Installing(wal *raftactor.Recovered, db raftactor.DatabaseState) (b
 
 // ReceivedDatabase returns the file name of the leader's database at the WAL's last snapshot.
 func ReceivedDatabase(wal *raftactor.Recovered) string {
-	return fmt.Sprintf("%016x.snap.db", uint64(wal.Start.Index))
+	return fmt.Sprintf("%016x%s", uint64(wal.Start.Index), receivedSuffix)
 }
 
 func (d Dir) inSnapDir(name string) (bool, error) {

@@ -36,6 +36,8 @@ type Examination struct {
 	WAL, Second *raftactor.Recovered
 	// DatabaseErr, WALErr and PairErr are why a start refuses the database, the WAL, and the two together.
 	DatabaseErr, WALErr, PairErr error
+	// ObsoleteErr is what is wrong with a database that the leader's snapshot at DatabasePath replaces.
+	ObsoleteErr error
 }
 
 // Refusal returns why a start refuses the files, or nil.
@@ -55,6 +57,9 @@ func (d Dir) Examine() *Examination {
 	info, err := os.Stat(x.DatabasePath)
 	if absent := errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0; !absent {
 		x.inspectDatabase()
+	}
+	if x.DatabaseErr != nil {
+		x.inspectReplacement(d)
 	}
 	x.inspectWAL(d)
 	if x.Refusal() != nil || x.WAL == nil {
@@ -77,6 +82,21 @@ func (x *Examination) inspectDatabase() {
 	if err != nil {
 		x.Database = nil
 		x.DatabaseErr = fmt.Errorf("%s: %w", filepath.Base(x.DatabasePath), err)
+	}
+}
+
+// inspectReplacement turns to the leader's database that a start would put in the place of an unusable one.
+func (x *Examination) inspectReplacement(d Dir) {
+	received := Examination{ObsoleteErr: x.DatabaseErr}
+	path, err := d.Replacement(x.DatabaseErr, func(path string) (raftactor.DatabaseState, error) {
+		received.DatabasePath = path
+		received.inspectDatabase()
+		return received.State(), received.DatabaseErr
+	})
+	if err != nil {
+		x.DatabaseErr = err
+	} else if path != "" {
+		*x = received
 	}
 }
 

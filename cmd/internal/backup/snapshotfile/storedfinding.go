@@ -14,6 +14,9 @@ import (
 // checkStoredFinding refuses the copy of a member's database if it holds damage that this member has found. The
 // checksums do not show that once another program has written to the file.
 func checkStoredFinding(path, copied string) error {
+	if walmatch.IsReceived(path) {
+		return nil
+	}
 	snapDir, err := filepath.Abs(filepath.Dir(path))
 	if err != nil || filepath.Base(snapDir) != "snap" || filepath.Base(filepath.Dir(snapDir)) != "member" {
 		return err

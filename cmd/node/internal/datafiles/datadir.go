@@ -34,6 +34,8 @@ type Seams struct {
 	CheckPeers func(m *proto.Membership, self proto.MemberID) error
 	// Evidence is that of the stored finding that the database is damaged, or "".
 	Evidence string
+	// DropFinding removes that finding durably, before a leader's snapshot replaces the database. It may be nil.
+	DropFinding func() error
 	// Found gets the findings that do not keep the files from being used. It may be nil.
 	Found func(proto.Finding)
 }
@@ -111,8 +113,10 @@ func removeLeftovers(dir string, seams Seams) error {
 }
 
 func (f *Files) openBoth(cfg *config.Config, seams Seams, plan Planner) error {
-	if err := f.openDatabase(cfg, seams); err != nil {
-		return err
+	if cause := f.openDatabase(cfg, seams); cause != nil {
+		if err := f.abandonDatabase(cfg, seams, cause); err != nil {
+			return err
+		}
 	}
 	exists, err := raftactor.LogExists(seams.Disk, config.WalDirOf(cfg))
 	if err == nil && !exists {

@@ -96,6 +96,10 @@ func (f *Findings) update(change func(findings.List) findings.List) error {
 	return findings.Update(f.dir.Disk, config.DataDir(f.dir.Config), change)
 }
 
+func (f *Findings) dropDatabaseDamage() error {
+	return f.update(func(list findings.List) findings.List { return list.Without(proto.DatabaseDamaged) })
+}
+
 // load returns the stored findings about the present files, and shows them in the metrics. The others stay stored until
 // these files are served, because a wrong volume may be mounted.
 func (f *Findings) load() (list findings.List, err error) {

@@ -77,6 +77,7 @@ func (o *Opener) open(ctx context.Context, plan *formation.Plan) error {
 	seams.CheckPeers = func(m *proto.Membership, self proto.MemberID) error { return o.CheckPeers(ctx, m, self) }
 	if damage, found := stored.Of(proto.DatabaseDamaged); found {
 		seams.Evidence = damage.Evidence
+		seams.DropFinding = o.Findings.dropDatabaseDamage
 	}
 	f, err := datafiles.Open(o.Config, seams, func() (bootstrap.Plan, error) { return o.planFor(ctx, plan) })
 	if err != nil {
