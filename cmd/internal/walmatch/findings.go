@@ -4,7 +4,6 @@ import (
 	"errors"
 	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"troupe/cmd/internal/findings"
@@ -164,10 +163,8 @@ func indexOf(s findings.Stored) proto.Index {
 	if s.Kind == proto.DatabaseDamaged {
 		return storeactor.EvidenceIndex(s.Evidence)
 	}
-	match := walEnd.FindStringSubmatch(s.Reason)
-	if s.Kind != proto.WALDamaged || match == nil {
+	if s.Kind != proto.WALDamaged {
 		return 0
 	}
-	index, _ := strconv.ParseUint(match[1], 10, 64) // it was printed from such a number
-	return proto.Index(index)
+	return indexIn(walEnd, s.Reason)
 }

@@ -238,6 +238,9 @@ func TestCheck_HoldsLostRecordsOnlyAgainstTheirWAL(t *testing.T) {
 		t.Fatalf("the original is refused with %v", refusal)
 	}
 	lost := proto.Finding{Kind: proto.WALDamaged, Reason: refusal.Error(), Evidence: LostSyncedEvidence}
+	if got := ShortfallOf(findings.List{{Finding: lost}}, 3); got.Reached != 4 {
+		t.Errorf("%q shows %+v", lost.Reason, got)
+	}
 	// This is the copy of a running member, whose note was taken after its segments.
 	successor := files{last: 6, applied: 5, joined: 5, noted: true}.write(t)
 	loseEnd(t, successor)

@@ -20,10 +20,15 @@ type Choice struct {
 	Advice string `json:"advice"`
 	// GivesUp is at most how many entries of the furthest log that was seen are lost. An entry is at most one write.
 	GivesUp uint64 `json:"gives_up"`
-	// LossKnown means that nothing else is lost.
+	// LosesAtLeast is how many entries a log is known to have had beyond the result, before it lost its end.
+	LosesAtLeast uint64 `json:"loses_at_least,omitempty"`
+	// LossKnown means that nothing is lost beyond GivesUp.
 	LossKnown bool     `json:"loss_known"`
 	Commands  []string `json:"commands,omitempty"`
 }
+
+// Lossless reports whether the choice is known to keep every acknowledged write.
+func (c Choice) Lossless() bool { return c.LossKnown && c.GivesUp == 0 }
 
 // NewToken returns a cluster token. With that of an earlier recovery, a new cluster would get the damaged one's IDs.
 func NewToken() string { return "recovered-" + rand.Text()[:8] }
@@ -38,7 +43,7 @@ func (s *Set) Choices() (choices []Choice) {
 	if i := slices.IndexFunc(ranked, func(c *Copy) bool { return c.Forceable }); i >= 0 {
 		choices = append(choices, s.force(ranked[i], ranked[0]))
 	}
-	if len(choices) > 0 && choices[0].LossKnown && choices[0].GivesUp == 0 {
+	if len(choices) > 0 && choices[0].Lossless() {
 		return choices
 	}
 	choices = append(choices, Choice{Advice: "Restore a backup, as in docs/recovery.md. That gives up all later writes. " +
@@ -70,7 +75,7 @@ func (s *Set) furthestPair(ranked []*Copy) (database, wal *Copy) {
 }
 
 func (s *Set) restore(database, wal, furthest *Copy) Choice {
-	c := Choice{GivesUp: wal.lacks(furthest), LossKnown: s.Complete()}
+	c := Choice{GivesUp: wal.lacks(furthest), LosesAtLeast: s.missing(wal.End.Index), LossKnown: s.Complete()}
 	args := []string{"troupectl", "snapshot", "restore", database.Database, "--skip-hash-check", "--wal-entries", "all"}
 	source := "the database and the WAL of " + database.Label
 	if wal != database {
@@ -81,14 +86,15 @@ func (s *Set) restore(database, wal, furthest *Copy) Choice {
 	args = append(args, "--data-dir", RecoveredDir, "--name", name,
 		"--initial-cluster", name+"="+strings.Join(database.PeerURLs, ","+name+"="),
 		"--initial-advertise-peer-urls", strings.Join(database.PeerURLs, ","), "--initial-cluster-token", s.Token)
-	if c.GivesUp > 0 || !c.LossKnown { // clients may have seen revisions that the result lacks
-		args = append(args, "--bump-revision", fmt.Sprint(replay.BumpFor(int64(c.GivesUp))), "--mark-compacted")
+	if !c.Lossless() { // clients may have seen revisions that the result lacks
+		bump := replay.BumpFor(int64(max(c.GivesUp, c.LosesAtLeast)))
+		args = append(args, "--bump-revision", fmt.Sprint(bump), "--mark-compacted")
 	}
 	for i := range args {
 		args[i] = shellword.Quote(args[i])
 	}
 	c.Commands = []string{strings.Join(args, " ")}
-	c.Advice = "Make a new cluster from " + source + ". " + s.cost(c.GivesUp, furthest)
+	c.Advice = "Make a new cluster from " + source + ". " + c.cost(furthest)
 	if c.GivesUp > 0 {
 		c.Advice += " No sound database can be brought up to them, so keep the files of " + furthest.Label + "."
 	}
@@ -98,14 +104,16 @@ func (s *Set) restore(database, wal, furthest *Copy) Choice {
 }
 
 func (s *Set) force(survivor, furthest *Copy) Choice {
-	c := Choice{GivesUp: entriesAfter(survivor.Commit, furthest), LossKnown: s.Complete()}
+	c := Choice{GivesUp: entriesAfter(survivor.Commit, furthest), LosesAtLeast: s.missing(survivor.Commit),
+		LossKnown: s.Complete()}
 	c.Advice = fmt.Sprintf("To keep the cluster ID, continue %s with --force-new-cluster, as in docs/recovery.md. It "+
-		"drops all after its commit index %d. %s", survivor.Label, survivor.Commit, s.cost(c.GivesUp, furthest))
+		"drops all after its commit index %d. %s", survivor.Label, survivor.Commit, c.cost(furthest))
 	return c
 }
 
 func (s *Set) salvage(damaged, furthest *Copy) Choice {
-	c := Choice{GivesUp: damaged.lacks(furthest), Commands: []string{damaged.Salvage}}
+	c := Choice{GivesUp: damaged.lacks(furthest), LosesAtLeast: s.missing(damaged.End.Index),
+		Commands: []string{damaged.Salvage}}
 	c.Advice = fmt.Sprintf("Salvage %s, whose log ends at index %d. That can keep a changed value, and the loss cannot "+
 		"be known beforehand. The command changes nothing there, and lists what is lost or unverified.", damaged.Label,
 		damaged.End.Index)
@@ -116,17 +124,20 @@ func (s *Set) salvage(damaged, furthest *Copy) Choice {
 }
 
 // cost says what a choice loses.
-func (s *Set) cost(givesUp uint64, furthest *Copy) string {
+func (c Choice) cost(furthest *Copy) string {
 	switch {
-	case givesUp == 0 && s.Complete():
+	case c.Lossless():
 		return "This gives up 0 entries, so no acknowledged write is lost."
-	case s.Complete():
-		return fmt.Sprintf("This gives up %s of %s, which may be acknowledged writes.", atMost(givesUp), furthest.Label)
-	case givesUp == 0:
+	case c.LossKnown:
+		return fmt.Sprintf("This gives up %s of %s, which may be acknowledged writes.", atMost(c.GivesUp), furthest.Label)
+	case c.LosesAtLeast > c.GivesUp:
+		return fmt.Sprintf("This gives up %d or more entries, which may be acknowledged writes, and the whole loss "+
+			"cannot be known.", c.LosesAtLeast)
+	case c.GivesUp == 0:
 		return "This gives up 0 entries of the logs that were seen, but the whole loss cannot be known."
 	}
 	return fmt.Sprintf("This gives up %s of %s, which may be acknowledged writes, and the whole loss cannot be known.",
-		atMost(givesUp), furthest.Label)
+		atMost(c.GivesUp), furthest.Label)
 }
 
 func atMost(entries uint64) string {

@@ -33,6 +33,8 @@ type Copy struct {
 	// End is where its log ends, or the last that is known of a damaged one. Commit is its commit index.
 	End    walmatch.Position
 	Commit proto.Index
+	// Shortfall is set if the log has lost its end. The copy then does not count as seen.
+	Shortfall walmatch.Shortfall
 	// Forceable means that the member can start with --force-new-cluster.
 	Forceable bool
 }
@@ -51,7 +53,19 @@ type Set struct {
 }
 
 // Complete reports whether the furthest copy is known to hold every acknowledged write.
-func (s *Set) Complete() bool { return s.Voters > 0 && len(s.Unseen) < s.Voters/2+1 }
+func (s *Set) Complete() bool {
+	holdsAllKnown := func(c *Copy) bool { return s.missing(c.End.Index) == 0 }
+	return s.Voters > 0 && len(s.Unseen) < s.Voters/2+1 && slices.ContainsFunc(s.Copies, holdsAllKnown)
+}
+
+// missing returns how many entries after an index a log is known to have had before it lost its end.
+func (s *Set) missing(after proto.Index) uint64 {
+	reached := after
+	for _, c := range s.Copies {
+		reached = max(reached, c.Shortfall.Reached)
+	}
+	return uint64(reached - after)
+}
 
 // Ranked returns the copies, the furthest first.
 func (s *Set) Ranked() []*Copy {
@@ -88,11 +102,32 @@ func entriesAfter(index proto.Index, c *Copy) uint64 { return uint64(max(c.End.I
 
 // Doubt says why the loss cannot be known. It is empty if the set is complete.
 func (s *Set) Doubt() string {
+	var doubts []string
 	switch {
 	case s.Complete():
 		return ""
 	case s.Voters == 0:
-		return "The files do not say who the voters are, and other members may hold later writes."
+		doubts = append(doubts, "The files do not say who the voters are, and other members may hold later writes.")
+	case len(s.Unseen) > 0:
+		doubts = append(doubts, "The logs of "+strings.Join(s.Unseen, ", ")+" were not seen to their end, and may hold "+
+			"later writes.")
 	}
-	return "The logs of " + strings.Join(s.Unseen, ", ") + " were not seen to their end, and may hold later writes."
+	for _, c := range s.Copies {
+		if c.Shortfall.Kind != "" {
+			doubts = append(doubts, c.Label+" "+DescribeShortfall(c.Shortfall)+".")
+		}
+	}
+	return strings.Join(doubts, " ")
+}
+
+// DescribeShortfall says what a member has lost. The member is the subject of the sentence.
+func DescribeShortfall(s walmatch.Shortfall) string {
+	var reach string
+	if s.Reached > 0 {
+		reach = fmt.Sprintf(", at least up to index %d", s.Reached)
+	}
+	if s.Kind == proto.BehindArchive {
+		return "has lost entries" + reach + ", which its continuous backup holds. Restore that to keep them"
+	}
+	return "has lost entries that it may have acknowledged" + reach
 }

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -26,6 +27,8 @@ type comparison struct {
 	// Doubt says why other members may hold later writes than all copies.
 	Doubt   string          `json:"doubt,omitempty"`
 	Choices []copies.Choice `json:"choices,omitempty"`
+	// shortened are the copies whose logs have lost their end.
+	shortened []string
 }
 
 type comparedCopy struct {
@@ -64,6 +67,9 @@ func compare(dirs []string) (*comparison, error) {
 		x := all[ranking]
 		ranked = append(ranked, x)
 		c.Copies = append(c.Copies, comparedCopy{x.Label, &x.report, x.Describe()})
+		if x.Shortfall.Kind != "" {
+			c.shortened = append(c.shortened, x.Label)
+		}
 	}
 	if c.Conflict = conflict(ranked); c.Conflict != "" {
 		return c, nil
@@ -105,6 +111,7 @@ func examine(dir string, m *member) (*examined, error) {
 	} else {
 		x.Copy.WAL = "" // it has lost its end
 	}
+	x.Shortfall = m.shortfall(x.End.Index)
 	return x, err
 }
 
@@ -163,7 +170,7 @@ func unseenVoters(ranked []*examined) (voters int, unseen []string) {
 	members := knownMembers(ranked)
 	for _, m := range members.Members {
 		seen := func(x *examined) bool {
-			return x.meta.Member == m.ID && x.Copy.WAL != "" && x.member.WAL.OriginalLast == 0
+			return x.meta.Member == m.ID && x.Copy.WAL != "" && x.Shortfall.Kind == "" && x.storedErr == nil
 		}
 		if m.IsLearner {
 			continue
@@ -215,8 +222,12 @@ func (c *comparison) print(w io.Writer) {
 	if c.Doubt != "" {
 		fmt.Fprintln(w, cli.Text(c.Doubt))
 	}
-	fmt.Fprintln(w, "\nIf a majority of the voters has sound files, start them; nothing is lost then. Otherwise take "+
-		"the first choice.")
+	start := "If a majority of the voters has sound files, start them; nothing is lost then."
+	if len(c.shortened) > 0 {
+		start = "Do not start " + strings.Join(c.shortened, ", ") + ": a member that has lost entries can elect a leader " +
+			"that lacks them. If the other voters with sound files are a majority, start only those."
+	}
+	fmt.Fprintf(w, "\n%s Otherwise take the first choice.\n", cli.Text(start))
 	copies.Print(w, "", c.Choices, cli.Text)
 }
 

@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"time"
 
+	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/copies"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -16,7 +18,7 @@ import (
 func (m *member) applyFindings() {
 	m.stored, _, m.storedErr = m.files.Findings()
 	damage, _ := m.stored.Of(proto.DatabaseDamaged)
-	if damage.Evidence == "" || m.DatabaseErr != nil {
+	if damage.Evidence == "" || m.DatabaseErr != nil || walmatch.IsReceived(m.DatabasePath) {
 		return
 	}
 	path := m.files.Database()
@@ -29,6 +31,15 @@ func (m *member) applyFindings() {
 		m.DatabaseErr = fmt.Errorf("%s: %w", filepath.Base(path), err)
 		m.onlyFindingShows = errors.Is(err, storeactor.ErrFileDamaged)
 	}
+}
+
+// shortfall says what the member's log, which ends at last, is known to have lost.
+func (m *member) shortfall(last proto.Index) walmatch.Shortfall {
+	s := walmatch.ShortfallOf(m.stored, last)
+	if m.WAL != nil && m.WAL.OriginalLast > s.Reached {
+		return walmatch.Shortfall{Kind: proto.WALDamaged, Reached: m.WAL.OriginalLast}
+	}
+	return s
 }
 
 // renewedChecksums describes the checksums if a start has computed them anew. Otherwise it returns "".
@@ -64,6 +75,9 @@ func (m *member) doubts(p *plan) (doubts []string) {
 	if damage, _ := m.stored.Of(proto.DatabaseDamaged); m.onlyFindingShows && p.writeBase != nil {
 		doubts = append(doubts, fmt.Sprintf("The result may hold the damage that a check found at %s: %s",
 			damage.At.Format(time.RFC3339), damage.Reason))
+	}
+	if s := walmatch.ShortfallOf(m.stored, p.reach()); s.Kind != "" {
+		doubts = append(doubts, "This member "+copies.DescribeShortfall(s)+".")
 	}
 	return doubts
 }

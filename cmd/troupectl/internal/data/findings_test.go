@@ -17,6 +17,7 @@ import (
 	"troupe/cmd/internal/findings"
 	"troupe/cmd/internal/walmatch"
 	"troupe/proto"
+	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
@@ -88,7 +89,7 @@ func TestAFailedReadIsUnknown(t *testing.T) {
 		r, err := m.verify()
 		m.close()
 		must(t, err)
-		if !r.Unknown || r.Damaged || r.Starts || len(m.doubts(&plan{})) != 1 {
+		if !r.Unknown || r.Damaged || r.Starts || len(m.doubts(&plan{wal: &raftactor.SalvagedLog{}})) != 1 {
 			t.Errorf("%s: %+v", name, r)
 		}
 	}

@@ -105,6 +105,9 @@ func (v *verifier) describeSoundDatabase(db *storeactor.DatabaseInfo) {
 	if v.DatabasePath != v.files.Database() {
 		v.add(partDatabase, statusNote, "the next start finishes installing this snapshot from the leader")
 	}
+	if v.ObsoleteErr != nil {
+		v.add(partDatabase, statusHarmless, v.ObsoleteErr.Error()+"; the snapshot replaces that file")
+	}
 	if db.TornHeader {
 		v.add(partDatabase, statusNote, "one meta page is invalid, as after a crash; the other one is used")
 	}
