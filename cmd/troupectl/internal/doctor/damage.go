@@ -91,8 +91,8 @@ func (f facts) bestCopy() string {
 			"says how far its WAL reaches."
 	}
 	return "Keep its files: they may hold acknowledged writes that the sound members lack. If those can form a quorum, " +
-		"start them; nothing is lost then. Otherwise continue from no member before you have compared the logs, as any " +
-		"finding about the quorum does, or `troupectl data verify` with the directories of all members."
+		"start them" + f.costOfStarting() + " Otherwise continue from no member before you have compared the logs, as " +
+		"any finding about the quorum does, or `troupectl data verify` with the directories of all members."
 }
 
 // diskLasts says how long a member that only votes can go on appending. Its WAL is not purged meanwhile.
@@ -103,7 +103,7 @@ func (m *member) diskLasts() string {
 	case series == nil || math.IsNaN(seconds):
 		return grows + "it is unknown how long its disk will last"
 	case math.IsInf(seconds, 1):
-		return "; its WAL is not growing at present, so its disk will last"
+		return "; its WAL is not growing at present"
 	case seconds > diskLastsMax.Seconds():
 		return grows + "its disk will last for more than a year at the recent rate"
 	case seconds >= 2*24*3600:

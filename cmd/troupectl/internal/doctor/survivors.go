@@ -28,11 +28,33 @@ var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
 // showsLog is false for etcd, for troupe before 0.7, and for a member that has not started raft.
 func (m *member) showsLog() bool { return m.answers() && m.metrics[walLastIndex] != nil }
 
+// shortfall is what the member has ever found its log to lack. Only its files show whether it has caught up since.
+func (m *member) shortfall() walmatch.Shortfall {
+	for _, kind := range []proto.FindingKind{proto.BehindArchive, proto.RolledBack, proto.WALDamaged} {
+		if value(m.ownMetrics().find(lastFindingMetric, "kind", string(kind))) > 0 {
+			return walmatch.Shortfall{Kind: kind}
+		}
+	}
+	return walmatch.Shortfall{}
+}
+
+func (m *member) shortened() bool { return m.shortfall().Kind != "" }
+
+// costOfStarting completes the advice to start voters. One that has lost entries can elect a leader that lacks them,
+// and doctor does not see the findings of one that is down.
+func (f facts) costOfStarting() string {
+	if shortened := filter(f.members, func(m *member) bool { return m.voter() && m.shortened() }); len(shortened) > 0 {
+		return ". A quorum that needs " + names(shortened) + ", whose log has lost entries before, may lose " +
+			"acknowledged writes."
+	}
+	return "; nothing is lost then, unless one is on an older copy of its disk."
+}
+
 // noQuorum reports a cluster without a quorum. If waiting may not help, it ranks the members' logs and lists the ways
 // to continue.
 func (j *judgement) noQuorum(problem string) {
-	const start = "Start or reconnect the missing voters; nothing is lost then."
-	lost := func(m *member) bool { return m.voter() && (!m.answers() || m.damaged()) }
+	start := "Start or reconnect the missing voters" + j.costOfStarting()
+	lost := func(m *member) bool { return m.voter() && (!m.answers() || m.damaged() || m.shortened()) }
 	switch {
 	case slices.ContainsFunc(j.members, (*member).detached):
 		j.find(critical, nil, problem, "Restart nobody before you have followed the finding about damage.")
@@ -56,16 +78,18 @@ func (j *judgement) noQuorum(problem string) {
 		copiesDir+"/NAME on one machine, with the files of any --wal-dir in its member/wal."+j.describeOddNames())
 	const compare = " This command ranks all copies, and says what each choice gives up."
 	f := finding{Check: j.check.Name, Severity: critical, Problem: problem, Commands: []string{compareCopies}}
+	if obstacle == "" {
+		f.Choices = set.Choices()
+	}
 	switch {
 	case obstacle != "":
 		fix = append(fix, obstacle+", so the loss cannot be known here."+compare)
-	case !set.Complete():
-		fix = append(fix, set.Doubt()+compare+" If their files are gone, take the first choice below it.")
-		f.Choices = set.Choices()
-	default:
+	case f.Choices[0].Lossless():
 		fix = append(fix, "Then take the first choice. If it is refused, `"+compareCopies+"` has the others.")
-		f.Choices = set.Choices()
 		f.Commands = nil
+	default: // the database of a stopped member, or one that a damaged member has received, may save more
+		fix = append(fix, strings.TrimSpace(set.Doubt()+compare), "It sees more than doctor, so take its first choice. "+
+			"Only if a single directory is left, take the first choice below it.")
 	}
 	f.Fix = strings.Join(fix, " ")
 	j.report.Findings = append(j.report.Findings, f)
@@ -89,7 +113,8 @@ func (f facts) copies() (set *copies.Set, obstacle string) {
 			c := f.copyOf(m)
 			set.Copies = append(set.Copies, c)
 			first[c] = proto.Index(m.metrics.number(walFirstIndex))
-		} else if m.voter() {
+		}
+		if m.voter() && (!m.answers() || m.shortened()) {
 			set.Unseen = append(set.Unseen, m.Name)
 		}
 	}
@@ -105,6 +130,7 @@ func (f facts) copyOf(m *member) *copies.Copy {
 	c.End = walmatch.Position{Term: proto.Term(m.metrics.number(walLastTerm)),
 		Index: proto.Index(m.metrics.number(walLastIndex))}
 	c.Commit = min(proto.Index(m.state.committed), c.End.Index) // raft may be ahead of its disk
+	c.Shortfall = m.shortfall()
 	if m.damaged() {
 		c.Salvage = "troupectl data salvage " + dir + " --output-dir " + name + ".salvaged"
 	} else {

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"troupe/proto"
 )
 
 // memberLog is what a running member shows of its log. One without a term shows nothing, like etcd.
@@ -70,7 +72,7 @@ func TestJudge_RanksTheLogsAndCountsTheLoss(t *testing.T) {
 				givesUp = append(givesUp, choice.GivesUp)
 			}
 			if !slices.Equal(givesUp, c.givesUp) || !strings.Contains(text(r), c.says) ||
-				slices.Contains(f.Commands, compareCopies) == c.known {
+				slices.Contains(f.Commands, compareCopies) == (c.known && c.givesUp[0] == 0) {
 				t.Fatalf("want the losses %v and %q, got %v:\n%s", c.givesUp, c.says, givesUp, text(r))
 			}
 			if len(f.Choices) == 0 {
@@ -83,6 +85,28 @@ func TestJudge_RanksTheLogsAndCountsTheLoss(t *testing.T) {
 				t.Errorf("want %q, known: %v:\n%s", c.first, c.known, text(r))
 			}
 		})
+	}
+}
+
+func TestJudge_HasTheCopiesComparedIfNoRunningMemberHasASoundDatabase(t *testing.T) {
+	l := memberLog{first: 1, commit: 90, last: 90, term: 2, damaged: true}
+	r := judge(withoutQuorum(t, 3, l, l), testLimits)
+	if f := r.Findings[0]; !slices.Contains(f.Commands, compareCopies) || !strings.Contains(f.Fix, "its first choice") {
+		t.Error(text(r))
+	}
+}
+
+func TestJudge_PromisesNothingOfALogThatHasLostEntries(t *testing.T) {
+	l := memberLog{first: 1, commit: 8, last: 10, term: 2}
+	for _, kind := range []proto.FindingKind{proto.RolledBack, proto.BehindArchive, proto.WALDamaged} {
+		f := withoutQuorum(t, 3, l, l)
+		f.members[1].publish(t, fmt.Sprintf("%s{kind=%q} 60", lastFindingMetric, kind))
+		r := judge(f, testLimits)
+		advice := r.Findings[0]
+		if first := advice.Choices[0]; first.LossKnown || !strings.Contains(first.Commands[0], "--bump-revision") ||
+			!slices.Contains(advice.Commands, compareCopies) || strings.Contains(advice.Fix, "nothing is lost") {
+			t.Errorf("%s:\n%s", kind, text(r))
+		}
 	}
 }
 
@@ -106,7 +130,7 @@ func TestJudge_KeepsOddNamesOutOfPaths(t *testing.T) {
 
 func TestJudge_SaysHowLongTheDiskOfADamagedMemberLasts(t *testing.T) {
 	for seconds, want := range map[string]string{
-		"": "unknown how long", "+Inf": "not growing", "5400.5": "about 1h30m0s", "864000": "about 10 days",
+		"": "unknown how long", "+Inf": "not growing at present\n", "5400.5": "about 1h30m0s", "864000": "about 10 days",
 		"1e30": "more than a year",
 	} {
 		f := cluster(t, 3, 2)
