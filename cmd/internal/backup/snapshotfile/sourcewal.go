@@ -186,8 +186,8 @@ func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string,
 			"--wal-entries=all; %s", dir, all, withoutWAL)
 	}
 	if !sole {
-		result.Warning = "the member was not the only voter, so another one may hold later writes; " +
-			"`troupectl data verify` with the directories of all members ranks them"
+		result.Warning = "the member was not the only voter. If doctor or `troupectl data verify` has printed this " +
+			"command, it has said what is lost. Otherwise another member may hold later writes"
 	}
 	if result.Applied == 0 {
 		return result, nil

@@ -72,7 +72,7 @@ func TestRestore_AMembersDatabase(t *testing.T) {
 		"into two":         {sole, RestoreOptions{InitialCluster: two}, -1, "same data"},
 		"into two, all":    {sole, RestoreOptions{InitialCluster: two, WALEntries: WALAll}, 3, ""},
 		"peer":             {peer, RestoreOptions{}, -1, "--wal-entries=all keeps them"},
-		"peer, all":        {peer, RestoreOptions{WALEntries: WALAll}, 3, "later writes"},
+		"peer, all":        {peer, RestoreOptions{WALEntries: WALAll}, 3, "it has said what is lost"},
 		"peer, committed":  {peer, RestoreOptions{WALEntries: WALCommitted}, 2, "later writes"},
 		"peer, no doubt":   {noTail, RestoreOptions{}, 2, "later writes"},
 		"WAL not found":    {moved, RestoreOptions{}, 0, "--source-wal-dir"},
