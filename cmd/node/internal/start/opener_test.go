@@ -170,7 +170,7 @@ func TestLook_ARepairChangesNothingBeforeItIsAdmitted(t *testing.T) {
 		t.Fatalf("the origin is %+v", origin)
 	}
 	advice := d.Reason.Error()
-	survivor := strings.Index(advice, "--force-new-cluster")
+	survivor := strings.Index(advice, "data verify")
 	if survivor < 0 || survivor > strings.Index(advice, "salvage") {
 		t.Errorf("the advice does not name a sound member before the salvage: %s", advice)
 	}
