@@ -24,7 +24,7 @@ var reachedIn = map[proto.FindingKind]*regexp.Regexp{
 }
 
 // ShortfallOf returns the largest loss that a member's own findings show of a log that ends at last. A start on the
-// files clears the evidence of RolledBack, but brings no entry back. So that finding counts until the log has caught up.
+// files clears the evidence of RolledBack, but brings no entry back. So that finding counts until the log catches up.
 func ShortfallOf(own findings.List, last proto.Index) (largest Shortfall) {
 	for _, s := range own {
 		pattern := reachedIn[s.Kind]

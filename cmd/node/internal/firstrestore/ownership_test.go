@@ -2,6 +2,7 @@ package firstrestore_test
 
 import (
 	"errors"
+	"fmt"
 	"path/filepath"
 	"testing"
 	"time"
@@ -9,6 +10,8 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/findings"
+	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/firstrestore"
 	"troupe/proto"
@@ -187,8 +190,14 @@ func TestCheckReach(t *testing.T) {
 		{Cluster: original, Index: 3, Revision: 4}: false, // no key has changed since
 		{Cluster: 0xd, Index: 1, Revision: 1}:      false,
 	} {
-		if err := backupOf(t, c).CheckReach(t.Context(), p); (err != nil) != behind {
+		err := backupOf(t, c).CheckReach(t.Context(), p)
+		if (err != nil) != behind {
 			t.Errorf("%+v: %v", p, err)
+		}
+		// `troupectl data verify` reads the backup's index from the stored message.
+		stored := findings.List{{Finding: proto.Finding{Kind: proto.BehindArchive, Reason: fmt.Sprint(err)}}}
+		if got := walmatch.ShortfallOf(stored, p.Index); (got.Reached > p.Index) != behind {
+			t.Errorf("%q shows %+v", err, got)
 		}
 	}
 }
