@@ -15,9 +15,12 @@ import (
 	"troupe/storeactor"
 )
 
-// Propose checks quotas and quorum, waits at the gates, checks disk space, and proposes a permitted request.
+// Propose checks quotas, memory and quorum, waits at the gates, checks disk space, and proposes a permitted request.
 func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
 	if err := in.checkQuotas(r); err != nil {
+		return nil, err
+	}
+	if err := in.cfg.Admission.AdmitApply(in.cfg.Store.DeletionBytes(r)); err != nil {
 		return nil, err
 	}
 	if err := in.redirectOrHold(ctx); err != nil {

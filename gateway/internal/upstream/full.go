@@ -41,6 +41,12 @@ type FullStore interface {
 	PrefixQuotas
 	proto.LeaseKeys
 	Compactions
+	Deletions
+}
+
+// Deletions estimates the memory that the deletions of a request take when they are applied.
+type Deletions interface {
+	DeletionBytes(*pb.InternalRaftRequest) int64
 }
 
 // Compactions returns a channel that is closed when the compactions under way are done, or nil if there are none.

@@ -212,7 +212,7 @@ func TestDeletionBytes_CountsTheLivingKeysOfLargeRanges(t *testing.T) {
 		"a nested transaction": {&pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{
 			{Request: &pb.RequestOp_RequestTxn{RequestTxn: branches}}}}}, 15_000},
 	} {
-		if got := r.m.State().DeletionBytes(c.request); got != c.keys*each {
+		if got := DeletionBytes(r.m.State(), c.request); got != c.keys*each {
 			t.Errorf("%s: %d bytes, want %d", name, got, c.keys*each)
 		}
 	}

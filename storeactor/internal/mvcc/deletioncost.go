@@ -17,7 +17,7 @@ const (
 
 // DeletionBytes estimates the memory that every member needs to apply the deletions of ranges in a request. It leaves
 // out those of few keys. A transaction counts with its costlier branch.
-func (s *State) DeletionBytes(r *pb.InternalRaftRequest) int64 {
+func DeletionBytes(s *State, r *pb.InternalRaftRequest) int64 {
 	return s.rangeDeletionBytes(r.DeleteRange) + s.txnDeletionBytes(r.Txn)
 }
 
