@@ -112,8 +112,20 @@ func (w *world) damagedVoters() []*process {
 // ruleApplies judges by the disks whether the cluster must serve.
 func (w *world) ruleApplies() bool {
 	running := w.runningVoters()
-	return w.isMajority(w.membership(), func(m *member) bool { return slices.Contains(running, m.process) }) &&
+	runs := func(m *member) bool { return slices.Contains(running, m.process) }
+	// A candidate counts by the last membership that it knows to be committed, as in etcd.
+	lacksVotes := func(p *process) bool { return p.lastIndex() >= w.head().index && !w.isMajority(p.members, runs) }
+	return w.isMajority(w.membership(), runs) && !slices.ContainsFunc(running, lacksVotes) &&
 		slices.ContainsFunc(running, func(p *process) bool { return p.damage == nil && w.canBringUp(p, running) })
+}
+
+// lastIndex returns the end of the member's WAL, or 0.
+func (p *process) lastIndex() proto.Index {
+	log, err := raftactor.InspectLog(unlocked{p.disk}, walDir, 0)
+	if err != nil {
+		return 0
+	}
+	return log.After + proto.Index(len(log.Entries))
 }
 
 // canBringUp reports whether the WALs together lead from a member's database to the end of the agreed log. A
