@@ -35,7 +35,8 @@ func (m localMember) Status() peerapi.Status {
 	return s
 }
 
-// DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database.
+// DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database. A
+// damaged database is not written any more, so what it reported last does not count.
 func (m localMember) DiskFull() bool {
-	return m.t.Raft.Status().LogFull || m.t.Store.FileStatus().Full()
+	return m.t.Raft.Status().LogFull || m.t.Store.FileStatus().Full() && m.t.Store.Damage() == nil
 }

@@ -54,6 +54,7 @@ func TestMachineless_SaysSoAndNotThatItsDiskIsFull(t *testing.T) {
 	s := &coreScript{}
 	s.begin(t, []uint64{1, 2, 3}, 1, 1, 1, 1, 0, 70, false)
 	s.core.cfg.Placement.TickInterval = 100 * time.Millisecond
+	s.core.cfg.DatabaseFull = func() bool { return true } // as it was when the database was lost
 	s.turn(t, "machine-lost")
 	s.message(t, "recv MsgHeartbeat from=2 term=1 commit=1")
 	for _, e := range s.core.Advance() {

@@ -73,9 +73,9 @@ func (c *Core) holdVote(m *raftpb.Message) bool {
 	return true
 }
 
-// diskFull reports whether the WAL or the database cannot grow.
+// diskFull reports whether the WAL or the database cannot grow. What a lost database reported last does not count.
 func (c *Core) diskFull() bool {
-	return c.room.Full || c.cfg.DatabaseFull != nil && c.cfg.DatabaseFull()
+	return c.room.Full || !c.machineless && c.cfg.DatabaseFull != nil && c.cfg.DatabaseFull()
 }
 
 // reportDisk marks a heartbeat response if this member's disk would make it hand leadership over. Raft, and so etcd,
