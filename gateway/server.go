@@ -46,6 +46,9 @@ type Memory = admission.Memory
 // ResizableMemory is a Memory whose limit can fall while the server runs.
 type ResizableMemory = admission.ResizableMemory
 
+// StateMemory is a Memory that lets the server refuse keys, leases and watches before they exhaust it.
+type StateMemory = admission.StateMemory
+
 // Versions are the versions this member reports.
 type Versions struct {
 	// Server is the compatibility version, for example 3.7.3: clients turn features on by it.

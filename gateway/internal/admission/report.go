@@ -57,6 +57,7 @@ func (g *Gateway) registerMetrics(cfg Config) {
 		Help: "Calls and connections refused at a limit, by kind."}, []string{"kind"})
 	g.rejected.WithLabelValues(halfOpenKind)
 	g.rejected.WithLabelValues(stalledKind)
+	g.rejected.WithLabelValues(stateKind)
 	g.rejected.WithLabelValues("connection_stream") // always 0; dashboards of earlier releases use it
 	g.debugEvicted = with.NewCounter(prometheus.CounterOpts{Name: "troupe_debug_connections_rejected_total",
 		Help: "Connections on --debug-listen-urls that were closed for new ones."})
@@ -76,6 +77,16 @@ func (g *Gateway) registerMetrics(cfg Config) {
 		"What troupe_gateway_answer_bytes_bound was when that peak was admitted.", nil, g.pool.highWaterBound.Load)
 	gauge("troupe_gateway_answer_waiters", "Reads and watch streams that wait for memory.", nil,
 		g.pool.queued.Load)
+	gauge("troupe_memory_state_bytes", "The memory of the member itself: mostly its keys, leases and watches.", nil,
+		func() int64 {
+			bytes, _ := g.state()
+			return bytes
+		})
+	gauge("troupe_memory_state_bytes_bound", "The troupe_memory_state_bytes from which puts and leases are refused.", nil,
+		func() int64 {
+			_, bound := g.state()
+			return bound
+		})
 	for i, u := range g.Usage() {
 		kind := prometheus.Labels{"kind": u.Name}
 		gauge("troupe_gateway_open", "Calls, connections and bytes in use, by kind.", kind,

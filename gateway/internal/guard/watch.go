@@ -6,6 +6,7 @@ import (
 
 	"troupe/authactor"
 	"troupe/authactor/audit"
+	"troupe/gateway/internal/intake"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
@@ -28,6 +29,8 @@ type watchAccess struct {
 	user atomic.Pointer[string]
 	// checked is the policy at the last call of Changed. Only the stream actor uses it.
 	checked *authactor.Policy
+	// watches belongs to the caller of Admit.
+	watches intake.StreamWatches
 }
 
 // Admit implements watchactor.Access.
@@ -40,7 +43,13 @@ func (a *watchAccess) Admit(ctx context.Context, key, end []byte) string {
 	if err == nil && who.User != "" {
 		a.user.Store(&who.User)
 	}
-	return a.reason(who, key, end, err)
+	if err != nil {
+		return a.reason(who, key, end, err)
+	}
+	if err := a.guard.cfg.Intake.AdmitWatch(&a.watches); err != nil {
+		return rpcerr.Status(err).Error()
+	}
+	return ""
 }
 
 // catchUp gives a lagging member a moment to learn of a new grant. Watches need no quorum, so it may fail.

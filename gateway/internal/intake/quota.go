@@ -16,7 +16,25 @@ func (in *Intake) checkQuotas(r *pb.InternalRaftRequest) error {
 	if err := in.cfg.Store.CheckPrefixQuotas(r); err != nil {
 		return err
 	}
-	return in.CheckQuota(storeactor.QuotaCost(r))
+	cost := storeactor.QuotaCost(r)
+	if err := in.CheckQuota(cost); err != nil || cost == 0 {
+		return err
+	}
+	return in.checkMemory(r)
+}
+
+// checkMemory refuses a write that would add to a full memory. A put passes if the current revision is compacted.
+//
+// A compaction keeps the keys that were deleted at its own revision. If revision 7 has deleted all keys, only a
+// compaction at 8 frees them, and only a put can lead there.
+func (in *Intake) checkMemory(r *pb.InternalRaftRequest) error {
+	if in.cfg.Admission.FitsGrowth() {
+		return nil
+	}
+	if state := in.cfg.Store.State(); state.Compacted == state.Revision && r.LeaseGrant == nil {
+		return nil
+	}
+	return in.cfg.Admission.AdmitGrowth()
 }
 
 // CheckQuota refuses a write that would grow the database beyond the quota, and raises the NOSPACE alarm, which refuses

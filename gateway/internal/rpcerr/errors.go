@@ -35,6 +35,8 @@ var (
 	ErrTooManyCalls = admission.ErrTooManyCalls
 	// ErrExceedsMemory refuses a request or a response for which the member will not have memory later either.
 	ErrExceedsMemory = admission.ErrExceedsMemory
+	// ErrMemoryFull refuses a put, a lease or a watch while those that exist fill the member's memory.
+	ErrMemoryFull = admission.ErrMemoryFull
 	// ErrNotReady is not returned any more: calls wait for the member to become ready. Package gateway exports it.
 	ErrNotReady = serving.ErrNotReady
 	// ErrTryElsewhere refuses a request, or ends a stream, that this member cannot serve and another one may.
@@ -106,6 +108,8 @@ var (
 	// etcd calls the session expired instead, although the lease lives.
 	statusWaiterDeleted = status.Error(codes.Unknown, "concurrency: the waiting key was deleted")
 
+	statusMemoryFull = status.Error(codes.ResourceExhausted, "etcdserver: keys, leases and watches fill this member's "+
+		"memory: raise the memory limit, delete keys and compact, or close watches")
 	// Clients and proxies retry after ResourceExhausted, and its HTTP status 429.
 	statusExceedsMemory = status.Error(codes.FailedPrecondition, "etcdserver: the request or its response is too large "+
 		"for this member's memory, and a retry cannot help: paginate or split it, or raise the memory limit")
@@ -210,8 +214,8 @@ var statusSnapshotsOpen = status.Error(codes.ResourceExhausted,
 // IsRefusal reports whether an error from a step of Lock or Campaign tells a client that nothing was applied.
 func IsRefusal(err error) bool {
 	return slices.Contains([]error{statusTooManyRequests, statusDiskStalled, statusTryElsewhere, rpctypes.ErrGRPCNoSpace,
-		rpctypes.ErrGRPCCorrupt, rpctypes.ErrGRPCRequestTooLarge, rpctypes.ErrGRPCLeaseNotFound}, Status(err)) ||
-		isPrefixQuota(err)
+		rpctypes.ErrGRPCCorrupt, rpctypes.ErrGRPCRequestTooLarge, rpctypes.ErrGRPCLeaseNotFound, statusMemoryFull,
+		statusExceedsMemory}, Status(err)) || isPrefixQuota(err)
 }
 
 // IsDenial reports whether an error refuses the caller, as opposed to a timeout or a stop.

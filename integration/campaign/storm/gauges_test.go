@@ -58,6 +58,8 @@ var freeGauges = map[string]string{
 	"troupe_store_quota_used_ratio":               "the storm writes",
 	"troupe_actor_busy_age_seconds":               "the look itself keeps some actors busy",
 	"troupe_lease_revoke_window":                  "how many revocations may be in flight follows the disk",
+	"troupe_memory_state_bytes":                   "the storm writes",
+	"troupe_memory_state_bytes_bound":             "it follows what else the cgroup holds",
 	"troupe_gateway_open_bound":                   "the capacity follows the heap",
 	"troupe_gateway_answer_bytes_bound":           "the capacity follows the heap",
 	"troupe_watch_outbox_limit_bytes":             "what is lent follows the heap",

@@ -10,6 +10,14 @@ const (
 // availableMin is what the process counts on however full its cgroup is. It cannot run in less.
 const availableMin = 32 << 20
 
+const (
+	// stateHeadroom is what keys, leases and watches must leave beside the garbage: for calls, for the deletions that
+	// free memory again, and for what is added before the next collection notices.
+	stateHeadroom = 16 << 20
+	// stateMaxMin keeps full queues from being taken for state in a tiny container.
+	stateMaxMin = 64 << 20
+)
+
 // memoryFacts are what a MemoryLimit follows from.
 type memoryFacts struct {
 	// goLimit is GOMEMLIMIT, or what a host program has set. It and machine are noLimit if there is none.
@@ -29,6 +37,8 @@ type MemoryLimit struct {
 	enforced int64
 	// capacityMax bounds what clients hold, even in a container that holds nothing else.
 	capacityMax int64
+	// stateMax bounds the member's own memory.
+	stateMax int64
 	// available is all that the container and the machine allow.
 	available int64
 	container allowance
@@ -61,6 +71,10 @@ func (f memoryFacts) limit() MemoryLimit {
 		if hasGoLimit {
 			l.capacityMax = max(l.capacityMax, f.goLimit)
 		}
+	}
+	l.stateMax = max(l.enforced-l.enforced/garbageDivisor-stateHeadroom, stateMaxMin)
+	if f.shared { // the measurement cannot tell the host's heap from the member's
+		l.stateMax = noLimit
 	}
 	l.steering = l.enforced
 	if f.goLimit <= l.enforced {

@@ -58,3 +58,20 @@ func TestLeftForCache_LacksTheHeapAndIgnoresGosLimit(t *testing.T) {
 		t.Errorf("%d bytes are left", left)
 	}
 }
+
+func TestMemoryFacts_OnlyALimitThatKillsBoundsTheState(t *testing.T) {
+	for name, c := range map[string]struct {
+		facts memoryFacts
+		want  int64
+	}{
+		"a container":      {memoryFacts{goLimit: noLimit, container: allowance{limit: 1 << 30}}, 790},
+		"with GOMEMLIMIT":  {memoryFacts{goLimit: 1 << 20, container: allowance{limit: 1 << 30}}, 790},
+		"a tiny container": {memoryFacts{goLimit: noLimit, container: allowance{limit: 64 << 20}}, 64},
+		"a host program":   {memoryFacts{container: allowance{limit: 1 << 30}, shared: true}, noLimit / mebibyte},
+	} {
+		c.facts.machine = noLimit
+		if got := c.facts.limit().stateMax / mebibyte; got != c.want {
+			t.Errorf("%s: %d MiB, want %d", name, got, c.want)
+		}
+	}
+}

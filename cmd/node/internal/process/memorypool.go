@@ -57,6 +57,9 @@ type MemoryPool struct {
 	// These are as of the last look. lent lacks what borrowers keep in any case.
 	held, allocated, lent int64
 
+	// state and stateMax are the results of State.
+	state, stateMax atomic.Int64
+
 	endangered atomic.Bool
 	// collecting is held during a forced collection, and guards nextRemeasure.
 	collecting    sync.Mutex
@@ -97,6 +100,10 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 // CapacityMax implements gateway.ResizableMemory.
 func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, capacityMin) }
 
+// State implements gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
+// the last two counts.
+func (p *MemoryPool) State() (bytes, bound int64) { return p.state.Load(), p.stateMax.Load() }
+
 func (p *MemoryPool) lookAgain() {
 	limit := p.limit()
 	p.mu.Lock()
@@ -114,10 +121,13 @@ func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
 	m := p.measure()
 	if m.collections != p.collections {
 		// The collection has ended since the last look, so it has not seen the charge that causes this one.
-		p.own = max(m.live+m.overhead-p.allocated-p.lent, 0)
+		own := max(m.live+m.overhead-p.allocated-p.lent, 0)
+		p.state.Store(min(own, p.own))
+		p.own = own
 		p.collections = m.collections
 		p.gaps = m.gaps
 	}
+	p.stateMax.Store(limit.stateMax)
 	nearKill := limit.container.limit > 0 && float64(m.inUse()) > float64(limit.available)*dangerShare
 	p.endangered.Store(nearKill && m.objects-m.live > limit.steering/garbageDivisor/4)
 	p.held = held

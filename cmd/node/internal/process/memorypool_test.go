@@ -149,6 +149,19 @@ func TestMemoryPool_LendsOnlyWithinGosLimit(t *testing.T) {
 	}
 }
 
+func TestMemoryPool_StateRisesAfterTwoMeasurementsAndFallsAfterOne(t *testing.T) {
+	r := newPoolRig(fromContainer, 10*mebibyte)
+	r.hold(50 * mebibyte)
+	for i, c := range []struct{ own, want int64 }{{10, 10}, {150, 10}, {20, 20}, {150, 20}, {160, 150}, {30, 30}} {
+		r.own = c.own * mebibyte
+		r.collectGarbage()
+		r.hold(50 * mebibyte)
+		if got, _ := r.State(); got != c.want*mebibyte {
+			t.Errorf("measurement %d: %d bytes, want %d MiB", i, got, c.want)
+		}
+	}
+}
+
 func TestMemoryPool_RemeasuresOnceInAFlood(t *testing.T) {
 	r := newPoolRig(fromContainer, 200*mebibyte)
 	r.own = 10 * mebibyte

@@ -73,6 +73,16 @@ tests:
         exp_samples: [{labels: '{alertname="TroupeGatewayRejecting",instance="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'troupe_memory_state_bytes{job="troupe",instance="good"}', values: 70x28 90 90 70x9}
+      - {series: 'troupe_memory_state_bytes_bound{job="troupe",instance="good"}', values: 100x40}
+      - {series: 'troupe_memory_state_bytes{job="troupe",instance="bad"}', values: 80x40}
+      - {series: 'troupe_memory_state_bytes_bound{job="troupe",instance="bad"}', values: 100x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeMemoryFillingUp",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'up{job="troupe",instance="good"}', values: 1x28 0 0 1x9}
       - {series: 'up{job="troupe",instance="bad"}', values: 0x40}
     promql_expr_test:
