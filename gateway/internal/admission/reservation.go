@@ -17,6 +17,7 @@ type Reservation struct {
 	reserved  int64 // the part that the reserve has admitted
 	shared    []Part
 	written   chan<- struct{} // see Reserver.TakeAwaited
+	turn      chan<- struct{} // see Reserver.AwaitListTurn
 
 	progress progress
 }
@@ -122,6 +123,10 @@ func (r *Reservation) record(bytes, allocated, change int64) {
 	if bytes == 0 && r.written != nil {
 		r.written <- struct{}{}
 		r.written = nil
+	}
+	if bytes == 0 && r.turn != nil {
+		r.turn <- struct{}{}
+		r.turn = nil
 	}
 	p.record(change, grown)
 }

@@ -40,6 +40,7 @@ type Session struct {
 	mu     sync.Mutex
 	unsent map[*Reservation]struct{}                   // responses that wait for the client; nil once closed
 	ends   map[context.Context]context.CancelCauseFunc // of the open streams
+	lists  *listRound                                  // nil before the first large list
 }
 
 // Open starts the session of a connection. The connection's conn.Session must be the result, or embed it.

@@ -29,6 +29,8 @@ const (
 	pieceKeyBytesFirst = 32 << 10
 	// unplannedBytesMax is the size from which a range reserves its whole size at once, if others wait.
 	unplannedBytesMax = 4 << 20
+	// A range waits for its connection's turn when it has read turnBytesMin, unless its limit keeps it below pageBytesMax.
+	turnBytesMin, pageBytesMax = 2 << 20, 8 << 20
 	// guessDivisor gives the part of the pool that a range may reserve beyond what it has read.
 	guessDivisor = 4
 	// gatherTriesMax is how often a range starts again, because it was underestimated or a compaction passed it.
@@ -79,6 +81,7 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 	limit, keyBytes := cmp.Or(max(q.Limit, 0), math.MaxInt64), s.keyBytes.Load()
 	var from []byte
 	var keys int64
+	needsTurn := planned == 0 // the queue for memory has ordered the others
 	for bytes, done := 0, false; !done; {
 		next := min(max(pieceBytes/keyBytes, pieceKeysMin), pieceKeysMax, limit-keys)
 		if planned == 0 && s.cfg.Admission.Short() {
@@ -96,6 +99,12 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 		from, keys, bytes = chunk.Next, keys+chunk.Keys, bytes+chunk.Result.Body.Len()
 		keyBytes, done = int64(bytes)/max(keys, 1)+1, from == nil || keys >= limit
 		refused := !reserver.Try(bytes, bytes)
+		if needsTurn && !refused && !done && bytes >= turnBytesMin && limit > pageBytesMax/keyBytes {
+			needsTurn = false
+			if err := reserver.AwaitListTurn(ctx); err != nil {
+				return 0, err
+			}
+		}
 		if refused { // counting takes time, in which a crowd of readers would hold its pieces without a reservation
 			out.Release()
 			*out = wire.Response{Count: out.Count}

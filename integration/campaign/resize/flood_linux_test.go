@@ -40,35 +40,35 @@ func fillList(t *testing.T, m *clustertest.Member) {
 // flood is clients of one member that rewrite a list, and ask for it without reading it. Their calls may be refused.
 type flood struct {
 	cancel  context.CancelFunc
-	conn    *grpc.ClientConn
 	clients sync.WaitGroup
 }
 
 func startFlood(t *testing.T, m *clustertest.Member) *flood {
-	conn, err := m.Dial()
-	must(t, err)
 	ctx, cancel := context.WithCancel(t.Context())
-	f := &flood{cancel: cancel, conn: conn}
+	f := &flood{cancel: cancel}
 	f.clients.Go(func() {
 		for i := 0; actors.Pause(ctx, writePause) == nil; i++ {
 			_, _ = m.API.Put(ctx, listPut(i))
 		}
 	})
 	for i := range readers {
+		conn, err := m.Dial() // the lists of one connection would take turns
+		must(t, err)
 		f.clients.Go(func() {
+			defer conn.Close()
 			_ = actors.Pause(ctx, holdTime*time.Duration(i)/readers)
 			for ctx.Err() == nil {
-				f.holdList(ctx)
+				holdList(ctx, conn)
 			}
 		})
 	}
 	return f
 }
 
-func (f *flood) holdList(ctx context.Context) {
+func holdList(ctx context.Context, conn *grpc.ClientConn) {
 	ctx, cancel := context.WithTimeout(ctx, holdTime)
 	defer cancel()
-	stream, err := f.conn.NewStream(ctx, &grpc.StreamDesc{}, pb.KV_Range_FullMethodName)
+	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{}, pb.KV_Range_FullMethodName)
 	if err == nil {
 		_ = stream.SendMsg(&pb.RangeRequest{Key: []byte("list/"), RangeEnd: []byte("list0")})
 	}
@@ -78,5 +78,4 @@ func (f *flood) holdList(ctx context.Context) {
 func (f *flood) stop() {
 	f.cancel()
 	f.clients.Wait()
-	_ = f.conn.Close()
 }
