@@ -12,8 +12,8 @@ var Mistakes = []Mistake{
 	},
 	{
 		Name: "write-applied-twice", Breaks: history.AtMostOnce, file: "storeactor/internal/mvcc/execute.go",
-		right: "return m.put(r.Put)",
-		wrong: "if index%29 == 0 { m.put(r.Put) }; return m.put(r.Put)",
+		right: "return m.put(r.Put, waited)",
+		wrong: "if index%29 == 0 { m.put(r.Put, waited) }; return m.put(r.Put, waited)",
 	},
 	{
 		Name: "changed-value", Breaks: history.RightAnswer, file: "storeactor/internal/mvcc/put.go",
