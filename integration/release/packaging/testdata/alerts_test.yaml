@@ -83,6 +83,15 @@ tests:
         exp_samples: [{labels: '{alertname="TroupeMemoryFillingUp",instance="bad"}', value: 1}]
   - interval: 1m
     input_series:
+      - {series: 'troupe_disk_full_in_seconds{job="troupe",instance="sound"}', values: NaN NaN NaN NaN NaN NaN}
+      - {series: 'troupe_disk_full_in_seconds{job="troupe",instance="good"}', values: 90000x5}
+      - {series: 'troupe_disk_full_in_seconds{job="troupe",instance="bad"}', values: 3600x5}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 5m
+        exp_samples: [{labels: '{alertname="TroupeDamagedMemberFillsDisk",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
       - {series: 'up{job="troupe",instance="good"}', values: 1x28 0 0 1x9}
       - {series: 'up{job="troupe",instance="bad"}', values: 0x40}
     promql_expr_test:

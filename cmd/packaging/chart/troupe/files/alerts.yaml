@@ -55,12 +55,6 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Keys, leases and watches take over 75 % of the memory they may have. Raise the memory limit, or compact."
-      - alert: TroupeMemoryFillingUp
-        expr: troupe_memory_state_bytes{job=~".*troupe.*"} / troupe_memory_state_bytes_bound > 0.75
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Keys, leases and watches take over 75 % of the memory they may have. Raise the memory limit, or compact."
   - name: troupe-cluster
     rules:
       - alert: TroupeMemberDown
