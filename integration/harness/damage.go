@@ -6,6 +6,9 @@ import (
 	"testing"
 )
 
+// findingDropped is the line that takes an earlier report back. It names that report's kind.
+const findingDropped = `"msg":"dropped a finding about earlier files"`
+
 // DamageReports returns the log lines in which any process of this server has called something damaged.
 func (s *Server) DamageReports() []string {
 	reports := slices.Clone(s.earlierDamage)
@@ -14,7 +17,7 @@ func (s *Server) DamageReports() []string {
 	}
 	for _, line := range s.log.Lines() {
 		said, _, _ := strings.Cut(line, `,"stack":`) // a stack names files such as damage.go
-		if strings.Contains(said, "damage") {
+		if strings.Contains(said, "damage") && !strings.Contains(said, findingDropped) {
 			reports = append(reports, line)
 		}
 	}
