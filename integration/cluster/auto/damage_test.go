@@ -167,12 +167,15 @@ func TestADamagedLeaderKeepsItsVoteUntilTheOthersHaveAQuorum(t *testing.T) {
 	awaitPage(t, leader, "/metrics", "troupe_data_damaged 1", `troupe_findings_total{kind="database-damaged"} 1`)
 	put(t, sound, "with a damaged voter")
 	committed := float64(sound.Status(t).RaftIndex)
-	clustertest.Retry(t, "raft keeps no entry for the store", func(context.Context) error {
-		if done := leader.Metric(t, "etcd_server_proposals_applied_total"); done < committed {
-			return fmt.Errorf("it is done with %v of %v entries", done, committed)
+	clustertest.Retry(t, "the damaged member's WAL has the write", func(context.Context) error {
+		if last := leader.Metric(t, "troupe_wal_last_index"); last < committed {
+			return fmt.Errorf("it has %v of %v entries", last, committed)
 		}
 		return nil
 	})
+	if applied := leader.Metric(t, "etcd_server_proposals_applied_total"); applied >= committed {
+		t.Errorf("a member without a database claims to have applied %v of %v entries", applied, committed)
+	}
 
 	// The third returns. The damaged one leaves, is refused from its files, and is replaced.
 	away.Launch(t)
