@@ -88,23 +88,40 @@ func TestDaemon_RefusesKeysThatFillItsMemoryUntilTheyAreCompacted(t *testing.T) 
 	}
 	wantVitalCalls(ctx, t, s, int64(lease.ID))
 
-	deleted, err := client.Delete(ctx, "filler/", clientv3.WithPrefix())
-	if err != nil || deleted.Deleted != keys {
-		t.Fatalf("deletion of %d keys: %v, %v", keys, deleted, err)
+	// The keys are deleted in parts, because all at once would take more memory than the container has.
+	deleteBelow := func(end string) (revision int64) {
+		deleted, err := client.Delete(ctx, "filler/", clientv3.WithRange(end))
+		if err != nil {
+			t.Fatalf("the deletion below %s: %v", end, err)
+		}
+		keys -= deleted.Deleted
+		return deleted.Header.Revision
 	}
+	compactPast(ctx, t, client, deleteBelow("filler/11")) // while the member is still full
+	for end := 12; end < 100; end++ {
+		deleteBelow(fmt.Sprint("filler/", end))
+	}
+	compactPast(ctx, t, client, deleteBelow("filler0"))
+	if keys != 0 {
+		t.Errorf("%d keys were not deleted", keys)
+	}
+	harness.Eventually(t, limit, "a grant after the compaction", func() error {
+		_, err := client.Grant(ctx, 600)
+		return err
+	})
+}
+
+// compactPast frees the keys of a deletion, which is the last write.
+func compactPast(ctx context.Context, t *testing.T, client *clientv3.Client, deletion int64) {
 	compact := func(revision int64) {
 		if _, err := client.Compact(ctx, revision, clientv3.WithCompactPhysical()); err != nil {
 			t.Fatal(err)
 		}
 	}
-	compact(deleted.Header.Revision) // which keeps the keys of that deletion
+	compact(deletion) // which keeps the keys of that deletion
 	put, err := client.Put(ctx, "next", "")
 	if err != nil {
 		t.Fatalf("the put that lets a compaction pass the deletion: %v", err)
 	}
 	compact(put.Header.Revision)
-	harness.Eventually(t, limit, "a grant after the compaction", func() error {
-		_, err := client.Grant(ctx, 600)
-		return err
-	})
 }
