@@ -36,9 +36,9 @@ const (
 	// copiedVersions is how many versions of copied entries share a piece of memory.
 	copiedVersions = 4 * bulkChunkKeys
 
-	// bulkChunkKeys is how many tombstones of a deletion share a piece of memory, and so how many a single one can keep
-	// from being freed; bulkChunkBytes is the same for their encodings. bulkStepKeys is how many entries a deletion
-	// takes out of the index at a time.
+	// bulkChunkKeys is how many copied entries share a piece of memory, and so how many a single one can keep from
+	// being freed; bulkChunkBytes is the same for their keys and for encoded tombstones. bulkStepKeys is how many
+	// entries a deletion takes out of the index at a time.
 	bulkChunkKeys  = 64
 	bulkChunkBytes = 4 << 10
 	bulkStepKeys   = 256
