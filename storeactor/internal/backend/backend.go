@@ -36,7 +36,6 @@ type backend struct {
 	snapshots   snapshotter
 	defrag      defragmenter
 	scrubs      scrubber
-	mapping     populator
 	lowering    lowering
 
 	// installing waits for a running defragmentation to end.
@@ -74,7 +73,6 @@ func newBackend(cfg Config, metrics *fileMetrics) *backend {
 	p := part{environment: b.environment, b: b}
 	b.disk.part, b.compactions.part, b.hashes.part, b.snapshots.part, b.defrag.part = p, p, p, p, p
 	b.scrubs.part = p
-	b.mapping.part = p
 	return b
 }
 
@@ -172,8 +170,6 @@ func (b *backend) take(m backendMessage) {
 		b.scrubs.start()
 	case scrubEnded:
 		b.scrubs.ended(m)
-	case populateEnded:
-		b.mapping.ended(m)
 	case turnDue:
 	default:
 		actors.Must(false, "backend got a %T", m)
@@ -197,7 +193,6 @@ func (b *backend) advance() {
 	b.snapshots.advance()
 	b.compactions.advance()
 	b.defrag.advance()
-	b.mapping.advance()
 
 	// Any commit above may have found the disk full, or replaced a handle.
 	b.disk.turnAway()

@@ -15,7 +15,6 @@ const (
 	jobDefragment     = "defragment"
 	jobScrub          = "scrub"
 	jobReadCompaction = "read compaction"
-	jobPopulate       = "populate"
 	jobReclaim        = "reclaim"
 )
 

@@ -30,8 +30,7 @@ type generation struct {
 	file     *os.File // owned by db
 	pageSize int64
 	// mapping is the address of the file when the last transaction began.
-	mapping   atomic.Uintptr
-	populated atomic.Pointer[populated]
+	mapping atomic.Uintptr
 	// writeLocked says that bbolt has kept its write lock after a panic, so that closing db would wait for ever.
 	writeLocked atomic.Bool
 	// committed describes the last commit, and is nil if the database is only inspected. committing describes the one

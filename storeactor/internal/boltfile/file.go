@@ -54,8 +54,8 @@ type Options struct {
 	AtCopyStep func(dbfile.CopyStep) error
 	// OpenFile replaces os.OpenFile. For tests of disks that fail.
 	OpenFile func(path string, flags int, mode os.FileMode) (*os.File, error)
-	// CacheBytes returns how much memory is left for the page cache. A database that fits has all its pages mapped in
-	// advance. With nil none does.
+	// CacheBytes returns how much memory is left for the page cache. A database that fits has all its pages mapped when
+	// it is opened. With nil none does.
 	CacheBytes func() int64
 }
 

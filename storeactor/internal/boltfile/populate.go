@@ -1,78 +1,29 @@
 package boltfile
 
-import (
-	"os"
+import "os"
 
-	"troupe/storeactor/internal/dbfile"
-)
+// A database is mapped in advance only when it is opened, as in etcd. The kubelet counts mapped pages as the working
+// set, and evicts by that. So the pages that are written later are mapped by whoever reads them.
 
 // populateStepBytes is how much one call maps. It holds a lock of the address space, which the heap needs to grow.
 const populateStepBytes = 4 << 20
-
-var _ dbfile.Populator = (*File)(nil)
-
-// populated is the start of one mapping whose pages have been mapped.
-type populated struct {
-	address uintptr
-	bytes   int64
-}
-
-// populatedBytes starts at 0 again when bbolt has moved its mapping.
-func (g *generation) populatedBytes() int64 {
-	p := g.populated.Load()
-	if p == nil || p.address != g.mapping.Load() {
-		return 0
-	}
-	return p.bytes
-}
-
-// Unpopulated implements dbfile.Populator.
-func (f *File) Unpopulated() bool {
-	size := f.Sizes().Total
-	f.txs.Lock()
-	done := f.generation.populatedBytes()
-	f.txs.Unlock()
-	return size-done >= populateStepBytes && f.options.populates(size)
-}
 
 // populates reports whether a database of that size is mapped in advance. Locking it does that anyway.
 func (o Options) populates(size int64) bool {
 	return o.CacheBytes != nil && !o.Locked && size <= o.CacheBytes()
 }
 
-// Populate implements dbfile.Populator. Each step has its own view, which keeps the mapping in place.
-func (f *File) Populate() error {
-	v, err := f.beginView()
-	if err != nil {
-		return err
-	}
-	defer v.Release()
-	if !v.Enter() {
-		return dbfile.ErrViewCutOff
-	}
-	defer v.Leave()
-	address := v.tx.DB().Info().Data
-	from := v.generation.populatedBytes()
-	to := from + populateStepBytes
-	if to > v.tx.Size() { // a smaller database has replaced the one that was asked about
-		return nil
-	}
-	prefetch(v.file, from, to) // bbolt has turned the kernel's own read-ahead off
-	if err := populate(address+uintptr(from), populateStepBytes); err != nil {
-		return err
-	}
-	v.generation.populated.Store(&populated{address: address, bytes: to})
-	return nil
-}
-
 // populateChecked maps a database that has just been checked, while that has left it cached. The check skips free
-// pages, and the start must not wait for many of those. Such a database is left to its owner, as after a failure.
+// pages, and the start must not wait for many of those. Reads work without it, and report a failing disk themselves.
 func (f *File) populateChecked() {
-	if sizes := f.Sizes(); sizes.InUse < sizes.Total/4*3 {
+	sizes := f.Sizes()
+	if !f.options.populates(sizes.Total) || sizes.InUse < sizes.Total/4*3 {
 		return
 	}
-	for f.Unpopulated() {
-		if f.Populate() != nil {
+	address := f.generation.db.Info().Data
+	for from := int64(0); from+populateStepBytes <= sizes.Total; from += populateStepBytes {
+		prefetch(f.generation.file, from, from+populateStepBytes) // bbolt has turned the kernel's own read-ahead off
+		if populate(address+uintptr(from), populateStepBytes) != nil {
 			return
 		}
 	}
