@@ -257,7 +257,7 @@ func (s *store) finish(request *mvcc.CompactFile) {
 	s.out.waiters.notify(state.Applied)
 	if o.Executed {
 		s.backend.Write(&backend.Write{
-			Batch: o.Writes, Index: state.Applied, Term: state.Term, ConfState: o.ConfState,
+			Batch: o.Writes, Records: o.Records, Index: state.Applied, Term: state.Term, ConfState: o.ConfState,
 			Membership: state.Membership, Revision: state.Revision, Bytes: o.Bytes,
 			Excess: backend.Excess(o.Bytes, m.Outstanding(), min(s.unwrittenMax, s.backendLaneBytes)),
 		})

@@ -1,6 +1,7 @@
 package storeactor
 
 import (
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -32,5 +33,5 @@ func executeOn(tb testing.TB, m *mvcc.Machine, file File, requests ...*pb.Intern
 	for _, a := range o.Answers {
 		storetest.NoError(tb, a.Err)
 	}
-	storetest.NoError(tb, dbfile.Commit(file.Begin, o.Writes...))
+	storetest.NoError(tb, dbfile.Commit(file.Begin, slices.Collect(mvcc.Records(o.Writes))...))
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -160,7 +162,7 @@ func TestClientRange_BeginsAgainAfterACutOff(t *testing.T) {
 	s.apply(s.batch(&answered, storetest.PutOf("a", 3)))
 	s.run()
 	w := s.backend.writes[0]
-	storetest.NoError(t, dbfile.Commit(s.file.Begin, w.Batch...))
+	storetest.NoError(t, dbfile.Commit(s.file.Begin, slices.Collect(mvcc.Records(w.Batch))...))
 	s.checkpoint(w.Index, w.Revision)
 	s.run()
 	s.file.CutOff()

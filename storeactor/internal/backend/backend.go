@@ -8,6 +8,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -315,12 +316,12 @@ func (b *backend) begin(bytes int64) dbfile.FileWrite {
 }
 
 func apply(w dbfile.FileWrite, writes []proto.BucketWrite) {
-	for i := range writes {
+	for r := range mvcc.Records(writes) {
 		var err error
-		if writes[i].Delete {
-			err = w.Delete(writes[i].Bucket, writes[i].Key)
+		if r.Delete {
+			err = w.Delete(r.Bucket, r.Key)
 		} else {
-			err = w.Put(writes[i].Bucket, writes[i].Key, writes[i].Value)
+			err = w.Put(r.Bucket, r.Key, r.Value)
 		}
 		if err != nil {
 			w.Rollback() // a damaged database must still be closed

@@ -150,7 +150,7 @@ func (c *compactor) countWritten(plan *checkpointPlan) {
 		return
 	}
 	for _, w := range plan.writes {
-		c.queue[0].written += len(w.Batch)
+		c.queue[0].written += w.records()
 	}
 }
 

@@ -79,7 +79,7 @@ func (c *checkpointer) admit(now time.Time, w *Write) {
 	actors.Must(w.Index > last, "write at index %d after index %d", w.Index, last)
 	c.waiting = append(c.waiting, w)
 	c.arrived = append(c.arrived, now)
-	c.writes += len(w.Batch)
+	c.writes += w.records()
 	c.bytes += w.Bytes
 	if _, found := scheduledIn(w.Batch); found {
 		c.compactionAt = w.Index
@@ -170,7 +170,7 @@ func (c *checkpointer) takeThrough(index proto.Index) *checkpointPlan {
 	actors.Must(n > 0, "commit without a confirmed write")
 	plan := &checkpointPlan{writes: c.waiting[:n:n], position: c.position}
 	for _, w := range plan.writes {
-		c.writes -= len(w.Batch)
+		c.writes -= w.records()
 		c.bytes -= w.Bytes
 		plan.bytes += w.Bytes
 		if w.ConfState != nil {

@@ -7,6 +7,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -125,7 +126,7 @@ func (p *checkpointPlan) dropCompactedValues() (compacted proto.Revision, droppe
 	p.writes = slices.Clone(p.writes)
 	for i, shared := range slices.Backward(p.writes) {
 		own := *shared
-		own.Batch, p.writes[i] = slices.Clone(own.Batch), &own
+		own.Batch, p.writes[i] = slices.Collect(mvcc.Records(own.Batch)), &own
 		for j, w := range slices.Backward(own.Batch) {
 			v, tombstone, ok := schema.ParseVersionKey(w.Key)
 			if w.Bucket != proto.BucketKey || !ok || v.Main > compacted {

@@ -16,7 +16,10 @@ import (
 // store keeps the sum of Bytes within its credit, but for its Excess. Immutable once sent.
 type Write struct {
 	// Batch holds the writes of all commands in their order, the scheduled compact revision included.
+	// It is read through mvcc.Records.
 	Batch []proto.BucketWrite
+	// Records is how many records those are. It may be 0 if each write is one.
+	Records int
 	// Index and Term are those of the last entry; every entry moves them, also one that wrote nothing.
 	Index proto.Index
 	Term  proto.Term
@@ -31,6 +34,8 @@ type Write struct {
 	// Excess is the part of Bytes that the credit did not cover; see the function Excess.
 	Excess int
 }
+
+func (w *Write) records() int { return max(w.Records, len(w.Batch)) }
 
 // HashRequest asks for the hash of all key records at or below revision (0: the state's revision), as HashKV defines
 // it. Sent by store to backend behind all writes of the state, so the backend flushes first and then hashes in a

@@ -3,9 +3,11 @@ package backend
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/mvcc"
 )
 
 // extendWaiting answers the snapshots that wait for a commit which found the disk full.
@@ -58,7 +60,7 @@ func (f *diskFull) backlog() (writes []proto.BucketWrite) {
 		return nil
 	}
 	for _, w := range plan.writes {
-		writes = append(writes, w.Batch...)
+		writes = slices.AppendSeq(writes, mvcc.Records(w.Batch))
 	}
 	return append(writes, plan.metaWrites()...)
 }

@@ -12,6 +12,9 @@ import (
 	"troupe/storeactor/internal/dbfile"
 )
 
+// editsMax bounds the edits that wait for the table of checksums, where they take a third of the memory.
+const editsMax = 32 << 10
+
 // Begin implements dbfile.File.
 func (f *File) Begin() (dbfile.FileWrite, error) {
 	if err := f.txs.BeginWrite(); err != nil {
@@ -118,6 +121,9 @@ func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, writ
 	w.written = true
 	if inTable {
 		w.edits = append(w.edits, edit)
+		if len(w.edits) == editsMax {
+			w.applyEdits()
+		}
 		return nil
 	}
 	if bucket == keyBucket {

@@ -5,11 +5,11 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/codec"
+	"troupe/storeactor/internal/schema"
 )
 
 // slab hands out small slices of one type, many of which share an allocation. What is taken from it is released when
-// all of its chunk is, so it is for things that end together, like the tombstones of one revision: the next compaction
-// drops them all.
+// all of its chunk is, so it is for things that end together.
 type slab[T any] struct {
 	free  []T
 	taken int
@@ -30,7 +30,6 @@ func (s *slab[T]) take(n, chunkMax int) []T {
 type bulkDeletion struct {
 	doomed []*keyEntry
 	copier entryCopier
-	bytes  slab[byte]
 }
 
 // offer takes a lent entry that is alive, and reports whether the walk may go on.
@@ -39,32 +38,47 @@ func (b *bulkDeletion) offer(e *keyEntry) bool {
 	return len(b.doomed) < bulkStepKeys
 }
 
-// expectDeletions makes space for so many changes at once. Lists that grew would leave several times their size behind.
+// expectDeletions makes space for so many events at once. A list that grew would leave several times its size behind.
 func (w *writing) expectDeletions(keys int) {
-	out := &w.m.out
-	out.Events = slices.Grow(out.Events, keys)
-	out.Writes = slices.Grow(out.Writes, keys+1) // a revocation also deletes its lease
+	w.m.out.Events = slices.Grow(w.m.out.Events, keys)
 }
 
 // deleteOffered stores tombstones for the offered entries, which must be in ascending order. They lose their leases.
 func (w *writing) deleteOffered(b *bulkDeletion) {
-	m := w.m
-	for _, e := range b.doomed {
-		v := w.next()
-		event := proto.Event{Version: v, Kind: proto.EventDelete}
-		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
-		kv := codec.KeyValue{Key: e.key}
-		n := kv.Size()
-		buffer := b.bytes.take(codec.TombstoneSize(e.key, v.Main), bulkChunkBytes)
-		event.KeyValue = codec.AppendTombstone(buffer[:0], e.key, v.Main)
-		event.Key = event.KeyValue[n-len(e.key) : n : n] // the record ends with its key
-		m.obsolete.deleting(e, event.Key, v.Main)
-		m.cache.Retire(e.live.last())
-		m.tree.SetDeleted(e, v)
-		m.leases.move(e.key, e.lease, 0)
-		m.keys--
-		m.counts.add(event.Key, v.Main, -1)
-		m.record(v, true, event.KeyValue[:n:n], event)
+	if len(b.doomed) == 0 {
+		return
 	}
+	size := 0
+	for _, e := range b.doomed {
+		size += codec.TombstoneSize(e.key, w.main)
+	}
+	first := proto.Version{Main: w.main, Sub: w.sub}
+	run := make(tombstoneRun, 0, size)
+	for _, e := range b.doomed {
+		from := len(run)
+		run = codec.AppendTombstone(run, e.key, w.main)
+		w.deleteEntry(e, slices.Clip(run[from:]))
+	}
+	w.m.recordRun(first, run)
 	b.doomed = b.doomed[:0]
+}
+
+// deleteEntry does all for one key but store its tombstone, which is encoded already.
+func (w *writing) deleteEntry(e *keyEntry, tombstone []byte) {
+	m := w.m
+	v := w.next()
+	event := proto.Event{Version: v, Kind: proto.EventDelete, KeyValue: tombstone}
+	event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
+	kv := codec.KeyValue{Key: e.key}
+	n := kv.Size()
+	event.Key = tombstone[n-len(e.key) : n : n] // the record ends with its key
+	m.obsolete.deleting(e, event.Key, v.Main)
+	m.cache.Retire(e.live.last())
+	m.tree.SetDeleted(e, v)
+	m.leases.move(e.key, e.lease, 0)
+	m.keys--
+	m.counts.add(event.Key, v.Main, -1)
+	m.tally.add(event.Key, true, tombstone[:n])
+	m.out.Events = append(m.out.Events, event)
+	m.out.count(schema.TombstoneKeyBytes + n)
 }

@@ -77,8 +77,9 @@ func (m *Machine) Lap() time.Duration {
 type Output struct {
 	Events  []proto.Event
 	Leases  []proto.LeaseChange
-	Writes  []proto.BucketWrite
+	Writes  []proto.BucketWrite // to be read through Records
 	Answers []answer
+	Records int // how many the writes stand for
 	Bytes   int // of writes, as they count for the credit
 	payload int // of writes, keys and values alone
 
@@ -124,8 +125,14 @@ func (t *Tally) Read(ranges int) {
 
 func (o *Output) write(w proto.BucketWrite) {
 	o.Writes = append(o.Writes, w)
-	o.Bytes += len(w.Key) + len(w.Value) + BackendWriteOverhead
-	o.payload += len(w.Key) + len(w.Value)
+	o.count(len(w.Key) + len(w.Value))
+}
+
+// count adds one record of that size to the totals.
+func (o *Output) count(bytes int) {
+	o.Records++
+	o.Bytes += bytes + BackendWriteOverhead
+	o.payload += bytes
 }
 
 // put writes a record. An empty value is stored as such.

@@ -37,7 +37,7 @@ const (
 	copiedVersions = 4 * bulkChunkKeys
 
 	// bulkChunkKeys is how many copied entries share a piece of memory, and so how many a single one can keep from
-	// being freed; bulkChunkBytes is the same for their keys and for encoded tombstones. bulkStepKeys is how many
+	// being freed; bulkChunkBytes is the same for their keys. bulkStepKeys is how many
 	// entries a deletion takes out of the index at a time.
 	bulkChunkKeys  = 64
 	bulkChunkBytes = 4 << 10

@@ -97,7 +97,7 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	m.tree.Set(n)
 	m.leases.move(n.key, e.lease, lease)
 	event.Key, event.KeyValue = n.key, encoded
-	m.record(v, false, encoded, event)
+	m.record(v, encoded, event)
 	m.out.puts++
 	m.out.Tally.Puts++
 	m.out.Tally.PutBytes += len(key) + len(value)
@@ -116,12 +116,12 @@ func (m *Machine) previous(e *keyEntry, main proto.Revision) (proto.Version, []b
 	return f.version, m.recent.find(f.version)
 }
 
-// record hands one change to the file, to readers and to watchers.
-func (m *Machine) record(v proto.Version, tombstone bool, stored []byte, event proto.Event) {
-	m.tally.add(event.Key, tombstone, stored)
-	m.recent.append(v, tombstone, stored)
+// record hands one put to the file, to readers and to watchers.
+func (m *Machine) record(v proto.Version, stored []byte, event proto.Event) {
+	m.tally.add(event.Key, false, stored)
+	m.recent.append(v, false, stored)
 	m.out.Events = append(m.out.Events, event)
-	m.out.put(proto.BucketKey, m.out.versionKey(v, tombstone), stored)
+	m.out.put(proto.BucketKey, m.out.versionKey(v, false), stored)
 }
 
 // put executes a put that stands alone.

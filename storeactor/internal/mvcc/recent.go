@@ -11,7 +11,7 @@ type recentItem struct {
 	version proto.Version
 	// tombstone is true for a deletion.
 	tombstone bool
-	// record is what the key bucket holds for it: a KeyValue, of a tombstone the key alone.
+	// record is what the key bucket holds for it: a KeyValue. For deletions it is the tombstoneRun from version on.
 	record []byte
 }
 

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -65,7 +66,7 @@ func (r *rig) run(request *pb.InternalRaftRequest, waited bool) (*proto.Result, 
 	r.m.Execute(&proto.Batch{Commands: []proto.Command{c}})
 	o := r.m.TakeOutput()
 	r.overQuota = o.OverQuota
-	r.unsent = append(r.unsent, o.Writes...)
+	r.unsent = slices.AppendSeq(r.unsent, Records(o.Writes))
 	r.events = append(r.events, o.Events...)
 	r.changes = append(r.changes, o.Leases...)
 	if !waited {

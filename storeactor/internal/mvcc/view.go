@@ -230,7 +230,15 @@ func (c *collector) scan(from proto.Revision) {
 		}
 	}
 	c.view.recent.scan(start, func(item *recentItem) bool {
-		return c.take(item.version, item.tombstone, item.record, false)
+		if !item.tombstone {
+			return c.take(item.version, false, item.record, false)
+		}
+		for v, record := range tombstoneRun(item.record).records(item.version) {
+			if !c.take(v, true, record, false) {
+				return false
+			}
+		}
+		return true
 	})
 }
 
