@@ -17,6 +17,9 @@ type compaction struct {
 	revision proto.Revision
 	// removed is what the steps so far have dropped from the index.
 	removed Removed
+	// walking says that it has found the queue of obsolete keys dropped, and visits all keys from walkFrom on.
+	walking  bool
+	walkFrom []byte
 	// sent says that the backend has been asked to delete.
 	sent bool
 	// done is closed when the deletions are finished and the sizes after them are published.
@@ -95,17 +98,57 @@ func (m *Machine) CompactionDue() bool { return len(m.compactions) > 0 && !m.com
 // versionsPerKey versions counts as one more. After the last entry it returns the request for the backend.
 func (m *Machine) CompactStep(keys int) *CompactFile {
 	c := m.compactions[0]
-	var dropped []proto.Version
-	for n := 0; n+len(dropped)/versionsPerKey < keys && m.obsolete.due(c.revision); n++ {
-		dropped = m.compactEntry(m.peek(m.obsolete.take()), c.revision, dropped)
+	if m.obsolete.dropped && !c.walking {
+		m.obsolete.dropped = false
+		c.walking = true
 	}
+	step := m.compactQueued
+	if c.walking {
+		step = m.compactWalked
+	}
+	dropped, more := step(c, keys)
 	c.removed.add(dropped)
-	if m.obsolete.due(c.revision) {
+	if more {
 		return nil
 	}
 	c.sent = true
 	m.tally.queueStale()
 	return &CompactFile{Revision: c.revision, Removed: c.removed}
+}
+
+func (m *Machine) compactQueued(c *compaction, keys int) (dropped []proto.Version, more bool) {
+	for n := 0; n+len(dropped)/versionsPerKey < keys && m.obsolete.due(c.revision); n++ {
+		dropped = m.compactEntry(m.peek(m.obsolete.take()), c.revision, dropped)
+	}
+	return dropped, m.obsolete.dropped || m.obsolete.due(c.revision)
+}
+
+// compactWalked first lists the keys of its step, because the index cannot change during a walk.
+func (m *Machine) compactWalked(c *compaction, keys int) (dropped []proto.Version, more bool) {
+	var due [][]byte
+	var copier entryCopier
+	walked := 0
+	m.tree.Ascend(c.walkFrom, func(e *keyEntry) bool {
+		more = len(due)+walked/walkedPerKey >= keys
+		walked++
+		switch {
+		case more:
+			c.walkFrom = copier.keepKey(e)
+		case e.hasHistory() && e.obsoleteFrom() <= c.revision:
+			due = append(due, copier.keepKey(e))
+		default:
+			m.obsolete.add(e, 0)
+		}
+		return !more
+	})
+	for n, key := range due {
+		if n+len(dropped)/versionsPerKey >= keys {
+			c.walkFrom = key
+			return dropped, true
+		}
+		dropped = m.compactEntry(m.peek(key), c.revision, dropped)
+	}
+	return dropped, more
 }
 
 // compactEntry replaces an entry by what a compaction at rev leaves of it, and appends the versions that it drops.

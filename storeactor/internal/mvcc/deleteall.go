@@ -72,7 +72,7 @@ func (w *writing) deleteEntry(e *keyEntry, tombstone []byte) {
 	kv := codec.KeyValue{Key: e.key}
 	n := kv.Size()
 	event.Key = tombstone[n-len(e.key) : n : n] // the record ends with its key
-	m.obsolete.deleting(e, event.Key, v.Main)
+	m.obsolete.replacing(e, v.Main)
 	m.cache.Retire(e.live.last())
 	m.tree.SetDeleted(e, v)
 	m.leases.move(e.key, e.lease, 0)

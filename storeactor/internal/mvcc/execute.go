@@ -51,7 +51,7 @@ type Machine struct {
 	tally prefixTally
 
 	compactions []*compaction // in order; the first one is being worked on
-	obsolete    obsoleteKeys
+	obsolete    *obsoleteKeys
 
 	credit  credit
 	answers answerMeter

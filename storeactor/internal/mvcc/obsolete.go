@@ -12,8 +12,16 @@ import (
 // obsoleteKeys tells a compaction which entries of the index to visit. It has exactly one item for each key with
 // history, that is with a replaced value or a tombstone, so it does not grow while the same keys are written again.
 // Only the store uses it, and a start derives it from the index.
+//
+// An item takes more memory than its key does in the index, so deleting all keys would more than double a member's
+// size. Once it lists a large part of the index, the queue is therefore dropped. The next compaction walks over all
+// keys, which then costs little more than its own work, and fills the queue again.
 type obsoleteKeys struct {
+	index *keyTree
 	queue *btree.BTreeG[obsoleteKey]
+	// bytes is the size of the queue, which is kept in any case up to keptBytes.
+	bytes, keptBytes int
+	dropped          bool
 	// copier holds the keys of packed entries, many to an allocation. A compaction frees all that were queued before its
 	// revision, because a key that stays is copied again.
 	copier *entryCopier
@@ -25,50 +33,69 @@ type obsoleteKey struct {
 	key []byte
 }
 
-// obsoleteDegree makes large nodes, so that a deletion of many keys allocates few.
-const obsoleteDegree = 128
+const (
+	// obsoleteDegree makes large nodes, so that a deletion of many keys allocates few.
+	obsoleteDegree = 128
+	// obsoleteKeyBytes is the size of an item without its key, in a node that is half full.
+	obsoleteKeyBytes = 64
+	// The queue is dropped when it exceeds both obsoleteKeptBytes and one key in walkedPerKey. A compaction walks over
+	// that many keys in the time that it takes for one.
+	obsoleteKeptBytes = 2 << 20
+	walkedPerKey      = 16
+)
 
-func newObsoleteKeys(tree *keyTree) obsoleteKeys {
-	o := obsoleteKeys{copier: new(entryCopier), queue: btree.NewBTreeGOptions(func(a, b obsoleteKey) bool {
+func newObsoleteKeys(tree *keyTree) *obsoleteKeys {
+	o := &obsoleteKeys{index: tree, keptBytes: obsoleteKeptBytes, copier: new(entryCopier)}
+	o.queue = btree.NewBTreeGOptions(func(a, b obsoleteKey) bool {
 		return a.due < b.due || a.due == b.due && string(a.key) < string(b.key)
-	}, btree.Options{Degree: obsoleteDegree, NoLocks: true})}
+	}, btree.Options{Degree: obsoleteDegree, NoLocks: true})
 	tree.Ascend(nil, func(e *keyEntry) bool {
 		o.add(e, 0)
-		return true
+		return !o.dropped
 	})
 	return o
 }
 
-// replacing is called before a put at rev replaces an entry.
-func (o obsoleteKeys) replacing(e *keyEntry, rev proto.Revision) {
+// replacing is called before a put or a deletion at rev replaces an entry.
+func (o *obsoleteKeys) replacing(e *keyEntry, rev proto.Revision) {
 	if e.alive() && !e.hasHistory() {
-		o.queue.Load(obsoleteKey{rev, o.copier.keepKey(e)})
+		o.push(e, rev)
 	}
 }
 
-// deleting is replacing for a caller that has a copy of the key which lasts until the compaction anyway.
-func (o obsoleteKeys) deleting(e *keyEntry, key []byte, rev proto.Revision) {
-	if !e.hasHistory() {
-		o.queue.Load(obsoleteKey{rev, key})
-	}
-}
-
-// add queues an entry that is not in the queue, if it has history, for a compaction at or above the revision from.
-func (o obsoleteKeys) add(e *keyEntry, from proto.Revision) {
+// add queues an entry, if it has history, for a compaction at or above the revision from.
+func (o *obsoleteKeys) add(e *keyEntry, from proto.Revision) {
 	if e.hasHistory() {
-		o.queue.Set(obsoleteKey{max(e.obsoleteFrom(), from), o.copier.keepKey(e)})
+		o.push(e, max(e.obsoleteFrom(), from))
 	}
 }
 
-// due reports whether a compaction at rev has a key left to visit.
-func (o obsoleteKeys) due(rev proto.Revision) bool {
+func (o *obsoleteKeys) push(e *keyEntry, due proto.Revision) {
+	if o.dropped {
+		return
+	}
+	// A walk meets the keys that were written since it began.
+	if _, queued := o.queue.Load(obsoleteKey{due, o.copier.keepKey(e)}); queued {
+		return
+	}
+	o.bytes += obsoleteKeyBytes + len(e.key)
+	if o.bytes > o.keptBytes && o.queue.Len() > o.index.Len()/walkedPerKey {
+		o.queue.Clear()
+		o.bytes = 0
+		o.dropped = true
+	}
+}
+
+// due reports whether a compaction at rev has a queued key left to visit.
+func (o *obsoleteKeys) due(rev proto.Revision) bool {
 	first, ok := o.queue.Min()
 	return ok && first.due <= rev
 }
 
 // take removes the key that is due first.
-func (o obsoleteKeys) take() []byte {
+func (o *obsoleteKeys) take() []byte {
 	first, _ := o.queue.PopMin()
+	o.bytes -= obsoleteKeyBytes + len(first.key)
 	return first.key
 }
 

@@ -13,6 +13,9 @@ import (
 
 // checkObsolete requires one item for each key with history, due no later than the first compaction that changes it.
 func checkObsolete(rt *rapid.T, m *Machine) {
+	if m.obsolete.dropped {
+		return
+	}
 	queued := map[string]proto.Revision{}
 	m.obsolete.queue.Scan(func(o obsoleteKey) bool {
 		queued[string(o.key)] = o.due
@@ -88,4 +91,46 @@ func TestCompact_RemovesTwoTombstonesInARow(t *testing.T) {
 	r.must(storetest.CompactAt(r.put("b", "v")))
 	r.compactAll()
 	storetest.WantList(t, "file", r.stored(), "6/0=b")
+}
+
+// The queue is dropped before compactions, between their steps and within them, while keys are written and deleted.
+func TestCompact_NeedsNoQueue(t *testing.T) {
+	walks := 0
+	rapid.Check(t, func(rt *rapid.T) {
+		r, n := newRig(t), storetest.NewNaive()
+		r.m.obsolete.keptBytes = rapid.IntRange(0, bulkKeys*obsoleteKeyBytes).Draw(rt, "kept")
+		for range 3 {
+			bulkRound(rt, r, n, []int64{0})
+			revision := n.Revision - rapid.Int64Range(0, n.Revision-max(n.Compacted, 1)).Draw(rt, "retained")
+			compareStep(rt, r, n, storetest.CompactAt(proto.Revision(revision)))
+			for step := 0; r.m.CompactionDue(); step++ {
+				if step == 1 || step == 5 {
+					bulkRound(rt, r, n, []int64{0})
+				}
+				if request := r.m.CompactStep(7); request != nil {
+					if r.m.compactions[0].walking {
+						walks++
+					}
+					r.checkpoint()
+					r.deletePhysically(request)
+					r.m.CompactedPhysically(request.Revision)
+				}
+			}
+			checkObsolete(rt, r.m)
+			checkFile(rt, r, n)
+		}
+	})
+	if walks == 0 {
+		t.Error("no compaction has walked over the index")
+	}
+}
+
+func TestObsoleteKeys_StaySmallWhenAllKeysAreDeleted(t *testing.T) {
+	r := rigWithManyKeys(t, 0)
+	r.must(txnOf(storetest.OpOfDelete("\x00", "\x00")))
+	afterDeletion := r.m.obsolete.queue.Len()
+	r.restart()
+	if afterStart := r.m.obsolete.queue.Len(); afterDeletion > 0 || afterStart > 0 {
+		t.Errorf("%d keys are queued, and %d after a start", afterDeletion, afterStart)
+	}
 }
