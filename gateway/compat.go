@@ -46,7 +46,7 @@ func (f foreignRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftReque
 func fullStore(s Store) upstream.FullStore {
 	return completeStore{s, optional[Housekeeping](s, absent{}), optional[QuotaNotes](s, absent{}),
 		optional[upstream.PrefixQuotas](s, absent{}), optional[upstream.Compactions](s, absent{}),
-		optional[upstream.Deletions](s, absent{}), optional[attachedKeys](s, upstream.ListedKeys(s.LeaseKeys))}
+		optional[upstream.ApplyCosts](s, absent{}), optional[attachedKeys](s, upstream.ListedKeys(s.LeaseKeys))}
 }
 
 // optional returns an actor as the interface I, if it implements that.
@@ -66,7 +66,7 @@ type completeStore struct {
 	QuotaNotes
 	upstream.PrefixQuotas
 	upstream.Compactions
-	upstream.Deletions
+	upstream.ApplyCosts
 	attachedKeys
 }
 
@@ -83,9 +83,10 @@ func (absent) Defragment(context.Context) error                { return ErrNotIm
 func (absent) Hash(context.Context) (HashKV, error)            { return HashKV{}, ErrNotImplemented }
 func (absent) Snapshot(context.Context) (Snapshot, error)      { return nil, ErrNotImplemented }
 func (absent) FileStatus() storeactor.FileStatus               { return storeactor.FileStatus{} }
-func (absent) DeletionBytes(*pb.InternalRaftRequest) int64     { return 0 }
 func (absent) NoteQuotaRaise(proto.RequestID)                  {}
 func (absent) CheckPrefixQuotas(*pb.InternalRaftRequest) error { return nil }
+
+func (absent) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
 
 // guardedWatch is a Watch that checks permissions. There is no safe default, so Config.Auth requires it.
 type guardedWatch interface {

@@ -28,17 +28,3 @@ func (a AnswerMemory) Return(bytes int64) {
 func (r *Reserver) CouldReserve(bytes int) bool {
 	return couldFit(int64(bytes), r.gateway.pool.capacity.Load())
 }
-
-// AdmitApply refuses a write whose apply would take more than all the memory for clients. Once it is committed, every
-// member must apply it, also after a restart.
-func (g *Gateway) AdmitApply(bytes int64) error {
-	if bytes == 0 || g.findRoom(func() bool { return bytes <= g.pool.capacity.Load() }) {
-		return nil
-	}
-	g.warnLimit("apply_bytes", g.pool.capacity.Load()).Int64("bytes", bytes).
-		Msg("a deletion does not fit into memory; delete smaller ranges, or raise the memory limit")
-	if g.pool.quiet() {
-		return ErrExceedsMemory
-	}
-	return ErrTooManyCalls
-}

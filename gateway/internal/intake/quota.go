@@ -23,20 +23,6 @@ func (in *Intake) checkQuotas(r *pb.InternalRaftRequest) error {
 	return in.checkMemory(r)
 }
 
-// checkMemory refuses a write that would add to a full memory. A put passes if the current revision is compacted.
-//
-// A compaction keeps the keys that were deleted at its own revision. If revision 7 has deleted all keys, only a
-// compaction at 8 frees them, and only a put can lead there.
-func (in *Intake) checkMemory(r *pb.InternalRaftRequest) error {
-	if in.cfg.Admission.FitsGrowth() {
-		return nil
-	}
-	if state := in.cfg.Store.State(); state.Compacted == state.Revision && r.LeaseGrant == nil {
-		return nil
-	}
-	return in.cfg.Admission.AdmitGrowth()
-}
-
 // CheckQuota refuses a write that would grow the database beyond the quota, and raises the NOSPACE alarm, which refuses
 // such writes on every member. Cost 0 always fits, so that space can be freed.
 func (in *Intake) CheckQuota(cost int) error {

@@ -20,7 +20,7 @@ func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*prot
 	if err := in.checkQuotas(r); err != nil {
 		return nil, err
 	}
-	if err := in.cfg.Admission.AdmitApply(in.cfg.Store.DeletionBytes(r)); err != nil {
+	if err := in.checkApply(ctx, r); err != nil {
 		return nil, err
 	}
 	if err := in.redirectOrHold(ctx); err != nil {

@@ -35,6 +35,8 @@ var (
 	ErrTooManyCalls = admission.ErrTooManyCalls
 	// ErrExceedsMemory refuses a request or a response for which the member will not have memory later either.
 	ErrExceedsMemory = admission.ErrExceedsMemory
+	// ErrApplyTooLarge refuses a write that changes more keys than the member has memory for.
+	ErrApplyTooLarge = admission.ErrApplyTooLarge
 	// ErrMemoryFull refuses a put, a lease or a watch while those that exist fill the member's memory.
 	ErrMemoryFull = admission.ErrMemoryFull
 	// ErrNotReady is not returned any more: calls wait for the member to become ready. Package gateway exports it.
@@ -113,6 +115,8 @@ var (
 	// Clients and proxies retry after ResourceExhausted, and its HTTP status 429.
 	statusExceedsMemory = status.Error(codes.FailedPrecondition, "etcdserver: the request or its response is too large "+
 		"for this member's memory, and a retry cannot help: paginate or split it, or raise the memory limit")
+	statusApplyTooLarge = status.Error(codes.FailedPrecondition, "etcdserver: the changes of this write are too large "+
+		"for this member's memory, and none was made: change fewer keys at once, compact, or raise the memory limit")
 
 	statusUnknownAlarm   = status.Error(codes.InvalidArgument, "etcdserver: unknown alarm type or action")
 	statusInvalidRequest = status.Error(codes.InvalidArgument, "etcdserver: invalid request")

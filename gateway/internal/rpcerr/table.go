@@ -22,6 +22,7 @@ var errorLines = []mapping{
 	{"gateway.ErrTooManyAnswers", ErrTooManyAnswers, statusTooManyRequests},
 	{"gateway.ErrTooManyCalls", ErrTooManyCalls, statusTooManyRequests},
 	{"gateway.ErrExceedsMemory", ErrExceedsMemory, statusExceedsMemory},
+	{"gateway.ErrApplyTooLarge", ErrApplyTooLarge, statusApplyTooLarge},
 	{"gateway.ErrMemoryFull", ErrMemoryFull, statusMemoryFull},
 	{"gateway.ErrNotReady", ErrNotReady, statusNotReady},
 	{"gateway.ErrTryElsewhere", ErrTryElsewhere, statusTryElsewhere},

@@ -41,12 +41,12 @@ type FullStore interface {
 	PrefixQuotas
 	proto.LeaseKeys
 	Compactions
-	Deletions
+	ApplyCosts
 }
 
-// Deletions estimates the memory that the deletions of a request take when they are applied.
-type Deletions interface {
-	DeletionBytes(*pb.InternalRaftRequest) int64
+// ApplyCosts estimates the memory that a request takes when it is applied, beyond what its size tells.
+type ApplyCosts interface {
+	ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error)
 }
 
 // Compactions returns a channel that is closed when the compactions under way are done, or nil if there are none.

@@ -87,8 +87,13 @@ func TestDaemon_RefusesKeysThatFillItsMemoryUntilTheyAreCompacted(t *testing.T) 
 		t.Errorf("a stream got %d watches", created)
 	}
 	wantVitalCalls(ctx, t, s, int64(lease.ID))
+	if _, err := client.Txn(ctx).Then(clientv3.OpPut("compact_rev_key", "1")).Commit(); err != nil {
+		t.Errorf("kube-apiserver's write before a compaction: %v", err)
+	}
 
-	// The keys are deleted in parts, because all at once would take more memory than the container has.
+	if _, err := client.Delete(ctx, "filler/", clientv3.WithPrefix()); status.Code(err) != codes.FailedPrecondition {
+		t.Fatalf("a deletion that takes more memory than the container has: %v", err)
+	}
 	deleteBelow := func(end string) (revision int64) {
 		deleted, err := client.Delete(ctx, "filler/", clientv3.WithRange(end))
 		if err != nil {
@@ -97,8 +102,8 @@ func TestDaemon_RefusesKeysThatFillItsMemoryUntilTheyAreCompacted(t *testing.T) 
 		keys -= deleted.Deleted
 		return deleted.Header.Revision
 	}
-	compactPast(ctx, t, client, deleteBelow("filler/11")) // while the member is still full
-	for end := 12; end < 100; end++ {
+	compactPast(ctx, t, client, deleteBelow("filler/101")) // while the member is still full
+	for end := 102; end < 1000; end++ {
 		deleteBelow(fmt.Sprint("filler/", end))
 	}
 	compactPast(ctx, t, client, deleteBelow("filler0"))

@@ -185,35 +185,3 @@ func TestSortedRange_HoldsOnlyWhatItReportsToItsMeter(t *testing.T) {
 		}
 	}
 }
-
-func TestDeletionBytes_CountsTheLivingKeysOfLargeRanges(t *testing.T) {
-	r := rigWithManyKeys(t, 0)
-	const each = deletionKeyBytes + deletionKeyCopies*int64(len("/data/000000000000"))
-	deletion := func(from, to int) *pb.DeleteRangeRequest {
-		return &pb.DeleteRangeRequest{Key: fmt.Appendf(nil, "/data/%012d", from),
-			RangeEnd: fmt.Appendf(nil, "/data/%012d", to)}
-	}
-	ops := func(deletions ...*pb.DeleteRangeRequest) (ops []*pb.RequestOp) {
-		for _, d := range deletions {
-			ops = append(ops, &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: d}})
-		}
-		return ops
-	}
-	r.mustRun(&pb.InternalRaftRequest{DeleteRange: deletion(0, 1000)})
-	branches := &pb.TxnRequest{Success: ops(deletion(10_000, 20_000)),
-		Failure: ops(deletion(10_000, 20_000), deletion(30_000, 35_000))}
-	for name, c := range map[string]struct {
-		request *pb.InternalRaftRequest
-		keys    int64
-	}{
-		"a put":             {&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("k")}}, 0},
-		"a few keys":        {&pb.InternalRaftRequest{DeleteRange: deletion(2000, 2100)}, 0},
-		"some deleted keys": {&pb.InternalRaftRequest{DeleteRange: deletion(0, 10_000)}, 9000},
-		"a nested transaction": {&pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{
-			{Request: &pb.RequestOp_RequestTxn{RequestTxn: branches}}}}}, 15_000},
-	} {
-		if got := DeletionBytes(r.m.State(), c.request); got != c.keys*each {
-			t.Errorf("%s: %d bytes, want %d", name, got, c.keys*each)
-		}
-	}
-}

@@ -302,8 +302,8 @@ func (m *Machine) State() *State {
 	return &State{
 		Applied: m.applied, Term: m.term, Revision: m.revision, Compacted: m.compacted,
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
-		defragNotices: m.defragNotices,
-		Sizes:         m.sizes, Unwritten: m.credit.payload, Keys: m.keys, PrefixQuotas: m.tally.publish(),
+		defragNotices: m.defragNotices, leaseEndBytes: m.leases.ends.largest(),
+		Sizes: m.sizes, Unwritten: m.credit.payload, Keys: m.keys, PrefixQuotas: m.tally.publish(),
 		tree: m.tree.Copy(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
 		counts: m.counts, file: m.file, Auth: m.auth, compacting: m.lastCompaction(),
 	}

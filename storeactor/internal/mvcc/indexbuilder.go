@@ -117,6 +117,7 @@ func (b *indexBuilder) finish(leases []proto.Lease) *RestoredKeys {
 		}
 		keys.Ascend(nil, func(key, _ []byte, none keytree.NoRef) bool {
 			attachments.Add(r.leases.attachment(id, key), nil, none)
+			r.leases.ends.attach(id, key)
 			return true
 		})
 	}

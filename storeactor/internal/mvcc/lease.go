@@ -24,12 +24,13 @@ type leaseTable struct {
 	leaseView
 	published leaseView
 	dirty     bool
+	ends      leaseEnds
 	buffer    []byte // for attachment
 }
 
 func newLeaseTable() leaseTable {
 	options := btree.Options{NoLocks: true}
-	return leaseTable{dirty: true, leaseView: leaseView{
+	return leaseTable{dirty: true, ends: newLeaseEnds(), leaseView: leaseView{
 		table: btree.NewBTreeGOptions(func(a, b proto.Lease) bool { return a.ID < b.ID }, options),
 		keys:  keytree.New[keytree.NoRef](),
 	}}
@@ -52,11 +53,13 @@ func (t *leaseTable) move(key []byte, from, to proto.LeaseID) {
 	}
 	if from != 0 {
 		t.keys.Delete(t.attachment(from, key))
+		t.ends.detach(from, key)
 		t.dirty = true
 	}
 	if to != 0 {
 		if _, ok := t.lease(to); ok {
 			t.keys.Set(t.attachment(to, key), nil, keytree.NoRef{})
+			t.ends.attach(to, key)
 			t.dirty = true
 		}
 	}

@@ -51,6 +51,8 @@ type State struct {
 	leases leaseView
 	cache  *valuecache.Cache
 	file   dbfile.FileView // counted by the store; whoever else uses it retains it first
+	// leaseEndBytes is for LeaseEndBytes.
+	leaseEndBytes int64
 	// defragNotices is the Machine's.
 	defragNotices uint64
 	// compacting is the done channel of the last compaction that is under way.

@@ -27,12 +27,14 @@ const (
 	remeasureDuty  = 10
 )
 
-// Borrowers are the users of the memory that clients leave. No function may wait. Each but the last sets a bound, drops
-// what exceeds it before it returns, and returns what is left.
+// Borrowers are the users of the memory that clients leave. No function may wait. The first three set a bound, drop
+// what exceeds it before they return, and return what is left.
 type Borrowers struct {
 	Tokens, WatchRings, ValueCache func(bytes int64) (held int64)
 	// Queues sets the bounds of the queues, which drain by themselves.
 	Queues func(MemoryBudget)
+	// LeaseEnd returns what the end of the largest lease will take. That cannot be refused, so it counts as state.
+	LeaseEnd func() int64
 }
 
 // MemoryPool measures how much memory clients may hold, and lends what they leave. It implements gateway.Memory.
@@ -102,7 +104,20 @@ func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, cap
 
 // State implements gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
 // the last two counts.
-func (p *MemoryPool) State() (bytes, bound int64) { return p.state.Load(), p.stateMax.Load() }
+func (p *MemoryPool) State() (bytes, bound int64) {
+	return p.state.Load() + p.borrowers.LeaseEnd(), p.stateMax.Load()
+}
+
+// Unused implements gateway.StateMemory.
+func (p *MemoryPool) Unused() int64 {
+	limit := p.limit()
+	if limit.stateMax == noLimit {
+		return noLimit
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return limit.enforced - limit.enforced/garbageDivisor - p.own
+}
 
 func (p *MemoryPool) lookAgain() {
 	limit := p.limit()

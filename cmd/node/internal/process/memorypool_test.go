@@ -24,6 +24,7 @@ type poolRig struct {
 	queues               MemoryBudget
 	// own is what the member holds itself, and clients what its clients have allocated.
 	own, clients int64
+	leaseEnd     int64
 	heap         measurement
 }
 
@@ -35,7 +36,7 @@ const (
 func newPoolRig(source string, own int64) *poolRig {
 	r := &poolRig{own: own}
 	borrowers := Borrowers{Tokens: r.tokens.limit, WatchRings: r.rings.limit, ValueCache: r.cache.limit,
-		Queues: func(budget MemoryBudget) { r.queues = budget }}
+		Queues: func(budget MemoryBudget) { r.queues = budget }, LeaseEnd: func() int64 { return r.leaseEnd }}
 	limit := &MemoryLimit{steering: rigLimit, enforced: rigLimit, capacityMax: rigLimit}
 	switch source {
 	case fromGo:
@@ -215,4 +216,17 @@ func TestMemoryPool_MeasuresTheRealHeapWithoutClients(t *testing.T) {
 		}
 	}
 	runtime.KeepAlive(index)
+}
+
+func TestPool_KeepsMemoryFreeForTheEndOfALease(t *testing.T) {
+	r := newPoolRig(fromContainer, 200*mebibyte)
+	before, _ := r.State()
+	r.leaseEnd = 5 * mebibyte
+	if state, _ := r.State(); state != before+r.leaseEnd {
+		t.Errorf("the state has grown from %d to %d", before, state)
+	}
+	// A deletion may be that of the lease's keys, so it can have their memory.
+	if unused := r.Unused(); unused != rigRoom-r.own {
+		t.Errorf("%d bytes are unused", unused)
+	}
 }

@@ -1,0 +1,27 @@
+package storeactor
+
+import (
+	"context"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/mvcc"
+)
+
+// ApplyBytes estimates the memory that every member needs to apply a request, beyond what its size tells. It walks over
+// the keys of the deleted ranges in the caller's goroutine. Errors: as of Range.
+func (c *Client) ApplyBytes(ctx context.Context, r *pb.InternalRaftRequest) (bytes int64, err error) {
+	cost, costly := mvcc.ApplyCostOf(r)
+	if !costly {
+		return 0, nil
+	}
+	_, err = c.read(ctx, func(v *View) (_ *proto.Result, err error) {
+		bytes, err = cost.Bytes(v)
+		return nil, err
+	})
+	return bytes, err
+}
+
+// LeaseEndBytes estimates the memory that the end of the largest lease will take. It does not wait.
+func (c *Client) LeaseEndBytes() int64 { return mvcc.LeaseEndBytes(c.State()) }
