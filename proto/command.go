@@ -60,6 +60,9 @@ type Command struct {
 	Answer Answer
 	// Writes are the bucket writes of apply's own cores (members, cluster), to go into the batch at this place.
 	Writes []BucketWrite
+	// Membership and ConfState are those of a batch that ended with this command. Without a Membership, none can.
+	Membership *Membership
+	ConfState  []byte
 }
 
 // Batch is a run of committed entries, in order and without gaps, with what apply knows after the last of them.

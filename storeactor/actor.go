@@ -38,6 +38,9 @@ type store struct {
 	// backendLaneBytes is the credit at the start, for which the backend's mailbox was made.
 	backendLaneBytes int64
 	revisionMax      proto.Revision
+	splitBytes       int
+	// fitsTwoIndexes is that of the Config.
+	fitsTwoIndexes func() bool
 	// haltOnDamage says that somebody stops the store when the file reports damage. Otherwise it panics.
 	haltOnDamage bool
 	// walk is the Client's, for jobs.
@@ -187,14 +190,16 @@ func (s *store) execute() {
 	n := 0
 	s.machine.Lap()
 	for n < len(s.queue) && s.open(s.queue[n]) && s.machine.OutputBytes() < storeTurnBytes {
-		s.machine.Execute(s.queue[n])
-		s.queue[n] = nil
+		s.changed = true
+		s.queue[n] = s.machine.ExecuteUpTo(s.queue[n], s.splitBytes)
+		if s.queue[n] != nil {
+			break
+		}
 		n++
 	}
 	if s.queue = s.queue[n:]; len(s.queue) == 0 {
 		s.queue = nil
 	}
-	s.changed = s.changed || n > 0
 }
 
 // announceCompaction hands out the history that the compactions of this turn are about to remove.

@@ -446,3 +446,21 @@ func TestKeyspace_EndsWithItsCaller(t *testing.T) {
 		t.Errorf("%+v, %v", report.Total, err)
 	}
 }
+
+func TestStore_HoldsBackTheRestOfABatchThatExceedsItsCredit(t *testing.T) {
+	s, answered := newStage(t, func(c *Config) { c.SplitBytes, c.UnwrittenBytes = 1000, 1000 }), 0
+	b := s.batch(&answered, storetest.PutOf("a", 1), storetest.PutOf("b", 1000), storetest.PutOf("c", 1))
+	before := &proto.Membership{ClusterID: 1}
+	b.Membership, b.ConfState = &proto.Membership{ClusterID: 2}, []byte("changed by the last")
+	b.Commands[0].Membership, b.Commands[1].Membership = before, before
+	s.apply(b)
+	s.run()
+	if w := s.backend.writes[0]; answered != 2 || w.Index != 2 || w.Membership != before || w.ConfState != nil {
+		t.Fatalf("without credit: %q, %+v", s.said, w)
+	}
+	s.checkpoint(2, 3)
+	s.run()
+	if w := s.backend.writes[1]; answered != 3 || w.Membership != b.Membership || w.ConfState == nil {
+		t.Fatalf("with credit: %q, %+v", s.said, w)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"sync"
 	"time"
 
@@ -57,6 +58,12 @@ type Config struct {
 	// UnwrittenBytes is how much may wait for the file before the store stops executing; zero is the default. It should be
 	// above CheckpointBytes.
 	UnwrittenBytes int64
+	// SplitBytes, if positive, lets a turn end within a batch once it has written that much, so that UnwrittenBytes holds
+	// back the rest. Notify is then called for each part.
+	SplitBytes int
+	// FitsTwoIndexes, if set, is asked before an install and must not wait. After false the store frees its index before
+	// it builds the snapshot's. Reads wait meanwhile, and those of a View get ErrViewCutOff.
+	FitsTwoIndexes func() bool
 	// CompactionBatch is how many revisions one step of a physical compaction deletes, CompactionPause the pause
 	// between two steps; zero is the default. A compaction that falls behind the writes scales both by up to 8.
 	CompactionBatch int
@@ -153,6 +160,7 @@ func (c *Client) reserve(sys *actors.System, cfg *Config, m *mvcc.Machine) (star
 		machine: m, slowApply: c.slowApply, notify: cfg.Notify, out: c.out, walk: c.walk,
 		metrics: c.metrics, log: cfg.Logger, file: cfg.File, loadAuth: cfg.LoadAuth, revisionMax: cfg.RevisionMax,
 		backendLaneBytes: cmp.Or(cfg.UnwrittenBytes, backend.BackendBytesOutstandingMax), haltOnDamage: cfg.haltsOnDamage(),
+		splitBytes: cmp.Or(max(cfg.SplitBytes, 0), math.MaxInt), fitsTwoIndexes: cfg.FitsTwoIndexes,
 	}
 	c.ref, start, err = actors.Reserve(sys, actors.Spec[backend.StoreMessage]{
 		Name: "store",
@@ -249,7 +257,9 @@ func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error
 	}()
 	meter, _ := ctx.(Meter)
 	for {
-		mvcc.Show(v, c.retained())
+		if err := c.showIndex(ctx, v); err != nil {
+			return nil, err
+		}
 		mvcc.ReportTo(v, meter)
 		result, err := f(v)
 		v.Release()

@@ -27,11 +27,30 @@ func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte
 	return chunk, err
 }
 
-// CountFrom counts the keys of the range of q from a key on, at q.Revision.
+// CountFrom counts the keys of the range of q from a key on, at q.Revision. It waits while an install has freed the
+// index.
 func (c *Client) CountFrom(q *pb.RangeRequest, from []byte) (int64, error) {
-	v := c.View()
+	v := new(View)
+	if err := c.showIndex(context.Background(), v); err != nil {
+		return 0, err
+	}
 	defer v.Release()
 	return mvcc.CountFrom(v, q, from)
+}
+
+// showIndex makes v a view of the published state, once that has an index. Errors: as of WaitApplied.
+func (c *Client) showIndex(ctx context.Context, v *View) error {
+	for {
+		s := c.retained()
+		mvcc.Show(v, s)
+		if mvcc.HasIndex(s) {
+			return nil
+		}
+		v.Release()
+		if err := c.WaitApplied(ctx, s.Applied+1); err != nil {
+			return err
+		}
+	}
 }
 
 // Keyspace reports which prefixes take the space. It walks over the index in the caller's goroutine, in pieces of half
@@ -52,8 +71,11 @@ func (c *Client) Keyspace(ctx context.Context, q KeyspaceQuery) (Keyspace, error
 // walk calls piece, each time with a new view and after a pause, until it is done.
 func (c *Client) walk(ctx context.Context, piece func(v *View, most int) (done bool, err error)) error {
 	for {
+		v := new(View)
+		if err := c.showIndex(ctx, v); err != nil {
+			return err
+		}
 		began := time.Now()
-		v := c.View()
 		done, err := piece(v, keyspacePieceVersions)
 		v.Release()
 		pause := c.out.traffic.Pause(c.clock.Now(), keyspaceRest*time.Since(began))

@@ -38,6 +38,10 @@ type installation struct {
 func (s *store) forwardInstall() {
 	if in := s.installing; in != nil && !in.forwarded && len(s.queue) == 0 {
 		in.forwarded = true
+		if s.fitsTwoIndexes != nil && !s.fitsTwoIndexes() {
+			s.machine.FreeIndex()
+			s.publish(new(mvcc.Output))
+		}
 		s.backend.Install(in.request)
 	}
 }

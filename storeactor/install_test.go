@@ -1,6 +1,7 @@
 package storeactor
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -100,6 +101,24 @@ func TestInstall_WaitsForBatchesThatWaitForCredit(t *testing.T) {
 	s.run()
 	if answered != 2 || s.said[len(s.said)-1] != "install" {
 		t.Fatalf("with credit: %q", s.said)
+	}
+}
+
+func TestInstall_ReadsWaitWhileTheIndexIsFreed(t *testing.T) {
+	s := newStage(t, func(c *Config) { c.FitsTwoIndexes = func() bool { return false } })
+	s.client.installable = true
+	s.apply(s.batch(new(int), storetest.PutOf("a", 1)))
+	storetest.NoError(t, s.client.Install(&proto.Install{Index: 9}))
+	s.run()
+	view := s.client.View()
+	defer view.Release()
+	if _, _, err := view.Events(NewKeyRange([]byte("a"), nil), 1, 2, 1); !errors.Is(err, ErrViewCutOff) {
+		t.Errorf("history: %v", err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, err := s.client.Range(ctx, &pb.RangeRequest{Key: []byte("a")}); !errors.Is(err, context.Canceled) {
+		t.Errorf("a read: %v", err)
 	}
 }
 
@@ -232,7 +251,11 @@ func TestInstall_ARunningCopyFinishesOnTheOldDatabase(t *testing.T) {
 
 // The value's length is its revision, and every snapshot is compacted: an index that met another database would fail.
 func TestInstall_UnderConcurrentReadersAndMaintenance(t *testing.T) {
-	leader, s := newBoltStore(t, Config{}), newBoltStore(t, Config{})
+	installs := 0
+	leader, s := newBoltStore(t, Config{}), newBoltStore(t, Config{FitsTwoIndexes: func() bool {
+		installs++
+		return installs%2 == 0
+	}})
 	advance := func() {
 		leader.do(storetest.PutOf("k", int(leader.State().Revision)+1))
 		leader.compactAll()
@@ -260,6 +283,8 @@ func TestInstall_UnderConcurrentReadersAndMaintenance(t *testing.T) {
 		func() error { return check(s.Range(s.ctx, query)) },
 		func() error { return check(old.Range(query)) },
 		func() error { return s.Defragment(s.ctx) },
+		func() error { _, err := s.CountFrom(query, nil); return err },
+		func() error { _, err := s.Keyspace(s.ctx, KeyspaceQuery{}); return err },
 		func() error { _, err := s.HashKV(s.ctx, 0); return err },
 	} {
 		users.Go(func() {

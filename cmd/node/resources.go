@@ -54,6 +54,9 @@ func (r *resources) follow(context.Context) {
 	r.pool.Follow()
 }
 
+// fitsTwoIndexes is storeactor.Config.FitsTwoIndexes.
+func (r *resources) fitsTwoIndexes() bool { return r == nil || r.memory.FitsTwoIndexes() }
+
 // leftForCache is datafiles.Seams.CacheBytes.
 func (r *resources) leftForCache() func() int64 {
 	if r == nil {

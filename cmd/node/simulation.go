@@ -30,6 +30,8 @@ type Simulation struct {
 	Expelled func(error)
 	// InspectSnapshot replaces storeactor.InspectSnapshot for a file on Seams.Disk.
 	InspectSnapshot func(path string) (storeactor.SnapshotInfo, error)
+	// StoreConfig edits the configuration of the store.
+	StoreConfig func(*storeactor.Config)
 	// Notify wraps the store's notifications.
 	Notify func(storeactor.Notify) storeactor.Notify
 	// ReadIndex wraps the read round by which the lease actor confirms leadership.

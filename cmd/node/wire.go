@@ -102,16 +102,24 @@ func (t *Troupe) announceChange() {
 	t.Versions.Changed()
 }
 
+// storeSplitBytes is what may wait for the database on the smallest member.
+const storeSplitBytes = 4 << 20
+
 func (t *Troupe) spawnStore(f *datafiles.Files, notify storeactor.Notify, seams Seams) (err error) {
 	cfg := &t.cfg
-	t.Store, err = storeactor.Spawn(t.System, storeactor.Config{
+	store := storeactor.Config{
 		File: f.File, Restored: f.Restored, Log: seams.CommitLog(t.Raft), Notify: notify,
 		LoadAuth: authactor.LoadPolicy, PrefixQuotas: cfg.PrefixQuotas, Found: t.report,
 		LeaseTTLMin: config.LeaseTTLMin(cfg), QuotaBytes: cfg.QuotaBytes, SlowApply: cfg.WarningApplyDuration,
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
 		UnwrittenBytes: seams.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
-	})
+		SplitBytes: storeSplitBytes, FitsTwoIndexes: seams.resources.fitsTwoIndexes,
+	}
+	if s := seams.Simulation; s != nil && s.StoreConfig != nil {
+		s.StoreConfig(&store)
+	}
+	t.Store, err = storeactor.Spawn(t.System, store)
 	return err
 }
 

@@ -227,7 +227,7 @@ func (p *process) checkPublished() {
 	if p.checked != nil && s.Applied < p.checked.Applied {
 		w.fail(revisionGrows, "%s publishes index %d after %d", p.Name, s.Applied, p.checked.Applied)
 	}
-	if p.checked == nil || w.oneIn(10) {
+	if !p.indexFreed && (p.checked == nil || w.oneIn(10)) {
 		p.readKeys()
 	}
 	p.checked = s

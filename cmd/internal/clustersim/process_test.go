@@ -79,6 +79,8 @@ type process struct {
 	crashIn int
 	// receiving is set from the first byte of a leader's snapshot, and installing from its hand-over to the store.
 	receiving, installing bool
+	// indexFreed says that the keys cannot be read until the install has ended.
+	indexFreed bool
 	checked               *storeactor.State
 	members               *proto.Membership
 	// lastArrival is when the last message sent so far arrives.
@@ -145,6 +147,7 @@ func (p *process) main() {
 			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
 			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
 			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive, Peer: p.answering,
+			StoreConfig: p.limitStore,
 		},
 	})
 	if err != nil {

@@ -64,9 +64,10 @@ func (a *Core) apply(w *raftcore.ApplyWork) (*proto.Batch, []*raftcore.ConfChang
 		default:
 			actors.Must(false, "entry %d has type %v, which no member of etcd writes", e.GetIndex(), e.GetType())
 		}
-	}
-	if len(changes) > 0 || a.installed {
-		batch.ConfState, a.installed = membership.EncodeConfState(membership.ConfStateOf(a.Membership)), false
+		if e.GetType() == raftpb.EntryConfChange || a.installed {
+			batch.ConfState, a.installed = membership.EncodeConfState(membership.ConfStateOf(a.Membership)), false
+		}
+		c.Membership, c.ConfState = a.Membership, batch.ConfState
 	}
 	batch.Membership = a.Membership
 	return batch, changes

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
@@ -34,7 +35,7 @@ type Machine struct {
 	applied    proto.Index
 	term       proto.Term
 	membership *proto.Membership
-	// clusterVersion is that of the entry being executed; the membership is that after the batch.
+	// clusterVersion is that of the entry being executed; the membership changes at the end of a batch.
 	clusterVersion string
 
 	auth         proto.AuthPolicy // nil without Config.LoadAuth
@@ -165,13 +166,12 @@ func (o *Output) versionKey(v proto.Version, tombstone bool) []byte {
 }
 
 // Execute runs the commands of a batch in order. Every command moves the applied index, whatever became of it.
-func (m *Machine) Execute(b *proto.Batch) {
-	if b.Membership != nil {
-		m.membership = b.Membership
-	}
-	if b.ConfState != nil {
-		m.out.ConfState = b.ConfState
-	}
+func (m *Machine) Execute(b *proto.Batch) { m.ExecuteUpTo(b, math.MaxInt) }
+
+// ExecuteUpTo is Execute, but stops once the writes of this turn count for that many bytes. It returns the rest of the
+// batch, or nil. A few bytes can delete any number of keys, and a follower that was behind gets deletions together that
+// the leader has made one after another.
+func (m *Machine) ExecuteUpTo(b *proto.Batch, bytes int) (rest *proto.Batch) {
 	if n := len(b.Commands); m.out.Events == nil {
 		m.out.Events = make([]proto.Event, 0, n)
 		m.out.Writes = make([]proto.BucketWrite, 0, n)
@@ -194,8 +194,23 @@ func (m *Machine) Execute(b *proto.Batch) {
 		if c.Answer != nil {
 			m.out.Answers = append(m.out.Answers, answer{c.Answer, result, err})
 		}
+		m.out.Executed = true
+		if m.out.Bytes >= bytes && c.Membership != nil && i+1 < len(b.Commands) {
+			m.endBatch(c.Membership, c.ConfState)
+			return &proto.Batch{Commands: b.Commands[i+1:], Membership: b.Membership, ConfState: b.ConfState}
+		}
 	}
-	m.out.Executed = m.out.Executed || len(b.Commands) > 0
+	m.endBatch(b.Membership, b.ConfState)
+	return nil
+}
+
+func (m *Machine) endBatch(membership *proto.Membership, confState []byte) {
+	if membership != nil {
+		m.membership = membership
+	}
+	if confState != nil {
+		m.out.ConfState = confState
+	}
 }
 
 // Applied returns the index of the last command that was executed to its end.

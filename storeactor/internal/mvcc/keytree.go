@@ -25,8 +25,13 @@ func isPacked(ref *keyEntry) bool { return ref == nil || ref == buried }
 
 func (t *keyTree) keys() *keytree.Tree[*keyEntry] { return (*keytree.Tree[*keyEntry])(t) }
 
-// Copy returns a tree that later changes of t do not affect.
-func (t *keyTree) Copy() *keyTree { return (*keyTree)(t.keys().Copy()) }
+// Copy returns a tree that later changes of t do not affect. That of a freed index is nil too.
+func (t *keyTree) Copy() *keyTree {
+	if t == nil {
+		return nil
+	}
+	return (*keyTree)(t.keys().Copy())
+}
 
 // Len returns the number of entries.
 func (t *keyTree) Len() int { return t.keys().Len() }

@@ -8,6 +8,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/codec"
+	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/requestcheck"
 	"troupe/storeactor/internal/schema"
 )
@@ -47,12 +48,18 @@ func (v *View) Release() { v.file.Release() }
 // Range executes a range whose form has been checked. Errors: ErrCompacted, ErrFutureRevision. The revision of the
 // result is the state's, also for a read in the past. The caller owns the body and calls its Release.
 func (v *View) Range(q *pb.RangeRequest) (*proto.Result, error) {
+	if !HasIndex(v.state) {
+		return nil, dbfile.ErrViewCutOff
+	}
 	return v.withScanned(v.answerRange(q))
 }
 
 // Txn executes a txn for which TxnReadOnly holds and whose form has been checked. Errors as of Range.
 func (v *View) Txn(t *pb.TxnRequest) (*proto.Result, error) {
 	actors.Must(requestcheck.TxnReadOnly(t), "a txn that writes was given to a view")
+	if !HasIndex(v.state) {
+		return nil, dbfile.ErrViewCutOff
+	}
 	return CountedTxn(v, t, new(int))
 }
 
@@ -106,6 +113,9 @@ func (v *View) Events(
 	through = min(through, v.revision)
 	if from > through {
 		return nil, from, nil
+	}
+	if !HasIndex(v.state) {
+		return nil, from, dbfile.ErrViewCutOff
 	}
 	c := collector{view: v, keys: r, through: through, bytes: bytes}
 	c.search(from)

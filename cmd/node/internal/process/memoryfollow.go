@@ -108,6 +108,9 @@ func (m *Memory) shrink() {
 	}
 }
 
+// FitsTwoIndexes reports whether the member can keep its index while it builds that of a snapshot.
+func (m *Memory) FitsTwoIndexes() bool { return m.current.Load().fitsTwoIndexes(newMeter().read()) }
+
 // LeftForCache returns the memory that the process now leaves to the page cache.
 func (m *Memory) LeftForCache() int64 { return m.current.Load().leftForCache(newMeter().read()) }
 
