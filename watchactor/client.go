@@ -178,6 +178,10 @@ func (c *Client) Publish(b *proto.EventBatch) {
 	if c.unwatched.Load() {
 		return
 	}
+	if !c.routable(b.Events) {
+		c.tellHub(gap{b.Events[0].Version.Main, b.Revision})
+		return
+	}
 	c.tellHub(publishedOf(b))
 }
 

@@ -17,7 +17,7 @@ type historyRead struct {
 	watch   *watch
 	from    proto.Revision
 	extra   int    // bytes to read beyond the usual size of a piece
-	allowed int    // bytes of previous values that may be loaded
+	allowed int    // bytes that a large revision may take
 	result  *piece // set before the stream resumes; nil if history is compacted or unavailable
 }
 
@@ -30,14 +30,15 @@ type piece struct {
 	revision, compacted proto.Revision
 	run                 *run // nil if there are no events
 	bytes               int
-	// need is the memory for the previous values of the revision through, if that was not allowed. Nothing was read then.
+	// need is the memory for the revision through, if that was not allowed. Nothing was read then.
 	need int
 }
 
 // historyReader is the actor that reads history, one piece at a time.
 type historyReader struct {
 	client *Client
-	armed  bool // the timer that empties the cache
+	armed  bool   // the timer that empties the cache
+	large  *piece // the last one with a need
 }
 
 // Start implements actors.Behavior.
@@ -63,6 +64,7 @@ func (h *historyReader) Handle(self actors.Self[*historyRead], batch []*historyR
 			}
 		case m.stream == nil:
 			h.armed = false
+			h.large = nil
 			h.client.cache.clear()
 		case m.stream.reason() == nil:
 			m.result = h.read(m)
@@ -82,6 +84,9 @@ func (h *historyReader) read(m *historyRead) *piece {
 	if p := c.cache.find(w, m.from, compacted); p != nil {
 		return p // read for another stream while this one waited
 	}
+	if h.knownTooLarge(m) {
+		return h.offerLarge()
+	}
 	wanted := c.cfg.bounds.catchupBytes + m.extra
 	p, err := c.readPiece(history, piece{keys: w.keys, as: w.as, from: m.from, revision: revision}, wanted, m.allowed)
 	if err != nil && !errors.Is(err, ErrCompacted) {
@@ -89,7 +94,11 @@ func (h *historyReader) read(m *historyRead) *piece {
 			Msg("history cannot be read; the watch streams that need it end, and clients open them again")
 		m.stream.fail(ErrStreamFailed)
 	}
-	if p != nil && p.need == 0 {
+	if p != nil && p.need > 0 {
+		h.large = p
+		return h.offerLarge()
+	}
+	if p != nil {
 		c.cache.add(p)
 	}
 	return p
@@ -98,7 +107,11 @@ func (h *historyReader) read(m *historyRead) *piece {
 // readPiece completes a piece that has its range, variant and first revision, with about wanted bytes of events up to
 // p.revision. It returns nil if history is compacted or unavailable.
 func (c *Client) readPiece(history History, p piece, wanted, allowed int) (*piece, error) {
-	events, next, err := history.Events(p.keys, p.from, p.revision, wanted)
+	events, next, memory, err := readEvents(history, &p, wanted, allowed)
+	if memory > allowed {
+		p.through, p.need = next, memory
+		return &p, nil
+	}
 	if err != nil || next == p.from {
 		return nil, err
 	}
@@ -107,10 +120,10 @@ func (c *Client) readPiece(history History, p piece, wanted, allowed int) (*piec
 	p.bytes = len(p.keys.Key) + len(p.keys.End)
 	_, p.compacted = history.Position()
 	bytesMax := 2 * wanted // Events does not count previous values
-	switch n, need := loadable(history, events, p.as, bytesMax, allowed); {
+	switch n, need := loadable(history, events, p.as, bytesMax, allowed-memory); {
 	case n == len(events):
 	case n == 0:
-		p.through, p.need = events[0].Version.Main, need
+		p.through, p.need = events[0].Version.Main, memory+need
 		return &p, nil
 	default:
 		events, p.through = events[:n], events[n].Version.Main-1

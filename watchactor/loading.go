@@ -87,9 +87,9 @@ func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
 		return
 	}
 	s.client.cfg.Log.Warn().Str("range", w.keys.name()).Int64("revision", int64(large.through)).Int("bytes", large.need).
-		Msg("the previous values of a revision do not fit into memory; a watch that asks for them is cancelled")
+		Msg("the events of a revision do not fit into memory; a watch that needs them is cancelled")
 	s.remove(w)
 	s.reportCompacted(w.id, large.through+1)
 	s.control[len(s.control)-1].CancelReason = fmt.Sprintf(
-		"etcdserver: the previous values of revision %d do not fit into this member's memory", large.through)
+		"etcdserver: the events of revision %d do not fit into this member's memory", large.through)
 }

@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"iter"
+	"math"
 
 	"troupe/proto"
 	"troupe/storeactor"
@@ -39,15 +40,36 @@ func (v past) Position() (revision, compacted proto.Revision) {
 // Events is part of watchactor.History.
 func (v past) Events(r watchactor.Range, from, through proto.Revision, bytes int) (
 	[]proto.Event, proto.Revision, error) {
-	events, next, err := v.View.Events(storeactor.NewKeyRange([]byte(r.Key), []byte(r.End)), from, through, bytes)
+	events, next, _, err := v.EventsWithin(r, from, through, bytes, math.MaxInt)
+	return events, next, err
+}
+
+// EventsWithin is watchactor.BoundedHistory.
+func (v past) EventsWithin(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
+	[]proto.Event, proto.Revision, int, error) {
+	keys := storeactor.NewKeyRange([]byte(r.Key), []byte(r.End))
+	events, next, memory, err := v.View.EventsWithin(keys, from, through, bytes, allowed)
 	switch {
 	case errors.Is(err, storeactor.ErrViewCutOff):
-		return nil, from, nil
+		return nil, from, 0, nil
 	case errors.Is(err, storeactor.ErrCompacted):
-		return nil, 0, watchactor.ErrCompacted
+		return nil, 0, 0, watchactor.ErrCompacted
 	default:
-		return events, next, err
+		return events, next, memory, err
 	}
+}
+
+// EventsWithin is watchactor.BoundedHistory.
+func (h history) EventsWithin(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
+	[]proto.Event, proto.Revision, int, error) {
+	v := h.store.View()
+	defer v.Release()
+	return past{v}.EventsWithin(r, from, through, bytes, allowed)
+}
+
+// Committing is watchactor.Committer. Nobody must wait for a full disk.
+func (h history) Committing(revision proto.Revision) bool {
+	return !h.store.State().Stored(revision) && !h.store.FileStatus().Full()
 }
 
 // Value is part of watchactor.History.

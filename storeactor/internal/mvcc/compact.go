@@ -233,6 +233,7 @@ func (m *Machine) Checkpointed(
 ) (old dbfile.FileView) {
 	old = m.file
 	m.file, m.sizes = view, sizes
+	m.storedRevision = revision
 	m.recent.trim(revision)
 	m.credit.settle(index)
 	return old

@@ -19,7 +19,7 @@ func (c *collector) search(from proto.Revision) {
 	c.view.visit(c.keys, func(e *keyEntry) bool {
 		changed.add(e)
 		walked++
-		if walked > turnEnd {
+		if walked > turnEnd || changed.oneLargeRevision() {
 			scanWon = c.scanTurn(changed.from, turnEnd/eventKeysPerChange)
 			changed.from = c.next
 			turnEnd *= 2
@@ -63,6 +63,11 @@ func (s *changedEntries) add(lent *keyEntry) {
 		s.entries = slices.DeleteFunc(s.entries, s.unchanged)
 		s.kept = len(s.entries)
 	}
+}
+
+// oneLargeRevision reports whether through cannot be lowered any further. A scan finds that revision at once.
+func (s *changedEntries) oneLargeRevision() bool {
+	return s.from == s.through && len(s.entries) > eventChangesMax
 }
 
 func (s *changedEntries) unchanged(e *keyEntry) bool {

@@ -54,6 +54,9 @@ type Machine struct {
 	compactions []*compaction // in order; the first one is being worked on
 	obsolete    *obsoleteKeys
 
+	// storedRevision is that of the last checkpoint.
+	storedRevision proto.Revision
+
 	credit  credit
 	answers answerMeter
 	out     Output
@@ -317,7 +320,7 @@ func (m *Machine) State() *State {
 	return &State{
 		Applied: m.applied, Term: m.term, Revision: m.revision, Compacted: m.compacted,
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
-		defragNotices: m.defragNotices, leaseEndBytes: m.leases.ends.largest(),
+		defragNotices: m.defragNotices, leaseEndBytes: m.leases.ends.largest(), stored: m.storedRevision,
 		Sizes: m.sizes, Unwritten: m.credit.payload, Keys: m.keys, PrefixQuotas: m.tally.publish(),
 		tree: m.tree.Copy(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
 		counts: m.counts, file: m.file, Auth: m.auth, compacting: m.lastCompaction(),
@@ -347,7 +350,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 			tree: r.Keys.tree, cache: r.Keys.cache, file: r.View,
 			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: newCountLog(RestoredRevision(r)),
 		},
-		leases: *r.Keys.leases, keys: r.Keys.keys,
+		leases: *r.Keys.leases, keys: r.Keys.keys, storedRevision: RestoredRevision(r),
 		applied: r.Index, term: r.Term, membership: r.Membership,
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
 		leaseTTLMin: leaseTTLMin, quota: cmp.Or(quota, QuotaBytesDefault), obsolete: newObsoleteKeys(r.Keys.tree),

@@ -51,6 +51,8 @@ type State struct {
 	leases leaseView
 	cache  *valuecache.Cache
 	file   dbfile.FileView // counted by the store; whoever else uses it retains it first
+	// stored is the revision of the last checkpoint.
+	stored proto.Revision
 	// leaseEndBytes is for LeaseEndBytes.
 	leaseEndBytes int64
 	// defragNotices is the Machine's.

@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"math"
 	"sort"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -107,25 +108,8 @@ func (v *View) ValueSize(version proto.Version) int {
 func (v *View) Events(
 	r schema.KeyRange, from, through proto.Revision, bytes int,
 ) ([]proto.Event, proto.Revision, error) {
-	if from < v.compacted {
-		return nil, from, schema.ErrCompacted
-	}
-	through = min(through, v.revision)
-	if from > through {
-		return nil, from, nil
-	}
-	if !HasIndex(v.state) {
-		return nil, from, dbfile.ErrViewCutOff
-	}
-	c := collector{view: v, keys: r, through: through, bytes: bytes}
-	c.search(from)
-	if c.err != nil {
-		return nil, from, c.err
-	}
-	if c.next == 0 {
-		c.next = c.through + 1
-	}
-	return c.events, c.next, nil
+	events, next, _, err := v.EventsWithin(r, from, through, bytes, math.MaxInt)
+	return events, next, err
 }
 
 // keyChange is one change as the index knows it.
@@ -178,6 +162,7 @@ type collector struct {
 	bytes   int
 	// skippedMax ends a scan at the next revision.
 	skippedMax int
+	deletions  deletionMeter
 
 	events  []proto.Event
 	size    int
@@ -283,6 +268,12 @@ func (c *collector) take(v proto.Version, tombstone bool, record []byte, borrowe
 
 // add makes the event.
 func (c *collector) add(e *keyEntry, v proto.Version, tombstone bool, shown []byte) {
+	if tombstone {
+		c.countDeletion(v.Main, e.key)
+	}
+	if c.deletions.exceeded() {
+		return
+	}
 	event := proto.Event{Version: v, Kind: proto.EventPut, Key: e.key, KeyValue: shown}
 	if tombstone {
 		event.Kind = proto.EventDelete
