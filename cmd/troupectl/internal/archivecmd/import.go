@@ -7,13 +7,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
-	"golang.org/x/sync/errgroup"
 
 	"troupe/cmd/troupectl/internal/cli"
 )
@@ -27,14 +25,11 @@ type importer struct {
 	overwrite, dryRun bool
 	leaseTTL          time.Duration
 	input             importInput
-
-	mu sync.Mutex
-	// successors are the new leases of those that have ended.
-	successors map[int64]clientv3.LeaseID
+	successors        leaseSuccessors
 }
 
 func importCommand(e *cli.Env) *cobra.Command {
-	im := importer{env: e, successors: map[int64]clientv3.LeaseID{}}
+	im := importer{env: e}
 	cmd := &cobra.Command{
 		Use: "import [FILE]", Short: "Write exported keys to a running cluster", Args: cli.Args(0, 1),
 		Long: "Reads the output of `troupectl backup export -w json`, or of `get -w json` from troupectl or etcdctl, from\n" +
@@ -44,8 +39,8 @@ func importCommand(e *cli.Env) *cobra.Command {
 		Example: "  troupectl backup import config.jsonl --dry-run\n" +
 			"  troupectl get /config/ --prefix --rev 4711 -w json | troupectl backup import --overwrite",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if cmd.Flags().Changed("lease-ttl") && im.leaseTTL < time.Second {
-				return errors.New("--lease-ttl must be at least 1s")
+			if err := checkLeaseTTL(cmd, im.leaseTTL); err != nil {
+				return err
 			}
 			in := e.In
 			if len(args) == 1 && args[0] != "-" {
@@ -96,44 +91,39 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 	case im.dryRun:
 		return fmt.Errorf("the dry run stopped: %w", err)
 	}
-	report.printKeys(im.env, im.env.Err)
+	printActions(im.env, im.env.Err, report.Keys)
 	return fmt.Errorf("the import stopped (keys written: %d): %w", report.Written, err)
 }
 
-// each records what step returns for each key, until one fails. Running steps finish, so that they are reported.
+// each records what step returns for each key, until one fails.
 func (im *importer) each(ctx context.Context, step func(context.Context, exported) (action, error)) error {
-	steps, failed := errgroup.WithContext(ctx)
-	steps.SetLimit(importsAtOnce)
-	for i := 0; i < len(im.input.keys) && failed.Err() == nil; i++ {
+	return inParallel(ctx, importsAtOnce, len(im.input.keys), func(i int) (err error) {
 		k := &im.input.keys[i]
-		steps.Go(func() (err error) {
-			if k.action, err = step(ctx, k.exported); err != nil {
-				return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
-			}
-			return nil
-		})
-	}
-	return errors.Join(steps.Wait(), ctx.Err())
+		if k.action, err = step(ctx, k.exported); err != nil {
+			return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
+		}
+		return nil
+	})
 }
 
 // findTTLs gives each key from get the TTL for a successor of its lease. It fails if a key to be written has none.
 func (im *importer) findTTLs(ctx context.Context) error {
-	ttls := map[int64]int64{}
+	var leases []int64
+	for _, k := range im.input.keys {
+		if k.ttlUnknown {
+			leases = append(leases, k.Lease)
+		}
+	}
+	ttls, err := grantedTTLs(ctx, im.env, im.client, leases)
+	if err != nil {
+		return err
+	}
 	for i := range im.input.keys {
 		k := &im.input.keys[i]
 		if !k.ttlUnknown {
 			continue
 		}
-		if _, known := ttls[k.Lease]; !known {
-			limited, cancel := im.env.Timeout(ctx)
-			lease, err := im.client.TimeToLive(limited, clientv3.LeaseID(k.Lease))
-			cancel()
-			if err != nil {
-				return fmt.Errorf("lease %x: %w", k.Lease, im.env.Unanswered(ctx, err))
-			}
-			ttls[k.Lease] = cmp.Or(lease.GrantedTTL, int64(im.leaseTTL/time.Second))
-		}
-		k.LeaseTTL = ttls[k.Lease]
+		k.LeaseTTL = cmp.Or(ttls[k.Lease], int64(im.leaseTTL/time.Second))
 		if k.LeaseTTL > 0 {
 			continue
 		}
@@ -170,7 +160,7 @@ func (im *importer) put(ctx context.Context, pair exported) (action, error) {
 	var lease clientv3.LeaseID
 	// A successor with a short TTL may end during the import.
 	for try := 0; try < 2 && errors.Is(err, rpctypes.ErrLeaseNotFound); try++ {
-		if lease, err = im.successor(ctx, pair, lease); err != nil {
+		if lease, err = im.successors.get(ctx, im.client, pair.Lease, pair.LeaseTTL, lease); err != nil {
 			return "", err
 		}
 		done, err = im.putWith(ctx, pair, lease)
@@ -200,18 +190,4 @@ func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.L
 		return actionOverwrite, nil
 	}
 	return actionCreate, nil
-}
-
-// successor returns the lease that replaces that of a key. It grants one if there is none, or only the ended one.
-func (im *importer) successor(ctx context.Context, pair exported, ended clientv3.LeaseID) (clientv3.LeaseID, error) {
-	im.mu.Lock()
-	defer im.mu.Unlock()
-	if im.successors[pair.Lease] == ended {
-		lease, err := im.client.Grant(ctx, pair.LeaseTTL)
-		if err != nil {
-			return 0, err
-		}
-		im.successors[pair.Lease] = lease.ID
-	}
-	return im.successors[pair.Lease], nil
 }

@@ -52,11 +52,11 @@ func newImportReport(keys []importKey, dryRun bool) importReport {
 func (r importReport) print(e *cli.Env) error {
 	return cli.Print(e, r, func(w io.Writer) {
 		if r.DryRun {
-			r.printKeys(e, w)
+			printActions(e, w, r.Keys)
 			fmt.Fprintf(w, "Dry run: nothing was changed. Keys to write: %d; to leave alone: %d\n", r.Written, r.Kept)
 			return
 		}
-		r.printKeys(e, e.Err)
+		printActions(e, e.Err, r.Keys)
 		fmt.Fprintln(w, "Keys written:", r.Written)
 		if r.Kept > 0 {
 			fmt.Fprintf(w, "Keys that exist and were left alone: %d (--overwrite replaces them)\n", r.Kept)
@@ -64,10 +64,10 @@ func (r importReport) print(e *cli.Env) error {
 	})
 }
 
-// printKeys escapes keys even in a pipe, where a line break in one could pass for the line of another.
-func (r importReport) printKeys(e *cli.Env, w io.Writer) {
+// printActions escapes keys even in a pipe, where a line break in one could pass for the line of another.
+func printActions(e *cli.Env, w io.Writer, keys []keyAction) {
 	out := bufio.NewWriter(w)
-	for _, k := range r.Keys {
+	for _, k := range keys {
 		fmt.Fprintf(out, "%-9s  %s\n", k.Action, cli.Text(e.Bytes(k.Key)))
 	}
 	_ = out.Flush() // cli.Print reports the errors of standard output

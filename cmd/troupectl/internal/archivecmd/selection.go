@@ -54,15 +54,28 @@ func (s *selection) parse(cmd *cobra.Command, args []string) error {
 	return nil
 }
 
+// bounds returns the range that one of the names selects, as etcd's API takes it.
+func (s *selection) bounds(name string) (key, end []byte) {
+	if s.exact {
+		return []byte(name), nil
+	}
+	return []byte(cmp.Or(name, "\x00")), []byte(clientv3.GetPrefixRangeEnd(name))
+}
+
+// inNamespace reports whether a key passes --kubernetes-namespace.
+func (s *selection) inNamespace(key []byte) bool {
+	return s.namespace == "" || string(namespaceOf(key)) == s.namespace
+}
+
 // each calls f for the selected keys in order.
 func (s *selection) each(ctx context.Context, store *replay.Store, f func(*mvccpb.KeyValue) error) error {
 	if s.exact {
 		return s.eachExact(ctx, store, f)
 	}
 	for _, prefix := range s.names {
-		key, end := []byte(cmp.Or(prefix, "\x00")), []byte(clientv3.GetPrefixRangeEnd(prefix))
+		key, end := s.bounds(prefix)
 		err := store.Keys(ctx, key, end, func(kv *mvccpb.KeyValue) error {
-			if s.namespace != "" && string(namespaceOf(kv.Key)) != s.namespace {
+			if !s.inNamespace(kv.Key) {
 				return nil
 			}
 			return f(kv)
