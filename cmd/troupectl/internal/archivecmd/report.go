@@ -141,6 +141,9 @@ func (c chainReport) notes() (notes []string) {
 		notes = append(notes, fmt.Sprintf("Doubtful times in %s, from %s to %s: %s", c.Chain, describe(d.From),
 			describe(d.To), d.Reason))
 	}
+	if len(c.Doubts) > 0 {
+		notes = append(notes, "Doubtful times are no damage, and affect only --to-time: use --to-revision for those moments")
+	}
 	for _, fault := range c.Faults {
 		notes = append(notes, "Fault: "+fault)
 	}

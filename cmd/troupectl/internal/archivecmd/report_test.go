@@ -2,6 +2,8 @@ package archivecmd
 
 import (
 	"io"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -103,7 +105,19 @@ func TestDoubtfulTimesShowEverywhere(t *testing.T) {
 	h, url := begun(t, 3*time.Hour)
 	crashed := h.Now.Add(time.Minute).Format(time.RFC3339)
 	h.Restart(time.Hour, archivetest.Put("k", "w", 0))
-	expect(t, 0, "Doubtful times in c1-0001, from revision 2 .* to revision 3", "list", url)
+	expect(t, 0, "Doubtful times in c1-0001, from revision 2 .* to revision 3.*only --to-time", "list", url)
 	expect(t, 0, `2  PUT +- +k\n.* 3  PUT +- +k  \(time doubtful\)\n`, "log", "", url)
 	expect(t, 1, "could mean any revision from 2 to 3", "export", "", url, "--to-time", crashed)
+}
+
+func TestVerify_NamesTheFlagForMissingCredentials(t *testing.T) {
+	t.Setenv("HOME", t.TempDir())
+	for _, name := range []string{
+		"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SHARED_CREDENTIALS_FILE", "TROUPE_BACKUP_CREDENTIALS_FILE",
+	} {
+		t.Setenv(name, "")
+	}
+	server := httptest.NewServer(http.NotFoundHandler())
+	defer server.Close()
+	expect(t, 1, "no S3 credentials.* --credentials-file", "verify", "--url=s3://backups/a?endpoint="+server.URL)
 }

@@ -30,6 +30,7 @@ var remedies = []struct{ cause, remedy string }{
 	{"request is too large", "store less, or raise --max-request-bytes on the members"},
 	{"larger than max", "request less, or raise --max-request-bytes or --max-recv-bytes"},
 	{"lease not found", `it may have expired; "etcdctl lease grant" creates one`},
+	{"no S3 credentials", "name the file with --credentials-file or TROUPE_BACKUP_CREDENTIALS_FILE"},
 	{"member not found", `"troupectl member list" shows the IDs`},
 	{"unhealthy cluster", "the change could cost the quorum; retry once all members have been connected for 5 seconds"},
 	{"not enough started members", `start or remove the members that "troupectl member list" shows as unstarted`},
