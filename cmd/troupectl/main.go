@@ -37,7 +37,7 @@ func main() {
 			"Use etcdctl for transactions, leases, locks, users and roles.",
 	}
 	e := cli.New(root)
-	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e), kv.History(e))
+	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e), kv.History(e), archivecmd.Revert(e))
 	root.AddCommand(membercmd.Command(e), enableauth.Command(e))
 	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
 	root.AddCommand(snapshot.Command(e), archivecmd.Command(e), data.Command(e))

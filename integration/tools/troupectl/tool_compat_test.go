@@ -54,3 +54,13 @@ func TestHistoryOnEtcd(t *testing.T) {
 	t.Parallel()
 	checkHistory(t, harness.Etcd)
 }
+
+func TestRevertOnEtcd(t *testing.T) {
+	t.Parallel()
+	for name, check := range map[string]func(*testing.T, harness.Kind){
+		"RandomWrites": checkRevertOfRandomWrites, "ConcurrentWriters": checkRevertUnderWriters,
+		"Leases": checkRevertOfLeases, "Limits": checkRevertLimits, "Auth": checkRevertWithAuth,
+	} {
+		t.Run(name, func(t *testing.T) { check(t, harness.Etcd) })
+	}
+}

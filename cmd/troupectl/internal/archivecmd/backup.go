@@ -1,4 +1,4 @@
-// Package archivecmd implements `troupectl backup`, which reads continuous backups.
+// Package archivecmd implements `troupectl backup`, which reads continuous backups, and `troupectl revert`.
 package archivecmd
 
 import (
@@ -66,8 +66,10 @@ type session struct {
 	lastRevision int64
 }
 
+func (s *source) location() string { return cmp.Or(s.url, os.Getenv("TROUPE_BACKUP_URL")) }
+
 func (s *source) archive() (a archive.Archive, _ error) {
-	url := cmp.Or(s.url, os.Getenv("TROUPE_BACKUP_URL"))
+	url := s.location()
 	if url == "" {
 		return a, errors.New("name the backup with --url or TROUPE_BACKUP_URL")
 	}

@@ -8,7 +8,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// action is what import does with a key.
+// action is what import or revert does with a key.
 type action string
 
 const (
@@ -17,6 +17,12 @@ const (
 	actionKeep      action = "keep"
 	// actionWrite is a creation or an overwrite by a user who may not read the key, and so cannot tell.
 	actionWrite action = "write"
+
+	actionDelete action = "delete"
+	// actionSkip leaves a key as it is, because the lease of its old value has ended.
+	actionSkip action = "skip"
+	// actionTooLarge leaves a key as it is, because no request can hold its old value together with a guard.
+	actionTooLarge action = "too-large"
 )
 
 // importReport is the output of `import -w json`. In a dry run it says what would happen.

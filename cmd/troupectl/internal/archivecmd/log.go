@@ -49,7 +49,7 @@ func logCommand(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "log PREFIX", Short: "Show when keys changed, and who changed them", Args: cli.Args(1, 1),
 		Long: "Replays the backup and prints each change to the keys with a prefix; \"\" selects all keys.\n" +
-			"To undo the change of revision R, restore or export with --to-revision R-1.\n" +
+			"To undo the change of revision R, revert, restore or export with --to-revision R-1.\n" +
 			"A lower bound saves time, because the replay begins at a later base.",
 		Example: "  troupectl backup log /config/ --url /backups --from-time 2h --deletions",
 		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd, e, args[0]) },

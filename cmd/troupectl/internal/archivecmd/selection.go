@@ -20,7 +20,7 @@ import (
 // namespaceName is Kubernetes's rule for the name of a namespace.
 var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
 
-// selection holds the arguments and flags that choose the keys to export.
+// selection holds the arguments and flags that choose the keys to export or revert.
 type selection struct {
 	// names are prefixes, or keys if exact is set. They are sorted, and select no key twice.
 	names     []string

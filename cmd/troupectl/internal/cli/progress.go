@@ -55,3 +55,6 @@ func (b ProgressBar) Show(line string) {
 
 // Clear erases the line.
 func (b ProgressBar) Clear() { b.Show("") }
+
+// Visible reports whether the bar draws anything.
+func (b ProgressBar) Visible() bool { return b.terminal != nil }

@@ -1,0 +1,149 @@
+package archivecmd
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+const revertHelp = `Puts keys back as they were at a revision or a time, on the running cluster: it restores what was
+deleted or overwritten, and deletes what was created. It prints its plan, and asks before it writes.
+
+It reads the cluster's history. A compacted revision, --to-time and --chain need the continuous backup.
+A key that a client writes after the plan was made is kept and reported.
+A key returns to its old lease. If that has ended, the key is skipped, unless you pass --lease-ttl.
+More than --max-txn-ops keys, or more than 1 MiB, take several transactions.`
+
+// reverter is one run of revert.
+type reverter struct {
+	env    *cli.Env
+	cmd    *cobra.Command
+	client *clientv3.Client
+
+	keys                selection
+	to                  bound
+	backup              source
+	temp                scratch
+	prefix, yes, dryRun bool
+	keepAfter           int64
+	txnOpsMax           int
+	leaseTTL            time.Duration
+}
+
+// Revert returns the revert command.
+func Revert(e *cli.Env) *cobra.Command {
+	r := reverter{env: e}
+	r.cmd = &cobra.Command{
+		Use: "revert KEY {--to-revision N | --to-time T}", Short: "Put keys back as they were at an earlier moment",
+		Args: cli.Args(1, 1), Long: revertHelp,
+		Example: "  troupectl revert /config/ --prefix --to-revision 4711\n" +
+			"  troupectl revert /config/ --prefix --to-revision 4711 --keep-after 4712  # undo only revision 4712\n" +
+			"  troupectl revert /config/limits --to-time '10 minutes ago' --url /backups",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			target, err := r.parse(args)
+			if err != nil {
+				return err
+			}
+			r.client, err = e.Writer(cmd.Context())
+			if err != nil {
+				return err
+			}
+			defer r.client.Close()
+			return r.run(cmd.Context(), target)
+		},
+	}
+	r.to.addFlags(r.cmd, "to", "Go back to this time", "Go back to this revision")
+	r.backup.addFlags(r.cmd)
+	r.temp.addFlag(r.cmd)
+	f := r.cmd.Flags()
+	f.BoolVar(&r.prefix, "prefix", false, "Revert all keys that begin with KEY")
+	f.StringVar(&r.keys.namespace, "kubernetes-namespace", "",
+		"Of the keys with the prefix, revert only this Kubernetes namespace and the objects in it")
+	f.Int64Var(&r.keepAfter, "keep-after", 0, "Leave alone the keys that were written or deleted after this `revision`")
+	f.DurationVar(&r.leaseTTL, "lease-ttl", 0, "Also restore keys whose lease has ended, on new leases with this TTL")
+	f.IntVar(&r.txnOpsMax, "max-txn-ops", txnOpsDefault, "The most keys in one transaction")
+	f.BoolVarP(&r.yes, "yes", "y", false, "Do not ask for a confirmation")
+	f.BoolVar(&r.dryRun, "dry-run", false, "Print the plan, and change nothing")
+	for _, name := range []string{"kubernetes-namespace", "keep-after", "lease-ttl", "max-txn-ops"} {
+		cli.CompleteFlag(r.cmd, name)
+	}
+	return r.cmd
+}
+
+// parse checks the command line, and returns the moment to go back to.
+func (r *reverter) parse(args []string) (replay.Target, error) {
+	target, err := r.to.target(r.cmd, r.env.Err)
+	switch {
+	case err != nil:
+		return target, err
+	case target.Latest():
+		return target, errors.New("name the moment with --to-revision or --to-time; `troupectl history` lists revisions")
+	case target.Revision == 0 && r.backup.location() == "":
+		return target, errors.New("only a continuous backup records times: name it with --url or TROUPE_BACKUP_URL\n" +
+			"  without one, find the revision with `troupectl history`, and pass --to-revision")
+	case r.cmd.Flags().Changed("keep-after") && r.keepAfter <= 0:
+		return target, errors.New("--keep-after must be positive")
+	case r.txnOpsMax <= 0:
+		return target, errors.New("--max-txn-ops must be positive")
+	case r.keys.namespace != "" && !r.prefix:
+		return target, errors.New("--kubernetes-namespace needs --prefix, as in /registry/ --prefix")
+	}
+	r.keys.exact = !r.prefix
+	return target, cmp.Or(r.keys.parse(r.cmd, args), checkLeaseTTL(r.cmd, r.leaseTTL))
+}
+
+func (r *reverter) run(ctx context.Context, target replay.Target) error {
+	plan, err := r.plan(ctx, target)
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if r.dryRun || len(plan.batches) == 0 {
+		return cli.Print(r.env, r.report(plan), func(w io.Writer) {
+			r.printPlan(w, plan)
+			fmt.Fprintln(w, "Nothing was changed.")
+		})
+	}
+	if err := r.confirm(ctx, plan); err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
+	}
+	if len(plan.batches) > 1 { // a killed process could not say it later
+		fmt.Fprintln(r.env.Err, "If this is interrupted, continue with:", r.env.Data(r.continueCommand(plan)))
+	}
+	written, err := r.write(ctx, plan)
+	return r.conclude(plan, written, err)
+}
+
+// confirm prints the plan, and fails unless the user agrees. It reads no answer from a pipe, which may carry the rest
+// of a script.
+func (r *reverter) confirm(ctx context.Context, plan *revertPlan) error {
+	out := bufio.NewWriter(r.env.Out)
+	if r.env.JSON() || !r.yes && !cli.IsTerminal(r.env.Out) && cli.IsTerminal(r.env.Err) {
+		out.Reset(r.env.Err) // whoever is asked must see the plan
+	}
+	r.printPlan(out, plan)
+	if err := out.Flush(); err != nil || r.yes {
+		return err
+	}
+	if keyboard, ok := r.env.In.(*os.File); !ok || !cli.IsTerminal(keyboard) {
+		return errors.New("there is no terminal to ask for a confirmation; add --yes to apply this plan")
+	}
+	fmt.Fprint(r.env.Err, "Apply this plan? [y/N] ")
+	answer, err := cli.Interruptible(ctx, func() (string, error) { return bufio.NewReader(r.env.In).ReadString('\n') })
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	if err != nil || answer != "y" && answer != "yes" {
+		return errors.New("the plan was not confirmed")
+	}
+	return nil
+}

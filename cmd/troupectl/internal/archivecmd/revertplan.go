@@ -1,0 +1,168 @@
+package archivecmd
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/proto"
+)
+
+// revertKey is a key that exists now or existed at the target.
+type revertKey struct {
+	key string
+	// modRevision guards the write. It is 0 if the key does not exist now.
+	modRevision int64
+	// lease and valueHash describe the key as it is now. Only the values that may be written stay in memory.
+	lease     int64
+	valueHash [sha256.Size]byte
+
+	// existed and the fields below describe the key at the target.
+	existed, sameValue, oldLeaseEnded bool
+	oldValue                          string
+	oldLease                          int64
+
+	// changedLater says that the key was written or deleted after --keep-after.
+	changedLater bool
+
+	// planned is what the plan says. outcome stays empty until the cluster has answered, if the plan has a write.
+	planned, outcome action
+	// newLease is the lease to write: oldLease, or its successor.
+	newLease int64
+}
+
+// decide returns what to do with the key, or "" if it is as it was. replaceLeases is set by --lease-ttl.
+func (k *revertKey) decide(replaceLeases bool) action {
+	switch {
+	case k.sameValue && k.lease == k.oldLease:
+		return ""
+	case k.sameValue && k.lease != 0 && k.oldLeaseEnded: // its owner, or an earlier revert, has replaced the lease
+		return ""
+	case k.changedLater:
+		return actionKeep
+	case !k.existed:
+		return actionDelete
+	case k.oldLeaseEnded && !replaceLeases:
+		return actionSkip
+	case k.modRevision == 0:
+		return actionCreate
+	}
+	return actionOverwrite
+}
+
+// revertPlan says how the keys of one revision become those of the target.
+type revertPlan struct {
+	from int64
+	to   origin
+	// keys are those that differ, in order.
+	keys []*revertKey
+	// batches has the keys to write, by transaction.
+	batches [][]*revertKey
+}
+
+// comparison collects the states of each key. The present ones must be added first.
+type comparison map[string]*revertKey
+
+func (c comparison) addPresent(kv *mvccpb.KeyValue) {
+	key := string(kv.Key)
+	c[key] = &revertKey{key: key, modRevision: kv.ModRevision, lease: kv.Lease, valueHash: sha256.Sum256(kv.Value)}
+}
+
+func (c comparison) addPast(kv *mvccpb.KeyValue) {
+	k := c[string(kv.Key)]
+	if k == nil {
+		k = &revertKey{key: string(kv.Key)}
+		c[k.key] = k
+	}
+	k.existed = true
+	k.sameValue = k.modRevision != 0 && k.valueHash == sha256.Sum256(kv.Value)
+	k.oldLease = kv.Lease
+	if !k.sameValue || k.lease != k.oldLease {
+		k.oldValue = string(kv.Value)
+		k.newLease = kv.Lease
+	}
+}
+
+// plan reads the keys of the present and of the target. It writes nothing.
+func (r *reverter) plan(ctx context.Context, target replay.Target) (*revertPlan, error) {
+	first, _ := r.keys.bounds(r.keys.names[0])
+	now, err := r.get(ctx, first, clientv3.WithCountOnly())
+	if err != nil {
+		return nil, err
+	}
+	cluster := proto.ClusterID(now.Header.ClusterId)
+	plan := &revertPlan{from: now.Header.Revision}
+	keys := comparison{}
+	if err := r.readHistory(ctx, plan.from, keys.addPresent); err != nil {
+		return nil, err
+	}
+	readTarget := r.readPast
+	if r.backup.chain != "" { // its revisions need not be this cluster's
+		readTarget = r.readBackup
+	}
+	plan.to, err = readTarget(ctx, cluster, target, keys.addPast)
+	if err != nil {
+		return nil, err
+	}
+	if r.keepAfter != 0 && r.keepAfter < plan.to.revision && r.backup.chain == "" {
+		return nil, fmt.Errorf("--keep-after=%d is before the target, revision %d", r.keepAfter, plan.to.revision)
+	}
+	if err := r.markLaterChanges(ctx, cluster, keys, plan.from); err != nil {
+		return nil, fmt.Errorf("--keep-after: %w", err)
+	}
+	for _, k := range keys {
+		plan.keys = append(plan.keys, k)
+	}
+	ttls, err := grantedTTLs(ctx, r.env, r.client, leasesToWrite(plan.keys))
+	if err != nil {
+		return nil, err
+	}
+	for _, k := range plan.keys {
+		k.oldLeaseEnded = k.newLease != 0 && ttls[k.newLease] == 0
+		k.planned = k.decide(r.leaseTTL > 0)
+		if k.planned == actionKeep || k.planned == actionSkip {
+			k.outcome = k.planned
+		}
+	}
+	plan.keys = slices.DeleteFunc(plan.keys, func(k *revertKey) bool { return k.planned == "" })
+	slices.SortFunc(plan.keys, func(a, b *revertKey) int { return strings.Compare(a.key, b.key) })
+	plan.batches = batchesOf(pending(plan.keys), r.txnOpsMax, min(txnBytesMax, r.env.RequestBytesMax()))
+	return plan, nil
+}
+
+// markLaterChanges applies --keep-after. A missing key has no revision, so only a read at --keep-after shows whether it
+// was deleted later.
+func (r *reverter) markLaterChanges(ctx context.Context, cluster proto.ClusterID, keys comparison, now int64) error {
+	if r.keepAfter == 0 || r.keepAfter == now {
+		return nil
+	}
+	for _, k := range keys {
+		k.changedLater = k.modRevision > r.keepAfter
+	}
+	_, err := r.readPast(ctx, cluster, replay.Target{Revision: proto.Revision(r.keepAfter)}, func(kv *mvccpb.KeyValue) {
+		if k := keys[string(kv.Key)]; k != nil && k.modRevision == 0 {
+			k.changedLater = true
+		}
+	})
+	return err
+}
+
+func leasesToWrite(keys []*revertKey) (leases []int64) {
+	for _, k := range keys {
+		if k.newLease != 0 {
+			leases = append(leases, k.newLease)
+		}
+	}
+	return leases
+}
+
+// pending returns the keys that are still to be written.
+func pending(keys []*revertKey) []*revertKey {
+	return slices.DeleteFunc(slices.Clone(keys), func(k *revertKey) bool { return k.outcome != "" })
+}

@@ -1,0 +1,131 @@
+package archivecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/proto"
+)
+
+// A read can be limited only by its number of keys. So the first page is small, and each later one aims at pageBytes.
+const (
+	pageKeysFirst = 16
+	pageKeysMax   = 4096
+	pageBytes     = 2 << 20
+)
+
+// origin says from where the keys of a moment were read.
+type origin struct {
+	revision int64
+	// chain is empty for the cluster's history.
+	chain string
+}
+
+// readPast visits the selected keys of a moment. It takes them from the history if it can, and else from the backup.
+// If a compaction overtakes the reading, the first keys are visited twice.
+func (r *reverter) readPast(ctx context.Context, cluster proto.ClusterID, t replay.Target, visit func(*mvccpb.KeyValue),
+) (origin, error) {
+	if t.Revision == 0 {
+		return r.readBackup(ctx, cluster, t, visit)
+	}
+	err := r.readHistory(ctx, int64(t.Revision), visit)
+	switch {
+	case !errors.Is(err, rpctypes.ErrCompacted):
+		return origin{revision: int64(t.Revision)}, err
+	case r.backup.location() == "":
+		return origin{}, fmt.Errorf("%v is compacted; name a continuous backup with --url or TROUPE_BACKUP_URL", t)
+	}
+	return r.readBackup(ctx, cluster, t, visit)
+}
+
+func (r *reverter) readHistory(ctx context.Context, revision int64, visit func(*mvccpb.KeyValue)) error {
+	key, end := r.keys.bounds(r.keys.names[0])
+	progress := newKeyProgress(r.env.Err, fmt.Sprint("Reading revision ", revision))
+	defer progress.bar.Clear()
+	limit := pageKeysFirst
+	for {
+		page, err := r.get(ctx, key, clientv3.WithRange(string(end)), clientv3.WithRev(revision),
+			clientv3.WithLimit(int64(limit)))
+		if exceedsLimit(err) && limit > 1 {
+			limit /= 2
+			continue
+		}
+		if err != nil {
+			return fmt.Errorf("reading revision %d: %w", revision, err)
+		}
+		size := 0
+		for _, kv := range page.Kvs {
+			size += len(kv.Key) + len(kv.Value)
+			if r.keys.inNamespace(kv.Key) {
+				visit(kv)
+			}
+		}
+		progress.total = max(progress.total, int(page.Count))
+		progress.add(len(page.Kvs))
+		if !page.More || len(page.Kvs) == 0 {
+			return nil
+		}
+		key = []byte(string(page.Kvs[len(page.Kvs)-1].Key) + "\x00")
+		limit = min(pageBytes/(size/len(page.Kvs))+1, 2*limit, pageKeysMax)
+	}
+}
+
+func (r *reverter) get(ctx context.Context, key []byte, o ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	ctx, cancel := r.env.Timeout(ctx)
+	defer cancel()
+	return r.client.Get(ctx, string(key), o...)
+}
+
+// exceedsLimit reports whether a request was refused for its size, or for that of its response. gRPC's limits and a
+// member's memory have no error values.
+func exceedsLimit(err error) bool {
+	if err == nil {
+		return false
+	}
+	return errors.Is(err, rpctypes.ErrTooManyOps) || errors.Is(err, rpctypes.ErrRequestTooLarge) ||
+		strings.Contains(err.Error(), "larger than max") || strings.Contains(err.Error(), "too large for this member")
+}
+
+// readBackup refuses the chain of another cluster unless --chain names it. With a stale TROUPE_BACKUP_URL, the plan
+// would replace all keys with those of that cluster.
+func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t replay.Target,
+	visit func(*mvccpb.KeyValue),
+) (origin, error) {
+	s, err := r.backup.openFor(ctx, r.env, t)
+	if err != nil {
+		return origin{}, err
+	}
+	defer s.bar.Clear()
+	plan, err := s.Choose(ctx, s.chains, t)
+	if err != nil {
+		return origin{}, err
+	}
+	chain, _ := plan.End()
+	if writer := archive.ClusterOf(chain); writer != cluster.String() && r.backup.chain == "" {
+		return origin{}, fmt.Errorf("the backup has %v of cluster %s, but this is cluster %v\n"+
+			"  if that is intended, as after a restore, add --chain %s", t, writer, cluster, chain)
+	}
+	key, end := r.keys.bounds(r.keys.names[0])
+	read := func(store *replay.Store) error {
+		return store.Keys(ctx, key, end, func(kv *mvccpb.KeyValue) error {
+			if r.keys.inNamespace(kv.Key) {
+				visit(kv)
+			}
+			return nil
+		})
+	}
+	var result replay.Result
+	err = r.temp.use(ctx, func(database string) (err error) {
+		result, err = s.Restore(ctx, plan, database, read)
+		return err
+	})
+	return origin{int64(result.Moment.Revision), result.Chain}, err
+}

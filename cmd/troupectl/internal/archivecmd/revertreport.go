@@ -1,0 +1,138 @@
+package archivecmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// revertReport is the output of `revert -w json`. In a dry run it says what would happen.
+type revertReport struct {
+	// Written includes the deleted keys.
+	importReport
+	Skipped int `json:"skipped"`
+	// Remaining counts the keys that were too large, unanswered or not reached. Keys has only the first kind.
+	Remaining    int   `json:"remaining"`
+	Transactions int   `json:"transactions"`
+	FromRevision int64 `json:"from_revision"`
+	ToRevision   int64 `json:"to_revision"`
+	// Chain is set if the keys come from the backup.
+	Chain string `json:"chain,omitempty"`
+	Undo  string `json:"undo,omitempty"`
+	// UndoInexact says that Undo may also revert what other clients wrote during the run.
+	UndoInexact bool   `json:"undo_inexact,omitempty"`
+	Continue    string `json:"continue,omitempty"`
+}
+
+func (r *reverter) report(plan *revertPlan) revertReport {
+	report := revertReport{
+		importReport: importReport{DryRun: r.dryRun, Keys: make([]keyAction, 0, len(plan.keys))},
+		Transactions: len(plan.batches), FromRevision: plan.from, ToRevision: plan.to.revision, Chain: plan.to.chain,
+	}
+	for _, k := range plan.keys {
+		done := k.outcome
+		if r.dryRun {
+			done = k.planned
+		}
+		switch done {
+		case "", actionTooLarge:
+			report.Remaining++
+		case actionKeep:
+			report.Kept++
+		case actionSkip:
+			report.Skipped++
+		default:
+			report.Written++
+		}
+		if done != "" {
+			report.Keys = append(report.Keys, keyAction{[]byte(k.key), done})
+		}
+	}
+	return report
+}
+
+// printPlan puts the summary last, where a long list of keys does not push it off the screen.
+func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
+	keys := make([]keyAction, len(plan.keys))
+	counts := map[action]int{}
+	var oldLeases, newLeases int
+	for i, k := range plan.keys {
+		keys[i] = keyAction{[]byte(k.key), k.planned}
+		counts[k.planned]++
+		if k.outcome == "" && k.oldLeaseEnded {
+			newLeases++
+		} else if k.outcome == "" && k.oldLease != 0 {
+			oldLeases++
+		}
+	}
+	printActions(r.env, w, keys)
+	from := "the cluster's history"
+	if plan.to.chain != "" {
+		from = "the backup's chain " + cli.Text(plan.to.chain)
+	}
+	fmt.Fprintf(w, "From revision %d to revision %d of %s: %d to create, %d to overwrite, %d to delete\n",
+		plan.from, plan.to.revision, from, counts[actionCreate], counts[actionOverwrite], counts[actionDelete])
+	printCount(w, fmt.Sprint("Keys to keep, because they changed after revision ", r.keepAfter), counts[actionKeep])
+	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip])
+	printCount(w, "Keys that return to their old lease", oldLeases)
+	printCount(w, fmt.Sprintf("Keys that get a new lease of %v, which nobody renews", r.leaseTTL), newLeases)
+	if len(plan.batches) == 1 {
+		fmt.Fprintln(w, "This is one transaction, if the members' limits allow it.")
+	} else if len(plan.batches) > 1 {
+		fmt.Fprintf(w, "This is too large for one transaction. It takes %d, and clients see the states between them.\n",
+			len(plan.batches))
+	}
+}
+
+func printCount(w io.Writer, what string, count int) {
+	if count > 0 {
+		fmt.Fprintf(w, "%s: %d\n", what, count)
+	}
+}
+
+// conclude reports what was written, also after a failure, and returns the command's error.
+func (r *reverter) conclude(plan *revertPlan, writes revertWrites, failure error) error {
+	report := r.report(plan)
+	report.Transactions = len(writes.revisions)
+	undo, exact := r.undoCommand(plan, writes)
+	report.Undo = undo
+	report.UndoInexact = !exact
+	if failure == nil && report.Remaining > 0 {
+		failure = errors.New("the keys marked too-large do not fit into a guarded request; " +
+			"raise --max-request-bytes on the members and here")
+	}
+	if failure != nil {
+		report.Continue = r.continueCommand(plan)
+		failure = fmt.Errorf("the revert is incomplete: %w", failure)
+	}
+	return errors.Join(failure, cli.Print(r.env, report, func(w io.Writer) { r.printResult(w, plan, report) }))
+}
+
+// printResult names only the keys whose outcome differs from the plan.
+func (r *reverter) printResult(w io.Writer, plan *revertPlan, report revertReport) {
+	var unplanned []keyAction
+	for _, k := range plan.keys {
+		if k.outcome != "" && k.outcome != k.planned {
+			unplanned = append(unplanned, keyAction{[]byte(k.key), k.outcome})
+		}
+	}
+	printActions(r.env, w, unplanned)
+	fmt.Fprintln(w, "Keys reverted:", report.Written)
+	printCount(w, "Keys kept, because a client has changed them", report.Kept)
+	printCount(w, "Keys skipped, because their lease has ended", report.Skipped)
+	printCount(w, "Keys that remain", report.Remaining)
+	if report.Transactions > len(plan.batches) {
+		fmt.Fprintf(w, "The members' limits made this %d transactions.\n", report.Transactions)
+	}
+	if report.Continue != "" {
+		fmt.Fprintln(w, "To continue:", r.env.Data(report.Continue))
+	}
+	if report.Undo != "" {
+		fmt.Fprintln(w, "To undo:", r.env.Data(report.Undo))
+	}
+	if report.UndoInexact {
+		fmt.Fprintln(w, "That also reverts what other clients wrote to this range meanwhile, so read its plan.")
+	}
+}
