@@ -64,10 +64,11 @@ until kubectl get widgets; do sleep 1; done
 
 	const controllers = "pgrep -x kube-controller"
 	stopped := n.shell(t, controllers)
-	guide := manual(t, "kubeadm.md", "Undo a deleted namespace")
-	screen := n.shell(t, useArchive+"exec 2>&1\n"+strings.Join(guide, ""))
+	guide := append(manual(t, "kubeadm.md", "Set up the shell"), manual(t, "kubeadm.md", "Undo a deleted namespace")...)
+	confirmed := strings.ReplaceAll(strings.Join(guide, ""), "troupectl revert ", "troupectl revert --yes ")
+	screen := n.shell(t, useArchive+"exec 2>&1\n"+confirmed)
 	for _, want := range []string{
-		`\nNamespace\n(?s:.*)\nActive\n`, `create +/registry/namespaces/shop\n`, `shop +Active`,
+		`create +/registry/namespaces/shop\n`, `shop +Active`, `create +/registry/secrets/shop/owned\n`,
 	} {
 		if !regexp.MustCompile(want).MatchString(screen) {
 			t.Errorf("nothing matches %s in\n%s", want, screen)

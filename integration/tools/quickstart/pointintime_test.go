@@ -3,6 +3,7 @@ package quickstart
 import (
 	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 
 	"troupe/integration/harness"
@@ -14,9 +15,9 @@ func TestPointInTimeGuide(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup")
-	blocks := guideBlocks(t, "recovery.md", "Undo a deletion")
-	if len(blocks) != 3 {
-		t.Fatalf("the guide has %d code blocks, but the test knows 3", len(blocks))
+	blocks := guideBlocks(t, "recovery.md", "Undo a mistake")
+	if len(blocks) != 2 {
+		t.Fatalf("the guide has %d code blocks, but the test knows 2", len(blocks))
 	}
 	troupe, err := harness.BinaryPath(harness.Troupe)
 	must(t, err)
@@ -35,9 +36,18 @@ troupectl del /app/ --prefix
 troupectl put /orders/1 paid
 while kill -0 $MEMBER && ! troupectl backup log /orders/ | grep PUT; do sleep 1; done`, `5 +PUT +- +/orders/1\n`)
 	sh.enter(t, blocks[0], `4 +DELETE +/app/colour\n4 +DELETE +/app/size\n$`)
-	sh.enter(t, "DELETED=4\n"+blocks[1]+"troupectl get /app/size", `Keys written: 2\n/app/size\nlarge\n$`)
-	sh.enter(t, "troupectl del /app/ --prefix")
-	sh.enter(t, blocks[2]+"troupectl get / --prefix", `4 +DELETE +- +/app/colour\n(?s:.*)`+
+	revert := "FIRST=4 LAST=4\n" + strings.TrimSpace(blocks[1]) + " --yes; troupectl get /app/size"
+	const reverted = `(?s:.*)Keys reverted: 2\n.*\n/app/size\nlarge\n$`
+	sh.enter(t, revert, `the cluster's history`+reverted)
+	sh.enter(t, "troupectl del /app/ --prefix; troupectl compact current")
+	sh.enter(t, revert, `the backup's chain`+reverted)
+
+	sh.enter(t, `troupectl del /app/ --prefix
+troupectl backup log /app/ --deletions
+troupectl backup export /app/ --to-revision 3 -w json >app.jsonl
+troupectl backup import app.jsonl --dry-run
+troupectl backup import app.jsonl
+troupectl get / --prefix`, `4 +DELETE +- +/app/colour\n(?s:.*)`+
 		`create +/app/size\nDry run: .* 2;.*\ncreate +/app/colour\ncreate +/app/size\n`+
 		`Keys written: 2\n/app/colour\nblue\n/app/size\nlarge\n/orders/1\npaid\n$`)
 
