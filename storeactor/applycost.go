@@ -23,5 +23,6 @@ func (c *Client) ApplyBytes(ctx context.Context, r *pb.InternalRaftRequest) (byt
 	return bytes, err
 }
 
-// LeaseEndBytes estimates the memory that the end of the largest lease will take. It does not wait.
-func (c *Client) LeaseEndBytes() int64 { return mvcc.LeaseEndBytes(c.State()) }
+// DeletionReserve estimates the memory that a member must keep free, so that any lease can end and all keys can be
+// deleted in parts. It does not wait.
+func (c *Client) DeletionReserve() int64 { return mvcc.DeletionReserve(c.State()) }

@@ -109,7 +109,7 @@ func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
 // borrowers are the caches and queues that use the memory that clients leave.
 func borrowers(t *Troupe) process.Borrowers {
 	return process.Borrowers{Tokens: t.Auth.LimitMemory, WatchRings: t.Watch.LimitMemory, ValueCache: t.Store.LimitMemory,
-		LeaseEnd: t.Store.LeaseEndBytes,
+		DeletionReserve: t.Store.DeletionReserve,
 		Queues: func(budget process.MemoryBudget) {
 			t.Store.LimitQueue(budget.Unwritten)
 			t.Raft.LimitMemory(budget.Raft())

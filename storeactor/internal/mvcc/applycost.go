@@ -21,6 +21,13 @@ const (
 
 func deletionBytes(key []byte) int64 { return deletionKeyBytes + recordCopies*int64(len(key)) }
 
+// tombstoneBytes is what a deleted key adds to the index and the checksums, until a compaction frees it.
+const tombstoneBytes = 32
+
+// DeletionReserve estimates the memory that a member must keep free, so that any lease can end and all keys can be
+// deleted in parts.
+func DeletionReserve(s *State) int64 { return s.leaseEndBytes + tombstoneBytes*int64(s.Keys) }
+
 // ApplyCost lists the operations of a request that may need more memory than their size. It includes all branches of a
 // transaction.
 type ApplyCost struct {

@@ -72,7 +72,7 @@ func TestLeaseEndBytes_FollowsTheLargestLease(t *testing.T) {
 	}
 	expect := func(when string, keys int64) {
 		t.Helper()
-		if got, want := LeaseEndBytes(r.m.State()), keys*deletionBytes(key("a")); got != want {
+		if got, want := r.m.State().leaseEndBytes, keys*deletionBytes(key("a")); got != want {
 			t.Errorf("%s: %d bytes, want %d", when, got, want)
 		}
 	}

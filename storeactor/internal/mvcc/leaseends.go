@@ -52,6 +52,3 @@ func (l *leaseEnds) largest() int64 {
 	}
 	return l.most
 }
-
-// LeaseEndBytes estimates the memory that the end of the largest lease will take.
-func LeaseEndBytes(s *State) int64 { return s.leaseEndBytes }

@@ -1,12 +1,9 @@
 package mvcc
 
 import (
-	"slices"
-
 	"github.com/tidwall/btree"
 
 	"troupe/proto"
-	"troupe/storeactor/internal/schema"
 )
 
 // obsoleteKeys tells a compaction which entries of the index to visit. It has exactly one item for each key with
@@ -106,42 +103,4 @@ func (e *keyEntry) hasHistory() bool { return len(e.closed) > 0 || len(e.live.ve
 func (e *keyEntry) obsoleteFrom() proto.Revision {
 	oldest := e.generation(0).versions
 	return oldest[min(1, len(oldest)-1)].Main
-}
-
-// Removed is the set of versions that a compaction dropped from the index. It is collected key by key and taken in
-// ascending order. Merging sorted runs spreads the sorting over the steps of both actors, however large the set is.
-type Removed struct {
-	runs *btree.BTreeG[[]proto.Version] // none is empty
-}
-
-// NewRemoved returns a set of the given versions, and keeps the slice.
-func NewRemoved(versions []proto.Version) Removed {
-	r := Removed{btree.NewBTreeGOptions(func(a, b []proto.Version) bool { return a[0].Less(b[0]) },
-		btree.Options{NoLocks: true})}
-	r.add(versions)
-	return r
-}
-
-func (r Removed) add(run []proto.Version) {
-	if len(run) == 0 {
-		return
-	}
-	slices.SortFunc(run, schema.CompareVersions)
-	r.runs.Set(run)
-}
-
-// First returns the lowest version, or false if the set is empty.
-func (r Removed) First() (proto.Version, bool) {
-	run, ok := r.runs.Min()
-	if !ok {
-		return proto.Version{}, false
-	}
-	return run[0], true
-}
-
-// DropFirst removes the lowest version.
-func (r Removed) DropFirst() {
-	if run, _ := r.runs.PopMin(); len(run) > 1 {
-		r.runs.Set(run[1:])
-	}
 }

@@ -53,7 +53,7 @@ type State struct {
 	file   dbfile.FileView // counted by the store; whoever else uses it retains it first
 	// stored is the revision of the last checkpoint.
 	stored proto.Revision
-	// leaseEndBytes is for LeaseEndBytes.
+	// leaseEndBytes is the memory that the end of the largest lease will take.
 	leaseEndBytes int64
 	// defragNotices is the Machine's.
 	defragNotices uint64

@@ -33,8 +33,8 @@ type Borrowers struct {
 	Tokens, WatchRings, ValueCache func(bytes int64) (held int64)
 	// Queues sets the bounds of the queues, which drain by themselves.
 	Queues func(MemoryBudget)
-	// LeaseEnd returns what the end of the largest lease will take. That cannot be refused, so it counts as state.
-	LeaseEnd func() int64
+	// DeletionReserve returns what must stay free for deletions that cannot be refused. It counts as state.
+	DeletionReserve func() int64
 }
 
 // MemoryPool measures how much memory clients may hold, and lends what they leave. It implements gateway.Memory.
@@ -105,7 +105,7 @@ func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, cap
 // State implements gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
 // the last two counts.
 func (p *MemoryPool) State() (bytes, bound int64) {
-	return p.state.Load() + p.borrowers.LeaseEnd(), p.stateMax.Load()
+	return p.state.Load() + p.borrowers.DeletionReserve(), p.stateMax.Load()
 }
 
 // Unused implements gateway.StateMemory.

@@ -36,7 +36,7 @@ const (
 func newPoolRig(source string, own int64) *poolRig {
 	r := &poolRig{own: own}
 	borrowers := Borrowers{Tokens: r.tokens.limit, WatchRings: r.rings.limit, ValueCache: r.cache.limit,
-		Queues: func(budget MemoryBudget) { r.queues = budget }, LeaseEnd: func() int64 { return r.leaseEnd }}
+		Queues: func(budget MemoryBudget) { r.queues = budget }, DeletionReserve: func() int64 { return r.leaseEnd }}
 	limit := &MemoryLimit{steering: rigLimit, enforced: rigLimit, capacityMax: rigLimit}
 	switch source {
 	case fromGo:
