@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"context"
+	"time"
 )
 
 // Access decides which ranges one stream may watch. A refusal becomes the cancel reason; "" permits the range.
@@ -18,6 +19,42 @@ type Access interface {
 	Refusal(key, end []byte) string
 }
 
+// SuspendingAccess is an Access that lets a running watch wait for its permission to come back.
+//
+// Tools replace a permission by revoking and granting it. etcd checks a watch only when it is created, so its clients
+// do not reopen one that ends in between. Such a watch is therefore suspended: its cursor stands still, and it gets
+// neither events nor progress. It resumes there if it is permitted within suspensionMax, and is cancelled otherwise.
+// That discloses nothing, because whoever has the permission again can read the same events from history.
+type SuspendingAccess interface {
+	Access
+	// Judge checks a running watch after a change. Refusal is then called only to cancel it. Judge must not wait, and
+	// never overlaps with Changed or Refusal.
+	Judge(key, end []byte) Verdict
+}
+
+// Verdict says what becomes of a running watch.
+type Verdict uint8
+
+// The verdicts of a SuspendingAccess.
+const (
+	Refused Verdict = iota
+	Suspended
+	Permitted
+)
+
+// suspension is the state of a watch that waits for its permission.
+type suspension struct {
+	until time.Time
+	// skipped says that the watch was ready meanwhile. Its cursor does not report that a second time.
+	skipped bool
+}
+
+// suspensions is what a stream knows of its suspended watches.
+type suspensions struct {
+	count int
+	armed bool // a timer runs to the end of the oldest
+}
+
 // AccessChanged makes idle streams check their watches again. Streams with events to send do so anyway.
 // It takes constant time and never waits.
 func (c *Client) AccessChanged() { c.hub.Tick() }
@@ -29,19 +66,95 @@ func (s *Stream) refusal(keys Range) string {
 	return s.access.Refusal([]byte(keys.Key), []byte(keys.End))
 }
 
-// checkAccess cancels the watches that are no longer permitted.
+// judge leaves the decision to Refusal for an Access that does not suspend.
+func (s *Stream) judge(keys Range) Verdict {
+	if access, ok := s.access.(SuspendingAccess); ok {
+		return access.Judge([]byte(keys.Key), []byte(keys.End))
+	}
+	return Refused
+}
+
+// checkAccess applies a changed policy to the watches.
 func (s *Stream) checkAccess() {
 	if s.access == nil || !s.access.Changed() {
+		return
+	}
+	for _, w := range sortedValues(s.watches) {
+		switch s.judge(w.keys) {
+		case Permitted:
+			s.endSuspension(w)
+		case Suspended:
+			s.suspend(w)
+		case Refused:
+			s.cancelIfRefused(w)
+		}
+	}
+}
+
+func (s *Stream) cancelIfRefused(w *watch) {
+	reason := s.refusal(w.keys)
+	if reason == "" {
+		s.endSuspension(w)
 		return
 	}
 	header := s.client.revision()
 	if b := s.progress.barrier; b != nil {
 		header = b.revision
 	}
-	for _, id := range sortedKeys(s.watches) {
-		if reason := s.refusal(s.watches[id].keys); reason != "" {
-			s.remove(s.watches[id])
-			s.control = append(s.control, Frame{WatchID: id, HeaderRevision: header, Canceled: true, CancelReason: reason})
+	s.remove(w)
+	s.control = append(s.control, Frame{WatchID: w.id, HeaderRevision: header, Canceled: true, CancelReason: reason})
+}
+
+// suspend does not extend a suspension, or frequent changes to other users would keep the watch for ever.
+func (s *Stream) suspend(w *watch) {
+	if w.suspension != nil {
+		return
+	}
+	w.suspension = &suspension{until: s.client.sys.Clock().Now().Add(suspensionMax)}
+	s.suspended.count++
+	s.armSuspensions(suspensionMax)
+}
+
+func (s *Stream) armSuspensions(wait time.Duration) {
+	if s.suspended.count > 0 && !s.suspended.armed {
+		s.suspended.armed = true
+		s.progress.self.After(wait, suspensionDue{})
+	}
+}
+
+func (s *Stream) endSuspension(w *watch) {
+	if w.suspension == nil {
+		return
+	}
+	if w.suspension.skipped && !w.removed {
+		s.round = append(s.round, w)
+	}
+	w.suspension = nil
+	s.suspended.count--
+}
+
+// expireSuspensions runs when the timer fires.
+func (s *Stream) expireSuspensions() {
+	s.suspended.armed = false
+	now := s.client.sys.Clock().Now()
+	next := suspensionMax
+	for _, w := range sortedValues(s.watches) {
+		switch {
+		case w.suspension == nil:
+		case now.Before(w.suspension.until):
+			next = min(next, w.suspension.until.Sub(now))
+		default:
+			s.cancelIfRefused(w)
 		}
 	}
+	s.armSuspensions(next)
+}
+
+// skipIfSuspended reports whether a watch that is ready must miss its turn.
+func (w *watch) skipIfSuspended() bool {
+	if w.suspension == nil {
+		return false
+	}
+	w.suspension.skipped = true
+	return true
 }

@@ -57,7 +57,7 @@ func (s *Stream) catchUp(p *pull) {
 	extra := s.extraBytes()
 	switch {
 	case s.progress.barrier != nil: // history would be ahead of the progress response
-	case !behind: // it has ended, and leaves its turn to the next
+	case !behind || w.skipIfSuspended(): // it has ended or must wait, and leaves its turn to the next
 		s.catchup.pop()
 		s.catchup.turn = len(s.catchup.queue) > 0
 	case read != nil && read.result != nil && read.result.need > 0:

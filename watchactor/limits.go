@@ -73,6 +73,10 @@ const (
 	// streamControlBytes lets the stream's mailbox take all of those requests.
 	streamControlBytes = 2*requestBytesMax + (8 << 20)
 
+	// suspensionMax is how long a watch waits for a lost permission. It covers the few calls in which a tool recreates a
+	// role. For that long, a revoked client sees no error, and its waiting Lock keeps its place in the queue.
+	suspensionMax = 10 * time.Second
+
 	// progressWantedMax is how many progress requests wait for the stream's watches to be in step; more are dropped, as
 	// etcd drops all of them then.
 	progressWantedMax = 16

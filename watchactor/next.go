@@ -172,6 +172,9 @@ func (s *Stream) beginRound() bool {
 
 // readRing builds a response of what has queued up for a watch.
 func (s *Stream) readRing(p *pull, w *watch) {
+	if w.skipIfSuspended() {
+		return
+	}
 	limit, extra, b := s.client.limit, s.extraBytes(), s.progress.barrier
 	mergeMax := min(joinedFrameBytesMax+extra, limit)
 	if p.reserved > 0 {
@@ -206,7 +209,7 @@ func (s *Stream) readRing(p *pull, w *watch) {
 // checked after the events were obtained, so the check sees every policy under which they were written.
 func (s *Stream) sendEvents(p *pull, w *watch, f Frame, last span, through proto.Revision) {
 	s.checkAccess()
-	if w.removed {
+	if w.removed || w.skipIfSuspended() {
 		return
 	}
 	w.advance(through)

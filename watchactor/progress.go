@@ -79,10 +79,14 @@ func (s *Stream) markDue() {
 	slices.SortFunc(p.due, func(a, b *watch) int { return cmp.Compare(a.id, b.id) })
 }
 
-// beginProgress sends a barrier if one is needed. Requests wait until no watch is behind and the stream does not lag.
+// inStep reports whether no watch is behind or suspended.
+func (s *Stream) inStep() bool { return s.suspended.count == 0 && s.reader.Stats().Behind == 0 }
+
+// beginProgress sends a barrier if one is needed. Requests wait until the watches are in step and the stream does not
+// lag.
 func (s *Stream) beginProgress() {
 	p := &s.progress
-	if p.barrier == nil && (len(p.due) > 0 || p.wanted > 0 && s.reader.Stats().Behind == 0 && !s.lagging()) {
+	if p.barrier == nil && (len(p.due) > 0 || p.wanted > 0 && s.inStep() && !s.lagging()) {
 		p.barrier = &barrier{stream: s, revision: s.client.revision()}
 		p.barrier.pending.Store(1)
 		s.client.tellHub(p.barrier)
@@ -107,11 +111,11 @@ func (s *Stream) finishProgress() {
 func (s *Stream) reportProgress(at proto.Revision) {
 	p := &s.progress
 	for _, w := range p.due {
-		if !w.removed && w.quiet && w.start <= at && w.sentThrough(at) {
+		if !w.removed && w.suspension == nil && w.quiet && w.start <= at && w.sentThrough(at) {
 			s.control = append(s.control, Frame{WatchID: w.id, HeaderRevision: at})
 		}
 	}
-	if p.wanted == 0 || s.reader.Stats().Behind > 0 || len(s.round) > 0 {
+	if p.wanted == 0 || !s.inStep() || len(s.round) > 0 {
 		return // requests wait for another barrier
 	}
 	if s.startsAfter(at) {

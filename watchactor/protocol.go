@@ -140,6 +140,11 @@ type progressDue struct{}
 // stallDue is the timer of a lagging stream.
 type stallDue struct{}
 
+// suspensionDue is the timer of a stream with suspended watches.
+type suspensionDue struct{}
+
+func (suspensionDue) streamMessage() {}
+
 func (request) streamMessage()     {}
 func (progressDue) streamMessage() {}
 func (stallDue) streamMessage()    {}

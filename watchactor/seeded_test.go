@@ -67,6 +67,8 @@ type tester struct {
 	previous Frame
 	late     map[int64]bool // cancelled by compaction while a cancel was on its way
 	lent     []func()       // give back what its transport holds
+	access   *suspendKey
+	denied   map[byte]bool // the letters that access has ever denied
 }
 
 // tested is one watch as its client sees it.
@@ -131,6 +133,9 @@ func (w *world) run(turns int) {
 	}
 	for range turns {
 		w.act()
+		if w.seed%3 == 0 && w.random.IntN(8) == 0 {
+			w.changeAccess(w.pick())
+		}
 		for range w.random.IntN(12) {
 			w.step.Step()
 		}
@@ -188,12 +193,14 @@ func (w *world) limitMemory() {
 func (w *world) pick() *tester { return w.clients[w.random.IntN(len(w.clients))] }
 
 func (w *world) open() {
-	s, err := w.client.Open(nil)
+	access := new(suspendKey)
+	s, err := w.client.OpenWith(nil, access)
 	if err != nil {
 		w.failf("open: %v", err)
 	}
 	w.clients = append(w.clients, &tester{
 		w: w, stream: s, slow: 1 + w.random.IntN(10), watches: map[int64]*tested{}, late: map[int64]bool{},
+		access: access, denied: map[byte]bool{},
 	})
 }
 
@@ -381,17 +388,23 @@ func (c *tester) ended(err error) {
 	if !errors.Is(err, ErrRestarted) {
 		c.w.failf("stream ended: %v", err)
 	}
-	s, err := c.w.client.Open(nil)
+	access := &suspendKey{letter: c.access.letter}
+	s, err := c.w.client.OpenWith(nil, access)
 	if err != nil {
 		c.w.failf("open again: %v", err)
 	}
-	*c = tester{w: c.w, stream: s, slow: c.slow, watches: map[int64]*tested{}, late: map[int64]bool{}, lent: c.lent}
+	*c = tester{w: c.w, stream: s, slow: c.slow, watches: map[int64]*tested{}, late: map[int64]bool{}, lent: c.lent,
+		access: access, denied: c.denied}
 }
 
 func (c *tester) check(f *Frame) {
 	w := c.w
 	if c.previous.Fragment && (f.WatchID != c.previous.WatchID || f.events == 0) {
 		w.failf("%s between the fragments of a revision", printFrame(f))
+	}
+	if watch := c.watches[f.WatchID]; watch != nil && f.events > 0 && !c.previous.Fragment &&
+		c.access.denies(watch.keys.Key) {
+		w.failf("%s without permission", printFrame(f))
 	}
 	c.previous = *f
 	if f.CompactRevision == 0 {
@@ -402,7 +415,7 @@ func (c *tester) check(f *Frame) {
 		next := c.creates[0]
 		c.creates = c.creates[1:]
 		if f.Canceled {
-			if next.request.WatchId == 0 || f.CancelReason != reasonDuplicateID {
+			if !c.rightlyDenied(f, next) && (next.request.WatchId == 0 || f.CancelReason != reasonDuplicateID) {
 				w.failf("create %v refused: %s", next.request, f.CancelReason)
 			}
 			return
@@ -431,6 +444,8 @@ func (c *tester) check(f *Frame) {
 				w.failf("compaction cancel with header %d and reason %q", f.HeaderRevision, f.CancelReason)
 			}
 			c.overtaken(watch, f.CompactRevision)
+		} else if c.rightlyDenied(f, watch) {
+			c.late[f.WatchID] = watch.cancel
 		} else if !watch.cancel {
 			w.failf("watch %d cancelled by nobody", f.WatchID)
 		}
@@ -572,6 +587,11 @@ func (c *tester) checkProgress(f *Frame) {
 // finish lets everything arrive, checks that nothing is missing, closes, and checks that nothing is left.
 func (w *world) finish() {
 	w.model.race = nil
+	w.step.Run(100_000) // a hub that is about to fail would lose the next message
+	for _, c := range w.clients {
+		*c.access = suspendKey{changed: true}
+	}
+	w.client.AccessChanged()
 	for len(w.untold) > 0 {
 		w.tellHub()
 	}

@@ -51,6 +51,7 @@ type Stream struct {
 	progress   progressState
 	catchup    catchupState
 	stall      stallState
+	suspended  suspensions
 }
 
 // Number is the number in the name of the stream's actor, watch/stream/N, by which Inspect names it.
@@ -189,6 +190,8 @@ func (a streamActor) Handle(_ actors.Self[streamMessage], batch []streamMessage)
 			s.markDue()
 		case stallDue:
 			s.checkStall()
+		case suspensionDue:
+			s.expireSuspensions()
 		case recheck: // done above and below
 		default:
 			actors.Must(false, "stream %d got a message of unknown kind %T", s.id, m)

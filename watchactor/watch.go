@@ -28,6 +28,8 @@ type watch struct {
 	queued  bool // is in catchupState.queue
 	removed bool
 	rescued []rescued // one for each compaction that has overtaken it, oldest first
+	// suspension is nil while the watch is permitted.
+	suspension *suspension
 
 	group      groupID     // belongs to the hub
 	subscribed atomic.Bool // its cursor has a ring
@@ -158,6 +160,7 @@ func (s *Stream) reportCompacted(id int64, at proto.Revision) {
 func (s *Stream) remove(watches ...*watch) {
 	for _, w := range watches {
 		w.removed = true
+		s.endSuspension(w)
 		w.cursor.Close()
 		w.trimRescued()
 		delete(s.watches, w.id)

@@ -10,6 +10,7 @@ import (
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
+	"troupe/watchactor"
 )
 
 // OpenWatch starts a watch stream on behalf of the caller.
@@ -20,8 +21,8 @@ func (g *Guard) OpenWatch(ctx context.Context) (upstream.FullStream, error) {
 	return g.cfg.OpenWatch(ctx, &watchAccess{guard: g, caller: ctx})
 }
 
-// watchAccess is the watchactor.Access of one stream. A new watch needs a valid token. A running one needs only its
-// user's permission: the client has no way to renew the token of an open stream.
+// watchAccess is the watchactor.SuspendingAccess of one stream. A new watch needs a valid token. A running one needs
+// only its user's permission: the client has no way to renew the token of an open stream.
 type watchAccess struct {
 	guard  *Guard
 	caller context.Context
@@ -29,9 +30,14 @@ type watchAccess struct {
 	user atomic.Pointer[string]
 	// checked is the policy at the last call of Changed. Only the stream actor uses it.
 	checked *authactor.Policy
+	// deleted says that the token's user has been deleted. A new user of that name may be somebody else, so the client
+	// must log in again before it gets another event. Only the stream actor uses it.
+	deleted bool
 	// watches belongs to the caller of Admit.
 	watches intake.StreamWatches
 }
+
+var _ watchactor.SuspendingAccess = (*watchAccess)(nil)
 
 // Admit implements watchactor.Access.
 func (a *watchAccess) Admit(ctx context.Context, key, end []byte) string {
@@ -72,13 +78,45 @@ func (a *watchAccess) Refusal(key, end []byte) string {
 	if p == nil {
 		return ""
 	}
-	var who proto.Identity
-	if user := a.user.Load(); user != nil {
-		who = proto.Identity{User: *user, AuthRevision: p.Revision()}
-	} else if _, ok := tokenOf(a.caller); !ok {
-		who = a.guard.certificateIdentity(a.caller, p)
+	who := a.identity(p)
+	err := checkWatch(p, who, key, end)
+	if err == nil && a.deleted {
+		err = authactor.ErrInvalidToken
 	}
-	return a.reason(who, key, end, checkWatch(p, who, key, end))
+	return a.reason(who, key, end, err)
+}
+
+// Judge implements watchactor.SuspendingAccess. It refuses at once where only a login helps.
+func (a *watchAccess) Judge(key, end []byte) watchactor.Verdict {
+	p := a.guard.policy()
+	if p == nil {
+		return watchactor.Permitted
+	}
+	who := a.identity(p)
+	if p.User(who.User) == nil {
+		if a.user.Load() == nil {
+			return watchactor.Refused // the stream is older than `auth enable`
+		}
+		_, a.deleted = tokenOf(a.caller)
+	}
+	switch {
+	case checkWatch(p, who, key, end) != nil:
+		return watchactor.Suspended
+	case a.deleted:
+		return watchactor.Refused
+	}
+	return watchactor.Permitted
+}
+
+// identity names the user of the running watches. It may be anonymous.
+func (a *watchAccess) identity(p *authactor.Policy) proto.Identity {
+	if user := a.user.Load(); user != nil {
+		return proto.Identity{User: *user, AuthRevision: p.Revision()}
+	}
+	if _, sent := tokenOf(a.caller); sent {
+		return proto.Identity{}
+	}
+	return a.guard.certificateIdentity(a.caller, p)
 }
 
 // reason audits a denial and returns its cancel reason. Clients compare that text to decide whether to log in again.

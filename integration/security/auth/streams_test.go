@@ -99,6 +99,8 @@ func TestRunningCalls_EndWhenAccessIsLost(t *testing.T) {
 		"UserDelete":           `{"name":"$name"}`,
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel() // each waits for the end of a suspension
+			f := start(t)
 			f.checkLoss(t, f.newUser(t, name, prefix("READWRITE", "/a")), func() {
 				f.root.do(t, "Auth/"+name, strings.ReplaceAll(request, "$name", name))
 			})
