@@ -74,6 +74,10 @@ func TestT65_TrustedCAFileIsReloaded(t *testing.T) {
 
 	must(t, s.Certs.SetTrusted(newCA))
 	waitAccepted(t, s, newClient)
+	waitAccepted(t, s, oldClient) // its CA was replaced, and is withdrawn next
+	must(t, s.Certs.SetTrusted(oldCA, newCA))
+	waitAccepted(t, s, oldClient)
+	must(t, s.Certs.SetTrusted(newCA))
 	waitRejected(t, s, oldClient)
 	must(t, watch.roundTrip(harness.Context(t, limit), pb.NewKVClient(session)))
 

@@ -5,5 +5,5 @@
 //
 // Every handshake first looks for changed files. A damaged file does not replace an intact version. Sessions are not
 // resumed, so every new connection is checked against the current CA bundle and CRL. Open connections are not
-// checked again.
+// checked again. A CA that another replaces stays trusted for an hour; trust.go has the rule.
 package certs

@@ -121,6 +121,7 @@ func TestSessionsAreNotResumed(t *testing.T) {
 				t.Error("the client got a session ticket")
 			}
 			write(t, m.cfg.TrustedCAFile, issue(t, nil).certPEM)
+			m.Poll(time.Now().Add(-replacedCAGrace))
 		}
 	}
 }

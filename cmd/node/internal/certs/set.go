@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -31,6 +32,8 @@ type Set struct {
 	monitor *Monitor
 	// A source is nil if its flag is not set.
 	serving, dialing, ca, crl *source
+	// trust is nil until a bundle has been loaded.
+	trust atomic.Pointer[trust]
 
 	mu      sync.Mutex // serializes reloads
 	sources []*source
@@ -70,6 +73,7 @@ func Load(cfg Config, monitor *Monitor) (*Set, error) {
 			s.reportFailure(src, err)
 		}
 	}
+	s.updateTrust(now)
 	return s, nil
 }
 
@@ -134,11 +138,12 @@ func (s *Set) newConfig() *tls.Config {
 			s.reload(src, time.Now())
 		}
 	}
+	s.updateTrust(time.Now()) // a member that has not started yet does not poll
 	c := s.base.Clone()
 	if s.ca != nil {
 		pool := x509.NewCertPool() // trusts nobody, whereas nil would trust the system's CAs
-		if m := s.ca.loaded(); m != nil {
-			pool = m.pool
+		if t := s.trust.Load(); t != nil {
+			pool = t.pool
 		}
 		c.ClientCAs, c.RootCAs = pool, pool
 	}
@@ -160,6 +165,7 @@ func (s *Set) reload(src *source, now time.Time) {
 		s.monitor.reloads.WithLabelValues(src.files[0].flag, "success").Inc()
 		s.announce(src, "reloaded TLS file")
 	}
+	s.updateTrust(now)
 }
 
 func (s *Set) event(level zerolog.Level, src *source) *zerolog.Event {

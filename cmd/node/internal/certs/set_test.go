@@ -95,6 +95,7 @@ func TestSymlinkSwap(t *testing.T) {
 	m := load(t, Config{Flags: Flags{CertFile: link("cert"), KeyFile: link("key"), TrustedCAFile: link("ca")}})
 	m.wantAccept(t, PeerPort, before, "")
 	m.wantAccept(t, PeerPort, publish(), "")
+	m.Poll(time.Now().Add(replacedCAGrace))
 	m.wantDial(t, before, ruleTrustedCA)
 }
 

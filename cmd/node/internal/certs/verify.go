@@ -34,7 +34,7 @@ func (s *Set) checkCaller(state tls.ConnectionState) error {
 func (s *Set) checkRestrictions(state tls.ConnectionState) error {
 	const refused = "client certificate authentication failed: " // etcd's words, which its tests wait for
 	cfg, leaf := &s.cfg, state.PeerCertificates[0]
-	if crl := s.crl.loaded(); crl != nil {
+	for _, crl := range s.crlsFor(state.VerifiedChains) {
 		if c := crl.findRevoked(state); c != nil {
 			return &rejection{ruleCRL, c, fmt.Errorf("certificate serial %x revoked by %s", c.SerialNumber, s.crl.files[0])}
 		}
