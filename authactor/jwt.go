@@ -33,6 +33,7 @@ type jwtTokens struct {
 	*jwtOptions
 	now    func() time.Time
 	parser *jwt.Parser
+	dates  *jwt.Validator
 
 	mu         sync.RWMutex
 	cache      map[string]verifiedJWT
@@ -42,7 +43,8 @@ type jwtTokens struct {
 func newJWTTokens(options *jwtOptions, clock actors.Clock) *jwtTokens {
 	return &jwtTokens{
 		jwtOptions: options, now: clock.Now, cache: map[string]verifiedJWT{},
-		parser: jwt.NewParser(jwt.WithValidMethods([]string{options.method.Alg()}), jwt.WithTimeFunc(clock.Now)),
+		parser: jwt.NewParser(jwt.WithValidMethods([]string{options.method.Alg()}), jwt.WithoutClaimsValidation()),
+		dates:  jwt.NewValidator(jwt.WithTimeFunc(clock.Now)),
 	}
 }
 
@@ -74,6 +76,13 @@ func (j *jwtTokens) verify(token string) (verifiedJWT, bool) {
 	claims := jwt.MapClaims{}
 	key := func(*jwt.Token) (any, error) { return j.verifyingKey, nil }
 	if _, err := j.parser.ParseWithClaims(token, claims, key); err != nil {
+		return verifiedJWT{}, false
+	}
+	// Some issuers write 0 for a token that never expires. etcd reads it so, but our newer library as the year 1970.
+	if claims["exp"] == float64(0) {
+		delete(claims, "exp")
+	}
+	if j.dates.Validate(claims) != nil {
 		return verifiedJWT{}, false
 	}
 	user, _ := claims[claimUser].(string)

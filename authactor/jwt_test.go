@@ -150,3 +150,20 @@ func TestLoadTokenOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestJWT_AnExpiryOfZeroIsNone(t *testing.T) {
+	enterKeyDirectory(t)
+	m := newJWTMember(t, "HS256,priv-key=hmac")
+	sign := func(secret, dates string) string {
+		return signElsewhere(t, jwt.SigningMethodHS256, secret, `{"username":"alice","revision":1e9,`+dates+`}`)
+	}
+	for _, dates := range []string{`"exp":0`, `"exp":0.0,"nbf":0,"iat":0`, `"exp":0,"aud":7`} {
+		if _, err := m.Identify(t.Context(), sign(hmacSecret, dates)); err != nil {
+			t.Errorf("%s: %v", dates, err)
+		}
+	}
+	for _, dates := range []string{`"exp":"0"`, `"exp":[0]`, `"exp":0,"nbf":9e10`} {
+		m.rejects(sign(hmacSecret, dates))
+	}
+	m.rejects(sign("wrong", `"exp":0`))
+}
