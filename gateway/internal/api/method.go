@@ -83,7 +83,8 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		c, in := &r.call, P(&r.message)
 		r.input = wire.Request{Into: in, Session: session, Kind: kind, TxnOpsMax: s.cfg.TxnOpsMax, Write: &c.Write}
 		defer r.input.Release()
-		err := s.cfg.Codec.Receive(&r.input, stream, true)
+		// Some clients leave their side open until they have the response. etcd answers them, and ignores what follows.
+		err := s.cfg.Codec.Receive(&r.input, stream, false)
 		if r.input.Refused() {
 			return m.counters.Refused(rpcerr.Status(err))
 		} else if err != nil {

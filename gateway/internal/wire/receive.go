@@ -35,7 +35,8 @@ type transportStream interface {
 	WriteStatus(*status.Status) error
 }
 
-// Receive is Request.Receive, but charges a large message while it arrives. single says that the call has no other.
+// Receive is Request.Receive, but charges a large message while it arrives. single waits for the end of the input
+// and refuses another message, as gRPC does for a call that streams only its responses.
 //
 // RecvMsg shows a message only when it is complete, and a client sends the frames of its calls in turn. So 1,000 puts
 // of 1 MB would take 1 GB before the first could be refused. The errors are those of RecvMsg.
