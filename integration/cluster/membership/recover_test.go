@@ -74,7 +74,7 @@ func TestV11_AMemberWithoutItsWALIsRefused(t *testing.T) {
 		for _, state := range []string{"new", "existing"} {
 			m.SetArgs("--initial-cluster-state", state)
 			m.Launch(t)
-			wantExit(t, m, 1, loss.reason, "troupectl member remove", "troupectl member add")
+			wantExit(t, m, 1, loss.reason, "troupectl member remove", "troupectl member add", "--learner")
 		}
 	}
 	if got := leader.Status(t).RaftTerm; got != term {

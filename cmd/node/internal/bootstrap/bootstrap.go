@@ -74,7 +74,7 @@ func (c *Config) retry(ctx context.Context, message string, attempt func() (fina
 // only safe if it remembers both.
 func (c *Config) dataLost(id proto.MemberID) error {
 	return fmt.Errorf("member %s has already been bootstrapped, but its WAL is missing: check --data-dir and --wal-dir; "+
-		"if the data is lost, run `troupectl member remove %s` and `troupectl member add %s --peer-urls=%s`, then start "+
-		"with an empty data directory and --initial-cluster-state=existing",
+		"if the data is lost, run `troupectl member remove %s` and `troupectl member add %s --learner --peer-urls=%s`, "+
+		"start with an empty data directory and --initial-cluster-state=existing, and run `troupectl member promote`",
 		id, id, c.Name, strings.Join(c.Cluster[c.Name], ","))
 }

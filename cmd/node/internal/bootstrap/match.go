@@ -49,7 +49,8 @@ func (c *Config) describeDifference(names []string, members []proto.Member) stri
 		urls := strings.Join(c.Cluster[name], ",")
 		advice := "remove it from --initial-cluster"
 		if name == c.Name {
-			advice = fmt.Sprintf("run `troupectl member add %s --peer-urls=%s` first", name, urls)
+			advice = fmt.Sprintf("run `troupectl member add %s --learner --peer-urls=%s` first, and "+
+				"`troupectl member promote` once it runs", name, urls)
 		}
 		parts = append(parts, fmt.Sprintf("%s=%s is not a member of the cluster (%s)", name, urls, advice))
 	}

@@ -19,7 +19,8 @@ func WarnOfOtherCluster(c *Config, log zerolog.Logger, stored *proto.Membership)
 	}
 	log.Warn().Strs("initial-cluster-members", slices.Sorted(maps.Keys(listed))).Str("data-dir", DataDir(c)).
 		Str("hint", "it was created or restored without these flags, and the other members do not get its writes. To join "+
-			"them, stop this member, move the data directory away, and replace it with `member remove` and `member add`; "+
+			"them, stop this member, move the data directory away, and replace it with `member remove`, "+
+			"`member add --learner` and `member promote`; "+
 			"to go back to a backup, restore every member with --name, --initial-cluster and --initial-advertise-peer-urls").
 		Msg("the data directory holds a cluster of this member alone, not the one that --initial-cluster describes")
 }
