@@ -89,6 +89,9 @@ type Client struct {
 	metrics *storeMetrics
 	// slowApply is the time above which an entry or a read is slow.
 	slowApply time.Duration
+	// log gets the slow reads that slowReadLines lets through.
+	log           zerolog.Logger
+	slowReadLines *zerolog.BurstSampler
 	// raises are the requests with which this member's quota has raised its alarm.
 	raises caretaker.QuotaRaises
 	// installable reports whether the File can be replaced by a snapshot.
@@ -100,6 +103,9 @@ type Client struct {
 	// by requests whose callers have left.
 	hashing, defragmenting *semaphore.Weighted
 }
+
+// slowReadLinesMax bounds the warnings about slow reads in one second, so that they do not add to an overload.
+const slowReadLinesMax = 10
 
 // callersMax is half of each of those bounds.
 const callersMax = backend.HashesWaitingMax / 2
@@ -127,6 +133,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	c := &Client{out: out, metrics: metrics, slowApply: cmp.Or(cfg.SlowApply, slowApplyDefault),
 		hashing: semaphore.NewWeighted(callersMax), defragmenting: semaphore.NewWeighted(callersMax)}
 	c.file = cfg.File
+	c.log = cfg.Logger
+	c.slowReadLines = &zerolog.BurstSampler{Burst: slowReadLinesMax, Period: time.Second}
 	_, c.installable = cfg.File.(dbfile.Installer)
 	start, err := c.reserve(sys, &cfg, m)
 	if err != nil {
@@ -234,10 +242,15 @@ func (c *Client) Txn(ctx context.Context, t *pb.TxnRequest) (*proto.Result, erro
 // NoteRange counts a range that was read in pieces. Range and Txn count themselves.
 func (c *Client) NoteRange() { c.metrics.ranges.Inc() }
 
-// NoteRead counts a read as slow if it took longer than an entry should.
+// NoteRead counts a read as slow if it took longer than an entry should, and logs it in etcd's words.
 func (c *Client) NoteRead(took time.Duration) {
-	if took > c.slowApply {
-		c.metrics.slowApplies.Inc()
+	if took <= c.slowApply {
+		return
+	}
+	c.metrics.slowApplies.Inc()
+	if c.slowReadLines.Sample(zerolog.WarnLevel) {
+		c.log.Warn().Stringer("took", took).Stringer("expected-duration", c.slowApply).Str("prefix", "read-only range ").
+			Msg("apply request took too long")
 	}
 }
 
@@ -325,12 +338,17 @@ func (c *Client) hash(ctx context.Context, request backend.HashRequest) (HashRes
 // answer comes; a caller that leaves does not end it. Several callers at a time share one run that begins after their
 // calls. Errors, after which the file is as before: ErrDiskFull, ErrDefragmentationsWaiting, ErrViewCutOff (the file
 // had to grow beyond its address space; try again), the context's cause, actors.ErrStopped.
+//
+// It first waits for the compactions that were applied before the call, unless the disk is full.
 func (c *Client) Defragment(ctx context.Context) error {
 	if c.defragmenting.Acquire(ctx, 1) != nil {
 		return context.Cause(ctx)
 	}
 	defer c.defragmenting.Release(1)
 	m := &backend.DefragmentFile{Reply: actors.NewReply[struct{}]()}
+	if state := c.State(); state.Compacting() != nil {
+		m.After = state.Compacted
+	}
 	if err := c.ref.Tell(actors.Normal, m); err != nil {
 		return err
 	}

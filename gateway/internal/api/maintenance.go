@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// alarmListWait is how long listing the alarms waits for a linearizable read before it answers from local state.
-	alarmListWait = 500 * time.Millisecond
+	// catchUpWait is how long a call that can do with local state waits for a linearizable read.
+	catchUpWait = 500 * time.Millisecond
 )
 
 // alarm lists, raises or clears alarms. Listing is a read and does not go through the log, as etcd's does: it must work
@@ -59,17 +59,23 @@ func (s *Server) alarm(ctx context.Context, r *pb.AlarmRequest) (any, error) {
 // refreshAlarms waits until the alarms are current. Health checks list them, so a member that is merely overloaded
 // answers with what it has applied. One that knows no leader fails like any linearizable read.
 func (s *Server) refreshAlarms(ctx context.Context) error {
-	brief, cancel := context.WithTimeout(ctx, alarmListWait)
+	err := s.catchUpBriefly(ctx)
+	if err != nil && s.cfg.Raft.Status().Leader == 0 {
+		return s.cfg.Linearize(ctx)
+	}
+	return nil
+}
+
+// catchUpBriefly waits until the member has applied what was acknowledged before, for at most catchUpWait.
+func (s *Server) catchUpBriefly(ctx context.Context) error {
+	brief, cancel := context.WithTimeout(ctx, catchUpWait)
 	defer cancel()
 	index, err := s.cfg.Raft.ReadIndex(brief)
 	if err == nil {
 		err = s.cfg.Store.WaitApplied(brief, index)
 	}
 	telemetry.CallOf(ctx).Lap(telemetry.PhaseReadIndex)
-	if err != nil && s.cfg.Raft.Status().Leader == 0 {
-		return s.cfg.Linearize(ctx)
-	}
-	return nil
+	return err
 }
 
 // status tells what this member knows of itself. It waits for nothing.

@@ -37,6 +37,8 @@ func (s *Server) defragment(ctx context.Context, _ *pb.DefragmentRequest) (*pb.D
 	ctx, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	defer context.AfterFunc(s.cfg.State.Lifetime, func() { end(rpcerr.ErrDraining) })()
+	// Another member may have just acknowledged a compaction. Defragmenting needs no quorum, so this may fail.
+	_ = s.catchUpBriefly(ctx)
 	if s.cfg.StopServingOnDefragment {
 		err = s.defragmentShown(ctx, h)
 	} else {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"troupe/actors"
@@ -100,20 +101,35 @@ func (d *defragmenter) admit(m *DefragmentFile) {
 		m.Reply.Fail(ErrDefragmentationsWaiting)
 	default:
 		d.callers = append(d.callers, m)
+		if d.mustWait(m) {
+			d.b.compactions.shortenPause()
+		}
 	}
 }
 
-// advance begins a run for all who wait. One that is under way does not answer for them: they may have deleted
+// mayBegin reports whether the compaction before a call has ended. Scripts compact and defragment without a pause, and
+// an earlier copy would keep the history that they want to free. A call does not wait for a compaction that cannot
+// commit, because the smaller file may be what frees the disk.
+func (d *defragmenter) mayBegin(m *DefragmentFile) bool {
+	return m.After <= max(d.b.compactions.finished, 0) || d.b.disk.waiting() || d.b.core.refused
+}
+
+func (d *defragmenter) mustWait(m *DefragmentFile) bool { return !d.mayBegin(m) }
+
+func (d *defragmenter) awaitsCompaction() bool { return slices.ContainsFunc(d.callers, d.mustWait) }
+
+// advance begins a run for all who may. One that is under way does not answer for them: they may have deleted
 // something since it began, and expect the space back.
 func (d *defragmenter) advance() {
-	if d.run != nil || len(d.callers) == 0 || d.b.viewEnded() || d.b.stopping {
+	if d.run != nil || !slices.ContainsFunc(d.callers, d.mayBegin) || d.b.viewEnded() || d.b.stopping {
 		return
 	}
-	d.run = &defragmentation{callers: d.callers, started: d.self.Now(), before: d.cfg.File.Sizes()}
+	callers := slices.DeleteFunc(slices.Clone(d.callers), d.mustWait)
+	d.run = &defragmentation{callers: callers, started: d.self.Now(), before: d.cfg.File.Sizes()}
 	d.run.copier = &copier{}
 	file := d.cfg.File
 	d.run.copier.littleSpace = func() bool { return dbfile.DiskOf(file).DiskFree() < dbfile.CopyHeadroomBytes }
-	d.callers = nil
+	d.callers = slices.DeleteFunc(d.callers, d.mayBegin)
 	d.metrics.defragInflight.Set(1)
 	d.cfg.Logger.Info().Int64("current-db-size-bytes", d.run.before.Total).
 		Int64("current-db-size-in-use-bytes", d.run.before.InUse).Msg("defragmenting")

@@ -23,6 +23,8 @@ type compactor struct {
 	reading bool
 	// scheduled is the newest compaction that an earlier process began; previous is the compact revision before the next.
 	scheduled, previous proto.Revision
+	// finished is the last compaction whose records are all deleted.
+	finished proto.Revision
 	// valuesDropped is the last compaction some of whose obsolete values were never written, so that no hash covers them.
 	valuesDropped proto.Revision
 }
@@ -30,6 +32,7 @@ type compactor struct {
 // resume goes on from the records of a database, at a start or after an install.
 func (c *compactor) resume(from schema.CompactionRecords) {
 	c.scheduled, c.previous = from.Scheduled, from.Finished
+	c.finished = from.Finished
 }
 
 // drop forgets the database that an install replaces.
@@ -141,7 +144,22 @@ func (c *compactor) stepped(d *deletion, start time.Time) {
 		c.armSettling(d)
 		return
 	}
-	c.armDeletion(d.pace(c.cfg.CompactionPause))
+	c.armDeletion(d.pace(c.pause()))
+}
+
+// pause separates two steps. It is short while a defragmentation waits, whose caller has a timeout.
+func (c *compactor) pause() time.Duration {
+	if c.b.defrag.awaitsCompaction() {
+		return min(c.cfg.CompactionPause, compactionPauseAwaited)
+	}
+	return c.cfg.CompactionPause
+}
+
+// shortenPause applies pause to the one that has begun.
+func (c *compactor) shortenPause() {
+	if c.self.Armed(timerDeletion) {
+		c.armDeletion(c.pause())
+	}
 }
 
 // countWritten tells the running compaction how much a checkpoint has written.
@@ -176,7 +194,7 @@ func (c *compactor) pending(d *deletion) bool {
 // the next empty commit, or the compaction that waits behind it.
 func (c *compactor) armSettling(d *deletion) {
 	if c.pending(d) {
-		c.armDeletion(c.cfg.CompactionPause)
+		c.armDeletion(c.pause())
 		return
 	}
 	c.compacted(d, c.self.Now())
@@ -192,18 +210,18 @@ func (c *compactor) armDeletion(pause time.Duration) {
 // compacted reports the first compaction as finished.
 func (c *compactor) compacted(d *deletion, now time.Time) {
 	c.queue = append([]*deletion(nil), c.queue[1:]...)
+	c.finished = d.request.Revision
 	took := now.Sub(d.started)
 	c.metrics.compactionAll.Observe(Milliseconds(took))
 	c.metrics.compactionKeys.Add(float64(d.deleted))
 	c.metrics.compactionLast.Set(float64(now.Unix()))
 	c.b.hashes.compactionEnded(d.hash)
 	sizes, line := c.cfg.File.Sizes(), c.cfg.Logger.Info()
+	line.Int64("compact-revision", int64(d.request.Revision)).Str("took", took.String()) // scripts read these by position
 	if h, known := c.cfg.Stored.at(d.request.Revision); known {
 		line = line.Uint32("hash", h.Hash)
 	}
 	line.
-		Int64("compact-revision", int64(d.request.Revision)).
-		Str("took", took.String()).
 		Int("number-of-keys-compacted", d.deleted).
 		Int64("current-db-size-bytes", sizes.Total).
 		Str("current-db-size", SizeText(sizes.Total)).

@@ -34,6 +34,8 @@ const (
 	compactionShrink = 8
 	// compactionPauseDefault is the pause between two steps: etcd's 10 ms.
 	compactionPauseDefault = 10 * time.Millisecond
+	// compactionPauseAwaited bounds that pause while a defragmentation waits for the compaction.
+	compactionPauseAwaited = time.Millisecond
 	// compactionSettleMax bounds the empty commits that end a compaction which deleted something. What its last steps gave
 	// up is free after two or three; until then new writes cannot reuse those pages and make the file grow.
 	// A reader with an old view may hold them for longer, and then the compaction ends without them. A pending rest

@@ -138,6 +138,8 @@ type SnapshotFile struct {
 // DefragmentFile asks for a defragmentation that begins after it was sent. Sent by store to backend; answered once,
 // when the file has been replaced, or with the reason why not.
 type DefragmentFile struct {
+	// After is the revision of a compaction that must end first, or 0. It may not have reached the backend yet.
+	After proto.Revision
 	Reply actors.Reply[struct{}]
 }
 
