@@ -186,6 +186,8 @@ func RemoveLeftovers(directory string) (removed []string, err error) {
 type (
 	// Retention is how much history is kept before it is compacted without being asked.
 	Retention = caretaker.Retention
+	// RetentionFile keeps the ages of revisions across restarts.
+	RetentionFile = caretaker.RetentionFile
 	// CareConfig says what a caretaker does.
 	CareConfig = caretaker.CareConfig
 	// Proposer is the log as the caretaker needs it; raftactor's client implements it.

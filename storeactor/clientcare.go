@@ -1,6 +1,8 @@
 package storeactor
 
 import (
+	"hash/crc32"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
@@ -9,6 +11,7 @@ import (
 	"troupe/storeactor/internal/caretaker"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/mvcc"
+	"troupe/storeactor/internal/schema"
 )
 
 // SpawnCaretaker starts the actor that does what a store needs from time to time without being asked: compactions by
@@ -17,7 +20,27 @@ import (
 func (c *Client) SpawnCaretaker(sys *actors.System, cfg CareConfig) (*Caretaker, error) {
 	return caretaker.Spawn(sys, cfg, caretaker.CaredStore{
 		State: c.State, Defragment: c.defragmentTo, DiskFree: dbfile.DiskOf(c.file).DiskFree, Raises: &c.raises,
+		Checksum: c.revisionChecksum,
 	})
+}
+
+// revisionChecksum is caretaker.CaredStore.Checksum. A deletion may be found only once it is in the database.
+func (c *Client) revisionChecksum(revision proto.Revision) (checksum uint32, found bool) {
+	v := c.View()
+	defer v.Release()
+	first := proto.Version{Main: revision}
+	from := schema.AppendVersionKey(nil, first)
+	to := schema.AppendVersionKey(nil, proto.Version{Main: revision, Sub: 1})
+	err := mvcc.FileOf(v).Scan(proto.BucketKey, from, to, func(_, record []byte) bool {
+		checksum = crc32.ChecksumIEEE(record)
+		found = true
+		return false
+	})
+	if err != nil || found {
+		return checksum, err == nil
+	}
+	record, found := v.Value(first)
+	return crc32.ChecksumIEEE(record), found
 }
 
 // defragmentTo is Defragment for an actor: it never waits.

@@ -4,12 +4,13 @@ import (
 	"context"
 
 	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
 	"troupe/storeactor"
 )
 
 // spawnCaretaker starts the caretaker, after raft, which it asks.
-func (t *Troupe) spawnCaretaker() error {
+func (t *Troupe) spawnCaretaker(seams Seams) error {
 	keep, err := config.Retention(&t.cfg)
 	if err != nil {
 		return err
@@ -19,6 +20,7 @@ func (t *Troupe) spawnCaretaker() error {
 		Retention: keep, QuotaBytes: t.cfg.QuotaBytes, AutoDisarm: t.cfg.QuotaAutoDisarm, Member: t.Meta.Member,
 		Proposer: raft, LeaderTerm: func() proto.Term { return raft.Status().LeaderTerm },
 		DefragPercent: t.cfg.AutoDefragPercent, Metrics: t.Registry, Logger: t.log,
+		RetentionFile: datafiles.RetentionFile{Config: &t.cfg, Disk: seams.Disk},
 	})
 	return err
 }

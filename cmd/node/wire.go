@@ -40,7 +40,7 @@ func (t *Troupe) wire(f *datafiles.Files, seams Seams) error {
 		{"the auth actor", t.spawnAuth},
 		{"the lease actor", func() error { return t.spawnLeases(seams) }},
 		{"raft", func() error { return t.spawnRaft(f, seams) }},
-		{"the caretaker", t.spawnCaretaker},
+		{"the caretaker", func() error { return t.spawnCaretaker(seams) }},
 		{"the versions actor", func() error { return t.spawnVersions(peerVersion) }},
 		{"the member actor", func() error { return t.configureMember(versions, seams) }},
 		{"the archive actor", func() error { return t.spawnArchive(f, seams) }},

@@ -20,7 +20,7 @@ type Retention struct {
 //   - by revisions: every five minutes, up to the current revision less those kept;
 //   - by time: it notes the revision ten times in a period, or each six minutes if that is more often. After the first
 //     period, and then once in a period, or each hour if that is more often, it compacts up to the oldest note, which
-//     is a period and one interval old.
+//     is a period and one interval old. During the first period it goes by the marks of earlier runs instead.
 //
 // A compaction that fails is tried again at the next note. Every member takes notes, so that a new leader can go on at
 // once; only the leader compacts. It is pure: moments since the start go in, revisions to compact up to come out.
@@ -33,6 +33,7 @@ type autoCompactor struct {
 	// notes are revisions, the oldest first, at most notesMax.
 	notes    []proto.Revision
 	notesMax int
+	marks    marks
 	// last is the revision of the last success, asked the one that a proposal is under way for; 0: none.
 	last, asked proto.Revision
 }
@@ -45,7 +46,7 @@ func newAutoCompactor(keep Retention, revision proto.Revision) *autoCompactor {
 	case keep.Period > 0:
 		every := min(keep.Period, periodicCompactionIntervalMax)
 		a.interval = max(every/notesPerInterval, notesIntervalMin)
-		a.wait = keep.Period
+		a.wait = every
 		a.notesMax = int(min(keep.Period/a.interval, notesMax)) + 1
 		a.notes = []proto.Revision{revision}
 	}
@@ -76,8 +77,10 @@ func (a *autoCompactor) upTo(now time.Duration, revision proto.Revision) proto.R
 	switch {
 	case a.keep.Revisions > 0:
 		return revision - proto.Revision(a.keep.Revisions)
-	case now-a.since < a.wait:
+	case a.last != 0 && now-a.since < a.wait:
 		return 0
+	case now < a.keep.Period:
+		return a.marks.reachedBy(now - a.keep.Period)
 	}
 	return a.notes[0]
 }
@@ -96,7 +99,6 @@ func (a *autoCompactor) note(revision proto.Revision) {
 func (a *autoCompactor) answered(now time.Duration, done bool) {
 	if done {
 		a.last, a.since = a.asked, now
-		a.wait = min(a.wait, periodicCompactionIntervalMax)
 	}
 	a.asked = 0
 }

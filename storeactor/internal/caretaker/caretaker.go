@@ -23,6 +23,8 @@ import (
 type CareConfig struct {
 	// Retention is how much history is kept; the zero value leaves compaction to clients.
 	Retention Retention
+	// RetentionFile lets a Period outlast restarts; with nil it begins anew at each start.
+	RetentionFile RetentionFile
 	// QuotaBytes is the quota that is warned of: 0 is QuotaBytesDefault, a negative number is no quota.
 	QuotaBytes int64
 	// AutoDisarm ends this member's NOSPACE alarm when there is space again, if the quota raised it (NoteQuotaRaise) or it
@@ -53,12 +55,14 @@ type Proposer interface {
 // Caretaker is the running caretaker.
 type Caretaker struct{ ref actors.Ref[careMessage] }
 
-// CaredStore is the store as the caretaker sees it. None of the calls waits.
+// CaredStore is the store as the caretaker sees it. Only Checksum may wait.
 type CaredStore struct {
 	State      func() *mvcc.State
 	Defragment func(actors.Reply[struct{}])
 	DiskFree   func() int64 // bytes, on the disk of the database
 	Raises     *QuotaRaises
+	// Checksum identifies the first record of a revision, if the store has it.
+	Checksum func(proto.Revision) (checksum uint32, found bool)
 }
 
 // Spawn starts the caretaker of a store.
@@ -71,6 +75,7 @@ func Spawn(sys *actors.System, cfg CareConfig, store CaredStore) (*Caretaker, er
 	actor := &caretaker{
 		cfg: cfg, store: store, metrics: metrics,
 		compactor: newAutoCompactor(cfg.Retention, store.State().Revision),
+		marking:   markJobs{startRevision: store.State().Revision},
 		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
 	}
 	if cfg.DefragPercent > 0 {
@@ -139,6 +144,7 @@ type caretaker struct {
 	began   time.Time // moment 0
 
 	compactor *autoCompactor
+	marking   markJobs
 	asked     time.Time // when the compaction under way was
 	quota     *quotaWatch
 	left      proto.RequestID // the alarm of which was said that it stays
@@ -149,6 +155,7 @@ type caretaker struct {
 // Start implements actors.Behavior.
 func (c *caretaker) Start(self actors.Self[careMessage]) error {
 	c.began = self.Now()
+	c.loadMarks(self)
 	c.wait(self)
 	return nil
 }
@@ -173,11 +180,14 @@ func (c *caretaker) Handle(self actors.Self[careMessage], batch []careMessage) {
 		switch m := m.(type) {
 		case lookDue:
 			c.compact(self)
+			c.saveMarks(self)
 			c.watch(self)
 			c.defragment(self)
 			c.wait(self)
 		case autoCompacted:
 			c.compacted(self, m.err)
+		case marksStored:
+			c.takeMarks(m)
 		case quotaTried:
 			c.tried(self, m)
 		case defragNoticed:

@@ -57,6 +57,8 @@ type careWorld struct {
 	answer      actors.Reply[*proto.Result]
 	asked       proto.Revision
 	compactions int
+	caretaker   *Caretaker
+	file        memoryFile
 }
 
 type careMoment struct {
@@ -76,13 +78,18 @@ func newCareWorld(t *testing.T, seed uint64) *careWorld {
 	w.state.Compacted, w.began = -1, w.clock.Now()
 	w.calmSince = w.began
 	w.write(1)
-	_, err := Spawn(actors.NewSystem(actors.Config{Name: "care", Clock: w.clock, Dispatcher: w.steps}),
-		CareConfig{Retention: w.keep, Proposer: w, QuotaBytes: -1,
-			LeaderTerm: func() proto.Term { return w.term }}, CaredStore{State: w.shown.Load})
-	if err != nil {
-		t.Fatal(err)
-	}
+	w.start()
 	return w
+}
+
+func (w *careWorld) start() {
+	var err error
+	w.caretaker, err = Spawn(actors.NewSystem(actors.Config{Name: "care", Clock: w.clock, Dispatcher: w.steps}),
+		CareConfig{Retention: w.keep, RetentionFile: &w.file, Proposer: w, QuotaBytes: -1,
+			LeaderTerm: func() proto.Term { return w.term }}, CaredStore{State: w.shown.Load, Checksum: w.checksum})
+	if err != nil {
+		w.t.Fatal(err)
+	}
 }
 
 func (w *careWorld) failf(format string, args ...any) {
@@ -123,6 +130,8 @@ func (w *careWorld) run() {
 			w.sleep()
 		case n < 90:
 			w.settle()
+		case n < 93 && w.seed%2 == 0:
+			w.restart(w.tamper)
 		}
 		for range 1 + w.random.IntN(10) {
 			w.clock.Advance(w.interval / 10)

@@ -14,6 +14,11 @@ const (
 	notesIntervalMin = 10 * time.Millisecond
 	// notesMax bounds the notes: those of eleven years. A longer period is not watched to its end.
 	notesMax = 1 << 20
+	// marksPerPeriod keeps the retention file at about one block. It is written as often as a note is taken, within
+	// marksPauseMin and marksPauseMax. A restart loses the time since the last write.
+	marksPerPeriod = 100
+	marksPauseMin  = time.Second
+	marksPauseMax  = time.Minute
 
 	// quotaBytesAdvised is the largest quota that is not warned of at start: etcd's.
 	quotaBytesAdvised = 8 << 30
