@@ -27,6 +27,9 @@ func (m localMember) Status() peerapi.Status {
 			if peer.ID != s.ID {
 				_, s.Links[peer.ID] = m.t.links.Reached(peer.ID)
 			}
+			if m.t.transport != nil && m.t.transport.Unresolved(peer.ID) {
+				s.Unresolved = append(s.Unresolved, peer.ID)
+			}
 		}
 	}
 	if m.t.archive != nil {

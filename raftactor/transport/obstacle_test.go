@@ -1,6 +1,9 @@
 package transport
 
 import (
+	"context"
+	"errors"
+	"net"
 	"strings"
 	"testing"
 
@@ -50,4 +53,16 @@ func TestStoppedPeerIsNamedInOneWarning(t *testing.T) {
 			t.Errorf("logged %s", line)
 		}
 	}
+}
+
+func TestUnresolved_EndsWhenThePeerHasAnAddress(t *testing.T) {
+	t.Parallel()
+	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
+		return nil, errors.New("no name server")
+	}}
+	a := startNode(t, 1, func(c *Config) { c.Dial.Resolver = resolver })
+	a.know(memberAt(2, "http://absent.test:2380"))
+	eventually(t, "the lookup fails", func() bool { return a.Unresolved(2) })
+	a.know(memberAt(2, deadURL))
+	eventually(t, "the connection is refused instead", func() bool { return !a.Unresolved(2) })
 }

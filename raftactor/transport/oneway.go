@@ -16,3 +16,9 @@ func (t *Transport) OneWay(id proto.MemberID) bool {
 	_, reached := p.status.reached()
 	return (reached || untried) && p.writers[codec.Messages].Load() == nil
 }
+
+// Unresolved reports whether the last attempt to reach a peer found no address for its host name.
+func (t *Transport) Unresolved(id proto.MemberID) bool {
+	p := t.peer(id)
+	return p != nil && p.status.unresolved.Load()
+}

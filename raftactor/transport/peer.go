@@ -138,7 +138,7 @@ func (p *peer) enqueue(o outgoing) bool {
 	if errors.Is(err, actors.ErrFull) {
 		p.metrics.sent.failures.Inc()
 		p.log.problem("full").Stringer("message-type", m.GetType()).
-			Msg("dropped internal Raft message since sending buffer is full")
+			Msg("dropped internal Raft message since sending buffer is full (overloaded network)")
 	}
 	return err == nil
 }

@@ -3,6 +3,7 @@ package transport
 import (
 	"context"
 	"errors"
+	"net"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -16,6 +17,8 @@ type status struct {
 	metrics *peerMetrics
 	since   atomic.Pointer[time.Time] // nil while not reached
 	tried   atomic.Bool               // an attempt to reach it has succeeded or failed
+	// unresolved says that the last attempt found no address for its host name.
+	unresolved atomic.Bool
 
 	mu      sync.Mutex
 	streams int
@@ -52,5 +55,7 @@ func (s *status) update(streams int, posted bool, cause error) {
 		}
 		s.since.Store(nil)
 	}
+	_, unresolved := errors.AsType[*net.DNSError](cause)
+	s.unresolved.Store(unresolved)
 	s.tried.Store(true)
 }

@@ -111,6 +111,7 @@ func TestStalledPeerDelaysNobody(t *testing.T) {
 	if queued < 64 || queued == proposals || !slices.Contains(a.unreachable.all(), 3) {
 		t.Fatalf("%d MiB queued; want at least 64, and an overflow that is reported", queued)
 	}
+	a.waitLog(t, "sending buffer is full (overloaded network)")
 	a.send(message(raftpb.MsgVote, 1, 3), message(raftpb.MsgVote, 1, 2))
 	b.received.wait(t, 1)
 	decoder := codec.NewDecoder(stalled, codec.Messages, 1, 3)

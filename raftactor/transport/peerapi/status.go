@@ -38,6 +38,8 @@ type Status struct {
 	Stopping bool `json:"stopping,omitempty"`
 	// Links says for each peer whether the raft transport is connected to it.
 	Links map[proto.MemberID]bool `json:"links"`
+	// Unresolved lists the peers for whose host names the member finds no address.
+	Unresolved []proto.MemberID `json:"unresolved,omitempty"`
 	// LeaderPriority is --leader-priority, and nil for a member that has no such flag.
 	LeaderPriority *int `json:"leaderPriority,omitempty"`
 	// Placement is nil unless the member leads.
