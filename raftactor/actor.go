@@ -52,6 +52,7 @@ type raftActor struct {
 	// unsent are messages to wal that its mailbox had no room for, in order. None may be lost or overtake another.
 	unsent []walactor.Message
 	log    zerolog.Logger
+	noted  noted
 }
 
 // Start is part of actors.Behavior. The first turn begins here: a sole voter campaigns at once.
@@ -88,11 +89,13 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 	effects := a.core.Advance()
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
-	a.client.metrics.count(a.core.TakeTally(), a.core.Pending())
+	tally := a.core.TakeTally()
+	a.client.metrics.count(tally, a.core.Pending())
 	a.client.metrics.countWaiting(a.core.Waiting())
 	a.client.metrics.installing.Store(a.core.Installing())
 	a.client.syncingVote.Store(a.core.SyncingVote())
 	if ticks > 0 {
+		a.noteSlowReads(tally)
 		a.client.placement.elsewhere.Store(a.core.OthersMayHaveQuorum())
 	}
 	a.listen(self, actors.Control, a.core.AwaitsPublished())

@@ -177,7 +177,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core, ser
 	if err != nil {
 		return fmt.Errorf("metrics of the log: %w", err)
 	}
-	meter := &walactor.Meter{Metrics: logMetrics, Now: sys.Clock().Now}
+	meter := &walactor.Meter{Metrics: logMetrics, Now: sys.Clock().Now, Log: cfg.Logger}
 	c.snapshots.configure(cfg, meter)
 	if c.wal, err = startWAL(sys, cfg, walReports{c}, meter); err != nil {
 		return err

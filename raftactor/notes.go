@@ -3,10 +3,48 @@ package raftactor
 import (
 	"time"
 
+	"troupe/proto"
 	"troupe/raftactor/internal/raftcore"
 )
 
+// noted is what the server log has last been told.
+type noted struct {
+	leader                 proto.MemberID
+	lateRead, timedOutRead time.Time
+}
+
+// noteSlowReads writes etcd's two warnings, which scripts count. Like etcd, it writes one per timeout, not per read.
+func (a *raftActor) noteSlowReads(tally raftcore.Tally) {
+	now := a.lastTick
+	retry := a.duration(a.core.ReadRetryTicks())
+	if tally.LateReads && now.Sub(a.noted.lateRead) >= retry {
+		a.noted.lateRead = now
+		a.log.Warn().Stringer("retry-timeout", retry).Msg("waiting for ReadIndex response took too long, retrying")
+	}
+	if tally.SlowReads > 0 && now.Sub(a.noted.timedOutRead) >= a.cfg.RequestTimeout {
+		a.noted.timedOutRead = now
+		a.log.Warn().Stringer("timeout", a.cfg.RequestTimeout).
+			Msg("timed out waiting for read index response (local node might have slow network)")
+	}
+}
+
+// noteLeaderAsEtcd writes the lines by which scripts count elections. They come from raft.Node, which we do not use.
+func (a *raftActor) noteLeaderAsEtcd(e raftcore.NoteLeader) {
+	self := a.cfg.Meta.Member
+	before := a.noted.leader
+	a.noted.leader = e.Leader
+	switch {
+	case e.Leader == 0:
+		a.log.Info().Msgf("raft.node: %v lost leader %v at term %d", self, before, e.Term)
+	case before == 0:
+		a.log.Info().Msgf("raft.node: %v elected leader %v at term %d", self, e.Leader, e.Term)
+	default:
+		a.log.Info().Msgf("raft.node: %v changed leader from %v to %v at term %d", self, before, e.Leader, e.Term)
+	}
+}
+
 func (a *raftActor) noteLeader(e raftcore.NoteLeader) {
+	a.noteLeaderAsEtcd(e)
 	switch {
 	case e.Leader == 0:
 		a.log.Warn().Uint64("term", uint64(e.Term)).Msg("no leader")

@@ -1,9 +1,11 @@
 package raftactor
 
 import (
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/rs/zerolog"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
@@ -56,4 +58,35 @@ func TestReadRetry_ComesWithinAShortElectionTimeout(t *testing.T) {
 	if r.runFor(110 * time.Millisecond); *index == 0 {
 		t.Error("the lost request was not repeated")
 	}
+}
+
+func TestReadRetry_WarnsOncePerTimeout(t *testing.T) {
+	r := newClusterRig(t, 1)
+	var log strings.Builder
+	r.configure = func(cfg *Config) {
+		cfg.Logger = zerolog.New(&log)
+		cfg.TickInterval = 100 * time.Millisecond
+		cfg.RequestTimeout = 7 * time.Second
+	}
+	for _, m := range r.members {
+		m.crash()
+		m.start()
+	}
+	r.runFor(5 * time.Second)
+	_, follower, _ := r.roles()
+	readFor10s := func(late, timedOut int) {
+		t.Helper()
+		for range 100 {
+			follower.startRead()
+			r.settle()
+			r.runFor(100 * time.Millisecond)
+		}
+		text := log.String()
+		if strings.Count(text, "took too long, retrying") != late || strings.Count(text, "slow network") != timedOut {
+			t.Errorf("want %d and %d warnings in:\n%s", late, timedOut, text)
+		}
+	}
+	readFor10s(0, 0)
+	r.lose = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgReadIndex }
+	readFor10s(20, 1)
 }

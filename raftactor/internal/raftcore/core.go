@@ -68,6 +68,8 @@ type Tally struct {
 	// SlowReads counts the times that reads had waited for the request timeout, FailedReads the reads that were refused.
 	// etcd counts the first the same way, and neither a round that is asked again nor a timeout as failed.
 	SlowReads, FailedReads int
+	// LateReads says that a tick has found a read that has waited for ReadRetryTicks.
+	LateReads bool
 	// LateTicks counts the turns in which a leader of others found more than two heartbeats due.
 	LateTicks int
 }

@@ -39,6 +39,17 @@ type round struct {
 // count is the number of reads without an answer.
 func (r *reads) count() int { return len(r.waiting) + r.covered }
 
+// oldest returns the read that has waited longest, or nil.
+func (r *reads) oldest() *Read {
+	switch {
+	case len(r.out) > 0:
+		return r.out[0].reads[0]
+	case len(r.waiting) > 0:
+		return r.waiting[0]
+	}
+	return nil
+}
+
 // start begins a round for all reads and returns its context: the ID, big-endian, as in etcd.
 func (r *reads) start(id uint64) []byte {
 	r.out = append(r.out, round{id, r.waiting})

@@ -66,15 +66,22 @@ func (c *Core) startRound() {
 	}
 }
 
-// askRound expects an answer within an election timeout at most, so that one lost message does not look like a lost
-// quorum.
+// ReadRetryTicks is how long a round waits for its answer: an election timeout at most, so that one lost message does
+// not look like a lost quorum.
+func (c *Core) ReadRetryTicks() int {
+	return max(1, min(c.cfg.RequestTicks/limits.ReadRetryPart, c.cfg.ElectionTicks))
+}
+
 func (c *Core) askRound() {
-	c.reads.retryAt = c.now + max(1, min(c.cfg.RequestTicks/limits.ReadRetryPart, c.cfg.ElectionTicks))
+	c.reads.retryAt = c.now + c.ReadRetryTicks()
 	c.node.ReadIndex(c.reads.start(c.cfg.NextID()))
 }
 
 // retryRound asks again when the answer is late: the question, or the answer, may be lost.
 func (c *Core) retryRound() {
+	if oldest := c.reads.oldest(); oldest != nil && c.now-oldest.since >= c.ReadRetryTicks() {
+		c.tally.LateReads = true
+	}
 	if len(c.reads.out) > 0 && c.now >= c.reads.retryAt && c.mayRead() {
 		c.askRound()
 	}

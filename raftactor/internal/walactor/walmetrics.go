@@ -5,6 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
+	"github.com/rs/zerolog"
 )
 
 // LogMetrics are the metrics of the log and of the snapshot files, named as etcd names them.
@@ -68,6 +69,7 @@ func NewLogMetrics(r prometheus.Registerer) (*LogMetrics, error) {
 type Meter struct {
 	Metrics *LogMetrics
 	Now     func() time.Time
+	Log     zerolog.Logger
 }
 
 // StartWrite begins a write of that many bytes; the result ends it.
@@ -76,8 +78,20 @@ func (m *Meter) StartWrite(bytes int) func() {
 	return m.start(m.Metrics.write)
 }
 
-// StartSync begins a sync of the log.
-func (m *Meter) StartSync() func() { return m.start(m.Metrics.fsync) }
+// slowSync is etcd's threshold for its warning.
+const slowSync = time.Second
+
+// StartSync begins a sync of the log. Scripts count the warning, and read its fields by position.
+func (m *Meter) StartSync() func() {
+	begin := m.Now()
+	return func() {
+		took := m.Now().Sub(begin)
+		m.Metrics.fsync.Observe(took.Seconds())
+		if took > slowSync {
+			m.Log.Warn().Stringer("took", took).Stringer("expected-duration", slowSync).Msg("slow fdatasync")
+		}
+	}
+}
 
 // StartDatabaseSave begins saving a database that another member sends.
 func (m *Meter) StartDatabaseSave() func() { return m.start(m.Metrics.snapFileSave) }
