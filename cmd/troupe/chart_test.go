@@ -64,7 +64,8 @@ type chartObject struct {
 		Ingress   []struct{ From []struct{} }
 		Groups    []struct{ Rules []struct{ Expr string } }
 		Endpoints []struct {
-			Relabelings []struct{ Replacement string }
+			Relabelings       []struct{ Replacement string }
+			MetricRelabelings []struct{ SourceLabels []string }
 		}
 	}
 }
@@ -157,6 +158,10 @@ func TestChart_Everything(t *testing.T) {
 		t.Errorf("got %swant %s", got, want)
 	}
 	checkVerifyJob(t, objects["CronJob"], c.Archive.URL, false)
+	drops := objects["ServiceMonitor"].Spec.Endpoints[0].MetricRelabelings
+	if len(drops) == 0 || len(drops[0].SourceLabels) == 0 {
+		t.Errorf("the rules that drop series are %v", drops)
+	}
 	source, err := os.ReadFile("../../docs/deploy/alerts.yaml")
 	if err != nil {
 		t.Fatal(err)

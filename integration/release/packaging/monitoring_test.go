@@ -101,6 +101,31 @@ func (q query) check(scrape string) error {
 	return nil
 }
 
+// dropSeries applies the shipped relabeling rules to a scrape, as Prometheus does.
+func dropSeries(t *testing.T, scrape string) string {
+	var rules []struct {
+		SourceLabels []string `json:"source_labels"`
+		Regex        string
+	}
+	must(t, yaml.Unmarshal([]byte(read(t, "../../../docs/deploy/drop-series.yaml")), &rules))
+	lines := strings.Split(scrape, "\n")
+	for _, rule := range rules {
+		drops := regexp.MustCompile("^(?:" + rule.Regex + ")$")
+		lines = slices.DeleteFunc(lines, func(line string) bool {
+			labels := map[string]string{"__name__": line[:strings.IndexAny(line+" ", "{ ")]}
+			for _, m := range labelMatcher.FindAllStringSubmatch(line, -1) {
+				labels[m[1]] = m[2]
+			}
+			var values []string
+			for _, name := range rule.SourceLabels {
+				values = append(values, labels[name])
+			}
+			return drops.MatchString(strings.Join(values, ";"))
+		})
+	}
+	return strings.Join(lines, "\n")
+}
+
 func TestMonitoring_MetricsAreExported(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
@@ -115,12 +140,16 @@ func TestMonitoring_MetricsAreExported(t *testing.T) {
 	harness.Eventually(t, timeout, "all metrics are exported", func() (err error) {
 		_, single := s.Page(t, "/metrics")
 		_, member := cluster.Members[0].Page(t, "/metrics")
+		kept := dropSeries(t, single+member)
 		for _, q := range queries {
-			err = errors.Join(err, q.check(single+member))
+			err = errors.Join(err, q.check(kept))
 		}
 		return err
 	})
 	_, scrape := s.Page(t, "/metrics")
+	if dropped := strings.Count(scrape, "\n") - strings.Count(dropSeries(t, scrape), "\n"); dropped < 1500 {
+		t.Errorf("only %d series are dropped", dropped)
+	}
 	for _, q := range []query{
 		{expr: "troupe_actor_mailbox"},
 		{expr: `troupe_actor_instances{kind=~"raft|absent"}`},

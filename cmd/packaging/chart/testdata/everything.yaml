@@ -13,7 +13,7 @@ backup:
   verify: {schedule: "17 3 * * *", maxAge: 10m}
 restore: {moment: 2000004711, chain: c1-000001, identitySecret: backup-key}
 leaderPriorities: [5, 10]
-monitoring: {serviceMonitor: true, alerts: true, labels: {release: prometheus}}
+monitoring: {serviceMonitor: true, alerts: true, dropSeries: true, labels: {release: prometheus}}
 networkPolicy:
   enabled: true
   clients: [{podSelector: {matchLabels: {app: shop}}}]

@@ -88,6 +88,8 @@ leaderPriorities: []
 monitoring:
   serviceMonitor: false
   alerts: false
+  # Drops the details of actors that no alert needs, about 40 % of all series.
+  dropSeries: false
   interval: 15s
   labels: {}
 

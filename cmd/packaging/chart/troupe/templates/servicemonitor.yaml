@@ -15,4 +15,8 @@ spec:
       interval: {{ .Values.monitoring.interval }}
       relabelings:
         - {action: replace, targetLabel: job, replacement: {{ include "troupe.job" . | quote }}}
+      {{- if .Values.monitoring.dropSeries }}
+      metricRelabelings:
+        {{- .Files.Get "files/drop-series.yaml" | replace "source_labels" "sourceLabels" | trim | nindent 8 }}
+      {{- end }}
 {{- end }}

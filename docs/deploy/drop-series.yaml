@@ -1,0 +1,1 @@
+../../cmd/packaging/chart/troupe/files/drop-series.yaml
