@@ -29,6 +29,8 @@ type Seams struct {
 	Ready func()
 	// Waiting, if set, is told from time to time why the member is not ready yet. It must not block.
 	Waiting func(reason string)
+	// TLSLoaded, if set, gets a function that reads the TLS files again. Any goroutine may call that.
+	TLSLoaded func(reload func())
 	// SharedProcess leaves the garbage collector, the memory limit and the timer slack to the host program.
 	SharedProcess bool
 

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
 	"troupe/raftactor"
@@ -8,6 +10,11 @@ import (
 
 // tlsSets is the loaded TLS material of a member.
 type tlsSets struct{ client, peer *certs.Set }
+
+func (s tlsSets) reload() {
+	s.client.Poll(time.Now())
+	s.peer.Poll(time.Now())
+}
 
 func loadTLS(cfg *Config, seams Seams) (sets tlsSets, err error) {
 	client, peer := config.TLSSides(cfg)
@@ -30,5 +37,8 @@ func loadTLS(cfg *Config, seams Seams) (sets tlsSets, err error) {
 		return sets, err
 	}
 	sets.peer, err = certs.Load(peer, monitor)
+	if err == nil && seams.TLSLoaded != nil {
+		seams.TLSLoaded(sets.reload)
+	}
 	return sets, err
 }

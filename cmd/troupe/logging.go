@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -16,7 +17,9 @@ import (
 	"time"
 
 	"github.com/rs/zerolog"
+	"gopkg.in/natefinch/lumberjack.v2"
 
+	"troupe/cmd/troupe/internal/hangup"
 	"troupe/proto/printable"
 )
 
@@ -53,6 +56,19 @@ func (s *logSink) Write(line []byte) (int, error) {
 		w.put(line)
 	}
 	return len(line), nil
+}
+
+// reopen makes the outputs that are files continue at their paths.
+func (s *logSink) reopen() (err error) {
+	for _, w := range s.outputs {
+		switch out := w.out.(type) {
+		case *hangup.LogFile:
+			err = errors.Join(err, out.Reopen())
+		case *lumberjack.Logger:
+			err = errors.Join(err, out.Close()) // its next write opens the path
+		}
+	}
+	return err
 }
 
 // newLogSink opens the outputs that validated options name.
@@ -110,7 +126,7 @@ func (l *logOptions) open(target string, isFile bool) (io.Writer, error) {
 		return nil, fmt.Errorf("open sink %q: %w: give --log-outputs a file that can be written", target, err)
 	}
 	if !l.rotate {
-		return f, nil
+		return hangup.NewLogFile(f), nil
 	}
 	if err := f.Close(); err != nil {
 		return nil, fmt.Errorf("open sink %q: %w", target, err)

@@ -18,6 +18,7 @@ import (
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node"
 	"troupe/cmd/troupe/internal/dev"
+	"troupe/cmd/troupe/internal/hangup"
 	"troupe/proto/printable"
 )
 
@@ -127,6 +128,8 @@ func untilSignal() (context.Context, context.CancelFunc) {
 func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	ctx, stop := untilSignal()
 	defer stop()
+	hangups := hangup.Start(log, sink.reopen)
+	defer hangups.Stop()
 	manager := findSystemd()
 	displaces := mayDisplaceEtcd(o.dataDir())
 	// Beside the start, because the backups may be on a mount that hangs.
@@ -137,6 +140,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 		LogDropped: sink.Dropped,
 		BeforeExit: sink.close,
 		Waiting:    manager.showWaiting,
+		TLSLoaded:  hangups.TLSLoaded,
 		Ready: func() {
 			// An error only says that nobody supervises us through the socket.
 			_, _ = daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS=")
