@@ -16,16 +16,18 @@ import (
 	"troupe/gateway/serving"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/transport/peerapi"
 )
 
 // configureMember gives the member actor its facts, tasks and duties.
 func (t *Troupe) configureMember(versions *peers.Versions, seams Seams) error {
 	c := &t.cfg
+	awaitedPeer, askVoters := t.dialBack()
 	t.Serving = serving.New(serving.Config{Raft: t.Raft, WhileLeader: t.Raft.WhileLeader,
 		WaitApplied: t.waitApplied, ElectionTimeout: c.Election, RequestTimeout: config.RequestTimeout(c),
 		DatabaseFull:        func() bool { return t.Store.FileStatus().Full() },
 		OthersMayHaveQuorum: t.Raft.OthersMayHaveQuorum, PeerObstacle: t.peerObstacle,
-		AwaitedPeer: t.awaitedPeer(), Clock: t.System.Clock()})
+		AwaitedPeer: awaitedPeer, Clock: t.System.Clock()})
 	cfg := member.Config{
 		Serving: t.Serving, Observe: t.facts, Confirm: t.Raft.ReadIndex,
 		Tasks: map[member.Task]func(context.Context) error{
@@ -51,6 +53,9 @@ func (t *Troupe) configureMember(versions *peers.Versions, seams Seams) error {
 			t.Versions.Changed()
 			return ctx.Err()
 		}
+		if peers.HasHostName(URLStrings(c.AdvertisePeerURLs)) {
+			cfg.Duties = append(cfg.Duties, askVoters)
+		}
 		if t.tls.client.HasFiles() || t.tls.peer.HasFiles() {
 			cfg.Duties = append(cfg.Duties,
 				member.Duty{Name: "reload TLS files", Every: certs.PollInterval, Always: true, Run: t.reloadTLS})
@@ -74,10 +79,7 @@ func (t *Troupe) entered(s member.State) {
 	}
 }
 
-func (t *Troupe) reloadTLS(context.Context) {
-	t.tls.client.Poll(time.Now())
-	t.tls.peer.Poll(time.Now())
-}
+func (t *Troupe) reloadTLS(context.Context) { t.tls.reload() }
 
 // facts is member.Config.Observe.
 //
@@ -170,8 +172,16 @@ func (t *Troupe) peerObstacle() string {
 	return t.transport.Obstacle()
 }
 
-func (t *Troupe) awaitedPeer() func() string {
-	wait := &peers.DialBack{OneWay: func(id proto.MemberID) bool { return t.transport != nil && t.transport.OneWay(id) }}
+// dialBack returns serving.Config.AwaitedPeer, and the duty that gathers its facts.
+func (t *Troupe) dialBack() (awaited func() string, ask member.Duty) {
+	wait := &peers.DialBack{
+		OneWay: func(id proto.MemberID) bool { return t.transport != nil && t.transport.OneWay(id) },
+		Status: func(ctx context.Context, id proto.MemberID, url string) (peerapi.Status, error) {
+			return t.peers.Status(ctx, url, t.Meta.Cluster, id)
+		},
+	}
 	began := time.Now()
-	return func() string { return wait.Awaited(t.Raft.Status(), t.Membership(), time.Since(began)) }
+	awaited = func() string { return wait.Awaited(t.Raft.Status(), t.Membership(), time.Since(began)) }
+	return awaited, member.Duty{Name: "ask voters about DNS", Every: peers.DialBackPause, Always: true,
+		Run: func(ctx context.Context) { wait.AskVoters(ctx, t.Meta.Member, t.Membership(), time.Since(began)) }}
 }

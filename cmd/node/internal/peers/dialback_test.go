@@ -1,11 +1,13 @@
 package peers
 
 import (
+	"context"
 	"strings"
 	"testing"
 	"time"
 
 	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
 )
 
 // restarted is m1, which follows m2, and which m3 has not dialed.
@@ -60,6 +62,32 @@ func TestDialBack_WaitsOnceAndOnlyAsAVoter(t *testing.T) {
 		r.members[0].IsLearner, r.oneWay = step.learner, step.oneWay
 		if got := r.awaited(); (got != "") != step.waits {
 			t.Errorf("step %d: %q", i, got)
+		}
+	}
+}
+
+func TestDialBack_IsShorterForANameWithoutAnAddress(t *testing.T) {
+	r := newRestarted()
+	r.members[2].PeerURLs = []string{"https://m3.example:2380"}
+	for i, step := range []struct {
+		unresolved   proto.MemberID
+		uptime       time.Duration
+		asked, waits bool
+	}{
+		{1, unresolvedMax - time.Second, true, true},
+		{2, unresolvedMax, true, true},
+		{1, unresolvedMax, true, false},
+		{2, unresolvedMax, false, false},
+	} {
+		asked := false
+		r.Status = func(context.Context, proto.MemberID, string) (peerapi.Status, error) {
+			asked = true
+			return peerapi.Status{Unresolved: []proto.MemberID{step.unresolved}}, nil
+		}
+		r.uptime = step.uptime
+		r.AskVoters(t.Context(), 1, &proto.Membership{Members: r.members}, r.uptime)
+		if got := r.awaited(); asked != step.asked || (got != "") != step.waits {
+			t.Errorf("step %d: asked is %v, and it waits for %q", i, asked, got)
 		}
 	}
 }
