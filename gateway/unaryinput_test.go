@@ -9,9 +9,9 @@ import (
 	"google.golang.org/grpc/status"
 )
 
-func TestInput_AUnaryCallNeedsExactlyOneMessage(t *testing.T) {
+func TestInput_AUnaryCallTakesItsFirstMessage(t *testing.T) {
 	e := newReadyEdge(t, nil)
-	for messages, want := range []codes.Code{codes.Internal, codes.OK, codes.Internal} {
+	for messages, want := range []codes.Code{codes.Internal, codes.OK, codes.OK} {
 		call, err := e.conn.NewStream(within(t), &grpc.StreamDesc{ClientStreams: true}, "/etcdserverpb.KV/Put")
 		if err != nil {
 			t.Fatal(err)
@@ -19,7 +19,9 @@ func TestInput_AUnaryCallNeedsExactlyOneMessage(t *testing.T) {
 		for range messages {
 			_ = call.SendMsg(&pb.PutRequest{Key: []byte("k"), Value: make([]byte, 100<<10)})
 		}
-		_ = call.CloseSend()
+		if messages == 0 { // the others are answered without it
+			_ = call.CloseSend()
+		}
 		err = call.RecvMsg(new(pb.PutResponse))
 		if status.Code(err) != want {
 			t.Errorf("%d messages: %v", messages, err)

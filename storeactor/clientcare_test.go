@@ -1,11 +1,13 @@
 package storeactor
 
 import (
+	"errors"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -24,6 +26,17 @@ func TestDefragment_EndsALongPauseOfTheCompaction(t *testing.T) {
 	s, done := stallCompaction(t, "k", 20)
 	storetest.NoError(t, s.Defragment(s.ctx))
 	s.await(done)
+}
+
+// fullLog confirms no checkpoint.
+type fullLog struct{}
+
+func (fullLog) ConfirmCommit(_ proto.Index, done func(error)) { done(errors.New("the WAL is full")) }
+
+func TestDefragment_DoesNotWaitForACompactionThatCannotCommit(t *testing.T) {
+	s := newBoltStore(t, Config{Log: fullLog{}})
+	s.do(storetest.PutOf("k", 1), storetest.PutOf("k", 1), storetest.CompactAt(3))
+	storetest.NoError(t, s.Defragment(s.ctx))
 }
 
 func TestRevisionChecksum_IdentifiesPutsAndDeletions(t *testing.T) {

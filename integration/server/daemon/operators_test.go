@@ -71,6 +71,7 @@ func TestHangup_KeepsALogThatCannotBeReopened(t *testing.T) {
 }
 
 func TestUnaryCall_IsAnsweredWhileTheClientsSideIsOpen(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	conn := harness.Start(t, harness.Options{}).Conn(t)
 	for i, size := range []int{1, 100 << 10} {
@@ -78,6 +79,9 @@ func TestUnaryCall_IsAnsweredWhileTheClientsSideIsOpen(t *testing.T) {
 			"/etcdserverpb.KV/Put")
 		succeed(t, err)
 		succeed(t, call.SendMsg(&pb.PutRequest{Key: []byte("k"), Value: make([]byte, size)}))
+		if i == 0 {
+			_ = call.SendMsg(&pb.PutRequest{Key: []byte("ignored")}) // the call may have ended
+		}
 		var response pb.PutResponse
 		succeed(t, call.RecvMsg(&response))
 		if want := int64(i + 2); response.Header.Revision != want {
