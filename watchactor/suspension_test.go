@@ -48,6 +48,16 @@ func (w *world) changeAccess(c *tester) {
 	if w.random.IntN(2) == 0 {
 		w.client.AccessChanged()
 	}
+	if w.random.IntN(3) == 0 { // progress is reported only to a client that has caught up
+		w.write()
+		w.askProgress(c)
+		for range 30 {
+			w.tellHub()
+			w.step.Run(100_000)
+			w.clock.Advance(catchupRetryDelay)
+			c.read()
+		}
+	}
 	if w.random.IntN(8) == 0 {
 		w.step.Run(100_000)
 		w.clock.Advance(suspensionMax)

@@ -84,7 +84,15 @@ func enableAuth(t *testing.T, s *harness.Server) {
 
 func TestAuth(t *testing.T) { checkAuth(t, harness.Troupe) }
 
-func checkAuth(t *testing.T, kind harness.Kind) {
+func TestAuth_ARevocationEndsTheWatch(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd does not cancel running watches")
+	checkRevocation := checkAuth(t, harness.Troupe)
+	checkRevocation()
+}
+
+// checkAuth returns its last step, which waits until a suspended watch has ended.
+func checkAuth(t *testing.T, kind harness.Kind) (checkRevocation func()) {
 	t.Parallel()
 	s := single(t, kind)
 	enableAuth(t, s)
@@ -109,15 +117,17 @@ func checkAuth(t *testing.T, kind harness.Kind) {
 	app.ok(t, "put", "a", "2")
 	watch.out.await(t, "PUT\na\n1\nPUT\na\n2\n")
 	if kind == harness.Etcd {
-		return // it has no debug pages, and does not cancel running watches
+		return nil // it has no debug pages, and does not cancel running watches
 	}
 	app.fails(t, "root role", "clients")
 	matches(t, root.ok(t, "clients", "-wjson"), `"watch_streams"`)
-	client, ctx := s.Client(t), harness.Context(t, patience)
-	login, err = client.Authenticate(ctx, "root", "secret")
-	must(t, err)
-	_, err = client.RoleRevokePermission(clustertest.WithToken(ctx, login.Token), "app", "a", "")
-	must(t, err)
-	equal(t, watch.exitCode(), 1)
-	matches(t, watch.err.String(), `--rev=4.*permission denied`)
+	return func() {
+		client, ctx := s.Client(t), harness.Context(t, patience)
+		login, err = client.Authenticate(ctx, "root", "secret")
+		must(t, err)
+		_, err = client.RoleRevokePermission(clustertest.WithToken(ctx, login.Token), "app", "a", "")
+		must(t, err)
+		equal(t, watch.exitCode(), 1)
+		matches(t, watch.err.String(), `--rev=4.*permission denied`)
+	}
 }
