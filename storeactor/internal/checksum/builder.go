@@ -61,6 +61,7 @@ func Merge(parts ...*Builder) *Table {
 	var b Builder
 	for i := range runs {
 		b.addEntries(&runs[i])
+		runs[i] = chunk{} // or the table would be in memory twice
 	}
 	return b.table()
 }

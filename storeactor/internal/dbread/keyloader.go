@@ -35,7 +35,10 @@ func parseKeyRecord(key, value []byte) (r KeyRecord, ok bool) {
 
 // keyLoader collects what the index needs of the key bucket, from several goroutines and in any order. It implements
 // boltfile.Loader.
-type keyLoader struct{ parts []*loadedKeys }
+type keyLoader struct {
+	parts []*loadedKeys
+	pile  *runPile
+}
 
 // loadedKeys is what one goroutine collected.
 type loadedKeys struct {
@@ -44,11 +47,11 @@ type loadedKeys struct {
 }
 
 // NewLoader returns the boltfile.Loader that spares EachKeyRecord from reading the key bucket.
-func NewLoader() boltfile.Loader { return &keyLoader{} }
+func NewLoader() boltfile.Loader { return &keyLoader{pile: newRunPile()} }
 
 // Part implements boltfile.Records.
 func (k *keyLoader) Part() func(key, value []byte) {
-	part := &loadedKeys{}
+	part := &loadedKeys{sorter: recordSorter{pile: k.pile}}
 	k.parts = append(k.parts, part)
 	return func(key, value []byte) {
 		if part.err != nil {
@@ -84,9 +87,8 @@ func (k *keyLoader) takeRuns() (runs []*sortedRun) {
 		sorting.Go(part.sorter.flush)
 	}
 	sorting.Wait()
-	for _, part := range k.parts {
-		runs = append(runs, part.sorter.runs...)
-	}
+	runs = k.pile.runs
+	k.pile.runs = nil
 	k.parts = nil
 	return runs
 }
@@ -96,7 +98,7 @@ func (k *keyLoader) takeRuns() (runs []*sortedRun) {
 func EachKeyRecord(view dbfile.FileView, loaded boltfile.Loader, f func(*KeyRecord)) error {
 	keys, ok := loaded.(*keyLoader)
 	if !ok {
-		keys = &keyLoader{}
+		keys = &keyLoader{pile: newRunPile()}
 		add := keys.Part()
 		err := view.Scan(proto.BucketKey, nil, nil, func(key, value []byte) bool {
 			add(key, value)

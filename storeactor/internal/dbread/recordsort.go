@@ -16,14 +16,21 @@ const (
 	// RunRecordsMax and runKeyBytesMax bound the records that wait unpacked for their run.
 	RunRecordsMax  = 16 << 10
 	runKeyBytesMax = 2 << 20
+	// waitingRecordBytes is the size of such a record without its key.
+	waitingRecordBytes = 80
 	// runBlockBytes is the unit in which the merge gives the memory of a run back, while the index grows.
 	runBlockBytes = 16 << 10
 	// packedNumbersBytesMax is the most that a packed record takes beside its key.
 	packedNumbersBytesMax = 8 * binary.MaxVarintLen64
 )
 
-// packedTombstone is the flag of a packed record.
-const packedTombstone = 1
+// The flags of a packed record. All but the first stand for fields that follow from the record before it.
+const (
+	packedTombstone = 1 << iota
+	packedSameKey
+	packedNextOfLife
+	packedSameLease
+)
 
 // compareRecords orders records by key, then by version.
 func compareRecords(a, b *KeyRecord) int {
@@ -41,9 +48,9 @@ func compareRecords(a, b *KeyRecord) int {
 	return -1
 }
 
-// recordSorter turns records into sorted runs. The zero value is ready.
+// recordSorter turns records into sorted runs.
 type recordSorter struct {
-	runs    []*sortedRun
+	pile    *runPile
 	waiting []KeyRecord
 	keys    []byte // of the waiting records
 	order   []*KeyRecord
@@ -56,7 +63,8 @@ func (s *recordSorter) add(r *KeyRecord) {
 	waiting := *r
 	waiting.Key = s.keys[at:] // stays valid when keys moves
 	s.waiting = append(s.waiting, waiting)
-	if len(s.waiting) == RunRecordsMax || len(s.keys) >= runKeyBytesMax {
+	bytes := int64(len(s.waiting)*waitingRecordBytes + len(s.keys))
+	if len(s.waiting) == RunRecordsMax || len(s.keys) >= runKeyBytesMax || bytes >= s.pile.waitingBytesMax() {
 		s.flush()
 	}
 }
@@ -72,12 +80,10 @@ func (s *recordSorter) flush() {
 	}
 	slices.SortFunc(s.order, compareRecords)
 	run := &sortedRun{}
-	var previous []byte
 	for _, r := range s.order {
-		run.pack(r, previous)
-		previous = r.Key
+		run.pack(r)
 	}
-	s.runs = append(s.runs, run)
+	s.pile.add(run)
 	s.waiting, s.keys = s.waiting[:0], s.keys[:0]
 }
 
@@ -85,32 +91,64 @@ func (s *recordSorter) flush() {
 // is written once and read once.
 type sortedRun struct {
 	blocks [][]byte // no record spans two
-	// record is the one that next has unpacked.
-	record KeyRecord
+	bytes  int64
+	// packed is the last record that pack has taken, and record the one that next has unpacked.
+	packed, record KeyRecord
 }
 
-func (s *sortedRun) pack(r *KeyRecord, previous []byte) {
+func packedFlags(r, previous *KeyRecord) (flags byte) {
+	if r.Tombstone {
+		flags |= packedTombstone
+	}
+	if bytes.Equal(r.Key, previous.Key) {
+		flags |= packedSameKey
+	}
+	if r.Created == previous.Created && r.Number == previous.Number+1 {
+		flags |= packedNextOfLife
+	}
+	if r.Lease == previous.Lease {
+		flags |= packedSameLease
+	}
+	return flags
+}
+
+func (s *sortedRun) pack(r *KeyRecord) {
+	previous := &s.packed
 	shared := 0
-	for shared < len(previous) && shared < len(r.Key) && previous[shared] == r.Key[shared] {
+	for shared < len(previous.Key) && shared < len(r.Key) && previous.Key[shared] == r.Key[shared] {
 		shared++
 	}
 	suffix, last := r.Key[shared:], len(s.blocks)-1
 	if need := packedNumbersBytesMax + len(suffix); last < 0 || cap(s.blocks[last])-len(s.blocks[last]) < need {
 		s.blocks = append(s.blocks, make([]byte, 0, max(need, runBlockBytes)))
 		last++
+		s.bytes += int64(cap(s.blocks[last]))
 	}
-	var flags int64
-	if r.Tombstone {
-		flags |= packedTombstone
-	}
+	flags := packedFlags(r, previous)
 	b := s.blocks[last]
-	for _, n := range [...]int64{
-		int64(shared), int64(len(suffix)), flags, int64(r.Version.Main), int64(r.Version.Sub),
-		int64(r.Version.Main - r.Created), r.Number, int64(r.Lease),
-	} {
-		b = binary.AppendUvarint(b, uint64(n))
+	b = append(b, flags)
+	number := func(n int64) { b = binary.AppendUvarint(b, uint64(n)) }
+	if flags&packedSameKey != 0 {
+		number(int64(r.Version.Main - previous.Version.Main))
+	} else {
+		number(int64(shared))
+		number(int64(len(suffix)))
+		b = append(b, suffix...)
+		number(int64(r.Version.Main))
 	}
-	s.blocks[last] = append(b, suffix...)
+	number(int64(r.Version.Sub))
+	if flags&packedNextOfLife == 0 {
+		number(int64(r.Version.Main - r.Created))
+		number(r.Number)
+	}
+	if flags&packedSameLease == 0 {
+		number(int64(r.Lease))
+	}
+	s.blocks[last] = b
+	key := previous.Key[:shared]
+	key = append(key, suffix...)
+	*previous = *r
+	previous.Key = key
 }
 
 // next unpacks the next record, and reports whether there is one.
@@ -118,19 +156,31 @@ func (s *sortedRun) next() bool {
 	if len(s.blocks) == 0 {
 		return false
 	}
-	b, r := s.blocks[0], &s.record
+	flags := s.blocks[0][0]
+	b, r := s.blocks[0][1:], &s.record
 	number := func() int64 {
 		n, size := binary.Uvarint(b)
 		b = b[size:]
 		return int64(n)
 	}
-	shared, suffix, flags := number(), number(), number()
 	r.Tombstone = flags&packedTombstone != 0
-	r.Version = proto.Version{Main: proto.Revision(number()), Sub: proto.SubRevision(number())}
-	r.Created = r.Version.Main - proto.Revision(number())
-	r.Number, r.Lease = number(), proto.LeaseID(number())
-	r.Key = append(r.Key[:shared], b[:suffix]...)
-	s.blocks[0] = b[suffix:]
+	if flags&packedSameKey == 0 {
+		shared, suffix := number(), number()
+		r.Key = append(r.Key[:shared], b[:suffix]...)
+		b = b[suffix:]
+		r.Version.Main = 0
+	}
+	r.Version.Main += proto.Revision(number())
+	r.Version.Sub = proto.SubRevision(number())
+	r.Number++
+	if flags&packedNextOfLife == 0 {
+		r.Created = r.Version.Main - proto.Revision(number())
+		r.Number = number()
+	}
+	if flags&packedSameLease == 0 {
+		r.Lease = proto.LeaseID(number())
+	}
+	s.blocks[0] = b
 	if len(s.blocks[0]) == 0 {
 		s.blocks[0] = nil
 		s.blocks = s.blocks[1:]

@@ -2,6 +2,7 @@ package dbread
 
 import (
 	"bytes"
+	"fmt"
 	"math/rand/v2"
 	"reflect"
 	"slices"
@@ -13,7 +14,7 @@ import (
 func TestMergeRuns_YieldsEveryRecordByKeyThenVersion(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, count := range []int{0, 1, 2, 3000} {
-		var sorter recordSorter
+		sorter := recordSorter{pile: &runPile{unmergedMax: 1 << 20}}
 		var want, got []KeyRecord
 		for _, i := range random.Perm(count) {
 			r := KeyRecord{
@@ -21,6 +22,9 @@ func TestMergeRuns_YieldsEveryRecordByKeyThenVersion(t *testing.T) {
 				Tombstone: random.IntN(5) == 0,
 				Created:   proto.Revision(random.Uint64()), Number: int64(random.Uint64()),
 				Lease: proto.LeaseID(random.Uint64()),
+			}
+			if random.IntN(2) == 0 { // so that fields follow from the record before
+				r.Created, r.Number, r.Lease = 1, random.Int64N(3), 0
 			}
 			for range random.IntN(6) {
 				r.Key = append(r.Key, byte(random.IntN(3)))
@@ -35,7 +39,7 @@ func TestMergeRuns_YieldsEveryRecordByKeyThenVersion(t *testing.T) {
 			want = append(want, r)
 		}
 		sorter.flush()
-		mergeRuns(sorter.runs, func(r *KeyRecord) {
+		mergeRuns(sorter.pile.runs, func(r *KeyRecord) {
 			got = append(got, *r)
 			got[len(got)-1].Key = append([]byte(nil), r.Key...)
 		})
@@ -46,5 +50,21 @@ func TestMergeRuns_YieldsEveryRecordByKeyThenVersion(t *testing.T) {
 		if !reflect.DeepEqual(got, want) {
 			t.Errorf("%d records went in; %d came out, or other ones, or in another order", count, len(got))
 		}
+	}
+}
+
+func TestRunPile_KeepsEachKeyOnceIfMemoryIsShort(t *testing.T) {
+	const keys, versions, keyBytes, versionBytes = 2000, 50, 100, 5
+	sorter := recordSorter{pile: &runPile{unmergedMax: 1 << 20}}
+	for i := range keys * versions {
+		sorter.add(&KeyRecord{Key: fmt.Appendf(nil, "%-*d", keyBytes, i%keys),
+			Version: proto.Version{Main: proto.Revision(i)}, Created: proto.Revision(i % keys), Number: int64(i / keys)})
+	}
+	held := int64(0)
+	for _, run := range sorter.pile.runs {
+		held += int64(len(run.blocks)) * runBlockBytes
+	}
+	if most := keys*(keyBytes+versions*versionBytes) + sorter.pile.unmergedMax; held > most {
+		t.Errorf("the runs take %d bytes, want at most %d", held, most)
 	}
 }

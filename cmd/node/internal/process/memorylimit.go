@@ -102,8 +102,8 @@ func (l *MemoryLimit) leftForCache(m measurement) int64 {
 	return int64(float64(l.available)*cacheShare) - m.inUse() - m.free
 }
 
-// fitsTwoIndexes allows for a snapshot that is as large as any member's state may be. The heap then has to fit into what
-// is left for garbage.
+// fitsTwoIndexes allows for a snapshot that is as large as any member's state may be. The heap then has to fit into
+// what is left for garbage.
 func (l *MemoryLimit) fitsTwoIndexes(m measurement) bool {
 	return l.stateMax == noLimit || m.live <= l.enforced/garbageDivisor
 }
