@@ -53,21 +53,26 @@ func TestResize(t *testing.T) {
 }
 
 func start(t *testing.T) *run {
+	c, group := startInContainers(t, largeBytes, clustertest.Options{SoundFiles: true})
+	fillList(t, c.Leader(t))
+	return &run{Cluster: c, t: t, group: group, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, 1))}
+}
+
+func startInContainers(t *testing.T, bytes int, o clustertest.Options) (*clustertest.Cluster, string) {
 	group, err := cgroup.New("memory")
 	if errors.Is(err, cgroup.ErrUnavailable) {
 		t.Skip(err)
 	}
 	must(t, err)
 	t.Cleanup(func() { must(t, cgroup.Remove(group)) })
-	c := clustertest.New(t, clustertest.Options{SoundFiles: true})
+	c := clustertest.New(t, o)
 	for _, m := range c.Members {
-		prefix, err := cgroup.Limit(group, m.Name, "memory.limit_in_bytes", "memory.max", largeBytes)
+		prefix, err := cgroup.Limit(group, m.Name, "memory.limit_in_bytes", "memory.max", bytes)
 		must(t, err)
 		m.SetPrefix(prefix...)
 	}
 	c.Start(t)
-	fillList(t, c.Leader(t))
-	return &run{Cluster: c, t: t, group: group, load: c.StartWorkload(t, *seed), random: rand.New(rand.NewPCG(*seed, 1))}
+	return c, group
 }
 
 // halveAndDouble makes two changes under a flood, and checks that the member uses what it has got back.

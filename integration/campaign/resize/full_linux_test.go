@@ -1,0 +1,158 @@
+//go:build long
+
+package resize
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+const (
+	fullBytes = 128 << 20
+	// etcdKeys is how many such keys kill etcd in that container, even without a lease.
+	etcdKeys = 211_000
+	keysMax  = 5_000_000
+)
+
+// keyAt returns keys in ascending order that share little, as those with a UID do.
+func keyAt(i int64) string {
+	return fmt.Sprintf("/data/%08d%.16x", i, sha256.Sum256(fmt.Append(nil, i)))
+}
+
+// fillKeys writes up to so many keys. It returns how many the member has taken before its memory was full.
+func fillKeys(t *testing.T, m *clustertest.Member, keys int64, options ...clientv3.OpOption) int64 {
+	const writers, batch = 4, 125
+	client, ctx := m.Client(t), harness.Context(t, 5*patience)
+	var next, written atomic.Int64
+	var running sync.WaitGroup
+	for range writers {
+		running.Go(func() {
+			for end := next.Add(batch); end <= keys; end = next.Add(batch) {
+				var puts []clientv3.Op
+				for i := end - batch; i < end; i++ {
+					puts = append(puts, clientv3.OpPut(keyAt(i), "value", options...))
+				}
+				if _, err := client.Txn(ctx).Then(puts...).Commit(); err != nil {
+					if !strings.Contains(err.Error(), "fill this member's memory") {
+						t.Error(err)
+					}
+					return
+				}
+				written.Add(batch)
+			}
+		})
+	}
+	running.Wait()
+	t.Logf("%s has taken %d keys", m, written.Load())
+	return written.Load()
+}
+
+// deleteInParts deletes the first keys, in parts as large as the member allows.
+func deleteInParts(t *testing.T, m *clustertest.Member, keys int64) {
+	client, ctx := m.Client(t), harness.Context(t, 5*patience)
+	part := keys
+	for done := int64(0); done < keys; {
+		_, err := client.Delete(ctx, keyAt(done), clientv3.WithRange(keyAt(done+part)))
+		switch {
+		case err == nil:
+			done += part
+		case part > 1000 && strings.Contains(err.Error(), "too large for this member's memory"):
+			part -= part / 4
+		default:
+			t.Fatalf("deleting %d keys after %d: %v", part, done, err)
+		}
+	}
+	t.Logf("the last part had %d keys", part)
+}
+
+func TestFull_ALeaseEndsWithAllItsKeys(t *testing.T) {
+	for _, keys := range []int64{100_000, keysMax} {
+		c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+		m := c.Leader(t)
+		client, ctx := m.Client(t), harness.Context(t, 5*patience)
+		lease, err := client.Grant(ctx, 3600)
+		must(t, err)
+		written := fillKeys(t, m, keys, clientv3.WithLease(lease.ID))
+		watch := client.Watch(ctx, "/data/", clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+		<-watch
+		_, err = client.Revoke(ctx, lease.ID)
+		must(t, err)
+		c.Converge(t) // fails if the member was killed
+		r := <-watch
+		if mayFail := written < keys && r.CompactRevision > 0; int64(len(r.Events)) != written && !mayFail {
+			t.Errorf("the watch got %d of %d events: %v", len(r.Events), written, r.Err())
+		}
+		m.Kill(t)
+		m.Start(t)
+	}
+}
+
+func TestFull_StartsWithItsHistoryAndIsCompacted(t *testing.T) {
+	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	m := c.Leader(t)
+	const keys, versionsMax = 300_000, 50
+	for range versionsMax {
+		if fillKeys(t, m, keys) < keys {
+			break
+		}
+	}
+	m.Kill(t)
+	m.Start(t)
+	ctx := harness.Context(t, 5*patience)
+	_, err := m.Client(t).Compact(ctx, m.Status(t).Header.Revision, clientv3.WithCompactPhysical())
+	must(t, err)
+	c.Converge(t)
+}
+
+func TestFull_AFollowerGetsAllDeletionsAtOnce(t *testing.T) {
+	const keys = 500_000
+	c, _ := startInContainers(t, fullBytes, clustertest.Options{})
+	leader := c.Leader(t)
+	fillKeys(t, leader, keys)
+	c.Converge(t)
+	follower := c.Others(leader)[0]
+	follower.Terminate(t)
+	deleteInParts(t, leader, keys)
+	follower.Start(t)
+	c.Converge(t)
+}
+
+func TestFull_InstallsASnapshotAndIsEmptied(t *testing.T) {
+	c, _ := startInContainers(t, fullBytes, clustertest.Options{
+		Args: []string{"--snapshot-count=10", "--snapshot-catchup-entries=10", "--max-wals=1"}})
+	leader := c.Leader(t)
+	keys := fillKeys(t, leader, keysMax)
+	if keys < etcdKeys {
+		t.Errorf("the member is full after %d keys", keys)
+	}
+	c.Converge(t)
+	follower := c.Others(leader)[0]
+	follower.Terminate(t)
+	client, ctx := leader.Client(t), harness.Context(t, 5*patience)
+	for range 150 { // more than the WAL keeps
+		_, err := client.Delete(ctx, strings.Repeat("k", 1<<20))
+		must(t, err)
+	}
+	follower.Start(t)
+	follower.WaitSnapshots(t, 1)
+
+	deleteInParts(t, leader, keys)
+	follower.Kill(t)
+	follower.Start(t)
+	_, err := client.Compact(ctx, leader.Status(t).Header.Revision, clientv3.WithCompactPhysical())
+	must(t, err)
+	c.Converge(t)
+	harness.Eventually(t, patience, "the member takes leases again", func() error {
+		_, err := client.Grant(ctx, 60)
+		return err
+	})
+}
