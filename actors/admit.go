@@ -47,7 +47,7 @@ func (b *box[M]) admit(at Lane, m M, size int64, forced bool) error {
 			return nil
 		}
 	}
-	if !forced && l.full(rule.bound, size) {
+	if !forced && l.full(rule.limit(), size) {
 		if rule.mode == modeDrop {
 			l.more().dropped++
 			return ErrDropped
@@ -98,7 +98,7 @@ func (b *box[M]) resync(l *lane[M], rule *lanePolicy[M], m M, size int64) bool {
 		l.bytes += grown - s.size
 		s.size = grown
 		x.resynced++
-	case l.full(rule.bound, size):
+	case l.full(rule.limit(), size):
 		marker := rule.lost(m)
 		l.more().marker = l.push(b.policy.pools, marker, sizeOf(&b.policy.traits, marker))
 		l.extra.resynced++
@@ -140,7 +140,7 @@ func (b *box[M]) roomChannel(at Lane, size int64) <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	l := b.at(at)
-	if b.refused || !l.full(b.rule(at).bound, size) {
+	if b.refused || !l.full(b.rule(at).limit(), size) {
 		return nil
 	}
 	x := l.more()

@@ -126,7 +126,7 @@ func (b *box[M]) unlock(quiet bool) {
 // unheard reports whether a whisper just admitted to the lane may wait for another wake-up: not when it went into a
 // resync marker, which says that the lane is full. The lock is held.
 func (b *box[M]) unheard(at Lane) bool {
-	l, bound := b.at(at), b.rule(at).bound
+	l, bound := b.at(at), b.rule(at).limit()
 	return b.deaf[b.number(at)] && (l.extra == nil || l.extra.marker == nil) &&
 		int(l.n) < min(WhispersMax, bound.Messages/2+1) && l.bytes < min(WhisperBytesMax, bound.Bytes/2+1)
 }
@@ -317,7 +317,7 @@ func (b *box[M]) fillFrom(at Lane, now int64, full bool) {
 	if waited > 0 && !b.deaf[b.number(at)] {
 		b.kind.timeline.waitMicros.raise(now, waited.Microseconds())
 	}
-	if int(l.n) <= rule.bound.Messages/2 && l.bytes <= rule.bound.Bytes/2 { // there is room for many
+	if int(l.n) <= rule.limit().Messages/2 && l.bytes <= rule.limit().Bytes/2 { // there is room for many
 		l.wakeSenders()
 	}
 }

@@ -142,9 +142,9 @@ func (l *lane[M]) admitFair(rule *lanePolicy[M], p *pools[M], m M, size int64, f
 	}
 	q, _ := rule.route(m)
 	queue, client := &q.account, q.account.parent
-	if !forced && l.full(rule.bound, size) &&
+	if !forced && l.full(rule.limit(), size) &&
 		(x.fair.holdsItsPart(client, int(l.n)) && client.holdsItsPart(queue, client.waiting) ||
-			l.full(Bound{2 * rule.bound.Messages, 2 * rule.bound.Bytes}, size)) {
+			l.full(Bound{2 * rule.limit().Messages, 2 * rule.limit().Bytes}, size)) {
 		return false
 	}
 	queue.messages.push(p, m, size)

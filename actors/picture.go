@@ -194,10 +194,10 @@ func (b *box[M]) tally(k *KindStats, now int64) urgency {
 func (l *lane[M]) tally(sum *LaneSums, rule *lanePolicy[M]) (fill float64, depth int) {
 	depth = int(l.n)
 	if depth > 0 {
-		fill = fillOf(depth, l.bytes, rule.bound)
+		fill = fillOf(depth, l.bytes, rule.limit())
 	}
-	if sum.Bound != rule.bound || sum.Policy == "" {
-		sum.rule(rule.mode.String(), rule.bound)
+	if sum.Bound != rule.limit() || sum.Policy == "" {
+		sum.rule(rule.mode.String(), rule.limit())
 	}
 	sum.Depth += depth
 	sum.Bytes += l.bytes

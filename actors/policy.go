@@ -35,7 +35,8 @@ func (m mode) String() string {
 type lanePolicy[M any] struct {
 	mode    mode
 	bound   Bound
-	turn    Bound // Batch only
+	bytes   func() int64 // replaces bound.Bytes; Resizable only
+	turn    Bound        // Batch only
 	merge   func(waiting, fresh M) M
 	indexes *sync.Pool // of keyIndex[M]; Coalesce only
 	lost    func(first M) M

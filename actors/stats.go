@@ -97,7 +97,7 @@ func (b *box[M]) stats() Stats {
 	}
 	for i := range s.Lanes {
 		rule := &b.policy.lanes[i]
-		s.Lanes[i].Policy, s.Lanes[i].Bound = rule.mode.String(), rule.bound
+		s.Lanes[i].Policy, s.Lanes[i].Bound = rule.mode.String(), rule.limit()
 	}
 	busySince, busyWith := b.copyStats(&s)
 	if busySince != 0 {

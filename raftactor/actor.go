@@ -28,10 +28,12 @@ type Peers interface {
 // raftPolicy has two lanes that are both taken whole: what has arrived makes one turn, control before normal.
 func raftPolicy(bytes limits.Bytes) actors.Policy[raftcore.Message] {
 	turn := actors.Bound{Messages: limits.TurnMessagesMax, Bytes: limits.TurnBytesMax}
+	pending := func() int64 { return int64(bytes.Pending()) }
 	return actors.Lanes(
 		actors.Batch[raftcore.Message](
 			actors.Bound{Messages: limits.InboxControlMessagesMax, Bytes: limits.InboxControlBytesMax}, turn),
-		actors.Batch[raftcore.Message](actors.Bound{Messages: limits.InboxMessagesMax, Bytes: int64(bytes.Pending())}, turn),
+		actors.Resizable(
+			actors.Batch[raftcore.Message](actors.Bound{Messages: limits.InboxMessagesMax, Bytes: pending()}, turn), pending),
 	)
 }
 

@@ -161,7 +161,7 @@ func (c *Client) spawn(sys *actors.System, cfg *Config, core *raftcore.Core, ser
 	shell := &raftActor{core: core, client: c, cfg: cfg, log: cfg.Logger}
 	ref, start, err := actors.Reserve(sys, actors.Spec[raftcore.Message]{
 		Name:     "raft",
-		Policy:   raftPolicy(cfg.byteLimits()),
+		Policy:   raftPolicy(c.byteLimits(cfg)),
 		Behavior: func() actors.Behavior[raftcore.Message] { return shell },
 		OnPanic:  actors.FailStop,
 		Pinned:   true,

@@ -76,7 +76,7 @@ func (s *Stream) catchUp(p *pull) {
 		s.catchup.busy.Store(true)
 		// Previous values double a piece. With a third of extra, it still fits one response.
 		s.catchup.read = &historyRead{stream: s, watch: w, from: from, extra: extra / 3,
-			allowed: max(p.reserved, c.cfg.bounds.cacheBytes)}
+			allowed: max(p.reserved, c.cacheBytes())}
 		if c.history.Tell(actors.Normal, s.catchup.read) != nil {
 			s.catchup.read = nil
 			s.pause(catchupRetryDelay)

@@ -67,12 +67,6 @@ func (c *Config) complete() error {
 		c.bounds = &b
 	}
 	c.OutboxBytes = cmp.Or(c.OutboxBytes, outboxBytesDefault)
-	if c.QueueBytes > 0 {
-		b := *c.bounds
-		b.hub.Bytes, b.group.Bytes, b.cacheBytes = c.QueueBytes, c.QueueBytes/2, int(c.QueueBytes/4)
-		b.extraBytes = min(b.extraBytes, b.cacheBytes/4)
-		c.bounds = &b
-	}
 	if c.Random == nil {
 		c.Random = rand.Float64
 	}
@@ -92,8 +86,9 @@ type Client struct {
 	hub     actors.Ref[message]
 	history actors.Ref[*historyRead]
 	// unwatched is set while the hub needs no batches; hub.Handle explains why that loses none.
-	unwatched atomic.Bool
-	lent      atomic.Int64 // see Stream.Lend
+	unwatched  atomic.Bool
+	lent       atomic.Int64 // see Stream.Lend
+	queueBytes atomic.Int64 // see LimitQueues
 	// Policies are shared by the actors of a kind.
 	groupPolicy   actors.Policy[message]
 	requestPolicy actors.Policy[streamMessage]
@@ -117,9 +112,10 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		requestPolicy: actors.Block[streamMessage](actors.Bound{Messages: requestsMax + 1, Bytes: streamControlBytes}),
 		streams:       make(map[streamID]*Stream), groups: make(map[groupID]actors.Ref[message]),
 	}
-	c.cache.bytesMax = cfg.bounds.cacheBytes
+	c.LimitQueues(cfg.QueueBytes)
+	c.cache.bytesMax = c.cacheBytes
 	c.metrics = newMetrics(c)
-	c.groupPolicy = c.gapPolicy(cfg.bounds.group)
+	c.groupPolicy = c.gapPolicy(c.groupBound)
 	if err := c.metrics.register(cfg.Metrics); err != nil {
 		return nil, fmt.Errorf("watchactor: %w", err)
 	}
@@ -134,7 +130,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	}
 	lastGroup := new(groupID)
 	c.hub, err = spawnShared(c, actors.Spec[message]{
-		Name: "watch/hub", Policy: c.gapPolicy(cfg.bounds.hub), Tick: func(int) message { return recheck{} },
+		Name: "watch/hub", Policy: c.gapPolicy(c.hubBound), Tick: func(int) message { return recheck{} },
 		Behavior: func() actors.Behavior[message] { return newHub(c, lastGroup) },
 	})
 	if err != nil {

@@ -107,7 +107,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 // readPiece completes a piece that has its range, variant and first revision, with about wanted bytes of events up to
 // p.revision. It returns nil if history is compacted or unavailable.
 func (c *Client) readPiece(history History, p piece, wanted, allowed int) (*piece, error) {
-	events, next, memory, err := readEvents(history, &p, wanted, allowed)
+	events, next, memory, err := c.readEvents(history, &p, wanted, allowed)
 	if memory > allowed {
 		p.through, p.need = next, memory
 		return &p, nil
@@ -147,9 +147,10 @@ func (c *Client) readPiece(history History, p piece, wanted, allowed int) (*piec
 // pieceCache keeps the pieces read last. A watch that enters a piece anywhere leaves it at its end, so watches that are
 // near each other converge and share all further reads.
 type pieceCache struct {
-	mu              sync.Mutex
-	pieces          []*piece // oldest first
-	bytes, bytesMax int
+	mu       sync.Mutex
+	pieces   []*piece // oldest first
+	bytes    int
+	bytesMax func() int
 }
 
 // find returns a piece with a watch's events from a revision on, or nil.
@@ -174,7 +175,7 @@ func (c *pieceCache) add(p *piece) {
 	defer c.mu.Unlock()
 	c.pieces = append(c.pieces, p)
 	c.bytes += p.bytes
-	for len(c.pieces) > cachePiecesMax || len(c.pieces) > 1 && c.bytes > c.bytesMax {
+	for len(c.pieces) > cachePiecesMax || len(c.pieces) > 1 && c.bytes > c.bytesMax() {
 		c.bytes -= shift(&c.pieces).bytes
 	}
 }

@@ -1,6 +1,10 @@
 package watchactor
 
-import "troupe/proto"
+import (
+	"cmp"
+
+	"troupe/proto"
+)
 
 // A revision may delete any number of keys, and a watch gets it whole. Its events are then as large as previous values
 // can be, and take the same way (loading.go): past the rings, and under a reservation of the stream.
@@ -28,6 +32,10 @@ type Committer interface {
 	Committing(revision proto.Revision) bool
 }
 
+func (c *Client) unreservedBytes() int {
+	return cmp.Or(c.cfg.bounds.unreservedBytes, unreservedBytesMax)
+}
+
 // routable reports whether the member can hold a batch's events while the store commits them.
 func (c *Client) routable(events []proto.Event) bool {
 	bytes := int64(0)
@@ -36,19 +44,20 @@ func (c *Client) routable(events []proto.Event) bool {
 			bytes += routedKeyBytes + routedKeyCopies*int64(len(e.Key))
 		}
 	}
-	return bytes <= unreservedBytesMax || bytes <= c.rings.Limit()
+	return bytes <= int64(c.unreservedBytes()) || bytes <= c.rings.Limit()
 }
 
 // readEvents reads the events of a piece. memory is what they take of allowed; if it is more, none was read.
-func readEvents(history History, p *piece, wanted, allowed int) (
+func (c *Client) readEvents(history History, p *piece, wanted, allowed int) (
 	events []proto.Event, next proto.Revision, memory int, err error) {
 	bounded, ok := history.(BoundedHistory)
 	if !ok {
 		events, next, err = history.Events(p.keys, p.from, p.revision, wanted)
 		return events, next, 0, err
 	}
-	events, next, memory, err = bounded.EventsWithin(p.keys, p.from, p.revision, wanted, max(allowed, unreservedBytesMax))
-	if memory <= unreservedBytesMax {
+	free := c.unreservedBytes()
+	events, next, memory, err = bounded.EventsWithin(p.keys, p.from, p.revision, wanted, max(allowed, free))
+	if memory <= free {
 		memory = 0
 	}
 	return events, next, memory, err

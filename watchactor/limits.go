@@ -140,6 +140,7 @@ type bounds struct {
 	hub, group, history      actors.Bound
 	catchupBytes, cacheBytes int
 	extraBytes               int
+	unreservedBytes          int // 0 is unreservedBytesMax
 	eventCost, mebibyteCost  time.Duration
 	lagBytes, stalledEntries int64
 }

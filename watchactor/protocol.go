@@ -74,15 +74,15 @@ func (w *window) add(i int) bool {
 }
 
 // gapPolicy drops the batches that do not fit, and keeps the rest: two messages per watch and a barrier per stream.
-func (c *Client) gapPolicy(b actors.Bound) actors.Policy[message] {
+func (c *Client) gapPolicy(bound func() actors.Bound) actors.Policy[message] {
 	more := func(marker, m message) message {
 		if dropped := marker.(*overflow).add(m); dropped {
 			c.metrics.crowded.Inc()
 		}
 		return marker
 	}
-	lost := func(first message) message { return more(&overflow{shared: sharedBacklog{bound: b}}, first) }
-	return actors.Resync(b, lost, more)
+	lost := func(first message) message { return more(&overflow{shared: sharedBacklog{bound: bound()}}, first) }
+	return actors.Resizable(actors.Resync(bound(), lost, more), func() int64 { return bound().Bytes })
 }
 
 // Size is that of the batches that the marker keeps.

@@ -100,8 +100,13 @@ func newWorld(t *testing.T, seed uint64) *world {
 		low.lagBytes = w.random.Int64N(3000)
 		low.stalledEntries = w.random.Int64N(4)
 	}
+	var history History = w.model
+	if seed%3 == 0 { // any deletion is then a large revision
+		history = metered{w.model, func() bool { return w.random.IntN(3) == 0 }}
+		low.unreservedBytes = 1
+	}
 	c, err := Spawn(sys, Config{
-		History: w.model, Random: w.random.Float64, ProgressInterval: time.Second, Groups: 2,
+		History: history, Random: w.random.Float64, ProgressInterval: time.Second, Groups: 2,
 		MaxRequestBytes: 500 + w.random.IntN(3000) - responseAllowanceBytes, OutboxBytes: outbox,
 		OutboxTotalBytes: int64(1000 + w.random.IntN(30_000)), bounds: &low,
 	})

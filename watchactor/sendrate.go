@@ -31,5 +31,5 @@ func (s *Stream) extraBytes() int {
 	if s.rate.bytes/2 <= usual {
 		return 0
 	}
-	return min(max(s.rate.recent(s.client.sys.Clock().Now())/2-usual, 0), b.extraBytes)
+	return min(max(s.rate.recent(s.client.sys.Clock().Now())/2-usual, 0), s.client.extraBytesMax())
 }

@@ -112,6 +112,7 @@ func borrowers(t *Troupe) process.Borrowers {
 		DeletionReserve: t.Store.DeletionReserve,
 		Queues: func(budget process.MemoryBudget) {
 			t.Store.LimitQueue(budget.Unwritten)
+			t.Watch.LimitQueues(budget.WatchQueues)
 			t.Raft.LimitMemory(budget.Raft())
 		}}
 }

@@ -23,11 +23,12 @@ type Memory struct {
 
 // LiveMemory holds the bounds that any goroutine may change while raft runs. In the zero value none is set.
 type LiveMemory struct {
-	log, backlog atomic.Int64
+	proposals, log, backlog atomic.Int64
 }
 
-// Set replaces Memory.Log and Memory.Backlog. A bound that is not positive returns to its configured value.
+// Set replaces the configured Memory. A bound that is not positive returns to its configured value.
 func (l *LiveMemory) Set(m Memory) {
+	l.proposals.Store(max(m.Proposals, 0))
 	l.log.Store(max(m.Log, 0))
 	l.backlog.Store(max(m.Backlog, 0))
 }
@@ -73,11 +74,19 @@ func (b Bytes) BacklogBytes() uint64 {
 
 // Pending bounds the proposals without an answer, and the normal lane of raft's mailbox.
 func (b Bytes) Pending() int {
-	return cmp.Or(int(b.Proposals), ProposalsPendingBytesMax) + b.RaisedBy
+	bytes := cmp.Or(b.Proposals, ProposalsPendingBytesMax)
+	if b.Live != nil {
+		bytes = cmp.Or(b.Live.proposals.Load(), bytes)
+	}
+	return min(int(bytes)+b.RaisedBy, b.pendingMax())
+}
+
+func (b Bytes) pendingMax() int {
+	return max(int(b.Proposals), ProposalsPendingBytesMax) + b.RaisedBy
 }
 
 // Uncommitted is raft's MaxUncommittedEntriesSize, which counts a leader's entries until they are applied. Beyond it
 // raft refuses everything, so it is above all that a member admits itself.
 func (b Bytes) Uncommitted() uint64 {
-	return uint64(b.Pending()) + ProposalsOwnBytesMax + 2*CommittedBytesMax
+	return uint64(b.pendingMax()) + ProposalsOwnBytesMax + 2*CommittedBytesMax
 }

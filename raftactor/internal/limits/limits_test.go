@@ -36,7 +36,7 @@ func TestLiveMemory_OverridesTheConfiguredBounds(t *testing.T) {
 		{Memory{Log: -1, Backlog: -1}, 10, 40},
 	} {
 		b.Live.Set(c.set)
-		if b.LogBytes() != c.log || b.BacklogBytes() != c.backlog || b.Pending() != 1 {
+		if b.LogBytes() != c.log || b.BacklogBytes() != c.backlog || b.Pending() != int(max(c.set.Proposals, 1)) {
 			t.Errorf("%+v: log %d, backlog %d, proposals %d", c.set, b.LogBytes(), b.BacklogBytes(), b.Pending())
 		}
 	}

@@ -147,21 +147,21 @@ func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
 	p.endangered.Store(nearKill && m.objects-m.live > limit.steering/garbageDivisor/4)
 	p.held = held
 	p.allocated = allocated
-	p.lend(max(p.room(limit, limit.steering)-held, 0), limit.steering/tokenDivisor)
+	p.lend(max(p.room(limit, limit.steering)-held, 0), limit)
 }
 
 // lend offers the memory first to those whose clients would miss it most. Each gets what the ones before it leave.
-func (p *MemoryPool) lend(spare, tokensMin int64) {
-	budget := BudgetFor(spare)
+func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
+	budget := limit.budgetWith(spare)
 	p.borrowers.Queues(budget)
 	left := int64(float64(spare) * lentShare)
 	p.lent = 0
-	offer := func(limit func(int64) int64, least, most int64) {
-		lent := max(limit(least+min(left, most))-least, 0)
+	offer := func(bound func(int64) int64, least, most int64) {
+		lent := max(bound(least+min(left, most))-least, 0)
 		left = max(left-lent, 0)
 		p.lent += lent
 	}
-	offer(p.borrowers.Tokens, tokensMin, left)
+	offer(p.borrowers.Tokens, limit.steering/tokenDivisor, left)
 	offer(p.borrowers.WatchRings, WatchRingBytesMin, left)
 	offer(p.borrowers.ValueCache, 0, budget.ValueCache)
 }

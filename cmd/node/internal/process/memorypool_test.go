@@ -134,7 +134,7 @@ func TestMemoryPool_LentMemoryIsBackWhenTheChargeReturns(t *testing.T) {
 			t.Errorf("clients hold %d of %d, and %d are lent", held, capacity, r.borrowed())
 		}
 	}
-	if r.borrowed() != kept || r.queues != BudgetFor(0) || idle == r.queues {
+	if r.borrowed() != kept || r.queues != r.limit().budgetWith(0) || idle == r.queues {
 		t.Errorf("a full member lends %d, and its queues have %+v", r.borrowed(), r.queues)
 	}
 }
@@ -145,7 +145,7 @@ func TestMemoryPool_LendsOnlyWithinGosLimit(t *testing.T) {
 	if r.hold(0); r.rings.held > rigRoom || r.rings.held < rigRoom/2 {
 		t.Errorf("the rings hold %d", r.rings.held)
 	}
-	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != BudgetFor(0) {
+	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != r.limit().budgetWith(0) {
 		t.Errorf("beyond the limit the rings hold %d, and the queues have %+v", r.rings.held, r.queues)
 	}
 }
