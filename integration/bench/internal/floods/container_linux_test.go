@@ -29,13 +29,14 @@ func must(t *testing.T, err error) {
 }
 
 func TestFloods_AllAtOnceFitASmallContainer(t *testing.T) {
-	t.Run("plain", func(t *testing.T) { floodSmallContainer(t, false) })
-	t.Run("lent", func(t *testing.T) { floodSmallContainer(t, true) })
+	t.Run("plain", func(t *testing.T) { floodSmallContainer(t, false, 0) })
+	t.Run("lent", func(t *testing.T) { floodSmallContainer(t, true, 0) })
+	t.Run("watched", func(t *testing.T) { floodSmallContainer(t, false, 100) })
 }
 
 // The loaded keys exceed the value cache, and the large values fill the raft log and the stalled watches' rings.
 // They are written beforehand, so that each list has its full 127 MB on a slow machine too.
-func floodSmallContainer(t *testing.T, lent bool) {
+func floodSmallContainer(t *testing.T, lent bool, slowSockets int) {
 	const containerBytes, length = 256 << 20, 30 * time.Second
 	server := startInCgroup(t, containerBytes)
 	ctx := harness.Context(t, 5*time.Minute)
@@ -61,13 +62,17 @@ func floodSmallContainer(t *testing.T, lent bool) {
 		watcher := fillCachesAndRings(ctx, t, server)
 		defer watcher.log(t)
 	}
+	startSlowSockets(ctx, t, server, slowSockets)
 	t.Logf("anonymous memory before the floods: %d MiB", anonymousBytes(server)>>20)
 	_, err = greedy.poll()
 	must(t, err)
 	peak := 0
+	charges := newChargePeaks(server)
 	for end := time.Now().Add(length); time.Now().Before(end) && server.Running(); time.Sleep(20 * time.Millisecond) {
 		peak = max(peak, anonymousBytes(server))
+		charges.sample()
 	}
+	charges.log(t)
 	t.Logf("peak anonymous memory: %d MiB", peak>>20)
 	reports, err := greedy.poll()
 	must(t, err)
