@@ -30,6 +30,8 @@ func TestRevert_ChangesNothingUnasked(t *testing.T) {
 		"-y --to-revision=3 --keep-after=0":           "must be positive",
 		"-y --to-revision=3 --keep-after=2":           "before the target",
 		"-y --to-revision=3 --keep-after=9":           "future revision",
+		"-y --to-revision=3 --keep-revisions=4,3":     "ascending revisions",
+		"-y --to-revision=3 --keep-revisions=4-":      "ascending revisions",
 		"-y --to-revision=3 --max-txn-ops=0":          "must be positive",
 		"-y --to-revision=3 --lease-ttl=0":            "at least 1s",
 		"-y --to-revision=3 --kubernetes-namespace=a": "needs --prefix",
@@ -64,6 +66,18 @@ func TestRevert_KeepsLaterChanges(t *testing.T) {
 	want["/k/2"] = keyState{value: "after the revert"}
 	r.paste(report.Undo)
 	r.expect("", want)
+}
+
+func TestRevert_KeepsTheDeletionOfARecreatedKey(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	r := newRevertRig(t, harness.Troupe)
+	good := r.fill(2, "good")
+	bad := r.deletePrefix("/k/")
+	r.put("/k/0", "later")
+	r.deletePrefix("/k/0")
+	equal(t, r.revert("/k/", "--prefix", toRevision(good), fmt.Sprint("--keep-after=", bad)).Kept, 1)
+	r.expect("", map[string]keyState{"/k/1": {value: "good"}})
 }
 
 func TestRevert_Leases(t *testing.T) {
@@ -172,6 +186,10 @@ func TestRevert_FromTheBackup(t *testing.T) {
 	r.deletePrefix("/k/1")
 	bad := r.state("", 0)
 	r.ok(t, "compact", "current")
+
+	plan := r.run(t, "revert", "/k/", "--prefix", "--dry-run", toRevision(target), fmt.Sprint("--keep-after=", target))
+	matches(t, plan.Stderr, "may restore keys that clients deleted")
+	matches(t, plan.Stdout, " 0 to create, 0 to overwrite, 0 to delete")
 
 	for _, to := range []string{toRevision(target), moment} {
 		report := r.revert("/k/", "--prefix", to)

@@ -77,16 +77,12 @@ func TestRevert_ConcurrentWriters(t *testing.T) {
 }
 
 // A key that a client wrote after the plan's revision has that client's last value. Every other key is reverted.
+// The same holds after the undo.
 func checkRevertUnderWriters(t *testing.T, kind harness.Kind) {
 	t.Parallel()
 	t.Log("-revert.seed", *revertSeed)
 	r := newRevertRig(t, kind)
 	const writers, keysEach = 4, 300
-	type write struct {
-		revision int64
-		// value is empty for a deletion.
-		value string
-	}
 	kept := 0
 	for round := 0; round < *revertRounds || kept == 0; round++ {
 		if round > *revertRounds+100 {
@@ -97,7 +93,7 @@ func checkRevertUnderWriters(t *testing.T, kind harness.Kind) {
 		r.fill(writers*keysEach, "bad")
 		r.deletePrefix("/k/3")
 
-		var last [writers * keysEach]write
+		var last [writers * keysEach]lastWrite
 		var stop atomic.Bool
 		var group errgroup.Group
 		for w := range writers {
@@ -116,7 +112,7 @@ func checkRevertUnderWriters(t *testing.T, kind harness.Kind) {
 						return err
 					}
 					if op.IsPut() || response.Responses[0].GetResponseDeleteRange().Deleted > 0 {
-						last[i] = write{response.Header.Revision, value}
+						last[i] = lastWrite{response.Header.Revision, value}
 					}
 				}
 				return nil
@@ -126,18 +122,9 @@ func checkRevertUnderWriters(t *testing.T, kind harness.Kind) {
 		stop.Store(true)
 		must(t, group.Wait())
 
-		want := r.state("/k/", target)
-		changed := map[string]bool{}
-		for i, w := range last {
-			key := fmt.Sprint("/k/", i)
-			changed[key] = w.revision > report.FromRevision
-			if changed[key] && w.value == "" {
-				delete(want, key)
-			} else if changed[key] {
-				want[key] = keyState{value: w.value}
-			}
-		}
-		r.expect("/k/", want)
+		changed := r.expectWritesOver(target, last[:], report.FromRevision)
+		r.paste(report.Undo)
+		r.expectWritesOver(report.FromRevision, last[:], report.FromRevision)
 		for _, k := range report.Keys {
 			if k.Action == "keep" && !changed[string(k.Key)] {
 				t.Errorf("%s is reported as kept, but nobody has changed it", k.Key)
@@ -146,4 +133,28 @@ func checkRevertUnderWriters(t *testing.T, kind harness.Kind) {
 		kept += report.Kept
 	}
 	t.Log("keys that the guards have kept:", kept)
+}
+
+type lastWrite struct {
+	revision int64
+	// value is empty for a deletion.
+	value string
+}
+
+// expectWritesOver expects the keys of revision base, changed by the writes after since. It returns the changed keys.
+func (r revertRig) expectWritesOver(base int64, writes []lastWrite, since int64) map[string]bool {
+	r.t.Helper()
+	want := r.state("/k/", base)
+	changed := map[string]bool{}
+	for i, w := range writes {
+		key := fmt.Sprint("/k/", i)
+		changed[key] = w.revision > since
+		if changed[key] && w.value == "" {
+			delete(want, key)
+		} else if changed[key] {
+			want[key] = keyState{value: w.value}
+		}
+	}
+	r.expect("/k/", want)
+	return changed
 }

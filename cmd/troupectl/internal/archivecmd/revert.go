@@ -37,7 +37,8 @@ type reverter struct {
 	backup              source
 	temp                scratch
 	prefix, yes, dryRun bool
-	keepAfter           int64
+	keep                keptRevisions
+	keepWords           []string
 	txnOpsMax           int
 	leaseTTL            time.Duration
 }
@@ -71,12 +72,14 @@ func Revert(e *cli.Env) *cobra.Command {
 	f.BoolVar(&r.prefix, "prefix", false, "Revert all keys that begin with KEY")
 	f.StringVar(&r.keys.namespace, "kubernetes-namespace", "",
 		"Of the keys with the prefix, revert only this Kubernetes namespace and the objects in it")
-	f.Int64Var(&r.keepAfter, "keep-after", 0, "Leave alone the keys that were written or deleted after this `revision`")
+	f.Int64Var(&r.keep.after, "keep-after", 0, "Leave alone the keys that were written or deleted after this `revision`")
+	f.StringSliceVar(&r.keepWords, "keep-revisions", nil,
+		"Leave alone the keys that were last written or deleted at these `revisions`, as in 12,15-17")
 	f.DurationVar(&r.leaseTTL, "lease-ttl", 0, "Also restore keys whose lease has ended, on new leases with this TTL")
 	f.IntVar(&r.txnOpsMax, "max-txn-ops", txnOpsDefault, "The most keys in one transaction")
 	f.BoolVarP(&r.yes, "yes", "y", false, "Do not ask for a confirmation")
 	f.BoolVar(&r.dryRun, "dry-run", false, "Print the plan, and change nothing")
-	for _, name := range []string{"kubernetes-namespace", "keep-after", "lease-ttl", "max-txn-ops"} {
+	for _, name := range []string{"kubernetes-namespace", "keep-after", "keep-revisions", "lease-ttl", "max-txn-ops"} {
 		cli.CompleteFlag(r.cmd, name)
 	}
 	return r.cmd
@@ -93,7 +96,7 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 	case target.Revision == 0 && r.backup.location() == "":
 		return target, errors.New("only a continuous backup records times: name it with --url or TROUPE_BACKUP_URL\n" +
 			"  without one, find the revision with `troupectl history`, and pass --to-revision")
-	case r.cmd.Flags().Changed("keep-after") && r.keepAfter <= 0:
+	case r.cmd.Flags().Changed("keep-after") && r.keep.after <= 0:
 		return target, errors.New("--keep-after must be positive")
 	case r.txnOpsMax <= 0:
 		return target, errors.New("--max-txn-ops must be positive")
@@ -101,7 +104,7 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 		return target, errors.New("--kubernetes-namespace needs --prefix, as in /registry/ --prefix")
 	}
 	r.keys.exact = !r.prefix
-	return target, cmp.Or(r.keys.parse(r.cmd, args), checkLeaseTTL(r.cmd, r.leaseTTL))
+	return target, cmp.Or(r.keys.parse(r.cmd, args), r.keep.parseSpans(r.keepWords), checkLeaseTTL(r.cmd, r.leaseTTL))
 }
 
 func (r *reverter) run(ctx context.Context, target replay.Target) error {

@@ -12,30 +12,27 @@ import (
 )
 
 // unrepeatedFlags are left out of a printed command: secrets, the moment, and the confirmation of another plan.
-var unrepeatedFlags = []string{"password", "auth-jwt-token", "to-revision", "to-time", "keep-after", "chain", "yes"}
+var unrepeatedFlags = []string{
+	"password", "auth-jwt-token", "to-revision", "to-time", "keep-after", "keep-revisions", "chain", "yes",
+}
 
 // continueCommand finishes a plan. Unlike the user's own command, it keeps what clients have written since the plan,
 // and has no relative time that would mean a later moment.
 func (r *reverter) continueCommand(plan *revertPlan) string {
-	return r.command(plan.to, cmp.Or(r.keepAfter, plan.from))
+	return r.command(plan.to, keptRevisions{cmp.Or(r.keep.after, plan.from), r.keep.spans})
 }
 
-// undoCommand reverts the revisions from the first write to the last, or all since the plan if those are unknown. It is
-// exact if no other client's write can be among them. It is empty if nothing was written.
-func (r *reverter) undoCommand(plan *revertPlan, writes revertWrites) (command string, exact bool) {
-	switch {
-	case writes.unanswered:
-		return r.command(origin{revision: plan.from}, 0), false
-	case len(writes.revisions) == 0:
-		return "", true
+// undoCommand reverts the acknowledged transactions, and no other client's write. It is empty if there are none.
+func (r *reverter) undoCommand(writes revertWrites) string {
+	if len(writes.revisions) == 0 {
+		return ""
 	}
-	before := slices.Min(writes.revisions) - 1
-	last := slices.Max(writes.revisions)
-	return r.command(origin{revision: before}, last), last-before == int64(len(writes.revisions))
+	own := slices.Sorted(slices.Values(writes.revisions))
+	return r.command(origin{revision: own[0] - 1}, keepAllBut(own))
 }
 
 // command returns a revert of the same keys on the same cluster. cli.Env has already cut any password from --user.
-func (r *reverter) command(to origin, keepAfter int64) string {
+func (r *reverter) command(to origin, keep keptRevisions) string {
 	var flags []string
 	r.cmd.Flags().Visit(func(f *pflag.Flag) {
 		if !slices.Contains(unrepeatedFlags, f.Name) {
@@ -46,9 +43,7 @@ func (r *reverter) command(to origin, keepAfter int64) string {
 		flags = append(flags, "--chain="+shellword.Quote(to.chain))
 	}
 	flags = append(flags, fmt.Sprint("--to-revision=", to.revision))
-	if keepAfter != 0 {
-		flags = append(flags, fmt.Sprint("--keep-after=", keepAfter))
-	}
+	flags = append(flags, keep.flags()...)
 	key := r.keys.names[0]
 	if strings.HasPrefix(key, "-") {
 		return fmt.Sprintf("troupectl revert %s -- %s", strings.Join(flags, " "), shellword.Quote(key))

@@ -28,7 +28,7 @@ type revertKey struct {
 	oldValue                          string
 	oldLease                          int64
 
-	// changedLater says that the key was written or deleted after --keep-after.
+	// changedLater says that the key was last written or deleted at one of the keptRevisions.
 	changedLater bool
 
 	// planned is what the plan says. outcome stays empty until the cluster has answered, if the plan has a write.
@@ -110,11 +110,11 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (*revertPlan,
 	if err != nil {
 		return nil, err
 	}
-	if r.keepAfter != 0 && r.keepAfter < plan.to.revision && r.backup.chain == "" {
-		return nil, fmt.Errorf("--keep-after=%d is before the target, revision %d", r.keepAfter, plan.to.revision)
+	if r.keep.after != 0 && r.keep.after < plan.to.revision && r.backup.chain == "" {
+		return nil, fmt.Errorf("--keep-after=%d is before the target, revision %d", r.keep.after, plan.to.revision)
 	}
-	if err := r.markLaterChanges(ctx, cluster, keys, plan.from); err != nil {
-		return nil, fmt.Errorf("--keep-after: %w", err)
+	if err := r.markKept(ctx, cluster, keys, plan.from); err != nil {
+		return nil, err
 	}
 	for _, k := range keys {
 		plan.keys = append(plan.keys, k)
@@ -134,23 +134,6 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (*revertPlan,
 	slices.SortFunc(plan.keys, func(a, b *revertKey) int { return strings.Compare(a.key, b.key) })
 	plan.batches = batchesOf(pending(plan.keys), r.txnOpsMax, min(txnBytesMax, r.env.RequestBytesMax()))
 	return plan, nil
-}
-
-// markLaterChanges applies --keep-after. A missing key has no revision, so only a read at --keep-after shows whether it
-// was deleted later.
-func (r *reverter) markLaterChanges(ctx context.Context, cluster proto.ClusterID, keys comparison, now int64) error {
-	if r.keepAfter == 0 || r.keepAfter == now {
-		return nil
-	}
-	for _, k := range keys {
-		k.changedLater = k.modRevision > r.keepAfter
-	}
-	_, err := r.readPast(ctx, cluster, replay.Target{Revision: proto.Revision(r.keepAfter)}, func(kv *mvccpb.KeyValue) {
-		if k := keys[string(kv.Key)]; k != nil && k.modRevision == 0 {
-			k.changedLater = true
-		}
-	})
-	return err
 }
 
 func leasesToWrite(keys []*revertKey) (leases []int64) {

@@ -21,9 +21,9 @@ type revertReport struct {
 	// Chain is set if the keys come from the backup.
 	Chain string `json:"chain,omitempty"`
 	Undo  string `json:"undo,omitempty"`
-	// UndoInexact says that Undo may also revert what other clients wrote during the run.
-	UndoInexact bool   `json:"undo_inexact,omitempty"`
-	Continue    string `json:"continue,omitempty"`
+	// UndoAll is set after an unanswered transaction, which Undo leaves out. It reverts everybody's writes since the plan.
+	UndoAll  string `json:"undo_all,omitempty"`
+	Continue string `json:"continue,omitempty"`
 }
 
 func (r *reverter) report(plan *revertPlan) revertReport {
@@ -74,7 +74,7 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	}
 	fmt.Fprintf(w, "From revision %d to revision %d of %s: %d to create, %d to overwrite, %d to delete\n",
 		plan.from, plan.to.revision, from, counts[actionCreate], counts[actionOverwrite], counts[actionDelete])
-	printCount(w, fmt.Sprint("Keys to keep, because they changed after revision ", r.keepAfter), counts[actionKeep])
+	printCount(w, "Keys to keep, because a client has changed them", counts[actionKeep])
 	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip])
 	printCount(w, "Keys that return to their old lease", oldLeases)
 	printCount(w, fmt.Sprintf("Keys that get a new lease of %v, which nobody renews", r.leaseTTL), newLeases)
@@ -96,9 +96,10 @@ func printCount(w io.Writer, what string, count int) {
 func (r *reverter) conclude(plan *revertPlan, writes revertWrites, failure error) error {
 	report := r.report(plan)
 	report.Transactions = len(writes.revisions)
-	undo, exact := r.undoCommand(plan, writes)
-	report.Undo = undo
-	report.UndoInexact = !exact
+	report.Undo = r.undoCommand(writes)
+	if writes.unanswered {
+		report.UndoAll = r.command(origin{revision: plan.from}, keptRevisions{})
+	}
 	if failure == nil && report.Remaining > 0 {
 		failure = errors.New("the keys marked too-large do not fit into a guarded request; " +
 			"raise --max-request-bytes on the members and here")
@@ -132,7 +133,8 @@ func (r *reverter) printResult(w io.Writer, plan *revertPlan, report revertRepor
 	if report.Undo != "" {
 		fmt.Fprintln(w, "To undo:", r.env.Data(report.Undo))
 	}
-	if report.UndoInexact {
-		fmt.Fprintln(w, "That also reverts what other clients wrote to this range meanwhile, so read its plan.")
+	if report.UndoAll != "" {
+		fmt.Fprintln(w, "Unanswered transactions may have taken effect. Only the next command undoes those too.")
+		fmt.Fprintln(w, "To undo all writes since the plan, also those of other clients:", r.env.Data(report.UndoAll))
 	}
 }
