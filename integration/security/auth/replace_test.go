@@ -1,6 +1,8 @@
 package auth
 
 import (
+	"errors"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -31,6 +33,30 @@ func TestWatch_OutlivesAReplacedPermission(t *testing.T) {
 		}
 		f.expectEvent(t, watch, "/a/k")
 	}
+}
+
+func TestLockAndObserve_OutliveAReplacedPermission(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	harness.TroupeOnly(t, checksOnce)
+	f := start(t)
+	app := f.newUser(t, "app", prefix("READWRITE", "/a"))
+	f.root.do(t, "Lease/LeaseGrant", `{"ID":1,"TTL":3600}`)
+	f.root.do(t, "Lock/Lock", `{"name":'/a/lock',"lease":1}`)
+	waiter := app.open(t, "Lock/Lock", `{"name":'/a/lock'}`)
+	observer := app.open(t, "Election/Observe", `{"name":'/a/lock'}`)
+	observer.expect(t, ok)
+	harness.Eventually(t, patience, "the waiter's two watches and the observer's one", func() error {
+		if _, page := f.Page(t, "/metrics"); !strings.Contains(page, "\netcd_debugging_mvcc_watcher_total 3\n") {
+			return errors.New("they are not all running")
+		}
+		return nil
+	})
+	f.root.do(t, "Auth/UserRevokeRole", `{"name":"app","role":"app"}`)
+	f.root.do(t, "Lock/Unlock", `{"key":'/a/lock/1'}`)
+	f.root.do(t, "Auth/UserGrantRole", `{"user":"app","role":"app"}`)
+	waiter.expect(t, ok)
+	observer.expect(t, ok)
 }
 
 func TestWatch_OfARecreatedUserNeedsANewLogin(t *testing.T) {
