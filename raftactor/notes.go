@@ -10,6 +10,7 @@ import (
 // noted is what the server log has last been told.
 type noted struct {
 	leader                 proto.MemberID
+	lastLeader             proto.MemberID // stays while there is no leader
 	lateRead, timedOutRead time.Time
 }
 
@@ -43,8 +44,21 @@ func (a *raftActor) noteLeaderAsEtcd(e raftcore.NoteLeader) {
 	}
 }
 
+// noteLeaderChange writes another phrase that scripts count. In etcd it is the error of the reads that a change
+// interrupts. Ours go on, so we log the change itself.
+func (a *raftActor) noteLeaderChange(leader proto.MemberID) {
+	if leader == 0 {
+		return
+	}
+	if before := a.noted.lastLeader; before != 0 && before != leader {
+		a.log.Info().Stringer("from", before).Stringer("to", leader).Msg("leader changed")
+	}
+	a.noted.lastLeader = leader
+}
+
 func (a *raftActor) noteLeader(e raftcore.NoteLeader) {
 	a.noteLeaderAsEtcd(e)
+	a.noteLeaderChange(e.Leader)
 	switch {
 	case e.Leader == 0:
 		a.log.Warn().Uint64("term", uint64(e.Term)).Msg("no leader")

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
@@ -149,6 +150,9 @@ func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStr
 	s.recordCall(c, input, max(outcome.Bytes, 0))
 	if c.Active() > s.cfg.SlowRequest {
 		s.cfg.Recorder.Slow(c, m.full, in, outcome)
+	}
+	if errors.Is(outcome.Err, rpctypes.ErrGRPCLeaseNotFound) {
+		s.cfg.Recorder.LeaseNotFound(c, m.full)
 	}
 	return outcome.Err
 }

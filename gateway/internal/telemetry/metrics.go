@@ -29,6 +29,8 @@ const (
 	clientVersionBytesMax = 64
 	// slowLinesPerSecondMax bounds the log lines about slow requests; when everything is slow, more would not help.
 	slowLinesPerSecondMax = 10
+	// leaseLinesPerSecondMax bounds the log lines about missing leases, which any client can cause.
+	leaseLinesPerSecondMax = 1
 	// panicLinesPerSecondMax bounds the log lines, with stack, about handlers that panicked: a client that has found a
 	// way to make one panic can do so as fast as it likes. The metric counts them all.
 	panicLinesPerSecondMax = 1
@@ -66,8 +68,8 @@ type Recorder struct {
 	log                      zerolog.Logger
 	slow, suppressed, panics prometheus.Counter
 	// These are not passed to Logger.Sample, which would replace the sampler that implements the log level.
-	slowLines, panicLines zerolog.BurstSampler
-	leftOut               atomic.Int64 // lines suppressed since the last one
+	slowLines, panicLines, leaseLines zerolog.BurstSampler
+	leftOut                           atomic.Int64 // lines suppressed since the last one
 }
 
 // New registers the metrics.
@@ -80,6 +82,7 @@ func New(cfg Config) *Recorder {
 	return &Recorder{
 		Requests: cfg.Requests, rpc: newRPCMetrics(f, cfg.Extensive), log: cfg.Log, Usage: usage.NewMeter(Now()),
 		slowLines:  zerolog.BurstSampler{Burst: slowLinesPerSecondMax, Period: time.Second},
+		leaseLines: zerolog.BurstSampler{Burst: leaseLinesPerSecondMax, Period: time.Second},
 		panicLines: zerolog.BurstSampler{Burst: panicLinesPerSecondMax, Period: time.Second},
 		SentBytes: f.counter("etcd_network_client_grpc_sent_bytes_total",
 			"The total number of bytes sent to grpc clients."),

@@ -63,6 +63,14 @@ func (m *Recorder) Slow(c *Call, method string, request protobuf.Message, r Outc
 	line.Msg("request stats")
 }
 
+// LeaseNotFound logs a call that has failed for a missing lease, in the words of etcd that scripts count.
+func (m *Recorder) LeaseNotFound(c *Call, method string) {
+	if m.leaseLines.Sample(zerolog.WarnLevel) {
+		m.log.Warn().Stringer("took", c.Took()).Str("request", method).Str("remote", RemoteOf(c)).
+			Str("error", "lease not found").Msg("failed to apply request")
+	}
+}
+
 // traceParent matches the header of W3C Trace Context, which OpenTelemetry sends: version, trace, span and flags.
 var traceParent = regexp.MustCompile(`^[0-9a-f]{2}-([0-9a-f]{32})-[0-9a-f]{16}-[0-9a-f]{2}`)
 

@@ -23,6 +23,8 @@ var logScenes = map[string]struct {
 		"finished scheduled compaction"}, fullQuota},
 	"paused leader": {[]string{"failed to send out heartbeat on time", "leader is overloaded likely from slow disk"},
 		pausedLeader},
+	"killed leader": {[]string{"leader changed"}, killedLeader},
+	"missing lease": {[]string{"lease not found"}, missingLease},
 	"lost quorum": {[]string{"elected leader", "lost leader", "lost TCP streaming connection",
 		"waiting for ReadIndex response took too long, retrying", "etcdserver: request timed out",
 		"timed out waiting for read index response (local node might have slow network)"}, lostQuorum},
@@ -68,6 +70,21 @@ func pausedLeader(t *testing.T, await func(*harness.Server)) {
 	time.Sleep(500 * time.Millisecond) // the pause itself
 	leader.Thaw()
 	await(leader.Server)
+}
+
+func killedLeader(t *testing.T, await func(*harness.Server)) {
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Troupe)})
+	leader := c.Leader(t)
+	leader.Kill(t)
+	await(c.Others(leader)[0].Server)
+}
+
+func missingLease(t *testing.T, await func(*harness.Server)) {
+	s := harness.Start(t, harness.Options{})
+	if _, err := s.Client(t).Revoke(harness.Context(t, time.Minute), 1); err == nil {
+		t.Error("a lease that was never granted was revoked")
+	}
+	await(s)
 }
 
 func lostQuorum(t *testing.T, await func(*harness.Server)) {
