@@ -29,6 +29,7 @@
 //	Batch     as Reject; a turn takes all that waits     proposals, peer messages, the WAL's group commit
 //	Fair      ErrFull, for who has most waiting          the gates for writes and reads; least use goes first
 //	Lanes     two of the above, Control before Normal
+//	Resizable one of the above, with a changing bound    queues that follow the memory limit
 //	Follow    nothing; a slow cursor falls off its ring  watch streams; see RingSet
 //
 // Storage comes from a pool shared by all mailboxes of a message type and goes back when a lane is empty, so that

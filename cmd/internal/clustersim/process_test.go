@@ -81,8 +81,8 @@ type process struct {
 	receiving, installing bool
 	// indexFreed says that the keys cannot be read until the install has ended.
 	indexFreed bool
-	checked               *storeactor.State
-	members               *proto.Membership
+	checked    *storeactor.State
+	members    *proto.Membership
 	// lastArrival is when the last message sent so far arrives.
 	lastArrival time.Duration
 	// placed is the number of transfers for placement that the checker has seen this process begin.
