@@ -27,7 +27,7 @@ type grpcConn struct {
 
 func newGRPCConn(c demux.Conn, session Session) *grpcConn {
 	_, direct := c.(*Conn)
-	return &grpcConn{Conn: c, session: session, acks: ackJoiner{to: c}, window: window{fixed: !direct},
+	return &grpcConn{Conn: c, session: session, acks: ackJoiner{to: c}, window: window{fixed: !direct, session: session},
 		adopted: make(chan struct{})}
 }
 

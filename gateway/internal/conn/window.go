@@ -12,6 +12,9 @@ const (
 	windowBytesMax = 16 << 20
 	// windowPeriod is how long a client may need to send one window, and so how long a request waits behind others.
 	windowPeriod = time.Second
+	// From burstCallsMin open calls on, the window holds a frame of the largest size for each.
+	burstCallsMin  = 128
+	burstCallBytes = 16 << 10
 
 	// The frame header and the size of a WINDOW_UPDATE for the connection (RFC 9113, section 6.9).
 	windowUpdateHeader = "\x00\x00\x04\x08\x00\x00\x00\x00\x00"
@@ -23,11 +26,16 @@ const (
 // A client writes all that the window allows to its socket. On a slow link, small requests then wait behind large ones,
 // even behind canceled ones. Without window they stay in the client's HTTP/2 layer, where streams take turns.
 //
+// But headers need no window. A client that sends 20,000 puts at once would begin them all while their bodies wait, and
+// each call that has begun takes memory. So many open calls enlarge the window too.
+//
 // grpc-go renews the window on receipt and does not enforce it. So its updates tell how much has arrived, and raising
 // one enlarges the window for good. Unlike its own estimation, this needs no pings.
 type window struct {
 	// fixed says that frames are only followed, because demux needs the window that it knows.
 	fixed bool
+	// session, if set, knows the open calls.
+	session Session
 	// grown is what has been added to WindowBytes.
 	grown int
 	// received and elapsed count the bytes and the time of the current period, up to the last update.
@@ -65,7 +73,19 @@ func (w *window) grow(bytes int, now time.Time) int {
 		w.elapsed, w.received = 0, 0
 	}
 	w.received = min(w.received+bytes, windowBytesMax)
-	more := max(0, w.received-WindowBytes-w.grown)
+	more := max(0, max(w.received, w.forBurst())-WindowBytes-w.grown)
 	w.grown += more
 	return more
+}
+
+// forBurst returns the window that the open calls need. Lasting streams have long sent their requests.
+func (w *window) forBurst() int {
+	if w.session == nil {
+		return 0
+	}
+	calls := w.session.Calls() - w.session.Streams()
+	if calls < burstCallsMin {
+		return 0
+	}
+	return int(min(calls*burstCallBytes, windowBytesMax))
 }

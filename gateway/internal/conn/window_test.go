@@ -66,3 +66,25 @@ func TestWindow_ChangesNothingButWholeUpdates(t *testing.T) {
 		}
 	}
 }
+
+type openCalls struct {
+	Session
+	calls, streams int64
+}
+
+func (s openCalls) Calls() int64   { return s.calls }
+func (s openCalls) Streams() int64 { return s.streams }
+
+func TestWindow_LetsTheBodiesOfABurstFollowTheirHeaders(t *testing.T) {
+	for session, want := range map[openCalls]int{
+		{calls: burstCallsMin - 1}:   WindowBytes,
+		{calls: 1000, streams: 990}:  WindowBytes,
+		{calls: 200}:                 200 * burstCallBytes,
+		{calls: 20_000, streams: 10}: windowBytesMax,
+	} {
+		w := window{session: session}
+		if got := WindowBytes + w.grow(WindowBytes/4, time.Unix(1, 0)); got != want {
+			t.Errorf("%+v: a window of %d bytes, want %d", session, got, want)
+		}
+	}
+}
