@@ -26,6 +26,9 @@ func (c *Client) Install(install *proto.Install) error {
 	return c.ref.Tell(actors.Normal, &backend.InstallRequest{Install: install, Store: c.ref})
 }
 
+// ReadsWait reports whether an install has freed the index; see Config.FitsTwoIndexes.
+func (c *Client) ReadsWait() bool { return !mvcc.HasIndex(c.State()) }
+
 // installation is the store's record of an install in progress.
 type installation struct {
 	request   *backend.InstallRequest

@@ -110,6 +110,9 @@ func TestInstall_ReadsWaitWhileTheIndexIsFreed(t *testing.T) {
 	s.apply(s.batch(new(int), storetest.PutOf("a", 1)))
 	storetest.NoError(t, s.client.Install(&proto.Install{Index: 9}))
 	s.run()
+	if !s.client.ReadsWait() {
+		t.Error("probes are not told")
+	}
 	view := s.client.View()
 	defer view.Release()
 	if _, _, err := view.Events(NewKeyRange([]byte("a"), nil), 1, 2, 1); !errors.Is(err, ErrViewCutOff) {

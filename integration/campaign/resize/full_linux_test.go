@@ -96,6 +96,14 @@ func TestFull_ALeaseEndsWithAllItsKeys(t *testing.T) {
 	}
 }
 
+func TestFull_AKeyThatWasCreatedAgainIsDeleted(t *testing.T) {
+	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	for range 2 {
+		deleteInParts(t, c.Leader(t), fillKeys(t, c.Leader(t), 150_000))
+	}
+	c.Converge(t)
+}
+
 func TestFull_StartsWithItsHistoryAndIsCompacted(t *testing.T) {
 	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	m := c.Leader(t)

@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/schema"
 )
 
@@ -21,12 +22,35 @@ const (
 
 func deletionBytes(key []byte) int64 { return deletionKeyBytes + recordCopies*int64(len(key)) }
 
-// tombstoneBytes is what a deleted key adds to the index and the checksums, until a compaction frees it.
-const tombstoneBytes = 32
+// replacementBytes is what withTombstone allocates for an entry, which may be nil. A packed key needs none of that.
+func (e *keyEntry) replacementBytes() int64 {
+	const entryBytes, generationBytes, versionBytes = 112, 48, 16
+	if e == nil || !e.alive() || e.packable() {
+		return 0
+	}
+	return entryBytes + generationBytes*grownBy(e.closed) + versionBytes*grownBy(e.live.versions)
+}
+
+// grownBy returns at most how many items an append to the list allocates.
+func grownBy[T generation | proto.Version](list []T) int64 {
+	if len(list) < cap(list) {
+		return 0
+	}
+	return int64(max(2*len(list), 1))
+}
+
+const (
+	// tombstoneBytes is what a deleted key adds to the index and the checksums, until a compaction frees it.
+	tombstoneBytes = 32
+	// spareBytes is what a deletion may take of the memory that even a full member leaves to clients.
+	spareBytes = 14 << 20
+)
 
 // DeletionReserve estimates the memory that a member must keep free, so that any lease can end and all keys can be
 // deleted in parts.
-func DeletionReserve(s *State) int64 { return s.leaseEndBytes + tombstoneBytes*int64(s.Keys) }
+func DeletionReserve(s *State) int64 {
+	return max(s.leaseEndBytes+s.replacementBytes-spareBytes, 0) + tombstoneBytes*int64(s.Keys)
+}
 
 // ApplyCost lists the operations of a request that may need more memory than their size. It includes all branches of a
 // transaction.
@@ -82,7 +106,7 @@ func (c ApplyCost) Bytes(v *View) (total int64, err error) {
 		}
 		v.visit(keys, func(e *keyEntry) bool {
 			if e.alive() {
-				total += deletionBytes(e.key)
+				total += deletionBytes(e.key) + e.replacementBytes()
 			}
 			return true
 		})

@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -95,5 +96,50 @@ func TestLeaseEndBytes_FollowsTheLargestLease(t *testing.T) {
 	expect("without leased keys", 0)
 	if left := r.m.leases.ends; len(left.bytes)+len(left.large) > 0 {
 		t.Errorf("%+v is left", left)
+	}
+}
+
+func TestReplacementBytes_FollowTheKeysThatAreNotPacked(t *testing.T) {
+	r := newRig(t)
+	expect := func(when string, some bool) {
+		t.Helper()
+		want := int64(0)
+		r.m.tree.Ascend(nil, func(e *keyEntry) bool {
+			want += e.replacementBytes()
+			return true
+		})
+		keys := int64(r.m.keys)
+		reserved := r.m.State().replacementBytes
+		estimated := applyBytes(t, r, txnOf(storetest.OpOfDelete("a", "z"))) - keys*deletionBytes([]byte("a"))
+		if reserved != want || estimated != want || some != (want > 0) {
+			t.Errorf("%s: %d bytes reserved and %d estimated, of %d", when, reserved, estimated, want)
+		}
+	}
+	for range packedVersionsMax {
+		r.put("a", "v")
+		r.put("b", "v")
+	}
+	expect("with packed keys", false)
+	r.delete("a")
+	if !r.m.peek([]byte("a")).packable() {
+		t.Error("the deletion has unpacked the key")
+	}
+	r.put("a", "v")
+	expect("after a key was created again", true)
+	r.put("b", "v")
+	expect("with many versions", true)
+	r.restart()
+	expect("after a start", true)
+	r.must(storetest.CompactAt(r.delete("b")))
+	r.compactAll()
+	expect("after a compaction", false)
+}
+
+func TestValue_IsNeverARunOfTombstones(t *testing.T) {
+	r := newRig(t)
+	r.put("a", "v")
+	deleted := r.delete("a")
+	if value, found := r.view().Value(proto.Version{Main: deleted}); found {
+		t.Errorf("a deletion has the value %q", value)
 	}
 }

@@ -162,6 +162,7 @@ func (m *Machine) compactEntry(e *keyEntry, rev proto.Revision, dropped []proto.
 	})
 	if after != e {
 		m.tally.compacted(e.key)
+		m.replacementBytes += after.replacementBytes() - e.replacementBytes()
 	}
 	switch {
 	case after == e:

@@ -75,6 +75,7 @@ func (w *writing) deleteEntry(e *keyEntry, tombstone []byte) {
 	m.obsolete.replacing(e, v.Main)
 	m.cache.Retire(e.live.last())
 	m.tree.SetDeleted(e, v)
+	m.replacementBytes -= e.replacementBytes()
 	m.leases.move(e.key, e.lease, 0)
 	m.keys--
 	m.counts.add(event.Key, v.Main, -1)

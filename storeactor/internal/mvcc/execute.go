@@ -43,6 +43,8 @@ type Machine struct {
 	authRevision uint64
 	sizes        dbfile.FileSizes
 	keys         int
+	// replacementBytes adds up those of all entries.
+	replacementBytes int64
 
 	// leaseTTLMin is the least time to live granted, in seconds.
 	leaseTTLMin int64
@@ -321,7 +323,8 @@ func (m *Machine) State() *State {
 		Applied: m.applied, Term: m.term, Revision: m.revision, Compacted: m.compacted,
 		Membership: m.membership, Alarms: m.alarms, AuthEnabled: m.authEnabled, AuthRevision: m.authRevision,
 		defragNotices: m.defragNotices, leaseEndBytes: m.leases.ends.largest(), stored: m.storedRevision,
-		Sizes: m.sizes, Unwritten: m.credit.payload, Keys: m.keys, PrefixQuotas: m.tally.publish(),
+		replacementBytes: m.replacementBytes,
+		Sizes:            m.sizes, Unwritten: m.credit.payload, Keys: m.keys, PrefixQuotas: m.tally.publish(),
 		tree: m.tree.Copy(), recent: m.recent, leases: m.leases.publish(), cache: m.cache,
 		counts: m.counts, file: m.file, Auth: m.auth, compacting: m.lastCompaction(),
 	}
@@ -351,7 +354,8 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: newCountLog(RestoredRevision(r)),
 		},
 		leases: *r.Keys.leases, keys: r.Keys.keys, storedRevision: RestoredRevision(r),
-		applied: r.Index, term: r.Term, membership: r.Membership,
+		replacementBytes: r.Keys.replacementBytes,
+		applied:          r.Index, term: r.Term, membership: r.Membership,
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
 		leaseTTLMin: leaseTTLMin, quota: cmp.Or(quota, QuotaBytesDefault), obsolete: newObsoleteKeys(r.Keys.tree),
 	}

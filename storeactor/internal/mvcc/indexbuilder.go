@@ -34,6 +34,8 @@ type RestoredKeys struct {
 	leases *leaseTable // a pointer, because the released API has this type comparable
 	// unknownLeases counts keys whose lease is not in the lease bucket: they are not attached to any.
 	unknownLeases int
+	// replacementBytes adds up those of all entries.
+	replacementBytes int64
 }
 
 // newIndexBuilder begins a restore. cacheBytes bounds the values kept in memory later; 0 is the default.
@@ -85,6 +87,7 @@ func (b *indexBuilder) closeEntry() {
 	default:
 		e.key = bytes.Clone(e.key)
 		b.index.Add(e.key, nil, e)
+		b.restored.replacementBytes += e.replacementBytes()
 	}
 	if !e.alive() {
 		return

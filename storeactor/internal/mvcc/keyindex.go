@@ -1,6 +1,7 @@
 package mvcc
 
 import (
+	"slices"
 	"sort"
 
 	"troupe/proto"
@@ -97,7 +98,8 @@ func (e *keyEntry) withPut(v proto.Version, lease proto.LeaseID) *keyEntry {
 		return &s.keyEntry
 	}
 	n := *e
-	n.live.versions, n.lease = append(n.live.versions, v), lease
+	// The second place is for a tombstone, or deleting many keys would copy all their histories at once.
+	n.live.versions, n.lease = append(slices.Grow(n.live.versions, 2), v), lease
 	n.live.number++
 	return &n
 }

@@ -48,11 +48,11 @@ func (t *keyTree) Set(e *keyEntry) {
 
 // SetDeleted replaces a living entry by that after a deletion at v.
 func (t *keyTree) SetDeleted(e *keyEntry, v proto.Version) {
-	if len(e.closed) > 0 || len(e.live.versions) >= packedVersionsMax {
+	if !e.packable() {
 		t.Set(e.withTombstone(v))
 		return
 	}
-	var versions [packedVersionsMax]proto.Version
+	var versions [packedEndedMax]proto.Version
 	var buffer [packedBytesMax]byte
 	ended := generation{created: e.live.created, number: e.live.number + 1,
 		versions: append(append(versions[:0], e.live.versions...), v)}
@@ -90,7 +90,7 @@ func (e *keyEntry) packable() bool {
 	if e.alive() {
 		return len(e.closed) == 0 && len(e.live.versions) <= packedVersionsMax
 	}
-	return len(e.closed) == 1 && len(e.closed[0].versions) <= packedVersionsMax
+	return len(e.closed) == 1 && len(e.closed[0].versions) <= packedEndedMax
 }
 
 // packedRef returns the reference of a packable entry.
@@ -102,7 +102,7 @@ func (e *keyEntry) packedRef() *keyEntry {
 }
 
 // packedBytesMax is the size of a count, two varints for the key and for each version, and a lease.
-const packedBytesMax = 1 + (2+2*packedVersionsMax)*binary.MaxVarintLen64 + 8
+const packedBytesMax = 1 + (2+2*packedEndedMax)*binary.MaxVarintLen64 + 8
 
 // appendPacked encodes a packable entry without its key. Lease IDs are large numbers, so they are not varints.
 func (e *keyEntry) appendPacked(to []byte) []byte {
@@ -129,7 +129,7 @@ func (g *generation) appendPacked(to []byte) []byte {
 type unpackedEntry struct {
 	keyEntry
 	ended    [1]generation
-	versions [packedVersionsMax]proto.Version
+	versions [packedEndedMax]proto.Version
 }
 
 // unpack overwrites u, which must be zero or unpacked before, with what appendPacked has encoded.

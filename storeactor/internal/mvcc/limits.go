@@ -33,6 +33,8 @@ const (
 	// packedVersionsMax is how many versions a key may have and still be encoded in the index's leaf. Each write of such
 	// a key copies the leaf's bytes, and each read decodes all its versions.
 	packedVersionsMax = 16
+	// packedEndedMax includes the tombstone, so that a deletion never unpacks a key.
+	packedEndedMax = packedVersionsMax + 1
 	// copiedVersions is how many versions of copied entries share a piece of memory.
 	copiedVersions = 4 * bulkChunkKeys
 

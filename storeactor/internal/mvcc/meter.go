@@ -3,6 +3,9 @@ package mvcc
 // meterStepShift makes a read report to its Meter after each MiB.
 const meterStepShift = 20
 
+// loadedItemBytes is what a key takes in the list of a result, while that grows.
+const loadedItemBytes = 32
+
 // Meter bounds the memory of a read.
 type Meter interface {
 	// Loaded is told how many bytes of keys and values the read has loaded so far. Its error ends the read. It must not
@@ -18,7 +21,7 @@ func (r *reader) load(kv []byte, err error) ([]byte, error) {
 	if err != nil {
 		return kv, err
 	}
-	return kv, r.hold(len(kv))
+	return kv, r.hold(len(kv) + loadedItemBytes)
 }
 
 // hold counts bytes that the read keeps until its end.

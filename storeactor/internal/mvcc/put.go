@@ -95,6 +95,7 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	n := e.withPut(v, lease)
 	m.cache.Keep(v, encoded)
 	m.tree.Set(n)
+	m.replacementBytes += n.replacementBytes() - e.replacementBytes()
 	m.leases.move(n.key, e.lease, lease)
 	event.Key, event.KeyValue = n.key, encoded
 	m.record(v, encoded, event)

@@ -24,7 +24,7 @@ type recent struct {
 	tailBytes int
 }
 
-// find gives the record of a version, nil when it is not here (then the file has it).
+// find gives the record of a put, nil when it is not here (then the file has it).
 func (r *recent) find(v proto.Version) []byte {
 	i := r.chunkOf(v)
 	if i > len(r.full) {
@@ -32,7 +32,7 @@ func (r *recent) find(v proto.Version) []byte {
 	}
 	items := r.chunk(i)
 	j := sort.Search(len(items), func(j int) bool { return !items[j].version.Less(v) })
-	if j < len(items) && items[j].version == v {
+	if j < len(items) && items[j].version == v && !items[j].tombstone {
 		return items[j].record
 	}
 	return nil

@@ -55,6 +55,8 @@ type State struct {
 	stored proto.Revision
 	// leaseEndBytes is the memory that the end of the largest lease will take.
 	leaseEndBytes int64
+	// replacementBytes is the Machine's.
+	replacementBytes int64
 	// defragNotices is the Machine's.
 	defragNotices uint64
 	// compacting is the done channel of the last compaction that is under way.
