@@ -46,7 +46,8 @@ func (f foreignRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftReque
 func fullStore(s Store) upstream.FullStore {
 	return completeStore{s, optional[Housekeeping](s, absent{}), optional[QuotaNotes](s, absent{}),
 		optional[upstream.PrefixQuotas](s, absent{}), optional[upstream.Compactions](s, absent{}),
-		optional[upstream.ApplyCosts](s, absent{}), optional[attachedKeys](s, upstream.ListedKeys(s.LeaseKeys))}
+		optional[upstream.ApplyCosts](s, absent{}), optional[upstream.Installs](s, absent{}),
+		optional[attachedKeys](s, upstream.ListedKeys(s.LeaseKeys))}
 }
 
 // optional returns an actor as the interface I, if it implements that.
@@ -67,6 +68,7 @@ type completeStore struct {
 	upstream.PrefixQuotas
 	upstream.Compactions
 	upstream.ApplyCosts
+	upstream.Installs
 	attachedKeys
 }
 
@@ -77,6 +79,7 @@ func (absent) WhileLeader(ctx context.Context, _ proto.MemberID) (context.Contex
 	return context.WithTimeout(ctx, unannouncedLeader)
 }
 
+func (absent) ReadsWait() bool                                 { return false }
 func (absent) Applying() bool                                  { return false }
 func (absent) Compacting() <-chan struct{}                     { return nil }
 func (absent) Defragment(context.Context) error                { return ErrNotImplemented }

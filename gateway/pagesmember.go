@@ -63,6 +63,8 @@ func (m pagesMember) Read(ctx context.Context, linearizable bool) (err error) {
 			}
 			return errors.New(status.Convert(rpcerr.Status(err)).Message())
 		}
+	} else if s.store.ReadsWait() {
+		return nil // a restart would only begin the install again
 	}
 	began := time.Now()
 	result, err := s.cfg.Store.Range(ctx,

@@ -22,7 +22,8 @@ type Sizer interface {
 
 // BoundedCredit is a Credit that knows what it can never give.
 type BoundedCredit interface {
-	// CouldReserve reports whether so many bytes would fit if no other client held anything. It must not wait.
+	// CouldReserve reports whether so many bytes would fit if no other client held anything. It may wait for a garbage
+	// collection before it says no.
 	CouldReserve(bytes int) bool
 }
 

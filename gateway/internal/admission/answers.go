@@ -26,5 +26,10 @@ func (a AnswerMemory) Return(bytes int64) {
 // CouldReserve reports whether so many bytes would fit if no other client held anything. It implements
 // watchactor.BoundedCredit.
 func (r *Reserver) CouldReserve(bytes int) bool {
-	return couldFit(int64(bytes), r.gateway.pool.capacity.Load())
+	g := r.gateway
+	fits := func() bool { return couldFit(int64(bytes), g.pool.capacity.Load()) }
+	if !fits() {
+		g.remeasure()
+	}
+	return fits()
 }

@@ -29,8 +29,11 @@ func (in *Intake) precedesCompaction(r *pb.InternalRaftRequest) bool {
 	return state.Compacted == state.Revision && r.LeaseGrant == nil
 }
 
-// checkApply refuses a write that the member could not apply in its memory.
-func (in *Intake) checkApply(ctx context.Context, r *pb.InternalRaftRequest) error {
+// checkSize refuses a write that exceeds a quota, or that the member could not apply in its memory.
+func (in *Intake) checkSize(ctx context.Context, r *pb.InternalRaftRequest) error {
+	if err := in.checkQuotas(r); err != nil {
+		return err
+	}
 	bytes, err := in.cfg.Store.ApplyBytes(ctx, r)
 	if err != nil {
 		return err

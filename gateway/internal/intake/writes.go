@@ -17,10 +17,7 @@ import (
 
 // Propose checks quotas, memory and quorum, waits at the gates, checks disk space, and proposes a permitted request.
 func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	if err := in.checkQuotas(r); err != nil {
-		return nil, err
-	}
-	if err := in.checkApply(ctx, r); err != nil {
+	if err := in.checkSize(ctx, r); err != nil {
 		return nil, err
 	}
 	if err := in.redirectOrHold(ctx); err != nil {
@@ -100,8 +97,8 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 			pass.Committed(progress.Committed())
 			c.Scanned += leave(&pass, result)
 		}()
-		if pass.Waited > 0 { // those ahead of it may have used up a quota
-			if err := in.checkQuotas(r); err != nil {
+		if pass.Waited > 0 { // those ahead of it may have used up a quota, or filled a range
+			if err := in.checkSize(ctx, r); err != nil {
 				return nil, err
 			}
 		}

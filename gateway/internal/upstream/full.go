@@ -42,7 +42,11 @@ type FullStore interface {
 	proto.LeaseKeys
 	Compactions
 	ApplyCosts
+	Installs
 }
+
+// Installs reports whether reads wait for the install of a snapshot.
+type Installs interface{ ReadsWait() bool }
 
 // ApplyCosts estimates the memory that a request takes when it is applied, beyond what its size tells.
 type ApplyCosts interface {
