@@ -49,7 +49,9 @@ const (
 // DeletionReserve estimates the memory that a member must keep free, so that any lease can end and all keys can be
 // deleted in parts.
 func DeletionReserve(s *State) int64 {
-	return max(s.leaseEndBytes+s.replacementBytes-spareBytes, 0) + tombstoneBytes*int64(s.Keys)
+	lasting := s.replacementBytes / 2 // the entries that are replaced free the other half
+	leaseEnd := s.leaseEndBytes + min(lasting, s.leaseEndBytes)
+	return max(lasting+leaseEnd-spareBytes, 0) + tombstoneBytes*int64(s.Keys)
 }
 
 // ApplyCost lists the operations of a request that may need more memory than their size. It includes all branches of a
