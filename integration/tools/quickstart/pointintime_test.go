@@ -36,11 +36,11 @@ troupectl del /app/ --prefix
 troupectl put /orders/1 paid
 while kill -0 $MEMBER && ! troupectl backup log /orders/ | grep PUT; do sleep 1; done`, `5 +PUT +- +/orders/1\n`)
 	sh.enter(t, blocks[0], `4 +DELETE +/app/colour\n4 +DELETE +/app/size\n$`)
-	revert := "FIRST=4 LAST=4\n" + strings.TrimSpace(blocks[1]) + " --yes; troupectl get /app/size"
+	revert := strings.TrimSpace(blocks[1]) + " --yes; troupectl get /app/size"
 	const reverted = `(?s:.*)Keys reverted: 2\n.*\n/app/size\nlarge\n$`
-	sh.enter(t, revert, `the cluster's history`+reverted)
+	sh.enter(t, "FIRST=4 LAST=4\n"+revert, `the cluster's history`+reverted)
 	sh.enter(t, "troupectl del /app/ --prefix; troupectl compact current")
-	sh.enter(t, revert, `the backup's chain`+reverted)
+	sh.enter(t, "FIRST=4 LAST=7\n"+revert, `the backup's chain`+reverted)
 
 	sh.enter(t, `troupectl del /app/ --prefix
 troupectl backup log /app/ --deletions
