@@ -54,7 +54,7 @@ func TestDelete_PreviousValuesThatDoNotFitFailOnlyWhoeverAsksForThem(t *testing.
 
 func TestDelete_OfMoreKeysThanFitIsRefusedAndSmallerRangesPass(t *testing.T) {
 	harness.Slow(t)
-	const ranges, keysEach = 10, 15_000
+	const ranges, keysEach = 20, 15_000
 	a := startSmall(t)
 	kv := pb.NewKVClient(a.conn)
 	for first := 0; first < ranges*keysEach; first += 100 {
@@ -68,7 +68,7 @@ func TestDelete_OfMoreKeysThanFitIsRefusedAndSmallerRangesPass(t *testing.T) {
 		}
 	}
 	_, err := kv.DeleteRange(a.ctx, &pb.DeleteRangeRequest{Key: []byte("many/"), RangeEnd: []byte("many0")})
-	wantError(t, err, codes.FailedPrecondition, "split it")
+	wantError(t, err, codes.FailedPrecondition, "change fewer keys at once")
 	for i := range ranges {
 		done, err := kv.DeleteRange(a.ctx, &pb.DeleteRangeRequest{Key: fmt.Appendf(nil, "many/%d/", i),
 			RangeEnd: fmt.Appendf(nil, "many/%d0", i)})
