@@ -324,7 +324,7 @@ func checkHeadings(s source) []string {
 // testConstraints are the build constraints of the test files that some tier or recipe runs.
 var testConstraints = []string{"slow", "compat", "long", "kubernetes", "unix", "race", "!race"}
 
-// checkTier finds test files that nothing would run. .ci/tier selects files by the exact text of their constraint.
+// checkTier finds test files that nothing would run.
 func checkTier(s source) []string {
 	head, _, _ := strings.Cut("\n"+s.text, "\npackage ")
 	_, constraint, found := strings.Cut(head, "\n//go:build ")

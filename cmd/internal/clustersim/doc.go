@@ -213,12 +213,12 @@
 // The default tier runs a few seeds of each kind. The build tag slow adds enough seeds for every kind of event, the
 // mutations and TestCrashAtEveryWrite.
 //
-//	just sim-cluster seed=1000 runs=5000
+//	just campaign sim-cluster seed=1000 runs=5000
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=17 -sim.runs=1 -sim.log
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200
-//	just sim-failover runs=10000
+//	just campaign sim-leader-failures runs=10000
 //	go test ./cmd/internal/clustersim -run Locks$ -sim.runs=10000 -timeout 0
 //	go test ./cmd/internal/clustersim -run DamagedVoters -sim.runs=10000 -timeout 0
 //	go test ./cmd/internal/clustersim -run Forming$ -sim.runs=2000

@@ -6,5 +6,5 @@
 //
 // The tests need the build tag long. CI runs each failure once.
 //
-//	just leader-failures count=200 mixed=24 clusters=4
+//	just campaign writes-in-failover count=200 mixed=24 clusters=4
 package leaderfailures

@@ -191,7 +191,8 @@ func (c campaign) try(number int, s Scenario) (verdict string) {
 		c.Logf("%d all rows of %s%s", number, &s, Describe(pairs, Rows()))
 	}
 	if verdict == "WORSE" {
-		c.Errorf("%d WORSE%s\n  replay: just parity scenario=%s\n  logs: %s", number, Describe(pairs, rows), &s, dir)
+		c.Errorf("%d WORSE%s\n  replay: just campaign parity scenario=%s\n  logs: %s",
+			number, Describe(pairs, rows), &s, dir)
 		return verdict
 	}
 	c.Logf("%d %s: %s%s", number, verdict, &s, Describe(pairs, rows))

@@ -73,7 +73,7 @@ func runIsolated() (err error) {
 		syscall.SIGQUIT, syscall.SIGPIPE)
 	defer stop()
 	if err := checkHost(); err != nil {
-		return fmt.Errorf("no machine can run here: %w\n`just chart kubeconfig=FILE` needs only a cluster", err)
+		return fmt.Errorf("no machine can run here: %w\nrun=Chart kubeconfig=FILE needs only a cluster", err)
 	}
 	work, err := os.MkdirTemp("", "troupe-platforms-")
 	if err != nil {

@@ -58,7 +58,7 @@ func TestPowerCuts(t *testing.T) {
 		seed, cuts := *firstSeed+uint64(i), min(cutsPerCluster, *cutsWanted-i*cutsPerCluster)
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
-			t.Logf("replay: just powercut fs=%s seed=%d cuts=%d", *fileSystem, seed, cuts)
+			t.Logf("replay: just campaign powercut fs=%s seed=%d cuts=%d", *fileSystem, seed, cuts)
 			newLife(t, seed).run(cuts)
 		})
 	}

@@ -3,7 +3,7 @@
 //
 // The test needs the build tag long, and a memory cgroup that this user may create. By default it makes 6 changes.
 //
-//	just resize changes=100 seed=17
+//	just campaign resize changes=100 seed=17
 //
 // Version 1 of cgroups refuses a limit below what a member holds, and version 2 kills the member. So the test lowers a
 // limit in steps, each to just above what the member holds. The member must give way until the half is reached.

@@ -10,8 +10,9 @@
 //   - those that follow the data or the process, each kind with the reason why it may differ;
 //   - all others, also those that nobody has thought of yet: they must be back at the base.
 //
-// `just storm minutes=30` is the long form: storms of a minute, each followed by the same look, against the same base.
-// The test needs -tags long. -storm.seed fixes each client's choices, but not how the clients interleave.
+// `just campaign storm minutes=30` is the long form: storms of a minute, each followed by the same look,
+// against the same base. The test needs -tags long. -storm.seed fixes each client's choices, but not how the clients
+// interleave.
 //
 // The package has no code outside its tests.
 package storm

@@ -3,6 +3,6 @@
 //
 // The long forms:
 //
-//	just failover rounds=30     a lock never has two owners when a living leader is taken for dead
-//	just stability minutes=5    large and distant clusters hold a load without an election; needs a quiet machine
+//	just campaign locks-in-failover   a lock never has two owners when a living leader is taken for dead
+//	just campaign stability           large and distant clusters hold a load without an election, on an idle machine
 package failover

@@ -48,6 +48,8 @@ func parseSkips(text string) (map[testID]bool, error) {
 type report struct {
 	out      io.Writer
 	expected map[testID]bool
+	// otherTier, unless it is empty, is the reason of skips that are neither printed nor a problem.
+	otherTier string
 	// running holds the output of the tests and packages that have not ended.
 	running  map[testID][]string
 	passed   []event
@@ -57,8 +59,8 @@ type report struct {
 }
 
 // summarize reads all events and returns what makes the run unacceptable.
-func summarize(in io.Reader, out io.Writer, expected map[testID]bool) error {
-	r := report{out: out, expected: expected, running: map[testID][]string{}}
+func summarize(in io.Reader, out io.Writer, expected map[testID]bool, otherTier string) error {
+	r := report{out: out, expected: expected, otherTier: otherTier, running: map[testID][]string{}}
 	lines := bufio.NewScanner(in)
 	lines.Buffer(nil, lineBytesMax)
 	for lines.Scan() {
@@ -109,11 +111,19 @@ func (r *report) endTest(e event) {
 		r.problems = append(r.problems, fmt.Errorf("failed: %s%s", e.testID, reasons(r.running[e.testID])))
 	case "skip":
 		r.skipped++
+		if r.belongsToOtherTier(e.testID) {
+			return
+		}
 		r.print(e.testID)
 		if !r.expected[e.testID] && !r.expected[testID{e.Package, top}] {
 			r.problems = append(r.problems, fmt.Errorf("skipped, which is not expected: %s", e.testID))
 		}
 	}
+}
+
+func (r *report) belongsToOtherTier(id testID) bool {
+	isReason := func(line string) bool { return strings.HasSuffix(line, ": "+r.otherTier+"\n") }
+	return r.otherTier != "" && slices.ContainsFunc(r.running[id], isReason)
 }
 
 func (r *report) endPackage(e event) {

@@ -12,6 +12,9 @@ func TestSummarize(t *testing.T) {
 	}
 	good := line("output", "TestA", "chatter") + line("pass", "TestA", "")
 	end := line("output", "", "ok p\n") + line("pass", "", "")
+	skip := func(reason string) string {
+		return line("output", "TestB", "    b_test.go:9: "+reason+"\n") + line("skip", "TestB", "")
+	}
 	expected, err := parseSkips("# a comment\n\np TestRoot needs root\n")
 	if err != nil {
 		t.Fatal(err)
@@ -21,6 +24,8 @@ func TestSummarize(t *testing.T) {
 		"expected skip":   {good + line("skip", "TestRoot", "") + end, "1 skipped", ""},
 		"its subtest":     {good + line("skip", "TestRoot/x", "") + end, "1 skipped", ""},
 		"unexpected skip": {good + line("output", "TestB", "why") + line("skip", "TestB", "") + end, "why", "p TestB"},
+		"other tier":      {good + skip("is slow") + end, "1 skipped", ""},
+		"similar reason":  {good + skip("the disk is slow") + end, "the disk", "not expected: p TestB"},
 		"skipped subtest": {good + line("skip", "TestA/x", "") + end, "1 skipped", "not expected: p TestA/x"},
 		"failure":         {good + line("output", "TestB", "why") + line("fail", "TestB", ""), "why", "p TestB\n\twhy"},
 		"timeout":         {good + line("output", "TestB", "stacks") + line("fail", "", ""), "stacks", "failed: p"},
@@ -30,7 +35,7 @@ func TestSummarize(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			var out strings.Builder
-			err := summarize(strings.NewReader(c.input), &out, expected)
+			err := summarize(strings.NewReader(c.input), &out, expected, "is slow")
 			if (err == nil) != (c.problem == "") || err != nil && !strings.Contains(err.Error(), c.problem) {
 				t.Errorf("got error %v, want %q", err, c.problem)
 			}

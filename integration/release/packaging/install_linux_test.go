@@ -30,7 +30,7 @@ var releaseDir = flag.String("release.dir", "", "absolute path of a release of t
 func artifact(t *testing.T, name string) string {
 	t.Helper()
 	if *releaseDir == "" {
-		t.Skip("needs -release.dir; run `just release release-test`")
+		t.Skip("needs -release.dir; run `just release && just campaign release-test`")
 	}
 	return filepath.Join(*releaseDir, strings.NewReplacer("VERSION", node.Version, "ARCH", runtime.GOARCH).Replace(name))
 }

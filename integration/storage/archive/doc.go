@@ -2,5 +2,5 @@
 // what the original cluster served. .ci/full runs a few restores on each store. The full form, which also measures what
 // a disaster loses with default settings, is
 //
-//	just archive seed=17
+//	just campaign archive seed=17
 package archive

@@ -94,8 +94,8 @@ func (w *careWorld) start() {
 
 func (w *careWorld) failf(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("seed %d (go test ./storeactor -run CompactsInTime -care.seed=%d), %v, keeps %+v: %s", w.seed, w.seed,
-		w.clock.Now().Sub(w.began), w.keep, fmt.Sprintf(format, args...))
+	w.t.Fatalf("seed %d (go test ./storeactor/internal/caretaker -run CompactsInTime -care.seed=%d), %v, keeps %+v: %s",
+		w.seed, w.seed, w.clock.Now().Sub(w.began), w.keep, fmt.Sprintf(format, args...))
 }
 
 func (w *careWorld) write(revisions int64) {
