@@ -1,0 +1,143 @@
+package kubernetes
+
+import (
+	"path"
+	"reflect"
+	"runtime"
+	"strings"
+
+	"k8s.io/apiserver/pkg/features"
+	storagetesting "k8s.io/apiserver/pkg/storage/testing"
+	"k8s.io/component-base/featuregate"
+)
+
+// storageTest is one of the library's tests, and the conditions that it needs.
+type storageTest struct {
+	// function is the library's test. fixture.call chooses the arguments by its signature.
+	function any
+	// variant tells apart two rows with the same function.
+	variant string
+
+	// notOnStore and notOnCache say why the test does not run on the etcd3 store, or through the watch cache.
+	notOnStore, notOnCache string
+	// alsoPaged repeats the test with lists that use Range instead of RangeStream.
+	alsoPaged bool
+
+	// gateOff is a feature gate to turn off. Gates are global, so such a test runs alone.
+	gateOff featuregate.Feature
+	// alone keeps other tests from running at the same time. A test that sets a feature gate itself needs that.
+	alone bool
+	// periodicProgress makes the members send progress notifications every second.
+	periodicProgress bool
+	// failInCodec makes unreadable objects fail in the codec instead of the transformer.
+	failInCodec bool
+	// clusterScoped makes the cache's keys omit the namespace.
+	clusterScoped bool
+	// indexed gives the cache the indexes that kube-apiserver keeps for pods.
+	indexed bool
+	// createWaitsForCache is for tests that expect a watch from the cache to start with every object created so far.
+	createWaitsForCache bool
+}
+
+// Why a test does not run through the watch cache. Kubernetes does not run these there either, except WatchFromZero.
+const (
+	swapsTransformer = "it replaces the store's transformer, which reads from the cache do not use"
+	trimsHistory     = "it needs the cache to drop its history of events, for which there is no exported way"
+	expectsStore     = "it expects a response that only the etcd3 store gives"
+)
+
+var suite = []storageTest{
+	{function: storagetesting.RunTestCreate},
+	{function: storagetesting.RunTestCreateWithTTL},
+	{function: storagetesting.RunTestCreateWithKeyExist},
+	// Its object has a TTL of 1 s, and would expire while its parallel subtests queue behind other tests.
+	{function: storagetesting.RunTestGet, alone: true},
+	{function: storagetesting.RunTestKeySchema},
+	{function: storagetesting.RunTestCompactRevision},
+	{function: storagetesting.RunTestStats, variant: "sizes"},
+	{function: storagetesting.RunTestStats, variant: "count", gateOff: features.SizeBasedListCostEstimate},
+
+	{function: storagetesting.RunTestGuaranteedUpdate, notOnCache: swapsTransformer},
+	{function: storagetesting.RunTestGuaranteedUpdateChecksStoredData, notOnCache: swapsTransformer},
+	{function: storagetesting.RunTestGuaranteedUpdateWithTTL},
+	{function: storagetesting.RunTestGuaranteedUpdateWithConflict},
+	{function: storagetesting.RunTestGuaranteedUpdateWithSuggestionAndConflict},
+	{function: storagetesting.RunTestTransformationFailure, notOnCache: swapsTransformer},
+
+	{function: storagetesting.RunTestUnconditionalDelete},
+	{function: storagetesting.RunTestConditionalDelete},
+	{function: storagetesting.RunTestDeleteWithConflict},
+	{function: storagetesting.RunTestDeleteWithSuggestion},
+	{function: storagetesting.RunTestDeleteWithSuggestionAndConflict},
+	{function: storagetesting.RunTestDeleteWithSuggestionOfDeletedObject},
+	{function: storagetesting.RunTestValidateDeletionWithSuggestion},
+	{function: storagetesting.RunTestValidateDeletionWithOnlySuggestionValid},
+	{function: storagetesting.RunTestPreconditionalDeleteWithSuggestion},
+	{function: storagetesting.RunTestPreconditionalDeleteWithOnlySuggestionPass},
+	{function: storagetesting.RunTestDeleteExpectedTransformOrDecodeError, variant: "transformer"},
+	{function: storagetesting.RunTestDeleteExpectedTransformOrDecodeError, variant: "codec", failInCodec: true},
+	{function: storagetesting.RunTestDeleteWithConflictAndMissingExpectedTransformOrDecodeError},
+	{function: storagetesting.RunTestDeleteWithSuggestionAndMissingExpectedTransformOrDecodeError},
+
+	{function: storagetesting.RunTestList, alsoPaged: true},
+	{function: storagetesting.RunTestConsistentList, alsoPaged: true},
+	{function: storagetesting.RunTestGetListNonRecursive},
+	{function: storagetesting.RunTestGetListRecursivePrefix, alsoPaged: true},
+	{function: storagetesting.RunTestNamespaceScopedList, indexed: true},
+	{function: storagetesting.RunTestListPaging},
+	{function: storagetesting.RunTestListContinuation, alsoPaged: true},
+	{function: storagetesting.RunTestListContinuationWithFilter},
+	{function: storagetesting.RunTestListPaginationRareObject},
+	{function: storagetesting.RunTestListInconsistentContinuation, notOnCache: expectsStore},
+	{function: storagetesting.RunTestListResourceVersionMatch, notOnCache: swapsTransformer, alsoPaged: true},
+	{function: storagetesting.RunTestGetListWithErrorAggregation, notOnCache: swapsTransformer},
+	{
+		function:   storagetesting.RunTestGetListWithoutErrorAggregation,
+		notOnCache: swapsTransformer,
+		gateOff:    features.AllowUnsafeMalformedObjectDeletion,
+	},
+
+	{function: storagetesting.RunTestWatch},
+	{function: storagetesting.RunTestWatchFromZero, notOnCache: trimsHistory},
+	{function: storagetesting.RunTestWatchFromNonZero},
+	{function: storagetesting.RunTestClusterScopedWatch, clusterScoped: true, indexed: true},
+	{function: storagetesting.RunTestNamespaceScopedWatch, indexed: true},
+	{function: storagetesting.RunTestDeleteTriggerWatch},
+	{function: storagetesting.RunTestDelayedWatchDelivery},
+	{function: storagetesting.RunTestWatchContextCancel, notOnCache: expectsStore},
+	{function: storagetesting.RunTestWatcherTimeout},
+	{function: storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV},
+	{function: storagetesting.RunTestWatchInitializationSignal},
+	{function: storagetesting.RunTestWatchError, notOnCache: swapsTransformer},
+	{function: storagetesting.RunTestWatchWithUnsafeDelete, notOnCache: swapsTransformer},
+	{function: storagetesting.RunWatchErrorIsBlockingFurtherEvents, notOnCache: swapsTransformer},
+	{function: storagetesting.RunOptionalTestProgressNotify, notOnCache: expectsStore, periodicProgress: true},
+	{function: storagetesting.RunTestWatchDispatchBookmarkEvents, periodicProgress: true},
+	{
+		function:   storagetesting.RunTestOptionalWatchBookmarksWithCorrectResourceVersion,
+		notOnStore: "only the cache sends periodic bookmarks",
+	},
+	{function: storagetesting.RunSendInitialEventsBackwardCompatibility},
+	{function: storagetesting.RunWatchSemantics, alsoPaged: true, alone: true, createWaitsForCache: true},
+	{function: storagetesting.RunWatchListMatchSingle, alsoPaged: true, alone: true, createWaitsForCache: true},
+	{
+		function:            storagetesting.RunWatchSemanticInitialEventsExtended,
+		alsoPaged:           true,
+		alone:               true,
+		createWaitsForCache: true,
+	},
+}
+
+// functionName returns the name that the library gives the test, such as "RunTestCreate".
+func (s storageTest) functionName() string {
+	qualified := runtime.FuncForPC(reflect.ValueOf(s.function).Pointer()).Name()
+	return strings.TrimPrefix(path.Ext(qualified), ".")
+}
+
+// name returns the name of the subtest.
+func (s storageTest) name() string {
+	if s.variant == "" {
+		return s.functionName()
+	}
+	return s.functionName() + "-" + s.variant
+}
