@@ -1,5 +1,5 @@
 // Package platforms runs the manual's commands where troupe is deployed. Its tests are behind the build tag
-// "kubernetes"; CONTRIBUTING.md shows how `just platforms` runs them.
+// "kubernetes"; README.md shows how `just platforms` runs them.
 //
 //   - TestDebian installs the package under systemd, and moves three members from Debian's etcd-server and back.
 //   - TestImage runs the image under podman.
@@ -9,7 +9,8 @@
 //   - TestKubeadmMove takes three nodes from etcd to troupe, to a newer build and back, while a client writes.
 //   - TestChart follows docs/kubernetes.md. It can also use a cluster that -platforms.kubeconfig names.
 //
-// The packages come from cmd/packaging/release. The newer build is that of the working tree.
+// The packages come from cmd/packaging/release. The newer build is that of the working tree. Only what the chosen tests
+// need is prepared: see parts in needs_test.go.
 //
 // # Machines
 //
@@ -17,4 +18,7 @@
 // first prepares all files, and then runs a copy of itself in new PID, mount and network namespaces. That copy
 // has the machines' bridge, and no route out. However it ends, the kernel ends all machines with it, and the first
 // process removes their disks and their cgroups, which are children of its own.
+//
+// The cgroup that holds all machines has four times the default CPU weight. Otherwise they would together get no more
+// CPU time than one of the test's kubectl processes.
 package platforms

@@ -67,7 +67,7 @@ type node struct {
 	etcd *staticPod
 }
 
-const importImages = `systemctl start containerd
+var importImages = `systemctl start containerd
 for file in /shared/images/*; do ctr -n k8s.io images import $file; done
 image=$(ctr -n k8s.io images list -q | grep /troupe:)
 ctr -n k8s.io images tag $image ${image%:*}:next localhost/etcd:` + troupeTag + `

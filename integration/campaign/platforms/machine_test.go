@@ -74,7 +74,7 @@ func (m *machine) boot(t *testing.T) {
 	must(t, err)
 	holder := command(context.Background(), slices.Concat(m.groups.enter(), withoutHostPowers, []string{
 		"nsenter", "--net=/run/netns/" + m.name, "unshare", "--cgroup", "--mount", "--uts", "--ipc", "--pid", "--fork",
-		"--kill-child", script("boot"), m.name, baseDir(), sharedDir(), m.disk}, m.groups)...)
+		"--kill-child", script("boot"), m.name, rootLayers(), sharedDir(), m.disk}, m.groups)...)
 	console, err := os.Create(m.disk + "/console")
 	must(t, err)
 	holder.Stderr = console
@@ -94,6 +94,7 @@ func (m *machine) boot(t *testing.T) {
 		return nil
 	})
 	m.await(t, "systemctl is-active multi-user.target")
+	t.Log(m.name, "has booted")
 }
 
 // powerOff ends all of the machine's processes at once. Its disk stays.

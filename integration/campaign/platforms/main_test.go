@@ -30,10 +30,11 @@ const workEnv = "TROUPE_PLATFORMS_WORK"
 // bridgeAddress is the test's own address, and the machines' router.
 const bridgeAddress = "192.0.2.254"
 
-func workDir() string   { return os.Getenv(workEnv) }
-func baseDir() string   { return workDir() + "/base" }
-func sharedDir() string { return workDir() + "/shared" }
-func isolated() bool    { return workDir() != "" && os.Getppid() == 1 }
+func workDir() string       { return os.Getenv(workEnv) }
+func baseDir() string       { return workDir() + "/base" }
+func kubernetesDir() string { return workDir() + "/kubernetes" }
+func sharedDir() string     { return workDir() + "/shared" }
+func isolated() bool        { return workDir() != "" && os.Getppid() == 1 }
 
 // inRepository resolves a path that is relative to the repository's root.
 func inRepository(path string) string {
@@ -72,6 +73,10 @@ func runIsolated() (err error) {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP,
 		syscall.SIGQUIT, syscall.SIGPIPE)
 	defer stop()
+	wanted, err := needsOf(flag.Lookup("test.run").Value.String())
+	if err != nil {
+		return err
+	}
 	if err := checkHost(); err != nil {
 		return fmt.Errorf("no machine can run here: %w\nrun=Chart kubeconfig=FILE needs only a cluster", err)
 	}
@@ -88,19 +93,16 @@ func runIsolated() (err error) {
 	if err != nil {
 		return fmt.Errorf("no machine can run here: %w", err)
 	}
-	// Otherwise all machines together would get no more CPU time than one of the test's kubectl processes.
-	if err := groups.weigh(4); err != nil {
+	if err := groups.weigh(4); err != nil { // doc.go has the reason
 		return err
 	}
-	if err := prepare(ctx); err != nil {
+	if err := prepare(ctx, wanted); err != nil {
 		return err
 	}
 	cmd := contained(ctx, slices.Concat([]string{"--net", "sh", "-ec", isolate}, os.Args)...)
 	cmd.Env = []string{workEnv + "=" + work, "TMPDIR=" + work,
-		"PATH=" + sharedDir() + "/bin:" + baseDir() + "/opt/kubernetes/bin:" + os.Getenv("PATH")}
-	cmd.Stdout = os.Stdout
-	cmd.Stderr = os.Stderr
-	return cmd.Run()
+		"PATH=" + sharedDir() + "/bin:" + kubernetesDir() + "/opt/kubernetes/bin:" + os.Getenv("PATH")}
+	return runAloud(cmd)
 }
 
 // contained prepares a command whose mounts and processes end with it, and with this process.
@@ -119,7 +121,7 @@ func checkHost() error {
 	if _, err := os.Stat("/sys/fs/cgroup/memory/tasks"); err != nil {
 		return errors.New("the host lacks cgroup v1; use a virtual machine with systemd.unified_cgroup_hierarchy=0")
 	}
-	if err := lookPaths("unshare", "nsenter", "setpriv", "pivot_root", "ip", "openssl", "git", "tar"); err != nil {
+	if err := lookPaths("unshare", "nsenter", "setpriv", "pivot_root", "ip", "openssl", "git", "tar", "dpkg-deb"); err != nil {
 		return err
 	}
 	_, err := output(contained(context.Background(), "--net", "--cgroup", "ip", "link", "add", "type", "bridge"))

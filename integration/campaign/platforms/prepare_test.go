@@ -10,15 +10,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"time"
 
-	troupe "troupe/cmd/node"
 	"troupe/integration/harness"
 )
 
-const (
-	version           = troupe.Version
-	kubernetesVersion = "v1.34.3"
+const kubernetesVersion = "v1.34.3"
+
+var (
+	version = readVersion()
 	// troupeTag is the tag that docs/kubeadm.md prescribes. newerTag is higher as a semantic version.
 	troupeTag = "3.7.999-troupe." + version
 	newerTag  = troupeTag + ".1"
@@ -29,60 +30,78 @@ var etcdReleases = map[string]struct {
 	tag  string
 }{"3.5": {harness.Etcd35, "3.5.37-0"}, "3.6": {harness.Etcd36, "3.6.12-0"}}
 
-// fillShared collects what the machines find in /shared.
-const fillShared = `mkdir -p shared/{bin,dist,images}
-cd shared
-cp "$RELEASE"/troupe{_${VERSION}_amd64.deb,-$VERSION-image-amd64.tar} dist
-ln dist/*.tar images/troupe.tar
-tar -xOf images/troupe.tar layer.tar | tar -xi -C bin --strip-components=3 usr/local/bin/{troupe,troupectl,etcdctl}
-cp "$SCRIPTS/node" .
-cp "$NEWER" bin/troupe-newer
-cp "$ETCD" bin/etcd-old
-image() { "$SCRIPTS/image" "$BASE" "$PWD/images/$1.tar" "localhost/$2" "${@:3}"; }
-image pause pause:3.10.1 "$BASE/bin/busybox"
-image etcd-old "etcd:$ETCD_TAG" "$ETCD"
-image troupe-newer "etcd:$NEWER_TAG" "$NEWER" "$PWD/bin/etcdctl"
-for program in kube-{apiserver,controller-manager,scheduler}; do
-  image $program $program:$KUBERNETES "$BASE/opt/kubernetes/bin/$program"
-done`
+// readVersion reads the same line as the release script. Its package is internal to cmd.
+func readVersion() string {
+	const path = "cmd/internal/buildinfo/version.go"
+	text, err := os.ReadFile(inRepository(path))
+	if err != nil {
+		panic(err)
+	}
+	match := regexp.MustCompile(`(?m)^const Number = "(.+)"$`).FindSubmatch(text)
+	if match == nil {
+		panic("no version in " + path)
+	}
+	return string(match[1])
+}
 
-// prepare does all that needs the network or a compiler.
-func prepare(ctx context.Context) error {
+// These scripts collect what the machines find in /shared. With both packages, bin has the image's programs.
+const (
+	shareDeb = `cp "$RELEASE/troupe_${VERSION}_amd64.deb" dist
+dpkg-deb --fsys-tarfile dist/*.deb | tar -x -C bin --strip-components=3 ./usr/bin/{troupe,troupectl}`
+	shareImage = `cp "$RELEASE/troupe-$VERSION-image-amd64.tar" dist
+ln dist/*.tar images/troupe.tar
+tar -xOf images/troupe.tar layer.tar | tar -xi -C bin --strip-components=3 usr/local/bin/{troupe,troupectl,etcdctl}`
+	shareControlPlane = `cp "$SCRIPTS/node" .
+image pause pause:3.10.1 "$BASE/bin/busybox"
+for program in kube-{apiserver,controller-manager,scheduler}; do
+  image $program $program:$KUBERNETES_VERSION "$KUBERNETES/opt/kubernetes/bin/$program"
+done`
+	shareMoveImages = `image etcd-old "etcd:$ETCD_TAG" "$PWD/bin/etcd-old"
+image troupe-newer "etcd:$NEWER_TAG" "$PWD/bin/troupe-newer" "$PWD/bin/etcdctl"`
+	// sharePrelude runs before each of them.
+	sharePrelude = `mkdir -p shared/{bin,dist,images}
+cd shared
+image() { echo "localhost/$2"; "$SCRIPTS/image" "$BASE" "$PWD/images/$1.tar" "localhost/$2" "${@:3}"; }
+`
+)
+
+// prepare does all that needs the network or a compiler, as far as the chosen tests need it.
+func prepare(ctx context.Context, wanted needs) error {
 	old, known := etcdReleases[*etcdMinor]
 	if !known {
 		return fmt.Errorf("etcd=%s is neither 3.5 nor 3.6", *etcdMinor)
 	}
-	if err := provideBase(ctx); err != nil {
-		return err
-	}
-	release := inRepository(*releaseDir)
-	if *releaseDir == "" {
-		release = workDir() + "/release"
-		err := step("building the packages", contained(ctx, "env", "RELEASE_DIR="+release, "TMPDIR="+workDir(),
-			"RELEASE_GOFLAGS=-pgo=off", inRepository("cmd/packaging/release"), "linux/amd64"))
-		if err != nil {
-			return err
+	for _, s := range []struct {
+		name      string
+		neededFor needs
+		run       func() error
+	}{
+		{"Debian's root file system", wanted, func() error { return provideLayer(ctx, "base", "debootstrap") }},
+		{"Kubernetes", needKubernetes, func() error { return provideLayer(ctx, "kubernetes", "micromamba") }},
+		{"the release", wanted, func() error { return buildRelease(ctx, wanted) }},
+		{"the Debian package", needDeb, func() error { return share(ctx, shareDeb) }},
+		{"the image", needImage, func() error { return share(ctx, shareImage) }},
+		{"the newer build", needNewer, func() error { return shareProgram(ctx, harness.Troupe, "troupe-newer") }},
+		{"the images of a control plane", needKubernetes, func() error { return share(ctx, shareControlPlane) }},
+		{"etcd " + *etcdMinor, needMoveImages, func() error { return shareProgram(ctx, old.kind, "etcd-old") }},
+		{"the images of a move", needMoveImages, func() error { return share(ctx, shareMoveImages, "ETCD_TAG="+old.tag) }},
+	} {
+		if !wanted.has(s.neededFor) {
+			continue
 		}
+		fmt.Println("== preparing", s.name)
+		began := time.Now()
+		if err := s.run(); err != nil {
+			return fmt.Errorf("preparing %s: %w", s.name, err)
+		}
+		fmt.Printf("== ok: %s (%.0f s)\n", s.name, time.Since(began).Seconds())
 	}
-	newer, err := harness.BinaryPath(harness.Troupe)
-	if err != nil {
-		return err
-	}
-	etcd, err := harness.BinaryPath(old.kind)
-	if err != nil {
-		return err
-	}
-	cmd := contained(ctx, "bash", "-euo", "pipefail", "-c", fillShared)
-	cmd.Dir = workDir()
-	cmd.Env = append(cmd.Environ(), "RELEASE="+release, "VERSION="+version, "NEWER="+newer, "NEWER_TAG="+newerTag,
-		"ETCD="+etcd, "ETCD_TAG="+old.tag, "SCRIPTS="+script(""), "BASE="+baseDir(), "KUBERNETES="+kubernetesVersion,
-		"TMPDIR="+workDir())
-	return step("making the images", cmd)
+	return nil
 }
 
-// provideBase links the machines' root file system from the cache, where it is made once for each text of its script.
-func provideBase(ctx context.Context) error {
-	recipe, err := os.ReadFile(script("base"))
+// provideLayer links a layer of the machines' root from the cache, where it is made once for each text of its script.
+func provideLayer(ctx context.Context, name, neededProgram string) error {
+	recipe, err := os.ReadFile(script(name))
 	if err != nil {
 		return err
 	}
@@ -90,30 +109,70 @@ func provideBase(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	base := fmt.Sprintf("%s/troupe-platforms/%.6x", cache, sha256.Sum256(recipe))
-	if _, err := os.Stat(base); err != nil {
-		if err := lookPaths("debootstrap", "micromamba"); err != nil {
-			return fmt.Errorf("the machines' root file system cannot be made: %w", err)
+	layer := fmt.Sprintf("%s/troupe-platforms/%s-%.6x", cache, name, sha256.Sum256(recipe))
+	if _, err := os.Stat(layer); err != nil {
+		if err := lookPaths(neededProgram); err != nil {
+			return err
 		}
-		unfinished := base + "." + filepath.Base(workDir())
-		err := step("making "+base, contained(ctx, script("base"), unfinished))
+		unfinished := layer + "." + filepath.Base(workDir())
+		err := runAloud(contained(ctx, script(name), unfinished))
 		if err == nil {
-			err = os.Rename(unfinished, base)
+			err = os.Rename(unfinished, layer)
 		}
 		if err != nil {
 			return errors.Join(err, os.RemoveAll(unfinished))
 		}
 	}
-	return os.Symlink(base, baseDir())
+	return os.Symlink(layer, workDir()+"/"+name)
 }
 
-func step(name string, cmd *exec.Cmd) error {
-	fmt.Println(name)
-	began := time.Now()
-	out, err := cmd.CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s: %w\n%s", name, err, tail(string(out)))
+// rootLayers returns the layers that have been provided, as the lower directories of an overlay.
+func rootLayers() string {
+	if _, err := os.Stat(kubernetesDir()); err != nil {
+		return baseDir()
 	}
-	fmt.Printf("that took %.0f s\n", time.Since(began).Seconds())
-	return nil
+	return baseDir() + ":" + kubernetesDir()
+}
+
+func packagesDir() string {
+	if *releaseDir != "" {
+		return inRepository(*releaseDir)
+	}
+	return workDir() + "/release"
+}
+
+func buildRelease(ctx context.Context, wanted needs) error {
+	if *releaseDir != "" {
+		fmt.Println("using", packagesDir())
+		return nil
+	}
+	return runAloud(contained(ctx, "env", "RELEASE_DIR="+packagesDir(), "RELEASE_PARTS="+wanted.releaseParts(),
+		"RELEASE_GOFLAGS=-pgo=off", "TMPDIR="+workDir(), inRepository("cmd/packaging/release"), "linux/amd64"))
+}
+
+// shareProgram builds a program, and copies it into /shared/bin.
+func shareProgram(ctx context.Context, kind harness.Kind, name string) error {
+	program, err := harness.BinaryPath(kind)
+	if err != nil {
+		return err
+	}
+	return share(ctx, `cp "$PROGRAM" bin/`+name, "PROGRAM="+program)
+}
+
+// share runs a script in the directory that the machines see as /shared.
+func share(ctx context.Context, commands string, env ...string) error {
+	cmd := contained(ctx, "bash", "-euo", "pipefail", "-c", sharePrelude+commands)
+	cmd.Dir = workDir()
+	cmd.Env = append(cmd.Environ(), "RELEASE="+packagesDir(), "VERSION="+version, "NEWER_TAG="+newerTag,
+		"SCRIPTS="+script(""), "BASE="+baseDir(), "KUBERNETES="+kubernetesDir(), "KUBERNETES_VERSION="+kubernetesVersion,
+		"TMPDIR="+workDir())
+	cmd.Env = append(cmd.Env, env...)
+	return runAloud(cmd)
+}
+
+// runAloud shows a command's output as it is written.
+func runAloud(cmd *exec.Cmd) error {
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
+	return cmd.Run()
 }
