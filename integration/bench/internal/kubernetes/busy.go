@@ -64,13 +64,6 @@ func (b busyShare) percent(earlier []scrape, last scrape) float64 {
 	return math.NaN()
 }
 
-func busyKeys() (keys []string) {
-	for _, b := range busyShares {
-		keys = append(keys, b.key())
-	}
-	return keys
-}
-
 func busyFigures() (figures []report.Figure) {
 	for _, b := range busyShares {
 		figures = append(figures, report.Figure{

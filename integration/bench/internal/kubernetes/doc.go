@@ -1,2 +1,2 @@
-// Package kubernetes simulates the writes, watches and compactions of large Kubernetes clusters.
+// Package kubernetes simulates the writes, watches, reads and compactions of Kubernetes clusters.
 package kubernetes

@@ -24,7 +24,6 @@ type feed struct {
 	*resource
 	traffic *traffic
 	conns   []*pipeline.Paced
-	watches []*watch
 	// idle holds the writers that have no request in flight. Its capacity is the number of all writers.
 	idle      chan *writer
 	scheduled int
@@ -49,7 +48,7 @@ func newFeed(all *traffic, r *resource, apiServers int) *feed {
 	return f
 }
 
-// connect opens each API server's connection, and starts its watch if the resource has one.
+// connect opens each API server's connection for writes.
 func (f *feed) connect(ctx context.Context, members runner.Cluster, apiServers int) error {
 	for server := range apiServers {
 		conn, err := pipeline.DialPaced(ctx, members[server%len(members)].Endpoint(), writeLimit)
@@ -57,14 +56,6 @@ func (f *feed) connect(ctx context.Context, members runner.Cluster, apiServers i
 			return err
 		}
 		f.conns = append(f.conns, conn)
-		if !f.watched {
-			continue
-		}
-		w, err := startWatch(ctx, conn, f.resource, &f.traffic.lags)
-		if err != nil {
-			return fmt.Errorf("watch %s: %w", f.prefix, err)
-		}
-		f.watches = append(f.watches, w)
 	}
 	return nil
 }

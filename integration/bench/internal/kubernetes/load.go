@@ -43,11 +43,14 @@ func (o Options) loadFigures(size kubeSize) []report.Figure {
 		{Key: "p99", Title: "write p99, ms", Target: size.latencyTarget("p99")},
 		{Key: "lag", Title: "watch lag p99, ms", Target: size.latencyTarget("lag")},
 		{Key: "lost", Title: "events not delivered", Target: report.AtMost("lost", 0)},
+	}
+	figures = append(figures, readFigures(loadPhase, "")...)
+	figures = append(figures, []report.Figure{
 		{Key: "cpu", Title: "CPU of all members per write, us"},
 		{Key: "own cpu", Title: "CPU of the load generator per write, us", Better: report.Neither},
 		{Key: "anonymous", Title: "peak anonymous memory of a member, MB", Target: size.memory},
 		{Key: "mapped", Title: "peak mapped pages of a member, MB", Better: report.Neither},
-	}
+	}...)
 	figures = append(figures, busyFigures()...)
 	for n := 1; n <= o.compactions; n++ {
 		key := compactionKey(n)
@@ -99,6 +102,7 @@ func (k *kubeRun) steadyLoad() error {
 	k.Set("p99", writes.Quantile(0.99))
 	k.Set("lag", f.lags.since(0).Quantile(0.99))
 	k.Set("lost", float64(f.lost.Load()))
+	k.setReads(loadPhase, f.reads.between(f.begin, f.end))
 	k.Set("cpu", float64((after.servers-before.servers).Microseconds())/written)
 	k.Set("own cpu", float64((after.own-before.own).Microseconds())/written)
 	return nil

@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"troupe/integration/bench/internal/runner"
@@ -18,6 +19,8 @@ const (
 	LargeName = "kubernetes-30k"
 	// HugeName selects 50,000 nodes.
 	HugeName = "kubernetes-50k"
+	// ReadsName selects the reads of a modest cluster during compactions and failures.
+	ReadsName = "kubernetes-reads"
 	// mediumThousands is the largest cluster, in thousands of nodes, that runs on three members.
 	mediumThousands = 15
 	// retainedWAL is how much WAL a member may keep under these loads: the default size.
@@ -44,7 +47,8 @@ func (o *Options) Declare(set *flag.FlagSet) {
 	const kube = "kubernetes: "
 	set.BoolVar(&o.Scattered, "scattered", false, kube+"the worst case: overwrite old pods and events evenly")
 	set.StringVar(&o.phases, "phases", "",
-		kube+"some of load,outage,join,hash,restart; empty: all with three members, load,restart with one")
+		kube+"some of load,outage,join,hash,restart; empty: all with three members, load,restart with one; "+
+			ReadsName+" has phases of its own")
 	set.DurationVar(&o.interval, "interval", time.Minute, kube+"time between compactions")
 	set.IntVar(&o.compactions, "compactions", 5, kube+"compactions during the load")
 	set.Float64Var(&o.rate, "rate", 1, kube+"factor on the write rate alone")
@@ -69,6 +73,7 @@ func (o Options) ForProfile(scale float64) Options {
 func (o Options) Scenarios() []runner.Scenario {
 	return []runner.Scenario{
 		o.kubeScenario(kubeSmall), o.kubeScenario(kubeMedium), o.kubeScenario(kubeLarge), o.kubeScenario(kubeHuge),
+		o.readsScenario(),
 	}
 }
 
@@ -80,15 +85,37 @@ func (o Options) Choose(name string) ([]runner.Scenario, error) {
 	if n := o.pageBytes; n != 0 && (n < 1<<10 || n > 1<<20 || n&(n-1) != 0) {
 		return nil, errors.New("-page-size must be a power of two from 1024 to 1048576")
 	}
-	for _, wanted := range runner.CommaList(o.phases) {
-		if !slices.ContainsFunc(kubePhases, func(p kubePhase) bool { return p.name == wanted }) {
-			return nil, fmt.Errorf("-phases: no phase %q; there are load, outage, join, hash and restart", wanted)
-		}
-		if wanted == outagePhase && name != SmallName && name != MediumName {
-			return nil, fmt.Errorf("-phases: %s has one member, and so no follower for an outage", name)
-		}
+	if err := o.checkPhases(name); err != nil {
+		return nil, err
 	}
 	return slices.DeleteFunc(o.Scenarios(), func(s runner.Scenario) bool { return s.Name != name }), nil
+}
+
+// checkPhases refuses a -phases that the scenario of that name cannot run.
+func (o Options) checkPhases(name string) error {
+	known := phaseNames(name)
+	for _, wanted := range runner.CommaList(o.phases) {
+		if !slices.Contains(known, wanted) {
+			return fmt.Errorf("-phases: no phase %q; there are %s", wanted, strings.Join(known, ", "))
+		}
+		if wanted == outagePhase && name != SmallName && name != MediumName {
+			return fmt.Errorf("-phases: %s has one member, and so no follower for an outage", name)
+		}
+	}
+	return nil
+}
+
+func phaseNames(scenario string) (names []string) {
+	if scenario == ReadsName {
+		for _, p := range readPhases {
+			names = append(names, p.name)
+		}
+		return names
+	}
+	for _, p := range kubePhases {
+		names = append(names, p.name)
+	}
+	return names
 }
 
 // serverArgs returns the flags of every member of a trial.

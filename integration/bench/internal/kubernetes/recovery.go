@@ -31,10 +31,10 @@ const (
 // recoveryFigures are the figures that trafficDuring records.
 func recoveryFigures(phase string) []report.Figure {
 	failed := phase + " failed"
-	return []report.Figure{
+	return append([]report.Figure{
 		{Key: failed, Title: phase + ": failed writes", Target: report.AtMost(failed, 0)},
 		{Key: phase + " p99", Title: phase + ": write p99, ms"},
-	}
+	}, readFigures(phase, phase+": ")...)
 }
 
 // trafficDuring runs the load on some members while work runs.
@@ -50,6 +50,7 @@ func (k *kubeRun) trafficDuring(phase string, members runner.Cluster, work func(
 	f.finish(k.Trial)
 	k.Set(phase+" failed", float64(f.failed.Load()))
 	k.Set(phase+" p99", f.writes.since(0).Quantile(0.99))
+	k.setReads(phase, f.reads.between(f.begin, f.end))
 	return err
 }
 

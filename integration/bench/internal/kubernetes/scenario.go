@@ -49,9 +49,10 @@ var (
 		nodes: 50_000, pods: 800_000, events: 7_300_000, replaced: 500, apiServers: 2, members: 1,
 	}
 	kubeHeadlines = []string{
-		"size", "asked", "rate", "failed writes", "p50", "p99", "lag", "cpu", "own cpu", "anonymous", "mapped",
+		"size", "asked", "rate", "failed writes", "p50", "p99", "lag", "cpu", "anonymous", "mapped",
 		"longest", "growth", "outage snapshots", "outage", "outage failed", "outage p99",
 		"join snapshots", "join written", "join", "join failed", "join p99", "restart",
+		readP99Key(loadPhase), readsGivenUpKey(loadPhase), readP99Key(outagePhase), readP99Key(joinPhase),
 	}
 )
 
@@ -98,11 +99,11 @@ func (o Options) selects(phase string, size kubeSize) bool {
 
 func (o Options) kubeScenario(size kubeSize) runner.Scenario {
 	s := runner.Scenario{
-		Name: size.name, Title: size.title, Limit: o.limit, Headlines: slices.Concat(kubeHeadlines, busyKeys()),
+		Name: size.name, Title: size.title, Limit: o.limit, Headlines: kubeHeadlines,
 		Figures: []report.Figure{{Key: "size", Title: "database at the start, MB", Better: report.Neither}},
 		Play: func(t *runner.Trial) error {
-			k := &kubeRun{Trial: t, Options: o, size: size, resources: size.resources(t.Scale, o.rate, o.Scattered)}
-			return k.play()
+			k := o.newRun(t, size)
+			return k.play(k.runPhases)
 		},
 	}
 	for _, phase := range kubePhases {
@@ -132,7 +133,12 @@ type kubeRun struct {
 	overloaded bool
 }
 
-func (k *kubeRun) play() error {
+func (o Options) newRun(t *runner.Trial, size kubeSize) *kubeRun {
+	return &kubeRun{Trial: t, Options: o, size: size, resources: size.resources(t.Scale, o.rate, o.Scattered)}
+}
+
+// play starts the members, and runs the phases on them.
+func (k *kubeRun) play(phases func() error) error {
 	if err := runner.RequireSpace(filepath.Dir(k.Server.Dir), k.diskNeeded()); err != nil {
 		return err
 	}
@@ -144,6 +150,10 @@ func (k *kubeRun) play() error {
 	if err := k.start(); err != nil {
 		return errors.Join(context.Cause(k.Ctx), err)
 	}
+	return phases()
+}
+
+func (k *kubeRun) runPhases() error {
 	for _, phase := range kubePhases {
 		if !k.selects(phase.name, k.size) {
 			continue
@@ -195,7 +205,7 @@ func (k *kubeRun) stopCompactor() {
 // diskNeeded allows each database to grow by two more intervals. A snapshot needs room for a second database.
 func (k *kubeRun) diskNeeded() float64 {
 	members, snapshots := float64(k.size.members), 0.0
-	if k.selects(joinPhase, k.size) {
+	if k.size.name != ReadsName && k.selects(joinPhase, k.size) {
 		members++
 	}
 	if members > 1 {

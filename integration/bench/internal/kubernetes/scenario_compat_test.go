@@ -49,3 +49,27 @@ func TestCapacityScenarios_Finish(t *testing.T) {
 		})
 	}
 }
+
+// Without progress requests, every read of the quiet resource would be given up, also in calm.
+func TestReadsScenario_MeasuresEveryPhase(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the benchmark reads /proc")
+	}
+	t.Parallel()
+	scenarios, err := parseCapacity(t, "-interval 5s -limit 5m").Choose(ReadsName)
+	if err != nil {
+		t.Fatal(err)
+	}
+	got, err := runner.Plan{Scale: 0.05}.Trial(t.Context(), scenarios[0], harness.Troupe)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, phase := range readPhases {
+		if p99 := got[readP99Key(phase.name)]; !report.Finite(p99) || p99 <= 0 {
+			t.Errorf("%s: the p99 is %v", phase.name, p99)
+		}
+	}
+	if givenUp := got[readsGivenUpKey("calm")]; givenUp != 0 {
+		t.Errorf("%v reads were given up in calm", givenUp)
+	}
+}

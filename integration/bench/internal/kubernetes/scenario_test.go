@@ -1,18 +1,12 @@
 package kubernetes
 
 import (
-	"encoding/binary"
 	"flag"
 	"math"
 	"slices"
 	"strings"
 	"testing"
 	"time"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/mvccpb"
-
-	"troupe/integration/bench/internal/rpc"
 )
 
 func parseCapacity(t *testing.T, args string) (o Options) {
@@ -26,7 +20,7 @@ func parseCapacity(t *testing.T, args string) (o Options) {
 }
 
 func TestResources_ScaleObjectsAndRates(t *testing.T) {
-	for want, size := range map[float64]kubeSize{1400: kubeSmall, 5700: kubeLarge, 9500: kubeHuge} {
+	for want, size := range map[float64]kubeSize{400: kubeReads, 1400: kubeSmall, 5700: kubeLarge, 9500: kubeHuge} {
 		k := kubeRun{resources: size.resources(0.001, 1000, true)}
 		if got := k.writesPerSecond(); math.Round(got) != want {
 			t.Errorf("%s: %v writes a second, want %v", size.name, got, want)
@@ -37,7 +31,7 @@ func TestResources_ScaleObjectsAndRates(t *testing.T) {
 				keys[string(r.appendKey(nil, r.next()))] = true
 			}
 		}
-		if objects := (size.nodes + size.pods + size.events) / 1000; len(keys) != objects {
+		if objects := size.nodes/1000 + size.pods/1000 + size.events/1000; len(keys) != objects {
 			t.Errorf("%s: one round of updates writes %d keys, want %d", size.name, len(keys), objects)
 		}
 	}
@@ -59,28 +53,6 @@ func TestResources_PodsAreWrittenWhileYoungAndEventsExpireInOrder(t *testing.T) 
 		if got := events.next(); got != want {
 			t.Fatalf("event %d is replaced before event %d", got, want)
 		}
-	}
-}
-
-func TestEventLags_CountFromTheNewValue(t *testing.T) {
-	written := func(ago time.Duration) *mvccpb.KeyValue {
-		return &mvccpb.KeyValue{Value: binary.BigEndian.AppendUint64(nil, uint64(time.Now().Add(-ago).UnixNano()))}
-	}
-	data, err := rpc.RawCodec{}.Marshal(&pb.WatchResponse{Events: []*mvccpb.Event{
-		{Kv: written(2 * time.Hour), PrevKv: written(9 * time.Hour)}, {Kv: written(time.Hour)},
-	}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	lags := eventLags{time.Second}
-	if err := lags.read(data.Materialize()); err != nil {
-		t.Fatal(err)
-	}
-	for i := range lags {
-		lags[i] = lags[i].Round(time.Hour)
-	}
-	if want := (eventLags{2 * time.Hour, time.Hour}); !slices.Equal(lags, want) {
-		t.Errorf("lags %v, want %v", lags, want)
 	}
 }
 

@@ -48,26 +48,30 @@ func (r *recorder) since(n int) meter.Latencies {
 	return l
 }
 
-// traffic is the writes and watches of all API servers. Writes fall due by the clock, whatever the servers do, and
-// their latency and their events' lag count from then.
+// traffic is the writes, watches and reads of all API servers. Writes and reads fall due by the clock, whatever the
+// servers do, and their latency and the events' lag count from then.
 type traffic struct {
-	begin time.Time
-	// ended is closed once end is set. No write is due after end.
+	apiServers int
+	begin      time.Time
+	// ended is closed once end is set. No write or read is due after end.
 	ended   chan struct{}
 	end     time.Time
 	cancel  context.CancelFunc
 	writers sync.WaitGroup
 	feeds   []*feed
+	watches *watches
 	// revision is the highest that a write has returned.
 	revision *atomic.Int64
 
 	writes, lags         recorder
+	reads                readLog
 	written, bytes, lost atomic.Int64
 	failed               atomic.Int64
 	firstFailure         atomic.Pointer[error]
+	watchFailure         atomic.Pointer[error]
 }
 
-// startTraffic spreads the API servers over the members. Like kube-apiserver, each has a connection per resource.
+// startTraffic spreads the API servers over the members. Each has its own connections for each resource.
 func (k *kubeRun) startTraffic(members runner.Cluster) (*traffic, error) {
 	for _, s := range members {
 		member := *k.Trial
@@ -77,7 +81,7 @@ func (k *kubeRun) startTraffic(members runner.Cluster) (*traffic, error) {
 		}
 	}
 	ctx, cancel := context.WithCancel(k.Ctx)
-	f := &traffic{cancel: cancel, ended: make(chan struct{}), revision: &k.revision}
+	f := &traffic{apiServers: k.size.apiServers, cancel: cancel, ended: make(chan struct{}), revision: &k.revision}
 	for _, r := range k.resources {
 		one := newFeed(f, r, k.size.apiServers)
 		f.feeds = append(f.feeds, one)
@@ -86,6 +90,11 @@ func (k *kubeRun) startTraffic(members runner.Cluster) (*traffic, error) {
 			return nil, err
 		}
 	}
+	var err error
+	if f.watches, err = f.startWatches(ctx, members, 0); err != nil {
+		f.close()
+		return nil, err
+	}
 	f.begin = time.Now()
 	for _, one := range f.feeds {
 		f.writers.Go(func() { one.run(ctx) })
@@ -93,7 +102,7 @@ func (k *kubeRun) startTraffic(members runner.Cluster) (*traffic, error) {
 	return f, nil
 }
 
-// endsBefore reports whether the traffic has ended before a write is due.
+// endsBefore reports whether the traffic has ended before a write or a read is due.
 func (f *traffic) endsBefore(due time.Time) bool {
 	select {
 	case <-f.ended:
@@ -116,12 +125,13 @@ func (f *traffic) fail(err error) {
 	f.firstFailure.CompareAndSwap(nil, &err)
 }
 
-// finish waits for the writes that are due and for their events. Events that take writeLimit longer count as lost.
+// finish waits for the writes and reads that are due, and for the events. Those that take writeLimit longer are lost.
 func (f *traffic) finish(t *runner.Trial) {
 	defer f.close()
 	f.end = time.Now()
 	close(f.ended)
 	f.writers.Wait()
+	f.watches.readers.Wait()
 	for deadline := time.Now().Add(writeLimit); f.missingEvents() > 0 && time.Now().Before(deadline); {
 		if t.Sleep(meter.SampleInterval) != nil {
 			return
@@ -132,12 +142,17 @@ func (f *traffic) finish(t *runner.Trial) {
 	if err := f.firstFailure.Load(); err != nil {
 		t.Note("%d writes failed, the first: %v", f.failed.Load(), *err)
 	}
+	if err := f.watchFailure.Load(); err != nil {
+		t.Note("a watch ended early: %v", *err)
+	}
 }
 
 func (f *traffic) missingEvents() (missing int64) {
 	for _, one := range f.feeds {
-		for _, w := range one.watches {
-			missing += max(one.written.Load()-w.received.Load(), 0)
+		for _, w := range f.watches.all {
+			if w.resource == one.resource {
+				missing += max(one.written.Load()-w.received.Load(), 0)
+			}
 		}
 	}
 	return missing
@@ -146,6 +161,9 @@ func (f *traffic) missingEvents() (missing int64) {
 func (f *traffic) close() {
 	f.cancel()
 	f.writers.Wait()
+	if f.watches != nil {
+		f.watches.close()
+	}
 	for _, one := range f.feeds {
 		for _, conn := range one.conns {
 			conn.Close()

@@ -2,97 +2,149 @@ package kubernetes
 
 import (
 	"context"
-	"encoding/binary"
+	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/protobuf/encoding/protowire"
-	"google.golang.org/protobuf/proto"
+	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 
-	"troupe/integration/bench/internal/pipeline"
 	"troupe/integration/bench/internal/rpc"
+	"troupe/integration/bench/internal/runner"
+	"troupe/integration/harness"
 )
 
-const fieldKVValue = 5
+// watchWindowBytes is the receive window of a watch. A fixed one spares the pings that estimate bandwidth.
+const watchWindowBytes = 16 << 20
 
-// watch is one API server's watch of a resource.
+// quietResource is watched and read but never written, so only a progress notification can finish its reads.
+var quietResource = &resource{prefix: "/registry/configmaps/", watched: true}
+
+// watch is one API server's watch of a resource, and the reads that wait for it.
 type watch struct {
-	lags     *recorder
+	traffic  *traffic
+	resource *resource
+	member   *harness.Server
+	cache    *cache
+	conn     *grpc.ClientConn
+	stream   grpc.ClientStream
 	received atomic.Int64
-	// started gets the outcome of the watch's creation.
-	started chan error
-	created bool
-	events  eventLags
 }
 
-// startWatch returns once the watch is created.
-func startWatch(ctx context.Context, conn *pipeline.Paced, r *resource, lags *recorder) (*watch, error) {
-	w := &watch{lags: lags, started: make(chan error, 1)}
-	create := &pb.WatchCreateRequest{Key: []byte(r.prefix), RangeEnd: []byte(r.rangeEnd()), PrevKv: true}
-	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
-	conn.Stream(pb.Watch_Watch_FullMethodName, request, w)
-	conn.Flush()
-	select {
-	case err := <-w.started:
-		return w, err
-	case <-ctx.Done():
-		return nil, context.Cause(ctx)
+// watches are those of all API servers.
+type watches struct {
+	all    []*watch
+	cancel context.CancelFunc
+	// readers end after the traffic's last read, and streams only with cancel.
+	readers, streams sync.WaitGroup
+}
+
+// startWatches spreads the API servers over the members, and returns once all their watches are created. These start
+// after a revision, or now if that is 0. Reads fall due from this call on, evenly spread over the watches.
+func (f *traffic) startWatches(ctx context.Context, members runner.Cluster, after int64) (*watches, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	ws := &watches{cancel: cancel}
+	for server := range f.apiServers {
+		for _, r := range f.watchedResources() {
+			ws.all = append(ws.all, &watch{traffic: f, resource: r, member: members[server%len(members)], cache: newCache()})
+		}
+	}
+	begin := time.Now()
+	var opening errgroup.Group
+	for i, w := range ws.all {
+		opening.Go(func() error {
+			if err := w.open(ctx, after); err != nil {
+				return fmt.Errorf("watch %s: %w", w.resource.prefix, err)
+			}
+			firstRead := begin.Add(readPeriod * time.Duration(i) / time.Duration(len(ws.all)))
+			ws.streams.Go(func() { w.receive(ctx) })
+			ws.streams.Go(func() { w.cache.requestProgress(ctx, w.requestProgress) })
+			ws.readers.Go(func() { w.scheduleReads(ctx, firstRead) })
+			return nil
+		})
+	}
+	return ws, opening.Wait()
+}
+
+func (f *traffic) watchedResources() []*resource {
+	watched := []*resource{quietResource}
+	for _, one := range f.feeds {
+		if one.watched {
+			watched = append(watched, one.resource)
+		}
+	}
+	return watched
+}
+
+func (ws *watches) close() {
+	ws.cancel()
+	ws.readers.Wait()
+	ws.streams.Wait()
+	for _, w := range ws.all {
+		if w.conn != nil {
+			_ = w.conn.Close() // fails only if it is closed already
+		}
 	}
 }
 
-// Message implements pipeline.Receiver.
-func (w *watch) Message(data []byte) error {
-	if !w.created {
-		return w.confirm(data)
-	}
-	err := w.events.read(data)
-	w.lags.add(w.events...)
-	w.received.Add(int64(len(w.events)))
-	return err
-}
-
-func (w *watch) confirm(data []byte) error {
-	var response pb.WatchResponse
-	if err := proto.Unmarshal(data, &response); err != nil {
+// open connects and creates the watch. Like that of Kubernetes 1.38, it asks for no previous values.
+func (w *watch) open(ctx context.Context, after int64) (err error) {
+	w.conn, err = grpc.NewClient("passthrough:///"+w.member.Endpoint(),
+		grpc.WithTransportCredentials(w.member.Credentials()),
+		grpc.WithStaticStreamWindowSize(watchWindowBytes), grpc.WithStaticConnWindowSize(watchWindowBytes),
+		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
+	if err != nil {
 		return err
 	}
-	if !response.Created || response.Canceled {
-		return fmt.Errorf("not created: %q", response.CancelReason)
+	opened, err := rpc.OpenWatchStream(ctx, w.conn)
+	if err != nil {
+		return err
 	}
-	w.created = true
-	w.started <- nil
+	w.stream = opened.Stream
+	create := &pb.WatchCreateRequest{
+		Key: []byte(w.resource.prefix), RangeEnd: []byte(w.resource.rangeEnd()), ProgressNotify: true,
+	}
+	if after > 0 {
+		create.StartRevision = after + 1
+	}
+	request := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
+	if err := w.stream.SendMsg(request); err != nil {
+		return err
+	}
+	var response watchResponse
+	if err := w.stream.RecvMsg(&response); err != nil {
+		return err
+	}
+	if !response.created {
+		return errors.New("the first response does not confirm the watch")
+	}
+	if after == 0 {
+		after = response.revision
+	}
+	w.cache.advance(after)
 	return nil
 }
 
-// End implements pipeline.Receiver. The events that a watch misses after its end count as lost.
-func (w *watch) End(err error) {
-	if !w.created {
-		w.started <- err
-	}
-}
-
-// eventLags is a watch response, reduced to the time since each event's write was due. That time starts the value.
-type eventLags []time.Duration
-
-func (l *eventLags) read(response []byte) error {
-	*l = (*l)[:0]
-	now := time.Now().UnixNano()
-	return eachNested(response, []protowire.Number{rpc.FieldEvents, rpc.FieldEventKV, fieldKVValue},
-		func(value []byte) { *l = append(*l, time.Duration(now-int64(binary.BigEndian.Uint64(value)))) })
-}
-
-// eachNested visits the length-delimited fields at a path of field numbers.
-func eachNested(data []byte, path []protowire.Number, visit func([]byte)) error {
-	if len(path) == 0 {
-		visit(data)
-		return nil
-	}
-	return rpc.EachField(data, func(number protowire.Number, _ uint64, inner []byte) error {
-		if number != path[0] {
-			return nil
+// receive follows the watch until it ends. The events that it misses after that count as lost.
+func (w *watch) receive(ctx context.Context) {
+	var response watchResponse
+	for {
+		if err := w.stream.RecvMsg(&response); err != nil {
+			if ctx.Err() == nil {
+				w.traffic.watchFailure.CompareAndSwap(nil, &err)
+			}
+			return
 		}
-		return eachNested(inner, path[1:], visit)
-	})
+		w.traffic.lags.add(response.lags...)
+		w.received.Add(int64(len(response.lags)))
+		w.cache.advance(response.revision)
+	}
+}
+
+func (w *watch) requestProgress() {
+	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
+	_ = w.stream.SendMsg(&pb.WatchRequest{RequestUnion: progress}) // receive reports why a stream has ended
 }
