@@ -11,7 +11,7 @@ import (
 	"troupe/integration/harness"
 )
 
-// T22 (etcd-io/etcd#22376): a key that was deleted and put again in the compacted revision keeps its value. etcd
+// etcd-io/etcd#22376: a key that was deleted and put again in the compacted revision keeps its value. etcd
 // writes the revision here, and troupe starts on etcd's directory.
 func TestCompaction_KeyPutAgainInTheCompactedRevisionSurvives(t *testing.T) {
 	t.Parallel()

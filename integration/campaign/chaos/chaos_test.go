@@ -33,7 +33,7 @@ func serverArgs() []string {
 
 const entriesForSnapshot = 300
 
-// The pauses among the faults cover T60 (etcd-io/etcd#20418): stale linearizable reads after SIGSTOP.
+// The pauses among the faults cover etcd-io/etcd#20418: stale linearizable reads after SIGSTOP.
 func TestChaos(t *testing.T) {
 	sizes := []int{3, 5}
 	if *members != 0 {

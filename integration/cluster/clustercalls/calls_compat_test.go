@@ -102,11 +102,11 @@ func TestMixedCluster(t *testing.T) {
 		t.Run(leader.Kind.String()+" leads", func(t *testing.T) {
 			t.Run("EveryCallOnEveryMember", func(t *testing.T) { everyCall(t, c, leader) })
 			t.Run("LocksAndElections", func(t *testing.T) { locksAndElections(t, c) })
-			t.Run("T51_GrantIsRenewableAnywhere", func(t *testing.T) { leasesAcrossMembers(t, c) })
-			t.Run("T36_LearnerAndPromotion", func(t *testing.T) { learnerAndPromotion(t, c, leader, follower) })
+			t.Run("GrantIsRenewableAnywhere", func(t *testing.T) { leasesAcrossMembers(t, c) })
+			t.Run("LearnerAndPromotion", func(t *testing.T) { learnerAndPromotion(t, c, leader, follower) })
 		})
 	}
-	t.Run("T19_LocalReadsUnderWriteLoad", func(t *testing.T) { localReadsUnderLoad(t, troupe) })
+	t.Run("LocalReadsUnderWriteLoad", func(t *testing.T) { localReadsUnderLoad(t, troupe) })
 }
 
 func everyCall(t *testing.T, c *clustertest.Cluster, leader *clustertest.Member) {

@@ -1,3 +1,3 @@
 // Package clustercalls tests, with real processes, that client calls work on every member of a cluster, also beside
-// etcd members, and that the hash checks find a diverged database. Names such as T49 refer to field reports about etcd.
+// etcd members, and that the hash checks find a diverged database.
 package clustercalls

@@ -28,7 +28,8 @@ func wantRenewal(t *testing.T, m *clustertest.Member, id, want int64) {
 	}
 }
 
-func TestT49_FrozenLeaderLosesNoLease(t *testing.T) {
+// etcd-io/etcd#15247: a leader that wakes up deposed must not revoke the leases that its successor has renewed.
+func TestFrozenLeaderLosesNoLease(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	const ttl = 6
@@ -80,8 +81,9 @@ func TestT49_FrozenLeaderLosesNoLease(t *testing.T) {
 	}
 }
 
-// A leader writes its first checkpoint after five minutes, so the test stores one in each database itself.
-func TestT48_CheckpointSurvivesLeaderChangesAndRestarts(t *testing.T) {
+// etcd-io/etcd#9888: a lease must end also if the leader keeps changing. A leader writes its first checkpoint after
+// five minutes, so the test stores one in each database itself.
+func TestCheckpointSurvivesLeaderChangesAndRestarts(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	const ttl, checkpoint, electionSeconds = 6000, 3000, 1

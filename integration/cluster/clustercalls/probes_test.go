@@ -47,7 +47,8 @@ func waitHealth(t *testing.T, m *clustertest.Member, want healthpb.HealthCheckRe
 	})
 }
 
-func TestT63_IsolatedLeaderIsLiveButNotReady(t *testing.T) {
+// etcd-io/etcd#13340: a restart does not help a member without a quorum, so only its readiness fails.
+func TestIsolatedLeaderIsLiveButNotReady(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Partitions: true})
 	old := c.Leader(t)

@@ -59,7 +59,8 @@ func TestPromoteThroughAFollower(t *testing.T) {
 	wantHealthy(t, c)
 }
 
-func TestT32_AddWhileAMemberIsDown(t *testing.T) {
+// etcd-io/etcd#21640.
+func TestAddWhileAMemberIsDown(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd refuses the learner")
 	t.Parallel()
@@ -80,7 +81,8 @@ func TestT32_AddWhileAMemberIsDown(t *testing.T) {
 	wantHealthy(t, c)
 }
 
-func TestT33_ReplaceAMemberRepeatedlyUnderLoad(t *testing.T) {
+// etcd-io/etcd#21610 and #21178.
+func TestReplaceAMemberRepeatedlyUnderLoad(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 3, noStrictCheck, "--snapshot-count=10", "--snapshot-catchup-entries=5")
@@ -96,7 +98,8 @@ func TestT33_ReplaceAMemberRepeatedlyUnderLoad(t *testing.T) {
 	wantHealthy(t, c)
 }
 
-func TestV09_StartBeforeTheAdditionWithALaggingPeer(t *testing.T) {
+// apecloud/kubeblocks#10873.
+func TestStartBeforeTheAdditionWithALaggingPeer(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd asks one peer, once")
 	t.Parallel()

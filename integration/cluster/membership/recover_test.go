@@ -32,7 +32,8 @@ func TestForceNewClusterAndRegrow(t *testing.T) {
 	wantHealthy(t, c)
 }
 
-func TestT34_AnOlderCopyOfTheDataIsRefused(t *testing.T) {
+// etcd-io/etcd#13509.
+func TestAnOlderCopyOfTheDataIsRefused(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd panics")
 	t.Parallel()
@@ -58,7 +59,8 @@ func TestT34_AnOlderCopyOfTheDataIsRefused(t *testing.T) {
 	wantHealthy(t, c)
 }
 
-func TestV11_AMemberWithoutItsWALIsRefused(t *testing.T) {
+// bitnami/charts#36480.
+func TestAMemberWithoutItsWALIsRefused(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd panics")
 	t.Parallel()

@@ -31,7 +31,8 @@ func TestUpdatePeerURL(t *testing.T) {
 	wantHealthy(t, c)
 }
 
-func TestT31_UpdateKeepsALearnerALearner(t *testing.T) {
+// etcd-io/etcd#21694.
+func TestUpdateKeepsALearnerALearner(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	c := start(t, 1, noStrictCheck)

@@ -100,8 +100,8 @@ func (m *diskMember) wantStallShown(t *testing.T) {
 	}
 }
 
-// etcd-io/etcd#13527, and the slow disk of T63.
-func TestT59_ALeaderWithAStalledDiskStepsDown(t *testing.T) {
+// etcd-io/etcd#13527. The member must also show that its disk is the cause (#13340).
+func TestALeaderWithAStalledDiskStepsDown(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	old, others := split(t, startWithDisks(t, time.Second))
@@ -131,7 +131,7 @@ func TestT59_ALeaderWithAStalledDiskStepsDown(t *testing.T) {
 }
 
 // etcd-io/etcd#14758: a positive TTL means that the keys are still there, on every member.
-func TestT51_ALaggingLeaderDoesNotRenewARevokedLease(t *testing.T) {
+func TestALaggingLeaderDoesNotRenewARevokedLease(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	leader, followers := split(t, startWithDisks(t, 5*time.Second))
@@ -150,7 +150,7 @@ func TestT51_ALaggingLeaderDoesNotRenewARevokedLease(t *testing.T) {
 }
 
 // etcd-io/etcd#14501. The follower's sync never returns, so a write that waited for it in any way would fail.
-func TestV13_AFollowerWithASlowDiskSlowsNobody(t *testing.T) {
+func TestAFollowerWithASlowDiskSlowsNobody(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	leader, followers := split(t, startWithDisks(t, 5*time.Second))

@@ -13,7 +13,7 @@ import (
 )
 
 // etcd-io/etcd#18667: a transaction that fails for its client fails on every member.
-func TestT24_AFailedTxnChangesNoMember(t *testing.T) {
+func TestAFailedTxnChangesNoMember(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Kinds: []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}})
 	first := put(t, c.Members[0].API, "k", "1")

@@ -19,7 +19,7 @@ import (
 func isCompacted(err error) bool { return errors.Is(err, rpctypes.ErrGRPCCompacted) }
 
 // etcd-io/etcd#19179: a deletion at the compacted revision survives a crash in the middle of the compaction.
-func TestT03_ACrashDuringCompactionKeepsMembersEqual(t *testing.T) {
+func TestACrashDuringCompactionKeepsMembersEqual(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{
@@ -52,7 +52,7 @@ func TestT03_ACrashDuringCompactionKeepsMembersEqual(t *testing.T) {
 var calm = []string{"--election-timeout=5000"}
 
 // etcd-io/etcd#9222: writes and renewals go on while the leader defragments.
-func TestT15_DefragmentingTheLeaderStopsNobody(t *testing.T) {
+func TestDefragmentingTheLeaderStopsNobody(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Grow(t, clustertest.Options{Args: calm})
@@ -90,7 +90,7 @@ func TestT15_DefragmentingTheLeaderStopsNobody(t *testing.T) {
 }
 
 // etcd-io/etcd#8499 and #8129: a follower that was cut off, wholly or one way, does not depose the leader.
-func TestT62_AReturningFollowerCausesNoElection(t *testing.T) {
+func TestAReturningFollowerCausesNoElection(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.New(t, clustertest.Options{Partitions: true, Args: calm})

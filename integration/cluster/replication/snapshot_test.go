@@ -98,7 +98,7 @@ func waitDisconnected(t *testing.T, c *clustertest.Cluster, m *clustertest.Membe
 }
 
 // etcd-io/etcd#20221 and #15271.
-func TestT04_T05_WatchesContinueAcrossASnapshot(t *testing.T) {
+func TestWatchesContinueAcrossASnapshot(t *testing.T) {
 	t.Parallel()
 	// A cut is noticed after the read timeout.
 	c := clustertest.Start(t, clustertest.Options{Partitions: true,

@@ -74,7 +74,8 @@ func (p pinnedClient) wantMoved(t *testing.T, from *clustertest.Member) {
 	t.Error("the lease was lost")
 }
 
-func TestT55_V14_ClientsLeaveAMemberWithoutQuorum(t *testing.T) {
+// etcd-io/etcd#8660 and tikv/pd#9020.
+func TestClientsLeaveAMemberWithoutQuorum(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd's health service ignores partitions")
 	t.Parallel()

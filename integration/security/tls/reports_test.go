@@ -16,8 +16,9 @@ import (
 	"troupe/integration/testpki"
 )
 
-// etcd#15402. Lag is counted in range responses that overtake an event, which does not depend on the machine's speed.
-func TestT14_LargeRangesDoNotStarveAWatch(t *testing.T) {
+// etcd-io/etcd#15402. Lag is counted in range responses that overtake an event, which does not depend on the
+// machine's speed.
+func TestLargeRangesDoNotStarveAWatch(t *testing.T) {
 	harness.Slow(t)
 	const readers, rangesEach, megabytes = 20, 4, 10
 	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"), Args: quickStart})
@@ -57,8 +58,8 @@ func TestT14_LargeRangesDoNotStarveAWatch(t *testing.T) {
 	}
 }
 
-// etcd#11555.
-func TestT65_TrustedCAFileIsReloaded(t *testing.T) {
+// etcd-io/etcd#11555.
+func TestTrustedCAFileIsReloaded(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "CA files are reloaded")
@@ -88,8 +89,8 @@ func TestT65_TrustedCAFileIsReloaded(t *testing.T) {
 	waitRejected(t, s, oldClient)
 }
 
-// etcd#15740.
-func TestV03_ExpiredCertificatesAreReplacedWithoutRestart(t *testing.T) {
+// etcd-io/etcd#15740.
+func TestExpiredCertificatesAreReplacedWithoutRestart(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "a half-replaced pair leaves the old one in use")
@@ -113,8 +114,8 @@ func TestV03_ExpiredCertificatesAreReplacedWithoutRestart(t *testing.T) {
 	checkRecovery(t, c)
 }
 
-// etcd#15949.
-func TestV04_AnotherNodesCertificateIsReported(t *testing.T) {
+// etcd-io/etcd#15949.
+func TestAnotherNodesCertificateIsReported(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "a member checks its own certificate")
@@ -155,8 +156,8 @@ func checkRecovery(t *testing.T, c *clustertest.Cluster) {
 	checkProtocols(t, c.Leader(t).Server)
 }
 
-// etcd#16590.
-func TestV05_JSONWorksWithAServerOnlyCertificate(t *testing.T) {
+// etcd-io/etcd#16590.
+func TestJSONWorksWithAServerOnlyCertificate(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the JSON gateway does not dial its own server")

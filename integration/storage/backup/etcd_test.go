@@ -21,7 +21,7 @@ func etcdutl(t *testing.T, args ...string) harness.Output {
 
 // A backup passes through both servers and both sets of tools. Each restore must move the revision forward, cancel old
 // watches (etcd#16028), and keep leased keys (etcd#7192) and users.
-func TestT37_RoundTrip(t *testing.T) {
+func TestBackupPassesThroughEtcdAndTroupe(t *testing.T) {
 	t.Parallel()
 	const root = "--user=root:secret"
 	s, ctx := harness.Start(t, harness.Options{Args: []string{"--bcrypt-cost=4"}}), harness.Context(t, 5*timeout)

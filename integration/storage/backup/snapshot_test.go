@@ -29,7 +29,7 @@ func savedBackup(t *testing.T) (string, *harness.Server) {
 	return dir + "/backup.db", s
 }
 
-func TestT37_RefusalsLeaveNothing(t *testing.T) {
+func TestRefusalsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	file, s := savedBackup(t)
 	good, bad, target := read(t, file), t.TempDir()+"/bad.db", t.TempDir()
@@ -88,7 +88,7 @@ func (m brokenMember) Snapshot(_ *pb.SnapshotRequest, stream pb.Maintenance_Snap
 	return errors.Join(err, m.end(stream.Context()))
 }
 
-func TestT37_BrokenDownloadKeepsTheOldFile(t *testing.T) {
+func TestBrokenDownloadKeepsTheOldFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	must(t, os.WriteFile(dir+"/backup.db", []byte("old"), 0o600))

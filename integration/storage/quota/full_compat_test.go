@@ -12,7 +12,7 @@ import (
 	"troupe/integration/harness"
 )
 
-// T17 (etcd-io/etcd#9992, #14497, #13435, #13467; k3s-io/k3s#5158): at the quota what grows is refused and all else
+// etcd-io/etcd#9992, #14497, #13435, #13467 and k3s-io/k3s#5158: at the quota what grows is refused and all else
 // goes on; the alarm is there once, survives kill -9 and a larger quota, and after compaction, defragmentation and
 // disarming writes work again. Step by step as etcd, except that a write which crosses the quota while it is applied
 // succeeds (TestQuota_ARefusedWriteWasNotApplied).

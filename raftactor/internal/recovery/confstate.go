@@ -77,7 +77,7 @@ func SnapshotAtStart(d disk.Disk, snapDir string, l *wal.Log, r *wal.Recovered, 
 	return nil
 }
 
-// CheckRecovered refuses a log and a file that cannot belong together (rule 4.5).
+// CheckRecovered refuses a log and a file that cannot belong together.
 func CheckRecovered(r *wal.Recovered, applied proto.Index, m *proto.Membership) error {
 	last := r.Last()
 	commit := proto.Index(r.HardState.GetCommit())

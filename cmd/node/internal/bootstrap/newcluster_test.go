@@ -16,7 +16,7 @@ func TestNewCluster_IDs(t *testing.T) {
 			t.Errorf("got %+v, %v", plan, err)
 		}
 	})
-	run(t, "V01 founders agree without DNS or peers", func(t *testing.T, c *Config, _ *network) {
+	run(t, "founders agree without DNS or peers", func(t *testing.T, c *Config, _ *network) {
 		c.Resolver = nil
 		c.Cluster["b"] = []string{urlB, "http://b2.test:2380"}
 		first, err := NewCluster(t.Context(), c)
@@ -49,7 +49,7 @@ func TestNewCluster_ComparesAdvertisedURLs(t *testing.T) {
 }
 
 func TestNewCluster_AsksPeers(t *testing.T) {
-	run(t, "V11", func(t *testing.T, c *Config, n *network) {
+	run(t, "a member that has run before is refused", func(t *testing.T, c *Config, n *network) {
 		plan, err := NewCluster(t.Context(), c)
 		wantError(t, err, "")
 		check := func(refusal string) {
