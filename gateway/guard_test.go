@@ -79,16 +79,16 @@ func (r *guardRig) Identify(_ context.Context, token string) (proto.Identity, er
 	return proto.Identity{User: token, AuthRevision: r.Policy().Revision()}, nil
 }
 
-type laggingRoom struct {
+type laggingActors struct {
 	*fakeRoom
 	rig *guardRig
 }
 
-func (l laggingRoom) OpenWith(owner *WatchOwner, _ watchactor.Access) (WatchStream, error) {
+func (l laggingActors) OpenWith(owner *WatchOwner, _ watchactor.Access) (WatchStream, error) {
 	return l.Open(owner)
 }
 
-func (l laggingRoom) WaitApplied(context.Context, proto.Index) error {
+func (l laggingActors) WaitApplied(context.Context, proto.Index) error {
 	l.rig.behind()
 	return nil
 }
@@ -108,8 +108,8 @@ func newGuardRig(t *testing.T) *guardRig {
 	}
 	r.apply(&pb.InternalRaftRequest{AuthEnable: &pb.AuthEnableRequest{}})
 	r.edge = newReadyEdge(t, func(cfg *Config) {
-		room := laggingRoom{cfg.Store.(*fakeRoom), r}
-		cfg.Auth, cfg.Store, cfg.Watch, cfg.Audit = r, room, room, r
+		lagging := laggingActors{cfg.Store.(*fakeRoom), r}
+		cfg.Auth, cfg.Store, cfg.Watch, cfg.Audit = r, lagging, lagging, r
 	})
 	return r
 }

@@ -15,15 +15,15 @@ import (
 // newStandaloneEdge serves a gateway without Config.Serving, which runs its own member actor.
 func newStandaloneEdge(t *testing.T, configure func(*Config)) *edge {
 	t.Helper()
-	room, log := newFakeRoom(), &lockedBuffer{}
-	cfg := testConfig(room, log)
+	fake, log := newFakeRoom(), &lockedBuffer{}
+	cfg := testConfig(fake, log)
 	cfg.ElectionTimeout = 20 * time.Millisecond
 	configure(&cfg)
 	s, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return serveEdge(t, s, room, log)
+	return serveEdge(t, s, fake, log)
 }
 
 func (e *edge) awaitHealth(t *testing.T, want healthpb.HealthCheckResponse_ServingStatus) {
@@ -55,20 +55,20 @@ func TestStandalone_ServesFromSetReadyUntilDrain(t *testing.T) {
 func TestStandalone_HealthFollowsTheConfig(t *testing.T) {
 	for name, c := range map[string]struct {
 		configure func(*Config)
-		set       func(room *fakeRoom, broken bool)
+		set       func(fake *fakeRoom, broken bool)
 	}{
-		"no leader": {func(*Config) {}, func(room *fakeRoom, broken bool) {
-			if room.status.Leader = 7; broken {
-				room.status.Leader = 0
+		"no leader": {func(*Config) {}, func(fake *fakeRoom, broken bool) {
+			if fake.status.Leader = 7; broken {
+				fake.status.Leader = 0
 			}
 		}},
-		"ProbeQuorum": {func(c *Config) { c.ProbeQuorum = true }, func(room *fakeRoom, broken bool) {
-			if room.readErr = nil; broken {
-				room.readErr = raftactor.ErrTimeout
+		"ProbeQuorum": {func(c *Config) { c.ProbeQuorum = true }, func(fake *fakeRoom, broken bool) {
+			if fake.readErr = nil; broken {
+				fake.readErr = raftactor.ErrTimeout
 			}
 		}},
-		"HideLearner": {func(c *Config) { c.HideLearner = true }, func(room *fakeRoom, broken bool) {
-			room.status.Learner = broken
+		"HideLearner": {func(c *Config) { c.HideLearner = true }, func(fake *fakeRoom, broken bool) {
+			fake.status.Learner = broken
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

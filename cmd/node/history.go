@@ -10,7 +10,7 @@ import (
 	"troupe/watchactor"
 )
 
-// history is the store's published state as the watch room reads it.
+// history is the store's published state as watchactor reads it.
 type history struct{ store *storeactor.Client }
 
 // Position is part of watchactor.History.

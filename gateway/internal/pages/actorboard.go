@@ -42,7 +42,7 @@ type boardRow struct {
 func (v *actorsView) Board() []boardGroup {
 	groups := make([]boardGroup, len(componentOrder)+1)
 	for _, k := range v.Kinds {
-		name, i := k.Room, slices.Index(componentOrder, k.Room)
+		name, i := k.Component, slices.Index(componentOrder, k.Component)
 		if i < 0 {
 			name, i = "others", len(componentOrder)
 		}

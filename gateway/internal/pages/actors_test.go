@@ -112,7 +112,7 @@ func TestDebugActors_AFullMailboxIsTheFirstThingInEveryForm(t *testing.T) {
 		l.Policy != "reject" || l.Bytes != 8*64 || l.BytesBound != 4096 || l.Lane != "normal" {
 		t.Errorf("its lane is %+v", l)
 	}
-	if store.BusySeconds <= 0 || store.BusyWith != "int" || store.Room != "store" {
+	if store.BusySeconds <= 0 || store.BusyWith != "int" || store.Component != "store" {
 		t.Errorf("it is %+v", store)
 	}
 	if v.Totals.Full != 1 || v.Totals.Stuck != 1 || v.Totals.Actors != 4 {

@@ -91,9 +91,9 @@ func (h *history) kind(k *actors.KindStats) kindView {
 		sums.Lanes = append(sums.Lanes, l.LaneStats)
 	}
 	a := h.actor(subject{kind: k.Kind}, sums, k.Worst)
-	v := kindView{Kind: k.Kind, Room: a.Room, Condition: a.Condition, Actors: k.Living, Busy: k.Busy, Full: k.Full,
-		BusySeconds: h.age(k.BusySince), BusyWith: k.BusyWith, Handled: k.Handled, Rate: a.Rate, Turns: k.Turns,
-		Restarts: k.Restarts, Work: a.Work, Jobs: h.jobSums(k.Jobs)}
+	v := kindView{Kind: k.Kind, Component: a.Component, Condition: a.Condition, Actors: k.Living, Busy: k.Busy,
+		Full: k.Full, BusySeconds: h.age(k.BusySince), BusyWith: k.BusyWith,
+		Handled: k.Handled, Rate: a.Rate, Turns: k.Turns, Restarts: k.Restarts, Work: a.Work, Jobs: h.jobSums(k.Jobs)}
 	for i, l := range k.Lanes {
 		a.Lanes[i].Fill = l.FillMax
 		v.Lanes = append(v.Lanes, kindLaneView{a.Lanes[i], l.DepthMax, l.BytesMax})
@@ -104,9 +104,10 @@ func (h *history) kind(k *actors.KindStats) kindView {
 func (h *history) actor(key subject, s *actors.Stats, condition actors.Condition) actorView {
 	h.current.counters[key] = s
 	previous, older := h.previous.counters[key], cmp.Or(h.older.counters[key], s) // s itself: nothing is recent
-	v := actorView{Name: s.Name, Kind: s.Kind, Room: componentOf(s.Kind), Fill: s.Fill(), BusySeconds: h.age(s.BusySince),
-		BusyWith: s.BusyWith, Handled: s.Handled, Turns: s.Turns, Ticks: s.Ticks, Restarts: s.Restarts,
-		Retiring: s.Retiring, Pinned: s.Pinned, OnPanic: s.OnPanic.String(), Work: times(s.Work, older.Work)}
+	v := actorView{Name: s.Name, Kind: s.Kind, Component: componentOf(s.Kind), Fill: s.Fill(),
+		BusySeconds: h.age(s.BusySince), BusyWith: s.BusyWith, Handled: s.Handled, Turns: s.Turns,
+		Ticks: s.Ticks, Restarts: s.Restarts, Retiring: s.Retiring, Pinned: s.Pinned,
+		OnPanic: s.OnPanic.String(), Work: times(s.Work, older.Work)}
 	if previous != nil {
 		v.Rate = h.rate(previous.Handled, s.Handled)
 	}

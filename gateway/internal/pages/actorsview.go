@@ -114,7 +114,8 @@ type laneView struct {
 type actorView struct {
 	Name string `json:"name"`
 	Kind string `json:"kind"`
-	Room string `json:"room"`
+	// Component is the part of the daemon that the actor belongs to. Its JSON name is promised.
+	Component string `json:"room"`
 	// Condition is full, stuck, job stuck, strained or calm; full also when messages were refused since the last sample.
 	Condition   string     `json:"condition"`
 	Fill        float64    `json:"fill"`
@@ -140,7 +141,7 @@ type actorView struct {
 // and Fill that of the fullest.
 type kindView struct {
 	Kind      string `json:"kind"`
-	Room      string `json:"room"`
+	Component string `json:"room"`
 	Condition string `json:"condition"`
 	Actors    int    `json:"actors"`
 	Busy      int    `json:"busy"`

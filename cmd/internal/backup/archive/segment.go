@@ -51,8 +51,8 @@ type Entry struct {
 
 // Add appends an entry to the payload of a segment.
 func (b *Builder) Add(e Entry) error {
-	var room [4 * binary.MaxVarintLen64]byte
-	head := binary.AppendUvarint(room[:0], e.GetTerm())
+	var scratch [4 * binary.MaxVarintLen64]byte
+	head := binary.AppendUvarint(scratch[:0], e.GetTerm())
 	head = binary.AppendUvarint(head, uint64(e.GetType()))
 	head = binary.AppendVarint(head, e.Time.UnixMilli()-b.entryTime)
 	head = binary.AppendUvarint(head, uint64(len(e.GetData())))

@@ -41,7 +41,7 @@ func KeepFounderID(cfg *config.Config, d raftactor.Disk, id proto.MemberID) erro
 	return WriteSmall(d, founderIDPath(cfg), []byte(id.String()+founderIDSuffix(cfg)))
 }
 
-// DropNotes makes room for a restore, which needs an empty directory. The member has neither a database nor a WAL, so
+// DropNotes prepares for a restore, which needs an empty directory. The member has neither a database nor a WAL, so
 // the files that speak of those are obsolete.
 func DropNotes(cfg *config.Config, d raftactor.Disk) error {
 	return errors.Join(d.RemoveAll(founderIDPath(cfg)), d.RemoveAll(findings.Path(config.DataDir(cfg))),

@@ -1,4 +1,4 @@
-// Package repair makes room for the replacement of a member whose files are damaged.
+// Package repair prepares the replacement of a member whose files are damaged.
 //
 // The damaged files stay as they are until the member's own cluster has admitted it under a new ID, which proves that a
 // quorum has the data. The file member/repair records each step, so that a start after a crash goes on from there:

@@ -8,8 +8,8 @@ type Facts struct {
 	Owner   Owner
 	Archive Archive
 	Earlier Earlier
-	// Room and Writes are gathered only for damaged ones.
-	Room   Room
+	// Repair and Writes are gathered only for damaged ones.
+	Repair Repair
 	Writes Writes
 }
 
@@ -87,15 +87,15 @@ const (
 	EarlierObjected
 )
 
-// Room says whether a repair could be carried through.
-type Room uint8
+// Repair says whether a repair could be carried through.
+type Repair uint8
 
 // The answers to that.
 const (
-	RoomUnknown Room = 1 << iota
-	// RoomAvailable means free space, fewer than two earlier repairs, and files that tell their cluster.
-	RoomAvailable
-	RoomLacking
+	RepairUnknown Repair = 1 << iota
+	// RepairPossible means free space, fewer than two earlier repairs, and files that tell their cluster.
+	RepairPossible
+	RepairImpossible
 )
 
 // Writes says whether the member has just written to each of its directories. It tries that once a leader is known.

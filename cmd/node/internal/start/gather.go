@@ -25,7 +25,7 @@ var errNoPlan = errors.New("the member has no cluster yet")
 // gather returns the facts. Those that do not matter stay unknown.
 func (o *Opener) gather(ctx context.Context, learnt member.Learnt) *look {
 	l := &look{waysOut: o.waysOut(), Facts: Facts{Mode: modeOf(o.Config), Owner: OwnerUnknown, Archive: ArchiveNotAsked,
-		Earlier: EarlierUnknown, Room: RoomUnknown, Writes: WritesUntried}}
+		Earlier: EarlierUnknown, Repair: RepairUnknown, Writes: WritesUntried}}
 	if learnt.Leader && o.repair != nil {
 		// This comes first. A disk that was away may be back once it takes writes, and its files sound.
 		l.Writes = WritesShown
@@ -140,7 +140,7 @@ func (o *Opener) judgeFiles(ctx context.Context, l *look, err error) {
 	switch {
 	case l.Files&lost == 0:
 	case l.Mode == Auto:
-		o.gatherRoom(l)
+		o.gatherRepair(l)
 	case l.Mode == Manual && o.Peers != nil:
 		l.filesErr = datafiles.MarkReplaceable(ctx, o.Config, o.Peers, l.filesErr)
 	}
@@ -182,19 +182,20 @@ func (o *Opener) chooseID() (err error) {
 	return err
 }
 
-func (o *Opener) gatherRoom(l *look) {
-	l.roomErr = o.chooseID()
-	if l.roomErr == nil {
+func (o *Opener) gatherRepair(l *look) {
+	l.repairErr = o.chooseID()
+	if l.repairErr == nil {
 		var record *repair.Record
-		if record, l.roomErr = o.dir().Prepare(l.damage(), o.Seams.Inspect); l.roomErr == nil {
+		record, l.repairErr = o.dir().Prepare(l.damage(), o.Seams.Inspect)
+		if l.repairErr == nil {
 			o.repair = record
 		}
 	}
 	switch {
-	case l.roomErr == nil:
-		l.Room = RoomAvailable
-	case !proto.IsIOFailure(l.roomErr):
-		l.Room = RoomLacking
+	case l.repairErr == nil:
+		l.Repair = RepairPossible
+	case !proto.IsIOFailure(l.repairErr):
+		l.Repair = RepairImpossible
 	}
 }
 

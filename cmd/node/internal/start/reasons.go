@@ -17,7 +17,7 @@ import (
 // look is the facts of one look, each with the error that explains it, if any.
 type look struct {
 	Facts
-	filesErr, ownerErr, archiveErr, earlierErr, roomErr, writesErr error
+	filesErr, ownerErr, archiveErr, earlierErr, repairErr, writesErr error
 	// waysOut is the advice for damaged files.
 	waysOut string
 }
@@ -30,7 +30,7 @@ func (l *look) failure() error {
 	case l.Files == FilesUnknown:
 		return l.filesErr
 	}
-	return cmp.Or(l.roomErr, l.earlierErr)
+	return cmp.Or(l.repairErr, l.earlierErr)
 }
 
 // The other methods of this file are the reasons of the table's rows.
@@ -61,7 +61,7 @@ func (l *look) damage() error {
 }
 
 func (l *look) unrepaired() error {
-	return fatal.Unmark(fmt.Errorf("%w. This member does not repair itself: %w", l.damage(), l.roomErr))
+	return fatal.Unmark(fmt.Errorf("%w. This member does not repair itself: %w", l.damage(), l.repairErr))
 }
 
 func (l *look) otherOwner() error { return l.ownerErr }

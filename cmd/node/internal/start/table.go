@@ -37,17 +37,17 @@ var table = []Row{
 	{"the files are damaged, and the flags allow no repair",
 		Facts{Mode: Manual | AutoAlone | forced, Files: lost},
 		member.VerdictRefuse, (*look).damage},
-	{"the files are damaged, and it is not known whether a repair has room",
-		Facts{Mode: Auto, Files: lost, Room: RoomUnknown},
+	{"the files are damaged, and it is not known whether a repair is possible",
+		Facts{Mode: Auto, Files: lost, Repair: RepairUnknown},
 		member.VerdictWait, (*look).unrepaired},
-	{"the files are damaged, and a repair has no room",
-		Facts{Mode: Auto, Files: lost, Room: RoomLacking},
+	{"the files are damaged, and a repair is impossible",
+		Facts{Mode: Auto, Files: lost, Repair: RepairImpossible},
 		member.VerdictRefuse, (*look).unrepaired},
 	{"the files are damaged, and the member has not shown that it can write",
-		Facts{Mode: Auto, Files: lost, Room: RoomAvailable, Writes: WritesUntried | WritesFailed},
+		Facts{Mode: Auto, Files: lost, Repair: RepairPossible, Writes: WritesUntried | WritesFailed},
 		member.VerdictRepair, (*look).damage},
 	{"the files are damaged, and the member can write new ones",
-		Facts{Mode: Auto, Files: lost, Room: RoomAvailable, Writes: WritesShown},
+		Facts{Mode: Auto, Files: lost, Repair: RepairPossible, Writes: WritesShown},
 		member.VerdictReplace, (*look).damage},
 	{"a repair was interrupted, and the member has not shown that it can write",
 		Facts{Files: FilesSetAside, Writes: WritesUntried | WritesFailed},
@@ -105,7 +105,7 @@ func Decide(f Facts) Row {
 func (r Row) matches(f Facts) bool {
 	w := r.when
 	return allows(w.Mode, f.Mode) && allows(w.Files, f.Files) && allows(w.Owner, f.Owner) &&
-		allows(w.Archive, f.Archive) && allows(w.Earlier, f.Earlier) && allows(w.Room, f.Room) &&
+		allows(w.Archive, f.Archive) && allows(w.Earlier, f.Earlier) && allows(w.Repair, f.Repair) &&
 		allows(w.Writes, f.Writes)
 }
 

@@ -32,7 +32,7 @@ func everyCombination() iter.Seq2[Facts, member.Verdict] {
 	all = vary(all, OwnerOther, func(f *Facts) *Owner { return &f.Owner })
 	all = vary(all, ArchiveAhead, func(f *Facts) *Archive { return &f.Archive })
 	all = vary(all, EarlierObjected, func(f *Facts) *Earlier { return &f.Earlier })
-	all = vary(all, RoomLacking, func(f *Facts) *Room { return &f.Room })
+	all = vary(all, RepairImpossible, func(f *Facts) *Repair { return &f.Repair })
 	all = vary(all, WritesShown, func(f *Facts) *Writes { return &f.Writes })
 	return func(yield func(Facts, member.Verdict) bool) {
 		for _, f := range all {
@@ -77,9 +77,9 @@ func TestTable_KeepsTheRules(t *testing.T) {
 		"only files that are known to be absent count as empty": func(f facts, v verdict) bool {
 			return (v == member.VerdictSearch) == (f.Files == FilesAbsent)
 		},
-		"only confirmed damage is repaired, with auto and known room": func(f facts, v verdict) bool {
+		"only confirmed damage is repaired, with auto and if that is known to be possible": func(f facts, v verdict) bool {
 			confirmed := f.Files == FilesDamaged || f.Files == FilesOnBadSector
-			return repairs(v) == (f.Files == FilesSetAside || confirmed && f.Mode == Auto && f.Room == RoomAvailable)
+			return repairs(v) == (f.Files == FilesSetAside || confirmed && f.Mode == Auto && f.Repair == RepairPossible)
 		},
 		"a member is replaced only once it has shown that it can write": func(f facts, v verdict) bool {
 			return v != member.VerdictReplace || f.Writes == WritesShown
@@ -96,7 +96,7 @@ func TestTable_KeepsTheRules(t *testing.T) {
 			return f.Mode != Manual || f.Files != FilesSound || v == member.VerdictServe
 		},
 		"a member exits only on what it has confirmed": func(f facts, v verdict) bool {
-			unrepairable := f.Files&lost != 0 && (f.Mode != Auto || f.Room == RoomLacking)
+			unrepairable := f.Files&lost != 0 && (f.Mode != Auto || f.Repair == RepairImpossible)
 			dropsWrites := f.Files == FilesSound && f.Mode&forced != 0 && f.Archive == ArchiveAhead
 			return v != member.VerdictRefuse || f.Files == FilesRefused || unrepairable || dropsWrites
 		},
@@ -119,7 +119,7 @@ func TestTable_GivesAReasonWheneverTheMemberIsHeldBack(t *testing.T) {
 		if proceeds != (row.reason == nil) {
 			t.Fatalf("%q has a reason: %t", row.Name, !proceeds)
 		}
-		l := &look{Facts: f, filesErr: cause, ownerErr: cause, archiveErr: cause, earlierErr: cause, roomErr: cause}
+		l := &look{Facts: f, filesErr: cause, ownerErr: cause, archiveErr: cause, earlierErr: cause, repairErr: cause}
 		if !proceeds && !errors.Is(row.reason(l), cause) {
 			t.Fatalf("%q does not give its cause: %s", row.Name, row.reason(l))
 		}
