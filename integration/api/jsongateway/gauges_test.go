@@ -1,6 +1,8 @@
 package jsongateway
 
 import (
+	"cmp"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,6 +16,12 @@ import (
 var heldGauges = []string{"etcd_debugging_mvcc_watch_stream_total", "etcd_debugging_mvcc_watcher_total",
 	"troupe_gateway_answer_bytes_in_flight", "troupe_gateway_json_body_bytes", "troupe_watch_outbox_bytes",
 	"troupe_watch_groups", "troupe_gateway_open"}
+
+// scrapeGauges are what the scrape's own connection takes. On a member at rest, every other held gauge is 0.
+var scrapeGauges = map[string]string{
+	`troupe_gateway_open{kind="http_connection"}`: "1",
+	`troupe_gateway_open{kind="client_bytes"}`:    "22528",
+}
 
 // held gives the lines of those gauges.
 func held(t *testing.T, s *harness.Server) string {
@@ -35,16 +43,16 @@ func held(t *testing.T, s *harness.Server) string {
 	return strings.Join(out, "\n")
 }
 
-// settledGauges gives those gauges once the connections of requests that have ended are gone.
-func settledGauges(t *testing.T, s *harness.Server) (now string) {
+// atRest fails with the gauges that show more than the scrape itself. An earlier scrape is no baseline: a connection
+// that is closing leaves the gauges one after another, and a scrape can fall in between.
+func atRest(t *testing.T, s *harness.Server) error {
 	t.Helper()
-	harness.Eventually(t, limit, "the member is at rest", func() error {
-		now = held(t, s)
-		if !strings.Contains(now, `troupe_gateway_open{kind="json_connection"} 0`) ||
-			!strings.Contains(now, `troupe_gateway_open{kind="http_connection"} 1`+"\n") { // that of this scrape
-			return fmt.Errorf("%s", now)
+	var faults []error
+	for line := range strings.SplitSeq(held(t, s), "\n") {
+		series, value, _ := strings.Cut(line, " ")
+		if want := cmp.Or(scrapeGauges[series], "0"); value != want {
+			faults = append(faults, fmt.Errorf("%s, want %s", line, want))
 		}
-		return nil
-	})
-	return now
+	}
+	return errors.Join(faults...)
 }

@@ -115,7 +115,8 @@ func TestLeaks_NothingIsLeftOfClientsThatLeaveInTheMiddle(t *testing.T) {
 	s := harness.Start(t, harness.Options{})
 	put(t, s, "large", strings.Repeat("v", 1<<20))
 	ask(t, s, post("/v3/lock/lock", `{"name":"`+b64("n")+`"}`))
-	base, goroutines := settledGauges(t, s), number(t, s, "go_goroutines")
+	harness.Eventually(t, limit, "the member is at rest", func() error { return atRest(t, s) })
+	goroutines := number(t, s, "go_goroutines")
 	ctx := harness.Context(t, limit)
 	var wait sync.WaitGroup
 	for what, leave := range rude {
@@ -129,8 +130,8 @@ func TestLeaks_NothingIsLeftOfClientsThatLeaveInTheMiddle(t *testing.T) {
 	}
 	wait.Wait()
 	harness.Eventually(t, limit, "nothing is left", func() error {
-		if now := held(t, s); now != base {
-			return fmt.Errorf("%s\nbefore: %s", now, base)
+		if err := atRest(t, s); err != nil {
+			return err
 		}
 		if n := number(t, s, "go_goroutines"); n > goroutines+goroutinesAllowed {
 			return fmt.Errorf("%v goroutines, before %v", n, goroutines)

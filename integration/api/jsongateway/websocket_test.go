@@ -160,7 +160,6 @@ func TestWebsocket_ClosingItFreesWhatItHad(t *testing.T) {
 	harness.TroupeOnly(t, "etcd counts in another way")
 	s := harness.Start(t, harness.Options{})
 	ask(t, s, post("/v3/lock/lock", `{"name":"`+b64("n")+`"}`))
-	base := settledGauges(t, s)
 	leave := map[string]func(*websocket.Conn){
 		"closing":    func(c *websocket.Conn) { _ = c.Close(websocket.StatusGoingAway, "") },
 		"hanging up": func(c *websocket.Conn) { c.CloseNow() },
@@ -189,11 +188,6 @@ func TestWebsocket_ClosingItFreesWhatItHad(t *testing.T) {
 		})
 		end(watching)
 		end(waiting)
-		harness.Eventually(t, limit, how+" frees everything", func() error {
-			if got := held(t, s); got != base {
-				return fmt.Errorf("%s\nbefore: %s", got, base)
-			}
-			return nil
-		})
+		harness.Eventually(t, limit, how+" frees everything", func() error { return atRest(t, s) })
 	}
 }
