@@ -12,6 +12,7 @@ import (
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/largedb"
 	"troupe/integration/bench/internal/locks"
+	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/security"
@@ -48,10 +49,13 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 		return growth.Scenarios(), nil
 	case floods.Name:
 		return floods.Choose(o.Options)
+	case ordinary.Name:
+		s, err := ordinary.Scenario(o.Rows)
+		return []runner.Scenario{s}, err
 	case growth.ThresholdsName:
 		s, err := growth.ThresholdScenario(o.Rows)
 		return []runner.Scenario{s}, err
-	case kubernetes.SmallName, kubernetes.MediumName, kubernetes.LargeName, kubernetes.HugeName:
+	case kubernetes.SmallName, kubernetes.MediumName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
 		return o.capacity.Choose(o.Scenario)
 	}
 	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
@@ -75,6 +79,7 @@ func list(o flags) {
 		{Name: growth.ThresholdsName, Title: growth.ThresholdsTitle},
 		{Name: floods.Name, Title: floods.Title},
 		{Name: capacity.Name, Title: capacity.Title},
+		{Name: ordinary.Name, Title: ordinary.Title},
 		{Name: speed.PipelineName, Title: speed.PipelineTitle},
 	}
 	for _, s := range slices.Concat(combinable(), standalone(), o.capacity.Scenarios(), others) {
@@ -104,7 +109,8 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		workloads.Name, security.AuthName, speed.BackupName, floods.Name, kubernetes.SmallName, kubernetes.LargeName,
-		kubernetes.MediumName, kubernetes.HugeName, growth.Name, growth.ThresholdsName, capacity.Name,
+		kubernetes.MediumName, kubernetes.HugeName, kubernetes.ReadsName, growth.Name, growth.ThresholdsName, capacity.Name,
+		ordinary.Name,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

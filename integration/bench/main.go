@@ -19,6 +19,7 @@
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows
 //	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows, -tls and -pin
+//	go run ./integration/bench -scenario ordinary            three members at a usual load; also with -rows 0,400
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //
@@ -52,6 +53,7 @@ import (
 	"troupe/integration/bench/internal/floods"
 	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
+	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/rpc"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/speed"
@@ -79,7 +81,7 @@ type flags struct {
 func parseOptions() flags {
 	var o flags
 	flag.StringVar(&o.Rows, "rows", "",
-		"rows of the speed table, floods, capacity, pipeline or thresholds, with commas; empty: all")
+		"rows of the speed table, floods, capacity, pipeline, ordinary or thresholds, with commas; empty: all")
 	flag.StringVar(&o.Scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or a group: all (a to h), workloads, auth")
 	flag.BoolVar(&o.TLS, "tls", false, "the speed table or pipeline with mutual TLS on the client and peer ports")
@@ -119,8 +121,8 @@ func validate(o runner.Options) error {
 		return errors.New("-pin applies to pipeline only")
 	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "" && o.Rows != "modest":
 		return errors.New("-out replaces all tables of floods: leave out -rows, or select modest")
-	case o.Scenario == growth.ThresholdsName && o.Out != "" && o.Rows != "":
-		return errors.New("-out replaces the whole table of thresholds: leave out -rows")
+	case (o.Scenario == growth.ThresholdsName || o.Scenario == ordinary.Name) && o.Out != "" && o.Rows != "":
+		return fmt.Errorf("-out replaces the whole table of %s: leave out -rows", o.Scenario)
 	case o.Scenario == capacity.Name && o.Out != "" && (o.Rows != "" || o.Only != ""):
 		return errors.New("-out replaces the whole table of capacity: leave out -rows and -only")
 	case o.Scenario == capacity.Name && (o.Profiles != "" || o.Scale != 1):

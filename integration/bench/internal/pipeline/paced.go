@@ -3,6 +3,7 @@ package pipeline
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"fmt"
 	"sync"
@@ -58,7 +59,12 @@ type call struct {
 
 // DialPaced connects without TLS. Each unary call gets limit, which must be under 100 s, as its timeout.
 func DialPaced(ctx context.Context, endpoint string, limit time.Duration) (*Paced, error) {
-	w, err := dialWire(ctx, endpoint, nil)
+	return DialPacedTLS(ctx, endpoint, nil, limit)
+}
+
+// DialPacedTLS is DialPaced with TLS, unless secure is nil.
+func DialPacedTLS(ctx context.Context, endpoint string, secure *tls.Config, limit time.Duration) (*Paced, error) {
+	w, err := dialWire(ctx, endpoint, secure)
 	if err != nil {
 		return nil, err
 	}
