@@ -15,4 +15,6 @@
 //
 // A member refuses a repair while it keeps the files of two earlier ones. So the campaign deletes those files after
 // each repair, when the cluster is whole again. It does not test damage that recurs, or two damaged members at once.
+//
+// "just campaign damage keep=DIR" saves the logs of failed rounds, and the files before and after the fault.
 package damage

@@ -121,10 +121,11 @@ func checkHost() error {
 	if _, err := os.Stat("/sys/fs/cgroup/memory/tasks"); err != nil {
 		return errors.New("the host lacks cgroup v1; use a virtual machine with systemd.unified_cgroup_hierarchy=0")
 	}
-	if err := lookPaths("unshare", "nsenter", "setpriv", "pivot_root", "ip", "openssl", "git", "tar", "dpkg-deb"); err != nil {
+	err := lookPaths("unshare", "nsenter", "setpriv", "pivot_root", "ip", "openssl", "git", "tar", "dpkg-deb")
+	if err != nil {
 		return err
 	}
-	_, err := output(contained(context.Background(), "--net", "--cgroup", "ip", "link", "add", "type", "bridge"))
+	_, err = output(contained(context.Background(), "--net", "--cgroup", "ip", "link", "add", "type", "bridge"))
 	if err != nil {
 		return fmt.Errorf("namespaces or bridges are not allowed: %w", err)
 	}

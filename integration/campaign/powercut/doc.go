@@ -8,6 +8,9 @@
 // same hash. The archive must verify, and restore the revision that the members reported as archived. A backup or a
 // restore that reported success must be whole.
 //
+// Cuts fall during writes, compactions, defragmentations, snapshot installs, membership changes, restores and
+// archiving. Each cluster takes 48. The host needs loop devices and mkfs.ext4, or mkfs.xfs with fs=xfs.
+//
 // The writes are recorded, and so is a read of all keys after each cut and from each restored copy. Package history
 // judges them. A failure lists the cuts with their times in that history.
 //

@@ -17,4 +17,8 @@
 //
 // The cases of a series follow each other on the same directories. Once raft runs, timing decides the order of the
 // calls, so a case's number only roughly names its call. A failure prints the call.
+//
+// Run the campaign after changing a start, or how an error of a file is handled. This repeats a part:
+//
+//	just campaign sweep run=Start/alone/killed/once first=40 last=60
 package sweep
