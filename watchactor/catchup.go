@@ -12,11 +12,12 @@ import (
 // catchupState is a stream's watches that are behind. They take turns, one piece of history at a time, and only when
 // the client is ready for a response.
 type catchupState struct {
-	queue []*watch
-	turn  bool          // history is next in this round
-	read  *historyRead  // for queue[0], while the caller of Next waits for it
-	busy  atomic.Bool   // a read or a pause is under way
-	cost  time.Duration // of what was sent since the last pause
+	queue  []*watch
+	turn   bool          // history is next in this round
+	read   *historyRead  // for queue[0], while the caller of Next waits for it
+	busy   atomic.Bool   // a read is under way, or the delay before another try
+	paused atomic.Bool   // the pacer has asked for a pause, which has not ended
+	cost   time.Duration // of what was sent since the last pause
 	// backlog is the store's revision when the stream began to catch up, and 0 while no watch is behind. Later events
 	// are not paced: they would have been sent anyway, and pacing them could keep the stream behind for ever.
 	backlog proto.Revision
@@ -46,6 +47,17 @@ func (c *catchupState) pop() {
 	c.need = 0
 }
 
+// mayCatchUp reports whether history may have a turn. A pause does not hold while a progress request waits, because
+// somebody then waits for the stream to be current: kube-apiserver asks when a read waits for its watch, and gives that
+// read up after 3 s. The stream is still charged, so the streams that nobody waits for pause longer.
+func (s *Stream) mayCatchUp() bool {
+	c := &s.catchup
+	if len(c.queue) == 0 || c.busy.Load() {
+		return false
+	}
+	return !c.paused.Load() || s.progress.wanted > 0
+}
+
 // catchUp moves the first watch that is behind one step forward.
 func (s *Stream) catchUp(p *pull) {
 	c, w, read := s.client, s.catchup.queue[0], s.catchup.read
@@ -67,7 +79,7 @@ func (s *Stream) catchUp(p *pull) {
 	case from < compacted:
 		s.sendRescued(p, w, from, revision, compacted)
 	case read != nil: // history is unavailable for a moment
-		s.pause(catchupRetryDelay)
+		s.retryLater()
 	case p.covers(c.cfg.bounds.catchupBytes + extra + s.catchup.need):
 		if cached := c.cache.find(w, from, compacted); cached != nil {
 			s.sendPiece(p, w, cached, from, revision)
@@ -79,7 +91,7 @@ func (s *Stream) catchUp(p *pull) {
 			allowed: max(p.reserved, c.cacheBytes())}
 		if c.history.Tell(actors.Normal, s.catchup.read) != nil {
 			s.catchup.read = nil
-			s.pause(catchupRetryDelay)
+			s.retryLater()
 		}
 	}
 }
@@ -116,15 +128,26 @@ func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision pro
 	}
 }
 
-// pause suspends the stream's reading of history. Its other watches continue.
+// pause suspends the stream's reading of history. Its other watches continue. A running pause is not extended.
 func (s *Stream) pause(d time.Duration) {
-	if d > 0 {
-		s.catchup.busy.Store(true)
-		s.client.sys.Clock().AfterFunc(d, s.resume)
+	if d > 0 && !s.catchup.paused.Swap(true) {
+		s.client.sys.Clock().AfterFunc(d, s.endPause)
 	}
 }
 
-// resume ends a read or a pause. It takes no lock.
+// endPause takes no lock.
+func (s *Stream) endPause() {
+	s.catchup.paused.Store(false)
+	s.reader.Wake()
+}
+
+// retryLater delays the next read of history, whoever waits for it.
+func (s *Stream) retryLater() {
+	s.catchup.busy.Store(true)
+	s.client.sys.Clock().AfterFunc(catchupRetryDelay, s.resume)
+}
+
+// resume ends a read, or the delay of retryLater. It takes no lock.
 func (s *Stream) resume() {
 	s.catchup.busy.Store(false)
 	s.reader.Wake()

@@ -352,6 +352,30 @@ func TestCatchUp_EndsThoughWritesAreFasterThanItsPace(t *testing.T) {
 	}
 }
 
+// The clock stands still until the end, so no pause ends by itself.
+func TestCatchUp_DoesNotPauseWhileAProgressRequestWaits(t *testing.T) {
+	f := &accessFixture{t: t}
+	f.client, f.model, f.step = steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.eventCost = 1, time.Hour })
+	f.stream = mustOpen(t, f.client)
+	for range 3 {
+		f.client.Publish(f.model.batch([]op{put("k", "v")}))
+	}
+	fromTheStart := func() {
+		f.request(createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2}))
+	}
+	fromTheStart()
+	f.expect("id=0 rev=4 created", "id=0 rev=4 PUT k@2")
+	f.askProgress()
+	f.expect("id=0 rev=4 PUT k@3", "id=0 rev=4 PUT k@4", "id=-1 rev=4")
+
+	// Once the request is answered, the stream is paced again.
+	fromTheStart()
+	f.expect("id=1 rev=4 created")
+	f.client.sys.Clock().(*actorstest.ManualClock).Advance(pauseMax)
+	f.client.Publish(f.model.batch([]op{put("other", "v")}))
+	f.expect("id=1 rev=5 PUT k@2")
+}
+
 func TestCatchUp_PacesWhatPilesUpDuringAStall(t *testing.T) {
 	const backlog, duringStall = 2, 20
 	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.catchupBytes, b.eventCost = 1, time.Hour })

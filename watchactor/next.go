@@ -166,7 +166,7 @@ func (s *Stream) beginRound() bool {
 	if s.catchup.backlog > 0 && s.reader.Stats().Behind == 0 {
 		s.catchup.backlog = 0
 	}
-	s.catchup.turn = len(s.catchup.queue) > 0 && b == nil && !s.catchup.busy.Load()
+	s.catchup.turn = b == nil && s.mayCatchUp()
 	return len(s.round) > 0 || s.catchup.turn || resumed
 }
 

@@ -103,7 +103,7 @@ func (s *Stream) finishProgress() {
 	s.checkAccess()
 	s.reportProgress(p.barrier.revision)
 	s.round = append(s.round, p.deferred...)
-	s.catchup.turn = len(s.catchup.queue) > 0 && !s.catchup.busy.Load() // frequent barriers must not starve history
+	s.catchup.turn = s.mayCatchUp() // frequent barriers must not starve history
 	p.barrier, p.due, p.deferred = nil, nil, nil
 	s.handleHeld()
 }

@@ -260,7 +260,7 @@ func (w *watch) trimRescued() {
 // sendRescued serves the first watch that is behind, whose next revision is compacted, or cancels it.
 func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.Revision) {
 	if len(w.rescued) == 0 && s.client.rescues.announced.Load() > 0 {
-		s.pause(catchupRetryDelay)
+		s.retryLater()
 		return
 	}
 	var next *run

@@ -366,6 +366,9 @@ func (c *tester) read() bool {
 			return false
 		}
 		if !found {
+			if !credit.exhausted {
+				c.checkNotPaced()
+			}
 			break
 		}
 		any = any || f.events > 0 || f.control || f.Canceled // periodic progress never ends
@@ -376,6 +379,15 @@ func (c *tester) read() bool {
 		}
 	}
 	return any
+}
+
+// checkNotPaced runs when the stream has nothing to send. If a progress request waits for history then, a pause must
+// not be the reason.
+func (c *tester) checkNotPaced() {
+	s := c.stream
+	if s.progress.wanted > 0 && s.progress.barrier == nil && len(s.catchup.queue) > 0 && !s.catchup.busy.Load() {
+		c.w.failf("a progress request waits for history that is not being read")
+	}
 }
 
 // transport sends so many frames, and reports whether there was one.
