@@ -43,7 +43,8 @@ type storageTest struct {
 const (
 	swapsTransformer = "it replaces the store's transformer, which reads from the cache do not use"
 	trimsHistory     = "it needs the cache to drop its history of events, for which there is no exported way"
-	expectsStore     = "it expects a response that only the etcd3 store gives"
+	pagesAtZero      = "it expects pages at resource version 0, where the cache ignores the limit"
+	expectsProgress  = "it expects the server's progress notifications, which the cache does not pass on"
 )
 
 var suite = []storageTest{
@@ -88,7 +89,7 @@ var suite = []storageTest{
 	{function: storagetesting.RunTestListContinuation, alsoPaged: true},
 	{function: storagetesting.RunTestListContinuationWithFilter},
 	{function: storagetesting.RunTestListPaginationRareObject},
-	{function: storagetesting.RunTestListInconsistentContinuation, notOnCache: expectsStore},
+	{function: storagetesting.RunTestListInconsistentContinuation, notOnCache: pagesAtZero},
 	{function: storagetesting.RunTestListResourceVersionMatch, notOnCache: swapsTransformer, alsoPaged: true},
 	{function: storagetesting.RunTestGetListWithErrorAggregation, notOnCache: swapsTransformer},
 	{
@@ -104,14 +105,14 @@ var suite = []storageTest{
 	{function: storagetesting.RunTestNamespaceScopedWatch, indexed: true},
 	{function: storagetesting.RunTestDeleteTriggerWatch},
 	{function: storagetesting.RunTestDelayedWatchDelivery},
-	{function: storagetesting.RunTestWatchContextCancel, notOnCache: expectsStore},
+	{function: storagetesting.RunTestWatchContextCancel},
 	{function: storagetesting.RunTestWatcherTimeout},
 	{function: storagetesting.RunTestWatchDeleteEventObjectHaveLatestRV},
 	{function: storagetesting.RunTestWatchInitializationSignal},
 	{function: storagetesting.RunTestWatchError, notOnCache: swapsTransformer},
 	{function: storagetesting.RunTestWatchWithUnsafeDelete, notOnCache: swapsTransformer},
 	{function: storagetesting.RunWatchErrorIsBlockingFurtherEvents, notOnCache: swapsTransformer},
-	{function: storagetesting.RunOptionalTestProgressNotify, notOnCache: expectsStore, periodicProgress: true},
+	{function: storagetesting.RunOptionalTestProgressNotify, notOnCache: expectsProgress, periodicProgress: true},
 	{function: storagetesting.RunTestWatchDispatchBookmarkEvents, periodicProgress: true},
 	{
 		function:   storagetesting.RunTestOptionalWatchBookmarksWithCorrectResourceVersion,
