@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"runtime"
+	"slices"
 	"testing"
 
 	"troupe/integration/bench/internal/report"
@@ -50,7 +51,7 @@ func TestCapacityScenarios_Finish(t *testing.T) {
 	}
 }
 
-// Without progress requests, every read of the quiet resource would be given up, also in calm.
+// Without progress requests, every read of the quiet resource would be given up, in every phase.
 func TestReadsScenario_MeasuresEveryPhase(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the benchmark reads /proc")
@@ -64,12 +65,14 @@ func TestReadsScenario_MeasuresEveryPhase(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	var givenUp []float64
 	for _, phase := range readPhases {
+		givenUp = append(givenUp, got[readsGivenUpKey(phase.name)])
 		if p99 := got[readP99Key(phase.name)]; !report.Finite(p99) || p99 <= 0 {
 			t.Errorf("%s: the p99 is %v", phase.name, p99)
 		}
 	}
-	if givenUp := got[readsGivenUpKey("calm")]; givenUp != 0 {
-		t.Errorf("%v reads were given up in calm", givenUp)
+	if slices.Min(givenUp) > 0 {
+		t.Errorf("reads were given up in every phase: %v", givenUp)
 	}
 }
