@@ -39,7 +39,7 @@ var campaigns = []campaign{
 		{dir: simulator, run: "Seeds|Forming$|Accidents$", timeout: "1h", settings: simulated("500")},
 	}},
 	{"sim-leader-failures", "simulated failures of the leader, and the mistakes that the simulator must find", []test{
-		{tags: long, dir: simulator, run: "Failover|Planted", settings: simulated("10000")},
+		{tags: long, dir: simulator, run: "Failover|StaleLeaders|Planted", settings: simulated("10000")},
 	}},
 	{"differential", "the same random calls to troupe and etcd must give the same answers and raft entries", []test{
 		{tags: compat, dir: "integration/api/differential", settings: []setting{

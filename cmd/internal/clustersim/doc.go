@@ -105,6 +105,9 @@
 // seed after two failures of any kind. No write fails under the pauses. Up to 1.75 timeouts they cause two elections at
 // most, and a lease that nobody renews ends. The first failover stays quick, and so does that of a dead process.
 //
+// In TestStaleLeaders every acknowledged write is read back on all members. Meanwhile leaders are replaced before they
+// notice it, while a follower still asks them, or just after a commit of which their successor has not heard.
+//
 // # Locks
 //
 // Clients call Lock, Unlock, Campaign, Proclaim and Resign through package lockqueue. They have short deadlines, long
@@ -190,7 +193,8 @@
 // TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
 // each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
-// into that for dropping them, and three into that for recurring silences.
+// into that for dropping them, three into that for recurring silences, two into that for followers' reads, and one
+// into that for repeated acknowledgements.
 // TestPlantedLockMistakes compiles thirteen into package lockqueue, and TestLockMutations has one more.
 // TestPlantedVoterMistakes compiles six into the rules for damaged members.
 //

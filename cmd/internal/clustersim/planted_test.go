@@ -39,6 +39,10 @@ var mistakes = []mistake{
 	{"never repeated", "repeat.go", "!c.lost(m)", "true", lostRepeated},
 	{"abandoned write stays queued", "leader.go", "m.abandoned()", "false", abandonedDropped},
 	{"forwarded without its caller", "abandon.go", "own != nil", "false", abandonedDropped},
+	{"read answered for a minority", "followerread.go", "len(voters) > votersForPairMax", "false", linearizable},
+	{"read answered before the term's first commit", "followerread.go",
+		"c.termAt(proto.Index(status.GetCommit())) != proto.Term(status.GetTerm())", "false", linearizable},
+	{"acknowledgement never repeated", "lastack.go", "m.GetType() == raftpb.MsgHeartbeatResp", "false", liveness},
 	{"never patient", "patience.go", "p.count >= shortSilencesMax", "false", silencesEnd},
 	{"always patient", "patience.go", "c.patience.patient()", "true", failoverIsFast},
 	{"raft's timer runs on", "patience.go", "f.silence >= f.extra", "true", silencesEnd},
@@ -48,6 +52,9 @@ var mistakes = []mistake{
 func (m mistake) test() string {
 	if m.checker == silencesEnd || m.checker == failoverIsFast {
 		return "TestSilences"
+	}
+	if m.checker == linearizable {
+		return "TestStaleLeaders"
 	}
 	if slices.Contains(voterMistakes, m) {
 		return "TestDamagedVoters"

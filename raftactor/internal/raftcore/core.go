@@ -102,6 +102,8 @@ type Core struct {
 	disk      diskWatch
 	placer    placer
 	down      downPeers
+	// lastAck is what this member has acknowledged last, if no heartbeat has come since.
+	lastAck acknowledgement
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered  []*Propose
 	awaitingRoom awaitingRoom
@@ -365,7 +367,7 @@ func (c *Core) absorb(ready raft.Ready) {
 func (c *Core) send(messages []*raftpb.Message) {
 	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
 		switch {
-		case c.repeatsProbe(m):
+		case c.repeatsProbe(m), c.repeatsAck(m):
 			return true
 		case m.GetType() != raftpb.MsgSnap:
 		case c.rolledBack:

@@ -53,6 +53,9 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		if c.soleVoter() && !c.mayRead() {
 			return // raft would answer a learner with the commit index from before a restart
 		}
+		if c.answersAtOnce(m) {
+			return
+		}
 	case raftpb.MsgTransferLeader:
 		if c.node.BasicStatus().RaftState != raft.StateLeader {
 			return // raft panics when it relays a message that has a term
