@@ -121,9 +121,13 @@ func (t *timer[M]) unlink() bool {
 // Every calls tick each time d has passed, until stop. tick must not wait; Ref.Tick is the usual argument. Calls that
 // would have been due while the process did not run are left out: Ref.Tick counts what an actor was late for, and
 // what the whole process was late for is nobody's business.
+//
+// The intervals count from the system's start, so the first may be shorter. Timers of one interval then fire together,
+// and wake an idle process once.
 func (s *System) Every(d time.Duration, tick func()) (stop func()) {
 	Must(d > 0, "Every needs a positive interval, got %v", d)
-	e := &every{clock: s.clock, interval: d, tick: tick, due: s.clock.Now()}
+	start := s.base.Add(1) // base is a nanosecond earlier
+	e := &every{clock: s.clock, interval: d, tick: tick, due: start.Add(s.clock.Now().Sub(start).Truncate(d))}
 	e.mu.Lock()
 	e.arm()
 	e.mu.Unlock()

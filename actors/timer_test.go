@@ -136,6 +136,22 @@ func TestEvery_LatenessDoesNotAddUp(t *testing.T) {
 	}
 }
 
+func TestEvery_TimersOfOneIntervalFireTogether(t *testing.T) {
+	clock := actorstest.NewManualClock()
+	sys := actors.NewSystem(actors.Config{Name: "t", Clock: clock})
+	var first, second int
+	defer sys.Every(100*time.Millisecond, func() { first++ })()
+	clock.Advance(30 * time.Millisecond)
+	defer sys.Every(100*time.Millisecond, func() { second++ })()
+	for want := 1; want <= 3; want++ {
+		next, _ := clock.Next()
+		clock.Advance(next.Sub(clock.Now()))
+		if first != want || second != want {
+			t.Fatalf("%d and %d calls after %d wake-ups", first, second, want)
+		}
+	}
+}
+
 func TestEvery_OnTheWallClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sys := actors.NewSystem(actors.Config{Name: "t"})
