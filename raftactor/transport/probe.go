@@ -47,7 +47,7 @@ func (p *peer) probe() error {
 	if err != nil {
 		return err
 	}
-	resp, err := p.t.streams.RoundTrip(req)
+	resp, err := p.t.probes.RoundTrip(req)
 	if err != nil {
 		return err
 	}

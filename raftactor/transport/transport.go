@@ -30,6 +30,9 @@ type Transport struct {
 	flushTimeout time.Duration
 
 	streams, pipeline, snapshots roundTripper
+	// probes keeps its connections, because a TLS handshake for each probe is a seventh of an idle member's CPU. It
+	// shares none with the pipeline, where a proposal could be written to one that has died unnoticed.
+	probes roundTripper
 
 	table       atomic.Pointer[table]
 	removed     sync.Once
@@ -69,6 +72,7 @@ func New(system *actors.System, cfg Config) (*Transport, error) {
 		unattributed: newPeerMetrics(cfg.Member, 0),
 		streams: newRoundTripper(cfg.Dial,
 			connectionOptions{hedged: true, lastAddress: true, read: lingerFactor * read, write: write, response: read}, log),
+		probes:   newRoundTripper(cfg.Dial, connectionOptions{idle: clientIdleTimeout}, log),
 		pipeline: newRoundTripper(cfg.Dial, connectionOptions{write: write, idle: pipelineIdleTimeout}, log),
 		snapshots: newRoundTripper(cfg.Dial,
 			connectionOptions{hedged: true, write: snapshotTimeoutFactor * write, response: responseTimeout}, log),
@@ -153,6 +157,7 @@ func (t *Transport) Stop(ctx context.Context) error {
 		defer close(done)
 		t.tasks.Wait()
 		t.streams.CloseIdleConnections()
+		t.probes.CloseIdleConnections()
 		t.pipeline.CloseIdleConnections()
 		t.snapshots.CloseIdleConnections()
 	}()
