@@ -23,6 +23,7 @@ contents:
   - {src: LICENSE, dst: /usr/share/doc/troupe/copyright}
   - {src: THIRD-PARTY-LICENSES, dst: /usr/share/doc/troupe/THIRD-PARTY-LICENSES}
   - {src: README.md, dst: /usr/share/doc/troupe/README.md}
+  - {src: CHANGELOG.md, dst: /usr/share/doc/troupe/CHANGELOG.md}
   - {src: SECURITY.md, dst: /usr/share/doc/troupe/SECURITY.md}
   - {src: docs/, dst: /usr/share/doc/troupe/docs}
 scripts:
