@@ -69,17 +69,17 @@ bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \
     esac; done; go run ./integration/bench "${flags[@]}"
 
-# measure the tables of docs/benchmarks.md anew, and copy the headlines to the README; needs an idle machine
+# measure the tables of docs/benchmarks.md and the benchmark's README anew, and copy the headlines; needs an idle machine
 tables *args:
-    for table in 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} {rounds=3,'nodes=3 rounds=1'}' scale=0.3' \
-        scenario={'b,c,e,f',workloads,snapshot,idle-tls,auth-logins}' rounds=3' scenario={scale,failover,slow-disk,capacity} \
-        'scenario=growth -settle=false' 'scenario=oversized only=troupe' \
-        'scenario=floods rows=modest length=5s' \
+    for table in scenario={ordinary,kubernetes-reads,'b,c,e,f',auth-logins}' rounds=3' 'rounds=3 scale=0.3' \
+        'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} scenario={scale,failover,slow-disk,capacity} \
+        'scenario=oversized only=troupe' 'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
-        'scenario=kubernetes-15k compactions=2 down=20s outlast=0.1 only=troupe' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    just bench scenario=thresholds rounds=3 -settle=false out=integration/bench/README.md {{args}}
+    for table in 'nodes=3 rounds=1 scale=0.3' scenario={workloads,snapshot,idle-tls}' rounds=3' \
+        scenario={growth,'thresholds rounds=3'}' -settle=false'; \
+        do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
 
 # take anew the profile that the compiler optimises the daemon with, when what is hot has changed

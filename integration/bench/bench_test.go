@@ -40,10 +40,10 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 	for _, o := range []runner.Options{
 		{Nodes: 1}, {Scenario: "all"}, {Scenario: "growth"}, {Scenario: "thresholds"}, {Scenario: "failover"},
 		{Scenario: "slow-disk"}, {Scenario: floods.Name, Nodes: 1}, {Scenario: kubernetes.SmallName},
-		{Scenario: kubernetes.LargeName},
+		{Scenario: kubernetes.LargeName}, {Scenario: kubernetes.ReadsName}, {Scenario: "ordinary"},
 	} {
 		manual := []byte(readPage(t, "docs/benchmarks.md"))
-		if o.Scenario == "thresholds" {
+		if o.Scenario == "thresholds" || o.Scenario == "growth" {
 			manual = []byte(readPage(t, "integration/bench/README.md"))
 		}
 		at := sectionOf(o)

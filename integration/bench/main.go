@@ -15,6 +15,7 @@
 //	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
+//	go run ./integration/bench -scenario kubernetes-reads    reads that wait for a watch, through restarts and failovers
 //	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows

@@ -15,16 +15,20 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"troupe/integration/bench/internal/kubernetes"
+	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/speed"
 )
 
 // The profile that the compiler optimises the daemon with (cmd/troupe/default.pgo) is taken from what this program
-// measures: the rows of the speed table, a full pipeline, and the situations in which much is watched and read.
+// measures: the rows of the speed table, a full pipeline, an ordinary load, and the situations in which much is watched
+// and read.
 const (
 	pgoScenarios = "a,e,h,kubernetes-mix"
 	pgoScale     = 0.3
+	// pgoOrdinaryRows are in writes a second.
+	pgoOrdinaryRows = "100,400,1400"
 	// pgoClusterScale is the part of the largest Kubernetes cluster's objects that gets all of its writes.
 	pgoClusterScale = 0.15
 	// stringTableField is the field of a profile with all its strings (profile.proto of pprof).
@@ -46,6 +50,12 @@ func makeProfile(o flags) error {
 		if err := speed.RunPipeline(o.Options); err != nil {
 			return err
 		}
+	}
+	usual := o
+	usual.Scenario = ordinary.Name
+	usual.Rows = pgoOrdinaryRows
+	if err := runScenarios(usual); err != nil {
+		return err
 	}
 	o.Scenario, o.Scale = pgoScenarios, pgoScale
 	if err := runScenarios(o); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"troupe/integration/bench/internal/floods"
 	"troupe/integration/bench/internal/kubernetes"
+	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/report"
 )
 
@@ -21,21 +22,26 @@ type headline struct {
 }
 
 var (
-	readmeSection = report.NamedSection("headlines")
-	plainPipeline = report.NamedSection("pipeline nodes=3 tls=false pin=false")
-	tlsPipeline   = report.NamedSection("pipeline nodes=3 tls=true pin=false")
+	readmeSection   = report.NamedSection("headlines")
+	plainPipeline   = report.NamedSection("pipeline nodes=3 tls=false pin=false")
+	tlsPipeline     = report.NamedSection("pipeline nodes=3 tls=true pin=false")
+	ordinarySection = report.NamedSection(ordinary.Name)
+	usualRow        = "| " + ordinary.RowTitle(ordinary.UsualRate)
 	// stamps finds each generated table, with its version if it has one.
 	stamps = regexp.MustCompile(`<!-- begin.*-->\n\n(troupe [^;\s]+)?`)
 )
 
 var headlines = []headline{
+	{"CPU of three members at 400 writes and 400 reads a second, mutual TLS, % of a core", ordinarySection,
+		usualRow, "CPU, % of a core"},
+	{"write p50 at that load, ms", ordinarySection, usualRow, "write p50, ms"},
 	{"Kubernetes-style writes per second, full pipeline, three members, mutual TLS", tlsPipeline, "| guarded", "calls/s"},
 	{"the same without TLS", plainPipeline, "| guarded", "calls/s"},
 	{"linearizable reads per second, full pipeline, three members, mutual TLS", tlsPipeline, "| get", "calls/s"},
 	{"puts per second, 100 clients, one member", report.SpeedSection, "| put, 100 clients", "ops/s"},
 	{"peak anonymous memory during those puts, MiB", report.SpeedSection, "| put, 100 clients", "peak anonymous MiB"},
-	{"put p99 while another client lists all keys from 50 callers, ms", report.NamedSection(floods.Name),
-		"| 50 lists", "modest put p99, ms"},
+	{"put p99 while another client keeps 500 puts of 200 kB in flight, ms", report.NamedSection(floods.Name),
+		"| 500 puts of 200 kB", "modest put p99, ms"},
 	{"failed calls on the other members when the leader freezes, at 50 writes a second", report.NamedSection("failover"),
 		"| frozen", "failed calls"},
 	{"the longest of those calls, p90, ms", report.NamedSection("failover"), "| frozen", "longest call p90, ms"},
