@@ -73,6 +73,7 @@ func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 		"with itself":      {Nodes: 1, Scale: 1, Scenario: speed.BackupName, Only: "troupe"},
 		"leave out -rows":  {Nodes: 3, Scale: 1, Scenario: floods.Name, Rows: "puts", Out: "page.md"},
 		"-length":          {Nodes: 3, Scale: 1, Scenario: floods.Name},
+		"-rows applies":    {Nodes: 1, Scale: 1, Scenario: kubernetes.ReadsName, Rows: "calm"},
 		"positive":         {Nodes: 1},
 	} {
 		if err := validate(o); err == nil || !strings.Contains(err.Error(), want) {

@@ -46,6 +46,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -69,6 +70,9 @@ func main() {
 }
 
 const nodesMax = 9
+
+// withRows are the scenarios that take -rows. The first is the speed table.
+var withRows = []string{"", floods.Name, capacity.Name, speed.PipelineName, ordinary.Name, growth.ThresholdsName}
 
 // flags are the command line.
 type flags struct {
@@ -118,6 +122,8 @@ func validate(o runner.Options) error {
 		return fmt.Errorf("-nodes %d: must be from 1 to %d", o.Nodes, nodesMax)
 	case o.Nodes > 1 && o.Scenario != "" && o.Scenario != floods.Name && o.Scenario != speed.PipelineName:
 		return errors.New("-nodes applies to floods, pipeline and the speed table only: others start their own members")
+	case o.Rows != "" && !slices.Contains(withRows, o.Scenario):
+		return fmt.Errorf("-rows applies to the speed table and to %s only", strings.Join(withRows[1:], ", "))
 	case o.Pin && o.Scenario != speed.PipelineName:
 		return errors.New("-pin applies to pipeline only")
 	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "" && o.Rows != "modest":

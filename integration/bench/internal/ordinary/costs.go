@@ -16,14 +16,14 @@ type costs struct {
 	cpuSeconds, switches, packets, syncs float64
 }
 
-// startCounting returns a function that tells what the members have spent per second since this call. The scrapes lie
-// outside that time, because they would cost an idle member more than all else.
-func startCounting(cluster runner.Cluster) (func() (costs, error), error) {
+// startCounting returns a function that tells what the members have spent since this call, per second of a load of
+// this length. A server that falls behind thus pays for its backlog. The scrapes are not counted, because they would
+// cost an idle member more than all else.
+func startCounting(cluster runner.Cluster, length time.Duration) (func() (costs, error), error) {
 	syncsBefore, errSyncs := countSyncs(cluster)
 	before, errProcesses := readProcesses(cluster)
-	begin := time.Now()
+	seconds := length.Seconds()
 	return func() (costs, error) {
-		seconds := time.Since(begin).Seconds()
 		after, errProcesses := readProcesses(cluster)
 		syncsAfter, errSyncs := countSyncs(cluster)
 		return costs{

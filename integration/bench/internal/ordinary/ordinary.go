@@ -28,6 +28,8 @@ const (
 	members = 3
 	// rowLength is how long a row is measured at scale 1.
 	rowLength = 8 * time.Second
+	// rowLengthMin leaves some calls at any scale.
+	rowLengthMin = 500 * time.Millisecond
 	// cpuFactorTarget is how many times troupe's CPU etcd should need at UsualRate.
 	cpuFactorTarget = 1.6
 )
@@ -83,7 +85,8 @@ func choose(rows string) ([]int, error) {
 	if len(chosen) == 0 {
 		return rates, nil
 	}
-	return chosen, nil
+	slices.Sort(chosen)
+	return slices.Compact(chosen), nil
 }
 
 func play(t *runner.Trial, chosen []int) error {
@@ -116,11 +119,12 @@ func measure(t *runner.Trial, cluster runner.Cluster, clients *load, rate int) e
 		return err
 	}
 	defer cluster.Profile(t.Profiles, fmt.Sprint(Name, "-", rate))()
-	spent, err := startCounting(cluster)
+	length := max(time.Duration(t.Scale*float64(rowLength)), rowLengthMin)
+	spent, err := startCounting(cluster, length)
 	if err != nil {
 		return err
 	}
-	writes, reads, err := clients.run(t.Ctx, rate, time.Duration(t.Scale*float64(rowLength)))
+	writes, reads, err := clients.run(t.Ctx, rate, length)
 	if err != nil {
 		return err
 	}
