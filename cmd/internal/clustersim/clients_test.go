@@ -134,7 +134,7 @@ func (w *world) registerClient(user string) {
 
 func (w *world) writeRegisters(p *process, user string, r *pb.InternalRaftRequest) bool {
 	return p.call("write", w.patience(), func() bool {
-		op := w.beginOperation(r)
+		op := w.beginOperation(p, r)
 		result := p.write(user, r)
 		if result != nil {
 			op.returned, op.succeeded = w.tick(), r.Txn != nil && w.txnSucceeded(result)
@@ -146,7 +146,7 @@ func (w *world) writeRegisters(p *process, user string, r *pb.InternalRaftReques
 // readRegisters is a linearizable read.
 func (w *world) readRegisters(p *process, user string) bool {
 	return p.call("read", w.patience(), func() bool {
-		op := w.beginOperation(nil)
+		op := w.beginOperation(p, nil)
 		index, err := ask(p, func(answer actors.Reply[proto.Index]) error { return p.troupe.Raft.ReadIndexTo(answer) })
 		p.await(func() bool { return p.troupe.Store.State().Applied >= index && !p.indexFreed })
 		if err != nil || !p.serving {

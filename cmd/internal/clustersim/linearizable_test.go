@@ -2,8 +2,10 @@ package clustersim
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/anishathalye/porcupine"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -23,10 +25,21 @@ type operation struct {
 	read             registers
 	// position sorts writes in log order, and a read just after the last entry that it saw.
 	position int64
+	// member and began let a reader find it in the log.
+	member string
+	began  time.Duration
 }
 
-func (w *world) beginOperation(r *pb.InternalRaftRequest) *operation {
-	op := &operation{request: r, called: w.tick()}
+func (op *operation) String() string {
+	what := fmt.Sprintf("the read of %q", op.read)
+	if op.request != nil {
+		what = fmt.Sprintf("the write {%v}", op.request)
+	}
+	return fmt.Sprintf("%s, sent to %s at %.4f s", what, op.member, op.began.Seconds())
+}
+
+func (w *world) beginOperation(p *process, r *pb.InternalRaftRequest) *operation {
+	op := &operation{request: r, called: w.tick(), member: p.Name, began: w.now()}
 	w.operations = append(w.operations, op)
 	return op
 }
@@ -61,7 +74,7 @@ func (w *world) checkHistory() {
 		}
 		if returned != 0 {
 			history = append(history, porcupine.Operation{Input: op, Call: op.called, Return: returned})
-			w.logf("operation %+v", *op)
+			w.logf("operation: %v", op)
 		}
 	}
 	steps := 0
@@ -75,28 +88,36 @@ func (w *world) checkHistory() {
 		},
 	}, history):
 		w.count["history linearized by search"]++
-	case steps > searchStepsMax && linearizableInLogOrder(history):
+	case steps > searchStepsMax && checkLogOrder(history) == nil:
 		w.count["history linearized in log order"]++
 	default:
-		w.fail(linearizable, "no order was found for the %d operations", len(history))
+		w.fail(linearizable, "no order was found for the %d operations. In the log's order: %v", len(history),
+			checkLogOrder(history))
 	}
 }
 
-// linearizableInLogOrder checks a single order, the one that the cluster chose, against the model and real time.
-func linearizableInLogOrder(history []porcupine.Operation) bool {
+// checkLogOrder checks a single order, the one that the cluster chose, against the model and real time. It names the
+// first operation that does not fit.
+func checkLogOrder(history []porcupine.Operation) error {
 	slices.SortStableFunc(history, func(a, b porcupine.Operation) int {
 		return cmp.Compare(a.Input.(*operation).position, b.Input.(*operation).position)
 	})
 	var state registers
-	var lastCall int64
+	var calledLast porcupine.Operation
 	for _, op := range history {
 		ok, next := op.Input.(*operation).step(state)
-		if !ok || op.Return < lastCall {
-			return false
+		if !ok {
+			return fmt.Errorf("%v, does not fit the values %q", op.Input, state)
 		}
-		state, lastCall = next, max(lastCall, op.Call)
+		if op.Return < calledLast.Call {
+			return fmt.Errorf("%v, had returned, but was missed by %v", op.Input, calledLast.Input)
+		}
+		state = next
+		if op.Call > calledLast.Call {
+			calledLast = op
+		}
 	}
-	return true
+	return nil
 }
 
 func TestLogOrderRejectsWrongReads(t *testing.T) {
@@ -111,7 +132,7 @@ func TestLogOrderRejectsWrongReads(t *testing.T) {
 		"lost write":          {operation{called: 4, position: 1}, false},
 	} {
 		history := []porcupine.Operation{{Input: put, Call: 1, Return: 3}, {Input: &c.read, Call: c.read.called, Return: 5}}
-		if got := linearizableInLogOrder(history); got != c.want {
+		if got := checkLogOrder(history) == nil; got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}

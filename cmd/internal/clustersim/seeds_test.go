@@ -91,8 +91,10 @@ func (s suite) run(t *testing.T) map[string]int {
 			t.Logf("seed %d has some of the rare events %q", seed, before)
 		}
 	}
-	for _, event := range slices.Sorted(maps.Keys(total)) {
-		t.Logf("%8d %s", total[event], event)
+	if !t.Failed() { // they would bury the seeds that failed
+		for _, event := range slices.Sorted(maps.Keys(total)) {
+			t.Logf("%8d %s", total[event], event)
+		}
 	}
 	if s.mustCover() && len(missing()) > 0 {
 		t.Errorf("no seed exercised %q", missing())

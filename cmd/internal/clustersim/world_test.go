@@ -338,8 +338,12 @@ func (w *world) traceMessage(m *raftpb.Message) {
 	}
 	w.trace.Write(w.scratch)
 	if *verbose {
-		w.logf("m%d > m%d %v term %d index %d commit %d entries %d reject %t", m.GetFrom(), m.GetTo(), m.GetType(),
-			m.GetTerm(), m.GetIndex(), m.GetCommit(), len(m.GetEntries()), m.GetReject())
+		flag := "reject"
+		if m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat {
+			flag = "announces" // the rule for repeating writes
+		}
+		w.logf("m%d > m%d %v term %d index %d commit %d entries %d %s %t", m.GetFrom(), m.GetTo(), m.GetType(),
+			m.GetTerm(), m.GetIndex(), m.GetCommit(), len(m.GetEntries()), flag, m.GetReject())
 	}
 }
 
