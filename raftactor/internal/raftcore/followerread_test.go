@@ -31,3 +31,19 @@ func TestFollowerRead_TheAnswerOfAReplacedLeaderIsIgnored(t *testing.T) {
 		}
 	}
 }
+
+func TestFollowerRead_NeedsARoundUnlessTwoAreAMajority(t *testing.T) {
+	for voters, want := range map[int]raftpb.MessageType{
+		2: raftpb.MsgReadIndexResp, 3: raftpb.MsgReadIndexResp, 4: raftpb.MsgHeartbeat, 5: raftpb.MsgHeartbeat,
+	} {
+		r := newDiskRig(t, voters, 1)
+		leader, followers := r.awaitLeader(100)
+		asker := followers[0]
+		asker.inbox = append(asker.inbox, &Read{})
+		r.turn(asker)
+		r.turn(leader)
+		if len(asker.inbox) != 1 || asker.inbox[0].(*Receive).Message.GetType() != want {
+			t.Errorf("%d voters: the leader has sent %v, want one %v", voters, asker.inbox, want)
+		}
+	}
+}
