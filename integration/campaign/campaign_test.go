@@ -65,6 +65,22 @@ func TestCommands_RefuseAMistakeAndNameTheChoices(t *testing.T) {
 	}
 }
 
+func TestTestOutput_NotesWhetherATestHasBegun(t *testing.T) {
+	var passed strings.Builder
+	output := &testOutput{to: &passed}
+	for _, part := range []string{"testing: warning: no tests to run\nPASS\n", "=== R", "UN   TestA\n"} {
+		if output.began {
+			t.Fatalf("a test has begun in %q", &passed)
+		}
+		if _, err := output.Write([]byte(part)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !output.began || !strings.HasSuffix(passed.String(), "PASS\n=== RUN   TestA\n") {
+		t.Errorf("began is %t after %q", output.began, &passed)
+	}
+}
+
 func TestShellLine_QuotesWhatAShellWouldRead(t *testing.T) {
 	if got := shellLine([]string{"-v", "-run=A|B$", "it's"}); got != `-v '-run=A|B$' 'it'\''s'` {
 		t.Error(got)

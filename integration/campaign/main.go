@@ -8,6 +8,7 @@
 package main
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"os"
@@ -25,7 +26,7 @@ func main() {
 }
 
 func run(args []string, out io.Writer) error {
-	if len(args) == 0 {
+	if len(args) == 0 || slices.Equal(args, []string{"help"}) {
 		list(out)
 		return nil
 	}
@@ -35,6 +36,9 @@ func run(args []string, out io.Writer) error {
 	}
 	if slices.Equal(args[1:], []string{"help"}) {
 		fmt.Fprintf(out, "%s: %s\nkeys, with the campaign's defaults: %s\n", c.name, c.about, c.usage())
+		for _, t := range c.tests {
+			fmt.Fprintf(out, "explained by: git grep -hE 'flag\\.[A-Z]' %s\n", t.dir)
+		}
 		return nil
 	}
 	commands, err := c.commands(args[1:])
@@ -43,16 +47,36 @@ func run(args []string, out io.Writer) error {
 	}
 	// Ctrl-C reaches the test too. This process outlives it, so that the prompt returns after the test's cleanup.
 	signal.Notify(make(chan os.Signal, 1), os.Interrupt)
+	output := &testOutput{to: out}
 	for _, words := range commands {
 		fmt.Fprintln(out, "go", shellLine(words))
 		cmd := exec.Command("go", words...)
-		cmd.Stdout = out
+		cmd.Stdout = output
 		cmd.Stderr = os.Stderr
 		if err := cmd.Run(); err != nil {
 			return fmt.Errorf("%s failed: %w", c.name, err)
 		}
 	}
+	if !output.began {
+		return fmt.Errorf("%s has run no test; check the value of %s", c.name, runKey)
+	}
 	return nil
+}
+
+// testOutput passes on what `go test -v` prints, and notes whether a test has begun. go succeeds if none matches.
+type testOutput struct {
+	to io.Writer
+	// before is what was printed until then.
+	before []byte
+	began  bool
+}
+
+func (o *testOutput) Write(p []byte) (int, error) {
+	if !o.began {
+		o.before = append(o.before, p...)
+		o.began = bytes.Contains(o.before, []byte("=== RUN "))
+	}
+	return o.to.Write(p)
 }
 
 func list(out io.Writer) {
