@@ -64,7 +64,7 @@ fuzz pattern="." time="30s":
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
 # Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -15k, -30k and -50k.
-# troupe and etcd alternating in one run: just bench rows=put-100 rounds=7 out=docs/benchmarks.md
+# benchmark troupe beside etcd: just bench scenario=ordinary, just bench rows=put-100 rounds=7, just bench -list
 bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \
     esac; done; go run ./integration/bench "${flags[@]}"
