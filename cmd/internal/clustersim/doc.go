@@ -65,7 +65,8 @@
 //   - With a working majority, no request fails on a member whose disk is neither full nor hung, and a lease that is
 //     being renewed does not end. Full disks alone end no such lease even without that majority.
 //   - A leader is replaced only if its own disk is full, hung, or slower than the others and silent for two election
-//     timeouts, and not by a member that is known to be full or hung. Elections outnumber bad disks by at most one.
+//     timeouts, and not by a member that is known to be full or hung. It may win again if its successor's disk hangs
+//     before that has won. Elections outnumber bad disks by at most one.
 //   - With a working majority, a leader whose disk is full or hung is replaced.
 //
 // On a bad network:

@@ -154,6 +154,7 @@ func (w *world) distance() time.Duration {
 
 func (p *process) transmit(peer *process, m *raftpb.Message) {
 	p.checkTransmitted(m)
+	p.w.noteSuccessor(peer, m)
 	w, l := p.w, p.w.link(p.ID, peer.ID)
 	l.lastArrival = max(l.lastArrival, w.now()+w.upTo(w.latency)+w.distance())
 	arrival := l.lastArrival

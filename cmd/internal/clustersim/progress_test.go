@@ -3,6 +3,8 @@ package clustersim
 import (
 	"slices"
 	"time"
+
+	"go.etcd.io/raft/v3/raftpb"
 )
 
 // diskFault is what is wrong with one member's disk.
@@ -57,6 +59,8 @@ type diskRun struct {
 	// syncs is the most that one append waits for.
 	syncs     int
 	elections int
+	// successor is the member that was last told to take over.
+	successor *member
 }
 
 func (w *world) requestTimeout() time.Duration { return 5*time.Second + 2*w.cfg.Election }
@@ -174,10 +178,24 @@ func (w *world) checkHandOver(from, to *member) {
 		w.fail(leadershipSettles, "%s: %s lost leadership, and its disk is no worse than the others", r.name, from.Name)
 	case from.fault == slow && time.Duration(r.syncs)*(r.worst+w.syncTime) < 2*w.cfg.Election-2*w.cfg.Heartbeat:
 		w.fail(leadershipSettles, "%s: %s lost leadership with syncs of only %v", r.name, from.Name, r.worst)
-	case to.brokenAt != 0 && w.now() > to.brokenAt+noticeElections*w.cfg.Election:
+	case to.brokenAt != 0 && w.now() > to.brokenAt+noticeElections*w.cfg.Election && !w.successorHung(from, to):
 		w.fail(leadershipSettles, "%s: %s was elected, %s since %v", r.name, to.Name, to.fault, to.brokenAt)
 	case r.elections > faults+1:
 		w.fail(leadershipSettles, "%s: %d elections for %d bad disks", r.name, r.elections, faults)
+	}
+}
+
+// successorHung reports whether a leader is elected again because its successor's disk hung before it had won. The
+// election is then open to all, and checkSettled still demands that the leader hands over again.
+func (w *world) successorHung(from, to *member) bool {
+	successor := w.disks.successor
+	return from == to && successor != nil && successor.fault == hung && successor.brokenAt != 0
+}
+
+// noteSuccessor takes each message that is sent.
+func (w *world) noteSuccessor(to *process, m *raftpb.Message) {
+	if w.disks != nil && m.GetType() == raftpb.MsgTimeoutNow {
+		w.disks.successor = to.member
 	}
 }
 
