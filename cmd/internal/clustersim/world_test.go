@@ -214,6 +214,7 @@ func (w *world) scenario() {
 func (w *world) startFounders() {
 	for _, m := range w.members[:len(w.founders)] {
 		w.start(m)
+		w.sleep(w.upTo(w.cfg.Heartbeat / 2)) // a process ticks from its start, and real ones do not tick together
 	}
 	w.requireOfAll("the new cluster serves", func(*process) bool { return true })
 }
