@@ -71,13 +71,14 @@ bench *args:
 
 # measure the tables of docs/benchmarks.md and the benchmark's README anew, and copy the headlines; needs an idle machine
 tables *args:
-    for table in scenario={ordinary,kubernetes-reads,'b,c,e,f',auth-logins}' rounds=3' 'rounds=3 scale=0.3' \
-        'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} scenario={scale,failover,slow-disk,capacity} \
-        'scenario=oversized only=troupe' 'scenario=floods rows=modest length=5s' \
+    for table in 'scenario=ordinary rounds=3 scale=0.75' scenario={kubernetes-reads,'b,c,e,f'}' rounds=3' \
+        'rounds=3 scale=0.3' 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} \
+        scenario={failover,slow-disk} 'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    for table in 'nodes=3 rounds=1 scale=0.3' scenario={workloads,snapshot,idle-tls}' rounds=3' \
+    for table in 'nodes=3 rounds=1 scale=0.3' scenario={workloads,snapshot,idle-tls,auth-logins}' rounds=3' \
+        scenario={scale,capacity,'oversized only=troupe'} \
         scenario={growth,'thresholds rounds=3'}' -settle=false'; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
