@@ -2,10 +2,11 @@ package actors
 
 // Storage is the number of queue segments and turn slices that an actor holds, for tests of giving them back.
 func Storage[M any](r Ref[M]) int {
-	r.b.mu.Lock()
-	defer r.b.mu.Unlock()
+	b := r.b.(*box[M])
+	b.mu.Lock()
+	defer b.mu.Unlock()
 	n := 0
-	for _, l := range [...]*lane[M]{&r.b.only, r.b.normal} {
+	for _, l := range [...]*lane[M]{&b.only, b.normal} {
 		if l == nil {
 			continue
 		}
@@ -16,7 +17,7 @@ func Storage[M any](r Ref[M]) int {
 			n++
 		}
 	}
-	if r.b.batch != nil {
+	if b.batch != nil {
 		n++
 	}
 	return n

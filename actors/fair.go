@@ -31,11 +31,13 @@ func Fair[M any](b Bound, route func(M) (queue *FairQueue[M], cost int64)) Polic
 
 // Hold says whether the messages of the Normal lane stay in the mailbox from now on. It is for the actor's own turn,
 // and needs Lanes. Control messages and ticks still arrive, and a retiring or restarted actor gets all.
-func (s Self[M]) Hold(on bool) {
-	Must(s.b.normal != nil, "Hold needs two lanes")
-	s.b.mu.Lock()
-	s.b.held = on
-	s.b.mu.Unlock()
+func (s Self[M]) Hold(on bool) { s.b.hold(on) }
+
+func (b *box[M]) hold(on bool) {
+	Must(b.normal != nil, "Hold needs two lanes")
+	b.mu.Lock()
+	b.held = on
+	b.mu.Unlock()
 }
 
 // FairClient is the account of one client in one Fair lane. The zero value is ready, and the lane refers to it only

@@ -22,7 +22,7 @@ type Behavior[M any] interface {
 
 // Self is what a behaviour knows about its own actor. It is a small value, valid as long as the behaviour lives.
 type Self[M any] struct {
-	b          *box[M]
+	b          mailbox[M]
 	generation uint32
 }
 
@@ -30,10 +30,10 @@ type Self[M any] struct {
 func (s Self[M]) Ref() Ref[M] { return Ref[M]{s.b} }
 
 // Name gives the actor's name.
-func (s Self[M]) Name() string { return s.b.name }
+func (s Self[M]) Name() string { return s.b.actorName() }
 
 // Now reads the system's clock.
-func (s Self[M]) Now() time.Time { return s.b.sys.clock.Now() }
+func (s Self[M]) Now() time.Time { return s.b.actorSystem().clock.Now() }
 
 // Retire makes the actor end after it has handled what was admitted.
 func (s Self[M]) Retire() { s.b.retire() }
@@ -41,10 +41,12 @@ func (s Self[M]) Retire() { s.b.retire() }
 // Listen says whether whispers in a lane wake the actor from now on; at first, and after a restart, they do. It is for
 // the actor's own turn. An actor that does not listen must make sure that something else will wake it: a tick, a timer,
 // or a message it is waiting for.
-func (s Self[M]) Listen(lane Lane, on bool) {
-	s.b.mu.Lock()
-	s.b.deaf[s.b.number(lane)] = !on
-	s.b.mu.Unlock()
+func (s Self[M]) Listen(lane Lane, on bool) { s.b.listen(lane, on) }
+
+func (b *box[M]) listen(at Lane, on bool) {
+	b.mu.Lock()
+	b.deaf[b.number(at)] = !on
+	b.mu.Unlock()
 }
 
 // Crowded does nothing.

@@ -60,9 +60,11 @@ type jobPanicked struct {
 // A restart or the end of the actor cancels the job with ErrStopped, before Behavior.Stop, and does not wait for it,
 // because it may be blocked in a file system. Its message is then dropped, and aborted if it is an Aborter. Run is
 // called in any case, so it can release what it was given.
-func (s Self[M]) Go(spec Job[M]) {
-	Must(spec.Name != "" && spec.Run != nil, "a job of %s lacks its name or its function", s.b.name)
-	b, sys := s.b, s.b.sys
+func (s Self[M]) Go(spec Job[M]) { s.b.startJob(s.generation, spec) }
+
+func (b *box[M]) startJob(generation uint32, spec Job[M]) {
+	Must(spec.Name != "" && spec.Run != nil, "a job of %s lacks its name or its function", b.name)
+	sys := b.sys
 	j := &job{sys: sys, name: spec.Name, stuckAfter: spec.StuckAfter, began: sys.now()}
 	if j.stuckAfter <= 0 {
 		j.stuckAfter = jobStuckAfterDefault
@@ -73,7 +75,7 @@ func (s Self[M]) Go(spec Job[M]) {
 	sys.countJob(b.kind, j.name)
 	b.mu.Lock()
 	b.more().jobs = append(b.more().jobs, j)
-	if b.generation != s.generation {
+	if b.generation != generation {
 		cancel(ErrStopped)
 	}
 	b.mu.Unlock()
@@ -85,7 +87,7 @@ func (s Self[M]) Go(spec Job[M]) {
 	run := func() {
 		defer cancel(nil)
 		defer disarm()
-		s.runJob(ctx, j, spec.Run)
+		b.runJob(ctx, generation, j, spec.Run)
 	}
 	switch d, delays := sys.dispatcher.(JobDispatcher); {
 	case spec.Launch != nil:
@@ -98,10 +100,12 @@ func (s Self[M]) Go(spec Job[M]) {
 }
 
 // Cancel cancels the actor's jobs of that name. Each still ends as its message.
-func (s Self[M]) Cancel(name string, cause error) {
-	s.b.mu.Lock()
-	defer s.b.mu.Unlock()
-	for _, j := range s.b.jobs() {
+func (s Self[M]) Cancel(name string, cause error) { s.b.cancelJob(name, cause) }
+
+func (b *box[M]) cancelJob(name string, cause error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for _, j := range b.jobs() {
 		if j.name == name {
 			j.cancel(cause)
 		}
@@ -130,8 +134,7 @@ func Pause(ctx context.Context, d time.Duration) error {
 	return context.Cause(ctx)
 }
 
-func (s Self[M]) runJob(ctx context.Context, j *job, run func(context.Context) M) {
-	b := s.b
+func (b *box[M]) runJob(ctx context.Context, generation uint32, j *job, run func(context.Context) M) {
 	if b.sys.labelled {
 		pprof.SetGoroutineLabels(pprof.WithLabels(b.kind.labels, pprof.Labels("job", j.name)))
 	}
@@ -147,7 +150,7 @@ func (s Self[M]) runJob(ctx context.Context, j *job, run func(context.Context) M
 		b.mu.Lock()
 		b.dropJob(j)
 		b.mu.Unlock()
-		b.PostSystemMessage(&jobPanicked{s.generation, b.report(reason, debug.Stack())})
+		b.PostSystemMessage(&jobPanicked{generation, b.report(reason, debug.Stack())})
 	}()
 	m := run(ctx)
 	returned = true
@@ -155,7 +158,7 @@ func (s Self[M]) runJob(ctx context.Context, j *job, run func(context.Context) M
 	size := sizeOf(&b.policy.traits, m)
 	b.mu.Lock()
 	b.dropJob(j)
-	current := b.generation == s.generation
+	current := b.generation == generation
 	if current {
 		_ = b.admit(Control, m, size, true)
 	}

@@ -7,7 +7,7 @@ import (
 
 // Ref is how one sends to an actor. It is a small value, safe for any goroutine; the zero Ref is an actor that has
 // ended.
-type Ref[M any] struct{ b *box[M] }
+type Ref[M any] struct{ b mailbox[M] }
 
 // Tell sends m and never waits. It returns ErrFull when the lane's policy refuses, and ErrStopped when the actor has
 // ended or is ending; on error the sender still owns m and has to answer its request itself. On nil the message
@@ -73,9 +73,8 @@ func (r Ref[M]) Depth(lane Lane) int {
 	if r.b == nil {
 		return 0
 	}
-	r.b.mu.Lock()
-	defer r.b.mu.Unlock()
-	return int(r.b.at(lane).n)
+	messages, _ := r.b.backlog(lane)
+	return messages
 }
 
 // Bytes is the size of the messages that wait in the lane.
@@ -83,9 +82,8 @@ func (r Ref[M]) Bytes(lane Lane) int64 {
 	if r.b == nil {
 		return 0
 	}
-	r.b.mu.Lock()
-	defer r.b.mu.Unlock()
-	return r.b.at(lane).bytes
+	_, bytes := r.b.backlog(lane)
+	return bytes
 }
 
 // Valid is false for the zero Ref.
@@ -96,7 +94,7 @@ func (r Ref[M]) Name() string {
 	if r.b == nil {
 		return ""
 	}
-	return r.b.name
+	return r.b.actorName()
 }
 
 // stop is Ref.Stop.

@@ -34,31 +34,34 @@ type timer[M any] struct {
 // too: an actor bounds what it arms itself. It goes through Coalesce. A restart or the end of the actor disarms the
 // timer (an Aborter is aborted with ErrStopped). stop disarms it and leaves m to the caller; a message that waits
 // already still arrives, so a message that may be outdated carries a generation.
-func (s Self[M]) After(d time.Duration, m M) (stop func()) { return s.arm("", d, m) }
+func (s Self[M]) After(d time.Duration, m M) (stop func()) { return s.b.arm(s.generation, "", d, m) }
 
 // Arm is After for a timer with a name, of which the actor has at most one: it replaces a timer of that name that has
 // not fired yet, and drops its message. If d is not positive, m is admitted at once.
 func (s Self[M]) Arm(name string, d time.Duration, m M) {
-	Must(name != "", "a timer of %s lacks its name", s.b.name)
+	Must(name != "", "a timer of %s lacks its name", s.b.actorName())
 	s.Disarm(name)
-	s.arm(name, d, m)
+	s.b.arm(s.generation, name, d, m)
 }
 
 // Disarm stops the timer of that name, if there is one. The message of a timer that has fired still arrives.
-func (s Self[M]) Disarm(name string) {
-	if t := s.timer(name); t != nil {
+func (s Self[M]) Disarm(name string) { s.b.disarm(s.generation, name) }
+
+func (b *box[M]) disarm(generation uint32, name string) {
+	if t := b.timer(generation, name); t != nil {
 		t.disarm()
 	}
 }
 
 // Armed reports whether a timer of that name has yet to fire.
-func (s Self[M]) Armed(name string) bool { return s.timer(name) != nil }
+func (s Self[M]) Armed(name string) bool { return s.b.armed(s.generation, name) }
 
-func (s Self[M]) timer(name string) *timer[M] {
-	b := s.b
+func (b *box[M]) armed(generation uint32, name string) bool { return b.timer(generation, name) != nil }
+
+func (b *box[M]) timer(generation uint32, name string) *timer[M] {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.extra == nil || b.generation != s.generation || name == "" {
+	if b.extra == nil || b.generation != generation || name == "" {
 		return nil
 	}
 	for _, t := range b.extra.timers {
@@ -69,11 +72,10 @@ func (s Self[M]) timer(name string) *timer[M] {
 	return nil
 }
 
-func (s Self[M]) arm(name string, d time.Duration, m M) (stop func()) {
-	b := s.b
+func (b *box[M]) arm(generation uint32, name string, d time.Duration, m M) (stop func()) {
 	t := &timer[M]{b: b, m: m, name: name}
 	b.mu.Lock()
-	if b.generation != s.generation {
+	if b.generation != generation {
 		b.mu.Unlock()
 		abort(m, ErrStopped)
 		return func() {}

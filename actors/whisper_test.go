@@ -22,10 +22,11 @@ func (s *sleeper) Stop()                           {}
 
 // asleep waits until the run of the actor's start is over: it would take what is whispered before its end.
 func asleep[M any](ref Ref[M]) {
+	b := ref.b.(*box[M])
 	for awake := true; awake; runtime.Gosched() {
-		ref.b.mu.Lock()
-		awake = ref.b.awake
-		ref.b.mu.Unlock()
+		b.mu.Lock()
+		awake = b.awake
+		b.mu.Unlock()
 	}
 }
 

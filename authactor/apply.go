@@ -27,7 +27,7 @@ func (p *Policy) Apply(index proto.Index, r *pb.InternalRaftRequest) (proto.Auth
 		return p.getRole(r.AuthRoleGet.Role)
 	}
 	next := *p
-	next.users, next.roles = p.users.Copy(), p.roles.Copy()
+	next.users, next.roles = p.users.clone(), p.roles.clone()
 	if r.AuthEnable == nil {
 		next.revision++
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/tidwall/btree"
 	"go.etcd.io/etcd/api/v3/authpb"
 
 	"troupe/proto"
@@ -30,8 +29,8 @@ type Policy struct {
 	revision uint64
 	// disabledAt is the auth revision of the last AuthDisable since the policy was loaded, or 0.
 	disabledAt uint64
-	users      *btree.Map[string, policyUser]
-	roles      *btree.Map[string, policyRole]
+	users      nameTable[policyUser]
+	roles      nameTable[policyRole]
 }
 
 type policyUser struct {
@@ -70,7 +69,7 @@ func (p *Policy) resolveUser(record *authpb.User, passwordSetAt uint64) policyUs
 // LoadPolicy builds a *Policy from the records of the three auth buckets, in any order. Without records it returns the
 // policy of a new cluster.
 func LoadPolicy(records []proto.BucketWrite) (proto.AuthPolicy, error) {
-	p := &Policy{revision: 1, users: &btree.Map[string, policyUser]{}, roles: &btree.Map[string, policyRole]{}}
+	p := &Policy{revision: 1, users: newNameTable[policyUser](), roles: newNameTable[policyRole]()}
 	for _, bucket := range []proto.Bucket{proto.BucketAuth, proto.BucketAuthRoles, proto.BucketAuthUsers} {
 		for _, r := range records {
 			if r.Bucket != bucket {

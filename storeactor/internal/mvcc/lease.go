@@ -3,7 +3,6 @@ package mvcc
 import (
 	"encoding/binary"
 
-	"github.com/tidwall/btree"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
@@ -29,9 +28,8 @@ type leaseTable struct {
 }
 
 func newLeaseTable() leaseTable {
-	options := btree.Options{NoLocks: true}
 	return leaseTable{dirty: true, ends: newLeaseEnds(), leaseView: leaseView{
-		table: btree.NewBTreeGOptions(func(a, b proto.Lease) bool { return a.ID < b.ID }, options),
+		table: newSortedSet(0, func(a, b proto.Lease) bool { return a.ID < b.ID }),
 		keys:  keytree.New[keytree.NoRef](),
 	}}
 }
@@ -39,7 +37,7 @@ func newLeaseTable() leaseTable {
 // publish gives what the next state shows, the same as before when nothing changed.
 func (t *leaseTable) publish() leaseView {
 	if t.dirty {
-		t.published = leaseView{table: t.table.Copy(), keys: t.keys.Copy()}
+		t.published = leaseView{table: t.table.clone(), keys: t.keys.Copy()}
 		t.dirty = false
 	}
 	return t.published

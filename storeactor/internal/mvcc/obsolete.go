@@ -1,8 +1,6 @@
 package mvcc
 
 import (
-	"github.com/tidwall/btree"
-
 	"troupe/proto"
 )
 
@@ -15,7 +13,7 @@ import (
 // keys, which then costs little more than its own work, and fills the queue again.
 type obsoleteKeys struct {
 	index *keyTree
-	queue *btree.BTreeG[obsoleteKey]
+	queue sortedSet[obsoleteKey]
 	// bytes is the size of the queue, which is kept in any case up to keptBytes.
 	bytes, keptBytes int
 	dropped          bool
@@ -43,9 +41,9 @@ const (
 
 func newObsoleteKeys(tree *keyTree) *obsoleteKeys {
 	o := &obsoleteKeys{index: tree, keptBytes: obsoleteKeptBytes, copier: new(entryCopier)}
-	o.queue = btree.NewBTreeGOptions(func(a, b obsoleteKey) bool {
+	o.queue = newSortedSet(obsoleteDegree, func(a, b obsoleteKey) bool {
 		return a.due < b.due || a.due == b.due && string(a.key) < string(b.key)
-	}, btree.Options{Degree: obsoleteDegree, NoLocks: true})
+	})
 	tree.Ascend(nil, func(e *keyEntry) bool {
 		o.add(e, 0)
 		return !o.dropped

@@ -4,8 +4,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"troupe/proto"
 	"troupe/storeactor/internal/schema"
 )
@@ -13,7 +11,7 @@ import (
 // Removed is the set of versions that a compaction dropped from the index. It is collected key by key and taken in
 // ascending order. Merging sorted runs spreads the sorting over the steps of both actors, however large the set is.
 type Removed struct {
-	runs *btree.BTreeG[removedRun]
+	runs sortedSet[removedRun]
 }
 
 // removedRun is packed as tightly as the index is, so that a compaction needs no more memory than it frees.
@@ -25,8 +23,7 @@ type removedRun struct {
 
 // NewRemoved returns a set of the given versions, and sorts the slice.
 func NewRemoved(versions []proto.Version) Removed {
-	r := Removed{btree.NewBTreeGOptions(func(a, b removedRun) bool { return a.first.Less(b.first) },
-		btree.Options{NoLocks: true})}
+	r := Removed{newSortedSet(0, func(a, b removedRun) bool { return a.first.Less(b.first) })}
 	r.add(versions)
 	return r
 }

@@ -5,8 +5,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/tidwall/btree"
-
 	"troupe/proto"
 	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
@@ -116,7 +114,7 @@ func HashKeep(s *State, rev proto.Revision) []proto.Version {
 
 // leaseView is the lease table with the attached keys; leaseTable makes copies of itself for it.
 type leaseView struct {
-	table *btree.BTreeG[proto.Lease]
+	table sortedSet[proto.Lease]
 	// keys has the ID of a lease followed by the key, for each attached key.
 	keys *keytree.Tree[keytree.NoRef]
 }
