@@ -9,7 +9,7 @@ default:
 
 # a local cluster of three: just dev, just dev --members 5
 dev *args:
-    go run ./cmd/troupe dev "$@"
+    go run -pgo=off ./cmd/troupe dev "$@"
 
 # go test, by default on all packages: just test ./raftactor/..., just test -tags slow ./integration/cluster/...
 test *args="./...":
@@ -56,7 +56,7 @@ fuzz pattern="." time="30s":
     while read -r file name; do
         dir=$(dirname "$file")
         echo "== $dir $name"
-        go test -C "$dir" -tags compat -pgo=off -gcflags='../...=-d=libfuzzer' -timeout 0 -run '^$' -args \
+        go test -C "$dir" -tags slow,compat -pgo=off -gcflags='../...=-d=libfuzzer' -timeout 0 -run '^$' -args \
             -test.fuzz "^$name\$" -test.fuzztime "$2" -test.fuzzminimizetime 20x \
             -test.fuzzcachedir "$(go env GOCACHE)/fuzz/troupe/$dir"
     done <<<"$targets"

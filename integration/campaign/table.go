@@ -104,7 +104,9 @@ var campaigns = []campaign{
 		{tags: long, dir: "integration/api/npmclient", run: "OtherLanguages", timeout: "10m"},
 	}},
 	{"durability", "kill -9 under load", []test{
-		{dir: "integration/storage/durability", timeout: "30m", settings: []setting{{"rounds", "durability.rounds", "100"}}},
+		{tags: slow, dir: "integration/storage/durability", timeout: "30m", settings: []setting{
+			{"rounds", "durability.rounds", "100"},
+		}},
 	}},
 	{"powercut", "power cuts on ext4 or XFS; run it for a new order of writes, syncs or renames (root)", []test{
 		{tags: long, dir: "integration/campaign/powercut", settings: []setting{

@@ -2,11 +2,10 @@ package harness
 
 import "testing"
 
-// Slow skips a test in the default tier, which keeps about one process test for each feature. The build tag slow runs
-// the test, and so does the tag of any other tier.
+// Slow leaves a test of the slow tier to .ci/full. .ci/run runs that tier with -short.
 func Slow(t testing.TB) {
 	t.Helper()
-	if !slowTag && !peersAllowed {
-		t.Skip("runs with -tags slow")
+	if testing.Short() {
+		t.Skip("runs without -short")
 	}
 }

@@ -15,15 +15,15 @@
 // each was used. Without flags the seeds 1 to 60 run; -differential.seeds changes their number, and
 // -differential.minutes runs new seeds for a time.
 //
-//	go test -tags compat ./integration/api/differential -v -differential.minutes=10
-//	go test -tags compat ./integration/api/differential -v -differential.seed=N
-//	go test -tags compat ./integration/api/differential -v -differential.script=FILE
+//	go test -tags slow,compat ./integration/api/differential -v -differential.minutes=10
+//	go test -tags slow,compat ./integration/api/differential -v -differential.seed=N
+//	go test -tags slow,compat ./integration/api/differential -v -differential.script=FILE
 //
 // TestAuth runs random scripts in which users, roles and permissions change and each call has a caller. They are not
 // shrunk: -differential.seed replays one and prints every call with etcd's answer. Their deliberate differences are
 // in authdeliberate_test.go.
 //
-//	go test -tags compat ./integration/api/differential -v -run TestAuth -timeout 0 -differential.minutes=10
+//	go test -tags slow,compat ./integration/api/differential -v -run TestAuth -timeout 0 -differential.minutes=10
 //
 // The package has no code outside its tests.
 package differential

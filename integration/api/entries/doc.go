@@ -5,7 +5,7 @@
 // The requests become raft entries one for one, so this is the proof that troupe's apply is etcd's function of the
 // entry. A failure prints the seed, the step and the requests before it; the same run is repeated with
 //
-//	go test -tags compat ./integration/api/entries -entries.seed=N -entries.steps=M
+//	go test -tags slow,compat ./integration/api/entries -entries.seed=N -entries.steps=M
 //
 // Without flags, three fixed seeds send 1,000 requests each. -entries.steps makes the run longer, and -entries.fresh
 // adds a new seed. The first seed also runs against etcd 3.5.

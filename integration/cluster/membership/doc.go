@@ -1,6 +1,6 @@
 // Package membership tests, with real processes, how members join, leave, hand over leadership and recover from lost
-// data or a lost quorum, and that every request for a change is answered. With -tags compat, the answers are compared
-// with etcd's. The flag -rounds sets how often the replacement test replaces a member.
+// data or a lost quorum, and that every request for a change is answered. With -tags slow,compat, the answers are
+// compared with etcd's. The flag -rounds sets how often the replacement test replaces a member.
 //
 // integration/api/differential compares the calls in any order, and integration/storage/files their files.
 package membership

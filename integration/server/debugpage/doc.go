@@ -1,5 +1,5 @@
-// Package debugpage tests the debug pages of a running member. With -tags compat, a headless Chromium opens them under
-// load. Those tests are skipped, with a message, where there is no Chromium (.ci/full installs one).
+// Package debugpage tests the debug pages of a running member. With -tags slow,compat, a headless Chromium opens them
+// under load. Those tests are skipped, with a message, where there is no Chromium (.ci/full installs one).
 //
 // Environment:
 //

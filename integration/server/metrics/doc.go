@@ -3,5 +3,5 @@
 // differ is in a list with its reason (differences_test.go). Other tests go through what the published alert rules and
 // dashboards read, and bound what clients can make /metrics hold and cost, and what a request allocates.
 //
-// The package has no code outside its tests. Those that run etcd need -tags compat.
+// The package has no code outside its tests. Those that run etcd need -tags slow,compat.
 package metrics

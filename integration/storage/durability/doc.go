@@ -4,7 +4,7 @@
 //
 // The normal run has few rounds; the long form is
 //
-//	go test ./integration/storage/durability -durability.rounds=100 -timeout 30m
+//	go test -tags slow ./integration/storage/durability -durability.rounds=100 -timeout 30m
 //
 // or TROUPE_DURABILITY_ROUNDS=100 in the environment.
 package durability

@@ -7,5 +7,5 @@
 // record_test.go writes the files. It needs a directory with the programs etcd-3.4, etcdctl-3.4 (Debian 12's packages
 // etcd-server and etcd-client, unpacked), etcd-3.5, etcd-3.6 and etcd-3.7 (builds of go.etcd.io/etcd/server/v3):
 //
-//	go test -tags long ./integration/storage/oldetcd -run Record -oldetcd.programs=DIR
+//	go test -tags slow,compat,long ./integration/storage/oldetcd -run Record -oldetcd.programs=DIR
 package oldetcd

@@ -1,3 +1,5 @@
+//go:build slow
+
 // Package dev_test runs `troupe dev` as a user does.
 package dev_test
 

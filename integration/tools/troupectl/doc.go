@@ -1,3 +1,3 @@
-// Package troupectl tests the troupectl program against troupe. With -tags compat, it repeats tests against etcd and
-// compares troupectl with etcdctl.
+// Package troupectl tests the troupectl program against troupe. With -tags slow,compat, it repeats tests against etcd
+// and compares troupectl with etcdctl.
 package troupectl

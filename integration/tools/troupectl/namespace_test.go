@@ -13,7 +13,7 @@ import (
 
 // TestUndoDeletedNamespace runs the manual's commands on a real control plane. It needs micromamba, but not root:
 //
-//	go test -tags kubernetes ./integration/tools/troupectl -run UndoDeletedNamespace
+//	go test -tags slow,kubernetes ./integration/tools/troupectl -run UndoDeletedNamespace
 func TestUndoDeletedNamespace(t *testing.T) {
 	harness.TroupeOnly(t, "continuous backup")
 	archive := t.TempDir()

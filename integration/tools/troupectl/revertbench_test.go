@@ -1,3 +1,5 @@
+//go:build slow
+
 package troupectl
 
 import (
@@ -14,7 +16,7 @@ import (
 
 // BenchmarkRevert overwrites 100,000 keys of 256 bytes, and reports the seconds of that and of its revert:
 //
-//	go test ./integration/tools/troupectl -run '^$' -bench Revert -benchtime 1x -v
+//	go test -tags slow ./integration/tools/troupectl -run '^$' -bench Revert -benchtime 1x -v
 func BenchmarkRevert(b *testing.B) {
 	const keys = 100_000
 	for _, load := range []struct{ writers, keysPerTxn int }{{16, 1}, {256, 1}, {1, 125}} {

@@ -1,5 +1,0 @@
-//go:build slow
-
-package harness
-
-const slowTag = true
