@@ -11,7 +11,7 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "51f6d2cc"
+const lastReleaseCommit = "ebef6814"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 

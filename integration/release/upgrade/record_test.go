@@ -35,6 +35,7 @@ func TestFixture_EachReleaseIsComplete(t *testing.T) {
 		writeRepairing(t, release)
 		writeTransferred(t, release)
 		writeForcedOut(t, release)
+		writeRetention(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)
