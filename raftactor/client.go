@@ -95,6 +95,9 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 	if err := recovery.CheckRecovered(r, cfg.AppliedAtStart, cfg.Membership); err != nil {
 		return err
 	}
+	if err := recovery.CommitProven(cfg.Log, r); err != nil {
+		return err
+	}
 	cfg.Membership = membership.RecoverVacancy(cfg.Membership, r.Entries, cfg.AppliedAtStart)
 	if r.Uncopied {
 		cfg.Logger.Warn().Msg("the torn end of the log was cut off without a copy, the disk is full")

@@ -9,9 +9,10 @@ import (
 	"troupe/raftactor/internal/rafterr"
 )
 
-// A leader has every committed entry, unless a majority was put back in time, for example from volume snapshots. It
-// then writes another history. A member that has committed more of the first one can never follow: raft neither
-// replaces a committed entry nor says why. So that member exits with the reason.
+// A leader has every committed entry, unless the cluster has two histories: a majority was put back in time, for
+// example from volume snapshots, or a minority has elected a leader. A member that has committed more of the other
+// history can never follow, because raft neither replaces a committed entry nor says why. So that member exits with the
+// reason. It cannot know which history is the right one.
 
 // contradicts reports whether an append names an entry that differs from one that this member has committed.
 func (c *Core) contradicts(m *raftpb.Message) bool {
@@ -40,10 +41,10 @@ func (c *Core) expelIfOther(m *raftpb.Message, index, term uint64) bool {
 		return false
 	}
 	c.rolledBack = true
-	c.emit(Expel{fmt.Errorf("%w: this member has committed %d entries, and leader %x has another entry %d. The other "+
-		"members were probably put back to an earlier time, so these files may hold writes that they lack. Keep the "+
-		"files: move them aside, and replace this member", rafterr.ErrLogContradicts, c.hard.GetCommit(), m.GetFrom(),
-		index)})
+	c.emit(Expel{fmt.Errorf("%w: this member has committed %d entries, and leader %x has another entry %d. Either side "+
+		"may hold acknowledged writes that the other lacks. Keep every data directory, and compare both sides before "+
+		"you replace anything: see \"Members that differ\" in docs/recovery.md", rafterr.ErrLogContradicts,
+		c.hard.GetCommit(), m.GetFrom(), index)})
 	return true
 }
 
@@ -55,5 +56,5 @@ func (c *Core) showLogEnd(m *raftpb.Message) {
 	}
 	last := c.log.last()
 	c.send([]*raftpb.Message{{Type: raftpb.MsgApp.Enum(), From: m.To, To: m.From, Term: m.Term,
-		Index: &last, LogTerm: new(uint64(c.termAt(proto.Index(last))))}})
+		Index: &last, LogTerm: new(uint64(c.termAt(proto.Index(last)))), Commit: new(c.hard.GetCommit())}})
 }

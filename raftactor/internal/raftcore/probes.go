@@ -29,6 +29,9 @@ type largeAppend struct {
 // 1 MiB, and every read round brings such a response. On a slow link the copies queue behind the first, and delay the
 // entries that follow. So none is sent on a guess. m is turned into a check: an append with only the entries that have
 // not been sent, which the follower rejects if the others were lost. An empty check is sent once per election timeout.
+//
+// A check is an append that raft itself would send from that index. It must keep the commit index: a follower that gets
+// a membership change has to learn that the one before is committed.
 func (c *Core) repeatsProbe(m *raftpb.Message) bool {
 	if m.GetType() != raftpb.MsgApp || logentry.TotalBytes(m.GetEntries()) <= probeFreeBytes {
 		return false
@@ -45,10 +48,6 @@ func (c *Core) repeatsProbe(m *raftpb.Message) bool {
 		m.Index, m.LogTerm = new(sent.last), new(sent.lastTerm)
 	}
 	sent.followed = slices.Compact(append(sent.followed, m.GetIndex()))
-	if len(sent.followed) > 1 {
-		// Raft will go on from the end of the large append, and a follower ignores one that begins before its commit index.
-		m.Commit = new(min(m.GetCommit(), sent.followed[1]))
-	}
 	if n := len(m.Entries); n > 0 {
 		sent.last, sent.lastTerm = m.Entries[n-1].GetIndex(), m.Entries[n-1].GetTerm()
 	}

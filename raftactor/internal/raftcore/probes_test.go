@@ -55,3 +55,17 @@ func TestProbes_ALargeOneIsNotRepeatedAtEachHeartbeat(t *testing.T) {
 		t.Errorf("the follower is at %d, and the leader at %d", slow.published, leader.published)
 	}
 }
+
+func TestProbes_ACheckKeepsTheCommitIndex(t *testing.T) {
+	c := &Core{catchUp: newCatchUp()}
+	large := fixture.LogEntry(2, 11, fixture.EncodedPut(1, "k", 2*probeFreeBytes))
+	probe := func(commit uint64, entries ...*raftpb.Entry) *raftpb.Message {
+		return &raftpb.Message{Type: raftpb.MsgApp.Enum(), To: new(uint64(2)), Term: new(uint64(2)),
+			Index: new(uint64(10)), Commit: &commit, Entries: entries}
+	}
+	c.repeatsProbe(probe(10, large))
+	check := probe(12, large, fixture.LogEntry(2, 12, nil), fixture.LogEntry(2, 13, nil))
+	if c.repeatsProbe(check) || check.GetIndex() != 11 || len(check.Entries) != 2 || check.GetCommit() != 12 {
+		t.Errorf("got %v, want the two entries after 11, and commit index 12", check)
+	}
+}

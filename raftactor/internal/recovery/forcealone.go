@@ -57,6 +57,9 @@ func CommittedMembers(r *wal.Recovered, applied proto.Index, m *proto.Membership
 // agreed. It is for a cluster whose quorum is lost for good; the others must never run again. The log is synced, and r
 // is what the member then starts from. It gives the ids of the removed, and changes nothing when there is nobody else.
 func ForceAlone(l *wal.Log, r *wal.Recovered, applied proto.Index, m *proto.Membership) ([]proto.MemberID, error) {
+	if err := CommitProven(l, r); err != nil {
+		return nil, err
+	}
 	members, err := CommittedMembers(r, applied, m)
 	if err != nil {
 		return nil, err
