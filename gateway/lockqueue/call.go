@@ -26,13 +26,10 @@ type Call struct {
 	// state takes the next result.
 	state func(Result) Step
 	place place
-	// joined is the header of the last join that succeeded, and nil before the first.
+	// joined is the header of the join, and nil unless that has succeeded.
 	joined *pb.ResponseHeader
-	// joinedAgain says that the key has vanished once. One that the call finds after that is a later call's, and keeps
-	// its value.
-	joinedAgain bool
-	// changedValue says that this call has replaced the value of a key that it found.
-	changedValue bool
+	// found says that another call has created the key.
+	found bool
 
 	// failure is why the call fails, and nil until then.
 	failure  error
@@ -41,16 +38,16 @@ type Call struct {
 	failedCleanups int
 }
 
-// place is what a call knows about its lease's key. It starts afresh when the key vanishes.
+// place is what a call knows about its lease's key. It is empty before the join, and once the key is gone.
 type place struct {
-	// created is the key's create revision, or 0 if the call knows of no key.
+	// created is the key's create revision.
 	created int64
-	// ours says that this call has created the key, and behind that another key was in the queue then.
-	ours, behind bool
-	// first says that the key was seen first in the queue, and rewritten that it was seen with a version above 1.
-	first, rewritten bool
-	// unsure says that a join has an unknown outcome, so there may be a key whose create revision is not known.
-	unsure bool
+	// written is the revision of the write that entitles this call to withdraw the key, or 0.
+	written int64
+	// createdBehind says that this call has created the key, and that another one was in the queue then.
+	createdBehind bool
+	// first says that the key was seen first in the queue.
+	first bool
 }
 
 // Lock begins a Lock call.
@@ -106,57 +103,61 @@ func (c *Call) join() Step {
 }
 
 func (c *Call) onJoined(r Result) Step {
-	switch {
-	case errors.Is(r.Err, storeactor.ErrLeaseNotFound) && c.joined != nil:
-		return c.expired()
-	case outcomeUnknown(r.Err):
-		c.place = place{unsure: true}
-		return c.fail(r.Err)
-	case r.Err != nil:
+	if r.Err != nil {
 		return c.fail(r.Err)
 	}
 	c.joined = r.Txn.GetHeader()
 	if !r.Txn.GetSucceeded() {
-		return c.found(keyAt(r.Txn, 0), keyAt(r.Txn, 1))
+		return c.onFound(r)
 	}
 	ahead := keyAt(r.Txn, 0)
-	c.place = place{created: c.joined.GetRevision(), ours: true, behind: ahead != nil}
+	c.place = place{created: c.joined.GetRevision(), written: c.joined.GetRevision(), createdBehind: ahead != nil}
 	return c.waitBehind(ahead, c.joined)
 }
 
-func (c *Call) expired() Step {
-	c.granted = false // nothing is left to revoke
-	if c.campaign {
-		return c.fail(rpcerr.ErrCandidateExpired)
+// onFound goes on with a key that another call has created.
+func (c *Call) onFound(r Result) Step {
+	own, first := keyAt(r.Txn, 0), keyAt(r.Txn, 1)
+	c.found = true
+	c.place = place{created: own.GetCreateRevision(), first: own.GetCreateRevision() == first.GetCreateRevision()}
+	c.noteWrite(r)
+	if c.campaign && !bytes.Equal(own.GetValue(), c.value) {
+		return c.changeValue(c.joined.GetRevision())
 	}
-	return c.fail(rpcerr.ErrLockExpired)
+	return c.ownOrLook(c.joined)
 }
 
-// found goes on with a key that another call has created.
-func (c *Call) found(own, first *mvccpb.KeyValue) Step {
-	c.place = place{created: own.GetCreateRevision(), rewritten: own.GetVersion() > 1,
-		first: own.GetCreateRevision() == first.GetCreateRevision()}
-	switch {
-	case c.campaign && !c.joinedAgain && !bytes.Equal(own.GetValue(), c.value):
-		c.state = c.onValueChanged
-		return Step{Action: Write, Txn: c.queue.changeValue(own.GetModRevision(), c.value, c.lease)}
-	case c.place.first:
-		return c.secure(c.joined)
+// noteWrite is rule 3.
+func (c *Call) noteWrite(r Result) {
+	c.place.written = 0
+	if r.Left == nil {
+		c.place.written = r.Txn.GetHeader().GetRevision()
 	}
-	return c.look()
+}
+
+func (c *Call) changeValue(modified int64) Step {
+	c.state = c.onValueChanged
+	return Step{Action: Write, Txn: c.queue.changeValue(modified, c.value, c.lease)}
 }
 
 func (c *Call) onValueChanged(r Result) Step {
-	switch {
-	case r.Err != nil:
+	if r.Err != nil {
 		return c.fail(r.Err)
-	case !r.Txn.GetSucceeded():
-		return c.join()
 	}
-	c.changedValue = true
-	c.place.rewritten = true
+	if r.Txn.GetSucceeded() {
+		c.noteWrite(r)
+		return c.ownOrLook(r.Txn.GetHeader())
+	}
+	if now := keyAt(r.Txn, 0); now.GetCreateRevision() == c.place.created {
+		return c.changeValue(now.GetModRevision())
+	}
+	return c.vanished()
+}
+
+// ownOrLook goes on after a write to a key that the call has found.
+func (c *Call) ownOrLook(at *pb.ResponseHeader) Step {
 	if c.place.first {
-		return c.own(r.Txn.GetHeader())
+		return c.own(at)
 	}
 	return c.look()
 }
@@ -173,30 +174,28 @@ func (c *Call) onLooked(r Result) Step {
 	}
 	own := keyAt(r.Txn, 0)
 	if own.GetCreateRevision() != c.place.created {
-		return c.vanished(keyAt(r.Txn, 1) != nil)
+		return c.vanished()
 	}
-	c.place.rewritten = own.GetVersion() > 1
 	return c.waitBehind(keyAt(r.Txn, 1), r.Txn.GetHeader())
 }
 
-// vanished is rule 4. neverFirst says that a key which was ahead of the lost one is still there.
-func (c *Call) vanished(neverFirst bool) Step {
-	mayJoin := neverFirst || !c.place.ours
+// vanished is rule 4.
+func (c *Call) vanished() Step {
 	c.place = place{}
-	c.state = func(r Result) Step { return c.onLeaseSought(r, mayJoin) }
+	c.state = c.onLeaseSought
 	return Step{Action: FindLease, Lease: c.lease}
 }
 
-// onLeaseSought takes a lease for alive if the question has failed. A join would still tell.
-func (c *Call) onLeaseSought(r Result, mayJoin bool) Step {
-	switch {
-	case errors.Is(r.Err, storeactor.ErrLeaseNotFound):
-		return c.expired()
-	case !mayJoin:
+// onLeaseSought takes a lease for alive if the question has failed.
+func (c *Call) onLeaseSought(r Result) Step {
+	if !errors.Is(r.Err, storeactor.ErrLeaseNotFound) {
 		return c.fail(rpcerr.ErrWaiterDeleted)
 	}
-	c.joinedAgain = true
-	return c.join()
+	c.granted = false // nothing is left to revoke
+	if c.campaign {
+		return c.fail(rpcerr.ErrCandidateExpired)
+	}
+	return c.fail(rpcerr.ErrLockExpired)
 }
 
 // waitBehind waits for the key that was just ahead at a header's revision, if there was one. It also watches the own
@@ -204,7 +203,7 @@ func (c *Call) onLeaseSought(r Result, mayJoin bool) Step {
 func (c *Call) waitBehind(ahead *mvccpb.KeyValue, at *pb.ResponseHeader) Step {
 	if ahead == nil {
 		c.place.first = true
-		return c.secure(at)
+		return c.own(at)
 	}
 	c.state = c.onWatched
 	return Step{Action: Watch, Watches: []*pb.WatchCreateRequest{
@@ -216,38 +215,6 @@ func (c *Call) onWatched(r Result) Step {
 		return c.fail(r.Err)
 	}
 	return c.look()
-}
-
-// secure is rule 3, for a key that was first at a header's revision.
-func (c *Call) secure(at *pb.ResponseHeader) Step {
-	if c.place.ours || c.place.rewritten {
-		return c.own(at)
-	}
-	c.state = func(r Result) Step { return c.onHistoryRead(r, at) }
-	return Step{Action: Read, Txn: c.queue.lookAtCreation(c.place.created)}
-}
-
-func (c *Call) onHistoryRead(r Result, at *pb.ResponseHeader) Step {
-	switch {
-	case errors.Is(r.Err, storeactor.ErrCompacted):
-	case r.Err != nil:
-		return c.fail(r.Err)
-	case keyAt(r.Txn, 0) == nil:
-		return c.own(at)
-	}
-	c.state = c.onRewritten
-	return Step{Action: Write, Txn: c.queue.rewrite(c.place.created)}
-}
-
-func (c *Call) onRewritten(r Result) Step {
-	switch {
-	case r.Err != nil:
-		return c.fail(r.Err)
-	case !r.Txn.GetSucceeded() && keyAt(r.Txn, 0).GetCreateRevision() != c.place.created:
-		return c.vanished(false)
-	}
-	c.place.rewritten = true
-	return c.own(r.Txn.GetHeader())
 }
 
 // own answers that the lease owns the lock. As in etcd, a Campaign has the header of its join.

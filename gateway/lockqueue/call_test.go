@@ -18,7 +18,7 @@ import (
 
 var errorNames = map[string]error{
 	"timeout": raftactor.ErrTimeout, "dropped": raftactor.ErrNeverProposed, "stopped": raftactor.ErrStopped,
-	"overload": raftactor.ErrTooManyRequests, "no-space": storeactor.ErrNoSpace, "compacted": storeactor.ErrCompacted,
+	"overload": raftactor.ErrTooManyRequests, "no-space": storeactor.ErrNoSpace,
 	"no-lease": storeactor.ErrLeaseNotFound, "denied": authactor.ErrPermissionDenied,
 }
 
@@ -145,8 +145,6 @@ func describeOp(op *pb.RequestOp) string {
 		return fmt.Sprintf("get %s", get.Key)
 	case get.SortOrder == pb.RangeRequest_ASCEND:
 		return "get first"
-	case get.Revision != 0:
-		return fmt.Sprintf("get last up to %d at revision %d", get.MaxCreateRevision, get.Revision)
 	case get.MaxCreateRevision != 0:
 		return fmt.Sprintf("get last up to %d", get.MaxCreateRevision)
 	}

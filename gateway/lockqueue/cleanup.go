@@ -24,31 +24,24 @@ func outcomeUnknown(err error) bool {
 }
 
 // fail ends the call with an error. The caller waits for one attempt to clean up, but not for repeats.
-//
-// A refusal promises that the keys are as before the call. So it withdraws no key that the call has found, and it
-// becomes a timeout if something that the call has written stays.
 func (c *Call) fail(err error) Step {
 	c.failure = err
-	if rpcerr.IsRefusal(err) && c.changedValue {
-		c.failure = raftactor.ErrTimeout
-	}
-	switch {
-	case c.place.unsure:
+	if c.joined == nil && outcomeUnknown(err) {
 		// The caller has waited for a whole request timeout already.
 		return c.answerThen(c.cleanUp)
-	case rpcerr.IsRefusal(c.failure) && !c.place.ours && !c.granted:
-		return c.finish()
 	}
 	return c.cleanUp()
 }
 
 // answerThen gives the caller its error, unless it has it already, and goes on with next.
+//
+// A refusal promises that the keys are as before the call. It becomes a timeout if they are not.
 func (c *Call) answerThen(next func() Step) Step {
 	if c.answered {
 		return next()
 	}
 	err := c.failure
-	if rpcerr.IsRefusal(err) && c.place.ours {
+	if rpcerr.IsRefusal(err) && (c.found || c.place.created != 0) {
 		err = raftactor.ErrTimeout
 	}
 	c.state = func(Result) Step { return next() }
@@ -81,26 +74,18 @@ func (c *Call) onRevoked(r Result) Step {
 // withdraw is rule 2. It proposes nothing if the call knows that the transaction would delete nothing.
 func (c *Call) withdraw() Step {
 	p := c.place
-	evenIfFirst := p.ours && p.behind && !p.rewritten
-	if p.created == 0 && !p.unsure || p.first && !evenIfFirst {
+	if p.written == 0 || p.first && !p.createdBehind {
 		return c.finish()
 	}
 	c.state = c.onWithdrawn
-	return Step{Action: Withdraw, Txn: c.queue.withdrawal(p.created, evenIfFirst), Key: c.queue.key,
-		Permitted: c.joined != nil}
+	return Step{Action: Withdraw, Txn: c.queue.withdrawal(p), Key: c.queue.key, Permitted: true}
 }
 
 func (c *Call) onWithdrawn(r Result) Step {
 	if r.Err != nil {
 		return c.repeatCleanup(r.Err)
 	}
-	left := keyAt(r.Txn, 1)
-	switch {
-	case c.place.unsure:
-		// Without a create revision the transaction has deleted nothing. But it has told that revision, if there is a key.
-		c.place = place{created: left.GetCreateRevision()}
-		return c.withdraw()
-	case left.GetCreateRevision() != c.place.created:
+	if keyAt(r.Txn, 1).GetCreateRevision() != c.place.created {
 		c.place = place{}
 	}
 	return c.finish()

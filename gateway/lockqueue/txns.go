@@ -18,25 +18,25 @@ func newQueue(name []byte, lease string) queue {
 	return queue{prefix: prefix, end: slices.Concat(name, []byte{'/' + 1}), key: slices.Concat(prefix, []byte(lease))}
 }
 
-// join creates the key and returns the one just ahead. If the key exists, it returns that and the first one.
+// join creates the key and returns the one just ahead. If the key exists, it returns that and the first one, and
+// rewrites it unchanged.
 func (q queue) join(value []byte, lease int64) *pb.TxnRequest {
 	first := &pb.RangeRequest{Key: q.prefix, RangeEnd: q.end, Limit: 1, KeysOnly: true,
 		SortOrder: pb.RangeRequest_ASCEND, SortTarget: pb.RangeRequest_CREATE}
 	return &pb.TxnRequest{
 		Compare: []*pb.Compare{createdAt(q.key, 0)},
 		Success: []*pb.RequestOp{rangeOp(q.last()), putOp(&pb.PutRequest{Key: q.key, Value: value, Lease: lease})},
-		Failure: []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: q.key}), rangeOp(first)},
+		Failure: []*pb.RequestOp{rangeOp(&pb.RangeRequest{Key: q.key}), rangeOp(first),
+			putOp(&pb.PutRequest{Key: q.key, IgnoreValue: true, IgnoreLease: true})},
 	}
 }
 
-// changeValue fails if the key was written after a revision. So it cannot overwrite a later call's value, however late
-// it is applied.
+// changeValue only returns the key if that was written after a revision. So it cannot overwrite a later call's value,
+// however late it is applied.
 func (q queue) changeValue(modified int64, value []byte, lease int64) *pb.TxnRequest {
-	return &pb.TxnRequest{
-		Compare: []*pb.Compare{{Key: q.key, Target: pb.Compare_MOD,
-			TargetUnion: &pb.Compare_ModRevision{ModRevision: modified}}},
-		Success: []*pb.RequestOp{putOp(&pb.PutRequest{Key: q.key, Value: value, Lease: lease})},
-	}
+	txn := onlyIf(q.modifiedAt(modified), putOp(&pb.PutRequest{Key: q.key, Value: value, Lease: lease}))
+	txn.Failure = []*pb.RequestOp{q.ownOp()}
+	return txn
 }
 
 // look returns the key and the one just ahead.
@@ -44,34 +44,17 @@ func (q queue) look(created int64) *pb.TxnRequest {
 	return &pb.TxnRequest{Success: []*pb.RequestOp{q.ownOp(), rangeOp(q.ahead(created))}}
 }
 
-// lookAtCreation returns the key that was just ahead when this one was created.
-func (q queue) lookAtCreation(created int64) *pb.TxnRequest {
-	ahead := q.ahead(created)
-	ahead.Revision = created
-	return &pb.TxnRequest{Success: []*pb.RequestOp{rangeOp(ahead)}}
-}
-
-// rewrite raises the key's version from 1 to 2, or else returns the key.
-func (q queue) rewrite(created int64) *pb.TxnRequest {
-	return &pb.TxnRequest{
-		Compare: []*pb.Compare{createdAt(q.key, created), q.unwritten()},
-		Success: []*pb.RequestOp{putOp(&pb.PutRequest{Key: q.key, IgnoreValue: true, IgnoreLease: true})},
-		Failure: []*pb.RequestOp{q.ownOp()},
+// withdrawal deletes the key if rule 2 allows it. Its second response has the key that is left. It has no put, so
+// NOSPACE does not refuse it.
+func (q queue) withdrawal(p place) *pb.TxnRequest {
+	deletion := deleteOp(q.key)
+	if !p.createdBehind {
+		// A comparison over a range must hold for every key in it.
+		isFirst := &pb.Compare{Key: q.prefix, RangeEnd: q.end, Target: pb.Compare_CREATE, Result: pb.Compare_GREATER,
+			TargetUnion: &pb.Compare_CreateRevision{CreateRevision: p.created - 1}}
+		deletion = txnOp(&pb.TxnRequest{Compare: []*pb.Compare{isFirst}, Failure: []*pb.RequestOp{deletion}})
 	}
-}
-
-// withdrawal deletes the key with a create revision unless it is first. With evenIfFirst, it also deletes a first key
-// of version 1. Its second response has the key that is left. It has no put, so NOSPACE does not refuse it.
-func (q queue) withdrawal(created int64, evenIfFirst bool) *pb.TxnRequest {
-	// A comparison over a range must hold for every key in it.
-	isFirst := &pb.Compare{Key: q.prefix, RangeEnd: q.end, Target: pb.Compare_CREATE, Result: pb.Compare_GREATER,
-		TargetUnion: &pb.Compare_CreateRevision{CreateRevision: created - 1}}
-	byPosition := &pb.TxnRequest{Compare: []*pb.Compare{isFirst}, Failure: []*pb.RequestOp{deleteOp(q.key)}}
-	if evenIfFirst {
-		byPosition.Success = []*pb.RequestOp{txnOp(onlyIf(q.unwritten(), deleteOp(q.key)))}
-	}
-	deletion := onlyIf(createdAt(q.key, created), txnOp(byPosition))
-	return &pb.TxnRequest{Success: []*pb.RequestOp{txnOp(deletion), q.ownOp()}}
+	return &pb.TxnRequest{Success: []*pb.RequestOp{txnOp(onlyIf(q.modifiedAt(p.written), deletion)), q.ownOp()}}
 }
 
 // Proclaim returns the transaction that changes a leader's value and lease. It fails if the leader's key is gone.
@@ -98,8 +81,8 @@ func (q queue) ahead(created int64) *pb.RangeRequest {
 
 func (q queue) ownOp() *pb.RequestOp { return rangeOp(&pb.RangeRequest{Key: q.key, KeysOnly: true}) }
 
-func (q queue) unwritten() *pb.Compare {
-	return &pb.Compare{Key: q.key, Target: pb.Compare_VERSION, TargetUnion: &pb.Compare_Version{Version: 1}}
+func (q queue) modifiedAt(revision int64) *pb.Compare {
+	return &pb.Compare{Key: q.key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
 }
 
 func createdAt(key []byte, revision int64) *pb.Compare {

@@ -121,9 +121,10 @@
 //   - Once a call has done so, the key goes only by Unlock, Resign, a deletion or its lease's end.
 //   - Only a lease that has ended is called expired, and a refusal leaves the keys as they were.
 //   - A call that fails withdraws its key and revokes a granted lease, unless its member stops or stays out of reach.
-//     A first key may stay only if the call cannot know that it has created it behind another, or if it was rewritten.
-//   - A call does not create its key again after another call has owned and released it.
-//   - A Campaign overwrites no value that was written after its join, and no key is rewritten needlessly.
+//     The key may stay if another call has written it since, or if this one cannot know that its write was the last
+//     that counts. A first key may also stay unless the call has created it behind another.
+//   - A call never creates its key again, and does not withdraw that of a call which began after it was over.
+//   - A Campaign overwrites no value that was written after it last saw the key.
 //   - After healing, every waiter gets its turn.
 //
 // # Damaged voters

@@ -35,8 +35,8 @@ type lockCall struct {
 	granted, campaign bool
 	// giveUp wakes the client, once.
 	giveUp func()
-	// began and left are logical times. left is 0 until the member knows that the client has gone.
-	began, left int64
+	// These are logical times. left is 0 until the member knows that the client has gone.
+	began, left, answeredAt int64
 
 	answered bool
 	owner    *proto.LeaderKey
@@ -44,14 +44,14 @@ type lockCall struct {
 
 	// The rest is for the checkers. The key must have existed at log index since or later.
 	since proto.Index
-	// place is the key that the call's last join has met, unless that join was applied after one of its withdrawals.
-	place     *place
-	withdrawn bool
-	// joinedAt is the index of that join.
-	joinedAt proto.Index
-	// lastWrite is the error of the last Write.
-	lastWrite      error
-	failedCleanups int
+	// place is the key that the call's join has met.
+	place *place
+	// lookedAt is the index of the last Write, which has told the call the key's state.
+	lookedAt proto.Index
+	// lastWrite is the error of the last Write. leftDuringWrite says that the client had gone when one succeeded.
+	lastWrite       error
+	leftDuringWrite bool
+	failedCleanups  int
 }
 
 // Err implements raftactor.Caller.
@@ -139,6 +139,7 @@ func (c *lockCall) execute(step lockqueue.Step) (r lockqueue.Result) {
 		_, r.Err = c.propose(step.Action, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: step.Lease}})
 	case lockqueue.Answer:
 		c.answered = true
+		c.answeredAt = c.p.w.tick()
 		c.owner, c.err = step.Owner.GetLeader(), step.Err
 		c.checkAnswer()
 		c.giveUp()
@@ -267,11 +268,10 @@ func (c *lockCall) noteResult(action lockqueue.Action, err error) {
 	switch w := c.p.w; {
 	case action == lockqueue.Write:
 		c.lastWrite = err
+		c.leftDuringWrite = err == nil && c.left != 0
 		if c.left != 0 && errors.Is(err, raftactor.ErrNeverProposed) {
 			w.count["lock write dropped"]++
 		}
-	case errors.Is(err, storeactor.ErrCompacted):
-		w.count["creation of a key compacted"]++
 	case err != nil && (action == lockqueue.Withdraw || action == lockqueue.Revoke):
 		c.failedCleanups++
 	}

@@ -18,9 +18,9 @@ const (
 	expiryIsTrue  invariant = "only a lease that has ended is called expired"
 	waiterLeaves  invariant = "a waiter that has left is withdrawn"
 	refusalIsTrue invariant = "a refused Lock or Campaign leaves the keys as they were"
-	valueStays    invariant = "a Campaign overwrites no value that was written after its join"
-	staysReleased invariant = "a call does not take a lock again that was released after it had queued for it"
-	fewRewrites   invariant = "a key is rewritten only if it may have been created behind another"
+	valueStays    invariant = "a Campaign overwrites no value that was written after it last saw the key"
+	staysReleased invariant = "a call that has created or found its key never creates it again"
+	repeatKeeps   invariant = "a call whose caller has left does not withdraw the key of a later call"
 
 	// A call may give up its cleanup after cleanupsMin attempts.
 	cleanupsMin = 10
@@ -48,9 +48,11 @@ type lockWrite struct {
 type place struct {
 	slot    int
 	created int64
-	// writer is the call that gave the key its present value.
+	// writer is the call that has written the key last.
 	creator, writer *lockCall
-	behind          bool
+	// joined are the calls that have created or found the key.
+	joined []*lockCall
+	behind bool
 	// goneAt is the index of the entry that deleted the key, or 0. withdrawn says that no client had asked for that.
 	goneAt    proto.Index
 	withdrawn bool
@@ -84,12 +86,12 @@ func (w *world) followQueue(r *pb.InternalRaftRequest, e *entry) {
 			w.keyWritten(w.lock.place(old.created), write, old, change.record)
 		}
 	}
-	switch c := write.call; {
-	case write.action == lockqueue.Withdraw:
-		c.withdrawn = true
-	case write.action == lockqueue.Write && isJoin(r.Txn) && e.err == nil && !c.withdrawn:
-		c.joinedAt = e.index
-		c.place = w.lock.place(e.keys[queueSlot(c.lease.id)].created)
+	if c := write.call; write.action == lockqueue.Write && e.err == nil {
+		c.lookedAt = e.index
+		if isJoin(r.Txn) {
+			c.place = w.lock.place(e.keys[queueSlot(c.lease.id)].created)
+			c.place.joined = append(c.place.joined, c)
+		}
 	}
 }
 
@@ -99,10 +101,7 @@ func isJoin(txn *pb.TxnRequest) bool {
 
 func (w *world) keyCreated(key event, c *lockCall, before *entry) {
 	if c.place != nil {
-		w.count["waiter queued again"]++
-		if c.place.creator == c && c.place.owned {
-			w.fail(staysReleased, "call %d creates %s again", c.began, keyOf(key.slot))
-		}
+		w.fail(staysReleased, "call %d creates %s again", c.began, keyOf(key.slot))
 	}
 	w.lock.places = append(w.lock.places,
 		&place{slot: key.slot, created: key.created, creator: c, writer: c, behind: before.keys.first() != 0})
@@ -113,17 +112,14 @@ func (w *world) keyWritten(v *place, write lockWrite, old, now record) {
 	switch c := write.call; {
 	case write.action != lockqueue.Write:
 		w.count["value proclaimed"]++
-		v.writer = c
-	case newValue && old.value != w.log[c.joinedAt].keys[v.slot].value:
+	case newValue && old.value != w.log[c.lookedAt].keys[v.slot].value:
 		w.fail(valueStays, "call %d overwrites the later value of call %d", c.began, v.writer.began)
 	case newValue:
 		w.count["value changed by a Campaign"]++
-		v.writer = c
-	case !v.behind && w.head().compacted <= v.created:
-		w.fail(fewRewrites, "call %d rewrites %s, which was first from its creation", c.began, keyOf(v.slot))
 	default:
 		w.count["key rewritten"]++
 	}
+	v.writer = write.call
 }
 
 func (w *world) keyDeleted(v *place, write lockWrite, before *entry) {
@@ -134,13 +130,20 @@ func (w *world) keyDeleted(v *place, write lockWrite, before *entry) {
 	case v.owned:
 		w.fail(ownerKeeps, "call %d withdraws %s, which owns the lock", write.call.began, keyOf(v.slot))
 	case write.action == lockqueue.Revoke:
+	case slices.ContainsFunc(v.joined, write.call.repeatedBy):
+		w.fail(repeatKeeps, "call %d withdraws %s", write.call.began, keyOf(v.slot))
 	case before.keys.first() == v.created:
 		w.count["first key withdrawn"]++
-	case isAny(write.call.lastWrite, outcomeUnknown):
-		w.count["key withdrawn after an unknown outcome"]++
+	case write.call != v.creator:
+		w.count["key withdrawn by a repeated call"]++
 	default:
 		w.count["waiting key withdrawn"]++
 	}
+}
+
+// repeatedBy reports whether another call began when this one's member knew that it was over.
+func (c *lockCall) repeatedBy(other *lockCall) bool {
+	return c.left != 0 && c.left < other.began || c.answeredAt != 0 && c.answeredAt < other.began
 }
 
 // checkAnswer runs when the member answers, whether or not the client still listens.
@@ -153,11 +156,11 @@ func (c *lockCall) checkAnswer() {
 		if c.lease.ended == 0 {
 			w.fail(expiryIsTrue, "call %d calls lease %d expired", c.began, c.lease.id)
 		}
-	case c.left == 0 && v != nil && v.creator == c && v.owned && v.goneAt != 0:
+	case c.left == 0 && v != nil && v.owned && v.goneAt != 0:
 		w.count["turn missed"]++
 	case isAny(c.err, refusals):
 		w.count["lock call refused"]++
-		if v != nil && v.goneAt == 0 && (v.creator == c || v.writer == c) {
+		if v != nil && (v.goneAt == 0 || v.creator != c) {
 			w.fail(refusalIsTrue, "call %d is refused with %q, and has written %s", c.began, c.err, keyOf(v.slot))
 		}
 	}
@@ -197,13 +200,17 @@ func (c *lockCall) checkCleanedUp() {
 	case c.err == nil, !c.p.serving, c.failedCleanups >= cleanupsMin:
 	case c.granted && c.lease.ended == 0:
 		w.fail(waiterLeaves, "call %d has failed, and its granted lease %d remains", c.began, c.lease.id)
-	case v == nil, v.goneAt != 0, isAny(c.err, refusals):
+	case v == nil, v.goneAt != 0:
+	case v.writer != c:
+		w.count["rewritten key stays"]++
+	case isAny(c.lastWrite, outcomeUnknown):
+		w.count["key stays after an unknown outcome"]++
+	case v.creator != c && c.leftDuringWrite:
+		w.count["key stays after a late join"]++
 	case head.keys.first() != v.created:
 		w.fail(waiterLeaves, "call %d has failed, and %s remains in the queue", c.began, keyOf(v.slot))
-	case v.creator != c || !v.behind || isAny(c.lastWrite, outcomeUnknown):
+	case v.creator != c || !v.behind:
 		w.count["first key stays"]++
-	case head.keys[v.slot].version > 1:
-		w.count["rewritten key stays"]++
 	default:
 		w.fail(waiterLeaves, "call %d has failed, and its key %s is now first", c.began, keyOf(v.slot))
 	}

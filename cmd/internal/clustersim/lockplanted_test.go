@@ -5,21 +5,20 @@ package clustersim
 import "testing"
 
 var lockMistakes = []mistake{
-	{"unconditional withdrawal", "txns.go", "if evenIfFirst",
-		"func() bool { byPosition.Success = byPosition.Failure; return false }()", ownerKeeps},
-	{"key withdrawn that was first from its creation", "cleanup.go", "p.behind", "true", ownerKeeps},
-	{"no rewrite", "call.go", "c.place.ours || c.place.rewritten", "true", ownerKeeps},
-	{"needless rewrite", "call.go", "keyAt(r.Txn, 0) == nil", "false", fewRewrites},
-	{"vanished key called expired", "call.go", "errors.Is(r.Err, storeactor.ErrLeaseNotFound)", "c.place.created == 0",
-		expiryIsTrue},
-	{"released lock taken again", "call.go", "!mayJoin", "false", staysReleased},
+	{"first key withdrawn by any call", "txns.go", "if !p.createdBehind", "false", ownerKeeps},
+	{"withdrawn although written since", "txns.go", "before return &pb.TxnRequest{Success: []*pb.RequestOp{txnOp(",
+		"return &pb.TxnRequest{Success: []*pb.RequestOp{txnOp(onlyIf(createdAt(q.key, p.created), deletion)), q.ownOp()}}",
+		repeatKeeps},
+	{"late join takes the key over", "call.go", "if r.Left == nil", "true", repeatKeeps},
+	{"vanished key called expired", "call.go", "!errors.Is(r.Err, storeactor.ErrLeaseNotFound)", "false", expiryIsTrue},
+	{"released lock taken again", "call.go", "before return c.fail(rpcerr.ErrWaiterDeleted)",
+		"if c.found { return c.join() }", staysReleased},
 	{"vanished key not noticed", "call.go", "own.GetCreateRevision() != c.place.created", "false", lockExclusive},
-	{"no withdrawal", "cleanup.go", "p.created == 0 && !p.unsure", "true", waiterLeaves},
-	{"no withdrawal of a first key", "cleanup.go", "!p.rewritten", "false", waiterLeaves},
-	{"no withdrawal after an unknown outcome", "call.go", "outcomeUnknown(r.Err)", "false", waiterLeaves},
+	{"no withdrawal", "cleanup.go", "p.written == 0", "true", waiterLeaves},
+	{"no withdrawal of a first key", "cleanup.go", "!p.createdBehind", "true", waiterLeaves},
 	{"withdrawal not repeated", "cleanup.go", "c.failedCleanups == cleanupsMax", "true", waiterLeaves},
 	{"granted lease not revoked", "cleanup.go", "if c.granted", "false", waiterLeaves},
-	{"refusal with a key left behind", "cleanup.go", "rpcerr.IsRefusal(err) && c.place.ours", "false", refusalIsTrue},
+	{"refusal with a key left behind", "cleanup.go", "rpcerr.IsRefusal(err)", "false", refusalIsTrue},
 }
 
 func TestPlantedLockMistakes(t *testing.T) {

@@ -21,9 +21,9 @@ const (
 
 var lockSuite = suite{simulate: simulateLocks, seeds: 90, coverage: []string{
 	"lock acquired", "lock acquired after a wait", "lock acquired by a repeated call", "key rewritten",
-	"creation of a key compacted", "waiting key withdrawn", "first key withdrawn", "first key stays",
-	"rewritten key stays", "key withdrawn after an unknown outcome", "cleanup repeated", "granted lease revoked",
-	"waiter queued again", "waiter's lease expired", "lock write dropped", "lock call refused",
+	"key withdrawn by a repeated call", "waiting key withdrawn", "first key withdrawn", "first key stays",
+	"rewritten key stays", "key stays after an unknown outcome", "cleanup repeated", "granted lease revoked",
+	"key stays after a late join", "waiter's lease expired", "lock write dropped", "lock call refused",
 	"value changed by a Campaign", "value proclaimed", "turn missed",
 }}
 

@@ -19,7 +19,8 @@ const (
 	plantedSeedsMax, plantedBatch = 1000, 10
 )
 
-// mistake replaces a condition in the source of a core, which has no seam for it.
+// mistake replaces a condition in the source of a core, which has no seam for it. If right is "before" and the
+// beginning of a statement, wrong is inserted there instead.
 type mistake struct {
 	name, file, right, wrong string
 	checker                  invariant
@@ -46,6 +47,16 @@ var mistakes = []mistake{
 	{"never patient", "patience.go", "p.count >= shortSilencesMax", "false", silencesEnd},
 	{"always patient", "patience.go", "c.patience.patient()", "true", failoverIsFast},
 	{"raft's timer runs on", "patience.go", "f.silence >= f.extra", "true", silencesEnd},
+}
+
+// replacement returns a piece of the source, and one that makes the mistake if the variable names it.
+func (m mistake) replacement() (right, either string) {
+	if statement, inserts := strings.CutPrefix(m.right, "before "); inserts {
+		return statement, fmt.Sprintf("if planted == %q { %s }; %s", m.name, m.wrong, statement)
+	}
+	condition := strings.TrimPrefix(m.right, "if ") // which may stand there to tell the place
+	either = fmt.Sprintf("(planted != %[1]q && (%[2]s) || planted == %[1]q && %[3]s)", m.name, condition, m.wrong)
+	return m.right, strings.Replace(m.right, condition, either, 1)
 }
 
 // test is the one whose runs have the mistake's checker.
@@ -119,12 +130,11 @@ func buildWithMistakes(t *testing.T, coreDir string, mistakes []mistake) (progra
 			check(err)
 			sources[m.file] = string(source)
 		}
-		if !strings.Contains(sources[m.file], m.right) {
-			t.Fatalf("%s no longer has the condition %s", m.file, m.right)
+		right, either := m.replacement()
+		if !strings.Contains(sources[m.file], right) {
+			t.Fatalf("%s no longer has %s", m.file, right)
 		}
-		right := strings.TrimPrefix(m.right, "if ") // which may stand there to tell the place
-		either := fmt.Sprintf("(planted != %[1]q && (%[2]s) || planted == %[1]q && %[3]s)", m.name, right, m.wrong)
-		sources[m.file] = strings.Replace(sources[m.file], m.right, strings.Replace(m.right, right, either, 1), 1)
+		sources[m.file] = strings.Replace(sources[m.file], right, either, 1)
 	}
 	dir, replace := t.TempDir(), map[string]string{}
 	for name, source := range sources {

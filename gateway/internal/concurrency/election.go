@@ -49,7 +49,7 @@ func (s *Service) Proclaim(ctx context.Context, r *proto.ProclaimRequest) (*prot
 	return &proto.ProclaimResponse{Header: ownHeader(out.Header)}, nil
 }
 
-// Resign deletes the key of a leader or a candidate, if it is still there. A Campaign that waits may queue again.
+// Resign deletes the key of a leader or a candidate, if it is still there. A Campaign that waits then fails.
 func (s *Service) Resign(ctx context.Context, r *proto.ResignRequest) (*proto.ResignResponse, error) {
 	if r.Leader == nil {
 		return nil, rpcerr.ErrLeaderMissing

@@ -53,7 +53,7 @@ var (
 	ErrLockExpired = errors.New("gateway: lock: session is expired")
 	// ErrCandidateExpired is the same for an election.
 	ErrCandidateExpired = errors.New("gateway: election: session is expired")
-	// ErrWaiterDeleted ends a Lock or Campaign whose key is gone while its lease lives, if it must not queue again.
+	// ErrWaiterDeleted ends a Lock or Campaign whose key is gone while its lease lives.
 	ErrWaiterDeleted = errors.New("gateway: the waiter's key was deleted")
 	// ErrElectionNotLeader refuses a proclamation of somebody who does not lead any more.
 	ErrElectionNotLeader = errors.New("gateway: election: not leader")

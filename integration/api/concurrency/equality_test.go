@@ -101,7 +101,6 @@ func lockScript(ctx context.Context, n *transcript) {
 	n.grant(ctx, 0x2f, 600)
 	lock("a", 0x1f)
 	lock("elsewhere", 0x1f)
-	lock("a", 0x1f)
 	lock("a/", 0x2f)
 	unlock("a//2f")
 	lock("", 0x1f)
@@ -112,11 +111,6 @@ func lockScript(ctx context.Context, n *transcript) {
 	unlock("nothing")
 	unlock("a/1f")
 	unlock("a/1f")
-	// A key that stands there already is taken for a place, whoever put it.
-	if _, err := n.client.Put(ctx, "d/2f", "mine"); err != nil {
-		n.t.Fatalf("put: %v", err)
-	}
-	lock("d", 0x2f)
 	// A lease of the server's own.
 	own, err := n.lock(ctx, "own", 0)
 	if err != nil {
@@ -194,9 +188,6 @@ func electionScript(ctx context.Context, n *transcript) {
 		n.t.Fatal("nobody was elected")
 	}
 	leader()
-	campaign(0x1f, "first")
-	campaign(0x1f, "")
-	campaign(0x1f, "second")
 	proclaim(elected.Leader, "third")
 	leader()
 	resign(elected.Leader)

@@ -56,36 +56,32 @@ func TestLockService_ACallThatTimedOutTakesNothingFromItsRepeat(t *testing.T) {
 	}
 }
 
-// Only the first repeat that succeeds with a key that had to wait writes anything.
-func TestLockService_ARepeatRewritesOnlyAKeyThatHadToWait(t *testing.T) {
+// A call takes the key that it finds, whoever has put it. Only a Campaign changes its value and its lease.
+func TestLockService_ARepeatRewritesItsKey(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd rewrites no key")
 	c := servicesOf(t, harness.Start(t, harness.Options{}))
 	ctx := harness.Context(t, limit)
-	wantVersion := func(lease, want int64) {
+	c.grant(ctx, 1, 600)
+	put, err := c.client.Put(ctx, "e/1", "mine")
+	want := func(err error, value string, version, lease int64) {
 		t.Helper()
-		for range 2 {
-			elected, err := c.campaign(ctx, "e", lease, "v")
-			if err != nil {
-				t.Fatalf("campaign: %v", err)
-			}
-			r, err := c.client.Get(ctx, string(elected.Leader.Key))
-			if err != nil || len(r.Kvs) != 1 {
-				t.Fatalf("get: %v, %v", r, err)
-			}
-			if kv := r.Kvs[0]; kv.Version != want || kv.Lease != lease || string(kv.Value) != "v" {
-				t.Errorf("got %v, want version %d", kv, want)
-			}
+		r, errGet := c.client.Get(ctx, "e/1")
+		if err != nil || errGet != nil || len(r.Kvs) != 1 {
+			t.Fatalf("%v; get: %v, %v", err, r, errGet)
+		}
+		kv := r.Kvs[0]
+		if string(kv.Value) != value || kv.Version != version || kv.Lease != lease ||
+			kv.CreateRevision != put.Header.Revision {
+			t.Errorf("got %v, want %q in version %d with lease %d", kv, value, version, lease)
 		}
 	}
-	wantVersion(c.grant(ctx, 1, 600), 1)
-	c.grant(ctx, 2, 600)
-	second := waiting(func() (*proto.CampaignResponse, error) { return c.campaign(ctx, "e", 2, "v") })
-	c.inLine(ctx, "e", 2)
-	c.revoke(ctx, 1)
-	if _, err := await(t, second); err != nil {
-		t.Fatalf("campaign: %v", err)
-	}
-	wantVersion(2, 2)
+	want(err, "mine", 1, 0)
+	_, err = c.lock(ctx, "e", 1)
+	want(err, "mine", 2, 0)
+	_, err = c.campaign(ctx, "e", 1, "mine")
+	want(err, "mine", 3, 0)
+	_, err = c.campaign(ctx, "e", 1, "")
+	want(err, "", 5, 1)
 }

@@ -144,7 +144,7 @@ func TestLockService_StopFreesWhatWaits(t *testing.T) {
 	}
 }
 
-// A waiter whose lease has ended is told at once, also while the holder stays. One whose key is deleted queues again.
+// A waiter whose lease has ended, or whose key is deleted, is told at once, also while the holder stays.
 func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
@@ -176,11 +176,10 @@ func TestLockService_LostPlaceIsToldAtOnce(t *testing.T) {
 	if _, err := await(t, candidate); status.Convert(err).Message() != "election: session is expired" {
 		t.Errorf("campaign: %v", err)
 	}
-	c.inLine(ctx, "l", 2)
-	c.revoke(ctx, 1)
-	if got, err := await(t, deleted); err != nil || string(got.Key) != "l/3" {
-		t.Errorf("lock after the deletion of its key: %v, %v", got, err)
+	if _, err := await(t, deleted); status.Convert(err).Message() != "concurrency: the waiting key was deleted" {
+		t.Errorf("lock after the deletion of its key: %v", err)
 	}
+	c.inLine(ctx, "l", 1)
 }
 
 // Waiting survives what the store does meanwhile: compactions pass the revisions from which the calls watch.

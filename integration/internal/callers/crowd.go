@@ -1,6 +1,6 @@
 // Package callers has clients that behave as real ones do under faults. Half use gRPC and half JSON. They have short
-// and long deadlines, cancel, repeat a call with the same lease, move to another member, and die. They judge nothing,
-// and only record their calls in a history.
+// and long deadlines, cancel, repeat a call with the same lease whether or not the last has ended, move to another
+// member, and die. They judge nothing, and only record their calls in a history.
 package callers
 
 import (
@@ -44,6 +44,7 @@ var roles = []struct {
 	{"lone-locker", 6, func(c *caller, ctx context.Context) { c.contend(ctx, c.lockOnce, "lock-of-"+c.name) }},
 	{"candidate", 3, func(c *caller, ctx context.Context) { c.contend(ctx, c.leadOnce, "election") }},
 	{"lone-candidate", 2, func(c *caller, ctx context.Context) { c.contend(ctx, c.leadOnce, "election-of-"+c.name) }},
+	{"repeater", 3, (*caller).lockWithoutCancelling},
 	{"leaver", 2, (*caller).leaveQueue},
 	{"mortal", 2, (*caller).registerAndDie},
 	{"observer", 2, (*caller).observe},

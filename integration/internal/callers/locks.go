@@ -61,6 +61,31 @@ func (c *caller) lockOnce(ctx context.Context, name []byte, lease int64) bool {
 	return c.insist(ctx, methodUnlock, &proto.UnlockRequest{Key: locked.Key}, new(proto.UnlockResponse))
 }
 
+// lockWithoutCancelling is a client that leaves a call open when it stops waiting for it, as jetcd does. It asks three
+// times, unlocks as soon as it gets the lock, and keeps its lease for a while.
+func (c *caller) lockWithoutCancelling(ctx context.Context) {
+	request := &proto.LockRequest{Name: c.key("repeated"), Lease: c.grant(ctx, SessionTTL)}
+	if request.Lease == 0 {
+		return
+	}
+	open, end := context.WithTimeout(ctx, longDeadline)
+	defer end()
+	for range 2 {
+		conn := c.conn()
+		c.running.Go(func() { _ = conn.Invoke(open, methodLock, request, new(proto.LockResponse)) }) // in the history
+		c.pause(ctx, cancelAfter)
+		c.move()
+	}
+	if locked := new(proto.LockResponse); c.conn().Invoke(open, methodLock, request, locked) == nil {
+		if c.oneIn(2) {
+			c.pause(ctx, holdTime) // so that the others have to wait
+		}
+		c.insist(ctx, methodUnlock, &proto.UnlockRequest{Key: locked.Key}, new(proto.UnlockResponse))
+		c.pause(ctx, holdTime)
+	}
+	c.revoke(ctx, request.Lease)
+}
+
 // leadOnce wins an election, proclaims a value, and resigns. It reports whether the session goes on.
 func (c *caller) leadOnce(ctx context.Context, name []byte, lease int64) bool {
 	elected := new(proto.CampaignResponse)

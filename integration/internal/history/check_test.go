@@ -406,6 +406,22 @@ var lockExamples = []example{
 		s.call("Proclaim", &proto.ProclaimRequest{Leader: &proto.LeaderKey{Key: []byte("l/1"), Rev: 2}}, errNotLeader)
 		s.list(2, leased(1, kv("l/1", "", 2)))
 	}},
+	{"an earlier call takes a released lock", StaysReleased, func(s *script) {
+		s.grant(1, 60, 1)
+		s.lock(1, timedOut)
+		s.lock(1, 3)
+		rewritten := leased(1, kv("l/1", "", 3))
+		rewritten.CreateRevision, rewritten.Version = 2, 2
+		s.unlock("l/1", 4)
+		s.events(leased(1, kv("l/1", "", 2)), rewritten, gone("l/1", 4), leased(1, kv("l/1", "", 5)))
+	}},
+	{"a first write arrives after Unlock", "", func(s *script) {
+		s.grant(1, 60, 1)
+		s.lock(1, timedOut)
+		s.lock(1, 2)
+		s.unlock("l/1", 3)
+		s.events(leased(1, kv("l/1", "", 2)), gone("l/1", 3), leased(1, kv("l/1", "", 4)))
+	}},
 	{"lost release", Durability, func(s *script) {
 		s.owned()
 		s.unlock("l/1", 2)

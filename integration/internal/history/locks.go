@@ -108,6 +108,7 @@ func (c *checker) checkLocks() {
 				c.checkOwner(contender, key)
 			}
 		}
+		c.checkStaysReleased(key)
 		c.checkWaiterLeaves(key)
 	}
 	for _, recorded := range c.calls {
@@ -164,6 +165,43 @@ func (c *checker) checkReleased(release *call, key string, create int64) {
 	}
 }
 
+// checkStaysReleased requires a Lock call for each creation of a key that has neither created nor found it before. A
+// call shows that it has by its one put, or by its answer. A Campaign may put more often, and is not judged.
+func (c *checker) checkStaysReleased(key string) {
+	calls := c.contenders[key]
+	if slices.ContainsFunc(calls, func(x *call) bool { return x.method != "Lock" }) {
+		return
+	}
+	changes, _ := c.log.byKey.Get(key)
+	var spent, puts int
+	var release *change
+	for _, changed := range changes {
+		if changed.deleted {
+			answered := countCalls(calls, func(x *call) bool { return x.response != nil && x.revision() < changed.revision })
+			spent = max(spent+puts, answered)
+			puts = 0
+			release = changed
+			continue
+		}
+		puts++
+		heard := c.timeline.heard(changed.revision)
+		if release != nil && puts == 1 && countCalls(calls, func(x *call) bool { return x.begin <= heard }) <= spent {
+			problem := fmt.Sprintf("%v created the key again, although all %d calls had joined before", changed, spent)
+			c.report(StaysReleased, problem, calls[0], release.source, changed.source)
+			return
+		}
+	}
+}
+
+func countCalls(calls []*call, counts func(*call) bool) (n int) {
+	for _, x := range calls {
+		if counts(x) {
+			n++
+		}
+	}
+	return n
+}
+
 // checkNotLeader requires that a proclamation is rejected only if its key is gone.
 func (c *checker) checkNotLeader(proclamation *call, leader *proto.LeaderKey) {
 	if !proclamation.failedWith(errNotLeader) {
@@ -195,6 +233,8 @@ func (c *checker) checkLeader(query *call) {
 // checkWaiterLeaves requires that a key stops waiting once all its calls have ended, unless a member that had one of
 // them has gone. A key that has become first may stay, because a call may have answered so. That does not excuse the
 // key of a single call which still waited long after its caller had left.
+//
+// A key may also stay if a write may have timed out, or if a repeated call may have ended before its write did.
 func (c *checker) checkWaiterLeaves(key string) {
 	last := slices.MaxFunc(c.contenders[key], byEnd)
 	due, calm := c.calmFor(c.Patience, last.end)
@@ -203,12 +243,15 @@ func (c *checker) checkWaiterLeaves(key string) {
 		return
 	}
 	for _, contender := range c.contenders[key] {
-		if c.covering(Ready, contender.member, contender.begin, due) == nil {
+		if c.covering(Ready, contender.member, contender.begin, due) == nil || c.mayTimeOut(contender) {
 			return
 		}
 	}
 	own := c.log.get(key, later.revision)
 	if own == nil || c.mayHide(key, later.revision).deletion {
+		return
+	}
+	if own.version != 1 && c.timeline.heard(own.revision) > last.end-c.Patience/2 {
 		return
 	}
 	waitingAt := later.revision
@@ -220,4 +263,9 @@ func (c *checker) checkWaiterLeaves(key string) {
 			key, later.revision, (later.at - last.end).Seconds())
 		c.report(WaiterLeaves, problem, last, own.source, calm, later.source)
 	}
+}
+
+// mayTimeOut reports whether a call's member may never have learnt the outcome of its write.
+func (c *checker) mayTimeOut(x *call) bool {
+	return c.covering(Calm, "", x.begin, x.end) == nil && c.covering(Quorate, x.member, x.begin, x.end) == nil
 }

@@ -24,6 +24,7 @@ const (
 	LeaseLasts      Guarantee = "A lease never expires early"
 	LeaseEnds       Guarantee = "A lease that nobody renews ends"
 	OneOwner        Guarantee = "A lock has one owner"
+	StaysReleased   Guarantee = "A released lock stays released"
 	WaiterLeaves    Guarantee = "A waiter that has left holds nobody up"
 	TrueExpiry      Guarantee = "A waiter hears \"expired\" only if its lease has ended"
 )
@@ -31,7 +32,7 @@ const (
 // Guarantees lists all that the checker checks.
 var Guarantees = []Guarantee{
 	Serializability, Durability, AtMostOnce, Failover, AbandonedWrite, RightAnswer, RevisionOrder, WatchEvents,
-	LeaseLasts, LeaseEnds, OneOwner, WaiterLeaves, TrueExpiry,
+	LeaseLasts, LeaseEnds, OneOwner, StaysReleased, WaiterLeaves, TrueExpiry,
 }
 
 // Violation is one breach of a guarantee.

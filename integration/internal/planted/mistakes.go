@@ -57,17 +57,22 @@ var Mistakes = []Mistake{
 	},
 	{
 		Name: "owner-withdrawn", Breaks: history.OneOwner, file: "gateway/lockqueue/cleanup.go",
-		right: "p.ours && p.behind && !p.rewritten",
-		wrong: "true",
+		right: "p := c.place",
+		wrong: "p := c.place; if p.created != 0 { p.createdBehind, p.written = true, c.joined.GetRevision() }",
+	},
+	{
+		Name: "released-lock-taken-again", Breaks: history.StaysReleased, file: "gateway/lockqueue/call.go",
+		right: "return c.fail(rpcerr.ErrWaiterDeleted)",
+		wrong: "if c.found { c.found = false; return c.join() }; return c.fail(rpcerr.ErrWaiterDeleted)",
 	},
 	{
 		Name: "waiter-not-withdrawn", Breaks: history.WaiterLeaves, file: "gateway/lockqueue/cleanup.go",
-		right: "p.created == 0 && !p.unsure",
+		right: "p.written == 0",
 		wrong: "true",
 	},
 	{
 		Name: "vanished-key-called-expired", Breaks: history.TrueExpiry, file: "gateway/lockqueue/call.go",
-		right: "c.joinedAgain = true",
-		wrong: "return c.expired()",
+		right: "return c.fail(rpcerr.ErrWaiterDeleted)",
+		wrong: "",
 	},
 }
