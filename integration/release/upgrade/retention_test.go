@@ -1,3 +1,5 @@
+//go:build slow
+
 package upgrade
 
 import (
@@ -12,7 +14,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"troupe/integration/clustertest"
-	"troupe/integration/harness"
 )
 
 const (
@@ -41,7 +42,6 @@ func writeRetention(t *testing.T, release string) {
 
 // Without the stored ages, the member would wait a whole retention.
 func TestRetention_StoredAgesCount(t *testing.T) {
-	harness.Slow(t)
 	forEachFixture(t, []string{retentionKind}, func(t *testing.T, _, root, _ string) {
 		c := newSole(t, root)
 		m := c.Members[0]
