@@ -16,33 +16,32 @@ const noLimit = math.MaxInt64
 
 // allowance is what a cgroup allows this process. In the zero value there is no limit.
 type allowance struct {
-	// limit is the cgroup's limit, and others what it holds that this process cannot free.
-	limit, others int64
+	// limit is the least limit of the cgroup and its ancestors.
+	limit int64
+	// pinned is what the process's own cgroup holds in sockets, locked pages and files of a tmpfs.
+	pinned int64
+	// others is how much of the limit is taken by anything but this process's heap. The kernel may swap that out.
+	others int64
 }
-
-func (a allowance) available() int64 { return a.limit - a.others }
 
 // cgroupFiles names the facts in one version of cgroups.
 type cgroupFiles struct {
 	// limits are the files with a limit.
 	limits []string
-	// unfreeable are the rows of memory.stat that the kernel cannot drop to make space. The lists of anonymous pages
-	// include the files of a tmpfs, and the unevictable list has what is locked.
-	unfreeable []string
+	// anonymous, tmpfs and locked are rows of memory.stat. The rows active_anon and inactive_anon would not do: they
+	// count a whole huge page of which Go has returned a part.
+	anonymous, tmpfs, locked string
 }
 
 var (
-	// Version 1 does not charge sockets to the limit. It does charge kernel memory, but reports that in one sum with the
-	// caches of directories and inodes, which the kernel drops. So the tenth that the member leaves free must cover it.
 	version1 = &cgroupFiles{
-		limits:     []string{"memory.limit_in_bytes"},
-		unfreeable: []string{"total_active_anon", "total_inactive_anon", "total_unevictable"},
+		limits:    []string{"memory.limit_in_bytes"},
+		anonymous: "total_rss", tmpfs: "total_shmem", locked: "total_unevictable",
 	}
 	// Above memory.high, the kernel all but stops a process that has no swap.
 	version2 = &cgroupFiles{
-		limits: []string{"memory.max", "memory.high"},
-		unfreeable: []string{"active_anon", "inactive_anon", "unevictable", "sock", "kernel_stack", "pagetables", "percpu",
-			"vmalloc", "slab_unreclaimable"},
+		limits:    []string{"memory.max", "memory.high"},
+		anonymous: "anon", tmpfs: "shmem", locked: "unevictable",
 	}
 )
 
@@ -50,8 +49,8 @@ var (
 type cgroupLevel struct {
 	dir string
 	// limits has the last value that was read from each of cgroupFiles.limits.
-	limits [2]int64
-	others int64
+	limits         [2]int64
+	pinned, others int64
 }
 
 func (l *cgroupLevel) limit() int64 { return min(l.limits[0], l.limits[1]) }
@@ -77,7 +76,7 @@ func (c *cgroup) read() error {
 	_, limitsErr := c.readLimits()
 	err = errors.Join(err, limitsErr)
 	for i := range c.levels {
-		if c.levels[i].limit() != noLimit || i == 0 && c.files == version1 {
+		if c.levels[i].limit() != noLimit || i == 0 && !c.lacksController(c.levels[i].dir) {
 			err = errors.Join(err, c.readUse(i))
 		}
 	}
@@ -140,36 +139,39 @@ func (c *cgroup) readUse(i int) error {
 	if err := errors.Join(beforeErr, statErr, afterErr); err != nil {
 		return err
 	}
-	var held int64
+	rows := map[string]int64{}
 	for line := range strings.Lines(string(text)) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), " ")
-		bytes, err := parseLimit(value)
-		switch {
-		case err != nil:
-		case name == "hierarchical_memory_limit" && i == 0:
-			c.inherited = bytes
-		case slices.Contains(c.files.unfreeable, name):
-			held += bytes
-		}
+		rows[name], _ = parseLimit(value) // what is no number counts as 0
 	}
-	c.levels[i].others = max(held-max(before, after), 0)
+	if i == 0 {
+		c.inherited = rows["hierarchical_memory_limit"]
+	}
+	level := &c.levels[i]
+	// A locked file of a tmpfs is in both rows. Only version 2 has the rows that are named here.
+	level.pinned = max(rows[c.files.tmpfs], rows[c.files.locked]) + rows["sock"]
+	kernel := rows["kernel_stack"] + rows["pagetables"] + rows["slab_unreclaimable"]
+	level.others = level.pinned + kernel + max(rows[c.files.anonymous]-max(before, after), 0)
 	return nil
 }
 
-// allowance returns that of the level which leaves least.
-func (c *cgroup) allowance() (least allowance) {
+// allowance combines the levels. What an ancestor has pinned may belong to any process below it.
+func (c *cgroup) allowance() allowance {
+	var least, left int64 = noLimit, noLimit
 	for i, level := range c.levels {
-		a := allowance{limit: level.limit(), others: level.others}
+		limit := level.limit()
 		switch {
 		case c.inherited == 0:
 		case i == 0:
-			a.limit = min(a.limit, c.inherited)
-		case a.limit < c.inherited:
+			limit = min(limit, c.inherited)
+		case limit < c.inherited:
 			continue // without memory.use_hierarchy, an ancestor's limit does not apply
 		}
-		if a.limit != noLimit && (least.limit == 0 || a.available() < least.available()) {
-			least = a
-		}
+		least = min(least, limit)
+		left = min(left, limit-level.others)
 	}
-	return least
+	if least == noLimit {
+		return allowance{}
+	}
+	return allowance{limit: least, pinned: c.levels[0].pinned, others: least - left}
 }

@@ -61,19 +61,20 @@ func statOf(rows map[string]int64) (text string) {
 
 func wantAllowance(t *testing.T, when string, c *cgroup, limit, others int64) {
 	t.Helper()
-	if got := c.allowance(); got != (allowance{limit * mebibyte, others * mebibyte}) {
+	if got := c.allowance(); got.limit != limit*mebibyte || got.others != others*mebibyte {
 		t.Errorf("%s: %+v, want %d MiB of which others hold %d", when, got, limit, others)
 	}
 }
 
 func TestCgroup_Allowance(t *testing.T) {
-	alone := statOf(map[string]int64{"inactive_anon": 10, "active_file": 90})
+	// The kernel lists whole huge pages as inactive, of which the process has returned most.
+	alone := statOf(map[string]int64{"anon": 10, "inactive_anon": 70, "active_file": 90})
 	for name, c := range map[string]struct {
 		membership, mount, top string
 		files                  map[string]string
 		limit, others          int64
 	}{
-		"2: no limit": {"0::/a", version2Mount, "/", map[string]string{"a/memory.max": "max"}, 0, 0},
+		"2: no limit": {"0::/a", version2Mount, "/", map[string]string{"a/memory.max": "max", "a/memory.stat": alone}, 0, 0},
 		"2: a container's namespace": {"0::/", version2Mount, "/",
 			map[string]string{"memory.max": mib(256), "memory.high": "max", "memory.stat": alone}, 256, 0},
 		"2: memory.high of an ancestor": {"0::/a/b", version2Mount, "/", map[string]string{"a/memory.high": mib(200),
@@ -81,18 +82,18 @@ func TestCgroup_Allowance(t *testing.T) {
 		"2: a tmpfs, sockets and the kernel": {"0::/", version2Mount, "/", map[string]string{"memory.max": mib(256),
 			"memory.stat": statOf(map[string]int64{"anon": 10, "shmem": 32, "file": 92, "active_anon": 30,
 				"inactive_anon": 12, "unevictable": 64, "active_file": 60, "sock": 16, "kernel": 55, "kernel_stack": 1,
-				"pagetables": 2, "slab": 52, "slab_unreclaimable": 4, "slab_reclaimable": 48})}, 256, 119},
+				"pagetables": 2, "slab": 52, "slab_unreclaimable": 4, "slab_reclaimable": 48})}, 256, 87},
 		"2: a pod whose other container fills it": {"0::/pod/c", version2Mount, "/", map[string]string{
-			"pod/memory.max": mib(512), "pod/memory.stat": statOf(map[string]int64{"active_anon": 410}),
-			"pod/c/memory.max": mib(256), "pod/c/memory.stat": alone}, 512, 400},
+			"pod/memory.max": mib(512), "pod/memory.stat": statOf(map[string]int64{"anon": 410}),
+			"pod/c/memory.max": mib(256), "pod/c/memory.stat": alone}, 256, 144},
 		"2: a mount of the own cgroup": {"0::/my pod/c", version2Mount, `/my\040pod/c`,
 			map[string]string{"memory.max": mib(256), "memory.stat": alone}, 256, 0},
 		"1: no limit": {"4:memory:/a\n0::/", version1Mount, "/", map[string]string{
 			"memory/a/memory.limit_in_bytes": version1None,
 			"memory/a/memory.stat":           "hierarchical_memory_limit " + version1None}, 0, 0},
 		"1: another process": {"0::/\n4:cpu,memory:/docker/c", version1Mount, "/docker/c", map[string]string{
-			"memory/memory.limit_in_bytes": mib(256), "memory/memory.stat": statOf(map[string]int64{"inactive_anon": 50,
-				"total_inactive_anon": 50, "total_active_file": 90, "hierarchical_memory_limit": 256})}, 256, 40},
+			"memory/memory.limit_in_bytes": mib(256), "memory/memory.stat": statOf(map[string]int64{"total_rss": 50,
+				"total_inactive_anon": 80, "total_active_file": 90, "hierarchical_memory_limit": 256})}, 256, 40},
 		"1: an ancestor that is not mounted": {"4:memory:/pod/c", version1Mount, "/pod/c", map[string]string{
 			"memory/memory.limit_in_bytes": version1None,
 			"memory/memory.stat":           statOf(map[string]int64{"hierarchical_memory_limit": 128})}, 128, 0},
@@ -121,7 +122,7 @@ func TestCgroup_OutsideTheMountHasNoLimit(t *testing.T) {
 
 func serviceFiles() *machineFiles {
 	return newMachineFiles("0::/a", version2Mount, "/", map[string]string{"a/cgroup.controllers": "cpu memory",
-		"a/memory.max": mib(256), "a/memory.stat": statOf(map[string]int64{"active_anon": 30})})
+		"a/memory.max": mib(256), "a/memory.stat": statOf(map[string]int64{"anon": 30})})
 }
 
 func TestCgroup_AFileThatCannotBeReadChangesNothing(t *testing.T) {
@@ -149,11 +150,24 @@ func TestCgroup_FollowsChanges(t *testing.T) {
 	}
 	step("raised", "a/memory.max", mib(512), 512, 20)
 	step("an empty file", "a/memory.max", "", 512, 20)
-	step("the other process has ended", "a/memory.stat", "active_anon 1", 512, 0)
+	step("the other process has ended", "a/memory.stat", "anon 1", 512, 0)
 	step("lifted", "a/memory.max", "max", 0, 0)
 	step("set again", "a/memory.max", mib(128), 128, 0)
 	delete(files.files, "sys/fs/cgroup/a/memory.max")
 	step("the controller is off", "a/cgroup.controllers", "cpu", 0, 0)
 	files.write("b/memory.max", mib(300))
 	step("moved", "proc/self/cgroup", "0::/b", 300, 0)
+}
+
+func TestCgroup_OnlyTheOwnFilesAndSocketsArePinned(t *testing.T) {
+	group := cgroupUnder(newMachineFiles("0::/slice/a", version2Mount, "/", map[string]string{
+		"slice/memory.max":    mib(512),
+		"slice/memory.stat":   statOf(map[string]int64{"anon": 210, "shmem": 120, "sock": 50}),
+		"slice/a/memory.stat": statOf(map[string]int64{"anon": 110, "shmem": 20, "sock": 5}),
+	}))
+	err := group.read()
+	want := allowance{limit: 512 * mebibyte, pinned: 25 * mebibyte, others: 370 * mebibyte}
+	if got := group.allowance(); got != want || err != nil {
+		t.Errorf("%+v, want %+v: %v", got, want, err)
+	}
 }

@@ -54,6 +54,8 @@ func (m *Memory) renew() error {
 	err := m.cgroup.read()
 	m.checked = time.Now()
 	m.facts.container = m.cgroup.allowance()
+	heap := newMeter().read()
+	m.facts.live = heap.live + heap.overhead
 	if machine, err := memlimit.FromSystem(); err == nil && machine < noLimit {
 		m.facts.machine = int64(machine)
 	}

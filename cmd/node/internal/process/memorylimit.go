@@ -23,6 +23,8 @@ type memoryFacts struct {
 	// goLimit is GOMEMLIMIT, or what a host program has set. It and machine are noLimit if there is none.
 	goLimit, machine int64
 	container        allowance
+	// live is what the process had in use at the last collection.
+	live int64
 	// shared says that a host program controls the garbage collector.
 	shared bool
 }
@@ -32,16 +34,16 @@ type MemoryLimit struct {
 	// steering is the least of all limits, and comes from source. It bounds garbage and what is lent.
 	steering int64
 	source   string
-	// enforced is the usable part of what the container and the machine allow. Only this is a reason to refuse, because
-	// passing GOMEMLIMIT kills nobody.
+	// enforced is the usable part of available. Only this is a reason to refuse: passing GOMEMLIMIT kills nobody, and
+	// other processes may shrink or be swapped out.
 	enforced int64
 	// capacityMax bounds what clients hold, even in a container that holds nothing else.
 	capacityMax int64
 	// stateMax bounds the member's own memory.
 	stateMax int64
-	// available is all that the container and the machine allow.
-	available int64
-	container allowance
+	// available is all that the container and the machine allow, and unshared what other processes leave of that.
+	available, unshared int64
+	container           allowance
 }
 
 func usable(bytes int64) int64 {
@@ -52,32 +54,27 @@ func usable(bytes int64) int64 {
 }
 
 func (f memoryFacts) limit() MemoryLimit {
-	l := MemoryLimit{source: fromMachine, available: f.machine, container: f.container}
+	l := MemoryLimit{source: fromMachine, available: f.machine, unshared: f.machine, container: f.container}
 	whole := f.machine
 	if f.container.limit > 0 && f.container.limit < f.machine {
 		whole = f.container.limit
 		l.source = fromContainer
-		l.available = max(f.container.available(), min(whole, availableMin))
+		l.available = max(whole-f.container.pinned, min(whole, availableMin))
+		l.unshared = whole - f.container.others
 	}
 	l.enforced = usable(l.available)
 	l.capacityMax = usable(whole)
-	hasGoLimit := f.goLimit < whole
-	if f.shared && !hasGoLimit { // the heap grows to twice what is in use
+	if f.shared && f.goLimit >= whole { // the heap grows to twice what is in use
 		l.enforced /= 2
 		l.capacityMax /= 2
-	}
-	if l.source == fromMachine { // other processes need memory too, unless the operator has granted it
-		l.capacityMax /= 2
-		if hasGoLimit {
-			l.capacityMax = max(l.capacityMax, f.goLimit)
-		}
 	}
 	l.stateMax = max(l.enforced-l.enforced/garbageDivisor-stateHeadroom, stateMaxMin)
 	if f.shared { // the measurement cannot tell the host's heap from the member's
 		l.stateMax = noLimit
 	}
-	l.steering = l.enforced
-	if f.goLimit <= l.enforced {
+	// With swap, a neighbour takes whatever the member gives up. Without space for garbage, that would only collect.
+	l.steering = min(max(usable(l.unshared), f.live+f.live/4, availableMin), l.enforced)
+	if f.goLimit <= l.steering {
 		l.steering = f.goLimit
 		l.source = fromGo
 	}
@@ -101,10 +98,10 @@ const cacheShare = 0.95
 
 // leftForCache returns the memory that the process leaves to the page cache. GOMEMLIMIT does not bound that.
 func (l *MemoryLimit) leftForCache(m measurement) int64 {
-	if l.available == noLimit {
+	if l.unshared == noLimit {
 		return noLimit
 	}
-	return int64(float64(l.available)*cacheShare) - m.inUse() - m.free
+	return int64(float64(l.unshared)*cacheShare) - m.inUse() - m.free
 }
 
 // fitsTwoIndexes allows for a snapshot that is as large as any member's state may be. The heap then has to fit into

@@ -4,7 +4,11 @@ import "testing"
 
 func TestMemoryFacts_Limit(t *testing.T) {
 	const machine = 10_000 * mebibyte
-	in := func(limit, others int64) allowance { return allowance{limit * mebibyte, others * mebibyte} }
+	in := func(limit, others int64) allowance {
+		return allowance{limit: limit * mebibyte, others: others * mebibyte}
+	}
+	tmpfs := in(1000, 400)
+	tmpfs.pinned = tmpfs.others
 	for name, c := range map[string]struct {
 		goLimit                         int64
 		container                       allowance
@@ -12,19 +16,21 @@ func TestMemoryFacts_Limit(t *testing.T) {
 		source                          string
 		steering, enforced, capacityMax int64
 	}{
-		"a machine":                          {0, in(0, 0), false, fromMachine, 9000, 9000, 4500},
+		"a machine":                          {0, in(0, 0), false, fromMachine, 9000, 9000, 9000},
 		"a container":                        {0, in(1000, 0), false, fromContainer, 900, 900, 900},
-		"a container above the machine":      {0, in(20_000, 0), false, fromMachine, 9000, 9000, 4500},
-		"a container with a tmpfs":           {0, in(1000, 400), false, fromContainer, 540, 540, 900},
+		"a container above the machine":      {0, in(20_000, 0), false, fromMachine, 9000, 9000, 9000},
+		"a container with a tmpfs":           {0, tmpfs, false, fromContainer, 540, 540, 900},
 		"GOMEMLIMIT above the container":     {4000, in(1000, 0), false, fromContainer, 900, 900, 900},
 		"GOMEMLIMIT in a container":          {100, in(1000, 0), false, fromGo, 100, 900, 900},
-		"GOMEMLIMIT on a machine":            {100, in(0, 0), false, fromGo, 100, 9000, 4500},
-		"GOMEMLIMIT grants most of it":       {8000, in(0, 0), false, fromGo, 8000, 9000, 8000},
+		"GOMEMLIMIT on a machine":            {100, in(0, 0), false, fromGo, 100, 9000, 9000},
+		"a neighbour":                        {0, in(1000, 400), false, fromContainer, 540, 900, 900},
+		"a neighbour that takes all":         {0, in(1000, 990), false, fromContainer, 100, 900, 900},
 		"a host without a limit":             {0, in(1000, 0), true, fromContainer, 450, 450, 450},
 		"a host with a limit":                {800, in(1000, 0), true, fromGo, 800, 900, 900},
-		"a host with a limit, and a sibling": {900, in(1000, 100), true, fromContainer, 810, 810, 900},
+		"a host with a limit, and a sibling": {900, in(1000, 100), true, fromContainer, 810, 900, 900},
 	} {
-		facts := memoryFacts{goLimit: c.goLimit * mebibyte, machine: machine, container: c.container, shared: c.shared}
+		facts := memoryFacts{goLimit: c.goLimit * mebibyte, machine: machine, container: c.container, shared: c.shared,
+			live: 80 * mebibyte}
 		if c.goLimit == 0 {
 			facts.goLimit = noLimit
 		}
@@ -37,7 +43,7 @@ func TestMemoryFacts_Limit(t *testing.T) {
 }
 
 func TestMemoryFacts_AFullContainerLeavesTheLeastThatCanRun(t *testing.T) {
-	got := memoryFacts{goLimit: noLimit, machine: noLimit, container: allowance{1 << 30, 2 << 30}}.limit()
+	got := memoryFacts{goLimit: noLimit, machine: noLimit, container: allowance{1 << 30, 2 << 30, 2 << 30}}.limit()
 	if got.available != availableMin || got.steering != usable(availableMin) {
 		t.Errorf("%+v", got)
 	}

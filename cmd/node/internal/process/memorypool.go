@@ -42,7 +42,7 @@ type Borrowers struct {
 // Dividing the limit in advance would refuse clients while most parts are empty. Here nothing is set aside. After each
 // garbage collection the pool knows what the process holds. It subtracts what clients and borrowers held at that
 // moment. The rest is the member's own: the index, leases, queues, and whatever no estimate has covered. Clients may
-// have all that this leaves of the enforced limit. Only what it leaves of GOMEMLIMIT is lent.
+// have all that this leaves of the enforced limit. Only what it leaves of the steering limit is lent.
 //
 // Lent memory comes back before a flood can take it, because the charge that needs it makes the borrowers drop it, in
 // the same goroutine.
@@ -96,7 +96,7 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.look(limit, held, allocated)
-	return max(p.room(limit, limit.enforced), limit.enforced/capacityDivisor, capacityMin)
+	return max(p.room(limit.enforced), limit.enforced/capacityDivisor, capacityMin)
 }
 
 // CapacityMax implements gateway.ResizableMemory.
@@ -127,8 +127,8 @@ func (p *MemoryPool) lookAgain() {
 }
 
 // room returns what the member leaves of so many bytes for clients and borrowers. The caller holds mu.
-func (p *MemoryPool) room(limit *MemoryLimit, bytes int64) int64 {
-	return min(bytes-max(bytes/garbageDivisor, p.gaps)-p.own, limit.capacityMax)
+func (p *MemoryPool) room(bytes int64) int64 {
+	return bytes - max(bytes/garbageDivisor, p.gaps) - p.own
 }
 
 // look takes a measurement and lends anew. The caller holds mu.
@@ -147,7 +147,7 @@ func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
 	p.endangered.Store(nearKill && m.objects-m.live > limit.steering/garbageDivisor/4)
 	p.held = held
 	p.allocated = allocated
-	p.lend(max(p.room(limit, limit.steering)-held, 0), limit)
+	p.lend(max(p.room(limit.steering)-held, 0), limit)
 }
 
 // lend offers the memory first to those whose clients would miss it most. Each gets what the ones before it leave.
@@ -155,6 +155,9 @@ func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
 	budget := limit.budgetWith(spare)
 	p.borrowers.Queues(budget)
 	left := int64(float64(spare) * lentShare)
+	if limit.source == fromMachine { // nothing tells what other processes need
+		left /= 2
+	}
 	p.lent = 0
 	offer := func(bound func(int64) int64, least, most int64) {
 		lent := max(bound(least+min(left, most))-least, 0)

@@ -37,13 +37,11 @@ func newPoolRig(source string, own int64) *poolRig {
 	r := &poolRig{own: own}
 	borrowers := Borrowers{Tokens: r.tokens.limit, WatchRings: r.rings.limit, ValueCache: r.cache.limit,
 		Queues: func(budget MemoryBudget) { r.queues = budget }, DeletionReserve: func() int64 { return r.leaseEnd }}
-	limit := &MemoryLimit{steering: rigLimit, enforced: rigLimit, capacityMax: rigLimit}
+	limit := &MemoryLimit{source: source, steering: rigLimit, enforced: rigLimit, capacityMax: rigLimit}
 	switch source {
 	case fromGo:
 		limit.enforced = 4 * rigLimit
 		limit.capacityMax = limit.enforced
-	case fromMachine:
-		limit.capacityMax /= 2
 	case fromContainer:
 		limit.available = 256 * mebibyte
 		limit.container.limit = limit.available
@@ -80,7 +78,7 @@ func TestMemoryPool_ClientsGetAllThatTheMemberDoesNotNeed(t *testing.T) {
 		"an index beyond GOMEMLIMIT":      {fromGo, 2 * rigLimit, 4*rigRoom - 2*rigLimit},
 		"a small member with GOMEMLIMIT":  {fromGo, 10 * mebibyte, 4*rigRoom - 10*mebibyte},
 		"an index that fills the machine": {fromGo, 4 * rigLimit, 4 * rigLimit / capacityDivisor},
-		"a machine of many":               {fromMachine, 10 * mebibyte, rigLimit / 2},
+		"a machine of many":               {fromMachine, 10 * mebibyte, rigRoom - 10*mebibyte},
 	} {
 		r := newPoolRig(c.source, c.own)
 		r.cache.wants = rigLimit
