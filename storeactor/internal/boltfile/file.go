@@ -24,8 +24,9 @@ const (
 	lockWaitDefault = 500 * time.Millisecond
 	// addressMin is the least address space reserved: etcd's 10 GiB, far above the default quota of 2 GiB.
 	addressMin = int64(10) << 30
-	// addressUnlimited is reserved when there is no quota.
-	addressUnlimited = int64(256) << 30
+	// addressUnlimited is reserved when there is no quota. A defragmentation or an install maps further files, and a
+	// Raspberry Pi has only 512 GiB of addresses.
+	addressUnlimited = int64(64) << 30
 	// addressQuotaMax is the largest quota that address space is reserved for. A process has 128 TiB or less.
 	addressQuotaMax = int64(4) << 40
 	// commitSlack covers the branch pages that a commit rewrites besides its data.

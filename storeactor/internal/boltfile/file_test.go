@@ -199,3 +199,9 @@ func TestDescribeWriteError_OnlyWhatChangedNothingIsTriedAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestAddressBytes_FourFilesWithoutAQuotaLeaveHalfOf39Bits(t *testing.T) {
+	if got := addressBytes(filepath.Join(t.TempDir(), "db"), Options{QuotaBytes: -1}); 4*got > 1<<38 {
+		t.Errorf("a file reserves %d GiB", got>>30)
+	}
+}
