@@ -131,8 +131,11 @@ var (
 	statusDiskStalled     = status.Error(codes.Unavailable, "etcdserver: the disk of this member is stalled")
 	statusDamaged         = status.Error(codes.Unavailable, "etcdserver: the database of this member is damaged")
 	statusUnreadable      = status.Error(codes.Unavailable, "etcdserver: the database of this member cannot be read")
-	// statusAnswerTooLarge has no code that a client could take for a refusal, or for a reason to try again.
-	statusAnswerTooLarge = status.Error(codes.Internal, "etcdserver: the write was applied, but its response does not "+
+	// statusAnswerTooLarge needs a code after which no client repeats a write. Node's etcd3 repeats one after Canceled,
+	// Unknown, DeadlineExceeded, ResourceExhausted, Aborted, Internal and Unavailable. jetcd may after Unavailable,
+	// Unknown, Unauthenticated and InvalidArgument, and clientv3 after some texts of those codes. python-etcd3 leaves
+	// the endpoint after Unavailable, DeadlineExceeded and Internal. FailedPrecondition would read as a refusal.
+	statusAnswerTooLarge = status.Error(codes.OutOfRange, "etcdserver: the write was applied, but its response does not "+
 		"fit into this member's memory; read the values in pages, at the revision before it")
 	statusReadInterrupted = status.Error(codes.Unavailable, "etcdserver: read interrupted")
 	statusWatchRestarted  = status.Error(codes.Unavailable, "etcdserver: watch restarted")

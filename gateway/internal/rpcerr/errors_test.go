@@ -192,3 +192,23 @@ func TestErrors_APrefixQuotaIsARefusalButNotNoSpace(t *testing.T) {
 		t.Errorf("%v; a refusal: %t", wire, IsRefusal(err))
 	}
 }
+
+func TestErrors_NoClientRepeatsAWriteThatWasApplied(t *testing.T) {
+	repeated := []codes.Code{codes.Canceled, codes.Unknown, codes.DeadlineExceeded, codes.ResourceExhausted, codes.Aborted,
+		codes.Internal, codes.Unavailable, codes.Unauthenticated, codes.InvalidArgument}
+	alsoInEtcd := []error{statusNotPrimary, statusUnknownMethod, statusDeadline, statusNoPassword, statusVerifyOnly,
+		statusPasswordTooLong, statusLockExpired, statusNotElected, statusNobodyElected, statusLeaderMissing,
+		rpctypes.ErrGRPCWatchCanceled, rpctypes.ErrGRPCTimeoutWaitAppliedIndex, rpctypes.ErrGRPCInvalidClientAPIVersion,
+		rpctypes.ErrGRPCPermissionNotGiven}
+	beforeAnyProposal := []error{statusMemoryFull, statusUnknownAlarm, statusInvalidRequest, statusUnknownEnum,
+		statusDiskStalled, statusDamaged, statusUnreadable, statusReadInterrupted, statusNotReady, statusTryElsewhere}
+	harmlessToRepeat := []error{statusCandidateExpired, statusWaiterDeleted, statusTransferTimeout, statusWatchRestarted,
+		statusWatchPermissionLost, statusTooManyReports, statusSnapshotsOpen}
+	judged := slices.Concat(alsoInEtcd, beforeAnyProposal, harmlessToRepeat)
+	for _, m := range errorLines {
+		_, official := rpctypes.Error(m.wire).(rpctypes.EtcdError)
+		if !official && slices.Contains(repeated, status.Code(m.wire)) && !slices.Contains(judged, m.wire) {
+			t.Errorf("some clients repeat a write after %s: choose another code, or list it here", m.name)
+		}
+	}
+}

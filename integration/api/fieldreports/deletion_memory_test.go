@@ -44,7 +44,7 @@ func TestDelete_PreviousValuesThatDoNotFitFailOnlyWhoeverAsksForThem(t *testing.
 	}
 
 	_, err := pb.NewKVClient(a.conn).DeleteRange(a.ctx, &pb.DeleteRangeRequest{Key: from, RangeEnd: to, PrevKv: true})
-	wantError(t, err, codes.Internal, "the write was applied")
+	wantError(t, err, codes.OutOfRange, "the write was applied")
 	deleted := a.receive(plain)
 	if len(deleted.Events) != keys || a.count("big/", "big0") != 0 {
 		t.Fatalf("%d events, and %d keys are left", len(deleted.Events), a.count("big/", "big0"))
