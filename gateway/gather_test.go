@@ -259,7 +259,7 @@ func rangeOp(key, end string) *pb.RequestOp {
 }
 
 func TestWholeRead_WaitsOrIsRefusedWhileItLoads(t *testing.T) {
-	for loads, want := range map[int]error{8 << 20: nil, 100 << 20: rpcerr.Status(rpcerr.ErrExceedsMemory)} {
+	for loads, want := range map[int]error{40 << 20: nil, 100 << 20: rpcerr.Status(rpcerr.ErrExceedsMemory)} {
 		e := newReadyEdge(t, func(c *Config) {
 			withMemory(64 << 20)(c)
 			c.Store = meteredRoom{c.Store.(*fakeRoom), loads}

@@ -1,7 +1,7 @@
 package admission
 
-// AnswerMemory lets the store charge the pool for the values that it loads for the responses to writes. Half of a
-// charge exists already, and the other half is about to. No method waits.
+// AnswerMemory lets the store charge the pool for the values that it loads for the responses to writes.
+// No method waits.
 type AnswerMemory struct{ pool *pool }
 
 // AnswerMemory returns the store's way to the pool.
@@ -12,14 +12,14 @@ func (a AnswerMemory) Take(bytes int64) bool {
 	if _, taken := a.pool.take(bytes, bytes); !taken {
 		return false
 	}
-	a.pool.record(bytes, bytes/2)
+	a.pool.record(bytes, bytes)
 	return true
 }
 
 // Return releases what Take has charged.
 func (a AnswerMemory) Return(bytes int64) {
 	a.pool.held.Add(-bytes)
-	a.pool.record(-bytes, -bytes/2)
+	a.pool.record(-bytes, -bytes)
 	a.pool.wakeWaiters()
 }
 

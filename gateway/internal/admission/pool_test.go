@@ -189,3 +189,12 @@ func TestPool_KeepsTheCapacityThatAdmittedThePeak(t *testing.T) {
 		t.Errorf("a peak of %d under a capacity of %d", peak, bound)
 	}
 }
+
+func TestPool_AGuessRefusesNoResponse(t *testing.T) {
+	w := newWorld(100 * mib)
+	for known, want := range map[int]int{0: 25 * mib, 60 * mib: 75 * mib, 77 * mib: 77 * mib} {
+		if got := w.WithGuess(known, gib); got != want || !couldFit(int64(got), 100*mib) {
+			t.Errorf("%d bytes are reserved for %d, want %d", got, known, want)
+		}
+	}
+}

@@ -79,6 +79,13 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	return err
 }
 
+// WithGuess returns what to reserve for a response of which known bytes are certain. The guess for the rest adds at
+// most a quarter of the pool, and never makes the response too large for it.
+func (g *Gateway) WithGuess(known int, guess int64) int {
+	whole := g.pool.forMessages()
+	return known + int(max(min(guess, whole/4, whole/4*3-int64(known)), 0))
+}
+
 // RefuseResponse counts and logs a read that gets no memory, and returns ErrTooManyAnswers.
 func (g *Gateway) RefuseResponse(bytes int) error { return g.refuseResponse(bytes, ErrTooManyAnswers) }
 

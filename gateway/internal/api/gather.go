@@ -31,8 +31,6 @@ const (
 	unplannedBytesMax = 4 << 20
 	// A range waits for its connection's turn when it has read turnBytesMin, unless its limit keeps it below pageBytesMax.
 	turnBytesMin, pageBytesMax = 2 << 20, 8 << 20
-	// guessDivisor gives the part of the pool that a range may reserve beyond what it has read.
-	guessDivisor = 4
 	// gatherTriesMax is how often a range starts again, because it was underestimated or a compaction passed it.
 	gatherTriesMax = 8
 )
@@ -120,10 +118,7 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 			out.Count += keys
 		}
 		rest := (min(out.Count, limit) - keys) * keyBytes
-		planned = bytes
-		if rest > 0 {
-			planned += int(min(rest+rest/16, s.cfg.Admission.Capacity()/guessDivisor))
-		}
+		planned = s.cfg.Admission.WithGuess(bytes, rest+rest/16)
 		if refused || !done && !reserver.Try(planned, bytes) {
 			return planned, nil
 		}

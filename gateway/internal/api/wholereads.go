@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -12,9 +13,6 @@ import (
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 )
-
-// wholeCopies is how often the values of a whole read are in memory at its end: as loaded, and in the response.
-const wholeCopies = 2
 
 // keyValueBytesMin is the least that a key with its revisions takes in a response.
 const keyValueBytesMin = 10
@@ -32,10 +30,10 @@ func (s *Server) readGrowing(ctx context.Context, read func(context.Context) (*p
 	call := telemetry.CallOf(ctx)
 	defer func() { call.Meter = nil }()
 	call.Meter = func(loaded int) error {
-		if reserver.Try(wholeCopies*loaded, loaded) {
+		if reserver.Try(loaded, loaded) {
 			return nil
 		}
-		needed = wholeCopies*loaded + int(s.cfg.Admission.Capacity()/guessDivisor)
+		needed = s.cfg.Admission.WithGuess(loaded, math.MaxInt64)
 		return errNoRoom
 	}
 	for try := 0; ; try++ {
@@ -71,7 +69,7 @@ func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftReq
 	}
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
 	defer reserver.Release()
-	err := reserver.Reserve(ctx, int(min(values*s.keyBytes.Load(), s.cfg.Admission.Capacity()/guessDivisor)))
+	err := reserver.Reserve(ctx, s.cfg.Admission.WithGuess(0, values*s.keyBytes.Load()))
 	if err != nil {
 		return nil, err
 	}

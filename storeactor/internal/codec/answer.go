@@ -16,6 +16,14 @@ const (
 	answerReferenceBytes = 2 << 10
 )
 
+// CopiedBytes returns how much of an encoded KeyValue an answer copies.
+func CopiedBytes(kv []byte) int {
+	if len(kv) >= answerReferenceBytes {
+		return 0
+	}
+	return len(kv)
+}
+
 // RangeResult is what a range found, before it is written: references to stored bytes.
 type RangeResult struct {
 	Kvs   [][]byte // encoded KeyValues

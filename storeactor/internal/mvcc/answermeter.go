@@ -7,12 +7,8 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-const (
-	// answerFreeBytes is what the response to a write may load in any shortage: a few of the largest values.
-	answerFreeBytes = 8 << 20
-	// answerCopies is how often a loaded value exists until its response is encoded.
-	answerCopies = 2
-)
+// answerFreeBytes is what the response to a write may load in any shortage: a few of the largest values.
+const answerFreeBytes = 8 << 20
 
 // Budget is the memory that the responses to writes share with all other clients. No method may wait.
 type Budget interface {
@@ -35,7 +31,7 @@ func (a *answerMeter) Loaded(bytes int) error {
 	if a.budget == nil || bytes < answerFreeBytes {
 		return nil
 	}
-	more := answerCopies*int64(bytes) - a.own
+	more := int64(bytes) - a.own
 	if !a.budget.Take(more) {
 		return schema.ErrAnswerTooLarge
 	}
@@ -61,6 +57,7 @@ func (m *Machine) ReturnBudget() {
 // beginAnswer starts to count for another entry.
 func (m *Machine) beginAnswer() {
 	m.loaded = 0
+	m.copies = 0
 	m.answers.own = 0
 }
 

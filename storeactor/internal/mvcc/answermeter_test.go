@@ -91,17 +91,17 @@ func TestWrite_LoadsNoValuesWithoutACaller(t *testing.T) {
 
 func TestWrite_IsAppliedWhetherOrNotItsResponseFits(t *testing.T) {
 	for name, request := range largeWrites() {
-		for _, free := range []int64{20 << 20, 64 << 20} {
+		for _, free := range []int64{20 << 20, 32 << 20} {
 			t.Run(fmt.Sprint(name, "/", free), func(t *testing.T) {
 				r, read := rigWithLargeValues(t)
 				budget := &testBudget{free}
 				r.m.AnswerWithin(budget)
 				result, err := r.run(request, true)
-				if free > answerCopies*(largeValues+1)*largeValueBytes {
+				if free > (largeValues+1)*largeValueBytes {
 					if err != nil || result.Body.Len() < largeValues*largeValueBytes {
 						t.Errorf("a response that fits: %v", err)
 					}
-				} else if !errors.Is(err, schema.ErrAnswerTooLarge) || int64(*read) > free/answerCopies+2*largeValueBytes {
+				} else if !errors.Is(err, schema.ErrAnswerTooLarge) || int64(*read) > free+2*largeValueBytes {
 					t.Errorf("read %d bytes: %v", *read, err)
 				}
 				if r.m.ReturnBudget(); budget.free != free {
@@ -182,6 +182,20 @@ func TestSortedRange_HoldsOnlyWhatItReportsToItsMeter(t *testing.T) {
 		items, total, err := v.sortedItems(c.query, schema.PrefixRange([]byte("/")), v.revision)
 		if c.small != (err == nil) || c.small && (int64(len(items)) != c.query.Limit+1 || total != manyKeys) {
 			t.Errorf("%s: %d items of %d: %v", name, len(items), total, err)
+		}
+	}
+}
+
+func TestWrite_CountsTwiceWhatItsResponseCopies(t *testing.T) {
+	const values, valueBytes = 10 << 10, 1 << 10
+	for free, want := range map[int64]error{15 << 20: schema.ErrAnswerTooLarge, 22 << 20: nil} {
+		r := newRig(t)
+		for i := range values {
+			r.put(fmt.Sprint("k", i), strings.Repeat("v", valueBytes))
+		}
+		r.m.AnswerWithin(&testBudget{free})
+		if _, err := r.run(largeWrites()["a deletion"], true); !errors.Is(err, want) {
+			t.Errorf("with %d bytes free: %v", free, err)
 		}
 	}
 }

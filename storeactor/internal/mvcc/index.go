@@ -23,9 +23,9 @@ type reader struct {
 	revision, compacted proto.Revision
 	// scanned counts the keys that peek and visit have looked at since the last result.
 	scanned int64
-	// loaded counts the bytes that load has seen, for the meter.
-	loaded int
-	meter  Meter
+	// loaded counts the bytes that load has seen, for the meter, and copies those that the response will copy.
+	loaded, copies int
+	meter          Meter
 
 	// What searches need beside their result; fields, so that a search does not allocate.
 	lent       unpackedEntry

@@ -1,15 +1,21 @@
 package mvcc
 
+import (
+	"unsafe"
+
+	"troupe/storeactor/internal/codec"
+)
+
 // meterStepShift makes a read report to its Meter after each MiB.
 const meterStepShift = 20
 
-// loadedItemBytes is what a key takes in the list of a result, while that grows.
-const loadedItemBytes = 32
+// loadedItemBytes is what a key takes in the list of a result, which grows by a quarter at a time.
+const loadedItemBytes = int(unsafe.Sizeof([]byte(nil))) * 5 / 4
 
 // Meter bounds the memory of a read.
 type Meter interface {
-	// Loaded is told how many bytes of keys and values the read has loaded so far. Its error ends the read. It must not
-	// wait.
+	// Loaded is told how many bytes of keys and values the read has loaded so far. The last call includes the copies
+	// that the response makes. Its error ends the read. It must not wait.
 	Loaded(bytes int) error
 }
 
@@ -21,7 +27,15 @@ func (r *reader) load(kv []byte, err error) ([]byte, error) {
 	if err != nil {
 		return kv, err
 	}
+	r.copies += codec.CopiedBytes(kv)
 	return kv, r.hold(len(kv) + loadedItemBytes)
+}
+
+// holdCopies counts the small values a second time, just before the response copies them.
+func (r *reader) holdCopies() error {
+	copies := r.copies
+	r.copies = 0
+	return r.hold(copies)
 }
 
 // hold counts bytes that the read keeps until its end.

@@ -38,6 +38,9 @@ func (w *writing) current() proto.Revision {
 // end makes the revision the current one if anything was changed. Several operations count as a txn, whatever asked for
 // them, as with etcd.
 func (w *writing) end() {
+	if w.answers && w.m.holdCopies() != nil {
+		w.giveUpAnswer()
+	}
 	if t := &w.m.out.Tally; t.operations()-w.counted > 1 {
 		t.Txns++
 	}

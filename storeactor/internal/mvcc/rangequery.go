@@ -140,6 +140,9 @@ func (r *reader) answerRange(q *pb.RangeRequest) (*proto.Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.holdCopies(); err != nil {
+		return nil, err
+	}
 	return codec.NewResult(r.revision, &result), nil
 }
 

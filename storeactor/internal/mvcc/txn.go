@@ -249,5 +249,8 @@ func (r *reader) readOnlyTxn(t *pb.TxnRequest, reads *int) (*proto.Result, error
 		}
 		result.Ops[i] = codec.OpResult{Kind: codec.OpRange, Revision: r.revision, Ranged: ranged}
 	}
+	if err := r.holdCopies(); err != nil {
+		return nil, err
+	}
 	return codec.NewResult(r.revision, result), nil
 }
