@@ -317,3 +317,46 @@ func TestWrite_ThatKeepsReturningSmallValuesStopsWaiting(t *testing.T) {
 	defer others.Take(52 << 20).Release() // the first guess would wait for these
 	write()
 }
+
+// costlyRoom needs so many bytes to apply any write.
+type costlyRoom struct {
+	*keysRoom
+	bytes int64
+}
+
+func (r costlyRoom) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) {
+	return r.bytes, nil
+}
+
+func TestDeletion_ReservesItsMemoryBeforeItIsProposed(t *testing.T) {
+	start := func(bytes int64) *edge {
+		return newReadyEdge(t, func(c *Config) {
+			withMemory(64 << 20)(c)
+			room := &keysRoom{fakeRoom: c.Store.(*fakeRoom)}
+			for i := range 1000 {
+				room.kvs = append(room.kvs, &mvccpb.KeyValue{Key: fmt.Appendf(nil, "key%06d", i)})
+			}
+			c.Store = costlyRoom{room, bytes}
+		})
+	}
+	for _, previous := range []bool{false, true} {
+		request := &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z"), PrevKv: previous}
+		_, err := pb.NewKVClient(start(60<<20).conn).DeleteRange(within(t), request)
+		wantCode(t, err, codes.FailedPrecondition)
+
+		e := start(45 << 20)
+		e.admission.Account().Charge(20 << 20)
+		answered := make(chan error, 1)
+		go func() {
+			_, err := pb.NewKVClient(e.conn).DeleteRange(within(t), request)
+			answered <- err
+		}()
+		eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 })
+		if len(e.room.proposed()) > 0 {
+			t.Error("it was proposed without its memory")
+		}
+		e.admission.Account().Return(20 << 20)
+		wantCode(t, receive(t, answered), codes.OK)
+		eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	}
+}

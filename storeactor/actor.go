@@ -46,7 +46,8 @@ type store struct {
 	// walk is the Client's, for jobs.
 	walk func(context.Context, func(*View, int) (bool, error)) error
 
-	queue []*proto.Batch // admitted, waiting for credit
+	queue   []*proto.Batch    // admitted, waiting for credit
+	charged []chargedDeletion // oldest first
 	// received is the last index of the last batch, and discarded what Notify.Discarded was last told.
 	received, discarded proto.Index
 	// replaced are handles that the published state may still name; they are released after the next publish.
@@ -248,6 +249,7 @@ func (s *store) finish(request *mvcc.CompactFile) {
 		s.changesInPause += len(o.Events)
 	}
 	state := s.publish(&o)
+	s.chargeDeletions(state, o.DeletionBytes)
 	for _, v := range s.replaced {
 		v.Release()
 	}

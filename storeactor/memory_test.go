@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -118,5 +119,30 @@ func TestMeter_EndsAReadThatLoadsTooMuch(t *testing.T) {
 	twice := &pb.TxnRequest{Success: []*pb.RequestOp{read, read}}
 	if _, err := s.Txn(boundedCall{s.ctx, 4 << 20}, twice); !errors.Is(err, errBeyondBound) {
 		t.Errorf("two ranges that each fit: %v", err)
+	}
+}
+
+// fullAccount has nothing free.
+type fullAccount struct{ held int64 }
+
+func (*fullAccount) Take(int64) bool      { return false }
+func (a *fullAccount) Charge(bytes int64) { a.held += bytes }
+func (a *fullAccount) Return(bytes int64) { a.held -= bytes }
+
+func TestDeletion_IsChargedUntilItsCommitAndNeverWaits(t *testing.T) {
+	s := newStage(t)
+	account := new(fullAccount)
+	s.client.AnswerWithin(account)
+	answered := 0
+	s.apply(s.batch(&answered, storetest.PutOf(strings.Repeat("k", chargedBytesMin), 1),
+		&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}}))
+	s.run()
+	if answered != 2 || account.held < chargedBytesMin {
+		t.Fatalf("%d writes are answered, and %d bytes charged", answered, account.held)
+	}
+	s.checkpoint(2, 3)
+	s.run()
+	if account.held != 0 {
+		t.Errorf("%d bytes stay charged", account.held)
 	}
 }

@@ -148,7 +148,7 @@ func (g *group) encode(t *topic, events []proto.Event, revision proto.Revision) 
 		if !some || f.ring.Skip(int64(revision)) {
 			continue
 		}
-		if runs[as] == nil && !g.client.fitsRings(events, as) {
+		if runs[as] == nil && !g.client.mayLoad(events, as) {
 			f.ring.Gap(int64(events[0].Version.Main), int64(revision))
 			continue
 		}

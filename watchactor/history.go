@@ -85,7 +85,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 		return p // read for another stream while this one waited
 	}
 	if h.knownTooLarge(m) {
-		return h.offerLarge()
+		return h.large
 	}
 	wanted := c.cfg.bounds.catchupBytes + m.extra
 	p, err := c.readPiece(history, piece{keys: w.keys, as: w.as, from: m.from, revision: revision}, wanted, m.allowed)
@@ -96,7 +96,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 	}
 	if p != nil && p.need > 0 {
 		h.large = p
-		return h.offerLarge()
+		return p
 	}
 	if p != nil {
 		c.cache.add(p)

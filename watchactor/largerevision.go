@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"cmp"
+	"unsafe"
 
 	"troupe/proto"
 )
@@ -10,12 +11,10 @@ import (
 // can be, and take the same way (loading.go): past the rings, and under a reservation of the stream.
 
 const (
-	// unreservedBytesMax is how much the deletions of a revision may take without a reservation.
-	unreservedBytesMax = 8 << 20
-	// While groups encode a deletion and the store commits it, a key takes routedKeyBytes and routedKeyCopies times its
-	// length.
-	routedKeyBytes  = 320
-	routedKeyCopies = 4
+	// unreservedBytesMin is how much a batch may take without a reservation on the smallest member.
+	unreservedBytesMin = 8 << 20
+	// routedKeyBytes is what an event takes beside its bytes, while a group encodes it.
+	routedKeyBytes = int(unsafe.Sizeof(proto.Event{})+unsafe.Sizeof(eventParts{})) + markBytes
 )
 
 // BoundedHistory is a History that can measure a revision instead of loading it.
@@ -27,24 +26,28 @@ type BoundedHistory interface {
 }
 
 // Committer is a History that needs memory to store a revision.
+//
+// Deprecated: It is not asked any more. Count that memory in the Credit, as the store does.
 type Committer interface {
 	// Committing reports whether that memory is in use, and will be free soon. It must not wait.
 	Committing(revision proto.Revision) bool
 }
 
+// unreservedBytes is as much as the hub's mailbox holds. It does not depend on the free memory, which only a
+// reservation may count on.
 func (c *Client) unreservedBytes() int {
-	return cmp.Or(c.cfg.bounds.unreservedBytes, unreservedBytesMax)
+	return cmp.Or(c.cfg.bounds.unreservedBytes, max(int(c.hubBound().Bytes), unreservedBytesMin))
 }
 
-// routable reports whether the member can hold a batch's events while the store commits them.
+// routable reports whether the groups may encode the deletions of a batch.
 func (c *Client) routable(events []proto.Event) bool {
-	bytes := int64(0)
+	bytes := 0
 	for i := range events {
 		if e := &events[i]; e.Kind == proto.EventDelete {
-			bytes += routedKeyBytes + routedKeyCopies*int64(len(e.Key))
+			bytes += routedKeyBytes + loadedBytes(len(e.KeyValue))
 		}
 	}
-	return bytes <= int64(c.unreservedBytes()) || bytes <= c.rings.Limit()
+	return bytes <= c.unreservedBytes()
 }
 
 // readEvents reads the events of a piece. memory is what they take of allowed; if it is more, none was read.
@@ -68,12 +71,4 @@ func (h *historyReader) knownTooLarge(m *historyRead) bool {
 	p := h.large
 	return p != nil && p.keys == m.watch.keys && p.as == m.watch.as && p.from <= m.from && m.from <= p.through &&
 		p.need > m.allowed
-}
-
-// offerLarge returns the measurement of a large revision, or nil while its commit needs the memory.
-func (h *historyReader) offerLarge() *piece {
-	if committer, ok := h.client.cfg.History.(Committer); ok && committer.Committing(h.large.through) {
-		return nil
-	}
-	return h.large
 }

@@ -16,12 +16,7 @@ import (
 const meteredKeyBytes = 5000
 
 // metered is a history in which each deletion takes meteredKeyBytes.
-type metered struct {
-	*model
-	committing func() bool
-}
-
-func (m metered) Committing(proto.Revision) bool { return m.committing() }
+type metered struct{ *model }
 
 func (m metered) EventsWithin(r Range, from, through proto.Revision, bytes, allowed int) (
 	events []proto.Event, next proto.Revision, memory int, err error) {
@@ -44,16 +39,15 @@ func (m metered) EventsWithin(r Range, from, through proto.Revision, bytes, allo
 	return events, next, memory, err
 }
 
-func TestLargeDeletion_WaitsForItsCommitAndItsMemory(t *testing.T) {
+func TestLargeDeletion_WaitsForItsMemoryHoweverLargeTheRingsAre(t *testing.T) {
 	const keys = 100
 	for capacity, want := range map[int]int{keys * meteredKeyBytes: keys, keys*meteredKeyBytes - 1: 0} {
-		committing := true
-		h := metered{newModel(), func() bool { return committing }}
+		h := metered{newModel()}
 		step, clock := actorstest.NewStepper(1), actorstest.NewManualClock()
 		low := boundsDefault
 		low.unreservedBytes, low.cacheBytes = 1, 1
 		sys := actors.NewSystem(actors.Config{Name: "large", Clock: clock, Dispatcher: step})
-		c, err := Spawn(sys, Config{History: h, OutboxTotalBytes: keys * routedKeyBytes, bounds: &low})
+		c, err := Spawn(sys, Config{History: h, bounds: &low})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -76,10 +70,6 @@ func TestLargeDeletion_WaitsForItsCommitAndItsMemory(t *testing.T) {
 			}
 			return frames
 		}
-		if frames := read(); len(frames) > 0 || h.reads != 1 {
-			t.Errorf("during the commit: %d frames after %d reads", len(frames), h.reads)
-		}
-		committing = false
 		frames := read()
 		if len(frames) != 1 || countEvents(frames) != want || frames[0].Canceled != (want == 0) ||
 			slices.Max(credit.calls) < want*meteredKeyBytes {

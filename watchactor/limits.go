@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"time"
+	"unsafe"
 
 	"troupe/actors"
 )
@@ -35,7 +36,7 @@ const (
 	// sharedMailboxesMax bounds what the ranges of the shared group keep beyond its mailbox, in mailboxes.
 	sharedMailboxesMax = 4
 	// partBytes is the size of a part.
-	partBytes = 80
+	partBytes = int(unsafe.Sizeof(part{}))
 
 	// groupsDefault is how many ranges get a group of their own; the rest share the overflow group. A batch wakes each
 	// group that it touches, and with 1,000 groups that doubles the member's CPU time.
@@ -62,8 +63,8 @@ const (
 	// frameBytes is what a frame counts for beyond its events.
 	frameBytes = 96
 	// markBytes and sliceBytes are the sizes of an eventMark and of a slice header.
-	markBytes  = 16
-	sliceBytes = 24
+	markBytes  = int(unsafe.Sizeof(eventMark{}))
+	sliceBytes = int(unsafe.Sizeof([]byte(nil)))
 
 	// requestsMax and requestBytesMax bound the requests of one stream that are unhandled or whose answer the client has
 	// not taken; past them the stream's requests are not read. etcd buffers 16 control answers; clients that open
@@ -140,7 +141,7 @@ type bounds struct {
 	hub, group, history      actors.Bound
 	catchupBytes, cacheBytes int
 	extraBytes               int
-	unreservedBytes          int // 0 is unreservedBytesMax
+	unreservedBytes          int // 0 is the default
 	eventCost, mebibyteCost  time.Duration
 	lagBytes, stalledEntries int64
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // An event names its previous value, and a deletion of few bytes can name more of them than the member has memory. So
-// their size is measured before they are loaded. A group leaves what is too large for the rings to the history reader,
+// their size is measured before they are loaded. A group leaves what needs a reservation to the history reader,
 // which loads it only for a stream that has reserved the memory. A watch that could never get it is cancelled.
 
 // unmeasuredMax is how many previous values are loaded without a look at their size.
@@ -22,8 +22,8 @@ type Sizer interface {
 
 // BoundedCredit is a Credit that knows what it can never give.
 type BoundedCredit interface {
-	// CouldReserve reports whether so many bytes would fit if no other client held anything. It may wait for a garbage
-	// collection before it says no.
+	// CouldReserve reports whether so many bytes would fit if no other client held anything. It may wait for new
+	// measurements before it says no.
 	CouldReserve(bytes int) bool
 }
 
@@ -73,16 +73,16 @@ func loadedBytes(size int) int {
 	return size
 }
 
-// fitsRings reports whether a group may load the previous values of a batch.
-func (c *Client) fitsRings(events []proto.Event, as variant) bool {
-	n, _ := loadable(c.cfg.History, events, as, math.MaxInt, int(c.batchBytesMax()))
+// mayLoad reports whether a group may load the previous values of a batch.
+func (c *Client) mayLoad(events []proto.Event, as variant) bool {
+	n, _ := loadable(c.cfg.History, events, as, math.MaxInt, c.unreservedBytes())
 	return n == len(events)
 }
 
 // reserveForRevision makes a watch's next read wait for the memory of a large revision, or cancels the watch. To its
 // client that revision is as good as compacted: it can read the keys again, and watch from the next.
 func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
-	if credit, bounded := p.credit.(BoundedCredit); !bounded || credit.CouldReserve(large.need) {
+	if s.couldReserve(p.credit, large.need) || s.watches[w.id] != w { // the next step drops a watch that has ended
 		s.catchup.need = large.need
 		s.catchup.turn = true
 		return
@@ -93,4 +93,12 @@ func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
 	s.reportCompacted(w.id, large.through+1)
 	s.control[len(s.control)-1].CancelReason = fmt.Sprintf(
 		"etcdserver: the events of revision %d do not fit into this member's memory", large.through)
+}
+
+// couldReserve releases the stream's mutex while the credit decides, because no actor may wait for that.
+func (s *Stream) couldReserve(credit Credit, bytes int) bool {
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	bounded, ok := credit.(BoundedCredit)
+	return !ok || bounded.CouldReserve(bytes)
 }

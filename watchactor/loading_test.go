@@ -40,17 +40,16 @@ type poolCredit struct {
 func (c *poolCredit) CouldReserve(bytes int) bool { return bytes <= c.capacity }
 
 // deleteLargeValues has one watch with previous values and one without follow a small write, a deletion of 20 MiB that
-// the rings cannot hold, and another small write. It returns their frames.
+// needs a reservation, and another small write. It returns their frames.
 func deleteLargeValues(t *testing.T, credit *poolCredit) (h *sized, with, without []Frame) {
 	h, step := &sized{model: newModel()}, actorstest.NewStepper(1)
 	clock := actorstest.NewManualClock()
 	sys := actors.NewSystem(actors.Config{Name: "loading", Clock: clock, Dispatcher: step})
-	c, err := Spawn(sys, Config{History: h})
+	c, err := Spawn(sys, Config{History: h, QueueBytes: 8 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = c.Stop(context.Background()) })
-	c.LimitMemory(8 << 20)
 	var deletion []op
 	for i := range 20 {
 		h.batch([]op{{fmt.Sprint("k", i), make([]byte, 1<<20)}})
@@ -124,5 +123,38 @@ func TestLargeRevision_CancelsOnlyTheWatchThatCannotBeGivenIt(t *testing.T) {
 	if last := with[len(with)-1]; !last.Canceled || last.CompactRevision != deletedAt+1 ||
 		!strings.Contains(last.CancelReason, "do not fit") {
 		t.Errorf("the watch ends with %+v", last)
+	}
+}
+
+// sizedPast is a Past that can measure its values.
+type sizedPast struct{ *sized }
+
+func (sizedPast) Release() {}
+
+func TestRescue_DropsOnlyPreviousValuesThatNeedAReservation(t *testing.T) {
+	const keys, valueBytes = 10, 1 << 20
+	for limit, want := range map[int64]int{2 * keys * valueBytes: keys, keys * valueBytes / 2: 0} {
+		r := newLagRig(t)
+		r.client.LimitQueues(limit)
+		r.model.forget = true
+		var deletion []op
+		for i := range keys {
+			r.write(fmt.Sprint("k", i), 1, valueBytes)
+			deletion = append(deletion, del(fmt.Sprint("k", i)))
+		}
+		r.client.Publish(r.model.batch(deletion))
+		deleted := int64(r.model.revision)
+		r.write("other", 1, 1)
+		r.watch(&pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: true, StartRevision: deleted})
+		r.step.Run(1000)
+		r.read(1)
+
+		before := *r.model
+		r.client.Compacting(r.model.revision, sizedPast{&sized{model: &before}})
+		r.compact()
+		frame, _ := pollWaiting(t.Context(), r.stream, new(testCredit), r.step)
+		if frame.events != keys || frame.bytes/valueBytes != want {
+			t.Errorf("in %d bytes: %d events of %d bytes; cancelled: %t", limit, frame.events, frame.bytes, frame.Canceled)
+		}
 	}
 }

@@ -95,7 +95,8 @@ func (p *pull) covers(bytes int) bool {
 	return true
 }
 
-// pull builds the next response, if there is one. It never waits. A panic ends only this stream, as in its actor.
+// pull builds the next response, if there is one. It waits only in couldReserve. A panic ends only this stream, as in
+// its actor.
 func (s *Stream) pull(p *pull) (err error) {
 	s.mu.Lock()
 	defer func() {

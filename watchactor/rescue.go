@@ -190,8 +190,7 @@ func (r *rescue) read(c *Client, f *rescueFeed) bool {
 		f.abandon(last)
 		return false
 	}
-	p, err := c.readPiece(r.past, piece{keys: f.keys, as: f.as, from: f.from, revision: last}, c.cfg.bounds.catchupBytes,
-		int(c.rings.Limit()))
+	p, err := r.nextPiece(c, f)
 	if err != nil && !errors.Is(err, ErrCompacted) {
 		c.cfg.Log.Error().Err(err).Str("range", f.keys.name()).Int64("revision", int64(f.from)).
 			Msg("history cannot be read; the watches that a compaction has overtaken are cancelled")
@@ -214,6 +213,21 @@ func (r *rescue) read(c *Client, f *rescueFeed) bool {
 		}
 	}
 	return f.from <= last
+}
+
+// nextPiece reads for a feed. A revision that would need a reservation comes without its previous values, as it does
+// from etcd once they are compacted. Its events may take what is lent to the rings.
+func (r *rescue) nextPiece(c *Client, f *rescueFeed) (*piece, error) {
+	next := piece{keys: f.keys, as: f.as, from: f.from, revision: r.until - 1}
+	if f.as&variantPrevious != 0 {
+		p, err := c.readPiece(r.past, next, c.cfg.bounds.catchupBytes, c.unreservedBytes())
+		if p == nil || p.need == 0 {
+			return p, err
+		}
+		next.as &^= variantPrevious
+		next.revision = p.through
+	}
+	return c.readPiece(r.past, next, c.cfg.bounds.catchupBytes, int(c.rings.Limit()))
 }
 
 // abandon frees what has been read, because it cannot save the feed's watches.

@@ -102,7 +102,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	}
 	var history History = w.model
 	if seed%3 == 0 { // any deletion is then a large revision
-		history = metered{w.model, func() bool { return w.random.IntN(3) == 0 }}
+		history = metered{w.model}
 		low.unreservedBytes = 1
 	}
 	c, err := Spawn(sys, Config{

@@ -67,11 +67,6 @@ func (h history) EventsWithin(r watchactor.Range, from, through proto.Revision, 
 	return past{v}.EventsWithin(r, from, through, bytes, allowed)
 }
 
-// Committing is watchactor.Committer. Nobody must wait for a full disk.
-func (h history) Committing(revision proto.Revision) bool {
-	return !h.store.State().Stored(revision) && !h.store.FileStatus().Full()
-}
-
 // Value is part of watchactor.History.
 func (h history) Value(version proto.Version) ([]byte, bool) {
 	v := h.store.View()

@@ -184,3 +184,19 @@ func TestGateway_NoReadWaitsInAnEmptyPool(t *testing.T) {
 		}
 	})
 }
+
+func TestGateway_OneLowMeasurementCancelsNoWatch(t *testing.T) {
+	for measured, want := range map[int64]bool{0: true, -100: false} {
+		synctest.Test(t, func(t *testing.T) {
+			memory := new(risingMemory)
+			memory.measured.Store(3)
+			g := newGateway(Config{Memory: memory})
+			memory.measured.Store(measured)
+			g.pool.look()
+			began, watch := time.Now(), g.Reserver(t.Context(), Watch)
+			if got := watch.CouldReserve(capacity / 2); got != want || time.Since(began) > growthWaitMax {
+				t.Errorf("%t after %v, want %t", got, time.Since(began), want)
+			}
+		})
+	}
+}

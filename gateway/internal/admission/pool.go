@@ -83,8 +83,8 @@ type pool struct {
 
 	// held is all that is charged, and allocated the part of it that exists already.
 	held, allocated atomic.Int64
-	// calls is the part of held that connections and calls take.
-	calls atomic.Int64
+	// calls is the part of held that connections and calls take, and applying that of the Account.
+	calls, applying atomic.Int64
 	// moved adds up all changes. Memory is asked for the capacity whenever a bit from lookShift upwards changes.
 	moved     atomic.Int64
 	lookShift atomic.Int64
@@ -135,7 +135,9 @@ func (p *pool) overdrawn() bool { return -p.free() > p.capacity.Load()/headroomD
 
 // quiet reports whether clients hold too little to distort the measurement. Otherwise the capacity may rise again when
 // they have left.
-func (p *pool) quiet() bool { return p.held.Load() <= p.capacity.Load()/headroomDivisor }
+func (p *pool) quiet() bool {
+	return p.held.Load()-p.applying.Load() <= p.capacity.Load()/headroomDivisor
+}
 
 // headroom is the rule for refusing: it returns what must stay free if a connection holds so many bytes of one kind.
 //

@@ -198,3 +198,16 @@ func TestPool_AGuessRefusesNoResponse(t *testing.T) {
 		}
 	}
 }
+
+func TestAccount_ACommitIsNeverRefusedAndClientsWaitForIt(t *testing.T) {
+	w := newWorld(100 * mib)
+	w.Account().Charge(150 * mib)
+	events := w.respond(w.open(), Watch, 40*mib)
+	if w.pass(checkInterval); w.granted(events.reply) || w.Account().Take(mib) {
+		t.Fatal("the memory of the commit was promised again")
+	}
+	w.Account().Return(150 * mib)
+	if w.pass(checkInterval); !w.granted(events.reply) || w.pool.held.Load() != 40*mib+connectionBytes {
+		t.Errorf("after the commit, %d bytes are held", w.pool.held.Load())
+	}
+}

@@ -3,6 +3,9 @@ package admission
 import (
 	"context"
 	"errors"
+	"time"
+
+	"troupe/actors"
 )
 
 // CountedBytesMin is the size from which a response needs a reservation. A smaller one costs less than its call.
@@ -79,6 +82,27 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	return err
 }
 
+// CouldReserve reports whether so many bytes would fit if no other client held anything. It implements
+// watchactor.BoundedCredit. What others are loading lowers the measured capacity for a while. So, as for a read, the
+// answer is no only after growthWaitMax in a quiet pool, or after waitMax.
+func (r *Reserver) CouldReserve(bytes int) bool {
+	p := &r.gateway.pool
+	fits := func() bool { return couldFit(int64(bytes), p.capacity.Load()) }
+	for waited, quiet := time.Duration(0), time.Duration(0); !r.gateway.findRoom(fits); waited += checkInterval {
+		if !p.quiet() {
+			quiet = 0
+		}
+		if quiet >= growthWaitMax || waited >= waitMax || !couldFit(int64(bytes), p.highest.Load()) {
+			return false
+		}
+		if actors.Pause(r.call, checkInterval) != nil {
+			return false
+		}
+		quiet += checkInterval
+	}
+	return true
+}
+
 // WithGuess returns what to reserve for a response of which known bytes are certain. The guess for the rest adds at
 // most a quarter of the pool, and never makes the response too large for it.
 func (g *Gateway) WithGuess(known int, guess int64) int {
@@ -92,7 +116,7 @@ func (g *Gateway) RefuseResponse(bytes int) error { return g.refuseResponse(byte
 func (g *Gateway) refuseResponse(bytes int, reason error) error {
 	g.refused.Add(1)
 	g.warnLimit("response_bytes", g.pool.capacity.Load()).Int("bytes", bytes).
-		Msg("a response does not fit into memory; paginate the read, or raise the memory limit")
+		Msg("a response or a deletion does not fit into memory; use smaller ranges, or raise the memory limit")
 	return reason
 }
 

@@ -8,25 +8,23 @@ import (
 // ErrMemoryFull refuses what would add keys, leases or watches to a member that has no memory left for them.
 var ErrMemoryFull = errors.New("gateway: keys, leases and watches fill the memory")
 
-// ErrApplyTooLarge refuses a write that changes more keys than the member has memory for.
-var ErrApplyTooLarge = errors.New("gateway: the changes of a write do not fit into memory")
-
 // StateMemory is a Memory that knows how much the member holds beyond the pool: mostly its keys, leases and watches.
 // No call holds those, so waiting does not free them.
 type StateMemory interface {
 	Memory
 	// State returns that size, and the size from which it must not grow. It is called for each write, and does not wait.
 	State() (bytes, bound int64)
-	// Unused returns what the member leaves of its limit. Unlike the capacity, it has no lower bound.
+	// Unused is not called any more: a write reserves its memory from the capacity.
 	Unused() int64
 }
+
+// stateMeter is what the gateway uses of a StateMemory.
+type stateMeter interface{ State() (bytes, bound int64) }
 
 const (
 	// watchMarginDivisor gives the part of the bound that watches leave to writes. Otherwise one client that leaks
 	// watches would stop the writes of all.
 	watchMarginDivisor = 12
-	// applyBytesMin is what any write may take, so that a full member can still be emptied.
-	applyBytesMin = 2 << 20
 	// stateKind names these refusals in logs and metrics.
 	stateKind = "state_bytes"
 )
@@ -66,21 +64,4 @@ func (g *Gateway) admitState(fits func() bool) error {
 	g.warnLimit(stateKind, bound).Int64("bytes", bytes).
 		Msg("keys, leases and watches fill the memory, refusing more; raise the memory limit, or delete keys and compact")
 	return ErrMemoryFull
-}
-
-// AdmitApply refuses a write whose apply would take more memory than the member leaves. Once it is committed, every
-// member must apply it, also after a restart.
-func (g *Gateway) AdmitApply(bytes int64) error {
-	if bytes <= applyBytesMin || g.stateMemory == nil {
-		return nil
-	}
-	if g.findRoom(func() bool { return bytes <= g.stateMemory.Unused() }) {
-		return nil
-	}
-	g.warnLimit("apply_bytes", max(g.stateMemory.Unused(), applyBytesMin)).Int64("bytes", bytes).
-		Msg("the changes of a write do not fit into memory; change fewer keys at once, compact, or raise the memory limit")
-	if g.pool.quiet() {
-		return ErrApplyTooLarge
-	}
-	return ErrTooManyCalls
 }

@@ -12,7 +12,6 @@ type filledMemory struct {
 }
 
 func (m *filledMemory) State() (bytes, bound int64) { return m.bytes, 120 * mib }
-func (m *filledMemory) Unused() int64               { return 130*mib - m.bytes }
 func (m *filledMemory) Remeasure()                  { m.bytes -= m.freed }
 
 func TestState_WatchesAreRefusedBeforeWrites(t *testing.T) {
@@ -28,23 +27,6 @@ func TestState_WatchesAreRefusedBeforeWrites(t *testing.T) {
 		g := newGateway(Config{Memory: &filledMemory{gib, c.bytes * mib, c.freed * mib}})
 		if watch, write := g.AdmitWatch(), g.AdmitGrowth(); !errors.Is(watch, c.watch) || !errors.Is(write, c.write) {
 			t.Errorf("%+v: a watch gets %v, and a write %v", c, watch, write)
-		}
-	}
-}
-
-func TestAdmitApply_GivesWhatTheMemberLeaves(t *testing.T) {
-	for _, c := range []struct {
-		bytes, freed, apply int64
-		want                error
-	}{
-		{30, 0, 100 * mib, nil},
-		{31, 0, 100 * mib, ErrApplyTooLarge},
-		{120, 90, 100 * mib, nil},
-		{140, 0, applyBytesMin, nil},
-	} {
-		g := newGateway(Config{Memory: &filledMemory{gib, c.bytes * mib, c.freed * mib}})
-		if err := g.AdmitApply(c.apply); !errors.Is(err, c.want) {
-			t.Errorf("%+v: %v", c, err)
 		}
 	}
 }

@@ -73,7 +73,10 @@ func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftReq
 	if err != nil {
 		return nil, err
 	}
-	result, err := s.cfg.Guard.Propose(ctx, r)
+	call := telemetry.CallOf(ctx)
+	call.Reserver = &reserver
+	result, err := s.cfg.Guard.Propose(call, r)
+	call.Reserver = nil
 	if err != nil {
 		return nil, err
 	}

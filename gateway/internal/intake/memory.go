@@ -1,9 +1,15 @@
 package intake
 
 import (
+	"cmp"
 	"context"
+	"errors"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/telemetry"
 )
 
 // kubernetesCompactionKey is what kube-apiserver writes before each of its compactions, in a transaction of one put.
@@ -29,14 +35,24 @@ func (in *Intake) precedesCompaction(r *pb.InternalRaftRequest) bool {
 	return state.Compacted == state.Revision && r.LeaseGrant == nil
 }
 
-// checkSize refuses a write that exceeds a quota, or that the member could not apply in its memory.
-func (in *Intake) checkSize(ctx context.Context, r *pb.InternalRaftRequest) error {
-	if err := in.checkQuotas(r); err != nil {
-		return err
-	}
+// unreservedApplyBytes is what any write may take, so that a full member can still be emptied.
+const unreservedApplyBytes = 2 << 20
+
+// reserveApply waits for the memory that a write takes when it is applied. Once it is committed, every member must
+// apply it, also after a restart. A call that has reserved its response uses that reserver instead of spare, because
+// whoever waits must hold nothing.
+func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, spare *admission.Reserver) error {
 	bytes, err := in.cfg.Store.ApplyBytes(ctx, r)
-	if err != nil {
+	if err != nil || bytes <= unreservedApplyBytes {
 		return err
 	}
-	return in.cfg.Admission.AdmitApply(bytes)
+	reserver := cmp.Or(telemetry.CallOf(ctx).Reserver, spare)
+	err = reserver.Reserve(ctx, int(bytes))
+	if err == nil {
+		reserver.Try(int(bytes), int(bytes)) // or a measurement during the apply would count them again
+	}
+	if errors.Is(err, admission.ErrExceedsMemory) {
+		return rpcerr.ErrApplyTooLarge
+	}
+	return err
 }

@@ -6,6 +6,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/fair"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
@@ -17,10 +18,15 @@ import (
 
 // Propose checks quotas, memory and quorum, waits at the gates, checks disk space, and proposes a permitted request.
 func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	if err := in.checkSize(ctx, r); err != nil {
+	if err := in.checkQuotas(r); err != nil {
 		return nil, err
 	}
 	if err := in.redirectOrHold(ctx); err != nil {
+		return nil, err
+	}
+	reserver := in.cfg.Admission.Reserver(ctx, admission.Response)
+	defer reserver.Release()
+	if err := in.reserveApply(ctx, r, &reserver); err != nil {
 		return nil, err
 	}
 	result, err := in.proposeInTurn(ctx, telemetry.CallOf(ctx), r)
@@ -97,8 +103,8 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 			pass.Committed(progress.Committed())
 			c.Scanned += leave(&pass, result)
 		}()
-		if pass.Waited > 0 { // those ahead of it may have used up a quota, or filled a range
-			if err := in.checkSize(ctx, r); err != nil {
+		if pass.Waited > 0 { // those ahead of it may have used up a quota
+			if err := in.checkQuotas(r); err != nil {
 				return nil, err
 			}
 		}

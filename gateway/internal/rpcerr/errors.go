@@ -36,7 +36,7 @@ var (
 	// ErrExceedsMemory refuses a request or a response for which the member will not have memory later either.
 	ErrExceedsMemory = admission.ErrExceedsMemory
 	// ErrApplyTooLarge refuses a write that changes more keys than the member has memory for.
-	ErrApplyTooLarge = admission.ErrApplyTooLarge
+	ErrApplyTooLarge = errors.New("gateway: the changes of a write do not fit into memory")
 	// ErrMemoryFull refuses a put, a lease or a watch while those that exist fill the member's memory.
 	ErrMemoryFull = admission.ErrMemoryFull
 	// ErrNotReady is not returned any more: calls wait for the member to become ready. Package gateway exports it.

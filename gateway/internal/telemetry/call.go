@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"troupe/gateway/internal/admission"
 	"troupe/raftactor"
 )
 
@@ -50,6 +51,8 @@ type Call struct {
 	Probe bool
 	// Meter, unless it is nil, bounds the memory of the running read.
 	Meter func(loaded int) error
+	// Reserver, unless it is nil, holds the memory for the response to the running write.
+	Reserver *admission.Reserver
 	// Scanned is how many keys the call has looked at, and Waited how long it has waited for other clients' calls.
 	Scanned int64
 	Waited  time.Duration

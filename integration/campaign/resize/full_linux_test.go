@@ -164,3 +164,25 @@ func TestFull_InstallsASnapshotAndIsEmptied(t *testing.T) {
 		return err
 	})
 }
+
+func TestFull_SeveralWatchersGetALargeDeletion(t *testing.T) {
+	const keys = 80_000
+	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	m := c.Leader(t)
+	fillKeys(t, m, keys)
+	ctx := harness.Context(t, patience)
+	var watches []clientv3.WatchChan
+	for _, prefix := range []string{"/", "/d", "/da", "/dat", "/data", "/data/"} {
+		watch := m.Client(t).Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithCreatedNotify())
+		<-watch
+		watches = append(watches, watch)
+	}
+	_, err := m.Client(t).Delete(ctx, "/data/", clientv3.WithPrefix())
+	must(t, err)
+	for i, watch := range watches {
+		if r := <-watch; len(r.Events) != keys {
+			t.Errorf("watch %d got %d events: %v", i, len(r.Events), r.Err())
+		}
+	}
+	c.Converge(t)
+}

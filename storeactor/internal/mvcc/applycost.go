@@ -3,6 +3,7 @@ package mvcc
 import (
 	"bytes"
 	"slices"
+	"unsafe"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -13,7 +14,8 @@ import (
 // Most entries need memory in proportion to their size. Two operations need any amount for a few bytes: the deletion of
 // a range, and a put that keeps its key's value. A revision is one commit of the database, and is in memory until then.
 const (
-	// A deleted key takes deletionKeyBytes, mostly in bbolt's transaction, and its length recordCopies times.
+	// A deleted key takes deletionKeyBytes, mostly in bbolt's transaction, and its length recordCopies times. That is
+	// measured, because bbolt hides its types.
 	deletionKeyBytes = 200
 	recordCopies     = 3
 	// keptValuesMin is how many puts that keep their value are worth a look at its size.
@@ -24,19 +26,18 @@ func deletionBytes(key []byte) int64 { return deletionKeyBytes + recordCopies*in
 
 // replacementBytes is what withTombstone allocates for an entry, which may be nil. A packed key needs none of that.
 func (e *keyEntry) replacementBytes() int64 {
-	const entryBytes, generationBytes, versionBytes = 112, 48, 16
 	if e == nil || !e.alive() || e.packable() {
 		return 0
 	}
-	return entryBytes + generationBytes*grownBy(e.closed) + versionBytes*grownBy(e.live.versions)
+	return int64(unsafe.Sizeof(*e)) + grownBy(e.closed) + grownBy(e.live.versions)
 }
 
-// grownBy returns at most how many items an append to the list allocates.
+// grownBy returns at most how many bytes an append to the list allocates.
 func grownBy[T generation | proto.Version](list []T) int64 {
 	if len(list) < cap(list) {
 		return 0
 	}
-	return int64(max(2*len(list), 1))
+	return int64(max(2*len(list), 1)) * int64(unsafe.Sizeof(list[0]))
 }
 
 const (

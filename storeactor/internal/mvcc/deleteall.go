@@ -81,5 +81,6 @@ func (w *writing) deleteEntry(e *keyEntry, tombstone []byte) {
 	m.counts.add(event.Key, v.Main, -1)
 	m.tally.add(event.Key, true, tombstone[:n])
 	m.out.Events = append(m.out.Events, event)
+	m.out.DeletionBytes += deletionBytes(e.key)
 	m.out.count(schema.TombstoneKeyBytes + n)
 }

@@ -2,14 +2,16 @@ package mvcc
 
 import (
 	"slices"
+	"unsafe"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
 )
 
-// The event of a deletion takes deletionEventBytes until it is encoded, and its key recordCopies times.
-const deletionEventBytes = 280
+// The event of a deletion takes deletionEventBytes until it is encoded, and its key recordCopies times. While the
+// list of events grows, it exists twice, and the encoder has a list of half the size.
+const deletionEventBytes = int(unsafe.Sizeof(proto.Event{})) * 5 / 2
 
 // EventsWithin is Events for a caller whose memory is bounded: a revision comes whole, and may delete any number of
 // keys. It ends before a revision whose deletions would take more than allowed. If that leaves no event, next is that

@@ -89,6 +89,9 @@ type Output struct {
 	Bytes   int // of writes, as they count for the credit
 	payload int // of writes, keys and values alone
 
+	// DeletionBytes is the memory that the deleted keys take until their commit.
+	DeletionBytes int64
+
 	ConfState []byte
 	Executed  bool // at least one entry
 	OverQuota bool // an executed write exceeded the quota

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"math"
 	"sort"
+	"unsafe"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -23,7 +24,7 @@ type rangeItem struct {
 }
 
 // rangeItemBytes is the size of a rangeItem.
-const rangeItemBytes = 112
+const rangeItemBytes = int(unsafe.Sizeof(rangeItem{}))
 
 // ranged executes a range as of `current`, the newest revision the caller may see, and leaves out nothing that etcd
 // 3.7.3 does: the limit is pushed down only in key order and without filters; the count ignores limit and filters;

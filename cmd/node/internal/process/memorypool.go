@@ -15,7 +15,7 @@ const (
 	// Clients get a part of the limit, and at least capacityMin, whatever else the process holds. A large index
 	// must not make the member refuse everybody.
 	capacityDivisor = 8
-	capacityMin     = 32 << 20
+	capacityMin     = stateHeadroom
 	// lentShare of the memory that clients leave is lent. The rest is for queues, and spares the collector work.
 	lentShare = 0.6
 	// tokenDivisor gives the part of the limit that tokens keep in a shortage, so that a flood logs nobody out.
@@ -102,21 +102,10 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 // CapacityMax implements gateway.ResizableMemory.
 func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, capacityMin) }
 
-// State implements gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
+// State is that of gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
 // the last two counts.
 func (p *MemoryPool) State() (bytes, bound int64) {
 	return p.state.Load() + p.borrowers.DeletionReserve(), p.stateMax.Load()
-}
-
-// Unused implements gateway.StateMemory.
-func (p *MemoryPool) Unused() int64 {
-	limit := p.limit()
-	if limit.stateMax == noLimit {
-		return noLimit
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return limit.enforced - limit.enforced/garbageDivisor - p.own
 }
 
 func (p *MemoryPool) lookAgain() {

@@ -74,7 +74,7 @@ func TestMemoryPool_ClientsGetAllThatTheMemberDoesNotNeed(t *testing.T) {
 	}{
 		"a small member":                  {fromContainer, 10 * mebibyte, rigRoom - 10*mebibyte},
 		"a large index":                   {fromContainer, 150 * mebibyte, rigRoom - 150*mebibyte},
-		"an index near the limit":         {fromContainer, rigRoom, capacityMin},
+		"an index near the limit":         {fromContainer, rigRoom, rigLimit / capacityDivisor},
 		"an index beyond GOMEMLIMIT":      {fromGo, 2 * rigLimit, 4*rigRoom - 2*rigLimit},
 		"a small member with GOMEMLIMIT":  {fromGo, 10 * mebibyte, 4*rigRoom - 10*mebibyte},
 		"an index that fills the machine": {fromGo, 4 * rigLimit, 4 * rigLimit / capacityDivisor},
@@ -222,9 +222,5 @@ func TestPool_KeepsMemoryFreeForTheEndOfALease(t *testing.T) {
 	r.leaseEnd = 5 * mebibyte
 	if state, _ := r.State(); state != before+r.leaseEnd {
 		t.Errorf("the state has grown from %d to %d", before, state)
-	}
-	// A deletion may be that of the lease's keys, so it can have their memory.
-	if unused := r.Unused(); unused != rigRoom-r.own {
-		t.Errorf("%d bytes are unused", unused)
 	}
 }
