@@ -31,7 +31,6 @@ func newResources(ctx context.Context, log *zerolog.Logger, shared bool) *resour
 	r.processors.Follow()
 	process.TuneTimers(log)
 	r.memory = process.TuneMemory(ctx, log)
-	process.GiveMemoryBack(ctx)
 	return r
 }
 
@@ -50,9 +49,6 @@ func (r *resources) follow(context.Context) {
 	r.gateway.FollowProcessors()
 	r.pool.Follow()
 }
-
-// fitsTwoIndexes is storeactor.Config.FitsTwoIndexes.
-func (r *resources) fitsTwoIndexes() bool { return r == nil || r.memory.FitsTwoIndexes() }
 
 // leftForCache is datafiles.Seams.CacheBytes.
 func (r *resources) leftForCache() func() int64 {

@@ -114,7 +114,9 @@ func (t *Troupe) spawnStore(f *datafiles.Files, notify storeactor.Notify, seams 
 		CheckpointInterval: cfg.BatchInterval, CheckpointWrites: cfg.BatchLimit,
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
 		UnwrittenBytes: seams.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
-		SplitBytes: storeSplitBytes, FitsTwoIndexes: seams.resources.fitsTwoIndexes,
+		SplitBytes: storeSplitBytes,
+		// An install frees the index first. A simulation decides that in its StoreConfig.
+		FitsTwoIndexes: func() bool { return seams.Simulation != nil },
 	}
 	if s := seams.Simulation; s != nil && s.StoreConfig != nil {
 		s.StoreConfig(&store)

@@ -54,6 +54,7 @@ func TuneMemory(ctx context.Context, log *zerolog.Logger) *Memory {
 	if text := os.Getenv("GOGC"); text != "" {
 		line.Str("gc-percent", text)
 	} else {
+		memory.back = new(memoryBack)
 		tuner, meter := gcTuner{at: time.Now()}, newMeter()
 		afterEachCollection(context.Background(), func() {
 			m := meter.read()

@@ -1,13 +1,10 @@
 package process
 
 import (
-	"context"
 	"os"
 	"runtime"
 	"runtime/debug"
 	"time"
-
-	"troupe/actors"
 )
 
 // A member that has nothing to do collects every two minutes only, and gives hardly any pages back: after a load, or a
@@ -18,66 +15,37 @@ import (
 // 14 to 24 % more CPU for loads of a second with pauses of five between them, where a page fault takes 13 us; after
 // half a minute of calm it is paid once.
 const (
-	// memoryLook is how often it looks, memoryCalmAfter for how long all looks have to be calm: fewer bytes
-	// allocated in a second than memoryCalmRate, which is about 100 writes. A member that works uses its pages again,
-	// however little CPU that takes.
-	memoryLook      = 2 * time.Second
-	memoryCalmAfter = 30 * time.Second
-	memoryCalmRate  = 1 << 20
-	// memoryExcessMin and memoryExcessShare are how much more than the live heap is worth a collection: 64 MiB, or a
-	// quarter of a large heap.
-	memoryExcessMin   = 64 << 20
-	memoryExcessShare = 4
-	// memoryGrowthMin is how much more must have come together since the last time: what fragmentation holds cannot be
-	// given back, and is not tried for again and again.
-	memoryGrowthMin = 32 << 20
+	// A member is calm after calmLooks in a row that each found less than calmBytes allocated, which is about 200 writes.
+	calmLooks = int(30 * time.Second / FollowPause)
+	calmBytes = 2 << 20
+	// excessBytesMin is how much more than the live heap is worth a collection.
+	excessBytesMin = 64 << 20
 )
 
-// heldMemory is what a look finds.
-type heldMemory struct {
-	// live is what the last collection found alive, held what the heap holds of the system's memory.
-	live, held uint64
-	// allocated is the size of the objects made in the period since the last look.
-	allocated uint64
-	period    time.Duration
-}
-
-// memoryBack decides when memory is given back. It is a pure core.
+// memoryBack decides when memory is given back: at most once in each calm period.
 type memoryBack struct {
-	calm time.Duration
-	left uint64 // what was held beyond the live heap after the last time
+	calm      int
+	allocated int64
 }
 
-// due takes a look and says whether memory should be given back now.
-func (b *memoryBack) due(h heldMemory) bool {
-	b.calm += h.period
-	if float64(h.allocated) > memoryCalmRate*h.period.Seconds() {
+func (b *memoryBack) due(m measurement) bool {
+	b.calm++
+	if m.allocated-b.allocated > calmBytes {
 		b.calm = 0
 	}
-	excess := h.held - min(h.live, h.held)
-	b.left = min(b.left, excess)
-	return b.calm >= memoryCalmAfter && excess > max(memoryExcessMin, h.live/memoryExcessShare) &&
-		excess > b.left+memoryGrowthMin
+	b.allocated = m.allocated
+	return b.calm == calmLooks && m.objects+m.gaps+m.free-m.live > excessBytesMin
 }
 
-// done notes what is still held after memory was given back.
-func (b *memoryBack) done(h heldMemory) { b.left, b.calm = h.held-min(h.live, h.held), 0 }
-
-// GiveMemoryBack looks until ctx ends. It leaves alone what the operator has set by GOGC.
-func GiveMemoryBack(ctx context.Context) {
-	if os.Getenv("GOGC") != "" {
-		return
+// giveBack returns garbage and free pages to the system when the member has become calm, or when they exceed a limit
+// that has fallen. Go would wait with that until the member allocates again.
+func (m *Memory) giveBack(fallen bool) {
+	heap := newMeter().read()
+	calm := m.back != nil && m.back.due(heap)
+	exceeded := fallen && !m.facts.shared && heap.inUse()+heap.free > m.current.Load().steering
+	if calm || exceeded {
+		debug.FreeOSMemory()
 	}
-	go func() {
-		var b memoryBack
-		m := newMemoryMeter()
-		for actors.Pause(ctx, memoryLook) == nil {
-			if b.due(m.read()) {
-				debug.FreeOSMemory()
-				b.done(m.read())
-			}
-		}
-	}()
 }
 
 // ForgetStart collects once, behind what comes next, when the start is over. It leaves alone what the operator has set
@@ -90,26 +58,4 @@ func ForgetStart() {
 	if os.Getenv("GOGC") == "" {
 		go runtime.GC()
 	}
-}
-
-// memoryMeter reads what the heap holds, and what has been allocated since the last look.
-type memoryMeter struct {
-	meter     *meter
-	at        time.Time
-	allocated int64
-}
-
-func newMemoryMeter() *memoryMeter {
-	m := &memoryMeter{meter: newMeter()}
-	m.read()
-	return m
-}
-
-func (m *memoryMeter) read() heldMemory {
-	now, heap := time.Now(), m.meter.read()
-	h := heldMemory{live: uint64(heap.live), held: uint64(heap.objects + heap.gaps + heap.free),
-		allocated: uint64(heap.allocated - m.allocated), period: now.Sub(m.at)}
-	m.at = now
-	m.allocated = heap.allocated
-	return h
 }

@@ -25,6 +25,9 @@ type Memory struct {
 	log     *zerolog.Logger
 	current atomic.Pointer[MemoryLimit]
 
+	// back is nil if the collector is left to the operator or a host program. Only MemoryPool.Follow uses it.
+	back *memoryBack
+
 	// mu guards the rest.
 	mu      sync.Mutex
 	cgroup  *cgroup
@@ -92,26 +95,14 @@ func (m *Memory) Follow() (fallen bool) {
 	defer m.mu.Unlock()
 	_ = m.renew() // what cannot be read keeps its last value
 	was, now := m.logged, m.current.Load()
-	change := now.enforced - was.enforced
-	if now.container.limit == was.container.limit && max(change, -change) < was.enforced/notableDivisor {
+	change := now.unshared - was.unshared
+	if now.container.limit == was.container.limit && max(change, -change) < was.available/notableDivisor {
 		return false
 	}
 	m.logged = now
 	now.describe(m.log.Info()).Msg("the memory limit has changed")
 	return change < 0
 }
-
-// shrink returns the heap's garbage and free pages to the system if they exceed the limit. Go would wait with that
-// until the member allocates again.
-func (m *Memory) shrink() {
-	heap := newMeter().read()
-	if !m.facts.shared && heap.inUse()+heap.free > m.current.Load().enforced {
-		debug.FreeOSMemory()
-	}
-}
-
-// FitsTwoIndexes reports whether the member can keep its index while it builds that of a snapshot.
-func (m *Memory) FitsTwoIndexes() bool { return m.current.Load().fitsTwoIndexes(newMeter().read()) }
 
 // LeftForCache returns the memory that the process now leaves to the page cache.
 func (m *Memory) LeftForCache() int64 { return m.current.Load().leftForCache(newMeter().read()) }

@@ -81,14 +81,9 @@ func (f memoryFacts) limit() MemoryLimit {
 	return l
 }
 
-// Budget returns the first bounds of caches and queues.
-func (l *MemoryLimit) Budget() MemoryBudget { return l.budgetWith(l.steering) }
-
-// budgetWith returns those bounds while so much memory is spare. Mailboxes follow the limit instead, because a full one
-// affects clients. GOMEMLIMIT does not lower the one that refuses writes.
-func (l *MemoryLimit) budgetWith(spare int64) MemoryBudget {
-	budget := BudgetFor(spare)
-	budget.WatchQueues = BudgetFor(l.steering).WatchQueues
+// Budget returns the bounds of caches and queues. Only the enforced limit lowers the one that refuses writes.
+func (l *MemoryLimit) Budget() MemoryBudget {
+	budget := BudgetFor(l.steering)
 	budget.proposals = BudgetFor(l.enforced).proposals
 	return budget
 }
@@ -102,10 +97,4 @@ func (l *MemoryLimit) leftForCache(m measurement) int64 {
 		return noLimit
 	}
 	return int64(float64(l.unshared)*cacheShare) - m.inUse() - m.free
-}
-
-// fitsTwoIndexes allows for a snapshot that is as large as any member's state may be. The heap then has to fit into
-// what is left for garbage.
-func (l *MemoryLimit) fitsTwoIndexes(m measurement) bool {
-	return l.stateMax == noLimit || m.live <= l.enforced/garbageDivisor
 }

@@ -85,9 +85,7 @@ func newMemoryPool(limit func() *MemoryLimit, borrowers Borrowers, measure func(
 func (p *MemoryPool) Follow() {
 	fallen := p.memory.Follow()
 	p.lookAgain()
-	if fallen {
-		p.memory.shrink()
-	}
+	p.memory.giveBack(fallen)
 }
 
 // Capacity implements gateway.Memory.
@@ -141,7 +139,7 @@ func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
 
 // lend offers the memory first to those whose clients would miss it most. Each gets what the ones before it leave.
 func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
-	budget := limit.budgetWith(spare)
+	budget := limit.Budget()
 	p.borrowers.Queues(budget)
 	left := int64(float64(spare) * lentShare)
 	if limit.source == fromMachine { // nothing tells what other processes need

@@ -121,7 +121,6 @@ func TestMemoryPool_LentMemoryIsBackWhenTheChargeReturns(t *testing.T) {
 	r := newPoolRig(fromContainer, 10*mebibyte)
 	r.tokens.wants, r.rings.wants, r.cache.wants = 20*mebibyte, rigLimit, rigLimit
 	capacity := r.hold(0)
-	idle := r.queues
 	if r.tokens.held != r.tokens.wants || r.rings.held < capacity/2 || r.cache.held != 0 {
 		t.Errorf("of %d, tokens have %d, rings %d and the cache %d", capacity, r.tokens.held, r.rings.held, r.cache.held)
 	}
@@ -132,7 +131,7 @@ func TestMemoryPool_LentMemoryIsBackWhenTheChargeReturns(t *testing.T) {
 			t.Errorf("clients hold %d of %d, and %d are lent", held, capacity, r.borrowed())
 		}
 	}
-	if r.borrowed() != kept || r.queues != r.limit().budgetWith(0) || idle == r.queues {
+	if r.borrowed() != kept || r.queues != r.limit().Budget() {
 		t.Errorf("a full member lends %d, and its queues have %+v", r.borrowed(), r.queues)
 	}
 }
@@ -143,7 +142,7 @@ func TestMemoryPool_LendsOnlyWithinGosLimit(t *testing.T) {
 	if r.hold(0); r.rings.held > rigRoom || r.rings.held < rigRoom/2 {
 		t.Errorf("the rings hold %d", r.rings.held)
 	}
-	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != r.limit().budgetWith(0) {
+	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != r.limit().Budget() {
 		t.Errorf("beyond the limit the rings hold %d, and the queues have %+v", r.rings.held, r.queues)
 	}
 }
