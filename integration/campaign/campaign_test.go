@@ -19,7 +19,7 @@ func TestCommands_PassKeysAndDefaultsAsFlags(t *testing.T) {
 	for line, want := range map[string][]string{
 		"chaos": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/chaos -chaos.minutes=20"},
 		"parity count=1 scenario=rtt=60,loss=harsh@2": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/parity " +
-			"-run=Parity -parity.count=1 -parity.scenario=rtt=60,loss=harsh@2"},
+			"-run=Parity$ -parity.count=1 -parity.scenario=rtt=60,loss=harsh@2"},
 		"damage clusters=6 keep=failed run=Sole": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/damage " +
 			"-run=Sole -damage.faults=300 -damage.sole=100 -parallel=6 -damage.keep=" + filepath.Join(here, "failed")},
 		"sim seed=17 runs=1 log=true": {

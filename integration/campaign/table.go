@@ -63,7 +63,7 @@ var campaigns = []campaign{
 		}},
 	}},
 	{"parity", "the same scenarios on troupe and etcd, over bad links; run it for a new timer or bound (Linux)", []test{
-		{tags: long, dir: "integration/campaign/parity", run: "Parity", settings: []setting{
+		{tags: long, dir: "integration/campaign/parity", run: "Parity$", settings: []setting{
 			{"count", "parity.count", "40"}, {"seed", "parity.seed", ""}, {"with", "parity.with", ""},
 			{"crowds", "parity.crowds", ""}, {"scenario", "parity.scenario", ""}, {"parallel", "parity.parallel", ""},
 			{"repeats", "parity.repeats", ""}, {"logs", "parity.logs", ""},
@@ -139,6 +139,11 @@ var campaigns = []campaign{
 	{"backup-memory", "peak memory of saving and restoring a large backup (Linux; four times its size on disk)", []test{
 		{tags: long, dir: "integration/storage/backup", run: "Memory", timeout: "30m", settings: []setting{
 			{"megabytes", "backup.megabytes", "2000"},
+		}},
+	}},
+	{"memory", "troupe must serve what etcd serves with memory to spare, also beside a neighbour (root)", []test{
+		{tags: long, dir: "integration/campaign/parity", run: "InMemory", settings: []setting{
+			{"draws", "parity.draws", "100"}, {"seed", "parity.seed", ""},
 		}},
 	}},
 	{"resize", "memory limits are halved and doubled under load; run it for a change of the memory pool (root)", []test{

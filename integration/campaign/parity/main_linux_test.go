@@ -34,6 +34,8 @@ func TestMain(m *testing.M) {
 	switch {
 	case os.Getenv(crowdVariable) != "":
 		err = crowdChild(os.Getenv(crowdVariable))
+	case os.Getenv(neighbourVariable) != "":
+		err = neighbourChild(os.Getenv(neighbourVariable))
 	case os.Getenv(scenarioVariable) != "":
 		err = child(os.Getenv(scenarioVariable), os.Getenv(directoryVariable))
 	default:
