@@ -128,7 +128,7 @@ func untilSignal() (context.Context, context.CancelFunc) {
 func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	ctx, stop := untilSignal()
 	defer stop()
-	hangups := hangup.Start(log, sink.reopen)
+	hangups := hangup.Start(log, sink.reopen, stop)
 	defer hangups.Stop()
 	manager := findSystemd()
 	displaces := mayDisplaceEtcd(o.dataDir())

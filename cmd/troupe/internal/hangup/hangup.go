@@ -6,11 +6,12 @@ import (
 	"os/signal"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/rs/zerolog"
 )
 
-// Handler reopens the log files and reloads the TLS files at each SIGHUP.
+// Handler reopens the log files and reloads the TLS files at each SIGHUP, except that of a closed terminal.
 type Handler struct {
 	log       zerolog.Logger
 	reopenLog func() error
@@ -18,16 +19,44 @@ type Handler struct {
 	signals   chan os.Signal
 }
 
-// Start handles the signal until Stop.
-func Start(log zerolog.Logger, reopenLog func() error) *Handler {
+// Start handles the signal until Stop. It calls shutDown when the terminal closes, unless the process runs under nohup.
+func Start(log zerolog.Logger, reopenLog func() error, shutDown func()) *Handler {
 	h := &Handler{log: log, reopenLog: reopenLog, signals: make(chan os.Signal, 1)}
+	var polls <-chan time.Time
+	if !signal.Ignored(syscall.SIGHUP) && probeTerminal() == nil {
+		polls = time.Tick(terminalPoll)
+	}
 	signal.Notify(h.signals, syscall.SIGHUP)
-	go func() {
-		for range h.signals {
+	go h.run(polls, shutDown)
+	return h
+}
+
+// run returns at Stop or after a hangup. polls is nil if there is no terminal to watch.
+func (h *Handler) run(polls <-chan time.Time, shutDown func()) {
+	var tty terminal
+	for {
+		signalled := false
+		select {
+		case <-polls:
+		case _, signalled = <-h.signals:
+			if !signalled {
+				return
+			}
+			tty.signalled = time.Now()
+		}
+		if polls != nil && terminalGone() {
+			tty.lost = time.Now()
+			polls = nil
+		}
+		if tty.hungUp() {
+			h.log.Info().Msg("the terminal has closed; stopping. Use nohup to outlive it")
+			shutDown()
+			return
+		}
+		if signalled {
 			h.handle()
 		}
-	}()
-	return h
+	}
 }
 
 // TLSLoaded is node.Seams.TLSLoaded.
