@@ -6,11 +6,11 @@ type Point string
 
 // All points.
 const (
-	// CreateFile: the first segment's records, before its directory gets its final name.
+	// CreateFile: the first segment's records, before it gets its final name.
 	CreateFile Point = "create: first segment"
-	// CreateDir: the first segment's name, likewise.
+	// CreateDir: the first segment's name, before anything is appended.
 	CreateDir Point = "create: directory of the log"
-	// CreateParent: the final name of the log's directory, before anything is appended.
+	// CreateParent: the name of the log's directory, likewise.
 	CreateParent Point = "create: parent directory"
 	// Append: entries, term and vote, before anyone is told of them.
 	Append Point = "append"

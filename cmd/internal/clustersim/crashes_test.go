@@ -36,7 +36,8 @@ type crashPlan struct {
 // Disk operations that a crash at a random one would seldom hit.
 var (
 	createOperations = []string{
-		syncOf(disk.CreateFile), syncOf(disk.CreateDir), "rename to wal", syncOf(disk.CreateParent), syncOf(disk.Append),
+		syncOf(disk.CreateFile), "rename to segment", syncOf(disk.CreateDir), syncOf(disk.CreateParent),
+		syncOf(disk.Append),
 	}
 	cutOperations = []string{
 		"truncate segment", syncOf(disk.CutTail), syncOf(disk.CutNew), "rename to segment", syncOf(disk.CutDir),
@@ -136,7 +137,7 @@ func (w *world) crashRepeatedly() {
 func (w *world) killThenCutPower() {
 	plan := crashPlan{"rename to segment", 1 + w.random.IntN(3), true}
 	if w.count["start"] == 0 {
-		plan = crashPlan{"rename to wal", 1, true}
+		plan.n = 1 // the first segment
 	}
 	p := w.startAlone(plan)
 	p.work(50 + w.random.IntN(100))

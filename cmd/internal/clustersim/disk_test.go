@@ -38,10 +38,8 @@ func syncOf(point disk.Point) string { return "sync " + string(point) }
 // kindOf returns what a file is called in the names of disk operations.
 func kindOf(name string) string {
 	switch path.Ext(name) {
-	case ".wal":
+	case ".wal", ".tmp": // every segment is opened under its temporary name
 		return "segment"
-	case ".tmp":
-		return "new segment"
 	case ".broken":
 		return "copy of a torn segment"
 	case ".snap":

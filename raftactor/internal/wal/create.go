@@ -3,7 +3,6 @@ package wal
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"strings"
 
@@ -12,7 +11,7 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// Create creates a durable, empty log in dir, which must be missing or hold only leftovers. The log gets its name last,
+// Create creates a durable, empty log in dir, which must be missing or hold only leftovers. Its segment is named last,
 // so a crash leaves either a complete log or none.
 func Create(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	l, err := newLog(d, dir, meta)
@@ -58,7 +57,8 @@ func newLog(d disk.Disk, dir string, meta LogMeta) (*Log, error) {
 	return l, l.encoder.snapshot(SnapshotRecord{})
 }
 
-// build writes the first segment. A directory that exists is kept: it may be a mount point or a symbolic link.
+// build writes the first segment under a temporary name, and renames it. The directory itself is never renamed: it may
+// be a mount point, and a Windows drive refuses that while a file in it is open.
 func (l *Log) build() error {
 	exists, err := Exists(l.disk, l.dir)
 	if err != nil {
@@ -67,45 +67,13 @@ func (l *Log) build() error {
 	if exists {
 		return fmt.Errorf("%w: %s", ErrExists, l.dir)
 	}
-	names, err := l.disk.List(l.dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		err = l.buildBeside()
-	case err == nil:
-		err = l.buildInside(names)
+	if err := l.disk.MakeDir(l.dir); err != nil {
+		return fmt.Errorf("make the directory of the log: %w", err)
 	}
+	names, err := l.disk.List(l.dir)
 	if err != nil {
 		return err
 	}
-	return l.disk.SyncDir(path.Dir(l.dir), disk.CreateParent)
-}
-
-// buildBeside writes the first segment in a temporary directory and renames that.
-func (l *Log) buildBeside() error {
-	if err := l.disk.MakeDir(path.Dir(l.dir)); err != nil {
-		return fmt.Errorf("make the parent of the log: %w", err)
-	}
-	temporary := l.dir + ".tmp"
-	if err := l.disk.RemoveAll(temporary); err != nil {
-		return fmt.Errorf("remove an unfinished log: %w", err)
-	}
-	if err := l.disk.MakeDir(temporary); err != nil {
-		return fmt.Errorf("make the directory of the log: %w", err)
-	}
-	if err := l.writeFirst(path.Join(temporary, l.tail().name())); err != nil {
-		return err
-	}
-	if err := l.disk.SyncDir(temporary, disk.CreateDir); err != nil {
-		return err
-	}
-	if err := l.disk.Rename(temporary, l.dir); err != nil {
-		return fmt.Errorf("give the log its name: %w", err)
-	}
-	return nil
-}
-
-// buildInside writes the first segment under a temporary name in the log's directory, which holds names.
-func (l *Log) buildInside(names []string) error {
 	for _, name := range names {
 		if !isLeftover(name) {
 			return fmt.Errorf("%w: %s holds %q; move that away or choose another directory", ErrDirNotEmpty, l.dir, name)
@@ -118,7 +86,10 @@ func (l *Log) buildInside(names []string) error {
 	if err := l.disk.Rename(temporary, path.Join(l.dir, l.tail().name())); err != nil {
 		return fmt.Errorf("give the first segment its name: %w", err)
 	}
-	return l.disk.SyncDir(l.dir, disk.CreateDir)
+	if err := l.disk.SyncDir(l.dir, disk.CreateDir); err != nil {
+		return err
+	}
+	return l.disk.SyncDir(path.Dir(l.dir), disk.CreateParent)
 }
 
 // isLeftover reports whether a file system or an earlier log can have left the name in a log's directory.

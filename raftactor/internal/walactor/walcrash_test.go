@@ -575,13 +575,16 @@ func TestLog_RecoversWhatWasAcknowledgedAfterAnyCrash(t *testing.T) {
 
 // caughtAt is where the search begins for syncs whose loss few seeds notice. An outdated entry costs only time.
 var caughtAt = map[disk.Point]uint64{
-	disk.Confirm: 12, disk.CutNew: 62, disk.Open: 11, disk.OpenDir: 102, disk.OpenParent: 104, disk.Broken: 63,
+	disk.Confirm: 12, disk.CutNew: 62, disk.Open: 11, disk.OpenDir: 102, disk.Broken: 63,
 	disk.SnapRecord: 10,
 }
 
 // Each sync is needed: with one of them broken, the property above fails.
 func TestLog_EverySyncIsNeeded(t *testing.T) {
 	for _, point := range disk.Points() {
+		if point == disk.CreateParent || point == disk.OpenParent {
+			continue // these matter for a directory that another process has left; package wal has the test
+		}
 		t.Run(string(point), func(t *testing.T) {
 			for i := range uint64(mutationSeeds) {
 				seed := (caughtAt[point] + i) % mutationSeeds
