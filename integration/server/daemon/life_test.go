@@ -22,28 +22,33 @@ import (
 	"troupe/integration/harness"
 )
 
-func TestDaemon_SecondStartOnALiveDirectoryIsRefused(t *testing.T) {
+func TestDaemon_SecondStartOnALiveDirectoryWaitsForIt(t *testing.T) {
 	t.Parallel()
-	harness.TroupeOnly(t, "etcd waits for the lock without end")
-	s := harness.Start(t, harness.Options{})
-	second := harness.New(t, harness.Options{Dir: s.Dir})
-	if err := second.Launch(); err != nil {
-		t.Fatal(err)
+	harness.TroupeOnly(t, "etcd waits with another message")
+	ctx := harness.Context(t, 2*time.Minute)
+	first := harness.Start(t, harness.Options{})
+	second := harness.New(t, harness.Options{Dir: first.Dir})
+	succeed(t, second.Launch())
+	client := first.Client(t)
+	// Each defragmentation releases the lock of the file that it replaces, which must not let the second process in.
+	harness.Eventually(t, time.Minute, "the second process says what it waits for", func() error {
+		_, err := client.Defragment(ctx, first.URL)
+		succeed(t, err)
+		if !second.Running() {
+			t.Fatal("the second process has exited")
+		}
+		if !second.Log().Contains("another process to release its files") {
+			return errors.New(second.Log().Tail(3))
+		}
+		return nil
+	})
+	_, err := client.Put(ctx, "last", "write")
+	succeed(t, err)
+	first.Terminate(t)
+	succeed(t, second.Ready())
+	if r, err := second.Client(t).Get(ctx, "last"); err != nil || r.Count != 1 {
+		t.Errorf("the second process answers %v, %v", r, err)
 	}
-	if code := second.ExitCode(t); code == 0 {
-		t.Errorf("the second one exited with 0")
-	}
-	text := second.Log().Tail(20)
-	if !strings.Contains(text, s.Dir) && !strings.Contains(text, filepath.Base(s.Dir)) {
-		t.Errorf("the refusal does not name the directory:\n%s", text)
-	}
-	if strings.Contains(text, "goroutine ") {
-		t.Errorf("the refusal is a stack trace:\n%s", text)
-	}
-	harness.Serves(t, s)
-	s.Kill(t)
-	s.Start(t)
-	harness.Serves(t, s)
 }
 
 func TestDaemon_SecondStartOnALivePortIsRefused(t *testing.T) {

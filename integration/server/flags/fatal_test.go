@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -109,7 +110,9 @@ func TestFatal_SettingsFailAtEtcdsLevel(t *testing.T) {
 		}
 	})
 	t.Run("locked database, for which etcd waits", func(t *testing.T) {
-		if s := harness.New(t, harness.Options{Dir: busy.Dir}); endsFatally(t, s) {
+		s := harness.New(t, harness.Options{Dir: busy.Dir})
+		must(t, s.Launch())
+		if !s.Log().Wait(harness.Context(t, time.Minute), "locked by another process") || s.Log().Contains(fatalLevel) {
 			t.Error(s.Log().Ending())
 		}
 	})

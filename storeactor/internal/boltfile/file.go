@@ -137,6 +137,9 @@ func openUnchecked(path string, options Options, checked *manifest, pageSize int
 		txs: dbfile.NewTracker(), generation: newGeneration(db, file, checked),
 		options: options, path: path, address: address,
 	}
+	if f.Misplaced() { // the lock came free because its holder replaced the file, as a defragmentation does
+		return nil, errors.Join(fmt.Errorf("%w, which has just replaced %s", dbfile.ErrLocked, path), db.Close())
+	}
 	if err := catchFaults(f.createBuckets, f.generation.explainFault); err != nil {
 		_ = db.Close()
 		return nil, fmt.Errorf("open the buckets of %s: %w", path, withIOError(err))

@@ -33,7 +33,7 @@ type Files uint8
 
 // The conditions of the files.
 const (
-	// FilesUnknown means that an operation on one of them has failed.
+	// FilesUnknown means that an operation on one of them has failed, or that another process holds the database.
 	FilesUnknown Files = 1 << iota
 	// FilesSound have passed all checks, and are open.
 	FilesSound

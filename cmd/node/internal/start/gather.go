@@ -152,7 +152,6 @@ func (o *Opener) condition(err error) (Files, error) {
 		return o.suspect.judge(o, err)
 	}
 	o.suspect = suspect{}
-	locked := errors.Is(err, storeactor.ErrFileLocked) || errors.Is(err, raftactor.ErrLogLocked)
 	switch {
 	case err == nil:
 		return FilesSound, nil
@@ -162,7 +161,9 @@ func (o *Opener) condition(err error) (Files, error) {
 		return FilesAbsent, nil
 	case datafiles.IsDamage(err), errors.Is(err, raftactor.ErrDataRolledBack):
 		return FilesDamaged, err
-	case locked && o.last != 0 && o.last != member.VerdictSearch:
+	case errors.Is(err, storeactor.ErrFileLocked):
+		return FilesUnknown, err // the previous process may have yet to stop; etcd also waits without a limit
+	case errors.Is(err, raftactor.ErrLogLocked) && o.last != 0 && o.last != member.VerdictSearch:
 		return FilesUnknown, err // an operator's tool examines the files of a member that waits
 	}
 	return FilesRefused, err

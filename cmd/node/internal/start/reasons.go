@@ -36,6 +36,9 @@ func (l *look) failure() error {
 // The other methods of this file are the reasons of the table's rows.
 
 func (l *look) unknownFiles() error {
+	if errors.Is(l.filesErr, storeactor.ErrFileLocked) {
+		return fmt.Errorf("it needs another process to release its files: %w", l.filesErr)
+	}
 	remedy := "check the disk"
 	if kind := lastingFailureOf(l.filesErr); kind != nil {
 		remedy = kind.remedy
