@@ -2,15 +2,20 @@ package gateway
 
 import (
 	"context"
+	"errors"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+
+	"troupe/gateway/internal/rpcerr"
 )
 
 func TestGoAway_ServesALateRequestAndEndsWatches(t *testing.T) {
@@ -41,6 +46,27 @@ func TestGoAway_ServesALateRequestAndEndsWatches(t *testing.T) {
 	}
 	if err := receive(t, gone); err != nil {
 		t.Errorf("GoAway outlasted its clients: %v", err)
+	}
+}
+
+func TestGoAway_SendsALoginOfClientv3Elsewhere(t *testing.T) {
+	e := newReadyEdge(t, nil)
+	plain := within(t)
+	following := metadata.AppendToOutgoingContext(plain, rpctypes.MetadataClientAPIVersionKey, "3.7")
+	redirected := func(ctx context.Context) bool {
+		_, err := pb.NewAuthClient(e.conn).Authenticate(ctx, &pb.AuthenticateRequest{})
+		return errors.Is(err, rpcerr.Status(rpcerr.ErrTryElsewhere))
+	}
+	e.SetStopping()
+	if redirected(following) {
+		t.Error("refused during the handover, when the client may have nowhere else to go")
+	}
+	e.state.EndStreams()
+	if !redirected(following) {
+		t.Error("answered after the streams had ended")
+	}
+	if redirected(plain) {
+		t.Error("refused a client that would not try again")
 	}
 }
 

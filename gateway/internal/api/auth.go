@@ -10,6 +10,7 @@ import (
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
+	"troupe/gateway/serving"
 	"troupe/proto"
 )
 
@@ -40,6 +41,16 @@ func authMethod[T any, P message[T]](v service, name string, handle authHandler)
 }
 
 func (s *Server) authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	response, err := s.login(ctx, r)
+	// clientv3 logs in again as soon as a stop ends its watch. The restart would forget that token, and a watch that is
+	// resumed with an invalid one ends for good. A login may be repeated even though it was proposed.
+	if s.cfg.State.StreamLifetime.Err() != nil && serving.Follows(ctx) {
+		return nil, rpcerr.ErrTryElsewhere
+	}
+	return response, err
+}
+
+func (s *Server) login(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
 	if !s.cfg.HasAuth {
 		return nil, rpcerr.ErrNotImplemented
 	}
