@@ -47,6 +47,15 @@ func OrderTies(request *pb.RangeRequest, reply *pb.RangeResponse) {
 	}
 }
 
+// DropKeysOnlyLeases removes the leases from a keys-only answer, since etcd 3.7 omits them (etcd-io/etcd#22209).
+func DropKeysOnlyLeases(request *pb.RangeRequest, reply *pb.RangeResponse) {
+	if request.KeysOnly {
+		for _, kv := range reply.GetKvs() {
+			kv.Lease = 0
+		}
+	}
+}
+
 // Page gives status and body of a page.
 func Page(t testing.TB, url string) (status int, body string) {
 	t.Helper()

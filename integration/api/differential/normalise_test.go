@@ -27,6 +27,7 @@ const (
 	leftGrouping = "which revisions share a response of a watch, and its header's revision: at least the last event's"
 	leftPeriodic = "number of periodic progress notifications: none may go back, none may precede an event it covers"
 	leftTokens   = "simple tokens after a restart: they survive only if their log entry is applied again"
+	leftLeases   = "leases in a keys-only list: etcd 3.7 omits them"
 	leftSalts    = "password hashes after the bcrypt version and cost: the salt is random"
 )
 
@@ -161,6 +162,10 @@ const stableSortMax = 12
 // tidyRange orders ties. Where a limit cuts through a tie, even which of its keys come is open, and only their sort
 // targets are kept.
 func (w *world) tidyRange(request *pb.RangeRequest, reply *pb.RangeResponse) {
+	if request.KeysOnly {
+		w.use(leftLeases)
+		harness.DropKeysOnlyLeases(request, reply)
+	}
 	if request.SortTarget == pb.RangeRequest_KEY || reply.Count <= stableSortMax || len(reply.Kvs) == 0 {
 		return
 	}

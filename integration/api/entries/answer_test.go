@@ -34,13 +34,16 @@ var (
 	unknownSort  = regexp.MustCompile(`sort_(target|order): *-?\d`)
 )
 
-// sameOn35 allows for the answers of etcd 3.5 that differ although the request has the same effect. It omits the hashed
-// revision, names leases despite keys_only, and may report another of a transaction's faults.
-func sameOn35(request string, got, want answer) bool {
-	got.text = hashRevision.ReplaceAllString(got.text, "")
-	if strings.Contains(request, "keys_only") {
+// sameAnswer allows for the answers that differ although the request has the same effect. etcd 3.7 omits the leases
+// with keys_only. etcd 3.5 omits the hashed revision, and may report another of a transaction's faults.
+func sameAnswer(etcd harness.Kind, request string, got, want answer) bool {
+	if etcd == harness.Etcd && strings.Contains(request, "keys_only") {
 		got.text, want.text = leaseOfKey.ReplaceAllString(got.text, ""), leaseOfKey.ReplaceAllString(want.text, "")
 	}
+	if etcd != harness.Etcd35 {
+		return got == want
+	}
+	got.text = hashRevision.ReplaceAllString(got.text, "")
 	return got == want || txnFault.MatchString(got.err) && txnFault.MatchString(want.err)
 }
 

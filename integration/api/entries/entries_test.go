@@ -111,7 +111,7 @@ func (p *pair) step(ctx context.Context) bool {
 		p.done++
 	}
 	p.generator.observe(request, want)
-	if got != want && (p.etcd.Kind != harness.Etcd35 || !sameOn35(text, got, want)) {
+	if got != want && !sameAnswer(p.etcd.Kind, text, got, want) {
 		p.script = append(p.script, fmt.Sprintf("but troupe -> %s%s", got.err, got.text))
 		return false
 	}

@@ -77,5 +77,6 @@ func rangeText(a *api, r *pb.RangeRequest) string {
 		return status.Convert(err).String()
 	}
 	reply.Header.ClusterId, reply.Header.MemberId, reply.Header.RaftTerm = 0, 0, 0
+	harness.DropKeysOnlyLeases(r, reply)
 	return reply.String()
 }

@@ -53,7 +53,7 @@ func TestCompaction_TheCompactedRevisionStaysReadable(t *testing.T) {
 	check("after the second restart")
 }
 
-// T30 (etcd-io/etcd#18267, #6145, #22209): count, more, filters and keys_only are etcd 3.7.3's, odd ones included.
+// T30 (etcd-io/etcd#18267, #6145, #22209): count, more, filters and keys_only are etcd 3.6's, odd ones included.
 func TestRange_CountMoreFiltersAndKeysOnlyAreEtcds(t *testing.T) {
 	t.Parallel()
 	a := newAPI(t, harness.Start(t, harness.Options{}))
@@ -90,7 +90,7 @@ func TestRange_CountMoreFiltersAndKeysOnlyAreEtcds(t *testing.T) {
 		t.Errorf("count only with a filter: count %d, %d pairs", r.Count, len(r.Kvs))
 	}
 	for _, kv := range read(func(r *pb.RangeRequest) { r.KeysOnly = true }).Kvs {
-		if kv.Lease != 0 || len(kv.Value) != 0 || kv.Version != 1 || kv.ModRevision == 0 {
+		if kv.Lease != 5 && !harness.EtcdStandsIn() || len(kv.Value) != 0 || kv.Version != 1 || kv.ModRevision == 0 {
 			t.Errorf("keys only: %v", kv)
 		}
 	}

@@ -187,7 +187,7 @@ func TestRestart_CompactedHeadDeletion(t *testing.T) {
 	}
 }
 
-// TestRange_CountMoreAndKeysOnly (etcd#18267, etcd#6145, etcd#22209 as 3.7.3 has it).
+// TestRange_CountMoreAndKeysOnly (etcd#18267, etcd#6145, etcd#22209 as 3.6 has it).
 func TestRange_CountMoreAndKeysOnly(t *testing.T) {
 	r := newRig(t)
 	r.must(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 5, TTL: 10}})
@@ -214,12 +214,16 @@ func TestRange_CountMoreAndKeysOnly(t *testing.T) {
 		t.Errorf("more is about what the filter left: %v", a)
 	}
 	a := ask(func(q *pb.RangeRequest) { q.KeysOnly = true })
-	if a.Kvs[0].Lease != 0 || a.Kvs[0].Value != nil || a.Kvs[3].ModRevision != 5 {
+	if a.Kvs[0].Lease != 5 || a.Kvs[0].Value != nil || a.Kvs[3].ModRevision != 5 {
 		t.Errorf("keys_only: %v", a)
 	}
 	byValue := func(q *pb.RangeRequest) { q.KeysOnly, q.SortTarget = true, pb.RangeRequest_VALUE }
 	if a := ask(byValue); a.Kvs[0].Lease != 5 || a.Kvs[0].Value != nil {
 		t.Errorf("keys_only sorted by value: %v", a)
+	}
+	r.must(&pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("a")}})
+	if a := ask(func(q *pb.RangeRequest) { q.KeysOnly, q.Revision = true, 5 }); a.Kvs[0].Lease != 5 {
+		t.Errorf("keys_only before the key left its lease: %v", a)
 	}
 }
 

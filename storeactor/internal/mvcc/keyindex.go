@@ -45,6 +45,8 @@ type found struct {
 	number int64
 	// head is true for the newest version of a living key, the only one that is cached.
 	head bool
+	// lease is known only for the head.
+	lease proto.LeaseID
 }
 
 // keyEntry is all the index knows about one key. It is immutable: a change makes a new entry, which takes the old
@@ -65,7 +67,11 @@ func (e *keyEntry) alive() bool { return len(e.live.versions) > 0 }
 // get finds what a reader at that revision sees of the key.
 func (e *keyEntry) get(rev proto.Revision) (found, bool) {
 	if i := e.live.at(rev); i >= 0 {
-		return e.live.found(i, i == len(e.live.versions)-1), true
+		f := e.live.found(i, i == len(e.live.versions)-1)
+		if f.head {
+			f.lease = e.lease
+		}
+		return f, true
 	}
 	// Of the closed ones only the first that ends above rev can show a value at rev: those before it ended at or below
 	// rev, and of those behind it none begins before its tombstone.

@@ -27,8 +27,8 @@ type rangeItem struct {
 const rangeItemBytes = int(unsafe.Sizeof(rangeItem{}))
 
 // ranged executes a range as of `current`, the newest revision the caller may see, and leaves out nothing that etcd
-// 3.7.3 does: the limit is pushed down only in key order and without filters; the count ignores limit and filters;
-// keys_only is answered from the index, without the lease, unless the sort needs the values.
+// 3.7.3 does: the limit is pushed down only in key order and without filters; the count ignores limit and filters.
+// keys_only names the lease as etcd 3.6 does, and for that reads the record of any version but the newest.
 func (r *reader) ranged(q *pb.RangeRequest, current proto.Revision) (codec.RangeResult, error) {
 	at, err := r.readRevision(proto.Revision(q.Revision), current)
 	if err != nil {
@@ -174,8 +174,8 @@ func (r *reader) shown(q *pb.RangeRequest, key []byte, f found) ([]byte, error) 
 	if !q.KeysOnly {
 		return r.load(r.value(f))
 	}
-	if q.SortTarget != pb.RangeRequest_VALUE {
-		kv := codec.KeyValue{Key: key, Create: f.created, Mod: f.version.Main, Version: f.number}
+	if f.head {
+		kv := codec.KeyValue{Key: key, Create: f.created, Mod: f.version.Main, Version: f.number, Lease: f.lease}
 		return r.load(kv.Encode(), nil)
 	}
 	b, err := r.value(f)
@@ -184,7 +184,7 @@ func (r *reader) shown(q *pb.RangeRequest, key []byte, f found) ([]byte, error) 
 	}
 	kv := mustParse(b, f.version)
 	kv.Value = nil
-	return kv.Encode(), nil
+	return r.load(kv.Encode(), nil)
 }
 
 // filteredAndSorted is the general case: the visible keys are collected, filtered, sorted and cut, and values are

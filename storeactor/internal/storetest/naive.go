@@ -178,9 +178,6 @@ func (n *Naive) Ranged(q *pb.RangeRequest, current int64) (*pb.RangeResponse, er
 	for _, kv := range kvs {
 		if q.KeysOnly {
 			kv.Value = nil
-			if q.SortTarget != pb.RangeRequest_VALUE {
-				kv.Lease = 0
-			}
 		}
 		answer.Kvs = append(answer.Kvs, kv)
 	}
