@@ -121,7 +121,7 @@ func TestDrain_LeavesNoGoroutine(t *testing.T) {
 		wantCode(t, err, codes.Unavailable)
 		_ = e.conn.Close()
 	}()
-	if err := goleak.Find(before); err != nil {
+	if err := goleak.Find(before, lingering); err != nil {
 		t.Error(err)
 	}
 }

@@ -353,7 +353,7 @@ func TestStop_LeavesNoGoroutineOfHalfOpenConnections(t *testing.T) {
 		eventually(t, "all are accepted", func() bool { return e.conns.Len() == 7 })
 		stopInTime(t, e)
 	})
-	if err := goleak.Find(before); err != nil {
+	if err := goleak.Find(before, lingering); err != nil {
 		t.Error(err)
 	}
 }

@@ -30,6 +30,10 @@ const (
 	deadURL = "unix://absent:1"
 )
 
+// lingering is net/http's sleep of 500 ms before it closes a connection with an unread request. It outlasts goleak's
+// patience, and ends by itself.
+var lingering = goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait")
+
 // TestMain makes every name resolve to 127.0.0.1.
 func TestMain(m *testing.M) {
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
@@ -37,7 +41,7 @@ func TestMain(m *testing.M) {
 		go answerDNS(far, true)
 		return near, nil
 	}}
-	goleak.VerifyTestMain(m)
+	goleak.VerifyTestMain(m, lingering)
 }
 
 func must(t *testing.T, err error) {

@@ -32,7 +32,7 @@ func TestNew(t *testing.T) {
 	single, err := New(system, cfg)
 	must(t, err)
 	single.SetMembers(&proto.Membership{Members: []proto.Member{memberAt(1, deadURL)}})
-	goleak.VerifyNone(t, running)
+	goleak.VerifyNone(t, running, lingering)
 	must(t, single.Stop(testContext(t)))
 }
 

@@ -223,6 +223,9 @@ func TestDamage_ALostCommitOrATruncationEndsAllUse(t *testing.T) {
 	}
 }
 
+// pageScale makes a fixture fill as many pages as it does with pages of 4 KiB.
+var pageScale = os.Getpagesize() / 4096
+
 func TestDamage_NoFalseAlarmWhileWritesGoOn(t *testing.T) {
 	f, round := openTestFile(t, Options{NoSync: true}), 0
 	write := func(time.Duration) error {
@@ -231,12 +234,13 @@ func TestDamage_NoFalseAlarmWhileWritesGoOn(t *testing.T) {
 		return nil
 	}
 	noError(t, f.Scrub(noPause))
-	for range 100 {
+	for range 100 * pageScale {
 		noError(t, write(0))
 	}
+	before := round
 	noError(t, f.Scrub(write))
-	if round < 103 {
-		t.Errorf("the scrub took only %d steps", round-99)
+	if round < before+3 {
+		t.Errorf("the scrub took only %d steps", round-before+1)
 	}
 	copied, err := checkedBytes(f)
 	noError(t, err)

@@ -37,6 +37,9 @@ func markedFile(t *testing.T) (f *File, earlier []byte) {
 			proto.BucketWrite{Bucket: proto.BucketKey, Key: revisionKey(n), Value: fmt.Appendf(nil, "value-%d;", n)},
 			proto.BucketWrite{Bucket: proto.BucketLease, Key: fmt.Append(nil, n), Value: fmt.Appendf(nil, "lease-%d;", n)})
 	}
+	for n := range 500 * (pageScale - 1) { // so that the leases need a branch page
+		writes = append(writes, proto.BucketWrite{Bucket: proto.BucketLease, Key: fmt.Append(nil, "0-", n)})
+	}
 	noError(t, dbfile.Commit(f.Begin, writes...))
 	return f, earlier
 }

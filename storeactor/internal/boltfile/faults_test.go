@@ -145,7 +145,7 @@ func scrubbedFile(t *testing.T, failing *bool) (f *File, looks *int) {
 	}}
 	noError(t, unreadableFile(t).Close())
 	f = openTestFile(t, options)
-	for round := range 60 {
+	for round := range 60 * pageScale {
 		churn(t, f, round)
 	}
 	return f, looks

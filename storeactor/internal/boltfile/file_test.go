@@ -95,14 +95,15 @@ func TestFile_DamageIsAnErrorNotACrash(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	page := int64(os.Getpagesize())
 	cases := map[string][]byte{
 		"one byte":            whole[:1],
 		"less than a page":    whole[:1000],
-		"header only":         whole[:8192],
-		"one page missing":    whole[:total-4096],
+		"header only":         whole[:2*page],
+		"one page missing":    whole[:total-page],
 		"one byte missing":    whole[:total-1],
 		"no database at all":  bytes.Repeat([]byte("garbage "), 4096),
-		"both headers zeroed": append(make([]byte, 8192), whole[8192:]...),
+		"both headers zeroed": append(make([]byte, 2*page), whole[2*page:]...),
 	}
 	for name, content := range cases {
 		t.Run(name, func(t *testing.T) {

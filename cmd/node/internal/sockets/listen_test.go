@@ -4,7 +4,6 @@ import (
 	"net"
 	"net/url"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -39,7 +38,8 @@ func TestListen_PortInUseNamesFlagAndAddress(t *testing.T) {
 }
 
 func TestListen_SocketFileOfAKilledProcessIsReplacedALiveOneIsNot(t *testing.T) {
-	u := &url.URL{Scheme: "unix", Path: filepath.Join(t.TempDir(), "client.sock")}
+	t.Chdir(t.TempDir()) // a socket's path has at most 104 bytes on macOS
+	u := &url.URL{Scheme: "unix", Path: "client.sock"}
 	first, err := listenOn(u, net.ListenConfig{})
 	if err != nil {
 		t.Fatal(err)
