@@ -56,6 +56,9 @@ linters:
       # The table gives its own values, so that identity is what is tested; errors.Is would ask for less.
       - path: gateway/internal/rpcerr/errors_test\.go
         linters: [errorlint]
+      # The linter misses calls through a generic interface whose methods name another generic type.
+      - text: 'func btree(Table|Set)\[.\]\.clone is unused'
+        linters: [unused]
       # Released archives and flags have X25519 keys, so they must stay usable.
       - text: "SA1019: age\\.(GenerateX25519Identity|X25519Identity|ParseRecipients) "
         linters: [staticcheck]
