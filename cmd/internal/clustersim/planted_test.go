@@ -43,7 +43,6 @@ var mistakes = []mistake{
 	{"read answered for a minority", "followerread.go", "len(voters) > votersForPairMax", "false", linearizable},
 	{"read answered before the term's first commit", "followerread.go",
 		"c.termAt(proto.Index(status.GetCommit())) != proto.Term(status.GetTerm())", "false", linearizable},
-	{"acknowledgement never repeated", "lastack.go", "m.GetType() == raftpb.MsgHeartbeat", "false", liveness},
 	{"never patient", "patience.go", "p.count >= shortSilencesMax", "false", silencesEnd},
 	{"always patient", "patience.go", "c.patience.patient()", "true", failoverIsFast},
 	{"raft's timer runs on", "patience.go", "f.silence >= f.extra", "true", silencesEnd},

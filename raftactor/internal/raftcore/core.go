@@ -102,8 +102,6 @@ type Core struct {
 	disk      diskWatch
 	placer    placer
 	down      downPeers
-	// lastAck is what this member has acknowledged last, if no heartbeat has come since.
-	lastAck acknowledgement
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered  []*Propose
 	awaitingRoom awaitingRoom
@@ -367,7 +365,7 @@ func (c *Core) absorb(ready raft.Ready) {
 func (c *Core) send(messages []*raftpb.Message) {
 	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
 		switch {
-		case c.repeatsProbe(m), c.repeatsAck(m):
+		case c.repeatsProbe(m):
 			return true
 		case m.GetType() != raftpb.MsgSnap:
 		case c.rolledBack:

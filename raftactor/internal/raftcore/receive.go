@@ -62,7 +62,6 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		}
 	}
 	c.repeats.noteAnnouncement(m)
-	c.renewAck(m)
 	c.hearSuspect(m)
 	c.failover.hear(m, c.extraSilence())
 	_ = c.node.Step(m) // a response from a member that is not in the configuration
