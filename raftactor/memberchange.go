@@ -115,7 +115,7 @@ func (c *Client) MoveLeaderTo(to proto.MemberID, answer actors.Reply[struct{}]) 
 	return rafterr.FromRuntime(c.ref.Tell(actors.Normal, &raftcore.Transfer{To: to, Answer: answer}))
 }
 
-// StepDown hands leadership to the live voter that has most of the log, and waits until another member leads. Its
+// StepDown hands leadership to the best live voter, and waits until another member leads. Its
 // errors are MoveLeader's; ErrBadTransferee means that there is no such voter.
 func (c *Client) StepDown(ctx context.Context) error {
 	return c.transfer(ctx, actors.Control, &raftcore.Transfer{ToSuccessor: true})

@@ -16,9 +16,10 @@ var voterMistakes = []mistake{
 		"true", leavesLast},
 	{"a snapshot never counts as applied", apply, "a.machineLost && a.core.next > 0",
 		"(a.machineLost && a.core.next > 0 && w.Install == nil)", quorumServes},
-	{"leadership stays without a state machine", raftCore + "machineless.go", "c.now < r.nextAt", "true", quorumServes},
+	{"leadership stays without a state machine", raftCore + "handover.go", "c.now < c.office.retryAt", "true",
+		quorumServes},
 	{"no search for an overlap", raftCore + "overlap.go", "s.low > s.high", "true", quorumServes},
-	{"no other WAL gets a turn", raftCore + "machineless.go", "!needsOtherWAL", "(needsOtherWAL || true)", quorumServes},
+	{"no other WAL gets a turn", raftCore + "handover.go", "c.needsOtherWAL()", "false", quorumServes},
 }
 
 func TestPlantedVoterMistakes(t *testing.T) { requireFound(t, "../../..", voterMistakes) }

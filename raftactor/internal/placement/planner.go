@@ -13,7 +13,6 @@
 package placement
 
 import (
-	"cmp"
 	"slices"
 
 	"troupe/proto"
@@ -34,6 +33,8 @@ type View struct {
 	// Voters is the sorted list of all voters, and Followers has an element for each but Self.
 	Voters    []proto.MemberID
 	Followers []Follower
+	// Tried is the last voter that was asked to take over, or else Self.
+	Tried proto.MemberID
 	// PauseSeconds is what is left of the Pause.
 	PauseSeconds int
 	// Busy says that the leader has not applied an entry of its term, or that a membership change is under way.
@@ -50,12 +51,17 @@ type Follower struct {
 	Heard bool
 	// Connected says that the leader's transport is connected to it.
 	Connected bool
-	// Sound says that its disk is neither full nor slow, and CaughtUp that it has what was committed an election
-	// timeout ago.
-	Sound, CaughtUp bool
+	// Sound says that it has a state machine and a disk that is neither full nor slow.
+	Sound bool
+	// Match is its last entry. CaughtUp says that it has what was committed an election timeout ago.
+	Match    uint64
+	CaughtUp bool
 	// Report is the note of its last heartbeat response.
 	Report Note
 }
+
+// HasMachine is false for a voter that has said that it has lost its state machine.
+func (f Follower) HasMachine() bool { return f.Report.Kind != Machineless }
 
 // Plan is the outcome of a tick.
 type Plan struct {
@@ -79,10 +85,9 @@ type Planner struct {
 
 // candidate is the judgement of one follower.
 type candidate struct {
-	id proto.MemberID
+	Follower
 	// gain is how many more voters it reaches than the leader.
 	gain     int
-	priority uint16
 	obstacle proto.PlacementObstacle
 	// withheld says that its gain helps no client, and is not worth a transfer now.
 	withheld bool
@@ -108,7 +113,7 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 	for i := range v.Followers {
 		f := &v.Followers[i]
 		c := p.judge(v, f)
-		wanted := c.gain > 0 && c.obstacle == "" || c.priority > v.Priority
+		wanted := c.gain > 0 && c.obstacle == "" || f.Report.Priority > v.Priority
 		if before := p.candidates[f.ID]; wanted && c.obstacle == "" {
 			c.betterFor = before.betterFor + ticks
 			if c.gain > 0 {
@@ -116,30 +121,17 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 			}
 		}
 		p.candidates[f.ID] = c
-		if wanted && (best.id == 0 || c.outranks(best)) {
+		if wanted && (best.ID == 0 || c.outranks(best, v)) {
 			best = c
 		}
-		linkCheck = linkCheck || !f.Heard || c.priority != v.Priority
+		linkCheck = linkCheck || !f.Heard || f.Report.Priority != v.Priority
 	}
 	// A new leader has heard nobody yet.
 	return Plan{Placement: p.conclude(v, best), LinkCheck: linkCheck && p.age > p.electionTicks}
 }
 
-// outranks prefers a candidate without an obstacle, and then one that is not withheld, so that a voter that cannot take
-// over never blocks one that can. After that, reach goes before priority.
-func (c candidate) outranks(other candidate) bool {
-	if eligible := c.obstacle == ""; eligible != (other.obstacle == "") {
-		return eligible
-	}
-	if c.withheld != other.withheld {
-		return other.withheld
-	}
-	return cmp.Or(cmp.Compare(c.gain, other.gain), cmp.Compare(c.priority, other.priority),
-		cmp.Compare(c.betterFor, other.betterFor)) > 0
-}
-
 func (p *Planner) judge(v *View, f *Follower) candidate {
-	c := candidate{id: f.ID, priority: f.Report.Priority}
+	c := candidate{Follower: *f}
 	switch {
 	case !f.Heard || !f.Connected:
 		c.obstacle = proto.ObstacleUnreachable // followers forward lease renewals to the leader's peer port
@@ -155,7 +147,7 @@ func (p *Planner) judge(v *View, f *Follower) candidate {
 		gained, lost := compareLinks(v, f)
 		if gained > lost {
 			c.gain = gained - lost
-			c.withheld = c.priority <= v.Priority && servesMostCalls(v) && !gainsClients(v, f)
+			c.withheld = f.Report.Priority <= v.Priority && servesMostCalls(v) && !gainsClients(v, f)
 		} else if lost > 0 {
 			c.obstacle = proto.ObstacleLinks
 		}
@@ -201,15 +193,15 @@ func dialsOnlyTheLeader(v *View, follower, candidate *Follower) bool {
 // Members notice a change at different times. When m3 returns, m2 may hear it before the leader m1 does, and seems to
 // reach more for a moment. So a candidate must stay better without a break, for reachElections or priorityElections.
 func (p *Planner) conclude(v *View, best candidate) proto.Placement {
-	if best.id == 0 {
+	if best.ID == 0 {
 		return proto.Placement{}
 	}
-	placement := proto.Placement{Preferred: best.id, Reason: proto.ReasonPriority, Obstacle: best.obstacle}
+	placement := proto.Placement{Preferred: best.ID, Reason: proto.ReasonPriority, Obstacle: best.obstacle}
 	if best.gain > 0 {
 		placement.Reason = proto.ReasonReach
 	}
 	stable := best.gainingFor >= reachElections*p.electionTicks ||
-		best.priority > v.Priority && best.betterFor >= priorityElections*p.electionTicks
+		best.Report.Priority > v.Priority && best.betterFor >= priorityElections*p.electionTicks
 	switch {
 	case best.obstacle != "":
 	case v.PauseSeconds > 0:
@@ -220,17 +212,4 @@ func (p *Planner) conclude(v *View, best candidate) proto.Placement {
 		placement.Obstacle = proto.ObstacleClients
 	}
 	return placement
-}
-
-// Rank orders the successors of a leader that stops, or whose disk is full or slow. Package raftcore decides on those
-// transfers, and they ignore the Pause. A healthy voter ranks by its priority, and one that has said that it is not
-// ready ranks last. Rank refers to the last tick.
-func (p *Planner) Rank(id proto.MemberID) int {
-	switch c := p.candidates[id]; c.obstacle {
-	case "":
-		return int(c.priority)
-	case proto.ObstacleUnready:
-		return -1
-	}
-	return 0
 }

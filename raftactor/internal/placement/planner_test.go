@@ -1,6 +1,7 @@
 package placement
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -178,9 +179,27 @@ func TestPlanner_RanksSuccessors(t *testing.T) {
 	v.Priority, v.at(2).Report.Priority, v.at(3).Report.Priority, v.at(4).Report.Priority = 9, 5, 6, 7
 	v.at(3).CaughtUp, v.at(4).Report.Ready = false, false
 	p.Tick(1, v)
-	if got := [...]int{p.Rank(2), p.Rank(3), p.Rank(4), p.Rank(5)}; got != [...]int{5, 0, -1, 0} {
-		t.Errorf("ranks %v", got)
+	wantOrder := func(want ...proto.MemberID) {
+		t.Helper()
+		var got []proto.MemberID
+		for range want {
+			got = append(got, p.Successor(v, func(f Follower) bool { return !slices.Contains(got, f.ID) }))
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
 	}
+	wantOrder(2, 5, 4, 3)
+
+	v = whole(5)
+	v.Tried = 3
+	wantOrder(4, 5, 2, 3)
+	v.at(2).Match++
+	wantOrder(2, 4, 5, 3)
+	v.at(2).Connected = false
+	v.at(4).Sound, v.at(4).Report.Kind = false, Machineless
+	v.at(5).Sound = false
+	wantOrder(3, 5, 4, 0)
 }
 
 func TestPause_IsPassedOnAndStillEnds(t *testing.T) {

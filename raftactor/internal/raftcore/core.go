@@ -94,6 +94,7 @@ type Core struct {
 	reads     reads
 	changes   reconfiguration
 	transfers transfers
+	office    office
 	forwarded forwardedQueue
 	catchUp   catchUp
 	failover  failover
@@ -115,7 +116,6 @@ type Core struct {
 	installing *proto.Install
 	// machineless says that the member has lost its state machine (machineless.go).
 	machineless bool
-	relay       relay
 	// rolledBack says that this member has lost entries that it had acknowledged, or that the others have.
 	rolledBack        bool
 	firstElectionOver bool
@@ -278,13 +278,15 @@ func (c *Core) Handle(m Message) {
 func (c *Core) Advance() []Effect {
 	if c.ticked {
 		// Not in the tick itself: the disk's answer may stand behind it in the same turn, when this process was late.
-		c.ticked = false
 		c.watchDisk()
 		c.place()
 		c.forgetReturned()
 	}
+	if c.ticked || c.machineless {
+		c.handLeadershipOver()
+	}
+	c.ticked = false
 	c.campaignAtStart()
-	c.passLeadershipOn()
 	c.stepProposals()
 	c.startRound()
 	c.absorbReady()
@@ -396,6 +398,7 @@ func (c *Core) onSoftState(s *raft.SoftState) {
 	}
 	if s.RaftState == raft.StateLeader && !c.leads() {
 		c.changes.last = c.log.last()
+		c.office = office{tried: c.cfg.Member, stranded: map[proto.MemberID]int{}}
 	}
 	c.leader, c.role = leader, s.RaftState
 	c.endTransfers(leader)

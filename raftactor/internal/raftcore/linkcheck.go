@@ -111,7 +111,7 @@ func (c *Core) links() placement.Links {
 // readyToLead leaves out the disk's present state, which reportDisk tells.
 func (c *Core) readyToLead() bool {
 	cfg := &c.cfg.Placement
-	paused := c.disk.stepDownAt != 0 && time.Duration(c.now-c.disk.stepDownAt)*cfg.TickInterval < slowDiskPause
+	paused := c.disk.slowAt != 0 && time.Duration(c.now-c.disk.slowAt)*cfg.TickInterval < slowDiskPause
 	return !paused && !c.machineless && c.installing == nil && c.keepsUp(uint64(c.published)) &&
 		(cfg.Serving == nil || cfg.Serving())
 }

@@ -12,8 +12,8 @@ import (
 	"troupe/raftactor/internal/placement"
 )
 
-// The leader's side of placement: it gives the planner its view at each tick, and carries out the plan. linkcheck.go
-// has what members tell each other for that.
+// The leader's side of placement: it gives the planner its view at each tick. handover.go carries out the plan, and
+// linkcheck.go has what members tell each other for that.
 
 // PlacementConfig configures the search for a better leader. Without a TickInterval there is none.
 type PlacementConfig struct {
@@ -87,7 +87,7 @@ func (c *Core) places() bool { return c.cfg.Placement.TickInterval > 0 && !c.sol
 
 func (c *Core) uptime() time.Duration { return time.Duration(c.now) * c.cfg.Placement.TickInterval }
 
-// place runs once in each turn in which time has passed, after the hand-overs for a bad disk.
+// place runs once in each turn in which time has passed.
 func (c *Core) place() {
 	p := &c.placer
 	var plan placement.Plan
@@ -108,11 +108,7 @@ func (c *Core) place() {
 		c.emit(PublishPlacement{plan.Placement})
 	}
 	p.plan, p.plannedAt = plan, c.now
-	if plan.Due() {
-		c.notePlan()
-		p.pause.Begin(c.uptime())
-		c.node.TransferLeader(uint64(plan.Preferred))
-	} else if plan.Obstacle == proto.ObstacleClients {
+	if plan.Obstacle == proto.ObstacleClients {
 		if c.uptime() >= p.stayNotedUntil {
 			c.notePlan()
 		}
@@ -171,11 +167,13 @@ func (c *Core) voterIDs() []proto.MemberID {
 func (c *Core) placementView() *placement.View {
 	v := &placement.View{Term: c.term, Self: c.cfg.Member, Priority: c.cfg.Placement.Priority, Voters: c.voterIDs(),
 		PauseSeconds: int(c.placer.pause.Seconds(c.uptime())), Busy: c.publishedTerm != c.term || !c.mayChange(),
-		Calls: uint64(c.placer.load.own.Calls), Forwarded: c.placer.load.recentlyForwarded}
+		Calls: uint64(c.placer.load.own.Calls), Forwarded: c.placer.load.recentlyForwarded, Tried: c.office.tried}
 	c.node.WithProgress(func(raftID uint64, _ raft.ProgressType, p tracker.Progress) {
 		if id := proto.MemberID(raftID); !p.IsLearner && id != c.cfg.Member {
-			v.Followers = append(v.Followers, placement.Follower{ID: id, Heard: c.heard(id), Connected: !c.gone(id),
-				Sound: c.fitToLead(id), CaughtUp: c.keepsUp(p.Match), Report: c.placer.reports[id]})
+			f := placement.Follower{ID: id, Heard: c.heard(id), Connected: !c.gone(id), Match: p.Match,
+				CaughtUp: p.Match >= c.hard.GetCommit() || c.keepsUp(p.Match), Report: c.placer.reports[id]}
+			f.Sound = c.disk.sound[id] && f.HasMachine()
+			v.Followers = append(v.Followers, f)
 		}
 	})
 	return v

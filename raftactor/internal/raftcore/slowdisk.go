@@ -30,9 +30,16 @@ type diskWatch struct {
 	answeredAt int
 	// voteSeq is the append that holds the newest term and vote.
 	voteSeq uint64
-	// stepDownAt is the earliest time of another hand-over. Proposals wait during one, so failed ones need a pause.
-	stepDownAt int
-	stallNoted bool
+	// others and othersKnown are othersLatency at the last tick.
+	others      int
+	othersKnown bool
+	// slowAt is the time of the last hand-over for a slow disk, or 0.
+	slowAt int
+	// fullAt and fullTerm are the time and term of the last hand-over for a full disk, and fullPause the time until one
+	// in another term.
+	fullAt, fullPause int
+	fullTerm          proto.Term
+	stallNoted        bool
 	// sound are the followers whose last heartbeat response in this term did not report a bad disk.
 	sound map[proto.MemberID]bool
 }
@@ -104,24 +111,35 @@ func (c *Core) watchDisk() {
 			c.emit(NoteStall{})
 		}
 	}
-	if c.leads() {
-		c.stepDownForSpeed()
+	if !c.diskFull() {
+		c.disk.fullPause, c.disk.fullTerm = 0, 0
 	}
-	c.stepDownForSpace()
+	c.disk.others, c.disk.othersKnown = c.othersLatency()
 }
 
-func (c *Core) stepDownForSpeed() {
-	others, known := c.othersLatency()
-	silent, patience := c.diskSilence(), stepDownElections*c.cfg.ElectionTicks
-	if !known || silent < max(patience, stepDownRatio*others) || c.now < c.disk.stepDownAt {
-		return
+func (c *Core) leavesForSpace() bool {
+	d := &c.disk
+	return c.diskFull() && (c.term == d.fullTerm || c.now >= d.fullAt+d.fullPause)
+}
+
+// noteFullLeader doubles the pause each time leadership comes back: a peer may not report its disk, and each new leader
+// extends every lease.
+func (c *Core) noteFullLeader(proto.MemberID) {
+	d := &c.disk
+	if c.term != d.fullTerm {
+		d.fullPause = max(2*d.fullPause, c.cfg.RequestTicks)
 	}
-	// A full disk is worse than a slow one, but unlike a stalled one it still lets a leader renew leases.
-	if to := c.successor(); c.fitToLead(to) || to != 0 && c.stalled() {
-		c.disk.stepDownAt = c.now + patience
-		c.emit(NoteSlowLeader{To: to, Silent: silent, Others: others})
-		c.handLeadershipOver()
-	}
+	d.fullAt, d.fullTerm = c.now, c.term
+}
+
+func (c *Core) slowerThanOthers() bool {
+	d := &c.disk
+	return d.othersKnown && c.diskSilence() >= max(stepDownElections*c.cfg.ElectionTicks, stepDownRatio*d.others)
+}
+
+func (c *Core) noteSlowLeader(to proto.MemberID) {
+	c.disk.slowAt = c.now
+	c.emit(NoteSlowLeader{To: to, Silent: c.diskSilence(), Others: c.disk.others})
 }
 
 // othersLatency returns how many ticks the other voters currently need to commit an entry that this leader's disk has

@@ -295,8 +295,8 @@ func TestSlowDisk_AHandOverCostsTheOldLeadersPutsNoThirdSync(t *testing.T) {
 	r := newDiskRig(t, 3, 1)
 	old, _ := r.awaitLeader(1)
 	old.syncTicks = 30
-	r.load(2, old)                     // the second put waits for the sync of the first, and then for its own
-	old.disk.stepDownAt = old.now + 40 // the new term arrives during the second sync
+	r.load(2, old)                    // the second put waits for the sync of the first, and then for its own
+	old.office.retryAt = old.now + 40 // the new term arrives during the second sync
 	r.wantAnswered(2)
 	if old.leads() {
 		t.Error("it still leads")

@@ -1,0 +1,47 @@
+package placement
+
+import (
+	"cmp"
+
+	"troupe/proto"
+)
+
+// outranks is the one ranking of voters, whatever the reason for a hand-over. The first difference decides.
+func (c candidate) outranks(other candidate, v *View) bool {
+	return cmp.Or(
+		prefer(c.obstacle == "", other.obstacle == ""), // a healthy voter passes the next four too
+		prefer(c.HasMachine(), other.HasMachine()),
+		prefer(c.Sound, other.Sound),
+		prefer(c.CaughtUp, other.CaughtUp),
+		prefer(c.obstacle != proto.ObstacleUnready, other.obstacle != proto.ObstacleUnready),
+		prefer(!c.withheld, !other.withheld),
+		cmp.Compare(c.gain, other.gain),
+		cmp.Compare(c.Report.Priority, other.Report.Priority),
+		cmp.Compare(c.betterFor, other.betterFor),
+		cmp.Compare(c.Match, other.Match),
+		// Equals take turns in the order of their IDs. The distance wraps around, and is greatest for the same voter.
+		cmp.Compare(other.ID-v.Tried-1, c.ID-v.Tried-1),
+	) > 0
+}
+
+func prefer(a, b bool) int {
+	switch {
+	case a == b:
+		return 0
+	case a:
+		return 1
+	}
+	return -1
+}
+
+// Successor returns the best voter that is reachable and accepted, or 0. It need not be better than the leader.
+func (p *Planner) Successor(v *View, accepts func(Follower) bool) proto.MemberID {
+	var best candidate
+	for i := range v.Followers {
+		c := p.judge(v, &v.Followers[i])
+		if c.obstacle != proto.ObstacleUnreachable && accepts(c.Follower) && (best.ID == 0 || c.outranks(best, v)) {
+			best = c
+		}
+	}
+	return best.ID
+}
