@@ -62,6 +62,7 @@ func (a *raftActor) Start(self actors.Self[raftcore.Message]) error {
 	a.self = self
 	a.lastTick = self.Now()
 	a.followMembers()
+	a.observe()
 	a.execute(a.core.Advance())
 	return nil
 }
@@ -89,6 +90,7 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 	}
 	a.promoter.tick(self, a.lastTick, ticks)
 	effects := a.core.Advance()
+	a.observe()
 	a.execute(effects)
 	a.followMembers() // after the messages of this turn: the last ones to a removed member tell it so
 	tally := a.core.TakeTally()
@@ -107,6 +109,12 @@ func (a *raftActor) Handle(self actors.Self[raftcore.Message], batch []raftcore.
 		// two or three entries. Letting the other handlers run first fills the next turn, and delays nothing while a
 		// processor is free.
 		runtime.Gosched()
+	}
+}
+
+func (a *raftActor) observe() {
+	if observer, ok := a.cfg.Peers.(raftcore.Observer); ok {
+		a.core.ShowTo(observer)
 	}
 }
 

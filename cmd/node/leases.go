@@ -50,10 +50,7 @@ func (t *Troupe) spawnLeases(seams Seams) (err error) {
 			done(err)
 		}
 	}
-	if seams.Simulation != nil {
-		confirm = seams.Simulation.ReadIndex(confirm)
-	}
-	t.Leases, err = leaseactor.Spawn(t.System, leaseactor.Config{
+	cfg := leaseactor.Config{
 		Table:           leaseTable{t},
 		Proposer:        leaseProposer{t},
 		Status:          t.Raft.Status,
@@ -64,6 +61,11 @@ func (t *Troupe) spawnLeases(seams Seams) (err error) {
 		WaitOnRenew:     t.cfg.WaitOnRenew,
 		Metrics:         t.Registry,
 		Log:             t.log,
-	})
+	}
+	if s := seams.Simulation; s != nil {
+		cfg.ConfirmLeader = s.ReadIndex(confirm)
+		cfg.CheckpointInterval = s.LeaseCheckpointInterval
+	}
+	t.Leases, err = leaseactor.Spawn(t.System, cfg)
 	return err
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"time"
 
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archiveactor"
@@ -36,6 +37,8 @@ type Simulation struct {
 	Notify func(storeactor.Notify) storeactor.Notify
 	// ReadIndex wraps the read round by which the lease actor confirms leadership.
 	ReadIndex func(round func(done func(error))) func(done func(error))
+	// LeaseCheckpointInterval replaces the time between the checkpoints of a lease, unless it is 0.
+	LeaseCheckpointInterval time.Duration
 	// Archive changes what the archive actor reads and writes: its store, its list of chains and its source.
 	Archive func(archiveactor.Config) archiveactor.Config
 	// Store replaces the object store at --backup-url, and Install the files that --initial-restore writes.

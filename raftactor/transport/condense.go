@@ -6,10 +6,10 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// condense returns fewer messages with the same effect, because each costs the pipeline a request. It drops those that
+// Condense returns fewer messages with the same effect, because each costs the pipeline a request. It drops those that
 // a later one makes stale, and joins proposals and consecutive appends. It changes no message, and keeps the order
-// within each type.
-func condense(messages []*raftpb.Message) (kept []*raftpb.Message) {
+// within each type. It is exported for the simulator.
+func Condense(messages []*raftpb.Message) (kept []*raftpb.Message) {
 	latest := map[raftpb.MessageType]int{}
 	for _, m := range messages {
 		if i, found := latest[m.GetType()]; found {

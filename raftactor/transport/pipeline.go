@@ -55,7 +55,7 @@ func (e *epoch) await(event <-chan struct{}) {
 // The turn ends with a pause that grows with the running requests. What gathers in the mailbox meanwhile is condensed.
 func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex) {
 	if s.posted.Load() {
-		messages = condense(messages)
+		messages = Condense(messages)
 	}
 	for len(messages) > 0 {
 		m, e := messages[0], s.epochs[s.kind].Load() // before the stream, whose opening ends it

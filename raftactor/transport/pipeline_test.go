@@ -53,7 +53,7 @@ func TestCondense(t *testing.T) {
 			c.want = c.in
 		}
 		before := frames(c.in...)
-		if got := condense(c.in); !slices.Equal(frames(got...), frames(c.want...)) || !slices.Equal(frames(c.in...), before) {
+		if got := Condense(c.in); !slices.Equal(frames(got...), frames(c.want...)) || !slices.Equal(frames(c.in...), before) {
 			t.Errorf("%s: got %v, want %v", name, got, c.want)
 		}
 	}

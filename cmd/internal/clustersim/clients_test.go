@@ -88,7 +88,8 @@ func (w *world) patience() time.Duration {
 func (w *world) uniqueValue() []byte { return fmt.Appendf(nil, "v%d", w.tick()) }
 
 func (w *world) newPut() *pb.InternalRaftRequest {
-	return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: keyOf(w.random.IntN(registerCount)), Value: w.uniqueValue()}}
+	value := fmt.Appendf(w.uniqueValue(), "%*s", w.padding(), "")
+	return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: keyOf(w.random.IntN(registerCount)), Value: value}}
 }
 
 // compareAndPut writes all slots if the first holds the expected value, or does not exist if that is empty.

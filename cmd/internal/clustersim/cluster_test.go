@@ -10,6 +10,10 @@ var clusterSuite = suite{simulate: simulateCluster, seeds: 72, coverage: slices.
 
 // coverage lists what the seeds together must have exercised.
 var coverage = []string{
+	"from 1 to 2 voters", "from 2 to 3 voters", "from 3 to 4 voters", "from 4 to 5 voters", "from 5 to 4 voters",
+	"from 4 to 3 voters", "from 3 to 2 voters", "from 2 to 1 voters", "disk stall after a start",
+	"merged MsgApp", "merged MsgAppResp", "merged MsgHeartbeat", "merged MsgHeartbeatResp", "merged MsgProp",
+	"lease checkpoint", "time to live", "snapshot on request",
 	"3 members", "5 members", "message lost", "message duplicated", "message overtaken", "proposal returned",
 	"partition", "one-way partition", "pause", "disk stall", "process exit", "power loss", "power loss everywhere",
 	"crash between disk operations", "clean stop", "leadership transfer", "true report", "false report to all",

@@ -8,7 +8,7 @@
 // Every job starts after a delay that the seed draws. Every member runs the archive actor, on an object store in memory
 // whose calls take virtual time.
 //
-// A run of TestSeeds starts three or five members, injects faults under load, heals the cluster, waits for it to
+// A run of TestSeeds starts one to five members, injects faults under load, heals the cluster, waits for it to
 // recover, and restores its archive.
 //
 // Clients put, delete, compare and swap, read linearizably, watch, compact, renew leases and compete for a lock (see
@@ -18,7 +18,11 @@
 // only disks fail, for 18 s, and the cluster must make progress meanwhile. With every eighth, members have
 // priorities, round trips take up to 600 ms, and one fault of networkPlans lasts or flaps; the cluster must make
 // progress and place its leader. With another eighth, the backup meets the faults of one of backupPlans for about a
-// minute, under a light load and among restarts and the other faults. The other seeds mix all faults at random.
+// minute, under a light load and among restarts and the other faults. The other half are general runs.
+//
+// A general run draws its own mix: the number of founders, the sizes of values and segments, the kinds of fault,
+// whether leases have checkpoints, and whether the transport merges messages. Unless it has a standby, an operator lets
+// the cluster grow and shrink between one and five voters, in quick succession and while members are down.
 //
 // # Faults
 //
@@ -40,6 +44,8 @@
 //
 // # Invariants
 //
+//   - Raft's own hold at each start and after each turn (raftchecks_test.go), and no log holds two membership changes
+//     beyond its commit index.
 //   - An entry is in the synced WAL of a quorum when it is first applied.
 //   - A term has one leader, all members apply the same log, and their HashKV is equal.
 //   - A member never forgets a term in which it led.
@@ -56,7 +62,7 @@
 //   - No write times out with an unknown outcome once its member has applied a later term than its last attempt, unless
 //     a snapshot hides it. This and "at most once" are also checked in forming clusters and among accidents.
 //   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
-//     leases expire.
+//     leases expire. That excludes one limit of raft, which removalUnlearnt describes.
 //   - After healing, the archive reaches the last entry. Each of its chains passes replay's Verify. Each span restores
 //     the model's state at its end and at a random index, also for the cluster that a restore has replaced.
 //
@@ -195,9 +201,9 @@
 // TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
 // each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
-// into that for dropping them, three into that for recurring silences, two into that for followers' reads, and one
-// into that for repeated acknowledgements.
-// TestPlantedLockMistakes compiles thirteen into package lockqueue, and TestLockMutations has one more.
+// into that for dropping them, three into that for recurring silences, and two into that for followers' reads.
+// TestPlantedRaftMistakes has those for the other departures from plain raft.
+// TestPlantedLockMistakes compiles eleven into package lockqueue, and TestLockMutations has one more.
 // TestPlantedVoterMistakes compiles six into the rules for damaged members.
 //
 // # Limits
@@ -221,6 +227,7 @@
 //
 //	just campaign sim-cluster seed=1000 runs=5000
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=17 -sim.runs=1 -sim.log
+//	go test ./cmd/internal/clustersim -run Seeds -sim.general -sim.runs=10000 -timeout 0
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=4 -sim.stride=4 -sim.runs=500
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=6 -sim.stride=8 -sim.runs=200
 //	go test ./cmd/internal/clustersim -run Seeds -sim.seed=5 -sim.stride=8 -sim.runs=200

@@ -11,6 +11,9 @@ import (
 	"troupe/raftactor"
 )
 
+// faultKinds is the number of cases in injectFault.
+const faultKinds = 22
+
 // injectFault starts one fault, half of the time at the leader. Faults end by themselves and may overlap.
 func (w *world) injectFault() {
 	p, duration := w.anyProcess(), w.upTo(4*w.cfg.Election)
@@ -20,7 +23,7 @@ func (w *world) injectFault() {
 	if p.dead {
 		return
 	}
-	switch w.random.IntN(22) {
+	switch w.drawFault() {
 	case 0, 1:
 		p.exit(w.oneIn(2), duration)
 	case 2:
@@ -228,11 +231,15 @@ func (w *world) changeMembers(verb raftactor.MemberVerb, m proto.Member, done fu
 		if verb == raftactor.PromoteMember {
 			p = w.leader()
 		}
-		p.call("membership change", w.cfg.Election, func() bool {
+		changed := p.call("membership change", w.cfg.Election, func() bool {
 			_, err := ask(p, func(a actors.Reply[*proto.Result]) error { return p.troupe.Raft.ChangeMembersTo(verb, m, a) })
 			return err == nil
 		})
-		w.sleep(w.upTo(w.cfg.Election))
+		if changed && w.mix.resizes {
+			w.sleep(w.upTo(w.mix.changePause))
+		} else {
+			w.sleep(w.upTo(w.cfg.Election))
+		}
 	}
 }
 

@@ -77,6 +77,15 @@ type entry struct {
 
 func (w *world) head() *entry { return w.log[len(w.log)-1] }
 
+// visible returns the last entry that a read which begins now must see. The only member of a cluster reads without a
+// round, so its writes take effect when it publishes them.
+func (w *world) visible() proto.Index {
+	if len(w.membership().Members) == 1 {
+		return w.published
+	}
+	return w.head().index
+}
+
 func (w *world) membership() *proto.Membership { return w.configurations[len(w.configurations)-1] }
 
 // recorder sees what raft hands to the store.
@@ -101,6 +110,9 @@ func (r recorder) Apply(b *proto.Batch) error {
 	for i := range b.Commands {
 		c := &b.Commands[i]
 		request, err := gproto.Marshal(c.Request)
+		if i == len(b.Commands)-1 {
+			r.p.checkStored(c, request)
+		}
 		switch index := int(c.Index); {
 		case err != nil || index > len(w.log):
 			w.fail(logsMatch, "%s applies entry %d after %d: %v", r.p.Name, index, len(w.log)-1, err)
@@ -148,6 +160,8 @@ func (w *world) commit(c *proto.Command, request []byte) {
 	case e.err != nil:
 	case w.crashes != nil:
 		w.checkExpiry(c)
+	case c.Request.LeaseCheckpoint != nil:
+		w.count["lease checkpoint"]++
 	case c.Request.LeaseRevoke != nil:
 		w.leaseEnded(w.leases[c.Request.LeaseRevoke.ID-1])
 	}
@@ -185,7 +199,10 @@ func (w *world) reconfigure(next *proto.Membership) {
 		}
 		w.configurations = append(w.configurations, next)
 	}
-	voters, size := len(raftactor.ConfStateOf(next).GetVoters()), len(w.founders)
+	voters, size := countVoters(next), len(w.founders)
+	if before := countVoters(last); before != voters {
+		w.count[fmt.Sprintf("from %d to %d voters", before, voters)]++
+	}
 	if w.learner.Role == proto.LearnerStandby && (voters > size || voters < size-1 || len(next.Removed) > 1) {
 		w.fail(standbyReplaces, "%d founders became %+v", size, *next)
 	}
@@ -223,6 +240,7 @@ func (p *process) checkPublished() {
 	if s == p.checked {
 		return
 	}
+	w.published = max(w.published, s.Applied)
 	p.checkState(s)
 	if p.checked != nil && s.Applied < p.checked.Applied {
 		w.fail(revisionGrows, "%s publishes index %d after %d", p.Name, s.Applied, p.checked.Applied)
@@ -372,10 +390,17 @@ func (w *world) decode(pieces [][]byte, response gproto.Message) {
 
 // require waits for a condition that a cluster without faults must reach.
 func (w *world) require(what string, condition func() bool) {
-	if !w.eventually(time.Minute, condition) {
-		w.fail(liveness, "waited a minute until %s%s", what, w.describe())
-		w.suspend()
+	if w.eventually(time.Minute, condition) {
+		return
 	}
+	if w.mix.resizes && w.removalUnlearnt() {
+		w.count["quorum lost with a removed voter"]++
+		w.checkHistory()
+		w.quorumLost = true
+	} else {
+		w.fail(liveness, "waited a minute until %s%s", what, w.describe())
+	}
+	w.suspend()
 }
 
 // requireOfAll is require for each current member.

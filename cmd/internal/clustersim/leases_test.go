@@ -77,6 +77,9 @@ func (w *world) hold(l *lease) bool {
 			}
 		}
 		w.sleep(w.upTo(w.cfg.Election / 2))
+		if asked := p; w.mix.faults > 0 && w.oneIn(8) {
+			asked.call("time to live", w.patience(), func() bool { return asked.checkTimeToLive(l) })
+		}
 	}
 	return true
 }
@@ -103,4 +106,23 @@ func (p *process) renew(l *lease) bool {
 		w.fail(leaseHolds, "%s says that lease %d is gone, but it exists", p.Name, l.id)
 	}
 	return false
+}
+
+// checkTimeToLive requires that a leader names at least the whole seconds that the holder was promised.
+func (p *process) checkTimeToLive(l *lease) bool {
+	p.await(func() bool { // as in renew
+		status := p.troupe.Raft.Status()
+		return status.Applied >= status.Commit
+	})
+	w, promised := p.w, l.promised
+	seconds, _, found, err := p.troupe.Leases.Remaining(context.Background(), proto.LeaseID(l.id))
+	if err != nil || l.ended != 0 || p != w.leader() {
+		return false
+	}
+	w.count["time to live"]++
+	if !found || w.now()+time.Duration(seconds+1)*time.Second < promised {
+		w.fail(leaseHolds, "%s gives lease %d %d s (found: %t), and it was promised until %v", p.Name, l.id, seconds, found,
+			promised)
+	}
+	return true
 }

@@ -71,7 +71,7 @@ func (c *lockCall) send(patience time.Duration, handler func()) {
 	}
 	p.troupe.Serving.Clients.Call()
 	c.began = w.tick()
-	c.since = w.head().index
+	c.since = w.visible()
 	c.giveUp = sync.OnceFunc(func() { w.wake(client) })
 	p.handle(&call{"lock call", c.giveUp}, handler)
 	if patience > 0 {
@@ -260,7 +260,7 @@ func (c *lockCall) watch(watches []*pb.WatchCreateRequest) error {
 	if w.failovers != nil && w.faulty && w.oneIn(4) {
 		w.sleep(w.upTo(w.cfg.Election)) // the handler is slow to wake, so another call may take its turn
 	}
-	c.since = w.head().index
+	c.since = w.visible()
 	return c.interruption()
 }
 

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/raftactor"
 )
 
 // maintainer hashes and defragments random members, so that the backend has jobs while faults strike.
@@ -12,6 +13,9 @@ func (w *world) maintainer() {
 	known := hashes{}
 	for ; w.faulty; w.sleep(w.upTo(2 * w.cfg.Election)) {
 		p := w.anyProcess()
+		if w.mix.faults > 0 && w.oneIn(4) {
+			p.call("snapshot", w.cfg.Election, p.askForSnapshot)
+		}
 		if w.oneIn(2) {
 			defragment := func() bool { return p.troupe.Store.Defragment(context.Background()) == nil }
 			if p.call("defragment", w.cfg.Election, defragment) {
@@ -24,6 +28,21 @@ func (w *world) maintainer() {
 			known.compare(p, revision, w.cfg.Election)
 		}
 	}
+}
+
+// askForSnapshot does what a downgrade does. The answer must not come before the record is in the WAL.
+func (p *process) askForSnapshot() bool {
+	index := p.troupe.Store.State().Applied
+	p.troupe.Raft.SnapshotPast(index, func(err error) {
+		if err != nil {
+			return
+		}
+		p.w.count["snapshot on request"]++
+		if log, err := raftactor.InspectLog(unlocked{p.disk}, walDir, 0); err == nil && log.Start.Index < index {
+			p.w.fail(filesAgree, "%s reports a snapshot past %d, and has one at %d", p.Name, index, log.Start.Index)
+		}
+	})
+	return true
 }
 
 // hashes are the results of HashKV, by the compacted and the hashed revision.

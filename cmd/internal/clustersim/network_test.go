@@ -16,8 +16,12 @@ import (
 	"troupe/raftactor"
 )
 
-// membersMax is five founders and one replacement. Member IDs count from 1.
-const membersMax = 6
+const (
+	// membersMax is five founders and one replacement. Member IDs count from 1.
+	membersMax = 6
+	// machinesMax lets a cluster grow and shrink a few times. An ID is never used again.
+	machinesMax = 12
+)
 
 // link is one direction between two members.
 type link struct {
@@ -53,7 +57,7 @@ func (w *world) link(from, to proto.MemberID) *link {
 
 // machine returns the machine of that number, or the one at the URL of a member with a random ID.
 func (w *world) machine(id proto.MemberID) *member {
-	if id > membersMax {
+	if id > machinesMax {
 		return w.forming.machines[id]
 	}
 	return w.members[id-1]
@@ -71,7 +75,7 @@ func (w *world) isCut(from, to proto.MemberID) bool { return w.now() < w.link(fr
 
 // listener returns the process that accepts a member's messages, or nil.
 func (w *world) listener(id proto.MemberID) *process {
-	if p := w.machine(id).process; p != nil && p.listens() && (id <= membersMax || id == p.raftID()) {
+	if p := w.machine(id).process; p != nil && p.listens() && (id <= machinesMax || id == p.raftID()) {
 		return p
 	}
 	return nil
@@ -112,6 +116,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 		p.noteCatchUp(w.link(p.ID, to), m)
 		p.checkTransfer(m)
 		p.watchSent(m)
+		p.checkVote(m)
 		p.sendAsOld(m)
 		switch peer := p.peer(to); {
 		case p.intercept(m), p.delayProposal(m):
@@ -154,6 +159,12 @@ func (w *world) distance() time.Duration {
 
 func (p *process) transmit(peer *process, m *raftpb.Message) {
 	p.checkTransmitted(m)
+	if !p.gather(peer, m) {
+		p.deliver(peer, m)
+	}
+}
+
+func (p *process) deliver(peer *process, m *raftpb.Message) {
 	p.w.noteSuccessor(peer, m)
 	w, l := p.w, p.w.link(p.ID, peer.ID)
 	l.lastArrival = max(l.lastArrival, w.now()+w.upTo(w.latency)+w.distance())

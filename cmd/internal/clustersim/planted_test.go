@@ -60,6 +60,9 @@ func (m mistake) replacement() (right, either string) {
 
 // test is the one whose runs have the mistake's checker.
 func (m mistake) test() string {
+	if slices.Contains(raftMistakes, m) {
+		return "TestSeeds"
+	}
 	if m.checker == silencesEnd || m.checker == failoverIsFast {
 		return "TestSilences"
 	}
@@ -85,13 +88,13 @@ func requireFound(t *testing.T, coreDir string, mistakes []mistake) {
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
 			for seed := 1; seed <= plantedSeedsMax; seed += plantedBatch {
-				output, _ := runPlanted(t, program, m.test(), m.name, seed) // the output tells which checker has failed
+				output, _ := runPlanted(t, program, m, m.name, seed) // the output tells which checker has failed
 				for line := range strings.Lines(output) {
 					if !strings.Contains(line, fmt.Sprintf("%q violated", m.checker)) {
 						continue
 					}
 					t.Logf("%.200s", strings.TrimSpace(line))
-					if output, err := runPlanted(t, program, m.test(), "", seed); err != nil {
+					if output, err := runPlanted(t, program, m, "", seed); err != nil {
 						t.Errorf("these seeds also fail without the mistake:\n%s", output)
 					}
 					return
@@ -102,9 +105,10 @@ func requireFound(t *testing.T, coreDir string, mistakes []mistake) {
 	}
 }
 
-func runPlanted(t *testing.T, program, test, name string, seed int) (string, error) {
-	command := exec.CommandContext(t.Context(), program, "-test.run=^"+test+"$", fmt.Sprint("-sim.seed=", seed),
-		fmt.Sprint("-sim.runs=", plantedBatch))
+func runPlanted(t *testing.T, program string, m mistake, name string, seed int) (string, error) {
+	general := m.checker != leaderPlaced && m.checker != leadershipSettles
+	command := exec.CommandContext(t.Context(), program, "-test.run=^"+m.test()+"$", fmt.Sprint("-sim.seed=", seed),
+		fmt.Sprint("-sim.runs=", plantedBatch), fmt.Sprint("-sim.general=", general))
 	command.Env = append(os.Environ(), plantedVariable+"="+name)
 	output, err := command.CombinedOutput()
 	return string(output), err

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
 	"troupe/cmd/node"
@@ -97,6 +98,9 @@ type process struct {
 	// electedAt is when the process last became the leader.
 	electedAt time.Duration
 	proposals proposalWatch
+	raft      raftState
+	// gathered are the messages that wait in the transport, by their receiver.
+	gathered map[*process][]*raftpb.Message
 	// old says that the process stands for a version that knows no marked proposals.
 	old bool
 	// In crash runs, ready is set once raft has been ready, and batchEnds has the last index of each unpublished batch.
@@ -115,7 +119,8 @@ func (w *world) start(m *member) {
 	if m.retired || m.staysDown() || m.process != nil && !m.process.dead {
 		return
 	}
-	p := &process{member: m, w: w, startedAt: w.now(), proposals: newProposalWatch()}
+	p := &process{member: m, w: w, startedAt: w.now(), proposals: newProposalWatch(),
+		gathered: map[*process][]*raftpb.Message{}}
 	p.old = w.failovers != nil && w.failovers.mixed && w.oneIn(2)
 	m.process = p
 	w.note("start", m)
@@ -147,13 +152,14 @@ func (p *process) main() {
 			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
 			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
 			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive, Peer: p.answering,
-			StoreConfig: p.limitStore,
+			StoreConfig: p.limitStore, LeaseCheckpointInterval: w.mix.checkpointInterval,
 		},
 	})
 	if err != nil {
 		w.fail(noFailStop, "%s does not start: %v", p.Name, err)
 		return
 	}
+	p.roughenStart()
 	life := p.troupe.Member
 	if life.Begin(p); life.AwaitServing(context.Background()) && !p.drained && !p.withdrawn() {
 		p.serving = true

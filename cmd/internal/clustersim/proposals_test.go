@@ -69,9 +69,6 @@ func fromLeader(m *raftpb.Message) bool {
 // watchSent notes in which term a process proposes.
 func (p *process) watchSent(m *raftpb.Message) {
 	seen := &p.proposals
-	if fromLeader(m) {
-		seen.ledIn = proto.Term(m.GetTerm())
-	}
 	if m.GetType() != raftpb.MsgProp {
 		return
 	}

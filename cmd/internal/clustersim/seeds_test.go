@@ -24,6 +24,7 @@ var (
 	firstSeed = flag.Uint64("sim.seed", 1, "the first seed")
 	runs      = flag.Uint64("sim.runs", 0, "the number of seeds; 0: a few, or with the tag slow enough for every event")
 	stride    = flag.Uint64("sim.stride", 1, "the distance between seeds; from -sim.seed=4, 4 gives the disk runs only")
+	general   = flag.Bool("sim.general", false, "make every seed of TestSeeds a general run")
 	verbose   = flag.Bool("sim.log", false, "print faults, messages, entries and the members' logs")
 	// slowTier is set by the build tag slow.
 	slowTier bool
@@ -54,7 +55,7 @@ func (s suite) seedsToRun() uint64 {
 	return cmp.Or(*runs, s.seeds/sampleShare)
 }
 
-func (s suite) mustCover() bool { return s.seedsToRun() >= s.seeds && *stride == 1 }
+func (s suite) mustCover() bool { return s.seedsToRun() >= s.seeds && *stride == 1 && !*general }
 
 // run requires that every seed passes, and returns how often each event occurred. It adds seeds if a rare event is
 // missing, because any change to the product reshuffles what each seed does.
@@ -66,8 +67,8 @@ func (s suite) run(t *testing.T) map[string]int {
 	runSeed := func(seed uint64) {
 		w := s.simulate(t, seed, none)
 		if w.failure != nil {
-			t.Errorf("seed %d: %v\nreplay: go test ./cmd/internal/clustersim -run %s$ -sim.seed=%d -sim.runs=1 -sim.log",
-				seed, w.failure, t.Name(), seed)
+			t.Errorf("seed %d: %v\nreplay: go test ./cmd/internal/clustersim -run %s$ -sim.seed=%d -sim.runs=1 -sim.log%s",
+				seed, w.failure, t.Name(), seed, map[bool]string{true: " -sim.general"}[*general])
 		}
 		total["seeds"]++
 		for event, n := range w.count {

@@ -20,9 +20,6 @@ import (
 	"troupe/proto"
 )
 
-// faultsPerRun come one and a half election timeouts apart on average.
-const faultsPerRun = 7
-
 // world is one run: the cluster, its clients, and what the checkers know.
 type world struct {
 	scheduler
@@ -33,6 +30,7 @@ type world struct {
 	// One message in glitchOdds is lost, one duplicated, and one delayed.
 	glitchOdds   int
 	segmentBytes int64
+	mix          mix
 	// restoredSize, if not 0, is the size of the cluster into which the first one is restored before the faults.
 	restoredSize int
 	// disks is nil unless only disks fail in this run.
@@ -53,26 +51,31 @@ type world struct {
 	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
 	roundTrip, slowNetworkUntil time.Duration
-	priorities                  [membersMax]int
+	priorities                  [machinesMax]int
 
 	archive bucket
 
 	founders []proto.Member
-	members  []*member // the founders and a spare, by ID
-	links    [membersMax][membersMax]link
+	members  []*member // the founders and those that may join, by ID
+	links    [machinesMax][machinesMax]link
 	// faulty is set while faults are injected and clients work.
 	faulty bool
+	// quorumLost ends a run that has met the limit of removalUnlearnt.
+	quorumLost bool
 
 	log            []*entry // by index
+	raft           *raftHistory
 	configurations []*proto.Membership
 	applied        map[requestID]*entry
 	refused        map[requestID]error
 	leaders        map[proto.Term]*member
-	highestTerm    proto.Term
-	leases         []*lease
-	lock           lockHistory
-	operations     []*operation
-	logicalTime    int64
+	// published is the highest index that any member has published.
+	published   proto.Index
+	highestTerm proto.Term
+	leases      []*lease
+	lock        lockHistory
+	operations  []*operation
+	logicalTime int64
 
 	failure *violation // the first one ends the run
 	count   map[string]int
@@ -111,19 +114,24 @@ func simulateCluster(t *testing.T, seed uint64, bug mutation) *world {
 		size = 5
 	}
 	// The kinds of run take turns, so that any 72 consecutive seeds have them all.
-	if seed%4 == 0 {
+	planned := !*general
+	switch {
+	case planned && seed%4 == 0:
 		w.planDiskRun(diskPlans[seed/4%uint64(len(diskPlans))])
-	}
-	if seed%8 == 6 {
+	case planned && seed%8 == 6:
 		w.planNetworkRun(networkPlans[seed/8%uint64(len(networkPlans))])
-	} else if seed%8 == 3 {
+	case planned && isBackupSeed(seed):
+	default:
+		size = w.drawMix()
+	}
+	if seed%8 == 3 {
 		w.drawPriorities()
 	}
 	if seed%5 == 0 {
 		sizes := restoreSizes[seed/5%uint64(len(restoreSizes))]
 		size, w.restoredSize = sizes[0], sizes[1]
 	}
-	if w.configureArchive(seed); isBackupSeed(seed) {
+	if w.configureArchive(seed); planned && isBackupSeed(seed) {
 		w.planBackupRun(backupPlans[seed/8%uint64(len(backupPlans))])
 	}
 	w.found(size)
@@ -133,7 +141,7 @@ func simulateCluster(t *testing.T, seed uint64, bug mutation) *world {
 	if w.failure == nil && w.backups != nil {
 		w.auditBackup(scratchDir)
 	}
-	if w.failure == nil {
+	if w.failure == nil && !w.quorumLost {
 		w.checkArchive(scratchDir)
 	}
 	return w
@@ -147,18 +155,27 @@ func (w *world) found(size int) {
 	w.members, w.founders = nil, nil
 	w.log = []*entry{{model: newModel()}}
 	w.leaders, w.highestTerm = map[proto.Term]*member{}, 0
-	for id := 1; id <= size+1; id++ {
-		m := w.addMachine()
-		m.joiner, m.watchers = id > size, []*watcher{{key: keyOf(0), end: keyOf(lockSlot + 1), from: 1}}
-		if w.backups != nil {
-			m.flags = w.backups.flags
-		}
-		w.mutateStorage(m)
-		if !m.joiner {
-			w.founders = append(w.founders, m.Member)
-		}
+	w.raft = newRaftHistory()
+	w.published = 0
+	for range size {
+		w.founders = append(w.founders, w.addMember(false).Member)
+	}
+	if !w.mix.resizes {
+		w.addMember(true) // the spare
 	}
 	w.configurations = []*proto.Membership{{Members: w.founders}}
+}
+
+// addMember makes the machine of a founder or a joiner.
+func (w *world) addMember(joiner bool) *member {
+	m := w.addMachine()
+	m.joiner = joiner
+	m.watchers = []*watcher{{key: keyOf(0), end: keyOf(lockSlot + 1), from: 1}}
+	if w.backups != nil {
+		m.flags = w.backups.flags
+	}
+	w.mutateStorage(m)
+	return m
 }
 
 // configure draws the flags and the hardware. Logs are short, so that a member that falls behind needs the WAL
@@ -235,10 +252,12 @@ func (w *world) breakAnything() {
 	w.spawn(nil, w.lockClient)
 	w.spawn(nil, w.administrator)
 	w.spawn(nil, w.maintainer)
-	if w.oneIn(2) || w.learner.Role == proto.LearnerStandby {
+	if w.mix.resizes {
+		w.spawn(nil, w.resize)
+	} else {
 		w.spawn(nil, w.replaceMember)
 	}
-	for range faultsPerRun {
+	for range w.mix.faults {
 		w.sleep(w.upTo(3 * w.cfg.Election))
 		w.injectFault()
 	}
@@ -263,7 +282,7 @@ func (w *world) runTask(main func()) {
 		main()
 		done = true
 	})
-	for !done && w.failure == nil {
+	for !done && w.failure == nil && !w.quorumLost {
 		w.step()
 		if w.steps > stepsMax {
 			w.fail(liveness, "the run does not end%s", w.describe())
@@ -285,7 +304,7 @@ func (w *world) tick() int64 {
 
 // processes returns the latest process of each member that has been started and is not retired.
 func (w *world) processes() []*process {
-	all := make([]*process, 0, membersMax)
+	all := make([]*process, 0, machinesMax)
 	for _, m := range w.members {
 		if m.process != nil && !m.retired {
 			all = append(all, m.process)

@@ -312,6 +312,14 @@ func (c *Core) Advance() []Effect {
 // Members is the membership after the last entry that apply has executed.
 func (c *Core) Members() *proto.Membership { return c.members }
 
+// Observer is a simulated transport that checks raft's invariants, at the start and after each turn.
+type Observer interface {
+	ObserveRaft(raft.BasicStatus, raft.Storage)
+}
+
+// ShowTo lets an observer read raft's state.
+func (c *Core) ShowTo(o Observer) { o.ObserveRaft(c.node.BasicStatus(), c.log) }
+
 // Installing reports whether a leader's snapshot is on its way to the store.
 func (c *Core) Installing() bool { return c.installing != nil }
 
