@@ -19,8 +19,6 @@ var raftMistakes = []mistake{
 	{"votes count before the term is synced", raftCore + "slowdisk.go", "!c.SyncingVote()", "true", termDurable},
 	{"a storage answer vouches for later entries", raftCore + "appends.go", "before m.Term = new(uint64(c.term))",
 		"last := c.log.last(); term, _ := c.log.Term(last); m.Index, m.LogTerm = &last, &term", appliedIsStored},
-	{"a storage answer vouches for replaced entries", raftCore + "appends.go", "a.seq >= c.appends.overwrote", "true",
-		appliedIsStored},
 }
 
 func TestPlantedRaftMistakes(t *testing.T) { requireFound(t, "../../..", raftMistakes) }

@@ -200,6 +200,8 @@ func TestPlanner_RanksSuccessors(t *testing.T) {
 	v.at(4).Sound, v.at(4).Report.Kind = false, Machineless
 	v.at(5).Sound = false
 	wantOrder(3, 5, 4, 0)
+	v.at(3).Sound, v.at(3).Report.Kind, v.at(3).Report.Priority = false, Machineless, 100
+	wantOrder(5, 4, 3)
 }
 
 func TestPause_IsPassedOnAndStillEnds(t *testing.T) {

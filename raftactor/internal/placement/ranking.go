@@ -39,6 +39,10 @@ func (p *Planner) Successor(v *View, accepts func(Follower) bool) proto.MemberID
 	var best candidate
 	for i := range v.Followers {
 		c := p.judge(v, &v.Followers[i])
+		c.withheld = false // this leader goes anyway
+		if c.obstacle != "" {
+			c.Report.Priority = 0 // it must not outweigh a longer log, or keep equals from taking turns
+		}
 		if c.obstacle != proto.ObstacleUnreachable && accepts(c.Follower) && (best.ID == 0 || c.outranks(best, v)) {
 			best = c
 		}

@@ -10,8 +10,8 @@ import (
 // When a leader hands over by itself. Package placement ranks the voters, and the reasons below say which of them would
 // do. A leader that stops takes the best of all, and MoveLeader names its own (transfer.go).
 
-// handOverRetryElections is the time between attempts in one term, in election timeouts. Proposals wait during the
-// first of them.
+// handOverRetryElections is the usual time between attempts in one term, in election timeouts. Proposals wait during
+// the first of them.
 const handOverRetryElections = 3
 
 // reasons are in the order of their urgency. The first that holds and finds a voter wins.
@@ -19,7 +19,8 @@ var reasons = [...]struct {
 	holds   func(*Core) bool
 	accepts func(*Core, placement.Follower) bool
 	// note records and logs an attempt.
-	note func(c *Core, to proto.MemberID)
+	note           func(c *Core, to proto.MemberID)
+	retryElections int
 }{
 	{ // The leader has no state machine. Another voter without one may still have a longer WAL.
 		holds: func(c *Core) bool { return c.machineless },
@@ -27,19 +28,22 @@ var reasons = [...]struct {
 			_, reported := c.disk.sound[f.ID]
 			return reported && f.CaughtUp && (f.HasMachine() || c.needsOtherWAL())
 		},
-		note: func(c *Core, to proto.MemberID) { c.emit(NoteMachineless{Member: to}) },
+		note:           func(c *Core, to proto.MemberID) { c.emit(NoteMachineless{Member: to}) },
+		retryElections: handOverRetryElections,
 	},
 	{ // Its disk is slow. A full one is worse, but unlike a stalled one it still lets a leader renew leases.
-		holds:   (*Core).slowerThanOthers,
-		accepts: func(c *Core, f placement.Follower) bool { return f.Sound || c.stalled() },
-		note:    (*Core).noteSlowLeader,
+		holds:          (*Core).slowerThanOthers,
+		accepts:        func(c *Core, f placement.Follower) bool { return f.Sound || c.stalled() },
+		note:           (*Core).noteSlowLeader,
+		retryElections: stepDownElections,
 	},
 	{ // Its disk is full, which would stop the writes of the whole cluster.
-		holds:   (*Core).leavesForSpace,
-		accepts: func(_ *Core, f placement.Follower) bool { return f.Sound },
-		note:    (*Core).noteFullLeader,
+		holds:          (*Core).leavesForSpace,
+		accepts:        func(_ *Core, f placement.Follower) bool { return f.Sound },
+		note:           (*Core).noteFullLeader,
+		retryElections: handOverRetryElections,
 	},
-	{ // Another voter reaches more voters, or has a higher priority.
+	{ // Another voter reaches more voters, or has a higher priority. No plan is due soon after any attempt.
 		holds:   func(c *Core) bool { return c.placer.plan.Due() },
 		accepts: func(c *Core, f placement.Follower) bool { return f.ID == c.placer.plan.Preferred },
 		note:    func(c *Core, _ proto.MemberID) { c.notePlan() },
@@ -67,7 +71,7 @@ func (c *Core) handLeadershipOver() {
 		if to := c.successor(func(f placement.Follower) bool { return reason.accepts(c, f) }); to != 0 {
 			reason.note(c, to)
 			c.office.tried = to
-			c.office.retryAt = c.now + handOverRetryElections*c.cfg.ElectionTicks
+			c.office.retryAt = c.now + reason.retryElections*c.cfg.ElectionTicks
 			c.placer.pause.Begin(c.uptime())
 			c.node.TransferLeader(uint64(to))
 			return
