@@ -251,7 +251,8 @@ func (c *checker) checkWaiterLeaves(key string) {
 	if own == nil || c.mayHide(key, later.revision).deletion {
 		return
 	}
-	if own.version != 1 && c.timeline.heard(own.revision) > last.end-c.Patience/2 {
+	mayEndFirst := func(x *call) bool { return x.response == nil && x.end < c.timeline.heard(own.revision)+c.Patience/2 }
+	if own.version != 1 && slices.ContainsFunc(c.contenders[key], mayEndFirst) {
 		return
 	}
 	waitingAt := later.revision
@@ -267,5 +268,6 @@ func (c *checker) checkWaiterLeaves(key string) {
 
 // mayTimeOut reports whether a call's member may never have learnt the outcome of its write.
 func (c *checker) mayTimeOut(x *call) bool {
-	return c.covering(Calm, "", x.begin, x.end) == nil && c.covering(Quorate, x.member, x.begin, x.end) == nil
+	end := x.end + c.Patience/2 // the write outlives its caller
+	return c.covering(Calm, "", x.begin, end) == nil && c.covering(Quorate, x.member, x.begin, end) == nil
 }
