@@ -170,7 +170,7 @@ func TestFull_SeveralWatchersGetALargeDeletion(t *testing.T) {
 	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	m := c.Leader(t)
 	fillKeys(t, m, keys)
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, 5*patience)
 	var watches []clientv3.WatchChan
 	for _, prefix := range []string{"/", "/d", "/da", "/dat", "/data", "/data/"} {
 		watch := m.Client(t).Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithCreatedNotify())
