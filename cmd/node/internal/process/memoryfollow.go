@@ -70,6 +70,9 @@ func (m *Memory) renew() error {
 	if !m.facts.shared && (last == nil || last.steering != limit.steering) {
 		debug.SetMemoryLimit(limit.steering)
 	}
+	if !m.facts.shared && limit.container.limit > 0 && (last == nil || last.container.limit == 0) {
+		avoidHugePages(m.cgroup.root)
+	}
 	return err
 }
 

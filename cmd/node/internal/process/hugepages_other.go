@@ -1,0 +1,7 @@
+//go:build !linux
+
+package process
+
+import "io/fs"
+
+func avoidHugePages(fs.FS) {}
