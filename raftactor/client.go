@@ -19,7 +19,6 @@ import (
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/raftcore"
 	"troupe/raftactor/internal/rafterr"
-	"troupe/raftactor/internal/recovery"
 	"troupe/raftactor/internal/v2request"
 	"troupe/raftactor/internal/versionsactor"
 	"troupe/raftactor/internal/walactor"
@@ -88,14 +87,8 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 	if err := cfg.complete(); err != nil {
 		return err
 	}
-	r, err := recovered(&cfg)
+	r, err := startingLog(&cfg)
 	if err != nil {
-		return err
-	}
-	if err := recovery.CheckRecovered(r, cfg.AppliedAtStart, cfg.Membership); err != nil {
-		return err
-	}
-	if err := recovery.CommitProven(cfg.Log, r); err != nil {
 		return err
 	}
 	cfg.Membership = membership.RecoverVacancy(cfg.Membership, r.Entries, cfg.AppliedAtStart)

@@ -7,6 +7,7 @@ import (
 
 	"troupe/actors"
 	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/recovery"
 	"troupe/raftactor/internal/walactor"
 )
 
@@ -34,6 +35,18 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, meter *walact
 		Meter:            meter,
 		Logger:           cfg.Logger,
 	})
+}
+
+// startingLog returns the log that raft starts from, if it fits the database.
+func startingLog(cfg *Config) (*Recovered, error) {
+	r, err := recovered(cfg)
+	if err != nil {
+		return nil, err
+	}
+	if err := recovery.CheckRecovered(r, cfg.AppliedAtStart, cfg.Membership); err != nil {
+		return nil, err
+	}
+	return r, recovery.CommitProven(cfg.Log, r)
 }
 
 // recovered gives what the member starts from: what the log held, or for a new member the bootstrap entries, which are
