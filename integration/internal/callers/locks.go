@@ -2,6 +2,7 @@ package callers
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -62,7 +63,7 @@ func (c *caller) lockOnce(ctx context.Context, name []byte, lease int64) bool {
 }
 
 // lockWithoutCancelling is a client that leaves a call open when it stops waiting for it, as jetcd does. It asks three
-// times, unlocks as soon as it gets the lock, and keeps its lease for a while.
+// times, unlocks when it has had the lock or gives up, and keeps its lease for a while.
 func (c *caller) lockWithoutCancelling(ctx context.Context) {
 	request := &proto.LockRequest{Name: c.key("repeated"), Lease: c.grant(ctx, SessionTTL)}
 	if request.Lease == 0 {
@@ -76,13 +77,15 @@ func (c *caller) lockWithoutCancelling(ctx context.Context) {
 		c.pause(ctx, cancelAfter)
 		c.move()
 	}
-	if locked := new(proto.LockResponse); c.conn().Invoke(open, methodLock, request, locked) == nil {
-		if c.oneIn(2) {
-			c.pause(ctx, holdTime) // so that the others have to wait
-		}
-		c.insist(ctx, methodUnlock, &proto.UnlockRequest{Key: locked.Key}, new(proto.UnlockResponse))
-		c.pause(ctx, holdTime)
+	if !c.oneIn(4) {
+		_ = c.conn().Invoke(open, methodLock, request, new(proto.LockResponse)) // in the history
 	}
+	if c.oneIn(2) {
+		c.pause(ctx, holdTime) // so that the others have to wait
+	}
+	unlock := &proto.UnlockRequest{Key: fmt.Appendf(nil, "%s/%x", request.Name, request.Lease)}
+	c.insist(ctx, methodUnlock, unlock, new(proto.UnlockResponse))
+	c.pause(ctx, holdTime)
 	c.revoke(ctx, request.Lease)
 }
 
