@@ -178,7 +178,7 @@ func TestGuard_WithholdsAReadThatARevocationOvertook(t *testing.T) {
 	}
 }
 
-func TestGuard_DeniedLockKeepsTheKeyOfAnEarlierCall(t *testing.T) {
+func TestGuard_DeniedCampaignKeepsTheKeyOfAnEarlierCall(t *testing.T) {
 	r := newGuardRig(t)
 	r.apply(&pb.InternalRaftRequest{AuthUserGrantRole: &pb.AuthUserGrantRoleRequest{User: "ann", Role: "root"}})
 	found := &pb.RangeResponse{Kvs: []*mvccpb.KeyValue{{Key: []byte("l/7"), CreateRevision: 2}}}
@@ -189,7 +189,8 @@ func TestGuard_DeniedLockKeepsTheKeyOfAnEarlierCall(t *testing.T) {
 		read := &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}}
 		return r.edge.room.result(&pb.TxnResponse{Responses: []*pb.ResponseOp{read, read}}), nil
 	}
-	err := r.edge.invoke(r.ann, "/v3lockpb.Lock/Lock", &proto.LockRequest{Name: []byte("l"), Lease: 7})
+	err := r.edge.invoke(r.ann, "/v3electionpb.Election/Campaign",
+		&proto.CampaignRequest{Name: []byte("l"), Lease: 7, Value: []byte("new")})
 	if proposed := r.edge.room.proposed(); err == nil || len(proposed) != 1 {
 		t.Errorf("got %v after proposing %v", err, proposed)
 	}

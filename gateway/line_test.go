@@ -318,7 +318,7 @@ func TestLine_DrainEndsTheWaitAndGivesThePlaceUp(t *testing.T) {
 	}
 }
 
-func TestLine_LostPlaceIsTakenAgainWhileTheLeaseLives(t *testing.T) {
+func TestLine_LostPlaceIsNotTakenAgain(t *testing.T) {
 	e := newLineEdge(t, func(*Server) {})
 	e.hold(t, 1)
 	e.room.set(func() { e.room.leases = map[int64]int64{2: 60} })
@@ -326,10 +326,12 @@ func TestLine_LostPlaceIsTakenAgainWhileTheLeaseLives(t *testing.T) {
 	watch := e.watched(t)
 	e.room.set(func() { e.room.remove("l/2") })
 	watch.frames <- deletion
-	watch = e.watched(t)
-	if !e.has("l/2") {
-		t.Error("the place was not taken again")
+	wantStatus(t, <-waiting, codes.Unknown, "concurrency: the waiting key was deleted")
+	if e.has("l/2") {
+		t.Error("the place was taken again")
 	}
+	waiting = e.lock(within(t), 2)
+	watch = e.watched(t)
 	e.room.set(func() {
 		e.room.remove("l/2")
 		delete(e.room.leases, 2)

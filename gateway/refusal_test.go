@@ -69,13 +69,17 @@ func TestRefusal_ACampaignLeavesAnEarlierCandidacyAlone(t *testing.T) {
 	e.hold(t, 1)
 	e.lock(within(t), 2)
 	e.watched(t)
-	e.refuseProposal(2) // the change of the value
+	e.refuseProposal(1) // the join
 	err := e.invoke(within(t), "/v3electionpb.Election/Campaign",
 		&proto.CampaignRequest{Name: []byte("l"), Lease: 2, Value: []byte("new")})
 	wantStatus(t, err, codes.Unknown, tooManyRequests)
 	if !e.has("l/2") {
 		t.Error("the refused call deleted the key")
 	}
+	e.refuseProposal(2) // the change of the value, after the join has rewritten the key
+	err = e.invoke(within(t), "/v3electionpb.Election/Campaign",
+		&proto.CampaignRequest{Name: []byte("l"), Lease: 2, Value: []byte("new")})
+	wantStatus(t, err, codes.Unknown, "etcdserver: request timed out")
 }
 
 func TestRefusal_ACampaignThatChangedItsValueIsNotRefused(t *testing.T) {

@@ -15,7 +15,7 @@ var lockMistakes = []mistake{
 		"if c.found { return c.join() }", staysReleased},
 	{"vanished key not noticed", "call.go", "own.GetCreateRevision() != c.place.created", "false", lockExclusive},
 	{"no withdrawal", "cleanup.go", "p.written == 0", "true", waiterLeaves},
-	{"no withdrawal of a first key", "cleanup.go", "!p.createdBehind", "true", waiterLeaves},
+	{"no withdrawal of a first key", "txns.go", "before deletion := ", "p.createdBehind = false", waiterLeaves},
 	{"withdrawal not repeated", "cleanup.go", "c.failedCleanups == cleanupsMax", "true", waiterLeaves},
 	{"granted lease not revoked", "cleanup.go", "if c.granted", "false", waiterLeaves},
 	{"refusal with a key left behind", "cleanup.go", "rpcerr.IsRefusal(err)", "false", refusalIsTrue},

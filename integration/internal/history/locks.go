@@ -251,7 +251,9 @@ func (c *checker) checkWaiterLeaves(key string) {
 	if own == nil || c.mayHide(key, later.revision).deletion {
 		return
 	}
-	mayEndFirst := func(x *call) bool { return x.response == nil && x.end < c.timeline.heard(own.revision)+c.Patience/2 }
+	mayEndFirst := func(x *call) bool {
+		return x.response == nil && (x.end-c.timeline.heard(own.revision)).Abs() < c.Patience/2
+	}
 	if own.version != 1 && slices.ContainsFunc(c.contenders[key], mayEndFirst) {
 		return
 	}
