@@ -360,3 +360,27 @@ func TestDeletion_ReservesItsMemoryBeforeItIsProposed(t *testing.T) {
 		eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 	}
 }
+
+// fillingRoom needs 40 MiB more each time it is asked.
+type fillingRoom struct {
+	*fakeRoom
+	bytes int64
+}
+
+func (r *fillingRoom) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) {
+	r.bytes += 40 << 20
+	return r.bytes, nil
+}
+
+func TestDeletion_IsRefusedIfItsRangeHasOutgrownItsReservation(t *testing.T) {
+	e := newReadyEdge(t, func(c *Config) {
+		withMemory(64 << 20)(c)
+		c.Store = &fillingRoom{fakeRoom: c.Store.(*fakeRoom)}
+	})
+	request := &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}
+	_, err := pb.NewKVClient(e.conn).DeleteRange(within(t), request)
+	wantStatus(t, err, codes.Unknown, tooManyRequests)
+	if len(e.room.proposed()) > 0 {
+		t.Error("it was proposed without its memory")
+	}
+}

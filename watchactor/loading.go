@@ -1,6 +1,7 @@
 package watchactor
 
 import (
+	"context"
 	"fmt"
 	"math"
 
@@ -82,7 +83,7 @@ func (c *Client) mayLoad(events []proto.Event, as variant) bool {
 // reserveForRevision makes a watch's next read wait for the memory of a large revision, or cancels the watch. To its
 // client that revision is as good as compacted: it can read the keys again, and watch from the next.
 func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
-	if s.couldReserve(p.credit, large.need) || s.watches[w.id] != w { // the next step drops a watch that has ended
+	if s.couldReserve(p, large.need) || s.watches[w.id] != w { // the next step drops a watch that has ended
 		s.catchup.need = large.need
 		s.catchup.turn = true
 		return
@@ -96,9 +97,10 @@ func (s *Stream) reserveForRevision(p *pull, w *watch, large *piece) {
 }
 
 // couldReserve releases the stream's mutex while the credit decides, because no actor may wait for that.
-func (s *Stream) couldReserve(credit Credit, bytes int) bool {
+func (s *Stream) couldReserve(p *pull, bytes int) bool {
 	s.mu.Unlock()
 	defer s.mu.Lock()
-	bounded, ok := credit.(BoundedCredit)
+	p.release(context.Background(), p.credit) // whoever waits must hold nothing
+	bounded, ok := p.credit.(BoundedCredit)
 	return !ok || bounded.CouldReserve(bytes)
 }

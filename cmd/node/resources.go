@@ -10,7 +10,10 @@ import (
 	"troupe/gateway/member"
 )
 
-var _ gateway.ResizableMemory = (*process.MemoryPool)(nil)
+var (
+	_ gateway.ResizableMemory = (*process.MemoryPool)(nil)
+	_ gateway.StateMemory     = (*process.MemoryPool)(nil)
+)
 
 // resources connects the memory and the processors that the process may use to what is sized by them.
 type resources struct {

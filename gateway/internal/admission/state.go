@@ -14,12 +14,9 @@ type StateMemory interface {
 	Memory
 	// State returns that size, and the size from which it must not grow. It is called for each write, and does not wait.
 	State() (bytes, bound int64)
-	// Unused is not called any more: a write reserves its memory from the capacity.
+	// Unused returns what the member leaves of its limit. Unlike the capacity, it has no lower bound.
 	Unused() int64
 }
-
-// stateMeter is what the gateway uses of a StateMemory.
-type stateMeter interface{ State() (bytes, bound int64) }
 
 const (
 	// watchMarginDivisor gives the part of the bound that watches leave to writes. Otherwise one client that leaks
@@ -64,4 +61,10 @@ func (g *Gateway) admitState(fits func() bool) error {
 	g.warnLimit(stateKind, bound).Int64("bytes", bytes).
 		Msg("keys, leases and watches fill the memory, refusing more; raise the memory limit, or delete keys and compact")
 	return ErrMemoryFull
+}
+
+// Backs reports whether reserved bytes really exist. A full member keeps a least capacity on credit. That is no ground
+// for a write, which would kill it again at each start.
+func (g *Gateway) Backs(bytes int64) bool {
+	return g.stateMemory == nil || g.findRoom(func() bool { return bytes <= g.stateMemory.Unused() })
 }

@@ -1,7 +1,6 @@
 package intake
 
 import (
-	"cmp"
 	"context"
 	"errors"
 
@@ -9,7 +8,6 @@ import (
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
-	"troupe/gateway/internal/telemetry"
 )
 
 // kubernetesCompactionKey is what kube-apiserver writes before each of its compactions, in a transaction of one put.
@@ -39,20 +37,32 @@ func (in *Intake) precedesCompaction(r *pb.InternalRaftRequest) bool {
 const unreservedApplyBytes = 2 << 20
 
 // reserveApply waits for the memory that a write takes when it is applied. Once it is committed, every member must
-// apply it, also after a restart. A call that has reserved its response uses that reserver instead of spare, because
-// whoever waits must hold nothing.
-func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, spare *admission.Reserver) error {
+// apply it, also after a restart. It reports whether the write needs a reservation.
+func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver) (bool, error) {
 	bytes, err := in.cfg.Store.ApplyBytes(ctx, r)
 	if err != nil || bytes <= unreservedApplyBytes {
+		return false, err
+	}
+	err = from.Reserve(ctx, int(bytes))
+	if errors.Is(err, admission.ErrExceedsMemory) {
+		err = rpcerr.ErrApplyTooLarge
+	}
+	return true, err
+}
+
+// checkAgain follows a wait, in which others may have used up a quota or filled a range. It does not wait itself,
+// because the write holds a slot at the gates.
+func (in *Intake) checkAgain(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver) error {
+	if err := in.checkQuotas(r); err != nil {
 		return err
 	}
-	reserver := cmp.Or(telemetry.CallOf(ctx).Reserver, spare)
-	err = reserver.Reserve(ctx, int(bytes))
-	if err == nil {
-		reserver.Try(int(bytes), int(bytes)) // or a measurement during the apply would count them again
-	}
-	if errors.Is(err, admission.ErrExceedsMemory) {
+	switch bytes, err := in.cfg.Store.ApplyBytes(ctx, r); {
+	case err != nil || bytes <= unreservedApplyBytes:
+		return err
+	case !in.cfg.Admission.Backs(bytes):
 		return rpcerr.ErrApplyTooLarge
+	case !from.Try(int(bytes), 0):
+		return in.cfg.Admission.RefuseResponse(int(bytes))
 	}
-	return err
+	return nil
 }

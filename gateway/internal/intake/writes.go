@@ -1,6 +1,7 @@
 package intake
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -22,11 +23,6 @@ func (in *Intake) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*prot
 		return nil, err
 	}
 	if err := in.redirectOrHold(ctx); err != nil {
-		return nil, err
-	}
-	reserver := in.cfg.Admission.Reserver(ctx, admission.Response)
-	defer reserver.Release()
-	if err := in.reserveApply(ctx, r, &reserver); err != nil {
 		return nil, err
 	}
 	result, err := in.proposeInTurn(ctx, telemetry.CallOf(ctx), r)
@@ -80,9 +76,17 @@ func weigh(r *pb.InternalRaftRequest, encoded *raftactor.EncodedWrite) (bytes in
 	return 0, false, r.LeaseGrant != nil || r.LeaseRevoke != nil
 }
 
-// proposeInTurn proposes a request once the gates let it through.
+// proposeInTurn proposes a request once it has its memory, and the gates let it through.
 func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.InternalRaftRequest) (
 	result *proto.Result, err error) {
+	// A call that has reserved its response uses that reserver, because whoever waits must hold nothing.
+	own := in.cfg.Admission.Reserver(ctx, admission.Response)
+	defer own.Release()
+	reserver := cmp.Or(c.Reserver, &own)
+	reserved, err := in.reserveApply(ctx, r, reserver)
+	if err != nil {
+		return nil, err
+	}
 	var progress raftactor.Progress
 	if bytes, ranges, gated := weigh(r, &c.Write); gated {
 		who := in.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
@@ -103,8 +107,8 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 			pass.Committed(progress.Committed())
 			c.Scanned += leave(&pass, result)
 		}()
-		if pass.Waited > 0 { // those ahead of it may have used up a quota
-			if err := in.checkQuotas(r); err != nil {
+		if reserved || pass.Waited > 0 {
+			if err := in.checkAgain(ctx, r, reserver); err != nil {
 				return nil, err
 			}
 		}

@@ -100,10 +100,21 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 // CapacityMax implements gateway.ResizableMemory.
 func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, capacityMin) }
 
-// State is that of gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
+// State implements gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
 // the last two counts.
 func (p *MemoryPool) State() (bytes, bound int64) {
 	return p.state.Load() + p.borrowers.DeletionReserve(), p.stateMax.Load()
+}
+
+// Unused implements gateway.StateMemory.
+func (p *MemoryPool) Unused() int64 {
+	limit := p.limit()
+	if limit.stateMax == noLimit {
+		return noLimit
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return limit.enforced - limit.enforced/garbageDivisor - p.own
 }
 
 func (p *MemoryPool) lookAgain() {

@@ -222,4 +222,8 @@ func TestPool_KeepsMemoryFreeForTheEndOfALease(t *testing.T) {
 	if state, _ := r.State(); state != before+r.leaseEnd {
 		t.Errorf("the state has grown from %d to %d", before, state)
 	}
+	// A deletion may be that of the lease's keys, so it can have their memory.
+	if unused := r.Unused(); unused != rigRoom-r.own {
+		t.Errorf("%d bytes are unused", unused)
+	}
 }
