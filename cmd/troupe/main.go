@@ -128,7 +128,9 @@ func untilSignal() (context.Context, context.CancelFunc) {
 func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	ctx, stop := untilSignal()
 	defer stop()
-	hangups := hangup.Start(log, sink.reopen, stop)
+	ctx, hangUp := context.WithCancel(ctx) // a SIGTERM that follows a hangup is still the first
+	defer hangUp()
+	hangups := hangup.Start(log, sink.reopen, hangUp)
 	defer hangups.Stop()
 	manager := findSystemd()
 	displaces := mayDisplaceEtcd(o.dataDir())
