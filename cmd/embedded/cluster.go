@@ -24,7 +24,7 @@ type Options struct {
 	// Members is the size of the cluster; 0 means 1.
 	Members int
 	// Dir holds a data directory for each member; only a single member can reopen its own. Empty means a temporary
-	// directory, which Close removes.
+	// directory, which Close removes. While another member has the directory open, Start waits until its context ends.
 	Dir string
 	// Log receives the members' logs as JSON lines. It must not block.
 	Log io.Writer
