@@ -16,7 +16,7 @@ func TestConcurrency_LocksAndElectionsAnswerAsEtcds(t *testing.T) {
 	p.same(t, post("/v3/lease/grant", `{"ID":7,"TTL":1000}`))
 	p.same(t, post("/v3/lease/grant", `{"ID":8,"TTL":1000}`))
 	p.same(t, post("/v3/lock/lock", `{"name":"`+name+`","lease":7}`))
-	p.same(t, post("/v3/lock/lock", `{"name":"`+name+`","lease":"7"}`))
+	p.same(t, post("/v3/lock/lock", `{"name":"`+b64("other")+`","lease":"7"}`))
 	p.same(t, post("/v3/lock/unlock", `{"key":"`+b64("n/7")+`"}`))
 	p.same(t, post("/v3/lock/unlock", `{"key":"`+b64("none")+`"}`))
 	for _, body := range []string{`{bad`, `{"name":"***"}`, `{"lease":1}`} {
