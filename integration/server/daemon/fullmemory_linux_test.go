@@ -96,11 +96,13 @@ func TestDaemon_RefusesKeysThatFillItsMemoryUntilTheyAreCompacted(t *testing.T) 
 	if _, err := client.Delete(ctx, "filler/", clientv3.WithPrefix()); status.Code(err) != codes.FailedPrecondition {
 		t.Fatalf("a deletion that takes more memory than the container has: %v", err)
 	}
+	from := "filler/" // a range from the beginning would scan all earlier tombstones again
 	deleteBelow := func(end string) (revision int64) {
-		deleted, err := client.Delete(ctx, "filler/", clientv3.WithRange(end))
+		deleted, err := client.Delete(ctx, from, clientv3.WithRange(end))
 		if err != nil {
 			t.Fatalf("the deletion below %s: %v", end, err)
 		}
+		from = end
 		keys -= deleted.Deleted
 		return deleted.Header.Revision
 	}
