@@ -114,13 +114,14 @@ func (p *process) checkTimeToLive(l *lease) bool {
 		status := p.troupe.Raft.Status()
 		return status.Applied >= status.Commit
 	})
+	const rounding = 1200 * time.Millisecond // down to whole seconds, after two ticks of the lease actor
 	w, promised := p.w, l.promised
 	seconds, _, found, err := p.troupe.Leases.Remaining(context.Background(), proto.LeaseID(l.id))
 	if err != nil || l.ended != 0 || p != w.leader() {
 		return false
 	}
 	w.count["time to live"]++
-	if !found || w.now()+time.Duration(seconds+1)*time.Second < promised {
+	if !found || w.now()+time.Duration(seconds)*time.Second+rounding < promised {
 		w.fail(leaseHolds, "%s gives lease %d %d s (found: %t), and it was promised until %v", p.Name, l.id, seconds, found,
 			promised)
 	}

@@ -155,6 +155,11 @@ func (p *process) main() {
 			StoreConfig: p.limitStore, LeaseCheckpointInterval: w.mix.checkpointInterval,
 		},
 	})
+	if errors.Is(err, storeactor.ErrDiskFull) && p.joiner && p.served == 0 {
+		w.note("no space for a new database", p.member)
+		p.exit(false, w.upTo(time.Second))
+		return
+	}
 	if err != nil {
 		w.fail(noFailStop, "%s does not start: %v", p.Name, err)
 		return
