@@ -66,5 +66,10 @@ func (g *Gateway) admitState(fits func() bool) error {
 // Backs reports whether reserved bytes really exist. A full member keeps a least capacity on credit. That is no ground
 // for a write, which would kill it again at each start.
 func (g *Gateway) Backs(bytes int64) bool {
-	return g.stateMemory == nil || g.findRoom(func() bool { return bytes <= g.stateMemory.Unused() })
+	if g.stateMemory == nil || g.findRoom(func() bool { return bytes <= g.stateMemory.Unused() }) {
+		return true
+	}
+	g.warnLimit("apply_bytes", max(g.stateMemory.Unused(), 0)).Int64("bytes", bytes).
+		Msg("the changes of a write do not fit into memory; change fewer keys at once, compact, or raise the memory limit")
+	return false
 }

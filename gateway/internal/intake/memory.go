@@ -37,22 +37,26 @@ func (in *Intake) precedesCompaction(r *pb.InternalRaftRequest) bool {
 const unreservedApplyBytes = 2 << 20
 
 // reserveApply waits for the memory that a write takes when it is applied. Once it is committed, every member must
-// apply it, also after a restart. It reports whether the write needs a reservation.
-func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver) (bool, error) {
+// apply it, also after a restart. It returns the bytes that it has reserved.
+func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver) (int, error) {
 	bytes, err := in.cfg.Store.ApplyBytes(ctx, r)
 	if err != nil || bytes <= unreservedApplyBytes {
-		return false, err
+		return 0, err
 	}
 	err = from.Reserve(ctx, int(bytes))
 	if errors.Is(err, admission.ErrExceedsMemory) {
 		err = rpcerr.ErrApplyTooLarge
 	}
-	return true, err
+	return int(bytes), err
 }
 
-// checkAgain follows a wait, in which others may have used up a quota or filled a range. It does not wait itself,
-// because the write holds a slot at the gates.
-func (in *Intake) checkAgain(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver) error {
+// checkAgain follows a wait, in which others may have used up a quota or filled a range. It does not wait for
+// others, because the write holds a slot at the gates.
+//
+// The bytes count as allocated from here on. Otherwise a measurement during the apply would count them again, and the
+// next calls would be refused. One before the commit finds too much capacity instead, until the next.
+func (in *Intake) checkAgain(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver,
+	reserved int) error {
 	if err := in.checkQuotas(r); err != nil {
 		return err
 	}
@@ -61,7 +65,7 @@ func (in *Intake) checkAgain(ctx context.Context, r *pb.InternalRaftRequest, fro
 		return err
 	case !in.cfg.Admission.Backs(bytes):
 		return rpcerr.ErrApplyTooLarge
-	case !from.Try(int(bytes), 0):
+	case !from.Try(int(bytes), int(bytes)) && int(bytes) > reserved:
 		return in.cfg.Admission.RefuseResponse(int(bytes))
 	}
 	return nil

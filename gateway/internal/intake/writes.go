@@ -107,8 +107,8 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 			pass.Committed(progress.Committed())
 			c.Scanned += leave(&pass, result)
 		}()
-		if reserved || pass.Waited > 0 {
-			if err := in.checkAgain(ctx, r, reserver); err != nil {
+		if reserved > 0 || pass.Waited > 0 {
+			if err := in.checkAgain(ctx, r, reserver, reserved); err != nil {
 				return nil, err
 			}
 		}
