@@ -72,7 +72,7 @@ func (c *manualChain) planAsOldChain(member *core, second int64, last proto.Inde
 	base := &archive.Header{Checksum: "later", Base: &archive.Base{At: archive.Moment{Index: last}}}
 	member.now = time.Unix(second, 0)
 	member.headClock.zero = member.now
-	member.maintenance = &maintenance{joined: []chainRef{{manualChainName, "s"}},
+	member.maintenance = &maintenance{listed: member.now, joined: []chainRef{{manualChainName, "s"}},
 		chain: &archive.Tail{Chain: &archive.Chain{}},
 		head:  &archive.Header{Segment: &archive.Segment{Last: last}}, newest: base}
 	member.pruneOldChains([]*archive.Tail{c.tail()})
@@ -88,6 +88,7 @@ func TestPruning_MisdirectedSegmentDoesNotAgeBases(t *testing.T) {
 
 	writer := newCore(Settings{Retention: 10 * time.Second})
 	writer.now = time.Unix(1, 0)
+	writer.maintenance = &maintenance{listed: writer.now}
 	writer.headClock.zero = writer.now.Add(-2 * time.Second)
 	if tail := chain.tail(); len(writer.planPruning(tail, writer.elapsedIn(tail)).Bases) > 0 {
 		t.Errorf("the writer deletes a base after %v, by its count", writer.elapsed())

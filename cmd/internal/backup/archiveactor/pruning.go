@@ -48,8 +48,10 @@ func (c *core) expired(age time.Duration) bool { return c.cfg.Retention > 0 && a
 func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruning {
 	var old int
 	var damage error
+	// Ages count as of the listing. A base may have been completed since, and need earlier segments than a listed one.
+	outdated := c.now.Sub(c.maintenance.listed)
 	for i, age := range c.baseAges(t, elapsed) {
-		if !c.expired(age) {
+		if !c.expired(age - outdated) {
 			break
 		}
 		damage = c.seen[t.Bases[i].Checksum].content.damage
@@ -62,7 +64,6 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 	}
 	plan := t.PlanPruning(old)
 	for _, id := range slices.Sorted(maps.Keys(t.Unfinished)) {
-		outdated := c.now.Sub(c.maintenance.listed) // a base may have been completed since
 		// The wall clock may shorten the wait, because these parts hold no moment, and restarts must not keep them.
 		still := c.seen.age(archive.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now) - outdated
 		own, isOwn := c.seen[unanswered+id]

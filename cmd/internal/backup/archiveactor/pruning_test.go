@@ -20,6 +20,7 @@ func TestPruning_BaseThatAnotherMemberAddsDoesNotAgeAnEarlierChain(t *testing.T)
 	expect := func(second int64, deleted ...string) {
 		t.Helper()
 		c.now, c.maintenance = time.Unix(second, 0), &maintenance{joined: []chainRef{{name, "s"}}}
+		c.maintenance.listed = c.now
 		c.pruneOldChains([]*archive.Tail{tail})
 		if got := c.maintenance.running.(prune).plans[0].Bases; !slices.Equal(got, deleted) {
 			t.Errorf("at second %d, %v are deleted, want %v", second, got, deleted)
@@ -45,10 +46,26 @@ func TestPruning_ElapsedTimeThatGoesBackDoesNotAgeABase(t *testing.T) {
 	}
 	c := newCore(Settings{Retention: 6 * time.Second})
 	c.now = time.Unix(1, 0)
+	c.maintenance = &maintenance{listed: c.now}
 	if got := c.planPruning(tail, 33*time.Second).Bases; len(got) > 0 {
 		t.Errorf("%v is deleted 5 s after the next base", got)
 	}
 	if got := c.planPruning(tail, 34*time.Second).Bases; !slices.Equal(got, []string{"idle"}) {
 		t.Errorf("%v is deleted after the retention, want the first base", got)
+	}
+}
+
+// Another member's base may have been completed after the listing, and begin at an earlier segment.
+func TestPruning_ABaseThatExpiresAfterItsListingDeletesNothing(t *testing.T) {
+	tail := &archive.Tail{Chain: &archive.Chain{Name: "c1-0001"}}
+	tail.Bases = []*archive.Header{{Name: archive.BaseName(tail.Name, "only"), Checksum: "only",
+		Base: &archive.Base{ElapsedMillis: 1000, Segment: 3}}}
+	for listed, want := range map[int64]uint64{2: 0, 8: 3} {
+		c := newCore(Settings{Retention: 6 * time.Second})
+		c.now = time.Unix(9, 0)
+		c.maintenance = &maintenance{listed: time.Unix(listed, 0)}
+		if got := c.planPruning(tail, 9*time.Second).SegmentsBefore; got != want {
+			t.Errorf("listed at second %d: the segments before %d are deleted, want %d", listed, got, want)
+		}
 	}
 }
