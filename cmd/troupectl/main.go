@@ -10,16 +10,22 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"google.golang.org/grpc/grpclog"
 
 	"troupe/cmd/internal/buildinfo"
 	"troupe/cmd/troupectl/internal/archivecmd"
+	"troupe/cmd/troupectl/internal/authcmd"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/doctor"
 	"troupe/cmd/troupectl/internal/elsewhere"
 	"troupe/cmd/troupectl/internal/enableauth"
+	"troupe/cmd/troupectl/internal/endpointcmd"
+	"troupe/cmd/troupectl/internal/guard"
 	"troupe/cmd/troupectl/internal/inspect"
 	"troupe/cmd/troupectl/internal/kv"
+	"troupe/cmd/troupectl/internal/leasecmd"
+	"troupe/cmd/troupectl/internal/lockcmd"
 	"troupe/cmd/troupectl/internal/maintenance"
 	"troupe/cmd/troupectl/internal/membercmd"
 	"troupe/cmd/troupectl/internal/snapshot"
@@ -27,22 +33,28 @@ import (
 )
 
 func main() {
+	if len(os.Args) > 2 && os.Args[1] == guard.Argument {
+		os.Exit(guard.Main(os.Args[2:]))
+	}
 	limitMemory()
+	silenceGRPC()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
 	root := &cobra.Command{
 		Use: "troupectl", Version: buildinfo.String(),
 		Long: "troupectl reads, writes, inspects, maintains and backs up a troupe or etcd cluster.\n\n" +
-			"Each global flag can also be set by a variable, such as ETCDCTL_ENDPOINTS for --endpoints.\n" +
-			"Use etcdctl for transactions, leases, locks, users and roles.",
+			"Each global flag can also be set by a variable, such as ETCDCTL_ENDPOINTS for --endpoints.",
 	}
 	e := cli.New(root)
-	root.AddCommand(kv.Put(e), kv.Get(e), kv.Del(e), kv.Watch(e), kv.History(e), archivecmd.Revert(e))
-	root.AddCommand(membercmd.Command(e), enableauth.Command(e))
-	root.AddCommand(inspect.Status(e), inspect.Keyspace(e), inspect.Clients(e))
-	root.AddCommand(snapshot.Command(e), archivecmd.Command(e), data.Command(e))
-	root.AddCommand(doctor.Command(e), top.Command(e))
-	root.AddCommand(maintenance.Compact(e), maintenance.Defrag(e), maintenance.Alarm(e), maintenance.MoveLeader(e))
+	addGroup(root, "Read and write keys:", kv.Put(e), kv.Get(e), kv.Del(e), kv.Txn(e), kv.Watch(e), kv.History(e))
+	addGroup(root, "Coordinate clients:", leasecmd.Command(e), lockcmd.Lock(e), lockcmd.Elect(e))
+	addGroup(root, "Control access:", authcmd.User(e), authcmd.Role(e), authcmd.Auth(e), enableauth.Command(e))
+	addGroup(root, "Inspect the cluster:", inspect.Status(e), doctor.Command(e), top.Command(e), inspect.Keyspace(e),
+		inspect.Clients(e), endpointcmd.Command(e))
+	addGroup(root, "Maintain the cluster:", membercmd.Command(e), maintenance.MoveLeader(e), maintenance.Compact(e),
+		maintenance.Defrag(e), maintenance.Alarm(e), maintenance.Downgrade(e))
+	addGroup(root, "Back up and recover:", snapshot.Command(e), archivecmd.Command(e), archivecmd.Revert(e),
+		data.Command(e))
 	root.AddCommand(sleepCommand())
 	root.AddCommand(elsewhere.Commands()...)
 	root.AddCommand(&cobra.Command{
@@ -54,4 +66,21 @@ func main() {
 		},
 	})
 	os.Exit(e.Execute(ctx, root))
+}
+
+// silenceGRPC drops gRPC's own log unless a variable asks for it. It reports harmless things as errors, such as that
+// etcd's grpc-proxy has no health service.
+func silenceGRPC() {
+	if os.Getenv("GRPC_GO_LOG_SEVERITY_LEVEL") == "" && os.Getenv("ETCD_CLIENT_DEBUG") == "" {
+		grpclog.SetLoggerV2(grpclog.NewLoggerV2(io.Discard, io.Discard, io.Discard))
+	}
+}
+
+// addGroup adds commands that the help lists under one title.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title})
+	for _, cmd := range commands {
+		cmd.GroupID = title
+		root.AddCommand(cmd)
+	}
 }

@@ -27,6 +27,8 @@ func troupectlPath(t *testing.T) string {
 }
 
 var (
+	// commandList matches the commands under a title such as "Available Commands:" or "Control access:".
+	commandList    = regexp.MustCompile(`(?m)^[A-Z]\w*(?: \w+)+:\n(?:  [a-z][a-z-]* +[A-Z].*\n)+`)
 	subcommandLine = regexp.MustCompile(`(?m)^  (\S+) `)
 	// flagLine matches the short name, the long name, the placeholder for a value, and the default.
 	flagLine = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+)(?:\[=true\|false\])?( \S+)?  .*?(?: \(default (.*)\))?$`)
@@ -59,8 +61,7 @@ func commandTree(t *testing.T, command ...string) []string {
 		}
 		found = append(found, line)
 	}
-	_, subcommands, _ := strings.Cut(help.Stdout, "Available Commands:\n")
-	subcommands, _, _ = strings.Cut(subcommands, "\n\n")
+	subcommands := strings.Join(commandList.FindAllString(help.Stdout, -1), "")
 	for _, parts := range subcommandLine.FindAllStringSubmatch(subcommands, -1) {
 		found = append(found, commandTree(t, append(slices.Clone(command), parts[1])...)...)
 	}

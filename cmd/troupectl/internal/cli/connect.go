@@ -21,7 +21,11 @@ import (
 func (e *Env) Client(ctx context.Context) (*clientv3.Client, error) {
 	config := clientconfig.HealthChecked(e.endpoints...)
 	config.DialOptions = append(config.DialOptions, grpc.WithChainUnaryInterceptor(skipLeaderless))
-	return e.connect(ctx, config)
+	client, err := e.connect(ctx, config)
+	if e.user != "" { // etcdctl has a status of its own for a failed login
+		err = WithExit(ExitConnection, err)
+	}
+	return client, err
 }
 
 // skipLeaderless moves a request to the next endpoint while members have no leader. Health checks are not enough,

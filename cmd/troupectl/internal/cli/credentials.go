@@ -90,7 +90,7 @@ func (e *Env) AskPassword(ctx context.Context) error {
 			return
 		}
 		if !e.completing {
-			e.password, e.promptErr = readPassword(ctx)
+			e.password, e.promptErr = ReadPassword(ctx, "Password: ")
 		}
 		if e.password == "" && e.promptErr == nil {
 			e.promptErr = errNoPassword
@@ -107,8 +107,8 @@ func (e *Env) TakeCredentials(ctx context.Context) (user, password string, err e
 	return user, password, err
 }
 
-// readPassword uses the controlling terminal, because standard input and output may carry data.
-func readPassword(ctx context.Context) (string, error) {
+// ReadPassword uses the controlling terminal, because standard input and output may carry data.
+func ReadPassword(ctx context.Context, prompt string) (string, error) {
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {
 		return "", errNoPassword
@@ -121,7 +121,7 @@ func readPassword(ctx context.Context) (string, error) {
 	}
 	defer func() { _ = term.Restore(fd, before) }()
 	password, err := Interruptible(ctx, func() (string, error) {
-		return term.NewTerminal(tty, "").ReadPassword("Password: ")
+		return term.NewTerminal(tty, "").ReadPassword(prompt)
 	})
 	if err != nil { // Ctrl-C, Ctrl-D or a signal
 		fmt.Fprint(tty, "\r\n")

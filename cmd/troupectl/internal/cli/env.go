@@ -10,7 +10,6 @@ import (
 	"io"
 	"math"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,8 +19,6 @@ import (
 )
 
 const defaultEndpoint = "127.0.0.1:2379"
-
-var formats = []string{"simple", "json", "table"}
 
 // Env is the environment of a command. Its methods are safe for concurrent use.
 type Env struct {
@@ -88,7 +85,10 @@ func New(root *cobra.Command) *Env {
 		if cmd.Name() == cobra.ShellCompRequestCmd {
 			return nil // its flags are not parsed yet; see Complete
 		}
-		return e.prepare(cmd.Context())
+		if err := e.prepare(cmd.Context()); err != nil {
+			return err
+		}
+		return WithExit(ExitFormat, e.checkFormat(cmd))
 	}
 	return e
 }
@@ -99,8 +99,6 @@ func (e *Env) prepare(ctx context.Context) error {
 		return err
 	}
 	switch {
-	case !slices.Contains(formats, e.format):
-		return fmt.Errorf("unsupported output format %q; use %s", e.format, strings.Join(formats, ", "))
 	case e.dialTimeout <= 0 || e.commandTimeout <= 0:
 		return errors.New("--dial-timeout and --command-timeout must be positive")
 	case e.sendBytesMax < 0 || e.receiveBytesMax < 0:

@@ -35,16 +35,30 @@ var remedies = []struct{ cause, remedy string }{
 	{"unhealthy cluster", "the change could cost the quorum; retry once all members have been connected for 5 seconds"},
 	{"not enough started members", `start or remove the members that "troupectl member list" shows as unstarted`},
 	{"in sync with leader", "start the learner, let it catch up, and try again"},
+	{"user name not found", `"troupectl user list" shows the users`},
+	{"user name already exists", `choose another name, or change the password with "troupectl user passwd NAME"`},
+	{"role name not found", `"troupectl role list" shows the roles`},
+	{"role name already exists", `choose another name; "troupectl role list" shows those in use`},
+	{"role is not granted", `"troupectl user get NAME" shows a user's roles`},
+	{"permission is not granted", `name the keys exactly as granted; "troupectl role get NAME" shows them`},
+	{"root user does not exist", `create it with "troupectl user add root"`},
+	{"invalid auth management", "END must sort after KEY; while authentication is on, root and its role must stay"},
+	{"duplicate key given", "write each key only once in a branch"},
+	{"too many operations", "split the transaction, or raise --max-txn-ops on the members"},
+	{"too large lease TTL", "ask for at most 9000000000 seconds"},
+	{"downgrade target version", "name the minor version just below the cluster's, such as 3.6 for 3.7"},
+	{"downgrade job", `"troupectl endpoint status -w table" shows the state of the downgrade`},
 	{"not supported for learner", learnerAdvice},
 	{": context deadline exceeded", `raise --command-timeout, or check the members with "troupectl status"`},
 }
 
 // Execute runs the command line, reports any error with its remedy, and returns the exit status.
 func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
-	err := root.ExecuteContext(ctx)
+	cmd, err := root.ExecuteContextC(ctx)
 	if err == nil {
 		return 0
 	}
+	exit := exitStatus(cmd, err)
 	if ctx.Err() != nil {
 		err = errInterrupted
 	}
@@ -56,7 +70,7 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
 		}
 	}
 	fmt.Fprintln(e.Err, "Error:", Lines(message))
-	return 1
+	return exit
 }
 
 // Unavailable reports whether a request failed for lack of a connection, a leader or time.

@@ -18,19 +18,13 @@ func Use(command string) string {
 
 // Commands returns the hidden top-level commands.
 func Commands() []*cobra.Command {
-	commands := []*cobra.Command{
-		Command("endpoint", `for "endpoint status", use "troupectl status"`+"\n  "+
-			`for "endpoint health" and "endpoint hashkv", use "troupectl doctor", which checks all members and compares `+
-			"their hashes\n  for etcdctl's own output, "+Use("etcdctl endpoint")),
+	return []*cobra.Command{
+		Command("make-mirror", Use("etcdctl make-mirror")),
 		Command("check", `use "troupectl doctor" to find problems; for a load test, `+Use("etcdctl check")),
 		Command("hashkv", `use "troupectl doctor" to compare running members; for a file, `+Use("etcdutl hashkv")),
 		Command("migrate", Use("etcdutl migrate")),
 		Command("options", `"troupectl --help" lists the global flags`),
 	}
-	for _, name := range []string{"txn", "lease", "lock", "elect", "auth", "user", "role", "downgrade", "make-mirror"} {
-		commands = append(commands, Command(name, Use("etcdctl "+name)))
-	}
-	return commands
 }
 
 // Command returns a hidden command that fails with advice, whatever its arguments and flags are.

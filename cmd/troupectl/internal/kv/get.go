@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -41,6 +42,11 @@ func Get(e *cli.Env) *cobra.Command {
 		Args:    cli.Args(1, 2), ValidArgsFunction: e.Complete(suggestKeys),
 		RunE: func(cmd *cobra.Command, args []string) error { return g.run(cmd.Context(), e, args) },
 	}
+	g.bind(e, cmd)
+	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
+}
+
+func (g *getFlags) bind(e *cli.Env, cmd *cobra.Command) {
 	g.addFlags(cmd)
 	g.consistency = e.Consistency(cmd)
 	f := cmd.Flags()
@@ -58,7 +64,15 @@ func Get(e *cli.Env) *cobra.Command {
 	f.BoolVar(&g.stream, "stream", false, "fetch the range in chunks, which saves the member memory")
 	cli.CompleteFlag(cmd, "order", slices.Sorted(maps.Keys(sortOrders))...)
 	cli.CompleteFlag(cmd, "sort-by", slices.Sorted(maps.Keys(sortTargets))...)
-	return cmd
+}
+
+func (g *getFlags) op(_ context.Context, _ *cli.Env, args []string) (clientv3.Op, error) {
+	key, opts, err := g.request(args)
+	if err != nil {
+		return clientv3.Op{}, err
+	}
+	_, consistency, err := g.consistency()
+	return clientv3.OpGet(key, append(opts, consistency...)...), err
 }
 
 func (g *getFlags) request(args []string) (string, options, error) {
@@ -86,8 +100,8 @@ func (g *getFlags) request(args []string) (string, options, error) {
 }
 
 func (g *getFlags) run(ctx context.Context, e *cli.Env, args []string) error {
-	if g.valuesOnly && e.JSON() {
-		return errors.New("use only one of --print-value-only and -w json")
+	if g.valuesOnly && !e.Plain() {
+		return errors.New("use only one of --print-value-only and -w json, fields or protobuf")
 	}
 	key, opts, err := g.request(args)
 	if err != nil {
@@ -112,7 +126,8 @@ func (g *getFlags) run(ctx context.Context, e *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
-	return cli.Print(e, response, func(w io.Writer) {
+	forms := rangeForms(e, (*pb.RangeResponse)(response))
+	forms.Text = func(w io.Writer) {
 		switch {
 		case g.countOnly:
 			fmt.Fprintln(w, response.Count)
@@ -123,5 +138,6 @@ func (g *getFlags) run(ctx context.Context, e *cli.Env, args []string) error {
 		default:
 			printPairs(e, w, response.Kvs...)
 		}
-	})
+	}
+	return cli.Show(e, response, forms)
 }

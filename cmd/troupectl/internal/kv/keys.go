@@ -1,4 +1,4 @@
-// Package kv implements put, get, del and watch, with etcdctl's flags and output, and history.
+// Package kv implements put, get, del, txn and watch, with etcdctl's flags and output, and history.
 package kv
 
 import (

@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/spf13/cobra"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -22,42 +23,66 @@ func Put(e *cli.Env) *cobra.Command {
 		Example: "  troupectl put greeting hello\n  troupectl put config <config.json\n  troupectl put -- offset -1",
 		Args:    cli.Args(1, 2), ValidArgsFunction: e.Complete(suggestKeys),
 	}
-	lease := cmd.Flags().String("lease", "0", "attach the lease with this hexadecimal `ID`")
-	previous := cmd.Flags().Bool("prev-kv", false, "print the key and its previous value")
-	keepValue := cmd.Flags().Bool("ignore-value", false, "keep the current value")
-	keepLease := cmd.Flags().Bool("ignore-lease", false, "keep the current lease")
+	var p putFlags
+	p.bind(e, cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		id, err := strconv.ParseInt(*lease, 16, 64)
-		var value string
-		switch {
-		case err != nil:
-			return fmt.Errorf("--lease=%q is not a hexadecimal lease ID", *lease)
-		case len(args) == 2 && *keepValue:
-			return errors.New("--ignore-value takes no VALUE")
-		case len(args) == 2:
-			value = args[1]
-		case !*keepValue:
-			if value, err = cli.Interruptible(cmd.Context(), func() (string, error) { return readValue(e) }); err != nil {
+		if len(args) == 1 && !p.keepValue {
+			value, err := cli.Interruptible(cmd.Context(), func() (string, error) { return readValue(e) })
+			if err != nil {
 				return err
 			}
+			args = append(args, value)
 		}
-		opts := options{clientv3.WithLease(clientv3.LeaseID(id))}
-		opts.addIf(*previous, clientv3.WithPrevKV())
-		opts.addIf(*keepValue, clientv3.WithIgnoreValue())
-		opts.addIf(*keepLease, clientv3.WithIgnoreLease())
-		response, err := cli.Call(cmd.Context(), e, e.Writer,
-			func(ctx context.Context, c *clientv3.Client) (*clientv3.PutResponse, error) {
-				return c.Put(ctx, args[0], value, opts...)
-			})
+		r, err := write(cmd.Context(), e, &p, args)
 		if err != nil {
 			return err
 		}
-		return cli.Print(e, response, func(w io.Writer) {
-			fmt.Fprintln(w, "OK")
-			printPairs(e, w, response.PrevKv)
-		})
+		return cli.Show(e, r.Put(), putForms(e, (*pb.PutResponse)(r.Put())))
 	}
-	return cmd
+	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
+}
+
+type putFlags struct {
+	lease                          string
+	previous, keepValue, keepLease bool
+}
+
+func (p *putFlags) bind(_ *cli.Env, cmd *cobra.Command) {
+	cmd.Flags().StringVar(&p.lease, "lease", "0", "attach the lease with this hexadecimal `ID`")
+	cmd.Flags().BoolVar(&p.previous, "prev-kv", false, "print the key and its previous value")
+	cmd.Flags().BoolVar(&p.keepValue, "ignore-value", false, "keep the current value")
+	cmd.Flags().BoolVar(&p.keepLease, "ignore-lease", false, "keep the current lease")
+}
+
+func (p *putFlags) op(_ context.Context, _ *cli.Env, args []string) (clientv3.Op, error) {
+	id, err := strconv.ParseInt(p.lease, 16, 64)
+	var value string
+	switch {
+	case err != nil:
+		return clientv3.Op{}, fmt.Errorf("--lease=%q is not a hexadecimal lease ID", p.lease)
+	case len(args) == 2 && p.keepValue:
+		return clientv3.Op{}, errors.New("--ignore-value takes no VALUE")
+	case len(args) == 2:
+		value = args[1]
+	case !p.keepValue:
+		return clientv3.Op{}, errors.New(`put needs a VALUE; pass "" to store an empty one`)
+	}
+	opts := options{clientv3.WithLease(clientv3.LeaseID(id))}
+	opts.addIf(p.previous, clientv3.WithPrevKV())
+	opts.addIf(p.keepValue, clientv3.WithIgnoreValue())
+	opts.addIf(p.keepLease, clientv3.WithIgnoreLease())
+	return clientv3.OpPut(args[0], value, opts...), nil
+}
+
+// write sends a put or a del by itself.
+func write(ctx context.Context, e *cli.Env, flags operation, args []string) (clientv3.OpResponse, error) {
+	op, err := flags.op(ctx, e, args)
+	if err != nil {
+		return clientv3.OpResponse{}, err
+	}
+	return cli.Call(ctx, e, e.Writer, func(ctx context.Context, c *clientv3.Client) (clientv3.OpResponse, error) {
+		return c.Do(ctx, op)
+	})
 }
 
 func readValue(e *cli.Env) (string, error) {

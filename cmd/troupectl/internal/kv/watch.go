@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"strconv"
@@ -17,10 +16,12 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
+const watchUsage = "watch KEY [END] [-- COMMAND [ARG...]]"
+
 // Watch returns the watch command.
 func Watch(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "watch KEY [END] [-- COMMAND [ARG...]]",
+		Use:   watchUsage,
 		Short: "Print the changes to a key or a range",
 		Long: "Print the changes to a key or a range until interrupted. If the member fails or loses its quorum, the\n" +
 			"watch continues on another endpoint without losing or repeating an event.\n\n" +
@@ -28,40 +29,67 @@ func Watch(e *cli.Env) *cobra.Command {
 			"ETCD_WATCH_VALUE set. The last three are in double quotes.",
 		ValidArgsFunction: e.Complete(suggestKeys),
 	}
-	var keys selection
-	keys.addFlags(cmd)
-	request := &pb.WatchCreateRequest{}
-	cmd.Flags().Int64Var(&request.StartRevision, "rev", 0, "start at this revision instead of now")
-	cmd.Flags().BoolVar(&request.PrevKv, "prev-kv", false, "also print each key's previous value")
-	cmd.Flags().BoolVar(&request.ProgressNotify, "progress-notify", false, "print the member's periodic progress reports")
+	var flags watchFlags
+	flags.bind(cmd)
+	interactive := cmd.Flags().BoolP("interactive", "i", false,
+		`read lines from standard input: "watch KEY ..." adds a watch, "progress" prints each one's revision`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		args, hook := splitWatchArgs(args, cmd.ArgsLenAtDash())
-		if err := cli.Args(1, 2)(cmd, args); err != nil {
-			return err
-		}
-		key, end, err := keys.bounds(args)
-		if err != nil {
-			return err
-		}
-		if request.StartRevision < 0 {
-			return errors.New("--rev cannot be negative")
-		}
-		request.Key, request.RangeEnd = []byte(key), []byte(end)
 		ctx := cmd.Context()
-		client, err := e.Client(ctx)
+		if *interactive {
+			if len(args) > 0 || flags != (watchFlags{}) {
+				return errors.New(`with --interactive, keys and their flags go on standard input, as in "watch KEY --prefix"`)
+			}
+			return watchInteractively(ctx, e)
+		}
+		w, err := flags.watcher(ctx, e, cmd)
 		if err != nil {
 			return err
 		}
-		defer client.Close()
-		w := &watcher{env: e, client: client, request: request, deliver: func(r *pb.WatchResponse) error {
-			if err := printEvents(e, r); err != nil || len(hook) == 0 {
-				return err
-			}
-			return runHook(ctx, e, hook, r.Events)
-		}}
+		w.client, err = e.Client(ctx)
+		if err != nil {
+			return err
+		}
+		defer w.client.Close()
 		return w.run(ctx)
 	}
-	return cmd
+	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
+}
+
+type watchFlags struct {
+	selection
+	revision           int64
+	previous, progress bool
+}
+
+func (f *watchFlags) bind(cmd *cobra.Command) {
+	f.addFlags(cmd)
+	cmd.Flags().Int64Var(&f.revision, "rev", 0, "start at this revision instead of now")
+	cmd.Flags().BoolVar(&f.previous, "prev-kv", false, "also print each key's previous value")
+	cmd.Flags().BoolVar(&f.progress, "progress-notify", false, "print the member's periodic progress reports")
+}
+
+// watcher returns the watcher for a parsed command line. The caller gives it a client.
+func (f *watchFlags) watcher(ctx context.Context, e *cli.Env, cmd *cobra.Command) (*watcher, error) {
+	args, hook := splitWatchArgs(cmd.Flags().Args(), cmd.ArgsLenAtDash())
+	if err := cli.Args(1, 2)(cmd, args); err != nil {
+		return nil, err
+	}
+	key, end, err := f.bounds(args)
+	if err != nil {
+		return nil, err
+	}
+	if f.revision < 0 {
+		return nil, errors.New("--rev cannot be negative")
+	}
+	request := &pb.WatchCreateRequest{
+		Key: []byte(key), RangeEnd: []byte(end), StartRevision: f.revision, PrevKv: f.previous, ProgressNotify: f.progress,
+	}
+	return &watcher{env: e, request: request, deliver: func(r *pb.WatchResponse) error {
+		if err := printEvents(e, r); err != nil || len(hook) == 0 {
+			return err
+		}
+		return runHook(ctx, e, hook, r.Events)
+	}}, nil
 }
 
 // splitWatchArgs separates KEY [END] from the command. dash is the number of arguments before "--", or -1.
@@ -79,18 +107,6 @@ func splitWatchArgs(args []string, dash int) (keys, hook []string) {
 		return nil, args // the key is missing
 	}
 	return args, nil
-}
-
-func printEvents(e *cli.Env, r *pb.WatchResponse) error {
-	return cli.Print(e, clientv3.WatchResponse{Header: r.Header, Events: r.Events}, func(w io.Writer) {
-		if len(r.Events) == 0 {
-			fmt.Fprintln(w, "progress notify:", r.Header.GetRevision())
-		}
-		for _, event := range r.Events {
-			fmt.Fprintln(w, event.Type)
-			printPairs(e, w, event.PrevKv, event.Kv)
-		}
-	})
 }
 
 func runHook(ctx context.Context, e *cli.Env, hook []string, events []*clientv3.Event) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -47,6 +48,8 @@ type watcher struct {
 	through int64
 
 	established, interrupted bool
+	// progressWanted makes the watcher deliver the next reply to requestProgress.
+	progressWanted atomic.Bool
 }
 
 // run watches until ctx ends or the watch cannot continue. Once established, it outlasts an outage of any length.
@@ -63,7 +66,7 @@ func (w *watcher) run(ctx context.Context) error {
 		switch {
 		case ctx.Err() != nil || err == nil:
 			return nil
-		case !resumable(err):
+		case !Resumable(err):
 			return err
 		case !w.established && starting.Err() != nil:
 			return w.env.Explain(ctx, "cannot start the watch")
@@ -76,7 +79,8 @@ func (w *watcher) run(ctx context.Context) error {
 	}
 }
 
-func resumable(err error) bool {
+// Resumable reports whether a stream that has failed is worth opening again.
+func Resumable(err error) bool {
 	code := status.Code(err)
 	return cli.Unavailable(err) || code == codes.Canceled || code == codes.Internal ||
 		errors.Is(err, io.EOF) || errors.Is(err, errStaleToken) ||
@@ -142,7 +146,7 @@ func (w *watcher) handle(r *pb.WatchResponse) error {
 		*next = r.Events[len(r.Events)-1].Kv.GetModRevision() + 1
 	default:
 		*next = max(*next, r.Header.GetRevision()+1) // this member may lag behind the previous one
-		if r.WatchId == clientv3.InvalidWatchID {
+		if r.WatchId == clientv3.InvalidWatchID && !w.progressWanted.Swap(false) {
 			return nil // the reply to requestProgress
 		}
 	}

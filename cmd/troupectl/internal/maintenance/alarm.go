@@ -24,7 +24,7 @@ func Alarm(e *cli.Env) *cobra.Command {
 		RunE: func(*cobra.Command, []string) error { return errors.New("alarm needs one of list and disarm") },
 	}
 	cmd.AddCommand(listCommand(e), disarmCommand(e))
-	return cmd
+	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
 }
 
 // alarms is a list of alarms with the names of the members.
@@ -41,7 +41,7 @@ func listCommand(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return cli.Print(e, raised.AlarmResponse, raised.write)
+			return raised.show(e)
 		},
 	}
 }
@@ -62,6 +62,17 @@ func listAlarms(ctx context.Context, c *clientv3.Client) (alarms, error) {
 
 func (a alarms) name(alarm *pb.AlarmMember) string {
 	return cli.Text(cmp.Or(a.names[alarm.MemberID], roster.Hex(alarm.MemberID)))
+}
+
+func (a alarms) show(e *cli.Env) error {
+	return cli.Show(e, a.AlarmResponse, cli.Forms{Text: a.write, Protobuf: a.AlarmResponse, Fields: func(f cli.Fields) {
+		f.Header(a.Header)
+		for _, alarm := range a.Alarms {
+			f.ID("MemberID", alarm.MemberID)
+			f.Word("AlarmType", alarm.Alarm.String())
+			f.EndItem()
+		}
+	}})
 }
 
 // write begins each line as etcdctl does.
@@ -101,7 +112,7 @@ func disarmCommand(e *cli.Env) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		if err := cli.Print(e, cleared.AlarmResponse, cleared.write); err != nil {
+		if err := cleared.show(e); err != nil {
 			return err
 		}
 		if slices.ContainsFunc(cleared.Alarms, func(a *pb.AlarmMember) bool { return a.Alarm == pb.AlarmType_NOSPACE }) {

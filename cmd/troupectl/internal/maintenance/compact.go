@@ -1,4 +1,4 @@
-// Package maintenance implements compact, defrag, alarm and move-leader, with etcdctl's syntax.
+// Package maintenance implements compact, defrag, alarm, downgrade and move-leader, with etcdctl's syntax.
 package maintenance
 
 import (

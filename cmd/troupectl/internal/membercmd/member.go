@@ -27,7 +27,7 @@ func Command(e *cli.Env) *cobra.Command {
 		},
 	}
 	cmd.AddCommand(list(e), add(e), update(e), promote(e), remove(e))
-	return cmd
+	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
 }
 
 func list(e *cli.Env) *cobra.Command {

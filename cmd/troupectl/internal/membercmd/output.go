@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
@@ -15,6 +16,7 @@ import (
 
 // response is what the responses of the Cluster service have in common.
 type response interface {
+	proto.Message
 	GetHeader() *pb.ResponseHeader
 	GetMembers() []*pb.Member
 }
@@ -38,8 +40,9 @@ type hexMember struct {
 }
 
 func printResponse(e *cli.Env, r response, text func(io.Writer)) error {
+	forms := cli.Forms{Text: text, Protobuf: r, Fields: func(f cli.Fields) { memberFields(f, r) }}
 	if !e.Hex() {
-		return cli.Print(e, r, text)
+		return cli.Show(e, r, forms)
 	}
 	h := r.GetHeader()
 	view := hexResponse{Header: hexHeader{roster.Hex(h.GetClusterId()), roster.Hex(h.GetMemberId()), h}}
@@ -49,7 +52,23 @@ func printResponse(e *cli.Env, r response, text func(io.Writer)) error {
 	for _, m := range r.GetMembers() {
 		view.Members = append(view.Members, hexMember{roster.Hex(m.ID), m})
 	}
-	return cli.Print(e, view, text)
+	return cli.Show(e, view, forms)
+}
+
+func memberFields(f cli.Fields, r response) {
+	f.Header(r.GetHeader())
+	for _, m := range r.GetMembers() {
+		f.ID("ID", m.ID)
+		f.Quoted("Name", m.Name)
+		for _, url := range m.PeerURLs {
+			f.Quoted("PeerURL", url)
+		}
+		for _, url := range m.ClientURLs {
+			f.Quoted("ClientURL", url)
+		}
+		f.Bool("IsLearner", m.IsLearner)
+		f.EndItem()
+	}
 }
 
 func printList(e *cli.Env, w io.Writer, members []*pb.Member) {

@@ -1,0 +1,54 @@
+package guard
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// startTree makes this process adopt the command's orphans, so that all stay its descendants, even after setsid. The
+// command remains in the caller's process group, and so can use the terminal.
+func startTree(cmd *exec.Cmd) error {
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
+		return fmt.Errorf("cannot keep track of the command's children: %w", err)
+	}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	return cmd.Start()
+}
+
+// awaitUnadopted has nothing to wait for, because every orphan is adopted.
+func awaitUnadopted(int) {}
+
+// signalTree signals all descendants of this process. Parents come first, or a shell would go on to its next line.
+func signalTree(_ int, sig syscall.Signal) {
+	children := childrenByParent()
+	for queue := children[os.Getpid()]; len(queue) > 0; {
+		pid := queue[0]
+		_ = syscall.Kill(pid, sig) // it may have ended
+		queue = append(queue[1:], children[pid]...)
+	}
+}
+
+func childrenByParent() map[int][]int {
+	children := map[int][]int{}
+	entries, _ := os.ReadDir("/proc") // the guard was found through /proc, and kill tries again
+	for _, entry := range entries {
+		pid, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			continue
+		}
+		stat, _ := os.ReadFile("/proc/" + entry.Name() + "/stat") // empty if it has ended
+		// The line begins "PID (NAME) STATE PARENT", and NAME may contain anything.
+		var state string
+		var parent int
+		if _, err := fmt.Sscan(string(stat[bytes.LastIndexByte(stat, ')')+1:]), &state, &parent); err == nil {
+			children[parent] = append(children[parent], pid)
+		}
+	}
+	return children
+}

@@ -1,0 +1,93 @@
+package leasecmd
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/actors"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/kv"
+)
+
+const (
+	// RetryDelay is the pause before a request that failed for a transient reason is repeated.
+	RetryDelay = 100 * time.Millisecond
+	// firstPatience is the wait for a member's answer before the next endpoint is tried. It doubles with each
+	// timeout, so that a cluster that is merely slow still gets to answer.
+	firstPatience = time.Second
+)
+
+// Renewer renews one lease over one stream, which ends with the client. clientv3's KeepAlive does not say when a
+// renewal was sent, and its KeepAliveOnce logs in each time.
+type Renewer struct {
+	Client *clientv3.Client
+	ID     clientv3.LeaseID
+
+	stream    pb.Lease_LeaseKeepAliveClient // nil before the first attempt, and after one that failed
+	endStream context.CancelFunc
+}
+
+// Transient reports whether a request may succeed if it is repeated.
+func Transient(err error) bool {
+	return kv.Resumable(err) || cli.RefusedByLearner(err)
+}
+
+// Renew tries until it succeeds, is refused, or ctx ends. The lease then lives for at least its TTL from sent.
+func (r *Renewer) Renew(ctx context.Context) (_ *clientv3.LeaseKeepAliveResponse, sent time.Time, _ error) {
+	patience := firstPatience
+	for {
+		reused := r.stream != nil // its token may have expired, and a new stream logs in again
+		sent = time.Now()
+		answer, err := r.attempt(ctx, patience)
+		switch {
+		case err == nil && answer.TTL <= 0:
+			return nil, sent, rpctypes.ErrLeaseNotFound
+		case err == nil:
+			return &clientv3.LeaseKeepAliveResponse{ResponseHeader: answer.Header, ID: r.ID, TTL: answer.TTL}, sent, nil
+		case errors.Is(err, context.DeadlineExceeded):
+			patience *= 2
+		case !reused && !Transient(err):
+			return nil, sent, rpctypes.Error(err)
+		}
+		if actors.Pause(ctx, RetryDelay) != nil {
+			return nil, sent, ctx.Err()
+		}
+	}
+}
+
+// attempt drops the stream after a failure, so that a late answer is never taken for that of a later request.
+func (r *Renewer) attempt(ctx context.Context, patience time.Duration) (*pb.LeaseKeepAliveResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, patience)
+	defer cancel()
+	lifetime := clientv3.WithRequireLeader(r.Client.Ctx())
+	if r.stream == nil {
+		lifetime, r.endStream = context.WithCancel(lifetime)
+	}
+	detach := context.AfterFunc(ctx, r.endStream)
+	answer, err := r.exchange(lifetime)
+	if !detach() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		r.endStream()
+		r.stream = nil
+	}
+	return answer, err
+}
+
+func (r *Renewer) exchange(lifetime context.Context) (*pb.LeaseKeepAliveResponse, error) {
+	if r.stream == nil {
+		stream, err := pb.NewLeaseClient(r.Client.ActiveConnection()).LeaseKeepAlive(lifetime)
+		if err != nil {
+			return nil, err
+		}
+		r.stream = stream
+	}
+	_ = r.stream.Send(&pb.LeaseKeepAliveRequest{ID: int64(r.ID)}) // Recv returns the cause of a failure
+	return r.stream.Recv()
+}

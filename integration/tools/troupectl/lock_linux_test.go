@@ -1,0 +1,163 @@
+//go:build slow
+
+package troupectl
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+// stubborn outlasts SIGTERM. So do its child, and an orphan in a session of its own. It prints its lock's key, its
+// token, and the three process IDs.
+const stubborn = `trap '' TERM
+sleep 300 & child=$!
+orphan=$(setsid sleep 300 >/dev/null & echo $!)
+trap 'echo warned' TERM
+echo $ETCD_LOCK_KEY $TROUPE_FENCING_TOKEN $$ $child $orphan
+wait; wait`
+
+// holder is troupectl with stubborn under the lock l.
+type holder struct {
+	*process
+	key, token string
+	pids       []string
+}
+
+func underLock(t *testing.T, c tool, ttl, script string) *process {
+	return c.with("PATH="+os.Getenv("PATH")).start(t, "lock", "l", ttl, "--", "sh", "-c", script)
+}
+
+func startHolder(t *testing.T, c tool, ttl string) holder {
+	p := underLock(t, c, ttl, stubborn)
+	p.out.await(t, "\n")
+	words := strings.Fields(p.out.String())
+	h := holder{p, words[0], words[1], words[2:]}
+	equal(t, h.running(), 3)
+	return h
+}
+
+func (h holder) running() (n int) {
+	for _, pid := range h.pids {
+		if _, err := os.Stat("/proc/" + pid); err == nil {
+			n++
+		}
+	}
+	return n
+}
+
+// startRival queues a command that fails if one of the holder's processes exists, or if its token is not higher.
+func (h holder) startRival(t *testing.T, c tool) *process {
+	rival := underLock(t, c, longTTL, fmt.Sprintf(
+		"for pid in %s; do test ! -e /proc/$pid || exit 9; done; test $TROUPE_FENCING_TOKEN -gt %s",
+		strings.Join(h.pids, " "), h.token))
+	awaitContenders(t, c, 2)
+	return rival
+}
+
+func TestLock_StopsItsCommandWhenTheLeaseOrTheKeyIsGone(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	for _, end := range []string{"lease revoke ", "del l/"} {
+		h := startHolder(t, c, longTTL)
+		c.ok(t, strings.Fields(end+strings.TrimPrefix(h.key, "l/"))...)
+		h.err.await(t, "its lease has ended, or its key was deleted")
+		equal(t, h.running(), 0)
+		equal(t, h.exitCode(), 1)
+		must(t, h.out.has("warned"))
+	}
+}
+
+func TestLock_EndsItsCommandBeforeARivalBegins(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	for _, fault := range []string{"FollowerCutOff", "LeaderCutOff", "HolderKilled", "HolderPaused"} {
+		t.Run(fault, func(t *testing.T) {
+			t.Parallel()
+			cluster := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Troupe), Partitions: true})
+			member := cluster.Leader(t)
+			if fault == "FollowerCutOff" {
+				member = cluster.Others(member)[0]
+			}
+			h := startHolder(t, troupectl(t, member.URL), "--ttl=10")
+			rival := h.startRival(t, troupectl(t, cluster.Others(member)[0].URL))
+			switch fault {
+			case "HolderKilled":
+				must(t, h.Process.Kill())
+			case "HolderPaused":
+				must(t, h.Process.Signal(syscall.SIGSTOP))
+			default:
+				cluster.Isolate(member)
+			}
+			equal(t, rival.exitCode(), 0)
+			if fault != "HolderKilled" {
+				must(t, h.Process.Signal(syscall.SIGCONT))
+				equal(t, h.exitCode(), 1)
+				must(t, h.err.has("lost the claim"))
+			}
+		})
+	}
+}
+
+func TestLock_IsKeptThroughAnotherMember(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	cluster := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Troupe), Partitions: true})
+	all := troupectl(t, cluster.Members[0].URL, cluster.Members[1].URL, cluster.Members[2].URL)
+	const ttl = 15 * time.Second
+	h := startHolder(t, all, fmt.Sprint("--ttl=", ttl.Seconds()))
+	renewing := slices.IndexFunc(cluster.Members, func(m *clustertest.Member) bool {
+		return m.Metric(t, "grpc_server_started_total", `grpc_method="LeaseKeepAlive"`) > 0
+	})
+	cluster.Isolate(cluster.Members[renewing])
+	time.Sleep(ttl) // without a renewal, the command would be gone by now
+	equal(t, h.running(), 3)
+	equal(t, h.out.has("warned") != nil, true)
+}
+
+func TestLock_PassesOnSignalsAndTheExitStatus(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	// On its way out, the command shows that it still has the lock.
+	first := underLock(t, c, longTTL, fmt.Sprintf(
+		`sleep 300 & trap '%q get $ETCD_LOCK_KEY --count-only; exit 7' TERM; echo ready; wait`, c.path))
+	first.out.await(t, "ready")
+	second := underLock(t, c.with("ETCD_LOCK_REV=outer"), longTTL, "echo $TROUPE_FENCING_TOKEN $ETCD_LOCK_REV; kill -9 $$")
+	awaitContenders(t, c, 2)
+	must(t, first.Process.Signal(syscall.SIGTERM))
+	equal(t, first.exitCode(), 7)
+	equal(t, first.out.String(), "ready\n1\n")
+	equal(t, second.exitCode(), 255)
+	equal(t, second.out.String(), "3 4\n")
+	equal(t, c.ok(t, "lease", "list"), "found 0 leases\n")
+
+	// A service that a command has started on purpose goes on.
+	service := underLock(t, c, longTTL, "(while test -e /proc/$PPID; do sleep 0.1; done; echo survived) &")
+	service.out.await(t, "survived")
+	equal(t, service.exitCode(), 0)
+}
+
+func TestTerminal_ServesALockedCommandAndANewPassword(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	p, keyboard := c.inTerminal(t, "lock", "l", longTTL, "--", "/bin/sh", "-c", `"$0" user add root </dev/tty`, c.path)
+	for _, prompt := range []string{"New password for root: ", "Repeat it: "} {
+		p.out.await(t, prompt)
+		fmt.Fprint(keyboard, "a secret\r")
+	}
+	p.out.await(t, "User root created")
+	equal(t, p.exitCode(), 0)
+	equal(t, strings.Contains(p.out.String(), "secret"), false)
+	c.ok(t, "auth", "enable")
+	equal(t, c.ok(t, "user", "list", "--user=root:a secret"), "root\n")
+}
