@@ -4,6 +4,7 @@ import (
 	"errors"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"troupe/cmd/internal/findings"
@@ -59,6 +60,10 @@ var replacements = []struct {
 	// Only 0.5.0 would have computed checksums over the damage. Later releases honour the finding.
 	{"the database is a checked copy from elsewhere", func(s findings.Stored, index proto.Index, p *present) bool {
 		return s.Kind == proto.DatabaseDamaged && 0 < index && p.verified && p.log.IdentitiesNoted
+	}},
+	// Neither bbolt nor 0.5.0 reads past such a page, so no program can have computed checksums over it.
+	{"the page with the wrong header is gone", func(s findings.Stored, _ proto.Index, p *present) bool {
+		return p.verified && strings.Contains(s.Reason, "has a wrong header") && !strings.Contains(s.Evidence, "records")
 	}},
 
 	// The last two stand in for the owner that 0.6.0 has not stored.

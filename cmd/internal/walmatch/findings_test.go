@@ -189,6 +189,33 @@ func TestFindings_CountWhereTheFilesShowNothing(t *testing.T) {
 	}
 }
 
+// Sound files were put back, and 0.5.0 has served on them.
+func TestFindings_OfAZeroedPageEndWhenAFullCheckPasses(t *testing.T) {
+	d := files{}.write(t)
+	sound, err := os.ReadFile(d.Database())
+	must(t, err)
+	metaPages := 2 * os.Getpagesize()
+	zeroed := make([]byte, len(sound))
+	copy(zeroed, sound[:metaPages])
+	must(t, os.WriteFile(d.Database(), zeroed, 0o600))
+	_, damage := storeactor.InspectDatabase(d.Database())
+	for name, c := range map[string]struct {
+		database []byte
+		evidence string
+		counts   bool
+	}{
+		"still zeroed":          {zeroed, zeroedPage.Evidence, true},
+		"sound":                 {sound, zeroedPage.Evidence, false},
+		"a record was also bad": {sound, `{"records":[7],"unlocated":{"sound":[1],"index":20}}`, true},
+	} {
+		must(t, os.WriteFile(d.Database(), c.database, 0o600))
+		store(t, d, proto.Finding{Kind: proto.DatabaseDamaged, Reason: damage.Error(), Evidence: c.evidence}, self)
+		if own, _, err := d.Findings(); err != nil || (len(own) == 1) != c.counts {
+			t.Errorf("%s: %v, %v", name, own, err)
+		}
+	}
+}
+
 type unreadableWAL struct{ disk.Disk }
 
 func (d unreadableWAL) Open(name string) (disk.File, error) {
