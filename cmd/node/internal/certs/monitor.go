@@ -26,6 +26,7 @@ const (
 type Monitor struct {
 	log                 zerolog.Logger
 	expiry, failing     *prometheus.GaugeVec
+	replaced            *prometheus.GaugeVec
 	reloads, rejections *prometheus.CounterVec
 	waiting             atomic.Int64 // handshakes without a slot
 
@@ -51,6 +52,9 @@ func NewMonitor(log zerolog.Logger, registry prometheus.Registerer) (*Monitor, e
 			Name: "troupe_tls_reload_failing",
 			Help: "1 while the TLS file that a flag names cannot be loaded, otherwise 0. A previous version stays in use.",
 		}, []string{"flag"}),
+		replaced: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "troupe_tls_replaced_cas", Help: "CAs that have left the file that a flag names, and are still trusted.",
+		}, []string{"flag"}),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "troupe_tls_reloads_total", Help: "Replacements of the TLS file that a flag names, by result.",
 		}, []string{"flag", "result"}),
@@ -59,7 +63,7 @@ func NewMonitor(log zerolog.Logger, registry prometheus.Registerer) (*Monitor, e
 		}, []string{"port", "rule"}),
 	}
 	return m, errors.Join(registry.Register(m.expiry), registry.Register(m.failing), registry.Register(m.reloads),
-		registry.Register(m.rejections))
+		registry.Register(m.rejections), registry.Register(m.replaced))
 }
 
 func (m *Monitor) reject(port Port, conn *tls.Conn, r *rejection) {

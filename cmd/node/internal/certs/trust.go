@@ -96,6 +96,7 @@ func (s *Set) updateTrust(now time.Time) {
 	for _, r := range next.replaced {
 		next.pool.AddCert(r.certificate)
 	}
+	s.monitor.replaced.WithLabelValues(s.ca.files[0].flag).Set(float64(len(next.replaced)))
 	s.trust.Store(next)
 }
 

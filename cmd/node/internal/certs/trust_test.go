@@ -35,6 +35,10 @@ func TestTrust_FollowsTheBundle(t *testing.T) {
 				}
 				write(t, m.cfg.TrustedCAFile, bundle)
 				m.Poll(began.Add(step.minute * time.Minute))
+				replaced := len(step.trusted) - max(1, len(step.bundle))
+				if got := m.metric(t, "troupe_tls_replaced_cas"); int(got) != replaced {
+					t.Errorf("%+v: the gauge counts %v replaced CAs", step, got)
+				}
 				for ca, peer := range peers {
 					want := ruleTrustedCA
 					if strings.ContainsRune(step.trusted, ca) {

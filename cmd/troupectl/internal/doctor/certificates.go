@@ -70,11 +70,22 @@ func (j *judgement) certificates() {
 		for _, s := range m.metrics["troupe_tls_certificate_expiry_timestamp_seconds"].GetMetric() {
 			j.expiry(m, certificate{source: "--" + label(s, "flag"), expires: time.Unix(int64(value(s)), 0)})
 		}
+		j.replacedCAs(m)
 		for _, s := range m.metrics["troupe_tls_reload_failing"].GetMetric() {
 			if value(s) > 0 {
 				j.find(warning, m, "cannot reload --"+label(s, "flag"),
 					"Repair the file before the next restart. The member's log has the reason.")
 			}
+		}
+	}
+}
+
+func (j *judgement) replacedCAs(m *member) {
+	for _, s := range m.metrics["troupe_tls_replaced_cas"].GetMetric() {
+		if value(s) > 0 {
+			j.find(warning, m, "still trusts a CA that was replaced in --"+label(s, "flag"),
+				"That ends an hour after the change, so replace its certificates by then. If its key has leaked, restart "+
+					"the members one at a time, which also closes the open connections.")
 		}
 	}
 }
