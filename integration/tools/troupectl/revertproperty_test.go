@@ -24,7 +24,8 @@ var (
 
 func TestRevert_RandomWrites(t *testing.T) { checkRevertOfRandomWrites(t, harness.Troupe) }
 
-// After a revert the selected keys equal those of the target, and no other has changed. The undo restores all.
+// After a revert the selected keys equal those of the target, except for running clients' keys. No other has changed.
+// The undo restores all.
 func checkRevertOfRandomWrites(t *testing.T, kind harness.Kind) {
 	t.Parallel()
 	t.Log("-revert.seed", *revertSeed)
@@ -54,13 +55,21 @@ func checkRevertOfRandomWrites(t *testing.T, kind harness.Kind) {
 		before := r.state("", 0)
 		want := maps.Clone(before)
 		maps.DeleteFunc(want, selected)
-		for key, state := range r.state("", target) {
+		past := r.state("", target)
+		for key, state := range past {
 			if selected(key, state) {
 				want[key] = state
 			}
 		}
+		includeLeased := random.IntN(2) == 0
+		for key, state := range before {
+			if old, existed := past[key]; !includeLeased && state.lease != 0 && (!existed || old.lease != 0) {
+				want[key] = state
+			}
+		}
 
-		args := []string{toRevision(target), fmt.Sprint("--prefix=", prefix), "--max-txn-ops", pick("1", "3", "128"), "--"}
+		args := []string{toRevision(target), fmt.Sprint("--prefix=", prefix), "--max-txn-ops", pick("1", "3", "128"),
+			fmt.Sprint("--include-leased=", includeLeased), "--"}
 		report := r.revert(append(args, name)...)
 		r.expect("", want)
 		equal(t, r.revert(append(args, name)...).Written, 0)

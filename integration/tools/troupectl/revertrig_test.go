@@ -103,6 +103,7 @@ func (r revertRig) expect(prefix string, want map[string]keyState) {
 type revertReport struct {
 	Written, Kept, Skipped, Transactions int
 	FromRevision                         int64 `json:"from_revision"`
+	InUse                                int   `json:"in_use"`
 	Chain, Undo                          string
 	Keys                                 []struct {
 		Key    []byte

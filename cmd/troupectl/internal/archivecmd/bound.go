@@ -3,6 +3,8 @@ package archivecmd
 import (
 	"fmt"
 	"io"
+	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -25,6 +27,7 @@ func (b *bound) addFlags(cmd *cobra.Command, side, timeUsage, revisionUsage stri
 	b.side = side
 	cmd.Flags().StringVar(&b.time, side+"-time", "", timeUsage+": "+replay.TimeForms)
 	cmd.Flags().Int64Var(&b.revision, side+"-revision", 0, revisionUsage)
+	cli.Decimal(cmd.Flag(side + "-revision"))
 	cli.CompleteFlag(cmd, side+"-time")
 	cli.CompleteFlag(cmd, side+"-revision")
 }
@@ -33,6 +36,7 @@ func (b *bound) addFlags(cmd *cobra.Command, side, timeUsage, revisionUsage stri
 func (b *bound) addTargetFlags(cmd *cobra.Command) {
 	b.addFlags(cmd, "to", "Stop at this time", "Stop at the last moment that had this revision")
 	cmd.Flags().Uint64Var(&b.index, "to-index", 0, "Stop after this raft entry, to repeat another restore exactly")
+	cli.Decimal(cmd.Flag("to-index"))
 	cli.CompleteFlag(cmd, "to-index")
 }
 
@@ -55,7 +59,7 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 	case !strings.HasSuffix(given[0], "-time"):
 		return t, fmt.Errorf("%s must be positive", given[0])
 	}
-	if t.Time, err = replay.ParseTime(b.time, time.Now()); err != nil {
+	if t.Time, err = parseTime(b.time, os.Getenv("TZ"), time.Now()); err != nil {
 		return t, fmt.Errorf("%s=%q %w", given[0], b.time, err)
 	}
 	understood := localTime(t.Time)
@@ -63,6 +67,23 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 		understood += ", which is " + utc
 	}
 	fmt.Fprintln(notes, given[0], "is", understood)
+	return t, nil
+}
+
+// meansUTC matches the values of TZ for which UTC is right, even without a database of zones.
+var meansUTC = regexp.MustCompile(`^:?((Etc/)?(UTC|GMT)([+-]?0+)?|/etc/localtime)?$`)
+
+// parseTime refuses a local time if Go has silently taken UTC for the variable TZ, as it does for CET-1CEST.
+func parseTime(text, tz string, now time.Time) (time.Time, error) {
+	t, err := replay.ParseTime(text, now)
+	if err != nil || now.Location().String() != "UTC" || meansUTC.MatchString(tz) {
+		return t, err
+	}
+	elsewhere, err := replay.ParseTime(text, now.In(time.FixedZone("", 3600)))
+	if err != nil || !elsewhere.Equal(t) {
+		return t, fmt.Errorf("is a local time, but TZ=%s names no installed zone; add an offset such as +01:00, or "+
+			"set TZ to a name such as Europe/Berlin", tz)
+	}
 	return t, nil
 }
 

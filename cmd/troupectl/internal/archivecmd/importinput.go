@@ -57,7 +57,7 @@ func (in *importInput) read(r io.Reader) error {
 			err = record.check()
 		}
 		if err != nil {
-			return fmt.Errorf("record %d is not from `troupectl backup export -w json` or `get -w json`: %w", n, err)
+			return fmt.Errorf("record %d is not from `backup export -w json` or `get -w json`: %w", n, err)
 		}
 		if err := in.add(record); err != nil {
 			return fmt.Errorf("record %d %w", n, err)
@@ -68,7 +68,7 @@ func (in *importInput) read(r io.Reader) error {
 func (r *inputRecord) check() error {
 	switch {
 	case r.Operation != "": // it has every old value of a key
-		return errors.New("it is a change from `troupectl backup log`")
+		return errors.New("it is a change from `backup log`")
 	case r.Header == nil && (len(r.Key) == 0 || r.Value == nil):
 		return errors.New("it lacks a key or a value")
 	case slices.ContainsFunc(r.Kvs, func(pair exported) bool { return len(pair.Key) == 0 }):

@@ -21,6 +21,10 @@ const (
 	actionDelete action = "delete"
 	// actionSkip leaves a key as it is, because the lease of its old value has ended.
 	actionSkip action = "skip"
+	// actionLeased leaves a key as it is because it has a live lease, and actionLock because it is, or was, the key
+	// of a lock or an election.
+	actionLeased action = "leased"
+	actionLock   action = "lock"
 	// actionTooLarge leaves a key as it is, because no request can hold its old value together with a guard.
 	actionTooLarge action = "too-large"
 )

@@ -58,7 +58,7 @@ func (o *restoreFlags) check(cmd *cobra.Command) error {
 	}
 	o.memberFlags.VisitAll(func(f *pflag.Flag) {
 		if f.Changed {
-			err = fmt.Errorf("--%s is for a data directory: pass it to `troupectl snapshot restore` instead", f.Name)
+			err = fmt.Errorf("--%s is for a data directory: pass it to `troupectl snapshot restore FILE` instead", f.Name)
 		}
 	})
 	return err

@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -23,8 +22,10 @@ deleted or overwritten, and deletes what was created. It prints its plan, and as
 
 It reads the cluster's history. A compacted revision, --to-time and --chain need the continuous backup.
 A key that a client writes after the plan was made is kept and reported.
-A key returns to its old lease. If that has ended, the key is skipped, unless you pass --lease-ttl.
-More than --max-txn-ops keys, or more than 1 MiB, take several transactions.`
+So is a key with a live lease, unless it had none at the target, and the key of a lock or an election.
+A deleted key returns to its old lease. If that has ended, the key is skipped, unless you pass --lease-ttl.
+More than --max-txn-ops keys, or more than 1 MiB, take several transactions.
+A plan that does not fit a quota is refused.`
 
 // reverter is one run of revert.
 type reverter struct {
@@ -40,7 +41,8 @@ type reverter struct {
 	keep                keptRevisions
 	keepWords           []string
 	txnOpsMax           int
-	leaseTTL            time.Duration
+	ignoreQuota         bool
+	leaseOptions
 }
 
 // Revert returns the revert command.
@@ -76,26 +78,33 @@ func Revert(e *cli.Env) *cobra.Command {
 	f.StringSliceVar(&r.keepWords, "keep-revisions", nil,
 		"Leave alone the keys that were last written or deleted at these `revisions`, as in 12,15-17")
 	f.DurationVar(&r.leaseTTL, "lease-ttl", 0, "Also restore keys whose lease has ended, on new leases with this TTL")
+	f.BoolVar(&r.includeLeased, "include-leased", false,
+		"Also delete and overwrite keys with a live lease, which running clients own")
+	f.BoolVar(&r.includeLocks, "include-locks", false,
+		"Also revert the keys of locks and elections, which can give a lock two owners")
+	f.BoolVar(&r.ignoreQuota, "ignore-quota", false, "Write even if the plan does not seem to fit a quota")
 	f.IntVar(&r.txnOpsMax, "max-txn-ops", txnOpsDefault, "The most keys in one transaction")
 	f.BoolVarP(&r.yes, "yes", "y", false, "Do not ask for a confirmation")
 	f.BoolVar(&r.dryRun, "dry-run", false, "Print the plan, and change nothing")
 	for _, name := range []string{"kubernetes-namespace", "keep-after", "keep-revisions", "lease-ttl", "max-txn-ops"} {
 		cli.CompleteFlag(r.cmd, name)
 	}
+	cli.Decimal(f.Lookup("keep-after"))
 	return r.cmd
 }
 
 // parse checks the command line, and returns the moment to go back to.
 func (r *reverter) parse(args []string) (replay.Target, error) {
+	history := r.historyCommand(args[0])
 	target, err := r.to.target(r.cmd, r.env.Err)
 	switch {
 	case err != nil:
 		return target, err
 	case target.Latest():
-		return target, errors.New("name the moment with --to-revision or --to-time; `troupectl history` lists revisions")
+		return target, fmt.Errorf("name the moment with --to-revision or --to-time; `%s` lists revisions", history)
 	case target.Revision == 0 && r.backup.location() == "":
 		return target, errors.New("only a continuous backup records times: name it with --url or TROUPE_BACKUP_URL\n" +
-			"  without one, find the revision with `troupectl history`, and pass --to-revision")
+			"  without one, find the revision with `" + history + "`, and pass --to-revision")
 	case r.cmd.Flags().Changed("keep-after") && r.keep.after <= 0:
 		return target, errors.New("--keep-after must be positive")
 	case r.txnOpsMax <= 0:
@@ -112,6 +121,15 @@ func (r *reverter) run(ctx context.Context, target replay.Target) error {
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
+	if len(plan.keys) == 0 && !r.prefix {
+		fmt.Fprintln(r.env.Err, "Only this one key was compared. For all keys that begin with it, add --prefix.")
+	}
+	if err := r.checkSpace(ctx, plan); err != nil {
+		if !r.dryRun {
+			return fmt.Errorf("nothing was changed: %w", err)
+		}
+		fmt.Fprintln(r.env.Err, "Warning:", cli.Lines(err.Error()))
+	}
 	if r.dryRun || len(plan.batches) == 0 {
 		return cli.Print(r.env, r.report(plan), func(w io.Writer) {
 			r.printPlan(w, plan)
@@ -122,7 +140,7 @@ func (r *reverter) run(ctx context.Context, target replay.Target) error {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if len(plan.batches) > 1 { // a killed process could not say it later
-		fmt.Fprintln(r.env.Err, "If this is interrupted, continue with:", r.env.Data(r.continueCommand(plan)))
+		fmt.Fprintln(r.env.Err, "If this is interrupted, continue with:", r.continueCommand(plan))
 	}
 	written, err := r.write(ctx, plan)
 	return r.conclude(plan, written, err)

@@ -37,25 +37,6 @@ type revertKey struct {
 	newLease int64
 }
 
-// decide returns what to do with the key, or "" if it is as it was. replaceLeases is set by --lease-ttl.
-func (k *revertKey) decide(replaceLeases bool) action {
-	switch {
-	case k.sameValue && k.lease == k.oldLease:
-		return ""
-	case k.sameValue && k.lease != 0 && k.oldLeaseEnded: // its owner, or an earlier revert, has replaced the lease
-		return ""
-	case k.changedLater:
-		return actionKeep
-	case !k.existed:
-		return actionDelete
-	case k.oldLeaseEnded && !replaceLeases:
-		return actionSkip
-	case k.modRevision == 0:
-		return actionCreate
-	}
-	return actionOverwrite
-}
-
 // revertPlan says how the keys of one revision become those of the target.
 type revertPlan struct {
 	from int64
@@ -110,6 +91,9 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (*revertPlan,
 	if err != nil {
 		return nil, err
 	}
+	if err := r.checkHistory(ctx, plan, keys); err != nil {
+		return nil, err
+	}
 	if r.keep.after != 0 && r.keep.after < plan.to.revision && r.backup.chain == "" {
 		return nil, fmt.Errorf("--keep-after=%d is before the target, revision %d", r.keep.after, plan.to.revision)
 	}
@@ -125,8 +109,8 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (*revertPlan,
 	}
 	for _, k := range plan.keys {
 		k.oldLeaseEnded = k.newLease != 0 && ttls[k.newLease] == 0
-		k.planned = k.decide(r.leaseTTL > 0)
-		if k.planned == actionKeep || k.planned == actionSkip {
+		k.planned = k.decide(r.leaseOptions)
+		if !k.planned.writes() {
 			k.outcome = k.planned
 		}
 	}

@@ -27,6 +27,10 @@ type origin struct {
 	revision int64
 	// chain is empty for the cluster's history.
 	chain string
+	// foreign means that the chain has another cluster's ID.
+	foreign bool
+	// digest is that of the keys which were read from the chain.
+	digest keysDigest
 }
 
 // readPast visits the selected keys of a moment. It takes them from the history if it can, and else from the backup.
@@ -106,17 +110,22 @@ func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t re
 	defer s.bar.Clear()
 	plan, err := s.Choose(ctx, s.chains, t)
 	if err != nil {
-		return origin{}, err
+		return origin{}, withChainWarning(err, s.chains, cluster)
 	}
 	chain, _ := plan.End()
-	if writer := archive.ClusterOf(chain); writer != cluster.String() && r.backup.chain == "" {
-		return origin{}, fmt.Errorf("the backup has %v of cluster %s, but this is cluster %v\n"+
-			"  if that is intended, as after a restore, add --chain %s", t, writer, cluster, chain)
+	writer := archive.ClusterOf(chain)
+	from := origin{foreign: writer != cluster.String()}
+	if from.foreign {
+		problem := fmt.Sprintf("the backup has %v of cluster %s, but this is cluster %v", t, writer, cluster)
+		if err := r.allowForeign(problem, chain); err != nil {
+			return origin{}, err
+		}
 	}
 	key, end := r.keys.bounds(r.keys.names[0])
 	read := func(store *replay.Store) error {
 		return store.Keys(ctx, key, end, func(kv *mvccpb.KeyValue) error {
 			if r.keys.inNamespace(kv.Key) {
+				from.digest.add(kv)
 				visit(kv)
 			}
 			return nil
@@ -127,5 +136,7 @@ func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t re
 		result, err = s.Restore(ctx, plan, database, read)
 		return err
 	})
-	return origin{int64(result.Moment.Revision), result.Chain}, err
+	from.revision = int64(result.Moment.Revision)
+	from.chain = result.Chain
+	return from, err
 }

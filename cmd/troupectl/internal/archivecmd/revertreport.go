@@ -13,6 +13,8 @@ type revertReport struct {
 	// Written includes the deleted keys.
 	importReport
 	Skipped int `json:"skipped"`
+	// InUse counts the keys that were left alone because of a live lease, a lock or an election.
+	InUse int `json:"in_use,omitempty"`
 	// Remaining counts the keys that were too large, unanswered or not reached. Keys has only the first kind.
 	Remaining    int   `json:"remaining"`
 	Transactions int   `json:"transactions"`
@@ -43,6 +45,8 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 			report.Kept++
 		case actionSkip:
 			report.Skipped++
+		case actionLeased, actionLock:
+			report.InUse++
 		default:
 			report.Written++
 		}
@@ -57,10 +61,13 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	keys := make([]keyAction, len(plan.keys))
 	counts := map[action]int{}
-	var oldLeases, newLeases int
+	var oldLeases, newLeases, permanent int
 	for i, k := range plan.keys {
 		keys[i] = keyAction{[]byte(k.key), k.planned}
 		counts[k.planned]++
+		if k.planned == actionSkip && k.isPermanent() {
+			permanent++
+		}
 		if k.outcome == "" && k.oldLeaseEnded {
 			newLeases++
 		} else if k.outcome == "" && k.oldLease != 0 {
@@ -75,7 +82,12 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	fmt.Fprintf(w, "From revision %d to revision %d of %s: %d to create, %d to overwrite, %d to delete\n",
 		plan.from, plan.to.revision, from, counts[actionCreate], counts[actionOverwrite], counts[actionDelete])
 	printCount(w, "Keys to keep, because a client has changed them", counts[actionKeep])
-	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip])
+	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip]-permanent)
+	printCount(w, "Keys to skip, because their lease has ended and they are permanent by now", permanent)
+	printCount(w, "Keys to leave alone, because a running client's lease holds them (--include-leased reverts them)",
+		counts[actionLeased])
+	printCount(w, "Keys of locks and elections, which are left alone", counts[actionLock])
+	printTakenKeys(w, plan)
 	printCount(w, "Keys that return to their old lease", oldLeases)
 	printCount(w, fmt.Sprintf("Keys that get a new lease of %v, which nobody renews", r.leaseTTL), newLeases)
 	if len(plan.batches) == 1 {
@@ -84,6 +96,20 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 		fmt.Fprintf(w, "This is too large for one transaction. It takes %d, and clients see the states between them.\n",
 			len(plan.batches))
 	}
+}
+
+// printTakenKeys counts the writes that running clients do not expect.
+func printTakenKeys(w io.Writer, plan *revertPlan) {
+	var leased, locks int
+	for _, k := range pending(plan.keys) {
+		if k.isLock() {
+			locks++
+		} else if k.lease != 0 {
+			leased++
+		}
+	}
+	printCount(w, "Keys to change although they have a live lease", leased)
+	printCount(w, "Keys of locks and elections to change, which can give a lock two owners", locks)
 }
 
 func printCount(w io.Writer, what string, count int) {
@@ -96,9 +122,9 @@ func printCount(w io.Writer, what string, count int) {
 func (r *reverter) conclude(plan *revertPlan, writes revertWrites, failure error) error {
 	report := r.report(plan)
 	report.Transactions = len(writes.revisions)
-	report.Undo = r.undoCommand(writes)
+	report.Undo = r.undoCommand(plan, writes)
 	if writes.unanswered {
-		report.UndoAll = r.command(origin{revision: plan.from}, keptRevisions{})
+		report.UndoAll = r.command(origin{revision: plan.from}, keptRevisions{}, plan.undoOptions())
 	}
 	if failure == nil && report.Remaining > 0 {
 		failure = errors.New("the keys marked too-large do not fit into a guarded request; " +
@@ -106,7 +132,7 @@ func (r *reverter) conclude(plan *revertPlan, writes revertWrites, failure error
 	}
 	if failure != nil {
 		report.Continue = r.continueCommand(plan)
-		failure = fmt.Errorf("the revert is incomplete: %w", failure)
+		failure = fmt.Errorf("the revert is incomplete: %w", r.adviseOnFailure(plan, failure))
 	}
 	return errors.Join(failure, cli.Print(r.env, report, func(w io.Writer) { r.printResult(w, plan, report) }))
 }
@@ -123,18 +149,19 @@ func (r *reverter) printResult(w io.Writer, plan *revertPlan, report revertRepor
 	fmt.Fprintln(w, "Keys reverted:", report.Written)
 	printCount(w, "Keys kept, because a client has changed them", report.Kept)
 	printCount(w, "Keys skipped, because their lease has ended", report.Skipped)
+	printCount(w, "Keys left to running clients", report.InUse)
 	printCount(w, "Keys that remain", report.Remaining)
 	if report.Transactions > len(plan.batches) {
 		fmt.Fprintf(w, "The members' limits made this %d transactions.\n", report.Transactions)
 	}
 	if report.Continue != "" {
-		fmt.Fprintln(w, "To continue:", r.env.Data(report.Continue))
+		fmt.Fprintln(w, "To continue:", report.Continue)
 	}
 	if report.Undo != "" {
-		fmt.Fprintln(w, "To undo:", r.env.Data(report.Undo))
+		fmt.Fprintln(w, "To undo:", report.Undo)
 	}
 	if report.UndoAll != "" {
 		fmt.Fprintln(w, "Unanswered transactions may have taken effect. Only the next command undoes those too.")
-		fmt.Fprintln(w, "To undo all writes since the plan, also those of other clients:", r.env.Data(report.UndoAll))
+		fmt.Fprintln(w, "To undo all writes since the plan, also those of other clients:", report.UndoAll)
 	}
 }

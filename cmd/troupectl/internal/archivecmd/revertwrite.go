@@ -176,7 +176,7 @@ func (w *revertWriter) handleEndedLeases(ctx context.Context, batch []*revertKey
 		if k.newLease == 0 || ttls[k.newLease] > 0 {
 			continue
 		}
-		if w.leaseTTL == 0 {
+		if !k.getsNewLease(w.leaseOptions) {
 			k.outcome = actionSkip
 			continue
 		}

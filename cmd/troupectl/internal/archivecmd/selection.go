@@ -99,8 +99,8 @@ func (s *selection) eachExact(ctx context.Context, store *replay.Store, f func(*
 			return err
 		}
 		if len(found) == i {
-			return fmt.Errorf("there is no key %q at revision %d; `troupectl backup log` shows when it existed", key,
-				store.State().Revision)
+			return fmt.Errorf("there is no key %q at revision %d; `%s` shows when it existed", key,
+				store.State().Revision, keyCommand("backup log", key, nil))
 		}
 	}
 	for _, kv := range found {

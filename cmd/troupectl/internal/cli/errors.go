@@ -16,20 +16,30 @@ const learnerAdvice = "this member is a learner; name a voting member in --endpo
 
 var errInterrupted = errors.New("interrupted")
 
+// AdvisedError is an error with a remedy of its own, to which Execute adds no general one.
+type AdvisedError struct {
+	Cause  error
+	Remedy string
+}
+
+func (e AdvisedError) Error() string { return e.Cause.Error() + "\n" + e.Remedy }
+
 // remedies is keyed by part of an error's text, because a canceled watch carries only that.
 var remedies = []struct{ cause, remedy string }{
 	{"user name is empty", "authentication is enabled; log in with --user"},
 	{"authentication failed", "check --user and the password"},
 	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user"},
-	{"etcdserver: permission denied", `use another --user, or grant access with "etcdctl role grant-permission"`},
+	{"etcdserver: permission denied",
+		`use another --user, or grant access with "troupectl role grant-permission ROLE readwrite KEY"`},
 	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
 	{"is a future revision", `"troupectl status" shows the current revision`},
 	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},
-	{"prefix quota exceeded", `"troupectl keyspace PREFIX" shows what fills it; delete keys, then compact`},
+	{"prefix quota exceeded",
+		`"troupectl keyspace PREFIX" shows what fills it; delete keys, and compact, which discards history`},
 	{"corrupt cluster", `"troupectl doctor" names the damaged member`},
 	{"request is too large", "store less, or raise --max-request-bytes on the members"},
 	{"larger than max", "request less, or raise --max-request-bytes or --max-recv-bytes"},
-	{"lease not found", `it may have expired; "etcdctl lease grant" creates one`},
+	{"lease not found", `it may have expired; "troupectl lease grant TTL" creates one`},
 	{"no S3 credentials", "name the file with --credentials-file or TROUPE_BACKUP_CREDENTIALS_FILE"},
 	{"member not found", `"troupectl member list" shows the IDs`},
 	{"unhealthy cluster", "the change could cost the quorum; retry once all members have been connected for 5 seconds"},
@@ -63,13 +73,14 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
 		err = errInterrupted
 	}
 	message := strings.TrimSpace(strings.ReplaceAll(rpctypes.Error(err).Error(), "\t", "  "))
+	_, advised := errors.AsType[AdvisedError](err)
 	for _, r := range remedies {
-		if strings.Contains(message, r.cause) {
+		if !advised && strings.Contains(message, r.cause) {
 			message += "\n  " + r.remedy
 			break
 		}
 	}
-	fmt.Fprintln(e.Err, "Error:", Lines(message))
+	fmt.Fprintln(e.Err, "Error:", Lines(CompleteSuggestions(cmd, message)))
 	return exit
 }
 

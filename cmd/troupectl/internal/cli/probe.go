@@ -161,6 +161,9 @@ func (e *Env) explainConnection(f *Finding, cause string, secure bool) {
 		check = "; check the member's --advertise-client-urls"
 	}
 	switch _, dial, failed := strings.Cut(cause, "dial "); {
+	case strings.Contains(cause, "lookup "), strings.Contains(cause, "produced zero addresses"):
+		f.text = "its host name does not resolve" // a refused connection is then the DNS server's
+		f.hint = check + " and the DNS"
 	case strings.Contains(cause, "connection refused"), strings.Contains(cause, "no such file"):
 		f.text, f.hint = "nobody is listening", "; start the member, or"+check[1:]
 		if f.endpoint == defaultEndpoint && len(e.endpoints) == 1 && !secure && e.user+e.token == "" {

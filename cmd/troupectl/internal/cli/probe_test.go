@@ -36,3 +36,16 @@ func TestProbeRelaysWhyAMemberWaits(t *testing.T) {
 		}
 	}
 }
+
+func TestAFailedLookupIsNotBlamedOnTheMember(t *testing.T) {
+	for _, cause := range []string{
+		"dial tcp: lookup m1.test on 127.0.0.1:53: read udp 127.0.0.1:53: read: connection refused",
+		"dial tcp: lookup m1.test: no such host",
+	} {
+		f := &Finding{endpoint: "m1.test:2379"}
+		withFlags(t, "").explainConnection(f, cause, false)
+		if !strings.Contains(f.Cause(), "does not resolve") {
+			t.Errorf("%q became %q", cause, f)
+		}
+	}
+}

@@ -1,0 +1,18 @@
+package cli
+
+import (
+	"regexp"
+
+	"github.com/spf13/pflag"
+)
+
+var leadingZeros = regexp.MustCompile(`^\+?0+(\d)`)
+
+// Decimal makes an integer flag read 000100 as 100, which pflag takes for octal.
+func Decimal(f *pflag.Flag) { f.Value = decimal{f.Value} }
+
+type decimal struct{ pflag.Value }
+
+func (d decimal) Set(text string) error {
+	return d.Value.Set(leadingZeros.ReplaceAllString(text, "$1"))
+}
