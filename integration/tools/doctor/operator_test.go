@@ -25,6 +25,7 @@ var patient = []string{"--dial-timeout=30s", "--command-timeout=30s"}
 type finding struct {
 	Check, Member, Problem, Fix string
 	Commands                    []string
+	Choices                     []choice
 }
 
 type report struct {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/shellword"
 	"troupe/cmd/troupectl/internal/cli"
 )
@@ -20,11 +19,13 @@ type Choice struct {
 	Advice string `json:"advice"`
 	// GivesUp is at most how many entries of the furthest log that was seen are lost. An entry is at most one write.
 	GivesUp uint64 `json:"gives_up"`
-	// LosesAtLeast is how many entries a log is known to have had beyond the result, before it lost its end.
+	// LosesAtLeast is how many entries beyond the result the backup has, or a log had before it lost its end.
 	LosesAtLeast uint64 `json:"loses_at_least,omitempty"`
 	// LossKnown means that nothing is lost beyond GivesUp.
 	LossKnown bool     `json:"loss_known"`
 	Commands  []string `json:"commands,omitempty"`
+	// Steps follow the commands.
+	Steps []cli.Step `json:"steps,omitempty"`
 }
 
 // Lossless reports whether the choice is known to keep every acknowledged write.
@@ -46,8 +47,11 @@ func (s *Set) Choices() (choices []Choice) {
 	if len(choices) > 0 && choices[0].Lossless() {
 		return choices
 	}
-	choices = append(choices, Choice{Advice: "Restore a backup, as in docs/recovery.md. That gives up all later writes. " +
-		"Their number cannot be known here, so compare its revision with that of the other choices."})
+	if s.Backup.beats(wal) {
+		choices = slices.Insert(choices, 0, s.restoreBackup(ranked))
+	} else {
+		choices = append(choices, s.restoreBackup(ranked))
+	}
 	for _, c := range ranked {
 		if c.Salvage != "" && (wal == nil || c.End.Compare(wal.End) > 0) {
 			choices = append(choices, s.salvage(c, ranked[0]))
@@ -76,31 +80,50 @@ func (s *Set) furthestPair(ranked []*Copy) (database, wal *Copy) {
 
 func (s *Set) restore(database, wal, furthest *Copy) Choice {
 	c := Choice{GivesUp: wal.lacks(furthest), LosesAtLeast: s.missing(wal.End.Index), LossKnown: s.Complete()}
-	args := []string{"troupectl", "snapshot", "restore", database.Database, "--skip-hash-check", "--wal-entries", "all"}
+	command := "troupectl snapshot restore " + shellword.Quote(database.Database) + " --skip-hash-check --wal-entries all"
 	source := "the database and the WAL of " + database.Label
 	if wal != database {
 		source = "the database of " + database.Label + " and the WAL of " + wal.Label
-		args = append(args, "--source-wal-dir", wal.WAL)
+		command += " --source-wal-dir " + shellword.Quote(wal.WAL)
 	}
-	name := database.Name
-	args = append(args, "--data-dir", RecoveredDir, "--name", name,
-		"--initial-cluster", name+"="+strings.Join(database.PeerURLs, ","+name+"="),
-		"--initial-advertise-peer-urls", strings.Join(database.PeerURLs, ","), "--initial-cluster-token", s.Token)
-	if !c.Lossless() { // clients may have seen revisions that the result lacks
-		bump := replay.BumpFor(int64(max(c.GivesUp, c.LosesAtLeast)))
-		args = append(args, "--bump-revision", fmt.Sprint(bump), "--mark-compacted")
-	}
-	for i := range args {
-		args[i] = shellword.Quote(args[i])
-	}
-	c.Commands = []string{strings.Join(args, " ")}
+	command += " " + s.memberFlags(database)
 	c.Advice = "Make a new cluster from " + source + ". " + c.cost(furthest)
 	if c.GivesUp > 0 {
 		c.Advice += " No sound database can be brought up to them, so keep the files of " + furthest.Label + "."
 	}
-	c.Advice += fmt.Sprintf(" Start %s on %s, with an empty --wal-dir if it has one, and add the others with empty "+
-		"directories.", name, RecoveredDir)
+	if !c.Lossless() {
+		command += " " + c.bumpFlags()
+		c.Advice += s.Backup.warning(wal)
+	}
+	c.Commands = []string{command}
+	c.Steps = installSteps(database.Name)
 	return c
+}
+
+// memberFlags make a restore create a cluster of this member alone.
+func (s *Set) memberFlags(c *Copy) string {
+	args := []string{"--data-dir", RecoveredDir, "--name", c.Name,
+		"--initial-cluster", c.Name + "=" + strings.Join(c.PeerURLs, ","+c.Name+"="),
+		"--initial-advertise-peer-urls", strings.Join(c.PeerURLs, ","), "--initial-cluster-token", s.Token}
+	for i := range args {
+		args[i] = shellword.Quote(args[i])
+	}
+	return strings.Join(args, " ")
+}
+
+// installSteps put the result of a restore into service. They do not rename the data directory, which may be a mount
+// point.
+func installSteps(name string) []cli.Step {
+	return []cli.Step{
+		{Text: "Carry " + RecoveredDir + " to the machine of " + name + ". There, set DATA_DIR to its --data-dir, and " +
+			"OWNER to the user that runs it."},
+		{Text: "Move the old $DATA_DIR/member aside, and all files of any --wal-dir."},
+		{Text: "Put the new files in place, and give them to that user.",
+			Command: `mkdir -p -m 700 "$DATA_DIR" && mv ` + RecoveredDir + `/member "$DATA_DIR" && ` +
+				`chown -R "${OWNER:?}" "$DATA_DIR"`},
+		{Text: "Start " + name + " alone, with its usual flags."},
+		{Text: "Add the others one at a time with empty directories, as in docs/recovery.md. Then run doctor."},
+	}
 }
 
 func (s *Set) force(survivor, furthest *Copy) Choice {
@@ -108,6 +131,9 @@ func (s *Set) force(survivor, furthest *Copy) Choice {
 		LossKnown: s.Complete()}
 	c.Advice = fmt.Sprintf("To keep the cluster ID, continue %s with --force-new-cluster, as in docs/recovery.md. It "+
 		"drops all after its commit index %d. %s", survivor.Label, survivor.Commit, c.cost(furthest))
+	if s.Backup != nil && s.Backup.End.Index > survivor.Commit {
+		c.Advice += " The backup reaches further, so the member refuses this unless it gets a new --backup-url."
+	}
 	return c
 }
 
@@ -127,7 +153,8 @@ func (s *Set) salvage(damaged, furthest *Copy) Choice {
 func (c Choice) cost(furthest *Copy) string {
 	switch {
 	case c.Lossless():
-		return "This gives up 0 entries, so no acknowledged write is lost."
+		return "This gives up 0 entries, so no acknowledged write is lost, unless a member's files are an older copy " +
+			"or its disk has ignored fsync."
 	case c.LossKnown:
 		return fmt.Sprintf("This gives up %s of %s, which may be acknowledged writes.", atMost(c.GivesUp), furthest.Label)
 	case c.LosesAtLeast > c.GivesUp:
@@ -153,6 +180,11 @@ func Print(w io.Writer, indent string, choices []Choice, command func(string) st
 		fmt.Fprintf(w, "%s%d. %s\n", indent, i+1, cli.Text(c.Advice))
 		for _, line := range c.Commands {
 			fmt.Fprintf(w, "%s     %s\n", indent, command(line))
+		}
+		if len(c.Steps) > 0 && i > 0 && slices.Equal(c.Steps, choices[0].Steps) {
+			fmt.Fprintf(w, "%s   Then take the steps of the first choice.\n", indent)
+		} else {
+			cli.PrintSteps(w, indent+"   ", c.Steps)
 		}
 	}
 }

@@ -23,7 +23,7 @@ import (
 type Copy struct {
 	// Label is how the advice refers to the copy.
 	Label string
-	// Name and PeerURLs describe the member. They are only needed if its database is sound.
+	// Name and PeerURLs describe the member.
 	Name     string
 	PeerURLs []string
 	// Database and WAL are the paths of those that are sound, and otherwise empty.
@@ -48,19 +48,24 @@ type Set struct {
 	Unseen []string
 	// Joins reports whether the sound WAL of one copy brings the sound database of another, or its own, up to its end.
 	Joins func(database, wal *Copy) bool
+	// Backup is nil if the cluster is not known to have a continuous backup.
+	Backup *Backup
 	// Token is a cluster token that no cluster has used.
 	Token string
 }
 
 // Complete reports whether the furthest copy is known to hold every acknowledged write.
 func (s *Set) Complete() bool {
-	holdsAllKnown := func(c *Copy) bool { return s.missing(c.End.Index) == 0 }
+	holdsAllKnown := func(c *Copy) bool { return s.missing(c.End.Index) == 0 && !s.Backup.provesLoss(c) }
 	return s.Voters > 0 && len(s.Unseen) < s.Voters/2+1 && slices.ContainsFunc(s.Copies, holdsAllKnown)
 }
 
-// missing returns how many entries after an index a log is known to have had before it lost its end.
+// missing returns how many entries after an index the backup has, or a log had before it lost its end.
 func (s *Set) missing(after proto.Index) uint64 {
 	reached := after
+	if s.Backup != nil {
+		reached = max(reached, s.Backup.End.Index)
+	}
 	for _, c := range s.Copies {
 		reached = max(reached, c.Shortfall.Reached)
 	}
@@ -116,6 +121,9 @@ func (s *Set) Doubt() string {
 		if c.Shortfall.Kind != "" {
 			doubts = append(doubts, c.Label+" "+DescribeShortfall(c.Shortfall)+".")
 		}
+	}
+	if s.Backup.provesLoss(s.Ranked()[0]) {
+		doubts = append(doubts, "The continuous backup reaches further than all logs.")
 	}
 	return strings.Join(doubts, " ")
 }

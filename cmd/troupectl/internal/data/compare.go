@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/archivecmd"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/copies"
 	"troupe/proto"
@@ -45,7 +47,7 @@ type examined struct {
 }
 
 // compare verifies several directories, ranks them and lists the ways to continue from them.
-func compare(dirs []string) (*comparison, error) {
+func compare(ctx context.Context, dirs []string, readBackup archivecmd.EndReader) (*comparison, error) {
 	set := &copies.Set{Token: copies.NewToken()}
 	all := map[*copies.Copy]*examined{}
 	for _, dir := range dirs {
@@ -75,6 +77,11 @@ func compare(dirs []string) (*comparison, error) {
 		return c, nil
 	}
 	set.Voters, set.Unseen = unseenVoters(ranked)
+	backup, err := readBackup(ctx, clusterOf(ranked))
+	if err != nil {
+		return nil, err
+	}
+	set.Backup = cmp.Or(backup, rememberedBackup(ranked))
 	var failure error
 	set.Joins = func(database, wal *copies.Copy) bool {
 		err := all[database].join(all[wal])
@@ -88,6 +95,27 @@ func compare(dirs []string) (*comparison, error) {
 		return &comparison{Copies: c.Copies, Conflict: failure.Error()}, nil
 	}
 	return c, failedRead(failure)
+}
+
+func clusterOf(all []*examined) (cluster proto.ClusterID) {
+	for _, x := range all {
+		cluster = cmp.Or(cluster, x.meta.Cluster)
+	}
+	return cluster
+}
+
+// rememberedBackup returns what the directories tell of a continuous backup, or nil.
+func rememberedBackup(all []*examined) *copies.Backup {
+	b := &copies.Backup{Flags: copies.UnknownURL}
+	for _, x := range all {
+		if x.Shortfall.Kind == proto.BehindArchive {
+			b.End.Index = max(b.End.Index, x.Shortfall.Reached)
+		}
+	}
+	if b.End.Index == 0 && !slices.ContainsFunc(all, (*examined).archived) {
+		return nil
+	}
+	return b
 }
 
 func examine(dir string, m *member) (*examined, error) {
@@ -222,7 +250,8 @@ func (c *comparison) print(w io.Writer) {
 	if c.Doubt != "" {
 		fmt.Fprintln(w, cli.Text(c.Doubt))
 	}
-	start := "If a majority of the voters has sound files, start them; nothing is lost then."
+	start := "If a majority of the voters has sound files, start them; nothing is lost then, unless one is an " +
+		"older copy of its disk."
 	if len(c.shortened) > 0 {
 		start = "Do not start " + strings.Join(c.shortened, ", ") + ": a member that has lost entries can elect a leader " +
 			"that lacks them. If the other voters with sound files are a majority, start only those."

@@ -2,6 +2,7 @@ package data
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,8 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/copies"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -195,7 +198,7 @@ func TestCompare_TheFirstChoiceLosesWhatItSays(t *testing.T) {
 			for i, s := range c.copies {
 				dirs = append(dirs, s.write(t, proto.MemberID(i+1)))
 			}
-			r, err := compare(dirs)
+			r, err := rank(t, dirs)
 			must(t, err)
 			var out strings.Builder
 			r.print(&out)
@@ -217,13 +220,34 @@ func TestCompare_TheFirstChoiceLosesWhatItSays(t *testing.T) {
 	}
 }
 
+func rank(t *testing.T, dirs []string) (*comparison, error) { return rankWith(t, dirs, nil) }
+
+func rankWith(t *testing.T, dirs []string, b *copies.Backup) (*comparison, error) {
+	return compare(t.Context(), dirs, func(context.Context, proto.ClusterID) (*copies.Backup, error) { return b, nil })
+}
+
+// The log ends at index 53 of term 2.
+func TestCompare_RanksTheBackupAsALog(t *testing.T) {
+	dirs := []string{replaced.write(t, 1)}
+	for end, first := range map[walmatch.Position]string{
+		{Term: 2, Index: 30}: "snapshot", {Term: 2, Index: 53}: "snapshot", {Term: 2, Index: 54}: "backup",
+		{Term: 3, Index: 30}: "backup",
+	} {
+		r, err := rankWith(t, dirs, &copies.Backup{End: end})
+		must(t, err)
+		if c := r.Choices[0]; !strings.HasPrefix(c.Commands[0], "troupectl "+first) || c.GivesUp > 0 || c.LossKnown {
+			t.Errorf("a backup up to %v: %+v", end, c)
+		}
+	}
+}
+
 func TestCompare_DoesNotRankDifferentHistories(t *testing.T) {
 	for name, other := range map[string]stopped{
 		"another cluster":         {terms: entriesOf(2, 20), cluster: 8},
 		"another committed entry": {terms: slices.Concat(entriesOf(2, 5), entriesOf(3, 9)), commit: 14},
 		"only in old segments":    damagedAt(entriesOf(2, 60), func(s *stopped) { s.salt = "x" }),
 	} {
-		r, err := compare([]string{behind.write(t, 1), other.write(t, 2)})
+		r, err := rank(t, []string{behind.write(t, 1), other.write(t, 2)})
 		must(t, err)
 		if r.Conflict == "" || len(r.Choices) > 0 || r.failure() == nil {
 			t.Errorf("%s: %+v", name, r)

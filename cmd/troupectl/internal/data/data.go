@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"troupe/cmd/troupectl/internal/archivecmd"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/proto"
 )
@@ -18,25 +19,29 @@ import (
 // Command returns the data command.
 func Command(e *cli.Env) *cobra.Command {
 	var walDir string
+	var rank bool
+	var readBackup archivecmd.EndReader
 	verifyCommand := &cobra.Command{
 		Use: "verify DIR...", Short: "Check the WAL, .snap files and database of stopped members",
 		Long: "Checks a data directory of troupe or etcd without changing it. If troupe would not start on it, it\n" +
 			"says what can be saved and how, and exits with 1.\n" +
 			"Given the directories of several members, it ranks them by their logs, and lists the ways to continue\n" +
-			"without a quorum, with the entries that each gives up.",
-		Args:              cli.Args(1, math.MaxInt),
-		ValidArgsFunction: cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs),
+			"without a quorum, with the entries that each gives up. With --url it ranks the continuous backup among them.",
+		Args: cli.Args(1, math.MaxInt),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if len(args) == 1 {
+			if len(args) == 1 && !rank && !cmd.Flags().Changed("url") {
 				return run(cmd.Context(), e, func() (*report, error) { return verify(args[0], walDir) })
 			}
 			if walDir != "" {
-				return errors.New("--wal-dir is for one directory: to compare several, " + linkWAL)
+				return errors.New("--wal-dir is for one directory: to rank copies, " + linkWAL)
 			}
-			return run(cmd.Context(), e, func() (*comparison, error) { return compare(args) })
+			return run(cmd.Context(), e, func() (*comparison, error) { return compare(cmd.Context(), args, readBackup) })
 		},
 	}
 	verifyCommand.Flags().StringVar(&walDir, "wal-dir", "", "The member's --wal-dir, if it has one")
+	verifyCommand.Flags().BoolVar(&rank, "rank", false, "List the ways to continue even for a single directory")
+	readBackup = archivecmd.AddRankingFlags(e, verifyCommand)
+	verifyCommand.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	cmd := &cobra.Command{
 		Use: "data", Short: "Check or salvage a data directory offline", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },

@@ -68,7 +68,7 @@ func (m *member) doubts(p *plan) (doubts []string) {
 	for _, err := range []error{m.DatabaseErr, m.WALErr, m.PairErr, m.storedErr} {
 		if proto.IsIOFailure(err) {
 			doubts = append(doubts, fmt.Sprintf("A read has failed, which does not show damage (%v). If the disk recovers, "+
-				"the original may be whole: run `troupectl data verify` before you use this result.", err))
+				"the original may be whole: run `troupectl data verify DIR` before you use this result.", err))
 			break
 		}
 	}

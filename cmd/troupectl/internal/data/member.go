@@ -10,6 +10,7 @@ import (
 
 	"troupe/cmd/internal/findings"
 	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/snapshot"
 	"troupe/proto"
 	"troupe/raftactor/disk"
 )
@@ -111,11 +112,4 @@ func failedRead(err error) error {
 }
 
 // archived reports whether the member has run with a continuous backup.
-func (m *member) archived() bool {
-	for _, name := range []string{"backup-chains", "backup-origin"} {
-		if _, err := os.Stat(filepath.Join(m.files.Data, "member", name)); err == nil {
-			return true
-		}
-	}
-	return false
-}
+func (m *member) archived() bool { return snapshot.Archived(m.files.Data) }

@@ -29,7 +29,7 @@ func TestAReceivedDatabaseReplacesADamagedOne(t *testing.T) {
 			received := receive(t, dir, 30)
 			wantReport(t, dir, false, "finishes installing")
 
-			r, err := compare([]string{behind.write(t, 1), dir})
+			r, err := rank(t, []string{behind.write(t, 1), dir})
 			must(t, err)
 			if first := r.Choices[0]; !first.Lossless() || !strings.Contains(first.Commands[0], received) {
 				t.Errorf("the first choice is %+v", first)

@@ -23,7 +23,11 @@ const unknownName = "NAME"
 
 // compareCommand ranks this directory among those of the other members.
 func (m *member) compareCommand() string {
-	return "troupectl data verify " + quote(m.files.Data) + " OTHER_DATA_DIR..."
+	command := "troupectl data verify " + quote(m.files.Data) + " OTHER_DATA_DIR..."
+	if m.archived() {
+		command += " --url BACKUP_URL"
+	}
+	return command
 }
 
 // survivors is the remedy for a cluster without a quorum. One directory does not show which copy is the best.
@@ -62,7 +66,8 @@ func (v *verifier) remedies() (all []remedy) {
 			commands = append(commands, setSegmentsAside(v.files.WALDir())...)
 		}
 		advice := "If the other members serve without this one, nothing is lost. Replace this one, start it with the " +
-			"settings that `member add` prints, and run `troupectl member promote` with its new ID if it was a voter."
+			"settings that `member add` prints, and run `troupectl member promote NEW_ID` if it was a voter. " +
+			"Set ETCDCTL_ENDPOINTS to the other members first."
 		if name == unknownName {
 			advice += " First look up the values in capitals with `troupectl member list`."
 		}

@@ -141,7 +141,7 @@ func newCluster(members *proto.Membership, p *plan, o salvageOptions) (target sn
 
 // chooseAuth applies --auth, and demands it where the damage leaves a doubt.
 func (p *plan) chooseAuth(choice string) error {
-	const off = "--auth=off lets every client in until you run `etcdctl auth enable`"
+	const off = "--auth=off lets every client in until you run `troupectl auth enable`"
 	db := p.damaged
 	switch {
 	case db == nil && choice != "":

@@ -18,7 +18,7 @@ import (
 )
 
 const archiveNote = "This member has a continuous backup, which this damage does not affect. See how far it reaches " +
-	"with `troupectl backup list --url BACKUP_URL`; `troupectl backup restore` restores it"
+	"with `troupectl backup list --url BACKUP_URL`; docs/recovery.md says how to restore it"
 
 func salvageCommand(e *cli.Env) *cobra.Command {
 	var o salvageOptions
@@ -87,7 +87,8 @@ func (r *salvaged) print(w io.Writer) {
 		fmt.Fprintln(w, "Authentication is off")
 	}
 	if len(r.Lost)+len(r.Unverified) == 0 {
-		fmt.Fprintln(w, "\nNothing is lost, and checksums vouch for all data.")
+		fmt.Fprintln(w, "\nNothing is lost, and checksums vouch for all data. That assumes that these files are not an "+
+			"older copy.")
 	}
 	printList(w, "Lost:", r.Lost)
 	printList(w, "Unverified:", r.Unverified)

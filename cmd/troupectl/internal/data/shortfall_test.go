@@ -31,11 +31,17 @@ func TestCompare_ALogThatHasLostItsEndIsNotSeen(t *testing.T) {
 			t.Parallel()
 			dir := behind.write(t, 2)
 			store(t, dir, c.finding)
-			r, err := compare([]string{behind.write(t, 1), dir})
+			r, err := rank(t, []string{behind.write(t, 1), dir})
 			must(t, err)
 			var out strings.Builder
 			r.print(&out)
 			first := r.Choices[0]
+			if c.finding.Kind == proto.BehindArchive {
+				if !strings.HasPrefix(first.Commands[0], "troupectl backup restore") {
+					t.Errorf("the backup is not the first choice:\n%s", &out)
+				}
+				first = r.Choices[1]
+			}
 			if first.Lossless() == c.counts || first.LosesAtLeast != c.atLeast ||
 				strings.Contains(first.Commands[0], "--bump-revision") != c.counts ||
 				strings.Contains(out.String(), "is lost") == c.counts ||
@@ -55,7 +61,7 @@ func TestCompare_AMajorityMakesUpForALostEndOnlyIfItHasThoseEntries(t *testing.T
 	for puts, lossless := range map[int]bool{30: true, 29: false} {
 		dir := behind.write(t, 2)
 		store(t, dir, proto.Finding{Kind: proto.RolledBack, Reason: "knows that it had 33.", Evidence: "2"})
-		r, err := compare([]string{behind.write(t, 1), dir, stopped{terms: entriesOf(2, puts), commit: puts}.write(t, 3)})
+		r, err := rank(t, []string{behind.write(t, 1), dir, stopped{terms: entriesOf(2, puts), commit: puts}.write(t, 3)})
 		must(t, err)
 		if r.Choices[0].Lossless() != lossless || (r.Doubt == "") != lossless {
 			t.Errorf("%d puts: %+v", puts, r)

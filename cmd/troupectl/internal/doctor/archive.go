@@ -89,27 +89,31 @@ func (j *judgement) survivors(archiving []*member) {
 	if len(voters) == 0 || slices.ContainsFunc(voters, (*member).follows) {
 		return
 	}
-	var archived, best int64
-	for _, m := range archiving {
-		archived = max(archived, int64(m.metrics.number("troupe_archive_end_revision")))
-	}
+	archived := archivedRevision(archiving)
+	var best int64
 	for _, m := range voters {
-		best = max(best, m.state.revision, int64(m.metrics.number("etcd_debugging_mvcc_current_revision")))
+		best = max(best, m.revision())
 	}
-	if archived > best && slices.ContainsFunc(j.members, (*member).damaged) {
-		j.find(critical, nil, fmt.Sprintf("the backup reaches further than the databases of %s: to revision %d instead "+
-			"of %d", names(voters), archived, best),
-			"A damaged member's WAL may reach further still. Unless a choice above loses nothing, compare the "+
-				"revision that its restore prints with the backup's, and take the higher.")
-	} else if archived == 0 {
-		j.find(warning, nil, "it is not known whether the backup reaches further than "+names(voters),
-			fmt.Sprintf("Before you continue from a survivor, compare revision %d with `troupectl backup list`.", best))
+	const fix = "If no quorum can return, follow the finding about the quorum. Its steps rank the backup together with " +
+		"the members' logs, which may reach further than their databases."
+	if archived == 0 {
+		j.find(warning, nil, "it is not known whether the backup reaches further than "+names(voters), fix)
 	} else if archived > best {
 		j.find(critical, nil, fmt.Sprintf("the backup reaches further than %s: to revision %d instead of %d",
-			names(voters), archived, best),
-			"If the other voters are gone for good, restore the cluster from the backup, as in docs/recovery.md. "+
-				"Continuing from a survivor would lose those writes.")
+			names(voters), archived, best), fix)
 	}
+}
+
+// archivedRevision is 0 unless a member without a leader has read the backup's end.
+func archivedRevision(members []*member) (revision int64) {
+	for _, m := range members {
+		revision = max(revision, int64(m.metrics.number(archiveEnd)))
+	}
+	return revision
+}
+
+func (m *member) revision() int64 {
+	return max(m.state.revision, int64(m.metrics.number("etcd_debugging_mvcc_current_revision")))
 }
 
 // unprunedChains names the chains of members that are no longer listed. In a store without conditional writes each
@@ -123,8 +127,8 @@ func (j *judgement) unprunedChains(archiving []*member) {
 	})
 	if len(chains) > 0 && j.listError == "" {
 		j.note("no member prunes these backup chains, whose writers are not in the member list: " +
-			strings.Join(chains, ", ") + ". Keep them for the moments that `troupectl backup list` shows, or delete " +
-			"their directories under --backup-url if those are too old and no other cluster writes there")
+			strings.Join(chains, ", ") + ". Keep them for the moments that `troupectl backup list --url URL` shows, " +
+			"or delete their directories under --backup-url if those are too old and no other cluster writes there")
 	}
 }
 
@@ -132,17 +136,17 @@ func (j *judgement) unprunedChains(archiving []*member) {
 var archiveFixes = map[archivehealth.Cause]string{
 	archivehealth.Store: "Check the route to its --backup-url, the credentials, and the space and permissions there.",
 	archivehealth.Lost: "Its --backup-url no longer holds what was stored. Check that it is mounted, and that nothing " +
-		"else deletes there; then run `troupectl backup verify`.",
+		"else deletes there; then run `troupectl backup verify --url URL`.",
 	archivehealth.Keys: "Give all members the same --backup-encrypt-to.",
 	archivehealth.Disk: "Free space on the member's own disk. If --backup-url is a directory there, check that it is " +
 		"mounted.",
 	archivehealth.Source: "The member cannot give its data, and the object store is not at fault. Fix its other " +
 		"findings first.",
 	archivehealth.Owner: "Give a copy its own --backup-url. If this cluster takes the place of the owner, run " +
-		"`troupectl backup transfer`.",
-	archivehealth.Histories: "Compare the histories in `troupectl backup list`: each may have writes that the other " +
-		"lacks. To keep this cluster's, stop whatever writes the other, and move the directories of its chains out of " +
-		"--backup-url.",
+		"`troupectl backup transfer --to CLUSTER-ID --url URL`.",
+	archivehealth.Histories: "Compare the histories in `troupectl backup list --url URL`: each may have writes that " +
+		"the other lacks. To keep this cluster's, stop whatever writes the other, and move the directories of its " +
+		"chains out of --backup-url.",
 }
 
 func (j *judgement) archiveFailure(m *member, cause archivehealth.Cause) {

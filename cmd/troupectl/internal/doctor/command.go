@@ -71,6 +71,12 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 		}
 	}
 	r := judge(f, o.limits)
+	for i := range r.Findings {
+		r.Findings[i].Fix = cli.CompleteSuggestions(cmd, r.Findings[i].Fix)
+	}
+	for i := range r.Checks {
+		r.Checks[i].Note = cli.CompleteSuggestions(cmd, r.Checks[i].Note)
+	}
 	if err := cli.Print(e, r, r.write); err != nil {
 		return err
 	}

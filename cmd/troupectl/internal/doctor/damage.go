@@ -87,12 +87,12 @@ func (j *judgement) damagedMember(m *member) {
 func (f facts) bestCopy() string {
 	if len(f.members) == 1 && f.listError == "" {
 		return "Keep its files, and restore the continuous backup or a snapshot, which gives up all later writes. " +
-			"Salvage its files only as the last resort, because that can keep a changed value. `troupectl data verify` " +
-			"says how far its WAL reaches."
+			"Salvage its files only as the last resort, because that can keep a changed value. " +
+			"`troupectl data verify DIR` says how far its WAL reaches."
 	}
 	return "Keep its files: they may hold acknowledged writes that the sound members lack. If those can form a quorum, " +
 		"start them" + f.costOfStarting() + " Otherwise continue from no member before you have compared the logs, as " +
-		"any finding about the quorum does, or `troupectl data verify` with the directories of all members."
+		"any finding about the quorum does, or `troupectl data verify DIR...` with the directories of all members."
 }
 
 // diskLasts says how long a member that only votes can go on appending. Its WAL is not purged meanwhile.

@@ -15,7 +15,8 @@ import (
 // waysBack is keyed by the cluster version, because etcd does not start below it.
 var waysBack = map[string]string{
 	"3.5": "swap any member back to etcd 3.5",
-	"3.6": "swap any member back to etcd 3.6; once the last 3.6 member has left, run etcdctl downgrade enable 3.6 first",
+	"3.6": "swap any member back to etcd 3.6; once the last 3.6 member has left, run " +
+		"`troupectl downgrade enable 3.6` first",
 	"3.7": "swap any member back to etcd 3.7; to 3.5, only a backup from before the move leads back",
 }
 
@@ -96,7 +97,7 @@ func (j *judgement) obstacles(etcds []*member) {
 	} else if slices.ContainsFunc(etcds, func(m *member) bool { return m.servesV2 }) {
 		j.find(warning, nil, "the v2 API is on, and troupe does not serve it", "Restart etcd without --enable-v2.")
 	} else if slices.ContainsFunc(etcds, func(m *member) bool { return m.olderThan("3.6.0") }) {
-		j.skip(nil, "the v2 store's members and unlisted keys: run troupectl data verify on each member once it is stopped")
+		j.skip(nil, "the v2 store's members and unlisted keys: run `troupectl data verify DIR` on each stopped member")
 	}
 }
 
@@ -130,7 +131,7 @@ func (j *judgement) nextStep(etcds []*member) string {
 	case j.listError != "":
 		return "unknown without the member list"
 	case len(etcds) == 0:
-		return "no etcd 3.5 member is left; to finish, which closes the way back, run etcdctl downgrade cancel"
+		return "no etcd 3.5 member is left; to finish, which closes the way back, run `troupectl downgrade cancel`"
 	}
 	next := etcds[0]
 	if next.leads() { // the leader goes last, which saves elections

@@ -28,7 +28,7 @@ func TestMigration(t *testing.T) {
 			"migration", "a voter on m0, m1; a learner on m2", "ready"},
 		{"troupe 3.6.12 3.6.12", "3.6", nil, "version", "downgrade enable 3.6", "v2 store"},
 		{"troupe 3.7.3 3.7.3", "3.7", nil, "", "back to etcd 3.7", "not yet"},
-		{"troupe troupe troupe", "3.5", nil, "", "etcdctl downgrade cancel", "ready"},
+		{"troupe troupe troupe", "3.5", nil, "", "troupectl downgrade cancel", "ready"},
 		{"troupe troupe troupe", "3.5", func(m *member) { m.clusterVersion = "3.7" }, "", "one cluster version", "swap"},
 		{"troupe troupe 3.5.30", "3.5", func(m *member) { m.sample, m.hash.err = sample{}, "x" },
 			"members", "not yet", "cancel"},

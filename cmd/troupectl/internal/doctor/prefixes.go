@@ -52,7 +52,8 @@ func (j *judgement) prefixUse(scraped []*member, prefix string) {
 	})
 	if len(groups) > 0 {
 		j.find(level, nil, fmt.Sprintf("the prefix %q %s: %s", prefix, state, describe(groups)),
-			"History counts too. Delete keys there and compact, or raise --quota-prefix-bytes. This shows what fills it:",
+			"History counts too. Delete keys there and compact, or raise --quota-prefix-bytes."+keepForRevert+
+				" This shows what fills it:",
 			j.command(groups[0].members[0], "keyspace", "--", prefix))
 	}
 	if refused > 0 {

@@ -7,6 +7,9 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
+// keepForRevert goes with each advice to compact.
+const keepForRevert = " If a mistake is still to be reverted, add space instead: a revert needs the history."
+
 // reclaim returns the commands that shrink the members' databases. There are none while corruption is suspected,
 // because a compaction destroys the evidence.
 func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
@@ -15,7 +18,7 @@ func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
 		return "Resolve the other critical findings first, then run doctor again.", nil
 	}
 	fix = "Compact, which discards all history, and defragment. Then run doctor again. If that frees too little, " +
-		"delete keys (see troupectl keyspace) or raise --quota-backend-bytes."
+		"delete keys (see `troupectl keyspace`) or raise --quota-backend-bytes." + keepForRevert
 	if now := server.state.revision; now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision")) {
 		commands = j.compactEach(server, members, strconv.FormatInt(now, 10))
 	} else if full := first(members, j.filledByKeys); full != nil {
@@ -59,7 +62,8 @@ func (j *judgement) filledByKeys(m *member) bool {
 func (j *judgement) makeSpace(full *member) (fix string, commands []string) {
 	s := full.state
 	fix = fmt.Sprintf("No history is left to compact: the current keys take %s of the quota of %s on %s. Either restart "+
-		"the members one at a time with --quota-backend-bytes=%d, or delete keys with troupectl del, which still works.",
+		"the members one at a time with --quota-backend-bytes=%d, or delete keys with `troupectl del KEY`, which "+
+		"still works.",
 		cli.Size(s.inUse), cli.Size(s.quota), full.Name, 2*max(s.inUse, s.quota))
 	if m := first(j.members, func(m *member) bool { return m.serves() && m.isTroupe() }); m != nil {
 		fix += " The first command shows what takes the space."

@@ -58,6 +58,9 @@ type finding struct {
 	Problem  string   `json:"problem"`
 	Fix      string   `json:"fix"`
 	Commands []string `json:"commands,omitempty"`
+	// Logs says how far the members of a cluster without a quorum reach. Steps lead up to Commands and Choices.
+	Logs  string     `json:"logs,omitempty"`
+	Steps []cli.Step `json:"steps,omitempty"`
 	// Choices are the ways to continue without a quorum, the best first. Commands come before them.
 	Choices []copies.Choice `json:"choices,omitempty"`
 }
@@ -98,8 +101,15 @@ func (r report) write(w io.Writer) {
 	for _, f := range r.Findings {
 		_, _ = fmt.Fprintf(w, "\n%s [%s] %s: %s\n  %s\n", strings.ToUpper(string(f.Severity)), f.Check,
 			cli.Text(cmp.Or(f.Member, "cluster")), cli.Text(f.Problem), cli.Text(f.Fix))
+		cli.PrintSteps(w, "  ", f.Steps)
 		for _, command := range f.Commands {
 			_, _ = fmt.Fprintln(w, "    "+printable(command))
+		}
+		if f.Logs != "" {
+			_, _ = fmt.Fprintln(w, "  "+cli.Text(f.Logs))
+		}
+		if len(f.Choices) > 0 {
+			_, _ = fmt.Fprintln(w, "  The choices that doctor sees, the best first:")
 		}
 		copies.Print(w, "  ", f.Choices, printable)
 	}

@@ -60,7 +60,7 @@ func (j *judgement) alarms() {
 		})
 		if server == nil || unverified || j.diverged() {
 			j.find(critical, nil, problem, "Keep the alarm until the hash check passes on all members. Check a single "+
-				"member with troupectl data verify.")
+				"member with `troupectl data verify DIR`.")
 		} else {
 			j.find(critical, nil, problem, "The hashes agree now, so clear the alarm.",
 				j.command(server, "alarm", "disarm", "--corrupt"))
@@ -154,8 +154,8 @@ func (j *judgement) freeDisk(m *member) (fix string, commands []string) {
 		return fix, nil
 	}
 	fix += " Or make space inside the database: save a backup to another disk, delete the keys that you can spare " +
-		"(see troupectl keyspace), and compact, which discards all history. If the compaction times out, delete the " +
-		"keys that were written last and compact again."
+		"(see `troupectl keyspace`), and compact, which discards all history. If the compaction times out, delete the " +
+		"keys that were written last and compact again." + keepForRevert
 	return fix, []string{
 		j.command(server, "snapshot", "save", "backup.db"), j.command(m, "compact", "--physical", "current"),
 	}

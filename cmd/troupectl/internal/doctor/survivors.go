@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/copies"
 	"troupe/proto"
 )
@@ -15,11 +16,12 @@ import (
 const (
 	walFirstIndex = "troupe_wal_first_index"
 	walLastIndex  = "troupe_wal_last_index"
+	archiveEnd    = "troupe_archive_end_revision"
 	walLastTerm   = "troupe_wal_last_term"
 
 	// copiesDir is where the advice has the operator gather the data directories. No member publishes its own path.
 	copiesDir     = "copies"
-	compareCopies = "troupectl data verify " + copiesDir + "/*"
+	compareCopies = "troupectl data verify " + copiesDir + "/* --rank"
 )
 
 // plainName matches the names that can stand in a path and in --initial-cluster.
@@ -70,29 +72,54 @@ func (j *judgement) noQuorum(problem string) {
 	if voting := filter(j.members, func(m *member) bool { return m.inState("damaged") }); len(voting) > 0 {
 		fix = append(fix, "Do not restart "+names(voting)+", which would then neither vote nor pass on its WAL.")
 	}
+	f := finding{Check: j.check.Name, Severity: critical, Problem: problem}
 	set, obstacle := j.copies()
 	if obstacle == "" {
-		fix = append(fix, j.describeLogs(set))
-	}
-	fix = append(fix, "Only if no quorum can return, stop all members, and copy each data directory that is left to "+
-		copiesDir+"/NAME on one machine, with the files of any --wal-dir in its member/wal."+j.describeOddNames())
-	const compare = " This command ranks all copies, and says what each choice gives up."
-	f := finding{Check: j.check.Name, Severity: critical, Problem: problem, Commands: []string{compareCopies}}
-	if obstacle == "" {
 		f.Choices = set.Choices()
+		f.Logs = strings.TrimSpace(j.describeLogs(set) + " " + set.Doubt())
+	} else {
+		f.Logs = obstacle + ", so the loss cannot be known here."
 	}
-	switch {
-	case obstacle != "":
-		fix = append(fix, obstacle+", so the loss cannot be known here."+compare)
-	case f.Choices[0].Lossless():
-		fix = append(fix, "Then take the first choice. If it is refused, `"+compareCopies+"` has the others.")
-		f.Commands = nil
-	default: // the database of a stopped member, or one that a damaged member has received, may save more
-		fix = append(fix, strings.TrimSpace(set.Doubt()+compare), "It sees more than doctor, so take its first choice. "+
-			"Only if a single directory is left, take the first choice below it.")
-	}
-	f.Fix = strings.Join(fix, " ")
+	f.Fix = strings.Join(append(fix, "Take these steps only if no quorum can return."), " ")
+	f.Steps, f.Commands = j.recoverySteps(f.Choices)
 	j.report.Findings = append(j.report.Findings, f)
+}
+
+// recoverySteps lead up to a choice. The commands belong to the last step.
+func (f facts) recoverySteps(choices []copies.Choice) (steps []cli.Step, commands []string) {
+	steps = []cli.Step{
+		{Text: "Stop all members. They must never run on their old data again."},
+		{Text: "Copy each data directory that is left to " + copiesDir + "/NAME on one machine, with the files of any " +
+			"--wal-dir in its member/wal." + f.describeOddNames()},
+	}
+	if len(choices) > 0 && choices[0].Lossless() {
+		take := "Take the first choice. If it is refused, `" + compareCopies + "` has the others."
+		return append(steps, cli.Step{Text: take}), nil
+	}
+	// The database of a stopped member, or one that a damaged member has received, may save more.
+	rank := compareCopies
+	if f.backup() != nil {
+		steps = append(steps, cli.Step{Text: "Set BACKUP_URL to the members' --backup-url."})
+		rank += " " + copies.UnknownURL
+	}
+	return append(steps, cli.Step{Text: "Run this, and take its first choice. It sees more than doctor."}), []string{rank}
+}
+
+// backup describes the continuous backup, if a member has one. Members publish only its revision. An entry makes at
+// most one revision, so the backup has at least as many entries more than a database as it has revisions more.
+func (f facts) backup() *copies.Backup {
+	archiving := filter(f.members, func(m *member) bool { return m.metrics[archiveEnd] != nil })
+	if len(archiving) == 0 {
+		return nil
+	}
+	archived := archivedRevision(archiving)
+	b := &copies.Backup{Revision: proto.Revision(archived), Flags: copies.UnknownURL}
+	for _, m := range filter(f.members, (*member).answers) {
+		if own := m.revision(); !m.damaged() && 0 < own && own < archived {
+			b.End.Index = max(b.End.Index, proto.Index(m.state.applied)+proto.Index(archived-own))
+		}
+	}
+	return b
 }
 
 // copies describes the files of the members that run raft, or says what prevents that.
@@ -106,7 +133,7 @@ func (f facts) copies() (set *copies.Set, obstacle string) {
 	case len(silent) > 0:
 		return nil, "The end of the log is not visible on " + names(silent)
 	}
-	set = &copies.Set{Token: f.token, Voters: len(filter(f.members, (*member).voter))}
+	set = &copies.Set{Token: f.token, Backup: f.backup(), Voters: len(filter(f.members, (*member).voter))}
 	first := map[*copies.Copy]proto.Index{}
 	for _, m := range f.members {
 		if m.answers() {

@@ -91,7 +91,7 @@ func TestJudge_RanksTheLogsAndCountsTheLoss(t *testing.T) {
 func TestJudge_HasTheCopiesComparedIfNoRunningMemberHasASoundDatabase(t *testing.T) {
 	l := memberLog{first: 1, commit: 90, last: 90, term: 2, damaged: true}
 	r := judge(withoutQuorum(t, 3, l, l), testLimits)
-	if f := r.Findings[0]; !slices.Contains(f.Commands, compareCopies) || !strings.Contains(f.Fix, "its first choice") {
+	if f := r.Findings[0]; !slices.Contains(f.Commands, compareCopies) || !strings.Contains(text(r), "its first choice") {
 		t.Error(text(r))
 	}
 }
@@ -106,6 +106,33 @@ func TestJudge_PromisesNothingOfALogThatHasLostEntries(t *testing.T) {
 		if first := advice.Choices[0]; first.LossKnown || !strings.Contains(first.Commands[0], "--bump-revision") ||
 			!slices.Contains(advice.Commands, compareCopies) || strings.Contains(advice.Fix, "nothing is lost") {
 			t.Errorf("%s:\n%s", kind, text(r))
+		}
+	}
+}
+
+// The survivors have applied 8 entries, and have revision 70.
+func TestJudge_RanksTheBackupAmongTheLogs(t *testing.T) {
+	l := memberLog{first: 1, commit: 8, last: 10, term: 2}
+	for name, c := range map[string]struct {
+		survivors, archived int
+		first, says         string
+	}{
+		"ahead":                 {1, 170, "backup", "gives up 98 or more entries"},
+		"within an unsure tail": {1, 71, "backup", "may have writes that this lacks"},
+		"within a sure tail":    {2, 71, "snapshot", "unless a member's files are an older copy"},
+		"ahead of a majority":   {2, 170, "backup", "reaches further than all logs"},
+		"level":                 {1, 70, "snapshot", "ends at revision 70"},
+		"unread":                {1, 0, "snapshot", "was not compared"},
+	} {
+		f := withoutQuorum(t, 3, slices.Repeat([]memberLog{l}, c.survivors)...)
+		for _, m := range f.members[:c.survivors] {
+			m.state.applied = l.commit
+			m.publish(t, fmt.Sprint(archiveEnd, " ", c.archived))
+		}
+		r := judge(f, testLimits)
+		first := r.Findings[0].Choices[0].Commands[0]
+		if !strings.HasPrefix(first, "troupectl "+c.first+" restore") || !strings.Contains(text(r), c.says) {
+			t.Errorf("%s:\n%s", name, text(r))
 		}
 	}
 }

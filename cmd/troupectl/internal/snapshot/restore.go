@@ -37,6 +37,9 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 			if r.SourceWAL != nil && r.SourceWAL.Warning != "" {
 				fmt.Fprintln(e.Err, "Warning:", cli.Text(r.SourceWAL.Warning))
 			}
+			if r.SourceWAL != nil {
+				warnOfBackup(e.Err, args[0])
+			}
 			return cli.Print(e, r, func(w io.Writer) {
 				fmt.Fprintf(w, "Restored %s (%s) into %s\n", cli.Text(args[0]), summary(r.Snapshot), cli.Text(r.DataDir))
 				if wal := r.SourceWAL; wal != nil && wal.Dir != "" {

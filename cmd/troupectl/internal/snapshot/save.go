@@ -54,7 +54,7 @@ func saveCommand(e *cli.Env) *cobra.Command {
 
 func save(ctx context.Context, e *cli.Env, path string) (report, error) {
 	if isMemberDatabase(path) {
-		return report{}, errors.New("it is a member's database; to load a backup, use `troupectl snapshot restore`")
+		return report{}, errors.New("it is a member's database; to load a backup, use `troupectl snapshot restore FILE`")
 	}
 	client, endpoint, err := chooseMember(ctx, e)
 	if err != nil {
@@ -95,7 +95,7 @@ func saveToOutput(ctx context.Context, e *cli.Env) error {
 	if err != nil {
 		return fmt.Errorf("the output is not a complete backup: %w", err)
 	}
-	fmt.Fprintf(e.Err, "Snapshot of %s written; check the copy with `troupectl snapshot verify`\n", cli.Size(size))
+	fmt.Fprintf(e.Err, "Snapshot of %s written; check the copy with `troupectl snapshot verify FILE`\n", cli.Size(size))
 	return nil
 }
 
