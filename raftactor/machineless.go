@@ -24,5 +24,5 @@ func (a *raftActor) noteMachineless(e raftcore.NoteMachineless) {
 	}
 	a.log.Warn().Stringer("remote-peer-id", e.Member).Str("remote-peer-name", name).
 		Msg("a member needs older entries than this WAL holds, and this member has no database to send it. " +
-			"Start the other members, or run troupectl doctor")
+			"Start the other members, or run `troupectl doctor`")
 }

@@ -130,7 +130,7 @@ func FinishInstall(d Disk, snapDir, database string, index proto.Index, check fu
 	err := snapdb.Dir{Disk: d, Name: snapDir}.Promote(index, database, check)
 	if err != nil {
 		return fmt.Errorf("%w: the WAL starts at index %d and %s is older: %w; remove this member from the cluster and "+
-			"add it again with an empty data directory, or restore a backup with `troupectl snapshot restore`",
+			"add it again with an empty data directory, or restore a backup, as in docs/recovery.md",
 			ErrFileBehindLog, index, database, err)
 	}
 	return nil

@@ -162,7 +162,7 @@ func (t *Troupe) explainNoLeader() string {
 	}
 	return "there is no leader: start a majority of the voters; only if they are lost for good, " +
 		"--force-new-cluster makes this member the only one again. That gives up the writes which it lacks: " +
-		"troupectl doctor says how many"
+		"`troupectl doctor` says how many"
 }
 
 func (t *Troupe) peerObstacle() string {

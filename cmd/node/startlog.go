@@ -44,6 +44,6 @@ func logServing(log zerolog.Logger, t *Troupe, bound *sockets.Listeners) {
 	for _, a := range state.Alarms {
 		log.Warn().Str("alarm", a.Type.String()).Stringer("member-id", a.Member).
 			Str("member-name", state.Membership.NameOf(a.Member)).
-			Msg("an alarm is raised: writes are refused until its cause is gone and it is disarmed; run troupectl doctor")
+			Msg("an alarm is raised: writes are refused until its cause is gone and it is disarmed; run `troupectl doctor`")
 	}
 }

@@ -51,7 +51,7 @@ func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 			return fmt.Errorf("%w, because of the backup: %s", errOutdated, now.Fault)
 		} else if now != *source && !found.Copy {
 			return fmt.Errorf("%w, because some cluster still writes to the backup; to copy a running cluster, use "+
-				"`troupectl backup restore`, and give the copy a --backup-url of its own", errOutdated)
+				"`troupectl backup restore --url URL`, and give the copy a --backup-url of its own", errOutdated)
 		}
 	}
 	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.queryTimeout())

@@ -89,9 +89,9 @@ func (c *Core) onRolledBack(m *raftpb.Message) {
 	c.rolledBack = true
 	c.emit(Expel{fmt.Errorf("%w: its log ends at index %d, but leader %x knows that it had %d. Check that the right "+
 		"volume is mounted, and that no other process runs as this member. Only if its newer data is lost, run "+
-		"`troupectl member remove %v`, delete its data directory, run `troupectl member add --learner`, start it with "+
-		"--initial-cluster-state=existing, and promote it", rafterr.ErrDataRolledBack, c.log.last(), m.GetFrom(),
-		m.GetCommit(), c.cfg.Member)})
+		"`troupectl member remove %v`, delete its data directory, run `troupectl member add NAME --learner "+
+		"--peer-urls=URLS`, start it with --initial-cluster-state=existing, and promote it", rafterr.ErrDataRolledBack,
+		c.log.last(), m.GetFrom(), m.GetCommit(), c.cfg.Member)})
 }
 
 // shortenFirstElection skips most of the first election timeout once a peer is reached, so that a cluster that starts

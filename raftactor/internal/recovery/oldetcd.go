@@ -26,8 +26,8 @@ var (
 	errV2Members = fmt.Errorf("%w: the database lists other members than the v2 store", ErrOldEtcd)
 )
 
-const oldEtcdAdvice = "Or run `etcdctl snapshot save` against it, and restore that backup, which has no v2 keys, " +
-	"into new directories with `troupectl snapshot restore`. The data is sound; keep it"
+const oldEtcdAdvice = "Or run `troupectl snapshot save FILE` against it, and restore that backup, which has no " +
+	"v2 keys, into new directories with `troupectl snapshot restore FILE`. The data is sound; keep it"
 
 // CheckOldEtcd refuses a data directory of etcd 3.5 or older that would open only in part. Those versions rebuild a v2
 // store from the last .snap file and the WAL, and take their members from it. troupe reads only the database, and its

@@ -161,7 +161,7 @@ func (a *versionsActor) look(self actors.Self[versionsMessage]) {
 	case step == downgradeStuck:
 		a.cfg.Logger.Error().Str("downgrade-target", facts.target).Str("cluster-version", facts.cluster).
 			Str("minimal-server-version", facts.lowest).Msg("Cannot downgrade from minimal-server-version to " +
-			"downgrade-target: cancel the downgrade (etcdctl downgrade cancel)")
+			"downgrade-target: cancel the downgrade with `troupectl downgrade cancel`")
 	case request != nil:
 		a.propose(self, term, step, request)
 		return

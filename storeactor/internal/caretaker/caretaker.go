@@ -292,7 +292,7 @@ func (c *caretaker) leave(a codec.Alarm) {
 	}
 	c.left = a.By
 	c.cfg.Logger.Info().Msg("alarm NOSPACE was raised by hand: --quota-auto-disarm leaves it to whoever raised it " +
-		"(troupectl alarm disarm)")
+		"(`troupectl alarm disarm`)")
 }
 
 // remedy says what helps: free pages come back by a defragmentation, and nothing else brings any.

@@ -48,7 +48,7 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 		}
 		if _, err := keys.result(); err != nil {
 			return fmt.Errorf("%w; if this repeats, the sender's database is damaged: choose another leader with "+
-				"`troupectl move-leader`, or overwrite the affected key and compact", err)
+				"`troupectl move-leader MEMBER`, or overwrite the affected key and compact", err)
 		}
 		r := &Buckets{View: view}
 		err := errors.Join(r.readLeases(), r.readAlarms(), r.readAuthRecords())

@@ -52,7 +52,7 @@ func (a Archive) RecordedOwner(ctx context.Context) (*Owner, error) {
 	}
 	return &Owner{Recorded: true, number: number, Clusters: []Claim{{Cluster: last.Cluster()}},
 		Damage: fmt.Errorf("the backup's owner is unknown, because %w. Only cluster %s, which wrote last, goes on "+
-			"writing. Name the owner with `troupectl backup transfer --to CLUSTER-ID`", fault, last.Cluster())}, nil
+			"writing. Name the owner with `troupectl backup transfer --to CLUSTER-ID --url URL`", fault, last.Cluster())}, nil
 }
 
 func (a Archive) readOwner(ctx context.Context, name string, o *Owner) error {

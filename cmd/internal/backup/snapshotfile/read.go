@@ -78,7 +78,7 @@ func extract(ctx context.Context, w io.Writer, path string, skipHash bool, progr
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	if f.Lock() != nil {
-		return info, errors.New("the file is in use by a running member: stop it, or use `troupectl snapshot save`")
+		return info, errors.New("the file is in use by a running member: stop it, or use `troupectl snapshot save FILE`")
 	}
 	if info.Bytes, err = f.Size(); err != nil {
 		return info, err

@@ -114,8 +114,8 @@ func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database st
 			"ran with --wal-dir, restore again with --source-wal-dir to keep its last writes", dir)}, nil
 	}
 	if errors.Is(err, walmatch.ErrGap) || errors.Is(err, walmatch.ErrOwnWALAhead) {
-		return nil, fmt.Errorf("the WAL in %s cannot be applied: %w. `troupectl data verify` with the directories of all "+
-			"members says what can be restored, and what that gives up", dir, err)
+		return nil, fmt.Errorf("the WAL in %s cannot be applied: %w. `troupectl data verify DIR...` with the "+
+			"directories of all members says what can be restored, and what that gives up", dir, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the WAL in %s cannot be applied: %w. Pass the member's WAL with --source-wal-dir; %s", dir,
@@ -132,7 +132,8 @@ func (o *RestoreOptions) readSourceWAL(source, dir string, db raftactor.Database
 	wal *raftactor.Recovered, warning string, err error) {
 	wal, err = raftactor.InspectLog(disk.ReadOnly(), dir, db.Index)
 	if damage, ok := errors.AsType[*raftactor.LogDamage](err); ok {
-		return nil, "", fmt.Errorf("%s is damaged at offset %d (see `troupectl data verify`)", damage.File, damage.Offset)
+		return nil, "", fmt.Errorf("%s is damaged at offset %d (see `troupectl data verify DIR`)", damage.File,
+			damage.Offset)
 	}
 	if err != nil {
 		return nil, "", err
@@ -186,7 +187,7 @@ func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string,
 			"--wal-entries=all; %s", dir, all, withoutWAL)
 	}
 	if !sole {
-		result.Warning = "the member was not the only voter. If doctor or `troupectl data verify` has printed this " +
+		result.Warning = "the member was not the only voter. If doctor or `data verify` has printed this " +
 			"command, it has said what is lost. Otherwise another member may hold later writes"
 	}
 	if result.Applied == 0 {

@@ -70,7 +70,7 @@ func discoverCluster(ctx context.Context, c *config.Config, log zerolog.Logger) 
 	switch {
 	case c.InitialClusterState == "existing":
 		return nil, errors.New("discovery URL should not be set when joining existing initial cluster: replace " +
-			"--discovery-endpoints and --discovery-token with the --initial-cluster that `troupectl member add` prints")
+			"--discovery-endpoints and --discovery-token with the --initial-cluster that `member add` has printed")
 	case len(c.AdvertisePeerURLs) == 0:
 		return nil, errors.New("discovery needs --initial-advertise-peer-urls")
 	case strings.ContainsAny(c.Name, "=,"):

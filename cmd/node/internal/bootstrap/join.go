@@ -23,7 +23,7 @@ const slowRequestTimeout = 10 * time.Second
 func Join(ctx context.Context, c *Config) (Plan, error) {
 	if len(c.Cluster) == 1 {
 		return Plan{}, fatal.Mark(errors.New("cannot fetch cluster info from peer urls: with " +
-			"--initial-cluster-state=existing, --initial-cluster must also name the other members; `troupectl member add` " +
+			"--initial-cluster-state=existing, --initial-cluster must also name the other members; `member add` " +
 			"prints the value"))
 	}
 	var plan Plan

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"troupe/cmd/internal/peerurl"
+	"troupe/cmd/internal/shellword"
 	"troupe/proto"
 )
 
@@ -50,7 +51,7 @@ func (c *Config) describeDifference(names []string, members []proto.Member) stri
 		advice := "remove it from --initial-cluster"
 		if name == c.Name {
 			advice = fmt.Sprintf("run `troupectl member add %s --learner --peer-urls=%s` first, and "+
-				"`troupectl member promote` once it runs", name, urls)
+				"`troupectl member promote ID` once it runs", shellword.Quote(name), shellword.Quote(urls))
 		}
 		parts = append(parts, fmt.Sprintf("%s=%s is not a member of the cluster (%s)", name, urls, advice))
 	}

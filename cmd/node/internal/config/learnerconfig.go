@@ -92,7 +92,8 @@ func (c *Config) validateLearner() error {
 func ValidateNewLearner(c *Config) error {
 	if StaysLearner(c.Learner) && c.InitialClusterState == "new" {
 		return fmt.Errorf("--learner-role=%s cannot bootstrap a cluster, whose first members all vote: run "+
-			"`troupectl member add --learner` and start with --initial-cluster-state=existing", c.Learner.Role)
+			"`troupectl member add NAME --learner --peer-urls=URLS` and start with --initial-cluster-state=existing",
+			c.Learner.Role)
 	}
 	return nil
 }

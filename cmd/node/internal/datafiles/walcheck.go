@@ -215,8 +215,8 @@ func (f *Files) missingWAL(cfg *config.Config, seams Seams) error {
 	case walmatch.JustRestored(db):
 		advice = "pass the --wal-dir, or the --initial-cluster and --initial-cluster-token, that the restore was given"
 	case len(db.Membership.Members) > 1:
-		advice += "run `troupectl member remove` for this member, delete its data directory, run " +
-			"`troupectl member add --learner`, start it with --initial-cluster-state=existing, and promote it"
+		advice += "run `troupectl member remove ID` for this member, delete its data directory, run `troupectl " +
+			"member add NAME --learner --peer-urls=URLS`, start it with --initial-cluster-state=existing, and promote it"
 	default:
 		advice += "restore from a snapshot, or save the database with `" + dir.SalvageCommand() + "`"
 	}

@@ -130,8 +130,8 @@ func (c *Config) attempt(ctx context.Context, clientConfig *clientv3.Config) (st
 func checkAdmission(members []registration, local registration, size int) error {
 	others := slices.DeleteFunc(slices.Clone(members), func(m registration) bool { return m.key == local.key })
 	if len(others) == size {
-		return fmt.Errorf("%w: its members are %s; use `etcdctl member add --learner` and `member promote` to join it, "+
-			"or a new --discovery-token for a new cluster", errFull, initialCluster(members))
+		return fmt.Errorf("%w: its members are %s; run `troupectl member add NAME --learner --peer-urls=URLS` to join it, "+
+			"or use a new --discovery-token for a new cluster", errFull, initialCluster(members))
 	}
 	keys := map[string]string{}
 	for _, m := range append(others, local) {

@@ -124,7 +124,7 @@ func (b *Backup) grownSince(ctx context.Context, source *formation.Backup, clust
 		return "", nil
 	}
 	return SupersededError(fmt.Sprintf("the backup at %s holds entries of another cluster that were not there when this "+
-		"one was founded; `troupectl backup list` shows them", b.Store)), nil
+		"one was founded; `troupectl backup list %s` shows them", b.Store, b.sourceFlags())), nil
 }
 
 // IsSuperseded reports whether an error of Check is a verdict.

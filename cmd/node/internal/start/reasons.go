@@ -83,13 +83,13 @@ func (o *Opener) waysOut() string {
 	if repair.Enabled(o.Config) {
 		rejoin = "this member can rejoin"
 	}
-	restore := "go back to a snapshot with `troupectl snapshot restore`"
+	restore := "go back to a snapshot, as in docs/recovery.md"
 	if o.Backup != nil {
-		restore = fmt.Sprintf("restore the archive at %s with `troupectl backup restore`", o.Backup.Store)
+		restore = fmt.Sprintf("restore the archive at %s, as in docs/recovery.md", o.Backup.Store)
 	}
 	salvage := walmatch.Dir{Data: config.DataDir(o.Config), WAL: o.Config.WALDir}.SalvageCommand()
 	return "Keep these files. If other members have a quorum, " + rejoin + " with empty directories. If they have " +
-		"none, these files may hold writes that the others lack: `troupectl data verify` with the directories of all " +
+		"none, these files may hold writes that the others lack: `troupectl data verify DIR...` with the files of all " +
 		"members says how to keep them. If no member is sound, " + restore + ". As a last resort, `" + salvage +
 		"` saves what can be read, which may include wrong values"
 }
