@@ -40,6 +40,11 @@ func main() {
 	silenceGRPC()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // a second signal ends the process at once
+	root, e := newRoot()
+	os.Exit(e.Execute(ctx, root))
+}
+
+func newRoot() (*cobra.Command, *cli.Env) {
 	root := &cobra.Command{
 		Use: "troupectl", Version: buildinfo.String(),
 		Long: "troupectl reads, writes, inspects, maintains and backs up a troupe or etcd cluster.\n\n" +
@@ -65,7 +70,7 @@ func main() {
 			})
 		},
 	})
-	os.Exit(e.Execute(ctx, root))
+	return root, e
 }
 
 // silenceGRPC drops gRPC's own log unless a variable asks for it. It reports harmless things as errors, such as that

@@ -46,7 +46,7 @@ func CompareClusters(endpoints []string, headers []*pb.ResponseHeader) error {
 	}
 	return fmt.Errorf("%w%s\n  Each request reaches only one of them. Give troupectl and all clients the endpoints of "+
 		"one cluster.\n  If a member was restored or started with other cluster flags by mistake, run\n"+
-		"  \"troupectl doctor\" with only the endpoints of the cluster to keep: it shows how to bring it back",
+		"  \"troupectl doctor --endpoints URLS\" with only those of the cluster to keep: it shows how to bring it back",
 		ErrSeveralClusters, &list)
 }
 

@@ -53,6 +53,7 @@ func History(e *cli.Env) *cobra.Command {
 	keys.addFlags(cmd)
 	h := history{env: e}
 	cmd.Flags().Int64Var(&h.from, "rev", 0, "leave out the changes before this revision")
+	cli.Decimal(cmd.Flag("rev"))
 	cmd.Flags().BoolVar(&h.deletions, "deletions", false, "list only deletions")
 	cmd.Flags().BoolVar(&h.keysOnly, "keys-only", false, "leave out the values")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {

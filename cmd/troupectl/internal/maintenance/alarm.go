@@ -139,8 +139,8 @@ func warnOverQuota(ctx context.Context, e *cli.Env) {
 			fmt.Fprintf(e.Err, "Warning: %s does not answer; if it is over its quota, it will raise NOSPACE again\n", name)
 		case s.GetDbSizeQuota() > 0 && s.DbSize >= s.DbSizeQuota:
 			fmt.Fprintf(e.Err, "Warning: the database of %s is still over its quota (%s of %s, %s in use), so the next put "+
-				"can raise NOSPACE again\n  \"troupectl doctor\" shows how to free space\n", name, cli.Size(s.DbSize),
-				cli.Size(s.DbSizeQuota), cli.Size(s.DbSizeInUse))
+				"can raise NOSPACE again\n  `%s` shows how to free space\n", name, cli.Size(s.DbSize),
+				cli.Size(s.DbSizeQuota), cli.Size(s.DbSizeInUse), e.CommandLine("doctor"))
 		}
 	}
 }

@@ -41,8 +41,8 @@ func Compact(e *cli.Env) *cobra.Command {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 0 { // no default, because a compaction cannot be undone
 			return errors.New("say how much history to discard\n" +
-				"  troupectl compact current     all of it; the current keys stay\n" +
-				"  troupectl compact REVISION    what is older; \"troupectl status\" shows the current revision")
+				"  `troupectl compact current` discards all of it; the current keys stay\n" +
+				"  `troupectl compact REVISION` discards what is older; \"troupectl status\" shows the current revision")
 		}
 		revision, err := strconv.ParseInt(args[0], 10, 64)
 		if args[0] != currentRevision && (err != nil || revision < 0) {
