@@ -37,11 +37,18 @@ func Transient(err error) bool {
 	return kv.Resumable(err) || cli.RefusedByLearner(err)
 }
 
+func staleToken(err error) bool {
+	return errors.Is(err, rpctypes.ErrGRPCInvalidAuthToken) || errors.Is(err, rpctypes.ErrGRPCAuthOldRevision)
+}
+
 // Renew tries until it succeeds, is refused, or ctx ends. The lease then lives for at least its TTL from sent.
 func (r *Renewer) Renew(ctx context.Context) (_ *clientv3.LeaseKeepAliveResponse, sent time.Time, _ error) {
 	patience := firstPatience
+	if deadline, ok := ctx.Deadline(); ok { // a short TTL must still leave time for a second attempt
+		patience = min(patience, time.Until(deadline)/3)
+	}
 	for {
-		reused := r.stream != nil // its token may have expired, and a new stream logs in again
+		reused := r.stream != nil // what has ended an old stream need not stop a new one
 		sent = time.Now()
 		answer, err := r.attempt(ctx, patience)
 		switch {
@@ -51,6 +58,7 @@ func (r *Renewer) Renew(ctx context.Context) (_ *clientv3.LeaseKeepAliveResponse
 			return &clientv3.LeaseKeepAliveResponse{ResponseHeader: answer.Header, ID: r.ID, TTL: answer.TTL}, sent, nil
 		case errors.Is(err, context.DeadlineExceeded):
 			patience *= 2
+		case r.Client.Username != "" && staleToken(err): // the next stream logs in again
 		case !reused && !Transient(err):
 			return nil, sent, rpctypes.Error(err)
 		}
