@@ -162,6 +162,6 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 
 // subcommands are those of etcd that troupe does not have, with what to do instead.
 var subcommands = map[string]string{
-	"gateway":    "a TCP proxy in front of the members, HAProxy or envoy for instance, does the same",
-	"grpc-proxy": "clients balance over all members themselves; a gRPC proxy such as envoy does the rest",
+	"gateway":    "keep `etcd gateway`, which works in front of troupe, or use any TCP proxy",
+	"grpc-proxy": "keep `etcd grpc-proxy`, which works in front of troupe",
 }
