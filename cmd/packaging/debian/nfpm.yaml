@@ -11,7 +11,6 @@ description: |-
   replicated key-value store compatible with etcd v3
   Contains the server troupe, the client troupectl and a systemd unit.
 depends: [passwd]
-suggests: [etcd-client]
 contents:
   - {src: troupe, dst: /usr/bin/troupe}
   - {src: troupectl, dst: /usr/bin/troupectl}

@@ -9,7 +9,7 @@ func TestInstall_DebHasItsManualAndLeavesEtcdctlToDebian(t *testing.T) {
 	skipWithout(t, "dpkg-deb")
 	run(t, "dpkg-deb", "--extract", deb, dir)
 	checkLinks(t, dir+"/usr/share/doc/troupe")
-	if got := run(t, "dpkg-deb", "--field", deb, "Suggests", "Conflicts", "Breaks"); got != "Suggests: etcd-client" {
+	if got := run(t, "dpkg-deb", "--field", deb, "Suggests", "Conflicts", "Breaks"); got != "" {
 		t.Errorf("the package has %q", got)
 	}
 	if got := run(t, "ls", dir+"/usr/bin"); got != "troupe\ntroupectl" {

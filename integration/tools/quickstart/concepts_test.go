@@ -1,4 +1,4 @@
-//go:build compat
+//go:build slow
 
 package quickstart
 
@@ -14,20 +14,20 @@ import (
 
 // TestConcepts types the page's commands into one shell, and expects the output that the page shows.
 func TestConcepts(t *testing.T) {
+	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the manual")
 	page, err := os.ReadFile("../../../docs/concepts.md")
 	must(t, err)
 	troupe, err := harness.BinaryPath(harness.Troupe)
 	must(t, err)
-	etcdctl := harness.Peer(t, "etcdctl")
 	base := harness.FreePorts(t, 2)
 	sh := startShell(t, base)
+	sh.restrictPath(t, "grep cut sleep")
 	// The page's sleep waits for a lease to expire, which takes longer on a busy machine.
-	sh.enter(t, fmt.Sprintf(`etcdctl() { %q "$@"; }
-sleep() { while troupectl get /workers/a | grep -q .; do command sleep 0.2; done; }
-%q --listen-client-urls http://127.0.0.1:%[3]d --advertise-client-urls http://127.0.0.1:%[3]d \
-  --listen-peer-urls http://127.0.0.1:%[4]d 2>m1.log &`, etcdctl, troupe, base, base+1))
+	sh.enter(t, fmt.Sprintf(`sleep() { while troupectl get /workers/a | grep -q .; do command sleep 0.2; done; }
+%q --listen-client-urls http://127.0.0.1:%[2]d --advertise-client-urls http://127.0.0.1:%[2]d \
+  --listen-peer-urls http://127.0.0.1:%[3]d 2>m1.log &`, troupe, base, base+1))
 
 	blocks := regexp.MustCompile("(?s)```console(\n.*?)\n```").FindAllStringSubmatch(string(page), -1)
 	if len(blocks) == 0 {

@@ -9,6 +9,13 @@ import (
 	"troupe/integration/tools/manual"
 )
 
+// restrictPath leaves only troupe's two programs and the named system tools on the shell's PATH.
+func (sh *shell) restrictPath(t *testing.T, tools string) {
+	sh.enter(t, `mkdir only
+for program in troupe troupectl `+tools+`; do ln -s "$(unset -f $program; command -v $program)" only/; done
+PATH=$PWD/only`)
+}
+
 // guideBlocks returns the shell code of the named sections of a page in docs.
 func guideBlocks(t *testing.T, page string, headings ...string) (blocks []string) {
 	text, err := os.ReadFile("../../../docs/" + page)

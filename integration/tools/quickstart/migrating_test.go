@@ -12,10 +12,10 @@ import (
 )
 
 // swapBesideALearner runs the guide's checks while an ordinary learner, which refuses them, is listed with its URL.
-const swapBesideALearner = `retry etcdctl member add m5 --learner --peer-urls http://127.0.0.1:5380
+const swapBesideALearner = `retry troupectl member add m5 --learner --peer-urls http://127.0.0.1:5380
 member 5 --initial-cluster $CLUSTER,m5=http://127.0.0.1:5380 --initial-cluster-state existing
 listed() { test -n "$(id_of m5)"; }
-retry listed && swap troupe 5 2>&1 && etcdctl member remove $(id_of m5)
+retry listed && swap troupe 5 2>&1 && troupectl member remove $(id_of m5)
 wait $(cat m5.pid) || true; rm -r m5.etcd`
 
 // TestMigratingGuide types the guide's code blocks into one shell, with etcd 3.5 as etcd.
@@ -23,8 +23,8 @@ func TestMigratingGuide(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "it shares a cluster with etcd 3.5")
 	sh, move := startSites(t)
-	sh.enter(t, fmt.Sprintf("ln -s %q bin/etcd; ln -s %q bin/etcdctl; sleep() { command sleep 0.5; }",
-		harness.Peer(t, "etcd-3.5"), harness.Peer(t, "etcdctl")))
+	sh.enter(t, fmt.Sprintf("ln -s %q bin/etcd; sleep() { command sleep 0.5; }",
+		harness.Peer(t, "etcd-3.5")))
 	const hash = `http://\S+, (\d+), \d+\n`
 	hashes := func(members int) string { return fmt.Sprintf("(%s){%d}$", hash, members) }
 	outcomes := []string{
