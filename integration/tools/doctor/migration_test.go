@@ -45,8 +45,8 @@ func TestMigration_FollowingTheStepsEndsOnTroupe(t *testing.T) {
 				back = ".*swap any member back to etcd " + version
 			}
 			if kind == harness.Etcd35 {
-				command := o.says("run etcdctl (downgrade cancel)" + back)
-				o.apply(finding{Commands: []string{harness.Peer(t, "etcdctl") + " --endpoints " + o.at.URL + " " + command}})
+				command := o.says("run `(troupectl downgrade cancel --endpoints=[^`]+)`" + back)
+				o.apply(finding{Commands: []string{command}})
 			}
 			o.says("not applicable: .*migration")
 			o.healthy("hash", "version")
