@@ -27,6 +27,9 @@ func TestSecurityGuide(t *testing.T) {
 		if !slices.Contains(rescue, block) {
 			sh.enter(t, move(block))
 		}
+		if strings.Contains(block, "Trust only the new CA") {
+			sh.enter(t, "troupectl doctor --sample 0 >report || true; cat report", `\npassed: .*certificates`)
+		}
 	}
 	want := `(?s)OK\n(\w+, \w*started, [^\n]*\n){3}.*greeting\nhello\n.*Authentication Enabled\nOK\n.*\ndenied\nOK\n$`
 	if !regexp.MustCompile(want).MatchString(sh.read("screen")) {
