@@ -36,7 +36,10 @@ func underLock(t *testing.T, c tool, ttl, script string) *process {
 }
 
 func startHolder(t *testing.T, c tool, ttl string) holder {
-	p := underLock(t, c, ttl, stubborn)
+	return awaitHolder(t, underLock(t, c, ttl, stubborn))
+}
+
+func awaitHolder(t *testing.T, p *process) holder {
 	p.out.await(t, "\n")
 	words := strings.Fields(p.out.String())
 	h := holder{p, words[0], words[1], words[2:]}
@@ -144,6 +147,56 @@ func TestLock_PassesOnSignalsAndTheExitStatus(t *testing.T) {
 	service := underLock(t, c, longTTL, "(while test -e /proc/$PPID; do sleep 0.1; done; echo survived) &")
 	service.out.await(t, "survived")
 	equal(t, service.exitCode(), 0)
+}
+
+func TestLock_EndsItsCommandAfterCtrlZ(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	// The kernel ignores Ctrl-Z unless a shell with job control could continue the job.
+	shell := tool{path: "bash", env: c.env}.with("PATH=" + os.Getenv("PATH"))
+	p, keyboard := shell.inTerminal(t, "-mc", `"$0" lock l -- sh -c "$1"; read; fg`, c.path, stubborn)
+	h := awaitHolder(t, p)
+	rival := h.startRival(t, c)
+	fmt.Fprint(keyboard, "\x1a")
+	rivalExit := rival.exitCode()
+	fmt.Fprintln(keyboard)
+	p.out.await(t, "lost the claim")
+	equal(t, rivalExit, 0)
+}
+
+func TestLock_InterruptsEachProcessOnce(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL).with("PATH=" + os.Getenv("PATH"))
+	const script = `trap 'echo inside' INT; trap 'echo ended; exit' TERM
+setsid -f sh -c "trap 'echo outside; exit' INT; echo ready; $0"
+eval "$0"`
+	const idle = `i=0; while [ $((i += 1)) -lt 300 ]; do sleep 1 & wait; done`
+	for _, typed := range []bool{true, false} {
+		p, keyboard := c.inTerminal(t, "lock", "l", longTTL, "--", "sh", "-c", script, idle)
+		p.out.await(t, "ready")
+		if typed {
+			fmt.Fprint(keyboard, "\x03")
+		} else {
+			must(t, p.Process.Signal(syscall.SIGINT))
+		}
+		p.out.await(t, "outside")
+		must(t, p.Process.Signal(syscall.SIGTERM))
+		p.out.await(t, "ended")
+		equal(t, strings.Count(p.out.String(), "inside"), 1)
+	}
+}
+
+func TestLock_NamesAPermanentKeyInItsWay(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	c.ok(t, "put", "l/setting", "1")
+	p := underLock(t, c, longTTL, "true")
+	p.err.await(t, `"l/setting", which never expires`)
+	c.ok(t, "del", "l/setting")
+	equal(t, p.exitCode(), 0)
 }
 
 func TestTerminal_ServesALockedCommandAndANewPassword(t *testing.T) {

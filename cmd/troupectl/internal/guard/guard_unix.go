@@ -22,6 +22,8 @@ const (
 	orphanGrace = 5 * time.Second
 	// pollInterval is the pause between two searches for processes that should have ended.
 	pollInterval = 20 * time.Millisecond
+	// groupSignalWait is how long the guard waits for its own copy of a signal that the caller has got.
+	groupSignalWait = 250 * time.Millisecond
 )
 
 // sharedClock reads a clock that is the same in all processes, and that nobody sets.
@@ -43,7 +45,7 @@ func Main(command []string) int {
 	orders := make(chan order)
 	go readOrders(orders)
 	first := <-orders
-	if first.Deadline <= sharedClock() {
+	if first.Deadline <= sharedClock() || len(signals) > 0 {
 		return exitSignaled
 	}
 	cmd := exec.Command(command[0], command[1:]...)
@@ -52,6 +54,8 @@ func Main(command []string) int {
 		fmt.Fprintln(os.Stderr, "Error:", err)
 		return 1
 	}
+	// Ctrl-Z must not stop the guard. Any earlier, the command would inherit this.
+	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
 	return supervise(cmd.Process.Pid, first.Deadline, orders, signals)
 }
 
@@ -86,7 +90,7 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 			}
 			if next.Signal != 0 {
 				sent = next.Signal
-				signalTree(pid, sent)
+				forward(pid, next, signals)
 			}
 		case result := <-exited:
 			if result.Exited() {
@@ -110,6 +114,22 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 			return status
 		}
 	}
+}
+
+// forward passes on the caller's signal. Ctrl-C has reached the whole process group already, and many programs take a
+// second SIGINT as the order to skip their cleanup.
+func forward(pid int, o order, own <-chan os.Signal) {
+	if o.Signal == syscall.SIGINT {
+		select {
+		case received := <-own:
+			if received == o.Signal {
+				signalOtherGroups(pid, o.Signal)
+				return
+			}
+		case <-time.After(min(groupSignalWait, o.Deadline-sharedClock())):
+		}
+	}
+	signalTree(pid, o.Signal)
 }
 
 // reap collects the command and the orphans that this process adopts, and closes gone when none of them is left.

@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// Argument, as troupectl's first argument, makes it a guard. The command follows.
+// Argument makes troupectl a guard if it comes first. The command follows.
 const Argument = "__guard"
 
 // order is a message to the guard. The first one starts the command.

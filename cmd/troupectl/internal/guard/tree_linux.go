@@ -24,14 +24,31 @@ func startTree(cmd *exec.Cmd) error {
 // awaitUnadopted has nothing to wait for, because every orphan is adopted.
 func awaitUnadopted(int) {}
 
-// signalTree signals all descendants of this process. Parents come first, or a shell would go on to its next line.
+// signalTree signals all descendants of this process.
 func signalTree(_ int, sig syscall.Signal) {
+	for _, pid := range descendants() {
+		_ = syscall.Kill(pid, sig) // it may have ended
+	}
+}
+
+// signalOtherGroups signals the descendants that have left this process's group.
+func signalOtherGroups(_ int, sig syscall.Signal) {
+	for _, pid := range descendants() {
+		if group, err := syscall.Getpgid(pid); err == nil && group != syscall.Getpgrp() {
+			_ = syscall.Kill(pid, sig) // it may have ended
+		}
+	}
+}
+
+// descendants lists parents first. If its child were signaled before it, a shell would go on to its next line.
+func descendants() (all []int) {
 	children := childrenByParent()
 	for queue := children[os.Getpid()]; len(queue) > 0; {
 		pid := queue[0]
-		_ = syscall.Kill(pid, sig) // it may have ended
+		all = append(all, pid)
 		queue = append(queue[1:], children[pid]...)
 	}
+	return all
 }
 
 func childrenByParent() map[int][]int {

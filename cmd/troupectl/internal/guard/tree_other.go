@@ -24,3 +24,6 @@ func awaitUnadopted(command int) {
 func signalTree(command int, sig syscall.Signal) {
 	_ = syscall.Kill(-command, sig) // all may have ended
 }
+
+// signalOtherGroups leaves nobody out, because the command has a group of its own.
+func signalOtherGroups(command int, sig syscall.Signal) { signalTree(command, sig) }

@@ -76,6 +76,10 @@ func (s *session) awaitTurn(ctx context.Context, value string) (*clientv3.GetRes
 		if len(ahead.Kvs) == 0 {
 			return s.readOwn(ctx, created)
 		}
+		if ahead.Kvs[0].Lease == 0 {
+			fmt.Fprintf(s.env.Err, "Warning: waiting for the key %q, which never expires; choose a NAME with no data under it\n",
+				ahead.Kvs[0].Key)
+		}
 		s.awaitChange(ctx, string(ahead.Kvs[0].Key), ahead.Header.Revision)
 	}
 }
