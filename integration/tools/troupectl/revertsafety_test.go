@@ -70,6 +70,11 @@ func TestRevert_GivesNoNewLeaseToAPermanentKeyOrALock(t *testing.T) {
 	r.put("/k", "permanent")
 	matches(t, r.ok(t, "revert", "/", "--prefix", "-y", toRevision(target), "--lease-ttl=1h"), "permanent by now: 1")
 	r.expect("", map[string]keyState{"/k": {value: "permanent"}})
+
+	forced := r.revert("/", "--prefix", toRevision(target), "--lease-ttl=1h", "--include-locks")
+	equal(t, len(r.state("", 0)), 2)
+	r.paste(forced.Undo)
+	r.expect("", map[string]keyState{"/k": {value: "permanent"}})
 }
 
 func TestRevert_ReadsRevisionsAsDecimalAndHintsAtThePrefix(t *testing.T) {

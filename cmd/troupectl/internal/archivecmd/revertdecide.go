@@ -60,6 +60,7 @@ func (p *revertPlan) undoOptions() (o leaseOptions) {
 		case !k.planned.writes():
 		case k.isLock():
 			o.includeLocks = true
+			o.includeLeased = o.includeLeased || k.oldLeaseEnded // on a new lease, it no longer looks like a lock
 		case k.oldLease != 0:
 			o.includeLeased = true
 		}

@@ -30,7 +30,7 @@ var remedies = []struct{ cause, remedy string }{
 	{"authentication failed", "check --user and the password"},
 	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user"},
 	{"etcdserver: permission denied",
-		`use another --user, or grant access with "troupectl role grant-permission ROLE readwrite KEY"`},
+		`use another --user, or grant access with "troupectl role grant-permission ROLE readwrite KEY --user root"`},
 	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
 	{"is a future revision", `"troupectl status" shows the current revision`},
 	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},

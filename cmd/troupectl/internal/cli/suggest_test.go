@@ -34,3 +34,17 @@ func TestSuggestionsGetTheFlagsThatTheyNeed(t *testing.T) {
 		}
 	}
 }
+
+func TestADeniedUserIsNotToldToGrantItselfAccess(t *testing.T) {
+	root := &cobra.Command{Use: "troupectl", RunE: func(*cobra.Command, []string) error {
+		return errors.New("etcdserver: permission denied")
+	}}
+	root.AddCommand(&cobra.Command{Use: "role"})
+	root.SetArgs([]string{"--user=app:secret"})
+	var out strings.Builder
+	root.SetErr(&out)
+	New(root).Execute(t.Context(), root)
+	if !strings.HasSuffix(out.String(), "KEY --user root\"\n") {
+		t.Error(&out)
+	}
+}
