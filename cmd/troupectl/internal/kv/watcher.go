@@ -27,6 +27,10 @@ const (
 	progressInterval = time.Second
 	// endInterval takes its place in a watch that ends. A member answers only once it has sent all earlier events.
 	endInterval = 200 * time.Millisecond
+	// etcd's grpc-proxy answers no such request, and logs an error for each. So after silentIntervals without an answer,
+	// a watch that does not end asks only once in sparseIntervals, and one that ends says what it is waiting for.
+	silentIntervals = 25
+	sparseIntervals = 60
 )
 
 var errStaleToken = errors.New("the login has expired")
@@ -50,6 +54,8 @@ type watcher struct {
 	established, interrupted bool
 	// progressWanted makes the watcher deliver the next reply to requestProgress.
 	progressWanted atomic.Bool
+	// unanswered counts the intervals since the last report of progress.
+	unanswered atomic.Int64
 }
 
 // run watches until ctx ends or the watch cannot continue. Once established, it outlasts an outage of any length.
@@ -104,7 +110,8 @@ func (w *watcher) follow(ctx context.Context) error {
 	if w.through != 0 {
 		interval = endInterval
 	}
-	go requestProgress(ctx, stream, interval)
+	w.unanswered.Store(0)
+	go w.requestProgress(ctx, stream, interval)
 	for w.through == 0 || w.request.StartRevision <= w.through {
 		response, err := stream.Recv()
 		if err != nil {
@@ -117,13 +124,23 @@ func (w *watcher) follow(ctx context.Context) error {
 	return nil
 }
 
-func requestProgress(ctx context.Context, stream pb.Watch_WatchClient, interval time.Duration) {
+func (w *watcher) requestProgress(ctx context.Context, stream pb.Watch_WatchClient, interval time.Duration) {
 	progress := &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}
 	for actors.Pause(ctx, interval) == nil {
-		if stream.Send(&pb.WatchRequest{RequestUnion: progress}) != nil {
+		if w.countInterval() && stream.Send(&pb.WatchRequest{RequestUnion: progress}) != nil {
 			return
 		}
 	}
+}
+
+// countInterval reports whether to request the progress in this interval.
+func (w *watcher) countInterval() bool {
+	n := w.unanswered.Add(1)
+	if w.through != 0 && n == silentIntervals {
+		fmt.Fprintln(w.env.Err, "Still reading the history. Behind etcd's grpc-proxy this may never end; "+
+			"name the members in --endpoints instead.")
+	}
+	return w.through != 0 || n <= silentIntervals || n%sparseIntervals == 0
 }
 
 func (w *watcher) handle(r *pb.WatchResponse) error {
@@ -145,6 +162,7 @@ func (w *watcher) handle(r *pb.WatchResponse) error {
 	case len(r.Events) > 0: // a response holds whole revisions
 		*next = r.Events[len(r.Events)-1].Kv.GetModRevision() + 1
 	default:
+		w.unanswered.Store(0)
 		*next = max(*next, r.Header.GetRevision()+1) // this member may lag behind the previous one
 		if r.WatchId == clientv3.InvalidWatchID && !w.progressWanted.Swap(false) {
 			return nil // the reply to requestProgress
