@@ -239,16 +239,6 @@ func BytesResult(revision proto.Revision, body []byte) *proto.Result {
 	return &r.Result
 }
 
-// KeyResult answers a range that found one value. It returns nil if the value is too large for one allocation.
-func KeyResult(revision proto.Revision, kv []byte) *proto.Result {
-	size := sizeBytesField(len(kv)) + sizeVarintField(1)
-	if size > answerSmallBytes {
-		return nil
-	}
-	body := append(appendBytesHead(make([]byte, 0, size), tagRangeKeyValue, len(kv)), kv...)
-	return BytesResult(revision, appendVarintField(body, tagRangeCount, 1))
-}
-
 // GrantResult answers the grant of a lease.
 func GrantResult(revision proto.Revision, l proto.Lease) *proto.Result {
 	body := appendVarintField(nil, tagLeaseID, uint64(l.ID))

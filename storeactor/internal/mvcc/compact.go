@@ -17,8 +17,7 @@ type compaction struct {
 	revision proto.Revision
 	// removed is what the steps so far have dropped from the index.
 	removed Removed
-	// walking says that it has found the queue of obsolete keys dropped, and visits all keys from walkFrom on.
-	walking  bool
+	// walkFrom is the next key to visit.
 	walkFrom []byte
 	// sent says that the backend has been asked to delete.
 	sent bool
@@ -98,15 +97,7 @@ func (m *Machine) CompactionDue() bool { return len(m.compactions) > 0 && !m.com
 // versionsPerKey versions counts as one more. After the last entry it returns the request for the backend.
 func (m *Machine) CompactStep(keys int) *CompactFile {
 	c := m.compactions[0]
-	if m.obsolete.dropped && !c.walking {
-		m.obsolete.dropped = false
-		c.walking = true
-	}
-	step := m.compactQueued
-	if c.walking {
-		step = m.compactWalked
-	}
-	dropped, more := step(c, keys)
+	dropped, more := m.compactWalked(c, keys)
 	c.removed.add(dropped)
 	if more {
 		return nil
@@ -116,12 +107,8 @@ func (m *Machine) CompactStep(keys int) *CompactFile {
 	return &CompactFile{Revision: c.revision, Removed: c.removed}
 }
 
-func (m *Machine) compactQueued(c *compaction, keys int) (dropped []proto.Version, more bool) {
-	for n := 0; n+len(dropped)/versionsPerKey < keys && m.obsolete.due(c.revision); n++ {
-		dropped = m.compactEntry(m.peek(m.obsolete.take()), c.revision, dropped)
-	}
-	return dropped, m.obsolete.dropped || m.obsolete.due(c.revision)
-}
+// walkedPerKey is how many keys a compaction passes in the time that it takes to compact one.
+const walkedPerKey = 16
 
 // compactWalked first lists the keys of its step, because the index cannot change during a walk.
 func (m *Machine) compactWalked(c *compaction, keys int) (dropped []proto.Version, more bool) {
@@ -136,8 +123,6 @@ func (m *Machine) compactWalked(c *compaction, keys int) (dropped []proto.Versio
 			c.walkFrom = copier.keepKey(e)
 		case e.hasHistory() && e.obsoleteFrom() <= c.revision:
 			due = append(due, copier.keepKey(e))
-		default:
-			m.obsolete.add(e, 0)
 		}
 		return !more
 	})
@@ -149,6 +134,15 @@ func (m *Machine) compactWalked(c *compaction, keys int) (dropped []proto.Versio
 		dropped = m.compactEntry(m.peek(key), c.revision, dropped)
 	}
 	return dropped, more
+}
+
+// hasHistory reports whether the entry holds more than the current value.
+func (e *keyEntry) hasHistory() bool { return len(e.closed) > 0 || len(e.live.versions) > 1 }
+
+// obsoleteFrom returns a revision below which no compaction changes an entry with history.
+func (e *keyEntry) obsoleteFrom() proto.Revision {
+	oldest := e.generation(0).versions
+	return oldest[min(1, len(oldest)-1)].Main
 }
 
 // compactEntry replaces an entry by what a compaction at rev leaves of it, and appends the versions that it drops.
@@ -168,11 +162,9 @@ func (m *Machine) compactEntry(e *keyEntry, rev proto.Revision, dropped []proto.
 	case after == e:
 	case after == nil:
 		m.tree.Delete(e.key)
-		return dropped
 	default:
 		m.tree.Set(after)
 	}
-	m.obsolete.add(after, rev+1)
 	return dropped
 }
 

@@ -72,7 +72,6 @@ func (w *writing) deleteEntry(e *keyEntry, tombstone []byte) {
 	kv := codec.KeyValue{Key: e.key}
 	n := kv.Size()
 	event.Key = tombstone[n-len(e.key) : n : n] // the record ends with its key
-	m.obsolete.replacing(e, v.Main)
 	m.cache.Retire(e.live.last())
 	m.tree.SetDeleted(e, v)
 	m.replacementBytes -= e.replacementBytes()

@@ -13,7 +13,7 @@
 //   - Entries: put, deleterange, deleteall, tombstones, txn, lease, alarm, auth, defragnotice.
 //   - The index: index, keyindex, keytree, indexbuilder, freeindex, and recent for what the database lacks.
 //   - Reads: view, rangequery, rangechunk, rangefirst, count, countlog, countmarks, eventsearch, prefetch.
-//   - Compaction: compact, obsolete, removed.
+//   - Compaction: compact, removed.
 //   - Space in the database: quota, prefixtally, keyspacewalk.
 //   - Memory: meter for reads, answermeter for writes, eventmeter for watches, applycost and leaseends for deletions.
 package mvcc

@@ -54,7 +54,6 @@ type Machine struct {
 	tally prefixTally
 
 	compactions []*compaction // in order; the first one is being worked on
-	obsolete    *obsoleteKeys
 
 	// storedRevision is that of the last checkpoint.
 	storedRevision proto.Revision
@@ -360,7 +359,7 @@ func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 		replacementBytes: r.Keys.replacementBytes,
 		applied:          r.Index, term: r.Term, membership: r.Membership,
 		authEnabled: r.AuthEnabled, authRevision: r.AuthRevision, sizes: r.Sizes,
-		leaseTTLMin: leaseTTLMin, quota: cmp.Or(quota, QuotaBytesDefault), obsolete: newObsoleteKeys(r.Keys.tree),
+		leaseTTLMin: leaseTTLMin, quota: cmp.Or(quota, QuotaBytesDefault),
 	}
 	m.cache.GrowFor(m.keys)
 	if r.Membership != nil {

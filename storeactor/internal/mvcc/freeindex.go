@@ -3,7 +3,6 @@ package mvcc
 // FreeIndex makes space for the index of a snapshot. The machine must not execute or compact anything afterwards.
 func (m *Machine) FreeIndex() {
 	m.tree = nil
-	m.obsolete = nil
 	m.tally.due = nil
 }
 

@@ -78,7 +78,6 @@ func processCPU(tb testing.TB) time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// A key with history also has an item in the compaction's queue.
 func TestHeap_AKeyTakesFewBytesAndNoObject(t *testing.T) {
 	const keys = 30_000
 	m := emptyMachine(t)

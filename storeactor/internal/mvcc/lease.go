@@ -29,7 +29,7 @@ type leaseTable struct {
 
 func newLeaseTable() leaseTable {
 	return leaseTable{dirty: true, ends: newLeaseEnds(), leaseView: leaseView{
-		table: newSortedSet(0, func(a, b proto.Lease) bool { return a.ID < b.ID }),
+		table: newSortedSet(func(a, b proto.Lease) bool { return a.ID < b.ID }),
 		keys:  keytree.New[keytree.NoRef](),
 	}}
 }

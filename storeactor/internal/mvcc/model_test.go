@@ -156,7 +156,6 @@ func checkState(rt *rapid.T, r *rig, n *storetest.Naive) {
 	got, err := v.Range(q)
 	compareAnswers(rt, r, &pb.InternalRaftRequest{Range: q}, got, err, want, wantErr)
 	checkCache(rt, r)
-	checkObsolete(rt, r.m)
 	if s.Keys != len(n.At(n.Revision, "\x00", "\x00")) || s.LeaseCount() != len(n.Leases) {
 		rt.Fatalf("%d keys and %d leases", s.Keys, s.LeaseCount())
 	}

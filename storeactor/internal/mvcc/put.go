@@ -94,7 +94,6 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	if e.alive() {
 		m.cache.Retire(e.live.last())
 	}
-	m.obsolete.replacing(e, v.Main)
 	n := e.withPut(v, lease)
 	m.cache.Keep(v, encoded)
 	m.tree.Set(n)

@@ -131,11 +131,6 @@ func (r *reader) inKeyOrder(q *pb.RangeRequest, keys schema.KeyRange, at proto.R
 
 // answerRange executes a range and writes its answer.
 func (r *reader) answerRange(q *pb.RangeRequest) (*proto.Result, error) {
-	if len(q.RangeEnd) == 0 && !q.CountOnly && !q.KeysOnly && defaultOrder(q) && !filtersRevisions(q) {
-		if result, err := r.answerKey(q); result != nil || err != nil {
-			return result, err
-		}
-	}
 	result, err := r.ranged(q, r.revision)
 	defer result.GiveBack()
 	if err != nil {
@@ -145,28 +140,6 @@ func (r *reader) answerRange(q *pb.RangeRequest) (*proto.Result, error) {
 		return nil, err
 	}
 	return codec.NewResult(r.revision, &result), nil
-}
-
-// answerKey answers the most frequent of all requests, the value of one key, in one allocation for the bytes and one
-// for the rest; nil when the value is too large for that.
-func (r *reader) answerKey(q *pb.RangeRequest) (*proto.Result, error) {
-	at, err := r.readRevision(proto.Revision(q.Revision), r.revision)
-	if err != nil {
-		return nil, err
-	}
-	e := r.peek(q.Key)
-	if e == nil {
-		return &proto.Result{Revision: r.revision}, nil
-	}
-	f, ok := e.get(at)
-	if !ok {
-		return &proto.Result{Revision: r.revision}, nil
-	}
-	kv, err := r.value(f)
-	if err != nil {
-		return nil, err
-	}
-	return codec.KeyResult(r.revision, kv), nil
 }
 
 // shown gives the encoded KeyValue as the range shows it.

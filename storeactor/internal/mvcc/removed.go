@@ -23,7 +23,7 @@ type removedRun struct {
 
 // NewRemoved returns a set of the given versions, and sorts the slice.
 func NewRemoved(versions []proto.Version) Removed {
-	r := Removed{newSortedSet(0, func(a, b removedRun) bool { return a.first.Less(b.first) })}
+	r := Removed{newSortedSet(func(a, b removedRun) bool { return a.first.Less(b.first) })}
 	r.add(versions)
 	return r
 }

@@ -7,7 +7,7 @@ import (
 )
 
 type setItem interface {
-	proto.Lease | obsoleteKey | removedRun
+	proto.Lease | removedRun
 }
 
 // sortedSet is a B-tree without locks. It is an interface because Go would compile the generic tree again in every
@@ -18,20 +18,16 @@ type sortedSet[T setItem] interface {
 	Min() (T, bool)
 	Scan(visit func(T) bool)
 	Set(item T) (previous T, replaced bool)
-	// Load is Set, and faster for an item that sorts last.
-	Load(item T) (previous T, replaced bool)
 	Delete(key T) (T, bool)
 	PopMin() (T, bool)
-	Clear()
 	// clone returns a copy that shares its nodes until either set changes them.
 	clone() sortedSet[T]
 }
 
 type btreeSet[T setItem] struct{ *btree.BTreeG[T] }
 
-// newSortedSet returns an empty set. A degree of 0 is the library's default.
-func newSortedSet[T setItem](degree int, less func(a, b T) bool) sortedSet[T] {
-	return btreeSet[T]{btree.NewBTreeGOptions(less, btree.Options{Degree: degree, NoLocks: true})}
+func newSortedSet[T setItem](less func(a, b T) bool) sortedSet[T] {
+	return btreeSet[T]{btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})}
 }
 
 func (s btreeSet[T]) clone() sortedSet[T] { return btreeSet[T]{s.Copy()} }
