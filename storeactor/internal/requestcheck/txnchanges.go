@@ -1,9 +1,6 @@
 package requestcheck
 
 import (
-	"bytes"
-	"slices"
-
 	"github.com/tidwall/btree"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -16,36 +13,11 @@ import (
 // nested txn. Two deletions of a key do not clash. Two kinds of deletion may cover a put, and are executed in order:
 // one with an open end, and one in a nested txn that follows the nested txn with the put.
 func CheckChanges(ops []*pb.RequestOp) error {
-	if len(ops) <= changesPairwiseMax && !slices.ContainsFunc(ops, isTxn) {
-		return checkPairs(ops)
+	if len(ops) == 0 || len(ops) == 1 && ops[0].GetRequestTxn() == nil {
+		return nil
 	}
 	_, err := changesOf(ops)
 	return err
-}
-
-// changesPairwiseMax is the number of operations up to which all pairs are compared, which allocates nothing; a
-// longer list, or a nested one, is judged by ordered sets.
-const changesPairwiseMax = 16
-
-func isTxn(op *pb.RequestOp) bool { return op.GetRequestTxn() != nil }
-
-// checkPairs judges operations that are not nested.
-func checkPairs(ops []*pb.RequestOp) error {
-	for i, op := range ops {
-		put := op.GetRequestPut()
-		if put == nil {
-			continue
-		}
-		for j, other := range ops {
-			if second := other.GetRequestPut(); second != nil && j > i && bytes.Equal(put.Key, second.Key) {
-				return schema.ErrDuplicateKey
-			}
-			if r, ok := closedDeletion(other); ok && r.Contains(put.Key) {
-				return schema.ErrDuplicateKey
-			}
-		}
-	}
-	return nil
 }
 
 // closedDeletion returns the keys that an operation deletes, unless there are none or the range has an open end.
