@@ -157,10 +157,9 @@ func TestUnmarshalLimitsEntries(t *testing.T) {
 	}
 }
 
-func TestUnmarshalKnowsAllFields(t *testing.T) {
-	fields := func(m pb.Message) int { return m.ProtoReflect().Descriptor().Fields().Len() }
-	if fields(&raftpb.Message{}) != 14 || fields(&raftpb.Entry{}) != 4 {
-		t.Fatal("the fields of raftpb.Message or raftpb.Entry changed: update Unmarshal")
+func TestUnmarshalRefusesEntriesHiddenInResponses(t *testing.T) {
+	if _, err := Unmarshal(unhex(t, "7202 3a00")); !errors.Is(err, ErrMalformed) {
+		t.Fatalf("got %v", err)
 	}
 }
 
@@ -171,14 +170,13 @@ func FuzzUnmarshal(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, err := Unmarshal(data)
 		want := new(raftpb.Message)
-		if wantErr := (pb.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, want); wantErr != nil {
-			// Responses are skipped unchecked. Their tag starts with one of these bytes.
-			if !errors.Is(err, ErrMalformed) && bytes.IndexByte(data, 0x72) < 0 && bytes.IndexByte(data, 0xf2) < 0 {
+		wantErr := pb.UnmarshalOptions{DiscardUnknown: true}.Unmarshal(data, want)
+		if wantErr != nil || len(want.Responses) > 0 {
+			if !errors.Is(err, ErrMalformed) {
 				t.Fatalf("got %v, the library says %v", err, wantErr)
 			}
 			return
 		}
-		want.Responses = nil
 		if err != nil || !pb.Equal(got, want) {
 			t.Fatalf("got %v, %v; want %v", got, err, want)
 		}

@@ -106,30 +106,27 @@ func (d *Decoder) entries() (*raftpb.Message, error) {
 	if count > entriesMax {
 		return nil, errTooManyEntries
 	}
-	m := new(message)
+	m := &raftpb.Message{Type: raftpb.MsgApp.Enum(), From: new(d.from), To: new(d.to),
+		Term: new(d.last.term), LogTerm: new(d.last.term), Index: new(d.last.index)}
 	m.Entries = make([]*raftpb.Entry, 0, min(count, uint64(d.in.Buffered()/integerBytes)))
 	for range count {
 		data, err := d.block()
 		if err != nil {
 			return nil, err
 		}
-		if err := m.addEntry(data); err != nil {
+		e := new(raftpb.Entry)
+		if err := unmarshal(data, e); err != nil {
 			return nil, err
 		}
+		m.Entries = append(m.Entries, e)
 	}
 	commit, err := d.integer()
 	if err != nil {
 		return nil, err
 	}
-	m.set(fieldType, uint64(raftpb.MsgApp))
-	m.set(fieldFrom, d.from)
-	m.set(fieldTo, d.to)
-	m.set(fieldTerm, d.last.term)
-	m.set(fieldLogTerm, d.last.term)
-	m.set(fieldIndex, d.last.index)
-	m.set(fieldCommit, commit)
+	m.Commit = &commit
 	d.last.index += count
-	return &m.Message, nil
+	return m, nil
 }
 
 func (d *Decoder) message() (*raftpb.Message, error) {
