@@ -67,3 +67,20 @@ func abandonWrites(t *testing.T, leaderFails bool) {
 		t.Error(err)
 	}
 }
+
+func TestTurns_AnAbandonedDeletionHoldsItsMemoryUntilRaftIsDone(t *testing.T) {
+	const bytes = 20 << 20
+	outcome := actors.NewReply[*proto.Result]()
+	e := newReadyEdge(t, func(c *Config) {
+		withMemory(64 << 20)(c)
+		c.Store = costlyRoom{&keysRoom{fakeRoom: c.Store.(*fakeRoom)}, bytes}
+		c.Raft = busyRaft{c.Raft, outcome, t.Context()}
+	})
+	request := &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}
+	_, err := pb.NewKVClient(e.conn).DeleteRange(within(t), request)
+	if held := e.admission.Stats().ResponseBytes; err == nil || held != bytes {
+		t.Errorf("after %v it holds %d bytes", err, held)
+	}
+	outcome.Send(&proto.Result{})
+	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+}

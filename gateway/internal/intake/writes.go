@@ -101,7 +101,8 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 		}
 		defer func() {
 			if progress.Outcome.Valid() {
-				go in.leaveWhenDone(pass, progress)
+				go in.leaveWhenDone(pass, progress, *reserver)
+				*reserver = admission.Reserver{}
 				return
 			}
 			pass.Committed(progress.Committed())
@@ -129,11 +130,12 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 	return result, err
 }
 
-// leaveWhenDone holds the slot of a write whose caller has left, and charges it. Otherwise a client with short
-// deadlines could put any amount of work into raft, for free. The window bounds the number of these goroutines.
+// leaveWhenDone holds the slot and the memory of a write whose caller has left, and charges it. Otherwise a client with
+// short deadlines could put any amount of work into raft, for free. The window bounds the number of these goroutines.
 //
 // A leader that fails may take the write with it, and raft then waits for its timeout. Others must not wait that long.
-func (in *Intake) leaveWhenDone(pass fair.Pass, progress raftactor.Progress) {
+func (in *Intake) leaveWhenDone(pass fair.Pass, progress raftactor.Progress, memory admission.Reserver) {
+	defer memory.Release()
 	ctx, cancel := in.cfg.Raft.WhileLeader(context.Background(), in.cfg.Raft.Status().Leader)
 	defer cancel()
 	result, err := progress.Outcome.Wait(ctx)
