@@ -27,7 +27,7 @@ var table = []Row{
 	{"a file cannot be read or written",
 		Facts{Files: FilesUnknown},
 		member.VerdictWait, (*look).unknownFiles},
-	{"a flag, a mount or a lock keeps the files from being used",
+	{"a flag or a mount keeps the files from being used",
 		Facts{Files: FilesRefused},
 		member.VerdictRefuse, (*look).refusedFiles},
 	{"there are no files",
