@@ -15,7 +15,7 @@ import (
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
-	"troupe/integration/bench/internal/speed"
+	"troupe/integration/bench/internal/stress"
 )
 
 func TestWriteTable_ReplacesOnlyItsOwnPart(t *testing.T) {
@@ -40,14 +40,11 @@ func TestWriteTable_ReplacesOnlyItsOwnPart(t *testing.T) {
 func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) {
 	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[report.Section]bool{}
 	for _, o := range []runner.Options{
-		{Nodes: 1}, {Scenario: "all"}, {Scenario: "growth"}, {Scenario: "thresholds"}, {Scenario: "failover"},
+		{Nodes: 1}, {Scenario: "all"}, {Scenario: "failover"},
 		{Scenario: "slow-disk"}, {Scenario: floods.Name, Nodes: 1}, {Scenario: kubernetes.SmallName},
 		{Scenario: kubernetes.LargeName}, {Scenario: kubernetes.ReadsName}, {Scenario: "ordinary"},
 	} {
 		manual := []byte(readPage(t, "docs/benchmarks.md"))
-		if o.Scenario == "thresholds" || o.Scenario == "growth" {
-			manual = []byte(readPage(t, "integration/bench/README.md"))
-		}
 		at := sectionOf(o)
 		before, rest, _ := strings.Cut(string(manual), at.Begin)
 		_, after, found := strings.Cut(rest, at.End)
@@ -71,8 +68,7 @@ func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 		"troupe or etcd":   {Nodes: 1, Scale: 1, Only: "both"},
 		"or add -etcd":     {Nodes: 1, Scale: 1, Baseline: "old", Out: "page.md"},
 		"-etcd needs":      {Nodes: 1, Scale: 1, Etcd: true, Scenario: "a"},
-		"whole table":      {Nodes: 1, Scale: 1, Scenario: "a,watch-lag", Out: "page.md"},
-		"with itself":      {Nodes: 1, Scale: 1, Scenario: speed.BackupName, Only: "troupe"},
+		"whole table":      {Nodes: 1, Scale: 1, Scenario: "ordinary", Rows: "0", Out: "page.md"},
 		"leave out -rows":  {Nodes: 3, Scale: 1, Scenario: floods.Name, Rows: "puts", Out: "page.md"},
 		"-length":          {Nodes: 3, Scale: 1, Scenario: floods.Name},
 		"-rows applies":    {Nodes: 1, Scale: 1, Scenario: kubernetes.ReadsName, Rows: "calm"},
@@ -89,7 +85,7 @@ func TestHeadlines_NameFiguresOfEveryScenario(t *testing.T) {
 	set := flag.NewFlagSet("bench", flag.PanicOnError)
 	kube.Declare(set)
 	_ = set.Parse([]string{"-phases=load,outage,join,restart"})
-	for _, s := range slices.Concat(combinable(), standalone(), kube.Scenarios()) {
+	for _, s := range slices.Concat(stress.Scenarios(), standalone(), kube.Scenarios()) {
 		if len(s.Headlines) == 0 && s.Table == nil {
 			t.Errorf("%s has no headline", s.Name)
 		}

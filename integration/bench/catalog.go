@@ -8,28 +8,22 @@ import (
 	"troupe/integration/bench/internal/capacity"
 	"troupe/integration/bench/internal/faults"
 	"troupe/integration/bench/internal/floods"
-	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/largedb"
-	"troupe/integration/bench/internal/locks"
 	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 	"troupe/integration/bench/internal/security"
 	"troupe/integration/bench/internal/speed"
 	"troupe/integration/bench/internal/stress"
-	"troupe/integration/bench/internal/workloads"
 )
-
-// combinable lists the scenarios that can share a run and a table.
-func combinable() []runner.Scenario { return slices.Concat(stress.Scenarios(), workloads.Scenarios()) }
 
 // standalone lists the scenarios that run alone and take no flags of their own.
 func standalone() []runner.Scenario {
-	groups := slices.Concat(security.AuthScenarios(), growth.Scenarios())
-	return append(groups, largedb.SnapshotScenario(), security.IdleTLSScenario(),
-		faults.FailoverScenario(), largedb.ScaleScenario(), largedb.UncachedScenario(), largedb.OversizedScenario(),
-		faults.SlowDiskScenario(), locks.Scenario())
+	return []runner.Scenario{
+		security.LoginScenario(), security.IdleTLSScenario(), faults.FailoverScenario(), faults.SlowDiskScenario(),
+		largedb.SnapshotScenario(), largedb.ScaleScenario(), largedb.OversizedScenario(),
+	}
 }
 
 func named(name string) func(runner.Scenario) bool {
@@ -41,19 +35,10 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 	switch o.Scenario {
 	case "all":
 		return stress.Scenarios(), nil
-	case workloads.Name:
-		return workloads.Scenarios(), nil
-	case security.AuthName:
-		return security.AuthScenarios(), nil
-	case growth.Name:
-		return growth.Scenarios(), nil
 	case floods.Name:
 		return floods.Choose(o.Options)
 	case ordinary.Name:
 		s, err := ordinary.Scenario(o.Rows)
-		return []runner.Scenario{s}, err
-	case growth.ThresholdsName:
-		s, err := growth.ThresholdScenario(o.Rows)
 		return []runner.Scenario{s}, err
 	case kubernetes.SmallName, kubernetes.MediumName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
 		return o.capacity.Choose(o.Scenario)
@@ -63,11 +48,11 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 	}
 	var chosen []runner.Scenario
 	for name := range strings.SplitSeq(o.Scenario, ",") {
-		i := slices.IndexFunc(combinable(), named(strings.TrimSpace(name)))
+		i := slices.IndexFunc(stress.Scenarios(), named(strings.TrimSpace(name)))
 		if i < 0 {
-			return nil, fmt.Errorf("no scenario %q; -list shows them, and only letters and workloads can be combined", name)
+			return nil, fmt.Errorf("no scenario %q; -list shows them, and only letters can be combined", name)
 		}
-		chosen = append(chosen, combinable()[i])
+		chosen = append(chosen, stress.Scenarios()[i])
 	}
 	return chosen, nil
 }
@@ -75,23 +60,14 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 func list(o flags) {
 	speed.ListRows(o.Options)
 	others := []runner.Scenario{
-		{Name: speed.BackupName, Title: speed.BackupTitle},
-		{Name: growth.ThresholdsName, Title: growth.ThresholdsTitle},
 		{Name: floods.Name, Title: floods.Title},
 		{Name: capacity.Name, Title: capacity.Title},
 		{Name: ordinary.Name, Title: ordinary.Title},
 		{Name: speed.PipelineName, Title: speed.PipelineTitle},
 	}
-	for _, s := range slices.Concat(combinable(), standalone(), o.capacity.Scenarios(), others) {
+	for _, s := range slices.Concat(stress.Scenarios(), standalone(), o.capacity.Scenarios(), others) {
 		fmt.Printf("%-16s %s\n", s.Name, s.Title)
 	}
-}
-
-// namesWorkload reports whether a -scenario list names an individual workload.
-func namesWorkload(list string) bool {
-	return slices.ContainsFunc(workloads.Scenarios(), func(s runner.Scenario) bool {
-		return strings.Contains(list, s.Name)
-	})
 }
 
 // scenarioSection keeps the worst case of a Kubernetes load from replacing the usual one.
@@ -108,9 +84,8 @@ func sectionOf(o runner.Options) report.Section {
 	case o.Scenario == floods.Name && o.Nodes > 1:
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
-		workloads.Name, security.AuthName, speed.BackupName, floods.Name, kubernetes.SmallName, kubernetes.LargeName,
-		kubernetes.MediumName, kubernetes.HugeName, kubernetes.ReadsName, growth.Name, growth.ThresholdsName, capacity.Name,
-		ordinary.Name,
+		floods.Name, capacity.Name, ordinary.Name,
+		kubernetes.SmallName, kubernetes.MediumName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

@@ -9,14 +9,12 @@
 //	go run ./integration/bench -scenario snapshot            a 1 GB snapshot sent to a new member
 //	go run ./integration/bench -tls                          puts and ranges with mutual TLS; also with -nodes 3
 //	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
-//	go run ./integration/bench -scenario auth                the cost of tokens, and puts during a flood of logins
+//	go run ./integration/bench -scenario auth-logins         puts during a flood of logins
 //	go run ./integration/bench -scenario failover            what clients see when the leader fails
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
-//	go run ./integration/bench -scenario workloads           watch lag, large puts, memory, a Kubernetes mix
 //	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
 //	go run ./integration/bench -scenario kubernetes-reads    reads that wait for a watch, through restarts and failovers
-//	go run ./integration/bench -scenario backup              puts to three members with and without --backup-url
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows
 //	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows, -tls and -pin
@@ -53,7 +51,6 @@ import (
 
 	"troupe/integration/bench/internal/capacity"
 	"troupe/integration/bench/internal/floods"
-	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/rpc"
@@ -72,7 +69,7 @@ func main() {
 const nodesMax = 9
 
 // withRows are the scenarios that take -rows. The first is the speed table.
-var withRows = []string{"", floods.Name, capacity.Name, speed.PipelineName, ordinary.Name, growth.ThresholdsName}
+var withRows = []string{"", floods.Name, capacity.Name, speed.PipelineName, ordinary.Name}
 
 // flags are the command line.
 type flags struct {
@@ -86,9 +83,9 @@ type flags struct {
 func parseOptions() flags {
 	var o flags
 	flag.StringVar(&o.Rows, "rows", "",
-		"rows of the speed table, floods, capacity, pipeline, ordinary or thresholds, with commas; empty: all")
+		"rows of the speed table, floods, capacity, pipeline or ordinary, with commas; empty: all")
 	flag.StringVar(&o.Scenario, "scenario", "",
-		"scenarios instead of the table: names from -list, separated by commas, or a group: all (a to h), workloads, auth")
+		"scenarios instead of the table: names from -list, separated by commas, or all for those with a letter")
 	flag.BoolVar(&o.TLS, "tls", false, "the speed table or pipeline with mutual TLS on the client and peer ports")
 	flag.IntVar(&o.Nodes, "nodes", 1, "members of each cluster in the speed table, floods and pipeline")
 	flag.BoolVar(&o.Pin, "pin", false, "pipeline: run all members on one processor, and the client on another")
@@ -128,7 +125,7 @@ func validate(o runner.Options) error {
 		return errors.New("-pin applies to pipeline only")
 	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "" && o.Rows != "modest":
 		return errors.New("-out replaces all tables of floods: leave out -rows, or select modest")
-	case (o.Scenario == growth.ThresholdsName || o.Scenario == ordinary.Name) && o.Out != "" && o.Rows != "":
+	case o.Scenario == ordinary.Name && o.Out != "" && o.Rows != "":
 		return fmt.Errorf("-out replaces the whole table of %s: leave out -rows", o.Scenario)
 	case o.Scenario == capacity.Name && o.Out != "" && (o.Rows != "" || o.Only != ""):
 		return errors.New("-out replaces the whole table of capacity: leave out -rows and -only")
@@ -144,10 +141,6 @@ func validate(o runner.Options) error {
 		return errors.New("-etcd needs -baseline and -scenario")
 	case o.Reference() != harness.Etcd && o.Out != "":
 		return errors.New("-out records comparisons with etcd: leave out -baseline, or add -etcd")
-	case o.Out != "" && namesWorkload(o.Scenario):
-		return errors.New("-out replaces the whole table of workloads: use -scenario workloads")
-	case o.Scenario == speed.BackupName && (o.Only != "" || o.Baseline != ""):
-		return errors.New("-scenario backup compares one troupe binary with itself: leave out -only and -baseline")
 	case o.Rounds < 0 || o.Scale <= 0:
 		return errors.New("-rounds and -scale must be positive")
 	}
@@ -184,8 +177,6 @@ func run() error {
 		return writeReadme()
 	case o.PGO != "":
 		return makeProfile(o)
-	case o.Scenario == speed.BackupName:
-		return speed.RunBackup(o.Options, sectionOf(o.Options))
 	case o.Scenario == speed.PipelineName:
 		return speed.RunPipeline(o.Options)
 	case o.Scenario == capacity.Name:

@@ -25,7 +25,7 @@ import (
 // measures: the rows of the speed table, a full pipeline, an ordinary load, and the situations in which much is watched
 // and read.
 const (
-	pgoScenarios = "a,e,h,kubernetes-mix"
+	pgoScenarios = "a,e,h"
 	pgoScale     = 0.3
 	// pgoOrdinaryRows are in writes a second.
 	pgoOrdinaryRows = "100,400,1400"

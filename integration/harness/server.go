@@ -51,6 +51,8 @@ type Options struct {
 	SmallPipe bool
 	// CA turns on mutual TLS on the client and peer ports, with certificates that it issues.
 	CA *testpki.CA
+	// TunedEtcd gives an etcd with TLS a second port for HTTP, without which it serves gRPC far more slowly.
+	TunedEtcd bool
 	// SlowDisk makes SetSyncDelay and SetDiskFull work. A test calls RequireSlowDisk first.
 	SlowDisk bool
 	// Prefix is a command that executes the server in its own place, such as nsenter with its arguments.
@@ -73,6 +75,8 @@ type Server struct {
 	TLS *tls.Config
 
 	certDir string
+	// httpURL is the port of Options.TunedEtcd, or empty.
+	httpURL string
 	options Options
 	binary  string
 	ports   []*port
@@ -155,6 +159,9 @@ func (s *Server) Flags() []string {
 	if s.options.CA != nil {
 		flags = append(flags, s.Certs.ServerFlags()...)
 	}
+	if s.httpURL != "" {
+		flags = append(flags, "--listen-client-http-urls", s.httpURL)
+	}
 	return flags
 }
 
@@ -228,7 +235,7 @@ func (s *Server) settled(ctx context.Context) error {
 }
 
 func (s *Server) versionDecided(ctx context.Context) error {
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+"/version", nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.HTTPURL()+"/version", nil)
 	if err != nil {
 		return err
 	}

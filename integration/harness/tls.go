@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"cmp"
 	"crypto/x509"
 	"net/http"
 	"os"
@@ -24,6 +25,14 @@ func (s *Server) useTLS(ca *testpki.CA) (err error) {
 	client := ca.Issue(testpki.Spec{CN: "client", Usage: x509.ExtKeyUsageClientAuth})
 	s.TLS = client.ClientConfig(ca)
 	s.URL, s.PeerURL = strings.Replace(s.URL, "http:", "https:", 1), strings.Replace(s.PeerURL, "http:", "https:", 1)
+	if s.options.TunedEtcd && s.Kind == Etcd {
+		second, err := reservePort()
+		if err != nil {
+			return err
+		}
+		s.ports = append(s.ports, second)
+		s.httpURL = strings.Replace(second.url(), "http:", "https:", 1)
+	}
 	s.ClientCerts, err = client.Write(filepath.Join(s.certDir, "client"), ca)
 	return err
 }
@@ -35,6 +44,9 @@ func (s *Server) Credentials() credentials.TransportCredentials {
 	}
 	return credentials.NewTLS(s.TLS)
 }
+
+// HTTPURL returns the URL of the pages, such as /metrics.
+func (s *Server) HTTPURL() string { return cmp.Or(s.httpURL, s.URL) }
 
 // HTTPClient returns an HTTP/1.1 client for the server. It opens a connection for each request.
 func (s *Server) HTTPClient() *http.Client {

@@ -164,8 +164,7 @@ func (w *watcher) close() { w.cancel() }
 
 func (w *watcher) receive(first, last int64) error {
 	if !w.gaps {
-		_, err := rpc.ReceiveAll(w.stream.Receive, 1, first, last)
-		return err
+		return rpc.ReceiveAll(w.stream.Receive, 1, first, last)
 	}
 	for {
 		answer, err := w.stream.Receive()

@@ -164,8 +164,7 @@ func (m *modestClient) put() error {
 }
 
 func (m *modestClient) event() error {
-	_, err := rpc.ReceiveAll(m.watch.Receive, 1, m.revision, m.revision)
-	return err
+	return rpc.ReceiveAll(m.watch.Receive, 1, m.revision, m.revision)
 }
 
 func (m *modestClient) get() error {

@@ -102,10 +102,15 @@ func playFailover(t *runner.Trial) error {
 	measured := map[string][]failoverSample{}
 	for _, f := range failures {
 		var all []failoverSample
-		kinds := f.mixed
+		kinds := slices.Clone(f.mixed)
+		for i := range kinds {
+			if kinds[i] == harness.Troupe {
+				kinds[i] = t.Server.Kind // which may be the baseline
+			}
+		}
 		if kinds == nil {
 			kinds = slices.Repeat([]harness.Kind{t.Server.Kind}, 3)
-		} else if t.Server.Kind != harness.Troupe {
+		} else if t.Server.Kind == harness.Etcd {
 			all = measured[failures[0].title]
 		}
 		for want := t.Count(f.samples, 1); len(all) < want; {

@@ -128,3 +128,17 @@ func timeOversized(t *runner.Trial, conn *grpc.ClientConn, keys int, compactTo i
 	}
 	return nil
 }
+
+func listAll(t *runner.Trial, kv pb.KVClient, keys, pageKeys int) error {
+	for first := 0; first < keys; first += pageKeys {
+		end := min(first+pageKeys, keys)
+		page, err := kv.Range(t.Ctx, &pb.RangeRequest{Key: runner.BulkKey(first), RangeEnd: runner.BulkKey(end)})
+		if err != nil {
+			return err
+		}
+		if len(page.Kvs) != end-first {
+			return fmt.Errorf("a page has %d keys instead of %d", len(page.Kvs), end-first)
+		}
+	}
+	return nil
+}

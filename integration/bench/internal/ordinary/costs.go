@@ -39,7 +39,7 @@ func startCounting(cluster runner.Cluster, length time.Duration) (func() (costs,
 func countSyncs(cluster runner.Cluster) (float64, error) {
 	var syncs float64
 	for _, member := range cluster {
-		metrics, err := rpc.Scrape(member.HTTPClient(), member.URL)
+		metrics, err := rpc.Scrape(member.HTTPClient(), member.HTTPURL())
 		if err != nil {
 			return 0, err
 		}

@@ -91,7 +91,8 @@ func choose(rows string) ([]int, error) {
 
 func play(t *runner.Trial, chosen []int) error {
 	t.Server.Close() // only its kind and directory are needed
-	options := harness.Options{Dir: filepath.Join(filepath.Dir(t.Server.Dir), Name), CA: testpki.NewCA("bench")}
+	options := harness.Options{Dir: filepath.Join(filepath.Dir(t.Server.Dir), Name), CA: testpki.NewCA("bench"),
+		TunedEtcd: true}
 	if t.Profiles != "" {
 		options.Args = []string{runner.PprofFlag}
 	}

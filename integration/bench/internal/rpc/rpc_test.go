@@ -3,16 +3,11 @@
 package rpc
 
 import (
-	"crypto/sha256"
 	"io"
-	"slices"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
-
-	"troupe/integration/bench/internal/meter"
 )
 
 // The readers decide whether a watch is complete from the encoded response alone.
@@ -49,8 +44,8 @@ func TestWatchAnswer_ReadsWhatTheReadersNeed(t *testing.T) {
 }
 
 // replay returns a receive function that yields the messages and then io.EOF.
-func replay[T WatchAnswer | *pb.SnapshotResponse](messages []T) func() (T, error) {
-	return func() (next T, err error) {
+func replay(messages []WatchAnswer) func() (WatchAnswer, error) {
+	return func() (next WatchAnswer, err error) {
 		if len(messages) == 0 {
 			return next, io.EOF
 		}
@@ -72,30 +67,9 @@ func TestReceiveAll_AcceptsOnlyCompleteSequences(t *testing.T) {
 		"ended early":   {events(1, 5, 6, 2)},
 		"another watch": {events(0, 5, 7, 3)},
 	} {
-		_, err := ReceiveAll(replay(append([]WatchAnswer{events(0, 5, 7, 3)}, second...)), 2, 5, 7)
+		err := ReceiveAll(replay(append([]WatchAnswer{events(0, 5, 7, 3)}, second...)), 2, 5, 7)
 		if (err == nil) != (name == "complete") {
 			t.Errorf("%s: %v", name, err)
-		}
-	}
-}
-
-func TestLags_CountEachEventOfABatchFromItsOwnPut(t *testing.T) {
-	puts := PutLog{5: {At: time.Unix(1, 0)}, 6: {At: time.Unix(3, 0)}}
-	got := puts.Lags([]Delivery{{At: time.Unix(4, 0), first: 5, last: 6}})
-	if want := (meter.Latencies{time.Second, 3 * time.Second}); !slices.Equal(got, want) {
-		t.Errorf("lags %v, want %v", got, want)
-	}
-}
-
-func TestVerifySnapshot_DetectsAMissingChunk(t *testing.T) {
-	sum := sha256.Sum256([]byte("abc"))
-	stream := []*pb.SnapshotResponse{{Blob: []byte("ab")}, {Blob: []byte("c")}, {Blob: sum[:]}}
-	if size, err := VerifySnapshot(replay(stream)); size != 3 || err != nil {
-		t.Errorf("complete stream: %d bytes, %v", size, err)
-	}
-	for i := range stream {
-		if _, err := VerifySnapshot(replay(slices.Concat(stream[:i], stream[i+1:]))); err == nil {
-			t.Errorf("accepted a stream without chunk %d", i)
 		}
 	}
 }

@@ -41,6 +41,7 @@ func (o Options) MemberOptions(dir string) harness.Options {
 	member := harness.Options{Dir: dir}
 	if o.TLS {
 		member.CA = testpki.NewCA("bench")
+		member.TunedEtcd = true
 	}
 	if o.Profiles != "" {
 		member.Args = []string{PprofFlag}

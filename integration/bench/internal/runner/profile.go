@@ -49,7 +49,7 @@ func (t *Trial) Heap(name string) {
 // fetchProfile tells the person at the terminal when it fails: a scenario does not depend on it.
 func (t *Trial) fetchProfile(query, name string) {
 	path := filepath.Join(t.Profiles, name+".pprof")
-	data, err := rpc.Fetch(context.Background(), t.Server.HTTPClient(), t.Server.URL+"/debug/pprof/"+query)
+	data, err := rpc.Fetch(context.Background(), t.Server.HTTPClient(), t.Server.HTTPURL()+"/debug/pprof/"+query)
 	if err == nil {
 		err = errors.Join(os.MkdirAll(t.Profiles, 0o755), os.WriteFile(path, data, 0o644))
 	}

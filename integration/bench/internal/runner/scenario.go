@@ -133,6 +133,7 @@ func (p Plan) Trial(ctx context.Context, s Scenario, kind harness.Kind) (report.
 	}
 	if s.NeedsTLS {
 		options.CA = testpki.NewCA("bench")
+		options.TunedEtcd = true
 	}
 	server, err := harness.NewServer(options)
 	if err != nil {

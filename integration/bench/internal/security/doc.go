@@ -1,2 +1,2 @@
-// Package security measures the cost of tokens, logins and idle TLS connections.
+// Package security measures the cost of logins and idle TLS connections.
 package security

@@ -82,10 +82,10 @@ func playIdleTLS(t *runner.Trial) error {
 // measureLiveMemory reports the memory in use. Anonymous memory also depends on when the collector last ran.
 func measureLiveMemory(t *runner.Trial) error {
 	client := t.Server.HTTPClient()
-	if _, err := rpc.Fetch(t.Ctx, client, t.Server.URL+"/debug/pprof/heap?gc=1"); err != nil {
+	if _, err := rpc.Fetch(t.Ctx, client, t.Server.HTTPURL()+"/debug/pprof/heap?gc=1"); err != nil {
 		return err
 	}
-	page, err := rpc.Fetch(t.Ctx, client, t.Server.URL+"/debug/vars")
+	page, err := rpc.Fetch(t.Ctx, client, t.Server.HTTPURL()+"/debug/vars")
 	if err != nil {
 		return err
 	}

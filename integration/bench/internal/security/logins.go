@@ -25,7 +25,8 @@ const (
 	loginP99Target = 2
 )
 
-func loginScenario() runner.Scenario {
+// LoginScenario measures puts during a flood of logins.
+func LoginScenario() runner.Scenario {
 	return runner.Scenario{
 		Name: "auth-logins", Title: "400 puts/s while 64 clients log in continuously, at the default bcrypt cost",
 		Headlines: []string{"during", "puts", "logins"},

@@ -1,2 +1,2 @@
-// Package speed measures throughput and CPU under etcd's benchmark tool, with a full pipeline, and during a backup.
+// Package speed measures throughput and CPU under etcd's benchmark tool, and with a full pipeline.
 package speed

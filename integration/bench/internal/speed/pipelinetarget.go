@@ -40,7 +40,7 @@ func startPipelineCluster(ctx context.Context, options harness.Options, nodes in
 		return nil, err
 	}
 	first := members[0]
-	t := &pipelineTarget{endpoint: first.Endpoint(), url: first.URL, tls: first.TLS, http: first.HTTPClient(),
+	t := &pipelineTarget{endpoint: first.Endpoint(), url: first.HTTPURL(), tls: first.TLS, http: first.HTTPClient(),
 		members: members, stop: members.Close}
 	for _, member := range members {
 		t.pids = append(t.pids, member.Pid())

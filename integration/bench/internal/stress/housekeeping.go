@@ -8,11 +8,10 @@ import (
 
 	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
-	"troupe/integration/bench/internal/rpc"
 	"troupe/integration/bench/internal/runner"
 )
 
-// Scenario (c): defragmentation of a large file. Scenario (d): compaction of a long history.
+// Scenario (c): defragmentation of a large file.
 const (
 	defragmentKeys       = 540_000
 	defragmentValueBytes = 1 << 10
@@ -20,9 +19,6 @@ const (
 	defragmentDeleted = 10
 	// defragmentMoreMax is how much longer than before a put or a renewal may take, in ms.
 	defragmentMoreMax = 100
-
-	compactionRevisions = 300_000
-	compactionKeys      = 100_000
 )
 
 // renewalPace is a tenth of a second for each of the leases.
@@ -119,47 +115,4 @@ func beside(t *runner.Trial, name string, work func() error, report func(puts, r
 	}
 	report(split(puts.Stop(t)), split(renewals.Stop(t)))
 	return nil
-}
-
-func compactionScenario() runner.Scenario {
-	return runner.Scenario{
-		Name: "d", Title: "compaction of 300,000 revisions",
-		Headlines: []string{"p99 while"},
-		Figures: []report.Figure{
-			{Key: "p99 before", Title: "put p99 before, ms", Digits: 1},
-			{
-				Key: "p99 while", Title: "put p99 meanwhile, ms", Digits: 1,
-				Target: report.TimesBefore("p99 while", "p99 before", 2),
-			},
-			{Key: "longest", Title: "longest put while, ms", Digits: 1},
-			{Key: "seconds", Title: "until it is in the file, s", Digits: 1},
-		},
-		Play: playCompaction,
-	}
-}
-
-func playCompaction(t *runner.Trial) error {
-	revisions := t.Count(compactionRevisions, 3000)
-	keys := max(revisions*compactionKeys/compactionRevisions, 1)
-	key := func(i int) string { return fmt.Sprintf("data/%06d", i%keys) }
-	if err := runner.LoadRevisions(t, revisions, key, make([]byte, runner.ProbeValueBytes)); err != nil {
-		return err
-	}
-	last, err := runner.Revision(t)
-	if err != nil {
-		return err
-	}
-	t.Note("%d revisions of %d keys loaded", revisions, keys)
-	conn, err := t.Server.Dial()
-	if err != nil {
-		return err
-	}
-	defer conn.Close()
-	return beside(t, "compaction", func() error {
-		return rpc.Compact(t.Ctx, pb.NewKVClient(conn), last)
-	}, func(puts, _ sides) {
-		t.Set("p99 before", puts.before.Quantile(0.99))
-		t.Set("p99 while", puts.while.Quantile(0.99))
-		t.Set("longest", puts.while.Quantile(1))
-	})
 }

@@ -5,8 +5,7 @@ import "troupe/integration/bench/internal/runner"
 // Scenarios lists the scenarios in the order of their letters.
 func Scenarios() []runner.Scenario {
 	all := []runner.Scenario{
-		catchupScenario(), stalledScenario(), defragmentScenario(), compactionScenario(),
-		fanoutScenario(), leaseScenario(), millionScenario(), rangesScenario(),
+		catchupScenario(), stalledScenario(), defragmentScenario(), fanoutScenario(), leaseScenario(), rangesScenario(),
 	}
 	for i := range all {
 		all[i].Figures = append(all[i].Figures, runner.FailedFigure)

@@ -1,2 +1,0 @@
-// Package workloads has short scenarios for watch lag, large puts and mixes of requests.
-package workloads
