@@ -17,7 +17,7 @@ func TestCommands_PassKeysAndDefaultsAsFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	for line, want := range map[string][]string{
-		"chaos": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/chaos -chaos.minutes=20"},
+		"storm": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/storm -storm.minutes=1"},
 		"parity count=1 scenario=rtt=60,loss=harsh@2": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/parity " +
 			"-run=Parity$ -parity.count=1 -parity.scenario=rtt=60,loss=harsh@2"},
 		"damage clusters=6 keep=failed run=Sole": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/damage " +
@@ -45,7 +45,7 @@ func TestCommands_PassKeysAndDefaultsAsFlags(t *testing.T) {
 }
 
 func TestCommands_RefuseAMistakeAndNameTheChoices(t *testing.T) {
-	if _, err := find("choas"); err == nil || !strings.Contains(err.Error(), "guarantees, chaos, parity") {
+	if _, err := find("fualts"); err == nil || !strings.Contains(err.Error(), "faults, parity, storm") {
 		t.Errorf("an unknown name: %v", err)
 	}
 	storm, err := find("storm")

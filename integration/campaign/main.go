@@ -1,8 +1,8 @@
 // Command campaign runs a long test by its name. Run it in the repository's root.
 //
 //	go run ./integration/campaign                       # list the campaigns
-//	go run ./integration/campaign chaos help            # list a campaign's keys
-//	go run ./integration/campaign chaos minutes=5 seed=17
+//	go run ./integration/campaign storm help            # list a campaign's keys
+//	go run ./integration/campaign storm minutes=5 seed=17
 //
 // A campaign is one or more `go test` commands, each of which is printed before it runs. table.go has them all.
 package main

@@ -50,16 +50,11 @@ var campaigns = []campaign{
 			{"entries-fresh", "entries.fresh", "true"},
 		}},
 	}},
-	{"guarantees", "every guarantee, through kills and partitions, with callers that time out and try again", []test{
-		{tags: long, dir: "integration/campaign/guarantees", run: "TestGuarantees", settings: []setting{
-			{"faults", "guarantees.faults", "300"}, {"clusters", "guarantees.clusters", "3"},
-			{"seed", "guarantees.seed", ""}, {"server", "guarantees.server", ""},
-		}},
-	}},
-	{"chaos", "clusters under load through kills, pauses and partitions", []test{
-		{tags: long, dir: "integration/campaign/chaos", settings: []setting{
-			{"minutes", "chaos.minutes", "20"}, {"seed", "chaos.seed", ""}, {"members", "chaos.members", ""},
-			{"election", "chaos.election", ""}, {"etcd35", "chaos.etcd35", ""},
+	{"faults", "every guarantee through overlapping faults, with callers that time out and try again (root)", []test{
+		{tags: long, dir: "integration/campaign/faults", run: "TestFaults", settings: []setting{
+			{"count", "faults.count", "500"}, {"preset", "faults.preset", ""}, {"seed", "faults.seed", ""},
+			{"replay", "faults.replay", ""}, {"members", "faults.members", ""}, {"with", "faults.with", ""},
+			{"server", "faults.server", ""}, {"clusters", "parallel", "3"},
 		}},
 	}},
 	{"parity", "the same scenarios on troupe and etcd, over bad links; run it for a new timer or bound (Linux)", []test{
@@ -72,16 +67,6 @@ var campaigns = []campaign{
 	{"storm", "everything that clients do, at once; nothing may be left behind", []test{
 		{tags: long, dir: "integration/campaign/storm", settings: []setting{
 			{"minutes", "storm.minutes", "1"}, {"seed", "storm.seed", ""},
-		}},
-	}},
-	{"writes-in-failover", "no write fails while leaders are killed, frozen, cut off and paused", []test{
-		{tags: long, dir: "integration/campaign/leaderfailures", settings: []setting{
-			{"count", "failures.count", "200"}, {"mixed", "failures.mixed", "24"}, {"clusters", "failures.clusters", "4"},
-		}},
-	}},
-	{"locks-in-failover", "a lock never has two owners when a living leader is taken for dead", []test{
-		{tags: slow, dir: "integration/cluster/failover", run: "Lock", settings: []setting{
-			{"rounds", "failover.rounds", "30"},
 		}},
 	}},
 	{"stability", "seven members, and three far apart, under load without an election (needs an idle machine)", []test{
@@ -146,18 +131,14 @@ var campaigns = []campaign{
 			{"draws", "parity.draws", "100"}, {"seed", "parity.seed", ""},
 		}},
 	}},
-	{"resize", "memory limits are halved and doubled under load; run it for a change of the memory pool (root)", []test{
-		{tags: long, dir: "integration/campaign/resize", settings: []setting{
-			{"changes", "resize.changes", "100"}, {"seed", "resize.seed", ""},
-		}},
-	}},
 	{"floods", "five floods at once on a member in 256 MiB, also with full caches (root)", []test{
 		{tags: long, dir: "integration/bench/internal/floods", run: "SmallContainer", settings: []setting{
 			{"count", "count", "10"},
 		}},
 	}},
-	{"overload", "six loads at three times the size that kills etcd, on a member in 256 MiB (root)", []test{
+	{"overload", "members in small containers, full of keys and under loads that kill etcd (root)", []test{
 		{tags: long, dir: "integration/bench/internal/capacity", run: "Overload", timeout: "10m"},
+		{tags: long, dir: "integration/campaign/fullmemory", timeout: "30m"},
 	}},
 	{"release-test", "install what `just release` built, and run three members from each form (Linux, root)", []test{
 		{tags: long, dir: "integration/release/packaging", timeout: "30m", settings: []setting{

@@ -61,6 +61,9 @@ func (w *Workload) nextOperation(c *client) (operation, func(operation, context.
 	key := fmt.Sprint(set, w.random.IntN(hotKeys))
 	op := operation{Workload: w, client: c, set: []byte(set), key: []byte(key), value: fmt.Append(nil, "v", w.issued),
 		expect: w.modified[key]}
+	if w.padding > 0 && w.random.IntN(8) == 0 {
+		op.value = append(op.value, make([]byte, w.random.IntN(w.padding))...)
+	}
 	return op, mix[w.random.IntN(len(mix))]
 }
 

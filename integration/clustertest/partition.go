@@ -38,6 +38,13 @@ func (c *Cluster) Isolate(group ...*Member) {
 	}
 }
 
+// Excuse keeps members from counting as live until Heal, for a fault under which they run but cannot serve.
+func (c *Cluster) Excuse(group ...*Member) {
+	for _, m := range group {
+		m.isolated = true
+	}
+}
+
 // Heal ends all partitions. Connections that lost data are closed.
 func (c *Cluster) Heal() {
 	for _, m := range c.Members {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"troupe/integration/harness"
 	"troupe/integration/internal/callers"
 	"troupe/integration/internal/history"
 )
@@ -45,6 +47,7 @@ type Workload struct {
 	mu       sync.Mutex
 	random   *rand.Rand
 	issued   int
+	padding  int              // the most that a value gets
 	modified map[string]int64 // the last known mod revision of each key
 	watched  int64            // the highest revision that any watcher received
 }
@@ -83,15 +86,25 @@ func (c *Cluster) StartWorkload(t testing.TB, seed uint64) *Workload {
 	return w
 }
 
+// SetValueBytes makes one value in eight longer, by up to so many bytes.
+func (w *Workload) SetValueBytes(bytes int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.padding = bytes
+}
+
 // AddImpatientCallers adds clients that time out, try again and move between the members, with leases, locks and
-// elections. They need a cluster without TLS and authentication.
+// elections. They need a cluster without TLS and authentication. If it has members of this version, they use only
+// those, because the locks of the others give fewer guarantees.
 func (w *Workload) AddImpatientCallers(seed uint64) {
 	w.crowd = callers.Start(w.ctx, w.History, WorkloadPrefix, seed, w.endpoints())
 }
 
 func (w *Workload) endpoints() (endpoints []callers.Endpoint) {
+	ours := func(m *Member) bool { return w.clients[m] != nil && m.Kind == harness.Troupe }
+	noneOurs := !slices.ContainsFunc(w.cluster.Members, ours)
 	for _, m := range w.cluster.Members {
-		if w.clients[m] != nil {
+		if ours(m) || noneOurs && w.clients[m] != nil {
 			endpoints = append(endpoints, callers.Endpoint{Name: m.Name, URL: m.URL, Conn: m.conn})
 		}
 	}
@@ -118,10 +131,11 @@ func (w *Workload) attach(m *Member) {
 	}
 }
 
-// leaves is called before a member's process ends.
+// leaves is called before a member's process ends, and before the next begins, which may run another program.
 func (w *Workload) leaves(m *Member) {
 	if w != nil && w.clients[m] != nil {
 		w.clients[m].endReady()
+		w.crowd.SetEndpoints(w.endpoints())
 	}
 }
 

@@ -3,13 +3,9 @@
 package doublefaults
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"errors"
-	"io"
 	"os"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -21,10 +17,8 @@ import (
 
 const (
 	// marker begins the value that is damaged. No client reads it.
-	marker = "a value that rots"
-	// damageReport is what a member logs when it has found the damage, and stays in raft.
-	damageReport = "keeps voting"
-	syncDelay    = 150 * time.Millisecond
+	marker    = "a value that rots"
+	syncDelay = 150 * time.Millisecond
 )
 
 // plantMarker stores the value on a page of its own, which each hash reads anew.
@@ -38,37 +32,8 @@ func (r *round) plantMarker() {
 
 // injectDamage changes a byte in the database of the running member, and makes the member read it.
 func (r *round) injectDamage() {
-	m := r.damaged
-	m.ExpectWithdrawal(r.t)
-	clustertest.Retry(r.t, m.Name+" finds the damage", func(ctx context.Context) error {
-		if m.Log().Contains(damageReport) {
-			return nil
-		}
-		if err := changeMarkers(filepath.Join(m.Dir, "member/snap/db")); err != nil {
-			return err
-		}
-		_, err := m.API.Hash(ctx, &pb.HashRequest{}) // it commits, and reads the whole database
-		return errors.Join(errors.New("it has not reported any"), err)
-	})
+	r.damaged.DamageValue(r.t, []byte(marker))
 	r.isDamaged = true
-}
-
-func changeMarkers(path string) error {
-	file, err := os.OpenFile(path, os.O_RDWR, 0)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	content, err := io.ReadAll(file)
-	for at := 0; err == nil; at++ {
-		next := bytes.Index(content[at:], []byte(marker))
-		if next < 0 {
-			break
-		}
-		at += next
-		_, err = file.WriteAt([]byte{'!'}, int64(at))
-	}
-	return err
 }
 
 func (r *round) injectFault() {

@@ -73,7 +73,7 @@ func Resize(run, name string, bytes int64) error {
 // Remove removes a run's cgroup, which is busy until the kernel has ended its processes.
 func Remove(dir string) (err error) {
 	for range 100 {
-		members, _ := filepath.Glob(filepath.Join(dir, "m[0-9]"))
+		members, _ := filepath.Glob(filepath.Join(dir, "m[0-9]*"))
 		for _, member := range members {
 			_ = os.Remove(member) // if it stays, so does dir
 		}

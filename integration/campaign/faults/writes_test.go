@@ -1,12 +1,11 @@
 //go:build long
 
-package leaderfailures
+package faults
 
 import (
 	"context"
 	"fmt"
 	"sync"
-	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -19,12 +18,14 @@ import (
 
 const (
 	writeInterval = 25 * time.Millisecond
+	// warmUp fills the pipeline before a failure.
+	warmUp = 300 * time.Millisecond
 	// callTimeout is longer than the request timeout, which etcd does not apply to every call.
 	callTimeout = 10 * time.Second
 	// counterKey is put again and again. Every key under oncePrefix is written by one request.
 	counterKey, oncePrefix = clustertest.WorkloadPrefix + "counter", clustertest.WorkloadPrefix + "once/"
-	// holderLease holds the locks and the elections, and outlasts every run.
-	holderLease, leaseSeconds = 1, 24 * 3600
+	// leaseSeconds outlasts every run.
+	leaseSeconds = 24 * 3600
 )
 
 // tally is what the writes came to.
@@ -51,48 +52,55 @@ func (t *tally) String() string {
 type target struct {
 	clustertest.API
 	conn grpc.ClientConnInterface
+	// holder is the lease of the locks and the elections.
+	holder int64
 }
 
 // sender sends every kind of write, without waiting for the one before. The history judges their effects.
 type sender struct {
-	ctx    context.Context
-	calls  *history.Recorder
 	issued int64
 
 	mu sync.Mutex
 	tally
 }
 
-func newSender(t *testing.T, c *clustertest.Cluster, calls *history.Recorder) *sender {
-	w := &sender{ctx: t.Context(), calls: calls, issued: holderLease, tally: tally{failures: map[string]int{}}}
-	if _, err := c.Leader(t).API.LeaseGrant(w.ctx, &pb.LeaseGrantRequest{ID: holderLease, TTL: leaseSeconds}); err != nil {
-		t.Fatal(err)
+// writePatiently sends writes to members that keep their quorum. stop waits for the answers.
+func (r *run) writePatiently(members group) (stop func()) {
+	calls, holder := r.load.History, r.grant(leaseSeconds*time.Second)
+	var targets []target
+	var ends []func()
+	for _, m := range members {
+		conn, err := m.Dial() // anew, because an older connection may wait long before it redials a restarted member
+		must(r.t, err)
+		r.t.Cleanup(func() { _ = conn.Close() })
+		targets = append(targets, target{m.Recorded(calls, "sender"), calls.Conn("sender", m.Name, conn), holder})
+		if r.programs[0] == r.programs[1] {
+			ends = append(ends, calls.Assume(history.Quorate, m.Name))
+		}
 	}
-	return w
+	wait := r.writes.start(r.t.Context(), targets)
+	time.Sleep(warmUp)
+	return func() {
+		wait()
+		for _, end := range ends {
+			end()
+		}
+	}
 }
 
-// start writes to the members in turn. stop waits for the answers.
-func (w *sender) start(t *testing.T, members []*clustertest.Member) (stop func()) {
+// start writes to the targets in turn.
+func (w *sender) start(ctx context.Context, targets []target) (stop func()) {
 	kinds := []func(context.Context, target, int64) error{
 		countUp, putOnce, guardedWrite, countUp, guardedWrite, deleteAndPut, grantAndRevoke, addRole, lock,
 		countUp, campaign,
 	}
-	var targets []target
-	for _, m := range members {
-		conn, err := m.Dial() // anew, because an older connection may wait long before it redials a restarted member
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() { _ = conn.Close() })
-		targets = append(targets, target{m.Recorded(w.calls, "sender"), w.calls.Conn("sender", m.Name, conn)})
-	}
-	running, end := context.WithCancel(w.ctx)
+	running, end := context.WithCancel(ctx)
 	var calls sync.WaitGroup
 	calls.Go(func() {
 		for ticks := time.Tick(writeInterval); running.Err() == nil; <-ticks {
 			w.issued++
 			n := w.issued
-			calls.Go(func() { w.call(kinds[int(n)%len(kinds)], targets[int(n)%len(targets)], n) })
+			calls.Go(func() { w.call(ctx, kinds[int(n)%len(kinds)], targets[int(n)%len(targets)], n) })
 		}
 	})
 	return func() {
@@ -101,8 +109,8 @@ func (w *sender) start(t *testing.T, members []*clustertest.Member) (stop func()
 	}
 }
 
-func (w *sender) call(write func(context.Context, target, int64) error, to target, n int64) {
-	ctx, cancel := context.WithTimeout(w.ctx, callTimeout)
+func (w *sender) call(ctx context.Context, write func(context.Context, target, int64) error, to target, n int64) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	began := time.Now()
 	err := write(ctx, to, n)
@@ -159,11 +167,11 @@ func addRole(ctx context.Context, to target, n int64) error {
 }
 
 func lock(ctx context.Context, to target, n int64) error {
-	request := &proto.LockRequest{Name: onceKey(n), Lease: holderLease}
+	request := &proto.LockRequest{Name: onceKey(n), Lease: to.holder}
 	return to.conn.Invoke(ctx, "/v3lockpb.Lock/Lock", request, new(proto.LockResponse))
 }
 
 func campaign(ctx context.Context, to target, n int64) error {
-	request := &proto.CampaignRequest{Name: onceKey(n), Lease: holderLease}
+	request := &proto.CampaignRequest{Name: onceKey(n), Lease: to.holder}
 	return to.conn.Invoke(ctx, "/v3electionpb.Election/Campaign", request, new(proto.CampaignResponse))
 }

@@ -1,6 +1,6 @@
 //go:build long
 
-package resize
+package faults
 
 import (
 	"context"
@@ -28,9 +28,10 @@ func listPut(i int) *pb.PutRequest {
 	return &pb.PutRequest{Key: fmt.Appendf(nil, "list/%03d", i%listKeys), Value: make([]byte, valueBytes)}
 }
 
-func fillList(t *testing.T, m *clustertest.Member) {
+func (r *run) fillList() {
+	m := r.Leader(r.t)
 	for i := range listKeys {
-		clustertest.Retry(t, "fill the list", func(ctx context.Context) error {
+		clustertest.Retry(r.t, "fill the list", func(ctx context.Context) error {
 			_, err := m.API.Put(ctx, listPut(i))
 			return err
 		})

@@ -1,9 +1,10 @@
 //go:build long
 
-package chaos
+package faults
 
 import (
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,31 +12,29 @@ import (
 	"troupe/integration/harness"
 )
 
-// restoreInto replaces the cluster by one of another size from its backup, and injects faults that use snapshots.
-func (r *run) restoreInto(size int) {
+// restore replaces the cluster by one of the other size from its backup, and injects faults that use snapshots.
+func (r *run) restore() {
 	r.revokeAll() // or an expiry could come between the hash and the backup
 	lease, backup := r.grant(time.Hour), filepath.Join(r.t.TempDir(), "backup.db")
 	want := r.Converge(r.t)
-	r.troupectl("snapshot", "save", backup, "--endpoints", r.anyMember().URL, "--dial-timeout=1m")
-	for _, m := range r.Members {
-		m.Kill(r.t)
-	}
-	r.Cluster = clustertest.New(r.t, clustertest.Options{
-		Kinds: clustertest.Of(size, harness.Troupe), Args: serverArgs(), Partitions: true, SlowDisks: true, SoundFiles: true,
-	})
+	r.troupectl("snapshot", "save", backup, "--endpoints", pick(r.random, r.Members...).URL, "--dial-timeout=1m")
+	r.kill(r.Members)
+	r = newRun(r.t, plan{seed: r.seed, programs: clustertest.Of(3+5-len(r.Members), harness.Troupe), election: r.election,
+		shortLog: true, episodes: slices.Concat(each("snapshot on followers"), each("kill the leader's side"))})
 	for _, m := range r.Members {
 		r.troupectl("snapshot", "restore", backup, "--data-dir", m.Dir, "--name", m.Name,
 			"--initial-cluster", r.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL,
 			"--initial-cluster-token=restored")
 	}
-	r.Start(r.t)
+	r.start()
 	if got := r.Converge(r.t); got != want || r.remaining(lease) <= 0 {
 		r.t.Fatalf("restored %+v and a lease of %d s, want %+v and an hour", got, r.remaining(lease), want)
 	}
-	r.load = r.StartWorkload(r.t, *seed)
-	r.inject("send snapshots to restored followers", func(r *run) { r.forceSnapshot(r.followers(), false) })
-	r.inject("kill the restored leader", func(r *run) { r.kill(r.leaderSide()) })
-	r.load.Check(r.t)
+	r.startWorkload()
+	for _, e := range r.episodes {
+		r.play(e)
+	}
+	r.finishWorkload()
 	for _, m := range r.Members {
 		m.Kill(r.t)
 		// It compares the voters of the member's snapshots with its members.

@@ -1,6 +1,6 @@
 //go:build long
 
-package chaos
+package faults
 
 import (
 	"context"

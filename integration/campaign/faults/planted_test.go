@@ -1,11 +1,13 @@
 //go:build long
 
-package guarantees
+package faults
 
 import (
 	"slices"
 	"testing"
+	"time"
 
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 	"troupe/integration/internal/history"
 	"troupe/integration/internal/planted"
@@ -14,7 +16,7 @@ import (
 // plantedRounds bounds how often each fault is tried against one mistake.
 const plantedRounds = 4
 
-// TestPlantedMistakes runs the campaign on a daemon with one mistake, until the checker finds the guarantee broken.
+// TestPlantedMistakes runs the preset "guarantees" on a daemon with one mistake, until the checker finds it.
 func TestPlantedMistakes(t *testing.T) {
 	for _, mistake := range planted.Mistakes {
 		t.Run(mistake.Name, func(t *testing.T) {
@@ -22,17 +24,19 @@ func TestPlantedMistakes(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			c := prepare(t, harness.Troupe)
-			for _, m := range c.Members {
+			pattern := "^(kill|freeze|pause|cut off) (the leader|a follower)$"
+			if mistake.Breaks == history.LeaseEnds || mistake.Breaks == history.WaiterLeaves {
+				pattern = "keep pausing"
+			}
+			r := newRun(t, plan{seed: *seed, programs: clustertest.Of(3, harness.Troupe), election: time.Second,
+				episodes: each(pattern)})
+			for _, m := range r.Members {
 				m.UseProgram(program)
 			}
-			r := start(t, c, *seed)
-			round := faults
-			if mistake.Breaks == history.LeaseEnds || mistake.Breaks == history.WaiterLeaves {
-				round = []fault{calm}
-			}
-			for _, f := range slices.Repeat(round, plantedRounds) {
-				r.inject(f)
+			r.start()
+			r.startWorkload()
+			for _, e := range slices.Repeat(r.episodes, plantedRounds) {
+				r.play(e)
 				if found := r.load.History.Check().Of(mistake.Breaks); len(found) > 0 {
 					t.Log(found[0])
 					return

@@ -1,6 +1,6 @@
 //go:build long
 
-package chaos
+package faults
 
 import (
 	"context"
@@ -20,62 +20,34 @@ import (
 // settleAttempts is how many elections a disk fault may overlap. One can be its own; a busy machine adds others.
 const settleAttempts = 4
 
-// slowSync outlasts the election timeout.
-func slowSync() time.Duration { return *election * 6 / 5 }
+// slowDisk makes each sync outlast the election timeout, except beside etcd, which would not even start.
+func (r *run) slowDisk(struck group) func() {
+	delay := r.election * 6 / 5
+	if r.now.episode.has(etcdMembers) {
+		delay = r.election / 10
+	}
+	restore := slow(delay, struck)
+	r.hold(r.election, 2*r.election)
+	return restore
+}
 
-// slow delays the members' syncs until the result is called.
-func slow(delay time.Duration, members ...*clustertest.Member) (restore func()) {
+func (r *run) hangDisk(struck group) func() {
+	r.Excuse(struck...)
+	return slow(time.Hour, struck)
+}
+
+func slow(delay time.Duration, members group) (restore func()) {
 	for _, m := range members {
 		m.SetSyncDelay(delay)
 	}
-	return func() { slow(0, members...) }
+	return func() { slow(0, members) }
 }
 
-func (r *run) slowAll() {
-	defer slow(slowSync(), r.Members...)()
-	r.settle(r.Members)
-}
-
-func (r *run) slowFollower() {
-	defer slow(slowSync(), r.followers()[0])()
-	r.settle(r.Members)
-}
-
-func (r *run) hangLeader() {
-	old := r.Leader(r.t)
-	defer slow(time.Hour, old)()
-	clustertest.LeaderAmong(r.t, r.Others(old)...)
-	r.settle(r.Others(old))
-}
-
-func (r *run) fillOne() {
-	full := r.anyMember()
-	defer r.fill(full)()
-	clustertest.LeaderAmong(r.t, r.Others(full)...)
-	r.settle(r.Others(full))
-}
-
-func (r *run) slowAllAndKill() {
-	old, restore := r.Leader(r.t), slow(slowSync(), r.Members...)
-	r.hold(*election, 2**election)
-	old.Kill(r.t)
-	r.Leader(r.t)
-	r.settle(r.Others(old))
-	restore()
-	old.Start(r.t)
-}
-
-func (r *run) fillOneSlowOthers() {
-	full := r.followers()[0]
-	defer r.fill(full)()
-	clustertest.LeaderAmong(r.t, r.Others(full)...)
-	defer slow(slowSync(), r.Others(full)...)()
-	r.settle(r.Others(full))
-}
-
-// fill writes until the member's WAL has used up the space that it had reserved, and returns what frees its disk.
-func (r *run) fill(m *clustertest.Member) (free func()) {
+// fillDisk writes until the member's WAL has used up the space that it had reserved.
+func (r *run) fillDisk(struck group) func() {
+	m := struck[0]
 	m.SetDiskFull(true)
+	r.Excuse(m)
 	// The branch is never taken, so the value is in the WAL and not in the database.
 	ballast := &pb.TxnRequest{Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{
 		RequestPut: &pb.PutRequest{Key: []byte("ballast"), Value: make([]byte, 1<<20)}}}}}
@@ -84,7 +56,7 @@ func (r *run) fill(m *clustertest.Member) (free func()) {
 		if status != http.StatusOK {
 			return nil
 		}
-		ctx, cancel := context.WithTimeout(r.t.Context(), 5**election)
+		ctx, cancel := context.WithTimeout(r.t.Context(), 5*r.election)
 		defer cancel()
 		_, err := r.Others(m)[0].API.Txn(ctx, ballast)
 		return errors.Join(errors.New(page), err)
@@ -93,7 +65,7 @@ func (r *run) fill(m *clustertest.Member) (free func()) {
 }
 
 // settle requires a stretch of several syncs without an election, in which no request to the members fails.
-func (r *run) settle(members []*clustertest.Member) {
+func (r *run) settle(members group) {
 	term := func() (terms []uint64) {
 		for _, m := range members {
 			terms = append(terms, m.Status(r.t).RaftTerm)
@@ -101,7 +73,7 @@ func (r *run) settle(members []*clustertest.Member) {
 		return terms
 	}
 	for range settleAttempts {
-		r.Leader(r.t)
+		r.load.Progress(r.t, 1, members...)
 		before, err := term(), r.request(members)
 		if slices.Equal(before, term()) {
 			if err != nil {
@@ -114,7 +86,7 @@ func (r *run) settle(members []*clustertest.Member) {
 }
 
 // request writes and reads through each member, twice.
-func (r *run) request(members []*clustertest.Member) error {
+func (r *run) request(members group) error {
 	ctx, errs := harness.Context(r.t, clustertest.Timeout), make([]error, len(members))
 	var calls sync.WaitGroup
 	for i, m := range members {

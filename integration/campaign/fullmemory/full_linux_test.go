@@ -1,19 +1,22 @@
 //go:build long
 
-package resize
+package fullmemory
 
 import (
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
+	"troupe/integration/harness/cgroup"
 )
 
 const (
@@ -21,7 +24,34 @@ const (
 	// etcdKeys is how many such keys kill etcd in that container, even without a lease.
 	etcdKeys = 211_000
 	keysMax  = 5_000_000
+	patience = 2 * time.Minute
 )
+
+func TestMain(m *testing.M) { harness.Main(m) }
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func startInContainers(t *testing.T, o clustertest.Options) *clustertest.Cluster {
+	group, err := cgroup.New("memory")
+	if errors.Is(err, cgroup.ErrUnavailable) {
+		t.Skip(err)
+	}
+	must(t, err)
+	t.Cleanup(func() { must(t, cgroup.Remove(group)) })
+	c := clustertest.New(t, o)
+	for _, m := range c.Members {
+		prefix, err := cgroup.Limit(group, m.Name, "memory.limit_in_bytes", "memory.max", fullBytes)
+		must(t, err)
+		m.SetPrefix(prefix...)
+	}
+	c.Start(t)
+	return c
+}
 
 // keyAt returns keys in ascending order that share little, as those with a UID do.
 func keyAt(i int64) string {
@@ -76,7 +106,7 @@ func deleteInParts(t *testing.T, m *clustertest.Member, keys int64) {
 
 func TestFull_ALeaseEndsWithAllItsKeys(t *testing.T) {
 	for _, keys := range []int64{100_000, keysMax} {
-		c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+		c := startInContainers(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 		m := c.Leader(t)
 		client, ctx := m.Client(t), harness.Context(t, 5*patience)
 		lease, err := client.Grant(ctx, 3600)
@@ -97,7 +127,7 @@ func TestFull_ALeaseEndsWithAllItsKeys(t *testing.T) {
 }
 
 func TestFull_AKeyThatWasCreatedAgainIsDeleted(t *testing.T) {
-	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	c := startInContainers(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	for range 2 {
 		deleteInParts(t, c.Leader(t), fillKeys(t, c.Leader(t), 150_000))
 	}
@@ -105,7 +135,7 @@ func TestFull_AKeyThatWasCreatedAgainIsDeleted(t *testing.T) {
 }
 
 func TestFull_StartsWithItsHistoryAndIsCompacted(t *testing.T) {
-	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	c := startInContainers(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	m := c.Leader(t)
 	const keys, versionsMax = 300_000, 50
 	for range versionsMax {
@@ -123,7 +153,7 @@ func TestFull_StartsWithItsHistoryAndIsCompacted(t *testing.T) {
 
 func TestFull_AFollowerGetsAllDeletionsAtOnce(t *testing.T) {
 	const keys = 500_000
-	c, _ := startInContainers(t, fullBytes, clustertest.Options{})
+	c := startInContainers(t, clustertest.Options{})
 	leader := c.Leader(t)
 	fillKeys(t, leader, keys)
 	c.Converge(t)
@@ -135,7 +165,7 @@ func TestFull_AFollowerGetsAllDeletionsAtOnce(t *testing.T) {
 }
 
 func TestFull_InstallsASnapshotAndIsEmptied(t *testing.T) {
-	c, _ := startInContainers(t, fullBytes, clustertest.Options{
+	c := startInContainers(t, clustertest.Options{
 		Args: []string{"--snapshot-count=10", "--snapshot-catchup-entries=10", "--max-wals=1"}})
 	leader := c.Leader(t)
 	keys := fillKeys(t, leader, keysMax)
@@ -167,7 +197,7 @@ func TestFull_InstallsASnapshotAndIsEmptied(t *testing.T) {
 
 func TestFull_SeveralWatchersGetALargeDeletion(t *testing.T) {
 	const keys = 80_000
-	c, _ := startInContainers(t, fullBytes, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	c := startInContainers(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	m := c.Leader(t)
 	fillKeys(t, m, keys)
 	ctx := harness.Context(t, 5*patience)
