@@ -23,7 +23,7 @@ ci *steps:
 full *steps:
     bash .ci/full "$@"
 
-# list the campaigns, or run one: just campaign, just campaign chaos minutes=5 seed=17
+# list the campaigns, or run one: just campaign, just campaign storm minutes=5 seed=17
 campaign *args:
     @go run ./integration/campaign "$@"
 
@@ -46,20 +46,9 @@ long: release
     just campaign archive
     just campaign stability
 
-# Coverage counts only in a package and those beside it. With all dependencies, as in go test -fuzz, it is ten times slower.
 # fuzz each target whose name matches, in turn: just fuzz, just fuzz Etcd35 60s
 fuzz pattern="." time="30s":
-    #!/usr/bin/env bash
-    set -euo pipefail
-    targets=$(git grep --untracked -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | sed 's/:func / /' | awk -v pattern="$1" '$2 ~ pattern')
-    [ -n "$targets" ] || { echo "no fuzz target matches $1" >&2 && exit 1; }
-    while read -r file name; do
-        dir=$(dirname "$file")
-        echo "== $dir $name"
-        go test -C "$dir" -tags slow,compat -pgo=off -gcflags='../...=-d=libfuzzer' -timeout 0 -run '^$' -args \
-            -test.fuzz "^$name\$" -test.fuzztime "$2" -test.fuzzminimizetime 20x \
-            -test.fuzzcachedir "$(go env GOCACHE)/fuzz/troupe/$dir"
-    done <<<"$targets"
+    bash .ci/fuzz "$@"
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
@@ -77,9 +66,8 @@ tables *args:
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    for table in 'nodes=3 rounds=1 scale=0.3' scenario={workloads,snapshot,idle-tls,auth-logins}' rounds=3' \
-        scenario={scale,capacity,'oversized only=troupe'} \
-        scenario={growth,'thresholds rounds=3'}' -settle=false'; \
+    for table in 'nodes=3 rounds=1 scale=0.3' scenario={snapshot,idle-tls,auth-logins}' rounds=3' \
+        scenario={scale,capacity,'oversized only=troupe'}; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
 
