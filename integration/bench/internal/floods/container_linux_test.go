@@ -93,8 +93,10 @@ func fillCachesAndRings(ctx context.Context, t *testing.T, server *harness.Serve
 	const keys, pageKeys, lentBytesMin = 8000, 100, 60e6
 	watcher := startSlowWatcher(ctx, t, server)
 	conn, value := server.Conn(t), make([]byte, runner.BulkValueBytes)
+	began := time.Now()
 	for i := range keys { // one by one, or the hub's queue would overflow, and the watcher read history
 		must(t, callUndecoded(ctx, conn, pb.KV_Put_FullMethodName, &pb.PutRequest{Key: runner.BulkKey(i), Value: value}))
+		watcher.putTime.Store(int64(time.Since(began)) / int64(i+1))
 	}
 	for first := 0; first < keys; first += pageKeys {
 		page := &pb.RangeRequest{Key: runner.BulkKey(first), RangeEnd: runner.BulkKey(first + pageKeys)}
@@ -113,10 +115,10 @@ func fillCachesAndRings(ctx context.Context, t *testing.T, server *harness.Serve
 	return watcher
 }
 
-// slowWatcher reads the events of the bulk keys at 500 kB a second.
+// slowWatcher reads the events of the bulk keys at 500 kB a second, and at most a fifth as fast as they are written.
 type slowWatcher struct {
-	events atomic.Int64
-	ended  atomic.Pointer[error]
+	events, putTime atomic.Int64
+	ended           atomic.Pointer[error]
 }
 
 func startSlowWatcher(ctx context.Context, t *testing.T, server *harness.Server) *slowWatcher {
@@ -144,7 +146,7 @@ func startSlowWatcher(ctx context.Context, t *testing.T, server *harness.Server)
 				return
 			}
 			w.events.Add(int64(len(response.Events)))
-			time.Sleep(time.Duration(len(response.Events)) * pausePerEvent)
+			time.Sleep(time.Duration(len(response.Events)) * max(pausePerEvent, 5*time.Duration(w.putTime.Load())))
 		}
 	}()
 	return w
