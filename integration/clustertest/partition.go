@@ -128,6 +128,7 @@ func (n *network) startProxy(t testing.TB, target *Member) string {
 		proxy.ServeHTTP(w, r)
 	})}
 	server.BaseContext = func(net.Listener) context.Context { return t.Context() }
+	server.ConnContext = withClientSocket
 	target.proxy = &proxyPort{t: t, address: address, server: server}
 	target.proxy.open()
 	t.Cleanup(func() {

@@ -28,7 +28,7 @@ func (r *run) depose(struck group) func() {
 	m := struck[0]
 	for range deposeAttempts {
 		before := r.fastFailovers()
-		if held := r.deposeWithLease(m); held && r.fastFailovers() > before {
+		if held := r.deposeWithLease(m); held && r.fastFailovers() >= before+2 {
 			return nothing
 		}
 	}
@@ -43,7 +43,7 @@ func (r *run) fastFailovers() (sum float64) {
 	return sum
 }
 
-// deposeWithLease reports whether the lease lived until the fault. A slow machine may end it before.
+// deposeWithLease reports whether the leader renewed the lease just before the fault. A slow machine may end it sooner.
 func (r *run) deposeWithLease(m *clustertest.Member) (held bool) {
 	api := m.Recorded(r.load.History, "holder")
 	var id int64
@@ -64,7 +64,7 @@ func (r *run) deposeWithLease(m *clustertest.Member) (held bool) {
 	// leaves it in office the longest.
 	r.MoveLeader(r.t, m)
 	r.load.Progress(r.t, 1, m)
-	held = r.remaining(id) >= 0
+	held = renew(ctx, api, id) > 0
 	r.Refuse(m)
 	r.awaitExpiry(id)
 	r.Heal()

@@ -42,7 +42,7 @@ func (r *run) play(e episode) {
 			f.prepare(r)
 		}
 	}
-	checkLease, checkReports := r.keepLease(), r.forbidFalseDamage()
+	checkLease := r.keepLease()
 	r.now.began = time.Now()
 	var ends []func()
 	for _, f := range e {
@@ -65,7 +65,9 @@ func (r *run) play(e episode) {
 	r.load.Progress(r.t, 3)
 	checkLease()
 	r.Converge(r.t)
-	checkReports()
+	if e.has(etcdMembers) {
+		r.renewWorkload()
+	}
 }
 
 func (r *run) begin(f fault) (end func()) {
@@ -97,7 +99,7 @@ func (r *run) choose(a aim) group {
 		slices.Reverse(free)
 	}
 	if slices.Contains(minority, a) {
-		return free[:min(len(free), len(r.Members)/2)]
+		return free[:min(len(free), len(r.programs)/2)]
 	}
 	return free[:1]
 }
@@ -128,6 +130,9 @@ func (r *run) demandService() {
 	r.load.Progress(r.t, 5, live...)
 	if e.has(slowDisks) || e.has(fullDisks) {
 		r.settle(live)
+	}
+	if r.alone() && !e.has(damages) && !e.has(lostVolumes) && !e.has(memberships) { // whose members return unaided
+		clustertest.LeaderAmong(r.t, live...)
 	}
 }
 

@@ -24,6 +24,14 @@ const (
 	writePause = 20 * time.Millisecond
 )
 
+// paced stretches a time for an emulated member, which needs seconds to build one list.
+func paced(d time.Duration) time.Duration {
+	if *emulated {
+		return 30 * d
+	}
+	return d
+}
+
 func listPut(i int) *pb.PutRequest {
 	return &pb.PutRequest{Key: fmt.Appendf(nil, "list/%03d", i%listKeys), Value: make([]byte, valueBytes)}
 }
@@ -48,7 +56,7 @@ func startFlood(t *testing.T, m *clustertest.Member) *flood {
 	ctx, cancel := context.WithCancel(t.Context())
 	f := &flood{cancel: cancel}
 	f.clients.Go(func() {
-		for i := 0; actors.Pause(ctx, writePause) == nil; i++ {
+		for i := 0; actors.Pause(ctx, paced(writePause)) == nil; i++ {
 			_, _ = m.API.Put(ctx, listPut(i))
 		}
 	})
@@ -57,7 +65,7 @@ func startFlood(t *testing.T, m *clustertest.Member) *flood {
 		must(t, err)
 		f.clients.Go(func() {
 			defer conn.Close()
-			_ = actors.Pause(ctx, holdTime*time.Duration(i)/readers)
+			_ = actors.Pause(ctx, paced(holdTime)*time.Duration(i)/readers)
 			for ctx.Err() == nil {
 				holdList(ctx, conn)
 			}
@@ -67,7 +75,7 @@ func startFlood(t *testing.T, m *clustertest.Member) *flood {
 }
 
 func holdList(ctx context.Context, conn *grpc.ClientConn) {
-	ctx, cancel := context.WithTimeout(ctx, holdTime)
+	ctx, cancel := context.WithTimeout(ctx, paced(holdTime))
 	defer cancel()
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{}, pb.KV_Range_FullMethodName)
 	if err == nil {

@@ -82,10 +82,12 @@ func (r *run) keepLease() (check func()) {
 }
 
 // renew makes one attempt. Members under a fault fail it; whether the lease lives shows that enough succeeded.
-func renew(ctx context.Context, api clustertest.API, id int64) {
+func renew(ctx context.Context, api clustertest.API, id int64) (seconds int64) {
 	ctx, cancel := context.WithTimeout(ctx, keptTTL/3)
 	defer cancel()
 	if stream, err := api.LeaseKeepAlive(ctx); err == nil && stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) == nil {
-		_, _ = stream.Recv()
+		answer, _ := stream.Recv()
+		return answer.GetTTL()
 	}
+	return 0
 }

@@ -66,7 +66,7 @@ func (r *run) forceSnapshot(struck group) func() {
 		r.awaitSilence(m)
 	}
 	r.AdvanceLog(r.t, entriesForSnapshot)
-	if r.oneIn(2) {
+	if r.now.episode[0].aim == leaderSide {
 		r.compact()
 	}
 	// etcd keeps its log for 30 s after sending a snapshot, so entries may do.

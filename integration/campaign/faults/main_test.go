@@ -13,13 +13,17 @@ import (
 	"troupe/integration/harness"
 )
 
+// shortRun is enough faults to have each of the table.
+const shortRun = 90
+
 var (
-	count      = flag.Int("faults.count", 60, "the least number of faults")
+	count      = flag.Int("faults.count", shortRun, "the least number of faults")
 	seed       = flag.Uint64("faults.seed", 1, "the first seed that the run may choose")
 	replay     = flag.Uint64("faults.replay", 0, "run only the plan of this seed")
 	presetName = flag.String("faults.preset", "all", "the faults to draw from")
 	members    = flag.Int("faults.members", 0, "the size of the clusters, 3 or 5; 0 draws it")
 	server     = flag.String("faults.server", "troupe", "the members' program: troupe, etcd, etcd-3.5 or last-release")
+	emulated   = flag.Bool("faults.emulated", false, "slow the floods and omit the impatient callers, for an emulator")
 	with       = flag.String("faults.with", "", "the program of every second member; empty draws it")
 )
 
@@ -53,10 +57,20 @@ func TestFaults(t *testing.T) {
 	}
 }
 
-func TestFaults_FiveHundredCoverTheTable(t *testing.T) {
-	got := coverage(planner{preset: presets["all"], others: usualOthers}.choose(1, 500))
-	if len(got.names) != len(faultsLike("")) || len(got.pairs) != pairsOfKinds() {
-		t.Error(got)
+func TestFaults_RunsCoverTheTable(t *testing.T) {
+	pl := planner{preset: presets["all"], others: usualOthers}
+	short, long := pl.choose(1, shortRun), pl.choose(1, 500)
+	restores := slices.ContainsFunc(short, func(p plan) bool { return p.restores })
+	if got := coverage(short); len(got.names) != len(faultsLike("")) || !restores {
+		t.Errorf("the short run has %v; it restores: %t", got, restores)
+	}
+	if got := coverage(long); len(got.pairs) != pairsOfKinds() {
+		t.Errorf("the long run has %v", got)
+	}
+	for _, hard := range hardEpisodes {
+		if !slices.ContainsFunc(long, func(p plan) bool { return slices.Contains(p.features(), hard) }) {
+			t.Errorf("the long run lacks %s", hard)
+		}
 	}
 }
 

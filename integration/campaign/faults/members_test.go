@@ -33,6 +33,7 @@ func (r *run) retire(m *clustertest.Member) {
 		m.Kill(r.t)
 	}
 	r.Remove(r.t, m)
+	r.forbidDamageReports(m)
 	must(r.t, os.RemoveAll(m.Dir)) // a long run would fill the disk with preallocated WALs
 }
 

@@ -42,7 +42,7 @@ func (r *run) container(m *clustertest.Member) []string {
 func (r *run) halveMemory(struck group) func() {
 	m := struck[0]
 	flood := startFlood(r.t, m)
-	r.hold(time.Second, 2*time.Second)
+	r.hold(paced(holdTime), paced(holdTime)+2*time.Second)
 	r.lower(m)
 	r.hold(time.Second, 2*time.Second)
 	r.afterwards(func() {

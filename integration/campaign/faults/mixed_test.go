@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -35,7 +36,7 @@ func failEachLeader(t *testing.T, programs ...harness.Kind) int {
 	r := newRun(t, plan{programs: programs, election: time.Second, episodes: each(presets["writes-in-failover"].pattern)})
 	r.start()
 	r.load = r.StartWorkload(t, 1)
-	for _, m := range r.Members {
+	for _, m := range slices.Repeat(r.Members, 2) {
 		for _, e := range r.episodes {
 			r.MoveLeader(t, m)
 			r.play(e)

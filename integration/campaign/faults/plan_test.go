@@ -19,6 +19,12 @@ const (
 	seedsPerChoice = 100
 )
 
+// hardEpisodes belong into every long run.
+var hardEpisodes = []string{
+	"[slow the disk of all members kill the leader]",
+	"[fill the disk of a follower slow the disk of all members]",
+}
+
 // episode is one fault, or two of which the second begins during the first.
 type episode []fault
 
@@ -63,6 +69,9 @@ func (p plan) features() []string {
 			features = append(features, e[0].String(), e[0].String()+" alone")
 		} else {
 			features = append(features, e[0].String(), e[1].String(), e.pair())
+		}
+		if slices.Contains(hardEpisodes, fmt.Sprint(e)) {
+			features = append(features, fmt.Sprint(e))
 		}
 	}
 	slices.Sort(features)
@@ -109,6 +118,10 @@ func (pl planner) draw(seed uint64) plan {
 		}
 		p.episodes = append(p.episodes, e)
 	}
+	// Only in a calm stretch does the checker demand that leases end and waiters go.
+	if calm := faultsLike("keep pausing"); slices.Contains(faults, calm[0]) && (!pl.general || random.IntN(6) == 0) {
+		p.episodes = append(p.episodes, calm)
+	}
 	p.shortLog = pick(random, false, pl.general) ||
 		slices.ContainsFunc(p.faults(), func(f fault) bool { return f.has(shortLog) })
 	return p
@@ -117,8 +130,10 @@ func (pl planner) draw(seed uint64) plan {
 // choose returns plans with at least so many faults. Each is the one among the next seeds that adds the most features.
 func (pl planner) choose(seed uint64, count int) (plans []plan) {
 	covered := map[string]bool{}
+	// A new fault counts twice, so that even a short run has all.
 	news := func(p plan) int {
-		return len(slices.DeleteFunc(p.features(), func(f string) bool { return covered[f] }))
+		return len(slices.DeleteFunc(p.features(), func(f string) bool { return covered[f] })) +
+			len(slices.DeleteFunc(p.faults(), func(f fault) bool { return covered[f.String()] }))
 	}
 	for count > 0 {
 		var candidates []plan

@@ -51,7 +51,7 @@ func (r *run) killInCatchUp(struck group) func() {
 
 func (r *run) compact() { r.load.Compact(r.t) }
 
-// defragment does not wait for the calls. Only another fault on the same member may make one fail.
+// defragment does not wait for the calls. Only a kill may make one fail.
 func (r *run) defragment(members group) func() {
 	var calls sync.WaitGroup
 	ctx, errs := harness.Context(r.t, 3*clustertest.Timeout), make([]error, len(members))
@@ -61,7 +61,7 @@ func (r *run) defragment(members group) func() {
 	r.afterwards(func() {
 		calls.Wait()
 		for i, m := range members {
-			interrupted := slices.Contains(r.now.struck, m) && (status.Code(errs[i]) == codes.Unavailable || !r.alone())
+			interrupted := slices.Contains(r.now.struck, m) && status.Code(errs[i]) == codes.Unavailable
 			if errs[i] != nil && !interrupted {
 				r.t.Errorf("defragment %s: %v", m, errs[i])
 			}
@@ -125,7 +125,6 @@ func (r *run) pauseLeaders(group) func() {
 // forgetLongFaults begins a new history if a member may have given up a withdrawal in this one.
 func (r *run) forgetLongFaults() {
 	if r.longest > clustertest.Patience {
-		r.finishWorkload()
-		r.startWorkload()
+		r.renewWorkload()
 	}
 }

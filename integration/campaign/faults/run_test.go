@@ -37,6 +37,8 @@ type run struct {
 	// longest is the longest episode of this workload, apart from calm ones.
 	longest time.Duration
 	hadEtcd bool
+	// trueReports counts the reports of each member up to its last repair.
+	trueReports map[*clustertest.Member]int
 	// cgroup is empty unless the plan resizes. containers are the words that run each member in its own.
 	cgroup     string
 	containers map[*clustertest.Member][]string
@@ -49,7 +51,7 @@ type run struct {
 func newRun(t *testing.T, p plan) *run {
 	t.Log(p)
 	r := &run{plan: p, t: t, random: rand.New(rand.NewPCG(p.seed, 1)), answered: map[string]int{},
-		containers: map[*clustertest.Member][]string{}}
+		trueReports: map[*clustertest.Member]int{}, containers: map[*clustertest.Member][]string{}}
 	r.writes.failures = map[string]int{}
 	faults := p.faults()
 	if faults.has(resizes) {
@@ -75,7 +77,7 @@ func (r *run) playAll() {
 	r.awaitExpiry(abandoned)
 	r.finishWorkload()
 	for _, method := range methods {
-		if r.answered[method] == 0 {
+		if r.answered[method] == 0 && !*emulated {
 			r.t.Errorf("no call of %s was answered", method)
 		}
 	}
@@ -129,23 +131,35 @@ func (r *run) flags(m *clustertest.Member) []string {
 
 func (r *run) startWorkload() {
 	r.load = r.StartWorkload(r.t, r.random.Uint64())
-	r.load.SetValueBytes(r.valueBytes)
-	r.load.AddImpatientCallers(r.random.Uint64())
+	if !*emulated {
+		r.load.SetValueBytes(r.valueBytes)
+		r.load.AddImpatientCallers(r.random.Uint64())
+	}
 	r.longest = 0
+	r.hadEtcd = slices.ContainsFunc(r.Members, isEtcd)
 	r.load.Progress(r.t, 5)
 }
 
 func (r *run) finishWorkload() {
 	verdict := r.load.Finish(r.t)
 	if r.hadEtcd && r.programs[0] == harness.Troupe {
-		verdict = verdict.Without(history.LeaseLasts) // etcd renews a lease without asking a quorum
+		verdict = verdict.Without(history.LeaseLasts, history.TrueExpiry) // etcd renews leases without a quorum
 	}
 	must(r.t, verdict.Err())
 	r.Converge(r.t)
+	r.forbidDamageReports(r.Members...)
 	for method, n := range verdict.Answered {
 		r.answered[method] += n
 	}
 }
+
+func (r *run) renewWorkload() {
+	r.finishWorkload()
+	r.startWorkload()
+}
+
+// checkSoFar demands every guarantee, before etcd joins and weakens some.
+func (r *run) checkSoFar() { must(r.t, r.load.History.Check().Err()) }
 
 // hold lets a fault last for a random time. No assertion depends on that time.
 func (r *run) hold(least, most time.Duration) {

@@ -37,7 +37,7 @@ const (
 type traits int
 
 const (
-	// first needs a healthy cluster to begin. last leaves no member for another fault. With both, it overlaps nothing.
+	// first needs a healthy cluster to begin. last is too brief or too wide for another fault to begin during it.
 	first traits = 1 << iota
 	last
 	// shared leaves its members open to another fault.
@@ -103,9 +103,9 @@ var actions = []action{
 	{"remove", memberships, one, costsCopy | needsSpare, (*run).remove, nil},
 	{"add a successor for", memberships, []aim{aMember}, first | shared | costsCopy, (*run).addSuccessor, nil},
 	{"roll back, and then upgrade,", upgrades, one, uniform, (*run).runLastRelease, nil},
-	{"run etcd on", etcdMembers, one, uniform, (*run).runEtcd, nil},
+	{"run etcd on", etcdMembers, one, uniform, (*run).runEtcd, (*run).checkSoFar},
 	{"exchange the program of", upgrades, []aim{aMember}, first | last | mixed, (*run).exchange, nil},
-	{"defragment", maintenance, []aim{everyone}, shared, (*run).defragment, (*run).compact},
+	{"defragment", maintenance, []aim{everyone}, last | shared, (*run).defragment, (*run).compact},
 }
 
 // fault is an action with one of its aims.

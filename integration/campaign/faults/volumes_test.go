@@ -29,9 +29,11 @@ func (r *run) plantMarker() {
 // damage changes a byte in the database of a running member, which must then repair itself.
 func (r *run) damage(struck group) func() {
 	m := struck[0]
+	r.forbidDamageReports(m)
 	m.DamageValue(r.t, r.now.marker)
 	r.now.mayExit = append(r.now.mayExit, m)
 	r.afterwards(func() {
+		r.trueReports[m] = len(m.DamageReports())
 		// A member that keeps the files of two repairs refuses a third.
 		aside := filepath.Join(m.Dir, "damaged")
 		_, err := os.Stat(aside)
@@ -49,20 +51,11 @@ func (r *run) wipe(struck group) func() {
 	return nothing
 }
 
-// forbidFalseDamage returns a check that no member has reported damage since, unless the episode has made some.
-func (r *run) forbidFalseDamage() (check func()) {
-	if r.now.episode.has(damages) {
-		return nothing
-	}
-	before := map[*clustertest.Member]int{}
-	for _, m := range r.Members {
-		before[m] = len(m.DamageReports())
-	}
-	return func() {
-		for _, m := range r.Members {
-			if reports := m.DamageReports()[before[m]:]; len(reports) > 0 {
-				r.t.Errorf("%s has reported damage to sound files:\n%s", m, strings.Join(reports, "\n"))
-			}
+// forbidDamageReports fails the test if a member has reported damage that no fault has made.
+func (r *run) forbidDamageReports(members ...*clustertest.Member) {
+	for _, m := range members {
+		if reports := m.DamageReports()[r.trueReports[m]:]; len(reports) > 0 {
+			r.t.Errorf("%s has reported damage to sound files:\n%s", m, strings.Join(reports, "\n"))
 		}
 	}
 }
