@@ -137,7 +137,7 @@ var campaigns = []campaign{
 		}},
 	}},
 	{"overload", "members in small containers, full of keys and under loads that kill etcd (root)", []test{
-		{tags: long, dir: "integration/bench/internal/capacity", run: "Overload", timeout: "10m"},
+		{tags: long, dir: "integration/bench/internal/capacity", run: "Overload", timeout: "30m"},
 		{tags: long, dir: "integration/campaign/fullmemory", timeout: "30m"},
 	}},
 	{"release-test", "install what `just release` built, and run three members from each form (Linux, root)", []test{

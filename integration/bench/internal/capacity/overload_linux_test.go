@@ -13,6 +13,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/integration/bench/internal/rpc"
+	"troupe/integration/bench/internal/runner"
 	"troupe/integration/harness"
 	"troupe/integration/harness/cgroup"
 )
@@ -28,6 +29,19 @@ func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestOverload_BeginsAboveWhatEtcdServes(t *testing.T) {
+	for _, r := range allRows() {
+		once := search{first: r.guess, limit: r.guess, factor: factorMax}
+		found, err := measure(t.Context(), runner.Options{}, r, harness.Troupe, once)
+		if errors.Is(err, cgroup.ErrUnavailable) {
+			t.Skip(err)
+		}
+		if err != nil || found.size != r.guess {
+			t.Errorf("%s serves %d of %d: %v", r.name(), found.size, r.guess, err)
+		}
 	}
 }
 
