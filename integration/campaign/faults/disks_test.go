@@ -20,11 +20,14 @@ import (
 // settleAttempts is how many elections a disk fault may overlap. One can be its own; a busy machine adds others.
 const settleAttempts = 4
 
-// slowDisk makes each sync outlast the election timeout, except beside etcd, which would not even start.
+// slowSync outlasts the shorter election timeout. A write beside a snapshot waits for six syncs, which must fit into
+// the request timeout.
+const slowSync = 600 * time.Millisecond
+
 func (r *run) slowDisk(struck group) func() {
-	delay := r.election * 6 / 5
+	delay := slowSync
 	if r.now.episode.has(etcdMembers) {
-		delay = r.election / 10
+		delay = r.election / 10 // or etcd would not even start
 	}
 	restore := slow(delay, struck)
 	r.hold(r.election, 2*r.election)

@@ -75,7 +75,7 @@ func (r *run) begin(f fault) (end func()) {
 	if !f.has(shared) {
 		r.now.struck = append(r.now.struck, struck...)
 	}
-	if f.has(failsNoWrite) && f.aim == theLeader && r.alone() {
+	if f.has(failsNoWrite) && f.aim == theLeader && r.alone() && !r.shortLog {
 		r.afterwards(r.writePatiently(r.Others(struck...)))
 	}
 	r.note("%s: %v", f, struck)
@@ -104,7 +104,7 @@ func (r *run) choose(a aim) group {
 	return free[:1]
 }
 
-// putLeaderFirst waits only so long for an election, because a member that the first fault has struck may keep the lead.
+// putLeaderFirst waits only so long for an election, because the member of the first fault may keep the lead.
 func (r *run) putLeaderFirst(members group, wait time.Duration) {
 	leads := func(m *clustertest.Member) bool { return m.Status(r.t).Leader == m.ID }
 	for end := time.Now().Add(wait); ; time.Sleep(r.election / 10) {

@@ -16,7 +16,7 @@ import (
 const (
 	episodesPerPlan = 6
 	// seedsPerChoice is how many seeds compete for each place in a run.
-	seedsPerChoice = 100
+	seedsPerChoice = 300
 )
 
 // hardEpisodes belong into every long run.
@@ -97,6 +97,7 @@ func (pl planner) draw(seed uint64) plan {
 	if pl.general {
 		size = pick(random, 3, 3, 5)
 		p.election = pick(random, time.Second/2, time.Second)
+		p.shortLog = pick(random, false, true)
 		p.restores = random.IntN(8) == 0
 	}
 	p.programs = clustertest.Of(cmp.Or(pl.size, size), pl.server)
@@ -108,7 +109,7 @@ func (pl planner) draw(seed uint64) plan {
 	withEtcd := random.IntN(3) == 0
 	faults := slices.DeleteFunc(faultsLike(pl.pattern), func(f fault) bool {
 		return f.has(uniform) && other != pl.server || f.has(mixed) && other == pl.server ||
-			f.kind == etcdMembers && !withEtcd
+			f.has(shortLog) && !p.shortLog || f.has(longLog) && p.shortLog || f.kind == etcdMembers && !withEtcd
 	})
 	for len(faults) > 0 && len(p.episodes) < episodesPerPlan {
 		e := episode{pick(random, faults...)}
@@ -119,11 +120,9 @@ func (pl planner) draw(seed uint64) plan {
 		p.episodes = append(p.episodes, e)
 	}
 	// Only in a calm stretch does the checker demand that leases end and waiters go.
-	if calm := faultsLike("keep pausing"); slices.Contains(faults, calm[0]) && (!pl.general || random.IntN(6) == 0) {
+	if calm := faultsLike("keep pausing"); slices.Contains(faults, calm[0]) && (!pl.general || random.IntN(3) == 0) {
 		p.episodes = append(p.episodes, calm)
 	}
-	p.shortLog = pick(random, false, pl.general) ||
-		slices.ContainsFunc(p.faults(), func(f fault) bool { return f.has(shortLog) })
 	return p
 }
 

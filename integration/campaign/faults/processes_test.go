@@ -29,7 +29,11 @@ func (r *run) kill(struck group) func() {
 
 func (r *run) stop(struck group) func() {
 	for _, m := range struck {
-		m.Terminate(r.t)
+		if isEtcd(m) && !r.alone() {
+			m.Kill(r.t) // without a quorum it may never stop
+		} else {
+			m.Terminate(r.t)
+		}
 	}
 	return func() { r.launch(struck...) }
 }

@@ -51,7 +51,9 @@ const (
 	mixed
 	// shortLog needs members that keep few entries.
 	shortLog
-	// failsNoWrite holds on the other members, if the fault strikes only the leader.
+	// longLog excludes those, because a member that installs a snapshot cannot tell what became of its writes.
+	longLog
+	// failsNoWrite holds on the other members, if the fault strikes only the leader and the log is long.
 	failsNoWrite
 )
 
@@ -83,7 +85,8 @@ var actions = []action{
 	{"freeze", freezes, some, failsNoWrite, (*run).freeze, nil},
 	{"pause", freezes, one, last | failsNoWrite, (*run).pause, nil},
 	{"pause in turn", freezes, []aim{everyone}, last, (*run).pauseInTurn, nil},
-	{"keep pausing", freezes, []aim{theLeader}, first | last | uniform, (*run).pauseLeaders, (*run).forgetLongFaults},
+	{"keep pausing", freezes, []aim{theLeader}, first | last | uniform | longLog,
+		(*run).pauseLeaders, (*run).forgetLongFaults},
 
 	{"cut off", partitions, some, failsNoWrite, (*run).cutOff, nil},
 	{"drop messages from", partitions, minority, 0, (*run).dropFrom, nil},

@@ -70,8 +70,9 @@ const (
 	// Leaderless means that the member is cut off and knows no leader, and stays so until it has noticed the callers
 	// that left meanwhile.
 	Leaderless Condition = "is cut off and knows no leader"
-	// Calm means that all members run and reach each other, and that none pauses for two election timeouts. It names no
-	// member. No earlier fault may have lasted longer than Options.Patience, or a member may have given up a withdrawal.
+	// Calm means that all members run and reach each other, and that none pauses for two election timeouts or needs a
+	// snapshot. It names no member. No earlier fault may have lasted longer than Options.Patience, or a member may have
+	// given up a withdrawal.
 	Calm Condition = "the cluster is calm"
 )
 

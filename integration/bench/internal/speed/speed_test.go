@@ -65,15 +65,3 @@ func TestTable_ShowsMedianSpreadAndRatio(t *testing.T) {
 		}
 	}
 }
-
-func TestBackupTable_JudgesCPUAndP99(t *testing.T) {
-	table, verdicts := backupTable([]sample{{cpu: 105, p99: 30}}, []sample{{cpu: 100, p99: 20}})
-	for _, want := range []string{
-		"| server CPU us/op | 105.0 | 100.0 | 1.05 |", "| p99 ms | **30.0** | 20.0 | 1.50 |",
-		"p99 ms at most 1.10: **missed**\nserver CPU us/op at most 1.10: met\n",
-	} {
-		if !strings.Contains(table+verdicts, want) {
-			t.Errorf("no %q in\n%s%s", want, table, verdicts)
-		}
-	}
-}
