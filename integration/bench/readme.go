@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"troupe/integration/bench/internal/floods"
-	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/report"
 )
@@ -17,39 +16,32 @@ import (
 type headline struct {
 	title   string
 	section report.Section
-	// row is a part of the table's line. column is empty if troupe and etcd each have their own.
+	// row is a part of the table's line.
 	row, column string
 }
 
 var (
 	readmeSection   = report.NamedSection("headlines")
-	plainPipeline   = report.NamedSection("pipeline nodes=3 tls=false pin=false")
 	tlsPipeline     = report.NamedSection("pipeline nodes=3 tls=true pin=false")
-	ordinarySection = report.NamedSection(ordinary.Name)
-	usualRow        = "| " + ordinary.RowTitle(ordinary.UsualRate)
+	failoverSection = report.NamedSection("failover")
 	// stamps finds each generated table, with its version if it has one.
 	stamps = regexp.MustCompile(`<!-- begin.*-->\n\n(troupe [^;\s]+)?`)
 )
 
 var headlines = []headline{
-	{"CPU of three members at 400 writes and 400 reads a second, mutual TLS, % of a core", ordinarySection,
-		usualRow, "CPU, % of a core"},
-	{"write p50 at that load, ms", ordinarySection, usualRow, "write p50, ms"},
-	{"Kubernetes-style writes per second, full pipeline, three members, mutual TLS", tlsPipeline, "| guarded", "calls/s"},
-	{"the same without TLS", plainPipeline, "| guarded", "calls/s"},
-	{"linearizable reads per second, full pipeline, three members, mutual TLS", tlsPipeline, "| get", "calls/s"},
-	{"puts per second, 100 clients, one member", report.SpeedSection, "| put, 100 clients", "ops/s"},
-	{"peak anonymous memory during those puts, MiB", report.SpeedSection, "| put, 100 clients", "peak anonymous MiB"},
-	{"put p99 while another client keeps 500 puts of 200 kB in flight, ms", report.NamedSection(floods.Name),
-		"| 500 puts of 200 kB", "modest put p99, ms"},
-	{"failed calls on the other members when the leader freezes, at 50 writes a second", report.NamedSection("failover"),
+	{"failed calls on the other members when the leader freezes, at 50 writes a second", failoverSection,
 		"| frozen", "failed calls"},
-	{"the longest of those calls, p90, ms", report.NamedSection("failover"), "| frozen", "longest call p90, ms"},
+	{"the longest call when the leader is killed, median, ms", failoverSection, "| killed |", "longest call p50, ms"},
 	{"failed requests of about 520 while every sync of three members takes 1.2 s", report.NamedSection("slow-disk"),
 		"| 3 | all | 1.2 s", "failed requests"},
-	{"longest put while 600 MB are defragmented, ms", report.StressSection, "| longest put meanwhile", ""},
-	{"write p99 under the load of 5,000 Kubernetes nodes, three members, ms", report.NamedSection(kubernetes.SmallName),
-		"write p99", ""},
+	{"put p99 while another client keeps 500 puts of 200 kB in flight, ms", report.NamedSection(floods.Name),
+		"| 500 puts of 200 kB", "modest put p99, ms"},
+	{"CPU of three members at 400 writes and 400 reads a second, mutual TLS, % of a core",
+		report.NamedSection(ordinary.Name), "| " + ordinary.RowTitle(ordinary.UsualRate), "CPU, % of a core"},
+	{"Kubernetes-style writes per second, full pipeline, three members, mutual TLS", tlsPipeline, "| guarded", "calls/s"},
+	{"linearizable reads per second, likewise", tlsPipeline, "| get", "calls/s"},
+	{"peak anonymous memory of one member while 100 clients put, MiB", report.SpeedSection,
+		"| put, 100 clients", "peak anonymous MiB"},
 }
 
 // writeReadme copies the headlines from the manual into the README. It runs in the repository's root.
@@ -78,11 +70,10 @@ func readmeTable(manual string) (string, error) {
 		if len(figures) < 2 {
 			return "", fmt.Errorf("the manual has no figures for %q", h.title)
 		}
-		title := h.title
 		if version := h.version(manual); version != usual {
-			title += " (" + version + ")"
+			return "", fmt.Errorf("%q was measured with %s, and the first row with %s", h.title, version, usual)
 		}
-		table += "| " + title + " | " + strings.Join(figures[len(figures)-2:], " | ") + " |\n"
+		table += "| " + h.title + " | " + strings.Join(figures[len(figures)-2:], " | ") + " |\n"
 	}
 	return table, nil
 }
@@ -106,8 +97,6 @@ func (h headline) figures(manual string) []string {
 		switch {
 		case !strings.Contains(line, h.row):
 			column = max(column, slices.Index(cells, h.column))
-		case h.column == "":
-			return cells
 		case column >= 0 && column < len(cells):
 			return strings.Split(cells[column], " / ")
 		}

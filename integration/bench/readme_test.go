@@ -27,20 +27,13 @@ func TestReadme_HasTheManualsFigures(t *testing.T) {
 	}
 }
 
-func TestReadme_NamesTheVersionOfARowThatDiffers(t *testing.T) {
-	begin := plainPipeline.Begin + "\n\ntroupe "
-	table, err := readmeTable(strings.Replace(readPage(t, "docs/benchmarks.md"), begin, begin+"9", 1))
-	if err != nil || !strings.Contains(table, "| the same without TLS (troupe 9") {
-		t.Errorf("%v:\n%s", err, table)
-	}
-}
-
 func TestReadme_RefusesUnstampedOrMissingTables(t *testing.T) {
 	manual := readPage(t, "docs/benchmarks.md")
 	for name, edited := range map[string]string{
-		"no version": strings.ReplaceAll(manual, "-->\n\ntroupe ", "-->\n\n"),
-		"no row":     strings.ReplaceAll(manual, "| guarded", "| other"),
-		"no column":  strings.ReplaceAll(manual, "| ops/s", "| other"),
+		"no version":   strings.ReplaceAll(manual, "-->\n\ntroupe ", "-->\n\n"),
+		"two versions": strings.Replace(manual, tlsPipeline.Begin+"\n\ntroupe ", tlsPipeline.Begin+"\n\ntroupe 9", 1),
+		"no row":       strings.ReplaceAll(manual, "| guarded", "| other"),
+		"no column":    strings.ReplaceAll(manual, "| calls/s", "| other"),
 	} {
 		if _, err := readmeTable(edited); err == nil {
 			t.Errorf("%s: no error", name)
