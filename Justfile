@@ -51,8 +51,8 @@ fuzz pattern="." time="30s":
     bash .ci/fuzz "$@"
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
-# a name here. Clusters: just bench nodes=3, just bench scenario=snapshot.
-# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -15k, -30k and -50k.
+# a name here. Clusters: just bench nodes=3.
+# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -30k and -50k.
 # benchmark troupe beside etcd: just bench scenario=ordinary, just bench rows=put-100 rounds=7, just bench -list
 bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \
@@ -66,8 +66,7 @@ tables *args:
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    for table in 'nodes=3 rounds=1 scale=0.3' scenario={snapshot,idle-tls,auth-logins}' rounds=3' \
-        scenario={scale,capacity,'oversized only=troupe'}; \
+    for table in 'nodes=3 rounds=1 scale=0.3' scenario={capacity,'oversized only=troupe'}; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
 

@@ -84,7 +84,7 @@ func TestHeadlines_NameFiguresOfEveryScenario(t *testing.T) {
 	var kube kubernetes.Options
 	set := flag.NewFlagSet("bench", flag.PanicOnError)
 	kube.Declare(set)
-	_ = set.Parse([]string{"-phases=load,outage,join,restart"})
+	_ = set.Parse([]string{"-phases=load,restart"})
 	for _, s := range slices.Concat(stress.Scenarios(), standalone(), kube.Scenarios()) {
 		if len(s.Headlines) == 0 && s.Table == nil {
 			t.Errorf("%s has no headline", s.Name)

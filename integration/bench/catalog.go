@@ -13,17 +13,13 @@ import (
 	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
-	"troupe/integration/bench/internal/security"
 	"troupe/integration/bench/internal/speed"
 	"troupe/integration/bench/internal/stress"
 )
 
 // standalone lists the scenarios that run alone and take no flags of their own.
 func standalone() []runner.Scenario {
-	return []runner.Scenario{
-		security.LoginScenario(), security.IdleTLSScenario(), faults.FailoverScenario(), faults.SlowDiskScenario(),
-		largedb.SnapshotScenario(), largedb.ScaleScenario(), largedb.OversizedScenario(),
-	}
+	return []runner.Scenario{faults.FailoverScenario(), faults.SlowDiskScenario(), largedb.OversizedScenario()}
 }
 
 func named(name string) func(runner.Scenario) bool {
@@ -40,7 +36,7 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 	case ordinary.Name:
 		s, err := ordinary.Scenario(o.Rows)
 		return []runner.Scenario{s}, err
-	case kubernetes.SmallName, kubernetes.MediumName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
+	case kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
 		return o.capacity.Choose(o.Scenario)
 	}
 	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
@@ -70,14 +66,6 @@ func list(o flags) {
 	}
 }
 
-// scenarioSection keeps the worst case of a Kubernetes load from replacing the usual one.
-func scenarioSection(o flags) report.Section {
-	if o.capacity.Scattered {
-		return report.NamedSection(o.Scenario + " scattered")
-	}
-	return sectionOf(o.Options)
-}
-
 // sectionOf returns the section of the -out file that this run replaces.
 func sectionOf(o runner.Options) report.Section {
 	switch {
@@ -85,15 +73,11 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		floods.Name, capacity.Name, ordinary.Name,
-		kubernetes.SmallName, kubernetes.MediumName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
+		kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":
 		return report.StressSection
-	case o.TLS && o.Nodes > 1:
-		return report.NamedSection(fmt.Sprintf("tls %d members", o.Nodes))
-	case o.TLS:
-		return report.NamedSection("tls")
 	case o.Nodes > 1:
 		return report.NamedSection(fmt.Sprintf("%d members", o.Nodes))
 	}

@@ -6,18 +6,13 @@
 //	go run ./integration/bench -scenario all                 every situation that hurts, once on each server
 //	go run ./integration/bench -scenario a,c -scale 0.1      two of them, with a tenth of the load
 //	go run ./integration/bench -nodes 3                      the speed table of three members beside three
-//	go run ./integration/bench -scenario snapshot            a 1 GB snapshot sent to a new member
-//	go run ./integration/bench -tls                          puts and ranges with mutual TLS; also with -nodes 3
-//	go run ./integration/bench -scenario idle-tls            the memory of 10,000 idle TLS connections
-//	go run ./integration/bench -scenario auth-logins         puts during a flood of logins
 //	go run ./integration/bench -scenario failover            what clients see when the leader fails
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
-//	go run ./integration/bench -scenario scale               maintenance at 0.8 GB and 8 GB; needs 27 GB of disk
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
 //	go run ./integration/bench -scenario kubernetes-reads    reads that wait for a watch, through restarts and failovers
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows
-//	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows, -tls and -pin
+//	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows and -tls
 //	go run ./integration/bench -scenario ordinary            three members at a usual load; also with -rows 0,400
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
@@ -86,11 +81,10 @@ func parseOptions() flags {
 		"rows of the speed table, floods, capacity, pipeline or ordinary, with commas; empty: all")
 	flag.StringVar(&o.Scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or all for those with a letter")
-	flag.BoolVar(&o.TLS, "tls", false, "the speed table or pipeline with mutual TLS on the client and peer ports")
+	flag.BoolVar(&o.TLS, "tls", false, "pipeline: mutual TLS on the client and peer ports")
 	flag.IntVar(&o.Nodes, "nodes", 1, "members of each cluster in the speed table, floods and pipeline")
-	flag.BoolVar(&o.Pin, "pin", false, "pipeline: run all members on one processor, and the client on another")
 	flag.DurationVar(&o.Length, "length", 8*time.Second, "floods: how long each row is measured")
-	flag.IntVar(&o.Rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 3 with -tls, 1 for scenarios")
+	flag.IntVar(&o.Rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 1 for scenarios")
 	flag.Float64Var(&o.Scale, "scale", 1, "factor on the load")
 	flag.StringVar(&o.Only, "only", "", "troupe, etcd or baseline: measure this one only")
 	flag.StringVar(&o.binary, "binary", "", "troupe binary to measure; empty: build one from this source tree")
@@ -121,8 +115,6 @@ func validate(o runner.Options) error {
 		return errors.New("-nodes applies to floods, pipeline and the speed table only: others start their own members")
 	case o.Rows != "" && !slices.Contains(withRows, o.Scenario):
 		return fmt.Errorf("-rows applies to the speed table and to %s only", strings.Join(withRows[1:], ", "))
-	case o.Pin && o.Scenario != speed.PipelineName:
-		return errors.New("-pin applies to pipeline only")
 	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "" && o.Rows != "modest":
 		return errors.New("-out replaces all tables of floods: leave out -rows, or select modest")
 	case o.Scenario == ordinary.Name && o.Out != "" && o.Rows != "":
@@ -133,8 +125,8 @@ func validate(o runner.Options) error {
 		return errors.New("-scenario capacity chooses its sizes and ends members early: leave out -scale and -profiles")
 	case o.Scenario == floods.Name && o.Length <= 0:
 		return errors.New("-length must be positive")
-	case o.TLS && (o.Scenario != "" && o.Scenario != speed.PipelineName || o.PGO != ""):
-		return errors.New("-tls applies to pipeline and the speed table only")
+	case o.TLS && (o.Scenario != speed.PipelineName || o.PGO != ""):
+		return errors.New("-tls applies to pipeline only")
 	case len(o.Kinds()) == 0:
 		return fmt.Errorf("-only %s: must be troupe or %s", o.Only, o.Reference())
 	case o.Etcd && (o.Baseline == "" || o.Scenario == ""):
@@ -225,7 +217,7 @@ func runScenarios(o flags) error {
 		fmt.Println(earlier.Table(result))
 	}
 	if err == nil && o.Out != "" {
-		return o.Publish(scenarioSection(o), p.Brief(result))
+		return o.Publish(sectionOf(o.Options), p.Brief(result))
 	}
 	return err
 }

@@ -22,7 +22,7 @@ type headline struct {
 
 var (
 	readmeSection   = report.NamedSection("headlines")
-	tlsPipeline     = report.NamedSection("pipeline nodes=3 tls=true pin=false")
+	tlsPipeline     = report.NamedSection("pipeline nodes=3 tls=true")
 	failoverSection = report.NamedSection("failover")
 	// stamps finds each generated table, with its version if it has one.
 	stamps = regexp.MustCompile(`<!-- begin.*-->\n\n(troupe [^;\s]+)?`)

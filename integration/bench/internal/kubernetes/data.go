@@ -44,7 +44,7 @@ type resource struct {
 }
 
 // resources returns the objects of a cluster, with their number scaled by scale and their updates by scale times rate.
-func (s kubeSize) resources(scale, rate float64, scattered bool) []*resource {
+func (s kubeSize) resources(scale, rate float64) []*resource {
 	all := []*resource{
 		{
 			prefix: "/registry/leases/", nameFormat: "kube-node-lease/node-%03[1]d-%08[2]x", valueBytes: nodeLeaseBytes,
@@ -63,13 +63,11 @@ func (s kubeSize) resources(scale, rate float64, scattered bool) []*resource {
 		r := all[i]
 		r.perSecond *= scale * rate
 		r.revisions = make([]atomic.Int64, max(int(float64(full)*scale), 1))
-		r.order = shuffled(len(r.revisions))
 	}
-	if !scattered {
-		pods, events := all[1], all[2]
-		pods.order = podLives(pods)
-		events.order = oldestFirst(len(events.revisions))
-	}
+	leases, pods, events := all[0], all[1], all[2]
+	leases.order = shuffled(len(leases.revisions))
+	pods.order = podLives(pods)
+	events.order = oldestFirst(len(events.revisions))
 	return all
 }
 
@@ -125,23 +123,6 @@ func seed(ctx context.Context, path string, all []*resource, interval time.Durat
 		marks[i] = s.revision
 	}
 	return marks, nil
-}
-
-// repage replaces a database with a copy that has another page size.
-func repage(path string, pageBytes int) error {
-	from, err := bolt.Open(path, 0o600, nil)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = from.Close() }()
-	to, err := bolt.Open(path+".new", 0o600, &bolt.Options{PageSize: pageBytes})
-	if err != nil {
-		return err
-	}
-	if err := errors.Join(bolt.Compact(to, from, 0), to.Close()); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
 }
 
 // databaseBytes estimates the size of the starting database.

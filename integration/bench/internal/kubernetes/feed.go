@@ -172,7 +172,7 @@ func (w *writer) End(err error) {
 	default:
 		f.revisions[w.object].Store(w.revision)
 		f.written.Add(1)
-		f.traffic.succeed(w.revision, f.valueBytes)
+		f.traffic.succeed(w.revision)
 	}
 	f.idle <- w
 }

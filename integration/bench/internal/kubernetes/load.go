@@ -44,14 +44,13 @@ func (o Options) loadFigures(size kubeSize) []report.Figure {
 		{Key: "lag", Title: "watch lag p99, ms", Target: size.latencyTarget("lag")},
 		{Key: "lost", Title: "events not delivered", Target: report.AtMost("lost", 0)},
 	}
-	figures = append(figures, readFigures(loadPhase, "")...)
+	figures = append(figures, readFigures(loadPhase)...)
 	figures = append(figures, []report.Figure{
 		{Key: "cpu", Title: "CPU of all members per write, us"},
 		{Key: "own cpu", Title: "CPU of the load generator per write, us", Better: report.Neither},
 		{Key: "anonymous", Title: "peak anonymous memory of a member, MB", Target: size.memory},
 		{Key: "mapped", Title: "peak mapped pages of a member, MB", Better: report.Neither},
 	}...)
-	figures = append(figures, busyFigures()...)
 	for n := 1; n <= o.compactions; n++ {
 		key := compactionKey(n)
 		figures = append(figures,
@@ -81,9 +80,7 @@ func (k *kubeRun) steadyLoad() error {
 		return err
 	}
 	peak := watchMemory(k.members)
-	setBusy := k.watchActors()
 	after, err := k.runIntervals(f, before)
-	setBusy()
 	anonymous, mapped := peak()
 	k.Set("anonymous", anonymous)
 	k.Set("mapped", mapped)

@@ -80,12 +80,12 @@ func readP99Key(phase string) string { return phase + " read p99" }
 
 func readsGivenUpKey(phase string) string { return phase + " reads given up" }
 
-// readFigures are the figures that setReads records. Their titles start with prefix.
-func readFigures(phase, prefix string) []report.Figure {
+// readFigures are the figures that setReads records.
+func readFigures(phase string) []report.Figure {
 	p99, givenUp := readP99Key(phase), readsGivenUpKey(phase)
 	return []report.Figure{
-		{Key: p99, Title: prefix + "read p99, ms", Target: report.BelowEtcd(p99)},
-		{Key: givenUp, Title: prefix + "reads that reach 3 s", Target: report.AtMost(givenUp, 0)},
+		{Key: p99, Title: "read p99, ms", Target: report.BelowEtcd(p99)},
+		{Key: givenUp, Title: "reads that reach 3 s", Target: report.AtMost(givenUp, 0)},
 	}
 }
 

@@ -13,7 +13,7 @@ func longestReadKey(phase string) string { return phase + " longest read" }
 
 // figures returns the columns of the phase's row.
 func (p readPhase) figures() []report.Figure {
-	return append(readFigures(p.name, ""), report.Figure{Key: longestReadKey(p.name), Title: "longest read, ms"})
+	return append(readFigures(p.name), report.Figure{Key: longestReadKey(p.name), Title: "longest read, ms"})
 }
 
 // readsTable renders a row for each phase. Unless it is brief, a last column says whether troupe meets the targets.

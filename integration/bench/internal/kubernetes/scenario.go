@@ -29,8 +29,6 @@ type kubeSize struct {
 	memory, restart               report.Target
 	// p99 bounds the write latency and the watch lag.
 	p99 time.Duration
-	// replacesFollower makes the join phase remove a follower before it adds a member.
-	replacesFollower bool
 }
 
 var (
@@ -38,8 +36,7 @@ var (
 		name: SmallName, title: "5,000 nodes on three members", p99: 100 * time.Millisecond,
 		nodes: 5000, pods: 150_000, events: 300_000, replaced: 100, apiServers: 3, members: 3,
 	}
-	kubeMedium = kubeLarge.onThreeMembers(MediumName, mediumThousands)
-	kubeLarge  = kubeSize{
+	kubeLarge = kubeSize{
 		name: LargeName, title: "30,000 nodes on one member", p99: 100 * time.Millisecond,
 		nodes: 30_000, pods: 480_000, events: 4_400_000, replaced: 300, apiServers: 2, members: 1,
 		memory: report.AtMost("anonymous", 2000), restart: report.ShareOfEtcd("restart", 1.0/3),
@@ -50,24 +47,12 @@ var (
 	}
 	kubeHeadlines = []string{
 		"size", "asked", "rate", "failed writes", "p50", "p99", "lag", "cpu", "anonymous", "mapped",
-		"longest", "growth", "outage snapshots", "outage", "outage failed", "outage p99",
-		"join snapshots", "join written", "join", "join failed", "join p99", "restart",
-		readP99Key(loadPhase), readsGivenUpKey(loadPhase), readP99Key(outagePhase), readP99Key(joinPhase),
+		"longest", "growth", "restart", readP99Key(loadPhase), readsGivenUpKey(loadPhase),
 	}
 )
 
-// onThreeMembers returns a cluster of so many thousand nodes, in the proportions of s.
-func (s kubeSize) onThreeMembers(name string, thousands int) kubeSize {
-	scaled := func(n int) int { return n * thousands / (s.nodes / 1000) }
-	return kubeSize{
-		name: name, title: fmt.Sprintf("%d,000 nodes on three members", thousands), p99: s.p99,
-		nodes: scaled(s.nodes), pods: scaled(s.pods), events: scaled(s.events), replaced: scaled(s.replaced),
-		apiServers: s.apiServers, members: 3, replacesFollower: true,
-	}
-}
-
 const (
-	loadPhase, outagePhase, joinPhase, hashPhase, restartPhase = "load", "outage", "join", "hash", "restart"
+	loadPhase, hashPhase, restartPhase = "load", "hash", "restart"
 	// generatorGCPercent trades the load generator's memory for CPU, which it shares with the servers.
 	generatorGCPercent = 400
 )
@@ -81,8 +66,6 @@ type kubePhase struct {
 
 var kubePhases = []kubePhase{
 	{loadPhase, Options.loadFigures, (*kubeRun).steadyLoad},
-	{outagePhase, Options.outageFigures, (*kubeRun).outage},
-	{joinPhase, Options.joinFigures, (*kubeRun).join},
 	{hashPhase, Options.hashFigures, (*kubeRun).compareHashes},
 	{restartPhase, Options.restartFigures, (*kubeRun).restart},
 }
@@ -121,8 +104,6 @@ type kubeRun struct {
 	size      kubeSize
 	resources []*resource
 	members   runner.Cluster
-	// removed counts the former members, whose directories still exist.
-	removed int
 	// revision is the highest that a write has returned.
 	revision atomic.Int64
 	// firstTarget is the revision of the first compaction. The compactor starts with the first traffic.
@@ -134,7 +115,7 @@ type kubeRun struct {
 }
 
 func (o Options) newRun(t *runner.Trial, size kubeSize) *kubeRun {
-	return &kubeRun{Trial: t, Options: o, size: size, resources: size.resources(t.Scale, o.rate, o.Scattered)}
+	return &kubeRun{Trial: t, Options: o, size: size, resources: size.resources(t.Scale, o.rate)}
 }
 
 // play starts the members, and runs the phases on them.
@@ -169,17 +150,9 @@ func (k *kubeRun) runPhases() error {
 // still be compared.
 func (k *kubeRun) runPhase(phase kubePhase) error {
 	shown := runner.Scenario{Figures: phase.figures(k.Options, k.size)}
-	setAll := func(value float64) {
-		for _, f := range shown.Figures {
-			k.Set(f.Key, value)
-		}
+	for _, f := range shown.Figures {
+		k.Set(f.Key, math.Inf(1))
 	}
-	if k.overloaded && (phase.name == outagePhase || phase.name == joinPhase) {
-		k.Note("%s: skipped, because the members do not keep up with the load", phase.name)
-		setAll(math.NaN())
-		return nil
-	}
-	setAll(math.Inf(1))
 	err := phase.run(k)
 	if k.Ctx.Err() != nil || errors.Is(err, errDiverged) {
 		return cmp.Or(context.Cause(k.Ctx), err)
@@ -205,9 +178,6 @@ func (k *kubeRun) stopCompactor() {
 // diskNeeded allows each database to grow by two more intervals. A snapshot needs room for a second database.
 func (k *kubeRun) diskNeeded() float64 {
 	members, snapshots := float64(k.size.members), 0.0
-	if k.size.name != ReadsName && k.selects(joinPhase, k.size) {
-		members++
-	}
 	if members > 1 {
 		snapshots = 1
 	}
@@ -229,11 +199,6 @@ func (k *kubeRun) start() error {
 	begin := time.Now()
 	if err := k.restoreEmpty(); err != nil {
 		return err
-	}
-	if k.pageBytes != 0 {
-		if err := repage(databasePath(k.Server), k.pageBytes); err != nil {
-			return fmt.Errorf("change the page size: %w", err)
-		}
 	}
 	marks, err := seed(k.Ctx, databasePath(k.Server), k.resources, k.interval)
 	if err != nil {
@@ -303,6 +268,6 @@ func (k *kubeRun) restoreEmpty() error {
 }
 
 func (k *kubeRun) newMember() (*harness.Server, error) {
-	dir := k.Server.Dir + "-" + runner.MemberName(len(k.members)+k.removed)
+	dir := k.Server.Dir + "-" + runner.MemberName(len(k.members))
 	return harness.NewServer(harness.Options{Kind: k.Server.Kind, Dir: dir})
 }

@@ -17,15 +17,13 @@ func TestCapacityScenarios_Finish(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the benchmark reads /proc")
 	}
-	const short = "-interval 400ms -compactions 2 -patience 0 -down 100ms -outlast 0.002 " +
-		"-limit 5m -page-size 16384 -troupe-flags --strict-reconfig-check=false"
+	const short = "-interval 400ms -compactions 2 -patience 0 -limit 5m"
 	for name, c := range map[string]struct {
 		want     report.Values
 		measured []string
 	}{
-		SmallName:  {report.Values{"hash members": 4}, []string{"p99", "outage", "join", "join snapshots", "restart"}},
-		MediumName: {report.Values{"hash members": 3}, []string{"outage", "join", "join snapshots", "restart"}},
-		LargeName:  {report.Values{"failed writes": 0, "lost": 0}, []string{"p99", "lag", "anonymous", "restart"}},
+		SmallName: {report.Values{"hash members": 3}, []string{"p99", "restart"}},
+		LargeName: {report.Values{"failed writes": 0, "lost": 0}, []string{"p99", "lag", "anonymous", "restart"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -23,24 +23,24 @@ func parseCapacity(t *testing.T, args string) (o Options) {
 
 func TestResources_ScaleObjectsAndRates(t *testing.T) {
 	for want, size := range map[float64]kubeSize{400: kubeReads, 1400: kubeSmall, 5700: kubeLarge, 9500: kubeHuge} {
-		k := kubeRun{resources: size.resources(0.001, 1000, true)}
+		k := kubeRun{resources: size.resources(0.001, 1000)}
 		if got := k.writesPerSecond(); math.Round(got) != want {
 			t.Errorf("%s: %v writes a second, want %v", size.name, got, want)
 		}
 		keys := map[string]bool{}
 		for _, r := range k.resources {
-			for range r.revisions {
+			for range podWrites * len(r.revisions) {
 				keys[string(r.appendKey(nil, r.next()))] = true
 			}
 		}
 		if objects := size.nodes/1000 + size.pods/1000 + size.events/1000; len(keys) != objects {
-			t.Errorf("%s: one round of updates writes %d keys, want %d", size.name, len(keys), objects)
+			t.Errorf("%s: the updates write %d keys, want %d", size.name, len(keys), objects)
 		}
 	}
 }
 
 func TestResources_PodsAreWrittenWhileYoungAndEventsExpireInOrder(t *testing.T) {
-	all := kubeSmall.resources(0.1, 1, false)
+	all := kubeSmall.resources(0.1, 1)
 	pods, events := all[1], all[2]
 	written := map[int][]float64{}
 	for n := range pods.writesIn(time.Minute) {
@@ -60,7 +60,7 @@ func TestResources_PodsAreWrittenWhileYoungAndEventsExpireInOrder(t *testing.T) 
 
 func TestCapacityOptions_RefuseWhatCannotRun(t *testing.T) {
 	for args, want := range map[string]string{
-		"-interval 0s": "positive", "-rate -1": "positive", "-phases load,rest": "no phase", "-phases outage": "no follower",
+		"-interval 0s": "positive", "-rate -1": "positive", "-phases load,rest": "no phase",
 	} {
 		if _, err := parseCapacity(t, args).Choose(LargeName); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v, want %q", args, err, want)

@@ -63,12 +63,12 @@ type traffic struct {
 	// revision is the highest that a write has returned.
 	revision *atomic.Int64
 
-	writes, lags         recorder
-	reads                readLog
-	written, bytes, lost atomic.Int64
-	failed               atomic.Int64
-	firstFailure         atomic.Pointer[error]
-	watchFailure         atomic.Pointer[error]
+	writes, lags  recorder
+	reads         readLog
+	written, lost atomic.Int64
+	failed        atomic.Int64
+	firstFailure  atomic.Pointer[error]
+	watchFailure  atomic.Pointer[error]
 }
 
 // startTraffic spreads the API servers over the members. Each has its own connections for each resource.
@@ -112,12 +112,11 @@ func (f *traffic) endsBefore(due time.Time) bool {
 	}
 }
 
-func (f *traffic) succeed(revision int64, bytes int) {
+func (f *traffic) succeed(revision int64) {
 	for seen := f.revision.Load(); seen < revision && !f.revision.CompareAndSwap(seen, revision); {
 		seen = f.revision.Load()
 	}
 	f.written.Add(1)
-	f.bytes.Add(int64(bytes))
 }
 
 func (f *traffic) fail(err error) {

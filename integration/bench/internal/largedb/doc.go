@@ -1,2 +1,2 @@
-// Package largedb measures snapshots, restarts and defragmentation of databases of 1 to 8 GB.
+// Package largedb measures a member whose database exceeds its memory.
 package largedb

@@ -26,6 +26,8 @@ const (
 	oversizedKeys      = 92_000
 	oversizedRewritten = 8
 	oversizedPageKeys  = 500
+	// snapshotPuts exceeds the default --snapshot-count. It is not scaled.
+	snapshotPuts = 11_000
 )
 
 // OversizedScenario measures a member whose database is four times its memory limit.

@@ -50,13 +50,3 @@ func AtMost(key string, bound float64) Target {
 		Met:  func(troupe, _ Values) bool { return troupe[key] <= bound },
 	}
 }
-
-// FactorSuffix ends the key of a FactorFigure.
-const FactorSuffix = "-factor"
-
-// FactorFigure shows a figure as a multiple of its baseline, which the scenario sets under key+FactorSuffix.
-func FactorFigure(key, title string, bound float64) Figure {
-	limit := AtMost(key+FactorSuffix, bound)
-	limit.Text = fmt.Sprintf("at most %g", bound)
-	return Figure{Key: key + FactorSuffix, Title: title, Digits: 2, Target: limit, Better: Neither}
-}

@@ -16,7 +16,7 @@ type Options struct {
 	Rounds, Nodes                  int
 	Scale                          float64
 	Length                         time.Duration
-	TLS, Settle, Etcd, Pin         bool
+	TLS, Settle, Etcd              bool
 }
 
 // Reference returns the server that troupe is compared with.

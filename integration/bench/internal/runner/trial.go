@@ -21,8 +21,6 @@ const (
 	FailedKey = "failed"
 	// PeakKey is the figure that Trial.Measured records.
 	PeakKey = "peak"
-	// SettleTime lets a server finish the deferred writes of a load.
-	SettleTime = 2 * time.Second
 )
 
 // Figures that several scenarios show.
@@ -89,13 +87,6 @@ func (t *Trial) Measured(work func() error) error {
 	peak, err := memory.Peak()
 	t.SetMemory(PeakKey, peak)
 	return err
-}
-
-// SetLatencies records the figures p50, p99 and max.
-func (t *Trial) SetLatencies(l meter.Latencies) {
-	t.Set("p50", l.Quantile(0.5))
-	t.Set("p99", l.Quantile(0.99))
-	t.Set("max", l.Quantile(1))
 }
 
 // WithConn calls work with a new connection to the server.

@@ -50,9 +50,6 @@ func measure(c runner.Cluster, r row, scale float64) (sample, error) {
 	}
 	total := max(int(float64(r.total)*scale), 1)
 	args := append([]string{"--endpoints", c.Endpoints()}, r.args...)
-	if c[0].TLS != nil {
-		args = append(args, c[0].ClientCerts.ClientFlags()...)
-	}
 	cmd := exec.Command(tool, append(args, "--total", strconv.Itoa(total))...)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr

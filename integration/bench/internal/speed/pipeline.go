@@ -5,11 +5,9 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"os/signal"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
 
@@ -77,7 +75,7 @@ func RunPipeline(o runner.Options) error {
 		return nil
 	}
 	servers = slices.DeleteFunc(servers, func(s string) bool { return s == harness.Baseline.String() })
-	section := fmt.Sprintf("%s nodes=%d tls=%t pin=%t", PipelineName, o.Nodes, o.TLS, o.Pin)
+	section := fmt.Sprintf("%s nodes=%d tls=%t", PipelineName, o.Nodes, o.TLS)
 	return o.Publish(report.NamedSection(section), pipelineTable(results, loads, servers))
 }
 
@@ -90,13 +88,6 @@ func pipelineTrial(ctx context.Context, o runner.Options, server string, load pi
 	}
 	defer remove()
 	options := o.MemberOptions(filepath.Join(dir, server))
-	if o.Pin {
-		options.Prefix = []string{"taskset", "-c", "0"}
-		out, err := exec.Command("taskset", "-apc", "1", strconv.Itoa(os.Getpid())).CombinedOutput()
-		if err != nil {
-			return nil, fmt.Errorf("-pin needs taskset and the processors 0 and 1: %w: %s", err, out)
-		}
-	}
 	var target *pipelineTarget
 	if server == floorName {
 		target, err = startFloor(ctx, options)

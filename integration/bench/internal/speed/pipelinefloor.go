@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
-	"slices"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -51,7 +50,7 @@ func ServeFloor(cert, key, trusted string) error {
 	return server.Serve(calls)
 }
 
-// startFloor starts the floor with the prefix and the certificates that a member would get.
+// startFloor starts the floor with the certificates that a member would get.
 func startFloor(ctx context.Context, options harness.Options) (*pipelineTarget, error) {
 	self, err := os.Executable()
 	if err != nil {
@@ -62,7 +61,7 @@ func startFloor(ctx context.Context, options harness.Options) (*pipelineTarget, 
 		return nil, err
 	}
 	defer member.Close()
-	args := slices.Concat(options.Prefix, []string{self, FloorFlag, member.Certs.Cert, member.Certs.Key, member.Certs.CA})
+	args := []string{self, FloorFlag, member.Certs.Cert, member.Certs.Key, member.Certs.CA}
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.StdoutPipe()

@@ -101,24 +101,9 @@ func rowsFor(nodes int) []row {
 	return rows
 }
 
-// tlsCPUTarget is the highest ratio to etcd of the CPU for a put or a range with mutual TLS.
-const tlsCPUTarget = 0.6
-
-// tlsRows lists the loads with mutual TLS. Their CPU includes 100 handshakes in each piece.
-func tlsRows(nodes int) []row {
-	var rows []row
-	for _, r := range rowsFor(nodes) {
-		if r.name == "range-linear" || r.name == "put-100" {
-			r.targets = map[string]float64{cpuColumn: tlsCPUTarget}
-			rows = append(rows, r)
-		}
-	}
-	return rows
-}
-
 // preload writes what the ranges read.
 func preload(s *harness.Server) error {
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.URL}, TLS: s.TLS})
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.URL}})
 	if err != nil {
 		return err
 	}
@@ -139,14 +124,6 @@ func preload(s *harness.Server) error {
 		}
 	}
 	return nil
-}
-
-// tableRows returns all rows of the speed table that the flags select.
-func tableRows(o runner.Options) []row {
-	if o.TLS {
-		return tlsRows(o.Nodes)
-	}
-	return rowsFor(o.Nodes)
 }
 
 // chooseRows gives the rows with the names, in their usual order.
@@ -173,7 +150,7 @@ func chooseRows(all []row, names string) ([]row, error) {
 
 // ListRows prints the rows that the flags select.
 func ListRows(o runner.Options) {
-	for _, r := range tableRows(o) {
+	for _, r := range rowsFor(o.Nodes) {
 		fmt.Printf("%-16s %s\n", r.name, r.title)
 	}
 }

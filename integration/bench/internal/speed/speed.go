@@ -16,21 +16,15 @@ import (
 )
 
 // roundsDefault is how often the rows of the speed table are played; scenarios are played once unless told otherwise.
-const (
-	roundsDefault    = 5
-	tlsRoundsDefault = 3
-)
+const roundsDefault = 5
 
 // RunRows measures and prints the speed table. With -out it also replaces the given section.
 func RunRows(o runner.Options, at report.Section) error {
-	rows, err := chooseRows(tableRows(o), o.Rows)
+	rows, err := chooseRows(rowsFor(o.Nodes), o.Rows)
 	if err != nil {
 		return err
 	}
 	rounds := cmp.Or(o.Rounds, roundsDefault)
-	if o.TLS {
-		rounds = cmp.Or(o.Rounds, tlsRoundsDefault)
-	}
 	results := newResults(rows, o.Reference())
 	for round := range rounds {
 		if err := runRound(round, rows, o, results); err != nil {
