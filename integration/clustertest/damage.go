@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/integration/harness"
 )
 
 // DamageValue changes a byte of each copy of a text in the running member's database, and makes the member read it.
@@ -17,7 +19,9 @@ import (
 func (m *Member) DamageValue(t testing.TB, text []byte) {
 	t.Helper()
 	m.ExpectWithdrawal(t)
-	Retry(t, m.Name+" finds the damage", func(ctx context.Context) error {
+	// A hash waits for the running commit and then for its own, which on a slow disk outlasts an attempt.
+	ctx := harness.Context(t, Timeout)
+	Retry(t, m.Name+" finds the damage", func(context.Context) error {
 		if m.FoundDamage() {
 			return nil
 		}
