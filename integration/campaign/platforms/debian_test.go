@@ -45,6 +45,12 @@ systemctl stop troupe; rm -r /var/lib/troupe/data`)
 	m.shell(t, manual(t, "installing.md", "The service")[0]+"systemctl start troupe")
 	equal(t, m.shell(t, getGreeting), "hello")
 
+	const process = "systemctl show troupe --property MainPID"
+	before := m.shell(t, process)
+	m.shell(t, "systemctl reload troupe")
+	equal(t, m.shell(t, getGreeting), "hello")
+	equal(t, m.shell(t, process), before)
+
 	m.shell(t, "systemctl kill --signal KILL troupe")
 	m.await(t, "systemctl show troupe | grep -x NRestarts=1; systemctl is-active troupe")
 	checkSandbox(t, m)

@@ -57,7 +57,7 @@ for program in kube-{apiserver,controller-manager,scheduler}; do
   image $program $program:$KUBERNETES_VERSION "$KUBERNETES/opt/kubernetes/bin/$program"
 done`
 	shareMoveImages = `image etcd-old "etcd:$ETCD_TAG" "$PWD/bin/etcd-old"
-image troupe-newer "etcd:$NEWER_TAG" "$PWD/bin/troupe-newer" "$PWD/bin/etcdctl"`
+image troupe-newer "etcd:$NEWER_TAG" "$PWD/bin/troupe-newer" "$PWD"/bin/{etcdctl,troupectl}`
 	// sharePrelude runs before each of them.
 	sharePrelude = `mkdir -p shared/{bin,dist,images}
 cd shared
