@@ -82,6 +82,9 @@ func plannerOfFlags(t *testing.T) planner {
 	if !known {
 		t.Fatalf("there is no preset %q; choose from %v", *presetName, slices.Sorted(maps.Keys(presets)))
 	}
+	if *count < 1 {
+		t.Fatalf("a run needs at least one fault, not %d", *count)
+	}
 	if !slices.Contains([]int{0, 3, 5}, *members) {
 		t.Fatalf("a cluster has 3 or 5 members, not %d", *members)
 	}
