@@ -51,6 +51,7 @@ func (o Options) loadFigures(size kubeSize) []report.Figure {
 		{Key: "anonymous", Title: "peak anonymous memory of a member, MB", Target: size.memory},
 		{Key: "mapped", Title: "peak mapped pages of a member, MB", Better: report.Neither},
 	}...)
+	figures = append(figures, busyFigures()...)
 	for n := 1; n <= o.compactions; n++ {
 		key := compactionKey(n)
 		figures = append(figures,
@@ -80,7 +81,9 @@ func (k *kubeRun) steadyLoad() error {
 		return err
 	}
 	peak := watchMemory(k.members)
+	setBusy := k.watchActors()
 	after, err := k.runIntervals(f, before)
+	setBusy()
 	anonymous, mapped := peak()
 	k.Set("anonymous", anonymous)
 	k.Set("mapped", mapped)

@@ -13,7 +13,6 @@ import (
 	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/harness"
-	"troupe/integration/testpki"
 )
 
 // TrialLimit ends a scenario on one server that does not come to its end.
@@ -26,10 +25,6 @@ type Scenario struct {
 	// Headlines are the keys of the figures that the scenario is about. The manual shows them, and every other figure
 	// in which troupe is worse.
 	Headlines []string
-	// NeedsPprof starts the server with /debug/pprof even if no profiles are wanted.
-	NeedsPprof bool
-	// NeedsTLS starts the server with mutual TLS.
-	NeedsTLS bool
 	// TroupeOnly skips etcd, which would exhaust the machine's memory.
 	TroupeOnly bool
 	// Limit, if set, replaces TrialLimit.
@@ -121,7 +116,7 @@ func (p Plan) Trial(ctx context.Context, s Scenario, kind harness.Kind) (report.
 	}
 	defer remove()
 	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
-	if p.Profiles != "" || s.NeedsPprof {
+	if p.Profiles != "" {
 		options.Args = []string{PprofFlag}
 	}
 	if s.Args != nil {
@@ -130,10 +125,6 @@ func (p Plan) Trial(ctx context.Context, s Scenario, kind harness.Kind) (report.
 			return nil, err
 		}
 		options.Args = append(options.Args, args...)
-	}
-	if s.NeedsTLS {
-		options.CA = testpki.NewCA("bench")
-		options.TunedEtcd = true
 	}
 	server, err := harness.NewServer(options)
 	if err != nil {
