@@ -51,7 +51,7 @@ fuzz pattern="." time="30s":
     bash .ci/fuzz "$@"
 
 # The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
-# a name here. Clusters: just bench nodes=3.
+# a name here. Clusters: just bench scenario=pipeline nodes=3.
 # Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -30k and -50k.
 # benchmark troupe beside etcd: just bench scenario=ordinary, just bench rows=put-100 rounds=7, just bench -list
 bench *args:
@@ -66,7 +66,7 @@ tables *args:
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    for table in 'nodes=3 rounds=1 scale=0.3' scenario={capacity,'oversized only=troupe'}; \
+    for table in scenario={capacity,'oversized only=troupe'}; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
 

@@ -63,16 +63,16 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 
 func TestOptions_RefusesWhatCannotBeMeasured(t *testing.T) {
 	for want, o := range map[string]runner.Options{
-		"-nodes 0":         {Scale: 1},
-		"speed table only": {Nodes: 3, Scale: 1, Scenario: "a"},
-		"troupe or etcd":   {Nodes: 1, Scale: 1, Only: "both"},
-		"or add -etcd":     {Nodes: 1, Scale: 1, Baseline: "old", Out: "page.md"},
-		"-etcd needs":      {Nodes: 1, Scale: 1, Etcd: true, Scenario: "a"},
-		"whole table":      {Nodes: 1, Scale: 1, Scenario: "ordinary", Rows: "0", Out: "page.md"},
-		"leave out -rows":  {Nodes: 3, Scale: 1, Scenario: floods.Name, Rows: "puts", Out: "page.md"},
-		"-length":          {Nodes: 3, Scale: 1, Scenario: floods.Name},
-		"-rows applies":    {Nodes: 1, Scale: 1, Scenario: kubernetes.ReadsName, Rows: "calm"},
-		"positive":         {Nodes: 1},
+		"-nodes 0":        {Scale: 1},
+		"-nodes applies":  {Nodes: 3, Scale: 1, Scenario: "a"},
+		"troupe or etcd":  {Nodes: 1, Scale: 1, Only: "both"},
+		"or add -etcd":    {Nodes: 1, Scale: 1, Baseline: "old", Out: "page.md"},
+		"-etcd needs":     {Nodes: 1, Scale: 1, Etcd: true, Scenario: "a"},
+		"whole table":     {Nodes: 1, Scale: 1, Scenario: "ordinary", Rows: "0", Out: "page.md"},
+		"leave out -rows": {Nodes: 3, Scale: 1, Scenario: floods.Name, Rows: "puts", Out: "page.md"},
+		"-length":         {Nodes: 3, Scale: 1, Scenario: floods.Name},
+		"-rows applies":   {Nodes: 1, Scale: 1, Scenario: kubernetes.ReadsName, Rows: "calm"},
+		"positive":        {Nodes: 1},
 	} {
 		if err := validate(o); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%+v: %v, want %q", o, err, want)

@@ -54,7 +54,7 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 }
 
 func list(o flags) {
-	speed.ListRows(o.Options)
+	speed.ListRows()
 	others := []runner.Scenario{
 		{Name: floods.Name, Title: floods.Title},
 		{Name: capacity.Name, Title: capacity.Title},
@@ -78,8 +78,6 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":
 		return report.StressSection
-	case o.Nodes > 1:
-		return report.NamedSection(fmt.Sprintf("%d members", o.Nodes))
 	}
 	return report.SpeedSection
 }

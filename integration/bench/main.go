@@ -5,7 +5,6 @@
 //	go run ./integration/bench -rows put-100,range-10k -rounds 7
 //	go run ./integration/bench -scenario all                 every situation that hurts, once on each server
 //	go run ./integration/bench -scenario a,c -scale 0.1      two of them, with a tenth of the load
-//	go run ./integration/bench -nodes 3                      the speed table of three members beside three
 //	go run ./integration/bench -scenario failover            what clients see when the leader fails
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
@@ -82,7 +81,7 @@ func parseOptions() flags {
 	flag.StringVar(&o.Scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or all for those with a letter")
 	flag.BoolVar(&o.TLS, "tls", false, "pipeline: mutual TLS on the client and peer ports")
-	flag.IntVar(&o.Nodes, "nodes", 1, "members of each cluster in the speed table, floods and pipeline")
+	flag.IntVar(&o.Nodes, "nodes", 1, "members of each cluster in floods and pipeline")
 	flag.DurationVar(&o.Length, "length", 8*time.Second, "floods: how long each row is measured")
 	flag.IntVar(&o.Rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 1 for scenarios")
 	flag.Float64Var(&o.Scale, "scale", 1, "factor on the load")
@@ -111,8 +110,8 @@ func validate(o runner.Options) error {
 	switch {
 	case o.Nodes < 1 || o.Nodes > nodesMax:
 		return fmt.Errorf("-nodes %d: must be from 1 to %d", o.Nodes, nodesMax)
-	case o.Nodes > 1 && o.Scenario != "" && o.Scenario != floods.Name && o.Scenario != speed.PipelineName:
-		return errors.New("-nodes applies to floods, pipeline and the speed table only: others start their own members")
+	case o.Nodes > 1 && o.Scenario != floods.Name && o.Scenario != speed.PipelineName:
+		return errors.New("-nodes applies to floods and pipeline only: others start their own members")
 	case o.Rows != "" && !slices.Contains(withRows, o.Scenario):
 		return fmt.Errorf("-rows applies to the speed table and to %s only", strings.Join(withRows[1:], ", "))
 	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "" && o.Rows != "modest":

@@ -136,12 +136,12 @@ func TestPlay_InterruptStopsTheServerAndRemovesItsData(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
 	defer interrupt()
 	var servers []*harness.Server
-	s := runner.Scenario{TroupeOnly: true, Play: func(run *runner.Trial) error {
+	s := runner.Scenario{Play: func(run *runner.Trial) error {
 		servers = append(servers, run.Server)
 		interrupt()
 		return run.Sleep(time.Minute)
 	}}
-	kinds := []harness.Kind{harness.Etcd, harness.Troupe}
+	kinds := []harness.Kind{harness.Troupe, harness.Etcd}
 	_, err := runner.Plan{Scenarios: []runner.Scenario{s}, Kinds: kinds, Rounds: 2}.Play(ctx)
 	if !errors.Is(err, context.Canceled) || len(servers) != 1 || servers[0].Kind != harness.Troupe {
 		t.Fatalf("%d trials, %v; want one canceled trial of troupe", len(servers), err)

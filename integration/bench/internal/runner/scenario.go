@@ -25,12 +25,8 @@ type Scenario struct {
 	// Headlines are the keys of the figures that the scenario is about. The manual shows them, and every other figure
 	// in which troupe is worse.
 	Headlines []string
-	// TroupeOnly skips etcd, which would exhaust the machine's memory.
-	TroupeOnly bool
 	// Limit, if set, replaces TrialLimit.
 	Limit time.Duration
-	// Args, if set, returns more server flags. It may write files to dir.
-	Args func(dir string) ([]string, error)
 	// Play runs the situation against the trial's server and reports each figure with trial.set.
 	Play func(t *Trial) error
 	// Table, if set, renders the medians in a layout of its own, and the figures are not shown one by one. With brief
@@ -71,9 +67,6 @@ func (p Plan) Play(ctx context.Context) (*Played, error) {
 			fmt.Fprintf(os.Stderr, "(%s) %s, round %d\n", s.Name, s.Title, round+1)
 			for i := range p.Kinds {
 				kind := p.Kinds[(i+number+round)%len(p.Kinds)]
-				if s.TroupeOnly && kind == harness.Etcd {
-					continue
-				}
 				begin := time.Now()
 				v, err := p.Trial(ctx, s, kind)
 				if ctx.Err() != nil {
@@ -118,13 +111,6 @@ func (p Plan) Trial(ctx context.Context, s Scenario, kind harness.Kind) (report.
 	options := harness.Options{Kind: kind, Dir: filepath.Join(dir, kind.String())}
 	if p.Profiles != "" {
 		options.Args = []string{PprofFlag}
-	}
-	if s.Args != nil {
-		args, err := s.Args(dir)
-		if err != nil {
-			return nil, err
-		}
-		options.Args = append(options.Args, args...)
 	}
 	server, err := harness.NewServer(options)
 	if err != nil {

@@ -10,7 +10,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/bench/internal/rpc"
-	"troupe/integration/bench/internal/runner"
 	"troupe/integration/harness"
 )
 
@@ -76,31 +75,6 @@ func allRows() []row {
 	}
 }
 
-// clusterCPUTarget is the highest ratio to etcd of the CPU that all members together spend on a request.
-const clusterCPUTarget = 0.7
-
-// rowsFor lists the loads for a cluster of that size. Several members run only those that involve the peers and have
-// enough connections to spread evenly, whichever member leads.
-func rowsFor(nodes int) []row {
-	if nodes == 1 {
-		return allRows()
-	}
-	var rows []row
-	for _, r := range allRows() {
-		r.targets = map[string]float64{cpuColumn: clusterCPUTarget}
-		switch r.name {
-		case "range-linear":
-		case "put-100", "put-1000":
-			r.targets[p99Column] = 1
-		default:
-			continue
-		}
-		r.total = r.total * 2 / 3 // a request costs more, and the members share the cores
-		rows = append(rows, r)
-	}
-	return rows
-}
-
 // preload writes what the ranges read.
 func preload(s *harness.Server) error {
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.URL}})
@@ -148,9 +122,9 @@ func chooseRows(all []row, names string) ([]row, error) {
 	return chosen, nil
 }
 
-// ListRows prints the rows that the flags select.
-func ListRows(o runner.Options) {
-	for _, r := range rowsFor(o.Nodes) {
+// ListRows prints the rows.
+func ListRows() {
+	for _, r := range allRows() {
 		fmt.Printf("%-16s %s\n", r.name, r.title)
 	}
 }

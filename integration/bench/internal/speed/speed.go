@@ -11,7 +11,6 @@ import (
 	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
-	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
 
@@ -20,7 +19,7 @@ const roundsDefault = 5
 
 // RunRows measures and prints the speed table. With -out it also replaces the given section.
 func RunRows(o runner.Options, at report.Section) error {
-	rows, err := chooseRows(rowsFor(o.Nodes), o.Rows)
+	rows, err := chooseRows(allRows(), o.Rows)
 	if err != nil {
 		return err
 	}
@@ -55,7 +54,7 @@ func runRound(round int, rows []row, o runner.Options, results *results) error {
 	}
 	servers := map[harness.Kind]runner.Cluster{}
 	for _, kind := range order {
-		c, err := runner.StartCluster(o.MemberOptions(filepath.Join(dir, kind.String())), clustertest.Of(o.Nodes, kind)...)
+		c, err := runner.StartCluster(o.MemberOptions(filepath.Join(dir, kind.String())), kind)
 		if err != nil {
 			return err
 		}
