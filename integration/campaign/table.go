@@ -74,9 +74,9 @@ var campaigns = []campaign{
 			{"minutes", "failover.minutes", "5"}, {"puts", "failover.puts", ""}, {"clusters", "parallel", "3"},
 		}},
 	}},
-	{"restarts", "rolling restarts under load, with etcd's failures for comparison", []test{
-		{tags: long, dir: "integration/cluster/restarts", run: "Rolling", timeout: "30m", settings: []setting{
-			{"count", "restarts", "30"}, {"etcd", "restarts.etcd", ""},
+	{"restarts", "rolling restarts under load must fail no request", []test{
+		{tags: slow, dir: "integration/cluster/restarts", run: "Rolling", timeout: "30m", settings: []setting{
+			{"count", "restarts", "30"},
 		}},
 	}},
 	{"wipes", "members with --initial-cluster-state=auto lose their data under load", []test{
