@@ -386,6 +386,20 @@ var lockExamples = []example{
 		s.lock(1, left)
 		s.events(gone("l/1", 3))
 	}},
+	{"the owner is withdrawn, and its lease ends later", OneOwner, func(s *script) {
+		s.owned()
+		s.lock(1, left)
+		s.events(gone("l/1", 3))
+		s.renew(1, 60)
+		s.wait(61)
+		s.renew(1, 0)
+	}},
+	{"the owner's lease ends early, beside a call that has left", LeaseLasts, func(s *script) {
+		s.owned()
+		s.lock(1, left)
+		s.events(gone("l/1", 3))
+		s.renew(1, 0)
+	}},
 	{"lock after the lease's end", OneOwner, func(s *script) {
 		s.owned()
 		waiter := s.lock(2, 5)

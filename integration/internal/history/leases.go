@@ -126,6 +126,13 @@ func (l *lease) promiseBeyond(moment, answeredBy time.Duration) *call {
 	return nil
 }
 
+// goneSince reports whether a call has heard of the lease's end, and none that began after a moment has found it.
+func (l *lease) goneSince(moment time.Duration) bool {
+	missed := func(r report) bool { return r.kind == reportGone || r.kind == reportRunOut }
+	found := func(r report) bool { return r.begin > moment && (r.kind == reportExists || r.kind == reportRevoked) }
+	return slices.ContainsFunc(l.reports, missed) && !slices.ContainsFunc(l.reports, found)
+}
+
 // keysAt returns the puts that attach keys to the lease at a revision.
 func (c *checker) keysAt(l *lease, revision int64) []*change {
 	return slices.DeleteFunc(slices.Clone(l.puts), func(put *change) bool { return c.log.get(put.key, revision) != put })
@@ -149,9 +156,10 @@ func (c *checker) leaseCauses(seen []*change) []cause {
 	if !c.accountFor(deletions, seen) {
 		return nil
 	}
-	if promise := l.promiseBeyond(c.timeline.heard(revision), never); promise != nil {
+	heard := c.timeline.heard(revision)
+	if promise := l.promiseBeyond(heard, never); promise != nil {
 		problem := fmt.Sprintf("only an early end of lease %x explains %v", l.id, seen[0])
-		return []cause{{objection: objection(LeaseLasts, problem, promise)}}
+		return []cause{{objection: objection(LeaseLasts, problem, promise), confirmed: l.goneSince(heard)}}
 	}
 	return []cause{{}}
 }
