@@ -22,5 +22,6 @@
 //
 // No episode takes the data of a majority: package doublefaults does. The only damage is a changed value, and package
 // damage has the other kinds. No cluster has TLS or users. In a mixed cluster the impatient callers use only members
-// of this version, and once etcd has taken part, a lease may expire early.
+// of this version, and once etcd has taken part, a lease may expire early. A lock that is taken from its owner then
+// counts only if a later call finds its lease.
 package faults

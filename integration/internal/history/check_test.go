@@ -385,14 +385,7 @@ var lockExamples = []example{
 		s.owned()
 		s.lock(1, left)
 		s.events(gone("l/1", 3))
-	}},
-	{"the owner is withdrawn, and its lease ends later", OneOwner, func(s *script) {
-		s.owned()
-		s.lock(1, left)
-		s.events(gone("l/1", 3))
 		s.renew(1, 60)
-		s.wait(61)
-		s.renew(1, 0)
 	}},
 	{"the owner's lease ends early, beside a call that has left", LeaseLasts, func(s *script) {
 		s.owned()

@@ -126,11 +126,11 @@ func (l *lease) promiseBeyond(moment, answeredBy time.Duration) *call {
 	return nil
 }
 
-// goneSince reports whether a call has heard of the lease's end, and none that began after a moment has found it.
-func (l *lease) goneSince(moment time.Duration) bool {
-	missed := func(r report) bool { return r.kind == reportGone || r.kind == reportRunOut }
-	found := func(r report) bool { return r.begin > moment && (r.kind == reportExists || r.kind == reportRevoked) }
-	return slices.ContainsFunc(l.reports, missed) && !slices.ContainsFunc(l.reports, found)
+// foundAfter reports whether the lease existed for a call that began after a moment.
+func (l *lease) foundAfter(moment time.Duration) bool {
+	return slices.ContainsFunc(l.reports, func(r report) bool {
+		return r.begin > moment && (r.kind == reportExists || r.kind == reportRevoked)
+	})
 }
 
 // keysAt returns the puts that attach keys to the lease at a revision.
@@ -159,7 +159,7 @@ func (c *checker) leaseCauses(seen []*change) []cause {
 	heard := c.timeline.heard(revision)
 	if promise := l.promiseBeyond(heard, never); promise != nil {
 		problem := fmt.Sprintf("only an early end of lease %x explains %v", l.id, seen[0])
-		return []cause{{objection: objection(LeaseLasts, problem, promise), confirmed: l.goneSince(heard)}}
+		return []cause{{objection: objection(LeaseLasts, problem, promise), likely: !l.foundAfter(heard)}}
 	}
 	return []cause{{}}
 }

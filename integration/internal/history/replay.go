@@ -16,8 +16,8 @@ type cause struct {
 	effects []*change
 	// objection says why it cannot have been this cause, or is nil.
 	objection *Violation
-	// confirmed says that other calls have seen it happen.
-	confirmed bool
+	// likely marks the early end of a lease that no later call has found.
+	likely bool
 }
 
 func objection(guarantee Guarantee, problem string, shown ...evidence) *Violation {
@@ -70,7 +70,7 @@ func (c *checker) apply(op *operation, effects []*change, revision int64) {
 // the true one, so none is used up.
 func (c *checker) explain(revision int64) {
 	seen := c.log.byRevision[revision]
-	// The most specific causes come first, because the first objection is reported unless a cause is confirmed.
+	// The most specific causes come first, because the first objection is reported unless a cause is likely.
 	causes := slices.Concat(c.contenderCauses(seen), c.operationCauses(seen), c.leaseCauses(seen))
 	possible := slices.DeleteFunc(slices.Clone(causes), func(x cause) bool { return x.objection != nil })
 	differs := func(x cause) bool { return x.op == nil || !protobuf.Equal(x.op.txn, possible[0].op.txn) }
@@ -78,7 +78,7 @@ func (c *checker) explain(revision int64) {
 	case len(causes) == 0:
 		c.report(RightAnswer, fmt.Sprintf("no call explains %v", seen[0]), seen[0].source)
 	case len(possible) == 0:
-		v := causes[max(0, slices.IndexFunc(causes, func(x cause) bool { return x.confirmed }))].objection
+		v := causes[max(0, slices.IndexFunc(causes, func(x cause) bool { return x.likely }))].objection
 		c.report(v.Guarantee, v.Problem, append(v.evidence, seen[0].source)...)
 	case !slices.ContainsFunc(possible, differs):
 		// An answered call can have made only this revision. Any other can still make a later one.
