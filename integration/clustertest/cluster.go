@@ -224,8 +224,8 @@ func (c *Cluster) MoveLeader(t testing.TB, to *Member) {
 func (c *Cluster) Converge(t testing.TB) (want harness.Hash) {
 	t.Helper()
 	c.waitApplied(t)
-	ctx := harness.Context(t, Timeout) // on a busy machine the hashes together outlast an attempt
 	Retry(t, "hash one revision on all members", func(context.Context) error {
+		ctx := harness.Context(t, Timeout) // on a busy machine the hashes together outlast an attempt
 		live := slices.DeleteFunc(c.Live(t), func(m *Member) bool { return m.Status(t).IsLearner })
 		request := &pb.HashKVRequest{}
 		for i, m := range live {
