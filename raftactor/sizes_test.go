@@ -66,6 +66,26 @@ func TestCluster_StoresEntriesOfEverySize(t *testing.T) {
 	}
 }
 
+// Such a follower has no vote to write, so only the WAL's start can tell raft that the next segment is ready.
+func TestCluster_AFollowerRestartsAtTheEndOfASegment(t *testing.T) {
+	const segment = walactor.CreditSegmentBytesMin
+	for _, left := range []int{segment / 500, segment / 100, segment / 20, segment / 8} {
+		r := newClusterRig(t, 1)
+		r.restartWith(segment)
+		leader, follower, _ := r.roles()
+		leader.mustPut(segment / 2)
+		leader.mustPut(segment/2 - left)
+		r.converge()
+		for range 2 { // the first start may still have to write the commit index
+			follower.crash()
+			follower.start()
+			r.converge()
+		}
+		follower.mustPut(segment / 10)
+		r.converge()
+	}
+}
+
 func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 	r := newClusterRig(t, 1)
 	r.configure = func(cfg *Config) { cfg.Memory = Memory{Proposals: 1 << 10, Log: 1 << 10, Backlog: 2 << 10} }

@@ -147,7 +147,7 @@ func (a *walActor) Start(self actors.Self[Message]) error {
 	a.ref = self.Ref()
 	a.after = func(d time.Duration, m Message) { self.After(d, m) }
 	a.firstSpare()
-	a.told = a.room()
+	a.tellRoom() // raft measured it without the spare, and may admit no append until it hears of more
 	return nil
 }
 

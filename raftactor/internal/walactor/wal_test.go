@@ -135,7 +135,7 @@ func TestWAL_RaftHearsOfASyncForAConfirmation(t *testing.T) {
 		}
 		stepper.Run(10)
 	}
-	if n := f.disk.Syncs(disk.Confirm); n != 1 || !slices.Equal(f.owner.persists, []uint64{1, 1}) {
+	if n := f.disk.Syncs(disk.Confirm); n != 1 || !slices.Equal(f.owner.persists, []uint64{0, 1, 1}) {
 		t.Errorf("%d fsyncs, and raft was told %v", n, f.owner.persists)
 	}
 }
