@@ -86,6 +86,29 @@ func TestCluster_AFollowerRestartsAtTheEndOfASegment(t *testing.T) {
 	}
 }
 
+// A copy of a data directory lacks the segment's preallocated space, and a full disk does not give it back.
+func TestCluster_AFollowerThatStartsOnAFullDiskUsesFreedSpace(t *testing.T) {
+	const segment = walactor.CreditSegmentBytesMin
+	r := newClusterRig(t, 1)
+	r.restartWith(segment)
+	leader, follower, _ := r.roles()
+	leader.mustPut(segment / 100)
+	r.converge()
+	follower.crash()
+	name := rigWALDir + "/0000000000000000-0000000000000000.wal"
+	content, err := follower.disk.ReadFile(name)
+	r.check(err)
+	r.check(follower.disk.WriteFile(name, content[:segment/50]))
+	follower.disk.SetSpace(segment / 4)
+	follower.start()
+	r.converge()
+
+	follower.disk.SetSpace(-1)
+	leader.mustPut(segment / 10)
+	r.converge()
+	follower.mustPut(1)
+}
+
 func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 	r := newClusterRig(t, 1)
 	r.configure = func(cfg *Config) { cfg.Memory = Memory{Proposals: 1 << 10, Log: 1 << 10, Backlog: 2 << 10} }

@@ -37,7 +37,9 @@ func (l *Log) PrepareEarlier(bytes int64) { l.earlier = bytes }
 
 // WantsSpare reports whether it is time to prepare the next segment.
 func (l *Log) WantsSpare() bool {
-	return l.spare == nil && l.failed == nil && ((l.offset+l.earlier)*spareAtPart >= l.segmentBytes || l.tailAbandoned())
+	used := (l.offset+l.earlier)*spareAtPart >= l.segmentBytes
+	short := l.reserved < l.segmentBytes // after a start on a full disk
+	return l.spare == nil && l.failed == nil && (used || short || l.tailAbandoned())
 }
 
 // SparePath is the name of the next segment's file until it is in use.
