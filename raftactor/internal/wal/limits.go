@@ -15,8 +15,8 @@ const (
 	segmentBytes = 64_000_000
 	// segmentHeadBytesMax bounds the records that every segment begins with: checksum, metadata, hard state.
 	segmentHeadBytesMax = 256
-	// A spare is wanted once 1/spareAtPart of a segment is used. An idle member thus occupies only one segment, and a
-	// busy one has three quarters of a segment to prepare the next.
+	// A spare is wanted once 1/spareAtPart of a segment is used, at the latest. An idle member thus occupies only one
+	// segment, and a busy one has three quarters of a segment to prepare the next.
 	spareAtPart = 4
 	// Space.Reserve is 1/logReservePart of a segment, 4 MB. Its last quarter lasts for thousands of elections.
 	logReservePart = 16

@@ -157,7 +157,8 @@ func (l *Log) ensureSpace(bytes int64) error {
 	if err := l.Flush(); err != nil {
 		return err
 	}
-	if l.offset <= segmentHeadBytesMax || l.offset+bytes <= l.reserved || !l.mayCut() {
+	asGoodAsNew := l.offset <= segmentHeadBytesMax && l.reserved >= l.segmentBytes
+	if asGoodAsNew || l.offset+bytes <= l.reserved || !l.mayCut() {
 		return nil // the record is longer than a segment, or Flush has cut
 	}
 	return l.cut()

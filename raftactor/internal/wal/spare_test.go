@@ -96,6 +96,39 @@ func TestSpace_WhatItPromisesFitsOnAFullDisk(t *testing.T) {
 	}
 }
 
+// A start on a full disk gives a copied segment only part of its space. An entry that needs more goes to the spare.
+func TestSpace_AnEmptySegmentThatLacksItsSpaceIsCut(t *testing.T) {
+	const segment = 64 << 10
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	d, log := spareLog(t, segment)
+	name := path.Join(readDir, log.tail().name())
+	d.Kill()
+	content, err := d.ReadFile(name)
+	must(err)
+	must(d.WriteFile(name, content[:log.offset]))
+	d.SetSpace(segment / 8)
+	log, _, err = Open(d, readDir, 0)
+	must(err)
+	log.UseSpares(true)
+	d.SetSpace(-1)
+	supplySpare(t, d, log)
+
+	d.SetSpace(0)
+	must(log.Append(logState(1, 1, 1), []*raftpb.Entry{logEntry(1, 1, bytes.Repeat([]byte{1}, segment/4))}))
+	must(log.Sync())
+	must(log.Close())
+	_, r, err := Open(d, readDir, 0)
+	must(err)
+	if r.Last() != 1 {
+		t.Errorf("reopened to entry %d, want 1", r.Last())
+	}
+}
+
 // The bound that an entry counts as is not less than what its record takes.
 func TestEntryBytes_IsNotLessThanTheFrame(t *testing.T) {
 	for _, size := range []int{0, 1, 7, 127, 128, 1 << 14, 1 << 21, 1 << 22} {

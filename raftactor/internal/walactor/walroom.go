@@ -51,7 +51,7 @@ func (r *Room) Fits(underWay, bytes int64, use Use) bool {
 	return !r.Limited || underWay+bytes+r.kept(use) <= r.Bytes
 }
 
-// Oversized reports whether an append might wait for preallocated space for ever. The next segment is prepared only
+// Oversized reports whether an append might wait for preallocated space for ever. The next segment may be prepared only
 // when a quarter of the current one is used, so an idle WAL is sure to take no more than about three quarters.
 func (r *Room) Oversized(bytes int64) bool { return bytes+r.Reserve > r.Segment/3*2 }
 
