@@ -146,7 +146,8 @@ func TestRevert_ItsStepsForSpaceBringAllKeysBack(t *testing.T) {
 			}
 			want := r.state("", 0)
 			deleted := r.deletePrefix("/k/")
-			r.ok(t, "defrag") // the reported size then has all writes
+			r.ok(t, "snapshot", "save", t.TempDir()+"/db") // forces a checkpoint, so the reported size has all writes
+			r.ok(t, "defrag")
 			out := r.run(t, "revert", "/k/", "--prefix", "-y", toRevision(target), "--max-txn-ops=1",
 				fmt.Sprint("--ignore-quota=", c.ignore))
 			equal(t, out.Code, 1)
