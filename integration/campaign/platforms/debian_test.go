@@ -48,6 +48,7 @@ systemctl stop troupe; rm -r /var/lib/troupe/data`)
 	const process = "systemctl show troupe --property MainPID"
 	before := m.shell(t, process)
 	m.shell(t, "systemctl reload troupe")
+	m.await(t, "journalctl | grep 'received SIGHUP'")
 	equal(t, m.shell(t, getGreeting), "hello")
 	equal(t, m.shell(t, process), before)
 
