@@ -2,15 +2,13 @@ package stress
 
 import (
 	"fmt"
-	"time"
 
-	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/rpc"
 	"troupe/integration/bench/internal/runner"
 )
 
-// Scenario (a): watchers that are far behind.
+// Scenario (a): watchers that are far behind. It is a load for the compiler's profile.
 const (
 	catchupRevisions  = 200_000
 	catchupKeys       = 10_000
@@ -21,20 +19,10 @@ const (
 func catchupScenario() runner.Scenario {
 	return runner.Scenario{
 		Name: "a", Title: "10 watchers start 200,000 revisions behind",
-		Headlines: []string{"p99 while", "seconds"},
+		Headlines: []string{"seconds"},
 		Figures: []report.Figure{
-			{Key: "p50 before", Title: "put p50 before, ms", Digits: 2},
-			{
-				Key: "p50 while", Title: "put p50 while they read, ms", Digits: 2,
-				Target: report.TimesBefore("p50 while", "p50 before", 1.5),
-			},
-			{Key: "p99 before", Title: "put p99 before, ms", Digits: 1},
-			{Key: "p99 while", Title: "put p99 while they read, ms", Digits: 1},
 			{Key: "seconds", Title: "until all have the whole history, s", Digits: 1,
 				Target: report.ShareOfEtcd("seconds", 0.5)},
-			{Key: "cpu", Title: "server CPU per delivered event, us", Digits: 2},
-			{Key: "peak", Title: "peak anonymous memory while they read, MiB"},
-			runner.MappedFigure("peak"),
 		},
 		Play: playCatchup,
 	}
@@ -51,15 +39,7 @@ func playCatchup(t *runner.Trial) error {
 	if err != nil {
 		return err
 	}
-	quiet := time.Now()
-	if err := t.Sleep(runner.BaselineTime); err != nil {
-		return err
-	}
-	memory := meter.WatchMemory(t.Server.Pid())
-	defer memory.Stop()
 	profile := t.Profile("while")
-	cpu := t.StartCPU()
-	begin := time.Now()
 	report, err := readAll(t, rpc.ReadersOrder{
 		Connections: catchupWatchers, Streams: catchupWatchers, Watches: 1,
 		Key: "history/", End: "history0", Start: 1, Events: revisions,
@@ -67,26 +47,13 @@ func playCatchup(t *runner.Trial) error {
 	if err != nil {
 		return err
 	}
-	end := time.Now()
-	used, err := cpu()
-	if err != nil {
-		return err
-	}
 	profile()
-	timings := puts.Stop(t)
+	puts.Stop(t)
 	if report.Complete != catchupWatchers {
 		return fmt.Errorf("%d of %d watchers have the whole history", report.Complete, catchupWatchers)
 	}
-	before, while := meter.Within(timings, quiet, begin), meter.Overlapping(timings, begin, end)
-	t.Set("p50 before", before.Quantile(0.5))
-	t.Set("p99 before", before.Quantile(0.99))
-	t.Set("p50 while", while.Quantile(0.5))
-	t.Set("p99 while", while.Quantile(0.99))
 	t.Set("seconds", report.Seconds)
-	t.Set("cpu", float64(used.Microseconds())/float64(revisions*catchupWatchers))
-	peak, err := memory.Peak()
-	t.SetMemory("peak", peak)
-	return err
+	return nil
 }
 
 // readAll has a process of its own read an order to its end.
