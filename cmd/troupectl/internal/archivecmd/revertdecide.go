@@ -1,16 +1,12 @@
 package archivecmd
 
 import (
-	"fmt"
-	"strings"
 	"time"
+
+	"troupe/cmd/troupectl/internal/ownership"
 )
 
-// A key with a lease belongs to a running client, which does not expect anybody else to write it. If a revert deletes
-// the key of a held lock, the next waiter becomes a second owner. If it brings back that of a released lock, nobody
-// gets the lock until the former owner's session ends.
-
-// leaseOptions hold the flags that let a revert write such keys.
+// leaseOptions hold the flags that let a revert write keys that belong to running clients.
 type leaseOptions struct {
 	includeLeased, includeLocks bool
 	leaseTTL                    time.Duration
@@ -18,7 +14,7 @@ type leaseOptions struct {
 
 // decide returns what to do with the key, or "" if it is as it was.
 func (k *revertKey) decide(o leaseOptions) action {
-	wasPermanent := k.existed && k.oldLease == 0 // its lease is then part of the mistake
+	claim := ownership.Revert{Key: k.key, Lease: k.lease, Existed: k.existed, OldLease: k.oldLease}.Claim()
 	switch {
 	case k.sameValue && k.lease == k.oldLease:
 		return ""
@@ -26,9 +22,9 @@ func (k *revertKey) decide(o leaseOptions) action {
 		return ""
 	case k.changedLater:
 		return actionKeep
-	case k.isLock() && !wasPermanent && !o.includeLocks:
+	case claim == ownership.Lock && !o.includeLocks:
 		return actionLock
-	case k.lease != 0 && !k.isLock() && !wasPermanent && !o.includeLeased:
+	case claim == ownership.Leased && !o.includeLeased:
 		return actionLeased
 	case !k.existed:
 		return actionDelete
@@ -40,10 +36,8 @@ func (k *revertKey) decide(o leaseOptions) action {
 	return actionOverwrite
 }
 
-// isLock recognizes the key of a lock or an election, which ends in the ID of its lease.
 func (k *revertKey) isLock() bool {
-	endsIn := func(lease int64) bool { return lease != 0 && strings.HasSuffix(k.key, fmt.Sprintf("/%x", lease)) }
-	return endsIn(k.lease) || endsIn(k.oldLease)
+	return ownership.IsLock(k.key, k.lease) || ownership.IsLock(k.key, k.oldLease)
 }
 
 func (k *revertKey) isPermanent() bool { return k.modRevision != 0 && k.lease == 0 }
