@@ -9,11 +9,11 @@ default:
 
 # a local cluster of three: just dev, just dev --members 5
 dev *args:
-    go run -pgo=off ./cmd/troupe dev "$@"
+    go run ./cmd/troupe dev "$@"
 
 # go test, by default on all packages: just test ./raftactor/..., just test -tags slow ./integration/cluster/...
 test *args="./...":
-    go test -pgo=off -vet=off -p 3 -timeout 30m "$@"
+    go test -timeout 30m "$@"
 
 # the gate, exactly as CI runs it, or some of its steps: just ci, just ci lint race
 ci *steps:
@@ -50,7 +50,7 @@ long: release
 fuzz pattern="." time="30s":
     bash .ci/fuzz "$@"
 
-# The situations that hurt: just bench scenario=all, just bench scenario=a,c scale=0.1. Every flag of integration/bench is
+# The situations that hurt: just bench scenario=all, just bench scenario=b,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench scenario=pipeline nodes=3.
 # Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -30k and -50k.
 # benchmark troupe beside etcd: just bench scenario=ordinary, just bench rows=put-100 rounds=7, just bench -list
@@ -69,10 +69,6 @@ tables *args:
     for table in scenario={capacity,'oversized only=troupe'}; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
-
-# take anew the profile that the compiler optimises the daemon with, when what is hot has changed
-pgo:
-    go run ./integration/bench -pgo cmd/troupe/default.pgo
 
 # archives, Debian packages, container images, the chart and SBOMs in dist/: just release, just release linux/amd64
 release *platforms:

@@ -4,7 +4,7 @@
 //	go run ./integration/bench                               the speed table: all rows, five rounds
 //	go run ./integration/bench -rows put-100,range-10k -rounds 7
 //	go run ./integration/bench -scenario all                 every situation that hurts, once on each server
-//	go run ./integration/bench -scenario a,c -scale 0.1      two of them, with a tenth of the load
+//	go run ./integration/bench -scenario b,c -scale 0.1      two of them, with a tenth of the load
 //	go run ./integration/bench -scenario failover            what clients see when the leader fails
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
 //	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
@@ -91,7 +91,6 @@ func parseOptions() flags {
 	flag.BoolVar(&o.Etcd, "etcd", false, "a scenario with -baseline: measure etcd too, and print a table for each")
 	flag.StringVar(&o.Profiles, "profiles", "", "directory for CPU and heap profiles of the servers")
 	flag.StringVar(&o.Out, "out", "", "markdown file whose table is replaced by a summary of this run")
-	flag.StringVar(&o.PGO, "pgo", "", "only write a CPU profile of troupe under these loads to a file, for the compiler")
 	flag.BoolVar(&o.readme, "readme", false, "only copy the headline figures from docs/benchmarks.md to README.md")
 	flag.BoolVar(&o.list, "list", false, "list the rows and scenarios and stop")
 	flag.BoolVar(&o.readers, strings.TrimPrefix(rpc.ReadersFlag, "-"), false,
@@ -124,7 +123,7 @@ func validate(o runner.Options) error {
 		return errors.New("-scenario capacity chooses its sizes and ends members early: leave out -scale and -profiles")
 	case o.Scenario == floods.Name && o.Length <= 0:
 		return errors.New("-length must be positive")
-	case o.TLS && (o.Scenario != speed.PipelineName || o.PGO != ""):
+	case o.TLS && o.Scenario != speed.PipelineName:
 		return errors.New("-tls applies to pipeline only")
 	case len(o.Kinds()) == 0:
 		return fmt.Errorf("-only %s: must be troupe or %s", o.Only, o.Reference())
@@ -166,8 +165,6 @@ func run() error {
 		return nil
 	case o.readme:
 		return writeReadme()
-	case o.PGO != "":
-		return makeProfile(o)
 	case o.Scenario == speed.PipelineName:
 		return speed.RunPipeline(o.Options)
 	case o.Scenario == capacity.Name:

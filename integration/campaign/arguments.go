@@ -69,7 +69,7 @@ func (c campaign) usage() string {
 }
 
 func (t test) command(values map[string]string) ([]string, error) {
-	words := []string{"test", "-pgo=off", "-vet=off", "-count=1", "-v", "-timeout=" + cmp.Or(t.timeout, "0")}
+	words := []string{"test", "-count=1", "-v", "-timeout=" + cmp.Or(t.timeout, "0")}
 	if t.tags != "" {
 		words = append(words, "-tags="+t.tags)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestCommands_PassKeysAndDefaultsAsFlags(t *testing.T) {
-	const common = "test -pgo=off -vet=off -count=1 -v "
+	const common = "test -count=1 -v "
 	here, err := os.Getwd()
 	if err != nil {
 		t.Fatal(err)

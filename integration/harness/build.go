@@ -22,8 +22,8 @@ type buildMode struct {
 var (
 	// releaseBuild is for what the benchmark measures.
 	releaseBuild = buildMode{name: "release", env: []string{"CGO_ENABLED=0"}}
-	// testBuild reuses what go test has compiled. Turning cgo off or the profile on would compile every dependency again.
-	testBuild = buildMode{name: "test", flags: []string{"-pgo=off", "-ldflags=-w"}}
+	// testBuild reuses what go test has compiled. Turning cgo off would compile every dependency again.
+	testBuild = buildMode{name: "test", flags: []string{"-ldflags=-w"}}
 )
 
 // buildCommand builds a program of this source tree's cmd folder, and returns its path.

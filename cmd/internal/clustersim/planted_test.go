@@ -149,7 +149,7 @@ func buildWithMistakes(t *testing.T, coreDir string, mistakes []mistake) (progra
 	check(err)
 	overlayPath, program := filepath.Join(dir, "overlay.json"), filepath.Join(dir, "planted.test")
 	check(os.WriteFile(overlayPath, overlay, 0o600))
-	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-pgo=off", "-vet=off", "-overlay", overlayPath,
+	build := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-overlay", overlayPath,
 		"-o", program)
 	if output, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, output)

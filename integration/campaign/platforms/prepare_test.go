@@ -147,7 +147,7 @@ func buildRelease(ctx context.Context, wanted needs) error {
 		return nil
 	}
 	return runAloud(contained(ctx, "env", "RELEASE_DIR="+packagesDir(), "RELEASE_PARTS="+wanted.releaseParts(),
-		"RELEASE_GOFLAGS=-pgo=off", "TMPDIR="+workDir(), inRepository("cmd/packaging/release"), "linux/amd64"))
+		"TMPDIR="+workDir(), inRepository("cmd/packaging/release"), "linux/amd64"))
 }
 
 // shareProgram builds a program, and copies it into /shared/bin.

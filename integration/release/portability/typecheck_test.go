@@ -50,7 +50,7 @@ func (p *listedPackage) Import(path string) (*types.Package, error) {
 }
 
 func typeCheck(t *testing.T, system, arch string) {
-	list := exec.Command("go", "list", "-pgo=off", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap", "./...")
+	list := exec.Command("go", "list", "-deps", "-test", "-json=ImportPath,Dir,GoFiles,ImportMap", "./...")
 	list.Dir = root
 	list.Env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch, "CGO_ENABLED=0")
 	list.Stderr = t.Output()

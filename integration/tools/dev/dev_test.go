@@ -74,7 +74,7 @@ func TestDev_StopsWhenGoRunIsTerminated(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t)
 	binary(t) // fills the build cache, so that the wait below does not include compiling
-	c.start([]string{"go", "run", "-pgo=off", "troupe/cmd/troupe"}, "--members=1")
+	c.start([]string{"go", "run", "troupe/cmd/troupe"}, "--members=1")
 	c.signal(c.cmd.Process.Pid, syscall.SIGTERM)
 	c.await("All members have stopped")
 	if err := c.portsFree(); err != nil {

@@ -47,15 +47,6 @@ func (o *Options) Declare(set *flag.FlagSet) {
 	set.StringVar(&o.troupeFlags, "troupe-flags", "", kube+"more flags for troupe, separated by commas")
 }
 
-// ForProfile returns the options of a short load at the full rate of writes, on a database of that scale.
-func (o Options) ForProfile(scale float64) Options {
-	o.phases = loadPhase
-	o.interval = 2 * runner.ProfileSeconds * time.Second
-	o.compactions = 2
-	o.rate = 1 / scale
-	return o
-}
-
 // Scenarios returns all scenarios without checking the options.
 func (o Options) Scenarios() []runner.Scenario {
 	return []runner.Scenario{

@@ -12,7 +12,7 @@ import (
 // Options are the flags that the benchmarks share. The command's help describes each.
 type Options struct {
 	Rows, Scenario, Only, Baseline string
-	Profiles, Out, PGO             string
+	Profiles, Out                  string
 	Rounds, Nodes                  int
 	Scale                          float64
 	Length                         time.Duration

@@ -18,9 +18,6 @@ const ProfileSeconds = 10
 // PprofFlag makes both servers offer profiles.
 const PprofFlag = "--enable-pprof"
 
-// CPUProfilePrefix begins the names of CPU profiles.
-const CPUProfilePrefix = "cpu-"
-
 // heapDelay is when the heap profile is taken: in the middle of it all.
 const heapDelay = 2 * time.Second
 
@@ -31,7 +28,7 @@ func (t *Trial) Profile(name string) (finish func()) {
 		return func() {}
 	}
 	var group sync.WaitGroup
-	group.Go(func() { t.fetchProfile(fmt.Sprintf("profile?seconds=%d", ProfileSeconds), CPUProfilePrefix+name) })
+	group.Go(func() { t.fetchProfile(fmt.Sprintf("profile?seconds=%d", ProfileSeconds), "cpu-"+name) })
 	group.Go(func() {
 		<-time.After(heapDelay)
 		t.Heap(name)
