@@ -11,7 +11,7 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "ebef6814"
+const lastReleaseCommit = "b64b0b65"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 

@@ -107,7 +107,12 @@ func TestTroupectlJSON_KeepsFieldNamesAndTypes(t *testing.T) {
 	m := c.Members[0]
 	o := &jsonOutput{t: t, endpoint: m.URL}
 	o.keys(m)
+	o.leases()
+	o.access()
 	o.members(c)
+	o.run(0, "endpoint status")
+	o.run(0, "endpoint health")
+	o.run(0, "endpoint hashkv")
 	raiseAlarm(t, m)
 	o.files()
 	o.run(0, "status")
@@ -140,6 +145,29 @@ func (o *jsonOutput) keys(m *clustertest.Member) {
 	o.run(0, "del", "a/b", "--prev-kv")
 	o.run(0, "watch", "a/b", "--prev-kv", "--rev=4")
 	o.run(0, "watch", "a/b", "--rev=5")
+}
+
+func (o *jsonOutput) leases() {
+	var lease struct{ ID int64 }
+	must(o.t, json.Unmarshal(o.run(0, "lease grant", "3600"), &lease))
+	id := fmt.Sprintf("%x", lease.ID)
+	o.run(0, "put", "leased", "v", "--lease", id)
+	o.run(0, "lease list")
+	o.run(0, "lease timetolive", id, "--keys")
+	o.run(0, "lease keep-alive", id, "--once")
+	o.run(0, "lease revoke", id)
+}
+
+func (o *jsonOutput) access() {
+	o.run(0, "role add", "reader")
+	o.run(0, "role grant-permission", "reader", "readwrite", "a/", "--prefix")
+	o.run(0, "role get", "reader")
+	o.run(0, "role list")
+	o.run(0, "user add", "app", "--no-password")
+	o.run(0, "user grant-role", "app", "reader")
+	o.run(0, "user get", "app")
+	o.run(0, "user list")
+	o.run(0, "auth status")
 }
 
 // members ends with the first member as the only one.
