@@ -41,4 +41,8 @@ const (
 	// shorter than keepalive timeouts. joinedBytesMax is the largest write that is copied to be sent with it.
 	pingAckDelay   = 20 * time.Millisecond
 	joinedBytesMax = 4 << 10
+	// oneRecordBytes fit the smallest record that crypto/tls writes. batchBytesMax is the most plaintext that is
+	// encrypted for one socket write.
+	oneRecordBytes = 1 << 10
+	batchBytesMax  = 128 << 10
 )

@@ -23,10 +23,11 @@ type TLSListener struct {
 
 // tlsStream is the plaintext side of a TLS connection.
 type tlsStream struct {
-	conn   *tls.Conn
-	socket *tlsSocket
-	state  tls.ConnectionState
-	first  [1]byte // the only read buffer of an idle connection
+	conn    *tls.Conn
+	socket  *tlsSocket
+	state   tls.ConnectionState
+	first   [1]byte // the only read buffer of an idle connection
+	writing sync.Mutex
 }
 
 // Read implements io.Reader.
@@ -51,8 +52,25 @@ func (s *tlsStream) readOnReady(size int, pool mem.BufferPool) (*[]byte, int, er
 	return buffer, n, nil // crypto/tls repeats a permanent error in the next read
 }
 
-// Write implements io.Writer.
-func (s *tlsStream) Write(p []byte) (int, error) { return s.conn.Write(p) }
+// Write implements io.Writer. It sends all records in one system call, where crypto/tls makes one for each.
+func (s *tlsStream) Write(p []byte) (int, error) {
+	s.writing.Lock()
+	defer s.writing.Unlock()
+	if len(p) <= oneRecordBytes {
+		return s.conn.Write(p)
+	}
+	for written := 0; written < len(p); written += batchBytesMax {
+		s.socket.beginBatch()
+		_, err := s.conn.Write(p[written:min(written+batchBytesMax, len(p))])
+		if flushErr := s.socket.flush(); err == nil {
+			err = flushErr
+		}
+		if err != nil {
+			return written, err
+		}
+	}
+	return len(p), nil
+}
 
 // notifyClose sends close_notify if that is possible without waiting.
 func (s *tlsStream) notifyClose() {
@@ -67,6 +85,9 @@ func (s *tlsStream) notifyClose() {
 	}
 }
 
+// batches holds empty *[]byte buffers.
+var batches sync.Pool
+
 // tlsSocket is the socket as crypto/tls sees it.
 type tlsSocket struct {
 	net.Conn
@@ -76,8 +97,9 @@ type tlsSocket struct {
 	// closing makes writes fail instead of waiting.
 	closing atomic.Bool
 
-	mu  sync.Mutex // the reading goroutine writes too: alerts and key updates
-	err error      // of the first failed write, after which the record stream is broken
+	mu    sync.Mutex // the reading goroutine writes too: alerts and key updates
+	batch *[]byte
+	err   error // of the first failed write, after which the record stream is broken
 }
 
 // Read implements net.Conn.
@@ -96,6 +118,36 @@ func (s *tlsSocket) Read(p []byte) (int, error) {
 func (s *tlsSocket) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.batch != nil {
+		*s.batch = append(*s.batch, p...)
+	} else if err := s.send(p); err != nil {
+		return 0, err
+	}
+	return len(p), nil
+}
+
+// beginBatch collects the following writes until flush.
+func (s *tlsSocket) beginBatch() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.batch, _ = batches.Get().(*[]byte)
+	if s.batch == nil {
+		s.batch = new([]byte)
+	}
+}
+
+func (s *tlsSocket) flush() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	err := s.send(*s.batch)
+	*s.batch = (*s.batch)[:0]
+	batches.Put(s.batch)
+	s.batch = nil
+	return err
+}
+
+// send writes to the socket. The caller holds the lock.
+func (s *tlsSocket) send(p []byte) error {
 	switch {
 	case s.err != nil:
 	case !s.closing.Load():
@@ -103,8 +155,5 @@ func (s *tlsSocket) Write(p []byte) (int, error) {
 	case !tryWrite(s.Conn, p):
 		s.err = net.ErrClosed
 	}
-	if s.err != nil {
-		return 0, s.err
-	}
-	return len(p), nil
+	return s.err
 }

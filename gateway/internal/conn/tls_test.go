@@ -72,6 +72,27 @@ func TestTLS_ReadOnReadyDeliversEveryByteWhateverTheRecordSizes(t *testing.T) {
 	}
 }
 
+func TestTLS_AFlushIsOneSocketWrite(t *testing.T) {
+	c, client := tlsPair(t)
+	writes := 0
+	c.secure.Load().socket.Conn = hookedConn{c.Conn, func(p []byte) (int, error) {
+		writes++
+		return c.Conn.Write(p)
+	}}
+	for _, size := range []int{oneRecordBytes, 5000, batchBytesMax, batchBytesMax + 1} {
+		writes = 0
+		data, done := randomBytes(size), make(chan error, 1)
+		go func() {
+			_, err := c.Write(data)
+			done <- err
+		}()
+		expect(t, client, string(data))
+		if err := <-done; err != nil || writes != (size-1)/batchBytesMax+1 {
+			t.Errorf("%d bytes in %d writes, %v", size, writes, err)
+		}
+	}
+}
+
 func TestTLS_CloseSendsCloseNotify(t *testing.T) {
 	c, client := tlsPair(t)
 	send(t, c, "x")
