@@ -6,8 +6,10 @@ import (
 	"strings"
 
 	"troupe/integration/bench/internal/capacity"
+	"troupe/integration/bench/internal/costs"
 	"troupe/integration/bench/internal/faults"
 	"troupe/integration/bench/internal/floods"
+	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/largedb"
 	"troupe/integration/bench/internal/ordinary"
@@ -31,6 +33,8 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 	switch o.Scenario {
 	case "all":
 		return stress.Scenarios(), nil
+	case growth.Name:
+		return growth.Scenarios(), nil
 	case floods.Name:
 		return floods.Choose(o.Options)
 	case ordinary.Name:
@@ -42,13 +46,14 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
 		return standalone()[i : i+1], nil
 	}
+	combinable := slices.Concat(stress.Scenarios(), growth.Scenarios())
 	var chosen []runner.Scenario
 	for name := range strings.SplitSeq(o.Scenario, ",") {
-		i := slices.IndexFunc(stress.Scenarios(), named(strings.TrimSpace(name)))
+		i := slices.IndexFunc(combinable, named(strings.TrimSpace(name)))
 		if i < 0 {
-			return nil, fmt.Errorf("no scenario %q; -list shows them, and only letters can be combined", name)
+			return nil, fmt.Errorf("no scenario %q; -list shows them, and only letters and grow-* can be combined", name)
 		}
-		chosen = append(chosen, stress.Scenarios()[i])
+		chosen = append(chosen, combinable[i])
 	}
 	return chosen, nil
 }
@@ -60,8 +65,10 @@ func list(o flags) {
 		{Name: capacity.Name, Title: capacity.Title},
 		{Name: ordinary.Name, Title: ordinary.Title},
 		{Name: speed.PipelineName, Title: speed.PipelineTitle},
+		{Name: costs.Name, Title: costs.Title},
+		{Name: growth.Name, Title: growth.Title},
 	}
-	for _, s := range slices.Concat(stress.Scenarios(), standalone(), o.capacity.Scenarios(), others) {
+	for _, s := range slices.Concat(stress.Scenarios(), standalone(), o.capacity.Scenarios(), others, growth.Scenarios()) {
 		fmt.Printf("%-16s %s\n", s.Name, s.Title)
 	}
 }
@@ -72,7 +79,7 @@ func sectionOf(o runner.Options) report.Section {
 	case o.Scenario == floods.Name && o.Nodes > 1:
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
-		floods.Name, capacity.Name, ordinary.Name,
+		floods.Name, capacity.Name, ordinary.Name, growth.Name,
 		kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)

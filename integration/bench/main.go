@@ -13,6 +13,8 @@
 //	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows
 //	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows and -tls
 //	go run ./integration/bench -scenario ordinary            three members at a usual load; also with -rows 0,400
+//	go run ./integration/bench -scenario costs               CPU, allocations and system calls; also with -rows watchers
+//	go run ./integration/bench -scenario growth              each of eight loads, and ten times as much of it
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
 //	go run ./integration/bench -out docs/benchmarks.md       also put a summary into that file
 //
@@ -29,7 +31,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -44,7 +45,9 @@ import (
 	"time"
 
 	"troupe/integration/bench/internal/capacity"
+	"troupe/integration/bench/internal/costs"
 	"troupe/integration/bench/internal/floods"
+	"troupe/integration/bench/internal/growth"
 	"troupe/integration/bench/internal/kubernetes"
 	"troupe/integration/bench/internal/ordinary"
 	"troupe/integration/bench/internal/rpc"
@@ -63,7 +66,7 @@ func main() {
 const nodesMax = 9
 
 // withRows are the scenarios that take -rows. The first is the speed table.
-var withRows = []string{"", floods.Name, capacity.Name, speed.PipelineName, ordinary.Name}
+var withRows = []string{"", floods.Name, capacity.Name, speed.PipelineName, ordinary.Name, costs.Name}
 
 // flags are the command line.
 type flags struct {
@@ -77,17 +80,17 @@ type flags struct {
 func parseOptions() flags {
 	var o flags
 	flag.StringVar(&o.Rows, "rows", "",
-		"rows of the speed table, floods, capacity, pipeline or ordinary, with commas; empty: all")
+		"rows of the speed table, floods, capacity, pipeline, ordinary or costs, with commas; empty: all")
 	flag.StringVar(&o.Scenario, "scenario", "",
 		"scenarios instead of the table: names from -list, separated by commas, or all for those with a letter")
 	flag.BoolVar(&o.TLS, "tls", false, "pipeline: mutual TLS on the client and peer ports")
 	flag.IntVar(&o.Nodes, "nodes", 1, "members of each cluster in floods and pipeline")
 	flag.DurationVar(&o.Length, "length", 8*time.Second, "floods: how long each row is measured")
-	flag.IntVar(&o.Rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 1 for scenarios")
+	flag.IntVar(&o.Rounds, "rounds", 0, "rounds, each with fresh servers; 0: 5 for rows, 1 or 3 for scenarios")
 	flag.Float64Var(&o.Scale, "scale", 1, "factor on the load")
 	flag.StringVar(&o.Only, "only", "", "troupe, etcd or baseline: measure this one only")
 	flag.StringVar(&o.binary, "binary", "", "troupe binary to measure; empty: build one from this source tree")
-	flag.StringVar(&o.Baseline, "baseline", "", "another troupe binary to measure in etcd's place")
+	flag.StringVar(&o.Baseline, "baseline", "", "another troupe binary, or last-release, to measure in etcd's place")
 	flag.BoolVar(&o.Etcd, "etcd", false, "a scenario with -baseline: measure etcd too, and print a table for each")
 	flag.StringVar(&o.Profiles, "profiles", "", "directory for CPU and heap profiles of the servers")
 	flag.StringVar(&o.Out, "out", "", "markdown file whose table is replaced by a summary of this run")
@@ -115,8 +118,10 @@ func validate(o runner.Options) error {
 		return fmt.Errorf("-rows applies to the speed table and to %s only", strings.Join(withRows[1:], ", "))
 	case o.Scenario == floods.Name && o.Out != "" && o.Rows != "" && o.Rows != "modest":
 		return errors.New("-out replaces all tables of floods: leave out -rows, or select modest")
-	case o.Scenario == ordinary.Name && o.Out != "" && o.Rows != "":
+	case (o.Scenario == ordinary.Name || o.Scenario == costs.Name) && o.Out != "" && o.Rows != "":
 		return fmt.Errorf("-out replaces the whole table of %s: leave out -rows", o.Scenario)
+	case strings.Contains(o.Scenario, growth.Prefix) && o.Out != "":
+		return errors.New("-out replaces the whole table of growth: use -scenario growth")
 	case o.Scenario == capacity.Name && o.Out != "" && (o.Rows != "" || o.Only != ""):
 		return errors.New("-out replaces the whole table of capacity: leave out -rows and -only")
 	case o.Scenario == capacity.Name && (o.Profiles != "" || o.Scale != 1):
@@ -169,6 +174,8 @@ func run() error {
 		return speed.RunPipeline(o.Options)
 	case o.Scenario == capacity.Name:
 		return capacity.Run(o.Options, sectionOf(o.Options))
+	case o.Scenario == costs.Name:
+		return costs.Run(o.Options)
 	case o.Scenario != "":
 		return runScenarios(o)
 	default:
@@ -180,6 +187,13 @@ func run() error {
 func useBinary(variable, path string) error {
 	if path == "" {
 		return nil
+	}
+	if path == harness.LastRelease.String() {
+		built, err := harness.BinaryPath(harness.LastRelease)
+		if err != nil {
+			return err
+		}
+		path = built
 	}
 	path, err := filepath.Abs(path)
 	if err != nil {
@@ -198,10 +212,7 @@ func runScenarios(o flags) error {
 	if err != nil {
 		return err
 	}
-	p := runner.Plan{
-		Scenarios: scenarios, Kinds: o.Kinds(), Scale: o.Scale, Rounds: cmp.Or(o.Rounds, 1), Profiles: o.Profiles,
-		Reference: o.Reference(), Settles: o.Settle,
-	}
+	p := o.Plan(scenarios, 1)
 	// An interrupted trial still stops its servers and removes their data.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()

@@ -39,6 +39,22 @@ func CPUTime(pid int) (time.Duration, error) {
 	return time.Duration(user+system) * clockTick, errors.Join(errUser, errSystem)
 }
 
+// ReadsAndWrites counts the system calls with which a process has read or written so far, on files and sockets. Linux
+// counts no others without a tracer, which would slow the process and so change its batches.
+func ReadsAndWrites(pid int) (int64, error) {
+	path := fmt.Sprintf("/proc/%d/io", pid)
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return 0, err
+	}
+	var reads, writes int64
+	_, counts, _ := strings.Cut(string(text), "syscr:")
+	if _, err := fmt.Sscanf(counts, "%d\nsyscw: %d", &reads, &writes); err != nil {
+		return 0, fmt.Errorf("%s: %w", path, err)
+	}
+	return reads + writes, nil
+}
+
 // AnonymousMemory gives the part of the resident set that is not a mapped file, in MiB: what the kernel cannot drop.
 func AnonymousMemory(pid int) (float64, error) { return memoryLine(pid, "RssAnon:") }
 

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -34,6 +35,14 @@ func (o Options) Kinds() []harness.Kind {
 		all = append(all, harness.Baseline)
 	}
 	return slices.DeleteFunc(all, func(k harness.Kind) bool { return o.Only != "" && k.String() != o.Only })
+}
+
+// Plan returns the plan that the flags ask for.
+func (o Options) Plan(scenarios []Scenario, defaultRounds int) Plan {
+	return Plan{
+		Scenarios: scenarios, Kinds: o.Kinds(), Scale: o.Scale, Rounds: cmp.Or(o.Rounds, defaultRounds),
+		Profiles: o.Profiles, Reference: o.Reference(), Settles: o.Settle,
+	}
 }
 
 // MemberOptions returns the settings that the flags ask of every member.

@@ -127,8 +127,8 @@ func (p Plan) Trial(ctx context.Context, s Scenario, kind harness.Kind) (report.
 		t.Profiles = filepath.Join(p.Profiles, s.Name+"-"+kind.String())
 	}
 	if err := s.Play(t); err != nil {
-		if !server.Running() {
-			err = errors.Join(err, fmt.Errorf("the server has ended:\n%s", server.Log().Ending()))
+		if !t.Server.Running() {
+			err = errors.Join(err, fmt.Errorf("the server has ended:\n%s", t.Server.Log().Ending()))
 		}
 		return nil, err
 	}

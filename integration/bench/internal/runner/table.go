@@ -48,13 +48,18 @@ func Medians(s Scenario, rounds []report.Values) report.Values {
 	}
 	all := report.Values{}
 	for _, f := range s.Figures {
-		samples := make([]float64, len(rounds))
-		for i, v := range rounds {
-			samples[i] = v[f.Key]
-		}
-		_, all[f.Key], _ = report.SpreadOf(samples)
+		_, all[f.Key], _ = Spread(rounds, f.Key)
 	}
 	return all
+}
+
+// Spread gives the lowest, the median and the highest value of a figure over the rounds.
+func Spread(rounds []report.Values, key string) (low, median, high float64) {
+	samples := make([]float64, len(rounds))
+	for i, v := range rounds {
+		samples[i] = v[key]
+	}
+	return report.SpreadOf(samples)
 }
 
 // Brief renders the scenarios for the manual.

@@ -3,11 +3,9 @@ package speed
 import (
 	"context"
 	"crypto/tls"
-	"errors"
 	"fmt"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"troupe/integration/bench/internal/meter"
@@ -18,9 +16,6 @@ import (
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
-
-// kube-apiserver, too, keeps many calls in flight on few connections.
-const pipelineConnections, pipelineCallers = 6, 256
 
 // pipelineTarget is the floor, or a cluster whose leader gets all calls.
 type pipelineTarget struct {
@@ -56,25 +51,18 @@ func startPipelineCluster(ctx context.Context, options harness.Options, nodes in
 func (t *pipelineTarget) measure(
 	ctx context.Context, load pipeline.Load, calls int, profiles string,
 ) (report.Values, error) {
-	var conns []*pipeline.Conn
-	for i := range pipelineConnections {
-		conn, err := pipeline.Dial(ctx, t.endpoint, t.tls, fmt.Sprint("/registry/leases/", i), pipelineCallers)
-		if err != nil {
-			return nil, err
-		}
-		defer conn.Close()
-		conns = append(conns, conn)
-	}
-	if _, err := runOnEach(ctx, conns, pipeline.Put, 4*pipelineCallers); err != nil {
+	callers, err := pipeline.DialFull(ctx, t.endpoint, t.tls)
+	if err != nil {
 		return nil, err
 	}
+	defer callers.Close()
 	before, err := t.counters()
 	if err != nil {
 		return nil, err
 	}
 	defer t.members.Profile(profiles, fmt.Sprint(PipelineName, "-", load))()
 	began := time.Now()
-	took, err := runOnEach(ctx, conns, load, max(calls/len(conns), 1))
+	took, err := callers.Run(ctx, load, max(calls, 1))
 	if err != nil {
 		return nil, err
 	}
@@ -82,7 +70,7 @@ func (t *pipelineTarget) measure(
 	after, err := t.counters()
 	perCall := func(key string) float64 { return (after[key] - before[key]) / made }
 	slices.Sort(took)
-	v := report.Values{"rate": made / seconds, "p99": took.Quantile(0.99),
+	v := report.Values{"rate": made / seconds, "p99": meter.Latencies(took).Quantile(0.99),
 		"cpu": perCall("cpu"), "follower": perCall("follower"),
 		"allocations": perCall("go_memstats_mallocs_total"), "kB": perCall("go_memstats_alloc_bytes_total") / 1000}
 	syncs := perCall("etcd_disk_wal_fsync_duration_seconds_count")
@@ -90,16 +78,6 @@ func (t *pipelineTarget) measure(
 		v["batch"] = 1 / syncs
 	}
 	return v, err
-}
-
-func runOnEach(ctx context.Context, conns []*pipeline.Conn, load pipeline.Load, calls int) (meter.Latencies, error) {
-	took, errs := make([]meter.Latencies, len(conns)), make([]error, len(conns))
-	var all sync.WaitGroup
-	for i, conn := range conns {
-		all.Go(func() { took[i], errs[i] = conn.Run(ctx, load, calls) })
-	}
-	all.Wait()
-	return slices.Concat(took...), errors.Join(errs...)
 }
 
 // counters waits for the work behind the last response. It returns the first process's metrics, the microseconds of CPU
