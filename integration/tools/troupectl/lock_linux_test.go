@@ -5,6 +5,7 @@ package troupectl
 import (
 	"fmt"
 	"os"
+	"os/signal"
 	"slices"
 	"strings"
 	"syscall"
@@ -186,6 +187,51 @@ eval "$0"`
 		p.out.await(t, "ended")
 		equal(t, strings.Count(p.out.String(), "inside"), 1)
 	}
+}
+
+func TestLock_LetsItsCommandCleanUp(t *testing.T) {
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL).with("PATH=" + os.Getenv("PATH"))
+	// A second signal would end the sleep. The count shows that the lock is still held.
+	const job = `trap 'sleep 0.5 && "$0" get $ETCD_LOCK_KEY --count-only; exit 7' HUP INT QUIT TERM
+sleep 300 & echo ready; wait`
+	for _, sig := range []syscall.Signal{syscall.SIGHUP, syscall.SIGINT, syscall.SIGQUIT, syscall.SIGTERM} {
+		for target, sign := range map[string]int{"troupectl": 1, "group": -1} {
+			if signal.Ignored(sig) { // the command would inherit that
+				continue
+			}
+			t.Run(fmt.Sprint(sig, " ", target), func(t *testing.T) {
+				t.Parallel()
+				p := c.command(t, "lock", t.Name(), longTTL, "--", "sh", "-c", job, c.path)
+				p.Dir = t.TempDir() // for a core dump
+				must(t, p.Start())
+				p.out.await(t, "ready")
+				must(t, syscall.Kill(sign*p.Process.Pid, sig))
+				equal(t, p.exitCode(), 7)
+				equal(t, p.out.String(), "ready\n1\n")
+			})
+		}
+	}
+}
+
+func TestLock_LetsAChildCleanUpAfterItsShellHasDied(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	p := underLock(t, c, longTTL, `(trap 'sleep 0.5 && echo clean' TERM; sh -c 'echo ready; exec sleep 300'); true`)
+	p.out.await(t, "ready")
+	must(t, syscall.Kill(-p.Process.Pid, syscall.SIGTERM))
+	equal(t, p.exitCode(), 255)
+	equal(t, p.out.String(), "ready\nclean\n")
+}
+
+func TestLock_IgnoresAHangupUnderNohup(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL).with("PATH=" + os.Getenv("PATH"))
+	nohup := tool{path: "nohup", env: c.env}
+	p := nohup.start(t, c.path, "lock", "l", longTTL, "--", "sh", "-c", "kill -HUP 0; sleep 0.5")
+	equal(t, p.exitCode(), 0)
 }
 
 func TestLock_NamesAPermanentKeyInItsWay(t *testing.T) {

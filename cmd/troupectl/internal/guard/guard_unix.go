@@ -22,8 +22,6 @@ const (
 	orphanGrace = 5 * time.Second
 	// pollInterval is the pause between two searches for processes that should have ended.
 	pollInterval = 20 * time.Millisecond
-	// groupSignalWait is how long the guard waits for its own copy of a signal that the caller has got.
-	groupSignalWait = 250 * time.Millisecond
 )
 
 // sharedClock reads a clock that is the same in all processes, and that nobody sets.
@@ -37,11 +35,7 @@ func sharedClock() time.Duration {
 func Main(command []string) int {
 	// A terminal sends these to the whole process group, and the guard must be the last to go.
 	signals := make(chan os.Signal, 1)
-	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
-		if !signal.Ignored(sig) { // the command inherits what nohup has set
-			signal.Notify(signals, sig)
-		}
-	}
+	Notify(signals)
 	orders := make(chan order)
 	go readOrders(orders)
 	first := <-orders
@@ -77,7 +71,7 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 	gone := make(chan struct{})
 	go reap(pid, exited, gone)
 	status := exitSignaled
-	var sent syscall.Signal
+	relay := relay{command: pid, own: signals}
 	var orphansGone <-chan struct{}
 	var orphansLate <-chan time.Time
 	for {
@@ -89,19 +83,21 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 				return status
 			}
 			if next.Signal != 0 {
-				sent = next.Signal
-				forward(pid, next, signals)
+				relay.obey(next)
 			}
+		case received := <-signals:
+			relay.groupGot(received)
 		case result := <-exited:
 			if result.Exited() {
 				status = result.ExitStatus()
 			}
-			if result.Exited() && sent == 0 && len(signals) == 0 {
+			if relay.last == 0 && (result.Signaled() || len(signals) > 0) {
+				relay.awaitOwn(deadline)
+			}
+			if result.Exited() && relay.last == 0 {
 				return status
 			}
-			if sent != syscall.SIGTERM {
-				signalTree(pid, syscall.SIGTERM)
-			}
+			relay.endOrphans()
 			orphansGone = gone
 			orphansLate = time.After(orphanGrace)
 		case <-orphansGone:
@@ -114,22 +110,6 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 			return status
 		}
 	}
-}
-
-// forward passes on the caller's signal. Ctrl-C has reached the whole process group already, and many programs take a
-// second SIGINT as the order to skip their cleanup.
-func forward(pid int, o order, own <-chan os.Signal) {
-	if o.Signal == syscall.SIGINT {
-		select {
-		case received := <-own:
-			if received == o.Signal {
-				signalOtherGroups(pid, o.Signal)
-				return
-			}
-		case <-time.After(min(groupSignalWait, o.Deadline-sharedClock())):
-		}
-	}
-	signalTree(pid, o.Signal)
 }
 
 // reap collects the command and the orphans that this process adopts, and closes gone when none of them is left.

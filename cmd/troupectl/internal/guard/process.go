@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"os/signal"
 	"syscall"
 	"time"
 )
@@ -18,10 +19,24 @@ import (
 // Argument makes troupectl a guard if it comes first. The command follows.
 const Argument = "__guard"
 
+// processName keeps "pkill troupectl" from reaching the guard, which would take that for a signal to the whole group.
+const processName = "lock-guard"
+
+// Notify sends the signals that ask a job to end to c. Those that are ignored, as under nohup, stay so for the command.
+func Notify(c chan<- os.Signal) {
+	for _, sig := range []os.Signal{syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP, syscall.SIGQUIT} {
+		if !signal.Ignored(sig) {
+			signal.Notify(c, sig)
+		}
+	}
+}
+
 // order is a message to the guard. The first one starts the command.
 type order struct {
 	// Signal, unless 0, goes to the command and its children.
 	Signal syscall.Signal
+	// Relayed means that the caller has got Signal itself, perhaps together with its whole process group.
+	Relayed bool
 	// Deadline is on sharedClock, so that time spent in the pipe does not extend it.
 	Deadline time.Duration
 }
@@ -45,6 +60,7 @@ func Start(command, variables []string, deadline time.Time) (*Process, error) {
 		return nil, err
 	}
 	cmd := exec.Command(self, append([]string{Argument}, command...)...)
+	cmd.Args[0] = processName
 	cmd.Env = append(os.Environ(), variables...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	orders, err := cmd.StdinPipe()
@@ -65,17 +81,20 @@ func Start(command, variables []string, deadline time.Time) (*Process, error) {
 func (p *Process) Extend(deadline time.Time) {
 	now := sharedClock() // read first, so that a pause here makes the deadline earlier
 	p.deadline = now + time.Until(deadline)
-	p.Signal(0)
+	p.send(order{})
 }
 
-// Signal sends a signal to the command and its children.
-func (p *Process) Signal(sig syscall.Signal) {
-	_ = json.NewEncoder(p.orders).Encode(order{sig, p.deadline}) // Done reports a guard that has ended
+// Relay passes a signal that this process has got on to the command and its children, unless they have got it too.
+func (p *Process) Relay(sig syscall.Signal) { p.send(order{Signal: sig, Relayed: true}) }
+
+func (p *Process) send(o order) {
+	o.Deadline = p.deadline
+	_ = json.NewEncoder(p.orders).Encode(o) // Done reports a guard that has ended
 }
 
 // Stop sends SIGTERM, and SIGKILL after grace or at the deadline. It waits until the command and its children are gone.
 func (p *Process) Stop(grace time.Duration) {
 	p.deadline = min(p.deadline, sharedClock()+grace)
-	p.Signal(syscall.SIGTERM)
+	p.send(order{Signal: syscall.SIGTERM})
 	<-p.Done
 }

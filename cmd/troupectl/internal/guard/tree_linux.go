@@ -14,14 +14,16 @@ import (
 // startTree makes this process adopt the command's orphans, so that all stay its descendants, even after setsid. The
 // command remains in the caller's process group, and so can use the terminal.
 func startTree(cmd *exec.Cmd) error {
-	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("cannot keep track of the command's children: %w", err)
+	_ = os.WriteFile("/proc/self/comm", []byte(processName), 0) // the guard works under any name
+
+	if err := unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0); err != nil { // as under qemu-user
+		fmt.Fprintf(os.Stderr, "Warning: cannot adopt the command's orphans (%v), so they may outlive the lock\n", err)
 	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	return cmd.Start()
 }
 
-// awaitUnadopted has nothing to wait for, because every orphan is adopted.
+// awaitUnadopted has nothing to wait for, because an orphan is either adopted or cannot be found.
 func awaitUnadopted(int) {}
 
 // signalTree signals all descendants of this process.

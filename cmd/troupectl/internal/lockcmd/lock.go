@@ -61,10 +61,10 @@ func positiveOr(seconds, fallback int64) int64 {
 	return fallback
 }
 
-// run runs a command for as long as the lock is certain, and passes SIGINT and SIGTERM on to it.
+// run runs a command for as long as the lock is certain, and passes signals on to it.
 func (s *session) run(ctx context.Context, command []string, own *clientv3.GetResponse) error {
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	guard.Notify(signals)
 	defer signal.Stop(signals)
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -82,7 +82,7 @@ func (s *session) run(ctx context.Context, command []string, own *clientv3.GetRe
 		case <-s.renewed:
 			process.Extend(s.term.Load().killAt())
 		case received := <-signals:
-			process.Signal(received.(syscall.Signal))
+			process.Relay(received.(syscall.Signal))
 		case <-s.alive.Done():
 			grace := time.Until(s.term.Load().killAt())
 			if errors.Is(s.lost(), errEnded) {
