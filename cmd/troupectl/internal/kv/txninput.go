@@ -67,7 +67,32 @@ func readTransaction(ctx context.Context, e *cli.Env, prompts io.Writer) (transa
 			}
 		}
 	}
+	if textFollows(in, e.In) {
+		return t, cli.WithExit(cli.ExitInput, fmt.Errorf("the third part ends at line %d, but more text follows, so "+
+			"nothing was sent; give one transaction, with exactly one empty line after each part", number))
+	}
 	return t, nil
+}
+
+// trailingBytesMax ends the search for text in an endless input of empty lines.
+const trailingBytesMax = 1 << 20
+
+// textFollows reports whether more than white space has arrived. A doubled empty line causes that: it turns the
+// operations for success into those for failure. It never waits, since a caller may keep the input open for the result.
+func textFollows(in *bufio.Reader, source io.Reader) bool {
+	for range trailingBytesMax {
+		if in.Buffered() == 0 && !readable(source) {
+			return false
+		}
+		next, err := in.ReadByte()
+		if err != nil {
+			return false
+		}
+		if !strings.ContainsRune(blanks+"\n", rune(next)) {
+			return true
+		}
+	}
+	return false
 }
 
 // parseComparison reads TARGET("KEY") OPERATOR "OPERAND".
