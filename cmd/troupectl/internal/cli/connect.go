@@ -141,7 +141,17 @@ func (e *Env) connect(ctx context.Context, config clientv3.Config) (*clientv3.Cl
 			break
 		}
 	}
-	return nil, found.explain("no endpoint is available")
+	return nil, NoEndpointError{found}
+}
+
+// NoEndpointError means that no endpoint has accepted a client. Its text has the state of each.
+type NoEndpointError struct{ found diagnosis }
+
+func (e NoEndpointError) Error() string { return e.found.explain("no endpoint is available").Error() }
+
+// BadCertificates reports whether each connection has failed because one side rejected the other's certificate.
+func (e NoEndpointError) BadCertificates() bool {
+	return !slices.ContainsFunc(e.found, func(f *Finding) bool { return !f.BadCertificate })
 }
 
 // configure applies the global flags.
