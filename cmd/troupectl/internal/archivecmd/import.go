@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/ownership"
 )
 
 // importsAtOnce is how many keys are written at a time, so that they share the members' syncs.
@@ -23,6 +24,7 @@ type importer struct {
 	env               *cli.Env
 	client            *clientv3.Client
 	overwrite, dryRun bool
+	includeLocks      bool
 	leaseTTL          time.Duration
 	input             importInput
 	successors        leaseSuccessors
@@ -34,7 +36,7 @@ func importCommand(e *cli.Env) *cobra.Command {
 		Use: "import [FILE]", Short: "Write exported keys to a running cluster", Args: cli.Args(0, 1),
 		Long: "Reads the output of `troupectl backup export -w json`, or of `get -w json` from troupectl or etcdctl, from\n" +
 			"FILE or standard input. It checks all of it, creates the keys that do not exist, and names each key.\n" +
-			"A key whose lease has ended gets a new lease with the same TTL.\n" +
+			"A key whose lease has ended gets a new lease with the same TTL. Locks and elections are left out.\n" +
 			"Each key is a write of its own; after a failure, run it again.",
 		Example: "  troupectl backup import config.jsonl --dry-run\n" +
 			"  troupectl get /config/ --prefix --rev 4711 -w json | troupectl backup import --overwrite",
@@ -61,6 +63,8 @@ func importCommand(e *cli.Env) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&im.overwrite, "overwrite", false, "Also replace the keys that exist")
 	f.BoolVar(&im.dryRun, "dry-run", false, "Print what would happen to each key, and change nothing")
+	f.BoolVar(&im.includeLocks, "include-locks", false,
+		"Also write the keys of locks and elections, which can bring back a released lock")
 	f.DurationVar(&im.leaseTTL, "lease-ttl", 0, "For the output of get: the TTL of leases that replace missing ones")
 	f.BoolVar(&im.input.emptyValues, "allow-empty-values", false,
 		"Accept output of get in which all values are empty, as with --keys-only")
@@ -99,11 +103,19 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 func (im *importer) each(ctx context.Context, step func(context.Context, exported) (action, error)) error {
 	return inParallel(ctx, importsAtOnce, len(im.input.keys), func(i int) (err error) {
 		k := &im.input.keys[i]
+		if im.leavesOut(k.exported) {
+			k.action = actionLock
+			return nil
+		}
 		if k.action, err = step(ctx, k.exported); err != nil {
 			return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
 		}
 		return nil
 	})
+}
+
+func (im *importer) leavesOut(pair exported) bool {
+	return !im.includeLocks && ownership.IsLock(string(pair.Key), pair.Lease)
 }
 
 // findTTLs gives each key from get the TTL for a successor of its lease. It fails if a key to be written has none.
@@ -120,7 +132,7 @@ func (im *importer) findTTLs(ctx context.Context) error {
 	}
 	for i := range im.input.keys {
 		k := &im.input.keys[i]
-		if !k.ttlUnknown {
+		if !k.ttlUnknown || im.leavesOut(k.exported) {
 			continue
 		}
 		k.LeaseTTL = cmp.Or(ttls[k.Lease], int64(im.leaseTTL/time.Second))

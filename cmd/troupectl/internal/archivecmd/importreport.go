@@ -33,6 +33,7 @@ const (
 type importReport struct {
 	Kept    int         `json:"kept"`
 	Written int         `json:"written"`
+	Locks   int         `json:"locks,omitempty"`
 	DryRun  bool        `json:"dry_run"`
 	Keys    []keyAction `json:"keys"`
 }
@@ -50,6 +51,8 @@ func newImportReport(keys []importKey, dryRun bool) importReport {
 			continue
 		case actionKeep:
 			r.Kept++
+		case actionLock:
+			r.Locks++
 		default:
 			r.Written++
 		}
@@ -64,6 +67,7 @@ func (r importReport) print(e *cli.Env) error {
 		if r.DryRun {
 			printActions(e, w, r.Keys)
 			fmt.Fprintf(w, "Dry run: nothing was changed. Keys to write: %d; to leave alone: %d\n", r.Written, r.Kept)
+			r.printLocks(w)
 			return
 		}
 		printActions(e, e.Err, r.Keys)
@@ -71,7 +75,14 @@ func (r importReport) print(e *cli.Env) error {
 		if r.Kept > 0 {
 			fmt.Fprintf(w, "Keys that exist and were left alone: %d (--overwrite replaces them)\n", r.Kept)
 		}
+		r.printLocks(w)
 	})
+}
+
+func (r importReport) printLocks(w io.Writer) {
+	if r.Locks > 0 {
+		fmt.Fprintf(w, "Keys of locks and elections that are left out: %d (--include-locks writes them)\n", r.Locks)
+	}
 }
 
 // printActions escapes keys even in a pipe, where a line break in one could pass for the line of another.
