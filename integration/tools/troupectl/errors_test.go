@@ -29,8 +29,8 @@ func TestBadInput(t *testing.T) {
 		"get a -user=root:secret": "--help", "get a ---user=root:secret": "--help", "get a --usr=root:secret": "--usr",
 		"status --user root secret": "usage:", "get a --user root:secret --auth-jwt-token secret": "not both",
 		"compact": "how much history", "compaction x": "current", "alarm": "one of list", "move-leader": "usage:",
-		"--user root:secret make-mirror x": "etcdctl make-mirror", "status -w fields": "json", "watch -i a": "standard input",
-		"check perf": "docs/installing.md", "snapshot status x": "snapshot verify",
+		"--user root:secret migrate x": "etcdutl migrate", "status -w fields": "json", "watch -i a": "standard input",
+		"check perf": "docs/installing.md", "snapshot status x": "no such file",
 		"defrag --data-dir x": "etcdutl defrag", "member update a --peer-urls 127.0.0.1:1": "put http://",
 		"snapshot restore x --initial-advertise-peer-urls 127.0.0.1:1": "needs http://",
 

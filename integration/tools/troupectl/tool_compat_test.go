@@ -39,6 +39,10 @@ func TestVerifyAgreesWithEtcdutl(t *testing.T) {
 		theirs := strings.Split(tool{path: harness.Peer(t, "etcdutl")}.ok(t, "snapshot", "status", file), ", ")
 		matches(t, c.ok(t, "snapshot", "verify", file),
 			fmt.Sprintf("revision %s, .*, %s keys, hash %s\n", theirs[1], theirs[2], theirs[0]))
+		for _, format := range []string{"simple", "json", "fields"} {
+			status := []string{"snapshot", "status", file, "-w", format}
+			equal(t, c.ok(t, status...), tool{path: harness.Peer(t, "etcdutl")}.ok(t, status...))
+		}
 	})
 }
 

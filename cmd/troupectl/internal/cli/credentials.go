@@ -120,11 +120,10 @@ func ReadPassword(ctx context.Context, prompt string) (string, error) {
 		return "", errNoPassword
 	}
 	defer func() { _ = term.Restore(fd, before) }()
-	password, err := Interruptible(ctx, func() (string, error) {
-		return term.NewTerminal(tty, "").ReadPassword(prompt)
-	})
+	fmt.Fprint(tty, prompt)
+	password, err := Interruptible(ctx, func() (string, error) { return readTyped(tty) })
+	fmt.Fprint(tty, "\r\n")
 	if err != nil { // Ctrl-C, Ctrl-D or a signal
-		fmt.Fprint(tty, "\r\n")
 		return "", errInterrupted
 	}
 	return password, nil

@@ -98,6 +98,7 @@ func (e *Env) prepare(ctx context.Context) error {
 	if err := e.readVariables(); err != nil {
 		return err
 	}
+	e.dialTimeout = cmp.Or(e.dialTimeout, e.commandTimeout) // to etcdctl, 0 means no limit of its own
 	switch {
 	case e.dialTimeout <= 0 || e.commandTimeout <= 0:
 		return errors.New("--dial-timeout and --command-timeout must be positive")
@@ -128,6 +129,9 @@ func (e *Env) Timeout(ctx context.Context) (context.Context, context.CancelFunc)
 	_ = e.AskPassword(ctx) // typing must not use up the timeout; connecting reports the error
 	return context.WithTimeout(ctx, e.commandTimeout)
 }
+
+// CommandTimeout returns --command-timeout.
+func (e *Env) CommandTimeout() time.Duration { return e.commandTimeout }
 
 // TimeoutOr is Timeout for a slow request: fallback applies unless the user has set --command-timeout.
 func (e *Env) TimeoutOr(ctx context.Context, fallback time.Duration) (context.Context, context.CancelFunc) {

@@ -24,8 +24,8 @@ var (
 
 	suggestion = regexp.MustCompile("`troupectl [^`\n]+`" + `|"troupectl [^"\n]+"`)
 	// offline matches the commands that connect to no cluster.
-	offline = regexp.MustCompile(`^troupectl (data|snapshot (restore|verify)|backup (list|verify|log|export|restore|` +
-		`transfer|keygen))`)
+	offline = regexp.MustCompile(`^troupectl (data|snapshot (restore|status|verify)|` +
+		`backup (list|verify|log|export|restore|transfer|keygen))`)
 )
 
 // FlagWords returns a flag with its value, quoted for a shell.

@@ -51,7 +51,8 @@ func (s *survey) health(ctx context.Context, _ []string) error {
 		err = show(e, []string{"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, answers)
 	}
 	if unhealthy.Len() > 0 {
-		return errors.New(unhealthy.String() + `"troupectl doctor" examines the cluster`)
+		// Scripts such as Kubespray's look for "Error: unhealthy cluster".
+		return errors.New("unhealthy cluster\n  " + unhealthy.String() + `"troupectl doctor" examines the cluster`)
 	}
 	return err
 }

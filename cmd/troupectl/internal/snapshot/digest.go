@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"context"
+	"encoding/binary"
 	"hash/crc32"
 	"time"
 
@@ -21,6 +22,11 @@ type digest struct {
 	Keys int `json:"keys"`
 	// Hash is the CRC32-C of every bucket's name, keys and values.
 	Hash uint32 `json:"hash"`
+
+	// lastRevision is that of the newest record, or 0. usedBytes is the size of the database up to its last page.
+	lastRevision, usedBytes int64
+	// storageVersion is empty before etcd 3.6.
+	storageVersion string
 }
 
 // readDigest needs memory for the names of all keys. The file must have been verified, because bbolt trusts its pages.
@@ -31,7 +37,9 @@ func readDigest(ctx context.Context, path string) (digest, error) {
 	}
 	defer func() { _ = db.Close() }()
 	sum, live := crc32.New(crc32.MakeTable(crc32.Castagnoli)), map[string]struct{}{}
+	var d digest
 	err = db.View(func(tx *bbolt.Tx) error {
+		d = describeDatabase(tx)
 		return tx.ForEach(func(name []byte, bucket *bbolt.Bucket) error {
 			sum.Write(name)
 			return bucket.ForEach(func(key, value []byte) error {
@@ -53,5 +61,21 @@ func readDigest(ctx context.Context, path string) (digest, error) {
 			})
 		})
 	})
-	return digest{Keys: len(live), Hash: sum.Sum32()}, err
+	d.Keys = len(live)
+	d.Hash = sum.Sum32()
+	return d, err
+}
+
+// describeDatabase returns the figures that need no pass over the records.
+func describeDatabase(tx *bbolt.Tx) digest {
+	d := digest{usedBytes: tx.Size()}
+	if meta := tx.Bucket([]byte(proto.BucketMeta)); meta != nil {
+		d.storageVersion = string(meta.Get([]byte("storageVersion")))
+	}
+	if keys := tx.Bucket([]byte(proto.BucketKey)); keys != nil {
+		if last, _ := keys.Cursor().Last(); last != nil {
+			d.lastRevision = int64(binary.BigEndian.Uint64(last))
+		}
+	}
+	return d
 }

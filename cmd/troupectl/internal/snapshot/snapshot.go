@@ -11,7 +11,6 @@ import (
 
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/elsewhere"
 )
 
 const skipHashUsage = "Do not check the SHA-256; needed for a db file from a data directory"
@@ -22,9 +21,7 @@ func Command(e *cli.Env) *cobra.Command {
 		Use: "snapshot", Short: "Save, verify and restore backups", Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(saveCommand(e), verifyCommand(e), restoreCommand(e))
-	cmd.AddCommand(elsewhere.Command("status", `use "troupectl snapshot verify FILE": it prints the revision, key count `+
-		"and hash, and checks the file"))
+	cmd.AddCommand(saveCommand(e), verifyCommand(e), statusCommand(e), restoreCommand(e))
 	return cmd
 }
 
