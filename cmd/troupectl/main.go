@@ -28,6 +28,7 @@ import (
 	"troupe/cmd/troupectl/internal/lockcmd"
 	"troupe/cmd/troupectl/internal/maintenance"
 	"troupe/cmd/troupectl/internal/membercmd"
+	"troupe/cmd/troupectl/internal/mirror"
 	"troupe/cmd/troupectl/internal/snapshot"
 	"troupe/cmd/troupectl/internal/top"
 )
@@ -59,7 +60,7 @@ func newRoot() (*cobra.Command, *cli.Env) {
 	addGroup(root, "Maintain the cluster:", membercmd.Command(e), maintenance.MoveLeader(e), maintenance.Compact(e),
 		maintenance.Defrag(e), maintenance.Alarm(e), maintenance.Downgrade(e))
 	addGroup(root, "Back up and recover:", snapshot.Command(e), archivecmd.Command(e), archivecmd.Revert(e),
-		data.Command(e))
+		data.Command(e), mirror.Command(e))
 	root.AddCommand(sleepCommand())
 	root.AddCommand(elsewhere.Commands()...)
 	root.AddCommand(&cobra.Command{

@@ -19,7 +19,6 @@ func Use(command string) string {
 // Commands returns the hidden top-level commands.
 func Commands() []*cobra.Command {
 	return []*cobra.Command{
-		Command("make-mirror", Use("etcdctl make-mirror")),
 		Command("check", `use "troupectl doctor" to find problems; for a load test, `+Use("etcdctl check")),
 		Command("hashkv", `use "troupectl doctor" to compare running members; for a file, `+Use("etcdutl hashkv")),
 		Command("migrate", Use("etcdutl migrate")),

@@ -1,0 +1,100 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// options hold the flags, apart from those of the connections.
+type options struct {
+	prefix, destPrefix string
+	noDestPrefix       bool
+	// replayFrom is --rev. Unless it is 0, the mirror never compares.
+	replayFrom   int64
+	txnOpsMax    uint
+	once, dryRun bool
+	recheckAfter time.Duration
+
+	prune, pruneWholeKeyspace, pruneToEmpty bool
+}
+
+// Command returns the make-mirror command.
+func Command(e *cli.Env) *cobra.Command {
+	var o options
+	var destination cli.Destination
+	cmd := cli.Leaf("make-mirror DESTINATION", "Copy keys to another cluster, and keep the copy up to date", 1, 1,
+		func(ctx context.Context, args []string) error {
+			if err := o.complete(); err != nil {
+				return err
+			}
+			other, err := destination.Env(ctx, e, strings.Split(args[0], ","))
+			if err != nil {
+				return errors.New(cli.ForDestination(err.Error()))
+			}
+			if o.overlap() && e.SharesEndpoint(other) {
+				return fmt.Errorf("both sides share an endpoint, and the prefixes %q and %q overlap, so the mirror would "+
+					"copy its own writes\n  name another cluster, or a --dest-prefix outside --prefix", o.prefix, o.destPrefix)
+			}
+			return newMirror(o, e, other).run(ctx)
+		})
+	cmd.Long = `Compares the keys at --endpoints with those at DESTINATION, writes what differs, and then follows every
+change. DESTINATION is one or more client URLs, separated by commas. It waits out outages of either side, and
+stores no state, so it can be restarted at any time. Keys are copied without their leases.
+
+It overwrites what others write to the copy. Stop it before you fail over to the copy, or restore the source.`
+	cmd.Example = "  troupectl make-mirror --prefix /app/ --prune --dry-run 10.0.1.1:2379\n" +
+		"  troupectl make-mirror --prefix /app/ --prune 10.0.1.1:2379,10.0.1.2:2379,10.0.1.3:2379"
+	f := cmd.Flags()
+	destination.AddFlags(f)
+	f.StringVar(&o.prefix, "prefix", "", "copy only the keys with this `prefix`")
+	f.StringVar(&o.destPrefix, "dest-prefix", "", "replace --prefix with this `prefix` in the copy")
+	f.BoolVar(&o.noDestPrefix, "no-dest-prefix", false, "remove --prefix from the keys of the copy")
+	f.Int64Var(&o.replayFrom, "rev", 0, "only replay the changes from this `revision` on, and never compare")
+	f.UintVar(&o.txnOpsMax, "max-txn-ops", 128, "most operations in one transaction (0 means no limit)")
+	f.BoolVar(&o.once, "once", false, "copy the present state, and end")
+	f.BoolVar(&o.dryRun, "dry-run", false, "print the keys that differ, change nothing, and end")
+	f.BoolVar(&o.prune, "prune", false, "delete the keys under the destination's prefix that the source lacks")
+	f.BoolVar(&o.pruneWholeKeyspace, "prune-whole-keyspace", false, "allow --prune if the destination's prefix is empty")
+	f.BoolVar(&o.pruneToEmpty, "prune-to-empty", false, "allow --prune if the source has no key under --prefix")
+	f.DurationVar(&o.recheckAfter, "recheck-after", time.Minute,
+		"compare once more this long after the start or an unanswered write")
+	return cmd
+}
+
+// complete refuses flags that contradict each other, and fills in the destination's prefix.
+func (o *options) complete() error {
+	if !o.noDestPrefix {
+		o.destPrefix = cmp.Or(o.destPrefix, o.prefix)
+	}
+	switch {
+	case o.noDestPrefix && o.destPrefix != "":
+		return errors.New("use either --dest-prefix or --no-dest-prefix, not both")
+	case o.replayFrom < 0 || o.recheckAfter < 0:
+		return errors.New("--rev and --recheck-after cannot be negative")
+	case o.replays() && (o.prune || o.dryRun):
+		return errors.New("--prune and --dry-run need a comparison, which --rev leaves out")
+	case !o.prune && (o.pruneWholeKeyspace || o.pruneToEmpty):
+		return errors.New("--prune-whole-keyspace and --prune-to-empty need --prune")
+	case o.prune && o.destPrefix == "" && !o.pruneWholeKeyspace:
+		return errors.New("the destination's prefix is empty, so --prune would reach every key there\n" +
+			"  name a prefix, or add --prune-whole-keyspace")
+	}
+	return nil
+}
+
+func (o *options) replays() bool { return o.replayFrom > 0 }
+
+// ends reports whether the command ends by itself.
+func (o *options) ends() bool { return o.once || o.dryRun }
+
+func (o *options) overlap() bool {
+	return strings.HasPrefix(o.prefix, o.destPrefix) || strings.HasPrefix(o.destPrefix, o.prefix)
+}

@@ -1,0 +1,203 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/actors"
+)
+
+const (
+	forever int64 = math.MaxInt64
+	// pollInterval is how often both sides are asked for their revision.
+	pollInterval = time.Second
+	// silenceMax is how long a due comparison waits for a watch that does not report its progress, as behind grpc-proxy.
+	silenceMax = 5 * time.Second
+)
+
+// follower applies the source's changes, across any number of streams.
+type follower struct {
+	*mirror
+	watch *watch
+	polls *time.Timer
+	// heard is when the stream's last response was handled. It is zero until the watch is created.
+	heard time.Time
+	// failure is why the last stream has ended, until another one works.
+	failure string
+}
+
+// brokenStream is a failure after which another stream may work.
+type brokenStream struct{ error }
+
+// follow applies changes until the position has reached a revision.
+func (m *mirror) follow(ctx context.Context, through int64) error {
+	f := follower{mirror: m, polls: time.NewTimer(pollInterval)}
+	defer f.polls.Stop()
+	for {
+		err := f.followStream(ctx, through)
+		broken, resumable := errors.AsType[brokenStream](err)
+		if !resumable || actors.Pause(ctx, retryDelay) != nil {
+			return err
+		}
+		if f.failure == "" {
+			f.failure = m.source.describe(broken.error)
+			m.report.warn(fmt.Sprintf("the watch has failed, and will resume after revision %d: %s",
+				m.position.revision, f.failure))
+		}
+	}
+}
+
+func (f *follower) followStream(ctx context.Context, through int64) (err error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	f.watch = f.source.watchFrom(ctx, f.position.revision+1)
+	f.heard = time.Time{}
+	for err == nil && f.position.revision < through {
+		select {
+		case r, open := <-f.watch.responses:
+			switch {
+			case open:
+				err = f.applyWaiting(ctx, r)
+				f.heard = time.Now()
+			case transient(f.watch.err):
+				err = brokenStream{f.watch.err}
+			default:
+				err = f.source.blame(f.watch.err)
+			}
+		case <-f.polls.C:
+			err = f.poll(ctx)
+			f.polls.Reset(pollInterval)
+		}
+	}
+	return err
+}
+
+// applyWaiting applies a response together with those that wait behind it.
+func (f *follower) applyWaiting(ctx context.Context, r *pb.WatchResponse) error {
+	var pending batch
+	reached := f.position.revision
+	for waiting := len(f.watch.responses); !r.Canceled && r.CompactRevision == 0; waiting-- {
+		f.watch.release(r)
+		revision, err := f.take(ctx, &pending, r)
+		if err != nil {
+			return err
+		}
+		reached = max(reached, revision)
+		if waiting == 0 {
+			break
+		}
+		r = <-f.watch.responses
+	}
+	if err := f.flush(ctx, &pending); err != nil {
+		return err
+	}
+	f.position.advance(reached)
+	switch {
+	case r.CompactRevision != 0:
+		return rpctypes.ErrCompacted
+	case strings.Contains(r.CancelReason, rpctypes.ErrPermissionDenied.Error()):
+		return f.source.blame(rpctypes.ErrPermissionDenied)
+	case r.Canceled:
+		return brokenStream{errors.New("it was canceled: " + r.CancelReason)}
+	}
+	return nil
+}
+
+// take adds a response's changes to a batch. It returns the revision up to which the watch is then complete, or 0.
+func (f *follower) take(ctx context.Context, pending *batch, r *pb.WatchResponse) (int64, error) {
+	switch id := r.Header.GetClusterId(); {
+	case id != 0 && id != f.source.id:
+		return 0, f.source.blame(f.checkSource(r.Header))
+	case r.Created: // its revision proves nothing, because this member may lag
+		f.failure = ""
+		return 0, f.retry(ctx, f.source, f.pollSource)
+	case len(r.Events) == 0:
+		f.source.revision = max(f.source.revision, r.Header.GetRevision())
+		return r.Header.GetRevision(), nil
+	}
+	last := r.Events[len(r.Events)-1].Kv.ModRevision
+	f.source.revision = max(f.source.revision, last)
+	for events := r.Events; len(events) > 0; { // a response holds whole revisions
+		var changes unit
+		changes, events = f.cutRevision(events)
+		if err := f.add(ctx, pending, changes); err != nil {
+			return 0, err
+		}
+	}
+	return last, nil
+}
+
+// cutRevision returns the last change of each key in the first revision, and the events of the later revisions.
+func (f *follower) cutRevision(events []*mvccpb.Event) (changes unit, rest []*mvccpb.Event) {
+	places := map[string]int{}
+	for i, event := range events {
+		if event.Kv.ModRevision != events[0].Kv.ModRevision {
+			return changes, events[i:]
+		}
+		key, named := f.rename(event.Kv.Key)
+		next := change{key: key, value: event.Kv.Value, deletes: event.Type == mvccpb.Event_DELETE}
+		if place, repeated := places[string(key)]; repeated {
+			changes[place] = next
+		} else if named {
+			places[string(key)] = len(changes)
+			changes = append(changes, next)
+		}
+	}
+	return changes, nil
+}
+
+// poll tries each side only once, so that what has been received still reaches the copy when the source is lost.
+func (f *follower) poll(ctx context.Context) error {
+	current := stateFollowing
+	if f.failure != "" || len(f.report.outages) > 0 {
+		current = stateWaiting
+	}
+	if err := f.report.status(current); err != nil {
+		return err
+	}
+	timeout := f.source.env.CommandTimeout()
+	if _, err := f.try(ctx, f.source, timeout, f.pollSource); err != nil {
+		return err
+	}
+	if f.position.revision < f.source.revision {
+		f.watch.askProgress()
+	}
+	if _, err := f.try(ctx, f.destination, timeout, f.pollDestination); err != nil {
+		return err
+	}
+	if f.replays() || current == stateWaiting || len(f.report.outages) > 0 {
+		return nil
+	}
+	return f.compareIfDue(ctx)
+}
+
+// compareIfDue compares at the position, and keeps the stream. A jump to the present would skip deletions, which
+// nothing makes up for without --prune. It lets the watch catch up first, since an old position may be compacted.
+func (f *follower) compareIfDue(ctx context.Context) error {
+	due := f.compareAt
+	if due.IsZero() {
+		due = f.recheckAt
+	}
+	if due.IsZero() || time.Now().Before(due) {
+		return nil
+	}
+	silent := !f.heard.IsZero() && time.Since(f.heard) > silenceMax && len(f.watch.responses) == 0 &&
+		f.position.lag(time.Now()) > silenceMax
+	if f.position.lag(due) > 0 && !silent {
+		return nil
+	}
+	err := f.compare(ctx, f.position.revision)
+	if compacted(err) && !silent {
+		f.report.warn(compactedMeanwhile)
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,2 @@
+// Package mirror tests and measures troupectl make-mirror between real clusters.
+package mirror

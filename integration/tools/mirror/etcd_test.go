@@ -1,0 +1,19 @@
+//go:build compat
+
+package mirror
+
+import (
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+func TestMirror_WithEtcdOnEitherSide(t *testing.T) {
+	t.Parallel()
+	for name, check := range map[string]func(t *testing.T, from, to harness.Kind){
+		"Replay": checkReplay, "LargeValues": checkLargeValues, "Faults": checkFaults,
+	} {
+		t.Run(name+"FromEtcd", func(t *testing.T) { check(t, harness.Etcd, harness.Troupe) })
+		t.Run(name+"ToEtcd", func(t *testing.T) { check(t, harness.Troupe, harness.Etcd) })
+	}
+}

@@ -1,0 +1,199 @@
+//go:build slow
+
+package mirror
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+var seed = flag.Uint64("mirror.seed", 1, "chooses the writes, the order of the faults and their victims")
+
+// site is a cluster of three. The test itself uses the first member, which it spares.
+type site struct {
+	store
+	cluster *clustertest.Cluster
+	links   []*link
+}
+
+func startSite(t *testing.T, kind harness.Kind, address func(*clustertest.Member) string) site {
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Partitions: true})
+	s := site{store: store{c.Members[0].Server, c.Members[0].Client(t)}, cluster: c}
+	for _, m := range c.Members {
+		s.links = append(s.links, newLink(t, address(m)))
+	}
+	return s
+}
+
+func (s site) endpoints() string {
+	var addresses []string
+	for _, l := range s.links {
+		addresses = append(addresses, l.address)
+	}
+	return strings.Join(addresses, ",")
+}
+
+// trial is a mirror from a/ to b/ under faults.
+type trial struct {
+	*testing.T
+	random              *rand.Rand
+	source, destination site
+	delayer             delayer
+	mirror              process
+}
+
+// fault begins a fault, and returns what ends it.
+type fault func() (end func())
+
+func TestMirror_ConvergesAfterFaults(t *testing.T) { checkFaults(t, harness.Troupe, harness.Troupe) }
+
+func checkFaults(t *testing.T, from, to harness.Kind) {
+	harness.Slow(t)
+	t.Parallel()
+	t.Logf("replay with -mirror.seed=%d", *seed)
+	r := &trial{T: t, random: rand.New(rand.NewPCG(*seed, 0))}
+	r.source = startSite(t, from, (*clustertest.Member).Endpoint)
+	r.destination = startSite(t, to, func(m *clustertest.Member) string { return r.delayer.front(t, m.API) })
+	outside := pairs{"a/1": "x", "b": "x", "b.\xff": "x", "b0": "x"}
+	untouched := r.destination.put(t, outside)
+	r.source.put(t, pairs{"a/": "never deleted"})
+	r.startMirror()
+
+	// Each round has a fault of the members together with one of the mirror. A restart would hide what an earlier round
+	// has left wrong, so each is checked.
+	ofMembers := r.shuffled(r.kill(r.source), r.kill(r.destination), r.isolate(r.source), r.isolate(r.destination))
+	ofMirror := r.shuffled(r.killMirror, r.cut(r.source), r.cut(r.destination), func() func() { return r.write })
+	for round := range ofMembers {
+		r.write()
+		endFirst := ofMembers[round]()
+		r.write()
+		endSecond := ofMirror[round]()
+		r.write()
+		r.compact()
+		endSecond()
+		r.write()
+		endFirst()
+		r.awaitEqual()
+	}
+	harness.Eventually(t, patience, "a late write", func() error {
+		r.delayer.holdNext(t, r.write)
+		r.commit(clientv3.OpDelete("a/0", clientv3.WithRange("a0")))
+		r.write()
+		r.awaitEqual()
+		return r.delayer.land(t)
+	})
+	r.awaitEqual()
+
+	found := pairs{}
+	for _, kv := range r.destination.get(t, "").Kvs {
+		if key := string(kv.Key); !strings.HasPrefix(key, "b/") {
+			found[key] = string(kv.Value)
+			if kv.ModRevision != untouched {
+				t.Errorf("%q was written", key)
+			}
+		}
+	}
+	must(t, differ(found, outside))
+}
+
+func (r *trial) shuffled(faults ...fault) []fault {
+	r.random.Shuffle(len(faults), func(i, j int) { faults[i], faults[j] = faults[j], faults[i] })
+	return faults
+}
+
+func (r *trial) startMirror() {
+	r.mirror = startMirror(r, r.source.endpoints(), r.destination.endpoints(), "--prefix=a/", "--dest-prefix=b/",
+		"--prune", "--max-txn-ops=16", "--command-timeout=2s", fmt.Sprint("--recheck-after=", recheckAfter))
+}
+
+func (r *trial) killMirror() func() {
+	r.mirror.kill()
+	return r.startMirror
+}
+
+// victim chooses a member, and makes it the leader half of the time.
+func (r *trial) victim(s site) *clustertest.Member {
+	m := s.cluster.Members[1+r.random.IntN(2)]
+	if r.random.IntN(2) == 0 {
+		s.cluster.MoveLeader(r, m)
+		r.write()
+	}
+	return m
+}
+
+func (r *trial) kill(s site) fault {
+	return func() func() {
+		m := r.victim(s)
+		m.Kill(r)
+		return func() { m.Start(r) }
+	}
+}
+
+func (r *trial) isolate(s site) fault {
+	return func() func() {
+		s.cluster.Isolate(r.victim(s))
+		return s.cluster.Heal
+	}
+}
+
+func (r *trial) cut(s site) fault {
+	return func() func() {
+		for _, l := range s.links {
+			l.cut()
+		}
+		return func() {
+			for _, l := range s.links {
+				l.connect(l.target)
+			}
+		}
+	}
+}
+
+func (r *trial) write() {
+	for range 40 {
+		key := fmt.Sprint("a/", r.random.IntN(300))
+		value := fmt.Sprint(r.random.Uint32())
+		choices := [][]clientv3.Op{
+			{clientv3.OpPut(key, value)},
+			{clientv3.OpPut(key, value), clientv3.OpPut(key+"/x", value), clientv3.OpPut("a0", value)},
+			{clientv3.OpDelete(key), clientv3.OpPut(key+"/y", value)},
+			{clientv3.OpDelete(key, clientv3.WithPrefix())},
+		}
+		r.commit(choices[r.random.IntN(len(choices))]...)
+	}
+}
+
+func (r *trial) commit(ops ...clientv3.Op) {
+	clustertest.Retry(r, "a write", func(ctx context.Context) error {
+		_, err := r.source.client.Txn(ctx).Then(ops...).Commit()
+		return err
+	})
+}
+
+func (r *trial) compact() {
+	api := r.source.cluster.Members[0].API
+	clustertest.Retry(r, "a compaction", func(ctx context.Context) error {
+		put, err := api.Put(ctx, &pb.PutRequest{Key: []byte("a0")})
+		if err == nil {
+			_, err = api.Compact(ctx, &pb.CompactionRequest{Revision: put.Header.Revision})
+		}
+		return err
+	})
+}
+
+func (r *trial) awaitEqual() {
+	r.Helper()
+	harness.Eventually(r, patience, "equal sides", func() error {
+		return differ(r.destination.read(r, "b/"), r.source.read(r, "a/"))
+	})
+}

@@ -1,0 +1,95 @@
+//go:build slow
+
+package mirror
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/harness"
+)
+
+func TestMirror_StopsWhenTheSourceIsReplaced(t *testing.T) {
+	harness.Slow(t)
+	source, destination := twoStores(t)
+	other := startStore(t, harness.Troupe)
+	for range 5 {
+		other.put(t, pairs{"a": "other"})
+	}
+	source.put(t, pairs{"a": "1"})
+	l := newLink(t, source.Endpoint())
+	p := startMirror(t, l.address, destination.URL)
+	p.says(t, "compared")
+	l.cut()
+	l.connect(other.Endpoint())
+	p.exits(t, 1, "cluster ID has changed")
+
+	p = startMirror(t, source.URL, destination.URL)
+	p.says(t, "compared")
+	source.wipe(t)
+	p.exits(t, 1, "revision has fallen from 2 to 1")
+	destination.holds(t, pairs{"a": "1"})
+}
+
+func TestMirror_WaitsOutOutagesWithoutLosingADeletion(t *testing.T) {
+	harness.Slow(t)
+	source, destination := twoStores(t)
+	source.put(t, pairs{"a": "1", "b": "1"})
+	from := newLink(t, source.Endpoint())
+	to := newLink(t, destination.Endpoint())
+	from.cut()
+	p := startMirror(t, from.address, to.address)
+	p.says(t, "waiting for the source")
+	from.connect(source.Endpoint())
+	p.says(t, "(?s)The source is back.*following")
+
+	to.cut()
+	source.put(t, pairs{"a": "2"})
+	p.says(t, "waiting for the destination")
+	source.do(t, clientv3.OpDelete("b"))
+	to.connect(destination.Endpoint())
+	destination.await(t, pairs{"a": "2"})
+
+	from.cut()
+	source.put(t, pairs{"a": "3"})
+	_, err := source.client.Compact(t.Context(), source.put(t, pairs{"c": "1"}))
+	must(t, err)
+	from.connect(source.Endpoint())
+	destination.await(t, pairs{"a": "3", "c": "1"})
+
+	destination.wipe(t)
+	p.says(t, "the destination was restored or replaced")
+	destination.await(t, pairs{"a": "3", "c": "1"})
+}
+
+func TestMirror_ComparesOnceMoreAfterItsStart(t *testing.T) {
+	harness.Slow(t)
+	source, destination := twoStores(t)
+	source.put(t, pairs{"a": "1"})
+	startMirror(t, source.URL, destination.URL, "--recheck-after=2s").says(t, "(?s)1 created.*0 created")
+}
+
+func TestMirror_UndoesAWriteThatLandsLate(t *testing.T) {
+	harness.Slow(t)
+	source, destination := twoStores(t)
+	destination.put(t, pairs{"foreign": "stays"})
+	var d delayer
+	to := d.front(t, pb.NewKVClient(destination.Conn(t)))
+	p := startMirror(t, source.URL, to, fmt.Sprint("--recheck-after=", recheckAfter))
+	p.says(t, "(?s)compared.*compared") // those of the start
+	want := pairs{"changed": "new", "foreign": "stays"}
+	harness.Eventually(t, patience, "a late write", func() error {
+		comparisons := strings.Count(p.output(t), "compared")
+		d.holdNext(t, func() { source.put(t, pairs{"changed": "old", "deleted": "old"}) })
+		source.do(t, clientv3.OpPut("changed", "new"), clientv3.OpDelete("deleted"))
+		destination.await(t, want)
+		p.says(t, fmt.Sprintf("(?s)(compared.*){%d}", comparisons+1))
+		return d.land(t)
+	})
+	p.says(t, "1 overwritten, 1 deleted")
+	destination.await(t, want)
+}
