@@ -111,5 +111,5 @@ func (r watchStreamRoom) NextWith(ctx context.Context, credit watchactor.Credit)
 func watchFrame(f watchactor.Frame, err error) (WatchFrame, error) {
 	return WatchFrame{WatchID: f.WatchID, Revision: f.HeaderRevision, Created: f.Created, Canceled: f.Canceled,
 		CompactRevision: f.CompactRevision, CancelReason: f.CancelReason, Fragment: f.Fragment, Events: f.Events,
-		Pinned: f.Pinned}, err
+		Pinned: f.Pinned, Boundaries: f.Boundaries}, err
 }

@@ -96,15 +96,21 @@ func (s *Stream) catchUp(p *pull) {
 	}
 }
 
-// sendPiece sends one response from a piece of history, if it has events for the watch.
+// sendPiece sends one frame from a piece of history, if it has events for the watch.
 func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision proto.Revision) {
-	c, f, through := s.client, Frame{HeaderRevision: max(revision, history.revision)}, history.through
+	c, f, through := s.client, Frame{}, history.through
 	var events span
 	if r := history.run; r != nil && from <= r.last {
 		if events = r.response(from-1, c.limit, s.extraBytes()); events.last() < r.last {
 			through = events.last()
 		}
-		if f.add(events); f.bytes > responseBytesWanted && !p.covers(f.bytes) {
+		f.add(events)
+		f.HeaderRevision = through
+		if !s.joinsHistory(w, history, from, revision) {
+			f.HeaderRevision = events.last()
+			f.separate(events)
+		}
+		if f.memory() > responseBytesWanted && !p.covers(f.memory()) {
 			return // far larger than what was reserved for a piece
 		}
 	}

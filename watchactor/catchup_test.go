@@ -303,7 +303,7 @@ func TestCatchUp_WaitsForAProgressAnswer(t *testing.T) {
 	f.expect("id=1 rev=3 created")
 	f.client.Publish(untold)
 	f.client.Publish(f.model.batch([]op{put("c", "2")}))
-	f.expect("id=0 rev=3", "id=1 rev=4 PUT a@2")
+	f.expect("id=0 rev=3", "id=1 rev=2 PUT a@2")
 }
 
 func TestPacer_PausesOnlyDuringWrites(t *testing.T) {
@@ -364,16 +364,16 @@ func TestCatchUp_DoesNotPauseWhileAProgressRequestWaits(t *testing.T) {
 		f.request(createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2}))
 	}
 	fromTheStart()
-	f.expect("id=0 rev=4 created", "id=0 rev=4 PUT k@2")
+	f.expect("id=0 rev=4 created", "id=0 rev=2 PUT k@2")
 	f.askProgress()
-	f.expect("id=0 rev=4 PUT k@3", "id=0 rev=4 PUT k@4", "id=-1 rev=4")
+	f.expect("id=0 rev=3 PUT k@3", "id=0 rev=4 PUT k@4", "id=-1 rev=4")
 
 	// Once the request is answered, the stream is paced again.
 	fromTheStart()
 	f.expect("id=1 rev=4 created")
 	f.client.sys.Clock().(*actorstest.ManualClock).Advance(pauseMax)
 	f.client.Publish(f.model.batch([]op{put("other", "v")}))
-	f.expect("id=1 rev=5 PUT k@2")
+	f.expect("id=1 rev=2 PUT k@2")
 }
 
 func TestCatchUp_PacesWhatPilesUpDuringAStall(t *testing.T) {

@@ -27,8 +27,8 @@ type run struct {
 	marks  []eventMark
 	first  proto.Revision
 	last   proto.Revision
-	// header is the revision of the batch that the run was made of; 0 for history.
-	header proto.Revision
+	// revisions counts those that have events.
+	revisions int
 }
 
 // entry describes the run to a ring.
@@ -166,6 +166,9 @@ func (e *encoder) encode() *run {
 		b.field(tagEventKeyValue, p.event.KeyValue)
 		if p.previous != nil {
 			b.field(tagEventPrevious, p.previous)
+		}
+		if i == 0 || r.marks[i-1].revision != p.event.Version.Main {
+			r.revisions++
 		}
 		r.marks = append(r.marks, eventMark{p.event.Version.Main, b.total()})
 	}

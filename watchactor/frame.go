@@ -6,12 +6,13 @@ import (
 	"troupe/proto"
 )
 
-// Frame is one WatchResponse without its header. The gateway writes the header (cluster, member, term and
-// HeaderRevision) and the small fields, and puts Events behind them. A Frame belongs to the reader, but the bytes of
-// Events are shared with other streams and must not be changed.
+// Frame is one WatchResponse without its header, or several if it has Boundaries. The gateway writes the header
+// (cluster, member, term and HeaderRevision) and the small fields, and puts Events behind them. A Frame belongs to the
+// reader, but the bytes of Events are shared with other streams and must not be changed.
 type Frame struct {
 	WatchID int64
-	// HeaderRevision is the revision of the header; 0 in a cancellation by compaction, as in etcd.
+	// HeaderRevision is the revision of the header; 0 in a cancellation by compaction, as in etcd. With events, the
+	// watch has everything up to it after this frame or its last fragment, so a client may resume behind it.
 	HeaderRevision  proto.Revision
 	Created         bool
 	Canceled        bool
@@ -23,6 +24,8 @@ type Frame struct {
 	Events [][]byte
 	// Pinned is, in the first fragment of a revision, the size of all of them. The stream holds it until the last.
 	Pinned int
+	// Boundaries, unless nil, divides the events into one response for each revision.
+	Boundaries []Boundary
 
 	bytes   int  // of Events
 	events  int  // encoded in Events
@@ -45,7 +48,6 @@ func (f *Frame) add(s span) {
 	}
 	f.bytes += s.bytes()
 	f.events += s.end - s.start
-	f.HeaderRevision = max(f.HeaderRevision, s.run.header)
 }
 
 // span is the events [start, end) of a run.

@@ -154,7 +154,6 @@ func (g *group) encode(t *topic, events []proto.Event, revision proto.Revision) 
 		}
 		if runs[as] == nil {
 			runs[as] = encodeRun(events, as, previousAfter(0, g.client.cfg.History, events), math.MaxInt)
-			runs[as].header = revision
 			g.client.metrics.encoded.Inc()
 		}
 		f.ring.Append(runs[as].entry())

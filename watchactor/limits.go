@@ -57,9 +57,17 @@ const (
 	outboxTotalDefault = 96 << 20
 	// reserveBytesMin is the size from which a response needs Credit. Flow control bounds smaller ones per stream.
 	reserveBytesMin = 2 << 10
-	// joinedFrameBytesMax is up to which size frames that wait one behind the other are sent as one response: a send costs
+	// joinedFrameBytesMax is up to which size entries that wait one behind the other are sent as one frame: a send costs
 	// the same, however small.
 	joinedFrameBytesMax = 64 << 10
+	// A stream joins revisions when it has more than separateBytesMax unread, in more than separateEntriesMax entries or
+	// separateRevisionsMax revisions of one watch. For events of any size, that is more than etcd's 128 responses and
+	// gRPC's 64 KiB. The bound on revisions is higher, because a burst arrives here at once, and on etcd one by one.
+	separateBytesMax     = 192 << 10
+	separateEntriesMax   = 2 * stalledEntriesMax
+	separateRevisionsMax = 8 * stalledEntriesMax
+	// boundaryBytes is what each response of a frame adds to it: its header and its watch's id.
+	boundaryBytes = 64
 	// frameBytes is what a frame counts for beyond its events.
 	frameBytes = 96
 	// markBytes and sliceBytes are the sizes of an eventMark and of a slice header.
@@ -144,6 +152,9 @@ type bounds struct {
 	unreservedBytes          int // 0 is the default
 	eventCost, mebibyteCost  time.Duration
 	lagBytes, stalledEntries int64
+
+	separateBytes, separateEntries int64
+	separateRevisions              int
 }
 
 // boundsDefault is what runs in production.
@@ -153,4 +164,5 @@ var boundsDefault = bounds{
 	history:      actors.Bound{Messages: historyInboxMessages, Bytes: historyInboxBytes},
 	catchupBytes: catchupBytesMax, cacheBytes: cacheBytesMax, eventCost: eventCost, mebibyteCost: mebibyteCost,
 	extraBytes: extraBytesMax, lagBytes: lagBytesMin, stalledEntries: stalledEntriesMax,
+	separateBytes: separateBytesMax, separateEntries: separateEntriesMax, separateRevisions: separateRevisionsMax,
 }

@@ -160,6 +160,9 @@ func (s *Stream) beginRound() bool {
 	b := s.progress.barrier
 	passed := b != nil && b.pending.Load() == 0 // before Ready, which then reports everything ahead of the barrier
 	s.round, s.turn = s.reader.Ready(s.round[:0]), 0
+	if len(s.round) == 0 {
+		s.joining = false
+	}
 	if passed && (len(s.round) == 0 || s.lagging()) { // a long backlog must not hold up requests and other watches
 		s.finishProgress()
 		return true
@@ -171,7 +174,7 @@ func (s *Stream) beginRound() bool {
 	return len(s.round) > 0 || s.catchup.turn || resumed
 }
 
-// readRing builds a response of what has queued up for a watch.
+// readRing builds a frame of what has queued up for a watch.
 func (s *Stream) readRing(p *pull, w *watch) {
 	if w.skipIfSuspended() {
 		return
@@ -184,6 +187,7 @@ func (s *Stream) readRing(p *pull, w *watch) {
 	w.trimRescued()
 	var f Frame
 	var last span
+	spans := make([]span, 0, 8)
 	deferred := false
 	behind := w.cursor.Peek(func(r *run, sent int64) bool {
 		deferred = b != nil && r.first > b.revision
@@ -192,13 +196,18 @@ func (s *Stream) readRing(p *pull, w *watch) {
 		}
 		last = r.response(proto.Revision(sent), limit, extra)
 		f.add(last)
+		spans = append(spans, last)
 		return last.end == len(r.marks)
 	})
 	switch {
 	case behind:
 		s.catchup.add(w)
 	case f.events > 0:
-		if p.covers(f.bytes) {
+		f.HeaderRevision = last.last()
+		if f.events > 1 && !s.joinsLive(w) {
+			f.separate(spans...)
+		}
+		if p.covers(f.memory()) {
 			s.sendEvents(p, w, f, last, last.last())
 		}
 	case deferred:
@@ -219,7 +228,6 @@ func (s *Stream) sendEvents(p *pull, w *watch, f Frame, last span, through proto
 	if f.bytes >= reserveBytesMin { // small responses are spared the clock
 		s.rate.add(s.client.sys.Clock().Now(), f.bytes)
 	}
-	s.header = max(s.header, f.HeaderRevision)
 	if w.fragment && f.bytes >= s.client.limit { // such a frame is one revision, and last is all of it
 		s.fragments, s.fragmentID = last, w.id
 		s.sendFragment(p)
@@ -233,18 +241,14 @@ func (s *Stream) sendEvents(p *pull, w *watch, f Frame, last span, through proto
 // sendFragment reserves nothing: the caller holds memory for the whole revision, and must not wait for more.
 func (s *Stream) sendFragment(p *pull) {
 	first, rest := s.fragments.fragment(s.client.limit)
-	f := Frame{WatchID: s.fragmentID, Fragment: rest.run != nil}
+	f := Frame{WatchID: s.fragmentID, HeaderRevision: first.last(), Fragment: rest.run != nil}
 	f.add(first)
 	s.fragments = rest
 	s.send(p, f)
 }
 
-// send completes the pull. The header of events never goes back, though another watch may be further ahead.
+// send completes the pull.
 func (s *Stream) send(p *pull, f Frame) {
-	s.header = max(s.header, f.HeaderRevision)
-	if f.events > 0 {
-		f.HeaderRevision = s.header
-	}
 	if f.control {
 		s.release(1, 0)
 	}

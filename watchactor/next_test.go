@@ -103,7 +103,7 @@ func TestNext_MergesOnlyWhatHasQueuedUp(t *testing.T) {
 	f.write("k", 1)
 	f.write("k", 1)
 	f.write("k", joinedFrameBytesMax)
-	f.expect("id=0 rev=4 PUT k@3 PUT k@4", "id=0 rev=5 PUT k@5")
+	f.expect("id=0 rev=3 PUT k@3 | id=0 rev=4 PUT k@4", "id=0 rev=5 PUT k@5")
 }
 
 func TestNext_RevisionLargerThanTheBacklogSurvivesCompaction(t *testing.T) {

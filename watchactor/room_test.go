@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -230,7 +231,33 @@ func (r *room) count() string {
 		testutil.ToFloat64(m.lost))
 }
 
+// responsesOf divides a frame at its boundaries.
+func responsesOf(f *Frame) []Frame {
+	if f.Boundaries == nil {
+		return []Frame{*f}
+	}
+	all := slices.Concat(f.Events...)
+	var list []Frame
+	start := 0
+	for _, b := range f.Boundaries {
+		one := Frame{WatchID: f.WatchID, HeaderRevision: b.Revision, Events: [][]byte{all[start:b.End]}}
+		one.events = len(eventsOf(&one))
+		list = append(list, one)
+		start = b.End
+	}
+	return list
+}
+
+// printFrame puts a bar between the responses of a frame.
 func printFrame(f *Frame) string {
+	var list []string
+	for _, one := range responsesOf(f) {
+		list = append(list, printResponse(&one))
+	}
+	return strings.Join(list, " | ")
+}
+
+func printResponse(f *Frame) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "id=%d rev=%d", f.WatchID, f.HeaderRevision)
 	for flag, set := range map[string]bool{" created": f.Created, " fragment": f.Fragment} {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"testing"
 	"time"
@@ -76,7 +77,7 @@ type tested struct {
 	request *etcdserverpb.WatchCreateRequest
 	keys    Range
 	as      variant
-	created bool
+	created proto.Revision
 	since   proto.Revision // first revision it must see
 	seen    int            // events of the model it has passed
 	cancel  bool
@@ -100,6 +101,13 @@ func newWorld(t *testing.T, seed uint64) *world {
 		low.lagBytes = w.random.Int64N(3000)
 		low.stalledEntries = w.random.Int64N(4)
 	}
+	low.separateBytes = w.random.Int64N(2000)
+	low.separateEntries = w.random.Int64N(16)
+	low.separateRevisions = w.random.IntN(16)
+	if w.neverJoins() {
+		low.separateBytes = math.MaxInt64
+		low.separateRevisions = math.MaxInt
+	}
 	var history History = w.model
 	if seed%3 == 0 { // any deletion is then a large revision
 		history = metered{w.model}
@@ -117,6 +125,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 	w.model.race = w.race
 	return w
 }
+
+// neverJoins reports whether no backlog of this run is large enough to join revisions.
+func (w *world) neverJoins() bool { return w.seed%4 < 2 }
 
 // lowBound is small in half of the runs.
 func (w *world) lowBound(messages int) actors.Bound {
@@ -372,7 +383,9 @@ func (c *tester) read() bool {
 			break
 		}
 		any = any || f.events > 0 || f.control || f.Canceled // periodic progress never ends
-		c.check(&f)
+		for _, response := range responsesOf(&f) {
+			c.check(&response)
+		}
 		if s := c.stream; f.bytes > 0 && c.w.random.IntN(2) == 0 {
 			s.Lend(f.bytes)
 			c.lent = append(c.lent, func() { s.GiveBack(f.bytes) })
@@ -437,7 +450,7 @@ func (c *tester) check(f *Frame) {
 			}
 			return
 		}
-		next.created = true
+		next.created = f.HeaderRevision
 		next.since = f.HeaderRevision + 1
 		if next.request.StartRevision > 0 {
 			next.since = proto.Revision(next.request.StartRevision)
@@ -474,12 +487,12 @@ func (c *tester) check(f *Frame) {
 	}
 }
 
-// checkSpoken checks that no answer speaks of less than one before it.
+// checkSpoken checks that no answer without events speaks of less than one before it.
 func (c *tester) checkSpoken(f *Frame) {
-	if f.HeaderRevision < c.spoken {
+	if f.events == 0 && f.HeaderRevision < c.spoken {
 		c.w.failf("header %d after header %d", f.HeaderRevision, c.spoken)
 	}
-	c.spoken = f.HeaderRevision
+	c.spoken = max(c.spoken, f.HeaderRevision)
 }
 
 // overtaken checks that a watch cancelled by compaction was really behind it.
@@ -505,6 +518,7 @@ func (c *tester) checkEvents(f *Frame) {
 	if err := pb.Unmarshal(all, &r); err != nil {
 		w.failf("frame does not decode: %v", err)
 	}
+	live := watch.since > watch.created
 	revisions := map[int64]bool{}
 	for _, e := range r.Events {
 		c.checkEvent(watch, e)
@@ -521,8 +535,14 @@ func (c *tester) checkEvents(f *Frame) {
 	if !f.Fragment && whole != nil && whole.Version.Main == proto.Revision(r.Events[len(r.Events)-1].Kv.ModRevision) {
 		w.failf("revision %d was divided", whole.Version.Main)
 	}
-	if f.HeaderRevision < c.newest {
-		w.failf("header %d after an event of %d", f.HeaderRevision, c.newest)
+	if f.HeaderRevision < watch.since {
+		w.failf("header %d after an event of %d", f.HeaderRevision, watch.since)
+	}
+	if !f.Fragment && whole != nil && whole.Version.Main <= f.HeaderRevision {
+		w.failf("header %d before an event of %d", f.HeaderRevision, whole.Version.Main)
+	}
+	if live && w.neverJoins() && (len(revisions) > 1 || f.HeaderRevision != watch.since) {
+		w.failf("a live watch got %s", printFrame(f))
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/actors"
-	"troupe/proto"
 )
 
 // Stream is one client's watch stream. Request and Next may be called from one goroutine each; Close from any.
@@ -41,12 +40,12 @@ type Stream struct {
 	held         []request     // see handle
 	handled      int           // requests in this round
 
-	control    []Frame        // responses without events
-	round      []*watch       // that were ready; each sends one response per round
-	turn       int            // in round
-	fragments  span           // the rest of a revision that is partly sent
-	fragmentID int64          // the watch it is for
-	header     proto.Revision // the highest sent
+	control    []Frame  // responses without events
+	round      []*watch // that were ready; each sends one frame per round
+	turn       int      // in round
+	fragments  span     // the rest of a revision that is partly sent
+	fragmentID int64    // the watch it is for
+	joining    bool     // see joinsLive
 	rate       sendRate
 	progress   progressState
 	catchup    catchupState

@@ -138,9 +138,14 @@ func (s *stream) send(m any) error {
 		s.recordMessage(nil, &usage.Counts{SentBytes: int64(protobuf.Size(m))})
 	}
 	err := wire.Send(s.ServerStream, m)
-	s.counters.Sent.Inc()
+	s.countSent(1, err)
+	return err
+}
+
+// countSent counts messages that were sent together, and their failure.
+func (s *stream) countSent(messages int, err error) {
+	s.counters.Sent.Add(float64(messages))
 	if err != nil && s.ctx.Err() == nil {
 		s.server.cfg.Recorder.StreamFailures.WithLabelValues("send", s.api).Inc()
 	}
-	return err
 }

@@ -7,12 +7,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
-	"troupe/gateway/internal/wire"
 	"troupe/gateway/serving"
-	"troupe/proto"
 )
 
 // watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
@@ -30,17 +27,11 @@ func (s *Server) watch(stream *stream) error {
 			stream.end(err)
 		}
 	}()
-	reserver := s.cfg.Admission.Reserver(stream.ctx, admission.Watch)
-	defer reserver.Release()
-	// One response serves the whole stream: it is encoded when send returns.
-	var out wire.Response
-	var frame upstream.WatchFrame
-	backlog := wire.NewBacklog()
-	var pinned *admission.Reservation // for a revision that is being sent in fragments
-	defer func() { pinned.Release() }()
+	sender := s.newWatchSender(stream)
+	defer sender.release()
 	defer stream.session.YieldIfCrowded()
 	for {
-		frame, err = watches.NextWith(stream.ctx, &reserver)
+		frame, err := watches.NextWith(stream.ctx, &sender.reserver)
 		if errors.Is(err, io.EOF) {
 			return nil
 		}
@@ -52,33 +43,10 @@ func (s *Server) watch(stream *stream) error {
 			// and resumes every watch at its next revision; for one that is then refused, it does report the reason.
 			return rpcerr.ErrWatchPermissionLost
 		}
-		if frame.Pinned > 0 {
-			pinned = reserver.Take(frame.Pinned)
-			pinned.Share(revisionOf(&frame))
-		}
-		out = wire.Response{Header: s.header(frame.Revision), Frame: &frame, Body: proto.Body{Pieces: frame.Events}}
-		out.Reservation = backlog.Take(&reserver, out.Len())
-		err := stream.send(&out)
-		if pinned.Progress(); !frame.Fragment {
-			pinned.Release()
-			pinned = nil
-		}
-		out, frame = wire.Response{}, upstream.WatchFrame{} // a stream that rests holds nothing
-		if err == nil {
-			err = backlog.Wait(stream.ctx)
-		}
-		if err != nil {
+		if err := sender.send(frame); err != nil {
 			return watchEnd(stream.ctx, err)
 		}
 	}
-}
-
-// revisionOf names a revision by the bytes of its first fragment, which all its watchers share.
-func revisionOf(first *upstream.WatchFrame) []admission.Part {
-	if len(first.Events) == 0 || len(first.Events[0]) == 0 {
-		return nil
-	}
-	return []admission.Part{{First: &first.Events[0][0], Bytes: first.Pinned}}
 }
 
 // lostPermission reports whether a frame cancels a running watch that is no longer permitted.

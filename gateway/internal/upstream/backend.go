@@ -147,6 +147,8 @@ type WatchFrame struct {
 	Events [][]byte
 	// Pinned is, in the first fragment of a revision, the size of all of them. The stream holds it until the last.
 	Pinned int
+	// Boundaries, unless nil, divides the events into several responses, each with its own revision in the header.
+	Boundaries []watchactor.Boundary
 }
 
 // WatchOwner is what the watch streams of one connection hold together.

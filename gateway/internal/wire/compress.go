@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"io"
 	"math"
-	"reflect"
 	"sync"
 
 	"github.com/klauspost/compress/gzip"
@@ -31,9 +30,8 @@ var compressors sync.Pool
 // could then hold any amount of memory without a reservation.
 func (c *Codec) Compressing(handle grpc.StreamHandler) grpc.StreamHandler {
 	return func(server any, stream grpc.ServerStream) error {
-		transport, known := grpc.ServerTransportStreamFromContext(stream.Context()).(interface{ SendCompress() string })
-		if known && transport.SendCompress() == "gzip" {
-			stream = &compressedStream{ServerStream: stream, codec: c, write: reflect.ValueOf(transport).MethodByName("Write")}
+		if transport, compression := transportOf(stream); compression == "gzip" {
+			stream = &compressedStream{ServerStream: stream, codec: c, write: writeOf(transport)}
 		}
 		return handle(server, stream)
 	}
@@ -43,9 +41,7 @@ func (c *Codec) Compressing(handle grpc.StreamHandler) grpc.StreamHandler {
 type compressedStream struct {
 	grpc.ServerStream
 	codec *Codec
-	// write is the transport's Write(header, data, options). No interface can describe it, because the type of its
-	// options is internal to gRPC.
-	write reflect.Value
+	write transportWrite
 }
 
 // SendMsg implements grpc.ServerStream. It leaves messages without a reservation to gRPC.
@@ -66,15 +62,7 @@ func (s *compressedStream) SendMsg(m any) error {
 	response.Reservation.Shrink(int64(max(plainBytes-body.Len(), 0)))
 	// lend would release a tiny body at once, and a Backlog would take it for written.
 	data := (&Response{Prefix: []byte{}, Body: body, Reservation: response.Reservation}).splice()
-	defer data.Free()
-	header := binary.BigEndian.AppendUint32([]byte{1}, uint32(body.Len()))
-	options := reflect.New(s.write.Type().In(2).Elem())
-	results := s.write.Call([]reflect.Value{reflect.ValueOf(header), reflect.ValueOf(data), options})
-	err, _ = reflect.TypeAssert[error](results[0])
-	if status.Code(err) == codes.Unknown { // an error of the connection
-		return status.Error(codes.Unavailable, err.Error())
-	}
-	return err
+	return s.write.call(binary.BigEndian.AppendUint32([]byte{1}, uint32(body.Len())), data)
 }
 
 // compress consumes a response.

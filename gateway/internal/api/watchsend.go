@@ -1,0 +1,109 @@
+package api
+
+import (
+	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/upstream"
+	"troupe/gateway/internal/usage"
+	"troupe/gateway/internal/wire"
+	"troupe/proto"
+)
+
+// watchSender turns the frames of a watch stream into its responses.
+type watchSender struct {
+	stream   *stream
+	reserver admission.Reserver
+	backlog  wire.Backlog
+	series   *wire.Series // nil if each response must be sent by itself
+	// pinned is the reservation of events that are sent in several steps.
+	pinned *admission.Reservation
+	// frame and out serve the whole stream: a response is encoded when it has been sent.
+	frame upstream.WatchFrame
+	out   wire.Response
+}
+
+func (s *Server) newWatchSender(stream *stream) *watchSender {
+	return &watchSender{
+		stream:   stream,
+		reserver: s.cfg.Admission.Reserver(stream.ctx, admission.Watch),
+		backlog:  wire.NewBacklog(),
+		series:   s.cfg.Codec.Series(stream.ServerStream),
+	}
+}
+
+func (w *watchSender) release() {
+	w.pinned.Release()
+	w.reserver.Release()
+}
+
+// send sends a frame, and returns when the stream may send more.
+func (w *watchSender) send(frame upstream.WatchFrame) (err error) {
+	w.frame = frame
+	if frame.Pinned > 0 {
+		w.pin(frame.Pinned)
+	}
+	switch {
+	case len(frame.Boundaries) == 0:
+		err = w.sendOne(frame.Revision, frame.Events)
+	case w.series != nil:
+		err = w.sendSeries()
+	default:
+		err = w.sendEach()
+	}
+	if !frame.Fragment {
+		w.pinned.Release()
+		w.pinned = nil
+	}
+	w.frame = upstream.WatchFrame{} // a stream that rests holds nothing
+	w.out = wire.Response{}
+	if err != nil {
+		return err
+	}
+	return w.backlog.Wait(w.stream.ctx)
+}
+
+// pin reserves so many bytes of events. They are named by their first byte, which all their watchers share.
+func (w *watchSender) pin(bytes int) {
+	w.pinned = w.reserver.Take(bytes)
+	if events := w.frame.Events; len(events) > 0 && len(events[0]) > 0 {
+		w.pinned.Share([]admission.Part{{First: &events[0][0], Bytes: bytes}})
+	}
+}
+
+func (w *watchSender) prepare(revision proto.Revision, events [][]byte) {
+	w.out = wire.Response{Header: w.stream.server.header(revision), Frame: &w.frame, Body: proto.Body{Pieces: events}}
+}
+
+func (w *watchSender) sendOne(revision proto.Revision, events [][]byte) error {
+	w.prepare(revision, events)
+	w.out.Reservation = w.backlog.Take(&w.reserver, w.out.Len())
+	err := w.stream.send(&w.out)
+	w.pinned.Progress()
+	return err
+}
+
+// sendSeries sends the frame's responses in one write.
+func (w *watchSender) sendSeries() error {
+	w.prepare(w.frame.Revision, w.frame.Events)
+	key := w.out.EventKey()
+	w.series.Encode(&w.out)
+	bytes := w.out.Len()
+	w.stream.recordMessage(key, &usage.Counts{SentBytes: int64(bytes)})
+	w.out.Reservation = w.backlog.Take(&w.reserver, bytes)
+	err := w.series.Send(&w.out)
+	w.stream.countSent(len(w.frame.Boundaries), err)
+	return err
+}
+
+// sendEach sends the frame's responses one by one.
+func (w *watchSender) sendEach() error {
+	w.pin(w.frame.Boundaries[len(w.frame.Boundaries)-1].End)
+	for revision, events := range wire.Responses(&w.frame) {
+		if err := w.sendOne(revision, events); err != nil {
+			return err
+		}
+		if err := w.backlog.Wait(w.stream.ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
