@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/httpserver"
 )
 
 // errClientGone ends a call whose client cannot be told anything.
@@ -36,6 +37,8 @@ type call struct {
 	// reader is the goroutine that reads a stream of requests.
 	reader  sync.WaitGroup
 	watches watches
+	// chunks is nil unless the response is a stream over HTTP/1.1.
+	chunks *httpserver.Chunks
 	// sending is the reservation of the response that is being written.
 	sending atomic.Pointer[admission.Reservation]
 }

@@ -120,6 +120,7 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	}
 	if c.route.ServerStreams {
 		httpserver.Streaming(w)
+		c.chunks = httpserver.ChunksOf(w, r)
 	}
 	h.mux.ServeHTTP(stepWriter{w, c, r.ProtoMajor == 1}, r)
 	switch client := conn.Of(c.ctx); {
@@ -169,15 +170,22 @@ func (w stepWriter) WriteHeader(code int) {
 
 // Write implements io.Writer.
 func (w stepWriter) Write(p []byte) (int, error) {
-	return writeInSteps(w.ResponseWriter, p, w.call.wrote)
+	return steps{w.ResponseWriter, w.call}.Write(p)
 }
 
-func writeInSteps(w io.Writer, p []byte, wrote func()) (written int, err error) {
+// steps is the Write of stepWriter for any writer.
+type steps struct {
+	to   io.Writer
+	call *call
+}
+
+// Write implements io.Writer.
+func (s steps) Write(p []byte) (written int, err error) {
 	for written < len(p) && err == nil {
 		var n int
-		n, err = w.Write(p[written:min(written+writeBytes, len(p))])
+		n, err = s.to.Write(p[written:min(written+writeBytes, len(p))])
 		written += n
-		wrote()
+		s.call.wrote()
 	}
 	return written, err
 }

@@ -3,6 +3,7 @@ package jsonapi
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"io"
 	"slices"
 	"testing"
@@ -140,9 +141,15 @@ type frames struct {
 	messages []string
 }
 
-func (f *frames) beginMessage() (io.WriteCloser, error) { return f, nil }
+func (*frames) lineEnd() string { return "" }
 
-func (f *frames) Close() error {
+func (f *frames) writeMessage(length int, write func(io.Writer) error) error {
+	if err := write(&f.Buffer); err != nil {
+		return err
+	}
+	if f.Len() != length {
+		return fmt.Errorf("%d bytes were announced, and %d written", length, f.Len())
+	}
 	f.messages = append(f.messages, f.String())
 	f.Reset()
 	return nil

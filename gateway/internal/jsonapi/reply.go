@@ -89,9 +89,13 @@ func (s *stream) prepareText(m any) (out reply, err error) {
 	return out, nil
 }
 
-// messageWriter is a writer that separates responses by frames, and not by newlines.
+// messageWriter sends each response as one unit of its protocol: an HTTP chunk or a websocket frame. etcd does, and
+// some clients parse each unit by itself.
 type messageWriter interface {
-	beginMessage() (io.WriteCloser, error)
+	// writeMessage sends what write produces, which has exactly that length.
+	writeMessage(length int, write func(io.Writer) error) error
+	// lineEnd is what follows the object in a stream.
+	lineEnd() string
 }
 
 // writeTo writes the reply. It may be called once.
@@ -102,29 +106,54 @@ func (r *reply) writeTo(w io.Writer) error {
 	}
 	framed, isFramed := w.(messageWriter)
 	if !isFramed {
-		return r.writePieces(w, "}\n")
+		return r.writePieces(w, r.encoded, "\n")
 	}
-	message, err := framed.beginMessage()
-	if err != nil {
+	// The length goes first. The text is made twice, so that it is never held for a slow client.
+	var length byteCounter
+	if err := r.writePieces(&length, r.unread(), framed.lineEnd()); err != nil {
 		return err
 	}
-	err = r.writePieces(message, "}")
-	if err != nil {
-		return err
-	}
-	return message.Close()
+	return framed.writeMessage(int(length), func(to io.Writer) error {
+		return r.writePieces(to, r.encoded, framed.lineEnd())
+	})
 }
 
-func (r *reply) writePieces(w io.Writer, lineEnd string) error {
-	p := pieceWriter{from: r.encoded, to: bufio.NewWriterSize(w, wholeBytesMax)}
+// unread returns a second reader of the encoding, which is valid until the first one moves.
+func (r *reply) unread() *mem.Reader {
+	pieces, _ := r.encoded.Peek(r.encoded.Remaining(), nil) // fails only beyond Remaining
+	view := make(mem.BufferSlice, len(pieces))
+	for i, piece := range pieces {
+		view[i] = mem.SliceBuffer(piece)
+	}
+	return view.Reader()
+}
+
+func (r *reply) writePieces(w io.Writer, from *mem.Reader, lineEnd string) error {
+	p := pieceWriter{from: from, to: bufio.NewWriterSize(w, wholeBytesMax)}
 	if r.line {
 		p.text(`{"result":`)
 	}
-	p.message(r.message, r.encoded.Remaining())
+	p.message(r.message, from.Remaining())
 	if r.line {
-		p.text(lineEnd)
+		p.text("}" + lineEnd)
 	}
 	return p.flush()
+}
+
+type byteCounter int
+
+// Write implements io.Writer.
+func (c *byteCounter) Write(p []byte) (int, error) {
+	*c += byteCounter(len(p))
+	return len(p), nil
+}
+
+// writeText sends a text as one message.
+func writeText(w messageWriter, text []byte) error {
+	return w.writeMessage(len(text), func(to io.Writer) error {
+		_, err := to.Write(text)
+		return err
+	})
 }
 
 // free releases what the reply still holds.

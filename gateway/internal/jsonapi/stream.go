@@ -91,7 +91,11 @@ func (s *stream) write(out *reply) error {
 		return statusOf(c.ctx)
 	}
 	s.start()
-	if out.writeTo(s.w) != nil || http.NewResponseController(s.w).Flush() != nil {
+	var to io.Writer = s.w
+	if c.chunks != nil {
+		to = chunkWriter{s.w, c}
+	}
+	if out.writeTo(to) != nil || http.NewResponseController(s.w).Flush() != nil {
 		c.end(errClientGone)
 		return errClientGone
 	}
@@ -99,6 +103,33 @@ func (s *stream) write(out *reply) error {
 		c.trackWatches(&pb.WatchResponse{Created: true})
 	}
 	return nil
+}
+
+// chunkWriter is the messageWriter of a stream over HTTP/1.1.
+type chunkWriter struct {
+	response http.ResponseWriter
+	call     *call
+}
+
+// Write sends one line. net/http makes one chunk of what is written in one step.
+func (w chunkWriter) Write(line []byte) (int, error) {
+	if len(line) <= writeBytes {
+		return w.response.Write(line)
+	}
+	return len(line), writeText(w, line)
+}
+
+func (chunkWriter) lineEnd() string { return "\n" }
+
+func (w chunkWriter) writeMessage(length int, write func(io.Writer) error) error {
+	chunk, err := w.call.chunks.Begin(length)
+	if err != nil {
+		return err
+	}
+	if err := write(steps{chunk, w.call}); err != nil {
+		return err
+	}
+	return chunk.Close()
 }
 
 // start sets the header of a successful response, with the metadata that gRPC's transport would send.

@@ -54,7 +54,8 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 			status.Error(codes.PermissionDenied, "etcdserver: --cors does not list the origin of this websocket"))
 		return
 	}
-	conn, err := websocket.Accept(w, r, &websocket.AcceptOptions{InsecureSkipVerify: true, // checked above
+	frames := &frameWriter{ResponseWriter: w}
+	conn, err := websocket.Accept(frames, r, &websocket.AcceptOptions{InsecureSkipVerify: true, // checked above
 		Subprotocols: []string{subprotocolToken}})
 	if err != nil {
 		return // Accept has responded
@@ -62,7 +63,7 @@ func (h *Handler) serveWebsocket(w http.ResponseWriter, r *http.Request, c *call
 	defer c.reader.Wait()
 	defer func() { _ = conn.CloseNow() }()
 	conn.SetReadLimit(int64(BodyFactor*h.MessageBytesMax + readBytes)) // the body's limit is lower and has a clear error
-	s := &socket{conn: conn, call: c, header: make(http.Header)}
+	s := &socket{conn: conn, frames: frames, call: c, header: make(http.Header)}
 	s.ctx, s.abort = context.WithCancel(h.Lifetime)
 	defer s.abort()
 	silent := time.AfterFunc(h.BodyTimeout, func() {
@@ -114,6 +115,7 @@ func forwardToken(h http.Header) {
 // socket is a websocket as a request body and an http.ResponseWriter. Status and headers are dropped.
 type socket struct {
 	conn   *websocket.Conn
+	frames *frameWriter
 	call   *call
 	ctx    context.Context
 	abort  context.CancelFunc
@@ -185,22 +187,24 @@ func (s *socket) WriteHeader(int) {}
 // Flush implements http.Flusher.
 func (s *socket) Flush() {}
 
-// beginMessage implements messageWriter. After a protocol violation, the client gets only the close frame.
-func (s *socket) beginMessage() (io.WriteCloser, error) {
+func (*socket) lineEnd() string { return "" }
+
+// writeMessage implements messageWriter. After a protocol violation, the client gets only the close frame.
+func (s *socket) writeMessage(length int, write func(io.Writer) error) error {
 	if s.broken.Load() {
-		return nil, errClientGone
+		return errClientGone
 	}
-	return s.conn.Writer(s.ctx, websocket.MessageText)
+	defer context.AfterFunc(s.ctx, func() { _ = s.conn.CloseNow() })() // ends a write that waits
+	if err := s.frames.begin(length); err != nil {
+		return err
+	}
+	if err := write(steps{s.frames.to, s.call}); err != nil {
+		return err
+	}
+	return s.frames.end()
 }
 
 // Write sends one line as one message.
 func (s *socket) Write(line []byte) (int, error) {
-	message, err := s.beginMessage()
-	if err != nil {
-		return 0, err
-	}
-	if n, err := writeInSteps(message, bytes.TrimSuffix(line, []byte{'\n'}), s.call.wrote); err != nil {
-		return n, err
-	}
-	return len(line), message.Close()
+	return len(line), writeText(s, bytes.TrimSuffix(line, []byte{'\n'}))
 }
