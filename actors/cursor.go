@@ -144,6 +144,25 @@ func (c *Cursor[V, T]) Position() (position int64, behind bool) {
 	return c.position, c.behind
 }
 
+// NextMissing returns the first unconsumed position that only the source has: the next one if the cursor is behind, or
+// else the start of the first gap ahead of it.
+func (c *Cursor[V, T]) NextMissing() (position int64, missing bool) {
+	c.reader.set.mu.Lock()
+	defer c.reader.set.mu.Unlock()
+	if c.behind {
+		return c.position + 1, true
+	}
+	if c.next == nil || c.ring.lastMissed <= c.position {
+		return 0, false
+	}
+	for e := c.next; e != nil; e = e.next {
+		if e.gap && e.Last > c.position {
+			return max(e.First, c.position+1), true
+		}
+	}
+	return 0, false
+}
+
 // Peek passes the unread values in order to visit, with the cursor's position, until it returns false. The first value
 // may be partly consumed. A cursor that is behind has none. visit runs under the set's lock and must only compute.
 func (c *Cursor[V, T]) Peek(visit func(value V, position int64) bool) (behind bool) {

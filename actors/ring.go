@@ -134,6 +134,7 @@ type Ring[V, T any] struct {
 	head, tail *ringEntry[V, T]
 	joined     []*Cursor[V, T]
 	last       int64 // the highest position appended or skipped
+	lastMissed int64 // the highest position of a gap
 	end        ringOffset
 }
 
@@ -229,6 +230,9 @@ func (r *Ring[V, T]) link(e *ringEntry[V, T]) {
 	}
 	r.tail, s.newest = e, e
 	r.last = max(r.last, e.Last)
+	if e.gap {
+		r.lastMissed = max(r.lastMissed, e.Last)
+	}
 	r.end = ringOffset{r.end.entries + 1, r.end.bytes + e.Bytes, r.end.items + e.Items}
 	s.stats.Bytes += e.memory()
 	s.held.Store(s.stats.Bytes)

@@ -59,7 +59,7 @@ func (h *historyReader) Handle(self actors.Self[*historyRead], batch []*historyR
 		switch {
 		case m.rescue:
 			// Ticks go ahead of the mailbox, so a series of them would starve the streams.
-			if h.client.rescueStep() && self.Ref().Tell(actors.Normal, m) != nil {
+			if h.client.rescueStep(self) && self.Ref().Tell(actors.Normal, m) != nil {
 				self.Ref().Tick()
 			}
 		case m.stream == nil:
@@ -69,7 +69,7 @@ func (h *historyReader) Handle(self actors.Self[*historyRead], batch []*historyR
 		case m.stream.reason() == nil:
 			m.result = h.read(m)
 			m.stream.resume()
-			h.client.rescueStep() // a rescue has a deadline, and cannot wait for a long queue
+			h.client.rescueStep(self) // a rescue has a deadline, and cannot wait for a long queue
 			if !h.armed {
 				h.armed = true
 				self.After(cacheLifetime, new(historyRead))

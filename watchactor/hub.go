@@ -160,18 +160,25 @@ func (h *hub) route(b published) {
 	}
 }
 
-// forward sends a barrier to the groups of its stream, unless its revision has yet to be routed.
+// forward sends a barrier to its groups, unless its revision has yet to be routed.
 func (h *hub) forward(b *barrier) bool {
-	groups := h.streams[b.stream.id]
+	groups := h.groupsOf(b)
 	if len(groups) > 0 && b.revision > h.revision {
 		return false
 	}
 	b.pending.Add(int32(len(groups)))
-	for _, id := range sortedKeys(groups) {
+	for _, id := range groups {
 		h.groups[id].tell(b)
 	}
 	b.pass()
 	return true
+}
+
+func (h *hub) groupsOf(b *barrier) []groupID {
+	if b.stream == nil {
+		return sortedKeys(h.groups)
+	}
+	return sortedKeys(h.streams[b.stream.id])
 }
 
 func (h *hub) subscribe(w *watch) {

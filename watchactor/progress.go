@@ -13,14 +13,15 @@ import (
 // barrier follows the batches up to a revision through the hub and a stream's groups. Once it has passed them all,
 // every event up to that revision is in the stream's rings.
 type barrier struct {
-	stream   *Stream
+	stream   *Stream // nil in the barrier of a rescue, which passes all groups
+	wake     func()  // runs when it has passed
 	revision proto.Revision
 	pending  atomic.Int32 // actors that have yet to see it
 }
 
 func (b *barrier) pass() {
 	if b.pending.Add(-1) == 0 {
-		b.stream.reader.Wake()
+		b.wake()
 	}
 }
 
@@ -87,7 +88,7 @@ func (s *Stream) inStep() bool { return s.suspended.count == 0 && s.reader.Stats
 func (s *Stream) beginProgress() {
 	p := &s.progress
 	if p.barrier == nil && (len(p.due) > 0 || p.wanted > 0 && s.inStep() && !s.lagging()) {
-		p.barrier = &barrier{stream: s, revision: s.client.revision()}
+		p.barrier = &barrier{stream: s, wake: s.reader.Wake, revision: s.client.revision()}
 		p.barrier.pending.Store(1)
 		s.client.tellHub(p.barrier)
 	}

@@ -73,7 +73,7 @@ func (w *window) add(i int) bool {
 	return w.matches == 1
 }
 
-// gapPolicy drops the batches that do not fit, and keeps the rest: two messages per watch and a barrier per stream.
+// gapPolicy drops the batches that do not fit, and keeps the rest: two messages per watch, and the barriers.
 func (c *Client) gapPolicy(bound func() actors.Bound) actors.Policy[message] {
 	more := func(marker, m message) message {
 		if dropped := marker.(*overflow).add(m); dropped {

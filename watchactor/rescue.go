@@ -19,6 +19,10 @@ import (
 // Here the backlog is read only when a compaction comes. The store hands over the history as it was just before, and
 // the history reader copies what the overtaken watches still need into rings of their own: it rescues it. Those rings
 // share the bounds of all others, and lose their entries by the same rules.
+//
+// A watch that keeps up needs history too, if its ring gets a gap. A follower may apply a large deletion and the
+// compaction after it in one turn, and then the gap is still on its way. So a rescue looks for its watches only when a
+// barrier has passed the hub and all groups.
 
 // Past is the history as it was before a compaction. It is used by one goroutine at a time.
 type Past interface {
@@ -32,10 +36,13 @@ type Past interface {
 // releases before within seconds. Without this call, those watches are cancelled.
 func (c *Client) Compacting(revision proto.Revision, before Past) {
 	r := &rescue{past: before, until: revision, bytesLeft: rescueBytesMax, deadline: c.sys.Clock().Now().Add(rescueTime)}
+	r.routed = &barrier{wake: c.history.Tick, revision: revision - 1}
+	r.routed.pending.Store(1)
 	if c.unwatched.Load() || !c.rescues.add(r) {
 		before.Release()
 		return
 	}
+	c.tellHub(r.routed)
 	c.history.Tick()
 }
 
@@ -44,6 +51,7 @@ type rescue struct {
 	past      Past
 	until     proto.Revision // the compact revision, from which the store still has everything
 	feeds     []*rescueFeed  // that are incomplete, in the order of reading
+	routed    *barrier
 	begun     bool
 	bytesLeft int
 	deadline  time.Time
@@ -65,10 +73,10 @@ type rescueFeed struct {
 	cursors []*actors.Cursor[*run, *watch]
 }
 
-// rescued is a watch's cursor in the ring of a rescue, which has its events below a revision.
+// rescued is a watch's cursor in the ring of a rescue, which has its events from a revision on, and below another.
 type rescued struct {
-	cursor *actors.Cursor[*run, *watch]
-	until  proto.Revision
+	cursor      *actors.Cursor[*run, *watch]
+	from, until proto.Revision
 }
 
 // rescueQueue holds the rescues that have not ended, oldest first.
@@ -117,18 +125,27 @@ func (q *rescueQueue) setClosed(closed bool) {
 }
 
 // rescueStep does a short part of the oldest rescue, and reports whether there is more to do.
-func (c *Client) rescueStep() bool {
+func (c *Client) rescueStep(self actors.Self[*historyRead]) bool {
 	list := c.rescues.all()
 	if len(list) == 0 {
 		return false
 	}
 	for _, r := range list {
-		if !r.begun {
-			r.begin(c)
-			c.rescues.announced.Add(-1)
+		if r.begun {
+			continue
 		}
+		left := r.deadline.Sub(c.sys.Clock().Now())
+		if r.routed.pending.Load() > 0 && left > 0 {
+			self.Arm("barrier", left, &historyRead{rescue: true}) // an actor that panics loses it
+			break
+		}
+		r.begin(c)
+		c.rescues.announced.Add(-1)
 	}
 	r := list[0]
+	if !r.begun {
+		return false
+	}
 	for reads := 0; reads < rescueStepReads && len(r.feeds) > 0; reads++ {
 		if !r.read(c, r.feeds[0]) {
 			shift(&r.feeds)
@@ -147,7 +164,7 @@ func (r *rescue) begin(c *Client) {
 	_, compacted := r.past.Position()
 	feeds := make(map[rescueKey]*rescueFeed)
 	for _, s := range c.listStreams() {
-		if s.reader.Stats().Behind > 0 {
+		if stats := s.reader.Stats(); stats.Behind > 0 || stats.Depth > 0 {
 			r.addStream(s, compacted, feeds)
 		}
 	}
@@ -161,8 +178,8 @@ func (r *rescue) addStream(s *Stream, compacted proto.Revision, feeds map[rescue
 		return
 	}
 	for _, w := range sortedValues(s.watches) {
-		from, behind := w.needsFrom()
-		if !behind || from < compacted || from >= r.until {
+		from, needs := w.needsFrom()
+		if !needs || from < compacted || from >= r.until {
 			continue
 		}
 		key := rescueKey{w.keys, w.as, bits.Len64(uint64(r.until - from))}
@@ -176,7 +193,7 @@ func (r *rescue) addStream(s *Stream, compacted proto.Revision, feeds map[rescue
 		f.ring.Add(cursor)
 		f.cursors = append(f.cursors, cursor)
 		f.from = min(f.from, from)
-		w.rescued = append(w.rescued, rescued{cursor, r.until})
+		w.rescued = append(w.rescued, rescued{cursor, from, r.until})
 	}
 }
 
@@ -207,10 +224,7 @@ func (r *rescue) read(c *Client, f *rescueFeed) bool {
 	}
 	f.from = p.through + 1
 	if f.from > last && (p.run == nil || p.run.last < last) {
-		end := &run{first: last, last: last} // has no events, and moves the watches past the rest
-		if !f.ring.AppendIfFree(end.entry()) {
-			f.abandon(last)
-		}
+		f.ring.Gap(int64(r.until), int64(r.until)) // moves the watches past the rest, even without free memory
 	}
 	return f.from <= last
 }
@@ -238,17 +252,17 @@ func (f *rescueFeed) abandon(last proto.Revision) {
 	f.ring.Gap(int64(min(f.from, last)), int64(last))
 }
 
-// needsFrom returns the first revision for which a watch that is behind depends on the store's history.
-func (w *watch) needsFrom() (from proto.Revision, behind bool) {
+// needsFrom returns the first revision for which a watch depends on the store's history.
+func (w *watch) needsFrom() (from proto.Revision, needs bool) {
 	if !w.subscribed.Load() {
 		return 0, false // its cursor must not be reported as ready before it has a ring
 	}
-	position, behind := w.cursor.Position()
-	from = proto.Revision(position) + 1
+	missing, needs := w.cursor.NextMissing()
+	from = proto.Revision(missing)
 	if n := len(w.rescued); n > 0 {
 		from = max(from, w.rescued[n-1].until)
 	}
-	return from, behind
+	return from, needs
 }
 
 // advance consumes the watch's events up to a revision.
@@ -260,13 +274,13 @@ func (w *watch) advance(through proto.Revision) {
 	}
 }
 
-// trimRescued closes the cursors of rescues that the watch has passed, and all of them once it is no longer behind.
+// trimRescued closes the cursors of rescues from which the watch needs nothing more.
 func (w *watch) trimRescued() {
 	if len(w.rescued) == 0 {
 		return
 	}
-	position, behind := w.cursor.Position()
-	for len(w.rescued) > 0 && (!behind || proto.Revision(position)+1 >= w.rescued[0].until) {
+	missing, needs := w.cursor.NextMissing()
+	for len(w.rescued) > 0 && (!needs || proto.Revision(missing) >= w.rescued[0].until) {
 		shift(&w.rescued).cursor.Close()
 	}
 }
@@ -277,11 +291,7 @@ func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.
 		s.retryLater()
 		return
 	}
-	var next *run
-	lost := len(w.rescued) == 0 || w.rescued[0].cursor.Peek(func(r *run, _ int64) bool {
-		next = r
-		return false
-	})
+	next, lost := w.nextRescued(from)
 	switch {
 	case lost:
 		s.remove(w)
@@ -289,9 +299,26 @@ func (s *Stream) sendRescued(p *pull, w *watch, from, revision, compacted proto.
 	case next == nil: // not read yet; the cursor will report the watch again
 		s.catchup.pop()
 		s.catchup.turn = len(s.catchup.queue) > 0
-	case len(next.marks) == 0:
-		s.sendPiece(p, w, &piece{through: next.last}, from, revision)
-	case p.covers(s.client.cfg.bounds.catchupBytes + s.extraBytes()):
-		s.sendPiece(p, w, &piece{through: next.last, run: next}, from, revision)
+	case next.run == nil || p.covers(s.client.cfg.bounds.catchupBytes+s.extraBytes()):
+		s.sendPiece(p, w, next, from, revision)
 	}
+}
+
+// nextRescued returns what a rescue has read for the watch from a revision on, or nil.
+func (w *watch) nextRescued(from proto.Revision) (next *piece, lost bool) {
+	if len(w.rescued) == 0 || from < w.rescued[0].from { // it has lost entries of its ring since
+		return nil, true
+	}
+	cursor := w.rescued[0].cursor
+	ended := cursor.Peek(func(r *run, _ int64) bool {
+		next = &piece{through: r.last, run: r}
+		return false
+	})
+	if !ended {
+		return next, false
+	}
+	// Up to the cursor's position there are no further events.
+	position, _ := cursor.Position()
+	through := proto.Revision(position)
+	return &piece{through: through}, through < from
 }

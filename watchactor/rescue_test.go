@@ -163,3 +163,28 @@ func TestRescue_DoesNotStarveOtherReads(t *testing.T) {
 		t.Error("the other stream has waited for the whole rescue")
 	}
 }
+
+// A follower applies the deletion, a put and the compaction in one turn, which announces the compaction first.
+func TestRescue_SavesWatchesFromTheGapOfALargeDeletion(t *testing.T) {
+	for _, memory := range []int64{1 << 30, 0} {
+		r := newLagRig(t, onKey("idle"), onKey("busy"))
+		r.client.cfg.bounds.unreservedBytes = 1
+		r.write("data", 1, 1)
+		r.client.LimitMemory(memory)
+		unread := 0
+		if memory > 0 {
+			unread = 3 // so that the watch has not reached the gap
+		}
+		r.write("busy", unread, 1)
+		turn := r.model.batch([]op{del("data")}, []op{put("busy", "v")})
+		r.announceAndCompact()
+		r.client.Publish(turn)
+		r.readAll()
+		r.write("idle", 1, 1)
+		r.readAll()
+		if len(r.canceled) > 0 || r.seen[0] != 1 || r.seen[1] != unread+1 {
+			t.Errorf("with %d bytes: saw %v, and %v", memory, r.seen, r.canceled)
+		}
+		r.expectNothingHeld()
+	}
+}

@@ -81,6 +81,7 @@ type tested struct {
 	since   proto.Revision // first revision it must see
 	seen    int            // events of the model it has passed
 	cancel  bool
+	safe    bool // it had its ring before any compaction overtook it
 }
 
 func newWorld(t *testing.T, seed uint64) *world {
@@ -113,10 +114,15 @@ func newWorld(t *testing.T, seed uint64) *world {
 		history = metered{w.model}
 		low.unreservedBytes = 1
 	}
+	total := int64(1000 + w.random.IntN(30_000))
+	if w.losesNothing() {
+		outbox = 1 << 30
+		total = 1 << 30
+	}
 	c, err := Spawn(sys, Config{
 		History: history, Random: w.random.Float64, ProgressInterval: time.Second, Groups: 2,
 		MaxRequestBytes: 500 + w.random.IntN(3000) - responseAllowanceBytes, OutboxBytes: outbox,
-		OutboxTotalBytes: int64(1000 + w.random.IntN(30_000)), bounds: &low,
+		OutboxTotalBytes: total, bounds: &low,
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -128,6 +134,9 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 // neverJoins reports whether no backlog of this run is large enough to join revisions.
 func (w *world) neverJoins() bool { return w.seed%4 < 2 }
+
+// losesNothing reports whether this run has the memory and the time to rescue every watch, and no snapshot or panic.
+func (w *world) losesNothing() bool { return w.seed%5 < 2 }
 
 // lowBound is small in half of the runs.
 func (w *world) lowBound(messages int) actors.Bound {
@@ -181,22 +190,31 @@ func (w *world) act() {
 	case n < 88:
 		w.compact()
 	case n < 92:
-		w.clock.Advance(time.Duration(w.random.IntN(1500)) * time.Millisecond)
+		w.wait(time.Duration(w.random.IntN(1500)) * time.Millisecond)
 	case n < 94:
 		w.close(w.pick())
 		w.open()
-	case n < 95:
+	case n < 95 && !w.losesNothing():
 		w.breakHub()
 	case n < 96:
 		w.client.Lost(w.model.revision)
 	case n < 97 && len(w.gone) > 0:
 		w.gone[w.random.IntN(len(w.gone))].transport(1)
-	case n < 98:
+	case n < 98 && !w.losesNothing():
 		w.limitMemory()
 	default:
 		c := w.pick()
 		c.slow = 1 + w.random.IntN(40)
 	}
+}
+
+// wait lets time pass, unless that would end a rescue that must succeed.
+func (w *world) wait(d time.Duration) {
+	rescues := w.client.rescues.all()
+	if w.losesNothing() && len(rescues) > 0 && rescues[0].deadline.Sub(w.clock.Now()) < d+rescueTime/2 {
+		return
+	}
+	w.clock.Advance(d)
 }
 
 func (w *world) limitMemory() {
@@ -284,10 +302,22 @@ func (w *world) compact() {
 	revision := w.model.revision - proto.Revision(w.random.IntN(12))
 	switch {
 	case revision <= w.model.compacted:
-	case w.random.IntN(4) == 0: // as a snapshot does
+	case w.losesNothing() && w.model.pasts == rescuesMax:
+	case !w.losesNothing() && w.random.IntN(4) == 0: // as a snapshot does
 		w.model.compacted = revision
 	default:
+		w.markSafe()
 		w.model.compact(w.client, revision)
+	}
+}
+
+func (w *world) markSafe() {
+	for _, c := range w.clients {
+		for id, watch := range c.watches {
+			if served := c.stream.watches[id]; served != nil && served.subscribed.Load() && watch.since >= w.model.compacted {
+				watch.safe = true
+			}
+		}
 	}
 }
 
@@ -500,6 +530,9 @@ func (c *tester) overtaken(watch *tested, compacted proto.Revision) {
 	if compacted > c.w.model.compacted || watch.since >= compacted {
 		c.w.failf("watch from %d cancelled at compact revision %d", watch.since, compacted)
 	}
+	if c.w.losesNothing() && watch.safe {
+		c.w.failf("watch of %v from %d was not rescued from the compaction at %d", watch.keys, watch.since, compacted)
+	}
 }
 
 // checkEvents compares a frame with what the watch must see next.
@@ -635,6 +668,8 @@ func (w *world) finish() {
 	for _, c := range w.gone {
 		c.transport(len(c.lent))
 	}
+	w.step.Run(100_000)
+	w.clock.Advance(rescueTime) // for a barrier that the hub has lost
 	// Rests and retries are timed, so that a round without a frame is not the end of it.
 	for quiet := 0; quiet < 100; quiet++ {
 		w.step.Run(100_000)

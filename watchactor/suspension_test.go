@@ -60,7 +60,7 @@ func (w *world) changeAccess(c *tester) {
 	}
 	if w.random.IntN(8) == 0 {
 		w.step.Run(100_000)
-		w.clock.Advance(suspensionMax)
+		w.wait(suspensionMax)
 	}
 }
 
