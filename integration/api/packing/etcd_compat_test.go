@@ -1,0 +1,7 @@
+//go:build compat
+
+package packing
+
+import "troupe/integration/harness"
+
+func init() { servers = append(servers, harness.Etcd) }
