@@ -57,7 +57,9 @@ type client struct {
 	api    API
 	cancel context.CancelFunc
 	// endReady ends the time in which the member counts as ready.
-	endReady      func()
+	endReady func()
+	// endForeign is set while the member runs another program.
+	endForeign    func()
 	reads, writes int   // acknowledged
 	through       int64 // the watch has passed this revision
 	closeStream   context.CancelFunc
@@ -121,6 +123,7 @@ func (w *Workload) attach(m *Member) {
 		ctx, cancel := context.WithCancel(w.ctx)
 		c = &client{api: m.Recorded(w.History, "steady"), cancel: cancel, endReady: func() {}, through: w.base}
 		w.clients[m] = c
+		w.noteProgram(m)
 		w.callers.Go(func() { w.issue(ctx, c) })
 		w.watchers.Go(func() { w.watch(ctx, c) })
 		w.crowd.SetEndpoints(w.endpoints())
@@ -135,7 +138,20 @@ func (w *Workload) attach(m *Member) {
 func (w *Workload) leaves(m *Member) {
 	if w != nil && w.clients[m] != nil {
 		w.clients[m].endReady()
+		w.noteProgram(m)
 		w.crowd.SetEndpoints(w.endpoints())
+	}
+}
+
+func (w *Workload) noteProgram(m *Member) {
+	c := w.clients[m]
+	foreign := m.Kind != harness.Troupe
+	switch {
+	case foreign && c.endForeign == nil:
+		c.endForeign = w.History.Assume(history.Foreign, m.Name)
+	case !foreign && c.endForeign != nil:
+		c.endForeign()
+		c.endForeign = nil
 	}
 }
 

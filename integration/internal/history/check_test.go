@@ -243,6 +243,16 @@ var watchExamples = []example{
 		s.put("a", "1", 2)
 		s.deliver(&pb.WatchResponse{Header: at(2)})
 	}},
+	{"header overtakes an event", WatchHeaders, func(s *script) { firstOfTwoUnder(s, 3) }},
+	{"header below its event", WatchHeaders, func(s *script) { firstOfTwoUnder(s, 1) }},
+	{"header covers only other keys", "", func(s *script) {
+		firstOfTwoUnder(s, 3)
+		s.watch.request.RangeEnd = []byte("b")
+	}},
+	{"etcd's header overtakes an event", "", func(s *script) {
+		s.assume(Foreign, "")
+		firstOfTwoUnder(s, 3)
+	}},
 	{"cancelled without a compaction", WatchEvents, func(s *script) {
 		s.put("a", "1", 2)
 		s.deliver(&pb.WatchResponse{Canceled: true, CompactRevision: 2})
@@ -253,6 +263,14 @@ var watchExamples = []example{
 		s.events(kv("a", "1", 2), kv("a", "2", 2, 3))
 		s.watch.request.PrevKv = true
 	}},
+}
+
+// firstOfTwoUnder delivers the first of two events under a header.
+func firstOfTwoUnder(s *script, header int64) {
+	s.put("a", "1", 2)
+	s.put("b", "1", 3)
+	s.events(kv("a", "1", 2))
+	s.watch.deliveries[1].response.Header = at(header)
 }
 
 // registered begins a history with a key under lease 1, which has 5 s to live.

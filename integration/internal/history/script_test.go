@@ -130,6 +130,7 @@ func (s *script) events(kvs ...*mvccpb.KeyValue) {
 			e.Type = mvccpb.Event_DELETE
 		}
 		response.Events = append(response.Events, e)
+		response.Header = at(kv.ModRevision)
 	}
 	s.deliver(response)
 }

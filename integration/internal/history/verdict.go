@@ -21,6 +21,7 @@ const (
 	RightAnswer     Guarantee = "A damaged disk gives no wrong answer"
 	RevisionOrder   Guarantee = "Revisions never decrease"
 	WatchEvents     Guarantee = "A watch gets each event once"
+	WatchHeaders    Guarantee = "A watch can resume after the header of its events"
 	LeaseLasts      Guarantee = "A lease never expires early"
 	LeaseEnds       Guarantee = "A lease that nobody renews ends"
 	OneOwner        Guarantee = "A lock has one owner"
@@ -32,7 +33,7 @@ const (
 // Guarantees lists all that the checker checks.
 var Guarantees = []Guarantee{
 	Serializability, Durability, AtMostOnce, Failover, AbandonedWrite, RightAnswer, RevisionOrder, WatchEvents,
-	LeaseLasts, LeaseEnds, OneOwner, StaysReleased, WaiterLeaves, TrueExpiry,
+	WatchHeaders, LeaseLasts, LeaseEnds, OneOwner, StaysReleased, WaiterLeaves, TrueExpiry,
 }
 
 // Violation is one breach of a guarantee.

@@ -56,6 +56,7 @@ func (c *checker) checkWatches() {
 				c.report(v.Guarantee, v.Problem, append(v.evidence, previous, d)...)
 				break
 			}
+			c.checkHeader(d)
 			c.checkPreviousValues(d)
 			through = max(through, d.through())
 			previous = d
@@ -92,6 +93,28 @@ func (c *checker) objectToDelivery(d *delivery, passed int64) *Violation {
 		return objection(WatchEvents, fmt.Sprintf("%v is repeated, late or not asked for", changeOf(events[0], d)))
 	}
 	return nil
+}
+
+// checkHeader requires that the header of a delivery covers its events, and no later one of its watch.
+func (c *checker) checkHeader(d *delivery) {
+	created := d.watch.deliveries[0].at
+	if len(d.response.Events) == 0 || c.covering(Foreign, d.watch.member, created, created) != nil {
+		return
+	}
+	header := d.response.Header.GetRevision()
+	if header < d.through() {
+		c.report(WatchHeaders, fmt.Sprintf("the header has revision %d, below its events", header), d)
+		return
+	}
+	for _, revision := range c.log.between(d.through(), header) {
+		for _, unsent := range c.log.byRevision[revision] {
+			if d.watch.wants(unsent) {
+				c.report(WatchHeaders, fmt.Sprintf("the header has revision %d, before %v was sent", header, unsent),
+					unsent.source, d)
+				return
+			}
+		}
+	}
 }
 
 func (c *checker) checkPreviousValues(d *delivery) {

@@ -36,6 +36,11 @@ var Mistakes = []Mistake{
 		wrong: "if v.Main%29 != 0 { m.out.Events = append(m.out.Events, event) }",
 	},
 	{
+		Name: "header-ahead", Breaks: history.WatchHeaders, file: "watchactor/next.go",
+		right: "f.HeaderRevision = last.last()",
+		wrong: "f.HeaderRevision = last.last() + 1",
+	},
+	{
 		Name: "lost-write-not-repeated", Breaks: history.Failover, file: "raftactor/internal/raftcore/repeat.go",
 		right: "case !c.lost(m):",
 		wrong: "case true:",
