@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// What is left out of the comparison. Everything else must be equal.
+// What is left out of the comparison; doc.go has the reasons. Everything else must be equal.
 const (
 	leftIDs      = "ids of clusters and members, the URLs of the servers themselves"
 	leftRaft     = "terms and indexes of raft"
@@ -24,7 +24,7 @@ const (
 	leftTies     = "order of more than twelve keys that are equal in the sort target: etcd's sort is not stable"
 	leftHashes   = "the number that HashKV gives, where both give the same: it depends on earlier scripts"
 	leftVersion  = "etcd's storage version just after a start: it raises it seconds later"
-	leftGrouping = "which revisions share a response of a watch, and its header's revision: at least the last event's"
+	leftGrouping = "which revisions share a response of a watch that has asked for history"
 	leftPeriodic = "number of periodic progress notifications: none may go back, none may precede an event it covers"
 	leftTokens   = "simple tokens after a restart: they survive only if their log entry is applied again"
 	leftLeases   = "leases in a keys-only list: etcd 3.7 omits them"

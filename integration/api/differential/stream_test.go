@@ -30,6 +30,8 @@ type received struct {
 	openSince int64
 	// notified is the lowest revision of a notification, 0 before the first.
 	notified int64
+	// joined describes the last response that was not exactly the revision in its header.
+	joined string
 }
 
 // watchStream is one watch stream to one server. A goroutine reads it.
@@ -46,7 +48,7 @@ type watchStream struct {
 	// broken says which of the rules that hold for every server the stream has broken.
 	broken []string
 	err    error
-	// periodic counts notifications, grouped responses with events.
+	// periodic counts notifications, grouped the joined responses.
 	periodic, grouped int
 }
 
@@ -135,9 +137,15 @@ func (ws *watchStream) takeEvents(r *pb.WatchResponse) {
 	if r.Header.GetRevision() < last {
 		ws.breaks("watch %d: event at %d under a header at %d", r.WatchId, last, r.Header.GetRevision())
 	}
-	ws.grouped++
+	if first != r.Header.GetRevision() {
+		ws.grouped++
+		got.joined = fmt.Sprintf("revisions %d to %d under a header at %d", first, last, r.Header.GetRevision())
+	}
 	got.events = append(got.events, r.Events...)
 	got.through = last
+	if !r.Fragment {
+		got.through = r.Header.GetRevision()
+	}
 	if r.Fragment || got.open != nil {
 		if got.open == nil {
 			got.openSince = first

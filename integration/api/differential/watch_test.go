@@ -230,6 +230,9 @@ func (w *world) settleStream(i int) *difference {
 				faults = append(faults, fmt.Sprintf("watch %d was notified of revision %d, before its start at %d",
 					m.id, got.notified, m.request.StartRevision))
 			}
+			if got := ws.watches[m.id]; m.stream == i && m.from > m.now && got.joined != "" {
+				faults = append(faults, fmt.Sprintf("watch %d asked for no history, and got %s", m.id, got.joined))
+			}
 			if got := ws.watches[m.id]; m.stream == i && !m.gone && got.compacted != nil {
 				faults = append(faults, fmt.Sprintf("watch %d was ended: %s", m.id, text(got.compacted)))
 			}

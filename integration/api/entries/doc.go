@@ -14,4 +14,20 @@
 // their databases and apply metrics. It takes the same flags.
 //
 // The package has no code outside its tests.
+//
+// # What is not compared
+//
+// The comparison with etcd masks, sorts or merges this:
+//
+//   - IDs of clusters and members, and the servers' URLs, which differ between any two servers.
+//   - Raft's terms, which depend on how often a server has started.
+//   - A lease's remaining time, because time passes between the two calls.
+//   - The order of a lease's keys, which etcd takes from a map, and of leases, which follows the clock.
+//   - The order of more than twelve keys that are equal in the sort target, because etcd's sort is not stable.
+//   - Leases in a range with keys_only, which etcd 3.7 omits.
+//   - Which events of the history share a response, because this test is about stored state. Package packing compares
+//     that.
+//   - The apply metrics of entries that a server writes for itself, whose number differs.
+//   - With etcd 3.5: the hashed revision, which it omits; which of a transaction's several faults is reported; and
+//     unknown sort options, on which it crashes.
 package entries
