@@ -185,6 +185,7 @@ func (c *Core) onConsumed(index proto.Index) {
 // onConfChanged changes raft's configuration and then lets the applied index move past the entry.
 func (c *Core) onConfChanged(m *ConfChanged) {
 	if m.Index > c.restored { // else a snapshot has overtaken it, whose configuration raft has already
+		c.keepLastHeartbeats(m)
 		c.conf = c.node.ApplyConfChange(m.Change)
 		c.changes.sharedUpTo = c.log.last()
 	}

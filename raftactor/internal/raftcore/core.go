@@ -103,6 +103,8 @@ type Core struct {
 	disk      diskWatch
 	placer    placer
 	down      downPeers
+	// lastHeartbeats is empty unless this member has removed itself as the leader.
+	lastHeartbeats lastHeartbeats
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered  []*Propose
 	awaitingRoom awaitingRoom
@@ -439,6 +441,7 @@ func (c *Core) onTick(count int) {
 	c.agePatience()
 	c.shortenFirstElection()
 	c.watchFollowers()
+	c.repeatLastHeartbeats()
 	c.sweep()
 	c.retryRound()
 	c.flushHardState()
