@@ -349,13 +349,13 @@ func (l *Log) Segments() int { return len(l.released) + len(l.segments) }
 // Dir returns the log's directory.
 func (l *Log) Dir() string { return l.dir }
 
-// Close syncs the log, deletes the spare and unlocks the segments. After a permanent error it only unlocks them.
+// Close syncs the log and unlocks the segments and the spare. After a permanent error it only unlocks them.
 func (l *Log) Close() error {
 	var err error
 	if l.failed == nil {
 		err = l.Sync()
-		l.dropSpare()
 	}
+	l.closeSpare()
 	l.recorder.close()
 	err = errors.Join(err, closeSegments(l.segments))
 	if l.failed == nil {

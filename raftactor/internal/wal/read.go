@@ -105,6 +105,7 @@ func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint6
 		err = log.Release(recovered.Start.Index)
 	}
 	if err != nil {
+		log.closeSpare()
 		return nil, nil, errors.Join(err, closeSegments(log.segments))
 	}
 	return log, recovered, nil

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"slices"
 
 	"troupe/raftactor/disk"
 )
@@ -11,12 +12,8 @@ import (
 // resume prepares the last segment for appending and syncs everything that was read. uncopied means that a torn tail
 // was truncated without a copy.
 func (l *Log) resume(torn bool) (uncopied bool, err error) {
-	for number := range uint64(2) {
-		// A segment that was prepared and never named; not worth 64 MB.
-		left := path.Join(l.dir, nextSegmentTemporary(number))
-		if err := l.disk.RemoveAll(left); err != nil {
-			return false, fmt.Errorf("remove an unfinished segment: %w", err)
-		}
+	if err := l.recoverSpare(); err != nil {
+		return false, err
 	}
 	if err := l.removeEmpty(); err != nil {
 		return false, err
@@ -60,14 +57,23 @@ func (l *Log) repairTail() (uncopied bool, err error) {
 	return uncopied, nil
 }
 
-// reserveTail preallocates the rest of the last segment, in case it was copied or truncated. On a full disk it settles
-// for the reserve.
+// reserveTail preallocates the rest of the last segment, in case it was copied or truncated. Without a spare that
+// includes the reserve, even beyond the usual size. On a full disk it settles for less.
 func (l *Log) reserveTail() error {
-	l.reserved = max(l.segmentBytes, l.offset)
-	err := l.tail().file.Preallocate(l.reserved)
-	if disk.Full(err) {
-		l.reserved = l.offset + max(l.segmentBytes/logReservePart, segmentHeadBytesMax)
+	size, err := l.tail().file.Size()
+	if err != nil {
+		return fmt.Errorf("size of %s: %w", l.tail().name(), err)
+	}
+	whole := max(l.segmentBytes, size)
+	choices := []int64{max(whole, l.reserveEnd()), whole, l.reserveEnd()}
+	if l.spare != nil {
+		choices = []int64{whole, l.offset}
+	}
+	for _, l.reserved = range slices.Compact(choices) {
 		err = l.tail().file.Preallocate(l.reserved)
+		if !disk.Full(err) {
+			break
+		}
 	}
 	if disk.Full(err) {
 		return fmt.Errorf("%w: the log has no room for what a start must write: free %d bytes on the disk of %s (%w)",

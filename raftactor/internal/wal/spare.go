@@ -48,14 +48,63 @@ func (l *Log) SparePath() string { return path.Join(l.dir, nextSegmentTemporary(
 // SetSpare makes a file from PrepareSegment, under SparePath, the next segment.
 func (l *Log) SetSpare(file disk.File) { l.spare = file }
 
-// dropSpare deletes the spare. It holds nothing, and the next start would delete it.
-func (l *Log) dropSpare() {
-	if l.spare == nil {
+// closeSpare leaves the file on the disk. On a full disk, another program would take its space before the next start.
+func (l *Log) closeSpare() {
+	if l.spare != nil {
+		_ = l.spare.Close() // nothing was written
+		l.spare = nil
+	}
+}
+
+// reserveEnd is the size that the last segment needs to hold the reserve by itself.
+func (l *Log) reserveEnd() int64 {
+	return l.offset + max(l.segmentBytes/logReservePart, segmentHeadBytesMax)
+}
+
+// recoverSpare deletes the spares of earlier processes, unless the reserve lies in one. A log that has a spare fills its
+// segment to the end. Without it, a start on a full disk could not append its first entry, and would serve no read.
+func (l *Log) recoverSpare() error {
+	if l.reserveEnd() > l.segmentBytes {
+		l.adoptSpare()
+	}
+	for number := range uint64(2) {
+		name := path.Join(l.dir, nextSegmentTemporary(number))
+		if l.spare != nil && name == l.SparePath() {
+			continue
+		}
+		if err := l.disk.RemoveAll(name); err != nil {
+			return fmt.Errorf("remove an unfinished segment: %w", err)
+		}
+	}
+	return nil
+}
+
+// adoptSpare takes the file at SparePath if it is as good as a new one. A crash may have left records in it, and a copy
+// may lack its space.
+func (l *Log) adoptSpare() {
+	file, err := l.disk.Open(l.SparePath())
+	if err != nil {
 		return
 	}
-	_ = l.spare.Close()
-	_ = l.disk.Remove(l.SparePath())
-	l.spare = nil
+	l.spare = file
+	if file.Lock() != nil || !isBlank(file, l.segmentBytes) || file.Preallocate(l.segmentBytes) != nil {
+		l.closeSpare()
+	}
+}
+
+// isBlank reports whether a file consists of exactly so many zeros.
+func isBlank(file disk.File, bytes int64) bool {
+	if size, err := file.Size(); err != nil || size != bytes {
+		return false
+	}
+	buf := make([]byte, min(bytes, readWindowBytes))
+	for offset := int64(0); offset < bytes; offset += int64(len(buf)) {
+		part := buf[:min(int64(len(buf)), bytes-offset)]
+		if n, _ := file.ReadAt(part, offset); n < len(part) || !allZero(part) {
+			return false
+		}
+	}
+	return true
 }
 
 // Space describes the preallocated space of a log. Sizes are in bytes, with entries counted as by EntryBytes.

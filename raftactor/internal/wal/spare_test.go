@@ -169,7 +169,7 @@ func TestLog_HeadIsWithinItsBound(t *testing.T) {
 	}
 }
 
-// At most one spare is made, and a clean stop leaves none; what a killed process leaves is gone after the next start.
+// At most one spare is made, and one that a start does not need is gone after it.
 func TestLog_SparesDoNotPileUp(t *testing.T) {
 	d, log := spareLog(t, 4096)
 	if log.WantsSpare() {
@@ -200,7 +200,7 @@ func TestLog_SparesDoNotPileUp(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if names, _ := d.List(readDir); len(names) != 1 {
+	if names, _ := d.List(readDir); len(names) != 2 {
 		t.Errorf("after a clean stop there are %v", names)
 	}
 }
@@ -245,6 +245,62 @@ func TestLog_StartsOnAFullDiskIfTheLastSegmentHasRoom(t *testing.T) {
 			}
 			if log.reserved < test.reserved {
 				t.Errorf("%d bytes are reserved", log.reserved)
+			}
+		})
+	}
+}
+
+// A log with a spare fills its segment to the end. Whatever happens to the files then, each start finds a reserve.
+func TestLog_KeepsItsReserveAcrossRestartsOnAFullDisk(t *testing.T) {
+	const segment = 64 << 10
+	const reserve = segment / logReservePart
+	for name, test := range map[string]struct {
+		end         func(*disktest.Disk, *Log) error
+		space, free int64
+	}{
+		"a stop": {func(_ *disktest.Disk, l *Log) error { return l.Close() }, 0, segment - segmentHeadBytesMax},
+		"a kill": {func(*disktest.Disk, *Log) error { return nil }, 0, segment - segmentHeadBytesMax},
+		"a kill early in a cut": {func(_ *disktest.Disk, l *Log) error { return l.tail().file.Truncate(l.offset) },
+			0, segment - segmentHeadBytesMax},
+		"a spare that is not blank": {func(_ *disktest.Disk, l *Log) error {
+			_, err := l.spare.WriteAt([]byte{1}, segment-1)
+			return err
+		}, 0, reserve},
+		"a stop that deletes the spare": {func(d *disktest.Disk, l *Log) error {
+			return errors.Join(l.Close(), d.RemoveAll(l.SparePath()))
+		}, 2 * reserve, reserve},
+	} {
+		t.Run(name, func(t *testing.T) {
+			must := func(err error) {
+				t.Helper()
+				if err != nil {
+					t.Fatal(err)
+				}
+			}
+			d, log := spareLog(t, segment)
+			write := func(size int) {
+				index := uint64(log.Last() + 1)
+				must(log.Append(logState(1, 1, index), []*raftpb.Entry{logEntry(1, index, bytes.Repeat([]byte{1}, size))}))
+				must(log.Sync())
+			}
+			supplySpare(t, d, log)
+			write(segment - reserve/8)
+			must(test.end(d, log))
+			d.Kill()
+			d.SetSpace(test.space)
+			log, _, err := Open(d, readDir, 0)
+			must(err)
+			if free := log.Space().Free; free != test.free {
+				t.Fatalf("%d bytes are free, want %d", free, test.free)
+			}
+			log.UseSpares(true)
+			d.SetSpace(0)
+			write(reserve / 4)
+			must(log.Close())
+			log, _, err = Open(d, readDir, 0)
+			must(err)
+			if log.Last() != 2 || log.Space().Free < reserve/2 {
+				t.Errorf("the second start finds %d entries and %d free bytes", log.Last(), log.Space().Free)
 			}
 		})
 	}
