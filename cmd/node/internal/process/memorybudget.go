@@ -13,13 +13,13 @@ type MemoryBudget struct {
 	WatchQueues                     int64
 }
 
-// BudgetFor returns the bounds of a member with that memory limit. cmd/node/DESIGN.md has the same table.
+// BudgetFor returns the bounds of a member that has so much memory to spare. cmd/node/DESIGN.md has the same table.
 //
 // Nothing is set aside for them: what the queues really hold is measured. Each stops where more would not make the
 // member faster, and no bound refuses a request for its size alone.
-func BudgetFor(limit int64) MemoryBudget {
+func BudgetFor(spare int64) MemoryBudget {
 	part := func(divisor, leastMiB, mostMiB int64) int64 {
-		return min(max(limit/divisor, leastMiB<<20), mostMiB<<20)
+		return min(max(spare/divisor, leastMiB<<20), mostMiB<<20)
 	}
 	return MemoryBudget{
 		ValueCache:  part(12, 0, 128),

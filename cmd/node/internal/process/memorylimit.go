@@ -81,9 +81,15 @@ func (f memoryFacts) limit() MemoryLimit {
 	return l
 }
 
-// Budget returns the bounds of caches and queues. Only the enforced limit lowers the one that refuses writes.
-func (l *MemoryLimit) Budget() MemoryBudget {
-	budget := BudgetFor(l.steering)
+// Budget returns the first bounds of caches and queues.
+func (l *MemoryLimit) Budget() MemoryBudget { return l.budgetWith(l.steering) }
+
+// budgetWith returns those bounds while so much memory is spare. With fixed bounds, large puts would fill the queues of
+// a nearly full member until the kernel kills it. Mailboxes follow the limit instead, because a full one affects
+// clients. Only the enforced limit lowers the one that refuses writes.
+func (l *MemoryLimit) budgetWith(spare int64) MemoryBudget {
+	budget := BudgetFor(spare)
+	budget.WatchQueues = BudgetFor(l.steering).WatchQueues
 	budget.proposals = BudgetFor(l.enforced).proposals
 	return budget
 }

@@ -150,7 +150,7 @@ func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
 
 // lend offers the memory first to those whose clients would miss it most. Each gets what the ones before it leave.
 func (p *MemoryPool) lend(spare int64, limit *MemoryLimit) {
-	budget := limit.Budget()
+	budget := limit.budgetWith(spare)
 	p.borrowers.Queues(budget)
 	left := int64(float64(spare) * lentShare)
 	if limit.source == fromMachine { // nothing tells what other processes need

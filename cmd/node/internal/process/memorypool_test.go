@@ -131,8 +131,25 @@ func TestMemoryPool_LentMemoryIsBackWhenTheChargeReturns(t *testing.T) {
 			t.Errorf("clients hold %d of %d, and %d are lent", held, capacity, r.borrowed())
 		}
 	}
-	if r.borrowed() != kept || r.queues != r.limit().Budget() {
+	if r.borrowed() != kept || r.queues != r.limit().budgetWith(0) {
 		t.Errorf("a full member lends %d, and its queues have %+v", r.borrowed(), r.queues)
+	}
+}
+
+func TestMemoryPool_QueuesShrinkWhileKeysFillTheMemory(t *testing.T) {
+	r := newPoolRig(fromContainer, 10*mebibyte)
+	empty := r.queues
+	r.own = rigRoom - 16*mebibyte
+	r.collectGarbage()
+	r.hold(0)
+	if least := BudgetFor(0); r.queues.Unwritten != least.Unwritten || r.queues.raftLog != least.raftLog {
+		t.Errorf("a nearly full member has the bounds %+v", r.queues)
+	}
+	r.own = 10 * mebibyte
+	r.collectGarbage()
+	r.hold(0)
+	if r.queues != empty {
+		t.Errorf("without its keys it has the bounds %+v, want %+v", r.queues, empty)
 	}
 }
 
@@ -142,7 +159,7 @@ func TestMemoryPool_LendsOnlyWithinGosLimit(t *testing.T) {
 	if r.hold(0); r.rings.held > rigRoom || r.rings.held < rigRoom/2 {
 		t.Errorf("the rings hold %d", r.rings.held)
 	}
-	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != r.limit().Budget() {
+	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != r.limit().budgetWith(0) {
 		t.Errorf("beyond the limit the rings hold %d, and the queues have %+v", r.rings.held, r.queues)
 	}
 }
