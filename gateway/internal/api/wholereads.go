@@ -63,13 +63,16 @@ func (s *Server) readGrowing(ctx context.Context, read func(context.Context) (*p
 // whatever memory is left. So it first waits for a guess of that size. Clients that do not read then cannot pile
 // up more.
 func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftRequest) (*wire.Response, error) {
-	values := s.cfg.Guard.ValuesReturned(r)
+	values, err := s.cfg.Guard.ValuesReturned(ctx, r)
+	if err != nil {
+		return nil, err
+	}
 	if values == 0 {
 		return s.write(ctx, r)
 	}
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
 	defer reserver.Release()
-	err := reserver.Reserve(ctx, s.cfg.Admission.WithGuess(0, values*s.keyBytes.Load()))
+	err = reserver.Reserve(ctx, s.cfg.Admission.WithGuess(0, values*s.keyBytes.Load()))
 	if err != nil {
 		return nil, err
 	}

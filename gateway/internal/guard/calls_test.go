@@ -69,6 +69,10 @@ var calls = []call{
 	{"Propose a transaction that reads and writes", clusterWide, ownersOfAB,
 		propose(&entry{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{putOp(keyA)}, Failure: []*pb.RequestOp{getOpAB}}})},
 	{"Propose an empty transaction", clusterWide, allUsers, propose(&entry{Txn: &pb.TxnRequest{}})},
+	{"ValuesReturned by a deletion", clusterWide, ownersOfAB,
+		valuesReturned(&entry{DeleteRange: &pb.DeleteRangeRequest{Key: keyA, RangeEnd: keyC, PrevKv: true}})},
+	{"ValuesReturned by a transaction", clusterWide, ownersOfAB,
+		valuesReturned(&entry{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{putOp(keyA), getOpAB}}})},
 	{"Withdraw", clusterWide, writersOfA, func(ctx context.Context, r *rig) (any, error) {
 		return r.Withdraw(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{putOp(keyA)}}, keyA, false)
 	}},
@@ -87,6 +91,9 @@ var calls = []call{
 	}},
 	{"LeaseKeys", clusterWide, readersOfAB,
 		func(ctx context.Context, r *rig) (any, error) { return r.LeaseKeys(ctx, leaseOfB) }},
+	{"ReadLease", clusterWide, readersOfAB, func(ctx context.Context, r *rig) (any, error) {
+		return r.ReadLease(ctx, leaseOfB, func() (*proto.Result, error) { return r.reach("ReadLease"), nil })
+	}},
 	{"ListLeases", clusterWide, readersOfAB, func(ctx context.Context, r *rig) (any, error) { return r.ListLeases(ctx) }},
 
 	{"State", local, allUsers, func(ctx context.Context, r *rig) (any, error) { return r.State(ctx, "Status") }},
@@ -119,18 +126,20 @@ var calls = []call{
 
 // unchecked are the methods of Guard that need no permission, each with the reason.
 var unchecked = map[string]string{
-	"Enabled":        "it tells what AuthStatus tells everybody",
-	"Login":          "the password is the permission",
-	"ReadLease":      "the function that it runs checks for itself",
-	"Record":         "it only writes to the audit log",
-	"RefuseInvalid":  "it only refuses",
-	"ValuesReturned": "its result does not reach the client",
+	"Enabled":       "it tells what AuthStatus tells everybody",
+	"Login":         "the password is the permission",
+	"Record":        "it only writes to the audit log",
+	"RefuseInvalid": "it only refuses",
 }
 
 func succeeded(err error) (bool, error) { return err == nil, err }
 
 func propose(request *entry) attempt {
 	return func(ctx context.Context, r *rig) (any, error) { return r.Propose(ctx, protobuf.CloneOf(request)) }
+}
+
+func valuesReturned(request *entry) attempt {
+	return func(ctx context.Context, r *rig) (any, error) { return r.ValuesReturned(ctx, request) }
 }
 
 func readAuth(request *entry) attempt {

@@ -14,14 +14,14 @@ import (
 )
 
 // read runs a read if it is permitted. If the policy changes meanwhile it is checked again, so that nobody sees what
-// was written after their permission ended.
-func (g *Guard) read(ctx context.Context, kind intake.ReadKind, permit func() error,
+// was written after their permission ended. kind may count keys, so it too waits for the permission.
+func (g *Guard) read(ctx context.Context, kind func() intake.ReadKind, permit func() error,
 	run func() (*proto.Result, error)) (*proto.Result, error) {
 	before := g.policy()
 	if err := permit(); err != nil {
 		return nil, err
 	}
-	result, err := g.cfg.Intake.Read(ctx, kind, run)
+	result, err := g.cfg.Intake.Read(ctx, kind(), run)
 	if err == nil && g.policy() != before {
 		if err := permit(); err != nil {
 			upstream.Release(result)
@@ -31,6 +31,9 @@ func (g *Guard) read(ctx context.Context, kind intake.ReadKind, permit func() er
 	return result, err
 }
 
+func pieceRead() intake.ReadKind  { return intake.PieceRead }
+func exemptRead() intake.ReadKind { return intake.ExemptRead }
+
 func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
 	return g.require(ctx, local, "Range", func(p *authactor.Policy, who proto.Identity) error {
 		return p.CheckRead(who, r.Key, r.RangeEnd)
@@ -39,7 +42,8 @@ func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
 
 // Range reads a range.
 func (g *Guard) Range(ctx context.Context, r *pb.RangeRequest) (*proto.Result, error) {
-	return g.read(ctx, g.cfg.Intake.KindOfRange(r), func() error { return g.permitRange(ctx, r) },
+	kind := func() intake.ReadKind { return g.cfg.Intake.KindOfRange(r) }
+	return g.read(ctx, kind, func() error { return g.permitRange(ctx, r) },
 		func() (*proto.Result, error) { return g.cfg.Store.Range(ctx, r) })
 }
 
@@ -48,7 +52,7 @@ func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte,
 	storeactor.RangeChunk, error) {
 	var chunk storeactor.RangeChunk
 	permit := func() error { return g.permitRange(ctx, r) }
-	_, err := g.read(ctx, intake.PieceRead, permit, func() (_ *proto.Result, err error) {
+	_, err := g.read(ctx, pieceRead, permit, func() (_ *proto.Result, err error) {
 		chunk, err = g.cfg.Store.RangeChunk(ctx, r, from, limit)
 		return chunk.Result, err
 	})
@@ -68,7 +72,8 @@ func (g *Guard) CountFrom(ctx context.Context, r *pb.RangeRequest, from []byte) 
 
 // ReadTxn runs a read-only transaction.
 func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, error) {
-	return g.read(ctx, g.cfg.Intake.KindOfTxn(r), func() error {
+	kind := func() intake.ReadKind { return g.cfg.Intake.KindOfTxn(r) }
+	return g.read(ctx, kind, func() error {
 		who, err := g.check(ctx, local, func(p *authactor.Policy, who proto.Identity) error {
 			return p.CheckTxn(who, r, g.cfg.Store)
 		})
@@ -79,9 +84,16 @@ func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, e
 	}, func() (*proto.Result, error) { return g.cfg.Store.Txn(ctx, r) })
 }
 
-// ReadLease runs a read of a lease's keys, which checks its own permission, in its turn.
+// ReadLease runs a read of a lease's keys in its turn. Their number decides at which gate it waits, which the metrics
+// show, so that needs permission too.
 func (g *Guard) ReadLease(ctx context.Context, id proto.LeaseID, run func() (*proto.Result, error)) (
 	*proto.Result, error) {
+	err := g.require(ctx, clusterWide, "LeaseTimeToLive", func(p *authactor.Policy, who proto.Identity) error {
+		return p.CheckLeaseRead(who, id, g.cfg.Store)
+	}, audit.Target{Lease: int64(id)})
+	if err != nil {
+		return nil, err
+	}
 	return g.cfg.Intake.Read(ctx, g.cfg.Intake.KindOfLease(id), run)
 }
 
@@ -115,7 +127,7 @@ func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Ho
 // ReadAuth answers a question about users and roles from the published policy. It needs no entry, so anonymous calls
 // of AuthStatus do not grow the WAL.
 func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
-	return g.read(ctx, intake.ExemptRead, func() error {
+	return g.read(ctx, exemptRead, func() error {
 		_, err := g.permitEntry(ctx, r)
 		return err
 	}, func() (*proto.Result, error) {
@@ -125,7 +137,13 @@ func (g *Guard) ReadAuth(ctx context.Context, r *pb.InternalRaftRequest) (*proto
 	})
 }
 
-// ValuesReturned is that of the Intake. It reveals nothing to the caller, so it needs no permission.
-func (g *Guard) ValuesReturned(r *pb.InternalRaftRequest) int64 {
-	return g.cfg.Intake.ValuesReturned(r)
+// ValuesReturned is that of the Intake, for a write that is permitted. The number shows in the metrics of memory.
+func (g *Guard) ValuesReturned(ctx context.Context, r *pb.InternalRaftRequest) (int64, error) {
+	if !intake.MayReturnValues(r) {
+		return 0, nil // most writes are checked only once
+	}
+	if _, err := g.permitEntry(ctx, r); err != nil {
+		return 0, redirectIfUnchecked(ctx, err)
+	}
+	return g.cfg.Intake.ValuesReturned(r), nil
 }

@@ -207,7 +207,10 @@ func (fakeStore) CheckPrefixQuotas(*pb.InternalRaftRequest) error { return nil }
 func (fakeStore) LeaseKeys(id proto.LeaseID) [][]byte             { return leaseKeys[id] }
 func (fakeStore) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte]  { return slices.Values(leaseKeys[id]) }
 
-func (fakeStore) CountFrom(*pb.RangeRequest, []byte) (int64, error) { return 1, nil }
+func (f fakeStore) CountFrom(*pb.RangeRequest, []byte) (int64, error) {
+	f.rig.reached = append(f.rig.reached, "CountFrom")
+	return 100, nil
+}
 
 func (fakeStore) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
 

@@ -49,43 +49,60 @@ func (in *Intake) KindOfLease(id proto.LeaseID) ReadKind {
 
 // ValuesReturned returns how many values the ranges of a write would return now, or 0 if they are few.
 func (in *Intake) ValuesReturned(r *pb.InternalRaftRequest) int64 {
-	values := in.valuesDeleted(r.DeleteRange) + in.valuesOfTxn(r.Txn)
+	return keyCounter(in.countKeys).valuesReturned(r)
+}
+
+// MayReturnValues reports whether ValuesReturned can be above 0. It looks only at the request.
+func MayReturnValues(r *pb.InternalRaftRequest) bool {
+	return keyCounter(func(_, _ []byte) int64 { return fewValues + 1 }).valuesReturned(r) > 0
+}
+
+func (in *Intake) countKeys(key, end []byte) int64 {
+	keys, _ := in.cfg.Store.CountFrom(&pb.RangeRequest{Key: key, RangeEnd: end}, key) // apply reports an error
+	return keys
+}
+
+// keyCounter returns the number of keys in a range.
+type keyCounter func(key, end []byte) int64
+
+func (count keyCounter) valuesReturned(r *pb.InternalRaftRequest) int64 {
+	values := count.valuesDeleted(r.DeleteRange) + count.valuesOfTxn(r.Txn)
 	if values <= fewValues {
 		return 0
 	}
 	return values
 }
 
-func (in *Intake) valuesOfTxn(t *pb.TxnRequest) int64 {
+func (count keyCounter) valuesOfTxn(t *pb.TxnRequest) int64 {
 	if t == nil {
 		return 0
 	}
-	return max(in.valuesOfOps(t.Success), in.valuesOfOps(t.Failure))
+	return max(count.valuesOfOps(t.Success), count.valuesOfOps(t.Failure))
 }
 
-func (in *Intake) valuesOfOps(ops []*pb.RequestOp) (values int64) {
+func (count keyCounter) valuesOfOps(ops []*pb.RequestOp) (values int64) {
 	for _, op := range ops {
-		values += in.valuesRead(op.GetRequestRange()) + in.valuesDeleted(op.GetRequestDeleteRange()) +
-			in.valuesOfTxn(op.GetRequestTxn())
+		values += count.valuesRead(op.GetRequestRange()) + count.valuesDeleted(op.GetRequestDeleteRange()) +
+			count.valuesOfTxn(op.GetRequestTxn())
 	}
 	return values
 }
 
-func (in *Intake) valuesDeleted(r *pb.DeleteRangeRequest) int64 {
+func (count keyCounter) valuesDeleted(r *pb.DeleteRangeRequest) int64 {
 	if !r.GetPrevKv() {
 		return 0
 	}
-	return in.valuesRead(&pb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd})
+	return count.valuesRead(&pb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd})
 }
 
-func (in *Intake) valuesRead(r *pb.RangeRequest) int64 {
+func (count keyCounter) valuesRead(r *pb.RangeRequest) int64 {
 	if len(r.GetRangeEnd()) == 0 || r.CountOnly || r.KeysOnly {
 		return 0
 	}
 	if r.Limit > 0 && r.Limit <= fewValues {
 		return r.Limit // the recipes for locks
 	}
-	keys, _ := in.cfg.Store.CountFrom(&pb.RangeRequest{Key: r.Key, RangeEnd: r.RangeEnd}, r.Key) // apply reports an error
+	keys := count(r.Key, r.RangeEnd)
 	if r.Limit > 0 {
 		return min(keys, r.Limit)
 	}
