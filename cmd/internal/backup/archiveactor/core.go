@@ -191,7 +191,7 @@ func (c *core) beginRound() {
 		c.lose(c.chain.damage)
 	case c.chain.pending != nil:
 		c.round.backlog = true
-		c.emit(run{uploadSegment{*c.chain.pending, c.headCheck()}})
+		c.uploadPending()
 	case c.otherChainsDue():
 		c.checkOtherChains()
 	default:

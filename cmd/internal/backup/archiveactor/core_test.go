@@ -35,6 +35,7 @@ import (
 //	start m=N new-history                               gives it another log, as after a restore
 //	base m=N                                            asks for a base
 //	swap, fill                                          mounts another store or the first again; allows no more objects
+//	overwrite                                           the store loses its conditional writes
 //	swap late                                           the last segment's upload reaches the other store
 //	damage object=PATTERN [flip]                        empties the last object that matches, or changes its last byte
 //	misdirect number=N                                  adds a segment of another store to the chain of member 1
@@ -121,6 +122,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.addMisdirected(id)
 	case "objects":
 		fmt.Fprintln(&s.out, randomID.ReplaceAllString(strings.Join(s.store.Names(), "\n"), "Z"))
+	case "overwrite":
+		s.store.Overwrites = true
 	case "fill":
 		s.store.room = len(s.store.Names())
 	case "status":

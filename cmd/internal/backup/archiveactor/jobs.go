@@ -2,6 +2,7 @@ package archiveactor
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -118,9 +119,13 @@ func (w *worker) probe(ctx context.Context) (m probed) {
 			m.bootstrap = kind
 		}
 	}
-	// Exclusive depends on the type of the store, which objectstore.Observed hides.
-	m.exclusive, m.err = objectstore.Exclusive(ctx, w.cfg.Store, archive.MarkerName, []byte(archive.Marker))
+	m.exclusive, m.err = w.exclusive(ctx)
 	return m
+}
+
+func (w *worker) exclusive(ctx context.Context) (bool, error) {
+	// Exclusive depends on the type of the store, which objectstore.Observed hides.
+	return objectstore.Exclusive(ctx, w.cfg.Store, archive.MarkerName, []byte(archive.Marker))
 }
 
 func (w *worker) saveOrigin(ctx context.Context, kind archive.OriginKind) error {
@@ -247,6 +252,11 @@ func (w *worker) checkHead(ctx context.Context, j checkHead) error {
 }
 
 func (w *worker) uploadSegment(ctx context.Context, j uploadSegment) error {
+	if j.contested {
+		if exclusive, err := w.exclusive(ctx); !exclusive {
+			return cmp.Or(err, errNotExclusive)
+		}
+	}
 	if err := w.checkHead(ctx, j.after); err != nil {
 		return err
 	}

@@ -211,6 +211,8 @@ type (
 	uploadSegment struct {
 		object archive.Object
 		after  checkHead
+		// contested says that another member may write the same name, so that the store is probed first.
+		contested bool
 	}
 	segmentUploaded struct{ outcome }
 

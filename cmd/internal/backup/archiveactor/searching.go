@@ -93,10 +93,15 @@ func (c *core) onProbed(m probed) {
 	c.search.owner = c.cfg.Cluster.String()
 	c.bootstrap = cmp.Or(c.bootstrap, m.bootstrap)
 	if !m.exclusive {
-		c.search.owner += "-" + c.cfg.Member.String()
-		c.emit(note{kind: noteNotExclusive})
+		c.stopSharing()
 	}
 	c.emit(run{listChains{}})
+}
+
+// stopSharing gives the member chains of its own, until its next start.
+func (c *core) stopSharing() {
+	c.search.owner += "-" + c.cfg.Member.String()
+	c.emit(note{kind: noteNotExclusive})
 }
 
 func (c *core) onListed(m chainsListed) {

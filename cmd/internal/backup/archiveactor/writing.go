@@ -90,7 +90,28 @@ func (c *core) upload(m segmentBuilt, backlog bool) {
 	}
 	c.chain.pending, c.round.backlog = &m.object, backlog
 	c.built = builtSegment{m.object.Header.Checksum, c.drafted}
-	c.emit(run{uploadSegment{m.object, c.headCheck()}})
+	c.uploadPending()
+}
+
+// errNotExclusive ends a contested upload before it has written anything.
+var errNotExclusive = errors.New("the store no longer has conditional writes")
+
+// uploadPending has the store probed again before the member takes over or begins a shared chain. If the store has lost
+// its conditional writes since the start, two members would otherwise overwrite each other's segments. The writer needs
+// no probe, because all others then leave the chain to it.
+func (c *core) uploadPending() {
+	contested := c.state != writing && c.search.owner == c.cfg.Cluster.String()
+	c.emit(run{uploadSegment{object: *c.chain.pending, after: c.headCheck(), contested: contested}})
+}
+
+func (c *core) onNotExclusive() {
+	c.stopSharing()
+	if c.chain.head != nil {
+		c.leave(errNotExclusive.Error())
+		return
+	}
+	c.chain.pending = nil
+	c.repeatRound()
 }
 
 // onUploaded takes the store's answer to the pending segment. If its name is taken, the next round reads the segment
@@ -100,6 +121,9 @@ func (c *core) onUploaded(err error) {
 	if errors.Is(err, objectstore.ErrExists) {
 		c.chain.pending, c.chain.lostRace = nil, inChain
 		c.closeRound(inChain, nil)
+		return
+	} else if errors.Is(err, errNotExclusive) {
+		c.onNotExclusive()
 		return
 	} else if archive.Unusable(err) {
 		c.lose(err)

@@ -37,8 +37,8 @@ type bucket struct {
 	region atomic.Pointer[string]
 	// unconditional is set once the server has refused If-None-Match and accepted the same request without it.
 	unconditional atomic.Bool
-	// enforced is set once the server has refused a write because of If-None-Match.
-	enforced atomic.Bool
+	// enforced counts the writes that the server has refused because of If-None-Match.
+	enforced atomic.Int64
 }
 
 func openBucket(location, credentialsFile string) (Store, error) {
@@ -106,7 +106,7 @@ func (b *bucket) put(ctx context.Context, name string, data []byte, conditional 
 		_, err := c.PutObject(ctx, b.config.bucket, b.config.prefix+name, bytes.NewReader(data), int64(len(data)),
 			base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(sha256Sum[:]), options)
 		if minio.ToErrorResponse(err).StatusCode == http.StatusPreconditionFailed {
-			b.enforced.Store(true)
+			b.enforced.Add(1)
 			return ErrExists
 		}
 		return err

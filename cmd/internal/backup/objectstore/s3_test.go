@@ -142,6 +142,19 @@ func TestS3_ExclusiveDespiteRetries(t *testing.T) {
 	}
 }
 
+func TestS3_ExclusiveFollowsAServerThatChanges(t *testing.T) {
+	t.Parallel()
+	f := s3test.NewFake(t)
+	s := open(t, f.URL(""))
+	for _, conditions := range []s3test.Conditions{s3test.Enforce, s3test.Ignore, s3test.Enforce} {
+		f.Set(s3test.Behavior{Conditions: conditions})
+		got, err := objectstore.Exclusive(t.Context(), s, "marker", []byte("data"))
+		if err != nil || got != (conditions == s3test.Enforce) {
+			t.Errorf("conditions %d: got %t, %v", conditions, got, err)
+		}
+	}
+}
+
 func TestS3_RefusalsAreNotMissingObjects(t *testing.T) {
 	t.Parallel()
 	f := s3test.NewFake(t)
