@@ -29,10 +29,14 @@ const (
 	slowDiskName = "slow-disk"
 	// slowSeconds is how long the disks are slow.
 	slowSeconds = 60
+	// slowSecondsMin leaves enough puts for a snapshot at any scale.
+	slowSecondsMin = 30
 	// slowInterval separates the starts of two puts, and of two gets. Neither waits for the one before.
 	slowInterval = 230 * time.Millisecond
 	slowLeases   = 6
 	slowLeaseTTL = 10
+	// setUpEntries is more than a cluster has in its log before its disks get slow.
+	setUpEntries = 40
 )
 
 var slowColumns = []struct{ key, title string }{
@@ -107,11 +111,15 @@ func playSlowDisks(t *runner.Trial) error {
 	rows := slowRows()
 	clusters, loads := make([]runner.Cluster, len(rows)), make([]slowLoad, len(rows))
 	defer func() { slices.Concat(clusters...).Close() }()
+	length := time.Duration(t.Count(slowSeconds, slowSecondsMin)) * time.Second
+	// A snapshot has syncs of its own. This load would take 40 minutes to reach one at the default count.
+	snapshotMidway := fmt.Sprint("--snapshot-count=", setUpEntries+int(length/slowInterval)/2)
 	var starts errgroup.Group
 	starts.SetLimit(clustersAtOnce)
 	for i, r := range rows {
 		starts.Go(func() (err error) {
-			options := harness.Options{Dir: filepath.Join(filepath.Dir(t.Server.Dir), fmt.Sprint(i)), SlowDisk: true}
+			options := harness.Options{Dir: filepath.Join(filepath.Dir(t.Server.Dir), fmt.Sprint(i)), SlowDisk: true,
+				Args: []string{snapshotMidway}}
 			clusters[i], err = runner.StartCluster(options, clustertest.Of(r.members, t.Server.Kind)...)
 			if err != nil {
 				return err
@@ -124,7 +132,7 @@ func playSlowDisks(t *runner.Trial) error {
 		return err
 	}
 	var group sync.WaitGroup
-	errs, length := make([]error, len(rows)), time.Duration(t.Count(slowSeconds, 1))*time.Second
+	errs := make([]error, len(rows))
 	for i, r := range rows {
 		group.Go(func() { errs[i] = loads[i].run(t.Ctx, clusters[i], r, length) })
 	}
@@ -193,7 +201,17 @@ func (l *slowLoad) run(ctx context.Context, c runner.Cluster, row slowRow, lengt
 		return err
 	}
 	l.elections, l.lostLeases = leased.Header.RaftTerm-term, slowLeases-leased.Count
-	return nil
+	return requireSnapshot(c[row.slow[0]])
+}
+
+// requireSnapshot keeps troupe's figures from looking good only because the run has not reached a snapshot. etcd may
+// fail too many puts to get there.
+func requireSnapshot(member *harness.Server) error {
+	files, err := filepath.Glob(filepath.Join(member.Dir, "member", "snap", "*.snap"))
+	if err == nil && len(files) == 0 && member.Kind != harness.Etcd {
+		return fmt.Errorf("the member in %s has saved no snapshot", member.Dir)
+	}
+	return err
 }
 
 // keepLeases attaches a key to each lease. Each has its own keepalive stream, so that they spread over the members.
