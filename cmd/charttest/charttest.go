@@ -3,12 +3,11 @@ package charttest
 
 import (
 	"context"
-	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"regexp"
 	"strings"
+
+	"troupe/cmd/internal/condatest"
 )
 
 // Helm returns the path of helm. If that is not on PATH, micromamba installs it into the user's cache directory.
@@ -16,20 +15,7 @@ func Helm(ctx context.Context) (string, error) {
 	if path, err := exec.LookPath("helm"); err == nil {
 		return path, nil
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "troupe-helm")
-	if path, err := exec.LookPath(dir + "/bin/helm"); err == nil {
-		return path, nil
-	}
-	out, err := exec.CommandContext(ctx, "micromamba", "create", "-q", "-y", "-p", dir, "--override-channels",
-		"-c", "conda-forge", "kubernetes-helm").CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("helm is not on PATH, and installing it failed: %w\n%s", err, out)
-	}
-	return dir + "/bin/helm", nil
+	return condatest.Install(ctx, "troupe-helm", "kubernetes-helm", "helm")
 }
 
 // PodSpec holds the fields of a pod that the tests act on.

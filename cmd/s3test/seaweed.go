@@ -8,12 +8,13 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"troupe/cmd/internal/condatest"
 )
 
 const (
@@ -126,31 +127,5 @@ func findWeed() (string, error) {
 	if weed := os.Getenv("TROUPE_TEST_WEED"); weed != "" {
 		return filepath.Abs(weed)
 	}
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		return "", err
-	}
-	if err := os.MkdirAll(cache, 0o755); err != nil {
-		return "", err
-	}
-	dir := filepath.Join(cache, "troupe-seaweedfs-"+seaweedVersion)
-	// The tests of several packages may get here at once.
-	lock, err := os.Create(dir + ".lock")
-	if err != nil {
-		return "", err
-	}
-	defer lock.Close()
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return "", err
-	}
-	weed := filepath.Join(dir, "bin", "weed")
-	if _, err := os.Stat(weed); err == nil {
-		return weed, nil
-	}
-	out, err := exec.Command("micromamba", "create", "-q", "-y", "-p", dir,
-		"--override-channels", "-c", "conda-forge", "seaweedfs="+seaweedVersion).CombinedOutput()
-	if err != nil {
-		return "", fmt.Errorf("installing SeaweedFS: %w\n%s", err, out)
-	}
-	return weed, nil
+	return condatest.Install(context.Background(), "troupe-seaweedfs-"+seaweedVersion, "seaweedfs="+seaweedVersion, "weed")
 }
