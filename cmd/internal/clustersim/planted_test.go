@@ -87,6 +87,7 @@ func requireFound(t *testing.T, coreDir string, mistakes []mistake) {
 	program := buildWithMistakes(t, coreDir, mistakes)
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
+			t.Parallel() // each runs the simulator in processes of its own
 			for seed := 1; seed <= plantedSeedsMax; seed += plantedBatch {
 				output, _ := runPlanted(t, program, m, m.name, seed) // the output tells which checker has failed
 				for line := range strings.Lines(output) {

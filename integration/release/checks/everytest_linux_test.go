@@ -1,0 +1,134 @@
+//go:build slow
+
+package checks
+
+import (
+	"go/build"
+	"io/fs"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+var (
+	testFunction = regexp.MustCompile(`\nfunc ((?:Test|Fuzz|Example)\w*)\(`)
+	// ofSubtests finds the alternatives of a -skip pattern that leave the test itself running.
+	ofSubtests = regexp.MustCompile(`[^|]*/[^|]*`)
+)
+
+func TestRelease_RunsEveryTest(t *testing.T) {
+	r := newRepository(t)
+	tree := readTree(t, r)
+	r.commit()
+	if out := r.release(""); !strings.Contains(out, "; dearer than baseline: lists |") {
+		t.Errorf("the table does not name the costs that have risen:\n%s", out)
+	}
+	if len(tree.tests) < 500 {
+		t.Fatalf("found only %d files of tests", len(tree.tests))
+	}
+	calls := r.callsOf("go")
+	inputs := rowInputs(t)
+	for file, names := range tree.tests {
+		missing := slices.Clone(names)
+		for _, c := range calls {
+			if !tree.compiles(t, c, file) || c.flag("-run") == "Peers" { // which only builds etcd
+				continue
+			}
+			if !slices.ContainsFunc(inputs[c.row], func(input string) bool { return within(file, input) }) {
+				t.Errorf("the row %s tests %s: add its folder to the row's inputs in .ci/rows", c.row, file)
+			}
+			missing = slices.DeleteFunc(missing, c.selector())
+		}
+		if len(missing) > 0 {
+			t.Errorf("no row of .ci/release runs %v of %s", missing, file)
+		}
+	}
+}
+
+// sourceTree describes the real repository by paths from its root.
+type sourceTree struct {
+	// tests has the test functions of each file.
+	tests map[string][]string
+	// modules are the folders that have a go.mod.
+	modules []string
+}
+
+// readTree also copies the files that the scripts search for.
+func readTree(t *testing.T, into *repository) sourceTree {
+	tree := sourceTree{tests: map[string][]string{}}
+	must(t, fs.WalkDir(os.DirFS(root), ".", func(file string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil || file == ".":
+			return err
+		case entry.IsDir() && (entry.Name() == "testdata" || strings.HasPrefix(entry.Name(), ".")):
+			return fs.SkipDir
+		case entry.Name() == "go.mod":
+			tree.modules = append(tree.modules, path.Dir(file))
+			into.write(file, "")
+		case strings.HasSuffix(file, "_test.go"):
+			text := read(t, path.Join(root, file))
+			isMain := func(name string) bool { return name == "TestMain" }
+			tree.tests[file] = slices.DeleteFunc(captures(testFunction, text), isMain)
+			if strings.Contains(text, "//go:build long\n") || strings.Contains(text, "\nfunc Fuzz") {
+				into.write(file, text)
+			}
+		}
+		return nil
+	}))
+	return tree
+}
+
+// compiles reports whether a command's packages and tags include the file.
+func (tree sourceTree) compiles(t *testing.T, c call, file string) bool {
+	start := path.Clean(c.flag("-C"))
+	inOtherModule := func(module string) bool { return within(file, module) != within(start, module) }
+	if slices.ContainsFunc(tree.modules, inOtherModule) {
+		return false
+	}
+	dir := path.Dir(file)
+	namesDir := func(arg string) bool {
+		if !strings.HasPrefix(arg, ".") {
+			return arg == "troupe/"+dir
+		}
+		folder, below := strings.CutSuffix(arg, "/...")
+		folder = path.Join(start, folder)
+		return folder == dir || below && within(dir, folder)
+	}
+	fuzzesDir := start == dir && c.flag("-test.fuzz") != ""
+	if !fuzzesDir && !slices.ContainsFunc(c.args, namesDir) {
+		return false
+	}
+	tier := build.Default
+	tier.BuildTags = strings.Split(c.flag("-tags"), ",")
+	matches, err := tier.MatchFile(path.Join(root, dir), path.Base(file))
+	must(t, err)
+	return matches
+}
+
+// selector returns whether the command runs a test of a file that it compiles. A run with -short does not count, because
+// a test may skip in it.
+func (c call) selector() func(test string) bool {
+	run := regexp.MustCompile(c.flag("-run"))
+	skip := regexp.MustCompile(ofSubtests.ReplaceAllLiteralString(c.flag("-skip"), "^$"))
+	return func(test string) bool {
+		skipped := c.flag("-skip") != "" && skip.MatchString(test)
+		return run.MatchString(test) && !skipped && !slices.Contains(c.args, "-short")
+	}
+}
+
+func rowInputs(t *testing.T) map[string][]string {
+	inputs := map[string][]string{}
+	for line := range strings.Lines(read(t, root+"/.ci/rows")) {
+		if fields := strings.Fields(line); len(fields) > 3 && fields[0] != "#" {
+			inputs[fields[0]] = fields[3:]
+		}
+	}
+	return inputs
+}
+
+func within(file, folder string) bool {
+	return folder == "." || strings.HasPrefix(file+"/", folder+"/")
+}

@@ -1,0 +1,146 @@
+//go:build slow
+
+package checks
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// root is the root of the real repository.
+const root = "../../.."
+
+// repository is a scratch repository with the real scripts, in which nothing is built, tested or installed.
+type repository struct {
+	t          *testing.T
+	dir, calls string
+	env        []string
+}
+
+func newRepository(t *testing.T) *repository {
+	source, err := filepath.Abs(root)
+	must(t, err)
+	work := t.TempDir()
+	r := &repository{t: t, dir: work + "/repository", calls: work + "/calls"}
+	r.env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") })
+	r.env = append(r.env, "SOURCE="+source, "CALLS="+r.calls, "CAMPAIGN="+work+"/campaign", "CI=",
+		"REAL_PATH="+os.Getenv("PATH"), "PATH="+work+"/bin:"+os.Getenv("PATH"),
+		"REAL_CACHE="+os.Getenv("XDG_CACHE_HOME"), "XDG_CACHE_HOME="+work, "GIT_CONFIG_GLOBAL="+os.DevNull)
+	must(t, os.CopyFS(r.dir+"/.ci", os.DirFS(root+"/.ci")))
+	must(t, os.CopyFS(work+"/bin", os.DirFS("testdata")))
+	must(t, os.MkdirAll(r.dir+"/cmd/packaging", 0o755))
+	for _, program := range strings.Fields(`go gofmt gcc id apt-get micromamba chrt mountpoint promtool
+		qemu-aarch64-static`) {
+		must(t, os.Symlink("stand-in", work+"/bin/"+program))
+	}
+	for _, script := range []string{"release", "reproduce", "vulncheck"} {
+		must(t, os.Symlink(work+"/bin/stand-in", r.dir+"/cmd/packaging/"+script))
+	}
+	if out, err := exec.Command("go", "build", "-o", work, "troupe/integration/campaign").CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	r.git("init")
+	r.commit()
+	return r
+}
+
+func (r *repository) run(words ...string) (string, error) {
+	command := exec.CommandContext(r.t.Context(), words[0], words[1:]...)
+	command.Dir = r.dir
+	command.Env = r.env
+	out, err := command.CombinedOutput()
+	return string(out), err
+}
+
+func (r *repository) git(args ...string) string {
+	out, err := r.run(append([]string{"git", "-c", "user.name=test", "-c", "user.email=test@example.com"}, args...)...)
+	if err != nil {
+		r.t.Fatalf("git %v: %v\n%s", args, err, out)
+	}
+	return out
+}
+
+func (r *repository) write(name, text string) {
+	path := filepath.Join(r.dir, name)
+	must(r.t, os.MkdirAll(filepath.Dir(path), 0o755))
+	must(r.t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+// commit adds these files and all that were written, and returns the commit as the table shows it.
+func (r *repository) commit(newFiles ...string) string {
+	for _, name := range newFiles {
+		r.write(name, "new")
+	}
+	r.git("add", ".")
+	r.git("commit", "--allow-empty", "-m", "change")
+	return r.git("rev-parse", "HEAD")[:8]
+}
+
+// release runs the script. It must pass unless failing is set, which is a pattern of the commands that fail.
+func (r *repository) release(failing string, rows ...string) string {
+	r.t.Helper()
+	must(r.t, os.RemoveAll(r.calls))
+	must(r.t, os.Mkdir(r.calls, 0o755))
+	out, err := r.run(append([]string{"env", "FAILING=" + failing, "bash", ".ci/release"}, rows...)...)
+	if (err != nil) != (failing != "") {
+		logs, _ := r.run("sh", "-c", "tail .git/release-checks/*/*.failed") // there may be none
+		r.t.Fatalf("the script has ended with %v:\n%s\n%s", err, out, logs)
+	}
+	return out
+}
+
+// call is a test command that a row has run.
+type call struct {
+	row, daemon string
+	args        []string
+}
+
+// callsOf returns the calls of go or of the simulator in the last release.
+func (r *repository) callsOf(program string) (calls []call) {
+	files, err := filepath.Glob(filepath.Join(r.calls, program+".*"))
+	must(r.t, err)
+	for _, file := range files {
+		lines := strings.Split(strings.TrimSuffix(read(r.t, file), "\n"), "\n")
+		calls = append(calls, call{row: lines[0], daemon: lines[1], args: lines[2:]})
+	}
+	return calls
+}
+
+// flag returns the value of a flag, or "".
+func (c call) flag(name string) string {
+	for i, arg := range c.args {
+		if arg == name {
+			return c.args[i+1]
+		}
+		if value, found := strings.CutPrefix(arg, name+"="); found {
+			return value
+		}
+	}
+	return ""
+}
+
+// captures returns the first group of every match.
+func captures(pattern *regexp.Regexp, text string) (all []string) {
+	for _, match := range pattern.FindAllStringSubmatch(text, -1) {
+		all = append(all, match[1])
+	}
+	return all
+}
+
+func read(t *testing.T, path string) string {
+	text, err := os.ReadFile(path)
+	must(t, err)
+	return string(text)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
