@@ -108,8 +108,8 @@ func (tree sourceTree) compiles(t *testing.T, c call, file string) bool {
 	return matches
 }
 
-// selector returns whether the command runs a test of a file that it compiles. A run with -short does not count, because
-// a test may skip in it.
+// selector returns whether the command runs a test of a file that it compiles. A run with -short does not count,
+// because a test may skip in it.
 func (c call) selector() func(test string) bool {
 	run := regexp.MustCompile(c.flag("-run"))
 	skip := regexp.MustCompile(ofSubtests.ReplaceAllLiteralString(c.flag("-skip"), "^$"))
