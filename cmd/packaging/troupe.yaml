@@ -2,6 +2,7 @@
 # TROUPE_* variables. Restart the service after a change, one member at a time.
 #
 # Unchanged, it runs a single member on localhost:2379. The commented settings are examples.
+# For a cluster with TLS, `troupectl init NAME=HOST...` writes the certificates and a file to replace this one.
 
 data-dir: /var/lib/troupe/data
 
@@ -22,7 +23,8 @@ data-dir: /var/lib/troupe/data
 #initial-cluster-state: new
 
 # TLS. Without it, anyone who can reach the ports can read and change all data. Change the URLs above to https, and
-# make the files readable by the user troupe.
+# make the files readable by the user troupe. The peer CA must sign only the members' peer certificates: whoever has
+# one can read and change all data, whatever the users and roles say.
 #client-transport-security:
 #  cert-file: /etc/troupe/server.crt
 #  key-file: /etc/troupe/server.key
@@ -31,7 +33,7 @@ data-dir: /var/lib/troupe/data
 #peer-transport-security:
 #  cert-file: /etc/troupe/peer.crt
 #  key-file: /etc/troupe/peer.key
-#  trusted-ca-file: /etc/troupe/ca.crt
+#  trusted-ca-file: /etc/troupe/peer-ca.crt
 #  client-cert-auth: true
 
 # Space. Old revisions are kept until a compaction, and writes are refused at the quota (2 GiB by default).

@@ -45,6 +45,7 @@ func TestConfig_ExamplesFormACluster(t *testing.T) {
 			"/var/lib/troupe", dir, "/var/log/troupe", dir, "/etc/troupe/ca.crt", s.Certs.CA,
 			"/etc/troupe/server.crt", s.Certs.Cert, "/etc/troupe/server.key", s.Certs.Key,
 			"/etc/troupe/peer.crt", s.Certs.Cert, "/etc/troupe/peer.key", s.Certs.Key,
+			"/etc/troupe/peer-ca.crt", s.Certs.CA,
 		).Replace(uncomment(t, read(t, "../../../cmd/packaging/troupe.yaml"), i, s.URL, peers))
 		path := filepath.Join(dir, "troupe.yaml")
 		must(t, os.WriteFile(path, []byte(config), 0o600))
@@ -56,6 +57,13 @@ func TestConfig_ExamplesFormACluster(t *testing.T) {
 		if s.Log().Contains("unknown key") {
 			t.Errorf("the file has an unknown key:\n%s", strings.Join(s.Log().Lines(), "\n"))
 		}
+	}
+}
+
+func TestConfig_PeersHaveTheirOwnCA(t *testing.T) {
+	config := read(t, "../../../cmd/packaging/troupe.yaml")
+	if cas := regexp.MustCompile(`trusted-ca-file: .*`).FindAllString(config, -1); len(cas) != 2 || cas[0] == cas[1] {
+		t.Errorf("the two ports must trust different CAs: %q", cas)
 	}
 }
 
