@@ -29,6 +29,7 @@ import (
 	"troupe/cmd/troupectl/internal/maintenance"
 	"troupe/cmd/troupectl/internal/membercmd"
 	"troupe/cmd/troupectl/internal/mirror"
+	"troupe/cmd/troupectl/internal/setupcmd"
 	"troupe/cmd/troupectl/internal/snapshot"
 	"troupe/cmd/troupectl/internal/top"
 )
@@ -52,6 +53,7 @@ func newRoot() (*cobra.Command, *cli.Env) {
 			"Each global flag can also be set by a variable, such as ETCDCTL_ENDPOINTS for --endpoints.",
 	}
 	e := cli.New(root)
+	addGroup(root, "Set up a cluster:", setupcmd.Init(e), setupcmd.Cert(e))
 	addGroup(root, "Read and write keys:", kv.Put(e), kv.Get(e), kv.Del(e), kv.Txn(e), kv.Watch(e), kv.History(e))
 	addGroup(root, "Coordinate clients:", leasecmd.Command(e), lockcmd.Lock(e), lockcmd.Elect(e))
 	addGroup(root, "Control access:", authcmd.User(e), authcmd.Role(e), authcmd.Auth(e), enableauth.Command(e))

@@ -1,0 +1,291 @@
+package clusterdir
+
+import (
+	"cmp"
+	"crypto"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// memberPrefix begins a member's common name. A client's name has no colon, so no member passes for a user.
+const memberPrefix = "member:"
+
+// Kind is what a certificate is for.
+type Kind string
+
+// A member has a Server certificate for its client port, and a Peer certificate. Only the latter is from the peer CA.
+const (
+	CA     Kind = "ca"
+	Server Kind = "server"
+	Peer   Kind = "peer"
+	Client Kind = "client"
+)
+
+var usages = map[Kind][]x509.ExtKeyUsage{
+	Server: {x509.ExtKeyUsageServerAuth},
+	Peer:   {x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	Client: {x509.ExtKeyUsageClientAuth},
+}
+
+// CertFile returns the name of the certificate's file.
+func (k Kind) CertFile() string { return string(k) + ".crt" }
+
+// KeyFile returns the name of the key's file.
+func (k Kind) KeyFile() string { return string(k) + ".key" }
+
+// Certificate describes a certificate that a CA has signed.
+type Certificate struct {
+	Name    string    `json:"name"`
+	Kind    Kind      `json:"kind"`
+	Serial  string    `json:"serial"`
+	Expires time.Time `json:"expires"`
+	Revoked bool      `json:"revoked"`
+	Hosts   []string  `json:"hosts,omitempty"`
+
+	public crypto.PublicKey
+}
+
+// Certificates returns the CAs, and then the newest certificate of each name and kind.
+func (d *Dir) Certificates() []Certificate {
+	var authorities, leaves []Certificate
+	for _, a := range []*authority{d.clientCA, d.peerCA} {
+		authorities = append(authorities, d.describe(a, a.certificate))
+		for _, issued := range slices.Backward(a.issued[1:]) {
+			leaves = append(leaves, d.describe(a, issued))
+		}
+	}
+	order := func(a, b Certificate) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind)) }
+	slices.SortStableFunc(leaves, order)
+	return append(authorities, slices.CompactFunc(leaves, func(a, b Certificate) bool { return order(a, b) == 0 })...)
+}
+
+func (d *Dir) describe(a *authority, issued *x509.Certificate) Certificate {
+	name, isMember := strings.CutPrefix(issued.Subject.CommonName, memberPrefix)
+	c := Certificate{Name: name, Serial: issued.SerialNumber.Text(16), Expires: issued.NotAfter,
+		Revoked: a.revoked(issued), Hosts: slices.Clone(issued.DNSNames), public: issued.PublicKey}
+	for _, ip := range issued.IPAddresses {
+		c.Hosts = append(c.Hosts, ip.String())
+	}
+	switch {
+	case issued.IsCA:
+		c.Name = filepath.Base(a.stem)
+		c.Kind = CA
+	case a == d.peerCA:
+		c.Kind = Peer
+	case isMember:
+		c.Kind = Server
+	default:
+		c.Kind = Client
+	}
+	return c
+}
+
+// Held returns the unrevoked certificates of the named members and clients, or of all without a name.
+func (d *Dir) Held(names ...string) []Certificate {
+	return slices.DeleteFunc(d.Certificates(), func(c Certificate) bool {
+		return c.Kind == CA || c.Revoked || len(names) > 0 && !slices.Contains(names, c.Name)
+	})
+}
+
+// AddClient writes the folder of a client, which acts as the user of its name.
+func (d *Dir) AddClient(name string, days int) error {
+	folder := d.ClientFolder(name)
+	if err := cmp.Or(checkName(name), d.checkUnused(name, folder), d.checkSigners(Client)); err != nil {
+		return err
+	}
+	trusted := encodeCertificates(d.clientCA.certificate)
+	if err := writeFile(filepath.Join(folder, CAFile), trusted, publicMode); err != nil {
+		return err
+	}
+	return d.issueWithKey(Certificate{Name: name, Kind: Client}, days)
+}
+
+// AddMember writes the folder of a member that joins the running cluster.
+func (d *Dir) AddMember(m Member, days int) error {
+	members := append(slices.Clone(d.Members), m)
+	err := cmp.Or(d.checkUnused(m.Name, d.MemberFolder(m.Name)), checkMembers(members), d.checkSigners(Server, Peer))
+	if err != nil {
+		return err
+	}
+	d.Members = members
+	if err := d.writeMember(m, joining, days); err != nil {
+		return err
+	}
+	return d.saveMembers()
+}
+
+func (d *Dir) checkUnused(name, folder string) error {
+	if len(d.Held(name)) > 0 {
+		return fmt.Errorf("%s already has a certificate; renew it, or revoke it first to get a new key", name)
+	}
+	if _, err := os.Lstat(folder); !errors.Is(err, fs.ErrNotExist) {
+		return cmp.Or(err, fmt.Errorf("%s exists; move it away, or choose another name", folder))
+	}
+	return nil
+}
+
+// checkSigners finds a missing key or an expired CA before anything is written.
+func (d *Dir) checkSigners(kinds ...Kind) error {
+	for _, kind := range kinds {
+		if _, err := d.issuer(kind).signer(d.now); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *Dir) issuer(kind Kind) *authority {
+	if kind == Peer {
+		return d.peerCA
+	}
+	return d.clientCA
+}
+
+func (d *Dir) folder(c Certificate) string {
+	if c.Kind == Client {
+		return d.ClientFolder(c.Name)
+	}
+	return d.MemberFolder(c.Name)
+}
+
+func (d *Dir) writeMember(m Member, how arrival, days int) error {
+	for name, data := range map[string][]byte{
+		ConfigFile: d.config(m, how),
+		CAFile:     encodeCertificates(d.clientCA.certificate),
+		PeerCAFile: encodeCertificates(d.peerCA.certificate),
+	} {
+		if err := writeFile(filepath.Join(d.MemberFolder(m.Name), name), data, publicMode); err != nil {
+			return err
+		}
+	}
+	for _, kind := range []Kind{Server, Peer} {
+		if err := d.issueWithKey(Certificate{Name: m.Name, Kind: kind, Hosts: m.hosts(kind)}, days); err != nil {
+			return err
+		}
+	}
+	return d.writeCRLs(m)
+}
+
+func (d *Dir) writeCRLs(m Member) error {
+	return errors.Join(
+		writeFile(filepath.Join(d.MemberFolder(m.Name), ClientCRLFile), d.clientCA.encodeCRL(), publicMode),
+		writeFile(filepath.Join(d.MemberFolder(m.Name), PeerCRLFile), d.peerCA.encodeCRL(), publicMode))
+}
+
+func (d *Dir) issueWithKey(c Certificate, days int) error {
+	key, err := createKey(filepath.Join(d.folder(c), c.Kind.KeyFile()))
+	if err != nil {
+		return err
+	}
+	c.public = key.Public()
+	return d.issue(c, days)
+}
+
+// issue writes a new certificate with the name, kind, hosts and public key of c.
+func (d *Dir) issue(c Certificate, days int) error {
+	template := &x509.Certificate{Subject: pkix.Name{CommonName: c.Name}, BasicConstraintsValid: true,
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: usages[c.Kind]}
+	if c.Kind != Client {
+		template.Subject.CommonName = memberPrefix + c.Name
+	}
+	for _, host := range slices.Compact(slices.Sorted(slices.Values(c.Hosts))) {
+		if ip := net.ParseIP(host); ip != nil {
+			template.IPAddresses = append(template.IPAddresses, ip)
+		} else {
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	issued, err := d.issuer(c.Kind).issue(template, c.public, d.now, days)
+	if err != nil {
+		return err
+	}
+	return writeFile(filepath.Join(d.folder(c), c.Kind.CertFile()), encodeCertificates(issued), publicMode)
+}
+
+// Renew replaces the certificates that Held returns for the names. Those of one member can gain further addresses. The
+// keys stay, so that no moment of a delivery pairs a certificate with the wrong key.
+func (d *Dir) Renew(names, further []string, days int) error {
+	for _, name := range names {
+		if len(d.Held(name)) == 0 {
+			return fmt.Errorf("no member or client in %s is named %q, or it is revoked", d.Path, name)
+		}
+	}
+	held := d.Held(names...)
+	if len(further) > 0 && (len(names) != 1 || held[0].Kind == Client) {
+		return errors.New("--add-address needs the name of one member")
+	}
+	further, err := parseHosts(further)
+	for _, c := range held {
+		err = cmp.Or(err, d.checkSigners(c.Kind))
+	}
+	if err != nil {
+		return err
+	}
+	for _, c := range held {
+		c.Hosts = append(c.Hosts, further...)
+		if err := d.issue(c, days); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Revoke revokes every certificate that a name has had, because renewed ones share their key. It sets the name's
+// folder aside, drops it from the members, and returns its newest certificates. Repeating it finishes a failed run.
+func (d *Dir) Revoke(name string) ([]Certificate, error) {
+	newest := d.Held(name)
+	if len(newest) == 0 {
+		newest = slices.DeleteFunc(d.Certificates(), func(c Certificate) bool { return c.Kind == CA || c.Name != name })
+	}
+	remaining := slices.DeleteFunc(slices.Clone(d.Members), func(m Member) bool { return m.Name == name })
+	switch {
+	case len(newest) == 0:
+		return nil, fmt.Errorf("no member or client in %s is named %q", d.Path, name)
+	case len(remaining) == 0:
+		return nil, fmt.Errorf("%s is the only member; add another first", name)
+	}
+	for i, c := range newest {
+		if err := d.revokeAll(c); err != nil {
+			return nil, err
+		}
+		newest[i].Revoked = true
+	}
+	for _, m := range remaining {
+		if err := d.writeCRLs(m); err != nil {
+			return nil, err
+		}
+	}
+	if len(remaining) == len(d.Members) {
+		return newest, nil
+	}
+	d.Members = remaining
+	return newest, d.saveMembers()
+}
+
+// revokeAll revokes c and its predecessors, and sets their folder aside.
+func (d *Dir) revokeAll(c Certificate) error {
+	a := d.issuer(c.Kind)
+	all := slices.DeleteFunc(slices.Clone(a.issued[1:]), func(issued *x509.Certificate) bool {
+		return d.describe(a, issued).Name != c.Name
+	})
+	if err := a.revoke(all, d.now); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(d.file(revokedFolder), folderMode); err != nil {
+		return err
+	}
+	err := os.Rename(d.folder(c), filepath.Join(d.file(revokedFolder), fmt.Sprintf("%s-%.8s", c.Name, c.Serial)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,221 @@
+// Package clusterdir keeps the directory in which an administrator holds a cluster's CAs, certificates and settings.
+// It opens no connection.
+//
+//	admin.env      variables for troupectl and etcdctl, with root's certificate
+//	ca/            both CAs, all certificates that they have signed or revoked, and cluster.json
+//	members/NAME/  a member's /etc/troupe
+//	clients/NAME/  a client's certificate and key, and the CA's certificate
+//	revoked/       the folders of revoked members and clients
+//
+// Only ca/ is state. The administrator may edit the other folders, or delete them once they are delivered.
+package clusterdir
+
+import (
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+)
+
+// Root is the administrator's user.
+const Root = "root"
+
+const (
+	caFolder      = "ca"
+	membersFolder = "members"
+	clientsFolder = "clients"
+	revokedFolder = "revoked"
+	variablesFile = "admin.env"
+	clusterFile   = caFolder + "/cluster.json"
+	lockFile      = caFolder + "/lock"
+	clientCAStem  = caFolder + "/ca"
+	peerCAStem    = caFolder + "/peer-ca"
+
+	folderMode = 0o700
+	secretMode = 0o600
+	publicMode = 0o644
+)
+
+// Cluster is the content of cluster.json.
+type Cluster struct {
+	Members []Member `json:"members"`
+	Token   string   `json:"token"`
+	// Kubernetes leaves compaction to the API server.
+	Kubernetes bool `json:"kubernetes"`
+	// Local means that the members run from their folders, instead of /etc/troupe.
+	Local bool `json:"local"`
+}
+
+// Dir is an open directory. Other processes wait for it until Close.
+type Dir struct {
+	Cluster
+	// Path is as the user gave it.
+	Path string
+
+	absolute         string
+	now              time.Time
+	clientCA, peerCA *authority
+	lock             *fileutil.LockedFile
+}
+
+// Create fills a new or empty directory for a cluster, to which it gives a token. After a failure it is empty.
+func Create(path string, c Cluster, now time.Time, days int) (*Dir, error) {
+	if err := checkMembers(c.Members); err != nil {
+		return nil, err
+	}
+	if err := os.MkdirAll(path, folderMode); err != nil {
+		return nil, err
+	}
+	entries, err := os.ReadDir(path)
+	if err != nil {
+		return nil, err
+	}
+	if len(entries) > 0 {
+		return nil, fmt.Errorf("%s is not empty, and nothing was changed; choose another --dir, or see "+
+			`"troupectl cert --help" to add to a cluster`, path)
+	}
+	if err := os.Mkdir(filepath.Join(path, caFolder), folderMode); err != nil { // only one of two runs gets further
+		return nil, err
+	}
+	d, err := lockDir(path, now)
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(filepath.Join(path, caFolder)))
+	}
+	d.Cluster = c
+	d.Token = strings.ToLower(rand.Text())
+	if err := d.fill(days); err != nil {
+		for _, name := range []string{membersFolder, clientsFolder, variablesFile, caFolder} {
+			err = errors.Join(err, os.RemoveAll(d.file(name)))
+		}
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+func (d *Dir) fill(days int) (err error) {
+	id := rand.Text()[:8] // tells CAs apart in logs, and in a bundle during a rotation
+	if d.clientCA, err = createAuthority(d.file(clientCAStem), "troupe client CA "+id, d.now); err != nil {
+		return err
+	}
+	if d.peerCA, err = createAuthority(d.file(peerCAStem), "troupe peer CA "+id, d.now); err != nil {
+		return err
+	}
+	for _, m := range d.Members {
+		if err := d.writeMember(m, founding, days); err != nil {
+			return err
+		}
+	}
+	if err := d.AddClient(Root, days); err != nil {
+		return err
+	}
+	return d.saveMembers()
+}
+
+// Open opens a directory that Create has filled.
+func Open(path string, now time.Time) (*Dir, error) {
+	if _, err := os.Stat(filepath.Join(path, clusterFile)); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%s has no %s; pass --dir with the directory that troupectl init has written",
+			path, clusterFile)
+	}
+	d, err := lockDir(path, now)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.read(); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+func lockDir(path string, now time.Time) (d *Dir, err error) {
+	d = &Dir{Path: path, now: now}
+	if d.absolute, err = filepath.Abs(path); err != nil {
+		return nil, err
+	}
+	if strings.HasPrefix(filepath.Clean(path), "-") || strings.Contains(path, ":") {
+		d.Path = d.absolute // printed commands would take it for a flag or a host
+	}
+	d.lock, err = fileutil.LockFile(d.file(lockFile), os.O_CREATE|os.O_WRONLY, secretMode)
+	return d, err
+}
+
+func (d *Dir) read() error {
+	data, err := os.ReadFile(d.file(clusterFile))
+	if err != nil {
+		return err
+	}
+	if err = json.Unmarshal(data, &d.Cluster); err == nil {
+		err = checkMembers(d.Members)
+	}
+	if err == nil && len(d.Members) == 0 {
+		err = errors.New("it lists no members")
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", d.file(clusterFile), err)
+	}
+	if d.clientCA, err = openAuthority(d.file(clientCAStem)); err != nil {
+		return err
+	}
+	d.peerCA, err = openAuthority(d.file(peerCAStem))
+	return err
+}
+
+// Close releases the directory.
+func (d *Dir) Close() { _ = d.lock.Close() }
+
+// MemberFolder returns the path of a member's folder.
+func (d *Dir) MemberFolder(name string) string { return filepath.Join(d.Path, membersFolder, name) }
+
+// ClientFolder returns the path of a client's folder.
+func (d *Dir) ClientFolder(name string) string { return filepath.Join(d.Path, clientsFolder, name) }
+
+// Variables returns the path of the administrator's file of variables.
+func (d *Dir) Variables() string { return d.file(variablesFile) }
+
+func (d *Dir) file(name string) string { return filepath.Join(d.Path, name) }
+
+// saveMembers writes the two files that list the members.
+func (d *Dir) saveMembers() error {
+	if err := d.writeVariables(); err != nil {
+		return err
+	}
+	data, err := json.MarshalIndent(d.Cluster, "", "  ")
+	if err != nil {
+		return err
+	}
+	return writeFile(d.file(clusterFile), append(data, '\n'), secretMode)
+}
+
+// writeFile replaces a file in one step, so that neither a crash nor a running member sees a part of it.
+func writeFile(path string, data []byte, mode fs.FileMode) error {
+	folder := filepath.Dir(path)
+	if err := os.MkdirAll(folder, folderMode); err != nil {
+		return err
+	}
+	file, err := os.CreateTemp(folder, ".unfinished-")
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(data)
+	if err = errors.Join(err, file.Chmod(mode), file.Sync(), file.Close()); err == nil {
+		err = os.Rename(file.Name(), path)
+	}
+	if err != nil {
+		return errors.Join(err, os.Remove(file.Name()))
+	}
+	parent, err := os.Open(folder)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	return parent.Sync()
+}

@@ -1,0 +1,206 @@
+package clusterdir
+
+import (
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// MemberSyntax is what ParseMember accepts.
+const MemberSyntax = "NAME=HOST[:CLIENT-PORT[:PEER-PORT]][,ADDRESS...]"
+
+const (
+	defaultClientPort = 2379
+	hostBytesMax      = 253
+)
+
+var (
+	// A name is also a folder, and with memberPrefix a common name, which has at most 64 characters.
+	validName = regexp.MustCompile(`^\w[\w.@-]{0,55}$`)
+	// The last label of a host name is not a number, so a mistyped IPv4 address does not pass as one.
+	validHost   = regexp.MustCompile(`^(\w[\w-]{0,62}\.)*\w[\w-]{0,62}$`)
+	numericHost = regexp.MustCompile(`(^|\.)\d+$`)
+	bracketed   = regexp.MustCompile(`^\[([^\]]*)\](:.*)?$`)
+)
+
+// Member says where a member runs.
+type Member struct {
+	Name string `json:"name"`
+	// Host is the name or IP address in its advertised URLs.
+	Host       string `json:"host"`
+	ClientPort uint16 `json:"client_port"`
+	PeerPort   uint16 `json:"peer_port"`
+	// Further are the other names and addresses of its first certificates.
+	Further []string `json:"further_addresses,omitempty"`
+}
+
+// ParseMember parses an argument in MemberSyntax. The peer port defaults to the one after the client port.
+func ParseMember(argument string) (Member, error) {
+	m, err := parseMember(argument)
+	if err != nil {
+		return m, fmt.Errorf("%q: %w", argument, err)
+	}
+	return m, nil
+}
+
+func parseMember(argument string) (m Member, err error) {
+	name, rest, found := strings.Cut(argument, "=")
+	switch {
+	case !found:
+		return m, errors.New("write a member as " + MemberSyntax + ", such as m1=10.0.0.1")
+	case strings.Contains(rest, "="):
+		return m, errors.New("separate members by spaces; a comma begins a further address of the same host")
+	case strings.Contains(rest, "://"):
+		return m, errors.New("give a host instead of a URL, such as m1=10.0.0.1")
+	}
+	m.Name = name
+	addresses := strings.Split(rest, ",")
+	host, ports := splitPorts(addresses[0])
+	if m.Host, err = parseHost(host); err != nil {
+		return m, err
+	}
+	if m.ClientPort, m.PeerPort, err = parsePorts(ports); err != nil {
+		return m, err
+	}
+	if m.Further, err = parseHosts(addresses[1:]); err != nil {
+		return m, err
+	}
+	return m, checkName(name)
+}
+
+func checkName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("the name %q must be 1 to 56 letters, digits or _ . @ -, and not begin with . @ or -", name)
+	}
+	return nil
+}
+
+func splitPorts(address string) (host string, ports []string) {
+	if match := bracketed.FindStringSubmatch(address); match != nil {
+		return match[1], strings.Split(match[2], ":")[1:]
+	}
+	parts := strings.Split(address, ":")
+	if len(parts) > 3 || strings.Contains(address, "::") { // IPv6 without brackets has no port
+		return address, nil
+	}
+	return parts[0], parts[1:]
+}
+
+func parsePorts(texts []string) (client, peer uint16, _ error) {
+	var ports []uint16
+	for _, text := range texts {
+		port, err := strconv.ParseUint(text, 10, 16)
+		if err != nil || port == 0 {
+			return 0, 0, fmt.Errorf("the port %q is not a number from 1 to 65535", text)
+		}
+		ports = append(ports, uint16(port))
+	}
+	if len(ports) == 0 {
+		ports = append(ports, defaultClientPort)
+	}
+	if len(ports) == 1 {
+		ports = append(ports, ports[0]+1)
+	}
+	if len(ports) > 2 || ports[1] == 0 || ports[0] == ports[1] {
+		return 0, 0, errors.New("a member needs two different ports, as in HOST:2379:2380")
+	}
+	return ports[0], ports[1], nil
+}
+
+func parseHosts(texts []string) (hosts []string, _ error) {
+	for _, text := range texts {
+		bare, ports := splitPorts(text)
+		if len(ports) > 0 {
+			return nil, fmt.Errorf("the further address %q cannot have a port", text)
+		}
+		host, err := parseHost(bare)
+		if err != nil {
+			return nil, err
+		}
+		hosts = append(hosts, host)
+	}
+	return hosts, nil
+}
+
+// parseHost returns the canonical form of a name or an IP address.
+func parseHost(text string) (string, error) {
+	if ip, err := netip.ParseAddr(text); err == nil {
+		if ip.Zone() != "" || ip.Unmap().IsUnspecified() || ip.IsMulticast() {
+			return "", fmt.Errorf("other machines cannot connect to %s; give the host's own address or name", text)
+		}
+		return ip.Unmap().String(), nil
+	}
+	name := strings.ToLower(strings.TrimSuffix(text, "."))
+	if !validHost.MatchString(name) || numericHost.MatchString(name) || len(name) > hostBytesMax {
+		return "", fmt.Errorf("%q is neither a host name nor an IP address", text)
+	}
+	return name, nil
+}
+
+// ClientURL returns the URL that the member advertises to clients.
+func (m Member) ClientURL() string { return httpsURL(m.Host, m.ClientPort) }
+
+// PeerURL returns the URL that the member advertises to its peers.
+func (m Member) PeerURL() string { return httpsURL(m.Host, m.PeerPort) }
+
+// Loopback reports whether only the member's own machine can reach it.
+func (m Member) Loopback() bool { return m.Host == "localhost" || net.ParseIP(m.Host).IsLoopback() }
+
+func httpsURL(host string, port uint16) string {
+	return "https://" + net.JoinHostPort(host, strconv.Itoa(int(port)))
+}
+
+// listenURLs uses all addresses where one cannot be bound: a name, or a further address, which may be a balancer's.
+func (m Member) listenURLs() (client, peer string) {
+	const all = "0.0.0.0" // includes IPv6
+	switch {
+	case m.Loopback():
+		return m.ClientURL(), m.PeerURL()
+	case net.ParseIP(m.Host) == nil:
+		return httpsURL(all, m.ClientPort), httpsURL(all, m.PeerPort)
+	case len(m.Further) > 0:
+		return httpsURL(all, m.ClientPort), m.PeerURL()
+	}
+	return m.ClientURL() + "," + httpsURL("127.0.0.1", m.ClientPort), m.PeerURL()
+}
+
+// hosts returns what a certificate of the member names. Local tools connect to loopback, and a member at any loopback
+// address calls its peers from the first.
+func (m Member) hosts(kind Kind) []string {
+	hosts := append([]string{m.Host}, m.Further...)
+	if kind == Server || m.Loopback() {
+		hosts = append(hosts, "localhost", "127.0.0.1", "::1")
+	}
+	return hosts
+}
+
+// checkMembers refuses members that cannot form one cluster.
+func checkMembers(members []Member) error {
+	for i, m := range members {
+		if err := checkName(m.Name); err != nil {
+			return err
+		}
+		if strings.EqualFold(m.Name, Root) {
+			return errors.New("root is the name of the administrator's certificate; give the member another")
+		}
+		for _, other := range members[:i] {
+			taken := []string{other.ClientURL(), other.PeerURL()}
+			switch {
+			case strings.EqualFold(m.Name, other.Name):
+				return fmt.Errorf("two members have the name %s", m.Name)
+			case slices.Contains(taken, m.ClientURL()), slices.Contains(taken, m.PeerURL()):
+				return fmt.Errorf("%s and %s share a port on %s; each needs two of its own, as in HOST:3379:3380",
+					other.Name, m.Name, m.Host)
+			case m.Loopback() != other.Loopback():
+				return fmt.Errorf("only one of %s and %s has a loopback address, which other machines cannot reach",
+					other.Name, m.Name)
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,112 @@
+package clusterdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"troupe/cmd/internal/shellword"
+)
+
+// The paths of the Debian package.
+const (
+	ConfigDir = "/etc/troupe"
+	DataDir   = "/var/lib/troupe/data"
+)
+
+// The files of a folder, beside those that Kind names.
+const (
+	ConfigFile    = "troupe.yaml"
+	CAFile        = "ca.crt"
+	PeerCAFile    = "peer-ca.crt"
+	ClientCRLFile = "client.crl"
+	PeerCRLFile   = "peer.crl"
+)
+
+// arrival is how a member enters its cluster, as lines of its configuration.
+type arrival string
+
+const (
+	founding arrival = "initial-cluster-state: new"
+	joining  arrival = "initial-cluster-state: existing\n# Become a voter after catching up.\nlearner-role: auto"
+)
+
+// Endpoints returns the client URLs of all members, separated by commas.
+func (c Cluster) Endpoints() string { return c.join(Member.ClientURL) }
+
+func (c Cluster) join(describe func(Member) string) string {
+	var parts []string
+	for _, m := range c.Members {
+		parts = append(parts, describe(m))
+	}
+	return strings.Join(parts, ",")
+}
+
+// config returns a member's troupe.yaml. It replaces the packaged file, and so repeats what that sets.
+func (d *Dir) config(m Member, how arrival) []byte {
+	folder := ConfigDir
+	data := DataDir
+	if d.Local {
+		folder = filepath.Join(d.absolute, membersFolder, m.Name)
+		data = filepath.Join(d.absolute, "data", m.Name)
+	}
+	var text []byte
+	line := func(s string) { text = fmt.Appendln(text, s) }
+	set := func(key, value string) { text = fmt.Appendf(text, "%s: %q\n", key, value) } // YAML has Go's escapes
+	security := func(side string, kind Kind, ca, crl string) {
+		line(side + "-transport-security:")
+		set("  cert-file", filepath.Join(folder, kind.CertFile()))
+		set("  key-file", filepath.Join(folder, kind.KeyFile()))
+		set("  trusted-ca-file", filepath.Join(folder, ca))
+		set("  "+side+"-crl-file", filepath.Join(folder, crl))
+		line("  client-cert-auth: true")
+	}
+	client, peer := m.listenURLs()
+	line("# The keys are the flags of `troupe --help`. Restart after a change, one member at a time.")
+	set("name", m.Name)
+	set("data-dir", data)
+	set("listen-client-urls", client)
+	set("advertise-client-urls", m.ClientURL())
+	set("listen-peer-urls", peer)
+	set("initial-advertise-peer-urls", m.PeerURL())
+	line("\n# These count only at the first start.")
+	set("initial-cluster", d.join(func(m Member) string { return m.Name + "=" + m.PeerURL() }))
+	set("initial-cluster-token", d.Token)
+	line(string(how))
+	line("\n# The member reloads these files when they change.")
+	security("client", Server, CAFile, ClientCRLFile)
+	security("peer", Peer, PeerCAFile, PeerCRLFile)
+	line("\nauto-defrag-percent: 40")
+	if !d.Kubernetes {
+		line("auto-compaction-retention: 1h")
+	}
+	return text
+}
+
+var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
+
+// writeVariables changes only the endpoints of a file that exists, because the administrator may have edited it.
+func (d *Dir) writeVariables() error {
+	export := func(name, value string) string { return "export ETCDCTL_" + name + "=" + shellword.Quote(value) }
+	endpoints := export("ENDPOINTS", d.Endpoints())
+	text, err := os.ReadFile(d.Variables())
+	if err == nil {
+		return writeFile(d.Variables(), endpointsLine.ReplaceAllLiteral(text, []byte(endpoints)), secretMode)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	folder := filepath.Join(d.absolute, clientsFolder, Root)
+	lines := []string{
+		"# With these variables, troupectl and etcdctl act as root. Correct the paths if you move this directory.",
+		endpoints,
+		export("CACERT", filepath.Join(folder, CAFile)),
+		export("CERT", filepath.Join(folder, Client.CertFile())),
+		export("KEY", filepath.Join(folder, Client.KeyFile())),
+	}
+	return writeFile(d.Variables(), []byte(strings.Join(lines, "\n")+"\n"), secretMode)
+}

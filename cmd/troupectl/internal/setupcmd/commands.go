@@ -1,0 +1,169 @@
+// Package setupcmd implements troupectl init and cert. They change a clusterdir.Dir, and print the steps that bring
+// the change to the cluster.
+package setupcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/clusterdir"
+)
+
+const (
+	defaultDir  = "troupe-cluster"
+	defaultDays = 365
+
+	memberHelp = "A member is " + clusterdir.MemberSyntax + ".\n" +
+		"HOST is the name or IP address at which the others reach it. Before a port, write IPv6 as [ADDRESS].\n" +
+		"The client port is 2379, and the peer port the one after the client port, unless you give them.\n" +
+		"Add each further address from which the host calls its peers, or at which clients reach it."
+)
+
+// options are the flags that the commands share.
+type options struct {
+	env  *cli.Env
+	dir  string
+	days int
+}
+
+// bind gives a command and its subcommands --dir, and checks their flags.
+func (o *options) bind(cmd *cobra.Command) *cobra.Command {
+	cmd.PersistentFlags().StringVar(&o.dir, "dir", defaultDir, "`directory` with the cluster's CAs and folders")
+	cmd.PersistentPreRunE = func(running *cobra.Command, args []string) error {
+		switch {
+		case o.dir == "":
+			return errors.New("--dir is empty")
+		case o.days < 1 || o.days > clusterdir.AuthorityDays:
+			return fmt.Errorf("--days must be between 1 and %d", clusterdir.AuthorityDays)
+		}
+		// These commands contact nothing, so ETCDCTL_DISCOVERY_SRV must not cause a lookup.
+		if err := running.Flags().Set("discovery-srv", ""); err != nil {
+			return err
+		}
+		return running.Root().PersistentPreRunE(running, args)
+	}
+	return cmd
+}
+
+func (o *options) withDays(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().IntVar(&o.days, "days", defaultDays, "how long the new certificates are valid")
+	return cmd
+}
+
+// Init returns the init command.
+func Init(e *cli.Env) *cobra.Command {
+	o := &options{env: e}
+	var c clusterdir.Cluster
+	cmd := cli.Leaf("init NAME=HOST...", "Write the certificates and settings of a new, secure cluster", 1, math.MaxInt,
+		func(_ context.Context, args []string) error { return o.create(c, args) })
+	cmd.Long = "Writes a CA for clients and one for peers, a folder for each member's /etc/troupe, and root's\n" +
+		"certificate, and prints the steps that start the cluster. It contacts nothing and overwrites nothing.\n\n" +
+		memberHelp
+	cmd.Example = "  troupectl init m1=10.0.0.1 m2=db2.example.com m3=10.0.0.3,192.168.0.3\n" +
+		"  troupectl init --local m1=127.0.0.1:2379 m2=127.0.0.1:3379 m3=127.0.0.1:4379"
+	cmd.Flags().BoolVar(&c.Kubernetes, "kubernetes", false, "leave compaction to Kubernetes' API server")
+	cmd.Flags().BoolVar(&c.Local, "local", false, "run all members on this machine from --dir, to try it out")
+	return o.bind(o.withDays(cmd))
+}
+
+func (o *options) create(c clusterdir.Cluster, args []string) error {
+	for _, arg := range args {
+		m, err := clusterdir.ParseMember(arg)
+		if err != nil {
+			return err
+		}
+		c.Members = append(c.Members, m)
+	}
+	d, err := clusterdir.Create(o.dir, c, time.Now(), o.days)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	return o.print(d, result{
+		Summary: fmt.Sprintf("Wrote %s. Its keys give full access to the cluster: keep it secret, off the members, "+
+			"and in a backup.", d.Path),
+		Certificates: d.Certificates(), Steps: foundingSteps(d), Warnings: memberWarnings(d),
+	})
+}
+
+// Cert returns the cert command.
+func Cert(e *cli.Env) *cobra.Command {
+	o := &options{env: e}
+	client := cli.Leaf("client NAME", "Issue a certificate that acts as the user NAME", 1, 1, o.inDir(o.addClient))
+	member := cli.Leaf("member NAME=HOST", "Write the folder of a member that joins", 1, 1, o.inDir(o.addMember))
+	member.Long = member.Short + ", and print the steps that add it.\n\n" + memberHelp
+	revoke := cli.Leaf("revoke NAME", "Revoke all certificates of a client or a member", 1, 1, o.inDir(revoke))
+	list := cli.Leaf("list", "Show when the newest certificates in --dir expire", 0, 0,
+		o.inDir(func(d *clusterdir.Dir, _ []string) (result, error) {
+			return result{Certificates: d.Certificates()}, nil
+		}))
+	return o.bind(cli.Parent("cert", "Issue, renew, revoke and list the certificates of a cluster from init",
+		o.withDays(client), o.withDays(member), o.withDays(o.renew()), revoke, list))
+}
+
+// inDir makes a command of a function that works in the open directory.
+func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) func(context.Context, []string) error {
+	return func(_ context.Context, args []string) error {
+		d, err := clusterdir.Open(o.dir, time.Now())
+		if err != nil {
+			return err
+		}
+		defer d.Close()
+		r, err := run(d, args)
+		if err != nil {
+			return err
+		}
+		return o.print(d, r)
+	}
+}
+
+func (o *options) addClient(d *clusterdir.Dir, args []string) (result, error) {
+	name := args[0]
+	if err := d.AddClient(name, o.days); err != nil {
+		return result{}, err
+	}
+	return result{Summary: "Wrote " + d.ClientFolder(name) + ". The members need no new file and no restart.",
+		Certificates: d.Held(name), Steps: clientSteps(d, name)}, nil
+}
+
+func (o *options) addMember(d *clusterdir.Dir, args []string) (result, error) {
+	m, err := clusterdir.ParseMember(args[0])
+	if err != nil {
+		return result{}, err
+	}
+	if err := d.AddMember(m, o.days); err != nil {
+		return result{}, err
+	}
+	return result{Summary: "Wrote " + d.MemberFolder(m.Name) + ". The other members need no new file and no restart.",
+		Certificates: d.Held(m.Name), Steps: joiningSteps(d, m), Warnings: memberWarnings(d)}, nil
+}
+
+func (o *options) renew() *cobra.Command {
+	var further []string
+	cmd := cli.Leaf("renew [NAME...]", "Renew the certificates of all members and clients, or of those named",
+		0, math.MaxInt, o.inDir(func(d *clusterdir.Dir, names []string) (result, error) {
+			if err := d.Renew(names, further, o.days); err != nil {
+				return result{}, err
+			}
+			renewed := d.Held(names...)
+			return result{Summary: "Renewed with the same keys. The old certificates stay valid until they expire. " +
+				"The members need no restart.", Certificates: renewed, Steps: renewalSteps(d, renewed)}, nil
+		}))
+	cmd.Flags().StringSliceVar(&further, "add-address", nil, "further `names` or IP addresses for a member's certificates")
+	return cmd
+}
+
+func revoke(d *clusterdir.Dir, args []string) (result, error) {
+	revoked, err := d.Revoke(args[0])
+	if err != nil {
+		return result{}, err
+	}
+	return result{Summary: "Revoked " + args[0] + ". A member that has the new lists refuses its new connections, " +
+		"with no restart.", Certificates: revoked, Steps: revocationSteps(d, revoked[0])}, nil
+}

@@ -1,0 +1,183 @@
+package setupcmd
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/shellword"
+	"troupe/cmd/troupectl/internal/clusterdir"
+)
+
+// transit is the folder in a host's home directory through which files travel, since scp cannot use sudo.
+const transit = "troupe-files"
+
+// step is one thing that the administrator does next.
+type step struct {
+	// On names the members on whose hosts the commands run. Without any, they run where troupectl did.
+	On       []string `json:"on,omitempty"`
+	Text     string   `json:"text"`
+	Commands []string `json:"commands,omitempty"`
+}
+
+func foundingSteps(d *clusterdir.Dir) []step {
+	steps := append(prepare(d, d.Members), start(d, d.Members))
+	return append(steps,
+		step{Text: "On this machine, turn users on, and write a key. Root's certificate takes the place of a password. " +
+			`If the cluster does not answer, "troupectl doctor" says why.`,
+			Commands: []string{
+				becomeRoot(d),
+				"troupectl user add root --no-password --dial-timeout 1m",
+				"troupectl auth enable",
+				"troupectl put greeting hello",
+			}},
+		step{Text: "Give each application a certificate with " + certCommand(d, "client NAME") + ", and set up a " +
+			"backup (docs/backup.md). Before the dates above, run " + certCommand(d, "renew") + "."})
+}
+
+func joiningSteps(d *clusterdir.Dir, m clusterdir.Member) []step {
+	joining := []clusterdir.Member{m}
+	settings := step{Text: "If you have changed the other members' settings, repeat that in " +
+		filepath.Join(d.MemberFolder(m.Name), clusterdir.ConfigFile) + "."}
+	return slices.Concat([]step{settings}, prepare(d, joining), []step{
+		{Text: "On this machine, add it as a learner. If that prints other members than " +
+			strings.Join(names(d.Members), ", ") + ", copy the list to initial-cluster in its " + clusterdir.ConfigFile + ".",
+			Commands: []string{
+				becomeRoot(d),
+				"troupectl member add " + m.Name + " --learner --peer-urls " + shellword.Quote(m.PeerURL()),
+			}},
+		start(d, joining),
+		{Text: `It becomes a voter once it has caught up, as "troupectl status --cluster" shows. Then add ` +
+			m.ClientURL() + " to your clients' endpoints."},
+	})
+}
+
+func clientSteps(d *clusterdir.Dir, name string) []step {
+	if name == clusterdir.Root {
+		return []step{{Text: "Use it on this machine.", Commands: []string{becomeRoot(d)}}}
+	}
+	user := step{Text: "Create its user, unless that exists. Choose the prefix of the keys that it may use.",
+		Commands: []string{
+			becomeRoot(d),
+			"troupectl user add " + name + " --no-password",
+			"troupectl role add " + name,
+			"troupectl role grant-permission " + name + " readwrite /" + name + "/ --prefix",
+			"troupectl user grant-role " + name + " " + name,
+		}}
+	if d.Kubernetes {
+		user.Text += " An API server needs the role root instead, because it compacts."
+	}
+	return []step{user, {Text: fmt.Sprintf("Copy %s to the client's machine, where only the client may read it. "+
+		"It connects with --cacert %s --cert %s --key %s --endpoints %s", d.ClientFolder(name), clusterdir.CAFile,
+		clusterdir.Client.CertFile(), clusterdir.Client.KeyFile(), shellword.Quote(d.Endpoints()))}}
+}
+
+func renewalSteps(d *clusterdir.Dir, renewed []clusterdir.Certificate) []step {
+	members := slices.DeleteFunc(slices.Clone(d.Members), func(m clusterdir.Member) bool {
+		return !slices.ContainsFunc(renewed, func(c clusterdir.Certificate) bool { return c.Name == m.Name })
+	})
+	steps := deliver(d, members, clusterdir.Server.CertFile(), clusterdir.Peer.CertFile())
+	for _, c := range renewed {
+		if c.Kind == clusterdir.Client {
+			steps = append(steps, step{Text: fmt.Sprintf("Replace every copy of %s. Restart a client that reads it only "+
+				"at its start.", filepath.Join(d.ClientFolder(c.Name), c.Kind.CertFile()))})
+		}
+	}
+	return steps
+}
+
+func revocationSteps(d *clusterdir.Dir, c clusterdir.Certificate) []step {
+	const open = "Its open connections stay. To end them, restart the members one at a time."
+	lists := deliver(d, d.Members, clusterdir.ClientCRLFile, clusterdir.PeerCRLFile)
+	if c.Kind != clusterdir.Client {
+		remove := step{Text: `If "troupectl member list" still shows ` + c.Name + `, run "troupectl member remove ID".`}
+		return slices.Concat([]step{remove}, lists, []step{{Text: open + " Clients check no revocation list, so take " +
+			"it out of their endpoints."}})
+	}
+	replace := step{Text: "If " + c.Name + " still needs access, give it a new key with " +
+		certCommand(d, "client "+c.Name) + "."}
+	last := step{Text: open}
+	if c.Name != clusterdir.Root {
+		last.Text += fmt.Sprintf(` Or take all its permissions at once with "troupectl user delete %s".`, c.Name)
+	}
+	return slices.Concat([]step{replace}, lists, []step{last})
+}
+
+// prepare returns the steps that make hosts ready for their members' first start.
+func prepare(d *clusterdir.Dir, members []clusterdir.Member) []step {
+	if d.Local {
+		return nil
+	}
+	var clientPorts, peerPorts []string
+	for _, m := range members {
+		clientPorts = append(clientPorts, fmt.Sprint(m.ClientPort))
+		peerPorts = append(peerPorts, fmt.Sprint(m.PeerPort))
+	}
+	install := step{On: names(members), Text: fmt.Sprintf("Install troupe's package (docs/installing.md). If the "+
+		"service has run before, stop it and move %s aside. Open TCP port %s to the clients, and %s to the other members.",
+		clusterdir.DataDir, strings.Join(slices.Compact(clientPorts), "/"), strings.Join(slices.Compact(peerPorts), "/"))}
+	return append([]step{install}, deliver(d, members, "*")...)
+}
+
+// deliver returns the steps that bring files from the members' folders to their hosts.
+func deliver(d *clusterdir.Dir, members []clusterdir.Member, patterns ...string) []step {
+	if d.Local || len(members) == 0 {
+		return nil
+	}
+	send := step{Text: "From this machine, copy each member's files to its host."}
+	for _, m := range members {
+		words := []string{"ssh", shellword.Quote(m.Host), "mkdir -pm 700", transit, "&& scp"}
+		for _, pattern := range patterns {
+			words = append(words, shellword.Quote(d.MemberFolder(m.Name))+"/"+pattern)
+		}
+		host := m.Host
+		if strings.Contains(host, ":") {
+			host = "[" + host + "]"
+		}
+		words = append(words, shellword.Quote(host+":"+transit))
+		send.Commands = append(send.Commands, strings.Join(words, " "))
+	}
+	return []step{send, {On: names(members), Text: "Put them in place, where only root and the service can read them.",
+		Commands: []string{fmt.Sprintf("sudo install -D -o root -g troupe -m 640 -t %s %s/* && rm -r %[2]s",
+			clusterdir.ConfigDir, transit)}}}
+}
+
+func start(d *clusterdir.Dir, members []clusterdir.Member) step {
+	if !d.Local {
+		return step{On: names(members), Text: "Start the service.",
+			Commands: []string{"sudo systemctl enable --now --no-block troupe"}}
+	}
+	s := step{Text: "Start " + strings.Join(names(members), ", ") + "."}
+	for _, m := range members {
+		config := shellword.Quote(filepath.Join(d.MemberFolder(m.Name), clusterdir.ConfigFile))
+		log := shellword.Quote(filepath.Join(d.Path, m.Name+".log"))
+		s.Commands = append(s.Commands, fmt.Sprintf("troupe --config-file %s 2>>%s &", config, log))
+	}
+	return s
+}
+
+// becomeRoot returns the command that loads the administrator's variables.
+func becomeRoot(d *clusterdir.Dir) string {
+	path := d.Variables()
+	if !strings.Contains(path, "/") {
+		path = "./" + path // or the shell would search its PATH
+	}
+	return ". " + shellword.Quote(path)
+}
+
+// certCommand quotes a cert command for the same directory.
+func certCommand(d *clusterdir.Dir, arguments string) string {
+	command := "troupectl cert " + arguments
+	if d.Path != defaultDir {
+		command += " --dir " + shellword.Quote(d.Path)
+	}
+	return `"` + command + `"`
+}
+
+func names(members []clusterdir.Member) (all []string) {
+	for _, m := range members {
+		all = append(all, m.Name)
+	}
+	return all
+}
