@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"net"
@@ -108,8 +107,7 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	default:
 		e.explainConnection(f, status.Convert(err).Message(), config.TLS != nil)
 		if f.hint == "" && !f.BadCertificate { // the port accepted the connection
-			f.Waiting = e.waitingReason(caller, config)
-			f.text = cmp.Or(f.Waiting, f.text)
+			e.explainHTTP(caller, f, config)
 		}
 	}
 	return f
@@ -129,16 +127,20 @@ func notServing(ctx context.Context, client *clientv3.Client) bool {
 	return err == nil && r.Status == healthpb.HealthCheckResponse_NOT_SERVING
 }
 
-// waitingReason returns what a member waits for, or "". Such a member closes gRPC connections, but answers HTTP. Its
+// explainHTTP describes a port that closes gRPC connections, but answers HTTP. A member that waits does so, and its
 // first words tell its answer from a proxy's.
-func (e *Env) waitingReason(ctx context.Context, config clientv3.Config) string {
+func (e *Env) explainHTTP(ctx context.Context, f *Finding, config clientv3.Config) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeoutMin)
 	defer cancel()
 	_, err := e.fetch(ctx, clientv3.Config{Endpoints: config.Endpoints, TLS: config.TLS}, http.MethodGet, "/readyz")
-	if page, ok := errors.AsType[*HTTPError](err); ok && strings.HasPrefix(page.text(), "this member ") {
-		return page.text()
+	switch page, answered := errors.AsType[*HTTPError](err); {
+	case !answered:
+	case strings.HasPrefix(page.text(), "this member "):
+		f.Waiting = page.text()
+		f.text = f.Waiting
+	case page.Status == http.StatusNotFound, page.Status == http.StatusUnauthorized:
+		f.text = "not a client port: it serves HTTP but not gRPC, as a debug or peer port does"
 	}
-	return ""
 }
 
 // anonymous matches the text, because etcd reports this error with different codes and prefixes.

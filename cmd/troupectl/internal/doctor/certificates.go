@@ -57,6 +57,7 @@ func earliest(source string, chain []*x509.Certificate) certificate {
 
 func (j *judgement) certificates() {
 	j.check.Status = notApplicable
+	j.openPeerPorts()
 	for _, c := range j.ownCertificates {
 		j.expiry(nil, c)
 	}
@@ -71,6 +72,7 @@ func (j *judgement) certificates() {
 			j.expiry(m, certificate{source: "--" + label(s, "flag"), expires: time.Unix(int64(value(s)), 0)})
 		}
 		j.replacedCAs(m)
+		j.rejectedPeers(m)
 		for _, s := range m.metrics["troupe_tls_reload_failing"].GetMetric() {
 			if value(s) > 0 {
 				j.find(warning, m, "cannot reload --"+label(s, "flag"),

@@ -40,6 +40,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	}
 	defer cli.Each(probes, func(_ int, p *probe) { p.close() })
 	cli.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
+	cli.Each(probes, func(_ int, p *probe) { p.readPeerView(ctx) })
 	_ = actors.Pause(ctx, o.sample)
 	cli.Each(probes, func(_ int, p *probe) {
 		p.earlier = p.sample
@@ -50,6 +51,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 		p.readMigration(ctx)
 		if p.statusError != "" && !p.follows() {
 			p.probePeerPort(ctx)
+			p.findAmongEndpoints(ctx)
 		}
 		var err error
 		if !p.isTroupe() {

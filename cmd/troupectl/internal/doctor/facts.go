@@ -47,6 +47,11 @@ type member struct {
 	servesV2, hasV2Keys bool
 	// certificates come from handshakes with a member that does not publish their expiry.
 	certificates []certificate
+	// admitsClient means that its peer port accepts the certificate of --cert.
+	admitsClient bool
+	// view is read only from a member that has never had a leader.
+	view      peerView
+	viewError string
 }
 
 // sample is one look at a member. If the Status call fails, state is derived from the metrics.

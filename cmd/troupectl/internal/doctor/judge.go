@@ -43,7 +43,11 @@ func judge(f facts, l limits) report {
 		if f.listError != "" {
 			j.skip(nil, "no member list, so only the given endpoints were examined")
 		}
-		c.run()
+		if f.unformed() {
+			j.runUnformed(c.run)
+		} else {
+			c.run()
+		}
 		if len(j.report.Findings) > before {
 			j.check.Status = failed
 		} else if len(j.check.Skipped) > 0 {

@@ -12,12 +12,11 @@ import (
 	"troupe/proto/loadreport"
 )
 
-// Fetch asks a member. The report is nil if the endpoint has none: it is etcd or an older troupe, or its debug pages
-// are on another port.
+// Fetch asks a troupe member. The report is nil if its release has none.
 func Fetch(ctx context.Context, e *cli.Env, endpoint string) (*loadreport.Report, error) {
 	body, err := e.Get(ctx, endpoint, "/debug/clients?format=json&only=load")
 	if refused, ok := errors.AsType[*cli.HTTPError](err); ok && refused.Status == http.StatusNotFound {
-		return nil, nil
+		return nil, errors.New("/debug/clients is not on this port; top shows it, given the member's --debug-listen-urls")
 	} else if err != nil {
 		return nil, err
 	}

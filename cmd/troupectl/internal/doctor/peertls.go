@@ -1,0 +1,117 @@
+package doctor
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+
+	dto "github.com/prometheus/client_model/go"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+const (
+	rejectedConnections = "troupe_tls_rejected_connections_total"
+
+	sameScheme = "Use https in the --listen-peer-urls of all members and in all peer URLs, or in none."
+	addAddress = " With the files of init, use cert renew with --add-address."
+)
+
+// rejectionFixes has the rules by which a member itself refuses a peer.
+var rejectionFixes = map[string]string{
+	"certificate-required": "Give every member a --peer-cert-file and a --peer-key-file.",
+	"trusted-ca":           "Every member's peer certificate must come from a CA in its --peer-trusted-ca-file.",
+	"validity":             "Check the clocks, and renew the peer certificates that have expired.",
+	"key-usage":            "Issue peer certificates with both serverAuth and clientAuth.",
+	"crl":                  "Replace the revoked peer certificate, or repair its --peer-crl-file.",
+	"allowed-cn":           "List the common name of every member in its --peer-cert-allowed-cn, and restart it.",
+	"allowed-hostname":     "List a name of every member in its --peer-cert-allowed-hostname, and restart it.",
+	"hostname":             "A peer certificate must name the host of its member's peer URL." + addAddress,
+	"client-san":           "A peer certificate must name each address from which its member calls." + addAddress,
+	"not-tls":              sameScheme,
+	"protocol":             "Give the members a common TLS version and cipher suite.",
+}
+
+// rejections counts the handshakes with peers, in both directions, that have failed by a rule.
+func (s sample) rejections(rule string) (count float64) {
+	for _, series := range s.metrics[rejectedConnections].GetMetric() {
+		if label(series, "rule") == rule && strings.HasPrefix(label(series, "port"), "peer") {
+			count += value(series)
+		}
+	}
+	return count
+}
+
+// rejectedPeers reports the rules by which a member has refused peers between the samples. On a member that is
+// connected to all its peers, the callers were strangers.
+func (j *judgement) rejectedPeers(m *member) {
+	inactive := func(series *dto.Metric) bool { return value(series) == 0 }
+	if m.earlier.metrics == nil || !slices.ContainsFunc(m.metrics[activePeers].GetMetric(), inactive) {
+		return
+	}
+	for _, rule := range labelValues([]*member{m}, rejectedConnections, "rule") {
+		if fix, own := rejectionFixes[rule]; own && m.rejections(rule) > m.earlier.rejections(rule) {
+			j.find(warning, m, "rejects the TLS handshakes of peers by the rule "+rule,
+				fix+` Its log names the certificate and the address under "rejected connection".`)
+		}
+	}
+}
+
+// tryPeerPorts finds the members whose peer port accepts the user's client certificate.
+func (f facts) tryPeerPorts(ctx context.Context, certFile, keyFile string) {
+	pair, err := tls.LoadX509KeyPair(certFile, keyFile)
+	if err != nil {
+		return // there is none, or connecting has reported it
+	}
+	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
+	defer cancel()
+	cli.Each(filter(f.members, (*member).answers), func(_ int, m *member) {
+		m.admitsClient = slices.ContainsFunc(m.PeerURLs, func(url string) bool { return admits(ctx, url, &pair) })
+	})
+}
+
+// admits asks a peer port with TLS for its version. If the port does not list the certificate's CA, admits hangs up
+// instead of presenting it, so that a member with separate CAs logs and counts no rejection.
+func admits(ctx context.Context, url string, pair *tls.Certificate) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, strings.TrimSuffix(url, "/")+"/version", nil)
+	if err != nil || request.URL.Scheme != "https" {
+		return false
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", request.URL.Host)
+	if err != nil {
+		return false
+	}
+	defer conn.Close()
+	transport := &http.Transport{
+		DisableKeepAlives: true,
+		DialContext:       func(context.Context, string, string) (net.Conn, error) { return conn, nil },
+		TLSClientConfig: &tls.Config{
+			InsecureSkipVerify: true, // a client does not know the peers' CA, and the request holds no secret
+			GetClientCertificate: func(asked *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+				err := asked.SupportsCertificate(pair)
+				if err != nil {
+					conn.Close()
+				}
+				return pair, err
+			},
+		},
+	}
+	response, err := transport.RoundTrip(request)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusOK
+}
+
+// openPeerPorts makes a note and no finding, because kubeadm sets up every cluster with one CA.
+func (j *judgement) openPeerPorts() {
+	if open := filter(j.members, func(m *member) bool { return m.admitsClient }); len(open) > 0 {
+		j.note(fmt.Sprintf("this client's certificate also opens the peer port of %s, where no permissions apply; unless "+
+			`all clients may have full access, see "Keep clients off the peer port" in docs/security.md`, names(open)))
+	}
+}
