@@ -11,7 +11,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const securityTools = "openssl cat cp mv touch sleep grep"
+const securityTools = "cat mv sleep grep"
 
 // TestSecurityGuide types the page's code blocks into one shell. Only the ports and the timeouts differ.
 func TestSecurityGuide(t *testing.T) {
@@ -31,7 +31,7 @@ func TestSecurityGuide(t *testing.T) {
 			sh.enter(t, "troupectl doctor --sample 0 >report || true; cat report", `\npassed: .*certificates`)
 		}
 	}
-	want := `(?s)OK\n(\w+, \w*started, [^\n]*\n){3}.*greeting\nhello\n.*Authentication Enabled\nOK\n.*\ndenied\nOK\n$`
+	want := `(?s)Authentication Enabled\nOK\n.*Revoked app.*Renewed.*greeting\nhello\n.*\nOK\n.*\ndenied\n$`
 	if !regexp.MustCompile(want).MatchString(sh.read("screen")) {
 		t.Errorf("the screen does not match %s", want)
 	}
@@ -47,13 +47,11 @@ func TestLostRootPasswordGuide(t *testing.T) {
 	}
 	sh, move := startSites(t)
 	sh.restrictPath(t, securityTools)
-	certificates := guideBlocks(t, "security.md", "Start a TLS cluster")[0]
-	sh.enter(t, regexp.MustCompile(`(?s)new_ca\(\).*\n}\n`).FindString(certificates))
 	sh.enter(t, move(`member 2 --initial-cluster m2=http://127.0.0.1:2380 --bcrypt-cost 4
 troupectl put greeting hello
 troupectl user add root:lost; troupectl auth enable
 kill $(cat m2.pid); wait; unset ETCDCTL_ENDPOINTS`), "Authentication Enabled")
-	sh.enter(t, blocks[0])
+	sh.enter(t, move(blocks[0]))
 	sh.enter(t, move(strings.Replace(blocks[1], "troupe $FLAGS", "member 2", 1)))
 	sh.enter(t, `printf 'found\nfound\n' | `+move(blocks[2]), "Password updated")
 	sh.enter(t, move(`kill $(cat m2.pid); wait; member 2
