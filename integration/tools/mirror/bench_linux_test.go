@@ -14,8 +14,8 @@ import (
 	"troupe/integration/harness"
 )
 
-// BenchmarkCopy copies keys with values of 256 bytes from one member to an empty one. It reports the time until the last
-// key has arrived, and the tool's peak resident memory:
+// BenchmarkCopy copies keys with values of 256 bytes from one member to an empty one. It reports the time until the
+// last key has arrived, and the tool's peak resident memory:
 //
 //	go test -tags slow,compat ./integration/tools/mirror -run '^$' -bench Copy -benchtime 1x
 func BenchmarkCopy(b *testing.B) {

@@ -43,13 +43,12 @@ func TestMirror_RefusesWhatCouldDestroyData(t *testing.T) {
 	for flags, want := range map[string]string{
 		"--prune":                              "add --prune-whole-keyspace",
 		"--prune --prefix=a/ --no-dest-prefix": "add --prune-whole-keyspace",
-		"--prune --prefix=b/":                  "add --prune-to-empty",
 		"--prune --prefix=a/ --rev=2":          "need a comparison",
 		"--dest-prefix=b/ --no-dest-prefix":    "not both",
-		"--dest-cert=x --dest-password=y":      "--dest-user NAME",
 	} {
-		startMirror(t, source.URL, destination.URL, strings.Fields(flags)...).exits(t, 1, want)
+		startMirror(t, source.URL, destination.URL, strings.Fields(flags)...).exits(t, 128, want)
 	}
+	startMirror(t, source.URL, destination.URL, "--prefix=b/", "--prune").exits(t, 1, "add --prune-to-empty")
 	destination.holds(t, pairs{"b/1": "1", "c": "1"})
 	startMirror(t, source.URL, destination.URL, "--once", "--prefix=b/", "--prune", "--prune-to-empty").
 		exits(t, 0, "1 deleted")

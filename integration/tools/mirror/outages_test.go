@@ -26,12 +26,12 @@ func TestMirror_StopsWhenTheSourceIsReplaced(t *testing.T) {
 	p.says(t, "compared")
 	l.cut()
 	l.connect(other.Endpoint())
-	p.exits(t, 1, "cluster ID has changed")
+	p.exits(t, 5, "cluster ID has changed")
 
 	p = startMirror(t, source.URL, destination.URL)
 	p.says(t, "compared")
 	source.wipe(t)
-	p.exits(t, 1, "revision has fallen from 2 to 1")
+	p.exits(t, 5, "revision has fallen from 2 to 1")
 	destination.holds(t, pairs{"a": "1"})
 }
 

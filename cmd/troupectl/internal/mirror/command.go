@@ -33,7 +33,7 @@ func Command(e *cli.Env) *cobra.Command {
 	cmd := cli.Leaf("make-mirror DESTINATION", "Copy keys to another cluster, and keep the copy up to date", 1, 1,
 		func(ctx context.Context, args []string) error {
 			if err := o.complete(); err != nil {
-				return err
+				return cli.WithExit(cli.ExitUsage, err)
 			}
 			other, err := destination.Env(ctx, e, strings.Split(args[0], ","))
 			if err != nil {
@@ -49,7 +49,8 @@ func Command(e *cli.Env) *cobra.Command {
 change. DESTINATION is one or more client URLs, separated by commas. It waits out outages of either side, and
 stores no state, so it can be restarted at any time. Keys are copied without their leases.
 
-It overwrites what others write to the copy. Stop it before you fail over to the copy, or restore the source.`
+It overwrites what others write to the copy. Stop it before you fail over to the copy, or restore the source.
+If it sees that the source was restored or replaced, it exits with 5. Do not restart it automatically then.`
 	cmd.Example = "  troupectl make-mirror --prefix /app/ --prune --dry-run 10.0.1.1:2379\n" +
 		"  troupectl make-mirror --prefix /app/ --prune 10.0.1.1:2379,10.0.1.2:2379,10.0.1.3:2379"
 	f := cmd.Flags()
@@ -66,7 +67,7 @@ It overwrites what others write to the copy. Stop it before you fail over to the
 	f.BoolVar(&o.pruneToEmpty, "prune-to-empty", false, "allow --prune if the source has no key under --prefix")
 	f.DurationVar(&o.recheckAfter, "recheck-after", time.Minute,
 		"compare once more this long after the start or an unanswered write")
-	return cmd
+	return cli.DetailedExits(cmd)
 }
 
 // complete refuses flags that contradict each other, and fills in the destination's prefix.

@@ -173,7 +173,7 @@ func (f *follower) poll(ctx context.Context) error {
 	if _, err := f.try(ctx, f.destination, timeout, f.pollDestination); err != nil {
 		return err
 	}
-	if f.replays() || current == stateWaiting || len(f.report.outages) > 0 {
+	if f.replays() || f.failure != "" || len(f.report.outages) > 0 {
 		return nil
 	}
 	return f.compareIfDue(ctx)

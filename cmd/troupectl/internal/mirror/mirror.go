@@ -66,6 +66,9 @@ func (m *mirror) run(ctx context.Context) error {
 	if ctx.Err() != nil && !m.ends() {
 		return m.report.status(stateStopped)
 	}
+	if errors.Is(err, errSourceReplaced) {
+		return cli.WithExit(exitSourceReplaced, err)
+	}
 	return err
 }
 
@@ -140,6 +143,9 @@ func (m *mirror) replay(ctx context.Context) error {
 }
 
 func compacted(err error) bool { return errors.Is(err, rpctypes.ErrCompacted) }
+
+// exitSourceReplaced tells a supervisor not to restart the mirror.
+const exitSourceReplaced = 5
 
 // errSourceReplaced ends the mirror, because the copy may now be the only place that has the latest data.
 var errSourceReplaced = errors.New("it was restored or replaced, so the mirror stops and leaves the copy as it is\n" +
