@@ -39,6 +39,7 @@ func (s *Server) Stop(ctx context.Context) error {
 	<-ended
 	s.admission.Stop()
 	s.background.Wait()
+	s.recorder.StopTracing()
 	return err
 }
 

@@ -49,6 +49,9 @@ type ResizableMemory = admission.ResizableMemory
 // StateMemory is a Memory that lets the server refuse keys, leases and watches before they exhaust it.
 type StateMemory = admission.StateMemory
 
+// Tracing says where the spans of calls go.
+type Tracing = telemetry.Tracing
+
 // Versions are the versions this member reports.
 type Versions struct {
 	// Server is the compatibility version, for example 3.7.3: clients turn features on by it.
@@ -143,6 +146,8 @@ type Config struct {
 	Crowded func()
 	// ExtensiveMetrics adds grpc_server_handling_seconds (--metrics=extensive).
 	ExtensiveMetrics bool
+	// Tracing is off if it is the zero value.
+	Tracing Tracing
 	// Queues returns, by name, how many calls wait elsewhere than in a mailbox. It must not wait, and may be nil.
 	Queues func() map[string]int64
 	// LogLevel is shown on the debug pages and changed there; nil: neither.
@@ -267,6 +272,7 @@ func New(cfg Config) (*Server, error) {
 			return nil, err
 		}
 	}
+	s.recorder.StartTracing(cfg.Tracing)
 	return s, nil
 }
 

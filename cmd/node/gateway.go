@@ -36,7 +36,7 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 		KeepaliveMinTime: c.KeepaliveMinTime, KeepaliveInterval: c.KeepaliveInterval,
 		KeepaliveTimeout: c.KeepaliveTimeout, SlowRequest: c.WarningUnaryDuration, ElectionTimeout: c.Election,
 		RequestTimes: t.own.times, ExtensiveMetrics: c.ExtensiveMetrics, Profiling: c.EnablePprof,
-		LogLevel:       seams.LogLevel,
+		LogLevel: seams.LogLevel, Tracing: tracing(c),
 		DebugElsewhere: len(c.ListenDebugURLs) > 0, NoJSON: !c.EnableGRPCGateway, Hosts: c.HostWhitelist, Origins: c.CORS,
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment,
@@ -52,6 +52,15 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 		t.Store.AnswerWithin(edge.AnswerMemory())
 	}
 	return edge, err
+}
+
+func tracing(c *Config) gateway.Tracing {
+	if !c.EnableTracing {
+		return gateway.Tracing{}
+	}
+	w := &c.Waiting
+	return gateway.Tracing{Address: w.TracingAddress, ServiceName: w.TracingServiceName, InstanceID: w.TracingInstanceID,
+		SamplesPerMillion: w.TracingSamplingRate}
 }
 
 func (t *Troupe) cannotDialLeader() bool {

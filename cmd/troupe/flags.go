@@ -40,7 +40,7 @@ var flagGroups = []flagGroup{
 	{"Logging", loggingFlags},
 	{"Features", featureFlags},
 	{"Left over from etcd v2 (checked; without effect)", legacyFlags},
-	{"Tracing (not provided)", tracingFlags},
+	{"Tracing", tracingFlags},
 	{"Unsafe: these can cost data", unsafeFlags},
 	{"Process", processFlags},
 }

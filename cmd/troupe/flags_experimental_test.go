@@ -29,7 +29,7 @@ func TestExperimental_EverySourceMeansTheSuccessor(t *testing.T) {
 			name + ": " + value + "\nfeature-gates: " + gates,
 		} {
 			o, err := parseAny(t, input)
-			if err != nil || !reflect.DeepEqual(o.node, want.node) || o.tracing != want.tracing ||
+			if err != nil || !reflect.DeepEqual(o.node, want.node) ||
 				!strings.Contains(fmt.Sprint(o.warnings), "applies as --"+successor) {
 				t.Errorf("%s: error %v, warnings %q, got %+v", input, err, o.warnings, o.node)
 			}

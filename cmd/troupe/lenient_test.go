@@ -41,7 +41,6 @@ func TestParse_WhatHasNoEffectIsWarnedOf(t *testing.T) {
 		"--metrics=all":                     "using basic",
 		"--compaction-batch-limit=-1":       "using 1000",
 		"--backend-batch-limit=-1":          "using 10000",
-		"--enable-distributed-tracing":      "tracing is not provided",
 		"--raft-read-timeout=1s":            "using 5s",
 		"--max-concurrent-streams=0":        "",
 		"--listen-peer-urls=":               "",

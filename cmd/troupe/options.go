@@ -18,7 +18,6 @@ type options struct {
 
 	configFile string
 	version    bool
-	tracing    bool
 	// topLevelTLS names the TLS sections for which top-level keys of the file apply.
 	topLevelTLS []string
 	// misspelledVariable means that a variable applies whose name etcd would not recognize.
@@ -87,7 +86,7 @@ func (o *options) finish(fs *flag.FlagSet) error {
 			o.node.InitialCluster = "" // as in etcd, a new member must not found a cluster of its own
 		}
 	}
-	o.warnOfTracing(fs)
+	o.checkTracing(fs)
 	return errors.Join(append(errs, o.choosePriority(), o.node.Validate())...)
 }
 

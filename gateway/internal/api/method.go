@@ -53,11 +53,18 @@ func (v service) add(kind telemetry.CallType, name string,
 				if client != nil {
 					client.EndGrace()
 				}
-				return m.counters.Refused(rpcerr.Status(err))
+				return s.refuse(stream.Context(), m, err)
 			}
 			defer session.Leave(v.limit)
 			return serve(m, stream, session)
 		}}
+}
+
+// refuse records a call that has exceeded a limit, and returns its status.
+func (s *Server) refuse(ctx context.Context, m *method, err error) error {
+	err = rpcerr.Status(err)
+	s.cfg.Recorder.TraceStatus(ctx, m.full, 0, err)
+	return m.counters.Refused(err)
 }
 
 // separateStatus keeps the status of a proxied call out of the response's header, as etcd does under TLS. Go's reverse
@@ -87,7 +94,7 @@ func unary[T any, P message[T], R any](v service, name string, handle func(conte
 		// Some clients leave their side open until they have the response. etcd answers them, and ignores what follows.
 		err := s.cfg.Codec.Receive(&r.input, stream, false)
 		if r.input.Refused() {
-			return m.counters.Refused(rpcerr.Status(err))
+			return s.refuse(stream.Context(), m, err)
 		} else if err != nil {
 			return err
 		}
@@ -148,6 +155,7 @@ func (s *Server) finishUnary(m *method, c *telemetry.Call, stream grpc.ServerStr
 	c.End(outcome.Err)
 	m.counters.Finished(outcome.Err, c.Took())
 	s.recordCall(c, input, max(outcome.Bytes, 0))
+	s.cfg.Recorder.Trace(c, m.full, in, outcome)
 	if c.Active() > s.cfg.SlowRequest {
 		s.cfg.Recorder.Slow(c, m.full, in, outcome)
 	}

@@ -50,11 +50,20 @@ func streaming(v service, kind telemetry.CallType, name, api string, handle func
 	v.add(kind, name, func(m *method, raw grpc.ServerStream, session *admission.Session) error {
 		began := time.Now()
 		m.counters.Started.Inc()
-		err := v.server.serveStream(raw, session, m, api, handle)
+		var served *stream
+		err := v.server.serveStream(raw, session, m, api, func(s *stream) error {
+			served = s
+			return handle(s)
+		})
 		if err != nil {
 			err = rpcerr.Status(v.server.spareLeases(raw.Context(), api, err))
 		}
 		m.counters.Finished(err, time.Since(began))
+		if recorder := v.server.cfg.Recorder; served != nil && served.call != nil {
+			recorder.Trace(served.call, m.full, served.input.Into, telemetry.Outcome{Bytes: served.bytes, Err: err})
+		} else {
+			recorder.TraceStatus(raw.Context(), m.full, time.Since(began), err)
+		}
 		return err
 	})
 }

@@ -1,3 +1,4 @@
-// Package telemetry times the phases of each call, keeps the request metrics under etcd's names and logs slow requests
-// and panics. A fast call causes no allocation here, apart from reading its metadata.
+// Package telemetry times the phases of each call, keeps the request metrics under etcd's names, logs slow requests
+// and panics, and exports spans. Without tracing, a fast call causes no allocation here, apart from reading its
+// metadata.
 package telemetry

@@ -59,6 +59,8 @@ type Recorder struct {
 	// Turns may be nil. It is set before the first call.
 	Turns Turns
 
+	tracer *tracer // nil while tracing is off
+
 	rpc          *rpcMetrics
 	ranges       *prometheus.HistogramVec
 	clients      *prometheus.CounterVec

@@ -48,7 +48,7 @@ func (m *Recorder) Slow(c *Call, method string, request protobuf.Message, r Outc
 		Str("user", c.User).
 		Int64("revision", r.Revision).
 		Dict("phases", phases)
-	if c.longest.took > c.Took()/10 { // a shorter wait does not explain the delay
+	if c.waitedLong() {
 		line.Str("waited at", m.waitedAt(c.longest)).Str("waited for", c.longest.took.String())
 	}
 	if id := traceID(c); id != "" {

@@ -22,6 +22,9 @@ func (c *Call) keepLongest(w wait) {
 	}
 }
 
+// waitedLong reports whether the longest wait is long enough to explain the call's duration.
+func (c *Call) waitedLong() bool { return c.longest.took > c.Took()/10 }
+
 // WaitedAt notes a wait at an actor. One that spans several actors must have ended with the last lap.
 func (c *Call) WaitedAt(actor string, took time.Duration) { c.keepLongest(wait{actor, took, c.last}) }
 

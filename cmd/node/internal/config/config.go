@@ -169,6 +169,8 @@ type Config struct {
 	// AuditLog is the path of the audit log; empty means none.
 	AuditLog string
 
+	// EnableTracing exports the spans of calls over OTLP.
+	EnableTracing bool
 	// Waiting holds further settings of authentication and TLS, and those of tracing.
 	Waiting WaitingConfig
 
@@ -190,7 +192,7 @@ type WaitingConfig struct {
 	BcryptCost, AuthTokenTTL uint
 	// SelfSignedCertValidity, in years, applies to TLSConfig.AutoTLS.
 	SelfSignedCertValidity uint
-	// TracingAddress, TracingServiceName, TracingInstanceID and TracingSamplingRate have no effect.
+	// TracingAddress, TracingServiceName, TracingInstanceID and TracingSamplingRate, per million, need EnableTracing.
 	TracingAddress, TracingServiceName, TracingInstanceID string
 	TracingSamplingRate                                   int
 }
