@@ -13,9 +13,9 @@ import (
 // A leader that applies its own removal steps down at once. If it led on, it could renew a lease that its successor
 // lets expire. But raft has then announced the commit of the removal only once, and the others may depend on it.
 //
-// Suppose m1 leads m2 and removes itself, and that announcement is lost. m2 still counts two voters, and asks m1 for its
-// vote for ever. So m1 keeps the heartbeats that raft would have sent just before it stepped down, and repeats them
-// until it exits. To the receiver they are late copies of one message, which raft's proof covers. They have no read
+// Suppose m1 leads m2 and removes itself, and that announcement is lost. m2 still counts two voters, and asks m1 for
+// its vote for ever. So m1 keeps the heartbeats that raft would have sent just before it stepped down, and repeats them
+// while it runs on. To the receiver they are late copies of one message, which raft's proof covers. They have no read
 // context, and m1 no longer leads, so the responses confirm nothing.
 //
 // A member that lacks the entry gets none, since a heartbeat could only delay its vote. One that has applied the entry

@@ -61,7 +61,7 @@ func (l *Log) reserveEnd() int64 {
 	return l.offset + max(l.segmentBytes/logReservePart, segmentHeadBytesMax)
 }
 
-// recoverSpare deletes the spares of earlier processes, unless the reserve lies in one. A log that has a spare fills its
+// recoverSpare deletes the spares of earlier processes, unless the reserve lies in one. A log with a spare fills its
 // segment to the end. Without it, a start on a full disk could not append its first entry, and would serve no read.
 func (l *Log) recoverSpare() error {
 	if l.reserveEnd() > l.segmentBytes {

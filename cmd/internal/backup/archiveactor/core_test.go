@@ -135,14 +135,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "pause", "resume":
 		m.paused = d.Cmd == "pause"
 	case "set":
-		quorum, full := !m.noQuorum, m.DiskFull()
-		d.MaybeScanArgs(t, "quorum", &quorum)
-		d.MaybeScanArgs(t, "disk-full", &full)
-		d.MaybeScanArgs(t, "ahead", &m.ahead)
-		m.noQuorum = !quorum
-		if m.diskFull.Store(full); d.HasArg("purge") {
-			m.purged = m.last() - 1
-		}
+		m.set(t, d)
 	case "headers":
 		s.printHeaders()
 	case "commit":
@@ -162,6 +155,17 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	}
 	s.runJobs()
 	return s.out.String()
+}
+
+func (m *scripted) set(t *testing.T, d *datadriven.TestData) {
+	quorum, full := !m.noQuorum, m.DiskFull()
+	d.MaybeScanArgs(t, "quorum", &quorum)
+	d.MaybeScanArgs(t, "disk-full", &full)
+	d.MaybeScanArgs(t, "ahead", &m.ahead)
+	m.noQuorum = !quorum
+	if m.diskFull.Store(full); d.HasArg("purge") {
+		m.purged = m.last() - 1
+	}
 }
 
 func (s *script) swap(late bool) {
