@@ -20,14 +20,17 @@ import (
 // settleAttempts is how many elections a disk fault may overlap. One can be its own; a busy machine adds others.
 const settleAttempts = 4
 
-// slowSync outlasts the shorter election timeout. A write beside a snapshot waits for six syncs, which must fit into
-// the request timeout.
-const slowSync = 600 * time.Millisecond
+// syncBesideSnapshots lets six syncs fit into the request timeout. A write beside a snapshot waits for so many.
+const syncBesideSnapshots = 600 * time.Millisecond
 
+// slowDisk makes each sync outlast the election timeout, so that it takes 1.2 s at the default.
 func (r *run) slowDisk(struck group) func() {
-	delay := slowSync
-	if r.now.episode.has(etcdMembers) {
-		delay = r.election / 10 // or etcd would not even start
+	delay := r.election * 6 / 5
+	switch {
+	case excused.If(etcdOnSlowDisk, r.now.episode.has(etcdMembers)):
+		delay = r.election / 10
+	case excused.If(syncsShortened, r.shortLog && delay > syncBesideSnapshots):
+		delay = syncBesideSnapshots
 	}
 	restore := slow(delay, struck)
 	r.hold(r.election, 2*r.election)
@@ -84,6 +87,7 @@ func (r *run) settle(members group) {
 			}
 			return
 		}
+		excused.If(electionOnBadDisk, err != nil)
 	}
 	r.t.Fatalf("leadership did not settle in %d attempts", settleAttempts)
 }

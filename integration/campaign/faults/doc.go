@@ -24,4 +24,7 @@
 // damage has the other kinds. No cluster has TLS or users. In a mixed cluster the impatient callers use only members
 // of this version, and once etcd has taken part, a lease may expire early. A lock that is taken from its owner then
 // counts only if a later call finds its lease.
+//
+// etcd neither starts nor keeps up on a very slow disk, and may never stop without a quorum, so it is spared both.
+// excuses_test.go lists the cases in which the runner demands less, and a run ends with how often it did.
 package faults

@@ -75,7 +75,7 @@ func (r *run) begin(f fault) (end func()) {
 	if !f.has(shared) {
 		r.now.struck = append(r.now.struck, struck...)
 	}
-	if f.has(failsNoWrite) && f.aim == theLeader && r.alone() && !r.shortLog {
+	if f.has(failsNoWrite) && f.aim == theLeader && r.alone() && !excused.If(hiddenBySnapshot, r.shortLog) {
 		r.afterwards(r.writePatiently(r.Others(struck...)))
 	}
 	r.note("%s: %v", f, struck)
@@ -122,8 +122,8 @@ func (r *run) putLeaderFirst(members group, wait time.Duration) {
 func (r *run) demandService() {
 	live := r.Live(r.t)
 	e := r.now.episode
-	// etcd cannot keep up with the workload on a slow disk.
-	if len(live) <= len(r.Members)/2 || e.has(slowDisks) && e.has(etcdMembers) {
+	// slowDisk has counted etcdOnSlowDisk.
+	if excused.If(noMajority, len(live) <= len(r.Members)/2) || e.has(slowDisks) && e.has(etcdMembers) {
 		r.hold(0, 3*r.election)
 		return
 	}

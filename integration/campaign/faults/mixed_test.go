@@ -15,6 +15,7 @@ import (
 // than with 0.5.0 in place of this version.
 func TestMixedClustersFailNoMoreWrites(t *testing.T) {
 	harness.RequireRelease(t, harness.Release05)
+	defer logExcuses(t)
 	for _, other := range []harness.Kind{harness.Etcd35, harness.Etcd, harness.Release05} {
 		var failed [2]int
 		t.Run(other.String(), func(t *testing.T) { // side by side, so that a busy machine slows both alike
@@ -42,7 +43,7 @@ func failEachLeader(t *testing.T, programs ...harness.Kind) int {
 			r.play(e)
 		}
 	}
-	must(t, r.load.Finish(t).Without(history.AbandonedWrite, history.Failover).Err())
+	must(t, without(r.load.Finish(t), mixedWrite, history.AbandonedWrite, history.Failover).Err())
 	t.Log(&r.writes.tally)
 	return r.writes.failed()
 }

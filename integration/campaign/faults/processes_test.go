@@ -29,8 +29,8 @@ func (r *run) kill(struck group) func() {
 
 func (r *run) stop(struck group) func() {
 	for _, m := range struck {
-		if isEtcd(m) && !r.alone() {
-			m.Kill(r.t) // without a quorum it may never stop
+		if excused.If(etcdKilled, isEtcd(m) && !r.alone()) {
+			m.Kill(r.t)
 		} else {
 			m.Terminate(r.t)
 		}
@@ -66,7 +66,7 @@ func (r *run) defragment(members group) func() {
 		calls.Wait()
 		for i, m := range members {
 			interrupted := slices.Contains(r.now.struck, m) && status.Code(errs[i]) == codes.Unavailable
-			if errs[i] != nil && !interrupted {
+			if errs[i] != nil && !excused.If(memberFailed, interrupted) {
 				r.t.Errorf("defragment %s: %v", m, errs[i])
 			}
 		}
@@ -128,7 +128,7 @@ func (r *run) pauseLeaders(group) func() {
 
 // forgetLongFaults begins a new history if a member may have given up a withdrawal in this one.
 func (r *run) forgetLongFaults() {
-	if r.longest > clustertest.Patience {
+	if excused.If(withdrawalGivenUp, r.longest > clustertest.Patience) {
 		r.renewWorkload()
 	}
 }

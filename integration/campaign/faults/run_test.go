@@ -81,7 +81,9 @@ func (r *run) playAll() {
 			r.t.Errorf("no call of %s was answered", method)
 		}
 	}
-	if r.uniform() && r.writes.failed() > 0 { // the history lacks the calls for roles
+	if !r.uniform() {
+		excused.Add(mixedWrite, r.writes.failed())
+	} else if r.writes.failed() > 0 { // the history lacks the calls for roles
 		r.t.Errorf("the leader's failure has failed writes: %v", &r.writes.tally)
 	}
 	if r.restores {
@@ -142,8 +144,11 @@ func (r *run) startWorkload() {
 
 func (r *run) finishWorkload() {
 	verdict := r.load.Finish(r.t)
+	for e, n := range verdict.Excused.Uses() {
+		excused.Add(e, n)
+	}
 	if r.hadEtcd && r.programs[0] == harness.Troupe {
-		verdict = verdict.Without(history.LeaseLasts, history.TrueExpiry) // etcd renews leases without a quorum
+		verdict = without(verdict, etcdLease, history.LeaseLasts, history.TrueExpiry)
 	}
 	must(r.t, verdict.Err())
 	r.Converge(r.t)

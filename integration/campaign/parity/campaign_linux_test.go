@@ -19,6 +19,7 @@ import (
 
 	"troupe/integration/harness"
 	"troupe/integration/harness/cgroup"
+	"troupe/integration/internal/excuse"
 )
 
 var (
@@ -43,8 +44,9 @@ var fixed = []string{
 // campaign runs scenarios side by side.
 type campaign struct {
 	*testing.T
-	slots *semaphore.Weighted
-	dir   string
+	slots   *semaphore.Weighted
+	dir     string
+	excused *excuse.Tally
 }
 
 func TestParity(t *testing.T) {
@@ -54,11 +56,11 @@ func TestParity(t *testing.T) {
 	if _, err := harness.BinaryPath(harness.Troupe); err != nil {
 		t.Fatal(err)
 	}
-	c := campaign{t, semaphore.NewWeighted(*parallel), logDir(t)}
+	c := campaign{t, semaphore.NewWeighted(*parallel), logDir(t), new(excuse.Tally)}
 	t.Log("values are troupe / etcd, once for each run")
 	var all sync.WaitGroup
 	var mu sync.Mutex
-	verdicts := map[string]int{}
+	results := verdicts{}
 	for i, s := range scenarios {
 		if err := c.slots.Acquire(t.Context(), weight(s)); err != nil {
 			t.Fatal(err)
@@ -68,13 +70,14 @@ func TestParity(t *testing.T) {
 			verdict := c.try(i+1, s)
 			mu.Lock()
 			defer mu.Unlock()
-			verdicts[verdict]++
+			results[verdict]++
 		})
 	}
 	all.Wait()
-	t.Logf("%d scenarios: %d no worse, %d with a difference that did not repeat, %d worse, "+
-		"%d uncertain because the machine was too busy, %d not run", len(scenarios),
-		verdicts["no worse"], verdicts["not repeated"], verdicts["WORSE"], verdicts["uncertain"], verdicts["NOT RUN"])
+	t.Logf("%d scenarios: %v\n%v", len(scenarios), results, c.excused)
+	if err := results.requireJudged(); err != nil {
+		t.Error(err)
+	}
 }
 
 // chosen returns the scenarios that the flags ask for.
@@ -154,43 +157,26 @@ func weight(s Scenario) int64 {
 }
 
 // try runs a scenario, again while troupe is worse, reports it, and returns the verdict.
-func (c campaign) try(number int, s Scenario) (verdict string) {
+func (c campaign) try(number int, s Scenario) verdict {
 	dir := filepath.Join(c.dir, fmt.Sprint(number))
 	var pairs []Pair
 	for len(pairs) == 0 || len(pairs) <= *repeats && len(Repeated(pairs)) > 0 {
 		pair, err := runPair(c.Context(), s, dir, len(pairs))
 		if errors.Is(err, cgroup.ErrUnavailable) {
 			c.Logf("%d NOT RUN %s: %v", number, &s, err)
-			return "NOT RUN"
+			return verdictNotRun
 		} else if err != nil {
 			c.Errorf("%d NOT RUN %s: %v\n  logs: %s", number, &s, err, dir)
-			return "NOT RUN"
+			return verdictNotRun
 		}
-		if *scenario == "" && *count == 0 {
-			for _, row := range []Row{WriteLatency, ReadLatency, UntilReady, Recovery, PeerBytes, PeakDisk} {
-				delete(pair.Etcd.Values, row)
-			}
-		}
-		for _, row := range s.Incomparable() {
-			delete(pair.Etcd.Values, row)
-		}
+		pair.dropIncomparable(&s, *scenario == "" && *count == 0, c.excused)
 		pairs = append(pairs, pair)
 	}
-	rows, verdict := Repeated(pairs), "WORSE"
-	if len(rows) == 0 {
-		rows, verdict = pairs[0].Worse(), "not repeated"
-	}
-	if len(rows) == 0 {
-		verdict = "no worse"
-	}
-	last := pairs[len(pairs)-1]
-	if verdict != "WORSE" && (last.Troupe.Starved || last.Etcd.Starved || last.Troupe.Unfinished) {
-		verdict = "uncertain"
-	}
+	verdict, rows := judge(pairs, c.excused)
 	if *scenario != "" {
 		c.Logf("%d all rows of %s%s", number, &s, Describe(pairs, Rows()))
 	}
-	if verdict == "WORSE" {
+	if verdict == verdictWorse {
 		c.Errorf("%d WORSE%s\n  replay: just campaign parity scenario=%s\n  logs: %s",
 			number, Describe(pairs, rows), &s, dir)
 		return verdict

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"troupe/integration/internal/excuse"
 )
 
 // Row is something that a run measures. Less is better.
@@ -85,11 +87,17 @@ func (s *Scenario) Listed(faults time.Duration) map[Row]float64 {
 }
 
 // Worse returns the rows in which troupe did worse.
-func (p Pair) Worse() (rows []Row) {
+func (p Pair) Worse() []Row { return p.worse(new(excuse.Tally)) }
+
+func (p Pair) worse(excused *excuse.Tally) (rows []Row) {
 	for _, m := range margins {
 		ours := p.Troupe.Values[m.row]
 		theirs, measured := p.Etcd.Values[m.row]
-		if measured && ours > m.factor*theirs+m.slack+p.Listed[m.row] && !p.didMore(m.row) {
+		switch bound := m.factor*theirs + m.slack; {
+		case !measured || ours <= bound:
+		case excused.If(quorumChecks, ours <= bound+p.Listed[m.row]):
+		case excused.If(servedMore, p.didMore(m.row)):
+		default:
 			rows = append(rows, m.row)
 		}
 	}

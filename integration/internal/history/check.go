@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/integration/internal/excuse"
 )
 
 // checker is the state of one check.
@@ -11,6 +13,7 @@ type checker struct {
 	*history
 	scope    span
 	verdict  Verdict
+	excused  *excuse.Tally
 	log      log
 	timeline timeline
 	gaps     gaps
@@ -31,7 +34,7 @@ func check(h *history) Verdict {
 		history: h, scope: under(h.Prefix), verdict: Verdict{Answered: map[string]int{}},
 		log: log{byRevision: map[int64][]*change{}}, writers: map[int64]*operation{},
 		candidates: candidates{byKey: map[string][]candidate{}},
-		leases:     map[int64]*lease{}, contenders: map[string][]*call{},
+		leases:     map[int64]*lease{}, contenders: map[string][]*call{}, excused: new(excuse.Tally),
 	}
 	for _, recorded := range h.calls {
 		c.index(recorded)
@@ -48,6 +51,7 @@ func check(h *history) Verdict {
 	c.checkLeases()
 	c.checkLocks()
 	c.checkFailovers()
+	c.verdict.Excused = c.excused
 	return c.verdict
 }
 
@@ -105,7 +109,7 @@ func (c *checker) checkFailovers() {
 		if write.left && (queues || write.end-write.begin < c.Patience) {
 			continue
 		}
-		if p := c.covering(Quorate, write.member, write.begin, write.end); p != nil {
+		if p := c.covering(Quorate, write.member, write.begin, write.end); !c.excused.If(notQuorate, p == nil) {
 			c.report(Failover, "a write failed on a member that kept its quorum", p, write)
 		}
 	}

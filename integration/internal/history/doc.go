@@ -32,4 +32,9 @@
 // somebody reads the key.
 //
 // Some guarantees hold only under a condition that no client can see. The test states those with Recorder.Assume.
+//
+// # Excuses
+//
+// excuses.go lists the cases in which the checker accepts less, and a Verdict prints how often it did.
+// Only Lock is checked for taking a released lock again, because a Campaign may put its key any number of times.
 package history

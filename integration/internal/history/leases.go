@@ -219,7 +219,7 @@ func (c *checker) checkLeaseEnds(l *lease) {
 	last := slices.MaxFunc(l.renewals, byEnd)
 	due, calm := c.calmFor(ttlOf(l.grant)+c.Patience, last.end)
 	later := c.timeline.ceiling(due)
-	if calm == nil || later.source == nil {
+	if c.excused.If(neverCalm, calm == nil || later.source == nil) {
 		return
 	}
 	for _, r := range l.reports {

@@ -169,9 +169,7 @@ func (c *checker) checkReleased(release *call, key string, create int64) {
 // call shows that it has by its one put, or by its answer. A Campaign may put more often, and is not judged.
 func (c *checker) checkStaysReleased(key string) {
 	calls := c.contenders[key]
-	if slices.ContainsFunc(calls, func(x *call) bool { return x.method != "Lock" }) {
-		return
-	}
+	campaigns := slices.ContainsFunc(calls, func(x *call) bool { return x.method != "Lock" })
 	changes, _ := c.log.byKey.Get(key)
 	var spent, puts int
 	var release *change
@@ -186,6 +184,9 @@ func (c *checker) checkStaysReleased(key string) {
 		puts++
 		heard := c.timeline.heard(changed.revision)
 		if release != nil && puts == 1 && countCalls(calls, func(x *call) bool { return x.begin <= heard }) <= spent {
+			if c.excused.If(campaignRejoins, campaigns) {
+				return
+			}
 			problem := fmt.Sprintf("%v created the key again, although all %d calls had joined before", changed, spent)
 			c.report(StaysReleased, problem, calls[0], release.source, changed.source)
 			return
@@ -239,13 +240,8 @@ func (c *checker) checkWaiterLeaves(key string) {
 	last := slices.MaxFunc(c.contenders[key], byEnd)
 	due, calm := c.calmFor(c.Patience, last.end)
 	later := c.timeline.ceiling(due)
-	if calm == nil || later.source == nil {
+	if c.excused.If(neverCalm, calm == nil || later.source == nil) {
 		return
-	}
-	for _, contender := range c.contenders[key] {
-		if c.covering(Ready, contender.member, contender.begin, due) == nil || c.mayTimeOut(contender) {
-			return
-		}
 	}
 	own := c.log.get(key, later.revision)
 	if own == nil || c.mayHide(key, later.revision).deletion {
@@ -254,14 +250,18 @@ func (c *checker) checkWaiterLeaves(key string) {
 	mayEndFirst := func(x *call) bool {
 		return x.response == nil && (x.end-c.timeline.heard(own.revision)).Abs() < c.Patience/2
 	}
-	if own.version != 1 && slices.ContainsFunc(c.contenders[key], mayEndFirst) {
-		return
-	}
+	memberEnded := func(x *call) bool { return c.covering(Ready, x.member, x.begin, due) == nil }
 	waitingAt := later.revision
 	if len(c.contenders[key]) == 1 && last.response == nil {
 		waitingAt = c.timeline.ceiling(due - c.Patience/2).revision
 	}
-	if c.ahead(own, waitingAt) != nil {
+	switch calls := c.contenders[key]; {
+	case c.ahead(own, waitingAt) == nil:
+		c.excused.If(firstKey, countCalls(calls, func(x *call) bool { return x.response != nil }) == 0)
+	case c.excused.If(memberGone, slices.ContainsFunc(calls, memberEnded)):
+	case c.excused.If(unknownJoin, slices.ContainsFunc(calls, c.mayTimeOut)):
+	case c.excused.If(lateJoin, own.version != 1 && slices.ContainsFunc(calls, mayEndFirst)):
+	default:
 		problem := fmt.Sprintf("%q is still there at revision %d, %.1f s after its last call ended",
 			key, later.revision, (later.at - last.end).Seconds())
 		c.report(WaiterLeaves, problem, last, own.source, calm, later.source)

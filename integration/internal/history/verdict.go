@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"troupe/integration/internal/excuse"
 )
 
 // Guarantee is one item of the list in docs/concepts.md, in its words.
@@ -63,6 +65,8 @@ type Verdict struct {
 	Unknown  int
 	// Events counts what watches received.
 	Events int
+	// Excused counts the cases in which the checker has accepted less.
+	Excused *excuse.Tally
 }
 
 // Of returns the violations of one guarantee.
@@ -94,12 +98,12 @@ func (v Verdict) Err() error {
 	return errors.Join(errs...)
 }
 
-// String says how much was checked.
+// String says how much was checked, and what was excused.
 func (v Verdict) String() string {
 	answered := 0
 	for _, n := range v.Answered {
 		answered += n
 	}
-	return fmt.Sprintf("%d answers, %d writes with an unknown outcome, %d events, %d violations",
-		answered, v.Unknown, v.Events, len(v.Violations))
+	return fmt.Sprintf("%d answers, %d writes with an unknown outcome, %d events, %d violations\n%v",
+		answered, v.Unknown, v.Events, len(v.Violations), v.Excused)
 }

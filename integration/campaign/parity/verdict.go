@@ -1,0 +1,66 @@
+package parity
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"troupe/integration/internal/excuse"
+)
+
+// verdict is the result of one scenario.
+type verdict string
+
+const (
+	verdictNoWorse     verdict = "no worse"
+	verdictNotRepeated verdict = "not repeated"
+	verdictWorse       verdict = "WORSE"
+	verdictUncertain   verdict = "uncertain"
+	verdictNotRun      verdict = "NOT RUN"
+)
+
+// dropIncomparable takes the rows that say nothing in a scenario out of the comparison.
+func (p Pair) dropIncomparable(s *Scenario, isFixed bool, excused *excuse.Tally) {
+	drop := func(e excuse.Excuse, rows ...Row) {
+		for _, row := range rows {
+			excused.If(e, slices.Contains(p.Worse(), row))
+			delete(p.Etcd.Values, row)
+		}
+	}
+	drop(busyCrowd, s.Incomparable()...)
+	if isFixed {
+		drop(failuresOnly, WriteLatency, ReadLatency, UntilReady, Recovery, PeerBytes, PeakDisk)
+	}
+}
+
+// judge returns the verdict on the runs of one scenario, and the rows that differed.
+func judge(pairs []Pair, excused *excuse.Tally) (verdict, []Row) {
+	rows := pairs[0].worse(excused)
+	last := pairs[len(pairs)-1]
+	switch repeated := Repeated(pairs); {
+	case len(repeated) > 0:
+		return verdictWorse, repeated
+	case excused.If(busyMachine, last.Troupe.Starved || last.Etcd.Starved || last.Troupe.Unfinished):
+		return verdictUncertain, rows
+	case excused.If(notRepeated, len(rows) > 0):
+		return verdictNotRepeated, rows
+	}
+	return verdictNoWorse, nil
+}
+
+// verdicts counts the scenarios of a campaign.
+type verdicts map[verdict]int
+
+func (v verdicts) String() string {
+	return fmt.Sprintf("%d no worse, %d with a difference that did not repeat, %d worse, "+
+		"%d uncertain because the machine was too busy, %d not run",
+		v[verdictNoWorse], v[verdictNotRepeated], v[verdictWorse], v[verdictUncertain], v[verdictNotRun])
+}
+
+// requireJudged fails for a campaign that has shown nothing.
+func (v verdicts) requireJudged() error {
+	if v[verdictNoWorse]+v[verdictNotRepeated]+v[verdictWorse] == 0 {
+		return errors.New("no scenario could be judged; if the machine was too busy, leave it idle or lower parallel")
+	}
+	return nil
+}
