@@ -3,6 +3,7 @@ package jsonapi
 import (
 	"bufio"
 	"encoding/binary"
+	"io"
 	"math"
 	"net"
 	"net/http"
@@ -15,20 +16,24 @@ const (
 	length16Bits, length64Bits = 126, 127
 )
 
+// controlBytesMax bounds the pongs that wait. Beyond it the older ones are dropped, as the RFC allows.
+const controlBytesMax = 4 << 10
+
 // frameWriter writes each message of a websocket as one frame, piece by piece.
 //
 // The websocket library makes a frame of each write, so it would need a large message in memory as a whole. Here it
-// writes only the control frames. One that comes during a message follows that message, and does not wait for it: the
-// library would close the websocket of a slow reader whose pong takes 5 s.
+// writes only the control frames. One that comes during a message follows that message. A pong does not wait for that,
+// because the library would close the websocket of a slow reader after 5 s. A close frame does, because the library
+// closes the connection next.
 type frameWriter struct {
 	http.ResponseWriter
-	// to belongs to the message while busy is set, and otherwise to the holder of mu.
+	// to belongs to the message while there is one, and otherwise to the holder of mu.
 	to *bufio.Writer
 
 	mu      sync.Mutex
-	busy    bool
-	control []byte // the frame that follows the message; only the last ping needs its pong
-	closed  bool   // nothing may follow a close frame
+	message chan struct{} // is closed when the current message has ended; nil without one
+	control []byte        // the frames that follow it
+	closed  bool          // nothing may follow a close frame or half a message
 }
 
 // Hijack implements http.Hijacker, for the library.
@@ -42,14 +47,31 @@ func (f *frameWriter) Hijack() (net.Conn, *bufio.ReadWriter, error) {
 	return socket, bufio.NewReadWriter(buffers.Reader, bufio.NewWriterSize(controlWriter{f}, controlFrameBytesMax)), nil
 }
 
-// begin starts a message. The caller writes exactly so many bytes to f.to, and calls end.
+// writeMessage sends what write produces, which has exactly that length. It holds no lock while it waits.
+func (f *frameWriter) writeMessage(length int, write func(io.Writer) error) error {
+	if err := f.begin(length); err != nil {
+		return err
+	}
+	err := write(f.to)
+	for {
+		if err == nil {
+			err = f.to.Flush()
+		}
+		control := f.takeControlOrEnd(err)
+		if control == nil {
+			return err
+		}
+		_, err = f.to.Write(control)
+	}
+}
+
 func (f *frameWriter) begin(length int) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
 		return net.ErrClosed
 	}
-	f.busy = true
+	f.message = make(chan struct{})
 	header := append(f.to.AvailableBuffer(), frameText)
 	switch {
 	case length < length16Bits:
@@ -59,26 +81,23 @@ func (f *frameWriter) begin(length int) error {
 	default:
 		header = binary.BigEndian.AppendUint64(append(header, length64Bits), uint64(length))
 	}
-	_, err := f.to.Write(header)
-	return err
+	_, _ = f.to.Write(header) // Flush reports an error
+	return nil
 }
 
-// end completes a message. It holds no lock while it waits for the client.
-func (f *frameWriter) end() error {
-	for {
-		if err := f.to.Flush(); err != nil {
-			return err
-		}
-		f.mu.Lock()
-		control := f.control
-		f.control = nil
-		f.busy = control != nil
-		f.mu.Unlock()
-		if control == nil {
-			return nil
-		}
-		_, _ = f.to.Write(control) // Flush reports an error
+// takeControlOrEnd returns the frames that wait. If there are none, or the message has failed, it ends the message.
+func (f *frameWriter) takeControlOrEnd(failure error) []byte {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	control := f.control
+	f.control = nil
+	if control != nil && failure == nil {
+		return control
 	}
+	f.closed = f.closed || failure != nil
+	close(f.message)
+	f.message = nil
+	return nil
 }
 
 // controlWriter is what the library writes to.
@@ -86,17 +105,28 @@ type controlWriter struct{ frames *frameWriter }
 
 // Write takes one control frame.
 func (w controlWriter) Write(frame []byte) (int, error) {
-	f := w.frames
+	message, err := w.frames.writeControl(frame)
+	if message != nil && frame[0] == frameClose {
+		<-message
+	}
+	return len(frame), err
+}
+
+// writeControl sends a frame, or queues it and returns the message that it follows.
+func (f *frameWriter) writeControl(frame []byte) (message <-chan struct{}, err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
-		return len(frame), nil
+		return nil, nil
 	}
 	f.closed = frame[0] == frameClose
-	if f.busy {
-		f.control = append(f.control[:0], frame...)
-		return len(frame), nil
+	if f.message == nil {
+		_, _ = f.to.Write(frame) // Flush reports an error
+		return nil, f.to.Flush()
 	}
-	_, _ = f.to.Write(frame) // Flush reports an error
-	return len(frame), f.to.Flush()
+	if len(f.control) >= controlBytesMax {
+		f.control = nil
+	}
+	f.control = append(f.control, frame...)
+	return f.message, nil
 }

@@ -195,13 +195,7 @@ func (s *socket) writeMessage(length int, write func(io.Writer) error) error {
 		return errClientGone
 	}
 	defer context.AfterFunc(s.ctx, func() { _ = s.conn.CloseNow() })() // ends a write that waits
-	if err := s.frames.begin(length); err != nil {
-		return err
-	}
-	if err := write(steps{s.frames.to, s.call}); err != nil {
-		return err
-	}
-	return s.frames.end()
+	return s.frames.writeMessage(length, func(to io.Writer) error { return write(steps{to, s.call}) })
 }
 
 // Write sends one line as one message.
