@@ -132,6 +132,8 @@ func (s foreignStream) CloseSend(ctx context.Context) error {
 	return nil
 }
 
+func (foreignStream) JoinLater(int64) {}
+
 func (s foreignStream) Number() uint64 {
 	if numbered, ok := s.WatchStream.(interface{ Number() uint64 }); ok {
 		return numbered.Number()

@@ -110,7 +110,8 @@ func (s *Stream) sendPiece(p *pull, w *watch, history *piece, from, revision pro
 			f.HeaderRevision = events.last()
 			f.separate(events)
 		}
-		if f.memory() > responseBytesWanted && !p.covers(f.memory()) {
+		memory := frameMemory(f.bytes, max(len(f.Boundaries), 1))
+		if memory > responseBytesWanted && !p.covers(memory) {
 			return // far larger than what was reserved for a piece
 		}
 	}

@@ -181,35 +181,36 @@ func (s *Stream) readRing(p *pull, w *watch) {
 	}
 	limit, extra, b := s.client.limit, s.extraBytes(), s.progress.barrier
 	mergeMax := min(joinedFrameBytesMax+extra, limit)
-	if p.reserved > 0 {
-		mergeMax = min(mergeMax-1, p.reserved) + 1
-	}
 	w.trimRescued()
 	var f Frame
 	var last span
 	spans := make([]span, 0, 8)
+	revisions := 0
 	deferred := false
 	behind := w.cursor.Peek(func(r *run, sent int64) bool {
 		deferred = b != nil && r.first > b.revision
-		if deferred || f.events > 0 && f.bytes+r.bytes >= mergeMax {
+		unreserved := p.reserved > 0 && frameMemory(f.bytes+r.bytes, revisions+r.revisions) > p.reserved
+		if deferred || f.events > 0 && (f.bytes+r.bytes >= mergeMax || unreserved) {
 			return false
 		}
 		last = r.response(proto.Revision(sent), limit, extra)
 		f.add(last)
 		spans = append(spans, last)
+		revisions += last.revisionsMax()
 		return last.end == len(r.marks)
 	})
 	switch {
 	case behind:
 		s.catchup.add(w)
 	case f.events > 0:
+		if !p.covers(frameMemory(f.bytes, revisions)) {
+			return
+		}
 		f.HeaderRevision = last.last()
-		if f.events > 1 && !s.joinsLive(w) {
+		if revisions > 1 && !s.joinsLive(w) {
 			f.separate(spans...)
 		}
-		if p.covers(f.memory()) {
-			s.sendEvents(p, w, f, last, last.last())
-		}
+		s.sendEvents(p, w, f, last, last.last())
 	case deferred:
 		s.progress.deferred = append(s.progress.deferred, w)
 	}

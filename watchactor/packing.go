@@ -3,9 +3,9 @@ package watchactor
 import "troupe/proto"
 
 // etcd sends a watch that keeps up one response for each revision, and clients rely on that: some read only the first
-// event of a response. It joins revisions in two cases: for history that the watch has asked for, and after the stream's
-// queue of 128 responses and gRPC's 64 KiB were full. Here they are joined in the first case, and at larger backlogs
-// than the second.
+// event of a response. It joins revisions in two cases: for history that the watch has asked for, and after the
+// stream's queue of 128 responses and gRPC's 64 KiB were full. Here they are joined in the first case, and at larger
+// backlogs than the second.
 //
 // Either way a frame takes all that waits for its watch, and only says where its responses end. So a frame's locks,
 // reservation, wake-up and write are paid once for many responses.
@@ -39,8 +39,19 @@ func (f *Frame) separate(spans ...span) {
 	}
 }
 
-// memory returns what to reserve for the frame.
-func (f *Frame) memory() int { return f.bytes + len(f.Boundaries)*boundaryBytes }
+// revisionsMax returns at least the number of the span's revisions.
+func (s span) revisionsMax() int { return min(s.end-s.start, s.run.revisions) }
+
+// frameMemory returns what to reserve for events of that size, in so many revisions.
+func frameMemory(bytes, revisions int) int { return bytes + (revisions-1)*boundaryBytes }
+
+// JoinLater lets so many more bytes wait before the stream joins revisions. It is for a transport that holds less than
+// it would on etcd.
+func (s *Stream) JoinLater(bytes int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.joinLater = bytes
+}
 
 // joinsLive reports whether a watch gets several revisions from its ring in one response. As in etcd, a stream that has
 // begun to join goes on until it has caught up.
@@ -50,7 +61,7 @@ func (s *Stream) joinsLive(w *watch) bool {
 	}
 	b := s.client.cfg.bounds
 	unread := s.reader.Stats()
-	if unread.Bytes > b.separateBytes {
+	if unread.Bytes > b.separateBytes+s.joinLater {
 		s.joining = unread.Depth > b.separateEntries || w.unreadRevisions() > b.separateRevisions
 	}
 	return s.joining
@@ -68,8 +79,10 @@ func (w *watch) unreadRevisions() (count int) {
 // joinsHistory is joinsLive for a piece of history, from a revision on. A watch that keeps up reads history too: what
 // was written before it had a ring, and gaps.
 func (s *Stream) joinsHistory(w *watch, history *piece, from, current proto.Revision) bool {
+	b := s.client.cfg.bounds
 	asked := from <= w.created
-	moreFollows := history.through != history.revision
-	farBehind := moreFollows && int(current-from) > s.client.cfg.bounds.separateRevisions
+	// The distance counts other keys' revisions too, so it says nothing of a watch with few events.
+	busy := history.through != history.revision && history.run.bytes >= b.catchupBytes/8
+	farBehind := busy && int(current-from) > b.separateRevisions
 	return asked || farBehind || s.joining
 }

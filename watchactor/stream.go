@@ -46,6 +46,7 @@ type Stream struct {
 	fragments  span     // the rest of a revision that is partly sent
 	fragmentID int64    // the watch it is for
 	joining    bool     // see joinsLive
+	joinLater  int64    // see JoinLater
 	rate       sendRate
 	progress   progressState
 	catchup    catchupState

@@ -9,8 +9,13 @@ import (
 
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
+	"troupe/gateway/internal/wire"
 	"troupe/gateway/serving"
 )
+
+// socketEventBytes is the size of the events whose JSON fills Linux's largest default send buffer of 4 MiB. etcd leaves
+// that much in the kernel for a slow client. Here the events wait in the rings, where streams share them.
+const socketEventBytes = 3 << 20
 
 // watch drives one watch stream: one goroutine reads requests, this one writes frames. Both sides belong to the stream
 // actor behind upstream.WatchStream.
@@ -21,6 +26,9 @@ func (s *Server) watch(stream *stream) error {
 		return err
 	}
 	defer watches.Close()
+	if wire.IsJSON(stream.ServerStream) {
+		watches.JoinLater(socketEventBytes)
+	}
 	defer s.cfg.Watching(stream.ctx, watches.Number())()
 	go func() {
 		if err := s.readWatchRequests(stream, watches); err != nil {

@@ -69,6 +69,8 @@ type FullStream interface {
 	CloseSend(context.Context) error
 	// Number names the stream on /debug/clients. It is 0 if the stream has no number.
 	Number() uint64
+	// JoinLater lets so many more bytes of events wait before revisions are joined.
+	JoinLater(bytes int64)
 }
 
 // ReservingStream waits for a frame and for its memory.

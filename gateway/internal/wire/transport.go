@@ -23,6 +23,12 @@ func transportOf(stream grpc.ServerStream) (transport grpc.ServerTransportStream
 	return transport, compressing.SendCompress()
 }
 
+// IsJSON reports whether a call has come through the JSON gateway.
+func IsJSON(stream grpc.ServerStream) bool {
+	transport, _ := transportOf(stream)
+	return transport == nil
+}
+
 func writeOf(transport grpc.ServerTransportStream) transportWrite {
 	return transportWrite{reflect.ValueOf(transport).MethodByName("Write")}
 }

@@ -135,7 +135,7 @@ func (c *socket) receiveChunk(into proto.Message) {
 }
 
 // The first bytes of websocket frames that are not fragments.
-const textFrame, pingFrame, pongFrame = 0x81, 0x89, 0x8a
+const textFrame, closeFrame, pingFrame, pongFrame = 0x81, 0x88, 0x89, 0x8a
 
 func upgrade(t *testing.T, s *harness.Server, m method, request proto.Message) *socket {
 	c := dial(t, s, "GET "+m.path+" HTTP/1.1\r\nHost: localhost\r\nConnection: upgrade\r\nUpgrade: websocket\r\n"+

@@ -65,6 +65,19 @@ func TestLiveWatch_GetsOneRevisionInEachResponse(t *testing.T) {
 	})
 }
 
+func TestPausedJSONClient_GetsOneRevisionInEachResponse(t *testing.T) {
+	harness.Slow(t)
+	onEach(t, []transport{chunks, frames}, func(t *testing.T, s *harness.Server, via transport) {
+		client := s.Client(t)
+		receive := via.watch(t, s, 0)
+		var revisions []int64
+		for range 600 {
+			revisions = append(revisions, burst(t, client, 1, 1, 1000)...)
+		}
+		expectEach(t, receive, revisions, 1, 1000)
+	})
+}
+
 func largeEvents(t *testing.T, s *harness.Server, via transport) {
 	client := s.Client(t)
 	receive := via.watch(t, s, 0)
@@ -134,7 +147,7 @@ func TestHistory_IsWholeForAClientThatResumesAfterEachHeader(t *testing.T) {
 	})
 }
 
-func TestWebsocket_AnswersAPingAfterTheFrameThatIsUnderWay(t *testing.T) {
+func TestWebsocket_AnswersPingsAndACloseAfterTheFrameThatIsUnderWay(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})
 	c := upgrade(t, s, watchMethod, watchRequest(t, 0))
@@ -142,9 +155,16 @@ func TestWebsocket_AnswersAPingAfterTheFrameThatIsUnderWay(t *testing.T) {
 	revisions := burst(t, s.Client(t), 1, 1, 1<<20)
 	_, err := c.from.Peek(1)
 	must(t, err)
-	c.sendFrame(pingFrame, []byte("alive"))
-	expectEach(t, c.receiveFrame, revisions, 1, 1<<20)
-	if got := c.frame(pongFrame); string(got) != "alive" {
-		t.Errorf("the pong says %q", got)
+	pings := []string{"one", "two"}
+	for _, ping := range pings {
+		c.sendFrame(pingFrame, []byte(ping))
 	}
+	c.sendFrame(closeFrame, nil)
+	expectEach(t, c.receiveFrame, revisions, 1, 1<<20)
+	for _, ping := range pings {
+		if pong := c.frame(pongFrame); string(pong) != ping {
+			t.Errorf("the pong for %q says %q", ping, pong)
+		}
+	}
+	c.frame(closeFrame)
 }
