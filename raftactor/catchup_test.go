@@ -47,7 +47,7 @@ func (r *clusterRig) advance(rounds int) {
 	for i := range rounds + 30 {
 		for _, m := range r.members {
 			if m.up && i < rounds && m.client.Status().IsLeader() {
-				m.put(100)
+				m.putInBatches(100)
 			}
 		}
 		r.tick()

@@ -68,15 +68,23 @@ func TestCluster_SurvivesLossAndCrashes(t *testing.T) {
 	}
 }
 
+// putInBatches keeps each append well below the rig's small segments, for which a follower would have no room.
+func (m *rigMember) putInBatches(n int) {
+	const batch = 10
+	for ; n > 0; n -= batch {
+		m.put(min(n, batch))
+		m.rig.settle()
+	}
+}
+
 // leaveBehind returns a deposed leader with tail uncommitted entries, which only a snapshot can bring up to date.
 func (r *clusterRig) leaveBehind(tail int) *rigMember {
 	old, _, _ := r.roles()
 	r.lose = touches(old)
-	old.put(tail)
-	r.settle()
+	old.putInBatches(tail)
 	old.crash()
 	leader, _, _ := r.roles()
-	leader.put(150)
+	leader.putInBatches(150)
 	r.tick()
 	r.tick()
 	old.start()

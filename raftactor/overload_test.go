@@ -23,6 +23,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 	rig := &clusterRig{t: t, steps: actorstest.NewStepper(3), clock: actorstest.NewManualClock(),
 		configure: func(c *Config) { c.Bootstrap = fixture.Membership(1).Members }}
 	s := &rigMember{rig: rig, id: 1, disk: disktest.New(3)}
+	s.disk.SetSegmentBytes(8 << 20) // for a reserve that holds the revocations
 	rig.members = []*rigMember{s}
 	s.start()
 	s.put(1)

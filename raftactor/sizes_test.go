@@ -9,7 +9,6 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
-	"troupe/raftactor/internal/walactor"
 )
 
 // restartWith gives every member an empty disk with segments of that size.
@@ -43,7 +42,7 @@ func (m *rigMember) mustPut(size int) {
 // The WAL is a fifth full, so it has no spare yet. Entries around and above the size of a segment are stored at the
 // first attempt, also by members whose own limit is the default, and are read again after a power failure.
 func TestCluster_StoresEntriesOfEverySize(t *testing.T) {
-	const segment = walactor.CreditSegmentBytesMin
+	const segment = 1 << 20
 	for _, percent := range []int{55, 70, 78, 90, 99, 140} {
 		for _, forwarded := range []bool{false, true} {
 			r := newClusterRig(t, 1)
@@ -68,7 +67,7 @@ func TestCluster_StoresEntriesOfEverySize(t *testing.T) {
 
 // Such a follower has no vote to write, so only the WAL's start can tell raft that the next segment is ready.
 func TestCluster_AFollowerRestartsAtTheEndOfASegment(t *testing.T) {
-	const segment = walactor.CreditSegmentBytesMin
+	const segment = 1 << 20
 	for _, left := range []int{segment / 500, segment / 100, segment / 20, segment / 8} {
 		r := newClusterRig(t, 1)
 		r.restartWith(segment)
@@ -88,7 +87,7 @@ func TestCluster_AFollowerRestartsAtTheEndOfASegment(t *testing.T) {
 
 // A copy of a data directory lacks the segment's preallocated space, and a full disk does not give it back.
 func TestCluster_AFollowerThatStartsOnAFullDiskUsesFreedSpace(t *testing.T) {
-	const segment = walactor.CreditSegmentBytesMin
+	const segment = 1 << 20
 	r := newClusterRig(t, 1)
 	r.restartWith(segment)
 	leader, follower, _ := r.roles()
@@ -112,7 +111,7 @@ func TestCluster_AFollowerThatStartsOnAFullDiskUsesFreedSpace(t *testing.T) {
 func TestCluster_StoresEntriesAboveItsMemoryBounds(t *testing.T) {
 	r := newClusterRig(t, 1)
 	r.configure = func(cfg *Config) { cfg.Memory = Memory{Proposals: 1 << 10, Log: 1 << 10, Backlog: 2 << 10} }
-	r.restartWith(walactor.CreditSegmentBytesMin)
+	r.restartWith(1 << 20)
 	leader, follower, _ := r.roles()
 	for range 3 {
 		leader.mustPut(64 << 10)

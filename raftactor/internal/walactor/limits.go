@@ -4,9 +4,6 @@ import "time"
 
 // Limits and fixed numbers of the wal actor.
 const (
-	// CreditSegmentBytesMin is the size from which on a segment's room limits what may be under way although the disk is
-	// not full. Smaller segments exist in simulations, where one batch is larger than they are.
-	CreditSegmentBytesMin = 1 << 20
 	// spareRetryMin and SpareRetryMax are how long wal waits before it tries again to reserve a segment on a full disk;
 	// the time doubles from one to the other. A try costs a system call while there is no space.
 	spareRetryMin = 500 * time.Millisecond

@@ -279,9 +279,10 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 
 // The first completion of a start says whether the disk is full, so that the first request is not refused as overload.
 func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
-	used := make([]byte, CreditSegmentBytesMin/2)
+	const segment = 1 << 20
+	used := make([]byte, segment/2)
 	for seed := range uint64(10) {
-		d, log := spareLog(t, CreditSegmentBytesMin)
+		d, log := spareLog(t, segment)
 		if err := log.Append(fixture.LogState(1, 1, 1), []*raftpb.Entry{fixture.LogEntry(1, 1, used)}); err != nil {
 			t.Fatal(err)
 		}

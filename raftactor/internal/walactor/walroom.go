@@ -59,7 +59,7 @@ func (r *Room) Oversized(bytes int64) bool { return bytes+r.Reserve > r.Segment/
 func RoomOf(log *wal.Log, full bool) Room {
 	s := log.Space()
 	return Room{
-		Limited: full || log.SegmentBytes() >= CreditSegmentBytesMin, Full: full,
+		Limited: true, Full: full,
 		Bytes: s.Free, Reserve: s.Reserve, Segment: s.PerSegment, Release: s.ReleaseAt, Damaged: s.Damaged,
 	}
 }
