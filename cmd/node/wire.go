@@ -115,8 +115,8 @@ func (t *Troupe) spawnStore(f *datafiles.Files, notify storeactor.Notify, seams 
 		CompactionBatch: cfg.CompactionBatchLimit, CompactionPause: cfg.CompactionSleep,
 		UnwrittenBytes: seams.memory.Unwritten, Work: seams.Work, Metrics: t.Registry, Logger: t.log,
 		SplitBytes: storeSplitBytes,
-		// An install frees the index first. A simulation decides that in its StoreConfig.
-		FitsTwoIndexes: func() bool { return seams.Simulation != nil },
+		// An install frees the index first.
+		FitsTwoIndexes: func() bool { return false },
 	}
 	if s := seams.Simulation; s != nil && s.StoreConfig != nil {
 		s.StoreConfig(&store)

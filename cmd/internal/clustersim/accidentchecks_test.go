@@ -138,7 +138,7 @@ func (p *process) checkOpened() {
 	case p.storeFailedAt == 0 || slices.Contains(w.accidents.knowing, p.disk):
 		w.fail(supersededStays, "%s runs cluster %v", p.Name, h.id)
 	default:
-		w.note("superseded history serves unknowingly", p.member)
+		w.excuse(restoreUnknown)
 	}
 }
 

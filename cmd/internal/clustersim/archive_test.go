@@ -183,7 +183,8 @@ func (w *world) checkArchive(scratchDir string) {
 	}
 	for _, chain := range chains {
 		fromStray := func(err error) bool { // what a stray refers to is in another store, and readers are right to say so
-			return w.archive.shared.hasStray(chain.Name) && isAny(err, []error{archive.ErrMissing, archive.ErrForeign})
+			return isAny(err, []error{archive.ErrMissing, archive.ErrForeign}) &&
+				w.excused(strayObject, w.archive.shared.hasStray(chain.Name))
 		}
 		replayer.Warn = func(err error) {
 			if !fromStray(err) {

@@ -169,12 +169,12 @@ func (p *process) checkPlaintext(v *volume, name string) {
 	}
 	for _, chain := range slices.Sorted(maps.Keys(v.encrypted)) {
 		appeared := max(v.encrypted[chain], a.remounted)
-		follows := strings.HasPrefix(name, chain+"/log/") && !slices.Contains(v.strays, name)
+		follows := strings.HasPrefix(name, chain+"/log/") && !w.excused(strayObject, slices.Contains(v.strays, name))
 		if follows || appeared < a.started || w.now() > appeared+plaintextNotice {
 			w.fail(staysEncrypted, "%s has stored %s as plaintext, but chain %s is encrypted since %v", p.Name, name, chain,
 				v.encrypted[chain])
 		}
-		w.note("plaintext races with an encrypted chain", p.member)
+		w.excuse(plaintextRace)
 	}
 }
 
@@ -242,7 +242,9 @@ func (w *world) sampleReport(p *process) {
 		for i, v := range volumes {
 			err := a.checkReport(r, v, key)
 			if errs = append(errs, err); err == nil {
-				a.count[[]string{"report restored", "report restored from a former store"}[min(i, 1)]]++
+				if !a.excused(formerStore, i > 0) {
+					a.count["report restored"]++
+				}
 				return
 			}
 		}
@@ -262,7 +264,7 @@ func (w *world) oneKeyOf(set keySet) keySet {
 func (a *audit) checkReport(r report, v *volume, key keySet) error {
 	// The age of a segment that a member finds is known only from its writer's clock.
 	had := a.revisionAt(a.at - r.age - archive.ClockTolerance)
-	if r.revision < had && a.at < a.backups.firstWrongClock {
+	if r.revision < had && !a.excused(misleadingClock, a.at >= a.backups.firstWrongClock) {
 		return fmt.Errorf("the cluster had revision %d by then", had)
 	}
 	err := errors.New("there is no chain")
@@ -313,7 +315,7 @@ func (w *world) checkBackupRecovery() {
 		got, err := a.restoreExactly(a.replayer(v, key), a.chainsOf(v), replay.Target{}, a.path)
 		// Only clocks tell whether a restored cluster began after the old one had ended, or ran beside it.
 		if own := a.ownChains(a.chainsOf(v)); err != nil && strings.Contains(err.Error(), "different histories") &&
-			a.beganUnderWrongClock(own) {
+			a.excused(historiesUnordered, a.beganUnderWrongClock(own)) {
 			got, err = a.restoreExactly(a.replayer(v, key), own, replay.Target{}, a.path)
 		}
 		if err != nil || got.Revision != want {

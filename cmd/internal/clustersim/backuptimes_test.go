@@ -78,10 +78,10 @@ func (a *audit) checkTime(v *volume, t, delay time.Duration) {
 		a.count["time restored within the tolerance"+clocks]++
 	case isUnsure && (unsure.Low.Revision <= high || unsure.OrEarlier) && (low <= unsure.High.Revision || unsure.OrLater):
 		a.count[timeUnsure+clocks]++
-	case isUncovered(err) && (clocks == wrongClocks || !a.spanned(v, t)):
+	case isUncovered(err) && (!a.spanned(v, t) || a.excused(misleadingClock, clocks == wrongClocks)):
 		a.count["time not covered"+clocks]++
 	case (err == nil || isUnsure) && a.looksLikeDowntime(v, r, t):
-		a.count["time misled by a clock that leaves no trace"]++
+		a.excuse(misleadingClock)
 	default:
 		a.fail(timeIsRight, "%v (read %v later) gives %v, want revision %d: %v", t, delay, got, a.revisionAt(t), err)
 	}

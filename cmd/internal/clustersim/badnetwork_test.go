@@ -194,14 +194,14 @@ func (w *world) breakLeaderDisk(leader, _ *process) {
 func (w *world) useThroughout(m *member) {
 	for ; w.faulty; w.sleep(w.upTo(2 * w.cfg.Election)) {
 		p, leader := m.process, w.leader()
-		excused := !p.serving || w.avoids(p) || p.fault != healthy || w.isCut(p.ID, leader.ID) || w.isCut(leader.ID, p.ID)
+		unable := !p.serving || w.avoids(p) || p.fault != healthy || w.isCut(p.ID, leader.ID) || w.isCut(leader.ID, p.ID)
 		kind, began, ok := "write", w.now(), false
 		if w.oneIn(3) {
 			kind, ok = "read", w.readRegisters(p, "root")
 		} else {
 			ok = w.writeRegisters(p, "root", w.newPut())
 		}
-		if !ok && !excused && p.fault == healthy {
+		if !ok && !w.excused(cannotServe, unable || p.fault != healthy) {
 			w.network.failures = append(w.network.failures, failedRequest{kind + " through " + p.Name, began, w.now()})
 		}
 	}
@@ -228,7 +228,7 @@ func (w *world) checkRequests(kept *lease) {
 	run := fmt.Sprintf("%s, round trips of %v", r.name, w.roundTrip)
 	for _, f := range r.failures {
 		near := func(at time.Duration) bool { return f.began-margin <= at && at <= f.ended+margin }
-		if !slices.ContainsFunc(r.changes, near) {
+		if !w.excused(nearChange, slices.ContainsFunc(r.changes, near)) {
 			w.fail(progress, "%s: a %s failed from %v to %v", run, f.what, f.began, f.ended)
 		}
 	}

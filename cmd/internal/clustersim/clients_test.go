@@ -149,7 +149,7 @@ func (w *world) readRegisters(p *process, user string) bool {
 	return p.call("read", w.patience(), func() bool {
 		op := w.beginOperation(p, nil)
 		index, err := ask(p, func(answer actors.Reply[proto.Index]) error { return p.troupe.Raft.ReadIndexTo(answer) })
-		p.await(func() bool { return p.troupe.Store.State().Applied >= index && !p.indexFreed })
+		p.await(func() bool { return p.troupe.Store.State().Applied >= index && !p.indexFreed() })
 		if err != nil || !p.serving {
 			return false
 		}

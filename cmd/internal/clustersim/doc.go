@@ -62,7 +62,7 @@
 //   - No write times out with an unknown outcome once its member has applied a later term than its last attempt, unless
 //     a snapshot hides it. This and "at most once" are also checked in forming clusters and among accidents.
 //   - After healing, all requests are answered, every member is in the state serving, writes and reads, and abandoned
-//     leases expire. That excludes one limit of raft, which removalUnlearnt describes.
+//     leases expire.
 //   - After healing, the archive reaches the last entry. Each of its chains passes replay's Verify. Each span restores
 //     the model's state at its end and at a random index, also for the cluster that a restore has replaced.
 //
@@ -95,10 +95,10 @@
 //   - After healing, the metrics of all members become healthy, and "latest" restores the last revision. That holds
 //     too if clocks stay wrong, or if the store stays full and the retention is shortened.
 //
-// These checks allow what no member or reader can know:
-// a report is about the former store until the member's next look; plaintext ends only when its writer has met
-// an encrypted chain that is new; an object that is on its way when the store is exchanged fails Verify; and a wrong
-// clock that looks just like downtime goes unnoticed.
+// # Excuses
+//
+// excuses_test.go lists the cases in which a checker accepts less, or a fault is withheld, each with its limit in the
+// manual. With -v, each test prints how often it has used them.
 //
 // # Failovers
 //
@@ -114,6 +114,9 @@
 //
 // In TestStaleLeaders every acknowledged write is read back on all members. Meanwhile leaders are replaced before they
 // notice it, while a follower still asks them, or just after a commit of which their successor has not heard.
+//
+// In TestRemovals a leader removes itself, and its links break for up to 0.8 s just as it commits that. The others
+// must elect a successor.
 //
 // # Locks
 //

@@ -164,8 +164,8 @@ func (w *world) hideTerm() {
 
 // checkCalmAnswer excuses only a member that stops, or that needs a snapshot.
 func (p *process) checkCalmAnswer(r *pb.InternalRaftRequest, err error) {
-	if f := p.w.failovers; f != nil && f.calm && !p.stopping && p.proposals.offers == 0 &&
-		isAny(err, slices.Concat(outcomeUnknown, neverProposed)) {
+	if f := p.w.failovers; f != nil && f.calm && isAny(err, slices.Concat(outcomeUnknown, neverProposed)) &&
+		!p.w.excused(memberStops, p.stopping) && !p.w.excused(hiddenBySnapshot, p.proposals.offers > 0) {
 		p.w.fail(noWriteFails, "%s answered %q to %v", p.Name, err, r)
 	}
 }

@@ -85,8 +85,7 @@ func (w *world) injectDiskFault(p *process, until time.Duration) {
 			m.slowDown(delay, until)
 		}
 	case 2:
-		// A member exits if its disk fills between a leader's snapshot and the record of it.
-		if !p.receiving {
+		if !w.excused(fullDuringInstall, p.receiving) {
 			w.note("full disk among other faults", p.member)
 			p.fill(until)
 		}
@@ -231,16 +230,19 @@ func (w *world) changeMembers(verb raftactor.MemberVerb, m proto.Member, done fu
 		if verb == raftactor.PromoteMember {
 			p = w.leader()
 		}
-		changed := p.call("membership change", w.cfg.Election, func() bool {
-			_, err := ask(p, func(a actors.Reply[*proto.Result]) error { return p.troupe.Raft.ChangeMembersTo(verb, m, a) })
-			return err == nil
-		})
-		if changed && w.mix.resizes {
+		if p.changeMember(verb, m) && w.mix.resizes {
 			w.sleep(w.upTo(w.mix.changePause))
 		} else {
 			w.sleep(w.upTo(w.cfg.Election))
 		}
 	}
+}
+
+func (p *process) changeMember(verb raftactor.MemberVerb, m proto.Member) bool {
+	return p.call("membership change", p.w.cfg.Election, func() bool {
+		_, err := ask(p, func(a actors.Reply[*proto.Result]) error { return p.troupe.Raft.ChangeMembersTo(verb, m, a) })
+		return err == nil
+	})
 }
 
 // heal ends all faults. An fsync that is already stalled takes its time.

@@ -217,7 +217,7 @@ func (w *world) healForming(founders int) {
 		return
 	}
 	if w.lostForGood() {
-		w.note("quorum lost for good", w.members[0])
+		w.excuse(disksLost)
 		for _, m := range w.members {
 			w.wipe(m)
 		}

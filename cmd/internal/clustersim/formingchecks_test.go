@@ -206,6 +206,7 @@ func (p *process) checkWrites() bool {
 	if p.troupe.Serving.Linearize(context.Background(), func() {}) != nil {
 		return false
 	}
+	p.await(func() bool { return !p.indexFreed() })
 	view := p.troupe.Store.View()
 	defer view.Release()
 	var response pb.RangeResponse

@@ -33,7 +33,7 @@ func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
 	return w.play(func() {
 		for range 6 {
 			m.disk.SetSpace(-1)
-			if w.oneIn(2) && m.lastSegmentIsPreallocated() {
+			if w.oneIn(2) && !w.excused(startNeedsSpace, !m.lastSegmentIsPreallocated()) {
 				w.note("start on a full disk", m)
 				m.disk.SetSpace(w.random.Int64N(100))
 			}

@@ -245,7 +245,7 @@ func (p *process) checkPublished() {
 	if p.checked != nil && s.Applied < p.checked.Applied {
 		w.fail(revisionGrows, "%s publishes index %d after %d", p.Name, s.Applied, p.checked.Applied)
 	}
-	if !p.indexFreed && (p.checked == nil || w.oneIn(10)) {
+	if !p.indexFreed() && (p.checked == nil || w.oneIn(10)) {
 		p.readKeys()
 	}
 	p.checked = s
@@ -394,7 +394,7 @@ func (w *world) require(what string, condition func() bool) {
 		return
 	}
 	if w.mix.resizes && w.removalUnlearnt() {
-		w.count["quorum lost with a removed voter"]++
+		w.excuse(removedVoterMissed)
 		w.checkHistory()
 		w.quorumLost = true
 	} else {

@@ -216,7 +216,7 @@ func (c *lockCall) read(txn *pb.TxnRequest) (*pb.TxnResponse, error) {
 		return nil, refusal
 	}
 	p.await(func() bool {
-		return c.interruption() != nil || confirmed && p.troupe.Store.State().Applied >= index && !p.indexFreed
+		return c.interruption() != nil || confirmed && p.troupe.Store.State().Applied >= index && !p.indexFreed()
 	})
 	if err := errors.Join(err, c.interruption()); err != nil {
 		return nil, err

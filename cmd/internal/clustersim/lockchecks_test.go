@@ -197,20 +197,22 @@ func (c *lockCall) checkOwner() {
 func (c *lockCall) checkCleanedUp() {
 	w, v := c.p.w, c.place
 	switch head := w.head(); {
-	case c.err == nil, !c.p.serving, c.failedCleanups >= cleanupsMin:
+	case c.err == nil:
+	case !c.p.serving, c.failedCleanups >= cleanupsMin:
+		w.excused(cleanupGivenUp, v != nil && v.goneAt == 0 || c.granted && c.lease.ended == 0)
 	case c.granted && c.lease.ended == 0:
 		w.fail(waiterLeaves, "call %d has failed, and its granted lease %d remains", c.began, c.lease.id)
 	case v == nil, v.goneAt != 0:
 	case v.writer != c:
-		w.count["rewritten key stays"]++
+		w.excuse(rewrittenKey)
 	case isAny(c.lastWrite, outcomeUnknown):
-		w.count["key stays after an unknown outcome"]++
+		w.excuse(unknownJoin)
 	case v.creator != c && c.leftDuringWrite:
-		w.count["key stays after a late join"]++
+		w.excuse(lateJoin)
 	case head.keys.first() != v.created:
 		w.fail(waiterLeaves, "call %d has failed, and %s remains in the queue", c.began, keyOf(v.slot))
 	case v.creator != c || !v.behind:
-		w.count["first key stays"]++
+		w.excuse(firstKey)
 	default:
 		w.fail(waiterLeaves, "call %d has failed, and its key %s is now first", c.began, keyOf(v.slot))
 	}

@@ -80,10 +80,8 @@ type process struct {
 	crashIn int
 	// receiving is set from the first byte of a leader's snapshot, and installing from its hand-over to the store.
 	receiving, installing bool
-	// indexFreed says that the keys cannot be read until the install has ended.
-	indexFreed bool
-	checked    *storeactor.State
-	members    *proto.Membership
+	checked               *storeactor.State
+	members               *proto.Membership
 	// lastArrival is when the last message sent so far arrives.
 	lastArrival time.Duration
 	// placed is the number of transfers for placement that the checker has seen this process begin.
@@ -97,6 +95,12 @@ type process struct {
 	cancelWhenBehind []context.CancelCauseFunc
 	// electedAt is when the process last became the leader.
 	electedAt time.Duration
+	// ledUntil is when it last stepped down.
+	ledUntil time.Duration
+	// openChange is the index of an uncommitted membership change in its log, or 0.
+	openChange uint64
+	// reachedBy is the last removed leader that had the time to tell this process of its removal.
+	reachedBy proto.MemberID
 	proposals proposalWatch
 	raft      raftState
 	// gathered are the messages that wait in the transport, by their receiver.
@@ -228,6 +232,9 @@ func (p *process) expelled(err error) {
 	}
 	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !p.w.isRemoved(p.ID) {
 		p.w.fail(noFailStop, "%s was expelled: %v", p.Name, err)
+	}
+	if !p.retired {
+		p.w.spawn(nil, p.watchRemovalGrace)
 	}
 	p.retired = true
 	p.troupe.Member.Fail(err)

@@ -72,6 +72,8 @@ func (w *world) planDiskRun(plan diskPlan) {
 	w.disks, w.segmentBytes = r, 8<<10
 	if plan.extreme || plan.leader != full && plan.follower != full && w.oneIn(2) {
 		w.segmentBytes, w.cfg.SnapshotCount, r.worst, r.syncs = 1<<20, 10_000, w.requestTimeout()*2/5, 1
+	} else {
+		w.excuse(syncsShortened)
 	}
 	if !plan.extreme {
 		r.worst -= w.upTo(r.worst / 2)
@@ -144,7 +146,10 @@ func (w *world) probe(p *process) {
 			ok = w.writeRegisters(p, "root", w.newPut())
 		}
 		switch {
-		case !p.works() || !w.majorityWorks():
+		case !p.works():
+			w.excused(cannotServe, !ok)
+		case !w.majorityWorks():
+			w.excused(noMajority, !ok)
 		case !ok:
 			w.fail(progress, "%s: a %s through %s failed after %v%s", w.disks.name, kind, p.Name, w.now()-began,
 				w.describe())
@@ -178,7 +183,8 @@ func (w *world) checkHandOver(from, to *member) {
 		w.fail(leadershipSettles, "%s: %s lost leadership, and its disk is no worse than the others", r.name, from.Name)
 	case from.fault == slow && time.Duration(r.syncs)*(r.worst+w.syncTime) < 2*w.cfg.Election-2*w.cfg.Heartbeat:
 		w.fail(leadershipSettles, "%s: %s lost leadership with syncs of only %v", r.name, from.Name, r.worst)
-	case to.brokenAt != 0 && w.now() > to.brokenAt+noticeElections*w.cfg.Election && !w.successorHung(from, to):
+	case to.brokenAt != 0 && w.now() > to.brokenAt+noticeElections*w.cfg.Election &&
+		!w.excused(successorHangs, w.successorHung(from, to)):
 		w.fail(leadershipSettles, "%s: %s was elected, %s since %v", r.name, to.Name, to.fault, to.brokenAt)
 	case r.elections > faults+1:
 		w.fail(leadershipSettles, "%s: %d elections for %d bad disks", r.name, r.elections, faults)
@@ -208,7 +214,7 @@ func (w *world) checkSettled(kept *lease) {
 	}
 	// Renewals write nothing, so full disks do not stop them.
 	hangs := w.disks.leader == hung || w.disks.follower == hung
-	if (w.majorityWorks() || !hangs) && kept.ended != 0 {
+	if kept.ended != 0 && !w.excused(noMajority, hangs && !w.majorityWorks()) {
 		w.fail(progress, "%s: a lease that was being renewed ended at %v", w.disks.name, kept.ended)
 	}
 }

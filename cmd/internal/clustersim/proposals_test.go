@@ -92,9 +92,9 @@ func (p *process) checkTimeout(r *pb.InternalRaftRequest, err error) {
 	attempt := max(forwardedIn, seen.ledIn)
 	switch {
 	case seen.offers > 0:
-		w.count["write hidden by a snapshot"]++
+		w.excuse(hiddenBySnapshot)
 	case p.old || w.failovers != nil && w.failovers.oldTerms[forwardedIn]:
-		w.count["write lost by an older version"]++
+		w.excuse(olderVersion)
 	case attempt != 0 && attempt < seen.appliedTerm:
 		w.fail(lostRepeated, "%s answered %q to %v of term %d, and has applied term %d", p.Name, err, r, attempt,
 			seen.appliedTerm)

@@ -65,6 +65,8 @@ func (p *process) ObserveRaft(status raft.BasicStatus, log raft.Storage) {
 	p.raft = now
 	if now.leads {
 		p.proposals.ledIn = proto.Term(now.term)
+	} else if before.leads {
+		p.ledUntil = w.now()
 	}
 	if now.term < before.term || now.commit < before.commit || now.commit > last {
 		w.fail(stateAdvances, "%s goes from %+v to %+v", p.Name, before, now)
@@ -104,6 +106,7 @@ func (p *process) checkOpenChanges(uncommitted []*raftpb.Entry) {
 		}
 		earlier = e
 	}
+	p.openChange = earlier.GetIndex()
 }
 
 // compareLog compares the entries after an index with those of all members, at all times.

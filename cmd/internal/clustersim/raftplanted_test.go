@@ -14,6 +14,7 @@ var raftMistakes = []mistake{
 		"defer func(h *raftpb.HardState) { c.hard = h }(c.hard); c.hard = nil", oneChangeOpen},
 	{"merged appends keep the first commit index", "raftactor/transport/condense.go", "before return &raftpb.Message{",
 		"next = &raftpb.Message{Commit: first.Commit, Entries: next.Entries}", oneChangeOpen},
+	{"a removal is announced once", raftCore + "removal.go", "c.now > c.lastHeartbeats.until", "true", liveness},
 	{"no pings", raftCore + "linkcheck.go", "c.now < s.nextPing", "true", leaderPlaced},
 	{"a full disk is not reported", raftCore + "slowdisk.go", "before m.Reject = new(true)", "return", leadershipSettles},
 	{"votes count before the term is synced", raftCore + "slowdisk.go", "!c.SyncingVote()", "true", termDurable},

@@ -42,17 +42,12 @@ func (w *world) shrinkTo(size int) {
 		removable := slices.DeleteFunc(slices.Clone(w.membership().Members), func(m proto.Member) bool {
 			return !m.IsLearner && countVoters(w.membership()) == 1
 		})
-		w.changeMembers(raftactor.RemoveMember, pick(w, removable...), func(m *proto.Member) bool { return m == nil })
+		leaver := pick(w, removable...)
+		if leaver.ID == w.leader().ID && w.oneIn(2) {
+			w.leader().loseCommitOfChange()
+		}
+		w.changeMembers(raftactor.RemoveMember, leaver, func(m *proto.Member) bool { return m == nil })
 	}
 }
 
 func countVoters(m *proto.Membership) int { return len(raftactor.ConfStateOf(m).GetVoters()) }
-
-// removalUnlearnt reports a limit of raft. One of two voters has committed its own removal and has gone, before the
-// other has learnt of that commit. The other then waits for its vote for ever.
-func (w *world) removalUnlearnt() bool {
-	voters := raftactor.ConfStateOf(w.membership()).GetVoters()
-	known := w.members[voters[0]-1].process.members
-	return len(voters) == 1 && known != nil && countVoters(known) == 2 &&
-		!w.isMajority(known, func(m *member) bool { return !m.retired })
-}

@@ -2,15 +2,12 @@ package clustersim
 
 import "troupe/storeactor"
 
-// limitStore makes every second member act as one that is short of memory does: it ends a turn after each write, and
-// frees its index before an install.
+// limitStore makes every second member end a turn after each write, as large writes would.
 func (p *process) limitStore(cfg *storeactor.Config) {
-	if p.ID%2 == 1 {
-		return
-	}
-	cfg.SplitBytes = 1
-	cfg.FitsTwoIndexes = func() bool {
-		p.indexFreed = true
-		return false
+	if p.ID%2 == 0 {
+		cfg.SplitBytes = 1
 	}
 }
+
+// indexFreed reports whether the keys cannot be read until an install has ended.
+func (p *process) indexFreed() bool { return p.troupe.Store.ReadsWait() }

@@ -117,10 +117,13 @@ func (w *world) silenceLeaders(percent time.Duration, cut bool) {
 	if dead.ended != 0 {
 		w.count["dead lease ended"]++
 	}
+	elections := len(w.leaders) - before
+	endless := elections > 2 || dead.ended == 0
 	if cut || percent > 175 {
+		w.excused(longSilences, endless)
 		return
 	}
-	if elections := len(w.leaders) - before; elections > 2 || dead.ended == 0 {
+	if endless {
 		w.fail(silencesEnd, "silences of %d%% caused %d elections; the lease ended at %v", percent, elections, dead.ended)
 	}
 	w.leader().exit(false, w.cfg.Election)
