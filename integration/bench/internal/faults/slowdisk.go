@@ -11,9 +11,11 @@ import (
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 	"golang.org/x/sync/errgroup"
+	"google.golang.org/grpc"
 
 	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
@@ -29,14 +31,16 @@ const (
 	slowDiskName = "slow-disk"
 	// slowSeconds is how long the disks are slow.
 	slowSeconds = 60
-	// slowSecondsMin leaves enough puts for a snapshot at any scale.
-	slowSecondsMin = 30
+	// slowSecondsMin leaves enough time for a snapshot at any scale.
+	slowSecondsMin = 50
 	// slowInterval separates the starts of two puts, and of two gets. Neither waits for the one before.
 	slowInterval = 230 * time.Millisecond
 	slowLeases   = 6
 	slowLeaseTTL = 10
-	// setUpEntries is more than a cluster has in its log before its disks get slow.
-	setUpEntries = 40
+	// A snapshot has syncs of its own, so each cluster begins entriesToSnapshot short of one. A lower count than the
+	// default only makes it quicker to get there.
+	snapshotCount     = 500
+	entriesToSnapshot = 50
 )
 
 var slowColumns = []struct{ key, title string }{
@@ -112,20 +116,20 @@ func playSlowDisks(t *runner.Trial) error {
 	clusters, loads := make([]runner.Cluster, len(rows)), make([]slowLoad, len(rows))
 	defer func() { slices.Concat(clusters...).Close() }()
 	length := time.Duration(t.Count(slowSeconds, slowSecondsMin)) * time.Second
-	// A snapshot has syncs of its own. This load would take 40 minutes to reach one at the default count.
-	snapshotMidway := fmt.Sprint("--snapshot-count=", setUpEntries+int(length/slowInterval)/2)
 	var starts errgroup.Group
 	starts.SetLimit(clustersAtOnce)
 	for i, r := range rows {
 		starts.Go(func() (err error) {
 			options := harness.Options{Dir: filepath.Join(filepath.Dir(t.Server.Dir), fmt.Sprint(i)), SlowDisk: true,
-				Args: []string{snapshotMidway}}
+				Args: []string{fmt.Sprint("--snapshot-count=", snapshotCount)}}
 			clusters[i], err = runner.StartCluster(options, clustertest.Of(r.members, t.Server.Kind)...)
 			if err != nil {
 				return err
 			}
-			_, err = clusters[i].LeadFromFirst(t.Ctx)
-			return err
+			if _, err := clusters[i].LeadFromFirst(t.Ctx); err != nil {
+				return err
+			}
+			return approachSnapshot(&runner.Trial{Ctx: t.Ctx, Server: clusters[i][0]})
 		})
 	}
 	if err := starts.Wait(); err != nil {
@@ -153,6 +157,18 @@ func playSlowDisks(t *runner.Trial) error {
 		t.Set(r.key("get"), l.gets.Quantile(0.99))
 	}
 	return errors.Join(errs...)
+}
+
+// approachSnapshot writes until the log is entriesToSnapshot short of its first snapshot.
+func approachSnapshot(t *runner.Trial) error {
+	return t.WithConn(func(conn *grpc.ClientConn) error {
+		status, err := pb.NewMaintenanceClient(conn).Status(t.Ctx, &pb.StatusRequest{})
+		if err != nil {
+			return err
+		}
+		puts := snapshotCount - entriesToSnapshot - int(status.RaftIndex)
+		return runner.LoadRevisions(t, puts, func(int) string { return "filler" }, nil)
+	})
 }
 
 // slowLoad is one row's client, which knows all endpoints, and what it saw.
@@ -191,6 +207,7 @@ func (l *slowLoad) run(ctx context.Context, c runner.Cluster, row slowRow, lengt
 		time.Sleep(slowInterval / 2)
 		calls.Go(func() { l.call(ctx, client, clientv3.OpGet("key"), &l.gets) })
 	}
+	errSnapshot := requireSnapshot(c[row.slow[0]])
 	calls.Wait()
 	stopWatches()
 	for _, i := range row.slow {
@@ -201,7 +218,7 @@ func (l *slowLoad) run(ctx context.Context, c runner.Cluster, row slowRow, lengt
 		return err
 	}
 	l.elections, l.lostLeases = leased.Header.RaftTerm-term, slowLeases-leased.Count
-	return requireSnapshot(c[row.slow[0]])
+	return errSnapshot
 }
 
 // requireSnapshot keeps troupe's figures from looking good only because the run has not reached a snapshot. etcd may
@@ -209,7 +226,7 @@ func (l *slowLoad) run(ctx context.Context, c runner.Cluster, row slowRow, lengt
 func requireSnapshot(member *harness.Server) error {
 	files, err := filepath.Glob(filepath.Join(member.Dir, "member", "snap", "*.snap"))
 	if err == nil && len(files) == 0 && member.Kind != harness.Etcd {
-		return fmt.Errorf("the member in %s has saved no snapshot", member.Dir)
+		return fmt.Errorf("the member in %s has saved no snapshot during the load", member.Dir)
 	}
 	return err
 }
