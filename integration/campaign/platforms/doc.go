@@ -2,6 +2,7 @@
 // "kubernetes"; README.md shows how `just platforms` runs them.
 //
 //   - TestDebian installs the package under systemd, and moves three members from Debian's etcd-server and back.
+//   - TestFirstDay follows the steps that troupectl init and cert print, with the package under systemd.
 //   - TestImage runs the image under podman.
 //   - TestKubeadm founds clusters with troupe as their etcd. It kills each leader under load, also with
 //     --etcd-servers-overrides, and brings back a deleted namespace.

@@ -30,6 +30,7 @@ func (n needs) has(some needs) bool { return n&some != 0 }
 // parts are the tests that start machines.
 var parts = map[string]needs{
 	"TestDebian":       needDeb | needNewer,
+	"TestFirstDay":     needDeb,
 	"TestImage":        needImage,
 	"TestKubeadm":      needImage | needKubernetes,
 	"TestKubeadmFlood": needImage | needKubernetes,
