@@ -112,7 +112,8 @@ func (d *Dir) AddClient(name string, days int) error {
 // AddMember writes the folder of a member that joins the running cluster.
 func (d *Dir) AddMember(m Member, days int) error {
 	members := append(slices.Clone(d.Members), m)
-	err := cmp.Or(d.checkUnused(m.Name, d.MemberFolder(m.Name)), checkMembers(members), d.checkSigners(Server, Peer))
+	unused := d.checkUnused(m.Name, d.MemberFolder(m.Name), filepath.Join(d.file(dataFolder), m.Name))
+	err := cmp.Or(unused, checkMembers(members), d.checkSigners(Server, Peer))
 	if err != nil {
 		return err
 	}
@@ -123,12 +124,14 @@ func (d *Dir) AddMember(m Member, days int) error {
 	return d.saveMembers()
 }
 
-func (d *Dir) checkUnused(name, folder string) error {
+func (d *Dir) checkUnused(name string, folders ...string) error {
 	if len(d.Held(name)) > 0 {
 		return fmt.Errorf("%s already has a certificate; renew it, or revoke it first to get a new key", name)
 	}
-	if _, err := os.Lstat(folder); !errors.Is(err, fs.ErrNotExist) {
-		return cmp.Or(err, fmt.Errorf("%s exists; move it away, or choose another name", folder))
+	for _, folder := range folders {
+		if _, err := os.Lstat(folder); !errors.Is(err, fs.ErrNotExist) {
+			return cmp.Or(err, fmt.Errorf("%s exists; move it away, or choose another name", folder))
+		}
 	}
 	return nil
 }

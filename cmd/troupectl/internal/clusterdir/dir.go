@@ -6,8 +6,9 @@
 //	members/NAME/  a member's /etc/troupe
 //	clients/NAME/  a client's certificate and key, and the CA's certificate
 //	revoked/       the folders of revoked members and clients
+//	data/NAME/     the data of a member in a local cluster
 //
-// Only ca/ is state. The administrator may edit the other folders, or delete them once they are delivered.
+// Later commands rely only on ca/. The folders of members and clients may be edited, or deleted once delivered.
 package clusterdir
 
 import (
@@ -32,6 +33,7 @@ const (
 	membersFolder = "members"
 	clientsFolder = "clients"
 	revokedFolder = "revoked"
+	dataFolder    = "data"
 	variablesFile = "admin.env"
 	clusterFile   = caFolder + "/cluster.json"
 	lockFile      = caFolder + "/lock"

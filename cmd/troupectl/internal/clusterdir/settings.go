@@ -52,7 +52,7 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	data := DataDir
 	if d.Local {
 		folder = filepath.Join(d.absolute, membersFolder, m.Name)
-		data = filepath.Join(d.absolute, "data", m.Name)
+		data = filepath.Join(d.absolute, dataFolder, m.Name)
 	}
 	var text []byte
 	line := func(s string) { text = fmt.Appendln(text, s) }
