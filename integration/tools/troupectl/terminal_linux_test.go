@@ -41,9 +41,9 @@ func TestTerminal(t *testing.T) {
 	s.SetArgs("--bcrypt-cost=4", "--name="+name, "--initial-cluster="+name+"="+s.PeerURL)
 	s.Start(t)
 	c := troupectl(t, s.URL)
-	c.ok(t, "put", name+"/", "x\n\xff")
+	c.ok(t, "put", name+"/", "x\n\t\r\xff")
 	matches(t, c.ok(t, "member", "list"), regexp.QuoteMeta(name))
-	pair := escaped + "/\r\n" + `x\n\xff`
+	pair := escaped + "/\r\nx\r\n\t" + `\r\xff`
 	for line, want := range map[string]string{
 		"get é --prefix": pair, "watch é --prefix --rev=1": pair, "member list": escaped, "status": escaped,
 		"get --help": "lists the global flags",

@@ -15,6 +15,7 @@ import (
 
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/values"
 )
 
 const revertHelp = `Puts keys back as they were at a revision or a time, on the running cluster: it restores what was
@@ -42,6 +43,7 @@ type reverter struct {
 	keepWords           []string
 	txnOpsMax           int
 	ignoreQuota         bool
+	display             values.Display
 	leaseOptions
 }
 
@@ -51,7 +53,7 @@ func Revert(e *cli.Env) *cobra.Command {
 	r.cmd = &cobra.Command{
 		Use: "revert KEY {--to-revision N | --to-time T}", Short: "Put keys back as they were at an earlier moment",
 		Args: cli.Args(1, 1), Long: revertHelp,
-		Example: "  troupectl revert /config/ --prefix --to-revision 4711\n" +
+		Example: "  troupectl revert /config/ --prefix --to-revision 4711 --diff\n" +
 			"  troupectl revert /config/ --prefix --to-revision 4711 --keep-after 4712  # undo only revision 4712\n" +
 			"  troupectl revert /config/limits --to-time '10 minutes ago' --url /backups",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -70,6 +72,7 @@ func Revert(e *cli.Env) *cobra.Command {
 	r.to.addFlags(r.cmd, "to", "Go back to this time", "Go back to this revision")
 	r.backup.addFlags(r.cmd)
 	r.temp.addFlag(r.cmd)
+	r.display.AddFlags(r.cmd)
 	f := r.cmd.Flags()
 	f.BoolVar(&r.prefix, "prefix", false, "Revert all keys that begin with KEY")
 	f.StringVar(&r.keys.namespace, "kubernetes-namespace", "",
@@ -111,6 +114,11 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 		return target, errors.New("--max-txn-ops must be positive")
 	case r.keys.namespace != "" && !r.prefix:
 		return target, errors.New("--kubernetes-namespace needs --prefix, as in /registry/ --prefix")
+	case r.display.Decoder != "" && !r.display.Diffs:
+		return target, errors.New("--decoder needs --diff, without which the plan shows no values")
+	}
+	if err := r.display.Check(r.env); err != nil {
+		return target, err
 	}
 	r.keys.exact = !r.prefix
 	return target, cmp.Or(r.keys.parse(r.cmd, args), r.keep.parseSpans(r.keepWords), checkLeaseTTL(r.cmd, r.leaseTTL))
@@ -118,6 +126,9 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 
 func (r *reverter) run(ctx context.Context, target replay.Target) error {
 	plan, err := r.plan(ctx, target)
+	if err == nil && r.display.Diffs {
+		err = r.addDiffs(ctx, plan)
+	}
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}

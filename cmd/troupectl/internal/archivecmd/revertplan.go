@@ -45,6 +45,8 @@ type revertPlan struct {
 	keys []*revertKey
 	// batches has the keys to write, by transaction.
 	batches [][]*revertKey
+	// diffs has the output of --diff, by key.
+	diffs map[string]string
 }
 
 // comparison collects the states of each key. The present ones must be added first.

@@ -74,7 +74,7 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 			oldLeases++
 		}
 	}
-	printActions(r.env, w, keys)
+	r.printKeys(w, keys, plan.diffs)
 	from := "the cluster's history"
 	if plan.to.chain != "" {
 		from = "the backup's chain " + cli.Text(plan.to.chain)

@@ -91,6 +91,23 @@ func Lines(s string) string {
 	return strings.Join(lines, "\n")
 }
 
+// Block is like Lines, but also keeps tabs.
+func Block(s string) string {
+	cells := strings.Split(s, "\t")
+	for i := range cells {
+		cells[i] = Lines(cells[i])
+	}
+	return strings.Join(cells, "\t")
+}
+
+// Value is like Bytes, but keeps line breaks and tabs on a terminal.
+func (e *Env) Value(data []byte) string {
+	if e.terminal && !e.hex {
+		return Block(string(data))
+	}
+	return e.Bytes(data)
+}
+
 // Data returns s unchanged if the output is a pipe or a file, and Text(s) if it is a terminal.
 func (e *Env) Data(s string) string {
 	if e.terminal {
@@ -99,7 +116,7 @@ func (e *Env) Data(s string) string {
 	return s
 }
 
-// Bytes returns a key or a value as get prints it: with --hex as \xNN, and otherwise as Data does.
+// Bytes returns a key as get prints it: with --hex as \xNN, and otherwise as Data does.
 func (e *Env) Bytes(data []byte) string {
 	if !e.hex {
 		return e.Data(string(data))

@@ -1,49 +1,29 @@
 package kv
 
 import (
-	"cmp"
 	"context"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/listing"
 )
 
-const (
-	completionPageKeys = 200
-	completionPagesMax = 50
-)
+const completionsMax = 10000
 
 // suggestKeys completes a key up to its next slash. It skips over the keys below a suggested prefix.
 func suggestKeys(ctx context.Context, c *clientv3.Client, typed string) ([]string, cobra.ShellCompDirective) {
 	var words []string
-	from, end := cmp.Or(typed, unbounded), clientv3.GetPrefixRangeEnd(typed)
-	for range completionPagesMax {
-		page, err := c.Get(ctx, from, clientv3.WithRange(end), clientv3.WithLimit(completionPageKeys),
-			clientv3.WithKeysOnly(), clientv3.WithSerializable())
-		if err != nil {
-			break
-		}
-		for _, pair := range page.Kvs {
-			segment, _, deeper := strings.Cut(strings.TrimPrefix(string(pair.Key), typed), "/")
-			word := typed + segment
-			from = word + "\x00"
-			if deeper {
-				word += "/"
-				from = clientv3.GetPrefixRangeEnd(word)
-			}
-			if cli.ShellSafe(word) {
-				words = append(words, word)
-			}
-		}
-		if !page.More {
-			break
+	query := listing.Query{Prefix: typed, Limit: completionsMax, Budget: time.Second}
+	page, _ := listing.List(ctx, c, query, clientv3.WithSerializable()) // after an error, it has what was read
+	for _, entry := range page.Entries {
+		if cli.ShellSafe(entry.Name) {
+			words = append(words, entry.Name)
 		}
 	}
-	words = slices.Compact(words)
 	if len(words) == 1 && !strings.HasSuffix(words[0], "/") {
 		return words, cobra.ShellCompDirectiveDefault
 	}

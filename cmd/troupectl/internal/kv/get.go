@@ -1,6 +1,7 @@
 package kv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/values"
 )
 
 var (
@@ -26,6 +28,7 @@ var (
 
 type getFlags struct {
 	selection
+	display                                               values.Display
 	consistency                                           func() (cli.Connector, []clientv3.OpOption, error)
 	order, sortBy                                         string
 	limit, revision, minCreate, maxCreate, minMod, maxMod int64
@@ -43,6 +46,7 @@ func Get(e *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error { return g.run(cmd.Context(), e, args) },
 	}
 	g.bind(e, cmd)
+	g.display.Decoder.AddFlag(cmd)
 	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
 }
 
@@ -103,6 +107,9 @@ func (g *getFlags) run(ctx context.Context, e *cli.Env, args []string) error {
 	if g.valuesOnly && !e.Plain() {
 		return errors.New("use only one of --print-value-only and -w json, fields or protobuf")
 	}
+	if err := g.display.Check(e); err != nil {
+		return err
+	}
 	key, opts, err := g.request(args)
 	if err != nil {
 		return err
@@ -126,6 +133,10 @@ func (g *getFlags) run(ctx context.Context, e *cli.Env, args []string) error {
 	if err != nil {
 		return err
 	}
+	decodePairs(ctx, e, &g.display, response.Kvs...)
+	if err := ctx.Err(); err != nil {
+		return err
+	}
 	forms := rangeForms(e, (*pb.RangeResponse)(response))
 	forms.Text = func(w io.Writer) {
 		switch {
@@ -133,11 +144,11 @@ func (g *getFlags) run(ctx context.Context, e *cli.Env, args []string) error {
 			fmt.Fprintln(w, response.Count)
 		case g.valuesOnly:
 			for _, pair := range response.Kvs {
-				printBytes(e, w, pair.Value)
+				fmt.Fprintln(w, e.Value(pair.Value))
 			}
 		default:
 			printPairs(e, w, response.Kvs...)
 		}
 	}
-	return cli.Show(e, response, forms)
+	return cmp.Or(cli.Show(e, response, forms), g.display.Err())
 }

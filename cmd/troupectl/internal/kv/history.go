@@ -14,6 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/values"
 )
 
 const (
@@ -38,6 +39,7 @@ type history struct {
 	from                int64
 	deletions, keysOnly bool
 	printed             bool
+	display             values.Display
 }
 
 // History returns the history command.
@@ -46,7 +48,7 @@ func History(e *cli.Env) *cobra.Command {
 		Use: "history KEY [END]", Short: "List the stored changes and deletions of a key or a range", Args: cli.Args(1, 2),
 		Long: "List the changes that the cluster still stores, the oldest first, and end at the present revision.\n" +
 			"Of the time before a compaction, only the last value of each key that then existed is left.",
-		Example:           "  troupectl history /app/ --prefix --deletions",
+		Example:           "  troupectl history /app/ --prefix --deletions\n  troupectl history /app/config --diff",
 		ValidArgsFunction: e.Complete(suggestKeys),
 	}
 	var keys selection
@@ -56,6 +58,7 @@ func History(e *cli.Env) *cobra.Command {
 	cli.Decimal(cmd.Flag("rev"))
 	cmd.Flags().BoolVar(&h.deletions, "deletions", false, "list only deletions")
 	cmd.Flags().BoolVar(&h.keysOnly, "keys-only", false, "leave out the values")
+	h.display.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		h.key, h.end, err = keys.bounds(args)
 		if err != nil {
@@ -63,6 +66,12 @@ func History(e *cli.Env) *cobra.Command {
 		}
 		if h.from < 0 {
 			return errors.New("--rev cannot be negative")
+		}
+		if h.keysOnly && h.display.Diffs {
+			return errors.New("use only one of --keys-only and --diff")
+		}
+		if err := h.display.Check(e); err != nil {
+			return err
 		}
 		h.client, err = e.Client(cmd.Context())
 		if err != nil {
@@ -84,8 +93,9 @@ func (h *history) run(ctx context.Context) error {
 		return fmt.Errorf("--rev=%d is in the future: the cluster has revision %d", h.from, last)
 	}
 	request := &pb.WatchCreateRequest{Key: []byte(h.key), RangeEnd: []byte(h.end), StartRevision: max(h.from, 1)}
+	request.PrevKv = h.display.Diffs
 	w := &watcher{env: h.env, client: h.client, request: request, through: last, deliver: func(r *pb.WatchResponse) error {
-		return h.print(slices.DeleteFunc(r.Events, func(e *mvccpb.Event) bool { return e.Kv.GetModRevision() > last }))
+		return h.print(ctx, slices.DeleteFunc(r.Events, func(e *mvccpb.Event) bool { return e.Kv.GetModRevision() > last }))
 	}}
 	for request.StartRevision <= last {
 		err := w.run(ctx)
@@ -102,7 +112,7 @@ func (h *history) run(ctx context.Context) error {
 	if !h.printed {
 		fmt.Fprintf(h.env.Err, "No stored change matches, up to revision %d\n", last)
 	}
-	return nil
+	return h.display.Err()
 }
 
 func (h *history) get(ctx context.Context, key string, o ...clientv3.OpOption) (*clientv3.GetResponse, error) {
@@ -135,10 +145,10 @@ func (h *history) printRemains(ctx context.Context, cut compactedError) error {
 		}
 	}
 	slices.SortStableFunc(kept, func(a, b *mvccpb.Event) int { return cmp.Compare(a.Kv.ModRevision, b.Kv.ModRevision) })
-	return h.print(kept)
+	return h.print(ctx, kept)
 }
 
-func (h *history) print(events []*mvccpb.Event) error {
+func (h *history) print(ctx context.Context, events []*mvccpb.Event) error {
 	for _, event := range events {
 		isPut := event.Type == clientv3.EventTypePut
 		if isPut && h.deletions {
@@ -146,8 +156,12 @@ func (h *history) print(events []*mvccpb.Event) error {
 		}
 		c := change{Revision: event.Kv.GetModRevision(), Operation: event.Type.String(), Key: event.Kv.GetKey()}
 		text := cli.Text(h.env.Bytes(c.Key))
-		if isPut && !h.keysOnly {
-			c.Value = event.Kv.GetValue()
+		var below string
+		switch {
+		case h.display.Diffs:
+			below = h.diff(ctx, event)
+		case isPut && !h.keysOnly:
+			c.Value = h.display.Value(ctx, h.env, c.Key, event.Kv.GetValue())
 			text += " = " + cli.Text(h.env.Bytes(c.Value))
 		}
 		err := cli.Print(h.env, c, func(w io.Writer) {
@@ -155,6 +169,7 @@ func (h *history) print(events []*mvccpb.Event) error {
 				fmt.Fprintf(w, historyLine, "REVISION", "OPERATION", "KEY")
 			}
 			fmt.Fprintf(w, historyLine, c.Revision, c.Operation, text)
+			fmt.Fprint(w, below)
 		})
 		if err != nil {
 			return err
@@ -162,4 +177,12 @@ func (h *history) print(events []*mvccpb.Event) error {
 		h.printed = true
 	}
 	return nil
+}
+
+func (h *history) diff(ctx context.Context, event *mvccpb.Event) string {
+	lines := h.display.Diff(ctx, h.env, event.Kv.GetKey(), event.PrevKv.GetValue(), event.Kv.GetValue())
+	if event.PrevKv == nil && event.Kv.GetVersion() != 1 {
+		return "    (the previous value is compacted)\n" + lines
+	}
+	return lines
 }

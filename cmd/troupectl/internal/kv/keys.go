@@ -1,7 +1,8 @@
-// Package kv implements put, get, del, txn and watch, with etcdctl's flags and output, and history.
+// Package kv implements put, get, del, txn and watch, with etcdctl's flags and output, and history and ls.
 package kv
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/values"
 )
 
 // unbounded is both the lowest key and the range end that means "no end".
@@ -57,10 +59,17 @@ func (o *options) addIf(wanted bool, option clientv3.OpOption) {
 func printPairs(e *cli.Env, w io.Writer, pairs ...*mvccpb.KeyValue) {
 	for _, pair := range pairs {
 		if pair != nil {
-			printBytes(e, w, pair.Key)
-			printBytes(e, w, pair.Value)
+			fmt.Fprintln(w, e.Bytes(pair.Key))
+			fmt.Fprintln(w, e.Value(pair.Value))
 		}
 	}
 }
 
-func printBytes(e *cli.Env, w io.Writer, data []byte) { fmt.Fprintln(w, e.Bytes(data)) }
+// decodePairs replaces each value with what --decoder makes of it. It skips nil pairs.
+func decodePairs(ctx context.Context, e *cli.Env, display *values.Display, pairs ...*mvccpb.KeyValue) {
+	for _, pair := range pairs {
+		if pair != nil {
+			pair.Value = display.Value(ctx, e, pair.Key, pair.Value)
+		}
+	}
+}

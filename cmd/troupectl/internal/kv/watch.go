@@ -12,8 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/protobuf/proto"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/values"
 )
 
 const watchUsage = "watch KEY [END] [-- COMMAND [ARG...]]"
@@ -59,10 +61,12 @@ type watchFlags struct {
 	selection
 	revision           int64
 	previous, progress bool
+	display            values.Display
 }
 
 func (f *watchFlags) bind(cmd *cobra.Command) {
 	f.addFlags(cmd)
+	f.display.Decoder.AddFlag(cmd)
 	cmd.Flags().Int64Var(&f.revision, "rev", 0, "start at this revision instead of now")
 	cmd.Flags().BoolVar(&f.previous, "prev-kv", false, "also print each key's previous value")
 	cmd.Flags().BoolVar(&f.progress, "progress-notify", false, "print the member's periodic progress reports")
@@ -81,15 +85,30 @@ func (f *watchFlags) watcher(ctx context.Context, e *cli.Env, cmd *cobra.Command
 	if f.revision < 0 {
 		return nil, errors.New("--rev cannot be negative")
 	}
+	if err := f.display.Check(e); err != nil {
+		return nil, err
+	}
 	request := &pb.WatchCreateRequest{
 		Key: []byte(key), RangeEnd: []byte(end), StartRevision: f.revision, PrevKv: f.previous, ProgressNotify: f.progress,
 	}
 	return &watcher{env: e, request: request, deliver: func(r *pb.WatchResponse) error {
-		if err := printEvents(e, r); err != nil || len(hook) == 0 {
+		if err := printEvents(e, f.decoded(ctx, e, r)); err != nil || len(hook) == 0 {
 			return err
 		}
 		return runHook(ctx, e, hook, r.Events)
 	}}, nil
+}
+
+// decoded applies --decoder to a copy, because the watch's command gets the stored values.
+func (f *watchFlags) decoded(ctx context.Context, e *cli.Env, r *pb.WatchResponse) *pb.WatchResponse {
+	if f.display.Decoder == "" {
+		return r
+	}
+	r = proto.CloneOf(r)
+	for _, event := range r.Events {
+		decodePairs(ctx, e, &f.display, event.PrevKv, event.Kv)
+	}
+	return r
 }
 
 // splitWatchArgs separates KEY [END] from the command. dash is the number of arguments before "--", or -1.

@@ -41,6 +41,8 @@ func (e compactedError) Error() string {
 	return fmt.Sprintf("revision %d has been compacted; the oldest available is %d", e.wanted, e.oldest)
 }
 
+func (compactedError) Unwrap() error { return rpctypes.ErrCompacted }
+
 // watcher keeps one watch going across members. It uses the gRPC stream directly, because clientv3's watcher drops the
 // reason for a cancellation, and buffers without bound while the output is blocked.
 type watcher struct {
@@ -50,6 +52,8 @@ type watcher struct {
 	deliver func(*pb.WatchResponse) error
 	// through, unless 0, is the revision after which the watch ends. It then gives up after --command-timeout of outage.
 	through int64
+	// verbose also delivers the watch's creation and every report of progress.
+	verbose bool
 
 	established, interrupted bool
 	// progressWanted makes the watcher deliver the next reply to requestProgress.
@@ -83,6 +87,16 @@ func (w *watcher) run(ctx context.Context) error {
 		}
 		time.Sleep(resumeDelay)
 	}
+}
+
+// Follow watches on one stream until that fails. It calls deliver when the watch is created, with each batch of events,
+// and when the member reports progress. next is the revision at which another stream would go on.
+func Follow(ctx context.Context, e *cli.Env, client *clientv3.Client, request *pb.WatchCreateRequest,
+	deliver func(events []*clientv3.Event, next int64) error,
+) error {
+	w := &watcher{env: e, client: client, request: request, verbose: true}
+	w.deliver = func(r *pb.WatchResponse) error { return deliver(r.Events, request.StartRevision) }
+	return w.follow(ctx)
 }
 
 // Resumable reports whether a stream that has failed is worth opening again.
@@ -158,13 +172,15 @@ func (w *watcher) handle(r *pb.WatchResponse) error {
 			fmt.Fprintf(w.env.Err, "watch: resumed at revision %d\n", *next)
 		}
 		w.established, w.interrupted = true, false
-		return nil
+		if !w.verbose {
+			return nil
+		}
 	case len(r.Events) > 0: // a response holds whole revisions
 		*next = r.Events[len(r.Events)-1].Kv.GetModRevision() + 1
 	default:
 		w.unanswered.Store(0)
 		*next = max(*next, r.Header.GetRevision()+1) // this member may lag behind the previous one
-		if r.WatchId == clientv3.InvalidWatchID && !w.progressWanted.Swap(false) {
+		if r.WatchId == clientv3.InvalidWatchID && !w.verbose && !w.progressWanted.Swap(false) {
 			return nil // the reply to requestProgress
 		}
 	}

@@ -1,0 +1,39 @@
+package cli
+
+import (
+	"crypto/x509"
+	"encoding/base64"
+	"encoding/json"
+	"strings"
+)
+
+// UserName returns the name under which members know this client: that of --user, in the token, or in the certificate.
+// It is empty if there is none. Nothing is verified.
+func (e *Env) UserName() string {
+	if e.user != "" {
+		return e.user
+	}
+	if e.token != "" {
+		return nameInToken(e.token)
+	}
+	config, err := e.tlsConfig()
+	if err != nil || len(config.Certificates) == 0 {
+		return ""
+	}
+	leaf, err := x509.ParseCertificate(config.Certificates[0].Certificate[0])
+	if err != nil {
+		return ""
+	}
+	return leaf.Subject.CommonName
+}
+
+func nameInToken(token string) string {
+	_, rest, _ := strings.Cut(token, ".")
+	encoded, _, _ := strings.Cut(rest, ".")
+	payload, err := base64.RawURLEncoding.DecodeString(encoded)
+	var claims struct{ Username string }
+	if err != nil || json.Unmarshal(payload, &claims) != nil {
+		return ""
+	}
+	return claims.Username
+}
