@@ -40,7 +40,7 @@ type Env struct {
 	tlsConfig                     func() (*tls.Config, error)
 
 	user, password, token string
-	prompt                sync.Once
+	prompt                *sync.Once
 	promptErr             error
 
 	format                           string
@@ -50,7 +50,7 @@ type Env struct {
 // New adds the global flags to root and returns the environment for its commands.
 func New(root *cobra.Command) *Env {
 	f := root.PersistentFlags()
-	e := &Env{Out: root.OutOrStdout(), Err: root.ErrOrStderr(), In: root.InOrStdin(), flags: f}
+	e := &Env{Out: root.OutOrStdout(), Err: root.ErrOrStderr(), In: root.InOrStdin(), flags: f, prompt: new(sync.Once)}
 	e.terminal, e.tlsConfig = IsTerminal(e.Out), sync.OnceValues(e.loadTLS)
 
 	f.StringSliceVar(&e.endpoints, "endpoints", []string{defaultEndpoint}, "client `URLs` of the members")

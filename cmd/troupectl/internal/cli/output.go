@@ -25,6 +25,14 @@ func (e *Env) Tabular() bool { return e.format == "table" }
 // Hex reports whether the user asked for --hex.
 func (e *Env) Hex() bool { return e.hex }
 
+// WithJSONOutput returns a copy of the environment whose commands print JSON to w. Call AskPassword first.
+func (e *Env) WithJSONOutput(w io.Writer) *Env {
+	redirected := *e
+	redirected.Out = w
+	redirected.format = "json"
+	return &redirected
+}
+
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
 	file, ok := w.(*os.File)

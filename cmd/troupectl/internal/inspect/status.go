@@ -90,12 +90,12 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env) error {
 			m.members = list.Members
 		}
 	}
-	m.Release = release(ctx, e, m.Endpoint)
+	m.Release = Release(ctx, e, m.Endpoint)
 	return nil
 }
 
-// release tells troupe from etcd, which the Status call does not. It is empty if the endpoint serves no HTTP.
-func release(ctx context.Context, e *cli.Env, endpoint string) string {
+// Release tells troupe from etcd, which the Status call does not. It is empty if the endpoint serves no HTTP.
+func Release(ctx context.Context, e *cli.Env, endpoint string) string {
 	var versions struct{ EtcdServer, Troupe string }
 	body, err := e.Get(ctx, endpoint, "/version")
 	switch {

@@ -1,0 +1,137 @@
+// Package cluster holds the console's connections, and chooses the one that a page reads from.
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+// answerTimeout is how long a page waits for a connection that has worked, before it looks for another.
+const answerTimeout = 2 * time.Second
+
+// ErrUnreachable means that no member can serve a read.
+var ErrUnreachable = errors.New("no member answers")
+
+// Source is a connection to read from.
+type Source struct {
+	Client *clientv3.Client
+	// Alone names the member that answers from its own data, because none has a quorum. It is usually empty.
+	Alone string
+}
+
+// Options returns a read's options, completed for this source.
+func (s Source) Options(options ...clientv3.OpOption) []clientv3.OpOption {
+	if s.Alone != "" {
+		return append(options, clientv3.WithSerializable())
+	}
+	return options
+}
+
+// Cluster is safe for concurrent use.
+type Cluster struct {
+	env *cli.Env
+	// lifetime bounds a survey, which several pages share and so must outlast the one that began it.
+	lifetime context.Context
+	// balanced uses all of --endpoints. It is nil if they had no quorum at the start.
+	balanced *clientv3.Client
+	// preferred is tried first. It is nil while members are known to have no quorum.
+	preferred atomic.Pointer[clientv3.Client]
+
+	surveying sync.Mutex
+	listed    time.Time // guarded by surveying
+	last      atomic.Pointer[survey]
+}
+
+// Connect fails if the flags are wrong or nobody listens, but not for lack of a quorum.
+func Connect(ctx context.Context, e *cli.Env) (*Cluster, error) {
+	if err := e.AskPassword(ctx); err != nil {
+		return nil, err
+	}
+	client, err := e.Admin(ctx)
+	if err != nil && (errors.Is(err, cli.ErrSeveralClusters) || !awaitsQuorum(ctx, e)) {
+		return nil, err
+	}
+	c := &Cluster{env: e, lifetime: ctx, balanced: client}
+	c.preferred.Store(client)
+	c.last.Store(&survey{})
+	go c.Members() // learn of the other members while the endpoints are alive
+	return c, nil
+}
+
+// awaitsQuorum reports whether a member may be running, but none serves.
+func awaitsQuorum(ctx context.Context, e *cli.Env) bool {
+	found := make([]*cli.Finding, len(e.Endpoints()))
+	cli.Each(e.Endpoints(), func(i int, endpoint string) { found[i] = e.Probe(ctx, endpoint) })
+	waits := func(f *cli.Finding) bool { return f.Stale() || f.Silent || f.Waiting != "" }
+	serves := func(f *cli.Finding) bool { return f.Reachable && !f.Stale() }
+	return slices.ContainsFunc(found, waits) && !slices.ContainsFunc(found, serves)
+}
+
+// Close closes all connections.
+func (c *Cluster) Close() {
+	if c.balanced != nil {
+		c.balanced.Close()
+	}
+	for _, m := range c.Known() {
+		m.disconnect()
+	}
+}
+
+// Source returns a connection with a quorum or, failing that, one to the member with the newest data.
+func (c *Cluster) Source(ctx context.Context) (Source, error) {
+	if client := c.preferred.Load(); client != nil && serves(ctx, client) {
+		return Source{Client: client}, nil
+	}
+	if err := ctx.Err(); err != nil {
+		return Source{}, err
+	}
+	var answering []Member
+	var problems []string
+	for _, m := range c.Members() {
+		switch {
+		case m.Status == nil:
+			problems = append(problems, m.Problem)
+		case m.Quorum && !m.Status.IsLearner && serves(ctx, m.connection.Client):
+			c.preferred.Store(m.connection.Client)
+			return Source{Client: m.connection.Client}, nil
+		default:
+			answering = append(answering, m)
+		}
+	}
+	if len(answering) == 0 {
+		c.preferred.Store(c.balanced)
+		return Source{}, errors.Join(ErrUnreachable, errors.New(strings.Join(problems, "\n")))
+	}
+	c.preferred.Store(nil)
+	newest := slices.MaxFunc(answering, func(a, b Member) int {
+		return cmp.Compare(a.Status.RaftAppliedIndex, b.Status.RaftAppliedIndex)
+	})
+	return Source{Client: newest.connection.Client, Alone: newest.Name}, nil
+}
+
+// serves makes a linearizable read that needs no permission on any key. A refusal of the user counts as an answer,
+// which the page's own read then explains.
+func serves(ctx context.Context, client *clientv3.Client) bool {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	_, err := client.MemberList(ctx)
+	return err == nil || Denied(err)
+}
+
+// Denied reports whether a request failed because of who made it. A canceled watch carries only the error's text.
+func Denied(err error) bool {
+	reasons := []string{"permission denied", "user name is empty", "authentication failed", "invalid auth token"}
+	return err != nil && !errors.Is(err, ErrUnreachable) &&
+		slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(roster.Reason(err), reason) })
+}

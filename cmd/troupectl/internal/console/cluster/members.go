@@ -1,0 +1,149 @@
+package cluster
+
+import (
+	"cmp"
+	"context"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/inspect"
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+const (
+	// surveyAge is how long the members' states are reused, so that many tabs cost no more than one.
+	surveyAge = time.Second
+	// listAge is how long the member list is reused. Reading it takes a login at each endpoint.
+	listAge = 30 * time.Second
+)
+
+// Member is a member's state at the last survey.
+type Member struct {
+	roster.Member
+	// Status is nil if the member did not answer. Problem then says why.
+	Status  *pb.StatusResponse
+	Problem string
+	Quorum  bool
+	// Release is "troupe" or "etcd" with its version, or empty if unknown.
+	Release string
+
+	connection *roster.Connection
+}
+
+type survey struct {
+	members []Member
+	ended   time.Time
+}
+
+// Slug names the member in a URL.
+func (m Member) Slug() string { return cmp.Or(m.ID, hex.EncodeToString([]byte(m.Name))) }
+
+// IsEtcd reports whether the member is known to lack troupe's pages.
+func (m Member) IsEtcd() bool { return strings.HasPrefix(m.Release, "etcd") }
+
+// Role returns the member's role, or what keeps it from having one.
+func (m Member) Role() string {
+	switch {
+	case m.Status == nil:
+		return "no answer"
+	case !m.Quorum:
+		return "no quorum"
+	case m.Status.IsLearner:
+		return "learner"
+	case m.Status.Leader == m.Status.Header.GetMemberId():
+		return "leader"
+	}
+	return "follower"
+}
+
+// Known returns the members of the last survey, without waiting.
+func (c *Cluster) Known() []Member { return c.last.Load().members }
+
+// Members asks each member for its state. It needs no quorum.
+func (c *Cluster) Members() []Member {
+	c.surveying.Lock()
+	defer c.surveying.Unlock()
+	if time.Since(c.last.Load().ended) < surveyAge {
+		return c.Known()
+	}
+	members := slices.Clone(c.Known())
+	if time.Since(c.listed) > listAge {
+		members = c.relist(members)
+	}
+	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
+	c.last.Store(&survey{members, time.Now()})
+	return members
+}
+
+// relist reads the member list, and keeps the connections of the members that remain.
+func (c *Cluster) relist(old []Member) (members []Member) {
+	endpoints := c.env.Endpoints()
+	for _, m := range old {
+		if m.connection != nil && !slices.Contains(endpoints, m.connection.Endpoint) {
+			endpoints = append(endpoints, m.connection.Endpoint)
+		}
+	}
+	list, err := roster.Find(c.lifetime, c.env, endpoints)
+	switch {
+	case err == nil:
+		c.listed = time.Now()
+	case len(old) > 0:
+		return old
+	default:
+		list = roster.Bare(c.env)
+	}
+	for _, entry := range list {
+		var m Member
+		if i := slices.IndexFunc(old, func(o Member) bool { return o.ID == entry.ID }); i >= 0 {
+			m = old[i]
+			old = slices.Delete(old, i, i+1)
+		}
+		m.Member = entry
+		members = append(members, m)
+	}
+	for _, removed := range old {
+		removed.disconnect()
+	}
+	return members
+}
+
+func (m *Member) refresh(ctx context.Context, e *cli.Env) {
+	hadQuorum := m.Quorum
+	// A connection from a time without a quorum has no login, and can only read.
+	if m.connection != nil && m.readStatus(ctx) == nil && (hadQuorum || !m.Quorum) {
+		return
+	}
+	m.disconnect()
+	*m = Member{Member: m.Member, Release: m.Release}
+	var err error
+	m.connection, err = m.Reach(ctx, e)
+	if err == nil {
+		err = m.readStatus(ctx)
+		m.Release = inspect.Release(ctx, e, m.connection.Endpoint)
+	}
+	m.Problem = roster.Reason(err)
+}
+
+// readStatus requires a leader at first, because a partitioned member can go on naming one.
+func (m *Member) readStatus(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	m.Status, err = m.connection.Maintenance().Status(clientv3.WithRequireLeader(ctx), &pb.StatusRequest{})
+	m.Quorum = m.Status.GetLeader() != 0
+	if err != nil {
+		m.Status, err = m.connection.Maintenance().Status(ctx, &pb.StatusRequest{})
+	}
+	return err
+}
+
+func (m Member) disconnect() {
+	if m.connection != nil {
+		m.connection.Close()
+	}
+}

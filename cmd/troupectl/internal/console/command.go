@@ -1,0 +1,132 @@
+// Package console implements troupectl ui, a web console that lends the command line's credentials to one browser.
+//
+// access.go decides who gets in. Each page is a method of visit that reads the cluster and returns the data for its
+// template in web/. All state of a view is in its URL, and all markup is made here. The one script only applies the
+// updates of live.go, and sends the forms of write.go.
+package console
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/console/cluster"
+	"troupe/cmd/troupectl/internal/console/relay"
+	"troupe/cmd/troupectl/internal/values"
+)
+
+const help = `Serves a web console on this machine's loopback address, and prints its link. It shows keys with their
+history, leases, locks, members and their debug pages, with the credentials that you give this command.
+Whoever has the link and can reach the port acts as you, until the command ends.`
+
+// console is one run of the command.
+type console struct {
+	env     *cli.Env
+	cmd     *cobra.Command
+	cluster *cluster.Cluster
+
+	port           uint16
+	writable       bool
+	decoder        values.Decoder
+	debugEndpoints []string
+
+	relayToken string
+	// examining has room for one run of doctor.
+	examining chan struct{}
+}
+
+// Command returns the ui command.
+func Command(e *cli.Env) *cobra.Command {
+	c := &console{env: e, examining: make(chan struct{}, 1)}
+	c.cmd = cli.Leaf("ui", "Browse keys, leases and members in a web browser", 0, 0,
+		func(ctx context.Context, _ []string) error { return c.run(ctx) })
+	c.cmd.Long = help
+	c.cmd.Example = "  troupectl ui --write\n  ssh -t -L 2400:127.0.0.1:2400 HOST troupectl ui --port 2400"
+	f := c.cmd.Flags()
+	f.Uint16Var(&c.port, "port", 0, "listen on this `port` instead of a free one")
+	f.BoolVar(&c.writable, "write", false, "allow creating, editing, deleting and putting back single keys")
+	f.StringSliceVar(&c.debugEndpoints, "debug-endpoints", nil,
+		"`URLs` of the members' debug pages, if they are not on the client ports")
+	c.decoder.AddFlag(c.cmd)
+	return c.cmd
+}
+
+func (c *console) run(ctx context.Context) error {
+	listeners, err := listen(c.port)
+	if err != nil {
+		return fmt.Errorf("%w; choose another --port", err)
+	}
+	for _, listener := range listeners {
+		defer listener.Close()
+	}
+	c.cluster, err = cluster.Connect(ctx, c.env)
+	if err != nil {
+		return err
+	}
+	defer c.cluster.Close()
+	token := rand.Text()
+	c.relayToken = rand.Text()
+	server := &http.Server{
+		Handler: sites{
+			consoleHost: {token, c.routes()},
+			relayHost:   {c.relayToken, &relay.Relay{Env: c.env, Cluster: c.cluster, DebugEndpoints: c.debugEndpoints}},
+		},
+		BaseContext:       func(net.Listener) context.Context { return ctx },
+		ReadHeaderTimeout: time.Minute,
+	}
+	defer func() { _ = server.Close() }()
+	failed := make(chan error, len(listeners))
+	for _, listener := range listeners {
+		go func() { failed <- server.Serve(listener) }()
+	}
+	if err := c.announce(fmt.Sprintf("http://%s/%s/", listeners[0].Addr(), token)); err != nil {
+		return err
+	}
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+		return nil
+	}
+}
+
+func (c *console) announce(link string) error {
+	rights := "read (--write allows changes)"
+	if c.writable {
+		rights = "read and write"
+	}
+	fmt.Fprintf(c.env.Err, "Open this link, and keep it private. Until Ctrl-C, it uses your credentials to %s.\n", rights)
+	return cli.Print(c.env, map[string]string{"url": link}, func(w io.Writer) { fmt.Fprintln(w, link) })
+}
+
+// listen takes one port on both loopback addresses. Browsers try ::1 first for relayHost, so another user who listened
+// there would get the relay's token.
+func listen(port uint16) ([]net.Listener, error) {
+	const attemptsMax = 10
+	for attempt := 1; ; attempt++ {
+		four, err := net.Listen("tcp4", fmt.Sprint(consoleHost, ":", port))
+		if err != nil {
+			return nil, err
+		}
+		six, err := net.Listen("tcp6", fmt.Sprint("[::1]:", four.Addr().(*net.TCPAddr).Port))
+		if err == nil {
+			return []net.Listener{four, six}, nil
+		}
+		if !errors.Is(err, syscall.EADDRINUSE) { // the machine has no IPv6
+			return []net.Listener{four}, nil
+		}
+		four.Close()
+		if port != 0 || attempt == attemptsMax {
+			return nil, err
+		}
+	}
+}

@@ -1,0 +1,256 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"html/template"
+	"mime"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/kv"
+	"troupe/cmd/troupectl/internal/listing"
+	"troupe/cmd/troupectl/internal/values"
+)
+
+const (
+	pageVersions = 15
+	// firstBytes is how much of a value is shown until the user asks for all.
+	firstBytes = 64 << 10
+	// searchTimeout bounds the search for a deletion, which makes etcd read its whole history.
+	searchTimeout = 30 * time.Second
+)
+
+// isSecret recognizes Kubernetes' secrets under any --etcd-prefix.
+func isSecret(key string) bool { return strings.Contains(key, "/secrets/") }
+
+// hides reports whether a key's values must stay out of the response.
+func (v *visit) hides(key string) bool { return isSecret(key) && v.Here.Get("reveal") == "" }
+
+// keyView is a key as of a revision. Its URL has these parameters besides "key" and "rev":
+//
+//	as      the form of the value
+//	all     show more than firstBytes
+//	reveal  show a secret
+//	top     the revision at which the list of versions begins, so that it stays while the user steps through it
+//	base    the revision to compare with, instead of the previous version
+type keyView struct {
+	// Row is that of the shown version. It has only the name if the key does not exist.
+	Row row
+	// Current says that the key has not changed since.
+	Current, Hidden bool
+	Value           valueView
+
+	Diff             *diffView
+	DiffFrom, DiffTo int64
+
+	Top      int64
+	Versions []row
+	// Older is the revision just before the last of the Versions. Either the list goes on there, or that revision is
+	// Compacted, or it is BeforeCreation.
+	Older                     int64
+	Compacted, BeforeCreation bool
+}
+
+type valueView struct {
+	Forms        []string
+	Form         string
+	Markup       template.HTML
+	Cut, Decoded bool
+	Editable     bool
+	Note         string
+}
+
+func (v *visit) key() error {
+	key := v.Here.Get("key")
+	v.locate(key)
+	pair, present, err := v.read(key, v.Revision)
+	if err != nil {
+		return err
+	}
+	v.follow(keyLink(key), present)
+	view := &keyView{Row: row{Entry: listing.Entry{Name: key}}, Hidden: v.hides(key), Current: true}
+	if pair == nil {
+		return render(v, http.StatusOK, "missing key", view)
+	}
+	view.Row = v.keyRow(listing.Query{}, pair)
+	if v.Revision != 0 {
+		latest, _, err := v.read(key, 0)
+		if err != nil {
+			return err
+		}
+		view.Current = latest.GetModRevision() == pair.ModRevision
+	}
+	if !view.Hidden {
+		view.Value = v.showValue(pair.Value)
+		if err := v.addDiff(view, pair); err != nil {
+			return err
+		}
+	}
+	top, err := v.revisionIn("top")
+	if err != nil {
+		return err
+	}
+	view.Top = cmp.Or(top, v.Revision, present)
+	if err := v.addVersions(view); err != nil {
+		return err
+	}
+	return render(v, http.StatusOK, "key", view)
+}
+
+func (v *visit) showValue(stored []byte) valueView {
+	value, err := v.decoder.Decode(v.ctx, stored)
+	view := valueView{Forms: []string{"Text", "Hex"}, Form: "text", Decoded: !bytes.Equal(value, stored)}
+	view.Editable = !view.Decoded && values.IsText(stored)
+	view.Note = decoderNote(err)
+	indented, isJSON := values.Indent(value)
+	if isJSON {
+		view.Forms = []string{"Text", "JSON", "Hex"}
+		view.Form = "json"
+	} else if !values.IsText(value) {
+		view.Form = "hex"
+	}
+	wanted := v.Here.Get("as")
+	if slices.ContainsFunc(view.Forms, func(form string) bool { return strings.ToLower(form) == wanted }) {
+		view.Form = wanted
+	}
+	cut := func(data []byte) string {
+		text := string(data)
+		view.Cut = len(text) > firstBytes && v.Here.Get("all") == ""
+		if view.Cut {
+			return text[:runeStart(text, firstBytes)]
+		}
+		return text
+	}
+	switch view.Form {
+	case "json":
+		view.Markup = jsonMarkup(cut(indented))
+	case "hex":
+		view.Markup = textMarkup(hex.Dump([]byte(cut(stored))))
+	default:
+		view.Markup = textMarkup(cut(value))
+	}
+	return view
+}
+
+func decoderNote(err error) string {
+	if err == nil {
+		return ""
+	}
+	return "Shown as stored, because " + cli.Text(err.Error()) + "."
+}
+
+func (v *visit) compare(before, after []byte) *diffView {
+	lines, err := v.decoder.Diff(v.ctx, before, after)
+	view := newDiffView(lines)
+	view.Note = decoderNote(err)
+	return view
+}
+
+// addDiff compares the shown version with another, the older one first.
+func (v *visit) addDiff(view *keyView, shown *mvccpb.KeyValue) error {
+	base, err := v.revisionIn("base")
+	if err != nil || base == 0 && shown.Version == 1 {
+		return err
+	}
+	older, _, err := v.read(view.Row.Name, cmp.Or(base, shown.ModRevision-1))
+	if base == 0 && errors.Is(err, rpctypes.ErrCompacted) {
+		return nil // the list of versions says so
+	} else if err != nil {
+		return err
+	}
+	newer := shown
+	if older.GetModRevision() > newer.ModRevision {
+		older, newer = newer, older
+	}
+	view.Diff = v.compare(older.GetValue(), newer.Value)
+	view.DiffFrom = cmp.Or(older.GetModRevision(), base)
+	view.DiffTo = newer.ModRevision
+	return nil
+}
+
+// addVersions reads each version at the revision just before the next. A watch would make etcd scan all its history.
+// A version's link names that revision too, because its own may be compacted.
+func (v *visit) addVersions(view *keyView) error {
+	var size int64
+	began := time.Now()
+	view.Older = view.Top
+	for len(view.Versions) < pageVersions && size < valuesBytesMax && time.Since(began) < listBudget {
+		pair, _, err := v.read(view.Row.Name, view.Older)
+		if errors.Is(err, rpctypes.ErrCompacted) {
+			view.Compacted = true
+			return nil
+		} else if err != nil {
+			return err
+		}
+		if pair != nil {
+			version := v.keyRow(listing.Query{}, pair)
+			version.Link = v.Here.At("rev", view.Older).At("top", view.Top).With("base", "")
+			view.Versions = append(view.Versions, version)
+			view.Older = pair.ModRevision - 1
+			size += version.Size
+		}
+		if pair.GetVersion() <= 1 {
+			view.BeforeCreation = true
+			return nil
+		}
+	}
+	return nil
+}
+
+// findDeleted leads to the version that the key's last deletion up to the revision has removed.
+func (v *visit) findDeleted() error {
+	key := v.Here.Get("key")
+	v.locate(key)
+	_, present, err := v.read(key, v.Revision)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(v.ctx, searchTimeout)
+	defer cancel()
+	var deleted int64
+	compacted, err := kv.Deletions(ctx, v.env, v.Source.Client, []byte(key), nil, 1, cmp.Or(v.Revision, present),
+		func(_ []byte, revision int64) { deleted = revision })
+	none := &problem{status: http.StatusNotFound, Sentence: "The history has no earlier version of this key.",
+		Links: []label{{"Back to the key", keyLink(key)}}}
+	switch {
+	case ctx.Err() != nil:
+		none.Sentence = `The search took too long. "troupectl history" has no time limit.`
+	case err != nil:
+		return err
+	case deleted != 0:
+		v.redirect(keyLink(key).At("rev", deleted-1))
+		return nil
+	case compacted != 0:
+		none.Detail = fmt.Sprintf("What happened before revision %d is compacted.", compacted)
+	}
+	return none
+}
+
+func (v *visit) download() error {
+	key := v.Here.Get("key")
+	pair, _, err := v.read(key, v.Revision)
+	switch {
+	case err != nil:
+		return err
+	case pair == nil:
+		return &problem{status: http.StatusNotFound, Sentence: "This key does not exist."}
+	case v.hides(key):
+		return refusal("This value is hidden. Show it first.")
+	}
+	name := cmp.Or(cli.Text(key[len(folderOf(key)):]), "value")
+	v.w.Header().Set("Content-Type", "application/octet-stream")
+	v.w.Header().Set("Content-Disposition", mime.FormatMediaType("attachment", map[string]string{"filename": name}))
+	_, _ = v.w.Write(pair.Value)
+	return nil
+}

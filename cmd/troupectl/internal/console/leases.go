@@ -1,0 +1,215 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/console/cluster"
+	"troupe/cmd/troupectl/internal/listing"
+)
+
+const (
+	pageLeases   = 50
+	leasesAtOnce = 5
+	// listedLeaseKeys is how many of its keys a lease has in the list of all.
+	listedLeaseKeys = 3
+	// leaseResponseBytesMax bounds the IDs of all leases, and the keys of one. The API has no pages for either.
+	leaseResponseBytesMax = 4 << 20
+	// contendersMax keeps a member from sorting a large folder that is no lock.
+	contendersMax = 10000
+)
+
+type leaseView struct {
+	ID int64
+	// TTL is the remaining time in seconds, and Granted the time that a renewal sets.
+	TTL, Granted int64
+	Keys         []row
+	// Further counts the keys behind those, of which Next is the first.
+	Further int64
+	Next    string
+	// Note says why the keys are not known.
+	Note string
+}
+
+// Ended reports whether the lease has expired, was revoked, or never existed.
+func (l leaseView) Ended() bool { return l.Granted == 0 }
+
+// Times returns the remaining and the granted time.
+func (l leaseView) Times() string {
+	return fmt.Sprint(time.Duration(max(l.TTL, 0))*time.Second, " of ", time.Duration(l.Granted)*time.Second)
+}
+
+type leasesView struct {
+	Leases []leaseView
+	Total  int64
+	// Next is the first ID of the next page.
+	Next string
+	// Note says why the leases are not known.
+	Note string
+}
+
+func parseLease(text string) (int64, error) {
+	id, err := strconv.ParseInt(strings.TrimSpace(text), 16, 64)
+	if err != nil {
+		return 0, badInput(fmt.Sprintf("A lease's ID is a hexadecimal number, which %q is not.", text))
+	}
+	return id, nil
+}
+
+func tooLarge(err error) bool { return err != nil && strings.Contains(err.Error(), "larger than max") }
+
+// readLease returns a lease with up to keysMax of its keys, from the parameter "from" on.
+func (v *visit) readLease(id int64, keysMax int) (leaseView, error) {
+	ctx, cancel := v.env.Timeout(v.ctx)
+	defer cancel()
+	r, err := clientv3.RetryLeaseClient(v.Source.Client).LeaseTimeToLive(ctx,
+		&pb.LeaseTimeToLiveRequest{ID: id, Keys: keysMax > 0}, grpc.MaxCallRecvMsgSize(leaseResponseBytesMax))
+	if keysMax > 0 && (tooLarge(err) || cluster.Denied(err)) {
+		view, failure := v.readLease(id, 0)
+		view.Note = "Your user has no permission to read all of its keys."
+		if tooLarge(err) {
+			view.Note = `It has too many keys to show. "troupectl lease timetolive --keys" lists them.`
+		}
+		return view, failure
+	} else if err != nil {
+		return leaseView{}, err
+	}
+	view := leaseView{ID: id, TTL: r.TTL, Granted: r.GrantedTTL}
+	slices.SortFunc(r.Keys, bytes.Compare)
+	first, _ := slices.BinarySearchFunc(r.Keys, []byte(v.Here.Get("from")), bytes.Compare)
+	keys := r.Keys[first:]
+	if len(keys) > keysMax {
+		view.Further = int64(len(keys) - keysMax)
+		view.Next = string(keys[keysMax])
+		keys = keys[:keysMax]
+	}
+	for _, key := range keys {
+		view.Keys = append(view.Keys, row{Entry: listing.Entry{Name: string(key)}, Lease: id})
+	}
+	return view, nil
+}
+
+// readLeases reads the first leases: a page of them, or as many as listBudget allows.
+func (v *visit) readLeases(ids []int64, keysMax int) (leases []leaseView, err error) {
+	began := time.Now()
+	for batch := range slices.Chunk(ids[:min(len(ids), pageLeases)], leasesAtOnce) {
+		views := make([]leaseView, len(batch))
+		failures := make([]error, len(batch))
+		cli.Each(batch, func(i int, id int64) { views[i], failures[i] = v.readLease(id, keysMax) })
+		leases = append(leases, views...)
+		if err := cmp.Or(failures...); err != nil || time.Since(began) > listBudget {
+			return leases, err
+		}
+	}
+	return leases, nil
+}
+
+func (v *visit) leases() error {
+	first, err := parseLease(cmp.Or(v.Here.Get("first"), strconv.FormatInt(math.MinInt64, 16)))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := v.env.Timeout(v.ctx)
+	defer cancel()
+	list, err := clientv3.RetryLeaseClient(v.Source.Client).LeaseLeases(ctx, &pb.LeaseLeasesRequest{},
+		grpc.MaxCallRecvMsgSize(leaseResponseBytesMax))
+	view := leasesView{Total: int64(len(list.GetLeases()))}
+	switch {
+	case tooLarge(err):
+		view.Note = "There are too many leases to list."
+	case cluster.Denied(err):
+		view.Note = "Your user has no permission to list the leases, which takes reading the keys of all."
+	case err != nil:
+		return err
+	}
+	var ids []int64
+	for _, lease := range list.GetLeases() {
+		if lease.ID >= first {
+			ids = append(ids, lease.ID)
+		}
+	}
+	slices.Sort(ids)
+	view.Leases, err = v.readLeases(ids, listedLeaseKeys)
+	if err != nil {
+		return err
+	}
+	if len(ids) > len(view.Leases) {
+		view.Next = strconv.FormatInt(ids[len(view.Leases)], 16)
+	}
+	return render(v, http.StatusOK, "leases", view)
+}
+
+func (v *visit) lease() error {
+	id, err := parseLease(v.Here.Get("id"))
+	if err != nil {
+		return err
+	}
+	v.Title = fmt.Sprintf("Lease %x", id)
+	view, err := v.readLease(id, pageEntries)
+	if err != nil {
+		return err
+	}
+	return render(v, http.StatusOK, "lease", view)
+}
+
+// remaining renews the times on a page, without listing leases or their keys again.
+func (v *visit) remaining() error {
+	var ids []int64
+	for _, text := range v.Here.query["id"] {
+		id, err := parseLease(text)
+		if err != nil {
+			return err
+		}
+		ids = append(ids, id)
+	}
+	leases, err := v.readLeases(ids, 0)
+	if err != nil {
+		return err
+	}
+	return render(v, http.StatusOK, "remaining times", leases)
+}
+
+type lockView struct {
+	Prefix string
+	// Queue begins with the holder. Further contenders are only counted.
+	Queue   []row
+	Further int64
+}
+
+// lock shows the keys below a prefix as a lock or an election does: the oldest one wins.
+func (v *visit) lock() error {
+	q := v.query()
+	v.locate(q.Prefix)
+	all, err := v.get(q.Prefix, clientv3.WithPrefix(), clientv3.WithRev(v.Revision), clientv3.WithCountOnly())
+	if err != nil {
+		return err
+	}
+	if all.Count > contendersMax {
+		return refusal("This prefix has " + countOf(all.Count, "key") + ", which is too many to sort into a queue.")
+	}
+	queue, err := v.get(q.Prefix, clientv3.WithPrefix(), clientv3.WithRev(v.Revision), clientv3.WithLimit(pageEntries),
+		clientv3.WithSort(clientv3.SortByCreateRevision, clientv3.SortAscend))
+	if err != nil {
+		return err
+	}
+	view := lockView{Prefix: q.Prefix, Further: queue.Count - int64(len(queue.Kvs))}
+	for _, pair := range queue.Kvs {
+		view.Queue = append(view.Queue, v.keyRow(q, pair))
+	}
+	if view.Further == 0 { // otherwise events would not tell who moves up
+		v.follow(v.Here, queue.Header.Revision)
+	}
+	return render(v, http.StatusOK, "lock", view)
+}

@@ -1,0 +1,96 @@
+package console
+
+import (
+	"maps"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// link is a URL relative to the token. Keys stand in its query, because browsers clean ".." and "//" from paths.
+type link struct {
+	page  string
+	query url.Values
+}
+
+func linkTo(page string) link       { return link{page: page} }
+func keyLink(key string) link       { return linkTo("key").With("key", key) }
+func folderLink(prefix string) link { return linkTo("keys").With("prefix", prefix) }
+func lockLink(key string) link      { return linkTo("lock").With("prefix", folderOf(key)) }
+func leaseLink(id int64) link       { return linkTo("lease").With("id", strconv.FormatInt(id, 16)) }
+
+// With sets a parameter, or removes it if the value is empty.
+func (l link) With(name, value string) link {
+	query := url.Values{}
+	maps.Copy(query, l.query)
+	query.Set(name, value)
+	if value == "" {
+		query.Del(name)
+	}
+	return link{l.page, query}
+}
+
+// At sets a parameter to a revision, or removes it if that is 0.
+func (l link) At(name string, revision int64) link {
+	if revision == 0 {
+		return l.With(name, "")
+	}
+	return l.With(name, strconv.FormatInt(revision, 10))
+}
+
+// On returns the link to another page with the same parameters.
+func (l link) On(page string) link { return link{page, l.query} }
+
+// Get returns a parameter.
+func (l link) Get(name string) string { return l.query.Get(name) }
+
+func (l link) String() string {
+	if len(l.query) == 0 {
+		return l.page
+	}
+	return l.page + "?" + strings.ReplaceAll(l.query.Encode(), "%2F", "/")
+}
+
+// folderOf returns a key up to its last slash.
+func folderOf(key string) string { return key[:strings.LastIndexByte(key, '/')+1] }
+
+// label is a link with its text.
+type label struct {
+	Text string
+	Link link
+}
+
+// breadcrumbs links to each folder in a name. The rest is the last one.
+func breadcrumbs(name string, revision int64) (crumbs []label) {
+	const crumbsMax = 16
+	end := 0
+	for _, part := range strings.SplitAfterN(name, "/", crumbsMax) {
+		end += len(part)
+		if part != "" {
+			crumbs = append(crumbs, label{part, folderLink(name[:end]).At("rev", revision)})
+		}
+	}
+	return crumbs
+}
+
+// typeable returns a key as it is typed into a field: as a Go string literal if a field cannot hold it.
+func typeable(key string) string {
+	if cli.Text(key) != key || strings.HasPrefix(key, `"`) {
+		return strconv.Quote(key)
+	}
+	return key
+}
+
+// parseTyped is the inverse of typeable.
+func parseTyped(text string) (string, error) {
+	if !strings.HasPrefix(text, `"`) {
+		return text, nil
+	}
+	key, err := strconv.Unquote(text)
+	if err != nil {
+		return "", badInput(`A key that begins with a quote needs a closing one, and escapes as in "a\x00\"b".`)
+	}
+	return key, nil
+}

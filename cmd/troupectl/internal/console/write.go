@@ -1,0 +1,206 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/ownership"
+	"troupe/cmd/troupectl/internal/values"
+)
+
+// A change is planned anew for its form, its review and its write, so the console keeps no state. The form's URL
+// carries in "seen" the key's revision when the form was made, and both later steps insist on it.
+
+// operation is the parameter "do".
+type operation string
+
+const (
+	create  operation = "create"
+	edit    operation = "edit"
+	remove  operation = "delete"
+	putBack operation = "put-back"
+)
+
+var errLeaseEnded = refusal("The lease of that version has ended, and without it the key would never expire. " +
+	`"troupectl revert --lease-ttl" grants a new one.`)
+
+// change is a planned write of one key.
+type change struct {
+	Do  operation
+	Key string
+	// Present is nil if the key does not exist.
+	Present *mvccpb.KeyValue
+	Value   string
+	Lease   int64
+
+	Hidden  bool
+	Diff    *diffView
+	Warning string
+}
+
+// Title is the heading of the form.
+func (c *change) Title() string {
+	return map[operation]string{create: "New key", edit: "Edit", remove: "Delete", putBack: "Put back"}[c.Do]
+}
+
+// Typed reports whether the user types the value.
+func (c *change) Typed() bool { return c.Do == create || c.Do == edit }
+
+func (v *visit) needWriteFlag() error {
+	if !v.writable {
+		return &problem{status: http.StatusForbidden, Sentence: "This console only reads. Start it with --write."}
+	}
+	return nil
+}
+
+func (v *visit) changeForm() (err error) {
+	c := &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key")}
+	v.locate(c.Key)
+	if c.Do == create {
+		return render(v, http.StatusOK, "change", c)
+	}
+	c.Present, _, err = v.read(c.Key, 0)
+	if err != nil {
+		return err
+	}
+	if err := v.plan(c, string(c.Present.GetValue())); err != nil {
+		return err
+	}
+	c.Hidden = v.hides(c.Key)
+	if !c.Typed() && !c.Hidden {
+		c.Diff = v.compare(c.Present.GetValue(), []byte(c.Value))
+	}
+	return render(v, http.StatusOK, "change", c)
+}
+
+// submitChange responds with the review, or writes if the form says "confirmed".
+func (v *visit) submitChange() error {
+	c := &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key")}
+	seen, err := v.revisionIn("seen")
+	if c.Do == create {
+		seen = 0
+		c.Key, err = parseTyped(v.r.PostFormValue("typed"))
+	}
+	if err != nil {
+		return err
+	}
+	c.Present, _, err = v.read(c.Key, 0)
+	if err != nil {
+		return err
+	}
+	if c.Present.GetModRevision() != seen {
+		return c.conflict()
+	}
+	if err := v.plan(c, v.r.PostFormValue("value")); err != nil {
+		return err
+	}
+	if c.Do == edit && c.Value == string(c.Present.Value) {
+		return refusal("You have not changed the value.")
+	}
+	if v.r.PostFormValue("confirmed") != "" {
+		return v.commit(c)
+	}
+	c.Diff = newDiffView(values.Diff(c.Present.GetValue(), []byte(c.Value)))
+	return render(v, http.StatusOK, "review", c)
+}
+
+func (c *change) conflict() error {
+	sentence := "The key has changed meanwhile, so nothing was written."
+	if c.Do == create {
+		sentence = "This key exists already, so nothing was written."
+	}
+	links := []label{{"Open the key as it is now", keyLink(c.Key)}}
+	return &problem{status: http.StatusConflict, Sentence: sentence, Links: links}
+}
+
+// plan sets the value and the lease to write, or refuses the change.
+func (v *visit) plan(c *change, typed string) error {
+	switch {
+	case c.Title() == "":
+		return badInput("The link names no known change.")
+	case c.Do == create:
+		c.Value = values.KeepLineEnds("", typed)
+		return nil
+	case c.Do == putBack:
+		return v.planPutBack(c)
+	case c.Present == nil:
+		return refusal("This key does not exist.")
+	case c.Do == remove && ownership.IsLock(c.Key, c.Present.Lease):
+		c.Warning = "This is the key of a lock or an election. Deleting it can give the lock two owners."
+	case c.Present.Lease != 0:
+		c.Warning = "This key has a lease, so a running client owns it, and may not expect the change."
+	}
+	if c.Do == edit {
+		if !v.showValue(c.Present.Value).Editable {
+			return refusal("Decoded and binary values cannot be edited.")
+		}
+		c.Value = values.KeepLineEnds(string(c.Present.Value), typed)
+		c.Lease = c.Present.Lease
+	}
+	return nil
+}
+
+// planPutBack follows revert's rules, without its flags that override them.
+func (v *visit) planPutBack(c *change) error {
+	old, _, err := v.read(c.Key, v.Revision)
+	switch {
+	case err != nil:
+		return err
+	case old == nil:
+		return refusal(fmt.Sprintf("The key did not exist at revision %d.", v.Revision))
+	case c.Present != nil && bytes.Equal(old.Value, c.Present.Value) && old.Lease == c.Present.Lease:
+		return refusal("The key has this value already.")
+	}
+	switch (ownership.Revert{Key: c.Key, Lease: c.Present.GetLease(), Existed: true, OldLease: old.Lease}).Claim() {
+	case ownership.Lock:
+		return refusal("This is the key of a lock or an election. Putting it back could block the lock, " +
+			"or give it two owners.")
+	case ownership.Leased:
+		return refusal(`A running client's lease holds this key. "troupectl revert --include-leased" overrides that.`)
+	}
+	if old.Lease != 0 {
+		if lease, err := v.readLease(old.Lease, 0); err != nil || lease.Ended() {
+			return cmp.Or(err, errLeaseEnded)
+		}
+	}
+	c.Value = string(old.Value)
+	c.Lease = old.Lease
+	if c.Present.GetLease() != 0 {
+		c.Warning = "That version had no lease, so the key will no longer expire."
+	}
+	return nil
+}
+
+func (v *visit) commit(c *change) error {
+	write := clientv3.OpPut(c.Key, c.Value, clientv3.WithLease(clientv3.LeaseID(c.Lease)))
+	if c.Do == remove {
+		write = clientv3.OpDelete(c.Key)
+	}
+	ctx, cancel := v.env.Timeout(v.ctx)
+	defer cancel()
+	unchanged := clientv3.Compare(clientv3.ModRevision(c.Key), "=", c.Present.GetModRevision())
+	result, err := v.Source.Client.Txn(ctx).If(unchanged).Then(write).Commit()
+	switch {
+	case err != nil && (cli.Unavailable(err) || v.Source.Client.Ctx().Err() != nil):
+		return &problem{status: http.StatusGatewayTimeout, Links: []label{{"Open the key", keyLink(c.Key)}},
+			Sentence: "The cluster did not answer. The write may still take effect."}
+	case errors.Is(err, rpctypes.ErrLeaseNotFound):
+		return errLeaseEnded
+	case err != nil:
+		return err
+	case !result.Succeeded:
+		return c.conflict()
+	}
+	fmt.Fprintf(v.env.Err, "Revision %d: %s %s\n", result.Header.Revision, c.Do, cli.Text(c.Key))
+	v.w.Header().Set("Location", keyLink(c.Key).String())
+	v.w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,82 @@
+package doctor
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// Result is a report for another command to show.
+type Result struct {
+	Findings []Finding
+	Checks   []Check
+	// Verdict is the report's last line if there are no findings.
+	Verdict string
+}
+
+// Finding is a problem with its fix.
+type Finding struct {
+	Severity, Check, Subject, Problem, Fix string
+	// Steps has the commands and choices, as doctor prints them.
+	Steps string
+}
+
+// Check is the outcome of one check.
+type Check struct {
+	Name, Status, Note string
+	Skipped            []string
+}
+
+// Examine runs the checks with their default limits. Suggested commands repeat the connection flags of cmd. Comparing
+// hashes reads every member's whole database.
+func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, compareHashes bool) (Result, error) {
+	r, err := captureReport(ctx, *cmd, e, compareHashes)
+	if err != nil {
+		return Result{}, err
+	}
+	var result Result
+	for _, f := range r.Findings {
+		_, steps, _ := strings.Cut(report{Findings: []finding{f}}.text(), "\n  "+cli.Text(f.Fix)+"\n")
+		result.Findings = append(result.Findings, Finding{
+			Severity: string(f.Severity), Check: f.Check, Subject: cmp.Or(f.Member, "cluster"),
+			Problem: f.Problem, Fix: f.Fix, Steps: steps,
+		})
+	}
+	for _, c := range r.Checks {
+		result.Checks = append(result.Checks, Check{c.Name, string(c.Status), c.Note, c.Skipped})
+	}
+	if len(r.Findings) == 0 {
+		text := r.text()
+		result.Verdict = text[strings.LastIndexByte(text, '\n')+1:]
+	}
+	return result, nil
+}
+
+// captureReport runs the doctor command in the place of another, so that both always make the same checks.
+func captureReport(ctx context.Context, running cobra.Command, e *cli.Env, compareHashes bool) (r report, err error) {
+	var output bytes.Buffer
+	doctor := Command(e.WithJSONOutput(&output))
+	if !compareHashes {
+		if err := doctor.Flags().Set("hash-timeout", "0"); err != nil {
+			return r, err
+		}
+	}
+	running.SetContext(ctx)
+	if err := doctor.RunE(&running, nil); output.Len() == 0 { // after a report, the error only repeats it
+		return r, err
+	}
+	err = json.Unmarshal(output.Bytes(), &r)
+	return r, err
+}
+
+func (r report) text() string {
+	var text strings.Builder
+	r.write(&text)
+	return strings.TrimRight(text.String(), "\n")
+}

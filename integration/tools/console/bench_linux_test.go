@@ -1,0 +1,127 @@
+//go:build slow
+
+package console
+
+import (
+	"context"
+	"fmt"
+	"html"
+	"math/rand/v2"
+	"net/http"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/coder/websocket"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/harness"
+)
+
+const (
+	benchKeys       = 1_000_000
+	benchTxnKeys    = 2000
+	writers         = 50
+	writesPerSecond = 1000
+)
+
+var benchValue = strings.Repeat("v", 100)
+
+// BenchmarkMillionKeys loads pages while a client overwrites random keys, and an open tab follows all of them. The
+// time is that of the whole HTTP response. docs/console.md has the command and the results.
+func BenchmarkMillionKeys(b *testing.B) {
+	b.Run("flat", func(b *testing.B) {
+		benchPages(b, func(i int) string { return fmt.Sprintf("/data/%07d", i) })
+	})
+	b.Run("folders", func(b *testing.B) {
+		benchPages(b, func(i int) string { return fmt.Sprintf("/data/%05d/%02d", i/100, i%100) })
+	})
+}
+
+func benchPages(b *testing.B, key func(int) string) {
+	server := harness.Start(b, harness.Options{Args: []string{fmt.Sprint("--max-txn-ops=", benchTxnKeys)}})
+	client := server.Client(b)
+	for first := 0; first < benchKeys; first += benchTxnKeys {
+		var puts []clientv3.Op
+		for i := range benchTxnKeys {
+			puts = append(puts, clientv3.OpPut(key(first+i), benchValue))
+		}
+		_, err := client.Txn(b.Context()).Then(puts...).Commit()
+		must(b, err)
+	}
+	loaded := store{client, b}.put(key(0), benchValue)
+	u := startUI(b, "--endpoints="+server.URL)
+	keepOpen(b, u, "keys?prefix=/")
+	written := keepWriting(b, client, key)
+	random := rand.New(rand.NewPCG(1, 1))
+	var times []time.Duration
+	for b.Loop() {
+		some := key(random.IntN(benchKeys))
+		for _, page := range []string{
+			"keys?prefix=/", "keys?prefix=/data/", "keys?prefix=/data/&from=" + some,
+			fmt.Sprint("keys?prefix=/data/&rev=", loaded), "key?key=" + some,
+		} {
+			began := time.Now()
+			u.get(page).is(http.StatusOK, "!stopped after a second")
+			times = append(times, time.Since(began))
+		}
+	}
+	slices.Sort(times)
+	b.ReportMetric(times[len(times)/2].Seconds()*1000, "median-ms/page")
+	b.ReportMetric(times[len(times)-1].Seconds()*1000, "max-ms/page")
+	b.ReportMetric(float64(written.Load())/b.Elapsed().Seconds(), "writes/s")
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", u.process.Process.Pid))
+	must(b, err)
+	_, peak, _ := strings.Cut(string(status), "VmHWM:")
+	var kibibytes float64
+	_, err = fmt.Sscan(peak, &kibibytes)
+	must(b, err)
+	b.ReportMetric(kibibytes/1024, "peak-MiB")
+}
+
+// keepOpen reads a page's updates until the benchmark ends.
+func keepOpen(b *testing.B, u *ui, page string) {
+	live := regexp.MustCompile(`data-live="(.*?)"`).FindStringSubmatch(u.get(page).body)[1]
+	socket, _, err := websocket.Dial(b.Context(), u.link+html.UnescapeString(live), nil)
+	must(b, err)
+	repeat(b, func(ctx context.Context) error {
+		_, _, err := socket.Read(ctx)
+		return err
+	})
+}
+
+func keepWriting(b *testing.B, client *clientv3.Client, key func(int) string) *atomic.Int64 {
+	var written atomic.Int64
+	for writer := range writers {
+		random := rand.New(rand.NewPCG(2, uint64(writer)))
+		due := time.Now().Add(time.Duration(writer) * time.Second / writesPerSecond)
+		repeat(b, func(ctx context.Context) error {
+			time.Sleep(time.Until(due))
+			due = due.Add(writers * time.Second / writesPerSecond)
+			_, err := client.Put(ctx, key(random.IntN(benchKeys)), benchValue)
+			written.Add(1)
+			return err
+		})
+	}
+	return &written
+}
+
+// repeat runs a step in the background until the benchmark ends.
+func repeat(b *testing.B, step func(context.Context) error) {
+	var running sync.WaitGroup
+	b.Cleanup(running.Wait)
+	ctx := b.Context()
+	running.Go(func() {
+		for ctx.Err() == nil {
+			if err := step(ctx); err != nil && ctx.Err() == nil {
+				b.Error(err)
+				return
+			}
+		}
+	})
+}
