@@ -16,6 +16,7 @@ import (
 	"troupe/cmd/troupectl/internal/archivecmd"
 	"troupe/cmd/troupectl/internal/authcmd"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/console"
 	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/doctor"
 	"troupe/cmd/troupectl/internal/elsewhere"
@@ -54,11 +55,12 @@ func newRoot() (*cobra.Command, *cli.Env) {
 	}
 	e := cli.New(root)
 	addGroup(root, "Set up a cluster:", setupcmd.Init(e), setupcmd.Cert(e))
-	addGroup(root, "Read and write keys:", kv.Put(e), kv.Get(e), kv.Del(e), kv.Txn(e), kv.Watch(e), kv.History(e))
+	addGroup(root, "Read and write keys:", kv.Put(e), kv.Get(e), kv.Ls(e), kv.Del(e), kv.Txn(e), kv.Watch(e),
+		kv.History(e))
 	addGroup(root, "Coordinate clients:", leasecmd.Command(e), lockcmd.Lock(e), lockcmd.Elect(e))
 	addGroup(root, "Control access:", authcmd.User(e), authcmd.Role(e), authcmd.Auth(e), enableauth.Command(e))
-	addGroup(root, "Inspect the cluster:", inspect.Status(e), doctor.Command(e), top.Command(e), inspect.Keyspace(e),
-		inspect.Clients(e), endpointcmd.Command(e))
+	addGroup(root, "Inspect the cluster:", console.Command(e), inspect.Status(e), doctor.Command(e), top.Command(e),
+		inspect.Keyspace(e), inspect.Clients(e), endpointcmd.Command(e))
 	addGroup(root, "Maintain the cluster:", membercmd.Command(e), maintenance.MoveLeader(e), maintenance.Compact(e),
 		maintenance.Defrag(e), maintenance.Alarm(e), maintenance.Downgrade(e))
 	addGroup(root, "Back up and recover:", snapshot.Command(e), archivecmd.Command(e), archivecmd.Revert(e),

@@ -1,4 +1,4 @@
-//go:build slow && compat
+//go:build compat
 
 package console
 

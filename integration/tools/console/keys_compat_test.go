@@ -1,4 +1,4 @@
-//go:build slow && compat
+//go:build compat
 
 package console
 
@@ -65,7 +65,7 @@ func (r tour) browse() {
 	r.shows("#rows", "primary")
 
 	r.open(r.ui.link)
-	r.leave("/registry/secrets/d" + kb.Enter)
+	r.leave("/registry/secrets/d" + kb.Enter) // chromedp also types the slash that it sends as the shortcut
 	r.follow("db")
 	r.await("document.body.innerHTML", "is hidden", "!hunter2")
 	r.look("secret")
@@ -148,7 +148,8 @@ func (r tour) oddKeys() {
 		r.await("document.images.length", "0")
 		r.follow(`odd\xff/`)
 	}
-	r.leave("/" + kb.Enter)
+	r.tabTo("jump")
+	r.leave(kb.Enter)
 	r.shows("#total", "6 keys")
 }
 

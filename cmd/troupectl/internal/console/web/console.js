@@ -290,7 +290,7 @@ function step(by) {
 }
 
 const shortcuts = new Map([
-  ['/', () => focusAtEnd(byId('jump'))],
+  ['/', () => { byId('jump')?.focus(); byId('jump')?.select(); }],
   ['j', () => step(1)],
   ['k', () => step(-1)],
   ['u', () => document.querySelector('.crumbs a:nth-last-child(2)')?.click()],
