@@ -28,6 +28,8 @@ type tab struct {
 	t     *testing.T
 	ctx   context.Context
 	close context.CancelFunc
+	// looks turns look on.
+	looks bool
 }
 
 func startBrowser(t *testing.T) *tab {
@@ -98,17 +100,14 @@ func (b *tab) shows(selector string, texts ...string) string {
 	return b.await(fmt.Sprintf("document.querySelector(%q).innerText", selector), texts...)
 }
 
-// tabTo presses Tab until the focus is on the element with a text or an ID.
-func (b *tab) tabTo(name string) {
+// controls is a script for all visible elements that a user can act on or scroll.
+const controls = "[...document.querySelectorAll('a[href], button, input, textarea, pre')]" +
+	".filter(e => e.checkVisibility())"
+
+// focus goes to the last control with a text or an ID. look checks that the Tab key reaches them all.
+func (b *tab) focus(name string) {
 	b.t.Helper()
-	const tabsMax = 300
-	for range tabsMax {
-		if b.await(fmt.Sprintf("(e => [e.id, e.innerText.trim()].includes(%q))(document.activeElement)", name)) == "true" {
-			return
-		}
-		b.press(kb.Tab)
-	}
-	b.t.Fatalf("the keyboard does not reach %q in:\n%s", name, b.shows("body"))
+	b.await(fmt.Sprintf("%s.findLast(e => [e.id, e.innerText.trim()].includes(%q)).focus()", controls, name))
 }
 
 // leave presses keys that lead to another page, and waits for it.
@@ -123,7 +122,7 @@ func (b *tab) leave(keys string) {
 func (b *tab) follow(names ...string) {
 	b.t.Helper()
 	for _, name := range names {
-		b.tabTo(name)
+		b.focus(name)
 		b.leave(kb.Enter)
 	}
 }
@@ -131,22 +130,28 @@ func (b *tab) follow(names ...string) {
 // submit presses a button whose result appears on the same page.
 func (b *tab) submit(name string, result ...string) {
 	b.t.Helper()
-	b.tabTo(name)
+	b.focus(name)
 	b.press(kb.Enter)
 	b.shows("#result", result...)
 }
 
-// look checks that a view fits a phone and a desktop.
+// look checks that a view fits a phone and a desktop, and that the Tab key reaches all its controls.
 func (b *tab) look(view string) {
 	b.t.Helper()
+	if !b.looks {
+		return
+	}
 	for _, width := range []int64{narrow, wide} {
 		b.do(chromedp.EmulateViewport(width, height))
 		b.await("innerWidth + ' ' + (document.documentElement.scrollWidth <= innerWidth)", fmt.Sprint(width, " true"))
 		if *shots != "" {
 			picture, err := chromedp.Run(b.ctx, chromedp.FullScreenshot(100))
 			must(b.t, err)
-			name := fmt.Sprintf("%s-%s-%d.png", strings.TrimPrefix(b.t.Name(), "TestBrowser_"), view, width)
+			name := fmt.Sprintf("%s-%d.png", view, width)
 			must(b.t, os.WriteFile(filepath.Join(*shots, name), picture, 0o644))
 		}
 	}
+	b.await("addEventListener('focusin', e => e.target.reached = true), " + controls + "[0].focus()")
+	b.press(b.await(`'\t'.repeat(` + controls + ".length - 1)"))
+	b.await("JSON.stringify("+controls+".slice(1).filter(e => !e.reached).map(e => e.outerHTML))", "[]")
 }

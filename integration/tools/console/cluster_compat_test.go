@@ -84,6 +84,7 @@ func TestBrowser_Troupe(t *testing.T) {
 	harness.TroupeOnly(t, "debug pages")
 	c := startSecured(t)
 	r := tour{startBrowser(t), startUI(t, append(c.asRoot, "--write")...), c.root}
+	r.looks = true
 	r.all()
 	r.memberPages(c)
 	r.restrictedUser(c)
@@ -91,7 +92,7 @@ func TestBrowser_Troupe(t *testing.T) {
 }
 
 func (r tour) openPagesOf(m *clustertest.Member) {
-	r.tabTo(fmt.Sprintf("cluster-%x", m.ID))
+	r.focus(fmt.Sprintf("cluster-%x", m.ID))
 	r.open(r.await("document.activeElement.href", "//localhost:"))
 }
 

@@ -55,7 +55,7 @@ func (r tour) browse() {
 	r.shows("main", "3 keys", "8 keys", "tonight", "!regions/")
 	r.shows("#rows tr", "a/", "1 key")
 
-	r.tabTo("revision")
+	r.focus("revision")
 	r.leave(fmt.Sprint(past, kb.Enter))
 	r.shows("main", "as of revision", "!tonight")
 	r.follow("regions/", "eu/", "primary")
@@ -148,7 +148,7 @@ func (r tour) oddKeys() {
 		r.await("document.images.length", "0")
 		r.follow(`odd\xff/`)
 	}
-	r.tabTo("jump")
+	r.focus("jump")
 	r.leave(kb.Enter)
 	r.shows("#total", "6 keys")
 }
@@ -185,7 +185,7 @@ func (r tour) leases() {
 	r.look("lock")
 	r.store.revoke(holder)
 	r.shows("#rows tr", "holder", "worker-2")
-	r.follow(fmt.Sprintf("%x", waiter), fmt.Sprintf("%x", waiter)) // its key, and then its lease
+	r.follow(fmt.Sprintf("%x", waiter))
 	r.shows("main", "/services/worker-2", "of 1h0m0s")
 	r.look("lease")
 	r.store.revoke(waiter)
