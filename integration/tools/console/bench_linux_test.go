@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/coder/websocket"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/harness"
@@ -57,7 +58,7 @@ func benchPages(b *testing.B, key func(int) string) {
 	loaded := store{client, b}.put(key(0), benchValue)
 	u := startUI(b, "--endpoints="+server.URL)
 	keepOpen(b, u, "keys?prefix=/")
-	written := keepWriting(b, client, key)
+	written := keepWriting(b, pb.NewKVClient(server.Conn(b)), key)
 	random := rand.New(rand.NewPCG(1, 1))
 	var times []time.Duration
 	for b.Loop() {
@@ -95,7 +96,7 @@ func keepOpen(b *testing.B, u *ui, page string) {
 	})
 }
 
-func keepWriting(b *testing.B, client *clientv3.Client, key func(int) string) *atomic.Int64 {
+func keepWriting(b *testing.B, kv pb.KVClient, key func(int) string) *atomic.Int64 {
 	var written atomic.Int64
 	for writer := range writers {
 		random := rand.New(rand.NewPCG(2, uint64(writer)))
@@ -103,7 +104,7 @@ func keepWriting(b *testing.B, client *clientv3.Client, key func(int) string) *a
 		repeat(b, func(ctx context.Context) error {
 			time.Sleep(time.Until(due))
 			due = due.Add(writers * time.Second / writesPerSecond)
-			_, err := client.Put(ctx, key(random.IntN(benchKeys)), benchValue)
+			_, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(key(random.IntN(benchKeys))), Value: []byte(benchValue)})
 			written.Add(1)
 			return err
 		})

@@ -54,7 +54,11 @@ func (b *tab) newTab() *tab {
 	n.do(chromedp.EmulateViewport(wide, height))
 	_, err := chromedp.Call(n.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
 		Source: `for (const type of ['error', 'unhandledrejection', 'securitypolicyviolation']) {
-			addEventListener(type, e => sessionStorage.fault = type + ': ' + (e.message ?? e.reason ?? e.violatedDirective));
+			addEventListener(type, e => {
+				// A debug page refreshes itself by parsing a copy, whose unused styles have another nonce.
+				if (location.hostname === 'localhost' && e.violatedDirective === 'style-src-elem') return;
+				sessionStorage.fault = type + ': ' + (e.message ?? e.reason ?? e.violatedDirective);
+			});
 		}`,
 	})
 	must(b.t, err)

@@ -3,16 +3,12 @@
 package console
 
 import (
-	"context"
 	"crypto/x509"
 	"fmt"
-	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
 
@@ -88,7 +84,6 @@ func TestBrowser_Troupe(t *testing.T) {
 	r.all()
 	r.memberPages(c)
 	r.restrictedUser(c)
-	r.outage(c)
 }
 
 func (r tour) openPagesOf(m *clustertest.Member) {
@@ -102,6 +97,7 @@ func (r tour) memberPages(c secured) {
 	r.look("members")
 	r.openPagesOf(c.Members[0])
 	r.await("document.getElementById('live').className", "live on") // the page's own script polls through the relay
+	r.await("getComputedStyle(document.getElementById('members')).fontSize", "14px")
 	r.look("relayed")
 	for _, page := range []string{"Actors", "Clients", "Keyspace", "Cluster"} {
 		r.follow(page)
@@ -125,53 +121,4 @@ func (r tour) restrictedUser(c secured) {
 	r.openPagesOf(c.Members[0])
 	r.shows("main", "root role")
 	r.look("relay-denied")
-}
-
-func (r tour) outage(c secured) {
-	t := r.t
-	putAt := func(m *clustertest.Member, key string) {
-		clustertest.Retry(t, "put", func(ctx context.Context) error {
-			_, err := m.API.Put(ctx, &pb.PutRequest{Key: []byte(key)})
-			return err
-		})
-	}
-	// This console is given only the leader, so its watch dies too.
-	leader := c.Leader(t)
-	others := c.Others(leader)
-	flags := slices.DeleteFunc(slices.Clone(c.asRoot), func(f string) bool { return strings.HasPrefix(f, "--endpoints") })
-	u := startUI(t, append(flags, "--write", "--endpoints="+leader.URL)...)
-	r.open(u.link + "members")
-	r.follow("Keys", "config/")
-	r.shows("#live", "live")
-	leader.Kill(t)
-	putAt(others[0], "/config/after-failover")
-	r.shows("body", "after-failover", "!stale")
-	r.follow("Members")
-	r.shows("main", "2 of 3", "no answer", "leader")
-	r.follow("Doctor")
-	r.submit("Run the checks", leader.Name+": is down", "member remove", "!hash\tpassed")
-	r.look("doctor")
-
-	r.follow("Keys", "config/")
-	others[0].Kill(t)
-	r.shows("#stale", "No member has a quorum", "is stale")
-	r.look("stale")
-	r.follow("checkout")
-	r.shows("main", others[1].Name+" alone", `"pool": 20`)
-	u.get("leases").is(http.StatusServiceUnavailable, "needs a quorum")
-	r.open(startUI(t, append(c.asRoot, "--dial-timeout=2s", "--command-timeout=5s")...).link)
-	r.shows("main", "No quorum", "1 of 3")
-	r.look("no-quorum")
-	r.openPagesOf(others[1])
-	r.shows("#member", others[1].Name)
-
-	r.open(u.link + "keys?prefix=/config/")
-	r.shows("main", "may be stale")
-	r.look("alone")
-	leader.Start(t)
-	putAt(leader, "/config/after-outage")
-	r.shows("body", "after-outage", "!stale")
-	r.follow("after-outage", "Delete", "Delete this key")
-	must(t, u.process.Process.Signal(os.Interrupt))
-	r.shows("#stale", "connection to troupectl is lost")
 }

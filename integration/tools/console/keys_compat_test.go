@@ -171,8 +171,8 @@ func (r tour) largeValue() {
 }
 
 func (r tour) leases() {
-	waiter := r.store.grant() // its key sorts first
-	holder := r.store.grant()
+	one, other := r.store.grant(), r.store.grant()
+	waiter, holder := min(one, other), max(one, other) // the queue is not in the order of its keys
 	r.store.put(fmt.Sprintf("/locks/report/%x", holder), "worker-1", clientv3.WithLease(holder))
 	r.store.put(fmt.Sprintf("/locks/report/%x", waiter), "worker-2", clientv3.WithLease(waiter))
 	r.store.put("/services/worker-2", "10.0.0.7", clientv3.WithLease(waiter))

@@ -129,12 +129,18 @@ func (v *visit) start() error {
 	return nil
 }
 
+// jump leads to the typed prefix. On a key's page, it stays with the key if only the revision was changed.
 func (v *visit) jump() error {
 	prefix, err := parseTyped(v.Here.Get("typed"))
-	if err == nil {
-		v.redirect(folderLink(prefix).At("rev", v.Revision))
+	if err != nil {
+		return err
 	}
-	return err
+	to := folderLink(prefix)
+	if prefix != "" && v.Here.Get("typed") == v.Here.Get("shown") {
+		to = keyLink(prefix)
+	}
+	v.redirect(to.At("rev", v.Revision))
+	return nil
 }
 
 func (v *visit) folder() (err error) {

@@ -272,7 +272,9 @@ function takeOver(form) {
       result.replaceChildren(parse(`<p class="notice critical" role="alert">${unreachable}${doubt}</p>`));
     }
     form.ariaBusy = null;
-    if (edits === editsSent) result.focus();
+    if (edits !== editsSent) return;
+    result.focus({preventScroll: true});
+    result.scrollIntoView({block: 'nearest'});
   });
 }
 
