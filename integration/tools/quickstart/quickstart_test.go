@@ -31,6 +31,7 @@ var outcomes = [][]string{
 	{`m\d +leader`, `OK\nPUT\ngreeting\nhello\n`},
 	{`^(watch: .*\n)*greeting\nhello\n`, `PUT\ngreeting\nstill here\n`, `is down: signal: killed`},
 	{`backup\.db(?s:.*)greeting\nstill here\n`, `cluster is ready`},
+	{`http://127\.0\.0\.1:\d+/[A-Z2-7]{26}/\n`},
 }
 
 // TestQuickStart types the code blocks into one shell. Only ports and timeouts differ from what a reader gets.
@@ -46,7 +47,7 @@ func TestQuickStart(t *testing.T) {
 	for i, block := range blocks {
 		sh.enter(t, block, outcomes[i]...)
 	}
-	sh.enter(t, "kill $DEV; wait $DEV", "All members have stopped")
+	sh.enter(t, "kill $UI $DEV; wait $UI; wait $DEV", "All members have stopped")
 	if events := strings.Count(sh.read("screen"), "PUT\n"); events != 2 {
 		t.Errorf("the watch printed %d events, want 2", events)
 	}

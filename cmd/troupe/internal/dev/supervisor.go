@@ -150,6 +150,7 @@ func (s *supervisor) announce() {
 	fmt.Fprintf(s.out, `
 Debug page: %s/debug/cluster
 Try:        troupectl --endpoints=%s status
+Console:    troupectl --endpoints=%[2]s ui
 
 The cluster is ready. Ctrl-C stops it and keeps the data.
 `, endpoints[0], strings.Join(endpoints, ","))
