@@ -28,7 +28,7 @@ func TestRemovals(t *testing.T) { removalSuite.run(t) }
 func simulateRemoval(t *testing.T, seed uint64, bug mutation) *world {
 	w := newWorld(t, seed, 0x4e, bug)
 	w.cfg.StrictReconfigCheck = false
-	w.cfg.PreVote = true // or a follower could leave the term during the break, as it would on etcd
+	w.cfg.Election = 2 * removalGrace // or the removed member would still be there to vote
 	w.learner.Role = proto.LearnerManual
 	w.found(2 + 2*int(seed%2))
 	return w.play(w.removeLeaderInABreak)
