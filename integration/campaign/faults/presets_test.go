@@ -20,6 +20,7 @@ var presets = map[string]preset{
 	"guarantees":         {pattern: "^(kill|freeze|pause|keep pausing|cut off) (the leader|a follower)$"},
 	"writes-in-failover": {pattern: "^(kill|freeze|pause|cut off) the leader$"},
 	"locks-in-failover":  {pattern: "take for dead"},
+	"slow-disks":         {pattern: "^slow"},
 	"resize":             {pattern: "memory"},
 }
 
