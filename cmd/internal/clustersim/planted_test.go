@@ -15,8 +15,8 @@ import (
 
 const (
 	plantedVariable = "TROUPE_TEST_PLANTED"
-	// Each mistake gets plantedSeedsMax seeds, in processes of plantedBatch.
-	plantedSeedsMax, plantedBatch = 1000, 10
+	// Each mistake gets plantedSeedsMax seeds, as many as a release runs, in processes of plantedBatch.
+	plantedSeedsMax, plantedBatch = 2000, 10
 )
 
 // mistake replaces a condition in the source of a core, which has no seam for it. If right is "before" and the
