@@ -33,6 +33,13 @@ func (e *Env) WithJSONOutput(w io.Writer) *Env {
 	return &redirected
 }
 
+// WithEndpoints returns a copy of the environment that uses other endpoints. Call AskPassword first.
+func (e *Env) WithEndpoints(endpoints []string) *Env {
+	moved := *e
+	moved.endpoints = endpoints
+	return &moved
+}
+
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
 	file, ok := w.(*os.File)

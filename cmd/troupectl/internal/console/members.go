@@ -45,7 +45,8 @@ func (v *visit) examine() error {
 	default:
 		return refusal("The checks are already running for another tab.")
 	}
-	result, err := doctor.Examine(v.ctx, v.cmd, v.env, v.r.PostFormValue("hashes") != "")
+	env := v.env.WithEndpoints(v.cluster.Endpoints())
+	result, err := doctor.Examine(v.ctx, v.cmd, env, v.r.PostFormValue("hashes") != "")
 	if err != nil {
 		return err
 	}

@@ -81,15 +81,20 @@ func (c *Cluster) Members() []Member {
 	return members
 }
 
-// relist reads the member list, and keeps the connections of the members that remain.
-func (c *Cluster) relist(old []Member) (members []Member) {
+// Endpoints returns --endpoints, which may all be dead by now, and those at which members have last answered.
+func (c *Cluster) Endpoints() []string {
 	endpoints := c.env.Endpoints()
-	for _, m := range old {
+	for _, m := range c.Known() {
 		if m.connection != nil && !slices.Contains(endpoints, m.connection.Endpoint) {
 			endpoints = append(endpoints, m.connection.Endpoint)
 		}
 	}
-	list, err := roster.Find(c.lifetime, c.env, endpoints)
+	return endpoints
+}
+
+// relist reads the member list, and keeps the connections of the members that remain.
+func (c *Cluster) relist(old []Member) (members []Member) {
+	list, err := roster.Find(c.lifetime, c.env, c.Endpoints())
 	switch {
 	case err == nil:
 		c.listed = time.Now()
