@@ -163,6 +163,7 @@ func (f slowFile) WriteAt(data []byte, offset int64) (n int, err error) {
 	if f.p.w.crashes != nil {
 		fmt.Fprint(f.p.w.trace, f.kind, offset, crc32.ChecksumIEEE(data))
 	}
+	f.tearBehindChanges(data, offset)
 	err = f.p.diskOperation("write "+f.kind, func() error {
 		n, err = f.File.WriteAt(data, offset)
 		return err
