@@ -65,6 +65,21 @@ func TestRelease_KeepsASeedUntilItPassesOnTheShippedProgram(t *testing.T) {
 	}
 }
 
+func TestRelease_NamesAFailureThatALaterChangeMayOnlyHide(t *testing.T) {
+	r := newRepository(t)
+	failed := r.commit("raftactor/a.go")
+	r.release("go test *", "sim-planted")
+	r.git("commit", "--amend", "-m", "reworded")
+	r.commit("raftactor/b.go")
+	if out := r.release("", "sim-planted"); !strings.Contains(out, "after a failure on "+failed+" |") {
+		t.Errorf("the table does not name the failure on %s:\n%s", failed, out)
+	}
+	r.commit("raftactor/c.go")
+	if out := r.release("", "sim-planted"); strings.Contains(out, "after a failure") {
+		t.Errorf("the second pass still names it:\n%s", out)
+	}
+}
+
 func TestRelease_Runs2000GeneralSeedsAndFailsWithThem(t *testing.T) {
 	r := newRepository(t)
 	r.release("simulator *", "sim-seeds")
