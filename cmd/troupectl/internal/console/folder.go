@@ -116,6 +116,11 @@ func (v *visit) start() error {
 		v.redirect(linkTo("members"))
 		return nil
 	}
+	return v.browse()
+}
+
+// browse leads to the folder in which this user's keys begin.
+func (v *visit) browse() error {
 	to := folderLink("")
 	top, err := v.list(listing.Query{Limit: 1})
 	if cluster.Denied(err) {

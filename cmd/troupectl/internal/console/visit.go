@@ -60,6 +60,7 @@ func (c *console) routes() http.Handler {
 	quorum := (*visit).needQuorum
 	write := (*visit).needWriteFlag
 	handle("GET /{$}", "Keys", (*visit).start)
+	handle("GET /browse", "Keys", connect, (*visit).browse)
 	handle("GET /jump", "Keys", (*visit).jump)
 	handle("GET /keys", "Keys", connect, (*visit).folder)
 	handle("GET /key", "Keys", connect, (*visit).key)
