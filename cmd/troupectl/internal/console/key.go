@@ -225,7 +225,7 @@ func (v *visit) findDeleted() error {
 		Links: []label{{"Back to the key", keyLink(key)}}}
 	switch {
 	case ctx.Err() != nil:
-		none.Sentence = `The search took too long. "troupectl history" has no time limit.`
+		none.Sentence = `The search took too long. "troupectl history KEY" has no time limit.`
 	case err != nil:
 		return err
 	case deleted != 0:

@@ -80,7 +80,7 @@ func (v *visit) readLease(id int64, keysMax int) (leaseView, error) {
 		view, failure := v.readLease(id, 0)
 		view.Note = "Your user has no permission to read all of its keys."
 		if tooLarge(err) {
-			view.Note = `It has too many keys to show. "troupectl lease timetolive --keys" lists them.`
+			view.Note = `It has too many keys to show. "troupectl lease timetolive ID --keys" lists them.`
 		}
 		return view, failure
 	} else if err != nil {

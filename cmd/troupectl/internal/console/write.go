@@ -29,8 +29,10 @@ const (
 	putBack operation = "put-back"
 )
 
-var errLeaseEnded = refusal("The lease of that version has ended, and without it the key would never expire. " +
-	`"troupectl revert --lease-ttl" grants a new one.`)
+func (v *visit) leaseEnded() error {
+	return refusal(fmt.Sprintf("The lease of that version has ended, and without it the key would never expire. "+
+		`"troupectl revert KEY --to-revision %d --lease-ttl 1h" grants a new one.`, v.Revision))
+}
 
 // change is a planned write of one key.
 type change struct {
@@ -164,11 +166,12 @@ func (v *visit) planPutBack(c *change) error {
 		return refusal("This is the key of a lock or an election. Putting it back could block the lock, " +
 			"or give it two owners.")
 	case ownership.Leased:
-		return refusal(`A running client's lease holds this key. "troupectl revert --include-leased" overrides that.`)
+		return refusal(fmt.Sprintf("A running client's lease holds this key. "+
+			`"troupectl revert KEY --to-revision %d --include-leased" overrides that.`, v.Revision))
 	}
 	if old.Lease != 0 {
 		if lease, err := v.readLease(old.Lease, 0); err != nil || lease.Ended() {
-			return cmp.Or(err, errLeaseEnded)
+			return cmp.Or(err, v.leaseEnded())
 		}
 	}
 	c.Value = string(old.Value)
@@ -193,7 +196,7 @@ func (v *visit) commit(c *change) error {
 		return &problem{status: http.StatusGatewayTimeout, Links: []label{{"Open the key", keyLink(c.Key)}},
 			Sentence: "The cluster did not answer. The write may still take effect."}
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
-		return errLeaseEnded
+		return refusal("The lease has just ended, so nothing was written.")
 	case err != nil:
 		return err
 	case !result.Succeeded:
