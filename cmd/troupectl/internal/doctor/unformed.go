@@ -96,6 +96,12 @@ func (f facts) unformed() bool {
 		!slices.ContainsFunc(f.members, mayHaveWorked)
 }
 
+// formOrStop covers two cases, because a member that has lost its disk looks like a new one.
+const formOrStop = "A new cluster, or one from a backup, forms once a majority of the members reach each other, so " +
+	"resolve the other findings. But if these members had data before, stop them, and start no other without its data: " +
+	"a majority of them would form an empty cluster. Check their --data-dir and its mount, and run doctor again with " +
+	"all members in --endpoints."
+
 // runUnformed takes the place of the current check in a cluster that has never formed.
 func (j *judgement) runUnformed(usual func()) {
 	switch j.check.Name {
@@ -104,10 +110,8 @@ func (j *judgement) runUnformed(usual func()) {
 			j.absent(m, false)
 		}
 	case "quorum":
-		j.find(critical, nil, "the cluster has never formed: no leader has ever reached "+
-			names(filter(j.members, (*member).answers)),
-			"It forms by itself once a majority of the members reach each other, so resolve the other findings. Give all "+
-				"members in --endpoints: if the cluster has worked before, its data is on the others, or in another --data-dir.")
+		j.find(critical, nil, "the cluster has never formed, or its data is missing on "+
+			names(filter(j.members, (*member).answers))+", which no leader has ever reached", formOrStop)
 	case "peers":
 		j.unreachedPeers()
 	case "configuration":

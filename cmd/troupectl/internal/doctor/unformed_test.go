@@ -30,6 +30,16 @@ func TestJudge_NeverFormedOnlyWithoutAnySignOfALeader(t *testing.T) {
 	}
 }
 
+func TestJudge_AllowsThatANewMemberHasLostItsDisk(t *testing.T) {
+	f := cluster(t, 3, 1)
+	f.listError = "cannot list the members"
+	f.members[0].publish(t, walLastIndex+" 3\n"+walLastTerm+" 1")
+	got := strings.Join(strings.Fields(text(judge(f, testLimits))), " ")
+	if !strings.Contains(got, "data is missing on m0") || !strings.Contains(got, "would form an empty cluster") {
+		t.Error(got)
+	}
+}
+
 func TestJudge_ReportsOnlyCurrentRejectionsOfPeers(t *testing.T) {
 	const cut = activePeers + `{Remote="a1"} 0` + "\n"
 	const peers = rejectedConnections + `{port="peer",rule="client-san"} `
