@@ -160,6 +160,12 @@ func (d *Dir) folder(c Certificate) string {
 	return d.MemberFolder(c.Name)
 }
 
+// LacksKey reports whether a certificate's key is gone from its folder.
+func (d *Dir) LacksKey(c Certificate) bool {
+	_, err := os.Stat(filepath.Join(d.folder(c), c.Kind.KeyFile()))
+	return errors.Is(err, fs.ErrNotExist)
+}
+
 func (d *Dir) writeMember(m Member, how arrival, days int) error {
 	for name, data := range map[string][]byte{
 		ConfigFile: d.config(m, how),

@@ -153,7 +153,8 @@ func (o *options) renew() *cobra.Command {
 			}
 			renewed := d.Held(names...)
 			return result{Summary: "Renewed with the same keys. The old certificates stay valid until they expire. " +
-				"The members need no restart.", Certificates: renewed, Steps: renewalSteps(d, renewed)}, nil
+				"The members need no restart.", Certificates: renewed, Steps: renewalSteps(d, renewed),
+				Warnings: keyWarnings(d, renewed)}, nil
 		}))
 	cmd.Flags().StringSliceVar(&further, "add-address", nil, "further `names` or IP addresses for a member's certificates")
 	return cmd

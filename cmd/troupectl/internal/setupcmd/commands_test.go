@@ -1,12 +1,15 @@
 package setupcmd
 
 import (
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/clusterdir"
 )
 
 func TestCommands_SayWhatToDo(t *testing.T) {
@@ -27,9 +30,11 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert client app --days 30", 0, "30 days left"},
 		{"cert renew app", 0, "Step 1. Replace every copy of troupe-cluster/clients/app/client.crt"},
 		{"cert renew c --add-address fd00::3", 0, "Step 2. On c: "},
+		{"cert renew c", 0, "-t /etc/troupe troupe-files/server.crt troupe-files/peer.crt &&"},
 		{"cert revoke b", 0, "Step 3. On a, c, d: "},
 		{"cert list", 0, "revoked"},
 		{"cert list -w json", 0, `{"name":"app","kind":"client","serial":"`},
+		{"init a=h --dir again", 0, "--backup=numbered troupe-files/* &&"},
 		{"init a=h --dir a$b", 0, `"troupectl cert renew --dir 'a$b'"`},
 	} {
 		var out strings.Builder
@@ -42,5 +47,23 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		if status := e.Execute(t.Context(), root); status != c.status || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: want %d and %q, got %d:\n%s", c.arguments, c.status, c.want, status, &out)
 		}
+	}
+}
+
+func TestKeyWarnings_NameALostKey(t *testing.T) {
+	cluster := clusterdir.Cluster{Members: []clusterdir.Member{{Name: "a", Host: "h"}}}
+	d, err := clusterdir.Create(t.TempDir(), cluster, time.Now(), 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
+	if got := keyWarnings(d, d.Held()); len(got) > 0 {
+		t.Errorf("all keys are there: %q", got)
+	}
+	if err := os.RemoveAll(d.ClientFolder(clusterdir.Root)); err != nil {
+		t.Fatal(err)
+	}
+	if got := keyWarnings(d, d.Held()); len(got) != 1 || !strings.Contains(got[0], "cert revoke root") {
+		t.Errorf("root's key is gone: %q", got)
 	}
 }

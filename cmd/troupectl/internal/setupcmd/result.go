@@ -73,6 +73,17 @@ func state(c clusterdir.Certificate) string {
 	return fmt.Sprint(daysLeft(c), " days left")
 }
 
+// keyWarnings names the clients whose key is not in the directory, because a renewal does not replace a lost one.
+func keyWarnings(d *clusterdir.Dir, renewed []clusterdir.Certificate) (warnings []string) {
+	for _, c := range renewed {
+		if c.Kind == clusterdir.Client && d.LacksKey(c) {
+			warnings = append(warnings, fmt.Sprintf("%s has no key; if no copy is left, run %s and then %s",
+				d.ClientFolder(c.Name), certCommand(d, "revoke "+c.Name), certCommand(d, "client "+c.Name)))
+		}
+	}
+	return warnings
+}
+
 func memberWarnings(d *clusterdir.Dir) (warnings []string) {
 	if n := len(d.Members); n%2 == 0 {
 		warnings = append(warnings,

@@ -13,6 +13,9 @@ import (
 // transit is the folder in a host's home directory through which files travel, since scp cannot use sudo.
 const transit = "troupe-files"
 
+// wholeFolder is the pattern of a member's first delivery.
+const wholeFolder = "*"
+
 // step is one thing that the administrator does next.
 type step struct {
 	// On names the members on whose hosts the commands run. Without any, they run where troupectl did.
@@ -114,10 +117,11 @@ func prepare(d *clusterdir.Dir, members []clusterdir.Member) []step {
 		clientPorts = append(clientPorts, fmt.Sprint(m.ClientPort))
 		peerPorts = append(peerPorts, fmt.Sprint(m.PeerPort))
 	}
-	install := step{On: names(members), Text: fmt.Sprintf("Install troupe's package (docs/installing.md). If the "+
-		"service has run before, stop it and move %s aside. Open TCP port %s to the clients, and %s to the other members.",
+	install := step{On: names(members), Text: fmt.Sprintf("Install troupe's package (docs/installing.md). The member "+
+		"starts with no data: if the service has run before and you do not need its data, stop it and move %s aside. "+
+		"Open TCP port %s to the clients, and %s to the other members.",
 		clusterdir.DataDir, strings.Join(slices.Compact(clientPorts), "/"), strings.Join(slices.Compact(peerPorts), "/"))}
-	return append([]step{install}, deliver(d, members, "*")...)
+	return append([]step{install}, deliver(d, members, wholeFolder)...)
 }
 
 // deliver returns the steps that bring files from the members' folders to their hosts.
@@ -139,8 +143,20 @@ func deliver(d *clusterdir.Dir, members []clusterdir.Member, patterns ...string)
 		send.Commands = append(send.Commands, strings.Join(words, " "))
 	}
 	return []step{send, {On: names(members), Text: "Put them in place, where only root and the service can read them.",
-		Commands: []string{fmt.Sprintf("sudo install -D -o root -g troupe -m 640 -t %s %s/* && rm -r %[2]s",
-			clusterdir.ConfigDir, transit)}}}
+		Commands: []string{installCommand(patterns)}}}
+}
+
+// installCommand names its files, because an earlier delivery may have left others in transit. A whole folder keeps
+// what it replaces, which may be the only copy of a key.
+func installCommand(patterns []string) string {
+	words := []string{"sudo install -D -o root -g troupe -m 640 -t", clusterdir.ConfigDir}
+	if slices.Contains(patterns, wholeFolder) {
+		words = append(words, "--backup=numbered")
+	}
+	for _, pattern := range patterns {
+		words = append(words, transit+"/"+pattern)
+	}
+	return strings.Join(words, " ") + " && rm -r " + transit
 }
 
 func start(d *clusterdir.Dir, members []clusterdir.Member) step {
