@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"time"
 
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
 
 	"troupe/cmd/embedded"
 )
@@ -54,10 +56,16 @@ func placeOrder(ctx context.Context, client *clientv3.Client, key string) error 
 		attempt, cancel := context.WithTimeout(ctx, 5*time.Second)
 		_, err := client.Txn(attempt).If(isNew).Then(clientv3.OpPut(key, "placed")).Commit()
 		cancel()
-		if err == nil || ctx.Err() != nil {
+		if err == nil || ctx.Err() != nil || isRefusal(err) {
 			return err
 		}
 	}
+}
+
+// isRefusal reports an error that no repeat cures.
+func isRefusal(err error) bool {
+	answer, ok := errors.AsType[rpctypes.EtcdError](err)
+	return ok && (answer.Code() == codes.PermissionDenied || answer.Code() == codes.InvalidArgument)
 }
 
 // findLeader needs all members to run.

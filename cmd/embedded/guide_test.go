@@ -1,11 +1,18 @@
 package embedded_test
 
 import (
+	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/cmd/embedded"
 )
 
 func TestGuide_QuotesTheExamples(t *testing.T) {
@@ -28,5 +35,27 @@ func TestGuide_QuotesTheExamples(t *testing.T) {
 		if !strings.Contains(source.String(), block[1]) {
 			t.Errorf("no example has:\n%s", block[1])
 		}
+	}
+}
+
+func TestGuide_ResignsAtShutdownAndReturnsRefusals(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	cluster, err := embedded.Start(ctx, embedded.Options{Members: 1})
+	must(t, err)
+	defer func() { must(t, cluster.Close()) }()
+	client, err := connect(cluster.Endpoints())
+	must(t, err)
+	defer client.Close()
+
+	running, shutDown := context.WithCancel(ctx)
+	session, _, err := lead(running, client, "a")
+	shutDown()
+	must(t, err)
+	must(t, session.Close())
+
+	if err := placeOrder(ctx, client, ""); !errors.Is(err, rpctypes.ErrEmptyKey) || ctx.Err() != nil {
+		t.Errorf("an empty key must be refused at once, got %v", err)
 	}
 }
