@@ -56,6 +56,12 @@ func TestBrowser_Outage(t *testing.T) {
 	r.open(startUI(t, append(c.asRoot, "--dial-timeout=2s", "--command-timeout=5s")...).link)
 	r.shows("main", "No quorum", "1 of 3")
 	r.look("no-quorum")
+	r.follow("Keys")
+	r.shows("main", "may be stale", "no permission") // without a login, the member takes the certificate's user
+	r.focus("jump")
+	r.leave("/config/\r")
+	r.shows("#rows", "checkout")
+	r.follow("Members")
 	r.openPagesOf(others[1])
 	r.shows("#member", others[1].Name)
 
