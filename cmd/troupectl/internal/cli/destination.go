@@ -37,6 +37,7 @@ func (d *Destination) Env(ctx context.Context, first *Env, endpoints []string) (
 	e.sendBytesMax, e.receiveBytesMax = first.sendBytesMax, first.receiveBytesMax
 	e.debug = first.debug
 	e.flags = new(pflag.FlagSet)
+	e.prompt = new(sync.Once)
 	e.tlsConfig = sync.OnceValues(e.loadTLS)
 	e.endpoints = endpoints
 	if err := e.resolveEndpoints(ctx); err != nil {
