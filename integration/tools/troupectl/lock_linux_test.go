@@ -225,6 +225,22 @@ func TestLock_LetsAChildCleanUpAfterItsShellHasDied(t *testing.T) {
 	equal(t, p.out.String(), "ready\nclean\n")
 }
 
+func TestLock_WaitsForTheChildrenOfAShellWhoseTrapExitsAtOnce(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL).with("PATH=" + os.Getenv("PATH"))
+	// The count shows that the lock is still held.
+	const job = `trap 'exit 7' TERM
+(trap 'sleep 0.1; "$0" get $ETCD_LOCK_KEY --count-only' TERM; sh -c 'echo ready; exec sleep 300'; true) & wait`
+	for range 10 { // the shell's exit races with the guard's copy of the signal
+		p := c.start(t, "lock", "l", longTTL, "--", "sh", "-c", job, c.path)
+		p.out.await(t, "ready")
+		must(t, syscall.Kill(-p.Process.Pid, syscall.SIGTERM))
+		equal(t, p.exitCode(), 7)
+		equal(t, p.out.String(), "ready\n1\n")
+	}
+}
+
 func TestLock_IgnoresAHangupUnderNohup(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()

@@ -71,7 +71,7 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 	gone := make(chan struct{})
 	go reap(pid, exited, gone)
 	status := exitSignaled
-	relay := relay{command: pid, own: signals}
+	relay := relay{command: pid, own: signals, gone: gone}
 	var orphansGone <-chan struct{}
 	var orphansLate <-chan time.Time
 	for {
@@ -91,7 +91,7 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 			if result.Exited() {
 				status = result.ExitStatus()
 			}
-			if relay.last == 0 && (result.Signaled() || len(signals) > 0) {
+			if relay.last == 0 { // a shell's trap can exit before the guard has seen the same signal
 				relay.awaitOwn(deadline)
 			}
 			if result.Exited() && relay.last == 0 {

@@ -24,6 +24,8 @@ const (
 type relay struct {
 	command int
 	own     <-chan os.Signal
+	// gone is closed when the command and its children have ended.
+	gone <-chan struct{}
 	// last is the latest signal that the command has got, or 0.
 	last syscall.Signal
 	// groupSignal is the latest signal to the whole group, and groupTime its arrival.
@@ -48,6 +50,7 @@ func (r *relay) awaitOwn(deadline time.Duration) {
 	select {
 	case received := <-r.own:
 		r.groupGot(received)
+	case <-r.gone:
 	case <-time.After(min(groupSignalWait, (deadline-sharedClock())/4)):
 	}
 }
