@@ -62,6 +62,16 @@ func TestMirror_RefusesWhatCouldDestroyData(t *testing.T) {
 	source.holds(t, pairs{"a/": "root", "a/1": "1", "b/": "root", "b/1": "1"})
 }
 
+func TestMirror_DoesNotPruneItsSourceThroughAnotherEndpoint(t *testing.T) {
+	t.Parallel()
+	s := startStore(t, harness.Troupe)
+	want := pairs{"a/other": "1", "a/v2/key": "1"}
+	s.put(t, want)
+	startMirror(t, s.URL, newLink(t, s.Endpoint()).address, "--prefix=a/v2/", "--dest-prefix=a/", "--prune").
+		exits(t, 1, "would delete the source's keys")
+	s.holds(t, want)
+}
+
 func TestMirror_ReplaysWholeRevisions(t *testing.T) { checkReplay(t, harness.Troupe, harness.Troupe) }
 
 func checkReplay(t *testing.T, from, to harness.Kind) {
@@ -82,6 +92,7 @@ func checkReplay(t *testing.T, from, to harness.Kind) {
 			t.Errorf("a revision was split: %v", kvs)
 		}
 	}
+	startMirror(t, source.URL, destination.URL, "--rev=999", "--once").exits(t, 0, "Warning: .*before --rev 999")
 	p := startMirror(t, source.URL, destination.URL, "--prefix=k/", fmt.Sprint("--rev=", last))
 	source.do(t, clientv3.OpDelete("k/", clientv3.WithPrefix())) // this one does not fit
 	destination.await(t, pairs{})

@@ -35,6 +35,22 @@ func TestMirror_StopsWhenTheSourceIsReplaced(t *testing.T) {
 	destination.holds(t, pairs{"a": "1"})
 }
 
+func TestMirror_StopsWhenTheDestinationIsAnotherCluster(t *testing.T) {
+	harness.Slow(t)
+	source, destination := twoStores(t)
+	other := startStore(t, harness.Troupe)
+	own := pairs{"a/1": "own", "a/2": "own"}
+	other.put(t, own)
+	source.put(t, pairs{"a/1": "1"})
+	l := newLink(t, destination.Endpoint())
+	p := startMirror(t, source.URL, l.address, "--prefix=a/", "--prune")
+	p.says(t, "compared")
+	l.cut()
+	l.connect(other.Endpoint())
+	p.exits(t, 5, "destination: its cluster ID has changed")
+	other.holds(t, own)
+}
+
 func TestMirror_WaitsOutOutagesWithoutLosingADeletion(t *testing.T) {
 	harness.Slow(t)
 	source, destination := twoStores(t)

@@ -87,8 +87,8 @@ func (c *cluster) describe(err error) string {
 
 // blame names the side in an error. troupectl's general remedies would name the source's flags for both.
 func (c *cluster) blame(err error) error {
-	if c.side == sideSource {
-		return fmt.Errorf("source: %w", rpctypes.Error(err))
+	if c.side == sideSource || replaced(err) {
+		return fmt.Errorf("%s: %w", c.side, rpctypes.Error(err))
 	}
 	advised := cli.AdvisedError{Cause: errors.New("destination: " + c.describe(err))}
 	switch {
@@ -162,7 +162,7 @@ func (m *mirror) retry(ctx context.Context, c *cluster, do request) error {
 // transient reports whether a failure can pass without a change to the mirror. That includes a full quota. It lists
 // the others, because etcd gives many passing failures the code Unknown.
 func transient(err error) bool {
-	if errors.Is(err, errSourceReplaced) || tooLarge(err) {
+	if replaced(err) || tooLarge(err) {
 		return false
 	}
 	code := status.Code(err)

@@ -50,7 +50,7 @@ change. DESTINATION is one or more client URLs, separated by commas. It waits ou
 stores no state, so it can be restarted at any time. Keys are copied without their leases.
 
 It overwrites what others write to the copy. Stop it before you fail over to the copy, or restore the source.
-If it sees that the source was restored or replaced, it exits with 5. Do not restart it automatically then.`
+If it sees that the source was restored or a side replaced, it exits with 5. Do not restart it automatically then.`
 	cmd.Example = "  troupectl make-mirror --prefix /app/ --prune --dry-run 10.0.1.1:2379\n" +
 		"  troupectl make-mirror --prefix /app/ --prune 10.0.1.1:2379,10.0.1.2:2379,10.0.1.3:2379"
 	f := cmd.Flags()

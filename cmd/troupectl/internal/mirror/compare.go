@@ -4,9 +4,13 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 const (
@@ -57,6 +61,9 @@ func (m *mirror) compare(ctx context.Context, revision int64) error {
 		mirror: m, original: m.newCursor(m.source, revision), copied: m.newCursor(m.destination, 0),
 		pruning: m.prune, found: difference{State: stateCompared, Revision: revision, DryRun: m.dryRun},
 	}
+	if err := c.protectSource(ctx); err != nil {
+		return err
+	}
 	if err := c.walk(ctx); err != nil {
 		return err
 	}
@@ -72,6 +79,35 @@ func (m *mirror) compare(ctx context.Context, revision int64) error {
 		clear(m.unanswered)
 	}
 	return m.report.compared(c.found)
+}
+
+// protectSource refuses to prune a prefix that encloses the source's in one cluster. That would delete the originals,
+// and the watch would then delete their copies. Equal IDs prove nothing, so it also looks for a shared history.
+func (c *comparison) protectSource(ctx context.Context) error {
+	encloses := c.prefix != c.destPrefix && strings.HasPrefix(c.prefix, c.destPrefix)
+	if !c.pruning || !encloses || c.source.id != c.destination.id {
+		return nil
+	}
+	original, err := c.original.peek(ctx)
+	if err != nil || original == nil {
+		return err
+	}
+	var shared bool
+	err = c.retry(ctx, c.destination, func(ctx context.Context) error {
+		r, err := c.destination.kv.Range(ctx,
+			&pb.RangeRequest{Key: original.Key, Revision: c.found.Revision, KeysOnly: true})
+		if status.Code(err) == codes.OutOfRange { // it lacks that revision
+			return nil
+		}
+		shared = len(r.GetKvs()) == 1 && r.Kvs[0].ModRevision == original.ModRevision
+		return err
+	})
+	if err != nil || !shared {
+		return err
+	}
+	return fmt.Errorf("both sides seem to be one cluster, so --prune would delete the source's keys: they share an ID, "+
+		"and the key %.200q at revision %d\n  name another cluster, or a --dest-prefix that does not overlap --prefix",
+		original.Key, original.ModRevision)
 }
 
 func (c *comparison) walk(ctx context.Context) error {

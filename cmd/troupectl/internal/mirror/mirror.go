@@ -66,8 +66,8 @@ func (m *mirror) run(ctx context.Context) error {
 	if ctx.Err() != nil && !m.ends() {
 		return m.report.status(stateStopped)
 	}
-	if errors.Is(err, errSourceReplaced) {
-		return cli.WithExit(exitSourceReplaced, err)
+	if replaced(err) {
+		return cli.WithExit(exitReplaced, err)
 	}
 	return err
 }
@@ -124,6 +124,10 @@ func (m *mirror) copyOnce(ctx context.Context) error {
 }
 
 func (m *mirror) replay(ctx context.Context) error {
+	if m.replayFrom > m.source.revision+1 {
+		m.report.warn(fmt.Sprintf("the source is only at revision %d, and nothing before --rev %d is copied",
+			m.source.revision, m.replayFrom))
+	}
 	m.position.advance(m.replayFrom - 1)
 	through := forever
 	if m.once {
@@ -144,12 +148,20 @@ func (m *mirror) replay(ctx context.Context) error {
 
 func compacted(err error) bool { return errors.Is(err, rpctypes.ErrCompacted) }
 
-// exitSourceReplaced tells a supervisor not to restart the mirror.
-const exitSourceReplaced = 5
+// exitReplaced tells a supervisor not to restart the mirror.
+const exitReplaced = 5
 
 // errSourceReplaced ends the mirror, because the copy may now be the only place that has the latest data.
 var errSourceReplaced = errors.New("it was restored or replaced, so the mirror stops and leaves the copy as it is\n" +
 	"  a restart would overwrite the copy; see with --dry-run what that changes")
+
+// errDestinationReplaced ends the mirror, because the address may now lead to keys that were never a copy.
+var errDestinationReplaced = errors.New("another cluster answers there, so the mirror stops\n" +
+	"  a restart would overwrite its keys; see with --dry-run what that changes")
+
+func replaced(err error) bool {
+	return errors.Is(err, errSourceReplaced) || errors.Is(err, errDestinationReplaced)
+}
 
 func (m *mirror) pollSource(ctx context.Context) error {
 	header, err := m.source.header(ctx)
@@ -173,18 +185,23 @@ func (m *mirror) pollDestination(ctx context.Context) error {
 	if m.replays() && errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {
 		return nil // a replay only needs to write
 	}
-	if err == nil {
-		m.checkDestination(header)
+	if err != nil {
+		return err
 	}
-	return err
+	return m.checkDestination(header)
 }
 
 // checkDestination takes the header of a linearizable read or a write.
-func (m *mirror) checkDestination(header *pb.ResponseHeader) {
+func (m *mirror) checkDestination(header *pb.ResponseHeader) error {
+	known := m.destination.id
 	if change := m.destination.observe(header); change != "" {
+		if m.destination.id != known {
+			return fmt.Errorf("%s: %w", change, errDestinationReplaced)
+		}
 		m.report.warn("the destination was restored or replaced: " + change)
 		m.compareAt = time.Now()
 	}
+	return nil
 }
 
 // rename returns a key's name in the copy. With --no-dest-prefix, the key that equals the prefix gets none.

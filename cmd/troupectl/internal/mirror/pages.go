@@ -79,9 +79,11 @@ func (c *cursor) readPage(ctx context.Context) error {
 }
 
 func (c *cursor) accept(r *pb.RangeResponse) error {
+	check := c.mirror.checkSource
 	if c.cluster.side == sideDestination {
-		c.mirror.checkDestination(r.Header)
-	} else if err := c.mirror.checkSource(r.Header); err != nil {
+		check = c.mirror.checkDestination
+	}
+	if err := check(r.Header); err != nil {
 		return err
 	}
 	c.page = r.Kvs

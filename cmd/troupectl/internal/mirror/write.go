@@ -108,11 +108,11 @@ func (m *mirror) commit(ctx context.Context, changes []change) error {
 	err := m.retry(ctx, m.destination, func(ctx context.Context) error {
 		attempts++
 		header, err := m.destination.send(ctx, changes)
-		if err == nil {
-			m.checkDestination(header)
-			m.report.written += int64(len(changes))
+		if err != nil {
+			return err
 		}
-		return err
+		m.report.written += int64(len(changes))
+		return m.checkDestination(header)
 	})
 	switch {
 	case attempts == 1:
