@@ -20,6 +20,10 @@ var (
 		"docs/concepts.md", "A write that times out or loses its connection may still be applied")
 )
 
+// A limit of the other programs in a mixed cluster.
+var foreignHeader = excuses.Add("a watch's header from etcd or an earlier release does not match its events",
+	"docs/compatibility.md", "sends the current revision, so such a client skips events")
+
 // Limits of the method.
 var (
 	campaignRejoins = excuses.Add("a Campaign's key is created again",

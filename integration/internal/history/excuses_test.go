@@ -21,3 +21,15 @@ func TestVerdict_CountsAnExcuseInPlaceOfTheViolation(t *testing.T) {
 		}
 	}
 }
+
+func TestVerdict_ExcusesOnlyTheWrongHeadersOfAForeignMember(t *testing.T) {
+	for header, want := range map[int64]int{2: 0, 3: 1} {
+		s := newScript()
+		s.assume(Foreign, "")
+		firstOfTwoUnder(s, header)
+		verdict := check(&s.history)
+		if verdict.Excused.Uses()[foreignHeader] != want || len(verdict.Of(WatchHeaders)) != 0 {
+			t.Errorf("header %d: %v", header, verdict)
+		}
+	}
+}

@@ -95,26 +95,35 @@ func (c *checker) objectToDelivery(d *delivery, passed int64) *Violation {
 	return nil
 }
 
-// checkHeader requires that the header of a delivery covers its events, and no later one of its watch.
 func (c *checker) checkHeader(d *delivery) {
-	created := d.watch.deliveries[0].at
-	if len(d.response.Events) == 0 || c.covering(Foreign, d.watch.member, created, created) != nil {
+	v := c.objectToHeader(d)
+	if v == nil {
 		return
+	}
+	created := d.watch.deliveries[0].at
+	if !c.excused.If(foreignHeader, c.covering(Foreign, d.watch.member, created, created) != nil) {
+		c.report(v.Guarantee, v.Problem, append(v.evidence, d)...)
+	}
+}
+
+// objectToHeader requires that the header of a delivery covers its events, and no later one of its watch.
+func (c *checker) objectToHeader(d *delivery) *Violation {
+	if len(d.response.Events) == 0 {
+		return nil
 	}
 	header := d.response.Header.GetRevision()
 	if header < d.through() {
-		c.report(WatchHeaders, fmt.Sprintf("the header has revision %d, below its events", header), d)
-		return
+		return objection(WatchHeaders, fmt.Sprintf("the header has revision %d, below its events", header))
 	}
 	for _, revision := range c.log.between(d.through(), header) {
 		for _, unsent := range c.log.byRevision[revision] {
 			if d.watch.wants(unsent) {
-				c.report(WatchHeaders, fmt.Sprintf("the header has revision %d, before %v was sent", header, unsent),
-					unsent.source, d)
-				return
+				return objection(WatchHeaders, fmt.Sprintf("the header has revision %d, before %v was sent", header, unsent),
+					unsent.source)
 			}
 		}
 	}
+	return nil
 }
 
 func (c *checker) checkPreviousValues(d *delivery) {
