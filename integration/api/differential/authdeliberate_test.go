@@ -11,20 +11,20 @@ import (
 
 // authDifferences are the answers that may differ while authentication is enabled.
 var authDifferences = []answerDifference{
-	{"a denied request that also fails for another reason",
-		"troupe checks permission before it hashes a password or proposes an entry; etcd checks it last, at apply",
+	// troupe checks permission before it hashes a password or proposes an entry; etcd checks it last, at apply.
+	{deniedFirst,
 		func(_ *world, _ step, etcd, troupe answer) bool {
 			return isDenial(troupe) && mentions(etcd,
 				"database space exceeded", "corrupt cluster", "request is too large", "password length exceeds")
 		}},
-	{"a denied watch with a negative start revision",
-		"both refuse it; troupe reports the denial, etcd the revision",
+	// Both refuse it; troupe reports the denial, etcd the revision.
+	{deniedWatch,
 		func(_ *world, s step, etcd, troupe answer) bool {
 			r, ok := s.request.(*pb.WatchCreateRequest)
 			return ok && r.StartRevision < 0 && isDenial(troupe) && mentions(etcd, "has been compacted")
 		}},
-	{"a txn that names no key",
-		"it reads and writes nothing, so troupe answers it also with an outdated JWT and under the alarm CORRUPT",
+	// It reads and writes nothing, so troupe answers it also with an outdated JWT and under the alarm CORRUPT.
+	{keylessTxn,
 		func(_ *world, s step, etcd, troupe answer) bool {
 			r, ok := s.request.(*pb.TxnRequest)
 			return ok && !namesKey(r) && troupe.err == "" && mentions(etcd, "revision of auth store is old", "corrupt cluster")

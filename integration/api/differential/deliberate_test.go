@@ -13,23 +13,22 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe/integration/harness"
+	"troupe/integration/internal/excuse"
 )
 
 // refusal is a kind of request that troupe refuses and etcd does not. Only troupe gets it, because etcd's state would
 // be another one afterwards.
 type refusal struct {
-	name, reason string
-	matches      func(proto.Message) bool
+	excuse  excuse.Excuse
+	matches func(proto.Message) bool
 }
 
 // refusals are all of them.
 var refusals = []refusal{
-	{"unknown enum value that would be stored",
-		"etcd crashes on an unknown action, and on the other entries when the cluster is downgraded",
-		storesUnknownEnum},
-	{"update of a member to URLs that are none",
-		"etcd takes them, and a member of etcd that has to reach them ends over it, at this and every later start",
-		hasBadURLs},
+	// etcd crashes on an unknown action, and on the other entries when the cluster is downgraded.
+	{unknownEnum, storesUnknownEnum},
+	// etcd takes them, and a member of etcd that has to reach them ends over it, at this and every later start.
+	{invalidURLs, hasBadURLs},
 }
 
 func deliberatelyRefused(s step) *refusal {
@@ -49,7 +48,7 @@ func (w *world) refusedByTroupe(s step, why *refusal) *difference {
 	if harness.EtcdStandsIn() {
 		return nil
 	}
-	w.use(why.name)
+	w.counters.excused.Add(why.excuse, 1)
 	request := proto.Clone(s.request)
 	expand(request)
 	shift(request, w.base)
@@ -58,34 +57,34 @@ func (w *world) refusedByTroupe(s step, why *refusal) *difference {
 	troupe := w.sides[troupeSide]
 	_, err := troupe.call(troupe.as(ctx, s.caller), s.verb, request)
 	if err == nil { // for whatever reason: more than this may be wrong with it
-		return &difference{s.String(), "(not asked; troupe should refuse: " + why.reason + ")", "{}"}
+		return &difference{s.String(), "(not asked; troupe should refuse)", "{}"}
 	}
 	return nil
 }
 
 // answerDifference is an answer that may differ.
 type answerDifference struct {
-	name, reason string
-	matches      func(w *world, s step, etcd, troupe answer) bool
+	excuse  excuse.Excuse
+	matches func(w *world, s step, etcd, troupe answer) bool
 }
 
 var answerDifferences = []answerDifference{
-	{"progress request beside a watch whose revisions are gone",
-		"etcd never answers one again on a stream that had such a watch, until its id is cancelled",
+	// etcd never answers one again on a stream that had such a watch, until its id is cancelled.
+	{progressAfterCompaction,
 		func(w *world, s step, etcd, troupe answer) bool {
 			return s.verb == verbWatch && etcd.text == "" && slices.ContainsFunc(w.models, func(m *watchModel) bool {
 				return m.stream == s.stream && m.gone
 			})
 		}},
-	{"pieces of a streamed range with a negative limit",
-		"etcd sends everything in one message, of any size",
+	// etcd sends everything in one message, of any size.
+	{negativeLimit,
 		func(_ *world, s step, etcd, troupe answer) bool {
 			r, ok := s.request.(*pb.RangeRequest)
 			return ok && s.verb == verbRangeStream && r.Limit < 0 &&
 				etcd.text == strings.ReplaceAll(troupe.text, " kvs:{}", "")
 		}},
-	{"keys of a streamed range that names a sort target and no order",
-		"etcd sorts each piece and goes on behind the last key of the sorted one: it loses keys and sends others twice",
+	// etcd sorts each piece and goes on behind the last key of the sorted one: it loses keys and sends others twice.
+	{sortWithoutOrder,
 		func(w *world, s step, etcd, troupe answer) bool {
 			r, ok := s.request.(*pb.RangeRequest)
 			return ok && s.verb == verbRangeStream && r.SortTarget != pb.RangeRequest_KEY && etcd.reply != nil &&
@@ -134,8 +133,7 @@ func (w *world) eachKeyOnce(request *pb.RangeRequest, reply *pb.RangeResponse) b
 // deliberate reports whether two answers may differ.
 func (w *world) deliberate(s step, etcd, troupe answer) bool {
 	for _, d := range slices.Concat(answerDifferences, authDifferences) {
-		if d.matches(w, s, etcd, troupe) {
-			w.use(d.name)
+		if w.counters.excused.If(d.excuse, d.matches(w, s, etcd, troupe)) {
 			return true
 		}
 	}

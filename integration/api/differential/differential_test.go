@@ -183,4 +183,5 @@ func (w *world) report() {
 	for _, name := range slices.Sorted(maps.Keys(c.used)) {
 		w.t.Logf("%7d times: %s", c.used[name], name)
 	}
+	w.t.Logf("on purpose:\n%v", &c.excused)
 }

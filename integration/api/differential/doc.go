@@ -11,7 +11,7 @@
 //
 // Random scripts come from a seed; a difference is shrunk to a short script and printed with both answers. The files of
 // testdata are such scripts: differences that there have been, and edges that are easily got wrong. What is left out of
-// the comparison is listed below, and what differs on purpose in deliberate_test.go; a run prints how often
+// the comparison is listed below, and what differs on purpose in excuses_test.go; a run prints how often
 // each was used. Without flags the seeds 1 to 60 run; -differential.seeds changes their number, and
 // -differential.minutes runs new seeds for a time.
 //
@@ -21,7 +21,7 @@
 //
 // TestAuth runs random scripts in which users, roles and permissions change and each call has a caller. They are not
 // shrunk: -differential.seed replays one and prints every call with etcd's answer. Their deliberate differences are
-// in authdeliberate_test.go.
+// recognized in authdeliberate_test.go.
 //
 //	go test -tags slow,compat ./integration/api/differential -v -run TestAuth -timeout 0 -differential.minutes=10
 //

@@ -27,7 +27,6 @@ const (
 	leftGrouping = "which revisions share a response of a watch that has asked for history"
 	leftPeriodic = "number of periodic progress notifications: none may go back, none may precede an event it covers"
 	leftTokens   = "simple tokens after a restart: they survive only if their log entry is applied again"
-	leftLeases   = "leases in a keys-only list: etcd 3.7 omits them"
 	leftSalts    = "password hashes after the bcrypt version and cost: the salt is random"
 )
 
@@ -163,7 +162,7 @@ const stableSortMax = 12
 // targets are kept.
 func (w *world) tidyRange(request *pb.RangeRequest, reply *pb.RangeResponse) {
 	if request.KeysOnly {
-		w.use(leftLeases)
+		w.counters.excused.Add(keysOnlyLeases, 1)
 		harness.DropKeysOnlyLeases(request, reply)
 	}
 	if request.SortTarget == pb.RangeRequest_KEY || reply.Count <= stableSortMax || len(reply.Kvs) == 0 {

@@ -243,7 +243,7 @@ func (w *world) settleStream(i int) *difference {
 		return strings.Join(faults, "; ")
 	})
 	if results[troupeSide] == endedNormally && w.mayEnd(i) {
-		w.use("end of a half-closed watch stream without watches")
+		w.counters.excused.Add(idleStreamEnds, 1)
 		results[troupeSide] = ""
 	}
 	if results[etcdSide] != "" || results[troupeSide] != "" {

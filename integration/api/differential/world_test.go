@@ -21,6 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe/integration/harness"
+	"troupe/integration/internal/excuse"
 )
 
 const (
@@ -86,6 +87,7 @@ type counters struct {
 	scripts, steps, refused, events, restarts int
 	snapshots, records                        int // compared, with the records in them
 	used                                      map[string]int
+	excused                                   excuse.Tally
 	// outcomes counts what etcd said: how well the generator aims.
 	outcomes map[string]int
 }
@@ -379,7 +381,7 @@ func (w *world) execute(s step) *difference {
 			return d
 		}
 		if w.recreates(s.request.(*pb.CompactionRequest).Revision) {
-			w.use("compaction at a revision that deleted a key and put it again")
+			w.counters.excused.Add(recreatedKey, 1)
 			return nil
 		}
 		w.synchronise()
