@@ -1,5 +1,3 @@
-//go:build slow || long
-
 package faults
 
 import (
