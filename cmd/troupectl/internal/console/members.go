@@ -16,6 +16,8 @@ type membersView struct {
 	Quorum    bool
 	// Troubled says that some member lacks a quorum or reports an error, such as an alarm.
 	Troubled bool
+	// Denied says that some member refuses the user, so that its state is not known.
+	Denied bool
 	// Relay is the URL below which each member has the Pages.
 	Relay string
 	Pages []string
@@ -29,6 +31,7 @@ func (v *visit) members() error {
 		if m.Status != nil {
 			view.Answering++
 		}
+		view.Denied = view.Denied || m.Denied
 		view.Troubled = view.Troubled || !m.Quorum || len(m.Status.GetErrors()) > 0
 	}
 	v.Polls = true

@@ -30,6 +30,8 @@ type Member struct {
 	Status  *pb.StatusResponse
 	Problem string
 	Quorum  bool
+	// Denied says that the member runs, but refuses the user its status.
+	Denied bool
 	// Release is "troupe" or "etcd" with its version, or empty if unknown.
 	Release string
 
@@ -50,6 +52,8 @@ func (m Member) IsEtcd() bool { return strings.HasPrefix(m.Release, "etcd") }
 // Role returns the member's role, or what keeps it from having one.
 func (m Member) Role() string {
 	switch {
+	case m.Denied:
+		return "access denied"
 	case m.Status == nil:
 		return "no answer"
 	case !m.Quorum:
@@ -133,6 +137,7 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 		m.Release = inspect.Release(ctx, e, m.connection.Endpoint)
 	}
 	m.Problem = roster.Reason(err)
+	m.Denied = Denied(err)
 }
 
 // readStatus requires a leader at first, because a partitioned member can go on naming one.
