@@ -105,6 +105,22 @@ func TestPutBack_FollowsRevertsRules(t *testing.T) {
 	putBack("k", leased).is(http.StatusConflict, "has ended")
 }
 
+func TestCreate_WarnsOfBlockingALock(t *testing.T) {
+	_, s, u := startSingle(t, "--write")
+	review := func(key string) answer { return u.post("change?do=create", "typed="+key) }
+	const released = "/released/53c8a2d5e77c691a"
+	u.get("key?key="+released).is(http.StatusOK, "does not exist", "!Create it")
+	review(released).is(http.StatusOK, "block the lock")
+
+	lease := s.grant()
+	s.put(fmt.Sprintf("/held/%x", lease), "", clientv3.WithLease(lease))
+	review("/held/note").is(http.StatusOK, "block the lock")
+	for _, key := range []string{"/note", "note", "/other/cafe"} {
+		u.get("key?key="+key).is(http.StatusOK, "Create it")
+		review(key).is(http.StatusOK, "!block the lock")
+	}
+}
+
 func TestDecoder(t *testing.T) {
 	_, s, u := startSingle(t, "--write", "--decoder=grep -a '^coded' && echo '<clear>'")
 	for key, value := range map[string]string{"coded": "coded", "binary": "\x00"} {

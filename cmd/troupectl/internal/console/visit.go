@@ -35,6 +35,7 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"name": nameMarkup, "typeable": typeable, "lower": strings.ToLower, "size": cli.Size, "count": countOf,
 		"keyLink": keyLink, "folderLink": folderLink, "lockLink": lockLink, "leaseLink": leaseLink, "linkTo": linkTo,
+		"namedLikeLock": namedLikeLock,
 	}).ParseFS(files, "web/*.html"))
 })
 

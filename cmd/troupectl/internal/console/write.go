@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -130,6 +131,10 @@ func (v *visit) plan(c *change, typed string) error {
 		return badInput("The link names no known change.")
 	case c.Do == create:
 		c.Value = values.KeepLineEnds("", typed)
+		if namedLikeLock(c.Key) || v.holdsLock(folderOf(c.Key)) {
+			c.Warning = "This key seems to belong to a lock or an election. It will have no lease, " +
+				"so it would block the lock until somebody deletes it."
+		}
 		return nil
 	case c.Do == putBack:
 		return v.planPutBack(c)
@@ -148,6 +153,19 @@ func (v *visit) plan(c *change, typed string) error {
 		c.Lease = c.Present.Lease
 	}
 	return nil
+}
+
+// namedLikeLock reports whether a key ends in what may be a lease's ID. Nothing else is left of a released lock.
+var namedLikeLock = regexp.MustCompile(`/[1-9a-f][0-9a-f]{13,15}$`).MatchString
+
+// holdsLock reports whether a folder begins with the key of a lock. The user may lack the permission to find out.
+func (v *visit) holdsLock(folder string) bool {
+	first, err := v.get(folder, clientv3.WithPrefix(), clientv3.WithLimit(1))
+	if err != nil || len(first.Kvs) == 0 {
+		return false
+	}
+	key := string(first.Kvs[0].Key)
+	return folderOf(key) == folder && ownership.IsLock(key, first.Kvs[0].Lease)
 }
 
 // planPutBack follows revert's rules, without its flags that override them.
