@@ -10,10 +10,17 @@ import (
 	"troupe/storeactor"
 )
 
+// simulatedPhaseTimeout only ends a hang. A phase's timeout runs in real time, and the result of a seed must not depend
+// on how busy the machine is.
+const simulatedPhaseTimeout = 2 * time.Minute
+
 // phases is the order in which the actors stop: whoever makes work before whoever does it.
 func (t *Troupe) phases() []actors.Phase {
 	var all []actors.Phase
 	add := func(name string, timeout time.Duration, why string, stop func(context.Context) error) {
+		if t.steps != nil {
+			timeout = simulatedPhaseTimeout
+		}
 		all = append(all, actors.Phase{Name: name, Timeout: timeout, Why: why, Stop: stop})
 	}
 	if t.Member != nil {
