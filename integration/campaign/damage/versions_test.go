@@ -128,7 +128,7 @@ func (s *versionStream) SendMsg(message any) error {
 		}
 		if e.Kv.ModRevision != revision {
 			revision = e.Kv.ModRevision
-			s.responses = append(s.responses, &pb.WatchResponse{})
+			s.responses = append(s.responses, &pb.WatchResponse{Header: &pb.ResponseHeader{Revision: revision}})
 		}
 		last := s.responses[len(s.responses)-1]
 		last.Events = append(last.Events, e)
