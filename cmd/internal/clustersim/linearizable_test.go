@@ -3,6 +3,7 @@ package clustersim
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"testing"
 	"time"
@@ -63,14 +64,29 @@ func (op *operation) step(state registers) (bool, registers) {
 	return true, state
 }
 
+// visibleAt returns the time from which every new read must see the entry, even if its write got no answer. A read round
+// covers all that is committed. A sole voter reads what its store has published, and may lose power before that.
+func (e *entry) visibleAt() int64 {
+	voters := 0
+	for _, m := range e.after.Members {
+		if !m.IsLearner {
+			voters++
+		}
+	}
+	if voters == 1 {
+		return math.MaxInt64
+	}
+	return e.appliedAt
+}
+
 // checkHistory runs Porcupine. The log settles the writes without an answer, which keeps the search small: one that
-// was applied took effect by then, and any other must never be seen.
+// was applied took effect by visibleAt, and any other must never be seen.
 func (w *world) checkHistory() {
 	var history []porcupine.Operation
 	for _, op := range w.operations {
 		returned := op.returned
 		if e := w.applied[idOf(op.request)]; op.request != nil && e != nil && e.err == nil {
-			returned, op.position = cmp.Or(returned, e.appliedAt), 2*e.appliedAt
+			returned, op.position = cmp.Or(returned, e.visibleAt()), 2*e.appliedAt
 		}
 		if returned != 0 {
 			history = append(history, porcupine.Operation{Input: op, Call: op.called, Return: returned})
