@@ -64,8 +64,9 @@ func (op *operation) step(state registers) (bool, registers) {
 	return true, state
 }
 
-// visibleAt returns the time from which every new read must see the entry, even if its write got no answer. A read round
-// covers all that is committed. A sole voter reads what its store has published, and may lose power before that.
+// visibleAt returns the time from which every new read must see the entry, even if its write got no answer.
+// A read round covers all that is committed. A sole voter reads what its store has published, and may lose
+// power before that.
 func (e *entry) visibleAt() int64 {
 	voters := 0
 	for _, m := range e.after.Members {
