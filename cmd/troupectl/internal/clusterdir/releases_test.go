@@ -1,0 +1,64 @@
+package clusterdir
+
+import (
+	"archive/zip"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"testing"
+)
+
+// Each archive has the folder ca of a release, after init, cert member, cert client, cert revoke and cert renew. Its
+// list.json is the output of that release's `cert list -w json`. The keys have never protected anything.
+func TestOpen_GoesOnWithTheDirectoryOfEachRelease(t *testing.T) {
+	archives, err := filepath.Glob("testdata/*.zip")
+	if err != nil || len(archives) == 0 {
+		t.Fatalf("no archives: %v", err)
+	}
+	for _, archive := range archives {
+		t.Run(filepath.Base(archive), func(t *testing.T) {
+			path, listed := unpack(t, archive)
+			expiry := listed[len(listed)-1].Expires
+			d, err := Open(path, expiry)
+			must(t, err)
+			t.Cleanup(d.Close)
+			if got, want := asJSON(t, d.Certificates()), asJSON(t, listed); got != want {
+				t.Errorf("the certificates are\n%s\nand the release listed\n%s", got, want)
+			}
+			if len(d.Members) != 3 || d.Token == "" {
+				t.Errorf("the cluster is %+v", d.Cluster)
+			}
+
+			must(t, d.Renew(nil, nil, 365))
+			for _, c := range d.Held() {
+				if !c.Expires.After(expiry.AddDate(0, 0, 300)) {
+					t.Errorf("%+v was not renewed", c)
+				}
+			}
+			_, err = d.Revoke("app")
+			must(t, err)
+			if held := reopen(t, d, expiry).Held("app", "gone"); len(held) > 0 {
+				t.Errorf("not revoked: %+v", held)
+			}
+		})
+	}
+}
+
+func unpack(t *testing.T, archive string) (path string, listed []Certificate) {
+	files, err := zip.OpenReader(archive)
+	must(t, err)
+	defer files.Close()
+	path = t.TempDir()
+	must(t, os.CopyFS(path, files))
+	list, err := os.ReadFile(filepath.Join(path, "list.json"))
+	must(t, err)
+	var output struct{ Certificates []Certificate }
+	must(t, json.Unmarshal(list, &output))
+	return path, output.Certificates
+}
+
+func asJSON(t *testing.T, certificates []Certificate) string {
+	text, err := json.Marshal(certificates)
+	must(t, err)
+	return string(text)
+}
