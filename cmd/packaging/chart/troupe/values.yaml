@@ -88,7 +88,7 @@ leaderPriorities: []
 monitoring:
   serviceMonitor: false
   alerts: false
-  # Drops the details of actors that no alert needs, about 40 % of all series.
+  # Drops the details of actors that no alert needs.
   dropSeries: false
   interval: 15s
   labels: {}
