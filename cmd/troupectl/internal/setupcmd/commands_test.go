@@ -31,6 +31,7 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert renew app", 0, "Step 1. Replace every copy of troupe-cluster/clients/app/client.crt"},
 		{"cert renew c --add-address fd00::3", 0, "Step 2. On c: "},
 		{"cert renew c", 0, "-t /etc/troupe troupe-files/server.crt troupe-files/peer.crt &&"},
+		{"cert renew c", 0, "ssh 10.0.0.3 mkdir -pm 700 troupe-files </dev/null && scp "},
 		{"cert revoke b", 0, "Step 3. On a, c, d: "},
 		{"cert list", 0, "revoked"},
 		{"cert list -w json", 0, `{"name":"app","kind":"client","serial":"`},

@@ -131,7 +131,8 @@ func deliver(d *clusterdir.Dir, members []clusterdir.Member, patterns ...string)
 	}
 	send := step{Text: "From this machine, copy each member's files to its host."}
 	for _, m := range members {
-		words := []string{"ssh", shellword.Quote(m.Host), "mkdir -pm 700", transit, "&& scp"}
+		// With an input, ssh would swallow the commands that are pasted or piped after this one.
+		words := []string{"ssh", shellword.Quote(m.Host), "mkdir -pm 700", transit, "</dev/null && scp"}
 		for _, pattern := range patterns {
 			words = append(words, shellword.Quote(d.MemberFolder(m.Name))+"/"+pattern)
 		}
