@@ -27,10 +27,12 @@ func (e AdvisedError) Error() string { return e.Cause.Error() + "\n" + e.Remedy 
 // remedies is keyed by part of an error's text, because a canceled watch carries only that.
 var remedies = []struct{ cause, remedy string }{
 	{"user name is empty", "authentication is enabled; log in with --user"},
+	{"for no password user", "a user that was added with --no-password never has one, even after user passwd; " +
+		"use its --cert and --key without --user"},
 	{"authentication failed", "check --user and the password"},
 	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user"},
-	{"etcdserver: permission denied",
-		`use another --user, or grant access with "troupectl role grant-permission ROLE readwrite KEY --user root"`},
+	{"etcdserver: permission denied", "use another --user or --cert, or grant access as root: with root's --cert and " +
+		`--key instead of --user, or with "troupectl role grant-permission ROLE readwrite KEY --user root"`},
 	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
 	{"is a future revision", `"troupectl status" shows the current revision`},
 	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},
@@ -74,6 +76,7 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
 		err = errInterrupted
 	}
 	message := strings.TrimSpace(strings.ReplaceAll(rpctypes.Error(err).Error(), "\t", "  "))
+	message = strings.TrimPrefix(message, "rpc error: code = Unknown desc = ") // an error that rpctypes does not list
 	_, advised := errors.AsType[AdvisedError](err)
 	for _, r := range remedies {
 		if !advised && strings.Contains(message, r.cause) {

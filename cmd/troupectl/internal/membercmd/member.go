@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -92,8 +93,25 @@ func promote(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "promote ID", Short: "Make a learner a voting member"}
 	return byID(e, cmd, "promoted in", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
 		r, err := c.MemberPromote(ctx, id)
+		if errors.Is(err, rpctypes.ErrNotLeader) { // a follower can pass on a token, but not a certificate
+			r, err = promoteAtLeader(ctx, e, c, id)
+		}
 		return (*pb.MemberPromoteResponse)(r), err
 	})
+}
+
+func promoteAtLeader(ctx context.Context, e *cli.Env, c *clientv3.Client, id uint64,
+) (*clientv3.MemberPromoteResponse, error) {
+	leader, err := roster.Leader(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	connection, err := leader.Reach(ctx, e)
+	if err != nil {
+		return nil, fmt.Errorf("only the leader, %s, can promote; make it the one endpoint: %w", leader.Name, err)
+	}
+	defer connection.Close()
+	return connection.MemberPromote(ctx, id)
 }
 
 func remove(e *cli.Env) *cobra.Command {

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc/status"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -76,18 +77,49 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 	}
 	var members []Member
 	for _, m := range newest.Members {
-		urls := slices.Sorted(slices.Values(m.ClientURLs))
-		slices.Reverse(urls) // https before http
+		entry := newMember(newest.Header, m)
 		for i, l := range lists {
-			if l.GetHeader().GetMemberId() == m.ID && !slices.Contains(urls, endpoints[i]) {
-				urls = append(urls, endpoints[i]) // a tunnel may be the only way to this member
+			if l.GetHeader().GetMemberId() == m.ID && !slices.Contains(entry.Endpoints, endpoints[i]) {
+				entry.Endpoints = append(entry.Endpoints, endpoints[i]) // a tunnel may be the only way to this member
 			}
 		}
-		members = append(members, Member{ID: Hex(m.ID), Name: cmp.Or(m.Name, Hex(m.ID)), Learner: m.IsLearner,
-			Cluster: Hex(newest.Header.ClusterId), PeerURLs: m.PeerURLs, Endpoints: urls})
+		members = append(members, entry)
 	}
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 	return members, nil
+}
+
+func newMember(header *pb.ResponseHeader, m *pb.Member) Member {
+	urls := slices.Sorted(slices.Values(m.ClientURLs))
+	slices.Reverse(urls) // https before http
+	return Member{ID: Hex(m.ID), Name: cmp.Or(m.Name, Hex(m.ID)), Learner: m.IsLearner,
+		Cluster: Hex(header.GetClusterId()), PeerURLs: m.PeerURLs, Endpoints: urls}
+}
+
+// Listed returns the member list that an open connection yields. Unlike Find, it waits for no dead endpoint.
+func Listed(ctx context.Context, c *clientv3.Client) (members []Member, _ error) {
+	r, err := pb.NewClusterClient(c.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
+	for _, m := range r.GetMembers() {
+		members = append(members, newMember(r.Header, m))
+	}
+	return members, err
+}
+
+// Leader asks over an open connection who leads.
+func Leader(ctx context.Context, c *clientv3.Client) (Member, error) {
+	s, err := pb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return Member{}, err
+	}
+	members, err := Listed(ctx, c)
+	if err != nil {
+		return Member{}, err
+	}
+	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == Hex(s.Leader) })
+	if i < 0 {
+		return Member{}, errors.New("the members are electing a leader; try again")
+	}
+	return members[i], nil
 }
 
 func list(ctx context.Context, e *cli.Env, endpoint string) (*pb.MemberListResponse, error) {
