@@ -5,6 +5,7 @@ package console
 import (
 	"net/http"
 	"testing"
+	"time"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -20,4 +21,20 @@ func TestMembers_DenialIsNoOutage(t *testing.T) {
 	harness.Eventually(t, patience, "the denial", func() error {
 		return contains(u.get("members").is(http.StatusOK).body, "Access denied", "!No member answers", "!no answer")
 	})
+}
+
+func TestMembers_FollowAChangeOfTheList(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
+	u := startUI(t, "--endpoints="+c.Members[0].URL)
+	harness.Eventually(t, patience, "the first list", func() error { return contains(u.get("members").body, "leader") })
+	c.Announce(t, c.NewMember(t, harness.Troupe), true)
+	// Two surveys are enough. Their number is limited, because the list also expires after 30 s.
+	for range 20 {
+		time.Sleep(time.Second)
+		if contains(u.get("members").body, "1 of 2") == nil {
+			return
+		}
+	}
+	t.Error("the new member is not shown")
 }

@@ -19,7 +19,7 @@ import (
 const (
 	// surveyAge is how long the members' states are reused, so that many tabs cost no more than one.
 	surveyAge = time.Second
-	// listAge is how long the member list is reused. Reading it takes a login at each endpoint.
+	// listAge is how long the member list is reused at most. Reading it takes a login at each endpoint.
 	listAge = 30 * time.Second
 )
 
@@ -81,8 +81,29 @@ func (c *Cluster) Members() []Member {
 		members = c.relist(members)
 	}
 	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
+	if outdated(c.lifetime, members) {
+		c.listed = time.Time{}
+	}
 	c.last.Store(&survey{members, time.Now()})
 	return members
+}
+
+// outdated reports whether the leader lists other members. Asking it takes no login, because it is connected.
+func outdated(ctx context.Context, members []Member) bool {
+	i := slices.IndexFunc(members, func(m Member) bool { return m.Role() == "leader" })
+	if i < 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	listed, err := roster.Listed(ctx, members[i].connection.Client)
+	if err != nil {
+		return false
+	}
+	unknown := func(entry roster.Member) bool {
+		return !slices.ContainsFunc(members, func(m Member) bool { return m.ID == entry.ID && m.Name == entry.Name })
+	}
+	return len(listed) != len(members) || slices.ContainsFunc(listed, unknown)
 }
 
 // Endpoints returns --endpoints, which may all be dead by now, and those at which members have last answered.
