@@ -121,7 +121,14 @@ func TestDoctor_AccountsForADebugPort(t *testing.T) {
 		return out.Stdout + out.Stderr
 	}
 	contains(t, run(slices.Concat([]string{"doctor", "--strict", "--endpoints", s.URL}, lenient)...),
-		"not checked [load]", "incomplete checks")
+		"not checked [load]", "incomplete checks", "--debug-endpoints")
+	closed := "http://" + harness.FreeAddress(t)
+	doctor := slices.Concat([]string{"doctor", "--endpoints", s.URL, "--debug-endpoints", closed}, lenient)
+	contains(t, run(doctor...), "not checked [load]", closed)
+	out := run(append(doctor, "--debug-endpoints", debug)...)
+	if !regexp.MustCompile(`(?m)^passed: .*load`).MatchString(out) {
+		t.Errorf("the load was not checked:\n%s", out)
+	}
 	harness.Eventually(t, clustertest.Timeout, "top names the kind of port", func() error {
 		if out := run("top", "--once", "--endpoints", debug); !strings.Contains(out, "HTTP but not gRPC") {
 			return fmt.Errorf("it says %s", out)

@@ -50,7 +50,8 @@ func Command(e *cli.Env) *cobra.Command {
 	c.cmd = cli.Leaf("ui", "Browse keys, leases and members in a web browser", 0, 0,
 		func(ctx context.Context, _ []string) error { return c.run(ctx) })
 	c.cmd.Long = help
-	c.cmd.Example = "  troupectl ui --write\n  ssh -t -L 2400:127.0.0.1:2400 HOST troupectl ui --port 2400"
+	c.cmd.Example = "  troupectl ui --write\n" +
+		"  ssh -t -L 2400:127.0.0.1:2400 HOST '. troupe-cluster/admin.env && troupectl ui --port 2400'"
 	f := c.cmd.Flags()
 	f.Uint16Var(&c.port, "port", 0, "listen on this `port` instead of a free one")
 	f.BoolVar(&c.writable, "write", false, "allow creating, editing, deleting and putting back single keys")

@@ -49,7 +49,7 @@ func (v *visit) examine() error {
 		return refusal("The checks are already running for another tab.")
 	}
 	env := v.env.WithEndpoints(v.cluster.Endpoints())
-	result, err := doctor.Examine(v.ctx, v.cmd, env, v.r.PostFormValue("hashes") != "")
+	result, err := doctor.Examine(v.ctx, v.cmd, env, v.debugEndpoints, v.r.PostFormValue("hashes") != "")
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,6 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/load"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -38,9 +37,10 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 		m := &member{Member: entry}
 		f.members, probes = append(f.members, m), append(probes, &probe{member: m, env: e})
 	}
+	debug := identifyDebugPorts(ctx, e, o.debugEndpoints)
 	defer cli.Each(probes, func(_ int, p *probe) { p.close() })
 	cli.Each(probes, func(_ int, p *probe) { p.connect(ctx) })
-	cli.Each(probes, func(_ int, p *probe) { p.readPeerView(ctx) })
+	cli.Each(probes, func(_ int, p *probe) { p.readPeerView(ctx, debug) })
 	_ = actors.Pause(ctx, o.sample)
 	cli.Each(probes, func(_ int, p *probe) {
 		p.earlier = p.sample
@@ -53,11 +53,10 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 			p.probePeerPort(ctx)
 			p.findAmongEndpoints(ctx)
 		}
-		var err error
 		if !p.isTroupe() {
 			p.handshakes(ctx)
-		} else if p.load, err = load.Fetch(ctx, e, p.endpoint); err != nil {
-			p.loadError = roster.Reason(err)
+		} else {
+			p.readLoad(ctx, debug)
 		}
 	})
 	collectHashes(ctx, probes, o.hashTimeout)

@@ -19,6 +19,7 @@ type options struct {
 	limits
 	sample, hashTimeout time.Duration
 	strict              bool
+	debugEndpoints      []string
 }
 
 // Command returns the doctor command.
@@ -46,6 +47,8 @@ func Command(e *cli.Env) *cobra.Command {
 	f.DurationVar(&o.hashTimeout, "hash-timeout", time.Minute,
 		"time for comparing hashes, which reads each whole database; 0 skips it")
 	f.BoolVar(&o.strict, "strict", false, "also fail if a check is incomplete")
+	f.StringSliceVar(&o.debugEndpoints, "debug-endpoints", nil,
+		"`URLs` of the members' debug pages, if they are not on the client ports")
 	return cmd
 }
 

@@ -35,8 +35,9 @@ type Check struct {
 
 // Examine runs the checks with their default limits. Suggested commands repeat the connection flags of cmd. Comparing
 // hashes reads every member's whole database.
-func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, compareHashes bool) (Result, error) {
-	r, err := captureReport(ctx, *cmd, e, compareHashes)
+func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, debugEndpoints []string, compareHashes bool,
+) (Result, error) {
+	r, err := captureReport(ctx, *cmd, e, debugEndpoints, compareHashes)
 	if err != nil {
 		return Result{}, err
 	}
@@ -59,9 +60,13 @@ func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, compareHashes 
 }
 
 // captureReport runs the doctor command in the place of another, so that both always make the same checks.
-func captureReport(ctx context.Context, running cobra.Command, e *cli.Env, compareHashes bool) (r report, err error) {
+func captureReport(ctx context.Context, running cobra.Command, e *cli.Env, debugEndpoints []string, compareHashes bool,
+) (r report, err error) {
 	var output bytes.Buffer
 	doctor := Command(e.WithJSONOutput(&output))
+	if err := doctor.Flags().Set("debug-endpoints", strings.Join(debugEndpoints, ",")); err != nil {
+		return r, err
+	}
 	if !compareHashes {
 		if err := doctor.Flags().Set("hash-timeout", "0"); err != nil {
 			return r, err

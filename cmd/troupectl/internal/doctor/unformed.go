@@ -57,12 +57,12 @@ func (v peerView) initialCluster() string {
 
 // readPeerView makes a member that has never had a leader call its peers. Between the samples, that also makes the
 // count of rejected handshakes grow, however rarely the member would try by itself.
-func (p *probe) readPeerView(ctx context.Context) {
+func (p *probe) readPeerView(ctx context.Context, debug debugPorts) {
 	if !p.neverLed() {
 		return
 	}
 	var err error
-	if p.view, err = fetchPeerView(ctx, p.env, p.endpoint); err != nil {
+	if p.view, err = fetchPeerView(ctx, p.env, debug.endpointOf(p.member)); err != nil {
 		p.viewError = roster.Reason(err)
 	} else if name := p.view.self().Name; name != "" {
 		p.Name = name

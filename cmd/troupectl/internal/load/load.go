@@ -16,7 +16,8 @@ import (
 func Fetch(ctx context.Context, e *cli.Env, endpoint string) (*loadreport.Report, error) {
 	body, err := e.Get(ctx, endpoint, "/debug/clients?format=json&only=load")
 	if refused, ok := errors.AsType[*cli.HTTPError](err); ok && refused.Status == http.StatusNotFound {
-		return nil, errors.New("/debug/clients is not on this port; top shows it, given the member's --debug-listen-urls")
+		return nil, errors.New("/debug/clients is not on this port; name the member's --debug-listen-urls in " +
+			"doctor's --debug-endpoints, or top's --endpoints")
 	} else if err != nil {
 		return nil, err
 	}

@@ -2,6 +2,7 @@ package roster
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -65,4 +66,17 @@ func Statuses(ctx context.Context, e *cli.Env, members []Member) []*pb.StatusRes
 		}
 	})
 	return statuses
+}
+
+// DebugID returns the ID of the member whose debug pages are at an endpoint.
+func DebugID(ctx context.Context, e *cli.Env, endpoint string) (string, error) {
+	body, err := e.Get(ctx, endpoint, "/debug/actors?format=json")
+	if err != nil {
+		return "", err
+	}
+	var page struct{ Member struct{ ID string } }
+	if err := json.Unmarshal(body, &page); err != nil || page.Member.ID == "" {
+		return "", fmt.Errorf("%s: not a member", endpoint)
+	}
+	return page.Member.ID, nil
 }

@@ -10,7 +10,6 @@ import (
 	"context"
 	"crypto/rand"
 	_ "embed"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"html/template"
@@ -24,6 +23,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
+	"troupe/cmd/troupectl/internal/roster"
 )
 
 // pageTimeout leaves time for the keyspace page, which scans all keys.
@@ -155,17 +155,13 @@ func (rl *Relay) locate(ctx context.Context, m cluster.Member) (string, error) {
 }
 
 func (rl *Relay) identify(ctx context.Context, m cluster.Member, endpoint string) error {
-	body, err := rl.Env.Get(ctx, endpoint, "/debug/actors?format=json")
+	id, err := roster.DebugID(ctx, rl.Env, endpoint)
 	if refusal, ok := errors.AsType[*cli.HTTPError](err); ok && refusal.Status == http.StatusNotFound {
 		return fmt.Errorf("%w; name that URL in --debug-endpoints", err)
 	} else if err != nil {
 		return err
 	}
-	var page struct{ Member struct{ ID string } }
-	switch err := json.Unmarshal(body, &page); {
-	case err != nil || page.Member.ID == "":
-		return fmt.Errorf("%s: not a member", endpoint)
-	case page.Member.ID == m.ID, m.ID == "" && slices.Contains(m.Endpoints, endpoint):
+	if id == m.ID || m.ID == "" && slices.Contains(m.Endpoints, endpoint) {
 		return nil
 	}
 	return fmt.Errorf("%s: another member answers there", endpoint)

@@ -1,0 +1,49 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/load"
+	"troupe/cmd/troupectl/internal/roster"
+)
+
+// debugPort is one of --debug-endpoints, with the member that answers there or the reason why none does.
+type debugPort struct {
+	endpoint, memberID string
+	err                error
+}
+
+type debugPorts []debugPort
+
+func identifyDebugPorts(ctx context.Context, e *cli.Env, endpoints []string) debugPorts {
+	ports := make(debugPorts, len(endpoints))
+	cli.Each(endpoints, func(i int, endpoint string) {
+		id, err := roster.DebugID(ctx, e, endpoint)
+		ports[i] = debugPort{endpoint, id, err}
+	})
+	return ports
+}
+
+// endpointOf returns a member's debug port, or else its client port.
+func (ports debugPorts) endpointOf(m *member) string {
+	i := slices.IndexFunc(ports, func(port debugPort) bool { return port.err == nil && port.memberID == m.ID })
+	if i < 0 {
+		return m.endpoint
+	}
+	return ports[i].endpoint
+}
+
+func (p *probe) readLoad(ctx context.Context, debug debugPorts) {
+	var err error
+	if p.load, err = load.Fetch(ctx, p.env, debug.endpointOf(p.member)); err == nil {
+		return
+	}
+	p.loadError = roster.Reason(err)
+	for _, port := range debug {
+		if port.err != nil { // it may be this member's
+			p.loadError += "; " + roster.Reason(port.err)
+		}
+	}
+}
