@@ -62,11 +62,11 @@ bench *args:
 tables *args:
     for table in 'scenario=ordinary rounds=3 scale=0.5' scenario={kubernetes-reads,'b,c,e,f'}' rounds=3' \
         'rounds=3 scale=0.3' 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} \
-        scenario={failover,slow-disk} 'scenario=floods rows=modest length=5s' \
+        scenario={costs,failover,slow-disk} 'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    for table in scenario={costs,growth,capacity,'oversized only=troupe'}; \
+    for table in scenario={growth,capacity,'oversized only=troupe'}; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
 
