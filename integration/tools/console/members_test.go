@@ -29,7 +29,7 @@ func TestMembers_FollowAChangeOfTheList(t *testing.T) {
 	u := startUI(t, "--endpoints="+c.Members[0].URL)
 	harness.Eventually(t, patience, "the first list", func() error { return contains(u.get("members").body, "leader") })
 	c.Announce(t, c.NewMember(t, harness.Troupe), true)
-	// Two surveys are enough. Their number is limited, because the list also expires after 30 s.
+	// The next survey shows it. The tries are limited, because the list also expires after 30 s.
 	for range 20 {
 		time.Sleep(time.Second)
 		if contains(u.get("members").body, "1 of 2") == nil {

@@ -80,12 +80,17 @@ func (c *Cluster) Members() []Member {
 	if time.Since(c.listed) > listAge {
 		members = c.relist(members)
 	}
-	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
+	c.refreshAll(members)
 	if outdated(c.lifetime, members) {
-		c.listed = time.Time{}
+		members = c.relist(members)
+		c.refreshAll(members)
 	}
 	c.last.Store(&survey{members, time.Now()})
 	return members
+}
+
+func (c *Cluster) refreshAll(members []Member) {
+	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
 }
 
 // outdated reports whether the leader lists other members. Asking it takes no login, because it is connected.
