@@ -31,8 +31,9 @@ var remedies = []struct{ cause, remedy string }{
 		"use its --cert and --key without --user"},
 	{"authentication failed", "check --user and the password"},
 	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user"},
-	{"etcdserver: permission denied", "use another --user or --cert, or grant access as root: with root's --cert and " +
-		`--key instead of --user, or with "troupectl role grant-permission ROLE readwrite KEY --user root"`},
+	{"etcdserver: permission denied", "use another --user or --cert; administration needs the root role. Root can " +
+		"grant a key, also with its certificate in place of --user: " +
+		`"troupectl role grant-permission ROLE readwrite KEY --user root"`},
 	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
 	{"is a future revision", `"troupectl status" shows the current revision`},
 	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},
