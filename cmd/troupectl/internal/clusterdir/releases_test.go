@@ -47,9 +47,9 @@ func TestOpen_GoesOnWithTheDirectoryOfEachRelease(t *testing.T) {
 func unpack(t *testing.T, archive string) (path string, listed []Certificate) {
 	files, err := zip.OpenReader(archive)
 	must(t, err)
-	defer files.Close()
 	path = t.TempDir()
 	must(t, os.CopyFS(path, files))
+	must(t, files.Close())
 	list, err := os.ReadFile(filepath.Join(path, "list.json"))
 	must(t, err)
 	var output struct{ Certificates []Certificate }
