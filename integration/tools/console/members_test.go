@@ -29,12 +29,9 @@ func TestMembers_FollowAChangeOfTheList(t *testing.T) {
 	u := startUI(t, "--endpoints="+c.Members[0].URL)
 	harness.Eventually(t, patience, "the first list", func() error { return contains(u.get("members").body, "leader") })
 	c.Announce(t, c.NewMember(t, harness.Troupe), true)
-	// The next survey shows it. The tries are limited, because the list also expires after 30 s.
-	for range 20 {
-		time.Sleep(time.Second)
-		if contains(u.get("members").body, "1 of 2") == nil {
-			return
-		}
+	// A survey is reused for a second. The very next one must show the change.
+	time.Sleep(time.Second)
+	if err := contains(u.get("members").body, "1 of 2"); err != nil {
+		t.Error(err)
 	}
-	t.Error("the new member is not shown")
 }
