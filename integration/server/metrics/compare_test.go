@@ -3,6 +3,7 @@
 package metrics
 
 import (
+	"debug/buildinfo"
 	"math"
 	"slices"
 	"strings"
@@ -36,6 +37,8 @@ func TestMetrics_EveryMetricOfEtcdsIsThereAndCountsTheSame(t *testing.T) {
 	t.Parallel()
 	onTroupe, onEtcd := both(t, "--metrics", "extensive", "--warning-apply-duration", "1h")
 	troupe, etcd := settled(t, onTroupe), settled(t, onEtcd)
+	troupe.hideGoVersion(t, harness.Troupe)
+	etcd.hideGoVersion(t, harness.Etcd)
 	for name, kind := range etcd.types {
 		if got := troupe.types[name]; got != kind && missing[name] == "" {
 			t.Errorf("%s is of type %q, etcd's is a %s", name, got, kind)
@@ -130,6 +133,25 @@ func (p page) anonymous() map[string]float64 {
 		out[series] = value
 	}
 	return out
+}
+
+// hideGoVersion replaces the version of Go that built the program in all labels, since a release has its own compiler.
+// Any other version stays, and so differs.
+func (p page) hideGoVersion(t *testing.T, kind harness.Kind) {
+	t.Helper()
+	path, err := harness.BinaryPath(kind)
+	if err != nil {
+		t.Fatal(err)
+	}
+	build, err := buildinfo.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, series := range sorted(p.values) {
+		value := p.values[series]
+		delete(p.values, series)
+		p.values[strings.Replace(series, `"`+build.GoVersion+`"`, `"GO"`, 1)] = value
+	}
 }
 
 func sorted(values map[string]float64) []string {
