@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -12,14 +11,8 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/pager"
 	"troupe/proto"
-)
-
-// A read can be limited only by its number of keys. So the first page is small, and each later one aims at pageBytes.
-const (
-	pageKeysFirst = 16
-	pageKeysMax   = 4096
-	pageBytes     = 2 << 20
 )
 
 // origin says from where the keys of a moment were read.
@@ -54,48 +47,27 @@ func (r *reverter) readHistory(ctx context.Context, revision int64, visit func(*
 	key, end := r.keys.bounds(r.keys.names[0])
 	progress := newKeyProgress(r.env.Err, fmt.Sprint("Reading revision ", revision))
 	defer progress.bar.Clear()
-	limit := pageKeysFirst
-	for {
-		page, err := r.get(ctx, key, clientv3.WithRange(string(end)), clientv3.WithRev(revision),
-			clientv3.WithLimit(int64(limit)))
-		if exceedsLimit(err) && limit > 1 {
-			limit /= 2
-			continue
-		}
+	pages := pager.New(pager.From(r.env, r.client), pager.Range{Key: key, End: end, Revision: revision})
+	for !pages.Done() {
+		page, err := pages.Next(ctx)
 		if err != nil {
 			return fmt.Errorf("reading revision %d: %w", revision, err)
 		}
-		size := 0
 		for _, kv := range page.Kvs {
-			size += len(kv.Key) + len(kv.Value)
 			if r.keys.inNamespace(kv.Key) {
 				visit(kv)
 			}
 		}
-		progress.total = max(progress.total, int(page.Count))
+		progress.total = int(pages.Total())
 		progress.add(len(page.Kvs))
-		if !page.More || len(page.Kvs) == 0 {
-			return nil
-		}
-		key = []byte(string(page.Kvs[len(page.Kvs)-1].Key) + "\x00")
-		limit = min(pageBytes/(size/len(page.Kvs))+1, 2*limit, pageKeysMax)
 	}
+	return nil
 }
 
 func (r *reverter) get(ctx context.Context, key []byte, o ...clientv3.OpOption) (*clientv3.GetResponse, error) {
 	ctx, cancel := r.env.Timeout(ctx)
 	defer cancel()
 	return r.client.Get(ctx, string(key), o...)
-}
-
-// exceedsLimit reports whether a request was refused for its size, or for that of its response. gRPC's limits and a
-// member's memory have no error values.
-func exceedsLimit(err error) bool {
-	if err == nil {
-		return false
-	}
-	return errors.Is(err, rpctypes.ErrTooManyOps) || errors.Is(err, rpctypes.ErrRequestTooLarge) ||
-		strings.Contains(err.Error(), "larger than max") || strings.Contains(err.Error(), "too large for this member")
 }
 
 // readBackup refuses the chain of another cluster unless --chain names it. With a stale TROUPE_BACKUP_URL, the plan

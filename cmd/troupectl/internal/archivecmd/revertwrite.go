@@ -11,6 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/pager"
 )
 
 const (
@@ -81,7 +82,7 @@ func (w *revertWriter) writeBatch(ctx context.Context, batch []*revertKey) error
 	for ; len(batch) > 0; batch = pending(batch) {
 		err := w.commit(ctx, batch)
 		switch {
-		case exceedsLimit(err):
+		case pager.TooLarge(err):
 			err = w.writeHalves(ctx, batch)
 		case errors.Is(err, rpctypes.ErrLeaseNotFound) && leaseRetries > 0:
 			leaseRetries--

@@ -18,6 +18,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
 	"troupe/cmd/troupectl/internal/listing"
+	"troupe/cmd/troupectl/internal/pager"
 )
 
 const (
@@ -68,18 +69,16 @@ func parseLease(text string) (int64, error) {
 	return id, nil
 }
 
-func tooLarge(err error) bool { return err != nil && strings.Contains(err.Error(), "larger than max") }
-
 // readLease returns a lease with up to keysMax of its keys, from the parameter "from" on.
 func (v *visit) readLease(id int64, keysMax int) (leaseView, error) {
 	ctx, cancel := v.env.Timeout(v.ctx)
 	defer cancel()
 	r, err := clientv3.RetryLeaseClient(v.Source.Client).LeaseTimeToLive(ctx,
 		&pb.LeaseTimeToLiveRequest{ID: id, Keys: keysMax > 0}, grpc.MaxCallRecvMsgSize(leaseResponseBytesMax))
-	if keysMax > 0 && (tooLarge(err) || cluster.Denied(err)) {
+	if keysMax > 0 && (pager.TooLarge(err) || cluster.Denied(err)) {
 		view, failure := v.readLease(id, 0)
 		view.Note = "Your user has no permission to read all of its keys."
-		if tooLarge(err) {
+		if pager.TooLarge(err) {
 			view.Note = `It has too many keys to show. "troupectl lease timetolive ID --keys" lists them.`
 		}
 		return view, failure
@@ -127,7 +126,7 @@ func (v *visit) leases() error {
 		grpc.MaxCallRecvMsgSize(leaseResponseBytesMax))
 	view := leasesView{Total: int64(len(list.GetLeases()))}
 	switch {
-	case tooLarge(err):
+	case pager.TooLarge(err):
 		view.Note = "There are too many leases to list."
 	case cluster.Denied(err):
 		view.Note = "Your user has no permission to list the leases, which takes reading the keys of all."

@@ -14,14 +14,11 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/pager"
 	"troupe/cmd/troupectl/internal/values"
 )
 
-const (
-	// historyPageKeys is how many keys are read at a time.
-	historyPageKeys = 1000
-	historyLine     = "%-12v %-9s %s\n"
-)
+const historyLine = "%-12v %-9s %s\n"
 
 // change is a line of the output, with the field names of `backup log`.
 type change struct {
@@ -126,22 +123,14 @@ func (h *history) printRemains(ctx context.Context, cut compactedError) error {
 	if h.deletions {
 		return nil
 	}
-	o := options{clientv3.WithRev(cut.oldest), clientv3.WithLimit(historyPageKeys)}
-	o.addIf(h.keysOnly, clientv3.WithKeysOnly())
+	keys := pager.Range{Key: []byte(h.key), End: []byte(h.end), Revision: cut.oldest, KeysOnly: h.keysOnly}
 	var kept []*mvccpb.Event
-	for key := h.key; ; {
-		page, err := h.get(ctx, key, o...)
+	for pair, err := range pager.New(pager.From(h.env, h.client), keys).All(ctx) {
 		if err != nil {
 			return err
 		}
-		for _, pair := range page.Kvs {
-			key = string(pair.Key) + "\x00"
-			if pair.ModRevision >= cut.wanted && pair.ModRevision < cut.oldest {
-				kept = append(kept, &mvccpb.Event{Kv: pair})
-			}
-		}
-		if !page.More || len(page.Kvs) == 0 {
-			break
+		if pair.ModRevision >= cut.wanted && pair.ModRevision < cut.oldest {
+			kept = append(kept, &mvccpb.Event{Kv: pair})
 		}
 	}
 	slices.SortStableFunc(kept, func(a, b *mvccpb.Event) int { return cmp.Compare(a.Kv.ModRevision, b.Kv.ModRevision) })

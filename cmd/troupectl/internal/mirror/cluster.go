@@ -17,6 +17,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/pager"
 )
 
 const (
@@ -92,7 +93,7 @@ func (c *cluster) blame(err error) error {
 	}
 	advised := cli.AdvisedError{Cause: errors.New("destination: " + c.describe(err))}
 	switch {
-	case tooLarge(err):
+	case pager.TooLarge(err):
 		advised.Remedy = "  raise --max-request-bytes, here and on the destination's members"
 	case says(err, "permission denied", "user name is empty", "authentication failed"):
 		advised.Remedy = "  check --dest-user, its password, and that it may read and write the destination's prefix"
@@ -162,7 +163,7 @@ func (m *mirror) retry(ctx context.Context, c *cluster, do request) error {
 // transient reports whether a failure can pass without a change to the mirror. That includes a full quota. It lists
 // the others, because etcd gives many passing failures the code Unknown.
 func transient(err error) bool {
-	if replaced(err) || tooLarge(err) {
+	if replaced(err) || pager.TooLarge(err) {
 		return false
 	}
 	code := status.Code(err)
@@ -174,11 +175,6 @@ func transient(err error) bool {
 		return false
 	}
 	return true
-}
-
-// tooLarge reports whether a smaller request could succeed. Such a request has had no effect.
-func tooLarge(err error) bool {
-	return says(err, "too large", "larger than max", "too many operations")
 }
 
 func says(err error, phrases ...string) bool {

@@ -133,7 +133,7 @@ func (c *comparison) walk(ctx context.Context) error {
 			err = c.compareKey(ctx, original, copied)
 		}
 		if err == nil && steps%keysPerReport == 0 {
-			err = c.report.comparing(c.found.Keys, c.original.total)
+			err = c.report.comparing(c.found.Keys, c.original.pages.Total())
 		}
 		if err != nil {
 			return err

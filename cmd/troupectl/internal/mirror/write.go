@@ -9,6 +9,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+
+	"troupe/cmd/troupectl/internal/pager"
 )
 
 // batchBytesMax keeps a transaction of several units below the default of --max-request-bytes.
@@ -89,7 +91,7 @@ func (m *mirror) write(ctx context.Context, units []unit) error {
 	changes := slices.Concat(units...)
 	err := m.commit(ctx, changes)
 	switch {
-	case !tooLarge(err):
+	case !pager.TooLarge(err):
 		return err
 	case len(changes) == 1:
 		return fmt.Errorf("cannot write the key %.200q: %w", changes[0].key, err)

@@ -1,0 +1,58 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/cmd/troupectl/internal/pager"
+)
+
+// cursor reads one side's prefix in the order of its keys, and waits out outages.
+type cursor struct {
+	mirror  *mirror
+	cluster *cluster
+	pages   *pager.Pager
+	page    []*mvccpb.KeyValue
+}
+
+// newCursor reads at a revision, or the latest state for 0.
+func (m *mirror) newCursor(c *cluster, revision int64) *cursor {
+	source := pager.Source{KV: c.kv, ResponseBytesMax: c.env.ResponseBytesMax()}
+	keys := pager.Range{Key: c.first, End: c.end, Revision: revision, Unpinned: true}
+	return &cursor{mirror: m, cluster: c, pages: pager.New(source, keys)}
+}
+
+// peek returns the current pair, or nil at the end.
+func (c *cursor) peek(ctx context.Context) (*mvccpb.KeyValue, error) {
+	for len(c.page) == 0 {
+		if c.pages.Done() {
+			return nil, nil
+		}
+		c.page = nil
+		if err := c.mirror.retry(ctx, c.cluster, c.readPage); err != nil {
+			return nil, err
+		}
+	}
+	return c.page[0], nil
+}
+
+func (c *cursor) skip() { c.page = c.page[1:] }
+
+func (c *cursor) readPage(ctx context.Context) error {
+	r, err := c.pages.Next(ctx)
+	if errors.Is(err, rpctypes.ErrFutureRev) {
+		return fmt.Errorf("its revision has fallen below %d: %w", c.pages.Revision(), errSourceReplaced)
+	}
+	if err != nil {
+		return err
+	}
+	c.page = r.Kvs
+	if c.cluster.side == sideDestination {
+		return c.mirror.checkDestination(r.Header)
+	}
+	return c.mirror.checkSource(r.Header)
+}

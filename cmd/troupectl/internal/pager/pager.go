@@ -1,0 +1,179 @@
+// Package pager reads a range of keys in pages of a few megabytes, all at one revision.
+//
+// A reader may stop anywhere. To resume, it starts another Pager at the first one's Revision, with After of the last
+// key that it has handled.
+package pager
+
+import (
+	"context"
+	"iter"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/proto"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// Pages are large, because etcd counts all remaining keys for each. A request limits only the number of keys, so that
+// follows from the sizes in the page before. If the values grow suddenly, the page is dropped unread.
+const (
+	firstPageKeys   = 64
+	pageKeysMax     = 10_000
+	pageBytesWanted = 2 << 20
+	pageBytesMax    = 8 << 20
+	// pageShrinkage divides the number of keys after a failure.
+	pageShrinkage = 8
+)
+
+// Source is a connection with its limits.
+type Source struct {
+	KV               pb.KVClient
+	ResponseBytesMax int
+	// Timeout limits each request, unless it is 0.
+	Timeout time.Duration
+}
+
+// From returns a Source that behaves like the client's own Get within --command-timeout.
+func From(e *cli.Env, client *clientv3.Client) Source {
+	return Source{
+		KV: waitingKV{clientv3.RetryKVClient(client)}, ResponseBytesMax: e.ResponseBytesMax(), Timeout: e.CommandTimeout(),
+	}
+}
+
+// waitingKV waits for a connection, so that a long read survives a member's restart.
+type waitingKV struct{ pb.KVClient }
+
+func (w waitingKV) Range(ctx context.Context, r *pb.RangeRequest, o ...grpc.CallOption) (*pb.RangeResponse, error) {
+	return w.KVClient.Range(ctx, r, append(o, grpc.WaitForReady(true))...)
+}
+
+// Range says what to read. Key and End have the meaning that they have in a request.
+type Range struct {
+	Key, End []byte
+	// Revision 0 means the revision at which the first page is answered.
+	Revision int64
+	// Unpinned makes Revision 0 mean the latest state for each page, which no compaction can overtake.
+	Unpinned bool
+	KeysOnly bool
+}
+
+// Prefix returns the range of the keys that begin with a prefix, which may be empty.
+func Prefix(prefix string) Range {
+	if prefix == "" {
+		return Range{Key: []byte{0}, End: []byte{0}}
+	}
+	return Range{Key: []byte(prefix), End: []byte(clientv3.GetPrefixRangeEnd(prefix))}
+}
+
+// After returns the lowest key that sorts after a key.
+func After(key []byte) []byte { return slices.Concat(key, []byte{0}) }
+
+// Pager reads one range in the order of its keys. It keeps no page.
+type Pager struct {
+	source Source
+	rest   Range
+	limit  int64
+	total  int64
+	done   bool
+}
+
+// New returns a Pager that has not read anything yet.
+func New(source Source, keys Range) *Pager {
+	return &Pager{source: source, rest: keys, limit: firstPageKeys}
+}
+
+// Done reports whether the last page has been read.
+func (p *Pager) Done() bool { return p.done }
+
+// Revision returns the revision of the pages, once one has been read.
+func (p *Pager) Revision() int64 { return p.rest.Revision }
+
+// Total returns the number of keys in the range, once a page has been read.
+func (p *Pager) Total() int64 { return p.total }
+
+// All yields each remaining pair. An error comes last, with a nil pair. Leaving the loop drops the rest of the page.
+func (p *Pager) All(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
+	return func(yield func(*mvccpb.KeyValue, error) bool) {
+		for !p.done {
+			page, err := p.Next(ctx)
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			for _, pair := range page.Kvs {
+				if !yield(pair, nil) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Next reads a page, and must not be called once Done. Its errors are clientv3's, such as rpctypes.ErrCompacted. A call
+// after an error asks for fewer keys, since the page may have been too much for a slow link.
+func (p *Pager) Next(ctx context.Context) (*pb.RangeResponse, error) {
+	for {
+		page, err := p.request(ctx)
+		if err == nil {
+			p.advance(page)
+			return page, nil
+		}
+		divisible := p.limit > 1
+		p.limit = max(p.limit/pageShrinkage, 1)
+		if !divisible || !TooLarge(err) {
+			return nil, err
+		}
+	}
+}
+
+func (p *Pager) request(ctx context.Context) (*pb.RangeResponse, error) {
+	if p.source.Timeout != 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, p.source.Timeout)
+		defer cancel()
+	}
+	bytesMax := p.source.ResponseBytesMax
+	if p.limit > 1 {
+		bytesMax = min(bytesMax, pageBytesMax)
+	}
+	page, err := p.source.KV.Range(ctx, &pb.RangeRequest{
+		Key: p.rest.Key, RangeEnd: p.rest.End, Revision: p.rest.Revision, KeysOnly: p.rest.KeysOnly, Limit: p.limit,
+	}, grpc.MaxCallRecvMsgSize(bytesMax))
+	return page, clientv3.ContextError(ctx, err)
+}
+
+func (p *Pager) advance(page *pb.RangeResponse) {
+	if p.rest.Revision == 0 && !p.rest.Unpinned {
+		p.rest.Revision = page.Header.GetRevision()
+	}
+	p.total = max(p.total, page.Count)
+	keys := int64(len(page.Kvs))
+	if !page.More || keys == 0 {
+		p.done = true
+		return
+	}
+	fitting := keys * pageBytesWanted / int64(proto.Size(page))
+	p.limit = max(1, min(fitting, 2*keys, pageKeysMax))
+	p.rest.Key = After(page.Kvs[keys-1].Key)
+}
+
+// sizeRefusals are matched as text, because gRPC's limits and a member's memory have no error values. "Too large" alone
+// would also match a lease's TTL, and the HTTP/2 error of a connection to something that is no member.
+var sizeRefusals = []string{
+	"etcdserver: request is too large",
+	"etcdserver: too many operations",
+	"too large for this member",
+	"larger than max",
+}
+
+// TooLarge reports whether a read or a write has failed for its size, or for that of its response, so that a smaller
+// one could succeed.
+func TooLarge(err error) bool {
+	return err != nil && slices.ContainsFunc(sizeRefusals, func(s string) bool { return strings.Contains(err.Error(), s) })
+}
