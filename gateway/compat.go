@@ -43,12 +43,17 @@ func (f foreignRaft) ProposeTracked(ctx context.Context, r *pb.InternalRaftReque
 	return result, raftactor.Progress{}, err
 }
 
-func fullStore(s Store) upstream.FullStore {
+func fullStore(s Store, r Raft) upstream.FullStore {
 	return completeStore{s, optional[Housekeeping](s, absent{}), optional[QuotaNotes](s, absent{}),
 		optional[upstream.PrefixQuotas](s, absent{}), optional[upstream.Compactions](s, absent{}),
 		optional[upstream.ApplyCosts](s, absent{}), optional[upstream.Installs](s, absent{}),
-		optional[attachedKeys](s, upstream.ListedKeys(s.LeaseKeys))}
+		optional[attachedKeys](s, upstream.ListedKeys(s.LeaseKeys)), optional[upstream.Terms](s, currentTerm{r})}
 }
+
+// currentTerm stands in for a Store that does not tell its term.
+type currentTerm struct{ raft Raft }
+
+func (c currentTerm) AppliedTerm() proto.Term { return c.raft.Status().Term }
 
 // optional returns an actor as the interface I, if it implements that.
 func optional[I, A comparable](actor A, otherwise I) I {
@@ -70,6 +75,7 @@ type completeStore struct {
 	upstream.ApplyCosts
 	upstream.Installs
 	attachedKeys
+	upstream.Terms
 }
 
 // absent stands in for the optional interfaces that a Raft or Store lacks.

@@ -29,7 +29,7 @@ func TestCompat_EachOwnMethodIsUsed(t *testing.T) {
 	if _, _, err := raft.ProposeTracked(t.Context(), nil, nil); !errors.Is(err, io.ErrClosedPipe) {
 		t.Errorf("a write has passed by the wrapper's Propose: %v", err)
 	}
-	if !raft.Applying() || fullStore(compactingStore{}).Compacting() == nil {
+	if !raft.Applying() || fullStore(compactingStore{}, raft).Compacting() == nil {
 		t.Error("a default has replaced a method")
 	}
 }

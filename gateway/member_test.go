@@ -48,7 +48,7 @@ func spawnTestMember(t testing.TB, cfg Config, prepared <-chan struct{}) (*membe
 		Observe: func() member.Facts {
 			store := cfg.Store.State()
 			return member.Facts{Raft: cfg.Raft.Status(), Members: store.Membership, Applied: store.Applied,
-				DatabaseBlocked: fullStore(cfg.Store).FileStatus().Crowded()}
+				DatabaseBlocked: fullStore(cfg.Store, cfg.Raft).FileStatus().Crowded()}
 		},
 		// The member's read rounds bypass ReadIndex, whose calls the tests count and fail.
 		Confirm: func(context.Context) (proto.Index, error) {

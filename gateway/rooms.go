@@ -45,6 +45,9 @@ func (r storeRoom) State() State {
 	return out
 }
 
+// AppliedTerm implements upstream.FullStore.
+func (r storeRoom) AppliedTerm() proto.Term { return r.Client.State().Term }
+
 // Compacting implements upstream.FullStore.
 func (r storeRoom) Compacting() <-chan struct{} { return r.Client.State().Compacting() }
 

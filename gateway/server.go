@@ -238,7 +238,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.fillDefaults(); err != nil {
 		return nil, err
 	}
-	raft, store := fullRaft(cfg.Raft), fullStore(cfg.Store)
+	raft, store := fullRaft(cfg.Raft), fullStore(cfg.Store, cfg.Raft)
 	system, _ := cfg.Actors.(*actors.System)
 	admitter, err := admission.Start(admission.Config{System: system, Memory: cfg.Memory,
 		Bytes: cfg.AnswerBytesMax + cfg.ClientBytesMax, Descriptors: int64(descriptorLimit()), Registry: cfg.Registry,

@@ -16,9 +16,10 @@ import (
 	"troupe/storeactor"
 )
 
-// header makes a header at a revision.
+// header makes a header at a revision. As in etcd, its term is that of the last applied entry. Raft's own term rises as
+// soon as a member that was cut off hears the new leader, and Patroni would then take its old data for current.
 func (s *Server) header(revision proto.Revision) wire.Header {
-	return wire.Header{Cluster: s.cfg.Cluster, Member: s.cfg.Member, Revision: revision, Term: s.cfg.Raft.Status().Term}
+	return wire.Header{Cluster: s.cfg.Cluster, Member: s.cfg.Member, Revision: revision, Term: s.cfg.Store.AppliedTerm()}
 }
 
 // pbHeader is header for responses that are ordinary messages.

@@ -60,7 +60,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	}
 	limit, keys := cmp.Or(max(q.Limit, 0), math.MaxInt64), int64(rangeStreamKeysFirst)
 	sent, from := int64(0), []byte(nil)
-	var revision proto.Revision // the store's at the first chunk: clients watch from the one after it
+	var header wire.Header // that of the first chunk: clients watch from the revision after it
 	for {
 		var chunk storeactor.RangeChunk
 		out, err := s.readWhole(ctx, func() (_ *proto.Result, err error) {
@@ -73,11 +73,11 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 			return err
 		}
 		if from == nil {
-			revision, q.Revision = out.Header.Revision, int64(chunk.At)
+			header, q.Revision = out.Header, int64(chunk.At)
 		}
 		sent += chunk.Keys
 		if chunk.Next == nil || sent >= limit {
-			out.Header = s.header(revision)
+			out.Header = header
 			return s.sendLast(stream, q, out, chunk.Next, sent)
 		}
 		from = chunk.Next

@@ -147,14 +147,9 @@ func (s *stream) send(m any) error {
 		s.recordMessage(nil, &usage.Counts{SentBytes: int64(protobuf.Size(m))})
 	}
 	err := wire.Send(s.ServerStream, m)
-	s.countSent(1, err)
-	return err
-}
-
-// countSent counts messages that were sent together, and their failure.
-func (s *stream) countSent(messages int, err error) {
-	s.counters.Sent.Add(float64(messages))
+	s.counters.Sent.Inc()
 	if err != nil && s.ctx.Err() == nil {
 		s.server.cfg.Recorder.StreamFailures.WithLabelValues("send", s.api).Inc()
 	}
+	return err
 }

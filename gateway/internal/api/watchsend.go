@@ -3,7 +3,6 @@ package api
 import (
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/upstream"
-	"troupe/gateway/internal/usage"
 	"troupe/gateway/internal/wire"
 	"troupe/proto"
 )
@@ -13,7 +12,6 @@ type watchSender struct {
 	stream   *stream
 	reserver admission.Reserver
 	backlog  wire.Backlog
-	series   *wire.Series // nil if each response must be sent by itself
 	// pinned is the reservation of events that are sent in several steps.
 	pinned *admission.Reservation
 	// frame and out serve the whole stream: a response is encoded when it has been sent.
@@ -26,7 +24,6 @@ func (s *Server) newWatchSender(stream *stream) *watchSender {
 		stream:   stream,
 		reserver: s.cfg.Admission.Reserver(stream.ctx, admission.Watch),
 		backlog:  wire.NewBacklog(),
-		series:   s.cfg.Codec.Series(stream.ServerStream),
 	}
 }
 
@@ -41,12 +38,9 @@ func (w *watchSender) send(frame upstream.WatchFrame) (err error) {
 	if frame.Pinned > 0 {
 		w.pin(frame.Pinned)
 	}
-	switch {
-	case len(frame.Boundaries) == 0:
+	if len(frame.Boundaries) == 0 {
 		err = w.sendOne(frame.Revision, frame.Events)
-	case w.series != nil:
-		err = w.sendSeries()
-	default:
+	} else {
 		err = w.sendEach()
 	}
 	if !frame.Fragment {
@@ -69,32 +63,16 @@ func (w *watchSender) pin(bytes int) {
 	}
 }
 
-func (w *watchSender) prepare(revision proto.Revision, events [][]byte) {
-	w.out = wire.Response{Header: w.stream.server.header(revision), Frame: &w.frame, Body: proto.Body{Pieces: events}}
-}
-
 func (w *watchSender) sendOne(revision proto.Revision, events [][]byte) error {
-	w.prepare(revision, events)
+	w.out = wire.Response{Header: w.stream.server.header(revision), Frame: &w.frame, Body: proto.Body{Pieces: events}}
 	w.out.Reservation = w.backlog.Take(&w.reserver, w.out.Len())
 	err := w.stream.send(&w.out)
 	w.pinned.Progress()
 	return err
 }
 
-// sendSeries sends the frame's responses in one write.
-func (w *watchSender) sendSeries() error {
-	w.prepare(w.frame.Revision, w.frame.Events)
-	key := w.out.EventKey()
-	w.series.Encode(&w.out)
-	bytes := w.out.Len()
-	w.stream.recordMessage(key, &usage.Counts{SentBytes: int64(bytes)})
-	w.out.Reservation = w.backlog.Take(&w.reserver, bytes)
-	err := w.series.Send(&w.out)
-	w.stream.countSent(len(w.frame.Boundaries), err)
-	return err
-}
-
-// sendEach sends the frame's responses one by one.
+// sendEach sends the frame's responses one by one, so that each begins an HTTP/2 frame, as with etcd. One write for all
+// would be cheaper, but Erlang's eetcd decodes only one message for each HTTP/2 frame, and would fall behind for good.
 func (w *watchSender) sendEach() error {
 	w.pin(w.frame.Boundaries[len(w.frame.Boundaries)-1].End)
 	for revision, events := range wire.Responses(&w.frame) {

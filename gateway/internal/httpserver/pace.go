@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"io"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -44,11 +45,14 @@ type pacedWriter struct {
 func (w *pacedWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }
 
 // Write implements io.Writer.
-func (w *pacedWriter) Write(p []byte) (written int, err error) {
+func (w *pacedWriter) Write(p []byte) (int, error) { return w.writeTo(w.ResponseWriter, p) }
+
+// writeTo writes to the response, or to its connection.
+func (w *pacedWriter) writeTo(to io.Writer, p []byte) (written int, err error) {
 	defer w.suspend()
 	for {
 		w.extend()
-		n, err := w.ResponseWriter.Write(p[written:min(written+pacedWriteBytes, len(p))])
+		n, err := to.Write(p[written:min(written+pacedWriteBytes, len(p))])
 		written += n
 		if err != nil || written == len(p) {
 			return written, err

@@ -37,7 +37,7 @@ type call struct {
 	// reader is the goroutine that reads a stream of requests.
 	reader  sync.WaitGroup
 	watches watches
-	// chunks is nil unless the response is a stream over HTTP/1.1.
+	// chunks is nil unless the response goes over HTTP/1.1.
 	chunks *httpserver.Chunks
 	// sending is the reservation of the response that is being written.
 	sending atomic.Pointer[admission.Reservation]
@@ -77,7 +77,7 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 		runtime.HTTPError(ctx, mux, format, w, r, &runtime.HTTPStatusError{HTTPStatus: httpStatus(err), Err: err})
 		return
 	}
-	_ = s.reply.writeTo(w) // it fails if the client has gone
+	_ = s.reply.writeTo(c.whole(w)) // it fails if the client has gone
 }
 
 // readRequests returns the encoded requests. A single one is read at once.

@@ -120,8 +120,8 @@ func (h *Handler) servePlain(w http.ResponseWriter, r *http.Request, c *call) {
 	}
 	if c.route.ServerStreams {
 		httpserver.Streaming(w)
-		c.chunks = httpserver.ChunksOf(w, r)
 	}
+	c.chunks = httpserver.ChunksOf(w, r)
 	h.mux.ServeHTTP(stepWriter{w, c, r.ProtoMajor == 1}, r)
 	switch client := conn.Of(c.ctx); {
 	case c.body.complete.Load():

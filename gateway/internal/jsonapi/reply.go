@@ -109,11 +109,11 @@ func (r *reply) writeTo(w io.Writer) error {
 		return r.writePieces(w, r.encoded, "\n")
 	}
 	// The length goes first. The text is made twice, so that it is never held for a slow client.
-	var length byteCounter
+	length := byteCounter{reservation: r.reservation}
 	if err := r.writePieces(&length, r.unread(), framed.lineEnd()); err != nil {
 		return err
 	}
-	return framed.writeMessage(int(length), func(to io.Writer) error {
+	return framed.writeMessage(length.bytes, func(to io.Writer) error {
 		return r.writePieces(to, r.encoded, framed.lineEnd())
 	})
 }
@@ -140,11 +140,16 @@ func (r *reply) writePieces(w io.Writer, from *mem.Reader, lineEnd string) error
 	return p.flush()
 }
 
-type byteCounter int
+// byteCounter measures a text. That counts as progress, or the client of a very large one would seem to have stalled.
+type byteCounter struct {
+	bytes       int
+	reservation *admission.Reservation
+}
 
 // Write implements io.Writer.
 func (c *byteCounter) Write(p []byte) (int, error) {
-	*c += byteCounter(len(p))
+	c.bytes += len(p)
+	c.reservation.Progress()
 	return len(p), nil
 }
 

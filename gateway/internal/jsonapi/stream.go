@@ -91,11 +91,7 @@ func (s *stream) write(out *reply) error {
 		return statusOf(c.ctx)
 	}
 	s.start()
-	var to io.Writer = s.w
-	if c.chunks != nil {
-		to = chunkWriter{s.w, c}
-	}
-	if out.writeTo(to) != nil || http.NewResponseController(s.w).Flush() != nil {
+	if out.writeTo(c.whole(s.w)) != nil || http.NewResponseController(s.w).Flush() != nil {
 		c.end(errClientGone)
 		return errClientGone
 	}
@@ -105,13 +101,22 @@ func (s *stream) write(out *reply) error {
 	return nil
 }
 
-// chunkWriter is the messageWriter of a stream over HTTP/1.1.
+// whole returns a writer that keeps each response in one piece, if the protocol has such pieces.
+func (c *call) whole(w http.ResponseWriter) io.Writer {
+	if c.chunks == nil {
+		return w
+	}
+	return chunkWriter{w, c}
+}
+
+// chunkWriter is the messageWriter of HTTP/1.1. It also serves calls that are no stream: Perl's Net::Etcd takes one
+// chunk for the whole response. A Content-Length would not help, since its HTTP library divides such a body at will.
 type chunkWriter struct {
 	response http.ResponseWriter
 	call     *call
 }
 
-// Write sends one line. net/http makes one chunk of what is written in one step.
+// Write sends one response. net/http makes one chunk of what is written in one step.
 func (w chunkWriter) Write(line []byte) (int, error) {
 	if len(line) <= writeBytes {
 		return w.response.Write(line)

@@ -43,7 +43,11 @@ type FullStore interface {
 	Compactions
 	ApplyCosts
 	Installs
+	Terms
 }
+
+// Terms tells the term of the last entry that the published state holds.
+type Terms interface{ AppliedTerm() proto.Term }
 
 // Installs reports whether reads wait for the install of a snapshot.
 type Installs interface{ ReadsWait() bool }

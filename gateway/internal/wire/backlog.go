@@ -12,8 +12,7 @@ const backlogBytesMax = 4 << 10
 // Backlog keeps the events of a lagging watch stream out of gRPC.
 //
 // gRPC queues 64 KiB for each stream whose client does not read. Small responses are copied there, and have no
-// reservation, so 2,000 such streams would hold 180 MiB that nobody counts. In the rings, all streams share the events,
-// and those that wait are later sent in one write.
+// reservation, so 2,000 such streams would hold 180 MiB that nobody counts. In the rings, all streams share the events.
 type Backlog struct {
 	bytes   int // copied since the last wait
 	written chan struct{}

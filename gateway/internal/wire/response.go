@@ -163,16 +163,10 @@ func (h Header) RangePrefix(more bool, count int64) []byte {
 // queued just after its stream was reset; it cancels the stream's context before that.
 func Send(stream grpc.ServerStream, m any) error {
 	err := stream.SendMsg(m)
-	if a, ok := m.(*Response); ok {
-		a.releaseIfEnded(stream, err)
-	}
-	return err
-}
-
-func (a *Response) releaseIfEnded(stream grpc.ServerStream, sendErr error) {
-	if a.Reservation != nil && (sendErr != nil || stream.Context().Err() != nil) {
+	if a, ok := m.(*Response); ok && a.Reservation != nil && (err != nil || stream.Context().Err() != nil) {
 		a.Reservation.Release()
 	}
+	return err
 }
 
 // KeyCount looks for the count in the encoded response to a request: that of a range, or of the deleted keys. It looks

@@ -41,9 +41,10 @@ var (
 	observeMethod = method{"/v3electionpb.Election/Observe", "/v3/election/observe"}
 
 	plainGRPC     = overGRPC("grpc")
+	dataFrames    = transport{"data", openDataFrames}
 	chunks        = transport{"chunks", openChunks}
 	frames        = transport{"frames", openFrames}
-	allTransports = []transport{plainGRPC, overGRPC("gzip", grpc.UseCompressor(gzip.Name)), chunks, frames}
+	allTransports = []transport{plainGRPC, dataFrames, overGRPC("gzip", grpc.UseCompressor(gzip.Name)), chunks, frames}
 )
 
 func overGRPC(name string, options ...grpc.CallOption) transport {
@@ -64,7 +65,8 @@ type socket struct {
 	from *bufio.Reader
 }
 
-func dial(t *testing.T, s *harness.Server, request string) *socket {
+// connect offers those protocols under TLS.
+func connect(t *testing.T, s *harness.Server, protocols ...string) net.Conn {
 	_, address, _ := strings.Cut(s.URL, "://")
 	conn, err := net.Dial("tcp", address)
 	must(t, err)
@@ -72,10 +74,16 @@ func dial(t *testing.T, s *harness.Server, request string) *socket {
 	if s.TLS != nil {
 		config := s.TLS.Clone()
 		config.ServerName, _, _ = net.SplitHostPort(address)
+		config.NextProtos = protocols
 		conn = tls.Client(conn, config)
 	}
 	must(t, conn.SetDeadline(time.Now().Add(patience)))
-	_, err = io.WriteString(conn, request)
+	return conn
+}
+
+func dial(t *testing.T, s *harness.Server, request string) *socket {
+	conn := connect(t, s)
+	_, err := io.WriteString(conn, request)
 	must(t, err)
 	c := &socket{conn, t, bufio.NewReader(conn)}
 	if status := c.line(); !strings.Contains(status, " 200 ") && !strings.Contains(status, " 101 ") {
@@ -127,11 +135,15 @@ func openChunks(t *testing.T, s *harness.Server, m method, request proto.Message
 func (c *socket) receiveChunk(into proto.Message) {
 	var chunk []byte
 	for len(chunk) == 0 {
-		size, err := strconv.ParseUint(c.line(), 16, 32)
-		must(c.t, err)
-		chunk = bytes.TrimSpace(c.take(size + 2))
+		chunk = c.chunk()
 	}
 	decode(c.t, chunk, into)
+}
+
+func (c *socket) chunk() []byte {
+	size, err := strconv.ParseUint(c.line(), 16, 32)
+	must(c.t, err)
+	return bytes.TrimSpace(c.take(size + 2))
 }
 
 // The first bytes of websocket frames that are not fragments.

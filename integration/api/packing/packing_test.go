@@ -91,7 +91,7 @@ func TestLargeEvent_IsOneChunkOrFrame(t *testing.T) { onEach(t, allTransports, l
 func TestLargeEvent_IsOneChunkOrFrameUnderTLS(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{CA: testpki.NewCA("packing")})
-	for _, via := range []transport{chunks, frames} {
+	for _, via := range []transport{dataFrames, chunks, frames} {
 		t.Run(via.name, func(t *testing.T) { largeEvents(t, s, via) })
 	}
 }

@@ -1,0 +1,34 @@
+package wire
+
+import (
+	"iter"
+
+	"troupe/gateway/internal/upstream"
+	"troupe/proto"
+)
+
+// Responses lists the revision and the events of each response in a frame that has boundaries. The list of pieces is
+// valid until the next response.
+func Responses(f *upstream.WatchFrame) iter.Seq2[proto.Revision, [][]byte] {
+	return func(yield func(proto.Revision, [][]byte) bool) {
+		var events [][]byte
+		var piece []byte
+		rest := f.Events
+		at := 0
+		for _, boundary := range f.Boundaries {
+			events = events[:0]
+			for at < boundary.End {
+				if len(piece) == 0 {
+					piece, rest = rest[0], rest[1:]
+				}
+				n := min(len(piece), boundary.End-at)
+				events = append(events, piece[:n:n])
+				piece = piece[n:]
+				at += n
+			}
+			if !yield(boundary.Revision, events) {
+				return
+			}
+		}
+	}
+}
