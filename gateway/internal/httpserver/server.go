@@ -48,7 +48,7 @@ func (f *Factory) New(handler http.Handler) *http.Server {
 		BaseContext: func(net.Listener) context.Context { return f.Lifetime },
 		ConnContext: func(ctx context.Context, c net.Conn) context.Context {
 			// For conn.Of. There is no AuthInfo, because a JSON call must not take its user from a certificate.
-			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr()})
+			return peer.NewContext(ctx, &peer.Peer{Addr: c.RemoteAddr(), LocalAddr: c.LocalAddr()})
 		},
 		Protocols: &protocols,
 		HTTP2: &http.HTTP2Config{MaxConcurrentStreams: int(min(f.StreamsMax, math.MaxInt32)),

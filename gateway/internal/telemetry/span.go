@@ -2,6 +2,7 @@ package telemetry
 
 import (
 	"context"
+	"net/netip"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"google.golang.org/genproto/googleapis/rpc/code"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/peer"
 	"google.golang.org/grpc/status"
 	protobuf "google.golang.org/protobuf/proto"
 )
@@ -85,8 +87,24 @@ func (t *tracer) begin(call context.Context, method string, at time.Time) trace.
 	if span.IsRecording() {
 		span.SetAttributes(attribute.String("rpc.system.name", "grpc"), attribute.String("rpc.method", name),
 			text("troupe.remote", RemoteOf(call)))
+		span.SetAttributes(serverOf(call)...)
 	}
 	return span
+}
+
+// serverOf names the member by the address at which the call has arrived. A unix socket has no port.
+func serverOf(call context.Context) []attribute.KeyValue {
+	p, ok := peer.FromContext(call)
+	if !ok || p.LocalAddr == nil {
+		return nil
+	}
+	local, err := netip.ParseAddrPort(p.LocalAddr.String())
+	if err != nil {
+		return []attribute.KeyValue{text("server.address", p.LocalAddr.String())}
+	}
+	return []attribute.KeyValue{
+		text("server.address", local.Addr().String()), attribute.Int("server.port", int(local.Port())),
+	}
 }
 
 // endSpan marks only the server's own failures as errors, as OpenTelemetry's conventions for gRPC ask.

@@ -147,6 +147,7 @@ func checkSpan(t *testing.T, kind harness.Kind) {
 	s := harness.Start(t, o)
 	harness.Serves(t, s) // these calls are not sampled
 	span := tracedPut(t, c, s)
+	expectMember(t, span, s)
 	for name, want := range map[string]string{
 		"service.name": "etcd", "service.instance.id": "m1",
 		"rpc.system.name": "grpc", "rpc.method": "etcdserverpb.KV/Put", "rpc.response.status_code": "OK",
@@ -154,6 +155,15 @@ func checkSpan(t *testing.T, kind harness.Kind) {
 		if got := valueOf(span, name).GetStringValue(); got != want {
 			t.Errorf("%s is %q, want %q", name, got, want)
 		}
+	}
+}
+
+func expectMember(t *testing.T, span *tracepb.Span, s *harness.Server) {
+	t.Helper()
+	address := valueOf(span, "server.address").GetStringValue()
+	port := valueOf(span, "server.port").GetIntValue()
+	if fmt.Sprint(address, ":", port) != s.Endpoint() {
+		t.Errorf("the span names %q and port %d, want %s", address, port, s.Endpoint())
 	}
 }
 
@@ -202,6 +212,7 @@ func TestSpans_CoverEachKindOfCallWithoutSecrets(t *testing.T) {
 		"Auth/UserAdd": "", "Auth/Authenticate": "", "Watch/Watch": "",
 	} {
 		span := c.take(t, "etcdserverpb."+name)
+		expectMember(t, span, s)
 		described := valueOf(span, "troupe.request").GetStringValue()
 		if strings.Contains(span.String(), "secret") || !strings.Contains(described, request) {
 			t.Error(span)
