@@ -219,15 +219,15 @@ func TestRetired_IsBounded(t *testing.T) {
 	c, m, step := steppedRoom(t, nil)
 	m.revision, m.compacted = 100, 50
 	s := mustOpen(t, c)
-	for i := range retiredIDsMax + 10 {
+	for i := range retiredIDsMax + delayedMax + 10 {
 		create := createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k"), StartRevision: 2, WatchId: int64(i + 1)})
 		if err := s.tryRequest(create); err != nil {
 			t.Fatal(err)
 		}
 		drain(t, step, s, 0)
 	}
-	if len(s.retired) != retiredIDsMax || len(s.watches) != 0 {
-		t.Fatalf("%d ids remembered, %d watches", len(s.retired), len(s.watches))
+	if len(s.retired) != retiredIDsMax || len(s.delayed) != 10 || len(s.watches) != 0 {
+		t.Fatalf("%d ids remembered, %d delayed, %d watches", len(s.retired), len(s.delayed), len(s.watches))
 	}
 }
 

@@ -130,6 +130,10 @@ const (
 	// retiredIDsMax is how many ids of watches cancelled by compaction a stream remembers, so that a client that cancels
 	// such a watch gets the answer etcd gives.
 	retiredIDsMax = 1024
+	// compactedDelay is the interval at which etcd finds watches that began at a compacted revision. delayedMax is how
+	// many of one stream wait for that; with more, they are all answered at once.
+	compactedDelay = 100 * time.Millisecond
+	delayedMax     = 1024
 
 	// catchupRetryDelay is the pause before history is read again when it could not be read.
 	catchupRetryDelay = 10 * time.Millisecond

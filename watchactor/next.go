@@ -132,7 +132,7 @@ func (s *Stream) step(p *pull) bool {
 		s.sendFragment(p)
 	case len(s.control) > 0:
 		s.send(p, shift(&s.control))
-	case s.closing && len(s.watches) == 0:
+	case s.closing && len(s.watches) == 0 && len(s.delayed) == 0:
 		s.fail(io.EOF)
 	case s.catchup.turn:
 		s.catchUp(p)

@@ -122,6 +122,7 @@ func (s *Stream) reportProgress(at proto.Revision) {
 	if s.startsAfter(at) {
 		s.release(p.wanted, 0)
 	} else {
+		s.reportDelayed()
 		for range p.wanted {
 			s.answer(Frame{WatchID: watchIDNone, HeaderRevision: at})
 		}

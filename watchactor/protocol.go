@@ -145,6 +145,11 @@ type suspensionDue struct{}
 
 func (suspensionDue) streamMessage() {}
 
+// compactionsDue is the timer of a stream with watches that began at a compacted revision.
+type compactionsDue struct{}
+
+func (compactionsDue) streamMessage() {}
+
 func (request) streamMessage()     {}
 func (progressDue) streamMessage() {}
 func (stallDue) streamMessage()    {}

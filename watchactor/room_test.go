@@ -106,6 +106,10 @@ func (r *room) run(d *datadriven.TestData) string {
 		return r.open(number(r.t, d, "stream"))
 	case "close":
 		r.streams[number(r.t, d, "stream")].Close()
+	case "close-send":
+		if err := r.streams[number(r.t, d, "stream")].CloseSend(context.Background()); err != nil {
+			r.t.Fatal(err)
+		}
 	case "create", "cancel", "progress":
 		return r.request(d)
 	case "sleep":
@@ -113,8 +117,11 @@ func (r *room) run(d *datadriven.TestData) string {
 	case "wake":
 		delete(r.unread, number(r.t, d, "stream"))
 	case "wait":
-		seconds := number(r.t, d, "seconds")
-		r.clock.Advance(time.Duration(seconds) * time.Second)
+		name, unit := "seconds", time.Second
+		if d.HasArg("ms") {
+			name, unit = "ms", time.Millisecond
+		}
+		r.clock.Advance(time.Duration(number(r.t, d, name)) * unit)
 	case "lost":
 		r.client.Lost(r.model.revision)
 	case "break":

@@ -32,7 +32,8 @@ type Stream struct {
 	watches map[int64]*watch
 	nextID  int64
 	retired []int64 // ids of watches cancelled by compaction
-	closing bool    // no more requests come, and the stream ends with its last watch
+	delayed []delayedCompaction
+	closing bool // no more requests come, and the stream ends with its last watch
 
 	requests     int           // that are unhandled, or whose answer is unread
 	requestBytes int           // of those that are unhandled
@@ -192,6 +193,8 @@ func (a streamActor) Handle(_ actors.Self[streamMessage], batch []streamMessage)
 			s.checkStall()
 		case suspensionDue:
 			s.expireSuspensions()
+		case compactionsDue:
+			s.reportDelayed()
 		case recheck: // done above and below
 		default:
 			actors.Must(false, "stream %d got a message of unknown kind %T", s.id, m)

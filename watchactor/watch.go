@@ -110,7 +110,7 @@ func (s *Stream) create(r *etcdserverpb.WatchCreateRequest, refusal string) {
 		sent = w.start - 1
 	}
 	if sent+1 < compacted {
-		s.reportCompacted(w.id, compacted)
+		s.reportCompactedLater(w.id, compacted)
 		return
 	}
 	w.cursor = s.reader.NewCursor(w, int64(sent))
@@ -122,7 +122,9 @@ func (s *Stream) create(r *etcdserverpb.WatchCreateRequest, refusal string) {
 	}
 }
 
-func (s *Stream) used(id int64) bool { return s.watches[id] != nil || slices.Contains(s.retired, id) }
+func (s *Stream) used(id int64) bool {
+	return s.watches[id] != nil || slices.Contains(s.retired, id) || s.delayedIndex(id) >= 0
+}
 
 // freeID returns the next id, counting from 0 and skipping those in use.
 func (s *Stream) freeID() int64 {
@@ -139,6 +141,8 @@ func (s *Stream) cancel(id int64) bool {
 		s.remove(w)
 	} else if i := slices.Index(s.retired, id); i >= 0 {
 		s.retired = slices.Delete(s.retired, i, i+1)
+	} else if i := s.delayedIndex(id); i >= 0 {
+		s.delayed = slices.Delete(s.delayed, i, i+1)
 	} else {
 		return false
 	}

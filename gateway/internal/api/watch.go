@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -41,6 +42,7 @@ func (s *Server) watch(stream *stream) error {
 	for {
 		frame, err := watches.NextWith(stream.ctx, &sender.reserver)
 		if errors.Is(err, io.EOF) {
+			linger(stream)
 			return nil
 		}
 		if err != nil {
@@ -54,6 +56,21 @@ func (s *Server) watch(stream *stream) error {
 		if err := sender.send(frame); err != nil {
 			return watchEnd(stream.ctx, err)
 		}
+	}
+}
+
+// lingerTime gives a client the time to reset a finished watch stream itself.
+const lingerTime = 2 * time.Second
+
+// linger delays the end of a gRPC stream whose client has closed its side and has no watch left. etcd never ends such a
+// stream. Erlang's eetcd resets it after the last response, and an earlier end leaves a stray message to its caller.
+func linger(stream *stream) {
+	if wire.IsJSON(stream.ServerStream) {
+		return
+	}
+	select {
+	case <-time.After(lingerTime):
+	case <-stream.ctx.Done():
 	}
 }
 
