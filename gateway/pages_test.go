@@ -201,7 +201,8 @@ func TestPages_MetricsHaveEtcdsNames(t *testing.T) {
 		}
 	}
 	// etcd 3.7.3 has 45 methods with 17 codes from the start; those of Lock and Election appear there with the first call.
-	if n := strings.Count(body, "\ngrpc_server_handled_total{"); n != (45+7)*17 {
+	// Times is troupe's own.
+	if n := strings.Count(body, "\ngrpc_server_handled_total{"); n != (45+7+1)*17 {
 		t.Errorf("%d pairs of method and code", n)
 	}
 }

@@ -150,6 +150,8 @@ type Config struct {
 	Tracing Tracing
 	// Queues returns, by name, how many calls wait elsewhere than in a mailbox. It must not wait, and may be nil.
 	Queues func() map[string]int64
+	// RevisionTimes returns the notes of the Times service. It must not wait, and may be nil.
+	RevisionTimes func() []*proto.RevisionNote
 	// LogLevel is shown on the debug pages and changed there; nil: neither.
 	LogLevel LogLevel
 	// Archive is the continuous backup, or nil.
@@ -297,7 +299,7 @@ func (s *Server) setUpAPI() {
 		LearnerByDefault: cfg.LearnerByDefault, ReadOnlyLearner: cfg.ReadOnlyLearner,
 		StopServingOnDefragment: cfg.StopServingOnDefragment, RequestBytesMax: cfg.RequestBytesMax,
 		TxnOpsMax: cfg.TxnOpsMax, QuotaBytes: cfg.QuotaBytes, SlowRequest: cfg.SlowRequest, Codec: s.codec,
-		PeerVersions: cfg.PeerVersions})
+		PeerVersions: cfg.PeerVersions, RevisionTimes: cfg.RevisionTimes})
 	pace := grpc.InTapHandle(conn.PaceArrivals())
 	s.grpc = grpc.NewServer(append(s.options(), pace)...)
 	s.api.Register(s.grpc)

@@ -43,7 +43,7 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: config.ReadOnly(c.Learner),
 		Peers: t.peers, PeerVersions: t.peerVersions().Poll, Reporter: localMember{t}, Archive: archive,
 		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
-		LeaderHasSpace: space.Available, CannotDialLeader: t.cannotDialLeader,
+		LeaderHasSpace: space.Available, CannotDialLeader: t.cannotDialLeader, RevisionTimes: t.Care.RevisionTimes,
 		// A member that joins does not know the voters yet.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing" ||
 			c.InitialClusterState == config.StateAuto && !t.votes(),

@@ -4,6 +4,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/proto"
 	"troupe/storeactor"
 )
 
@@ -11,7 +12,8 @@ import (
 // by a member that sends all others away.
 func isLocal(in protobuf.Message) bool {
 	switch r := in.(type) {
-	case *pb.StatusRequest, *pb.HashKVRequest, *pb.HashRequest, *pb.DefragmentRequest, *pb.MoveLeaderRequest:
+	case *pb.StatusRequest, *pb.HashKVRequest, *pb.HashRequest, *pb.DefragmentRequest, *pb.MoveLeaderRequest,
+		*proto.RevisionTimesRequest:
 		return true
 	case *pb.RangeRequest:
 		return r.Serializable

@@ -45,6 +45,8 @@ type Config struct {
 	Watching func(ctx context.Context, number uint64) (ended func())
 	Crowded  func()
 
+	RevisionTimes func() []*proto.RevisionNote
+
 	// HasAuth says that the guard can identify callers.
 	HasAuth bool
 
@@ -134,6 +136,8 @@ func (s *Server) addServices(limits *admission.Limits) {
 	unary(maintenance, "MoveLeader", s.moveLeader)
 	unary(maintenance, "Downgrade", s.downgrade)
 	serverStream(maintenance, "Snapshot", apiSnapshot, s.snapshot)
+
+	unary(service{s, "troupe.times.v1.Times", &limits.Requests}, "Revisions", s.revisionTimes)
 
 	c := &concurrency.Service{Handlers: s, Guard: s.cfg.Guard, Lifetime: s.cfg.State.StreamLifetime, Log: s.cfg.Log,
 		EndWhenBehind: s.endWhenBehind}

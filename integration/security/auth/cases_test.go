@@ -146,6 +146,7 @@ var rpcCases = []rpcCase{
 	row(anyone, "Health/Check", `{}`),
 	row(anyone, "Health/List", `{}`),
 	row(anyone, "Health/Watch", `{}`),
+	row(anyUser, "Times/Revisions", `{}`).unlikeEtcd(troupeOnly),
 	row(rootOnly, "Introspect/Get", `{}`).unlikeEtcd(troupeOnly),
 	row(rootOnly, "Introspect/Keyspace", `{}`).unlikeEtcd(troupeOnly),
 	row(rootOnly, "Introspect/Watch", `{}`).unlikeEtcd(troupeOnly),

@@ -31,6 +31,8 @@ var additional = map[string]string{
 	`etcd_server_healthchecks_total{name="space"`: "only troupe has this check",
 	"go_*":                           "follows the version of Go",
 	`grpc_server_*{grpc_service="v3`: "etcd shows the methods of Lock and Election from their first call on",
+
+	`grpc_server_*{grpc_service="troupe.`: "only troupe has these services",
 }
 
 // positive is what both count, each in its own way, and what must have moved.

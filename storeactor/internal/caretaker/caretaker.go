@@ -38,6 +38,8 @@ type CareConfig struct {
 	Proposer Proposer
 	// LeaderTerm is the term in which this member leads and may compact; 0: it does not.
 	LeaderTerm func() proto.Term
+	// ReadIndex asks for the index of a linearizable read, and answers like the Proposer. With nil no times are noted.
+	ReadIndex func(answer actors.Reply[proto.Index]) error
 	// Metrics is where the metrics are registered; nil: nowhere.
 	Metrics prometheus.Registerer
 	Logger  zerolog.Logger
@@ -53,7 +55,10 @@ type Proposer interface {
 }
 
 // Caretaker is the running caretaker.
-type Caretaker struct{ ref actors.Ref[careMessage] }
+type Caretaker struct {
+	ref   actors.Ref[careMessage]
+	times *timeRecorder
+}
 
 // CaredStore is the store as the caretaker sees it. Only Checksum may wait.
 type CaredStore struct {
@@ -77,6 +82,7 @@ func Spawn(sys *actors.System, cfg CareConfig, store CaredStore) (*Caretaker, er
 		compactor: newAutoCompactor(cfg.Retention, store.State().Revision),
 		marking:   markJobs{startRevision: store.State().Revision},
 		quota:     &quotaWatch{quota: cfg.QuotaBytes, heal: cfg.AutoDisarm},
+		times:     newTimeRecorder(sys.Clock()),
 	}
 	if cfg.DefragPercent > 0 {
 		actor.planner = newDefragPlanner(cfg.DefragPercent, cfg.QuotaBytes, actor.defragFacts())
@@ -90,7 +96,7 @@ func Spawn(sys *actors.System, cfg CareConfig, store CaredStore) (*Caretaker, er
 	if err != nil {
 		return nil, fmt.Errorf("spawn the caretaker: %w", err)
 	}
-	return &Caretaker{ref}, nil
+	return &Caretaker{ref, actor.times}, nil
 }
 
 // sayQuota writes etcd's line about the quota, and gives the one in force.
@@ -150,6 +156,7 @@ type caretaker struct {
 	left      proto.RequestID // the alarm of which was said that it stays
 
 	planner *defragPlanner // nil if it is off
+	times   *timeRecorder
 }
 
 // Start implements actors.Behavior.
@@ -183,9 +190,12 @@ func (c *caretaker) Handle(self actors.Self[careMessage], batch []careMessage) {
 			c.saveMarks(self)
 			c.watch(self)
 			c.defragment(self)
+			c.noteTime(self)
 			c.wait(self)
 		case autoCompacted:
 			c.compacted(self, m.err)
+		case indexConfirmed:
+			c.confirmed(m)
 		case marksStored:
 			c.takeMarks(m)
 		case quotaTried:

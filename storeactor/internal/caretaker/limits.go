@@ -56,8 +56,16 @@ const (
 	defragPauseMin = time.Minute
 	defragPauseMax = time.Hour
 
+	// recentTimesMax notes of the timeline cover an hour of constant writes. Of older ones, one is kept for each
+	// oldTimesInterval, and oldTimesMax of those cover a day. Together they take 120 kB, and about 80 kB in a response.
+	recentTimesMax   = 3600
+	oldTimesInterval = time.Minute
+	oldTimesMax      = 1440
+	// clockStepMax is how far the wall clock may run ahead of the monotonic one between two looks.
+	clockStepMax = time.Second
+
 	// caretakerMessagesMax bounds its mailbox: its own timer and an answer to each thing that it has asked for,
-	// of which there are four.
+	// of which there are five.
 	caretakerMessagesMax = 64
 	caretakerBytesMax    = 64 << 10
 )
