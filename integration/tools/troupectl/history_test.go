@@ -32,11 +32,29 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	lists("a --prefix --deletions", "6 DELETE a 6 DELETE ab", "^$")
 	lists("z --keys-only", "5 PUT z 7 PUT z", "^$")
 	lists("z --rev 6 -w json", `{"revision":7,"operation":"PUT","key":"eg==","value":"NQ=="}`, "^$")
+	const summary = "REVISION OPERATION CHANGES KEY "
+	lists("a --from-key --summary", summary+"7 changed 2 z 6 deleted 3 a 6 deleted 2 ab", "^$")
+	lists("ab --from-key --summary --deletions --diff", summary+"6 deleted 2 ab @@ -1 +0,0 @@ -2", "^$")
+	lists("z --summary -w json", `{"revision":7,"operation":"PUT","key":"eg==","kind":"changed","changes":2}`, "^$")
+	lists("z --since 1h --times=false", "5 PUT z = 4 7 PUT z = 5", "older changes may be listed too")
+	if kind != harness.Troupe {
+		lists("z --since 1ms -w json --keys-only",
+			`{"revision":5,"operation":"PUT","key":"eg=="} {"revision":7,"operation":"PUT","key":"eg=="}`, "only troupe 0.10")
+		matches(t, c.ok(t, "history", "z", "--times"), `7 +unknown +PUT`)
+	}
 	c.ok(t, "compact", "5")
+	lists("a --summary", summary+"6 deleted 1 a", "before revision 5 is compacted.*backup log")
 	lists("a --from-key", "3 PUT ab = 2 4 PUT a = 3 5 PUT z = 4 6 DELETE a 6 DELETE ab 7 PUT z = 5", "at revision 5:")
 	c.ok(t, "compact", "7")
 	lists("a", "", "(?s)compacted at revision 7.*No stored change")
 	lists("z", "7 PUT z = 5", "compacted at revision 7")
 	c.fails(t, "in the future", "history", "a", "--rev=9")
 	c.fails(t, "the key is empty", "history", "")
+	c.fails(t, "is not a time", "history", "a", "--since=")
+	c.fails(t, "only one of", "history", "a", "--since=1m", "--rev=2")
+
+	c.ok(t, "put", "z", "mistake")
+	_, undo, _ := strings.Cut(c.ok(t, "history", "z", "--summary", "--show-revert"), "To undo: troupectl ")
+	c.ok(t, append(strings.Fields(undo), "--yes")...)
+	equal(t, c.ok(t, "get", "z"), "z\n5\n")
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
 	"strings"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/times"
 	"troupe/proto"
 )
 
@@ -59,7 +59,7 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 	case !strings.HasSuffix(given[0], "-time"):
 		return t, fmt.Errorf("%s must be positive", given[0])
 	}
-	if t.Time, err = parseTime(b.time, os.Getenv("TZ"), time.Now()); err != nil {
+	if t.Time, err = times.Parse(b.time, os.Getenv("TZ"), time.Now()); err != nil {
 		return t, fmt.Errorf("%s=%q %w", given[0], b.time, err)
 	}
 	understood := localTime(t.Time)
@@ -67,23 +67,6 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 		understood += ", which is " + utc
 	}
 	fmt.Fprintln(notes, given[0], "is", understood)
-	return t, nil
-}
-
-// meansUTC matches the values of TZ for which UTC is right, even without a database of zones.
-var meansUTC = regexp.MustCompile(`^:?((Etc/)?(UTC|GMT)([+-]?0+)?|/etc/localtime)?$`)
-
-// parseTime refuses a local time if Go has silently taken UTC for the variable TZ, as it does for CET-1CEST.
-func parseTime(text, tz string, now time.Time) (time.Time, error) {
-	t, err := replay.ParseTime(text, now)
-	if err != nil || now.Location().String() != "UTC" || meansUTC.MatchString(tz) {
-		return t, err
-	}
-	elsewhere, err := replay.ParseTime(text, now.In(time.FixedZone("", 3600)))
-	if err != nil || !elsewhere.Equal(t) {
-		return t, fmt.Errorf("is a local time, but TZ=%s names no installed zone; add an offset such as +01:00, or "+
-			"set TZ to a name such as Europe/Berlin", tz)
-	}
 	return t, nil
 }
 

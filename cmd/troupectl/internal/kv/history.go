@@ -5,8 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"os"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -15,18 +16,12 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/pager"
+	"troupe/cmd/troupectl/internal/times"
 	"troupe/cmd/troupectl/internal/values"
 )
 
-const historyLine = "%-12v %-9s %s\n"
-
-// change is a line of the output, with the field names of `backup log`.
-type change struct {
-	Revision  int64  `json:"revision"`
-	Operation string `json:"operation"`
-	Key       []byte `json:"key"`
-	Value     []byte `json:"value,omitempty"`
-}
+// unaskedTimesTimeout is how long a silent endpoint may delay the times that a terminal gets without a flag.
+const unaskedTimesTimeout = time.Second
 
 // history is one run of the command.
 type history struct {
@@ -37,6 +32,12 @@ type history struct {
 	deletions, keysOnly bool
 	printed             bool
 	display             values.Display
+
+	summary, showTimes, showRevert bool
+	// since is zero without --since.
+	since   time.Time
+	times   times.Table
+	remarks []string
 }
 
 // History returns the history command.
@@ -44,8 +45,10 @@ func History(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "history KEY [END]", Short: "List the stored changes and deletions of a key or a range", Args: cli.Args(1, 2),
 		Long: "List the changes that the cluster still stores, the oldest first, and end at the present revision.\n" +
-			"Of the time before a compaction, only the last value of each key that then existed is left.",
-		Example:           "  troupectl history /app/ --prefix --deletions\n  troupectl history /app/config --diff",
+			"Of the time before a compaction, only the last value of each key that then existed is left.\n" +
+			"Times are approximate. Only the member that led knows them, so name all members in --endpoints.",
+		Example: "  troupectl history /app/ --prefix --deletions\n  troupectl history /app/config --diff --show-revert\n" +
+			"  troupectl history /app/ --prefix --since 10m --summary",
 		ValidArgsFunction: e.Complete(suggestKeys),
 	}
 	var keys selection
@@ -55,6 +58,12 @@ func History(e *cli.Env) *cobra.Command {
 	cli.Decimal(cmd.Flag("rev"))
 	cmd.Flags().BoolVar(&h.deletions, "deletions", false, "list only deletions")
 	cmd.Flags().BoolVar(&h.keysOnly, "keys-only", false, "leave out the values")
+	cmd.Flags().BoolVar(&h.summary, "summary", false, "list each key once with its last change, the newest first")
+	cmd.Flags().BoolVar(&h.showTimes, "times", false, "show when each change was made (default on a terminal, if known)")
+	cmd.Flags().BoolVar(&h.showRevert, "show-revert", false,
+		"print the command that puts the key back as it was before each change")
+	cmd.Flags().String("since", "", "leave out the changes known to be before this `time`, such as 10m or 14:02")
+	cli.CompleteFlag(cmd, "since")
 	h.display.AddFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
 		h.key, h.end, err = keys.bounds(args)
@@ -67,7 +76,7 @@ func History(e *cli.Env) *cobra.Command {
 		if h.keysOnly && h.display.Diffs {
 			return errors.New("use only one of --keys-only and --diff")
 		}
-		if err := h.display.Check(e); err != nil {
+		if err := cmp.Or(h.display.Check(e), h.parseSince(cmd)); err != nil {
 			return err
 		}
 		h.client, err = e.Client(cmd.Context())
@@ -75,12 +84,29 @@ func History(e *cli.Env) *cobra.Command {
 			return err
 		}
 		defer h.client.Close()
-		return h.run(cmd.Context())
+		timesIfKnown := cli.IsTerminal(e.Out) && e.Plain() && !cmd.Flags().Changed("times")
+		return h.run(cmd.Context(), timesIfKnown)
 	}
 	return cmd
 }
 
-func (h *history) run(ctx context.Context) error {
+func (h *history) parseSince(cmd *cobra.Command) (err error) {
+	since := cmd.Flag("since")
+	if !since.Changed {
+		return nil
+	}
+	if cmd.Flags().Changed("rev") {
+		return errors.New("use only one of --rev and --since")
+	}
+	h.since, err = times.ParseStart(since.Value.String(), os.Getenv("TZ"), time.Now())
+	if err != nil {
+		return fmt.Errorf("--since=%q %w", since.Value, err)
+	}
+	h.showTimes = h.showTimes || !cmd.Flags().Changed("times")
+	return nil
+}
+
+func (h *history) run(ctx context.Context, timesIfKnown bool) error {
 	now, err := h.get(ctx, h.key, clientv3.WithCountOnly())
 	if err != nil {
 		return err
@@ -89,6 +115,46 @@ func (h *history) run(ctx context.Context) error {
 	if h.from > last {
 		return fmt.Errorf("--rev=%d is in the future: the cluster has revision %d", h.from, last)
 	}
+	if h.showTimes || !h.since.IsZero() {
+		h.readTimes(ctx, h.env.CommandTimeout())
+	} else if timesIfKnown {
+		h.readTimes(ctx, unaskedTimesTimeout)
+		h.showTimes = h.times.Known()
+	}
+	if h.summary {
+		err = h.printSummary(ctx, last)
+	} else {
+		err = h.printAll(ctx, last)
+	}
+	if err != nil {
+		return err
+	}
+	if !h.printed {
+		fmt.Fprintf(h.env.Err, "No stored change matches, up to revision %d\n", last)
+	}
+	for _, remark := range h.remarks {
+		fmt.Fprintln(h.env.Err, remark)
+	}
+	return h.display.Err()
+}
+
+// readTimes also turns --since into the first revision.
+func (h *history) readTimes(ctx context.Context, timeout time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	h.times = times.Read(ctx, h.env)
+	if h.since.IsZero() {
+		return
+	}
+	var exact bool
+	h.from, exact = h.times.Since(h.since)
+	if !exact {
+		h.remark("--since: " + times.InexactStart)
+		h.remark(h.times.Advice)
+	}
+}
+
+func (h *history) printAll(ctx context.Context, last int64) error {
 	request := &pb.WatchCreateRequest{Key: []byte(h.key), RangeEnd: []byte(h.end), StartRevision: max(h.from, 1)}
 	request.PrevKv = h.display.Diffs
 	w := &watcher{env: h.env, client: h.client, request: request, through: last, deliver: func(r *pb.WatchResponse) error {
@@ -106,10 +172,7 @@ func (h *history) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if !h.printed {
-		fmt.Fprintf(h.env.Err, "No stored change matches, up to revision %d\n", last)
-	}
-	return h.display.Err()
+	return nil
 }
 
 func (h *history) get(ctx context.Context, key string, o ...clientv3.OpOption) (*clientv3.GetResponse, error) {
@@ -153,17 +216,9 @@ func (h *history) print(ctx context.Context, events []*mvccpb.Event) error {
 			c.Value = h.display.Value(ctx, h.env, c.Key, event.Kv.GetValue())
 			text += " = " + cli.Text(h.env.Bytes(c.Value))
 		}
-		err := cli.Print(h.env, c, func(w io.Writer) {
-			if !h.printed {
-				fmt.Fprintf(w, historyLine, "REVISION", "OPERATION", "KEY")
-			}
-			fmt.Fprintf(w, historyLine, c.Revision, c.Operation, text)
-			fmt.Fprint(w, below)
-		})
-		if err != nil {
+		if err := h.printChange(c, text, below); err != nil {
 			return err
 		}
-		h.printed = true
 	}
 	return nil
 }

@@ -1,0 +1,42 @@
+package changes
+
+import (
+	"fmt"
+	"strings"
+
+	"troupe/cmd/internal/shellword"
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// Gaps returns a sentence for each reason why the summary lacks changes.
+func (s *Summary) Gaps() (sentences []string) {
+	if s.Compacted != 0 {
+		sentences = append(sentences, fmt.Sprintf("The history before revision %d is compacted. "+
+			`With a continuous backup, "troupectl backup log" lists older changes.`, s.Compacted))
+	}
+	if s.Dropped != 0 {
+		sentences = append(sentences, fmt.Sprintf("Too many keys have changed, so changes up to revision %d are "+
+			"left out. Choose a longer prefix.", s.Dropped))
+	}
+	return sentences
+}
+
+// RevertCommand returns the command that puts a key back as it was before a revision. It is empty for a key with a
+// NUL byte: a shell would drop that byte, and so name another key.
+func RevertCommand(e *cli.Env, key string, revision int64) string {
+	switch {
+	case strings.Contains(key, "\x00"):
+		return ""
+	case strings.HasPrefix(key, "-"):
+		return e.CommandLine(fmt.Sprint("revert --to-revision=", revision-1)) + " -- " + shellword.Quote(key)
+	}
+	return e.CommandLine(fmt.Sprintf("revert %s --to-revision=%d", shellword.Quote(key), revision-1))
+}
+
+// RevertCaution returns what to read before reverting a key, if anything.
+func RevertCaution(key string) string {
+	if !strings.HasPrefix(key, "/registry/") {
+		return ""
+	}
+	return `Before you revert Kubernetes' keys, read "Undo a deleted namespace" in docs/kubeadm.md.`
+}

@@ -1,0 +1,55 @@
+package changes
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+func event(key string, revision, version int64) *mvccpb.Event {
+	return &mvccpb.Event{Kv: &mvccpb.KeyValue{Key: []byte(key), ModRevision: revision, Version: version}}
+}
+
+func TestSummary_HasEachKeysLastChangeNewestFirst(t *testing.T) {
+	var s Summary
+	for _, e := range []*mvccpb.Event{
+		event("beat", 2, 7), event("z", 3, 1), event("z", 4, 0), event("a", 4, 1), event("beat", 5, 8),
+	} {
+		s.Add(e)
+	}
+	want := []Key{{"beat", Changed, 5, 2}, {"a", Created, 4, 1}, {"z", Deleted, 4, 2}}
+	if !slices.Equal(s.Keys(), want) || len(s.Gaps()) != 0 {
+		t.Errorf("keys %v, gaps %q", s.Keys(), s.Gaps())
+	}
+}
+
+func TestSummary_DropsTheOldestKeysAndSaysSo(t *testing.T) {
+	const count, keyBytes = 1000, 50_000
+	var s Summary
+	for i := range int64(count) {
+		s.Add(event(fmt.Sprint(i, strings.Repeat("k", keyBytes)), i+1, 1))
+	}
+	keys := s.Keys()
+	if len(keys)*keyBytes > summaryBytesMax || int64(len(keys)) != count-s.Dropped || len(s.Gaps()) != 1 {
+		t.Errorf("%d keys are left after revision %d; gaps %q", len(keys), s.Dropped, s.Gaps())
+	}
+}
+
+func TestRevertCommand_NamesExactlyTheKey(t *testing.T) {
+	e := cli.New(&cobra.Command{})
+	for key, want := range map[string]string{
+		"/a $b":  "troupectl revert '/a $b' --to-revision=6",
+		"--yes":  "troupectl revert --to-revision=6 -- --yes",
+		"a\x00b": "",
+	} {
+		if got := RevertCommand(e, key, 7); got != want {
+			t.Errorf("%q: %s", key, got)
+		}
+	}
+}

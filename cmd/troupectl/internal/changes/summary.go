@@ -1,0 +1,94 @@
+// Package changes groups the events of a range by key, for history --summary and the console. A key that is written
+// every second then takes one row, like the key that somebody has changed once.
+package changes
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+)
+
+const (
+	// summaryBytesMax bounds a Summary, in which a key takes its name and keyOverheadBytes: about 100,000 keys.
+	summaryBytesMax  = 16 << 20
+	keyOverheadBytes = 120
+)
+
+// Kind is what a change did to its key.
+type Kind string
+
+// The kinds of change.
+const (
+	Created Kind = "created"
+	Changed Kind = "changed"
+	Deleted Kind = "deleted"
+)
+
+// KindOf returns the kind of the change that left a key as given. A deleted key is nil or has version 0.
+func KindOf(after *mvccpb.KeyValue) Kind {
+	switch after.GetVersion() {
+	case 0:
+		return Deleted
+	case 1:
+		return Created
+	}
+	return Changed
+}
+
+// Key is the last change of a key, with the number of all its changes.
+type Key struct {
+	Name     string
+	Kind     Kind
+	Revision int64
+	Count    int64
+}
+
+// Summary keeps no values. Its zero value is empty.
+type Summary struct {
+	// Compacted, unless 0, is the revision before which the cluster no longer had the wanted events.
+	Compacted int64
+	// Dropped, unless 0, is the revision up to which keys and counts are incomplete, because the keys were too many.
+	Dropped int64
+
+	keys  map[string]Key
+	bytes int
+}
+
+// Add takes events in the order of their revisions.
+func (s *Summary) Add(event *mvccpb.Event) {
+	if s.keys == nil {
+		s.keys = map[string]Key{}
+	}
+	key, known := s.keys[string(event.Kv.GetKey())]
+	if !known {
+		key.Name = string(event.Kv.GetKey())
+		s.bytes += len(key.Name) + keyOverheadBytes
+	}
+	key.Kind = KindOf(event.Kv)
+	key.Revision = event.Kv.GetModRevision()
+	key.Count++
+	s.keys[key.Name] = key
+	if s.bytes > summaryBytesMax {
+		s.dropOlderHalf()
+	}
+}
+
+func (s *Summary) dropOlderHalf() {
+	for _, key := range slices.Backward(s.Keys()) {
+		if s.bytes <= summaryBytesMax/2 {
+			return
+		}
+		delete(s.keys, key.Name)
+		s.bytes -= len(key.Name) + keyOverheadBytes
+		s.Dropped = key.Revision
+	}
+}
+
+// Keys returns the keys, the most recently changed first.
+func (s *Summary) Keys() []Key {
+	return slices.SortedFunc(maps.Values(s.keys), func(a, b Key) int {
+		return cmp.Or(cmp.Compare(b.Revision, a.Revision), cmp.Compare(a.Name, b.Name))
+	})
+}

@@ -1,0 +1,77 @@
+package kv
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"time"
+
+	"troupe/cmd/troupectl/internal/changes"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/times"
+)
+
+// change is a line of the output, with the field names of `backup log`. The fields after Value each need a flag.
+type change struct {
+	Revision  int64  `json:"revision"`
+	Operation string `json:"operation"`
+	Key       []byte `json:"key"`
+	Value     []byte `json:"value,omitempty"`
+
+	times.Span
+	Kind    changes.Kind `json:"kind,omitempty"`
+	Changes int64        `json:"changes,omitempty"`
+	Revert  string       `json:"revert,omitempty"`
+}
+
+// printChange adds the time and the revert command, if they are wanted. text is the last column, and below has further
+// lines.
+func (h *history) printChange(c change, text, below string) error {
+	if h.showTimes {
+		c.Span = h.times.Of(c.Revision)
+		if !c.Exact() {
+			h.remark(h.times.Advice)
+		}
+	}
+	if h.showRevert {
+		c.Revert = changes.RevertCommand(h.env, string(c.Key), c.Revision)
+		h.remark(changes.RevertCaution(string(c.Key)))
+	}
+	operation := c.Operation
+	if h.summary {
+		operation = string(c.Kind)
+	}
+	err := cli.Print(h.env, c, func(w io.Writer) {
+		now := time.Now()
+		if !h.printed {
+			h.printColumns(w, "REVISION", now.Format("TIME (MST)"), "OPERATION", "CHANGES", "KEY")
+		}
+		h.printColumns(w, strconv.FormatInt(c.Revision, 10), c.Text(now), operation, strconv.FormatInt(c.Changes, 10), text)
+		fmt.Fprint(w, below)
+		if c.Revert != "" {
+			fmt.Fprintln(w, "    To undo:", c.Revert)
+		}
+	})
+	h.printed = true
+	return err
+}
+
+func (h *history) printColumns(w io.Writer, revision, when, operation, count, text string) {
+	fmt.Fprintf(w, "%-12s ", revision)
+	if h.showTimes {
+		fmt.Fprintf(w, "%-21s ", when)
+	}
+	fmt.Fprintf(w, "%-9s ", operation)
+	if h.summary {
+		fmt.Fprintf(w, "%-8s ", count)
+	}
+	fmt.Fprintln(w, text)
+}
+
+// remark keeps a sentence for the end of the output, where a long list does not scroll it away.
+func (h *history) remark(sentence string) {
+	if sentence != "" && !slices.Contains(h.remarks, sentence) {
+		h.remarks = append(h.remarks, sentence)
+	}
+}

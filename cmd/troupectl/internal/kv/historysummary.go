@@ -1,0 +1,74 @@
+package kv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/changes"
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// printSummary prints the last change of each key, the newest first.
+func (h *history) printSummary(ctx context.Context, last int64) error {
+	summary, err := Summarize(ctx, h.env, h.client, h.key, h.end, max(h.from, 1), last)
+	if err != nil {
+		return err
+	}
+	for _, key := range summary.Keys() {
+		c := change{Revision: key.Revision, Operation: "PUT", Key: []byte(key.Name), Kind: key.Kind, Changes: key.Count}
+		if key.Kind == changes.Deleted {
+			c.Operation = "DELETE"
+		} else if h.deletions {
+			continue
+		}
+		var below string
+		if h.display.Diffs {
+			below, err = h.readDiff(ctx, key)
+			if err != nil {
+				return err
+			}
+		}
+		if err := h.printChange(c, cli.Text(h.env.Bytes(c.Key)), below); err != nil {
+			return err
+		}
+	}
+	for _, gap := range summary.Gaps() {
+		h.remark(gap)
+	}
+	return nil
+}
+
+// readDiff reads the values around a key's last change, since a summary keeps none.
+func (h *history) readDiff(ctx context.Context, key changes.Key) (string, error) {
+	after, err := h.readAt(ctx, key.Name, key.Revision)
+	if err != nil {
+		return "", err
+	}
+	if after == nil {
+		after = &mvccpb.KeyValue{Key: []byte(key.Name)}
+	}
+	before, err := h.readAt(ctx, key.Name, key.Revision-1)
+	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
+		return "", err
+	}
+	return h.diff(ctx, &mvccpb.Event{Kv: after, PrevKv: before}), nil
+}
+
+// readAt returns nil if the key did not exist.
+func (h *history) readAt(ctx context.Context, key string, revision int64) (*mvccpb.KeyValue, error) {
+	ctx, cancel := h.env.Timeout(ctx)
+	defer cancel()
+	r, err := h.client.Get(ctx, key, clientv3.WithRev(revision))
+	if err != nil {
+		return nil, fmt.Errorf("read %s at revision %d: %w", cli.Text(key), revision, err)
+	}
+	if len(r.Kvs) == 0 {
+		return nil, nil
+	}
+	return r.Kvs[0], nil
+}

@@ -1,0 +1,97 @@
+//go:build slow
+
+package troupectl
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+// timedChange is a line of history --times, or the period of the call that made the change.
+type timedChange struct {
+	Revision  int64     `json:"revision"`
+	NotBefore time.Time `json:"not_before"`
+	NotAfter  time.Time `json:"not_after"`
+}
+
+func timedPut(t *testing.T, m *clustertest.Member) (call timedChange) {
+	clustertest.Retry(t, "a put", func(ctx context.Context) error {
+		began := time.Now()
+		r, err := m.API.Put(ctx, &pb.PutRequest{Key: []byte("k")})
+		call = timedChange{r.GetHeader().GetRevision(), began, time.Now()}
+		return err
+	})
+	return call
+}
+
+func (c tool) timedHistory(t *testing.T, flag string) map[int64]timedChange {
+	changes := map[int64]timedChange{}
+	for line := range strings.Lines(c.ok(t, "history", "k", "-w=json", flag)) {
+		var change timedChange
+		must(t, json.Unmarshal([]byte(line), &change))
+		changes[change.Revision] = change
+	}
+	return changes
+}
+
+// putUntilTimed writes until a change has a lower bound after the given time, which shows that a leader takes notes.
+func (c tool) putUntilTimed(t *testing.T, m *clustertest.Member, after time.Time) (calls []timedChange) {
+	harness.Eventually(t, patience, "a change with a time", func() error {
+		call := timedPut(t, m)
+		calls = append(calls, call)
+		if !c.timedHistory(t, "--times")[call.Revision].NotBefore.After(after) {
+			return errors.New("none yet")
+		}
+		return nil
+	})
+	return calls
+}
+
+// The first leader is frozen while the others go on. It wakes as a leader with old data, catches up, and leads again.
+func TestHistory_AMemberThatHasCaughtUpGivesNoWrongTime(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd notes no times")
+	t.Parallel()
+	cluster := clustertest.Start(t, clustertest.Options{})
+	late := cluster.Leader(t)
+	others := cluster.Others(late)
+	all := troupectl(t, late.URL, others[0].URL, others[1].URL)
+	rest := troupectl(t, others[0].URL, others[1].URL)
+	calls := all.putUntilTimed(t, late, time.Now())
+
+	late.Freeze(t)
+	frozen := time.Now()
+	clustertest.LeaderAmong(t, others...)
+	calls = append(calls, rest.putUntilTimed(t, others[0], time.Now().Add(2*time.Second))...)
+	late.Thaw()
+	cluster.MoveLeader(t, late)
+	calls = append(calls, all.putUntilTimed(t, late, time.Now())...)
+
+	since := fmt.Sprint("--since=", frozen.Format(time.RFC3339Nano))
+	for name, c := range map[string]tool{"the late member": troupectl(t, late.URL), "the others": rest, "all": all} {
+		shown := c.timedHistory(t, "--times")
+		recent := c.timedHistory(t, since)
+		for _, call := range calls {
+			got := shown[call.Revision]
+			if got.NotBefore.After(call.NotAfter) || !got.NotAfter.IsZero() && got.NotAfter.Before(call.NotBefore) {
+				t.Errorf("%s: shown as %+v, but the call was %+v", name, got, call)
+			}
+			if _, listed := recent[call.Revision]; !listed && call.NotBefore.After(frozen) {
+				t.Errorf("%s: %s omits %+v", name, since, call)
+			}
+		}
+	}
+	if _, listed := all.timedHistory(t, "--since=1ms")[calls[0].Revision]; listed {
+		t.Error("--since=1ms lists the first change")
+	}
+}
