@@ -7,6 +7,8 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -73,6 +75,9 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 	// has left wrong, so each is checked.
 	ofMembers := r.shuffled(r.kill(r.source), r.kill(r.destination), r.isolate(r.source), r.isolate(r.destination))
 	ofMirror := r.shuffled(r.killMirror, r.cut(r.source), r.cut(r.destination), func() func() { return r.write })
+	none := func() func() { return func() {} }
+	restores := r.shuffled(none, none, r.restore("has lost the put"),
+		r.restore("has jumped", "--bump-revision=1000000000", "--mark-compacted"))
 	for round := range ofMembers {
 		r.write()
 		endFirst := ofMembers[round]()
@@ -84,6 +89,9 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 		r.write()
 		endFirst()
 		r.awaitEqual()
+		restart := restores[round]()
+		restart()
+		r.awaitEqual()
 	}
 	harness.Eventually(t, patience, "a late write", func() error {
 		r.delayer.holdNext(t, r.write)
@@ -93,6 +101,7 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 		return r.delayer.land(t)
 	})
 	r.awaitEqual()
+	r.killMirror()
 
 	found := pairs{}
 	for _, kv := range r.destination.get(t, "").Kvs {
@@ -113,12 +122,52 @@ func (r *trial) shuffled(faults ...fault) []fault {
 
 func (r *trial) startMirror() {
 	r.mirror = startMirror(r, r.source.endpoints(), r.destination.endpoints(), "--prefix=a/", "--dest-prefix=b/",
-		"--prune", "--max-txn-ops=16", "--command-timeout=2s", fmt.Sprint("--recheck-after=", recheckAfter))
+		"--prune", "--max-txn-ops=16", "--command-timeout=2s", fmt.Sprint("--recheck-after=", recheckAfter),
+		fmt.Sprint("--coalesce=", r.random.IntN(2) == 0))
 }
 
 func (r *trial) killMirror() func() {
 	r.mirror.kill()
+	if r.mirror.ProcessState.Exited() {
+		r.Fatalf("the mirror has ended without a restore: %v", r.mirror.ProcessState)
+	}
 	return r.startMirror
+}
+
+// restore takes the source back to a snapshot, with its old ID. By the time that the mirror reaches it again, it has
+// passed its old revision. The mirror must stop, and leave the copy as it is.
+func (r *trial) restore(evidence string, flags ...string) fault {
+	return func() func() {
+		c := r.source.cluster
+		file := filepath.Join(r.TempDir(), "backup.db")
+		r.troupectl("snapshot", "save", file, "--endpoints", r.source.URL, "--dial-timeout=1m", "--command-timeout=1m")
+		r.write()
+		r.commit(clientv3.OpPut("a/last", fmt.Sprint(r.random.Uint32())))
+		r.awaitEqual()
+		want := r.source.read(r, "a/")
+		reached := r.source.get(r, "a0").Header.Revision
+		reconnect := r.cut(r.source)()
+		for _, m := range c.Members {
+			m.Kill(r)
+			must(r, os.RemoveAll(m.Dir))
+			r.troupectl(append([]string{"snapshot", "restore", file, "--data-dir", m.Dir, "--name", m.Name,
+				"--initial-cluster", c.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL}, flags...)...)
+		}
+		c.Start(r)
+		for r.source.get(r, "a0").Header.Revision <= reached {
+			r.write()
+		}
+		reconnect()
+		r.mirror.exits(r.T, 5, evidence)
+		must(r, differ(r.destination.read(r, "b/"), want))
+		return r.startMirror
+	}
+}
+
+func (r *trial) troupectl(args ...string) {
+	if out := harness.Run(r, harness.Command{Program: harness.TroupeCtlPath(r), Args: args}); out.Code != 0 {
+		r.Fatalf("%q: %s", args, out.Stderr)
+	}
 }
 
 // victim chooses a member, and makes it the leader half of the time.

@@ -109,3 +109,21 @@ func TestMirror_UndoesAWriteThatLandsLate(t *testing.T) {
 	p.says(t, "1 overwritten, 1 deleted")
 	destination.await(t, want)
 }
+
+func TestMirror_PrunesOnceAnEmptySourceHasAKeyAgain(t *testing.T) {
+	harness.Slow(t)
+	source, destination := twoStores(t)
+	source.put(t, pairs{"jobs/done": "1"})
+	l := newLink(t, source.Endpoint())
+	p := startMirror(t, l.address, destination.URL, "--prefix=jobs/", "--prune", "--recheck-after=1h")
+	p.says(t, "following")
+	l.cut()
+	source.do(t, clientv3.OpDelete("jobs/done"))
+	_, err := source.client.Compact(t.Context(), source.put(t, pairs{"other": "1"}))
+	must(t, err)
+	l.connect(source.Endpoint())
+	p.says(t, "compared: 0 keys")
+	destination.holds(t, pairs{"jobs/done": "1"})
+	source.put(t, pairs{"jobs/next": "1"})
+	destination.await(t, pairs{"jobs/next": "1"})
+}

@@ -21,6 +21,7 @@ type options struct {
 	replayFrom   int64
 	txnOpsMax    uint
 	once, dryRun bool
+	coalesce     bool
 	recheckAfter time.Duration
 
 	prune, pruneWholeKeyspace, pruneToEmpty bool
@@ -60,6 +61,8 @@ If it sees that the source was restored or a side replaced, it exits with 5. Do 
 	f.BoolVar(&o.noDestPrefix, "no-dest-prefix", false, "remove --prefix from the keys of the copy")
 	f.Int64Var(&o.replayFrom, "rev", 0, "only replay the changes from this `revision` on, and never compare")
 	f.UintVar(&o.txnOpsMax, "max-txn-ops", 128, "most operations in one transaction (0 means no limit)")
+	f.BoolVar(&o.coalesce, "coalesce", false,
+		"write only the last of a key's waiting changes, so that watchers of the copy may skip values")
 	f.BoolVar(&o.once, "once", false, "copy the present state, and end")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print the keys that differ, change nothing, and end")
 	f.BoolVar(&o.prune, "prune", false, "delete the keys under the destination's prefix that the source lacks")

@@ -11,10 +11,14 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+
+	"troupe/actors"
 )
 
 const (
-	compactedMeanwhile = "the source was compacted during the comparison, which begins again"
+	// The pause after an overtaken comparison doubles between these, since each attempt reads both sides again.
+	pauseMin = time.Second
+	pauseMax = reportInterval
 	// extrasNamedMax is how many of the keys that only the destination has are named, unless in a dry run.
 	extrasNamedMax = 10
 	// keysPerReport is how many keys are compared between two looks at the clock.
@@ -50,8 +54,25 @@ func (m *mirror) compareLatest(ctx context.Context) error {
 		if err := m.compare(ctx, m.source.revision); !compacted(err) {
 			return err
 		}
-		m.report.warn(compactedMeanwhile)
+		if err := m.wait(ctx, m.overtaken()); err != nil {
+			return err
+		}
 	}
+}
+
+// overtaken reports that a comparison has outlasted the source's history, and returns the pause before the next.
+func (m *mirror) overtaken() time.Duration {
+	m.pause = min(max(2*m.pause, pauseMin), pauseMax)
+	m.report.warn(fmt.Sprintf("the source was compacted during the comparison, which begins again after %v\n"+
+		"  if this repeats, raise its --auto-compaction-retention, or kube-apiserver's --etcd-compaction-interval", m.pause))
+	return m.pause
+}
+
+func (m *mirror) wait(ctx context.Context, pause time.Duration) error {
+	if err := m.report.status(stateWaiting); err != nil {
+		return err
+	}
+	return actors.Pause(ctx, pause)
 }
 
 // compare makes the copy equal to the source at a revision.
@@ -71,6 +92,7 @@ func (m *mirror) compare(ctx context.Context, revision int64) error {
 		return err
 	}
 	m.position.advance(revision)
+	m.pruneSkipped = m.prune && !c.pruning
 	if !m.compareAt.After(began) {
 		m.compareAt = time.Time{}
 	}

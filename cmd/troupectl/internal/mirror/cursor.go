@@ -1,9 +1,11 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -36,8 +38,24 @@ func (c *cursor) peek(ctx context.Context) (*mvccpb.KeyValue, error) {
 		if err := c.mirror.retry(ctx, c.cluster, c.readPage); err != nil {
 			return nil, err
 		}
+		if err := c.verifyPage(ctx); err != nil {
+			return nil, err
+		}
 	}
 	return c.page[0], nil
+}
+
+// verifyPage follows each page, because the source may be restored between any two.
+func (c *cursor) verifyPage(ctx context.Context) error {
+	if c.cluster.side == sideDestination {
+		return nil
+	}
+	if err := c.mirror.retry(ctx, c.cluster, c.mirror.verifySource); err != nil || len(c.page) == 0 {
+		return err
+	}
+	newest := slices.MaxFunc(c.page, func(a, b *mvccpb.KeyValue) int { return cmp.Compare(a.ModRevision, b.ModRevision) })
+	c.mirror.notePut(newest, c.pages.Revision())
+	return nil
 }
 
 func (c *cursor) skip() { c.page = c.page[1:] }

@@ -21,6 +21,8 @@ const (
 	pollInterval = time.Second
 	// silenceMax is how long a due comparison waits for a watch that does not report its progress, as behind grpc-proxy.
 	silenceMax = 5 * time.Second
+	// backlogPollInterval is how often the source is asked for its revision while a backlog is written.
+	backlogPollInterval = 5 * time.Second
 )
 
 // follower applies the source's changes, across any number of streams.
@@ -32,6 +34,16 @@ type follower struct {
 	heard time.Time
 	// failure is why the last stream has ended, until another one works.
 	failure string
+	// pausedUntil delays a due comparison. Changes are applied meanwhile.
+	pausedUntil time.Time
+}
+
+// backlog is the responses that are applied together. Over a slow link, that can take minutes.
+type backlog struct {
+	batch
+	// reached is the revision up to which all changes are written or in the batch.
+	reached       int64
+	began, polled time.Time
 }
 
 // brokenStream is a failure after which another stream may work.
@@ -82,24 +94,23 @@ func (f *follower) followStream(ctx context.Context, through int64) (err error) 
 
 // applyWaiting applies a response together with those that wait behind it.
 func (f *follower) applyWaiting(ctx context.Context, r *pb.WatchResponse) error {
-	var pending batch
-	reached := f.position.revision
+	now := time.Now()
+	pending := &backlog{reached: f.position.revision, began: now, polled: now}
+	pending.written = func() error { return f.reportBacklog(ctx, pending) }
 	for waiting := len(f.watch.responses); !r.Canceled && r.CompactRevision == 0; waiting-- {
 		f.watch.release(r)
-		revision, err := f.take(ctx, &pending, r)
-		if err != nil {
+		if err := f.take(ctx, pending, r); err != nil {
 			return err
 		}
-		reached = max(reached, revision)
 		if waiting == 0 {
 			break
 		}
 		r = <-f.watch.responses
 	}
-	if err := f.flush(ctx, &pending); err != nil {
+	if err := f.flush(ctx, &pending.batch); err != nil {
 		return err
 	}
-	f.position.advance(reached)
+	f.position.advance(pending.reached)
 	switch {
 	case r.CompactRevision != 0:
 		return rpctypes.ErrCompacted
@@ -111,56 +122,84 @@ func (f *follower) applyWaiting(ctx context.Context, r *pb.WatchResponse) error 
 	return nil
 }
 
-// take adds a response's changes to a batch. It returns the revision up to which the watch is then complete, or 0.
-func (f *follower) take(ctx context.Context, pending *batch, r *pb.WatchResponse) (int64, error) {
+// reportBacklog keeps the position and the lag up to date between two transactions. It leaves judging the source to the
+// next poll, because what has been received should reach the copy even if the source has lost it.
+func (f *follower) reportBacklog(ctx context.Context, b *backlog) error {
+	f.position.advance(b.reached)
+	if time.Since(b.began) < pollInterval {
+		return nil
+	}
+	if time.Since(b.polled) >= backlogPollInterval {
+		limited, cancel := context.WithTimeout(ctx, pollInterval)
+		defer cancel()
+		if header, err := f.source.header(limited); err == nil {
+			f.position.sourceReached(header.GetRevision(), time.Now())
+		}
+		b.polled = time.Now()
+	}
+	if b.cutByRepeat {
+		f.report.busyKey()
+	}
+	return f.report.status(f.state())
+}
+
+// take adds a response's changes to a backlog.
+func (f *follower) take(ctx context.Context, pending *backlog, r *pb.WatchResponse) error {
 	switch id := r.Header.GetClusterId(); {
 	case id != 0 && id != f.source.id:
-		return 0, f.source.blame(f.checkSource(r.Header))
+		return f.source.blame(f.checkSource(r.Header))
 	case r.Created: // its revision proves nothing, because this member may lag
 		f.failure = ""
-		return 0, f.retry(ctx, f.source, f.pollSource)
+		return f.retry(ctx, f.source, f.verifySource)
 	case len(r.Events) == 0:
 		f.source.revision = max(f.source.revision, r.Header.GetRevision())
-		return r.Header.GetRevision(), nil
+		pending.reached = max(pending.reached, r.Header.GetRevision())
+		return nil
 	}
 	last := r.Events[len(r.Events)-1].Kv.ModRevision
 	f.source.revision = max(f.source.revision, last)
-	for events := r.Events; len(events) > 0; { // a response holds whole revisions
-		var changes unit
-		changes, events = f.cutRevision(events)
-		if err := f.add(ctx, pending, changes); err != nil {
-			return 0, err
+	f.position.sourceReached(last, pending.began)
+	if put := newestPut(r.Events); put != nil {
+		f.notePut(put, put.ModRevision)
+		if f.pruneSkipped {
+			f.pruneSkipped = false
+			f.compareAt = time.Now()
 		}
 	}
-	return last, nil
+	for events := r.Events; len(events) > 0; { // a response holds whole revisions
+		revision := events[0].Kv.ModRevision
+		var changes unit
+		changes, events = f.cutRevision(events)
+		if err := f.add(ctx, &pending.batch, changes); err != nil {
+			return err
+		}
+		pending.reached = max(pending.reached, revision)
+	}
+	return nil
 }
 
 // cutRevision returns the last change of each key in the first revision, and the events of the later revisions.
-func (f *follower) cutRevision(events []*mvccpb.Event) (changes unit, rest []*mvccpb.Event) {
-	places := map[string]int{}
-	for i, event := range events {
-		if event.Kv.ModRevision != events[0].Kv.ModRevision {
-			return changes, events[i:]
-		}
-		key, named := f.rename(event.Kv.Key)
-		next := change{key: key, value: event.Kv.Value, deletes: event.Type == mvccpb.Event_DELETE}
-		if place, repeated := places[string(key)]; repeated {
-			changes[place] = next
-		} else if named {
-			places[string(key)] = len(changes)
-			changes = append(changes, next)
+func (f *follower) cutRevision(events []*mvccpb.Event) (_ unit, rest []*mvccpb.Event) {
+	var changes []change
+	for rest = events; len(rest) > 0 && rest[0].Kv.ModRevision == events[0].Kv.ModRevision; rest = rest[1:] {
+		event := rest[0]
+		if key, named := f.rename(event.Kv.Key); named {
+			changes = append(changes, change{key: key, value: event.Kv.Value, deletes: event.Type == mvccpb.Event_DELETE})
 		}
 	}
-	return changes, nil
+	return lastChanges(changes), rest
+}
+
+func (f *follower) state() state {
+	if f.failure != "" || len(f.report.outages) > 0 {
+		return stateWaiting
+	}
+	return stateFollowing
 }
 
 // poll tries each side only once, so that what has been received still reaches the copy when the source is lost.
 func (f *follower) poll(ctx context.Context) error {
-	current := stateFollowing
-	if f.failure != "" || len(f.report.outages) > 0 {
-		current = stateWaiting
-	}
-	if err := f.report.status(current); err != nil {
+	if err := f.report.status(f.state()); err != nil {
 		return err
 	}
 	timeout := f.source.env.CommandTimeout()
@@ -173,7 +212,7 @@ func (f *follower) poll(ctx context.Context) error {
 	if _, err := f.try(ctx, f.destination, timeout, f.pollDestination); err != nil {
 		return err
 	}
-	if f.replays() || f.failure != "" || len(f.report.outages) > 0 {
+	if f.replays() || f.state() == stateWaiting {
 		return nil
 	}
 	return f.compareIfDue(ctx)
@@ -186,7 +225,7 @@ func (f *follower) compareIfDue(ctx context.Context) error {
 	if due.IsZero() {
 		due = f.recheckAt
 	}
-	if due.IsZero() || time.Now().Before(due) {
+	if due.IsZero() || time.Now().Before(due) || time.Now().Before(f.pausedUntil) {
 		return nil
 	}
 	silent := !f.heard.IsZero() && time.Since(f.heard) > silenceMax && len(f.watch.responses) == 0 &&
@@ -196,8 +235,9 @@ func (f *follower) compareIfDue(ctx context.Context) error {
 	}
 	err := f.compare(ctx, f.position.revision)
 	if compacted(err) && !silent {
-		f.report.warn(compactedMeanwhile)
+		f.pausedUntil = time.Now().Add(f.overtaken())
 		return nil
 	}
+	f.pause = 0
 	return err
 }

@@ -31,6 +31,12 @@ type mirror struct {
 
 	// compareAt and recheckAt are when a comparison is due, or zero: at once after a doubt, and for late writes.
 	compareAt, recheckAt time.Time
+	// pause is the last wait after a comparison that a compaction has overtaken, or 0 after one that it has not.
+	pause time.Duration
+	// pruneSkipped means that the last comparison has left extra keys, because the source was empty.
+	pruneSkipped bool
+	// lastPut is nil until the source has shown a key.
+	lastPut *knownPut
 	// unanswered holds the keys of writes that may land late. If the source lacks one, it has deleted it, so a
 	// comparison deletes it even without --prune.
 	unanswered map[string]bool
@@ -97,10 +103,18 @@ func (m *mirror) copyAndFollow(ctx context.Context) error {
 		if err := m.compareLatest(ctx); err != nil {
 			return err
 		}
+		compared := m.position.revision
+		began := time.Now()
 		if err := m.follow(ctx, forever); !compacted(err) {
 			return err
 		}
 		m.report.warn(fmt.Sprintf("the source has compacted revision %d; comparing again", m.position.revision))
+		// A compaction after a comparison's last read shows only now, as a watch that fails at once.
+		if m.position.revision > compared || time.Since(began) > silenceMax {
+			m.pause = 0
+		} else if err := m.wait(ctx, m.overtaken()); err != nil {
+			return err
+		}
 	}
 }
 
@@ -110,8 +124,7 @@ func (m *mirror) copyOnce(ctx context.Context) error {
 	for {
 		err := m.compare(ctx, revision)
 		if compacted(err) {
-			m.report.warn(compactedMeanwhile)
-			if err = actors.Pause(ctx, time.Until(m.recheckAt)); err == nil {
+			if err = actors.Pause(ctx, max(m.overtaken(), time.Until(m.recheckAt))); err == nil {
 				err = m.retry(ctx, m.source, m.pollSource)
 			}
 			revision = m.source.revision
@@ -166,6 +179,9 @@ func replaced(err error) bool {
 func (m *mirror) pollSource(ctx context.Context) error {
 	header, err := m.source.header(ctx)
 	if err != nil {
+		return err
+	}
+	if err := m.checkBump(ctx, header); err != nil {
 		return err
 	}
 	return m.checkSource(header)

@@ -12,6 +12,8 @@ const (
 	// reportInterval is the pause between two lines about one state or one outage.
 	reportInterval = 30 * time.Second
 	redrawInterval = 100 * time.Millisecond
+	// busyKeyLagMin is the lag from which --coalesce is worth naming.
+	busyKeyLagMin = 3 * time.Second
 )
 
 type state string
@@ -73,8 +75,8 @@ type reporter struct {
 	written  int64
 	outages  map[side]*outage
 
-	last           state
-	printed, drawn time.Time
+	last                    state
+	printed, drawn, advised time.Time
 }
 
 func newReporter(e *cli.Env, p *position) *reporter {
@@ -104,6 +106,16 @@ func (r *reporter) available(s side) {
 		delete(r.outages, s)
 		r.bar.Clear()
 		fmt.Fprintf(r.env.Err, "The %s is back after %s\n", s, time.Since(o.began).Round(100*time.Millisecond))
+	}
+}
+
+// busyKey warns if the mirror lags while it spends a round trip on each change of one key.
+func (r *reporter) busyKey() {
+	now := time.Now()
+	if lag := r.position.lag(now); lag >= busyKeyLagMin && now.Sub(r.advised) >= reportInterval {
+		r.advised = now
+		r.warn(fmt.Sprintf("the copy is %v behind, and each change of a busy key takes a transaction\n"+
+			"  if watchers of the copy may skip values, add --coalesce", lag.Round(time.Second)))
 	}
 }
 

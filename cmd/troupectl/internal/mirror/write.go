@@ -22,6 +22,8 @@ type change struct {
 	deletes    bool
 }
 
+func (c change) bytes() int { return len(c.key) + len(c.value) }
+
 func (c change) operation() *pb.RequestOp {
 	if c.deletes {
 		return &pb.RequestOp{Request: &pb.RequestOp_RequestDeleteRange{
@@ -33,19 +35,56 @@ func (c change) operation() *pb.RequestOp {
 // unit is changes of different keys that belong into one transaction: those of a revision, or a single correction.
 type unit []change
 
-func (u unit) bytes() (sum int) {
-	for _, c := range u {
-		sum += len(c.key) + len(c.value)
+// lastChanges keeps the last change of each key, which may be a deletion. It overwrites its argument.
+func lastChanges(changes []change) unit {
+	places := map[string]int{}
+	last := changes[:0]
+	for _, c := range changes {
+		if place, repeated := places[string(c.key)]; repeated {
+			last[place] = c
+			continue
+		}
+		places[string(c.key)] = len(last)
+		last = append(last, c)
 	}
-	return sum
+	return last
 }
 
 // batch collects whole units for one transaction. With one for each revision, the mirror could not keep up with a
 // source that has several writers.
 type batch struct {
 	units []unit
-	keys  map[string]bool
+	// sizes has the bytes of each key's last change, and bytes is their sum.
+	sizes map[string]int
 	bytes int
+	// cutByRepeat means that the batch is being written because one of its keys changes again.
+	cutByRepeat bool
+	// written, unless nil, is called after each write of the batch.
+	written func() error
+}
+
+// with returns the size that the transaction would have with one more unit.
+func (b *batch) with(u unit) (ops, bytes int) {
+	ops, bytes = len(b.sizes), b.bytes
+	for _, c := range u {
+		superseded, repeated := b.sizes[string(c.key)]
+		bytes += c.bytes() - superseded
+		if !repeated {
+			ops++
+		}
+	}
+	return ops, bytes
+}
+
+func (b *batch) append(u unit) {
+	if b.sizes == nil {
+		b.sizes = map[string]int{}
+	}
+	for _, c := range u {
+		b.bytes += c.bytes() - b.sizes[string(c.key)]
+		b.sizes[string(c.key)] = c.bytes()
+	}
+	b.units = append(b.units, u)
 }
 
 func (o *options) opsMax() int {
@@ -55,40 +94,38 @@ func (o *options) opsMax() int {
 	return int(min(o.txnOpsMax, math.MaxInt32))
 }
 
-// add appends a unit. It first writes the batch if that would grow too large, or change a key twice.
+// add appends a unit. It first writes the batch if that would grow too large, or without --coalesce change a key twice.
 func (m *mirror) add(ctx context.Context, b *batch, whole unit) error {
 	for u := range slices.Chunk(whole, m.opsMax()) {
-		repeats := slices.ContainsFunc(u, func(c change) bool { return b.keys[string(c.key)] })
-		if repeats || len(b.keys)+len(u) > m.opsMax() || b.bytes+u.bytes() > batchBytesMax {
+		ops, bytes := b.with(u)
+		b.cutByRepeat = !m.coalesce && ops < len(b.sizes)+len(u)
+		if b.cutByRepeat || ops > m.opsMax() || bytes > batchBytesMax {
 			if err := m.flush(ctx, b); err != nil {
 				return err
 			}
 		}
-		if b.keys == nil {
-			b.keys = map[string]bool{}
-		}
-		for _, c := range u {
-			b.keys[string(c.key)] = true
-		}
-		b.units = append(b.units, u)
-		b.bytes += u.bytes()
+		b.append(u)
 	}
 	return nil
 }
 
 func (m *mirror) flush(ctx context.Context, b *batch) error {
-	units := b.units
-	if len(units) == 0 {
+	if len(b.units) == 0 {
 		return nil
 	}
-	clear(b.keys)
-	*b = batch{keys: b.keys}
-	return m.write(ctx, units)
+	err := m.write(ctx, b.units)
+	if err == nil && b.written != nil {
+		err = b.written()
+	}
+	clear(b.sizes)
+	*b = batch{sizes: b.sizes, written: b.written}
+	return err
 }
 
 // write commits units together. If the destination's limits forbid that, it splits between units before it splits one.
+// Changes are merged only here, so that each half still leaves the copy at a revision of the source.
 func (m *mirror) write(ctx context.Context, units []unit) error {
-	changes := slices.Concat(units...)
+	changes := lastChanges(slices.Concat(units...))
 	err := m.commit(ctx, changes)
 	switch {
 	case !pager.TooLarge(err):
