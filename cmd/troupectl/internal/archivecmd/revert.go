@@ -114,8 +114,8 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 		return target, errors.New("--max-txn-ops must be positive")
 	case r.keys.namespace != "" && !r.prefix:
 		return target, errors.New("--kubernetes-namespace needs --prefix, as in /registry/ --prefix")
-	case r.display.Decoder != "" && !r.display.Diffs:
-		return target, errors.New("--decoder needs --diff, without which the plan shows no values")
+	case r.display.AskedToDecode() && !r.display.Diffs:
+		return target, errors.New("--decode or --decoder needs --diff, without which the plan shows no values")
 	}
 	if err := r.display.Check(r.env); err != nil {
 		return target, err

@@ -40,6 +40,9 @@ func (e *Env) WithEndpoints(endpoints []string) *Env {
 	return &moved
 }
 
+// Terminal reports whether the output goes to a terminal.
+func (e *Env) Terminal() bool { return e.terminal }
+
 // IsTerminal reports whether w is a terminal.
 func IsTerminal(w io.Writer) bool {
 	file, ok := w.(*os.File)

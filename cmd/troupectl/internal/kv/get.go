@@ -46,7 +46,7 @@ func Get(e *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error { return g.run(cmd.Context(), e, args) },
 	}
 	g.bind(e, cmd)
-	g.display.Decoder.AddFlag(cmd)
+	g.display.AddDecodingFlags(cmd)
 	return cli.Offer(cmd, cli.FormatFields, cli.FormatProtobuf)
 }
 

@@ -214,7 +214,11 @@ func (h *history) print(ctx context.Context, events []*mvccpb.Event) error {
 			below = h.diff(ctx, event)
 		case isPut && !h.keysOnly:
 			c.Value = h.display.Value(ctx, h.env, c.Key, event.Kv.GetValue())
-			text += " = " + cli.Text(h.env.Bytes(c.Value))
+			if h.display.Decoder == "" && !slices.Equal(c.Value, event.Kv.GetValue()) {
+				below = values.Below(c.Value)
+			} else {
+				text += " = " + cli.Text(h.env.Bytes(c.Value))
+			}
 		}
 		if err := h.printChange(c, text, below); err != nil {
 			return err

@@ -65,7 +65,7 @@ func printPairs(e *cli.Env, w io.Writer, pairs ...*mvccpb.KeyValue) {
 	}
 }
 
-// decodePairs replaces each value with what --decoder makes of it. It skips nil pairs.
+// decodePairs replaces each value with what the decoder makes of it. It skips nil pairs.
 func decodePairs(ctx context.Context, e *cli.Env, display *values.Display, pairs ...*mvccpb.KeyValue) {
 	for _, pair := range pairs {
 		if pair != nil {

@@ -66,7 +66,7 @@ type watchFlags struct {
 
 func (f *watchFlags) bind(cmd *cobra.Command) {
 	f.addFlags(cmd)
-	f.display.Decoder.AddFlag(cmd)
+	f.display.AddDecodingFlags(cmd)
 	cmd.Flags().Int64Var(&f.revision, "rev", 0, "start at this revision instead of now")
 	cmd.Flags().BoolVar(&f.previous, "prev-kv", false, "also print each key's previous value")
 	cmd.Flags().BoolVar(&f.progress, "progress-notify", false, "print the member's periodic progress reports")
@@ -99,9 +99,9 @@ func (f *watchFlags) watcher(ctx context.Context, e *cli.Env, cmd *cobra.Command
 	}}, nil
 }
 
-// decoded applies --decoder to a copy, because the watch's command gets the stored values.
+// decoded applies the decoder to a copy, because the watch's command gets the stored values.
 func (f *watchFlags) decoded(ctx context.Context, e *cli.Env, r *pb.WatchResponse) *pb.WatchResponse {
-	if f.display.Decoder == "" {
+	if !f.display.Decodes(e) {
 		return r
 	}
 	r = proto.CloneOf(r)

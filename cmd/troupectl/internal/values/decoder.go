@@ -10,13 +10,16 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"troupe/cmd/troupectl/internal/kube"
 )
 
 const decoderTimeout = 10 * time.Second
 
 var errTooMuchOutput = fmt.Errorf("it printed more than %d MiB", shownBytesMax>>20)
 
-// Decoder is a shell command that reads a value and prints it in a readable form. The empty one changes nothing.
+// Decoder is a shell command that reads a value and prints it in a readable form. The empty one is built in: it
+// turns Kubernetes' objects into YAML, and changes no other value.
 type Decoder string
 
 // AddFlag adds --decoder.
@@ -24,9 +27,12 @@ func (d *Decoder) AddFlag(cmd *cobra.Command) {
 	cmd.Flags().StringVar((*string)(d), "decoder", "", "pipe each shown value through this shell `command`")
 }
 
-// Decode returns the command's output. If the command fails, it returns the value itself with the error.
+// Decode returns the readable form. If the decoder fails, it returns the value itself with the error.
 func (d Decoder) Decode(ctx context.Context, value []byte) ([]byte, error) {
-	if d == "" || len(value) == 0 {
+	if d == "" {
+		return kube.Decode(value)
+	}
+	if len(value) == 0 {
 		return value, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, decoderTimeout)

@@ -7,34 +7,60 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// Display holds a command's --decoder and --diff. It warns of each value that the decoder refuses, and goes on.
+// Display holds a command's --decode, --decoder and --diff. It warns of each value that the decoder refuses, and goes
+// on.
 type Display struct {
 	Decoder Decoder
 	Diffs   bool
 
-	failures int
+	decode     bool
+	decodeFlag *pflag.Flag
+	failures   int
 }
 
-// AddFlags adds both flags.
+// AddFlags adds all three flags.
 func (d *Display) AddFlags(cmd *cobra.Command) {
-	d.Decoder.AddFlag(cmd)
+	d.AddDecodingFlags(cmd)
 	cmd.Flags().BoolVar(&d.Diffs, "diff", false, "show how each value changes, line by line")
+}
+
+// AddDecodingFlags adds --decode and --decoder.
+func (d *Display) AddDecodingFlags(cmd *cobra.Command) {
+	d.Decoder.AddFlag(cmd)
+	cmd.Flags().BoolVar(&d.decode, "decode", false, "show Kubernetes' objects as YAML (the default on a terminal)")
+	d.decodeFlag = cmd.Flag("decode")
+}
+
+// AskedToDecode reports whether a flag demands decoded values.
+func (d *Display) AskedToDecode() bool { return d.Decoder != "" || d.decode }
+
+// Decodes reports whether values are decoded. Scripts rely on the stored bytes, so a pipe gets those by default.
+func (d *Display) Decodes(e *cli.Env) bool {
+	if d.AskedToDecode() {
+		return true
+	}
+	turnedOff := d.decodeFlag != nil && d.decodeFlag.Changed
+	return !turnedOff && e.Terminal() && e.Plain() && !e.Hex()
 }
 
 // Check refuses the output formats that promise the stored bytes.
 func (d *Display) Check(e *cli.Env) error {
-	if (d.Decoder != "" || d.Diffs) && (!e.Plain() || e.Hex()) {
-		return errors.New("--decoder and --diff print text; leave out --hex and -w json, fields or protobuf")
+	if (d.AskedToDecode() || d.Diffs) && (!e.Plain() || e.Hex()) {
+		return errors.New("--decode, --decoder and --diff print text; leave out --hex and -w json, fields or protobuf")
 	}
 	return nil
 }
 
 // Value returns a key's decoded value.
 func (d *Display) Value(ctx context.Context, e *cli.Env, key, value []byte) []byte {
+	if !d.Decodes(e) {
+		return value
+	}
 	decoded, err := d.Decoder.Decode(ctx, value)
 	d.warn(ctx, e, key, err)
 	return decoded
@@ -42,8 +68,20 @@ func (d *Display) Value(ctx context.Context, e *cli.Env, key, value []byte) []by
 
 // Diff returns the lines to print below a key. They are indented and escaped, so that none passes for another key's.
 func (d *Display) Diff(ctx context.Context, e *cli.Env, key, before, after []byte) string {
+	if !d.Decodes(e) {
+		return indentLines(Diff(before, after))
+	}
 	lines, err := d.Decoder.Diff(ctx, before, after)
 	d.warn(ctx, e, key, err)
+	return indentLines(lines)
+}
+
+// Below returns a decoded object as lines to print below its key, like those of Diff.
+func Below(object []byte) string {
+	return indentLines(strings.Split(strings.TrimSuffix(string(object), "\n"), "\n"))
+}
+
+func indentLines(lines []string) string {
 	var text strings.Builder
 	for _, line := range lines {
 		fmt.Fprintf(&text, "    %s\n", cli.Block(line))
@@ -51,9 +89,9 @@ func (d *Display) Diff(ctx context.Context, e *cli.Env, key, before, after []byt
 	return text.String()
 }
 
-// Err reports whether any value was shown undecoded.
+// Err reports whether any value was shown undecoded, although a flag asked to decode it.
 func (d *Display) Err() error {
-	if d.failures > 0 {
+	if d.failures > 0 && d.AskedToDecode() {
 		return fmt.Errorf("values that the decoder failed on: %d", d.failures)
 	}
 	return nil
