@@ -85,8 +85,8 @@ var campaigns = []campaign{
 			{"ttl", "wipes.ttl", "10"}, {"defaults", "wipes.defaults", "true"},
 		}},
 	}},
-	{"clients", "the npm client, python3-etcd3 and python3-etcd3gw through a lost quorum and other faults", []test{
-		{tags: long, dir: "integration/api/npmclient", run: "OtherLanguages", timeout: "10m"},
+	{"clients", "clients for Node, Python and Erlang beside etcd and through faults, and a failover of Patroni", []test{
+		{tags: long, dir: "integration/api/npmclient", run: "OtherLanguages|Libraries|Patroni", timeout: "20m"},
 	}},
 	{"durability", "kill -9 under load", []test{
 		{tags: slow, dir: "integration/storage/durability", timeout: "30m", settings: []setting{

@@ -1,4 +1,9 @@
-// Package npmclient holds the tests that use troupe from other languages: a script for Node.js with the npm package
-// etcd3, run against troupe and etcd, and applications on that and two Python clients, run through faults. It has no
-// code outside its tests.
+// Package npmclient tests other people's clients: Node's etcd3, Erlang's eetcd, python-etcd3, etcd3gw and Patroni. It
+// has no code outside its tests.
+//
+// The compat tier compares a script for Node on troupe and etcd. The long tier runs each library through the same
+// situations on both servers, runs applications through faults, and lets Patroni fail over.
+//
+// The long tier needs npm, micromamba, and Debian's python3-etcd3, python3-etcd3gw, python3-etcd and patroni. The tests
+// fetch Erlang, eetcd and PostgreSQL into the user's cache themselves, because an installation would start services.
 package npmclient

@@ -21,10 +21,6 @@ const installTimeout = 5 * time.Minute
 // modules gives the folder of the installed packages. They are kept in the user's cache, one set per lock file.
 func modules(t *testing.T, node string) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
-	if err != nil {
-		cache = filepath.Join(os.TempDir(), fmt.Sprintf("cache-%d", os.Getuid()))
-	}
 	lock, err := os.ReadFile("package-lock.json")
 	if err != nil {
 		t.Fatal(err)
@@ -34,25 +30,38 @@ func modules(t *testing.T, node string) string {
 		t.Fatalf("node --version: %v", err)
 	}
 	sum := sha256.Sum256(append(lock, version...))
-	dir := filepath.Join(cache, "troupe-integration", fmt.Sprintf("npm-%x", sum[:8]))
-	if _, err := os.Stat(dir); err == nil {
-		return filepath.Join(dir, "node_modules")
-	}
-	install(t, dir)
-	return filepath.Join(dir, "node_modules")
+	return filepath.Join(cached(t, fmt.Sprintf("npm-%x", sum[:8]), install), "node_modules")
 }
 
-// install makes the folder, complete or not at all.
-func install(t *testing.T, dir string) {
+// cached returns a folder of the user's cache. If that is missing, fill makes it, complete or not at all.
+func cached(t *testing.T, name string, fill func(t *testing.T, dir string)) string {
 	t.Helper()
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		cache = filepath.Join(os.TempDir(), fmt.Sprintf("cache-%d", os.Getuid()))
+	}
+	dir := filepath.Join(cache, "troupe-integration", name)
+	if _, err := os.Stat(dir); err == nil {
+		return dir
+	}
 	if err := os.MkdirAll(filepath.Dir(dir), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	part, err := os.MkdirTemp(filepath.Dir(dir), "part-npm-")
+	part, err := os.MkdirTemp(filepath.Dir(dir), "part-")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer func() { _ = os.RemoveAll(part) }()
+	fill(t, part)
+	if err := os.Rename(part, dir); err != nil && !errors.Is(err, fs.ErrExist) {
+		if _, missing := os.Stat(dir); missing != nil { // another run may have been faster
+			t.Fatal(err)
+		}
+	}
+	return dir
+}
+
+func install(t *testing.T, part string) {
 	for _, file := range []string{"package.json", "package-lock.json"} {
 		data, err := os.ReadFile(file)
 		if err == nil {
@@ -68,10 +77,5 @@ func install(t *testing.T, dir string) {
 	npm.Dir = part
 	if out, err := npm.CombinedOutput(); err != nil {
 		t.Fatalf("npm ci of integration/api/npmclient/package-lock.json: %v; is the registry within reach?\n%s", err, out)
-	}
-	if err := os.Rename(part, dir); err != nil && !errors.Is(err, fs.ErrExist) {
-		if _, missing := os.Stat(dir); missing != nil { // another run may have been faster
-			t.Fatal(err)
-		}
 	}
 }
