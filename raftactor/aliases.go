@@ -46,6 +46,7 @@ var (
 	ErrRemovedFromCluster = rafterr.ErrRemovedFromCluster
 	ErrDataRolledBack     = rafterr.ErrDataRolledBack
 	ErrLogContradicts     = rafterr.ErrLogContradicts
+	ErrUnknownLeader      = rafterr.ErrUnknownLeader
 	ErrConfig             = rafterr.ErrConfig
 	ErrFileBehindLog      = rafterr.ErrFileBehindLog
 	ErrFileAheadOfLog     = rafterr.ErrFileAheadOfLog

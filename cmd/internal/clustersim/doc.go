@@ -118,6 +118,10 @@
 // In TestRemovals a leader removes itself, and its links break for up to 0.8 s just as it commits that. The others
 // must elect a successor.
 //
+// In TestLostFounders a cluster grows from one member. That member loses its disk, founds the cluster again, and takes
+// writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
+// never mix the two histories. The others keep every guarantee.
+//
 // # Locks
 //
 // Clients call Lock, Unlock, Campaign, Proclaim and Resign through package lockqueue. They have short deadlines, long
@@ -204,7 +208,8 @@
 // TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
 // each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
-// into that for dropping them, three into that for recurring silences, and two into that for followers' reads.
+// into that for dropping them, three into that for recurring silences, two into that for followers' reads, and one
+// into that for unknown leaders.
 // TestPlantedRaftMistakes has those for the other departures from plain raft.
 // TestPlantedLockMistakes compiles eleven into package lockqueue, and TestLockMutations has one more.
 // TestPlantedVoterMistakes compiles six into the rules for damaged members.

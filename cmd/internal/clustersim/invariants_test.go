@@ -214,6 +214,10 @@ func (p *process) checkPublished() {
 	if p.troupe == nil || p.stopping || w.failure != nil {
 		return
 	}
+	if p.refounded {
+		p.checkUnmerged()
+		return
+	}
 	if w.accidents != nil {
 		p.checkMembersListed()
 		return
@@ -316,7 +320,7 @@ func (p *process) checkWALSnapshot() {
 
 // checkSnapshotMembers accepts the membership before or after the batch in which the index was first applied.
 func (p *process) checkSnapshotMembers(where string, index proto.Index, conf *raftpb.ConfState) {
-	if p.w.forming != nil { // which has no model of the log
+	if p.w.forming != nil || p.refounded { // which have no model of the log
 		return
 	}
 	w, e := p.w, p.w.log[index]

@@ -46,6 +46,7 @@ var mistakes = []mistake{
 	{"never patient", "patience.go", "p.count >= shortSilencesMax", "false", silencesEnd},
 	{"always patient", "patience.go", "c.patience.patient()", "true", failoverIsFast},
 	{"raft's timer runs on", "patience.go", "f.silence >= f.extra", "true", silencesEnd},
+	{"only voter follows an unknown leader", "unknownleader.go", "!c.soleVoter()", "true", historiesApart},
 }
 
 // replacement returns a piece of the source, and one that makes the mistake if the variable names it.
@@ -60,6 +61,9 @@ func (m mistake) replacement() (right, either string) {
 
 // test is the one whose runs have the mistake's checker.
 func (m mistake) test() string {
+	if m.checker == historiesApart {
+		return "TestLostFounders"
+	}
 	if slices.Contains(raftMistakes, m) {
 		return "TestSeeds"
 	}

@@ -31,6 +31,8 @@ type member struct {
 	process  *process // the latest, which may be dead
 	// retired is set once the member has learned of its removal; it is not started again.
 	retired bool
+	// refounded is set once the founder has lost its disk. Its history is then not that of the model.
+	refounded bool
 	// stalledUntil blocks every fsync until then.
 	stalledUntil time.Duration
 	// syncDelay is added to every fsync until slowUntil.
@@ -129,6 +131,8 @@ func (w *world) start(m *member) {
 	m.process = p
 	w.note("start", m)
 	switch {
+	case m.refounded:
+		w.spawn(p, p.mainRefounded)
 	case w.accidents != nil:
 		w.spawn(p, p.mainAmongAccidents)
 	case w.forming != nil:

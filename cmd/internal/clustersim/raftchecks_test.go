@@ -77,7 +77,7 @@ func (p *process) ObserveRaft(status raft.BasicStatus, log raft.Storage) {
 	}
 	p.checkOpenChanges(entriesAfter(log, now.commit))
 	// Where disks are lost or copied on purpose, a run has several histories.
-	if w.forming == nil && w.crashes == nil {
+	if w.forming == nil && w.crashes == nil && !p.refounded {
 		p.compareLog(log, before.commit)
 	}
 }
@@ -147,7 +147,7 @@ func (p *process) noteCommitted(at position) {
 func (p *process) checkVote(m *raftpb.Message) {
 	candidate := m.GetTo()
 	switch {
-	case p.w.forming != nil:
+	case p.w.forming != nil, p.refounded:
 		return
 	case fromLeader(m):
 		candidate = m.GetFrom()

@@ -80,6 +80,7 @@ var errorLines = []mapping{
 	{"raftactor.ErrRemovedFromCluster", raftactor.ErrRemovedFromCluster, nil},
 	{"raftactor.ErrDataRolledBack", raftactor.ErrDataRolledBack, nil},
 	{"raftactor.ErrLogContradicts", raftactor.ErrLogContradicts, nil},
+	{"raftactor.ErrUnknownLeader", raftactor.ErrUnknownLeader, nil},
 	{"raftactor.ErrOldEtcd", raftactor.ErrOldEtcd, nil},
 	{"raftactor.ErrFileBehindLog", raftactor.ErrFileBehindLog, nil},
 	{"raftactor.ErrFileAheadOfLog", raftactor.ErrFileAheadOfLog, nil},

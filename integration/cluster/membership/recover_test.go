@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
 
@@ -86,4 +87,35 @@ func TestAMemberWithoutItsWALIsRefused(t *testing.T) {
 	}
 	replace(t, c, m)
 	wantHealthy(t, c)
+}
+
+func TestAFounderWithoutItsVolumeMergesNoHistories(t *testing.T) {
+	harness.TroupeOnly(t, "etcd merges them")
+	t.Parallel()
+	c := clustertest.Grow(t, clustertest.Options{})
+	c.AdvanceLog(t, 5)
+	want, founder := c.Converge(t), c.Members[0]
+	for _, m := range c.Members {
+		m.Kill(t)
+	}
+	volume := filepath.Join(t.TempDir(), "volume")
+	harness.CopyDir(t, founder.Dir, volume)
+	removeAll(t, founder.Dir)
+	founder.Start(t)
+	harness.Serves(t, founder.Server)
+	founder.ExpectWithdrawal(t)
+	for _, m := range c.Others(founder) {
+		m.Launch(t)
+	}
+	wantExit(t, founder, 78, "a leader that it does not know", "volume", "restore")
+
+	removeAll(t, founder.Dir)
+	harness.CopyDir(t, volume, founder.Dir)
+	founder.Launch(t)
+	for _, m := range c.Members {
+		m.WaitReady(t)
+	}
+	if got := c.Converge(t); got != want {
+		t.Errorf("the data is %+v, want %+v", got, want)
+	}
 }

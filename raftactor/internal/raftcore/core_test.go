@@ -345,6 +345,10 @@ func scriptMembers(t *testing.T, words []string) *proto.Membership {
 	t.Helper()
 	m := &proto.Membership{}
 	for _, w := range words {
+		if id, removed := strings.CutPrefix(w, "-"); removed {
+			m.Removed = append(m.Removed, proto.MemberID(number(t, id)))
+			continue
+		}
 		id := strings.TrimRight(w, "ln")
 		member := proto.Member{ID: proto.MemberID(number(t, id)), IsLearner: strings.Contains(w, "l")}
 		if strings.Contains(w, "n") {

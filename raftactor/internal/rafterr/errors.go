@@ -79,6 +79,9 @@ var (
 	ErrDataRolledBack = errors.New("the data is older than what this member acknowledged")
 	// ErrLogContradicts says that this member has committed entries in whose place the leader has others.
 	ErrLogContradicts = errors.New("this member's committed log contradicts the leader's log")
+	// ErrUnknownLeader comes with ErrLogContradicts. This member is its cluster's only voter, so a restart would let it
+	// serve its own history again.
+	ErrUnknownLeader = errors.New("a leader that it does not know counts it as a member")
 )
 
 // Errors that stop a start.

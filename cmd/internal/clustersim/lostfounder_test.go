@@ -1,0 +1,149 @@
+package clustersim
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/actors"
+	"troupe/cmd/node"
+	"troupe/proto"
+	"troupe/raftactor"
+	"troupe/storeactor"
+)
+
+const (
+	historiesApart invariant = "a founder that has lost its disk mixes no two histories"
+
+	strayWrite = "write in a second founding"
+)
+
+var lostFounderSuite = suite{simulate: simulateLostFounder, seeds: 36, coverage: []string{
+	"founder starts first", "founder starts behind a partition", "second founding restarted", strayWrite,
+	"founder exits for an unknown leader", "write acknowledged",
+}}
+
+func TestLostFounders(t *testing.T) { lostFounderSuite.run(t) }
+
+func simulateLostFounder(t *testing.T, seed uint64, bug mutation) *world {
+	w := newWorld(t, seed, 0x1f, bug)
+	w.cfg.StrictReconfigCheck = false
+	w.cfg.MaxLearners = votersMax - 1
+	w.cfg.SnapshotCount *= uint64(pick(w, 1, 100)) // the leader sends a snapshot or entries
+	w.learner.Role = proto.LearnerManual
+	w.mix.resizes = true
+	w.mix.changePause = w.cfg.Heartbeat
+	w.found(1)
+	return w.play(w.loseFounder)
+}
+
+func (w *world) loseFounder() {
+	w.startFounders()
+	founder := w.members[0]
+	for range w.random.IntN(20) {
+		w.writeRegisters(founder.process, "root", w.newPut())
+	}
+	w.faulty = true
+	for _, user := range users {
+		w.spawn(nil, func() { w.registerClient(user) })
+	}
+	w.growTo(3 + w.random.IntN(3))
+	grown := w.head().index
+	w.requireOfAll("all know the members", func(p *process) bool { return p.troupe.Store.State().Applied >= grown })
+	w.foundAgain(founder)
+	for range w.random.IntN(4) {
+		w.injectFault()
+		w.sleep(w.upTo(w.cfg.Election))
+	}
+	w.heal()
+	if !w.eventually(time.Minute, func() bool { return founder.retired }) {
+		w.fail(liveness, "the founder does not exit%s", w.describe())
+	}
+	w.require("the founder is removed", func() bool {
+		return w.isRemoved(founder.ID) || w.anyProcess().changeMember(raftactor.RemoveMember, founder.Member)
+	})
+	w.checkRecovery()
+	w.checkHistory()
+}
+
+// foundAgain keeps the others away until the founder has taken writes on an empty disk.
+func (w *world) foundAgain(founder *member) {
+	if w.oneIn(2) {
+		w.note("founder starts first", founder)
+		for _, p := range w.processes() {
+			p.exit(true, time.Hour)
+		}
+	} else {
+		w.note("founder starts behind a partition", founder)
+		w.partition([]*member{founder}, time.Hour)
+		founder.process.exit(true, time.Hour)
+	}
+	founder.refounded = true
+	w.newDisk(founder)
+	w.start(founder)
+	w.require("the founder writes alone", func() bool { return w.count[strayWrite] > 0 })
+	w.sleep(w.upTo(3 * w.cfg.Election))
+	if w.oneIn(2) {
+		w.note("second founding restarted", founder)
+		founder.process.exit(w.oneIn(2), time.Hour)
+	}
+	w.heal()
+	w.faulty = true
+}
+
+// mainRefounded is main for a founder whose history the model does not follow. Only its own client reaches it.
+func (p *process) mainRefounded() {
+	w, cfg := p.w, p.w.cfg
+	cfg.Name = p.Name
+	var err error
+	p.troupe, err = node.Assemble(cfg, node.Seams{
+		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
+		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
+		Simulation: &node.Simulation{
+			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
+			Transport: p, AskLearner: p.askLearner, Expelled: p.staysOut, InspectSnapshot: p.inspectSnapshot,
+			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, ReadIndex: w.wrapLeaseRound,
+		},
+	})
+	if err != nil {
+		w.fail(noFailStop, "%s does not start: %v", p.Name, err)
+		return
+	}
+	p.troupe.Member.Begin(p)
+	if p.troupe.Member.AwaitServing(context.Background()) {
+		w.spawn(p, p.writeStrayKeys)
+	}
+	p.troupe.Member.AwaitStopped(context.Background())
+	p.exit(false, w.upTo(time.Second))
+}
+
+func (p *process) writeStrayKeys() {
+	for range 1 + p.w.random.IntN(10) {
+		put := &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("stray")}}
+		_, err := ask(p, func(a actors.Reply[*proto.Result]) error { return p.troupe.Raft.ProposeTo(put, a) })
+		if err == nil {
+			p.w.note(strayWrite, p.member)
+		}
+		p.w.sleep(p.w.upTo(p.w.cfg.Election))
+	}
+}
+
+// staysOut stands for systemd, which restarts the member after any exit but that for an unknown leader.
+func (p *process) staysOut(err error) {
+	if errors.Is(err, raftactor.ErrUnknownLeader) {
+		p.w.note("founder exits for an unknown leader", p.member)
+		p.retired = true
+	}
+	p.troupe.Member.Fail(err)
+}
+
+// checkUnmerged runs after every turn. Only the first history has further members.
+func (p *process) checkUnmerged() {
+	if members := p.troupe.Store.State().Membership; members != nil && len(members.Members) > 1 {
+		p.w.fail(historiesApart, "%s has acknowledged writes of its own, and applies those of the others", p.Name)
+	}
+}

@@ -1,0 +1,55 @@
+package raftcore
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/rafterr"
+)
+
+// Suppose that m1 founds a cluster, which grows to m1, m2 and m3. Later m1 starts without its volume, founds a cluster
+// again, and takes a write. IDs come from the flags, and both histories begin in term 2. So when m2 leads and reaches
+// m1, raft takes their logs for equal. m1 would keep its own write, and never get the one that m2 has at that index.
+//
+// Terms cannot show this, but the membership can. While m1 is the only voter, nobody can join without an entry in its
+// log. So a leader that this log does not know has another history, and m1 exits. These prove nothing:
+//
+//   - A leader that was removed. It may be departing, or be left over after --force-new-cluster.
+//   - A request for a vote. One forgotten member without a quorum must not stop a restored cluster.
+//   - Any leader, while m1 has yet to apply a membership change, which may add that leader.
+//
+// m1's role and term do not matter, because a restart or a request for a vote changes them.
+
+// expelIfLeaderUnknown takes this member out of raft if a message proves that second history.
+func (c *Core) expelIfLeaderUnknown(m *raftpb.Message) bool {
+	if !c.soleVoter() || !sentByLeader(m) {
+		return false
+	}
+	leader := proto.MemberID(m.GetFrom())
+	if c.members.Member(leader) != nil || membership.IsRemoved(c.members, leader) || c.membersMayChange() {
+		return false
+	}
+	c.rolledBack = true
+	c.emit(Expel{fmt.Errorf("%w: it is the only voter, but %w (%v). Either it has started without its volume and has "+
+		"founded the cluster again, or it was restored while the old members still run. Keep every data directory, and "+
+		"do not restart it yet: see \"A second founding\" in docs/recovery.md",
+		rafterr.ErrLogContradicts, rafterr.ErrUnknownLeader, leader)})
+	return true
+}
+
+func sentByLeader(m *raftpb.Message) bool {
+	kind := m.GetType()
+	return kind == raftpb.MsgApp || kind == raftpb.MsgHeartbeat || kind == raftpb.MsgSnap
+}
+
+// membersMayChange reports whether a snapshot or a membership change is still to be applied. It reads the log, since
+// c.changes knows nothing from before a restart.
+func (c *Core) membersMayChange() bool {
+	applied := max(c.applies.released, c.log.offset)
+	return c.installing != nil || slices.ContainsFunc(c.log.entries[applied-c.log.offset:], logentry.IsConfChange)
+}
