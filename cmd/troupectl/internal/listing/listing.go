@@ -18,8 +18,13 @@ import (
 const Unbounded = "\x00"
 
 // Batches grow while each holds several entries, because etcd walks the whole range for every read. They shrink among
-// large folders, where all keys but the first are wasted.
+// large folders, where all keys but the first are wasted: etcd 3.5 loads each key's value, even if it sends none.
 const (
+	// batchKeysFirst is for a listing's first read, when nothing is known of the folders' sizes.
+	batchKeysFirst = 128
+	// keysWalkedPerLoad is about how many keys etcd counts for the cost of loading one.
+	keysWalkedPerLoad = 64
+
 	batchKeysMin = 16
 	batchKeysMax = 4096
 )
@@ -79,6 +84,9 @@ func List(ctx context.Context, kv clientv3.KV, q Query, options ...clientv3.OpOp
 	page := Page{Revision: q.Revision}
 	from, end := q.Bounds()
 	batch := min(q.Limit+1, batchKeysMax)
+	if q.From == "" {
+		batch = min(batch, batchKeysFirst)
+	}
 	var unread int64 // the keys behind the previous batch
 	for deadline := time.Now().Add(q.Budget); ; {
 		r, err := kv.Get(ctx, from, append([]clientv3.OpOption{
@@ -106,7 +114,9 @@ func List(ctx context.Context, kv clientv3.KV, q Query, options ...clientv3.OpOp
 		case len(page.Entries) > 1 && !time.Now().Before(deadline):
 			return page.cut(len(page.Entries) - 1), nil // the last folder's count is not known yet
 		case len(page.Entries) > before+1:
-			batch = min(4*batch, batchKeysMax)
+			// A large batch must either load no more than the small ones that it saves, or save long walks.
+			saved := len(page.Entries) - before - 1
+			batch = min(4*batch, batchKeysMax, max(saved*batchKeysMin, int(r.Count/keysWalkedPerLoad)))
 		default:
 			batch = max(batch/2, batchKeysMin)
 		}

@@ -118,3 +118,25 @@ func TestList_IsGentle(t *testing.T) {
 		t.Errorf("without time, %d reads gave %+v", len(s.requests), page)
 	}
 }
+
+func TestList_SkipsMostKeysOfMediumFolders(t *testing.T) {
+	for _, limit := range []int{100, 4000} {
+		s := &store{}
+		for i := range 2000 {
+			s.keys = append(s.keys, fmt.Sprintf("%02d/%04d", i/100, i))
+		}
+		if page := s.list(t, Query{Limit: limit, Budget: time.Hour}); len(page.Entries) != 20 || s.sent > 500 {
+			t.Errorf("read %d keys for %d folders", s.sent, len(page.Entries))
+		}
+	}
+}
+
+func TestList_ReadsSmallFoldersTogether(t *testing.T) {
+	s := &store{}
+	for i := range 1000 {
+		s.keys = append(s.keys, fmt.Sprintf("%02d/%04d", i/10, i))
+	}
+	if page := s.list(t, Query{Limit: 100, Budget: time.Hour}); len(page.Entries) != 100 || len(s.requests) > 6 {
+		t.Errorf("%d reads for %d folders", len(s.requests), len(page.Entries))
+	}
+}
