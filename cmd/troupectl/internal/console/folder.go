@@ -71,7 +71,7 @@ func (v *visit) keyRow(q listing.Query, pair *mvccpb.KeyValue) row {
 	r.Created = pair.CreateRevision
 	excerpt := shorten(string(pair.Value[:min(len(pair.Value), excerptBytes+1)]), excerptBytes)
 	switch {
-	case isSecret(r.Name):
+	case values.IsSecret(r.Name):
 		r.Remark = "hidden"
 	case r.Size == 0:
 		r.Remark = "empty"

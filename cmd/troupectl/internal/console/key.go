@@ -31,11 +31,8 @@ const (
 	searchTimeout = 30 * time.Second
 )
 
-// isSecret recognizes Kubernetes' secrets under any --etcd-prefix.
-func isSecret(key string) bool { return strings.Contains(key, "/secrets/") }
-
 // hides reports whether a key's values must stay out of the response.
-func (v *visit) hides(key string) bool { return isSecret(key) && v.Here.Get("reveal") == "" }
+func (v *visit) hides(key string) bool { return values.IsSecret(key) && v.Here.Get("reveal") == "" }
 
 // keyView is a key as of a revision. Its URL has these parameters besides "key" and "rev":
 //

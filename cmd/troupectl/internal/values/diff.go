@@ -6,7 +6,12 @@ import (
 	"strings"
 
 	"github.com/aymanbagabas/go-udiff"
+	anchored "github.com/rogpeppe/go-internal/diff"
 )
+
+// exactEditsMax is the number of edits at which go-udiff gives up, and shows the rest as replaced. An anchored diff has
+// no such limit, but matches only around unique lines. So beyond this number, the shorter of the two is shown.
+const exactEditsMax = 100
 
 // Diff returns the lines of a unified diff, without file names and line breaks. It is empty only for equal values.
 // JSON on one line is compared indented, and binary values as hex dumps.
@@ -19,9 +24,26 @@ func Diff(before, after []byte) []string {
 	if !strings.HasSuffix(from, "\n") && !strings.HasSuffix(to, "\n") {
 		from, to = terminated(from), terminated(to)
 	}
-	const headerLines = 2
-	unified := udiff.Unified("before", "after", from, to)
-	return strings.Split(strings.TrimSuffix(unified, "\n"), "\n")[headerLines:]
+	lines, edits := hunks(udiff.Unified("before", "after", from, to))
+	if edits > exactEditsMax {
+		other, otherEdits := hunks(string(anchored.Diff("before", []byte(from), "after", []byte(to))))
+		if otherEdits < edits {
+			return other
+		}
+	}
+	return lines
+}
+
+// hunks returns the lines of a unified diff behind its header, and how many of them are added or removed.
+func hunks(unified string) (lines []string, edits int) {
+	_, body, _ := strings.Cut(unified, "+++ after\n")
+	lines = strings.Split(strings.TrimSuffix(body, "\n"), "\n")
+	for _, line := range lines {
+		if strings.HasPrefix(line, "+") || strings.HasPrefix(line, "-") {
+			edits++
+		}
+	}
+	return lines, edits
 }
 
 // comparableForms turns two different values into two different texts.

@@ -26,6 +26,30 @@ func TestDiff(t *testing.T) {
 	}
 }
 
+func TestDiff_OfManyChangesShowsOnlyThose(t *testing.T) {
+	var routes strings.Builder
+	for i := range 120 {
+		fmt.Fprintf(&routes, "name: route%d\nhost: old\n%s", i, strings.Repeat("option: on\n", 18))
+	}
+	repeated := strings.Repeat("old\n"+strings.Repeat("same\n", 20), 40)
+	for _, before := range []string{routes.String(), repeated} {
+		lines := Diff([]byte(before), []byte(strings.ReplaceAll(before, "old", "new")))
+		if got, want := strings.Count(strings.Join(lines, "\n"), "\n-"), strings.Count(before, "old"); got != want {
+			t.Errorf("%d lines are removed, want %d", got, want)
+		}
+	}
+}
+
+func TestIsSecret(t *testing.T) {
+	for key, want := range map[string]bool{
+		"/registry/secrets/a/b": true, "secrets/db": true, "/secrets/db": true, "nosecrets/db": false, "/secrets": false,
+	} {
+		if IsSecret(key) != want {
+			t.Errorf("%s: want %v", key, want)
+		}
+	}
+}
+
 func TestIndent(t *testing.T) {
 	for value, want := range map[string]string{
 		`{"b":12345678901234567890,"a":"[\""}`: "{\n  \"b\": 12345678901234567890,\n  \"a\": \"[\\\"\"\n}",

@@ -1,0 +1,8 @@
+package values
+
+import "strings"
+
+// IsSecret reports whether a key lies below a folder named "secrets", as Kubernetes' do under any --etcd-prefix.
+func IsSecret(key string) bool {
+	return strings.HasPrefix(key, "secrets/") || strings.Contains(key, "/secrets/")
+}
