@@ -102,6 +102,7 @@ func (r tour) write() {
 	r.press("motd" + kb.Tab + "hi" + kb.Enter + "all")
 	r.submit("Review", "+hi\n+all")
 	r.look("create")
+	r.await(`document.querySelector('[name=typed]').value = document.querySelector('textarea').value = 'unseen'`)
 	r.follow("Write this change")
 	r.store.holds("/config/motd", "hi\nall", 0)
 
@@ -114,6 +115,11 @@ func (r tour) write() {
 	r.press(kb.ArrowDown + kb.End + "X")
 	r.submit("Review", `aX\r`, "has a lease")
 	r.look("edit")
+	r.await("document.querySelector('textarea').focus()")
+	r.press("Y" + kb.Backspace)
+	r.shows("main", "!Write this change")
+	r.submit("Review", `aX\r`)
+	r.await("document.forms[0].reset()") // as a restored form, it fires no input event
 	r.follow("Write this change")
 	r.store.holds("/config/motd", strings.Replace(mixed, "a", "aX", 1), lease)
 

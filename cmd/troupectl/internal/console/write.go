@@ -3,10 +3,13 @@ package console
 import (
 	"bytes"
 	"cmp"
+	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -19,6 +22,9 @@ import (
 
 // A change is planned anew for its form, its review and its write, so the console keeps no state. The form's URL
 // carries in "seen" the key's revision when the form was made, and both later steps insist on it.
+//
+// A browser can change a field without any event, as when it restores a form or an extension corrects the text. So the
+// review's button carries the key and the value that the review shows, and the write ignores the fields.
 
 // operation is the parameter "do".
 type operation string
@@ -47,6 +53,8 @@ type change struct {
 	Hidden  bool
 	Diff    *diffView
 	Warning string
+	// Malformed says why a value that was JSON no longer is.
+	Malformed error
 }
 
 // Title is the heading of the form.
@@ -56,6 +64,35 @@ func (c *change) Title() string {
 
 // Typed reports whether the user types the value.
 func (c *change) Typed() bool { return c.Do == create || c.Do == edit }
+
+// Reviewed is the value of the button that confirms the change. It is in base64, since browsers rewrite line ends.
+func (c *change) Reviewed() string {
+	if !c.Typed() {
+		return "1" // the URL says it all, and the value may be a hidden one
+	}
+	encode := base64.RawURLEncoding.EncodeToString
+	return encode([]byte(c.Key)) + "." + encode([]byte(c.Value))
+}
+
+// submitted returns the change that a form asks for. Its value is exact if it comes from a review.
+func (v *visit) submitted() (c *change, exact bool, err error) {
+	c = &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key"), Value: v.r.PostFormValue("value")}
+	encodedKey, encodedValue, reviewed := strings.Cut(v.r.PostFormValue("confirmed"), ".")
+	if !reviewed {
+		if c.Do == create {
+			c.Key, err = parseTyped(v.r.PostFormValue("typed"))
+		}
+		return c, false, err
+	}
+	key, keyErr := base64.RawURLEncoding.DecodeString(encodedKey)
+	value, valueErr := base64.RawURLEncoding.DecodeString(encodedValue)
+	if keyErr != nil || valueErr != nil || !c.Typed() || c.Do == edit && string(key) != c.Key {
+		return nil, false, badInput("The confirmation does not belong to this form. Review the change again.")
+	}
+	c.Key = string(key)
+	c.Value = string(value)
+	return c, true, nil
+}
 
 func (v *visit) needWriteFlag() error {
 	if !v.writable {
@@ -74,7 +111,10 @@ func (v *visit) changeForm() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := v.plan(c, string(c.Present.GetValue())); err != nil {
+	if c.Do == edit {
+		c.Value = string(c.Present.GetValue())
+	}
+	if err := v.plan(c); err != nil {
 		return err
 	}
 	c.Hidden = v.hides(c.Key)
@@ -86,23 +126,28 @@ func (v *visit) changeForm() (err error) {
 
 // submitChange responds with the review, or writes if the form says "confirmed".
 func (v *visit) submitChange() error {
-	c := &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key")}
-	seen, err := v.revisionIn("seen")
-	if c.Do == create {
-		seen = 0
-		c.Key, err = parseTyped(v.r.PostFormValue("typed"))
-	}
+	c, exact, err := v.submitted()
 	if err != nil {
 		return err
+	}
+	seen, err := v.revisionIn("seen")
+	if err != nil {
+		return err
+	}
+	if c.Do == create {
+		seen = 0
 	}
 	c.Present, _, err = v.read(c.Key, 0)
 	if err != nil {
 		return err
 	}
-	if c.Present.GetModRevision() != seen {
-		return c.conflict()
+	if !exact {
+		c.Value = values.KeepLineEnds(string(c.Present.GetValue()), c.Value)
 	}
-	if err := v.plan(c, v.r.PostFormValue("value")); err != nil {
+	if c.Present.GetModRevision() != seen {
+		return v.conflict(c)
+	}
+	if err := v.plan(c); err != nil {
 		return err
 	}
 	if c.Do == edit && c.Value == string(c.Present.Value) {
@@ -115,22 +160,39 @@ func (v *visit) submitChange() error {
 	return render(v, http.StatusOK, "review", c)
 }
 
-func (c *change) conflict() error {
-	sentence := "The key has changed meanwhile, so nothing was written."
-	if c.Do == create {
-		sentence = "This key exists already, so nothing was written."
+// conflict explains that the key is not as the form has seen it. The cause may be this very change, if an earlier
+// attempt got no answer.
+func (v *visit) conflict(c *change) error {
+	const earlier = " An earlier attempt or another client has made this change."
+	var sentence string
+	switch {
+	case c.Do == remove && c.Present == nil:
+		sentence = "The key is already deleted." + earlier
+	case c.Do != remove && c.Present != nil && v.hasWantedValue(c):
+		sentence = fmt.Sprintf("The key already has this value, from revision %d.", c.Present.ModRevision) + earlier
+	case c.Do == create:
+		sentence = "This key exists already, so this attempt wrote nothing."
+	default:
+		sentence = "The key has changed meanwhile, so this attempt wrote nothing."
 	}
 	links := []label{{"Open the key as it is now", keyLink(c.Key)}}
 	return &problem{status: http.StatusConflict, Sentence: sentence, Links: links}
 }
 
-// plan sets the value and the lease to write, or refuses the change.
-func (v *visit) plan(c *change, typed string) error {
+func (v *visit) hasWantedValue(c *change) bool {
+	if c.Do != putBack {
+		return c.Value == string(c.Present.Value)
+	}
+	old, _, err := v.read(c.Key, v.Revision)
+	return err == nil && old != nil && bytes.Equal(old.Value, c.Present.Value) && old.Lease == c.Present.Lease
+}
+
+// plan sets the lease to write, and the value unless it is typed, or refuses the change.
+func (v *visit) plan(c *change) error {
 	switch {
 	case c.Title() == "":
 		return badInput("The link names no known change.")
 	case c.Do == create:
-		c.Value = values.KeepLineEnds("", typed)
 		if namedLikeLock(c.Key) || v.holdsLock(folderOf(c.Key)) {
 			c.Warning = "This key seems to belong to a lock or an election. It will have no lease, " +
 				"so it would block the lock until somebody deletes it."
@@ -149,10 +211,21 @@ func (v *visit) plan(c *change, typed string) error {
 		if !v.showValue(c.Present.Value).Editable {
 			return refusal("Decoded and binary values cannot be edited.")
 		}
-		c.Value = values.KeepLineEnds(string(c.Present.Value), typed)
+		if _, wasJSON := values.Indent(c.Present.Value); wasJSON {
+			c.Malformed = checkJSON(c.Value)
+		}
 		c.Lease = c.Present.Lease
 	}
 	return nil
+}
+
+func checkJSON(value string) error {
+	err := json.Unmarshal([]byte(value), new(json.RawMessage))
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		before := value[:max(syntax.Offset-1, 0)]
+		return fmt.Errorf("line %d: %w", 1+strings.Count(before, "\n"), err)
+	}
+	return err
 }
 
 // namedLikeLock reports whether a key ends in what may be a lease's ID. Nothing else is left of a released lock.
@@ -208,17 +281,23 @@ func (v *visit) commit(c *change) error {
 	ctx, cancel := v.env.Timeout(v.ctx)
 	defer cancel()
 	unchanged := clientv3.Compare(clientv3.ModRevision(c.Key), "=", c.Present.GetModRevision())
-	result, err := v.Source.Client.Txn(ctx).If(unchanged).Then(write).Commit()
+	result, err := v.Source.Client.Txn(ctx).If(unchanged).Then(write).Else(clientv3.OpGet(c.Key)).Commit()
 	switch {
-	case err != nil && (cli.Unavailable(err) || v.Source.Client.Ctx().Err() != nil):
+	case err != nil && (cli.Unavailable(err) || v.Source.Client.Ctx().Err() != nil || ctx.Err() != nil):
+		fmt.Fprintf(v.env.Err, "Outcome unknown: %s %s\n", c.Do, cli.Text(c.Key))
 		return &problem{status: http.StatusGatewayTimeout, Links: []label{{"Open the key", keyLink(c.Key)}},
-			Sentence: "The cluster did not answer. The write may still take effect."}
+			Sentence: "The cluster did not answer, so the outcome is unknown. The write may still take effect. " +
+				"Sending it again is safe."}
 	case errors.Is(err, rpctypes.ErrLeaseNotFound):
 		return refusal("The lease has just ended, so nothing was written.")
 	case err != nil:
 		return err
 	case !result.Succeeded:
-		return c.conflict()
+		c.Present = nil
+		if pairs := result.Responses[0].GetResponseRange().GetKvs(); len(pairs) > 0 {
+			c.Present = pairs[0]
+		}
+		return v.conflict(c)
 	}
 	fmt.Fprintf(v.env.Err, "Revision %d: %s %s\n", result.Header.Revision, c.Do, cli.Text(c.Key))
 	v.w.Header().Set("Location", keyLink(c.Key).String())

@@ -256,7 +256,8 @@ function takeOver(form) {
     event.preventDefault();
     if (form.ariaBusy) return;
     form.ariaBusy = 'true';
-    const body = new URLSearchParams(new FormData(form, event.submitter));
+    const confirmed = event.submitter?.name === 'confirmed' && event.submitter.value; // it holds what was reviewed
+    const body = new URLSearchParams(confirmed ? {confirmed} : new FormData(form));
     const editsSent = edits;
     try {
       const response = await fetch(form.action, {method: 'POST', body});
@@ -268,7 +269,7 @@ function takeOver(form) {
       const markup = await response.text();
       if (edits === editsSent || !response.ok) result.replaceChildren(parse(markup));
     } catch {
-      const doubt = body.has('confirmed') ? ' The write may still have taken effect.' : '';
+      const doubt = confirmed ? ' The write may still have taken effect.' : '';
       result.replaceChildren(parse(`<p class="notice critical" role="alert">${unreachable}${doubt}</p>`));
     }
     form.ariaBusy = null;
