@@ -29,14 +29,19 @@ func TestBrowser_Outage(t *testing.T) {
 			return err
 		})
 	}
-	// This console is given only the leader, so its watch dies too.
 	leader := c.Leader(t)
 	others := c.Others(leader)
+	// The first endpoint alone works at the start, so the console's watch dies with the leader.
+	ports := []*forwarder{forward(t), forward(t)}
 	flags := slices.DeleteFunc(slices.Clone(c.asRoot), func(f string) bool { return strings.HasPrefix(f, "--endpoints") })
-	u := startUI(t, append(flags, "--write", "--endpoints="+leader.URL)...)
+	endpoints := leader.URL + ",https://" + ports[0].address + ",https://" + ports[1].address
+	u := startUI(t, append(flags, "--write", "--endpoints="+endpoints)...)
 	r.open(u.link + "members")
 	r.follow("Keys", "config/")
 	r.shows("#live", "live")
+	for i, port := range ports {
+		port.moveTo(others[i].Server)
+	}
 	leader.Kill(t)
 	putAt(others[0], "/config/after-failover")
 	r.shows("body", "after-failover", "!stale")
@@ -48,7 +53,7 @@ func TestBrowser_Outage(t *testing.T) {
 
 	r.follow("Keys", "config/")
 	others[0].Kill(t)
-	r.shows("#stale", "No member has a quorum", "is stale")
+	r.shows("#stale", "No endpoint has a quorum", "is stale")
 	r.look("stale")
 	r.follow("checkout")
 	r.shows("main", others[1].Name+" alone", `"pool": 20`)

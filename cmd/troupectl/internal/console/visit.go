@@ -123,7 +123,7 @@ func (v *visit) connect() (err error) {
 
 func (v *visit) needQuorum() error {
 	if v.Source.Alone != "" {
-		return &problem{status: http.StatusServiceUnavailable, Sentence: "This needs a quorum, and no member has one."}
+		return &problem{status: http.StatusServiceUnavailable, Sentence: "This needs a quorum, and no endpoint has one."}
 	}
 	return nil
 }

@@ -15,7 +15,11 @@ import (
 
 // handshakes reads the certificates that a member presents on its TLS ports.
 func (p *probe) handshakes(ctx context.Context) {
-	for _, url := range slices.Concat(p.Endpoints, p.PeerURLs) {
+	urls := p.Endpoints
+	if !slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(url, "https://") }) && p.Given {
+		urls = p.ClientURLs // the member may have a TLS port beside the given one
+	}
+	for _, url := range slices.Concat(urls, p.PeerURLs) {
 		if address, ok := strings.CutPrefix(url, "https://"); ok {
 			ctx, cancel := p.env.Timeout(ctx)
 			p.certificates = append(p.certificates, presented(ctx, url, strings.TrimSuffix(address, "/")))

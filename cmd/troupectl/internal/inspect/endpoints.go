@@ -11,11 +11,12 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/roster"
 )
 
 // clusterFlag adds --cluster. The function it returns lists the endpoints to ask.
 func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) ([]string, error) {
-	all := cmd.Flags().Bool("cluster", false, "ask every started member at its first advertised client URL")
+	all := cmd.Flags().Bool("cluster", false, "ask every started member, through --endpoints or at its first client URL")
 	return func(ctx context.Context) ([]string, error) {
 		if !*all {
 			return e.Endpoints(), e.AskPassword(ctx)
@@ -31,10 +32,11 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) ([]string
 			return nil, err
 		}
 		slices.SortFunc(list.Members, func(a, b *pb.Member) int { return cmp.Compare(a.Name, b.Name) })
+		forwarded := roster.Forwarded(ctx, e, list.Members)
 		var endpoints []string
 		for _, m := range list.Members {
 			if len(m.ClientURLs) > 0 {
-				endpoints = append(endpoints, m.ClientURLs[0])
+				endpoints = append(endpoints, cmp.Or(forwarded[m.ID], m.ClientURLs[0]))
 			}
 		}
 		if len(endpoints) == 0 { // the cluster has never had a quorum

@@ -102,7 +102,7 @@ func promote(e *cli.Env) *cobra.Command {
 
 func promoteAtLeader(ctx context.Context, e *cli.Env, c *clientv3.Client, id uint64,
 ) (*clientv3.MemberPromoteResponse, error) {
-	leader, err := roster.Leader(ctx, c)
+	leader, err := roster.Leader(ctx, e, c)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,10 @@ type Member struct {
 	PeerURLs []string
 	// Endpoints are the addresses to try, in order. Another member may answer there, so callers compare the ID.
 	Endpoints []string
+	// Given says that the Endpoints are among --endpoints.
+	Given bool
+	// ClientURLs are the advertised addresses.
+	ClientURLs []string
 }
 
 // NoEndpoint says why a member without endpoints cannot be asked. Early releases of etcd 3.5 do not store client URLs
@@ -55,9 +59,12 @@ func Bare(e *cli.Env) (members []Member) {
 // Find asks all endpoints and returns the member list with the highest raft term, sorted by name.
 func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error) {
 	lists, failures := make([]*pb.MemberListResponse, len(endpoints)), make([]string, len(endpoints))
+	answers := make([]answer, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint string) {
 		var err error
-		if lists[i], err = list(ctx, e, endpoint); err != nil {
+		answers[i], err = ask(ctx, e, endpoint)
+		lists[i] = answers[i].list
+		if err != nil {
 			failures[i] = endpoint + ": " + strings.TrimPrefix(Reason(err), endpoint+": ")
 		}
 	})
@@ -78,11 +85,7 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 	var members []Member
 	for _, m := range newest.Members {
 		entry := newMember(newest.Header, m)
-		for i, l := range lists {
-			if l.GetHeader().GetMemberId() == m.ID && !slices.Contains(entry.Endpoints, endpoints[i]) {
-				entry.Endpoints = append(entry.Endpoints, endpoints[i]) // a tunnel may be the only way to this member
-			}
-		}
+		entry.preferGiven(answers)
 		members = append(members, entry)
 	}
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
@@ -93,7 +96,7 @@ func newMember(header *pb.ResponseHeader, m *pb.Member) Member {
 	urls := slices.Sorted(slices.Values(m.ClientURLs))
 	slices.Reverse(urls) // https before http
 	return Member{ID: Hex(m.ID), Name: cmp.Or(m.Name, Hex(m.ID)), Learner: m.IsLearner,
-		Cluster: Hex(header.GetClusterId()), PeerURLs: m.PeerURLs, Endpoints: urls}
+		Cluster: Hex(header.GetClusterId()), PeerURLs: m.PeerURLs, Endpoints: urls, ClientURLs: m.ClientURLs}
 }
 
 // Listed returns the member list that an open connection yields. Unlike Find, it waits for no dead endpoint.
@@ -106,29 +109,23 @@ func Listed(ctx context.Context, c *clientv3.Client) (members []Member, _ error)
 }
 
 // Leader asks over an open connection who leads.
-func Leader(ctx context.Context, c *clientv3.Client) (Member, error) {
+func Leader(ctx context.Context, e *cli.Env, c *clientv3.Client) (Member, error) {
 	s, err := pb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
 	if err != nil {
 		return Member{}, err
 	}
-	members, err := Listed(ctx, c)
+	list, err := pb.NewClusterClient(c.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return Member{}, err
 	}
-	i := slices.IndexFunc(members, func(m Member) bool { return m.ID == Hex(s.Leader) })
+	i := slices.IndexFunc(list.Members, func(m *pb.Member) bool { return m.ID == s.Leader })
 	if i < 0 {
 		return Member{}, errors.New("the members are electing a leader; try again")
 	}
-	return members[i], nil
-}
-
-func list(ctx context.Context, e *cli.Env, endpoint string) (*pb.MemberListResponse, error) {
-	client, err := e.Member(ctx, endpoint)
-	if err != nil {
-		return nil, err
+	leader := newMember(list.Header, list.Members[i])
+	if endpoint, found := Forwarded(ctx, e, list.Members)[s.Leader]; found {
+		leader.Endpoints = []string{endpoint}
+		leader.Given = true
 	}
-	defer func() { _ = client.Close() }()
-	ctx, cancel := e.Timeout(ctx)
-	defer cancel()
-	return pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
+	return leader, nil
 }

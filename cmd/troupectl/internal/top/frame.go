@@ -112,6 +112,9 @@ func (f *frame) setMembers(entries []roster.Member) {
 		if i := f.index(m); i >= 0 {
 			m = f.Members[i]
 		}
+		if m.entry.Given != entry.Given {
+			m.entry = entry
+		}
 		members = append(members, m)
 	}
 	f.Members = members

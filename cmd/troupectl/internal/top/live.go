@@ -87,6 +87,9 @@ func (v *viewer) relist(ctx context.Context, known []roster.Member, lists chan<-
 			members, err = roster.Find(ctx, v.env, known[i].Endpoints)
 		}
 		if err == nil {
+			for _, m := range known {
+				m.KeepGiven(members)
+			}
 			known = members
 			send(ctx, lists, members)
 		}

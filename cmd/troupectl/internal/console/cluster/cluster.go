@@ -1,4 +1,7 @@
 // Package cluster holds the console's connections, and chooses the one that a page reads from.
+//
+// Keys go only through --endpoints. An advertised address may lead to an unrelated cluster with the same IDs, so the
+// connections to the listed members serve only to show their state.
 package cluster
 
 import (
@@ -11,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -20,13 +24,13 @@ import (
 // answerTimeout is how long a page waits for a connection that has worked, before it looks for another.
 const answerTimeout = 2 * time.Second
 
-// ErrUnreachable means that no member can serve a read.
-var ErrUnreachable = errors.New("no member answers")
+// ErrUnreachable means that none of --endpoints can serve a read.
+var ErrUnreachable = errors.New("no member in --endpoints answers")
 
 // Source is a connection to read from.
 type Source struct {
 	Client *clientv3.Client
-	// Alone names the member that answers from its own data, because none has a quorum. It is usually empty.
+	// Alone names the member that answers from its own data, because no endpoint has a quorum. It is usually empty.
 	Alone string
 }
 
@@ -51,6 +55,10 @@ type Cluster struct {
 	surveying sync.Mutex
 	listed    time.Time // guarded by surveying
 	last      atomic.Pointer[survey]
+
+	// given has one entry for each of --endpoints.
+	surveyingGiven sync.Mutex
+	given          atomic.Pointer[survey]
 }
 
 // Connect fails if the flags are wrong or nobody listens, but not for lack of a quorum.
@@ -65,7 +73,13 @@ func Connect(ctx context.Context, e *cli.Env) (*Cluster, error) {
 	c := &Cluster{env: e, lifetime: ctx, balanced: client}
 	c.preferred.Store(client)
 	c.last.Store(&survey{})
-	go c.Members() // learn of the other members while the endpoints are alive
+	var given survey
+	for _, endpoint := range roster.Bare(e) {
+		given.members = append(given.members, Member{Member: endpoint})
+	}
+	c.given.Store(&given)
+	go c.givenEndpoints() // log in while there is a quorum
+	go c.Members()        // learn of the other members while the endpoints are alive
 	return c, nil
 }
 
@@ -83,12 +97,12 @@ func (c *Cluster) Close() {
 	if c.balanced != nil {
 		c.balanced.Close()
 	}
-	for _, m := range c.Known() {
+	for _, m := range slices.Concat(c.Known(), c.given.Load().members) {
 		m.disconnect()
 	}
 }
 
-// Source returns a connection with a quorum or, failing that, one to the member with the newest data.
+// Source returns a connection to one of --endpoints with a quorum or, failing that, to the one with the newest data.
 func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	if client := c.preferred.Load(); client != nil && serves(ctx, client) {
 		return Source{Client: client}, nil
@@ -96,9 +110,13 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	if err := ctx.Err(); err != nil {
 		return Source{}, err
 	}
+	endpoints := c.givenEndpoints()
+	if err := oneCluster(endpoints); err != nil {
+		return Source{}, err
+	}
 	var answering []Member
 	var problems []string
-	for _, m := range c.Members() {
+	for _, m := range endpoints {
 		switch {
 		case m.Status == nil:
 			problems = append(problems, m.Problem)
@@ -117,7 +135,18 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	newest := slices.MaxFunc(answering, func(a, b Member) int {
 		return cmp.Compare(a.Status.RaftAppliedIndex, b.Status.RaftAppliedIndex)
 	})
-	return Source{Client: newest.connection.Client, Alone: newest.Name}, nil
+	return Source{Client: newest.connection.Client, Alone: c.nameAt(newest)}, nil
+}
+
+// oneCluster repeats the check of Connect, during which some endpoints may have been down.
+func oneCluster(endpoints []Member) error {
+	var names []string
+	var headers []*pb.ResponseHeader
+	for _, endpoint := range endpoints {
+		names = append(names, endpoint.Name)
+		headers = append(headers, endpoint.Status.GetHeader())
+	}
+	return cli.CompareClusters(names, headers)
 }
 
 // serves makes a linearizable read that needs no permission on any key. A refusal of the user counts as an answer,

@@ -89,12 +89,44 @@ func (c *Cluster) Members() []Member {
 	return members
 }
 
+// givenEndpoints asks each of --endpoints for its state, whichever member answers there.
+func (c *Cluster) givenEndpoints() []Member {
+	c.surveyingGiven.Lock()
+	defer c.surveyingGiven.Unlock()
+	last := c.given.Load()
+	if time.Since(last.ended) < surveyAge {
+		return last.members
+	}
+	endpoints := slices.Clone(last.members)
+	c.refreshAll(endpoints)
+	c.given.Store(&survey{endpoints, time.Now()})
+	return endpoints
+}
+
+// nameAt returns the name of the member that has answered at a given endpoint or, failing that, the endpoint.
+func (c *Cluster) nameAt(endpoint Member) string {
+	members := c.Known()
+	if len(members) == 0 {
+		members = c.Members()
+	}
+	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == endpoint.answeredBy() }); i >= 0 {
+		return members[i].Name
+	}
+	return endpoint.Name
+}
+
+func (m Member) answeredBy() string { return roster.Hex(m.Status.GetHeader().GetMemberId()) }
+
 func (c *Cluster) refreshAll(members []Member) {
 	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
 }
 
-// outdated reports whether the leader lists other members. Asking it takes no login, because it is connected.
+// outdated reports whether a given address has moved to another member, or the leader lists other members. Asking it
+// takes no login, because it is connected.
 func outdated(ctx context.Context, members []Member) bool {
+	if slices.ContainsFunc(members, func(m Member) bool { return m.Given && m.Status != nil && m.answeredBy() != m.ID }) {
+		return true
+	}
 	i := slices.IndexFunc(members, func(m Member) bool { return m.Role() == "leader" })
 	if i < 0 {
 		return false
@@ -133,11 +165,18 @@ func (c *Cluster) relist(old []Member) (members []Member) {
 	default:
 		list = roster.Bare(c.env)
 	}
+	for _, m := range old {
+		m.KeepGiven(list)
+	}
 	for _, entry := range list {
 		var m Member
 		if i := slices.IndexFunc(old, func(o Member) bool { return o.ID == entry.ID }); i >= 0 {
 			m = old[i]
 			old = slices.Delete(old, i, i+1)
+		}
+		if m.connection != nil && !slices.Contains(entry.Endpoints, m.connection.Endpoint) {
+			m.disconnect()
+			m.connection = nil
 		}
 		m.Member = entry
 		members = append(members, m)

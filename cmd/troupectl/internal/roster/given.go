@@ -1,0 +1,155 @@
+package roster
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/troupectl/internal/cli"
+)
+
+// IDs are derived from flags, so they do not tell two clusters apart. A server behind a forwarded port may advertise
+// localhost:2379, where an unrelated server with the same IDs listens on this machine. So a member that answers at one
+// of --endpoints is asked only there, even after that address has failed.
+//
+// A load balancer is the exception, because its next connection leads to another member.
+
+// balancerProbes is the number of further connections that must lead to the same member. A balancer that chooses at
+// random among three members passes once in 6,561 times.
+const balancerProbes = 8
+
+// answer is what an endpoint has said.
+type answer struct {
+	endpoint string
+	// header is nil if nobody answered. list is also nil for a learner.
+	header *pb.ResponseHeader
+	list   *pb.MemberListResponse
+	// given says that the endpoint is one of --endpoints, and leads to one member only.
+	given bool
+}
+
+func ask(ctx context.Context, e *cli.Env, endpoint string) (answer, error) {
+	a := answer{endpoint: endpoint}
+	client, err := e.Member(ctx, endpoint)
+	if err != nil {
+		return a, err
+	}
+	defer client.Close()
+	ctx, cancel := e.Timeout(ctx)
+	defer cancel()
+	a.list, err = pb.NewClusterClient(client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{})
+	a.header = a.list.GetHeader()
+	if cli.RefusedByLearner(err) {
+		a.header = redial(ctx, client, endpoint)
+	}
+	if a.header != nil && slices.Contains(e.Endpoints(), endpoint) {
+		listed := a.list.GetMembers()
+		a.given = len(listed) == 1 || advertisers(listed, endpoint) == 1 || !a.balances(ctx, client)
+	}
+	return a, err
+}
+
+// balances reports whether other members answer at the endpoint too.
+func (a answer) balances(ctx context.Context, client *clientv3.Client) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	differs := make([]bool, balancerProbes)
+	cli.Each(differs, func(i int, _ bool) {
+		if header := redial(ctx, client, a.endpoint); header != nil && header.MemberId != a.header.MemberId {
+			differs[i] = true
+			cancel()
+		}
+	})
+	return slices.Contains(differs, true)
+}
+
+// redial returns who answers on a new connection, or nil. It reuses the client's login.
+func redial(ctx context.Context, client *clientv3.Client, endpoint string) *pb.ResponseHeader {
+	connection, err := client.Dial(endpoint)
+	if err != nil {
+		return nil
+	}
+	defer connection.Close()
+	status, err := pb.NewMaintenanceClient(connection).Status(ctx, &pb.StatusRequest{})
+	if err != nil {
+		return nil
+	}
+	return status.Header
+}
+
+// sameAddress ignores the scheme, which --endpoints may leave out, and takes localhost for 127.0.0.1.
+func sameAddress(a, b string) bool {
+	plain := func(address string) string {
+		address = strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "https://")
+		address = strings.TrimSuffix(address, "/")
+		if port, local := strings.CutPrefix(address, "localhost:"); local {
+			return "127.0.0.1:" + port
+		}
+		return address
+	}
+	return plain(a) == plain(b)
+}
+
+// advertisers counts the members that have the endpoint among their client URLs.
+func advertisers(members []*pb.Member, endpoint string) (n int) {
+	for _, m := range members {
+		if slices.ContainsFunc(m.ClientURLs, func(url string) bool { return sameAddress(url, endpoint) }) {
+			n++
+		}
+	}
+	return n
+}
+
+// preferGiven replaces the advertised addresses with the given ones at which the member has answered. An address that
+// is both keeps its advertised spelling, which commands print.
+func (m *Member) preferGiven(answers []answer) {
+	own := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool {
+		return Hex(a.header.GetMemberId()) != m.ID || Hex(a.header.GetClusterId()) != m.Cluster
+	})
+	m.Given = slices.ContainsFunc(own, func(a answer) bool { return a.given })
+	if m.Given {
+		own = slices.DeleteFunc(own, func(a answer) bool { return !a.given })
+		m.Endpoints = slices.DeleteFunc(slices.Clone(m.Endpoints), func(url string) bool {
+			return !slices.ContainsFunc(own, func(a answer) bool { return sameAddress(url, a.endpoint) })
+		})
+	}
+	for _, a := range own {
+		if !slices.Contains(m.Endpoints, a.endpoint) {
+			m.Endpoints = append(m.Endpoints, a.endpoint)
+		}
+	}
+}
+
+// KeepGiven carries the member's given addresses over to a newer list, for which they may not have answered. It does
+// not if another member answers there now, as when a virtual IP address has moved.
+func (m Member) KeepGiven(newer []Member) {
+	tookOver := func(other Member) bool {
+		return slices.ContainsFunc(other.Endpoints, func(url string) bool { return slices.Contains(m.Endpoints, url) })
+	}
+	if !m.Given || slices.ContainsFunc(newer, func(other Member) bool { return other.ID != m.ID && tookOver(other) }) {
+		return
+	}
+	if i := slices.IndexFunc(newer, func(other Member) bool { return other.ID == m.ID && !other.Given }); i >= 0 {
+		newer[i].Endpoints = m.Endpoints
+		newer[i].Given = true
+	}
+}
+
+// Forwarded returns those of --endpoints that lead to a member which does not advertise them, by the member's ID.
+func Forwarded(ctx context.Context, e *cli.Env, members []*pb.Member) map[uint64]string {
+	endpoints := slices.DeleteFunc(e.Endpoints(), func(endpoint string) bool { return advertisers(members, endpoint) > 0 })
+	answers := make([]answer, len(endpoints))
+	cli.Each(endpoints, func(i int, endpoint string) {
+		answers[i], _ = ask(ctx, e, endpoint) // an endpoint that fails leads to no member
+	})
+	forwarded := map[uint64]string{}
+	for _, a := range slices.Backward(answers) {
+		if a.given {
+			forwarded[a.header.MemberId] = a.endpoint
+		}
+	}
+	return forwarded
+}

@@ -1,0 +1,36 @@
+package roster
+
+import (
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func TestPreferGiven(t *testing.T) {
+	own := &pb.ResponseHeader{ClusterId: 1, MemberId: 1}
+	other := &pb.ResponseHeader{ClusterId: 1, MemberId: 2}
+	for want, a := range map[string]answer{
+		"tunnel:1":                       {endpoint: "tunnel:1", header: own, given: true},
+		"http://localhost:1 127.0.0.1:1": {endpoint: "127.0.0.1:1", header: own, given: true},
+		"http://localhost:1 balancer:1":  {endpoint: "balancer:1", header: own},
+		"http://localhost:1":             {endpoint: "other:1", header: other, given: true},
+	} {
+		m := newMember(own, &pb.Member{ID: 1, ClientURLs: []string{"http://localhost:1"}})
+		m.preferGiven([]answer{{endpoint: "down:1"}, a})
+		if got := strings.Join(m.Endpoints, " "); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+func TestKeepGiven(t *testing.T) {
+	old := Member{ID: "1", Endpoints: []string{"tunnel:1"}, Given: true}
+	for others, want := range map[string]string{"other:1": "tunnel:1", "tunnel:1": "advertised:1"} {
+		newer := []Member{{ID: "1", Endpoints: []string{"advertised:1"}}, {ID: "2", Endpoints: []string{others}}}
+		old.KeepGiven(newer)
+		if got := strings.Join(newer[0].Endpoints, " "); got != want {
+			t.Errorf("with the other member at %s: got %s, want %s", others, got, want)
+		}
+	}
+}
