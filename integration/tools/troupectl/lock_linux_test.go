@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/signal"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -212,6 +213,21 @@ sleep 300 & echo ready; wait`
 			})
 		}
 	}
+}
+
+// An init script signals every process of a program file, and so also the guard, which is the command's parent.
+func TestLock_PassesOnASignalThatItsGuardGetsToo(t *testing.T) {
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	// A second signal would end the trap's sleep.
+	p := underLock(t, c, longTTL, `trap 'sleep 1 && exit 7' TERM; sleep 60 & echo $PPID; wait`)
+	p.out.await(t, "\n")
+	guard, err := strconv.Atoi(strings.TrimSpace(p.out.String()))
+	must(t, err)
+	must(t, syscall.Kill(guard, syscall.SIGTERM))
+	must(t, p.Process.Signal(syscall.SIGTERM))
+	equal(t, p.exitCode(), 7)
+	equal(t, c.ok(t, "lease", "list"), "found 0 leases\n")
 }
 
 func TestLock_LetsAChildCleanUpAfterItsShellHasDied(t *testing.T) {

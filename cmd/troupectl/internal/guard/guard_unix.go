@@ -38,19 +38,22 @@ func Main(command []string) int {
 	Notify(signals)
 	orders := make(chan order)
 	go readOrders(orders)
+	w := startWitness("/bin/sh")
 	first := <-orders
 	if first.Deadline <= sharedClock() || len(signals) > 0 {
+		w.collect()
 		return exitSignaled
 	}
 	cmd := exec.Command(command[0], command[1:]...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	if err := startTree(cmd); err != nil {
 		fmt.Fprintln(os.Stderr, "Error:", err)
+		w.collect()
 		return 1
 	}
 	// Ctrl-Z must not stop the guard. Any earlier, the command would inherit this.
 	signal.Ignore(syscall.SIGTSTP, syscall.SIGTTIN, syscall.SIGTTOU)
-	return supervise(cmd.Process.Pid, first.Deadline, orders, signals)
+	return supervise(cmd.Process.Pid, w, first.Deadline, orders, signals)
 }
 
 func readOrders(orders chan<- order) {
@@ -66,12 +69,12 @@ func readOrders(orders chan<- order) {
 }
 
 // supervise leaves the children of a command that ends by itself alone: it may have started a service on purpose.
-func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-chan os.Signal) int {
+func supervise(pid int, w *witness, deadline time.Duration, orders <-chan order, signals <-chan os.Signal) int {
 	exited := make(chan syscall.WaitStatus, 1)
 	gone := make(chan struct{})
 	go reap(pid, exited, gone)
 	status := exitSignaled
-	relay := relay{command: pid, own: signals, gone: gone}
+	relay := relay{command: pid, witness: w, own: signals, gone: gone}
 	var orphansGone <-chan struct{}
 	var orphansLate <-chan time.Time
 	for {
@@ -86,8 +89,9 @@ func supervise(pid int, deadline time.Duration, orders <-chan order, signals <-c
 				relay.obey(next)
 			}
 		case received := <-signals:
-			relay.groupGot(received)
+			relay.guardGot(received, deadline)
 		case result := <-exited:
+			w.dismiss() // or gone would wait for it
 			if result.Exited() {
 				status = result.ExitStatus()
 			}
@@ -133,7 +137,7 @@ func reap(command int, exited chan<- syscall.WaitStatus, gone chan<- struct{}) {
 func kill(pid int, gone <-chan struct{}) {
 	late := time.After(orphanGrace)
 	for pause := pollInterval; ; {
-		signalTree(pid, syscall.SIGKILL)
+		signalTree(pid, 0, syscall.SIGKILL)
 		select {
 		case <-gone:
 			return

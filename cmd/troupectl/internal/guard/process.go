@@ -19,7 +19,7 @@ import (
 // Argument makes troupectl a guard if it comes first. The command follows.
 const Argument = "__guard"
 
-// processName keeps "pkill troupectl" from reaching the guard, which would take that for a signal to the whole group.
+// processName keeps "pkill -9 troupectl" from reaching the guard, which must outlive the caller to end the command.
 const processName = "lock-guard"
 
 // Notify sends the signals that ask a job to end to c. Those that are ignored, as under nohup, stay so for the command.

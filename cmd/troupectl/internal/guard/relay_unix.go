@@ -11,6 +11,8 @@ import (
 const (
 	// groupSignalWait is how long the guard waits for its own copy of a signal that another process has got.
 	groupSignalWait = 250 * time.Millisecond
+	// witnessWait is how long the guard waits for the witness to report a signal that the guard has got.
+	witnessWait = 500 * time.Millisecond
 	// sameSignalWindow is how long after its own copy the guard takes the caller's for the same signal. The caller may
 	// get two, because timeout(1) signals first its child and then the group.
 	sameSignalWindow = time.Second
@@ -20,48 +22,58 @@ const (
 // trap has started, and many programs take it as the order to skip their cleanup.
 //
 // Ctrl-C, a hangup and "kill %1" reach the whole process group, whereas "kill PID" reaches only the caller. The guard
-// is in that group, so it tells the two apart by whether it gets the signal itself.
+// is in that group, and takes a signal for the whole group's if both it and its witness get it.
 type relay struct {
 	command int
+	witness *witness
 	own     <-chan os.Signal
 	// gone is closed when the command and its children have ended.
 	gone <-chan struct{}
 	// last is the latest signal that the command has got, or 0.
 	last syscall.Signal
-	// groupSignal is the latest signal to the whole group, and groupTime its arrival.
-	groupSignal syscall.Signal
-	groupTime   time.Time
+	// ownSignal is the latest signal that the guard has got, and ownTime is when it had passed that on.
+	ownSignal syscall.Signal
+	ownTime   time.Time
 }
 
-// groupGot passes a signal to the group on to the processes that have left it.
-func (r *relay) groupGot(received os.Signal) {
+// guardGot passes the guard's own signal on to the processes that it has missed.
+func (r *relay) guardGot(received os.Signal, deadline time.Duration) {
 	r.last = received.(syscall.Signal)
-	signalOtherGroups(r.command, r.last)
-	r.groupSignal = r.last
-	r.groupTime = time.Now()
+	if r.witness.saw(r.last, shortened(witnessWait, deadline)) {
+		signalOtherGroups(r.command, r.last)
+	} else {
+		signalTree(r.command, r.witness.pid, r.last)
+	}
+	r.ownSignal = r.last
+	r.ownTime = time.Now()
 }
 
-func (r *relay) groupHas(sig syscall.Signal) bool {
-	return sig == r.groupSignal && time.Since(r.groupTime) < sameSignalWindow
+func (r *relay) passedOn(sig syscall.Signal) bool {
+	return sig == r.ownSignal && time.Since(r.ownTime) < sameSignalWindow
 }
 
-// awaitOwn waits briefly for a signal to the group. Most of the time until the deadline stays the command's.
+// shortened limits a wait, so that most of the time until the deadline stays the command's.
+func shortened(wait, deadline time.Duration) time.Duration {
+	return min(wait, (deadline-sharedClock())/4)
+}
+
+// awaitOwn waits briefly for the guard's own copy of a signal.
 func (r *relay) awaitOwn(deadline time.Duration) {
 	select {
 	case received := <-r.own:
-		r.groupGot(received)
+		r.guardGot(received, deadline)
 	case <-r.gone:
-	case <-time.After(min(groupSignalWait, (deadline-sharedClock())/4)):
+	case <-time.After(shortened(groupSignalWait, deadline)):
 	}
 }
 
 func (r *relay) obey(o order) {
-	if o.Relayed && !r.groupHas(o.Signal) {
+	if o.Relayed && !r.passedOn(o.Signal) {
 		r.awaitOwn(o.Deadline)
 	}
-	if !r.groupHas(o.Signal) {
+	if !r.passedOn(o.Signal) {
 		r.last = o.Signal
-		signalTree(r.command, o.Signal)
+		signalTree(r.command, r.witness.pid, o.Signal)
 	}
 }
 
@@ -69,6 +81,6 @@ func (r *relay) obey(o order) {
 // count, because a shell's background jobs ignore them.
 func (r *relay) endOrphans() {
 	if r.last != syscall.SIGTERM && r.last != syscall.SIGHUP {
-		signalTree(r.command, syscall.SIGTERM)
+		signalTree(r.command, r.witness.pid, syscall.SIGTERM)
 	}
 }

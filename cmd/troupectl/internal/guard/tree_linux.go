@@ -11,6 +11,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// commandSharesGroup says whether a signal to the guard's process group reaches the command.
+const commandSharesGroup = true
+
 // startTree makes this process adopt the command's orphans, so that all stay its descendants, even after setsid. The
 // command remains in the caller's process group, and so can use the terminal.
 func startTree(cmd *exec.Cmd) error {
@@ -26,10 +29,12 @@ func startTree(cmd *exec.Cmd) error {
 // awaitUnadopted has nothing to wait for, because an orphan is either adopted or cannot be found.
 func awaitUnadopted(int) {}
 
-// signalTree signals all descendants of this process.
-func signalTree(_ int, sig syscall.Signal) {
+// signalTree signals all descendants of this process but spared, which may be 0.
+func signalTree(_, spared int, sig syscall.Signal) {
 	for _, pid := range descendants() {
-		_ = syscall.Kill(pid, sig) // it may have ended
+		if pid != spared {
+			_ = syscall.Kill(pid, sig) // it may have ended
+		}
 	}
 }
 

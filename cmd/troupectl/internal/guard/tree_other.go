@@ -8,6 +8,8 @@ import (
 	"time"
 )
 
+const commandSharesGroup = false
+
 // startTree gives the command a process group. A child that leaves it is out of reach.
 func startTree(cmd *exec.Cmd) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -21,9 +23,9 @@ func awaitUnadopted(command int) {
 	}
 }
 
-func signalTree(command int, sig syscall.Signal) {
+func signalTree(command, _ int, sig syscall.Signal) {
 	_ = syscall.Kill(-command, sig) // all may have ended
 }
 
 // signalOtherGroups leaves nobody out, because the command has a group of its own.
-func signalOtherGroups(command int, sig syscall.Signal) { signalTree(command, sig) }
+func signalOtherGroups(command int, sig syscall.Signal) { signalTree(command, 0, sig) }

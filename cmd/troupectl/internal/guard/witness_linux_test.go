@@ -1,0 +1,36 @@
+package guard
+
+import (
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+)
+
+func TestWitness_ReportsASignalThatCameBeforeItsDismissal(t *testing.T) {
+	shell, err := exec.LookPath("sh")
+	if err != nil {
+		t.Skip(err)
+	}
+	w := startWitness(shell)
+	defer w.collect()
+	if w.pid == 0 || w.saw(syscall.SIGINT, time.Millisecond) {
+		t.Fatalf("the witness %d does not run, or invents a signal", w.pid)
+	}
+	if err := syscall.Kill(w.pid, syscall.SIGTERM); err != nil {
+		t.Fatal(err)
+	}
+	w.dismiss()
+	if !w.saw(syscall.SIGTERM, time.Minute) {
+		t.Error("it has missed the signal")
+	}
+}
+
+func TestWitness_WithoutAShellOnlySIGTERMIsForwarded(t *testing.T) {
+	w := startWitness(filepath.Join(t.TempDir(), "missing"))
+	defer w.collect()
+	if w.saw(syscall.SIGTERM, time.Minute) || !w.saw(syscall.SIGINT, time.Minute) {
+		t.Error("SIGTERM must count as sent to the guard, and SIGINT as sent to the group")
+	}
+}

@@ -1,0 +1,117 @@
+//go:build unix
+
+package guard
+
+import (
+	"fmt"
+	"io"
+	"os/exec"
+	"syscall"
+	"time"
+)
+
+// witnessScript prints 0 when it is ready, and then the number of each signal that Notify catches. It ends with its
+// input. A signal also makes read fail, which "again" tells from that end.
+const witnessScript = `trap '' TSTP TTIN TTOU
+for n in 1 2 3 15; do trap "echo $n; again=1" $n; done
+echo 0
+while again=; read line || [ "$again" ]; do :; done`
+
+// sightingsMax bounds the reports that nobody has asked for.
+const sightingsMax = 64
+
+// witness tells whether a signal that the guard has got went to its whole process group.
+//
+// An init script finds a service by its program file, as start-stop-daemon --exec and pidof do. So it signals the
+// caller and the guard, but not the command. The witness is an idle shell in the same group: it has another program
+// file, and gets only the group's signals.
+type witness struct {
+	// shell and input are nil, and pid is 0, if no shell was started.
+	shell *exec.Cmd
+	input io.Closer
+	pid   int
+	// sightings is closed when no shell runs.
+	sightings chan sighting
+	// latest keeps what was read from sightings. Signals in quick succession can merge, or change their order.
+	latest map[syscall.Signal]time.Time
+}
+
+type sighting struct {
+	signal syscall.Signal
+	time   time.Time
+}
+
+// startWitness does not fail, because a command must also run in an image that has no shell.
+func startWitness(shell string) *witness {
+	w := &witness{sightings: make(chan sighting, sightingsMax), latest: map[syscall.Signal]time.Time{}}
+	if !commandSharesGroup || w.start(shell) != nil {
+		close(w.sightings)
+	}
+	<-w.sightings // it is ready, or absent
+	return w
+}
+
+func (w *witness) start(shell string) error {
+	cmd := exec.Command(shell, "-c", witnessScript, "lock-witness")
+	cmd.Env = []string{} // TMOUT or SHELLOPTS would change the script
+	input, err := cmd.StdinPipe()
+	if err != nil {
+		return err
+	}
+	output, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	w.shell = cmd
+	w.input = input
+	w.pid = cmd.Process.Pid
+	go w.listen(output)
+	return nil
+}
+
+func (w *witness) listen(output io.Reader) {
+	defer close(w.sightings)
+	for {
+		var number int
+		if _, err := fmt.Fscanln(output, &number); err != nil {
+			return
+		}
+		w.sightings <- sighting{syscall.Signal(number), time.Now()}
+	}
+}
+
+// saw reports whether the witness has just got sig, or gets it within wait. Without a witness, SIGTERM is taken to
+// come from an init script, and any other signal from a terminal.
+func (w *witness) saw(sig syscall.Signal, wait time.Duration) bool {
+	late := time.After(wait)
+	for time.Since(w.latest[sig]) >= sameSignalWindow {
+		select {
+		case s, running := <-w.sightings:
+			if !running {
+				return sig != syscall.SIGTERM
+			}
+			w.latest[s.signal] = s.time
+		case <-late:
+			return false
+		}
+	}
+	return true
+}
+
+// dismiss lets the shell exit once it has reported all that it has got.
+func (w *witness) dismiss() {
+	if w.shell != nil {
+		w.input.Close()
+	}
+}
+
+// collect ends a witness whose command has not started. Otherwise reap collects it.
+func (w *witness) collect() {
+	if w.shell != nil {
+		w.dismiss()
+		_ = w.shell.Wait() // its status says nothing
+	}
+}
