@@ -67,32 +67,38 @@ func readTransaction(ctx context.Context, e *cli.Env, prompts io.Writer) (transa
 			}
 		}
 	}
-	if textFollows(in, e.In) {
+	if operationFollows(in, e.In) {
 		return t, cli.WithExit(cli.ExitInput, fmt.Errorf("the third part ends at line %d, but more text follows, so "+
 			"nothing was sent; give one transaction, with exactly one empty line after each part", number))
 	}
 	return t, nil
 }
 
-// trailingBytesMax ends the search for text in an endless input of empty lines.
+// trailingBytesMax ends the search for an operation in an endless input.
 const trailingBytesMax = 1 << 20
 
-// textFollows reports whether more than white space has arrived. A doubled empty line causes that: it turns the
-// operations for success into those for failure. It never waits, since a caller may keep the input open for the result.
-func textFollows(in *bufio.Reader, source io.Reader) bool {
-	for range trailingBytesMax {
-		if in.Buffered() == 0 && !readable(source) {
-			return false
-		}
-		next, err := in.ReadByte()
-		if err != nil {
-			return false
-		}
-		if !strings.ContainsRune(blanks+"\n", rune(next)) {
+// operationFollows reports whether a further operation has arrived. A doubled empty line causes that: it turns the
+// operations for success into those for failure. Other text, such as a comment, is ignored as in etcdctl.
+func operationFollows(in *bufio.Reader, source io.Reader) bool {
+	for line := range strings.Lines(arrivedText(in, source)) {
+		if newOperation(strings.Fields(line)) != nil { // the rest of the line may be on its way
 			return true
 		}
 	}
 	return false
+}
+
+// arrivedText never waits, since a caller may keep the input open for the result.
+func arrivedText(in *bufio.Reader, source io.Reader) string {
+	var text []byte
+	for len(text) < trailingBytesMax && (in.Buffered() > 0 || readable(source)) {
+		next, err := in.ReadByte()
+		if err != nil {
+			break
+		}
+		text = append(text, next)
+	}
+	return string(text)
 }
 
 // parseComparison reads TARGET("KEY") OPERATOR "OPERAND".
@@ -136,14 +142,22 @@ type operation interface {
 	op(ctx context.Context, e *cli.Env, args []string) (clientv3.Op, error)
 }
 
+// newOperation returns nil unless the words begin with an operation's name and an argument.
+func newOperation(words []string) operation {
+	if len(words) < 2 {
+		return nil
+	}
+	return map[string]operation{"put": &putFlags{}, "get": &getFlags{}, "del": &delFlags{}}[words[0]]
+}
+
 // parseOperation reads a line such as "get a --prefix".
 func parseOperation(ctx context.Context, e *cli.Env, line string) (clientv3.Op, error) {
 	words, err := splitWords(line)
 	if err != nil {
 		return clientv3.Op{}, cli.WithExit(cli.ExitInput, err)
 	}
-	flags, known := map[string]operation{"put": &putFlags{}, "get": &getFlags{}, "del": &delFlags{}}[words[0]]
-	if !known || len(words) < 2 {
+	flags := newOperation(words)
+	if flags == nil {
 		return clientv3.Op{}, cli.WithExit(cli.ExitInput, errors.New("an operation begins with put, get or del, and a key"))
 	}
 	cmd := &cobra.Command{}

@@ -11,13 +11,15 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-func TestTxn_RefusesFurtherTextWithoutWaitingForIt(t *testing.T) {
+func TestTxn_RefusesAFurtherOperationWithoutWaitingForIt(t *testing.T) {
 	const whole = "\nput a 1\n\n\n"
 	for input, refused := range map[string]bool{
-		whole:                                    false,
-		whole + "\n \t\r\n":                      false,
-		whole + whole:                            true,
-		whole + strings.Repeat("\n", 5000) + "x": true,
+		whole:               false,
+		whole + "\n \t\r\n": false,
+		whole + whole:       true,
+		whole + strings.Repeat("\n", 5000) + "del x":   true,
+		whole + "# put a 2\nEOF\nthat's all":           false,
+		whole + "# next\n  put a \"2":                  true,
 		"mod(\"a\") = \"0\"\n\n\nput a 1\n\nget a\n\n": true,
 	} {
 		in, out, err := os.Pipe()
