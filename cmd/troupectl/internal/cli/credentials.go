@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -37,25 +36,16 @@ func (e *Env) loadTLS() (*tls.Config, error) {
 		return nil, errors.New("--cert and --key must be given together")
 	}
 	if e.certFile != "" {
-		pair, chain, err := readPair(e.certFile, e.keyFile)
+		pair := &keyPair{warnings: e.Err, chain: pemSource{path: e.certFile}, key: pemSource{path: e.keyFile}}
+		chain, err := pair.load()
 		if err != nil {
 			return nil, fmt.Errorf("--cert %s with --key %s: %w", e.certFile, e.keyFile, err)
 		}
 		e.warnOfSkipped("--cert", e.certFile, chain)
-		config.Certificates = []tls.Certificate{pair}
-		// Send it even if the member asks for another CA, so that the member's log says what is wrong with it.
-		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
+		config.Certificates = []tls.Certificate{*pair.lastGood}
+		config.GetClientCertificate = pair.current
 	}
 	return config, nil
-}
-
-func readPair(certFile, keyFile string) (tls.Certificate, pemfile.Certificates, error) {
-	chain, chainErr := pemfile.Read(certFile)
-	key, keyErr := pemfile.Read(keyFile)
-	if err := cmp.Or(chainErr, keyErr); err != nil {
-		return tls.Certificate{}, pemfile.Certificates{}, err
-	}
-	return pemfile.ParsePair(chain, key)
 }
 
 func (e *Env) warnOfSkipped(flag, path string, c pemfile.Certificates) {
