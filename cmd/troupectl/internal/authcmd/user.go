@@ -78,8 +78,22 @@ func (u *users) passwd(ctx context.Context, args []string) error {
 	}
 	return change(ctx, u.env, "Password updated", func(ctx context.Context, c *clientv3.Client) (response, error) {
 		r, err := c.UserChangePassword(ctx, args[0], password)
+		if err == nil && cannotLogIn(ctx, c, args[0], password) {
+			fmt.Fprintf(u.env.Err, "Warning: %s still has no password, because it was added with --no-password; "+
+				"add a user without that flag, and grant it the same roles\n", cli.Text(args[0]))
+		}
 		return (*pb.AuthUserChangePasswordResponse)(r), err
 	})
+}
+
+// cannotLogIn reports whether a user is known to have the option --no-password. A member then acknowledges a new
+// password and drops it, as etcd does. Only a login reveals the option, and only while authentication is on.
+func cannotLogIn(ctx context.Context, c *clientv3.Client, name, password string) bool {
+	if c.Username == name { // it has just logged in
+		return false
+	}
+	_, err := c.Authenticate(ctx, name, password)
+	return err != nil && strings.Contains(err.Error(), "for no password user")
 }
 
 func (u *users) remove(ctx context.Context, args []string) error {
