@@ -90,7 +90,7 @@ func (s *site) checkPorts(name string) {
 	s.contains(s.asRoot(s.curl(name, "/health")), `"health":"true"`)
 	s.refuses(name, peerPort, s.clientTLS("root"), "trusted-ca")
 	s.refuses(name, clientPort, s.loadTLS("members/"+name+"/server"), "key-usage")
-	s.contains(s.run(s.machines[name], "stat -c '%n %U:%G %a' /etc/troupe/*.key; test ! -e troupe-files"),
+	s.contains(s.run(s.machines[name], "stat -c '%n %U:%G %a' /etc/troupe/*.key; test ! -e troupe-files-"+name),
 		"/etc/troupe/peer.key root:troupe 640\n/etc/troupe/server.key root:troupe 640\n")
 }
 

@@ -11,7 +11,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const securityTools = "cat mv sleep grep"
+const securityTools = "cat cp mv sleep grep"
 
 // TestSecurityGuide types the page's code blocks into one shell. Only the ports and the timeouts differ.
 func TestSecurityGuide(t *testing.T) {
@@ -29,6 +29,7 @@ func TestSecurityGuide(t *testing.T) {
 		}
 		if strings.Contains(block, "Trust only the new CA") {
 			sh.enter(t, "troupectl doctor --sample 0 >report || true; cat report", `\npassed: .*certificates`)
+			sh.enter(t, `grep -cF "$(grep token old-ca/cluster.json)" troupe-cluster/ca/cluster.json`, `1\n$`)
 		}
 	}
 	want := `(?s)Authentication Enabled\nOK\n.*Revoked app.*Renewed.*greeting\nhello\n.*\nOK\n.*\ndenied\n$`

@@ -50,6 +50,8 @@ type Certificate struct {
 	Expires time.Time `json:"expires"`
 	Revoked bool      `json:"revoked"`
 	Hosts   []string  `json:"hosts,omitempty"`
+	// NoUser marks a client's certificate without a common name. Its organizational unit holds Name instead.
+	NoUser bool `json:"no_user,omitempty"`
 
 	public crypto.PublicKey
 }
@@ -83,6 +85,10 @@ func (d *Dir) describe(a *authority, issued *x509.Certificate) Certificate {
 		c.Kind = Peer
 	case isMember:
 		c.Kind = Server
+	case name == "" && len(issued.Subject.OrganizationalUnit) > 0:
+		c.Name = issued.Subject.OrganizationalUnit[0]
+		c.Kind = Client
+		c.NoUser = true
 	default:
 		c.Kind = Client
 	}
@@ -98,15 +104,28 @@ func (d *Dir) Held(names ...string) []Certificate {
 
 // AddClient writes the folder of a client, which acts as the user of its name.
 func (d *Dir) AddClient(name string, days int) error {
-	folder := d.ClientFolder(name)
-	if err := cmp.Or(checkName(name), d.checkUnused(name, folder), d.checkSigners(Client)); err != nil {
+	return d.addClient(Certificate{Name: name, Kind: Client}, days)
+}
+
+// AddClientWithoutUser writes the folder of a client whose certificate only lets it connect. etcd's grpc-proxy and
+// etcd's JSON gateway refuse a certificate that names a user.
+func (d *Dir) AddClientWithoutUser(name string, days int) error {
+	if name == Root {
+		return errors.New("root is the name of the administrator's certificate; choose another for one without a user")
+	}
+	return d.addClient(Certificate{Name: name, Kind: Client, NoUser: true}, days)
+}
+
+func (d *Dir) addClient(c Certificate, days int) error {
+	folder := d.ClientFolder(c.Name)
+	if err := cmp.Or(checkName(c.Name), d.checkUnused(c.Name, folder), d.checkSigners(Client)); err != nil {
 		return err
 	}
 	trusted := encodeCertificates(d.clientCA.certificate)
 	if err := writeFile(filepath.Join(folder, CAFile), trusted, publicMode); err != nil {
 		return err
 	}
-	return d.issueWithKey(Certificate{Name: name, Kind: Client}, days)
+	return d.issueWithKey(c, days)
 }
 
 // AddMember writes the folder of a member that joins the running cluster.
@@ -186,6 +205,8 @@ func (d *Dir) writeMember(m Member, how arrival, days int) error {
 
 func (d *Dir) writeCRLs(m Member) error {
 	return errors.Join(
+		writeFile(filepath.Join(d.MemberFolder(m.Name), ClientDERFile), d.clientCA.crl.Raw, publicMode),
+		writeFile(filepath.Join(d.MemberFolder(m.Name), PeerDERFile), d.peerCA.crl.Raw, publicMode),
 		writeFile(filepath.Join(d.MemberFolder(m.Name), ClientCRLFile), d.clientCA.encodeCRL(), publicMode),
 		writeFile(filepath.Join(d.MemberFolder(m.Name), PeerCRLFile), d.peerCA.encodeCRL(), publicMode))
 }
@@ -205,6 +226,9 @@ func (d *Dir) issue(c Certificate, days int) error {
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: usages[c.Kind]}
 	if c.Kind != Client {
 		template.Subject.CommonName = memberPrefix + c.Name
+	}
+	if c.NoUser {
+		template.Subject = pkix.Name{OrganizationalUnit: []string{c.Name}}
 	}
 	for _, host := range slices.Compact(slices.Sorted(slices.Values(c.Hosts))) {
 		if ip := net.ParseIP(host); ip != nil {

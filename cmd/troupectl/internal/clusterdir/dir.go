@@ -2,6 +2,7 @@
 // It opens no connection.
 //
 //	admin.env      variables for troupectl and etcdctl, with root's certificate
+//	steps.txt      what init has printed
 //	ca/            both CAs, all certificates that they have signed or revoked, and cluster.json
 //	members/NAME/  a member's /etc/troupe
 //	clients/NAME/  a client's certificate and key, and the CA's certificate
@@ -35,6 +36,7 @@ const (
 	revokedFolder = "revoked"
 	dataFolder    = "data"
 	variablesFile = "admin.env"
+	stepsFile     = "steps.txt"
 	clusterFile   = caFolder + "/cluster.json"
 	lockFile      = caFolder + "/lock"
 	clientCAStem  = caFolder + "/ca"
@@ -53,6 +55,8 @@ type Cluster struct {
 	Kubernetes bool `json:"kubernetes"`
 	// Local means that the members run from their folders, instead of /etc/troupe.
 	Local bool `json:"local"`
+	// Days is how long the first certificates were valid. It is 0 in a directory of release 0.9.0.
+	Days int `json:"days,omitempty"`
 }
 
 // Dir is an open directory. Other processes wait for it until Close.
@@ -91,6 +95,7 @@ func Create(path string, c Cluster, now time.Time, days int) (*Dir, error) {
 		return nil, errors.Join(err, os.RemoveAll(filepath.Join(path, caFolder)))
 	}
 	d.Cluster = c
+	d.Days = days
 	d.Token = strings.ToLower(rand.Text())
 	if err := d.fill(days); err != nil {
 		for _, name := range []string{membersFolder, clientsFolder, variablesFile, caFolder} {
@@ -161,6 +166,9 @@ func (d *Dir) read() error {
 	if err == nil && len(d.Members) == 0 {
 		err = errors.New("it lists no members")
 	}
+	if err == nil && (d.Days < 0 || d.Days > AuthorityDays) {
+		err = fmt.Errorf("days must be between 1 and %d", AuthorityDays)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", d.file(clusterFile), err)
 	}
@@ -182,6 +190,12 @@ func (d *Dir) ClientFolder(name string) string { return filepath.Join(d.Path, cl
 
 // Variables returns the path of the administrator's file of variables.
 func (d *Dir) Variables() string { return d.file(variablesFile) }
+
+// Steps returns the path of the file that SaveSteps writes.
+func (d *Dir) Steps() string { return d.file(stepsFile) }
+
+// SaveSteps keeps the steps that start the cluster, because init cannot be repeated.
+func (d *Dir) SaveSteps(text []byte) error { return writeFile(d.Steps(), text, publicMode) }
 
 func (d *Dir) file(name string) string { return filepath.Join(d.Path, name) }
 

@@ -37,8 +37,20 @@ func TestOpen_GoesOnWithTheDirectoryOfEachRelease(t *testing.T) {
 			}
 			_, err = d.Revoke("app")
 			must(t, err)
-			if held := reopen(t, d, expiry).Held("app", "gone"); len(held) > 0 {
+			d = reopen(t, d, expiry)
+			if held := d.Held("app", "gone"); len(held) > 0 {
 				t.Errorf("not revoked: %+v", held)
+			}
+			must(t, d.AddClient("app", 1))
+			must(t, d.AddClientWithoutUser("proxy", 1))
+			must(t, d.AddMember(Member{Name: "next", Host: d.Members[0].Host, ClientPort: 1, PeerPort: 2}, 1))
+			if held := d.Held("app", "proxy", "next"); len(held) != 4 {
+				t.Errorf("two clients and a member have %+v", held)
+			}
+			for _, m := range d.Members {
+				if contents(t, d)["members/"+m.Name+"/"+ClientDERFile] != string(d.clientCA.crl.Raw) {
+					t.Errorf("%s lacks the newest list in DER", m.Name)
+				}
 			}
 		})
 	}

@@ -25,6 +25,9 @@ const (
 	PeerCAFile    = "peer-ca.crt"
 	ClientCRLFile = "client.crl"
 	PeerCRLFile   = "peer.crl"
+	// etcd reads revocation lists only in DER, so a member that goes back to it needs these copies.
+	ClientDERFile = "client-der.crl"
+	PeerDERFile   = "peer-der.crl"
 )
 
 // arrival is how a member enters its cluster, as lines of its configuration.
@@ -78,6 +81,7 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	set("initial-cluster-token", d.Token)
 	line(string(how))
 	line("\n# The member reloads these files when they change.")
+	line(`# etcd ignores the crl-file keys, and admits revoked certificates: see "Go back" in docs/migrating.md.`)
 	security("client", Server, CAFile, ClientCRLFile)
 	security("peer", Peer, PeerCAFile, PeerCRLFile)
 	line("\nauto-defrag-percent: 40")
@@ -86,6 +90,20 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	}
 	return text
 }
+
+var (
+	foundingLine = regexp.MustCompile(`(?m)^` + string(founding))
+	listOfOne    = regexp.MustCompile(`(?m)^initial-cluster: [^,\n]*$`)
+)
+
+// FoundsAlone reports whether the member's folder has a configuration that starts a new cluster of only that member.
+func (d *Dir) FoundsAlone(m Member) bool {
+	text, err := os.ReadFile(d.Config(m))
+	return err == nil && foundingLine.Match(text) && listOfOne.Match(text)
+}
+
+// Config returns the path of the configuration in a member's folder.
+func (d *Dir) Config(m Member) string { return filepath.Join(d.MemberFolder(m.Name), ConfigFile) }
 
 var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
 

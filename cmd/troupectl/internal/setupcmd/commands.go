@@ -3,6 +3,7 @@
 package setupcmd
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -30,6 +31,8 @@ type options struct {
 	env  *cli.Env
 	dir  string
 	days int
+	// inheritDays means that the command has --days, and was not given it.
+	inheritDays bool
 }
 
 // bind gives a command and its subcommands --dir, and checks their flags.
@@ -42,6 +45,8 @@ func (o *options) bind(cmd *cobra.Command) *cobra.Command {
 		case o.days < 1 || o.days > clusterdir.AuthorityDays:
 			return fmt.Errorf("--days must be between 1 and %d", clusterdir.AuthorityDays)
 		}
+		days := running.Flags().Lookup("days")
+		o.inheritDays = days != nil && !days.Changed
 		// These commands contact nothing, so ETCDCTL_DISCOVERY_SRV must not cause a lookup.
 		if err := running.Flags().Set("discovery-srv", ""); err != nil {
 			return err
@@ -52,7 +57,7 @@ func (o *options) bind(cmd *cobra.Command) *cobra.Command {
 }
 
 func (o *options) withDays(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().IntVar(&o.days, "days", defaultDays, "how long the new certificates are valid")
+	cmd.Flags().IntVar(&o.days, "days", defaultDays, "how long the new certificates are valid; init's value is cert's default")
 	return cmd
 }
 
@@ -85,17 +90,24 @@ func (o *options) create(c clusterdir.Cluster, args []string) error {
 		return err
 	}
 	defer d.Close()
-	return o.print(d, result{
+	r := result{
 		Summary: fmt.Sprintf("Wrote %s. Its keys give full access to the cluster: keep it secret, off the members, "+
 			"and in a backup.", d.Path),
 		Certificates: d.Certificates(), Steps: foundingSteps(d), Warnings: memberWarnings(d),
-	})
+	}
+	var text bytes.Buffer
+	r.write(&text)
+	if err := d.SaveSteps(text.Bytes()); err != nil {
+		r.Warnings = append(r.Warnings, fmt.Sprintf("keep these steps, because they could not be saved: %v", err))
+	} else {
+		r.Summary += " The steps below are also in " + d.Steps() + "."
+	}
+	return o.print(d, r)
 }
 
 // Cert returns the cert command.
 func Cert(e *cli.Env) *cobra.Command {
 	o := &options{env: e}
-	client := cli.Leaf("client NAME", "Issue a certificate that acts as the user NAME", 1, 1, o.inDir(o.addClient))
 	member := cli.Leaf("member NAME=HOST", "Write the folder of a member that joins", 1, 1, o.inDir(o.addMember))
 	member.Long = member.Short + ", and print the steps that add it.\n\n" + memberHelp
 	revoke := cli.Leaf("revoke NAME", "Revoke all certificates of a client or a member", 1, 1, o.inDir(revoke))
@@ -104,7 +116,7 @@ func Cert(e *cli.Env) *cobra.Command {
 			return result{Certificates: d.Certificates()}, nil
 		}))
 	return o.bind(cli.Parent("cert", "Issue, renew, revoke and list the certificates of a cluster from init",
-		o.withDays(client), o.withDays(member), o.withDays(o.renew()), revoke, list))
+		o.withDays(o.client()), o.withDays(member), o.withDays(o.renew()), revoke, list))
 }
 
 // inDir makes a command of a function that works in the open directory.
@@ -115,6 +127,9 @@ func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) fun
 			return err
 		}
 		defer d.Close()
+		if o.inheritDays && d.Days > 0 {
+			o.days = d.Days
+		}
 		r, err := run(d, args)
 		if err != nil {
 			return err
@@ -123,13 +138,26 @@ func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) fun
 	}
 }
 
-func (o *options) addClient(d *clusterdir.Dir, args []string) (result, error) {
-	name := args[0]
-	if err := d.AddClient(name, o.days); err != nil {
-		return result{}, err
-	}
-	return result{Summary: "Wrote " + d.ClientFolder(name) + ". The members need no new file and no restart.",
-		Certificates: d.Held(name), Steps: clientSteps(d, name)}, nil
+func (o *options) client() *cobra.Command {
+	var noUser bool
+	cmd := cli.Leaf("client NAME", "Issue a certificate that acts as the user NAME", 1, 1,
+		o.inDir(func(d *clusterdir.Dir, args []string) (result, error) {
+			name := args[0]
+			add := d.AddClient
+			steps := clientSteps
+			if noUser {
+				add = d.AddClientWithoutUser
+				steps = loginSteps
+			}
+			if err := add(name, o.days); err != nil {
+				return result{}, err
+			}
+			return result{Summary: "Wrote " + d.ClientFolder(name) + ". The members need no new file and no restart.",
+				Certificates: d.Held(name), Steps: steps(d, name)}, nil
+		}))
+	cmd.Flags().BoolVar(&noUser, "no-user", false,
+		"leave out the common name, so that calls need a login: for a proxy, or a JSON client such as Patroni")
+	return cmd
 }
 
 func (o *options) addMember(d *clusterdir.Dir, args []string) (result, error) {
@@ -140,7 +168,7 @@ func (o *options) addMember(d *clusterdir.Dir, args []string) (result, error) {
 	if err := d.AddMember(m, o.days); err != nil {
 		return result{}, err
 	}
-	return result{Summary: "Wrote " + d.MemberFolder(m.Name) + ". The other members need no new file and no restart.",
+	return result{Summary: "Wrote " + d.MemberFolder(m.Name) + ". The other members need no restart.",
 		Certificates: d.Held(m.Name), Steps: joiningSteps(d, m), Warnings: memberWarnings(d)}, nil
 }
 

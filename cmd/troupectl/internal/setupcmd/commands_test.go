@@ -22,7 +22,7 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 	}{
 		{"cert list", 1, "pass --dir"},
 		{"init a=h --days 0", 1, "--days must be"},
-		{"init a=fd00::1", 0, "scp troupe-cluster/members/a/* '[fd00::1]:troupe-files'"},
+		{"init a=fd00::1", 0, "scp troupe-cluster/members/a/* '[fd00::1]:troupe-files-a'"},
 		{"init a=h", 1, "nothing was changed"},
 		{"cert member b=h", 0, "Warning: 2 members are an even number"},
 		{"cert member c=10.0.0.3", 0, "Warning: c has no address from which to call a"},
@@ -30,12 +30,26 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert client app --days 30", 0, "30 days left"},
 		{"cert renew app", 0, "Step 1. Replace every copy of troupe-cluster/clients/app/client.crt"},
 		{"cert renew c --add-address fd00::3", 0, "Step 2. On c: "},
-		{"cert renew c", 0, "-t /etc/troupe troupe-files/server.crt troupe-files/peer.crt &&"},
-		{"cert renew c", 0, "ssh 10.0.0.3 mkdir -pm 700 troupe-files </dev/null && scp "},
-		{"cert revoke b", 0, "Step 3. On a, c, d: "},
+		{"cert renew c", 0, "-t /etc/troupe troupe-files-c/server.crt troupe-files-c/peer.crt &&"},
+		{"cert renew c", 0, "ssh 10.0.0.3 mkdir -pm 700 troupe-files-c </dev/null && scp "},
+		{"cert revoke b", 0, "Step 5. On d: "},
+		{"cert revoke b", 0, "troupe-files-d/client-der.crl troupe-files-d/peer-der.crl &&"},
+		{"cert member e=e", 0, "On a: Set the initial-cluster-state of a to existing"},
+		{"cert client web", 0, "A JSON client such as Patroni must also log in"},
+		{"cert client root --no-user", 1, "choose another"},
+		{"cert client proxy --no-user", 0, "troupectl user add proxy\n"},
+		{"cert client proxy", 1, "already has"},
+		{"cert renew proxy -w json", 0, `"no_user":true`},
+		{"cert list", 0, "no-user"},
+		{"cert revoke proxy", 0, `"troupectl cert client proxy --no-user"`},
+		{"init a=h --dir short --days 30", 0, "also in short/steps.txt"},
+		{"cert client app --dir short --days 365", 0, "365 days left"},
+		{"cert renew app --dir short", 0, " 30 days left"},
+		{"cert member b=i --dir short", 0, " 30 days left"},
+		{"cert client web --dir short", 0, " 30 days left"},
 		{"cert list", 0, "revoked"},
 		{"cert list -w json", 0, `{"name":"app","kind":"client","serial":"`},
-		{"init a=h --dir again", 0, "--backup=numbered troupe-files/* &&"},
+		{"init a=h --dir again", 0, "--backup=numbered troupe-files-a/* &&"},
 		{"init a=h --dir a$b", 0, `"troupectl cert renew --dir 'a$b'"`},
 	} {
 		var out strings.Builder
@@ -48,6 +62,10 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		if status := e.Execute(t.Context(), root); status != c.status || !strings.Contains(out.String(), c.want) {
 			t.Errorf("%s: want %d and %q, got %d:\n%s", c.arguments, c.status, c.want, status, &out)
 		}
+	}
+	saved, err := os.ReadFile("short/steps.txt")
+	if err != nil || !strings.Contains(string(saved), "\n    troupectl auth enable\n") {
+		t.Errorf("the saved steps are %q: %v", saved, err)
 	}
 }
 
@@ -66,5 +84,30 @@ func TestKeyWarnings_NameALostKey(t *testing.T) {
 	}
 	if got := keyWarnings(d, d.Held()); len(got) != 1 || !strings.Contains(got[0], "cert revoke root") {
 		t.Errorf("root's key is gone: %q", got)
+	}
+}
+
+func TestFounderSteps_AreOnlyForAMemberThatWasAlone(t *testing.T) {
+	members := []clusterdir.Member{{Name: "a", Host: "a"}, {Name: "b", Host: "b"}, {Name: "c", Host: "c"}}
+	for _, c := range []struct {
+		founders, steps int
+		folderDeleted   bool
+	}{
+		{founders: 1, steps: 2},
+		{founders: 1, steps: 1, folderDeleted: true},
+		{founders: 2, steps: 0},
+	} {
+		d, err := clusterdir.Create(t.TempDir(), clusterdir.Cluster{Members: members[:c.founders]}, time.Now(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.Close()
+		err = d.AddMember(members[c.founders], 1)
+		if err == nil && c.folderDeleted {
+			err = os.RemoveAll(d.MemberFolder("a"))
+		}
+		if got := founderSteps(d); err != nil || len(got) != c.steps {
+			t.Errorf("%+v: %v, %v", c, got, err)
+		}
 	}
 }

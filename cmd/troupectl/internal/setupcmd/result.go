@@ -41,7 +41,7 @@ func (r result) write(w io.Writer) {
 	}
 	rows := [][]string{{"NAME", "KIND", "EXPIRES", "STATE", "ADDRESSES"}}
 	for _, c := range r.Certificates {
-		rows = append(rows, []string{c.Name, string(c.Kind), c.Expires.Format(time.DateOnly), state(c),
+		rows = append(rows, []string{c.Name, kind(c), c.Expires.Format(time.DateOnly), state(c),
 			strings.Join(c.Hosts, ",")})
 	}
 	cli.Table(w, rows)
@@ -55,6 +55,13 @@ func (r result) write(w io.Writer) {
 			fmt.Fprintln(w, "    "+cli.Text(command))
 		}
 	}
+}
+
+func kind(c clusterdir.Certificate) string {
+	if c.NoUser {
+		return "no-user"
+	}
+	return string(c.Kind)
 }
 
 func daysLeft(c clusterdir.Certificate) int {
@@ -78,7 +85,7 @@ func keyWarnings(d *clusterdir.Dir, renewed []clusterdir.Certificate) (warnings 
 	for _, c := range renewed {
 		if c.Kind == clusterdir.Client && d.LacksKey(c) {
 			warnings = append(warnings, fmt.Sprintf("%s has no key; if no copy is left, run %s and then %s",
-				d.ClientFolder(c.Name), certCommand(d, "revoke "+c.Name), certCommand(d, "client "+c.Name)))
+				d.ClientFolder(c.Name), certCommand(d, "revoke "+c.Name), reissueCommand(d, c)))
 		}
 	}
 	return warnings

@@ -10,8 +10,9 @@ import (
 	"troupe/cmd/troupectl/internal/clusterdir"
 )
 
-// transit is the folder in a host's home directory through which files travel, since scp cannot use sudo.
-const transit = "troupe-files"
+// transit returns the folder in a host's home directory through which files travel, since scp cannot use sudo. It has
+// the member's name, because hosts may share their home directories.
+func transit(m clusterdir.Member) string { return "troupe-files-" + m.Name }
 
 // wholeFolder is the pattern of a member's first delivery.
 const wholeFolder = "*"
@@ -41,8 +42,7 @@ func foundingSteps(d *clusterdir.Dir) []step {
 
 func joiningSteps(d *clusterdir.Dir, m clusterdir.Member) []step {
 	joining := []clusterdir.Member{m}
-	settings := step{Text: "If you have changed the other members' settings, repeat that in " +
-		filepath.Join(d.MemberFolder(m.Name), clusterdir.ConfigFile) + "."}
+	settings := step{Text: "If you have changed the other members' settings, repeat that in " + d.Config(m) + "."}
 	return slices.Concat([]step{settings}, prepare(d, joining), []step{
 		{Text: "On this machine, add it as a learner. If that prints other members than " +
 			strings.Join(names(d.Members), ", ") + ", copy the list to initial-cluster in its " + clusterdir.ConfigFile + ".",
@@ -53,7 +53,30 @@ func joiningSteps(d *clusterdir.Dir, m clusterdir.Member) []step {
 		start(d, joining),
 		{Text: `It becomes a voter once it has caught up, as "troupectl status --cluster" shows. Then add ` +
 			m.ClientURL() + " to your clients' endpoints."},
-	})
+	}, founderSteps(d))
+}
+
+// founderSteps keep a member that began alone from founding again. If it lost its data, it would start an empty
+// cluster with the same IDs, and take writes. Nothing is edited here, because the founder may not have started yet.
+func founderSteps(d *clusterdir.Dir) (steps []step) {
+	const edit = "'s/^initial-cluster-state: new/initial-cluster-state: existing/'"
+	founder := d.Members[0]
+	inFolder := d.FoundsAlone(founder)
+	wasAlone := len(d.Members) == 2 // also if its folder has been deleted
+	text := "Set the initial-cluster-state of " + founder.Name + " to existing, or it starts a second cluster if it " +
+		"ever loses its data. This needs no restart. If you have chosen auto, keep that, and list all members in " +
+		"initial-cluster."
+	if !d.Local && (inFolder || wasAlone) {
+		steps = append(steps, step{On: []string{founder.Name}, Text: text,
+			Commands: []string{"sudo sed -i " + edit + " " + clusterdir.ConfigDir + "/" + clusterdir.ConfigFile}})
+		text = "Do the same in the copy on this machine."
+	}
+	if inFolder {
+		// The sed of macOS needs a suffix after -i.
+		command := fmt.Sprintf("sed -i.founding %s %s && rm %[2]s.founding", edit, shellword.Quote(d.Config(founder)))
+		steps = append(steps, step{Text: text, Commands: []string{command}})
+	}
+	return steps
 }
 
 func clientSteps(d *clusterdir.Dir, name string) []step {
@@ -61,19 +84,39 @@ func clientSteps(d *clusterdir.Dir, name string) []step {
 		return []step{{Text: "Use it on this machine.", Commands: []string{becomeRoot(d)}}}
 	}
 	user := step{Text: "Create its user, unless that exists. Choose the prefix of the keys that it may use.",
-		Commands: []string{
-			becomeRoot(d),
-			"troupectl user add " + name + " --no-password",
-			"troupectl role add " + name,
-			"troupectl role grant-permission " + name + " readwrite /" + name + "/ --prefix",
-			"troupectl user grant-role " + name + " " + name,
-		}}
+		Commands: append([]string{becomeRoot(d), "troupectl user add " + name + " --no-password"}, roleCommands(name)...)}
 	if d.Kubernetes {
 		user.Text += " An API server needs the role root instead, because it compacts."
 	}
-	return []step{user, {Text: fmt.Sprintf("Copy %s to the client's machine, where only the client may read it. "+
-		"It connects with --cacert %s --cert %s --key %s --endpoints %s", d.ClientFolder(name), clusterdir.CAFile,
-		clusterdir.Client.CertFile(), clusterdir.Client.KeyFile(), shellword.Quote(d.Endpoints()))}}
+	user.Text += " A JSON client such as Patroni must also log in, so for that leave out --no-password: a password " +
+		"cannot be added later. " + patroniAdvice
+	return []step{user, handOver(d, name)}
+}
+
+const patroniAdvice = "Patroni also needs use_proxies (docs/clients.md)."
+
+// loginSteps are for a certificate without a user. The prompt ends its step, or it would read the next pasted command.
+func loginSteps(d *clusterdir.Dir, name string) []step {
+	return []step{
+		handOver(d, name),
+		{Text: "A proxy needs no more, because its clients log in. For a JSON client, create the user and the password " +
+			"with which it logs in. " + patroniAdvice, Commands: []string{becomeRoot(d), "troupectl user add " + name}},
+		{Text: "Choose the prefix of the keys that this user may use.", Commands: roleCommands(name)},
+	}
+}
+
+func roleCommands(name string) []string {
+	return []string{
+		"troupectl role add " + name,
+		"troupectl role grant-permission " + name + " readwrite /" + name + "/ --prefix",
+		"troupectl user grant-role " + name + " " + name,
+	}
+}
+
+func handOver(d *clusterdir.Dir, client string) step {
+	return step{Text: fmt.Sprintf("Copy %s to the client's machine, where only the client may read it. "+
+		"It connects with --cacert %s --cert %s --key %s --endpoints %s", d.ClientFolder(client), clusterdir.CAFile,
+		clusterdir.Client.CertFile(), clusterdir.Client.KeyFile(), shellword.Quote(d.Endpoints()))}
 }
 
 func renewalSteps(d *clusterdir.Dir, renewed []clusterdir.Certificate) []step {
@@ -92,16 +135,16 @@ func renewalSteps(d *clusterdir.Dir, renewed []clusterdir.Certificate) []step {
 
 func revocationSteps(d *clusterdir.Dir, c clusterdir.Certificate) []step {
 	const open = "Its open connections stay. To end them, restart the members one at a time."
-	lists := deliver(d, d.Members, clusterdir.ClientCRLFile, clusterdir.PeerCRLFile)
+	lists := deliver(d, d.Members, clusterdir.ClientCRLFile, clusterdir.PeerCRLFile,
+		clusterdir.ClientDERFile, clusterdir.PeerDERFile)
 	if c.Kind != clusterdir.Client {
 		remove := step{Text: `If "troupectl member list" still shows ` + c.Name + `, run "troupectl member remove ID".`}
 		return slices.Concat([]step{remove}, lists, []step{{Text: open + " Clients check no revocation list, so take " +
 			"it out of their endpoints."}})
 	}
-	replace := step{Text: "If " + c.Name + " still needs access, give it a new key with " +
-		certCommand(d, "client "+c.Name) + "."}
+	replace := step{Text: "If " + c.Name + " still needs access, give it a new key with " + reissueCommand(d, c) + "."}
 	last := step{Text: open}
-	if c.Name != clusterdir.Root {
+	if c.Name != clusterdir.Root && !c.NoUser {
 		last.Text += fmt.Sprintf(` Or take all its permissions at once with "troupectl user delete %s".`, c.Name)
 	}
 	return slices.Concat([]step{replace}, lists, []step{last})
@@ -130,9 +173,10 @@ func deliver(d *clusterdir.Dir, members []clusterdir.Member, patterns ...string)
 		return nil
 	}
 	send := step{Text: "From this machine, copy each member's files to its host."}
+	var installs []step
 	for _, m := range members {
 		// With an input, ssh would swallow the commands that are pasted or piped after this one.
-		words := []string{"ssh", shellword.Quote(m.Host), "mkdir -pm 700", transit, "</dev/null && scp"}
+		words := []string{"ssh", shellword.Quote(m.Host), "mkdir -pm 700", transit(m), "</dev/null && scp"}
 		for _, pattern := range patterns {
 			words = append(words, shellword.Quote(d.MemberFolder(m.Name))+"/"+pattern)
 		}
@@ -140,24 +184,25 @@ func deliver(d *clusterdir.Dir, members []clusterdir.Member, patterns ...string)
 		if strings.Contains(host, ":") {
 			host = "[" + host + "]"
 		}
-		words = append(words, shellword.Quote(host+":"+transit))
+		words = append(words, shellword.Quote(host+":"+transit(m)))
 		send.Commands = append(send.Commands, strings.Join(words, " "))
+		installs = append(installs, step{On: []string{m.Name}, Commands: []string{installCommand(m, patterns)},
+			Text: "Put them in place, where only root and the service can read them."})
 	}
-	return []step{send, {On: names(members), Text: "Put them in place, where only root and the service can read them.",
-		Commands: []string{installCommand(patterns)}}}
+	return append([]step{send}, installs...)
 }
 
 // installCommand names its files, because an earlier delivery may have left others in transit. A whole folder keeps
 // what it replaces, which may be the only copy of a key.
-func installCommand(patterns []string) string {
+func installCommand(m clusterdir.Member, patterns []string) string {
 	words := []string{"sudo install -D -o root -g troupe -m 640 -t", clusterdir.ConfigDir}
 	if slices.Contains(patterns, wholeFolder) {
 		words = append(words, "--backup=numbered")
 	}
 	for _, pattern := range patterns {
-		words = append(words, transit+"/"+pattern)
+		words = append(words, transit(m)+"/"+pattern)
 	}
-	return strings.Join(words, " ") + " && rm -r " + transit
+	return strings.Join(words, " ") + " && rm -r " + transit(m)
 }
 
 func start(d *clusterdir.Dir, members []clusterdir.Member) step {
@@ -167,7 +212,7 @@ func start(d *clusterdir.Dir, members []clusterdir.Member) step {
 	}
 	s := step{Text: "Start " + strings.Join(names(members), ", ") + "."}
 	for _, m := range members {
-		config := shellword.Quote(filepath.Join(d.MemberFolder(m.Name), clusterdir.ConfigFile))
+		config := shellword.Quote(d.Config(m))
 		log := shellword.Quote(filepath.Join(d.Path, m.Name+".log"))
 		s.Commands = append(s.Commands, fmt.Sprintf("troupe --config-file %s 2>>%s &", config, log))
 	}
@@ -190,6 +235,14 @@ func certCommand(d *clusterdir.Dir, arguments string) string {
 		command += " --dir " + shellword.Quote(d.Path)
 	}
 	return `"` + command + `"`
+}
+
+// reissueCommand quotes the command that gives a revoked client a certificate of the same sort.
+func reissueCommand(d *clusterdir.Dir, c clusterdir.Certificate) string {
+	if c.NoUser {
+		return certCommand(d, "client "+c.Name+" --no-user")
+	}
+	return certCommand(d, "client "+c.Name)
 }
 
 func names(members []clusterdir.Member) (all []string) {
