@@ -17,9 +17,9 @@ var errNoHistory = errors.New("needs git and a clone with the release's commit")
 
 // releasePaths finds or builds the daemon of each kind that is a release.
 var releasePaths = map[Kind]func() (string, error){
-	LastRelease: releasePath(lastReleaseCommit, "TROUPE_BASELINE_BINARY"),
-	Release05:   releasePath("8e1aba87", "TROUPE_05_BINARY"),
-	Release04:   releasePath("1d216d4d", "TROUPE_04_BINARY"),
+	LastRelease: releasePath("troupe", lastReleaseCommit, "TROUPE_BASELINE_BINARY"),
+	Release05:   releasePath("troupe", "8e1aba87", "TROUPE_05_BINARY"),
+	Release04:   releasePath("troupe", "1d216d4d", "TROUPE_04_BINARY"),
 }
 
 // RequireLastRelease is RequireRelease for LastRelease.
@@ -31,17 +31,31 @@ func RequireLastRelease(t testing.TB) {
 // RequireRelease builds the daemon of a release if necessary. It skips the test without the repository's history.
 func RequireRelease(t testing.TB, release Kind) {
 	t.Helper()
-	_, err := releasePaths[release]()
+	requireBuilt(t, releasePaths[release])
+}
+
+var lastReleaseCtlPath = releasePath("troupectl", lastReleaseCommit, "TROUPE_BASELINE_CTL")
+
+// LastReleaseCtlPath returns the troupectl of the last release. It builds and skips as RequireRelease does.
+func LastReleaseCtlPath(t testing.TB) string {
+	t.Helper()
+	return requireBuilt(t, lastReleaseCtlPath)
+}
+
+func requireBuilt(t testing.TB, build func() (string, error)) string {
+	t.Helper()
+	path, err := build()
 	if errors.Is(err, errNoHistory) {
 		t.Skip(err)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
+	return path
 }
 
-// releasePath builds the commit once, unless the variable names its daemon.
-func releasePath(commit, variable string) func() (string, error) {
+// releasePath builds a program of the commit once, unless the variable names it.
+func releasePath(program, commit, variable string) func() (string, error) {
 	return sync.OnceValues(func() (string, error) {
 		given := os.Getenv(variable)
 		if given != "" {
@@ -51,13 +65,13 @@ func releasePath(commit, variable string) func() (string, error) {
 		if err != nil {
 			return "", err
 		}
-		binary := filepath.Join(cache, "release-"+commit)
-		return binary, withFileLock(binary+".lock", func() error { return buildRelease(commit, variable, binary) })
+		binary := filepath.Join(cache, "release-"+commit+"-"+program)
+		return binary, withFileLock(binary+".lock", func() error { return buildRelease(program, commit, variable, binary) })
 	})
 }
 
 // buildRelease does nothing if the binary exists.
-func buildRelease(commit, variable, binary string) error {
+func buildRelease(program, commit, variable, binary string) error {
 	if _, err := os.Stat(binary); err == nil {
 		return nil
 	}
@@ -66,7 +80,7 @@ func buildRelease(commit, variable, binary string) error {
 		return err
 	}
 	if err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").Run(); err != nil {
-		return fmt.Errorf("%w %s, or its daemon in %s: %w", errNoHistory, commit, variable, err)
+		return fmt.Errorf("%w %s, or its %s in %s: %w", errNoHistory, commit, program, variable, err)
 	}
 	work, err := os.MkdirTemp(filepath.Dir(binary), "build-") // on the same file system, for the rename
 	if err != nil {
@@ -77,7 +91,7 @@ func buildRelease(commit, variable, binary string) error {
 	for _, words := range [][]string{
 		{"git", "-C", root, "archive", "-o", source, commit, "--", ".", ":!integration"},
 		{"tar", "-xf", source},
-		{"go", "build", "-pgo=off", "-buildvcs=false", "-ldflags=-w", "-o", "troupe", "./cmd/troupe"},
+		{"go", "build", "-pgo=off", "-buildvcs=false", "-ldflags=-w", "-o", program, "./cmd/" + program},
 	} {
 		command := exec.Command(words[0], words[1:]...)
 		command.Dir = work
@@ -85,5 +99,5 @@ func buildRelease(commit, variable, binary string) error {
 			return fmt.Errorf("%q: %w\n%s", words, err, out)
 		}
 	}
-	return os.Rename(filepath.Join(work, "troupe"), binary)
+	return os.Rename(filepath.Join(work, program), binary)
 }

@@ -12,7 +12,10 @@ import (
 )
 
 // .ci/full runs this test early, so that the upgrade finds the release in the cache.
-func TestLastRelease_Builds(t *testing.T) { harness.RequireLastRelease(t) }
+func TestLastRelease_Builds(t *testing.T) {
+	harness.RequireLastRelease(t)
+	harness.LastReleaseCtlPath(t)
+}
 
 func TestRollingUpgrade_HealsAndArchivesAcrossVersions(t *testing.T) {
 	t.Parallel()
