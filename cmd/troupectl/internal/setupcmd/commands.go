@@ -57,7 +57,8 @@ func (o *options) bind(cmd *cobra.Command) *cobra.Command {
 }
 
 func (o *options) withDays(cmd *cobra.Command) *cobra.Command {
-	cmd.Flags().IntVar(&o.days, "days", defaultDays, "how long the new certificates are valid; init's value is cert's default")
+	cmd.Flags().IntVar(&o.days, "days", defaultDays,
+		"how long the new certificates are valid; init's value is cert's default")
 	return cmd
 }
 
