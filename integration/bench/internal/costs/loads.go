@@ -49,6 +49,9 @@ var loads = []load{
 	{name: "watchers-10", unit: "a put with 10 watch streams", units: 20_000, run: watchers{10, 1}.run},
 	{name: "watchers-500", unit: "a put with 500 watch streams", units: 2000, run: watchers{500, 1}.run},
 	{name: "watchers-500-shared", unit: "a put with 500 watches on one stream", units: 2000, run: watchers{1, 500}.run},
+	{name: "json-1", unit: "a put with one watcher on JSON", units: 20_000, run: jsonWatchers(1).run},
+	{name: "json-10", unit: "a put with 10 watchers on JSON", units: 5000, run: jsonWatchers(10).run},
+	{name: "json-500", unit: "a put with 500 watchers on JSON", units: 300, run: jsonWatchers(500).run},
 	{name: "lists", unit: "a list of 10 MB, TLS", units: 60, tls: true, run: list},
 	{name: "logins", unit: "a login with a password", units: 20, run: logIn},
 	{name: "compaction", unit: "compacting 1,000 old versions", units: 100, run: compact},
@@ -99,6 +102,11 @@ func (w watchers) run(t *trial) error {
 			return rpc.ReceiveAll(stream.Receive, w.watchesEach, revision+1, revision+int64(t.units))
 		})
 	}
+	return t.measurePuts(ctx, callers, group)
+}
+
+// measurePuts ends when the watchers in the group have had all events.
+func (t *trial) measurePuts(ctx context.Context, callers pipeline.Full, group *errgroup.Group) error {
 	return t.measure(func() error {
 		group.Go(func() error {
 			_, err := callers.Run(ctx, pipeline.Put, t.units)
