@@ -52,6 +52,8 @@ func (w *world) loseFounder() {
 		w.spawn(nil, func() { w.registerClient(user) })
 	}
 	w.growTo(3 + w.random.IntN(3))
+	// A later entry makes the commit of the last change durable. Without that, the others may have no quorum.
+	w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
 	grown := w.head().index
 	w.requireOfAll("all know the members", func(p *process) bool { return p.troupe.Store.State().Applied >= grown })
 	w.foundAgain(founder)

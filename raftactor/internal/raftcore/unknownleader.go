@@ -23,22 +23,29 @@ import (
 //   - A request for a vote. One forgotten member without a quorum must not stop a restored cluster.
 //   - Any leader, while m1 has yet to apply a membership change, which may add that leader.
 //
-// m1's role and term do not matter, because a restart or a request for a vote changes them.
+// m1's role and term do not matter, because a restart changes them.
+//
+// m1 drops all other messages of unknown senders. m3 may still take m1 for the leader of term 2, and any answer would
+// keep it from electing another, or give it a read index from the wrong history.
 
-// expelIfLeaderUnknown takes this member out of raft if a message proves that second history.
-func (c *Core) expelIfLeaderUnknown(m *raftpb.Message) bool {
-	if !c.soleVoter() || !sentByLeader(m) {
+// refuseUnknownSender reports whether a message comes from another history. If a leader has sent it, this member
+// leaves raft.
+func (c *Core) refuseUnknownSender(m *raftpb.Message) bool {
+	if !c.soleVoter() {
 		return false
 	}
-	leader := proto.MemberID(m.GetFrom())
-	if c.members.Member(leader) != nil || membership.IsRemoved(c.members, leader) || c.membersMayChange() {
+	sender := proto.MemberID(m.GetFrom())
+	if c.members.Member(sender) != nil || membership.IsRemoved(c.members, sender) || c.membersMayChange() {
 		return false
+	}
+	if !sentByLeader(m) {
+		return true
 	}
 	c.rolledBack = true
 	c.emit(Expel{fmt.Errorf("%w: it is the only voter, but %w (%v). Either it has started without its volume and has "+
 		"founded the cluster again, or it was restored while the old members still run. Keep every data directory, and "+
 		"do not restart it yet: see \"A second founding\" in docs/recovery.md",
-		rafterr.ErrLogContradicts, rafterr.ErrUnknownLeader, leader)})
+		rafterr.ErrLogContradicts, rafterr.ErrUnknownLeader, sender)})
 	return true
 }
 
