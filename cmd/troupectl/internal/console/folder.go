@@ -12,6 +12,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/console/cluster"
+	"troupe/cmd/troupectl/internal/kube"
 	"troupe/cmd/troupectl/internal/listing"
 	"troupe/cmd/troupectl/internal/ownership"
 	"troupe/cmd/troupectl/internal/values"
@@ -77,6 +78,8 @@ func (v *visit) keyRow(q listing.Query, pair *mvccpb.KeyValue) row {
 		r.Remark = "empty"
 	case v.decoder != "": // a process for each row and event would be too many
 		r.Remark = "open to decode"
+	case v.isObject(pair.Value):
+		r.Remark = kube.Describe(pair.Value)
 	case !values.IsText([]byte(excerpt)):
 		r.Remark = "binary"
 	default:

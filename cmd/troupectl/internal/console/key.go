@@ -38,6 +38,7 @@ func (v *visit) hides(key string) bool { return values.IsSecret(key) && v.Here.G
 //
 //	as      the form of the value
 //	all     show more than firstBytes
+//	managed show a Kubernetes object's managedFields
 //	reveal  show a secret
 //	top     the revision at which the list of versions begins, so that it stays while the user steps through it
 //	base    the revision to compare with, instead of the previous version
@@ -66,6 +67,8 @@ type valueView struct {
 	Cut, Decoded bool
 	Editable     bool
 	Note         string
+	// Fold shows or hides managedFields.
+	Fold *label
 }
 
 func (v *visit) key() error {
@@ -108,12 +111,15 @@ func (v *visit) key() error {
 func (v *visit) showValue(stored []byte) valueView {
 	value, err := v.decoder.Decode(v.ctx, stored)
 	view := valueView{Forms: []string{"Text", "Hex"}, Form: "text", Decoded: !bytes.Equal(value, stored)}
-	view.Editable = !view.Decoded && values.IsText(stored)
+	view.Editable = !view.Decoded && !v.isObject(stored) && values.IsText(stored)
 	view.Note = decoderNote(err)
 	indented, isJSON := values.Indent(value)
 	if isJSON {
 		view.Forms = []string{"Text", "JSON", "Hex"}
 		view.Form = "json"
+	} else if view.Decoded && v.isObject(stored) {
+		view.Forms = []string{"YAML", "Hex"}
+		view.Form = "yaml"
 	} else if !values.IsText(value) {
 		view.Form = "hex"
 	}
@@ -132,6 +138,9 @@ func (v *visit) showValue(stored []byte) valueView {
 	switch view.Form {
 	case "json":
 		view.Markup = jsonMarkup(cut(indented))
+	case "yaml":
+		value, view.Fold = v.foldObject(value)
+		view.Markup = yamlMarkup(cut(value))
 	case "hex":
 		view.Markup = textMarkup(hex.Dump([]byte(cut(stored))))
 	default:
@@ -148,6 +157,9 @@ func decoderNote(err error) string {
 }
 
 func (v *visit) compare(before, after []byte) *diffView {
+	if view := v.compareObjects(before, after); view != nil {
+		return view
+	}
 	lines, err := v.decoder.Diff(v.ctx, before, after)
 	view := newDiffView(lines)
 	view.Note = decoderNote(err)

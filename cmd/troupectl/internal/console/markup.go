@@ -17,6 +17,8 @@ const (
 	diffLinesMax = 2000
 	// diffContextBytes is how much of a long line is shown on each side of its change.
 	diffContextBytes = 300
+	// colouredMax is how many names and strings of a value get a colour.
+	colouredMax = 20000
 )
 
 // writeText escapes text for HTML. What would be invisible or reorder its neighbours becomes a marked Go escape, except
@@ -58,7 +60,6 @@ var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
 // jsonMarkup colours the field names and strings of indented JSON.
 func jsonMarkup(text string) template.HTML {
-	const colouredMax = 20000
 	var out strings.Builder
 	done := 0
 	for _, match := range jsonString.FindAllStringIndex(text, colouredMax) {
@@ -74,12 +75,29 @@ func jsonMarkup(text string) template.HTML {
 	return template.HTML(out.String())
 }
 
+var yamlField = regexp.MustCompile(`(?m)^[ -]*([\w./:-]+):(?: |$)`)
+
+// yamlMarkup colours the field names of YAML.
+func yamlMarkup(text string) template.HTML {
+	var out strings.Builder
+	done := 0
+	for _, match := range yamlField.FindAllStringSubmatchIndex(text, colouredMax) {
+		writeElement(&out, "", text[done:match[2]], "")
+		done = match[3]
+		writeElement(&out, `<span class="field">`, text[match[2]:done], "</span>")
+	}
+	writeElement(&out, "", text[done:], "")
+	return template.HTML(out.String())
+}
+
 // diffView is a unified diff.
 type diffView struct {
 	Lines   []diffLine
 	Omitted int64
 	// Note says why the diff is not that of the decoded values.
 	Note string
+	// Instead says why there are no lines, although the values differ.
+	Instead string
 }
 
 type diffLine struct {
