@@ -42,11 +42,13 @@ type console struct {
 	relayToken string
 	// examining has room for one run of doctor.
 	examining chan struct{}
+	// summarizing has room for one watch that reads the changes of a folder.
+	summarizing chan struct{}
 }
 
 // Command returns the ui command.
 func Command(e *cli.Env) *cobra.Command {
-	c := &console{env: e, examining: make(chan struct{}, 1)}
+	c := &console{env: e, examining: make(chan struct{}, 1), summarizing: make(chan struct{}, 1)}
 	c.cmd = cli.Leaf("ui", "Browse keys, leases and members in a web browser", 0, 0,
 		func(ctx context.Context, _ []string) error { return c.run(ctx) })
 	c.cmd.Long = help

@@ -27,7 +27,7 @@ const (
 	pageVersions = 15
 	// firstBytes is how much of a value is shown until the user asks for all.
 	firstBytes = 64 << 10
-	// searchTimeout bounds the search for a deletion, which makes etcd read its whole history.
+	// searchTimeout bounds the search for a deletion or for changes, which can make etcd read its whole history.
 	searchTimeout = 30 * time.Second
 )
 
@@ -54,6 +54,7 @@ type keyView struct {
 
 	Top      int64
 	Versions []row
+	Times    *pageTimes
 	// Older is the revision just before the last of the Versions. Either the list goes on there, or that revision is
 	// Compacted, or it is BeforeCreation.
 	Older                     int64
@@ -105,6 +106,7 @@ func (v *visit) key() error {
 	if err := v.addVersions(view); err != nil {
 		return err
 	}
+	view.Times = v.readTimes()
 	return render(v, http.StatusOK, "key", view)
 }
 

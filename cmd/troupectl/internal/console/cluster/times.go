@@ -1,0 +1,44 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/times"
+)
+
+// Times asks --endpoints when the revisions were written. A page is useful without times, so it does not wait for an
+// endpoint that is known to be down. That one is tried in the background, for later pages.
+func (c *Cluster) Times(ctx context.Context) times.Table {
+	if c.given.Load().ended.IsZero() {
+		select {
+		case <-c.reconnect():
+		case <-time.After(answerTimeout):
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	defer cancel()
+	endpoints := c.given.Load().members
+	answers := make([]times.Answer, len(endpoints))
+	cli.Each(endpoints, func(i int, endpoint Member) {
+		if endpoint.Status != nil {
+			answers[i] = times.Ask(ctx, endpoint.connection.Client)
+		}
+	})
+	if slices.ContainsFunc(answers, times.Answer.Failed) {
+		c.reconnect()
+	}
+	return times.Merge(answers, time.Now())
+}
+
+// reconnect surveys --endpoints in the background. Calls that overlap share one survey.
+func (c *Cluster) reconnect() <-chan struct{} {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		c.givenEndpoints()
+	}()
+	return done
+}

@@ -1,0 +1,90 @@
+//go:build slow
+
+package console
+
+import (
+	"fmt"
+	"html"
+	"net/http"
+	"regexp"
+	"strings"
+	"testing"
+
+	"troupe/integration/clustertest"
+	"troupe/integration/harness"
+)
+
+// linkNamed returns the target of the first link with a text.
+func (a answer) linkNamed(text string) string {
+	a.t.Helper()
+	match := regexp.MustCompile(`href="([^"]*)">(?:<bdi>)?` + regexp.QuoteMeta(text) + "<").FindStringSubmatch(a.body)
+	if match == nil {
+		a.t.Fatalf("no link %q in: %.3000s", text, a.body)
+	}
+	return html.UnescapeString(match[1])
+}
+
+func TestChanges_LeadToDiffsAndSayWhatIsMissing(t *testing.T) {
+	t.Parallel()
+	server := harness.Start(t, harness.Options{})
+	s := store{server.Client(t), t}
+	u := startUI(t, "--endpoints="+server.URL)
+	const ok = http.StatusOK
+	for _, key := range []string{"/a/mail", "/a/secrets/db"} {
+		s.put(key, "first-value")
+		s.put(key, "second-value")
+		s.delete(key)
+	}
+	list := u.get("changes?prefix=/a/").is(ok, "6 changes to 2 keys", "!-value")
+	diffs := u.get(list.linkNamed("mail")).is(ok, "-second-value", "+first-value", "revert /a/mail --to-revision=3")
+	u.get(diffs.linkNamed("Versions")).is(ok, "second-value", "<b>v1</b>")
+	u.get(u.get("keys?prefix=/a/mail").linkNamed("Look for a deleted key of this name")).is(ok, "second-value")
+	secret := u.get(list.linkNamed("secrets/db")).is(ok, "is hidden", "!-value")
+	u.get(secret.linkNamed("Show the value")).is(ok, "-second-value")
+	u.get("changes?prefix=/a/&since=1h").is(ok, "6 changes", "older changes may be listed")
+	u.get("changes?since=soon").is(http.StatusBadRequest, "is not a time")
+	u.get("changes?last=-1").is(http.StatusBadRequest)
+	u.get("diffs?key=/never&rev=3").is(ok, "did not exist")
+
+	var last int64
+	for i := range 101 {
+		last = s.put(fmt.Sprintf("/a/many/k%03d", i), "")
+	}
+	folded := u.get("changes?prefix=/a/").is(ok, "101 keys", "mail", "!k100")
+	first := u.get(folded.linkNamed("many/")).is(ok, "k100", "k001", "!k000")
+	s.put("/a/many/k000", "later")
+	u.get(first.linkNamed("More")).is(ok, "k000", "!k001")
+
+	_, err := s.Compact(harness.Context(t, patience), last)
+	must(t, err)
+	rest := u.get("changes?prefix=/a/").is(ok, fmt.Sprint("before revision ", last, " is compacted"), "backup log")
+	u.get(rest.linkNamed("many/k000")).is(ok, "+later", "What came before is compacted")
+	u.get(list.linkNamed("mail")).is(http.StatusGone)
+}
+
+func TestChanges_AUserSeesOnlyItsPrefix(t *testing.T) {
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{
+		Kinds: clustertest.Of(1, harness.Troupe), Args: []string{"--bcrypt-cost=4"},
+	})
+	endpoint := "--endpoints=" + c.Members[0].URL
+	for _, line := range []string{
+		"put /app/own 1", "put /app0 foreign", "put /foreign 1", "role add app", "user add app:pw",
+		"role grant-permission app read /app/ --prefix", "user grant-role app app",
+	} {
+		args := append(strings.Fields(line), endpoint, "--command-timeout=1m")
+		if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {
+			t.Fatalf("%s: %+v", line, out)
+		}
+	}
+	c.EnableAuth(t)
+	u := startUI(t, endpoint, "--user=app:pw")
+	list := u.get("changes?prefix=/app/").is(http.StatusOK, "1 change to 1 key", "!foreign", "!app0")
+	u.get(list.linkNamed("own")).is(http.StatusOK, "--user=app", "!:pw")
+	for _, page := range []string{"changes", "changes?prefix=/app", "changes?from=/app/", "diffs?key=/app0"} {
+		u.get(page).is(http.StatusForbidden, "no permission", "!foreign")
+	}
+	harness.Eventually(t, patience, "a time", func() error {
+		return contains(u.get("changes?prefix=/app/").body, "!unknown")
+	})
+}
