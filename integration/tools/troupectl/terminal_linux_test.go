@@ -53,6 +53,11 @@ func TestTerminal(t *testing.T) {
 		p.out.await(t, want)
 		equal(t, strings.ContainsAny(p.out.String(), "\x1b\u009b\u202e"), false)
 	}
+	harness.Eventually(t, patience, "times without a flag", func() error {
+		p, _ := c.inTerminal(t, "history", "é", "--prefix")
+		p.out.await(t, escaped)
+		return p.out.has("TIME (")
+	})
 
 	enableAuth(t, s)
 	for typed, want := range map[string]string{"secret\r": "OK", "secret\n": "OK", "sec\x03": "Error: interrupted"} {

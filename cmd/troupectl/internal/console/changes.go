@@ -137,6 +137,7 @@ func (v *visit) choosePeriod(view *changesView) error {
 		view.First, exact = view.Times.Since(start)
 		if !exact {
 			view.Warnings = append(view.Warnings, times.InexactStart)
+			view.Times.Vague = true
 		}
 	case v.Here.Get("last") == "all":
 		view.First = 1
