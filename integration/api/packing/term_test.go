@@ -60,22 +60,23 @@ func TestHeader_NamesAnOldTermWithOldData(t *testing.T) {
 				}
 				return nil
 			})
-			expectTerms(t, stale, newTerm)
+			expectTerms(t, stale, "old", newTerm)
 			c.Heal()
 			c.Converge(t)
-			expectTerms(t, stale, newTerm)
+			expectTerms(t, stale, "new", newTerm)
 		})
 	}
 }
 
 // expectTerms wants headers from which a client can tell whether the member has the new owner.
-func expectTerms(t *testing.T, m *clustertest.Member, newTerm uint64) {
-	_, before := localView(t, m)
-	terms, after := localView(t, m)
-	t.Logf("the owner is %q", after)
+func expectTerms(t *testing.T, m *clustertest.Member, wantOwner string, newTerm uint64) {
+	terms, owner := localView(t, m)
+	if owner != wantOwner {
+		t.Fatalf("the owner is %q, want %q", owner, wantOwner)
+	}
 	for call, term := range terms {
-		if after == "old" && term >= newTerm || before == "new" && term < newTerm {
-			t.Errorf("%s names term %d while the owner is %q, which changed in term %d", call, term, after, newTerm)
+		if (term >= newTerm) != (owner == "new") {
+			t.Errorf("%s names term %d while the owner is %q, which changed in term %d", call, term, owner, newTerm)
 		}
 	}
 }

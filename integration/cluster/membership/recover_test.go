@@ -119,3 +119,49 @@ func TestAFounderWithoutItsVolumeMergesNoHistories(t *testing.T) {
 		t.Errorf("the data is %+v, want %+v", got, want)
 	}
 }
+
+func TestAForcedMemberOutlivesTheOldLeader(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := start(t, 3, noStrictCheck)
+	survivor := c.Members[0]
+	old := c.Others(survivor)
+	survivor.Terminate(t)
+	leader := clustertest.LeaderAmong(t, old...)
+	for _, m := range old {
+		m.ExpectWithdrawal(t)
+	}
+	survivor.SetArgs("--force-new-cluster")
+	survivor.Start(t)
+	wantExit(t, leader, 0, "permanently removed") // so it has reached the survivor
+	harness.Serves(t, survivor.Server)
+}
+
+func TestARestoredFounderExitsOnlyBesideTheOldQuorum(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd follows the old leader")
+	t.Parallel()
+	c := clustertest.Grow(t, clustertest.Options{})
+	c.AdvanceLog(t, 5)
+	c.Converge(t)
+	founder := c.Members[0]
+	troupectl := func(args ...string) {
+		if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {
+			t.Fatalf("%q: %+v", args, out)
+		}
+	}
+	backup := filepath.Join(t.TempDir(), "backup.db")
+	troupectl("snapshot", "save", backup, "--endpoints", founder.URL, "--dial-timeout=1m")
+	founder.Kill(t)
+	removeAll(t, founder.Dir)
+	troupectl("snapshot", "restore", backup, "--data-dir", founder.Dir, "--name", founder.Name,
+		"--initial-advertise-peer-urls", founder.PeerURL, "--initial-cluster", founder.Name+"="+founder.PeerURL)
+	founder.Launch(t)
+	wantExit(t, founder, 78, "a leader that it does not know")
+
+	leader := c.Leader(t)
+	leader.Kill(t)
+	founder.Start(t)
+	waitLog(t, founder, "added new remote peer") // the last old member asks for its vote
+	harness.Serves(t, founder.Server)
+}

@@ -22,7 +22,8 @@ const slowRequestTimeout = 10 * time.Second
 // operators often start the member before all peers have applied the addition.
 func Join(ctx context.Context, c *Config) (Plan, error) {
 	if len(c.Cluster) == 1 {
-		return Plan{}, fatal.Mark(errors.New("cannot fetch cluster info from peer urls: with " +
+		return Plan{}, fatal.Mark(errors.New("cannot fetch cluster info from peer urls: the data directory is empty. " +
+			"If this member has run before, mount its volume or replace it. To join with " +
 			"--initial-cluster-state=existing, --initial-cluster must also name the other members; `member add` " +
 			"prints the value"))
 	}
