@@ -219,8 +219,8 @@ sleep 300 & echo ready; wait`
 func TestLock_PassesOnASignalThatItsGuardGetsToo(t *testing.T) {
 	t.Parallel()
 	c := troupectl(t, single(t, harness.Troupe).URL)
-	// A second signal would end the trap's sleep.
-	p := underLock(t, c, longTTL, `trap 'sleep 1 && exit 7' TERM; sleep 60 & echo $PPID; wait`)
+	// A second signal would kill the shell.
+	p := underLock(t, c, longTTL, `trap 'trap - TERM; sleep 1; exit 7' TERM; sleep 60 & echo $PPID; wait`)
 	p.out.await(t, "\n")
 	guard, err := strconv.Atoi(strings.TrimSpace(p.out.String()))
 	must(t, err)
@@ -228,6 +228,29 @@ func TestLock_PassesOnASignalThatItsGuardGetsToo(t *testing.T) {
 	must(t, p.Process.Signal(syscall.SIGTERM))
 	equal(t, p.exitCode(), 7)
 	equal(t, c.ok(t, "lease", "list"), "found 0 leases\n")
+}
+
+// "pkill -f" signals every process whose arguments match, and so also the command itself.
+func TestLock_DoesNotRepeatASignalSentByCommandLine(t *testing.T) {
+	t.Parallel()
+	c := troupectl(t, single(t, harness.Troupe).URL)
+	// A second signal would kill the shell. The first line lists the guard's children, and then the guard.
+	const script = `trap 'trap - TERM; sleep 2; exit 7' TERM
+echo $(grep -ls "^PPid:.$PPID$" /proc/[0-9]*/status | cut -d/ -f3) $PPID
+for i in $(seq 600); do sleep 0.1; done`
+	p := underLock(t, c, longTTL, script)
+	p.out.await(t, "\n")
+	for word := range strings.FieldsSeq(p.out.String()) {
+		pid, err := strconv.Atoi(word)
+		must(t, err)
+		arguments, err := os.ReadFile("/proc/" + word + "/cmdline")
+		must(t, err)
+		if strings.Contains(string(arguments), script) {
+			must(t, syscall.Kill(pid, syscall.SIGTERM))
+		}
+	}
+	must(t, p.Process.Signal(syscall.SIGTERM))
+	equal(t, p.exitCode(), 7)
 }
 
 func TestLock_LetsAChildCleanUpAfterItsShellHasDied(t *testing.T) {

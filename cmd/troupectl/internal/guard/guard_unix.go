@@ -38,7 +38,7 @@ func Main(command []string) int {
 	Notify(signals)
 	orders := make(chan order)
 	go readOrders(orders)
-	w := startWitness("/bin/sh")
+	w := startWitness("/bin/sh", command...)
 	first := <-orders
 	if first.Deadline <= sharedClock() || len(signals) > 0 {
 		w.collect()

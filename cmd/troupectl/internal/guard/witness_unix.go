@@ -25,6 +25,9 @@ const sightingsMax = 64
 // An init script finds a service by its program file, as start-stop-daemon --exec and pidof do. So it signals the
 // caller and the guard, but not the command. The witness is an idle shell in the same group: it has another program
 // file, and gets only the group's signals.
+//
+// "pkill -f job.sh" reaches the caller, the guard and the command, which must not get the signal again. So the witness
+// has the command's words as unused arguments, and is found with them.
 type witness struct {
 	// shell and input are nil, and pid is 0, if no shell was started.
 	shell *exec.Cmd
@@ -42,17 +45,17 @@ type sighting struct {
 }
 
 // startWitness does not fail, because a command must also run in an image that has no shell.
-func startWitness(shell string) *witness {
+func startWitness(shell string, command ...string) *witness {
 	w := &witness{sightings: make(chan sighting, sightingsMax), latest: map[syscall.Signal]time.Time{}}
-	if !commandSharesGroup || w.start(shell) != nil {
+	if !commandSharesGroup || w.start(shell, command) != nil {
 		close(w.sightings)
 	}
 	<-w.sightings // it is ready, or absent
 	return w
 }
 
-func (w *witness) start(shell string) error {
-	cmd := exec.Command(shell, "-c", witnessScript, "lock-witness")
+func (w *witness) start(shell string, command []string) error {
+	cmd := exec.Command(shell, append([]string{"-c", witnessScript, "lock-witness"}, command...)...)
 	cmd.Env = []string{} // TMOUT or SHELLOPTS would change the script
 	input, err := cmd.StdinPipe()
 	if err != nil {
