@@ -138,9 +138,13 @@ func (m Member) KeepGiven(newer []Member) {
 	}
 }
 
-// Forwarded returns those of --endpoints that lead to a member which does not advertise them, by the member's ID.
+// Forwarded returns those of --endpoints that lead to a member and are not its first client URL, by the member's ID.
 func Forwarded(ctx context.Context, e *cli.Env, members []*pb.Member) map[uint64]string {
-	endpoints := slices.DeleteFunc(e.Endpoints(), func(endpoint string) bool { return advertisers(members, endpoint) > 0 })
+	endpoints := slices.DeleteFunc(e.Endpoints(), func(endpoint string) bool {
+		return slices.ContainsFunc(members, func(m *pb.Member) bool {
+			return len(m.ClientURLs) > 0 && sameAddress(m.ClientURLs[0], endpoint)
+		})
+	})
 	answers := make([]answer, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint string) {
 		answers[i], _ = ask(ctx, e, endpoint) // an endpoint that fails leads to no member

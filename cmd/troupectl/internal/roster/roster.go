@@ -123,6 +123,9 @@ func Leader(ctx context.Context, e *cli.Env, c *clientv3.Client) (Member, error)
 		return Member{}, errors.New("the members are electing a leader; try again")
 	}
 	leader := newMember(list.Header, list.Members[i])
+	// A silent endpoint must leave the caller time for its request.
+	ctx, cancel := context.WithTimeout(ctx, e.CommandTimeout()/2)
+	defer cancel()
 	if endpoint, found := Forwarded(ctx, e, list.Members)[s.Leader]; found {
 		leader.Endpoints = []string{endpoint}
 		leader.Given = true
