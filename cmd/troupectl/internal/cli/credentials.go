@@ -48,6 +48,12 @@ func (e *Env) loadTLS() (*tls.Config, error) {
 	return config, nil
 }
 
+// TLSAddress returns the host and port of an endpoint that is reached with TLS over TCP. It may lack a scheme.
+func (e *Env) TLSAddress(endpoint string) (address string, ok bool) {
+	t, err := e.parseEndpoint(endpoint)
+	return t.address, err == nil && t.secure && t.network == "tcp"
+}
+
 func (e *Env) warnOfSkipped(flag, path string, c pemfile.Certificates) {
 	if c.Skipped != nil {
 		fmt.Fprintf(e.Err, "Warning: %s %s: %v\n", flag, path, c.Skipped)

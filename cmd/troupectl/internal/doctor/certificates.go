@@ -15,11 +15,7 @@ import (
 
 // handshakes reads the certificates that a member presents on its TLS ports.
 func (p *probe) handshakes(ctx context.Context) {
-	urls := p.Endpoints
-	if !slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(url, "https://") }) && p.Given {
-		urls = p.ClientURLs // the member may have a TLS port beside the given one
-	}
-	for _, url := range slices.Concat(urls, p.PeerURLs) {
+	for _, url := range slices.Concat(p.handshakeURLs(), p.PeerURLs) {
 		if address, ok := strings.CutPrefix(url, "https://"); ok {
 			ctx, cancel := p.env.Timeout(ctx)
 			p.certificates = append(p.certificates, presented(ctx, url, strings.TrimSuffix(address, "/")))
@@ -28,6 +24,21 @@ func (p *probe) handshakes(ctx context.Context) {
 			p.certificates = append(p.certificates, certificate{source: url, err: "not a TCP address"})
 		}
 	}
+}
+
+// handshakeURLs returns the client URLs whose certificates count. Behind a forwarded port, the advertised ones may
+// lead to another server.
+func (p *probe) handshakeURLs() []string {
+	hasHTTPS := slices.ContainsFunc(p.Endpoints, func(url string) bool { return strings.HasPrefix(url, "https://") })
+	if !p.Given || hasHTTPS {
+		return p.Endpoints
+	}
+	for _, endpoint := range p.Endpoints {
+		if address, ok := p.env.TLSAddress(endpoint); ok {
+			return []string{"https://" + address}
+		}
+	}
+	return p.ClientURLs // the member may have a TLS port beside the given one
 }
 
 // presented trusts no CA, so the handshake ends at the server's certificate and needs no credentials.
