@@ -1,9 +1,9 @@
 package mirror
 
-// A restored source can keep its cluster ID, and have a higher revision than before by the time that the mirror sees it:
-// through --bump-revision, or through new writes. Following it would overwrite or prune the only copy of the writes that
-// its backup lacked. This file looks for evidence of that. Nothing restarts a mirror that it has stopped, so a failed
-// read is no evidence, and neither is a compaction alone.
+// A restored source can keep its cluster ID, and have a higher revision than before by the time that the mirror
+// sees it: through --bump-revision, or through new writes. Following it would overwrite or prune the only copy
+// of the writes that its backup lacked. This file looks for evidence of that. Nothing restarts a mirror that it
+// has stopped, so a failed read is no evidence, and neither is a compaction alone.
 
 import (
 	"context"
