@@ -12,7 +12,7 @@ import (
 func (s *Summary) Gaps() (sentences []string) {
 	if s.Compacted != 0 {
 		sentences = append(sentences, fmt.Sprintf("The history before revision %d is compacted. "+
-			`With a continuous backup, "troupectl backup log" lists older changes.`, s.Compacted))
+			`With a continuous backup, "troupectl backup log PREFIX" lists older changes.`, s.Compacted))
 	}
 	if s.Dropped != 0 {
 		sentences = append(sentences, fmt.Sprintf("Too many keys have changed, so changes up to revision %d are "+
