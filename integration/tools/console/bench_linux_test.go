@@ -9,11 +9,13 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -44,17 +46,60 @@ func BenchmarkMillionKeys(b *testing.B) {
 	})
 }
 
-func benchPages(b *testing.B, key func(int) string) {
+// BenchmarkFind searches a million values of 256 bytes for a text that only the last one has. The console's time is
+// that of all its pages.
+func BenchmarkFind(b *testing.B) {
+	key := func(i int) string { return fmt.Sprintf("/data/%05d/%02d", i/100, i%100) }
+	server, client := startFilled(b, key, strings.Repeat("Upstream: db-2.internal:5432/ab\n", 8))
+	store{client, b}.put(key(benchKeys-1), "Upstream: db-1.internal")
+	program := harness.TroupeCtlPath(b)
+	for _, line := range []string{"db-1.internal", "-i DB-1.internal", "-E db-[01].internal"} {
+		b.Run(line, func(b *testing.B) {
+			var kibibytes float64
+			for b.Loop() {
+				process := exec.CommandContext(b.Context(), program, strings.Fields("find "+line)...)
+				process.Env = []string{"ETCDCTL_ENDPOINTS=" + server.URL}
+				out, err := process.Output()
+				must(b, err)
+				must(b, contains(string(out), key(benchKeys-1)))
+				kibibytes = max(kibibytes, float64(process.ProcessState.SysUsage().(*syscall.Rusage).Maxrss))
+			}
+			b.ReportMetric(kibibytes/1024, "peak-MiB")
+		})
+	}
+	b.Run("console", func(b *testing.B) {
+		u := startUI(b, "--endpoints="+server.URL)
+		var slowest time.Duration
+		for b.Loop() {
+			var page answer
+			for next := "find?q=db-1.internal"; next != ""; next = page.nextPage() {
+				began := time.Now()
+				page = u.get(next).is(http.StatusOK)
+				slowest = max(slowest, time.Since(began))
+			}
+			page.is(http.StatusOK, "key="+key(benchKeys-1))
+		}
+		b.ReportMetric(slowest.Seconds()*1000, "max-ms/page")
+		reportPeak(b, u)
+	})
+}
+
+func startFilled(b *testing.B, key func(int) string, value string) (*harness.Server, *clientv3.Client) {
 	server := harness.Start(b, harness.Options{Args: []string{fmt.Sprint("--max-txn-ops=", benchTxnKeys)}})
 	client := server.Client(b)
 	for first := 0; first < benchKeys; first += benchTxnKeys {
 		var puts []clientv3.Op
 		for i := range benchTxnKeys {
-			puts = append(puts, clientv3.OpPut(key(first+i), benchValue))
+			puts = append(puts, clientv3.OpPut(key(first+i), value))
 		}
 		_, err := client.Txn(b.Context()).Then(puts...).Commit()
 		must(b, err)
 	}
+	return server, client
+}
+
+func benchPages(b *testing.B, key func(int) string) {
+	server, client := startFilled(b, key, benchValue)
 	loaded := store{client, b}.put(key(0), benchValue)
 	u := startUI(b, "--endpoints="+server.URL)
 	keepOpen(b, u, "keys?prefix=/")
@@ -76,6 +121,10 @@ func benchPages(b *testing.B, key func(int) string) {
 	b.ReportMetric(times[len(times)/2].Seconds()*1000, "median-ms/page")
 	b.ReportMetric(times[len(times)-1].Seconds()*1000, "max-ms/page")
 	b.ReportMetric(float64(written.Load())/b.Elapsed().Seconds(), "writes/s")
+	reportPeak(b, u)
+}
+
+func reportPeak(b *testing.B, u *ui) {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", u.process.Process.Pid))
 	must(b, err)
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")

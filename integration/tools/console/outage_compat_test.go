@@ -57,6 +57,7 @@ func TestBrowser_Outage(t *testing.T) {
 	r.look("stale")
 	r.follow("checkout")
 	r.shows("main", others[1].Name+" alone", `"pool": 20`)
+	u.get("find?q=pool").is(http.StatusOK, "may be stale", checkout)
 	u.get("leases").is(http.StatusServiceUnavailable, "needs a quorum")
 	r.open(startUI(t, append(c.asRoot, "--dial-timeout=2s", "--command-timeout=5s")...).link)
 	r.shows("main", "No quorum", "1 of 3")

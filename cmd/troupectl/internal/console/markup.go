@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/search"
 )
 
 // This file alone makes HTML outside the templates. Every byte of a key or a value in it passes through writeText.
@@ -47,6 +48,17 @@ func writeElement(out *strings.Builder, open, text, end string) {
 func nameMarkup(name string) template.HTML {
 	var out strings.Builder
 	writeText(&out, name, "")
+	return template.HTML("<bdi>" + out.String() + "</bdi>")
+}
+
+// excerptMarkup marks the match in a name or a line.
+func excerptMarkup(e search.Excerpt) template.HTML {
+	var out strings.Builder
+	writeText(&out, e.Before, "")
+	out.WriteString("<mark>")
+	writeText(&out, e.Match, "")
+	out.WriteString("</mark>")
+	writeText(&out, e.After, "")
 	return template.HTML("<bdi>" + out.String() + "</bdi>")
 }
 

@@ -3,10 +3,8 @@ package console
 import (
 	"errors"
 	"net/http"
-	"slices"
 	"strings"
 
-	"go.etcd.io/etcd/api/v3/authpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -83,23 +81,11 @@ func (v *visit) readable() (links []label) {
 	}
 	ctx, cancel := v.env.Timeout(v.ctx)
 	defer cancel()
-	user, err := v.Source.Client.UserGet(ctx, v.User())
-	if err != nil {
-		return nil
+	ranges, _ := listing.Readable(ctx, v.Source.Client, v.User()) // the refusal stands without them
+	for _, r := range ranges {
+		links = append(links, rangeLabel(r.Key, r.End))
 	}
-	for _, name := range user.Roles {
-		role, err := v.Source.Client.RoleGet(ctx, name)
-		if err != nil {
-			continue
-		}
-		for _, permission := range role.Perm {
-			if permission.PermType != authpb.Permission_WRITE {
-				links = append(links, rangeLabel(string(permission.Key), string(permission.RangeEnd)))
-			}
-		}
-	}
-	slices.SortFunc(links, func(a, b label) int { return strings.Compare(a.Link.String(), b.Link.String()) })
-	return slices.CompactFunc(links, func(a, b label) bool { return a.Link.String() == b.Link.String() })
+	return links
 }
 
 func rangeLabel(key, end string) label {

@@ -35,7 +35,7 @@ var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
 		"name": nameMarkup, "typeable": typeable, "lower": strings.ToLower, "size": cli.Size, "count": countOf,
 		"keyLink": keyLink, "folderLink": folderLink, "lockLink": lockLink, "leaseLink": leaseLink, "linkTo": linkTo,
-		"namedLikeLock": namedLikeLock,
+		"namedLikeLock": namedLikeLock, "marked": excerptMarkup,
 	}).ParseFS(files, "web/*.html"))
 })
 
@@ -65,6 +65,7 @@ func (c *console) routes() http.Handler {
 	handle("GET /jump", "Keys", (*visit).jump)
 	handle("GET /keys", "Keys", connect, (*visit).folder)
 	handle("GET /key", "Keys", connect, (*visit).key)
+	handle("GET /find", "Keys", connect, (*visit).find)
 	handle("GET /download", "Keys", connect, (*visit).download)
 	handle("GET /deleted", "Keys", connect, quorum, (*visit).findDeleted)
 	handle("GET /changes", "Keys", connect, quorum, (*visit).folderChanges)

@@ -61,6 +61,8 @@ type Range struct {
 	// Unpinned makes Revision 0 mean the latest state for each page, which no compaction can overtake.
 	Unpinned bool
 	KeysOnly bool
+	// Serializable reads need no quorum, and may be stale.
+	Serializable bool
 }
 
 // Prefix returns the range of the keys that begin with a prefix, which may be empty.
@@ -144,6 +146,7 @@ func (p *Pager) request(ctx context.Context) (*pb.RangeResponse, error) {
 	}
 	page, err := p.source.KV.Range(ctx, &pb.RangeRequest{
 		Key: p.rest.Key, RangeEnd: p.rest.End, Revision: p.rest.Revision, KeysOnly: p.rest.KeysOnly, Limit: p.limit,
+		Serializable: p.rest.Serializable,
 	}, grpc.MaxCallRecvMsgSize(bytesMax))
 	return page, clientv3.ContextError(ctx, err)
 }

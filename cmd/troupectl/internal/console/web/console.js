@@ -294,6 +294,7 @@ function step(by) {
 
 const shortcuts = new Map([
   ['/', () => { byId('jump')?.focus(); byId('jump')?.select(); }],
+  ['f', () => { byId('find')?.focus(); byId('find')?.select(); }],
   ['j', () => step(1)],
   ['k', () => step(-1)],
   ['u', () => document.querySelector('.crumbs a:nth-last-child(2)')?.click()],

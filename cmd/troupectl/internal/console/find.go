@@ -1,0 +1,96 @@
+package console
+
+import (
+	"errors"
+	"net/http"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/cmd/troupectl/internal/search"
+	"troupe/cmd/troupectl/internal/values"
+)
+
+// matchLines is how many matching lines of one value are shown.
+const matchLines = 3
+
+// findView is a page of a search. Its URL has these parameters besides "rev":
+//
+//	q                    the text to find
+//	within               the prefix, as it is typed
+//	case, regexp, names  match case, read q as a regular expression, skip the values
+//	reveal               also search the values of secrets
+//	from, at             the key at which a later page begins, and the revision of the first page
+type findView struct {
+	search.Progress
+	// Invalid says what is wrong with the form, which stays so that it can be corrected.
+	Invalid error
+	Rows    []matchRow
+	// Rest is the "from" of the next page, or empty on the last.
+	Rest string
+}
+
+type matchRow struct {
+	search.Match
+	Link link
+}
+
+// OutOfTime reports whether the search stopped before the page was full.
+func (f findView) OutOfTime() bool { return f.Rest != "" && len(f.Rows) < pageEntries }
+
+// SearchPrefix returns the prefix that the page's search field covers, as it is typed.
+func (v *visit) SearchPrefix() string {
+	if within := v.Here.Get("within"); within != "" {
+		return within
+	}
+	if key := v.Here.Get("key"); key != "" {
+		return typeable(folderOf(key))
+	}
+	return typeable(v.Here.Get("prefix"))
+}
+
+func (v *visit) searchQuery() (q search.Query, err error) {
+	q = search.Query{
+		From: v.Here.Get("from"), Revision: v.Revision, Serializable: v.Source.Alone != "", Decoder: v.decoder,
+		SkipValues: v.Here.Get("names") != "", Secrets: v.Here.Get("reveal") != "", LinesMax: matchLines,
+	}
+	q.Prefix, err = parseTyped(v.SearchPrefix())
+	if err == nil && q.Revision == 0 {
+		q.Revision, err = v.revisionIn("at")
+	}
+	if err == nil && v.Here.Get("q") != "" {
+		syntax := search.Syntax{Regexp: v.Here.Get("regexp") != "", IgnoreCase: v.Here.Get("case") == ""}
+		q.Pattern, err = syntax.Compile(v.Here.Get("q"))
+	}
+	return q, err
+}
+
+func (v *visit) find() error {
+	q, err := v.searchQuery()
+	v.locate(q.Prefix)
+	v.Title = "Search"
+	if err != nil {
+		return render(v, http.StatusBadRequest, "find", findView{Invalid: err})
+	}
+	if q.Pattern == nil {
+		return render(v, http.StatusOK, "find", findView{})
+	}
+	s := search.New(v.env, v.Source.Client, q)
+	matches, err := s.Page(v.ctx, pageEntries, listBudget)
+	if errors.Is(err, rpctypes.ErrCompacted) || errors.Is(err, rpctypes.ErrFutureRev) {
+		p := v.explain(err)
+		p.Links = []label{{"Go on in the present", v.Here.With("rev", "").With("at", "")}}
+		return p
+	}
+	if err != nil {
+		return err
+	}
+	view := findView{Progress: s.Progress, Rest: s.Rest()}
+	for _, m := range matches {
+		to := keyLink(m.Name.String()).At("rev", v.Revision)
+		if len(m.Lines) > 0 && values.IsSecret(m.Name.String()) {
+			to = to.With("reveal", "1")
+		}
+		view.Rows = append(view.Rows, matchRow{m, to})
+	}
+	return render(v, http.StatusOK, "find", view)
+}

@@ -1,0 +1,34 @@
+package listing
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"go.etcd.io/etcd/api/v3/authpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+)
+
+// Range is a range of keys as in a request: End is empty for a single key, and may be Unbounded.
+type Range struct{ Key, End string }
+
+// Readable returns the sorted ranges that a user's roles may read. They may overlap. Users may ask about themselves.
+func Readable(ctx context.Context, auth clientv3.Auth, user string) (ranges []Range, _ error) {
+	found, err := auth.UserGet(ctx, user)
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range found.Roles {
+		role, err := auth.RoleGet(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, permission := range role.Perm {
+			if permission.PermType != authpb.Permission_WRITE {
+				ranges = append(ranges, Range{string(permission.Key), string(permission.RangeEnd)})
+			}
+		}
+	}
+	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.End, b.End)) })
+	return slices.Compact(ranges), nil
+}
