@@ -28,6 +28,7 @@ func (r tour) all() {
 	r.browse()
 	r.versions()
 	r.write()
+	r.backButton()
 	r.oddKeys()
 	r.largeValue()
 	r.leases()
@@ -132,6 +133,24 @@ func (r tour) write() {
 	r.look("missing")
 	r.follow("Look for a deleted version", "Put this version back", "Write this change")
 	r.store.holds("/config/motd", "rival", 0)
+}
+
+// backButton returns to a reviewed form whose key has changed. The browser may restore the page or load it again, but
+// must not put the old text into a form for the new revision.
+func (r tour) backButton() {
+	r.store.put("/back", "first")
+	r.open(r.ui.link + "change?do=edit&key=/back")
+	r.await("document.querySelector('textarea').value = 'reviewed'") // typing would make the page ask before leaving
+	r.submit("Review", "+reviewed")
+	r.follow("Doctor")
+	r.store.put("/back", "rival")
+	r.await("setTimeout(() => history.back(), 100)")
+	if r.await("document.querySelector('textarea').value") == "rival" {
+		r.shows("main", "!Write this change")
+	} else {
+		r.submit("Write this change", "changed meanwhile")
+	}
+	r.store.holds("/back", "rival", 0)
 }
 
 // oddKeys follows the links to keys, of which each has its name as its value and arrives while its folder is open.

@@ -92,7 +92,8 @@ func (m *member) Range(_ context.Context, r *pb.RangeRequest, _ ...grpc.CallOpti
 	}
 	m.revision++
 	sent := pairs[:min(len(pairs), int(r.Limit))]
-	return &pb.RangeResponse{Header: &pb.ResponseHeader{Revision: m.revision}, Kvs: sent, More: len(sent) < len(pairs)}, nil
+	header := &pb.ResponseHeader{Revision: m.revision}
+	return &pb.RangeResponse{Header: header, Kvs: sent, More: len(sent) < len(pairs)}, nil
 }
 
 func (m *member) search(q Query) *Search {
