@@ -79,7 +79,7 @@ func New(e *cli.Env, client *clientv3.Client, q Query) *Search {
 	return newSearch(pager.From(e, client), q, func(ctx context.Context) ([]listing.Range, error) {
 		ctx, cancel := e.Timeout(ctx)
 		defer cancel()
-		return listing.Readable(ctx, client, e.UserName())
+		return listing.Readable(clientv3.WithRequireLeader(ctx), client, e.UserName()) // roles need a quorum
 	})
 }
 

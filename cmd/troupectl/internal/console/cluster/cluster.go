@@ -59,6 +59,7 @@ type Cluster struct {
 	// given has one entry for each of --endpoints.
 	surveyingGiven sync.Mutex
 	given          atomic.Pointer[survey]
+	loggingIn      atomic.Bool
 }
 
 // Connect fails if the flags are wrong or nobody listens, but not for lack of a quorum.
@@ -78,8 +79,8 @@ func Connect(ctx context.Context, e *cli.Env) (*Cluster, error) {
 		given.members = append(given.members, Member{Member: endpoint})
 	}
 	c.given.Store(&given)
-	go c.givenEndpoints() // log in while there is a quorum
-	go c.Members()        // learn of the other members while the endpoints are alive
+	c.logInAhead()
+	go c.Members() // learn of the other members while the endpoints are alive
 	return c, nil
 }
 
@@ -105,6 +106,7 @@ func (c *Cluster) Close() {
 // Source returns a connection to one of --endpoints with a quorum or, failing that, to the one with the newest data.
 func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	if client := c.preferred.Load(); client != nil && serves(ctx, client) {
+		c.logInAhead()
 		return Source{Client: client}, nil
 	}
 	if err := ctx.Err(); err != nil {
@@ -136,6 +138,18 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 		return cmp.Compare(a.Status.RaftAppliedIndex, b.Status.RaftAppliedIndex)
 	})
 	return Source{Client: newest.connection.Client, Alone: c.nameAt(newest)}, nil
+}
+
+// logInAhead connects in the background to the endpoints that were down or without a quorum. A login needs a quorum,
+// so it would be too late once such an endpoint is the last one left.
+func (c *Cluster) logInAhead() {
+	lacksLogin := slices.ContainsFunc(c.given.Load().members, func(m Member) bool { return !m.Quorum && !m.Denied })
+	if lacksLogin && c.loggingIn.CompareAndSwap(false, true) {
+		go func() {
+			defer c.loggingIn.Store(false)
+			c.givenEndpoints()
+		}()
+	}
 }
 
 // oneCluster repeats the check of Connect, during which some endpoints may have been down.
