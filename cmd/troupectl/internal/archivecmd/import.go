@@ -44,15 +44,15 @@ func importCommand(e *cli.Env) *cobra.Command {
 			if err := checkLeaseTTL(cmd, im.leaseTTL); err != nil {
 				return err
 			}
-			in := e.In
-			if len(args) == 1 && args[0] != "-" {
-				f, err := os.Open(args[0])
-				if err != nil {
-					return err
-				}
-				defer f.Close()
-				in = f
+			path := "-"
+			if len(args) == 1 {
+				path = args[0]
 			}
+			in, err := im.open(path)
+			if err != nil {
+				return err
+			}
+			defer in.Close()
 			if im.client, err = e.Writer(cmd.Context()); err != nil {
 				return err
 			}
@@ -70,6 +70,14 @@ func importCommand(e *cli.Env) *cobra.Command {
 		"Accept output of get in which all values are empty, as with --keys-only")
 	cli.CompleteFlag(cmd, "lease-ttl")
 	return cmd
+}
+
+// open returns a file, or standard input for "-".
+func (im *importer) open(path string) (io.ReadCloser, error) {
+	if path == "-" {
+		return io.NopCloser(im.env.In), nil
+	}
+	return os.Open(path)
 }
 
 func (im *importer) run(ctx context.Context, in io.Reader) error {

@@ -1,14 +1,11 @@
 package archivecmd
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -147,7 +144,7 @@ func (r *reverter) run(ctx context.Context, target replay.Target) error {
 			fmt.Fprintln(w, "Nothing was changed.")
 		})
 	}
-	if err := r.confirm(ctx, plan); err != nil {
+	if err := confirm(ctx, r.env, r.yes, func(w io.Writer) { r.printPlan(w, plan) }); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if len(plan.batches) > 1 { // a killed process could not say it later
@@ -155,27 +152,4 @@ func (r *reverter) run(ctx context.Context, target replay.Target) error {
 	}
 	written, err := r.write(ctx, plan)
 	return r.conclude(plan, written, err)
-}
-
-// confirm prints the plan, and fails unless the user agrees. It reads no answer from a pipe, which may carry the rest
-// of a script.
-func (r *reverter) confirm(ctx context.Context, plan *revertPlan) error {
-	out := bufio.NewWriter(r.env.Out)
-	if r.env.JSON() || !r.yes && !cli.IsTerminal(r.env.Out) && cli.IsTerminal(r.env.Err) {
-		out.Reset(r.env.Err) // whoever is asked must see the plan
-	}
-	r.printPlan(out, plan)
-	if err := out.Flush(); err != nil || r.yes {
-		return err
-	}
-	if keyboard, ok := r.env.In.(*os.File); !ok || !cli.IsTerminal(keyboard) {
-		return errors.New("there is no terminal to ask for a confirmation; add --yes to apply this plan")
-	}
-	fmt.Fprint(r.env.Err, "Apply this plan? [y/N] ")
-	answer, err := cli.Interruptible(ctx, func() (string, error) { return bufio.NewReader(r.env.In).ReadString('\n') })
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	if err != nil || answer != "y" && answer != "yes" {
-		return errors.New("the plan was not confirmed")
-	}
-	return nil
 }

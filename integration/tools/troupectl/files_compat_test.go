@@ -1,0 +1,11 @@
+//go:build compat
+
+package troupectl
+
+import (
+	"testing"
+
+	"troupe/integration/harness"
+)
+
+func TestFiles_OnEtcd(t *testing.T) { checkFiles(t, harness.Etcd) }
