@@ -19,8 +19,8 @@ import (
 	"troupe/cmd/troupectl/internal/values"
 )
 
-const fileImportHelp = `Reads a file from "troupectl export", or standard input for -. It checks all of it, shows how the cluster
-would change, and asks before it writes.
+const fileImportHelp = `Reads a file from "troupectl export PREFIX", or standard input for -.
+It checks all of it, shows how the cluster would change, and asks before it writes.
 
 It deletes nothing, and skips equal values and locks. An existing key keeps its lease.
 A key that a client changes after the diff is kept, and the command then fails.

@@ -10,8 +10,8 @@ import (
 	"unicode/utf8"
 )
 
-// splitLines undoes what editors and shells do to a file: UTF-16, a byte-order mark, other line ends, and a missing last
-// one. It returns lines of UTF-8 that each end in a line feed.
+// splitLines undoes what editors and shells do to a file: UTF-16, a byte-order mark, other line ends, and a missing
+// last one. It returns lines of UTF-8 that each end in a line feed.
 func splitLines(data []byte) ([]string, error) {
 	switch {
 	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):

@@ -7,8 +7,8 @@
 //	    Welcome.
 //	  logo: !!binary iVBORw==
 //
-// Git and editors change line ends, and trim blanks at the end of lines and of the file. So no byte of a value is written
-// in such a place. A YAML library's encoder does not promise that, and needs the whole document in memory.
+// Git and editors change line ends, and trim blanks at the end of lines and of the file. So no byte of a value is
+// written in such a place. A YAML library's encoder does not promise that, and needs the whole document in memory.
 package keyfile
 
 import (
