@@ -17,6 +17,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/serializer/protobuf"
+	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/client-go/kubernetes/scheme"
 	"sigs.k8s.io/randfill"
 	"sigs.k8s.io/yaml"
@@ -114,6 +115,10 @@ func newFiller(nilChance float64, itemsMax int) *randfill.Filler {
 		func(q *resource.Quantity, c randfill.Continue) {
 			*q = *resource.NewMilliQuantity(c.Int63n(5000), resource.DecimalSI)
 		},
+		// These types fill themselves, but without a function here, pointers to them stay nil.
+		func(at *metav1.Time, c randfill.Continue) { at.RandFill(c.Rand) },
+		func(at *metav1.MicroTime, c randfill.Continue) { at.RandFill(c.Rand) },
+		(*intstr.IntOrString).RandFill,
 		func(f *metav1.FieldsV1, _ randfill.Continue) { f.SetRawString(`{"f:a":{".":{},"k:{\"b\":1}":{}}}`) },
 		func(r *runtime.RawExtension, _ randfill.Continue) { r.Raw = []byte(`{"a":[1.5,"007",false,{}]}`) },
 	)
