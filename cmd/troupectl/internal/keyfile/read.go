@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"sort"
 	"strings"
 	"unicode"
@@ -174,12 +175,14 @@ func (r *reader) ambiguity(n *yaml.Node) string {
 		return "lists and nested keys are not supported; write a name as a/b, and JSON in single quotes"
 	case n.Style&yaml.TaggedStyle != 0 && n.Tag != "!!binary" && n.Tag != "!!str":
 		return "the only tags (!) are !!binary and !!str" + quoteAdvice
+	case n.Tag != "!!binary" && r.joinsQuotedLines(n):
+		return "YAML would join these quoted lines; close the quote on this line, or use | for several lines"
 	case n.Style != 0: // quotes, a block or a tag say what is meant
 		return ""
 	case n.Tag == "!!null":
 		return `the value is missing or null; write "" for an empty one, and quote null, ~ and text that begins with #`
 	case !r.standsAsWritten(n):
-		return "YAML would join these lines, or drop a leading !; use quotes, or | for several lines"
+		return "YAML would join these lines, or drop a leading !; use | for several lines, and quotes for a !"
 	case unicode.Is(unicode.Quotation_Mark, first):
 		return "YAML does not know typographic quotes; replace them, or put straight ones around them"
 	case !unicode.IsPrint(first) || !unicode.IsPrint(last):
@@ -189,11 +192,49 @@ func (r *reader) ambiguity(n *yaml.Node) string {
 }
 
 func (r *reader) standsAsWritten(n *yaml.Node) bool {
-	if r.cached != n.Line {
-		r.cached = n.Line
-		r.runes = []rune(r.lines[n.Line-1])
-	}
+	line := r.line(n.Line)
 	start := n.Column - 1
 	end := start + utf8.RuneCountInString(n.Value)
-	return end < len(r.runes) && string(r.runes[start:end]) == n.Value
+	return end < len(line) && string(line[start:end]) == n.Value
+}
+
+// joinsQuotedLines reports whether a line ends within a scalar's quotes, other than after a backslash. YAML turns that
+// break into a space, which ruins a pasted certificate. After a forgotten quote, it also swallows the next keys.
+func (r *reader) joinsQuotedLines(n *yaml.Node) bool {
+	if n.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) == 0 {
+		return false
+	}
+	number := n.Line
+	rest := r.line(number)[n.Column-1:]
+	opening := slices.IndexFunc(rest, func(c rune) bool { return c == '"' || c == '\'' })
+	if opening < 0 { // a tag has the line to itself
+		return false
+	}
+	quote := rest[opening]
+	rest = rest[opening+1:]
+	for rest[0] != '\n' {
+		escapes := quote == '"' && rest[0] == '\\'
+		doubled := quote == '\'' && rest[0] == quote && rest[1] == quote
+		switch {
+		case escapes && rest[1] == '\n' && number < len(r.lines):
+			number++
+			rest = r.line(number)
+		case escapes && rest[1] != '\n' || doubled:
+			rest = rest[2:]
+		case rest[0] == quote:
+			return false
+		default:
+			rest = rest[1:]
+		}
+	}
+	return true
+}
+
+// line returns the characters of a line, of which the last is a line feed.
+func (r *reader) line(number int) []rune {
+	if r.cached != number {
+		r.cached = number
+		r.runes = []rune(r.lines[number-1])
+	}
+	return r.runes
 }
