@@ -48,6 +48,8 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	c.ok(t, "compact", "7")
 	lists("a", "", "(?s)compacted at revision 7.*No stored change")
 	lists("z", "7 PUT z = 5", "compacted at revision 7")
+	lists("z --show-revert", "7 PUT z = 5", "up to revision 7, revert needs a continuous backup")
+	lists("z --show-revert --summary", summary+"7 changed 1 z", "up to revision 7, revert needs a continuous backup")
 	c.fails(t, "in the future", "history", "a", "--rev=9")
 	c.fails(t, "the key is empty", "history", "")
 	c.fails(t, "is not a time", "history", "a", "--since=")

@@ -38,6 +38,8 @@ type history struct {
 	since   time.Time
 	times   times.Table
 	remarks []string
+	// compacted is the oldest revision that the cluster has, once a compaction has been met.
+	compacted int64
 }
 
 // History returns the history command.
@@ -165,6 +167,7 @@ func (h *history) printAll(ctx context.Context, last int64) error {
 		if cut, ok := errors.AsType[compactedError](err); ok {
 			fmt.Fprintf(h.env.Err, "The history is compacted at revision %d: deletions up to it, and values replaced by then, "+
 				"may be missing\n", cut.oldest)
+			h.compacted = cut.oldest
 			err = h.printRemains(ctx, cut)
 			request.StartRevision = cut.oldest
 		}

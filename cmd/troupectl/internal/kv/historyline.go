@@ -34,7 +34,9 @@ func (h *history) printChange(c change, text, below string) error {
 			h.remark(h.times.Advice)
 		}
 	}
-	if h.showRevert {
+	if h.showRevert && c.Revision <= h.compacted {
+		h.remark(fmt.Sprintf("To undo a change up to revision %d, revert needs a continuous backup.", h.compacted))
+	} else if h.showRevert {
 		c.Revert = changes.RevertCommand(h.env, string(c.Key), c.Revision)
 		h.remark(changes.RevertCaution(string(c.Key)))
 	}

@@ -19,6 +19,7 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 	if err != nil {
 		return err
 	}
+	h.compacted = summary.Compacted
 	for _, key := range summary.Keys() {
 		c := change{Revision: key.Revision, Operation: "PUT", Key: []byte(key.Name), Kind: key.Kind, Changes: key.Count}
 		if key.Kind == changes.Deleted {
