@@ -133,6 +133,7 @@ func TestForwardedPort_ToSeveralMembers(t *testing.T) {
 	port.moveTo()
 	time.Sleep(time.Second) // a survey is reused for that long
 	u.get("keys").is(http.StatusServiceUnavailable, "no member in --endpoints")
+	u.post("doctor", "").is(http.StatusOK, port.address+": ", "!"+first.URL)
 	port.moveTo(second.Server)
 	harness.Eventually(t, patience, "the moved address", func() error {
 		return contains(u.get("keys").body+u.get("members").body, "has no keys", "3 of 3", first.URL, "!"+second.URL)

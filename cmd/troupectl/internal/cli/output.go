@@ -33,13 +33,6 @@ func (e *Env) WithJSONOutput(w io.Writer) *Env {
 	return &redirected
 }
 
-// WithEndpoints returns a copy of the environment that uses other endpoints. Call AskPassword first.
-func (e *Env) WithEndpoints(endpoints []string) *Env {
-	moved := *e
-	moved.endpoints = endpoints
-	return &moved
-}
-
 // Terminal reports whether the output goes to a terminal.
 func (e *Env) Terminal() bool { return e.terminal }
 

@@ -48,8 +48,8 @@ func (v *visit) examine() error {
 	default:
 		return refusal("The checks are already running for another tab.")
 	}
-	env := v.env.WithEndpoints(v.cluster.Endpoints())
-	result, err := doctor.Examine(v.ctx, v.cmd, env, v.debugEndpoints, v.r.PostFormValue("hashes") != "")
+	compareHashes := v.r.PostFormValue("hashes") != ""
+	result, err := doctor.Examine(v.ctx, v.cmd, v.env, v.cluster.Roster, v.debugEndpoints, compareHashes)
 	if err != nil {
 		return err
 	}

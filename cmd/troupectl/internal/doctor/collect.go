@@ -26,7 +26,7 @@ type probe struct {
 
 func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	var f facts
-	listed, err := roster.Find(ctx, e, e.Endpoints())
+	listed, err := o.findMembers(ctx)
 	if errors.Is(err, cli.ErrSeveralClusters) {
 		return f, err
 	} else if err != nil {

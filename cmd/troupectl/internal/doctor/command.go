@@ -3,6 +3,7 @@
 package doctor
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -13,6 +14,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/copies"
+	"troupe/cmd/troupectl/internal/roster"
 )
 
 type options struct {
@@ -20,11 +22,19 @@ type options struct {
 	sample, hashTimeout time.Duration
 	strict              bool
 	debugEndpoints      []string
+	findMembers         FindMembers
 }
+
+// FindMembers lists the members to check, with the addresses at which to ask them.
+type FindMembers func(context.Context) ([]roster.Member, error)
 
 // Command returns the doctor command.
 func Command(e *cli.Env) *cobra.Command {
-	var o options
+	return newCommand(e, func(ctx context.Context) ([]roster.Member, error) { return roster.Find(ctx, e, e.Endpoints()) })
+}
+
+func newCommand(e *cli.Env, find FindMembers) *cobra.Command {
+	o := options{findMembers: find}
 	cmd := &cobra.Command{
 		Use:   "doctor",
 		Short: "Check all members for problems and print the fixes",

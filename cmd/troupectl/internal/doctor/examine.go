@@ -35,9 +35,10 @@ type Check struct {
 
 // Examine runs the checks with their default limits. Suggested commands repeat the connection flags of cmd. Comparing
 // hashes reads every member's whole database.
-func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, debugEndpoints []string, compareHashes bool,
+func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, find FindMembers, debugEndpoints []string,
+	compareHashes bool,
 ) (Result, error) {
-	r, err := captureReport(ctx, *cmd, e, debugEndpoints, compareHashes)
+	r, err := captureReport(ctx, *cmd, e, find, debugEndpoints, compareHashes)
 	if err != nil {
 		return Result{}, err
 	}
@@ -60,10 +61,11 @@ func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, debugEndpoints
 }
 
 // captureReport runs the doctor command in the place of another, so that both always make the same checks.
-func captureReport(ctx context.Context, running cobra.Command, e *cli.Env, debugEndpoints []string, compareHashes bool,
+func captureReport(ctx context.Context, running cobra.Command, e *cli.Env, find FindMembers, debugEndpoints []string,
+	compareHashes bool,
 ) (r report, err error) {
 	var output bytes.Buffer
-	doctor := Command(e.WithJSONOutput(&output))
+	doctor := newCommand(e.WithJSONOutput(&output), find)
 	if err := doctor.Flags().Set("debug-endpoints", strings.Join(debugEndpoints, ",")); err != nil {
 		return r, err
 	}

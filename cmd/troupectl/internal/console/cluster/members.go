@@ -143,8 +143,8 @@ func outdated(ctx context.Context, members []Member) bool {
 	return len(listed) != len(members) || slices.ContainsFunc(listed, unknown)
 }
 
-// Endpoints returns --endpoints, which may all be dead by now, and those at which members have last answered.
-func (c *Cluster) Endpoints() []string {
+// endpoints returns --endpoints, which may all be dead by now, and those at which members have last answered.
+func (c *Cluster) endpoints() []string {
 	endpoints := c.env.Endpoints()
 	for _, m := range c.Known() {
 		if m.connection != nil && !slices.Contains(endpoints, m.connection.Endpoint) {
@@ -154,9 +154,23 @@ func (c *Cluster) Endpoints() []string {
 	return endpoints
 }
 
+// Roster reads the member list wherever a member still answers. A member that has answered at one of --endpoints keeps
+// that address, even if it is dead now.
+func (c *Cluster) Roster(ctx context.Context) ([]roster.Member, error) {
+	return c.listAfter(ctx, c.Known())
+}
+
+func (c *Cluster) listAfter(ctx context.Context, old []Member) ([]roster.Member, error) {
+	list, err := roster.Find(ctx, c.env, c.endpoints())
+	for _, m := range old {
+		m.KeepGiven(list)
+	}
+	return list, err
+}
+
 // relist reads the member list, and keeps the connections of the members that remain.
 func (c *Cluster) relist(old []Member) (members []Member) {
-	list, err := roster.Find(c.lifetime, c.env, c.Endpoints())
+	list, err := c.listAfter(c.lifetime, old)
 	switch {
 	case err == nil:
 		c.listed = time.Now()
@@ -164,9 +178,6 @@ func (c *Cluster) relist(old []Member) (members []Member) {
 		return old
 	default:
 		list = roster.Bare(c.env)
-	}
-	for _, m := range old {
-		m.KeepGiven(list)
 	}
 	for _, entry := range list {
 		var m Member
