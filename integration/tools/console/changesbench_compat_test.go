@@ -12,14 +12,14 @@ import (
 	"troupe/integration/harness"
 )
 
-// BenchmarkChanges opens the changes of all keys, after 100,000 heartbeats of 500 bytes. One client puts a key every
+// BenchmarkChanges opens the changes of all keys, after 30,000 heartbeats of 500 bytes. One client puts a key every
 // millisecond or so: while each page loads, and for as long again without one. docs/console.md has the command.
 func BenchmarkChanges(b *testing.B) {
 	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		b.Run(kind.String(), func(b *testing.B) {
 			server := harness.Start(b, harness.Options{Kind: kind})
 			s := store{server.Client(b), b}
-			s.heartbeats(100_000)
+			s.heartbeats(30_000)
 			u := startUI(b, "--endpoints="+server.URL)
 			b.Run("first", func(b *testing.B) { benchChanges(b, store{s.Client, b}, u.link+"changes") })
 			b.Run("all", func(b *testing.B) { benchChanges(b, store{s.Client, b}, u.link+"changes?last=all") })
