@@ -15,11 +15,10 @@ import (
 //go:embed table.txt
 var tableText string
 
-// shape says how a field holds its values.
+// shape says how a field holds its values. It is empty for a single value.
 type shape string
 
 const (
-	single shape = ""
 	// omitZero is a single value that Kubernetes stores even if it is not set. In other fields a zero has a meaning,
 	// as in "replicas: 0".
 	omitZero shape = "?"
