@@ -29,7 +29,8 @@ import (
 func TestGuard_IsTheOnlyWayToTheActors(t *testing.T) {
 	// These reveal no key and change nothing.
 	harmless := []string{"Raft.Status", "Raft.ReadIndex", "Raft.NextRequestID", "Store.State", "Store.WaitApplied",
-		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Store.FileStatus", "Store.Compacting"}
+		"Store.StorageVersion", "Store.NoteRange", "Store.NoteRead", "Store.FileStatus", "Store.Compacting",
+		"Store.AppliedTerm"}
 	exempt := map[string][]string{
 		"aliases.go":    {"Raft", "Store", "Watch", "Leases", "intake"},
 		"compat.go":     {"Watch", "Watch.Open"},                        // opens streams for the guard

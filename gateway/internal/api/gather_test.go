@@ -88,11 +88,11 @@ func reserved(g *admission.Gateway, bytes int) *admission.Reservation {
 	return reserver.Take(bytes)
 }
 
-type idleRaft struct{ upstream.RaftInfo }
+type idleStore struct{ upstream.StoreInfo }
 
-func (idleRaft) Status() *proto.RaftStatus { return new(proto.RaftStatus) }
+func (idleStore) AppliedTerm() proto.Term { return 1 }
 
 func newTestServer(t *testing.T) *Server {
-	return New(Config{Raft: idleRaft{}, Admission: newAdmission(t, 1<<20), State: serving.New(serving.Config{}),
+	return New(Config{Store: idleStore{}, Admission: newAdmission(t, 1<<20), State: serving.New(serving.Config{}),
 		Recorder: telemetry.New(telemetry.Config{Registry: prometheus.NewRegistry()})})
 }
