@@ -44,6 +44,8 @@ func TestTheFirstChoiceKeepsWhatOnlyTheBackupHas(t *testing.T) {
 	survivor.SetArgs("--election-timeout=500")
 	survivor.Launch(t)
 	o.at = survivor
+	// A run that begins before the member listens lacks the member list, and reports that first.
+	o.finds("the backup reaches further")
 	_, r := o.finds("the backup reaches further")
 	advice := r.Findings[0]
 	contains(t, advice.Choices[0].Commands[0], "backup restore")
