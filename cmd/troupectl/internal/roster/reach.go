@@ -25,6 +25,9 @@ func (c *Connection) Maintenance() pb.MaintenanceClient {
 	return pb.NewMaintenanceClient(c.ActiveConnection())
 }
 
+// OtherMemberError means that a member's address leads to another member.
+type OtherMemberError struct{ error }
+
 // Reach connects to the first endpoint at which the member itself answers.
 func (m Member) Reach(ctx context.Context, e *cli.Env) (c *Connection, err error) {
 	err = fmt.Errorf("%s: %s", m.Name, NoEndpoint)
@@ -48,6 +51,7 @@ func (m Member) reachAt(ctx context.Context, e *cli.Env, endpoint string) (*Conn
 	id, cluster := Hex(c.Initial.GetHeader().GetMemberId()), Hex(c.Initial.GetHeader().GetClusterId())
 	if err == nil && m.ID != "" && (id != m.ID || cluster != m.Cluster) {
 		err = fmt.Errorf("member %s of cluster %s answers there, not %s of cluster %s", id, cluster, m.ID, m.Cluster)
+		err = OtherMemberError{err}
 	}
 	if err != nil {
 		_ = client.Close()

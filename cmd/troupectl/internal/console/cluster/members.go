@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/hex"
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -36,6 +37,8 @@ type Member struct {
 	Release string
 
 	connection *roster.Connection
+	// displaced says that another member answers at its address.
+	displaced bool
 }
 
 type survey struct {
@@ -124,7 +127,7 @@ func (c *Cluster) refreshAll(members []Member) {
 // outdated reports whether a given address has moved to another member, or the leader lists other members. Asking it
 // takes no login, because it is connected.
 func outdated(ctx context.Context, members []Member) bool {
-	if slices.ContainsFunc(members, func(m Member) bool { return m.Given && m.Status != nil && m.answeredBy() != m.ID }) {
+	if slices.ContainsFunc(members, func(m Member) bool { return m.Given && m.displaced }) {
 		return true
 	}
 	i := slices.IndexFunc(members, func(m Member) bool { return m.Role() == "leader" })
@@ -202,6 +205,7 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	hadQuorum := m.Quorum
 	// A connection from a time without a quorum has no login, and can only read.
 	if m.connection != nil && m.readStatus(ctx) == nil && (hadQuorum || !m.Quorum) {
+		m.displaced = m.answeredBy() != m.ID
 		return
 	}
 	m.disconnect()
@@ -214,6 +218,7 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	}
 	m.Problem = roster.Reason(err)
 	m.Denied = Denied(err)
+	m.displaced = errors.As(err, new(roster.OtherMemberError))
 }
 
 // readStatus requires a leader at first, because a partitioned member can go on naming one.
