@@ -33,12 +33,13 @@ func Watch(e *cli.Env) *cobra.Command {
 	}
 	var flags watchFlags
 	flags.bind(cmd)
+	defaults := flags
 	interactive := cmd.Flags().BoolP("interactive", "i", false,
 		`read lines from standard input: "watch KEY ..." adds a watch, "progress" prints each one's revision`)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx := cmd.Context()
 		if *interactive {
-			if len(args) > 0 || flags != (watchFlags{}) {
+			if len(args) > 0 || flags != defaults || cmd.Flags().Changed("decode") {
 				return errors.New(`with --interactive, keys and their flags go on standard input, as in "watch KEY --prefix"`)
 			}
 			return watchInteractively(ctx, e)
