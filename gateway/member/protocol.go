@@ -12,7 +12,7 @@ import (
 // State is a stage of a member's life.
 type State uint8
 
-// The states. ARCHITECTURE.md shows the transitions.
+// The states. DESIGN.md shows the transitions.
 const (
 	// Starting checks the local data.
 	Starting State = iota

@@ -4,7 +4,7 @@
 // The peers (etcd, etcdctl, etcdutl, benchmark, etcd-dump-logs, etcd-dump-db) are built
 // once from the nested modules in integration/peers into the user cache directory, under a name made of both go.sum
 // files and the Go version, and shared by all test packages. The daemon is built from ./cmd/troupe by every test
-// process, which costs a link at most. Only tests behind a build tag get the peers; see CONTRIBUTING.md for the tiers.
+// process, which costs a link at most. Only tests behind a build tag get the peers; see TESTING.md for the tiers.
 //
 // Environment:
 //
