@@ -65,16 +65,10 @@ func (op *operation) step(state registers) (bool, registers) {
 }
 
 // visibleAt returns the time from which every new read must see the entry, even if its write got no answer.
-// A read round covers all that is committed. A sole voter reads what its store has published, and may lose
-// power before that.
+// A read round covers all that is committed. A sole member reads what its store has published, and may lose
+// power before that. A sole voter with a learner must wait, because the learner may have served the write.
 func (e *entry) visibleAt() int64 {
-	voters := 0
-	for _, m := range e.after.Members {
-		if !m.IsLearner {
-			voters++
-		}
-	}
-	if voters == 1 {
+	if len(e.after.Members) == 1 {
 		return math.MaxInt64
 	}
 	return e.appliedAt
