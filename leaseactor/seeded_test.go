@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	seedFlag = flag.Uint64("lease.seed", 0, "run this seed only")
+	seedFlag = flag.Uint64("lease.seed", 1, "the first seed")
 	runsFlag = flag.Int("lease.runs", 100, "number of seeds")
 )
 
@@ -23,11 +23,8 @@ var (
 // Nobody who was told of a positive TTL may lose the lease to expiry before that time is over, every request is
 // answered once, and every lease that nobody renews ends.
 func TestLeases_KeepTheirPromises(t *testing.T) {
-	first, last := uint64(1), uint64(scaled(*runsFlag))
-	if *seedFlag != 0 {
-		first, last = *seedFlag, *seedFlag
-	}
-	for seed := first; seed <= last; seed++ {
+	for i := range uint64(scaled(*runsFlag)) {
+		seed := *seedFlag + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(600) })
 	}
 }
@@ -74,7 +71,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 
 func (w *world) failf(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("seed %d (go test ./leaseactor -run KeepTheirPromises -lease.seed=%d): %s",
+	w.t.Fatalf("seed %d (go test ./leaseactor -run KeepTheirPromises -lease.seed=%d -lease.runs=1): %s",
 		w.seed, w.seed, fmt.Sprintf(format, args...))
 }
 

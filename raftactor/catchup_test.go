@@ -243,7 +243,8 @@ func TestCatchUp_SurvivesACrashAtEveryWrite(t *testing.T) {
 // No segment is released here, so no fault may lead to a snapshot.
 func TestCatchUp_SurvivesLossAndCrashes(t *testing.T) {
 	probes := 0
-	for seed := range fixture.Shortened(*clusterSeeds/2, 2) {
+	for i := range fixture.Shortened(max(1, *clusterSeeds/2), 2) {
+		seed := *clusterSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newCatchUpRig(t, seed, 1<<30)
 			r.hold = func(m *raftpb.Message) bool {
@@ -263,7 +264,7 @@ func TestCatchUp_SurvivesLossAndCrashes(t *testing.T) {
 			r.wantInstalls(0)
 		})
 	}
-	if probes == 0 {
+	if *clusterSeed == 0 && probes == 0 {
 		t.Error("nobody was served from the WAL")
 	}
 }

@@ -19,7 +19,10 @@ import (
 	"troupe/raftactor/internal/walactor"
 )
 
-var clusterSeeds = flag.Uint64("cluster.seeds", 8, "number of seeds for TestCluster_SurvivesLossAndCrashes")
+var (
+	clusterSeeds = flag.Uint64("cluster.seeds", 8, "number of seeds for TestCluster_SurvivesLossAndCrashes")
+	clusterSeed  = flag.Uint64("cluster.seed", 0, "the first seed; only a run from 0 must have every kind of event")
+)
 
 func touches(m *rigMember) func(*raftpb.Message) bool {
 	return func(p *raftpb.Message) bool { return p.GetTo() == uint64(m.id) || p.GetFrom() == uint64(m.id) }
@@ -48,7 +51,8 @@ func (r *clusterRig) disturb() {
 
 func TestCluster_SurvivesLossAndCrashes(t *testing.T) {
 	installs, acked := 0, 0
-	for seed := range fixture.Shortened(*clusterSeeds, 2) {
+	for i := range fixture.Shortened(*clusterSeeds, 2) {
+		seed := *clusterSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := newClusterRig(t, seed)
 			for range 400 {
@@ -63,7 +67,7 @@ func TestCluster_SurvivesLossAndCrashes(t *testing.T) {
 			installs, acked = installs+r.installs, acked+len(r.acked)
 		})
 	}
-	if installs == 0 || acked == 0 {
+	if *clusterSeed == 0 && (installs == 0 || acked == 0) {
 		t.Errorf("%d snapshots were installed and %d puts acknowledged", installs, acked)
 	}
 }

@@ -3,6 +3,7 @@ package storeactor
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -16,6 +17,11 @@ import (
 	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
+)
+
+var (
+	storeSeed = flag.Uint64("store.seed", 0, "the first seed of the store's crash test")
+	storeRuns = flag.Uint64("store.runs", 500, "the number of its seeds")
 )
 
 // storeWorld is a whole store, both actors on the model file, through several crashes: a log of requests that is
@@ -272,9 +278,10 @@ func (w *storeWorld) compareFile() error {
 // is missing, the revision never went down, deletions at the compacted revision and keys created again in it are there,
 // and in the end the file is compacted to the record.
 func TestStore_CrashesInTheMiddleOfEverything(t *testing.T) {
-	seeds := storetest.Shortened(500, 50)
+	seeds := storetest.Shortened(*storeRuns, 50)
 	stage := storetest.NewCrashStage()
-	for seed := range seeds {
+	for i := range seeds {
+		seed := *storeSeed + i
 		if err := runStoreWorld(t, stage, seed); err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

@@ -31,7 +31,8 @@ func (w *world) install() {
 
 // etcd-io/etcd#15271, #8411: the clients check every event, progress notification and cancellation against the model.
 func TestReset_WatchesSeeEveryEventOnce(t *testing.T) {
-	for seed := range uint64(scaled(*runsFlag)) {
+	for i := range uint64(scaled(*runsFlag)) {
+		seed := *seedFlag + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed)
 			w.open()

@@ -22,19 +22,15 @@ import (
 )
 
 var (
-	seedFlag = flag.Uint64("watch.seed", 0, "run this seed only")
+	seedFlag = flag.Uint64("watch.seed", 1, "the first seed")
 	runsFlag = flag.Int("watch.runs", 60, "number of seeds")
 )
 
 // TestStreams_SeeEveryEventOnce runs random writes, compactions, slow readers and failures against random watches, one
 // seed after the other, and checks every frame against the model.
 func TestStreams_SeeEveryEventOnce(t *testing.T) {
-	if *seedFlag != 0 {
-		newWorld(t, *seedFlag).run(400)
-		return
-	}
-	runs := scaled(*runsFlag)
-	for seed := uint64(1); seed <= uint64(runs); seed++ {
+	for i := range uint64(scaled(*runsFlag)) {
+		seed := *seedFlag + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newWorld(t, seed).run(400) })
 	}
 }
@@ -148,7 +144,7 @@ func (w *world) lowBound(messages int) actors.Bound {
 
 func (w *world) failf(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("seed %d (go test ./watchactor -run SeeEveryEventOnce -watch.seed=%d): %s",
+	w.t.Fatalf("seed %d (go test ./watchactor -run SeeEveryEventOnce -watch.seed=%d -watch.runs=1): %s",
 		w.seed, w.seed, fmt.Sprintf(format, args...))
 }
 

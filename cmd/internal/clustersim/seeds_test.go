@@ -55,7 +55,10 @@ func (s suite) seedsToRun() uint64 {
 	return cmp.Or(*runs, s.seeds/sampleShare)
 }
 
-func (s suite) mustCover() bool { return s.seedsToRun() >= s.seeds && *stride == 1 && !*general }
+// mustCover is true only for the fixed seeds. Others may lack a rare event by chance.
+func (s suite) mustCover() bool {
+	return *firstSeed == 1 && s.seedsToRun() >= s.seeds && *stride == 1 && !*general
+}
 
 // run requires that every seed passes, and returns how often each event occurred. It adds seeds if a rare event is
 // missing, because any change to the product reshuffles what each seed does.

@@ -18,6 +18,7 @@ import (
 var (
 	minutesFlag = flag.Float64("differential.minutes", 0, "run new scripts for so long; 0 runs fixed ones")
 	seedsFlag   = flag.Uint64("differential.seeds", 60, "how many random scripts to run, at least")
+	firstFlag   = flag.Uint64("differential.first", 1, "the seed of the first of those scripts")
 	seedFlag    = flag.Uint64("differential.seed", 0, "run the script of this one seed on fresh servers")
 	scriptFlag  = flag.String("differential.script", "", "run this script on fresh servers")
 )
@@ -49,7 +50,7 @@ func TestDifferential_RandomScriptsGetTheSameAnswersFromBoth(t *testing.T) {
 	defer w.stop()
 	defer w.report()
 	w.replace() // building and starting the servers does not count
-	first, count, end := uint64(1), *seedsFlag, time.Time{}
+	first, count, end := *firstFlag, *seedsFlag, time.Time{}
 	if *seedFlag != 0 {
 		first, count = *seedFlag, 1
 	} else if *minutesFlag > 0 {

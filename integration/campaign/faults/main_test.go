@@ -17,14 +17,16 @@ import (
 const shortRun = 90
 
 var (
-	count      = flag.Int("faults.count", shortRun, "the least number of faults")
-	seed       = flag.Uint64("faults.seed", 1, "the first seed that the run may choose")
-	replay     = flag.Uint64("faults.replay", 0, "run only the plan of this seed")
-	presetName = flag.String("faults.preset", "all", "the faults to draw from")
-	members    = flag.Int("faults.members", 0, "the size of the clusters, 3 or 5; 0 draws it")
-	server     = flag.String("faults.server", "troupe", "the members' program: troupe, etcd, etcd-3.5 or last-release")
-	emulated   = flag.Bool("faults.emulated", false, "slow the floods and omit the impatient callers, for an emulator")
-	with       = flag.String("faults.with", "", "the program of every second member; empty draws it")
+	count       = flag.Int("faults.count", shortRun, "the least number of faults")
+	seed        = flag.Uint64("faults.seed", 1, "the first seed that the run may choose")
+	replay      = flag.Uint64("faults.replay", 0, "run only the plan of this seed")
+	replays     = flag.Uint64("faults.plans", 1, "with faults.replay, run the plans of so many consecutive seeds")
+	episodesMax = flag.Int("faults.episodes", 0, "with faults.replay, play only so many episodes from the end of a plan")
+	presetName  = flag.String("faults.preset", "all", "the faults to draw from")
+	members     = flag.Int("faults.members", 0, "the size of the clusters, 3 or 5; 0 draws it")
+	server      = flag.String("faults.server", "troupe", "the members' program: troupe, etcd, etcd-3.5 or last-release")
+	emulated    = flag.Bool("faults.emulated", false, "slow the floods and omit the impatient callers, for an emulator")
+	with        = flag.String("faults.with", "", "the program of every second member; empty draws it")
 )
 
 var programs = []harness.Kind{harness.Troupe, harness.Etcd, harness.Etcd35, harness.LastRelease}
@@ -33,7 +35,7 @@ func TestFaults(t *testing.T) {
 	pl := plannerOfFlags(t)
 	plans := pl.choose(*seed, *count)
 	if *replay != 0 {
-		plans = []plan{pl.draw(*replay)}
+		plans = replayedPlans(pl)
 	}
 	if len(plans) == 0 {
 		t.Fatalf("no fault of the preset %s fits such a cluster", *presetName)
@@ -56,6 +58,19 @@ func TestFaults(t *testing.T) {
 			newRun(t, p).playAll()
 		})
 	}
+}
+
+func replayedPlans(pl planner) (plans []plan) {
+	for i := range *replays {
+		p := pl.draw(*replay + i)
+		if *episodesMax > 0 {
+			p.episodes = p.episodes[max(0, len(p.episodes)-*episodesMax):]
+		}
+		if len(p.episodes) > 0 {
+			plans = append(plans, p)
+		}
+	}
+	return plans
 }
 
 func TestFaults_RunsCoverTheTable(t *testing.T) {

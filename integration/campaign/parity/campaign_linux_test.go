@@ -30,6 +30,7 @@ var (
 	scenario = flag.String("parity.scenario", "", "run these scenarios, separated by +, and print every row")
 	parallel = flag.Int64("parity.parallel", 6, "how many scenarios run at once")
 	repeats  = flag.Int("parity.repeats", 2, "how often a difference must recur before it is reported")
+	maySkip  = flag.Bool("parity.mayskip", false, "skip instead of failing if no scenario could be judged")
 	logs     = flag.String("parity.logs", "", "where logs are kept; by default only those of findings, in a new directory")
 )
 
@@ -68,6 +69,9 @@ func TestParity(t *testing.T) {
 		all.Go(func() {
 			defer c.slots.Release(weight(s))
 			verdict := c.try(i+1, s)
+			if verdict == verdictWorse && *seed != 0 && *scenario == "" {
+				t.Logf("seed %d: %s", *seed+uint64(i), verdict)
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			results[verdict]++
@@ -76,6 +80,9 @@ func TestParity(t *testing.T) {
 	all.Wait()
 	t.Logf("%d scenarios: %v\n%v", len(scenarios), results, c.excused)
 	if err := results.requireJudged(); err != nil {
+		if *maySkip {
+			t.Skip(err)
+		}
 		t.Error(err)
 	}
 }

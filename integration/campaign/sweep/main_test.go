@@ -16,6 +16,7 @@ import (
 
 var (
 	stride  = flag.Int("sweep.stride", 0, "try every nth operation; 0 is the short form, which tries a few of each series")
+	seed    = flag.Uint("sweep.seed", 0, "shifts the operations that a stride tries")
 	first   = flag.Int("sweep.first", 1, "number of the first operation to fail")
 	last    = flag.Int("sweep.last", operationsMax, "number of the last operation to fail")
 	timeout = flag.Duration("sweep.timeout", time.Minute, "how long a member may take to return")
@@ -80,7 +81,7 @@ func TestSweep_Repair(t *testing.T) {
 // campaign runs series of cases side by side, and counts the cases.
 type campaign struct {
 	t             *testing.T
-	stride        int
+	stride, shift int
 	series        int
 	cases, failed atomic.Int64
 }
@@ -92,6 +93,7 @@ func newCampaign(t *testing.T, shortStride int) *campaign {
 	if c.stride == 0 {
 		c.stride = shortStride
 	}
+	c.shift = int(*seed % uint(c.stride))
 	t.Cleanup(func() {
 		t.Logf("%d cases, %d failed", c.cases.Load(), c.failed.Load())
 		if c.cases.Load() == 0 && *first == 1 {
@@ -104,7 +106,7 @@ func newCampaign(t *testing.T, shortStride int) *campaign {
 // add divides a series among some clusters. play runs the case that fails operation n.
 func (c *campaign) add(name string, l layout, clusters int, play func(s *site, n int)) {
 	const spread = 17 // has no factor in common with the short strides
-	offset := c.series * spread % c.stride
+	offset := (c.series*spread + c.shift) % c.stride
 	c.series++
 	for i := range clusters {
 		c.t.Run(name, func(t *testing.T) {

@@ -83,7 +83,7 @@ func TestSweep_Scrub(t *testing.T) {
 	must(t, err)
 	for i, flipped := range []string{"", value} {
 		for _, length := range []outage{once, moment} {
-			for n := *first + i%c.stride; n <= *last; n += c.stride {
+			for n := *first + (i+c.shift)%c.stride; n <= *last; n += c.stride {
 				f := &fault{root: s.members[0].root, nth: n, length: length}
 				problem := scrubWithFault(t, f, content, flipped)
 				if problem != nil {

@@ -4,6 +4,7 @@ package restarts
 
 import (
 	"flag"
+	"math/rand/v2"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -17,10 +18,12 @@ import (
 // shortRun is the default number of restarts. It runs beside other tests, so it has timeouts that a busy machine meets.
 const shortRun = 3
 
-var restarts = flag.Int("restarts", shortRun, "number of restarts per cluster")
+var (
+	restarts = flag.Int("restarts", shortRun, "number of restarts per cluster")
+	seed     = flag.Uint64("restarts.seed", 0, "chooses which restarts are of the leader; with 0, every other one")
+)
 
-// roll restarts the members in turn under the load of a default and a health-checked client. Every other restart is
-// of a leader.
+// roll restarts the members in turn under the load of a default and a health-checked client.
 func roll(t *testing.T, o clustertest.Options) (loads []*load) {
 	start := clustertest.Start
 	if *restarts == shortRun {
@@ -42,11 +45,16 @@ func roll(t *testing.T, o clustertest.Options) (loads []*load) {
 		loads = append(loads, startLoad(t, prefix, cfg))
 	}
 	last := c.Leader(t)
+	random := rand.New(rand.NewPCG(*seed, 0))
 	for i := range *restarts {
 		for _, l := range loads {
 			l.awaitAnswers(t, last)
 		}
-		if leader := c.Leader(t); i%2 == 0 {
+		ofLeader := i%2 == 0
+		if *seed != 0 {
+			ofLeader = random.IntN(2) == 0
+		}
+		if leader := c.Leader(t); ofLeader {
 			last = leader
 		} else {
 			last = c.Others(leader, last)[0]

@@ -66,7 +66,7 @@ func (l *load) run(ctx context.Context) {
 				return
 			}
 			defer conn.Close()
-			random := rand.New(rand.NewPCG(uint64(l.round), uint64(client)))
+			random := rand.New(rand.NewPCG(*seedFlag+uint64(l.round), uint64(client)))
 			recorded := l.calls.Conn(fmt.Sprint("client ", client), "", conn)
 			for number := 0; l.request(ctx, recorded, random, client, number); number++ {
 			}

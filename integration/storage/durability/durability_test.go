@@ -22,7 +22,10 @@ import (
 	"troupe/integration/internal/history"
 )
 
-var roundsFlag = flag.Int("durability.rounds", 0, "kill -9 rounds; 0: TROUPE_DURABILITY_ROUNDS, or the short form")
+var (
+	roundsFlag = flag.Int("durability.rounds", 0, "kill -9 rounds; 0: TROUPE_DURABILITY_ROUNDS, or the short form")
+	seedFlag   = flag.Uint64("durability.seed", 0, "chooses the requests and the moments of the kills")
+)
 
 const (
 	roundsShort = 4
@@ -81,7 +84,7 @@ func runRound(t *testing.T, s *harness.Server, calls *history.Recorder, done *ta
 	go func() { hashed <- hashUntilDead(ctx, s) }()
 	loaded := make(chan struct{})
 	go func() { defer close(loaded); l.run(ctx) }()
-	random := rand.New(rand.NewPCG(uint64(round), clientCount))
+	random := rand.New(rand.NewPCG(*seedFlag+uint64(round), clientCount))
 	time.Sleep(killSoonest + time.Duration(random.Int64N(int64(killLatest-killSoonest))))
 	// On a slow machine the last round makes up for the load that the others had no time for.
 	for round == rounds()-1 && !done.enough() && ctx.Err() == nil {

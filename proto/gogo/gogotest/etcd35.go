@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"testing"
 
@@ -37,7 +38,11 @@ type Reading struct {
 // Start builds the process and runs it until the test ends. The test needs the build tag compat.
 func Start(t testing.TB) *Etcd35 {
 	t.Helper()
-	module, err := exec.Command("go", "env", "GOMOD").Output()
+	find := exec.Command("go", "env", "GOMOD")
+	if _, source, _, _ := runtime.Caller(0); filepath.IsAbs(source) {
+		find.Dir = filepath.Dir(source) // a fuzzer may run outside the module
+	}
+	module, err := find.Output()
 	must(t, err)
 	cmd := exec.Command("go", "run", "./decoder")
 	cmd.Dir = filepath.Join(filepath.Dir(string(module)), "integration", "peers", "etcd35")

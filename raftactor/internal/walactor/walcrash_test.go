@@ -536,7 +536,10 @@ func (c *crashRun) snapshotAt(index proto.Index) *Snapshot {
 
 func snapData(index proto.Index) []byte { return fmt.Appendf(nil, "state at %d", index) }
 
-var crashSeeds = flag.Uint64("wal.runs", 500, "number of seeds of the WAL's crash test")
+var (
+	crashSeeds = flag.Uint64("wal.runs", 500, "number of seeds of the WAL's crash test")
+	firstSeed  = flag.Uint64("wal.seed", 0, "the first seed; only a run from 0 must have every kind of event")
+)
 
 const (
 	crashLives    = 8
@@ -560,7 +563,8 @@ func runSeed(seed uint64, point disk.Point) (space crashSpace, err error) {
 func TestLog_RecoversWhatWasAcknowledgedAfterAnyCrash(t *testing.T) {
 	var all crashSpace
 	seeds := fixture.Shortened(*crashSeeds, 60)
-	for seed := range seeds {
+	for i := range seeds {
+		seed := *firstSeed + i
 		space, err := runSeed(seed, "")
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -568,7 +572,7 @@ func TestLog_RecoversWhatWasAcknowledgedAfterAnyCrash(t *testing.T) {
 		all.add(&space)
 	}
 	t.Logf("%+v", all.counts)
-	if c := all.counts; min(c.full, c.refused, c.unsaved, c.ready, c.recovered) < int(seeds/20) {
+	if c := all.counts; *firstSeed == 0 && min(c.full, c.refused, c.unsaved, c.ready, c.recovered) < int(seeds/20) {
 		t.Errorf("the disk was not full often enough to show anything: %+v", c)
 	}
 }

@@ -20,7 +20,10 @@ import (
 	"troupe/storeactor/internal/storetest"
 )
 
-var backendRuns = flag.Uint64("backend.runs", 300, "number of seeds of the backend's crash test")
+var (
+	backendRuns = flag.Uint64("backend.runs", 300, "number of seeds of the backend's crash test")
+	backendSeed = flag.Uint64("backend.seed", 0, "the first seed; only a run from 0 must have every kind of event")
+)
 
 // backendWorld is one member's disk through several lives, on one goroutine: a model file, a log that knows what it has
 // confirmed, and a backend that is fed from a history.
@@ -377,7 +380,8 @@ func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
 	seeds := storetest.Shortened(*backendRuns, 40)
 	stage := newBackendStage()
 	compactions, hashes := 0, 0
-	for seed := range seeds {
+	for i := range seeds {
+		seed := *backendSeed + i
 		c, h, err := runBackendWorld(stage, seed, modelfile.ModelOptions{}, false)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -387,6 +391,9 @@ func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
 	}
 	t.Logf("%d seeds, %d finished compactions, %d hashes, %d defragmentations, %d snapshots", seeds, compactions, hashes,
 		stage.defragmentations, stage.snapshots)
+	if *backendSeed != 0 {
+		return
+	}
 	if compactions < int(seeds) || hashes < int(seeds) || stage.defragmentations < int(seeds) ||
 		stage.snapshots < int(seeds) || stage.compactionHashes < int(seeds)/4 {
 		t.Fatalf("too few compactions or hashes to prove anything; %d hashes of compactions", stage.compactionHashes)
@@ -396,11 +403,12 @@ func TestBackend_CrashKeepsAnEarlierCommitAndNothingUnconfirmed(t *testing.T) {
 // TestBackend_FullDiskLosesNothing adds a disk that is full now and then, for checkpoints, compactions and copies: the
 // rules are the same, and work goes on.
 func TestBackend_FullDiskLosesNothing(t *testing.T) {
-	seeds := int(storetest.Shortened(*backendRuns*2/3, 30))
+	seeds := int(storetest.Shortened(max(1, *backendRuns*2/3), 30))
 	stage := newBackendStage()
 	stage.fullOneIn = 4
 	compactions := 0
-	for seed := range uint64(seeds) {
+	for i := range uint64(seeds) {
+		seed := *backendSeed + i
 		c, _, err := runBackendWorld(stage, seed, modelfile.ModelOptions{}, false)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
@@ -409,6 +417,9 @@ func TestBackend_FullDiskLosesNothing(t *testing.T) {
 	}
 	t.Logf("%d times full, %d compactions, %d defragmentations, %d snapshots", stage.fulls, compactions,
 		stage.defragmentations, stage.snapshots)
+	if *backendSeed != 0 {
+		return
+	}
 	if stage.fulls < seeds || compactions < seeds/4 || stage.defragmentations < seeds/4 || stage.snapshots < seeds/4 {
 		t.Fatal("too little happened to prove anything")
 	}

@@ -21,7 +21,7 @@ import (
 )
 
 var (
-	careSeed = flag.Uint64("care.seed", 0, "run this seed of the caretaker's test only")
+	careSeed = flag.Uint64("care.seed", 1, "the first seed of the caretaker's test")
 	careRuns = flag.Int("care.runs", 60, "number of seeds of the caretaker's test")
 )
 
@@ -29,11 +29,8 @@ var (
 // machines in virtual time. Nothing that is to be kept is compacted, only the leader compacts, one at a time, and while
 // one member leads and proposals succeed the history does not grow beyond what is to be kept by much.
 func TestCaretaker_CompactsInTimeAndNeverTooMuch(t *testing.T) {
-	first, last := uint64(1), storetest.Shortened(uint64(*careRuns), 15)
-	if *careSeed != 0 {
-		first, last = *careSeed, *careSeed
-	}
-	for seed := first; seed <= last; seed++ {
+	for i := range storetest.Shortened(uint64(*careRuns), 15) {
+		seed := *careSeed + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { newCareWorld(t, seed).run() })
 	}
 }
@@ -94,7 +91,8 @@ func (w *careWorld) start() {
 
 func (w *careWorld) failf(format string, args ...any) {
 	w.t.Helper()
-	w.t.Fatalf("seed %d (go test ./storeactor/internal/caretaker -run CompactsInTime -care.seed=%d), %v, keeps %+v: %s",
+	w.t.Fatalf("seed %d (go test ./storeactor/internal/caretaker -run CompactsInTime -care.seed=%d -care.runs=1), "+
+		"%v, keeps %+v: %s",
 		w.seed, w.seed, w.clock.Now().Sub(w.began), w.keep, fmt.Sprintf(format, args...))
 }
 
