@@ -15,11 +15,11 @@ dev *args:
 test *args="./...":
     go test -timeout 30m "$@"
 
-# the gate, exactly as CI runs it, or some of its steps: just ci, just ci lint race
+# what CI runs, or some of its steps: just ci, just ci lint race
 ci *steps:
     bash .ci/run "$@"
 
-# the checks that are too long for the gate, or some of them: just full, just full campaigns
+# the checks that are too long for CI, or some of them: just full, just full campaigns
 full *steps:
     bash .ci/full "$@"
 
@@ -31,24 +31,9 @@ campaign *args:
 platforms *args:
     @just campaign platforms "$@"
 
-# the long tier, the installed packages, and random seeds; more than an hour
-long: release
-    just campaign release-test dir="${RELEASE_DIR:-dist}"
-    just test -tags slow,compat,long -p 2 -count=1 -timeout 0 -skip TestInstall_ ./integration/... ./cmd/internal/clustersim
-    RAPID_SEED=0 just test -count=1 ./{actors,raftactor,storeactor,watchactor,leaseactor,authactor,gateway,cmd}/...
-    just test -count=1 ./raftactor/internal/walactor -wal.runs=1500
-    just test -count=1 ./storeactor/internal/backend -backend.runs=1000
-    just test -count=1 ./storeactor ./storeactor/internal/{mvcc,codec,requestcheck} -rapid.seed=0
-    just campaign sim runs=300
-    just campaign sim-cluster
-    just campaign differential
-    just campaign durability rounds=12
-    just campaign archive
-    just campaign stability
-
-# fuzz each target whose name matches, in turn: just fuzz, just fuzz Etcd35 60s
-fuzz pattern="." time="30s":
-    bash .ci/fuzz "$@"
+# search for faults with new seeds: just search minutes=60, just search only=powercut,fuzz, just search list
+search *args:
+    @go run ./integration/campaign search "$@"
 
 # The situations that hurt: just bench scenario=all, just bench scenario=b,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench scenario=pipeline nodes=3.

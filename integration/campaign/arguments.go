@@ -68,15 +68,21 @@ func (c campaign) usage() string {
 	return strings.Join(words, " ")
 }
 
-func (t test) command(values map[string]string) ([]string, error) {
+// goTest returns the arguments of `go` that run the tests which match a pattern, or all for "".
+func (t test) goTest(pattern string) []string {
 	words := []string{"test", "-count=1", "-v", "-timeout=" + cmp.Or(t.timeout, "0")}
 	if t.tags != "" {
 		words = append(words, "-tags="+t.tags)
 	}
 	words = append(words, "./"+t.dir)
-	if pattern := cmp.Or(values[runKey], t.run); pattern != "" {
+	if pattern != "" {
 		words = append(words, "-run="+pattern)
 	}
+	return words
+}
+
+func (t test) command(values map[string]string) ([]string, error) {
+	words := t.goTest(cmp.Or(values[runKey], t.run))
 	for _, s := range t.settings {
 		value := cmp.Or(values[s.key], s.value)
 		if value == "" {

@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -23,7 +22,8 @@ func TestCommands_PassKeysAndDefaultsAsFlags(t *testing.T) {
 		"damage clusters=6 keep=failed run=Sole": {"-timeout=0 -tags=slow,compat,long ./integration/campaign/damage " +
 			"-run=Sole -damage.faults=300 -damage.sole=100 -parallel=6 -damage.keep=" + filepath.Join(here, "failed")},
 		"sim seed=17 runs=1 log=true": {
-			"-timeout=1h ./cmd/internal/clustersim -run=Crashes -sim.seed=17 -sim.runs=1 -sim.log=true",
+			"-timeout=1h -tags=slow,compat,long ./cmd/internal/clustersim " +
+				"-run=Crashes -sim.seed=17 -sim.runs=1 -sim.log=true",
 			"-timeout=1h ./watchactor -run=TestStreams -watch.seed=17 -watch.runs=1",
 			"-timeout=1h ./leaseactor -run=TestLeases -lease.seed=17 -lease.runs=1",
 		},
@@ -89,7 +89,7 @@ func TestShellLine_QuotesWhatAShellWouldRead(t *testing.T) {
 
 // Few campaigns run often, so a renamed flag or test would otherwise go unnoticed.
 func TestTable_NamesTestsAndFlagsThatExist(t *testing.T) {
-	testName := regexp.MustCompile(`(?m)^func (Test\w+)`)
+	testName := regexp.MustCompile(`(?m)^func ((?:Test|Fuzz)\w+)`)
 	for _, c := range campaigns {
 		for _, test := range c.tests {
 			source := testSource(t, test.dir)
@@ -99,8 +99,7 @@ func TestTable_NamesTestsAndFlagsThatExist(t *testing.T) {
 				t.Errorf("%s: %s has no test that matches %q", c.name, test.dir, test.run)
 			}
 			for _, s := range test.settings {
-				ofGoTest := s.flag == "parallel" || s.flag == "count"
-				if !ofGoTest && !strings.Contains(source, "("+strconv.Quote(s.flag)+",") {
+				if !hasFlag(source, s.flag) {
 					t.Errorf("%s: %s has no flag -%s", c.name, test.dir, s.flag)
 				}
 			}

@@ -3,6 +3,7 @@
 //	go run ./integration/campaign                       # list the campaigns
 //	go run ./integration/campaign storm help            # list a campaign's keys
 //	go run ./integration/campaign storm minutes=5 seed=17
+//	go run ./integration/campaign search minutes=60     # run pieces of all randomized tests, on new seeds
 //
 // A campaign is one or more `go test` commands, each of which is printed before it runs. table.go has them all.
 package main
@@ -29,6 +30,9 @@ func run(args []string, out io.Writer) error {
 	if len(args) == 0 || slices.Equal(args, []string{"help"}) {
 		list(out)
 		return nil
+	}
+	if args[0] == "search" {
+		return searchCommand(args[1:], out)
 	}
 	c, err := find(args[0])
 	if err != nil {
@@ -80,7 +84,8 @@ func (o *testOutput) Write(p []byte) (int, error) {
 }
 
 func list(out io.Writer) {
-	fmt.Fprint(out, "usage: just campaign NAME [key=value...]; `just campaign NAME help` lists the keys\n\n")
+	fmt.Fprint(out, "usage: just campaign NAME [key=value...]; `just campaign NAME help` lists the keys\n")
+	fmt.Fprint(out, "`just search` runs pieces of most of them, on new seeds\n\n")
 	for _, c := range campaigns {
 		fmt.Fprintf(out, "%-20s %s\n", c.name, c.about)
 	}
