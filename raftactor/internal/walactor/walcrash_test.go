@@ -97,6 +97,9 @@ func (c *crashRun) run(lives int) error {
 		c.end()
 	}
 	c.disk.StopAt(0)
+	if c.space != nil && !c.tailHasItsSpace() {
+		c.disk.SetSpace(-1) // on a full disk this start may be refused, like any other
+	}
 	return c.open()
 }
 

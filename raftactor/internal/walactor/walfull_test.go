@@ -85,6 +85,10 @@ func (c *crashRun) fillBeforeStart() (mustOpen bool) {
 		return true
 	}
 	c.disk.SetSpace(int64(c.random.IntN(600)))
+	return c.tailHasItsSpace()
+}
+
+func (c *crashRun) tailHasItsSpace() bool {
 	exists, err := wal.Exists(c.disk, crashWALDir)
 	if err != nil || !exists {
 		return false
