@@ -96,7 +96,7 @@ func (p piece) replay(output, logs string) string {
 		}
 	}
 	run := p.run
-	if m := failedTest.FindStringSubmatch(output); m != nil {
+	if m := failedTest.FindStringSubmatch(output); m != nil && !strings.Contains(run, "/") {
 		run = "^" + m[1] + "$"
 	}
 	words := test{tags: p.tags, dir: p.dir, timeout: pieceTimeout.String()}.goTest(run)

@@ -79,7 +79,8 @@ func TestTable_LinesNameTestsAndFlagsThatExist(t *testing.T) {
 		}
 		names[l.name] = true
 		source := testSource(t, l.dir)
-		pattern := regexp.MustCompile(l.run)
+		topLevel, _, _ := strings.Cut(l.run, "/")
+		pattern := regexp.MustCompile(topLevel)
 		chosen := func(function string) bool { return pattern.MatchString(testFunction.FindString(function)) }
 		if !slices.ContainsFunc(strings.Split(source, "\nfunc "), chosen) {
 			t.Errorf("%s: %s has no test that matches %q", l.name, l.dir, l.run)
