@@ -4,7 +4,7 @@
 // A first, short storm makes the member create what it keeps for good (workers, pools). The base is what it shows after
 // that. Then comes the storm that counts.
 //
-// Gauges fall in three classes, listed in gauges_test.go:
+// Gauges fall in three classes, listed in gauges.go:
 //
 //   - those that must be zero when nobody is connected and no lease is left;
 //   - those that follow the data or the process, each kind with the reason why it may differ;
@@ -14,5 +14,5 @@
 // against the same base. The test needs -tags long. -storm.seed fixes each client's choices, but not how the clients
 // interleave.
 //
-// The package has no code outside its tests.
+// Package soak uses the same clients and looks.
 package storm

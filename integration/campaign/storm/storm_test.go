@@ -4,7 +4,6 @@ package storm
 
 import (
 	"context"
-	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -14,9 +13,6 @@ import (
 	"sync"
 	"testing"
 	"time"
-
-	"google.golang.org/grpc/codes"
-	"google.golang.org/grpc/status"
 
 	"troupe/integration/harness"
 )
@@ -46,8 +42,8 @@ func TestStorm_LeavesNothingBehind(t *testing.T) {
 	seeds := source(*stormSeed)
 	rage(t, s, seeds, firstStorm)
 	base := awaitCalm(t, s, nil)
-	t.Logf("the base: %d goroutines, %d actors, %d open descriptors", base.goroutines, len(base.actors),
-		len(base.descriptors))
+	t.Logf("the base: %d goroutines, %d actors, %d open descriptors", base.Goroutines, len(base.Actors),
+		len(base.Descriptors))
 	rounds, length := 1, shortStorm
 	if *minutes > 0 {
 		rounds, length = *minutes, roundStorm
@@ -56,21 +52,21 @@ func TestStorm_LeavesNothingBehind(t *testing.T) {
 		done := rage(t, s, seeds, length)
 		after := awaitCalm(t, s, base)
 		t.Logf("storm %d: %v; after it %d goroutines, %d actors, %d open descriptors, %.0f MiB resident", round+1, done.count,
-			after.goroutines, len(after.actors), len(after.descriptors),
-			after.gauges["process_resident_memory_bytes"]/(1<<20))
+			after.Goroutines, len(after.Actors), len(after.Descriptors),
+			after.Gauges["process_resident_memory_bytes"]/(1<<20))
 	}
 	s.Terminate(t)
 }
 
 // awaitCalm waits until nothing is left that the base does not have, and gives the look at that moment. Without a base
 // each look is compared with the one before: a member that still lets go of things shows less from look to look.
-func awaitCalm(t *testing.T, s *harness.Server, base *look) *look {
+func awaitCalm(t *testing.T, s *harness.Server, base *Look) *Look {
 	t.Helper()
 	ctx := harness.Context(t, calmTimeout)
 	left := []string{"there was no look"}
-	var before *look
+	var before *Look
 	for {
-		now, err := lookAt(ctx, s)
+		now, err := LookAt(ctx, s)
 		switch {
 		case err != nil:
 			left = []string{err.Error()}
@@ -78,8 +74,8 @@ func awaitCalm(t *testing.T, s *harness.Server, base *look) *look {
 			left = now.leftovers(base)
 		case before != nil:
 			left = slices.DeleteFunc(append(now.leftovers(before), before.leftovers(now)...), keptForAWhile)
-			if now.goroutines != before.goroutines {
-				left = append(left, fmt.Sprintf("%d goroutines, a moment before %d", now.goroutines, before.goroutines))
+			if now.Goroutines != before.Goroutines {
+				left = append(left, fmt.Sprintf("%d goroutines, a moment before %d", now.Goroutines, before.Goroutines))
 			}
 		}
 		if before = now; len(left) == 0 {
@@ -103,59 +99,13 @@ func keptForAWhile(leftover string) bool {
 // lookInterval is the pause between two looks: each costs the member a few milliseconds.
 const lookInterval = 200 * time.Millisecond
 
-// tally counts what has succeeded, by the name of the mischief.
-type tally struct {
-	// storm is over when this is: then every client is cut off, and errors mean nothing.
-	storm context.Context
-	mu    sync.Mutex
-	count map[string]int
-	wrong []error
-}
-
-// ok counts a success and reports whether err is nil. An error that a storm explains counts as nothing; any other fails
-// the test.
-func (c *tally) ok(name string, err error) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if err == nil {
-		c.count[name]++
-		return true
-	}
-	if c.storm.Err() != nil {
-		return false
-	}
-	if !explained(err) {
-		c.wrong = append(c.wrong, fmt.Errorf("%s: %w", name, err))
-	}
-	return false
-}
-
-// explained reports whether an error is a storm's: the client has gone, the revision is compacted, the member has
-// enough to do. Anything else would be a fault.
-func explained(err error) bool {
-	if errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
-		return true
-	}
-	switch s := status.Convert(err); s.Code() {
-	case codes.Canceled, codes.DeadlineExceeded, codes.Unavailable, codes.ResourceExhausted:
-		return true
-	case codes.OutOfRange:
-		return strings.Contains(s.Message(), "compacted") || strings.Contains(s.Message(), "future revision")
-	case codes.NotFound:
-		return strings.Contains(s.Message(), "lease not found")
-	case codes.Unknown:
-		return strings.Contains(s.Message(), "too many requests")
-	}
-	return false
-}
-
 // rage lets all mischief loose for a while, and on a slow machine until all of it has happened; it ends it, and gives
 // the tally.
-func rage(t *testing.T, s *harness.Server, seeds *rand.Rand, length time.Duration) *tally {
+func rage(t *testing.T, s *harness.Server, seeds *rand.Rand, length time.Duration) *Tally {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), length+patience)
 	defer cancel()
-	c := &tally{storm: ctx, count: map[string]int{}}
+	c := NewTally(ctx)
 	var group sync.WaitGroup
 	for _, m := range allMischief {
 		for range m.clients {
@@ -169,8 +119,8 @@ func rage(t *testing.T, s *harness.Server, seeds *rand.Rand, length time.Duratio
 			})
 		}
 	}
-	for pause(ctx, length); ctx.Err() == nil && len(c.missing()) > 0; {
-		pause(ctx, lookInterval)
+	for Pause(ctx, length); ctx.Err() == nil && len(c.missing()) > 0; {
+		Pause(ctx, lookInterval)
 	}
 	cancel()
 	group.Wait()
@@ -187,7 +137,7 @@ func rage(t *testing.T, s *harness.Server, seeds *rand.Rand, length time.Duratio
 }
 
 // missing names what must happen and has not: without it the storm would prove less than it says.
-func (c *tally) missing() []string {
+func (c *Tally) missing() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(mustHappen), func(name string) bool {

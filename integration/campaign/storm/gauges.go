@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"troupe/integration/harness"
 )
 
 // standingGauges say what a member is and has, clients or not: after the storm the same as before. Every other gauge on
@@ -90,10 +92,10 @@ func matches(list []string, name string) bool {
 type gauges map[string]float64
 
 // readGauges scrapes the member. Every look uses a connection of its own, so that looks are alike.
-func readGauges(ctx context.Context, url string) (gauges, error) {
-	text, err := fetch(ctx, url+"/metrics")
+func readGauges(ctx context.Context, s *harness.Server) (all gauges, seriesCount int, err error) {
+	text, err := Fetch(ctx, s, "/metrics")
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	all, kinds := gauges{}, map[string]string{}
 	lines := bufio.NewScanner(strings.NewReader(text))
@@ -108,17 +110,18 @@ func readGauges(ctx context.Context, url string) (gauges, error) {
 		if strings.HasPrefix(line, "#") || at < 0 {
 			continue
 		}
+		seriesCount++
 		series := line[:at]
 		if kinds[familyOf(series)] != "gauge" {
 			continue
 		}
 		value, err := strconv.ParseFloat(line[at+1:], 64)
 		if err != nil {
-			return nil, fmt.Errorf("metrics: %q: %w", line, err)
+			return nil, 0, fmt.Errorf("metrics: %q: %w", line, err)
 		}
 		all[series] = value
 	}
-	return all, lines.Err()
+	return all, seriesCount, lines.Err()
 }
 
 // familyOf is a series without its labels.
@@ -150,18 +153,25 @@ func (g gauges) leftovers(base gauges) []string {
 	return found
 }
 
+// BusyGauges names the gauges that must be 0 without clients, and are not. It leaves out the given ones, in which a *
+// may stand for the beginning or the end.
+func (l *Look) BusyGauges(except ...string) []string {
+	g := maps.Clone(l.Gauges)
+	maps.DeleteFunc(g, func(series string, _ float64) bool { return matches(except, familyOf(series)) })
+	return g.leftovers(g)
+}
+
 func entries(list map[string]string) []string { return slices.Collect(maps.Keys(list)) }
 
-// fetch gets one page with a connection of its own.
-func fetch(ctx context.Context, url string) (string, error) {
+// Fetch gets one page with a connection of its own.
+func Fetch(ctx context.Context, s *harness.Server, path string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, lookTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.URL+path, nil)
 	if err != nil {
 		return "", err
 	}
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
-	answer, err := client.Do(request)
+	answer, err := s.HTTPClient().Do(request)
 	if err != nil {
 		return "", err
 	}
@@ -171,7 +181,7 @@ func fetch(ctx context.Context, url string) (string, error) {
 		return "", err
 	}
 	if answer.StatusCode != http.StatusOK {
-		return "", fmt.Errorf("%s: %s", url, answer.Status)
+		return "", fmt.Errorf("%s: %s", s.URL+path, answer.Status)
 	}
 	return text.String(), nil
 }

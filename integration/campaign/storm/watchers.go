@@ -82,7 +82,7 @@ func cancelWatch(id int64) *pb.WatchRequest {
 }
 
 // watchFast reads what comes, asks for progress now and then, and ends the stream in one of several ways.
-func watchFast(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func watchFast(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	r := source(seed)
 	return watching(ctx, s, func(_ context.Context, stream pb.Watch_WatchClient) error {
 		for range 1 + r.IntN(5) {
@@ -112,7 +112,7 @@ func watchFast(ctx context.Context, s *harness.Server, c *tally, seed uint64) er
 }
 
 // watchSlow falls behind: it reads a response, then nothing for a while, so that buffers fill and are given up.
-func watchSlow(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func watchSlow(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	r := source(seed)
 	return watching(ctx, s, func(ctx context.Context, stream pb.Watch_WatchClient) error {
 		create := &pb.WatchCreateRequest{
@@ -124,7 +124,7 @@ func watchSlow(ctx context.Context, s *harness.Server, c *tally, seed uint64) er
 			return err
 		}
 		for range 10 {
-			if !pause(ctx, time.Duration(r.IntN(400))*time.Millisecond) {
+			if !Pause(ctx, time.Duration(r.IntN(400))*time.Millisecond) {
 				return nil
 			}
 			answer, err := stream.Recv()
@@ -140,7 +140,7 @@ func watchSlow(ctx context.Context, s *harness.Server, c *tally, seed uint64) er
 }
 
 // watchRestless creates and cancels watches, also ones that are not there, from the past and from the future.
-func watchRestless(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func watchRestless(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	r := source(seed)
 	return watching(ctx, s, func(_ context.Context, stream pb.Watch_WatchClient) error {
 		for range turns {
@@ -172,7 +172,7 @@ func watchRestless(ctx context.Context, s *harness.Server, c *tally, seed uint64
 }
 
 // watchCrowd puts very many watches on one stream, waits for the answers, and goes away.
-func watchCrowd(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func watchCrowd(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	const crowd = 1000
 	return watchingFor(ctx, s, crowdTurn, func(_ context.Context, stream pb.Watch_WatchClient) error {
 		sent := make(chan error, 1)

@@ -24,43 +24,48 @@ const (
 	actorsAllowed = 0
 )
 
-// look is what a member holds at one moment.
-type look struct {
-	gauges      gauges
-	goroutines  int
-	actors      []string
-	descriptors []string
+// Look is what a member holds at one moment.
+type Look struct {
+	Gauges gauges
+	// Series counts the metrics of all types.
+	Series      int
+	Goroutines  int
+	Actors      []string
+	Descriptors []string
 }
 
-func lookAt(ctx context.Context, s *harness.Server) (*look, error) {
-	g, err := readGauges(ctx, s.URL)
+// LookAt reads what a member holds.
+func LookAt(ctx context.Context, s *harness.Server) (*Look, error) {
+	g, series, err := readGauges(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	actors, err := readActors(ctx, s.URL)
+	actors, err := readActors(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	descriptors, err := readDescriptors(s.Pid())
+	descriptors, err := ReadDescriptors(s.Pid())
 	if err != nil {
 		return nil, err
 	}
-	return &look{gauges: g, goroutines: int(g["go_goroutines"]), actors: actors, descriptors: descriptors}, nil
+	return &Look{
+		Gauges: g, Series: series, Goroutines: int(g["go_goroutines"]), Actors: actors, Descriptors: descriptors,
+	}, nil
 }
 
 // leftovers names everything that the base did not have.
-func (l *look) leftovers(base *look) []string {
-	found := l.gauges.leftovers(base.gauges)
-	if l.goroutines > base.goroutines+goroutinesAllowed {
-		found = append(found, fmt.Sprintf("%d goroutines, were %d", l.goroutines, base.goroutines))
+func (l *Look) leftovers(base *Look) []string {
+	found := l.Gauges.leftovers(base.Gauges)
+	if l.Goroutines > base.Goroutines+goroutinesAllowed {
+		found = append(found, fmt.Sprintf("%d goroutines, were %d", l.Goroutines, base.Goroutines))
 	}
-	if len(l.actors) > len(base.actors)+actorsAllowed {
-		found = append(found, fmt.Sprintf("%d actors, were %d; new: %.300v", len(l.actors), len(base.actors),
-			added(l.actors, base.actors)))
+	if len(l.Actors) > len(base.Actors)+actorsAllowed {
+		found = append(found, fmt.Sprintf("%d actors, were %d; new: %.300v", len(l.Actors), len(base.Actors),
+			added(l.Actors, base.Actors)))
 	}
-	if len(l.descriptors) > len(base.descriptors)+descriptorsAllowed {
-		found = append(found, fmt.Sprintf("%d open descriptors, were %d; new: %.600v", len(l.descriptors),
-			len(base.descriptors), added(l.descriptors, base.descriptors)))
+	if len(l.Descriptors) > len(base.Descriptors)+descriptorsAllowed {
+		found = append(found, fmt.Sprintf("%d open descriptors, were %d; new: %.600v", len(l.Descriptors),
+			len(base.Descriptors), added(l.Descriptors, base.Descriptors)))
 	}
 	return found
 }
@@ -72,8 +77,8 @@ func added(now, before []string) []string {
 
 // readActors gives the names of all living actors. It looks for objects that have a name and a kind wherever they are,
 // so that it does not depend on how the page is laid out.
-func readActors(ctx context.Context, url string) ([]string, error) {
-	text, err := fetch(ctx, url+"/debug/actors?format=json")
+func readActors(ctx context.Context, s *harness.Server) ([]string, error) {
+	text, err := Fetch(ctx, s, "/debug/actors?format=json")
 	if err != nil {
 		return nil, err
 	}
@@ -111,8 +116,8 @@ func collectNames(part any, names map[string]bool) {
 	}
 }
 
-// readDescriptors gives what the process has open; nothing where the system does not show it.
-func readDescriptors(pid int) ([]string, error) {
+// ReadDescriptors gives what the process has open; nothing where the system does not show it.
+func ReadDescriptors(pid int) ([]string, error) {
 	dir := fmt.Sprintf("/proc/%d/fd", pid)
 	entries, err := os.ReadDir(dir)
 	if os.IsNotExist(err) {
@@ -133,7 +138,7 @@ func readDescriptors(pid int) ([]string, error) {
 
 // stacks gives the member's goroutines, the most frequent stacks first.
 func stacks(ctx context.Context, s *harness.Server) string {
-	text, err := fetch(ctx, s.URL+"/debug/pprof/goroutine?debug=1")
+	text, err := Fetch(ctx, s, "/debug/pprof/goroutine?debug=1")
 	if err != nil {
 		return err.Error()
 	}

@@ -13,7 +13,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/credentials/insecure"
 
 	"troupe/integration/harness"
 )
@@ -23,13 +22,13 @@ const preface = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\x00\x00\x00\x04\x00\x00\x00\x0
 
 // vanish is a client whose connection breaks with everything on it: watches, renewals, a streamed range, a put on its
 // way. Every other time the break is a reset, which tells the member nothing before.
-func vanish(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func vanish(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	r := source(seed)
 	var mu sync.Mutex
 	var sockets []*net.TCPConn
 	reset := r.IntN(2) == 0
 	conn, err := grpc.NewClient("passthrough:///"+s.Endpoint(),
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(s.Credentials()),
 		grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
 			socket, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 			if err != nil {
@@ -72,7 +71,7 @@ func vanish(ctx context.Context, s *harness.Server, c *tally, seed uint64) error
 		_, _ = pb.NewKVClient(conn).Put(inner, &pb.PutRequest{Key: stormKey(r), Value: make([]byte, largeValueBytes)})
 		_, _ = pb.NewKVClient(conn).Range(inner, whole)
 	})
-	pause(ctx, time.Duration(seed%3)*20*time.Millisecond)
+	Pause(ctx, time.Duration(seed%3)*20*time.Millisecond)
 	mu.Lock()
 	for _, socket := range sockets {
 		if reset {
@@ -87,7 +86,7 @@ func vanish(ctx context.Context, s *harness.Server, c *tally, seed uint64) error
 }
 
 // beRude is a connection that is no client at all.
-func beRude(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func beRude(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	connection, err := (&net.Dialer{}).DialContext(ctx, "tcp", s.Endpoint())
 	if err != nil {
 		return err
@@ -98,17 +97,17 @@ func beRude(ctx context.Context, s *harness.Server, c *tally, seed uint64) error
 	switch r.IntN(4) {
 	case 0:
 		// Says nothing, and leaves without a word.
-		pause(ctx, 50*time.Millisecond)
+		Pause(ctx, 50*time.Millisecond)
 		return rudely(c, "half-open", socket.SetLinger(0))
 	case 1:
 		_, err := io.WriteString(socket, preface[:10+r.IntN(len(preface)-10)])
-		pause(ctx, 20*time.Millisecond)
+		Pause(ctx, 20*time.Millisecond)
 		_ = socket.SetLinger(0)
 		return rudely(c, "reset", err)
 	case 2:
 		// A frame that announces more than it brings, then the end.
 		_, err := io.WriteString(socket, preface+"\x00\xff\xff\x01\x04\x00\x00\x00\x01")
-		pause(ctx, 20*time.Millisecond)
+		Pause(ctx, 20*time.Millisecond)
 		return rudely(c, "cut frame", err)
 	default:
 		garbage := make([]byte, 1+r.IntN(400))
@@ -116,13 +115,13 @@ func beRude(ctx context.Context, s *harness.Server, c *tally, seed uint64) error
 			garbage[i] = byte(r.Uint32())
 		}
 		_, err := fmt.Fprintf(socket, "%s\r\n\r\n", garbage)
-		pause(ctx, 20*time.Millisecond)
+		Pause(ctx, 20*time.Millisecond)
 		return rudely(c, "garbage", err)
 	}
 }
 
 // rudely counts what was done to a connection. A connection that the member has closed before is as good.
-func rudely(c *tally, name string, _ error) error {
+func rudely(c *Tally, name string, _ error) error {
 	c.ok(name, nil)
 	return nil
 }

@@ -20,7 +20,7 @@ import (
 type mischief struct {
 	name    string
 	clients int
-	act     func(ctx context.Context, s *harness.Server, c *tally, seed uint64) error
+	act     func(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error
 }
 
 var allMischief = []mischief{
@@ -37,6 +37,16 @@ var allMischief = []mischief{
 	{"snapshot reader", 2, readSnapshot},
 	{"vanishing client", 3, vanish},
 	{"rude connection", 3, beRude},
+}
+
+// Act runs the client of that name once. Its keys begin with "storm/" or have a lease.
+func Act(ctx context.Context, name string, s *harness.Server, c *Tally, seed uint64) error {
+	for _, m := range allMischief {
+		if m.name == name {
+			return m.act(ctx, s, c, seed)
+		}
+	}
+	return fmt.Errorf("the storm has no client %q", name)
 }
 
 // mustHappen are the successes without which a storm proves little.
@@ -63,7 +73,7 @@ func stormKey(r *rand.Rand) []byte { return fmt.Appendf(nil, "%s%03d", stormPref
 func source(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
 
 // write puts, deletes and runs transactions.
-func write(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func write(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	conn, err := s.Dial()
 	if err != nil {
 		return err
@@ -102,7 +112,7 @@ func wideTxn(r *rand.Rand) *pb.TxnRequest {
 }
 
 // read reads keys and everything, now and in the past.
-func read(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func read(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	conn, err := s.Dial()
 	if err != nil {
 		return err
@@ -126,7 +136,7 @@ func read(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
 }
 
 // streamRange reads everything as a stream, to its end or not.
-func streamRange(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func streamRange(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	conn, err := s.Dial()
 	if err != nil {
 		return err
@@ -159,7 +169,7 @@ func streamRange(ctx context.Context, s *harness.Server, c *tally, seed uint64) 
 }
 
 // holdLeases grants leases with keys, renews some, revokes some, and lets the others expire.
-func holdLeases(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func holdLeases(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	conn, err := s.Dial()
 	if err != nil {
 		return err
@@ -201,7 +211,7 @@ func holdLeases(ctx context.Context, s *harness.Server, c *tally, seed uint64) e
 }
 
 // keepHouse compacts, defragments, hashes, and asks for everything an operator asks for.
-func keepHouse(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func keepHouse(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	conn, err := s.Dial()
 	if err != nil {
 		return err
@@ -228,7 +238,7 @@ func keepHouse(ctx context.Context, s *harness.Server, c *tally, seed uint64) er
 		c.ok("members", err)
 		_, err = maintenance.Defragment(ctx, &pb.DefragmentRequest{})
 		c.ok("defragmentation", err)
-		if !pause(ctx, 200*time.Millisecond) {
+		if !Pause(ctx, 200*time.Millisecond) {
 			return nil
 		}
 	}
@@ -236,7 +246,7 @@ func keepHouse(ctx context.Context, s *harness.Server, c *tally, seed uint64) er
 }
 
 // readSnapshot downloads the database, all of it or the beginning.
-func readSnapshot(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func readSnapshot(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	conn, err := s.Dial()
 	if err != nil {
 		return err
@@ -251,7 +261,7 @@ func readSnapshot(ctx context.Context, s *harness.Server, c *tally, seed uint64)
 	if source(seed).IntN(2) == 0 {
 		// The stream stays open and unread for a moment, then goes.
 		c.ok("abandoned snapshot", err)
-		pause(ctx, 300*time.Millisecond)
+		Pause(ctx, 300*time.Millisecond)
 		return nil
 	}
 	for err == nil {
@@ -261,12 +271,12 @@ func readSnapshot(ctx context.Context, s *harness.Server, c *tally, seed uint64)
 		err = nil
 	}
 	c.ok("snapshot", err)
-	pause(ctx, 300*time.Millisecond)
+	Pause(ctx, 300*time.Millisecond)
 	return nil
 }
 
-// pause lets a client do nothing for a while, and reports whether the storm goes on.
-func pause(ctx context.Context, d time.Duration) bool {
+// Pause lets a client do nothing for a while, and reports whether the storm goes on.
+func Pause(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-time.After(d):
 		return true

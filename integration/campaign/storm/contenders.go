@@ -22,7 +22,7 @@ const contentionMax = 4 * time.Second
 
 // contend waits for locks and elections that many want, under leases that nobody renews: some win, some give up, some
 // outlive their lease, and the connection breaks with calls that wait.
-func contend(ctx context.Context, s *harness.Server, c *tally, seed uint64) error {
+func contend(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error {
 	conn, err := s.Dial()
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func contend(ctx context.Context, s *harness.Server, c *tally, seed uint64) erro
 }
 
 // lock waits for a lock, and releases it or leaves that to the lease.
-func (c *tally) lock(ctx context.Context, conn *grpc.ClientConn, r *proto.LockRequest, release bool) {
+func (c *Tally) lock(ctx context.Context, conn *grpc.ClientConn, r *proto.LockRequest, release bool) {
 	held := new(proto.LockResponse)
 	err := conn.Invoke(ctx, "/v3lockpb.Lock/Lock", r, held)
 	if c.contended("lock", err) && release {
@@ -59,7 +59,7 @@ func (c *tally) lock(ctx context.Context, conn *grpc.ClientConn, r *proto.LockRe
 	}
 }
 
-func (c *tally) campaign(ctx context.Context, conn *grpc.ClientConn, r *proto.CampaignRequest, release bool) {
+func (c *Tally) campaign(ctx context.Context, conn *grpc.ClientConn, r *proto.CampaignRequest, release bool) {
 	elected := new(proto.CampaignResponse)
 	err := conn.Invoke(ctx, "/v3electionpb.Election/Campaign", r, elected)
 	if !c.contended("campaign", err) {
@@ -73,7 +73,7 @@ func (c *tally) campaign(ctx context.Context, conn *grpc.ClientConn, r *proto.Ca
 	}
 }
 
-func (c *tally) observe(ctx context.Context, conn *grpc.ClientConn, r *proto.LeaderRequest) {
+func (c *Tally) observe(ctx context.Context, conn *grpc.ClientConn, r *proto.LeaderRequest) {
 	stream, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true}, "/v3electionpb.Election/Observe")
 	if err == nil {
 		err = stream.SendMsg(r)
@@ -84,7 +84,7 @@ func (c *tally) observe(ctx context.Context, conn *grpc.ClientConn, r *proto.Lea
 }
 
 // contended is ok for calls that end when a lease does.
-func (c *tally) contended(name string, err error) bool {
+func (c *Tally) contended(name string, err error) bool {
 	text := status.Convert(err).Message()
 	if err != nil && (strings.HasSuffix(text, "session is expired") || text == "election: not leader" ||
 		text == "etcdserver: requested lease not found") {
