@@ -24,6 +24,8 @@ var (
 	releaseBuild = buildMode{name: "release", env: []string{"CGO_ENABLED=0"}}
 	// testBuild reuses what go test has compiled. Turning cgo off would compile every dependency again.
 	testBuild = buildMode{name: "test", flags: []string{"-ldflags=-w"}}
+	// raceBuild has the race detector, which needs cgo.
+	raceBuild = buildMode{name: "race", flags: []string{"-race", "-ldflags=-w"}, env: []string{"CGO_ENABLED=1"}}
 )
 
 // buildCommand builds a program of this source tree's cmd folder, and returns its path.
@@ -32,7 +34,20 @@ func buildCommand(name string) (string, error) { return buildWithMistake(name, "
 // BuildWithMistake builds the daemon with a mistake of package planted, or without for "", and returns its path.
 func BuildWithMistake(mistake string) (string, error) { return buildWithMistake("troupe", mistake) }
 
+// BuildWithRaceDetector builds "troupe" or "troupectl" with the race detector, and with a mistake unless that is "". It
+// returns the path, and never that of a prebuilt program.
+func BuildWithRaceDetector(name, mistake string) (string, error) {
+	return buildIn(raceBuild, name, mistake)
+}
+
 func buildWithMistake(name, mistake string) (string, error) {
+	if testing.Testing() {
+		return buildIn(testBuild, name, mistake)
+	}
+	return buildIn(releaseBuild, name, mistake)
+}
+
+func buildIn(mode buildMode, name, mistake string) (string, error) {
 	root, err := ModuleRoot()
 	if err != nil {
 		return "", err
@@ -44,10 +59,6 @@ func buildWithMistake(name, mistake string) (string, error) {
 	stamp, err := buildStamp(root)
 	if err != nil {
 		return "", err
-	}
-	mode := releaseBuild
-	if testing.Testing() {
-		mode = testBuild
 	}
 	// One place per source tree; go build leaves the file alone when it is current.
 	sum := sha256.Sum256([]byte(root))

@@ -25,11 +25,12 @@ type Mistake struct {
 
 // Overlay writes the source with a mistake into dir, and returns the file for the flag -overlay of go build.
 func Overlay(root, dir, name string) (string, error) {
-	i := slices.IndexFunc(Mistakes, func(m Mistake) bool { return m.Name == name })
+	all := slices.Concat(Mistakes, unseen)
+	i := slices.IndexFunc(all, func(m Mistake) bool { return m.Name == name })
 	if i < 0 {
 		return "", fmt.Errorf("integration/internal/planted has no mistake %q", name)
 	}
-	m := Mistakes[i]
+	m := all[i]
 	original := filepath.Join(root, m.file)
 	source, err := os.ReadFile(original)
 	if err != nil {
