@@ -143,6 +143,14 @@ var campaigns = []campaign{
 			{"", 12, 1, "^TestStorm_", "-storm.seed=SEED"},
 		}},
 	}},
+	{"race", "members, the mirror and the console under the race detector (needs a C compiler)", []test{
+		{tags: long, dir: "integration/campaign/race", run: "TestRace$", settings: []setting{{"seed", "race.seed", ""}}},
+	}},
+	{"soak", "one cluster under a light load for a long time; nothing may leak (Linux)", []test{
+		{tags: long, dir: "integration/campaign/soak", run: "TestSoak$", settings: []setting{
+			{"minutes", "soak.minutes", ""}, {"seed", "soak.seed", ""},
+		}},
+	}},
 	{"stability", "seven members, and three far apart, under load without an election (needs an idle machine)", []test{
 		{tags: slow, dir: "integration/cluster/failover", run: "Stability", settings: []setting{
 			{"minutes", "failover.minutes", "5"}, {"puts", "failover.puts", ""}, {"clusters", "parallel", "3"},
