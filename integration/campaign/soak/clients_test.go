@@ -60,7 +60,7 @@ var mustSucceed = []string{
 }
 
 // startClients runs the lanes until stop is called, which cuts off the clients in whatever they do.
-func (r *rig) startClients(ctx context.Context, seeds *rand.Rand) (tally *storm.Tally, stop func()) {
+func (r *rig) startClients(ctx context.Context, seeds *rand.Rand, slowdown int) (tally *storm.Tally, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	tally = storm.NewTally(ctx)
 	var running sync.WaitGroup
@@ -73,7 +73,7 @@ func (r *rig) startClients(ctx context.Context, seeds *rand.Rand) (tally *storm.
 				m := r.cluster.Members[r.turns[i]%len(r.cluster.Members)]
 				r.turns[i]++
 				tally.Note(name, r.act(ctx, name, m, tally, own.Uint64()))
-				storm.Pause(ctx, l.pause)
+				storm.Pause(ctx, l.pause*time.Duration(slowdown))
 			}
 		})
 	}

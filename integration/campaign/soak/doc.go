@@ -19,7 +19,7 @@
 //
 // # Limits
 //
-//   - In an hour it finds about 4 MiB or 12,000 objects on a member's heap, or one goroutine or descriptor per round.
+//   - In an hour it finds about 6 MiB or 12,000 objects on a member's heap, or one goroutine or descriptor per round.
 //     The default of eight short rounds finds only large leaks.
 //   - It misses what a change of the leader frees, and whatever has a period of hours, such as the daily scrub.
 //   - The mirror and the console have no profiles, so only their anonymous memory and descriptors are measured.

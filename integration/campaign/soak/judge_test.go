@@ -17,8 +17,8 @@ type quantity struct {
 const filesKept = 2
 
 var (
-	// The times of revisions take an hour to reach their bound, which is 120 kB.
-	heapKiB     = quantity{name: "heap KiB", noise: 1024}
+	// Buffers make the heap vary by about 2 MiB. The times of revisions take an hour to reach their bound of 120 kB.
+	heapKiB     = quantity{name: "heap KiB", noise: 1536}
 	heapObjects = quantity{name: "heap objects", noise: 3000}
 	// Go returns free pages when it likes.
 	anonymousMiB = quantity{name: "anonymous MiB", noise: 16}
@@ -96,7 +96,7 @@ func TestJudge(t *testing.T) {
 
 func TestJudge_FindsInAnHourWhatTheDocumentationSays(t *testing.T) {
 	perRound := map[quantity]int{
-		heapKiB: 70, heapObjects: 210, anonymousMiB: 2, metricSeries: 5, databaseMiB: 2, inUseKiB: 40,
+		heapKiB: 105, heapObjects: 210, anonymousMiB: 2, metricSeries: 5, databaseMiB: 2, inUseKiB: 40,
 	}
 	for _, q := range quantities {
 		var values []int

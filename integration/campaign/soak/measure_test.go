@@ -96,7 +96,7 @@ func (p *process) measureGauges(ctx context.Context, s sample) error {
 
 func (p *process) countFiles(s sample) error {
 	for q, pattern := range map[quantity]string{
-		walFiles:      filepath.Join(p.server.Dir, "member/wal/*"),
+		walFiles:      filepath.Join(p.server.Dir, "member/wal/[0-9]*"),
 		snapshotFiles: filepath.Join(p.server.Dir, "member/snap/*.snap*"),
 		backupFiles:   filepath.Join(p.backups, "*"),
 	} {

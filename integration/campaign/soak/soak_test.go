@@ -92,7 +92,8 @@ func (r *rig) soak(t *testing.T, length time.Duration) {
 }
 
 func (r *rig) runRound(t *testing.T, round int, load time.Duration, seeds *rand.Rand) *storm.Tally {
-	tally, stop := r.startClients(t.Context(), seeds)
+	// A long run shares the machine with other tests, so its clients are slower.
+	tally, stop := r.startClients(t.Context(), seeds, min(int(load/loadMin), 3))
 	defer stop()
 	members := r.cluster.Members
 	time.Sleep(load / 2)
