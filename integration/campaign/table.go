@@ -144,7 +144,13 @@ var campaigns = []campaign{
 		}},
 	}},
 	{"race", "members, the mirror and the console under the race detector (needs a C compiler)", []test{
-		{tags: long, dir: "integration/campaign/race", run: "TestRace$", settings: []setting{{"seed", "race.seed", ""}}},
+		{tags: long, dir: "integration/campaign/race", run: "TestRace$", settings: []setting{
+			{"seed", "race.seed", ""},
+		}, lines: []line{
+			{"storm", 5, 1, "^TestRace$/storm", "-race.seed=SEED"},
+			{"faults", 10, 1, "^TestRace$/faults", "-race.seed=SEED"},
+			{"mirror", 5, 1, "^TestRace$/mirror", "-race.seed=SEED"},
+		}},
 	}},
 	{"soak", "one cluster under a light load for a long time; nothing may leak (Linux)", []test{
 		{tags: long, dir: "integration/campaign/soak", run: "TestSoak$", settings: []setting{
