@@ -79,7 +79,7 @@ func (r *run) lower(m *clustertest.Member) {
 	}
 }
 
-// held returns the anonymous memory of a member, and fails the test if any was killed.
+// held returns the memory that the kernel cannot take from a member, and fails the test if any was killed.
 func (r *run) held(m *clustertest.Member) int64 {
 	r.Live(r.t)
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/statm", m.Pid()))
@@ -87,5 +87,7 @@ func (r *run) held(m *clustertest.Member) int64 {
 	var size, resident, ofFiles int64
 	_, err = fmt.Sscan(string(text), &size, &resident, &ofFiles)
 	must(r.t, err)
-	return (resident - ofFiles) * int64(os.Getpagesize())
+	sockets, err := cgroup.SocketBytes(r.cgroup, m.Name)
+	must(r.t, err)
+	return (resident-ofFiles)*int64(os.Getpagesize()) + sockets
 }

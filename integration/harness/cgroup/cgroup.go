@@ -1,4 +1,4 @@
-// Package cgroup limits the memory or the CPU of members, in children of the test's own cgroup.
+// Package cgroup limits the memory or the CPU of members, with either version of cgroups.
 package cgroup
 
 import (
@@ -14,7 +14,7 @@ import (
 // ErrUnavailable says that this system or user cannot make a cgroup.
 var ErrUnavailable = errors.New("a memory or CPU limit needs a cgroup that this user may create")
 
-// New makes a memory or cpu cgroup for one run, below that of this process, so that its limits still apply.
+// New makes a memory or cpu cgroup for one run, in a place where this process's limit of that kind still applies.
 func New(controller string) (string, error) {
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if err != nil {
@@ -30,6 +30,12 @@ func New(controller string) (string, error) {
 	if parent == "" {
 		return "", ErrUnavailable
 	}
+	if isVersion2(parent) {
+		parent, err = parentInVersion2(parent, controller)
+		if err != nil {
+			return "", fmt.Errorf("%w: %w", ErrUnavailable, err)
+		}
+	}
 	dir, err := os.MkdirTemp(parent, "troupe-test-")
 	if err != nil {
 		return "", fmt.Errorf("%w: %w", ErrUnavailable, err)
@@ -40,6 +46,34 @@ func New(controller string) (string, error) {
 		}
 	}
 	return dir, nil
+}
+
+// parentInVersion2 returns the nearest cgroup, from own upwards, whose children have the controller.
+//
+// In version 2, only the root can both hold processes and limit its children's memory. A test that starts in
+// user.slice/session.scope must therefore put its members into user.slice. If session.scope has a limit, they would
+// escape it there, so that is an error.
+func parentInVersion2(own, controller string) (string, error) {
+	for dir := own; isVersion2(dir); dir = filepath.Dir(dir) {
+		enabled, err := os.ReadFile(filepath.Join(dir, "cgroup.subtree_control"))
+		if err != nil {
+			return "", err
+		}
+		if slices.Contains(strings.Fields(string(enabled)), controller) {
+			return dir, nil
+		}
+		limit, err := os.ReadFile(filepath.Join(dir, controller+".max"))
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return "", err
+		}
+		if !strings.HasPrefix(string(limit), "max") {
+			return "", fmt.Errorf("%s has a %s limit, but cannot give its children one", dir, controller)
+		}
+	}
+	return "", fmt.Errorf("no cgroup from %s upwards has %s in cgroup.subtree_control", own, controller)
 }
 
 func isVersion2(cgroup string) bool {
@@ -68,6 +102,20 @@ func Resize(run, name string, bytes int64) error {
 		file = "memory.max"
 	}
 	return os.WriteFile(filepath.Join(dir, file), fmt.Append(nil, bytes), 0)
+}
+
+// SocketBytes returns how much of a member's memory limit its sockets take. Version 1 does not charge them.
+func SocketBytes(run, name string) (bytes int64, err error) {
+	if !isVersion2(run) {
+		return 0, nil
+	}
+	stat, err := os.ReadFile(filepath.Join(run, name, "memory.stat"))
+	if err != nil {
+		return 0, err
+	}
+	_, value, _ := strings.Cut(string(stat), "\nsock ")
+	_, err = fmt.Sscan(value, &bytes)
+	return bytes, err
 }
 
 // Remove removes a run's cgroup, which is busy until the kernel has ended its processes.
