@@ -15,11 +15,13 @@ import (
 
 var (
 	testFunction = regexp.MustCompile(`\nfunc ((?:Test|Fuzz|Example)\w*)\(`)
+	searchedFor  = regexp.MustCompile(`//go:build long\n|\nfunc Fuzz|\.md"|\.CheckQuotes\(`)
 	// ofSubtests finds the alternatives of a -skip pattern that leave the test itself running.
 	ofSubtests = regexp.MustCompile(`[^|]*/[^|]*`)
 )
 
 func TestRelease_RunsEveryTest(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	tree := readTree(t, r)
 	r.commit()
@@ -46,6 +48,56 @@ func TestRelease_RunsEveryTest(t *testing.T) {
 			t.Errorf("no row of .ci/release runs %v of %s", missing, file)
 		}
 	}
+	requireEveryStep(t, r)
+	requireEveryCampaign(t, r)
+}
+
+// coveredSteps are the steps of .ci/run and .ci/full that a release does not call, with the row that runs their tests.
+var coveredSteps = map[string]string{
+	"processes": "compat", "etcd": "compat", "release": "compat", "simulator": "simulator",
+	"seeds": "search", "faults": "search", "campaigns": "search",
+}
+
+func requireEveryStep(t *testing.T, r *repository) {
+	logs, err := r.run("sh", "-c", "cat .git/release-checks/*/*.log")
+	must(t, err)
+	scripts := read(t, root+"/.ci/run") + read(t, root+"/.ci/full")
+	for _, step := range captures(regexp.MustCompile(`\nstep_(\w+)\(`), scripts) {
+		if coveredSteps[step] == "" && !strings.Contains(logs, "== ok: "+step+" (") {
+			t.Errorf("no row of .ci/release runs the step %s", step)
+		}
+	}
+}
+
+// inLong are the campaigns without a seed that the row "long" runs by their files, and not by their names.
+var inLong = []string{"clients", "backup-memory"}
+
+func requireEveryCampaign(t *testing.T, r *repository) {
+	log, err := r.run("sh", "-c", "cat .git/release-checks/*/search.log")
+	must(t, err)
+	searched := captures(regexp.MustCompile(`(?m)^[\d:]+ ok +([\w-]+)`), log)
+	ran := slices.Concat(searched, inLong)
+	for _, c := range r.callsOf("campaign") {
+		if strings.Contains(c.flag("run"), "Planted") {
+			continue
+		}
+		name := c.args[0]
+		ran = append(ran, name)
+		if slices.Contains(searched, name) {
+			t.Errorf("both the search and the row %s run %s: give the search skip=%[2]s", c.row, name)
+		}
+	}
+	list, err := r.run("../campaign")
+	must(t, err)
+	campaigns := captures(regexp.MustCompile(`(?m)^([\w-]+)  +\S`), list)
+	if len(campaigns) < 20 {
+		t.Fatalf("found only %v in:\n%s", campaigns, list)
+	}
+	for _, name := range campaigns {
+		if !slices.Contains(ran, name) {
+			t.Errorf("no row of .ci/release runs the campaign %s: give it a line for the search, or a row", name)
+		}
+	}
 }
 
 // sourceTree describes the real repository by paths from its root.
@@ -70,9 +122,10 @@ func readTree(t *testing.T, into *repository) sourceTree {
 			into.write(file, "")
 		case strings.HasSuffix(file, "_test.go"):
 			text := read(t, path.Join(root, file))
+			must(t, os.MkdirAll(path.Join(into.dir, path.Dir(file)), 0o755)) // the search runs tests there
 			isMain := func(name string) bool { return name == "TestMain" }
 			tree.tests[file] = slices.DeleteFunc(captures(testFunction, text), isMain)
-			if strings.Contains(text, "//go:build long\n") || strings.Contains(text, "\nfunc Fuzz") {
+			if searchedFor.MatchString(text) {
 				into.write(file, text)
 			}
 		}
@@ -97,8 +150,7 @@ func (tree sourceTree) compiles(t *testing.T, c call, file string) bool {
 		folder = path.Join(start, folder)
 		return folder == dir || below && within(dir, folder)
 	}
-	fuzzesDir := start == dir && c.flag("-test.fuzz") != ""
-	if !fuzzesDir && !slices.ContainsFunc(c.args, namesDir) {
+	if !slices.ContainsFunc(c.args, namesDir) {
 		return false
 	}
 	tier := build.Default
@@ -111,7 +163,8 @@ func (tree sourceTree) compiles(t *testing.T, c call, file string) bool {
 // selector returns whether the command runs a test of a file that it compiles. A run with -short does not count,
 // because a test may skip in it.
 func (c call) selector() func(test string) bool {
-	run := regexp.MustCompile(c.flag("-run"))
+	ofTests, _, _ := strings.Cut(c.flag("-run"), "/")
+	run := regexp.MustCompile(ofTests)
 	skip := regexp.MustCompile(ofSubtests.ReplaceAllLiteralString(c.flag("-skip"), "^$"))
 	return func(test string) bool {
 		skipped := c.flag("-skip") != "" && skip.MatchString(test)
@@ -124,6 +177,9 @@ func rowInputs(t *testing.T) map[string][]string {
 	for line := range strings.Lines(read(t, root+"/.ci/rows")) {
 		if fields := strings.Fields(line); len(fields) > 3 && fields[0] != "#" {
 			inputs[fields[0]] = fields[3:]
+			if fields[3] == "commit" {
+				inputs[fields[0]] = []string{"."}
+			}
 		}
 	}
 	return inputs

@@ -9,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 )
 
@@ -28,31 +29,57 @@ func newRepository(t *testing.T) *repository {
 	work := t.TempDir()
 	r := &repository{t: t, dir: work + "/repository", calls: work + "/calls"}
 	r.env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "GIT_") })
-	r.env = append(r.env, "SOURCE="+source, "CALLS="+r.calls, "CAMPAIGN="+work+"/campaign", "CI=",
+	r.env = append(r.env, "SOURCE="+source, "CALLS="+r.calls, "PROGRAMS="+work, "CI=", "CGROUP_VERSION=1",
 		"REAL_PATH="+os.Getenv("PATH"), "PATH="+work+"/bin:"+os.Getenv("PATH"),
 		"REAL_CACHE="+os.Getenv("XDG_CACHE_HOME"), "XDG_CACHE_HOME="+work, "GIT_CONFIG_GLOBAL="+os.DevNull)
 	must(t, os.CopyFS(r.dir+"/.ci", os.DirFS(root+"/.ci")))
 	must(t, os.CopyFS(work+"/bin", os.DirFS("testdata")))
-	must(t, os.MkdirAll(r.dir+"/cmd/packaging", 0o755))
 	for _, program := range strings.Fields(`go gofmt gcc id apt-get micromamba chrt mountpoint promtool
 		qemu-aarch64-static`) {
 		must(t, os.Symlink("stand-in", work+"/bin/"+program))
 	}
-	for _, script := range []string{"release", "reproduce", "vulncheck"} {
-		must(t, os.Symlink(work+"/bin/stand-in", r.dir+"/cmd/packaging/"+script))
+	for _, script := range strings.Fields(`cmd/packaging/release cmd/packaging/reproduce cmd/packaging/vulncheck
+		integration/harness/cgroup/emulate`) {
+		must(t, os.MkdirAll(filepath.Join(r.dir, filepath.Dir(script)), 0o755))
+		must(t, os.Symlink(work+"/bin/stand-in", filepath.Join(r.dir, script)))
 	}
-	if out, err := exec.Command("go", "build", "-o", work, "troupe/integration/campaign").CombinedOutput(); err != nil {
+	build := exec.Command("go", "build", "-o", work, "troupe/integration/campaign", "./internal/commentsonly")
+	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
+	r.copy("integration/internal/planted/mistakes.go", "cmd/internal/clustersim/planted_test.go",
+		"cmd/internal/clustersim/invariants_test.go")
 	r.git("init")
-	r.commit()
+	r.recordRelease()
 	return r
+}
+
+// recordRelease makes the present files the last release.
+func (r *repository) recordRelease() {
+	const file = "integration/harness/lastrelease.go"
+	commit := r.commit()
+	r.write(file, regexp.MustCompile(`"[0-9a-f]{7,}"`).ReplaceAllString(read(r.t, root+"/"+file), `"`+commit+`"`))
+	r.commit("integration/release/promises/testdata/" + commit + "/flags.txt")
+}
+
+// copy takes files from the real repository.
+func (r *repository) copy(files ...string) {
+	for _, file := range files {
+		r.write(file, read(r.t, filepath.Join(root, file)))
+	}
+}
+
+// extend commits one more line of a file.
+func (r *repository) extend(file, line string) {
+	r.write(file, read(r.t, filepath.Join(r.dir, file))+"\n"+line+"\n")
+	r.commit()
 }
 
 func (r *repository) run(words ...string) (string, error) {
 	command := exec.CommandContext(r.t.Context(), words[0], words[1:]...)
 	command.Dir = r.dir
 	command.Env = r.env
+	command.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // the stand-in may kill its group
 	out, err := command.CombinedOutput()
 	return string(out), err
 }
@@ -100,7 +127,7 @@ type call struct {
 	args        []string
 }
 
-// callsOf returns the calls of go or of the simulator in the last release.
+// callsOf returns the calls of a program in the last release.
 func (r *repository) callsOf(program string) (calls []call) {
 	files, err := filepath.Glob(filepath.Join(r.calls, program+".*"))
 	must(r.t, err)

@@ -5,7 +5,6 @@ package checks
 import (
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 )
@@ -15,24 +14,36 @@ var (
 	printedSeed = regexp.MustCompile(`from seed (\d+) \|`)
 )
 
+func startedRows(out string) []string { return slices.Sorted(slices.Values(captures(startedRow, out))) }
+
+func contains(t *testing.T, out string, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if !strings.Contains(out, text) {
+			t.Errorf("%q is missing from:\n%s", text, out)
+		}
+	}
+}
+
 func TestRelease_RunsOnlyTheAffectedRowsAgain(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	lastRun := map[string]string{}
 	for _, step := range []struct{ changed, want string }{
-		{"go.mod", "faults mixed program sim-planted"},
+		{"go.mod", "overload packages platforms program sim-planted"},
 		{"docs/limits.md", ""},
+		{"docs/kubeadm.md", "packages platforms program"},
 		{"gateway/a_test.go", ""},
 		{"cmd/internal/clustersim/testdata/a.txt", "sim-planted"},
-		{"integration/campaign/faults/a_test.go", "faults mixed program"},
-		{"cmd/troupectl/main.go", "faults program"},
-		{"integration/harness/a.go", "faults mixed program sim-planted"},
-		{"gateway/html/a.css", "faults mixed program sim-planted"},
+		{"integration/campaign/fullmemory/a_test.go", "overload program"},
+		{"cmd/troupectl/main.go", "packages platforms program"},
+		{"integration/harness/a.go", "overload packages platforms program sim-planted"},
+		{"gateway/html/a.css", "overload packages platforms program sim-planted"},
 	} {
 		commit := r.commit(step.changed)
-		rows := []string{"faults", "mixed", "sim-planted"}
+		rows := []string{"overload", "platforms", "sim-planted"}
 		out := r.release("", rows...)
-		ran := captures(startedRow, out)
-		slices.Sort(ran)
+		ran := startedRows(out)
 		if strings.Join(ran, " ") != step.want {
 			t.Errorf("after a change of %s, %v have run; want %q", step.changed, ran, step.want)
 		}
@@ -48,30 +59,32 @@ func TestRelease_RunsOnlyTheAffectedRowsAgain(t *testing.T) {
 }
 
 func TestRelease_KeepsASeedUntilItPassesOnTheShippedProgram(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
-	failed := captures(printedSeed, r.release("go test *", "faults"))
+	failed := captures(printedSeed, r.release("go test *", "soak"))
 	commit := r.commit("README.md")
-	out := r.release("", "faults")
-	again := r.callsOf("go")[0]
-	if !slices.Equal(failed, []string{again.flag("-faults.seed")}) || !strings.Contains(out, "after a failure") {
+	out := r.release("", "soak")
+	again := r.callsOf("campaign")[0]
+	if !slices.Equal(failed, []string{again.flag("seed")}) || !strings.Contains(out, "after a failure") {
 		t.Errorf("after a failure from seed %v, the row has run %v:\n%s", failed, again.args, out)
 	}
 	if !regexp.MustCompile(commit + `\w+/shipped/troupe$`).MatchString(again.daemon) {
 		t.Errorf("the row has tested the program %q", again.daemon)
 	}
 	r.commit("raftactor/a.go")
-	if next := captures(printedSeed, r.release("", "faults")); slices.Equal(next, failed) {
+	if next := captures(printedSeed, r.release("", "soak")); slices.Equal(next, failed) {
 		t.Errorf("the seed %v is used again after it has passed", next)
 	}
 }
 
 func TestRelease_NamesAFailureThatALaterChangeMayOnlyHide(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
 	failed := r.commit("raftactor/a.go")
 	r.release("go test *", "sim-planted")
 	r.git("commit", "--amend", "-m", "reworded")
 	r.commit("raftactor/b.go")
-	if out := r.release("", "sim-planted"); !strings.Contains(out, "after a failure on "+failed+" |") {
+	if out := r.release("", "sim-planted"); !strings.Contains(out, "after a failure on "+failed+";") {
 		t.Errorf("the table does not name the failure on %s:\n%s", failed, out)
 	}
 	r.commit("raftactor/c.go")
@@ -80,38 +93,92 @@ func TestRelease_NamesAFailureThatALaterChangeMayOnlyHide(t *testing.T) {
 	}
 }
 
-func TestRelease_Runs2000GeneralSeedsAndFailsWithThem(t *testing.T) {
+func TestRelease_RepeatsLittleForCommentsAndPages(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
-	r.release("simulator *", "sim-seeds")
-	number := func(text string) int {
-		n, err := strconv.Atoi(text)
-		must(t, err)
-		return n
+	readTree(t, r)
+	r.commit("raftactor/a.go", "cmd/packaging/troupe.service")
+	r.release("")
+	r.extend("raftactor/a.go", "// a comment")
+	r.extend(".ci/release", "# a comment")
+	r.commit("README.md", "docs/benchmarks.md", "raftactor/DESIGN.md")
+	if ran := startedRows(r.release("")); strings.Join(ran, " ") != "lint packages pages program" {
+		t.Errorf("%v have run", ran)
 	}
-	first := number(captures(printedSeed, r.release("", "sim-seeds"))[0])
-	runs := map[int]int{}
-	for _, c := range r.callsOf("simulator") {
-		if !slices.Contains(c.args, "-sim.general") {
-			t.Fatalf("%v is no general run", c.args)
-		}
-		for i := range number(c.flag("-sim.runs")) {
-			runs[number(c.flag("-sim.seed"))+i]++
-		}
+	for file, code := range map[string]string{"raftactor/a.go": "//go:embed a", ".ci/lib": "true"} {
+		r.extend(file, code)
+		contains(t, r.release("", "simulator"), "== simulator passed")
 	}
-	for i := range 2000 {
-		if runs[first+i] != 1 {
-			t.Fatalf("seed %d + %d has run %d times", first, i, runs[first+i])
+}
+
+func TestRelease_GoesOnAfterAKill(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	rows := []string{"overload", "costs", "simulator"}
+	r.env = append(r.env, "KILLING=go run ./integration/bench *")
+	r.release("no command", rows...)
+	r.env = append(r.env, "KILLING=")
+	out := r.release("", rows...)
+	if !slices.Equal(startedRows(out), []string{"costs", "simulator"}) || strings.Contains(out, "failure") {
+		t.Errorf("the second call:\n%s", out)
+	}
+}
+
+func TestRelease_ReplaysAFailedSearchBeforeItSearchesAgain(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	readTree(t, r)
+	r.commit()
+	const failing = "*-powercut.seed=*"
+	first := captures(printedSeed, r.release(failing, "search"))[0]
+	r.commit("raftactor/a.go")
+	r.release(failing, "search")
+	if slices.ContainsFunc(r.callsOf("campaign"), func(c call) bool { return c.args[0] == "search" }) {
+		t.Error("a new search has begun, although the replay still fails")
+	}
+	fix := r.commit("raftactor/b.go")
+	contains(t, r.release("", "search"), "after a failure", "from seed "+first)
+	for _, c := range r.callsOf("go") {
+		if !strings.Contains(c.daemon, fix) {
+			t.Errorf("%v has tested the program %q", c.args, c.daemon)
 		}
 	}
 }
 
-func TestRelease_TestsNothingWithoutTheProgramOrOnAChangedTree(t *testing.T) {
+func TestRelease_AcceptsNoSkip(t *testing.T) {
+	t.Parallel()
 	r := newRepository(t)
-	if out := r.release("release *", "mixed"); !strings.Contains(out, "| mixed | could not run: needs the program") {
+	readTree(t, r)
+	r.commit()
+	r.env = append(r.env, "SKIPPING=*@(powercut|fullmemory)*")
+	contains(t, r.release("no command", "search", "overload", "cgroup-v2"), "| search | could not run: skipped powercut",
+		"| overload | could not run: skipped", "| cgroup-v2 | could not run: skipped")
+}
+
+func TestRelease_OnCgroupV2LeavesOutOnlyWhatNeedsV1(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	contains(t, r.release("", "cgroup-v2"), "; emulated |")
+	emulated := len(r.callsOf("emulate"))
+	r.commit("raftactor/a.go")
+	r.env = append(r.env, "CGROUP_VERSION=2")
+	contains(t, r.release("", "cgroup-v2", "platforms"), "| cgroup-v2 | passed", "| platforms | left out: ")
+	if native := len(r.callsOf("go")); native == 0 || native != emulated {
+		t.Errorf("%d commands have run natively, and %d under emulation", native, emulated)
+	}
+	contains(t, r.release("id -u", "overload"), "| overload | could not run: needs root")
+	r.env = append(r.env, "CGROUP_VERSION=1")
+	contains(t, r.release("", "platforms"), "| platforms | passed")
+}
+
+func TestRelease_TestsNothingWithoutTheProgramOrOnAChangedTree(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	if out := r.release("release *", "costs"); !strings.Contains(out, "| costs | could not run: needs the program") {
 		t.Errorf("after a failed build:\n%s", out)
 	}
 	r.write("a.go", "new")
-	if out := r.release("no command", "mixed"); !strings.Contains(out, "the working tree differs") {
+	if out := r.release("no command", "costs"); !strings.Contains(out, "the working tree differs") {
 		t.Errorf("on a changed tree:\n%s", out)
 	}
 }
