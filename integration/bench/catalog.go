@@ -21,7 +21,9 @@ import (
 
 // standalone lists the scenarios that run alone and take no flags of their own.
 func standalone() []runner.Scenario {
-	return []runner.Scenario{faults.FailoverScenario(), faults.SlowDiskScenario(), largedb.OversizedScenario()}
+	return []runner.Scenario{
+		faults.FailoverScenario(), faults.SlowDiskScenario(), largedb.OversizedScenario(), largedb.UnreadScenario(),
+	}
 }
 
 func named(name string) func(runner.Scenario) bool {

@@ -31,6 +31,7 @@ type Options struct {
 	interval, limit       time.Duration
 	compactions, patience int
 	rate                  float64
+	previousValues        bool
 }
 
 // Declare adds the options to a set of flags.
@@ -44,6 +45,7 @@ func (o *Options) Declare(set *flag.FlagSet) {
 	set.Float64Var(&o.rate, "rate", 1, kube+"factor on the write rate alone")
 	set.IntVar(&o.patience, "patience", 2, kube+"slow intervals in a row that end all load; 0: no limit")
 	set.DurationVar(&o.limit, "limit", time.Hour, kube+"time limit for each server")
+	set.BoolVar(&o.previousValues, "previous-values", false, kube+"watches ask for previous values, as older ones do")
 	set.StringVar(&o.troupeFlags, "troupe-flags", "", kube+"more flags for troupe, separated by commas")
 }
 

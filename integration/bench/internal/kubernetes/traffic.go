@@ -52,7 +52,9 @@ func (r *recorder) since(n int) meter.Latencies {
 // servers do, and their latency and the events' lag count from then.
 type traffic struct {
 	apiServers int
-	begin      time.Time
+	// previousValues makes the watches ask for them.
+	previousValues bool
+	begin          time.Time
 	// ended is closed once end is set. No write or read is due after end.
 	ended   chan struct{}
 	end     time.Time
@@ -81,7 +83,10 @@ func (k *kubeRun) startTraffic(members runner.Cluster) (*traffic, error) {
 		}
 	}
 	ctx, cancel := context.WithCancel(k.Ctx)
-	f := &traffic{apiServers: k.size.apiServers, cancel: cancel, ended: make(chan struct{}), revision: &k.revision}
+	f := &traffic{
+		apiServers: k.size.apiServers, previousValues: k.previousValues,
+		cancel: cancel, ended: make(chan struct{}), revision: &k.revision,
+	}
 	for _, r := range k.resources {
 		one := newFeed(f, r, k.size.apiServers)
 		f.feeds = append(f.feeds, one)

@@ -90,7 +90,7 @@ func (ws *watches) close() {
 	}
 }
 
-// open connects and creates the watch. Like that of Kubernetes 1.38, it asks for no previous values.
+// open connects and creates the watch. Like that of Kubernetes 1.38, it asks for no previous values by default.
 func (w *watch) open(ctx context.Context, after int64) (err error) {
 	w.conn, err = grpc.NewClient("passthrough:///"+w.member.Endpoint(),
 		grpc.WithTransportCredentials(w.member.Credentials()),
@@ -106,6 +106,7 @@ func (w *watch) open(ctx context.Context, after int64) (err error) {
 	w.stream = opened.Stream
 	create := &pb.WatchCreateRequest{
 		Key: []byte(w.resource.prefix), RangeEnd: []byte(w.resource.rangeEnd()), ProgressNotify: true,
+		PrevKv: w.traffic.previousValues,
 	}
 	if after > 0 {
 		create.StartRevision = after + 1

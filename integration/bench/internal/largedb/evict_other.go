@@ -5,3 +5,5 @@ package largedb
 import "errors"
 
 func evict(string) error { return errors.ErrUnsupported }
+
+func evictMapped(int, string) error { return errors.ErrUnsupported }

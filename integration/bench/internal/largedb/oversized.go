@@ -61,7 +61,7 @@ func playOversized(t *runner.Trial) (err error) {
 		return err
 	}
 	// Cached pages are charged to the cgroup that wrote them, so the member could use them beyond its limit.
-	if err := evict(filepath.Join(t.Server.Dir, "member", "snap", "db")); err != nil {
+	if err := evict(databasePath(t)); err != nil {
 		return err
 	}
 	limited := *t
@@ -83,6 +83,8 @@ func playOversized(t *runner.Trial) (err error) {
 	}
 	return err
 }
+
+func databasePath(t *runner.Trial) string { return filepath.Join(t.Server.Dir, "member", "snap", "db") }
 
 // loadOversized writes the database without a memory limit. It returns the revision of the last large value.
 func loadOversized(t *runner.Trial, keys int) (int64, error) {
