@@ -51,7 +51,7 @@ tables *args:
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
-    for table in scenario={growth,capacity,'oversized only=troupe'}; \
+    for table in scenario={growth,capacity,'oversized only=troupe','unread rounds=3'}; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
 
