@@ -18,7 +18,8 @@ const (
 	// pieceTimeout ends a piece that hangs, with the stacks of its goroutines. A sound piece can take minutes: the first
 	// may build etcd, and parity runs a scenario three times before it reports a difference.
 	pieceTimeout = 15 * time.Minute
-	fuzzTime     = 10 * time.Second
+	// Go reports an input as hung only after 10 s, so a fuzzer must run well beyond that to find an endless loop.
+	fuzzTime = 30 * time.Second
 )
 
 // lowPriority lets servers go first. At nice's default of 10, the others hardly advance on a busy machine.
