@@ -98,17 +98,17 @@ func beRude(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error
 	case 0:
 		// Says nothing, and leaves without a word.
 		Pause(ctx, 50*time.Millisecond)
-		return rudely(c, "half-open", socket.SetLinger(0))
+		rudely(c, "half-open", socket.SetLinger(0))
 	case 1:
 		_, err := io.WriteString(socket, preface[:10+r.IntN(len(preface)-10)])
 		Pause(ctx, 20*time.Millisecond)
 		_ = socket.SetLinger(0)
-		return rudely(c, "reset", err)
+		rudely(c, "reset", err)
 	case 2:
 		// A frame that announces more than it brings, then the end.
 		_, err := io.WriteString(socket, preface+"\x00\xff\xff\x01\x04\x00\x00\x00\x01")
 		Pause(ctx, 20*time.Millisecond)
-		return rudely(c, "cut frame", err)
+		rudely(c, "cut frame", err)
 	default:
 		garbage := make([]byte, 1+r.IntN(400))
 		for i := range garbage {
@@ -116,12 +116,12 @@ func beRude(ctx context.Context, s *harness.Server, c *Tally, seed uint64) error
 		}
 		_, err := fmt.Fprintf(socket, "%s\r\n\r\n", garbage)
 		Pause(ctx, 20*time.Millisecond)
-		return rudely(c, "garbage", err)
+		rudely(c, "garbage", err)
 	}
+	return nil
 }
 
 // rudely counts what was done to a connection. A connection that the member has closed before is as good.
-func rudely(c *Tally, name string, _ error) error {
+func rudely(c *Tally, name string, _ error) {
 	c.ok(name, nil)
-	return nil
 }
