@@ -34,7 +34,7 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	lists("z --rev 6 -w json", `{"revision":7,"operation":"PUT","key":"eg==","value":"NQ=="}`, "^$")
 	const summary = "REVISION OPERATION CHANGES KEY "
 	lists("a --from-key --summary", summary+"7 changed 2 z 6 deleted 3 a 6 deleted 2 ab", "^$")
-	lists("ab --from-key --summary --deletions --diff", summary+"6 deleted 2 ab @@ -1 +0,0 @@ -2", "^$")
+	lists("ab --from-key --summary --deletions --diff", summary+"6 deleted 1 ab @@ -1 +0,0 @@ -2", "^$")
 	lists("z --summary -w json", `{"revision":7,"operation":"PUT","key":"eg==","kind":"changed","changes":2}`, "^$")
 	lists("z --since 1h --times=false", "5 PUT z = 4 7 PUT z = 5", "older changes may be listed too")
 	if kind != harness.Troupe {
@@ -59,4 +59,8 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	_, undo, _ := strings.Cut(c.ok(t, "history", "z", "--summary", "--show-revert"), "To undo: troupectl ")
 	c.ok(t, append(strings.Fields(undo), "--yes")...)
 	equal(t, c.ok(t, "get", "z"), "z\n5\n")
+
+	c.ok(t, "del", "z")
+	c.ok(t, "put", "z", "again")
+	lists("z --summary --deletions --rev 8", summary+"10 deleted 1 z", "^$")
 }

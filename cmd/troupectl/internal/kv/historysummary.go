@@ -15,7 +15,7 @@ import (
 
 // printSummary prints the last change of each key, the newest first.
 func (h *history) printSummary(ctx context.Context, last int64) error {
-	summary, err := Summarize(ctx, h.env, h.client, h.key, h.end, max(h.from, 1), last)
+	summary, err := h.summarize(ctx, last)
 	if err != nil {
 		return err
 	}
@@ -24,8 +24,6 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 		c := change{Revision: key.Revision, Operation: "PUT", Key: []byte(key.Name), Kind: key.Kind, Changes: key.Count}
 		if key.Kind == changes.Deleted {
 			c.Operation = "DELETE"
-		} else if h.deletions {
-			continue
 		}
 		var below string
 		if h.display.Diffs {
@@ -42,6 +40,21 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 		h.remark(gap)
 	}
 	return nil
+}
+
+// summarize applies --deletions before it groups by key, or a key that was created again would hide its deletion.
+func (h *history) summarize(ctx context.Context, last int64) (*changes.Summary, error) {
+	first := max(h.from, 1)
+	if !h.deletions {
+		return Summarize(ctx, h.env, h.client, h.key, h.end, first, last)
+	}
+	var summary changes.Summary
+	add := func(key []byte, revision int64) {
+		summary.Add(&mvccpb.Event{Kv: &mvccpb.KeyValue{Key: key, ModRevision: revision}})
+	}
+	compacted, err := Deletions(ctx, h.env, h.client, []byte(h.key), []byte(h.end), first, last, add)
+	summary.Compacted = compacted
+	return &summary, err
 }
 
 // readDiff reads the values around a key's last change, since a summary keeps none.
