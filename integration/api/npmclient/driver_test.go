@@ -74,8 +74,13 @@ func eetcd(t *testing.T) library {
 	plugins, err := filepath.Glob(root + "/usr/lib/rabbitmq/lib/*/plugins")
 	must(t, err)
 	erlang := root + "/usr/lib/erlang"
-	return library{name: "eetcd", command: []string{erlang + "/bin/escript", "driver.escript"},
-		env: []string{"ERL_ROOTDIR=" + erlang, "ERL_LIBS=" + plugins[0], "ERL_CRASH_DUMP_SECONDS=0"}}
+	runtimes, err := filepath.Glob(erlang + "/erts-*/bin")
+	must(t, err)
+	// Debian's script erl looks for Erlang in /usr/lib. So start what it starts, with the variables that it sets.
+	return library{name: "eetcd", command: []string{erlang + "/bin/escript", "driver.escript"}, env: []string{
+		"ESCRIPT_EMULATOR=" + runtimes[0] + "/erlexec", "ROOTDIR=" + erlang, "BINDIR=" + runtimes[0], "EMU=beam",
+		"PROGNAME=erl", "ERL_LIBS=" + plugins[0], "ERL_CRASH_DUMP_SECONDS=0",
+	}}
 }
 
 // driver is a small program on a library. It reads one command from each line, and prints "done" after it:
