@@ -145,6 +145,18 @@ func TestRelease_ReplaysAFailedSearchBeforeItSearchesAgain(t *testing.T) {
 	}
 }
 
+func TestRelease_ReplaysAndNamesTheFailuresOfAnInterruptedSearch(t *testing.T) {
+	t.Parallel()
+	r := newRepository(t)
+	readTree(t, r)
+	r.commit()
+	const output = ".git/release-checks/search.output"
+	r.write(output, "replay: echo 'ok  troupe/raftactor [no tests to run]'\n")
+	contains(t, r.release("no command", "search"), "| search | could not run: a replay names no test")
+	r.write(output, "replay: go test ./raftactor\n")
+	contains(t, r.release("", "search"), "| search | passed", "replayed failures of an earlier search: 1")
+}
+
 func TestRelease_AcceptsNoSkip(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
@@ -158,7 +170,7 @@ func TestRelease_AcceptsNoSkip(t *testing.T) {
 func TestRelease_OnCgroupV2LeavesOutOnlyWhatNeedsV1(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
-	contains(t, r.release("", "cgroup-v2"), "; emulated |")
+	contains(t, r.release("", "cgroup-v2"), "; emulated, and without the floods |")
 	emulated := len(r.callsOf("emulate"))
 	r.commit("raftactor/a.go")
 	r.env = append(r.env, "CGROUP_VERSION=2")
