@@ -19,7 +19,6 @@ const (
 	frameHeaderBytes   = 9
 	framePayloadMax    = 16 << 10
 	headerTableBytes   = 4 << 10
-	emptySettings      = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
 )
 
 var errDetectTooLarge = errors.New("conn: too much input before the protocol is known")
@@ -133,10 +132,10 @@ func (p *Port) handshake(c *pending) error {
 }
 
 // firstRequest tells gRPC from other HTTP/2 by the first request. Most gRPC clients send none before they have the
-// server's SETTINGS, so it sends empty ones; the real ones follow from the chosen server. That server must not see the
-// extra acknowledgement: grpc-go would ignore it, but net/http would close the connection.
+// server's SETTINGS, so it sends firstSettings; the real ones follow from the chosen server. That server must not see
+// the extra acknowledgement: grpc-go would ignore it, but net/http would close the connection.
 func (p *Port) firstRequest(c *pending, in *peeker, frames *http2.Framer) (Hello, error) {
-	if _, err := io.WriteString(c, emptySettings); err != nil {
+	if _, err := io.WriteString(c, firstSettings); err != nil {
 		return Hello{}, err
 	}
 	c.step(firstRequestTimeout, tlsGrace)

@@ -16,6 +16,8 @@ import (
 	"troupe/gateway/internal/conn/conntest"
 )
 
+const emptySettings = "\x00\x00\x00\x04\x00\x00\x00\x00\x00"
+
 const (
 	request     = "GET / HTTP/1.1\r\n\r\n"
 	http2Hello  = http2.ClientPreface + emptySettings
@@ -128,7 +130,7 @@ func TestDetect_TheFirstHTTP2RequestChoosesTheServer(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			client := dial()
 			send(t, client, http2Hello+c.early)
-			expect(t, client, emptySettings)
+			expect(t, client, firstSettings)
 			for i := range len(c.late) {
 				send(t, client, c.late[i:i+1])
 			}
@@ -157,7 +159,7 @@ func TestDetect_WithoutARequestALPNChoosesTheServer(t *testing.T) {
 			p := serve(t, &TLSListener{Listener: conntest.Listen(t), Handshake: certs.Handshake})
 			client := tls.Client(conntest.Dial(t, p.addr), certs.Config(c.alpn...))
 			send(t, client, http2Hello+settingsAck[:c.early])
-			expect(t, client, emptySettings)
+			expect(t, client, firstSettings)
 			if c.early < len(settingsAck) {
 				time.Sleep(firstRequestTimeout + time.Second/2)
 				send(t, client, settingsAck[c.early:])

@@ -15,7 +15,7 @@ func TestDrain_HandsOverAConnectionThatItsClientRegardsAsReady(t *testing.T) {
 	conntest.Dial(t, p.addr) // stays silent
 	client := tls.Client(conntest.Dial(t, p.addr), certs.Config("h2"))
 	send(t, client, http2Hello)
-	expect(t, client, emptySettings)
+	expect(t, client, firstSettings)
 	go p.Drain(t.Context())
 	served := p.grpcConns.next(t)
 	if p.ctx.Err() != nil {
