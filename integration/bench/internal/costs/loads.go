@@ -55,6 +55,7 @@ var loads = []load{
 	{name: "lists", unit: "a list of 10 MB, TLS", units: 60, tls: true, run: list},
 	{name: "logins", unit: "a login with a password", units: 20, run: logIn},
 	{name: "compaction", unit: "compacting 1,000 old versions", units: 100, run: compact},
+	{name: "compaction-kubernetes", unit: "the same in Kubernetes' data", units: 17, run: compactKubernetes},
 	{name: "snapshot-save", unit: "1 MB of a snapshot for a client", units: 100, run: saveSnapshot},
 	{name: "snapshot-send", unit: "1 MB of a snapshot for a new member", units: 100, run: sendSnapshot,
 		args: []string{"--snapshot-count=10", "--snapshot-catchup-entries=10"}},
@@ -179,6 +180,10 @@ func compact(t *trial) error {
 	if err != nil {
 		return err
 	}
+	return t.measureCompaction(revision)
+}
+
+func (t *trial) measureCompaction(revision int64) error {
 	return t.measureCalls(1, 1, func(ctx context.Context, conn *grpc.ClientConn) error {
 		return rpc.Compact(ctx, pb.NewKVClient(conn), revision)
 	})
