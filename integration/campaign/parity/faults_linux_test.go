@@ -148,12 +148,18 @@ func (r *run) blockPort(ctx context.Context, f Fault) {
 // restartBehindFirewall leaves a member with only the connections that it has opened itself.
 func (r *run) restartBehindFirewall(ctx context.Context, f Fault) error {
 	m := r.targets(f)[0]
+	if !slices.Contains(r.running(), m) { // it is absent, and returns while blockPort runs
+		return nil
+	}
 	m.stop(syscall.SIGTERM)
 	r.change(r.inbound(f), func(l *wan.Conditions) { l.BlockedPort = peerPort })
 	if err := r.launch(m); err != nil {
 		return err
 	}
-	return r.awaitServing(ctx, m)
+	if err := r.awaitServing(ctx, m); err != nil {
+		return err
+	}
+	return r.elect(ctx, r.running()[0])
 }
 
 // failNames makes the name server deny every name, or fall silent.

@@ -97,14 +97,6 @@ func (r *run) setUp(lifetime context.Context) (*clients, uint64, error) {
 			return nil, 0, fmt.Errorf("%s is not ready:\n%s", m.name, m.server.Log().Ending())
 		}
 	}
-	for _, f := range r.scenario.Faults {
-		if f.Kind != "firewall" {
-			continue
-		}
-		if err := r.restartBehindFirewall(ctx, f); err != nil {
-			return nil, 0, err
-		}
-	}
 	if err := r.elect(ctx, r.members[0]); err != nil {
 		return nil, 0, err
 	}
@@ -119,6 +111,15 @@ func (r *run) setUp(lifetime context.Context) (*clients, uint64, error) {
 			if err := prepare(r, ctx, f); err != nil {
 				return nil, 0, fmt.Errorf("prepare %s: %w", f.Kind, err)
 			}
+		}
+	}
+	// The firewall comes last. Behind it, a leader may fail to replicate the data that the events need.
+	for _, f := range r.scenario.Faults {
+		if f.Kind != "firewall" {
+			continue
+		}
+		if err := r.restartBehindFirewall(ctx, f); err != nil {
+			return nil, 0, err
 		}
 	}
 	clients, err := r.startClients(lifetime, ctx)
