@@ -41,7 +41,8 @@ func TestCore_Transcripts(t *testing.T) {
 // members N[l][n]... | reached N=TICKS | transfer TO NAME | read NAME | tick N | persisted N | published N |
 // changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
 // log-read entries-from= entries-to= entries-term= log-term= | log-read gone |
-// recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] | those of failoverMessage and machinelessMessage
+// recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] [empty] |
+// those of failoverMessage and machinelessMessage
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
 // Before members are given, all voters of start have names.
@@ -255,6 +256,9 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 	}
 	for i := arg("entries-from"); i != 0 && i <= arg("entries-to"); i++ {
 		m.Entries = append(m.Entries, fixture.PutEntry(i, arg("entries-term"), "e"))
+	}
+	if _, empty := args["empty"]; empty {
+		m.Entries[0].Data = nil
 	}
 	if size := arg("size"); size != 0 {
 		m.Entries = append(m.Entries, fixture.PutEntry(0, 0, strings.Repeat("e", int(size))))
