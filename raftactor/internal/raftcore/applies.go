@@ -34,8 +34,8 @@ type applyQueue struct {
 	outstanding []outstandingApply
 	// held is what waits for credit, merged into one work; nil when nothing does.
 	held []*ApplyWork
-	// awaitedAppend must be durable before what is held goes to apply; see holdFirstEntry.
-	awaitedAppend uint64
+	// firstEntry is the last first entry of a term that was held back.
+	firstEntry heldFirstEntry
 	// handed are the last indexes of the works that apply or the store has.
 	handed []uint64
 	confs  []confAnswer
@@ -78,28 +78,11 @@ func (c *Core) onStorageApply(m *raftpb.Message) {
 		entries = entries[1:]
 	}
 	if len(entries) > 0 {
-		c.holdFirstEntry(entries[len(entries)-1])
-		o.confs = c.hold(entries)
+		o.confs = c.holdWithFirstEntryApart(entries)
 	}
 	c.applies.outstanding = append(c.applies.outstanding, o)
 	c.applies.given = o.last
 	c.release()
-}
-
-// holdFirstEntry keeps a follower from applying a term's first, empty entry alone while it is syncing committed entries
-// behind it. last is the last entry that raft has just given out.
-//
-// Responses name the term of the last applied entry, and clients such as Patroni trust a member that names the newest
-// term. A member that returns from a partition gets that entry alone, in the new leader's first probe. The next append
-// brings the writes that it has missed, and commits them all. etcd applies them together. Here raft gives out only
-// durable entries, so the member would show old data with the new term for one sync.
-//
-// The wait is for appends that wal has already, so neither further writes nor a lost leader can prolong it.
-func (c *Core) holdFirstEntry(last *raftpb.Entry) {
-	opensTerm := len(last.GetData()) == 0 && proto.Term(last.GetTerm()) != c.repeats.committedTerm
-	if opensTerm && !c.leads() && last.GetIndex() < c.hard.GetCommit() {
-		c.applies.awaitedAppend = c.appends.last
-	}
 }
 
 // hold matches entries with their local waiters and keeps them until there is credit. It gives the number of conf
@@ -136,10 +119,13 @@ func (c *Core) handOverHeld() {
 	if len(q.held) == 0 || len(q.handed) >= limits.BatchesOutstandingMax || slices.Contains(q.handed, uint64(c.restored)) {
 		return
 	}
-	if c.appends.durable < q.awaitedAppend {
+	n := len(q.held)
+	if c.firstEntryWaits() {
+		n--
+	}
+	if n == 0 {
 		return
 	}
-	n := len(q.held)
 	if i := slices.IndexFunc(q.held, func(w *ApplyWork) bool { return w.Install != nil }); i >= 0 {
 		n = max(i, 1)
 	}
