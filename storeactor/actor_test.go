@@ -130,6 +130,23 @@ func TestStore_ReadsAndWritesMakeLongWorkPause(t *testing.T) {
 	}
 }
 
+func TestStore_ReadNamesTheTermOfTheStateThatItHasSeen(t *testing.T) {
+	s := newStage(t)
+	s.apply(s.batch(new(int), storetest.PutOf("a", 1)))
+	s.run()
+	result, err := s.client.read(t.Context(), func(v *View) (*proto.Result, error) {
+		next := s.batch(new(int), storetest.PutOf("a", 1))
+		next.Commands[0].Term = 2
+		s.apply(next)
+		s.run()
+		return v.Range(&pb.RangeRequest{Key: []byte("a")})
+	})
+	storetest.NoError(t, err)
+	if now := s.client.State().Term; result.Revision != 2 || result.Term != 1 || now != 2 {
+		t.Fatalf("the read has revision %d and term %d, and the store term %d", result.Revision, result.Term, now)
+	}
+}
+
 // waiterOf records what becomes of a request under its name.
 type waiterOf struct {
 	s    *stage

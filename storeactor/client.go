@@ -275,6 +275,9 @@ func (c *Client) read(ctx context.Context, f func(v *View) (*proto.Result, error
 		}
 		mvcc.ReportTo(v, meter)
 		result, err := f(v)
+		if result != nil {
+			result.Term = v.State().Term
+		}
 		v.Release()
 		if !errors.Is(err, ErrViewCutOff) {
 			return result, err

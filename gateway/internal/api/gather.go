@@ -90,7 +90,7 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 			return 0, err
 		}
 		if from == nil {
-			out.Header, out.Body, piece.Revision = s.header(chunk.Result.Revision), chunk.Result.Body, int64(chunk.At)
+			out.Header, out.Body, piece.Revision = s.headerOf(chunk.Result), chunk.Result.Body, int64(chunk.At)
 		} else {
 			out.More = append(out.More, chunk.Result.Body)
 		}

@@ -29,9 +29,17 @@ func (s *Server) pbHeader(revision proto.Revision) *pb.ResponseHeader {
 		Revision: int64(h.Revision), RaftTerm: uint64(h.Term)}
 }
 
+// headerOf makes the header of a result. A read names the term of the state that it has seen, since the store may have
+// applied a new term's entries meanwhile.
+func (s *Server) headerOf(r *proto.Result) wire.Header {
+	h := s.header(r.Revision)
+	h.Term = cmp.Or(r.Term, h.Term)
+	return h
+}
+
 // response makes the response of a result.
 func (s *Server) response(r *proto.Result) *wire.Response {
-	return &wire.Response{Header: s.header(r.Revision), Body: r.Body}
+	return &wire.Response{Header: s.headerOf(r), Body: r.Body}
 }
 
 // read runs a read against the published state, in the caller's goroutine, and times it.

@@ -114,7 +114,7 @@ func (s *Server) sendCount(stream *stream, q *pb.RangeRequest) error {
 	if err != nil {
 		return err
 	}
-	return s.sendChunk(stream, s.header(result.Revision).RangePrefix(false, 0), s.response(result))
+	return s.sendChunk(stream, s.headerOf(result).RangePrefix(false, 0), s.response(result))
 }
 
 // sendChunk sends one RangeStreamResponse: fields of a RangeResponse, then the body.
