@@ -97,6 +97,17 @@ func TestUnary_EveryPathAnswersAsEtcdDoes(t *testing.T) {
 	p.http2(t)
 }
 
+// sameButGosQuoting allows for the two ways in which Go quotes the byte 0xff in an error: 'ÿ' up to 1.26, then '\xff'.
+func (p pair) sameButGosQuoting(t *testing.T, r request) {
+	t.Helper()
+	got, want := ask(t, p.troupe, r), ask(t, p.etcd, r)
+	asOlderGo := strings.NewReplacer(`\\xff`, "ÿ")
+	got.body, want.body = asOlderGo.Replace(got.body), asOlderGo.Replace(want.body)
+	if got != want {
+		t.Errorf("%s:\ntroupe: %+v\netcd:   %+v", r, got, want)
+	}
+}
+
 // errors compares refusals.
 func (p pair) errors(t *testing.T) {
 	const read = "/v3/kv/range"
@@ -107,11 +118,12 @@ func (p pair) errors(t *testing.T) {
 		`{"key":"Zm9v","limit":1e3}`, `{"key":"Zm9v","limit":"99999999999999999999"}`, `{"key":"Zm9v","revision":1000}`,
 		`{"key":"Zm9v","revision":2}`, `{"key":"Zm9v","revision":-1}`, `{"key":"Zm9v","sort_order":"BOGUS"}`,
 		`{"key":"Zm9v","sort_order":77}`, `{"key":"Zm9v","sort_order":"DESCEND"}`, `{"key":"Zm9v","sortOrder":2}`,
-		`{"key":"Zm9v","unknown":{"a":[1]}}`, `{"KEY":"Zm9v"}`, `{"key":"Zm9v","serializable":"yes"}`, "\xff\xfe",
+		`{"key":"Zm9v","unknown":{"a":[1]}}`, `{"KEY":"Zm9v"}`, `{"key":"Zm9v","serializable":"yes"}`,
 		`{"key":"\ud800"}`, strings.Repeat(`{"a":`, 20) + `1` + strings.Repeat(`}`, 20), `{"key":"Zm9v",}`,
 	} {
 		p.same(t, post(read, body))
 	}
+	p.sameButGosQuoting(t, post(read, "\xff\xfe"))
 	for _, r := range []request{
 		post("/v3/kv/put", `{}`), post("/v3/kv/put", `{"key":"Zm9v","lease":"9"}`),
 		post("/v3/kv/put", `{"key":"Zm9v","ignore_value":true,"value":"Zm9v"}`),
