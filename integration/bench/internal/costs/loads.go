@@ -23,8 +23,10 @@ const (
 	listMegabytes   = 10
 	// watchConnectionsMax are shared by the watch streams.
 	watchConnectionsMax = 50
-	loginClients        = 4
-	compactedKeys       = 10_000
+	// With more streams, only one connection puts. etcd would time out before it has served a full pipeline.
+	fullPipelineStreamsMax = 100
+	loginClients           = 4
+	compactedKeys          = 10_000
 )
 
 // load is a row of the table.
@@ -102,6 +104,9 @@ func (w watchers) run(t *trial) error {
 		group.Go(func() error {
 			return rpc.ReceiveAll(stream.Receive, w.watchesEach, revision+1, revision+int64(t.units))
 		})
+	}
+	if w.streams > fullPipelineStreamsMax {
+		callers = callers[:1]
 	}
 	return t.measurePuts(ctx, callers, group)
 }
