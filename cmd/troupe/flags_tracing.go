@@ -17,7 +17,7 @@ func tracingFlags(fs *flag.FlagSet, o *options) {
 	fs.BoolVar(&o.node.EnableTracing, "enable-distributed-tracing", o.node.EnableTracing,
 		"Send a span for each sampled call to an OpenTelemetry collector.")
 	fs.StringVar(&w.TracingAddress, "distributed-tracing-address", w.TracingAddress,
-		"HOST:PORT at which the collector takes OTLP over gRPC, without TLS.")
+		"HOST:PORT at which the collector takes OTLP over gRPC. OTEL_EXPORTER_OTLP_CERTIFICATE turns TLS on.")
 	fs.StringVar(&w.TracingServiceName, "distributed-tracing-service-name", w.TracingServiceName,
 		"The spans' service.name. Use the same on all members.")
 	fs.StringVar(&w.TracingInstanceID, "distributed-tracing-instance-id", w.TracingInstanceID,
