@@ -34,8 +34,10 @@ type applyQueue struct {
 	outstanding []outstandingApply
 	// held is what waits for credit, merged into one work; nil when nothing does.
 	held []*ApplyWork
-	// firstEntry is the last first entry of a term that was held back.
-	firstEntry heldFirstEntry
+	// first may wait in held although there is credit (firstentry.go).
+	first firstEntry
+	// leaderCommit is the highest commit index that an append has named, or the WAL at the start.
+	leaderCommit uint64
 	// handed are the last indexes of the works that apply or the store has.
 	handed []uint64
 	confs  []confAnswer

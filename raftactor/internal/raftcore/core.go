@@ -201,6 +201,7 @@ func New(cfg Config) (*Core, error) {
 		down:          downPeers{},
 	}
 	c.applies.released, c.applies.given, c.appends.commit = applied, applied, hard.GetCommit()
+	c.applies.leaderCommit = hard.GetCommit()
 	c.room, c.disk.sound = cfg.Room, map[proto.MemberID]bool{}
 	if cfg.HasTransport {
 		c.log.offered = applied

@@ -27,6 +27,7 @@ func (c *Core) onReceive(m *raftpb.Message) {
 		if c.contradicts(m) || !c.admitAppend(m.GetEntries()) {
 			return
 		}
+		c.applies.leaderCommit = max(c.applies.leaderCommit, m.GetCommit())
 	case raftpb.MsgHeartbeat:
 		if m.GetCommit() > c.log.last() && m.GetTerm() >= c.node.BasicStatus().GetTerm() {
 			c.onRolledBack(m)
