@@ -16,7 +16,7 @@ type Answer interface {
 type Result struct {
 	// Revision goes into the header of the answer.
 	Revision Revision
-	// Term is, for a read, the term of the last entry in the state that was read. It is 0 in other results.
+	// Term is, for a read of keys, the term of the last entry in the state that was read. Otherwise it is 0.
 	Term Term
 	// Body is the encoded answer (PutResponse, TxnResponse, ...) without its header field; the gateway writes the
 	// header and splices this behind it. The receiver owns it after Send.

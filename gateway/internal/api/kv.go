@@ -29,8 +29,8 @@ func (s *Server) pbHeader(revision proto.Revision) *pb.ResponseHeader {
 		Revision: int64(h.Revision), RaftTerm: uint64(h.Term)}
 }
 
-// headerOf makes the header of a result. A read names the term of the state that it has seen, since the store may have
-// applied a new term's entries meanwhile.
+// headerOf makes the header of a result. A read of keys names the term of the state that it has seen, since the store
+// may have applied a new term's entries meanwhile.
 func (s *Server) headerOf(r *proto.Result) wire.Header {
 	h := s.header(r.Revision)
 	h.Term = cmp.Or(r.Term, h.Term)
