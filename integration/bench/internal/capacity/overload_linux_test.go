@@ -11,6 +11,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc/status"
 
 	"troupe/integration/bench/internal/rpc"
 	"troupe/integration/bench/internal/runner"
@@ -63,6 +65,8 @@ func overload(t *testing.T, l load, size int) {
 	flood.persists = true
 	modest, err := startModest(t.Context(), flood.server.Endpoint())
 	must(t, err)
+	// In this load every client is as modest, so the member cannot tell them apart. docs/limits.md states that limit.
+	modest.mayBeRefused = l.name == "clients"
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var running sync.WaitGroup
@@ -81,6 +85,7 @@ func overload(t *testing.T, l load, size int) {
 
 	t.Logf("size %d: peak anonymous memory %.0f MiB; the modest client made %d calls, the longest of %v",
 		size, flood.peakMiB(), modest.calls, modest.longest.Round(time.Millisecond))
+	t.Logf("the modest client repeated %d refused calls", modest.refusals)
 	t.Logf("the load had %d errors %.200s", flood.errorCount(), flood.firstError())
 	if !flood.server.Running() {
 		t.Fatalf("the member was killed; its log ends with:\n%s", flood.server.Log().Ending())
@@ -116,9 +121,11 @@ type modestClient struct {
 	renewals pb.Lease_LeaseKeepAliveClient
 	watch    *rpc.WatchStream
 	revision int64 // of its last put
+	// mayBeRefused makes it repeat a call that gets "too many requests". All attempts share one time limit.
+	mayBeRefused bool
 
-	calls   int
-	longest time.Duration
+	calls, refusals int
+	longest         time.Duration
 }
 
 const modestKey = "/modest"
@@ -159,7 +166,7 @@ func (m *modestClient) run(ctx context.Context) error {
 			do   func() error
 		}{{"put", m.put}, {"event", m.event}, {"get", m.get}, {"renewal", m.renew}} {
 			sent := time.Now()
-			err := within(promptLimit, m.abort, call.do)
+			err := within(promptLimit, m.abort, func() error { return m.call(call.do) })
 			m.calls++
 			m.longest = max(m.longest, time.Since(sent))
 			if err != nil {
@@ -168,6 +175,16 @@ func (m *modestClient) run(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (m *modestClient) call(do func() error) error {
+	err := do()
+	for m.mayBeRefused && status.Convert(err).Message() == rpctypes.ErrTooManyRequests.Error() && m.ctx.Err() == nil {
+		m.refusals++
+		sleep(m.ctx, 100*time.Millisecond)
+		err = do()
+	}
+	return err
 }
 
 func (m *modestClient) put() error {
