@@ -44,6 +44,8 @@ func TestRevisionChecksum_IdentifiesPutsAndDeletions(t *testing.T) {
 	s.do(storetest.PutOf("k", 1), &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k")}})
 	inMemory, _ := s.revisionChecksum(2)
 	s.sum()
+	// The hash can be answered before the store has heard of the checkpoint.
+	storetest.WaitUntil(t, "the checkpoint is published", func() bool { return s.State().Unwritten == 0 })
 	if stored, found := s.revisionChecksum(2); !found || stored != inMemory {
 		t.Errorf("the put has %x in memory and %x in the database", inMemory, stored)
 	}
