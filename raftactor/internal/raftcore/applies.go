@@ -36,7 +36,7 @@ type applyQueue struct {
 	held []*ApplyWork
 	// first may wait in held although there is credit (firstentry.go).
 	first firstEntry
-	// leaderCommit is the highest commit index that an append has named, or the WAL at the start.
+	// leaderCommit is the highest commit index that an admitted append has named, or the WAL at the start.
 	leaderCommit uint64
 	// handed are the last indexes of the works that apply or the store has.
 	handed []uint64

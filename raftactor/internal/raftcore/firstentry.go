@@ -16,7 +16,8 @@ import (
 // only durable entries, so the member would show old data with the new term for one sync.
 //
 // A heartbeat can also overtake that append. It commits only what the follower has acknowledged, and so does not tell
-// whether more is committed. An append does, and the leader sends one with every new commit index.
+// whether more is committed. An append does. The leader sends one with every new commit index, unless it has paused
+// its appends to this follower.
 //
 // Only the empty entry waits, and it goes to apply with the next entry that raft gives out. What needs raft's applied
 // index to pass it waits as long, such as a read at that index. A member whose missed writes come in several appends,
