@@ -16,8 +16,7 @@ import (
 // only durable entries, so the member would show old data with the new term for one sync.
 //
 // A heartbeat can also overtake that append. It commits only what the follower has acknowledged, and so does not tell
-// whether more is committed. An append does. The leader sends one with every new commit index, unless it has paused
-// its appends to this follower.
+// whether more is committed. An append does, and a follower that is not paused gets one with every new commit index.
 //
 // Only the empty entry waits, and it goes to apply with the next entry that raft gives out. What needs raft's applied
 // index to pass it waits as long, such as a read at that index. A member whose missed writes come in several appends,
