@@ -215,6 +215,11 @@ func execute(ctx context.Context, cfg *Config, client *Client, clients Clients, 
 		}
 		end.index, end.err = cfg.Confirm(ctx)
 	case r.task == goAway && clients != nil:
+		if r.brief {
+			var stop context.CancelFunc
+			ctx, stop = context.WithTimeout(ctx, briefWait(clients))
+			defer stop()
+		}
 		clients.GoAway(ctx)
 	case r.task == closeClients && clients != nil:
 		end.err = clients.Stop(ctx)

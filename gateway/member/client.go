@@ -65,6 +65,11 @@ type Clients interface {
 	Stop(ctx context.Context) error
 }
 
+// distantClients are Clients that know how far away they are. *gateway.Server implements it.
+type distantClients interface {
+	LongestRoundTrip() time.Duration
+}
+
 // Outcome is how a member's life has ended.
 type Outcome struct {
 	// Failure is nil after a signal or a removal from the cluster.

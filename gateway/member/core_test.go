@@ -170,6 +170,9 @@ func (s *script) describe(e effect) string {
 		if e.urls != nil {
 			return fmt.Sprintf("run %s: %s as %v at %v", taskNames[e.task], e.question.Purpose, e.question.From.ID, e.urls)
 		}
+		if e.brief {
+			return fmt.Sprintf("run %s briefly, within %v", taskNames[e.task], e.limit)
+		}
 		return strings.NewReplacer(" within 0s", "", " asking about 0", "").
 			Replace(fmt.Sprintf("run %s within %v asking about %d", taskNames[e.task], e.limit, e.overdue))
 	case cancel:

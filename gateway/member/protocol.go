@@ -222,6 +222,8 @@ type (
 	run struct {
 		task  Task
 		limit time.Duration
+		// brief ends goAway after briefWait.
+		brief bool
 		// overdue is the index that confirm first asks the other voters about, or 0.
 		overdue proto.Index
 		// question is what query and enroll send to urls. accept, restore and admit use its sender.

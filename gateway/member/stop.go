@@ -14,9 +14,11 @@ const (
 	// drainMax bounds how long requests that were admitted may take after the stop signal.
 	drainMax = 5 * time.Second
 	// goAwayMax is the part of it in which new requests are still served, for clients that have not seen GOAWAY yet.
-	// soleGoAwayMax replaces it for the only voter, whose clients have nowhere to go until it is back.
-	goAwayMax     = 2 * time.Second
-	soleGoAwayMax = 200 * time.Millisecond
+	goAwayMax = 2 * time.Second
+	// The only voter's clients have nowhere to go, and cannot renew their leases, until it is back. So it waits only for
+	// requests that are on their way: for soleGoAwayMin, and soleRoundTrips of its most distant client.
+	soleGoAwayMin  = 200 * time.Millisecond
+	soleRoundTrips = 2
 	// relayHeartbeats is for how many heartbeat intervals, up to relayMax, a former leader stays to pass on proposals.
 	// Followers send them to it until they hear of the new term, and nothing tells it when they have.
 	relayHeartbeats = 3
@@ -141,11 +143,18 @@ func (c *core) endHandOver() {
 		c.closeClients()
 	case c.stop.cause != nil:
 		c.closeClients()
-	case c.hasOtherVoters():
-		c.run(goAway, goAwayMax)
 	default:
-		c.run(goAway, soleGoAwayMax)
+		c.running[goAway] = true
+		c.emit(run{task: goAway, limit: goAwayMax, brief: !c.hasOtherVoters()})
 	}
+}
+
+// briefWait returns how long the only voter waits for its clients to leave, unless goAwayMax ends that earlier.
+func briefWait(clients Clients) time.Duration {
+	if distant, ok := clients.(distantClients); ok {
+		return soleGoAwayMin + soleRoundTrips*distant.LongestRoundTrip()
+	}
+	return soleGoAwayMin
 }
 
 func (c *core) closeClients() {

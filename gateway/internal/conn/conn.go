@@ -154,6 +154,10 @@ type Output struct {
 	Queued int64
 }
 
+// RoundTrip returns a generous estimate of the link's round trip, or 0 if it is not known. The client's kernel answers
+// for it, so a program that has stopped reading does not raise it.
+func (c *Conn) RoundTrip() time.Duration { return roundTrip(c.Conn) }
+
 // Output returns the current numbers. It never waits.
 func (c *Conn) Output() Output {
 	written, queued := c.written.Load(), unsent(c.Conn)

@@ -2,6 +2,7 @@ package conn
 
 import (
 	"net"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -14,4 +15,14 @@ func unsent(socket net.Conn) (bytes int64) {
 		}
 	})
 	return bytes
+}
+
+// roundTrip returns TCP's smoothed round trip plus four deviations, as in RFC 6298, or 0 if that is not known.
+func roundTrip(socket net.Conn) (estimate time.Duration) {
+	control(socket, func(fd int) {
+		if info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			estimate = (time.Duration(info.Rtt) + 4*time.Duration(info.Rttvar)) * time.Microsecond
+		}
+	})
+	return estimate
 }

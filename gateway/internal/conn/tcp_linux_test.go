@@ -30,3 +30,15 @@ func TestOutput_FollowsWhatTheClientReads(t *testing.T) {
 	}
 	eventually(t, "all is delivered", func() bool { return server.Output() == Output{Delivered: int64(written)} })
 }
+
+func TestRoundTrip_IsKnownWhileATCPConnectionIsOpen(t *testing.T) {
+	accepted, _ := conntest.Pair(t)
+	server := newSet(t).Add(accepted)
+	if estimate := server.RoundTrip(); estimate <= 0 {
+		t.Errorf("the handshake has left an estimate of %v", estimate)
+	}
+	_ = server.Close()
+	if estimate := server.RoundTrip(); estimate != 0 {
+		t.Errorf("a closed connection has an estimate of %v", estimate)
+	}
+}

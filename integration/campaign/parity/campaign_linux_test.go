@@ -40,6 +40,7 @@ var fixed = []string{
 	"members=3,rtt=60,at=follower,firewall=harsh@2",
 	"members=3,at=all,tls,cut=harsh@2",
 	"members=1,load=crowd,at=leader,auth",
+	"members=1,at=leader,client-link=harsh@1,restart=mild@1",
 }
 
 // campaign runs scenarios side by side.
