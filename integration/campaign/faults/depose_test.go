@@ -18,8 +18,9 @@ const (
 	// holderSeconds is the least TTL with the default election timeout.
 	holderSeconds = 2
 	renewalPause  = 20 * time.Millisecond
-	// deposeAttempts outlast the ten election timeouts that a member leaves between two fast failovers.
-	deposeAttempts = 8
+	// failoverPause is the number of election timeouts that a member leaves between two fast failovers.
+	failoverPause  = 10
+	deposeAttempts = 5
 )
 
 // depose makes the followers replace a leader at once, while it still believes that it leads and is asked to renew a
@@ -31,6 +32,9 @@ func (r *run) depose(struck group) func() {
 		if held := r.deposeWithLease(m); held && r.fastFailovers() >= before+2 {
 			return nothing
 		}
+		// A follower that has taken the fast path alone begins a new pause. Attempts in quick succession could find
+		// the two followers in their pauses by turns, for ever.
+		time.Sleep(failoverPause * r.election)
 	}
 	r.t.Fatalf("none of %d attempts took the fast path while the lease lived", deposeAttempts)
 	return nil
