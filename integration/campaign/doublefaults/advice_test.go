@@ -8,12 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"syscall"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"google.golang.org/grpc"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -64,18 +60,24 @@ func (r *round) followAdvice() outcome {
 		r.t.Errorf("%d directories are left, and a gap is possible: %v. The advice does not fit: %+v", copies, mayHaveGap,
 			first)
 	}
-	if out := r.shell(dir, first.Commands[0]); out.Code != 0 {
-		r.t.Fatalf("%s: %+v", first.Commands[0], out)
+	if !first.LossKnown || first.GivesUp > 0 {
+		return r.checkLoss(dir, first)
 	}
-	i := slices.IndexFunc(r.Members, func(m *clustertest.Member) bool { return m.Name == first.flag("--name") })
+	r.restore(dir, first)
+	r.load.Check(r.t)
+	return recoveredAll
+}
+
+// restore runs the command of a choice, and starts a member on the result.
+func (r *round) restore(dir string, c choice) *clustertest.Member {
+	if out := r.shell(dir, c.Commands[0]); out.Code != 0 {
+		r.t.Fatalf("%s: %+v", c.Commands[0], out)
+	}
+	i := slices.IndexFunc(r.Members, func(m *clustertest.Member) bool { return m.Name == c.flag("--name") })
 	survivor := r.Members[i]
-	must(r.t, os.Rename(filepath.Join(dir, first.flag("--data-dir")), survivor.Dir))
-	if first.LossKnown && first.GivesUp == 0 {
-		survivor.Start(r.t)
-		r.load.Check(r.t)
-		return recoveredAll
-	}
-	return r.checkLoss(survivor, first)
+	must(r.t, os.Rename(filepath.Join(dir, c.flag("--data-dir")), survivor.Dir))
+	survivor.Start(r.t)
+	return survivor
 }
 
 func (r *round) askDoctor(dir string) advice {
@@ -129,47 +131,4 @@ func (r *round) shell(dir, command string) harness.Output {
 	must(r.t, os.Symlink(harness.TroupeCtlPath(r.t), filepath.Join(path, "troupectl")))
 	return harness.Run(r.t, harness.Command{Program: "/bin/sh", Env: []string{"DIR=" + dir, "PATH=" + path},
 		Args: []string{"-c", `cd "$DIR" && ` + command}})
-}
-
-// checkLoss starts the result of a choice that may lose writes. An entry makes at most one revision.
-func (r *round) checkLoss(survivor *clustertest.Member, c choice) outcome {
-	r.load.Stop()
-	survivor.Start(r.t)
-	bump, err := strconv.ParseInt(c.flag("--bump-revision"), 10, 64)
-	must(r.t, err)
-	acknowledged, recovered := r.load.History.Revision(), int64(0)
-	kv := pb.NewKVClient(r.load.History.Conn("operator", "recovered", unbumped{survivor.Conn(r.t), bump}))
-	clustertest.Retry(r.t, "read the recovered keys", func(ctx context.Context) error {
-		all, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(clustertest.WorkloadPrefix),
-			RangeEnd: []byte(clustertest.WorkloadPrefix + "\xff"), Serializable: true})
-		recovered = all.GetHeader().GetRevision()
-		return err
-	})
-	must(r.t, r.load.History.Check().Err())
-	r.t.Logf("revision %d was acknowledged, and %d is recovered", acknowledged, recovered)
-	if recovered < r.shared || c.LossKnown && acknowledged-recovered > c.GivesUp {
-		r.t.Fatalf("more is lost than announced; all members had revision %d: %+v", r.shared, c)
-	}
-	clustertest.Retry(r.t, "write to the new cluster", func(ctx context.Context) error {
-		_, err := survivor.API.Put(ctx, &pb.PutRequest{Key: []byte("recovered")})
-		return err
-	})
-	if c.LossKnown {
-		return recoveredLess
-	}
-	return recoveredUnsure
-}
-
-// unbumped answers a Range with the revision that the keys had before a restore has raised it.
-type unbumped struct {
-	*grpc.ClientConn
-	bump int64
-}
-
-func (u unbumped) Invoke(ctx context.Context, method string, request, reply any, options ...grpc.CallOption) error {
-	err := u.ClientConn.Invoke(ctx, method, request, reply, options...)
-	if r, ok := reply.(*pb.RangeResponse); ok && err == nil {
-		r.Header.Revision -= u.bump
-	}
-	return err
 }

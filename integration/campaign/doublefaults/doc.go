@@ -12,5 +12,12 @@
 //
 // Package history judges all calls, across the recovery if that promises to lose nothing. It cannot express a permitted
 // loss. After any other recovery the round counts the lost revisions, and the checker judges the recovered keys as a
-// stale read. Nobody restarts or replaces the damaged member: package damage tests that.
+// stale read.
+//
+// A WAL that ends in a past term is an exception. A leader that was cut off has appended requests which its successor
+// has replaced, and they have timed out. The restore applies them, as docs/recovery.md says, so its last revisions can
+// be a state that no client has seen. The round then restores twice. The checker judges the part up to the WAL's commit
+// index, and the whole may only add revisions to that part.
+//
+// Nobody restarts or replaces the damaged member: package damage tests that.
 package doublefaults

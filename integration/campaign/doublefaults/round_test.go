@@ -28,6 +28,8 @@ type round struct {
 	isDamaged, faultLasts, crashed bool
 	// shared is a revision that every member had applied before the first fault.
 	shared int64
+	// servedIn is the term in which the cluster has served beside both faults.
+	servedIn uint64
 }
 
 func newRound(t *testing.T, p plan) *round {
@@ -55,6 +57,7 @@ func (r *round) play() outcome {
 	}
 	r.demandService(r.sound[0])
 	missed := r.load.History.Revision()
+	r.servedIn = r.sound[0].Status(r.t).RaftTerm
 	r.note(string(r.ending))
 	r.injectEnding()
 	r.endFault()
