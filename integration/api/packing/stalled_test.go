@@ -6,8 +6,12 @@ import (
 	"bufio"
 	"errors"
 	"io"
+	"strings"
 	"testing"
 	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/harness"
 	"troupe/integration/harness/cgroup"
@@ -25,6 +29,23 @@ func (r trickle) Read(p []byte) (int, error) {
 		p = p[:min(len(p), 2000)]
 	}
 	return r.from.Read(p)
+}
+
+// putAfterShortage returns the revision of a large put. The member refuses it until it has closed enough stalled
+// connections, which is later on a machine that opens them slowly. Any other error fails the test.
+func putAfterShortage(t *testing.T, client *clientv3.Client, bytes int) (revision int64) {
+	const backOff = time.Second
+	harness.Eventually(t, patience, "the stalled watchers leave memory for a put", func() error {
+		r, err := client.Put(harness.Context(t, patience), t.Name()+"/later", strings.Repeat("v", bytes))
+		if errors.Is(err, rpctypes.ErrTooManyRequests) {
+			time.Sleep(backOff)
+			return err
+		}
+		must(t, err)
+		revision = r.Header.Revision
+		return nil
+	})
+	return revision
 }
 
 // Each stalled watcher stops at a value of its own, so that they share nothing and memory gets short.
@@ -54,7 +75,7 @@ func TestStalledJSONWatchers_KillNothingAndEvictNoSlowReader(t *testing.T) {
 	expectEach(t, slow.receiveChunk, revisions[stalled-1:], 1, bytes)
 
 	for range 3 {
-		revisions = burst(t, client, 1, 1, bytes)
+		revisions = []int64{putAfterShortage(t, client, bytes)}
 		expectEach(t, healthy, revisions, 1, bytes)
 		expectEach(t, slow.receiveChunk, revisions, 1, bytes)
 	}
