@@ -36,6 +36,18 @@ func writeMegabytes(t *testing.T, m *clustertest.Member, n int) {
 	}
 }
 
+// waitCaughtUp waits until a launched member is ready. It must first write the megabytes that it has missed, so its
+// deadline grows with them.
+func waitCaughtUp(t *testing.T, m *clustertest.Member, megabytes int) {
+	t.Helper()
+	const perMegabyte = 250 * time.Millisecond
+	limit := clustertest.Timeout + time.Duration(megabytes)*perMegabyte
+	if !m.Log().Wait(harness.Context(t, limit), harness.ReadyMessage) {
+		t.Fatalf("%s has ended, or has not caught up within %v", m, limit)
+	}
+	m.WaitReady(t)
+}
+
 // returnsWithoutASnapshot has the last member miss some writes, with default settings but for args.
 func returnsWithoutASnapshot(t *testing.T, kind harness.Kind, megabytes int, args ...string) {
 	kinds := []harness.Kind{harness.Troupe, harness.Troupe, kind}
@@ -50,7 +62,8 @@ func returnsWithoutASnapshot(t *testing.T, kind harness.Kind, megabytes int, arg
 	}
 	c.Converge(t)
 
-	away.Start(t)
+	away.Launch(t)
+	waitCaughtUp(t, away, megabytes)
 	c.Converge(t)
 	read := others[0].Metric(t, catchUpMetric) + others[1].Metric(t, catchUpMetric)
 	if n := away.SnapshotsReceived(t); n != 0 || read == 0 {
@@ -167,7 +180,7 @@ func joinsWithOneSnapshot(t *testing.T, kind harness.Kind, database, during int,
 	writeMegabytes(t, leader, during)
 	close(fast)
 
-	learner.WaitReady(t)
+	waitCaughtUp(t, learner, database+during)
 	c.Promote(t, learner) // a learner answers no HashKV
 	c.Converge(t)
 	if n, read := learner.SnapshotsReceived(t), leader.Metric(t, catchUpMetric); n != 1 || read == 0 {
