@@ -5,6 +5,7 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -56,6 +57,12 @@ type careWorld struct {
 	compactions int
 	caretaker   *Caretaker
 	file        memoryFile
+	sleeps      []careSleep
+}
+
+type careSleep struct {
+	ended  time.Time
+	length time.Duration
 }
 
 type careMoment struct {
@@ -144,8 +151,21 @@ func (w *careWorld) run() {
 
 // sleep is a machine that stood still.
 func (w *careWorld) sleep() {
-	w.clock.Advance(time.Duration(w.random.Int64N(int64(5 * w.interval))))
+	length := time.Duration(w.random.Int64N(int64(5 * w.interval)))
+	w.clock.Advance(length)
 	w.calmSince = w.clock.Now()
+	w.sleeps = append(w.sleeps, careSleep{w.clock.Now(), length})
+}
+
+// awakeAgo returns the moment since which the machine has been awake for so long. A retention counts no other time.
+func (w *careWorld) awakeAgo(awake time.Duration) time.Time {
+	moment := w.clock.Now().Add(-awake)
+	for _, s := range slices.Backward(w.sleeps) {
+		if s.ended.After(moment) {
+			moment = moment.Add(-s.length)
+		}
+	}
+	return moment
 }
 
 // settle answers a proposal.
@@ -210,14 +230,12 @@ func (w *careWorld) inspect() {
 		every = min(w.keep.Period, periodicCompactionIntervalMax)
 	}
 	patience := every + 3*w.interval
-	if now.Sub(w.calmSince) <= patience || now.Sub(w.began) <= w.keep.Period+patience {
+	oldest := w.awakeAgo(w.keep.Period + patience)
+	if now.Sub(w.calmSince) <= patience || !oldest.After(w.began) {
 		return
 	}
-	due := w.currentAt(now.Add(-patience))
-	if due -= proto.Revision(w.keep.Revisions); w.keep.Period > 0 {
-		due = w.currentAt(now.Add(-w.keep.Period - patience))
-	}
-	if w.state.Compacted < due {
+	due := w.currentAt(oldest) - proto.Revision(w.keep.Revisions)
+	if due > 0 && w.state.Compacted < due { // revisions begin at 1
 		w.failf("compacted is %d, at least %d is due", w.state.Compacted, due)
 	}
 }
