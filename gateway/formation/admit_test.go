@@ -68,6 +68,8 @@ func TestAdmission_Next(t *testing.T) {
 		{"vvvvv", 6, "must therefore stay a majority"},
 		{"vvvvv", 2, "remove 2"},
 		{"v-vvv", 3, "must therefore stay a majority"},
+		{"v-vvl", 3, "must therefore stay a majority"},
+		{"vlvvl", 3, "must therefore stay a majority"},
 		{"vvvl", 5, "m4 joins first"},
 		{"vvvl", 2, "remove 2"},
 		{"vvvr", 2, "remove 2"},

@@ -18,6 +18,8 @@ var (
 		"docs/clustering.md", "the member that stays may never learn of the removal")
 	disksLost = newExcuse("quorum lost for good",
 		"docs/clustering.md", "changes no membership without a quorum")
+	listTooShort = newExcuse("founder waits for a longer list",
+		"docs/clustering.md", "if two of the three lose their data while a fifth member joins")
 	restoreUnknown = newExcuse("superseded history serves unknowingly",
 		"docs/clustering.md", "its member can learn only from the backup that it must not serve")
 )

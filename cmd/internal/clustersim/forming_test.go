@@ -208,6 +208,7 @@ func (w *world) healForming(founders int) {
 	settled := func() bool { return w.allServe(w.members) || w.lostForGood() }
 	if !w.eventually(time.Minute, settled) {
 		if m := w.founderHeldBack(founders); m != nil {
+			w.excuse(listTooShort)
 			w.giveLongerList([]*member{m})
 			w.eventually(time.Minute, settled)
 		}
@@ -242,13 +243,14 @@ func (w *world) giveLongerList(members []*member) {
 	}
 }
 
-// founderHeldBack returns a founder that rightly asks for a longer list, or nil. It has lost its disk while another
-// founder and a newcomer were learners, so the newcomers could become a quorum if its predecessor were removed.
+// founderHeldBack returns a founder that rightly asks for a longer list, or nil. It has lost its disk while a newcomer
+// was a learner and another founder had no vote. So the newcomers could become a quorum if its predecessor were
+// removed.
 func (w *world) founderHeldBack(founders int) *member {
 	learns := func(m *member) bool {
 		return m.process != nil && m.process.troupe != nil && m.process.troupe.Raft.Status().Learner
 	}
-	if !slices.ContainsFunc(w.members[:founders], learns) || !slices.ContainsFunc(w.members[founders:], learns) {
+	if !slices.ContainsFunc(w.members[founders:], learns) || !slices.ContainsFunc(w.members[:founders], w.lacksVote) {
 		return nil
 	}
 	for _, m := range w.members[:founders] {
@@ -257,6 +259,14 @@ func (w *world) founderHeldBack(founders int) *member {
 		}
 	}
 	return nil
+}
+
+// lacksVote reports whether a machine is a learner of the newest cluster, or no member of it.
+func (w *world) lacksVote(m *member) bool {
+	members := w.forming.clusters[len(w.forming.clusters)-1].members
+	return members != nil && !slices.ContainsFunc(members.Members, func(other proto.Member) bool {
+		return !other.IsLearner && slices.Equal(other.PeerURLs, m.PeerURLs)
+	})
 }
 
 func (w *world) awaitRestoreCommand() {
@@ -307,9 +317,9 @@ var formingCoverage = []string{
 	"founder resumes with its ID", "founders wiped behind a partition", "leader killed during a join", "impostor refused",
 	"growth held back", "longer list given", "quorum lost for good", "restore command printed", "all members vote",
 	"write acknowledged", "crash between disk operations", "answer lost", "answer late",
-	"first member wiped behind a partition",
+	"first member wiped behind a partition", listTooShort.event,
 }
 
-var formingSuite = suite{simulate: simulateForming, seeds: 36, coverage: formingCoverage, rare: []uint64{122}}
+var formingSuite = suite{simulate: simulateForming, seeds: 36, coverage: formingCoverage, rare: []uint64{122, 1316507804}}
 
 func TestForming(t *testing.T) { formingSuite.run(t) }
