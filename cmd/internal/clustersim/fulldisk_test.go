@@ -12,8 +12,8 @@ import (
 const spaceRetryMax = 5 * time.Second
 
 var fullDiskSuite = suite{simulate: simulateFullDisk, seeds: 18, coverage: []string{
-	"start on a full disk", "write refused for space", "writes resumed",
-}}
+	"start on a full disk", "write refused for space", "writes resumed", spareLost.event,
+}, rare: []uint64{296547073}}
 
 func TestFullDisk(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(100)) // the model keeps all the large values
@@ -31,6 +31,7 @@ func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
 	m.disk.SetSegmentBytes(1 << 20)
 	w.crashes.fills, w.crashes.valueBytes, m.watchers = true, 100<<10, nil
 	return w.play(func() {
+		lostSpare := false
 		for range 6 {
 			m.disk.SetSpace(-1)
 			if w.oneIn(2) && !w.excused(startNeedsSpace, !m.lastSegmentIsPreallocated()) {
@@ -38,7 +39,11 @@ func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
 				m.disk.SetSpace(w.random.Int64N(100))
 			}
 			p := w.startAlone(crashPlan{n: w.random.IntN(1000), after: w.oneIn(2)})
+			if lostSpare {
+				w.clock.AfterFunc(30*time.Second, p.freeSpaceIfStartWaits)
+			}
 			p.work(5)
+			lostSpare = lostSpare && !p.serving
 			p.freeSpace()
 			for range 8 {
 				m.disk.SetSpace([]int64{w.random.Int64N(100), w.random.Int64N(3 << 20), -1}[w.random.IntN(3)])
@@ -47,7 +52,9 @@ func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
 			if !p.dead && p.troupe.Raft.Status().LogFull {
 				p.freeSpace()
 			}
+			hadSpare := m.hasSpare()
 			p.crash(!w.oneIn(3))
+			lostSpare = lostSpare || hadSpare && !m.hasSpare()
 		}
 	})
 }
@@ -57,6 +64,21 @@ func (m *member) lastSegmentIsPreallocated() bool {
 	names, _ := m.disk.List(walDir) // none before the first start
 	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".wal") })
 	return len(names) > 0 && int64(len(must(m.disk.ReadFile(walDir+"/"+slices.Max(names))))) >= m.disk.SegmentBytes()
+}
+
+// hasSpare reports whether the WAL's next segment is preallocated. It is not synced, so a power loss can take it.
+func (m *member) hasSpare() bool {
+	return slices.ContainsFunc([]string{"0.tmp", "1.tmp"}, func(name string) bool {
+		content, _ := m.disk.ReadFile(walDir + "/" + name) // it may be missing
+		return int64(len(content)) == m.disk.SegmentBytes()
+	})
+}
+
+// freeSpaceIfStartWaits helps a member whose reserve lay in the lost segment. It must then serve without a restart.
+func (p *process) freeSpaceIfStartWaits() {
+	if p.w.excused(spareLost, !p.dead && !p.serving && p.troupe != nil && p.troupe.Raft.Status().LogFull) {
+		p.disk.SetSpace(-1)
+	}
 }
 
 // freeSpace requires that the member soon takes writes again, by itself.
