@@ -51,7 +51,7 @@ var (
 	startNeedsSpace = newExcuse("disk not filled before a start without a whole segment",
 		"docs/recovery.md", "after a crash between two WAL segments")
 	spareLost = newExcuse("start waits for space after a power loss has taken the next segment",
-		"docs/recovery.md", "may serve nothing until you free 64 MB")
+		"docs/recovery.md", "it serves nothing until you free 64 MB")
 	successorHangs = newExcuse("bad disk elected again after its successor's has hung",
 		"docs/clients.md", "If that member's disk stalls meanwhile, the old leader may win again")
 )

@@ -1,6 +1,7 @@
 package clustersim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -206,12 +207,15 @@ func (w *world) healForming(founders int) {
 		w.start(m)
 	}
 	settled := func() bool { return w.allServe(w.members) || w.lostForGood() }
-	if !w.eventually(time.Minute, settled) {
-		if m := w.founderHeldBack(founders); m != nil {
-			w.excuse(listTooShort)
-			w.giveLongerList([]*member{m})
-			w.eventually(time.Minute, settled)
-		}
+	// The operator reads the whole log, because the leader's last answer may be that it is busy with another request.
+	var heldBack *member
+	settledAlone := w.eventually(time.Minute, func() bool {
+		heldBack = cmp.Or(w.founderHeldBack(founders), heldBack)
+		return settled()
+	})
+	if !settledAlone && w.excused(listTooShort, heldBack != nil) {
+		w.giveLongerList([]*member{heldBack})
+		w.eventually(time.Minute, settled)
 	}
 	if !settled() {
 		w.fail(liveness, "the members do not all serve%s", w.describeForming())
@@ -254,7 +258,8 @@ func (w *world) founderHeldBack(founders int) *member {
 		return nil
 	}
 	for _, m := range w.members[:founders] {
-		if p := m.process; p != nil && p.searching != nil && strings.Contains(p.searching.Waiting(), "stay a majority") {
+		p := m.process
+		if p != nil && p.searching != nil && !w.lacksVote(m) && strings.Contains(p.searching.Waiting(), "stay a majority") {
 			return m
 		}
 	}

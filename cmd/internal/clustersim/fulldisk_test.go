@@ -40,7 +40,7 @@ func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
 			}
 			p := w.startAlone(crashPlan{n: w.random.IntN(1000), after: w.oneIn(2)})
 			if lostSpare {
-				w.clock.AfterFunc(30*time.Second, p.freeSpaceIfStartWaits)
+				w.clock.AfterFunc(20*time.Second, p.freeSpaceIfStartWaits)
 			}
 			p.work(5)
 			lostSpare = lostSpare && !p.serving
@@ -54,7 +54,7 @@ func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
 			}
 			hadSpare := m.hasSpare()
 			p.crash(!w.oneIn(3))
-			lostSpare = lostSpare || hadSpare && !m.hasSpare()
+			lostSpare = (lostSpare || hadSpare) && !m.hasSpare()
 		}
 	})
 }
@@ -76,9 +76,17 @@ func (m *member) hasSpare() bool {
 
 // freeSpaceIfStartWaits helps a member whose reserve lay in the lost segment. It must then serve without a restart.
 func (p *process) freeSpaceIfStartWaits() {
-	if p.w.excused(spareLost, !p.dead && !p.serving && p.troupe != nil && p.troupe.Raft.Status().LogFull) {
-		p.disk.SetSpace(-1)
+	w := p.w
+	waits := func() bool { return !p.dead && !p.serving }
+	if !w.excused(spareLost, waits() && p.troupe != nil && p.troupe.Raft.Status().LogFull) {
+		return
 	}
+	p.disk.SetSpace(-1)
+	w.clock.AfterFunc(spaceRetryMax+w.requestTimeout()+time.Second, func() {
+		if waits() {
+			w.fail(liveness, "there is space, and the member does not serve%s", w.describe())
+		}
+	})
 }
 
 // freeSpace requires that the member soon takes writes again, by itself.
