@@ -325,6 +325,8 @@ var formingCoverage = []string{
 	"first member wiped behind a partition", listTooShort.event,
 }
 
-var formingSuite = suite{simulate: simulateForming, seeds: 36, coverage: formingCoverage, rare: []uint64{122, 1316507804}}
+var formingSuite = suite{
+	simulate: simulateForming, seeds: 36, coverage: formingCoverage, rare: []uint64{122, 1316507804},
+}
 
 func TestForming(t *testing.T) { formingSuite.run(t) }
