@@ -11,7 +11,7 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "54711bf5"
+const lastReleaseCommit = "daf98163"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 

@@ -107,6 +107,7 @@ func TestTroupectlJSON_KeepsFieldNamesAndTypes(t *testing.T) {
 	m := c.Members[0]
 	o := &jsonOutput{t: t, endpoint: m.URL}
 	o.keys(m)
+	o.changes()
 	o.leases()
 	o.access()
 	o.members(c)
@@ -145,6 +146,17 @@ func (o *jsonOutput) keys(m *clustertest.Member) {
 	o.run(0, "del", "a/b", "--prev-kv")
 	o.run(0, "watch", "a/b", "--prev-kv", "--rev=4")
 	o.run(0, "watch", "a/b", "--rev=5")
+}
+
+// changes looks at what keys has written. Times are left out, since a change may not have one yet.
+func (o *jsonOutput) changes() {
+	o.run(0, "find", "old")
+	o.run(0, "history", "a/", "--prefix", "--rev=4", "--show-revert")
+	o.run(0, "history --summary", "a/", "--prefix", "--rev=4")
+	o.run(0, "revert", "a/", "--prefix", "--to-revision=4", "--yes")
+	file := filepath.Join(o.t.TempDir(), "keys.yaml")
+	must(o.t, os.WriteFile(file, []byte("prefix: file/\nkeys:\n  a: b\n"), 0o600))
+	o.run(0, "import", file, "--yes")
 }
 
 func (o *jsonOutput) leases() {
