@@ -168,7 +168,7 @@ func weight(s Scenario) int64 {
 func (c campaign) try(number int, s Scenario) verdict {
 	dir := filepath.Join(c.dir, fmt.Sprint(number))
 	var pairs []Pair
-	for len(pairs) == 0 || len(pairs) <= *repeats && len(Repeated(pairs)) > 0 {
+	for needsRepeat(pairs, *repeats) {
 		pair, err := runPair(c.Context(), s, dir, len(pairs))
 		if errors.Is(err, cgroup.ErrUnavailable) {
 			c.Logf("%d NOT RUN %s: %v", number, &s, err)

@@ -136,7 +136,8 @@ func Repeated(pairs []Pair) []Row {
 	return rows
 }
 
-// Describe returns a line for each row with troupe's and etcd's value in each pair, and troupe's errors in the first.
+// Describe returns a line for each row with troupe's and etcd's value in each pair, and troupe's errors in the first
+// pair that has any.
 func Describe(pairs []Pair, rows []Row) string {
 	var b strings.Builder
 	for _, row := range rows {
@@ -145,7 +146,8 @@ func Describe(pairs []Pair, rows []Row) string {
 			fmt.Fprintf(&b, "  %s / %s", p.Troupe.text(row), p.Etcd.text(row))
 		}
 		var reasons []string
-		for reason, count := range pairs[0].Troupe.Reasons[row] {
+		first := max(0, slices.IndexFunc(pairs, func(p Pair) bool { return len(p.Troupe.Reasons[row]) > 0 }))
+		for reason, count := range pairs[first].Troupe.Reasons[row] {
 			reasons = append(reasons, fmt.Sprintf("\n      %d: %s", count, reason))
 		}
 		slices.Sort(reasons)

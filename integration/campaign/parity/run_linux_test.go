@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/campaign/parity/internal/wan"
@@ -231,6 +232,9 @@ func (r *run) inspect(ctx context.Context, firstTerm uint64) {
 		}
 		for _, alarm := range list.Alarms {
 			r.count(Alarms, errors.New(alarm.Alarm.String()))
+			if alarm.Alarm == pb.AlarmType_CORRUPT { // no scenario damages a file
+				r.count(Violations, errors.New("a member has raised the alarm CORRUPT"))
+			}
 		}
 		return nil
 	}, r.running()...))

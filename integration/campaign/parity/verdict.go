@@ -33,11 +33,25 @@ func (p Pair) dropIncomparable(s *Scenario, isFixed bool, excused *excuse.Tally)
 	}
 }
 
+// brokeGuarantee reports whether troupe has broken a guarantee. Neither chance, nor a busy machine, nor etcd's result
+// excuses that.
+func (p Pair) brokeGuarantee() bool { return p.Troupe.Values[Violations] > 0 }
+
+// needsRepeat reports whether the runs of a scenario so far leave its verdict open.
+func needsRepeat(pairs []Pair, repeats int) bool {
+	if len(pairs) == 0 {
+		return true
+	}
+	return len(pairs) <= repeats && len(Repeated(pairs)) > 0 && !slices.ContainsFunc(pairs, Pair.brokeGuarantee)
+}
+
 // judge returns the verdict on the runs of one scenario, and the rows that differed.
 func judge(pairs []Pair, excused *excuse.Tally) (verdict, []Row) {
 	rows := pairs[0].worse(excused)
 	last := pairs[len(pairs)-1]
 	switch repeated := Repeated(pairs); {
+	case slices.ContainsFunc(pairs, Pair.brokeGuarantee):
+		return verdictWorse, []Row{Violations}
 	case len(repeated) > 0:
 		return verdictWorse, repeated
 	case excused.If(busyMachine, last.Troupe.Starved || last.Etcd.Starved || last.Troupe.Unfinished):
