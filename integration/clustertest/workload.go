@@ -58,7 +58,7 @@ type client struct {
 	cancel context.CancelFunc
 	// endReady ends the time in which the member counts as ready.
 	endReady func()
-	// endForeign is set while the member runs another program.
+	// endForeign is set while the member runs etcd, or a release before the last.
 	endForeign    func()
 	reads, writes int   // acknowledged
 	through       int64 // the watch has passed this revision
@@ -145,7 +145,7 @@ func (w *Workload) leaves(m *Member) {
 
 func (w *Workload) noteProgram(m *Member) {
 	c := w.clients[m]
-	foreign := m.Kind != harness.Troupe
+	foreign := m.Kind != harness.Troupe && m.Kind != harness.LastRelease
 	switch {
 	case foreign && c.endForeign == nil:
 		c.endForeign = w.History.Assume(history.Foreign, m.Name)

@@ -36,7 +36,7 @@ var (
 var (
 	etcdLease = excuses.Add("a lease ends early beside etcd",
 		"docs/compatibility.md", "trusts a leader that may be deposed")
-	mixedWrite = excuses.Add("a write fails or is applied late in a mixed cluster",
+	mixedWrite = excuses.Add("a write fails or is applied late beside etcd or 0.5.0",
 		"docs/clients.md", "the member or the old leader runs etcd")
 	etcdOnSlowDisk = excuses.Add("syncs are shortened beside etcd, and no service is demanded",
 		methodPage, "etcd neither starts nor keeps up on a very slow disk")

@@ -57,8 +57,11 @@ func (p plan) String() string {
 
 func (p plan) faults() episode { return slices.Concat(p.episodes...) }
 
-func (p plan) uniform() bool {
-	return !slices.ContainsFunc(p.programs, func(k harness.Kind) bool { return k != harness.Troupe })
+// losesWrites reports whether a member runs a program that does not repeat the writes which a leader takes with it.
+func (p plan) losesWrites() bool {
+	return slices.ContainsFunc(p.programs, func(k harness.Kind) bool {
+		return k == harness.Etcd || k == harness.Etcd35 || k == harness.Release05
+	})
 }
 
 // features lists what the plan adds to a run's coverage.

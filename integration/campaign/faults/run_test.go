@@ -81,7 +81,7 @@ func (r *run) playAll() {
 			r.t.Errorf("no call of %s was answered", method)
 		}
 	}
-	if !r.uniform() {
+	if r.losesWrites() {
 		excused.Add(mixedWrite, r.writes.failed())
 	} else if r.writes.failed() > 0 { // the history lacks the calls for roles
 		r.t.Errorf("the leader's failure has failed writes: %v", &r.writes.tally)

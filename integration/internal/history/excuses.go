@@ -21,7 +21,7 @@ var (
 )
 
 // A limit of the other programs in a mixed cluster.
-var foreignHeader = excuses.Add("a watch's header from etcd or an earlier release does not match its events",
+var foreignHeader = excuses.Add("a watch's header from etcd or an old release does not match its events",
 	"docs/compatibility.md", "sends the current revision, so such a client skips events")
 
 // Limits of the method.

@@ -70,7 +70,7 @@ const (
 	// Leaderless means that the member is cut off and knows no leader, and stays so until it has noticed the callers
 	// that left meanwhile.
 	Leaderless Condition = "is cut off and knows no leader"
-	// Foreign means that the member runs etcd or an earlier release, whose headers can be ahead of a watch's events.
+	// Foreign means that the member runs etcd or a release before 0.9.0, whose headers can be ahead of a watch's events.
 	Foreign Condition = "runs another program"
 	// Calm means that all members run and reach each other, and that none pauses for two election timeouts or needs a
 	// snapshot. It names no member. No earlier fault may have lasted longer than Options.Patience, or a member may have
