@@ -12,6 +12,24 @@ import (
 	"troupe/integration/harness"
 )
 
+// writeAtOnce puts with that many clients at a time.
+func writeAtOnce(t *testing.T, kv pb.KVClient, clients int) {
+	t.Helper()
+	ctx := harness.Context(t, 2*limit)
+	failed := make(chan error, clients)
+	for i := range clients {
+		go func() {
+			_, err := kv.Put(ctx, &pb.PutRequest{Key: fmt.Append(nil, i), Value: []byte("v")})
+			failed <- err
+		}()
+	}
+	for range clients {
+		if err := <-failed; err != nil {
+			t.Fatalf("put: %v", err)
+		}
+	}
+}
+
 // TestMetrics_SlowAppliesAreRequests: each entry and each read that takes longer than --warning-apply-duration counts
 // once, refused or not, however many of them are applied together.
 func TestMetrics_SlowAppliesAreRequests(t *testing.T) {
