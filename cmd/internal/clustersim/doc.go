@@ -109,8 +109,9 @@
 // runs each process is of an older version at random: it announces nothing, marks nothing, and drops marked proposals.
 //
 // In TestSilences whoever leads is paused or cut off eight times, for 1.05 to 1.9 election timeouts, with every other
-// seed after two failures of any kind. No write fails under the pauses. Up to 1.75 timeouts they cause two elections at
-// most, and a lease that nobody renews ends. The first failover stays quick, and so does that of a dead process.
+// seed after two failures of any kind. No write fails under the pauses, and a lease that nobody renews ends. Up to
+// 1.75 timeouts they cause two elections at most. The first failover stays quick, and so does that of a dead process.
+// Cuts can keep the lease, so TestShortCuts bounds the share of runs in which those of up to 1.2 timeouts do.
 //
 // In TestStaleLeaders every acknowledged write is read back on all members. Meanwhile leaders are replaced before they
 // notice it, while a follower still asks them, or just after a commit of which their successor has not heard.
@@ -161,6 +162,7 @@
 //   - No cluster is founded while a listed member has data, or the backup URL an archive.
 //   - A member ID runs on one disk, a member that has its data is not removed, and a learner serves no client.
 //   - After healing, all machines vote and have every acknowledged write, unless a quorum of disks was lost.
+//   - If each disk was lost at a moment when the cluster could spare it, the cluster keeps its quorum.
 //
 // These runs have no model of the log, and restore no archive.
 //

@@ -38,8 +38,10 @@ var (
 		"docs/clients.md", "it was lost with a connection, and the same leader stays in office")
 	noMajority = newExcuse("request or lease fails without a working majority",
 		"docs/clients.md", "A member that has lost its quorum refuses calls")
-	longSilences = newExcuse("long silences or cuts cause elections, and keep a dead lease",
-		"docs/concepts.md", "But it may not end while every pause lasts")
+	longSilences = newExcuse("cuts, or pauses of almost two election timeouts, keep causing elections",
+		"docs/clients.md", "Longer pauses, and cuts of the leader's links, can still cause an election each time")
+	recurringCuts = newExcuse("recurring cuts keep a dead lease",
+		"docs/concepts.md", "while each leader is soon cut off from the others, even briefly")
 )
 
 // Disks. The first three withhold a fault.
@@ -52,8 +54,8 @@ var (
 		"docs/recovery.md", "after a crash between two WAL segments")
 	spareLost = newExcuse("start waits for space after a power loss has taken the next segment",
 		"docs/recovery.md", "it serves nothing until you free 64 MB")
-	successorHangs = newExcuse("bad disk elected again after its successor's has hung",
-		"docs/clients.md", "If that member's disk stalls meanwhile, the old leader may win again")
+	successorHangs = newExcuse("bad disk elected again while its successor syncs its vote",
+		"docs/clients.md", "needs more than an election timeout to sync its vote, the old leader may win again")
 )
 
 // Locks.

@@ -16,6 +16,8 @@ import (
 	"troupe/storeactor"
 )
 
+const quorumKept invariant = "a cluster keeps its quorum if it could spare each disk that was lost"
+
 // formingRun is the state of a run with --initial-cluster-state=auto.
 type formingRun struct {
 	// listed is how many machines each one has in its --initial-cluster at its next start.
@@ -222,7 +224,10 @@ func (w *world) healForming(founders int) {
 		return
 	}
 	if w.lostForGood() {
-		w.excuse(disksLost)
+		if !w.excused(disksLost, r.reckless) {
+			w.fail(quorumKept, "the quorum is lost for good%s", w.describeForming())
+			return
+		}
 		for _, m := range w.members {
 			w.wipe(m)
 		}

@@ -46,6 +46,9 @@ var mistakes = []mistake{
 	{"never patient", "patience.go", "p.count >= shortSilencesMax", "false", silencesEnd},
 	{"always patient", "patience.go", "c.patience.patient()", "true", failoverIsFast},
 	{"raft's timer runs on", "patience.go", "f.silence >= f.extra", "true", silencesEnd},
+	{"patience ends when a leader steps down", "core.go", "before c.leader, c.role = leader, s.RaftState",
+		"if c.leads() && leader == 0 && proto.Term(c.node.BasicStatus().GetTerm()) == c.term { c.patience = patience{} }",
+		cutsSeldomKeep},
 	{"only voter follows an unknown leader", "unknownleader.go", "!c.soleVoter()", "true", historiesApart},
 }
 
@@ -69,6 +72,12 @@ func (m mistake) test() string {
 	}
 	if m.checker == silencesEnd || m.checker == failoverIsFast {
 		return "TestSilences"
+	}
+	if m.checker == cutsSeldomKeep {
+		return "TestShortCuts"
+	}
+	if m.checker == quorumKept {
+		return "TestForming"
 	}
 	if m.checker == linearizable {
 		return "TestStaleLeaders"

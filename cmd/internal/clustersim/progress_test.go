@@ -191,11 +191,18 @@ func (w *world) checkHandOver(from, to *member) {
 	}
 }
 
-// successorHung reports whether a leader is elected again because its successor's disk hung before it had won. The
-// election is then open to all, and checkSettled still demands that the leader hands over again.
+// successorHung reports whether a leader is elected again because its successor's disk hung before it had won, or is so
+// slow that its vote can take an election timeout. The election is then open to all, and checkSettled still demands
+// that the leader hands over again.
 func (w *world) successorHung(from, to *member) bool {
-	successor := w.disks.successor
-	return from == to && successor != nil && successor.fault == hung && successor.brokenAt != 0
+	r := w.disks
+	if from != to || r.successor == nil {
+		return false
+	}
+	if r.successor.fault == slow {
+		return time.Duration(r.syncs)*r.worst >= w.cfg.Election
+	}
+	return r.successor.fault == hung && r.successor.brokenAt != 0
 }
 
 // noteSuccessor takes each message that is sent.

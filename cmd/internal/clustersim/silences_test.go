@@ -26,8 +26,12 @@ var silenceSuite = suite{simulate: simulateSilences, seeds: 45, coverage: []stri
 
 func TestSilences(t *testing.T) { silenceSuite.run(t) }
 
-// simulateSilences lets whoever leads fall silent again and again. With every other seed, other faults come first.
 func simulateSilences(t *testing.T, seed uint64, bug mutation) *world {
+	return simulateSilencesOf(t, seed, bug, silencePercents[seed%uint64(len(silencePercents))], seed%7 == 0)
+}
+
+// simulateSilencesOf lets whoever leads fall silent again and again. With every other seed, other faults come first.
+func simulateSilencesOf(t *testing.T, seed uint64, bug mutation, percent time.Duration, cut bool) *world {
 	w := newWorld(t, seed, 0x51, bug)
 	w.failovers = &failoverRun{oldTerms: map[proto.Term]bool{}}
 	w.cfg.Election, w.segmentBytes = 10*w.cfg.Heartbeat, 64<<10
@@ -48,7 +52,7 @@ func simulateSilences(t *testing.T, seed uint64, bug mutation) *world {
 		} else {
 			w.timeFirstFailover()
 		}
-		w.silenceLeaders(silencePercents[seed%uint64(len(silencePercents))], seed%7 == 0)
+		w.silenceLeaders(percent, cut)
 		w.heal()
 		w.requireOfAll("all requests are answered", func(p *process) bool { return len(p.calls) == 0 })
 		w.checkHistory()
@@ -97,7 +101,8 @@ func (w *world) requireSuccessor(within time.Duration, event string) {
 }
 
 // silenceLeaders pauses the leaders under writes, or cuts them off without writes: a short cut loses some of those.
-// A leader that is cut off may also step down by itself, so cuts get no bound on elections.
+// A leader that is cut off may also step down by itself, so a single run with cuts gets no bound on elections, and may
+// keep the dead lease. TestShortCuts bounds the share of such runs.
 func (w *world) silenceLeaders(percent time.Duration, cut bool) {
 	w.failovers.calm, w.faulty = true, true
 	dead := w.grantPatiently()
@@ -118,13 +123,15 @@ func (w *world) silenceLeaders(percent time.Duration, cut bool) {
 		w.count["dead lease ended"]++
 	}
 	elections := len(w.leaders) - before
-	endless := elections > 2 || dead.ended == 0
+	if dead.ended == 0 && !w.excused(recurringCuts, cut) {
+		w.fail(silencesEnd, "pauses of %d%% have kept a dead lease", percent)
+	}
 	if cut || percent > 175 {
-		w.excused(longSilences, endless)
+		w.excused(longSilences, elections > 2)
 		return
 	}
-	if endless {
-		w.fail(silencesEnd, "silences of %d%% caused %d elections; the lease ended at %v", percent, elections, dead.ended)
+	if elections > 2 {
+		w.fail(silencesEnd, "pauses of %d%% have caused %d elections", percent, elections)
 	}
 	w.leader().exit(false, w.cfg.Election)
 	w.requireSuccessor(w.cfg.Election/2, "patient members replace a dead leader")
