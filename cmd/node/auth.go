@@ -10,6 +10,7 @@ import (
 	"troupe/authactor"
 	"troupe/authactor/audit"
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/internal/realpath"
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
 )
@@ -28,7 +29,7 @@ func (t *Troupe) prepareAuth() (err error) {
 	if t.cfg.AuditLog == "" {
 		return nil
 	}
-	if dir := filepath.Dir(t.cfg.AuditLog); dir == filepath.Clean(config.DataDir(&t.cfg)) {
+	if dir := config.DataDir(&t.cfg); realpath.Of(dir) == realpath.Of(filepath.Dir(t.cfg.AuditLog)) {
 		if err := config.EnsureDir(dir); err != nil {
 			return err
 		}

@@ -38,6 +38,32 @@ func TestAssemble_BadAuthFlagsLeaveNoDataDirectory(t *testing.T) {
 	}
 }
 
+func TestAssemble_CreatesTheDataDirectoryOfAnAuditLogHoweverItIsSpelled(t *testing.T) {
+	root := t.TempDir()
+	t.Chdir(root)
+	if err := os.Symlink(root, "link"); err != nil {
+		t.Fatal(err)
+	}
+	for dataDir, logDir := range map[string]string{
+		"a": root + "/a", root + "/b": "b", "link/c": "c", "d/": root + "/link/./d",
+	} {
+		cfg := testConfig(t)
+		cfg.DataDir = dataDir
+		cfg.AuditLog = logDir + "/audit.log"
+		member, err := Assemble(cfg, Seams{})
+		if err != nil {
+			t.Errorf("%s in %s: %v", cfg.AuditLog, dataDir, err)
+			continue
+		}
+		if err := member.Stop(t.Context()); err != nil {
+			t.Error(err)
+		}
+		if _, err := os.Stat(filepath.Join(dataDir, "audit.log")); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
 // startWithAuth starts a member, enables auth after the given entries, and returns the tokens of root and alice.
 func startWithAuth(t *testing.T, entries ...*pb.InternalRaftRequest) (member *Troupe, tokens map[string]string) {
 	check := func(err error) {

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"troupe/cmd/internal/realpath"
 )
 
 func TestWarnsOfDataThatAPurgeWouldDelete(t *testing.T) {
-	root := realPath(t.TempDir())
+	root := realpath.Of(t.TempDir())
 	warns := func(flag, dir string) bool {
 		o, err := parse([]string{flag, root + dir}, nil)
 		if err != nil {

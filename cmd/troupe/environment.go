@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"troupe/cmd/internal/realpath"
+
 	"troupe/cmd/internal/fatal"
 )
 
@@ -96,7 +98,7 @@ func checkWritable(path, dataDir string) error {
 	switch {
 	case err == nil && info.IsDir():
 		return fmt.Errorf("%s is a directory", path)
-	case errors.Is(err, os.ErrNotExist) && filepath.Dir(path) == filepath.Clean(dataDir):
+	case errors.Is(err, os.ErrNotExist) && realpath.Of(filepath.Dir(path)) == realpath.Of(dataDir):
 		return nil
 	case errors.Is(err, os.ErrNotExist):
 		path = filepath.Dir(path)
