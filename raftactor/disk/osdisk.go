@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,7 +36,7 @@ func openFile(path string, flags int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{f}, nil
+	return &osFile{File: f}, nil
 }
 
 func (osDisk) Rename(from, to string) error { return os.Rename(from, to) }
@@ -92,7 +93,38 @@ func (osDisk) SyncDir(dir string, point Point) error {
 }
 
 // osFile is a file of the operating system.
-type osFile struct{ *os.File }
+type osFile struct {
+	*os.File
+	// renamed is the path that the file has got since it was opened, or "".
+	renamed string
+}
+
+// Renamed makes later errors name the file's new path.
+func (o *osFile) Renamed(path string) { o.renamed = path }
+
+func (o *osFile) Name() string { return cmp.Or(o.renamed, o.File.Name()) }
+
+// named corrects the path in an error of package os, which knows only the one that was opened.
+func (o *osFile) named(err error) error {
+	if failure, ok := errors.AsType[*fs.PathError](err); ok {
+		return o.failed(failure.Op, failure.Err)
+	}
+	return err
+}
+
+func (o *osFile) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := o.File.ReadAt(p, offset)
+	return n, o.named(err)
+}
+
+func (o *osFile) WriteAt(p []byte, offset int64) (int, error) {
+	n, err := o.File.WriteAt(p, offset)
+	return n, o.named(err)
+}
+
+func (o *osFile) Truncate(size int64) error { return o.named(o.File.Truncate(size)) }
+
+func (o *osFile) Close() error { return o.named(o.File.Close()) }
 
 // failed names the file in the error of a system call.
 func (o *osFile) failed(call string, err error) error {
@@ -102,7 +134,7 @@ func (o *osFile) failed(call string, err error) error {
 func (o *osFile) Size() (int64, error) {
 	info, err := o.Stat()
 	if err != nil {
-		return 0, err
+		return 0, o.named(err)
 	}
 	return info.Size(), nil
 }

@@ -3,7 +3,7 @@
 package disk
 
 // Sync flushes the file; os.File.Sync knows the strongest call of each system.
-func (o *osFile) Sync(Point) error { return o.File.Sync() }
+func (o *osFile) Sync(Point) error { return o.named(o.File.Sync()) }
 
 // Preallocate only sets the length: there is no portable way to reserve space.
 func (o *osFile) Preallocate(size int64) error {

@@ -173,7 +173,7 @@ func (d *Pinned) Open(path string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{file}, nil
+	return &osFile{File: file}, nil
 }
 
 // Create implements Disk.
@@ -182,7 +182,7 @@ func (d *Pinned) Create(path string) (File, error) {
 	if err != nil {
 		return nil, d.fullIfDeleted(path, err)
 	}
-	return &osFile{file}, nil
+	return &osFile{File: file}, nil
 }
 
 // Rename implements Disk. A segment that was deleted with the rest of the WAL needs no name. Failing would end the

@@ -32,7 +32,7 @@ func (readOnlyDisk) Open(path string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &readOnlyFile{osFile{f}}, nil
+	return &readOnlyFile{osFile{File: f}}, nil
 }
 
 type readOnlyFile struct{ osFile }

@@ -21,7 +21,7 @@ func (d *Pinned) Unlink(path string) (File, error) {
 		_ = file.Close() // nothing was written through it
 		return nil, err
 	}
-	return &osFile{file}, nil
+	return &osFile{File: file}, nil
 }
 
 // isLastReference reports whether a file has no name left and nobody else has it open or mapped. The kernel grants a

@@ -83,7 +83,7 @@ func (l *Log) build() error {
 	if err := l.writeFirst(temporary); err != nil {
 		return err
 	}
-	if err := l.disk.Rename(temporary, path.Join(l.dir, l.tail().name())); err != nil {
+	if err := l.nameTail(temporary); err != nil {
 		return fmt.Errorf("give the first segment its name: %w", err)
 	}
 	if err := l.disk.SyncDir(l.dir, disk.CreateDir); err != nil {

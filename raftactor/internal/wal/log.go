@@ -285,11 +285,24 @@ func (l *Log) cut() error {
 	if err := l.fillSegment(&next, disk.CutNew); err != nil {
 		return l.fail(err)
 	}
-	if err := l.disk.Rename(temporary, path.Join(l.dir, next.name())); err != nil {
+	if err := l.nameTail(temporary); err != nil {
 		return l.fail(fmt.Errorf("give a segment its name: %w", err))
 	}
 	if err := l.disk.SyncDir(l.dir, disk.CutDir); err != nil {
 		return l.fail(err)
+	}
+	return nil
+}
+
+// nameTail renames the last segment. It stays open, so it is told the name that its errors must have.
+func (l *Log) nameTail(temporary string) error {
+	tail := l.tail()
+	name := path.Join(l.dir, tail.name())
+	if err := l.disk.Rename(temporary, name); err != nil {
+		return err
+	}
+	if file, ok := tail.file.(interface{ Renamed(path string) }); ok {
+		file.Renamed(name)
 	}
 	return nil
 }

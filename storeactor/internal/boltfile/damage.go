@@ -50,7 +50,7 @@ func (f *File) noteDamage(err error) error {
 
 // describeDamage adds the finding. One that the error has already is about another file, and stays in force.
 func (f *File) describeDamage(err error) error {
-	err = fmt.Errorf("%s: %w", f.path, err)
+	err = fmt.Errorf("%s: %w", f.path, f.named(err))
 	_, elsewhere := proto.FindingOf(err)
 	if g := f.generation; g.committed != nil && !elsewhere && !errors.Is(err, dbfile.ErrUnreadable) {
 		sound := unlocated{Sound: []uint32{g.committed.sums.digest()}, Index: g.committed.index}

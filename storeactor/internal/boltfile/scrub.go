@@ -135,7 +135,7 @@ func (s *scrub) finding() error {
 		return nil
 	}
 	err := fmt.Errorf("%w: %s: %d of its ranges fail; the first: %s", dbfile.ErrOnlyCached, s.of.path, s.lostRanges,
-		s.lost.Error())
+		s.of.named(s.lost).Error())
 	finding := proto.Finding{Kind: proto.DiskCopyDamaged, File: s.of.path, Reason: err.Error()}
 	if fault, found := errors.AsType[*dbfile.Fault](s.lost); found {
 		finding.Place = fault.Place

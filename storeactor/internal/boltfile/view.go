@@ -51,7 +51,7 @@ func (f *File) beginView() (*view, error) {
 	err := f.txs.OpenView(&v.Gate, func() (err error) {
 		g = f.generation
 		if v.tx, err = g.begin(false); err != nil {
-			return fmt.Errorf("begin a read transaction on %s: %w", f.path, err)
+			return fmt.Errorf("begin a read transaction on %s: %w", f.path, f.named(err))
 		}
 		g.enter()
 		v.file = g.file

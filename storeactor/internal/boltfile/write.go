@@ -28,7 +28,7 @@ func (f *File) Begin() (dbfile.FileWrite, error) {
 	}
 	if err != nil {
 		f.txs.EndWrite()
-		return nil, fmt.Errorf("begin a write transaction on %s: %w", f.path, f.noteDamage(err))
+		return nil, fmt.Errorf("begin a write transaction on %s: %w", f.path, f.named(f.noteDamage(err)))
 	}
 	last := f.lastManifest()
 	w := &writeTx{file: f, tx: tx, manifest: last.at(uint64(tx.ID()))}
@@ -175,7 +175,7 @@ func (w *writeTx) Commit() (dbfile.CommitStats, error) {
 	before := db.Stats().TxStats
 	if err := w.commit(); err != nil {
 		w.Rollback() // bbolt has not done that if it panicked
-		return dbfile.CommitStats{}, fmt.Errorf("commit to %s: %w", w.file.path, describeWriteError(err))
+		return dbfile.CommitStats{}, fmt.Errorf("commit to %s: %w", w.file.path, w.file.named(describeWriteError(err)))
 	}
 	w.file.txs.EndWrite()
 	after := db.Stats().TxStats
@@ -186,7 +186,7 @@ func (w *writeTx) Commit() (dbfile.CommitStats, error) {
 		Write:     after.GetWriteTime() - before.GetWriteTime(),
 	}
 	if err := w.file.measure(); err != nil {
-		return dbfile.CommitStats{}, fmt.Errorf("measure %s: %w", w.file.path, err)
+		return dbfile.CommitStats{}, fmt.Errorf("measure %s: %w", w.file.path, w.file.named(err))
 	}
 	// A commit that had to map the file again did so in steps of bbolt's choice; the bound moves with it.
 	if total := w.file.Sizes().Total; total >= w.file.address {
