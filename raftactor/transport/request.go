@@ -10,6 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/rs/zerolog"
+
 	"troupe/proto/etcdversion"
 )
 
@@ -148,6 +150,10 @@ func (p *peer) logFailure(base string, err error) {
 		p.log.problem("cluster").Str("remote-peer-url", base).Str("remote-peer-cluster-id", string(foreign)).
 			Stringer("local-member-cluster-id", p.t.cfg.Cluster).Err(err).Str("hint", adviceCluster).
 			Msg(ignored + "cluster ID mismatch")
+		// Cardano's Hydra looks for this level and message of etcd. Scripts that delete data look for the field error.
+		p.log.event(zerolog.ErrorLevel, "cluster as etcd", 1).Str("remote-peer-url", base).
+			Str("remote-peer-cluster-id", string(foreign)).Stringer("local-member-cluster-id", p.t.cfg.Cluster).
+			Msg("request sent was ignored due to cluster ID mismatch")
 	case errors.Is(err, errVersion):
 		p.log.problem("version").Str("remote-peer-url", base).Err(err).Msg(ignored + "server version incompatibility")
 	case errors.Is(err, errRemoved):

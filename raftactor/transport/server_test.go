@@ -109,6 +109,20 @@ func TestForeignClusterIsLoggedOnBothSides(t *testing.T) {
 	}
 }
 
+func TestForeignClusterIsLoggedAsHydraExpects(t *testing.T) {
+	t.Parallel()
+	a, foreign := startNode(t, 1), startNode(t, 2, func(c *Config) { c.Cluster = 0xff })
+	foreign.know(a.self)
+	const message = `"request sent was ignored due to cluster ID mismatch"`
+	foreign.waitLog(t, message)
+	for _, line := range foreign.lines.all() {
+		asEtcd := strings.Contains(line, `"level":"error"`) && !strings.Contains(line, `"error":`)
+		if strings.Contains(line, message) && !asEtcd {
+			t.Errorf("want the level error, and no such field: %s", line)
+		}
+	}
+}
+
 func TestServerLimits(t *testing.T) {
 	t.Parallel()
 	a := startNode(t, 1)
