@@ -25,6 +25,9 @@ import (
 //
 // m1's role and term do not matter, because a restart changes them.
 //
+// m1 may also run on a copy of its volume from when it was alone. It is not reported as rolled back, because a repair
+// would follow. Its files are the same as those of a member that was restored on purpose, and a repair would undo that.
+//
 // m1 drops all other messages of unknown senders. m3 may still take m1 for the leader of term 2, and any answer would
 // keep it from electing another, or give it a read index from the wrong history.
 
@@ -42,9 +45,10 @@ func (c *Core) refuseUnknownSender(m *raftpb.Message) bool {
 		return true
 	}
 	c.rolledBack = true
-	c.emit(Expel{fmt.Errorf("%w: it is the only voter, but %w (%v). Either it has started without its volume and has "+
-		"founded the cluster again, or it was restored while the old members still run. Keep every data directory, and "+
-		"do not restart it yet: see \"A second founding\" in docs/recovery.md",
+	c.emit(Expel{fmt.Errorf("%w: it is the only voter, but %w (%v). It has started without its volume and has "+
+		"founded the cluster again, or it runs on a copy from before the cluster grew, or it was restored while the old "+
+		"members still run. Keep every data directory, and do not restart it yet: see \"A second founding\" in "+
+		"docs/recovery.md",
 		rafterr.ErrLogContradicts, rafterr.ErrUnknownLeader, sender)})
 	return true
 }
