@@ -129,8 +129,9 @@ func (s *Snapshots) save(snapshot *raftpb.Snapshot, database io.Reader) (*proto.
 func FinishInstall(d Disk, snapDir, database string, index proto.Index, check func(path string) error) error {
 	err := snapdb.Dir{Disk: d, Name: snapDir}.Promote(index, database, check)
 	if err != nil {
-		return fmt.Errorf("%w: the WAL starts at index %d and %s is older: %w; remove this member from the cluster and "+
-			"add it again with an empty data directory, or restore a backup, as in docs/recovery.md",
+		return fmt.Errorf("%w: the WAL starts at index %d and %s is older: %w; if the other members have a quorum, "+
+			"remove this member and add it again with an empty data directory; otherwise continue from one of them or "+
+			"restore a backup, as in docs/recovery.md",
 			ErrFileBehindLog, index, database, err)
 	}
 	return nil

@@ -155,6 +155,8 @@ func (t *Troupe) expelled(err error) {
 	}
 	if t.otherOwner != nil {
 		err = fmt.Errorf("%w: %w", raftactor.ErrDataRolledBack, t.otherOwner)
+	} else {
+		err = fmt.Errorf("%w. %s", err, config.WithoutQuorum)
 	}
 	t.Member.Report(proto.Finding{Kind: proto.RolledBack, File: config.WalDirOf(&t.cfg), Reason: err.Error(),
 		Evidence: t.Meta.Member.String()}, err)

@@ -55,7 +55,7 @@ func TestAnOlderCopyOfTheDataIsRefused(t *testing.T) {
 		removeAll(t, m.Dir)
 		harness.CopyDir(t, old, m.Dir)
 		m.Launch(t)
-		wantExit(t, m, 1, "older than what this member acknowledged", "member remove")
+		wantExit(t, m, 1, "older than what this member acknowledged", "member remove", "--force-new-cluster")
 		wantHealthy(t, c)
 	}
 	replace(t, c, m)
@@ -86,6 +86,34 @@ func TestAMemberWithoutItsWALIsRefused(t *testing.T) {
 		t.Errorf("the term went from %d to %d", term, got)
 	}
 	replace(t, c, m)
+	wantHealthy(t, c)
+}
+
+// Cardano's Hydra runs clusters of two, and starts a party that has lost its files with "existing".
+func TestOneOfTwoVotersReturnsByTheAdviceOfItsRefusal(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd takes it back")
+	t.Parallel()
+	c := start(t, 2, noStrictCheck)
+	c.AdvanceLog(t, 5)
+	want, survivor, m := c.Converge(t), c.Members[0], c.Members[1]
+	m.Kill(t)
+	for _, dir := range []string{filepath.Join(m.Dir, "member", "wal"), m.Dir} {
+		removeAll(t, dir)
+		m.SetArgs("--initial-cluster-state", "existing")
+		m.Launch(t)
+		wantExit(t, m, 1, "as in a cluster of two", "restart one of them once with --force-new-cluster")
+	}
+	survivor.Terminate(t)
+	c.Members = c.Members[:1]
+	survivor.SetArgs("--force-new-cluster")
+	survivor.Start(t)
+	c.Announce(t, m, true)
+	m.Start(t)
+	c.Promote(t, m)
+	if got := c.Converge(t); got != want {
+		t.Errorf("the data is %+v, want %+v", got, want)
+	}
 	wantHealthy(t, c)
 }
 

@@ -16,6 +16,7 @@ import (
 	"troupe/actors"
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/internal/shellword"
+	"troupe/cmd/node/internal/config"
 	"troupe/gateway/formation"
 	"troupe/proto"
 )
@@ -76,6 +77,6 @@ func (c *Config) retry(ctx context.Context, message string, attempt func() (fina
 func (c *Config) dataLost(id proto.MemberID) error {
 	return fmt.Errorf("member %s has already been bootstrapped, but its WAL is missing: check --data-dir and --wal-dir; "+
 		"if the data is lost, run `troupectl member remove %s` and `troupectl member add %s --learner --peer-urls=%s`, "+
-		"start with an empty data directory and --initial-cluster-state=existing, and run `troupectl member promote ID`",
-		id, id, shellword.Quote(c.Name), shellword.Quote(strings.Join(c.Cluster[c.Name], ",")))
+		"start with an empty data directory and --initial-cluster-state=existing, and run `troupectl member promote ID`. %s",
+		id, id, shellword.Quote(c.Name), shellword.Quote(strings.Join(c.Cluster[c.Name], ",")), config.WithoutQuorum)
 }

@@ -21,6 +21,7 @@ func WarnOfOtherCluster(c *Config, log zerolog.Logger, stored *proto.Membership)
 		Str("hint", "it was created or restored without these flags, and the other members do not get its writes. To join "+
 			"them, stop this member, move the data directory away, and replace it with `member remove`, "+
 			"`member add --learner` and `member promote`; "+
-			"to go back to a backup, restore every member with --name, --initial-cluster and --initial-advertise-peer-urls").
+			"to go back to a backup, restore every member with --name, --initial-cluster and --initial-advertise-peer-urls. "+
+			WithoutQuorum).
 		Msg("the data directory holds a cluster of this member alone, not the one that --initial-cluster describes")
 }

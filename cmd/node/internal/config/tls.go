@@ -50,7 +50,8 @@ func WarnOfStoredPeerURLs(c *Config, log zerolog.Logger, self proto.Member) {
 		if u, err := url.Parse(stored); err == nil && peer.WrongScheme(*u) {
 			log.Warn().Str("url", stored).Stringer("local-member-id", self.ID).
 				Msg("the member's stored peer URL has a port that is served only with the other scheme, so peers cannot " +
-					"connect; change it with `troupectl member update ID --peer-urls=URLS`, or change --listen-peer-urls")
+					"connect; change it with `troupectl member update ID --peer-urls=URLS`, which needs a quorum, or change " +
+					"--listen-peer-urls")
 		}
 	}
 }

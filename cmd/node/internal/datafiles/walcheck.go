@@ -23,7 +23,7 @@ import (
 )
 
 const replaceAdvice = "if the other members have a quorum, remove this member and add it again with both directories " +
-	"empty; otherwise restore a backup"
+	"empty; otherwise continue from one of them or restore a backup, as in docs/recovery.md"
 
 // restoredProbeTimeout is how long the first start after a restore waits for peers that are starting too.
 const restoredProbeTimeout = time.Second
@@ -101,7 +101,7 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 	case walmatch.JustRestored(db):
 		advice = fmt.Sprintf("The WAL is not the one that the restore wrote. If other members still hold the cluster's "+
 			"data, do not start from the backup: remove this member and add it again with both directories empty. If all "+
-			"members were restored from it, remove the *.wal files from %s", config.WalDirOf(cfg))
+			"members were restored from it, remove the *.wal files from %s. %s", config.WalDirOf(cfg), config.WithoutQuorum)
 	case second != nil:
 		advice = fmt.Sprintf("Remove %s and the *.wal files from %s, and move those from %s there",
 			raftactor.SyncPointFile, config.WalDirOf(cfg), dir.DefaultWAL())
@@ -181,8 +181,8 @@ func (f *Files) CheckRestoredAlone(ctx context.Context, client *peerapi.Client) 
 	}
 	return fmt.Errorf("member %s was restored from a backup, but other members of cluster %s still run on their old "+
 		"data, and they would diverge. To keep their data, remove this member and add it again with empty directories. To "+
-		"go back to the backup, stop and restore all members, with a new --initial-cluster-token",
-		f.Meta.Member, f.Meta.Cluster)
+		"go back to the backup, stop and restore all members, with a new --initial-cluster-token. %s",
+		f.Meta.Member, f.Meta.Cluster, config.WithoutQuorum)
 }
 
 // removeDuplicateWAL deletes the unused WAL that a restore put into the data directory, once --wal-dir holds the same.
@@ -216,7 +216,8 @@ func (f *Files) missingWAL(cfg *config.Config, seams Seams) error {
 		advice = "pass the --wal-dir, or the --initial-cluster and --initial-cluster-token, that the restore was given"
 	case len(db.Membership.Members) > 1:
 		advice += "run `troupectl member remove ID` for this member, delete its data directory, run `troupectl " +
-			"member add NAME --learner --peer-urls=URLS`, start it with --initial-cluster-state=existing, and promote it"
+			"member add NAME --learner --peer-urls=URLS`, start it with --initial-cluster-state=existing, and promote it. " +
+			config.WithoutQuorum
 	default:
 		advice += "restore from a snapshot, or save the database with `" + dir.SalvageCommand() + "`"
 	}
