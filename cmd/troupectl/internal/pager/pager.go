@@ -6,7 +6,9 @@ package pager
 
 import (
 	"context"
+	"errors"
 	"iter"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -23,12 +25,14 @@ import (
 // Pages are large, because etcd counts all remaining keys for each. A request limits only the number of keys, so that
 // follows from the sizes in the page before. If the values grow suddenly, the page is dropped unread.
 const (
-	firstPageKeys   = 64
+	firstPageKeys   = 16
 	pageKeysMax     = 10_000
 	pageBytesWanted = 2 << 20
 	pageBytesMax    = 8 << 20
 	// pageShrinkage divides the number of keys after a failure.
 	pageShrinkage = 8
+	// modestPageKeys is the size up to which a timeout is blamed on the member. A larger page is asked for again.
+	modestPageKeys = 1000
 )
 
 // Source is a connection with its limits.
@@ -83,11 +87,13 @@ type Pager struct {
 	limit  int64
 	total  int64
 	done   bool
+	// fastest is the shortest time that a page has taken.
+	fastest time.Duration
 }
 
 // New returns a Pager that has not read anything yet.
 func New(source Source, keys Range) *Pager {
-	return &Pager{source: source, rest: keys, limit: firstPageKeys}
+	return &Pager{source: source, rest: keys, limit: firstPageKeys, fastest: math.MaxInt64}
 }
 
 // Done reports whether the last page has been read.
@@ -121,14 +127,16 @@ func (p *Pager) All(ctx context.Context) iter.Seq2[*mvccpb.KeyValue, error] {
 // after an error asks for fewer keys, since the page may have been too much for a slow link.
 func (p *Pager) Next(ctx context.Context) (*pb.RangeResponse, error) {
 	for {
+		began := time.Now()
 		page, err := p.request(ctx)
 		if err == nil {
-			p.advance(page)
+			p.advance(page, time.Since(began))
 			return page, nil
 		}
-		divisible := p.limit > 1
+		late := errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+		again := p.limit > 1 && TooLarge(err) || p.limit > modestPageKeys && late
 		p.limit = max(p.limit/pageShrinkage, 1)
-		if !divisible || !TooLarge(err) {
+		if !again {
 			return nil, err
 		}
 	}
@@ -151,7 +159,7 @@ func (p *Pager) request(ctx context.Context) (*pb.RangeResponse, error) {
 	return page, clientv3.ContextError(ctx, err)
 }
 
-func (p *Pager) advance(page *pb.RangeResponse) {
+func (p *Pager) advance(page *pb.RangeResponse, took time.Duration) {
 	if p.rest.Revision == 0 && !p.rest.Unpinned {
 		p.rest.Revision = page.Header.GetRevision()
 	}
@@ -162,8 +170,19 @@ func (p *Pager) advance(page *pb.RangeResponse) {
 		return
 	}
 	fitting := keys * pageBytesWanted / int64(proto.Size(page))
-	p.limit = max(1, min(fitting, 2*keys, pageKeysMax))
+	p.fastest = min(p.fastest, took)
+	most := 2 * keys
+	if p.slow(took) {
+		most = keys
+	}
+	p.limit = max(1, min(fitting, most, pageKeysMax))
 	p.rest.Key = After(page.Kvs[keys-1].Key)
+}
+
+// slow reports whether a page of twice the size might not arrive in time. The time that even the fastest page takes
+// does not count: if etcd needs 2 s to count the keys for each page, small pages only make that worse.
+func (p *Pager) slow(took time.Duration) bool {
+	return p.source.Timeout != 0 && took-p.fastest > (p.source.Timeout-p.fastest)/4
 }
 
 // sizeRefusals are matched as text, because gRPC's limits and a member's memory have no error values. "Too large" alone

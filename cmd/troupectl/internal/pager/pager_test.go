@@ -8,6 +8,8 @@ import (
 	"math"
 	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -117,6 +119,68 @@ func TestFailuresEndTheCallAndLoseNoKey(t *testing.T) {
 		if got := take(t, p, math.MaxInt); !slices.Equal(got, s.pairs) {
 			t.Errorf("%d keys after %v", len(got), failure)
 		}
+	}
+}
+
+// link delays each page by a fixed time, and by that for its bytes.
+type link struct {
+	*store
+	fixed          time.Duration
+	bytesPerSecond int
+	timeouts       int
+}
+
+func (l *link) Range(ctx context.Context, r *pb.RangeRequest, o ...grpc.CallOption) (*pb.RangeResponse, error) {
+	page, err := l.store.Range(ctx, r, o...)
+	select {
+	case <-time.After(l.fixed + time.Duration(proto.Size(page))*time.Second/time.Duration(l.bytesPerSecond)):
+		return page, err
+	case <-ctx.Done():
+		l.timeouts++
+		return nil, ctx.Err()
+	}
+}
+
+func (l *link) pager() *Pager {
+	return New(Source{KV: l, ResponseBytesMax: math.MaxInt32, Timeout: 5 * time.Second}, Prefix(""))
+}
+
+func TestPagesFitTheTimeoutAndStayFew(t *testing.T) {
+	const megabit = 125_000
+	for name, c := range map[string]struct {
+		link                     link
+		requestsMax, timeoutsMax int
+	}{
+		"large values at 8 Mbit/s": {link{store: new(store).add(100, 100_000), bytesPerSecond: 8 * megabit}, 7, 0},
+		"small values at 2 Mbit/s": {link{store: new(store).add(40_000, 150), bytesPerSecond: 2 * megabit}, 30, 0},
+		"values that grow at 2 Mbit/s": {
+			link{store: new(store).add(30_000, 10).add(10_000, 1000), bytesPerSecond: 2 * megabit}, 40, 2},
+		"a member that counts for 3 s": {
+			link{store: new(store).add(100_000, 100), fixed: 3 * time.Second, bytesPerSecond: 1000 * megabit}, 20, 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := &c.link
+				got := take(t, l.pager(), math.MaxInt)
+				if !slices.Equal(got, l.pairs) || len(l.revisions) > c.requestsMax || l.timeouts > c.timeoutsMax {
+					t.Errorf("%d of %d keys in %d requests, with %d timeouts", len(got), len(l.pairs), len(l.revisions), l.timeouts)
+				}
+			})
+		})
+	}
+}
+
+func TestASilentMemberEndsTheRead(t *testing.T) {
+	for keysBefore, timeoutsWanted := range map[int]int{1: 1, 30_000: 3} {
+		synctest.Test(t, func(t *testing.T) {
+			l := &link{store: new(store).add(50_000, 1), bytesPerSecond: math.MaxInt32}
+			p := l.pager()
+			take(t, p, keysBefore)
+			l.fixed = time.Hour
+			if _, err := p.Next(t.Context()); !errors.Is(err, context.DeadlineExceeded) || l.timeouts != timeoutsWanted {
+				t.Errorf("after %d keys: %v, after %d timeouts", keysBefore, err, l.timeouts)
+			}
+		})
 	}
 }
 
