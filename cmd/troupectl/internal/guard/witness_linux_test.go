@@ -27,6 +27,26 @@ func TestWitness_ReportsASignalThatCameBeforeItsDismissal(t *testing.T) {
 	}
 }
 
+func TestWitness_SurvivesSignalsThatAreForTheCommand(t *testing.T) {
+	const realTime = syscall.Signal(40)
+	w := startWitness("/bin/sh")
+	defer w.collect()
+	if w.pid == 0 {
+		t.Fatal("the witness does not run")
+	}
+	for _, sig := range []syscall.Signal{
+		syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGPIPE, syscall.SIGPWR, syscall.SIGTSTP, realTime,
+		syscall.SIGTERM,
+	} {
+		if err := syscall.Kill(w.pid, sig); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if !w.saw(syscall.SIGTERM, time.Minute) {
+		t.Error("it has missed SIGTERM")
+	}
+}
+
 func TestWitness_WithoutAShellOnlySIGTERMIsForwarded(t *testing.T) {
 	w := startWitness(filepath.Join(t.TempDir(), "missing"))
 	defer w.collect()
