@@ -123,3 +123,40 @@ func TestDataSalvage_DoesNotPreferAnOlderWAL(t *testing.T) {
 	_, err = s.Client(t).RoleGet(harness.Context(t, timeout), "without a revision")
 	must(t, err)
 }
+
+// The first plan uses the WAL alone, and proves partial. Only the second needs --auth.
+func TestDataSalvage_AcceptsTheAuthFlagThatItDemands(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Kind: harness.Troupe, Dir: t.TempDir() + "/data",
+		Args: []string{"--bcrypt-cost=4"}})
+	ctl := func(args ...string) { succeeds(t, troupectl(t, append(args, "--endpoints", s.URL)...)) }
+	salvage := func(flags ...string) harness.Output {
+		return troupectl(t, append(flags, "data", "salvage", s.Dir, "--output-dir", t.TempDir())...)
+	}
+	ctl("user", "add", "root:secret")
+	ctl("auth", "enable")
+	for range 2 { // both commits of the file then hold the user
+		ctl("--user=root:secret", "put", "first", value)
+		s.Terminate(t)
+		s.Start(t)
+	}
+	s.Terminate(t)
+	fails(t, salvage("--auth=off"), "leave out --auth")
+	database := s.Dir + "/member/snap/db"
+	damaged := bytes.ReplaceAll(read(t, database), []byte("root"), []byte("boot"))
+
+	must(t, os.RemoveAll(s.Dir))
+	s.Start(t)
+	client := s.Client(t)
+	for range 50 { // the new WAL gets longer than the old one, but has no revision
+		_, err := client.Grant(harness.Context(t, timeout), 600)
+		must(t, err)
+	}
+	s.Terminate(t)
+	must(t, os.WriteFile(database, damaged, 0o600))
+
+	fails(t, salvage(), "--auth=off")
+	report := succeeds(t, salvage("--auth=off"))
+	equal(t, "authentication off in "+report, strings.Contains(report, "Authentication is off"), true)
+}

@@ -46,6 +46,7 @@ func TestDiffAndDecoder(t *testing.T) {
 	matches(t, failed.Stderr, `/k is shown as stored.*exit status 3`)
 	c.fails(t, "print text", "get", "/k", upper, "-wjson")
 	c.fails(t, "needs --diff", "revert", "/k", "--to-revision=3", upper)
+	c.fails(t, "print text", "revert", "/k", "--to-revision=3", upper, "-wjson") // --diff would not help
 
 	matches(t, c.ok(t, "revert", "/", "--prefix", "--to-revision=3", "--diff", upper, "--yes"),
 		`^create +/gone\n    @@.*\n    \+G\noverwrite +/k\n    @@.*\n     A\n    -\tC\\r\n    \+\tB\nFrom revision 5`)

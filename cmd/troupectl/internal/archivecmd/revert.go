@@ -111,11 +111,12 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 		return target, errors.New("--max-txn-ops must be positive")
 	case r.keys.namespace != "" && !r.prefix:
 		return target, errors.New("--kubernetes-namespace needs --prefix, as in /registry/ --prefix")
-	case r.display.AskedToDecode() && !r.display.Diffs:
-		return target, errors.New("--decode or --decoder needs --diff, without which the plan shows no values")
 	}
-	if err := r.display.Check(r.env); err != nil {
+	if err := r.display.Check(r.env); err != nil { // first, because it would refuse the --diff that is demanded below
 		return target, err
+	}
+	if r.display.AskedToDecode() && !r.display.Diffs {
+		return target, errors.New("--decode or --decoder needs --diff, without which the plan shows no values")
 	}
 	r.keys.exact = !r.prefix
 	return target, cmp.Or(r.keys.parse(r.cmd, args), r.keep.parseSpans(r.keepWords), checkLeaseTTL(r.cmd, r.leaseTTL))

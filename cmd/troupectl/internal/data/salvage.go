@@ -105,6 +105,10 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 	restored, err := snapshotfile.RestoreFrom(ctx, target, func(path string, _ int) error {
 		db, err := p.build(ctx, path)
 		r.AuthEnabled = db.AuthEnabled
+		// This is known only now. A plan that proves partial gives way to the next, which may demand --auth.
+		if err == nil && p.damaged == nil && o.auth != "" {
+			return errors.New("the records of authentication are not damaged: leave out --auth")
+		}
 		return err
 	})
 	if err != nil {
@@ -144,8 +148,6 @@ func (p *plan) chooseAuth(choice string) error {
 	const off = "--auth=off lets every client in until you run `troupectl auth enable`"
 	db := p.damaged
 	switch {
-	case db == nil && choice != "":
-		return errors.New("the records of authentication are not damaged: leave out --auth")
 	case db == nil, choice == "" && !db.AuthInDoubt():
 		return nil
 	case choice != "off" && !db.HasRoot():
