@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -250,6 +251,38 @@ func TestQuote(t *testing.T) {
 		out, err := exec.CommandContext(t.Context(), "sh", "-c", "printf '<%s>' "+shellword.Quote(word)).Output()
 		if err != nil || string(out) != "<"+word+">" {
 			t.Errorf("%q became %q: %v", word, out, err)
+		}
+	}
+}
+
+func TestJudge_AdvisesNoChangeOfMembersWithoutAQuorum(t *testing.T) {
+	publish := func(page string) func(*member) { return func(m *member) { m.publish(t, page) } }
+	change := regexp.MustCompile(`member (remove|add|promote|update)|(?i:remove it|replace it\b|promote|add a third)`)
+	for name, trouble := range map[string]func(*member){
+		"none":          func(*member) {},
+		"full disk":     publish("troupe_store_disk_full 1"),
+		"full WAL":      publish("troupe_raft_log_full 1"),
+		"damaged":       publish("troupe_data_damaged 1"),
+		"only votes":    publish("troupe_data_damaged 1\ntroupe_member_state{state=\"damaged\"} 1"),
+		"over quota":    func(m *member) { m.state.size = 100 },
+		"learner":       func(m *member) { m.Learner = true },
+		"other cluster": func(m *member) { m.otherCluster = "c2" },
+	} {
+		for _, size := range []struct{ members, up int }{{2, 1}, {3, 1}, {4, 2}, {5, 2}} {
+			for _, noticed := range []bool{false, true} {
+				f := cluster(t, size.members, size.up)
+				for _, m := range f.members {
+					m.Endpoints = []string{m.endpoint}
+					if m.answers() && !noticed {
+						m.state.hasLeader = true
+						m.readError = "timed out"
+					}
+				}
+				trouble(f.members[0])
+				if out := text(judge(f, testLimits)); change.MatchString(out) || !strings.Contains(out, "no quorum") {
+					t.Errorf("%s, with %+v:\n%s", name, size, out)
+				}
+			}
 		}
 	}
 }

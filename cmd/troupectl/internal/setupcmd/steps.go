@@ -138,7 +138,8 @@ func revocationSteps(d *clusterdir.Dir, c clusterdir.Certificate) []step {
 	lists := deliver(d, d.Members, clusterdir.ClientCRLFile, clusterdir.PeerCRLFile,
 		clusterdir.ClientDERFile, clusterdir.PeerDERFile)
 	if c.Kind != clusterdir.Client {
-		remove := step{Text: `If "troupectl member list" still shows ` + c.Name + `, run "troupectl member remove ID".`}
+		remove := step{Text: `If "troupectl member list" still shows ` + c.Name + `, run "troupectl member remove ID". ` +
+			`Both need a quorum; without one, follow "troupectl doctor" first.`}
 		return slices.Concat([]step{remove}, lists, []step{{Text: open + " Clients check no revocation list, so take " +
 			"it out of their endpoints."}})
 	}
