@@ -82,3 +82,41 @@ func TestEndpointsOfDifferentClusters(t *testing.T) {
 	b.Kill(t)
 	equal(t, c.ok(t, "put", "k", "v"), "OK\n")
 }
+
+func TestReportsNameAMemberByItsAdvertisedURL(t *testing.T) {
+	t.Parallel()
+	const advertised = "http://127.0.0.2:1" // nobody listens there
+	s := harness.Start(t, harness.Options{Kind: harness.Troupe, Args: []string{"--advertise-client-urls=" + advertised}})
+	c := troupectl(t, s.URL)
+	for line, want := range map[string]string{
+		"status --cluster -w json":  `"Endpoint":"` + advertised + `","Status"`,
+		"clients --cluster":         "== " + advertised,
+		"defrag --cluster":          `member\[` + advertised + `\]`,
+		"doctor --sample=0 -w json": `"endpoint": ?"` + advertised,
+		"status -w json":            `"Endpoint":"` + s.URL,
+		"defrag":                    `member\[` + s.URL + `\]`,
+	} {
+		matches(t, c.run(t, strings.Fields(line)...).Stdout, want)
+	}
+
+	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, patience),
+		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE, MemberID: 1})
+	must(t, err)
+	matches(t, c.run(t, "doctor", "--sample=0").Stdout, "troupectl --endpoints="+s.URL+" ")
+}
+
+func TestMoveLeader_AdvisesAPromotionOnlyWithAQuorum(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	harness.TroupeOnly(t, "the advice is the same on etcd")
+	cluster := clustertest.Start(t, clustertest.Options{})
+	voters := cluster.Others()
+	learner := fmt.Sprintf("%x", cluster.AddLearner(t, harness.Troupe).ID)
+	c := troupectl(t, voters[0].URL)
+	harness.Eventually(t, patience, "the advice", func() error {
+		return checkFailure(c.run(t, "move-leader", learner), "member promote "+learner)
+	})
+	voters[1].Kill(t)
+	voters[2].Kill(t)
+	c.diagnoses(t, "only a quorum can promote it", "move-leader", learner)
+}

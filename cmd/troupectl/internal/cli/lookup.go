@@ -5,19 +5,25 @@ import (
 	"net"
 )
 
+// Host returns the name or IP address in an endpoint. It is empty for a Unix socket.
+func (e *Env) Host(endpoint string) string {
+	t, err := e.parseEndpoint(endpoint)
+	if err != nil || t.network != "tcp" {
+		return ""
+	}
+	host, _, _ := net.SplitHostPort(t.address) // parseEndpoint has checked it
+	return host
+}
+
 // lookupFails reports whether the endpoint has a host name that cannot be resolved. To gRPC, a silent DNS server looks
 // like a silent member.
 func (e *Env) lookupFails(ctx context.Context, resolver *net.Resolver, endpoint string) bool {
-	t, err := e.parseEndpoint(endpoint)
-	if err != nil || t.network != "tcp" {
-		return false
-	}
-	host, _, err := net.SplitHostPort(t.address)
-	if err != nil || host == "" {
+	host := e.Host(endpoint)
+	if host == "" {
 		return false
 	}
 	lookup, cancel := context.WithTimeout(ctx, probeTimeoutMin)
 	defer cancel()
-	_, err = resolver.LookupHost(lookup, host)
+	_, err := resolver.LookupHost(lookup, host)
 	return err != nil && ctx.Err() == nil
 }

@@ -66,7 +66,7 @@ type finding struct {
 }
 
 func summarize(m *member) summary {
-	s := summary{Name: m.Name, ID: m.ID, Endpoint: m.endpoint, Role: "unreachable"}
+	s := summary{Name: m.Name, ID: m.ID, Endpoint: m.Printed(m.endpoint), Role: "unreachable"}
 	switch {
 	case !m.answers():
 		return s

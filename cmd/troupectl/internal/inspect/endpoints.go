@@ -14,35 +14,36 @@ import (
 	"troupe/cmd/troupectl/internal/roster"
 )
 
-// clusterFlag adds --cluster. The function it returns lists the endpoints to ask.
-func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) ([]string, error) {
+// clusterFlag adds --cluster. The function it returns lists the endpoints to ask, and the address to print for each.
+func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoints, printed []string, _ error) {
 	all := cmd.Flags().Bool("cluster", false, "ask every started member, through --endpoints or at its first client URL")
-	return func(ctx context.Context) ([]string, error) {
+	return func(ctx context.Context) (endpoints, printed []string, _ error) {
 		if !*all {
-			return e.Endpoints(), e.AskPassword(ctx)
+			return e.Endpoints(), e.Endpoints(), e.AskPassword(ctx)
 		}
 		if err := e.OneCluster(ctx); err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		list, err := cli.Call(ctx, e, e.AnyMember,
 			func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberListResponse, error) {
 				return c.MemberList(ctx, clientv3.WithSerializable())
 			})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 		slices.SortFunc(list.Members, func(a, b *pb.Member) int { return cmp.Compare(a.Name, b.Name) })
 		forwarded := roster.Forwarded(ctx, e, list.Members)
-		var endpoints []string
 		for _, m := range list.Members {
 			if len(m.ClientURLs) > 0 {
-				endpoints = append(endpoints, cmp.Or(forwarded[m.ID], m.ClientURLs[0]))
+				dialled := cmp.Or(forwarded[m.ID], m.ClientURLs[0])
+				endpoints = append(endpoints, dialled)
+				printed = append(printed, roster.Printed(m.ClientURLs[0], dialled))
 			}
 		}
 		if len(endpoints) == 0 { // the cluster has never had a quorum
-			return e.Endpoints(), nil
+			return e.Endpoints(), e.Endpoints(), nil
 		}
-		return endpoints, nil
+		return endpoints, printed, nil
 	}
 }
 

@@ -27,14 +27,14 @@ func Clients(e *cli.Env) *cobra.Command {
 	}
 	chosen := clusterFlag(e, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		endpoints, err := chosen(cmd.Context())
+		endpoints, printed, err := chosen(cmd.Context())
 		if err != nil {
 			return err
 		}
 		members := make([]memberClients, len(endpoints))
 		failed := forEach(endpoints, func(i int) error {
 			page, err := fetchPage(cmd.Context(), e, endpoints[i], "/debug/clients", url.Values{})
-			members[i] = memberClients{Endpoint: endpoints[i], Page: page}
+			members[i] = memberClients{Endpoint: printed[i], Page: page}
 			if err != nil {
 				members[i].Error = err.Error()
 			}

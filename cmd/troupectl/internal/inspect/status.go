@@ -43,15 +43,15 @@ func Status(e *cli.Env) *cobra.Command {
 	}
 	chosen := clusterFlag(e, cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		endpoints, err := chosen(cmd.Context())
+		endpoints, printed, err := chosen(cmd.Context())
 		if err != nil {
 			return err
 		}
 		members := make([]memberStatus, len(endpoints))
 		headers := make([]*pb.ResponseHeader, len(endpoints))
 		failed := forEach(endpoints, func(i int) error {
-			members[i].Endpoint = endpoints[i]
-			err := members[i].fetch(cmd.Context(), e)
+			members[i].Endpoint = printed[i]
+			err := members[i].fetch(cmd.Context(), e, endpoints[i])
 			if err != nil {
 				members[i].Error = err.Error()
 			}
@@ -65,8 +65,8 @@ func Status(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-func (m *memberStatus) fetch(ctx context.Context, e *cli.Env) error {
-	client, err := roster.Member{Endpoints: []string{m.Endpoint}}.Reach(ctx, e)
+func (m *memberStatus) fetch(ctx context.Context, e *cli.Env, endpoint string) error {
+	client, err := roster.Member{Endpoints: []string{endpoint}}.Reach(ctx, e)
 	if err != nil {
 		return err
 	}
@@ -84,13 +84,13 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env) error {
 		m.Role = "follower"
 	}
 	// A partitioned member can go on naming a leader.
-	m.Quorum = m.Status.Leader != 0 && !e.Probe(ctx, m.Endpoint).NoQuorum
+	m.Quorum = m.Status.Leader != 0 && !e.Probe(ctx, endpoint).NoQuorum
 	if !m.Status.IsLearner { // a learner refuses MemberList; see nameMembers
 		if list, err := client.MemberList(ctx, clientv3.WithSerializable()); err == nil {
 			m.members = list.Members
 		}
 	}
-	m.Release = Release(ctx, e, m.Endpoint)
+	m.Release = Release(ctx, e, endpoint)
 	return nil
 }
 

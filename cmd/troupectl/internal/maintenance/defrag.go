@@ -20,7 +20,8 @@ import (
 var (
 	errUnfinished = errors.New("it did not finish within --command-timeout, and may still be defragmenting")
 	errNotTried   = errors.New("not tried, so that two members are not busy at once")
-	errLearner    = errors.New("a learner refuses to defragment unless it is read-only; promote it first")
+	errLearner    = errors.New("a learner refuses to defragment unless it is read-only; promote it first, " +
+		`which needs a quorum, or stop it and use "etcdutl defrag"`)
 )
 
 type defragmentation struct {
@@ -111,7 +112,8 @@ func (d *defragmentation) run(ctx context.Context, e *cli.Env, m roster.Member) 
 		return err
 	}
 	defer c.Close()
-	d.Endpoint, d.BytesBefore = c.Endpoint, c.Initial.DbSize
+	d.Endpoint = m.Printed(c.Endpoint)
+	d.BytesBefore = c.Initial.DbSize
 	long, cancel := e.TimeoutOr(ctx, rewriteTimeout)
 	defer cancel()
 	began := time.Now()

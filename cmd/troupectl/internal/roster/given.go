@@ -2,8 +2,13 @@ package roster
 
 import (
 	"context"
+	"net"
+	"net/url"
 	"slices"
 	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -15,11 +20,17 @@ import (
 // localhost:2379, where an unrelated server with the same IDs listens on this machine. So a member that answers at one
 // of --endpoints is asked only there, even after that address has failed.
 //
-// A load balancer is the exception, because its next connection leads to another member.
+// A load balancer is the exception, because its next connection leads to another member. So is a DNS name with the
+// addresses of several members.
 
 // balancerProbes is the number of further connections that must lead to the same member. A balancer that chooses at
 // random among three members passes once in 6,561 times.
 const balancerProbes = 8
+
+// lookupStagger is the longest wait between two probes of a host name. Go merges concurrent lookups of a name, so
+// probes that begin together all reach the same one of its addresses. The wait is limited, because a probe that has
+// reached a silent member would hold up the others.
+const lookupStagger = 100 * time.Millisecond
 
 // answer is what an endpoint has said.
 type answer struct {
@@ -47,23 +58,43 @@ func ask(ctx context.Context, e *cli.Env, endpoint string) (answer, error) {
 	}
 	if a.header != nil && slices.Contains(e.Endpoints(), endpoint) {
 		listed := a.list.GetMembers()
-		a.given = len(listed) == 1 || advertisers(listed, endpoint) == 1 || !a.balances(ctx, client)
+		a.given = len(listed) == 1 || advertisers(listed, endpoint) == 1 || !a.balances(ctx, client, staggerFor(e, endpoint))
 	}
 	return a, err
 }
 
-// balances reports whether other members answer at the endpoint too.
-func (a answer) balances(ctx context.Context, client *clientv3.Client) bool {
+// balances reports whether other members answer at the endpoint too. Each probe begins when the one before has ended,
+// or after stagger.
+func (a answer) balances(ctx context.Context, client *clientv3.Client, stagger time.Duration) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	differs := make([]bool, balancerProbes)
-	cli.Each(differs, func(i int, _ bool) {
-		if header := redial(ctx, client, a.endpoint); header != nil && header.MemberId != a.header.MemberId {
-			differs[i] = true
-			cancel()
+	var differs atomic.Bool
+	var probes sync.WaitGroup
+	for i := 0; i < balancerProbes && ctx.Err() == nil; i++ {
+		ended := make(chan struct{})
+		probes.Go(func() {
+			defer close(ended)
+			if header := redial(ctx, client, a.endpoint); header != nil && header.MemberId != a.header.MemberId {
+				differs.Store(true)
+				cancel()
+			}
+		})
+		select {
+		case <-ended:
+		case <-time.After(stagger):
 		}
-	})
-	return slices.Contains(differs, true)
+	}
+	probes.Wait()
+	return differs.Load()
+}
+
+// staggerFor returns 0 for an endpoint that needs no name server, so that its probes take the time of one.
+func staggerFor(e *cli.Env, endpoint string) time.Duration {
+	host := e.Host(endpoint)
+	if host == "" || host == "localhost" || net.ParseIP(host) != nil {
+		return 0
+	}
+	return lookupStagger
 }
 
 // redial returns who answers on a new connection, or nil. It reuses the client's login.
@@ -121,6 +152,29 @@ func (m *Member) preferGiven(answers []answer) {
 			m.Endpoints = append(m.Endpoints, a.endpoint)
 		}
 	}
+}
+
+// Printed returns the address by which a report names a member that was dialled at another than its advertised one.
+// Scripts pass that address on to other machines, so it is the advertised one. But behind a forwarded port, an
+// advertised localhost would name another server. Errors and suggested commands keep the dialled address.
+func Printed(advertised, dialled string) string {
+	u, err := url.Parse(advertised)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || slices.Contains(localHosts, u.Hostname()) {
+		return dialled
+	}
+	return advertised
+}
+
+// localHosts are the hosts that every machine takes for itself. An address such as 127.0.0.2 is a deliberate choice,
+// by which several members share one machine.
+var localHosts = []string{"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"}
+
+// Printed returns the address by which a report names the member, after it was dialled at one of its Endpoints.
+func (m Member) Printed(dialled string) string {
+	if !m.Given || len(m.ClientURLs) == 0 {
+		return dialled
+	}
+	return Printed(slices.Max(m.ClientURLs), dialled) // the one that is tried first without a given address
 }
 
 // KeepGiven carries the member's given addresses over to a newer list, for which they may not have answered. It does

@@ -34,3 +34,18 @@ func TestKeepGiven(t *testing.T) {
 		}
 	}
 }
+
+func TestPrinted(t *testing.T) {
+	const dialled = "127.0.0.1:12379"
+	for advertised, want := range map[string]string{
+		"https://10.0.0.1:2379": "https://10.0.0.1:2379", "http://m1.test:2379": "http://m1.test:2379",
+		"http://127.0.0.2:2379": "http://127.0.0.2:2379", "http://localhost:2379": dialled,
+		"https://127.0.0.1:2379": dialled, "http://[::1]:2379": dialled, "http://0.0.0.0:2379": dialled,
+		"unix://m1.test:2379": dialled,
+	} {
+		m := Member{Given: true, Endpoints: []string{dialled}, ClientURLs: []string{advertised}}
+		if got := m.Printed(dialled); got != want {
+			t.Errorf("%s: got %s, want %s", advertised, got, want)
+		}
+	}
+}
