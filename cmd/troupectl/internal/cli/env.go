@@ -76,6 +76,7 @@ func New(root *cobra.Command) *Env {
 	f.BoolVar(&e.debug, "debug", false, "log the client's attempts to standard error")
 	CompleteFlag(root, "write-out", formats...)
 
+	tidyFlagHelp(root)
 	if e.terminal {
 		shortenHelp(root)
 	}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -20,4 +21,29 @@ func shortenHelp(root *cobra.Command) {
 		full(cmd, args)
 		fmt.Fprintf(cmd.OutOrStdout(), "\n\"%s --help\" lists the global flags, such as --endpoints.\n", root.Name())
 	})
+}
+
+// helpColumns is the width at which the help wraps a flag's description.
+const helpColumns = 120
+
+// tidyFlagHelp changes how the help of all commands lists flags.
+func tidyFlagHelp(root *cobra.Command) {
+	cobra.AddTemplateFunc("flagHelp", flagHelp)
+	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", "Flags | flagHelp"))
+}
+
+// plainSwitch hides the method IsBoolFlag, for which pflag would list a switch as --name[=true|false].
+type plainSwitch struct{ pflag.Value }
+
+func flagHelp(flags *pflag.FlagSet) string {
+	listed := pflag.NewFlagSet("", pflag.ContinueOnError)
+	listed.SortFlags = flags.SortFlags
+	flags.VisitAll(func(f *pflag.Flag) {
+		shown := *f
+		if f.Value.Type() == "bool" {
+			shown.Value = plainSwitch{f.Value}
+		}
+		listed.AddFlag(&shown)
+	})
+	return listed.FlagUsagesWrapped(helpColumns)
 }
