@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -109,6 +110,15 @@ func TestScalarsAreReadAsTyped(t *testing.T) {
 	expect(t, start, "/p/", nil)
 }
 
+func TestEscapesOfJSON(t *testing.T) {
+	file, err := Parse([]byte(`{"prefix": "\/p\/", "keys": {"a\/b": "\ud83d\uDE00 \\/ \\ud83d\"\u00e9", "c": 1.0}}`))
+	want := []Pair{{"a/b", `😀 \/ \ud83d"é`, 1}, {"c", "1.0", 1}}
+	if err != nil || file.Prefix != "/p/" || !slices.Equal(file.Pairs, want) {
+		t.Errorf("%+v, %v", file, err)
+	}
+	expect(t, start+`  a: '\/'`+"\n", "/p/", map[string]string{"a": `\/`})
+}
+
 func TestRefusalsNameTheLine(t *testing.T) {
 	for line, want := range map[string]string{
 		`  "a": 2`:            "already on line 3",
@@ -134,6 +144,8 @@ func TestRefusalsNameTheLine(t *testing.T) {
 		"  c: x\u2028y":       "U+2028",
 		"  c: x\r\r":          "U+000D",
 		"  c: gr\xfcn":        "UTF-8",
+		`  c: "C:\Users"`:     "write a backslash",
+		`  c: "\ud83d\ude00"`: "emoji",
 		"  c: x: y":           "invalid YAML",
 		"  c: 'x":             "invalid YAML",
 		"  c: 'x' y":          "invalid YAML",

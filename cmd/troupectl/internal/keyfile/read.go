@@ -39,6 +39,7 @@ func Parse(data []byte) (File, error) {
 	if err != nil {
 		return File{}, err
 	}
+	translateJSON(lines)
 	documents, err := parseYAML(lines)
 	switch {
 	case err != nil:
@@ -81,8 +82,12 @@ func locate(lines []string, failure error) error {
 	if lines[line-1] == Incomplete {
 		return lineError(line, "the export that wrote this has failed")
 	}
-	return lineError(line, "invalid YAML: "+parserPrefix.ReplaceAllString(failure.Error(), "")+
-		"\n  indent with spaces, close all quotes, and put text with punctuation in single quotes")
+	problem := parserPrefix.ReplaceAllString(failure.Error(), "")
+	advice := "indent with spaces, close all quotes, and put text with punctuation in single quotes"
+	if strings.Contains(problem, "escape") || strings.Contains(problem, "hexdecimal") {
+		advice = `within double quotes, write a backslash as \\, and a slash or an emoji without an escape`
+	}
+	return lineError(line, "invalid YAML: "+problem+"\n  "+advice)
 }
 
 // reader turns nodes into text, and compares them with the lines that they come from.

@@ -1,0 +1,33 @@
+package keyfile
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// jsonEscape matches a pair of surrogates or any other escape, so that the second backslash of \\ begins none.
+var jsonEscape = regexp.MustCompile(`\\u[dD][89abAB]..\\u[dD][c-fC-F]..|\\.`)
+
+// translateJSON rewrites the two escapes of a file in JSON that the YAML parser lacks. PHP writes a slash as \/, and
+// Python an emoji as two surrogates. Other files stay as they are, since only in JSON every backslash begins an escape.
+func translateJSON(lines []string) {
+	if !json.Valid([]byte(strings.Join(lines, ""))) {
+		return
+	}
+	for i, line := range lines {
+		lines[i] = jsonEscape.ReplaceAllStringFunc(line, yamlEscape)
+	}
+}
+
+func yamlEscape(escape string) string {
+	var character string
+	switch {
+	case escape == `\/`:
+		return "/"
+	case len(escape) > len(`\/`) && json.Unmarshal([]byte(`"`+escape+`"`), &character) == nil:
+		return fmt.Sprintf(`\U%08x`, []rune(character)[0])
+	}
+	return escape
+}
