@@ -119,7 +119,7 @@ func (v *visit) showValue(stored []byte) valueView {
 	if isJSON {
 		view.Forms = []string{"Text", "JSON", "Hex"}
 		view.Form = "json"
-	} else if view.Decoded && v.isObject(stored) {
+	} else if view.Decoded && v.isObject(stored) && values.IsText(value) {
 		view.Forms = []string{"YAML", "Hex"}
 		view.Form = "yaml"
 	} else if !values.IsText(value) {

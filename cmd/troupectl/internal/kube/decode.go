@@ -2,7 +2,6 @@ package kube
 
 import (
 	"bytes"
-	"encoding/base64"
 	"fmt"
 	"strconv"
 	"time"
@@ -122,7 +121,7 @@ func decodeValue(typeName string, r record, depth int) (node, error) {
 	case "string":
 		return text(string(r.data)), nil
 	case "bytes":
-		return text(base64.StdEncoding.EncodeToString(r.data)), nil
+		return node{kind: bytesNode, text: string(r.data)}, nil
 	case "time":
 		return decodeTime(r.data, time.RFC3339)
 	case "microtime":

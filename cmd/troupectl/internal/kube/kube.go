@@ -33,40 +33,61 @@ var (
 
 var encryptionProvider = regexp.MustCompile(`^` + encryptedPrefix + `(\w{1,20}):v\d+:([\w.-]{1,100}):`)
 
-// Decode returns an object as YAML, and any other value as it is. With an error it also returns the value as it is.
+// Decode returns an object as YAML, and any other value as it is, but inflated. With an error it returns the stored
+// value.
 func Decode(value []byte) ([]byte, error) {
+	decoded, _, err := DecodeWithEscaped(value)
+	return decoded, err
+}
+
+// Escaped is a string that a decoded value shows with escapes or in base64, from a byte offset on.
+type Escaped struct {
+	Offset int
+	Text   string
+}
+
+// DecodeWithEscaped is Decode, and also returns the strings that the YAML does not show as they are, in its order.
+func DecodeWithEscaped(value []byte) ([]byte, []Escaped, error) {
 	if bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		if match := encryptionProvider.FindSubmatch(value); match != nil {
-			return value, fmt.Errorf("%w (%s, %q)", ErrEncrypted, match[1], match[2])
+			return value, nil, fmt.Errorf("%w (%s, %q)", ErrEncrypted, match[1], match[2])
 		}
-		return value, ErrEncrypted
+		return value, nil, ErrEncrypted
 	}
-	if !bytes.HasPrefix(value, []byte(objectPrefix)) {
-		return value, nil
+	content, err := Inflate(value)
+	if err != nil || !bytes.HasPrefix(content, []byte(objectPrefix)) {
+		return content, nil, err
 	}
-	object, err := decodeObject(value)
+	object, err := decodeObject(content)
 	if errors.Is(err, ErrTooLarge) {
-		return value, ErrTooLarge
+		return value, nil, ErrTooLarge
 	} else if err != nil {
-		return value, fmt.Errorf("%w (%w)", ErrDamaged, err)
+		return value, nil, fmt.Errorf("%w (%w)", ErrDamaged, err)
 	}
 	var out yamlWriter
 	out.collection(object, 0)
 	if out.full() {
-		return value, ErrTooLarge
+		return value, nil, ErrTooLarge
 	}
-	return out.Bytes(), nil
+	return out.Bytes(), out.escaped, nil
 }
 
-// Describe returns an object's kind, "encrypted" or "damaged", and "" for any other value. It reads only the envelope.
+// Describe returns an object's kind, "encrypted" or "damaged". It returns "compressed" for any other value in a frame,
+// and "" for the rest. It decodes only the envelope.
 func Describe(value []byte) string {
 	if bytes.HasPrefix(value, []byte(encryptedPrefix)) {
 		return "encrypted"
 	}
-	if !bytes.HasPrefix(value, []byte(objectPrefix)) {
+	content, err := Inflate(value)
+	switch isObject := bytes.HasPrefix(content, []byte(objectPrefix)); {
+	case errors.Is(err, ErrDamaged):
+		return "damaged"
+	case !isObject && isFramed(value):
+		return "compressed"
+	case !isObject:
 		return ""
 	}
-	e, err := openEnvelope(value)
+	e, err := openEnvelope(content)
 	if err != nil {
 		return "damaged"
 	}

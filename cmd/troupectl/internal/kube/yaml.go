@@ -20,6 +20,7 @@ const (
 	nullNode    nodeKind = iota
 	literalNode          // a number or a boolean
 	textNode
+	bytesNode // shown in base64
 	listNode
 	mapNode
 )
@@ -44,7 +45,10 @@ func (n *node) sortKeys() {
 }
 
 // yamlWriter stops early once it is full.
-type yamlWriter struct{ bytes.Buffer }
+type yamlWriter struct {
+	bytes.Buffer
+	escaped []Escaped
+}
 
 func (w *yamlWriter) full() bool { return w.Len() > yamlBytesMax }
 
@@ -103,10 +107,17 @@ func (w *yamlWriter) value(n node, level int) {
 		w.WriteString("null\n")
 	case n.kind == literalNode:
 		w.WriteString(n.text + "\n")
+	case n.kind == bytesNode:
+		w.escaped = append(w.escaped, Escaped{w.Len(), n.text})
+		w.WriteString(quote(base64.StdEncoding.EncodeToString([]byte(n.text))) + "\n")
 	case strings.Contains(n.text, "\n") && strings.TrimSpace(n.text) != "" && !strings.ContainsFunc(n.text, needsEscape):
 		w.block(n.text, level)
 	default:
+		start := w.Len()
 		w.escapedLines(n.text, level)
+		if !bytes.Contains(w.Bytes()[start:], []byte(n.text)) {
+			w.escaped = append(w.escaped, Escaped{start, n.text})
+		}
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"unicode/utf8"
+
+	"troupe/cmd/troupectl/internal/kube"
 )
 
 // contextBytes is how much of a long line is kept on each side of its match, and of the match itself twice as much.
@@ -103,6 +105,27 @@ func (p *Pattern) lines(value []byte, limit int) (lines []Line, more int64) {
 				Match:  head(line[start:end], 2*contextBytes),
 				After:  head(line[end:], contextBytes),
 			}})
+		}
+	}
+	return lines, more
+}
+
+// escapedLines is lines for the escaped strings of a value. A match has the number of the line on which its string
+// begins.
+func (p *Pattern) escapedLines(value []byte, escaped []kube.Escaped, limit int) (lines []Line, more int64) {
+	number := 1
+	counted := 0
+	for _, e := range escaped {
+		number += bytes.Count(value[counted:e.Offset], []byte("\n"))
+		counted = e.Offset
+		found, further := p.lines([]byte(e.Text), limit)
+		more += further
+		for _, line := range found {
+			if limit > 0 && len(lines) == limit {
+				more++
+			} else {
+				lines = append(lines, Line{number, line.Excerpt})
+			}
 		}
 	}
 	return lines, more

@@ -206,13 +206,16 @@ func (s *Search) match(ctx context.Context, pair *mvccpb.KeyValue) (m Match, fou
 	case secret && !s.query.Secrets:
 		s.Hidden++
 	default:
-		decoded, err := s.query.Decoder.Decode(ctx, pair.Value)
+		decoded, escaped, err := s.query.Decoder.DecodeForSearch(ctx, pair.Value)
 		if err != nil {
 			s.Undecoded++
 			s.DecodeError = err
 		}
 		m.Lines, m.MoreLines = s.query.Pattern.lines(decoded, s.query.LinesMax)
-		if secret && len(m.Lines) == 0 { // the YAML of a Secret has base64, but people look for the password itself
+		if len(m.Lines) == 0 {
+			m.Lines, m.MoreLines = s.query.Pattern.escapedLines(decoded, escaped, s.query.LinesMax)
+		}
+		if secret && len(m.Lines) == 0 { // a --decoder shows a Secret in base64, but people look for the password itself
 			m.Lines, m.MoreLines = s.query.Pattern.lines(pair.Value, s.query.LinesMax)
 		}
 	}
