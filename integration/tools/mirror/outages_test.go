@@ -3,12 +3,16 @@
 package mirror
 
 import (
+	"context"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"troupe/integration/harness"
 )
@@ -108,6 +112,38 @@ func TestMirror_UndoesAWriteThatLandsLate(t *testing.T) {
 	})
 	p.says(t, "1 overwritten, 1 deleted")
 	destination.await(t, want)
+}
+
+// stalledKV takes a put, and never answers.
+type stalledKV struct {
+	delayedKV
+	got chan<- struct{}
+}
+
+func (k stalledKV) Put(ctx context.Context, _ *pb.PutRequest) (*pb.PutResponse, error) {
+	k.got <- struct{}{}
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func TestMirror_NamesAWriteThatIsUnansweredWhenItStops(t *testing.T) {
+	source, destination := twoStores(t)
+	source.put(t, pairs{"k": "v"})
+	got := make(chan struct{}, 10)
+	listener := listen(t)
+	server := grpc.NewServer()
+	reads := delayedKV{delayer: &delayer{}, member: pb.NewKVClient(destination.Conn(t))}
+	pb.RegisterKVServer(server, stalledKV{reads, got})
+	go func() { _ = server.Serve(listener) }()
+	defer server.Stop()
+	p := startMirror(t, source.URL, listener.Addr().String(), "--once")
+	select {
+	case <-got:
+	case <-time.After(patience):
+		t.Fatal("no write has come")
+	}
+	must(t, p.Process.Signal(os.Interrupt))
+	p.exits(t, 1, `got no answer.*keys: 1, the first "k"`)
 }
 
 func TestMirror_PrunesOnceAnEmptySourceHasAKeyAgain(t *testing.T) {

@@ -101,6 +101,14 @@ func Unavailable(err error) bool {
 	return code == codes.Unavailable || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded)
 }
 
+// OutcomeUnknown reports whether a write that has failed may have taken effect, or may still do so. Besides a timeout,
+// that is an interrupt and a broken stream. etcd reports some of its own timeouts only by their text.
+func OutcomeUnknown(err error) bool {
+	code := status.Code(err)
+	return Unavailable(err) || errors.Is(err, context.Canceled) || code == codes.Canceled || code == codes.Internal ||
+		err != nil && strings.HasSuffix(err.Error(), context.DeadlineExceeded.Error())
+}
+
 // RefusedByLearner reports whether a request failed because the member is a learner.
 func RefusedByLearner(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "not supported for learner")

@@ -10,6 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 
+	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/pager"
 )
 
@@ -144,15 +145,22 @@ func (m *mirror) write(ctx context.Context, units []unit) error {
 // commit repeats a transaction until it is answered. If that takes several attempts, it schedules the comparisons.
 func (m *mirror) commit(ctx context.Context, changes []change) error {
 	attempts := 0
+	unanswered := false
 	err := m.retry(ctx, m.destination, func(ctx context.Context) error {
 		attempts++
 		header, err := m.destination.send(ctx, changes)
 		if err != nil {
+			unanswered = unanswered || cli.OutcomeUnknown(err)
 			return err
 		}
+		unanswered = false
 		m.report.written += int64(len(changes))
 		return m.checkDestination(header)
 	})
+	if unanswered {
+		m.report.warn(fmt.Sprintf("the last write got no answer, and may have taken effect or still do so (keys: %d, "+
+			"the first %.200q)", len(changes), changes[0].key))
+	}
 	switch {
 	case attempts == 1:
 	case m.replays():
