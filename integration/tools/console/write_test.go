@@ -40,6 +40,11 @@ func TestReview_WarnsOfBrokenJSON(t *testing.T) {
 	u.post(edit, "value=").is(http.StatusOK, "no longer JSON")
 	u.post(edit, "value=[3]").is(http.StatusOK, "!JSON")
 	u.post(fmt.Sprint("change?do=edit&key=k&seen=", s.put("k", "12")), "value=12s").is(http.StatusOK, "!JSON")
+
+	text := s.put("k", "text")
+	s.put("k", "{}")
+	u.get(fmt.Sprint("change?do=put-back&key=k&rev=", text)).is(http.StatusOK, "no longer JSON")
+	u.get("change?do=delete&key=k").is(http.StatusOK, "!JSON")
 }
 
 func TestWrite_SentTwiceComparesTheValues(t *testing.T) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -53,8 +52,6 @@ type change struct {
 	Hidden  bool
 	Diff    *diffView
 	Warning string
-	// Malformed says why a value that was JSON no longer is.
-	Malformed error
 }
 
 // Title is the heading of the form.
@@ -64,6 +61,14 @@ func (c *change) Title() string {
 
 // Typed reports whether the user types the value.
 func (c *change) Typed() bool { return c.Do == create || c.Do == edit }
+
+// JSONWarning is empty unless the change breaks a JSON value.
+func (c *change) JSONWarning() string {
+	if c.Do == remove {
+		return ""
+	}
+	return values.JSONWarning(c.Present.GetValue(), []byte(c.Value))
+}
 
 // Reviewed is the value of the button that confirms the change. It is in base64, since browsers rewrite line ends.
 func (c *change) Reviewed() string {
@@ -211,21 +216,9 @@ func (v *visit) plan(c *change) error {
 		if !v.showValue(c.Present.Value).Editable {
 			return refusal("Decoded and binary values cannot be edited.")
 		}
-		if _, wasJSON := values.Indent(c.Present.Value); wasJSON {
-			c.Malformed = checkJSON(c.Value)
-		}
 		c.Lease = c.Present.Lease
 	}
 	return nil
-}
-
-func checkJSON(value string) error {
-	err := json.Unmarshal([]byte(value), new(json.RawMessage))
-	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
-		before := value[:max(syntax.Offset-1, 0)]
-		return fmt.Errorf("line %d: %w", 1+strings.Count(before, "\n"), err)
-	}
-	return err
 }
 
 // namedLikeLock reports whether a key ends in what may be a lease's ID. Nothing else is left of a released lock.
@@ -283,7 +276,7 @@ func (v *visit) commit(c *change) error {
 	unchanged := clientv3.Compare(clientv3.ModRevision(c.Key), "=", c.Present.GetModRevision())
 	result, err := v.Source.Client.Txn(ctx).If(unchanged).Then(write).Else(clientv3.OpGet(c.Key)).Commit()
 	switch {
-	case err != nil && (cli.Unavailable(err) || v.Source.Client.Ctx().Err() != nil || ctx.Err() != nil):
+	case err != nil && (cli.OutcomeUnknown(err) || v.Source.Client.Ctx().Err() != nil || ctx.Err() != nil):
 		fmt.Fprintf(v.env.Err, "Outcome unknown: %s %s\n", c.Do, cli.Text(c.Key))
 		return &problem{status: http.StatusGatewayTimeout, Links: []label{{"Open the key", keyLink(c.Key)}},
 			Sentence: "The cluster did not answer, so the outcome is unknown. The write may still take effect. " +
