@@ -62,6 +62,37 @@ func TestChanges_LeadToDiffsAndSayWhatIsMissing(t *testing.T) {
 	u.get(list.linkNamed("mail")).is(http.StatusGone)
 }
 
+func TestChanges_ListKeysThatChangedBeforeACompaction(t *testing.T) {
+	_, s, u := startSingle(t)
+	s.put("/a/ancient", "")
+	s.put("/a/image", "old")
+	s.put("/a/image", "new")
+	_, err := s.Compact(harness.Context(t, patience), s.put("/other", ""))
+	must(t, err)
+	list := u.get("changes?prefix=/a/&last=3").is(http.StatusOK, "1 change to 1 key", "are unknown", "!ancient")
+	diffs := u.get(list.linkNamed("image")).is(http.StatusOK, "Revision 4", "What came before is compacted", "!To undo")
+	u.get(diffs.linkNamed("Value")).is(http.StatusOK, "<code>new</code>")
+}
+
+func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
+	_, s, u := startSingle(t)
+	const keys, ok = 21, http.StatusOK
+	for i := range keys {
+		s.put(fmt.Sprint("/a/many/k", i), "")
+	}
+	folder := u.get(fmt.Sprint("changes?prefix=/a/&last=", keys)).linkNamed("many/")
+	s.put("/key", "needle")
+	value := u.get("diffs?key=/key").linkNamed("Value")
+	match := u.get("find?q=needle").linkNamed("/key")
+	u.get(match).is(ok, "<code>needle</code>", "!as of revision")
+	for range keys {
+		s.put("/key", "later")
+	}
+	u.get(folder).is(ok, "21 changes to 21 keys")
+	u.get(value).is(ok, "<code>needle</code>")
+	u.get(match).is(ok, "<code>needle</code>", "been changed or deleted")
+}
+
 func TestChanges_AUserSeesOnlyItsPrefix(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{

@@ -50,17 +50,33 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	lists("z", "7 PUT z = 5", "compacted at revision 7")
 	lists("z --show-revert", "7 PUT z = 5", "up to revision 7, revert needs a continuous backup")
 	lists("z --show-revert --summary", summary+"7 changed 1 z", "up to revision 7, revert needs a continuous backup")
+	lists("z --show-revert --rev 7", "7 PUT z = 5", "up to revision 7, revert needs a continuous backup")
 	c.fails(t, "in the future", "history", "a", "--rev=9")
 	c.fails(t, "the key is empty", "history", "")
 	c.fails(t, "is not a time", "history", "a", "--since=")
 	c.fails(t, "only one of", "history", "a", "--since=1m", "--rev=2")
 
 	c.ok(t, "put", "z", "mistake")
-	_, undo, _ := strings.Cut(c.ok(t, "history", "z", "--summary", "--show-revert"), "To undo: troupectl ")
+	lists("z --show-revert --summary", summary+"8 changed 2 z", "up to revision 7, revert needs a continuous backup")
+	_, undo, _ := strings.Cut(c.ok(t, "history", "z", "--summary", "--show-revert", "--rev=8"), "To undo: troupectl ")
 	c.ok(t, append(strings.Fields(undo), "--yes")...)
 	equal(t, c.ok(t, "get", "z"), "z\n5\n")
 
 	c.ok(t, "del", "z")
 	c.ok(t, "put", "z", "again")
 	lists("z --summary --deletions --rev 8", summary+"10 deleted 1 z", "^$")
+
+	// The command undoes all that its row counts, also after later writes.
+	_, undo, _ = strings.Cut(c.ok(t, "history", "z", "--summary", "--show-revert", "--rev=10"), "To undo: troupectl ")
+	c.ok(t, "put", "z", "later")
+	c.ok(t, append(strings.Fields(undo), "--yes")...)
+	equal(t, c.ok(t, "get", "z"), "z\n5\n")
+
+	// Only the keys still tell of the changes 13 and 14.
+	for _, line := range []string{"put y 1", "put x 1", "put x 2", "compact 15"} {
+		c.ok(t, strings.Fields(line)...)
+	}
+	const unknown = "deletions and the number of changes before then are unknown"
+	lists("a --from-key --summary --show-revert", summary+"16 changed 2 x 14 created 1 y 13 changed 1 z", unknown)
+	lists("y --from-key --summary --diff --rev 14", summary+"14 created 1 y @@ -0,0 +1 @@ +1", unknown)
 }

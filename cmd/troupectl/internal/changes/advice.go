@@ -11,8 +11,13 @@ import (
 // Gaps returns a sentence for each reason why the summary lacks changes.
 func (s *Summary) Gaps() (sentences []string) {
 	if s.Compacted != 0 {
-		sentences = append(sentences, fmt.Sprintf("The history before revision %d is compacted. "+
-			`With a continuous backup, "troupectl backup log PREFIX" lists older changes.`, s.Compacted))
+		sentences = append(sentences, fmt.Sprintf("The history before revision %d is compacted, so "+
+			"deletions and the number of changes before then are unknown. "+
+			`With a continuous backup, "troupectl backup log PREFIX" lists them.`, s.Compacted))
+	}
+	if s.Unexamined != "" {
+		sentences = append(sentences, fmt.Sprintf("Keys from %.200q on may be missing if they last changed before "+
+			"then: %s.", s.Unexamined, cli.Text(s.Stopped.Error())))
 	}
 	if s.Dropped != 0 {
 		sentences = append(sentences, fmt.Sprintf("Too many keys have changed, so changes up to revision %d are "+

@@ -43,12 +43,18 @@ type Key struct {
 	Kind     Kind
 	Revision int64
 	Count    int64
+	// First is the revision of the earliest change that Count includes.
+	First int64
 }
 
 // Summary keeps no values. Its zero value is empty.
 type Summary struct {
-	// Compacted, unless 0, is the revision before which the cluster no longer had the wanted events.
+	// Compacted, unless 0, is the revision before which the cluster no longer had the wanted events. Of that
+	// time, the summary has only the changes whose values are still current.
 	Compacted int64
+	// Unexamined, unless empty, is the key from which on even those are missing, and Stopped says why.
+	Unexamined string
+	Stopped    error
 	// Dropped, unless 0, is the revision up to which keys and counts are incomplete, because the keys were too many.
 	Dropped int64
 
@@ -56,7 +62,7 @@ type Summary struct {
 	bytes int
 }
 
-// Add takes events in the order of their revisions.
+// Add takes the events of each key in the order of their revisions.
 func (s *Summary) Add(event *mvccpb.Event) {
 	if s.keys == nil {
 		s.keys = map[string]Key{}
@@ -64,6 +70,7 @@ func (s *Summary) Add(event *mvccpb.Event) {
 	key, known := s.keys[string(event.Kv.GetKey())]
 	if !known {
 		key.Name = string(event.Kv.GetKey())
+		key.First = event.Kv.GetModRevision()
 		s.bytes += len(key.Name) + keyOverheadBytes
 	}
 	key.Kind = KindOf(event.Kv)
@@ -82,7 +89,7 @@ func (s *Summary) dropOlderHalf() {
 		}
 		delete(s.keys, key.Name)
 		s.bytes -= len(key.Name) + keyOverheadBytes
-		s.Dropped = key.Revision
+		s.Dropped = max(s.Dropped, key.Revision)
 	}
 }
 

@@ -24,6 +24,8 @@ const (
 	// unfoldedKeysMax is how many keys of one subfolder may have rows for the same kind of change. More share one row,
 	// or the heartbeats of a thousand nodes would fill ten pages.
 	unfoldedKeysMax = 20
+	// remainsBudget is how long the list reads names, to find the keys that have changed before a compaction.
+	remainsBudget = 3 * time.Second
 )
 
 // changesView lists the changed keys of a folder. Its URL has the parameters of the folder's, and these:
@@ -43,6 +45,12 @@ type changesView struct {
 	Times   *pageTimes
 	// Warnings say where the list differs from the period that the user has chosen.
 	Warnings []string
+}
+
+// samePeriod gives a link this list's revisions. With "the last 1,000" or "10m", new changes would push the rows that
+// the link stands for out of the period.
+func (view *changesView) samePeriod(l link) link {
+	return l.At("rev", view.Last).At("last", view.Last-view.First+1)
 }
 
 // changedRow is a key, or the Keys of a folder whose last changes are of one kind.
@@ -95,7 +103,6 @@ func (v *visit) folderChanges() error {
 	}
 	view.Warnings = append(view.Warnings, summary.Gaps()...)
 	v.addChangedRows(view, summary.Keys(), skip)
-	view.First = max(view.First, summary.Compacted)
 	return render(v, http.StatusOK, "changes", view)
 }
 
@@ -159,7 +166,7 @@ func (v *visit) summarize(view *changesView) (*changes.Summary, error) {
 	case v.summarizing <- struct{}{}:
 		defer func() { <-v.summarizing }()
 		from, end := view.Query.Bounds()
-		summary, err := kv.Summarize(ctx, v.env, v.Source.Client, from, end, view.First, view.Last)
+		summary, err := kv.Summarize(ctx, v.env, v.Source.Client, from, end, view.First, view.Last, remainsBudget)
 		if ctx.Err() == nil {
 			return summary, err
 		}
@@ -179,16 +186,19 @@ func (v *visit) addChangedRows(view *changesView, keys []changes.Key, skip int64
 	rows = rows[min(skip, int64(len(rows))):]
 	if len(rows) > pageEntries {
 		rows = rows[:pageEntries]
-		// The next page has the same revisions, or new changes would shift its rows.
-		more := view.Start.At("rev", view.Last).At("last", view.Last-view.First+1).At("skip", skip+pageEntries)
+		more := view.samePeriod(view.Start).At("skip", skip+pageEntries)
 		view.More = &more
 	}
 	for _, r := range rows {
 		entry := v.newRow(view.Query, listing.Entry{Name: r.Name, Folder: r.Keys > 0})
 		r.Label = entry.Label
-		r.Link = entry.Link.On("diffs").At("rev", r.Revision)
-		if entry.Folder {
-			r.Link = v.changesIn(entry.Link)
+		switch {
+		case entry.Folder:
+			r.Link = view.samePeriod(entry.Link.On("changes"))
+		case r.Kind == changes.Deleted:
+			r.Link = entry.Link.On("diffs").At("rev", r.Revision)
+		default: // the change's own revision may be compacted
+			r.Link = entry.Link.On("diffs").At("rev", view.Last)
 		}
 		view.Rows = append(view.Rows, r)
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"net/http"
 	"time"
@@ -36,11 +37,12 @@ type keyChange struct {
 func (v *visit) diffs() error {
 	key := v.Here.Get("key")
 	v.locate(key)
-	after, _, err := v.read(key, v.Revision)
+	after, present, err := v.read(key, v.Revision)
 	if err != nil {
 		return err
 	}
-	view := &diffsView{Key: key, Caution: changes.RevertCaution(key), Hidden: v.hides(key), Older: v.Revision}
+	view := &diffsView{Key: key, Caution: changes.RevertCaution(key), Hidden: v.hides(key)}
+	view.Older = cmp.Or(v.Revision, present) // so that the first change's link outlasts the next write
 	var size int
 	began := time.Now()
 	for len(view.Changes) < pageVersions && size < valuesBytesMax && time.Since(began) < listBudget {

@@ -87,6 +87,9 @@ func (v *visit) find() error {
 	view := findView{Progress: s.Progress, Rest: s.Rest()}
 	for _, m := range matches {
 		to := keyLink(m.Name.String()).At("rev", v.Revision)
+		if v.Revision == 0 {
+			to = to.On("match").At("at", s.Revision)
+		}
 		if len(m.Lines) > 0 && values.IsSecret(m.Name.String()) {
 			to = to.With("reveal", "1")
 		}

@@ -66,6 +66,7 @@ func (c *console) routes() http.Handler {
 	handle("GET /keys", "Keys", connect, (*visit).folder)
 	handle("GET /key", "Keys", connect, (*visit).key)
 	handle("GET /find", "Keys", connect, (*visit).find)
+	handle("GET /match", "Keys", connect, (*visit).openMatch)
 	handle("GET /download", "Keys", connect, (*visit).download)
 	handle("GET /deleted", "Keys", connect, quorum, (*visit).findDeleted)
 	handle("GET /changes", "Keys", connect, quorum, (*visit).folderChanges)

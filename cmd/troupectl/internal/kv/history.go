@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -48,7 +49,7 @@ func History(e *cli.Env) *cobra.Command {
 		Use: "history KEY [END]", Short: "List the stored changes and deletions of a key or a range", Args: cli.Args(1, 2),
 		Long: "List the changes that the cluster still stores, the oldest first, and end at the present revision.\n" +
 			"Of the time before a compaction, only the last value of each key that then existed is left.\n" +
-			"Times are approximate. Only the member that led knows them, so name all members in --endpoints.",
+			"Times are approximate. Each voter notes them; with troupe 0.10.0 only the leader does.",
 		Example: "  troupectl history /app/ --prefix --deletions\n  troupectl history /app/config --diff --show-revert\n" +
 			"  troupectl history /app/ --prefix --since 10m --summary",
 		ValidArgsFunction: e.Complete(suggestKeys),
@@ -63,7 +64,7 @@ func History(e *cli.Env) *cobra.Command {
 	cmd.Flags().BoolVar(&h.summary, "summary", false, "list each key once with its last change, the newest first")
 	cmd.Flags().BoolVar(&h.showTimes, "times", false, "show when each change was made (default on a terminal, if known)")
 	cmd.Flags().BoolVar(&h.showRevert, "show-revert", false,
-		"print the command that puts the key back as it was before each change")
+		"print the command that puts the key back as it was before each change, or before all that --summary counts")
 	cmd.Flags().String("since", "", "leave out the changes known to be before this `time`, such as 10m or 14:02")
 	cli.CompleteFlag(cmd, "since")
 	h.display.AddFlags(cmd)
@@ -122,6 +123,12 @@ func (h *history) run(ctx context.Context, timesIfKnown bool) error {
 	} else if timesIfKnown {
 		h.readTimes(ctx, unaskedTimesTimeout)
 		h.showTimes = h.times.Known()
+	}
+	if h.showRevert && h.from > 1 { // a watch that begins right at a compaction does not report it
+		_, err := h.get(ctx, h.key, clientv3.WithCountOnly(), clientv3.WithRev(h.from-1))
+		if errors.Is(err, rpctypes.ErrCompacted) {
+			h.compacted = h.from
+		}
 	}
 	if h.summary {
 		err = h.printSummary(ctx, last)
@@ -223,7 +230,7 @@ func (h *history) print(ctx context.Context, events []*mvccpb.Event) error {
 				text += " = " + cli.Text(h.env.Bytes(c.Value))
 			}
 		}
-		if err := h.printChange(c, text, below); err != nil {
+		if err := h.printChange(c, c.Revision, text, below); err != nil {
 			return err
 		}
 	}

@@ -25,19 +25,20 @@ type change struct {
 	Revert  string       `json:"revert,omitempty"`
 }
 
-// printChange adds the time and the revert command, if they are wanted. text is the last column, and below has further
-// lines.
-func (h *history) printChange(c change, text, below string) error {
+// printChange adds the time and the revert command, if they are wanted. first is the earliest change that the line
+// stands for. text is the last column, and below has further lines.
+func (h *history) printChange(c change, first int64, text, below string) error {
 	if h.showTimes {
 		c.Span = h.times.Of(c.Revision)
 		if !c.Exact() {
 			h.remark(h.times.Advice)
 		}
 	}
-	if h.showRevert && c.Revision <= h.compacted {
+	if h.showRevert && first <= h.compacted {
 		h.remark(fmt.Sprintf("To undo a change up to revision %d, revert needs a continuous backup.", h.compacted))
 	} else if h.showRevert {
-		c.Revert = changes.RevertCommand(h.env, string(c.Key), c.Revision)
+		c.Revert = changes.RevertCommand(h.env, string(c.Key), first)
+		h.remark("Each command also undoes the later changes of its key.")
 		h.remark(changes.RevertCaution(string(c.Key)))
 	}
 	operation := c.Operation

@@ -19,7 +19,7 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 	if err != nil {
 		return err
 	}
-	h.compacted = summary.Compacted
+	h.compacted = max(h.compacted, summary.Compacted)
 	for _, key := range summary.Keys() {
 		c := change{Revision: key.Revision, Operation: "PUT", Key: []byte(key.Name), Kind: key.Kind, Changes: key.Count}
 		if key.Kind == changes.Deleted {
@@ -27,12 +27,12 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 		}
 		var below string
 		if h.display.Diffs {
-			below, err = h.readDiff(ctx, key)
+			below, err = h.readDiff(ctx, key, last)
 			if err != nil {
 				return err
 			}
 		}
-		if err := h.printChange(c, cli.Text(h.env.Bytes(c.Key)), below); err != nil {
+		if err := h.printChange(c, key.First, cli.Text(h.env.Bytes(c.Key)), below); err != nil {
 			return err
 		}
 	}
@@ -46,7 +46,7 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 func (h *history) summarize(ctx context.Context, last int64) (*changes.Summary, error) {
 	first := max(h.from, 1)
 	if !h.deletions {
-		return Summarize(ctx, h.env, h.client, h.key, h.end, first, last)
+		return Summarize(ctx, h.env, h.client, h.key, h.end, first, last, 0)
 	}
 	var summary changes.Summary
 	add := func(key []byte, revision int64) {
@@ -58,13 +58,13 @@ func (h *history) summarize(ctx context.Context, last int64) (*changes.Summary, 
 }
 
 // readDiff reads the values around a key's last change, since a summary keeps none.
-func (h *history) readDiff(ctx context.Context, key changes.Key) (string, error) {
-	after, err := h.readAt(ctx, key.Name, key.Revision)
-	if err != nil {
-		return "", err
-	}
-	if after == nil {
-		after = &mvccpb.KeyValue{Key: []byte(key.Name)}
+func (h *history) readDiff(ctx context.Context, key changes.Key, last int64) (_ string, err error) {
+	after := &mvccpb.KeyValue{Key: []byte(key.Name)}
+	if key.Kind != changes.Deleted {
+		after, err = h.readAt(ctx, key.Name, last) // the change's own revision may be compacted
+		if err != nil {
+			return "", err
+		}
 	}
 	before, err := h.readAt(ctx, key.Name, key.Revision-1)
 	if err != nil && !errors.Is(err, rpctypes.ErrCompacted) {
