@@ -1,4 +1,4 @@
-// Package times tells roughly when a revision was written, from the notes that troupe's leaders keep in memory. Each
+// Package times tells roughly when a revision was written, from the notes that troupe's voters keep in memory. Each
 // note gives a bound that holds by itself, so a missing member or a gap makes a time less exact, but never wrong.
 package times
 
@@ -37,7 +37,7 @@ func Ask(ctx context.Context, client *clientv3.Client) Answer {
 	var r proto.RevisionTimesResponse
 	sent := time.Now()
 	err := client.ActiveConnection().Invoke(ctx, "/troupe.times.v1.Times/Revisions", &proto.RevisionTimesRequest{}, &r)
-	if cli.RefusedByLearner(err) { // it has never led
+	if cli.RefusedByLearner(err) { // it serves no such call
 		return Answer{served: true}
 	}
 	if err != nil {
@@ -95,7 +95,7 @@ func Merge(answers []Answer, now time.Time) Table {
 		t.notes = append(t.notes, a.notes...)
 	}
 	slices.SortFunc(t.notes, func(a, b note) int { return cmp.Compare(a.revision, b.revision) })
-	// Several leaders may have noted one revision. Each note takes over the tighter bounds of its neighbours.
+	// The members' notes overlap. Each note takes over the tighter bounds of its neighbours.
 	for i := 1; i < len(t.notes); i++ {
 		if earlier := t.notes[i-1]; earlier.current.After(t.notes[i].current) {
 			t.notes[i].current = earlier.current
@@ -116,19 +116,25 @@ func advise(answers []Answer) string {
 	case !slices.ContainsFunc(answers, func(a Answer) bool { return a.served }):
 		return "Times are unknown: only troupe 0.10 and later notes them."
 	}
-	return "Only the member that led knows the time of a change, for a day and until it restarts. " +
-		"Name all members in --endpoints."
+	return "A member keeps times for a day and until it restarts, so another may know more. " +
+		"With troupe 0.10.0, only the member that led has them."
 }
 
 // Known reports whether the table has any time.
 func (t Table) Known() bool { return len(t.notes) > 0 }
+
+// firstFrom returns the index of the first note of a revision or a later one.
+func (t Table) firstFrom(revision int64) int {
+	i, _ := slices.BinarySearchFunc(t.notes, revision, func(n note, r int64) int { return cmp.Compare(n.revision, r) })
+	return i
+}
 
 // Of returns when a revision was written.
 func (t Table) Of(revision int64) Span {
 	if !t.Known() {
 		return Span{}
 	}
-	i, _ := slices.BinarySearchFunc(t.notes, revision, func(n note, r int64) int { return cmp.Compare(n.revision, r) })
+	i := t.firstFrom(revision)
 	span := Span{NotAfter: t.made}
 	if i < len(t.notes) {
 		span.NotAfter = t.notes[i].reached
@@ -136,8 +142,13 @@ func (t Table) Of(revision int64) Span {
 	if i > 0 {
 		span.NotBefore = t.notes[i-1].current
 	}
-	if span.NotBefore.After(span.NotAfter) { // two members contradict each other
-		return Span{}
+	// Two members may take their notes within a millisecond, and their clocks drift apart by more than that. So bounds
+	// that cross a little still tell the time. Beyond that, the members contradict each other.
+	if span.NotBefore.After(span.NotAfter) {
+		span.NotBefore, span.NotAfter = span.NotAfter, span.NotBefore
+		if !span.Exact() {
+			return Span{}
+		}
 	}
 	return span
 }

@@ -66,7 +66,7 @@ func TestAnswer_ASlowCallWidensTheSpan(t *testing.T) {
 func TestMerge_SaysWhyATimeIsUnknown(t *testing.T) {
 	for advice, answers := range map[string][]Answer{
 		"only troupe 0.10":   {{unsupported: true}},
-		"Name all members":   {answer(), {unsupported: true}},
+		"another may know":   {answer(), {unsupported: true}},
 		"have answered":      {answer(), {}},
 		"different clusters": {answer([3]int64{9, 1, 1}), {served: true, cluster: 2}},
 		"member that led":    {answer([3]int64{4, 1, 1}), answer([3]int64{9, 60, 60})},
