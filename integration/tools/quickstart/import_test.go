@@ -51,7 +51,8 @@ troupectl del /b --from-key; troupectl put /a changed`)
 
 	// The second key is too large, and the first is named all the same.
 	sh.enter(t, `printf '{"key":"L3g=","value":""}{"key":"L3k=","value":"%02400000d"}' 0 >large
-! troupectl backup import large`, `^create +/x\nError: the import stopped \(keys written: 1\): key "/y"`)
+! troupectl backup import large`,
+		`^create +/x\n.*not written:\nunwritten +/y\nError: the import stopped \(keys written: 1\): key "/y"`)
 }
 
 func TestImportOfGet_Leases(t *testing.T) {
@@ -99,5 +100,5 @@ func TestImport_OverwritesWithoutReadPermission(t *testing.T) {
 	sh.enter(t, `echo '{"key":"L2E=","value":"MQ=="}' | troupectl --user writer:password backup import --overwrite
 troupectl --user root:password get /a`, `^write +/a\nKeys written: 1\n/a\n1\n$`)
 	sh.enter(t, `! echo '{"key":"L2I=","value":""}' | troupectl --user writer:password backup import --overwrite`,
-		`^Error: .*keys written: 0.*permission denied`)
+		`\nunwritten +/b\nError: .*keys written: 0.*permission denied`)
 }

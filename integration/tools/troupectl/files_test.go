@@ -27,7 +27,8 @@ func checkFiles(t *testing.T, kind harness.Kind) {
 	t.Parallel()
 	for name, check := range map[string]func(*testing.T, revertRig){
 		"RandomKeys": checkRandomKeysInFiles, "Edits": checkEditedFile, "LeftOut": checkKeysLeftOutOfFiles,
-		"Permissions": checkFilesOfOneUser, "FailedExport": checkFailedExport,
+		"Permissions": checkFilesOfOneUser, "FailedExport": checkFailedExport, "Warnings": checkWarningsInPlans,
+		"Undo": checkUndoOfAnImport,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -127,7 +128,7 @@ func checkFilesOfOneUser(t *testing.T, r revertRig) {
 	}
 	out := user.run(t, "import", file, "--yes")
 	must(t, checkFailure(out, `incomplete: key "/app/readonly"`))
-	matches(t, out.Stdout, `done:\noverwrite +/app/a\nKeys written: 1\nKeys that remain: 1\n$`)
+	matches(t, out.Stdout, `done:\noverwrite +/app/a\nKeys written: 1\nKeys that remain: 1\nTo undo.*\n$`)
 	equal(t, user.ok(t, "export", "/app/"), "prefix: /app/\nkeys:\n  a: new\n")
 }
 
@@ -137,4 +138,36 @@ func checkFailedExport(t *testing.T, r revertRig) {
 	out := r.run(t, "export", "/k/", "--max-request-bytes=10000", "--max-recv-bytes=10000")
 	equal(t, out.Code, 1)
 	r.fails(t, "the export that wrote this has failed", "import", "--yes", savedFile(t, out.Stdout))
+}
+
+func checkWarningsInPlans(t *testing.T, r revertRig) {
+	text := r.put("/k/a", "text")
+	r.put("/k/a", `{"a":1,"b":2}`)
+	r.put("/k/secrets/s", `{"a":1}`)
+	plan := func(line string, flags ...string) string {
+		return r.ok(t, append([]string{"import", "--dry-run", savedFile(t, "prefix: /k/\nkeys:\n  "+line)}, flags...)...)
+	}
+	const broken = `\n    Warning: The value is no longer JSON \(line 1, column \d\)(?s:.*)with a warning above: 1\n`
+	matches(t, plan(`a: '{"a":1 "b":2}'`), broken)
+	matches(t, plan(`secrets/s: '{"a":Q}'`), `^[^Q]*`+broken+`[^Q]*$`)
+	matches(t, r.ok(t, "revert", "/k/", "--prefix", "--diff", "--dry-run", toRevision(text)), broken)
+	equal(t, strings.Contains(plan(`a: '{}'`), "arning"), false)
+
+	large := strings.Repeat("x", 1600_000)
+	matches(t, plan("large: "+large), "Warning: A write of 1.5 MiB exceeds the members'")
+	matches(t, plan("large: "+large[:20_000], "--max-request-bytes=10000"), "Warning: .* exceeds troupectl's")
+	r.stdin = fmt.Sprintf(`{"key":"eA==","value":"%s%[1]s"}`, large)
+	matches(t, r.run(t, "backup", "import", "--dry-run").Stderr, `^Warning: key "x": A write of 2.3 MiB exceeds`)
+}
+
+func checkUndoOfAnImport(t *testing.T, r revertRig) {
+	lease := r.grant()
+	r.fill(3, "old")
+	r.put("/k/leased", "old", clientv3.WithLease(lease))
+	out := r.run(t, "import", "--yes", savedFile(t, "prefix: /k/\nkeys: {0: file, 1: file, leased: file, new: file}"))
+	matches(t, out.Stdout, "Keys written: 4\n$")
+	r.put("/k/1", "client")
+	r.deletePrefix("/k/2")
+	r.paste(printedCommand(t, out.Stderr, "To undo"))
+	r.expect("/k/", map[string]keyState{"/k/0": {value: "old"}, "/k/1": {value: "client"}, "/k/leased": {"old", lease}})
 }

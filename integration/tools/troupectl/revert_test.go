@@ -42,7 +42,7 @@ func TestRevert_ChangesNothingUnasked(t *testing.T) {
 		r.fails(t, want, strings.Fields("revert a "+flags)...)
 	}
 	r.fails(t, "cannot be empty", "revert", "", "-y", "--to-revision=3")
-	matches(t, r.run(t, "revert", "a", "-y", "--to-time=1h").Stderr, "only a continuous backup records times")
+	matches(t, r.run(t, "revert", "a", "-y", "--to-time=1h").Stderr, "and pass --to-revision")
 	matches(t, r.ok(t, "revert", "a", "-y", "--dry-run", "--to-revision=3"),
 		`^overwrite  a\nFrom revision 4 to revision 3 .* 1 to overwrite.*\nThis is one transaction.*\nNothing was changed`)
 	equal(t, r.revert("a", "--dry-run", "--to-revision=3").Written, 1)

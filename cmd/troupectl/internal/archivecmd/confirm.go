@@ -34,3 +34,11 @@ func confirm(ctx context.Context, e *cli.Env, yes bool, printPlan func(io.Writer
 	}
 	return nil
 }
+
+// warningLine returns the line that a plan has below a key's diff, or "" for no warning.
+func warningLine(warning string) string {
+	if warning == "" {
+		return ""
+	}
+	return "    Warning: " + warning + "\n"
+}

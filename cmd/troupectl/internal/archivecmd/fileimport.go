@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
@@ -23,6 +24,7 @@ const fileImportHelp = `Reads a file from "troupectl export PREFIX", or standard
 It checks all of it, shows how the cluster would change, and asks before it writes.
 
 It deletes nothing, and skips equal values and locks. An existing key keeps its lease.
+What a client has changed since the export is overwritten, so read the diff.
 A key that a client changes after the diff is kept, and the command then fails.
 Each key is a write of its own; after a failure, run it again.`
 
@@ -42,7 +44,8 @@ type fileImporter struct {
 // fileImportReport is the output of `import -w json`.
 type fileImportReport struct {
 	importReport
-	Unchanged int `json:"unchanged"`
+	Undo      string `json:"undo,omitempty"`
+	Unchanged int    `json:"unchanged"`
 	// Remaining counts the keys that were refused, unanswered or not reached.
 	Remaining int `json:"remaining"`
 }
@@ -189,7 +192,7 @@ func (im *fileImporter) decide(pair exported) action {
 func (im *fileImporter) printPlan(ctx context.Context, w io.Writer, planned []importKey) {
 	var display values.Display
 	counts := map[action]int{}
-	leased := 0
+	var leased, warned int
 	for _, k := range planned {
 		counts[k.action]++
 		printActions(im.env, w, []keyAction{{k.Key, k.action}})
@@ -204,11 +207,18 @@ func (im *fileImporter) printPlan(ctx context.Context, w io.Writer, planned []im
 		} else {
 			fmt.Fprint(w, display.Diff(ctx, im.env, k.Key, im.oldValues[string(k.Key)], k.Value))
 		}
+		warnings := warningLine(values.JSONWarning(im.oldValues[string(k.Key)], k.Value)) +
+			warningLine(im.sizeWarning(k.exported))
+		if warnings != "" {
+			fmt.Fprint(w, warnings)
+			warned++
+		}
 	}
 	fmt.Fprintf(w, "%d to create, %d to overwrite, %d unchanged\n",
 		counts[actionCreate], counts[actionOverwrite], im.unchanged)
 	printCount(w, "Keys that keep their lease, and end with it", leased)
 	printCount(w, "Keys of locks and elections, which are left alone", counts[actionLock])
+	printCount(w, "Keys with a warning above", warned)
 }
 
 // hides also covers a secret that --prefix takes out of its folder.
@@ -217,7 +227,7 @@ func (im *fileImporter) hides(key string) bool {
 }
 
 // putIfUnchanged awaits its answer even after an interrupt, so that the report is true.
-func (im *fileImporter) putIfUnchanged(ctx context.Context, pair exported) (action, error) {
+func (im *fileImporter) putIfUnchanged(ctx context.Context, pair *importKey) (action, error) {
 	ctx, cancel := im.env.Timeout(context.WithoutCancel(ctx))
 	defer cancel()
 	key := string(pair.Key)
@@ -229,11 +239,12 @@ func (im *fileImporter) putIfUnchanged(ctx context.Context, pair exported) (acti
 	response, err := im.client.Txn(ctx).If(unchanged).Then(clientv3.OpPut(key, string(pair.Value), options...)).Commit()
 	switch {
 	case err != nil:
-		return "", err
+		return failedWrite(err), err
 	case !response.Succeeded:
 		return actionKeep, nil
 	}
-	return im.decide(pair), nil
+	pair.revision = response.Header.Revision
+	return im.decide(pair.exported), nil
 }
 
 func (im *fileImporter) report(keys []importKey) fileImportReport {
@@ -247,19 +258,62 @@ func (im *fileImporter) report(keys []importKey) fileImportReport {
 // conclude reports the writes. It names the keys again only if the plan was not carried out in full.
 func (im *fileImporter) conclude(failure error) error {
 	report := im.report(im.input.keys)
+	report.Undo = im.undoCommand()
 	if failure == nil && report.Kept > 0 {
 		failure = errors.New("keys have changed since the diff; run it again to see how")
 	}
 	if failure != nil {
 		failure = fmt.Errorf("the import is incomplete: %w", failure)
 	}
-	return errors.Join(failure, cli.Print(im.env, report, func(w io.Writer) {
+	err := cli.Print(im.env, report, func(w io.Writer) {
+		report.printKeys(im.env, w)
 		if failure != nil && len(report.Keys) > 0 {
-			fmt.Fprintln(w, "Only this was done:")
+			heading := "Only this was done:"
+			if len(report.Unanswered) > 0 {
+				heading = "Only this is known to be done:"
+			}
+			fmt.Fprintln(w, heading)
 			printActions(im.env, w, report.Keys)
 		}
 		fmt.Fprintln(w, "Keys written:", report.Written)
 		printCount(w, "Keys kept, because a client has changed them", report.Kept)
 		printCount(w, "Keys that remain", report.Remaining)
-	}))
+		printCount(w, "Of those, keys without an answer", len(report.Unanswered))
+		if failure != nil && report.Undo != "" {
+			fmt.Fprintln(w, "To undo what is known to be done:", report.Undo)
+		}
+	})
+	if failure == nil && !im.env.JSON() { // scripts take the count from the last line of standard output
+		fmt.Fprintln(im.env.Err, "To undo:", report.Undo)
+	}
+	return errors.Join(failure, err)
+}
+
+// undoCommand reverts the acknowledged writes, and no other client's. It is empty if there are none.
+func (im *fileImporter) undoCommand() string {
+	var own []int64
+	leased := false
+	for _, k := range im.input.keys {
+		if k.revision != 0 {
+			own = append(own, k.revision)
+			leased = leased || k.Lease != 0
+		}
+	}
+	if len(own) == 0 {
+		return ""
+	}
+	slices.Sort(own)
+	flags := []string{"--prefix"}
+	im.cmd.Flags().VisitAll(func(f *pflag.Flag) {
+		if im.env.Connects(f) {
+			flags = append(flags, cli.FlagWords(f)...)
+		}
+	})
+	if leased {
+		flags = append(flags, "--include-leased")
+	}
+	flags = append(flags, fmt.Sprint("--to-revision=", own[0]-1))
+	keep := keepAllBut(own)
+	prefix, _, _ := strings.Cut(im.prefix, "\x00") // a shell cannot pass that byte
+	return keyCommand("revert", prefix, append(flags, keep.flags()...))
 }

@@ -20,6 +20,9 @@ import (
 // importsAtOnce is how many keys are written at a time, so that they share the members' syncs.
 const importsAtOnce = 16
 
+// requestBytesDefault is the default of the members' --max-request-bytes.
+const requestBytesDefault = 3 << 19
+
 type importer struct {
 	env               *cli.Env
 	client            *clientv3.Client
@@ -94,8 +97,9 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 	step := im.put
 	if im.dryRun {
 		step = im.predict
+		im.warnOfSizes()
 	}
-	err = im.each(ctx, step)
+	err = im.each(ctx, func(ctx context.Context, k *importKey) (action, error) { return step(ctx, k.exported) })
 	report := newImportReport(im.input.keys, im.dryRun)
 	switch {
 	case err == nil:
@@ -104,22 +108,45 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 		return fmt.Errorf("the dry run stopped: %w", err)
 	}
 	printActions(im.env, im.env.Err, report.Keys)
+	report.printKeys(im.env, im.env.Err)
 	return fmt.Errorf("the import stopped (keys written: %d): %w", report.Written, err)
 }
 
 // each records what step returns for each key, until one fails.
-func (im *importer) each(ctx context.Context, step func(context.Context, exported) (action, error)) error {
+func (im *importer) each(ctx context.Context, step func(context.Context, *importKey) (action, error)) error {
 	return inParallel(ctx, importsAtOnce, len(im.input.keys), func(i int) (err error) {
 		k := &im.input.keys[i]
 		if im.leavesOut(k.exported) {
 			k.action = actionLock
 			return nil
 		}
-		if k.action, err = step(ctx, k.exported); err != nil {
+		if k.action, err = step(ctx, k); err != nil {
 			return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
 		}
 		return nil
 	})
+}
+
+// sizeWarning is empty unless a write will probably be refused. No call tells the members' real limit.
+func (im *importer) sizeWarning(pair exported) string {
+	size := 2*len(pair.Key) + len(pair.Value) + txnBytesPerKey // the guard names the key too
+	const stops = "The import would stop at this key, after it has written others."
+	switch {
+	case size > im.env.RequestBytesMax():
+		return fmt.Sprintf("A write of %s exceeds troupectl's --max-request-bytes. %s", cli.Size(int64(size)), stops)
+	case size > requestBytesDefault:
+		return fmt.Sprintf("A write of %s exceeds the members' --max-request-bytes, unless that was raised. %s",
+			cli.Size(int64(size)), stops)
+	}
+	return ""
+}
+
+func (im *importer) warnOfSizes() {
+	for _, k := range im.input.keys {
+		if warning := im.sizeWarning(k.exported); warning != "" {
+			fmt.Fprintf(im.env.Err, "Warning: key %.200q: %s\n", k.Key, warning)
+		}
+	}
 }
 
 func (im *importer) leavesOut(pair exported) bool {
@@ -203,7 +230,7 @@ func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.L
 	}
 	switch {
 	case err != nil:
-		return "", err
+		return failedWrite(err), err
 	case !response.Succeeded:
 		return actionKeep, nil
 	case response.Responses[0].GetResponseRange().GetCount() > 0:

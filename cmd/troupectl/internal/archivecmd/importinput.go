@@ -14,8 +14,10 @@ type importKey struct {
 	exported
 	// ttlUnknown says that the key has a lease and comes from get, which prints no TTL.
 	ttlUnknown bool
-	// action is empty until the cluster has answered.
+	// action is empty until a write has succeeded, has been left out, or has got no answer.
 	action action
+	// revision is that of the write. Only `troupectl import` sets it.
+	revision int64
 }
 
 // inputRecord is a JSON value of the input: a line of export, or the response that get prints.

@@ -27,6 +27,10 @@ const (
 	actionLock   action = "lock"
 	// actionTooLarge leaves a key as it is, because no request can hold its old value together with a guard.
 	actionTooLarge action = "too-large"
+
+	// actionUnwritten and actionUnanswered are listed apart from the others, as unfinished.
+	actionUnwritten  action = "unwritten"
+	actionUnanswered action = "unanswered"
 )
 
 // importReport is the output of `import -w json`. In a dry run it says what would happen.
@@ -36,6 +40,7 @@ type importReport struct {
 	Locks   int         `json:"locks,omitempty"`
 	DryRun  bool        `json:"dry_run"`
 	Keys    []keyAction `json:"keys"`
+	unfinished
 }
 
 type keyAction struct {
@@ -47,7 +52,8 @@ func newImportReport(keys []importKey, dryRun bool) importReport {
 	r := importReport{DryRun: dryRun}
 	for _, k := range keys {
 		switch k.action {
-		case "":
+		case "", actionUnanswered:
+			r.add(k.Key, k.action == actionUnanswered)
 			continue
 		case actionKeep:
 			r.Kept++

@@ -18,7 +18,8 @@ import (
 const revertHelp = `Puts keys back as they were at a revision or a time, on the running cluster: it restores what was
 deleted or overwritten, and deletes what was created. It prints its plan, and asks before it writes.
 
-It reads the cluster's history. A compacted revision, --to-time and --chain need the continuous backup.
+It reads the cluster's history. A compacted revision and --chain need the continuous backup.
+--to-time takes the backup's exact times. Without one it takes the members' notes, and may go 3s further back.
 A key that a client writes after the plan was made is kept and reported.
 So is a key with a live lease, unless it had none at the target, and the key of a lock or an election.
 A deleted key returns to its old lease. If that has ended, the key is skipped, unless you pass --lease-ttl.
@@ -52,7 +53,8 @@ func Revert(e *cli.Env) *cobra.Command {
 		Args: cli.Args(1, 1), Long: revertHelp,
 		Example: "  troupectl revert /config/ --prefix --to-revision 4711 --diff\n" +
 			"  troupectl revert /config/ --prefix --to-revision 4711 --keep-after 4712  # undo only revision 4712\n" +
-			"  troupectl revert /config/limits --to-time '10 minutes ago' --url /backups",
+			"  troupectl revert /config/ --prefix --to-time '10 minutes ago'\n" +
+			"  troupectl revert /config/limits --to-time '2 days ago' --url /backups",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, err := r.parse(args)
 			if err != nil {
@@ -102,9 +104,9 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 		return target, err
 	case target.Latest():
 		return target, fmt.Errorf("name the moment with --to-revision or --to-time; `%s` lists revisions", history)
-	case target.Revision == 0 && r.backup.location() == "":
-		return target, errors.New("only a continuous backup records times: name it with --url or TROUPE_BACKUP_URL\n" +
-			"  without one, find the revision with `" + history + "`, and pass --to-revision")
+	case target.Revision == 0 && r.backup.location() == "" && r.meansBackup():
+		return target, errors.New("the backup has no URL: name it with --url or TROUPE_BACKUP_URL\n" +
+			"  to take the time from the members' notes instead, leave out the backup's flags, and unset its variables")
 	case r.cmd.Flags().Changed("keep-after") && r.keep.after <= 0:
 		return target, errors.New("--keep-after must be positive")
 	case r.txnOpsMax <= 0:

@@ -6,6 +6,8 @@ import (
 	"io"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
+
+	"troupe/cmd/troupectl/internal/values"
 )
 
 // addDiffs compares the values of the keys that the plan writes. It reads the present ones again, because the plan has
@@ -29,6 +31,10 @@ func (r *reverter) addDiffs(ctx context.Context, plan *revertPlan) error {
 		plan.diffs[k.key] = r.display.Diff(ctx, r.env, []byte(k.key), present[k.key], []byte(k.oldValue))
 		if k.sameValue {
 			plan.diffs[k.key] = "    (only the lease changes)\n"
+		}
+		if warning := values.JSONWarning(present[k.key], []byte(k.oldValue)); warning != "" && k.existed {
+			plan.diffs[k.key] += warningLine(warning)
+			plan.warned++
 		}
 	}
 	return ctx.Err()

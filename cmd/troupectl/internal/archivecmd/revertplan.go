@@ -33,6 +33,8 @@ type revertKey struct {
 
 	// planned is what the plan says. outcome stays empty until the cluster has answered, if the plan has a write.
 	planned, outcome action
+	// unanswered says that the key's write may have taken effect, although it has no outcome.
+	unanswered bool
 	// newLease is the lease to write: oldLease, or its successor.
 	newLease int64
 }
@@ -45,8 +47,11 @@ type revertPlan struct {
 	keys []*revertKey
 	// batches has the keys to write, by transaction.
 	batches [][]*revertKey
-	// diffs has the output of --diff, by key.
-	diffs map[string]string
+	// diffs has the output of --diff, by key. warned counts those with a warning.
+	diffs  map[string]string
+	warned int
+	// placed is nil unless the target comes from the members' notes of times.
+	placed *placedTime
 }
 
 // comparison collects the states of each key. The present ones must be added first.
@@ -73,14 +78,22 @@ func (c comparison) addPast(kv *mvccpb.KeyValue) {
 }
 
 // plan reads the keys of the present and of the target. It writes nothing.
-func (r *reverter) plan(ctx context.Context, target replay.Target) (*revertPlan, error) {
+func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPlan, err error) {
+	plan := &revertPlan{}
+	if target.Revision == 0 && r.backup.location() == "" {
+		plan.placed, err = r.placeTime(ctx, target.Time)
+		if err != nil {
+			return nil, err
+		}
+		target = replay.Target{Revision: proto.Revision(plan.placed.Lowest)}
+	}
 	first, _ := r.keys.bounds(r.keys.names[0])
 	now, err := r.get(ctx, first, clientv3.WithCountOnly())
 	if err != nil {
 		return nil, err
 	}
 	cluster := proto.ClusterID(now.Header.ClusterId)
-	plan := &revertPlan{from: now.Header.Revision}
+	plan.from = now.Header.Revision
 	keys := comparison{}
 	if err := r.readHistory(ctx, plan.from, keys.addPresent); err != nil {
 		return nil, err

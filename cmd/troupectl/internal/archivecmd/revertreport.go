@@ -22,7 +22,9 @@ type revertReport struct {
 	ToRevision   int64 `json:"to_revision"`
 	// Chain is set if the keys come from the backup.
 	Chain string `json:"chain,omitempty"`
-	Undo  string `json:"undo,omitempty"`
+	// EarlierMs is how much older than --to-time the target may be, if it comes from the members' notes.
+	EarlierMs int64  `json:"earlier_ms,omitempty"`
+	Undo      string `json:"undo,omitempty"`
 	// UndoAll is set after an unanswered transaction, which Undo leaves out. It reverts everybody's writes since the plan.
 	UndoAll  string `json:"undo_all,omitempty"`
 	Continue string `json:"continue,omitempty"`
@@ -32,6 +34,7 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 	report := revertReport{
 		importReport: importReport{DryRun: r.dryRun, Keys: make([]keyAction, 0, len(plan.keys))},
 		Transactions: len(plan.batches), FromRevision: plan.from, ToRevision: plan.to.revision, Chain: plan.to.chain,
+		EarlierMs: plan.placed.earlier().Milliseconds(),
 	}
 	for _, k := range plan.keys {
 		done := k.outcome
@@ -50,7 +53,9 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 		default:
 			report.Written++
 		}
-		if done != "" {
+		if done == "" {
+			report.add([]byte(k.key), k.unanswered)
+		} else {
 			report.Keys = append(report.Keys, keyAction{[]byte(k.key), done})
 		}
 	}
@@ -81,6 +86,7 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	}
 	fmt.Fprintf(w, "From revision %d to revision %d of %s: %d to create, %d to overwrite, %d to delete\n",
 		plan.from, plan.to.revision, from, counts[actionCreate], counts[actionOverwrite], counts[actionDelete])
+	plan.placed.print(w)
 	printCount(w, "Keys to keep, because a client has changed them", counts[actionKeep])
 	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip]-permanent)
 	printCount(w, "Keys to skip, because their lease has ended and they are permanent by now", permanent)
@@ -90,6 +96,7 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	printTakenKeys(w, plan)
 	printCount(w, "Keys that return to their old lease", oldLeases)
 	printCount(w, fmt.Sprintf("Keys that get a new lease of %v, which nobody renews", r.leaseTTL), newLeases)
+	printCount(w, "Keys with a warning above", plan.warned)
 	if len(plan.batches) == 1 {
 		fmt.Fprintln(w, "This is one transaction, if the members' limits allow it.")
 	} else if len(plan.batches) > 1 {
@@ -123,7 +130,7 @@ func (r *reverter) conclude(plan *revertPlan, writes revertWrites, failure error
 	report := r.report(plan)
 	report.Transactions = len(writes.revisions)
 	report.Undo = r.undoCommand(plan, writes)
-	if writes.unanswered {
+	if len(report.Unanswered) > 0 {
 		report.UndoAll = r.command(origin{revision: plan.from}, keptRevisions{}, plan.undoOptions())
 	}
 	if failure == nil && report.Remaining > 0 {
@@ -146,11 +153,13 @@ func (r *reverter) printResult(w io.Writer, plan *revertPlan, report revertRepor
 		}
 	}
 	printActions(r.env, w, unplanned)
+	report.printKeys(r.env, w)
 	fmt.Fprintln(w, "Keys reverted:", report.Written)
 	printCount(w, "Keys kept, because a client has changed them", report.Kept)
 	printCount(w, "Keys skipped, because their lease has ended", report.Skipped)
 	printCount(w, "Keys left to running clients", report.InUse)
 	printCount(w, "Keys that remain", report.Remaining)
+	printCount(w, "Of those, keys without an answer", len(report.Unanswered))
 	if report.Transactions > len(plan.batches) {
 		fmt.Fprintf(w, "The members' limits made this %d transactions.\n", report.Transactions)
 	}

@@ -44,8 +44,6 @@ func batchesOf(keys []*revertKey, opsMax, bytesMax int) (batches [][]*revertKey)
 type revertWrites struct {
 	// revisions has one for each transaction that took effect.
 	revisions []int64
-	// unanswered says that another one may have taken effect.
-	unanswered bool
 }
 
 // revertWriter executes a plan.
@@ -119,7 +117,9 @@ func (w *revertWriter) commit(ctx context.Context, batch []*revertKey) error {
 	defer w.mu.Unlock()
 	switch {
 	case err != nil:
-		w.writes.unanswered = w.writes.unanswered || cli.Unavailable(err)
+		for _, k := range batch {
+			k.unanswered = cli.OutcomeUnknown(err)
+		}
 		return err
 	case response.Succeeded:
 		w.writes.revisions = append(w.writes.revisions, response.Header.Revision)
