@@ -334,12 +334,22 @@ func (c *Client) ReadIndex(ctx context.Context) (proto.Index, error) {
 // ReadIndexTo is ReadIndex for actors: it never waits. The index is given through answer unless ReadIndexTo itself
 // returns an error.
 func (c *Client) ReadIndexTo(answer actors.Reply[proto.Index]) error {
+	return c.readIndexTo(answer, false)
+}
+
+// ReadIndexQuietly is ReadIndexTo for a read that nobody depends on. If it is slow or fails, that shows neither in the
+// server log nor in etcd's metrics of reads.
+func (c *Client) ReadIndexQuietly(answer actors.Reply[proto.Index]) error {
+	return c.readIndexTo(answer, true)
+}
+
+func (c *Client) readIndexTo(answer actors.Reply[proto.Index], quiet bool) error {
 	if v := c.view.Load(); v.Readable {
 		answer.Send(v.Status.Applied)
 		return nil
 	}
-	err := c.ref.Tell(actors.Normal, &raftcore.Read{Answer: answer})
-	if err != nil {
+	err := c.ref.Tell(actors.Normal, &raftcore.Read{Answer: answer, Quiet: quiet})
+	if err != nil && !quiet {
 		c.metrics.failedReads.Inc()
 	}
 	return rafterr.FromRuntime(err)

@@ -36,13 +36,14 @@ func TestCore_Transcripts(t *testing.T) {
 //	stop
 //	tally         what was counted since the last time
 //	repeated      the number of repeated proposals since then
+//	late-reads    whether a read was late since then
 //
 // Lines of a turn: propose NAME [size=N] [in-term=T] | conf ID | change add|learner|remove|update|promote ID |
 // members N[l][n]... | reached N=TICKS | transfer TO NAME | read NAME | tick N | persisted N | published N |
 // changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
 // log-read entries-from= entries-to= entries-term= log-term= | log-read gone |
 // recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] [empty] |
-// those of failoverMessage and machinelessMessage
+// quiet-read NAME | those of failoverMessage and machinelessMessage
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
 // Before members are given, all voters of start have names.
@@ -73,6 +74,8 @@ func (s *coreScript) run(t *testing.T, d *datadriven.TestData) string {
 		n := s.core.TakeTally()
 		return fmt.Sprintf("{leaderChanges:%d failedProposals:%d slowReads:%d failedReads:%d lateTicks:%d}\n",
 			n.LeaderChanges, n.FailedProposals, n.SlowReads, n.FailedReads, n.LateTicks)
+	case "late-reads":
+		return fmt.Sprintln(s.core.TakeTally().LateReads)
 	case "repeated":
 		return fmt.Sprintln(s.core.TakeTally().RepeatedProposals)
 	default:
@@ -209,6 +212,8 @@ func (s *coreScript) message(t *testing.T, line string) {
 		s.core.Handle(&Transfer{To: proto.MemberID(number(t, words[1])), Answer: namedTransfer{s, words[2]}})
 	case "read":
 		s.core.Handle(&Read{Answer: namedRead{s, words[1]}})
+	case "quiet-read":
+		s.core.Handle(&Read{Answer: namedRead{s, words[1]}, Quiet: true})
 	case "overlap-due":
 		s.core.Handle(&OverlapDue{})
 	case "unreachable":

@@ -162,8 +162,10 @@ func (c *Core) sweep() {
 	c.sweepForwarded()
 	c.endTransfers(0)
 	gone := c.reads.expire(c.now - c.cfg.RequestTicks)
-	if len(gone) > 0 {
+	if firstCounted(gone) != nil {
 		c.tally.SlowReads++
+	}
+	if len(gone) > 0 {
 		c.emit(AnswerReads{reads: gone, err: c.timeoutError(gone[0].since)})
 	}
 }

@@ -81,6 +81,8 @@ type transferAnswer interface {
 // ErrTooManyRequests, ErrStopped.
 type Read struct {
 	Answer readAnswer
+	// Quiet says that nobody depends on the read. Its delay or failure is then neither counted nor logged.
+	Quiet bool
 	// since is the tick of arrival, set by raft.
 	since int
 }

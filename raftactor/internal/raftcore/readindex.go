@@ -39,13 +39,22 @@ type round struct {
 // count is the number of reads without an answer.
 func (r *reads) count() int { return len(r.waiting) + r.covered }
 
-// oldest returns the read that has waited longest, or nil.
+// oldest returns the read that has waited longest among those that are not quiet, or nil.
 func (r *reads) oldest() *Read {
-	switch {
-	case len(r.out) > 0:
-		return r.out[0].reads[0]
-	case len(r.waiting) > 0:
-		return r.waiting[0]
+	for _, o := range r.out {
+		if m := firstCounted(o.reads); m != nil {
+			return m
+		}
+	}
+	return firstCounted(r.waiting)
+}
+
+// firstCounted returns the first read that is not quiet, or nil.
+func firstCounted(list []*Read) *Read {
+	for _, m := range list {
+		if !m.Quiet {
+			return m
+		}
 	}
 	return nil
 }

@@ -23,18 +23,20 @@ func (*OverlapDue) raftMessage() {}
 func (c *Core) onRead(m *Read) {
 	switch {
 	case c.stalled() && !c.soleVoter():
-		c.failReads([]*Read{m}, rafterr.ErrDiskStalled)
+		c.refuseRead(m, rafterr.ErrDiskStalled)
 	case c.reads.count() >= limits.ReadsWaitingMax:
-		c.failReads([]*Read{m}, rafterr.ErrTooManyRequests)
+		c.refuseRead(m, rafterr.ErrTooManyRequests)
 	default:
 		m.since = c.now
 		c.reads.waiting = append(c.reads.waiting, m)
 	}
 }
 
-func (c *Core) failReads(gone []*Read, err error) {
-	c.tally.FailedReads += len(gone)
-	c.emit(AnswerReads{reads: gone, err: err})
+func (c *Core) refuseRead(m *Read, err error) {
+	if !m.Quiet {
+		c.tally.FailedReads++
+	}
+	c.emit(AnswerReads{reads: []*Read{m}, err: err})
 }
 
 // mayRead reports whether a round can be asked now. A leader must have applied an entry of its own term: before, its
