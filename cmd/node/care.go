@@ -20,7 +20,7 @@ func (t *Troupe) spawnCaretaker(seams Seams) error {
 		Retention: keep, QuotaBytes: t.cfg.QuotaBytes, AutoDisarm: t.cfg.QuotaAutoDisarm, Member: t.Meta.Member,
 		Proposer: raft, LeaderTerm: func() proto.Term { return raft.Status().LeaderTerm },
 		DefragPercent: t.cfg.AutoDefragPercent, Metrics: t.Registry, Logger: t.log,
-		RetentionFile: datafiles.RetentionFile{Config: &t.cfg, Disk: seams.Disk}, ReadIndex: raft.ReadIndexTo,
+		RetentionFile: datafiles.RetentionFile{Config: &t.cfg, Disk: seams.Disk}, ReadIndex: raft.ReadIndexQuietly,
 	})
 	return err
 }

@@ -52,6 +52,7 @@
 //   - Every .snap file, and the snapshot record of a stopped member's WAL, names the members at its index.
 //   - Published states, answers and permission decisions match a reference model at the same index.
 //   - The revision that a member serves never decreases, across restarts too.
+//   - No member's notes of times make a revision older or younger than it is.
 //   - The history of reads, writes and multi-key transactions is linearizable. Porcupine searches for an order; if
 //     that takes too many steps, the order of the log is checked instead.
 //   - A watch gets every event once, in order, in whole revisions and before a progress notification that covers it,

@@ -235,6 +235,7 @@ func (p *process) checkPublished() {
 		p.checkReady()
 	}
 	s := p.troupe.Store.State()
+	p.checkTimes(int64(s.Revision))
 	if p.serving {
 		if s.Revision < p.served {
 			w.fail(revisionGrows, "%s serves revision %d after %d", p.Name, s.Revision, p.served)

@@ -84,6 +84,8 @@ type process struct {
 	receiving, installing bool
 	checked               *storeactor.State
 	members               *proto.Membership
+	// timesChecked is when its notes of times were last checked.
+	timesChecked time.Duration
 	// lastArrival is when the last message sent so far arrives.
 	lastArrival time.Duration
 	// placed is the number of transfers for placement that the checker has seen this process begin.

@@ -4,7 +4,7 @@ package clustersim
 
 import "testing"
 
-// raftMistakes are for TestSeeds. Each stands where troupe changes or forges what raft sends or stores.
+// raftMistakes are for TestSeeds. Most stand where troupe changes or forges what raft sends or stores.
 var raftMistakes = []mistake{
 	{"a check lowers the commit index", raftCore + "probes.go", "before sent.sentAt = c.now",
 		"if len(sent.followed) > 1 { m.Commit = new(min(m.GetCommit(), sent.followed[1])) }", oneChangeOpen},
@@ -20,6 +20,8 @@ var raftMistakes = []mistake{
 	{"votes count before the term is synced", raftCore + "slowdisk.go", "!c.SyncingVote()", "true", termDurable},
 	{"a storage answer vouches for later entries", raftCore + "appends.go", "before m.Term = new(uint64(c.term))",
 		"last := c.log.last(); term, _ := c.log.Term(last); m.Index, m.LogTerm = &last, &term", appliedIsStored},
+	{"a time is noted before its read is applied", "storeactor/internal/caretaker/times.go", "state.Applied < r.index",
+		"false", notesAreTrue},
 }
 
 func TestPlantedRaftMistakes(t *testing.T) { requireFound(t, "../../..", raftMistakes) }

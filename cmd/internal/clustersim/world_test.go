@@ -77,6 +77,8 @@ type world struct {
 	operations  []*operation
 	logicalTime int64
 
+	revisionTimes revisionTimes
+
 	failure *violation // the first one ends the run
 	count   map[string]int
 	trace   hash.Hash64

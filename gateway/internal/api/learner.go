@@ -4,6 +4,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/proto"
 	"troupe/storeactor"
 )
 
@@ -20,7 +21,7 @@ func (s *Server) learnerServes(in protobuf.Message) bool {
 	case *pb.AlarmRequest: // etcdctl endpoint health lists the alarms
 		return readOnly && r.Action == pb.AlarmRequest_GET
 	case *pb.AuthenticateRequest, *pb.AuthStatusRequest, *pb.MemberListRequest, *pb.LeaseTimeToLiveRequest,
-		*pb.LeaseLeasesRequest, *pb.HashKVRequest, *pb.DefragmentRequest:
+		*pb.LeaseLeasesRequest, *pb.HashKVRequest, *pb.DefragmentRequest, *proto.RevisionTimesRequest:
 		return readOnly
 	}
 	return false

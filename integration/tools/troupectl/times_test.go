@@ -44,7 +44,7 @@ func (c tool) timedHistory(t *testing.T, flag string) map[int64]timedChange {
 	return changes
 }
 
-// putUntilTimed writes until a change has a lower bound after the given time, which shows that a leader takes notes.
+// putUntilTimed writes until a change has a lower bound after the given time, which shows that a member takes notes.
 func (c tool) putUntilTimed(t *testing.T, m *clustertest.Member, after time.Time) (calls []timedChange) {
 	harness.Eventually(t, patience, "a change with a time", func() error {
 		call := timedPut(t, m)
@@ -55,6 +55,47 @@ func (c tool) putUntilTimed(t *testing.T, m *clustertest.Member, after time.Time
 		return nil
 	})
 	return calls
+}
+
+// putUntilExact writes until the tool's members have placed a change within 3 s, and returns the call of that change.
+func (c tool) putUntilExact(t *testing.T, m *clustertest.Member) (exact timedChange) {
+	var calls []timedChange
+	harness.Eventually(t, patience, "a change with an exact time", func() error {
+		calls = append(calls, timedPut(t, m))
+		shown := c.timedHistory(t, "--times")
+		for _, exact = range calls {
+			if shown[exact.Revision].placesExactly(exact) {
+				return nil
+			}
+		}
+		return errors.New("none yet")
+	})
+	return exact
+}
+
+func (shown timedChange) placesExactly(call timedChange) bool {
+	return !shown.NotBefore.IsZero() && !shown.NotBefore.After(call.NotAfter) && !shown.NotAfter.Before(call.NotBefore) &&
+		shown.NotAfter.Sub(shown.NotBefore) <= 3*time.Second
+}
+
+func TestHistory_AFollowerKeepsTheTimesFromBeforeTheLeaderDied(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd notes no times")
+	t.Parallel()
+	cluster := clustertest.Start(t, clustertest.Options{})
+	leader := cluster.Leader(t)
+	others := cluster.Others(leader)
+	follower := troupectl(t, others[0].URL)
+	call := follower.putUntilExact(t, leader)
+	leader.Kill(t)
+	clustertest.LeaderAmong(t, others...)
+	// A slow answer widens the bounds that troupectl computes.
+	harness.Eventually(t, patience, "the time is still known", func() error {
+		if shown := follower.timedHistory(t, "--since=10m")[call.Revision]; !shown.placesExactly(call) {
+			return fmt.Errorf("shown as %+v, but the call was %+v", shown, call)
+		}
+		return nil
+	})
 }
 
 // The first leader is frozen while the others go on. It wakes as a leader with old data, catches up, and leads again.

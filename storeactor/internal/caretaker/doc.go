@@ -2,5 +2,5 @@
 // ends the NOSPACE alarm when there is space again. It reads the published state on a timer and acts through the log.
 // The decisions are made by three pure cores: autoCompactor, defragPlanner and quotaWatch.
 //
-// On the leader it also notes when each revision was reached, for people who ask when a key changed: see timeRecorder.
+// It also notes when each revision was reached, for people who ask when a key changed: see timeRecorder.
 package caretaker

@@ -10,9 +10,11 @@ import (
 
 // timeRecorder notes each second which revision the cluster has, because neither the log nor the database holds times.
 //
-// The store's revision alone would give wrong times. Say that m1 leads and is frozen at revision 10, m2 takes over and
-// writes revision 11, and m1 wakes a minute later. For a moment it believes that it still leads. If it noted revision
-// 10 now, revision 11 would seem a minute younger than it is. The same goes for a leader with unapplied entries.
+// Every member does so, since people ask for times after an outage, in which the leader may have died.
+//
+// The store's revision alone would give wrong times. Say that m1 is frozen at revision 10, the others write revision
+// 11, and m1 wakes a minute later. If it noted revision 10 now, revision 11 would seem a minute younger than it is. The
+// same goes for a member that is cut off, or has unapplied entries.
 //
 // So each note is a linearizable read: take the time, get a read index from a quorum, wait until the store has applied
 // it, take the revision, and take the time again. A delay at any step only moves the two times further apart.
@@ -58,7 +60,7 @@ func (r *timeRecorder) publish() {
 	r.published.Store(&line)
 }
 
-// RevisionTimes returns what the caretaker has noted while this member led. It does not wait.
+// RevisionTimes returns what the caretaker has noted since its start. It does not wait.
 func (c *Caretaker) RevisionTimes() []*proto.RevisionNote {
 	line := c.times.published.Load()
 	return line.ages(c.times.now())
@@ -74,7 +76,7 @@ func (c *caretaker) noteTime(self actors.Self[careMessage]) {
 	now := r.now()
 	r.line.checkClocks(now)
 	r.publish()
-	if r.step != readIdle || now.monotonic-r.asked.monotonic < CareInterval || c.cfg.LeaderTerm() == 0 {
+	if r.step != readIdle || now.monotonic-r.asked.monotonic < CareInterval {
 		return
 	}
 	r.asked = now

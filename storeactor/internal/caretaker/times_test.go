@@ -86,7 +86,7 @@ func (w *timesWorld) ageMs(revision int64) int64 {
 	return w.clock.Now().Sub(w.committed[revision-1]).Milliseconds()
 }
 
-func TestTimes_NoNoteIsWrongOnALeaderThatLagsOrIsDeposed(t *testing.T) {
+func TestTimes_NoNoteIsWrongOnAMemberThatLagsOrIsCutOff(t *testing.T) {
 	for seed := range uint64(20) {
 		w := newTimesWorld(t, seed)
 		random := rand.New(rand.NewPCG(seed, 1))
@@ -113,13 +113,13 @@ func TestTimes_NoNoteIsWrongOnALeaderThatLagsOrIsDeposed(t *testing.T) {
 	}
 }
 
-func TestTimes_OnlyTheLeaderReadsOnceASecond(t *testing.T) {
+func TestTimes_LeadersAndFollowersReadOnceASecond(t *testing.T) {
 	w := newTimesWorld(t, 1)
 	w.run(10)
 	w.follows = true
 	w.run(10)
-	if notes := w.caretaker.RevisionTimes(); w.reads != 10 || len(notes) != 10 {
-		t.Errorf("%d reads gave %d notes, want 10 of each", w.reads, len(notes))
+	if notes := w.caretaker.RevisionTimes(); w.reads != 20 || len(notes) != 19 {
+		t.Errorf("%d reads gave %d notes, want 20 reads, of which one is open", w.reads, len(notes))
 	}
 }
 
