@@ -331,7 +331,7 @@ var formingCoverage = []string{
 }
 
 var formingSuite = suite{
-	simulate: simulateForming, seeds: 36, coverage: formingCoverage, rare: []uint64{122, 1316507804},
+	simulate: simulateForming, seeds: 36, coverage: formingCoverage, rare: []uint64{122, 700001970},
 }
 
 func TestForming(t *testing.T) { formingSuite.run(t) }
