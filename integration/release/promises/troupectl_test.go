@@ -30,6 +30,8 @@ var (
 	// commandList matches the commands under a title such as "Available Commands:" or "Control access:".
 	commandList    = regexp.MustCompile(`(?m)^[A-Z]\w*(?: \w+)+:\n(?:  [a-z][a-z-]* +[A-Z].*\n)+`)
 	subcommandLine = regexp.MustCompile(`(?m)^  (\S+) `)
+	// continuation matches the break in a flag's description that the help has wrapped.
+	continuation = regexp.MustCompile(`\n {12,}`)
 	// flagLine matches the short name, the long name, the placeholder for a value, and the default.
 	flagLine = regexp.MustCompile(`(?m)^ +(?:(-\w), )?(--[\w-]+)(?:\[=true\|false\])?( \S+)?  .*?(?: \(default (.*)\))?$`)
 )
@@ -48,7 +50,7 @@ func commandTree(t *testing.T, command ...string) []string {
 	}
 	name := strings.Join(append([]string{"troupectl"}, command...), " ")
 	found := []string{name}
-	for _, parts := range flagLine.FindAllStringSubmatch(help.Stdout, -1) {
+	for _, parts := range flagLine.FindAllStringSubmatch(continuation.ReplaceAllString(help.Stdout, " "), -1) {
 		line := name + " " + parts[2]
 		if parts[1] != "" {
 			found = append(found, line+" is "+parts[1])
