@@ -37,7 +37,7 @@ search *args:
 
 # The situations that hurt: just bench scenario=all, just bench scenario=b,c scale=0.1. Every flag of integration/bench is
 # a name here. Clusters: just bench scenario=pipeline nodes=3.
-# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -30k and -50k.
+# Large clusters and databases: just bench scenario=kubernetes-5k phases=load,hash; also -2k, -30k and -50k.
 # benchmark troupe beside etcd: just bench scenario=ordinary, just bench rows=put-100 rounds=7, just bench -list
 bench *args:
     flags=(); for a in {{args}}; do case $a in -*) flags+=("$a");; *=*) flags+=("-${a%%=*}" "${a#*=}");; *) flags+=("$a");; \
@@ -48,7 +48,7 @@ tables *args:
     for table in 'scenario=ordinary rounds=3 scale=0.5' scenario={kubernetes-reads,'b,c,e,f'}' rounds=3' \
         'rounds=3 scale=0.3' 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3'{,' -tls'} \
         scenario={costs,failover,slow-disk} 'scenario=floods rows=modest length=5s' \
-        'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
+        'scenario=kubernetes-2k compactions=2 phases=load' 'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         scenario=kubernetes-{30k,50k}' compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done
     for table in scenario={growth,capacity,'oversized only=troupe','unread rounds=3'}; \

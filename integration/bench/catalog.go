@@ -42,7 +42,7 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 	case ordinary.Name:
 		s, err := ordinary.Scenario(o.Rows)
 		return []runner.Scenario{s}, err
-	case kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
+	case kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
 		return o.capacity.Choose(o.Scenario)
 	}
 	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
@@ -82,7 +82,7 @@ func sectionOf(o runner.Options) report.Section {
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		floods.Name, capacity.Name, ordinary.Name, growth.Name,
-		kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
+		kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

@@ -7,7 +7,7 @@
 //	go run ./integration/bench -scenario b,c -scale 0.1      two of them, with a tenth of the load
 //	go run ./integration/bench -scenario failover            what clients see when the leader fails
 //	go run ./integration/bench -scenario slow-disk           failures and elections while syncs are slow (Linux)
-//	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -30k and -50k
+//	go run ./integration/bench -scenario kubernetes-5k       the writes and watches of 5,000 nodes; also -2k, -30k, -50k
 //	go run ./integration/bench -scenario kubernetes-reads    reads that wait for a watch, through restarts and failovers
 //	go run ./integration/bench -scenario floods              a greedy client beside others; also with -nodes and -rows
 //	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows

@@ -12,7 +12,7 @@ import (
 )
 
 func TestVerdict_NamesOnlyWhatHasClearlyRisen(t *testing.T) {
-	lists, err := choose("lists")
+	lists, err := choose("lists-100")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func TestVerdict_NamesOnlyWhatHasClearlyRisen(t *testing.T) {
 		ours [3]float64
 		want string
 	}{
-		"risen":          {[3]float64{150, 140, 160}, "lists (system calls +50 %)"},
+		"risen":          {[3]float64{150, 140, 160}, "lists-100 (system calls +50 %)"},
 		"within noise":   {[3]float64{108, 108, 108}, "nothing"},
 		"rounds overlap": {[3]float64{150, 101, 160}, "nothing"},
 		"fallen":         {[3]float64{50, 50, 50}, "nothing"},
@@ -29,7 +29,7 @@ func TestVerdict_NamesOnlyWhatHasClearlyRisen(t *testing.T) {
 		for _, value := range c.ours {
 			rounds[harness.Troupe] = append(rounds[harness.Troupe], report.Values{"calls": value})
 		}
-		played := &runner.Played{Values: map[string]map[harness.Kind][]report.Values{"lists": rounds}}
+		played := &runner.Played{Values: map[string]map[harness.Kind][]report.Values{"lists-100": rounds}}
 		if got := verdict(runner.Plan{Scenarios: lists}, played, harness.Baseline); got != "dearer than baseline: "+c.want {
 			t.Errorf("%s: %s", name, got)
 		}

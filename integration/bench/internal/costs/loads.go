@@ -20,7 +20,6 @@ import (
 
 const (
 	keysPerMegabyte = int(meter.Megabyte) / runner.BulkValueBytes
-	listMegabytes   = 10
 	// watchConnectionsMax are shared by the watch streams.
 	watchConnectionsMax = 50
 	// With more streams, only one connection puts. etcd would time out before it has served a full pipeline.
@@ -54,7 +53,11 @@ var loads = []load{
 	{name: "json-1", unit: "a put with one watcher on JSON", units: 20_000, run: jsonWatchers(1).run},
 	{name: "json-10", unit: "a put with 10 watchers on JSON", units: 5000, run: jsonWatchers(10).run},
 	{name: "json-500", unit: "a put with 500 watchers on JSON", units: 300, run: jsonWatchers(500).run},
-	{name: "lists", unit: "a list of 10 MB, TLS", units: 60, tls: true, run: list},
+	{name: "lists", unit: "a list of 10 MB, TLS", units: 60, tls: true, run: list(10).run},
+	{name: "lists-100", unit: "a list of 100 MB, TLS", units: 8, tls: true, run: list(100).run},
+	{name: "lists-json", unit: "a list of 20,000 values of 200 bytes on JSON", units: 10, run: listJSON},
+	{name: "gets-spread", unit: "a get among 100 MB of values of 1 KiB", units: 30_000, run: getSpread},
+	{name: "gets-large", unit: "a get of one value of 1 MiB, 100 clients", units: 1000, run: getLarge},
 	{name: "logins", unit: "a login with a password", units: 20, run: logIn},
 	{name: "compaction", unit: "compacting 1,000 old versions", units: 100, run: compact},
 	{name: "compaction-kubernetes", unit: "the same in Kubernetes' data", units: 17, run: compactKubernetes},
@@ -141,21 +144,6 @@ func (w watchers) open(ctx context.Context, conn *grpc.ClientConn) (*rpc.WatchSt
 		}
 	}
 	return stream, nil
-}
-
-func list(t *trial) error {
-	if err := runner.LoadBulk(t.Trial, listMegabytes*keysPerMegabyte); err != nil {
-		return err
-	}
-	request := &pb.RangeRequest{Key: []byte(runner.BulkPrefix), RangeEnd: []byte(runner.BulkEnd)}
-	return t.measureCalls(1, t.units, func(ctx context.Context, conn *grpc.ClientConn) error {
-		var answer rpc.SizedAnswer
-		err := conn.Invoke(ctx, pb.KV_Range_FullMethodName, request, &answer, grpc.ForceCodecV2(rpc.RawCodec{}))
-		if err != nil {
-			return err
-		}
-		return requireMegabytes(answer.Bytes, listMegabytes)
-	})
 }
 
 func logIn(t *trial) error {

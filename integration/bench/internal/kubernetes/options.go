@@ -13,6 +13,8 @@ import (
 )
 
 const (
+	// ModestName selects 2,000 nodes.
+	ModestName = "kubernetes-2k"
 	// SmallName selects 5,000 nodes.
 	SmallName = "kubernetes-5k"
 	// LargeName selects 30,000 nodes.
@@ -52,7 +54,8 @@ func (o *Options) Declare(set *flag.FlagSet) {
 // Scenarios returns all scenarios without checking the options.
 func (o Options) Scenarios() []runner.Scenario {
 	return []runner.Scenario{
-		o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge), o.kubeScenario(kubeHuge), o.readsScenario(),
+		o.kubeScenario(kubeModest), o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge), o.kubeScenario(kubeHuge),
+		o.readsScenario(),
 	}
 }
 

@@ -32,6 +32,11 @@ type kubeSize struct {
 }
 
 var (
+	kubeModest = kubeSize{
+		name: ModestName, title: "2,000 nodes on three members", p99: 100 * time.Millisecond,
+		nodes: 2000, pods: 60_000, events: 120_000, replaced: 40, apiServers: 3, members: 3,
+		memory: report.ShareOfEtcd("anonymous", 0.5),
+	}
 	kubeSmall = kubeSize{
 		name: SmallName, title: "5,000 nodes on three members", p99: 100 * time.Millisecond,
 		nodes: 5000, pods: 150_000, events: 300_000, replaced: 100, apiServers: 3, members: 3,

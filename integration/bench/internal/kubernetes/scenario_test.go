@@ -22,7 +22,9 @@ func parseCapacity(t *testing.T, args string) (o Options) {
 }
 
 func TestResources_ScaleObjectsAndRates(t *testing.T) {
-	for want, size := range map[float64]kubeSize{400: kubeReads, 1400: kubeSmall, 5700: kubeLarge, 9500: kubeHuge} {
+	for want, size := range map[float64]kubeSize{
+		400: kubeReads, 560: kubeModest, 1400: kubeSmall, 5700: kubeLarge, 9500: kubeHuge,
+	} {
 		k := kubeRun{resources: size.resources(0.001, 1000)}
 		if got := k.writesPerSecond(); math.Round(got) != want {
 			t.Errorf("%s: %v writes a second, want %v", size.name, got, want)

@@ -82,6 +82,9 @@ func (k *kubeRun) startTraffic(members runner.Cluster) (*traffic, error) {
 			return nil, err
 		}
 	}
+	if err := k.listWatched(k.Ctx, members); err != nil {
+		return nil, err
+	}
 	ctx, cancel := context.WithCancel(k.Ctx)
 	f := &traffic{
 		apiServers: k.size.apiServers, previousValues: k.previousValues,

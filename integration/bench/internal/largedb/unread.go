@@ -21,7 +21,7 @@ const (
 	// UnreadName selects UnreadScenario.
 	UnreadName = "unread"
 
-	// Each of the three steps has unreadKeys of its own. Together they fit into the cache of values.
+	// Each of the three steps has unreadKeys of its own. Together they fit into a cache of 128 MiB.
 	unreadKeys       = 30_000
 	unreadValueBytes = 1024
 	unreadPageKeys   = 500
