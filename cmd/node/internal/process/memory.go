@@ -12,12 +12,17 @@ import (
 // With Go's default of 100 %, a busy member that holds 10 MB collects after every 10 MB of requests, and spends much
 // of its CPU on that. Fixed slack would save the CPU, but also double the memory of a member with little to do. So the
 // percentage is chosen after each collection, to last gcInterval at the current rate of allocation. The slack is at
-// most heapSlackBytes, which keeps a small member near kubeadm's request of 100 MiB, and never less than Go's default.
+// most heapSlackBytes, which keeps a small member near kubeadm's request of 100 MiB.
+//
+// The percentage also has a floor. A small heap is quickly marked, so half of Go's default costs it little CPU. A large
+// one belongs to a member whose limit is CPU, so the floor rises with the heap, to Go's default at largeHeapBytes.
 // Where memory is scarce the container's limit makes the collector come sooner.
 const (
 	gcInterval       = 150 * time.Millisecond
 	heapSlackBytes   = 44 << 20
-	gcPercentMin     = 100
+	largeHeapBytes   = 64 << 20
+	gcPercentMin     = 50
+	gcPercentLarge   = 100
 	gcPercentMax     = 800
 	memoryLimitShare = 0.9 // of the container's limit; the rest is for the kernel's pages and thread stacks
 	// memoryLimitMin holds an idle member, the least that clients get, and the smallest queues when they are full.
@@ -37,7 +42,8 @@ func (g *gcTuner) collected(now time.Time, allocated, live int64) int {
 	rate := float64(allocated-g.allocated) / max(now.Sub(g.at), gcInterval/2).Seconds()
 	g.at, g.allocated = now, allocated
 	slack := min(rate*gcInterval.Seconds(), heapSlackBytes)
-	return int(min(gcPercentMax, max(gcPercentMin, 100*slack/float64(max(live, 1)))))
+	floor := min(gcPercentLarge, max(gcPercentMin, gcPercentLarge*float64(live)/largeHeapBytes))
+	return int(min(gcPercentMax, max(floor, 100*slack/float64(max(live, 1)))))
 }
 
 // TuneMemory gives the collector the memory limit, and keeps its percentage in step with the heap and the load unless

@@ -33,7 +33,8 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 		{"no time between collections", 0, 32 * mib, 16 * mib, 275},
 		{"the start", time.Millisecond, 2 * mib, 2 * mib, 200},
 		{"tiny heap", 100 * time.Millisecond, 32 * mib, mib, gcPercentMax},
-		{"large heap", time.Second, 1024 * mib, 1024 * mib, gcPercentMin},
+		{"large heap", time.Second, 1024 * mib, 1024 * mib, gcPercentLarge},
+		{"medium heap", 10 * time.Second, 48 * mib, 48 * mib, 75},
 		{"idle again", 2 * time.Minute, mib, 16 * mib, gcPercentMin},
 	} {
 		now, allocated = now.Add(c.after), allocated+c.allocated
@@ -141,7 +142,7 @@ func TestTuneMemory_ThePercentageFallsAsTheHeapGrows(t *testing.T) {
 		runtime.GC() // the cleanup runs some time after it
 		percent := debug.SetGCPercent(gcPercentMax)
 		debug.SetGCPercent(percent)
-		if percent == gcPercentMin {
+		if percent == gcPercentLarge {
 			return
 		}
 		if time.Now().After(end) {
