@@ -117,7 +117,8 @@ func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
 
 // borrowers are the caches and queues that use the memory that clients leave.
 func borrowers(t *Troupe) process.Borrowers {
-	return process.Borrowers{Tokens: t.Auth.LimitMemory, WatchRings: t.Watch.LimitMemory, ValueCache: t.Store.LimitMemory,
+	return process.Borrowers{Tokens: t.Auth.LimitMemory, WatchRings: t.Watch.LimitMemory,
+		ValueCache:      func(bytes int64) int64 { return t.Store.LimitMemory(min(bytes, config.ValueCacheBytes(&t.cfg))) },
 		DeletionReserve: t.Store.DeletionReserve,
 		Queues: func(budget process.MemoryBudget) {
 			t.Store.LimitQueue(budget.Unwritten)

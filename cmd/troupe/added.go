@@ -52,6 +52,7 @@ var addedFlags = map[string]addedFlag{
 	"learner-role":                  {},
 	"quota-auto-disarm":             {},
 	flagPrefixQuotas:                {separator: quotaSeparator},
+	"value-cache-bytes":             {},
 	"wal-catchup-bytes":             {},
 }
 

@@ -84,6 +84,7 @@ func typings(t *testing.T) map[string]typing {
 		"learner-promote-after":         typedDuration("learner-role=auto"),
 		"learner-replace-after":         typedDuration("learner-role=standby"),
 		"quota-auto-disarm":             typedBool("true", "on"),
+		"value-cache-bytes":             typedNumber(),
 		"wal-catchup-bytes":             typedNumber(),
 
 		"backup-encrypt-to": {needs: []string{url}, same: typedList(publicKey(t), publicKey(t)),

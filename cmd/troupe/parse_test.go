@@ -37,6 +37,7 @@ func TestParse_WrongInputNamesTheFlagAndTheRemedy(t *testing.T) {
 		{"v2 emulation", []string{"--experimental-enable-v2v3=/v2"}, nil, []string{"not provided", "v2 API"}},
 		{"https metrics", []string{"--listen-metrics-urls=https://127.0.0.1:1"}, nil,
 			[]string{"client TLS key/cert (--cert-file, --key-file) must be provided for metrics secure url"}},
+		{"negative cache", []string{"--value-cache-bytes=-1"}, nil, []string{"--value-cache-bytes", "not be negative"}},
 		{"https debug pages", []string{"--debug-listen-urls=https://127.0.0.1:1"}, nil, []string{"for debug url"}},
 		{"stray word", []string{"start"}, nil, []string{`"start" is not a valid flag`}},
 		{"boolean and a word", []string{"--client-cert-auth", "true"}, nil, []string{"write --client-cert-auth=true"}},

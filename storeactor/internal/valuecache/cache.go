@@ -18,8 +18,9 @@ const (
 	cacheSlotsMin     = 1024
 	cacheBytesPerSlot = 128
 	cacheProbes       = 4
-	// cacheValueShare is the share of the cache one value may take; a larger one is read from the file.
-	cacheValueShare = 16
+	// cacheValueShare is the share of the cache one value may take; a larger one is read from the file. In the default
+	// cache of 16 MiB, the largest default request of 1.5 MiB still fits.
+	cacheValueShare = 10
 )
 
 // cachedValue is the encoded KeyValue of one version. A version's bytes never change, so all states share one cache.

@@ -120,6 +120,8 @@ type Config struct {
 	AutoCompactionRetention string
 	// AutoDefragPercent is how much of the database must have stayed unused for it to be defragmented; 0 never does that.
 	AutoDefragPercent int
+	// ValueCacheBytes bounds the current values that are kept in memory; 0 means 16 MiB.
+	ValueCacheBytes int64
 	// BootstrapDefragMegabytes is how many MiB a defragmentation must give back for one to be made at start; 0: none is.
 	BootstrapDefragMegabytes uint
 	// BatchInterval and BatchLimit say how long, and for how many writes, the file may lag behind the log.
@@ -208,6 +210,8 @@ const (
 	quotaBytesDefault = 2 << 30
 
 	catchUpEntriesDefault = 5_000
+	// valueCacheBytesDefault holds the values in frequent use. The database's mapped pages hold all of them again.
+	valueCacheBytesDefault = 16 << 20
 	// walCatchUpBytesDefault lasts four minutes at 18 MB/s, the writes of a Kubernetes cluster of 30,000 nodes.
 	walCatchUpBytesDefault = 4 << 30
 	maxWALsDefault         = 5
@@ -283,6 +287,9 @@ func Default() Config {
 
 // Quota is the effective quota in bytes; negative when there is none.
 func Quota(c *Config) int64 { return cmp.Or(c.QuotaBytes, quotaBytesDefault) }
+
+// ValueCacheBytes is the effective --value-cache-bytes.
+func ValueCacheBytes(c *Config) int64 { return cmp.Or(c.ValueCacheBytes, valueCacheBytesDefault) }
 
 // WALCatchUpBytes is the effective --wal-catchup-bytes. Whoever has lowered --snapshot-catchup-entries has asked for
 // earlier snapshots, and gets them.
@@ -373,6 +380,7 @@ func (c *Config) validateLimits() error {
 		positive("backend-batch-limit", c.BatchLimit),
 		notNegative("max-wals", c.MaxWALs),
 		notNegative("max-snapshots", c.MaxSnapshots),
+		notNegative("value-cache-bytes", c.ValueCacheBytes),
 		fatal.Mark(notNegative("max-learners", c.MaxLearners)),
 		require("auto-defrag-percent", c.AutoDefragPercent, 0 <= c.AutoDefragPercent && c.AutoDefragPercent <= 99,
 			"be from 1 to 99, or 0 to turn it off"),
@@ -404,7 +412,7 @@ func positive[T int | uint32 | time.Duration](flag string, value T) error {
 	return require(flag, value, value > 0, "be >0")
 }
 
-func notNegative[T int | time.Duration](flag string, value T) error {
+func notNegative[T int | int64 | time.Duration](flag string, value T) error {
 	return require(flag, value, value >= 0, "not be negative")
 }
 

@@ -152,7 +152,11 @@ func (f *Files) openDatabase(cfg *config.Config, seams Seams) error {
 		return err
 	}
 	f.File = file
-	f.Restored, err = storeactor.Restore(f.File, seams.Memory.ValueCache)
+	cacheBytes := config.ValueCacheBytes(cfg)
+	if seams.Memory.ValueCache > 0 {
+		cacheBytes = min(cacheBytes, seams.Memory.ValueCache)
+	}
+	f.Restored, err = storeactor.Restore(f.File, cacheBytes)
 	return err
 }
 

@@ -17,7 +17,7 @@ func TestBudgetFor_MatchesTheDesign(t *testing.T) {
 	rows := regexp.MustCompile(`\| 1/(\d+) \| (\d+) MiB \| (\d+) MiB \|`).FindAllStringSubmatch(string(design), -1)
 	parts := func(limit int64) []int64 {
 		b := BudgetFor(limit)
-		return []int64{b.ValueCache, b.Unwritten, b.raftLog, b.raftBacklog, b.proposals, b.WatchQueues}
+		return []int64{b.Unwritten, b.raftLog, b.raftBacklog, b.proposals, b.WatchQueues}
 	}
 	for _, limit := range []int64{0, 115 << 20, 160 << 20, 400 << 20, 1 << 30, math.MaxInt64} {
 		var want []int64
@@ -32,6 +32,9 @@ func TestBudgetFor_MatchesTheDesign(t *testing.T) {
 		}
 		if got := parts(limit); !slices.Equal(got, want) {
 			t.Errorf("limit %d: %d, but DESIGN.md says %d", limit, got, want)
+		}
+		if got := BudgetFor(limit).ValueCache; got != limit/12 {
+			t.Errorf("limit %d: a cache of %d", limit, got)
 		}
 	}
 	if !slices.Equal(parts(6<<30), parts(math.MaxInt64)) {
