@@ -21,6 +21,8 @@ type repository struct {
 	t          *testing.T
 	dir, calls string
 	env        []string
+	// releases is the text of the changelog.
+	releases string
 }
 
 func newRepository(t *testing.T) *repository {
@@ -59,7 +61,9 @@ func (r *repository) recordRelease() {
 	const file = "integration/harness/lastrelease.go"
 	commit := r.commit()
 	r.write(file, regexp.MustCompile(`"[0-9a-f]{7,}"`).ReplaceAllString(read(r.t, root+"/"+file), `"`+commit+`"`))
-	r.commit("integration/release/promises/testdata/" + commit + "/flags.txt")
+	r.releases += "## 0.1.0 (commit " + commit + ")\n"
+	r.write("CHANGELOG.md", r.releases)
+	r.commit()
 }
 
 // copy takes files from the real repository.

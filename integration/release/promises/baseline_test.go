@@ -6,6 +6,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -16,7 +17,7 @@ import (
 	"troupe/integration/harness"
 )
 
-var write = flag.String("promises.write", "", "record testdata/`release` from TROUPE_TEST_BINARY")
+var write = flag.Bool("promises.write", false, "add to the baselines what TROUPE_TEST_BINARY serves")
 
 const patience = time.Minute
 
@@ -27,44 +28,33 @@ func must(t *testing.T, err error) {
 	}
 }
 
-// baselines returns the lines of each release's file of that name, by path. Older releases may lack the file.
-func baselines(t *testing.T, name string) map[string][]string {
+// baseline returns the lines of a file in testdata.
+func baseline(t *testing.T, name string) []string {
 	t.Helper()
-	paths, err := filepath.Glob(filepath.Join("testdata", "*", name))
-	if len(paths) == 0 {
-		t.Fatalf("no release in testdata has %s (error: %v)", name, err)
+	text, err := os.ReadFile(filepath.Join("testdata", name))
+	if *write && errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
-	all := map[string][]string{}
-	for _, path := range paths {
-		text, err := os.ReadFile(path)
-		must(t, err)
-		all[path] = strings.Split(strings.TrimSpace(string(text)), "\n")
-	}
-	return all
+	must(t, err)
+	return strings.Split(strings.TrimSpace(string(text)), "\n")
 }
 
-// compare returns an error that lists the lines of any release's baseline that were not found. With -promises.write it
-// records that release's baseline first.
+// compare returns an error that lists the lines of the baseline that were not found. Only if there are none does
+// -promises.write replace the baseline, so that it always holds all that any release has promised.
 func compare(t *testing.T, name string, found []string) error {
 	t.Helper()
-	slices.Sort(found)
-	found = slices.Compact(found)
-	if *write != "" {
-		if os.Getenv("TROUPE_TEST_BINARY") == "" {
-			t.Fatal("set TROUPE_TEST_BINARY; see testdata/README.md")
-		}
-		dir := filepath.Join("testdata", *write)
-		must(t, os.MkdirAll(dir, 0o755))
-		must(t, os.WriteFile(filepath.Join(dir, name), []byte(strings.Join(found, "\n")+"\n"), 0o644))
+	missing := slices.DeleteFunc(baseline(t, name), func(line string) bool { return slices.Contains(found, line) })
+	if len(missing) > 0 {
+		return fmt.Errorf("removed or changed, although testdata/%s promises it:\n%s", name, strings.Join(missing, "\n"))
 	}
-	var broken []error
-	for path, lines := range baselines(t, name) {
-		missing := slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(found, line) })
-		if len(missing) > 0 {
-			broken = append(broken, fmt.Errorf("removed or changed since %s:\n%s", path, strings.Join(missing, "\n")))
-		}
+	if !*write {
+		return nil
 	}
-	return errors.Join(broken...)
+	if os.Getenv("TROUPE_TEST_BINARY") == "" {
+		t.Fatal("set TROUPE_TEST_BINARY; see testdata/README.md")
+	}
+	lines := slices.Compact(slices.Sorted(slices.Values(found)))
+	return os.WriteFile(filepath.Join("testdata", name), []byte(strings.Join(lines, "\n")+"\n"), 0o644)
 }
 
 func start(t *testing.T, args ...string) *harness.Server {

@@ -5,7 +5,6 @@ package promises
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -21,7 +20,7 @@ func TestRoutes_KeepTheirStatus(t *testing.T) {
 	ports["client"], ports["peer"] = s.URL, s.PeerURL
 	start(t, "--enable-pprof", "--debug-listen-urls="+ports["debug"]) // a debug port takes routes off the client port
 	var found []string
-	for _, line := range knownRoutes(t) {
+	for _, line := range baseline(t, "routes.txt") {
 		var port, method, path string
 		_, err := fmt.Sscan(line, &port, &method, &path)
 		must(t, err)
@@ -42,13 +41,4 @@ func TestRoutes_KeepTheirStatus(t *testing.T) {
 		found = append(found, fmt.Sprintf("%s %s %s %d", port, method, path, response.StatusCode))
 	}
 	must(t, compare(t, "routes.txt", found))
-}
-
-// knownRoutes returns the lines of all releases, without repeats.
-func knownRoutes(t *testing.T) (lines []string) {
-	for _, release := range baselines(t, "routes.txt") {
-		lines = append(lines, release...)
-	}
-	slices.Sort(lines)
-	return slices.Compact(lines)
 }

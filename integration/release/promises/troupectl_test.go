@@ -20,7 +20,7 @@ import (
 
 // troupectlPath returns this tree's troupectl or, when recording, the one beside the release's troupe.
 func troupectlPath(t *testing.T) string {
-	if *write != "" {
+	if *write {
 		return filepath.Join(filepath.Dir(os.Getenv("TROUPE_TEST_BINARY")), "troupectl")
 	}
 	return harness.TroupeCtlPath(t)
