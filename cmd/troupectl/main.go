@@ -58,7 +58,8 @@ func newRoot() (*cobra.Command, *cli.Env) {
 	addGroup(root, "Read and write keys:", kv.Put(e), kv.Get(e), kv.Ls(e), kv.Del(e), kv.Txn(e), kv.Watch(e),
 		kv.History(e), kv.Find(e), archivecmd.Export(e), archivecmd.Import(e))
 	addGroup(root, "Coordinate clients:", leasecmd.Command(e), lockcmd.Lock(e), lockcmd.Elect(e))
-	addGroup(root, "Control access:", authcmd.User(e), authcmd.Role(e), authcmd.Auth(e), enableauth.Command(e))
+	addGroup(root, "Control access:", authcmd.User(e), authcmd.Role(e), authcmd.Auth(e), enableauth.Command(e),
+		kv.WhoCan(e))
 	addGroup(root, "Inspect the cluster:", console.Command(e), inspect.Status(e), doctor.Command(e), top.Command(e),
 		inspect.Keyspace(e), inspect.Clients(e), endpointcmd.Command(e))
 	addGroup(root, "Maintain the cluster:", membercmd.Command(e), maintenance.MoveLeader(e), maintenance.Compact(e),

@@ -68,3 +68,9 @@ func TestRevertOnEtcd(t *testing.T) {
 		t.Run(name, func(t *testing.T) { check(t, harness.Etcd) })
 	}
 }
+
+func TestWhoCanOnEtcd(t *testing.T) {
+	t.Parallel()
+	checkWhoCan(t, harness.Etcd)
+	checkWhoCanAgainstLogins(t, harness.Etcd)
+}
