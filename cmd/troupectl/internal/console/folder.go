@@ -90,8 +90,9 @@ func (v *visit) keyRow(q listing.Query, pair *mvccpb.KeyValue) row {
 
 type folderView struct {
 	listing.Page
-	Query listing.Query
-	Rows  []row
+	Query  listing.Query
+	Rows   []row
+	WhoCan *whoCanView
 }
 
 // HasLock reports whether the folder holds the keys of a lock or an election.
@@ -162,6 +163,7 @@ func (v *visit) folder() (err error) {
 		view.Rows = append(view.Rows, v.newRow(view.Query, entry))
 	}
 	v.addExcerpts(view)
+	view.WhoCan = v.whoCanUseFolder(view.Query.Prefix)
 	shown := v.Here
 	if view.Next != "" {
 		shown = shown.With("to", view.Next)

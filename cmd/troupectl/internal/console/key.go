@@ -40,6 +40,7 @@ func (v *visit) hides(key string) bool { return values.IsSecret(key) && v.Here.G
 //	all     show more than firstBytes
 //	managed show a Kubernetes object's managedFields
 //	reveal  show a secret
+//	who     show who may use the key
 //	top     the revision at which the list of versions begins, so that it stays while the user steps through it
 //	base    the revision to compare with, instead of the previous version
 type keyView struct {
@@ -48,6 +49,7 @@ type keyView struct {
 	// Current says that the key has not changed since.
 	Current, Hidden bool
 	Value           valueView
+	WhoCan          *whoCanView
 
 	Diff             *diffView
 	DiffFrom, DiffTo int64
@@ -81,6 +83,7 @@ func (v *visit) key() error {
 	}
 	v.follow(keyLink(key), present)
 	view := &keyView{Row: row{Entry: listing.Entry{Name: key}}, Hidden: v.hides(key), Current: true}
+	view.WhoCan = v.whoCanUseKey(key)
 	if pair == nil {
 		return render(v, http.StatusOK, "missing key", view)
 	}

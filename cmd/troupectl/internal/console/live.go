@@ -56,7 +56,7 @@ type rowUpdate struct {
 
 // follow makes a page of the present live, from the revision that it shows. One without a quorum waits for it.
 func (v *visit) follow(shown link, revision int64) {
-	if v.Revision == 0 {
+	if v.Revision == 0 && !v.askedWhoCan() { // each change of a key would read all users and roles again
 		v.Live = shown.On("live").With("page", shown.page).At("next", revision+1).String()
 	}
 }
