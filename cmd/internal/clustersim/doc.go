@@ -98,8 +98,8 @@
 //
 // # Excuses
 //
-// excuses_test.go lists the cases in which a checker accepts less, or a fault is withheld, each with its limit in the
-// manual. With -v, each test prints how often it has used them.
+// excuses_test.go describes the cases in which a checker accepts less, or a fault is withheld. Those that are limits of
+// troupe also quote docs/known-limits.md. With -v, each test prints how often it has used them.
 //
 // # Failovers
 //

@@ -6,88 +6,125 @@ import (
 	"testing"
 )
 
-// excuse is a case in which a checker accepts less than its invariant says. limit quotes the page that warns users.
-type excuse struct{ event, page, limit string }
+// limitsPage is the only page that excuses quote.
+const limitsPage = "docs/known-limits.md"
+
+// excuse is a case in which a checker accepts less than its invariant says. A run counts it under event. description
+// says exactly what the checker accepts. Only a limit of troupe has a quote, which is from limitsPage.
+type excuse struct{ event, description, quote string }
 
 // excuses has all that follow. Before you add one, run its case on etcd and on the last release.
 var excuses []excuse
 
 // Membership.
 var (
-	removedVoterMissed = newExcuse("quorum lost with a removed voter",
-		"docs/clustering.md", "the member that stays may never learn of the removal")
+	removedVoterMissed = newLimit("quorum lost with a removed voter",
+		"One of two voters has applied its own removal and has gone, and the other still waits for its vote.",
+		"the member that stays may never learn of the removal")
 	disksLost = newExcuse("quorum lost for good",
-		"docs/clustering.md", "changes no membership without a quorum")
-	listTooShort = newExcuse("founder waits for a longer list",
-		"docs/clustering.md", "if two of the three lose their data while a fifth member joins")
-	restoreUnknown = newExcuse("superseded history serves unknowingly",
-		"docs/clustering.md", "its member can learn only from the backup that it must not serve")
+		"The run may wipe disks that the quorum needs, and consensus cannot go on without them.")
+	listTooShort = newLimit("founder waits for a longer list",
+		"A wiped founder asks for a longer list while a newcomer is a learner and another founder has no vote.",
+		"if two of the three lose their data while a fifth member joins")
+	restoreUnknown = newLimit("superseded history serves unknowingly",
+		"A member serves a history that a restore has replaced. Its store has failed, and it has never known "+
+			"better.",
+		"can learn only from the backup that it must not serve")
 )
 
 // Requests and leases.
 var (
-	hiddenBySnapshot = newExcuse("write hidden by a snapshot",
-		"docs/clients.md", "the member catches up from a snapshot meanwhile")
-	olderVersion = newExcuse("write lost by an older version",
-		"CHANGELOG.md", "holds once all members are upgraded")
+	hiddenBySnapshot = newLimit("write hidden by a snapshot",
+		"A write fails while its member is being offered a snapshot.",
+		"It cannot prove that while it catches up from a snapshot")
+	olderVersion = newLimit("write lost by an older version",
+		"A write times out, and its member or the leader that it was forwarded to runs an older version.",
+		"if it or the old leader runs a release before 0.6.0")
 	memberStops = newExcuse("write fails on a member that stops",
-		"docs/clients.md", "Clients of the failed member itself lose their running calls")
+		"A write fails in a calm failover, and its own member is shutting down.")
 	cannotServe = newExcuse("request fails on a member that is cut off or has a bad disk",
-		"docs/clients.md", "A member that cannot serve refuses clientv3's calls early")
+		"The member does not serve, is avoided by clients, has a bad disk, or has a cut link to the leader.")
 	nearChange = newExcuse("request fails near a change of the leader or the links",
-		"docs/clients.md", "it was lost with a connection, and the same leader stays in office")
+		"A request fails within three election timeouts of an election or a change of the network.")
 	noMajority = newExcuse("request or lease fails without a working majority",
-		"docs/clients.md", "A member that has lost its quorum refuses calls")
-	longSilences = newExcuse("cuts, or pauses of almost two election timeouts, keep causing elections",
-		"docs/clients.md", "Longer pauses, and cuts of the leader's links, can still cause an election each time")
-	recurringCuts = newExcuse("recurring cuts keep a dead lease",
-		"docs/concepts.md", "while each leader is soon cut off from the others, even briefly")
+		"Half or more of the disks are full or hung, and a request fails. With a hung one, a renewed lease may "+
+			"end too.")
+	longSilences = newLimit("cuts, or pauses of almost two election timeouts, keep causing elections",
+		"More than two elections follow cuts of the leader's links, or pauses above 175% of the election timeout.",
+		"Pauses of about two election timeouts or more, and cuts of the leader's links, can cause an election "+
+			"each time")
+	recurringCuts = newLimit("recurring cuts keep a dead lease",
+		"A lease that nobody renews outlasts a run in which each leader is cut off.",
+		"while each leader is soon cut off from the others, even briefly")
 )
 
 // Disks. The first three withhold a fault.
 var (
-	syncsShortened = newExcuse("slow syncs shortened beside snapshots",
-		"docs/clients.md", "some writes time out at each snapshot")
-	fullDuringInstall = newExcuse("disk not filled during an install",
-		"docs/recovery.md", "exits if its disk fills while it installs a leader's snapshot")
-	startNeedsSpace = newExcuse("disk not filled before a start without a whole segment",
-		"docs/recovery.md", "after a crash between two WAL segments")
-	spareLost = newExcuse("start waits for space after a power loss has taken the next segment",
-		"docs/recovery.md", "it serves nothing until you free 64 MB")
-	successorHangs = newExcuse("bad disk elected again while its successor syncs its vote",
-		"docs/clients.md", "needs more than an election timeout to sync its vote, the old leader may win again")
+	syncsShortened = newLimit("slow syncs shortened beside snapshots",
+		"Where segments are cut and snapshots saved all the time, a sync takes at most 1/16 of the request "+
+			"timeout.",
+		"some writes time out at each snapshot")
+	fullDuringInstall = newLimit("disk not filled during an install",
+		"The disk of a member that is receiving a snapshot is not filled.",
+		"exits if its disk fills while it installs a leader's snapshot")
+	startNeedsSpace = newLimit("disk not filled before a start without a whole segment",
+		"The disk is not filled before a start if the WAL's last segment is missing or not preallocated.",
+		"after a crash between two WAL segments")
+	spareLost = newLimit("start waits for space after a power loss has taken the next segment",
+		"A member without its next segment reports a full log at its start, and serves only once it gets space.",
+		"is near the end of a WAL segment, and lacks the next one")
+	successorHangs = newLimit("bad disk elected again while its successor syncs its vote",
+		"The old leader wins again, because its successor's disk hangs or can take an election timeout for a "+
+			"vote.",
+		"needs more than an election timeout to sync its vote, the old leader may win again")
 )
 
-// Locks.
+// Locks. Each concerns what a failed call leaves behind.
 var (
-	cleanupGivenUp = newExcuse("key or lease stays after its member has given up",
-		"docs/clients.md", "the member dies, or for about a minute has no quorum")
-	rewrittenKey = newExcuse("rewritten key stays",
-		"docs/clients.md", "another call with the same lease has rewritten the key")
-	unknownJoin = newExcuse("key stays after an unknown outcome",
-		"docs/clients.md", "the call's write timed out")
-	lateJoin = newExcuse("key stays after a late join",
-		"docs/clients.md", "a repeated call ended before its write did")
-	firstKey = newExcuse("first key stays",
-		"docs/clients.md", "the lock was free, or the turn of a repeated call had come")
+	cleanupGivenUp = newLimit("key or lease stays after its member has given up",
+		"The member no longer serves, or cleanupsMin attempts to clean up have failed.",
+		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
+	rewrittenKey = newLimit("rewritten key stays",
+		"Another call has written the key last.",
+		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
+	unknownJoin = newLimit("key stays after an unknown outcome",
+		"The outcome of the call's last write is unknown.",
+		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
+	lateJoin = newLimit("key stays after a late join",
+		"Another call has created the key, and this one ended during its write.",
+		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
+	firstKey = newLimit("first key stays",
+		"The key is the first in the queue, and the call has not created it behind another.",
+		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
 )
 
 // Backups.
 var (
-	formerStore = newExcuse("report restored from a former store",
-		"docs/backup.md", "they report on the former one for a few more flush intervals")
-	strayObject = newExcuse("chain with an object that was meant for another store",
-		"docs/backup.md", "An upload that is under way can land in the new store")
-	plaintextRace = newExcuse("plaintext races with an encrypted chain",
-		"docs/backup.md", "uploads plaintext until it has noticed an encrypted chain")
-	misleadingClock = newExcuse("time misled by a wrong clock",
-		"docs/recovery.md", "clock errors can shift a time unnoticed")
-	historiesUnordered = newExcuse("wrong clock hides the order of two histories",
-		"docs/recovery.md", "If the archive holds several histories, the command lists their chains and stops")
+	formerStore = newLimit("report restored from a former store",
+		"A member's report holds only for a former store, and the new one has given it fewer than answersToNotice"+
+			" answers.",
+		"They report on the former store for a few more flush intervals")
+	strayObject = newLimit("chain with an object that was meant for another store",
+		"A chain has a missing, foreign or plaintext object, because an upload has landed in an exchanged store.",
+		"An upload that is under way can land in the new store")
+	plaintextRace = newLimit("plaintext races with an encrypted chain",
+		"A member without keys stores plaintext within plaintextNotice after an encrypted chain has appeared.",
+		"uploads plaintext until it has noticed an encrypted chain")
+	misleadingClock = newLimit("time misled by a wrong clock",
+		"After a wrong clock, a report's age is too low, a time is not covered, or the error looks like downtime.",
+		"a wrong clock can shift them unnoticed")
+	historiesUnordered = newLimit("wrong clock hides the order of two histories",
+		"A restore of the latest moment finds several histories, because the present one began under a wrong "+
+			"clock.",
+		"Only clocks tell whether a restored cluster began after the old one had ended")
 )
 
-func newExcuse(event, page, limit string) excuse {
-	e := excuse{event, page, limit}
+// newExcuse declares an excuse for what consensus or the checker cannot do.
+func newExcuse(event, description string) excuse { return newLimit(event, description, "") }
+
+// newLimit declares an excuse for a limit of troupe.
+func newLimit(event, description, quote string) excuse {
+	e := excuse{event, description, quote}
 	excuses = append(excuses, e)
 	return e
 }
@@ -108,16 +145,19 @@ func (w *world) excuse(e excuse) {
 func logExcuses(t *testing.T, total map[string]int) {
 	for _, e := range excuses {
 		if n := total[e.event]; n > 0 {
-			t.Logf("excused %6d: %s (%s)", n, e.event, e.page)
+			t.Logf("excused %6d: %s. %s", n, e.event, e.description)
 		}
 	}
 }
 
-func TestExcusesQuoteTheManual(t *testing.T) {
+func TestExcusesQuoteTheirLimits(t *testing.T) {
+	page := string(must(os.ReadFile("../../../" + limitsPage)))
 	for _, e := range excuses {
-		words := strings.Fields(string(must(os.ReadFile("../../../" + e.page))))
-		if !strings.Contains(strings.Join(words, " "), e.limit) {
-			t.Errorf("%s: %s does not say %q", e.event, e.page, e.limit)
+		if !strings.Contains(page, e.quote) {
+			t.Errorf("%s: %s does not say %q", e.event, limitsPage, e.quote)
+		}
+		if strings.Contains(e.description, ".md") {
+			t.Errorf("%s: describe the case instead of citing a page", e.event)
 		}
 	}
 }

@@ -8,8 +8,6 @@ import (
 	"troupe/integration/internal/history"
 )
 
-const methodPage = "integration/campaign/faults/doc.go"
-
 var (
 	excuses excuse.List
 	// excused counts for all plans of the process, and includes the excuses of package history.
@@ -18,30 +16,36 @@ var (
 
 // Limits of troupe.
 var (
-	syncsShortened = excuses.Add("slow syncs are shortened, because the log is short",
-		"docs/clients.md", "some writes time out at each snapshot")
-	hiddenBySnapshot = excuses.Add("the leader's failure may fail writes, because the log is short",
-		"docs/clients.md", "the member catches up from a snapshot meanwhile")
-	withdrawalGivenUp = excuses.Add("waiters are forgotten after a long fault",
-		"docs/clients.md", "for about a minute has no quorum")
-	electionOnBadDisk = excuses.Add("a request fails in an election beside a bad disk",
-		"docs/clients.md", "no new leader commits it within the request timeout")
-	noMajority = excuses.Add("no service is demanded without a majority",
-		"docs/clients.md", "A member that has lost its quorum refuses calls")
-	memberFailed = excuses.Add("a defragmentation fails with its member",
-		"docs/clients.md", "Clients of the failed member itself lose their running calls")
+	syncsShortened = excuses.AddLimit(
+		"slow syncs are shortened, because a short log makes members save raft snapshots often",
+		"some writes time out at each snapshot")
+	hiddenBySnapshot = excuses.AddLimit(
+		"writes are not checked at the leader's failure, because a short log makes members need snapshots",
+		"It cannot prove that while it catches up from a snapshot")
+	withdrawalGivenUp = excuses.AddLimit(
+		"a new history begins after a long fault, in which a member may have given up withdrawing a waiter",
+		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
+)
+
+// Limits of consensus, and of a process that is struck.
+var (
+	electionOnBadDisk = excuses.Add(
+		"a request fails beside a bad disk while the term changes, and is tried again")
+	noMajority   = excuses.Add("no service is demanded without a majority")
+	memberFailed = excuses.Add("a defragmentation gets Unavailable from a member that a fault has struck")
 )
 
 // Limits of other programs in the cluster.
 var (
-	etcdLease = excuses.Add("a lease ends early beside etcd",
-		"docs/compatibility.md", "trusts a leader that may be deposed")
-	mixedWrite = excuses.Add("a write fails or is applied late beside etcd or 0.5.0",
-		"docs/clients.md", "the member or the old leader runs etcd")
-	etcdOnSlowDisk = excuses.Add("syncs are shortened beside etcd, and no service is demanded",
-		methodPage, "etcd neither starts nor keeps up on a very slow disk")
-	etcdKilled = excuses.Add("etcd is killed instead of stopped",
-		methodPage, "may never stop without a quorum")
+	etcdLease = excuses.Add(
+		"a lease ends early once etcd has taken part, whose deposed leader can revoke renewed leases")
+	mixedWrite = excuses.Add(
+		"a write fails or is applied late beside etcd or 0.5.0, which neither repeat lost writes nor drop " +
+			"abandoned ones")
+	etcdOnSlowDisk = excuses.Add(
+		"syncs are shortened and no service is demanded, because etcd does not keep up on a very slow disk")
+	etcdKilled = excuses.Add(
+		"etcd is killed instead of stopped beside another fault, because it may never stop without a quorum")
 )
 
 // without leaves out the violations of some guarantees, and counts each as a use of an excuse.

@@ -1,7 +1,8 @@
 // Package excuse keeps account of the cases in which a checker accepts less than a guarantee says.
 //
-// An excuse can hide a real fault. So each checker declares its own in one List, each quotes the limit that it rests
-// on, and a run prints how often it has used them. Before you add one, run its case on etcd and on the last release.
+// An excuse can hide a real fault. So each checker declares its own in one List, each describes exactly the case that
+// its code accepts, and a run prints how often it has used them. Only an excuse for a limit of troupe quotes the
+// manual, and then always the page of known limits. Before you add one, run its case on etcd and on the last release.
 // If either does better, it is a fault.
 package excuse
 
@@ -15,29 +16,40 @@ import (
 	"sync"
 )
 
-// Excuse is one entry of a List.
-type Excuse struct{ name, page, limit string }
+// limitsPage is the only page that excuses quote. Its path starts at the repository's root.
+const limitsPage = "docs/known-limits.md"
+
+// Excuse is one entry of a List. Only a limit of troupe has a quote.
+type Excuse struct{ description, quote string }
 
 // List is all excuses of one checker.
 type List []Excuse
 
-// Add declares an excuse. limit quotes the page, whose path starts at the repository's root. That is a page of the
-// manual for a limit of troupe, and the checker's own description for a limit of its method.
-func (l *List) Add(name, page, limit string) Excuse {
-	e := Excuse{name, page, limit}
+// Add declares an excuse for what consensus, another program or the checker cannot do, or for a deliberate difference
+// from etcd. The description must stand by itself.
+func (l *List) Add(description string) Excuse { return l.AddLimit(description, "") }
+
+// AddLimit declares an excuse for a limit of troupe. quote is the words in which docs/known-limits.md admits it.
+func (l *List) AddLimit(description, quote string) Excuse {
+	e := Excuse{description, quote}
 	*l = append(*l, e)
 	return e
 }
 
-// CheckQuotes fails for each excuse whose page does not state its limit. Line breaks do not matter.
+// CheckQuotes fails for each quote that the page of known limits lacks, and for each description that cites a page.
 func (l *List) CheckQuotes(repository fs.FS) error {
+	page, err := fs.ReadFile(repository, limitsPage)
+	if err != nil {
+		return err
+	}
 	var errs []error
 	for _, e := range *l {
-		text, err := fs.ReadFile(repository, e.page)
-		if err == nil && !strings.Contains(strings.Join(strings.Fields(string(text)), " "), e.limit) {
-			err = fmt.Errorf("%s: %s does not say %q", e.name, e.page, e.limit)
+		if !strings.Contains(string(page), e.quote) {
+			errs = append(errs, fmt.Errorf("%s: %s does not say %q", e.description, limitsPage, e.quote))
 		}
-		errs = append(errs, err)
+		if strings.Contains(e.description, ".md") {
+			errs = append(errs, fmt.Errorf("%s: describe the case instead of citing a page", e.description))
+		}
 	}
 	return errors.Join(errs...)
 }
@@ -79,7 +91,7 @@ func (t *Tally) Uses() map[Excuse]int {
 func (t *Tally) String() string {
 	var lines []string
 	for e, n := range t.Uses() {
-		lines = append(lines, fmt.Sprintf("excused %6d: %s (%s)", n, e.name, e.page))
+		lines = append(lines, fmt.Sprintf("excused %6d: %s", n, e.description))
 	}
 	if len(lines) == 0 {
 		return "excused nothing"

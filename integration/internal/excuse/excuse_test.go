@@ -5,12 +5,15 @@ import (
 	"testing/fstest"
 )
 
-func TestList_FailsOnceThePageDropsTheLimit(t *testing.T) {
+func TestCheckQuotes_AcceptsOnlyThePageOfKnownLimits(t *testing.T) {
 	var list List
-	list.Add("late", "page", "may be late")
-	for text, stated := range map[string]bool{"It may\n  be late.": true, "It is never late.": false} {
-		if err := list.CheckQuotes(fstest.MapFS{"page": {Data: []byte(text)}}); (err == nil) != stated {
-			t.Errorf("%q: %v", text, err)
+	list.Add("the checker cannot tell")
+	list.AddLimit("late", "may be late")
+	for _, page := range []string{limitsPage, "docs/clients.md", "CHANGELOG.md"} {
+		repository := fstest.MapFS{limitsPage: {Data: []byte("It is never late.")}}
+		repository[page] = &fstest.MapFile{Data: []byte("It may be late.")}
+		if err := list.CheckQuotes(repository); (err == nil) != (page == limitsPage) {
+			t.Errorf("the limit is in %s: %v", page, err)
 		}
 	}
 	if list.CheckQuotes(fstest.MapFS{}) == nil {
@@ -18,13 +21,21 @@ func TestList_FailsOnceThePageDropsTheLimit(t *testing.T) {
 	}
 }
 
+func TestCheckQuotes_RefusesADescriptionThatCitesAPage(t *testing.T) {
+	var list List
+	list.Add("see docs/clients.md")
+	if list.CheckQuotes(fstest.MapFS{limitsPage: {}}) == nil {
+		t.Error("the description was accepted")
+	}
+}
+
 func TestTally_PrintsWhatWasUsed(t *testing.T) {
 	var list List
 	var tally Tally
-	tally.If(list.Add("unused", "page", "a"), false)
-	tally.If(list.Add("rare", "page", "b"), true)
-	tally.Add(list.Add("common", "page", "c"), 12)
-	if got := tally.String(); got != "excused     12: common (page)\nexcused      1: rare (page)" {
+	tally.If(list.Add("unused"), false)
+	tally.If(list.Add("rare"), true)
+	tally.Add(list.Add("common"), 12)
+	if got := tally.String(); got != "excused     12: common\nexcused      1: rare" {
 		t.Errorf("got\n%s", got)
 	}
 }

@@ -35,6 +35,7 @@
 //
 // # Excuses
 //
-// excuses.go lists the cases in which the checker accepts less, and a Verdict prints how often it did.
+// excuses.go describes the cases in which the checker accepts less, and a Verdict prints how often it did. Those that
+// are limits of troupe also quote docs/known-limits.md.
 // Only Lock is checked for taking a released lock again, because a Campaign may put its key any number of times.
 package history

@@ -50,3 +50,14 @@ func Commands(page, title string) (blocks []string) {
 	}
 	return blocks
 }
+
+// Missing returns the phrases that a page lacks. Line breaks do not matter.
+func Missing(page string, phrases ...string) (missing []string) {
+	text := strings.Join(strings.Fields(page), " ")
+	for _, phrase := range phrases {
+		if !strings.Contains(text, phrase) {
+			missing = append(missing, phrase)
+		}
+	}
+	return missing
+}

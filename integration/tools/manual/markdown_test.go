@@ -24,3 +24,9 @@ func TestAnchors_FollowGitHub(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestMissing_IgnoresLineBreaks(t *testing.T) {
+	if got := Missing("It may\n  be late.", "may be late", "never"); len(got) != 1 || got[0] != "never" {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,0 +1,34 @@
+//go:build compat
+
+package differential
+
+import (
+	"os"
+	"testing"
+
+	"troupe/integration/tools/manual"
+)
+
+// The manual states each deliberate difference of excuses_test.go.
+func TestManual_ListsTheDifferences(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	differences := []string{
+		"An alarm's action, or the type of a new alarm or permission, is unknown",
+		"MemberUpdate has missing or invalid URLs. | refuses it",
+		"A stream with a compacted watch asks for progress. | answers |",
+		"RangeStream has a negative limit. | sends chunks",
+		"RangeStream has a sort target but no order. | sends each key once",
+		"A denied request also has another fault, such as its size, an alarm",
+		"or a negative start revision. | may report the denial",
+		"A Txn names no key, and meets an outdated JWT or the CORRUPT alarm. | answers it",
+		"A stream can carry no further response. | ends it",
+		"A compaction is at a revision that deleted and re-created a key. | keeps the value",
+		"A range has `keys_only`. | names each key's lease",
+	}
+	for _, phrase := range manual.Missing(string(page), differences...) {
+		t.Errorf("docs/compatibility.md does not say %q", phrase)
+	}
+}

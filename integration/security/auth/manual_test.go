@@ -1,0 +1,25 @@
+//go:build slow
+
+package auth
+
+import (
+	"os"
+	"testing"
+
+	"troupe/integration/tools/manual"
+)
+
+// The manual states each difference that the matrix accepts in a call that etcd has too.
+func TestManual_ListsTheDifferences(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	differences := []string{
+		"Observe is denied at its start. | reports the denial",
+		"a websocket has an `Authorization` header. | works",
+	}
+	for _, phrase := range manual.Missing(string(page), differences...) {
+		t.Errorf("docs/compatibility.md does not say %q", phrase)
+	}
+}

@@ -1,0 +1,26 @@
+//go:build slow
+
+package tls
+
+import (
+	"os"
+	"testing"
+
+	"troupe/integration/tools/manual"
+)
+
+// The manual states each row of differences, and each of outgoing that is stricter.
+func TestManual_ListsTheDifferences(t *testing.T) {
+	page, err := os.ReadFile("../../../docs/compatibility.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	differences := []string{
+		"Certificate checks are set beside `--auto-tls`. | applies them",
+		"A CRL is in PEM. | applies it",
+		"A dialed peer or an intermediate CA is revoked",
+	}
+	for _, phrase := range manual.Missing(string(page), differences...) {
+		t.Errorf("docs/compatibility.md does not say %q", phrase)
+	}
+}
