@@ -140,7 +140,7 @@ func TestLogPhrases_OfTheManualAreAllProvoked(t *testing.T) {
 	for phrase, test := range provokedElsewhere {
 		provoked[phrase] = strings.Contains(read(test), `waitLog(t, "`+phrase)
 	}
-	_, table, _ := strings.Cut(read("docs/monitoring.md"), "| phrase |")
+	_, table, _ := strings.Cut(read("docs/diagnostics.md"), "| phrase |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	for _, match := range regexp.MustCompile("(?:\n\\||,) `([^`]+)`").FindAllStringSubmatch(table, -1) {
 		if !provoked[match[1]] {
