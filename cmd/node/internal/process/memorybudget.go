@@ -22,7 +22,7 @@ func BudgetFor(spare int64) MemoryBudget {
 		return min(max(spare/divisor, leastMiB<<20), mostMiB<<20)
 	}
 	return MemoryBudget{
-		ValueCache:  spare / 12, // --value-cache-bytes bounds it
+		ValueCache:  spare / 12,      // --value-cache-bytes bounds it
 		Unwritten:   part(32, 4, 64), // at least twice what makes a commit due
 		proposals:   part(32, 16, 64),
 		raftLog:     part(64, 2, 64),
