@@ -21,7 +21,7 @@ authorization: {mode: AlwaysAllow}
 enableServer: false
 `
 
-// The second cluster gets the types that docs/kubeadm.md moves, and ConfigMaps, which carry the load.
+// The second cluster gets the types that docs/sizing.md moves, and ConfigMaps, which carry the load.
 const overrides = "etcd-servers-overrides=/events#%[1]s,coordination.k8s.io/leases#%[1]s,/pods#%[1]s,/configmaps#%[1]s"
 
 const sampleObjects = `
