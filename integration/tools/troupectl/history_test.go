@@ -41,6 +41,8 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 		lists("z --since 1ms -w json --keys-only",
 			`{"revision":5,"operation":"PUT","key":"eg=="} {"revision":7,"operation":"PUT","key":"eg=="}`, "only troupe 0.10")
 		matches(t, c.ok(t, "history", "z", "--times"), `7 +unknown +PUT`)
+		lists("z --since 1ms --times=false --summary --show-revert", summary+"7 changed 2 z",
+			"no command if it may count changes from before --since")
 	}
 	c.ok(t, "compact", "5")
 	lists("a --summary", summary+"6 deleted 1 a", "before revision 5 is compacted.*backup log")

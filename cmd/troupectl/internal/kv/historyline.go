@@ -34,11 +34,20 @@ func (h *history) printChange(c change, first int64, text, below string) error {
 			h.remark(h.times.Advice)
 		}
 	}
-	if h.showRevert && first <= h.compacted {
+	switch {
+	case !h.showRevert:
+	case first <= h.compacted:
 		h.remark(fmt.Sprintf("To undo a change up to revision %d, revert needs a continuous backup.", h.compacted))
-	} else if h.showRevert {
+	case first < c.Revision && !h.since.IsZero() && !h.times.Within(first, h.since):
+		// The row may count the key's whole life, and undoing that would delete it.
+		h.remark("A row has no command if it may count changes from before --since. " +
+			"Leave out --summary to choose a change, or use --rev in place of --since.")
+	default:
 		c.Revert = changes.RevertCommand(h.env, string(c.Key), first)
 		h.remark("Each command also undoes the later changes of its key.")
+		if first < c.Revision {
+			h.remark("A command undoes all that its row counts. If that began with a creation, it deletes the key.")
+		}
 		h.remark(changes.RevertCaution(string(c.Key)))
 	}
 	operation := c.Operation
