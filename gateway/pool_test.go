@@ -117,12 +117,20 @@ func feed(t *testing.T, s *fakeStream, events, valueBytes int) (taken func() int
 	return func() int { return int(offered.Load()) - len(s.frames) }
 }
 
-// The client's window takes 64 KiB. What is sent beyond that waits in gRPC.
+// manyStreams leaves so little memory that even one stream does not count as few.
+var manyStreams = withMemory(1 << 20)
+
 func TestBacklog_AStreamThatIsNotReadLeavesLittleInGRPCAndGoesOn(t *testing.T) {
-	const events, window, backlog = 4000, 64 << 10, 8 << 10
+	t.Run("many streams", func(t *testing.T) { stallAndRead(t, manyStreams, 8<<10) })
+	t.Run("few streams", func(t *testing.T) { stallAndRead(t, nil, 36<<10) })
+}
+
+// The client's window takes 64 KiB. What is sent beyond that waits in gRPC, and must not exceed backlog.
+func stallAndRead(t *testing.T, configure func(*Config), backlog int64) {
+	const events, window = 4000, 64 << 10
 	for name, options := range map[string][]grpc.CallOption{"plain": nil, "compressed": {grpc.UseCompressor(gzip.Name)}} {
 		t.Run(name, func(t *testing.T) {
-			e := newReadyEdge(t, nil)
+			e := newReadyEdge(t, configure)
 			sizes := new(wireSizes)
 			conn, err := grpc.NewClient(e.addr, grpc.WithTransportCredentials(insecure.NewCredentials()),
 				grpc.WithStaticStreamWindowSize(window), grpc.WithStatsHandler(sizes))

@@ -11,6 +11,9 @@ import (
 // endsPerYield is how many streams end together.
 const endsPerYield = 64
 
+// fewStreamsBytes is how much memory must be free for each open stream, if the streams are to count as few.
+const fewStreamsBytes = 1 << 20
+
 // These are shared by the process, as Go's run queue is.
 var (
 	ending   sync.Mutex
@@ -33,6 +36,10 @@ func (s *Session) YieldIfCrowded() {
 		Yield()
 	}
 }
+
+// FewStreams reports whether a watch stream may write 32 KiB at a time, which saves system calls. If its client stalls,
+// it holds that much. All who do so were open when the last of them asked, so they hold 1/32 of what was free then.
+func (g *Gateway) FewStreams() bool { return g.Limits.Streams.Open()*fewStreamsBytes <= g.pool.free() }
 
 // AddStream counts an open stream until RemoveStream.
 func (s *Session) AddStream(stream context.Context, end context.CancelCauseFunc) {

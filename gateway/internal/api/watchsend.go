@@ -23,7 +23,7 @@ func (s *Server) newWatchSender(stream *stream) *watchSender {
 	return &watchSender{
 		stream:   stream,
 		reserver: s.cfg.Admission.Reserver(stream.ctx, admission.Watch),
-		backlog:  wire.NewBacklog(),
+		backlog:  wire.NewBacklog(s.cfg.Admission),
 	}
 }
 
@@ -39,7 +39,7 @@ func (w *watchSender) send(frame upstream.WatchFrame) (err error) {
 		w.pin(frame.Pinned)
 	}
 	if len(frame.Boundaries) == 0 {
-		err = w.sendOne(frame.Revision, frame.Events)
+		err = w.sendOne(frame.Revision, frame.Events, false)
 	} else {
 		err = w.sendEach()
 	}
@@ -63,8 +63,9 @@ func (w *watchSender) pin(bytes int) {
 	}
 }
 
-func (w *watchSender) sendOne(revision proto.Revision, events [][]byte) error {
+func (w *watchSender) sendOne(revision proto.Revision, events [][]byte, followed bool) error {
 	w.out = wire.Response{Header: w.stream.server.header(revision), Frame: &w.frame, Body: proto.Body{Pieces: events}}
+	w.out.Followed = followed
 	w.out.Reservation = w.backlog.Take(&w.reserver, w.out.Len())
 	err := w.stream.send(&w.out)
 	w.pinned.Progress()
@@ -75,8 +76,10 @@ func (w *watchSender) sendOne(revision proto.Revision, events [][]byte) error {
 // would be cheaper, but Erlang's eetcd decodes only one message for each HTTP/2 frame, and would fall behind for good.
 func (w *watchSender) sendEach() error {
 	w.pin(w.frame.Boundaries[len(w.frame.Boundaries)-1].End)
+	left := len(w.frame.Boundaries)
 	for revision, events := range wire.Responses(&w.frame) {
-		if err := w.sendOne(revision, events); err != nil {
+		left--
+		if err := w.sendOne(revision, events, left > 0); err != nil {
 			return err
 		}
 		if err := w.backlog.Wait(w.stream.ctx); err != nil {

@@ -18,6 +18,8 @@ const (
 	// wholeCopies is the memory that it takes to do so for each byte of the encoding: that is decoded, and its text is
 	// up to three times as long.
 	wholeCopies = 8
+	// namesBytes is what the names and numbers of a header and of one event usually add to a text.
+	namesBytes = 320
 	// bodyBytesFree is what a body may hold without a reservation, so that small requests pass when large ones have used
 	// up the memory. It is no more than the connection itself costs.
 	bodyBytesFree = 16 << 10

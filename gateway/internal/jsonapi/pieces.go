@@ -24,10 +24,14 @@ import (
 // The other fields are collected, and written in the order of their numbers, which is their order in etcd's messages.
 // The elements of a list must not be separated by another list or a large field; no encoder does that.
 type pieceWriter struct {
-	from    *mem.Reader
-	to      *bufio.Writer
+	from *mem.Reader
+	to   *bufio.Writer
+	// counter is what to writes to, if only the length is wanted. Base64 is then counted without being made.
+	counter *byteCounter
 	scratch []byte
-	err     error // the first
+	// direct is the buffer of directEncoder.
+	direct []byte
+	err    error // the first
 }
 
 // object is the state of a large message that is being written.
@@ -42,13 +46,20 @@ type object struct {
 
 // message writes the message that the next bytes encode.
 func (p *pieceWriter) message(of protoreflect.MessageDescriptor, bytes int) {
+	var whole []byte
+	if bytes <= wholeBytesMax {
+		whole = p.read(p.scratch[:0], bytes)
+		if p.err != nil || p.writeDirect(of, whole) {
+			return
+		}
+	}
 	kind, err := protoregistry.GlobalTypes.FindMessageByName(of.FullName())
 	if p.failed(err) {
 		return
 	}
 	o := object{collected: kind.New()}
 	if bytes <= wholeBytesMax {
-		p.merge(o.collected, p.read(p.scratch[:0], bytes))
+		p.merge(o.collected, whole)
 		p.write(p.marshal(o.collected))
 		return
 	}
@@ -58,6 +69,21 @@ func (p *pieceWriter) message(of protoreflect.MessageDescriptor, bytes int) {
 	}
 	p.writeCollected(&o, protowire.MaxValidNumber)
 	p.text("}")
+}
+
+// writeDirect writes a small message, unless directEncoder declines it.
+func (p *pieceWriter) writeDirect(of protoreflect.MessageDescriptor, encoded []byte) bool {
+	l := layouts()[of]
+	e := directEncoder{text: p.direct[:0], measuring: p.counter != nil}
+	if l == nil || !e.message(l, encoded) {
+		return false
+	}
+	p.direct = e.text
+	p.write(e.text)
+	if e.measuring {
+		p.counter.add(e.omitted)
+	}
+	return true
 }
 
 // field reads one field of an object.
@@ -121,6 +147,12 @@ func (p *pieceWriter) writeCollected(o *object, before protowire.Number) {
 }
 
 func (p *pieceWriter) base64(bytes int64) {
+	if p.counter != nil {
+		_, err := p.from.Discard(int(bytes))
+		p.failed(err)
+		p.counter.add(len(`""`) + base64.StdEncoding.EncodedLen(int(bytes)))
+		return
+	}
 	p.text(`"`)
 	encoder := base64.NewEncoder(base64.StdEncoding, p.to)
 	p.scratch = slices.Grow(p.scratch[:0], wholeBytesMax/4)

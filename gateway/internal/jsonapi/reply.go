@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"troupe/gateway/internal/admission"
+	"troupe/gateway/internal/httpserver"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/wire"
 )
@@ -28,6 +29,9 @@ type reply struct {
 	encoded *mem.Reader
 	message protoreflect.MessageDescriptor
 	line    bool // of a stream
+
+	// batch stands for several small responses of a stream.
+	batch *httpserver.Batch
 }
 
 // prepare turns what a handler sends into a reply, which the caller frees.
@@ -54,6 +58,7 @@ func (s *stream) prepareText(m any) (out reply, err error) {
 	switch m := m.(type) {
 	case *wire.Response:
 		mayWait = false // it has done so
+		out.created = m.Frame != nil && m.Frame.Created
 		defer m.Reservation.Release()
 	case *pb.LeaseLeasesResponse, *pb.MemberListResponse: // large reads that their handlers do not count
 		mayWait = true
@@ -73,20 +78,35 @@ func (s *stream) prepareText(m any) (out reply, err error) {
 	}
 	whole := data.MaterializeToBuffer(mem.DefaultBufferPool())
 	defer whole.Free()
-	response := route.response.New().Interface()
-	err = protobuf.Unmarshal(whole.ReadOnlyData(), response)
-	if err == nil && route.ServerStreams {
-		out.text, err = format.line("result", response)
-	} else if err == nil {
-		out.text, err = format.Marshal(response)
-	}
+	out.text, err = wholeText(route.response, whole.ReadOnlyData(), route.ServerStreams)
 	if err != nil {
 		return reply{}, status.Error(codes.Internal, err.Error())
 	}
-	watch, _ := response.(*pb.WatchResponse)
-	out.created = watch.GetCreated()
 	out.reservation = reserver.Take(len(out.text))
 	return out, nil
+}
+
+// wholeText returns the text of an encoded response, or its line in a stream.
+func wholeText(of protoreflect.MessageType, encoded []byte, line bool) ([]byte, error) {
+	if l := layouts()[of.Descriptor()]; l != nil {
+		e := directEncoder{text: make([]byte, 0, len(encoded)*4/3+namesBytes)}
+		end := ""
+		if line {
+			e.text = append(e.text, `{"result":`...)
+			end = "}\n"
+		}
+		if e.message(l, encoded) {
+			return append(e.text, end...), nil
+		}
+	}
+	response := of.New().Interface()
+	if err := protobuf.Unmarshal(encoded, response); err != nil {
+		return nil, err
+	}
+	if line {
+		return format.line("result", response)
+	}
+	return format.Marshal(response)
 }
 
 // messageWriter sends each response as one unit of its protocol: an HTTP chunk or a websocket frame. etcd does, and
@@ -108,7 +128,7 @@ func (r *reply) writeTo(w io.Writer) error {
 	if !isFramed {
 		return r.writePieces(w, r.encoded, "\n")
 	}
-	// The length goes first. The text is made twice, so that it is never held for a slow client.
+	// The length goes first. It is measured in a pass of its own, so that the text is never held for a slow client.
 	length := byteCounter{reservation: r.reservation}
 	if err := r.writePieces(&length, r.unread(), framed.lineEnd()); err != nil {
 		return err
@@ -130,6 +150,7 @@ func (r *reply) unread() *mem.Reader {
 
 func (r *reply) writePieces(w io.Writer, from *mem.Reader, lineEnd string) error {
 	p := pieceWriter{from: from, to: bufio.NewWriterSize(w, wholeBytesMax)}
+	p.counter, _ = w.(*byteCounter)
 	if r.line {
 		p.text(`{"result":`)
 	}
@@ -148,9 +169,13 @@ type byteCounter struct {
 
 // Write implements io.Writer.
 func (c *byteCounter) Write(p []byte) (int, error) {
-	c.bytes += len(p)
-	c.reservation.Progress()
+	c.add(len(p))
 	return len(p), nil
+}
+
+func (c *byteCounter) add(bytes int) {
+	c.bytes += bytes
+	c.reservation.Progress()
 }
 
 // writeText sends a text as one message.
@@ -165,6 +190,9 @@ func writeText(w messageWriter, text []byte) error {
 func (r *reply) free() {
 	if r.encoded != nil {
 		_ = r.encoded.Close() // never fails
+	}
+	if r.batch != nil {
+		r.batch.Free()
 	}
 	r.reservation.Release()
 }
