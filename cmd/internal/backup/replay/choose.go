@@ -110,6 +110,11 @@ func (r Replayer) Choose(ctx context.Context, chains []*archive.Chain, t Target)
 	if len(p.starts) == 0 {
 		return Plan{}, uncovered(chains, at.target)
 	}
+	p.starts = slices.DeleteFunc(p.starts, at.untimedIn)
+	if len(p.starts) == 0 {
+		return Plan{}, &UnsureError{Time: t.Time, Low: at.target.low, High: at.target.high,
+			Why: "the chain that has timed these entries has no base before them"}
+	}
 	// One that ended before the chosen one began cannot have been meant.
 	rivals := slices.DeleteFunc(all, func(h archive.History) bool {
 		return h[0] == found[0][0] || h.End().Index > 0 && h.End().Time.Before(p.starts[0].From.Time)

@@ -52,6 +52,20 @@ type location struct {
 	doubt  *UnsureError
 	// inGap says that the doubt is about entries that no chain has.
 	inGap bool
+	// runs is the history's timeline, if a run covers the time.
+	runs archive.Timeline
+}
+
+// untimedIn reports whether a replay from that start would place the time by entries that its chain has not timed.
+//
+// Say that m1's chain puts the time between revisions 80 and 83, but has lost the base before them. m2's chain has
+// one, but m2 wrote those entries after a restart, and dated them then. Its replay would stop at 80, whatever the time.
+func (l location) untimedIn(s start) bool {
+	low, high := l.target.low, l.target.high
+	if l.runs == nil || low.Revision == high.Revision {
+		return false
+	}
+	return l.runs.Doubts(s.chain, low.Index+1) || l.runs.Doubts(s.chain, high.Index)
 }
 
 // Timeline reads and judges the runs of a history. scanMax is as in archive.ReadRuns.
@@ -78,12 +92,12 @@ func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (loca
 	if t.Time.IsZero() {
 		return location{target: t}, nil
 	}
-	runs, err := r.Timeline(ctx, h, math.MaxInt)
+	all, err := r.Timeline(ctx, h, math.MaxInt)
 	if err != nil {
 		return location{}, err
 	}
 	at := t.Time.Truncate(time.Millisecond)
-	runs = runs.WithoutNested(at)
+	runs := all.WithoutNested(at)
 	before, after := -1, len(runs) // the trusted runs on both sides of the time
 	for i, run := range slices.Backward(runs) {
 		switch {
@@ -91,7 +105,7 @@ func (r Replayer) locate(ctx context.Context, h archive.History, t Target) (loca
 			continue
 		case run.Covers(at):
 			low, high, err := r.Archive.Around(ctx, run, at)
-			return location{target: t.between(low, high)}, err
+			return location{target: t.between(low, high), runs: all}, err
 		case run.From.Time.After(at):
 			after = i
 			continue

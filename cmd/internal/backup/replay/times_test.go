@@ -209,6 +209,25 @@ func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
 	})
 }
 
+// The writer's chain has lost its early base. Another reaches back that far, but has dated those entries much later.
+func TestTimes_AChainWithALateBacklogDoesNotDecideATime(t *testing.T) {
+	store := &storetest.Memory{}
+	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
+	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	h.work(8)
+	h.Base()
+	late := archivetest.New(t, store, 2)
+	late.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+	late.Base()
+	late.Now = h.Now.Add(time.Minute)
+	puts(late, 8)
+	late.Run = &archive.RunHeader{First: 1, Since: late.Moment()}
+	late.Segment()
+	if refused := h.unsure(t); len(refused) == 0 {
+		t.Error("no time is in doubt")
+	}
+}
+
 // A segment that was meant for another store lands in a chain of the same name and series, from a wrong clock.
 func TestTimes_AMisdirectedSegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 	for _, beyond := range []uint64{1, 2} {
