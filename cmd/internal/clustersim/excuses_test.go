@@ -75,7 +75,7 @@ var (
 		"is near the end of a WAL segment, and lacks the next one")
 	successorHangs = newLimit("bad disk elected again while its successor syncs its vote",
 		"The old leader wins again, because its successor's disk hangs or can take an election timeout for a "+
-			"vote.",
+			"vote. A full one then keeps leading, and may refuse writes, until its next attempt.",
 		"needs more than an election timeout to sync its vote, the old leader may win again")
 )
 

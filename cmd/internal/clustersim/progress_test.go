@@ -61,6 +61,8 @@ type diskRun struct {
 	elections int
 	// successor is the member that was last told to take over.
 	successor *member
+	// After a full leader has been elected again, it pauses until retryAt. Each time, that pause doubles.
+	retryAt, retryPause time.Duration
 }
 
 func (w *world) requestTimeout() time.Duration { return 5*time.Second + 2*w.cfg.Election }
@@ -150,7 +152,7 @@ func (w *world) probe(p *process) {
 			w.excused(cannotServe, !ok)
 		case !w.majorityWorks():
 			w.excused(noMajority, !ok)
-		case !ok:
+		case !ok && !w.excused(successorHangs, kind == "write" && began < w.disks.retryAt):
 			w.fail(progress, "%s: a %s through %s failed after %v%s", w.disks.name, kind, p.Name, w.now()-began,
 				w.describe())
 		case w.now()-began > 2*w.cfg.Election:
@@ -189,6 +191,10 @@ func (w *world) checkHandOver(from, to *member) {
 	case r.elections > faults+1:
 		w.fail(leadershipSettles, "%s: %d elections for %d bad disks", r.name, r.elections, faults)
 	}
+	if from == to && to.fault == full {
+		r.retryPause = max(2*r.retryPause, w.requestTimeout())
+		r.retryAt = w.now() + r.retryPause
+	}
 }
 
 // successorHung reports whether a leader is elected again because its successor's disk hung before it had won, or is so
@@ -216,7 +222,9 @@ func (w *world) noteSuccessor(to *process, m *raftpb.Message) {
 func (w *world) checkSettled(kept *lease) {
 	p := w.leader()
 	// A leader whose disk has just broken has the request timeout to hand over, during which nobody may lead.
-	if w.majorityWorks() && (p.brokenAt == 0 && !p.leads() || p.brokenAt != 0 && w.now() > p.brokenAt+w.requestTimeout()) {
+	overdue := p.brokenAt != 0 && w.now() > p.brokenAt+w.requestTimeout() &&
+		!w.excused(successorHangs, w.now() < w.disks.retryAt)
+	if w.majorityWorks() && (p.brokenAt == 0 && !p.leads() || overdue) {
 		w.fail(leadershipSettles, "%s: no working member leads%s", w.disks.name, w.describe())
 	}
 	// Renewals write nothing, so full disks do not stop them.
