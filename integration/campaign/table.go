@@ -244,6 +244,13 @@ var campaigns = []campaign{
 			{"", 5, 1, "^TestRevert_(RandomWrites|ConcurrentWriters)$", "-revert.seed=SEED -revert.rounds=20"},
 		}},
 	}},
+	{"who-can", "who-can beside what real logins may do, for random roles", []test{
+		{tags: slow, dir: "integration/tools/troupectl", run: "WhoCan_Agrees", settings: []setting{
+			{"seed", "whocan.seed", ""},
+		}, lines: []line{
+			{"", 2, 1, "^TestWhoCan_AgreesWithLogins$", "-whocan.seed=SEED"},
+		}},
+	}},
 	{"models", "single packages on simulated disks and clocks, mostly through crashes", []test{
 		model("raftactor/internal/walactor", "wal.seed", "wal.runs", "AfterAnyCrash$", 12, 600),
 		model("storeactor/internal/backend", "backend.seed", "backend.runs", "CrashKeeps|FullDiskLoses", 12, 150),
