@@ -27,8 +27,8 @@ var (
 		"A wiped founder asks for a longer list while a newcomer is a learner and another founder has no vote.",
 		"if two of the three lose their data while a fifth member joins")
 	restoreUnknown = newLimit("superseded history serves unknowingly",
-		"A member serves a history that a restore has replaced. Its store has failed, and it has never known "+
-			"better.",
+		"A member serves a history that a restore has replaced. Its store has failed, and it has not learnt of "+
+			"the restore before.",
 		"can learn only from the backup that it must not serve")
 )
 
@@ -43,7 +43,8 @@ var (
 	memberStops = newExcuse("write fails on a member that stops",
 		"A write fails in a calm failover, and its own member is shutting down.")
 	cannotServe = newExcuse("request fails on a member that is cut off or has a bad disk",
-		"The member does not serve, is avoided by clients, has a bad disk, or has a cut link to the leader.")
+		"A request fails, and its member does not serve, is avoided by clients, has a bad disk, or has a cut "+
+			"link to the leader.")
 	nearChange = newExcuse("request fails near a change of the leader or the links",
 		"A request fails within three election timeouts of an election or a change of the network.")
 	noMajority = newExcuse("request or lease fails without a working majority",
@@ -82,7 +83,8 @@ var (
 // Locks. Each concerns what a failed call leaves behind.
 var (
 	cleanupGivenUp = newLimit("key or lease stays after its member has given up",
-		"The member no longer serves, or cleanupsMin attempts to clean up have failed.",
+		"A failed call leaves its key or the lease that it has granted. Its member no longer serves, or "+
+			"cleanupsMin attempts to clean up have failed.",
 		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
 	rewrittenKey = newLimit("rewritten key stays",
 		"Another call has written the key last.",
