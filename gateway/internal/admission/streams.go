@@ -38,7 +38,8 @@ func (s *Session) YieldIfCrowded() {
 }
 
 // FewStreams reports whether a watch stream may write 32 KiB at a time, which saves system calls. If its client stalls,
-// it holds that much. All who do so were open when the last of them asked, so they hold 1/32 of what was free then.
+// it holds up to three times that in gRPC's buffers. All who do so were open when the last of them asked, so they hold
+// about a tenth of what was free then.
 func (g *Gateway) FewStreams() bool { return g.Limits.Streams.Open()*fewStreamsBytes <= g.pool.free() }
 
 // AddStream counts an open stream until RemoveStream.
