@@ -2,4 +2,4 @@ module troupe/cmd/packaging/roots
 
 go 1.26.0
 
-require golang.org/x/crypto/x509roots/fallback v0.0.0-20261202032733-168022f7de66
+require golang.org/x/crypto/x509roots/fallback v0.0.0-20261222204925-9fdfd382df7f
