@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -36,6 +37,35 @@ func TestLimitMemory_EmptiesTheCacheAndOutlastsAnInstall(t *testing.T) {
 	read("new")
 	if held := s.LimitMemory(1 << 20); held == 0 {
 		t.Error("the cache stays empty after its bound has risen")
+	}
+}
+
+// Otherwise each of its readers would hold a copy.
+func TestCache_TakesALargeValueThatIsReadAlthoughItIsFull(t *testing.T) {
+	const bound, large = 8 << 20, 800_000
+	s := newBoltStore(t, Config{})
+	s.fill("large", 1, large)
+	for i := range 2 * bound / 100_000 {
+		s.fill(fmt.Sprint("k", i), 1, 100_000)
+	}
+	s.sum() // commits, so that the values are only in the database
+	s.LimitMemory(bound)
+	read := func(q *pb.RangeRequest) {
+		_, err := s.Range(s.ctx, q)
+		storetest.NoError(t, err)
+	}
+	read(&pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")})
+	get := func() { read(&pb.RangeRequest{Key: []byte("large")}) }
+	get()
+	const gets = 100
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	for range gets {
+		get()
+	}
+	runtime.ReadMemStats(&after)
+	if each := (after.TotalAlloc - before.TotalAlloc) / gets; each > large/2 {
+		t.Errorf("a get allocates %d bytes", each)
 	}
 }
 

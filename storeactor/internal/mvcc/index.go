@@ -26,6 +26,9 @@ type reader struct {
 	// loaded counts the bytes that load has seen, for the meter, and copies those that the response will copy.
 	loaded, copies int
 	meter          Meter
+	// displaceable is how many bytes the read may still put in the place of cached values. The store's own reader has
+	// none, because a write mostly reads the value that it replaces.
+	displaceable int64
 
 	// What searches need beside their result; fields, so that a search does not allocate.
 	lent       unpackedEntry
@@ -93,6 +96,7 @@ func (r *reader) value(f found) ([]byte, error) {
 		return nil, err
 	}
 	if f.head {
+		r.displaceable = r.cache.MakeRoom(b, r.displaceable)
 		r.cache.Fill(f.version, b)
 	}
 	return b, nil

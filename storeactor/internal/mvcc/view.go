@@ -35,7 +35,7 @@ func NewView(s *State) *View {
 func Show(v *View, s *State) {
 	*v = View{state: s, reader: reader{
 		tree: s.tree, counts: s.counts, recent: s.recent, cache: s.cache, file: s.file,
-		revision: s.Revision, compacted: s.Compacted,
+		revision: s.Revision, compacted: s.Compacted, displaceable: s.cache.Displaceable(),
 	}}
 }
 

@@ -94,7 +94,7 @@ type Cache struct {
 	table atomic.Pointer[cacheTable]
 	// bound is shared with the cache's successors, so that a Limit during a replacement is not lost.
 	bound *atomic.Int64
-	// hand is the slot the sweep goes on with. If Sweep and Limit run at once, some slots are merely visited twice.
+	// hand is the slot the sweep goes on with. If several goroutines move it, some slots are merely visited twice.
 	hand atomic.Int64
 }
 
@@ -117,14 +117,13 @@ func newCache(bound *atomic.Int64) *Cache {
 // Limit sets the bound, drops the values that exceed it, and returns the bytes that are left. Any goroutine.
 func (c *Cache) Limit(bytes int64) (held int64) {
 	c.bound.Store(max(bytes, 0))
-	return c.trim()
+	return c.trim(c.bound.Load())
 }
 
-// trim drops values until the cache is within its bound, and returns the bytes that are left. The hand's first lap
+// trim drops values until the cache is within a bound, and returns the bytes that are left. The hand's first lap
 // spares the values in use. The second does not, because readers could mark them again for ever.
-func (c *Cache) trim() (held int64) {
+func (c *Cache) trim(bound int64) (held int64) {
 	t := c.table.Load()
-	bound := c.bound.Load()
 	if held := t.bytes.Load(); held <= bound {
 		return held
 	}
@@ -149,6 +148,22 @@ func (c *Cache) Keep(v proto.Version, encoded []byte) { c.add(v, encoded, c.boun
 
 // Fill takes a value that a reader has read from the database, if there is space. Any goroutine.
 func (c *Cache) Fill(v proto.Version, encoded []byte) { c.add(v, encoded, target(c.bound.Load())) }
+
+// Displaceable is how much one read may put in the place of other values: as much as the largest value that fits. So
+// what is read again and again enters a full cache, and a single long list does not empty it.
+func (c *Cache) Displaceable() int64 { return c.bound.Load() / cacheValueShare }
+
+// MakeRoom drops what must go for a Fill of that value, unless the value costs more than the read may still displace.
+// It returns what the read may displace afterwards. Any goroutine.
+func (c *Cache) MakeRoom(encoded []byte, displaceable int64) int64 {
+	cost := Cost(encoded)
+	others := target(c.bound.Load()) - cost
+	if cost > displaceable || c.Bytes() <= others {
+		return displaceable
+	}
+	c.trim(max(others, 0))
+	return displaceable - cost
+}
 
 func (c *Cache) add(v proto.Version, encoded []byte, limit int64) {
 	t, cost := c.table.Load(), Cost(encoded)
@@ -218,7 +233,7 @@ func (c *Cache) GrowFor(keys int) {
 		}
 	}
 	c.table.Store(t)
-	c.trim() // a Limit during the copy has trimmed only the old table
+	c.trim(c.bound.Load()) // a Limit during the copy has trimmed only the old table
 }
 
 // Bytes is what the cache counts against its bound.

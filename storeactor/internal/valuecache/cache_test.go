@@ -25,6 +25,7 @@ func TestCache_CountsExactlyUnderConcurrentUse(t *testing.T) {
 			for n := range 2 * versions {
 				i := (n + reader) / 2 * 7 % versions
 				if got := c.Load(versionNumber(i)); got == nil {
+					c.MakeRoom(valueNumber(i), c.Displaceable())
 					c.Fill(versionNumber(i), valueNumber(i))
 				} else if !bytes.Equal(got, valueNumber(i)) {
 					t.Errorf("version %d has the value %s", i, got)
@@ -152,5 +153,52 @@ func TestCache_LimitHoldsUnderConcurrentUse(t *testing.T) {
 		if c.Bytes() != 0 {
 			t.Fatalf("%d bytes are held", c.Bytes())
 		}
+	}
+}
+
+// read does with the values what a list does, and returns how many were missing.
+func read(c *Cache, first, count int, value []byte) (missing int) {
+	displaceable := c.Displaceable()
+	for i := first; i < first+count; i++ {
+		if c.Load(versionNumber(i)) == nil {
+			missing++
+			displaceable = c.MakeRoom(value, displaceable)
+			c.Fill(versionNumber(i), value)
+		}
+	}
+	return missing
+}
+
+func TestCache_WhatIsReadAgainAndAgainEntersAFullCache(t *testing.T) {
+	const bound, others = 1 << 20, 100_000
+	for _, size := range []struct{ values, bytes, reads int }{{1, bound/10 - cachedValueBytes, 1}, {500, 1000, 20}} {
+		c := New(bound)
+		c.GrowFor(others)
+		read(c, 0, others, valueNumber(0))
+		value := make([]byte, size.bytes)
+		for range size.reads {
+			read(c, others, size.values, value)
+		}
+		if missing := read(c, others, size.values, value); missing > size.values/50 || c.Bytes() > target(bound) {
+			t.Errorf("%+v: %d values are missing, and %d bytes held", size, missing, c.Bytes())
+		}
+	}
+}
+
+func TestCache_ALongListDisplacesOnlyATenth(t *testing.T) {
+	const bound, values = 1 << 20, 800
+	c := New(bound)
+	c.GrowFor(100 * values)
+	value := make([]byte, 1000)
+	read(c, 0, values, value)
+	read(c, values, 10*values, value)
+	missing := 0
+	for i := range values {
+		if c.Load(versionNumber(i)) == nil {
+			missing++
+		}
+	}
+	if missing > bound/10/len(value) {
+		t.Errorf("%d of %d values were displaced", missing, values)
 	}
 }
