@@ -160,10 +160,12 @@ func (t Timeline) Doubts(c *Chain, index proto.Index) bool {
 		return false // nothing is known
 	}
 	return !slices.ContainsFunc(t, func(r TimedRun) bool {
-		unended := c.Head != nil && r.Last == c.Head.Segment.Number
-		return r.Chain == c && r.Doubt == "" && r.From.Index < index && (index <= r.To.Index || unended)
+		return r.Chain == c && r.Doubt == "" && r.From.Index < index && (index <= r.To.Index || r.Unended())
 	})
 }
+
+// Unended reports whether the run has its chain's last segment, so that its writer may have timed later entries too.
+func (r TimedRun) Unended() bool { return r.Chain.Head != nil && r.Last == r.Chain.Head.Segment.Number }
 
 // Covers reports whether a time lies in the run, by the run's own clock.
 func (r Run) Covers(at time.Time) bool { return !at.Before(r.From.Time) && !at.After(r.To.Time) }

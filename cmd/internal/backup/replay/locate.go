@@ -60,12 +60,25 @@ type location struct {
 //
 // Say that m1's chain puts the time between revisions 80 and 83, but has lost the base before them. m2's chain has
 // one, but m2 wrote those entries after a restart, and dated them then. Its replay would stop at 80, whatever the time.
+// So the time must lie in a run of m2's own chain, or else the runs around it must leave only one revision.
 func (l location) untimedIn(s start) bool {
-	low, high := l.target.low, l.target.high
-	if l.runs == nil || low.Revision == high.Revision {
+	if l.runs == nil {
 		return false
 	}
-	return l.runs.Doubts(s.chain, low.Index+1) || l.runs.Doubts(s.chain, high.Index)
+	at := l.target.Time.Truncate(time.Millisecond)
+	low, high := l.target.low.Revision, l.target.high.Revision
+	for _, run := range l.runs {
+		switch {
+		case run.Chain != s.chain || run.Doubt != "":
+		case run.From.Time.After(at):
+			high = min(high, run.From.Revision)
+		case run.Covers(at) || run.Unended():
+			return false
+		default:
+			low = max(low, run.To.Revision)
+		}
+	}
+	return low < high
 }
 
 // Timeline reads and judges the runs of a history. scanMax is as in archive.ReadRuns.

@@ -228,6 +228,32 @@ func TestTimes_AChainWithALateBacklogDoesNotDecideATime(t *testing.T) {
 	}
 }
 
+// The chain with the base was restarted within one segment of the other, and has dated revisions 5 to 7 late.
+func TestTimes_AShortRestartLeavesOnlyItsOwnEntriesInDoubt(t *testing.T) {
+	store := &storetest.Memory{}
+	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
+	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	put := archivetest.Put("k", "v", 0)
+	for i := range 9 {
+		if i == 6 {
+			h.Now = h.Now.Add(3 * time.Second)
+			h.Apply(nil) // the other's run begins with this entry
+		}
+		h.truth = append(h.truth, h.Apply(put))
+	}
+	h.Segment()
+	h.Base()
+	restarted := archivetest.New(t, store, 2)
+	restarted.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+	restarted.Run = &archive.RunHeader{First: 1, Since: restarted.Moment()}
+	restarted.Base()
+	puts(restarted, 3)
+	restarted.Restart(3*time.Second, put, put, put)
+	puts(restarted, 3)
+	restarted.Segment()
+	wantRevisions(t, h.unsure(t), 5, 6, 7)
+}
+
 // A segment that was meant for another store lands in a chain of the same name and series, from a wrong clock.
 func TestTimes_AMisdirectedSegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 	for _, beyond := range []uint64{1, 2} {
