@@ -41,8 +41,7 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 		lists("z --since 1ms -w json --keys-only",
 			`{"revision":5,"operation":"PUT","key":"eg=="} {"revision":7,"operation":"PUT","key":"eg=="}`, "only troupe 0.10")
 		matches(t, c.ok(t, "history", "z", "--times"), `7 +unknown +PUT`)
-		lists("z --since 1ms --times=false --summary --show-revert", summary+"7 changed 2 z",
-			"no command if it may count changes from before --since")
+		matches(t, c.run(t, "history", "z", "--since=1ms", "--summary", "--show-revert").Stdout, "--to-revision[= ]6")
 	}
 	c.ok(t, "compact", "5")
 	lists("a --summary", summary+"6 deleted 1 a", "before revision 5 is compacted.*backup log")
@@ -59,26 +58,23 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	c.fails(t, "only one of", "history", "a", "--since=1m", "--rev=2")
 
 	c.ok(t, "put", "z", "mistake")
-	lists("z --show-revert --summary", summary+"8 changed 2 z", "up to revision 7, revert needs a continuous backup")
-	_, undo, _ := strings.Cut(c.ok(t, "history", "z", "--summary", "--show-revert", "--rev=8"), "To undo: troupectl ")
+	rows := c.ok(t, "history", "z", "--summary", "--show-revert")
+	matches(t, rows, "undoes only the last of the 2 changes")
+	c.ok(t, "put", "z", "later")
+	_, undo, _ := strings.Cut(rows, "To undo: troupectl ")
+	undo, _, _ = strings.Cut(undo, "\n")
 	c.ok(t, append(strings.Fields(undo), "--yes")...)
 	equal(t, c.ok(t, "get", "z"), "z\n5\n")
 
 	c.ok(t, "del", "z")
 	c.ok(t, "put", "z", "again")
-	lists("z --summary --deletions --rev 8", summary+"10 deleted 1 z", "^$")
-
-	// The command undoes all that its row counts, also after later writes.
-	_, undo, _ = strings.Cut(c.ok(t, "history", "z", "--summary", "--show-revert", "--rev=10"), "To undo: troupectl ")
-	c.ok(t, "put", "z", "later")
-	c.ok(t, append(strings.Fields(undo), "--yes")...)
-	equal(t, c.ok(t, "get", "z"), "z\n5\n")
+	lists("z --summary --deletions --rev 8", summary+"11 deleted 1 z", "^$")
 
 	// Only the keys still tell of the changes 13 and 14.
-	for _, line := range []string{"put y 1", "put x 1", "put x 2", "compact 15"} {
+	for _, line := range []string{"put z 6", "put y 1", "put x 1", "put x 2", "compact 15"} {
 		c.ok(t, strings.Fields(line)...)
 	}
 	const unknown = "deletions and the number of changes before then are unknown"
-	lists("a --from-key --summary --show-revert", summary+"16 changed 2 x 14 created 1 y 13 changed 1 z", unknown)
+	lists("a --from-key --summary", summary+"16 changed 2 x 14 created 1 y 13 changed 1 z", unknown)
 	lists("y --from-key --summary --diff --rev 14", summary+"14 created 1 y @@ -0,0 +1 @@ +1", unknown)
 }

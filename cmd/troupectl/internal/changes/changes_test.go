@@ -23,7 +23,7 @@ func TestSummary_HasEachKeysLastChangeNewestFirst(t *testing.T) {
 	} {
 		s.Add(e)
 	}
-	want := []Key{{"beat", Changed, 5, 2, 2}, {"a", Created, 4, 1, 4}, {"z", Deleted, 4, 2, 3}}
+	want := []Key{{"beat", Changed, 5, 2}, {"a", Created, 4, 1}, {"z", Deleted, 4, 2}}
 	if !slices.Equal(s.Keys(), want) || len(s.Gaps()) != 0 {
 		t.Errorf("keys %v, gaps %q", s.Keys(), s.Gaps())
 	}

@@ -43,8 +43,6 @@ type Key struct {
 	Kind     Kind
 	Revision int64
 	Count    int64
-	// First is the revision of the earliest change that Count includes.
-	First int64
 }
 
 // Summary keeps no values. Its zero value is empty.
@@ -70,7 +68,6 @@ func (s *Summary) Add(event *mvccpb.Event) {
 	key, known := s.keys[string(event.Kv.GetKey())]
 	if !known {
 		key.Name = string(event.Kv.GetKey())
-		key.First = event.Kv.GetModRevision()
 		s.bytes += len(key.Name) + keyOverheadBytes
 	}
 	key.Kind = KindOf(event.Kv)
@@ -80,6 +77,16 @@ func (s *Summary) Add(event *mvccpb.Event) {
 	if s.bytes > summaryBytesMax {
 		s.dropOlderHalf()
 	}
+}
+
+// Join adds a summary of other keys. Each has had its own bound, so the keys of neither displace the other's.
+func (s *Summary) Join(other *Summary) {
+	if s.keys == nil {
+		s.keys = map[string]Key{}
+	}
+	maps.Copy(s.keys, other.keys)
+	s.bytes += other.bytes
+	s.Dropped = max(s.Dropped, other.Dropped)
 }
 
 func (s *Summary) dropOlderHalf() {

@@ -64,7 +64,7 @@ func History(e *cli.Env) *cobra.Command {
 	cmd.Flags().BoolVar(&h.summary, "summary", false, "list each key once with its last change, the newest first")
 	cmd.Flags().BoolVar(&h.showTimes, "times", false, "show when each change was made (default on a terminal, if known)")
 	cmd.Flags().BoolVar(&h.showRevert, "show-revert", false,
-		"print the command that puts the key back as it was before each change, or before all that --summary counts")
+		"print the command that puts the key back as it was before each change")
 	cmd.Flags().String("since", "", "leave out the changes known to be before this `time`, such as 10m or 14:02")
 	cli.CompleteFlag(cmd, "since")
 	h.display.AddFlags(cmd)
@@ -230,7 +230,7 @@ func (h *history) print(ctx context.Context, events []*mvccpb.Event) error {
 				text += " = " + cli.Text(h.env.Bytes(c.Value))
 			}
 		}
-		if err := h.printChange(c, c.Revision, text, below); err != nil {
+		if err := h.printChange(c, text, below); err != nil {
 			return err
 		}
 	}

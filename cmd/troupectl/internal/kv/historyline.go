@@ -25,29 +25,20 @@ type change struct {
 	Revert  string       `json:"revert,omitempty"`
 }
 
-// printChange adds the time and the revert command, if they are wanted. first is the earliest change that the line
-// stands for. text is the last column, and below has further lines.
-func (h *history) printChange(c change, first int64, text, below string) error {
+// printChange adds the time and the revert command, if they are wanted. text is the last column, and below has further
+// lines.
+func (h *history) printChange(c change, text, below string) error {
 	if h.showTimes {
 		c.Span = h.times.Of(c.Revision)
 		if !c.Exact() {
 			h.remark(h.times.Advice)
 		}
 	}
-	switch {
-	case !h.showRevert:
-	case first <= h.compacted:
+	if h.showRevert && c.Revision <= h.compacted {
 		h.remark(fmt.Sprintf("To undo a change up to revision %d, revert needs a continuous backup.", h.compacted))
-	case first < c.Revision && !h.since.IsZero() && !h.times.Within(first, h.since):
-		// The row may count the key's whole life, and undoing that would delete it.
-		h.remark("A row has no command if it may count changes from before --since. " +
-			"Leave out --summary to choose a change, or use --rev in place of --since.")
-	default:
-		c.Revert = changes.RevertCommand(h.env, string(c.Key), first)
+	} else if h.showRevert {
+		c.Revert = changes.RevertCommand(h.env, string(c.Key), c.Revision)
 		h.remark("Each command also undoes the later changes of its key.")
-		if first < c.Revision {
-			h.remark("A command undoes all that its row counts. If that began with a creation, it deletes the key.")
-		}
 		h.remark(changes.RevertCaution(string(c.Key)))
 	}
 	operation := c.Operation
@@ -63,6 +54,10 @@ func (h *history) printChange(c change, first int64, text, below string) error {
 		fmt.Fprint(w, below)
 		if c.Revert != "" {
 			fmt.Fprintln(w, "    To undo:", c.Revert)
+		}
+		if c.Revert != "" && c.Changes > 1 {
+			fmt.Fprintf(w, "    That undoes only the last of the %d changes. Without --summary, each has a command.\n",
+				c.Changes)
 		}
 	})
 	h.printed = true

@@ -32,7 +32,7 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 				return err
 			}
 		}
-		if err := h.printChange(c, key.First, cli.Text(h.env.Bytes(c.Key)), below); err != nil {
+		if err := h.printChange(c, cli.Text(h.env.Bytes(c.Key)), below); err != nil {
 			return err
 		}
 	}

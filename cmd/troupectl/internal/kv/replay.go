@@ -61,11 +61,13 @@ func addRemains(ctx context.Context, s *changes.Summary, source pager.Source, na
 ) {
 	began := time.Now()
 	next := names.Key
+	remains := changes.Summary{Dropped: s.Dropped}
+	defer s.Join(&remains)
 	for pages := pager.New(source, names); !pages.Done(); {
 		page, err := pages.Next(ctx)
 		for _, pair := range page.GetKvs() {
-			if pair.ModRevision >= first && pair.ModRevision < s.Compacted && pair.ModRevision > s.Dropped {
-				s.Add(&clientv3.Event{Kv: pair})
+			if pair.ModRevision >= first && pair.ModRevision < s.Compacted && pair.ModRevision > remains.Dropped {
+				remains.Add(&clientv3.Event{Kv: pair})
 			}
 			next = pair.Key
 		}

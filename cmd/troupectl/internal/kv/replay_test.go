@@ -55,3 +55,17 @@ func TestRemains_AreThoseOfTheCompactedPeriodOrSayWhereTheyStop(t *testing.T) {
 		}
 	}
 }
+
+// The recent keys fill the summary almost to its bound, and the five older ones would pass it.
+func TestRemains_DisplaceNoRecentChange(t *testing.T) {
+	const recent = 4
+	s := changes.Summary{Compacted: 6}
+	for i := range int64(recent) {
+		name := fmt.Append(make([]byte, 4<<20-256), i)
+		s.Add(&mvccpb.Event{Kv: &mvccpb.KeyValue{Key: name, ModRevision: 6 + i}})
+	}
+	addRemains(t.Context(), &s, pager.Source{KV: &keyPerPage{}}, pager.Prefix("k"), 1, 0)
+	if got := len(s.Keys()); got != recent+5 || s.Dropped != 0 {
+		t.Errorf("%d keys are left, and those up to revision %d dropped", got, s.Dropped)
+	}
+}

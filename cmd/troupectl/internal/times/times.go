@@ -164,10 +164,5 @@ func (t Table) Since(start time.Time) (first int64, exact bool) {
 		return 1, false
 	}
 	first = t.notes[i-1].revision + 1
-	return first, t.Within(first, start)
-}
-
-// Within reports whether a revision is known to be no older than start, or older by only a few seconds.
-func (t Table) Within(revision int64, start time.Time) bool {
-	return start.Sub(t.Of(revision).NotBefore) <= exactSpanMax
+	return first, start.Sub(t.Of(first).NotBefore) <= exactSpanMax
 }

@@ -85,15 +85,3 @@ func TestParseStart_RefusesWhatWouldListNothing(t *testing.T) {
 		}
 	}
 }
-
-func TestWithin_NeedsANoteAsProof(t *testing.T) {
-	start := noon.Add(-2 * time.Minute) // in the gap between the revisions 30 and 40
-	for revision, want := range map[int64]bool{5: false, 21: false, 35: false, 41: true} {
-		if got := twoLeaders().Within(revision, start); got != want {
-			t.Errorf("revision %d: %v, want %v", revision, got, want)
-		}
-	}
-	if (Table{}).Within(41, start) {
-		t.Error("a table without notes has placed a revision")
-	}
-}
