@@ -43,3 +43,28 @@ func TestSearch_FindsWhatTheShownFormEscapes(t *testing.T) {
 		}
 	}
 }
+
+func TestSearch_OnlyAnExpressionWithoutAnchorsLooksIntoEscapedStrings(t *testing.T) {
+	const value = `{"file": "Host=\"db-1\""}`
+	for text, want := range map[string]bool{
+		`Host="db-\d"`: true, `\w+="db`: true, `^[^{]`: false, `[^}]$`: false, `x|(\AHost)`: false, `^\{"file`: true,
+	} {
+		for _, ignoreCase := range []bool{false, true} {
+			s := &Search{query: Query{Pattern: compile(t, Syntax{Regexp: true, IgnoreCase: ignoreCase}, text)}}
+			if _, got := s.match(t.Context(), &mvccpb.KeyValue{Key: []byte("{}"), Value: []byte(value)}); got != want {
+				t.Errorf("%s, ignoring case %v: found %v", text, ignoreCase, got)
+			}
+		}
+	}
+}
+
+func TestSearch_UnescapesNoValueThatLacksAWordOfTheText(t *testing.T) {
+	value := []byte(`{"url": "http:\/\/DB\/Shop"}`)
+	absent := compile(t, Syntax{IgnoreCase: true}, "db/orders")
+	if allocations := testing.AllocsPerRun(10, func() { absent.escapedLines(value, nil, 0) }); allocations > 0 {
+		t.Errorf("%v allocations", allocations)
+	}
+	if lines, _ := compile(t, Syntax{IgnoreCase: true}, "db/SHOP").escapedLines(value, nil, 0); len(lines) != 1 {
+		t.Errorf("got %v", lines)
+	}
+}

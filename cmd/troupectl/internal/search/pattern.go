@@ -4,10 +4,9 @@ import (
 	"bytes"
 	"errors"
 	"regexp"
+	"regexp/syntax"
 	"strings"
 	"unicode/utf8"
-
-	"troupe/cmd/troupectl/internal/kube"
 )
 
 // contextBytes is how much of a long line is kept on each side of its match, and of the match itself twice as much.
@@ -20,6 +19,10 @@ type Pattern struct {
 	text       []byte
 	ignoreCase bool
 	lowered    []byte
+	// word is a part of every match that JSON does not escape. It may be empty.
+	word []byte
+	// anchored says that the expression refers to the start or the end of a line.
+	anchored bool
 }
 
 // Syntax says how the text of a pattern is read.
@@ -37,6 +40,7 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 	if !s.Regexp && !(s.IgnoreCase && beyondASCII) {
 		p := &Pattern{ignoreCase: s.IgnoreCase}
 		p.text = bytes.Clone(p.fold([]byte(text)))
+		p.word = longestWord(p.text)
 		return p, nil
 	}
 	if !s.Regexp {
@@ -49,7 +53,12 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Pattern{expression: expression}, nil
+	prefix, _ := expression.LiteralPrefix()
+	tree, err := syntax.Parse(text, syntax.Perl)
+	if err != nil {
+		return nil, err
+	}
+	return &Pattern{expression: expression, word: longestWord([]byte(prefix)), anchored: hasAnchor(tree)}, nil
 }
 
 // fold lowers ASCII letters if case is ignored. Unlike bytes.ToLower, it keeps the offsets in a binary value.
@@ -105,27 +114,6 @@ func (p *Pattern) lines(value []byte, limit int) (lines []Line, more int64) {
 				Match:  head(line[start:end], 2*contextBytes),
 				After:  head(line[end:], contextBytes),
 			}})
-		}
-	}
-	return lines, more
-}
-
-// escapedLines is lines for the escaped strings of a value. A match has the number of the line on which its string
-// begins.
-func (p *Pattern) escapedLines(value []byte, escaped []kube.Escaped, limit int) (lines []Line, more int64) {
-	number := 1
-	counted := 0
-	for _, e := range escaped {
-		number += bytes.Count(value[counted:e.Offset], []byte("\n"))
-		counted = e.Offset
-		found, further := p.lines([]byte(e.Text), limit)
-		more += further
-		for _, line := range found {
-			if limit > 0 && len(lines) == limit {
-				more++
-			} else {
-				lines = append(lines, Line{number, line.Excerpt})
-			}
 		}
 	}
 	return lines, more
