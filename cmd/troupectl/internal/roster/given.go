@@ -155,9 +155,12 @@ func (m *Member) preferGiven(answers []answer) {
 }
 
 // Printed returns the address by which a report names a member that was dialled at another than its advertised one.
-// Scripts pass that address on to other machines, so it is the advertised one. But behind a forwarded port, an
-// advertised localhost would name another server. Errors and suggested commands keep the dialled address.
-func Printed(advertised, dialled string) string {
+// Scripts pass that address on to other machines, so it is an advertised one, if that leads them to this member alone.
+// A balancer's URL or localhost does not. Errors and suggested commands keep the dialled address.
+func Printed(members []*pb.Member, advertised, dialled string) string {
+	if advertisers(members, dialled) > 0 || advertisers(members, advertised) > 1 {
+		return dialled
+	}
 	u, err := url.Parse(advertised)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || slices.Contains(localHosts, u.Hostname()) {
 		return dialled
@@ -174,7 +177,7 @@ func (m Member) Printed(dialled string) string {
 	if !m.Given || len(m.ClientURLs) == 0 {
 		return dialled
 	}
-	return Printed(slices.Max(m.ClientURLs), dialled) // the one that is tried first without a given address
+	return Printed(m.listed, slices.Max(m.ClientURLs), dialled) // the one that is tried first, unless one is given
 }
 
 // KeepGiven carries the member's given addresses over to a newer list, for which they may not have answered. It does

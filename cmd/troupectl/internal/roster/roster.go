@@ -31,6 +31,8 @@ type Member struct {
 	Given bool
 	// ClientURLs are the advertised addresses.
 	ClientURLs []string
+	// listed is the list in which Find has found the member.
+	listed []*pb.Member
 }
 
 // NoEndpoint says why a member without endpoints cannot be asked. Early releases of etcd 3.5 do not store client URLs
@@ -85,6 +87,7 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 	var members []Member
 	for _, m := range newest.Members {
 		entry := newMember(newest.Header, m)
+		entry.listed = newest.Members
 		entry.preferGiven(answers)
 		members = append(members, entry)
 	}
