@@ -36,8 +36,9 @@ func TestWitness_SurvivesSignalsThatAreForTheCommand(t *testing.T) {
 	}
 	for _, sig := range []syscall.Signal{
 		syscall.SIGUSR1, syscall.SIGUSR2, syscall.SIGALRM, syscall.SIGPIPE, syscall.SIGPWR, syscall.SIGTSTP, realTime,
-		syscall.SIGTERM,
+		syscall.SIGCHLD, syscall.SIGWINCH, syscall.SIGCONT, syscall.SIGURG, syscall.SIGTERM,
 	} {
+		time.Sleep(20 * time.Millisecond) // so that each signal interrupts a read by itself
 		if err := syscall.Kill(w.pid, sig); err != nil {
 			t.Fatal(err)
 		}

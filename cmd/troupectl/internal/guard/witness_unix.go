@@ -13,7 +13,9 @@ import (
 // witnessScript prints 0 when it is ready, and then the number of each signal that Notify catches. It ends with its
 // input. A signal also makes read fail, which "again" tells from that end. It ignores all other signals, such as the
 // SIGUSR1 by which a group is told to reopen its logs. It gives their numbers, because shells differ in the names.
+// SIGCHLD keeps its default, because dash's read fails on an ignored one.
 const witnessScript = `n=4; while [ $n -le 64 ]; do trap '' $n; n=$((n + 1)); done
+trap - CHLD
 for n in 1 2 3 15; do trap "echo $n; again=1" $n; done
 echo 0
 while again=; read line || [ "$again" ]; do :; done`
