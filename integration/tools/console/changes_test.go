@@ -91,6 +91,13 @@ func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 	u.get(folder).is(ok, "21 changes to 21 keys")
 	u.get(value).is(ok, "<code>needle</code>")
 	u.get(match).is(ok, "<code>needle</code>", "been changed or deleted")
+
+	_, err := s.Compact(harness.Context(t, patience), s.put("/a/many/k0", ""))
+	must(t, err)
+	u.get(folder).is(ok, "1 change to 1 key")
+	u.get(match).is(ok, "<code>later</code>")
+	u.get(value).is(http.StatusGone)
+	u.get("diffs?key=/missing").is(ok, "does not exist")
 }
 
 func TestChanges_AUserSeesOnlyItsPrefix(t *testing.T) {

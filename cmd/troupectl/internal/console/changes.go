@@ -194,7 +194,7 @@ func (v *visit) addChangedRows(view *changesView, keys []changes.Key, skip int64
 		r.Label = entry.Label
 		switch {
 		case entry.Folder:
-			r.Link = view.samePeriod(entry.Link.On("changes"))
+			r.Link = view.samePeriod(entry.Link.On("changes")).With("or", "present")
 		case r.Kind == changes.Deleted:
 			r.Link = entry.Link.On("diffs").At("rev", r.Revision)
 		default: // the change's own revision may be compacted

@@ -41,8 +41,10 @@ func (v *visit) diffs() error {
 	if err != nil {
 		return err
 	}
-	view := &diffsView{Key: key, Caution: changes.RevertCaution(key), Hidden: v.hides(key)}
-	view.Older = cmp.Or(v.Revision, present) // so that the first change's link outlasts the next write
+	view := &diffsView{Key: key, Caution: changes.RevertCaution(key), Hidden: v.hides(key), Older: v.Revision}
+	if after != nil {
+		view.Older = cmp.Or(v.Revision, present) // so that the first change's link outlasts the next write
+	}
 	var size int
 	began := time.Now()
 	for len(view.Changes) < pageVersions && size < valuesBytesMax && time.Since(began) < listBudget {

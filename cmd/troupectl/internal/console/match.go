@@ -1,7 +1,7 @@
 package console
 
 // openMatch leads from a search's result to its key. That is the key's live page, unless the key has changed since the
-// revision in "at", which was searched. Then it is the version that has matched.
+// revision in "at", which was searched. Then it is the version that has matched, until that is compacted.
 func (v *visit) openMatch() error {
 	searched, err := v.revisionIn("at")
 	if err != nil {
@@ -13,7 +13,7 @@ func (v *visit) openMatch() error {
 	}
 	to := v.Here.On("key").With("at", "")
 	if pair == nil || pair.ModRevision > searched {
-		to = to.At("rev", searched)
+		to = to.At("rev", searched).With("or", "present")
 	}
 	v.redirect(to)
 	return nil
