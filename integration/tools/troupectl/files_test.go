@@ -128,7 +128,7 @@ func checkFilesOfOneUser(t *testing.T, r revertRig) {
 	}
 	out := user.run(t, "import", file, "--yes")
 	must(t, checkFailure(out, `incomplete: key "/app/readonly"`))
-	matches(t, out.Stdout, `done:\noverwrite +/app/a\nKeys written: 1\nKeys that remain: 1\nTo undo.*\n$`)
+	matches(t, out.Stdout, `done:\noverwrite +/app/a\nTo undo.*\nKeys written: 1\nKeys that remain: 1\n$`)
 	equal(t, user.ok(t, "export", "/app/"), "prefix: /app/\nkeys:\n  a: new\n")
 }
 
@@ -168,6 +168,7 @@ func checkUndoOfAnImport(t *testing.T, r revertRig) {
 	matches(t, out.Stdout, "Keys written: 4\n$")
 	r.put("/k/1", "client")
 	r.deletePrefix("/k/2")
-	r.paste(printedCommand(t, out.Stderr, "To undo"))
+	equal(t, out.Stderr, "")
+	r.paste(printedCommand(t, out.Stdout, "To undo"))
 	r.expect("/k/", map[string]keyState{"/k/0": {value: "old"}, "/k/1": {value: "client"}, "/k/leased": {"old", lease}})
 }

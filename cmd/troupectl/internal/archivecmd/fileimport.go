@@ -262,10 +262,12 @@ func (im *fileImporter) conclude(failure error) error {
 	if failure == nil && report.Kept > 0 {
 		failure = errors.New("keys have changed since the diff; run it again to see how")
 	}
+	undo := "To undo"
 	if failure != nil {
 		failure = fmt.Errorf("the import is incomplete: %w", failure)
+		undo += " what is known to be done"
 	}
-	err := cli.Print(im.env, report, func(w io.Writer) {
+	return errors.Join(failure, cli.Print(im.env, report, func(w io.Writer) {
 		report.printKeys(im.env, w)
 		if failure != nil && len(report.Keys) > 0 {
 			heading := "Only this was done:"
@@ -275,18 +277,14 @@ func (im *fileImporter) conclude(failure error) error {
 			fmt.Fprintln(w, heading)
 			printActions(im.env, w, report.Keys)
 		}
+		if report.Undo != "" { // before the counts, which scripts take from the last lines
+			fmt.Fprintf(w, "%s: %s\n", undo, report.Undo)
+		}
 		fmt.Fprintln(w, "Keys written:", report.Written)
 		printCount(w, "Keys kept, because a client has changed them", report.Kept)
 		printCount(w, "Keys that remain", report.Remaining)
 		printCount(w, "Of those, keys without an answer", len(report.Unanswered))
-		if failure != nil && report.Undo != "" {
-			fmt.Fprintln(w, "To undo what is known to be done:", report.Undo)
-		}
-	})
-	if failure == nil && !im.env.JSON() { // scripts take the count from the last line of standard output
-		fmt.Fprintln(im.env.Err, "To undo:", report.Undo)
-	}
-	return errors.Join(failure, err)
+	}))
 }
 
 // undoCommand reverts the acknowledged writes, and no other client's. It is empty if there are none.
