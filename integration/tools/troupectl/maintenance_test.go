@@ -118,5 +118,5 @@ func TestMoveLeader_AdvisesAPromotionOnlyWithAQuorum(t *testing.T) {
 	})
 	voters[1].Kill(t)
 	voters[2].Kill(t)
-	c.diagnoses(t, "only a quorum can promote it", "move-leader", learner)
+	c.fails(t, "which needs a quorum", "move-leader", learner)
 }

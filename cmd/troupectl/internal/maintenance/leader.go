@@ -37,12 +37,9 @@ func MoveLeader(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			to, err := chooseMember(members, args[0])
+			to, err := chooseVoter(members, args[0])
 			if err != nil {
 				return err
-			}
-			if to.Learner {
-				return refuseLearner(cmd.Context(), e, to)
 			}
 			var from roster.Member
 			for range transferAttemptsMax {
@@ -64,8 +61,8 @@ func MoveLeader(e *cli.Env) *cobra.Command {
 	}
 }
 
-// chooseMember prefers an ID to a name, as etcdctl knows only IDs.
-func chooseMember(members []roster.Member, word string) (roster.Member, error) {
+// chooseVoter prefers an ID to a name, as etcdctl knows only IDs.
+func chooseVoter(members []roster.Member, word string) (roster.Member, error) {
 	id, notHex := strconv.ParseUint(word, 16, 64)
 	found := slices.DeleteFunc(slices.Clone(members), func(m roster.Member) bool {
 		return notHex != nil || m.ID != roster.Hex(id)
@@ -78,20 +75,11 @@ func chooseMember(members []roster.Member, word string) (roster.Member, error) {
 		return roster.Member{}, errors.New(`no member has that name or ID; "troupectl member list" shows them`)
 	case len(found) > 1:
 		return roster.Member{}, errors.New(`several members have that name; use an ID from "troupectl member list"`)
+	case found[0].Learner:
+		return roster.Member{}, fmt.Errorf(`%s is a learner; first run "troupectl member promote %s", `+
+			"which needs a quorum", found[0].Name, found[0].ID)
 	}
 	return found[0], nil
-}
-
-// refuseLearner advises a promotion only if a linearizable read proves that there is a quorum to make it.
-func refuseLearner(ctx context.Context, e *cli.Env, learner roster.Member) error {
-	_, err := cli.Call(ctx, e, e.Client,
-		func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberListResponse, error) {
-			return c.MemberList(ctx)
-		})
-	if err != nil {
-		return fmt.Errorf("%s is a learner, and only a quorum can promote it: %w", learner.Name, err)
-	}
-	return fmt.Errorf(`%s is a learner; first run "troupectl member promote %s"`, learner.Name, learner.ID)
 }
 
 // moveLeader finds the leader, asks it to hand over, and returns it.
