@@ -32,6 +32,7 @@ const (
 //
 //	last   how many revisions to go back, or "all"
 //	since  the time to go back to instead
+//	first  the revision to go back to instead
 //	skip   the number of rows on earlier pages
 type changesView struct {
 	Query       listing.Query
@@ -45,12 +46,6 @@ type changesView struct {
 	Times   *pageTimes
 	// Warnings say where the list differs from the period that the user has chosen.
 	Warnings []string
-}
-
-// samePeriod gives a link this list's revisions. With "the last 1,000" or "10m", new changes would push the rows that
-// the link stands for out of the period.
-func (view *changesView) samePeriod(l link) link {
-	return l.At("rev", view.Last).At("last", view.Last-view.First+1)
 }
 
 // changedRow is a key, or the Keys of a folder whose last changes are of one kind.
@@ -77,7 +72,10 @@ func (p *pageTimes) Text(revision int64) string {
 }
 
 func (v *visit) folderChanges() error {
-	view := &changesView{Query: v.query(), Start: v.Here.With("last", "").With("since", "").With("skip", "")}
+	view := &changesView{Query: v.query(), Start: v.Here}
+	for _, parameter := range []string{"last", "since", "first", "skip"} {
+		view.Start = view.Start.With(parameter, "")
+	}
 	v.locate(view.Query.Prefix)
 	for i, crumb := range v.Crumbs {
 		v.Crumbs[i].Link = v.changesIn(crumb.Link)
@@ -108,7 +106,11 @@ func (v *visit) folderChanges() error {
 
 // changesIn links to the changes of another folder in the same period.
 func (v *visit) changesIn(folder link) link {
-	return folder.On("changes").With("last", v.Here.Get("last")).With("since", v.Here.Get("since"))
+	folder = folder.On("changes")
+	for _, parameter := range []string{"last", "since", "first"} {
+		folder = folder.With(parameter, v.Here.Get(parameter))
+	}
+	return folder
 }
 
 // changesSince takes the form with a typed time. A field cannot hold every byte of a prefix, so it holds a URL.
@@ -148,6 +150,12 @@ func (v *visit) choosePeriod(view *changesView) error {
 		}
 	case v.Here.Get("last") == "all":
 		view.First = 1
+	case v.Here.Get("first") != "":
+		first, err := v.revisionIn("first")
+		if err != nil {
+			return err
+		}
+		view.First = max(1, first)
 	default:
 		revisions, err := v.revisionIn("last")
 		if err != nil {
@@ -186,15 +194,16 @@ func (v *visit) addChangedRows(view *changesView, keys []changes.Key, skip int64
 	rows = rows[min(skip, int64(len(rows))):]
 	if len(rows) > pageEntries {
 		rows = rows[:pageEntries]
-		more := view.samePeriod(view.Start).At("skip", skip+pageEntries)
+		// The next page has the same revisions, or new changes would shift its rows.
+		more := view.Start.At("rev", view.Last).At("last", view.Last-view.First+1).At("skip", skip+pageEntries)
 		view.More = &more
 	}
 	for _, r := range rows {
 		entry := v.newRow(view.Query, listing.Entry{Name: r.Name, Folder: r.Keys > 0})
 		r.Label = entry.Label
 		switch {
-		case entry.Folder:
-			r.Link = view.samePeriod(entry.Link.On("changes")).With("or", "present")
+		case entry.Folder: // with "the last 1,000" or "10m", new changes would push the row's keys out of the period
+			r.Link = entry.Link.On("changes").At("first", view.First)
 		case r.Kind == changes.Deleted:
 			r.Link = entry.Link.On("diffs").At("rev", r.Revision)
 		default: // the change's own revision may be compacted

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"cmp"
 	"errors"
 	"net/http"
 	"time"
@@ -42,9 +41,6 @@ func (v *visit) diffs() error {
 		return err
 	}
 	view := &diffsView{Key: key, Caution: changes.RevertCaution(key), Hidden: v.hides(key), Older: v.Revision}
-	if after != nil {
-		view.Older = cmp.Or(v.Revision, present) // so that the first change's link outlasts the next write
-	}
 	var size int
 	began := time.Now()
 	for len(view.Changes) < pageVersions && size < valuesBytesMax && time.Since(began) < listBudget {
@@ -62,6 +58,9 @@ func (v *visit) diffs() error {
 	if len(view.Changes) == 0 {
 		v.redirect(keyLink(key).At("rev", v.Revision))
 		return nil
+	}
+	if newest := &view.Changes[0]; v.Revision == 0 {
+		newest.Version = newest.Version.On("match").At("at", present) // so that the link outlasts the next write
 	}
 	view.Times = v.readTimes()
 	return render(v, http.StatusOK, "diffs", view)

@@ -1,19 +1,28 @@
 package console
 
-// openMatch leads from a search's result to its key. That is the key's live page, unless the key has changed since the
-// revision in "at", which was searched. Then it is the version that has matched, until that is compacted.
+import (
+	"errors"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+)
+
+// openMatch leads from a search's result, or from a key's newest change, to the key. That is the key's live page,
+// unless the key has changed since the revision in "at". Then it is the version of that revision, until a compaction.
 func (v *visit) openMatch() error {
-	searched, err := v.revisionIn("at")
+	shown, err := v.revisionIn("at")
 	if err != nil {
 		return err
 	}
-	pair, _, err := v.read(v.Here.Get("key"), 0)
+	key := v.Here.Get("key")
+	pair, _, err := v.read(key, 0)
 	if err != nil {
 		return err
 	}
 	to := v.Here.On("key").With("at", "")
-	if pair == nil || pair.ModRevision > searched {
-		to = to.At("rev", searched).With("or", "present")
+	if pair == nil || pair.ModRevision > shown {
+		if _, _, err := v.read(key, shown); !errors.Is(err, rpctypes.ErrCompacted) {
+			to = to.At("rev", shown)
+		}
 	}
 	v.redirect(to)
 	return nil

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"embed"
-	"errors"
 	"fmt"
 	"html/template"
 	"net/http"
@@ -15,7 +14,6 @@ import (
 
 	"github.com/dustin/go-humanize"
 	"go.etcd.io/etcd/api/v3/mvccpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -103,8 +101,6 @@ type visit struct {
 	// Live is the URL of the page's updates, if it has any. Polls makes the browser fetch the page again instead.
 	Live  string
 	Polls bool
-	// orPresent says that the user has not chosen the Revision, so the present will do once that is compacted.
-	orPresent bool
 }
 
 // serve runs the steps of a request. The last one responds, unless a step fails.
@@ -112,8 +108,6 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, 
 	r.Body = http.MaxBytesReader(w, r.Body, formBytesMax)
 	v := &visit{console: c, ctx: r.Context(), w: w, r: r, Section: section, Title: section}
 	v.Here = link{strings.TrimPrefix(r.URL.Path, "/"), r.URL.Query()}
-	v.orPresent = v.Here.Get("or") == "present"
-	v.Here = v.Here.With("or", "")
 	var err error
 	v.Revision, err = v.revisionIn("rev")
 	if invalid := r.ParseForm(); invalid != nil {
@@ -122,9 +116,7 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, 
 	for i := 0; i < len(steps) && err == nil; i++ {
 		err = steps[i](v)
 	}
-	if v.orPresent && errors.Is(err, rpctypes.ErrCompacted) {
-		v.redirect(v.Here.With("rev", ""))
-	} else if err != nil {
+	if err != nil {
 		v.fail(err)
 	}
 }
