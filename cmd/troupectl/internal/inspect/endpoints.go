@@ -37,7 +37,7 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoint
 			if len(m.ClientURLs) > 0 {
 				dialled := cmp.Or(forwarded[m.ID], m.ClientURLs[0])
 				endpoints = append(endpoints, dialled)
-				printed = append(printed, roster.Printed(list.Members, m.ClientURLs[0], dialled))
+				printed = append(printed, roster.Printed(list.Members, m.ClientURLs, dialled))
 			}
 		}
 		if len(endpoints) == 0 { // the cluster has never had a quorum

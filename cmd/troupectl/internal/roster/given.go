@@ -154,18 +154,19 @@ func (m *Member) preferGiven(answers []answer) {
 	}
 }
 
-// Printed returns the address by which a report names a member that was dialled at another than its advertised one.
-// Scripts pass that address on to other machines, so it is an advertised one, if that leads them to this member alone.
-// A balancer's URL or localhost does not. Errors and suggested commands keep the dialled address.
-func Printed(members []*pb.Member, advertised, dialled string) string {
-	if advertisers(members, dialled) > 0 || advertisers(members, advertised) > 1 {
+// Printed returns the address by which a report names a member. Scripts pass it on to other machines, so it is one of
+// the advertised URLs that lead them to this member alone: the dialled one, or else the first. A balancer's URL or
+// localhost is no such URL. Without any, and in errors and suggested commands, it is the dialled address.
+func Printed(members []*pb.Member, advertised []string, dialled string) string {
+	own := slices.DeleteFunc(slices.Clone(advertised), func(address string) bool {
+		u, err := url.Parse(address)
+		return err != nil || u.Scheme != "http" && u.Scheme != "https" || slices.Contains(localHosts, u.Hostname()) ||
+			advertisers(members, address) > 1
+	})
+	if len(own) == 0 || slices.ContainsFunc(own, func(address string) bool { return sameAddress(address, dialled) }) {
 		return dialled
 	}
-	u, err := url.Parse(advertised)
-	if err != nil || u.Scheme != "http" && u.Scheme != "https" || slices.Contains(localHosts, u.Hostname()) {
-		return dialled
-	}
-	return advertised
+	return own[0]
 }
 
 // localHosts are the hosts that every machine takes for itself. An address such as 127.0.0.2 is a deliberate choice,
@@ -174,10 +175,10 @@ var localHosts = []string{"", "localhost", "127.0.0.1", "::1", "0.0.0.0", "::"}
 
 // Printed returns the address by which a report names the member, after it was dialled at one of its Endpoints.
 func (m Member) Printed(dialled string) string {
-	if !m.Given || len(m.ClientURLs) == 0 {
+	if !m.Given {
 		return dialled
 	}
-	return Printed(m.listed, slices.Max(m.ClientURLs), dialled) // the one that is tried first, unless one is given
+	return Printed(m.listed, inDialOrder(m.ClientURLs), dialled)
 }
 
 // KeepGiven carries the member's given addresses over to a newer list, for which they may not have answered. It does

@@ -50,17 +50,23 @@ func TestPrinted(t *testing.T) {
 	}
 }
 
-func TestPrinted_KeepsAnAddressThatIsAdvertisedOrTellsMembersApart(t *testing.T) {
-	const balancer = "http://all.test:2379"
+func TestPrinted_IsAnAddressOfThatMemberAlone(t *testing.T) {
+	const balancer = "http://z.test:2379"
 	listed := []*pb.Member{
-		{ClientURLs: []string{"http://10.0.0.1:2379", "http://m1.test:2379"}},
+		{ClientURLs: []string{"http://10.0.0.0:2379", "http://m0.test:2379"}},
 		{ClientURLs: []string{balancer}},
-		{ClientURLs: []string{balancer}},
+		{ClientURLs: []string{balancer, "http://10.0.0.2:2379"}},
+		{ClientURLs: []string{"http://10.0.0.3:2379", "http://localhost:2379"}},
 	}
-	for i, dialled := range []string{"http://10.0.0.1:2379", "10.0.0.2:2379", "10.0.0.3:2379"} {
-		m := Member{Given: true, Endpoints: []string{dialled}, ClientURLs: listed[i].ClientURLs, listed: listed}
-		if got := m.Printed(dialled); got != dialled {
-			t.Errorf("dialled at %s, it is printed as %s", dialled, got)
+	for i, c := range []struct{ dialled, want string }{
+		{"http://10.0.0.0:2379", "http://10.0.0.0:2379"},
+		{"10.0.0.1:2379", "10.0.0.1:2379"},
+		{"127.0.0.1:12379", "http://10.0.0.2:2379"},
+		{"127.0.0.1:2379", "http://10.0.0.3:2379"},
+	} {
+		m := Member{Given: true, Endpoints: []string{c.dialled}, ClientURLs: listed[i].ClientURLs, listed: listed}
+		if got := m.Printed(c.dialled); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

@@ -95,9 +95,14 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 	return members, nil
 }
 
-func newMember(header *pb.ResponseHeader, m *pb.Member) Member {
-	urls := slices.Sorted(slices.Values(m.ClientURLs))
+func inDialOrder(clientURLs []string) []string {
+	urls := slices.Sorted(slices.Values(clientURLs))
 	slices.Reverse(urls) // https before http
+	return urls
+}
+
+func newMember(header *pb.ResponseHeader, m *pb.Member) Member {
+	urls := inDialOrder(m.ClientURLs)
 	return Member{ID: Hex(m.ID), Name: cmp.Or(m.Name, Hex(m.ID)), Learner: m.IsLearner,
 		Cluster: Hex(header.GetClusterId()), PeerURLs: m.PeerURLs, Endpoints: urls, ClientURLs: m.ClientURLs}
 }
