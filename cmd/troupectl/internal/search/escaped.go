@@ -2,13 +2,20 @@ package search
 
 import (
 	"bytes"
+	"encoding/binary"
+	"encoding/hex"
 	"encoding/json"
 	"regexp/syntax"
 	"slices"
-	"unicode"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
 
 	"troupe/cmd/troupectl/internal/kube"
 )
+
+// lowSurrogateMin is the least code of the second half of a UTF-16 pair.
+const lowSurrogateMin = 0xdc00
 
 // escapedLines is lines for the strings that a value does not show as they are: the given ones, and those of JSON.
 // Somebody who looks for host="db-1" does not know that the value may have it as host=\"db-1\", or in base64. A match
@@ -17,8 +24,7 @@ func (p *Pattern) escapedLines(value []byte, escaped []kube.Escaped, limit int) 
 	if p.anchored { // ^ and $ mean the lines that are shown
 		return nil, 0
 	}
-	// Unescaping takes several times as long as a search.
-	if bytes.IndexByte(value, '\\') >= 0 && bytes.Contains(p.fold(value), p.word) {
+	if p.mayMatchInJSON(value) {
 		escaped = append(escaped, escapedInJSON(value)...)
 	}
 	number := 1
@@ -44,15 +50,50 @@ func hasAnchor(expression *syntax.Regexp) bool {
 	return slices.Contains(anchors, expression.Op) || slices.ContainsFunc(expression.Sub, hasAnchor)
 }
 
-// longestWord returns the longest run of ASCII letters and digits.
-func longestWord(text []byte) (longest []byte) {
-	separates := func(r rune) bool { return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r) }
-	for word := range bytes.FieldsFuncSeq(text, separates) {
-		if len(word) > len(longest) {
-			longest = word
+// mayMatchInJSON spares most values the parsing, which takes several times as long as a search.
+func (p *Pattern) mayMatchInJSON(value []byte) bool {
+	if bytes.IndexByte(value, '\\') < 0 {
+		return false
+	}
+	p.unescaped = appendUnescaped(p.unescaped[:0], value)
+	_, _, found := p.index(p.unescaped)
+	return found
+}
+
+// appendUnescaped replaces each of JSON's escapes in a text by its character, without regard to the text's structure.
+func appendUnescaped(out, text []byte) []byte {
+	var highSurrogate rune
+	for {
+		plain, escape, _ := bytes.Cut(text, []byte(`\`))
+		out = append(out, plain...)
+		if len(escape) == 0 {
+			return out
+		}
+		r, size := unescape(escape)
+		text = escape[size:]
+		switch {
+		case !utf16.IsSurrogate(r):
+			out = utf8.AppendRune(out, r)
+		case r < lowSurrogateMin:
+			highSurrogate = r
+		default:
+			out = utf8.AppendRune(out, utf16.DecodeRune(highSurrogate, r))
 		}
 	}
-	return longest
+}
+
+// unescape reads what follows a backslash.
+func unescape(escape []byte) (r rune, size int) {
+	if i := strings.IndexByte("bfnrt", escape[0]); i >= 0 {
+		return rune("\b\f\n\r\t"[i]), 1
+	}
+	var code [2]byte
+	if escape[0] == 'u' && len(escape) > 4 {
+		if _, err := hex.Decode(code[:], escape[1:5]); err == nil {
+			return rune(binary.BigEndian.Uint16(code[:])), 5
+		}
+	}
+	return rune(escape[0]), 1
 }
 
 // escapedInJSON returns the strings of a JSON document that have a backslash.

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -58,7 +59,7 @@ func TestSearch_OnlyAnExpressionWithoutAnchorsLooksIntoEscapedStrings(t *testing
 	}
 }
 
-func TestSearch_UnescapesNoValueThatLacksAWordOfTheText(t *testing.T) {
+func TestSearch_ParsesNoValueThatCannotMatch(t *testing.T) {
 	value := []byte(`{"url": "http:\/\/DB\/Shop"}`)
 	absent := compile(t, Syntax{IgnoreCase: true}, "db/orders")
 	if allocations := testing.AllocsPerRun(10, func() { absent.escapedLines(value, nil, 0) }); allocations > 0 {
@@ -66,5 +67,15 @@ func TestSearch_UnescapesNoValueThatLacksAWordOfTheText(t *testing.T) {
 	}
 	if lines, _ := compile(t, Syntax{IgnoreCase: true}, "db/SHOP").escapedLines(value, nil, 0); len(lines) != 1 {
 		t.Errorf("got %v", lines)
+	}
+}
+
+func TestAppendUnescaped_AgreesWithAParser(t *testing.T) {
+	for _, text := range []string{`a\"\\\/\b\f\n\r\t`, `\u0064\u041F\ud83d\ude00é`, `\\u0041`, `\`, `\u12`, `\uzzzz`} {
+		got := string(appendUnescaped(nil, []byte(text)))
+		var want string
+		if json.Unmarshal([]byte(`"`+text+`"`), &want) == nil && got != want {
+			t.Errorf("%q: got %q, want %q", text, got, want)
+		}
 	}
 }

@@ -19,8 +19,7 @@ type Pattern struct {
 	text       []byte
 	ignoreCase bool
 	lowered    []byte
-	// word is a part of every match that JSON does not escape. It may be empty.
-	word []byte
+	unescaped  []byte
 	// anchored says that the expression refers to the start or the end of a line.
 	anchored bool
 }
@@ -40,7 +39,6 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 	if !s.Regexp && !(s.IgnoreCase && beyondASCII) {
 		p := &Pattern{ignoreCase: s.IgnoreCase}
 		p.text = bytes.Clone(p.fold([]byte(text)))
-		p.word = longestWord(p.text)
 		return p, nil
 	}
 	if !s.Regexp {
@@ -53,12 +51,11 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 	if err != nil {
 		return nil, err
 	}
-	prefix, _ := expression.LiteralPrefix()
 	tree, err := syntax.Parse(text, syntax.Perl)
 	if err != nil {
 		return nil, err
 	}
-	return &Pattern{expression: expression, word: longestWord([]byte(prefix)), anchored: hasAnchor(tree)}, nil
+	return &Pattern{expression: expression, anchored: hasAnchor(tree)}, nil
 }
 
 // fold lowers ASCII letters if case is ignored. Unlike bytes.ToLower, it keeps the offsets in a binary value.
