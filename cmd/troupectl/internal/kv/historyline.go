@@ -38,7 +38,6 @@ func (h *history) printChange(c change, text, below string) error {
 		h.remark(fmt.Sprintf("To undo a change up to revision %d, revert needs a continuous backup.", h.compacted))
 	} else if h.showRevert {
 		c.Revert = changes.RevertCommand(h.env, string(c.Key), c.Revision)
-		h.remark("Each command also undoes the later changes of its key.")
 		h.remark(changes.RevertCaution(string(c.Key)))
 	}
 	operation := c.Operation
@@ -56,8 +55,7 @@ func (h *history) printChange(c change, text, below string) error {
 			fmt.Fprintln(w, "    To undo:", c.Revert)
 		}
 		if c.Revert != "" && c.Changes > 1 {
-			fmt.Fprintf(w, "    That undoes only the last of the %d changes. Without --summary, each has a command.\n",
-				c.Changes)
+			fmt.Fprintf(w, "    That undoes only the last of the %d changes.\n", c.Changes)
 		}
 	})
 	h.printed = true
