@@ -35,9 +35,9 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoint
 		forwarded := roster.Forwarded(ctx, e, list.Members)
 		for _, m := range list.Members {
 			if len(m.ClientURLs) > 0 {
-				dialled := cmp.Or(forwarded[m.ID], m.ClientURLs[0])
+				dialled, name := addresses(list.Members, m, forwarded[m.ID])
 				endpoints = append(endpoints, dialled)
-				printed = append(printed, roster.Printed(list.Members, m.ClientURLs, dialled))
+				printed = append(printed, name)
 			}
 		}
 		if len(endpoints) == 0 { // the cluster has never had a quorum
@@ -45,6 +45,15 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoint
 		}
 		return endpoints, printed, nil
 	}
+}
+
+// addresses returns where to ask a member, and what to print for it. Only a forwarded address is known to lead to this
+// member. Another may answer at the first client URL, so that is printed as it is.
+func addresses(members []*pb.Member, m *pb.Member, forwarded string) (dialled, printed string) {
+	if forwarded == "" {
+		return m.ClientURLs[0], m.ClientURLs[0]
+	}
+	return forwarded, roster.Printed(members, m.ClientURLs, forwarded)
 }
 
 // forEach asks all endpoints concurrently and joins their errors.
