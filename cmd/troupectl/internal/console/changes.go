@@ -32,7 +32,7 @@ const (
 //
 //	last   how many revisions to go back, or "all"
 //	since  the time to go back to instead
-//	first  the revision to go back to instead
+//	first  a revision that the period must include, however far it has moved on
 //	skip   the number of rows on earlier pages
 type changesView struct {
 	Query       listing.Query
@@ -106,11 +106,7 @@ func (v *visit) folderChanges() error {
 
 // changesIn links to the changes of another folder in the same period.
 func (v *visit) changesIn(folder link) link {
-	folder = folder.On("changes")
-	for _, parameter := range []string{"last", "since", "first"} {
-		folder = folder.With(parameter, v.Here.Get(parameter))
-	}
-	return folder
+	return folder.On("changes").With("last", v.Here.Get("last")).With("since", v.Here.Get("since"))
 }
 
 // changesSince takes the form with a typed time. A field cannot hold every byte of a prefix, so it holds a URL.
@@ -150,12 +146,6 @@ func (v *visit) choosePeriod(view *changesView) error {
 		}
 	case v.Here.Get("last") == "all":
 		view.First = 1
-	case v.Here.Get("first") != "":
-		first, err := v.revisionIn("first")
-		if err != nil {
-			return err
-		}
-		view.First = max(1, first)
 	default:
 		revisions, err := v.revisionIn("last")
 		if err != nil {
@@ -163,7 +153,11 @@ func (v *visit) choosePeriod(view *changesView) error {
 		}
 		view.First = max(1, view.Last-cmp.Or(revisions, firstRevisions)+1)
 	}
-	return nil
+	first, err := v.revisionIn("first")
+	if first != 0 {
+		view.First = min(view.First, first)
+	}
+	return err
 }
 
 // summarize lets the tabs take turns, so that the cluster replays its history for one watch at a time.
@@ -203,7 +197,7 @@ func (v *visit) addChangedRows(view *changesView, keys []changes.Key, skip int64
 		r.Label = entry.Label
 		switch {
 		case entry.Folder: // with "the last 1,000" or "10m", new changes would push the row's keys out of the period
-			r.Link = entry.Link.On("changes").At("first", view.First)
+			r.Link = v.changesIn(entry.Link).At("first", view.First)
 		case r.Kind == changes.Deleted:
 			r.Link = entry.Link.On("diffs").At("rev", r.Revision)
 		default: // the change's own revision may be compacted
