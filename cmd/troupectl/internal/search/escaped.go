@@ -52,7 +52,8 @@ func hasAnchor(expression *syntax.Regexp) bool {
 
 // mayMatchInJSON spares most values the parsing, which takes several times as long as a search.
 func (p *Pattern) mayMatchInJSON(value []byte) bool {
-	if bytes.IndexByte(value, '\\') < 0 {
+	value = bytes.TrimSpace(value)
+	if bytes.IndexByte(value, '\\') < 0 || !strings.Contains(`{["`, string(value[:1])) {
 		return false
 	}
 	p.unescaped = appendUnescaped(p.unescaped[:0], value)
