@@ -81,6 +81,7 @@ func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 		s.put(fmt.Sprint("/a/many/k", i), "")
 	}
 	folder := u.get(fmt.Sprint("changes?prefix=/a/&last=", keys)).linkNamed("many/")
+	past := u.get(fmt.Sprint("changes?prefix=/a/&last=", keys, "&rev=", keys+1)).linkNamed("many/")
 	s.put("/key", "needle")
 	value := u.get("diffs?key=/key").linkNamed("Value")
 	match := u.get("find?q=needle").linkNamed("/key")
@@ -89,6 +90,7 @@ func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 		s.put("/key", "later")
 	}
 	u.get(folder).is(ok, "21 changes to 21 keys")
+	u.get(u.get(past).is(ok, "21 changes to 21 keys").linkNamed("Show the latest")).is(ok, "0 changes")
 	u.get(value).is(ok, "<code>needle</code>")
 	u.get(match).is(ok, "<code>needle</code>", "been changed or deleted")
 

@@ -154,8 +154,10 @@ func (v *visit) choosePeriod(view *changesView) error {
 		view.First = max(1, view.Last-cmp.Or(revisions, firstRevisions)+1)
 	}
 	first, err := v.revisionIn("first")
-	if first != 0 {
-		view.First = min(view.First, first)
+	if 0 < first && first < view.First {
+		view.First = first
+	} else {
+		v.Here = v.Here.With("first", "") // so that the period's tab is marked
 	}
 	return err
 }
@@ -196,8 +198,10 @@ func (v *visit) addChangedRows(view *changesView, keys []changes.Key, skip int64
 		entry := v.newRow(view.Query, listing.Entry{Name: r.Name, Folder: r.Keys > 0})
 		r.Label = entry.Label
 		switch {
-		case entry.Folder: // with "the last 1,000" or "10m", new changes would push the row's keys out of the period
+		case entry.Folder && v.Revision == 0: // new changes would push the row's keys out of "the last 1,000" or "10m"
 			r.Link = v.changesIn(entry.Link).At("first", view.First)
+		case entry.Folder:
+			r.Link = v.changesIn(entry.Link)
 		case r.Kind == changes.Deleted:
 			r.Link = entry.Link.On("diffs").At("rev", r.Revision)
 		default: // the change's own revision may be compacted
