@@ -97,6 +97,7 @@ func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 	_, err := s.Compact(harness.Context(t, patience), s.put("/a/many/k0", ""))
 	must(t, err)
 	u.get(folder).is(ok, "21 changes to 21 keys", "is compacted")
+	u.get(u.get(past).is(http.StatusGone).linkNamed("Show the present")).is(ok, "1 change to 1 key")
 	u.get(match).is(ok, "<code>later</code>")
 	u.get(value).is(ok, "<code>later</code>")
 	u.get("diffs?key=/missing").is(ok, "does not exist")

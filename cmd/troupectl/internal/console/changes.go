@@ -198,10 +198,8 @@ func (v *visit) addChangedRows(view *changesView, keys []changes.Key, skip int64
 		entry := v.newRow(view.Query, listing.Entry{Name: r.Name, Folder: r.Keys > 0})
 		r.Label = entry.Label
 		switch {
-		case entry.Folder && v.Revision == 0: // new changes would push the row's keys out of "the last 1,000" or "10m"
+		case entry.Folder: // new changes would push the row's keys out of "the last 1,000" or "10m"
 			r.Link = v.changesIn(entry.Link).At("first", view.First)
-		case entry.Folder:
-			r.Link = v.changesIn(entry.Link)
 		case r.Kind == changes.Deleted:
 			r.Link = entry.Link.On("diffs").At("rev", r.Revision)
 		default: // the change's own revision may be compacted

@@ -46,7 +46,7 @@ func (v *visit) explain(err error) *problem {
 		return p
 	}
 	detail := cli.Lines(roster.Reason(err))
-	present := []label{{"Show the present", v.Here.With("rev", "")}}
+	present := []label{{"Show the present", v.Here.With("rev", "").With("first", "")}}
 	if key := v.Here.Get("key"); key != "" {
 		present[0].Link = keyLink(key)
 	}
