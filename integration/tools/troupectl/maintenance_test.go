@@ -105,7 +105,7 @@ func TestReportsNameAMemberByItsAdvertisedURL(t *testing.T) {
 	matches(t, c.run(t, "doctor", "--sample=0").Stdout, "troupectl --endpoints="+s.URL+" ")
 }
 
-func TestMoveLeader_AdvisesAPromotionOnlyWithAQuorum(t *testing.T) {
+func TestMoveLeader_SaysThatAPromotionNeedsAQuorum(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the advice is the same on etcd")
