@@ -78,8 +78,8 @@ func TestWritesOfSeveralKeys_TellWrittenUnwrittenAndUnansweredApart(t *testing.T
 	matches(t, r.withFailures("", append(revert, "-w=json")...).Stdout, inJSON+`.*"remaining":2`)
 
 	out := r.withFailures(file, "import", "-", "--yes")
-	matches(t, out.Stdout, listed+`Only this is known to be done:\noverwrite +/k/0\nKeys written`+counts)
-	matches(t, out.Stdout, "To undo what is known to be done: troupectl revert /k/ ")
+	matches(t, out.Stdout, listed+`Only this is known to be done:\noverwrite +/k/0\n`+
+		`To undo what is known to be done: troupectl revert /k/ .*\nKeys written`+counts)
 	matches(t, r.withFailures(file, "import", "-", "--yes", "-w=json").Stdout, inJSON+`.*"remaining":2`)
 
 	matches(t, r.withFailures(exported, "backup", "import", "--overwrite").Stderr, `^overwrite +/k/0\n.*`+listed)
