@@ -41,7 +41,8 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 		lists("z --since 1ms -w json --keys-only",
 			`{"revision":5,"operation":"PUT","key":"eg=="} {"revision":7,"operation":"PUT","key":"eg=="}`, "only troupe 0.10")
 		matches(t, c.ok(t, "history", "z", "--times"), `7 +unknown +PUT`)
-		matches(t, c.run(t, "history", "z", "--since=1ms", "--summary", "--show-revert").Stdout, "--to-revision[= ]6")
+		matches(t, c.run(t, "history", "z", "--since=1ms", "--times=false", "--summary", "--show-revert").Stdout,
+			`^REVISION.*\n7 +changed +2 +z\n +To undo: troupectl revert z --to-revision=6 .*\n.*last of the 2 changes\.\n$`)
 	}
 	c.ok(t, "compact", "5")
 	lists("a --summary", summary+"6 deleted 1 a", "before revision 5 is compacted.*backup log")
@@ -76,5 +77,7 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	}
 	const unknown = "deletions and the number of changes before then are unknown"
 	lists("a --from-key --summary", summary+"16 changed 2 x 14 created 1 y 13 changed 1 z", unknown)
+	lists("y --from-key --summary --show-revert", summary+"14 created 1 y 13 changed 1 z",
+		"up to revision 15, revert needs a continuous backup")
 	lists("y --from-key --summary --diff --rev 14", summary+"14 created 1 y @@ -0,0 +1 @@ +1", unknown)
 }
