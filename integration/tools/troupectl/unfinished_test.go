@@ -4,7 +4,8 @@ package troupectl
 
 import (
 	"context"
-	"net"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -48,13 +49,17 @@ func (k failingKV) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, 
 func (r revertRig) withFailures(stdin string, args ...string) harness.Output {
 	r.t.Helper()
 	r.fill(3, "present")
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(r.t, err)
-	server := grpc.NewServer()
-	pb.RegisterKVServer(server, failingKV{member: pb.NewKVClient(r.server.Conn(r.t)), lost: make(chan struct{})})
-	go func() { _ = server.Serve(listener) }()
-	defer server.Stop()
-	c := troupectl(r.t, listener.Addr().String())
+	kv := grpc.NewServer()
+	pb.RegisterKVServer(kv, failingKV{member: pb.NewKVClient(r.server.Conn(r.t)), lost: make(chan struct{})})
+	// Like a member, the port also answers HTTP/1.1, over which troupectl asks for /metrics and /readyz. gRPC's own
+	// listener would speak first, and Go's HTTP client logs that to stderr if it has not sent its request yet.
+	server := httptest.NewUnstartedServer(kv)
+	server.Config.Protocols = new(http.Protocols)
+	server.Config.Protocols.SetHTTP1(true)
+	server.Config.Protocols.SetUnencryptedHTTP2(true)
+	server.Start()
+	defer server.Close()
+	c := troupectl(r.t, server.Listener.Addr().String())
 	c.stdin = stdin
 	out := c.run(r.t, args...)
 	equal(r.t, out.Code, 1)
