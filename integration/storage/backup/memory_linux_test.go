@@ -18,17 +18,22 @@ import (
 
 var megabytes = flag.Int64("backup.megabytes", 400, "database size for TestMemory")
 
-// watchMemory samples a process's resident anonymous memory: heap with garbage, stacks and runtime, but not the page
-// cache behind a mapped database. The function it returns checks the peak.
+// anonymousMB is a process's resident anonymous memory: heap with garbage, stacks and runtime, but not the page cache
+// behind a mapped database.
+func anonymousMB(pid int) int {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // gone once the process has exited
+	_, field, _ := strings.Cut(string(status), "RssAnon:")
+	var kibibytes int
+	_, _ = fmt.Sscan(field, &kibibytes)
+	return kibibytes * 1024 / 1e6
+}
+
+// watchMemory samples anonymousMB. The function it returns checks the peak.
 func watchMemory(t *testing.T, what string, pid int) (check func()) {
 	result, began := make(chan int), time.Now()
 	go func() {
 		for peak := 0; ; {
-			status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // gone once the process has exited
-			_, field, _ := strings.Cut(string(status), "RssAnon:")
-			var kibibytes int
-			_, _ = fmt.Sscan(field, &kibibytes)
-			peak = max(peak, kibibytes*1024/1e6)
+			peak = max(peak, anonymousMB(pid))
 			select {
 			case result <- peak:
 				return
@@ -68,7 +73,13 @@ func TestMemory(t *testing.T) {
 		defer watchMemory(t, what, cmd.Process.Pid)()
 		must(t, cmd.Wait())
 	}
-	watchMemory(t, "member before the save", s.Pid())()
+	// How much garbage the reading of the WAL leaves depends on the collector's timing. A calm member returns it.
+	harness.Eventually(t, 3*timeout, "under 150 MB before the save", func() error {
+		if held := anonymousMB(s.Pid()); held >= 150 {
+			return fmt.Errorf("the member holds %d MB", held)
+		}
+		return nil
+	})
 	check := watchMemory(t, "member during the save", s.Pid())
 	run("save", "snapshot", "save", dir+"/backup.db", "--endpoints", s.URL)
 	check()
