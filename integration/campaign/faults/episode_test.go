@@ -26,6 +26,8 @@ type underWay struct {
 	afterwards []func()
 	// retiring is removed after that.
 	retiring *clustertest.Member
+	// added is set once a member has been added by hand.
+	added bool
 }
 
 func (r *run) alone() bool            { return len(r.now.episode) == 1 }
@@ -61,6 +63,9 @@ func (r *run) play(e episode) {
 	}
 	if r.now.retiring != nil {
 		r.retire(r.now.retiring)
+	}
+	if r.now.added && r.healsItself() {
+		r.extendLists()
 	}
 	r.load.Progress(r.t, 3)
 	checkLease()

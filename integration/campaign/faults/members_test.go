@@ -44,7 +44,21 @@ func (r *run) add(program harness.Kind) (promote func()) {
 	r.launch(m)
 	r.now.struck = append(r.now.struck, m)
 	r.now.mayExit = append(r.now.mayExit, m)
+	r.now.added = true
 	return func() { r.Promote(r.t, m) }
+}
+
+// extendLists restarts the oldest troupe, which is in every list, with a list of all members. The manual asks for that,
+// since no member joins once the founders would cease to be a majority.
+func (r *run) extendLists() {
+	i := slices.IndexFunc(r.Members, func(m *clustertest.Member) bool { return !isEtcd(m) })
+	if i < 0 {
+		return
+	}
+	r.note("restart with a list of all members: %v", r.Members[i])
+	launch := r.stop(group{r.Members[i]})
+	launch()
+	r.awaitMembers()
 }
 
 func (r *run) runLastRelease(struck group) func() { return r.runProgram(struck, harness.LastRelease) }

@@ -108,6 +108,9 @@ func (r *run) launch(members ...*clustertest.Member) {
 
 func isEtcd(m *clustertest.Member) bool { return m.Kind == harness.Etcd || m.Kind == harness.Etcd35 }
 
+// healsItself reports whether troupe's members have --initial-cluster-state=auto.
+func (r *run) healsItself() bool { return r.faults().has(damages) || r.faults().has(lostVolumes) }
+
 func (r *run) flags(m *clustertest.Member) []string {
 	flags := []string{
 		fmt.Sprint("--election-timeout=", r.election.Milliseconds()),
@@ -124,7 +127,7 @@ func (r *run) flags(m *clustertest.Member) []string {
 	if slices.ContainsFunc(r.faults(), func(f fault) bool { return f.kind == partitions && f.has(shortLog) }) {
 		flags = append(flags, "--wal-catchup-bytes=-1")
 	}
-	if r.faults().has(damages) || r.faults().has(lostVolumes) {
+	if r.healsItself() {
 		flags = append(flags, "--initial-cluster-state=auto", "--initial-cluster", r.InitialCluster(),
 			fmt.Sprint("--learner-promote-after=", r.election))
 	}
