@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -167,6 +168,11 @@ func (p *process) main() {
 	})
 	if errors.Is(err, storeactor.ErrDiskFull) && p.joiner && p.served == 0 {
 		w.note("no space for a new database", p.member)
+		p.exit(false, w.upTo(time.Second))
+		return
+	}
+	if errors.Is(err, syscall.ENOSPC) && p.joiner && p.served == 0 && !must(raftactor.LogExists(p.disk, walDir)) {
+		w.note("no space for a new WAL", p.member)
 		p.exit(false, w.upTo(time.Second))
 		return
 	}
