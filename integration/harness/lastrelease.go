@@ -11,7 +11,7 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "daf98163"
+const lastReleaseCommit = "e3d1ac69"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 

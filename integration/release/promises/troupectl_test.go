@@ -182,6 +182,7 @@ func (o *jsonOutput) access() {
 	o.run(0, "user get", "app")
 	o.run(0, "user list")
 	o.run(0, "auth status")
+	o.run(0, "who-can", "a/b")
 }
 
 // members ends with the first member as the only one.
