@@ -212,6 +212,14 @@ var campaigns = []campaign{
 			{"", 35, 6, "^TestDoubleFaults$", "-doublefaults.seed=SEED -doublefaults.rounds=COUNT"},
 		}},
 	}},
+	{"slips", "an operator's slips with volumes, restores and flags must not make members differ (Linux, root)", []test{
+		{tags: long, dir: "integration/campaign/slips", run: "TestSlips$", settings: []setting{
+			{"rounds", "slips.rounds", "100"}, {"seed", "slips.seed", ""}, {"minutes", "slips.minutes", ""},
+			{"server", "slips.server", ""}, {"clusters", "parallel", "3"},
+		}, lines: []line{
+			{"", 40, 6, "^TestSlips$", "-slips.seed=SEED -slips.rounds=COUNT -test.parallel=3"},
+		}},
+	}},
 	{"sweep", "each file operation of a start, a repair and a scrub fails in turn (Linux 5.19)", []test{
 		{tags: long, dir: "integration/campaign/sweep", settings: []setting{
 			{"stride", "sweep.stride", "1"}, {"first", "sweep.first", ""}, {"last", "sweep.last", ""},

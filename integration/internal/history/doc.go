@@ -33,6 +33,11 @@
 //
 // Some guarantees hold only under a condition that no client can see. The test states those with Recorder.Assume.
 //
+// # Histories that fork
+//
+// Check assumes that a revision has one meaning for good. That ends when an operator restores a backup, or puts back an
+// old volume. Recorder.CheckForks judges such a history, by the weaker rules in forks.go.
+//
 // # Excuses
 //
 // excuses.go describes the cases in which the checker accepts less, and a Verdict prints how often it did. Those that

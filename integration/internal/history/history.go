@@ -30,6 +30,8 @@ type history struct {
 	calls   []*call
 	watches []*watch
 	periods []*period
+	// allowances matter only to CheckForks.
+	allowances []*allowance
 }
 
 // call is one request and its result. A renewal is a call too, and so is each response of Observe.

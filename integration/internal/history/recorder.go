@@ -83,10 +83,13 @@ func (r *Recorder) snapshot() *history {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	h := &r.history
-	return &history{Options: h.Options, calls: copies(h.calls), watches: copies(h.watches), periods: copies(h.periods)}
+	return &history{
+		Options: h.Options, calls: copies(h.calls), watches: copies(h.watches), periods: copies(h.periods),
+		allowances: copies(h.allowances),
+	}
 }
 
-func copies[T call | watch | period](originals []*T) []*T {
+func copies[T call | watch | period | allowance](originals []*T) []*T {
 	out := make([]*T, len(originals))
 	for i, original := range originals {
 		out[i] = new(*original)

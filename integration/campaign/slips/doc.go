@@ -1,0 +1,52 @@
+// Package slips makes the operator a source of faults. No slip may make members serve different data.
+//
+//	just campaign slips rounds=30
+//	just campaign slips minutes=10 server=last-release
+//
+// # Method
+//
+// A round has three real members with default settings, or with --initial-cluster-state=auto. Each runs in a network
+// namespace of its own, because a member treats loopback peer URLs differently. The seed chooses how the cluster came
+// to be: founded at once, restored, grown from one member, or grown again after --force-new-cluster. It also chooses
+// whether a supervisor restarts whatever exits.
+//
+// One or two episodes follow. Each draws up to three slips from table_linux_test.go, and stops the members that
+// they touch. Each other member keeps running, stops, freezes or is cut off. After the slips all return in a drawn
+// order, with or without pauses, writes and compactions in between.
+//
+// # Rules
+//
+// Clients put new keys and read all keys at every member, and only record. Recorder.CheckForks of package history
+// judges the first two rules, and the round itself the others.
+//
+//  1. Members that answer linearizable reads for one cluster agree, in keys, values and revisions.
+//  2. No acknowledged write disappears, unless the operator's command said so.
+//  3. A member that exits has kept the keys that its database had at its start, and its last line names the remedy.
+//  4. If the slips leave a majority untouched, none of it exits, and all of it serves. So does a cluster whose members
+//     were all restored alike.
+//
+// # What no program can tell from a deliberate act
+//
+// excuses_linux_test.go has these cases, and a run counts the reads that needed them. In the first four, the cluster
+// may go back once, to no earlier state than the oldest volume or file in use. Later writes must stay.
+//
+//   - A majority has lost its data, and one of it was restored from a file.
+//   - A majority has lost its data, and one of it was put back in time, or still has a history that was given up.
+//   - A majority is wiped while the member that holds the data is down, frozen or cut off. It founds a new cluster.
+//   - One member has lost its data, and makes a quorum with one that is behind while the third is away. Only the writes
+//     since all members last agreed may be lost.
+//
+// In the other two, one member may serve a history of its own. That ends a few seconds after others serve under the
+// same cluster ID and can reach it.
+//
+//   - A founder starts without its volume, or on a copy from when it was alone, while no leader of its cluster can
+//     reach it. This holds only until it has once exited on that volume.
+//   - A member starts with --force-new-cluster while the two others do not both serve, as when all reboot, or on a
+//     volume that has never been forced. Rule 4 then ends, because the flag removes the others.
+//
+// # Limits
+//
+// Clusters have three members and small databases, and no TLS, users, leases, watches or continuous backup. Logs stay
+// too short for a leader to send a snapshot to a member that is merely behind. A seed fixes the plan, but not the
+// timing.
+package slips
