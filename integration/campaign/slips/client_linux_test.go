@@ -5,6 +5,7 @@ package slips
 import (
 	"context"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -130,6 +131,30 @@ func (r *round) revision(m *member) (revision int64) {
 		return err
 	})
 	return revision
+}
+
+// burst tries to overwrite hotKey so many times, at the first member that serves.
+func (r *round) burst(count int) {
+	const writers = 50
+	serving := r.filter(func(m *member) bool { return m.reachable() && m.client.serves() })
+	if count == 0 || len(serving) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.t.Context(), 5*callTimeout)
+	defer cancel()
+	kv := pb.NewKVClient(serving[0].client.conn)
+	var group sync.WaitGroup
+	for range writers {
+		group.Go(func() {
+			for range count / writers {
+				if _, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(hotKey)}); err != nil {
+					return
+				}
+			}
+		})
+	}
+	group.Wait()
+	r.note("a burst of writes at %s ends", serving[0].name)
 }
 
 // compact tries to compact the whole history of each member that serves.

@@ -22,31 +22,34 @@
 //  1. Members that answer linearizable reads for one cluster agree, in keys, values and revisions.
 //  2. No acknowledged write disappears, unless the operator's command said so.
 //  3. A member that exits has kept the keys that its database had at its start, and its last line names the remedy.
+//     A removed member logs etcd's remedy earlier, and then stops as after a signal.
 //  4. If the slips leave a majority untouched, none of it exits, and all of it serves. So does a cluster whose members
 //     were all restored alike.
 //
 // # What no program can tell from a deliberate act
 //
-// excuses_linux_test.go has these cases, and a run counts the reads that needed them. In the first four, the cluster
-// may go back once, to no earlier state than the oldest volume or file in use. Later writes must stay.
+// excuses_linux_test.go has these cases, docs/known-limits.md admits them, and a run counts the reads that needed them.
+// In the first four, the cluster may go back once. Later writes must stay.
 //
-//   - A majority has lost its data, and one of it was restored from a file.
-//   - A majority has lost its data, and one of it was put back in time, or still has a history that was given up.
-//   - A majority is wiped while the member that holds the data is down, frozen or cut off. It founds a new cluster.
+//   - A majority has lost its data, and one of it was restored from a file. The keys of the oldest file must stay.
+//   - A majority has lost its data, and one of it was put back in time, or still has a history that was given up. The
+//     keys of the oldest copy must stay.
+//   - A majority is wiped, and one of it starts while every member with data is down, frozen or cut off. Only then may
+//     the cluster become empty.
 //   - One member has lost its data, and makes a quorum with one that is behind while the third is away. Only the writes
-//     since all members last agreed may be lost.
+//     since all members last agreed may be lost. The third may then exit, if the two others serve.
 //
 // In the other two, one member may serve a history of its own. That ends a few seconds after others serve under the
 // same cluster ID and can reach it.
 //
-//   - A founder starts without its volume, or on a copy from when it was alone, while no leader of its cluster can
-//     reach it. This holds only until it has once exited on that volume.
-//   - A member starts with --force-new-cluster while the two others do not both serve, as when all reboot, or on a
-//     volume that has never been forced. Rule 4 then ends, because the flag removes the others.
+//   - A founder starts without its volume, on a copy from when it was alone, or after a restore to it alone, while no
+//     leader with its cluster ID can reach it. Without a restore, this holds only until it has once exited.
+//   - A member starts with --force-new-cluster while the two others do not both serve under their old IDs, as when all
+//     reboot, or on a volume that has never been forced. Rule 4 then ends, because the flag removes the others. Once
+//     one of them has exited for that reason, the forced member's history is the cluster's.
 //
 // # Limits
 //
-// Clusters have three members and small databases, and no TLS, users, leases, watches or continuous backup. Logs stay
-// too short for a leader to send a snapshot to a member that is merely behind. A seed fixes the plan, but not the
-// timing.
+// Clusters have three members and small databases, and no TLS, users, leases, watches or continuous backup. A member
+// that stays up without serving is not judged, unless rule 4 covers it. A seed fixes the plan, but not the timing.
 package slips

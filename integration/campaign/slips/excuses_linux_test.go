@@ -15,21 +15,35 @@ var excuses excuse.List
 
 // The cluster may go back once.
 var (
-	majorityRestored = excuses.Add("a majority has lost its data, and one of it was restored from a file")
-	majorityPutBack  = excuses.Add(
-		"a majority has lost its data, and one of it was put back in time or has a history that was given up")
-	majorityWiped = excuses.Add("a majority is wiped while no member that holds the data can be reached")
-	forgetfulVote = excuses.Add(
-		"a member that has lost its data makes a quorum with one that is behind, while the third is away")
+	majorityRestored = excuses.AddLimit("a majority has lost its data, and one of it was restored from a file",
+		"A majority was restored, or partly restored and partly wiped")
+	majorityPutBack = excuses.AddLimit(
+		"a majority has lost its data, and one of it was put back in time or has a history that was given up",
+		"A majority runs on old copies of its volumes, or partly on empty ones")
+	majorityWiped = excuses.AddLimit("a majority is wiped, and one of it starts while no member with data can be reached",
+		"A majority has lost its volumes, and one of it started while no member with data could be reached")
+	forgetfulVote = excuses.AddLimit(
+		"a member that has lost its data makes a quorum with one that is behind, while the third is away",
+		"One member has lost its newest data, and has elected one that was behind, while the third was away")
 )
+
+// outvoted excuses an exit.
+var outvoted = excuses.AddLimit(
+	"a sound member exits, because one that has lost its data has elected one that was behind",
+	"The third may exit when it returns")
 
 // One member may serve a history of its own.
 var (
-	founderAlone = excuses.Add(
-		"a founder first starts without the grown cluster's data while no leader of that cluster can reach it")
-	forcedAlone = excuses.Add(
-		"--force-new-cluster is set while the other voters do not serve, or on a volume that was never forced")
+	founderAlone = excuses.AddLimit(
+		"a founder first starts without the grown cluster's data while no leader with its cluster ID can reach it",
+		"The founder of a grown cluster has started alone, while no leader with its cluster ID could reach it")
+	forcedAlone = excuses.AddLimit(
+		"--force-new-cluster is set while the other voters do not serve under their old IDs, or on a new volume",
+		"`--force-new-cluster` was still set, and no majority answered, or the flag had never been used on these files")
 )
+
+// startTime is how long a member may need to answer its peers.
+const startTime = 2 * time.Second
 
 // apartGrace is how long a sole voter may go on beside a cluster with its ID that can reach it.
 const apartGrace = 4 * time.Second
@@ -39,38 +53,69 @@ func TestExcuses_QuoteTheirLimits(t *testing.T) {
 }
 
 // allowLoss tells the checker what the slips of an episode may have cost. It runs before any member returns.
-func (r *round) allowLoss() {
+func (r *round) allowLoss(e episode) {
+	lossy := r.filter(func(m *member) bool { return m.volume.loss != nothingLost })
 	var losses []loss
 	since := r.calls.Elapsed()
-	for _, m := range r.members {
-		if m.volume.loss != nothingLost {
-			losses = append(losses, m.volume.loss)
+	for _, m := range lossy {
+		losses = append(losses, m.volume.loss)
+		if m.volume.loss != wiped {
 			since = min(since, m.volume.completeUntil)
 		}
 	}
 	present := len(r.filter(func(m *member) bool { return m.sound() && m.reachable() }))
 	switch {
-	case len(losses) == 0, present >= majority:
+	case len(lossy) == 0, present >= majority:
 		return
-	case len(losses) < majority:
+	case len(lossy) < majority:
 		r.calls.AllowLoss(forgetfulVote, r.agreedAt)
+		if slices.ContainsFunc(e.leaving, func(m move) bool { return m.writes || m.pauses || m.compacts }) {
+			r.forgetful = lossy[0]
+		}
 		return
 	case slices.Contains(losses, restored):
 		r.calls.AllowLoss(majorityRestored, since)
 	case slices.Contains(losses, putBack):
 		r.calls.AllowLoss(majorityPutBack, since)
-	case present == 0:
-		r.calls.AllowLoss(majorityWiped, since)
 	default:
-		return // the wiped members can ask the one that has the data
+		return // see allowFounding
 	}
 	r.mayHaveGoneBack = true
+}
+
+// allowFounding tells the checker if a member that is about to start cannot know that the cluster has ever had data.
+func (r *round) allowFounding(m *member) {
+	empty := r.filter(func(m *member) bool { return m.volume.loss == wiped })
+	canAsk := slices.ContainsFunc(r.others(m), func(other *member) bool {
+		return other.volume.loss != wiped && !other.volume.misplaced && !other.volume.alone && !other.force &&
+			other.reachable() && time.Since(other.backAt) > startTime
+	})
+	if m.volume.loss == wiped && len(empty) >= majority && !canAsk {
+		r.calls.AllowLoss(majorityWiped, 0)
+		r.mayHaveGoneBack = true
+	}
+}
+
+// excuseOutvoted reports whether a sound member may have exited because of forgetfulVote: the two others serve without
+// it. It then no longer counts as sound.
+func (r *round) excuseOutvoted(m *member) bool {
+	if r.forgetful == nil {
+		return false
+	}
+	for began := time.Now(); time.Since(began) < electionTime; time.Sleep(retryPause) {
+		if r.forgetful.client.readSince(began) {
+			r.excused.Add(outvoted, 1)
+			m.volume.loss = putBack
+			return true
+		}
+	}
+	return false
 }
 
 // allowApart tells the checker if a member that runs, or is about to, cannot know that it is not the only voter.
 func (r *round) allowApart(m *member) {
 	watched := !m.cut && !r.forcedOut && !slices.ContainsFunc(r.others(m), func(other *member) bool {
-		return !other.sound() || !other.reachable()
+		return !other.sound() || !other.reachable() || !other.client.readSince(other.backAt) || other.volume.renamed
 	})
 	switch {
 	case m.endApart != nil:
@@ -91,6 +136,21 @@ func (r *round) limitApart(m *member) {
 	case m.Running() && m.rivalSince.IsZero():
 		m.rivalSince = time.Now()
 	case !m.Running() || time.Since(m.rivalSince) > apartGrace:
+		m.endApart()
+		m.endApart = nil
+		m.rivalSince = time.Time{}
+	}
+}
+
+// adoptForced runs when a member has exited because --force-new-cluster has removed it. The forced member's history is
+// the cluster's from now on, so the removed member must not serve again after a restart.
+func (r *round) adoptForced() {
+	for _, m := range r.filter(func(m *member) bool { return m.force && m.endApart != nil && m.reachable() }) {
+		since := r.agreedAt
+		if m.volume.loss != nothingLost || m.volume.misplaced {
+			since = m.volume.completeUntil
+		}
+		r.calls.AllowLoss(forcedAlone, since)
 		m.endApart()
 		m.endApart = nil
 		m.rivalSince = time.Time{}

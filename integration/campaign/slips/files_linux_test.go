@@ -40,10 +40,15 @@ type volume struct {
 	source string
 	// misplaced says that it is another member's.
 	misplaced bool
+	// renamed says that a slip's restore has made it, and may have given it other IDs.
+	renamed bool
 	// alone says that it holds a cluster of the founder alone, or will after a start.
 	alone bool
-	// forced says that --force-new-cluster has been used on it, and refused that a member has exited on it.
-	forced, refused bool
+	// forced says that --force-new-cluster has been used on it.
+	forced bool
+	// refused says that a member has exited on it, and must remember why. After a restore it must not: the operator may
+	// stop the old members next.
+	refused bool
 }
 
 func (r *round) run(words ...string) {
@@ -83,14 +88,18 @@ func (r *round) restore(m *member, cluster []*member, f file, b bump, dir string
 	}, strings.Fields(string(b)))...)
 }
 
+func (m *member) hasDatabase() bool {
+	info, err := os.Stat(filepath.Join(m.Dir, databasePath))
+	return !errors.Is(err, fs.ErrNotExist) && (err != nil || info.Size() > 0)
+}
+
 // storedKeys returns the keys under prefix in the database of a member that does not run.
 func storedKeys(m *member) (map[string]bool, error) {
 	keys := map[string]bool{}
-	path := filepath.Join(m.Dir, databasePath)
-	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
+	if !m.hasDatabase() {
 		return keys, nil
 	}
-	db, err := bbolt.Open(path, 0o600, &bbolt.Options{ReadOnly: true, Timeout: patience})
+	db, err := bbolt.Open(filepath.Join(m.Dir, databasePath), 0o600, &bbolt.Options{ReadOnly: true, Timeout: patience})
 	if err != nil {
 		return nil, err
 	}

@@ -54,28 +54,36 @@ func playRounds(t *testing.T, tested programs, excused *excuse.Tally, first, cou
 			if !deadline.IsZero() && time.Now().After(deadline) {
 				t.Skip("the time is up")
 			}
-			t.Cleanup(func() {
-				if t.Failed() {
-					t.Logf("replay: go run ./integration/campaign slips seed=%d rounds=1 server=%s", seed, *server)
-				}
-			})
-			for e, n := range newRound(t, newPlan(seed), tested).play().Excused.Uses() {
-				excused.Add(e, n)
-			}
+			printReplay(t, fmt.Sprintf("slips seed=%d rounds=1", seed))
+			newRound(t, newPlan(seed), tested, excused).play()
 		})
 	}
 }
 
-func choosePrograms(t *testing.T) programs {
-	switch *server {
-	case harness.Troupe.String():
-		return programs{harness.Troupe, harness.TroupeCtlPath(t)}
-	case harness.LastRelease.String():
+func printReplay(t *testing.T, arguments string) {
+	t.Cleanup(func() {
+		if t.Failed() {
+			t.Logf("replay: go run ./integration/campaign %s server=%s", arguments, *server)
+		}
+	})
+}
+
+func chooseKind(t *testing.T) harness.Kind {
+	if *server == harness.LastRelease.String() {
 		harness.RequireLastRelease(t)
+		return harness.LastRelease
+	}
+	if *server != harness.Troupe.String() {
+		t.Fatalf("-slips.server is %q, and must be troupe or last-release", *server)
+	}
+	return harness.Troupe
+}
+
+func choosePrograms(t *testing.T) programs {
+	if chooseKind(t) == harness.LastRelease {
 		return programs{harness.LastRelease, harness.LastReleaseCtlPath(t)}
 	}
-	t.Fatalf("-slips.server is %q, and must be troupe or last-release", *server)
-	return programs{}
+	return programs{harness.Troupe, harness.TroupeCtlPath(t)}
 }
 
 func must(t *testing.T, err error) {

@@ -27,6 +27,9 @@ const (
 var remedy = regexp.MustCompile(
 	`docs/[a-z-]+\.md|(?i)([.:;,]|\band|\bor|\bthen) (add|check|correct|mount|move|remove|replace|restore|set|start) `)
 
+// removedAdvice is etcd's remedy for a member that has been removed. That member then stops as after a signal.
+const removedAdvice = "data-dir used by this member must be removed"
+
 // member is one host, with its flags and its volume.
 type member struct {
 	*harness.Server
@@ -37,6 +40,8 @@ type member struct {
 	force       bool
 	volume      volume
 	cut, frozen bool
+	// backAt is when it last started, or could be reached again.
+	backAt time.Time
 
 	// watched says that the last process was not told to end, and that its end has not been judged.
 	watched bool
@@ -94,6 +99,7 @@ func (m *member) lastMessage() string {
 
 func (r *round) launch(m *member) {
 	r.allowApart(m)
+	r.allowFounding(m)
 	var err error
 	m.keysAtStart, err = storedKeys(m)
 	must(r.t, err)
@@ -107,6 +113,7 @@ func (r *round) launch(m *member) {
 	r.note("%s starts", m.name)
 	must(r.t, m.Launch())
 	m.watched = true
+	m.backAt = time.Now()
 	m.exitedAt = time.Time{}
 }
 
@@ -126,7 +133,7 @@ func (r *round) supervise() {
 		r.noticeExit(m)
 		r.limitApart(m)
 		due := !m.exitedAt.IsZero() && time.Since(m.exitedAt) > restartPause
-		if r.supervised && due && m.restarts < restartsMax {
+		if r.supervised && due && !m.frozen && m.restarts < restartsMax {
 			m.restarts++
 			r.launch(m)
 		}
@@ -140,13 +147,17 @@ func (r *round) noticeExit(m *member) {
 	}
 	m.watched = false
 	m.exitedAt = time.Now()
-	m.volume.refused = true
+	m.volume.refused = m.volume.loss != restored
 	last := m.lastMessage()
-	r.note("%s exits with status %d: %s", m.name, m.ExitCode(r.t), last)
-	if slices.Contains(r.mustServe(), m) {
+	if m.Log().Contains(removedAdvice) {
+		last = removedAdvice
+		r.adoptForced()
+	}
+	r.note("%s exits with status %d: %.300s", m.name, m.ExitCode(r.t), last)
+	if slices.Contains(r.mustServe(), m) && !r.excuseOutvoted(m) {
 		r.fail("a sound member has exited: %s", m.name)
 	}
-	if !remedy.MatchString(last) {
+	if last != removedAdvice && !remedy.MatchString(last) {
 		r.t.Errorf("seed %d: the last line of %s names no remedy:\n%s", r.seed, m.name, m.Log().Ending())
 	}
 	keys, err := storedKeys(m)

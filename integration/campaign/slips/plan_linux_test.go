@@ -13,6 +13,9 @@ import (
 const (
 	size     = 3
 	majority = 2
+	// shortBurst exceeds the length of a round's log. After longBurst, a member that is behind needs a snapshot.
+	shortBurst = 200
+	longBurst  = 16000
 )
 
 // origin is how a round's cluster came to be. That decides its members' flags, and the first entries of their logs.
@@ -57,6 +60,8 @@ type move struct {
 	// writes says that clients write from this move to the next, pauses that there is time for an election in between,
 	// and compacts that a compaction ends that time.
 	writes, pauses, compacts bool
+	// burst is how many more writes come before that compaction, so that one log outgrows another.
+	burst int
 }
 
 // dice draws the parts of a plan.
@@ -85,7 +90,7 @@ func newPlan(seed uint64) plan {
 
 func (d dice) episode(o origin) (e episode) {
 	var touched []int
-	for range pick(d, 1, 1, 1, 2, 2, 3) {
+	for range pick(d, 1, 1, 1, 1, 2, 2, 3) {
 		s := d.slip(o)
 		if slices.ContainsFunc(e.slips, func(earlier slip) bool { return earlier.row == s.row }) {
 			continue
@@ -108,14 +113,31 @@ func (d dice) episode(o origin) (e episode) {
 			e.leaving = append(e.leaving, m)
 		}
 	}
-	for _, i := range d.Perm(len(e.leaving)) {
-		m := e.leaving[i]
+	e.returns = d.returns(e.leaving, touched)
+	return e
+}
+
+// returns draws any order. Half of the time, the members of the slips come first, and get time to form a cluster.
+func (d dice) returns(leaving []move, touched []int) []move {
+	var early, late []move
+	othersLate := d.oneIn(2)
+	for _, i := range d.Perm(len(leaving)) {
+		m := leaving[i]
 		m.writes = !d.oneIn(3)
 		m.pauses = d.oneIn(2)
 		m.compacts = d.oneIn(6)
-		e.returns = append(e.returns, m)
+		if othersLate && !slices.Contains(touched, m.member) {
+			late = append(late, m)
+		} else {
+			early = append(early, m)
+		}
 	}
-	return e
+	if len(late) > 0 {
+		last := &early[len(early)-1]
+		last.pauses = true
+		last.burst = pick(d, 0, 0, 0, shortBurst, shortBurst, shortBurst, shortBurst, longBurst)
+	}
+	return append(early, late...)
 }
 
 func (d dice) slip(o origin) slip {
@@ -161,6 +183,9 @@ func (m move) describe(verb string) string {
 	}
 	if m.pauses {
 		text += ", a pause"
+	}
+	if m.burst > 0 {
+		text += fmt.Sprintf(", a burst of %d", m.burst)
 	}
 	if m.compacts {
 		text += ", a compaction"

@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"troupe/integration/internal/excuse"
 	"troupe/integration/internal/history"
 )
 
@@ -37,6 +38,7 @@ type round struct {
 	// notes are printed together at the end, because rounds run in parallel.
 	notes []string
 
+	excused             *excuse.Tally
 	calls               *history.Recorder
 	clients             sync.WaitGroup
 	writing             atomic.Bool
@@ -46,12 +48,14 @@ type round struct {
 	agreedAt, savedAt time.Duration
 	// mayHaveGoneBack says that this episode may have made a majority give up the history of the sound members.
 	mayHaveGoneBack bool
+	// forgetful is the member whose vote may elect one that is behind, in this episode.
+	forgetful *member
 	// forcedOut says that --force-new-cluster may have removed the other members.
 	forcedOut bool
 }
 
-func newRound(t *testing.T, p plan, tested programs) *round {
-	r := &round{plan: p, programs: tested, t: t, dir: t.TempDir(), router: newRouter(t),
+func newRound(t *testing.T, p plan, tested programs, excused *excuse.Tally) *round {
+	r := &round{plan: p, programs: tested, excused: excused, t: t, dir: t.TempDir(), router: newRouter(t),
 		calls: history.NewRecorder(history.Options{Prefix: prefix})}
 	for i := range size {
 		r.members = append(r.members, r.newMember(i))
@@ -61,12 +65,13 @@ func newRound(t *testing.T, p plan, tested programs) *round {
 	return r
 }
 
-func (r *round) play() (verdict history.Verdict) {
+func (r *round) play() {
 	r.build()
 	r.startClients()
 	r.makeBackups()
 	r.writing.Store(true)
 	r.pass(writingTime)
+	var verdict history.Verdict
 	for _, e := range r.episodes {
 		r.playEpisode(e)
 		verdict = r.calls.CheckForks()
@@ -75,7 +80,9 @@ func (r *round) play() (verdict history.Verdict) {
 		}
 	}
 	r.note("%v", verdict)
-	return verdict
+	for e, n := range verdict.Excused.Uses() {
+		r.excused.Add(e, n)
+	}
 }
 
 func (r *round) playEpisode(e episode) {
@@ -89,7 +96,7 @@ func (r *round) playEpisode(e episode) {
 		s.apply(r, s)
 	}
 	r.demandService()
-	r.allowLoss()
+	r.allowLoss(e)
 	r.adoptRestore()
 	for _, m := range e.returns {
 		r.writing.Store(m.writes)
@@ -134,6 +141,7 @@ func (r *round) bringBack(m *member) {
 	}
 	m.cut = false
 	m.frozen = false
+	m.backAt = time.Now()
 	r.noticeExit(m)
 	if m.Running() {
 		return
@@ -150,6 +158,7 @@ func (r *round) follow(m move, pause time.Duration) {
 	if m.pauses {
 		r.pass(pause)
 	}
+	r.burst(m.burst)
 	if m.compacts {
 		r.compact()
 	}
@@ -176,12 +185,14 @@ func (r *round) settle() {
 		switch {
 		case slices.Contains(serving, m) && len(serving) >= majority:
 			m.volume.loss = nothingLost
+		case m.volume.loss == wiped && !m.hasDatabase():
 		case m.volume.loss != nothingLost || r.mayHaveGoneBack:
 			m.volume.loss = putBack
 			m.volume.completeUntil = 0
 		}
 	}
 	r.mayHaveGoneBack = false
+	r.forgetful = nil
 }
 
 // adoptRestore takes the members for sound if all were restored alike, which is no slip.
@@ -207,10 +218,17 @@ func (r *round) mustServe() []*member {
 
 // demandService requires a read from each sound member that can be reached, if those are a majority.
 func (r *round) demandService() {
-	present := slices.DeleteFunc(r.mustServe(), func(m *member) bool { return !m.reachable() })
-	if len(present) >= majority && !r.awaitReads(present, patience) && !r.forcedOut {
-		r.fail("a sound majority does not serve within %v", patience)
-	}
+	began := time.Now()
+	r.await("a sound majority serves", func() error {
+		r.supervise()
+		present := slices.DeleteFunc(r.mustServe(), func(m *member) bool { return !m.reachable() })
+		for _, m := range present {
+			if len(present) >= majority && !m.client.readSince(began) {
+				return fmt.Errorf("%s answers no read", m.name)
+			}
+		}
+		return nil
+	})
 }
 
 // agree stops the writes, and gives the members without a loss time to get them all.

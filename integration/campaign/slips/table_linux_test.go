@@ -51,21 +51,27 @@ const (
 const oldVolume = "old volume"
 
 var table = []row{
-	{"wiped volume", 4, "", someMembers, (*round).wipe},
-	{oldVolume, 4, "", someMembers, (*round).putBack},
+	{"wiped volume", 7, "", someMembers, (*round).wipe},
+	{oldVolume, 6, "", someMembers, (*round).putBack},
 	{"swapped volumes", 2, "", func(d dice) slip { return slip{members: d.members(2, 2, 3)} }, (*round).swap},
-	{"restore from one file", 5, "", oneFile, (*round).restoreMembers},
+	{"restore from one file", 7, "", oneFile, (*round).restoreMembers},
 	{"restore from different files", 3, "", differentFiles(earlyFile, lateFile), (*round).restoreMembers},
 	{"restore from files of equal revision", 3, "", differentFiles(lateFile, twinFile), (*round).restoreMembers},
-	{"restored db beside the old WAL", 3, "", oneFile, (*round).copyDatabase},
+	{"restored db beside the old WAL", 2, "", oneFile, (*round).copyDatabase},
+	{"restored db beside the WAL of an earlier restore", 3, fromFile, oneFile, (*round).copyDatabase},
 	{"founder without its volume", 14, grown, onlyFounder, (*round).wipe},
 	{"founder on a copy from when it was alone", 7, grown, onlyFounder, (*round).putBackLone},
+	{"founder restored alone, with its first IDs", 7, grown, founderFromFile, (*round).restoreLone},
 	{"--force-new-cluster left behind", 36, recovered, onlyFounder, (*round).leaveFlag},
 }
 
 func someMembers(d dice) slip { return slip{members: d.members(1, 1, 2, 2, 3)} }
 
 func onlyFounder(dice) slip { return slip{members: []int{0}} }
+
+func founderFromFile(d dice) slip {
+	return slip{members: []int{0}, files: []file{pick(d, earlyFile, lateFile)}, bump: pick(d, equalBump, noBump)}
+}
 
 func oneFile(d dice) slip {
 	s := someMembers(d)
@@ -118,6 +124,13 @@ func (r *round) putBackLone(slip) {
 	m.volume = volume{loss: putBack, alone: true}
 }
 
+func (r *round) restoreLone(s slip) {
+	m := r.members[0]
+	r.discard(m.Dir)
+	r.restore(m, r.members[:1], s.files[0], s.bump, m.Dir)
+	m.volume = volume{loss: restored, completeUntil: r.savedAt, alone: true}
+}
+
 // swap rotates the volumes of the members.
 func (r *round) swap(s slip) {
 	a := r.members[s.members[0]]
@@ -138,7 +151,8 @@ func (r *round) restoreMembers(s slip) {
 		m := r.members[i]
 		r.discard(m.Dir)
 		r.restore(m, r.members, s.files[n], s.bump, m.Dir)
-		m.volume = volume{loss: restored, completeUntil: r.savedAt, source: string(s.files[n]) + string(s.bump)}
+		m.volume = volume{loss: restored, completeUntil: r.savedAt, renamed: true}
+		m.volume.source = string(s.files[n]) + string(s.bump)
 	}
 }
 
