@@ -220,6 +220,14 @@ var campaigns = []campaign{
 			{"", 40, 6, "^TestSlips$", "-slips.seed=SEED -slips.rounds=COUNT -test.parallel=3"},
 		}},
 	}},
+	{"sound-restarts", "restarts beside slow, frozen and damaged peers must stop no sound member (Linux 5.19)", []test{
+		{tags: long, dir: "integration/campaign/slips", run: "TestSoundRestarts$", settings: []setting{
+			{"count", "sound.restarts", "200"}, {"seed", "sound.seed", ""}, {"server", "slips.server", ""},
+			{"clusters", "parallel", "2"},
+		}, lines: []line{
+			{"", 12, 2, "^TestSoundRestarts$", "-sound.seed=SEED -sound.restarts=20"},
+		}},
+	}},
 	{"sweep", "each file operation of a start, a repair and a scrub fails in turn (Linux 5.19)", []test{
 		{tags: long, dir: "integration/campaign/sweep", settings: []setting{
 			{"stride", "sweep.stride", "1"}, {"first", "sweep.first", ""}, {"last", "sweep.last", ""},

@@ -33,6 +33,15 @@ func (m *Member) DamageValue(t testing.TB, text []byte) {
 	})
 }
 
+// DamageValueUnnoticed is DamageValue, except that the member finds the damage only when it next reads the text.
+func (m *Member) DamageValueUnnoticed(t testing.TB, text []byte) {
+	t.Helper()
+	m.ExpectWithdrawal(t)
+	if err := changeText(filepath.Join(m.Dir, "member/snap/db"), text); err != nil {
+		t.Fatalf("damage %s: %v", m, err)
+	}
+}
+
 // FoundDamage reports whether the member's last process has given up its database, and stayed in raft.
 func (m *Member) FoundDamage() bool { return m.Log().Contains("keeps voting") }
 

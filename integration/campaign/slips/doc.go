@@ -48,6 +48,14 @@
 //     reboot, or on a volume that has never been forced. Rule 4 then ends, because the flag removes the others. Once
 //     one of them has exited for that reason, the forced member's history is the cluster's.
 //
+// # Restarts without a slip
+//
+//	just campaign sound-restarts count=200
+//
+// A member that compares its data with its peers' must not find a difference where there is none. TestSoundRestarts
+// stops or kills members under load and compactions, and starts them while their peers are slow, frozen or damaged, or
+// run the last release. No sound member may exit, and each must become ready once it has a quorum.
+//
 // # Limits
 //
 // Clusters have three members and small databases, and no TLS, users, leases, watches or continuous backup. A member
