@@ -1,0 +1,135 @@
+package mvcc
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/schema"
+)
+
+// Members compare their data at each start, so that must cost far less than HashKV, which reads the whole database. A
+// digest covers every key with the revision of its last change, which the index has in memory. Of the values it reads
+// only the newest, because two histories that have parted differ in what was written last.
+//
+// Unlike HashKV, it depends only on what a read at that revision returns, and not on how far a member has compacted.
+
+const (
+	// A digest covers so many values, the newest first, until it has read digestBytesMax. Members of different releases
+	// compare digests, so neither number may change.
+	digestValuesMax = 10_000
+	digestBytesMax  = 4 << 20
+
+	// digestBufferBytes lets one call of the CRC cover many keys.
+	digestBufferBytes = 32 << 10
+)
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Digest returns the digest of the keys at a revision. Errors: ErrCompacted, ErrFutureRevision, those of a read.
+func Digest(v *View, at proto.Revision) (sum uint32, err error) {
+	if !HasIndex(v.state) {
+		return 0, dbfile.ErrViewCutOff
+	}
+	if at, err = v.readRevision(at, v.revision); err != nil {
+		return 0, err
+	}
+	var newest newestVersions
+	buffer := make([]byte, 0, 2*digestBufferBytes)
+	v.eachKeyAt(at, func(key []byte, version proto.Version) {
+		newest.add(version)
+		buffer = append(buffer, key...)
+		buffer = binary.LittleEndian.AppendUint64(buffer, uint64(version.Main))
+		if len(buffer) >= digestBufferBytes {
+			sum = crc32.Update(sum, castagnoli, buffer)
+			buffer = buffer[:0]
+		}
+	})
+	sum = crc32.Update(sum, castagnoli, buffer)
+	newest.sort()
+	read := 0
+	for _, version := range slices.Backward(newest.versions) {
+		record, _, err := v.record(version)
+		if err != nil {
+			return 0, err
+		}
+		sum = crc32.Update(sum, castagnoli, record)
+		if read += len(record); read >= digestBytesMax {
+			break
+		}
+	}
+	return sum, nil
+}
+
+// NewestRecord returns the last put up to a revision whose key has not changed since. A compaction keeps such a record,
+// so it can be compared where that revision cannot. The result is zero if there is none.
+func NewestRecord(v *View, upTo proto.Revision) (proto.RecordSum, error) {
+	if !HasIndex(v.state) {
+		return proto.RecordSum{}, dbfile.ErrViewCutOff
+	}
+	var newest proto.Version
+	v.eachKeyAt(v.revision, func(_ []byte, version proto.Version) {
+		if version.Main <= upTo && newest.Less(version) {
+			newest = version
+		}
+	})
+	if newest.Main == 0 {
+		return proto.RecordSum{}, nil
+	}
+	return Record(v, newest)
+}
+
+// Record returns the checksum of a put. The result is zero if the view does not hold that put.
+func Record(v *View, version proto.Version) (proto.RecordSum, error) {
+	record, found, err := v.record(version)
+	if err != nil || !found {
+		return proto.RecordSum{}, err
+	}
+	return proto.RecordSum{Version: version, Sum: crc32.Checksum(record, castagnoli)}, nil
+}
+
+// eachKeyAt calls f for the keys that exist at a revision, in order. The key is valid during the call.
+func (v *View) eachKeyAt(at proto.Revision, f func(key []byte, version proto.Version)) {
+	v.tree.Ascend(nil, func(e *keyEntry) bool {
+		// The empty key is the marker of a restore with a bump, which no client can read.
+		if found, exists := e.get(at); exists && len(e.key) > 0 {
+			f(e.key, found.version)
+		}
+		return true
+	})
+}
+
+// record reads a put without filling the cache.
+func (v *View) record(version proto.Version) (_ []byte, found bool, _ error) {
+	if record := v.recent.find(version); record != nil {
+		return record, true, nil
+	}
+	return v.lookup(version)
+}
+
+// newestVersions collects the digestValuesMax highest versions.
+type newestVersions struct {
+	versions []proto.Version
+	// dropped is the highest version that is known not to be among them.
+	dropped proto.Version
+}
+
+func (n *newestVersions) add(version proto.Version) {
+	if n.dropped.Less(version) {
+		n.versions = append(n.versions, version)
+	}
+	if len(n.versions) == 2*digestValuesMax {
+		n.sort()
+	}
+}
+
+// sort puts the versions in ascending order, and drops the excess.
+func (n *newestVersions) sort() {
+	slices.SortFunc(n.versions, schema.CompareVersions)
+	if excess := len(n.versions) - digestValuesMax; excess > 0 {
+		n.dropped = n.versions[excess-1]
+		n.versions = slices.Delete(n.versions, 0, excess)
+	}
+}
