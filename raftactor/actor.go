@@ -161,17 +161,15 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		case raftcore.AnswerReads:
 			raftcore.AnswerAll(e)
 		case raftcore.AnswerTransfer:
-			if e.Err != nil {
-				e.Answer.Fail(e.Err)
-			} else {
-				e.Answer.Send(struct{}{})
-			}
+			answerTransfer(e)
 		case raftcore.AnswerPass:
 			e.Done(e.Err)
 		case raftcore.AnswerOffer:
 			e.Answer.Send(e.Taken)
 		case raftcore.Expel:
 			a.cfg.Expelled(e.Err)
+		case raftcore.NoteUnchecked:
+			a.cfg.HeardUnchecked(e.Peer)
 		case raftcore.NoteInstalled:
 			a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(e.Index)).Msg("applied snapshot")
 		case raftcore.ArmCampaign:
@@ -201,6 +199,14 @@ func (a *raftActor) execute(effects []raftcore.Effect) {
 		default:
 			actors.Must(false, "raft has no way to execute a %T", e)
 		}
+	}
+}
+
+func answerTransfer(e raftcore.AnswerTransfer) {
+	if e.Err != nil {
+		e.Answer.Fail(e.Err)
+	} else {
+		e.Answer.Send(struct{}{})
 	}
 }
 

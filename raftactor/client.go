@@ -126,6 +126,7 @@ func (c *Client) Spawn(sys *actors.System, cfg Config) error {
 		Strict:          !cfg.NoStrictReconfig,
 		Reached:         cfg.reached(),
 		IsEtcd:          cfg.isEtcd(),
+		Standing:        cfg.Standing,
 		Peerless:        cfg.Peers == nil,
 		DatabaseFull:    cfg.DatabaseFull,
 		HasTransport:    hasTransport,

@@ -94,6 +94,10 @@ type Config struct {
 	NoStrictReconfig bool
 	// Peers is where messages to other members go; nil drops them. A cluster needs a Transport.
 	Peers Peers
+	// Standing, if set, says whether a peer's data has been compared with this member's. Raft talks only to admitted
+	// peers, and tells HeardUnchecked of each message from an unchecked one. Neither may wait.
+	Standing       func(proto.MemberID) proto.Standing
+	HeardUnchecked func(proto.MemberID)
 	// Database is what snapshots between members are made of; with it, Machine must be an Installer.
 	Database Database
 	// DatabaseFull, if set, reports whether the disk of the database is full. It must not wait.

@@ -156,6 +156,8 @@ func (c *Core) runBackfills() {
 		}
 		b.acknowledge(p.Match)
 		switch {
+		case !c.admitsTo(b.snapshot):
+			c.onSnapshotSent(b.follower(), false)
 		case c.continueBackfill(b, done):
 			u.backfills[b.follower()] = b
 		case c.machineless:

@@ -45,6 +45,8 @@ type Config struct {
 	HasTransport bool
 	// IsEtcd, if set, reports whether a member is known to run etcd.
 	IsEtcd func(proto.MemberID) bool
+	// Standing is raftactor.Config.Standing.
+	Standing func(proto.MemberID) proto.Standing
 	// LearnersMax is --max-learners.
 	LearnersMax int
 	// NoPreVote leaves out the question before an election; Patient lets the only voter wait for an election timeout.
@@ -377,18 +379,19 @@ func (c *Core) absorb(ready raft.Ready) {
 // send gives messages to the peers. A member whose data was rolled back sends nothing.
 func (c *Core) send(messages []*raftpb.Message) {
 	messages = slices.DeleteFunc(messages, func(m *raftpb.Message) bool {
+		withheld := c.rolledBack || !c.admitsTo(m)
 		switch {
-		case c.repeatsProbe(m):
+		case withheld && m.GetType() == raftpb.MsgSnap:
+			c.onSnapshotSent(proto.MemberID(m.GetTo()), false)
+		case withheld, c.repeatsProbe(m):
 			return true
 		case m.GetType() != raftpb.MsgSnap:
-		case c.rolledBack:
-			c.onSnapshotSent(proto.MemberID(m.GetTo()), false)
 		case c.startBackfill(m):
 			return true
 		default:
 			c.noteSnapshotSent(m)
 		}
-		return c.rolledBack
+		return withheld
 	})
 	if len(messages) > 0 {
 		c.emit(SendPeers{messages})

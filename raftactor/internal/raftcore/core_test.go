@@ -43,7 +43,7 @@ func TestCore_Transcripts(t *testing.T) {
 // changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
 // log-read entries-from= entries-to= entries-term= log-term= | log-read gone |
 // recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] [empty] |
-// quiet-read NAME | those of failoverMessage and machinelessMessage
+// quiet-read NAME | standing ID admitted|unchecked|far-behind|differs | those of failoverMessage and machinelessMessage
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
 // Before members are given, all voters of start have names.
@@ -241,6 +241,8 @@ func (s *coreScript) message(t *testing.T, line string) {
 		s.pass(number(t, words[1]))
 	case "confirm":
 		s.core.Handle(&ConfirmCommit{Index: proto.Index(number(t, words[1])), Done: func(error) {}})
+	case "standing":
+		s.setStanding(proto.MemberID(number(t, words[1])), words[2])
 	case "recv":
 		s.receive(words[1], args, arg)
 	default:
@@ -468,6 +470,8 @@ func (s *coreScript) print(effects []Effect) {
 			fmt.Fprintf(&s.out, "note snapshot %d\n", e.Index)
 		case AnswerOffer:
 			fmt.Fprintf(&s.out, "snapshot taken=%t\n", e.Taken)
+		case NoteUnchecked:
+			fmt.Fprintf(&s.out, "note unchecked %v\n", e.Peer)
 		case NoteInstalled:
 			fmt.Fprintf(&s.out, "note installed %d\n", e.Index)
 		default:
