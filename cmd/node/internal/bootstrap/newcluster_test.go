@@ -59,6 +59,10 @@ func TestNewCluster_AsksPeers(t *testing.T) {
 		}
 		n.views[urlB] = with(started(9, urlC)) // in another cluster
 		check("")
+		restored := started(9, urlC)
+		restored.Name = c.Name
+		n.views[urlB] = with(restored)
+		check("To found a new cluster instead, first stop the members of cluster")
 		n.views[urlB] = with(added(9, urlC)) // a cluster that has grown has another ID than its members compute
 		check("start it with --initial-cluster-state=existing")
 		n.views[urlB] = with(started(9, urlC))
