@@ -27,12 +27,14 @@ const (
 	RolledBack FindingKind = "rolled-back"
 	// BehindArchive means that the archive holds writes which a sole member has once had, and lacks.
 	BehindArchive FindingKind = "behind-archive"
+	// OtherHistory means that the files are sound, but the cluster's other members hold the data of another history.
+	OtherHistory FindingKind = "other-history"
 )
 
 // FindingKinds returns all kinds.
 func FindingKinds() []FindingKind {
 	return []FindingKind{DatabaseDamaged, WALDamaged, FileUnreadable, DiskCopyDamaged, SegmentDamaged, ChecksumsMissing,
-		RolledBack, BehindArchive}
+		RolledBack, BehindArchive, OtherHistory}
 }
 
 // Finding is a fault that a check has met in one of a member's files. Whoever finds one reports it to the member

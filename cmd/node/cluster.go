@@ -23,8 +23,9 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 		Version: CompatibleVersion, Seeds: seeds,
 		Dial: dialConfig(&t.cfg, t.tls.peer), ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
 		Raft: t.Raft, Snapshots: snapshots{t.Raft.Snapshots(), t},
-		Removed: func() { t.Member.Fail(raftactor.ErrRemovedFromCluster) },
-		Logger:  t.log, Metrics: t.Registry,
+		Removed:              func() { t.Member.Fail(raftactor.ErrRemovedFromCluster) },
+		CalledByOtherCluster: func(url string) { t.Compare.CalledFrom(url) },
+		Logger:               t.log, Metrics: t.Registry,
 	})
 	if err != nil {
 		return fmt.Errorf("start the peer transport: %w", err)

@@ -39,6 +39,10 @@ func (m localMember) Membership() *proto.Membership {
 	return m.t.Membership()
 }
 
+func (m localMember) DescribeData(ctx context.Context, q peerapi.DataQuestion) (peerapi.DataAnswer, error) {
+	return m.t.Compare.Describe(ctx, q)
+}
+
 func (m localMember) Versions() peerapi.Versions {
 	v := peerapi.Versions{Server: CompatibleVersion, Storage: m.t.Store.StorageVersion(), Troupe: Version}
 	if members := m.Membership(); members != nil {

@@ -47,6 +47,9 @@ func (t *Troupe) phases() []actors.Phase {
 	if t.archive != nil {
 		add("archive", 2*time.Second, "the last entries are read from the WAL, which is still open", t.archive.Stop)
 	}
+	if t.Compare != nil {
+		add("compare", time.Second, "asks no peer any more; raft talks to those that it has admitted", t.Compare.Stop)
+	}
 	if t.Raft != nil {
 		add("raft", 5*time.Second, "pending proposals fail, the last batch is synced and the log closed; "+
 			"the store is alive to publish what was committed", t.Raft.Stop)

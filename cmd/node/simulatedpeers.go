@@ -9,7 +9,7 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-var errNoAnswer = errors.New("the simulated peer does not answer")
+var errNoAnswer = errors.New("the peer does not answer")
 
 // simulatedPeers is Simulation.Peer as a peers.Client.
 type simulatedPeers func(peerURL string) *Troupe
@@ -33,6 +33,11 @@ func (s simulatedPeers) Status(_ context.Context, peerURL string, cluster proto.
 
 func (simulatedPeers) DowngradeEnabled(context.Context, string) (bool, error) {
 	return false, errNoAnswer
+}
+
+func (s simulatedPeers) hasLeader(_ context.Context, peerURL string) bool {
+	peer := s(peerURL)
+	return peer != nil && peer.Raft.Status().Leader != 0
 }
 
 // askInTurn is peers.AnyOtherVoter without goroutines.

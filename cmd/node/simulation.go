@@ -17,8 +17,8 @@ import (
 )
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
-// Assemble, not with Run. Peers are assumed to run this member's version. All but Archive, Peer, Store and Install
-// are required; the last two only with --initial-cluster-state=auto.
+// Assemble, not with Run. Peers are assumed to run this member's version. All but Archive, Expelled, Peer, Store
+// and Install are required; the last two only with --initial-cluster-state=auto.
 type Simulation struct {
 	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
 	Identity raftactor.LogMeta
@@ -27,7 +27,9 @@ type Simulation struct {
 	Transport raftactor.Transport
 	// AskLearner replaces the request for a peer's Troupe.LearnerPolicy.
 	AskLearner raftactor.AskLearner
-	// Expelled is called in raft's turn when the member must exit. It must not wait.
+	// Compare replaces the request for a peer's Troupe.Compare.Describe. It may take time.
+	Compare func(context.Context, proto.Member, peerapi.DataQuestion) (peerapi.DataAnswer, error)
+	// Expelled replaces what the member does when raft says that it must exit. It must not wait.
 	Expelled func(error)
 	// InspectSnapshot replaces storeactor.InspectSnapshot for a file on Seams.Disk.
 	InspectSnapshot func(path string) (storeactor.SnapshotInfo, error)

@@ -32,7 +32,7 @@ import (
 // The phases that a member does not stop when it withdraws.
 var (
 	keptWhenDetached = []string{"member", "auth", "watch", "store", "audit"}
-	keptWhenDamaged  = slices.Concat(keptWhenDetached, []string{"raft", "transport"})
+	keptWhenDamaged  = slices.Concat(keptWhenDetached, []string{"compare", "raft", "transport"})
 )
 
 // withdrawal runs at most once, and not after the final stop has begun.
@@ -149,6 +149,10 @@ func (t *Troupe) report(f proto.Finding) {
 // expelled is raftactor.Config.Expelled. It drops raft's advice to replace the member whose data this is, if that is
 // another member.
 func (t *Troupe) expelled(err error) {
+	if errors.Is(err, raftactor.ErrUnknownLeader) {
+		t.contradicted(err)
+		return
+	}
 	if !errors.Is(err, raftactor.ErrDataRolledBack) {
 		t.Member.Fail(err)
 		return

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"troupe/proto"
 	"troupe/proto/printable"
 	"troupe/raftactor"
 )
@@ -22,8 +23,8 @@ const (
 	// exitPortInUse is the unit's RestartPreventExitStatus. Suppose that etcd has the ports. If the start were retried,
 	// troupe would take them during etcd's next restart, and serve etcd's clients from other data.
 	exitPortInUse = 78
-	// exitUnknownLeader prevents a restart too. After each, the member would take writes until the leader reaches it.
-	exitUnknownLeader = exitPortInUse
+	// exitOtherHistory prevents a restart too. Only an operator can say which of two histories is the right one.
+	exitOtherHistory = exitPortInUse
 	// statusTimeout keeps a busy systemd from delaying the member, which repeats its status anyway.
 	statusTimeout = 50 * time.Millisecond
 	// statusBytesMax leaves room in systemd's buffer of 4 KiB.
@@ -63,8 +64,9 @@ func mayDisplaceEtcd(dataDir string) bool {
 
 // exitStatus returns the status for a member that has failed. displaces is mayDisplaceEtcd from before its start.
 func (s systemd) exitStatus(err error, displaces bool) int {
-	if errors.Is(err, raftactor.ErrUnknownLeader) {
-		return exitUnknownLeader
+	finding, _ := proto.FindingOf(err)
+	if finding.Kind == proto.OtherHistory || errors.Is(err, raftactor.ErrUnknownLeader) {
+		return exitOtherHistory
 	}
 	if s.socket != "" && displaces && errors.Is(err, syscall.EADDRINUSE) {
 		return exitPortInUse

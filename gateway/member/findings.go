@@ -27,7 +27,7 @@ func (c *core) onFinding(m reported) {
 	switch m.Kind {
 	case proto.DatabaseDamaged, proto.FileUnreadable:
 		c.loseDatabase(cause)
-	case proto.WALDamaged:
+	case proto.WALDamaged, proto.OtherHistory:
 		c.dispatch(leave{cause: cause, atOnce: true})
 	case proto.RolledBack, proto.BehindArchive:
 		c.dispatch(leave{cause: cause})

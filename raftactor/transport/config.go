@@ -52,7 +52,9 @@ type Config struct {
 	Snapshots Snapshots
 	// Removed is called at most once, when a peer answers that this member was removed. It must not wait. It may be nil.
 	Removed func()
-	Logger  zerolog.Logger
+	// CalledByOtherCluster gets a URL of each caller that is refused for its cluster ID. It must not wait. It may be nil.
+	CalledByOtherCluster func(url string)
+	Logger               zerolog.Logger
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 }

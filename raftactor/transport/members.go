@@ -67,6 +67,13 @@ func (t *Transport) SetMembers(membership *proto.Membership) {
 	t.table.Store(&table{peers: peers, removed: membership.Removed})
 }
 
+func (t *Transport) reportOtherCluster(header http.Header) {
+	urls := baseURLs(strings.Split(header.Get(headerPeerURLs), ","))
+	if t.cfg.CalledByOtherCluster != nil && len(urls) > 0 {
+		t.cfg.CalledByOtherCluster(urls[0])
+	}
+}
+
 // heardFrom notes a request from a sender in our cluster. A sender that is not a member becomes a remote.
 func (t *Transport) heardFrom(id proto.MemberID, header http.Header) {
 	t.mu.Lock()

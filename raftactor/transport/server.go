@@ -97,6 +97,7 @@ func (t *Transport) serveRaft(
 		refused = &refusal{http.StatusPreconditionFailed, errVersion, "failed version compatibility check"}
 	case r.Header.Get(headerCluster) != t.cfg.Cluster.String():
 		refused = &refusal{http.StatusPreconditionFailed, errCluster, "request cluster ID mismatch"}
+		t.reportOtherCluster(r.Header)
 	case !t.beginTask():
 		http.Error(w, errStopped.Error(), http.StatusServiceUnavailable)
 	default:

@@ -122,7 +122,10 @@
 //
 // In TestLostFounders a cluster grows from one member. That member loses its disk, founds the cluster again, and takes
 // writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
-// never mix the two histories. The others keep every guarantee.
+// never mix the two histories. Under a leader it must take no write at all. The others keep every guarantee.
+//
+// In TestStrangers a minority has the same IDs and terms as the others, but the data of an earlier founding or of
+// another backup. It must answer no linearizable read, and raft must not talk to it.
 //
 // # Locks
 //

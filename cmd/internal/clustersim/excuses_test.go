@@ -26,6 +26,9 @@ var (
 	listTooShort = newLimit("founder waits for a longer list",
 		"A wiped founder asks for a longer list while a newcomer is a learner and another founder has no vote.",
 		"if two of the three lose their data while a fifth member joins")
+	strangerUnproved = newLimit("member of another founding admitted without proof",
+		"Faults keep a member from comparing its data with a peer whose raft messages arrive. The run ends there.",
+		"raft's messages arrive, but the comparison gets no answer")
 	restoreUnknown = newLimit("superseded history serves unknowingly",
 		"A member serves a history that a restore has replaced. Its store has failed, and it has not learnt of "+
 			"the restore before.",

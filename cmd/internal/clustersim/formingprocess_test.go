@@ -43,7 +43,7 @@ func (p *process) mainWithAuto() {
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, ReadIndex: w.wrapLeaseRound,
 			Notify:    func(n storeactor.Notify) storeactor.Notify { return n },
 			Expelled:  func(err error) { w.fail(livingStays, "%s was expelled: %v", p.Name, err) },
-			Formation: p.wireFormation,
+			Formation: p.wireFormation, Compare: p.compareData,
 			Searching: func(c *lifecycle.Client) {
 				p.searching = c
 				w.spawn(p, func() { p.awaitAmbush(c) })

@@ -218,6 +218,9 @@ func (p *process) checkPublished() {
 		p.checkUnmerged()
 		return
 	}
+	if w.strangers != nil {
+		p.checkStrangersKeptOut()
+	}
 	if w.accidents != nil {
 		p.checkMembersListed()
 		return

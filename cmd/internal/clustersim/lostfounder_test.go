@@ -2,7 +2,6 @@ package clustersim
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -10,6 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
+	"troupe/cmd/internal/findings"
 	"troupe/cmd/node"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -18,13 +18,17 @@ import (
 
 const (
 	historiesApart invariant = "a founder that has lost its disk mixes no two histories"
+	founderListens invariant = "a founder that has lost its disk takes no write while a leader calls it"
+	staysStopped   invariant = "a member of another history does not start again"
 
-	strayWrite = "write in a second founding"
+	strayWrite     = "write in a second founding"
+	strayWritesEnd = "writer of a second founding ends"
 )
 
 var lostFounderSuite = suite{simulate: simulateLostFounder, seeds: 36, coverage: []string{
 	"founder starts first", "founder starts behind a partition", "second founding restarted", strayWrite,
-	"founder exits for an unknown leader", "write acknowledged",
+	"founder starts under a leader", "member of another history stops", "its start is refused", "write acknowledged",
+	"founder has another cluster ID",
 }}
 
 func TestLostFounders(t *testing.T) { lostFounderSuite.run(t) }
@@ -56,7 +60,14 @@ func (w *world) loseFounder() {
 	w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
 	grown := w.head().index
 	w.requireOfAll("all know the members", func(p *process) bool { return p.troupe.Store.State().Applied >= grown })
-	w.foundAgain(founder)
+	if w.restoredSince = w.oneIn(3); w.restoredSince {
+		w.note("founder has another cluster ID", founder)
+	}
+	if w.oneIn(3) {
+		w.foundAgainUnderLeader(founder)
+	} else {
+		w.foundAgain(founder)
+	}
 	for range w.random.IntN(4) {
 		w.injectFault()
 		w.sleep(w.upTo(w.cfg.Election))
@@ -97,30 +108,73 @@ func (w *world) foundAgain(founder *member) {
 	w.faulty = true
 }
 
-// mainRefounded is main for a founder whose history the model does not follow. Only its own client reaches it.
+// foundAgainUnderLeader starts the founder on an empty disk while the others run undisturbed.
+func (w *world) foundAgainUnderLeader(founder *member) {
+	w.note("founder starts under a leader", founder)
+	w.heal()
+	founder.process.exit(true, time.Hour)
+	w.sleep(3 * w.cfg.Election) // for the messages that faults have delayed
+	w.require("another member leads", func() bool { return slices.ContainsFunc(w.processes(), (*process).leads) })
+	founder.refounded = true
+	w.newDisk(founder)
+	w.start(founder)
+	w.require("the founder stays down", func() bool { return founder.retired || w.count[strayWrite] > 0 })
+	if w.count[strayWrite] > 0 {
+		w.fail(founderListens, "%s has taken %d", founder.Name, w.count[strayWrite])
+	}
+	w.faulty = true
+}
+
+// mainRefounded is main for a member whose history the model does not follow. Only its own client reaches it. A
+// supervisor restarts it until it refuses to start.
 func (p *process) mainRefounded() {
 	w, cfg := p.w, p.w.cfg
 	cfg.Name = p.Name
+	cfg.AdvertisePeerURLs = must(node.ParseURLs("http://192.0.2.1:2380")) // so that it listens
+	cluster := proto.ClusterID(1)
+	if w.restoredSince {
+		cluster++
+	}
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDatabase,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
 		Simulation: &node.Simulation{
-			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
-			Transport: p, AskLearner: p.askLearner, Expelled: p.staysOut, InspectSnapshot: p.inspectSnapshot,
+			Identity: raftactor.LogMeta{Member: p.ID, Cluster: cluster}, Members: slices.Clone(w.founders), Peer: p.answering,
+			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, Compare: p.compareData,
 			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, ReadIndex: w.wrapLeaseRound,
 		},
 	})
-	if err != nil {
+	switch {
+	case isOtherHistory(err):
+		w.note("its start is refused", p.member)
+		p.retired = true
+		p.exit(false, 0)
+		return
+	case err != nil:
 		w.fail(noFailStop, "%s does not start: %v", p.Name, err)
 		return
+	case p.contradicted:
+		w.fail(staysStopped, "%s starts", p.Name)
 	}
 	p.troupe.Member.Begin(p)
 	if p.troupe.Member.AwaitServing(context.Background()) {
-		w.spawn(p, p.writeStrayKeys)
+		w.spawn(p, p.readStrayKeys)
+		if w.strangers == nil || !w.strangers.parted {
+			w.spawn(p, p.writeStrayKeys)
+		}
 	}
-	p.troupe.Member.AwaitStopped(context.Background())
+	if isOtherHistory(p.troupe.Member.AwaitStopped(context.Background()).Failure) {
+		w.note("member of another history stops", p.member)
+		// It waits only so long for a bad disk.
+		p.contradicted = len(must(findings.Read(p.disk, dataDir))) > 0 && w.now() > p.stalledUntil
+	}
 	p.exit(false, w.upTo(time.Second))
+}
+
+func isOtherHistory(err error) bool {
+	finding, _ := proto.FindingOf(err)
+	return finding.Kind == proto.OtherHistory
 }
 
 func (p *process) writeStrayKeys() {
@@ -132,19 +186,14 @@ func (p *process) writeStrayKeys() {
 		}
 		p.w.sleep(p.w.upTo(p.w.cfg.Election))
 	}
-}
-
-// staysOut stands for systemd, which restarts the member after any exit but that for an unknown leader.
-func (p *process) staysOut(err error) {
-	if errors.Is(err, raftactor.ErrUnknownLeader) {
-		p.w.note("founder exits for an unknown leader", p.member)
-		p.retired = true
-	}
-	p.troupe.Member.Fail(err)
+	p.w.count[strayWritesEnd]++
 }
 
 // checkUnmerged runs after every turn. Only the first history has further members.
 func (p *process) checkUnmerged() {
+	if p.w.strangers != nil {
+		return
+	}
 	if members := p.troupe.Store.State().Membership; members != nil && len(members.Members) > 1 {
 		p.w.fail(historiesApart, "%s has acknowledged writes of its own, and applies those of the others", p.Name)
 	}

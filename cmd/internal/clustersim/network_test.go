@@ -87,7 +87,12 @@ func (p *process) listens() bool { return !p.dead && p.troupe != nil && !p.outOf
 // can come to be listed by two clusters.
 func (p *process) peer(id proto.MemberID) *process {
 	peer := p.w.listener(id)
-	if peer != nil && p.w.accidents != nil && (p.troupe == nil || peer.troupe.Meta.Cluster != p.troupe.Meta.Cluster) {
+	switch {
+	case peer == nil, p.w.accidents == nil && !p.w.restoredSince:
+	case p.troupe == nil:
+		return nil
+	case peer.troupe.Meta.Cluster != p.troupe.Meta.Cluster:
+		peer.troupe.Compare.CalledFrom(p.PeerURLs[0])
 		return nil
 	}
 	return peer
@@ -209,6 +214,9 @@ func (p *process) sendSnapshot(m *raftpb.Message) bool {
 		body = io.MultiReader(io.LimitReader(body, int64(len(content)/2)), iotest.ErrReader(io.ErrUnexpectedEOF))
 	} else if w.chaotic() && w.oneIn(3) {
 		peer.crashIn = 1 + w.random.IntN(16)
+	}
+	if r := w.strangers; r != nil && r.parted {
+		r.sentSnapshots = append(r.sentSnapshots, peer.member)
 	}
 	done := false
 	w.spawn(peer, func() {

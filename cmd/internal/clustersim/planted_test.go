@@ -50,6 +50,14 @@ var mistakes = []mistake{
 		"if c.leads() && leader == 0 && proto.Term(c.node.BasicStatus().GetTerm()) == c.term { c.patience = patience{} }",
 		cutsSeldomKeep},
 	{"only voter follows an unknown leader", "unknownleader.go", "!c.soleVoter()", "true", historiesApart},
+	{"every peer admitted", "standing.go", "c.cfg.Standing == nil", "true", strangersSilent},
+}
+
+// compareMistakes are in the actor that compares the members' data.
+var compareMistakes = []mistake{
+	{"sole voter does not listen", "listen.go", "c.listen.needed", "false", founderListens},
+	{"callers are not asked", "listen.go", "!l.begun", "true", founderListens},
+	{"digests are not compared", "proof.go", "digest != *a.Digest", "false", strangersKeptOut},
 }
 
 // replacement returns a piece of the source, and one that makes the mistake if the variable names it.
@@ -64,8 +72,11 @@ func (m mistake) replacement() (right, either string) {
 
 // test is the one whose runs have the mistake's checker.
 func (m mistake) test() string {
-	if m.checker == historiesApart {
+	if m.checker == historiesApart || m.checker == founderListens {
 		return "TestLostFounders"
+	}
+	if m.checker == strangersSilent || m.checker == strangersKeptOut {
+		return "TestStrangers"
 	}
 	if slices.Contains(raftMistakes, m) {
 		return "TestSeeds"
@@ -93,6 +104,10 @@ func (m mistake) test() string {
 
 func TestPlantedMistakes(t *testing.T) {
 	requireFound(t, "../../../raftactor/internal/raftcore", mistakes)
+}
+
+func TestPlantedCompareMistakes(t *testing.T) {
+	requireFound(t, "../../node/internal/samedata", compareMistakes)
 }
 
 // requireFound builds the simulator once with all mistakes below a directory, of which a variable switches one on.

@@ -32,8 +32,8 @@ type member struct {
 	process  *process // the latest, which may be dead
 	// retired is set once the member has learned of its removal; it is not started again.
 	retired bool
-	// refounded is set once the founder has lost its disk. Its history is then not that of the model.
-	refounded bool
+	// refounded says that the member's history is not that of the model, and contradicted that it has stored that.
+	refounded, contradicted bool
 	// stalledUntil blocks every fsync until then.
 	stalledUntil time.Duration
 	// syncDelay is added to every fsync until slowUntil.
@@ -163,7 +163,7 @@ func (p *process) main() {
 			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
 			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
 			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive, Peer: p.answering,
-			StoreConfig: p.limitStore, LeaseCheckpointInterval: w.mix.checkpointInterval,
+			StoreConfig: p.limitStore, LeaseCheckpointInterval: w.mix.checkpointInterval, Compare: p.compareData,
 		},
 	})
 	if errors.Is(err, storeactor.ErrDiskFull) && p.joiner && p.served == 0 {

@@ -15,15 +15,17 @@ import (
 	"troupe/storeactor"
 )
 
-// restoreInto takes a backup of the running cluster, destroys the cluster, and founds one of another size from the
-// backup. The model, the leases and the clients' history carry over.
+// restoreInto takes a backup of the running cluster, destroys the cluster, and restores the members of another from
+// the backup. The model, the leases and the clients' history carry over.
 func (w *world) restoreInto(size int) {
 	w.count[fmt.Sprintf("restore of %d into %d members", len(w.founders), size)]++
 	p := w.leader()
 	for range 3 {
 		w.require("a write before the backup", func() bool { return w.writeRegisters(p, "root", w.newPut()) })
 	}
-	w.awaitArchive()
+	if w.cfg.Archive.URL != "" {
+		w.awaitArchive()
+	}
 	w.require("a lease before the backup", func() bool { return w.grant(p, 2) != nil })
 	backup, state := p.backup(), w.head().model
 	for _, old := range w.processes() {
@@ -42,7 +44,6 @@ func (w *world) restoreInto(size int) {
 			w.fail(noFailStop, "%s cannot be restored: %v", m.Name, err)
 		}
 	}
-	w.startFounders()
 }
 
 func (p *process) backup() (content []byte) {

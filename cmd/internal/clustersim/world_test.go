@@ -47,6 +47,10 @@ type world struct {
 	failovers *failoverRun
 	// voters is nil unless members lose their databases while they run.
 	voters *voterRun
+	// strangers is nil unless a minority holds the data of another founding or restore.
+	strangers *strangerRun
+	// restoredSince says that a founder which starts again computes another cluster ID, as after a restore.
+	restoredSince bool
 	// crashes is nil unless the run is about the crashes of a single member.
 	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
@@ -208,6 +212,7 @@ func (w *world) scenario() {
 	}
 	if w.restoredSize != 0 {
 		w.restoreInto(w.restoredSize)
+		w.startFounders()
 	}
 	w.count[fmt.Sprintf("%d members", len(w.founders))]++
 	switch {
@@ -241,7 +246,7 @@ func (w *world) startFounders() {
 // chaotic reports whether faults of every kind are being injected.
 func (w *world) chaotic() bool {
 	return w.faulty && w.disks == nil && w.network == nil && w.crashes == nil &&
-		(w.failovers == nil || !w.failovers.calm)
+		(w.failovers == nil || !w.failovers.calm) && (w.strangers == nil || !w.strangers.calm)
 }
 
 // breakAnything injects random faults under load.

@@ -27,6 +27,10 @@ func TestForceNewClusterAndRegrow(t *testing.T) {
 	c.Add(t, harness.Troupe)
 	c.Promote(t, c.AddLearner(t, harness.Troupe))
 	survivor.Kill(t)
+	if !harness.EtcdStandsIn() { // which would split the cluster
+		survivor.Launch(t)
+		wantExit(t, survivor, 1, "--force-new-cluster has been used on these files before")
+	}
 	survivor.SetArgs()
 	survivor.Start(t)
 	if got := c.Converge(t); got != want {

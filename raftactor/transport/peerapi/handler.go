@@ -36,6 +36,8 @@ type Member interface {
 	Promote(ctx context.Context, id proto.MemberID) (*proto.Membership, error)
 	// HashKV hashes the keys up to a revision, 0 meaning the current one.
 	HashKV(ctx context.Context, revision proto.Revision) (Hash, error)
+	// DescribeData answers a peer that compares its data with this member's.
+	DescribeData(ctx context.Context, q DataQuestion) (DataAnswer, error)
 }
 
 // NewHandler serves all paths of the API.
@@ -44,6 +46,7 @@ func NewHandler(cluster proto.ClusterID, m Member) http.Handler {
 	members := memberHandler{cluster, m}
 	mux.handle(http.MethodPost, pathPromote, members.promote)
 	mux.handle(http.MethodGet, pathHashKV, members.hashKV)
+	mux.handle(http.MethodPost, pathCompare, members.compare)
 	leases := leaseHandler{leases: m, keyLists: make(chan struct{}, keyListsMax)}
 	mux.handle(http.MethodPost, pathRenew, leases.renew)
 	mux.handle(http.MethodPost, pathRenewMany, leases.renewMany)

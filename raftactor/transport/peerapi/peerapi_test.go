@@ -43,6 +43,10 @@ func (m fakeMember) HashKV(_ context.Context, revision proto.Revision) (Hash, er
 	return Hash{Sum: 1, Revision: revision, Compacted: -1, Current: 2 * revision}, m.err
 }
 
+func (m fakeMember) DescribeData(_ context.Context, q DataQuestion) (DataAnswer, error) {
+	return DataAnswer{Comparer: Comparer{ID: 1, Run: "b", Contradicts: q.Run}, Revision: q.Revision}, m.err
+}
+
 func (m fakeMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 	lease, err := m.TimeToLive(ctx, id, false)
 	return lease.Granted, err

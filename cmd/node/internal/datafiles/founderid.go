@@ -45,7 +45,7 @@ func KeepFounderID(cfg *config.Config, d raftactor.Disk, id proto.MemberID) erro
 // the files that speak of those are obsolete.
 func DropNotes(cfg *config.Config, d raftactor.Disk) error {
 	return errors.Join(d.RemoveAll(founderIDPath(cfg)), d.RemoveAll(findings.Path(config.DataDir(cfg))),
-		d.RemoveAll(forcedOutPath(cfg)), d.RemoveAll(retentionPath(cfg)))
+		d.RemoveAll(forcedOutPath(cfg)), d.RemoveAll(retentionPath(cfg)), d.RemoveAll(restoredRevisionPath(cfg)))
 }
 
 // forgetFounderID runs once the WAL exists. If the WAL were lost later, the file would bring its ID back.

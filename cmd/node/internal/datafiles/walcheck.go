@@ -78,6 +78,9 @@ func (f *Files) checkWAL(cfg *config.Config, seams Seams, wal *raftactor.Recover
 	if err == nil {
 		err = dir.Check(wal, second, db)
 	}
+	if err == nil {
+		err = f.checkRestoredRevision(cfg, seams, wal)
+	}
 	if proto.IsIOFailure(err) {
 		return err
 	}

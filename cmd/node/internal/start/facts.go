@@ -47,6 +47,8 @@ const (
 	FilesOnBadSector
 	// FilesSetAside were damaged, and a repair has moved them away before it was interrupted.
 	FilesSetAside
+	// FilesOfOtherHistory are sound, but an earlier run has found that the other members contradict them.
+	FilesOfOtherHistory
 )
 
 // Owner says whose the files are.

@@ -149,7 +149,7 @@ func (f *Findings) settle(owner findings.Owner, archiveAgrees bool) {
 		f.log.Warn().Str("file", p.File).Msg(p.Reason)
 	}
 	err := f.update(func(list findings.List) findings.List {
-		list = list.Without(proto.DatabaseDamaged).Without(proto.WALDamaged)
+		list = list.Without(proto.DatabaseDamaged).Without(proto.WALDamaged).Without(proto.OtherHistory)
 		list = slices.DeleteFunc(list, func(s findings.Stored) bool { return f.isOutdated(s.Kind) || s.Owner.Differs(owner) })
 		for i := range list {
 			if list[i].Kind == proto.RolledBack {
@@ -172,6 +172,9 @@ func (f *Findings) settle(owner findings.Owner, archiveAgrees bool) {
 
 // findingOf describes files that are not sound. It returns zero if nothing is wrong with them.
 func findingOf(condition Files, err error) proto.Finding {
+	if condition == FilesOfOtherHistory {
+		return proto.Finding{} // it is stored, and its time tells which files it is about
+	}
 	if finding, found := proto.FindingOf(err); found {
 		return finding
 	}

@@ -49,6 +49,11 @@ func (l *look) unknownFiles() error {
 
 func (l *look) refusedFiles() error { return l.filesErr }
 
+func (l *look) otherHistory() error {
+	return fmt.Errorf("an earlier start has failed with: %w. If the other members have been put right since, delete "+
+		"member/findings in the data directory. To go on from these files alone, use --force-new-cluster", l.filesErr)
+}
+
 func (l *look) damage() error {
 	err := l.filesErr
 	if l.Files != FilesSetAside && !errors.Is(err, raftactor.ErrDataRolledBack) { // those have their advice

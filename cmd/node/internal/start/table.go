@@ -30,6 +30,10 @@ var table = []Row{
 	{"a flag or a mount keeps the files from being used",
 		Facts{Files: FilesRefused},
 		member.VerdictRefuse, (*look).refusedFiles},
+	// A repair would drop what may be the only copy of acknowledged writes.
+	{"the other members have contradicted the files",
+		Facts{Files: FilesOfOtherHistory},
+		member.VerdictRefuse, (*look).otherHistory},
 	{"there are no files",
 		Facts{Files: FilesAbsent},
 		member.VerdictSearch, nil},

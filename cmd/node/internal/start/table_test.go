@@ -28,7 +28,7 @@ func vary[Fact ~uint8](all []Facts, last Fact, field func(*Facts) *Fact) (varied
 
 func everyCombination() iter.Seq2[Facts, member.Verdict] {
 	all := vary([]Facts{{}}, AutoForced, func(f *Facts) *Mode { return &f.Mode })
-	all = vary(all, FilesSetAside, func(f *Facts) *Files { return &f.Files })
+	all = vary(all, FilesOfOtherHistory, func(f *Facts) *Files { return &f.Files })
 	all = vary(all, OwnerOther, func(f *Facts) *Owner { return &f.Owner })
 	all = vary(all, ArchiveAhead, func(f *Facts) *Archive { return &f.Archive })
 	all = vary(all, EarlierObjected, func(f *Facts) *Earlier { return &f.Earlier })
@@ -57,7 +57,7 @@ func TestTable_HasOneRowForEveryCombination(t *testing.T) {
 			t.Fatalf("%+v has the rows %q", f, names)
 		}
 	}
-	if len(used) != len(table) || combinations != 5*7*3*5*3*3*3 {
+	if len(used) != len(table) || combinations != 5*8*3*5*3*3*3 {
 		t.Errorf("%d combinations use %d of %d rows", combinations, len(used), len(table))
 	}
 }
@@ -98,7 +98,7 @@ func TestTable_KeepsTheRules(t *testing.T) {
 		"a member exits only on what it has confirmed": func(f facts, v verdict) bool {
 			unrepairable := f.Files&lost != 0 && (f.Mode != Auto || f.Repair == RepairImpossible)
 			dropsWrites := f.Files == FilesSound && f.Mode&forced != 0 && f.Archive == ArchiveAhead
-			return v != member.VerdictRefuse || f.Files == FilesRefused || unrepairable || dropsWrites
+			return v != member.VerdictRefuse || f.Files&(FilesRefused|FilesOfOtherHistory) != 0 || unrepairable || dropsWrites
 		},
 	}
 	for name, holds := range rules {

@@ -34,6 +34,8 @@ var findingTexts = map[proto.FindingKind]struct{ problem, fix string }{
 		"Check that the right volume is mounted, and that its disk honours fsync."},
 	proto.BehindArchive: {"lacked writes that its continuous backup holds",
 		"Check that the right volume is mounted. Its log has the ways to recover."},
+	proto.OtherHistory: {"held other data than the rest of its cluster",
+		`Keep every data directory, and see "Members that differ" in docs/recovery.md.`},
 }
 
 const checkDisk = "Check its disk. Its log and member/findings name the file and the place."

@@ -1,0 +1,212 @@
+package clustersim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+const (
+	strangersSilent  invariant = "a member of another history answers no linearizable read"
+	strangersKeptOut invariant = "raft does not talk to a member of another founding"
+)
+
+var strangerSuite = suite{simulate: simulateStrangers, seeds: 72, coverage: []string{
+	"stranger returns", "stranger was only cut off", "stranger has another backup", "equal revisions",
+	"member of another history stops", "its start is refused", "write acknowledged",
+}}
+
+func TestStrangers(t *testing.T) { strangerSuite.run(t) }
+
+// strangerRun is about a minority with the same IDs and terms as the others, and other data.
+type strangerRun struct {
+	members []*member
+	// revision is the last of an earlier founding.
+	revision proto.Revision
+	// parted is set once the majority has a history of its own.
+	parted bool
+	// restored says that all logs are the same. Otherwise the strangers are from an earlier founding.
+	restored bool
+	// calm says that no fault keeps the members from comparing.
+	calm bool
+	// sentSnapshots are the members that have been sent a snapshot since the histories have parted.
+	sentSnapshots []*member
+}
+
+func simulateStrangers(t *testing.T, seed uint64, bug mutation) *world {
+	w := newWorld(t, seed, 0x57, bug)
+	w.cfg.StrictReconfigCheck = false
+	w.cfg.SnapshotCount *= uint64(pick(w, 1, 100)) // the leader sends a snapshot or entries
+	w.mix.resizes = true
+	w.learner.Role = proto.LearnerManual
+	w.strangers = &strangerRun{restored: w.oneIn(3), calm: w.oneIn(2)}
+	w.found(pick(w, 3, 3, 5))
+	return w.play(w.meetStrangers)
+}
+
+func (w *world) meetStrangers() {
+	r := w.strangers
+	if r.restored {
+		w.restoreFromTwoBackups()
+	} else {
+		w.foundTwice()
+	}
+	r.parted = true
+	w.heal()
+	w.faulty = true
+	for _, user := range users {
+		if !r.calm || w.oneIn(2) {
+			w.spawn(nil, func() { w.registerClient(user) })
+		}
+	}
+	for i := 0; !r.calm && i < 4; i++ {
+		w.injectFault()
+		w.sleep(w.upTo(w.cfg.Election))
+	}
+	w.sleep(w.upTo(3 * w.cfg.Election))
+	w.heal()
+	for _, m := range r.members {
+		w.require("the stranger stays down", func() bool { return m.retired || w.hasModelsData(m) })
+		w.require("the stranger is removed", func() bool {
+			return w.isRemoved(m.ID) || w.leader().changeMember(raftactor.RemoveMember, m.Member)
+		})
+	}
+	w.checkRecovery()
+	w.checkHistory()
+}
+
+// chooseStrangers makes a minority the strangers, and returns the others.
+func (w *world) chooseStrangers() (majority []*member) {
+	all := slices.Clone(w.members)
+	w.random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	count := 1 + w.random.IntN(len(all)/2)
+	w.strangers.members = all[:count]
+	for _, m := range w.strangers.members {
+		m.refounded = true
+	}
+	return all[count:]
+}
+
+// foundTwice lets a majority lose its disks and found the cluster again, while the others are away.
+func (w *world) foundTwice() {
+	for _, m := range w.members {
+		m.refounded = true
+		w.start(m)
+	}
+	w.require("the first cluster's writes end", func() bool { return w.count[strayWritesEnd] == len(w.members) })
+	majority := w.chooseStrangers()
+	w.require("the strangers have them", func() bool {
+		return !slices.ContainsFunc(w.strangers.members, func(m *member) bool { return m.revision() < 2 })
+	})
+	w.sleep(w.cfg.Election)
+	w.partition(majority, time.Hour)
+	for _, m := range majority {
+		m.process.exit(true, time.Hour)
+	}
+	w.sleep(w.cfg.Election)
+	old := w.strangers.members[0].revision()
+	w.strangers.revision = old
+	for _, m := range w.strangers.members {
+		if w.oneIn(2) {
+			w.note("stranger was only cut off", m)
+		} else {
+			w.note("stranger returns", m)
+			m.process.exit(false, time.Hour)
+		}
+	}
+	for _, m := range majority {
+		m.refounded = false
+		w.newDisk(m)
+	}
+	w.startMajority(majority)
+	target := proto.Revision(pick(w, int(old), 2+w.random.IntN(2*int(old))))
+	for w.leader().revision() < target {
+		w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
+	}
+	if w.leader().revision() == old {
+		w.count["equal revisions"]++
+	}
+	w.sleep(w.cfg.Election)
+}
+
+// restoreFromTwoBackups gives the strangers an earlier backup than the others.
+func (w *world) restoreFromTwoBackups() {
+	w.startFounders()
+	w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
+	earlier := w.leader().backup()
+	w.restoreInto(len(w.founders))
+	majority := w.chooseStrangers()
+	for _, m := range w.strangers.members {
+		w.note("stranger has another backup", m)
+		w.newDisk(m)
+		check(m.restore(earlier, raftactor.LogMeta{Member: m.ID, Cluster: 1}, w.founders))
+		if w.oneIn(2) {
+			w.start(m)
+		}
+	}
+	w.strangers.parted = true
+	w.startMajority(majority)
+	for range w.random.IntN(10) {
+		w.writeRegisters(w.leader(), "root", w.newPut())
+	}
+	for _, m := range w.strangers.members {
+		w.start(m)
+	}
+}
+
+func (w *world) startMajority(majority []*member) {
+	for _, m := range majority {
+		w.start(m)
+	}
+	w.require("the majority serves", func() bool {
+		return !slices.ContainsFunc(majority, func(m *member) bool { return !m.process.serving })
+	})
+}
+
+func (m *member) revision() proto.Revision {
+	if m.process.troupe == nil {
+		return 0
+	}
+	return m.process.troupe.Store.State().Revision
+}
+
+// hasModelsData reports whether a leader's snapshot has replaced the data of a stranger.
+func (w *world) hasModelsData(m *member) bool {
+	if m.process.troupe == nil || !slices.Contains(w.strangers.sentSnapshots, m) {
+		return false
+	}
+	s := m.process.troupe.Store.State()
+	return int(s.Applied) < len(w.log) && int64(s.Revision) == w.log[s.Applied].revision
+}
+
+// readStrayKeys is the reader of a stranger that serves.
+func (p *process) readStrayKeys() {
+	w, r := p.w, p.w.strangers
+	for r != nil && !p.drained {
+		parted := r.parted
+		index, err := ask(p, p.troupe.Raft.ReadIndexTo)
+		if s := p.troupe.Store.State(); parted && err == nil && s.Applied >= index && !w.hasModelsData(p.member) {
+			w.fail(strangersSilent, "%s answers at revision %d", p.Name, s.Revision)
+		}
+		w.sleep(w.upTo(w.cfg.Heartbeat))
+	}
+}
+
+// checkStrangersKeptOut runs after every turn of the majority.
+func (p *process) checkStrangersKeptOut() {
+	w, r := p.w, p.w.strangers
+	for _, m := range r.members {
+		switch {
+		case r.restored || w.isRemoved(m.ID) || p.troupe.Compare.Standing(m.ID) != proto.PeerAdmitted:
+		case p.troupe.Store.State().Compacted > r.revision: // it may have been too far behind
+		case r.calm:
+			w.fail(strangersKeptOut, "%s admits %s", p.Name, m.Name)
+		default:
+			w.excuse(strangerUnproved)
+			w.quorumLost = true
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package samedata
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"troupe/actors"
+)
+
+// digestTimePerKey is what a comparison is allowed for each key. It takes a tenth of that on an idle machine.
+const digestTimePerKey = time.Microsecond
+
+// advice ends every message about a difference.
+const advice = "That follows when members are restored from different backups, or some have lost their volumes and " +
+	"founded the cluster again. Either side may hold writes that the other lacks, so keep every data directory, and " +
+	`see "Members that differ" in docs/recovery.md`
+
+// actor is the shell: it gives messages to the core and executes the effects.
+type actor struct {
+	client  *Client
+	cfg     *Config
+	core    *core
+	self    actors.Self[message]
+	waiting actors.Reply[struct{}]
+}
+
+// Start implements actors.Behavior.
+func (a *actor) Start(self actors.Self[message]) error {
+	a.self = self
+	for _, p := range a.core.sortedPeers() {
+		self.After(0, due{timer{retryTimer, p.ID}})
+	}
+	return nil
+}
+
+// Handle implements actors.Behavior.
+func (a *actor) Handle(_ actors.Self[message], batch []message) {
+	state := a.cfg.Data.State()
+	a.step(observed{members: state.Membership, applied: state.Applied, replaying: state.Applied < a.cfg.CommitAtStart,
+		patience: a.cfg.Election + time.Duration(state.Keys)*digestTimePerKey})
+	for _, m := range batch {
+		if m, is := m.(awaited); is {
+			a.waiting = m.reply
+		}
+		a.step(m)
+	}
+}
+
+// Stop implements actors.Behavior.
+func (a *actor) Stop() { a.waiting.Fail(actors.ErrStopped) }
+
+func (a *actor) step(m message) {
+	examiner := a.client.examiner
+	for _, e := range a.core.handle(m) {
+		switch e := e.(type) {
+		case ask:
+			limit := a.cfg.RequestTimeout + a.core.facts.patience
+			a.self.Go(actors.Job[message]{Name: "compare data", Timeout: limit, StuckAfter: 4 * limit,
+				Run: func(ctx context.Context) message { return examiner.compare(ctx, e) }})
+		case askCaller:
+			a.self.Go(actors.Job[message]{Name: "ask a caller", Timeout: a.cfg.Election, StuckAfter: 4 * a.cfg.Election,
+				Run: func(ctx context.Context) message { return examiner.askCaller(ctx, e) }})
+		case arm:
+			a.self.Arm(fmt.Sprint(e.timer), e.after, due{e.timer})
+		case publish:
+			a.client.verdicts.Store(&e.peers)
+		case noteDifference:
+			a.cfg.Log.Error().Str("remote-peer-name", e.name).Str("proof", e.proof).Str("hint", advice).
+				Msg("a peer holds other data than this member, so they exchange no entries")
+		case release:
+			a.waiting.Send(struct{}{})
+			a.waiting = actors.Reply[struct{}]{}
+		case stop:
+			a.cfg.Contradicted(e.cause)
+		}
+	}
+}
+
+func outvoted(voters []verdict) error {
+	names := make([]string, len(voters))
+	for i, v := range voters {
+		names[i] = v.name
+	}
+	return fmt.Errorf("this member's data differs from that of a majority of the voters (%s). %s",
+		strings.Join(names, ", "), advice)
+}

@@ -1,0 +1,170 @@
+package samedata
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"testing"
+
+	"troupe/proto"
+)
+
+// rig is member 1, with what its core has asked for.
+type rig struct {
+	*core
+	t       *testing.T
+	effects []effect
+}
+
+func newRig(t *testing.T, voters int, cfg Config) *rig {
+	cfg.Self = 1
+	for id := range voters {
+		cfg.Known = append(cfg.Known, proto.Member{ID: proto.MemberID(id + 1)})
+	}
+	r := &rig{core: newCore(&cfg, "own"), t: t}
+	r.send(observed{members: &proto.Membership{Members: cfg.Known}, applied: 10})
+	return r
+}
+
+func (r *rig) send(messages ...message) {
+	for _, m := range messages {
+		r.effects = append(r.effects, r.handle(m)...)
+	}
+}
+
+func has[E effect](r *rig) bool {
+	return slices.ContainsFunc(r.effects, func(e effect) bool { _, is := e.(E); return is })
+}
+
+func (r *rig) want(state string) {
+	r.t.Helper()
+	got := "waits"
+	if has[stop](r) {
+		got = "stops"
+	} else if has[release](r) {
+		got = "serves"
+	}
+	if got != state {
+		r.t.Fatalf("the member %s, want: %s", got, state)
+	}
+}
+
+func (r *rig) wantStanding(id proto.MemberID, want proto.Standing) {
+	r.t.Helper()
+	if got := r.published[id].standing; got != want {
+		r.t.Fatalf("member %v has the standing %v, want %v", id, got, want)
+	}
+}
+
+func same(id proto.MemberID) compared {
+	return compared{peer: id, run: "a", lower: 10, higher: position{10, 5}, agreedAt: 5}
+}
+
+func other(id proto.MemberID) compared { return compared{peer: id, run: "a", proof: "other values"} }
+
+func TestCore_StopsOnlyForAMajorityThatAnswers(t *testing.T) {
+	silent := func(id proto.MemberID) compared { return compared{peer: id} }
+	etcd := func(id proto.MemberID) compared { return compared{peer: id, cannotCompare: true} }
+	damaged := func(id proto.MemberID) compared { return compared{peer: id, run: "a", blind: true} }
+	for name, c := range map[string]struct {
+		results []message
+		want    string
+	}{
+		"all agree":                    {[]message{same(2), same(3)}, "serves"},
+		"both are silent":              {[]message{silent(2), silent(3)}, "serves"},
+		"both are etcd":                {[]message{etcd(2), etcd(3)}, "serves"},
+		"both are damaged":             {[]message{damaged(2), damaged(3)}, "serves"},
+		"one differs and one agrees":   {[]message{other(2), same(3)}, "serves"},
+		"one differs and one is etcd":  {[]message{other(2), etcd(3)}, "waits"},
+		"both differ":                  {[]message{other(2), other(3)}, "stops"},
+		"one of them has gone since":   {[]message{other(2), silent(2), other(3)}, "waits"},
+		"one of them has started anew": {[]message{other(2), compared{peer: 2, run: "b", blind: true}, other(3)}, "waits"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 3, Config{})
+			r.send(c.results...)
+			r.send(awaited{})
+			for _, m := range c.results {
+				if m.(compared).agreedAt != 0 { // such a peer is asked again
+					r.send(m)
+				}
+			}
+			r.want(c.want)
+		})
+	}
+}
+
+func TestCore_AnAgreementIsFinalOnlyWhereTheOneAheadWas(t *testing.T) {
+	r := newRig(t, 3, Config{})
+	r.send(compared{peer: 2, run: "a", lower: 3, higher: position{6, 5}, agreedAt: 2}, awaited{})
+	r.wantStanding(2, proto.PeerAdmitted)
+	// The index is reached, but a member from an earlier backup is still at its revision.
+	r.send(compared{peer: 2, run: "a", lower: 10, higher: position{11, 6}, agreedAt: 2})
+	r.want("waits")
+	r.send(compared{peer: 2, run: "a", lower: 11, higher: position{12, 7}, agreedAt: 6})
+	r.want("serves")
+}
+
+func TestCore_AdmitsAPeerThatRunsButDoesNotAnswer(t *testing.T) {
+	r := newRig(t, 3, Config{})
+	timeout := due{timer{admitTimer, 2}}
+	r.send(heard{2}, timeout)
+	r.wantStanding(2, proto.PeerUnchecked)
+	r.send(timeout, heard{2}) // it was frozen, and gets its time again
+	r.wantStanding(2, proto.PeerUnchecked)
+	r.send(timeout, heard{2})
+	r.wantStanding(2, proto.PeerAdmitted)
+}
+
+func TestCore_ASoleVoterListens(t *testing.T) {
+	timeout := due{timer{kind: listenTimer}}
+	call := called{"u"}
+	listed := errors.New("listed")
+	for name, c := range map[string]struct {
+		messages []message
+		want     string
+	}{
+		"for a while":                       {nil, "waits"},
+		"and nobody calls":                  {[]message{timeout}, "serves"},
+		"until a caller has answered":       {[]message{call, timeout}, "waits"},
+		"to a caller that does not list it": {[]message{call, call, callerAnswered{early: true}, timeout}, "serves"},
+		"to a caller that lists it":         {[]message{call, callerAnswered{true, listed}, timeout}, "stops"},
+		"also while it serves":              {[]message{timeout, call, callerAnswered{false, listed}}, "stops"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t, 1, Config{PeersMayCall: true})
+			r.send(awaited{})
+			r.send(c.messages...)
+			r.want(c.want)
+		})
+	}
+	onLoopback := newRig(t, 1, Config{})
+	onLoopback.send(awaited{})
+	onLoopback.want("serves")
+}
+
+func TestAskCaller_NeedsAQuorumThatHasRunThisMember(t *testing.T) {
+	urls := []string{"http://192.0.2.1:2380"}
+	self := proto.Member{Name: "m1", PeerURLs: urls}
+	started := proto.Member{Name: "m1", PeerURLs: urls, ClientURLs: urls}
+	for name, c := range map[string]struct {
+		listed              proto.Member
+		quorum, empty, want bool
+	}{
+		"it has run there":           {started, true, false, true},
+		"a forgotten member":         {started, false, true, false},
+		"an address that was reused": {proto.Member{Name: "x", PeerURLs: urls, ClientURLs: urls}, true, true, false},
+		"it has data and is listed":  {self, true, false, false},
+		"it is empty and listed":     {self, true, true, true},
+	} {
+		e := examiner{cfg: &Config{
+			Members: func(context.Context, string) ([]proto.Member, proto.ClusterID, error) {
+				return []proto.Member{c.listed}, 2, nil
+			},
+			HasQuorum: func(context.Context, string) bool { return c.quorum },
+		}}
+		if proof := e.askCaller(t.Context(), askCaller{self: self, empty: c.empty}).proof; (proof != nil) != c.want {
+			t.Errorf("%s: %v", name, proof)
+		}
+	}
+}

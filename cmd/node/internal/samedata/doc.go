@@ -1,0 +1,31 @@
+// Package samedata is the actor `compare`, which keeps members with different data apart.
+//
+// Raft assumes that members with the same log have the same data. An operator can break that with one slip: each host
+// restores another snapshot, or two members lose their volumes and found the cluster again before the third returns.
+// IDs come from the flags and every history begins with the same terms, so raft notices nothing.
+//
+// # The rule
+//
+// Members of one history never hold different things for one index or one revision. proof.go has the four ways in
+// which a member shows that a peer does. Nothing else counts: a peer that is silent, damaged, etcd or an older troupe
+// proves nothing.
+//
+//   - A member that starts compares with each peer before raft talks to it. Of any two processes, one has started
+//     later, so this also covers a member that was only cut off. A peer that sends raft messages but does not answer is
+//     admitted after an election timeout.
+//   - An agreement with a peer that is behind is not final: the histories may part later. So the member compares again
+//     until both have reached the index and the revision of the one that was ahead, and once more before it serves.
+//   - A peer whose revision is compacted here may catch up, but gets no read index and no vote until it has agreed.
+//   - Raft does not talk to a peer that differs, until that starts again. The peer is told.
+//   - A member that differs from a majority of the voters stops, and its next start is refused. One that differs from
+//     fewer begins to serve only if a majority agrees with it.
+//   - A sole voter listens for the members that it may have forgotten (listen.go).
+//
+// For example, m1 and m2 have founded the cluster again, and have 40 new keys. m3 returns with 5 old ones, at revision
+// 6. It asks both for their digest at revision 6, and stops before it has exchanged an entry with them.
+//
+// # Limits
+//
+// Users, roles and leases are not compared, and a digest covers only the newest values. A member whose revision the
+// others have compacted may be admitted without proof, and their snapshot then replaces its data.
+package samedata

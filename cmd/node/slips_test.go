@@ -1,0 +1,97 @@
+package node
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"github.com/rs/zerolog"
+
+	"troupe/cmd/internal/findings"
+	"troupe/cmd/node/internal/config"
+	"troupe/proto"
+	"troupe/raftactor/disk"
+)
+
+func wantRefused(t *testing.T, cfg Config, text string) {
+	t.Helper()
+	if err := refused(t, cfg); !strings.Contains(err.Error(), text) {
+		t.Errorf("want %q in: %v", text, err)
+	}
+}
+
+func TestAssemble_RefusesAClustersSettingsOnAMachineThatHasRunAlone(t *testing.T) {
+	t.Parallel()
+	tried := testConfig(t)
+	live(t, tried, 1)
+	cfg := tried
+	cfg.Name = "m1"
+	cfg.InitialCluster = "m1=http://localhost:2380,m2=http://localhost:12380"
+	wantRefused(t, cfg, "holds a cluster that this machine has run alone")
+
+	// The remedy keeps the data, and a member that has run under its name goes on.
+	cfg.InitialClusterState = "existing"
+	wantPuts(t, cfg, 1)
+	cfg.InitialClusterState = "new"
+	wantPuts(t, cfg, 1)
+}
+
+func TestAssemble_RefusesARestoredDatabaseBesideTheWALOfAnEarlierRestore(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t)
+	live(t, cfg, 2)
+	restoreInto(t, cfg, backupOf(t, cfg), "")
+	asRestored := backupOf(t, cfg)
+	live(t, cfg, 3)
+	elsewhere := testConfig(t)
+	restoreInto(t, elsewhere, backupOf(t, cfg), "")
+	useDatabase := func(path string) {
+		content, err := os.ReadFile(path)
+		noError(t, err)
+		noError(t, os.WriteFile(config.FilePathOf(&cfg), content, 0o600))
+	}
+	useDatabase(config.FilePathOf(&elsewhere))
+	wantRefused(t, cfg, "the WAL continues an earlier restore")
+
+	// A crash before the first checkpoint leaves the database that the WAL began with.
+	useDatabase(asRestored)
+	wantPuts(t, cfg, 5)
+}
+
+func TestAssemble_RefusesFilesOfAnotherHistoryUntilTheOperatorChooses(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t)
+	live(t, cfg, 2)
+	contradict(t, cfg)
+	for _, state := range []string{"new", "existing", config.StateAuto} {
+		cfg.InitialClusterState = state
+		wantRefused(t, cfg, "an earlier start has failed with: others differ")
+	}
+	cfg.InitialClusterState = "new"
+	noError(t, os.Remove(findings.Path(cfg.DataDir)))
+	wantPuts(t, cfg, 2)
+
+	contradict(t, cfg)
+	cfg.ForceNewCluster = true
+	wantPuts(t, cfg, 2)
+	list, err := findings.Read(disk.OS(), cfg.DataDir)
+	if _, found := list.Of(proto.OtherHistory); found || err != nil {
+		t.Errorf("after the forced start: %v, %v", list, err)
+	}
+}
+
+// contradict runs the member until it learns that its data is not its cluster's.
+func contradict(t *testing.T, cfg Config) {
+	t.Helper()
+	member, err := Assemble(cfg, Seams{Log: zerolog.Nop()})
+	noError(t, err)
+	noError(t, member.join(t.Context()))
+	member.contradicted(errors.New("others differ"))
+	waitUntil(t, "the finding is stored", func() bool {
+		list, _ := findings.Read(disk.OS(), cfg.DataDir)
+		_, found := list.Of(proto.OtherHistory)
+		return found
+	})
+	noError(t, member.Stop(t.Context()))
+}
