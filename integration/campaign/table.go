@@ -216,7 +216,7 @@ var campaigns = []campaign{
 	{"slips", "an operator's slips with volumes, restores and flags must not make members differ (Linux, root)", []test{
 		{tags: long, dir: "integration/campaign/slips", run: "TestSlips$", settings: []setting{
 			{"rounds", "slips.rounds", "100"}, {"seed", "slips.seed", ""}, {"minutes", "slips.minutes", ""},
-			{"server", "slips.server", ""}, {"clusters", "parallel", "3"},
+			{"server", "slips.server", ""}, {"only", "slips.only", ""}, {"clusters", "parallel", "3"},
 		}, lines: []line{
 			{"", 40, 6, "^TestSlips$", "-slips.seed=SEED -slips.rounds=COUNT -test.parallel=3"},
 		}},

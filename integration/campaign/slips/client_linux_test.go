@@ -34,6 +34,8 @@ type client struct {
 	// lastRead is when the last answered read began, and cluster is the ID in that answer.
 	lastRead atomic.Pointer[time.Time]
 	cluster  atomic.Uint64
+	// clusters has the IDs in all its answers.
+	clusters sync.Map
 }
 
 func (r *round) newClient(address string) *client {
@@ -54,6 +56,12 @@ func (r *round) newClient(address string) *client {
 func (c *client) readSince(moment time.Time) bool { return c.lastRead.Load().After(moment) }
 
 func (c *client) serves() bool { return c.readSince(time.Now().Add(-callTimeout)) }
+
+// hasServedBeside reports whether the member has ever answered for the cluster that another last answered for.
+func (c *client) hasServedBeside(other *client) bool {
+	_, found := c.clusters.Load(other.cluster.Load())
+	return found
+}
 
 // startClients gives each member a reader and a writer, which run until the test ends.
 func (r *round) startClients() {
@@ -85,6 +93,7 @@ func (c *client) read(ctx context.Context, kv pb.KVClient) error {
 	response, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(prefix), RangeEnd: []byte(prefixEnd)})
 	if err == nil {
 		c.cluster.Store(response.Header.ClusterId)
+		c.clusters.Store(response.Header.ClusterId, true)
 		c.lastRead.Store(&began)
 	}
 	return err

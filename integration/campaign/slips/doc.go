@@ -2,13 +2,14 @@
 //
 //	just campaign slips rounds=30
 //	just campaign slips minutes=10 server=last-release
+//	just campaign slips rounds=30 only=SWAPPED
 //
 // # Method
 //
 // A round has three real members with default settings, or with --initial-cluster-state=auto. Each runs in a network
 // namespace of its own, because a member treats loopback peer URLs differently. The seed chooses how the cluster came
-// to be: founded at once, restored, grown from one member, or grown again after --force-new-cluster. It also chooses
-// whether a supervisor restarts whatever exits.
+// to be: founded at once, restored, grown from one founded or restored member, or grown again after
+// --force-new-cluster. It also chooses whether a supervisor restarts whatever exits.
 //
 // One or two episodes follow. Each draws up to three slips from table_linux_test.go, and stops the members that
 // they touch. Each other member keeps running, stops, freezes or is cut off. After the slips all return in a drawn
@@ -37,13 +38,14 @@
 //   - A majority is wiped, and one of it starts while every member with data is down, frozen or cut off. Only then may
 //     the cluster become empty.
 //   - One member has lost its data, and makes a quorum with one that is behind while the third is away. Only the writes
-//     since all members last agreed may be lost. The third may then exit, if the two others serve.
+//     since all members last agreed may be lost. The third may then exit, if the two others have served. A wiped
+//     member counts only if no peer answers at its start. That part is a gap in troupe: a peer could tell it later.
 //
-// In the other two, one member may serve a history of its own. That ends a few seconds after others serve under the
-// same cluster ID and can reach it.
+// In the other two, one member may serve a history of its own. That ends a few seconds after the others can reach
+// it, and serve under a cluster ID that it has or has had.
 //
 //   - A founder starts without its volume, on a copy from when it was alone, or after a restore to it alone, while no
-//     leader with its cluster ID can reach it. Without a restore, this holds only until it has once exited.
+//     leader of the cluster can reach it. Unless its data comes from a restore, this ends with its first exit.
 //   - A member starts with --force-new-cluster while the two others do not both serve under their old IDs, as when all
 //     reboot, or on a volume that has never been forced. Rule 4 then ends, because the flag removes the others. Once
 //     one of them has exited for that reason, the forced member's history is the cluster's.

@@ -23,8 +23,10 @@ var (
 	majorityWiped = excuses.AddLimit("a majority is wiped, and one of it starts while no member with data can be reached",
 		"A majority has lost its volumes, and one of it started while no member with data could be reached")
 	forgetfulVote = excuses.AddLimit(
-		"a member that has lost its data makes a quorum with one that is behind, while the third is away",
-		"One member has lost its newest data, and has elected one that was behind, while the third was away")
+		"a member with older data makes a quorum with one that is behind, while the third is away",
+		"One member runs on an old copy, and has elected one that was behind, while the third was away")
+	emptyVote = excuses.AddLimit("a wiped member starts while no peer answers, and makes a quorum with one that is behind",
+		"An empty volume has the same effect, if the member starts with `new` while no peer answers")
 )
 
 // outvoted excuses an exit.
@@ -35,8 +37,8 @@ var outvoted = excuses.AddLimit(
 // One member may serve a history of its own.
 var (
 	founderAlone = excuses.AddLimit(
-		"a founder first starts without the grown cluster's data while no leader with its cluster ID can reach it",
-		"The founder of a grown cluster has started alone, while no leader with its cluster ID could reach it")
+		"a founder first starts without the grown cluster's data while no leader of that cluster can reach it",
+		"The founder of a grown cluster has started alone, while that cluster's leader could not reach it")
 	forcedAlone = excuses.AddLimit(
 		"--force-new-cluster is set while the other voters do not serve under their old IDs, or on a new volume",
 		"`--force-new-cluster` was still set, and no majority answered, or the flag had never been used on these files")
@@ -68,7 +70,10 @@ func (r *round) allowLoss(e episode) {
 	case len(lossy) == 0, present >= majority:
 		return
 	case len(lossy) < majority:
-		r.calls.AllowLoss(forgetfulVote, r.agreedAt)
+		r.forgotAt = time.Now()
+		if losses[0] != wiped {
+			r.calls.AllowLoss(forgetfulVote, r.agreedAt)
+		}
 		if slices.ContainsFunc(e.leaving, func(m move) bool { return m.writes || m.pauses || m.compacts }) {
 			r.forgetful = lossy[0]
 		}
@@ -90,20 +95,24 @@ func (r *round) allowFounding(m *member) {
 		return other.volume.loss != wiped && !other.volume.misplaced && !other.volume.alone && !other.force &&
 			other.reachable() && time.Since(other.backAt) > startTime
 	})
-	if m.volume.loss == wiped && len(empty) >= majority && !canAsk {
+	switch {
+	case m.volume.loss != wiped || canAsk:
+	case len(empty) >= majority:
 		r.calls.AllowLoss(majorityWiped, 0)
 		r.mayHaveGoneBack = true
+	default:
+		r.calls.AllowLoss(emptyVote, r.agreedAt)
 	}
 }
 
-// excuseOutvoted reports whether a sound member may have exited because of forgetfulVote: the two others serve without
-// it. It then no longer counts as sound.
+// excuseOutvoted reports whether a sound member may have exited because of forgetfulVote or emptyVote: the member that
+// has lost its data has served since. The sound one then no longer counts as sound.
 func (r *round) excuseOutvoted(m *member) bool {
 	if r.forgetful == nil {
 		return false
 	}
 	for began := time.Now(); time.Since(began) < electionTime; time.Sleep(retryPause) {
-		if r.forgetful.client.readSince(began) {
+		if r.forgetful.client.readSince(r.forgotAt) {
 			r.excused.Add(outvoted, 1)
 			m.volume.loss = putBack
 			return true
@@ -115,14 +124,17 @@ func (r *round) excuseOutvoted(m *member) bool {
 // allowApart tells the checker if a member that runs, or is about to, cannot know that it is not the only voter.
 func (r *round) allowApart(m *member) {
 	watched := !m.cut && !r.forcedOut && !slices.ContainsFunc(r.others(m), func(other *member) bool {
-		return !other.sound() || !other.reachable() || !other.client.readSince(other.backAt) || other.volume.renamed
+		// Under other IDs, a member that has data must have run in their cluster to know that it belongs there.
+		stranger := other.volume.renamed && (m.force || m.volume.loss != wiped && !m.client.hasServedBeside(other.client))
+		return stranger || !other.sound() || !other.reachable() || !other.client.readSince(other.backAt)
 	})
 	switch {
 	case m.endApart != nil:
 	case m.force && (!watched || !m.volume.forced):
 		m.endApart = r.calls.AllowApart(forcedAlone, m.name)
 		r.forcedOut = true
-	case m.volume.alone && !watched && !m.volume.refused:
+	case m.volume.alone && !watched && (!m.volume.refused || m.volume.restoredAlone):
+		// A restored member must start again once the operator has stopped the old members.
 		m.endApart = r.calls.AllowApart(founderAlone, m.name)
 	}
 }
@@ -157,10 +169,10 @@ func (r *round) adoptForced() {
 	}
 }
 
-// hasRival reports whether the other members serve under the cluster ID of m, and can reach it.
+// hasRival reports whether the other members can reach m, and serve under a cluster ID that m has or has had.
 func (r *round) hasRival(m *member) bool {
 	return m.reachable() && !m.volume.misplaced && !slices.ContainsFunc(r.others(m), func(other *member) bool {
 		return !other.reachable() || other.volume.misplaced || !other.client.serves() ||
-			other.client.cluster.Load() != m.client.cluster.Load()
+			!m.client.hasServedBeside(other.client)
 	})
 }

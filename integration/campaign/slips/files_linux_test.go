@@ -44,11 +44,10 @@ type volume struct {
 	renamed bool
 	// alone says that it holds a cluster of the founder alone, or will after a start.
 	alone bool
-	// forced says that --force-new-cluster has been used on it.
-	forced bool
-	// refused says that a member has exited on it, and must remember why. After a restore it must not: the operator may
-	// stop the old members next.
-	refused bool
+	// restoredAlone says that this cluster comes from a restore.
+	restoredAlone bool
+	// forced says that --force-new-cluster has been used on it, and refused that a member has exited on it.
+	forced, refused bool
 }
 
 func (r *round) run(words ...string) {

@@ -5,6 +5,8 @@ package slips
 import (
 	"flag"
 	"fmt"
+	"regexp"
+	"slices"
 	"testing"
 	"time"
 
@@ -14,13 +16,18 @@ import (
 
 var (
 	firstSeed = flag.Uint64("slips.seed", 1, "seed of the first round; the others count up from it")
-	rounds    = flag.Uint64("slips.rounds", 9, "number of rounds")
+	rounds    = flag.Int("slips.rounds", 9, "number of rounds")
 	minutes   = flag.Float64("slips.minutes", 0, "begin rounds for so long, instead of counting them")
 	server    = flag.String("slips.server", "troupe", "the programs to test: troupe or last-release")
+	only      = flag.String("slips.only", "", "play only plans whose text matches this regular expression")
 )
 
-// batch is how many rounds a run by time prepares at once.
-const batch = 30
+const (
+	// batch is how many rounds a run by time prepares at once.
+	batch = 100
+	// plansPerMatch bounds the search for the plans of -slips.only.
+	plansPerMatch = 10000
+)
 
 // programs are the daemon and the tool under test.
 type programs struct {
@@ -37,18 +44,35 @@ func TestSlips(t *testing.T) {
 	excused := new(excuse.Tally)
 	t.Cleanup(func() { t.Log("\n", excused) })
 	if *minutes == 0 {
-		playRounds(t, tested, excused, *firstSeed, *rounds, time.Time{})
+		playRounds(t, tested, excused, chooseSeeds(t, *firstSeed, *rounds), time.Time{})
 		return
 	}
 	deadline := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
-	for seed := *firstSeed; time.Now().Before(deadline); seed += batch {
-		t.Run(fmt.Sprint("from=", seed), func(t *testing.T) { playRounds(t, tested, excused, seed, batch, deadline) })
+	for first := *firstSeed; time.Now().Before(deadline); {
+		seeds := chooseSeeds(t, first, batch)
+		t.Run(fmt.Sprint("from=", first), func(t *testing.T) { playRounds(t, tested, excused, seeds, deadline) })
+		first = slices.Max(seeds) + 1
 	}
 }
 
+// chooseSeeds returns the next seeds whose plans match -slips.only.
+func chooseSeeds(t *testing.T, first uint64, count int) (seeds []uint64) {
+	wanted, err := regexp.Compile(*only)
+	must(t, err)
+	for seed := first; len(seeds) < count; seed++ {
+		if seed-first > uint64(count)*plansPerMatch {
+			t.Fatalf("-slips.only matches fewer than one plan in %d", plansPerMatch)
+		}
+		if wanted.MatchString(newPlan(seed).String()) {
+			seeds = append(seeds, seed)
+		}
+	}
+	return seeds
+}
+
 // playRounds runs parallel subtests. Those whose turn comes after the deadline skip, unless that is zero.
-func playRounds(t *testing.T, tested programs, excused *excuse.Tally, first, count uint64, deadline time.Time) {
-	for seed := first; seed < first+count; seed++ {
+func playRounds(t *testing.T, tested programs, excused *excuse.Tally, seeds []uint64, deadline time.Time) {
+	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
 			if !deadline.IsZero() && time.Now().After(deadline) {

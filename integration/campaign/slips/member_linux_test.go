@@ -24,8 +24,8 @@ const (
 )
 
 // remedy matches a message that points to the manual, or tells the operator what to do.
-var remedy = regexp.MustCompile(
-	`docs/[a-z-]+\.md|(?i)([.:;,]|\band|\bor|\bthen) (add|check|correct|mount|move|remove|replace|restore|set|start) `)
+var remedy = regexp.MustCompile(`docs/[a-z-]+\.md|` +
+	`(?i)([.:;,]|\band|\bor|\bthen) (add|check|correct|mount|move|pass|remove|replace|restore|set|start) `)
 
 // removedAdvice is etcd's remedy for a member that has been removed. That member then stops as after a signal.
 const removedAdvice = "data-dir used by this member must be removed"
@@ -147,7 +147,7 @@ func (r *round) noticeExit(m *member) {
 	}
 	m.watched = false
 	m.exitedAt = time.Now()
-	m.volume.refused = m.volume.loss != restored
+	m.volume.refused = true
 	last := m.lastMessage()
 	if m.Log().Contains(removedAdvice) {
 		last = removedAdvice

@@ -28,8 +28,13 @@ func (r *round) build() {
 	case founded:
 		r.launchAll()
 	case fromFile:
-		r.buildFromFile()
-	case grown:
+		// Without a bump the cluster has the IDs that its flags give, as one from an older release or from etcdutl does.
+		r.restoreOrigin(r.members, []bump{defaultBump, noBump}[r.seed%2])
+		r.launchAll()
+	case grown, regrown:
+		if r.origin == regrown {
+			r.restoreOrigin(r.members[:1], defaultBump)
+		}
 		first.list = initialCluster(r.members[:1])
 		r.launch(first)
 		r.advance(first)
@@ -59,19 +64,16 @@ func (r *round) launchAll() {
 
 func (r *round) advance(m *member) { r.fill(m, r.revision(m)+someWrites) }
 
-func (r *round) buildFromFile() {
+func (r *round) restoreOrigin(members []*member, b bump) {
 	const origin file = "origin.db"
 	r.onSpareHost(func(spare *member) {
 		r.launch(spare)
 		r.advance(spare)
 		r.save(spare, origin)
 	})
-	// Without a bump the cluster has the IDs that its flags give, as one from an older release or from etcdutl does.
-	b := []bump{defaultBump, noBump}[r.seed%2]
-	for _, m := range r.members {
-		r.restore(m, r.members, origin, b, m.Dir)
+	for _, m := range members {
+		r.restore(m, members, origin, b, m.Dir)
 	}
-	r.launchAll()
 }
 
 // grow adds the other members to the first, one at a time and with empty volumes.

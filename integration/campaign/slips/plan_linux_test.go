@@ -25,8 +25,12 @@ const (
 	founded   origin = "founded at once"
 	fromFile  origin = "restored from a file"
 	grown     origin = "grown from m1"
+	regrown   origin = "restored on m1 alone, and grown"
 	recovered origin = "grown again after --force-new-cluster on m1"
 )
+
+// hasLoneFounder reports whether m1 has flags that list no other member.
+func (o origin) hasLoneFounder() bool { return o == grown || o == regrown }
 
 // absence is what happens to a member before the slips.
 type absence string
@@ -78,7 +82,8 @@ func pick[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] 
 
 func newPlan(seed uint64) plan {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
-	p := plan{seed: seed, origin: pick(d, founded, founded, founded, fromFile, fromFile, grown, grown, recovered)}
+	p := plan{seed: seed}
+	p.origin = pick(d, founded, founded, founded, fromFile, fromFile, grown, grown, regrown, recovered)
 	// A member with auto needs a list of all members, which the founder of a grown cluster does not have.
 	p.auto = (p.origin == founded || p.origin == fromFile) && d.oneIn(4)
 	p.supervised = d.oneIn(2)
@@ -136,6 +141,7 @@ func (d dice) returns(leaving []move, touched []int) []move {
 		last := &early[len(early)-1]
 		last.pauses = true
 		last.burst = pick(d, 0, 0, 0, shortBurst, shortBurst, shortBurst, shortBurst, longBurst)
+		last.compacts = last.compacts || d.oneIn(3) // the late members' revision can then no longer be compared
 	}
 	return append(early, late...)
 }
@@ -143,7 +149,7 @@ func (d dice) returns(leaving []move, touched []int) []move {
 func (d dice) slip(o origin) slip {
 	var rows []*row
 	for i := range table {
-		if table[i].origin == "" || table[i].origin == o {
+		if table[i].origins == nil || slices.Contains(table[i].origins, o) {
 			rows = append(rows, slices.Repeat([]*row{&table[i]}, table[i].weight)...)
 		}
 	}

@@ -48,8 +48,9 @@ type round struct {
 	agreedAt, savedAt time.Duration
 	// mayHaveGoneBack says that this episode may have made a majority give up the history of the sound members.
 	mayHaveGoneBack bool
-	// forgetful is the member whose vote may elect one that is behind, in this episode.
+	// forgetful is the member whose vote may elect one that is behind, in this episode, from forgotAt on.
 	forgetful *member
+	forgotAt  time.Time
 	// forcedOut says that --force-new-cluster may have removed the other members.
 	forcedOut bool
 }
@@ -94,6 +95,9 @@ func (r *round) playEpisode(e episode) {
 	for _, s := range e.slips {
 		r.note("%s%s", s.name, s.details())
 		s.apply(r, s)
+	}
+	if first := r.members[0]; r.origin.hasLoneFounder() && first.volume.loss == wiped {
+		first.volume.alone = true
 	}
 	r.demandService()
 	r.allowLoss(e)

@@ -13,9 +13,9 @@ import (
 type row struct {
 	name   string
 	weight int
-	// origin is set if the slip needs a cluster with that origin.
-	origin origin
-	draw   func(dice) slip
+	// origins is set if the slip needs a cluster with one of them.
+	origins []origin
+	draw    func(dice) slip
 	// apply runs while the slip's members are stopped.
 	apply func(*round, slip)
 }
@@ -51,18 +51,18 @@ const (
 const oldVolume = "old volume"
 
 var table = []row{
-	{"wiped volume", 7, "", someMembers, (*round).wipe},
-	{oldVolume, 6, "", someMembers, (*round).putBack},
-	{"swapped volumes", 2, "", func(d dice) slip { return slip{members: d.members(2, 2, 3)} }, (*round).swap},
-	{"restore from one file", 7, "", oneFile, (*round).restoreMembers},
-	{"restore from different files", 3, "", differentFiles(earlyFile, lateFile), (*round).restoreMembers},
-	{"restore from files of equal revision", 3, "", differentFiles(lateFile, twinFile), (*round).restoreMembers},
-	{"restored db beside the old WAL", 2, "", oneFile, (*round).copyDatabase},
-	{"restored db beside the WAL of an earlier restore", 3, fromFile, oneFile, (*round).copyDatabase},
-	{"founder without its volume", 14, grown, onlyFounder, (*round).wipe},
-	{"founder on a copy from when it was alone", 7, grown, onlyFounder, (*round).putBackLone},
-	{"founder restored alone, with its first IDs", 7, grown, founderFromFile, (*round).restoreLone},
-	{"--force-new-cluster left behind", 36, recovered, onlyFounder, (*round).leaveFlag},
+	{"wiped volume", 7, nil, someMembers, (*round).wipe},
+	{oldVolume, 6, nil, someMembers, (*round).putBack},
+	{"swapped volumes", 2, nil, func(d dice) slip { return slip{members: d.members(2, 2, 3)} }, (*round).swap},
+	{"restore from one file", 7, nil, oneFile, (*round).restoreMembers},
+	{"restore from different files", 3, nil, differentFiles(earlyFile, lateFile), (*round).restoreMembers},
+	{"restore from files of equal revision", 3, nil, differentFiles(lateFile, twinFile), (*round).restoreMembers},
+	{"restored db beside the old WAL", 2, nil, oneFile, (*round).copyDatabase},
+	{"restored db beside the WAL of an earlier restore", 3, []origin{fromFile}, oneFile, (*round).copyDatabase},
+	{"founder without its volume", 14, []origin{grown, regrown}, onlyFounder, (*round).wipe},
+	{"founder on a copy from when it was alone", 7, []origin{grown, regrown}, onlyFounder, (*round).putBackLone},
+	{"founder restored alone, with its first IDs", 7, []origin{grown}, founderFromFile, (*round).restoreLone},
+	{"--force-new-cluster left behind", 36, []origin{recovered}, onlyFounder, (*round).leaveFlag},
 }
 
 func someMembers(d dice) slip { return slip{members: d.members(1, 1, 2, 2, 3)} }
@@ -104,7 +104,7 @@ func (r *round) wipe(s slip) {
 	for _, i := range s.members {
 		m := r.members[i]
 		r.discard(m.Dir)
-		m.volume = volume{loss: wiped, alone: r.origin == grown && i == 0}
+		m.volume = volume{loss: wiped}
 	}
 }
 
@@ -121,14 +121,14 @@ func (r *round) putBackLone(slip) {
 	m := r.members[0]
 	r.discard(m.Dir)
 	r.copy(m.Dir+".lone", m.Dir)
-	m.volume = volume{loss: putBack, alone: true}
+	m.volume = volume{loss: putBack, alone: true, restoredAlone: r.origin == regrown}
 }
 
 func (r *round) restoreLone(s slip) {
 	m := r.members[0]
 	r.discard(m.Dir)
 	r.restore(m, r.members[:1], s.files[0], s.bump, m.Dir)
-	m.volume = volume{loss: restored, completeUntil: r.savedAt, alone: true}
+	m.volume = volume{loss: restored, completeUntil: r.savedAt, alone: true, restoredAlone: true}
 }
 
 // swap rotates the volumes of the members.
@@ -140,9 +140,6 @@ func (r *round) swap(s slip) {
 		a.volume, b.volume = b.volume, a.volume
 		a.volume.misplaced = true
 		b.volume.misplaced = true
-	}
-	if r.origin == grown && r.members[0].volume.loss == wiped {
-		r.members[0].volume.alone = true
 	}
 }
 
