@@ -102,7 +102,7 @@ func storedKeys(m *member) (map[string]bool, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer db.Close()
+	defer func() { _ = db.Close() }()
 	return keys, db.View(func(tx *bbolt.Tx) error {
 		bucket := tx.Bucket([]byte("key"))
 		if bucket == nil {
