@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"flag"
 	"net/url"
 	"os"
@@ -13,42 +12,6 @@ import (
 
 // The sections of the file that hold TLS settings.
 const sectionClientTLS, sectionPeerTLS = "client-transport-security", "peer-transport-security"
-
-// foldKeys lowers the case of all keys of a JSON object, which etcd matches in any case. As in etcd, of two spellings
-// the last in byte order counts, unless it has no value, and objects are merged.
-func foldKeys(body json.RawMessage, o *options) json.RawMessage {
-	var object map[string]json.RawMessage
-	if json.Unmarshal(body, &object) != nil || object == nil {
-		return body
-	}
-	folded := map[string]json.RawMessage{}
-	for _, key := range sortedKeys(object) {
-		lower, value := strings.ToLower(key), foldKeys(object[key], o)
-		if earlier, twice := folded[lower]; twice {
-			o.warn("--config-file %s: the key %s is given in two spellings", o.configFile, lower)
-			value = overlay(earlier, value)
-		}
-		folded[lower] = value
-	}
-	body, _ = json.Marshal(folded) // its values are JSON already
-	return body
-}
-
-// overlay returns the value that results from reading later over earlier.
-func overlay(earlier, later json.RawMessage) json.RawMessage {
-	var merged, entries map[string]json.RawMessage
-	switch {
-	case string(later) == "null":
-		return earlier
-	case json.Unmarshal(earlier, &merged) != nil || merged == nil || json.Unmarshal(later, &entries) != nil:
-		return later
-	}
-	for key, value := range entries {
-		merged[key] = overlay(merged[key], value)
-	}
-	later, _ = json.Marshal(merged)
-	return later
-}
 
 // tlsSectionOf returns the TLS section that has a key for the flag, or "".
 func tlsSectionOf(flagName string) string {

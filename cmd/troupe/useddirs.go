@@ -13,9 +13,7 @@ import (
 
 // keepUsedDirs handles a member that ran while a key such as Data-dir was ignored for its case. Its files are where
 // the lower-case keys alone lead, and it must not start again empty or with older data.
-func keepUsedDirs(body json.RawMessage, o *options) {
-	var keys map[string]json.RawMessage
-	_ = json.Unmarshal(body, &keys) // whatever is missing stays empty
+func keepUsedDirs(keys map[string]json.RawMessage, o *options) {
 	lower := func(key string) (value string) {
 		_ = json.Unmarshal(keys[key], &value)
 		return value

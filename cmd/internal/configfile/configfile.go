@@ -1,0 +1,131 @@
+// Package configfile reads the daemon's --config-file by etcd's rules. The daemon gives the keys their meaning, and a
+// restore takes those that describe the member.
+package configfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/yaml"
+)
+
+// File is a configuration file in YAML or JSON.
+type File struct {
+	Path string
+	Text []byte
+	// Written has the top-level keys, spelled as in the file.
+	Written map[string]json.RawMessage
+	// Folded is the whole file as a JSON object whose keys are in lower case.
+	Folded json.RawMessage
+	// Warnings name the parts of the file that do not count.
+	Warnings []string
+}
+
+// laterDocument matches a YAML document marker that follows content or another marker, and precedes content.
+var laterDocument = regexp.MustCompile(`(?ms)^[ \t]*[\w"'{-].*^(---|\.\.\.)\s.*^[ \t]*[\w"'{]`)
+
+// Read parses a file. A key that is there twice counts with its last value, as with etcd, and is warned about.
+func Read(path string) (*File, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, fmt.Errorf("--config-file: %w", err) // which names the path
+	}
+	f := &File{Path: path, Text: text}
+	if laterDocument.Match(bytes.TrimPrefix(text, []byte("\ufeff"))) {
+		f.warn("only the first YAML document is read; remove the separator line")
+	}
+	body, err := yaml.YAMLToJSONStrict(text)
+	if err != nil {
+		doubled := err
+		if body, err = yaml.YAMLToJSON(text); err != nil {
+			return nil, fmt.Errorf("--config-file: %s: %w%s", path, err, syntaxHint(text))
+		}
+		f.warn("a key is given twice, the last one counts: " + strings.Join(strings.Fields(doubled.Error()), " "))
+	}
+	if json.Unmarshal(body, &f.Written) != nil {
+		return nil, fmt.Errorf("--config-file: %s is not a list of \"flag: value\"%s", path, syntaxHint(text))
+	}
+	f.Folded = f.foldKeys(body)
+	return f, nil
+}
+
+// Value returns the string under a top-level key, or "" if the key is missing or empty.
+func (f *File) Value(key string) (value string, err error) {
+	var values map[string]json.RawMessage
+	_ = json.Unmarshal(f.Folded, &values) // Read has checked it
+	if raw := values[key]; raw != nil && json.Unmarshal(raw, &value) != nil {
+		return "", fmt.Errorf("--config-file %s: %s=%s: want a string", f.Path, key, raw)
+	}
+	return value, nil
+}
+
+func (f *File) warn(text string) { f.Warnings = append(f.Warnings, "--config-file "+f.Path+": "+text) }
+
+// foldKeys lowers the case of all keys of a JSON object, which etcd matches in any case. As in etcd, of two spellings
+// the last in byte order counts, unless it has no value, and objects are merged.
+func (f *File) foldKeys(body json.RawMessage) json.RawMessage {
+	var object map[string]json.RawMessage
+	if json.Unmarshal(body, &object) != nil || object == nil {
+		return body
+	}
+	folded := map[string]json.RawMessage{}
+	for _, key := range slices.Sorted(maps.Keys(object)) {
+		lower := strings.ToLower(key)
+		value := f.foldKeys(object[key])
+		if earlier, twice := folded[lower]; twice {
+			f.warn("the key " + lower + " is given in two spellings")
+			value = overlay(earlier, value)
+		}
+		folded[lower] = value
+	}
+	body, _ = json.Marshal(folded) // its values are JSON already
+	return body
+}
+
+// overlay returns the value that results from reading later over earlier.
+func overlay(earlier, later json.RawMessage) json.RawMessage {
+	var merged, entries map[string]json.RawMessage
+	switch {
+	case string(later) == "null":
+		return earlier
+	case json.Unmarshal(earlier, &merged) != nil || merged == nil || json.Unmarshal(later, &entries) != nil:
+		return later
+	}
+	for key, value := range entries {
+		merged[key] = overlay(merged[key], value)
+	}
+	later, _ = json.Marshal(merged)
+	return later
+}
+
+// assignment matches a line of an environment file, and flagAssignment one of a command line or an INI file.
+var (
+	assignment     = regexp.MustCompile(`^(export )?[A-Z][A-Z0-9_]*=`)
+	flagAssignment = regexp.MustCompile(`^-*[a-z][a-z0-9_-]* ?=`)
+)
+
+// syntaxHint points to the first leftover of copying and pasting in a file that does not parse.
+func syntaxHint(text []byte) string {
+	for i, line := range strings.Split(string(text), "\n") {
+		switch line = strings.TrimLeft(line, " "); {
+		case strings.HasPrefix(line, "\t"):
+			return fmt.Sprintf(" (line %d is indented with a tab; YAML needs spaces)", i+1)
+		case strings.HasPrefix(line, "```"), strings.HasPrefix(line, "//"):
+			return fmt.Sprintf(" (line %d is a Markdown fence or a // comment; remove it)", i+1)
+		case assignment.MatchString(line):
+			return fmt.Sprintf(" (line %d sets an environment variable; load such a file into the environment instead, "+
+				"with EnvironmentFile= in systemd or --env-file in Docker)", i+1)
+		case flagAssignment.MatchString(line):
+			return fmt.Sprintf(" (line %d has an equals sign; YAML needs a colon and a space)", i+1)
+		case strings.Contains(line, "\u00a0"):
+			return fmt.Sprintf(" (line %d has a no-break space; use a plain one)", i+1)
+		}
+	}
+	return ""
+}
