@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"errors"
 	"flag"
 	"fmt"
-	"path/filepath"
 	"strings"
 )
 
@@ -45,7 +43,7 @@ var errWouldFound = errors.New("this member has no data, and would found a clust
 // checkLegacy warns of the legacy flags, and refuses those without which the process would do something else than it
 // was told. Like etcd 3.5, a member that has data ignores --proxy and --discovery.
 func (o *options) checkLegacy(fs *flag.FlagSet) (err error) {
-	isNew := !holdsWAL(cmp.Or(o.node.WALDir, filepath.Join(o.dataDir(), "member/wal")))
+	isNew := o.isNew()
 	hasMembers := o.set["initial-cluster"] || o.set["discovery-srv"] || o.set["discovery-endpoints"]
 	legacy.VisitAll(func(f *flag.Flag) {
 		var reason error

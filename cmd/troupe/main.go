@@ -61,6 +61,9 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		printVersion(stdout)
 		return exitOK
 	}
+	if err := o.checkLostDataDir(); err != nil {
+		return refuse(o, err, stderr)
+	}
 	warnOfPurge(o, "/")
 	sink, err := newLogSink(&o.log)
 	if err != nil {

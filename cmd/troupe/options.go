@@ -31,6 +31,8 @@ type options struct {
 	set map[string]bool
 	// typos holds unknown keys and variables, by the flag that each seems meant for.
 	typos map[string]string
+	// dataDirTypo is an unknown key that seems meant for data-dir.
+	dataDirTypo string
 	// warnings and notes are to be logged once there is a log: what was ignored, and where values came from.
 	warnings []string
 	notes    []note
