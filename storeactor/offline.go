@@ -28,6 +28,16 @@ func InspectDatabaseKnowing(path, evidence string) (DatabaseInfo, error) {
 	return dbread.InspectDatabase(f, evidence)
 }
 
+// HashContent returns a hash of the state in the database at path. It is the same for all members' snapshots of that
+// state, however far each has compacted its history.
+func HashContent(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, dbfile.WithFinding(path, err)
+	}
+	return dbread.HashContent(f)
+}
+
 // ResetDatabase checks the copy of a backup at path and makes it the database of a new cluster: members replace the
 // old membership, and start is its position in the new WAL. A positive bump is added to the revision, which is then
 // marked as compacted. It returns what the backup held.

@@ -1,6 +1,7 @@
 package snapshotfile
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -13,6 +14,7 @@ import (
 	"troupe/cmd/internal/peerurl"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/storeactor"
 )
 
 // members returns the new cluster and this member's identity in it. The IDs are hashes of the URLs as etcd's parser
@@ -48,4 +50,39 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	}
 	self.Member, self.Cluster = raftactor.NewMemberID(own.StringSlice(), o.Token), raftactor.NewClusterID(members)
 	return members, self, nil
+}
+
+// checkVoters accepts the list from a configuration file only if it has the names and URLs of the database's voters.
+//
+// Each member's file keeps the list of its own first start. So if m1 has grown to three members, its file lists m1
+// alone, and that of m2 lists two. Restored with those lists, they would form different clusters.
+func (o *RestoreOptions) checkVoters(database string, listed []proto.Member) error {
+	if !o.ClusterFromFile {
+		return nil
+	}
+	db, err := storeactor.InspectDatabase(database)
+	if err != nil {
+		return err
+	}
+	if voters := votersList(db.Membership.Members); voters != votersList(listed) {
+		return fmt.Errorf("the configuration file lists the members %s, but the backup's voters are %s\n"+
+			"  pass --initial-cluster with all members of the new cluster, the same on every host", o.InitialCluster,
+			cmp.Or(voters, "unknown"))
+	}
+	return nil
+}
+
+// votersList spells the voters as a sorted --initial-cluster.
+func votersList(members []proto.Member) string {
+	var entries []string
+	for _, m := range members {
+		if m.IsLearner {
+			continue
+		}
+		for _, url := range m.PeerURLs {
+			entries = append(entries, cmp.Or(m.Name, "NAME")+"="+url) // a member that has never started has no name
+		}
+	}
+	slices.Sort(entries)
+	return strings.Join(entries, ",")
 }

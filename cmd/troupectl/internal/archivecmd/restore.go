@@ -32,12 +32,11 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "restore", Short: "Create a data directory or a snapshot file as of a moment", Args: cli.Args(0, 0),
 		Long: "Replays the backup up to a moment, by default the latest, into the data directory of one member of a new\n" +
-			"cluster. Run it for every member with the same moment, --initial-cluster, --initial-cluster-token and\n" +
-			"--bump-revision. Or write a --snapshot-file once, and restore that with `troupectl snapshot restore`.",
-		Example: "  troupectl backup restore --url /backups --to-time '2026-12-26 14:01' --data-dir new.etcd \\\n" +
-			"    --bump-revision 1000000000 --mark-compacted\n" +
+			"cluster. Run it for every member with the same moment.\n" + snapshot.DefaultsHelp +
+			"Or write a --snapshot-file once, which is not bumped, and restore that with `troupectl snapshot restore`.",
+		Example: "  troupectl backup restore --url /backups --to-time '2026-12-26 14:01' --config-file troupe.yaml\n" +
 			"  troupectl backup restore --url /backups --to-revision 4711 --snapshot-file before.db\n" +
-			"  troupectl snapshot restore before.db --data-dir new.etcd --bump-revision 1000000000 --mark-compacted",
+			"  troupectl snapshot restore before.db --data-dir new.etcd",
 		RunE: func(cmd *cobra.Command, _ []string) error { return o.run(cmd, e) },
 	}
 	o.addFlags(cmd)
@@ -48,10 +47,9 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-func (o *restoreFlags) check(cmd *cobra.Command) error {
-	err := o.member.Check()
+func (o *restoreFlags) check(cmd *cobra.Command, warnings io.Writer) (err error) {
 	if !cmd.Flags().Changed("snapshot-file") {
-		return err
+		return o.member.Complete(warnings)
 	}
 	if o.snapshotFile == "" || o.snapshotFile == "-" {
 		return errors.New("--snapshot-file needs the name of a file")
@@ -67,7 +65,7 @@ func (o *restoreFlags) check(cmd *cobra.Command) error {
 func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	ctx := cmd.Context()
 	target, err := o.to.target(cmd, e.Err)
-	if err = errors.Join(err, o.check(cmd)); err != nil {
+	if err = errors.Join(err, o.check(cmd, e.Err)); err != nil {
 		return err
 	}
 	s, err := o.openFor(ctx, e, target)
@@ -125,7 +123,8 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 	}
 	bump := replay.BumpFor(seen - int64(r.Moment.Revision))
 	s.Warn(fmt.Errorf("the revision goes back from %d to %d, so clients that watch or cache, such as Kubernetes, would "+
-		"keep stale data\n  %s --bump-revision %d --mark-compacted", seen, start, remedy, bump))
+		"keep stale data\n  %s a new --initial-cluster-token and --bump-revision %d --mark-compacted", seen, start, remedy,
+		bump))
 }
 
 func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, path string) error {
@@ -138,7 +137,7 @@ func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan,
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	s.warnOfGoingBack(info.Revision, result, "restore this file with")
+	s.warnOfGoingBack(info.Revision+snapshot.DefaultBump, result, "restore this file with")
 	return cli.Print(e, struct {
 		replay.Result
 		Path     string            `json:"path"`
