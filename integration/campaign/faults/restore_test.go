@@ -24,7 +24,7 @@ func (r *run) restore() {
 	for _, m := range r.Members {
 		r.troupectl("snapshot", "restore", backup, "--data-dir", m.Dir, "--name", m.Name,
 			"--initial-cluster", r.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL,
-			"--initial-cluster-token=restored")
+			"--initial-cluster-token=restored", "--bump-revision=0")
 	}
 	r.start()
 	if got := r.Converge(r.t); got != want || r.remaining(lease) <= 0 {

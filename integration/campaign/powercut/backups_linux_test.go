@@ -64,7 +64,7 @@ func (l *life) archiving() {
 func (l *life) intoSpare(command []string) []string {
 	m := l.restored.Members[0]
 	return append(command, "--data-dir", m.Dir, "--name", m.Name, "--initial-cluster", l.restored.InitialCluster(),
-		"--initial-advertise-peer-urls", m.PeerURL)
+		"--initial-advertise-peer-urls", m.PeerURL, "--bump-revision=0") // a bump would hide lost revisions
 }
 
 // cutRestore cuts the spare volume during a restore or right after it, and reports whether a member's directory came of

@@ -187,7 +187,8 @@ func TestARestoredFounderExitsOnlyBesideTheOldQuorum(t *testing.T) {
 	founder.Kill(t)
 	removeAll(t, founder.Dir)
 	troupectl("snapshot", "restore", backup, "--data-dir", founder.Dir, "--name", founder.Name,
-		"--initial-advertise-peer-urls", founder.PeerURL, "--initial-cluster", founder.Name+"="+founder.PeerURL)
+		"--initial-advertise-peer-urls", founder.PeerURL, "--initial-cluster", founder.Name+"="+founder.PeerURL,
+		"--bump-revision=0") // which keeps the founder's IDs
 	founder.Launch(t)
 	wantExit(t, founder, 78, "a leader that it does not know")
 

@@ -59,7 +59,8 @@ func TestInstall_Arm64UnderEmulation(t *testing.T) {
 
 	t.Log("a restore")
 	for i, tool := range []command{ctl, ctl, qemu.with(homes[2] + "/etcdutl")} {
-		tool.with("snapshot", "restore", dir+"/backup.db").run(t, identity(i, "restored")...)
+		restore := tool.with("snapshot", "restore", dir+"/backup.db", "--bump-revision=1000", "--mark-compacted")
+		restore.run(t, identity(i, "restored")...)
 	}
 	stop = start("restored")
 	get(t, ctl, clients...)

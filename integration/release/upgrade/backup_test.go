@@ -105,7 +105,7 @@ func TestBackups_VerifyAndRestore(t *testing.T) {
 		file := listBackups(t, root, m.Name)[0].path
 		troupectl(t, "snapshot", "verify", file)
 		troupectl(t, "snapshot", "restore", file, "--data-dir", m.Dir, "--name", m.Name,
-			"--initial-cluster", c.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL)
+			"--initial-cluster", c.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL, "--bump-revision=0")
 		c.ActAsRoot()
 		c.Start(t)
 		requireListing(t, filepath.Join(release, backupListing), backupContents(t, m))

@@ -122,7 +122,7 @@ func (c *continuous) awaitSpan(t *testing.T, revision int64, bases int) (r repor
 func (c *continuous) restore(t *testing.T, auth bool, moment ...string) *clustertest.Member {
 	restored := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	m := restored.Members[0]
-	_, err := c.backup(t, append([]string{"restore", "--data-dir", m.Dir, "--name", m.Name,
+	_, err := c.backup(t, append([]string{"restore", "--data-dir", m.Dir, "--name", m.Name, "--bump-revision=0",
 		"--initial-cluster", restored.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL}, moment...)...)
 	must(t, err)
 	if auth {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 )
 
 // The restored cluster has the old one's cluster ID and archives to the same URL, yet must leave its chain alone.
@@ -26,7 +27,7 @@ func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
 	// Several members must be restored to a fixed entry, so that they start with the same data.
 	end := old.Spans[0].To.Index
 	for _, m := range c.Members {
-		b.run(t, "restore", append(into(c, m), "--chain", old.Chain, "--to-index", fmt.Sprint(end))...)
+		b.run(t, "restore", append(into(c, m), "--chain", old.Chain, "--to-index", fmt.Sprint(end), "--bump-revision=0")...)
 	}
 	c.Start(t)
 	requireState(t, c.Members[1], before)
@@ -41,5 +42,27 @@ func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
 	for _, chain := range chains {
 		b.run(t, "verify", "--chain", chain.Chain)
 	}
+	b.requireLatest(t, after)
+}
+
+// The archive's owner is known by its members' flags, so the new IDs of a restore need no transfer.
+func TestDisaster_ARestoreWithNewIDsInheritsTheArchive(t *testing.T) {
+	t.Parallel()
+	b := newBackup(t, t.TempDir())
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Args: b.flags()})
+	m := c.Members[0]
+	awaitMetric(t, c, "troupe_archive_restorable", 1)
+	before := put(t, m, "before")
+	awaitArchived(t, c, before)
+	destroy(t, c)
+
+	b.run(t, "restore", into(c, m)...)
+	c.Start(t)
+	after := put(t, m, "after")
+	if after <= before+1_000_000_000 {
+		t.Errorf("revision %d follows %d", after, before)
+	}
+	awaitArchived(t, c, after)
+	destroy(t, c)
 	b.requireLatest(t, after)
 }

@@ -125,7 +125,7 @@ func restoreForEtcd(t *testing.T, b backup, want state, viaFile bool, target ...
 			t.Fatalf("etcdutl: %+v", out)
 		}
 	} else {
-		b.run(t, "restore", slices.Concat(target, into(c, m))...)
+		b.run(t, "restore", slices.Concat(target, into(c, m), []string{"--bump-revision=0"})...)
 	}
 	c.Start(t)
 	requireState(t, m, want)

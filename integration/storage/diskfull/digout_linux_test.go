@@ -80,7 +80,7 @@ func TestBackendFull_DoctorsAdviceSavesABackupAndDigsTheMemberOut(t *testing.T) 
 	f.check(t)
 
 	restored := harness.New(t, harness.Options{Dir: filepath.Join(elsewhere, "restored"), SoundFiles: true})
-	mustRun(t, "snapshot", "restore", backup, "--data-dir", restored.Dir)
+	mustRun(t, "snapshot", "restore", backup, "--data-dir", restored.Dir, "--bump-revision=0")
 	restored.Start(t)
 	r, err := restored.Client(t).Get(ctx, keyOf(lost-1))
 	if err != nil || len(r.Kvs) != 1 || len(r.Kvs[0].Value) != 6<<20 || r.Header.Revision != int64(lost+1) {

@@ -106,7 +106,7 @@ func (r *roundTrip) restoreWith(program string) {
 	r.MustCtl(r.t, "snapshot", "save", "--dial-timeout=1m", file)
 	r.Terminate(r.t)
 	r.must(os.RemoveAll(r.Dir))
-	r.run(program, "snapshot", "restore", file, "--data-dir", r.Dir,
+	r.run(program, "snapshot", "restore", file, "--data-dir", r.Dir, "--bump-revision=0",
 		"--initial-cluster", "default="+r.PeerURL, "--initial-advertise-peer-urls", r.PeerURL)
 }
 

@@ -161,7 +161,8 @@ func TestBackups_RestoreWhole(t *testing.T) {
 	eachFixture(t, func(t *testing.T, root string, want expected) {
 		s := newMember(t, root, "restored")
 		troupectl(t, "snapshot", "restore", filepath.Join(root, backupFile), "--data-dir", s.Dir, "--name", "restored",
-			"--initial-cluster", "restored="+peerURL("restored"), "--initial-advertise-peer-urls", peerURL("restored"))
+			"--initial-cluster", "restored="+peerURL("restored"), "--initial-advertise-peer-urls", peerURL("restored"),
+			"--bump-revision=0")
 		s.Start(t)
 		got := readState(t, s)
 		if len(got.Members) != 1 {

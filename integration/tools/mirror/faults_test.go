@@ -76,7 +76,7 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 	ofMembers := r.shuffled(r.kill(r.source), r.kill(r.destination), r.isolate(r.source), r.isolate(r.destination))
 	ofMirror := r.shuffled(r.killMirror, r.cut(r.source), r.cut(r.destination), func() func() { return r.write })
 	none := func() func() { return func() {} }
-	restores := r.shuffled(none, none, r.restore("has lost the put"),
+	restores := r.shuffled(none, none, r.restore("has lost the put", "--bump-revision=0"),
 		r.restore("has jumped", "--bump-revision=1000000000", "--mark-compacted"))
 	for round := range ofMembers {
 		r.write()

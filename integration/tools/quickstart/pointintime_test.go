@@ -55,7 +55,7 @@ troupectl get / --prefix`, `4 +DELETE +- +/app/colour\n(?s:.*)`+
 
 	// Taking the whole cluster back loses /orders/1.
 	sh.enter(t, `kill $MEMBER; wait $MEMBER || true
-troupectl backup restore --to-revision 3 --data-dir restored.etcd --bump-revision 1000000000 --mark-compacted
+troupectl backup restore --to-revision 3 --data-dir restored.etcd
 troupe --data-dir restored.etcd 2>restored.log & MEMBER=$!
 troupectl get / --prefix`, `start at revision 1000000003\n/app/colour\nblue\n/app/size\nlarge\n$`)
 

@@ -22,7 +22,7 @@ until troupectl --endpoints 127.0.0.1:3379 get greeting | grep hello; do sleep 1
 until troupectl backup export greeting --exact --url archive 2>/dev/null; do sleep 1; done
 kill -9 $(cat m2.pid)
 until troupectl --endpoints 127.0.0.1:3379 status 2>&1 | grep -i 'no \(leader\|quorum\)'; do sleep 1; done
-BACKUP_URL=archive OLD=127.0.0.1:2379 LEARNER=127.0.0.1:3379 NEW=127.0.0.1:4379 REVISION=2 TOKEN=second-site
+BACKUP_URL=archive OLD=127.0.0.1:2379 LEARNER=127.0.0.1:3379 NEW=127.0.0.1:4379 REVISION=2
 CLUSTER=m4=http://127.0.0.1:4380,m5=http://127.0.0.1:5380,m6=http://127.0.0.1:6380`
 
 // TestSiteLossGuide types the code blocks of the guide and of the restore that it refers to, once for each source of
@@ -45,7 +45,7 @@ func TestSiteLossGuide(t *testing.T) {
 			sh.enter(t, source.commands, source.outcome)
 			sh.enter(t, move(`kill $(cat m3.pid); wait
 for n in 4 5 6; do
-BUMP=1000000000 NAME=m$n DATA_DIR=m$n.etcd PEER_URL=http://127.0.0.1:${n}380
+NAME=m$n DATA_DIR=m$n.etcd PEER_URL=http://127.0.0.1:${n}380
 `+restore[1]+`member $n --backup-url "$PWD/archive-2"
 done
 troupectl --endpoints $NEW get greeting`), `start at revision 1000000002\ngreeting\nhello\n$`)
