@@ -179,3 +179,13 @@ func awaitWatches(t *testing.T, m *clustertest.Member, want float64) {
 		return nil
 	})
 }
+
+// The handshake of a websocket uses SHA-1, for which this setting makes Go panic.
+func TestLive_OpensUnderStrictFIPS(t *testing.T) {
+	m, _, _ := startSingle(t)
+	u := startUIWith(t, []string{"GODEBUG=fips140=only"}, "--endpoints="+m.URL)
+	socket, _, err := websocket.Dial(harness.Context(t, patience), u.link+"live?page=keys&prefix=/&next=2", nil)
+	must(t, err)
+	defer socket.CloseNow()
+	awaitWatches(t, m, 1)
+}

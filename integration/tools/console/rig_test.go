@@ -33,10 +33,16 @@ type ui struct {
 
 func startUI(t testing.TB, args ...string) *ui {
 	t.Helper()
+	return startUIWith(t, nil, args...)
+}
+
+// startUIWith is startUI with further environment variables.
+func startUIWith(t testing.TB, env []string, args ...string) *ui {
+	t.Helper()
 	args = append([]string{"ui", "--dial-timeout=20s", "--command-timeout=20s"}, args...)
 	u := &ui{t: t, process: exec.CommandContext(t.Context(), harness.TroupeCtlPath(t), args...)}
 	var log strings.Builder
-	u.process.Env = []string{"PATH=" + os.Getenv("PATH")}
+	u.process.Env = append([]string{"PATH=" + os.Getenv("PATH")}, env...)
 	u.process.Stderr = &log
 	out, err := u.process.StdoutPipe()
 	must(t, err)

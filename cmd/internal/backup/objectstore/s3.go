@@ -3,6 +3,7 @@ package objectstore
 import (
 	"bytes"
 	"context"
+	"crypto/fips140"
 	"crypto/md5"
 	"crypto/sha256"
 	"encoding/base64"
@@ -91,7 +92,9 @@ func (b *bucket) put(ctx context.Context, name string, data []byte, conditional 
 	if conditional {
 		options.SetMatchETagExcept("*")
 	}
-	md5Sum, sha256Sum := md5.Sum(data), sha256.Sum256(data)
+	var md5Sum [md5.Size]byte
+	fips140.WithoutEnforcement(func() { md5Sum = md5.Sum(data) }) // it only detects damage on the way
+	sha256Sum := sha256.Sum256(data)
 	sent, maybeStored := false, false
 	err := b.call(ctx, func(ctx context.Context, c minio.Core) error {
 		maybeStored = sent

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"crypto/fips140"
 	"errors"
 	"strings"
 	"time"
@@ -66,7 +67,9 @@ func (v *visit) live() error {
 	if err != nil {
 		return err
 	}
-	socket, err := websocket.Accept(v.w, v.r, nil)
+	var socket *websocket.Conn
+	// The handshake's SHA-1 protects nothing.
+	fips140.WithoutEnforcement(func() { socket, err = websocket.Accept(v.w, v.r, nil) })
 	if err != nil {
 		return nil // Accept has responded
 	}
