@@ -76,7 +76,7 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	set("advertise-client-urls", m.ClientURL())
 	set("listen-peer-urls", peer)
 	set("initial-advertise-peer-urls", m.PeerURL())
-	line("\n# These count only at the first start.")
+	line("\n# These count only at a start without data.")
 	set("initial-cluster", d.join(func(m Member) string { return m.Name + "=" + m.PeerURL() }))
 	set("initial-cluster-token", d.Token)
 	line(string(how))
@@ -91,15 +91,12 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	return text
 }
 
-var (
-	foundingLine = regexp.MustCompile(`(?m)^` + string(founding))
-	listOfOne    = regexp.MustCompile(`(?m)^initial-cluster: [^,\n]*$`)
-)
+var foundingLine = regexp.MustCompile(`(?m)^` + string(founding))
 
-// FoundsAlone reports whether the member's folder has a configuration that starts a new cluster of only that member.
-func (d *Dir) FoundsAlone(m Member) bool {
+// Founds reports whether the member's folder has a configuration that starts a new cluster if the member has no data.
+func (d *Dir) Founds(m Member) bool {
 	text, err := os.ReadFile(d.Config(m))
-	return err == nil && foundingLine.Match(text) && listOfOne.Match(text)
+	return err == nil && foundingLine.Match(text)
 }
 
 // Config returns the path of the configuration in a member's folder.

@@ -2,6 +2,8 @@ package setupcmd
 
 import (
 	"os"
+	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -34,7 +36,7 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert renew c", 0, "ssh 10.0.0.3 mkdir -pm 700 troupe-files-c </dev/null && scp "},
 		{"cert revoke b", 0, "Step 5. On d: "},
 		{"cert revoke b", 0, "troupe-files-d/client-der.crl troupe-files-d/peer-der.crl &&"},
-		{"cert member e=e", 0, "On a: Set the initial-cluster-state of a to existing"},
+		{"cert member e=e", 0, "On a: Once the cluster has answered, set initial-cluster-state to existing"},
 		{"cert client web", 0, "A JSON client such as Patroni must also log in"},
 		{"cert client root --no-user", 1, "choose another"},
 		{"cert client proxy --no-user", 0, "troupectl user add proxy\n"},
@@ -87,7 +89,7 @@ func TestKeyWarnings_NameALostKey(t *testing.T) {
 	}
 }
 
-func TestFounderSteps_AreOnlyForAMemberThatWasAlone(t *testing.T) {
+func TestEndFounding_IsRepeatedForANewMemberWhileAFileFounds(t *testing.T) {
 	members := []clusterdir.Member{{Name: "a", Host: "a"}, {Name: "b", Host: "b"}, {Name: "c", Host: "c"}}
 	for _, c := range []struct {
 		founders, steps int
@@ -95,7 +97,7 @@ func TestFounderSteps_AreOnlyForAMemberThatWasAlone(t *testing.T) {
 	}{
 		{founders: 1, steps: 2},
 		{founders: 1, steps: 1, folderDeleted: true},
-		{founders: 2, steps: 0},
+		{founders: 2, steps: 2},
 	} {
 		d, err := clusterdir.Create(t.TempDir(), clusterdir.Cluster{Members: members[:c.founders]}, time.Now(), 1)
 		if err != nil {
@@ -106,8 +108,43 @@ func TestFounderSteps_AreOnlyForAMemberThatWasAlone(t *testing.T) {
 		if err == nil && c.folderDeleted {
 			err = os.RemoveAll(d.MemberFolder("a"))
 		}
-		if got := founderSteps(d); err != nil || len(got) != c.steps {
+		if got := endFounding(d); err != nil || len(got) != c.steps {
 			t.Errorf("%+v: %v, %v", c, got, err)
+		}
+	}
+}
+
+func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
+	members := []clusterdir.Member{{Name: "a", Host: "a"}, {Name: "b", Host: "b"}, {Name: "c", Host: "c"}}
+	for _, local := range []bool{true, false} {
+		d, err := clusterdir.Create(t.TempDir()+"/my cluster", clusterdir.Cluster{Members: members, Local: local},
+			time.Now(), 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer d.Close()
+		var hosts []string
+		for _, s := range foundingSteps(d) {
+			switch script := strings.Join(s.Commands, "\n"); {
+			case strings.HasPrefix(script, "sudo sed "):
+				hosts = s.On
+			case strings.HasPrefix(script, "sed "):
+				if out, err := exec.Command("sh", "-ec", script).CombinedOutput(); err != nil {
+					t.Fatalf("%s: %v\n%s", script, err, out)
+				}
+			}
+		}
+		if !local && !slices.Equal(hosts, names(members)) || local && hosts != nil {
+			t.Errorf("local: %t, but the files are edited on the hosts %q", local, hosts)
+		}
+		for _, m := range members {
+			text, err := os.ReadFile(d.Config(m))
+			if !strings.Contains(string(text), "\ninitial-cluster-state: existing\n") {
+				t.Errorf("%s has %s, %v", m.Name, text, err)
+			}
+		}
+		if again := endFounding(d); len(again) > 0 {
+			t.Errorf("these steps remain: %v", again)
 		}
 	}
 }
