@@ -3,8 +3,13 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"path/filepath"
 	"regexp"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"troupe/cmd/internal/configfile"
 )
 
 // isNew reports whether the member has never run in the directories that the options name.
@@ -31,4 +36,29 @@ func (o *options) checkLostDataDir() error {
 	}
 	return fmt.Errorf("--config-file %s: %s: %w in ./%s; set data-dir, at the top level of the file", o.configFile, slip,
 		errWouldFound, o.dataDir())
+}
+
+// foundingGauge tells doctor what the member would do if it lost its data.
+func (o *options) foundingGauge() prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "troupe_founds_if_empty", Help: "1 if the next start has --initial-cluster-state=new.",
+	}, func() float64 {
+		if o.nextClusterState() == "new" {
+			return 1
+		}
+		return 0
+	})
+}
+
+// nextClusterState reads the configuration file again, because operators end the founding there without a restart.
+func (o *options) nextClusterState() string {
+	if info, err := os.Stat(o.configFile); err != nil || !info.Mode().IsRegular() { // a pipe would block
+		return o.node.InitialClusterState
+	}
+	file, err := configfile.Read(o.configFile)
+	if err != nil {
+		return o.node.InitialClusterState
+	}
+	state, _ := file.Value("initial-cluster-state") // a value of another type stops the start
+	return cmp.Or(state, "new")
 }

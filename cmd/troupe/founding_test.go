@@ -61,3 +61,25 @@ func TestConfigFile_NeedsNoDataDirOtherwise(t *testing.T) {
 		}
 	}
 }
+
+func TestNextClusterState_FollowsTheFileWithoutARestart(t *testing.T) {
+	o := mustParseFile(t, "initial-cluster-state: auto")
+	for text, want := range map[string]string{
+		"initial-cluster-state: new":      "new",
+		"name: m1":                        "new",
+		"Initial-Cluster-State: existing": "existing",
+		"initial-cluster-state: [":        "auto",
+	} {
+		if err := os.WriteFile(o.configFile, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := o.nextClusterState(); got != want {
+			t.Errorf("%s: got %s", text, got)
+		}
+	}
+	for _, o.configFile = range []string{"", os.DevNull, o.configFile + ".gone"} {
+		if got := o.nextClusterState(); got != "auto" {
+			t.Errorf("%q: got %s, and not the state of the start", o.configFile, got)
+		}
+	}
+}

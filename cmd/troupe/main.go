@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/fatal"
@@ -139,7 +140,10 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	displaces := mayDisplaceEtcd(o.dataDir())
 	// Beside the start, because the backups may be on a mount that hangs.
 	go manager.checkBackupDirs(o, func(err error) { log.Warn().Err(err).Msg("backups cannot be written") })
+	registry := prometheus.NewRegistry()
+	registry.MustRegister(o.foundingGauge())
 	seams := node.Seams{
+		Registry:   registry,
 		Log:        log,
 		LogLevel:   level,
 		LogDropped: sink.Dropped,

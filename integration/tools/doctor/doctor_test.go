@@ -135,8 +135,14 @@ func churn(t *testing.T, m *clustertest.Member) (stop func()) {
 
 func TestTLSAndAuthWithEtcd(t *testing.T) {
 	ca := testpki.NewCA("doctor")
-	c := newCluster(t, clustertest.Options{Kinds: mixed, CA: ca, Args: []string{"--quota-backend-bytes=4000000"}})
+	const quota = "--quota-backend-bytes=4000000"
+	c := newCluster(t, clustertest.Options{Kinds: mixed, CA: ca, Args: []string{quota}})
 	c.Start(t)
+	for _, m := range c.Members[:2] { // with users, a member that would found a cluster is a finding
+		m.Terminate(t)
+		m.SetArgs(quota, "--initial-cluster-state=existing")
+		m.Start(t)
+	}
 	troupe, etcd := c.Members[0], c.Members[2]
 	clustertest.Retry(t, "fill the database", func(ctx context.Context) error {
 		_, err := troupe.API.Put(ctx, &pb.PutRequest{Key: []byte("key"), Value: make([]byte, 300_000)})

@@ -49,6 +49,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 		}
 		p.read(ctx)
 		p.readMigration(ctx)
+		p.readAuthStatus(ctx)
 		if p.statusError != "" && !p.follows() {
 			p.probePeerPort(ctx)
 			p.findAmongEndpoints(ctx)

@@ -49,6 +49,8 @@ type member struct {
 	certificates []certificate
 	// admitsClient means that its peer port accepts the certificate of --cert.
 	admitsClient bool
+	// hasUsers means that authentication is on. It is read only from a member that would found a cluster.
+	hasUsers bool
 	// view is read only from a member that has never had a leader.
 	view      peerView
 	viewError string
