@@ -29,10 +29,10 @@ var (
 		"An empty volume has the same effect, if the member starts with `new` while no peer answers")
 )
 
-// outvoted excuses an exit.
+// outvoted excuses a sound member that does not serve.
 var outvoted = excuses.AddLimit(
-	"a sound member exits, because one that has lost its data has elected one that was behind",
-	"The third may exit when it returns")
+	"a sound member exits or is shut out, because one that has lost its data has elected one that was behind",
+	"The third may exit when it returns, or stay unready")
 
 // One member may serve a history of its own.
 var (
@@ -105,7 +105,7 @@ func (r *round) allowFounding(m *member) {
 	}
 }
 
-// excuseOutvoted reports whether a sound member may have exited because of forgetfulVote or emptyVote: the member that
+// excuseOutvoted reports whether a sound member may be left out because of forgetfulVote or emptyVote: the member that
 // has lost its data has served since. The sound one then no longer counts as sound.
 func (r *round) excuseOutvoted(m *member) bool {
 	if r.forgetful == nil {
