@@ -33,8 +33,8 @@ type appendQueue struct {
 	last, durable uint64
 	// overwrote is the newest append that replaced entries.
 	overwrote uint64
-	// commit is the commit index of the last hard state that wal has written.
-	commit uint64
+	// commit is the commit index of the last hard state that wal has written, and commitGiven of the last that it got.
+	commit, commitGiven uint64
 	// bytes is what all that wait take of the log's room.
 	bytes int64
 }
@@ -93,6 +93,10 @@ func (c *Core) onStorageAppend(m *raftpb.Message, mustSync bool) {
 		c.appends.waiting = append(c.appends.waiting,
 			outstandingAppend{seq: c.appends.last, issued: c.now, responses: m.GetResponses()})
 	}
+	// A member that forgot this commit would count on the former voters again, of which too few may be left.
+	if c.hardWaits && c.appends.commitGiven < c.changes.last && c.changes.last <= c.hard.GetCommit() {
+		c.persist(nil, nil, true)
+	}
 }
 
 // persist hands an append to wal, and the newest hard state with it when wal does not have that.
@@ -101,6 +105,7 @@ func (c *Core) persist(entries []*raftpb.Entry, responses []*raftpb.Message, mus
 	a := &walactor.Append{Entries: entries, MustSync: mustSync, Seq: c.appends.last}
 	if c.hardWaits {
 		a.HardState, c.hardWaits = c.hard, false
+		c.appends.commitGiven = c.hard.GetCommit()
 	}
 	bytes := limits.EntryOverheadBytes + logentry.TotalBytes(entries) // with the hard state
 	c.appends.bytes += bytes
