@@ -33,6 +33,7 @@ func (p *process) mainAmongAccidents() {
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectAnyDatabase, ReadIndex: w.wrapLeaseRound,
 			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Expelled: p.expelled,
 			Archive: p.wireArchive, Store: bucketClient{p}, Install: p.install, Compare: p.compareData,
+			Peer: p.answering,
 			Formation: func(f *lifecycle.Formation) { f.AskAll, f.Caller = p.askAll, p.caller },
 			Searching: func(c *lifecycle.Client) { p.searching = c }, Waits: true,
 		},

@@ -2,6 +2,7 @@ package clustersim
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"testing"
 	"time"
@@ -164,7 +165,11 @@ func (p *process) mainRefounded() {
 			w.spawn(p, p.writeStrayKeys)
 		}
 	}
-	if isOtherHistory(p.troupe.Member.AwaitStopped(context.Background()).Failure) {
+	failure := p.troupe.Member.AwaitStopped(context.Background()).Failure
+	if errors.Is(failure, raftactor.ErrLogContradicts) && !isOtherHistory(failure) {
+		p.retired = true // it would exit at each start
+	}
+	if isOtherHistory(failure) {
 		w.note("member of another history stops", p.member)
 		// It waits only so long for a bad disk.
 		p.contradicted = len(must(findings.Read(p.disk, dataDir))) > 0 && w.now() > p.stalledUntil

@@ -58,6 +58,7 @@ var compareMistakes = []mistake{
 	{"sole voter does not listen", "listen.go", "c.listen.needed", "false", founderListens},
 	{"callers are not asked", "listen.go", "!l.begun", "true", founderListens},
 	{"digests are not compared", "proof.go", "digest != *a.Digest", "false", strangersKeptOut},
+	{"wiped founder votes", "core.go", "m.listsAsStarted", "false", strangersSilent},
 }
 
 // replacement returns a piece of the source, and one that makes the mistake if the variable names it.

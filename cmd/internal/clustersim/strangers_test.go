@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -16,7 +18,8 @@ const (
 
 var strangerSuite = suite{simulate: simulateStrangers, seeds: 72, coverage: []string{
 	"stranger returns", "stranger was only cut off", "stranger has another backup", "equal revisions",
-	"member of another history stops", "its start is refused", "write acknowledged",
+	"member of another history stops", "its start is refused", "write acknowledged", "wiped member meets a laggard",
+	"stranger was frozen", "the others compact",
 }}
 
 func TestStrangers(t *testing.T) { strangerSuite.run(t) }
@@ -24,8 +27,6 @@ func TestStrangers(t *testing.T) { strangerSuite.run(t) }
 // strangerRun is about a minority with the same IDs and terms as the others, and other data.
 type strangerRun struct {
 	members []*member
-	// revision is the last of an earlier founding.
-	revision proto.Revision
 	// parted is set once the majority has a history of its own.
 	parted bool
 	// restored says that all logs are the same. Otherwise the strangers are from an earlier founding.
@@ -49,10 +50,13 @@ func simulateStrangers(t *testing.T, seed uint64, bug mutation) *world {
 
 func (w *world) meetStrangers() {
 	r := w.strangers
-	if r.restored {
-		w.restoreFromTwoBackups()
-	} else {
+	switch {
+	case !r.restored:
 		w.foundTwice()
+	case len(w.members) == 3 && w.oneIn(2):
+		w.wipeBesideALaggard()
+	default:
+		w.restoreFromTwoBackups()
 	}
 	r.parted = true
 	w.heal()
@@ -103,13 +107,19 @@ func (w *world) foundTwice() {
 	})
 	w.sleep(w.cfg.Election)
 	w.partition(majority, time.Hour)
+	if p := w.strangers.members[0].process; w.oneIn(3) { // it may still lead when it wakes
+		w.note("stranger was frozen", p.member)
+		p.paused = true
+	}
 	for _, m := range majority {
 		m.process.exit(true, time.Hour)
 	}
 	w.sleep(w.cfg.Election)
 	old := w.strangers.members[0].revision()
-	w.strangers.revision = old
 	for _, m := range w.strangers.members {
+		if m.process.paused {
+			continue
+		}
 		if w.oneIn(2) {
 			w.note("stranger was only cut off", m)
 		} else {
@@ -126,8 +136,14 @@ func (w *world) foundTwice() {
 	for w.leader().revision() < target {
 		w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
 	}
-	if w.leader().revision() == old {
+	if now := w.leader().revision(); now == old {
 		w.count["equal revisions"]++
+	} else if now > old && w.oneIn(2) {
+		w.note("the others compact", majority[0])
+		w.require("a compaction", func() bool {
+			_, err := w.leader().propose(&pb.InternalRaftRequest{Compaction: &pb.CompactionRequest{Revision: int64(now)}})
+			return err == nil
+		})
 	}
 	w.sleep(w.cfg.Election)
 }
@@ -155,6 +171,27 @@ func (w *world) restoreFromTwoBackups() {
 	for _, m := range w.strangers.members {
 		w.start(m)
 	}
+}
+
+// wipeBesideALaggard starts a member on an empty disk, where it meets only one that lacks acknowledged writes.
+func (w *world) wipeBesideALaggard() {
+	w.startFounders()
+	w.requireOfAll("all know that all have run", func(p *process) bool {
+		return !slices.ContainsFunc(p.troupe.Membership().Members, func(m proto.Member) bool { return m.ClientURLs == nil })
+	})
+	majority := w.chooseStrangers()
+	wiped, laggard, holder := w.strangers.members[0], majority[0], majority[1]
+	w.partition([]*member{laggard}, time.Hour)
+	w.require("a write", func() bool { return w.writeRegisters(holder.process, "root", w.newPut()) })
+	w.note("wiped member meets a laggard", wiped)
+	w.heal()
+	holder.process.exit(true, time.Hour)
+	wiped.process.exit(true, time.Hour)
+	w.newDisk(wiped)
+	w.strangers.parted = true
+	w.partition([]*member{holder}, time.Hour)
+	w.start(wiped)
+	w.require("the wiped member stays down", func() bool { return wiped.retired })
 }
 
 func (w *world) startMajority(majority []*member) {
@@ -201,7 +238,7 @@ func (p *process) checkStrangersKeptOut() {
 	for _, m := range r.members {
 		switch {
 		case r.restored || w.isRemoved(m.ID) || p.troupe.Compare.Standing(m.ID) != proto.PeerAdmitted:
-		case p.troupe.Store.State().Compacted > r.revision: // it may have been too far behind
+		case m.process == nil || m.process.dead || m.process.troupe == nil: // it sends nothing
 		case r.calm:
 			w.fail(strangersKeptOut, "%s admits %s", p.Name, m.Name)
 		default:

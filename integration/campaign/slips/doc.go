@@ -38,8 +38,8 @@
 //   - A majority is wiped, and one of it starts while every member with data is down, frozen or cut off. Only then may
 //     the cluster become empty.
 //   - One member has lost its data, and makes a quorum with one that is behind while the third is away. Only the writes
-//     since all members last agreed may be lost. The third may then be left out, if the two others served. A wiped
-//     member counts only if no peer answers at its start. That part is a gap in troupe: a peer could tell it later.
+//     since all members last agreed may be lost. The third may then exit, if the two others have served. A wiped
+//     member counts only if it starts again before it has met a peer, because it then has a volume like any other.
 //
 // In the other two, one member may serve a history of its own. That ends a few seconds after the others can reach
 // it, and serve under a cluster ID that it has or has had.

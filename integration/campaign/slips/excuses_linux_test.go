@@ -25,14 +25,14 @@ var (
 	forgetfulVote = excuses.AddLimit(
 		"a member with older data makes a quorum with one that is behind, while the third is away",
 		"One member runs on an old copy, and has elected one that was behind, while the third was away")
-	emptyVote = excuses.AddLimit("a wiped member starts while no peer answers, and makes a quorum with one that is behind",
-		"An empty volume has the same effect, if the member starts with `new` while no peer answers")
+	emptyVote = excuses.AddLimit("a wiped member restarts before it has met a peer, and elects one that is behind",
+		"An empty volume has the same effect, if the member starts twice with `new` before it meets a peer")
 )
 
-// outvoted excuses a sound member that does not serve.
+// outvoted excuses an exit.
 var outvoted = excuses.AddLimit(
-	"a sound member exits or is shut out, because one that has lost its data has elected one that was behind",
-	"The third may exit when it returns, or stay unready")
+	"a sound member exits, because one that has lost its data has elected one that was behind",
+	"The third may exit when it returns")
 
 // One member may serve a history of its own.
 var (
@@ -100,12 +100,12 @@ func (r *round) allowFounding(m *member) {
 	case len(empty) >= majority:
 		r.calls.AllowLoss(majorityWiped, 0)
 		r.mayHaveGoneBack = true
-	default:
+	case m.hasDatabase() && !m.volume.refused:
 		r.calls.AllowLoss(emptyVote, r.agreedAt)
 	}
 }
 
-// excuseOutvoted reports whether a sound member may be left out because of forgetfulVote or emptyVote: the member that
+// excuseOutvoted reports whether a sound member may have exited because of forgetfulVote or emptyVote: the member that
 // has lost its data has served since. The sound one then no longer counts as sound.
 func (r *round) excuseOutvoted(m *member) bool {
 	if r.forgetful == nil {

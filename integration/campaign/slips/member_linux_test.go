@@ -30,9 +30,6 @@ var remedy = regexp.MustCompile(`docs/[a-z-]+\.md|` +
 // removedAdvice is etcd's remedy for a member that has been removed. That member then stops as after a signal.
 const removedAdvice = "data-dir used by this member must be removed"
 
-// shutOut is what a member logs once a peer's data is proved to differ.
-const shutOut = "a peer holds other data"
-
 // member is one host, with its flags and its volume.
 type member struct {
 	*harness.Server

@@ -228,9 +228,6 @@ func (r *round) demandService() {
 		present := slices.DeleteFunc(r.mustServe(), func(m *member) bool { return !m.reachable() })
 		for _, m := range present {
 			if len(present) >= majority && !m.client.readSince(began) {
-				if m.Log().Contains(shutOut) && r.excuseOutvoted(m) {
-					return errors.New("fewer members are sound now")
-				}
 				return fmt.Errorf("%s answers no read", m.name)
 			}
 		}

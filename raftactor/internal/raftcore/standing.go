@@ -18,8 +18,8 @@ import (
 //   - An unchecked peer's proposals come in. It may have admitted this member a moment earlier, and a lost proposal
 //     would keep its caller waiting for the request timeout.
 //
-// A peer that is too far behind to be compared gets entries, but neither a read index nor a vote. If it is sound, it
-// could use neither before it has caught up.
+// A peer that is too far behind to be compared gets entries, but no read index, no vote and no follower. If it is
+// sound, it needs none of those before it has caught up.
 
 func (c *Core) standing(id uint64) proto.Standing {
 	if c.cfg.Standing == nil {
@@ -37,7 +37,7 @@ func (c *Core) admitsFrom(m *raftpb.Message) bool {
 		c.emit(NoteUnchecked{proto.MemberID(m.GetFrom())})
 		return m.GetType() == raftpb.MsgProp
 	case proto.PeerFarBehind:
-		return m.GetType() != raftpb.MsgReadIndex && !asksForVote(m)
+		return m.GetType() != raftpb.MsgReadIndex && !asksForVote(m) && !sentByLeader(m)
 	case proto.PeerDiffers:
 	}
 	return false

@@ -41,6 +41,8 @@ type DataAnswer struct {
 	Comparer
 	Applied  proto.Index    `json:"applied"`
 	Revision proto.Revision `json:"revision"`
+	// AskerStarted says whether the asker has ever told its client URLs. It is nil if the asker is not listed.
+	AskerStarted *bool `json:"askerStarted,omitempty"`
 	// Digest is that of the described revision. If that is compacted, Record is the newest put up to there that has lasted
 	// through RecordKept. Both may be nil.
 	Digest     *uint32          `json:"digest,omitempty"`

@@ -86,3 +86,8 @@ func outvoted(voters []verdict) error {
 	return fmt.Errorf("this member's data differs from that of a majority of the voters (%s). %s",
 		strings.Join(names, ", "), advice)
 }
+
+func lostVolume(peer string) error {
+	return fmt.Errorf("this member has already been bootstrapped, as %s knows, but has started without its data. Mount "+
+		`its volume. If that is lost, move the new directory aside, and see "Replace a member" in docs/recovery.md`, peer)
+}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
 )
 
 // rig is member 1, with what its core has asked for.
@@ -167,4 +168,33 @@ func TestAskCaller_NeedsAQuorumThatHasRunThisMember(t *testing.T) {
 			t.Errorf("%s: %v", name, proof)
 		}
 	}
+}
+
+func TestCore_ComparesAgainWithAPeerThatHasRestarted(t *testing.T) {
+	r := newRig(t, 3, Config{})
+	r.send(same(2))
+	r.effects = nil
+	r.send(questioned{peerapi.Comparer{ID: 2, Run: "a"}})
+	if has[ask](r) {
+		t.Error("it asks a run with which it has agreed")
+	}
+	r.send(questioned{peerapi.Comparer{ID: 2, Run: "b"}})
+	if !has[ask](r) {
+		t.Error("it does not ask the new run")
+	}
+	r.wantStanding(2, proto.PeerUnchecked)
+}
+
+func TestCore_AFounderThatHasRunBeforeStopsBeforeItVotes(t *testing.T) {
+	knows := same(3)
+	knows.listsAsStarted = true
+	r := newRig(t, 3, Config{Founded: true})
+	r.send(knows)
+	r.want("stops")
+	r.wantStanding(3, proto.PeerUnchecked)
+
+	// Through member 2, this run may have told its URLs.
+	r = newRig(t, 3, Config{Founded: true})
+	r.send(same(2), knows)
+	r.wantStanding(3, proto.PeerAdmitted)
 }

@@ -6,16 +6,17 @@
 //
 // # The rule
 //
-// Members of one history never hold different things for one index or one revision. proof.go has the four ways in
+// Members of one history never hold different things for one index or one revision. proof.go has the ways in
 // which a member shows that a peer does. Nothing else counts: a peer that is silent, damaged, etcd or an older troupe
 // proves nothing.
 //
-//   - A member that starts compares with each peer before raft talks to it. Of any two processes, one has started
-//     later, so this also covers a member that was only cut off. A peer that sends raft messages but does not answer is
-//     admitted after an election timeout.
+//   - A member that starts compares with each peer before raft talks to it, and so does each peer that it asks. That
+//     also covers a member that was only cut off. A peer that sends raft messages but does not answer is admitted after
+//     an election timeout.
 //   - An agreement with a peer that is behind is not final: the histories may part later. So the member compares again
 //     until both have reached the index and the revision of the one that was ahead, and once more before it serves.
-//   - A peer whose revision is compacted here may catch up, but gets no read index and no vote until it has agreed.
+//   - A peer whose revision is compacted here may catch up, but neither reads nor leads until it has agreed.
+//   - A founder that a peer knows to have run before has lost its volume. It stops before it has voted.
 //   - Raft does not talk to a peer that differs, until that starts again. The peer is told.
 //   - A member that differs from a majority of the voters stops, and its next start is refused. One that differs from
 //     fewer begins to serve only if a majority agrees with it.
@@ -27,5 +28,6 @@
 // # Limits
 //
 // Users, roles and leases are not compared, and a digest covers only the newest values. A member whose revision the
-// others have compacted may be admitted without proof, and their snapshot then replaces its data.
+// others have compacted may be admitted without proof if it has run in their history too. Their snapshot or their
+// entries then overwrite its data.
 package samedata

@@ -33,6 +33,8 @@ type (
 		cannotCompare bool
 		// blind says that either side has lost its database, and farBehind that the peer's revision is compacted here.
 		blind, farBehind bool
+		// listsAsStarted says that the peer knows this member's client URLs.
+		listsAsStarted bool
 		// late says that the question has waited for the peer, and both have passed the revision that it has named.
 		late bool
 		// proof says how the data differs, or is "".
