@@ -19,6 +19,7 @@ Examples:
   troupe dev    # three local members; see troupe dev --help
   troupe --name m1 --data-dir /var/lib/troupe --backup-url /mnt/backup
   troupe --config-file /etc/troupe/troupe.yaml
+  troupe check --config-file /etc/troupe/troupe.yaml    # starts nothing
 
 The flags are etcd's, the --experimental-* names of 3.5 and 3.6 included. Each
 may also be a variable, such as TROUPE_DATA_DIR or ETCD_DATA_DIR.

@@ -42,6 +42,8 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		switch args[0] {
 		case "dev":
 			return runDev(args[1:], environ, stdout, stderr)
+		case "check":
+			return runCheck(args[1:], environ, stdout, stderr)
 		case dev.MemberCommand:
 			go dev.ExitWithSupervisor()
 			args = args[1:]
@@ -86,20 +88,32 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 	return serve(o, sink, log, level)
 }
 
-// refuse says why nothing is started. What was warned of until then may be why.
-func refuse(o *options, err error, stderr io.Writer) int {
+// printProblems prints the warnings, which may explain the error, and then any error.
+func printProblems(o *options, err error, stderr io.Writer) {
 	for _, w := range o.warnings {
 		fmt.Fprintln(stderr, "troupe: warning: "+printable.String(w))
+	}
+	if err == nil {
+		return
 	}
 	for line := range strings.SplitSeq(findSystemd().explain(err).Error(), "\n") {
 		fmt.Fprintln(stderr, "troupe: "+printable.String(line))
 	}
+}
+
+// refuse says why nothing is started.
+func refuse(o *options, err error, stderr io.Writer) int {
+	printProblems(o, err, stderr)
 	if o.failureLevel(err) == zerolog.FatalLevel {
 		if sink, sinkErr := newLogSink(&o.log); sinkErr == nil {
 			defer sink.close()
 			o.logFailure(newLogger(sink, newLogLevel(o.log.level)), err)
 		}
 	}
+	return refusalStatus(err)
+}
+
+func refusalStatus(err error) int {
 	if errors.As(err, &usageError{}) {
 		return exitUsage
 	}

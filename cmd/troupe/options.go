@@ -33,6 +33,8 @@ type options struct {
 	typos map[string]string
 	// dataDirTypo is an unknown key that seems meant for data-dir.
 	dataDirTypo string
+	// mentions are the places in the file that name a protection.
+	mentions []mention
 	// warnings and notes are to be logged once there is a log: what was ignored, and where values came from.
 	warnings []string
 	notes    []note

@@ -34,6 +34,9 @@ func parse(args, environ []string) (*options, error) {
 		return o, argumentsErr
 	}
 	o, err := parseSources(args, environ, given, fs, o)
+	if err == nil && argumentsErr == nil { // after another mistake, the options are incomplete
+		err = o.checkProtection(append(o.mentions, mentionsBeside(fs, environ)...))
+	}
 	return o, errors.Join(argumentsErr, err)
 }
 

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	goyaml "go.yaml.in/yaml/v2"
 	"sigs.k8s.io/yaml"
 )
 
@@ -63,6 +64,38 @@ func (f *File) Value(key string) (value string, err error) {
 		return "", fmt.Errorf("--config-file %s: %s=%s: want a string", f.Path, key, raw)
 	}
 	return value, nil
+}
+
+// Entry is a string in the file. Section has the keys that lead to Key, joined by dots.
+type Entry struct{ Section, Key, Value string }
+
+// Strings returns every string that is written down and not blank, also in the parts that do not count: later
+// documents, and keys that a repetition has replaced.
+func (f *File) Strings() (entries []Entry) {
+	decoder := goyaml.NewDecoder(bytes.NewReader(f.Text))
+	for {
+		var document goyaml.MapSlice // unlike a map, it keeps repeated keys
+		if decoder.Decode(&document) != nil {
+			return entries
+		}
+		entries = append(entries, stringsOf("", document)...)
+	}
+}
+
+func stringsOf(section string, items goyaml.MapSlice) (entries []Entry) {
+	for _, item := range items {
+		key := fmt.Sprint(item.Key)
+		switch value := item.Value.(type) {
+		case nil, bool, int:
+		case goyaml.MapSlice:
+			entries = append(entries, stringsOf(strings.TrimPrefix(section+"."+key, "."), value)...)
+		default: // the items of a list make one string
+			if text := strings.Trim(fmt.Sprint(value), "[] \n"); text != "" {
+				entries = append(entries, Entry{section, key, text})
+			}
+		}
+	}
+	return entries
 }
 
 func (f *File) warn(text string) { f.Warnings = append(f.Warnings, "--config-file "+f.Path+": "+text) }
