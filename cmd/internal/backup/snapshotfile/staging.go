@@ -61,6 +61,10 @@ func requireOnly(dir string, extensions ...string) error {
 
 func (s *staging) snap() string { return filepath.Join(s.dataDir, stagingName, "snap") }
 
+// StagingOf returns the temporary directory around the database that RestoreFrom asks for. One rename makes it the
+// member's.
+func StagingOf(database string) string { return filepath.Dir(filepath.Dir(database)) }
+
 func (s *staging) wal() string {
 	if s.separateWAL {
 		return filepath.Join(s.walDir, stagingName, "wal")

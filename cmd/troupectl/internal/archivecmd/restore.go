@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -81,15 +82,18 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	}
 	var result replay.Result
 	several := false
+	stop := func() {}
 	r, err := snapshotfile.RestoreFrom(ctx, o.member.RestoreOptions, func(database string, members int) (err error) {
 		several = members > 1
 		if chain, last := plan.End(); several && target.Latest() && time.Since(last.Time) < growingFor {
 			return fmt.Errorf("the backup may still be growing, and all %d members must start with the same data\n"+
 				"  to restore %s, pass this for each: --chain %s --to-index %d", members, describe(last), chain, last.Index)
 		}
+		stop = removeOnSignal(snapshotfile.StagingOf(database))
 		result, err = s.Restore(ctx, plan, database, nil)
 		return err
 	})
+	stop()
 	s.bar.Clear()
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
@@ -129,10 +133,13 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 
 func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, path string) error {
 	var result replay.Result
+	stop := func() {}
 	info, err := snapshotfile.Create(ctx, path, func(database string) (err error) {
+		stop = removeOnSignal(filepath.Dir(database))
 		result, err = s.Restore(ctx, plan, database, nil)
 		return err
 	}, s.bar.Phase("Saving"))
+	stop()
 	s.bar.Clear()
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
