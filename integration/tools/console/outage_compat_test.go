@@ -63,7 +63,7 @@ func TestBrowser_Outage(t *testing.T) {
 	r.shows("main", "No quorum", "1 of 3")
 	r.look("no-quorum")
 	r.follow("Keys")
-	r.shows("main", "may be stale", "no permission") // without a login, the member takes the certificate's user
+	r.shows("main", "may be stale", "!no permission") // the member checks root's password itself
 	r.focus("jump")
 	r.leave("/config/\r")
 	r.shows("#rows", "checkout")
