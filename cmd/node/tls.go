@@ -36,9 +36,11 @@ func loadTLS(cfg *Config, seams Seams) (sets tlsSets, err error) {
 	if sets.client, err = certs.Load(client, monitor); err != nil {
 		return sets, err
 	}
-	sets.peer, err = certs.Load(peer, monitor)
-	if err == nil && seams.TLSLoaded != nil {
+	if sets.peer, err = certs.Load(peer, monitor); err != nil {
+		return sets, err
+	}
+	if seams.TLSLoaded != nil {
 		seams.TLSLoaded(sets.reload)
 	}
-	return sets, err
+	return sets, seams.Registry.Register(config.ProtectionInfo(cfg, sets.client, sets.peer))
 }

@@ -30,6 +30,7 @@ var standingGauges = map[string]string{
 	"go_sched_gomaxprocs_threads":         "a fact",
 	"os_fd_limit":                         "a fact",
 	"troupe_founds_if_empty":              "a fact",
+	"troupe_protection_info":              "a fact",
 	"troupe_setting_info":                 "a fact",
 	"troupe_version":                      "a fact",
 	"*_bound":                             "a fact",

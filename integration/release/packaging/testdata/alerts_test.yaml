@@ -356,6 +356,18 @@ tests:
       - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeMemberMissing",job="troupe-bad"}', value: 1}]
+  # The good cluster's second member gets the new list 50 minutes after the first.
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_protection_info{job="troupe-good",instance="a",flag="client-crl-file",value="new"}', values: 1x80}
+      - {series: 'troupe_protection_info{job="troupe-good",instance="b",flag="client-crl-file",value="old"}', values: 1x50 stale}
+      - {series: 'troupe_protection_info{job="troupe-good",instance="b",flag="client-crl-file",value="new"}', values: _x51 1x29}
+      - {series: 'troupe_protection_info{job="troupe-bad",instance="a",flag="client-crl-file",value="new"}', values: 1x80}
+      - {series: 'troupe_protection_info{job="troupe-bad",instance="b",flag="client-crl-file",value="old"}', values: 1x80}
+    promql_expr_test:
+      - expr: count by (alertname, job) (max_over_time(ALERTS{alertstate="firing",job!=""}[70m]))
+        eval_time: 70m
+        exp_samples: [{labels: '{alertname="TroupeProtectionDiffers",job="troupe-bad"}', value: 1}]
   # All pods are gone.
   - interval: 1m
     input_series:

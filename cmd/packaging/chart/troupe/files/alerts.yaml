@@ -181,6 +181,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.flag }} expires within 14 days. Replace the file."
+      # A rollout may take an hour.
+      - alert: TroupeProtectionDiffers
+        expr: count by (job, flag) (count by (job, flag, value) (troupe_protection_info{job=~".*troupe.*"})) > 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The members have differed in --{{ $labels.flag }} for an hour. Run troupectl doctor."
       - alert: TroupeBackupFailing
         expr: increase(troupe_backup_failures_total{job=~".*troupe.*"}[1h]) > 0
         labels: {severity: warning}

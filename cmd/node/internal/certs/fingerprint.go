@@ -1,0 +1,61 @@
+package certs
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+)
+
+// The fingerprints that are no hash.
+const (
+	fingerprintNone     = "none"
+	fingerprintUnloaded = "unreadable"
+)
+
+// Fingerprints describes whom the side admits, by the flag that decides it. Members that admit the same callers have
+// the same values, however their files are named, ordered or encoded. A renewed CA or a reissued list changes nothing.
+func (s *Set) Fingerprints() map[string]string {
+	required := "not required"
+	if s.cfg.listensWithTLS() && s.cfg.VerifiesClients() {
+		required = "required"
+	}
+	found := map[string]string{s.cfg.Side.flag("client-cert-auth"): required}
+	if required != "required" { // then no file keeps anybody out
+		return found
+	}
+	for _, u := range s.cfg.Listen {
+		if !IsTLS(u) {
+			found[s.cfg.Side.flag("client-cert-auth")] = "required except on URLs without TLS"
+		}
+	}
+	found[s.cfg.Side.flag("trusted-ca-file")] = s.ca.fingerprint()
+	found[s.cfg.Side.flag("crl-file")] = s.crl.fingerprint()
+	return found
+}
+
+// fingerprint is a short hash of the CAs or the revoked certificates in use. s may be nil.
+func (s *source) fingerprint() string {
+	if s == nil {
+		return fingerprintNone
+	}
+	m := s.loaded()
+	if m == nil {
+		return fingerprintUnloaded
+	}
+	var items []string
+	for _, ca := range m.certificates {
+		items = append(items, string(ca.RawSubject)+string(ca.RawSubjectPublicKeyInfo))
+	}
+	for serial, issuers := range m.revoked {
+		for _, issuer := range issuers {
+			items = append(items, serial+" "+issuer)
+		}
+	}
+	if len(items) == 0 {
+		return fingerprintNone
+	}
+	slices.Sort(items)
+	items = slices.Compact(items)
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q", items))
+	return fmt.Sprintf("%d with hash %x", len(items), sum[:6])
+}

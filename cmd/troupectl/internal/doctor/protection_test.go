@@ -1,0 +1,21 @@
+package doctor
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestJudge_NamesMembersThatDifferInTheirProtection(t *testing.T) {
+	f := cluster(t, 3, 3)
+	const list = `troupe_protection_info{flag="client-crl-file",value="`
+	f.members[0].publish(t, list+`1 with hash ab"} 1`)
+	f.members[1].publish(t, list+`1 with hash ab"} 1`)
+	if r := judge(f, testLimits); len(r.Findings) > 0 {
+		t.Errorf("beside a member that publishes nothing:\n%s", text(r))
+	}
+	f.members[2].publish(t, list+`none"} 1`)
+	found := judge(f, testLimits).Findings
+	if len(found) != 1 || !strings.HasSuffix(found[0].Problem, "--client-crl-file: 1 with hash ab on m0, m1; none on m2") {
+		t.Errorf("got %+v", found)
+	}
+}
