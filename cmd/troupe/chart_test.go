@@ -22,6 +22,7 @@ import (
 const (
 	chartDir    = "../packaging/chart/troupe"
 	chartValues = "--values=../packaging/chart/testdata/"
+	open        = "--set=openToAllPods=true"
 )
 
 func helm(t *testing.T, args ...string) (string, error) {
@@ -132,7 +133,7 @@ func checkVerifyJob(t *testing.T, job chartObject, url string, suspended bool) {
 
 func TestChart_Defaults(t *testing.T) {
 	t.Parallel()
-	objects := render(t)
+	objects := render(t, open)
 	set := objects["StatefulSet"]
 	if pods := podSettings(t, set); len(pods) != 3 || pods[0].InitialClusterState != "auto" {
 		t.Errorf("%+v", pods)
@@ -144,6 +145,26 @@ func TestChart_Defaults(t *testing.T) {
 	if set.Spec.PodManagementPolicy != "Parallel" || set.Spec.UpdateStrategy.Type != "OnDelete" ||
 		objects["PodDisruptionBudget"].Spec.MaxUnavailable != 1 {
 		t.Errorf("%+v", objects)
+	}
+}
+
+func TestChart_ANewInstallationIsOpenOnlyByChoice(t *testing.T) {
+	t.Parallel()
+	for _, values := range []string{"size=3", "rootPassword.secret=root", "restore.fromSnapshot=true"} {
+		out, err := helm(t, "template", chartDir, "--set", values)
+		for _, choice := range []string{"tls.secret", "networkPolicy.enabled", "openToAllPods"} {
+			if err == nil || !strings.Contains(out, choice) {
+				t.Errorf("%s: got %v, want a refusal that names %s\n%.500s", values, err, choice, out)
+			}
+		}
+	}
+	for _, choice := range []string{
+		"--set=tls.secret=s", "--set=tls.certManager.issuerRef.name=i", "--set=networkPolicy.enabled=true", open,
+		"--is-upgrade", "--is-upgrade --set=openToAllPods=null", // as with the values of an earlier chart
+	} {
+		if out, err := helm(t, append([]string{"template", chartDir}, strings.Fields(choice)...)...); err != nil {
+			t.Errorf("%s: %v\n%s", choice, err, out)
+		}
 	}
 }
 
@@ -195,7 +216,7 @@ func TestChart_Secrets(t *testing.T) {
 func TestChart_OnlyTheCheckGetsItsOwnKey(t *testing.T) {
 	t.Parallel()
 	for template, want := range map[string]bool{"verify": true, "statefulset": false} {
-		out, err := helm(t, "template", chartDir, "--show-only=templates/"+template+".yaml",
+		out, err := helm(t, "template", chartDir, open, "--show-only=templates/"+template+".yaml",
 			"--set=backup.claim=c,backup.encryptTo={age1x},backup.verify.identitySecret=own-key")
 		if err != nil || strings.Contains(out, "own-key") != want || strings.Contains(out, "identity-file") != want {
 			t.Errorf("%s: %v; it should have the key: %t\n%s", template, err, want, out)
@@ -205,7 +226,7 @@ func TestChart_OnlyTheCheckGetsItsOwnKey(t *testing.T) {
 
 func TestChart_TheCheckMayOutgrowTheFirstVolumeSize(t *testing.T) {
 	t.Parallel()
-	out, err := helm(t, "template", chartDir, "--show-only=templates/verify.yaml", "--set=backup.claim=c")
+	out, err := helm(t, "template", chartDir, open, "--show-only=templates/verify.yaml", "--set=backup.claim=c")
 	if err != nil || !strings.Contains(out, "- {name: scratch, emptyDir: {}}\n") {
 		t.Errorf("%v; the scratch volume should have no size limit:\n%s", err, out)
 	}
@@ -219,7 +240,7 @@ func TestChart_UserAndGroups(t *testing.T) {
 		"podSecurityContext.runAsUser=1000680000,podSecurityContext.runAsGroup=0": "{true 1000680000 0 65532 []}",
 		"podSecurityContext.supplementalGroups=[2000]":                            "{true 65532 65532 65532 [2000]}",
 	} {
-		pod := render(t, "--set-json="+values)["StatefulSet"].Spec.Template.Spec
+		pod := render(t, open, "--set-json="+values)["StatefulSet"].Spec.Template.Spec
 		if got := fmt.Sprint(pod.SecurityContext); got != want {
 			t.Errorf("%s: got %s, want %s", values, got, want)
 		}
@@ -229,7 +250,7 @@ func TestChart_UserAndGroups(t *testing.T) {
 func TestChart_Retention(t *testing.T) {
 	t.Parallel()
 	for value, hours := range map[string]time.Duration{`0`: 0, `"0"`: 0, `"36h"`: 36, `"1d12h"`: 36, `"2w"`: 336} {
-		set := render(t, "--set=backup.claim=c", "--set-json=backup.retention="+value)["StatefulSet"]
+		set := render(t, open, "--set=backup.claim=c", "--set-json=backup.retention="+value)["StatefulSet"]
 		if got := podSettings(t, set)[0].Archive.Retention; got != hours*time.Hour {
 			t.Errorf("%s is %v", value, got)
 		}

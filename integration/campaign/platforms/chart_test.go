@@ -33,7 +33,7 @@ func (s *site) checkVariants() {
 	s.refuses("kubectl run open --image none --dry-run=server", "violates PodSecurity")
 	s.refuses("kubectl create deployment open --image none --dry-run=server --warnings-as-errors", "violate PodSecurity")
 	s.shell(`for values in troupe/values testdata/everything testdata/secrets; do
-  helm template troupe "$CHART" -f "$CHART/../$values.yaml" >objects.yaml
+  helm template troupe "$CHART" -f "$CHART/../$values.yaml" --set openToAllPods=true >objects.yaml
   kubectl create --dry-run=server --validate=strict --warnings-as-errors -f objects.yaml
 done`)
 }

@@ -28,7 +28,7 @@ import (
 // before the first install and outlives each uninstall.
 const exposeService = `{
   printf 'apiVersion: v1\nkind: Service\nmetadata:\n  name: outside\n'
-  helm template troupe "$CHART" -s templates/services.yaml | sed '1,/name: troupe-client$/d'
+  helm template troupe "$CHART" --is-upgrade -s templates/services.yaml | sed '1,/name: troupe-client$/d'
   echo '  type: NodePort'
 } | kubectl create -f- -o 'jsonpath={.spec.ports[0].nodePort}' >port
 kubectl get nodes -l node-role.kubernetes.io/control-plane \
@@ -72,7 +72,7 @@ func (c *cluster) newSite(t *testing.T, namespace string) *site {
 	s.shell(`kubectl label namespace $NAMESPACE pod-security.kubernetes.io/{enforce,warn}=restricted
 kubectl wait --for create --timeout 3m serviceaccount/default`)
 	s.service = s.shell(exposeService)
-	s.write("values.yaml", smallRequests)
+	s.write("values.yaml", smallRequests+"openToAllPods: true\n")
 	s.shell("cp " + s3test.CredentialsFile(s.t) + " s3-credentials")
 	return s
 }
