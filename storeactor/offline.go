@@ -62,3 +62,8 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 	}
 	return info, boltfile.Rewrite(path, []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}, writes)
 }
+
+// ReplaceAuth gives the database at path, which nobody has open, the records of another one's three auth buckets.
+func ReplaceAuth(path string, records []proto.BucketWrite) error {
+	return boltfile.Rewrite(path, []proto.Bucket{proto.BucketAuth, proto.BucketAuthUsers, proto.BucketAuthRoles}, records)
+}

@@ -99,6 +99,8 @@ func typings(t *testing.T) map[string]typing {
 				"yaml 14:02": "its date", "yaml true": "a string", "1e+09": "revision", "1,000": "revision"}},
 		"initial-restore-chain": {needs: []string{url, auto, "initial-restore=latest"},
 			same: []string{"c1-0001", "c1-0001\n"}, refused: map[string]string{"yaml 1": "a string"}},
+		"initial-restore-users": {needs: []string{url, auto, "initial-restore=4711"},
+			same: []string{"latest", "latest\n"}, refused: map[string]string{"all": "moment or latest"}},
 		"leader-priorities": {needs: []string{"name=m2", "initial-cluster=m1=http://localhost:1,m2=http://localhost:2380"},
 			same:    append(typedList("m1=10", "m2=5"), "m1 = 10, m2 = 5"),
 			refused: map[string]string{"m1:10": "NAME=PRIORITY", "yaml [10, 5]": "m1=10", "yaml {m1: 10}": "m1=10"},

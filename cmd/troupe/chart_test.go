@@ -174,8 +174,9 @@ func TestChart_Everything(t *testing.T) {
 	pods := podSettings(t, objects["StatefulSet"])
 	c := pods[1]
 	got := fmt.Sprintln(pods[0].LeaderPriority, c.LeaderPriority, pods[4].LeaderPriority, c.InitialRestore.Moment,
-		c.AutoCompactionRetention, c.MaxTxnOps, c.ListenPeerURLs[0].Scheme, c.ClientTLS.ClientCertAuth)
-	if want := "5 10 0 2000004711 5m 256 https true\n"; got != want {
+		c.AutoCompactionRetention, c.MaxTxnOps, c.ListenPeerURLs[0].Scheme, c.ClientTLS.ClientCertAuth,
+		c.InitialRestore.Users)
+	if want := "5 10 0 2000004711 5m 256 https true latest\n"; got != want {
 		t.Errorf("got %swant %s", got, want)
 	}
 	checkVerifyJob(t, objects["CronJob"], c.Archive.URL, false)
@@ -273,6 +274,7 @@ func TestChart_RefusesMistakes(t *testing.T) {
 		"backup.retension=30d":              "retension",
 		"leaderPriorities.m1=10":            "leaderPriorities",
 		"backup.verify.schedule=@daily":     "needs backup.url",
+		"restore.users=all":                 "users",
 		"tls.peerSecret=p":                  "needs tls.secret",
 		"monitoring.alerts=true":            "needs monitoring.serviceMonitor",
 

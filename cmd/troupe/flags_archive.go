@@ -30,6 +30,8 @@ func archiveFlags(fs *flag.FlagSet, o *options) {
 	fs.StringVar(&r.Moment, "initial-restore", r.Moment, "With --initial-cluster-state=auto, what to restore from "+
 		"--backup-url when all members are empty: latest, a revision, or a time with its date.")
 	fs.StringVar(&r.Chain, "initial-restore-chain", r.Chain, "The only chain that --initial-restore uses.")
+	fs.StringVar((*string)(&r.Users), "initial-restore-users", string(r.Users), "Which users and roles an earlier "+
+		"--initial-restore gets if they have changed since: moment or latest. Without a choice, it waits.")
 	fs.StringVar(&r.IdentityFile, "initial-restore-identity-file", r.IdentityFile,
 		"File with the age secret keys for --initial-restore; it is read only by a restore.")
 }

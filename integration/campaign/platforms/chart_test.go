@@ -160,7 +160,7 @@ func (s *site) goBack(load *writer) {
 	load.mark(s.t, "undone")
 	s.awaitBackup("undone")
 	contains(s.t, s.follow("Check the backup", ""), "The backup is valid")
-	s.follow("Go back in time", fmt.Sprint("MOMENT=", kept.Revision))
+	s.follow("Go back in time", fmt.Sprint("USERS=latest MOMENT=", kept.Revision))
 	s.wantVoters(3)
 	load.verify(s.t)
 	if got := s.shell(`for key in kept undone; do kubectl exec troupe-1 -- troupectl get $key; done`); got != "kept\nset" {

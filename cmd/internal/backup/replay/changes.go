@@ -14,11 +14,13 @@ import (
 	"troupe/proto"
 )
 
-// Change is an entry that raised the revision.
+// Change is an entry that raised the revision, or one that changed users, roles or authentication.
 type Change struct {
 	archive.Moment
 	Request *pb.InternalRaftRequest
 	Events  []proto.Event
+	// Access describes an entry of the second kind, which has no events.
+	Access string
 	// TimeDoubtful says that the backup cannot vouch for Time.
 	TimeDoubtful bool
 }
@@ -35,12 +37,13 @@ func (o *outcome) Send(r *proto.Result) {
 	}
 }
 
-// awaitOutcomes asks for the answers of the commands that can change keys.
+// awaitOutcomes asks for the answers of the commands that can change keys or access.
 func awaitOutcomes(commands []proto.Command) []outcome {
 	outcomes := make([]outcome, len(commands))
 	for i := range commands {
 		r := commands[i].Request
-		if r.GetPut() != nil || r.GetDeleteRange() != nil || r.GetTxn() != nil || r.GetLeaseRevoke() != nil {
+		if r.GetPut() != nil || r.GetDeleteRange() != nil || r.GetTxn() != nil || r.GetLeaseRevoke() != nil ||
+			describeAccessChange(r) != "" {
 			commands[i].Answer = &outcomes[i]
 		}
 	}
@@ -50,15 +53,17 @@ func awaitOutcomes(commands []proto.Command) []outcome {
 // report gives the events of each revision to the first command that was answered with it.
 func (r *playback) report(commands []proto.Command, details []detail, outcomes []outcome, events []proto.Event) error {
 	for i, o := range outcomes {
+		request := commands[i].Request
+		access := describeAccessChange(request)
 		n := 0
 		for n < len(events) && events[n].Version.Main == o.revision {
 			n++
 		}
-		if n == 0 {
+		if n == 0 && (access == "" || o.revision == 0) {
 			continue
 		}
 		at := archive.Moment{Index: commands[i].Index, Revision: o.revision, Time: details[i].time}
-		if err := r.changed(Change{Moment: at, Request: commands[i].Request, Events: events[:n]}); err != nil {
+		if err := r.changed(Change{Moment: at, Request: request, Events: events[:n], Access: access}); err != nil {
 			return err
 		}
 		events = events[n:]

@@ -55,6 +55,8 @@ type Result struct {
 	Moment archive.Moment `json:"moment"`
 	// Open says that the replay ended with the chain, so that the same target may give more once that has grown.
 	Open bool `json:"open"`
+	// UsersAt is set if the users and roles are those of a later moment.
+	UsersAt *archive.Moment `json:"users_at,omitempty"`
 }
 
 // Restore builds the database of a plan's target at path, without syncing it. read, if set, may read it at the end.

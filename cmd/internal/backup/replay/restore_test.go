@@ -488,7 +488,9 @@ func TestChanges(t *testing.T) {
 		err = replay.Replayer{Archive: a}.Changes(t.Context(), chains, from, to, filepath.Join(t.TempDir(), "db"),
 			func(c replay.Change) error {
 				c.Time = c.Time.UTC()
-				got = append(got, c.Moment)
+				if c.Access == "" {
+					got = append(got, c.Moment)
+				}
 				return nil
 			})
 		if !slices.Equal(got, want) {

@@ -23,6 +23,8 @@ type InitialRestoreConfig struct {
 	IdentityFile string
 	// Chain, if set, hides all other chains.
 	Chain string
+	// Users chooses between the users of the moment and the latest, if they differ.
+	Users replay.Users
 }
 
 // IsSet reports whether --initial-restore is given.
@@ -52,12 +54,16 @@ func (c *Config) validateInitialRestore() error {
 	case r == InitialRestoreConfig{}:
 		return nil
 	case !r.IsSet():
-		return errors.New("--initial-restore-chain and --initial-restore-identity-file need --initial-restore")
+		return errors.New("--initial-restore-chain, --initial-restore-users and --initial-restore-identity-file need " +
+			"--initial-restore")
 	// A member that has moved starts once with "existing", which neither founds nor restores a cluster.
 	case c.InitialClusterState != StateAuto && c.InitialClusterState != "existing" || c.Archive.URL == "":
 		return errors.New("--initial-restore needs --initial-cluster-state=auto and --backup-url")
 	case strings.Contains(strings.ToUpper(r.IdentityFile), "AGE-SECRET-KEY-"):
 		return errors.New("--initial-restore-identity-file takes the name of a file, not the key")
+	}
+	if err := r.Users.Check(); err != nil {
+		return fmt.Errorf("--initial-restore-users=%w", err)
 	}
 	_, err := RestoreTarget(r)
 	return err

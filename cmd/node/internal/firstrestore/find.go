@@ -109,6 +109,7 @@ func restoreCommand(c *config.Config, chains []*archive.Chain) string {
 		add("--identity-file", cmp.Or(c.InitialRestore.IdentityFile, "SECRET-KEY-FILE"))
 	}
 	add("--chain", c.InitialRestore.Chain)
+	add("--users", string(c.InitialRestore.Users))
 	target, _ := config.RestoreTarget(c.InitialRestore) // the latest moment, if the flag is not set
 	if target.Revision != 0 {
 		add("--to-revision", fmt.Sprint(target.Revision))

@@ -20,7 +20,7 @@ import (
 
 // daemonFlags rewrites advice that names the flags of troupectl.
 var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--to-revision", "--initial-restore",
-	"--identity-file", "--initial-restore-identity-file")
+	"--identity-file", "--initial-restore-identity-file", "--users", "--initial-restore-users")
 
 // Restore creates this member's data directory in a new cluster, from the moment that --initial-restore names. After an
 // error or a crash the member is still empty, and Restore can be called again. It is member.Formation.RestoreCluster.
@@ -67,7 +67,7 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 	err = install(c, func(dir string) (err error) {
 		o.DataDir = dir
 		restored, err = snapshotfile.RestoreFrom(ctx, o, func(database string, _ int) (err error) {
-			result, err = r.Restore(ctx, plan, database, func(s *replay.Store) error {
+			result, err = r.RestoreCluster(ctx, plan, chains, c.InitialRestore.Users, database, func(s *replay.Store) error {
 				kept.Successor = sharesMember(s.State().Membership.Members, cluster.Members)
 				return nil
 			})
@@ -83,7 +83,8 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 	}
 	log.Info().Str("chain", result.Chain).Int64("restored-revision", int64(result.Moment.Revision)).
 		Time("restored-time", result.Moment.Time).Int64("revision", restored.Revision).
-		Str("cluster-id", restored.ClusterID).Msg("restored the backup as a new cluster")
+		Bool("later-users", result.UsersAt != nil).Str("cluster-id", restored.ClusterID).
+		Msg("restored the backup as a new cluster")
 	log.Warn().Stringer("age", time.Since(result.Moment.Time).Round(time.Second)).Stringer("moment", result.Moment).
 		Msg("the cluster has gone back to a backup of this age; later writes exist only on the old volumes, so keep those")
 	return nil

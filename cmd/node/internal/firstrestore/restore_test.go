@@ -12,6 +12,7 @@ import (
 
 	"filippo.io/age"
 	"github.com/rs/zerolog"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"troupe/cmd/internal/backup/archive"
@@ -94,6 +95,28 @@ func restore(t *testing.T, c *config.Config) (string, raftactor.LogMeta) {
 	wal, err := raftactor.InspectLog(disk.ReadOnly(), filepath.Join(c.DataDir, "member", "wal"), state.Applied)
 	must(t, err)
 	return text, wal.Meta
+}
+
+func TestRestore_AsksWhoseUsersAnEarlierMomentGets(t *testing.T) {
+	c := member(t)
+	h := fill(t, c)
+	h.Apply(&pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "later"}})
+	h.Segment()
+	c.InitialRestore.Moment = "2"
+	err := tryRestore(t, c, nil)
+	wantError(t, err, `role "later" was added`)
+	wantError(t, err, "--initial-restore-users=latest")
+	for users, revision := range map[replay.Users]uint64{replay.UsersOfMoment: 1, replay.UsersLatest: 2} {
+		c.InitialRestore.Users = users
+		c.DataDir = t.TempDir()
+		must(t, tryRestore(t, c, nil))
+		store, err := replay.OpenStore(config.FilePathOf(c), replay.StoreOptions{})
+		must(t, err)
+		if got := store.State().AuthRevision; got != revision {
+			t.Errorf("%s: got the auth revision %d, want %d", users, got, revision)
+		}
+		must(t, store.Close())
+	}
 }
 
 func TestRestore_MakesThePlannedClusterAtTheMoment(t *testing.T) {

@@ -11,7 +11,7 @@ backup:
   credentialsSecret: s3
   encryptTo: [age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p]
   verify: {schedule: "17 3 * * *", maxAge: 10m}
-restore: {moment: 2000004711, chain: c1-000001, identitySecret: backup-key}
+restore: {moment: 2000004711, users: latest, chain: c1-000001, identitySecret: backup-key}
 leaderPriorities: [5, 10]
 monitoring: {serviceMonitor: true, alerts: true, dropSeries: true, labels: {release: prometheus}}
 networkPolicy:

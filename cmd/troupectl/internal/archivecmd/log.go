@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -25,21 +26,24 @@ type logFlags struct {
 	temp              scratch
 	from, to          bound
 	deletions, values bool
+	users             bool
 	keysMax           int
 }
 
-// logRecord is the change of one key.
+// logRecord is the change of one key, or one of users, roles or authentication.
 type logRecord struct {
 	Time      time.Time      `json:"time"`
 	Revision  proto.Revision `json:"revision"`
 	Operation string         `json:"operation"`
 	Key       []byte         `json:"key"`
 	User      string         `json:"user"`
-	// Request is put, delete, txn or lease: a revocation or an expiry, which the log does not tell apart.
+	// Request is put, delete, txn, auth or lease: a revocation or an expiry, which the log does not tell apart.
 	Request string `json:"request"`
 	// Lease is the lease that ended.
 	Lease int64  `json:"lease,omitempty"`
 	Value []byte `json:"value,omitempty"`
+	// Change describes a request of the kind auth, which has no key.
+	Change string `json:"change,omitempty"`
 	// TimeDoubtful says that the backup cannot vouch for Time.
 	TimeDoubtful bool `json:"time_doubtful,omitempty"`
 }
@@ -47,12 +51,19 @@ type logRecord struct {
 func logCommand(e *cli.Env) *cobra.Command {
 	var o logFlags
 	cmd := &cobra.Command{
-		Use: "log PREFIX", Short: "Show when keys changed, and who changed them", Args: cli.Args(1, 1),
-		Long: "Replays the backup and prints each change to the keys with a prefix; \"\" selects all keys.\n" +
+		Use: "log PREFIX", Short: "Show when keys or users changed, and who changed them", Args: cli.Args(0, 1),
+		Long: "Replays the backup and prints each change to the keys with a prefix; \"\" selects all keys,\n" +
+			"and the changes of users, roles and authentication too.\n" +
 			"To undo the change of revision R, revert, restore or export with --to-revision R-1.\n" +
 			"A lower bound saves time, because the replay begins at a later base.",
 		Example: "  troupectl backup log /config/ --url /backups --from-time 2h --deletions",
-		RunE:    func(cmd *cobra.Command, args []string) error { return o.run(cmd, e, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			prefix := strings.Join(args, "")
+			if o.users && prefix != "" || !o.users && len(args) == 0 {
+				return errors.New(`give either a PREFIX, which may be "", or --users`)
+			}
+			return o.run(cmd, e, prefix)
+		},
 	}
 	o.addFlags(cmd)
 	o.temp.addFlag(cmd)
@@ -61,6 +72,8 @@ func logCommand(e *cli.Env) *cobra.Command {
 	f := cmd.Flags()
 	f.BoolVar(&o.deletions, "deletions", false, "Show only deletions")
 	f.BoolVar(&o.values, "values", false, "Show the values that were put")
+	f.BoolVar(&o.users, "users", false, "Show only the changes of users, roles and authentication; give no PREFIX")
+	cmd.MarkFlagsMutuallyExclusive("users", "deletions")
 	f.IntVar(&o.keysMax, "keys-per-revision", 10, "Count the keys of a revision beyond these; 0 and -w json show all")
 	return cmd
 }
@@ -108,8 +121,14 @@ func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
 
 // records returns the keys of a change that are to be shown, and counts the others that match by their kind.
 func (o *logFlags) records(c replay.Change, prefix []byte, all bool) (records []logRecord, more [2]int, err error) {
+	if c.Access != "" && len(prefix) == 0 && !o.deletions {
+		return []logRecord{{
+			Time: c.Time.UTC(), Revision: c.Revision, Operation: "ACCESS", Key: []byte{}, Change: c.Access,
+			User: c.Request.GetHeader().GetUsername(), Request: "auth", TimeDoubtful: c.TimeDoubtful,
+		}}, more, nil
+	}
 	for _, event := range c.Events {
-		if !bytes.HasPrefix(event.Key, prefix) || o.deletions && event.Kind != proto.EventDelete {
+		if o.users || !bytes.HasPrefix(event.Key, prefix) || o.deletions && event.Kind != proto.EventDelete {
 			continue
 		}
 		if !all && o.keysMax > 0 && len(records) == o.keysMax {
@@ -168,6 +187,8 @@ func (o *logFlags) describeKey(e *cli.Env, r logRecord) string {
 		text += " = " + cli.Text(e.Bytes(r.Value))
 	}
 	switch r.Request {
+	case "auth":
+		text = cli.Text(r.Change)
 	case "txn":
 		text += "  (transaction)"
 	case "lease":

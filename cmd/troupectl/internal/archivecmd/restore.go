@@ -26,6 +26,7 @@ type restoreFlags struct {
 	member       snapshot.RestoreFlags
 	memberFlags  *pflag.FlagSet
 	snapshotFile string
+	users        replay.Users
 }
 
 func restoreCommand(e *cli.Env) *cobra.Command {
@@ -45,10 +46,16 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 	o.member.Add(o.memberFlags)
 	cmd.Flags().AddFlagSet(o.memberFlags)
 	cmd.Flags().StringVar(&o.snapshotFile, "snapshot-file", "", "Write this new snapshot file, not a data directory")
+	cmd.Flags().StringVar((*string)(&o.users), "users", "",
+		"If users, roles or authentication have changed since the moment, which to restore: moment or latest")
+	cli.CompleteFlag(cmd, "users", string(replay.UsersOfMoment), string(replay.UsersLatest))
 	return cmd
 }
 
 func (o *restoreFlags) check(cmd *cobra.Command, warnings io.Writer) (err error) {
+	if err := o.users.Check(); err != nil {
+		return fmt.Errorf("--users=%w", err)
+	}
 	if !cmd.Flags().Changed("snapshot-file") {
 		return o.member.Complete(warnings)
 	}
@@ -78,7 +85,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		return err
 	}
 	if o.snapshotFile != "" {
-		return s.restoreFile(ctx, e, plan, o.snapshotFile)
+		return s.restoreFile(ctx, e, plan, o.users, o.snapshotFile)
 	}
 	var result replay.Result
 	several := false
@@ -90,7 +97,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 				"  to restore %s, pass this for each: --chain %s --to-index %d", members, describe(last), chain, last.Index)
 		}
 		stop = removeOnSignal(snapshotfile.StagingOf(database))
-		result, err = s.Restore(ctx, plan, database, nil)
+		result, err = s.RestoreCluster(ctx, plan, s.all, o.users, database, nil)
 		return err
 	})
 	stop()
@@ -117,11 +124,15 @@ func (s *session) warnOfDifferences(r replay.Result, timeText string) {
 		s.Warn(fmt.Errorf("all members must start with the same data, and these flags may name another moment later or "+
 			"elsewhere; restore the others with --chain %s --to-index %d", r.Chain, r.Moment.Index))
 	}
+	if r.UsersAt != nil && time.Since(r.UsersAt.Time) < growingFor {
+		s.Warn(errors.New("the backup may still be growing, so another member could get later users; if the old cluster " +
+			"runs, write one --snapshot-file for all members"))
+	}
 }
 
 // warnOfGoingBack warns if the restored cluster would start at a revision below one that clients may have seen.
 func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
-	seen := s.lastRevision
+	seen := replay.LastRevision(s.all)
 	if start >= seen {
 		return
 	}
@@ -131,12 +142,13 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 		bump))
 }
 
-func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, path string) error {
+func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, users replay.Users,
+	path string) error {
 	var result replay.Result
 	stop := func() {}
 	info, err := snapshotfile.Create(ctx, path, func(database string) (err error) {
 		stop = removeOnSignal(filepath.Dir(database))
-		result, err = s.Restore(ctx, plan, database, nil)
+		result, err = s.RestoreCluster(ctx, plan, s.all, users, database, nil)
 		return err
 	}, s.bar.Phase("Saving"))
 	stop()
@@ -156,4 +168,7 @@ func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan,
 func printResult(w io.Writer, r replay.Result, into string) {
 	fmt.Fprintf(w, "Restored %s (chain %s, raft index %d) into %s\n", describe(r.Moment), r.Chain, r.Moment.Index,
 		cli.Text(into))
+	if r.UsersAt != nil {
+		fmt.Fprintf(w, "The users and roles are those of %s\n", describe(*r.UsersAt))
+	}
 }

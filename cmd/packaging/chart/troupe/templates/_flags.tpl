@@ -57,6 +57,9 @@
   {{- if .moment }}
     {{- /* A number from a file is a float, which would be printed as 1e+09. */}}
 - {{ printf "--initial-restore=%v" (ternary .moment (int64 .moment) (kindIs "string" .moment)) | quote }}
+    {{- with .users }}
+- --initial-restore-users={{ . }}
+    {{- end }}
     {{- with .chain }}
 - {{ printf "--initial-restore-chain=%s" . | quote }}
     {{- end }}

@@ -1,0 +1,171 @@
+package replay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// A restore to an earlier moment would bring back a user who has been deleted since, and every revoked permission.
+// Taking the latest users is no safe default either: after a break-in they include the intruder. So if the two differ,
+// the operator must choose.
+//
+// The two states are compared, rather than the entries between them. That also finds a change in a gap of the archive
+// or after an earlier restore, and reads only the newest base with its segments.
+
+// Users says which users, roles and state of authentication a restore gets. Empty means that nobody has chosen.
+type Users string
+
+// The choices.
+const (
+	UsersOfMoment Users = "moment"
+	UsersLatest   Users = "latest"
+)
+
+// Check refuses an unknown choice.
+func (u Users) Check() error {
+	if u != "" && u != UsersOfMoment && u != UsersLatest {
+		return fmt.Errorf("%q must be %s or %s", u, UsersOfMoment, UsersLatest)
+	}
+	return nil
+}
+
+// differencesShownMax bounds the lines of a refusal.
+const differencesShownMax = 30
+
+// RestoreCluster is Restore for a database that will serve clients. all are the archive's chains, also those that the
+// plan was not chosen from.
+func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*archive.Chain, users Users, path string,
+	read func(*Store) error) (Result, error) {
+	if p.target.Latest() || users == UsersOfMoment {
+		return r.Restore(ctx, p, path, read)
+	}
+	latest, err := r.readLatestAccess(ctx, p, all, path)
+	if err != nil {
+		return Result{}, fmt.Errorf("read the latest users, which --users=moment does without: %w", err)
+	}
+	var own access
+	result, err := r.Restore(ctx, p, path, func(s *Store) (err error) {
+		if own, err = s.access(); err != nil || read == nil {
+			return err
+		}
+		return read(s)
+	})
+	if err != nil || latest == nil || latest.sameHistory && latest.at.Index <= result.Moment.Index {
+		return result, err
+	}
+	differences := own.changesTo(latest.access)
+	switch {
+	case len(differences) == 0:
+		return result, nil
+	case users == UsersLatest:
+		result.UsersAt = &latest.at
+		err = storeactor.ReplaceAuth(path, latest.records)
+	default:
+		err = askForUsers(p.target, latest.at, differences)
+	}
+	if err != nil {
+		return Result{}, errors.Join(err, removeFile(path))
+	}
+	return result, nil
+}
+
+func askForUsers(t Target, latest archive.Moment, differences []string) error {
+	if more := len(differences) - differencesShownMax; more > 0 {
+		differences = append(differences[:differencesShownMax], fmt.Sprintf("... and %d more", more))
+	}
+	return fmt.Errorf("access has changed between %v and the backup's %v:\n    %s\n"+
+		"  pass --users=latest to keep these changes, or --users=moment to undo them, as after a break-in", t, latest,
+		strings.Join(differences, "\n    "))
+}
+
+// latestAccess is the users and roles at the last moment that can be read.
+type latestAccess struct {
+	access
+	at archive.Moment
+	// sameHistory says that the index of at can be compared with the target's.
+	sameHistory bool
+}
+
+// latestHistory returns the history with the present users: that of the plan, unless a restored cluster has replaced
+// it. A cluster that was started empty, as by mistake, has no users to offer.
+func latestHistory(p Plan, all []*archive.Chain) (h archive.History, same bool) {
+	hasTarget := func(h archive.History) bool {
+		return slices.ContainsFunc(h, func(c *archive.Chain) bool { return c.Name == p.starts[0].chain.Name })
+	}
+	histories := archive.Histories(all)
+	newest, err := Newest(histories)
+	if err == nil && newest.Origin().Kind == archive.Restored && len(spansOf(newest)) > 0 {
+		return newest, hasTarget(newest)
+	}
+	return histories[slices.IndexFunc(histories, hasTarget)], true
+}
+
+// readLatestAccess replays the end of the archive at path, and removes that database. The result is nil if nothing
+// later can be read. Damage is only a warning, because it may be why an earlier moment is restored.
+func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*archive.Chain, path string) (
+	_ *latestAccess, err error) {
+	h, same := latestHistory(p, all)
+	warn := func(err error) {
+		r.warn(fmt.Errorf("later changes of users and roles may be undone unnoticed: %w", withoutAdvice{err}))
+	}
+	if err := CheckLatest(h); err != nil {
+		warn(err)
+	}
+	end := plan(spansOf(h), Target{})
+	if _, last := end.End(); same && p.target.Index >= last.Index {
+		return nil, nil
+	}
+	quiet := r
+	quiet.Warn = nil // an older base leads to the same end
+	store, from, err := quiet.openFirst(ctx, end.starts, path, 0)
+	if archive.Unusable(err) {
+		warn(err)
+		return nil, nil
+	} else if err != nil {
+		return nil, err
+	}
+	playback := r.newPlayback(store, from, Target{})
+	err = playback.replay(ctx, r.phase("Checking"))
+	if archive.Unusable(err) {
+		warn(err)
+		if errors.Is(err, errCrashed) {
+			_ = store.Close() // it repeats the crash
+			return nil, removeFile(path)
+		}
+		err = nil
+	}
+	latest := &latestAccess{at: playback.at, sameHistory: same}
+	if err == nil {
+		err = store.Stop()
+	}
+	if err == nil {
+		latest.access, err = store.access()
+	}
+	return latest, errors.Join(err, discard(store, path))
+}
+
+// access reads the users and roles of a store that has been stopped.
+func (s *Store) access() (access, error) {
+	view, err := s.file.View()
+	if err != nil {
+		return access{}, err
+	}
+	defer view.Release()
+	var records []proto.BucketWrite
+	for _, bucket := range []proto.Bucket{proto.BucketAuth, proto.BucketAuthUsers, proto.BucketAuthRoles} {
+		if err := view.Scan(bucket, nil, nil, func(key, value []byte) bool {
+			records = append(records, proto.BucketWrite{Bucket: bucket, Key: slices.Clone(key), Value: slices.Clone(value)})
+			return true
+		}); err != nil {
+			return access{}, err
+		}
+	}
+	return decodeAccess(s.State().AuthEnabled, records)
+}
