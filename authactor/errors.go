@@ -39,3 +39,13 @@ var (
 	// ErrInvalidManagement refuses a change that would lock root out, an empty key range or an overlong name.
 	ErrInvalidManagement = errors.New("authactor: invalid auth management")
 )
+
+// Errors of Policy.CheckEffect.
+var (
+	// ErrPasswordIgnored refuses a password for a user that was added without one.
+	ErrPasswordIgnored = errors.New("authactor: the user cannot have a password")
+	// ErrWiderPermissionStays refuses a grant that would not replace the role's permission on its range.
+	ErrWiderPermissionStays = errors.New("authactor: the role would keep its other permission on this range")
+	// ErrRootKeepsAll refuses to take a permission from the role root.
+	ErrRootKeepsAll = errors.New("authactor: the role root keeps all permissions")
+)

@@ -148,11 +148,26 @@ func (g *Guard) permitEntry(ctx context.Context, r *pb.InternalRaftRequest) (pro
 	return who, err
 }
 
+// checkEffect catches up first, because another member may just have acknowledged the change that r builds on.
+func (g *Guard) checkEffect(ctx context.Context, who proto.Identity, r *pb.InternalRaftRequest) error {
+	err := g.cfg.Linearize(ctx)
+	if err == nil {
+		err = g.cfg.Auth.Policy().CheckEffect(r)
+	}
+	if err != nil {
+		g.auditEntry(ctx, who, r, nil, err)
+	}
+	return err
+}
+
 // Propose sends a client's request through raft. If apply refuses it only because the auth revision moved after it was
 // checked, it has had no effect, and is checked and proposed anew.
 func (g *Guard) Propose(ctx context.Context, r *pb.InternalRaftRequest) (*proto.Result, error) {
 	for attempt := 1; ; attempt++ {
 		who, err := g.permitEntry(ctx, r)
+		if err == nil && authactor.MayLackEffect(r) {
+			err = g.checkEffect(ctx, who, r)
+		}
 		if err != nil {
 			return nil, redirectIfUnchecked(ctx, err)
 		}

@@ -118,6 +118,13 @@ var (
 	statusApplyTooLarge = status.Error(codes.FailedPrecondition, "etcdserver: the changes of this write are too large "+
 		"for this member's memory, and none was made: change fewer keys at once, compact, or raise the memory limit")
 
+	statusPasswordIgnored = status.Error(codes.FailedPrecondition, "etcdserver: this user was added with --no-password, "+
+		"and can never get one: add a user without that option, and grant it the same roles")
+	statusWiderPermissionStays = status.Error(codes.FailedPrecondition, "etcdserver: the role would keep its other "+
+		"permission on this range: revoke that first")
+	statusRootKeepsAll = status.Error(codes.FailedPrecondition, "etcdserver: the role root always has all permissions: "+
+		"revoke the role from the user instead")
+
 	statusUnknownAlarm   = status.Error(codes.InvalidArgument, "etcdserver: unknown alarm type or action")
 	statusInvalidRequest = status.Error(codes.InvalidArgument, "etcdserver: invalid request")
 	statusChunkOrder     = status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")

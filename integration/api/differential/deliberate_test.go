@@ -4,6 +4,7 @@ package differential
 
 import (
 	"context"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -41,6 +42,23 @@ func deliberatelyRefused(s step) *refusal {
 		}
 	}
 	return nil
+}
+
+// ineffective matches troupe's refusals of the changes that etcd acknowledges and ignores.
+var ineffective = regexp.MustCompile(`can never get one|would keep its other permission|always has all permissions`)
+
+// bothUnlessIneffective does not give etcd a change that troupe refuses for its lack of effect.
+func (w *world) bothUnlessIneffective(s step, ask func(*side) answer) (answers [sides]answer) {
+	if !slices.Contains([]string{"UserChangePassword", "RoleGrantPermission", "RoleRevokePermission"}, s.verb) {
+		return both(w, ask)
+	}
+	answers[troupeSide] = ask(w.sides[troupeSide])
+	if w.counters.excused.If(noEffect, ineffective.MatchString(answers[troupeSide].err)) {
+		answers[etcdSide] = answers[troupeSide]
+	} else {
+		answers[etcdSide] = ask(w.sides[etcdSide])
+	}
+	return answers
 }
 
 // refusedByTroupe checks that troupe refuses a request that etcd does not get.

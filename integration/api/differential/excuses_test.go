@@ -15,6 +15,7 @@ var excuses excuse.List
 var (
 	unknownEnum             = excuses.Add("unknown enum value that would be stored")
 	invalidURLs             = excuses.Add("update of a member to URLs that are none")
+	noEffect                = excuses.Add("change of a user or role that would have no effect")
 	progressAfterCompaction = excuses.Add("progress request beside a watch whose revisions are gone")
 	negativeLimit           = excuses.Add("pieces of a streamed range with a negative limit")
 	sortWithoutOrder        = excuses.Add("keys of a streamed range that names a sort target and no order")

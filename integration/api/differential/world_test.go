@@ -498,7 +498,7 @@ func (w *world) ask(s step) [sides]answer {
 	if add, ok := request.(*pb.MemberAddRequest); ok {
 		defer w.awaitNextID(add)()
 	}
-	answers := both(w, func(side *side) answer {
+	answers := w.bothUnlessIneffective(s, func(side *side) answer {
 		ctx, cancel := context.WithTimeout(context.Background(), callLimit)
 		defer cancel()
 		reply, err := side.call(side.as(ctx, s.caller), s.verb, side.outbound(request))

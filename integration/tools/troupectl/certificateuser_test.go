@@ -34,7 +34,7 @@ func TestCertificateUsers_PromoteThroughAFollowerAndGetAdvice(t *testing.T) {
 	c.ok(t, as("root", "user", "add", "web:old")...)
 	c.stdin = "secret\nsecret\n"
 	equal(t, c.run(t, as("root", "user", "passwd", "web")...), harness.Output{Stdout: "Password updated\n"})
-	matches(t, c.run(t, as("root", "user", "passwd", "app")...).Stderr, "^Warning: app still has no password")
+	c.fails(t, "can never get one", as("root", "user", "passwd", "app")...)
 	c.fails(t, "use its --cert and --key without --user", as("app", "get", "a", "--user=app:secret")...)
 	c.fails(t, "use another --user or --cert", as("app", "member", "promote", learner)...)
 

@@ -86,8 +86,8 @@ func (u *users) passwd(ctx context.Context, args []string) error {
 	})
 }
 
-// cannotLogIn reports whether a user is known to have the option --no-password. A member then acknowledges a new
-// password and drops it, as etcd does. Only a login reveals the option, and only while authentication is on.
+// cannotLogIn reports whether a user is known to have the option --no-password. etcd then acknowledges a new
+// password and drops it, where troupe refuses. Only a login reveals the option, while authentication is on.
 func cannotLogIn(ctx context.Context, c *clientv3.Client, name, password string) bool {
 	if c.Username == name { // it has just logged in
 		return false
