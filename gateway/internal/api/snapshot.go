@@ -102,7 +102,7 @@ func housekeepingError(ctx context.Context, err error) error {
 // all. The pieces are sent in a goroutine of their own, because sending to a client that does not read waits until the
 // call has ended.
 func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
-	h, err := s.cfg.Guard.Housekeeping(stream.ctx, "Snapshot")
+	h, permitted, err := s.cfg.Guard.Download(stream.ctx)
 	if err != nil {
 		return err
 	}
@@ -128,7 +128,8 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 	started := time.Now()
 	s.cfg.Log.Info().Int64("total-bytes", copied.Size()).Msg("sending database snapshot to client")
 	place.Progress()
-	sender := &snapshotSender{stream: stream, from: copied, version: s.cfg.Store.StorageVersion(), moved: place.Progress}
+	sender := &snapshotSender{stream: stream, from: copied, version: s.cfg.Store.StorageVersion(), moved: place.Progress,
+		permitted: permitted}
 	done := make(chan error, 1)
 	sending = true
 	go func() {
@@ -160,6 +161,8 @@ type snapshotSender struct {
 	version string
 	moved   func()       // called for each piece that the client takes
 	sent    atomic.Int64 // bytes of the database
+	// permitted fails once the caller has lost its access.
+	permitted func() error
 }
 
 // send sends everything. It ends early when the call has ended.
@@ -187,6 +190,9 @@ func (s *snapshotSender) send() error {
 func (s *snapshotSender) piece(blob []byte, remaining int64) error {
 	if s.stream.ctx.Err() != nil {
 		return context.Cause(s.stream.ctx)
+	}
+	if err := s.permitted(); err != nil {
+		return err
 	}
 	return s.stream.send(&pb.SnapshotResponse{RemainingBytes: uint64(remaining), Blob: blob, Version: s.version})
 }

@@ -100,6 +100,10 @@ var calls = []call{
 	{"HashKV", local, onlyRoot, func(ctx context.Context, r *rig) (any, error) { return r.HashKV(ctx, 1) }},
 	{"Housekeeping", local, onlyRoot,
 		func(ctx context.Context, r *rig) (any, error) { return r.Housekeeping(ctx, "Snapshot") }},
+	{"Download", local, onlyRoot, func(ctx context.Context, r *rig) (any, error) {
+		store, _, err := r.Download(ctx)
+		return store, err
+	}},
 	{"Propose a compaction", clusterWide, onlyRoot, propose(&entry{Compaction: &pb.CompactionRequest{}})},
 	{"Propose an alarm", clusterWide, onlyRoot, propose(&entry{Alarm: &pb.AlarmRequest{}})},
 	{"ChangeMembers", clusterWide, onlyRoot, func(ctx context.Context, r *rig) (any, error) {

@@ -115,7 +115,11 @@ func (g *Guard) HashKV(ctx context.Context, revision proto.Revision) (upstream.H
 
 // Housekeeping gives root access to the whole database, and audits that.
 func (g *Guard) Housekeeping(ctx context.Context, operation string) (upstream.Housekeeping, error) {
-	who, err := g.check(ctx, local, rootOnly)
+	return g.housekeeping(ctx, operation, rootOnly)
+}
+
+func (g *Guard) housekeeping(ctx context.Context, operation string, permitted rule) (upstream.Housekeeping, error) {
+	who, err := g.check(ctx, local, permitted)
 	if err != nil {
 		g.auditDenial(ctx, who, operation, err)
 		return nil, err

@@ -21,13 +21,13 @@ func (g *Guard) OpenWatch(ctx context.Context) (upstream.FullStream, error) {
 	return g.cfg.OpenWatch(ctx, &watchAccess{guard: g, caller: ctx})
 }
 
-// watchAccess is the watchactor.SuspendingAccess of one stream. A new watch needs a valid token. A running one needs
-// only its user's permission: the client has no way to renew the token of an open stream.
+// watchAccess is the watchactor.SuspendingAccess of one stream. A new watch needs a valid token. For a running one,
+// see admitted.
 type watchAccess struct {
 	guard  *Guard
 	caller context.Context
 	// user is nil until a watch has been admitted with authentication enabled.
-	user atomic.Pointer[string]
+	user atomic.Pointer[admitted]
 	// checked is the policy at the last call of Changed. Only the stream actor uses it.
 	checked *authactor.Policy
 	// deleted says that the token's user has been deleted. A new user of that name may be somebody else, so the client
@@ -41,13 +41,17 @@ var _ watchactor.SuspendingAccess = (*watchAccess)(nil)
 
 // Admit implements watchactor.Access.
 func (a *watchAccess) Admit(ctx context.Context, key, end []byte) string {
-	permitted := func(p *authactor.Policy, who proto.Identity) error { return checkWatch(p, who, key, end) }
+	var caller *admitted
+	permitted := func(p *authactor.Policy, who proto.Identity) error {
+		caller = admit(ctx, p, who)
+		return checkWatch(p, who, key, end)
+	}
 	who, err := a.guard.check(ctx, clusterWide, permitted)
 	if rpcerr.IsDenial(err) && a.catchUp(ctx) {
 		who, err = a.guard.check(ctx, clusterWide, permitted)
 	}
 	if err == nil && who.User != "" {
-		a.user.Store(&who.User)
+		a.user.Store(caller)
 	}
 	if err != nil {
 		return a.reason(who, key, end, err)
@@ -80,7 +84,7 @@ func (a *watchAccess) Refusal(key, end []byte) string {
 	}
 	who := a.identity(p)
 	err := checkWatch(p, who, key, end)
-	if err == nil && a.deleted {
+	if err == nil && a.needsLogin(p) {
 		err = authactor.ErrInvalidToken
 	}
 	return a.reason(who, key, end, err)
@@ -102,21 +106,18 @@ func (a *watchAccess) Judge(key, end []byte) watchactor.Verdict {
 	switch {
 	case checkWatch(p, who, key, end) != nil:
 		return watchactor.Suspended
-	case a.deleted:
+	case a.needsLogin(p):
 		return watchactor.Refused
 	}
 	return watchactor.Permitted
 }
 
-// identity names the user of the running watches. It may be anonymous.
 func (a *watchAccess) identity(p *authactor.Policy) proto.Identity {
-	if user := a.user.Load(); user != nil {
-		return proto.Identity{User: *user, AuthRevision: p.Revision()}
-	}
-	if _, sent := tokenOf(a.caller); sent {
-		return proto.Identity{}
-	}
-	return a.guard.certificateIdentity(a.caller, p)
+	return a.guard.runningIdentity(a.caller, p, a.user.Load())
+}
+
+func (a *watchAccess) needsLogin(p *authactor.Policy) bool {
+	return a.deleted || a.user.Load().passwordChanged(p)
 }
 
 // reason audits a denial and returns its cancel reason. Clients compare that text to decide whether to log in again.
