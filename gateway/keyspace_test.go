@@ -79,3 +79,17 @@ func TestKeyspace_ReportsAreMadeOneAtATime(t *testing.T) {
 		t.Errorf("%d reports at a time", most)
 	}
 }
+
+func TestKeyspace_WaitsUntilTheMemberServes(t *testing.T) {
+	report := func(context.Context, storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
+		return storeactor.Keyspace{}, nil
+	}
+	e := newEdge(t, func(c *Config) { c.Store = reportingStore{c.Store, report} })
+	if status, body := get(t, e, "/debug/keyspace"); status != 503 {
+		t.Errorf("before it is ready: %d %s", status, body)
+	}
+	e.ready()
+	if status, body := get(t, e, "/debug/keyspace"); status != 200 {
+		t.Errorf("once it is ready: %d %s", status, body)
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
 	"troupe/actors"
@@ -139,7 +140,12 @@ func (m pagesMember) Leases() (i leaseactor.Inspection) {
 	return i
 }
 
+var errKeysBeforeReady = status.Error(codes.Unavailable, "troupe: this member shows no keys until it is ready")
+
 func (m pagesMember) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
+	if !m.s.state.Ready() && !m.s.state.Alone() { // its users may be older than a withdrawal
+		return storeactor.Keyspace{}, errKeysBeforeReady
+	}
 	if store, ok := m.s.cfg.Store.(Keyspaces); ok {
 		return store.Keyspace(ctx, q)
 	}

@@ -83,6 +83,7 @@ var campaigns = []campaign{
 				{"damage", 12, 9, "^TestDamageAccidents$", simSeeds},
 				{"damaged-voters", 12, 90, "^TestDamagedVoters$", simSeeds},
 				{"lost-founders", 5, 36, "^TestLostFounders$", simSeeds},
+				{"survivors", 1, 24, "^TestSurvivors$", simSeeds},
 				{"strangers", 5, 72, "^TestStrangers$", simSeeds},
 				{"removals", 5, 200, "^TestRemovals$", simSeeds},
 				{"locks", 8, 90, "^TestLocks$", simSeeds},

@@ -124,6 +124,9 @@
 // writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
 // never mix the two histories. Under a leader it must take no write at all. The others keep every guarantee.
 //
+// In TestSurvivors all members crash after a user has lost its access, and the one that has acknowledged that restarts
+// alone. If it serves, it must refuse that user.
+//
 // In TestStrangers a minority has the same IDs and terms as the others, but the data of an earlier founding or of
 // another backup. It must answer no linearizable read, and raft must not talk to it.
 //
