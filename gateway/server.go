@@ -170,7 +170,7 @@ type Config struct {
 	// NoJSON leaves the JSON gateway out (--enable-grpc-gateway=false).
 	NoJSON bool
 	// Hosts are the names in Host headers that the client and debug ports answer over HTTP (--host-whitelist), Origins
-	// those whose pages browsers let read the answers (--cors); empty lists, and those with "*", allow all.
+	// those whose pages may use the member (--cors); see pages.Access.
 	Hosts, Origins []string
 }
 

@@ -223,7 +223,8 @@ func unsafeFlags(fs *flag.FlagSet, o *options) {
 func httpFlags(fs *flag.FlagSet, o *options) {
 	c := &o.node
 	fs.BoolVar(&c.EnableGRPCGateway, "enable-grpc-gateway", c.EnableGRPCGateway, "Serve the API as JSON over HTTP.")
-	fs.Var(originsValue{&c.CORS}, "cors", "Origins whose pages browsers let read answers over HTTP; \"*\" is all.")
+	fs.Var(originsValue{&c.CORS}, "cors",
+		"Origins whose web pages may use the HTTP API; \"*\" is all. Without it, only pages on localhost may.")
 	fs.Var(wordsValue{&c.HostWhitelist}, "host-whitelist", "Host names that plain HTTP answers; \"*\" is all.")
 }
 

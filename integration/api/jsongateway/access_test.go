@@ -73,10 +73,10 @@ func TestAccess_OnlyListedOriginsMayReadAnswers(t *testing.T) {
 	}
 }
 
-func TestAccess_AllOriginsAndHostsByDefault(t *testing.T) {
+func TestAccess_LocalOriginsAndAllHostsByDefault(t *testing.T) {
 	t.Parallel()
 	p := start(t)
-	for _, headers := range [][]string{nil, {"Origin: http://a.example"}, {"Host: whatever.example"}} {
+	for _, headers := range [][]string{nil, {"Origin: http://localhost:8080"}, {"Host: whatever.example"}} {
 		for _, path := range []string{"/health", "/nothing", "/v3/kv/range"} {
 			p.same(t, request{method: http.MethodOptions, path: path, headers: headers})
 			p.same(t, request{method: http.MethodGet, path: path, headers: headers})

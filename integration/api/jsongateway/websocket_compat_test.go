@@ -27,7 +27,7 @@ func TestWebsocket_AnswersAreEtcds(t *testing.T) {
 		{"/v3/watch", 1, []string{`{"create_request":`, `{"key":"` + b64("k") + `"}}`}, nil},
 		{"/v3/watch", 1, []string{create(``)}, &websocket.DialOptions{Subprotocols: []string{"Bearer", "token"}}},
 		{"/v3/watch", 1, []string{create(``)},
-			&websocket.DialOptions{HTTPHeader: http.Header{"Origin": {"http://elsewhere.example"}}}},
+			&websocket.DialOptions{HTTPHeader: http.Header{"Origin": {"http://localhost:8080"}}}},
 		{"/v3/lease/keepalive", 2, []string{`{"ID":1}`, `{"ID":2}`}, nil},
 		{"/v3/kv/range", 1, []string{`{bad}`}, nil},
 		{"/v3/nothing", 1, []string{`{}`}, nil},

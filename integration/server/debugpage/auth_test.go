@@ -274,7 +274,7 @@ func TestAuth_Certificates(t *testing.T) {
 func TestAuth_Browsers(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	s, ctx := startSecured(t, nil), harness.Context(t, limit)
+	s, ctx := startSecured(t, nil, "--cors=*"), harness.Context(t, limit) // or another page gets no websocket at all
 	token := s.token(t, "root")
 	for _, c := range []struct {
 		options websocket.DialOptions
