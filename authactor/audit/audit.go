@@ -36,9 +36,25 @@ type Config struct {
 	Logger zerolog.Logger
 }
 
+// message is a record, or with flush the end of a mergeInterval. The zero value only wakes the actor.
+type message struct {
+	line line
+	// brief is set if the record may be merged.
+	brief *recordJSON
+	flush bool
+}
+
+// Size implements actors.Sized. A brief record is about as large as its line, or smaller.
+func (m message) Size() int {
+	if m.brief != nil {
+		return 2 * cap(m.line)
+	}
+	return cap(m.line)
+}
+
 // Log is the client of the audit actor. It is safe for concurrent use.
 type Log struct {
-	ref           actors.Ref[line]
+	ref           actors.Ref[message]
 	clock         actors.Clock
 	written, lost prometheus.Counter
 	// unreported counts the lost records that no line mentions yet.
@@ -63,11 +79,12 @@ func spawn(sys *actors.System, registry prometheus.Registerer, w *writer) (*Log,
 		lost: metrics.NewCounter(prometheus.CounterOpts{
 			Name: "troupe_audit_records_lost_total", Help: "Audit records lost to a full mailbox or a failed write."}),
 	}
+	w.merger = merger{}
 	var err error
-	w.log.ref, err = actors.Spawn(sys, actors.Spec[line]{
-		Name: "audit", Policy: actors.Batch[line](mailboxBound, writeBound), Pinned: true,
-		Behavior: func() actors.Behavior[line] { return w },
-		Tick:     func(int) line { return nil },
+	w.log.ref, err = actors.Spawn(sys, actors.Spec[message]{
+		Name: "audit", Policy: actors.Batch[message](mailboxBound, writeBound), Pinned: true,
+		Behavior: func() actors.Behavior[message] { return w },
+		Tick:     func(int) message { return message{} },
 	})
 	if err != nil {
 		return nil, errors.Join(err, w.out.Close())
@@ -77,7 +94,11 @@ func spawn(sys *actors.System, registry prometheus.Registerer, w *writer) (*Log,
 
 // Record queues a record with the current time. It never blocks and keeps no reference to r.
 func (l *Log) Record(r Record) {
-	if l.ref.Tell(actors.Normal, recordLine(l.clock.Now(), &r)) != nil {
+	m := message{line: recordLine(l.clock.Now(), &r)}
+	if r.Unprivileged {
+		m.brief = briefOf(&r)
+	}
+	if l.ref.Tell(actors.Normal, m) != nil {
 		l.lose(1)
 		l.ref.Tick() // the actor may have emptied its mailbox before the loss was counted
 	}
@@ -97,19 +118,35 @@ type writer struct {
 	out    io.WriteCloser
 	logger zerolog.Logger
 	buffer []byte
+	merger merger
 	// torn means that the output ends in the middle of a line.
 	torn    bool
 	failing bool
 }
 
-func (*writer) Start(actors.Self[line]) error { return nil }
+func (*writer) Start(actors.Self[message]) error { return nil }
 
-func (w *writer) Handle(_ actors.Self[line], batch []line) {
-	w.reportLosses()
+func (w *writer) Handle(self actors.Self[message], batch []message) {
+	now := w.log.clock.Now()
 	w.buffer = w.buffer[:0]
-	for _, l := range batch {
-		w.buffer = append(w.buffer, l...)
+	for _, m := range batch {
+		switch {
+		case m.flush:
+			w.buffer = w.merger.flush(now, w.buffer)
+		case m.brief != nil:
+			w.buffer = append(w.buffer, w.merger.admit(now, m.line, m.brief)...)
+		default:
+			w.buffer = append(w.buffer, m.line...)
+		}
 	}
+	w.writeBuffer()
+	if len(w.merger) > 0 && !self.Armed("flush") {
+		self.Arm("flush", mergeInterval, message{flush: true})
+	}
+}
+
+func (w *writer) writeBuffer() {
+	w.reportLosses()
 	if len(w.buffer) > 0 {
 		n := w.write(w.buffer)
 		w.log.written.Add(float64(bytes.Count(w.buffer[:n], []byte{'\n'})))
@@ -118,7 +155,8 @@ func (w *writer) Handle(_ actors.Self[line], batch []line) {
 }
 
 func (w *writer) Stop() {
-	w.reportLosses()
+	w.buffer = w.merger.flush(w.log.clock.Now(), w.buffer[:0])
+	w.writeBuffer()
 	if err := w.out.Close(); err != nil {
 		w.logger.Error().Err(err).Msg("cannot close the audit log")
 	}

@@ -3,6 +3,7 @@ package audit
 import (
 	"encoding/json"
 	"strconv"
+	"strings"
 	"time"
 	"unicode/utf8"
 
@@ -45,6 +46,8 @@ type Record struct {
 	Revision proto.Revision
 	// Error is empty if the request succeeded.
 	Error string
+	// Unprivileged says that the caller needed no permission to cause the record, so that many may be merged.
+	Unprivileged bool
 }
 
 // Target is something that a request acts on. Empty fields are left out of the line.
@@ -69,6 +72,7 @@ type recordJSON struct {
 	Error          string         `json:"error,omitempty"`
 	Truncated      bool           `json:"truncated,omitempty"`
 	Lost           uint64         `json:"lost,omitempty"`
+	Count          uint64         `json:"count,omitempty"`
 }
 
 // targetJSON has IDs in hexadecimal, as etcdctl prints them: many JSON readers round 64-bit numbers.
@@ -88,11 +92,10 @@ type targetJSON struct {
 // line is an encoded record with its newline.
 type line []byte
 
-// Size implements actors.Sized.
-func (l line) Size() int { return cap(l) }
+func recordLine(now time.Time, r *Record) line { return toJSON(r).encode(now) }
 
-func recordLine(now time.Time, r *Record) line {
-	j := recordJSON{Kind: r.Kind, Revision: r.Revision}
+func toJSON(r *Record) *recordJSON {
+	j := &recordJSON{Kind: r.Kind, Revision: r.Revision}
 	j.User, j.Remote, j.Operation, j.Error = j.text(r.User), j.text(r.Remote), j.text(r.Operation), j.text(r.Error)
 	for i, size := 0, 0; i < min(len(r.Targets), targetsMax) && size < targetBytesMax; i++ {
 		t := &r.Targets[i]
@@ -100,7 +103,7 @@ func recordLine(now time.Time, r *Record) line {
 		size += min(len(t.Key), keyBytesMax) + min(len(t.RangeEnd), keyBytesMax)
 	}
 	j.TargetsOmitted = len(r.Targets) - len(j.Targets)
-	return j.encode(now)
+	return j
 }
 
 func lostLine(now time.Time, records uint64) line {
@@ -128,7 +131,7 @@ func (j *recordJSON) target(t *Target) targetJSON {
 
 func (j *recordJSON) text(s string) string {
 	if len(s) > textBytesMax {
-		s, j.Truncated = s[:textBytesMax], true
+		s, j.Truncated = strings.Clone(s[:textBytesMax]), true
 	}
 	return s
 }

@@ -38,10 +38,22 @@ func (g *Guard) audit(ctx context.Context, r audit.Record, err error) {
 	if r.User == "" && r.Kind != audit.Login {
 		r.User, _ = g.certificateUser(ctx) // known also while authentication is disabled
 	}
+	r.Unprivileged = g.needsNoPermission(r, err)
 	if err != nil {
 		r.Error = status.Convert(rpcerr.Status(err)).Message()
 	}
 	g.Record(r)
+}
+
+// needsNoPermission reports whether a client without permissions could have caused a record. Such a user can still log
+// in, and grant and revoke leases without keys.
+func (g *Guard) needsNoPermission(r audit.Record, err error) bool {
+	if r.Kind == audit.Denial || r.Kind == audit.Login && err != nil {
+		return true
+	}
+	p := g.policy()
+	return p != nil && (r.Kind == audit.Login || strings.HasPrefix(r.Operation, "Lease") || r.Operation == "Txn") &&
+		!p.HasPermissions(r.User)
 }
 
 func (g *Guard) auditDenial(ctx context.Context, who proto.Identity, operation string, err error,

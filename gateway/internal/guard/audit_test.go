@@ -7,6 +7,9 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/authactor"
+	"troupe/authactor/audit"
 )
 
 func TestGuard_AuditsTheBranchesThatRan(t *testing.T) {
@@ -37,4 +40,31 @@ func TestGuard_AuditsTheBranchesThatRan(t *testing.T) {
 
 func putOp(key []byte) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key}}}
+}
+
+func TestAudit_MarksWhatNeedsNoPermission(t *testing.T) {
+	r := newRig(t)
+	r.addUser("idle")
+	for _, c := range []struct {
+		record audit.Record
+		err    error
+		want   bool
+	}{
+		{audit.Record{Kind: audit.Denial, User: "owner", Operation: "Put"}, authactor.ErrPermissionDenied, true},
+		{audit.Record{Kind: audit.Login, User: "root"}, authactor.ErrAuthFailed, true},
+		{audit.Record{Kind: audit.Login, User: "idle"}, nil, true},
+		{audit.Record{Kind: audit.Write, User: "idle", Operation: "LeaseGrant"}, nil, true},
+		{audit.Record{Kind: audit.Login, User: "reader"}, nil, false},
+		{audit.Record{Kind: audit.Write, User: "owner", Operation: "LeaseRevoke"}, nil, false},
+		{audit.Record{Kind: audit.Write, User: "root", Operation: "Txn"}, nil, false},
+		{audit.Record{Kind: audit.Write, Operation: "Withdraw"}, nil, false},
+	} {
+		if got := r.needsNoPermission(c.record, c.err); got != c.want {
+			t.Errorf("%+v: got %t", c.record, got)
+		}
+	}
+	_ = r.RequireRoot(t.Context(), "Downgrade")
+	if len(r.denials) != 1 || !r.denials[0].Unprivileged {
+		t.Errorf("the denials are %+v", r.denials)
+	}
 }

@@ -69,7 +69,8 @@ func (p *Pages) RestrictExcept(mux *http.ServeMux, open func(route string) bool)
 		}
 		if p.cfg.Guard.Enabled() && isCrossOrigin(r) && !slices.Contains(linkableRoutes, route) {
 			const reason = "this page cannot be requested from another site"
-			p.cfg.Guard.Record(audit.Record{Kind: audit.Denial, Remote: r.RemoteAddr, Operation: route, Error: reason})
+			p.cfg.Guard.Record(audit.Record{Kind: audit.Denial, Remote: r.RemoteAddr, Operation: route, Error: reason,
+				Unprivileged: true})
 			http.Error(w, reason, http.StatusForbidden)
 			return
 		}
