@@ -78,6 +78,7 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	}
 	message := strings.TrimSpace(strings.ReplaceAll(rpctypes.Error(err).Error(), "\t", "  "))
 	message = strings.TrimPrefix(message, "rpc error: code = Unknown desc = ") // an error that rpctypes does not list
+	message = strings.TrimPrefix(message, "rpc error: code = FailedPrecondition desc = ")
 	_, advised := errors.AsType[AdvisedError](err)
 	for _, r := range remedies {
 		if !advised && strings.Contains(message, r.cause) {
