@@ -64,8 +64,7 @@ func TestBrowser_Outage(t *testing.T) {
 	r.look("no-quorum")
 	r.follow("Keys")
 	r.shows("main", "may be stale", "!no permission") // the member checks root's password itself
-	r.focus("jump")
-	r.leave("/config/\r")
+	r.follow("config/")
 	r.shows("#rows", "checkout")
 	r.follow("Members")
 	r.openPagesOf(others[1])
