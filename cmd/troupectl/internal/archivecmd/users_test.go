@@ -60,7 +60,7 @@ func restoredAccess(t *testing.T, pattern string, flags ...string) (enabled, gon
 	expect(t, 0, pattern, append([]string{"restore", "--to-revision=2", "--data-dir", dir}, flags...)...)
 	store, err := replay.OpenStore(filepath.Join(dir, "member/snap/db"), replay.StoreOptions{})
 	must(t, err)
-	defer store.Close()
+	defer func() { must(t, store.Close()) }()
 	return store.State().AuthEnabled, store.State().Auth.(*authactor.Policy).User("gone") != nil
 }
 
