@@ -46,7 +46,7 @@ func measureCopy(b *testing.B, program string, keys int) {
 		<-last
 		took += time.Since(began)
 		peak = max(peak, peakMiB(b, p))
-		if copied := destination.get(b, "", clientv3.WithCountOnly()).Count; copied != int64(keys) {
+		if copied := destination.get(b, "/app/", clientv3.WithCountOnly()).Count; copied != int64(keys) {
 			b.Fatalf("%d keys were copied", copied)
 		}
 		p.kill()

@@ -14,6 +14,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -28,13 +29,36 @@ type site struct {
 	links   []*link
 }
 
-func startSite(t *testing.T, kind harness.Kind, address func(*clustertest.Member) string) site {
-	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Partitions: true})
-	s := site{store: store{c.Members[0].Server, c.Members[0].Client(t)}, cluster: c}
+// startSite gives the user "mirror" a permission for a prefix and for some keys, and no other.
+func startSite(t *testing.T, kind harness.Kind, address func(*clustertest.Member) string, permission, prefix string,
+	keys ...string,
+) site {
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Partitions: true,
+		Args: []string{"--bcrypt-cost=4"}})
+	c.EnableAuth(t)
+	first := c.Members[0]
+	lines := []string{"user add mirror:secret", "role add mirror", "user grant-role mirror mirror",
+		"role grant-permission mirror " + permission + " " + prefix + " --prefix"}
+	for _, key := range keys {
+		lines = append(lines, "role grant-permission mirror "+permission+" "+key)
+	}
+	for _, line := range lines {
+		troupectl(t, append(strings.Fields(line), asRoot(first.URL)...)...)
+	}
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{first.URL}, DialTimeout: patience,
+		Username: "root", Password: clustertest.RootPassword, Logger: zap.NewNop()})
+	must(t, err)
+	t.Cleanup(func() { client.Close() })
+	s := site{store: store{first.Server, client}, cluster: c}
 	for _, m := range c.Members {
 		s.links = append(s.links, newLink(t, address(m)))
 	}
 	return s
+}
+
+func asRoot(endpoint string) []string {
+	return []string{"--endpoints", endpoint, "--user=root:" + clustertest.RootPassword, "--dial-timeout=1m",
+		"--command-timeout=1m"}
 }
 
 func (s site) endpoints() string {
@@ -64,8 +88,9 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 	t.Parallel()
 	t.Logf("replay with -mirror.seed=%d", *seed)
 	r := &trial{T: t, random: rand.New(rand.NewPCG(*seed, 0))}
-	r.source = startSite(t, from, (*clustertest.Member).Endpoint)
-	r.destination = startSite(t, to, func(m *clustertest.Member) string { return r.delayer.front(t, m.API) })
+	r.source = startSite(t, from, (*clustertest.Member).Endpoint, "read", "a/")
+	r.destination = startSite(t, to, func(m *clustertest.Member) string { return r.delayer.front(t, m.Conn(t)) },
+		"readwrite", "b/", checkpointPrefix+"b/")
 	outside := pairs{"a/1": "x", "b": "x", "b.\xff": "x", "b0": "x"}
 	untouched := r.destination.put(t, outside)
 	r.source.put(t, pairs{"a/": "never deleted"})
@@ -75,9 +100,9 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 	// has left wrong, so each is checked.
 	ofMembers := r.shuffled(r.kill(r.source), r.kill(r.destination), r.isolate(r.source), r.isolate(r.destination))
 	ofMirror := r.shuffled(r.killMirror, r.cut(r.source), r.cut(r.destination), func() func() { return r.write })
-	none := func() func() { return func() {} }
-	restores := r.shuffled(none, none, r.restore("has lost the put", "--bump-revision=0"),
-		r.restore("has jumped", "--bump-revision=1000000000", "--mark-compacted"))
+	disasters := r.shuffled(r.restore("has lost the put", "--bump-revision=0"),
+		r.restore("has jumped", "--bump-revision=1000000", "--mark-compacted"), r.failover(r.killMirror),
+		r.failover(r.cut([]site{r.source, r.destination}[r.random.IntN(2)])))
 	for round := range ofMembers {
 		r.write()
 		endFirst := ofMembers[round]()
@@ -89,23 +114,25 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 		r.write()
 		endFirst()
 		r.awaitEqual()
-		restart := restores[round]()
-		restart()
+		accept := disasters[round]()
+		accept()
 		r.awaitEqual()
 	}
-	harness.Eventually(t, patience, "a late write", func() error {
-		r.delayer.holdNext(t, r.write)
-		r.commit(clientv3.OpDelete("a/0", clientv3.WithRange("a0")))
-		r.write()
-		r.awaitEqual()
-		return r.delayer.land(t)
-	})
+	r.delayer.holdNext(t, r.write)
+	r.commit(clientv3.OpDelete("a/0", clientv3.WithRange("a0")))
+	r.write()
+	r.awaitEqual()
+	r.delayer.land(t)
+	r.delayer.loseNextAnswer()
+	r.write()
+	r.awaitEqual()
+	r.restore("cluster ID has changed")()()
 	r.awaitEqual()
 	r.killMirror()
 
 	found := pairs{}
 	for _, kv := range r.destination.get(t, "").Kvs {
-		if key := string(kv.Key); !strings.HasPrefix(key, "b/") {
+		if key := string(kv.Key); !strings.HasPrefix(key, "b/") && key != checkpointPrefix+"b/" {
 			found[key] = string(kv.Value)
 			if kv.ModRevision != untouched {
 				t.Errorf("%q was written", key)
@@ -120,27 +147,66 @@ func (r *trial) shuffled(faults ...fault) []fault {
 	return faults
 }
 
-func (r *trial) startMirror() {
-	r.mirror = startMirror(r, r.source.endpoints(), r.destination.endpoints(), "--prefix=a/", "--dest-prefix=b/",
-		"--prune", "--max-txn-ops=16", "--command-timeout=2s", fmt.Sprint("--recheck-after=", recheckAfter),
-		fmt.Sprint("--coalesce=", r.random.IntN(2) == 0))
+func (r *trial) startMirror() { r.mirror = r.run() }
+
+func (r *trial) run(flags ...string) process {
+	return startMirror(r, r.source.endpoints(), r.destination.endpoints(), append(flags, "--prefix=a/",
+		"--dest-prefix=b/", "--prune", "--max-txn-ops=16", "--command-timeout=2s", "--user=mirror:secret",
+		"--dest-user=mirror:secret", fmt.Sprint("--coalesce=", r.random.IntN(2) == 0))...)
+}
+
+// supervise requires that the mirror stops, and that it stops again when a supervisor or a nightly job starts it, even
+// after the source has written and compacted more. It returns the operator's decision for the source.
+func (r *trial) supervise(evidence string, want pairs) (accept func()) {
+	r.mirror.exits(r.T, 5, evidence)
+	for _, once := range []bool{false, true} {
+		r.write()
+		r.compact()
+		r.run(fmt.Sprint("--once=", once)).exits(r.T, 5, "--overwrite")
+	}
+	must(r, differ(r.destination.read(r, "b/"), want))
+	return func() {
+		r.run("--overwrite").exits(r.T, 0, "compared")
+		r.startMirror()
+	}
+}
+
+// failover lets an application change the copy in one of three ways while the mirror is interrupted.
+func (r *trial) failover(interrupt fault) fault {
+	return func() func() {
+		r.commit(clientv3.OpPut("a/balance", "old"))
+		r.awaitEqual()
+		r.mirror.says(r, "following")
+		resume := interrupt()
+		ops := []clientv3.Op{clientv3.OpPut("b/balance", "new"), clientv3.OpDelete("b/balance"),
+			clientv3.OpPut("b/order", "new")}
+		op := ops[r.random.IntN(len(ops))]
+		clustertest.Retry(r, "a write to the copy", func(ctx context.Context) error {
+			_, err := r.destination.client.Do(ctx, op)
+			return err
+		})
+		want := r.destination.read(r, "b/")
+		r.write()
+		resume()
+		return r.supervise("somebody else has", want)
+	}
 }
 
 func (r *trial) killMirror() func() {
 	r.mirror.kill()
 	if r.mirror.ProcessState.Exited() {
-		r.Fatalf("the mirror has ended without a restore: %v", r.mirror.ProcessState)
+		r.Fatalf("the mirror has ended without a reason: %v", r.mirror.ProcessState)
 	}
 	return r.startMirror
 }
 
-// restore takes the source back to a snapshot, with its old ID. By the time that the mirror reaches it again, it has
+// restore takes the source back to a snapshot. By the time that the mirror reaches it again, it has
 // passed its old revision. The mirror must stop, and leave the copy as it is.
 func (r *trial) restore(evidence string, flags ...string) fault {
 	return func() func() {
 		c := r.source.cluster
 		file := filepath.Join(r.TempDir(), "backup.db")
-		r.troupectl("snapshot", "save", file, "--endpoints", r.source.URL, "--dial-timeout=1m", "--command-timeout=1m")
+		troupectl(r, append([]string{"snapshot", "save", file}, asRoot(r.source.URL)...)...)
 		r.write()
 		r.commit(clientv3.OpPut("a/last", fmt.Sprint(r.random.Uint32())))
 		r.awaitEqual()
@@ -150,7 +216,7 @@ func (r *trial) restore(evidence string, flags ...string) fault {
 		for _, m := range c.Members {
 			m.Kill(r)
 			must(r, os.RemoveAll(m.Dir))
-			r.troupectl(append([]string{"snapshot", "restore", file, "--data-dir", m.Dir, "--name", m.Name,
+			troupectl(r, append([]string{"snapshot", "restore", file, "--data-dir", m.Dir, "--name", m.Name,
 				"--initial-cluster", c.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL}, flags...)...)
 		}
 		c.Start(r)
@@ -158,15 +224,13 @@ func (r *trial) restore(evidence string, flags ...string) fault {
 			r.write()
 		}
 		reconnect()
-		r.mirror.exits(r.T, 5, evidence)
-		must(r, differ(r.destination.read(r, "b/"), want))
-		return r.startMirror
+		return r.supervise(evidence, want)
 	}
 }
 
-func (r *trial) troupectl(args ...string) {
-	if out := harness.Run(r, harness.Command{Program: harness.TroupeCtlPath(r), Args: args}); out.Code != 0 {
-		r.Fatalf("%q: %s", args, out.Stderr)
+func troupectl(t testing.TB, args ...string) {
+	if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {
+		t.Fatalf("%q: %s", args, out.Stderr)
 	}
 }
 

@@ -57,7 +57,7 @@ func TestMirror_RefusesWhatCouldDestroyData(t *testing.T) {
 	destination.holds(t, pairs{"1": "1"})
 
 	startMirror(t, source.URL, source.Endpoint(), "--prefix=a/", "--dest-prefix=a/b/").exits(t, 1, "overlap")
-	startMirror(t, source.URL, newLink(t, source.Endpoint()).address, "--once").exits(t, 0, "Warning: .*cluster ID")
+	startMirror(t, source.URL, newLink(t, source.Endpoint()).address, "--once").exits(t, 1, "are one cluster")
 	startMirror(t, source.URL, source.URL, "--once", "--prefix=a/", "--dest-prefix=b/").exits(t, 0, "^compared")
 	source.holds(t, pairs{"a/": "root", "a/1": "1", "b/": "root", "b/1": "1"})
 }
@@ -68,7 +68,7 @@ func TestMirror_DoesNotPruneItsSourceThroughAnotherEndpoint(t *testing.T) {
 	want := pairs{"a/other": "1", "a/v2/key": "1"}
 	s.put(t, want)
 	startMirror(t, s.URL, newLink(t, s.Endpoint()).address, "--prefix=a/v2/", "--dest-prefix=a/", "--prune").
-		exits(t, 1, "would delete the source's keys")
+		exits(t, 1, "are one cluster")
 	s.holds(t, want)
 }
 
@@ -117,6 +117,12 @@ func checkLargeValues(t *testing.T, from, to harness.Kind) {
 	}
 	startMirror(t, source.URL, destination.URL, "--once").exits(t, 0, "125 created")
 	destination.holds(t, source.read(t, ""))
+	for i := range 25 { // more than a check keeps
+		source.put(t, pairs{fmt.Sprint("b", i): strings.Repeat("y", 400_000)})
+	}
+	source.put(t, pairs{"b0": strings.Repeat("z", 499_900)}) // it leaves no space for the checkpoint
+	startMirror(t, source.URL, destination.URL, "--once").exits(t, 0, "25 overwritten")
+	destination.holds(t, source.read(t, ""))
 	source.put(t, pairs{"c": strings.Repeat("x", 600_000)})
 	startMirror(t, source.URL, destination.URL, "--once").exits(t, 1, `key "c": destination: .*\n.*--max-request-bytes`)
 }
@@ -148,16 +154,17 @@ func TestMirror_KeepsEachSidesCredentialsApart(t *testing.T) {
 		s := harness.Start(t, harness.Options{CA: testpki.NewCA(user), Args: quickArgs})
 		return store{s, s.Client(t)}
 	}
-	restrict := func(s store, user, permission string) {
-		for _, line := range []string{
-			"user add root:unused", "user add " + user + ":secret", "role add r", "user grant-role " + user + " r",
-			"role grant-permission r " + permission + " a/ --prefix", "auth enable",
-		} {
+	run := func(s store, lines ...string) {
+		for _, line := range lines {
 			args := append(strings.Fields(line+" --command-timeout=60s --endpoints="+s.URL), s.ClientCerts.ClientFlags()...)
 			if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {
 				t.Fatal(out)
 			}
 		}
+	}
+	restrict := func(s store, user, permission string) {
+		run(s, "user add root:root", "user add "+user+":secret", "role add r", "user grant-role "+user+" r",
+			"role grant-permission r "+permission+" a/ --prefix", "auth enable")
 	}
 	source := secure("reader")
 	destination := secure("writer")
@@ -173,6 +180,9 @@ func TestMirror_KeepsEachSidesCredentialsApart(t *testing.T) {
 	mirror().exits(t, 1, `(?s)Error: destination: .*--dest-cacert`)
 	mirror("--dest-cacert", files.CA, "--dest-cert", files.Cert, "--dest-key", files.Key, "--dest-user=writer:wrong").
 		exits(t, 1, `destination: .*authentication failed.*\n.*--dest-user`)
-	mirror("--dest-user=writer", "--dest-password=secret").says(t, `(?s)1 created.*following`)
+	const grant = "readwrite " + checkpointPrefix + "a/"
+	mirror("--dest-user=writer", "--dest-password=secret").exits(t, 1, "role grant-permission ROLE "+grant+"\n")
+	run(destination, "role grant-permission r "+grant+" --user=root:root")
+	mirror().says(t, `(?s)1 created.*following`)
 	mirror("--dest-prefix=b/").exits(t, 1, "destination: .*permission denied")
 }

@@ -4,7 +4,6 @@ package mirror
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -86,41 +85,36 @@ func TestMirror_WaitsOutOutagesWithoutLosingADeletion(t *testing.T) {
 	destination.await(t, pairs{"a": "3", "c": "1"})
 }
 
-func TestMirror_ComparesOnceMoreAfterItsStart(t *testing.T) {
-	harness.Slow(t)
-	source, destination := twoStores(t)
-	source.put(t, pairs{"a": "1"})
-	startMirror(t, source.URL, destination.URL, "--recheck-after=2s").says(t, "(?s)1 created.*0 created")
-}
-
-func TestMirror_UndoesAWriteThatLandsLate(t *testing.T) {
+func TestMirror_KeepsAWriteFromLandingLateOrTwice(t *testing.T) {
 	harness.Slow(t)
 	source, destination := twoStores(t)
 	destination.put(t, pairs{"foreign": "stays"})
 	var d delayer
-	to := d.front(t, pb.NewKVClient(destination.Conn(t)))
-	p := startMirror(t, source.URL, to, fmt.Sprint("--recheck-after=", recheckAfter))
-	p.says(t, "(?s)compared.*compared") // those of the start
+	p := startMirror(t, source.URL, d.front(t, destination.Conn(t)))
+	p.says(t, "following")
+	d.holdNext(t, func() { source.put(t, pairs{"changed": "old", "deleted": "old"}) })
+	source.do(t, clientv3.OpPut("changed", "new"), clientv3.OpDelete("deleted"))
 	want := pairs{"changed": "new", "foreign": "stays"}
-	harness.Eventually(t, patience, "a late write", func() error {
-		comparisons := strings.Count(p.output(t), "compared")
-		d.holdNext(t, func() { source.put(t, pairs{"changed": "old", "deleted": "old"}) })
-		source.do(t, clientv3.OpPut("changed", "new"), clientv3.OpDelete("deleted"))
-		destination.await(t, want)
-		p.says(t, fmt.Sprintf("(?s)(compared.*){%d}", comparisons+1))
-		return d.land(t)
-	})
-	p.says(t, "1 overwritten, 1 deleted")
 	destination.await(t, want)
+	d.land(t)
+	destination.holds(t, want)
+
+	d.loseNextAnswer()
+	source.put(t, pairs{"once": "1"})
+	source.put(t, pairs{"last": "1"})
+	destination.await(t, pairs{"changed": "new", "foreign": "stays", "once": "1", "last": "1"})
+	if version := destination.get(t, "once").Kvs[0].Version; version != 1 || strings.Count(p.output(t), "compared") != 1 {
+		t.Errorf("the key was written %d times, or the mirror has compared again", version)
+	}
 }
 
-// stalledKV takes a put, and never answers.
+// stalledKV takes a transaction, and never answers.
 type stalledKV struct {
 	delayedKV
 	got chan<- struct{}
 }
 
-func (k stalledKV) Put(ctx context.Context, _ *pb.PutRequest) (*pb.PutResponse, error) {
+func (k stalledKV) Txn(ctx context.Context, _ *pb.TxnRequest) (*pb.TxnResponse, error) {
 	k.got <- struct{}{}
 	<-ctx.Done()
 	return nil, ctx.Err()
@@ -151,7 +145,7 @@ func TestMirror_PrunesOnceAnEmptySourceHasAKeyAgain(t *testing.T) {
 	source, destination := twoStores(t)
 	source.put(t, pairs{"jobs/done": "1"})
 	l := newLink(t, source.Endpoint())
-	p := startMirror(t, l.address, destination.URL, "--prefix=jobs/", "--prune", "--recheck-after=1h")
+	p := startMirror(t, l.address, destination.URL, "--prefix=jobs/", "--prune")
 	p.says(t, "following")
 	l.cut()
 	source.do(t, clientv3.OpDelete("jobs/done"))

@@ -7,14 +7,16 @@ import (
 	"errors"
 	"io"
 	"net"
+	"strings"
 	"sync"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
 
+	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 )
 
@@ -87,25 +89,38 @@ func (l *link) connect(target string) {
 	l.target = target
 }
 
-// recheckAfter is --recheck-after where writes land late.
-const recheckAfter = 5 * time.Second
-
-// delayer stands before a destination's members. It can answer a write with a timeout, and apply it later.
+// delayer stands before a destination's members. It can answer a write with a timeout, and apply it before or later.
 type delayer struct {
-	mu     sync.Mutex
-	armed  bool
-	held   func(context.Context) error
-	heldAt time.Time
+	mu           sync.Mutex
+	armed, loses bool
+	held         func(context.Context) error
 }
 
 // front returns the address of a proxy for a member.
-func (d *delayer) front(t *testing.T, member pb.KVClient) string {
+func (d *delayer) front(t *testing.T, member *grpc.ClientConn) string {
 	listener := listen(t)
 	server := grpc.NewServer()
-	pb.RegisterKVServer(server, delayedKV{delayer: d, member: member})
+	pb.RegisterKVServer(server, delayedKV{delayer: d, member: pb.NewKVClient(member)})
+	pb.RegisterAuthServer(server, logins{member: pb.NewAuthClient(member)})
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
 	return listener.Addr().String()
+}
+
+type logins struct {
+	pb.UnimplementedAuthServer
+	member pb.AuthClient
+}
+
+func (l logins) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
+	return l.member.Authenticate(ctx, r)
+}
+
+// loseNextAnswer applies the next write, and answers it with a timeout.
+func (d *delayer) loseNextAnswer() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.loses = true
 }
 
 // holdNext calls write until a write of the mirror is held.
@@ -124,32 +139,41 @@ func (d *delayer) holdNext(t *testing.T, write func()) {
 	})
 }
 
-// land applies the held write, unless the machine was so slow that the mirror no longer has to expect it.
-func (d *delayer) land(t *testing.T) error {
+// land sends the held write.
+func (d *delayer) land(t *testing.T) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	if time.Since(d.heldAt) >= recheckAfter {
-		return errors.New("the write is older than --recheck-after")
-	}
-	return d.held(harness.Context(t, patience))
+	held := d.held
+	d.mu.Unlock()
+	clustertest.Retry(t, "a late write", held)
 }
 
 func pass[Q, R any](ctx context.Context, d *delayer, request Q, write bool,
 	call func(context.Context, Q, ...grpc.CallOption) (*R, error),
 ) (*R, error) {
+	token := strings.Join(metadata.ValueFromIncomingContext(ctx, rpctypes.TokenFieldNameGRPC), "")
+	send := func(ctx context.Context) (*R, error) { return call(clustertest.WithToken(ctx, token), request) }
 	d.mu.Lock()
-	if !d.armed || !write {
-		d.mu.Unlock()
-		return call(ctx, request)
+	holds := write && d.armed
+	loses := write && d.loses
+	if holds {
+		d.held = func(ctx context.Context) error {
+			if _, err := send(ctx); !clustertest.NeedsLogin(err) {
+				return err
+			}
+			return nil
+		}
 	}
-	defer d.mu.Unlock()
-	d.armed = false
-	d.heldAt = time.Now()
-	d.held = func(ctx context.Context) error {
-		_, err := call(ctx, request)
-		return err
+	if write {
+		d.armed, d.loses = false, false
 	}
-	return nil, rpctypes.ErrGRPCTimeout
+	d.mu.Unlock()
+	if loses {
+		_, _ = send(ctx)
+	}
+	if holds || loses {
+		return nil, rpctypes.ErrGRPCTimeout
+	}
+	return send(ctx)
 }
 
 type delayedKV struct {

@@ -77,11 +77,15 @@ func (s store) get(t testing.TB, prefix string, opts ...clientv3.OpOption) (r *c
 	return r
 }
 
-// read returns the keys without the prefix.
+const checkpointPrefix = "__troupe_mirror:"
+
+// read returns the keys without the prefix, and no checkpoint.
 func (s store) read(t testing.TB, prefix string) pairs {
 	found := pairs{}
 	for _, kv := range s.get(t, prefix).Kvs {
-		found[strings.TrimPrefix(string(kv.Key), prefix)] = string(kv.Value)
+		if key := string(kv.Key); !strings.HasPrefix(key, checkpointPrefix) {
+			found[strings.TrimPrefix(key, prefix)] = string(kv.Value)
+		}
 	}
 	return found
 }

@@ -17,6 +17,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/kv"
 	"troupe/cmd/troupectl/internal/pager"
 )
 
@@ -42,7 +43,13 @@ type cluster struct {
 
 	client *clientv3.Client
 	// kv fails at once without a connection, and says why. clientv3's own would wait for the timeout.
-	kv pb.KVClient
+	kv          pb.KVClient
+	leases      pb.LeaseClient
+	maintenance pb.MaintenanceClient
+	// deletions is kv.Deletions for its prefix.
+	deletions func(ctx context.Context, first, last int64, visit func(key []byte, revision int64)) error
+	// denied is the remedy for a refused login or permission.
+	denied string
 	// id and revision are the latest that it has shown, or 0.
 	id       uint64
 	revision int64
@@ -88,7 +95,7 @@ func (c *cluster) describe(err error) string {
 
 // blame names the side in an error. troupectl's general remedies would name the source's flags for both.
 func (c *cluster) blame(err error) error {
-	if c.side == sideSource || replaced(err) {
+	if c.side == sideSource || concluded(err) {
 		return fmt.Errorf("%s: %w", c.side, rpctypes.Error(err))
 	}
 	advised := cli.AdvisedError{Cause: errors.New("destination: " + c.describe(err))}
@@ -96,7 +103,7 @@ func (c *cluster) blame(err error) error {
 	case pager.TooLarge(err):
 		advised.Remedy = "  raise --max-request-bytes, here and on the destination's members"
 	case says(err, "permission denied", "user name is empty", "authentication failed"):
-		advised.Remedy = "  check --dest-user, its password, and that it may read and write the destination's prefix"
+		advised.Remedy = c.denied
 	}
 	return advised
 }
@@ -108,6 +115,12 @@ func (m *mirror) connect(ctx context.Context, c *cluster) error {
 		if err == nil {
 			c.client = client
 			c.kv = pb.NewKVClient(client.ActiveConnection())
+			c.leases = pb.NewLeaseClient(client.ActiveConnection())
+			c.maintenance = pb.NewMaintenanceClient(client.ActiveConnection())
+			c.deletions = func(ctx context.Context, first, last int64, visit func([]byte, int64)) error {
+				_, err := kv.Deletions(ctx, c.env, client, c.first, c.end, first, last, visit)
+				return err
+			}
 			return nil
 		}
 		down, isDown := errors.AsType[cli.NoEndpointError](err)
@@ -132,6 +145,7 @@ func (m *mirror) try(ctx context.Context, c *cluster, timeout time.Duration, do 
 		m.report.available(c.side)
 		return true, nil
 	case transient(err):
+		m.interrupted = true
 		m.report.outage(c.side, c.describe(err))
 		return false, nil
 	default:
@@ -141,7 +155,15 @@ func (m *mirror) try(ctx context.Context, c *cluster, timeout time.Duration, do 
 
 // retry repeats a request until it is answered or refused.
 func (m *mirror) retry(ctx context.Context, c *cluster, do request) error {
+	return m.retryAfter(ctx, c, func(context.Context) error { return nil }, do)
+}
+
+// retryAfter is retry with a step before each attempt, which has no timeout.
+func (m *mirror) retryAfter(ctx context.Context, c *cluster, prepare, do request) error {
 	for timeout := c.env.CommandTimeout(); ; {
+		if err := prepare(ctx); err != nil {
+			return err
+		}
 		began := time.Now()
 		if answered, err := m.try(ctx, c, timeout, do); answered || err != nil {
 			return err
@@ -163,7 +185,7 @@ func (m *mirror) retry(ctx context.Context, c *cluster, do request) error {
 // transient reports whether a failure can pass without a change to the mirror. That includes a full quota. It lists
 // the others, because etcd gives many passing failures the code Unknown.
 func transient(err error) bool {
-	if replaced(err) || pager.TooLarge(err) {
+	if concluded(err) || pager.TooLarge(err) {
 		return false
 	}
 	code := status.Code(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"troupe/cmd/internal/shellword"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
@@ -17,11 +18,13 @@ import (
 type options struct {
 	prefix, destPrefix string
 	noDestPrefix       bool
-	// replayFrom is --rev. Unless it is 0, the mirror never compares.
+	name               string
+	// replayFrom is --rev. Unless it is 0, no comparison corrects the copy.
 	replayFrom   int64
 	txnOpsMax    uint
 	once, dryRun bool
 	coalesce     bool
+	overwrite    bool
 	recheckAfter time.Duration
 
 	prune, pruneWholeKeyspace, pruneToEmpty bool
@@ -41,17 +44,16 @@ func Command(e *cli.Env) *cobra.Command {
 				return errors.New(cli.ForDestination(err.Error()))
 			}
 			if o.overlap() && e.SharesEndpoint(other) {
-				return fmt.Errorf("both sides share an endpoint, and the prefixes %q and %q overlap, so the mirror would "+
-					"copy its own writes\n  name another cluster, or a --dest-prefix outside --prefix", o.prefix, o.destPrefix)
+				return o.overlapError("share an endpoint")
 			}
 			return newMirror(o, e, other).run(ctx)
 		})
 	cmd.Long = `Compares the keys at --endpoints with those at DESTINATION, writes what differs, and then follows every
 change. DESTINATION is one or more client URLs, separated by commas. It waits out outages of either side, and
-stores no state, so it can be restarted at any time. Keys are copied without their leases.
+can be restarted at any time. Keys are copied without their leases.
 
-It overwrites what others write to the copy. Stop it before you fail over to the copy, or restore the source.
-If it sees that the source was restored or a side replaced, it exits with 5. Do not restart it automatically then.`
+It notes how far it has come in the destination's key ` + checkpointPrefix + `PREFIX. It exits with 5 rather than follow a
+source that was restored, or undo what others have written to the copy while it was stopped or disconnected.`
 	cmd.Example = "  troupectl make-mirror --prefix /app/ --prune --dry-run 10.0.1.1:2379\n" +
 		"  troupectl make-mirror --prefix /app/ --prune 10.0.1.1:2379,10.0.1.2:2379,10.0.1.3:2379"
 	f := cmd.Flags()
@@ -59,22 +61,26 @@ If it sees that the source was restored or a side replaced, it exits with 5. Do 
 	f.StringVar(&o.prefix, "prefix", "", "copy only the keys with this `prefix`")
 	f.StringVar(&o.destPrefix, "dest-prefix", "", "replace --prefix with this `prefix` in the copy")
 	f.BoolVar(&o.noDestPrefix, "no-dest-prefix", false, "remove --prefix from the keys of the copy")
-	f.Int64Var(&o.replayFrom, "rev", 0, "only replay the changes from this `revision` on, and never compare")
+	f.Int64Var(&o.replayFrom, "rev", 0, "only replay the changes from this `revision` on, and copy no older key")
 	f.UintVar(&o.txnOpsMax, "max-txn-ops", 128, "most operations in one transaction (0 means no limit)")
 	f.BoolVar(&o.coalesce, "coalesce", false,
 		"write only the last of a key's waiting changes, so that watchers of the copy may skip values")
 	f.BoolVar(&o.once, "once", false, "copy the present state, and end")
+	f.BoolVar(&o.overwrite, "overwrite", false,
+		"like --once, but accept a restored source, and undo what others have written to the copy")
+	f.StringVar(&o.name, "name", "", "keep a checkpoint of this `name`, if several mirrors share the destination's prefix")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print the keys that differ, change nothing, and end")
 	f.BoolVar(&o.prune, "prune", false, "delete the keys under the destination's prefix that the source lacks")
 	f.BoolVar(&o.pruneWholeKeyspace, "prune-whole-keyspace", false, "allow --prune if the destination's prefix is empty")
 	f.BoolVar(&o.pruneToEmpty, "prune-to-empty", false, "allow --prune if the source has no key under --prefix")
 	f.DurationVar(&o.recheckAfter, "recheck-after", time.Minute,
-		"compare once more this long after the start or an unanswered write")
+		"wait this long after an unanswered write of a value at the destination's size limit")
 	return cli.DetailedExits(cmd)
 }
 
 // complete refuses flags that contradict each other, and fills in the destination's prefix.
 func (o *options) complete() error {
+	o.once = o.once || o.overwrite // left in a supervisor's command, it would undo the next failover
 	if !o.noDestPrefix {
 		o.destPrefix = cmp.Or(o.destPrefix, o.prefix)
 	}
@@ -101,4 +107,17 @@ func (o *options) ends() bool { return o.once || o.dryRun }
 
 func (o *options) overlap() bool {
 	return strings.HasPrefix(o.prefix, o.destPrefix) || strings.HasPrefix(o.destPrefix, o.prefix)
+}
+
+// guards reports whether the mirror stops rather than lose what only the copy has.
+func (o *options) guards() bool { return !o.overwrite && !o.dryRun }
+
+func (o *options) overlapError(evidence string) error {
+	return fmt.Errorf("both sides %s, and the prefixes %q and %q overlap, so the mirror would copy its own writes\n"+
+		"  name another cluster, or a --dest-prefix outside --prefix", evidence, o.prefix, o.destPrefix)
+}
+
+func (o *options) checkpointGrant() string {
+	return "the destination's user also needs the mirror's checkpoint: troupectl role grant-permission ROLE readwrite " +
+		shellword.Quote(string(o.checkpointKey()))
 }

@@ -23,8 +23,18 @@ type cursor struct {
 
 // newCursor reads at a revision, or the latest state for 0.
 func (m *mirror) newCursor(c *cluster, revision int64) *cursor {
+	return m.cursorOver(c, pager.Range{Revision: revision})
+}
+
+// newKeyCursor reads the latest state without the values.
+func (m *mirror) newKeyCursor(c *cluster) *cursor {
+	return m.cursorOver(c, pager.Range{KeysOnly: true})
+}
+
+func (m *mirror) cursorOver(c *cluster, keys pager.Range) *cursor {
+	keys.Key, keys.End = c.first, c.end
+	keys.Unpinned = true
 	source := pager.Source{KV: c.kv, ResponseBytesMax: c.env.ResponseBytesMax()}
-	keys := pager.Range{Key: c.first, End: c.end, Revision: revision, Unpinned: true}
 	return &cursor{mirror: m, cluster: c, pages: pager.New(source, keys)}
 }
 
@@ -63,7 +73,7 @@ func (c *cursor) skip() { c.page = c.page[1:] }
 func (c *cursor) readPage(ctx context.Context) error {
 	r, err := c.pages.Next(ctx)
 	if errors.Is(err, rpctypes.ErrFutureRev) {
-		return fmt.Errorf("its revision has fallen below %d: %w", c.pages.Revision(), errSourceReplaced)
+		return sourceReplacedError{fmt.Sprint("its revision has fallen below ", c.pages.Revision())}
 	}
 	if err != nil {
 		return err

@@ -29,7 +29,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// distantCopy is a destination that records its state after each transaction.
+// distantCopy is a destination that records its keys, apart from the checkpoint, after each transaction.
 type distantCopy struct {
 	pb.KVClient
 	delay  time.Duration
@@ -37,21 +37,28 @@ type distantCopy struct {
 	states []map[string]string
 }
 
-func (d *distantCopy) Put(ctx context.Context, r *pb.PutRequest, _ ...grpc.CallOption) (*pb.PutResponse, error) {
-	_, err := d.Txn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{change{key: r.Key, value: r.Value}.operation()}})
-	return &pb.PutResponse{}, err
+func flatten(ops []*pb.RequestOp) (flat []*pb.RequestOp) {
+	for _, op := range ops {
+		if txn := op.GetRequestTxn(); txn != nil {
+			flat = append(flat, flatten(txn.Success)...)
+		} else if !isCheckpoint(op.GetRequestPut().GetKey()) {
+			flat = append(flat, op)
+		}
+	}
+	return flat
 }
 
 func (d *distantCopy) Txn(_ context.Context, r *pb.TxnRequest, _ ...grpc.CallOption) (*pb.TxnResponse, error) {
 	time.Sleep(d.delay)
-	if len(r.Success) > d.opsMax {
+	ops := flatten(r.Success)
+	if len(ops) > d.opsMax {
 		return nil, rpctypes.ErrGRPCTooManyOps
 	}
 	next := map[string]string{}
 	if len(d.states) > 0 {
 		maps.Copy(next, d.states[len(d.states)-1])
 	}
-	for _, op := range r.Success {
+	for _, op := range ops {
 		if put := op.GetRequestPut(); put != nil {
 			next[string(put.Key)] = string(put.Value)
 		} else {
@@ -59,7 +66,7 @@ func (d *distantCopy) Txn(_ context.Context, r *pb.TxnRequest, _ ...grpc.CallOpt
 		}
 	}
 	d.states = append(d.states, next)
-	return &pb.TxnResponse{}, nil
+	return &pb.TxnResponse{Succeeded: true}, nil
 }
 
 func mirrorBetween(o options, source, destination pb.KVClient) (*mirror, *strings.Builder) {
@@ -68,6 +75,7 @@ func mirrorBetween(o options, source, destination pb.KVClient) (*mirror, *string
 	e.Out, e.Err = &output, &output
 	m := newMirror(o, e, e)
 	m.source.kv, m.destination.kv = source, destination
+	m.source.maintenance = statusOf{}
 	return m, &output
 }
 
@@ -136,6 +144,9 @@ func TestTheCopyPassesOnlyThroughStatesOfTheSource(t *testing.T) {
 				states = states[1:]
 			}
 		}
+		if through := m.saved.Copied.Through; through != events[len(events)-1].Kv.ModRevision {
+			t.Fatalf("the checkpoint is at revision %d", through)
+		}
 		if len(states) == 0 || !maps.Equal(states[0], present) {
 			t.Fatalf("the copy went through %v", destination.states)
 		}
@@ -143,13 +154,14 @@ func TestTheCopyPassesOnlyThroughStatesOfTheSource(t *testing.T) {
 }
 
 func TestOvertakenComparisonsPause(t *testing.T) {
-	for _, run := range []func(*mirror, context.Context) error{(*mirror).compareLatest, (*mirror).copyOnce} {
+	for _, once := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			m, output := mirrorBetween(options{}, oneKey{revision: 9, ofHistory: rpctypes.ErrGRPCCompacted}, oneKey{})
+			m, output := mirrorBetween(options{once: once, prefix: "a", destPrefix: "b"},
+				oneKey{revision: 9, ofHistory: rpctypes.ErrGRPCCompacted}, oneKey{})
 			m.source.revision = 9
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
-			err := run(m, ctx)
+			err := m.runRounds(ctx)
 			if attempts := strings.Count(output.String(), "--auto-compaction-retention"); attempts != 8 || err == nil {
 				t.Errorf("%d attempts, %v:\n%s", attempts, err, output)
 			}

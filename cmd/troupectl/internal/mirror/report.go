@@ -3,6 +3,7 @@ package mirror
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -88,6 +89,16 @@ func newReporter(e *cli.Env, p *position) *reporter {
 func (r *reporter) warn(text string) {
 	r.bar.Clear()
 	fmt.Fprintln(r.env.Err, "Warning:", cli.Lines(text))
+}
+
+// overridden reports why the mirror would have stopped without --overwrite or --dry-run.
+func (r *reporter) overridden(reason error, overwrites bool) {
+	text, _, _ := strings.Cut(reason.Error(), "\n")
+	if overwrites {
+		r.warn("--overwrite overrides this: " + text)
+	} else {
+		r.warn("a real run needs --overwrite: " + text)
+	}
 }
 
 func (r *reporter) outage(s side, cause string) {

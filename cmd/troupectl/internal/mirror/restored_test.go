@@ -32,6 +32,19 @@ func (s oneKey) Range(_ context.Context, r *pb.RangeRequest, _ ...grpc.CallOptio
 	return response, nil
 }
 
+// statusOf is a source at a point of its log. With the index 0 it refuses to tell.
+type statusOf struct {
+	pb.MaintenanceClient
+	logPoint
+}
+
+func (s statusOf) Status(context.Context, *pb.StatusRequest, ...grpc.CallOption) (*pb.StatusResponse, error) {
+	if s.Index == 0 {
+		return nil, rpctypes.ErrGRPCPermissionDenied
+	}
+	return &pb.StatusResponse{Header: &pb.ResponseHeader{Revision: s.Revision}, RaftAppliedIndex: uint64(s.Index)}, nil
+}
+
 func putAt(revision int64, value string) *mvccpb.KeyValue {
 	return &mvccpb.KeyValue{Key: []byte("k"), Value: []byte(value), ModRevision: revision}
 }
@@ -64,12 +77,34 @@ func TestOnlyEvidenceStopsTheMirror(t *testing.T) {
 		"a refusal":                 {20, nil, rpctypes.ErrGRPCPermissionDenied, goesOn},
 	} {
 		kv := oneKey{revision: c.revision, pair: c.pair, ofHistory: c.ofHistory}
-		m := mirror{source: &cluster{env: &cli.Env{}, kv: kv, id: 1, revision: 10}}
+		m := mirror{source: &cluster{env: &cli.Env{}, kv: kv, maintenance: statusOf{}, id: 1, revision: 10}}
 		m.notePut(known, 10)
 		err := m.verifySource(t.Context())
-		outcomes := map[string]bool{goesOn: err == nil, waits: err != nil && transient(err), stops: replaced(err)}
+		outcomes := map[string]bool{goesOn: err == nil, waits: err != nil && transient(err), stops: stopped(err)}
 		if !outcomes[c.want] {
 			t.Errorf("%s: want that it %s, got %v", name, c.want, err)
+		}
+	}
+}
+
+func TestARevisionThatOutrunsTheLogShowsARestore(t *testing.T) {
+	const million = 1_000_000
+	for name, c := range map[string]struct {
+		now       logPoint
+		ofHistory error
+		stops     bool
+	}{
+		"a small bump":            {logPoint{100 + million, 5}, rpctypes.ErrGRPCCompacted, true},
+		"a bump, and many writes": {logPoint{100 + 2*million, million}, rpctypes.ErrGRPCCompacted, true},
+		"many writes":             {logPoint{100 + million, 150 + million}, rpctypes.ErrGRPCCompacted, false},
+		"a billion writes":        {logPoint{100 + 2*bumpMin, 150 + 2*bumpMin}, rpctypes.ErrGRPCCompacted, false},
+		"a restore with history":  {logPoint{100 + million, 5}, nil, false},
+	} {
+		kv := oneKey{revision: c.now.Revision, ofHistory: c.ofHistory}
+		source := &cluster{kv: kv, maintenance: statusOf{logPoint: c.now}, id: 1, revision: 100}
+		m := mirror{source: source, log: logPoint{100, 150}}
+		if err := m.pollSource(t.Context()); stopped(err) != c.stops || !c.stops && (err != nil || m.log != c.now) {
+			t.Errorf("%s: %v, and the log is at %v", name, err, m.log)
 		}
 	}
 }
