@@ -6,3 +6,7 @@ const (
 	UserMetadata     = "troupe-user-bin"
 	PasswordMetadata = "troupe-password-bin"
 )
+
+// StaleMetadata is the gRPC metadata by which a caller accepts a snapshot from a member that has found no quorum since
+// its start. Its value does not matter.
+const StaleMetadata = "troupe-stale"

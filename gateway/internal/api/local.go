@@ -1,7 +1,10 @@
 package api
 
 import (
+	"context"
+
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc/metadata"
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
@@ -42,4 +45,12 @@ func isProbe(in protobuf.Message) bool {
 }
 
 // isLocalStream is isLocal for the streams of an API. A linearizable RangeStream is refused once its request is read.
-func isLocalStream(api string) bool { return api == apiSnapshot || api == apiRange }
+//
+// etcd gives a snapshot without a quorum, but not before it has had one since its start. A nightly etcdctl relies on
+// that to keep its last good file, so a member that is not ready gives one only to a caller that accepts stale data.
+func isLocalStream(ctx context.Context, api string, ready bool) bool {
+	if api == apiSnapshot {
+		return ready || len(metadata.ValueFromIncomingContext(ctx, proto.StaleMetadata)) > 0
+	}
+	return api == apiRange
+}

@@ -89,7 +89,7 @@ func (s *Server) serveStream(raw grpc.ServerStream, session *admission.Session, 
 		clients.AddOpen(1)
 		defer clients.AddOpen(-1)
 	}
-	local := func() bool { return isLocalStream(api) }
+	local := func() bool { return isLocalStream(raw.Context(), api, s.cfg.State.Ready()) }
 	if err := s.admit(raw.Context(), "stream", local, func() bool { return s.learnerStreams(api) }); err != nil {
 		return err
 	}

@@ -51,7 +51,10 @@ func TestScheduled_SharedDirectoryAndLostQuorum(t *testing.T) {
 	for _, m := range c.Members {
 		succeeds(t, troupectl(t, "snapshot", "verify", glob(t, dir+"/"+m.Name+"-*.db")[0]))
 	}
-	out = troupectl(t, "snapshot", "save", file, "--endpoints", last.URL)
+	saved := read(t, file)
+	fails(t, troupectl(t, "snapshot", "save", file, "--endpoints", last.URL, "--command-timeout=2s"), "add --stale")
+	equal(t, "the file", string(read(t, file)), string(saved))
+	out = troupectl(t, "snapshot", "save", file, "--endpoints", last.URL, "--stale")
 	succeeds(t, out)
 	equal(t, "warning", strings.Contains(out.Stderr, "no quorum"), true)
 }

@@ -31,6 +31,28 @@ func savedBackup(t *testing.T) (string, *harness.Server) {
 	return dir + "/backup.db", s
 }
 
+func TestSave_KeepsAFileWithALaterRevision(t *testing.T) {
+	t.Parallel()
+	file, _ := savedBackup(t)
+	good := read(t, file)
+	empty := harness.Start(t, harness.Options{})
+	for night := range 2 {
+		out := troupectl(t, "snapshot", "save", file, "--endpoints", empty.URL)
+		succeeds(t, out)
+		equal(t, "warning", strings.Contains(out.Stderr, "stays as"), night == 0)
+	}
+	equal(t, "files", len(glob(t, file+"*")), 2)
+	equal(t, "the kept file", bytes.Equal(read(t, file+".rev2"), good), true)
+
+	must(t, os.WriteFile(file, good, 0o600))
+	succeeds(t, troupectl(t, "snapshot", "save", file, "--endpoints", empty.URL))
+	equal(t, "files after a second loss", len(glob(t, file+"*")), 3)
+
+	must(t, os.WriteFile(file, []byte("no backup"), 0o600))
+	succeeds(t, troupectl(t, "snapshot", "save", file, "--endpoints", empty.URL))
+	equal(t, "files after one that is no backup", len(glob(t, file+"*")), 3)
+}
+
 func TestRefusalsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	file, s := savedBackup(t)

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"testing"
+	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
@@ -69,14 +70,31 @@ func TestMemberRestartedWithoutQuorum(t *testing.T) {
 	ctl := troupectl(t, m.URL).with("ETCDCTL_USER=root:" + clustertest.RootPassword)
 	backup := filepath.Join(t.TempDir(), "db")
 	matches(t, ctl.ok(t, "status"), m.Name+` .* no quorum\n`)
-	ctl.ok(t, "snapshot", "save", backup)
+	matches(t, ctl.run(t, "snapshot", "save", backup, "--command-timeout=2s").Stderr, "add --stale")
+	ctl.ok(t, "snapshot", "save", backup, "--stale")
+	wantNoSnapshot(asRoot, t, m)
 	troupectl(t, m.URL).fails(t, "authentication failed", "status", "--user=root:secret")
-	matches(t, troupectl(t, m.URL).run(t, "snapshot", "save", backup, "--user=guest:secret").Stderr, "permission denied")
+	matches(t, troupectl(t, m.URL).run(t, "snapshot", "save", backup, "--stale", "--user=guest:secret").Stderr,
+		"permission denied")
 	matches(t, ctl.run(t, "doctor", "--sample=1ms").Stdout, m.Name+`.* has no leader, although the cluster has one`)
 	wantSentElsewhere(t, c)
 	c.Heal()
 	m.WaitReady(t)
 	matches(t, ctl.ok(t, "get", "k"), "kept")
+}
+
+// wantNoSnapshot asks as etcdctl does.
+func wantNoSnapshot(ctx context.Context, t *testing.T, m *clustertest.Member) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+	defer cancel()
+	stream, err := pb.NewMaintenanceClient(m.Conn(t)).Snapshot(ctx, &pb.SnapshotRequest{})
+	if err == nil {
+		_, err = stream.Recv()
+	}
+	if err == nil {
+		t.Error("a member without a quorum since its start gives a snapshot")
+	}
 }
 
 // wantSentElsewhere requires that a client with default options and all endpoints fails no call.
