@@ -46,6 +46,8 @@ type Simulation struct {
 	// Store replaces the object store at --backup-url, and Install the files that --initial-restore writes.
 	Store   objectstore.Store
 	Install firstrestore.Installer
+	// OwnerSilence, unless nil, replaces archive.Silence.
+	OwnerSilence func(flush time.Duration) time.Duration
 	// Formation replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given the
 	// member actor when it begins to answer before its files are open.
 	Formation func(*member.Formation)

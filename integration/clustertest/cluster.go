@@ -288,3 +288,17 @@ func Retry(t testing.TB, what string, attempt func(context.Context) error) {
 		return err
 	})
 }
+
+// AwaitSuccession waits until a restored cluster writes to its archive, which must first be silent for two minutes.
+func (c *Cluster) AwaitSuccession(t testing.TB) {
+	t.Helper()
+	harness.Eventually(t, 2*time.Minute+Timeout, "the restored cluster's backup", func() error {
+		for _, m := range c.Members {
+			if m.Metric(t, "troupe_archive_restorable") == 1 {
+				return nil
+			}
+		}
+		time.Sleep(time.Second)
+		return errors.New("it has not begun")
+	})
+}

@@ -33,9 +33,9 @@ func (p *process) mainAmongAccidents() {
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectAnyDatabase, ReadIndex: w.wrapLeaseRound,
 			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Expelled: p.expelled,
 			Archive: p.wireArchive, Store: bucketClient{p}, Install: p.install, Compare: p.compareData,
-			Peer: p.answering,
+			Peer:      p.answering,
 			Formation: func(f *lifecycle.Formation) { f.AskAll, f.Caller = p.askAll, p.caller },
-			Searching: func(c *lifecycle.Client) { p.searching = c }, Waits: true,
+			Searching: func(c *lifecycle.Client) { p.searching = c }, Waits: true, OwnerSilence: p.ownerSilence,
 		},
 		Waiting: p.noteWaiting,
 	}
@@ -98,6 +98,11 @@ func (p *process) accidentFlags() node.Config {
 	if w.isDrill(p.member) {
 		cfg.InitialClusterToken += w.accidents.drill.tokenSuffix
 		cfg.InitialRestore.Moment = "latest"
+		if w.accidents.drill.twin { // with a chosen chain it goes on serving when its original writes
+			a := archive.Archive{Store: p.mountPoint}
+			heads := must(a.Heads(context.Background(), must(a.ChainNames(context.Background()))))
+			cfg.InitialRestore.Chain = archive.LastWritten(heads).Name
+		}
 	} else if p.archives() {
 		cfg.InitialRestore.Moment, cfg.InitialRestore.Chain = w.accidents.restore, w.accidents.chain
 	} else {

@@ -25,6 +25,8 @@ type accidentRun struct {
 	knowing    []*disktest.Disk
 	scratchDir string
 	drill      drill
+	// waitsInFull says that a restored cluster waits as long for its predecessor as a real one does.
+	waitsInFull bool
 }
 
 // host is what such a run adds to a machine.
@@ -73,6 +75,7 @@ func simulateAccidents(t *testing.T, seed uint64, bug mutation) *world {
 	w.archive.glitchOdds = 300 // a restore needs hundreds of calls, which a real client would retry
 	layout, r := layouts[seed%uint64(len(layouts))], &accidentRun{scratchDir: t.TempDir()}
 	w.accidents = r
+	r.waitsInFull = seed%3 == 0
 	for range layout[0] + layout[1] + layout[2] {
 		m := w.addMachine()
 		w.host(m).hidden = w.takeDirectory(m)
@@ -308,7 +311,7 @@ var accidentCoverage = []string{
 	"an archive each", "learner dies", "one volume healed", "all volumes lost", "volumes arrive late", "volume cloned",
 	"volumes swapped", "name points at another member", "restore installed", "restore given up", "data withheld",
 	"superseded history serves unknowingly", "member stops serving", "operator chooses a chain",
-	"drill beside its original", "drill while its original is down",
+	"drill beside its original", "drill while its original is down", "drill with the flags of its original",
 }
 
 var accidentSuite = suite{simulate: simulateAccidents, seeds: 36, coverage: accidentCoverage,

@@ -177,7 +177,8 @@
 //
 // TestAccidents runs such members with --initial-restore=latest and real archives, one for all or one each, beside a
 // second cluster with the same token. Volumes are lost, missing at a start, mounted late, cloned or swapped, and
-// return. Names lead to the wrong member, and the archive is away. Drills restore it under another name.
+// return. Names lead to the wrong member, and the archive is away. Drills restore it under another name, or
+// pass for a member of their original, which then falls silent.
 //
 //   - The members of one list never serve as two clusters at once.
 //   - No member joins a cluster that its list does not describe, or runs on another member's data.

@@ -86,6 +86,7 @@ func TestInitialRestoreActsOnlyWhenAllAreEmptyAndSupersedesTheOldData(t *testing
 		t.Error("a member of a running cluster has restored the backup")
 	}
 
+	c.AwaitSuccession(t)
 	awaitBackup(t, c)
 	for _, m := range c.Members {
 		wipe(t, m)

@@ -160,6 +160,7 @@ func (c *continuous) loseAllAndRestore(t *testing.T) {
 	}
 	c.start(t, c.restoreArgs()...)
 	awaitVoters(t, c.Cluster)
+	c.AwaitSuccession(t)
 }
 
 // keysAndLeases is the part of a listing that --initial-restore keeps: it changes the IDs and raises the revision.

@@ -52,5 +52,6 @@ func restoreMidway(t *testing.T, release harness.Kind) {
 		m.Swap(t, harness.Troupe)
 	}
 	write("after the upgrade")
+	c.AwaitSuccession(t)
 	c.awaitLatest(t)
 }

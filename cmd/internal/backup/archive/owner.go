@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 )
 
 // ErrNotOwner says that a cluster may read an archive, but not write to it.
@@ -14,7 +15,7 @@ var ErrNotOwner = errors.New("the backup belongs to another cluster")
 //
 // A cluster ID cannot say that, because a restore after a loss gets a new one, just as a drill does. What outlasts a
 // loss is the flags. So the owner is a set of members, each with its name, peer address and token, and a new cluster
-// may write only if one of its members is among them.
+// may write only if one of its members is among them, and the earlier one has fallen silent.
 type Owner struct {
 	// Members maps the name of each member to its Fingerprint.
 	Members map[string]string `json:"members,omitempty"`
@@ -41,6 +42,18 @@ type Claim struct {
 	Transferred bool `json:"transferred,omitempty"`
 	// Unproven says that no member was recorded when this cluster came, so it may be a drill. It follows no chain.
 	Unproven bool `json:"unproven,omitempty"`
+}
+
+const (
+	// IdleInterval separates the empty segments of an idle cluster.
+	IdleInterval = time.Minute
+	// takeoverFlushes is how many flush intervals pass before a standby has replaced a writer that failed.
+	takeoverFlushes = 3
+)
+
+// Silence is how long a cluster with this flush interval must have written nothing before it counts as stopped.
+func Silence(flush time.Duration) time.Duration {
+	return max(2*IdleInterval, IdleInterval+takeoverFlushes*flush)
 }
 
 // Fingerprint identifies a member by its flags. It ignores the schemes, which change when TLS is turned on.
@@ -96,7 +109,7 @@ func (o *Owner) Newest() string {
 // Succeed makes a cluster that is about to begin its first chain the newest, and reports whether that is a change. It
 // drops the claims of clusters whose chains are gone.
 func (o *Owner) Succeed(cluster string, heads []*Chain) (changed bool) {
-	claim := Claim{Cluster: cluster, Follows: lastSegments(heads)}
+	claim := Claim{Cluster: cluster, Follows: LastSegments(heads)}
 	if o.Newest() == cluster {
 		own := o.ClaimOf(cluster)
 		if own.Transferred || own.Unproven || maps.Equal(own.Follows, claim.Follows) {
@@ -108,7 +121,8 @@ func (o *Owner) Succeed(cluster string, heads []*Chain) (changed bool) {
 	return true
 }
 
-func lastSegments(chains []*Chain) map[string]uint64 {
+// LastSegments returns the number of each chain's last segment.
+func LastSegments(chains []*Chain) map[string]uint64 {
 	numbers := map[string]uint64{}
 	for _, c := range chains {
 		if c.Head != nil {

@@ -124,7 +124,7 @@ func unrecordedClaims(heads []*Chain) (claims []Claim) {
 			}
 		}
 		claims = slices.DeleteFunc(claims, func(c Claim) bool { return c.Cluster == h[0].Cluster() })
-		claims = append(claims, Claim{Cluster: h[0].Cluster(), Follows: lastSegments(replaced)})
+		claims = append(claims, Claim{Cluster: h[0].Cluster(), Follows: LastSegments(replaced)})
 	}
 	return claims
 }

@@ -40,7 +40,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if c.metrics, err = newMetrics(cfg.Metrics, c); err != nil {
 		return nil, err
 	}
-	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.settings()), worker: newWorker(&cfg, c.clock.now)}
+	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.settings()), worker: newWorker(&cfg, c.clock)}
 	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
 		Name:     "archive",
 		Policy:   actors.Batch[message](inbox, inbox),

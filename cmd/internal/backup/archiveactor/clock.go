@@ -17,6 +17,11 @@ func (c clock) monotonic(reading time.Time) time.Time {
 	return c.start.Round(0).Add(reading.Sub(c.start))
 }
 
+func (c clock) wallNow() time.Time {
+	now, offset := c.nowAndOffset()
+	return now.Add(offset)
+}
+
 // nowAndOffset also returns how far the wall clock is ahead. One reading gives both, or a pause between two would look
 // like a step.
 func (c clock) nowAndOffset() (time.Time, time.Duration) {

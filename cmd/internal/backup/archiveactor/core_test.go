@@ -229,7 +229,8 @@ func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 }
 
 func (s *script) start(m *scripted) {
-	m.core, m.worker = newCore(m.cfg.settings()), newWorker(&m.cfg, func() time.Time { return s.now })
+	m.core = newCore(m.cfg.settings())
+	m.worker = newWorker(&m.cfg, clock{read: func() time.Time { return s.now }, start: s.now})
 	m.timers, m.dead = map[timer]time.Time{}, false
 	s.tell(m, started{})
 	s.tell(m, applied(m.worker.position()))

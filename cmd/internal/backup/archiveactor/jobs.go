@@ -21,9 +21,9 @@ import (
 
 // worker does the I/O of the jobs, and decides nothing.
 type worker struct {
-	cfg     *Config
-	archive archive.Archive
-	now     func() time.Time
+	cfg       *Config
+	archive   archive.Archive
+	now, wall func() time.Time
 	// payload belongs to the job buildSegment, of which one runs at a time.
 	payload *archive.Builder
 }
@@ -34,9 +34,10 @@ type databaseCopy struct {
 	payload  *archive.Builder
 }
 
-func newWorker(cfg *Config, now func() time.Time) *worker {
+func newWorker(cfg *Config, c clock) *worker {
 	store := objectstore.Observed{Store: cfg.Store, Progress: actors.Progress} // a job of many calls is not stuck
-	return &worker{cfg: cfg, archive: archive.Archive{Store: store}, now: now, payload: archive.NewBuilder(cfg.Recipients)}
+	return &worker{cfg: cfg, archive: archive.Archive{Store: store}, now: c.now, wall: c.wallNow,
+		payload: archive.NewBuilder(cfg.Recipients)}
 }
 
 // run does a job and returns its result. database is nil unless a base holds a copy.
@@ -58,7 +59,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 			err = w.cfg.CheckHistory(ctx, names)
 		}
 		if err == nil && w.cfg.Ownership != nil {
-			err = w.cfg.Ownership.Claim(ctx, names)
+			err = w.cfg.Ownership.Claim(ctx, names, Claimant{Now: w.wall(), Holds: w.holds})
 		}
 		return chainsListed{outcome{err}, names}
 	case readHead:
@@ -219,6 +220,19 @@ func (w *worker) compareWAL(ctx context.Context, j compareWAL) walCompared {
 		actors.Progress(ctx)
 	}
 	return walCompared{}
+}
+
+// holds is Claimant.Holds.
+func (w *worker) holds(ctx context.Context, h *archive.Header) (bool, error) {
+	if err := w.cfg.Source.Linearize(ctx); err != nil {
+		return false, withCause(archivehealth.Source, err)
+	}
+	applied, _ := w.cfg.Source.Position()
+	if applied < h.Segment.Last || h.Segment.Anchor.Index == 0 {
+		return false, nil
+	}
+	result := verdictOf(w.compareWAL(ctx, compareWAL{h.Segment, min(applied, h.Segment.Last+1)}))
+	return result.verdict == ours, withCause(archivehealth.Source, result.err)
 }
 
 func (w *worker) buildSegment(ctx context.Context, d draft) (archive.Object, error) {

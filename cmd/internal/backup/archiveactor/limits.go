@@ -1,6 +1,10 @@
 package archiveactor
 
-import "time"
+import (
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+)
 
 const (
 	// inboxMessages holds the marks of a second of the busiest store. One that does not fit only makes a time less exact.
@@ -13,8 +17,7 @@ const (
 	// stepMin is the least step of the wall clock that is followed. Smaller ones add up until they reach it.
 	stepMin = 250 * time.Millisecond
 
-	// idleInterval separates the empty segments of an idle cluster.
-	idleInterval = time.Minute
+	idleInterval = archive.IdleInterval
 	// catchUpTimeout bounds a round's wait for a quorum.
 	catchUpTimeout = time.Second
 	// followMax is how many headers a standby reads in one round.

@@ -39,7 +39,8 @@ func TestPruning_LogsOnlyWhatWasDeleted(t *testing.T) {
 		chain.addSegment(30, 3*time.Second)
 		chain.addBase()
 		var log strings.Builder
-		w := newWorker(&Config{Store: &limitedDeletions{chain.archive.Store, allowed}, Log: zerolog.New(&log)}, time.Now)
+		w := newWorker(&Config{Store: &limitedDeletions{chain.archive.Store, allowed}, Log: zerolog.New(&log)},
+			clock{read: time.Now, start: time.Now()})
 		plan := chain.tail().PlanPruning(2)
 		err := w.prune(t.Context(), plan, map[string]content{plan.Successor.Checksum: {read: true}})
 		want := fmt.Sprintf(`"bases":%q,"segments":%d`, plan.Bases, max(0, allowed-2))

@@ -49,7 +49,8 @@ func (w *world) member(h *history, id proto.MemberID) *member {
 }
 
 func (m *member) restart() {
-	m.core, m.worker, m.seen = newCore(m.cfg.settings()), newWorker(&m.cfg, func() time.Time { return m.world.now }), 0
+	m.core, m.seen = newCore(m.cfg.settings()), 0
+	m.worker = newWorker(&m.cfg, clock{read: func() time.Time { return m.world.now }, start: m.world.now})
 }
 
 // flush runs the rounds of one interval, or those of a stop, after which the member may go on.

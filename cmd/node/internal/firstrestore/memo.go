@@ -58,6 +58,13 @@ func memoOf(source formation.Backup) memo {
 
 // NoteRestored is called at the first start of a restored data directory. One without a memo was restored by hand.
 func (b *Backup) NoteRestored() error {
+	if v, err := b.readVigil(); err != nil {
+		return err
+	} else if !v.Restored {
+		if err := b.writeVigil(vigil{Restored: true}); err != nil {
+			return err
+		}
+	}
 	if m, err := b.readMemo(); err != nil || m != (memo{}) {
 		return err
 	}

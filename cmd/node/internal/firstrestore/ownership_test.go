@@ -1,13 +1,16 @@
 package firstrestore_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/replay/archivetest"
 	"troupe/cmd/internal/findings"
@@ -24,10 +27,21 @@ func archiveOf(t *testing.T, c *config.Config) archive.Archive {
 	return archive.Archive{Store: backupOf(t, c).Store}
 }
 
+func ownership(t *testing.T, c *config.Config, cluster proto.ClusterID) firstrestore.Ownership {
+	return firstrestore.Ownership{Backup: backupOf(t, c), Cluster: cluster, Silence: archive.Silence}
+}
+
+// claim happens years after the archive's last segment.
 func claim(t *testing.T, c *config.Config, cluster proto.ClusterID) error {
+	return claimAt(t, c, cluster, time.Now())
+}
+
+// claimAt is the claim of a member whose WAL holds the chains with these names.
+func claimAt(t *testing.T, c *config.Config, cluster proto.ClusterID, now time.Time, own ...string) error {
 	names, err := archiveOf(t, c).ChainNames(t.Context())
 	must(t, err)
-	return firstrestore.Ownership{Backup: backupOf(t, c), Cluster: cluster}.Claim(t.Context(), names)
+	holds := func(_ context.Context, h *archive.Header) (bool, error) { return slices.Contains(own, h.Chain()), nil }
+	return ownership(t, c, cluster).Claim(t.Context(), names, archiveactor.Claimant{Now: now, Holds: holds})
 }
 
 // owned returns a member that owns its archive, and another with the same flags and no data.
@@ -103,7 +117,7 @@ func TestOwnership_ATransferOutlastsLateWritesAndCanBeUndone(t *testing.T) {
 	extend(h)
 	wantLatest(t, c, "b")
 	wantError(t, check(t, c, original), "its backup was transferred")
-	wantError(t, firstrestore.Ownership{Backup: backupOf(t, c), Cluster: original}.Confirm(t.Context()), "belongs to")
+	wantError(t, ownership(t, c, original).Confirm(t.Context()), "belongs to")
 	wantError(t, claim(t, c, 0xd), "belongs to") // a restore at the old site
 
 	_, err = archiveOf(t, c).Transfer(t.Context(), "c1")
@@ -127,7 +141,7 @@ func TestOwnership_ADamagedRecordUndoesNoTransfer(t *testing.T) {
 	wantError(t, check(t, c, original), "owner is unknown")
 	wantError(t, backupOf(t, c).LastVerdict(original), "its backup was transferred")
 	wantError(t, claim(t, c, original), "owner is unknown")
-	wantError(t, firstrestore.Ownership{Backup: backupOf(t, c), Cluster: original}.Confirm(t.Context()), "is unknown")
+	wantError(t, ownership(t, c, original).Confirm(t.Context()), "is unknown")
 	must(t, errors.Join(check(t, site, restoredCluster), claim(t, site, restoredCluster)))
 	wantLatest(t, c, "b")
 

@@ -30,7 +30,9 @@ var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--t
 func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source formation.Backup,
 	confirm func() error) error {
 	c, log := b.Config, b.Log
-	if err := errors.Join(datafiles.DropNotes(c, b.Disk), b.Disk.RemoveAll(memoPath(config.DataDir(c)))); err != nil {
+	err := errors.Join(datafiles.DropNotes(c, b.Disk), b.Disk.RemoveAll(memoPath(config.DataDir(c))),
+		b.Disk.RemoveAll(vigilPath(c)))
+	if err != nil {
 		return err
 	}
 	a, chains, err := b.read(ctx, c.InitialRestore)

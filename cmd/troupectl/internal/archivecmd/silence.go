@@ -9,14 +9,6 @@ import (
 	"troupe/cmd/internal/backup/archive"
 )
 
-const (
-	// idlePause separates the segments of an idle cluster, and silenceMin is twice that.
-	idlePause  = time.Minute
-	silenceMin = 2 * idlePause
-	// takeoverFlushes is how many flush intervals pass before a standby has replaced a writer that failed.
-	takeoverFlushes = 3
-)
-
 // checkOwnerIsSilent keeps a command that was pasted from a drill's log from stopping production.
 func checkOwnerIsSilent(ctx context.Context, a archive.Archive, next string) error {
 	names, err := a.ChainNames(ctx)
@@ -69,7 +61,7 @@ func whyAlive(ctx context.Context, a archive.Archive, chains []*archive.Chain, f
 	}
 	wrote := fmt.Sprintf("wrote to this backup %v ago", max(age, 0).Round(time.Second))
 	flush, err := a.FlushInterval(ctx, last)
-	silence := max(silenceMin, idlePause+takeoverFlushes*flush)
+	silence := archive.Silence(flush)
 	switch {
 	case err != nil:
 		return "", err
