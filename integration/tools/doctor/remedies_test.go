@@ -81,7 +81,9 @@ func TestCurrentKeysExceedTheQuota(t *testing.T) {
 	m.SetArgs("--quota-backend-bytes=500000")
 	m.Start(t)
 	o := operator{t: t, at: m}
-	o.apply(o.prescription("Compact"))
+	o.apply(o.prescription("the current keys take"))
+	o.succeeds("get", "live/1", "--rev=2") // the history is still there
+	o.succeeds("compact", "--physical", "current")
 	contains(t, o.run("put", slices.Concat([]string{"key", "v"}, patient)...).Stderr, "space exceeded")
 	contains(t, o.succeeds("alarm", "disarm").Stderr, "still over its quota")
 	contains(t, o.run("put", slices.Concat([]string{"key", "v"}, patient)...).Stderr, "space exceeded")

@@ -61,6 +61,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 		}
 	})
 	collectHashes(ctx, probes, o.hashTimeout)
+	f.records = measureRecords(ctx, probes, debug, o.limits)
 	f.now = time.Now()
 	return f, ctx.Err()
 }

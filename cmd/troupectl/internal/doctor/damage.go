@@ -153,7 +153,7 @@ func (j *judgement) damage() {
 		if m.detached() {
 			j.find(critical, m, "its files were deleted, moved or mounted over, so it accepts no writes",
 				"It may hold the only copy of the data. Save that before you stop it; docs/recovery.md has the next steps.",
-				j.command(m, "snapshot", "save", "member-"+m.ID+".db"))
+				j.command(m, "snapshot", "save", "member-"+m.ID+".db", "--stale"))
 		}
 		if m.metrics.number("troupe_damaged_files_kept") > 0 {
 			j.find(warning, m, "has repaired itself, and keeps its damaged files aside",

@@ -17,6 +17,8 @@ type facts struct {
 	members []*member
 	// listError says why there is no member list. The members are the configured endpoints then.
 	listError string
+	// records is zero unless a quota is nearly full, and a member has told what fills it.
+	records recordBytes
 	// ownCertificates are those of --cert and --cacert.
 	ownCertificates []certificate
 	// flags are the connection flags that printed commands need.

@@ -178,7 +178,7 @@ func (j *judgement) undecided(problem string, groups []group) {
 	var saves []string
 	for _, g := range groups {
 		m := g.members[0]
-		saves = append(saves, j.command(m, "snapshot", "save", "member-"+m.ID+".db"))
+		saves = append(saves, j.command(m, "snapshot", "save", "member-"+m.ID+".db", "--stale"))
 	}
 	j.find(critical, nil, problem, "No checksum says which side is right, and a majority can share a wrong copy, so "+
 		"delete nothing. Save each side and compare the data, as docs/recovery.md describes.", saves...)

@@ -87,9 +87,9 @@ func TestJudge(t *testing.T) {
 			"early etcd 3.5", "never started"},
 		{func(m *member) { m.readError = "stalled" }, "members quorum", "no margin", "remove"},
 		{func(m *member) { m.metrics = nil }, "", "not checked [quota, disk, peers, version, backups, jobs]", "takes"},
-		{func(m *member) { m.state.size = 80 }, "quota", "compact --physical 70", "disarm"},
+		{func(m *member) { m.state.size, m.state.inUse = 80, 60 }, "quota", "compact --physical 70", "disarm"},
 		{func(m *member) { m.state.alarms = both[:1] }, "alarms", "alarm disarm --corrupt", "remove"},
-		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "save member-a2.db", "disarm"},
+		{func(m *member) { m.state.alarms, m.hash.value = both, 1 }, "hash alarms", "member-a2.db --stale", "disarm"},
 		{func(m *member) { m.state.alarms, m.hash.err = both, "x" }, "alarms", "Keep the alarm", "disarm"},
 		{func(m *member) { m.state.revision, m.earlier.state.revision = 9, 9 }, "hash", "9 on m2", "member remove"},
 		{func(m *member) { m.sample, m.hash.err, m.otherCluster = sample{}, "x", "c2" },
@@ -123,6 +123,32 @@ func TestJudge(t *testing.T) {
 		if out := text(r); strings.Join(r.checksWith(failed), " ") != c.failed || !strings.Contains(out, c.want) ||
 			strings.Contains(out, c.never) {
 			t.Errorf("want failed checks %q with %q and without %q:\n%s", c.failed, c.want, c.never, out)
+		}
+	}
+}
+
+func TestJudge_DiscardsHistoryOnlyIfThatMakesSpaceOrAfterABackup(t *testing.T) {
+	for name, c := range map[string]struct {
+		inUse             int64
+		records           recordBytes
+		want              string
+		compacts, savesIt bool
+	}{
+		"new keys":     {100, recordBytes{All: 1000, Live: 990}, "the current keys take 99 B", false, false},
+		"old values":   {100, recordBytes{All: 1000, Live: 300}, "Compact, which", true, false},
+		"free pages":   {30, recordBytes{}, "keeps the history", false, false},
+		"not measured": {100, recordBytes{}, "not known how much", true, true},
+	} {
+		f := cluster(t, 3, 3)
+		f.records = c.records
+		for _, m := range f.members {
+			m.state.size, m.state.inUse = 100, c.inUse
+			m.state.alarms = []alarm{{"a0", "NOSPACE"}}
+		}
+		fix, commands := (&judgement{facts: f, limits: testLimits}).reclaim(f.members)
+		if !strings.Contains(fix, c.want) || strings.Contains(strings.Join(commands, "\n"), " compact ") != c.compacts ||
+			strings.Contains(commands[0], "snapshot save") != c.savesIt {
+			t.Errorf("%s: %s\n%q", name, fix, commands)
 		}
 	}
 }
@@ -227,7 +253,7 @@ func TestJudge_Damage(t *testing.T) {
 		{lastCheckMetric + " 259200", "", "last full check of the database: m2 at 1970-01-04T00:00:00Z"},
 		{lastCheckMetric + " 1", "damage", "has not completed a check"},
 		{"troupe_damaged_files_kept 1", "damage", "keeps its damaged files aside"},
-		{`troupe_member_state{state="detached"} 1`, "damage", "e2 snapshot save"},
+		{`troupe_member_state{state="detached"} 1`, "damage", "e2 snapshot save member-a2.db --stale"},
 	} {
 		f := cluster(t, 3, 3)
 		f.now = f.now.Add(checkAgeMax)

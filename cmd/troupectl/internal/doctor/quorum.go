@@ -105,6 +105,9 @@ func (j *judgement) quorum() {
 		return
 	}
 	fix := "Add a third voter; see Grow in docs/clustering.md."
+	if learner := first(j.members, func(m *member) bool { return m.Learner && m.follows() }); learner != nil {
+		fix = "Promote " + learner.Name + ", unless it is read-only, or add a third voter; see Grow in docs/clustering.md."
+	}
 	if len(missing) > 0 {
 		fix = "Bring back " + names(missing) + " before you stop any other member."
 	}

@@ -1,8 +1,12 @@
 package doctor
 
 import (
+	"context"
+	"encoding/json"
 	"fmt"
+	"slices"
 	"strconv"
+	"time"
 
 	"troupe/cmd/troupectl/internal/cli"
 )
@@ -10,22 +14,75 @@ import (
 // keepForRevert goes with each advice to compact.
 const keepForRevert = " If a mistake is still to be reverted, add space instead: a revert needs the history."
 
-// reclaim returns the commands that shrink the members' databases. There are none while corruption is suspected,
-// because a compaction destroys the evidence.
+// keyspaceTimeout bounds the scan for the share of history. A million keys take about ten seconds.
+const keyspaceTimeout = time.Minute
+
+// recordBytes is the size of a database's records, and of those among them that a compaction keeps.
+type recordBytes struct {
+	All  int64 `json:"bytes"`
+	Live int64 `json:"live_bytes"`
+}
+
+// measureRecords asks one member, if the advice for a full quota depends on it. It returns zeros if none tells.
+func measureRecords(ctx context.Context, probes []*probe, debug debugPorts, l limits) recordBytes {
+	needed := slices.ContainsFunc(probes, func(p *probe) bool { return p.needsCompaction(l) })
+	i := slices.IndexFunc(probes, func(p *probe) bool { return p.serves() && p.isTroupe() })
+	if !needed || i < 0 {
+		return recordBytes{}
+	}
+	ctx, cancel := context.WithTimeout(ctx, keyspaceTimeout)
+	defer cancel()
+	var report struct {
+		Total recordBytes `json:"total"`
+	}
+	page, err := probes[i].env.Get(ctx, debug.endpointOf(probes[i].member), "/debug/keyspace?format=json&top=1")
+	if err != nil || json.Unmarshal(page, &report) != nil {
+		return recordBytes{}
+	}
+	return report.Total
+}
+
+// needsCompaction reports whether a database is near its quota, and a defragmentation alone leaves little room.
+func (m *member) needsCompaction(l limits) bool {
+	if !m.answers() {
+		return false
+	}
+	s := m.state
+	near := s.quota * int64(l.quotaPercent) / 100
+	return s.quota >= 0 && (len(s.alarms) > 0 || s.quota > 0 && s.size >= near) && s.inUse >= near/2
+}
+
+// reclaim returns the commands that shrink the members' databases. They discard the history only if that makes space,
+// or else after a backup. There are none while corruption is suspected, because a compaction destroys the evidence.
 func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
 	server := j.server()
 	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
 		return "Resolve the other critical findings first, then run doctor again.", nil
 	}
-	fix = "Compact, which discards all history, and defragment. Then run doctor again. If that frees too little, " +
-		"delete keys (see `troupectl keyspace`) or raise --quota-backend-bytes." + keepForRevert
-	if now := server.state.revision; now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision")) {
-		commands = j.compactEach(server, members, strconv.FormatInt(now, 10))
-	} else if full := first(members, j.filledByKeys); full != nil {
-		fix, commands = j.makeSpace(full)
+	now := server.state.revision
+	hasHistory := now > int64(server.metrics.number("etcd_debugging_mvcc_compact_revision"))
+	full := first(members, j.staysFull)
+	switch {
+	case full != nil && !hasHistory:
+		fix, commands = j.makeSpace(full, "No history is left to compact", full.state.inUse)
+		fix += " Afterwards run these:"
 		commands = append(commands, j.compactEach(server, members, "current")...)
-	} else {
+	case full != nil && j.records.All > 0 && j.nearQuota(full, j.liveBytes(full)):
+		gain := cli.Size(full.state.inUse - j.liveBytes(full))
+		fix, commands = j.makeSpace(full, "A compaction would discard all history, and free only "+gain, j.liveBytes(full))
+		return fix + " Then run doctor again.", commands
+	case !hasHistory:
 		fix = "The history is compacted, so defragment."
+	case !slices.ContainsFunc(members, func(m *member) bool { return m.needsCompaction(j.limits) }):
+		fix = "Much of the database is free space, so defragment. That keeps the history."
+	default:
+		fix = "Compact, which discards all history, and defragment. Then run doctor again. If that frees too little, " +
+			"delete keys (see `troupectl keyspace`) or raise --quota-backend-bytes." + keepForRevert
+		if j.records.All == 0 {
+			fix += " It is not known how much the history takes, so the first command saves it."
+			commands = append(commands, j.saveBackup(server))
+		}
+		commands = append(commands, j.compactEach(server, members, strconv.FormatInt(now, 10))...)
 	}
 	for _, leader := range []bool{false, true} {
 		for _, m := range filter(members, func(m *member) bool { return m.defragments() && m.leads() == leader }) {
@@ -53,21 +110,28 @@ func (j *judgement) compactEach(server *member, members []*member, revision stri
 // returned a hash is.
 func (m *member) defragments() bool { return m.serves() || m.Learner && m.follows() && m.hashed() }
 
-// filledByKeys reports whether a database without history would stay near its quota after a defragmentation.
-func (j *judgement) filledByKeys(m *member) bool {
-	return m.answers() && m.state.quota > 0 && 100*m.state.inUse/m.state.quota >= int64(j.limits.quotaPercent)
+// staysFull reports whether a database would stay near its quota after a defragmentation alone.
+func (j *judgement) staysFull(m *member) bool { return m.answers() && j.nearQuota(m, m.state.inUse) }
+
+func (j *judgement) nearQuota(m *member, bytes int64) bool {
+	return m.state.quota > 0 && 100*bytes/m.state.quota >= int64(j.limits.quotaPercent)
+}
+
+// liveBytes estimates what a compaction and a defragmentation would leave of a database.
+func (j *judgement) liveBytes(m *member) int64 {
+	return int64(float64(m.state.inUse) * float64(j.records.Live) / float64(j.records.All))
 }
 
 // makeSpace is the advice for a database that the current keys fill.
-func (j *judgement) makeSpace(full *member) (fix string, commands []string) {
+func (j *judgement) makeSpace(full *member, history string, live int64) (fix string, commands []string) {
 	s := full.state
-	fix = fmt.Sprintf("No history is left to compact: the current keys take %s of the quota of %s on %s. Either restart "+
+	fix = fmt.Sprintf("%s: the current keys take %s of the quota of %s on %s. Either restart "+
 		"the members one at a time with --quota-backend-bytes=%d, or delete keys with `troupectl del KEY`, which "+
 		"still works.",
-		cli.Size(s.inUse), cli.Size(s.quota), full.Name, 2*max(s.inUse, s.quota))
+		history, cli.Size(live), cli.Size(s.quota), full.Name, 2*max(s.inUse, s.quota))
 	if m := first(j.members, func(m *member) bool { return m.serves() && m.isTroupe() }); m != nil {
 		fix += " The first command shows what takes the space."
 		commands = append(commands, j.command(m, "keyspace"))
 	}
-	return fix + " Afterwards run these:", commands
+	return fix, commands
 }

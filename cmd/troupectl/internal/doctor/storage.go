@@ -156,9 +156,7 @@ func (j *judgement) freeDisk(m *member) (fix string, commands []string) {
 	fix += " Or make space inside the database: save a backup to another disk, delete the keys that you can spare " +
 		"(see `troupectl keyspace`), and compact, which discards all history. If the compaction times out, delete the " +
 		"keys that were written last and compact again." + keepForRevert
-	return fix, []string{
-		j.command(server, "snapshot", "save", "backup.db"), j.command(m, "compact", "--physical", "current"),
-	}
+	return fix, []string{j.saveBackup(server), j.command(m, "compact", "--physical", "current")}
 }
 
 func (m *member) diskFull() bool {
