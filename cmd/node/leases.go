@@ -35,9 +35,12 @@ type leaseProposer struct{ t *Troupe }
 // ProposeInTerm is part of leaseactor.Proposer.
 func (p leaseProposer) ProposeInTerm(t proto.Term, r *pb.InternalRaftRequest,
 	answer actors.Reply[*proto.Result]) error {
-	// Members check a revocation's user at apply. The lease actor retries a refused one, which is stamped again.
-	if policy := p.t.Auth.Policy(); r.LeaseRevoke != nil && policy.Enabled() {
-		r.Header = &pb.RequestHeader{Username: "root", AuthRevision: policy.Revision()}
+	if r.LeaseRevoke != nil {
+		r.Header = &pb.RequestHeader{AuthRevision: proto.ExpiryAuthRevision}
+		// Members check a revocation's user at apply. The lease actor retries a refused one, which is stamped again.
+		if p.t.Auth.Policy().Enabled() {
+			r.Header.Username = "root"
+		}
 	}
 	return p.t.own.ProposeInTerm(t, r, answer)
 }

@@ -9,3 +9,5 @@ import (
 )
 
 func TestFiles_OnEtcd(t *testing.T) { checkFiles(t, harness.Etcd) }
+
+func TestFiles_AtAFullQuotaOnEtcd(t *testing.T) { checkFullQuota(t, harness.Etcd) }

@@ -3,6 +3,7 @@
 package troupectl
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -35,6 +36,38 @@ func checkFiles(t *testing.T, kind harness.Kind) {
 			check(t, newRevertRig(t, kind))
 		})
 	}
+}
+
+func TestFiles_AtAFullQuota(t *testing.T) { checkFullQuota(t, harness.Troupe) }
+
+// etcd applies the writes that cross its quota, and then refuses them.
+func checkFullQuota(t *testing.T, kind harness.Kind) {
+	harness.Slow(t)
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Kind: kind, Args: []string{"--quota-backend-bytes=3000000"}})
+	c := troupectl(t, s.URL)
+	text := []byte("prefix: /k/\nkeys:\n")
+	for i := range 4000 {
+		text = fmt.Appendf(text, "  k%d: %s\n", i, strings.Repeat("x", 2000))
+	}
+	out := c.run(t, "import", savedFile(t, string(text)), "--yes", "-wjson")
+	matches(t, out.Stderr, "space exceeded")
+	var report struct {
+		Written int
+		Undo    string
+	}
+	must(t, json.Unmarshal([]byte(out.Stdout), &report))
+	stored := func() int { return len(strings.Fields(c.ok(t, "get", "/k/", "--prefix", "--keys-only"))) }
+	equal(t, stored(), report.Written)
+	c.ok(t, append(strings.Fields(report.Undo)[1:], "--yes")...)
+	equal(t, stored(), 0)
+}
+
+func TestFiles_ImportRefusesAHugeFile(t *testing.T) {
+	t.Parallel()
+	file := savedFile(t, "")
+	must(t, os.Truncate(file, 1<<40))
+	troupectl(t, harness.FreeAddress(t)).fails(t, "is larger than 128", "import", file)
 }
 
 func checkRandomKeysInFiles(t *testing.T, r revertRig) {

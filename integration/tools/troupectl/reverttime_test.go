@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"regexp"
 	"testing"
 	"time"
 
@@ -149,7 +150,7 @@ func relay(call grpc.ServerStream, member *grpc.ClientConn, method string) error
 	}
 }
 
-func TestRevert_CrossesAGapInTheNotesOnlyIfItIsShortOrTheKeysDidNotChange(t *testing.T) {
+func TestRevert_CrossesAGapInTheNotesOnlyIfTheKeysDidNotChange(t *testing.T) {
 	t.Parallel()
 	r := newRevertRig(t, harness.Troupe)
 	note := func(revision int64, age time.Duration) *proto.RevisionNote {
@@ -172,13 +173,15 @@ func TestRevert_CrossesAGapInTheNotesOnlyIfItIsShortOrTheKeysDidNotChange(t *tes
 
 	// The ages count from the call, so a slow command finds that the notes do not reach back.
 	short := r.withNotes(note(before, time.Hour+2*time.Second), note(after, time.Minute))
-	harness.Eventually(t, patience, "a revert", func() error {
+	choices := fmt.Sprintf(`too: troupectl revert /k/ .*--to-revision=%d\n.*keep them: .*--to-revision=%d\n`, before, after)
+	last = r.write()
+	harness.Eventually(t, patience, "a refusal with both choices", func() error {
 		out = short.run(t, "revert", "/k/", "--prefix", "--yes", ago)
-		if out.Code != 0 {
+		equal(t, out.Code, 1)
+		if !regexp.MustCompile(choices).MatchString(out.Stderr) {
 			return errors.New(out.Stderr)
 		}
 		return nil
 	})
-	matches(t, out.Stdout, fmt.Sprintf(`revision %d may be up to [\d.]+m?s earlier`, before))
-	r.expect("/k/", map[string]keyState{"/k/quiet": {value: "good"}, "/k/busy": {value: "good"}})
+	equal(t, r.write(), last)
 }

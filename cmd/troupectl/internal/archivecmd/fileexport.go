@@ -25,6 +25,8 @@ type fileExporter struct {
 
 	// These count the keys in the file, and those that are left out.
 	exported, secrets, leased, locks int
+	// bytes is the size of the file.
+	bytes int
 }
 
 // Export returns the export command.
@@ -67,6 +69,10 @@ func (ex *fileExporter) run(ctx context.Context, args []string) error {
 	printCount(e.Err, "Secrets that are left out (--include-secrets exports them)", ex.secrets)
 	printCount(e.Err, "Keys with a lease that are left out (--include-leased exports them)", ex.leased)
 	printCount(e.Err, "Keys of locks and elections that are left out", ex.locks)
+	if ex.bytes > keyfile.BytesMax {
+		fmt.Fprintf(e.Err, "Warning: the output has %s, and import reads at most %s\n  %s\n", cli.Size(int64(ex.bytes)),
+			cli.Size(keyfile.BytesMax), largeImportAdvice)
+	}
 	return nil
 }
 
@@ -80,7 +86,7 @@ func (ex *fileExporter) printPages(ctx context.Context, pages *pager.Pager) erro
 			return err
 		}
 		if !begun {
-			if _, err := io.WriteString(ex.env.Out, keyfile.Header(ex.prefix)); err != nil {
+			if ex.bytes, err = io.WriteString(ex.env.Out, keyfile.Header(ex.prefix)); err != nil {
 				return err
 			}
 		}
@@ -102,6 +108,8 @@ func (ex *fileExporter) printPair(w io.Writer, pair *mvccpb.KeyValue) {
 		ex.leased++
 	default:
 		ex.exported++
-		fmt.Fprint(w, keyfile.Entry(pair.Key[len(ex.prefix):], pair.Value))
+		entry := keyfile.Entry(pair.Key[len(ex.prefix):], pair.Value)
+		ex.bytes += len(entry)
+		fmt.Fprint(w, entry)
 	}
 }

@@ -1,6 +1,7 @@
 package archivecmd
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -226,6 +227,12 @@ func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.L
 	if im.overwrite && errors.Is(err, rpctypes.ErrPermissionDenied) {
 		if _, err = im.client.Do(ctx, put); err == nil {
 			return actionWrite, nil
+		}
+	}
+	if overQuota(err) { // an equal value may have been there before
+		if r, readErr := im.client.Get(ctx, key); readErr == nil &&
+			(len(r.Kvs) == 0 || !bytes.Equal(r.Kvs[0].Value, pair.Value)) {
+			return "", err
 		}
 	}
 	switch {

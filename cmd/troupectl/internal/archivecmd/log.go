@@ -37,11 +37,13 @@ type logRecord struct {
 	Operation string         `json:"operation"`
 	Key       []byte         `json:"key"`
 	User      string         `json:"user"`
-	// Request is put, delete, txn, auth or lease: a revocation or an expiry, which the log does not tell apart.
+	// Request is put, delete, txn, auth or lease: a revocation or an expiry.
 	Request string `json:"request"`
 	// Lease is the lease that ended.
-	Lease int64  `json:"lease,omitempty"`
-	Value []byte `json:"value,omitempty"`
+	Lease int64 `json:"lease,omitempty"`
+	// Expired is set for an expiry, unless the leader ran etcd or troupe before 0.12. Those revoke it as root.
+	Expired bool   `json:"expired,omitempty"`
+	Value   []byte `json:"value,omitempty"`
 	// Change describes a request of the kind auth, which has no key.
 	Change string `json:"change,omitempty"`
 	// TimeDoubtful says that the backup cannot vouch for Time.
@@ -146,6 +148,10 @@ func (o *logFlags) records(c replay.Change, prefix []byte, all bool) (records []
 			r.Request = "delete"
 		case c.Request.LeaseRevoke != nil:
 			r.Request, r.Lease = "lease", c.Request.LeaseRevoke.ID
+			if c.Request.GetHeader().GetAuthRevision() == proto.ExpiryAuthRevision {
+				r.Expired = true
+				r.User = ""
+			}
 		}
 		if o.values {
 			var pair mvccpb.KeyValue
@@ -192,10 +198,20 @@ func (o *logFlags) describeKey(e *cli.Env, r logRecord) string {
 	case "txn":
 		text += "  (transaction)"
 	case "lease":
-		text += fmt.Sprintf("  (lease %x expired or was revoked)", r.Lease)
+		text += fmt.Sprintf("  (lease %x %s)", r.Lease, r.leaseEnd())
 	}
 	if r.TimeDoubtful {
 		text += "  (time doubtful)"
 	}
 	return text
+}
+
+func (r logRecord) leaseEnd() string {
+	switch {
+	case r.Expired:
+		return "expired"
+	case r.User == "" || r.User == "root":
+		return "was revoked, or expired under etcd or troupe before 0.12"
+	}
+	return "was revoked"
 }

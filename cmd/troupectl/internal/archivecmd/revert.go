@@ -19,7 +19,8 @@ const revertHelp = `Puts keys back as they were at a revision or a time, on the 
 deleted or overwritten, and deletes what was created. It prints its plan, and asks before it writes.
 
 It reads the cluster's history. A compacted revision and --chain need the continuous backup.
---to-time takes the backup's exact times. Without one it takes the members' notes, and may go 3s further back.
+--to-time takes the backup's exact times. Without one it takes the members' notes, and refuses if the keys
+changed too near to that time.
 A key that a client writes after the plan was made is kept and reported.
 So is a key with a live lease, unless it had none at the target, and the key of a lock or an election.
 A deleted key returns to its old lease. If that has ended, the key is skipped, unless you pass --lease-ttl.

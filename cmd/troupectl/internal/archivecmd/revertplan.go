@@ -50,8 +50,8 @@ type revertPlan struct {
 	// diffs has the output of --diff, by key. warned counts those with a warning.
 	diffs  map[string]string
 	warned int
-	// placed is nil unless the target comes from the members' notes of times.
-	placed *placedTime
+	// placed is 0 unless the target comes from the members' notes of times.
+	placed int64
 }
 
 // comparison collects the states of each key. The present ones must be added first.
@@ -85,7 +85,7 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPla
 		if err != nil {
 			return nil, err
 		}
-		target = replay.Target{Revision: proto.Revision(plan.placed.Lowest)}
+		target = replay.Target{Revision: proto.Revision(plan.placed)}
 	}
 	first, _ := r.keys.bounds(r.keys.names[0])
 	now, err := r.get(ctx, first, clientv3.WithCountOnly())

@@ -22,9 +22,7 @@ type revertReport struct {
 	ToRevision   int64 `json:"to_revision"`
 	// Chain is set if the keys come from the backup.
 	Chain string `json:"chain,omitempty"`
-	// EarlierMs is how much older than --to-time the target may be, if it comes from the members' notes.
-	EarlierMs int64  `json:"earlier_ms,omitempty"`
-	Undo      string `json:"undo,omitempty"`
+	Undo  string `json:"undo,omitempty"`
 	// UndoAll is set after an unanswered transaction, which Undo leaves out. It reverts everybody's writes since the plan.
 	UndoAll  string `json:"undo_all,omitempty"`
 	Continue string `json:"continue,omitempty"`
@@ -34,7 +32,6 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 	report := revertReport{
 		importReport: importReport{DryRun: r.dryRun, Keys: make([]keyAction, 0, len(plan.keys))},
 		Transactions: len(plan.batches), FromRevision: plan.from, ToRevision: plan.to.revision, Chain: plan.to.chain,
-		EarlierMs: plan.placed.earlier().Milliseconds(),
 	}
 	for _, k := range plan.keys {
 		done := k.outcome
@@ -86,7 +83,9 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	}
 	fmt.Fprintf(w, "From revision %d to revision %d of %s: %d to create, %d to overwrite, %d to delete\n",
 		plan.from, plan.to.revision, from, counts[actionCreate], counts[actionOverwrite], counts[actionDelete])
-	plan.placed.print(w)
+	if plan.placed != 0 {
+		fmt.Fprintf(w, "By the members' notes, revision %d has these keys exactly as they were at --to-time.\n", plan.placed)
+	}
 	printCount(w, "Keys to keep, because a client has changed them", counts[actionKeep])
 	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip]-permanent)
 	printCount(w, "Keys to skip, because their lease has ended and they are permanent by now", permanent)

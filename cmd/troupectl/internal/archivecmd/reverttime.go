@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"time"
@@ -17,27 +16,8 @@ import (
 )
 
 // Without a backup, --to-time relies on the members' notes. They give no revision for a time, but two bounds: say, the
-// cluster had reached revision 40, and had not passed 45. The revert goes to 40, so that no write after the time
-// survives it. In return it undoes those of 41 to 45 that came just before the time. That is accepted for a few
-// seconds, and for any length if none of them touched the selected keys.
-
-// earlierMax is how far before --to-time a revert may go.
-const earlierMax = 3 * time.Second
-
-// placedTime is what the notes make of --to-time.
-type placedTime struct {
-	times.Bounds
-	// changed says that a selected key was written or deleted between the bounds.
-	changed bool
-}
-
-// earlier returns how much older than --to-time the target's keys may be.
-func (p *placedTime) earlier() time.Duration {
-	if p == nil || !p.changed {
-		return 0
-	}
-	return (p.Earlier + time.Second/10 - 1).Truncate(time.Second / 10)
-}
+// cluster had reached revision 40, and had not passed 45. If none of 41 to 45 touched the selected keys, the revert
+// goes to 40. Otherwise nothing tells on which side of the time that write was, and the user must choose.
 
 // meansBackup reports whether the user has tried to name a backup. A script whose variable is empty by mistake must
 // fail, and not go on with less exact times.
@@ -52,52 +32,43 @@ func (r *reverter) meansBackup() bool {
 }
 
 // placeTime finds the revision for a time, or refuses.
-func (r *reverter) placeTime(ctx context.Context, at time.Time) (*placedTime, error) {
+func (r *reverter) placeTime(ctx context.Context, at time.Time) (revision int64, _ error) {
 	if at.After(time.Now()) {
-		return nil, errors.New("--to-time is in the future")
+		return 0, errors.New("--to-time is in the future")
 	}
 	key, end := r.keys.bounds(r.keys.names[0])
 	now, err := r.get(ctx, key, clientv3.WithCountOnly())
 	if err != nil {
-		return nil, err
+		return 0, err
 	}
 	limited, cancel := r.env.Timeout(ctx)
 	defer cancel()
 	table := times.Read(limited, r.env)
-	p := &placedTime{Bounds: table.At(at, now.Header.Revision)}
+	p := table.At(at, now.Header.Revision)
 	if p.Lowest == 0 {
-		return nil, r.unplaced(table.Reach() + "\n  " + table.Advice)
+		return 0, r.unplaced(table.Reach() + "\n  " + table.Advice)
 	}
+	changed := false
 	compacted, err := kv.Events(ctx, r.env, r.client, key, end, p.Lowest+1, p.Highest, func(event *clientv3.Event) {
-		p.changed = p.changed || r.keys.inNamespace(event.Kv.GetKey())
+		changed = changed || r.keys.inNamespace(event.Kv.GetKey())
 	})
 	if err == nil {
 		_, err = r.get(ctx, key, clientv3.WithCountOnly(), clientv3.WithRev(p.Lowest))
 	}
 	switch {
 	case compacted != 0 || errors.Is(err, rpctypes.ErrCompacted):
-		return nil, r.unplaced(fmt.Sprintf("%v, but revision %d is compacted, so only a backup has it", p.Bounds, p.Lowest))
+		return 0, r.unplaced(fmt.Sprintf("%v, but revision %d is compacted, so only a backup has it", p, p.Lowest))
 	case err != nil:
-		return nil, err
-	case p.earlier() > earlierMax:
-		return nil, r.unplaced(fmt.Sprintf("%v. The keys changed in between, and revision %d may be up to %v earlier\n  %s",
-			p.Bounds, p.Lowest, p.earlier(), table.Advice))
+		return 0, err
+	case changed:
+		command := func(revision int64) string { return r.command(origin{revision: revision}, r.keep, r.leaseOptions) }
+		return 0, r.unplaced(fmt.Sprintf("%v, and the keys changed in between\n  to undo those changes too: %s\n"+
+			"  to keep them: %s", p, command(p.Lowest), command(p.Highest)))
 	}
-	return p, nil
+	return p.Lowest, nil
 }
 
 func (r *reverter) unplaced(reason string) error {
 	return fmt.Errorf("%s\n  choose a revision with `%s`, and pass --to-revision; "+
 		"or name a continuous backup with --url or TROUPE_BACKUP_URL", reason, r.historyCommand(r.keys.names[0]))
-}
-
-// print adds a line to the plan, if the target comes from the notes.
-func (p *placedTime) print(w io.Writer) {
-	switch {
-	case p == nil:
-	case p.changed:
-		fmt.Fprintf(w, "By the members' notes, revision %d may be up to %v earlier than --to-time.\n", p.Lowest, p.earlier())
-	default:
-		fmt.Fprintf(w, "By the members' notes, revision %d has these keys exactly as they were at --to-time.\n", p.Lowest)
-	}
 }

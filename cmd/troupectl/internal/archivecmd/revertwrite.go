@@ -113,25 +113,40 @@ func (w *revertWriter) commit(ctx context.Context, batch []*revertKey) error {
 	if err == nil && !response.Succeeded && len(batch) > 1 { // ask which guard fails
 		response, err = w.guardedTxn(ctx, batch).Else(readsOf(batch)...).Commit()
 	}
+	var revision int64
+	unanswered := cli.OutcomeUnknown(err)
+	if overQuota(err) {
+		var known bool
+		revision, known = readOutcome(ctx, w.env, w.client, writesOf(batch)...)
+		unanswered = !known
+	} else if err == nil && response.Succeeded {
+		revision = response.Header.Revision
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case err != nil:
-		for _, k := range batch {
-			k.unanswered = cli.OutcomeUnknown(err)
-		}
-		return err
-	case response.Succeeded:
-		w.writes.revisions = append(w.writes.revisions, response.Header.Revision)
+	case revision != 0 && !unanswered:
+		w.writes.revisions = append(w.writes.revisions, revision)
 		for _, k := range batch {
 			k.outcome = k.planned
+		}
+	case err != nil:
+		for _, k := range batch {
+			k.unanswered = unanswered
 		}
 	case len(batch) == 1:
 		batch[0].outcome = actionKeep
 	default:
 		keepChanged(batch, response)
 	}
-	return nil
+	return err
+}
+
+func writesOf(batch []*revertKey) (writes []guardedWrite) {
+	for _, k := range batch {
+		writes = append(writes, guardedWrite{key: k.key, value: k.oldValue, exists: k.existed, guard: k.modRevision})
+	}
+	return writes
 }
 
 func (w *revertWriter) guardedTxn(ctx context.Context, batch []*revertKey) clientv3.Txn {

@@ -29,6 +29,9 @@ const (
 	binaryLineBytes = 57
 )
 
+// BytesMax is the size of the largest file that import reads. The parser needs many times as much memory.
+const BytesMax = 128 << 20
+
 // Incomplete ends a file whose export has failed. It is no valid YAML, so the file cannot pass for a whole one.
 const Incomplete = "@ The export failed here, and further keys are missing.\n"
 

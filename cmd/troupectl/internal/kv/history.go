@@ -15,6 +15,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"troupe/cmd/troupectl/internal/changes"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/pager"
 	"troupe/cmd/troupectl/internal/times"
@@ -194,6 +195,10 @@ func (h *history) get(ctx context.Context, key string, o ...clientv3.OpOption) (
 // printRemains prints the values that a compaction has kept, which no watch returns.
 func (h *history) printRemains(ctx context.Context, cut compactedError) error {
 	if h.deletions {
+		return nil
+	}
+	if h.from == times.UnknownStart {
+		h.remark(changes.RemainsLeftOut)
 		return nil
 	}
 	keys := pager.Range{Key: []byte(h.key), End: []byte(h.end), Revision: cut.oldest, KeysOnly: h.keysOnly}

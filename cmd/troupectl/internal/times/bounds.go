@@ -12,8 +12,6 @@ import (
 type Bounds struct {
 	// Lowest is 0 if the notes do not reach back to that time.
 	Lowest, Highest int64
-	// Earlier is how long before that time the revision after Lowest may have been written.
-	Earlier time.Duration
 }
 
 func (b Bounds) String() string {
@@ -36,12 +34,8 @@ func (t Table) At(at time.Time, present int64) Bounds {
 	} else {
 		b.Highest = max(b.Lowest, present)
 	}
-	switch {
-	case b.Highest > b.Lowest:
-		b.Earlier = at.Sub(t.notes[t.firstFrom(b.Lowest+1)-1].current)
-	case b.Highest < b.Lowest: // two members' clocks have drifted apart, so either may be wrong
+	if b.Highest < b.Lowest { // two members' clocks have drifted apart, so either may be wrong
 		b.Lowest, b.Highest = b.Highest, b.Lowest
-		b.Earlier = t.notes[t.firstFrom(b.Lowest+1)-1].current.Sub(t.notes[t.firstFrom(b.Highest)].reached)
 	}
 	return b
 }

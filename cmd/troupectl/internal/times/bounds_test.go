@@ -10,11 +10,11 @@ import (
 func TestAt_EnclosesTheRevision(t *testing.T) {
 	for ago, want := range map[time.Duration]Bounds{
 		48 * time.Hour:    {},
-		time.Hour:         {10, 10, 0},
-		601 * time.Second: {10, 20, time.Second},
-		450 * time.Second: {20, 20, 0}, // only the second leader knows that it lasted
-		2 * time.Minute:   {30, 40, 3 * time.Minute},
-		time.Second:       {40, 44, time.Second},
+		time.Hour:         {10, 10},
+		601 * time.Second: {10, 20},
+		450 * time.Second: {20, 20}, // only the second leader knows that it lasted
+		2 * time.Minute:   {30, 40},
+		time.Second:       {40, 44},
 	} {
 		if got := twoLeaders().At(noon.Add(-ago), 44); got != want {
 			t.Errorf("%v ago: got %#v, want %#v", ago, got, want)
@@ -28,7 +28,7 @@ func TestMerge_ToleratesClocksThatDrift(t *testing.T) {
 	if got := table.Of(11).Text(noon); got != "11:50:00" {
 		t.Error(got)
 	}
-	if got := table.At(noon.Add(-600500*time.Millisecond), 11); got != (Bounds{10, 11, time.Second}) {
+	if got := table.At(noon.Add(-600500*time.Millisecond), 11); got != (Bounds{10, 11}) {
 		t.Errorf("%#v", got)
 	}
 }
@@ -95,7 +95,7 @@ func checkMoment(t *testing.T, table Table, written []time.Time, at time.Time) {
 	if b.Lowest == 0 && at.Before(table.notes[0].reached) {
 		return
 	}
-	if b.Lowest > want || b.Highest < want || b.Lowest < want && at.Sub(written[b.Lowest]) > b.Earlier {
+	if b.Lowest > want || b.Highest < want {
 		t.Fatalf("at revision %d, the bounds are %#v", want, b)
 	}
 }
