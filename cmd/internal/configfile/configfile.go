@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"regexp"
@@ -33,7 +34,7 @@ var laterDocument = regexp.MustCompile(`(?ms)^[ \t]*[\w"'{-].*^(---|\.\.\.)\s.*^
 
 // Read parses a file. A key that is there twice counts with its last value, as with etcd, and is warned about.
 func Read(path string) (*File, error) {
-	text, err := os.ReadFile(path)
+	text, err := readBounded(path)
 	if err != nil {
 		return nil, fmt.Errorf("--config-file: %w", err) // which names the path
 	}
@@ -54,6 +55,23 @@ func Read(path string) (*File, error) {
 	}
 	f.Folded = f.foldKeys(body)
 	return f, nil
+}
+
+// bytesMax is hundreds of times the size of a file with every key. It keeps a database that was named by mistake from
+// exhausting the memory.
+const bytesMax = 4 << 20
+
+func readBounded(path string) ([]byte, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	text, err := io.ReadAll(io.LimitReader(file, bytesMax+1))
+	if len(text) > bytesMax {
+		return nil, fmt.Errorf("%s is larger than %d MiB, so it is no configuration file", path, bytesMax>>20)
+	}
+	return text, err
 }
 
 // Value returns the string under a top-level key, or "" if the key is missing or empty.
