@@ -229,6 +229,6 @@ func (l *Log) checkSyncPoint(end int64, r *Recovered) error {
 	return &LogDamage{File: path.Join(l.dir, l.tail().name()), Offset: end, LostSynced: true, Reason: fmt.Sprintf(
 		"synced records are missing: the WAL ends at index %d, but %s says that it had reached index %d. "+
 			"If you have copied older *.wal files here, the disk is not at fault: "+
-			"delete %[2]s from this directory to accept them as they are",
+			"to accept them as they are, put back the database of the same time, and delete %[2]s from this directory",
 		r.Last(), SyncPointFile, point.last)}
 }
