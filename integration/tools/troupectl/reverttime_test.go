@@ -173,7 +173,8 @@ func TestRevert_CrossesAGapInTheNotesOnlyIfTheKeysDidNotChange(t *testing.T) {
 
 	// The ages count from the call, so a slow command finds that the notes do not reach back.
 	short := r.withNotes(note(before, time.Hour+2*time.Second), note(after, time.Minute))
-	choices := fmt.Sprintf(`too: troupectl revert /k/ .*--to-revision=%d\n.*keep them: .*--to-revision=%d\n`, before, after)
+	choices := fmt.Sprintf(`too: troupectl revert /k/ .*--to-revision=%d\n.*keep them: .*--to-revision=%d\n`,
+		before, after)
 	last = r.write()
 	harness.Eventually(t, patience, "a refusal with both choices", func() error {
 		out = short.run(t, "revert", "/k/", "--prefix", "--yes", ago)

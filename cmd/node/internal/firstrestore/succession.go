@@ -131,8 +131,8 @@ func (o Ownership) checkSilence(ctx context.Context, last *archive.Chain, since,
 	if !now.Before(end) {
 		return nil
 	}
-	return fmt.Errorf("%w, %s, which may still run. If that stays silent, this cluster's backup begins at %s, and has all "+
-		"its data", archive.ErrNotOwner, last.Cluster(), end.UTC().Format(time.RFC3339))
+	return fmt.Errorf("%w, %s, which may still run. If that stays silent, this cluster's backup begins at %s, "+
+		"and has all its data", archive.ErrNotOwner, last.Cluster(), end.UTC().Format(time.RFC3339))
 }
 
 func (o Ownership) copyRefusal(alive string) error {

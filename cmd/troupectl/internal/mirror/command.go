@@ -52,8 +52,9 @@ func Command(e *cli.Env) *cobra.Command {
 change. DESTINATION is one or more client URLs, separated by commas. It waits out outages of either side, and
 can be restarted at any time. Keys are copied without their leases.
 
-It notes how far it has come in the destination's key ` + checkpointPrefix + `PREFIX. It exits with 5 rather than follow a
-source that was restored, or undo what others have written to the copy while it was stopped or disconnected.`
+It notes how far it has come in the destination's key ` + checkpointPrefix + `PREFIX.
+It exits with 5 rather than follow a source that was restored, or undo what others have written to the copy
+while it was stopped or disconnected.`
 	cmd.Example = "  troupectl make-mirror --prefix /app/ --prune --dry-run 10.0.1.1:2379\n" +
 		"  troupectl make-mirror --prefix /app/ --prune 10.0.1.1:2379,10.0.1.2:2379,10.0.1.3:2379"
 	f := cmd.Flags()

@@ -14,7 +14,8 @@ func TestSaveRefusesAMembersDatabase(t *testing.T) {
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(dir+"/db", nil, 0o600)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := save(t.Context(), &cli.Env{}, dir+"/db", false); err == nil || !strings.Contains(err.Error(), "database") {
+	_, err := save(t.Context(), &cli.Env{}, dir+"/db", false)
+	if err == nil || !strings.Contains(err.Error(), "database") {
 		t.Errorf("got %v", err)
 	}
 }
