@@ -53,13 +53,16 @@ func Read(path string) (*File, error) {
 	if json.Unmarshal(body, &f.Written) != nil {
 		return nil, fmt.Errorf("--config-file: %s is not a list of \"flag: value\"%s", path, syntaxHint(text))
 	}
-	f.Folded = f.foldKeys(body)
+	f.Folded = f.foldKeys(body, foldedLevels)
 	return f, nil
 }
 
 // bytesMax is hundreds of times the size of a file with every key. It keeps a database that was named by mistake from
 // exhausting the memory.
 const bytesMax = 4 << 20
+
+// foldedLevels is deeper than any setting. Each level parses all that is below it again.
+const foldedLevels = 8
 
 func readBounded(path string) ([]byte, error) {
 	file, err := os.Open(path)
@@ -120,15 +123,15 @@ func (f *File) warn(text string) { f.Warnings = append(f.Warnings, "--config-fil
 
 // foldKeys lowers the case of all keys of a JSON object, which etcd matches in any case. As in etcd, of two spellings
 // the last in byte order counts, unless it has no value, and objects are merged.
-func (f *File) foldKeys(body json.RawMessage) json.RawMessage {
+func (f *File) foldKeys(body json.RawMessage, levels int) json.RawMessage {
 	var object map[string]json.RawMessage
-	if json.Unmarshal(body, &object) != nil || object == nil {
+	if levels == 0 || json.Unmarshal(body, &object) != nil || object == nil {
 		return body
 	}
 	folded := map[string]json.RawMessage{}
 	for _, key := range slices.Sorted(maps.Keys(object)) {
 		lower := strings.ToLower(key)
-		value := f.foldKeys(object[key])
+		value := f.foldKeys(object[key], levels-1)
 		if earlier, twice := folded[lower]; twice {
 			f.warn("the key " + lower + " is given in two spellings")
 			value = overlay(earlier, value)

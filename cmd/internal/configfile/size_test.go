@@ -16,3 +16,17 @@ func TestRead_RefusesAHugeFile(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+func TestRead_FoldsOnlyTheLevelsThatSettingsHave(t *testing.T) {
+	path := t.TempDir() + "/deep.yaml"
+	if err := os.WriteFile(path, []byte(strings.Repeat("{A: ", 1000)+"1"+strings.Repeat("}", 1000)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	f, err := Read(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if folded := strings.Count(string(f.Folded), "a"); folded != foldedLevels {
+		t.Errorf("%d levels are folded", folded)
+	}
+}
