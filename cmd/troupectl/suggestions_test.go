@@ -11,8 +11,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-
-	"troupe/gateway/serving"
 )
 
 // computed stands for a part of a message that is known only when it is printed.
@@ -33,9 +31,6 @@ var (
 func TestSuggestedCommandsAreComplete(t *testing.T) {
 	count := 0
 	eachMessage(t, func(place, message string) {
-		if message == serving.DetachedAdvice {
-			return // it lacks the name of a file, but the value of an exported constant is promised
-		}
 		message = strings.ReplaceAll(message, "\\\n    ", "")
 		for _, match := range suggested.FindAllStringSubmatch(message, -1) {
 			command := afterCommand.ReplaceAllString(strings.Join(match[1:], ""), "")

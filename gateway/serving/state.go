@@ -67,7 +67,7 @@ const DamagedAdvice = "this member cannot use its database, so it serves no clie
 
 // DetachedAdvice is what a detached member tells the operator.
 const DetachedAdvice = "this member's files are no longer at their path, so it accepts no writes. It may hold the " +
-	"only copy of the data: run `troupectl snapshot save --stale` against it before you stop it"
+	"only copy of the data: run `troupectl snapshot save FILE --stale` against it before you stop it"
 
 // Degraded reports whether clients are better off with another member.
 func (r Readiness) Degraded() bool { return r.QuorumLost || r.Behind || r.CatchingUp }
