@@ -54,8 +54,9 @@ func sameDefault(a, b string) bool {
 	return a == b || errX == nil && errY == nil && x == y
 }
 
-// defaultsSpeltOtherwise are defaults that the two help texts put in other words, with the reason.
+// defaultsSpeltOtherwise are defaults that the two help texts put in other words, or that differ on purpose.
 var defaultsSpeltOtherwise = map[string]string{
+	"cors":                           "etcd allows the pages of every site, and troupe those on localhost",
 	"data-dir":                       "${name}.etcd is what an empty value means",
 	"max-concurrent-streams":         "math.MaxUint32 is 4294967295",
 	"compaction-batch-limit":         "etcd shows 1000 and has 0, which means 1000",

@@ -102,7 +102,7 @@ func TestDoctor_NotesAPeerPortThatAdmitsClients(t *testing.T) {
 		both = append(both, certificate...)
 	}
 	must(t, os.WriteFile(filepath.Join(f.dir, "members", "both.crt"), both, 0o600))
-	f.start("m1", "", "")
+	f.start("m1", `peer-ca.crt"`, "../both.crt\"\n  allowed-cn: ['member:m2', 'member:m3']")
 	f.start("m2", `peer-ca.crt"`, `../both.crt"`)
 	f.start("m3", `peer-ca.crt"`, "../both.crt\"\n  allowed-cn: ['member:m1', 'member:m2']")
 	if out := f.says("also opens the peer port of m2, where", "No check failed"); out.Code != 0 {
