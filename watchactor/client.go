@@ -85,8 +85,9 @@ type Client struct {
 	metrics *metrics
 	hub     actors.Ref[message]
 	history actors.Ref[*historyRead]
-	// unwatched is set while the hub needs no batches; hub.Handle explains why that loses none.
-	unwatched  atomic.Bool
+
+	entrance   entrance
+	routed     atomic.Int64 // the revision up to which the hub has told the groups
 	lent       atomic.Int64 // see Stream.Lend
 	queueBytes atomic.Int64 // see LimitQueues
 	// Policies are shared by the actors of a kind.
@@ -171,7 +172,7 @@ func (c *Client) revision() proto.Revision {
 // are answered, and never waits: past the hub's bound the batch is left to history. While nobody watches it does
 // nothing. The batch is shared from then on.
 func (c *Client) Publish(b *proto.EventBatch) {
-	if c.unwatched.Load() {
+	if !c.entrance.admit(b.Revision) {
 		return
 	}
 	if !c.routable(b.Events) {
@@ -186,7 +187,9 @@ func (c *Client) Publish(b *proto.EventBatch) {
 // state is published and before the next Publish, and never waits.
 func (c *Client) Reset(revision proto.Revision) {
 	c.cache.clear()
-	c.tellHub(gap{last: revision})
+	if c.entrance.admit(revision) {
+		c.tellHub(gap{last: revision})
+	}
 }
 
 // LimitMemory sets the bound of all rings together, in place of Config.OutboxTotalBytes. If they hold more, it evicts

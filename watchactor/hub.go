@@ -21,6 +21,7 @@ type hub struct {
 	ownGroups    int                          // the number of other groups, which have one range each
 	streams      map[streamID]map[groupID]int // number of watches
 	barriers     []*barrier                   // ahead of revision
+	newest       uint64                       // the highest number of any watch that it has heard of
 }
 
 // route is what the hub knows about a group.
@@ -28,6 +29,7 @@ type route struct {
 	id      groupID
 	ref     actors.Ref[message]
 	watches int
+	mark    *fillMark
 }
 
 // watchedRange is what the hub knows about a range that is not a single key.
@@ -43,6 +45,12 @@ type watchedRange struct {
 // tell ignores errors: the policy never refuses, and a failed group reports itself.
 func (r *route) tell(m message) { _ = r.ref.Tell(actors.Normal, m) }
 
+// send is tell for the events or a gap up to a revision.
+func (r *route) send(m message, last proto.Revision) {
+	r.mark.routed.Store(int64(last))
+	r.tell(m)
+}
+
 func newHub(c *Client, lastGroup *groupID) *hub {
 	return &hub{
 		client: c, lastGroup: lastGroup, groups: make(map[groupID]*route), streams: make(map[streamID]map[groupID]int),
@@ -50,24 +58,17 @@ func newHub(c *Client, lastGroup *groupID) *hub {
 }
 
 // Start implements actors.Behavior.
-func (h *hub) Start(actors.Self[message]) error {
-	h.client.unwatched.Store(true)
-	return nil
-}
+func (h *hub) Start(actors.Self[message]) error { return nil }
 
-// Handle implements actors.Behavior. While nobody watches, the store sends nothing. On waking, the hub first asks for
-// batches again and then reads the store's revision, so every batch is either history or sent to it.
+// Handle implements actors.Behavior. While nobody watches, the store sends nothing.
 func (h *hub) Handle(_ actors.Self[message], batch []message) {
-	if len(h.groups) == 0 {
-		h.client.unwatched.Store(false)
-		h.revision = max(h.revision, h.client.revision())
-	}
 	for _, m := range batch {
 		h.handle(m)
+		h.client.routed.Store(int64(h.revision))
 	}
 	h.barriers = slices.DeleteFunc(h.barriers, h.forward)
 	if len(h.groups) == 0 {
-		h.client.unwatched.Store(true)
+		h.client.entrance.closeAfter(h.newest)
 	}
 }
 
@@ -86,7 +87,7 @@ func (h *hub) handle(m message) {
 		if m.last > h.revision {
 			m.first, h.revision = max(m.first, h.revision+1), m.last
 			for _, g := range sortedValues(h.groups) {
-				g.tell(m)
+				g.send(m, m.last)
 			}
 		}
 	case subscribe:
@@ -117,7 +118,7 @@ func (h *hub) handle(m message) {
 // after another only to evict them again.
 func (h *hub) route(b published) {
 	if b.revision <= h.revision {
-		return // part of the state that the hub read on waking
+		return // from before the first watch
 	}
 	h.revision = b.revision
 	touched, previousBytes := make([]*watchedRange, 0, 8), 0
@@ -141,9 +142,9 @@ func (h *hub) route(b published) {
 			shared = slices.Grow(shared, len(touched)-i) // allocates only for the first part
 			shared = append(shared, p)
 		case p.events == nil:
-			r.group.tell(gap{p.first, p.last})
+			r.group.send(gap{p.first, p.last}, b.revision)
 		default:
-			r.group.tell(published{p.events, b.revision, b.bytes})
+			r.group.send(published{p.events, b.revision, b.bytes}, b.revision)
 		}
 		bytes := b.bytes
 		if r.withPrevious == 0 {
@@ -153,10 +154,10 @@ func (h *hub) route(b published) {
 		r.window = window{}
 	}
 	if len(shared) > 0 {
-		h.rest.tell(&sharedBatch{shared, b.bytes})
+		h.rest.send(&sharedBatch{shared, b.bytes}, b.revision)
 	}
 	if h.points != nil && len(b.events) > 0 {
-		h.points.tell(b)
+		h.points.send(b, b.revision)
 	}
 }
 
@@ -182,6 +183,10 @@ func (h *hub) groupsOf(b *barrier) []groupID {
 }
 
 func (h *hub) subscribe(w *watch) {
+	if len(h.groups) == 0 { // the store has sent nothing for a while
+		h.revision = max(h.revision, w.created)
+	}
+	h.newest = w.number
 	g := h.groupFor(w.keys)
 	g.watches++
 	m := subscribe{watch: w}
@@ -192,8 +197,19 @@ func (h *hub) subscribe(w *watch) {
 	if h.streams[w.stream] == nil {
 		h.streams[w.stream] = make(map[groupID]int)
 	}
-	h.streams[w.stream][g.id]++
+	if h.streams[w.stream][g.id]++; h.streams[w.stream][g.id] == 1 {
+		h.shareMarks(w)
+	}
 	g.tell(m)
+}
+
+// shareMarks tells a watch's stream which groups it depends on.
+func (h *hub) shareMarks(w *watch) {
+	marks := make([]*fillMark, 0, len(h.streams[w.stream]))
+	for id := range h.streams[w.stream] {
+		marks = append(marks, h.groups[id].mark)
+	}
+	w.order.groups.Store(&marks)
 }
 
 // joinRange counts a watch in its range, and reports whether it is the first.
@@ -239,12 +255,15 @@ func (h *hub) forgetRanges(g *route) {
 func (h *hub) unsubscribe(watches unsubscribe) {
 	byGroup := make(map[groupID]unsubscribe)
 	for _, w := range watches {
+		h.newest = max(h.newest, w.number)    // an earlier hub may have had its subscription
 		if g := h.groups[w.group]; g != nil { // else the group or an earlier hub has failed
 			if g != h.points {
 				h.leaveRange(w)
 			}
 			byGroup[w.group] = append(byGroup[w.group], w)
-			h.release(w.stream, w.group, 1)
+			if h.release(w.stream, w.group, 1); h.streams[w.stream][w.group] == 0 {
+				h.shareMarks(w)
+			}
 		}
 	}
 	for _, id := range sortedKeys(byGroup) {
@@ -322,9 +341,10 @@ func (h *hub) groupFor(keys Range) *route {
 func (h *hub) spawn(name string) *route {
 	*h.lastGroup++
 	c, id, revision := h.client, *h.lastGroup, h.revision
+	mark := new(fillMark)
 	spec := actors.Spec[message]{
 		Name: "watch/group/" + name, Kind: "watch/group", Policy: c.groupPolicy, OnPanic: actors.StopActor,
-		Behavior: func() actors.Behavior[message] { return &group{client: c, revision: revision} },
+		Behavior: func() actors.Behavior[message] { return &group{client: c, revision: revision, mark: mark} },
 		Stopped: func(err error) {
 			c.metrics.groups.Dec() // first, because Client.Stop waits only for those in c.groups
 			c.mu.Lock()
@@ -344,6 +364,6 @@ func (h *hub) spawn(name string) *route {
 		ref, err = actors.Spawn(c.sys, spec)
 	}
 	actors.Must(err == nil, "group %s cannot start: %v", name, err)
-	c.groups[id], h.groups[id] = ref, &route{id: id, ref: ref}
+	c.groups[id], h.groups[id] = ref, &route{id: id, ref: ref, mark: mark}
 	return h.groups[id]
 }

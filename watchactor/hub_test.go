@@ -20,8 +20,8 @@ func TestHub_ForgetsAGroupThatFailed(t *testing.T) {
 	step.Run(1000)
 	_ = c.groups[1].Tell(actors.Normal, nil)
 	step.Run(1000)
-	if !c.unwatched.Load() || !errors.Is(s.reason(), ErrRestarted) {
-		t.Errorf("the hub is idle: %v; the stream ended with %v", c.unwatched.Load(), s.reason())
+	if c.entrance.isWatched() || !errors.Is(s.reason(), ErrRestarted) {
+		t.Errorf("the hub is idle: %v; the stream ended with %v", !c.entrance.isWatched(), s.reason())
 	}
 }
 

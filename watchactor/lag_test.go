@@ -161,6 +161,7 @@ func TestLag_IsCappedForAClientThatIsAlwaysTooSlow(t *testing.T) {
 	}
 }
 
+// Only an event waits for the backlog, because it is later.
 func TestLag_ProgressDoesNotHoldUpOtherWatches(t *testing.T) {
 	r := newLagRig(t, onKey("busy"), onKey("other"), &pb.WatchCreateRequest{Key: []byte("quiet"), ProgressNotify: true})
 	r.write("busy", 100, 100_000)
@@ -181,7 +182,7 @@ func TestLag_ProgressDoesNotHoldUpOtherWatches(t *testing.T) {
 			before[f.WatchID] = busy
 		}
 	}
-	if len(before) != 3 || before[1] > 5 || before[2] > 5 || before[watchIDNone] != 99 {
+	if len(before) != 3 || before[1] != 99 || before[2] > 5 || before[watchIDNone] != 99 {
 		t.Errorf("events before the response of each watch: %v", before)
 	}
 }

@@ -76,8 +76,8 @@ func (w *watch) unreadRevisions() (count int) {
 	return count
 }
 
-// joinsHistory is joinsLive for a piece of history, from a revision on. A watch that keeps up reads history too: what
-// was written before it had a ring, and gaps.
+// joinsHistory is joinsLive for a piece of history, from a revision on. A watch that keeps up reads history too, for
+// gaps.
 func (s *Stream) joinsHistory(w *watch, history *piece, from, current proto.Revision) bool {
 	b := s.client.cfg.bounds
 	asked := from <= w.created

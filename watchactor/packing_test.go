@@ -3,8 +3,6 @@ package watchactor
 import (
 	"slices"
 	"testing"
-
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // responses reads all that the stream has, and counts the responses with events.
@@ -62,12 +60,8 @@ func TestPacking_JoinsALargeBacklogUntilTheStreamHasCaughtUp(t *testing.T) {
 }
 
 func TestPacking_KeepsApartWhatALiveWatchReadsFromHistory(t *testing.T) {
-	r := newLagRig(t)
-	r.watch(&pb.WatchCreateRequest{Key: []byte("k")})
-	for len(r.stream.watches) == 0 {
-		r.step.Step()
-	}
-	r.client.Publish(r.model.batch(puts(12, 10)...)) // before the watch has a ring
+	r := newLagRig(t, onKey("k"))
+	r.client.Reset(r.model.batch(puts(12, 10)...).Revision)
 	if got := r.responses(); got != 12 || r.model.reads == 0 {
 		t.Errorf("12 revisions came in %d responses, after %d reads", got, r.model.reads)
 	}

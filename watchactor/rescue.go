@@ -38,7 +38,7 @@ func (c *Client) Compacting(revision proto.Revision, before Past) {
 	r := &rescue{past: before, until: revision, bytesLeft: rescueBytesMax, deadline: c.sys.Clock().Now().Add(rescueTime)}
 	r.routed = &barrier{wake: c.history.Tick, revision: revision - 1}
 	r.routed.pending.Store(1)
-	if c.unwatched.Load() || !c.rescues.add(r) {
+	if !c.entrance.isWatched() || !c.rescues.add(r) {
 		before.Release()
 		return
 	}

@@ -28,6 +28,7 @@ const (
 	revisionGrows     invariant = "a member's revision never decreases"
 	linearizable      invariant = "the history is linearizable"
 	watchComplete     invariant = "a watch sees every event once, in order"
+	watchesInOrder    invariant = "the watches of a stream get their events in one order"
 	leaseHolds        invariant = "no lease ends earlier than its holder was told"
 	atMostOnce        invariant = "a request is applied at most once"
 	truthfulAnswer    invariant = "every request gets one true answer"

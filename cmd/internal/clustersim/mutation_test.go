@@ -197,6 +197,7 @@ func (p *process) wrapNotify(n storeactor.Notify) storeactor.Notify {
 	n.Installed = func(revision proto.Revision) {
 		p.w.note("snapshot installed", p.member)
 		p.receiving, p.installing, p.checked = false, false, nil
+		p.installs++
 		if p.w.bug == droppedAtResync {
 			p.troupe.Leases.Reload()
 			return

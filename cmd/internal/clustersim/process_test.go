@@ -83,6 +83,7 @@ type process struct {
 	crashIn int
 	// receiving is set from the first byte of a leader's snapshot, and installing from its hand-over to the store.
 	receiving, installing bool
+	installs              int
 	checked               *storeactor.State
 	members               *proto.Membership
 	// timesChecked is when its notes of times were last checked.

@@ -25,7 +25,8 @@ func TestPlantedMistakes(t *testing.T) {
 				t.Fatal(err)
 			}
 			pattern := "^(kill|freeze|pause|cut off) (the leader|a follower)$"
-			if mistake.Breaks == history.LeaseEnds || mistake.Breaks == history.WaiterLeaves {
+			needCalm := []history.Guarantee{history.LeaseEnds, history.WaiterLeaves, history.WatchOrder}
+			if slices.Contains(needCalm, mistake.Breaks) {
 				pattern = "keep pausing"
 			}
 			r := newRun(t, plan{seed: *seed, programs: clustertest.Of(3, harness.Troupe), election: time.Second,

@@ -49,6 +49,7 @@ var roles = []struct {
 	{"mortal", 2, (*caller).registerAndDie},
 	{"observer", 2, (*caller).observe},
 	{"watcher", 2, (*caller).listAndWatch},
+	{"range-watcher", 1, (*caller).watchRanges}, // on gRPC, because a JSON stream here takes only one request
 }
 
 // Start starts the callers. All their keys begin with the prefix.

@@ -55,6 +55,23 @@ func (c *caller) listAndWatch(ctx context.Context) {
 		&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}, new(pb.WatchResponse))
 }
 
+// watchRanges follows the keys of the writers and of the locks for a while, with one stream.
+func (c *caller) watchRanges(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, c.upTo(streamTime))
+	defer cancel()
+	onRange := func(key, end string) *pb.WatchRequest {
+		create := &pb.WatchCreateRequest{Key: c.key(key), RangeEnd: c.key(end)}
+		return &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}
+	}
+	stream, err := c.open(ctx, pb.Watch_Watch_FullMethodName, onRange("own/", "own0"))
+	if err == nil {
+		err = stream.SendMsg(onRange("lock", "locl"))
+	}
+	for err == nil {
+		err = stream.RecvMsg(new(pb.WatchResponse))
+	}
+}
+
 // follow reads a stream for a while. The history has the responses.
 func (c *caller) follow(ctx context.Context, method string, request, response protobuf.Message) {
 	ctx, cancel := context.WithTimeout(ctx, c.upTo(streamTime))

@@ -48,6 +48,7 @@ func check(h *history) Verdict {
 	c.checkMemberRevisions()
 	c.checkAnswers()
 	c.checkWatches()
+	c.checkWatchOrder()
 	c.checkLeases()
 	c.checkLocks()
 	c.checkFailovers()

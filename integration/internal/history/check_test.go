@@ -9,6 +9,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 
 	"troupe/proto"
 )
@@ -253,6 +254,11 @@ var watchExamples = []example{
 		s.assume(Foreign, "")
 		firstOfTwoUnder(s, 3)
 	}},
+	{"an announcement before its data", WatchOrder, func(s *script) {
+		s.assume(Calm, "")
+		announceFirst(s)
+	}},
+	{"an announcement before its data, perhaps after a snapshot", "", announceFirst},
 	{"cancelled without a compaction", WatchEvents, func(s *script) {
 		s.put("a", "1", 2)
 		s.deliver(&pb.WatchResponse{Canceled: true, CompactRevision: 2})
@@ -263,6 +269,24 @@ var watchExamples = []example{
 		s.events(kv("a", "1", 2), kv("a", "2", 2, 3))
 		s.watch.request.PrevKv = true
 	}},
+}
+
+// announceFirst has a stream with watches of a and b, which gets b's later event first.
+func announceFirst(s *script) {
+	watches := map[string]*watch{}
+	deliver := func(key string, response *pb.WatchResponse) {
+		s.watch = watches[key]
+		s.deliver(response)
+	}
+	for _, key := range []string{"a", "b"} {
+		watches[key] = &watch{client: "w", request: &pb.WatchCreateRequest{Key: []byte(key)}}
+		s.watches = append(s.watches, watches[key])
+		deliver(key, &pb.WatchResponse{Header: at(1), Created: true})
+	}
+	s.put("a", "1", 2)
+	s.put("b", "1", 3)
+	deliver("b", &pb.WatchResponse{Header: at(3), Events: []*mvccpb.Event{{Kv: kv("b", "1", 3)}}})
+	deliver("a", &pb.WatchResponse{Header: at(2), Events: []*mvccpb.Event{{Kv: kv("a", "1", 2)}}})
 }
 
 // firstOfTwoUnder delivers the first of two events under a header.

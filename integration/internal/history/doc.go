@@ -16,7 +16,7 @@
 //
 //  1. collects the changes of keys that any answer or event has shown (observe.go),
 //  2. finds the cause of each revision: one call, or the end of a lease (replay.go),
-//  3. compares each answer and each watch with the resulting log (answers.go, watches.go, locks.go), and
+//  3. compares each answer and each watch with the resulting log (answers.go, watches.go, watchorder.go, locks.go), and
 //  4. requires that revisions follow real time (timeline.go).
 //
 // Whether a lease exists has no revision. Porcupine searches for an order among each lease's calls (leases.go).

@@ -52,6 +52,8 @@ type watch struct {
 	client, member string
 	request        *pb.WatchCreateRequest
 	deliveries     []*delivery
+	// stream is only compared.
+	stream *recordedStream
 }
 
 // delivery is one response to a watch.

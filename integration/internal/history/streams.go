@@ -39,7 +39,7 @@ func (s *recordedStream) SendMsg(message any) error {
 	case *pb.WatchRequest:
 		if create := request.GetCreateRequest(); create != nil {
 			s.mu.Lock()
-			s.creating = append(s.creating, &watch{client: s.client, member: s.member, request: keep(create)})
+			s.creating = append(s.creating, &watch{client: s.client, member: s.member, request: keep(create), stream: s})
 			s.mu.Unlock()
 		}
 	case *pb.LeaseKeepAliveRequest:

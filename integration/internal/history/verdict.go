@@ -24,6 +24,7 @@ const (
 	RevisionOrder   Guarantee = "Revisions never decrease"
 	WatchEvents     Guarantee = "A watch gets each event once"
 	WatchHeaders    Guarantee = "A watch can resume after the header of its events"
+	WatchOrder      Guarantee = "The watches of a stream get their events in one order"
 	LeaseLasts      Guarantee = "A lease never expires early"
 	LeaseEnds       Guarantee = "A lease that nobody renews ends"
 	OneOwner        Guarantee = "A lock has one owner"
@@ -35,7 +36,7 @@ const (
 // Guarantees lists all that the checker checks.
 var Guarantees = []Guarantee{
 	Serializability, Durability, AtMostOnce, Failover, AbandonedWrite, RightAnswer, RevisionOrder, WatchEvents,
-	WatchHeaders, LeaseLasts, LeaseEnds, OneOwner, StaysReleased, WaiterLeaves, TrueExpiry,
+	WatchHeaders, WatchOrder, LeaseLasts, LeaseEnds, OneOwner, StaysReleased, WaiterLeaves, TrueExpiry,
 }
 
 // Violation is one breach of a guarantee.

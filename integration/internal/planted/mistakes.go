@@ -41,6 +41,11 @@ var Mistakes = []Mistake{
 		wrong: "f.HeaderRevision = last.last() + 1",
 	},
 	{
+		Name: "watches-take-turns", Breaks: history.WatchOrder, file: "watchactor/order.go",
+		right: "len(s.watches) > 1 && !s.joining",
+		wrong: "false",
+	},
+	{
 		Name: "lost-write-not-repeated", Breaks: history.Failover, file: "raftactor/internal/raftcore/repeat.go",
 		right: "case !c.lost(m):",
 		wrong: "case true:",
