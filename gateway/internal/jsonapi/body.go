@@ -191,7 +191,7 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 		}
 		b.call.handler.Admission.AwaitCollection()
 	}
-	if err := format.UnmarshalOptions.Unmarshal(text, m); err != nil {
+	if err := decode(text, m); err != nil {
 		return nil, b.fail(status.Error(codes.InvalidArgument, err.Error()))
 	}
 	b.advance()

@@ -1,0 +1,42 @@
+package jsonapi
+
+import (
+	"strings"
+	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+)
+
+func TestDecode_RefusesOnlyGuardsThatCannotMeanWhatTheySay(t *testing.T) {
+	const put = `"success":[{"request_put":{"key":"aw==","stray":[1,{}]}}]`
+	for text, refusal := range map[string]string{
+		`"compares":[{"key":"aw=="}]`:                               `unknown field "compares"`,
+		`"Compare":[{"key":"aw=="}]`:                                `unknown field "Compare"`,
+		`"compare":[{"result":"not_equal"}]`:                        `unknown result "not_equal"; use one of EQUAL, GREATER`,
+		`"compare":[{"result":"3"}]`:                                `unknown result "3"`,
+		`"compare":[{},{"target":"MOD_REVISION"}]`:                  `unknown target "MOD_REVISION"`,
+		`"compare":[{"value":"aw=="}]`:                              "target VERSION, but an operand for the target VALUE",
+		`"compare":[{"target":"MOD","create_revision":"7"}]`:        "target MOD, but an operand for the target CREATE",
+		`"compare":[{"target":"VALUE","version":1}]`:                "for the target VERSION",
+		`"failure":[{"requestTxn":{"if":[]}}]`:                      `unknown field "if"`,
+		`"failure":[{"request_txn":{"compare":[{"lease":4}]}}]`:     "for the target LEASE",
+		`"failure":[{"request_txn":{"compare":[{"target":"v"}]}}]`:  "unknown target",
+		`"failure":null`:                                            "",
+		`"failure":[{"request_txn":null,"request_range":{}}]`:       "",
+		`"compare":[],"stray":{"compare":[{"result":"x"}]}`:         "",
+		`"stray":1,"compare":null`:                                  "",
+		`"compare":[{"target":"CREATE","version":0,"stray":"x"}]`:   "",
+		`"compare":[{"target":"MOD","value":""}]`:                   "",
+		`"compare":[{"target":"version","result":"equal"}]`:         "",
+		`"compare":[{"target":2,"result":null,"modRevision":"7"}]`:  "",
+		`"failure":[{"request_range":{"sort_order":"descending"}}]`: "",
+	} {
+		err := decode([]byte("{"+text+","+put+"}"), new(pb.TxnRequest))
+		if refusal == "" && err != nil || refusal != "" && (err == nil || !strings.Contains(err.Error(), refusal)) {
+			t.Errorf("%s: got %v, want %q", text, err, refusal)
+		}
+	}
+	if err := decode([]byte(`{"compares":1}`), new(pb.PutRequest)); err != nil {
+		t.Errorf("another call: %v", err)
+	}
+}
