@@ -15,7 +15,8 @@ import (
 
 // directTypes are all the types that have a layout.
 var directTypes = []protobuf.Message{new(pb.WatchResponse), new(pb.RangeResponse), new(pb.ResponseHeader),
-	new(mvccpb.Event), new(mvccpb.KeyValue)}
+	new(mvccpb.Event), new(mvccpb.KeyValue), new(pb.TxnResponse), new(pb.ResponseOp), new(pb.PutResponse),
+	new(pb.DeleteRangeResponse), new(pb.LeaseTimeToLiveResponse)}
 
 // compareEncoders reports whether directEncoder accepts an encoding. If so, its text and length must be format's.
 func compareEncoders(t rapid.TB, of protobuf.Message, encoded []byte) (accepted bool) {
@@ -65,9 +66,33 @@ func TestDirect_AcceptsOrdinaryEventsAndRanges(t *testing.T) {
 	})
 }
 
+// Reflection gives the same text, so only the allocations show that a response takes the direct way.
+func TestWholeText_AllocatesNothingForEachKey(t *testing.T) {
+	kv := &mvccpb.KeyValue{Key: []byte("k"), Value: []byte("v")}
+	found := &pb.RangeResponse{Header: &pb.ResponseHeader{}, Kvs: []*mvccpb.KeyValue{kv}, Count: 1}
+	ops := []*pb.ResponseOp{
+		{Response: &pb.ResponseOp_ResponseRange{ResponseRange: found}},
+		{Response: &pb.ResponseOp_ResponsePut{ResponsePut: &pb.PutResponse{}}},
+		{Response: &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: &pb.DeleteRangeResponse{PrevKvs: found.Kvs}}},
+		{Response: &pb.ResponseOp_ResponseTxn{ResponseTxn: &pb.TxnResponse{Succeeded: true}}},
+	}
+	for _, m := range []protobuf.Message{
+		&pb.TxnResponse{Responses: slices.Repeat(ops, 50)},
+		&pb.RangeResponse{Kvs: slices.Repeat(found.Kvs, 200)},
+		&pb.WatchResponse{Events: slices.Repeat([]*mvccpb.Event{{Kv: kv}}, 200)},
+		&pb.LeaseTimeToLiveResponse{TTL: 5, Keys: slices.Repeat([][]byte{nil, []byte("k")}, 100)},
+	} {
+		encoded := encode(t, m)
+		allocations := testing.AllocsPerRun(5, func() { _, _ = wholeText(m.ProtoReflect().Type(), encoded, false) })
+		if !compareEncoders(t, m, encoded) || allocations > 50 {
+			t.Errorf("%T is declined, or takes %v allocations", m, allocations)
+		}
+	}
+}
+
 // drawFields draws what no encoder makes: fields in any order, repeated, with default values, or of the wrong type.
-func drawFields(t *rapid.T, of protoreflect.MessageDescriptor) (encoded []byte) {
-	for range rapid.IntRange(0, 4).Draw(t, "fields") {
+func drawFields(t *rapid.T, of protoreflect.MessageDescriptor, depth int) (encoded []byte) {
+	for range rapid.IntRange(0, max(4-depth/2, 0)).Draw(t, "fields") {
 		field := of.Fields().Get(rapid.IntRange(0, of.Fields().Len()-1).Draw(t, "field"))
 		number := field.Number()
 		if rapid.IntRange(0, 30).Draw(t, "renumbered") == 30 {
@@ -76,7 +101,7 @@ func drawFields(t *rapid.T, of protoreflect.MessageDescriptor) (encoded []byte) 
 		switch field.Kind() {
 		case protoreflect.MessageKind:
 			encoded = protowire.AppendTag(encoded, number, protowire.BytesType)
-			encoded = protowire.AppendBytes(encoded, drawFields(t, field.Message()))
+			encoded = protowire.AppendBytes(encoded, drawFields(t, field.Message(), depth+1))
 		case protoreflect.BytesKind, protoreflect.StringKind:
 			encoded = protowire.AppendTag(encoded, number, protowire.BytesType)
 			encoded = protowire.AppendBytes(encoded, rapid.SliceOfN(rapid.Byte(), 0, 5).Draw(t, "bytes"))
@@ -93,7 +118,7 @@ func TestDirect_IsTheTextOfFormatForWhateverItAccepts(t *testing.T) {
 	accepted := make(map[bool]int)
 	rapid.Check(t, func(t *rapid.T) {
 		for _, of := range directTypes {
-			encoded := drawFields(t, of.ProtoReflect().Descriptor())
+			encoded := drawFields(t, of.ProtoReflect().Descriptor(), 0)
 			accepted[compareEncoders(t, of, encoded)]++
 			compareEncoders(t, of, encoded[:rapid.IntRange(0, len(encoded)).Draw(t, "cut")])
 		}
