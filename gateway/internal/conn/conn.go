@@ -106,21 +106,6 @@ func (c *Conn) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// WriteParts writes p in one system call. Under TLS, each part is encrypted as if it had been written by itself, since
-// a client's read ends with a record. The last of the parts' ends is the length of p.
-func (c *Conn) WriteParts(p []byte, ends []int) error {
-	s := c.secure.Load()
-	if s == nil {
-		_, err := c.Write(p)
-		return err
-	}
-	err := s.writeParts(p, ends)
-	if err == nil {
-		c.written.Add(int64(len(p)))
-	}
-	return err
-}
-
 // Close implements net.Conn. It never waits for the client.
 func (c *Conn) Close() error {
 	if !c.set.remove(c) {

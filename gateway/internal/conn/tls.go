@@ -60,32 +60,16 @@ func (s *tlsStream) Write(p []byte) (int, error) {
 		return s.conn.Write(p)
 	}
 	for written := 0; written < len(p); written += batchBytesMax {
-		if err := s.writeBatch(p[written:], []int{min(batchBytesMax, len(p)-written)}); err != nil {
+		s.socket.beginBatch()
+		_, err := s.conn.Write(p[written:min(written+batchBytesMax, len(p))])
+		if flushErr := s.socket.flush(); err == nil {
+			err = flushErr
+		}
+		if err != nil {
 			return written, err
 		}
 	}
 	return len(p), nil
-}
-
-// writeParts implements Conn.WriteParts.
-func (s *tlsStream) writeParts(p []byte, ends []int) error {
-	s.writing.Lock()
-	defer s.writing.Unlock()
-	return s.writeBatch(p, ends)
-}
-
-// writeBatch encrypts p up to each of the ends, and sends the records together. The caller holds the lock.
-func (s *tlsStream) writeBatch(p []byte, ends []int) error {
-	s.socket.beginBatch()
-	start := 0
-	for _, end := range ends {
-		if _, err := s.conn.Write(p[start:end]); err != nil {
-			_ = s.socket.flush() // the first error counts
-			return err
-		}
-		start = end
-	}
-	return s.socket.flush()
 }
 
 // notifyClose sends close_notify if that is possible without waiting.

@@ -127,21 +127,3 @@ func TestTLS_CloseEndsABlockedWrite(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
-
-func TestTLS_PartsAreOneSocketWriteAndAReadEach(t *testing.T) {
-	c, client := tlsPair(t)
-	writes := 0
-	c.secure.Load().socket.Conn = hookedConn{c.Conn, func(p []byte) (int, error) {
-		writes++
-		return c.Conn.Write(p)
-	}}
-	if err := c.WriteParts([]byte("onetwothree"), []int{3, 6, 11}); err != nil || writes != 1 {
-		t.Fatalf("%d writes, %v", writes, err)
-	}
-	for _, want := range []string{"one", "two", "three"} {
-		got := make([]byte, 100)
-		if n, err := client.Read(got); err != nil || string(got[:n]) != want {
-			t.Errorf("read %q, want %q: %v", got[:n], want, err)
-		}
-	}
-}

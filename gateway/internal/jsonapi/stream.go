@@ -11,9 +11,6 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
-
-	"troupe/gateway/internal/httpserver"
-	"troupe/gateway/internal/wire"
 )
 
 // stream is a call as its gRPC handler sees it.
@@ -23,8 +20,6 @@ type stream struct {
 	requests <-chan []byte
 	// reply is that of a unary call. It is written after the handler returns, so a slow client holds no call slot.
 	reply reply
-	// batch has the responses that are written together with the next one, or is nil. It belongs to the sender.
-	batch *httpserver.Batch
 
 	mu      sync.Mutex // a write may outlast the handler
 	w       http.ResponseWriter
@@ -66,19 +61,12 @@ func (s *stream) SendMsg(m any) error {
 	if err != nil {
 		return err
 	}
+	c.sending.Store(out.reservation)
 	if !c.route.ServerStreams {
-		c.sending.Store(out.reservation)
 		s.start()
 		s.reply = out
 		return nil
 	}
-	spliced, _ := m.(*wire.Response)
-	return s.sendInOrder(out, spliced != nil && spliced.Followed)
-}
-
-// send returns when a reply of a stream is written, or the call has ended. It frees the reply.
-func (s *stream) send(out reply) error {
-	s.call.sending.Store(out.reservation)
 	// A write to a stalled client outlasts the call, but the sender must not: it may hold a snapshot and its slot.
 	written := make(chan error, 1)
 	go func() {
@@ -103,13 +91,7 @@ func (s *stream) write(out *reply) error {
 		return statusOf(c.ctx)
 	}
 	s.start()
-	var err error
-	if out.batch != nil {
-		err = c.chunks.Send(out.batch)
-	} else {
-		err = out.writeTo(c.whole(s.w))
-	}
-	if err != nil || http.NewResponseController(s.w).Flush() != nil {
+	if out.writeTo(c.whole(s.w)) != nil || http.NewResponseController(s.w).Flush() != nil {
 		c.end(errClientGone)
 		return errClientGone
 	}

@@ -82,8 +82,6 @@ type Response struct {
 	Body   proto.Body
 	// More are further bodies that follow body, of a range that was read in pieces.
 	More []proto.Body
-	// Followed promises that the stream's next response is sent without waiting, unless the stream ends.
-	Followed bool
 	// Count is what a range found or a deletion deleted, where that is known without decoding; for the log.
 	Count int64
 	// Reservation is the reservation for the bodies; nil for a small response.
