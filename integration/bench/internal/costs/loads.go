@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -41,7 +42,9 @@ type load struct {
 	run func(t *trial) error
 }
 
-var loads = []load{
+var loads = slices.Concat(workloads, operations)
+
+var workloads = []load{
 	{name: "pipeline-write", unit: "a guarded write on three members, TLS", units: 30_000, members: 3, tls: true,
 		run: calls(pipeline.Guarded)},
 	{name: "pipeline-read", unit: "a linearizable read on three members, TLS", units: 60_000, members: 3, tls: true,

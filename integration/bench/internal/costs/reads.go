@@ -1,17 +1,14 @@
 package costs
 
 import (
-	"bytes"
 	"context"
-	"encoding/base64"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"net/http"
 	"sync/atomic"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
+	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/rpc"
@@ -28,10 +25,14 @@ const (
 
 func bulkKey(i int) string { return string(runner.BulkKey(i)) }
 
-// read makes a Range without decoding its response, which must have at least so many bytes.
 func read(ctx context.Context, conn *grpc.ClientConn, request *pb.RangeRequest, least int) error {
+	return invoke(ctx, conn, pb.KV_Range_FullMethodName, request, least)
+}
+
+// invoke makes a call without decoding its response, which must have at least so many bytes.
+func invoke(ctx context.Context, conn *grpc.ClientConn, method string, request protobuf.Message, least int) error {
 	var answer rpc.SizedAnswer
-	err := conn.Invoke(ctx, pb.KV_Range_FullMethodName, request, &answer, grpc.ForceCodecV2(rpc.RawCodec{}))
+	err := conn.Invoke(ctx, method, request, &answer, grpc.ForceCodecV2(rpc.RawCodec{}))
 	if err == nil && answer.Bytes < least {
 		return fmt.Errorf("a response has %d bytes, want at least %d", answer.Bytes, least)
 	}
@@ -82,33 +83,6 @@ func listJSON(t *trial) error {
 	if err := runner.LoadKeys(t.Trial, jsonKeys, bulkKey, rpc.RandomValue(jsonValueBytes), nil); err != nil {
 		return err
 	}
-	encode := base64.StdEncoding.EncodeToString
-	body := fmt.Appendf(nil, `{"key": %q, "range_end": %q}`,
-		encode([]byte(runner.BulkPrefix)), encode([]byte(runner.BulkEnd)))
-	return t.measure(func() error {
-		for range t.units {
-			if err := postRange(t, body); err != nil {
-				return err
-			}
-		}
-		return nil
-	})
-}
-
-func postRange(t *trial, body []byte) error {
-	request, err := http.NewRequestWithContext(t.Ctx, http.MethodPost, t.Server.HTTPURL()+"/v3/kv/range",
-		bytes.NewReader(body))
-	if err != nil {
-		return err
-	}
-	response, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return err
-	}
-	defer response.Body.Close()
-	received, err := io.Copy(io.Discard, response.Body)
-	if err == nil && received < jsonKeys*jsonValueBytes {
-		return fmt.Errorf("%s with %d bytes", response.Status, received)
-	}
-	return err
+	return t.measureJSON("kv/range", jsonKeys*jsonValueBytes,
+		&pb.RangeRequest{Key: []byte(runner.BulkPrefix), RangeEnd: []byte(runner.BulkEnd)})
 }
