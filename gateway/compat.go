@@ -95,6 +95,8 @@ func (absent) FileStatus() storeactor.FileStatus               { return storeact
 func (absent) NoteQuotaRaise(proto.RequestID)                  {}
 func (absent) CheckPrefixQuotas(*pb.InternalRaftRequest) error { return nil }
 
+func (absent) LoadedBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
+
 func (absent) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
 
 // guardedWatch is a Watch that checks permissions. There is no safe default, so Config.Auth requires it.

@@ -328,6 +328,43 @@ func (r costlyRoom) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64,
 	return r.bytes, nil
 }
 
+func (costlyRoom) LoadedBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
+
+// loadingRoom loads so many bytes of values for any write.
+type loadingRoom struct {
+	*fakeRoom
+	bytes int64
+}
+
+func (loadingRoom) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
+
+func (r loadingRoom) LoadedBytes(context.Context, *pb.InternalRaftRequest) (int64, error) {
+	return r.bytes, nil
+}
+
+func TestWrite_WaitsForTheValuesThatItLoadsButIsNeverTooLargeForThem(t *testing.T) {
+	for _, bytes := range []int64{8 << 20, 1 << 30} {
+		e := newReadyEdge(t, func(c *Config) {
+			withMemory(64 << 20)(c)
+			c.Store = loadingRoom{c.Store.(*fakeRoom), bytes}
+		})
+		others := e.admission.Reserver(t.Context(), admission.Response)
+		held := others.Take(50 << 20)
+		answered := make(chan error, 1)
+		go func() {
+			_, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k"), PrevKv: true})
+			answered <- err
+		}()
+		eventually(t, "it waits", func() bool { return e.admission.Stats().Waiting == 1 || len(answered) > 0 })
+		if len(e.room.proposed()) > 0 {
+			t.Error("it was proposed without its memory")
+		}
+		held.Release()
+		wantCode(t, receive(t, answered), codes.OK)
+		eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	}
+}
+
 func TestDeletion_ReservesItsMemoryBeforeItIsProposed(t *testing.T) {
 	start := func(bytes int64) *edge {
 		return newReadyEdge(t, func(c *Config) {
@@ -370,6 +407,10 @@ type fillingRoom struct {
 func (r *fillingRoom) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) {
 	r.bytes += 40 << 20
 	return r.bytes, nil
+}
+
+func (*fillingRoom) LoadedBytes(context.Context, *pb.InternalRaftRequest) (int64, error) {
+	return 0, nil
 }
 
 func TestDeletion_IsRefusedIfItsRangeHasOutgrownItsReservation(t *testing.T) {

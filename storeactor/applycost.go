@@ -23,6 +23,22 @@ func (c *Client) ApplyBytes(ctx context.Context, r *pb.InternalRaftRequest) (byt
 	return bytes, err
 }
 
+// LoadedBytes estimates the memory for the stored values that a write returns or keeps, or returns 0 if that is little.
+// Errors: as of Range.
+func (c *Client) LoadedBytes(ctx context.Context, r *pb.InternalRaftRequest) (bytes int64, err error) {
+	if !mvcc.LoadsValues(r) {
+		return 0, nil
+	}
+	_, err = c.read(ctx, func(v *View) (_ *proto.Result, err error) {
+		bytes, err = mvcc.LoadedBytes(v, r)
+		return nil, err
+	})
+	if bytes < mvcc.LargeValueBytes {
+		return 0, err
+	}
+	return bytes, err
+}
+
 // DeletionReserve estimates the memory that a member must keep free, so that any lease can end and all keys can be
 // deleted in parts. It does not wait.
 func (c *Client) DeletionReserve() int64 { return mvcc.DeletionReserve(c.State()) }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"context"
 	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -63,7 +64,7 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	var header wire.Header // that of the first chunk: clients watch from the revision after it
 	for {
 		var chunk storeactor.RangeChunk
-		out, err := s.readWhole(ctx, func() (_ *proto.Result, err error) {
+		out, err := s.readGrowing(ctx, false, func(ctx context.Context) (_ *proto.Result, err error) {
 			chunk, err = s.cfg.Guard.RangeChunk(ctx, q, from, min(keys, limit-sent))
 			return chunk.Result, err
 		})

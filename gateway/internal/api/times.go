@@ -15,7 +15,7 @@ func (s *Server) revisionTimes(ctx context.Context, _ *proto.RevisionTimesReques
 	if _, err := s.cfg.Guard.State(ctx, "Times.Revisions"); err != nil {
 		return nil, err
 	}
-	out, err := s.readGrowing(ctx, func(context.Context) (*proto.Result, error) {
+	out, err := s.readGrowing(ctx, true, func(context.Context) (*proto.Result, error) {
 		times := &proto.RevisionTimesResponse{ClusterId: uint64(s.cfg.Cluster)}
 		if s.cfg.RevisionTimes != nil {
 			times.Notes = s.cfg.RevisionTimes()

@@ -20,9 +20,9 @@ const keyValueBytesMin = 10
 // errNoRoom ends a read that must wait for memory and start again.
 var errNoRoom = errors.New("gateway: the read does not fit into memory now")
 
-// readGrowing is readWhole for a read that may be of any size, such as a sorted range or a transaction. It reserves
-// memory as the store loads values, because the finished response could be larger than the process.
-func (s *Server) readGrowing(ctx context.Context, read func(context.Context) (*proto.Result, error)) (
+// readGrowing is readWhole for a read of values. It reserves memory as the store loads them. With several, as in a
+// sorted range or a transaction, the finished response could be larger than the process.
+func (s *Server) readGrowing(ctx context.Context, several bool, read func(context.Context) (*proto.Result, error)) (
 	*wire.Response, error) {
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
 	defer reserver.Release()
@@ -33,7 +33,10 @@ func (s *Server) readGrowing(ctx context.Context, read func(context.Context) (*p
 		if reserver.Try(loaded, loaded) {
 			return nil
 		}
-		needed = s.cfg.Admission.WithGuess(loaded, math.MaxInt64)
+		needed = loaded
+		if several {
+			needed = s.cfg.Admission.WithGuess(loaded, math.MaxInt64)
+		}
 		return errNoRoom
 	}
 	for try := 0; ; try++ {

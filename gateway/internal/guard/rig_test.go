@@ -212,6 +212,8 @@ func (f fakeStore) CountFrom(*pb.RangeRequest, []byte) (int64, error) {
 	return 100, nil
 }
 
+func (fakeStore) LoadedBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
+
 func (fakeStore) ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error) { return 0, nil }
 
 func (f fakeStore) Range(context.Context, *pb.RangeRequest) (*proto.Result, error) {

@@ -39,15 +39,24 @@ const unreservedApplyBytes = 2 << 20
 // reserveApply waits for the memory that a write takes when it is applied. Once it is committed, every member must
 // apply it, also after a restart. It returns the bytes that it has reserved.
 func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver) (int, error) {
-	bytes, err := in.cfg.Store.ApplyBytes(ctx, r)
-	if err != nil || bytes <= unreservedApplyBytes {
+	changed, err := in.cfg.Store.ApplyBytes(ctx, r)
+	if err != nil {
 		return 0, err
 	}
-	err = from.Reserve(ctx, int(bytes))
+	loaded, err := in.cfg.Store.LoadedBytes(ctx, r)
+	if err != nil || changed <= unreservedApplyBytes && loaded == 0 {
+		return 0, err
+	}
+	// The values are only a guess, since another branch may run. They make a write wait, but never too large.
+	bytes := in.cfg.Admission.WithGuess(0, loaded)
+	if changed > unreservedApplyBytes {
+		bytes = max(bytes, int(changed))
+	}
+	err = from.Reserve(ctx, bytes)
 	if errors.Is(err, admission.ErrExceedsMemory) {
 		err = rpcerr.ErrApplyTooLarge
 	}
-	return int(bytes), err
+	return bytes, err
 }
 
 // checkAgain follows a wait, in which others may have used up a quota or filled a range. It does not wait for

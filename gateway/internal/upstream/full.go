@@ -55,6 +55,8 @@ type Installs interface{ ReadsWait() bool }
 // ApplyCosts estimates the memory that a request takes when it is applied, beyond what its size tells.
 type ApplyCosts interface {
 	ApplyBytes(context.Context, *pb.InternalRaftRequest) (int64, error)
+	// LoadedBytes is for the stored values that the request returns or keeps.
+	LoadedBytes(context.Context, *pb.InternalRaftRequest) (int64, error)
 }
 
 // Compactions returns a channel that is closed when the compactions under way are done, or nil if there are none.
