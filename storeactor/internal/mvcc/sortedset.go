@@ -7,7 +7,7 @@ import (
 )
 
 type setItem interface {
-	proto.Lease | removedRun
+	proto.Lease
 }
 
 // sortedSet is a B-tree without locks. It is an interface because Go would compile the generic tree again in every
@@ -15,11 +15,9 @@ type setItem interface {
 type sortedSet[T setItem] interface {
 	Len() int
 	Get(key T) (T, bool)
-	Min() (T, bool)
 	Scan(visit func(T) bool)
 	Set(item T) (previous T, replaced bool)
 	Delete(key T) (T, bool)
-	PopMin() (T, bool)
 	// clone returns a copy that shares its nodes until either set changes them.
 	clone() sortedSet[T]
 }
