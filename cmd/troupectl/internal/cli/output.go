@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -132,11 +133,11 @@ func (e *Env) Bytes(data []byte) string {
 	if !e.hex {
 		return e.Data(string(data))
 	}
-	var text strings.Builder
-	for _, b := range data {
-		fmt.Fprintf(&text, `\x%02x`, b)
+	text := make([]byte, 0, len(`\x00`)*len(data))
+	for i := range data {
+		text = hex.AppendEncode(append(text, `\x`...), data[i:i+1])
 	}
-	return text.String()
+	return string(text)
 }
 
 // Table writes rows in aligned columns, with every cell escaped.
