@@ -76,7 +76,7 @@ func linger(stream *stream) {
 
 // lostPermission reports whether a frame cancels a running watch that is no longer permitted.
 func lostPermission(f *upstream.WatchFrame) bool {
-	return f.Canceled && !f.Created && rpcerr.IsDenial(rpcerr.FromCancelReason(f.CancelReason))
+	return f.Canceled && !f.Created && f.CancelReason != "" && rpcerr.IsDenial(rpcerr.FromCancelReason(f.CancelReason))
 }
 
 // watchEnd is why a stream ended: what ended its context, if that did, else the error.

@@ -15,6 +15,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoregistry"
 )
 
+// base64PieceBytes is a multiple of three, so that only the last piece of a value is padded.
+const base64PieceBytes = 3 << 10
+
 // pieceWriter turns a large protobuf encoding into the text that format would make of it, one piece at a time.
 //
 // Decoding a whole list and then encoding it takes up to eight times its size, and a slow client would hold the text
@@ -29,7 +32,7 @@ type pieceWriter struct {
 	// counter is what to writes to, if only the length is wanted. Base64 is then counted without being made.
 	counter *byteCounter
 	scratch []byte
-	// direct is the buffer of directEncoder.
+	// direct is the buffer of directEncoder and of base64.
 	direct []byte
 	err    error // the first
 }
@@ -101,7 +104,7 @@ func (p *pieceWriter) field(o *object) {
 	case field != nil && field.Message() != nil && (field.IsList() || value > wholeBytesMax):
 		p.beginValue(o, field)
 		p.message(field.Message(), int(value))
-	case field != nil && field.Kind() == protoreflect.BytesKind && value > wholeBytesMax:
+	case field != nil && field.Kind() == protoreflect.BytesKind && (field.IsList() || value > wholeBytesMax):
 		p.beginValue(o, field)
 		p.base64(int64(value))
 	default:
@@ -154,11 +157,10 @@ func (p *pieceWriter) base64(bytes int64) {
 		return
 	}
 	p.text(`"`)
-	encoder := base64.NewEncoder(base64.StdEncoding, p.to)
-	p.scratch = slices.Grow(p.scratch[:0], wholeBytesMax/4)
-	_, err := io.CopyBuffer(encoder, io.LimitReader(p.from, bytes), p.scratch[:cap(p.scratch)])
-	p.failed(err)
-	p.failed(encoder.Close())
+	for ; bytes > 0 && p.err == nil; bytes -= base64PieceBytes {
+		p.direct = base64.StdEncoding.AppendEncode(p.direct[:0], p.read(p.scratch[:0], int(min(bytes, base64PieceBytes))))
+		p.write(p.direct)
+	}
 	p.text(`"`)
 }
 

@@ -224,3 +224,14 @@ func TestPieces_EndAtTheFirstError(t *testing.T) {
 		}
 	}
 }
+
+func TestPieces_WriteAListOfBytesOneByOne(t *testing.T) {
+	keys := [][]byte{nil, []byte("k"), make([]byte, base64PieceBytes), make([]byte, 2*wholeBytesMax+1)}
+	lease := &pb.LeaseTimeToLiveResponse{Header: &pb.ResponseHeader{Revision: 2}, TTL: 5, Keys: slices.Repeat(keys, 9)}
+	want, errText := format.Marshal(lease)
+	var socket frames
+	err := errors.Join(errText, largeReply(encode(t, lease), lease, 1001, false).writeTo(&socket))
+	if err != nil || !slices.Equal(socket.messages, []string{string(want)}) {
+		t.Errorf("got %.200s: %v", socket.messages, err)
+	}
+}
