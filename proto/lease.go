@@ -25,7 +25,7 @@ type LeaseChange struct {
 	Lease Lease
 }
 
-// ExpiryAuthRevision, as the auth revision in the header of a LeaseRevoke entry, says that the lease has expired, and
-// that no client has revoked it. This is a stored format. etcd and earlier releases apply such an entry as any other,
+// ExpiryAuthRevision is the auth revision in the header of a LeaseRevoke entry if the lease has expired, and
+// no client has revoked it. This is a stored format. etcd and earlier releases apply such an entry as any other,
 // since they only check that the revision is not older than theirs.
 const ExpiryAuthRevision uint64 = 1<<64 - 1

@@ -33,8 +33,13 @@ type site struct {
 func startSite(t *testing.T, kind harness.Kind, address func(*clustertest.Member) string, permission, prefix string,
 	keys ...string,
 ) site {
-	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Partitions: true,
-		Args: []string{"--bcrypt-cost=4"}})
+	args := []string{"--bcrypt-cost=4"}
+	if kind == harness.Etcd { // after a restore it holds a call with a simple token until it has its old index again
+		secret := filepath.Join(t.TempDir(), "secret")
+		must(t, os.WriteFile(secret, []byte(strings.Repeat("s", 32)), 0o600))
+		args = append(args, "--auth-token=jwt,sign-method=HS256,ttl=1h,priv-key="+secret)
+	}
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, kind), Partitions: true, Args: args})
 	c.EnableAuth(t)
 	first := c.Members[0]
 	lines := []string{"user add mirror:secret", "role add mirror", "user grant-role mirror mirror",
