@@ -84,12 +84,12 @@ func TestLogin_ConcurrentChanges(t *testing.T) {
 func TestHashPassword(t *testing.T) {
 	m := newTestMember(t, Config{})
 	longest := strings.Repeat("x", passwordBytesMax)
-	encoded, err := m.HashPassword(within(t), longest)
+	encoded, err := m.HashPassword(within(t), "", longest)
 	check(t, err, nil)
 	hash, err := base64.StdEncoding.DecodeString(encoded)
 	check(t, err, nil)
 	check(t, bcrypt.CompareHashAndPassword(hash, []byte(longest)), nil)
-	_, err = m.HashPassword(within(t), longest+"x")
+	_, err = m.HashPassword(within(t), "", longest+"x")
 	check(t, err, ErrPasswordTooLong)
 }
 

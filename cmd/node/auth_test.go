@@ -78,7 +78,7 @@ func startWithAuth(t *testing.T, entries ...*pb.InternalRaftRequest) (member *Tr
 	check(err)
 	t.Cleanup(func() { check(member.Stop(context.Background())) })
 	check(member.join(within(t)))
-	hash, err := member.Auth.HashPassword(within(t), "pw")
+	hash, err := member.Auth.HashPassword(within(t), "", "pw")
 	check(err)
 	for _, r := range append(entries, []*pb.InternalRaftRequest{
 		{AuthUserAdd: &pb.AuthUserAddRequest{Name: "root", HashedPassword: hash}},

@@ -167,7 +167,7 @@ func (f fakeAuth) CheckPassword(ctx context.Context, name, password string) (pro
 	return f.Identify(ctx, name)
 }
 
-func (f fakeAuth) HashPassword(context.Context, string) (string, error) {
+func (f fakeAuth) HashPassword(context.Context, string, string) (string, error) {
 	f.rig.reach("HashPassword")
 	return "hash", nil
 }

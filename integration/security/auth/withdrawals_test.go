@@ -94,6 +94,27 @@ func TestWithdrawals_EndOpenCalls(t *testing.T) {
 	}
 }
 
+// Configuration management sets each password again on every run.
+func TestWithdrawals_TheSamePasswordEndsNoWatchOrDownload(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd checks a call only when it begins")
+	f := prepare(t, harness.Options{})
+	f.enable(t)
+	app, admin := f.newUser(t, "app", prefix("READWRITE", "/a")), f.newUser(t, "admin")
+	f.root.do(t, "Auth/UserGrantRole", `{"user":"admin","role":"root"}`)
+	calls := f.openCalls(t, app, admin)
+	for _, name := range []string{"app", "admin"} {
+		f.root.do(t, "Auth/UserChangePassword", credentials(name))
+	}
+	f.root.do(t, "KV/Put", `{"key":'/a/lock/holder',"value":'later'}`)
+	for _, name := range []string{"watch", "JSON stream", "snapshot"} { // the others need the token, as on etcd
+		if !calls[name]() {
+			t.Errorf("the %s has ended", name)
+		}
+	}
+}
+
 // openCalls starts one call of each kind, on one gRPC and one HTTP connection. Each function reports whether its call
 // is still served.
 func (f *fixture) openCalls(t *testing.T, app, admin caller) map[string]func() bool {
