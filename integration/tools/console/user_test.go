@@ -52,6 +52,11 @@ func TestUser_IsNeverThatOfTheCertificate(t *testing.T) {
 	late.post("doctor", "").is(http.StatusOK, "quorum")
 	if !harness.EtcdStandsIn() { // etcd checks no password without a quorum
 		late.get("key?key=/alice/a").is(http.StatusOK, "hers")
+		for key, want := range map[string]string{"/alice/a": "hers", "/payroll": "permission denied"} {
+			args := with("get --consistency=s --user=alice:apple --dial-timeout=1s --command-timeout=2s " + key)
+			out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args})
+			must(t, contains(out.Stdout+out.Stderr, want))
+		}
 	}
 	wrong := startUI(t, with("--user=alice:wrong --dial-timeout=1s --command-timeout=2s")...)
 	must(t, contains(wrong.get("key?key=/alice/a").body, "!hers"))

@@ -30,7 +30,8 @@ var remedies = []struct{ cause, remedy string }{
 	{"for no password user", "a user that was added with --no-password never has one, even after user passwd; " +
 		"use its --cert and --key without --user"},
 	{"authentication failed", "check --user and the password"},
-	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user"},
+	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user. " +
+		"On etcd without a quorum, use a certificate instead"},
 	{"etcdserver: permission denied", "use another --user or --cert; administration needs the root role. Root can " +
 		"grant a key, also with its certificate in place of --user: " +
 		`"troupectl role grant-permission ROLE readwrite KEY --user root"`},
