@@ -73,6 +73,9 @@ func TestMemberRestartedWithoutQuorum(t *testing.T) {
 	matches(t, ctl.run(t, "snapshot", "save", backup, "--command-timeout=2s").Stderr, "add --stale")
 	ctl.ok(t, "snapshot", "save", backup, "--stale")
 	wantNoSnapshot(asRoot, t, m)
+	voter := c.Others(m)[0]
+	both := troupectl(t, m.URL+","+voter.URL).with("ETCDCTL_USER=root:" + clustertest.RootPassword)
+	matches(t, both.ok(t, "snapshot", "save", backup, "--stale", "-w", "json"), voter.URL)
 	troupectl(t, m.URL).fails(t, "authentication failed", "status", "--user=root:secret")
 	matches(t, troupectl(t, m.URL).run(t, "snapshot", "save", backup, "--stale", "--user=guest:secret").Stderr,
 		"permission denied")
@@ -81,6 +84,15 @@ func TestMemberRestartedWithoutQuorum(t *testing.T) {
 	c.Heal()
 	m.WaitReady(t)
 	matches(t, ctl.ok(t, "get", "k"), "kept")
+}
+
+func TestSnapshotSave_TakesALearnerOnlyAsStale(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	learner := clustertest.Start(t, clustertest.Options{}).AddLearner(t, harness.Troupe)
+	ctl, backup := troupectl(t, learner.URL), filepath.Join(t.TempDir(), "db")
+	matches(t, ctl.run(t, "snapshot", "save", backup).Stderr, "not supported for learner")
+	matches(t, ctl.run(t, "snapshot", "save", backup, "--stale").Stdout, "Snapshot saved")
 }
 
 // wantNoSnapshot asks as etcdctl does.
