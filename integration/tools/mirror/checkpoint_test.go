@@ -3,14 +3,45 @@
 package mirror
 
 import (
+	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/integration/harness"
 )
+
+func TestCheckpoint_AFullDestinationIsOneOutage(t *testing.T) {
+	source, destination := twoStores(t)
+	source.put(t, pairs{"a": "1"})
+	p := startMirror(t, source.URL, destination.URL)
+	p.says(t, "following")
+	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE,
+		MemberID: destination.get(t, "").Header.MemberId}
+	maintenance := pb.NewMaintenanceClient(destination.client.ActiveConnection())
+	_, err := maintenance.Alarm(harness.Context(t, patience), alarm)
+	must(t, err)
+	source.put(t, pairs{"a": "2"})
+	refusals := regexp.MustCompile(`grpc_code="ResourceExhausted",grpc_method="Txn".*} ([3-9]|\d\d+)\n`)
+	harness.Eventually(t, patience, "three refusals", func() error {
+		if _, page := harness.Page(t, destination.URL+"/metrics"); !refusals.MatchString(page) {
+			return errors.New("there are fewer")
+		}
+		return nil
+	})
+	if strings.Contains(p.output(t), "is back") {
+		t.Error("the mirror calls the destination back while it is full")
+	}
+	alarm.Action = pb.AlarmRequest_DEACTIVATE
+	_, err = maintenance.Alarm(harness.Context(t, patience), alarm)
+	must(t, err)
+	destination.await(t, pairs{"a": "2"})
+	p.says(t, "is back")
+}
 
 func TestMirror_UndoesNoWriteThatFollowedItsLastRun(t *testing.T) {
 	source, destination := twoStores(t)

@@ -50,6 +50,8 @@ type cluster struct {
 	deletions func(ctx context.Context, first, last int64, visit func(key []byte, revision int64)) error
 	// denied is the remedy for a refused login or permission.
 	denied string
+	// full means that it has refused a write for lack of space. Only a write ends that outage, since reads still work.
+	full bool
 	// id and revision are the latest that it has shown, or 0.
 	id       uint64
 	revision int64
@@ -142,10 +144,13 @@ func (m *mirror) try(ctx context.Context, c *cluster, timeout time.Duration, do 
 	case ctx.Err() != nil:
 		return false, ctx.Err()
 	case err == nil:
-		m.report.available(c.side)
+		if !c.full {
+			m.report.available(c.side)
+		}
 		return true, nil
 	case transient(err):
 		m.interrupted = true
+		c.full = c.full || errors.Is(err, rpctypes.ErrGRPCNoSpace)
 		m.report.outage(c.side, c.describe(err))
 		return false, nil
 	default:
