@@ -30,10 +30,13 @@ func TestAssemble_RefusesAClustersSettingsOnAMachineThatHasRunAlone(t *testing.T
 	cfg.InitialCluster = "m1=http://localhost:2380,m2=http://localhost:12380"
 	wantRefused(t, cfg, "holds a cluster that this machine has run alone")
 
-	// The remedy keeps the data, and a member that has run under its name goes on.
 	cfg.InitialClusterState = "existing"
-	wantPuts(t, cfg, 1)
-	cfg.InitialClusterState = "new"
+	wantRefused(t, cfg, "holds a cluster that this machine has run alone")
+
+	// The remedy keeps the data, and a member that has run under its name goes on.
+	alone := cfg
+	alone.InitialCluster = "m1=http://localhost:2380"
+	wantPuts(t, alone, 1)
 	wantPuts(t, cfg, 1)
 }
 
