@@ -96,6 +96,14 @@ func (t *Transport) heardFrom(id proto.MemberID, header http.Header) {
 	p.pipelineFailed.Store(nil)
 }
 
+// PeerURLs returns those of a member, or those that another sender has told. It returns nil for an unknown ID.
+func (t *Transport) PeerURLs(id proto.MemberID) []string {
+	if p := t.peer(id); p != nil {
+		return p.urls.all()
+	}
+	return nil
+}
+
 // addRemote adds a pipeline-only peer. At the limit it replaces the one that has been silent for longest. The caller
 // holds mu.
 func (t *Transport) addRemote(id proto.MemberID, urls []string) *peer {

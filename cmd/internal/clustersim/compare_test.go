@@ -2,6 +2,7 @@ package clustersim
 
 import (
 	"context"
+	"slices"
 
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
@@ -11,6 +12,14 @@ import (
 func (p *process) compareData(ctx context.Context, to proto.Member, q peerapi.DataQuestion) (
 	peerapi.DataAnswer, error) {
 	w := p.w
+	if len(to.PeerURLs) == 0 {
+		i := slices.IndexFunc(w.members, func(m *member) bool { return m.ID == to.ID })
+		if i < 0 {
+			return peerapi.DataAnswer{}, errNoAnswer
+		}
+		w.count["compared with an unlisted peer"]++
+		to = w.members[i].Member
+	}
 	machine := w.machineAt(to.PeerURLs[0])
 	cut := func() bool { return w.isCut(p.ID, machine.ID) || w.isCut(machine.ID, p.ID) }
 	w.sleep(w.upTo(w.latency) + w.distance())

@@ -3,9 +3,13 @@
 package membership
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"testing"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -150,6 +154,46 @@ func TestAFounderWithoutItsVolumeMergesNoHistories(t *testing.T) {
 	if got := c.Converge(t); got != want {
 		t.Errorf("the data is %+v, want %+v", got, want)
 	}
+}
+
+// The cluster is founded again from the same flags, and grows with other members. The founder's old volume lists none.
+func TestAFoundersOldVolumeFollowsNoLeaderOfALaterFounding(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd appends to it")
+	t.Parallel()
+	c := clustertest.Grow(t, clustertest.Options{})
+	c.AdvanceLog(t, 5)
+	c.Converge(t)
+	founder := c.Members[0]
+	for _, m := range c.Members {
+		m.Kill(t)
+	}
+	volume := filepath.Join(t.TempDir(), "volume")
+	harness.CopyDir(t, founder.Dir, volume)
+	removeAll(t, founder.Dir)
+	c.Members = c.Members[:1]
+	founder.Start(t)
+	clustertest.Retry(t, "put", func(ctx context.Context) error {
+		_, err := founder.API.Put(ctx, &pb.PutRequest{Key: []byte("second founding")})
+		return err
+	})
+	c.Add(t, harness.Troupe)
+	c.Add(t, harness.Troupe)
+	c.Converge(t)
+
+	founder.Kill(t)
+	removeAll(t, founder.Dir)
+	harness.CopyDir(t, volume, founder.Dir)
+	founder.Launch(t)
+	harness.Eventually(t, clustertest.Timeout, "the founder shuts the leader out", func() error {
+		if !founder.Log().Contains("a peer holds other data") {
+			return errors.New("it has not said so")
+		}
+		return nil
+	})
+	founder.Kill(t)
+	c.Members = c.Members[1:]
+	c.AdvanceLog(t, 1)
 }
 
 func TestAForcedMemberOutlivesTheOldLeader(t *testing.T) {

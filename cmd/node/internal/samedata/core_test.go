@@ -52,7 +52,7 @@ func (r *rig) want(state string) {
 
 func (r *rig) wantStanding(id proto.MemberID, want proto.Standing) {
 	r.t.Helper()
-	if got := r.published[id].standing; got != want {
+	if got := standingIn(r.published, id); got != want {
 		r.t.Fatalf("member %v has the standing %v, want %v", id, got, want)
 	}
 }
@@ -197,4 +197,21 @@ func TestCore_AFounderThatHasRunBeforeStopsBeforeItVotes(t *testing.T) {
 	r = newRig(t, 3, Config{Founded: true})
 	r.send(same(2), knows)
 	r.wantStanding(3, proto.PeerAdmitted)
+}
+
+func TestCore_ComparesWithAStrangerUntilItHasCaughtUp(t *testing.T) {
+	r := newRig(t, 3, Config{})
+	r.wantStanding(4, proto.PeerUnchecked)
+	r.send(heard{4}, other(4), heard{5}, same(5), heard{6})
+	r.wantStanding(4, proto.PeerDiffers)
+	r.wantStanding(5, proto.PeerAdmitted)
+	r.wantStanding(6, proto.PeerUnchecked)
+	r.want("waits")
+	r.send(awaited{})
+	r.wantStanding(4, proto.PeerDiffers)
+	r.wantStanding(6, proto.PeerAdmitted)
+	r.wantStanding(7, proto.PeerAdmitted)
+
+	joiner := newRig(t, 0, Config{})
+	joiner.wantStanding(4, proto.PeerAdmitted)
 }

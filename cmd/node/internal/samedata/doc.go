@@ -12,7 +12,7 @@
 //
 //   - A member that starts compares with each peer before raft talks to it, and so does each peer that it asks. That
 //     also covers a member that was only cut off. A peer that sends raft messages but does not answer is admitted after
-//     an election timeout.
+//     an election timeout. Until the member has caught up, this also holds for peers that its files do not list.
 //   - An agreement with a peer that is behind is not final: the histories may part later. So the member compares again
 //     until both have reached the index and the revision of the one that was ahead, and once more before it serves.
 //   - A peer whose revision is compacted here may catch up, but neither reads nor leads until it has agreed.
