@@ -84,6 +84,7 @@ var campaigns = []campaign{
 				{"damaged-voters", 12, 90, "^TestDamagedVoters$", simSeeds},
 				{"lost-founders", 5, 36, "^TestLostFounders$", simSeeds},
 				{"survivors", 1, 24, "^TestSurvivors$", simSeeds},
+				{"watch-order", 1, 30, "^TestWatchOrder$", simSeeds},
 				{"strangers", 5, 72, "^TestStrangers$", simSeeds},
 				{"removals", 5, 200, "^TestRemovals$", simSeeds},
 				{"locks", 8, 90, "^TestLocks$", simSeeds},

@@ -9,6 +9,17 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
+// BuryValues writes more than a member that starts compares with its peers, so that it misses a change of older values.
+func (c *Cluster) BuryValues(t testing.TB) {
+	t.Helper()
+	for i := range byte(5) {
+		Retry(t, "put a large value", func(ctx context.Context) error {
+			_, err := c.Leader(t).API.Put(ctx, &pb.PutRequest{Key: []byte{'0' + i}, Value: make([]byte, 1<<20)})
+			return err
+		})
+	}
+}
+
 // AdvanceLog commits at least n puts outside the workload's keys. With n at least 100 above twice
 // --snapshot-catchup-entries, a member that the leader has lost contact with then needs a snapshot.
 func (c *Cluster) AdvanceLog(t testing.TB, n int) {

@@ -124,6 +124,8 @@
 // writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
 // never mix the two histories. Under a leader it must take no write at all. The others keep every guarantee.
 //
+// In TestWatchOrder a stream has a watch for each register, and must get their events in one order while leaders fail.
+//
 // In TestSurvivors all members crash after a user has lost its access, and the one that has acknowledged that restarts
 // alone. If it serves, it must refuse that user.
 //

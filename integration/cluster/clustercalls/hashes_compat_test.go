@@ -27,6 +27,7 @@ func waitLog(t *testing.T, m *clustertest.Member, text string) {
 func corrupt(t *testing.T, c *clustertest.Cluster, m *clustertest.Member) {
 	t.Helper()
 	put(t, m, "key", 0)
+	c.BuryValues(t)
 	c.Converge(t)
 	m.Terminate(t)
 	rewrite(t, m, "key", func(v []byte) []byte { return bytes.ReplaceAll(v, []byte("original"), []byte("tampered")) })

@@ -35,12 +35,7 @@ func TestCorruption(t *testing.T) {
 	bad, third := c.Others(good)[0], c.Others(good)[1]
 	o := operator{t: t, at: good}
 	put(t, good, "original")
-	for i := range 5 { // a member that starts compares only the newest values with its peers'
-		clustertest.Retry(t, "put", func(ctx context.Context) error {
-			_, err := good.API.Put(ctx, &pb.PutRequest{Key: fmt.Append(nil, "large", i), Value: make([]byte, 1<<20)})
-			return err
-		})
-	}
+	c.BuryValues(t)
 	o.healthy("members", "quorum", "lag", "hash", "alarms", "quota", "disk", "peers", "configuration", "version")
 
 	c.Converge(t)
