@@ -155,7 +155,11 @@ done`)
 }
 
 func (s *site) goBack(load *writer) {
-	s.awaitBackup("restored") // the new series has a base
+	// The new series begins after two minutes. Earlier writes are in its base, and not in its log.
+	eventually(s.t, "the new series has a base", func() error {
+		load.mark(s.t, "restored")
+		return s.backupHas("restored")
+	})
 	kept := load.mark(s.t, "kept")
 	load.mark(s.t, "undone")
 	s.awaitBackup("undone")
@@ -169,11 +173,12 @@ func (s *site) goBack(load *writer) {
 }
 
 func (s *site) awaitBackup(key string) {
-	eventually(s.t, "the backup has "+key, func() error {
-		out := s.follow("Read the backup", "PREFIX="+key)
-		if !strings.Contains(out, "PUT") {
-			return fmt.Errorf("its log is %s", out)
-		}
-		return nil
-	})
+	eventually(s.t, "the backup has "+key, func() error { return s.backupHas(key) })
+}
+
+func (s *site) backupHas(key string) error {
+	if out := s.follow("Read the backup", "PREFIX="+key); !strings.Contains(out, "PUT") {
+		return fmt.Errorf("its log is %s", out)
+	}
+	return nil
 }
