@@ -202,7 +202,7 @@ func TestContinuousBackup_ListsVerifiesAndRestoresExactly(t *testing.T) {
 		earlier, err := os.ReadFile(path)
 		must(t, err)
 		revision := strings.Fields(string(earlier))[1]
-		requireListing(t, path, backupContents(t, c.restore(t, false, "--to-revision", revision)))
+		requireListing(t, path, backupContents(t, c.restore(t, false, "--to-revision", revision, "--users=moment")))
 		latest := c.restore(t, true)
 		requireListing(t, listing, backupContents(t, latest))
 		requireAccess(t, latest)
