@@ -2,6 +2,7 @@ package jsonapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -14,6 +15,9 @@ import (
 
 // format drops what it does not know, as etcd does, because real clients send stray fields. But a transaction would
 // then write under another guard than the one that was written down, or under none. So those slips are refused.
+
+// comparisonParts are the target, the result and the operand.
+const comparisonParts = 3
 
 // decode reads a request.
 func decode(text []byte, m protobuf.Message) error {
@@ -95,16 +99,26 @@ func (t txnText) checkOperation() error {
 	})
 }
 
+// checkComparison accepts an unknown field only if it cannot be a misspelling of a part that is missing.
 func (t txnText) checkComparison() error {
-	return t.eachField(func(name string) error {
-		switch name {
-		case "target":
-			return t.checkName(name, pb.Compare_VERSION.Descriptor().Values())
-		case "result":
-			return t.checkName(name, pb.Compare_EQUAL.Descriptor().Values())
+	parts, unknown := 0, ""
+	err := t.eachField(func(name string) error {
+		fields := new(pb.Compare).ProtoReflect().Descriptor().Fields()
+		switch field := cmp.Or(fields.ByTextName(name), fields.ByJSONName(name)); {
+		case field == nil:
+			unknown = name
+		case field.Enum() != nil:
+			parts++
+			return t.checkName(name, field.Enum().Values())
+		case field.ContainingOneof() != nil:
+			parts++
 		}
 		return t.skip()
 	})
+	if err == nil && unknown != "" && parts < comparisonParts {
+		return fmt.Errorf("a comparison has the unknown field %.40q, and lacks its target, result or operand", unknown)
+	}
+	return err
 }
 
 // checkName accepts another spelling of the default, since an unknown name stands for that.
