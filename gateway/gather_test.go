@@ -365,6 +365,24 @@ func TestWrite_WaitsForTheValuesThatItLoadsButIsNeverTooLargeForThem(t *testing.
 	}
 }
 
+func TestWrite_DoesNotWaitForAValueOfItsOwnSize(t *testing.T) {
+	const size = 100 << 10
+	e := newReadyEdge(t, func(c *Config) {
+		withMemory(64 << 20)(c)
+		c.Store = loadingRoom{c.Store.(*fakeRoom), 2 * size}
+	})
+	others := e.admission.Reserver(t.Context(), admission.Response)
+	defer others.Take(40 << 20).Release()
+	waiter := e.admission.Reserver(t.Context(), admission.Response)
+	go func() {
+		defer waiter.Release()
+		_ = waiter.Reserve(t.Context(), 30<<20) // ends with the test
+	}()
+	eventually(t, "a list waits", func() bool { return e.admission.Stats().Waiting == 1 })
+	_, err := pb.NewKVClient(e.conn).Put(within(t), &pb.PutRequest{Key: []byte("k"), Value: make([]byte, size)})
+	wantCode(t, err, codes.OK)
+}
+
 func TestDeletion_ReservesItsMemoryBeforeItIsProposed(t *testing.T) {
 	start := func(bytes int64) *edge {
 		return newReadyEdge(t, func(c *Config) {

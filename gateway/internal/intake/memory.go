@@ -38,12 +38,17 @@ const unreservedApplyBytes = 2 << 20
 
 // reserveApply waits for the memory that a write takes when it is applied. Once it is committed, every member must
 // apply it, also after a restart. It returns the bytes that it has reserved.
-func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, from *admission.Reserver) (int, error) {
+func (in *Intake) reserveApply(ctx context.Context, r *pb.InternalRaftRequest, size int, from *admission.Reserver) (
+	int, error) {
 	changed, err := in.cfg.Store.ApplyBytes(ctx, r)
 	if err != nil {
 		return 0, err
 	}
 	loaded, err := in.cfg.Store.LoadedBytes(ctx, r)
+	// An update that gets the stored value if it fails, as Kubernetes' do, has already been charged twice its own size.
+	if loaded <= 2*int64(size) {
+		loaded = 0
+	}
 	if err != nil || changed <= unreservedApplyBytes && loaded == 0 {
 		return 0, err
 	}

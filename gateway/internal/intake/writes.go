@@ -83,12 +83,13 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 	own := in.cfg.Admission.Reserver(ctx, admission.Response)
 	defer own.Release()
 	reserver := cmp.Or(c.Reserver, &own)
-	reserved, err := in.reserveApply(ctx, r, reserver)
+	bytes, ranges, gated := weigh(r, &c.Write)
+	reserved, err := in.reserveApply(ctx, r, bytes, reserver)
 	if err != nil {
 		return nil, err
 	}
 	var progress raftactor.Progress
-	if bytes, ranges, gated := weigh(r, &c.Write); gated {
+	if gated {
 		who := in.cfg.Admission.Session(ctx).Caller(r.GetHeader().GetUsername())
 		// Taking turns can double a wait, and must not time out a write that arrival order would have served.
 		pass, err := in.cfg.Admission.Gates.Write(ctx, who, operations(r.Txn), bytes, ranges, 2*in.cfg.RequestTimeout)

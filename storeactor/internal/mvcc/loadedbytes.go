@@ -3,39 +3,37 @@ package mvcc
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/proto"
 	"troupe/storeactor/internal/schema"
 )
 
 // measuredKeysMax is how many keys of a range LoadedBytes looks at. The gateway guesses the size of a longer one.
 const measuredKeysMax = 16
 
-// valueSizes returns the size of the values in a range, which may be one key.
-type valueSizes func(key, end []byte) int64
+// valueSizes returns the size of the values in a range, which may be one key. Revision 0 is the current one.
+type valueSizes func(key, end []byte, revision int64) int64
 
 // LoadsValues reports whether LoadedBytes can be above 0. It looks only at the request.
 func LoadsValues(r *pb.InternalRaftRequest) bool {
-	return valueSizes(func(_, _ []byte) int64 { return 1 }).ofRequest(r) > 0
+	return valueSizes(func(_, _ []byte, _ int64) int64 { return 1 }).ofRequest(r) > 0
 }
 
 // LoadedBytes estimates the memory for the stored values that a write returns or keeps. It reads none of them.
 func LoadedBytes(v *View, r *pb.InternalRaftRequest) (bytes int64, err error) {
-	add := func(total *int64, e *keyEntry) {
-		if e != nil && e.alive() && err == nil {
-			var size int
-			size, err = v.valueBytes(e.live.last())
-			*total += int64(size)
-		}
-	}
-	bytes = valueSizes(func(key, end []byte) (total int64) {
-		if len(end) == 0 {
-			add(&total, v.peek(key))
-			return total
+	bytes = valueSizes(func(key, end []byte, revision int64) (total int64) {
+		at, refusal := v.readRevision(proto.Revision(revision), v.revision)
+		if refusal != nil || err != nil { // apply reports the refusal
+			return 0
 		}
 		visited := 0
 		v.visit(schema.NewKeyRange(key, end), func(e *keyEntry) bool {
-			add(&total, e)
+			if f, exists := e.get(at); exists {
+				var size int
+				size, err = v.valueBytes(f.version)
+				total += int64(size)
+			}
 			visited++
-			return visited < measuredKeysMax
+			return visited < measuredKeysMax && err == nil
 		})
 		return total
 	}).ofRequest(r)
@@ -49,9 +47,9 @@ func (sizes valueSizes) ofRequest(r *pb.InternalRaftRequest) int64 {
 func (sizes valueSizes) ofPut(p *pb.PutRequest) int64 {
 	switch {
 	case p.GetIgnoreValue():
-		return recordCopies * sizes(p.Key, nil)
+		return recordCopies * sizes(p.Key, nil, 0)
 	case p.GetPrevKv():
-		return sizes(p.Key, nil)
+		return sizes(p.Key, nil, 0)
 	}
 	return 0
 }
@@ -60,14 +58,14 @@ func (sizes valueSizes) ofDeletion(d *pb.DeleteRangeRequest) int64 {
 	if !d.GetPrevKv() {
 		return 0
 	}
-	return sizes(d.Key, d.RangeEnd)
+	return sizes(d.Key, d.RangeEnd, 0)
 }
 
 func (sizes valueSizes) ofRange(q *pb.RangeRequest) int64 {
 	if q == nil || q.KeysOnly || q.CountOnly {
 		return 0
 	}
-	return sizes(q.Key, q.RangeEnd)
+	return sizes(q.Key, q.RangeEnd, q.Revision)
 }
 
 func (sizes valueSizes) ofTxn(t *pb.TxnRequest) int64 {

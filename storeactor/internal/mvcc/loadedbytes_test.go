@@ -17,6 +17,8 @@ func TestLoadedBytes_CountsWhatAWriteReturnsOrKeeps(t *testing.T) {
 	for i := range 3 {
 		r.must(storetest.PutOf(fmt.Sprint(i), size))
 	}
+	old := r.must(storetest.PutOf("shrunk", size)).Revision
+	r.put("shrunk", "")
 	r.restart()
 	r.must(storetest.PutOf("3", size))
 	put := func(p *pb.PutRequest) *pb.InternalRaftRequest { return &pb.InternalRaftRequest{Put: p} }
@@ -34,6 +36,7 @@ func TestLoadedBytes_CountsWhatAWriteReturnsOrKeeps(t *testing.T) {
 		"a previous value":  {put(&pb.PutRequest{Key: []byte("0"), PrevKv: true}), 1},
 		"a kept value":      {put(&pb.PutRequest{Key: []byte("3"), IgnoreValue: true}), recordCopies},
 		"a silent deletion": {txnOf(storetest.OpOfDelete("0", "9")), 0},
+		"an old value":      {txnOf(storetest.OpOfRange("shrunk", int64(old))), 1},
 		"the larger branch": {txnOf(branches), 2},
 		"a deleted key":     {deletion("1", ""), 1},
 		"some deleted keys": {deletion("1", "9"), 3},
