@@ -56,12 +56,12 @@ func restoreAtRandom(t *testing.T, b backup, seed uint64) {
 	for i, round := range l.random.Perm(rounds)[:min(*restores, rounds)] {
 		want, viaFile := l.states[round], i%2 == 1
 		t.Run(fmt.Sprintf("round %d, revision %d, file %t", round, want.revision, viaFile), func(t *testing.T) {
-			restoreForEtcd(t, b, want, viaFile, "--to-revision", fmt.Sprint(want.revision))
+			restoreForEtcd(t, b, want, viaFile, "--users=moment", "--to-revision", fmt.Sprint(want.revision))
 		})
 	}
 	for i, m := range moments {
 		t.Run(fmt.Sprintf("time of revision %d", m.state.revision), func(t *testing.T) {
-			restoreForEtcd(t, b, m.state, i%2 == 1, "--to-time", m.at.Format(time.RFC3339Nano))
+			restoreForEtcd(t, b, m.state, i%2 == 1, "--users=moment", "--to-time", m.at.Format(time.RFC3339Nano))
 		})
 	}
 }

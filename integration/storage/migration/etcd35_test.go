@@ -186,6 +186,7 @@ func TestEtcd35_HashChecksFindAChangedValueOnTheOtherKind(t *testing.T) {
 			c.Start(t)
 			c.MoveLeader(t, leader)
 			leader.MustCtl(t, "put", "key", "right")
+			c.BuryValues(t)
 			c.Converge(t)
 			blamed := damaged.ID
 			if checker == harness.Etcd35 {
@@ -203,7 +204,7 @@ func TestEtcd35_HashChecksFindAChangedValueOnTheOtherKind(t *testing.T) {
 			damaged.Terminate(t)
 			changeDatabase(t, damaged, func(tx *bbolt.Tx) error {
 				keys := tx.Bucket([]byte("key"))
-				revision, record := keys.Cursor().Last()
+				revision, record := keys.Cursor().First()
 				return keys.Put(revision, []byte(strings.Replace(string(record), "right", "wrong", 1)))
 			})
 			damaged.Start(t)
