@@ -47,6 +47,8 @@ type Picture struct {
 	Kinds []KindStats
 	// Actors begin with the one that needs a look most; those without need are sorted by name.
 	Actors []Stats
+	// Pauses are those of the last ten minutes. The kinds' waits and turns in History do not include them.
+	Pauses []ProcessPause
 }
 
 // KindStats is the sum over the actors of one kind. Counters include those that have ended.
@@ -247,7 +249,7 @@ func (g *group) offer(m member, u urgency, most int) {
 func (s *System) Picture(perKind int) *Picture {
 	began := time.Now()
 	members, groups := s.cut()
-	p := &Picture{At: s.clock.Now()}
+	p := &Picture{At: s.clock.Now(), Pauses: s.Pauses()}
 	now := s.now()
 	var of *kind
 	var g *group
@@ -259,6 +261,11 @@ func (s *System) Picture(perKind int) *Picture {
 	}
 	for k, g := range groups {
 		g.sums.History = k.timeline.periods(p.At.Add(-time.Duration(now)), now, &g.sums)
+		for i := range g.sums.History {
+			period := &g.sums.History[i]
+			period.Wait = withoutPauses(period.Wait, period.Start, p.Pauses)
+			period.Turn = withoutPauses(period.Turn, period.Start, p.Pauses)
+		}
 		p.Kinds = append(p.Kinds, g.sums)
 		for _, t := range g.top {
 			p.Actors = append(p.Actors, t.member.stats())

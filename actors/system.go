@@ -42,6 +42,7 @@ type System struct {
 	labelled   bool
 	fatal      func(actor string, reason any, stack []byte)
 	strays     atomic.Uint64
+	pauses     pauses
 
 	guardian *supervisor
 	spawning sync.Mutex

@@ -22,6 +22,19 @@ type timelineView struct {
 	// Stalls has the longest first, and Kinds the oldest period first.
 	Stalls []stallView             `json:"stalls"`
 	Kinds  map[string][]periodView `json:"kinds"`
+	// Pauses has the longest first.
+	Pauses []pauseView `json:"pauses"`
+}
+
+// pauseView is an actors.ProcessPause.
+type pauseView struct {
+	Seconds float64 `json:"seconds"`
+	lastSeen
+}
+
+type lastSeen struct {
+	Until      time.Time `json:"until"`
+	AgoSeconds float64   `json:"ago_seconds"`
 }
 
 // periodView is an actors.Period.
@@ -40,13 +53,18 @@ type stallView struct {
 	Kind    string  `json:"kind"`
 	Seconds float64 `json:"seconds"`
 	Depth   int     `json:"depth"`
-	// Until is the end of the last of those periods, or the present.
-	Until      time.Time `json:"until"`
-	AgoSeconds float64   `json:"ago_seconds"`
+	// lastSeen is the end of the last of those periods, or the present.
+	lastSeen
 }
 
 func viewTimeline(picture *actors.Picture) *timelineView {
-	v := &timelineView{actors.PeriodLength.Seconds(), []stallView{}, map[string][]periodView{}}
+	v := &timelineView{actors.PeriodLength.Seconds(), []stallView{}, map[string][]periodView{}, []pauseView{}}
+	for _, p := range picture.Pauses {
+		ago := picture.At.Sub(p.Ended)
+		v.Pauses = append(v.Pauses, pauseView{p.Length.Round(100 * time.Millisecond).Seconds(),
+			lastSeen{picture.At.Add(-ago), ago.Round(time.Second).Seconds()}})
+	}
+	slices.SortStableFunc(v.Pauses, func(a, b pauseView) int { return cmp.Compare(b.Seconds, a.Seconds) })
 	for _, k := range picture.Kinds {
 		periods := make([]periodView, len(k.History))
 		for i, p := range k.History {
@@ -70,6 +88,11 @@ func viewTimeline(picture *actors.Picture) *timelineView {
 // Longest returns the stalls that the text and the HTML name.
 func (v *timelineView) Longest() []stallView { return v.Stalls[:min(len(v.Stalls), stallsShownMax)] }
 
+// LongestPauses returns the pauses that the text and the HTML name.
+func (v *timelineView) LongestPauses() []pauseView {
+	return v.Pauses[:min(len(v.Pauses), stallsShownMax)]
+}
+
 // Span names the time that the timeline covers. A stall before a restart is not in it.
 func (v *timelineView) Span() string {
 	for _, periods := range v.Kinds {
@@ -80,8 +103,8 @@ func (v *timelineView) Span() string {
 	return "since this member started"
 }
 
-// When says when the stall was last seen.
-func (s stallView) When() string {
+// When says when the stall or the pause was last seen.
+func (s lastSeen) When() string {
 	if s.AgoSeconds == 0 {
 		return "just now"
 	}
@@ -89,6 +112,9 @@ func (s stallView) When() string {
 }
 
 func (v *timelineView) writeText(w io.Writer) {
+	for _, p := range v.LongestPauses() {
+		_, _ = fmt.Fprintf(w, "the process was paused for %s, %s\n", formatSeconds(p.Seconds), p.When())
+	}
 	for _, s := range v.Longest() {
 		_, _ = fmt.Fprintf(w, "%s stalled for %s, %s; %d queued\n", s.Kind, formatSeconds(s.Seconds), s.When(), s.Depth)
 	}
