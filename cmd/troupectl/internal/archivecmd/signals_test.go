@@ -28,11 +28,11 @@ func (stallingOutput) Write(p []byte) (int, error) {
 	return len(p), err
 }
 
-// TestStallingCommand is the process that TestSignals_LeaveNoDatabase starts.
-func TestStallingCommand(t *testing.T) {
+// TestMain also is the process that TestSignals_LeaveNoDatabase starts.
+func TestMain(m *testing.M) {
 	args := strings.Split(os.Getenv(stallingCommand), "\n")
 	if len(args) < 2 {
-		t.Skip("only for another test")
+		os.Exit(m.Run())
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM) // as in main
 	context.AfterFunc(ctx, stop)
@@ -86,7 +86,7 @@ func TestSignals_LeaveNoDatabase(t *testing.T) {
 func stall(t *testing.T, prelude, command, url string) (_ *exec.Cmd, resume io.Closer) {
 	self, err := os.Executable()
 	must(t, err)
-	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", prelude+`exec "$0" -test.run=TestStallingCommand`, self)
+	cmd := exec.CommandContext(t.Context(), "/bin/sh", "-c", prelude+`exec "$0"`, self)
 	cmd.Dir = t.TempDir()
 	cmd.Env = []string{stallingCommand + "=backup\n" + strings.ReplaceAll(command, " ", "\n") + "\n" + url}
 	in, err := cmd.StdinPipe()
