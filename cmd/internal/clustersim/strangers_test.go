@@ -35,6 +35,8 @@ type strangerRun struct {
 	calm bool
 	// sentSnapshots are the members that have been sent a snapshot since the histories have parted.
 	sentSnapshots []*member
+	// overwritten have been seen with the model's data since.
+	overwritten []*member
 }
 
 func simulateStrangers(t *testing.T, seed uint64, bug mutation) *world {
@@ -212,11 +214,19 @@ func (m *member) revision() proto.Revision {
 
 // hasModelsData reports whether a leader's snapshot has replaced the data of a stranger.
 func (w *world) hasModelsData(m *member) bool {
-	if m.process.troupe == nil || !slices.Contains(w.strangers.sentSnapshots, m) {
+	r := w.strangers
+	if m.process.troupe == nil || !slices.Contains(r.sentSnapshots, m) {
 		return false
 	}
 	s := m.process.troupe.Store.State()
-	return int(s.Applied) < len(w.log) && int64(s.Revision) == w.log[s.Applied].revision
+	if int(s.Applied) >= len(w.log) { // it leads, and the model follows only the others
+		return slices.Contains(r.overwritten, m)
+	}
+	same := int64(s.Revision) == w.log[s.Applied].revision
+	if same && !slices.Contains(r.overwritten, m) {
+		r.overwritten = append(r.overwritten, m)
+	}
+	return same
 }
 
 // readStrayKeys is the reader of a stranger that serves.
