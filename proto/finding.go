@@ -29,12 +29,14 @@ const (
 	BehindArchive FindingKind = "behind-archive"
 	// OtherHistory means that the files are sound, but the cluster's other members hold the data of another history.
 	OtherHistory FindingKind = "other-history"
+	// Removed means that a peer has answered that this member was removed. The evidence is that peer's ID.
+	Removed FindingKind = "removed"
 )
 
 // FindingKinds returns all kinds.
 func FindingKinds() []FindingKind {
 	return []FindingKind{DatabaseDamaged, WALDamaged, FileUnreadable, DiskCopyDamaged, SegmentDamaged, ChecksumsMissing,
-		RolledBack, BehindArchive, OtherHistory}
+		RolledBack, BehindArchive, OtherHistory, Removed}
 }
 
 // Finding is a fault that a check has met in one of a member's files. Whoever finds one reports it to the member

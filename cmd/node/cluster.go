@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/start"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/transport"
@@ -23,7 +24,7 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 		Version: CompatibleVersion, Seeds: seeds,
 		Dial: dialConfig(&t.cfg, t.tls.peer), ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
 		Raft: t.Raft, Snapshots: snapshots{t.Raft.Snapshots(), t},
-		Removed:              func() { t.Member.Fail(raftactor.ErrRemovedFromCluster) },
+		Removed:              t.RemovedBy,
 		CalledByOtherCluster: func(url string) { t.Compare.CalledFrom(url) },
 		Logger:               t.log, Metrics: t.Registry,
 	})
@@ -31,6 +32,11 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 		return fmt.Errorf("start the peer transport: %w", err)
 	}
 	return nil
+}
+
+// RemovedBy stops a member that a peer has told of its removal, and keeps its later starts from running raft.
+func (t *Troupe) RemovedBy(peer proto.MemberID) {
+	t.Member.Report(start.RemovedBy(&t.cfg, peer), raftactor.ErrRemovedFromCluster)
 }
 
 // hasOtherVoters reports whether a quorum depends on more than one member.

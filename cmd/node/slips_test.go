@@ -84,6 +84,28 @@ func TestAssemble_RefusesFilesOfAnotherHistoryUntilTheOperatorChooses(t *testing
 	}
 }
 
+func TestAssemble_RemembersARemovalUntilTheOperatorChooses(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t)
+	live(t, cfg, 2)
+	member, err := Assemble(cfg, Seams{Log: zerolog.Nop()})
+	noError(t, err)
+	noError(t, member.join(t.Context()))
+	member.RemovedBy(7)
+	waitUntil(t, "the finding is stored", func() bool {
+		list, _ := findings.Read(disk.OS(), cfg.DataDir)
+		_, found := list.Of(proto.Removed)
+		return found
+	})
+	noError(t, member.Stop(t.Context()))
+	wantRefused(t, cfg, "permanently removed")
+
+	cfg.ForceNewCluster = true
+	wantPuts(t, cfg, 2)
+	cfg.ForceNewCluster = false
+	wantPuts(t, cfg, 2)
+}
+
 // contradict runs the member until it learns that its data is not its cluster's.
 func contradict(t *testing.T, cfg Config) {
 	t.Helper()

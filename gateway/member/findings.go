@@ -29,7 +29,7 @@ func (c *core) onFinding(m reported) {
 		c.loseDatabase(cause)
 	case proto.WALDamaged, proto.OtherHistory:
 		c.dispatch(leave{cause: cause, atOnce: true})
-	case proto.RolledBack, proto.BehindArchive:
+	case proto.RolledBack, proto.BehindArchive, proto.Removed:
 		c.dispatch(leave{cause: cause})
 	case proto.DiskCopyDamaged, proto.SegmentDamaged, proto.ChecksumsMissing:
 		// The member has all that it needs, and goes on.

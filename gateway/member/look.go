@@ -2,9 +2,11 @@ package member
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"troupe/gateway/formation"
+	"troupe/raftactor"
 )
 
 // A start looks at its files until the Opener says to serve or to refuse them. Waiting, Withheld and Repairing all
@@ -107,6 +109,9 @@ func (c *core) decide(d Decision) {
 	case VerdictServe, VerdictRefuse:
 		*o = opening{}
 		c.enterOnce(Starting)
+		if errors.Is(d.Reason, raftactor.ErrRemovedFromCluster) {
+			c.emit(note{noteRemoved, d.Reason})
+		}
 		c.emit(planned{err: d.Reason})
 	case VerdictAskArchive:
 		o.asking = true

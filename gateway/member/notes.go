@@ -66,7 +66,8 @@ func (a *actor) log(n note) {
 	case noteRemoved:
 		log.Warn().Err(n.err).Msg("server error")
 		log.Warn().Str("data-dir", a.cfg.DataDir).Str("wal-dir", a.cfg.WALDir).
-			Str("hint", "move it aside: after another member's --force-new-cluster it may hold the only copy of some writes").
+			Str("hint", "move it aside: after another member's --force-new-cluster it may hold the only copy of some writes. "+
+				`To undo such a start, see "A forced start by mistake" in docs/recovery.md`).
 			Msg("data-dir used by this member must be removed")
 	case noteStopping:
 		log.Info().AnErr("error", a.core.stop.cause).AnErr("signal", a.core.stop.signal).Msg("stopping")

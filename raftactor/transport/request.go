@@ -41,7 +41,7 @@ func (p *peer) do(ctx context.Context, r request) error {
 		p.logFailure(base, err)
 	}
 	if errors.Is(err, errRemoved) && p.t.cfg.Removed != nil {
-		p.t.removed.Do(p.t.cfg.Removed)
+		p.t.removed.Do(func() { p.t.cfg.Removed(p.id) })
 	}
 	return err
 }

@@ -3,6 +3,7 @@ package clustersim
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/proto"
+	"troupe/raftactor"
 )
 
 // noticeMax is how long a member may take to read its archive, among stalled requests.
@@ -144,6 +146,10 @@ func (p *process) checkOpened() {
 
 // checkRefusal allows no other failure of a start than those that the accidents call for.
 func (p *process) checkRefusal(err error) {
+	if errors.Is(err, raftactor.ErrRemovedFromCluster) &&
+		slices.Contains(p.w.accidents.toldRemoved, must(raftactor.LookUpLogMeta(p.disk, walDir))) {
+		return
+	}
 	if !slices.ContainsFunc([]string{"nothing was restored", errStoreAway.Error(), repairRefusal},
 		func(text string) bool { return strings.Contains(err.Error(), text) }) {
 		p.w.fail(noFailStop, "%s does not start: %v", p.Name, err)

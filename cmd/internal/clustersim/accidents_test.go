@@ -10,6 +10,7 @@ import (
 
 	lifecycle "troupe/gateway/member"
 	"troupe/proto"
+	"troupe/raftactor"
 	"troupe/raftactor/disktest"
 )
 
@@ -21,6 +22,8 @@ type accidentRun struct {
 	// restore and chain are --initial-restore and --initial-restore-chain at home.
 	restore, chain string
 	histories      []*history
+	// toldRemoved are the members that a peer has told of their removal.
+	toldRemoved []raftactor.LogMeta
 	// knowing are the disks on which a member has found its history superseded.
 	knowing    []*disktest.Disk
 	scratchDir string

@@ -132,6 +132,9 @@
 // In TestStrangers a minority has the same IDs and terms as the others, but the data of an earlier founding or of
 // another backup. It must answer no linearizable read, and raft must not talk to it.
 //
+// In TestForcedOut one member starts with --force-new-cluster, and a supervisor restarts the others. Once they have
+// been told of their removal they must not serve, also while that member is down, until the operator allows that.
+//
 // # Locks
 //
 // Clients call Lock, Unlock, Campaign, Proclaim and Resign through package lockqueue. They have short deadlines, long

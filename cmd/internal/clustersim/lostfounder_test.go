@@ -131,6 +131,7 @@ func (w *world) foundAgainUnderLeader(founder *member) {
 func (p *process) mainRefounded() {
 	w, cfg := p.w, p.w.cfg
 	cfg.Name = p.Name
+	cfg.ForceNewCluster = p.forced
 	cfg.AdvertisePeerURLs = must(node.ParseURLs("http://192.0.2.1:2380")) // so that it listens
 	cluster := proto.ClusterID(1)
 	if w.restoredSince {
@@ -147,7 +148,7 @@ func (p *process) mainRefounded() {
 		},
 	})
 	switch {
-	case isOtherHistory(err):
+	case isOtherHistory(err), errors.Is(err, raftactor.ErrRemovedFromCluster):
 		w.note("its start is refused", p.member)
 		p.retired = true
 		p.exit(false, 0)
@@ -168,6 +169,9 @@ func (p *process) mainRefounded() {
 	failure := p.troupe.Member.AwaitStopped(context.Background()).Failure
 	if errors.Is(failure, raftactor.ErrLogContradicts) && !isOtherHistory(failure) {
 		p.retired = true // it would exit at each start
+	}
+	if w.forcing && failure == nil { // it has exited as removed
+		p.retired = true
 	}
 	if isOtherHistory(failure) {
 		w.note("member of another history stops", p.member)

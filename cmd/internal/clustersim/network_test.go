@@ -13,7 +13,6 @@ import (
 	gproto "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
-	"troupe/raftactor"
 )
 
 const (
@@ -181,7 +180,8 @@ func (p *process) deliver(peer *process, m *raftpb.Message) {
 	inOrder := l.lastArrival
 	peer.AfterFunc(arrival-w.now(), func() {
 		if peer.members != nil && slices.Contains(peer.members.Removed, p.raftID()) {
-			p.interrupt(func() { p.expelled(raftactor.ErrRemovedFromCluster) })
+			by := peer.raftID()
+			p.interrupt(func() { p.removedBy(by) })
 			return
 		}
 		if inOrder < l.lastArrival && l.lastArrival < arrival {

@@ -34,6 +34,8 @@ type member struct {
 	retired bool
 	// refounded says that the member's history is not that of the model, and contradicted that it has stored that.
 	refounded, contradicted bool
+	// forced is --force-new-cluster.
+	forced bool
 	// stalledUntil blocks every fsync until then.
 	stalledUntil time.Duration
 	// syncDelay is added to every fsync until slowUntil.
@@ -239,8 +241,21 @@ func (p *process) proposeFor(caller raftactor.Caller, r *pb.InternalRaftRequest)
 }
 
 func (p *process) expelled(err error) {
-	if p.w.accidents != nil {
-		p.troupe.Member.Fail(err)
+	p.retire(err)
+	p.troupe.Member.Fail(err)
+}
+
+// removedBy is the transport's report of a peer's answer.
+func (p *process) removedBy(peer proto.MemberID) {
+	if a := p.w.accidents; a != nil {
+		a.toldRemoved = append(a.toldRemoved, p.troupe.Meta)
+	}
+	p.retire(raftactor.ErrRemovedFromCluster)
+	p.troupe.RemovedBy(peer)
+}
+
+func (p *process) retire(err error) {
+	if p.w.accidents != nil || p.w.forcing {
 		return
 	}
 	if !errors.Is(err, raftactor.ErrRemovedFromCluster) || !p.w.isRemoved(p.ID) {
@@ -250,7 +265,6 @@ func (p *process) expelled(err error) {
 		p.w.spawn(nil, p.watchRemovalGrace)
 	}
 	p.retired = true
-	p.troupe.Member.Fail(err)
 }
 
 // stop signals the process. It runs in a task of p.

@@ -49,6 +49,8 @@ type world struct {
 	voters *voterRun
 	// strangers is nil unless a minority holds the data of another founding or restore.
 	strangers *strangerRun
+	// forcing says that --force-new-cluster removes members, which the model does not follow.
+	forcing bool
 	// restoredSince says that a founder which starts again computes another cluster ID, as after a restore.
 	restoredSince bool
 	// crashes is nil unless the run is about the crashes of a single member.

@@ -149,7 +149,8 @@ func (f *Findings) settle(owner findings.Owner, archiveAgrees bool) {
 		f.log.Warn().Str("file", p.File).Msg(p.Reason)
 	}
 	err := f.update(func(list findings.List) findings.List {
-		list = list.Without(proto.DatabaseDamaged).Without(proto.WALDamaged).Without(proto.OtherHistory)
+		list = list.Without(proto.DatabaseDamaged).Without(proto.WALDamaged)
+		list = list.Without(proto.OtherHistory).Without(proto.Removed)
 		list = slices.DeleteFunc(list, func(s findings.Stored) bool { return f.isOutdated(s.Kind) || s.Owner.Differs(owner) })
 		for i := range list {
 			if list[i].Kind == proto.RolledBack {

@@ -36,6 +36,8 @@ var findingTexts = map[proto.FindingKind]struct{ problem, fix string }{
 		"Check that the right volume is mounted. Its log has the ways to recover."},
 	proto.OtherHistory: {"held other data than the rest of its cluster",
 		`Keep every data directory, and see "Members that differ" in docs/recovery.md.`},
+	proto.Removed: {"was told that it had been removed",
+		`Make sure that the member which told it stays down. See "A forced start by mistake" in docs/recovery.md.`},
 }
 
 const checkDisk = "Check its disk. Its log and member/findings name the file and the place."
