@@ -20,11 +20,7 @@ func TestCheckpoint_AFullDestinationIsOneOutage(t *testing.T) {
 	source.put(t, pairs{"a": "1"})
 	p := startMirror(t, source.URL, destination.URL)
 	p.says(t, "following")
-	alarm := &pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE,
-		MemberID: destination.get(t, "").Header.MemberId}
-	maintenance := pb.NewMaintenanceClient(destination.client.ActiveConnection())
-	_, err := maintenance.Alarm(harness.Context(t, patience), alarm)
-	must(t, err)
+	destination.setNoSpace(t, pb.AlarmRequest_ACTIVATE)
 	source.put(t, pairs{"a": "2"})
 	refusals := regexp.MustCompile(`grpc_code="ResourceExhausted",grpc_method="Txn".*} ([3-9]|\d\d+)\n`)
 	harness.Eventually(t, patience, "three refusals", func() error {
@@ -36,11 +32,35 @@ func TestCheckpoint_AFullDestinationIsOneOutage(t *testing.T) {
 	if strings.Contains(p.output(t), "is back") {
 		t.Error("the mirror calls the destination back while it is full")
 	}
-	alarm.Action = pb.AlarmRequest_DEACTIVATE
-	_, err = maintenance.Alarm(harness.Context(t, patience), alarm)
-	must(t, err)
+	destination.setNoSpace(t, pb.AlarmRequest_DEACTIVATE)
 	destination.await(t, pairs{"a": "2"})
 	p.says(t, "is back")
+}
+
+func (s store) setNoSpace(t *testing.T, action pb.AlarmRequest_AlarmAction) {
+	t.Helper()
+	alarm := &pb.AlarmRequest{Action: action, Alarm: pb.AlarmType_NOSPACE, MemberID: s.get(t, "").Header.MemberId}
+	_, err := pb.NewMaintenanceClient(s.client.ActiveConnection()).Alarm(harness.Context(t, patience), alarm)
+	must(t, err)
+}
+
+func TestCheckpoint_AFullDestinationStillGetsDeletions(t *testing.T) {
+	source, destination := twoStores(t)
+	source.put(t, pairs{"a": "1", "b": "1", "c": "1"})
+	startMirror(t, source.URL, destination.URL, "--once").exits(t, 0, "3 created")
+	destination.setNoSpace(t, pb.AlarmRequest_ACTIVATE)
+	startMirror(t, source.URL, destination.URL, "--once").exits(t, 0, "0 deleted")
+	source.do(t, clientv3.OpDelete("a"))
+	startMirror(t, source.URL, destination.URL, "--once").exits(t, 0, "1 deleted")
+
+	p := startMirror(t, source.URL, destination.URL)
+	p.says(t, "following")
+	source.do(t, clientv3.OpDelete("b"))
+	destination.await(t, pairs{"c": "1"})
+	source.put(t, pairs{"a": "2"})
+	p.says(t, "space exceeded")
+	destination.setNoSpace(t, pb.AlarmRequest_DEACTIVATE)
+	destination.await(t, pairs{"a": "2", "c": "1"})
 }
 
 func TestMirror_UndoesNoWriteThatFollowedItsLastRun(t *testing.T) {

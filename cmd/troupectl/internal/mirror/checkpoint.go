@@ -117,17 +117,26 @@ func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 	}
 }
 
+// withoutCheckpoint is for a full destination, which takes deletions but no put. The checkpoint that stays is merely
+// behind: the next start finds those keys missing on both sides.
+func withoutCheckpoint(txn *pb.TxnRequest) *pb.TxnRequest {
+	return &pb.TxnRequest{Compare: txn.Compare, Success: txn.Success[:len(txn.Success)-1], Failure: txn.Failure}
+}
+
 func nested(ops []*pb.RequestOp) *pb.RequestOp {
 	return &pb.RequestOp{Request: &pb.RequestOp_RequestTxn{RequestTxn: &pb.TxnRequest{Success: ops}}}
 }
 
 // settle takes the response to a transaction. If its condition has failed, an earlier attempt may have succeeded.
-func (m *mirror) settle(r *pb.TxnResponse) error {
+func (m *mirror) settle(r *pb.TxnResponse, hasCheckpoint bool) error {
 	if err := m.checkDestination(r.Header); err != nil {
 		return err
 	}
 	if r.Succeeded {
-		m.saved, m.savedAt = m.sent, r.Header.GetRevision()
+		m.saved = m.sent
+		if hasCheckpoint {
+			m.savedAt = r.Header.GetRevision()
+		}
 		return nil
 	}
 	found := onlyPair(r.Responses[0].GetResponseRange())

@@ -96,18 +96,25 @@ func (m *mirror) refuseOwnSource(ctx context.Context) error {
 	for m.source.id == m.destination.id && m.overlap() && !m.dryRun {
 		var lease int64
 		var granted time.Time
+		var other *cluster
 		err := m.retry(ctx, m.destination, func(ctx context.Context) error {
 			lease = 1 + rand.Int64N(math.MaxInt64) //nolint:gosec // it is no secret
 			granted = time.Now()
-			_, err := m.destination.leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{ID: lease, TTL: int64(probeTTL.Seconds())})
+			grant := &pb.LeaseGrantRequest{ID: lease, TTL: int64(probeTTL.Seconds())}
+			other = m.source
+			_, err := m.destination.leases.LeaseGrant(ctx, grant)
+			if errors.Is(err, rpctypes.ErrGRPCNoSpace) {
+				other = m.destination
+				_, err = m.source.leases.LeaseGrant(ctx, grant)
+			}
 			return err
 		})
 		if err != nil {
 			return err
 		}
 		var found *pb.LeaseTimeToLiveResponse
-		err = m.retry(ctx, m.source, func(ctx context.Context) (err error) {
-			found, err = m.source.leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: lease})
+		err = m.retry(ctx, other, func(ctx context.Context) (err error) {
+			found, err = other.leases.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: lease})
 			return err
 		})
 		if found.GetGrantedTTL() > 0 {
