@@ -127,7 +127,7 @@
 // In TestWatchOrder a stream has a watch for each register, and must get their events in one order while leaders fail.
 //
 // In TestSurvivors all members crash after a user has lost its access, and the one that has acknowledged that restarts
-// alone. If it serves, it must refuse that user.
+// alone, or with --force-new-cluster. If it serves, it must refuse that user.
 //
 // In TestStrangers a minority has the same IDs and terms as the others, but the data of an earlier founding or of
 // another backup. It must answer no linearizable read, and raft must not talk to it.

@@ -12,7 +12,7 @@ import (
 const staysWithdrawn invariant = "a member that restarts alone keeps a withdrawal that it has acknowledged"
 
 var survivorSuite = suite{simulate: simulateSurvivor, seeds: 24, coverage: []string{
-	"authentication turned on", "role revoked", "survivor serves alone", "survivor waits",
+	"authentication turned on", "role revoked", "survivor serves alone", "survivor waits", "survivor is forced",
 }}
 
 func TestSurvivors(t *testing.T) { survivorSuite.run(t) }
@@ -50,15 +50,16 @@ func (w *world) withdrawAndCrash() {
 	for _, p := range w.processes() {
 		p.exit(w.oneIn(2), time.Hour)
 	}
+	if w.oneIn(3) {
+		w.forceSurvivor(survivor)
+		return
+	}
 	w.start(survivor)
 	w.sleep(10 * w.cfg.Election)
 	switch t := survivor.process.troupe; {
 	case t.Serving.Alone():
 		w.note("survivor serves alone", survivor)
-		policy := t.Auth.Policy()
-		if policy.CheckRead(proto.Identity{User: "alice", AuthRevision: policy.Revision()}, keyOf(0), nil) == nil {
-			w.fail(staysWithdrawn, "%s lets alice read", survivor.Name)
-		}
+		w.checkWithdrawn(survivor)
 	case settled:
 		w.fail(liveness, "%s does not serve alone, long after the withdrawal%s", survivor.Name, w.describe())
 	default:
@@ -70,4 +71,22 @@ func (w *world) withdrawAndCrash() {
 	w.heal()
 	w.checkRecovery()
 	w.checkHistory()
+}
+
+// forceSurvivor begins a history that the model does not follow.
+func (w *world) forceSurvivor(m *member) {
+	w.note("survivor is forced", m)
+	w.strangers = &strangerRun{}
+	m.refounded = true
+	m.forced = true
+	w.start(m)
+	w.require("the survivor serves", func() bool { return w.count[strayWritesEnd] > 0 })
+	w.checkWithdrawn(m)
+}
+
+func (w *world) checkWithdrawn(m *member) {
+	policy := m.process.troupe.Auth.Policy()
+	if policy.CheckRead(proto.Identity{User: "alice", AuthRevision: policy.Revision()}, keyOf(0), nil) == nil {
+		w.fail(staysWithdrawn, "%s lets alice read", m.Name)
+	}
 }

@@ -97,6 +97,20 @@ func ForceAlone(l *wal.Log, r *wal.Recovered, applied proto.Index, m *proto.Memb
 	return removed, nil
 }
 
+// KeepThrough makes the following ForceAlone keep the entries up to an index, unless they cost this member its vote.
+// It changes only r: on disk, that commit index would be false without the removal of the others.
+func KeepThrough(r *wal.Recovered, index, applied proto.Index, m *proto.Membership) {
+	if uint64(index) <= max(r.HardState.GetCommit(), provenCommit(r.Entries)) {
+		return
+	}
+	raised := *r
+	raised.HardState = committedThrough(r, uint64(index))
+	members, err := CommittedMembers(&raised, applied, m)
+	if learner, known := members[r.Meta.Member]; err == nil && known && !learner {
+		*r = raised
+	}
+}
+
 // SoleVoter reports whether the WAL's member is the only voter at its commit index and no later entry can have changed
 // that. Then no other member can replace its entries, and a restart would commit them all.
 func SoleVoter(r *wal.Recovered, db membership.DatabaseState) (bool, error) {

@@ -27,12 +27,7 @@ func CommitProven(l *wal.Log, r *wal.Recovered) error {
 	if proven <= r.HardState.GetCommit() {
 		return nil
 	}
-	hard := &raftpb.HardState{Term: new(r.HardState.GetTerm()), Vote: new(r.HardState.GetVote()), Commit: &proven}
-	// The same cut can lose a new term. The member must not follow a leader that is older than what it has committed.
-	if term := uint64(r.TermAt(r.Last())); term > hard.GetTerm() {
-		hard.Term = &term
-		hard.Vote = new(uint64(0))
-	}
+	hard := committedThrough(r, proven)
 	if err := l.Append(hard, nil); err != nil {
 		return fmt.Errorf("write the commit index: %w", err)
 	}
@@ -41,6 +36,17 @@ func CommitProven(l *wal.Log, r *wal.Recovered) error {
 	}
 	r.HardState = hard
 	return nil
+}
+
+// committedThrough returns the hard state with a later commit index.
+func committedThrough(r *wal.Recovered, commit uint64) *raftpb.HardState {
+	hard := &raftpb.HardState{Term: new(r.HardState.GetTerm()), Vote: new(r.HardState.GetVote()), Commit: &commit}
+	// The same cut can lose a new term. The member must not follow a leader that is older than what it has committed.
+	if term := uint64(r.TermAt(r.Last())); term > hard.GetTerm() {
+		hard.Term = &term
+		hard.Vote = new(uint64(0))
+	}
+	return hard
 }
 
 // provenCommit returns the index of the change before the last one that a leader has appended, or 0.

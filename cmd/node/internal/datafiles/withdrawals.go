@@ -1,4 +1,4 @@
-package node
+package datafiles
 
 import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -6,7 +6,6 @@ import (
 
 	"troupe/authactor"
 	"troupe/proto"
-	"troupe/raftactor"
 	"troupe/storeactor"
 )
 
@@ -14,16 +13,18 @@ import (
 // written late. Suppose that m1 acknowledges `auth enable`, and all members lose power. m1 restarts alone, and has the
 // entry but not its commit: it would give the whole database to anybody. It cannot apply the entry either, which may
 // never have been committed. So it serves nothing until a quorum has decided, as etcd does after every restart.
+// --force-new-cluster decides in the quorum's place, and keeps the entry.
 
-// unconfirmedWithdrawals has the indexes of the last entries that may end somebody's access, among those beyond the
+// UnconfirmedWithdrawals has the indexes of the last entries that may end somebody's access, among those beyond the
 // WAL's commit index at the start. An index is 0 if there is none.
-type unconfirmedWithdrawals struct {
+type UnconfirmedWithdrawals struct {
 	// enable matters while authentication is off, and other while it is on.
 	enable, other proto.Index
 }
 
-// findUnconfirmedWithdrawals accepts nil for a new WAL.
-func findUnconfirmedWithdrawals(wal *raftactor.Recovered) (found unconfirmedWithdrawals) {
+// UnconfirmedWithdrawals finds none in a new WAL.
+func (f *Files) UnconfirmedWithdrawals() (found UnconfirmedWithdrawals) {
+	wal := f.Recovered
 	if wal == nil {
 		return found
 	}
@@ -40,14 +41,10 @@ func findUnconfirmedWithdrawals(wal *raftactor.Recovered) (found unconfirmedWith
 	return found
 }
 
-// missingFrom reports whether state may still admit somebody whose access was withdrawn.
-func (u unconfirmedWithdrawals) missingFrom(state *storeactor.State) bool {
+// MissingFrom reports whether state may still admit somebody whose access was withdrawn.
+func (u UnconfirmedWithdrawals) MissingFrom(state *storeactor.State) bool {
 	if state.AuthEnabled {
 		return state.Applied < u.other
 	}
 	return state.Applied < u.enable
 }
-
-const unconfirmedWithdrawalAdvice = ". Until then this member answers no reads, because its WAL ends with a " +
-	"change of users or permissions that only a quorum can confirm, and that --force-new-cluster would drop. To keep " +
-	`it, or to get at the data, stop the member, and see "Continue from a survivor" in docs/recovery.md`
