@@ -37,6 +37,8 @@ type orderState struct {
 	awaited proto.Revision
 	// barrier wakes the stream when a group that was busy has caught up.
 	barrier *barrier
+	// holds counts the watches that may have an event at a revision, and must fetch it from history (hold.go).
+	holds map[proto.Revision]int
 }
 
 type queuedWatch struct {
@@ -80,10 +82,11 @@ func (s *Stream) awaitComplete() {
 
 // sendLimit returns the last revision that may be sent now.
 func (s *Stream) sendLimit() proto.Revision {
+	limit := min(s.order.complete, s.order.heldAt())
 	if b := s.progress.barrier; b != nil {
-		return min(s.order.complete, b.revision)
+		return min(limit, b.revision)
 	}
-	return s.order.complete
+	return limit
 }
 
 // hasDue reports whether a queued event may be sent now.
@@ -140,6 +143,7 @@ func (s *Stream) nextInRing(w *watch) (next proto.Revision, ok bool) {
 	})
 	if behind {
 		s.catchup.add(w)
+		s.order.hold(w)
 	}
 	return next, next != 0
 }

@@ -1,11 +1,15 @@
 package watchactor
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/actors"
+	"troupe/actors/actorstest"
 	"troupe/proto"
 )
 
@@ -68,6 +72,50 @@ func TestOrder_HistoryHoldsUpNoOtherWatch(t *testing.T) {
 	r.write("ready", 1, 10)
 	if at := slices.Index(r.revisions(), int64(r.model.revision)); at < 0 || at > 5 {
 		t.Errorf("the live event came after %d old ones", at)
+	}
+}
+
+func TestOrder_AnAnnouncementFollowsALargeDeletion(t *testing.T) {
+	for _, oneBatch := range []bool{false, true} {
+		for _, unreservedBytes := range []int{1, 8 << 20} { // a gap for all watches, or only for previous values
+			h, step, clock := &sized{model: newModel()}, actorstest.NewStepper(1), actorstest.NewManualClock()
+			low := boundsDefault
+			low.unreservedBytes = unreservedBytes
+			sys := actors.NewSystem(actors.Config{Name: "order", Clock: clock, Dispatcher: step})
+			c, err := Spawn(sys, Config{History: h, bounds: &low})
+			if err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(func() { _ = c.Stop(context.Background()) })
+			var deletion []op
+			for i := range 20 {
+				h.batch([]op{{fmt.Sprint("d", i), make([]byte, 1<<20)}})
+				deletion = append(deletion, del(fmt.Sprint("d", i)))
+			}
+			h.forget = true
+			f, data := newFollower(t, c), onPrefix('d')
+			data.PrevKv = true
+			f.watch(onPrefix('a'))
+			f.watch(data)
+			step.Run(1000)
+			writes := [][]op{{put("a", "1")}, deletion, {put("a", "2")}, {put("d", "3")}, {put("a", "4")}}
+			for chunk := range slices.Chunk(writes, map[bool]int{false: 1, true: len(writes)}[oneBatch]) {
+				c.Publish(h.batch(chunk...))
+			}
+			var got []int64
+			for range 30 {
+				clock.Advance(pauseMax)
+				step.Run(1000)
+				if frame, found := pollWaiting(t.Context(), f.stream, &poolCredit{capacity: 64 << 20}, step); found {
+					for _, e := range eventsOf(&frame) {
+						got = append(got, e.Kv.ModRevision)
+					}
+				}
+			}
+			if len(got) != 24 || !slices.IsSorted(got) || h.loaded > 42<<20 {
+				t.Errorf("in one batch: %v, with %d bytes: got %v, loaded %d", oneBatch, unreservedBytes, got, h.loaded)
+			}
+		}
 	}
 }
 
