@@ -1,5 +1,7 @@
 package proto
 
+import "time"
+
 // StreamInfo is what an operator sees of one watch stream. It is a copy: the reader owns it.
 type StreamInfo struct {
 	// Stream is the number in the stream actor's name, watch/stream/N.
@@ -11,6 +13,8 @@ type StreamInfo struct {
 	QueuedBytes int64
 	// Resyncs is how often the stream had to forget its buffer and read history again.
 	Resyncs uint64
+	// Stalled is for how long the client has not taken the response that is being sent. It is 0 for a short wait.
+	Stalled time.Duration
 }
 
 // WatchInfo is what an operator sees of one watch.
@@ -22,4 +26,6 @@ type WatchInfo struct {
 	Next Revision
 	// Behind is set while the watch reads history instead of being told of events as they happen.
 	Behind bool
+	// Unsent is the first revision that waits to be sent or read from the history, or 0 if none does.
+	Unsent Revision
 }

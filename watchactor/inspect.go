@@ -10,9 +10,9 @@ import (
 	"troupe/proto"
 )
 
-// Inspect returns at most streamsMax streams, each with at most watchesMax watches: those that read history first, the
-// furthest behind at the front, then those with most bytes queued. It does not wait for mailboxes or clients. The error
-// is ErrStopped, or context.Cause(ctx) if ctx has already ended.
+// Inspect returns at most streamsMax streams, each with at most watchesMax watches. Streams whose client has stopped
+// reading come first, then those that read history, the furthest behind at the front, then those with most bytes
+// queued. It does not wait for mailboxes or clients. The error is ErrStopped, or context.Cause(ctx) if ctx has ended.
 func (c *Client) Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
 	if ctx.Err() != nil {
 		return nil, context.Cause(ctx)
@@ -27,6 +27,9 @@ func (c *Client) Inspect(ctx context.Context, streamsMax, watchesMax int) ([]pro
 	for i, s := range streams {
 		stats := s.reader.Stats()
 		list[i] = rank(s, stats.Behind > 0, stats.Position, -stats.Bytes, int64(s.id))
+		if s.sending.stalled() > 0 {
+			list[i].position = math.MinInt64
+		}
 	}
 	infos := []proto.StreamInfo{}
 	for _, r := range top(list, streamsMax) {
@@ -41,19 +44,35 @@ func (s *Stream) inspect(watchesMax int) proto.StreamInfo {
 	s.mu.Unlock()
 	list := make([]ranked[*watch], len(watches))
 	for i, w := range watches {
-		position, behind := w.cursor.Position()
-		list[i] = rank(w, behind, position, position, w.id)
+		position, _ := w.cursor.Position()
+		unsent := w.firstUnsent()
+		list[i] = rank(w, unsent != 0, int64(unsent), position, w.id)
 	}
 	stats := s.reader.Stats()
 	info := proto.StreamInfo{Stream: s.Number(), Watches: len(watches), QueuedBytes: stats.Bytes, Resyncs: stats.Resyncs}
+	info.Stalled = s.sending.stalled()
 	for _, r := range top(list, watchesMax) {
 		w := r.item
 		position, behind := w.cursor.Position()
 		info.Shown = append(info.Shown, proto.WatchInfo{
 			ID: w.id, Key: []byte(w.keys.Key), End: []byte(w.keys.End), Next: proto.Revision(position) + 1, Behind: behind,
+			Unsent: w.firstUnsent(),
 		})
 	}
 	return info
+}
+
+// firstUnsent returns 0 if the watch is current. Its position alone does not tell, because that is old also if the
+// range is quiet.
+func (w *watch) firstUnsent() (first proto.Revision) {
+	w.cursor.Peek(func(r *run, position int64) bool {
+		first = max(r.first, proto.Revision(position)+1)
+		return false
+	})
+	if missing, found := w.cursor.NextMissing(); found && first == 0 {
+		return proto.Revision(missing)
+	}
+	return first
 }
 
 // ranked is an item with its sort keys.

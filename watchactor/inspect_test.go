@@ -73,3 +73,29 @@ func TestInspect_NeedsNeitherATurnNorAReader(t *testing.T) {
 		t.Fatalf("shows %+v, %v", infos, err)
 	}
 }
+
+func TestInspect_ShowsAStalledClientFirst(t *testing.T) {
+	c, m, step := steppedRoom(t, nil)
+	watchKey(t, mustOpen(t, c), "busy")
+	stalled := mustOpen(t, c)
+	watchKey(t, stalled, "k")
+	step.Run(1000)
+	if _, err := stalled.Next(within(t)); err != nil { // the client never takes this response
+		t.Fatal(err)
+	}
+	for _, key := range []string{"busy", "busy", "busy", "k"} {
+		c.Publish(m.batch([]op{put(key, "v")}))
+		step.Run(1000)
+	}
+	stalled.sending.begin(&Frame{}, time.Now().Add(-time.Minute))
+	infos, err := c.Inspect(within(t), 2, 1)
+	if err != nil || infos[0].Stalled < time.Minute || infos[0].Shown[0].Unsent != 5 || infos[1].Stalled != 0 {
+		t.Fatalf("shows %+v, %v", infos, err)
+	}
+	if _, err := stalled.Next(within(t)); err != nil {
+		t.Fatal(err)
+	}
+	if info := stalled.inspect(1); info.Stalled >= time.Minute || info.Shown[0].Unsent != 0 {
+		t.Fatalf("after the client has read: %+v", info)
+	}
+}

@@ -53,6 +53,8 @@ const (
 	stalledEntriesMax = 128
 	// stallTime is how long the client of a lagging stream may take no response.
 	stallTime = 5 * time.Second
+	// stallShownMin is how long a client must have taken no response for Inspect to say so.
+	stallShownMin = 2 * time.Second
 	// outboxTotalDefault bounds the memory of all rings until Client.LimitMemory is called.
 	outboxTotalDefault = 96 << 20
 	// reserveBytesMin is the size from which a response needs Credit. Flow control bounds smaller ones per stream.

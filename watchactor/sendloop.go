@@ -1,6 +1,7 @@
 package watchactor
 
 import (
+	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -30,6 +31,20 @@ type sending struct {
 	since   time.Time // zero: none
 	events  int
 	control bool
+	// began is since as the time after clockBase, or 0. Inspect reads it too.
+	began atomic.Int64
+}
+
+// clockBase lets a number hold a time of the monotonic clock.
+var clockBase = time.Now()
+
+// stalled returns for how long the frame has been in hand, or 0 if that is less than stallShownMin.
+func (s *sending) stalled() time.Duration {
+	began := time.Duration(s.began.Load())
+	if held := time.Since(clockBase) - began; began != 0 && held >= stallShownMin {
+		return held
+	}
+	return 0
 }
 
 // begin measures from now on, which is the time now unless that is zero.
@@ -37,17 +52,19 @@ func (s *sending) begin(f *Frame, now time.Time) {
 	if now.IsZero() {
 		now = time.Now()
 	}
+	s.began.Store(int64(now.Sub(clockBase)))
 	switch { // as with etcd
 	case f.Canceled && f.CompactRevision != 0: // the end of a watch whose history is gone counts like an event
-		*s = sending{since: now, events: 1}
+		s.since, s.events, s.control = now, 1, false
 	case f.Canceled && !f.Created: // the confirmation that a watch was cancelled counts as nothing
 	default:
-		*s = sending{since: now, events: f.events, control: f.control}
+		s.since, s.events, s.control = now, f.events, f.control
 	}
 }
 
 // done measures the frame that is in hand no longer, and gives the time; zero if there was none.
 func (s *sending) done(m *metrics) time.Time {
+	s.began.Store(0)
 	if s.since.IsZero() {
 		return time.Time{}
 	}

@@ -23,7 +23,7 @@ var obstacles = map[proto.PlacementObstacle]string{
 	proto.ObstacleUnreachable: "the leader cannot reach it",
 	proto.ObstacleDisk:        "its disk is full or slow",
 	proto.ObstacleUnready:     "it is not ready to lead",
-	proto.ObstacleBehind:      "it is catching up",
+	proto.ObstacleBehind:      "it lacks committed entries, as after a start, or with a slow disk or link",
 	proto.ObstacleLinks:       "it does not reach every voter that the leader reaches",
 	proto.ObstacleClients:     "the leader has most of the client calls, and the voters that it misses have no clients",
 	proto.ObstacleObserving:   "leadership moves there if that stays so for a few seconds",

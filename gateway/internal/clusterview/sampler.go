@@ -68,7 +68,7 @@ func (s *Sampler) View() *View {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !time.Now().Before(s.expires) {
-		s.last.Store(s.source.sample(s.lifetime))
+		s.last.Store(s.source.sample(s.lifetime, s.last.Load()))
 		s.expires = time.Now().Add(sampleLifetime)
 	}
 	return s.last.Load()
@@ -97,7 +97,7 @@ type answer struct {
 	err       error
 }
 
-func (s *Source) sample(ctx context.Context) *View {
+func (s *Source) sample(ctx context.Context, earlier *View) *View {
 	local := s.Local.Status()
 	v := &View{Time: time.Now(), ClusterID: s.Cluster.String(), MemberID: local.ID.String()}
 	var answers []*answer
@@ -121,7 +121,7 @@ func (s *Source) sample(ctx context.Context) *View {
 	}
 	health := s.Health()
 	asking.Wait()
-	v.combine(answers, health)
+	v.combine(answers, health, earlier)
 	return v
 }
 

@@ -92,6 +92,31 @@ func TestView_UsesOnlyValidAnswers(t *testing.T) {
 	}
 }
 
+func TestView_SaysCatchingUpOnlyIfTheLagShrinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		pages := map[string]string{}
+		sampler := NewSampler(t.Context(), source(serving("c", pages), 1, fakeURL))
+		for _, c := range []struct {
+			after        time.Duration
+			status, want string
+		}{
+			{0, `"applied":1000`, "b is 8000 entries behind"},
+			{sampleLifetime, `"applied":1000,"behind":true`, "b is 8000 entries behind, and sends its clients away"},
+			{sampleLifetime, `"applied":2000`, "b is 7000 entries behind; it is catching up"},
+			{time.Minute, `"applied":3000`, "b is 6000 entries behind"},
+			{sampleLifetime, `"applied":8000,"behind":true`, "b sends its clients away; it is catching up"},
+			{sampleLifetime, `"applied":8000,"diskFull":true`, "b has a full disk"},
+			{sampleLifetime, `"applied":9000`, ""},
+		} {
+			time.Sleep(c.after)
+			pages["/troupe/status"] = `{"id":2,` + c.status + "}"
+			if got := strings.Join(sampler.View().Problems, "|"); got != c.want {
+				t.Errorf("%s: %q, want %q", c.status, got, c.want)
+			}
+		}
+	})
+}
+
 func TestView_FollowsNoRedirect(t *testing.T) {
 	target := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("redirected") }))
 	defer target.Close()

@@ -55,6 +55,11 @@ type Member struct {
 	Quota       *int64       `json:"quota"`
 	Alarms      []string     `json:"alarms"`
 	Links       []Link       `json:"links"`
+
+	// Condition says why the member serves no clients, and is usually empty.
+	Condition string `json:"condition"`
+	// CatchingUp says that it has a condition or a large lag, and that its lag has just been seen to shrink.
+	CatchingUp bool `json:"catching_up"`
 }
 
 // Link is a member's connection to a peer, by its own report.
@@ -86,7 +91,7 @@ func (v *View) QuorumLine() string {
 	return fmt.Sprintf("%s: %d of %d voters reachable, %d needed", state, v.VotersReachable, v.Voters, v.Voters/2+1)
 }
 
-func (v *View) combine(answers []*answer, health Health) {
+func (v *View) combine(answers []*answer, health Health, earlier *View) {
 	slices.SortStableFunc(answers, func(a, b *answer) int { return cmp.Compare(a.member.Name, b.member.Name) })
 	v.Quorum, v.Members = health.Quorum, []Member{}
 	var commit proto.Index // without a quorum, the real leader may be far ahead
@@ -101,6 +106,8 @@ func (v *View) combine(answers []*answer, health Health) {
 		if commit != 0 && m.Applied != nil {
 			m.Lag = new(commit - min(commit, *m.Applied))
 		}
+		m.Condition = condition(a.status)
+		m.CatchingUp = m.gainsSince(earlier, v.Time)
 		if a.reachable && !a.member.IsLearner {
 			v.VotersReachable++
 		}
@@ -197,8 +204,8 @@ func (v *View) problems(health Health) []string {
 				others = append(others, fmt.Sprintf("The link between %s and %s is down", m.Name, peer.Name))
 			}
 		}
-		if m.Lag != nil && *m.Lag > lagMax {
-			others = append(others, fmt.Sprintf("%s is %d entries behind", m.Name, *m.Lag))
+		if problem := m.problem(); problem != "" {
+			others = append(others, problem)
 		}
 	}
 	for _, raised := range health.Alarms { // includes those of removed members

@@ -70,10 +70,32 @@ type clientStreamView struct {
 	QueuedBytes int64             `json:"queued_bytes"`
 	Resyncs     uint64            `json:"resyncs"`
 	Shown       []clientWatchView `json:"shown"`
+	// StalledSeconds is for how long the client has taken no response, or 0 if it reads.
+	StalledSeconds float64 `json:"stalled_seconds"`
 }
 
-// clientWatchView is one watch. Reading says that it reads history, and Behind how many revisions of it are left; any
-// other watch is current, and an old Next only means that its range is quiet.
+// Behind returns the revisions by which the stream's slowest watch lags.
+func (v clientStreamView) Behind() (most int64) {
+	for _, w := range v.Shown {
+		most = max(most, w.Behind)
+	}
+	return most
+}
+
+// Stalled returns the first few streams whose clients have stopped reading.
+func (s streamsShown) Stalled() []clientStreamView {
+	stalled := slices.DeleteFunc(slices.Clone(s.Shown), func(v clientStreamView) bool { return v.StalledSeconds == 0 })
+	return stalled[:min(len(stalled), stallsShownMax)]
+}
+
+// Stall describes a stream whose client has stopped reading.
+func (v clientStreamView) Stall() string {
+	return fmt.Sprintf("%s has not read watch/stream/%d for %s; revisions behind: %d",
+		cmp.Or(v.Remote, "a client"), v.Stream, formatSeconds(v.StalledSeconds), v.Behind())
+}
+
+// clientWatchView is one watch. Behind counts the revisions from the first one that it has not been sent, and Reading
+// says that those come from the history. If Behind is 0, an old Next only means that its range is quiet.
 type clientWatchView struct {
 	ID       int64  `json:"id"`
 	Range    string `json:"range"`
@@ -115,7 +137,7 @@ func (p *Pages) sampleClients() (*clientsView, time.Duration) {
 	return v, time.Since(v.Time)
 }
 
-// sampleStreams lists the streams that read history first, and then those with the most queued bytes.
+// sampleStreams lists the stalled streams first, and then those that are furthest behind.
 func (p *Pages) sampleStreams(revision int64) streamsShown {
 	ctx, cancel := context.WithTimeout(p.lifetime, inspectTimeout)
 	defer cancel()
@@ -125,26 +147,25 @@ func (p *Pages) sampleStreams(revision int64) streamsShown {
 	if err != nil {
 		out.Error = err.Error()
 	}
-	reading := map[uint64]int{}
 	for _, info := range infos {
 		v := clientStreamView{Stream: info.Stream, Watches: info.Watches, QueuedBytes: info.QueuedBytes,
-			Resyncs: info.Resyncs, Shown: []clientWatchView{}}
+			Resyncs: info.Resyncs, Shown: []clientWatchView{}, StalledSeconds: info.Stalled.Round(time.Second).Seconds()}
 		if c := connections[info.Stream]; c != nil {
 			v.Connection, v.Remote = c.ID, c.RemoteAddr().String()
 		}
 		for _, w := range info.Shown {
 			watch := clientWatchView{ID: w.ID, Range: formatRange(w.Key, w.End), Next: int64(w.Next), Reading: w.Behind,
 				KeyBytes: len(w.Key) + len(w.End)}
-			if w.Behind {
-				watch.Behind = max(revision-int64(w.Next)+1, 0)
-				reading[v.Stream] = 1
+			if w.Unsent != 0 {
+				watch.Behind = max(revision-int64(w.Unsent)+1, 0)
 			}
 			v.Shown = append(v.Shown, watch)
 		}
 		out.Shown = append(out.Shown, v)
 	}
 	slices.SortStableFunc(out.Shown, func(a, b clientStreamView) int {
-		return cmp.Or(reading[b.Stream]-reading[a.Stream], cmp.Compare(b.QueuedBytes, a.QueuedBytes))
+		return cmp.Or(cmp.Compare(b.StalledSeconds, a.StalledSeconds), cmp.Compare(b.Behind(), a.Behind()),
+			cmp.Compare(b.QueuedBytes, a.QueuedBytes))
 	})
 	return out
 }
@@ -156,6 +177,9 @@ func (v *clientsView) writeText(w io.Writer) {
 	}
 	_, _ = fmt.Fprintf(w, "connections: %d open, %d half open; watch streams: %d; leases: %d%s\n\n",
 		v.Connections.Open, v.Connections.HalfOpen, v.Streams.Open, v.Leases.Leases, overdue)
+	for _, s := range v.Streams.Stalled() {
+		_, _ = fmt.Fprintln(w, s.Stall())
+	}
 	_, _ = fmt.Fprintln(w, "the load on", strings.Join(v.Cluster.Members, ", "))
 	for _, reason := range v.Cluster.Missing {
 		_, _ = fmt.Fprintln(w, reason)
@@ -172,7 +196,9 @@ func (v *clientsView) writeText(w io.Writer) {
 		_, _ = fmt.Fprintf(table, "%d\t%s\t%d\t%d\t%d\t\t\t\t\n", s.Stream, s.Remote, s.Watches, s.QueuedBytes, s.Resyncs)
 		for _, o := range s.Shown {
 			reading := ""
-			if o.Reading {
+			if s.StalledSeconds > 0 {
+				reading = "client does not read"
+			} else if o.Reading {
 				reading = "reads history"
 			}
 			_, _ = fmt.Fprintf(table, "\t\t\t\t\t%d\t%s\t%d\t%d\t%s\n", o.ID, o.Range, o.Next, o.Behind, reading)

@@ -18,7 +18,7 @@ func newClientsFixture(t *testing.T) (*fixture, *fakeMember) {
 	m := &fakeMember{streams: []proto.StreamInfo{
 		{Stream: 4, Watches: 1, Shown: []proto.WatchInfo{{ID: 0, Key: []byte("calm"), Next: 2}}},
 		{Stream: 17, Watches: 12, QueuedBytes: 4096, Resyncs: 3, Shown: []proto.WatchInfo{
-			{ID: 9, Key: []byte("<b>dir</b>/"), End: []byte("<b>dir</b>0"), Next: 1, Behind: true},
+			{ID: 9, Key: []byte("<b>dir</b>/"), End: []byte("<b>dir</b>0"), Next: 1, Behind: true, Unsent: 1},
 			{ID: 2, Key: []byte("a\x00\xff"), End: []byte{0}, Next: 2},
 		}},
 	}}
@@ -39,6 +39,20 @@ func TestDebugClients_KeysAreTextAndTheRestIsShownWithoutStreams(t *testing.T) {
 	if _, text := get(t, e, "/debug/clients"); !strings.Contains(text, "the hub is busy") ||
 		!strings.Contains(text, "leases: 5, overdue 2") {
 		t.Errorf("the text is\n%s", text)
+	}
+}
+
+func TestDebugClients_NamesAStalledWatcherAtTheTop(t *testing.T) {
+	e, m := newClientsFixture(t)
+	m.streams[0].Stalled = 12 * time.Second
+	m.streams[0].Shown[0].Unsent = m.State().Revision
+	_, text := get(t, e, "/debug/clients")
+	for _, form := range []string{text, e.page(t, "/debug/clients")} {
+		top, _, _ := strings.Cut(strings.ToLower(form), "load o")
+		if !strings.Contains(top, "has not read watch/stream/4 for 12s; revisions behind: 1") ||
+			strings.Contains(top, "stream/17") {
+			t.Errorf("the page begins with\n%s", top)
+		}
 	}
 }
 

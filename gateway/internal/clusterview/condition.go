@@ -1,0 +1,54 @@
+package clusterview
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"troupe/raftactor/transport/peerapi"
+)
+
+// trendAgeMax is the greatest age of a sample from which a member's progress is judged.
+const trendAgeMax = 10 * time.Second
+
+// condition says why a member that answers does not serve its clients, or is empty.
+func condition(s peerapi.Status) string {
+	switch {
+	case s.Damaged:
+		return "cannot use its database"
+	case s.DiskFull:
+		return "has a full disk"
+	case s.Behind:
+		return "sends its clients away"
+	}
+	return ""
+}
+
+func (m *Member) lags() bool { return m.Lag != nil && *m.Lag > lagMax }
+
+// gainsSince reports whether a member in trouble lags less than in an earlier view, which may be nil. A lag alone does
+// not show that it is catching up: with a slow disk or link, it may be falling further behind.
+func (m *Member) gainsSince(earlier *View, now time.Time) bool {
+	if earlier == nil || now.Sub(earlier.Time) > trendAgeMax || m.Lag == nil || !m.lags() && m.Condition == "" {
+		return false
+	}
+	return slices.ContainsFunc(earlier.Members, func(then Member) bool {
+		return then.ID == m.ID && then.Lag != nil && *m.Lag < *then.Lag
+	})
+}
+
+// problem is empty if the member keeps up and serves.
+func (m *Member) problem() (text string) {
+	switch {
+	case m.lags() && m.Condition != "":
+		text = fmt.Sprintf("%s is %d entries behind, and %s", m.Name, *m.Lag, m.Condition)
+	case m.lags():
+		text = fmt.Sprintf("%s is %d entries behind", m.Name, *m.Lag)
+	case m.Condition != "":
+		text = m.Name + " " + m.Condition
+	}
+	if m.CatchingUp {
+		text += "; it is catching up"
+	}
+	return text
+}
