@@ -92,7 +92,8 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	case f.NoQuorum:
 		f.text = noQuorum + ` ("status" and "get --consistency=s" still work)`
 	case f.behind:
-		f.text = "it cannot keep up with the cluster; use another member, and look for a full or stalled disk on this one"
+		f.text = "it cannot keep up with the cluster; use another member, and look for a full or stalled disk on this " +
+			"one, or a slow link"
 	case response.GetIsLearner():
 		f.text = learnerAdvice
 	case f.Reachable:

@@ -39,7 +39,7 @@ func newCommand(e *cli.Env, find FindMembers) *cobra.Command {
 		Use:   "doctor",
 		Short: "Check all members for problems and print the fixes",
 		Long: "Finds all members from any endpoint and checks quorum, lag, hashes, alarms, quota, disks, peer links,\n" +
-			"configuration, versions, certificates, backups, jobs and load.\n" +
+			"configuration, versions, certificates, backups, jobs, pauses of the process and load.\n" +
 			"For a cluster with etcd members, it says whether they can move to troupe, the next step and the way back.\n" +
 			"It changes nothing, and exits with 1 on any finding.",
 		Args:              cli.Args(0, 0),

@@ -51,6 +51,9 @@ func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, find FindMembe
 		})
 	}
 	for _, c := range r.Checks {
+		if c.Name == "hash" && !compareHashes && len(c.Skipped) > 0 { // the report names a flag that the caller lacks
+			c.Skipped = []string{"you have not asked to compare hashes"}
+		}
 		result.Checks = append(result.Checks, Check{c.Name, string(c.Status), c.Note, c.Skipped})
 	}
 	if len(r.Findings) == 0 {

@@ -36,7 +36,7 @@ func judge(f facts, l limits) report {
 		{"members", j.reachability}, {"quorum", j.quorum}, {"lag", j.lag}, {"hash", j.hashes}, {"alarms", j.alarms},
 		{"quota", j.quota}, {"disk", j.disk}, {"peers", j.peers}, {"configuration", j.configuration},
 		{"version", j.versions}, {"certificates", j.certificates}, {"backups", j.backups}, {"jobs", j.jobs},
-		{"load", j.contention}, {"damage", j.damage}, {"migration", j.migration},
+		{"pauses", j.pauses}, {"load", j.contention}, {"damage", j.damage}, {"migration", j.migration},
 	} {
 		j.check = check{Name: c.name, Status: passed}
 		before := len(j.report.Findings)

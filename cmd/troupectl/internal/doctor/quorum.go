@@ -1,6 +1,7 @@
 package doctor
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -72,7 +73,7 @@ func (j *judgement) reachability() {
 				"A member needs a quorum to finish starting and for logins. If there is one, read its log.")
 		case m.readError != "" && server != nil:
 			j.find(warning, m, "fails linearizable reads: "+m.readError,
-				"Look for a full or stalled disk, or a stuck actor.", j.command(m, "top"))
+				cmp.Or(j.lagAdvice(m), "Look for a full or stalled disk, a slow link, or a stuck actor."), j.command(m, "top"))
 		}
 	}
 }
@@ -115,20 +116,14 @@ func (j *judgement) quorum() {
 		working, len(voters)), fix)
 }
 
-// lag compares with the commit index of the earlier sample, so writes during the examination do not count.
 func (j *judgement) lag() {
-	var committed uint64
-	members := j.answering()
-	for _, m := range members {
-		committed = max(committed, m.earlier.state.committed)
-	}
-	for _, m := range members {
+	for _, m := range j.answering() {
 		if m.inState("damaged") { // it applies nothing, and has a finding of its own
 			continue
 		}
-		if behind := committed - min(committed, m.state.applied); behind > j.limits.lag {
+		if behind := j.behind(m.state.applied); behind > j.limits.lag {
 			j.find(warning, m, fmt.Sprintf("is %d entries behind", behind),
-				"A member that has just started catches up by itself. Otherwise check its disk and its link to the leader.")
+				"A member that has just started catches up by itself. "+j.lagAdvice(m))
 		}
 	}
 }

@@ -1,0 +1,21 @@
+package doctor
+
+import "fmt"
+
+// pauses reports a member whose whole process has not run for a while. The metric covers the last ten minutes. etcd
+// and older releases of troupe lack it.
+func (j *judgement) pauses() {
+	j.check.Status = notApplicable
+	for _, m := range j.scraped() {
+		series := m.metrics.first("troupe_process_longest_pause_seconds")
+		if series == nil {
+			continue
+		}
+		j.check.Status = passed
+		if longest := value(series); longest > 0 {
+			j.find(warning, m, fmt.Sprintf("its process was paused for %.1fs within the last ten minutes", longest),
+				"A pause can cause an election, and look like a slow disk or link. A process cannot see why it did not "+
+					"run, so ask its host. The server log has the time of each pause.")
+		}
+	}
+}
