@@ -30,6 +30,9 @@ func TestSearch_FindsWhatTheShownFormEscapes(t *testing.T) {
 		{`k8s`, windows, "+0"}, // only the encoding has it
 		{`a&b`, "{\"x\": \"\\\\\",\n\"url\": \"a\\u0026b\"}", "2:a&b +0"},
 		{`"x"`, `["\"x\"\n\"x\"", "\"x\""]`, `1:"x" +2`},
+		{`"pool": 20,`, `{"pool":20,"b":1}`, `2:  "pool": 20, +0`}, // as the console indents it
+		{`  "b"`, `{"pool":20,"b":1}`, `3:  "b": 1 +0`},
+		{`"pool": 21`, `{"pool":20,"b":1}`, "+0"},
 		{`a&b`, `"a\u0026b" is not JSON`, "+0"},
 	} {
 		s := &Search{query: Query{Pattern: compile(t, Syntax{}, c.text), LinesMax: 1}}

@@ -22,6 +22,8 @@ type Pattern struct {
 	unescaped  []byte
 	// anchored says that the expression refers to the start or the end of a line.
 	anchored bool
+	// spaced says that the text has a blank where indentation puts one into JSON.
+	spaced bool
 }
 
 // Syntax says how the text of a pattern is read.
@@ -36,8 +38,9 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 		return nil, errors.New("the text to find must be a single line")
 	}
 	beyondASCII := utf8.ValidString(text) && utf8.RuneCountInString(text) < len(text)
+	spaced := strings.HasPrefix(text, " ") || strings.Contains(text, ": ")
 	if !s.Regexp && !(s.IgnoreCase && beyondASCII) {
-		p := &Pattern{ignoreCase: s.IgnoreCase}
+		p := &Pattern{ignoreCase: s.IgnoreCase, spaced: spaced}
 		p.text = bytes.Clone(p.fold([]byte(text)))
 		return p, nil
 	}
@@ -55,7 +58,7 @@ func (s Syntax) Compile(text string) (*Pattern, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Pattern{expression: expression, anchored: hasAnchor(tree)}, nil
+	return &Pattern{expression: expression, anchored: hasAnchor(tree), spaced: spaced}, nil
 }
 
 // fold lowers ASCII letters if case is ignored. Unlike bytes.ToLower, it keeps the offsets in a binary value.

@@ -215,6 +215,9 @@ func (s *Search) match(ctx context.Context, pair *mvccpb.KeyValue) (m Match, fou
 		if len(m.Lines) == 0 {
 			m.Lines, m.MoreLines = s.query.Pattern.escapedLines(decoded, escaped, s.query.LinesMax)
 		}
+		if len(m.Lines) == 0 {
+			m.Lines, m.MoreLines = s.query.Pattern.indentedLines(decoded, s.query.LinesMax)
+		}
 		if secret && len(m.Lines) == 0 { // a --decoder shows a Secret in base64, but people look for the password itself
 			m.Lines, m.MoreLines = s.query.Pattern.lines(pair.Value, s.query.LinesMax)
 		}
