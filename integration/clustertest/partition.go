@@ -58,6 +58,7 @@ func (c *Cluster) Heal() {
 	defer n.mu.Unlock()
 	clear(n.cuts)
 	clear(n.broken)
+	clear(n.rates)
 	close(n.healed)
 	n.healed = make(chan struct{})
 }
@@ -77,8 +78,9 @@ type identity struct {
 type network struct {
 	mu      sync.Mutex
 	members map[*Member]identity
-	cuts    map[link]bool // data is dropped
-	broken  map[link]bool // connections are closed
+	cuts    map[link]bool   // data is dropped
+	broken  map[link]bool   // connections are closed
+	rates   map[*Member]int // in bytes a second, by receiver
 	calls   map[*peerCall]bool
 	healed  chan struct{} // closed and replaced by Heal
 }
@@ -86,7 +88,7 @@ type network struct {
 func newNetwork() *network {
 	return &network{
 		members: map[*Member]identity{}, cuts: map[link]bool{}, broken: map[link]bool{},
-		calls: map[*peerCall]bool{}, healed: make(chan struct{}),
+		calls: map[*peerCall]bool{}, healed: make(chan struct{}), rates: map[*Member]int{},
 	}
 }
 
@@ -114,11 +116,13 @@ func (n *network) startProxy(t testing.TB, target *Member) string {
 		if pass() != nil {
 			panic(http.ErrAbortHandler)
 		}
-		r.Body = gatedBody{r.Body, pass}
+		isTarget := func(m *Member, _ identity) bool { return m == target }
+		isCaller := func(_ *Member, who identity) bool { return call.isSender(who) }
+		r.Body = gatedBody{throttledBody{r.Body, ctx, n, isTarget}, pass}
 		proxy := httputil.ReverseProxy{
 			Rewrite: func(p *httputil.ProxyRequest) { p.Out.URL.Scheme, p.Out.URL.Host = "http", host },
 			ModifyResponse: func(response *http.Response) error {
-				response.Body = gatedBody{response.Body, pass}
+				response.Body = gatedBody{throttledBody{response.Body, ctx, n, isCaller}, pass}
 				return nil
 			},
 			// A dead member must look like a broken connection, not like a server that answers 502.

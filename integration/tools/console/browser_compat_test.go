@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/page"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
@@ -47,7 +48,8 @@ func startBrowser(t *testing.T) *tab {
 	return (&tab{t: t, ctx: ctx}).newTab()
 }
 
-// newTab opens a tab that fails the test on an exception or a violation of the content security policy.
+// newTab opens a tab that fails the test on an exception, a violation of the content security policy, or another error
+// in the browser's console. A request may fail, since tests stop members and troupectl.
 func (b *tab) newTab() *tab {
 	n := &tab{t: b.t}
 	n.ctx, n.close = chromedp.NewContext(b.ctx)
@@ -55,13 +57,20 @@ func (b *tab) newTab() *tab {
 	_, err := chromedp.Call(n.ctx, page.AddScriptToEvaluateOnNewDocument, page.AddScriptToEvaluateOnNewDocumentParams{
 		Source: `for (const type of ['error', 'unhandledrejection', 'securitypolicyviolation']) {
 			addEventListener(type, e => {
-				// A debug page refreshes itself by parsing a copy, whose unused styles have another nonce.
-				if (location.hostname === 'localhost' && e.violatedDirective === 'style-src-elem') return;
 				sessionStorage.fault = type + ': ' + (e.message ?? e.reason ?? e.violatedDirective);
 			});
 		}`,
 	})
 	must(b.t, err)
+	must(b.t, chromedp.Listen(n.ctx, func(event any) {
+		if e, ok := event.(*log.EventEntryAdded); ok && e.Entry.Level == "error" && b.t.Context().Err() == nil {
+			report := b.t.Errorf
+			if e.Entry.Source == "network" {
+				report = b.t.Logf
+			}
+			report("the browser's console says: %s (%s)", e.Entry.Text, e.Entry.URL)
+		}
+	}))
 	return n
 }
 

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/chromedp/chromedp/kb"
-	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"troupe/integration/harness"
@@ -39,18 +38,7 @@ func nodeLease(node int) string {
 }
 
 // heartbeats writes the leases of all nodes, each write in a revision of its own.
-func (s store) heartbeats(count int) {
-	var writes errgroup.Group
-	writes.SetLimit(32)
-	ctx := harness.Context(s.t, 5*patience)
-	for i := range count {
-		writes.Go(func() error {
-			_, err := s.Put(ctx, nodeLease(i), fmt.Sprintf("%0500d", i))
-			return err
-		})
-	}
-	must(s.t, writes.Wait())
-}
+func (s store) heartbeats(count int) { s.putMany(count, 500, nodeLease) }
 
 // incident hides a new image and a deleted ConfigMap among 10,000 heartbeats, and returns their times. The pauses are
 // longer than the tolerance, so that neither change passes with the other's time, or with the present.

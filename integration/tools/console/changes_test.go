@@ -59,7 +59,7 @@ func TestChanges_LeadToDiffsAndSayWhatIsMissing(t *testing.T) {
 	must(t, err)
 	rest := u.get("changes?prefix=/a/").is(ok, fmt.Sprint("before revision ", last, " is compacted"), "backup log")
 	u.get(rest.linkNamed("many/k000")).is(ok, "+later", "What came before is compacted")
-	u.get(list.linkNamed("mail")).is(http.StatusGone)
+	u.get(list.linkNamed("mail")).is(ok, "is compacted", "backup log", "does not exist")
 }
 
 func TestChanges_ListKeysThatChangedBeforeACompaction(t *testing.T) {
@@ -69,7 +69,8 @@ func TestChanges_ListKeysThatChangedBeforeACompaction(t *testing.T) {
 	s.put("/a/image", "new")
 	_, err := s.Compact(harness.Context(t, patience), s.put("/other", ""))
 	must(t, err)
-	list := u.get("changes?prefix=/a/&last=3").is(http.StatusOK, "1 change to 1 key", "are unknown", "!ancient")
+	list := u.get("changes?prefix=/a/&last=3").
+		is(http.StatusOK, "at least 1 change to 1 key", ">1+<", "are unknown", "!ancient")
 	diffs := u.get(list.linkNamed("image")).is(http.StatusOK, "Revision 4", "What came before is compacted", "!To undo")
 	u.get(diffs.linkNamed("Value")).is(http.StatusOK, "<code>new</code>")
 }
@@ -97,7 +98,7 @@ func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 	_, err := s.Compact(harness.Context(t, patience), s.put("/a/many/k0", ""))
 	must(t, err)
 	u.get(folder).is(ok, "21 changes to 21 keys", "is compacted")
-	u.get(u.get(past).is(http.StatusGone).linkNamed("Show the present")).is(ok, "1 change to 1 key")
+	u.get(past).is(ok, "what still exists", "at least 21 changes to 21 keys")
 	u.get(match).is(ok, "<code>later</code>")
 	u.get(value).is(ok, "<code>later</code>")
 	u.get("diffs?key=/missing").is(ok, "does not exist")
@@ -122,10 +123,43 @@ func TestChanges_AUserSeesOnlyItsPrefix(t *testing.T) {
 	u := startUI(t, endpoint, "--user=app:pw")
 	list := u.get("changes?prefix=/app/").is(http.StatusOK, "1 change to 1 key", "!foreign", "!app0")
 	u.get(list.linkNamed("own")).is(http.StatusOK, "--user=app", "!:pw")
-	for _, page := range []string{"changes", "changes?prefix=/app", "changes?from=/app/", "diffs?key=/app0"} {
+	for _, page := range []string{"changes", "changes?prefix=/app", "changes?from=/app/"} {
+		u.get(u.get(page).is(http.StatusOK, "may read here", "!foreign").linkNamed("/app/…")).is(http.StatusOK, "1 change")
+	}
+	for _, page := range []string{"changes?prefix=/foreig", "diffs?key=/app0"} {
 		u.get(page).is(http.StatusForbidden, "no permission", "!foreign")
 	}
 	harness.Eventually(t, patience, "a time", func() error {
 		return contains(u.get("changes?prefix=/app/").body, "!unknown")
 	})
+}
+
+func TestChanges_CarryThePeriodToAKey(t *testing.T) {
+	_, s, u := startSingle(t)
+	const ok, writes = http.StatusOK, 40
+	s.put("/a/busy", "good")
+	for i := range writes {
+		s.put("/a/busy", fmt.Sprint("bad", i))
+	}
+	list := u.get(fmt.Sprint("changes?prefix=/a/&last=", writes)).is(ok, `name="last" value="40"`)
+	diffs := u.get(list.linkNamed("busy")).is(ok, "The whole period", "--to-revision=2")
+	u.get(diffs.linkNamed("Value before the period")).is(ok, "<code>good</code>")
+	u.get(diffs.linkNamed("a/")).is(ok, "40 changes to 1 key", "!up to revision")
+	u.get("jump?typed=/a/b&page=changes&last=7").is(ok, "7 changes to 1 key")
+
+	s.put("/b/again", "first")
+	s.put("/b/again", "second")
+	s.delete("/b/again")
+	s.put("/b/again", "third")
+	again := u.get(u.get("changes?prefix=/b/").is(ok, "4 changes").linkNamed("again")).is(ok, "+first", "-second")
+	if n := strings.Count(again.body, `class="card change"`); n != 4 {
+		t.Errorf("%d of 4 changes are listed", n)
+	}
+
+	s.delete("/b/again")
+	_, err := s.Compact(harness.Context(t, patience), s.put("/c", "")-1)
+	must(t, err)
+	u.get("diffs?key=/b/again&at=47").is(ok, "Revision 46 is compacted", "backup log", "does not exist")
+	u.get("deleted?key=/c&rev=2").is(ok, "no earlier version")
+	u.get("download?key=/a/busy&rev=2").is(ok, "Revision 2 is compacted", "Versions")
 }

@@ -97,5 +97,5 @@ func TestFind_StopsAfterASecondAndGoesOnAtTheSameRevision(t *testing.T) {
 	u.get(next).is(http.StatusOK, "key=last%FF", "!key=first", "!>More<")
 	_, err := s.Compact(harness.Context(t, patience), changed)
 	must(t, err)
-	u.get(next).is(http.StatusGone, `href="find?from=last%FF&amp;q=y"`)
+	u.get(next).is(http.StatusOK, "is compacted", "Nothing else matches")
 }

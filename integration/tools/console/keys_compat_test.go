@@ -237,6 +237,5 @@ func (r tour) pagesAndCompaction() {
 	r.open(r.ui.link + "keys?prefix=/many/&rev=2")
 	r.shows("main", "is compacted")
 	r.look("compacted")
-	r.follow("Show the present")
 	r.shows("#rows", "k000")
 }

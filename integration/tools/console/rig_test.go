@@ -67,6 +67,8 @@ type answer struct {
 	status int
 	header http.Header
 	body   string
+	// url is where the redirects have led.
+	url string
 }
 
 // send makes a request, with headers of the form "Name: value".
@@ -88,7 +90,9 @@ func send(t testing.TB, method, address, body string, headers ...string) answer 
 	defer response.Body.Close()
 	text, err := io.ReadAll(response.Body)
 	must(t, err)
-	return answer{t, response.StatusCode, response.Header, string(text)}
+	final := *response.Request.URL
+	final.Host = request.Host
+	return answer{t, response.StatusCode, response.Header, string(text), final.String()}
 }
 
 func (u *ui) get(page string) answer { return send(u.t, http.MethodGet, u.link+page, "") }

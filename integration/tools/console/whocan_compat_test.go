@@ -22,6 +22,11 @@ func TestBrowser_WhoCan(t *testing.T) {
 	b.open(startUI(t, "--endpoints="+s.URL, "--user=root:secret", "--write").link + "keys?prefix=/app/")
 	b.follow("Who can")
 	b.shows("#who-can", "prefix /app/", "high, low", "unused", "!outsider")
+	b.await(`[...document.querySelectorAll('.rights th')].every(e => {
+		const text = document.createRange();
+		text.selectNodeContents(e);
+		return text.getClientRects().length === 1;
+	})`, "true")
 	b.look("who-can-folder")
 	b.follow("config", "Who can")
 	b.shows("#who-can", "key /app/config", "!high")
@@ -30,7 +35,8 @@ func TestBrowser_WhoCan(t *testing.T) {
 	b.shows("main", "Versions", "!unused")
 
 	b.open(startUI(t, "--endpoints="+s.URL, "--user=ann:secret").link + "keys?prefix=/app/")
-	b.follow("Who can")
+	b.shows("main", "config", "!Who can")
+	b.open(b.await("location.href") + "&who=1")
 	b.shows("#who-can", "may not see the users and roles")
 	b.look("who-can-refused")
 }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"regexp"
+	"strings"
 	"testing"
 
 	"troupe/integration/harness"
@@ -70,4 +71,25 @@ func TestWrite_WithoutAnAnswerIsLogged(t *testing.T) {
 	must(t, u.process.Process.Signal(os.Interrupt))
 	must(t, u.process.Wait())
 	must(t, contains(fmt.Sprint(u.process.Stderr), "Outcome unknown: edit k"))
+}
+
+func TestReview_ComparesWithTheNewValueAfterAConflict(t *testing.T) {
+	_, s, u := startSingle(t, "--write")
+	edit := fmt.Sprint("change?do=edit&key=k&seen=", s.put("k", "old"))
+	early := u.post(edit, "value=mine").confirmation()
+	s.put("k", "rival")
+	u.post(edit, early).is(http.StatusConflict, "changed meanwhile")
+	late := u.post(edit, "value=mine").is(http.StatusOK, "rival", "has changed since", "!>old<").confirmation()
+	s.put("k", "another")
+	u.post(edit, late).is(http.StatusConflict, "changed meanwhile")
+	u.post(edit, u.post(edit, "value=mine").confirmation()).is(http.StatusNoContent)
+	s.holds("k", "mine", 0)
+}
+
+func TestWrite_SaysThatAValueIsTooLarge(t *testing.T) {
+	_, _, u := startSingle(t, "--write")
+	for _, size := range []int{1600 << 10, 3 << 20} { // the member refuses the first, and gRPC the second
+		u.post("change?do=create", "typed=k&confirmed=1&value="+strings.Repeat("v", size)).
+			is(http.StatusRequestEntityTooLarge, "The value is too large", "!grpc", "!message")
+	}
 }

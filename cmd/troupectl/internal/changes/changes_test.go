@@ -20,10 +20,14 @@ func TestSummary_HasEachKeysLastChangeNewestFirst(t *testing.T) {
 	var s Summary
 	for _, e := range []*mvccpb.Event{
 		event("beat", 2, 7), event("z", 3, 1), event("z", 4, 0), event("a", 4, 1), event("beat", 5, 8),
+		event("again", 6, 0), event("again", 7, 1),
 	} {
 		s.Add(e)
 	}
-	want := []Key{{"beat", Changed, 5, 2}, {"a", Created, 4, 1}, {"z", Deleted, 4, 2}}
+	want := []Key{
+		{"again", Created, 7, 2, true}, {"beat", Changed, 5, 2, false}, {"a", Created, 4, 1, false},
+		{"z", Deleted, 4, 2, false},
+	}
 	if !slices.Equal(s.Keys(), want) || len(s.Gaps()) != 0 {
 		t.Errorf("keys %v, gaps %q", s.Keys(), s.Gaps())
 	}

@@ -43,6 +43,8 @@ type Key struct {
 	Kind     Kind
 	Revision int64
 	Count    int64
+	// Recreated says that one of the changes follows a deletion.
+	Recreated bool
 }
 
 // Summary keeps no values. Its zero value is empty.
@@ -72,6 +74,7 @@ func (s *Summary) Add(event *mvccpb.Event) {
 		key.Name = string(event.Kv.GetKey())
 		s.bytes += len(key.Name) + keyOverheadBytes
 	}
+	key.Recreated = key.Recreated || key.Kind == Deleted
 	key.Kind = KindOf(event.Kv)
 	key.Revision = event.Kv.GetModRevision()
 	key.Count++

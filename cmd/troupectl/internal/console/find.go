@@ -76,7 +76,7 @@ func (v *visit) find() error {
 	}
 	s := search.New(v.env, v.Source.Client, q)
 	matches, err := s.Page(v.ctx, pageEntries, listBudget)
-	if errors.Is(err, rpctypes.ErrCompacted) || errors.Is(err, rpctypes.ErrFutureRev) {
+	if errors.Is(err, rpctypes.ErrFutureRev) {
 		p := v.explain(err)
 		p.Links = []label{{"Go on in the present", v.Here.With("rev", "").With("at", "")}}
 		return p

@@ -93,6 +93,8 @@ type folderView struct {
 	Query  listing.Query
 	Rows   []row
 	WhoCan *whoCanView
+	// First leads to the first page, unless this is it.
+	First *link
 }
 
 // HasLock reports whether the folder holds the keys of a lock or an election.
@@ -129,7 +131,7 @@ func (v *visit) browse() error {
 	top, err := v.list(listing.Query{Limit: 1})
 	if cluster.Denied(err) {
 		if readable := v.readable(); len(readable) == 1 {
-			to = readable[0].Link
+			to = rangeLabel(readable[0].Key, readable[0].End).Link
 		}
 	} else if len(top.Entries) == 1 && top.Entries[0].Name == "/" && top.Next == "" {
 		to = folderLink("/")
@@ -145,6 +147,9 @@ func (v *visit) jump() error {
 		return err
 	}
 	to := folderLink(prefix)
+	if v.Here.Get("page") == "changes" {
+		to = v.changesIn(to)
+	}
 	if prefix != "" && v.Here.Get("typed") == v.Here.Get("shown") {
 		to = keyLink(prefix)
 	}
@@ -164,6 +169,7 @@ func (v *visit) folder() (err error) {
 	}
 	v.addExcerpts(view)
 	view.WhoCan = v.whoCanUseFolder(view.Query.Prefix)
+	view.First = v.firstPage(view.Query)
 	shown := v.Here
 	if view.Next != "" {
 		shown = shown.With("to", view.Next)
@@ -175,10 +181,16 @@ func (v *visit) folder() (err error) {
 // locate sets the title and the breadcrumbs.
 func (v *visit) locate(name string) {
 	v.Crumbs = breadcrumbs(name, v.Revision)
+	for i, crumb := range v.Crumbs {
+		v.Crumbs[i].Link = v.inPeriod(crumb.Link)
+	}
 	if name != "" {
 		v.Title = typeable(shorten(name, excerptBytes))
 	}
 }
+
+// Root is the link before the breadcrumbs.
+func (v *visit) Root() link { return v.inPeriod(folderLink("").At("rev", v.Revision)) }
 
 // addExcerpts reads as many of the values as is cheap. The listing is complete without them.
 func (v *visit) addExcerpts(view folderView) {

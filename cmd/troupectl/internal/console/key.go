@@ -226,19 +226,23 @@ func (v *visit) addVersions(view *keyView) error {
 func (v *visit) findDeleted() error {
 	key := v.Here.Get("key")
 	v.locate(key)
-	_, present, err := v.read(key, v.Revision)
+	_, present, err := v.read(key, 0) // the revision itself may be compacted
 	if err != nil {
 		return err
+	}
+	if v.Revision > present {
+		return rpctypes.ErrFutureRev
 	}
 	ctx, cancel := context.WithTimeout(v.ctx, searchTimeout)
 	defer cancel()
 	var deleted int64
 	compacted, err := kv.Deletions(ctx, v.env, v.Source.Client, []byte(key), nil, 1, cmp.Or(v.Revision, present),
 		func(_ []byte, revision int64) { deleted = revision })
-	none := &problem{status: http.StatusNotFound, Sentence: "The history has no earlier version of this key.",
+	none := &problem{status: http.StatusOK, Sentence: "The history has no earlier version of this key.",
 		Links: []label{{"Back to the key", keyLink(key)}}}
 	switch {
 	case ctx.Err() != nil:
+		none.status = http.StatusGatewayTimeout
 		none.Sentence = `The search took too long. "troupectl history KEY" has no time limit.`
 	case err != nil:
 		return err
@@ -246,7 +250,8 @@ func (v *visit) findDeleted() error {
 		v.redirect(keyLink(key).At("rev", deleted-1))
 		return nil
 	case compacted != 0:
-		none.Detail = fmt.Sprintf("What happened before revision %d is compacted.", compacted)
+		none.Detail = fmt.Sprintf("What happened before revision %d is compacted. "+
+			`With a continuous backup, "troupectl backup log KEY" lists it.`, compacted)
 	}
 	return none
 }

@@ -62,7 +62,7 @@ type leasesView struct {
 }
 
 func parseLease(text string) (int64, error) {
-	id, err := strconv.ParseInt(strings.TrimSpace(text), 16, 64)
+	id, err := strconv.ParseInt(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(text)), "0x"), 16, 64)
 	if err != nil {
 		return 0, badInput(fmt.Sprintf("A lease's ID is a hexadecimal number, which %q is not.", text))
 	}
@@ -160,6 +160,8 @@ func (v *visit) lease() error {
 	if err != nil {
 		return err
 	}
+	// The API returns all keys of a lease at once. Of a large one, only the time is kept current.
+	v.Polls = !view.Ended() && view.Note == "" && view.Further == 0 && v.Here.Get("from") == ""
 	return render(v, http.StatusOK, "lease", view)
 }
 
@@ -207,8 +209,10 @@ func (v *visit) lock() error {
 	for _, pair := range queue.Kvs {
 		view.Queue = append(view.Queue, v.keyRow(q, pair))
 	}
-	if view.Further == 0 { // otherwise events would not tell who moves up
+	if view.Further == 0 {
 		v.follow(v.Here, queue.Header.Revision)
+	} else { // events would not tell who moves up
+		v.Polls = v.Revision == 0
 	}
 	return render(v, http.StatusOK, "lock", view)
 }

@@ -32,6 +32,14 @@ func (l link) With(name, value string) link {
 	return link{l.page, query}
 }
 
+// Without removes parameters.
+func (l link) Without(names ...string) link {
+	for _, name := range names {
+		l = l.With(name, "")
+	}
+	return l
+}
+
 // At sets a parameter to a revision, or removes it if that is 0.
 func (l link) At(name string, revision int64) link {
 	if revision == 0 {

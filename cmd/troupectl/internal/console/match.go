@@ -22,6 +22,8 @@ func (v *visit) openMatch() error {
 	if pair == nil || pair.ModRevision > shown {
 		if _, _, err := v.read(key, shown); !errors.Is(err, rpctypes.ErrCompacted) {
 			to = to.At("rev", shown)
+		} else {
+			v.Gone = shown
 		}
 	}
 	v.redirect(to)

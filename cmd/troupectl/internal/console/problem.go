@@ -11,6 +11,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
 	"troupe/cmd/troupectl/internal/listing"
+	"troupe/cmd/troupectl/internal/pager"
 	"troupe/cmd/troupectl/internal/roster"
 )
 
@@ -22,6 +23,9 @@ type problem struct {
 }
 
 func (p *problem) Error() string { return p.Sentence }
+
+// Answers reports whether the sentence is the answer that the user has asked for, and no failure.
+func (p *problem) Answers() bool { return p.status == http.StatusOK }
 
 func badInput(sentence string) error {
 	return &problem{status: http.StatusBadRequest, Sentence: sentence}
@@ -46,7 +50,7 @@ func (v *visit) explain(err error) *problem {
 		return p
 	}
 	detail := cli.Lines(roster.Reason(err))
-	present := []label{{"Show the present", v.Here.With("rev", "").With("first", "")}}
+	present := []label{{"Show the present", v.Here.Without("rev", "at", "first")}}
 	if key := v.Here.Get("key"); key != "" {
 		present[0].Link = keyLink(key)
 	}
@@ -58,6 +62,9 @@ func (v *visit) explain(err error) *problem {
 	case errors.Is(err, cluster.ErrUnreachable), cli.Unavailable(err):
 		members := []label{{"See the members", linkTo("members")}}
 		return &problem{http.StatusServiceUnavailable, "The cluster does not answer.", detail, members}
+	case v.r.Method == http.MethodPost && pager.TooLarge(err):
+		return &problem{http.StatusRequestEntityTooLarge, "The value is too large, so nothing was written.",
+			"The members limit a write by --max-request-bytes, which is 1.5 MiB by default, and by their memory.", nil}
 	case !cluster.Denied(err):
 		return &problem{http.StatusBadGateway, "The request failed.", detail, nil}
 	case !strings.Contains(detail, "permission denied"):
@@ -67,25 +74,13 @@ func (v *visit) explain(err error) *problem {
 		return &problem{http.StatusForbidden, "Your user has no permission to change this key.", "", nil}
 	}
 	p := &problem{status: http.StatusForbidden, Sentence: "Your user has no permission to read all of this."}
-	p.Links = v.readable()
+	for _, r := range v.readable() {
+		p.Links = append(p.Links, rangeLabel(r.Key, r.End))
+	}
 	if len(p.Links) > 0 {
 		p.Detail = "It may read:"
 	}
 	return p
-}
-
-// readable links to the keys and ranges that the user's roles may read, as far as the cluster tells.
-func (v *visit) readable() (links []label) {
-	if v.Source.Alone != "" {
-		return nil
-	}
-	ctx, cancel := v.env.Timeout(v.ctx)
-	defer cancel()
-	ranges, _ := listing.Readable(ctx, v.Source.Client, v.User()) // the refusal stands without them
-	for _, r := range ranges {
-		links = append(links, rangeLabel(r.Key, r.End))
-	}
-	return links
 }
 
 func rangeLabel(key, end string) label {

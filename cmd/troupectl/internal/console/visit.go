@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"embed"
 	"fmt"
@@ -96,8 +97,10 @@ type visit struct {
 	// Here is the request's URL, and Revision its parameter "rev", which is 0 for the present.
 	Here     link
 	Revision int64
-	Source   cluster.Source
-	Crumbs   []label
+	// Gone is a compacted revision that the user has asked for, instead of which the page shows what still exists.
+	Gone   int64
+	Source cluster.Source
+	Crumbs []label
 	// Live is the URL of the page's updates, if it has any. Polls makes the browser fetch the page again instead.
 	Live  string
 	Polls bool
@@ -108,6 +111,8 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, 
 	r.Body = http.MaxBytesReader(w, r.Body, formBytesMax)
 	v := &visit{console: c, ctx: r.Context(), w: w, r: r, Section: section, Title: section}
 	v.Here = link{strings.TrimPrefix(r.URL.Path, "/"), r.URL.Query()}
+	v.Gone, _ = v.revisionIn("gone") // the page does without its notice
+	v.Here = v.Here.Without("gone")
 	var err error
 	v.Revision, err = v.revisionIn("rev")
 	if invalid := r.ParseForm(); invalid != nil {
@@ -116,7 +121,7 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, 
 	for i := 0; i < len(steps) && err == nil; i++ {
 		err = steps[i](v)
 	}
-	if err != nil {
+	if err := v.detour(err); err != nil {
 		v.fail(err)
 	}
 }
@@ -141,6 +146,13 @@ func (v *visit) revisionIn(name string) (int64, error) {
 		return 0, badInput(fmt.Sprintf("A revision is a whole number, which %q is not.", text))
 	}
 	return revision, nil
+}
+
+// pinned returns the revision that a page reads, or 0 for the present. "rev" is the user's choice, which the page's
+// links pass on. "at" only keeps a row or a later page from shifting, and its links lead to the present.
+func (v *visit) pinned() (int64, error) {
+	at, err := v.revisionIn("at")
+	return cmp.Or(at, v.Revision), err
 }
 
 func (v *visit) get(key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
@@ -197,6 +209,9 @@ func render[View any](v *visit, status int, name string, view View) error {
 
 // redirect keeps the location relative. http.Redirect would resolve it against the path without the token.
 func (v *visit) redirect(to link) {
+	if to.Get("gone") == "" {
+		to = to.At("gone", v.Gone)
+	}
 	v.w.Header().Set("Location", to.String())
 	v.w.WriteHeader(http.StatusSeeOther)
 }

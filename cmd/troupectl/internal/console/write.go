@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strconv"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -20,7 +21,8 @@ import (
 )
 
 // A change is planned anew for its form, its review and its write, so the console keeps no state. The form's URL
-// carries in "seen" the key's revision when the form was made, and both later steps insist on it.
+// carries in "seen" the key's revision when the form was made, and both later steps insist on it. Only the review of an
+// edit goes on if the key has changed: it compares with the new value, and its button carries the new revision.
 //
 // A browser can change a field without any event, as when it restores a form or an extension corrects the text. So the
 // review's button carries the key and the value that the review shows, and the write ignores the fields.
@@ -52,6 +54,9 @@ type change struct {
 	Hidden  bool
 	Diff    *diffView
 	Warning string
+	// Seen is the key's revision that the user knows, and Overtaken says that the review shows a later one.
+	Seen      int64
+	Overtaken bool
 }
 
 // Title is the heading of the form.
@@ -76,22 +81,26 @@ func (c *change) Reviewed() string {
 		return "1" // the URL says it all, and the value may be a hidden one
 	}
 	encode := base64.RawURLEncoding.EncodeToString
-	return encode([]byte(c.Key)) + "." + encode([]byte(c.Value))
+	return fmt.Sprint(encode([]byte(c.Key)), ".", encode([]byte(c.Value)), ".", c.Seen)
 }
 
 // submitted returns the change that a form asks for. Its value is exact if it comes from a review.
 func (v *visit) submitted() (c *change, exact bool, err error) {
 	c = &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key"), Value: v.r.PostFormValue("value")}
-	encodedKey, encodedValue, reviewed := strings.Cut(v.r.PostFormValue("confirmed"), ".")
+	encodedKey, rest, reviewed := strings.Cut(v.r.PostFormValue("confirmed"), ".")
 	if !reviewed {
 		if c.Do == create {
 			c.Key, err = parseTyped(v.r.PostFormValue("typed"))
+		} else {
+			c.Seen, err = v.revisionIn("seen")
 		}
 		return c, false, err
 	}
+	encodedValue, seen, _ := strings.Cut(rest, ".")
 	key, keyErr := base64.RawURLEncoding.DecodeString(encodedKey)
 	value, valueErr := base64.RawURLEncoding.DecodeString(encodedValue)
-	if keyErr != nil || valueErr != nil || !c.Typed() || c.Do == edit && string(key) != c.Key {
+	c.Seen, err = strconv.ParseInt(seen, 10, 64)
+	if cmp.Or(keyErr, valueErr, err) != nil || !c.Typed() || c.Do == edit && string(key) != c.Key {
 		return nil, false, badInput("The confirmation does not belong to this form. Review the change again.")
 	}
 	c.Key = string(key)
@@ -135,13 +144,6 @@ func (v *visit) submitChange() error {
 	if err != nil {
 		return err
 	}
-	seen, err := v.revisionIn("seen")
-	if err != nil {
-		return err
-	}
-	if c.Do == create {
-		seen = 0
-	}
 	c.Present, _, err = v.read(c.Key, 0)
 	if err != nil {
 		return err
@@ -149,8 +151,13 @@ func (v *visit) submitChange() error {
 	if !exact {
 		c.Value = values.KeepLineEnds(string(c.Present.GetValue()), c.Value)
 	}
-	if c.Present.GetModRevision() != seen {
-		return v.conflict(c)
+	confirmed := v.r.PostFormValue("confirmed") != ""
+	if c.Present.GetModRevision() != c.Seen {
+		if confirmed || c.Do != edit || c.Present == nil || v.hasWantedValue(c) {
+			return v.conflict(c)
+		}
+		c.Overtaken = true
+		c.Seen = c.Present.ModRevision
 	}
 	if err := v.plan(c); err != nil {
 		return err
@@ -158,7 +165,7 @@ func (v *visit) submitChange() error {
 	if c.Do == edit && c.Value == string(c.Present.Value) {
 		return refusal("You have not changed the value.")
 	}
-	if v.r.PostFormValue("confirmed") != "" {
+	if confirmed {
 		return v.commit(c)
 	}
 	c.Diff = newDiffView(values.Diff(c.Present.GetValue(), []byte(c.Value)))
@@ -170,6 +177,7 @@ func (v *visit) submitChange() error {
 func (v *visit) conflict(c *change) error {
 	const earlier = " An earlier attempt or another client has made this change."
 	var sentence string
+	links := []label{{"Open the key as it is now", keyLink(c.Key)}}
 	switch {
 	case c.Do == remove && c.Present == nil:
 		sentence = "The key is already deleted." + earlier
@@ -177,10 +185,14 @@ func (v *visit) conflict(c *change) error {
 		sentence = fmt.Sprintf("The key already has this value, from revision %d.", c.Present.ModRevision) + earlier
 	case c.Do == create:
 		sentence = "This key exists already, so this attempt wrote nothing."
+	case c.Do == edit && c.Present == nil:
+		sentence = "The key was deleted meanwhile, so this attempt wrote nothing."
+	case c.Do == edit:
+		sentence = "The key has changed meanwhile, so this attempt wrote nothing. Review compares with its new value."
 	default:
 		sentence = "The key has changed meanwhile, so this attempt wrote nothing."
+		links = append(links, label{"Review this change again", v.Here.Without("seen")})
 	}
-	links := []label{{"Open the key as it is now", keyLink(c.Key)}}
 	return &problem{status: http.StatusConflict, Sentence: sentence, Links: links}
 }
 

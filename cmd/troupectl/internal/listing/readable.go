@@ -18,17 +18,27 @@ func Readable(ctx context.Context, auth clientv3.Auth, user string) (ranges []Ra
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range found.Roles {
-		role, err := auth.RoleGet(ctx, name)
-		if err != nil {
-			return nil, err
-		}
-		for _, permission := range role.Perm {
-			if permission.PermType != authpb.Permission_WRITE {
-				ranges = append(ranges, Range{string(permission.Key), string(permission.RangeEnd)})
-			}
+	granted, err := Permissions(ctx, auth, found.Roles)
+	if err != nil {
+		return nil, err
+	}
+	for _, permission := range granted {
+		if permission.PermType != authpb.Permission_WRITE {
+			ranges = append(ranges, Range{string(permission.Key), string(permission.RangeEnd)})
 		}
 	}
 	slices.SortFunc(ranges, func(a, b Range) int { return cmp.Or(cmp.Compare(a.Key, b.Key), cmp.Compare(a.End, b.End)) })
 	return slices.Compact(ranges), nil
+}
+
+// Permissions returns those of all the roles. Users may ask about their own.
+func Permissions(ctx context.Context, auth clientv3.Auth, roles []string) (granted []*authpb.Permission, _ error) {
+	for _, name := range roles {
+		role, err := auth.RoleGet(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		granted = append(granted, role.Perm...)
+	}
+	return granted, nil
 }

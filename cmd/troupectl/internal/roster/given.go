@@ -124,6 +124,16 @@ func sameAddress(a, b string) bool {
 	return plain(a) == plain(b)
 }
 
+// Distinct returns the addresses without the other spellings of an earlier one.
+func Distinct(addresses []string) (distinct []string) {
+	for _, address := range addresses {
+		if !slices.ContainsFunc(distinct, func(earlier string) bool { return sameAddress(earlier, address) }) {
+			distinct = append(distinct, address)
+		}
+	}
+	return distinct
+}
+
 // advertisers counts the members that have the endpoint among their client URLs.
 func advertisers(members []*pb.Member, endpoint string) (n int) {
 	for _, m := range members {

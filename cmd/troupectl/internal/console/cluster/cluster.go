@@ -60,6 +60,11 @@ type Cluster struct {
 	surveyingGiven sync.Mutex
 	given          atomic.Pointer[survey]
 	loggingIn      atomic.Bool
+
+	observing sync.Mutex
+	observed  survey // guarded by observing
+
+	rights atomic.Pointer[rights]
 }
 
 // Connect fails if the flags are wrong or nobody listens, but not for lack of a quorum.
@@ -74,6 +79,7 @@ func Connect(ctx context.Context, e *cli.Env) (*Cluster, error) {
 	c := &Cluster{env: e, lifetime: ctx, balanced: client}
 	c.preferred.Store(client)
 	c.last.Store(&survey{})
+	c.rights.Store(&rights{})
 	var given survey
 	for _, endpoint := range roster.Bare(e) {
 		given.members = append(given.members, Member{Member: endpoint})

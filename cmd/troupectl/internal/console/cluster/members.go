@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -35,10 +36,16 @@ type Member struct {
 	Denied bool
 	// Release is "troupe" or "etcd" with its version, or empty if unknown.
 	Release string
+	// Lag counts the committed entries that it has not applied, and FailsReads says that a linearizable read has not
+	// succeeded in time. Only Observe sets them.
+	Lag        int64
+	FailsReads bool
 
 	connection *roster.Connection
 	// displaced says that another member answers at its address.
 	displaced bool
+	// leaderless says that the member knows that it has no leader. One that cannot keep up has neither this nor Quorum.
+	leaderless bool
 }
 
 type survey struct {
@@ -59,8 +66,12 @@ func (m Member) Role() string {
 		return "access denied"
 	case m.Status == nil:
 		return "no answer"
-	case !m.Quorum:
+	case m.leaderless:
 		return "no quorum"
+	case m.Behind():
+		return "behind"
+	case !m.Serves():
+		return "not serving"
 	case m.Status.IsLearner:
 		return "learner"
 	case m.Status.Leader == m.Status.Header.GetMemberId():
@@ -204,7 +215,7 @@ func (c *Cluster) relist(old []Member) (members []Member) {
 func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	hadQuorum := m.Quorum
 	// A connection from a time without a quorum has no login, and can only read.
-	if m.connection != nil && m.readStatus(ctx) == nil && (hadQuorum || !m.Quorum) {
+	if m.connection != nil && m.readStatus(ctx, answerTimeout) == nil && (hadQuorum || !m.Quorum) {
 		m.displaced = m.answeredBy() != m.ID
 		return
 	}
@@ -213,7 +224,7 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	var err error
 	m.connection, err = m.Reach(ctx, e)
 	if err == nil {
-		err = m.readStatus(ctx)
+		err = m.readStatus(ctx, answerTimeout)
 		m.Release = inspect.Release(ctx, e, m.connection.Endpoint)
 	}
 	m.Problem = roster.Reason(err)
@@ -221,16 +232,23 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	m.displaced = errors.As(err, new(roster.OtherMemberError))
 }
 
-// readStatus requires a leader at first, because a partitioned member can go on naming one.
-func (m *Member) readStatus(ctx context.Context) (err error) {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
-	defer cancel()
-	m.Status, err = m.connection.Maintenance().Status(clientv3.WithRequireLeader(ctx), &pb.StatusRequest{})
-	m.Quorum = m.Status.GetLeader() != 0
-	if err != nil {
-		m.Status, err = m.connection.Maintenance().Status(ctx, &pb.StatusRequest{})
+// readStatus asks again requiring a leader, because a partitioned member can go on naming one. A member that cannot
+// keep up refuses that call in a way that makes clientv3 repeat it until the timeout.
+func (m *Member) readStatus(ctx context.Context, timeout time.Duration) (err error) {
+	ask := func(ctx context.Context) (*pb.StatusResponse, error) {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return m.connection.Maintenance().Status(ctx, &pb.StatusRequest{})
 	}
-	return err
+	m.Quorum = false
+	m.Status, err = ask(ctx)
+	if err != nil {
+		return err
+	}
+	led, refusal := ask(clientv3.WithRequireLeader(ctx))
+	m.Quorum = led.GetLeader() != 0
+	m.leaderless = !m.Quorum && (m.Status.Leader == 0 || errors.Is(rpctypes.Error(refusal), rpctypes.ErrNoLeader))
+	return nil
 }
 
 func (m Member) disconnect() {

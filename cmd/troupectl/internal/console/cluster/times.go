@@ -34,11 +34,13 @@ func (c *Cluster) Times(ctx context.Context) times.Table {
 }
 
 // reconnect surveys --endpoints in the background. Calls that overlap share one survey.
-func (c *Cluster) reconnect() <-chan struct{} {
+func (c *Cluster) reconnect() <-chan struct{} { return inBackground(c.givenEndpoints) }
+
+func inBackground(survey func() []Member) <-chan struct{} {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		c.givenEndpoints()
+		survey()
 	}()
 	return done
 }

@@ -151,6 +151,12 @@ func (rl *Relay) locate(ctx context.Context, m cluster.Member) (string, error) {
 		rl.located.Store(m.Slug(), candidates[i])
 		return candidates[i], nil
 	}
+	distinct := roster.Distinct(candidates)
+	for i, endpoint := range candidates {
+		if !slices.Contains(distinct, endpoint) || slices.Index(candidates, endpoint) < i {
+			failures[i] = nil // it would say the same twice
+		}
+	}
 	return "", cmp.Or(errors.Join(failures...), errors.New(m.Problem))
 }
 

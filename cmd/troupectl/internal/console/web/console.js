@@ -3,6 +3,7 @@
 
 const retryMs = 1000;
 const pollMs = 2000;
+const lateMs = 3000; // how long a page stays live while it waits for an answer
 const silenceMs = 15000; // troupectl sends an update several times a second
 const goneMs = 5000; // how long a deleted row stays, struck out
 const rowsMax = 500;
@@ -31,9 +32,9 @@ function setIndicator(tone, text) {
   setText(byId('live'), text);
 }
 
-function markLive() {
+function markLive(tone = 'passed', text = 'live') {
   currentAt = new Date();
-  setIndicator('passed', 'live');
+  setIndicator(tone, text);
   byId('stale').hidden = true;
   byId('alone')?.remove();
 }
@@ -47,6 +48,7 @@ function markStale(sentence) {
 
 // load returns a page, or the sentence that says why there is none.
 async function load(url) {
+  const late = setTimeout(() => byId('live').className === 'passed' && setIndicator('warning', 'waiting for an answer'), lateMs);
   try {
     const response = await fetch(url, {signal: AbortSignal.timeout(2 * silenceMs)});
     const page = parse(await response.text());
@@ -55,6 +57,8 @@ async function load(url) {
     return {problem, lasting: response.status !== 503};
   } catch {
     return {problem: unreachable};
+  } finally {
+    clearTimeout(late);
   }
 }
 
@@ -107,7 +111,7 @@ async function refreshLeases() {
     return;
   }
   for (const fresh of [...page.children]) patch(byId(fresh.id), fresh);
-  markLive();
+  markLive('', 'only the remaining time is live');
 }
 
 // Updates from the watch
@@ -282,8 +286,10 @@ function takeOver(form) {
 // Shortcuts
 
 function focusAtEnd(field) {
-  field?.focus();
-  field?.setSelectionRange(field.value.length, field.value.length);
+  if (!field) return;
+  const end = field.value.length - (field.name === 'typed' && field.value.startsWith('"') ? 1 : 0); // within the quotes
+  field.focus();
+  field.setSelectionRange(end, end);
 }
 
 function step(by) {
