@@ -2,7 +2,7 @@
 //
 // Requests never wait for the log. A record that does not fit the mailbox, or whose write fails, is lost. Losses are
 // counted in troupe_audit_records_lost_total and, once writing works again, in a line of kind "lost". The file is
-// synced only when the actor stops. To rotate the log, rename or truncate the file.
+// synced only when the actor stops. To rotate the log, rename or truncate the file, or set Config.MaxBytes.
 package audit
 
 import (
@@ -11,6 +11,7 @@ import (
 	"errors"
 	"io"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promauto"
@@ -26,10 +27,16 @@ var (
 	writeBound = actors.Bound{Messages: 1024, Bytes: 256 << 10}
 )
 
+// gatherTime is how long records wait for others after a write. Most of a single record's cost is to wake the actor and
+// to call the system.
+const gatherTime = 20 * time.Millisecond
+
 // Config configures the audit log.
 type Config struct {
 	// Path is the file. It is created with mode 0600; its directory must exist.
 	Path string
+	// MaxBytes, unless 0, is the size at which the file is renamed to Path with ".old", which replaces the earlier one.
+	MaxBytes int64
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
 	// Logger is told when writes start and stop failing.
@@ -67,7 +74,8 @@ func Spawn(sys *actors.System, cfg Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return spawn(sys, cfg.Metrics, &writer{out: file, torn: file.torn(), logger: cfg.Logger})
+	out := &rotatingFile{pathFile: file, maxBytes: cfg.MaxBytes, logger: cfg.Logger}
+	return spawn(sys, cfg.Metrics, &writer{out: out, torn: file.torn(), logger: cfg.Logger})
 }
 
 func spawn(sys *actors.System, registry prometheus.Registerer, w *writer) (*Log, error) {
@@ -98,7 +106,7 @@ func (l *Log) Record(r Record) {
 	if r.Unprivileged {
 		m.brief = briefOf(&r)
 	}
-	if l.ref.Tell(actors.Normal, m) != nil {
+	if l.ref.Whisper(actors.Normal, m) != nil {
 		l.lose(1)
 		l.ref.Tick() // the actor may have emptied its mailbox before the loss was counted
 	}
@@ -140,6 +148,10 @@ func (w *writer) Handle(self actors.Self[message], batch []message) {
 		}
 	}
 	w.writeBuffer()
+	if len(w.buffer) > 0 && !self.Armed("gather") {
+		self.Arm("gather", gatherTime, message{})
+	}
+	self.Listen(actors.Normal, !self.Armed("gather"))
 	if len(w.merger) > 0 && !self.Armed("flush") {
 		self.Arm("flush", mergeInterval, message{flush: true})
 	}

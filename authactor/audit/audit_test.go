@@ -115,11 +115,12 @@ func TestLog_CountsOverflow(t *testing.T) {
 }
 
 func TestLog_RecoversFromAFullDisk(t *testing.T) {
-	disk, steps := &smallDisk{free: 100}, actorstest.NewStepper(1)
-	l, err := spawn(actors.NewSystem(actors.Config{Dispatcher: steps}), nil, &writer{out: disk})
+	disk, steps, clock := &smallDisk{free: 100}, actorstest.NewStepper(1), actorstest.NewManualClock()
+	l, err := spawn(actors.NewSystem(actors.Config{Dispatcher: steps, Clock: clock}), nil, &writer{out: disk})
 	must(t, err)
 	for _, operation := range []string{"a", "b", "c"} {
 		l.Record(Record{Operation: operation})
+		clock.Advance(gatherTime)
 		steps.Run(100)
 	}
 	disk.free = 1000
@@ -127,6 +128,25 @@ func TestLog_RecoversFromAFullDisk(t *testing.T) {
 	must(t, l.Stop(within(t)))
 	if !slices.Equal(summarize(disk.data), []string{"a", "torn", "lost 2", "d"}) {
 		t.Errorf("the log is\n%s", disk.data)
+	}
+}
+
+func TestLog_GathersRecordsOnlyAfterAWrite(t *testing.T) {
+	disk, steps, clock := &smallDisk{free: 1000}, actorstest.NewStepper(1), actorstest.NewManualClock()
+	l, err := spawn(actors.NewSystem(actors.Config{Dispatcher: steps, Clock: clock}), nil, &writer{out: disk})
+	must(t, err)
+	for _, step := range []struct {
+		pause           time.Duration
+		operation, want string
+	}{{0, "a", "[a]"}, {0, "b", "[a]"}, {gatherTime, "c", "[a b c]"}, {gatherTime, "", "[a b c]"}, {0, "d", "[a b c d]"}} {
+		clock.Advance(step.pause)
+		if step.operation != "" {
+			l.Record(Record{Operation: step.operation})
+		}
+		steps.Run(100)
+		if got := fmt.Sprint(summarize(disk.data)); got != step.want {
+			t.Fatalf("%+v: the log has %s", step, got)
+		}
 	}
 }
 

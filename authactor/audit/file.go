@@ -10,6 +10,7 @@ import (
 type pathFile struct {
 	path string
 	file *os.File
+	// info describes the file before the last write.
 	info os.FileInfo
 }
 
@@ -49,6 +50,8 @@ func (f *pathFile) Write(p []byte) (int, error) {
 		}
 		_ = f.file.Close() // its writes have been checked
 		*f = *next
+	} else {
+		f.info = info
 	}
 	return f.file.Write(p)
 }

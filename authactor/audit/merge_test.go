@@ -47,6 +47,8 @@ func TestLog_MergesAFloodAndNothingElse(t *testing.T) {
 		record(denial("shop", fmt.Sprint("192.0.2.1:", i), Target{Key: fmt.Append(nil, i)}))
 	}
 	record(denial("pay", "192.0.2.1:1"))
+	clock.Advance(gatherTime)
+	steps.Run(100)
 	if len(disk.data) > allowanceBytes+1000 || tally(t, disk.data)["pay"] != 1 {
 		t.Fatalf("%d bytes stand for %v", len(disk.data), tally(t, disk.data))
 	}

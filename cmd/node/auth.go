@@ -34,7 +34,9 @@ func (t *Troupe) prepareAuth() (err error) {
 			return err
 		}
 	}
-	t.audit, err = audit.Spawn(t.System, audit.Config{Path: t.cfg.AuditLog, Metrics: t.Registry, Logger: t.log})
+	t.audit, err = audit.Spawn(t.System, audit.Config{
+		Path: t.cfg.AuditLog, MaxBytes: t.cfg.AuditLogMaxBytes, Metrics: t.Registry, Logger: t.log,
+	})
 	if err != nil {
 		return fmt.Errorf("--audit-log: %w", err)
 	}

@@ -67,7 +67,9 @@ func publicKey(t *testing.T) string {
 func typings(t *testing.T) map[string]typing {
 	const url, dir, auto = "backup-url=/b", "backup-dir=/b", "initial-cluster-state=auto"
 	all := map[string]typing{
-		"audit-log":                     typedPath(),
+		"audit-log": typedPath(),
+		"audit-log-max-bytes": {same: []string{"5000000", "05000000", "yaml 5000000", "yaml 5e6"},
+			refused: map[string]string{"500": "counts bytes", "-1": "at least", "500MB": "whole number"}},
 		"auto-defrag-percent":           typedNumber(),
 		"backup-base-interval":          typedDuration(url),
 		"backup-credentials-file":       typedPath(url),

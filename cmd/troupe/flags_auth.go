@@ -14,4 +14,6 @@ func authFlags(fs *flag.FlagSet, o *options) {
 		"Cost of hashing a new password, 4 to 31; any other value means 10.")
 	fs.StringVar(&c.AuditLog, "audit-log", c.AuditLog,
 		"File that gets a JSON line for each write, auth change, login and denial. Rename it to rotate it.")
+	fs.Int64Var(&c.AuditLogMaxBytes, "audit-log-max-bytes", c.AuditLogMaxBytes,
+		"Size at which the audit log becomes FILE.old, and replaces the earlier one; 0 keeps all records.")
 }
