@@ -44,6 +44,11 @@ func (c *Client) CheckPrefixQuotas(r *pb.InternalRaftRequest) (err error) {
 	return &PrefixQuotaError{Quota: *q, Cost: cost}
 }
 
+// SetPrefixQuotas replaces Config.PrefixQuotas in the store's next turn. It does not wait.
+func (c *Client) SetPrefixQuotas(quotas []PrefixQuota) error {
+	return c.ref.Tell(actors.Control, setPrefixQuotas{quotas})
+}
+
 func (c *Client) headBytes(key []byte) (size int64, err error) {
 	ctx, cancel := context.WithTimeoutCause(context.Background(), quotaReadTimeout, ErrViewCutOff)
 	defer cancel()
@@ -86,7 +91,7 @@ type prefixQuotaMetrics struct {
 
 func newPrefixQuotaMetrics(state func() *State) *prefixQuotaMetrics {
 	labels := []string{"prefix"}
-	m := &prefixQuotaMetrics{
+	return &prefixQuotaMetrics{
 		state: state,
 		used: prometheus.NewDesc("troupe_store_prefix_quota_used_bytes",
 			"What the keys of a prefix with a quota take, history included; absent until it has been counted.", labels, nil),
@@ -95,10 +100,6 @@ func newPrefixQuotaMetrics(state func() *State) *prefixQuotaMetrics {
 		refusals: prometheus.NewCounterVec(prometheus.CounterOpts{Name: "troupe_store_prefix_quota_refusals_total",
 			Help: "Requests that this member refused because of the quota of a prefix."}, labels),
 	}
-	for _, q := range state().PrefixQuotas {
-		m.refusals.WithLabelValues(q.Prefix)
-	}
-	return m
 }
 
 // Describe implements prometheus.Collector.
@@ -115,6 +116,6 @@ func (m *prefixQuotaMetrics) Collect(to chan<- prometheus.Metric) {
 		if q.Known {
 			to <- prometheus.MustNewConstMetric(m.used, prometheus.GaugeValue, float64(q.Used), q.Prefix)
 		}
+		m.refusals.WithLabelValues(q.Prefix).Collect(to)
 	}
-	m.refusals.Collect(to)
 }

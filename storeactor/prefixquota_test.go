@@ -76,3 +76,29 @@ func TestPrefixQuota_IgnoreValueCostsTheStoredValue(t *testing.T) {
 	s = openBoltStore(t, s.path, cfg, nil)
 	check("in the database")
 }
+
+func TestPrefixQuota_ChangesWithoutAPauseInItsEnforcement(t *testing.T) {
+	s := newBoltStore(t, Config{PrefixQuotas: []PrefixQuota{{Prefix: "a", Limit: 1000}, {Prefix: "b", Limit: 1000}}})
+	for _, key := range []string{"a", "b", "c"} {
+		s.do(storetest.PutOf(key, 2000))
+	}
+	refused := func(key string) bool { return s.CheckPrefixQuotas(storetest.PutOf(key, 1)) != nil }
+	storetest.WaitUntil(t, "the first quotas are enforced", func() bool { return refused("a") && refused("b") })
+	for round := range 50 {
+		storetest.NoError(t, s.SetPrefixQuotas([]PrefixQuota{{Prefix: "c", Limit: 1000}, {Prefix: "a", Limit: 999}}))
+		storetest.WaitUntil(t, "c takes the place of b", func() bool {
+			if !refused("a") {
+				t.Fatalf("round %d: a is not limited", round)
+			}
+			return refused("c") && !refused("b")
+		})
+		storetest.NoError(t, s.SetPrefixQuotas([]PrefixQuota{{Prefix: "a", Limit: 1000}, {Prefix: "b", Limit: 1000}}))
+		storetest.WaitUntil(t, "b takes the place of c", func() bool { return refused("b") && !refused("c") })
+	}
+	storetest.NoError(t, s.SetPrefixQuotas([]PrefixQuota{{Prefix: "a", Limit: 1 << 20}}))
+	storetest.WaitUntil(t, "a has space", func() bool { return !refused("a") })
+	s.install(newLeader(t).snapshotFor(s))
+	if quotas := s.State().PrefixQuotas; len(quotas) != 1 || quotas[0].Limit != 1<<20 {
+		t.Errorf("after an install, the quotas are %v", quotas)
+	}
+}

@@ -31,6 +31,8 @@ type Seams struct {
 	Waiting func(reason string)
 	// TLSLoaded, if set, gets a function that reads the TLS files again. Any goroutine may call that.
 	TLSLoaded func(reload func())
+	// StoreStarted, if set, gets a function that replaces the prefix quotas. Any goroutine may call that.
+	StoreStarted func(setQuotas func([]storeactor.PrefixQuota) error)
 	// SharedProcess leaves the garbage collector, the memory limit and the timer slack to the host program.
 	SharedProcess bool
 

@@ -148,7 +148,8 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	defer stop()
 	ctx, hangUp := context.WithCancel(ctx) // a SIGTERM that follows a hangup is still the first
 	defer hangUp()
-	hangups := hangup.Start(log, sink.reopen, hangUp)
+	quotas := newQuotaReloader(o, log)
+	hangups := hangup.Start(log, sink.reopen, quotas.reload, hangUp)
 	defer hangups.Stop()
 	manager := findSystemd()
 	displaces := mayDisplaceEtcd(o.dataDir())
@@ -157,13 +158,14 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(o.foundingGauge())
 	seams := node.Seams{
-		Registry:   registry,
-		Log:        log,
-		LogLevel:   level,
-		LogDropped: sink.Dropped,
-		BeforeExit: sink.close,
-		Waiting:    manager.showWaiting,
-		TLSLoaded:  hangups.TLSLoaded,
+		Registry:     registry,
+		Log:          log,
+		LogLevel:     level,
+		LogDropped:   sink.Dropped,
+		BeforeExit:   sink.close,
+		Waiting:      manager.showWaiting,
+		TLSLoaded:    hangups.TLSLoaded,
+		StoreStarted: quotas.attach,
 		Ready: func() {
 			// An error only says that nobody supervises us through the socket.
 			_, _ = daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS=")

@@ -14,7 +14,7 @@ import (
 // them up could make the store wait for the disk. So a prefix is counted beside the store at the start, and again after
 // each compaction that took something from it. Until that count ends, its use stays too high.
 type prefixTally struct {
-	prefixes []talliedPrefix
+	prefixes []*talliedPrefix
 	// due are the prefixes that wait for a count, and counting is the one count under way.
 	due      []*talliedPrefix
 	counting *PrefixCount
@@ -44,20 +44,30 @@ func (c *PrefixCount) Piece(v *View, most int) (done bool, err error) {
 	return c.walk.Piece(v, most)
 }
 
-// SetPrefixQuotas is called before the machine executes anything. Their use is unknown until it is counted.
+// SetPrefixQuotas replaces the quotas. A prefix that had one keeps its use, whatever its new limit, and so stays
+// enforced. The use of any other is unknown until it is counted.
 func (m *Machine) SetPrefixQuotas(quotas []keyspace.PrefixQuota) {
-	m.tally = prefixTally{}
+	t := &m.tally
+	before := t.prefixes
+	t.prefixes = nil
+	t.published = nil
 	for _, q := range quotas {
-		m.tally.prefixes = append(m.tally.prefixes,
-			talliedPrefix{PrefixQuotaUse: keyspace.PrefixQuotaUse{PrefixQuota: q}, stale: true})
+		p := new(talliedPrefix)
+		if i := slices.IndexFunc(before, func(old *talliedPrefix) bool { return old.Prefix == q.Prefix }); i >= 0 {
+			p = before[i]
+		} else {
+			t.due = append(t.due, p)
+		}
+		p.PrefixQuota = q
+		t.prefixes = append(t.prefixes, p)
 	}
-	m.tally.queueStale()
+	t.due = slices.DeleteFunc(t.due, func(p *talliedPrefix) bool { return !slices.Contains(t.prefixes, p) })
 }
 
-// NextPrefixCount begins a count. It returns nil if none is due or one is under way.
+// NextPrefixCount begins a count. It returns nil if none is due, one is under way, or the index has been freed.
 func (m *Machine) NextPrefixCount() *PrefixCount {
 	t := &m.tally
-	if len(t.due) == 0 || t.counting != nil {
+	if len(t.due) == 0 || t.counting != nil || m.tree == nil {
 		return nil
 	}
 	p := t.due[0]
@@ -88,7 +98,7 @@ func (t *prefixTally) quotas() (quotas []keyspace.PrefixQuota) {
 // add counts a new record of a key.
 func (t *prefixTally) add(key []byte, tombstone bool, record []byte) {
 	for i := range t.prefixes {
-		if p := &t.prefixes[i]; keyspace.Covers(&p.PrefixQuota, key) {
+		if p := t.prefixes[i]; keyspace.Covers(&p.PrefixQuota, key) {
 			size := int64(schema.RevisionKeyBytes + len(record))
 			if tombstone {
 				size = int64(schema.TombstoneKeyBytes + len(record))
@@ -101,7 +111,7 @@ func (t *prefixTally) add(key []byte, tombstone bool, record []byte) {
 // compacted notes that a key has lost records.
 func (t *prefixTally) compacted(key []byte) {
 	for i := range t.prefixes {
-		p := &t.prefixes[i]
+		p := t.prefixes[i]
 		p.stale = p.stale || keyspace.Covers(&p.PrefixQuota, key)
 	}
 }
@@ -111,7 +121,7 @@ func (t *prefixTally) compacted(key []byte) {
 func (t *prefixTally) queueStale() {
 	waiting := len(t.due)
 	for i := range t.prefixes {
-		p := &t.prefixes[i]
+		p := t.prefixes[i]
 		if p.stale && !slices.Contains(t.due, p) {
 			t.due = append(t.due, p)
 		}

@@ -11,17 +11,19 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Handler reopens the log files and reloads the TLS files at each SIGHUP, except that of a closed terminal.
+// Handler reopens the log files, and reloads the TLS files and the prefix quotas, at each SIGHUP except that of a
+// closed terminal.
 type Handler struct {
-	log       zerolog.Logger
-	reopenLog func() error
-	reloadTLS atomic.Pointer[func()]
-	signals   chan os.Signal
+	log          zerolog.Logger
+	reopenLog    func() error
+	reloadQuotas func()
+	reloadTLS    atomic.Pointer[func()]
+	signals      chan os.Signal
 }
 
 // Start handles the signal until Stop. It calls shutDown when the terminal closes, unless the process runs under nohup.
-func Start(log zerolog.Logger, reopenLog func() error, shutDown func()) *Handler {
-	h := &Handler{log: log, reopenLog: reopenLog, signals: make(chan os.Signal, 1)}
+func Start(log zerolog.Logger, reopenLog func() error, reloadQuotas, shutDown func()) *Handler {
+	h := &Handler{log: log, reopenLog: reopenLog, reloadQuotas: reloadQuotas, signals: make(chan os.Signal, 1)}
 	var polls <-chan time.Time
 	if !signal.Ignored(syscall.SIGHUP) && probeTerminal() == nil {
 		polls = time.Tick(terminalPoll)
@@ -76,5 +78,7 @@ func (h *Handler) handle() {
 	if reload := h.reloadTLS.Load(); reload != nil {
 		(*reload)()
 	}
-	h.log.Info().Msg("received SIGHUP; it reopens log files and reloads TLS files, and other settings need a restart")
+	h.reloadQuotas()
+	h.log.Info().Msg("received SIGHUP; it reopens log files, and reloads TLS files and the prefix quotas of " +
+		"--config-file. Other settings need a restart")
 }

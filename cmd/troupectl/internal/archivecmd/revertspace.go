@@ -52,7 +52,7 @@ func (r *reverter) checkSpace(ctx context.Context, plan *revertPlan) error {
 		cli.Step{Text: "Discard only the history that this revert does not need, and try the last step.",
 			Command: r.env.CommandLine(fmt.Sprint("compact --physical ", r.oldestNeeded(plan)))},
 		cli.Step{Text: "If that frees too little, restart the members one at a time with " +
-			strings.Join(settings, " and ") + "."})
+			strings.Join(settings, " and ") + ". A prefix's quota in a configuration file needs only a reload."})
 }
 
 // cost is 0 for a plan that only deletes under the quota, because no quota refuses that.
@@ -85,7 +85,8 @@ func (r *reverter) adviseOnFailure(plan *revertPlan, err error) error {
 	const restart = "Restart the members one at a time with a larger "
 	switch {
 	case strings.Contains(err.Error(), "prefix quota exceeded"):
-		return r.adviseOnSpace(plan, err, cli.Step{Text: restart + "--quota-prefix-bytes."})
+		return r.adviseOnSpace(plan, err,
+			cli.Step{Text: restart + "--quota-prefix-bytes. In a configuration file, that needs only a reload."})
 	case strings.Contains(err.Error(), "database space exceeded"):
 		return r.adviseOnSpace(plan, err,
 			cli.Step{Text: restart + "--quota-backend-bytes or, if a disk is full, add space."},

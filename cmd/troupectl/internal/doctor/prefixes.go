@@ -22,8 +22,8 @@ func (j *judgement) prefixQuotas(scraped []*member) {
 		})
 		if len(groups) > 1 {
 			j.find(warning, nil, fmt.Sprintf("the quota of the prefix %q differs: %s", prefix, describe(groups)),
-				"A member limits only its own clients. Give all members the same --quota-prefix-bytes, one at a time. "+
-					"etcd members enforce none.")
+				"A member limits only its own clients. Give all members the same --quota-prefix-bytes. "+
+					"In a configuration file, that needs only a reload. etcd members enforce none.")
 		}
 	}
 }
