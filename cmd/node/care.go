@@ -21,6 +21,7 @@ func (t *Troupe) spawnCaretaker(seams Seams) error {
 		Proposer: raft, LeaderTerm: func() proto.Term { return raft.Status().LeaderTerm },
 		DefragPercent: t.cfg.AutoDefragPercent, Metrics: t.Registry, Logger: t.log,
 		RetentionFile: datafiles.RetentionFile{Config: &t.cfg, Disk: seams.Disk}, ReadIndex: raft.ReadIndexQuietly,
+		PeerTimes: t.peerTimes(seams),
 	})
 	return err
 }

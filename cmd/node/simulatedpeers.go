@@ -31,6 +31,18 @@ func (s simulatedPeers) Status(_ context.Context, peerURL string, cluster proto.
 	return localMember{peer}.Status(), nil
 }
 
+func (s simulatedPeers) Times(_ context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
+	[]*proto.RevisionNote, error) {
+	if s == nil {
+		return nil, nil
+	}
+	peer := s(peerURL)
+	if peer == nil || peer.Care == nil || peer.Meta.Cluster != cluster || peer.Meta.Member != id {
+		return nil, errNoAnswer
+	}
+	return peer.Care.RevisionTimes(), nil
+}
+
 func (simulatedPeers) DowngradeEnabled(context.Context, string) (bool, error) {
 	return false, errNoAnswer
 }

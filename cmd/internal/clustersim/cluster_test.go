@@ -17,7 +17,7 @@ var coverage = []string{
 	"3 members", "5 members", "message lost", "message duplicated", "message overtaken", "proposal returned",
 	"partition", "one-way partition", "pause", "disk stall", "process exit", "power loss", "power loss everywhere",
 	"crash between disk operations", "clean stop", "leadership transfer", "true report", "false report to all",
-	"follower has a time",
+	"follower has a time", "time inherited",
 	"false report to some", "living leader replaced", "member added", "member removed",
 	"manual learner promoted", "auto learner promoted", "standby learner promoted",
 	"snapshot installed", "snapshot cut short", "exit during an install", "install finished by a start",

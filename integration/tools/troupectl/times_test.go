@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -134,5 +136,44 @@ func TestHistory_AMemberThatHasCaughtUpGivesNoWrongTime(t *testing.T) {
 	}
 	if _, listed := all.timedHistory(t, "--since=1ms")[calls[0].Revision]; listed {
 		t.Error("--since=1ms lists the first change")
+	}
+}
+
+func TestTimes_SurviveARollingRestart(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd notes no times")
+	t.Parallel()
+	cluster := clustertest.Start(t, clustertest.Options{})
+	first := cluster.Members[0]
+	c := troupectl(t, first.URL)
+	c.putUntilExact(t, first)
+
+	// The moment has 3 s without a change on each side, so that no bound is near it.
+	const margin = 3 * time.Second
+	time.Sleep(margin)
+	moment := time.Now().Format(time.RFC3339Nano)
+	time.Sleep(margin)
+	later := c.putUntilExact(t, first)
+	answers := func(c tool) string {
+		revisions := slices.Sorted(maps.Keys(c.timedHistory(t, "--since="+moment)))
+		plan := c.run(t, "revert", "k", "--to-time", moment, "--dry-run", "-w=json")
+		return fmt.Sprint(revisions, plan.Code, plan.Stdout)
+	}
+	before := answers(c)
+	matches(t, before, fmt.Sprint(later.Revision, `.*\] 0.*"to_revision":`))
+
+	for range 2 {
+		for _, m := range cluster.Members {
+			m.Terminate(t)
+			m.Start(t)
+		}
+	}
+	for _, m := range cluster.Members {
+		harness.Eventually(t, patience, "the same answers from "+m.Name, func() error {
+			if after := answers(troupectl(t, m.URL)); after != before {
+				return fmt.Errorf("got %s, want %s", after, before)
+			}
+			return nil
+		})
 	}
 }

@@ -40,6 +40,8 @@ type CareConfig struct {
 	LeaderTerm func() proto.Term
 	// ReadIndex asks for the index of a linearizable read, and answers like the Proposer. With nil no times are noted.
 	ReadIndex func(answer actors.Reply[proto.Index]) error
+	// PeerTimes asks another member for its RevisionTimes. It runs in a job, and may wait.
+	PeerTimes func(context.Context, proto.MemberID) ([]*proto.RevisionNote, error)
 	// Metrics is where the metrics are registered; nil: nowhere.
 	Metrics prometheus.Registerer
 	Logger  zerolog.Logger
@@ -196,6 +198,10 @@ func (c *caretaker) Handle(self actors.Self[careMessage], batch []careMessage) {
 			c.compacted(self, m.err)
 		case indexConfirmed:
 			c.confirmed(m)
+		case askForTimes:
+			c.askForTimes(self, m)
+		case timesAnswered:
+			c.takeTimes(self, m)
 		case marksStored:
 			c.takeMarks(m)
 		case quotaTried:

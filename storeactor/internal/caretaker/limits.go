@@ -65,7 +65,7 @@ const (
 	clockStepMax = time.Second
 
 	// caretakerMessagesMax bounds its mailbox: its own timer and an answer to each thing that it has asked for,
-	// of which there are five.
+	// of which there are five, and one message for each peer whose times it inherits.
 	caretakerMessagesMax = 64
 	caretakerBytesMax    = 64 << 10
 )

@@ -50,14 +50,59 @@ func (t *timeline) add(revision proto.Revision, began, ended instant) {
 	if ended.mayHaveSleptSince(began) {
 		return
 	}
-	if revision == t.last.revision {
-		t.last.current = began.monotonic
+	if revision < t.last.revision { // a peer's notes have overtaken this read
+		t.replace(slices.DeleteFunc(t.notes(), func(note timeNote) bool { return note.revision > revision }))
+	}
+	t.push(timeNote{revision: revision, reached: ended.monotonic, current: began.monotonic})
+}
+
+// inherit extends the notes backwards by those of a peer, which has taken its ages between asked and answered.
+func (t *timeline) inherit(ages []*proto.RevisionNote, asked, answered instant) {
+	t.checkClocks(answered)
+	if answered.mayHaveSleptSince(asked) {
+		return
+	}
+	own := t.notes()
+	var earlier []timeNote
+	for _, age := range ages {
+		if revision := proto.Revision(age.Revision); len(own) == 0 || revision <= own[0].revision {
+			earlier = append(earlier, timeNote{
+				revision: revision,
+				reached:  answered.monotonic - time.Duration(age.MinAgeMs)*time.Millisecond,
+				current:  asked.monotonic - time.Duration(age.NextMaxAgeMs)*time.Millisecond,
+			})
+		}
+	}
+	t.replace(append(earlier, own...))
+}
+
+// notes returns a copy of all notes.
+func (t *timeline) notes() []timeNote {
+	if t.last.revision == 0 {
+		return nil
+	}
+	return slices.Concat(t.old, t.recent, []timeNote{t.last})
+}
+
+// replace thins the notes as if they had been taken here, so no number of restarts makes the timeline longer.
+func (t *timeline) replace(notes []timeNote) {
+	*t = timeline{checked: t.checked}
+	for _, note := range notes {
+		t.push(note)
+	}
+}
+
+// push appends a note. Of two for one revision, it keeps the tighter bounds.
+func (t *timeline) push(note timeNote) {
+	if note.revision == t.last.revision {
+		t.last.reached = min(t.last.reached, note.reached)
+		t.last.current = max(t.last.current, note.current)
 		return
 	}
 	if t.last.revision != 0 {
 		t.recent = append(t.recent, t.last)
 	}
-	t.last = timeNote{revision: revision, reached: ended.monotonic, current: began.monotonic}
+	t.last = note
 	if len(t.recent) > recentTimesMax {
 		t.keepAsOld(t.recent[0])
 		t.recent = t.recent[1:]
@@ -79,7 +124,7 @@ func (t *timeline) ages(now instant) []*proto.RevisionNote {
 	if t.last.revision == 0 || now.mayHaveSleptSince(t.checked) {
 		return nil
 	}
-	notes := slices.Concat(t.old, t.recent, []timeNote{t.last})
+	notes := t.notes()
 	ages := make([]*proto.RevisionNote, len(notes))
 	for i, note := range notes {
 		ages[i] = &proto.RevisionNote{

@@ -60,7 +60,7 @@ func (r *timeRecorder) publish() {
 	r.published.Store(&line)
 }
 
-// RevisionTimes returns what the caretaker has noted since its start. It does not wait.
+// RevisionTimes returns what the caretaker has noted or inherited. It does not wait.
 func (c *Caretaker) RevisionTimes() []*proto.RevisionNote {
 	line := c.times.published.Load()
 	return line.ages(c.times.now())

@@ -173,3 +173,43 @@ func TestTimeline_ClockJumpsGiveNoWrongAge(t *testing.T) {
 		t.Errorf("after one read across the suspension and one after it: %v", notes)
 	}
 }
+
+func TestTimeline_InheritedNotesStayTrueAndBounded(t *testing.T) {
+	const start = 2 * 24 * 3600
+	var line timeline
+	for n := 1; n <= start; n++ { // revision n is written at second n
+		line.add(proto.Revision(n), atSecond(n), atSecond(n))
+	}
+	now := start
+	for range 5 {
+		// The new member's clock begins now, and the answer takes a second.
+		var next timeline
+		next.add(proto.Revision(now), atSecond(0), atSecond(0))
+		next.inherit(line.ages(line.checked), atSecond(0), atSecond(1))
+		for n := 1; n <= 600; n++ {
+			next.add(proto.Revision(now+n), atSecond(n), atSecond(n))
+		}
+		line = next
+		now += 600
+	}
+	notes := line.ages(line.checked)
+	if len(notes) != oldTimesMax+recentTimesMax+1 || notes[0].MinAgeMs < (24*time.Hour).Milliseconds() {
+		t.Errorf("%d notes, of which the first is %v", len(notes), notes[0])
+	}
+	for _, note := range notes {
+		age := 1000 * (int64(now) - note.Revision)
+		if note.MinAgeMs > age || note.MinAgeMs < age-5000 || note.NextMaxAgeMs != age {
+			t.Fatalf("%v, but the revision is %d ms old", note, age)
+		}
+	}
+}
+
+func TestTimeline_AReadThatAPeerHasOvertakenKeepsTheOrder(t *testing.T) {
+	var line timeline
+	line.inherit([]*proto.RevisionNote{{Revision: 5, MinAgeMs: 9000, NextMaxAgeMs: 2000}, {Revision: 9}},
+		atSecond(2), atSecond(2))
+	line.add(7, atSecond(1), atSecond(3))
+	if notes := line.ages(atSecond(3)); len(notes) != 2 || notes[0].MinAgeMs != 10_000 || notes[1].Revision != 7 {
+		t.Errorf("notes: %v", notes)
+	}
+}

@@ -116,7 +116,8 @@ func advise(answers []Answer) string {
 	case !slices.ContainsFunc(answers, func(a Answer) bool { return a.served }):
 		return "Times are unknown: only troupe 0.10 and later notes them."
 	}
-	return "A member keeps times for a day and until it restarts, so another may know more. " +
+	return "A member keeps times for a day, and before 0.12 only until it restarts, so another may know more. " +
+		"They are lost if all members stop at once. " +
 		"With troupe 0.10.0, only the member that led has them."
 }
 
