@@ -131,10 +131,11 @@ func dropSeries(t *testing.T, scrape string) string {
 func TestMonitoring_MetricsAreExported(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	// Some metrics exist only with peers, TLS, backups, a prefix quota or an alarm.
+	// Some metrics exist only with peers, TLS, backups, a prefix quota, an audit log or an alarm.
 	cluster := clustertest.Start(t, clustertest.Options{})
 	s := harness.Start(t, harness.Options{CA: testpki.NewCA("ca"),
-		Args: []string{"--backup-dir", t.TempDir(), "--backup-url", t.TempDir(), "--quota-prefix-bytes", "/a/=1MB"}})
+		Args: []string{"--backup-dir", t.TempDir(), "--backup-url", t.TempDir(), "--quota-prefix-bytes", "/a/=1MB",
+			"--audit-log", t.TempDir() + "/audit"}})
 	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, timeout),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE})
 	must(t, err)

@@ -27,6 +27,7 @@ type Monitor struct {
 	log                 zerolog.Logger
 	expiry, failing     *prometheus.GaugeVec
 	replaced            *prometheus.GaugeVec
+	expiringClients     *prometheus.GaugeVec
 	reloads, rejections *prometheus.CounterVec
 	waiting             atomic.Int64 // handshakes without a slot
 
@@ -55,6 +56,10 @@ func NewMonitor(log zerolog.Logger, registry prometheus.Registerer) (*Monitor, e
 		replaced: prometheus.NewGaugeVec(prometheus.GaugeOpts{
 			Name: "troupe_tls_replaced_cas", Help: "CAs that have left the file that a flag names, and are still trusted.",
 		}, []string{"flag"}),
+		expiringClients: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "troupe_tls_expiring_client_certificates",
+			Help: "Certificates that clients have used in the last two hours, and that were in the last tenth of their life.",
+		}, nil),
 		reloads: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "troupe_tls_reloads_total", Help: "Replacements of the TLS file that a flag names, by result.",
 		}, []string{"flag", "result"}),
@@ -63,7 +68,7 @@ func NewMonitor(log zerolog.Logger, registry prometheus.Registerer) (*Monitor, e
 		}, []string{"port", "rule"}),
 	}
 	return m, errors.Join(registry.Register(m.expiry), registry.Register(m.failing), registry.Register(m.reloads),
-		registry.Register(m.rejections), registry.Register(m.replaced))
+		registry.Register(m.rejections), registry.Register(m.replaced), registry.Register(m.expiringClients))
 }
 
 func (m *Monitor) reject(port Port, conn *tls.Conn, r *rejection) {

@@ -368,6 +368,73 @@ tests:
       - expr: count by (alertname, job) (max_over_time(ALERTS{alertstate="firing",job!=""}[70m]))
         eval_time: 70m
         exp_samples: [{labels: '{alertname="TroupeProtectionDiffers",job="troupe-bad"}', value: 1}]
+  # The bad one has used 55 %, and is full half an hour later.
+  - interval: 1m
+    input_series:
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="troupe",instance="good"}', values: 100+2x40}
+      - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="good"}', values: 1000x40}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="troupe",instance="imported"}', values: 100x15 600x24}
+      - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="imported"}', values: 1000x40}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="troupe",instance="bad"}', values: 100+15x40}
+      - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="bad"}', values: 1000x40}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="troupe",instance="unlimited"}', values: 100+15x40}
+      - {series: 'etcd_server_quota_backend_bytes{job="troupe",instance="unlimited"}', values: -1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (max_over_time(ALERTS{alertstate="firing",job!=""}[30m]))
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeQuotaFillingUp",instance="bad"}', value: 1}]
+  # The bad one has used 55 %, and is full half an hour later.
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_store_prefix_quota_used_bytes{job="troupe",instance="good",prefix="/a/"}', values: 100+2x40}
+      - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="good",prefix="/a/"}', values: 1000x40}
+      - {series: 'troupe_store_prefix_quota_used_bytes{job="troupe",instance="imported",prefix="/a/"}', values: 100x15 600x24}
+      - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="imported",prefix="/a/"}', values: 1000x40}
+      - {series: 'troupe_store_prefix_quota_used_bytes{job="troupe",instance="bad",prefix="/a/"}', values: 100+15x40}
+      - {series: 'troupe_store_prefix_quota_limit_bytes{job="troupe",instance="bad",prefix="/a/"}', values: 1000x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (max_over_time(ALERTS{alertstate="firing",job!=""}[30m]))
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupePrefixQuotaFillingUp",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_tls_expiring_client_certificates{job="troupe",instance="good"}', values: 0x40}
+      - {series: 'troupe_tls_expiring_client_certificates{job="troupe",instance="bad"}', values: 0x25 1x14}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeClientCertificateExpiring",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_tls_reload_failing{job="troupe",instance="good",flag="cert-file"}', values: 0x27 1x12}
+      - {series: 'troupe_tls_reload_failing{job="troupe",instance="bad",flag="cert-file"}', values: 1x40}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeTLSReloadFailing",instance="bad"}', value: 1}]
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_audit_records_lost_total{job="troupe",instance="good"}', values: 7x40}
+      - {series: 'troupe_audit_records_lost_total{job="troupe",instance="bad"}', values: 0x25 1x14}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="TroupeAuditRecordsLost",instance="bad"}', value: 1}]
+  # One member with either kind of backup is enough.
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_member_state{job="troupe-archive",instance="a",state="serving"}', values: 1x140}
+      - {series: 'troupe_member_state{job="troupe-archive",instance="b",state="serving"}', values: 1x140}
+      - {series: 'troupe_member_state{job="troupe-snapshots",instance="a",state="serving"}', values: 1x140}
+      - {series: 'troupe_member_state{job="troupe-snapshots",instance="b",state="serving"}', values: 1x140}
+      - {series: 'troupe_member_state{job="troupe-bad",instance="a",state="serving"}', values: 1x140}
+      - {series: 'troupe_member_state{job="troupe-bad",instance="b",state="serving"}', values: 1x140}
+      - {series: 'troupe_archive_restorable{job="troupe-archive",instance="a"}', values: 1x140}
+      - {series: 'troupe_backup_interval_seconds{job="troupe-snapshots",instance="b"}', values: 3600x140}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 130m
+        exp_samples: [{labels: '{alertname="TroupeNoBackup",job="troupe-bad"}', value: 1}]
   # All pods are gone.
   - interval: 1m
     input_series:

@@ -159,6 +159,23 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The database is above 80 % of its quota. Run troupectl doctor."
+      # The growth must still go on, so that one large import does not count.
+      - alert: TroupeQuotaFillingUp
+        expr: >-
+          predict_linear(etcd_mvcc_db_total_size_in_bytes{job=~".*troupe.*"}[15m], 3600) > (etcd_server_quota_backend_bytes{job=~".*troupe.*"} > 0)
+          and delta(etcd_mvcc_db_total_size_in_bytes{job=~".*troupe.*"}[3m]) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "At this rate the database reaches its quota within an hour. Find the writer with troupectl top."
+      - alert: TroupePrefixQuotaFillingUp
+        expr: >-
+          predict_linear(troupe_store_prefix_quota_used_bytes{job=~".*troupe.*"}[15m], 3600) > troupe_store_prefix_quota_limit_bytes{job=~".*troupe.*"}
+          and delta(troupe_store_prefix_quota_used_bytes{job=~".*troupe.*"}[3m]) > 0
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "At this rate {{ $labels.prefix }} reaches its quota within an hour. Run troupectl keyspace with it."
       - alert: TroupePrefixQuotaNearlyFull
         expr: troupe_store_prefix_quota_used_bytes{job=~".*troupe.*"} / troupe_store_prefix_quota_limit_bytes{job=~".*troupe.*"} > 0.8
         for: 5m
@@ -181,6 +198,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.flag }} expires within 14 days. Replace the file."
+      - alert: TroupeClientCertificateExpiring
+        expr: troupe_tls_expiring_client_certificates{job=~".*troupe.*"} > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A client's certificate is in the last tenth of its life. The server log names it."
+      - alert: TroupeTLSReloadFailing
+        expr: troupe_tls_reload_failing{job=~".*troupe.*"} == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The file of {{ $labels.flag }} cannot be loaded. Fix it before the next restart; the server log says why."
+      - alert: TroupeAuditRecordsLost
+        expr: increase(troupe_audit_records_lost_total{job=~".*troupe.*"}[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The audit log has lost records. Check the space and the speed of its disk."
       # A rollout may take an hour.
       - alert: TroupeProtectionDiffers
         expr: count by (job, flag) (count by (job, flag, value) (troupe_protection_info{job=~".*troupe.*"})) > 1
@@ -188,6 +221,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The members have differed in --{{ $labels.flag }} for an hour. Run troupectl doctor."
+      # Only informational, because the members do not know of a job that saves snapshots.
+      - alert: TroupeNoBackup
+        expr: >-
+          count by (job) (troupe_member_state{job=~".*troupe.*"})
+          unless count by (job) (troupe_archive_restorable{job=~".*troupe.*"} or troupe_backup_interval_seconds{job=~".*troupe.*"})
+        for: 2h
+        labels: {severity: info}
+        annotations:
+          summary: "No member has --backup-url or --backup-dir. Set one, unless another job saves snapshots."
       - alert: TroupeBackupFailing
         expr: increase(troupe_backup_failures_total{job=~".*troupe.*"}[1h]) > 0
         labels: {severity: warning}
