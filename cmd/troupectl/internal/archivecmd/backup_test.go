@@ -218,3 +218,25 @@ func TestClosedOutputLeavesNothing(t *testing.T) {
 		wantFiles(t, dir, 0)
 	}
 }
+
+func TestLog_ByOneUser(t *testing.T) {
+	t.Parallel()
+	h, url := accident(t, "")
+	asRoot := func(r *pb.InternalRaftRequest) *pb.InternalRaftRequest {
+		r.Header = &pb.RequestHeader{Username: "root"}
+		return r
+	}
+	deletion := &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestDeleteRange{
+		RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte("/lock/cd")}}}}}
+	withdrawal := &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: deletion}}}}
+	h.Apply(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 0xcd, TTL: 60}},
+		archivetest.Put("/lock/cd", "", 0xcd), archivetest.Put("/leased", "", 0xcd),
+		asRoot(&pb.InternalRaftRequest{Txn: withdrawal}),
+		asRoot(&pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 0xcd}}), // an expiry under etcd
+		asRoot(archivetest.Put("/own", "", 0)))
+	h.Segment()
+	expect(t, 0, `^TIME[^\n]*\n\S+ +110 +PUT +root +/own\n$`, "log", "", url, "--by=root")
+	expect(t, 0, `^TIME[^\n]*\n(\S+ +103 +DELETE +alice +[^\n]*\n){11}$`, "log", "", url, "--by=alice")
+	expect(t, 0, "^No change matches", "log", "/b/", url, "--by=alice")
+	expect(t, 1, "--by is empty", "log", "", url, "--by=")
+}

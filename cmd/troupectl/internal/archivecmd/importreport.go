@@ -25,6 +25,10 @@ const (
 	// of a lock or an election.
 	actionLeased action = "leased"
 	actionLock   action = "lock"
+	// With --by, actionOthers leaves a key as it is because not all its changes are that user's, and actionUnknown
+	// because the backup lacks one.
+	actionOthers  action = "others"
+	actionUnknown action = "unknown"
 	// actionTooLarge leaves a key as it is, because no request can hold its old value together with a guard.
 	actionTooLarge action = "too-large"
 

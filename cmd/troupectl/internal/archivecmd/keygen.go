@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"filippo.io/age"
 	"github.com/spf13/cobra"
 
+	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
@@ -23,12 +23,11 @@ func keygenCommand(e *cli.Env) *cobra.Command {
 			if args[0] == "-" {
 				return errors.New("name a file for the secret key")
 			}
-			identity, err := age.GenerateX25519Identity()
+			public, secret, err := archive.NewKey()
 			if err != nil {
 				return err
 			}
-			public := identity.Recipient().String()
-			if err := writeSecret(args[0], fmt.Sprintf("# public key: %s\n%s\n", public, identity)); err != nil {
+			if err := writeSecret(args[0], secret); err != nil {
 				return err
 			}
 			return cli.Print(e, map[string]string{"path": args[0], "public_key": public}, func(w io.Writer) {

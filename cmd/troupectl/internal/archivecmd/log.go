@@ -27,6 +27,7 @@ type logFlags struct {
 	from, to          bound
 	deletions, values bool
 	users             bool
+	by                string
 	keysMax           int
 }
 
@@ -64,6 +65,9 @@ func logCommand(e *cli.Env) *cobra.Command {
 			if o.users && prefix != "" || !o.users && len(args) == 0 {
 				return errors.New(`give either a PREFIX, which may be "", or --users`)
 			}
+			if err := checkAuthor(cmd, o.by); err != nil {
+				return err
+			}
 			return o.run(cmd, e, prefix)
 		},
 	}
@@ -75,6 +79,8 @@ func logCommand(e *cli.Env) *cobra.Command {
 	f.BoolVar(&o.deletions, "deletions", false, "Show only deletions")
 	f.BoolVar(&o.values, "values", false, "Show the values that were put")
 	f.BoolVar(&o.users, "users", false, "Show only the changes of users, roles and authentication; give no PREFIX")
+	f.StringVar(&o.by, "by", "", "Show only the changes that this `user` has made")
+	cli.CompleteFlag(cmd, "by")
 	cmd.MarkFlagsMutuallyExclusive("users", "deletions")
 	f.IntVar(&o.keysMax, "keys-per-revision", 10, "Count the keys of a revision beyond these; 0 and -w json show all")
 	return cmd
@@ -123,6 +129,9 @@ func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
 
 // records returns the keys of a change that are to be shown, and counts the others that match by their kind.
 func (o *logFlags) records(c replay.Change, prefix []byte, all bool) (records []logRecord, more [2]int, err error) {
+	if o.by != "" && c.Author() != o.by {
+		return nil, more, nil
+	}
 	if c.Access != "" && len(prefix) == 0 && !o.deletions {
 		return []logRecord{{
 			Time: c.Time.UTC(), Revision: c.Revision, Operation: "ACCESS", Key: []byte{}, Change: c.Access,

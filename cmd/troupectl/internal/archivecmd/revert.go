@@ -21,6 +21,7 @@ deleted or overwritten, and deletes what was created. It prints its plan, and as
 It reads the cluster's history. A compacted revision and --chain need the continuous backup.
 --to-time takes the backup's exact times. Without one it takes the members' notes, and refuses if the keys
 changed too near to that time.
+--by reverts a key only if the backup has every change of it since then, and all are that user's.
 A key that a client writes after the plan was made is kept and reported.
 So is a key with a live lease, unless it had none at the target, and the key of a lock or an election.
 A deleted key returns to its old lease. If that has ended, the key is skipped, unless you pass --lease-ttl.
@@ -39,6 +40,7 @@ type reverter struct {
 	temp                scratch
 	prefix, yes, dryRun bool
 	keep                keptRevisions
+	by                  string
 	keepWords           []string
 	txnOpsMax           int
 	ignoreQuota         bool
@@ -55,6 +57,7 @@ func Revert(e *cli.Env) *cobra.Command {
 		Example: "  troupectl revert /config/ --prefix --to-revision 4711 --diff\n" +
 			"  troupectl revert /config/ --prefix --to-revision 4711 --keep-after 4712  # undo only revision 4712\n" +
 			"  troupectl revert /config/ --prefix --to-time '10 minutes ago'\n" +
+			"  troupectl revert /config/ --prefix --to-time '10 minutes ago' --by deployer\n" +
 			"  troupectl revert /config/limits --to-time '2 days ago' --url /backups",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			target, err := r.parse(args)
@@ -77,6 +80,7 @@ func Revert(e *cli.Env) *cobra.Command {
 	f.BoolVar(&r.prefix, "prefix", false, "Revert all keys that begin with KEY")
 	f.StringVar(&r.keys.namespace, "kubernetes-namespace", "",
 		"Of the keys with the prefix, revert only this Kubernetes namespace and the objects in it")
+	f.StringVar(&r.by, "by", "", "Revert only the keys that this `user` alone has changed; needs the continuous backup")
 	f.Int64Var(&r.keep.after, "keep-after", 0, "Leave alone the keys that were written or deleted after this `revision`")
 	f.StringSliceVar(&r.keepWords, "keep-revisions", nil,
 		"Leave alone the keys that were last written or deleted at these `revisions`, as in 12,15-17")
@@ -89,7 +93,9 @@ func Revert(e *cli.Env) *cobra.Command {
 	f.IntVar(&r.txnOpsMax, "max-txn-ops", txnOpsDefault, "The most keys in one transaction")
 	f.BoolVarP(&r.yes, "yes", "y", false, "Do not ask for a confirmation")
 	f.BoolVar(&r.dryRun, "dry-run", false, "Print the plan, and change nothing")
-	for _, name := range []string{"kubernetes-namespace", "keep-after", "keep-revisions", "lease-ttl", "max-txn-ops"} {
+	for _, name := range []string{
+		"by", "kubernetes-namespace", "keep-after", "keep-revisions", "lease-ttl", "max-txn-ops",
+	} {
 		cli.CompleteFlag(r.cmd, name)
 	}
 	cli.Decimal(f.Lookup("keep-after"))
@@ -105,6 +111,8 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 		return target, err
 	case target.Latest():
 		return target, fmt.Errorf("name the moment with --to-revision or --to-time; `%s` lists revisions", history)
+	case r.by != "" && r.backup.location() == "":
+		return target, errAuthorsNeedBackup
 	case target.Revision == 0 && r.backup.location() == "" && r.meansBackup():
 		return target, errors.New("the backup has no URL: name it with --url or TROUPE_BACKUP_URL\n" +
 			"  to take the time from the members' notes instead, leave out the backup's flags, and unset its variables")
@@ -122,7 +130,8 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 		return target, errors.New("--decode or --decoder needs --diff, without which the plan shows no values")
 	}
 	r.keys.exact = !r.prefix
-	return target, cmp.Or(r.keys.parse(r.cmd, args), r.keep.parseSpans(r.keepWords), checkLeaseTTL(r.cmd, r.leaseTTL))
+	return target, cmp.Or(r.keys.parse(r.cmd, args), r.keep.parseSpans(r.keepWords), checkLeaseTTL(r.cmd, r.leaseTTL),
+		checkAuthor(r.cmd, r.by))
 }
 
 func (r *reverter) run(ctx context.Context, target replay.Target) error {

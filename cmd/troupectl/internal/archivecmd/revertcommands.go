@@ -15,13 +15,17 @@ import (
 // unrepeatedFlags are left out of a printed command: secrets, the moment, and what was allowed for another plan.
 var unrepeatedFlags = []string{
 	"password", "auth-jwt-token", "to-revision", "to-time", "keep-after", "keep-revisions", "chain", "yes",
-	"dry-run", "ignore-quota", "include-leased", "include-locks",
+	"dry-run", "ignore-quota", "include-leased", "include-locks", "by",
 }
 
 // continueCommand finishes a plan. Unlike the user's own command, it keeps what clients have written since the plan,
 // and has no relative time that would mean a later moment.
 func (r *reverter) continueCommand(plan *revertPlan) string {
-	return r.command(plan.to, keptRevisions{cmp.Or(r.keep.after, plan.from), r.keep.spans}, r.leaseOptions)
+	keep := keptRevisions{cmp.Or(r.keep.after, plan.from), r.keep.spans}
+	if r.by == "" {
+		return r.command(plan.to, keep, r.leaseOptions)
+	}
+	return r.command(plan.to, keep, r.leaseOptions, "--by="+shellword.Quote(r.by))
 }
 
 // undoCommand reverts the acknowledged transactions, and no other client's write. It is empty if there are none.
@@ -34,8 +38,7 @@ func (r *reverter) undoCommand(plan *revertPlan, writes revertWrites) string {
 }
 
 // command returns a revert of the same keys on the same cluster. cli.Env has already cut any password from --user.
-func (r *reverter) command(to origin, keep keptRevisions, o leaseOptions) string {
-	var flags []string
+func (r *reverter) command(to origin, keep keptRevisions, o leaseOptions, flags ...string) string {
 	r.cmd.Flags().VisitAll(func(f *pflag.Flag) {
 		if r.env.Connects(f) || f.Changed && !slices.Contains(unrepeatedFlags, f.Name) {
 			flags = append(flags, cli.FlagWords(f)...)

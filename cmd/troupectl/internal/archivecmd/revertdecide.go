@@ -22,6 +22,10 @@ func (k *revertKey) decide(o leaseOptions) action {
 		return ""
 	case k.changedLater:
 		return actionKeep
+	case k.byOthers:
+		return actionOthers
+	case k.unarchived:
+		return actionUnknown
 	case claim == ownership.Lock && !o.includeLocks:
 		return actionLock
 	case claim == ownership.Leased && !o.includeLeased:

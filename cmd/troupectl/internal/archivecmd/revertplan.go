@@ -30,6 +30,9 @@ type revertKey struct {
 
 	// changedLater says that the key was last written or deleted at one of the keptRevisions.
 	changedLater bool
+	// With --by, byOthers says that a change since the target is not that user's, and unarchived that one may be missing
+	// from the backup.
+	byOthers, unarchived bool
 
 	// planned is what the plan says. outcome stays empty until the cluster has answered, if the plan has a write.
 	planned, outcome action
@@ -113,6 +116,9 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPla
 		return nil, fmt.Errorf("--keep-after=%d is before the target, revision %d", r.keep.after, plan.to.revision)
 	}
 	if err := r.markKept(ctx, cluster, keys, plan.from); err != nil {
+		return nil, err
+	}
+	if err := r.markAuthors(ctx, cluster, plan, keys); err != nil {
 		return nil, err
 	}
 	for _, k := range keys {

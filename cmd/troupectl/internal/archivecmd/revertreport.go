@@ -15,6 +15,9 @@ type revertReport struct {
 	Skipped int `json:"skipped"`
 	// InUse counts the keys that were left alone because of a live lease, a lock or an election.
 	InUse int `json:"in_use,omitempty"`
+	// ByOthers and Unarchived count the keys that --by has left alone.
+	ByOthers   int `json:"by_others,omitempty"`
+	Unarchived int `json:"unarchived,omitempty"`
 	// Remaining counts the keys that were too large, unanswered or not reached. Keys has only the first kind.
 	Remaining    int   `json:"remaining"`
 	Transactions int   `json:"transactions"`
@@ -45,6 +48,10 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 			report.Kept++
 		case actionSkip:
 			report.Skipped++
+		case actionOthers:
+			report.ByOthers++
+		case actionUnknown:
+			report.Unarchived++
 		case actionLeased, actionLock:
 			report.InUse++
 		default:
@@ -87,6 +94,7 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 		fmt.Fprintf(w, "By the members' notes, revision %d has these keys exactly as they were at --to-time.\n", plan.placed)
 	}
 	printCount(w, "Keys to keep, because a client has changed them", counts[actionKeep])
+	r.printAuthorCounts(w, counts[actionOthers], counts[actionUnknown])
 	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip]-permanent)
 	printCount(w, "Keys to skip, because their lease has ended and they are permanent by now", permanent)
 	printCount(w, "Keys to leave alone, because a running client's lease holds them (--include-leased reverts them)",
@@ -102,6 +110,11 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 		fmt.Fprintf(w, "This is too large for one transaction. It takes %d, and clients see the states between them.\n",
 			len(plan.batches))
 	}
+}
+
+func (r *reverter) printAuthorCounts(w io.Writer, others, unknown int) {
+	printCount(w, fmt.Sprintf("Keys left alone, because not all their changes are by %q", r.by), others)
+	printCount(w, "Keys left alone, because the backup lacks a change, and so its author", unknown)
 }
 
 // printTakenKeys counts the writes that running clients do not expect.
@@ -155,6 +168,7 @@ func (r *reverter) printResult(w io.Writer, plan *revertPlan, report revertRepor
 	report.printKeys(r.env, w)
 	fmt.Fprintln(w, "Keys reverted:", report.Written)
 	printCount(w, "Keys kept, because a client has changed them", report.Kept)
+	r.printAuthorCounts(w, report.ByOthers, report.Unarchived)
 	printCount(w, "Keys skipped, because their lease has ended", report.Skipped)
 	printCount(w, "Keys left to running clients", report.InUse)
 	printCount(w, "Keys that remain", report.Remaining)

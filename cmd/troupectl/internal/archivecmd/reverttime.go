@@ -27,7 +27,7 @@ func (r *reverter) meansBackup() bool {
 		return set
 	}
 	flags := []string{"url", "credentials-file", "identity-file", "chain", "temp-dir"}
-	variables := []string{"TROUPE_BACKUP_URL", "TROUPE_BACKUP_CREDENTIALS_FILE"}
+	variables := []string{"TROUPE_BACKUP_URL", "TROUPE_BACKUP_CREDENTIALS_FILE", "TROUPE_BACKUP_IDENTITY_FILE"}
 	return slices.ContainsFunc(flags, r.cmd.Flags().Changed) || slices.ContainsFunc(variables, isSet)
 }
 

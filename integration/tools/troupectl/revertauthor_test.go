@@ -1,0 +1,299 @@
+//go:build slow
+
+package troupectl
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"testing"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/integration/harness"
+)
+
+var authorHistories = flag.Int("revert.histories", historiesPerMember, "the number of histories for revert --by")
+
+// historiesPerMember keeps the archive short, because each revert replays it.
+const historiesPerMember = 25
+
+// authorRig is a member with an archive and three users. troupectl acts as root.
+type authorRig struct {
+	revertRig
+	archive string
+	users   map[string]*clientv3.Client
+}
+
+var authors = []string{"alice", "bob", "root"}
+
+func newAuthorRig(t *testing.T) authorRig {
+	harness.TroupeOnly(t, "etcd has no archive")
+	a := authorRig{archive: t.TempDir(), users: map[string]*clientv3.Client{}}
+	a.revertRig = newRevertRig(t, harness.Troupe, "--backup-url", a.archive, "--backup-flush-interval=20ms")
+	a.ok(t, "backup", "base")
+	return a
+}
+
+func (a *authorRig) enableAuth() {
+	for _, name := range authors {
+		a.ok(a.t, "user", "add", name+":secret")
+		a.ok(a.t, "user", "grant-role", name, "root")
+	}
+	a.ok(a.t, "auth", "enable")
+	for _, name := range authors {
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{a.server.URL}, Username: name, Password: "secret"})
+		must(a.t, err)
+		a.t.Cleanup(func() { _ = client.Close() })
+		a.users[name] = client
+	}
+	a.client = a.users["root"]
+	a.tool = a.with("ETCDCTL_USER=root:secret", "TROUPE_BACKUP_URL="+a.archive)
+}
+
+func (a authorRig) as(user string) revertRig {
+	r := a.revertRig
+	if user != "" {
+		r.client = a.users[user]
+	}
+	return r
+}
+
+// authorModel is one history, under a prefix of its own. It knows the authors from its own requests alone.
+type authorModel struct {
+	prefix string
+	keys   map[string]keyState
+	// ended has the leases that are revoked or expired.
+	ended   map[clientv3.LeaseID]bool
+	changes []authoredChange
+	moments []modelMoment
+}
+
+type authoredChange struct{ key, user string }
+
+// modelMoment is the state after some changes.
+type modelMoment struct {
+	revision int64
+	changes  int
+	keys     map[string]keyState
+}
+
+func (m *authorModel) set(user, key string, state keyState) {
+	m.keys[key] = state
+	m.changes = append(m.changes, authoredChange{key, user})
+}
+
+func (m *authorModel) remove(user string, selected func(string, keyState) bool) {
+	for key, state := range m.keys {
+		if selected(key, state) {
+			delete(m.keys, key)
+			m.changes = append(m.changes, authoredChange{key, user})
+		}
+	}
+}
+
+func (m *authorModel) endLease(user string, lease clientv3.LeaseID) {
+	m.ended[lease] = true
+	m.remove(user, func(_ string, state keyState) bool { return state.lease == lease })
+}
+
+// act makes one random request of a user, on the cluster and in the model.
+func (m *authorModel) act(r revertRig, user string, random *rand.Rand) {
+	first := random.IntN(7)
+	key := fmt.Sprint(m.prefix, first)
+	other := fmt.Sprint(m.prefix, first+1+random.IntN(2))
+	state := keyState{value: fmt.Sprint(random.IntN(5))}
+	switch kind := random.IntN(10); {
+	case kind == 0:
+		r.write(clientv3.OpDelete(key, clientv3.WithRange(other)))
+		m.remove(user, func(k string, _ keyState) bool { return key <= k && k < other })
+	case kind <= 2: // a transaction that moves a key, or else creates it
+		_, err := r.client.Txn(r.t.Context()).If(clientv3.Compare(clientv3.Version(key), ">", 0)).
+			Then(clientv3.OpDelete(key), clientv3.OpPut(other, state.value)).Else(clientv3.OpPut(key, state.value)).Commit()
+		must(r.t, err)
+		if _, exists := m.keys[key]; exists {
+			m.remove(user, func(k string, _ keyState) bool { return k == key })
+			key = other
+		}
+		m.set(user, key, state)
+	case kind <= 4 && m.keys[key].lease != 0:
+		r.revoke(m.keys[key].lease)
+		if user == "root" {
+			user = "" // as an expiry under etcd looks
+		}
+		m.endLease(user, m.keys[key].lease)
+	default:
+		if kind <= 6 {
+			state.lease = r.grant()
+		}
+		r.put(key, state.value, clientv3.WithLease(state.lease))
+		m.set(user, key, state)
+	}
+	m.moments = append(m.moments, modelMoment{r.write(), len(m.changes), maps.Clone(m.keys)})
+}
+
+// expect returns the keys after a revert with --include-leased, and those that it lists as others'.
+func (m *authorModel) expect(user string, target modelMoment) (want map[string]keyState, others []string) {
+	want = maps.Clone(m.keys)
+	for i := range 9 {
+		key := fmt.Sprint(m.prefix, i)
+		old, existed := target.keys[key]
+		now := m.keys[key]
+		leaseReplaced := existed && old.value == now.value && now.lease != 0 && m.ended[old.lease]
+		foreign := func(c authoredChange) bool { return c.key == key && c.user != user }
+		switch {
+		case old == now || leaseReplaced:
+		case slices.ContainsFunc(m.changes[target.changes:], foreign):
+			others = append(others, key)
+		case !existed:
+			delete(want, key)
+		case !m.ended[old.lease]:
+			want[key] = old
+		}
+	}
+	return want, others
+}
+
+// writeHistories interleaves the histories. Each begins without authentication, and has an expiry in its middle.
+func (a *authorRig) writeHistories(random *rand.Rand) (models []*authorModel) {
+	for i := range historiesPerMember {
+		models = append(models, &authorModel{prefix: fmt.Sprint("/", i, "/"), keys: map[string]keyState{},
+			ended: map[clientv3.LeaseID]bool{}})
+	}
+	act := func(users ...string) {
+		for range 5 * len(models) {
+			user := users[random.IntN(len(users))]
+			models[random.IntN(len(models))].act(a.as(user), user, random)
+		}
+	}
+	for _, m := range models {
+		m.act(a.as(""), "", random)
+	}
+	act("")
+	a.enableAuth()
+	act(authors...)
+	a.expireKeys(models, random)
+	act(authors...)
+	act(authors...)
+	return models
+}
+
+// expireKeys lets a user put a key of each history on a lease, which then expires.
+func (a authorRig) expireKeys(models []*authorModel, random *rand.Rand) {
+	var lease *clientv3.LeaseGrantResponse
+	user := authors[random.IntN(len(authors))]
+	var keys []string
+	for _, m := range models {
+		keys = append(keys, fmt.Sprint(m.prefix, random.IntN(8)))
+	}
+	// On a busy machine, the lease may expire before the write.
+	harness.Eventually(a.t, patience, "keys on a short lease", func() (err error) {
+		lease, err = a.client.Grant(a.t.Context(), 2)
+		must(a.t, err)
+		var puts []clientv3.Op
+		for _, key := range keys {
+			puts = append(puts, clientv3.OpPut(key, "brief", clientv3.WithLease(lease.ID)))
+		}
+		_, err = a.users[user].Txn(a.t.Context()).Then(puts...).Commit()
+		return err
+	})
+	for i, m := range models {
+		m.set(user, keys[i], keyState{"brief", lease.ID})
+		m.endLease("", lease.ID)
+	}
+	harness.Eventually(a.t, patience, "the expiry", func() error {
+		if _, exists := a.state(keys[0], 0)[keys[0]]; exists {
+			return errors.New("its keys exist")
+		}
+		return nil
+	})
+}
+
+func (report revertReport) keysWith(action string) (keys []string) {
+	for _, k := range report.Keys {
+		if k.Action == action {
+			keys = append(keys, string(k.Key))
+		}
+	}
+	return keys
+}
+
+func TestRevertBy_AgreesWithAModel(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	var written, left atomic.Int64
+	t.Cleanup(func() {
+		t.Logf("-revert.seed %d: %d keys were reverted, and %d left to others", *revertSeed, written.Load(), left.Load())
+		if written.Load() == 0 || left.Load() == 0 {
+			t.Error("the histories lack one of the two cases")
+		}
+	})
+	for round := range *authorHistories / historiesPerMember {
+		t.Run(fmt.Sprint(round), func(t *testing.T) {
+			t.Parallel()
+			random := rand.New(rand.NewPCG(*revertSeed, uint64(round)))
+			a := newAuthorRig(t)
+			for _, m := range a.writeHistories(random) {
+				user := authors[random.IntN(len(authors))]
+				if last := m.changes[len(m.changes)-1].user; last != "" && random.IntN(2) == 0 {
+					user = last
+				}
+				target := m.moments[random.IntN(len(m.moments))]
+				want, others := m.expect(user, target)
+				a.expect(m.prefix, m.keys)
+				report := a.revert(m.prefix, "--prefix", toRevision(target.revision), "--by", user, "--include-leased")
+				a.expect(m.prefix, want)
+				equal(t, fmt.Sprint(report.keysWith("others")), fmt.Sprint(others))
+				written.Add(int64(report.Written))
+				left.Add(int64(len(others)))
+			}
+		})
+	}
+}
+
+func TestRevertBy_TrustsOnlyWhatTheArchiveHas(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	a := newAuthorRig(t)
+	a.fails(t, "only that records who", "revert", "k", toRevision(1), "--by=alice")
+	a.enableAuth()
+	a.fails(t, "--by is empty", "revert", "k", toRevision(1), "--by=")
+	alice := a.as("alice")
+	deploy := func() (target int64) {
+		target = a.write(clientv3.OpPut("/k/early", "good"), clientv3.OpPut("/k/late", "good"), clientv3.OpPut("/k/gone", ""))
+		alice.write(clientv3.OpPut("/k/early", "bad"), clientv3.OpPut("/k/late", "bad"), clientv3.OpDelete("/k/gone"))
+		return target
+	}
+	target := deploy()
+	args := []string{"/k/", "--prefix", toRevision(target), "--by=alice"}
+
+	// The undo is not alice's, and must work all the same.
+	before := a.state("/k/", 0)
+	report := a.revert(args...)
+	equal(t, report.Written, 3)
+	a.paste(report.Undo)
+	a.expect("/k/", before)
+
+	target = deploy()
+	a.revert("/k/", "--prefix", toRevision(target), "--by=alice", "--dry-run") // it waits for the archive
+	stale := filepath.Join(t.TempDir(), "copy")
+	a.server.Freeze(t)
+	must(t, os.CopyFS(stale, os.DirFS(a.archive)))
+	a.server.Thaw()
+	a.as("bob").put("/k/late", "bob's")
+	last := alice.put("/k/late", "bad")
+	args = []string{"/k/", "--prefix", toRevision(target), "--by=alice", "--dry-run", "--url", stale,
+		"--command-timeout=10s"} // for which it waits in vain
+	equal(t, fmt.Sprint(a.revert(args...).keysWith("unknown")), "[/k/late]")
+	a.ok(t, "compact", fmt.Sprint(last))
+	report = a.revert(args...)
+	equal(t, fmt.Sprint(report.keysWith("unknown"), report.keysWith("overwrite")), "[/k/gone /k/late] [/k/early]")
+
+	a.fails(t, "no continuous backup", "revert", "/k/", toRevision(last), "--by=alice", "--url", t.TempDir())
+}
