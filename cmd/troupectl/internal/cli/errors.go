@@ -14,6 +14,13 @@ import (
 
 const learnerAdvice = "this member is a learner; name a voting member in --endpoints"
 
+const permissionDenied = "etcdserver: permission denied"
+
+// certificateRemedy is for a denial in a cluster that takes certificates, where root may have no password. The command
+// has no quotes, because CompleteSuggestions would add the denied user's certificate to it.
+const certificateRemedy = "use another --user or --cert; administration needs the root role. With root's " +
+	"certificate, as from admin.env, this grants a key: troupectl role grant-permission ROLE readwrite KEY"
+
 var errInterrupted = errors.New("interrupted")
 
 // AdvisedError is an error with a remedy of its own, to which Execute adds no general one.
@@ -32,7 +39,7 @@ var remedies = []struct{ cause, remedy string }{
 	{"authentication failed", "check --user and the password"},
 	{"invalid auth token", "the token has expired or was revoked; get a new one, or log in with --user. " +
 		"On etcd without a quorum, use a certificate instead"},
-	{"etcdserver: permission denied", "use another --user or --cert; administration needs the root role. Root can " +
+	{permissionDenied, "use another --user or --cert; administration needs the root role. Root can " +
 		"grant a key, also with its certificate in place of --user: " +
 		`"troupectl role grant-permission ROLE readwrite KEY --user root"`},
 	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
@@ -83,6 +90,9 @@ func (e *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	_, advised := errors.AsType[AdvisedError](err)
 	for _, r := range remedies {
 		if !advised && strings.Contains(message, r.cause) {
+			if r.cause == permissionDenied && e.certFile != "" {
+				r.remedy = certificateRemedy
+			}
 			message += "\n  " + r.remedy
 			break
 		}

@@ -48,3 +48,17 @@ func TestADeniedUserIsNotToldToGrantItselfAccess(t *testing.T) {
 		t.Error(&out)
 	}
 }
+
+func TestADeniedCertificateIsNotToldOfRootsPassword(t *testing.T) {
+	root := &cobra.Command{Use: "troupectl", RunE: func(*cobra.Command, []string) error {
+		return errors.New("etcdserver: permission denied")
+	}}
+	root.AddCommand(&cobra.Command{Use: "role"})
+	root.SetArgs([]string{"--cert=app.crt", "--key=app.key"})
+	var out strings.Builder
+	root.SetErr(&out)
+	New(root).Execute(t.Context(), root)
+	if !strings.HasSuffix(out.String(), "readwrite KEY\n") || strings.Contains(out.String(), "--user root") {
+		t.Error(&out)
+	}
+}

@@ -103,8 +103,8 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 	return nil
 }
 
-// connectionFlags returns the settings, from flags or variables, that a command needs to connect. It omits the password
-// and the token.
+// connectionFlags returns the settings, from flags or variables, that a command needs to connect. It omits the
+// password, the token, and the TLS settings that come from variables, which the same shell still has.
 func connectionFlags(cmd *cobra.Command) (flags []string) {
 	for _, name := range []string{
 		"cacert", "cert", "key", "insecure-skip-tls-verify", "insecure-transport", "dial-timeout", "user",
@@ -118,7 +118,8 @@ func connectionFlags(cmd *cobra.Command) (flags []string) {
 				continue
 			}
 		}
-		if value != flag.DefValue {
+		inherited := !flag.Changed && name != "user" && name != "dial-timeout"
+		if value != flag.DefValue && !inherited {
 			flags = append(flags, "--"+name+"="+value)
 		}
 	}

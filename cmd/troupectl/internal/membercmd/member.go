@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -81,7 +80,7 @@ func add(e *cli.Env) *cobra.Command {
 }
 
 func update(e *cli.Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "update ID --peer-urls URLS", Short: "Change a member's peer URLs"}
+	cmd := &cobra.Command{Use: "update NAME|ID --peer-urls URLS", Short: "Change a member's peer URLs"}
 	urls := peerURLs(cmd)
 	return byID(e, cmd, "updated in", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
 		r, err := c.MemberUpdate(ctx, id, *urls)
@@ -90,7 +89,7 @@ func update(e *cli.Env) *cobra.Command {
 }
 
 func promote(e *cli.Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "promote ID", Short: "Make a learner a voting member"}
+	cmd := &cobra.Command{Use: "promote NAME|ID", Short: "Make a learner a voting member"}
 	return byID(e, cmd, "promoted in", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
 		r, err := c.MemberPromote(ctx, id)
 		if errors.Is(err, rpctypes.ErrNotLeader) { // a follower can pass on a token, but not a certificate
@@ -115,25 +114,26 @@ func promoteAtLeader(ctx context.Context, e *cli.Env, c *clientv3.Client, id uin
 }
 
 func remove(e *cli.Env) *cobra.Command {
-	cmd := &cobra.Command{Use: "remove ID", Short: "Remove a member permanently"}
+	cmd := &cobra.Command{Use: "remove NAME|ID", Short: "Remove a member permanently"}
 	return byID(e, cmd, "removed from", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
 		r, err := c.MemberRemove(ctx, id)
 		return (*pb.MemberRemoveResponse)(r), err
 	})
 }
 
-// byID makes cmd apply a change to the member whose ID is its argument.
+// byID makes cmd apply a change to the member whose name or ID is its argument.
 func byID(e *cli.Env, cmd *cobra.Command, outcome string,
 	change func(context.Context, *clientv3.Client, uint64) (response, error),
 ) *cobra.Command {
 	cmd.Args, cmd.ValidArgsFunction = cli.Args(1, 1), e.Complete(SuggestIDs)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		id, err := strconv.ParseUint(args[0], 16, 64)
-		if err != nil {
-			return fmt.Errorf(`%q is not a member ID; "troupectl member list" shows them in its first column`, args[0])
-		}
-		r, err := cli.Call(cmd.Context(), e, e.Admin,
-			func(ctx context.Context, c *clientv3.Client) (response, error) { return change(ctx, c, id) })
+		var id uint64
+		r, err := cli.Call(cmd.Context(), e, e.Admin, func(ctx context.Context, c *clientv3.Client) (_ response, err error) {
+			if id, err = findID(ctx, c, args[0]); err != nil {
+				return nil, err
+			}
+			return change(ctx, c, id)
+		})
 		if err != nil {
 			return err
 		}
