@@ -26,3 +26,14 @@ func TestFirstDay(t *testing.T) {
 	member.boot(t)
 	member.await(t, "systemctl is-active troupe")
 }
+
+func TestTeams(t *testing.T) {
+	takeTurn(t)
+	machines := newMachines(t, 5)
+	onAll(t, machines, installDeb)
+	var all []firstday.Machine
+	for _, m := range machines {
+		all = append(all, firstday.Machine{IP: m.ip, Command: m.command})
+	}
+	firstday.RunTeams(t, all[0], [4]firstday.Machine(all[1:]), "/srv/nfs/backup 100%", inRepository("docs"))
+}

@@ -31,6 +31,7 @@ func (n needs) has(some needs) bool { return n&some != 0 }
 var parts = map[string]needs{
 	"TestDebian":       needDeb | needNewer,
 	"TestFirstDay":     needDeb,
+	"TestTeams":        needDeb,
 	"TestImage":        needImage,
 	"TestKubeadm":      needImage | needKubernetes,
 	"TestKubeadmFlood": needImage | needKubernetes,

@@ -40,6 +40,8 @@ type site struct {
 	// machines and hosts, which are the advertised addresses, are by member name.
 	machines map[string]Machine
 	hosts    map[string]string
+	// typed counts the commands that follow has run, once for each machine.
+	typed int
 }
 
 func (s *site) try(m Machine, script, input string) (string, error) {
@@ -81,7 +83,14 @@ func (s *site) follow(command string) {
 	s.t.Helper()
 	printed := s.run(s.admin, command)
 	s.t.Logf("$ %s\n%s", command, printed)
+	s.typed++
+	s.followSteps(printed)
+}
+
+func (s *site) followSteps(printed string) {
+	s.t.Helper()
 	for _, step := range printedStep.FindAllStringSubmatch(printed, -1) {
+		s.typed += strings.Count(step[2], "\n") * len(strings.Split(step[1], ", "))
 		// The shell would go on after a failure before &&.
 		script := strings.ReplaceAll(step[2], "\n", " || exit\n")
 		if step[1] == "" {

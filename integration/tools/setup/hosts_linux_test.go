@@ -39,7 +39,7 @@ END
 chmod 755 /run/bin /run/bin/systemctl
 exec "$0" "$@"`
 
-// host gives the host with number $0 its own /etc and /var/lib, with the user that the package creates.
+// host gives the host with number $0 its own /etc, /var/lib and /var/log, with the user that the package creates.
 const host = `umask 022
 mkdir -p /run/$0/home /run/$0/etc /run/$0/work
 echo 127.0.0.1 localhost >/run/$0/etc/hosts
@@ -48,7 +48,8 @@ printf '%s\n' root:x:0:0::/: troupe:x:990:990::/: >/run/$0/etc/passwd
 printf '%s\n' root:x:0: troupe:x:990: >/run/$0/etc/group
 mount -t overlay -o lowerdir=/etc,upperdir=/run/$0/etc,workdir=/run/$0/work overlay /etc
 mount -t tmpfs tmpfs /var/lib
-install -d -o troupe -g troupe -m 700 /var/lib/troupe
+mount -t tmpfs tmpfs /var/log
+install -d -o troupe -g troupe -m 700 /var/lib/troupe /var/log/troupe
 ip link add eth0 type veth peer name host$0 netns 1
 nsenter --target 1 --net ip link set host$0 up master lan
 ip address add 192.0.2.$0/24 dev eth0

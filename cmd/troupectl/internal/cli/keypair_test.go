@@ -31,7 +31,7 @@ func TestKeyPair_EachConnectionUsesTheLastGoodFiles(t *testing.T) {
 	server.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert}
 	server.StartTLS()
 	defer server.Close()
-	d, err := clusterdir.Create(t.TempDir(), clusterdir.Cluster{}, time.Now(), 1)
+	d, err := clusterdir.Create(t.TempDir(), clusterdir.Cluster{}, clusterdir.Setup{}, time.Now(), 1)
 	must(err)
 	defer d.Close()
 

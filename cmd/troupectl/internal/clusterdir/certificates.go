@@ -132,7 +132,7 @@ func (d *Dir) addClient(c Certificate, days int) error {
 func (d *Dir) AddMember(m Member, days int) error {
 	members := append(slices.Clone(d.Members), m)
 	unused := d.checkUnused(m.Name, d.MemberFolder(m.Name), filepath.Join(d.file(dataFolder), m.Name))
-	err := cmp.Or(unused, checkMembers(members), d.checkSigners(Server, Peer))
+	err := cmp.Or(unused, checkMembers(members), d.checkSigners(Server, Peer), d.readSettings())
 	if err != nil {
 		return err
 	}
@@ -186,6 +186,9 @@ func (d *Dir) LacksKey(c Certificate) bool {
 }
 
 func (d *Dir) writeMember(m Member, how arrival, days int) error {
+	if err := d.copyCredentials(m); err != nil { // first, because it may find that they are missing
+		return err
+	}
 	for name, data := range map[string][]byte{
 		ConfigFile: d.config(m, how),
 		CAFile:     encodeCertificates(d.clientCA.certificate),

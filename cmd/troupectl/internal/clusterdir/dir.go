@@ -2,6 +2,9 @@
 // It opens no connection.
 //
 //	admin.env      variables for troupectl and etcdctl, with root's certificate
+//	settings.yaml  the settings that each new member gets
+//	backup.key     the secret key of the continuous backup
+//	backup-s3      the keys of its bucket
 //	steps.txt      what init has printed
 //	ca/            both CAs, all certificates that they have signed or revoked, and cluster.json
 //	members/NAME/  a member's /etc/troupe
@@ -9,10 +12,12 @@
 //	revoked/       the folders of revoked members and clients
 //	data/NAME/     the data of a member in a local cluster
 //
-// Later commands rely only on ca/. The folders of members and clients may be edited, or deleted once delivered.
+// Later commands rely only on ca/, settings.yaml and backup-s3. The last two lie outside ca/, which a rotation of the
+// CAs replaces. The folders of members and clients may be edited, or deleted once delivered.
 package clusterdir
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -42,6 +47,10 @@ const (
 	clientCAStem  = caFolder + "/ca"
 	peerCAStem    = caFolder + "/peer-ca"
 
+	settingsFile    = "settings.yaml"
+	backupKeyFile   = "backup.key"
+	credentialsFile = "backup-s3"
+
 	folderMode = 0o700
 	secretMode = 0o600
 	publicMode = 0o644
@@ -64,7 +73,10 @@ type Dir struct {
 	Cluster
 	// Path is as the user gave it.
 	Path string
+	// Warnings name the parts of the settings that do not count.
+	Warnings []string
 
+	settings         Settings
 	absolute         string
 	now              time.Time
 	clientCA, peerCA *authority
@@ -72,8 +84,8 @@ type Dir struct {
 }
 
 // Create fills a new or empty directory for a cluster, to which it gives a token. After a failure it is empty.
-func Create(path string, c Cluster, now time.Time, days int) (*Dir, error) {
-	if err := checkMembers(c.Members); err != nil {
+func Create(path string, c Cluster, setup Setup, now time.Time, days int) (*Dir, error) {
+	if err := cmp.Or(checkMembers(c.Members), setup.checkBackup(c.Local)); err != nil {
 		return nil, err
 	}
 	if err := os.MkdirAll(path, folderMode); err != nil {
@@ -97,8 +109,10 @@ func Create(path string, c Cluster, now time.Time, days int) (*Dir, error) {
 	d.Cluster = c
 	d.Days = days
 	d.Token = strings.ToLower(rand.Text())
-	if err := d.fill(days); err != nil {
-		for _, name := range []string{membersFolder, clientsFolder, variablesFile, caFolder} {
+	if err := d.fill(setup, days); err != nil {
+		for _, name := range []string{
+			membersFolder, clientsFolder, variablesFile, settingsFile, backupKeyFile, credentialsFile, caFolder,
+		} {
 			err = errors.Join(err, os.RemoveAll(d.file(name)))
 		}
 		d.Close()
@@ -107,7 +121,10 @@ func Create(path string, c Cluster, now time.Time, days int) (*Dir, error) {
 	return d, nil
 }
 
-func (d *Dir) fill(days int) (err error) {
+func (d *Dir) fill(setup Setup, days int) (err error) {
+	if err := d.createSettings(setup); err != nil {
+		return err
+	}
 	id := rand.Text()[:8] // tells CAs apart in logs, and in a bundle during a rotation
 	if d.clientCA, err = createAuthority(d.file(clientCAStem), "troupe client CA "+id, d.now); err != nil {
 		return err

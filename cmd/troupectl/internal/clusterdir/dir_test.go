@@ -35,7 +35,7 @@ func create(t *testing.T) *Dir {
 	t.Parallel()
 	members, err := parseAll("m1=10.0.0.1 no=db.test")
 	must(t, err)
-	d, err := Create(t.TempDir(), Cluster{Members: members}, today, 365)
+	d, err := Create(t.TempDir(), Cluster{Members: members}, Setup{}, today, 365)
 	must(t, err)
 	return reopen(t, d, today)
 }
@@ -108,7 +108,7 @@ func TestRefusalsChangeNothing(t *testing.T) {
 	must(t, os.Mkdir(d.ClientFolder("mine"), folderMode))
 	must(t, os.MkdirAll(d.file("data/former"), folderMode))
 	before := contents(t, d)
-	_, err := Create(d.Path, d.Cluster, today, 1)
+	_, err := Create(d.Path, d.Cluster, Setup{}, today, 1)
 	wantError(t, err, "not empty")
 	wantError(t, d.AddClient(Root, 1), "already has")
 	wantError(t, d.AddClient("m1", 1), "already has")

@@ -49,7 +49,7 @@ func (c Cluster) join(describe func(Member) string) string {
 	return strings.Join(parts, ",")
 }
 
-// config returns a member's troupe.yaml. It replaces the packaged file, and so repeats what that sets.
+// config returns a member's troupe.yaml.
 func (d *Dir) config(m Member, how arrival) []byte {
 	folder := ConfigDir
 	data := DataDir
@@ -84,11 +84,8 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	line(`# etcd ignores the crl-file keys, and admits revoked certificates: see "Go back" in docs/migrating.md.`)
 	security("client", Server, CAFile, ClientCRLFile)
 	security("peer", Peer, PeerCAFile, PeerCRLFile)
-	line("\nauto-defrag-percent: 40")
-	if !d.Kubernetes {
-		line("auto-compaction-retention: 1h")
-	}
-	return text
+	line("\n# These should be the same on all members. quota-prefix-bytes needs only `systemctl reload troupe`.")
+	return append(text, d.sharedConfig(m)...)
 }
 
 var foundingLine = regexp.MustCompile(`(?m)^` + string(founding))
@@ -106,8 +103,7 @@ var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
 
 // writeVariables changes only the endpoints of a file that exists, because the administrator may have edited it.
 func (d *Dir) writeVariables() error {
-	export := func(name, value string) string { return "export ETCDCTL_" + name + "=" + shellword.Quote(value) }
-	endpoints := export("ENDPOINTS", d.Endpoints())
+	endpoints := export("ETCDCTL_ENDPOINTS", d.Endpoints())
 	text, err := os.ReadFile(d.Variables())
 	if err == nil {
 		return writeFile(d.Variables(), endpointsLine.ReplaceAllLiteral(text, []byte(endpoints)), secretMode)
@@ -119,9 +115,12 @@ func (d *Dir) writeVariables() error {
 	lines := []string{
 		"# With these variables, troupectl and etcdctl act as root. Correct the paths if you move this directory.",
 		endpoints,
-		export("CACERT", filepath.Join(folder, CAFile)),
-		export("CERT", filepath.Join(folder, Client.CertFile())),
-		export("KEY", filepath.Join(folder, Client.KeyFile())),
+		export("ETCDCTL_CACERT", filepath.Join(folder, CAFile)),
+		export("ETCDCTL_CERT", filepath.Join(folder, Client.CertFile())),
+		export("ETCDCTL_KEY", filepath.Join(folder, Client.KeyFile())),
 	}
+	lines = append(lines, d.backupVariables()...)
 	return writeFile(d.Variables(), []byte(strings.Join(lines, "\n")+"\n"), secretMode)
 }
+
+func export(name, value string) string { return "export " + name + "=" + shellword.Quote(value) }

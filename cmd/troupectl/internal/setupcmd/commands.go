@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -66,19 +67,40 @@ func (o *options) withDays(cmd *cobra.Command) *cobra.Command {
 func Init(e *cli.Env) *cobra.Command {
 	o := &options{env: e}
 	var c clusterdir.Cluster
+	var setup clusterdir.Setup
+	var settings []string
 	cmd := cli.Leaf("init NAME=HOST...", "Write the certificates and settings of a new, secure cluster", 1, math.MaxInt,
-		func(_ context.Context, args []string) error { return o.create(c, args) })
+		func(_ context.Context, args []string) (err error) {
+			if setup.Settings, err = clusterdir.ParseSettings(settings); err != nil {
+				return fmt.Errorf("--set: %w", err)
+			}
+			return o.create(c, setup, args)
+		})
+	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
+		if cmd.Flags().Changed("backup-url") && setup.BackupURL == "" { // as from a script's unset variable
+			return errors.New("--backup-url is empty; for a cluster without a backup, leave it out")
+		}
+		return nil
+	}
 	cmd.Long = "Writes a CA for clients and one for peers, a folder for each member's /etc/troupe, and root's\n" +
 		"certificate, and prints the steps that start the cluster. It contacts nothing and overwrites nothing.\n\n" +
 		memberHelp
 	cmd.Example = "  troupectl init m1=10.0.0.1 m2=db2.example.com m3=10.0.0.3,192.168.0.3\n" +
+		"  troupectl init m1=10.0.0.1 --backup-url /mnt/backup --set listen-metrics-urls=http://0.0.0.0:2381\n" +
 		"  troupectl init --local m1=127.0.0.1:2379 m2=127.0.0.1:3379 m3=127.0.0.1:4379"
-	cmd.Flags().BoolVar(&c.Kubernetes, "kubernetes", false, "leave compaction to Kubernetes' API server")
+	cmd.Flags().BoolVar(&c.Kubernetes, "kubernetes", false, "leave compaction and auditing to Kubernetes' API server")
+	cmd.Flags().StringVar(&setup.BackupURL, "backup-url", "",
+		"shared directory or s3://BUCKET/PREFIX for a continuous backup, encrypted with a new key")
+	cmd.Flags().StringVar(&setup.CredentialsFile, "backup-credentials-file", "",
+		"`file` with the bucket's keys, in AWS's format, which the members get")
+	cmd.Flags().StringArrayVar(&settings, "set", nil,
+		"give all members, also later ones, a flag of troupe as `KEY=VALUE`; may be repeated")
+	cli.CompleteFlag(cmd, "set")
 	cmd.Flags().BoolVar(&c.Local, "local", false, "run all members on this machine from --dir, to try it out")
 	return o.bind(o.withDays(cmd))
 }
 
-func (o *options) create(c clusterdir.Cluster, args []string) error {
+func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []string) error {
 	for _, arg := range args {
 		m, err := clusterdir.ParseMember(arg)
 		if err != nil {
@@ -86,7 +108,7 @@ func (o *options) create(c clusterdir.Cluster, args []string) error {
 		}
 		c.Members = append(c.Members, m)
 	}
-	d, err := clusterdir.Create(o.dir, c, time.Now(), o.days)
+	d, err := clusterdir.Create(o.dir, c, setup, time.Now(), o.days)
 	if err != nil {
 		return err
 	}
@@ -95,6 +117,9 @@ func (o *options) create(c clusterdir.Cluster, args []string) error {
 		Summary: fmt.Sprintf("Wrote %s. Its keys give full access to the cluster: keep it secret, off the members, "+
 			"and in a backup.", d.Path),
 		Certificates: d.Certificates(), Steps: foundingSteps(d), Warnings: memberWarnings(d),
+	}
+	if d.BackupURL() != "" {
+		r.Summary += " Nothing can be restored without " + d.BackupKey() + ", so keep a copy apart from the backup."
 	}
 	var text bytes.Buffer
 	r.write(&text)
@@ -169,8 +194,14 @@ func (o *options) addMember(d *clusterdir.Dir, args []string) (result, error) {
 	if err := d.AddMember(m, o.days); err != nil {
 		return result{}, err
 	}
+	warnings := append(memberWarnings(d), d.Warnings...)
+	if keys := d.Unshared(m); len(keys) > 0 {
+		warnings = append(warnings, fmt.Sprintf("the folders of other members set %s, which %s lacks; add that to %s "+
+			"before you deliver it, and to %s for later members", strings.Join(keys, ", "), m.Name, d.Config(m),
+			d.SettingsFile()))
+	}
 	return result{Summary: "Wrote " + d.MemberFolder(m.Name) + ". The other members need no restart.",
-		Certificates: d.Held(m.Name), Steps: joiningSteps(d, m), Warnings: memberWarnings(d)}, nil
+		Certificates: d.Held(m.Name), Steps: joiningSteps(d, m), Warnings: warnings}, nil
 }
 
 func (o *options) renew() *cobra.Command {

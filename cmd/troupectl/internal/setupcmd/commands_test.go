@@ -54,15 +54,8 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"init a=h --dir again", 0, "--backup=numbered troupe-files-a/* &&"},
 		{"init a=h --dir a$b", 0, `"troupectl cert renew --dir 'a$b'"`},
 	} {
-		var out strings.Builder
-		root := &cobra.Command{Use: "troupectl"}
-		root.SetOut(&out)
-		root.SetErr(&out)
-		root.SetArgs(strings.Fields(c.arguments))
-		e := cli.New(root)
-		root.AddCommand(Init(e), Cert(e))
-		if status := e.Execute(t.Context(), root); status != c.status || !strings.Contains(out.String(), c.want) {
-			t.Errorf("%s: want %d and %q, got %d:\n%s", c.arguments, c.status, c.want, status, &out)
+		if status, out := execute(t, strings.Fields(c.arguments)...); status != c.status || !strings.Contains(out, c.want) {
+			t.Errorf("%s: want %d and %q, got %d:\n%s", c.arguments, c.status, c.want, status, out)
 		}
 	}
 	saved, err := os.ReadFile("short/steps.txt")
@@ -73,7 +66,7 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 
 func TestKeyWarnings_NameALostKey(t *testing.T) {
 	cluster := clusterdir.Cluster{Members: []clusterdir.Member{{Name: "a", Host: "h"}}}
-	d, err := clusterdir.Create(t.TempDir(), cluster, time.Now(), 1)
+	d, err := clusterdir.Create(t.TempDir(), cluster, clusterdir.Setup{}, time.Now(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +92,8 @@ func TestEndFounding_IsRepeatedForANewMemberWhileAFileFounds(t *testing.T) {
 		{founders: 1, steps: 1, folderDeleted: true},
 		{founders: 2, steps: 2},
 	} {
-		d, err := clusterdir.Create(t.TempDir(), clusterdir.Cluster{Members: members[:c.founders]}, time.Now(), 1)
+		d, err := clusterdir.Create(t.TempDir(), clusterdir.Cluster{Members: members[:c.founders]}, clusterdir.Setup{},
+			time.Now(), 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -118,7 +112,7 @@ func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
 	members := []clusterdir.Member{{Name: "a", Host: "a"}, {Name: "b", Host: "b"}, {Name: "c", Host: "c"}}
 	for _, local := range []bool{true, false} {
 		d, err := clusterdir.Create(t.TempDir()+"/my cluster", clusterdir.Cluster{Members: members, Local: local},
-			time.Now(), 1)
+			clusterdir.Setup{}, time.Now(), 1)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -147,4 +141,15 @@ func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
 			t.Errorf("these steps remain: %v", again)
 		}
 	}
+}
+
+func execute(t *testing.T, arguments ...string) (status int, output string) {
+	var out strings.Builder
+	root := &cobra.Command{Use: "troupectl"}
+	root.SetOut(&out)
+	root.SetErr(&out)
+	root.SetArgs(arguments)
+	e := cli.New(root)
+	root.AddCommand(Init(e), Cert(e))
+	return e.Execute(t.Context(), root), out.String()
 }

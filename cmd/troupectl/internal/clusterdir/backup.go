@@ -1,0 +1,138 @@
+package clusterdir
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/objectstore"
+)
+
+const (
+	keyBackupURL   = "backup-url"
+	keyCredentials = "backup-credentials-file"
+	keyEncryptTo   = "backup-encrypt-to"
+
+	deliveredCredentials = ConfigDir + "/" + credentialsFile
+)
+
+// Setup is what the operator chooses for all members of a new cluster.
+type Setup struct {
+	Settings Settings
+	// BackupURL turns the continuous backup on. CredentialsFile has the keys of its bucket.
+	BackupURL, CredentialsFile string
+}
+
+var (
+	// hiddenFromService matches the directories that ProtectHome= hides.
+	hiddenFromService = regexp.MustCompile(`^/(home|root|run/user)(/|$)`)
+	// unfitForUnit matches what systemd would take for quoting, or cannot read in a path.
+	unfitForUnit = regexp.MustCompile(`["'\\\pC]`)
+)
+
+// checkBackup refuses a backup that the members could not write.
+func (s Setup) checkBackup(local bool) error {
+	if s.BackupURL == "" {
+		if s.CredentialsFile != "" || s.Settings[keyEncryptTo] != nil {
+			return errors.New("the backup's credentials and keys need --backup-url")
+		}
+		return nil
+	}
+	if _, err := objectstore.Open(s.BackupURL, s.CredentialsFile); err != nil {
+		return fmt.Errorf("--backup-url: %w", err)
+	}
+	if _, err := archive.ParseRecipients(s.Settings.text(keyEncryptTo)); err != nil {
+		return fmt.Errorf("%s: %w", keyEncryptTo, err)
+	}
+	dir, isDir := objectstore.LocalDir(s.BackupURL)
+	switch {
+	case !isDir && s.CredentialsFile == "" && !strings.Contains(s.BackupURL, "credentials=instance"):
+		return errors.New("a bucket needs --backup-credentials-file, or credentials=instance in its URL for the " +
+			"role of each host")
+	case isDir && s.CredentialsFile != "":
+		return errors.New("--backup-credentials-file is for a bucket, and --backup-url is a directory")
+	case !isDir || local:
+		return nil
+	case !filepath.IsAbs(s.BackupURL) && !strings.HasPrefix(s.BackupURL, "file:"):
+		return errors.New("--backup-url must be the directory's full path, which is the same on all hosts")
+	}
+	return checkServiceDir(dir)
+}
+
+func checkServiceDir(dir string) error {
+	switch {
+	case hiddenFromService.MatchString(dir):
+		return fmt.Errorf("the service cannot reach %q, because it is in a home directory; choose another", dir)
+	case strings.HasPrefix(DataDir+"/", strings.TrimSuffix(dir, "/")+"/"), strings.HasPrefix(dir, DataDir+"/"):
+		return fmt.Errorf("the backup needs a directory of its own, apart from %s", DataDir)
+	case unfitForUnit.MatchString(dir):
+		return fmt.Errorf("systemd cannot name %q; choose a path without quotes, backslashes and control characters", dir)
+	}
+	return nil
+}
+
+// createBackup writes the secret key and the credentials, and adds the backup to the settings. Keys that the operator
+// has given can read the backup too.
+func (d *Dir) createBackup(setup Setup) error {
+	if setup.BackupURL == "" {
+		return nil
+	}
+	public, secret, err := archive.NewKey()
+	if err != nil {
+		return err
+	}
+	if err := writeFile(d.BackupKey(), []byte(secret), secretMode); err != nil {
+		return err
+	}
+	d.settings.set(keyEncryptTo, strings.TrimSuffix(public+","+d.settings.text(keyEncryptTo), ","))
+	d.settings.set(keyBackupURL, setup.BackupURL)
+	if dir, isDir := objectstore.LocalDir(setup.BackupURL); isDir {
+		d.settings.set(keyBackupURL, dir)
+	}
+	if setup.CredentialsFile == "" {
+		return nil
+	}
+	credentials, err := objectstore.ExtractCredentials(setup.CredentialsFile)
+	if err != nil {
+		return err
+	}
+	d.settings.set(keyCredentials, deliveredCredentials)
+	if d.Local {
+		d.settings.set(keyCredentials, filepath.Join(d.absolute, credentialsFile))
+	}
+	return writeFile(d.file(credentialsFile), credentials, secretMode)
+}
+
+// BackupURL returns where a new member writes the continuous backup, or "".
+func (d *Dir) BackupURL() string { return d.settings.text(keyBackupURL) }
+
+// BackupKey returns the path of the backup's secret key.
+func (d *Dir) BackupKey() string { return d.file(backupKeyFile) }
+
+// copyCredentials puts the bucket's keys into a member's folder, if its settings expect them there.
+func (d *Dir) copyCredentials(m Member) error {
+	if d.settings.text(keyCredentials) != deliveredCredentials {
+		return nil
+	}
+	credentials, err := os.ReadFile(d.file(credentialsFile))
+	if err != nil {
+		return fmt.Errorf("the member needs the keys of the backup's bucket: %w", err)
+	}
+	return writeFile(filepath.Join(d.MemberFolder(m.Name), credentialsFile), credentials, secretMode)
+}
+
+// backupVariables returns the variables with which troupectl reads the backup.
+func (d *Dir) backupVariables() (lines []string) {
+	if d.BackupURL() != "" {
+		lines = append(lines, export("TROUPE_BACKUP_URL", d.BackupURL()),
+			export("TROUPE_BACKUP_IDENTITY_FILE", filepath.Join(d.absolute, backupKeyFile)))
+	}
+	if d.settings.text(keyCredentials) != "" {
+		lines = append(lines, export("TROUPE_BACKUP_CREDENTIALS_FILE", filepath.Join(d.absolute, credentialsFile)))
+	}
+	return lines
+}

@@ -1,0 +1,192 @@
+package clusterdir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"troupe/cmd/internal/configfile"
+)
+
+// The audit log that init turns on. The member keeps two files of auditLogBytes, and a put takes about 200 bytes.
+const (
+	auditLogPath  = "/var/log/troupe/audit.log"
+	auditLogBytes = "500000000"
+
+	keyAuditLog   = "audit-log"
+	keyAuditBytes = "audit-log-max-bytes"
+)
+
+const settingsHeader = "# troupectl cert member gives these settings to each new member.\n" +
+	"# An edit here changes no member that exists, so repeat it in their troupe.yaml.\n"
+
+// Settings are keys of troupe.yaml that all members share. A value is JSON, which is also YAML. null leaves out what
+// would be a default.
+type Settings map[string]json.RawMessage
+
+var (
+	settingKey = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
+	// plainValue matches what YAML must not read as a string, because etcd would refuse it.
+	plainValue = regexp.MustCompile(`^(true|false|0|-?[1-9]\d{0,17})$`)
+	// ownKey matches the keys that Dir.config writes for each member, and the TLS flags that its sections override.
+	ownKey = regexp.MustCompile(`^(name|data-dir|(listen|advertise)-client-urls|(listen|initial-advertise)-peer-urls|` +
+		`initial-cluster(-token|-state)?|learner-role|(client|peer)-transport-security|` +
+		`(peer-)?(cert|key|trusted-ca)-file|(client|peer)-crl-file|(peer-)?client-cert-auth)$`)
+)
+
+// ParseSettings parses arguments of the form KEY=VALUE. An empty value turns off what init would set.
+func ParseSettings(arguments []string) (Settings, error) {
+	s := Settings{}
+	for _, argument := range arguments {
+		key, value, found := strings.Cut(strings.TrimPrefix(argument, "--"), "=")
+		switch {
+		case !found || !settingKey.MatchString(key):
+			return nil, errors.New("write a flag of troupe as KEY=VALUE, such as listen-metrics-urls=http://0.0.0.0:2381")
+		case !utf8.ValidString(value) || strings.ContainsFunc(value, unicode.IsControl):
+			return nil, fmt.Errorf("the value of %s has a line break, a control character or invalid UTF-8", key)
+		case s[key] != nil:
+			return nil, fmt.Errorf("%s is given twice; give a list as one value, with commas", key)
+		case key == keyBackupURL || key == keyCredentials:
+			return nil, fmt.Errorf("use init's own flag --%s", key)
+		case value == "":
+			s[key] = json.RawMessage("null")
+		case plainValue.MatchString(value):
+			s[key] = json.RawMessage(value)
+		default:
+			s.set(key, value)
+		}
+	}
+	return s, s.check()
+}
+
+func (s Settings) check() error {
+	for _, key := range slices.Sorted(maps.Keys(s)) {
+		switch {
+		case !settingKey.MatchString(key):
+			return fmt.Errorf("%q is not the name of a flag, in lower case", key)
+		case ownKey.MatchString(key):
+			return fmt.Errorf("%s is written for each member; to change it, edit that member's %s", key, ConfigFile)
+		}
+	}
+	return nil
+}
+
+func (s Settings) set(key, value string) {
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false) // for the & of a URL
+	_ = encoder.Encode(value)    // a string always encodes
+	s[key] = json.RawMessage(strings.TrimSpace(text.String()))
+}
+
+// text returns the value of a key if that is a string.
+func (s Settings) text(key string) (value string) {
+	_ = json.Unmarshal(s[key], &value)
+	return value
+}
+
+// over returns the defaults, with these settings in place of theirs.
+func (s Settings) over(defaults Settings) Settings {
+	maps.Copy(defaults, s)
+	return defaults
+}
+
+func (s Settings) encode() (text []byte) {
+	for _, key := range slices.Sorted(maps.Keys(s)) {
+		text = fmt.Appendf(text, "%s: %s\n", key, s[key])
+	}
+	return text
+}
+
+// SettingsFile returns the path of the settings that all members share.
+func (d *Dir) SettingsFile() string { return d.file(settingsFile) }
+
+// HasOwnSettings reports whether the operator has given settings beyond those of the audit log and the backup.
+func (d *Dir) HasOwnSettings() bool {
+	written := []string{keyAuditLog, keyAuditBytes, keyBackupURL, keyCredentials, keyEncryptTo}
+	return slices.ContainsFunc(slices.Collect(maps.Keys(d.settings)), func(key string) bool {
+		return !slices.Contains(written, key)
+	})
+}
+
+// createSettings writes the operator's settings over init's own. Kubernetes has an audit log of its own, and writes
+// so much that ours would last only hours.
+func (d *Dir) createSettings(setup Setup) error {
+	defaults := Settings{}
+	if !d.Kubernetes {
+		defaults.set(keyAuditLog, auditLogPath)
+	}
+	if !d.Kubernetes && d.Local {
+		defaults.set(keyAuditLog, filepath.Join(d.absolute, filepath.Base(auditLogPath)))
+	}
+	d.settings = setup.Settings.over(defaults)
+	if d.settings.text(keyAuditLog) != "" {
+		d.settings = d.settings.over(Settings{keyAuditBytes: json.RawMessage(auditLogBytes)})
+	}
+	if err := d.createBackup(setup); err != nil {
+		return err
+	}
+	return writeFile(d.SettingsFile(), append([]byte(settingsHeader), d.settings.encode()...), secretMode)
+}
+
+// readSettings finds none in the directory of a release before 0.12.0.
+func (d *Dir) readSettings() error {
+	file, err := configfile.Read(d.SettingsFile())
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return nil
+	case err != nil:
+		return errors.New(strings.TrimPrefix(err.Error(), "--config-file: "))
+	}
+	d.settings = file.Written
+	for _, warning := range file.Warnings {
+		d.Warnings = append(d.Warnings, strings.TrimPrefix(warning, "--config-file "))
+	}
+	if err := d.settings.check(); err != nil {
+		return fmt.Errorf("%s: %w", d.SettingsFile(), err)
+	}
+	return nil
+}
+
+// sharedConfig returns the end of a member's troupe.yaml. The file replaces the packaged one, and so repeats what that
+// sets.
+func (d *Dir) sharedConfig(m Member) []byte {
+	defaults := Settings{"auto-defrag-percent": json.RawMessage("40")}
+	if !d.Kubernetes {
+		defaults["auto-compaction-retention"] = json.RawMessage("1h")
+	}
+	s := d.settings.over(defaults)
+	maps.DeleteFunc(s, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
+	if path := s.text(keyAuditLog); d.Local && path != "" { // the members share a machine
+		s.set(keyAuditLog, filepath.Join(filepath.Dir(path), m.Name+"-"+filepath.Base(path)))
+	}
+	return s.encode()
+}
+
+// Unshared returns the keys that the folders of other members set, and that of m does not.
+func (d *Dir) Unshared(m Member) (keys []string) {
+	own, err := configfile.Read(d.Config(m))
+	if err != nil {
+		return nil
+	}
+	for _, other := range d.Members {
+		file, err := configfile.Read(d.Config(other))
+		if err != nil { // the folder may have been deleted
+			continue
+		}
+		for key := range file.Written {
+			if own.Written[key] == nil {
+				keys = append(keys, key)
+			}
+		}
+	}
+	return slices.Compact(slices.Sorted(slices.Values(keys)))
+}
