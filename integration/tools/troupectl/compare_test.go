@@ -77,6 +77,7 @@ func compareMembers(t *testing.T, ours, theirs tool) {
 		ours.fails(t, "let it catch up", "member", "promote", id)
 		out += c.ok(t, "member", "remove", id)
 		ours.fails(t, "member list", "member", "remove", id)
+		ours.fails(t, "member list", "member", "remove", "nobody")
 		// The new ID depends on the time, and decides the order in ETCD_INITIAL_CLUSTER.
 		parts := regexp.MustCompile(`[",]`).Split(strings.ReplaceAll(out, fmt.Sprintf("%16s", id), "ID"), -1)
 		slices.Sort(parts)

@@ -23,7 +23,7 @@ func TestBadInput(t *testing.T) {
 		"put a b --lease x": "hexadecimal", "put a b --ignore-value": "no VALUE", "get a --order up": "ASCEND",
 		"get a --sort-by age": "MODIFY", "get a --consistency x": "serializable", "get a --limit -1": "negative",
 		"watch a --rev -1": "negative", "get a -w yaml": "json", "get a --command-timeout 0": "positive",
-		"member add a": "--peer-urls", "member remove m1": "member list", "keyspace --depth 0": "1 to 16",
+		"member add a": "--peer-urls", "keyspace --depth 0": "1 to 16",
 		"get a --endpoints=": "empty", "get a --endpoints 127.0.0.1": "HOST:PORT", "get a --cert x": "together",
 		"get a --cacert doc.go": "no PEM", "get a --cacert missing": "no such file", "get a --password secret": "--user",
 		"get a -user=root:secret": "--help", "get a ---user=root:secret": "--help", "get a --usr=root:secret": "--usr",
