@@ -53,7 +53,7 @@ func Run(t *testing.T, admin Machine, machines [4]Machine) {
 	if now := s.startTimes(founders); now != started {
 		t.Errorf("a member has restarted:\n%s\n%s", started, now)
 	}
-	const doctor = "troupectl doctor --max-fsync 1h --max-peer-latency 1h --max-wait 1h"
+	const doctor = "troupectl doctor --max-fsync 1h --max-peer-latency 1h --max-wait 1h --max-pause 1h"
 	s.await(doctor + " >report || { cat report; exit 1; }; ! grep 'peer port' report")
 }
 

@@ -18,7 +18,7 @@ import (
 
 // lenient makes the findings independent of the machine's speed.
 var lenient = []string{"--max-fsync=1h", "--max-peer-latency=1h", "--max-lag=1000000", "--sample=10ms",
-	"--dial-timeout=30s", "--command-timeout=30s"}
+	"--max-pause=1h", "--dial-timeout=30s", "--command-timeout=30s"}
 
 var patient = []string{"--dial-timeout=30s", "--command-timeout=30s"}
 

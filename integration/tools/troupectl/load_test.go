@@ -86,7 +86,8 @@ func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
 		}
 		return nil
 	})
-	matches(t, c.ok(t, "doctor", "--max-fsync=1h", "--sample=1ms"), `passed: .*load.*\nNo check failed`)
+	matches(t, c.ok(t, "doctor", "--max-fsync=1h", "--max-pause=1h", "--sample=1ms"),
+		`passed: .*load.*\nNo check failed`)
 	matches(t, c.ok(t, "status"), ` troupe \d`)
 }
 

@@ -52,6 +52,7 @@ func newCommand(e *cli.Env, find FindMembers) *cobra.Command {
 	f.DurationVar(&o.fsync, "max-fsync", 32*time.Millisecond, "limit for the 99th percentile of WAL fsyncs")
 	f.DurationVar(&o.peerLatency, "max-peer-latency", 50*time.Millisecond, "limit for the median peer round trip")
 	f.DurationVar(&o.wait, "max-wait", 25*time.Millisecond, "limit for the mean wait of a client behind a heavier one")
+	f.DurationVar(&o.pause, "max-pause", 0, "limit for a pause of a member's process in the last ten minutes")
 	f.DurationVar(&o.certificate, "min-cert-validity", 30*24*time.Hour, "report certificates that expire sooner")
 	f.DurationVar(&o.sample, "sample", time.Second, "time between the two samples of each member")
 	f.DurationVar(&o.hashTimeout, "hash-timeout", time.Minute,
@@ -63,7 +64,7 @@ func newCommand(e *cli.Env, find FindMembers) *cobra.Command {
 }
 
 func run(cmd *cobra.Command, e *cli.Env, o options) error {
-	if min(o.fsync, o.wait, o.peerLatency, o.certificate, o.sample, o.hashTimeout) < 0 {
+	if min(o.fsync, o.wait, o.pause, o.peerLatency, o.certificate, o.sample, o.hashTimeout) < 0 {
 		return errors.New("durations must not be negative")
 	}
 	if o.quotaPercent < 1 || o.quotaPercent > 100 {

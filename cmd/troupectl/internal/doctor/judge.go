@@ -12,7 +12,7 @@ type limits struct {
 	lag                             uint64
 	quotaPercent                    uint
 	fsync, peerLatency, certificate time.Duration
-	wait                            time.Duration
+	wait, pause                     time.Duration
 }
 
 // judgement is the state of judge.

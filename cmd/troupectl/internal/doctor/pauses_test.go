@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestJudge_ReportsOnlyRecentPauses(t *testing.T) {
@@ -18,6 +19,9 @@ func TestJudge_ReportsOnlyRecentPauses(t *testing.T) {
 		named := strings.Contains(text(r), "WARNING [pauses] m2: its process was paused for 5.0s")
 		if !slices.Contains(r.checksWith(want), "pauses") || named != (want == failed) {
 			t.Errorf("%s: want %s in\n%s", page, want, text(r))
+		}
+		if r := judge(f, limits{pause: time.Minute}); slices.Contains(r.checksWith(failed), "pauses") {
+			t.Errorf("%s: a pause below --max-pause is a finding", page)
 		}
 	}
 }
