@@ -94,8 +94,8 @@ func (c *crawler) follow(address string) answer {
 
 func mayOverlap(a, b string) bool { return strings.HasPrefix(a, b) || strings.HasPrefix(b, a) }
 
-// fillForLinks makes every kind of link appear, and returns the revision of a deletion.
-func fillForLinks(s store) (deletion int64) {
+// fillForLinks makes every kind of link appear.
+func fillForLinks(s store) {
 	s.put("/hidden/key", "")
 	s.put("/b/once", "one")
 	for i := range 101 {
@@ -113,9 +113,6 @@ func fillForLinks(s store) (deletion int64) {
 	lease := s.grant()
 	s.put(fmt.Sprintf("/a/lock/%x", lease), "holder", clientv3.WithLease(lease))
 	s.delete("/a/deleted")
-	deletion = s.put("/a/busy", "last") - 1
-	s.put("/a/new", "")
-	return deletion
 }
 
 func crawlAll(t *testing.T, when string, crawlers []*crawler) {
@@ -131,7 +128,9 @@ func TestLinks_AllLeadSomewhere(t *testing.T) {
 	harness.TroupeOnly(t, "debug pages")
 	t.Parallel()
 	server := harness.Start(t, harness.Options{Args: []string{"--bcrypt-cost=4"}})
-	deletion := fillForLinks(store{server.Client(t), t})
+	s := store{server.Client(t), t}
+	fillForLinks(s)
+	last := s.put("/a/last", "")
 	for _, line := range []string{
 		"user add root:secret", "user add ann:secret", "role add two", "user grant-role ann two",
 		"role grant-permission two readwrite /a/ --prefix", "role grant-permission two read /b/ --prefix", "auth enable",
@@ -146,11 +145,10 @@ func TestLinks_AllLeadSomewhere(t *testing.T) {
 		crawlers = append(crawlers, &crawler{t, name, u.link, c.writable, search})
 	}
 	crawlAll(t, "before a compaction", crawlers)
-	// The links that were found so far are those of pages that have stayed open.
-	for _, revision := range []int64{deletion, deletion + 2} {
-		administer(t, server, fmt.Sprint("compaction --user=root:secret ", revision))
-		crawlAll(t, fmt.Sprint("compacted at ", revision), crawlers)
-	}
+	// The compaction takes every revision that a link names, and leaves a deletion without its value.
+	administer(t, server, "del /a/last --user=root:secret")
+	administer(t, server, fmt.Sprint("compaction --user=root:secret ", last+1))
+	crawlAll(t, "after it", crawlers) // with the links found so far, as on pages that have stayed open
 }
 
 func TestLinks_FirstPageStaysWithinTheUsersRange(t *testing.T) {
