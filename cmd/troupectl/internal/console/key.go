@@ -263,7 +263,8 @@ func (v *visit) download() error {
 	case err != nil:
 		return err
 	case pair == nil:
-		return &problem{status: http.StatusNotFound, Sentence: "This key does not exist."}
+		v.redirect(v.Here.On("key")) // it says so, and offers the deleted version
+		return nil
 	case v.hides(key):
 		return refusal("This value is hidden. Show it first.")
 	}

@@ -125,6 +125,10 @@ func (v *visit) changeForm() (err error) {
 	if err != nil {
 		return err
 	}
+	if c.Present == nil && (c.Do == edit || c.Do == remove) { // it was deleted after its page was made
+		v.redirect(keyLink(c.Key))
+		return nil
+	}
 	if c.Do == edit {
 		c.Value = string(c.Present.GetValue())
 	}
