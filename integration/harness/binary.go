@@ -25,11 +25,6 @@ const (
 	Etcd35
 	// LastRelease is the last release of troupe. A test calls RequireLastRelease first.
 	LastRelease
-	// Release04 is troupe 0.4.0, the last without checksums. A test calls RequireRelease first, and belongs in the long
-	// tier, because .ci/full has no time to build a second release.
-	Release04
-	// Release05 is troupe 0.5.0, the last that drops marked proposals. Its tests also belong in the long tier.
-	Release05
 )
 
 // String is the name used in messages and directory names.
@@ -45,10 +40,6 @@ func (k Kind) String() string {
 		return "baseline"
 	case LastRelease:
 		return "last-release"
-	case Release04:
-		return "troupe-0.4"
-	case Release05:
-		return "troupe-0.5"
 	}
 	return "troupe"
 }
@@ -58,8 +49,8 @@ func BinaryPath(k Kind) (string, error) {
 	if k == Baseline {
 		return exec.LookPath(os.Getenv("TROUPE_BASELINE_BINARY"))
 	}
-	if path, ok := releasePaths[k]; ok {
-		return path()
+	if k == LastRelease {
+		return lastReleasePath()
 	}
 	if k != Troupe {
 		return PeerPath(k.String())

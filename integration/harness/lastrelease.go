@@ -15,28 +15,17 @@ const lastReleaseCommit = "e3d1ac69"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 
-// releasePaths finds or builds the daemon of each kind that is a release.
-var releasePaths = map[Kind]func() (string, error){
-	LastRelease: releasePath("troupe", lastReleaseCommit, "TROUPE_BASELINE_BINARY"),
-	Release05:   releasePath("troupe", "8e1aba87", "TROUPE_05_BINARY"),
-	Release04:   releasePath("troupe", "1d216d4d", "TROUPE_04_BINARY"),
-}
+var lastReleasePath = releasePath("troupe", lastReleaseCommit, "TROUPE_BASELINE_BINARY")
 
-// RequireLastRelease is RequireRelease for LastRelease.
+// RequireLastRelease builds that release's daemon if necessary. It skips the test without the repository's history.
 func RequireLastRelease(t testing.TB) {
 	t.Helper()
-	RequireRelease(t, LastRelease)
-}
-
-// RequireRelease builds the daemon of a release if necessary. It skips the test without the repository's history.
-func RequireRelease(t testing.TB, release Kind) {
-	t.Helper()
-	requireBuilt(t, releasePaths[release])
+	requireBuilt(t, lastReleasePath)
 }
 
 var lastReleaseCtlPath = releasePath("troupectl", lastReleaseCommit, "TROUPE_BASELINE_CTL")
 
-// LastReleaseCtlPath returns the troupectl of the last release. It builds and skips as RequireRelease does.
+// LastReleaseCtlPath returns the troupectl of the last release. It builds and skips as RequireLastRelease does.
 func LastReleaseCtlPath(t testing.TB) string {
 	t.Helper()
 	return requireBuilt(t, lastReleaseCtlPath)

@@ -10,7 +10,6 @@
 //	just campaign faults with=etcd-3.5 members=5 # every second member runs that program
 //	just campaign faults replay=17               # one plan, with the other keys of the run that failed
 //	just campaign faults run=Planted             # the checker must find each planted mistake
-//	just campaign faults run=Mixed               # beside etcd, no more writes may fail than with 0.5.0
 //	just campaign faults preset=guarantees server=etcd # prints what the checker finds there
 //
 // A seed does not fix the timing. Disk faults need Linux 5.19, and a resize needs a memory cgroup. For version 2:

@@ -40,8 +40,7 @@ var (
 	etcdLease = excuses.Add(
 		"a lease ends early once etcd has taken part, whose deposed leader can revoke renewed leases")
 	mixedWrite = excuses.Add(
-		"a write fails or is applied late beside etcd or 0.5.0, which neither repeat lost writes nor drop " +
-			"abandoned ones")
+		"a write fails or is applied late beside etcd, which neither repeats lost writes nor drops abandoned ones")
 	etcdOnSlowDisk = excuses.Add(
 		"syncs are shortened and no service is demanded, because etcd does not keep up on a very slow disk")
 	etcdKilled = excuses.Add(

@@ -60,7 +60,7 @@ func (p plan) faults() episode { return slices.Concat(p.episodes...) }
 // losesWrites reports whether a member runs a program that does not repeat the writes which a leader takes with it.
 func (p plan) losesWrites() bool {
 	return slices.ContainsFunc(p.programs, func(k harness.Kind) bool {
-		return k == harness.Etcd || k == harness.Etcd35 || k == harness.Release05
+		return k == harness.Etcd || k == harness.Etcd35
 	})
 }
 

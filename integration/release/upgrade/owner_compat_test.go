@@ -13,18 +13,14 @@ import (
 	"troupe/integration/harness"
 )
 
+// The cluster loses all data when one member of three is upgraded.
 func TestRollingUpgrade_RestoresMidwayAndGoesOnArchiving(t *testing.T) {
 	t.Parallel()
-	restoreMidway(t, harness.LastRelease)
-}
-
-// restoreMidway loses all data when one member of three is upgraded from the release.
-func restoreMidway(t *testing.T, release harness.Kind) {
-	harness.RequireRelease(t, release)
+	harness.RequireLastRelease(t)
 	_, err := harness.BinaryPath(harness.Troupe) // or it would be built while a member is down
 	must(t, err)
 	c := &continuous{root: t.TempDir(), program: harness.TroupeCtlPath(t)}
-	c.Cluster = clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, release),
+	c.Cluster = clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, harness.LastRelease),
 		Args: autoArgs(c.archiveArgs(t)...)})
 	write := func(key string) {
 		clustertest.Retry(t, "put "+key, func(ctx context.Context) error {

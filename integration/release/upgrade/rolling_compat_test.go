@@ -17,20 +17,16 @@ func TestLastRelease_Builds(t *testing.T) {
 	harness.LastReleaseCtlPath(t)
 }
 
+// The cluster is upgraded under load. Whenever a member is wiped, the other two run the same version. So the leader's
+// version is known, whoever leads.
 func TestRollingUpgrade_HealsAndArchivesAcrossVersions(t *testing.T) {
 	t.Parallel()
-	upgradeAndHeal(t, harness.LastRelease)
-}
-
-// upgradeAndHeal upgrades a cluster from the release under load. Whenever a member is wiped, the other two run the same
-// version. So the leader's version is known, whoever leads.
-func upgradeAndHeal(t *testing.T, release harness.Kind) {
-	harness.RequireRelease(t, release)
+	harness.RequireLastRelease(t)
 	_, err := harness.BinaryPath(harness.Troupe) // or it would be built while a member is down
 	must(t, err)
 	c := &continuous{root: t.TempDir(), program: harness.TroupeCtlPath(t)}
 	c.Cluster = clustertest.Start(t, clustertest.Options{
-		Kinds: clustertest.Of(3, release), SoundFiles: true,
+		Kinds: clustertest.Of(3, harness.LastRelease), SoundFiles: true,
 		Args: append(autoArgs(c.archiveArgs(t)...), "--snapshot-count=20", "--snapshot-catchup-entries=10"),
 	})
 	m1, m2, m3 := c.Members[0], c.Members[1], c.Members[2]
