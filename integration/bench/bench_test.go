@@ -42,7 +42,7 @@ func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) 
 	for _, o := range []runner.Options{
 		{Nodes: 1}, {Scenario: "all"}, {Scenario: "failover"},
 		{Scenario: "slow-disk"}, {Scenario: floods.Name, Nodes: 1}, {Scenario: kubernetes.SmallName},
-		{Scenario: kubernetes.LargeName}, {Scenario: kubernetes.ReadsName}, {Scenario: "ordinary"},
+		{Scenario: kubernetes.HugeName}, {Scenario: kubernetes.ReadsName}, {Scenario: "ordinary"},
 	} {
 		manual := []byte(readPage(t, "docs/benchmarks.md"))
 		at := sectionOf(o)

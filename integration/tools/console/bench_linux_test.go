@@ -36,7 +36,7 @@ const (
 var benchValue = strings.Repeat("v", 100)
 
 // BenchmarkMillionKeys loads pages while a client overwrites random keys, and an open tab follows all of them. The
-// time is that of the whole HTTP response. docs/benchmarks.md has the command and the results.
+// time is that of the whole HTTP response. integration/bench/README.md has the command and the results.
 func BenchmarkMillionKeys(b *testing.B) {
 	b.Run("flat", func(b *testing.B) {
 		benchPages(b, func(i int) string { return fmt.Sprintf("/data/%07d", i) })

@@ -13,7 +13,8 @@ import (
 )
 
 // BenchmarkChanges opens the changes of all keys, after 30,000 heartbeats of 500 bytes. One client puts a key every
-// millisecond or so: while each page loads, and for as long again without one. docs/benchmarks.md has the command.
+// millisecond or so: while each page loads, and for as long again without one.
+// integration/bench/README.md has the command.
 func BenchmarkChanges(b *testing.B) {
 	for _, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		b.Run(kind.String(), func(b *testing.B) {
