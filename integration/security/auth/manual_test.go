@@ -9,9 +9,9 @@ import (
 	"troupe/integration/tools/manual"
 )
 
-// The manual states each difference that the matrix accepts in a call that etcd has too.
+// DIFFERENCES.md states each difference that the matrix accepts in a call that etcd has too.
 func TestManual_ListsTheDifferences(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/compatibility.md")
+	page, err := os.ReadFile("../../api/differential/DIFFERENCES.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,6 +20,6 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 		"a websocket has an `Authorization` header. | works",
 	}
 	for _, phrase := range manual.Missing(string(page), differences...) {
-		t.Errorf("docs/compatibility.md does not say %q", phrase)
+		t.Errorf("DIFFERENCES.md does not say %q", phrase)
 	}
 }

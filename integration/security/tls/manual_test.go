@@ -15,12 +15,16 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	small, err := os.ReadFile("../../api/differential/DIFFERENCES.md")
+	if err != nil {
+		t.Fatal(err)
+	}
 	differences := []string{
 		"Certificate checks are set beside `--auto-tls`. | applies them",
 		"A CRL is in PEM. | applies it",
 		"A dialed peer or an intermediate CA is revoked",
 	}
-	for _, phrase := range manual.Missing(string(page), differences...) {
-		t.Errorf("docs/compatibility.md does not say %q", phrase)
+	for _, phrase := range manual.Missing(string(page)+string(small), differences...) {
+		t.Errorf("neither docs/compatibility.md nor DIFFERENCES.md says %q", phrase)
 	}
 }

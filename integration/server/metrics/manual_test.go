@@ -9,9 +9,9 @@ import (
 	"troupe/integration/tools/manual"
 )
 
-// The manual states those entries of differences_test.go that come from troupe's design, and not from chance or Go.
+// DIFFERENCES.md states the entries of differences_test.go that come from troupe's design, not from chance or Go.
 func TestManual_ListsTheDifferences(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/compatibility.md")
+	page, err := os.ReadFile("../../api/differential/DIFFERENCES.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,6 +24,6 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 		"Those of Lock and Election exist before the first call",
 	}
 	for _, phrase := range manual.Missing(string(page), differences...) {
-		t.Errorf("docs/compatibility.md does not say %q", phrase)
+		t.Errorf("DIFFERENCES.md does not say %q", phrase)
 	}
 }
