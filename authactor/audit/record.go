@@ -92,7 +92,12 @@ type targetJSON struct {
 // line is an encoded record with its newline.
 type line []byte
 
-func recordLine(now time.Time, r *Record) line { return toJSON(r).encode(now) }
+func recordLine(now time.Time, r *Record) line {
+	if l, ok := plainLine(now, r); ok {
+		return l
+	}
+	return toJSON(r).encode(now)
+}
 
 func toJSON(r *Record) *recordJSON {
 	j := &recordJSON{Kind: r.Kind, Revision: r.Revision}
