@@ -78,8 +78,8 @@ func (s teams) typeIn(commands string) string {
 	return out
 }
 
-func (s teams) as(team, commands string) string {
-	return s.asRoot("export " + asClient(team) + "\n" + commands)
+func (s teams) as(team, commands string) {
+	s.asRoot("export " + asClient(team) + "\n" + commands)
 }
 
 func (s teams) undoDeployment(payments *payments) {

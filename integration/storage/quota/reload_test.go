@@ -3,6 +3,7 @@
 package quota
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -31,7 +32,7 @@ func TestPrefixQuota_FollowsTheFileAtAHangup(t *testing.T) {
 	expect := func(refused bool) error {
 		_, err := client.Put(harness.Context(t, limit), "/a/key", strings.Repeat("v", 200))
 		if refused != strings.Contains(fmt.Sprint(err), "prefix quota exceeded") {
-			return fmt.Errorf("the put gets %v", err)
+			return errors.New(fmt.Sprint("the put gets ", err))
 		}
 		return nil
 	}
