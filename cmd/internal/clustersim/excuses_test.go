@@ -41,8 +41,8 @@ var (
 		"A write fails while its member is being offered a snapshot.",
 		"It cannot prove that while it catches up from a snapshot")
 	olderVersion = newLimit("write lost by an older version",
-		"A write times out, and its member or the leader that it was forwarded to runs an older version.",
-		"if it or the old leader runs a release before 0.6.0")
+		"A write times out, and its member or the leader that it was forwarded to repeats no writes, like etcd.",
+		"if it or the old leader runs etcd")
 	memberStops = newExcuse("write fails on a member that stops",
 		"A write fails in a calm failover, and its own member is shutting down.")
 	cannotServe = newExcuse("request fails on a member that is cut off or has a bad disk",
