@@ -50,7 +50,7 @@ func History(e *cli.Env) *cobra.Command {
 		Use: "history KEY [END]", Short: "List the stored changes and deletions of a key or a range", Args: cli.Args(1, 2),
 		Long: "List the changes that the cluster still stores, the oldest first, and end at the present revision.\n" +
 			"Of the time before a compaction, only the last value of each key that then existed is left.\n" +
-			"Times are approximate. Each voter notes them; with troupe 0.10.0 only the leader does.",
+			"Times are approximate. Each member notes them.",
 		Example: "  troupectl history /app/ --prefix --deletions\n  troupectl history /app/config --diff --show-revert\n" +
 			"  troupectl history /app/ --prefix --since 10m --summary",
 		ValidArgsFunction: e.Complete(suggestKeys),
