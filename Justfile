@@ -45,7 +45,7 @@ bench *args:
 
 # measure the tables of docs/benchmarks.md and the benchmark's README anew, and copy the headlines; needs an idle machine
 tables *args:
-    for table in 'scenario=ordinary rounds=3 scale=0.5' scenario={kubernetes-reads,'b,c,e,f'}' rounds=3' \
+    for table in 'scenario=ordinary rounds=3 scale=0.5' \
         'rounds=3 scale=0.3' 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3 -tls' \
         scenario={failover,slow-disk} 'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
@@ -53,7 +53,7 @@ tables *args:
         do just bench $table out=docs/benchmarks.md {{args}}; done
     for table in scenario={costs,growth,capacity,'oversized only=troupe','unread rounds=3'} \
         'scenario=pipeline nodes=3 rows=guarded,get scale=0.3' 'scenario=kubernetes-2k compactions=2 phases=load' \
-        'scenario=kubernetes-30k compactions=2 phases=load only=troupe'; \
+        'scenario=kubernetes-30k compactions=2 phases=load only=troupe' scenario={kubernetes-reads,'b,c,e,f'}' rounds=3'; \
         do just bench $table out=integration/bench/README.md {{args}}; done
     just bench -readme
 

@@ -40,9 +40,9 @@ func TestWriteTable_ReplacesOnlyItsOwnPart(t *testing.T) {
 func TestWriteTable_EachBenchmarkReplacesItsOwnSectionOfTheManual(t *testing.T) {
 	path, seen := filepath.Join(t.TempDir(), "benchmarks.md"), map[report.Section]bool{}
 	for _, o := range []runner.Options{
-		{Nodes: 1}, {Scenario: "all"}, {Scenario: "failover"},
+		{Nodes: 1}, {Scenario: "failover"},
 		{Scenario: "slow-disk"}, {Scenario: floods.Name, Nodes: 1}, {Scenario: kubernetes.SmallName},
-		{Scenario: kubernetes.HugeName}, {Scenario: kubernetes.ReadsName}, {Scenario: "ordinary"},
+		{Scenario: kubernetes.HugeName}, {Scenario: "ordinary"},
 	} {
 		manual := []byte(readPage(t, "docs/benchmarks.md"))
 		at := sectionOf(o)
