@@ -41,7 +41,7 @@ var (
 		"A write fails while its member is being offered a snapshot.",
 		"It cannot prove that while it catches up from a snapshot")
 	olderVersion = newLimit("write lost by an older version",
-		"A write times out, and its member or the leader that it was forwarded to repeats no writes, like etcd.",
+		"A write times out, and its member or the leader that it was forwarded to knows no marks, like etcd.",
 		"if it or the old leader runs etcd")
 	memberStops = newExcuse("write fails on a member that stops",
 		"A write fails in a calm failover, and its own member is shutting down.")

@@ -117,8 +117,7 @@ func advise(answers []Answer) string {
 		return "Times are unknown: only troupe 0.10 and later notes them."
 	}
 	return "A member keeps times for a day, and before 0.12 only until it restarts, so another may know more. " +
-		"They are lost if all members stop at once. " +
-		"With troupe 0.10.0, only the member that led has them."
+		"They are lost if all members stop at once."
 }
 
 // Known reports whether the table has any time.
