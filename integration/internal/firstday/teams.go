@@ -48,7 +48,8 @@ func RunTeams(t *testing.T, admin Machine, machines [4]Machine, backup, docs str
 	s.replaceHost(machines[3])
 	payments.awaitMore()
 	payments.check()
-	s.await("troupectl doctor --strict --max-fsync 1h --max-peer-latency 1h --max-wait 1h --max-quota-percent 100")
+	s.await("troupectl doctor --strict --max-fsync 1h --max-peer-latency 1h --max-wait 1h --max-pause 1h " +
+		"--max-quota-percent 100")
 	s.contains(s.asRoot("troupectl backup verify"), "is valid")
 }
 
