@@ -70,7 +70,7 @@ func TestMerge_SaysWhyATimeIsUnknown(t *testing.T) {
 		"another may know":   {answer(), {unsupported: true}},
 		"have answered":      {answer(), {}},
 		"different clusters": {answer([3]int64{9, 1, 1}), {served: true, cluster: 2}},
-		"another may know":   {answer([3]int64{4, 1, 1}), answer([3]int64{9, 60, 60})},
+		"times for a day":    {answer([3]int64{4, 1, 1}), answer([3]int64{9, 60, 60})},
 	} {
 		table := Merge(answers, noon)
 		if got := table.Of(5).Text(noon); got != "unknown" || !strings.Contains(table.Advice, advice) {
