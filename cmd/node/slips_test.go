@@ -3,6 +3,7 @@ package node
 import (
 	"errors"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -88,6 +89,30 @@ func TestAssemble_RemembersARemovalUntilTheOperatorChooses(t *testing.T) {
 	t.Parallel()
 	cfg := testConfig(t)
 	live(t, cfg, 2)
+	tellRemoved(t, cfg)
+	wantRefused(t, cfg, "permanently removed")
+
+	cfg.ForceNewCluster = true
+	wantPuts(t, cfg, 2)
+	cfg.ForceNewCluster = false
+	wantPuts(t, cfg, 2)
+}
+
+func TestAssemble_ForgetsARemovalWithTheWALAndTheDatabase(t *testing.T) {
+	t.Parallel()
+	cfg := testConfig(t)
+	live(t, cfg, 2)
+	tellRemoved(t, cfg)
+	for _, name := range []string{"snap", "wal"} {
+		noError(t, os.RemoveAll(filepath.Join(cfg.DataDir, "member", name)))
+	}
+	live(t, cfg, 1)
+	wantPuts(t, cfg, 1)
+}
+
+// tellRemoved runs the member until it has stored that a peer has told it of its removal.
+func tellRemoved(t *testing.T, cfg Config) {
+	t.Helper()
 	member, err := Assemble(cfg, Seams{Log: zerolog.Nop()})
 	noError(t, err)
 	noError(t, member.join(t.Context()))
@@ -98,12 +123,6 @@ func TestAssemble_RemembersARemovalUntilTheOperatorChooses(t *testing.T) {
 		return found
 	})
 	noError(t, member.Stop(t.Context()))
-	wantRefused(t, cfg, "permanently removed")
-
-	cfg.ForceNewCluster = true
-	wantPuts(t, cfg, 2)
-	cfg.ForceNewCluster = false
-	wantPuts(t, cfg, 2)
 }
 
 // contradict runs the member until it learns that its data is not its cluster's.
