@@ -53,16 +53,22 @@ func (c *Cluster) Observe() []Member {
 func (c *Cluster) observeKnown() []Member {
 	members := slices.Clone(c.Known())
 	cli.Each(members, func(i int, _ Member) { members[i].observe(c.lifetime) })
+	countLags(members)
+	return members
+}
+
+// countLags leaves out the members that have answered a linearizable read, and so have caught up since their status.
+// In a busy cluster, all members can be more than lagMax behind for a moment.
+func countLags(members []Member) {
 	var committed uint64
 	for _, m := range members {
 		committed = max(committed, m.Status.GetRaftIndex())
 	}
 	for i, m := range members {
-		if m.Status != nil {
+		if m.Status != nil && (m.FailsReads || !m.Quorum || m.Status.IsLearner) {
 			members[i].Lag = int64(committed - min(committed, m.Status.RaftAppliedIndex))
 		}
 	}
-	return members
 }
 
 func (m *Member) observe(ctx context.Context) {
