@@ -22,8 +22,6 @@ type Job[M any] struct {
 	// StuckAfter is how long the job may go without Progress before it is shown as stuck. That does not cancel it.
 	// 0: 30 s.
 	StuckAfter time.Duration
-	// Launch runs the job in place of the system's dispatcher. It serves configurations that promise such a hook.
-	Launch func(run func())
 }
 
 // Never is the Job.StuckAfter of a job that may rightly wait for any time.
@@ -89,12 +87,9 @@ func (b *box[M]) startJob(generation uint32, spec Job[M]) {
 		defer disarm()
 		b.runJob(ctx, generation, j, spec.Run)
 	}
-	switch d, delays := sys.dispatcher.(JobDispatcher); {
-	case spec.Launch != nil:
-		spec.Launch(run)
-	case delays:
+	if d, delays := sys.dispatcher.(JobDispatcher); delays {
 		d.ScheduleJob(b.kind.name, j.name, run)
-	default:
+	} else {
 		sys.dispatcher.Schedule(run)
 	}
 }

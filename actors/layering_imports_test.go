@@ -18,7 +18,7 @@ var layers = map[string][][]string{
 		{"dbfile", "keytree", "metricset", "valuecache"},
 		{"schema"}, {"checksum"}, {"boltfile", "modelfile", "keyspace"}, {"storetest"},
 		{"requestcheck", "applymetrics", "codec"},
-		{"dbread"}, {"mvcc", "salvage"}, {"backend"}, {"caretaker"}, {""},
+		{"dbread"}, {"mvcc", "salvage"}, {"backend"}, {"caretaker"}, {""}, {"filetest"},
 	},
 	"raftactor/internal": {
 		{"wal", "snapdb", "promotion", "placement", "parcel"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"},

@@ -26,7 +26,6 @@ func TestDebugActors_HealthIsTheFirstLineInEveryForm(t *testing.T) {
 		"quota reached":       func(f *fakeRoom) { f.state.Sizes.Projected = 100 << 10 },
 		"disk full":           func(f *fakeRoom) { f.status.LogFull = true },
 		"disk stalled":        func(f *fakeRoom) { f.status.DiskStalledTicks = 20 },
-		"authentication":      func(f *fakeRoom) { f.state.AuthEnabled = true },
 	} {
 		e := newReadyEdge(t, func(c *Config) { c.QuotaBytes = 100 << 10 })
 		e.room.set(func() { change(e.room) })

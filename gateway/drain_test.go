@@ -125,20 +125,3 @@ func TestDrain_LeavesNoGoroutine(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// A cluster that asks for authentication must not be served openly.
-func TestAuth_EnabledClusterIsRefused(t *testing.T) {
-	e := newReadyEdge(t, nil)
-	e.room.set(func() { e.room.state.AuthEnabled = true })
-	ctx := within(t)
-	_, err := pb.NewKVClient(e.conn).Range(ctx, &pb.RangeRequest{Key: []byte("k"), Serializable: true})
-	wantCode(t, err, codes.Unimplemented)
-	w, err := pb.NewWatchClient(e.conn).Watch(ctx)
-	if err == nil {
-		_, err = w.Recv()
-	}
-	wantCode(t, err, codes.Unimplemented)
-	if _, err = pb.NewAuthClient(e.conn).AuthStatus(ctx, &pb.AuthStatusRequest{}); err == nil {
-		t.Error("auth is said to work")
-	}
-}

@@ -18,7 +18,7 @@ type reportingStore struct {
 	report func(context.Context, storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
 }
 
-// Keyspace is part of Keyspaces.
+// Keyspace is part of Store.
 func (s reportingStore) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error) {
 	return s.report(ctx, q)
 }

@@ -13,7 +13,6 @@ import (
 	"troupe/gateway/internal/pages/facts"
 	"troupe/proto/archivehealth"
 	"troupe/raftactor/transport/peerapi"
-	"troupe/storeactor"
 )
 
 // LogLevel is how the level of the log is read and changed while the process runs. Its methods may be called by any
@@ -31,12 +30,6 @@ type Archive interface {
 	Report() archivehealth.Report
 	// TakeBase returns once a base that began after the call is complete.
 	TakeBase(ctx context.Context) (archivehealth.Base, error)
-}
-
-// Keyspaces is what the report on the keys needs of the store; a Store without it has none.
-type Keyspaces interface {
-	// Keyspace adds up which prefixes take the space, in the caller's goroutine, without holding anybody up.
-	Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (storeactor.Keyspace, error)
 }
 
 // setUpPages makes the servers of the debug and metrics ports, and adds Introspect to the client port.

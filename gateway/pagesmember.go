@@ -42,7 +42,7 @@ func (m pagesMember) State() health.State {
 		AwaitedPeer:      s.state.AwaitedPeer(),
 		DatabaseDiskFull: s.store.FileStatus().Full(),
 		QuotaReached:     quota >= 0 && state.Sizes.Projected+int64(storeactor.PutCost(&pb.PutRequest{})) >= quota,
-		ReadOnlyLearner:  s.cfg.ReadOnlyLearner, AuthUnsupported: state.AuthEnabled && s.cfg.Auth == nil}
+		ReadOnlyLearner:  s.cfg.ReadOnlyLearner}
 }
 
 func (m pagesMember) ReadIndex(ctx context.Context) (proto.Index, error) {
@@ -130,13 +130,9 @@ func (m pagesMember) Usage() usage.Report {
 	})
 }
 
-func (m pagesMember) Leases() (i leaseactor.Inspection) {
-	if leases, ok := m.s.cfg.Leases.(interface{ Inspect() leaseactor.Inspection }); ok {
-		i = leases.Inspect()
-	}
-	if store, ok := m.s.cfg.Store.(storeRoom); ok {
-		i.Leases = store.Client.State().LeaseCount() // only the leader's lease actor has the leases
-	}
+func (m pagesMember) Leases() leaseactor.Inspection {
+	i := m.s.cfg.Leases.Inspect()
+	i.Leases = m.s.cfg.Store.LeaseCount() // only the leader's lease actor has the leases
 	return i
 }
 
@@ -146,21 +142,11 @@ func (m pagesMember) Keyspace(ctx context.Context, q storeactor.KeyspaceQuery) (
 	if !m.s.state.Ready() && !m.s.state.Alone() { // its users may be older than a withdrawal
 		return storeactor.Keyspace{}, errKeysBeforeReady
 	}
-	if store, ok := m.s.cfg.Store.(Keyspaces); ok {
-		return store.Keyspace(ctx, q)
-	}
-	return storeactor.Keyspace{}, ErrNotImplemented
-}
-
-type watchInspector interface {
-	Inspect(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error)
+	return m.s.cfg.Store.Keyspace(ctx, q)
 }
 
 func (m pagesMember) WatchStreams(ctx context.Context, streamsMax, watchesMax int) ([]proto.StreamInfo, error) {
-	if watch, ok := m.s.cfg.Watch.(watchInspector); ok {
-		return watch.Inspect(ctx, streamsMax, watchesMax)
-	}
-	return nil, errors.New("this member cannot list its watch streams")
+	return m.s.cfg.Watch.Inspect(ctx, streamsMax, watchesMax)
 }
 
 func (m pagesMember) WatchConnections() map[uint64]*conn.Conn {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 	"sync/atomic"
@@ -263,3 +264,7 @@ func TestJSON_ALargeResponseIsOneLineOrOneMessage(t *testing.T) {
 	}
 	eventually(t, "the memory is free", func() bool { return e.admission.Stats().ResponseBytes == 0 })
 }
+
+func (*peakMemory) CapacityMax() int64    { return math.MaxInt64 }
+func (*peakMemory) State() (int64, int64) { return 0, math.MaxInt64 }
+func (*peakMemory) Unused() int64         { return math.MaxInt64 }

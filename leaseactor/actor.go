@@ -17,10 +17,8 @@ type leaseActor struct {
 	metrics *metrics
 	core    *core
 	began   time.Time // moment 0
-	// told is the term of the last led message; it decides where there is no Status.
-	told  proto.Term
-	self  actors.Self[message]
-	shown *atomic.Pointer[inspection]
+	self    actors.Self[message]
+	shown   *atomic.Pointer[inspection]
 }
 
 func (a *leaseActor) Start(self actors.Self[message]) error {
@@ -48,10 +46,7 @@ func (a *leaseActor) publish() {
 
 // lead follows raft's published status, before anything is decided in a turn.
 func (a *leaseActor) lead() {
-	term := a.told
-	if a.cfg.Status != nil {
-		term = a.cfg.Status().LeaderTerm
-	}
+	term := a.cfg.Status().LeaderTerm
 	if term == a.core.term {
 		return
 	}
@@ -80,9 +75,7 @@ func (a *leaseActor) handle(m message) {
 		if a.core.primary() {
 			a.core.reload(a.table())
 		}
-	case led:
-		a.told = m.term
-		a.lead()
+	case led: // lead has followed it
 	case revokeAnswered:
 		if m.err != nil {
 			a.metrics.refused.Inc()
@@ -118,7 +111,7 @@ func (a *leaseActor) handle(m message) {
 // change passes a notice on, unless it waited in the mailbox while this member became primary. Then the table that was
 // read includes it, and granting its leases anew would drop the election timeout that they were given.
 func (a *leaseActor) change(m changed) {
-	if a.cfg.Status == nil || m.term == a.core.term {
+	if m.term == a.core.term {
 		a.core.change(m.changes)
 		return
 	}
@@ -154,7 +147,7 @@ func (a *leaseActor) fresh() bool {
 	if a.cfg.ConfirmLeader == nil {
 		return true
 	}
-	if a.cfg.Status != nil && a.cfg.Status().DiskStalledTicks > 0 {
+	if a.cfg.Status().DiskStalledTicks > 0 {
 		return false
 	}
 	return a.core.trusted()

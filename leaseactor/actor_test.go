@@ -300,7 +300,7 @@ func TestClient_UnderLoad(t *testing.T) {
 				}
 				if worker == 0 && i%50 == 25 {
 					m.term.Add(1)
-					c.Led(proto.Term(m.term.Load()))
+					c.LeadershipChanged()
 				}
 			}
 		})

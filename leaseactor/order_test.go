@@ -90,7 +90,7 @@ func TestRemaining_IsAnsweredWhenLeadershipEnds(t *testing.T) {
 	}
 	step.Run(1000)
 	m.status.LeaderTerm = 0
-	c.Deposed()
+	c.LeadershipChanged()
 	step.Run(1000)
 	if _, err, done := left.Poll(); !done || !errors.Is(err, ErrNotPrimary) {
 		t.Errorf("%v (done %v)", err, done)

@@ -260,7 +260,7 @@ func TestInspect_LatenessGrowsWhileNothingMoves(t *testing.T) {
 		t.Errorf("after the revocation is shown %+v", i)
 	}
 	m.status.LeaderTerm = 0
-	c.Deposed()
+	c.LeadershipChanged()
 	step.Run(1000)
 	if i := c.Inspect(); i != (Inspection{}) {
 		t.Errorf("who does not lead shows %+v", i)

@@ -23,9 +23,8 @@ type changed struct {
 // Size counts the changes.
 func (m changed) Size() int { return 64 + 32*len(m.changes) }
 
-// led says that this member leads in a term and has applied its first entry; term 0 that it does not lead. Told by
-// Client.Led and Client.Deposed.
-type led struct{ term proto.Term }
+// led says that raft's status has another LeaderTerm.
+type led struct{}
 
 // reload stands for changes that were dropped or that a snapshot skipped: the lease table is read again.
 type reload struct{}

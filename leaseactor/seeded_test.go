@@ -127,7 +127,7 @@ func (w *world) act() {
 		w.lead()
 	case n < 96:
 		w.model.status.LeaderTerm = 0
-		w.client.Deposed()
+		w.client.LeadershipChanged()
 	default:
 		w.check(id)
 	}
@@ -163,7 +163,7 @@ func (w *world) lead() {
 	w.term++
 	w.model.status.LeaderTerm = w.term
 	if w.random.IntN(2) == 0 {
-		w.client.Led(w.term)
+		w.client.LeadershipChanged()
 	}
 }
 

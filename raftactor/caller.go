@@ -20,13 +20,6 @@ type Caller = parcel.Caller
 // Parcel is a forwarded proposal with the callers of its entries.
 type Parcel = parcel.Parcel
 
-// Forwarder is a Peers in which proposals may wait. It is given each MsgProp through Forward instead of Send.
-type Forwarder interface {
-	// Forward is Send for one parcel. Before the first byte is written, it splits the parcel, and passes the abandoned
-	// part to Client.ReportUndelivered.
-	Forward(Parcel)
-}
-
 type outcomeKey struct{}
 
 // WithOutcome returns a context that ends with ctx, and under which a proposal waits for raft's answer even then. That
@@ -73,13 +66,11 @@ func (a *raftActor) send(messages []*raftpb.Message) {
 		return
 	}
 	next := 0
-	if forwarder, ok := a.cfg.Peers.(Forwarder); ok {
-		for i, m := range messages {
-			if m.GetType() == raftpb.MsgProp {
-				a.cfg.Peers.Send(messages[next:i])
-				forwarder.Forward(a.core.ParcelOf(m))
-				next = i + 1
-			}
+	for i, m := range messages {
+		if m.GetType() == raftpb.MsgProp {
+			a.cfg.Peers.Send(messages[next:i])
+			a.cfg.Peers.Forward(a.core.ParcelOf(m))
+			next = i + 1
 		}
 	}
 	a.cfg.Peers.Send(messages[next:])

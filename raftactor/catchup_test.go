@@ -11,7 +11,6 @@ import (
 	"troupe/proto"
 	"troupe/raftactor/internal/fixture"
 	"troupe/raftactor/internal/limits"
-	"troupe/raftactor/transport"
 )
 
 // newCatchUpRig returns a cluster whose members keep two segments unless somebody is behind.
@@ -150,9 +149,6 @@ func (etcdPeers) IsEtcd(proto.MemberID) bool { return true }
 
 // A backlog is counted in segments, so declaring them large exceeds etcd's limit without writing that much.
 func TestCatchUp_TheTransportSaysWhoGetsEtcdsLimit(t *testing.T) {
-	if cfg := (Config{Peers: new(transport.Transport)}); cfg.isEtcd() == nil {
-		t.Error("raft does not find the transport's IsEtcd")
-	}
 	for etcd, installs := range map[bool]int{false: 0, true: 1} {
 		r := newCatchUpRig(t, 1, 1<<30)
 		configure := r.configure

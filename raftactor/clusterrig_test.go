@@ -64,7 +64,7 @@ type rigState struct {
 	Keys []string
 }
 
-// rigMember is the Machine, Installer, Database and Transport of one member.
+// rigMember is the Machine, Database and Transport of one member.
 type rigMember struct {
 	rig          *clusterRig
 	id           proto.MemberID
@@ -113,7 +113,7 @@ func (m *rigMember) start() {
 	if m.state, err = m.load(rigDatabase); !errors.Is(err, fs.ErrNotExist) {
 		r.check(err)
 	}
-	if cfg.Log, cfg.Recovered, err = OpenLog(m.disk, rigWALDir); errors.Is(err, ErrLogMissing) {
+	if cfg.Log, cfg.Recovered, err = OpenLog(m.disk, rigWALDir, 0, Memory{}, nil); errors.Is(err, ErrLogMissing) {
 		cfg.Log, err = CreateLog(m.disk, rigWALDir, cfg.Meta)
 	}
 	r.check(err)
@@ -191,6 +191,10 @@ func (m *rigMember) Inspect(path string) (DatabaseState, error) {
 }
 
 func (m *rigMember) SetMembers(*proto.Membership) {}
+
+func (m *rigMember) IsEtcd(proto.MemberID) bool { return false }
+
+func (m *rigMember) Forward(p Parcel) { m.Send([]*raftpb.Message{p.Message}) }
 
 func (m *rigMember) Reached(id proto.MemberID) (time.Duration, bool) {
 	return time.Hour, id != m.id && m.rig.members[id-1].up

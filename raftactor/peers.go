@@ -14,12 +14,20 @@ import (
 	"troupe/raftactor/internal/raftcore"
 )
 
-// Transport is a Peers that follows the membership and carries snapshots. Package transport implements it over etcd's
-// peer protocol; a simulation can implement it in memory. It must call Client.ReportSnapshot once for each MsgSnap it
-// is given. A Config.Peers that is not a Transport is never given one.
+// Transport is where messages to other members go. Package transport implements it over etcd's peer protocol, and the
+// simulator in memory. No method may wait. It must call Client.ReportSnapshot once for each MsgSnap it is given.
 type Transport interface {
-	Peers
-	// SetMembers is called in raft's turn, at start and after each change. It must not wait.
+	// Send takes over the messages. It may drop them, and then reports the member unreachable. The entries in them are
+	// shared and immutable.
+	Send(messages []*raftpb.Message)
+	// Forward is Send for each MsgProp. Before the first byte is written, it splits the parcel, and passes the abandoned
+	// part to Client.ReportUndelivered.
+	Forward(Parcel)
+	// Reached is for how long a member has been reached without a break; now is false when it is not reached.
+	Reached(id proto.MemberID) (since time.Duration, now bool)
+	// IsEtcd reports whether a member is known to run etcd.
+	IsEtcd(id proto.MemberID) bool
+	// SetMembers is called in raft's turn, at start and after each change.
 	SetMembers(*proto.Membership)
 }
 
@@ -76,8 +84,8 @@ func (a *raftActor) followMembers() {
 	}
 	a.members = m
 	a.client.members.Store(m)
-	if t, ok := a.cfg.Peers.(Transport); ok {
-		t.SetMembers(m)
+	if a.cfg.Peers != nil {
+		a.cfg.Peers.SetMembers(m)
 	}
 	if membership.IsRemoved(m, a.cfg.Meta.Member) {
 		a.cfg.Expelled(ErrRemovedFromCluster)

@@ -20,7 +20,6 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, meter *walact
 		return nil, fmt.Errorf("metrics of the WAL: %w", err)
 	}
 	cfg.Log.PrepareEarlier(int64(cfg.byteLimits().RaisedBy))
-	_, hasTransport := cfg.Peers.(Transport)
 	return walactor.Spawn(sys, walactor.Config{
 		Log:     cfg.Log,
 		Disk:    cfg.Disk,
@@ -29,7 +28,7 @@ func startWAL(sys *actors.System, cfg *Config, own walactor.Owner, meter *walact
 		SegmentsKept:     cfg.SegmentsKept,
 		SnapFilesKept:    cfg.SnapFilesKept,
 		AvailablePercent: cfg.WALAvailablePercent,
-		Reads:            hasTransport,
+		Reads:            cfg.Peers != nil,
 		Owner:            own,
 		Found:            cfg.Found,
 		Meter:            meter,

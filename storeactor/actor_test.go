@@ -17,6 +17,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
@@ -48,7 +49,7 @@ type stage struct {
 	t       *testing.T
 	client  *Client
 	backend *recordingBackend
-	file    *ModelFile
+	file    *modelfile.ModelFile
 	steps   *actorstest.Stepper
 	clock   *actorstest.ManualClock
 	link    backend.StoreRef
@@ -58,8 +59,9 @@ type stage struct {
 
 func newStage(t *testing.T, edits ...func(*Config)) *stage {
 	s := &stage{
-		t: t, file: NewModelFile(ModelOptions{}), steps: actorstest.NewStepper(1), clock: actorstest.NewManualClock(),
-		next: 1,
+		t: t, file: modelfile.NewModelFile(modelfile.ModelOptions{}), steps: actorstest.NewStepper(1),
+		clock: actorstest.NewManualClock(),
+		next:  1,
 	}
 	s.backend = &recordingBackend{said: &s.said}
 	sys := actors.NewSystem(actors.Config{

@@ -12,6 +12,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
@@ -36,7 +37,7 @@ func TestAuth_PolicyIsPublishedInstalledAndRestored(t *testing.T) {
 		"policy 2", "login 2 at 1", "policy 4", "policy 5")
 	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
 	if got := openBoltStore(t, s.path, Config{LoadAuth: storetest.LoadCountingPolicy},
-		nil).State(); got.AuthRevision != 5 {
+		nil, nil).State(); got.AuthRevision != 5 {
 		t.Errorf("auth revision %d after a restart", got.AuthRevision)
 	}
 }
@@ -51,7 +52,8 @@ func (p switchedPolicy) Enabled() bool { return p.enabled }
 
 func TestAuth_EachSwitchIsLoggedOnce(t *testing.T) {
 	var lines strings.Builder
-	s := &store{machine: machineOn(t, NewModelFile(ModelOptions{}), 0), out: new(published), log: zerolog.New(&lines)}
+	s := &store{machine: machineOn(t, modelfile.NewModelFile(modelfile.ModelOptions{}), 0), out: new(published),
+		log: zerolog.New(&lines)}
 	s.out.state.Store(s.machine.State())
 	for _, enabled := range []bool{false, true, true, false, false} {
 		load := func([]proto.BucketWrite) (proto.AuthPolicy, error) { return switchedPolicy{enabled: enabled}, nil }

@@ -14,6 +14,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/caretaker"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -101,7 +102,7 @@ func TestAutoDefrag_MembersTakeTurns(t *testing.T) {
 			var members []*turnsMember
 			for id := range proto.MemberID(5) {
 				w.membership.Members = append(w.membership.Members, proto.Member{ID: id})
-				m := &turnsMember{turnsWorld: w, file: NewModelFile(ModelOptions{})}
+				m := &turnsMember{turnsWorld: w, file: modelfile.NewModelFile(modelfile.ModelOptions{})}
 				m.machine, m.sizes = machineOn(t, m.file, 0), FileSizes{Total: 1 << 30, InUse: 1 << 20}
 				_, err := caretaker.Spawn(actors.NewSystem(actors.Config{Name: "turns", Clock: w.clock, Dispatcher: steps}),
 					CareConfig{DefragPercent: 40, Member: id, Proposer: m, LeaderTerm: func() proto.Term { return 0 }},

@@ -7,6 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -14,7 +15,7 @@ import (
 func BenchmarkGet(b *testing.B) {
 	for _, cold := range []bool{false, true} {
 		b.Run(fmt.Sprintf("cold=%v", cold), func(b *testing.B) {
-			file, cacheBytes := NewModelFile(ModelOptions{}), int64(1<<30)
+			file, cacheBytes := modelfile.NewModelFile(modelfile.ModelOptions{}), int64(1<<30)
 			if cold {
 				cacheBytes = 1
 			}

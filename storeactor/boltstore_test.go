@@ -28,10 +28,11 @@ type boltStore struct {
 }
 
 func newBoltStore(t *testing.T, cfg Config) *boltStore {
-	return openBoltStore(t, filepath.Join(t.TempDir(), "db"), cfg, nil)
+	return openBoltStore(t, filepath.Join(t.TempDir(), "db"), cfg, nil, nil)
 }
 
-func openBoltStore(t *testing.T, path string, cfg Config, atStep func(CopyStep) error) *boltStore {
+func openBoltStore(t *testing.T, path string, cfg Config, atStep func(CopyStep) error,
+	dispatcher actors.Dispatcher) *boltStore {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	s := &boltStore{t: t, ctx: ctx, path: path, fatal: make(chan string, 8)}
@@ -46,6 +47,7 @@ func openBoltStore(t *testing.T, path string, cfg Config, atStep func(CopyStep) 
 	}
 	s.Client, err = Spawn(actors.NewSystem(actors.Config{
 		Name: "test", Fatal: func(_ string, reason any, _ []byte) { s.fatal <- fmt.Sprint(reason) },
+		Dispatcher: dispatcher,
 	}), cfg)
 	storetest.NoError(t, err)
 	t.Cleanup(func() {

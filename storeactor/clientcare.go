@@ -64,3 +64,13 @@ func (c *Client) AdoptAlarm(member proto.MemberID) {
 		}
 	}
 }
+
+// Types of package internal/caretaker, which documents their fields and methods.
+type (
+	// Retention is how much history is kept before it is compacted without being asked.
+	Retention = caretaker.Retention
+	// CareConfig says what a caretaker does.
+	CareConfig = caretaker.CareConfig
+	// Caretaker is the running caretaker.
+	Caretaker = caretaker.Caretaker
+)

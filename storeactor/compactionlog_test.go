@@ -13,6 +13,7 @@ import (
 	"troupe/actors"
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
@@ -41,7 +42,7 @@ func compactAfter(t *testing.T, c *Client, puts ...*pb.InternalRaftRequest) {
 // TestCompaction_LogLineHasTheFieldsThatAreWaitedFor: scripts wait for `finished scheduled compaction` and read etcd's
 // fields.
 func TestCompaction_LogLineHasTheFieldsThatAreWaitedFor(t *testing.T) {
-	file := NewModelFile(ModelOptions{})
+	file := modelfile.NewModelFile(modelfile.ModelOptions{})
 	restored, err := Restore(file, 1<<20)
 	if err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
@@ -18,7 +19,7 @@ import (
 // walked over for each. All are answered, and all are done when the last is.
 func TestCompaction_ManyAtOnceAreDoneAsTwo(t *testing.T) {
 	const puts = 200
-	file := NewModelFile(ModelOptions{})
+	file := modelfile.NewModelFile(modelfile.ModelOptions{})
 	restored, err := Restore(file, 1<<20)
 	if err != nil {
 		t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -29,7 +30,8 @@ func TestFile_ContractOfBothImplementations(t *testing.T) {
 		if err != nil {
 			rt.Fatal(err)
 		}
-		pair := &filePair{rt: rt, path: path, options: options, bolt: bolt, model: NewModelFile(ModelOptions{})}
+		pair := &filePair{rt: rt, path: path, options: options, bolt: bolt,
+			model: modelfile.NewModelFile(modelfile.ModelOptions{})}
 		defer func() { _, _ = pair.bolt.Close(), os.Remove(path) }()
 		rt.Repeat(map[string]func(*rapid.T){
 			"write":   pair.write,
@@ -48,7 +50,7 @@ type filePair struct {
 	path        string
 	options     BoltOptions
 	bolt        File
-	model       *ModelFile
+	model       *modelfile.ModelFile
 	boltViews   []FileView
 	modelViews  []FileView
 	wantedDumps []string
@@ -207,7 +209,8 @@ func (p *filePair) check(rt *rapid.T) {
 // handle race with them; run with -race.
 func TestBoltFile_OneHandleForManyReaders(t *testing.T) {
 	for name, f := range map[string]File{
-		"bbolt": storetest.OpenTestFile(t, boltfile.Options{NoSync: true}), "model": NewModelFile(ModelOptions{}),
+		"bbolt": storetest.OpenTestFile(t, boltfile.Options{NoSync: true}),
+		"model": modelfile.NewModelFile(modelfile.ModelOptions{}),
 	} {
 		t.Run(name, func(t *testing.T) { shareHandles(t, f) })
 	}

@@ -26,7 +26,8 @@ func (c *Client) Install(install *proto.Install) error {
 	return c.ref.Tell(actors.Normal, &backend.InstallRequest{Install: install, Store: c.ref})
 }
 
-// ReadsWait reports whether an install has freed the index; see Config.FitsTwoIndexes.
+// ReadsWait reports whether an install has freed the index, to build the snapshot's in its memory. Reads wait
+// meanwhile, and those of a View get ErrViewCutOff.
 func (c *Client) ReadsWait() bool { return !mvcc.HasIndex(c.State()) }
 
 // installation is the store's record of an install in progress.
@@ -41,10 +42,8 @@ type installation struct {
 func (s *store) forwardInstall() {
 	if in := s.installing; in != nil && !in.forwarded && len(s.queue) == 0 {
 		in.forwarded = true
-		if s.fitsTwoIndexes != nil && !s.fitsTwoIndexes() {
-			s.machine.FreeIndex()
-			s.publish(new(mvcc.Output))
-		}
+		s.machine.FreeIndex()
+		s.publish(new(mvcc.Output))
 		s.backend.Install(in.request)
 	}
 }

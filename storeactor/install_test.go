@@ -68,7 +68,7 @@ func TestInstall_ReplacesAllState(t *testing.T) {
 	storetest.WaitUntil(t, "the old handles are released", func() bool { return s.file.OpenViews() == 1 })
 	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
 	storetest.WantList(t, "other files", storetest.FilesBeside(t, s.path))
-	openBoltStore(t, s.path, Config{}, nil).mustEqual(leader)
+	openBoltStore(t, s.path, Config{}, nil, nil).mustEqual(leader)
 }
 
 func TestInstall_NotifiesInOrder(t *testing.T) {
@@ -105,7 +105,7 @@ func TestInstall_WaitsForBatchesThatWaitForCredit(t *testing.T) {
 }
 
 func TestInstall_ReadsWaitWhileTheIndexIsFreed(t *testing.T) {
-	s := newStage(t, func(c *Config) { c.FitsTwoIndexes = func() bool { return false } })
+	s := newStage(t)
 	s.client.installable = true
 	s.apply(s.batch(new(int), storetest.PutOf("a", 1)))
 	storetest.NoError(t, s.client.Install(&proto.Install{Index: 9}))
@@ -200,24 +200,24 @@ func TestInstall_FinishesTheLeadersCompaction(t *testing.T) {
 	}
 }
 
-// holdJob returns a Config.Work that hands the nth job to the test.
-func holdJob(n int32) (func(func()), chan func()) {
+// holdJob returns a dispatcher that hands the nth job to the test.
+func holdJob(n int32) (actors.Dispatcher, chan func()) {
 	var count atomic.Int32
 	held := make(chan func(), 1)
-	return func(job func()) {
+	return storetest.Launching(func(job func()) {
 		if count.Add(1) == n {
 			held <- job
 			return
 		}
 		go job()
-	}, held
+	}), held
 }
 
 func TestInstall_DuringADefragmentation(t *testing.T) {
 	leader := newLeader(t)
 	for round := range int32(2) {
 		work, held := holdJob(round + 1)
-		s := newBoltStore(t, Config{Work: work})
+		s := openBoltStore(t, filepath.Join(t.TempDir(), "db"), Config{}, nil, work)
 		s.fill("old", 6, 1<<20)
 		s.await(s.do(storetest.CompactAt(1)).Done) // commits without a job
 		defragmented := make(chan error, 1)
@@ -238,7 +238,7 @@ func TestInstall_DuringADefragmentation(t *testing.T) {
 
 func TestInstall_ARunningCopyFinishesOnTheOldDatabase(t *testing.T) {
 	work, held := holdJob(1)
-	s := newBoltStore(t, Config{Work: work})
+	s := openBoltStore(t, filepath.Join(t.TempDir(), "db"), Config{}, nil, work)
 	s.do(storetest.PutOf("old", 1))
 	snapshot, err := s.PeerSnapshot(s.ctx)
 	storetest.NoError(t, err)
@@ -254,11 +254,7 @@ func TestInstall_ARunningCopyFinishesOnTheOldDatabase(t *testing.T) {
 
 // The value's length is its revision, and every snapshot is compacted: an index that met another database would fail.
 func TestInstall_UnderConcurrentReadersAndMaintenance(t *testing.T) {
-	installs := 0
-	leader, s := newBoltStore(t, Config{}), newBoltStore(t, Config{FitsTwoIndexes: func() bool {
-		installs++
-		return installs%2 == 0
-	}})
+	leader, s := newBoltStore(t, Config{}), newBoltStore(t, Config{})
 	advance := func() {
 		leader.do(storetest.PutOf("k", int(leader.State().Revision)+1))
 		leader.compactAll()
@@ -315,7 +311,7 @@ func TestInstall_StopInTheMiddle(t *testing.T) {
 				<-resume
 			}
 			return nil
-		})
+		}, nil)
 		s.do(storetest.PutOf("uncommitted", 1))
 		storetest.NoError(t, s.Install(leader.snapshotFor(s)))
 		storetest.Receive(t, reached)
@@ -330,7 +326,7 @@ func TestInstall_StopInTheMiddle(t *testing.T) {
 		if _, err := hash.Reply.Wait(s.ctx); !errors.Is(err, actors.ErrStopped) {
 			t.Errorf("the waiting hash: %v", err)
 		}
-		openBoltStore(t, s.path, Config{}, nil).mustEqual(leader)
+		openBoltStore(t, s.path, Config{}, nil, nil).mustEqual(leader)
 	}
 }
 
@@ -342,7 +338,7 @@ func TestInstall_AFailureStopsTheMember(t *testing.T) {
 		"snapshot at index 101": func(in *proto.Install) { in.Index++ },
 		syscall.EIO.Error():     func(*proto.Install) {},
 	} {
-		s := openBoltStore(t, filepath.Join(t.TempDir(), "db"), Config{}, func(CopyStep) error { return syscall.EIO })
+		s := openBoltStore(t, filepath.Join(t.TempDir(), "db"), Config{}, func(CopyStep) error { return syscall.EIO }, nil)
 		s.do(storetest.PutOf("old", 1))
 		s.sum()
 		in := leader.snapshotFor(s)

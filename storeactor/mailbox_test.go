@@ -10,6 +10,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/storetest"
 )
 
@@ -31,8 +32,8 @@ func newStalledStore(t *testing.T, credit int64, diskFull bool) *stalledStore {
 		close(stalled)
 		<-released
 	})
-	file := NewModelFile(ModelOptions{AtStep: func(step ModelStep) error {
-		if step == ModelBeforeWrite && restoredAlready.Load() {
+	file := modelfile.NewModelFile(modelfile.ModelOptions{AtStep: func(step modelfile.ModelStep) error {
+		if step == modelfile.ModelBeforeWrite && restoredAlready.Load() {
 			if full.Swap(false) {
 				return ErrDiskFull
 			}

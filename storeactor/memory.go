@@ -27,25 +27,18 @@ func (c *Client) LimitQueue(bytes int64) {
 type Budget = mvcc.Budget
 
 // AnswerWithin makes the store charge large responses to a budget, from its next turn on. A write whose response does
-// not fit is applied, and answered with ErrAnswerTooLarge. If the budget also has the method Charge(bytes int64),
-// that is told of each large deletion, and Return of its commit.
+// not fit is applied, and answered with ErrAnswerTooLarge.
 func (c *Client) AnswerWithin(budget Budget) { c.out.budget.Store(&budget) }
 
 // Meter bounds the memory of a read. If the context of Range or Txn implements it, they call it after each MiB.
 type Meter = mvcc.Meter
-
-// account is a Budget that also counts what cannot be refused.
-type account interface {
-	Budget
-	Charge(bytes int64)
-}
 
 // chargedBytesMin is the memory from which the deletions of a turn are charged.
 const chargedBytesMin = 1 << 20
 
 // chargedDeletion is charged until the database holds its revision.
 type chargedDeletion struct {
-	account  account
+	account  Budget
 	revision proto.Revision
 	bytes    int64
 }
@@ -61,8 +54,6 @@ func (s *store) chargeDeletions(state *State, bytes int64) {
 	if budget == nil || bytes < chargedBytesMin {
 		return
 	}
-	if a, ok := (*budget).(account); ok {
-		a.Charge(bytes)
-		s.charged = append(s.charged, chargedDeletion{a, state.Revision, bytes})
-	}
+	(*budget).Charge(bytes)
+	s.charged = append(s.charged, chargedDeletion{*budget, state.Revision, bytes})
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"troupe/proto"
+	"troupe/storeactor/internal/backend"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/dbread"
@@ -66,4 +67,13 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 // ReplaceAuth gives the database at path, which nobody has open, the records of another one's three auth buckets.
 func ReplaceAuth(path string, records []proto.BucketWrite) error {
 	return boltfile.Rewrite(path, []proto.Bucket{proto.BucketAuth, proto.BucketAuthUsers, proto.BucketAuthRoles}, records)
+}
+
+// InspectSnapshot checks a database received from a peer, without changing it.
+func InspectSnapshot(path string) (SnapshotInfo, error) { return dbread.InspectSnapshot(path) }
+
+// RemoveLeftovers removes from the directory of the file what a crash has left there: half-received snapshots (tmp*)
+// and half-made copies of a defragmentation (db.tmp*).
+func RemoveLeftovers(directory string) (removed []string, err error) {
+	return backend.RemoveLeftovers(directory)
 }

@@ -32,7 +32,7 @@ func TestPrefixQuota_FollowsAnInstallACompactionAndARestart(t *testing.T) {
 	expect("after the compaction", false)
 	s.fill("new", 20, 100)
 	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
-	s = openBoltStore(t, s.path, cfg, nil)
+	s = openBoltStore(t, s.path, cfg, nil, nil)
 	expect("after the restart", true)
 }
 
@@ -73,7 +73,7 @@ func TestPrefixQuota_IgnoreValueCostsTheStoredValue(t *testing.T) {
 	}
 	check("in memory")
 	storetest.NoError(t, errors.Join(s.Stop(s.ctx), s.file.Close()))
-	s = openBoltStore(t, s.path, cfg, nil)
+	s = openBoltStore(t, s.path, cfg, nil, nil)
 	check("in the database")
 }
 

@@ -11,6 +11,7 @@ import (
 	"troupe/actors/actorstest"
 	"troupe/proto"
 	"troupe/storeactor/internal/caretaker"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -35,8 +36,9 @@ type alarmWorld struct {
 const alarmedMember = 7
 
 func newAlarmWorld(t *testing.T, seed uint64) *alarmWorld {
-	w := &alarmWorld{tb: t, file: NewModelFile(ModelOptions{}), seed: seed, random: rand.New(rand.NewPCG(seed, 9)),
-		steps: actorstest.NewStepper(seed), clock: actorstest.NewManualClock(), client: &Client{out: &published{}}}
+	w := &alarmWorld{tb: t, file: modelfile.NewModelFile(modelfile.ModelOptions{}), seed: seed,
+		random: rand.New(rand.NewPCG(seed, 9)),
+		steps:  actorstest.NewStepper(seed), clock: actorstest.NewManualClock(), client: &Client{out: &published{}}}
 	w.restart()
 	_, err := w.client.SpawnCaretaker(actors.NewSystem(actors.Config{Name: "alarms", Clock: w.clock, Dispatcher: w.steps}),
 		CareConfig{AutoDisarm: true, Member: alarmedMember, Proposer: w, LeaderTerm: func() proto.Term { return 0 }})

@@ -15,6 +15,7 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/backend"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/schema"
 	"troupe/storeactor/internal/storetest"
 )
@@ -31,7 +32,7 @@ type storeWorld struct {
 	tb      testing.TB
 	random  *rand.Rand
 	stage   *storetest.CrashStage
-	file    *ModelFile
+	file    *modelfile.ModelFile
 	log     []*pb.InternalRaftRequest
 	durable proto.Index // confirmed: no crash takes it back
 	told    proto.Index // raft was told that the file holds it
@@ -120,7 +121,6 @@ func (w *storeWorld) start(seed uint64) (proto.Index, error) {
 			w.told = max(w.told, index)
 		}},
 		CompactionBatch: 1 + w.random.IntN(3), CheckpointWrites: 1 + w.random.IntN(20),
-		Work: func(job func()) { job() },
 	})
 	if err != nil {
 		return index, err
@@ -238,7 +238,7 @@ func runStoreWorld(t *testing.T, stage *storetest.CrashStage, seed uint64) error
 	w := &storeWorld{tb: t, random: rand.New(rand.NewPCG(seed, 5)), stage: stage}
 	w.log = drawLog(w.random, 40)
 	lives, life := 4, 0
-	w.file = NewModelFile(ModelOptions{AtStep: func(ModelStep) error {
+	w.file = modelfile.NewModelFile(modelfile.ModelOptions{AtStep: func(modelfile.ModelStep) error {
 		if life < lives-1 && w.client != nil && w.random.IntN(40) == 0 {
 			return storetest.ErrCrash
 		}

@@ -17,6 +17,7 @@ import (
 	"troupe/proto"
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/modelfile"
 	"troupe/storeactor/internal/mvcc"
 	"troupe/storeactor/internal/storetest"
 )
@@ -39,7 +40,7 @@ func pairTxn(i int) *pb.InternalRaftRequest {
 // of its own: a txn is seen altogether or not at all, revisions do not go back, and a view stays what it is.
 func TestViews_ReadWhileTheStoreWrites(t *testing.T) {
 	for name, open := range map[string]func() File{
-		"model": func() File { return NewModelFile(ModelOptions{}) },
+		"model": func() File { return modelfile.NewModelFile(modelfile.ModelOptions{}) },
 		"bbolt": func() File { return storetest.OpenTestFile(t, boltfile.Options{}) },
 	} {
 		t.Run(name, func(t *testing.T) { raceViews(t, open()) })

@@ -13,29 +13,23 @@ type Access interface {
 	// Admit checks a create request. It runs in the goroutine that calls Stream.Request, and may wait.
 	Admit(ctx context.Context, key, end []byte) (refusal string)
 	// Changed reports whether the policy has changed since the last call. It is called for every response with
-	// events, so it must be cheap and must not wait. Calls of Changed and Refusal never overlap.
+	// events, so it must be cheap and must not wait. Calls of Changed, Judge and Refusal never overlap.
 	Changed() bool
-	// Refusal checks a running watch after a change, or an admitted create when the actor handles it. It must not wait.
+	// Judge checks a running watch after a change. It must not wait.
+	Judge(key, end []byte) Verdict
+	// Refusal checks an admitted create when the actor handles it, and a watch that is to be cancelled. It must not wait.
 	Refusal(key, end []byte) string
 }
 
-// SuspendingAccess is an Access that lets a running watch wait for its permission to come back.
+// Verdict says what becomes of a running watch.
 //
 // Tools replace a permission by revoking and granting it. etcd checks a watch only when it is created, so its clients
 // do not reopen one that ends in between. Such a watch is therefore suspended: its cursor stands still, and it gets
 // neither events nor progress. It resumes there if it is permitted within suspensionMax, and is cancelled otherwise.
 // That discloses nothing, because whoever has the permission again can read the same events from history.
-type SuspendingAccess interface {
-	Access
-	// Judge checks a running watch after a change. Refusal is then called only to cancel it. Judge must not wait, and
-	// never overlaps with Changed or Refusal.
-	Judge(key, end []byte) Verdict
-}
-
-// Verdict says what becomes of a running watch.
 type Verdict uint8
 
-// The verdicts of a SuspendingAccess.
+// The verdicts of an Access.
 const (
 	Refused Verdict = iota
 	Suspended
@@ -66,21 +60,13 @@ func (s *Stream) refusal(keys Range) string {
 	return s.access.Refusal([]byte(keys.Key), []byte(keys.End))
 }
 
-// judge leaves the decision to Refusal for an Access that does not suspend.
-func (s *Stream) judge(keys Range) Verdict {
-	if access, ok := s.access.(SuspendingAccess); ok {
-		return access.Judge([]byte(keys.Key), []byte(keys.End))
-	}
-	return Refused
-}
-
 // checkAccess applies a changed policy to the watches.
 func (s *Stream) checkAccess() {
 	if s.access == nil || !s.access.Changed() {
 		return
 	}
 	for _, w := range sortedValues(s.watches) {
-		switch s.judge(w.keys) {
+		switch s.access.Judge([]byte(w.keys.Key), []byte(w.keys.End)) {
 		case Permitted:
 			s.endSuspension(w)
 		case Suspended:

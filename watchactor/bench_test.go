@@ -15,12 +15,12 @@ import (
 )
 
 // flatHistory is a store without a past: what a benchmark's watches never need.
-type flatHistory struct{}
+type flatHistory struct{ *model }
 
 func (flatHistory) Position() (proto.Revision, proto.Revision) { return 1, 0 }
 func (flatHistory) Value(proto.Version) ([]byte, bool)         { return nil, false }
-func (flatHistory) Events(_ Range, _, through proto.Revision, _ int) ([]proto.Event, proto.Revision, error) {
-	return nil, through + 1, nil
+func (flatHistory) Events(_ Range, _, through proto.Revision, _, _ int) ([]proto.Event, proto.Revision, int, error) {
+	return nil, through + 1, 0, nil
 }
 
 // BenchmarkPublish_ManyWatchers publishes to 1,000 watchers of one key, on as many streams or on one, and waits until
@@ -47,13 +47,13 @@ func publish(b *testing.B, streams, watches int) {
 			if err := s.Request(ctx, createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k")})); err != nil {
 				b.Fatal(err)
 			}
-			if _, err := s.Next(ctx); err != nil {
+			if _, err := s.Next(ctx, nil); err != nil {
 				b.Fatal(err)
 			}
 		}
 		readers.Go(func() {
 			for n := 1; ; n++ {
-				if _, err := s.Next(ctx); err != nil {
+				if _, err := s.Next(ctx, nil); err != nil {
 					return
 				}
 				if n%watches == 0 {

@@ -187,7 +187,7 @@ func TestCatchUp_ReadsNothingForClientsThatDoNotRead(t *testing.T) {
 func TestCatchUp_ManyWatchesOnOneStreamWithCompaction(t *testing.T) {
 	const writes = 300
 	watches := scaled(500)
-	c, m, step := steppedRoom(t, func(cfg *Config, _ *bounds) { cfg.OutboxBytes = 100_000 })
+	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.withOutbox(100_000) })
 	f := newFollower(t, c)
 	for i := range watches {
 		f.watch(&etcdserverpb.WatchCreateRequest{

@@ -70,8 +70,8 @@ type previousOf func(e *proto.Event) []byte
 
 // previousAfter finds previous values as a read of the revision before the event would: they are absent once that
 // revision is compacted, even if the value is still in memory.
-func previousAfter(compacted proto.Revision, history History, events []proto.Event) previousOf {
-	prefetcher, _ := history.(Prefetcher)
+func previousAfter(compacted proto.Revision, history Revisions, events []proto.Event) previousOf {
+	announced := false
 	return func(e *proto.Event) []byte {
 		if e.Version.Main-1 < compacted {
 			return nil
@@ -79,9 +79,9 @@ func previousAfter(compacted proto.Revision, history History, events []proto.Eve
 		if e.PreviousKeyValue != nil {
 			return e.PreviousKeyValue
 		}
-		if prefetcher != nil {
-			prefetcher.Prefetch(missingPrevious(events))
-			prefetcher = nil
+		if !announced {
+			history.Prefetch(missingPrevious(events))
+			announced = true
 		}
 		if kv, ok := history.Value(e.Previous); ok {
 			return kv

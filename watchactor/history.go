@@ -106,7 +106,7 @@ func (h *historyReader) read(m *historyRead) *piece {
 
 // readPiece completes a piece that has its range, variant and first revision, with about wanted bytes of events up to
 // p.revision. It returns nil if history is compacted or unavailable.
-func (c *Client) readPiece(history History, p piece, wanted, allowed int) (*piece, error) {
+func (c *Client) readPiece(history Revisions, p piece, wanted, allowed int) (*piece, error) {
 	events, next, memory, err := c.readEvents(history, &p, wanted, allowed)
 	if memory > allowed {
 		p.through, p.need = next, memory

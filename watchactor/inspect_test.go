@@ -15,7 +15,8 @@ import (
 // revision each has come to.
 func TestInspect_ShowsTheFurthestBehindFirst(t *testing.T) {
 	m := newModel()
-	c, err := Spawn(actors.NewSystem(actors.Config{Name: "inspect"}), Config{History: m, OutboxBytes: 1000})
+	low := new(boundsDefault).withOutbox(1000)
+	c, err := Spawn(actors.NewSystem(actors.Config{Name: "inspect"}), Config{History: m, bounds: low})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +81,7 @@ func TestInspect_ShowsAStalledClientFirst(t *testing.T) {
 	stalled := mustOpen(t, c)
 	watchKey(t, stalled, "k")
 	step.Run(1000)
-	if _, err := stalled.Next(within(t)); err != nil { // the client never takes this response
+	if _, err := stalled.Next(within(t), nil); err != nil { // the client never takes this response
 		t.Fatal(err)
 	}
 	for _, key := range []string{"busy", "busy", "busy", "k"} {
@@ -92,7 +93,7 @@ func TestInspect_ShowsAStalledClientFirst(t *testing.T) {
 	if err != nil || infos[0].Stalled < time.Minute || infos[0].Shown[0].Unsent != 5 || infos[1].Stalled != 0 {
 		t.Fatalf("shows %+v, %v", infos, err)
 	}
-	if _, err := stalled.Next(within(t)); err != nil {
+	if _, err := stalled.Next(within(t), nil); err != nil {
 		t.Fatal(err)
 	}
 	if info := stalled.inspect(1); info.Stalled >= time.Minute || info.Shown[0].Unsent != 0 {

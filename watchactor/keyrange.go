@@ -75,6 +75,14 @@ func writeEscaped(b *strings.Builder, s string) {
 // turn at any time and must not wait for an actor. Position never goes back, and a batch is visible in it before the
 // hub hears of the batch.
 type History interface {
+	Revisions
+	// Damage returns an error once Value may report a version as absent that has not been compacted. All streams then
+	// end instead of sending anything.
+	Damage() error
+}
+
+// Revisions reads the events and values of a history.
+type Revisions interface {
 	// Position gives the store's revision and its compact revision, from one published state.
 	Position() (revision, compacted proto.Revision)
 	// Events gives the events of the range with from <= revision <= through, in order, whole revisions only, about bytes
@@ -82,19 +90,15 @@ type History interface {
 	// larger than through once all has been read, and from when nothing can be read just now: then it is asked again after
 	// a pause, because it must not wait. It returns ErrCompacted (wrapped or not) when from is below the compact revision.
 	// The events are immutable.
-	Events(r Range, from, through proto.Revision, bytes int) (events []proto.Event, next proto.Revision, err error)
+	//
+	// It ends before a revision whose deletions would take more memory than allowed. If that leaves no event, next is
+	// that revision, and memory what it needs. Otherwise memory is what the events take.
+	Events(r Range, from, through proto.Revision, bytes, allowed int) (
+		events []proto.Event, next proto.Revision, memory int, err error)
 	// Value gives the encoded KeyValue of a version, false when it has been compacted away.
 	Value(v proto.Version) (keyValue []byte, ok bool)
-}
-
-// Prefetcher is a History that reads values faster if it knows them beforehand.
-type Prefetcher interface {
+	// ValueSize returns the length of what Value would, or 0, without loading it.
+	ValueSize(v proto.Version) int
 	// Prefetch announces calls of Value.
 	Prefetch(versions iter.Seq[proto.Version])
-}
-
-// Damageable is a History that can lose data. Value then reports a version as absent that has not been compacted.
-type Damageable interface {
-	// Damage returns an error from before the first such result on. All streams then end instead of sending anything.
-	Damage() error
 }

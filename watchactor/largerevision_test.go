@@ -18,9 +18,9 @@ const meteredKeyBytes = 5000
 // metered is a history in which each deletion takes meteredKeyBytes.
 type metered struct{ *model }
 
-func (m metered) EventsWithin(r Range, from, through proto.Revision, bytes, allowed int) (
+func (m metered) Events(r Range, from, through proto.Revision, bytes, allowed int) (
 	events []proto.Event, next proto.Revision, memory int, err error) {
-	events, next, err = m.Events(r, from, through, bytes)
+	events, next, err = m.read(r, from, through, bytes)
 	for first, end := 0, 0; first < len(events); first = end {
 		revision := events[first].Version.Main
 		for memory = 0; end < len(events) && events[end].Version.Main == revision; end++ {

@@ -157,6 +157,7 @@ type bounds struct {
 	extraBytes               int
 	unreservedBytes          int // 0 is the default
 	eventCost, mebibyteCost  time.Duration
+	outboxBytes              int64
 	lagBytes, stalledEntries int64
 
 	separateBytes, separateEntries int64
@@ -169,6 +170,6 @@ var boundsDefault = bounds{
 	group:        actors.Bound{Messages: groupInboxMessages, Bytes: groupInboxBytes},
 	history:      actors.Bound{Messages: historyInboxMessages, Bytes: historyInboxBytes},
 	catchupBytes: catchupBytesMax, cacheBytes: cacheBytesMax, eventCost: eventCost, mebibyteCost: mebibyteCost,
-	extraBytes: extraBytesMax, lagBytes: lagBytesMin, stalledEntries: stalledEntriesMax,
+	extraBytes: extraBytesMax, outboxBytes: outboxBytesDefault, lagBytes: lagBytesMin, stalledEntries: stalledEntriesMax,
 	separateBytes: separateBytesMax, separateEntries: separateEntriesMax, separateRevisions: separateRevisionsMax,
 }

@@ -15,33 +15,17 @@ import (
 // unmeasuredMax is how many previous values are loaded without a look at their size.
 const unmeasuredMax = 4
 
-// Sizer is a History that can tell the size of a value without loading it.
-type Sizer interface {
-	// ValueSize returns the length of what Value would, or 0.
-	ValueSize(v proto.Version) int
-}
-
-// BoundedCredit is a Credit that knows what it can never give.
-type BoundedCredit interface {
-	// CouldReserve reports whether so many bytes would fit if no other client held anything. It may wait for new
-	// measurements before it says no.
-	CouldReserve(bytes int) bool
-}
-
 // loadable returns how many of the events, in whole revisions, can get their previous values within allowed bytes. It
 // stops at the revision that reaches wanted. If not even the first revision fits, need is what that takes.
-func loadable(history History, events []proto.Event, as variant, wanted, allowed int) (n, need int) {
-	sizer, measures := history.(Sizer)
-	if !measures || as&variantPrevious == 0 || !lacksMany(events) {
+func loadable(history Revisions, events []proto.Event, as variant, wanted, allowed int) (n, need int) {
+	if as&variantPrevious == 0 || !lacksMany(events) {
 		return len(events), 0
 	}
-	if prefetcher, ok := history.(Prefetcher); ok {
-		prefetcher.Prefetch(missingPrevious(events))
-	}
+	history.Prefetch(missingPrevious(events))
 	for i := range events {
 		e := &events[i]
 		if e.PreviousKeyValue == nil && e.Previous != (proto.Version{}) && as.passes(e) {
-			need += loadedBytes(sizer.ValueSize(e.Previous))
+			need += loadedBytes(history.ValueSize(e.Previous))
 		}
 		if i+1 < len(events) && events[i+1].Version.Main == e.Version.Main {
 			continue
@@ -101,6 +85,5 @@ func (s *Stream) couldReserve(p *pull, bytes int) bool {
 	s.mu.Unlock()
 	defer s.mu.Lock()
 	p.release(context.Background(), p.credit) // whoever waits must hold nothing
-	bounded, ok := p.credit.(BoundedCredit)
-	return !ok || bounded.CouldReserve(bytes)
+	return p.credit == nil || p.credit.CouldReserve(bytes)
 }

@@ -79,7 +79,7 @@ func deleteLargeValues(t *testing.T, credit *poolCredit) (h *sized, with, withou
 	return h, with, without
 }
 
-// pollWaiting is a caller of NextWith that keeps its reservation while the history reader works.
+// pollWaiting is a caller of Next that keeps its reservation while the history reader works.
 func pollWaiting(ctx context.Context, s *Stream, credit Credit, step *actorstest.Stepper) (Frame, bool) {
 	p := pull{credit: credit}
 	for range 10 {

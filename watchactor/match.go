@@ -15,8 +15,6 @@ import (
 type matchIndex[T any] struct {
 	points map[string]T
 	root   *interval[T]
-	// intervals counts the nodes of the treap.
-	intervals int
 }
 
 // interval is one node: [low, high), high "" standing for "without end".
@@ -27,9 +25,6 @@ type interval[T any] struct {
 	left, right *interval[T]
 	value       T
 }
-
-// size is the number of ranges in the index.
-func (x *matchIndex[T]) size() int { return len(x.points) + x.intervals }
 
 // put enters a range; an equal one is replaced.
 func (x *matchIndex[T]) put(r Range, value T) {
@@ -48,7 +43,6 @@ func (x *matchIndex[T]) put(r Range, value T) {
 	fresh := &interval[T]{low: low, high: high, reach: high, priority: priorityOf(low, high), value: value}
 	before, after := x.root.split(low, high)
 	x.root = before.join(fresh).join(after)
-	x.intervals++
 }
 
 // get gives the value of exactly that range.
@@ -76,7 +70,6 @@ func (x *matchIndex[T]) remove(r Range) {
 	if x.root.find(low, high) != nil {
 		before, after := x.root.split(low, high)
 		x.root = before.join(after)
-		x.intervals--
 	}
 }
 

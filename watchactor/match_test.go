@@ -34,9 +34,6 @@ func TestMatchIndex_FindsWhatAListFinds(t *testing.T) {
 				x.remove(r)
 				delete(list, r)
 			}
-			if x.size() != len(list) {
-				t.Fatalf("%d ranges, want %d", x.size(), len(list))
-			}
 			for one, want := range list {
 				if got, ok := x.get(one); !ok || got != want {
 					t.Fatalf("%v gives %d, %v; want %d", one, got, ok, want)

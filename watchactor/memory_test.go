@@ -182,7 +182,7 @@ func (f *follower) ended() error {
 // TestStreams_FreeEverythingHoweverTheyEnd ends streams in every way there is, in the middle of everything, and looks
 // for what is left: gauges, bytes and actors.
 func TestStreams_FreeEverythingHoweverTheyEnd(t *testing.T) {
-	c, m, step := steppedRoom(t, func(cfg *Config, b *bounds) { cfg.OutboxBytes, b.catchupBytes = 5000, 1000 })
+	c, m, step := steppedRoom(t, func(_ *Config, b *bounds) { b.withOutbox(5000).catchupBytes = 1000 })
 	e := &ending{t, c, m, step}
 	base := actorsOf(c)
 	for range 300 {

@@ -30,13 +30,13 @@ func TestMetrics_HaveEtcdsNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // the answer and the event
-		if _, err := s.Next(ctx); err != nil {
+		if _, err := s.Next(ctx, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
 	gone, leave := context.WithCancel(ctx)
 	leave()
-	if _, err := s.Next(gone); err == nil {
+	if _, err := s.Next(gone, nil); err == nil {
 		t.Fatal("a frame that nobody made")
 	}
 	families, err := registry.Gather()
@@ -94,13 +94,13 @@ func TestNext_EndsWithItsContext(t *testing.T) {
 			cancel()
 			close(done)
 		}()
-		if _, err := s.Next(ctx); !errors.Is(err, context.Canceled) {
+		if _, err := s.Next(ctx, nil); !errors.Is(err, context.Canceled) {
 			t.Fatalf("after the end of the context: %v", err)
 		}
 		<-done
 	}
 	s.Close()
-	if _, err := s.Next(within(t)); !errors.Is(err, ErrClosed) {
+	if _, err := s.Next(within(t), nil); !errors.Is(err, ErrClosed) {
 		t.Fatalf("after Close: %v", err)
 	}
 }

@@ -2,6 +2,7 @@ package watchactor
 
 import (
 	"fmt"
+	"iter"
 	"sort"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -135,7 +136,17 @@ func (m *model) Position() (proto.Revision, proto.Revision) {
 	return revision, compacted
 }
 
-func (m *model) Events(r Range, from, through proto.Revision, bytes int) ([]proto.Event, proto.Revision, error) {
+func (*model) Damage() error                    { return nil }
+func (*model) ValueSize(proto.Version) int      { return 0 }
+func (*model) Prefetch(iter.Seq[proto.Version]) {}
+
+func (m *model) Events(r Range, from, through proto.Revision, bytes, _ int) ([]proto.Event, proto.Revision, int,
+	error) {
+	events, next, err := m.read(r, from, through, bytes)
+	return events, next, 0, err
+}
+
+func (m *model) read(r Range, from, through proto.Revision, bytes int) ([]proto.Event, proto.Revision, error) {
 	m.reads++
 	if m.busy > 0 {
 		m.busy--

@@ -17,6 +17,8 @@ type testCredit struct {
 	calls     []int
 }
 
+func (*testCredit) CouldReserve(int) bool { return true }
+
 func (c *testCredit) Reserve(ctx context.Context, bytes int) error {
 	if c.exhausted && bytes > 0 {
 		<-ctx.Done()

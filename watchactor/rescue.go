@@ -26,7 +26,7 @@ import (
 
 // Past is the history as it was before a compaction. It is used by one goroutine at a time.
 type Past interface {
-	History
+	Revisions
 	// Release ends its use.
 	Release()
 }

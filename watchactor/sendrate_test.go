@@ -29,9 +29,9 @@ type busyMember struct {
 
 func newBusyMember(t *testing.T, streams int) *busyMember {
 	b := &busyMember{t: t, seen: make([]int, streams)}
-	b.client, b.model, b.step = steppedRoom(t, func(cfg *Config, low *bounds) {
+	b.client, b.model, b.step = steppedRoom(t, func(_ *Config, low *bounds) {
 		*low = boundsDefault
-		cfg.OutboxBytes = lagBytesMin // so that a short stall sends a stream to history
+		low.withOutbox(lagBytesMin) // so that a short stall sends a stream to history
 	})
 	b.clock, b.model.forget = b.client.sys.Clock().(*actorstest.ManualClock), true
 	for range streams {

@@ -49,13 +49,13 @@ func TestHub_TheFirstWatchMissesNothing(t *testing.T) {
 		if err := s.Request(ctx, createRequest(&etcdserverpb.WatchCreateRequest{Key: []byte("k")})); err != nil {
 			t.Fatal(err)
 		}
-		created, err := s.Next(ctx)
+		created, err := s.Next(ctx, nil)
 		if err != nil || !created.Created {
 			t.Fatalf("created: %+v, %v", created, err)
 		}
 		last := int64(0)
 		for seen := 0; seen < 20; {
-			f, err := s.Next(ctx)
+			f, err := s.Next(ctx, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -3,7 +3,6 @@ package node
 import (
 	"errors"
 	"iter"
-	"math"
 
 	"troupe/proto"
 	"troupe/storeactor"
@@ -19,15 +18,6 @@ func (h history) Position() (revision, compacted proto.Revision) {
 	return s.Revision, s.Compacted
 }
 
-// Events is part of watchactor.History. When the file's owner has just cut the handle off there is nothing to read for
-// a moment: the stream comes again, because its turn must not wait.
-func (h history) Events(r watchactor.Range, from, through proto.Revision, bytes int) (
-	[]proto.Event, proto.Revision, error) {
-	v := h.store.View()
-	defer v.Release()
-	return past{v}.Events(r, from, through, bytes)
-}
-
 // past is the history of one view, as a watchactor.Past.
 type past struct{ *storeactor.View }
 
@@ -38,14 +28,7 @@ func (v past) Position() (revision, compacted proto.Revision) {
 }
 
 // Events is part of watchactor.History.
-func (v past) Events(r watchactor.Range, from, through proto.Revision, bytes int) (
-	[]proto.Event, proto.Revision, error) {
-	events, next, _, err := v.EventsWithin(r, from, through, bytes, math.MaxInt)
-	return events, next, err
-}
-
-// EventsWithin is watchactor.BoundedHistory.
-func (v past) EventsWithin(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
+func (v past) Events(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
 	[]proto.Event, proto.Revision, int, error) {
 	keys := storeactor.NewKeyRange([]byte(r.Key), []byte(r.End))
 	events, next, memory, err := v.View.EventsWithin(keys, from, through, bytes, allowed)
@@ -59,12 +42,16 @@ func (v past) EventsWithin(r watchactor.Range, from, through proto.Revision, byt
 	}
 }
 
-// EventsWithin is watchactor.BoundedHistory.
-func (h history) EventsWithin(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
+// Prefetch is part of watchactor.Past. It does nothing, because a rescue reads each value once.
+func (past) Prefetch(iter.Seq[proto.Version]) {}
+
+// Events is part of watchactor.History. When the file's owner has just cut the handle off there is nothing to read for
+// a moment: the stream comes again, because its turn must not wait.
+func (h history) Events(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
 	[]proto.Event, proto.Revision, int, error) {
 	v := h.store.View()
 	defer v.Release()
-	return past{v}.EventsWithin(r, from, through, bytes, allowed)
+	return past{v}.Events(r, from, through, bytes, allowed)
 }
 
 // Value is part of watchactor.History.
@@ -74,15 +61,15 @@ func (h history) Value(version proto.Version) ([]byte, bool) {
 	return v.Value(version)
 }
 
-// ValueSize is watchactor.Sizer.
+// ValueSize is part of watchactor.History.
 func (h history) ValueSize(version proto.Version) int {
 	v := h.store.View()
 	defer v.Release()
 	return v.ValueSize(version)
 }
 
-// Prefetch is watchactor.Prefetcher.
+// Prefetch is part of watchactor.History.
 func (h history) Prefetch(versions iter.Seq[proto.Version]) { h.store.Prefetch(versions) }
 
-// Damage is watchactor.Damageable.
+// Damage is part of watchactor.History.
 func (h history) Damage() error { return h.store.Damage() }

@@ -11,8 +11,8 @@ import (
 )
 
 var (
-	_ gateway.ResizableMemory = (*process.MemoryPool)(nil)
-	_ gateway.StateMemory     = (*process.MemoryPool)(nil)
+	_ gateway.Memory = (*process.MemoryPool)(nil)
+	_ gateway.Memory = (*process.MemoryPool)(nil)
 )
 
 // resources connects the memory and the processors that the process may use to what is sized by them.

@@ -49,10 +49,6 @@ type Seams struct {
 	Registry *prometheus.Registry
 	// Random gives numbers in [0, 1) for the jitter of notifications.
 	Random func() float64
-	// Work runs what is computed beside the actors, such as a hash; nil means a goroutine.
-	//
-	// Deprecated: the Dispatcher runs these jobs too; see actors.JobDispatcher.
-	Work func(job func())
 	// Machine wraps what raft applies to, CommitLog what the store asks before a checkpoint. They are for simulations,
 	// which record what passes and leave out what must not be left out.
 	Machine   func(raftactor.Machine) raftactor.Machine

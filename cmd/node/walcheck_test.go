@@ -17,6 +17,7 @@ import (
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
+	"troupe/raftactor/waltest"
 	"troupe/storeactor"
 )
 
@@ -209,7 +210,7 @@ func TestOpenFiles_CorrectsTheRecordedVoters(t *testing.T) {
 	live(t, cfg, 1)
 	restoreInto(t, cfg, backupOf(t, cfg), "")
 	live(t, cfg, 1)
-	log, wal, err := raftactor.OpenLog(disk.OS(), config.WalDirOf(&cfg))
+	log, wal, err := raftactor.OpenLog(disk.OS(), config.WalDirOf(&cfg), 0, raftactor.Memory{}, nil)
 	noError(t, err)
 	wal.Start.ConfState = &raftpb.ConfState{Voters: []uint64{7}}
 	noError(t, log.AppendSnapshot(wal.Start))
@@ -228,7 +229,7 @@ func TestOpenFiles_CorrectsTheRecordedVoters(t *testing.T) {
 	noError(t, f.Close())
 	wal, err = raftactor.InspectLog(disk.OS(), config.WalDirOf(&cfg), 0)
 	noError(t, err)
-	file, err := raftactor.LoadSnapFile(disk.OS(), config.SnapDirOf(&cfg))
+	file, err := waltest.NewestSnapFile(disk.OS(), config.SnapDirOf(&cfg))
 	noError(t, err)
 	db, err := storeactor.InspectDatabase(config.FilePathOf(&cfg))
 	noError(t, err)

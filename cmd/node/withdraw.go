@@ -19,7 +19,6 @@ import (
 	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
-	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
 
@@ -109,7 +108,7 @@ func (t *Troupe) replaceableCheck(seams Seams) func(context.Context) error {
 
 // forecastDisk notes the growth of a WAL that no snapshot shortens any more.
 func (t *Troupe) forecastDisk(seams Seams) {
-	free := disk.FreeBytes(seams.Disk, config.WalDirOf(&t.cfg))
+	free := seams.Disk.FreeBytes(config.WalDirOf(&t.cfg))
 	if t.Raft.Status().LogFull {
 		free = 0
 	}

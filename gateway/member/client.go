@@ -61,13 +61,10 @@ type Config struct {
 type Clients interface {
 	// GoAway moves clients to other members, and serves them until they have left or ctx ends.
 	GoAway(ctx context.Context)
+	// LongestRoundTrip is that of the most distant client.
+	LongestRoundTrip() time.Duration
 	// Stop refuses new requests and waits for the running ones. It fails if ctx ends first, and cuts them off then.
 	Stop(ctx context.Context) error
-}
-
-// distantClients are Clients that know how far away they are. *gateway.Server implements it.
-type distantClients interface {
-	LongestRoundTrip() time.Duration
 }
 
 // Outcome is how a member's life has ended.
@@ -98,20 +95,20 @@ type Client struct {
 	archiveAnswered atomic.Bool
 }
 
-// Spawn starts the actor, which stays in Starting until Begin.
-func Spawn(sys *actors.System, cfg Config) (*Client, error) { return spawn(sys, &cfg, Starting) }
-
-func spawn(sys *actors.System, cfg *Config, first State) (c *Client, err error) {
+// Spawn starts the actor, which stays in Starting until Begin. With an Opener it first opens the data directory, and
+// needs only Count, Keep, Election, RequestTimeout, Log, Metrics and Waiting. Configure then gives it the rest.
+func Spawn(sys *actors.System, config Config) (c *Client, err error) {
+	cfg := &config
 	c = &Client{serving: actors.NewReply[bool](), stopped: actors.NewReply[Outcome](), cfg: cfg,
 		plan: actors.NewReply[formation.Plan](), delayed: actors.NewReply[bool]()}
-	c.state.Store(uint32(first))
+	c.state.Store(uint32(Starting))
 	if err := c.registerMetrics(cfg.Metrics); err != nil {
 		return nil, err
 	}
 	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
 		Name:     "member",
 		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
-		Behavior: func() actors.Behavior[message] { return newActor(cfg, c, first) },
+		Behavior: func() actors.Behavior[message] { return newActor(cfg, c, Starting) },
 		Tick:     func(int) message { return observed{} },
 	})
 	if err != nil {

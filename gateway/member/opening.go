@@ -68,10 +68,6 @@ type Decision struct {
 	Patience time.Duration
 }
 
-// Open starts the actor before the data directory is opened. It uses only Opener, Count, Keep, Election,
-// RequestTimeout, Log, Metrics and Waiting. Once AwaitOpened has succeeded, Configure takes the place of Spawn.
-func Open(sys *actors.System, cfg Config) (*Client, error) { return spawn(sys, &cfg, Starting) }
-
 // AwaitDelay reports whether the start has to wait for peers, a disk or an operator. It returns false once the files
 // are open or refused without such a wait, or ctx has ended.
 func (c *Client) AwaitDelay(ctx context.Context) bool {

@@ -151,10 +151,7 @@ func (c *core) endHandOver() {
 
 // briefWait returns how long the only voter waits for its clients to leave, unless goAwayMax ends that earlier.
 func briefWait(clients Clients) time.Duration {
-	if distant, ok := clients.(distantClients); ok {
-		return soleGoAwayMin + soleRoundTrips*distant.LongestRoundTrip()
-	}
-	return soleGoAwayMin
+	return soleGoAwayMin + soleRoundTrips*clients.LongestRoundTrip()
 }
 
 func (c *core) closeClients() {

@@ -10,8 +10,9 @@ import (
 // stayingClients never leave.
 type stayingClients struct{}
 
-func (stayingClients) GoAway(ctx context.Context) { <-ctx.Done() }
-func (stayingClients) Stop(context.Context) error { return nil }
+func (stayingClients) GoAway(ctx context.Context)      { <-ctx.Done() }
+func (stayingClients) LongestRoundTrip() time.Duration { return 0 }
+func (stayingClients) Stop(context.Context) error      { return nil }
 
 type clientsAt struct {
 	stayingClients

@@ -15,7 +15,7 @@ import (
 func TestHealth_BecomingReadyDoesNotHideADefragmentation(t *testing.T) {
 	s := New(Config{})
 	s.AddDefragments(1)
-	s.SetReady()
+	s.setReady()
 	got, err := s.Health.Check(t.Context(), &healthpb.HealthCheckRequest{})
 	if err != nil || got.Status != healthpb.HealthCheckResponse_NOT_SERVING {
 		t.Errorf("%v, %v", got, err)
@@ -86,7 +86,7 @@ func TestAwaitReady_LetsThousandsWait(t *testing.T) {
 			go func() { results <- s.AwaitReady(t.Context(), nil) }()
 		}
 		synctest.Wait()
-		s.SetReady()
+		s.setReady()
 		for range cap(results) {
 			if err := <-results; err != nil {
 				t.Fatal(err)
@@ -94,3 +94,5 @@ func TestAwaitReady_LetsThousandsWait(t *testing.T) {
 		}
 	})
 }
+
+func (s *State) setReady() { s.update(func(r *Readiness) { r.Ready = true }) }

@@ -85,7 +85,7 @@ func TestLinearize_FailsEarlyOnlyForAClientThatFollowsAndHasSomewhereToGo(t *tes
 						return ctx.Err()
 					}})
 				s.Publish(c.readiness)
-				defer time.AfterFunc(outage, s.SetReady).Stop()
+				defer time.AfterFunc(outage, s.setReady).Stop()
 				err := s.Linearize(clientCall(t, method, pairs...), func() {})
 				if !errors.Is(err, want) {
 					t.Errorf("%s: %s with %q: %v, want %v", name, method, pairs, err, want)
@@ -126,7 +126,7 @@ func TestAwaitReady_HoldsOtherClientsForEverOnlyIfNoMemberCanServe(t *testing.T)
 			s := New(Config{Raft: troubledRaft{until: time.Now().Add(time.Hour)}, ElectionTimeout: time.Second,
 				OthersMayHaveQuorum: func() bool { return elsewhere }})
 			s.Publish(Readiness{Alone: true})
-			defer time.AfterFunc(time.Minute, s.SetReady).Stop()
+			defer time.AfterFunc(time.Minute, s.setReady).Stop()
 			began := time.Now()
 			err := s.AwaitReady(clientCall(t, "/etcdserverpb.KV/Put"), func() bool { return false })
 			if time.Since(began) != want || errors.Is(err, ErrTryElsewhere) != elsewhere {

@@ -167,13 +167,7 @@ func (s *State) update(change func(*Readiness)) {
 	close(was.replaced)
 }
 
-// SetReady releases the calls that wait in AwaitReady.
-func (s *State) SetReady() { s.update(func(r *Readiness) { r.Ready = true }) }
-
-// WhenReady returns a channel that SetReady closes.
-func (s *State) WhenReady() <-chan struct{} { return s.ready }
-
-// Ready reports whether SetReady was called.
+// Ready reports whether the member has caught up.
 func (s *State) Ready() bool { return s.published.Load().Ready }
 
 // Hidden reports whether the member is a learner that clients should not choose yet.

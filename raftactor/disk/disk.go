@@ -24,6 +24,13 @@ type Disk interface {
 	MakeDir(dir string) error
 	// SyncDir makes the names in the directory durable.
 	SyncDir(dir string, point Point) error
+	// Unlink is Remove that may return the file, still open. Nobody else then links to it or has it open, and it holds
+	// its space until the caller truncates or closes it. Otherwise the File is nil.
+	Unlink(path string) (File, error)
+	// FreeBytes returns how much may still be written to the file system of dir, or math.MaxInt64 if that is unknown.
+	FreeBytes(dir string) int64
+	// Usage describes the file system of dir.
+	Usage(dir string) Usage
 }
 
 // File is an open file of a Disk. It is not safe for concurrent use.
@@ -46,6 +53,23 @@ type File interface {
 	// Lock takes the exclusive lock of the file, without waiting. It is released by Close. ErrLocked when another open
 	// file has it.
 	Lock() error
+	// Identity returns what tells the file from its copies.
+	Identity() (Identity, error)
+	// Uncache drops the file's pages from the page cache, so that the next reads come from the disk. It is only a hint,
+	// and does nothing for pages that are not written yet.
+	Uncache()
+	// Renamed tells the file its new path, for its errors.
+	Renamed(path string)
 	// Close closes the file. It does not sync.
 	Close() error
+}
+
+// Identity tells a file from its copies, also from one that has taken its path and its inode number. It outlasts
+// writes, renames, reboots and block-level snapshots. 0 means that the file system cannot tell.
+type Identity uint64
+
+// Usage describes a file system as df and the kubelet see it. The zero value means that it is unknown.
+type Usage struct {
+	// AvailableBytes leaves out what is reserved for root.
+	AvailableBytes, TotalBytes int64
 }

@@ -109,10 +109,10 @@ func TestLock_ExcludesEtcdsKindOfLock(t *testing.T) {
 
 func TestUsageOf_DescribesTheFileSystem(t *testing.T) {
 	dir := t.TempDir()
-	if u := UsageOf(OS(), dir); u.AvailableBytes <= 0 || u.TotalBytes < u.AvailableBytes {
+	if u := OS().Usage(dir); u.AvailableBytes <= 0 || u.TotalBytes < u.AvailableBytes {
 		t.Errorf("got %+v", u)
 	}
-	if u := UsageOf(OS(), filepath.Join(dir, "missing")); u != (Usage{}) {
+	if u := OS().Usage(filepath.Join(dir, "missing")); u != (Usage{}) {
 		t.Errorf("for a missing directory: %+v", u)
 	}
 }

@@ -5,6 +5,7 @@ package disk
 import (
 	"errors"
 	"fmt"
+	"math"
 	"os"
 
 	"golang.org/x/sys/unix"
@@ -22,6 +23,9 @@ func (readOnlyDisk) Remove(string) error               { return unix.EROFS }
 func (readOnlyDisk) RemoveAll(string) error            { return unix.EROFS }
 func (readOnlyDisk) MakeDir(string) error              { return unix.EROFS }
 func (readOnlyDisk) SyncDir(string, Point) error       { return unix.EROFS }
+func (readOnlyDisk) Unlink(string) (File, error)       { return nil, unix.EROFS }
+func (readOnlyDisk) FreeBytes(string) int64            { return math.MaxInt64 }
+func (readOnlyDisk) Usage(string) Usage                { return Usage{} }
 func (readOnlyDisk) List(dir string) ([]string, error) { return osDisk{}.List(dir) }
 
 func (readOnlyDisk) Open(path string) (File, error) {

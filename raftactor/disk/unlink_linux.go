@@ -6,10 +6,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Unlink implements the function of that name.
+// Unlink implements Disk.
 func (osDisk) Unlink(path string) (File, error) { return new(Pinned).Unlink(path) }
 
-// Unlink implements the function of that name.
+// Unlink implements Disk.
 func (d *Pinned) Unlink(path string) (File, error) {
 	// Without O_NONBLOCK, the call would wait for another process to give up its lease.
 	file, err := d.open(path, os.O_RDWR|unix.O_NOFOLLOW|unix.O_NONBLOCK)

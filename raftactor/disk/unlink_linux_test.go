@@ -33,7 +33,7 @@ func TestUnlink_ReturnsOnlyAFileThatNobodyElseUses(t *testing.T) {
 		if err := errors.Join(os.WriteFile(path, []byte("data"), fileMode), use(path)); err != nil {
 			t.Fatal(err)
 		}
-		file, err := Unlink(OS(), path)
+		file, err := OS().Unlink(path)
 		if err != nil || (file != nil) != (trusted && name == "unused") {
 			t.Errorf("%s: file %v, error %v", name, file, err)
 		}
@@ -42,7 +42,7 @@ func TestUnlink_ReturnsOnlyAFileThatNobodyElseUses(t *testing.T) {
 				t.Error(err)
 			}
 		}
-		if _, err := Unlink(OS(), path); !errors.Is(err, fs.ErrNotExist) {
+		if _, err := OS().Unlink(path); !errors.Is(err, fs.ErrNotExist) {
 			t.Errorf("%s: the second call returned %v", name, err)
 		}
 	}

@@ -84,7 +84,13 @@ func (d *Disk) SetSpace(bytes int64) {
 	}
 }
 
-// FreeBytes is what disk.FreeBytes reports.
+// Unlink implements disk.Disk. It frees the space at once.
+func (d *Disk) Unlink(path string) (disk.File, error) { return nil, d.Remove(path) }
+
+// Usage implements disk.Disk. It is unknown.
+func (d *Disk) Usage(string) disk.Usage { return disk.Usage{} }
+
+// FreeBytes implements disk.Disk.
 func (d *Disk) FreeBytes(string) int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

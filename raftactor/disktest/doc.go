@@ -10,5 +10,5 @@
 //	log, err := raftactor.CreateLog(d, "/member/wal", meta)
 //	...
 //	d.Crash(seed) // every open file is dead now
-//	log, recovered, err := raftactor.OpenLog(d, "/member/wal")
+//	log, recovered, err := raftactor.OpenLog(d, "/member/wal", 0, raftactor.Memory{}, nil)
 package disktest

@@ -154,3 +154,9 @@ func (f *file) Close() error {
 	f.closed = true
 	return nil
 }
+
+// Uncache implements disk.File. There is no cache.
+func (f *file) Uncache() {}
+
+// Renamed implements disk.File.
+func (f *file) Renamed(string) {}

@@ -10,7 +10,7 @@ import (
 // A proposal waits in its peer's mailbox while the connection is slow or missing. If its caller leaves meanwhile, it
 // goes back to raft instead of to the peer. The callers are asked right before a stream or a request takes the bytes.
 
-// Forward is Send for a MsgProp with its callers. It implements raftactor.Forwarder.
+// Forward is Send for a MsgProp with its callers. It implements raftactor.Transport.
 func (t *Transport) Forward(proposal parcel.Parcel) {
 	to := proto.MemberID(proposal.Message.GetTo())
 	if p := t.peer(to); p == nil || !p.enqueue(outgoing(proposal)) {

@@ -23,6 +23,9 @@ type Raft interface {
 	ReportSnapshot(id proto.MemberID, delivered bool)
 	// ReportUndelivered returns a MsgProp of which no byte was sent, so that it is safe to propose again.
 	ReportUndelivered(m *raftpb.Message)
+	// ReportDown is called for a troupe peer whose streams have ended in both directions, and whose URLs all refuse
+	// connections. It follows the last Receive from those streams.
+	ReportDown(id proto.MemberID)
 }
 
 // Snapshots provides and stores database snapshots. Its methods may block until their context ends.

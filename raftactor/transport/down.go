@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"troupe/actors"
-	"troupe/proto"
 	"troupe/raftactor/transport/internal/codec"
 )
 
@@ -20,24 +19,16 @@ const (
 	downPauseLast  = 512 * time.Millisecond
 )
 
-// DownReporter is a Raft that wants to know when a peer's process is gone.
-type DownReporter interface {
-	// ReportDown is called for a troupe peer whose streams have ended in both directions, and whose URLs all refuse
-	// connections. It follows the last Receive from those streams.
-	ReportDown(id proto.MemberID)
-}
-
 // suspect checks in the background whether a peer that has closed a stream is down.
 func (p *peer) suspect() {
-	reporter, ok := p.t.raft.(DownReporter)
-	if !ok || !p.isTroupe.Load() || !p.suspected.CompareAndSwap(false, true) {
+	if !p.isTroupe.Load() || !p.suspected.CompareAndSwap(false, true) {
 		return
 	}
 	p.t.tasks.Go(func() {
 		defer p.suspected.Store(false)
 		for wait := downPauseFirst; wait <= downPauseLast && actors.Pause(p.ctx, wait) == nil; wait *= 2 {
 			if p.disconnected() && p.refusesAll() && p.disconnected() {
-				reporter.ReportDown(p.id)
+				p.t.raft.ReportDown(p.id)
 				return
 			}
 		}

@@ -66,7 +66,7 @@ func (p *process) proposeAndMaybeLeave(r *pb.InternalRaftRequest, answer actors.
 	return nil
 }
 
-// Forward implements raftactor.Forwarder. Only a proposal that is delayed can lose its caller here.
+// Forward implements raftactor.Transport. Only a proposal that is delayed can lose its caller here.
 func (p *process) Forward(parcel raftactor.Parcel) {
 	p.proposals.forwarding = parcel.Callers
 	p.Send([]*raftpb.Message{parcel.Message})

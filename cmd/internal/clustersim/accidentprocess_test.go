@@ -19,6 +19,7 @@ import (
 	lifecycle "troupe/gateway/member"
 	"troupe/proto"
 	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 // mainAmongAccidents is main for a member with auto, under a supervisor that restarts it.
@@ -133,7 +134,7 @@ func (p *process) install(plan replay.Plan, o snapshotfile.RestoreOptions, finis
 	}
 	check(os.Remove(path))
 	revision := fmt.Sprintf("%016x5f%016x", uint64(result.Moment.Revision)+o.BumpRevision, 0)
-	image := fmt.Appendf(imageOf(database.(*storeactor.ModelFile).Reopen()), "%s %s=\n%s %x=%s\n", proto.BucketKey,
+	image := fmt.Appendf(imageOf(database.(*filetest.ModelFile).Reopen()), "%s %s=\n%s %x=%s\n", proto.BucketKey,
 		revision, proto.BucketMeta, "scheduledCompactRev", revision)
 	w.sleep(w.upTo(w.upTo(10 * time.Second)))
 	confirming := w.now()

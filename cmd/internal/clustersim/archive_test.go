@@ -20,6 +20,7 @@ import (
 	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
 	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 // configureArchive draws intervals so short that a run has several segments and bases. One run in three prunes.
@@ -98,7 +99,7 @@ func (s modelSnapshot) Inspect() (info storeactor.DatabaseInfo, err error) {
 	if err != nil {
 		return info, err
 	}
-	model, err := storeactor.LoadModelFile(content, storeactor.ModelOptions{})
+	model, err := filetest.LoadModelFile(content, filetest.ModelOptions{})
 	if err != nil {
 		return info, err
 	}
@@ -116,7 +117,7 @@ func openModel(path string) (storeactor.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return storeactor.LoadModelFile(content, storeactor.ModelOptions{})
+	return filetest.LoadModelFile(content, filetest.ModelOptions{})
 }
 
 // awaitArchive waits until the latest moment of the archive can be restored, and includes all that was applied before.

@@ -38,7 +38,7 @@ func (p *process) checkFiles() error {
 	}
 	clone := disktest.New(1)
 	copyTree(p.disk, clone, walDir)
-	_, log, err := raftactor.OpenLog(clone, walDir)
+	_, log, err := raftactor.OpenLog(clone, walDir, 0, raftactor.Memory{}, nil)
 	if err != nil {
 		return fmt.Errorf("the WAL does not open: %w", err)
 	}

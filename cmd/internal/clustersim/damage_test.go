@@ -16,6 +16,7 @@ import (
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 const (
@@ -281,7 +282,7 @@ func (p *process) openUnlessDamaged(path string) (storeactor.File, error) {
 		return nil, storeactor.ErrFileDamaged
 	}
 	if len(keptFiles(p.member)) > 0 && !must(raftactor.LogExists(p.disk, walDir)) {
-		p.database = storeactor.NewModelFile(p.databaseOptions())
+		p.database = filetest.NewModelFile(p.databaseOptions())
 	}
 	return p.reopenDatabase(path)
 }

@@ -14,6 +14,7 @@ import (
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
 	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 const (
@@ -27,10 +28,10 @@ const (
 // The steps of a commit of the database. Between its write and its sync, a commit is not durable.
 const databaseWrite, databaseSync, databaseSynced = "write database", "sync database", "database synced"
 
-var commitSteps = map[storeactor.ModelStep]string{
-	storeactor.ModelBeforeWrite: databaseWrite,
-	storeactor.ModelBeforeSync:  databaseSync,
-	storeactor.ModelAfterSync:   databaseSynced,
+var commitSteps = map[filetest.ModelStep]string{
+	filetest.ModelBeforeWrite: databaseWrite,
+	filetest.ModelBeforeSync:  databaseSync,
+	filetest.ModelAfterSync:   databaseSynced,
 }
 
 func syncOf(point disk.Point) string { return "sync " + string(point) }
@@ -138,6 +139,8 @@ func (d slowDisk) Remove(name string) error {
 	return d.p.diskOperation("remove "+kindOf(name), func() error { return d.Disk.Remove(name) })
 }
 
+func (d slowDisk) Unlink(name string) (disk.File, error) { return nil, d.Remove(name) }
+
 func (d slowDisk) RemoveAll(name string) error {
 	return d.p.diskOperation("remove all "+kindOf(name), func() error { return d.Disk.RemoveAll(name) })
 }
@@ -171,8 +174,6 @@ func (f slowFile) WriteAt(data []byte, offset int64) (n int, err error) {
 	return n, err
 }
 
-func (f slowFile) Identity() (disk.Identity, error) { return disk.IdentityOf(f.File) }
-
 func (f slowFile) Truncate(size int64) error {
 	return f.p.diskOperation("truncate "+f.kind, func() error { return f.File.Truncate(size) })
 }
@@ -189,12 +190,12 @@ func (f slowFile) Sync(point disk.Point) error {
 	return err
 }
 
-func (m *member) databaseOptions() storeactor.ModelOptions {
-	return storeactor.ModelOptions{AtStep: func(step storeactor.ModelStep) error {
+func (m *member) databaseOptions() filetest.ModelOptions {
+	return filetest.ModelOptions{AtStep: func(step filetest.ModelStep) error {
 		switch p := m.process; {
-		case step == storeactor.ModelBeforeSync:
+		case step == filetest.ModelBeforeSync:
 			p.waitForDisk()
-		case step == storeactor.ModelBeforeWrite && p.meets(m.databaseFullUntil):
+		case step == filetest.ModelBeforeWrite && p.meets(m.databaseFullUntil):
 			p.w.note("no space for a commit", m)
 			return storeactor.ErrDiskFull
 		default:
@@ -213,7 +214,7 @@ func (p *process) openDatabase(string) (storeactor.File, error) {
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}
-	return p.database.WithInstall(func(path string) (*storeactor.ModelFile, error) {
+	return p.database.WithInstall(func(path string) (*filetest.ModelFile, error) {
 		d := slowDisk{p.disk, p}
 		if err := errors.Join(d.Rename(path, databasePath), d.SyncDir(snapDir, disk.SnapDir)); err != nil {
 			return nil, err
@@ -223,7 +224,7 @@ func (p *process) openDatabase(string) (storeactor.File, error) {
 }
 
 // takeRenamed moves the file at databasePath from the disk into a model, atomically.
-func (p *process) takeRenamed(filter func([]byte) []byte) (*storeactor.ModelFile, error) {
+func (p *process) takeRenamed(filter func([]byte) []byte) (*filetest.ModelFile, error) {
 	content, err := p.disk.ReadFile(databasePath)
 	if err != nil {
 		return nil, err
@@ -231,7 +232,7 @@ func (p *process) takeRenamed(filter func([]byte) []byte) (*storeactor.ModelFile
 	if err := errors.Join(p.disk.Remove(databasePath), p.disk.SyncDir(snapDir, disk.SnapDir)); err != nil {
 		return nil, err
 	}
-	return storeactor.LoadModelFile(filter(content), p.databaseOptions())
+	return filetest.LoadModelFile(filter(content), p.databaseOptions())
 }
 
 func (p *process) inspectSnapshot(path string) (storeactor.SnapshotInfo, error) {
@@ -239,7 +240,7 @@ func (p *process) inspectSnapshot(path string) (storeactor.SnapshotInfo, error) 
 	if err != nil {
 		return storeactor.SnapshotInfo{}, err
 	}
-	model, err := storeactor.LoadModelFile(content, storeactor.ModelOptions{})
+	model, err := filetest.LoadModelFile(content, filetest.ModelOptions{})
 	if err != nil {
 		return storeactor.SnapshotInfo{}, err
 	}

@@ -100,7 +100,7 @@ func (r recorder) Install(install *proto.Install) error {
 	if w := r.p.w; w.disks == nil && w.oneIn(4) {
 		r.p.crashIn = 1 + w.random.IntN(4)
 	}
-	return r.store.(raftactor.Installer).Install(install)
+	return r.store.Install(install)
 }
 
 func (r recorder) Apply(b *proto.Batch) error {

@@ -22,6 +22,7 @@ import (
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 // mutation is a deliberate bug, injected through the same seams as the faults.
@@ -59,7 +60,7 @@ func (w *world) mutateStorage(m *member) {
 	if w.bug == unsyncedCommit {
 		options := m.databaseOptions()
 		options.NoSync = true
-		m.database = storeactor.NewModelFile(options)
+		m.database = filetest.NewModelFile(options)
 	}
 }
 

@@ -103,6 +103,8 @@ func (p *process) SetMembers(m *proto.Membership) {
 	}
 }
 
+func (*process) IsEtcd(proto.MemberID) bool { return false }
+
 func (p *process) Reached(id proto.MemberID) (time.Duration, bool) {
 	w, peer := p.w, p.peer(id)
 	if peer == nil {

@@ -18,6 +18,7 @@ import (
 	"troupe/raftactor"
 	"troupe/raftactor/disktest"
 	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 // jobDelayMax bounds the delay of a job that is not late.
@@ -28,7 +29,7 @@ type member struct {
 	proto.Member
 	joiner   bool
 	disk     *disktest.Disk
-	database *storeactor.ModelFile
+	database *filetest.ModelFile
 	process  *process // the latest, which may be dead
 	// retired is set once the member has learned of its removal; it is not started again.
 	retired bool
@@ -202,6 +203,9 @@ func (p *process) main() {
 
 // GoAway implements the member actor's Clients, which take a while to leave.
 func (p *process) GoAway(context.Context) { p.w.sleep(p.w.upTo(100 * time.Millisecond)) }
+
+// LongestRoundTrip implements the member actor's Clients.
+func (*process) LongestRoundTrip() time.Duration { return 0 }
 
 // Stop implements the member actor's Clients.
 func (p *process) Stop(context.Context) error {

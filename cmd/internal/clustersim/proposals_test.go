@@ -43,7 +43,7 @@ type witness struct {
 func (p *process) witness(store raftactor.Machine) raftactor.Machine { return witness{p, store} }
 
 func (v witness) Install(install *proto.Install) error {
-	return v.store.(raftactor.Installer).Install(install)
+	return v.store.Install(install)
 }
 
 func (v witness) Apply(b *proto.Batch) error {

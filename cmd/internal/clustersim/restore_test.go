@@ -12,7 +12,7 @@ import (
 
 	"troupe/proto"
 	"troupe/raftactor"
-	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 // restoreInto takes a backup of the running cluster, destroys the cluster, and restores the members of another from
@@ -83,6 +83,6 @@ func (m *member) restore(backup []byte, meta raftactor.LogMeta, members []proto.
 	}
 	put(proto.BucketMeta, []byte("consistent_index"), binary.BigEndian.AppendUint64(nil, uint64(start.Index)))
 	put(proto.BucketMeta, []byte("term"), binary.BigEndian.AppendUint64(nil, uint64(start.Term)))
-	m.database, err = storeactor.LoadModelFile(image, m.databaseOptions())
+	m.database, err = filetest.LoadModelFile(image, m.databaseOptions())
 	return err
 }

@@ -6,7 +6,7 @@ import (
 
 	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
-	"troupe/storeactor"
+	"troupe/storeactor/filetest"
 )
 
 // dataDirectory is all that a member stores, while no machine uses it.
@@ -26,7 +26,7 @@ func check(err error) {
 	}
 }
 
-func imageOf(database *storeactor.ModelFile) []byte {
+func imageOf(database *filetest.ModelFile) []byte {
 	view := must(database.View())
 	defer view.Release()
 	return must(io.ReadAll(must(view.(interface {
@@ -47,7 +47,7 @@ func (w *world) takeDirectory(m *member) dataDirectory {
 
 func (m *member) mount(d dataDirectory) {
 	m.disk, m.chainList, m.originFile = d.disk, d.chainList, d.originFile
-	m.database = must(storeactor.LoadModelFile(d.database, m.databaseOptions()))
+	m.database = must(filetest.LoadModelFile(d.database, m.databaseOptions()))
 }
 
 func (w *world) replaceVolume(m *member) {

@@ -61,7 +61,7 @@ func (p *process) watchOnce(v *watcher) error {
 	}
 	created := false
 	for p.serving && (!w.faulty || !w.oneIn(200)) {
-		f, err := stream.Next(ctx)
+		f, err := stream.Next(ctx, nil)
 		switch {
 		case errors.Is(err, context.Canceled):
 			w.sleep(w.upTo(300 * time.Millisecond))

@@ -67,7 +67,7 @@ func (p *process) watchInOrder() {
 	var last watchactor.Frame
 	for installs := p.installs; err == nil && p.serving && w.faulty && p.installs == installs; {
 		var f watchactor.Frame
-		switch f, err = stream.Next(ctx); {
+		switch f, err = stream.Next(ctx, nil); {
 		case errors.Is(err, context.Canceled):
 			err = nil
 			w.sleep(w.upTo(300 * time.Millisecond))

@@ -19,6 +19,7 @@ const (
 
 // fakeMemory is a capacity that a test sets. It is for one goroutine.
 type fakeMemory struct {
+	fixedMemory
 	capacity int64
 	// found is what the next Remeasure adds to the capacity.
 	found      int64

@@ -52,7 +52,6 @@ type Gateway struct {
 	Gates *fair.Gates
 
 	pool        pool
-	stateMemory StateMemory // nil unless the pool's Memory is one
 	uploads     uploads
 	connections atomic.Int64
 	local       *Session
@@ -91,7 +90,6 @@ func newGateway(cfg Config) *Gateway {
 	g.uploads.epoch = time.Now()
 	g.uploads.open = make(map[*Upload]struct{})
 	g.pool.init(cmp.Or(cfg.Memory, Memory(fixedMemory(cfg.Bytes))))
-	g.stateMemory, _ = cfg.Memory.(StateMemory)
 	g.pool.wake = func() { g.ref.Tick() }
 	g.Work.pool, g.Pages.pool = &g.pool, &g.pool
 	g.local = g.newSession(nil)

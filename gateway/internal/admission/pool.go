@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"math"
 	"math/bits"
 	"sync"
 	"sync/atomic"
@@ -15,19 +16,24 @@ type Memory interface {
 	Remeasure()
 	// AwaitCollection is called before a client's memory is allocated. It waits while garbage endangers the process.
 	AwaitCollection()
-}
-
-// ResizableMemory is a Memory whose limit can fall. The pool then forgets the capacity that it had before.
-type ResizableMemory interface {
-	Memory
-	// CapacityMax returns the most that Capacity can return under the present limit.
+	// CapacityMax returns the most that Capacity can return under the present limit. If that falls, the pool forgets the
+	// capacity that it had before.
 	CapacityMax() int64
+	// State returns how much the member holds beyond the pool, mostly keys, leases and watches, and the size from which
+	// that must not grow. No call holds those, so waiting does not free them. It is called for each write, and does not
+	// wait.
+	State() (bytes, bound int64)
+	// Unused returns what the member leaves of its limit. Unlike the capacity, it has no lower bound.
+	Unused() int64
 }
 
 // fixedMemory is a Memory of so many bytes, whatever the process holds.
 type fixedMemory int64
 
 func (m fixedMemory) Capacity(int64, int64) int64 { return int64(m) }
+func (fixedMemory) CapacityMax() int64            { return math.MaxInt64 }
+func (fixedMemory) State() (int64, int64)         { return 0, math.MaxInt64 }
+func (fixedMemory) Unused() int64                 { return math.MaxInt64 }
 func (fixedMemory) Remeasure()                    {}
 func (fixedMemory) AwaitCollection()              {}
 
@@ -117,11 +123,7 @@ func (p *pool) init(memory Memory) {
 
 // setCapacity also sets what derives from the capacity.
 func (p *pool) setCapacity(capacity int64) {
-	highest := p.highest.Load()
-	if memory, ok := p.memory.(ResizableMemory); ok {
-		highest = min(highest, memory.CapacityMax())
-	}
-	highest = max(highest, capacity)
+	highest := max(min(p.highest.Load(), p.memory.CapacityMax()), capacity)
 	p.capacity.Store(capacity)
 	p.highest.Store(highest)
 	p.lookShift.Store(int64(bits.Len64(uint64(min(highest/lookDivisor, lookBytesMax)) / 2)))

@@ -27,9 +27,6 @@ func authMethod[T any, P message[T]](v service, name string, handle authHandler)
 		}
 	}
 	unary(v, name, func(ctx context.Context, r P) (*wire.Response, error) {
-		if !v.server.cfg.HasAuth {
-			return nil, rpcerr.ErrNotImplemented
-		}
 		entry := new(pb.InternalRaftRequest)
 		entry.ProtoReflect().Set(field, protoreflect.ValueOfMessage(r.ProtoReflect()))
 		result, err := handle(ctx, entry)
@@ -51,9 +48,6 @@ func (s *Server) authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*
 }
 
 func (s *Server) login(ctx context.Context, r *pb.AuthenticateRequest) (*pb.AuthenticateResponse, error) {
-	if !s.cfg.HasAuth {
-		return nil, rpcerr.ErrNotImplemented
-	}
 	token, revision, err := s.cfg.Guard.Login(ctx, r.Name, r.Password)
 	if err != nil {
 		return nil, err

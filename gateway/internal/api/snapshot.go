@@ -140,8 +140,7 @@ func (s *Server) snapshot(stream *stream, _ *pb.SnapshotRequest) error {
 		err = sender.send()
 	}()
 	err = sender.watch(done, snapshotStallMax, func() bool {
-		holder, knows := copied.(interface{ HoldsSpace() bool })
-		return (s.cfg.Raft.Status().LogFull || s.cfg.Store.FileStatus().Full()) && (!knows || holder.HoldsSpace())
+		return (s.cfg.Raft.Status().LogFull || s.cfg.Store.FileStatus().Full()) && copied.HoldsSpace()
 	})
 	log := s.cfg.Log.Info()
 	message := "successfully sent database snapshot to client"

@@ -171,7 +171,7 @@ func TestGuard_ARunningWatchFollowsThePolicy(t *testing.T) {
 	if _, err := watch(keyA, keyC)(withToken(t.Context(), "reader"), r); err != nil {
 		t.Fatal(err)
 	}
-	access := r.access.(watchactor.SuspendingAccess)
+	access := r.access
 	for _, step := range []struct {
 		name   string
 		change func()

@@ -73,10 +73,6 @@ var (
 	ErrDowngradeRunning = errors.New("gateway: cluster has a downgrade job in progress")
 	// ErrClusterVersionUnknown refuses a downgrade before the cluster has a version.
 	ErrClusterVersionUnknown = errors.New("gateway: cluster version not found during downgrade")
-	// ErrNotImplemented answers a call that needs a part which the Config lacks.
-	ErrNotImplemented = errors.New("gateway: not implemented")
-	// ErrAuthEnabled refuses every request if the cluster asks for authentication and Config.Auth is nil.
-	ErrAuthEnabled = errors.New("gateway: authentication is enabled and not supported")
 	// ErrTooManyReports refuses a report on the keys while too many wait for theirs.
 	ErrTooManyReports = errors.New("gateway: too many reports on the keys are waited for")
 	// ErrBadConfig is returned by New for a configuration that misses a part.

@@ -34,7 +34,6 @@ var errorLines = []mapping{
 	{"gateway.ErrDowngradeTarget", ErrDowngradeTarget, rpctypes.ErrGRPCInvalidDowngradeTargetVersion},
 	{"gateway.ErrDowngradeRunning", ErrDowngradeRunning, rpctypes.ErrGRPCDowngradeInProcess},
 	{"gateway.ErrClusterVersionUnknown", ErrClusterVersionUnknown, rpctypes.ErrGRPCClusterVersionUnavailable},
-	{"gateway.ErrNotImplemented", ErrNotImplemented, statusNotImplemented},
 	{"gateway.ErrLockExpired", ErrLockExpired, statusLockExpired},
 	{"gateway.ErrCandidateExpired", ErrCandidateExpired, statusCandidateExpired},
 	{"gateway.ErrWaiterDeleted", ErrWaiterDeleted, statusWaiterDeleted},
@@ -42,7 +41,6 @@ var errorLines = []mapping{
 	{"gateway.ErrElectionNoLeader", ErrElectionNoLeader, statusNobodyElected},
 	{"gateway.ErrLeaderMissing", ErrLeaderMissing, statusLeaderMissing},
 	{"gateway.ErrMemberURLs", ErrMemberURLs, rpctypes.ErrGRPCMemberBadURLs},
-	{"gateway.ErrAuthEnabled", ErrAuthEnabled, statusAuthEnabled},
 	{"gateway.ErrTooManyReports", ErrTooManyReports, statusTooManyReports},
 	{"gateway.ErrBadConfig", ErrBadConfig, nil},
 
@@ -92,7 +90,6 @@ var errorLines = []mapping{
 	{"raftactor.ErrLogExists", raftactor.ErrLogExists, nil},
 	{"raftactor.ErrLogDirNotEmpty", raftactor.ErrLogDirNotEmpty, nil},
 	{"raftactor.ErrNotRetained", raftactor.ErrNotRetained, nil},
-	{"raftactor.ErrNoSnapshotFile", raftactor.ErrNoSnapshotFile, nil},
 	{"raftactor.ErrSnapshotFileDamaged", raftactor.ErrSnapshotFileDamaged, nil},
 
 	{"storeactor.ErrCompacted", storeactor.ErrCompacted, rpctypes.ErrGRPCCompacted},

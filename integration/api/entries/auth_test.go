@@ -72,7 +72,7 @@ func compareReplays(t *testing.T, kind harness.Kind, g authGenerator) {
 }
 
 func appendCommitted(t *testing.T, dir string, requests []*pb.InternalRaftRequest) {
-	log, found, err := raftactor.OpenLog(disk.OS(), filepath.Join(dir, "member", "wal"))
+	log, found, err := raftactor.OpenLog(disk.OS(), filepath.Join(dir, "member", "wal"), 0, raftactor.Memory{}, nil)
 	must(t, err)
 	state := found.HardState
 	var entries []*raftpb.Entry

@@ -174,3 +174,5 @@ func TestAFollowerWithASlowDiskSlowsNobody(t *testing.T) {
 	slow.disk.Set(false)
 	put(t, slow.API, "k", "caught up")
 }
+
+func (*diskMember) Install(*proto.Install) error { return errors.ErrUnsupported }

@@ -152,7 +152,8 @@ func TestAnInterruptedInstallIsFinishedOrRefused(t *testing.T) {
 	m.Kill(t)
 	received, err := os.ReadFile(database)
 	check(t, err)
-	wal, recovered, err := raftactor.OpenLog(raftactor.OSDisk(), filepath.Join(m.Dir, "member", "wal"))
+	wal, recovered, err := raftactor.OpenLog(raftactor.OSDisk(), filepath.Join(m.Dir, "member", "wal"), 0,
+		raftactor.Memory{}, nil)
 	check(t, err)
 	check(t, wal.Close())
 	check(t, os.WriteFile(database, old, 0o600))

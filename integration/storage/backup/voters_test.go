@@ -15,6 +15,7 @@ import (
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 	"troupe/raftactor"
+	"troupe/raftactor/waltest"
 )
 
 type tool func(*testing.T, ...string) harness.Output
@@ -116,13 +117,13 @@ func TestRestoreIntoThree_Etcd36ReadsAllVoters(t *testing.T) {
 func recordOneVoter(t *testing.T, m *clustertest.Member) {
 	t.Helper()
 	d, snap := raftactor.OSDisk(), m.Dir+"/member/snap"
-	log, wal, err := raftactor.OpenLog(d, m.Dir+"/member/wal")
+	log, wal, err := raftactor.OpenLog(d, m.Dir+"/member/wal", 0, raftactor.Memory{}, nil)
 	must(t, err)
-	file, err := raftactor.LoadSnapFile(d, snap)
+	file, err := waltest.NewestSnapFile(d, snap)
 	must(t, err)
 	wal.Start.ConfState.Voters = []uint64{m.ID}
 	file.Metadata.ConfState = wal.Start.ConfState
-	must(t, raftactor.SaveSnapFile(d, snap, file))
+	must(t, waltest.SaveSnapFile(d, snap, file))
 	must(t, log.AppendSnapshot(wal.Start))
 	must(t, log.Close())
 }

@@ -19,6 +19,7 @@ import (
 	"troupe/integration/harness"
 	"troupe/proto"
 	"troupe/raftactor"
+	"troupe/raftactor/waltest"
 )
 
 // putEntry is an entry as a member proposes it.
@@ -68,7 +69,7 @@ func TestLog_EtcdDumpLogsReadsWhatWeWrite(t *testing.T) {
 			s := &raftpb.Snapshot{Data: []byte("{}"), Metadata: &raftpb.SnapshotMetadata{
 				Index: new(index), Term: new(uint64(2)), ConfState: conf,
 			}}
-			if err := raftactor.SaveSnapFile(d, snaps, s); err != nil {
+			if err := waltest.SaveSnapFile(d, snaps, s); err != nil {
 				t.Fatal(err)
 			}
 			if err := log.AppendSnapshot(record); err != nil {
@@ -125,7 +126,7 @@ func TestLog_ReadsTheLogOfAKilledEtcd(t *testing.T) {
 
 func checkEtcdLog(t *testing.T, member string, puts int) {
 	t.Helper()
-	log, r, err := raftactor.OpenLog(raftactor.OSDisk(), filepath.Join(member, "wal"))
+	log, r, err := raftactor.OpenLog(raftactor.OSDisk(), filepath.Join(member, "wal"), 0, raftactor.Memory{}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -134,7 +135,7 @@ func checkEtcdLog(t *testing.T, member string, puts int) {
 		t.Errorf("metadata %+v, hard state %v", r.Meta, r.HardState)
 	}
 	if r.Start.Index > 0 {
-		s, err := raftactor.LoadSnapFile(raftactor.OSDisk(), filepath.Join(member, "snap"))
+		s, err := waltest.NewestSnapFile(raftactor.OSDisk(), filepath.Join(member, "snap"))
 		if err != nil || proto.Index(s.GetMetadata().GetIndex()) != r.Start.Index {
 			t.Errorf("the record is at %d, the file at %v (%v)", r.Start.Index, s.GetMetadata(), err)
 		}

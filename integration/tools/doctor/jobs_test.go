@@ -15,6 +15,7 @@ import (
 	"github.com/rs/zerolog"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
+	"troupe/actors/actorstest"
 	"troupe/cmd/node"
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -114,14 +115,15 @@ func TestHungHash(t *testing.T) {
 	var clock skippingClock
 	var hung atomic.Bool
 	release := make(chan struct{})
-	m := runInProcess(t, node.Seams{Clock: &clock, Work: func(job func()) {
+	jobs := &actorstest.Launcher{Launch: func(job string, run func()) {
 		go func() {
-			if hung.Load() {
+			if job == "hash" && hung.Load() {
 				<-release
 			}
-			job()
+			run()
 		}()
-	}})
+	}}
+	m := runInProcess(t, node.Seams{Clock: &clock, Dispatcher: jobs})
 	resume := sync.OnceFunc(func() { close(release) })
 	defer resume()
 	o := operator{t: t, at: m}

@@ -22,6 +22,9 @@ type Machine interface {
 	// limits.BatchesOutstandingMax batches, of at most limits.CommittedBytesMax and one entry, are not published. After an
 	// error the batch is still the caller's.
 	Apply(b *proto.Batch) error
+	// Install never waits and is ordered behind the batches given before. The machine renames the snapshot over its
+	// database, publishes that state and tells Client.Applied; it is given nothing else until then.
+	Install(*proto.Install) error
 }
 
 // applyActor is the shell of the apply actor.
@@ -166,13 +169,6 @@ func Spawn(sys *actors.System, core Core, machine Machine, log zerolog.Logger,
 	})
 }
 
-// Installer is a Machine that can replace its state with a leader's snapshot.
-type Installer interface {
-	// Install never waits and is ordered behind the batches given before. The machine renames the snapshot over its
-	// database, publishes that state and tells Client.Applied; it is given nothing else until then.
-	Install(*proto.Install) error
-}
-
 // install switches apply and the machine to a snapshot.
 func (a *applyActor) install(s *proto.Install) error {
 	a.log.Info().Uint64("incoming-leader-snapshot-index", uint64(s.Index)).
@@ -184,7 +180,5 @@ func (a *applyActor) install(s *proto.Install) error {
 	if a.machineLost {
 		return nil
 	}
-	installer, ok := a.machine.(Installer)
-	actors.Must(ok, "a %T cannot install a snapshot", a.machine)
-	return installer.Install(s)
+	return a.machine.Install(s)
 }

@@ -172,3 +172,5 @@ func TestApply_AMembersNameBecomesValidText(t *testing.T) {
 		t.Errorf("the name is %q", name)
 	}
 }
+
+func (discardingMachine) Install(*proto.Install) error { return errors.ErrUnsupported }

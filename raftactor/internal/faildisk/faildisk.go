@@ -51,5 +51,5 @@ func (f failingFile) ReadAt(p []byte, offset int64) (int, error) {
 func (f failingFile) Size() (int64, error) { return failing(f.disk, f.name, f.File.Size) }
 
 func (f failingFile) Identity() (disk.Identity, error) {
-	return failing(f.disk, f.name, func() (disk.Identity, error) { return disk.IdentityOf(f.File) })
+	return failing(f.disk, f.name, f.File.Identity)
 }

@@ -41,7 +41,7 @@ type Config struct {
 	HealthTicks      int
 	// DatabaseFull is raftactor.Config.DatabaseFull.
 	DatabaseFull func() bool
-	// HasTransport says that the peers are a Transport.
+	// HasTransport says that messages and snapshots reach the peers.
 	HasTransport bool
 	// IsEtcd, if set, reports whether a member is known to run etcd.
 	IsEtcd func(proto.MemberID) bool

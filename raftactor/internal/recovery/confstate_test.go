@@ -14,6 +14,7 @@ import (
 	"troupe/raftactor/internal/membership"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/wal"
+	"troupe/raftactor/waltest"
 )
 
 func TestSnapshotConfIsWrong(t *testing.T) {
@@ -58,14 +59,14 @@ func TestSnapshotAtStart_KeepsLaterEntries(t *testing.T) {
 			membership.BootstrapEntries(fixture.Membership(1, 2, 3, 4).Members)),
 			log.AppendSnapshot(wal.SnapshotRecord{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{9}}}),
 			log.Close())
-		log, r, openErr := wal.Open(d, dir+"/wal", 0)
+		log, r, openErr := wal.Open(d, dir+"/wal", wal.Options{})
 		if err := errors.Join(err, openErr); err != nil {
 			t.Fatal(err)
 		}
 		db := membership.DatabaseState{Index: applied, Membership: fixture.Membership(1, 5)}
 		err = errors.Join(SnapshotAtStart(d, dir, log, r, db), log.Close())
 		r, openErr = wal.Inspect(d, dir+"/wal", 0)
-		file, fileErr := wal.LoadSnapFile(d, dir)
+		file, fileErr := waltest.NewestSnapFile(d, dir)
 		if err := errors.Join(err, openErr, fileErr); err != nil {
 			t.Fatal(err)
 		}

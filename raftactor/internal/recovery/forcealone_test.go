@@ -45,7 +45,7 @@ func TestForceAlone_DropsWhatIsNotCommittedAndRemovesTheOthers(t *testing.T) {
 			t.Fatal(err)
 		}
 		m := lostCluster(t, d, dir)
-		log, r, err := wal.Open(d, dir, applied)
+		log, r, err := wal.Open(d, dir, wal.Options{Applied: applied})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,7 +57,7 @@ func TestForceAlone_DropsWhatIsNotCommittedAndRemovesTheOthers(t *testing.T) {
 			t.Fatalf("applied %d: removed %v, %v", applied, removed, err)
 		}
 		d.Crash(uint64(applied)) // without Close
-		again, read, err := wal.Open(d, dir, applied)
+		again, read, err := wal.Open(d, dir, wal.Options{Applied: applied})
 		if err != nil {
 			t.Fatal(err)
 		}

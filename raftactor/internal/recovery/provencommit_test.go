@@ -57,13 +57,13 @@ func TestCommitProven(t *testing.T) {
 			log, err := wal.Create(d, dir, wal.LogMeta{Member: 2, Cluster: 9})
 			check(err)
 			check(errors.Join(log.Append(c.hard, entriesOf(t, c.log, 5)), log.Close()))
-			log, given, err := wal.Open(d, dir, 0)
+			log, given, err := wal.Open(d, dir, wal.Options{})
 			check(err)
 
 			check(CommitProven(log, given))
 
 			d.Crash(1)
-			log, read, err := wal.Open(d, dir, 0)
+			log, read, err := wal.Open(d, dir, wal.Options{})
 			check(err)
 			check(log.Close())
 			if !pb.Equal(given.HardState, c.want) || !pb.Equal(read.HardState, c.want) {

@@ -70,7 +70,7 @@ func (f *ReadFailure) OthersReadable(d disk.Disk) bool {
 	if err != nil {
 		return false
 	}
-	disk.Uncache(file)
+	file.Uncache()
 	block := make([]byte, blockBytes)
 	for offset := int64(0); offset < size; offset = max(2*offset, blockBytes) {
 		n, err := file.ReadAt(block, offset)

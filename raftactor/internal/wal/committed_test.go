@@ -263,7 +263,7 @@ func TestOpen_SkipsRetainedSegments(t *testing.T) {
 		segments, needed := slices.Clone(h.log.segments), max(openSegmentsMin, h.log.SegmentsFrom(proto.Index(start)))
 		must(t, errors.Join(h.log.Close(), d.Remove(path.Join(readDir, segments[2].name()))))
 
-		log, r, err := Open(d, readDir, proto.Index(start))
+		log, r, err := Open(d, readDir, Options{Applied: proto.Index(start)})
 		must(t, err)
 		if len(d.read) != needed || uint64(r.Start.Index) != start || uint64(r.Last()) != h.last {
 			t.Errorf("read %d segments of %d, want %d; the log has %d to %d", len(d.read), len(segments), needed,
@@ -345,7 +345,7 @@ func TestOpen_KeepsTheEntriesBeforeASnapshotRecordThatNeverBecameValid(t *testin
 	h, d := overwrittenLog(t)
 	h.entries[50] = logEntry(h.term, 50, nil)
 	must(t, errors.Join(h.log.AppendSnapshot(h.record(50)), h.log.Close()))
-	log, r, err := Open(d, readDir, 12)
+	log, r, err := Open(d, readDir, Options{Applied: 12})
 	must(t, err)
 	must(t, log.Close())
 	if r.Start.Index != 0 || len(r.Entries) != 12 {

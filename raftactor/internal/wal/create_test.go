@@ -37,7 +37,7 @@ func TestCreateAndOpen_MakeTheDirectorysNameDurable(t *testing.T) {
 			_, created := Create(d, "/other", readMeta)
 			d.Kill()
 			renamed := d.Rename("/other", "/wal")
-			_, _, err := Open(d, "/wal", 0)
+			_, _, err := Open(d, "/wal", Options{})
 			return errors.Join(created, renamed, err)
 		},
 	} {
@@ -49,7 +49,7 @@ func TestCreateAndOpen_MakeTheDirectorysNameDurable(t *testing.T) {
 					t.Fatal(err)
 				}
 				d.Crash(seed)
-				if _, _, err := Open(d, "/wal", 0); err != nil {
+				if _, _, err := Open(d, "/wal", Options{}); err != nil {
 					lost++
 				}
 			}
@@ -84,7 +84,7 @@ func TestCreate_ACrashLeavesAWholeLogOrNone(t *testing.T) {
 				d.Crash(seed)
 			}
 			if err == nil {
-				_, _, err = Open(d, readDir, 0)
+				_, _, err = Open(d, readDir, Options{})
 			}
 			if err != nil {
 				t.Fatalf("operation %d, seed %d: %v", operation, seed, err)

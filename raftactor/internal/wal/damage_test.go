@@ -81,7 +81,7 @@ func TestDamage_NeverCostsASyncedEntrySilently(t *testing.T) {
 		})
 	}
 	must(t, errors.Join(d.Remove(names[len(names)-1]), d.Remove(names[len(names)-2])))
-	if _, _, err := Open(d, readDir, 30); !errors.Is(err, ErrDamaged) {
+	if _, _, err := Open(d, readDir, Options{Applied: 30}); !errors.Is(err, ErrDamaged) {
 		t.Errorf("without the newest segments: %v", err)
 	}
 }
@@ -105,7 +105,7 @@ func TestDamage_ThatCostsNothingDoesNotStopAStart(t *testing.T) {
 				must(t, d.WriteFile(path.Join(readDir, SyncPointFile), foreign))
 			}
 			for range 2 {
-				log, r, err := Open(d, readDir, 30)
+				log, r, err := Open(d, readDir, Options{Applied: 30})
 				if err != nil || uint64(r.Last()) != h.last {
 					t.Fatalf("%s: %+v, %v", kind, r, err)
 				}
@@ -119,7 +119,7 @@ func TestDamage_ThatCostsNothingDoesNotStopAStart(t *testing.T) {
 func TestDamage_AnEmptiedNewestSegmentIsRefusedWithoutASyncPoint(t *testing.T) {
 	_, d, names := syncedLog(t, false)
 	must(t, d.WriteFile(names[len(names)-1], nil))
-	if _, _, err := Open(d, readDir, 30); !errors.Is(err, ErrDamaged) {
+	if _, _, err := Open(d, readDir, Options{Applied: 30}); !errors.Is(err, ErrDamaged) {
 		t.Error(err)
 	}
 }
@@ -140,7 +140,7 @@ func TestSyncPoint_RaisesNoAlarmAfterPowerCuts(t *testing.T) {
 				}
 			}
 			d.Crash(random.Uint64())
-			log, r, err := Open(d, readDir, 0)
+			log, r, err := Open(d, readDir, Options{})
 			if err != nil {
 				t.Fatalf("seed %d: %v", seed, err)
 			}
@@ -189,7 +189,7 @@ func TestAbandon_FreesReadersAndTheNextStartFromADamagedSegment(t *testing.T) {
 		t.Fatalf("%+v", space)
 	}
 	must(t, errors.Join(h.log.AppendSnapshot(h.record(11)), h.log.Release(11), h.log.Close()))
-	_, r, err := Open(d, readDir, 11)
+	_, r, err := Open(d, readDir, Options{Applied: 11})
 	if err != nil || r.Last() != 15 || len(r.Harmless) != 1 || h.log.Space().Damaged {
 		t.Fatalf("%+v, %v", r, err)
 	}

@@ -17,8 +17,6 @@ var (
 	ErrExists = errors.New("raftactor: the directory already holds a log")
 	// ErrDirNotEmpty means that Create was called for a directory with foreign files in it.
 	ErrDirNotEmpty = errors.New("raftactor: the directory of the log holds other files")
-	// ErrNoSnapshotFile means that no readable .snap file was found.
-	ErrNoSnapshotFile = errors.New("raftactor: no snapshot file")
 	// ErrSnapshotFileDamaged means that a .snap file fails its checksum or cannot be decoded.
 	ErrSnapshotFileDamaged = errors.New("raftactor: the snapshot file is damaged")
 )

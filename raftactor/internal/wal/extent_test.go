@@ -44,7 +44,7 @@ func TestReachBack_ReturnsAllThatTheExtentPromises(t *testing.T) {
 			}
 		}
 		reached += int(start.After - r.After)
-		log, _, err := Open(d, readDir, 0)
+		log, _, err := Open(d, readDir, Options{})
 		must(t, err)
 		if got := log.Extent(); got.Last != extent.Last || got.LastTerm != extent.LastTerm ||
 			got.HeldAfter > extent.HeldAfter || log.Released() == 0 && got.HeldAfter < r.After {

@@ -7,11 +7,11 @@ import (
 	"path"
 	"sync/atomic"
 
-	"troupe/proto"
-	"troupe/raftactor/disk"
-
 	"go.etcd.io/raft/v3/raftpb"
 	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+	"troupe/raftactor/disk"
 )
 
 // LogMeta is the identity that every segment of a log carries.
@@ -301,9 +301,7 @@ func (l *Log) nameTail(temporary string) error {
 	if err := l.disk.Rename(temporary, name); err != nil {
 		return err
 	}
-	if file, ok := tail.file.(interface{ Renamed(path string) }); ok {
-		file.Renamed(name)
-	}
+	tail.file.Renamed(name)
 	return nil
 }
 

@@ -35,7 +35,7 @@ func TestOpen_SnapshotBelowTheNameOfTheOldestSegment(t *testing.T) {
 	if segments, err := listSegments(d, "/wal"); err != nil || segments[0].first != 21 {
 		t.Fatalf("segments %+v (%v), want the oldest to be named after entry 21", segments, err)
 	}
-	_, r, err := Open(d, "/wal", 0)
+	_, r, err := Open(d, "/wal", Options{})
 	if err != nil {
 		t.Fatal(err)
 	}

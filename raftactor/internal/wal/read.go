@@ -2,6 +2,7 @@ package wal
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -9,12 +10,12 @@ import (
 	"path"
 	"slices"
 
+	"go.etcd.io/raft/v3/raftpb"
+	protobuf "google.golang.org/protobuf/proto"
+
 	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/raftactor/internal/v2request"
-
-	"go.etcd.io/raft/v3/raftpb"
-	protobuf "google.golang.org/protobuf/proto"
 )
 
 // Recovered is what Open read.
@@ -77,29 +78,32 @@ func (r *Recovered) AddedBy(index proto.Index) bool {
 	})
 }
 
+// Options say what Open returns.
+type Options struct {
+	// Applied is the database's consistent index. Only the newest committed entries up to it are returned, at most
+	// AppliedBytes of them, so that a restart needs no more memory than the run before it. 0 is AppliedBytesMax.
+	Applied      proto.Index
+	AppliedBytes uint64
+	// Accept, if set, may refuse what was read. Open then returns its error without having written anything.
+	Accept func(*Recovered) error
+}
+
 // Open locks and reads the log in dir and opens it for appending. It truncates a torn tail, after copying the segment
 // to a .broken file. It returns a LogDamage for corruption, disk.ErrLocked if another process has the log open, and
 // ErrMissing if there is none. Of the segments before the last snapshot, it reads only those among the newest five.
 //
-// applied is the database's consistent index. Only the newest committed entries up to it are returned, at most
-// AppliedBytesMax of them, so that a restart needs no more memory than the run before it.
-//
 // Everything returned is durable. A killed process may have left unsynced records in the page cache, so Open syncs the
 // last segment, the directory and its parent.
-func Open(d disk.Disk, dir string, applied proto.Index) (*Log, *Recovered, error) {
-	return OpenWithin(d, dir, applied, AppliedBytesMax, func(*Recovered) error { return nil })
-}
-
-// OpenWithin is Open with appliedBytes in place of AppliedBytesMax. If accept refuses what was read, it returns that
-// error without having written anything.
-func OpenWithin(d disk.Disk, dir string, applied proto.Index, appliedBytes uint64, accept func(*Recovered) error) (*Log,
-	*Recovered, error) {
-	log, recovered, err := load(d, dir, omission{applied: applied, appliedBytes: appliedBytes}, openSegmentsMin)
+func Open(d disk.Disk, dir string, o Options) (*Log, *Recovered, error) {
+	omitted := omission{applied: o.Applied, appliedBytes: cmp.Or(o.AppliedBytes, AppliedBytesMax)}
+	log, recovered, err := load(d, dir, omitted, openSegmentsMin)
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := accept(recovered); err != nil {
-		return nil, nil, errors.Join(err, closeSegments(log.segments))
+	if o.Accept != nil {
+		if err := o.Accept(recovered); err != nil {
+			return nil, nil, errors.Join(err, closeSegments(log.segments))
+		}
 	}
 	if recovered.Uncopied, err = log.resume(recovered.Repaired); err == nil {
 		err = log.Release(recovered.Start.Index)

@@ -138,7 +138,7 @@ func TestOpen_RefusesAnyFlippedBitInANonFinalRecord(t *testing.T) {
 		for bit := int64(0); bit < end*8; bit += bitStride() {
 			content := bytes.Clone(s.files[name])
 			content[bit/8] ^= 1 << (bit % 8)
-			_, _, err := Open(s.disk(t, name, content), readDir, 0)
+			_, _, err := Open(s.disk(t, name, content), readDir, Options{})
 			var damage *LogDamage
 			if !errors.As(err, &damage) || !errors.Is(err, ErrDamaged) || damage.File == "" || damage.Reason == "" {
 				t.Fatalf("%s, byte %d, bit %d: %v", name, bit/8, bit%8, err)
@@ -154,7 +154,7 @@ func TestOpen_NeverMakesUpAnythingFromAFlippedBitAtTheEnd(t *testing.T) {
 	for bit := s.finalStart * 8; bit < int64(len(s.files[name]))*8; bit += bitStride() {
 		content := bytes.Clone(s.files[name])
 		content[bit/8] ^= 1 << (bit % 8)
-		log, r, err := Open(s.disk(t, name, content), readDir, 0)
+		log, r, err := Open(s.disk(t, name, content), readDir, Options{})
 		if errors.Is(err, ErrDamaged) {
 			continue
 		}
@@ -178,7 +178,7 @@ func TestOpen_ReadsAnyShorterLastSegment(t *testing.T) {
 	s := makeSample(t)
 	name := s.names[len(s.names)-1]
 	for size := range s.finalEnd {
-		log, r, err := Open(s.disk(t, name, s.files[name][:size]), readDir, 0)
+		log, r, err := Open(s.disk(t, name, s.files[name][:size]), readDir, Options{})
 		if errors.Is(err, ErrDamaged) && size < 64 {
 			continue // the head is two records
 		}
@@ -199,7 +199,7 @@ func TestOpen_RefusesAShorterSegmentInTheMiddle(t *testing.T) {
 	s := makeSample(t)
 	name := s.names[1]
 	for size := range int64(len(s.files[name])) {
-		if _, _, err := Open(s.disk(t, name, s.files[name][:size]), readDir, 0); !errors.Is(err, ErrDamaged) {
+		if _, _, err := Open(s.disk(t, name, s.files[name][:size]), readDir, Options{}); !errors.Is(err, ErrDamaged) {
 			t.Fatalf("size %d: %v", size, err)
 		}
 	}
@@ -207,7 +207,7 @@ func TestOpen_RefusesAShorterSegmentInTheMiddle(t *testing.T) {
 	if err := d.Remove(path.Join(readDir, name)); err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := Open(d, readDir, 0); !errors.Is(err, ErrDamaged) {
+	if _, _, err := Open(d, readDir, Options{}); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("without a segment: %v", err)
 	}
 }
@@ -223,7 +223,7 @@ func TestOpen_RepairsATornTail(t *testing.T) {
 	e.entry(logEntry(9, 24, bytes.Repeat([]byte{7}, 3*sectorBytes)))
 	copy(content[s.finalEnd:torn], e.buf)
 	d := s.disk(t, name, content)
-	log, r, err := Open(d, readDir, 0)
+	log, r, err := Open(d, readDir, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -244,7 +244,7 @@ func TestOpen_RepairsATornTail(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log, r, err = Open(d, readDir, 0)
+	log, r, err = Open(d, readDir, Options{})
 	if err != nil || r.Repaired || r.Last() != 24 {
 		t.Fatalf("after the repair: %v, %+v", err, r)
 	}
@@ -307,7 +307,7 @@ func TestOpen_RefusesWhatNoWriterWrites(t *testing.T) {
 			if err := d.WriteFile(path.Join(readDir, first.name()), append(e.buf, make([]byte, 4096)...)); err != nil {
 				t.Fatal(err)
 			}
-			_, _, err := Open(d, readDir, 0)
+			_, _, err := Open(d, readDir, Options{})
 			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), test.reason) {
 				t.Errorf("got %v, want %q", err, test.reason)
 			}
@@ -317,14 +317,14 @@ func TestOpen_RefusesWhatNoWriterWrites(t *testing.T) {
 
 func TestOpen_TellsApartMissingAndLocked(t *testing.T) {
 	d := disktest.New(1)
-	if _, _, err := Open(d, readDir, 0); !errors.Is(err, ErrMissing) {
+	if _, _, err := Open(d, readDir, Options{}); !errors.Is(err, ErrMissing) {
 		t.Errorf("no directory: %v", err)
 	}
 	log, err := Create(d, readDir, readMeta)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := Open(d, readDir, 0); !errors.Is(err, disk.ErrLocked) {
+	if _, _, err := Open(d, readDir, Options{}); !errors.Is(err, disk.ErrLocked) {
 		t.Errorf("in use: %v", err)
 	}
 	if _, err := Create(d, readDir, readMeta); !errors.Is(err, ErrExists) {
@@ -348,7 +348,7 @@ func TestOSDisk_LocksSegments(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := Open(disk.OS(), dir, 0); !errors.Is(err, disk.ErrLocked) {
+	if _, _, err := Open(disk.OS(), dir, Options{}); !errors.Is(err, disk.ErrLocked) {
 		t.Errorf("in use: %v", err)
 	}
 	size, err := log.tail().file.Size()
@@ -358,7 +358,7 @@ func TestOSDisk_LocksSegments(t *testing.T) {
 	if err := log.Close(); err != nil {
 		t.Fatal(err)
 	}
-	log, r, err := Open(disk.OS(), dir, 0)
+	log, r, err := Open(disk.OS(), dir, Options{})
 	if err != nil || r.Repaired || r.Last() != 0 {
 		t.Fatalf("%v, %+v", err, r)
 	}
@@ -383,7 +383,7 @@ func FuzzOpenLog(f *testing.F) {
 			content[bit/8] ^= 1 << (bit % 8)
 		}
 		d := s.disk(t, name, content)
-		log, r, err := Open(d, readDir, 0)
+		log, r, err := Open(d, readDir, Options{})
 		if err != nil {
 			if !errors.Is(err, ErrDamaged) {
 				t.Fatal(err)
@@ -396,7 +396,7 @@ func FuzzOpenLog(f *testing.F) {
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
-		again, r2, err := Open(d, readDir, 0)
+		again, r2, err := Open(d, readDir, Options{})
 		if err != nil || r2.Repaired || r2.Last() != r.Last() {
 			t.Fatalf("a second start reads something else: %v", err)
 		}
@@ -452,7 +452,7 @@ func TestLog_FailsForEverAfterADiskError(t *testing.T) {
 			_ = log.Close()
 			d.Crash(3)
 			d.SetSpace(-1)
-			_, r, err := Open(d, readDir, 0)
+			_, r, err := Open(d, readDir, Options{})
 			if err != nil {
 				t.Fatal(err)
 			}

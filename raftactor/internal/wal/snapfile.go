@@ -125,29 +125,6 @@ func ListSnapFiles(d disk.Disk, dir string) ([]string, error) {
 	return names, nil
 }
 
-// LoadSnapFile reads the newest intact .snap file, or returns ErrNoSnapshotFile. It renames newer, corrupt files to
-// NAME.broken.
-func LoadSnapFile(d disk.Disk, dir string) (*raftpb.Snapshot, error) {
-	names, err := ListSnapFiles(d, dir)
-	if err != nil {
-		return nil, err
-	}
-	for _, name := range names {
-		full := path.Join(dir, name)
-		s, err := ReadSnapFile(d, full)
-		if err == nil {
-			return s, nil
-		}
-		if !errors.Is(err, ErrSnapshotFileDamaged) {
-			return nil, err
-		}
-		if err := d.Rename(full, full+brokenSuffix); err != nil {
-			return nil, fmt.Errorf("set a damaged snapshot file aside: %w", err)
-		}
-	}
-	return nil, fmt.Errorf("%w: %s", ErrNoSnapshotFile, dir)
-}
-
 // PurgeSnapFiles deletes all but the newest keep snapshot files, and what an interrupted SaveSnapFile left behind. It
 // must not run during SaveSnapFile. The removals are not synced: a file that comes back is deleted by the next purge.
 func PurgeSnapFiles(d disk.Disk, dir string, keep int) error {

@@ -33,36 +33,26 @@ func newSnapDisk(t *testing.T) *disktest.Disk {
 	return d
 }
 
-func TestSnapFiles_TheNewestWholeOneIsLoadedAndBrokenOnesAreSetAside(t *testing.T) {
+func TestSnapFiles_AFlippedBitIsNoticed(t *testing.T) {
 	d := newSnapDisk(t)
-	if _, err := LoadSnapFile(d, snapDir); !errors.Is(err, ErrNoSnapshotFile) {
-		t.Errorf("an empty directory: %v", err)
+	if err := SaveSnapFile(d, snapDir, testSnapshot(2, 12)); err != nil {
+		t.Fatal(err)
 	}
-	for index := range proto.Index(3) {
-		if err := SaveSnapFile(d, snapDir, testSnapshot(2, 10+index)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	newest := path.Join(snapDir, SnapFileName(2, 12))
-	content, err := d.ReadFile(newest)
+	name := path.Join(snapDir, SnapFileName(2, 12))
+	content, err := d.ReadFile(name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	for bit := range len(content) * 8 {
 		damaged := bytes.Clone(content)
 		damaged[bit/8] ^= 1 << (bit % 8)
-		if err := d.WriteFile(newest, damaged); err != nil {
+		if err := d.WriteFile(name, damaged); err != nil {
 			t.Fatal(err)
 		}
-		s, err := LoadSnapFile(d, snapDir)
-		if err == nil && protobuf.Equal(s, testSnapshot(2, 12)) {
-			continue // a bit that means nothing, above the 32 of the checksum
-		}
-		if err != nil || !protobuf.Equal(s, testSnapshot(2, 11)) {
+		s, err := ReadSnapFile(d, name)
+		meaningless := err == nil && protobuf.Equal(s, testSnapshot(2, 12)) // above the 32 bits of the checksum
+		if !meaningless && !errors.Is(err, ErrSnapshotFileDamaged) {
 			t.Fatalf("bit %d: %v, %v", bit, s, err)
-		}
-		if kept, err := d.ReadFile(newest + brokenSuffix); err != nil || !bytes.Equal(kept, damaged) {
-			t.Fatalf("bit %d: the damaged file is not kept (%v)", bit, err)
 		}
 	}
 }
@@ -98,7 +88,7 @@ func TestSaveSnapFile_AnErrorLeavesNoSnapshotFile(t *testing.T) {
 		}
 		for seed := range uint64(20) {
 			d.Crash(seed)
-			if s, err := LoadSnapFile(d, snapDir); err == nil && s.GetMetadata().GetIndex() != 1 {
+			if s, err := ReadSnapFile(d, path.Join(snapDir, SnapFileName(1, 1))); err == nil && s.GetMetadata().GetIndex() != 1 {
 				t.Errorf("%s: a file that is none: %v", point, s)
 			}
 		}

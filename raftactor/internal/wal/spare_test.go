@@ -89,7 +89,7 @@ func TestSpace_WhatItPromisesFitsOnAFullDisk(t *testing.T) {
 		if err := log.Close(); err != nil {
 			t.Fatal(err)
 		}
-		_, r, err := Open(d, readDir, 0)
+		_, r, err := Open(d, readDir, Options{})
 		if err != nil || uint64(r.Last()) != index {
 			t.Fatalf("seed %d: reopened to %d of %d, %v", seed, r.Last(), index, err)
 		}
@@ -112,7 +112,7 @@ func TestSpace_AnEmptySegmentThatLacksItsSpaceIsCut(t *testing.T) {
 	must(err)
 	must(d.WriteFile(name, content[:log.offset]))
 	d.SetSpace(segment / 8)
-	log, _, err = Open(d, readDir, 0)
+	log, _, err = Open(d, readDir, Options{})
 	must(err)
 	log.UseSpares(true)
 	d.SetSpace(-1)
@@ -122,7 +122,7 @@ func TestSpace_AnEmptySegmentThatLacksItsSpaceIsCut(t *testing.T) {
 	must(log.Append(logState(1, 1, 1), []*raftpb.Entry{logEntry(1, 1, bytes.Repeat([]byte{1}, segment/4))}))
 	must(log.Sync())
 	must(log.Close())
-	_, r, err := Open(d, readDir, 0)
+	_, r, err := Open(d, readDir, Options{})
 	must(err)
 	if r.Last() != 1 {
 		t.Errorf("reopened to entry %d, want 1", r.Last())
@@ -189,7 +189,7 @@ func TestLog_SparesDoNotPileUp(t *testing.T) {
 		t.Error("a second spare is wanted")
 	}
 	d.Kill()
-	log, _, err := Open(d, readDir, 0)
+	log, _, err := Open(d, readDir, Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -233,7 +233,7 @@ func TestLog_StartsOnAFullDiskIfTheLastSegmentHasRoom(t *testing.T) {
 				}
 			}
 			d.SetSpace(test.space)
-			log, _, err := Open(d, readDir, 0)
+			log, _, err := Open(d, readDir, Options{})
 			if test.refused {
 				if !errors.Is(err, ErrNoSpace) || !disk.Full(err) || !strings.Contains(err.Error(), readDir) {
 					t.Errorf("got %v", err)
@@ -288,7 +288,7 @@ func TestLog_KeepsItsReserveAcrossRestartsOnAFullDisk(t *testing.T) {
 			must(test.end(d, log))
 			d.Kill()
 			d.SetSpace(test.space)
-			log, _, err := Open(d, readDir, 0)
+			log, _, err := Open(d, readDir, Options{})
 			must(err)
 			if free := log.Space().Free; free != test.free {
 				t.Fatalf("%d bytes are free, want %d", free, test.free)
@@ -297,7 +297,7 @@ func TestLog_KeepsItsReserveAcrossRestartsOnAFullDisk(t *testing.T) {
 			d.SetSpace(0)
 			write(reserve / 4)
 			must(log.Close())
-			log, _, err = Open(d, readDir, 0)
+			log, _, err = Open(d, readDir, Options{})
 			must(err)
 			if log.Last() != 2 || log.Space().Free < reserve/2 {
 				t.Errorf("the second start finds %d entries and %d free bytes", log.Last(), log.Space().Free)

@@ -49,7 +49,7 @@ func (ids identities) next(id disk.Identity) identities {
 // identify returns the identities of the last of some open segments.
 func identify(segments []segment) (ids identities, _ error) {
 	for _, s := range segments[max(0, len(segments)-len(ids)):] {
-		id, err := disk.IdentityOf(s.file)
+		id, err := s.file.Identity()
 		if err != nil {
 			return ids, err
 		}
@@ -60,7 +60,7 @@ func identify(segments []segment) (ids identities, _ error) {
 
 // identifyTail notes the identity of a new segment. Without it the note does not count, which is no reason to stop.
 func (l *Log) identifyTail() {
-	id, _ := disk.IdentityOf(l.tail().file)
+	id, _ := l.tail().file.Identity()
 	l.identities = l.identities.next(id)
 }
 

@@ -56,7 +56,7 @@ func TestOpen_TakesNoFailedReadForAnAnswer(t *testing.T) {
 				must(t, d.Remove(names[len(names)-2]))
 			}
 			err := eachFailedRead(t, d, func(d disk.Disk) error {
-				log, r, err := Open(d, readDir, 30)
+				log, r, err := Open(d, readDir, Options{Applied: 30})
 				if err == nil && r.Last() != 45 {
 					t.Errorf("the log ends at %d", r.Last())
 				}

@@ -60,7 +60,7 @@ func (a *walActor) removeSegment(path string) error {
 	if len(a.deleted) == reclaimFilesMax || a.shortOfSpace() {
 		return a.cfg.Disk.Remove(path)
 	}
-	file, err := disk.Unlink(a.cfg.Disk, path)
+	file, err := a.cfg.Disk.Unlink(path)
 	if file == nil {
 		return err
 	}
@@ -94,7 +94,7 @@ func (a *walActor) reclaimOldest() {
 
 // knownFree reports whether the file system of dir is known to have so many bytes free.
 func knownFree(d disk.Disk, dir string, bytes int64) bool {
-	free := disk.FreeBytes(d, dir)
+	free := d.FreeBytes(dir)
 	return free >= bytes && free != math.MaxInt64
 }
 

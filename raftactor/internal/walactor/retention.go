@@ -2,7 +2,6 @@ package walactor
 
 import (
 	"troupe/proto"
-	"troupe/raftactor/disk"
 )
 
 // Retain says which segments other members may still need, beyond Config.SegmentsKept. Sent by raft when it changes,
@@ -88,7 +87,7 @@ func (a *walActor) segmentsFor(r Retain) int {
 // segmentsShort returns how many segments must go to restore the free space that retention must leave.
 func (a *walActor) segmentsShort() int {
 	size := a.cfg.Log.SegmentBytes()
-	missing := a.freeBytesMin() - disk.FreeBytes(a.cfg.Disk, a.cfg.Log.Dir())
+	missing := a.freeBytesMin() - a.cfg.Disk.FreeBytes(a.cfg.Log.Dir())
 	return int((max(0, missing, a.shareShortBytes()) + size - 1) / size)
 }
 
@@ -104,7 +103,7 @@ func (a *walActor) shareShortBytes() int64 {
 		return 0
 	}
 	log := a.cfg.Log
-	usage := disk.UsageOf(a.cfg.Disk, log.Dir())
+	usage := a.cfg.Disk.Usage(log.Dir())
 	retained := int64(min(log.Released(), log.Segments()-a.cfg.SegmentsKept)) * log.SegmentBytes()
 	missing := usage.TotalBytes/100*a.cfg.AvailablePercent - usage.AvailableBytes
 	return min(missing, retained-(usage.AvailableBytes+retained)/100*retainedPercentMin)

@@ -204,7 +204,7 @@ func TestWAL_StopsUnderLoadAfterWritingWhatWasAdmitted(t *testing.T) {
 		t.Errorf("the confirmation nothing can give got %v", err)
 	}
 	f.disk.Crash(9)
-	_, r, err := wal.Open(f.disk, crashWALDir, 0)
+	_, r, err := wal.Open(f.disk, crashWALDir, wal.Options{})
 	if err != nil || uint64(r.Last()) != want {
 		t.Errorf("the log holds %v of %d (%v)", r, want, err)
 	}
@@ -271,7 +271,7 @@ func TestWAL_SnapshotsReleaseOlderSegments(t *testing.T) {
 		t.Errorf("%d snapshot files are left (%v)", len(files), err)
 	}
 	f.disk.Crash(1)
-	_, r, err := wal.Open(f.disk, crashWALDir, 0)
+	_, r, err := wal.Open(f.disk, crashWALDir, wal.Options{})
 	if err != nil || uint64(r.Start.Index) != seq {
 		t.Errorf("the log starts at %+v (%v)", r, err)
 	}
@@ -293,7 +293,7 @@ func TestWAL_TheFirstCompletionOfAStartKnowsAFullDisk(t *testing.T) {
 		if full {
 			d.SetSpace(0)
 		}
-		log, _, err := wal.Open(d, crashWALDir, 0)
+		log, _, err := wal.Open(d, crashWALDir, wal.Options{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -169,7 +169,7 @@ func (c *crashRun) open() error {
 		return err
 	}
 	delete(c.broken, tail)
-	log, recovered, err := wal.Open(c.disk, crashWALDir, 0)
+	log, recovered, err := wal.Open(c.disk, crashWALDir, wal.Options{})
 	if err != nil {
 		return err
 	}

@@ -320,7 +320,7 @@ func TestWAL_ASnapshotWithoutRoomIsPutOff(t *testing.T) {
 		t.Errorf("saved %v", w.owner.snapshots)
 	}
 	w.disk.Crash(1)
-	_, r, err := wal.Open(w.disk, crashWALDir, 0)
+	_, r, err := wal.Open(w.disk, crashWALDir, wal.Options{})
 	if err != nil || uint64(r.Start.Index) != w.seq {
 		t.Errorf("starts at %+v, %v", r, err)
 	}

@@ -13,12 +13,6 @@ import (
 // pathLearner is troupe's own route. etcd never calls it and answers it with 404.
 const pathLearner = "/troupe/learner"
 
-// Learner is a Member that reports how it wants to be treated while it is a learner.
-type Learner interface {
-	// LearnerPolicy returns the member's ID and policy.
-	LearnerPolicy() (proto.MemberID, proto.LearnerPolicy)
-}
-
 type learnerResponse struct {
 	ID    proto.MemberID    `json:"id"`
 	Role  proto.LearnerRole `json:"role"`

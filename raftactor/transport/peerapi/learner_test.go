@@ -1,6 +1,7 @@
 package peerapi
 
 import (
+	"net/http"
 	"net/http/httptest"
 	"testing"
 	"time"
@@ -10,7 +11,7 @@ import (
 
 var standbyPolicy = proto.LearnerPolicy{Role: proto.LearnerStandby, Delay: time.Minute}
 
-type standbyMember struct{ Member }
+type standbyMember struct{ fakeMember }
 
 func (standbyMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) { return 4, standbyPolicy }
 
@@ -26,7 +27,11 @@ func TestLearnerPolicy(t *testing.T) {
 		"another cluster": {standbyMember{}, 8, 4, proto.LearnerPolicy{}},
 		"no such route":   {nil, 7, 4, proto.LearnerPolicy{Role: proto.LearnerManual}},
 	} {
-		server := httptest.NewServer(NewHandler(7, c.member))
+		handler := http.NotFoundHandler() // as on etcd
+		if c.member != nil {
+			handler = NewHandler(7, c.member)
+		}
+		server := httptest.NewServer(handler)
 		got, err := NewClient(server.Client()).LearnerPolicy(t.Context(), server.URL, c.cluster, c.id)
 		server.Close()
 		if got != c.want || (err != nil) != (c.want.Role == "") {

@@ -43,6 +43,12 @@ func (m fakeMember) HashKV(_ context.Context, revision proto.Revision) (Hash, er
 	return Hash{Sum: 1, Revision: revision, Compacted: -1, Current: 2 * revision}, m.err
 }
 
+func (fakeMember) Status() Status { return Status{} }
+
+func (fakeMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
+	return 0, proto.LearnerPolicy{}
+}
+
 func (m fakeMember) DescribeData(_ context.Context, q DataQuestion) (DataAnswer, error) {
 	return DataAnswer{Comparer: Comparer{ID: 1, Run: "b", Contradicts: q.Run}, Revision: q.Revision}, m.err
 }

@@ -48,7 +48,7 @@ type Status struct {
 	Archive *archivehealth.Report `json:"archive,omitempty"`
 }
 
-// Reporter is a Member that reports its status.
+// Reporter reports the local member's status.
 type Reporter interface {
 	// Status must not wait for a quorum or a disk.
 	Status() Status

@@ -119,6 +119,7 @@ func (w *backendWorld) start(seed uint64) error {
 	w.life = life
 	w.stage.Reset(seed)
 	w.stage.Died = life.died
+	w.stage.Launch = func(job func()) { life.jobs = append(life.jobs, job) }
 	var term proto.Term
 	if index > 0 {
 		term = w.history.at(index).write.Term
@@ -128,7 +129,6 @@ func (w *backendWorld) start(seed uint64) error {
 		Notify:          RaftNotify{Checkpointed: life.notified},
 		CompactionBatch: 1 + w.random.IntN(4), CompactionPending: 1, CheckpointWrites: 12,
 		HashAtOnceBytes: []int64{0, -1, -1}[w.random.IntN(3)],
-		Launch:          func(job func()) { life.jobs = append(life.jobs, job) },
 	})
 	if err != nil {
 		return err

@@ -288,7 +288,7 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 	file := modelfile.NewModelFile(modelfile.ModelOptions{})
 	jobs := make(chan func(), 10)
 	log := stillLog{questions: make(chan func(error), 100), views: make(chan dbfile.FileView, 100)}
-	handle := startWith(t, Config{File: file, Log: log, Store: log, Launch: func(job func()) { jobs <- job }})
+	handle := startWith(t, Config{File: file, Log: log, Store: log}, storetest.Launching(func(job func()) { jobs <- job }))
 	ask := func() actors.Reply[struct{}] {
 		m := &DefragmentFile{Reply: actors.NewReply[struct{}]()}
 		handle.Defragment(m)
@@ -331,10 +331,11 @@ func TestBackend_DefragmentationsShareOneRunAndAreBounded(t *testing.T) {
 }
 
 // startWith starts a backend with a manual clock.
-func startWith(t *testing.T, cfg Config) Client {
+func startWith(t *testing.T, cfg Config, dispatcher actors.Dispatcher) Client {
 	t.Helper()
 	sys := actors.NewSystem(actors.Config{
 		Name: "test", Clock: actorstest.NewManualClock(), Fatal: func(_ string, reason any, _ []byte) { t.Error(reason) },
+		Dispatcher: dispatcher,
 	})
 	cfg.Revision, cfg.CheckpointWrites = 1, 1
 	handle, err := Spawn(sys, cfg)
@@ -411,7 +412,7 @@ func TestBackend_StopEndsADefragmentation(t *testing.T) {
 		<-proceed
 		return actors.Pause(ctx, d)
 	}
-	handle := startWith(t, Config{File: file, Log: log, Store: log, pause: pause})
+	handle := startWith(t, Config{File: file, Log: log, Store: log, pause: pause}, nil)
 	m := &DefragmentFile{Reply: actors.NewReply[struct{}]()}
 	handle.Defragment(m)
 	storetest.Receive(t, resting)

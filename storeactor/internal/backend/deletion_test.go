@@ -134,7 +134,7 @@ func newSteppedBackend(t *testing.T, cfg Config) *steppedBackend {
 		cfg.File = modelfile.NewModelFile(modelfile.ModelOptions{})
 	}
 	cfg.Log, cfg.Store, cfg.CheckpointWrites = b, b, 1
-	cfg.Launch = func(job func()) { b.jobs = append(b.jobs, job) }
+	b.stage.Launch = func(job func()) { b.jobs = append(b.jobs, job) }
 	var err error
 	b.handle, err = Spawn(b.stage.Sys, cfg)
 	storetest.NoError(t, err)

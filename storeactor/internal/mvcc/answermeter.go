@@ -14,7 +14,9 @@ const answerFreeBytes = 8 << 20
 type Budget interface {
 	// Take charges bytes if they are free, and reports whether it did.
 	Take(bytes int64) bool
-	// Return releases what Take has charged.
+	// Charge counts what cannot be refused: a large deletion, until its commit.
+	Charge(bytes int64)
+	// Return releases what Take or Charge has charged.
 	Return(bytes int64)
 }
 

@@ -199,3 +199,5 @@ func TestWrite_CountsTwiceWhatItsResponseCopies(t *testing.T) {
 		}
 	}
 }
+
+func (*testBudget) Charge(int64) {}

@@ -62,6 +62,8 @@ type CrashStage struct {
 	*actorstest.Stepper
 	Sys  *actors.System
 	Died func(reason any)
+	// Launch, if set, gets the long jobs.
+	Launch func(run func())
 }
 
 // NewCrashStage makes a stage with seed 0.

@@ -48,7 +48,7 @@ func killedMember(t *testing.T, voters int, edit func(*raftpb.Entry)) string {
 	if edit != nil {
 		edit(entries[2])
 	}
-	log, _, err := raftactor.OpenLog(d, dir+"/wal")
+	log, _, err := raftactor.OpenLog(d, dir+"/wal", 0, raftactor.Memory{}, nil)
 	must(t, err)
 	must(t, log.Append(&raftpb.HardState{Term: new(uint64(2)), Commit: entries[1].Index}, entries))
 	must(t, log.Close())

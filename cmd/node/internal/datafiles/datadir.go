@@ -163,7 +163,7 @@ func (f *Files) openDatabase(cfg *config.Config, seams Seams) error {
 // openLog opens an existing WAL and brings the database up to its start.
 func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 	var err error
-	f.Log, f.Recovered, err = raftactor.OpenLogWithin(seams.Disk, config.WalDirOf(cfg), f.Restored.Index,
+	f.Log, f.Recovered, err = raftactor.OpenLog(seams.Disk, config.WalDirOf(cfg), f.Restored.Index,
 		seams.Memory.Raft(),
 		func(wal *raftactor.Recovered) error { return f.checkWAL(cfg, seams, wal) })
 	if err != nil {

@@ -97,16 +97,16 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 	return max(p.room(limit.enforced), limit.enforced/capacityDivisor, capacityMin)
 }
 
-// CapacityMax implements gateway.ResizableMemory.
+// CapacityMax implements gateway.Memory.
 func (p *MemoryPool) CapacityMax() int64 { return max(p.limit().capacityMax, capacityMin) }
 
-// State implements gateway.StateMemory. One measurement can include what a flood has just released, so the lesser of
+// State implements gateway.Memory. One measurement can include what a flood has just released, so the lesser of
 // the last two counts.
 func (p *MemoryPool) State() (bytes, bound int64) {
 	return p.state.Load() + p.borrowers.DeletionReserve(), p.stateMax.Load()
 }
 
-// Unused implements gateway.StateMemory.
+// Unused implements gateway.Memory.
 func (p *MemoryPool) Unused() int64 {
 	limit := p.limit()
 	if limit.stateMax == noLimit {

@@ -107,7 +107,7 @@ func (d Dir) checkSpace() error {
 	dataDir := config.SnapDirOf(d.Config)
 	walDir := config.WalDirOf(d.Config)
 	needed := d.databaseBytes()
-	if disk.UsageOf(d.Disk, dataDir).TotalBytes == disk.UsageOf(d.Disk, walDir).TotalBytes { // likely one file system
+	if d.Disk.Usage(dataDir).TotalBytes == d.Disk.Usage(walDir).TotalBytes { // likely one file system
 		needed += newWALBytes
 	}
 	if err := d.requireFree(dataDir, needed); err != nil {
@@ -117,7 +117,7 @@ func (d Dir) checkSpace() error {
 }
 
 func (d Dir) requireFree(dir string, needed int64) error {
-	if free := disk.FreeBytes(d.Disk, dir); free < needed {
+	if free := d.Disk.FreeBytes(dir); free < needed {
 		return fmt.Errorf("new files need %d MiB beside the damaged ones, and %s has %d MiB; free some space",
 			needed>>20, dir, free>>20)
 	}

@@ -31,7 +31,7 @@ func (r *rig) receive(index proto.Index) string {
 
 // accept lets the WAL continue from a leader's snapshot.
 func (r *rig) accept(index proto.Index) {
-	log, _, err := raftactor.OpenLog(&r.disk, r.path("member/wal"))
+	log, _, err := raftactor.OpenLog(&r.disk, r.path("member/wal"), 0, raftactor.Memory{}, nil)
 	check(r.t, err)
 	record := raftactor.SnapshotRecord{Index: index, Term: 2, ConfState: &raftpb.ConfState{Voters: []uint64{1, 2}}}
 	state := &raftpb.HardState{Term: new(uint64(2)), Commit: new(uint64(index))}

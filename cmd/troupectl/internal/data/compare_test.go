@@ -71,7 +71,7 @@ func (s stopped) write(t *testing.T, id proto.MemberID) (dir string) {
 	_, err = storeactor.ResetDatabase(snap+"/db", storeactor.SnapshotInfo{Index: founded, Term: 1}, records, 0)
 	must(t, err)
 	must(t, snapshotfile.ApplyWAL(t.Context(), snap+"/db", s.entries(t)[:s.applied]))
-	log, _, err := raftactor.OpenLog(d, wal)
+	log, _, err := raftactor.OpenLog(d, wal, 0, raftactor.Memory{}, nil)
 	must(t, err)
 	s.writeWAL(t, log, start)
 	must(t, log.Close())

@@ -35,7 +35,7 @@ func newDirectory(t *testing.T, applied proto.Index) (dir string, segments []str
 	start, members, err := raftactor.CreateRestoredLog(d, wal, snap, raftactor.LogMeta{Member: 1, Cluster: 2},
 		[]proto.Member{{ID: 1, Name: "m"}})
 	must(t, err)
-	log, _, err := raftactor.OpenLog(d, wal)
+	log, _, err := raftactor.OpenLog(d, wal, 0, raftactor.Memory{}, nil)
 	must(t, err)
 	for i, term := uint64(2), uint64(1); i <= 12; i++ {
 		must(t, log.Append(&raftpb.HardState{Term: &term, Commit: &i},
@@ -83,7 +83,7 @@ func TestConsistency(t *testing.T) {
 
 func TestWrongVotersAreReported(t *testing.T) {
 	dir, _ := newDirectory(t, 12)
-	log, r, err := raftactor.OpenLog(disk.OS(), dir+"/member/wal")
+	log, r, err := raftactor.OpenLog(disk.OS(), dir+"/member/wal", 0, raftactor.Memory{}, nil)
 	must(t, err)
 	r.Start.ConfState.Voters = []uint64{0xabc}
 	must(t, log.AppendSnapshot(r.Start))

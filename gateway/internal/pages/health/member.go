@@ -45,8 +45,6 @@ type State struct {
 	Behind bool
 	// ReadOnlyLearner says that the member serves reads while it is a learner.
 	ReadOnlyLearner bool
-	// AuthUnsupported says that the cluster requires authentication and the server was built without it.
-	AuthUnsupported bool
 }
 
 func (s State) alarmed(kind pb.AlarmType) bool {

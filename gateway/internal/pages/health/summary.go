@@ -71,7 +71,6 @@ func Summarize(m Member) Summary {
 		when(s.Damaged, "database unusable"),
 		when(s.Behind && !s.Detached && !s.Damaged, "behind the cluster"),
 		when(quorum != QuorumOK, "no answer from a quorum"),
-		when(s.AuthUnsupported, "authentication is enabled but not supported"),
 	}, func(problem string) bool { return problem == "" })
 	h.Healthy = len(h.Problems) == 0
 

@@ -1,8 +1,28 @@
-package storeactor
+// Package filetest is a database in memory, for simulations of crashes.
+package filetest
 
 import (
+	"troupe/storeactor"
 	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/modelfile"
+)
+
+// Types of package internal/modelfile, which documents their fields and methods.
+type (
+	// ModelStep names a moment inside a commit of the model, for crashes between every pair of writes.
+	ModelStep = modelfile.ModelStep
+	// ModelOptions makes a model misbehave.
+	ModelOptions = modelfile.ModelOptions
+)
+
+// Constants of package internal/modelfile.
+const (
+	// ModelBeforeWrite is before anything of the commit has left the process.
+	ModelBeforeWrite = modelfile.ModelBeforeWrite
+	// ModelBeforeSync is after the commit was written and before it is durable: a crash may keep or lose it.
+	ModelBeforeSync = modelfile.ModelBeforeSync
+	// ModelAfterSync is after it became durable and before the committer knows.
+	ModelAfterSync = modelfile.ModelAfterSync
 )
 
 // model is embedded under this name, which keeps the field private.
@@ -40,7 +60,7 @@ func (f *ModelFile) Reopen() *ModelFile { return &ModelFile{f.model.Reopen()} }
 
 // WithInstall returns the model as a File that can install snapshots. take consumes the received file at path and
 // returns its content, which becomes the model's durable state.
-func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) File {
+func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) storeactor.File {
 	return f.model.WithInstall(func(path string) (*model, error) {
 		received, err := take(path)
 		if err != nil {
@@ -51,10 +71,10 @@ func (f *ModelFile) WithInstall(take func(path string) (*ModelFile, error)) File
 }
 
 // Inspect is InspectSnapshot for a model.
-func (f *ModelFile) Inspect() (SnapshotInfo, error) {
+func (f *ModelFile) Inspect() (storeactor.SnapshotInfo, error) {
 	view, err := f.View()
 	if err != nil {
-		return SnapshotInfo{}, err
+		return storeactor.SnapshotInfo{}, err
 	}
 	defer view.Release()
 	return dbread.ReadSnapshotInfo(view)

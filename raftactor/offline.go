@@ -1,0 +1,75 @@
+package raftactor
+
+import (
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/applyactor"
+	"troupe/raftactor/internal/logentry"
+	"troupe/raftactor/internal/membership"
+	"troupe/raftactor/internal/recovery"
+)
+
+// DatabaseState is the place in the log that a copy of the database stands for.
+type DatabaseState = membership.DatabaseState
+
+// ConfStateOf returns the voters and learners of a membership, sorted by id.
+func ConfStateOf(m *proto.Membership) *raftpb.ConfState { return membership.ConfStateOf(m) }
+
+// ConfStateRecord returns the database's copy of the configuration.
+func ConfStateRecord(m *proto.Membership) proto.BucketWrite { return membership.ConfStateRecord(m) }
+
+// CountRequests returns how many of the entries can change keys, leases, users or alarms.
+func CountRequests(entries []*raftpb.Entry) int { return logentry.CountRequests(entries) }
+
+// ReplayForRestore turns consecutive entries into batches for a database that is about to get new members. version is
+// this program's. apply must return only when its batch is published.
+func ReplayForRestore(entries []*raftpb.Entry, m *proto.Membership, version string,
+	apply func(*proto.Batch) error) error {
+	return applyactor.ReplayForRestore(entries, m, version, apply)
+}
+
+// ReplayEntry is ReplayForRestore for one entry. It returns the entry's command and the membership after it.
+func ReplayEntry(e *raftpb.Entry, m *proto.Membership, version string) (proto.Command, *proto.Membership, error) {
+	return applyactor.ReplayEntry(e, m, version)
+}
+
+// SameMembers reports whether two conf states name the same voters and learners. nil names none.
+func SameMembers(a, b *raftpb.ConfState) bool { return recovery.SameMembers(a, b) }
+
+// SnapshotConfIsWrong reports whether the WAL's last snapshot record contradicts the members of the database.
+func SnapshotConfIsWrong(r *Recovered, db DatabaseState) bool {
+	return recovery.SnapshotConfIsWrong(r, db)
+}
+
+// CheckOldEtcd refuses a data directory of etcd 3.5 or older whose v2 store holds other members than db, or keys
+// beside which no troupe has served.
+func CheckOldEtcd(d Disk, snapDir string, r *Recovered, db DatabaseState) error {
+	return recovery.CheckOldEtcd(d, snapDir, r, db)
+}
+
+// SnapshotAtStart takes a snapshot of a database that lies within the WAL, before the actors start, and updates r.
+func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseState) error {
+	return recovery.SnapshotAtStart(d, snapDir, l, r, db)
+}
+
+// SoleVoter reports whether the WAL's member is the only voter, and no uncommitted entry can have changed that.
+func SoleVoter(r *Recovered, db DatabaseState) (bool, error) { return recovery.SoleVoter(r, db) }
+
+// ForceAlone makes this member the only one of its cluster, as etcd's --force-new-cluster does, and updates r. It
+// returns the removed members, which must never run again. Entries up to keep stay, also if they are not committed.
+func ForceAlone(l *Log, r *Recovered, applied, keep proto.Index, m *proto.Membership) ([]proto.MemberID, error) {
+	recovery.KeepThrough(r, keep, applied, m)
+	return recovery.ForceAlone(l, r, applied, m)
+}
+
+// CreateRestoredLog writes the WAL and the .snap file of a member that is restored from a backup. It returns their
+// snapshot and the database's records of the new membership. members must not be empty.
+func CreateRestoredLog(d Disk, walDir, snapDir string, meta LogMeta, members []proto.Member) (SnapshotRecord,
+	[]proto.BucketWrite, error) {
+	return recovery.CreateRestoredLog(d, walDir, snapDir, meta, members)
+}
+
+// ValidateRequest refuses a request that a member could fail to decode. The error wraps ErrInvalidRequest.
+func ValidateRequest(r *etcdserverpb.InternalRaftRequest) error { return logentry.ValidateRequest(r) }
