@@ -114,7 +114,7 @@ func (r *reverter) parse(args []string) (replay.Target, error) {
 	case r.by != "" && r.backup.location() == "":
 		return target, errAuthorsNeedBackup
 	case target.Revision == 0 && r.backup.location() == "" && r.meansBackup():
-		return target, errors.New("the backup has no URL: name it with --url or TROUPE_BACKUP_URL\n" +
+		return target, errors.New("the backup has no URL: name it with --url or TROUPECTL_BACKUP_URL\n" +
 			"  to take the time from the members' notes instead, leave out the backup's flags, and unset its variables")
 	case r.cmd.Flags().Changed("keep-after") && r.keep.after <= 0:
 		return target, errors.New("--keep-after must be positive")

@@ -28,7 +28,7 @@ import (
 const archivePoll = 200 * time.Millisecond
 
 var errAuthorsNeedBackup = errors.New("--by needs the continuous backup, because only that records who has changed " +
-	"a key: name it with --url or TROUPE_BACKUP_URL\n  the members' audit logs also name the users; " +
+	"a key: name it with --url or TROUPECTL_BACKUP_URL\n  the members' audit logs also name the users; " +
 	"to undo the revisions that they show, use --keep-revisions")
 
 // checkAuthor refuses an empty --by, as from a script's unset variable, which would select everybody's changes.

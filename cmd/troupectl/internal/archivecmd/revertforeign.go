@@ -17,7 +17,7 @@ import (
 // allowForeign refuses the keys of another cluster, or warns of them if --chain has asked for them.
 func (r *reverter) allowForeign(problem, chain string) error {
 	if r.backup.chain == "" {
-		return fmt.Errorf("%s\n  check --url and TROUPE_BACKUP_URL; only if those keys are to replace this cluster's, "+
+		return fmt.Errorf("%s\n  check --url and its variable; only if those keys are to replace this cluster's, "+
 			"as after a restore, add --chain %s", problem, chain)
 	}
 	fmt.Fprintf(r.env.Err, "Warning: %s. Because of --chain, its keys replace this cluster's.\n", cli.Text(problem))

@@ -38,7 +38,7 @@ func (r *reverter) readPast(ctx context.Context, cluster proto.ClusterID, t repl
 	case !errors.Is(err, rpctypes.ErrCompacted):
 		return origin{revision: int64(t.Revision)}, err
 	case r.backup.location() == "":
-		return origin{}, fmt.Errorf("%v is compacted; name a continuous backup with --url or TROUPE_BACKUP_URL", t)
+		return origin{}, fmt.Errorf("%v is compacted; name a continuous backup with --url or TROUPECTL_BACKUP_URL", t)
 	}
 	return r.readBackup(ctx, cluster, t, visit)
 }
@@ -70,7 +70,7 @@ func (r *reverter) get(ctx context.Context, key []byte, o ...clientv3.OpOption) 
 	return r.client.Get(ctx, string(key), o...)
 }
 
-// readBackup refuses the chain of another cluster unless --chain names it. With a stale TROUPE_BACKUP_URL, the plan
+// readBackup refuses the chain of another cluster unless --chain names it. With a stale variable, the plan
 // would replace all keys with those of that cluster.
 func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t replay.Target,
 	visit func(*mvccpb.KeyValue),

@@ -27,8 +27,7 @@ func (r *reverter) meansBackup() bool {
 		return set
 	}
 	flags := []string{"url", "credentials-file", "identity-file", "chain", "temp-dir"}
-	variables := []string{"TROUPE_BACKUP_URL", "TROUPE_BACKUP_CREDENTIALS_FILE", "TROUPE_BACKUP_IDENTITY_FILE"}
-	return slices.ContainsFunc(flags, r.cmd.Flags().Changed) || slices.ContainsFunc(variables, isSet)
+	return slices.ContainsFunc(flags, r.cmd.Flags().Changed) || slices.ContainsFunc(backupVariables, isSet)
 }
 
 // placeTime finds the revision for a time, or refuses.
@@ -70,5 +69,5 @@ func (r *reverter) placeTime(ctx context.Context, at time.Time) (revision int64,
 
 func (r *reverter) unplaced(reason string) error {
 	return fmt.Errorf("%s\n  choose a revision with `%s`, and pass --to-revision; "+
-		"or name a continuous backup with --url or TROUPE_BACKUP_URL", reason, r.historyCommand(r.keys.names[0]))
+		"or name a continuous backup with --url or TROUPECTL_BACKUP_URL", reason, r.historyCommand(r.keys.names[0]))
 }

@@ -51,7 +51,7 @@ var remedies = []struct{ cause, remedy string }{
 	{"request is too large", "store less, or raise --max-request-bytes on the members"},
 	{"larger than max", "request less, or raise --max-request-bytes or --max-recv-bytes"},
 	{"lease not found", `it may have expired; "troupectl lease grant TTL" creates one`},
-	{"no S3 credentials", "name the file with --credentials-file or TROUPE_BACKUP_CREDENTIALS_FILE"},
+	{"no S3 credentials", "name the file with --credentials-file or TROUPECTL_BACKUP_CREDENTIALS_FILE"},
 	{"member not found", `"troupectl member list" shows the IDs`},
 	{"etcdserver: unhealthy cluster",
 		"the change could cost the quorum; retry once all members have been connected for 5 seconds"},

@@ -64,7 +64,8 @@ func TestInit_EveryMemberGetsTheBackupAndTheSettings(t *testing.T) {
 	if _, err := archive.ReadIdentities("d/backup.key"); err != nil {
 		t.Error(err)
 	}
-	expect(t, read(t, "d/admin.env"), "TROUPE_BACKUP_URL='s3://", "/d/backup.key\n", "/d/backup-s3\n")
+	expect(t, read(t, "d/admin.env"), "TROUPECTL_BACKUP_URL='s3://", "/d/backup.key\n", "/d/backup-s3\n",
+		"!export TROUPE_", "!export ETCD_") // a member would read those
 
 	if err := os.Remove("d/backup-s3"); err != nil {
 		t.Fatal(err)
