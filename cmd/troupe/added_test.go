@@ -49,8 +49,7 @@ func typedPath(needs ...string) typing {
 }
 
 func typedList(a, b string) (same []string) {
-	for _, form := range []string{"%s,%s", "%s, %s,", "%s %s", "%s;%s", "%s; %s;", "%s\n%s\n", "%s,\r\n%s\r\n", "%s\t%s",
-		"yaml [%q, %q]", "yaml \n- %s\n- %s", "yaml |\n  %s\n  %s", "yaml >\n  %s\n  %s"} {
+	for _, form := range []string{"%s,%s", "%s, %s,", "%s,\r\n%s\r\n", "yaml [%q, %q]", "yaml \n- %s\n- %s"} {
 		same = append(same, fmt.Sprintf(form, a, b))
 	}
 	return same
@@ -93,8 +92,9 @@ func typings(t *testing.T) map[string]typing {
 			refused: map[string]string{",": "public keys", ";": "public keys", "yaml true": "a list", "yaml [~]": "a list"},
 			warned:  map[string]string{"": "empty", " ": "empty", "yaml []": "empty", "yaml ": "empty and"}},
 		"debug-listen-urls": {same: typedList("http://127.0.0.1:1", "unix:///run/debug"),
-			refused: map[string]string{"2382": "scheme", "yaml 2382": "a list"},
-			warned:  map[string]string{",": "empty", ";": "empty"}},
+			refused: map[string]string{"2382": "scheme", "yaml 2382": "a list",
+				"http://127.0.0.1:1;http://127.0.0.1:2": "debug-listen-urls", "unix:///a unix:///b": "debug-listen-urls"},
+			warned: map[string]string{",": "empty"}},
 		"initial-restore": {needs: []string{url, auto},
 			same: []string{"9007199254740993", "9007199254740993\n", "yaml 9007199254740993"},
 			refused: map[string]string{"7d": "its date", "yaml 0": "positive", "yaml 0100": "as 64", "yaml 1.5": "a string",
@@ -104,15 +104,17 @@ func typings(t *testing.T) map[string]typing {
 		"initial-restore-users": {needs: []string{url, auto, "initial-restore=4711"},
 			same: []string{"latest", "latest\n"}, refused: map[string]string{"all": "moment or latest"}},
 		"leader-priorities": {needs: []string{"name=m2", "initial-cluster=m1=http://localhost:1,m2=http://localhost:2380"},
-			same:    append(typedList("m1=10", "m2=5"), "m1 = 10, m2 = 5"),
-			refused: map[string]string{"m1:10": "NAME=PRIORITY", "yaml [10, 5]": "m1=10", "yaml {m1: 10}": "m1=10"},
-			warned:  map[string]string{"m3=1": `"m3" is not in`, "M2=1": `"M2" is not in`, "m1 m2=1": "is not in"}},
+			same: append(typedList("m1=10", "m2=5"), "m1 = 10, m2 = 5"),
+			refused: map[string]string{"m1:10": "NAME=PRIORITY", "yaml [10, 5]": "m1=10", "yaml {m1: 10}": "m1=10",
+				"m1=10;m2=5": "NAME=PRIORITY", "m1=10 m2=5": "NAME=PRIORITY"},
+			warned: map[string]string{"m3=1": `"m3" is not in`, "M2=1": `"M2" is not in`, "m1 m2=1": "is not in"}},
 		"learner-role": {same: []string{"standby", "standby\n"}, refused: map[string]string{"readonly": "read-only"}},
 		flagPrefixQuotas: {
 			same: append(typedList("/a/=1kB", "/b/=2 MB"), typedList("/a/=1000", "/b/=2000000")...),
-			refused: map[string]string{"/a/:1kB": "PREFIX=SIZE", "/a/=1kB /b/": "PREFIX=SIZE", "yaml 1000": "a list",
-				"yaml {/a/: 1kB}": "a list", "/a/\n/b/=1kB": "PREFIX=SIZE", "/a/=1kB;/a/=2kB": "twice"},
-			warned: map[string]string{"/a/=1kB|/b/=1kB": "one prefix", "/a/ /b/=1kB": "one prefix", ";": "empty",
+			refused: map[string]string{"/a/:1kB": "PREFIX=SIZE", "/a/=1kB /b/": "not a size", "yaml 1000": "a list",
+				"yaml {/a/: 1kB}": "a list", "/a/\n/b/=1kB": "commas", "/a/=1kB,/a/=2kB": "twice",
+				"/a/=1GB;/b/=1GB": "commas", "/a/=1000 /b/=2000": "commas", "yaml |\n  a=1\n  b=2": "commas"},
+			warned: map[string]string{"/a/=1kB|/b/=1kB": "one prefix", "/a/ /b/=1kB": "one prefix", ",": "empty",
 				`"/a/"=1kB`: "one prefix", "- /a/=1kB": "one prefix", "/shard=1;a/=5MB": `"/shard=1;a/" as one prefix`}},
 	}
 	all["backup-dir"].warned["s3://bucket"] = "one path"

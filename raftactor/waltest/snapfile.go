@@ -13,7 +13,9 @@ import (
 )
 
 // SaveSnapFile writes a .snap file.
-func SaveSnapFile(d disk.Disk, dir string, s *raftpb.Snapshot) error { return wal.SaveSnapFile(d, dir, s) }
+func SaveSnapFile(d disk.Disk, dir string, s *raftpb.Snapshot) error {
+	return wal.SaveSnapFile(d, dir, s)
+}
 
 // NewestSnapFile reads the newest .snap file in dir.
 func NewestSnapFile(d disk.Disk, dir string) (*raftpb.Snapshot, error) {

@@ -264,7 +264,7 @@ func TestS3_PrivateCA(t *testing.T) {
 	wantList(t, open(t, url), "", "1:4")
 	t.Setenv("AWS_CA_BUNDLE", writeFile(t, "text"))
 	_, err = objectstore.Open(url, "")
-	wantFailure(t, err, "no PEM certificate")
+	wantFailure(t, err, "no PEM block")
 }
 
 func TestS3_ResendsWhatWasDamaged(t *testing.T) {

@@ -9,9 +9,10 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"os"
 	"syscall"
 	"time"
+
+	"troupe/cmd/internal/pemfile"
 
 	"golang.org/x/sys/unix"
 )
@@ -29,15 +30,15 @@ const (
 func newTransport(c s3Config) (*http.Transport, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.caFile != "" && c.endpoint.Scheme == "https" {
-		pem, err := os.ReadFile(c.caFile)
+		bundle, err := pemfile.ReadBundle(c.caFile)
 		if err != nil {
 			return nil, fmt.Errorf("the CA file, from the URL or AWS_CA_BUNDLE: %w", err)
 		}
 		if config.RootCAs, err = x509.SystemCertPool(); err != nil {
 			config.RootCAs = x509.NewCertPool()
 		}
-		if !config.RootCAs.AppendCertsFromPEM([]byte(decodeText(pem))) {
-			return nil, fmt.Errorf("the CA file %s holds no PEM certificate", c.caFile)
+		for _, certificate := range bundle.List {
+			config.RootCAs.AddCert(certificate)
 		}
 	}
 	// A dial outlives its request, so it needs timeouts of its own.
