@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -22,19 +23,28 @@ func TestCheckpoint_AFullDestinationIsOneOutage(t *testing.T) {
 	p.says(t, "following")
 	destination.setNoSpace(t, pb.AlarmRequest_ACTIVATE)
 	source.put(t, pairs{"a": "2"})
-	refusals := regexp.MustCompile(`grpc_code="ResourceExhausted",grpc_method="Txn".*} ([3-9]|\d\d+)\n`)
-	harness.Eventually(t, patience, "three refusals", func() error {
-		if _, page := harness.Page(t, destination.URL+"/metrics"); !refusals.MatchString(page) {
-			return errors.New("there are fewer")
-		}
-		return nil
-	})
+	destination.awaitRefusals(t, 3)
 	if strings.Contains(p.output(t), "is back") {
 		t.Error("the mirror calls the destination back while it is full")
 	}
 	destination.setNoSpace(t, pb.AlarmRequest_DEACTIVATE)
 	destination.await(t, pairs{"a": "2"})
 	p.says(t, "is back")
+}
+
+var refusedTxns = regexp.MustCompile(`grpc_code="ResourceExhausted",grpc_method="Txn".*} (\d+)\n`)
+
+func (s store) awaitRefusals(t *testing.T, want int) {
+	t.Helper()
+	harness.Eventually(t, patience, "refused transactions", func() error {
+		_, page := harness.Page(t, s.URL+"/metrics")
+		if match := refusedTxns.FindStringSubmatch(page); match != nil {
+			if got, _ := strconv.Atoi(match[1]); got >= want {
+				return nil
+			}
+		}
+		return errors.New("there are fewer")
+	})
 }
 
 func (s store) setNoSpace(t *testing.T, action pb.AlarmRequest_AlarmAction) {
@@ -59,6 +69,10 @@ func TestCheckpoint_AFullDestinationStillGetsDeletions(t *testing.T) {
 	destination.await(t, pairs{"c": "1"})
 	source.put(t, pairs{"a": "2"})
 	p.says(t, "space exceeded")
+	destination.awaitRefusals(t, 12) // more than the deletions have caused
+	if strings.Contains(p.output(t), "others may have written") {
+		t.Error("the mirror takes its own deletions for somebody else's")
+	}
 	destination.setNoSpace(t, pb.AlarmRequest_DEACTIVATE)
 	destination.await(t, pairs{"a": "2", "c": "1"})
 }

@@ -74,6 +74,9 @@ type memory struct {
 	// saved is the checkpoint in the destination, and savedAt its revision there, or 0 if there is none.
 	saved   checkpoint
 	savedAt int64
+	// examinedAt is a revision of the destination up to which the mirror knows of all writes. It passes savedAt only while
+	// a full destination takes no checkpoint.
+	examinedAt int64
 	// sent is the last checkpoint that the mirror has tried to write, and sentValue its JSON.
 	sent      checkpoint
 	sentValue []byte
@@ -134,6 +137,7 @@ func (m *mirror) settle(r *pb.TxnResponse, hasCheckpoint bool) error {
 	}
 	if r.Succeeded {
 		m.saved = m.sent
+		m.examinedAt = r.Header.GetRevision()
 		if hasCheckpoint {
 			m.savedAt = r.Header.GetRevision()
 		}

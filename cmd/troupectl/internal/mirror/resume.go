@@ -144,15 +144,17 @@ func (m *mirror) confirmCopy(ctx context.Context) error {
 	return nil
 }
 
-// copyTouched reports whether a key under the prefix may have been put or deleted since the checkpoint.
+// copyTouched reports whether others may have put or deleted a key under the prefix since the mirror has looked.
 func (m *mirror) copyTouched(ctx context.Context) (bool, error) {
 	d := m.destination
-	if err := m.retry(ctx, d, m.pollDestination); err != nil || m.savedAt == 0 || d.revision == m.savedAt {
+	err := m.retry(ctx, d, m.pollDestination)
+	since := max(m.savedAt, m.examinedAt)
+	if err != nil || m.savedAt == 0 || d.revision == since {
 		return false, err
 	}
 	var then *pb.RangeResponse
-	err := m.retry(ctx, d, func(ctx context.Context) (err error) {
-		then, err = d.kv.Range(ctx, &pb.RangeRequest{Key: d.first, RangeEnd: d.end, Revision: m.savedAt, CountOnly: true})
+	err = m.retry(ctx, d, func(ctx context.Context) (err error) {
+		then, err = d.kv.Range(ctx, &pb.RangeRequest{Key: d.first, RangeEnd: d.end, Revision: since, CountOnly: true})
 		if errors.Is(err, rpctypes.ErrGRPCCompacted) || errors.Is(err, rpctypes.ErrGRPCFutureRev) {
 			return nil
 		}
@@ -167,10 +169,10 @@ func (m *mirror) copyTouched(ctx context.Context) (bool, error) {
 		if pair == nil {
 			return remaining != then.Count, err
 		}
-		if pair.ModRevision > m.savedAt && !isCheckpoint(pair.Key) {
+		if pair.ModRevision > since && !isCheckpoint(pair.Key) {
 			return true, nil
 		}
-		if pair.CreateRevision <= m.savedAt {
+		if pair.CreateRevision <= since {
 			remaining++
 		}
 	}
