@@ -72,6 +72,8 @@ func (s Settings) check() error {
 		switch {
 		case !settingKey.MatchString(key):
 			return fmt.Errorf("%q is not the name of a flag, in lower case", key)
+		case key == "force-new-cluster":
+			return errors.New("force-new-cluster would make each member a cluster of its own; give it to one, for one start")
 		case ownKey.MatchString(key):
 			return fmt.Errorf("%s is written for each member; to change it, edit that member's %s", key, ConfigFile)
 		}

@@ -133,6 +133,7 @@ func TestInit_RefusesWhatCannotWorkAndLeavesNothing(t *testing.T) {
 		"--backup-url s3://bucket/p":   "needs --backup-credentials-file",
 		"--backup-credentials-file f":  "need --backup-url",
 		"--set metrics":                "KEY=VALUE",
+		"--set force-new-cluster=true": "a cluster of its own",
 		"--set name=x":                 "for each member",
 		"--set backup-url=/b":          "init's own flag",
 		"--set cors=a --set cors=b":    "twice",
