@@ -21,7 +21,7 @@ func TestArchiveFlags_MistakesAreNamedAndSecretsAreNot(t *testing.T) {
 		"--backup-url=/d/b --data-dir=/d":                                  "outside the data",
 		"--backup-url=ftp://b":                                             "--backup-url",
 		"--backup-url=s3://id:SECRET-KEY-1@bucket":                         "--backup-url",
-		"--backup-url=/b --backup-encrypt-to=age1x":                        "not a list of age public keys",
+		"--backup-url=/b --backup-encrypt-to=age1x":                        "separated by commas",
 		"--backup-url=/b --backup-encrypt-to=" + key.String():              "this is a secret key",
 		"ETCD_NAME=a TROUPE_BACKUP_URL=s3://id:SECRET-KEY-1@bucket":        "--backup-url",
 		"ETCD_BACKUP_ENCRYPT_TO=" + key.String() + " TROUPE_BACKUP_URL=/b": "this is a secret key",

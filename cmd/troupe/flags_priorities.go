@@ -24,8 +24,8 @@ func (o *options) choosePriority() error {
 		name = strings.TrimSpace(name)
 		priority, err := strconv.Atoi(strings.TrimSpace(number))
 		if err != nil || name == "" || seen[name] || priority < 0 || priority > proto.LeaderPriorityMax {
-			return fmt.Errorf("--leader-priorities: %q must be NAME=PRIORITY, from 0 to %d and once for each name", entry,
-				proto.LeaderPriorityMax)
+			return fmt.Errorf("--leader-priorities: %q must be NAME=PRIORITY, from 0 to %d and once for each name, "+
+				"with commas between the entries", entry, proto.LeaderPriorityMax)
 		}
 		seen[name] = true
 		if name == o.node.Name {

@@ -18,4 +18,7 @@ func TestLeaderPriorities_EachMemberTakesItsOwn(t *testing.T) {
 			t.Errorf("%s: got %v", bad, err)
 		}
 	}
+	if _, err := parseAny(t, "--leader-priorities=a=1;b=2"); err == nil || !strings.Contains(err.Error(), "commas") {
+		t.Errorf("semicolons: got %v", err)
+	}
 }

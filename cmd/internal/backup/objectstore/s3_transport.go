@@ -32,7 +32,7 @@ func newTransport(c s3Config) (*http.Transport, error) {
 	if c.caFile != "" && c.endpoint.Scheme == "https" {
 		bundle, err := pemfile.ReadBundle(c.caFile)
 		if err != nil {
-			return nil, fmt.Errorf("the CA file, from the URL or AWS_CA_BUNDLE: %w", err)
+			return nil, fmt.Errorf("the CA file %s, from the URL or AWS_CA_BUNDLE: %w", c.caFile, err)
 		}
 		if config.RootCAs, err = x509.SystemCertPool(); err != nil {
 			config.RootCAs = x509.NewCertPool()
