@@ -10,10 +10,7 @@ import (
 	"troupe/gateway/member"
 )
 
-var (
-	_ gateway.Memory = (*process.MemoryPool)(nil)
-	_ gateway.Memory = (*process.MemoryPool)(nil)
-)
+var _ gateway.Memory = (*process.MemoryPool)(nil)
 
 // resources connects the memory and the processors that the process may use to what is sized by them.
 type resources struct {

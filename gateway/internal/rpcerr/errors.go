@@ -126,8 +126,6 @@ var (
 	statusChunkOrder     = status.Error(codes.Unimplemented, "RangeStream does not support custom sort orders")
 	statusChunkFilters   = status.Error(codes.Unimplemented, "RangeStream does not support revision filters")
 	statusUnknownEnum    = status.Error(codes.InvalidArgument, "etcdserver: unknown enum value in request")
-	statusAuthEnabled    = status.Error(codes.Unimplemented,
-		"etcdserver: authentication is enabled and not supported by this version of troupe")
 	// Unavailable means that the client may try again elsewhere; a watch is resumed where it was. The first is ours: etcd
 	// lets whoever asked it to hand leadership over wait as long as the client does.
 	statusTransferTimeout = status.Error(codes.Unavailable, "etcdserver: request timed out, leader transfer took too long")
