@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+	"go.etcd.io/etcd/api/v3/authpb"
 )
 
 const hmacSecret = "secret\n"
@@ -107,7 +108,7 @@ func TestJWT_IssuedElsewhere(t *testing.T) {
 		strings.Split(sign(alice+`}`), ".")[1] + ".")
 	who, err := m.Identify(t.Context(), sign(`{"username":"root","revision":1e30}`))
 	check(t, err, nil)
-	check(t, m.Policy().CheckWrite(who, []byte("k"), nil), nil)
+	check(t, m.Policy().keyChecker(who, nil).check(authpb.Permission_WRITE, []byte("k"), nil), nil)
 	m.accepts(sign(alice + `,"iss":"elsewhere"}`))
 
 	for i := range 2 * jwtCacheBytesMax / jwtBytesMax {
