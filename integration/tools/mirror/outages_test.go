@@ -20,6 +20,7 @@ func TestMirror_StopsWhenTheSourceIsReplaced(t *testing.T) {
 	harness.Slow(t)
 	source, destination := twoStores(t)
 	other := startStore(t, harness.Troupe)
+	other.put(t, pairs{"a": "1"}) // as in the source, so that only the ID tells them apart, whichever call meets it first
 	for range 5 {
 		other.put(t, pairs{"a": "other"})
 	}
