@@ -67,6 +67,9 @@ func (s *site) awaitArchive() {
 		if err == nil && got < want {
 			return fmt.Errorf("it reaches revision %d of %d", got, want)
 		}
+		if err != nil && strings.Contains(err.Error(), "has no usable base") {
+			return err // a chain that begins after a gap gets its base later
+		}
 		return s.report(wrongArchive, s.victim, err)
 	})
 }
