@@ -46,6 +46,8 @@ func guessContent(data []byte) string {
 		return "the file is in DER or PKCS #12; convert it with `openssl x509`, `openssl pkey` or `openssl pkcs12`"
 	case starts("LS0tLS1CRUdJT"):
 		return "the file is encoded in base64; decode it with `base64 -d`"
+	case bytes.Contains(data, []byte("-----\r")) && !bytes.Contains(data, []byte("-----\r\n")):
+		return "its lines end with a carriage return alone; save it with line feeds"
 	case bytes.Contains(data, []byte(begin)):
 		return "the block is truncated or damaged; its BEGIN and END lines must be unindented lines of their own"
 	}

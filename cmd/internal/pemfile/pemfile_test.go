@@ -56,6 +56,13 @@ func check(t *testing.T, name string, c Certificates, err error, count int, prob
 	}
 }
 
+func TestRead_LeavesDERAsItIs(t *testing.T) {
+	const der = "\x30\x05\x02\x03" + byteOrderMark
+	if got := throughFile(t, der); string(got) != der {
+		t.Errorf("read %q, want %q", got, der)
+	}
+}
+
 func TestParseBundle(t *testing.T) {
 	der, key := newPair(t)
 	// The settings are those of `openssl x509 -addreject clientAuth`.
@@ -81,6 +88,7 @@ func TestParseBundle(t *testing.T) {
 		"DER":                 {der, 0, "DER"},
 		"UTF-16":              {"\xff\xfe-\x00-\x00", 0, "UTF-16"},
 		"base64":              {base64.StdEncoding.EncodeToString([]byte(ca)), 0, "base64 -d"},
+		"CR alone":            {strings.ReplaceAll(ca, "\n", "\r"), 0, "carriage return"},
 		"one line":            {strings.ReplaceAll(ca, "\n", " "), 0, "lines of their own"},
 	} {
 		bundle, err := ParseBundle(throughFile(t, c.content))
