@@ -11,7 +11,7 @@ import (
 func TestPrefixQuotas_Sizes(t *testing.T) {
 	for text, want := range map[string]int64{
 		"1": 1, "010": 10, "512B": 512, "2k": 2000, "2KB": 2000, "2KiB": 2048, "500 MB": 500e6, "64Mi": 64 << 20,
-		"1.5GiB": 3 << 29, "1.1g": 1100e6, "1TiB": 1 << 40, "4611686018427387904": 1 << 62, "8.2MB": 8200e3,
+		"1.5GiB": 3 << 29, "1.1g": 1100e6, "1TiB": 1 << 40, "9223372036854775807": 1<<63 - 1, "8.2MB": 8200e3,
 	} {
 		if got, err := parseSize(text); got != want || err != nil {
 			t.Errorf("%q is %d, %v; want %d", text, got, err, want)

@@ -94,6 +94,9 @@ func TestParseKeys(t *testing.T) {
 		strings.ReplaceAll(plain, "\n", "\r\n"), strings.ReplaceAll(plain, "aws_access", "AWS_ACCESS"),
 		strings.ReplaceAll(plain, "\n", " # note\n\n\t"), strings.ReplaceAll(plain, " =", ":"),
 		strings.ReplaceAll(plain, "ID", `"ID"`), strings.Replace(plain, "\n", "\naws_access_key_id = old\n", 1),
+		strings.ReplaceAll(plain, "\n", "\r"), strings.ToUpper(plain), strings.ReplaceAll(plain, " ", "\u00a0\u200b"),
+		strings.ReplaceAll(plain, "[", "[ profile "), strings.ReplaceAll(plain, "ID", "“ID”"), "my keys\n" + plain + "\x1a",
+		"export AWS_ACCESS_KEY_ID=\"ID\" # note\nexport AWS_SECRET_ACCESS_KEY='SECRET/+#='\n",
 		"# aws_access_key_id = old\n" + plain + "credential_process = false\n[other]\naws_access_key_id = other\n",
 	} {
 		if k, err := parseKeys([]byte(text), "default"); err != nil || k != (keys{"ID", "SECRET/+#=", ""}) {
@@ -102,12 +105,7 @@ func TestParseKeys(t *testing.T) {
 	}
 	for _, c := range []struct{ text, profile, want string }{
 		{plain, "other", "no profile [other]"},
-		{strings.ReplaceAll(plain, "ID", "ID\u200b"), "default", "invisible"},
-		{strings.ReplaceAll(plain, "ID", "“ID”"), "default", "typographic"},
-		{"export AWS_ACCESS_KEY_ID=ID\nexport AWS_SECRET_ACCESS_KEY=SECRET\n", "default", "word export"},
-		{plain + "export AWS_SESSION_TOKEN=SECRET\n", "default", "word export"},
-		{strings.ReplaceAll(plain, "default", "profile default"), "default", "write [default]"},
-		{strings.ReplaceAll(plain, "default", "profile other"), "other", "write [other]"},
+		{"[default\nSECRET\n", "default", "not closed"},
 		{strings.ReplaceAll(plain, "default", "other"), "default", "AWS_PROFILE"},
 		{"Access key ID,Secret access key\nID,SECRET\n", "default", "aws_access_key_id = "},
 		{"[default]\ncredential_process = echo SECRET\n", "default", "not supported"},

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"syscall"
 	"time"
 
@@ -30,7 +31,11 @@ const (
 func newTransport(c s3Config) (*http.Transport, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.caFile != "" && c.endpoint.Scheme == "https" {
-		bundle, err := pemfile.ReadBundle(c.caFile)
+		data, err := os.ReadFile(c.caFile)
+		if err != nil {
+			return nil, fmt.Errorf("the CA file, from the URL or AWS_CA_BUNDLE: %w", err)
+		}
+		bundle, err := pemfile.ParseBundle(plainText(data))
 		if err != nil {
 			return nil, fmt.Errorf("the CA file %s, from the URL or AWS_CA_BUNDLE: %w", c.caFile, err)
 		}
