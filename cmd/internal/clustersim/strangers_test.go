@@ -19,7 +19,7 @@ const (
 var strangerSuite = suite{simulate: simulateStrangers, seeds: 72, coverage: []string{
 	"stranger returns", "stranger was only cut off", "stranger has another backup", "equal revisions",
 	"member of another history stops", "its start is refused", "write acknowledged", "wiped member meets a laggard",
-	"stranger was frozen", "the others compact",
+	"stranger was frozen", "the others compact", "empty founder meets a restored cluster",
 }}
 
 func TestStrangers(t *testing.T) { strangerSuite.run(t) }
@@ -57,6 +57,8 @@ func (w *world) meetStrangers() {
 		w.foundTwice()
 	case len(w.members) == 3 && w.oneIn(2):
 		w.wipeBesideALaggard()
+	case w.oneIn(3):
+		w.restoreBesideAFounder()
 	default:
 		w.restoreFromTwoBackups()
 	}
@@ -173,6 +175,27 @@ func (w *world) restoreFromTwoBackups() {
 	for _, m := range w.strangers.members {
 		w.start(m)
 	}
+}
+
+// restoreBesideAFounder leaves the strangers out of a restore, so they found an empty cluster whose log begins like the
+// restored one. They meet the others only after those have gone on, when nothing but the count of revisions differs.
+func (w *world) restoreBesideAFounder() {
+	const revisions = 200 // more than the run adds in entries that make none
+	w.startFounders()
+	for range revisions {
+		w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
+	}
+	w.restoreInto(len(w.founders))
+	majority := w.chooseStrangers()
+	w.partition(majority, time.Hour)
+	for _, m := range w.strangers.members {
+		w.note("empty founder meets a restored cluster", m)
+		w.newDisk(m)
+		w.start(m)
+	}
+	w.strangers.parted = true
+	w.startMajority(majority)
+	w.sleep(w.upTo(5 * w.cfg.Election))
 }
 
 // wipeBesideALaggard starts a member on an empty disk, where it meets only one that lacks acknowledged writes.
