@@ -19,7 +19,7 @@ import (
 // peerHandler serves the paths of the peer port that are not raft's.
 func (t *Troupe) peerHandler() http.Handler {
 	api := peerapi.NewHandler(t.Meta.Cluster, localMember{t})
-	api = peerapi.WithTimes(api, t.Meta.Cluster, t.Meta.Member, t.Care.RevisionTimes)
+	api = peerapi.WithTimes(api, t.Meta.Cluster, t.Compare.Run(), t.Care.RevisionTimes)
 	if t.cfg.InitialClusterState != config.StateAuto {
 		return api
 	}

@@ -31,13 +31,12 @@ func (s simulatedPeers) Status(_ context.Context, peerURL string, cluster proto.
 	return localMember{peer}.Status(), nil
 }
 
-func (s simulatedPeers) Times(_ context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (
-	[]*proto.RevisionNote, error) {
+func (s simulatedPeers) Times(_ context.Context, peerURL, run string) ([]*proto.RevisionNote, error) {
 	if s == nil {
 		return nil, nil
 	}
 	peer := s(peerURL)
-	if peer == nil || peer.Care == nil || peer.Meta.Cluster != cluster || peer.Meta.Member != id {
+	if peer == nil || peer.Care == nil || peer.Compare.Run() != run {
 		return nil, errNoAnswer
 	}
 	return peer.Care.RevisionTimes(), nil

@@ -35,13 +35,14 @@ func (t *Troupe) peerTimes(seams Seams) func(context.Context, proto.MemberID) ([
 		if peer == nil {
 			return nil, nil
 		}
-		// A member that a restore has left behind has other revisions under the same numbers.
-		if t.Compare.Standing(id) != proto.PeerAdmitted {
+		// A member that was restored, or has lost its volume, has other revisions under the same numbers.
+		run := t.Compare.AgreedRun(id)
+		if run == "" {
 			return nil, errNotCompared
 		}
 		for _, url := range peer.PeerURLs {
 			limited, cancel := context.WithTimeout(ctx, config.RequestTimeout(&t.cfg))
-			notes, err = ask(limited, url, t.Meta.Cluster, id)
+			notes, err = ask(limited, url, run)
 			cancel()
 			if err == nil {
 				break

@@ -30,7 +30,7 @@ var lostFounderSuite = suite{simulate: simulateLostFounder, seeds: 36, coverage:
 	"founder starts first", "founder starts behind a partition", "second founding restarted", strayWrite,
 	"founder starts under a leader", "member of another history stops", "its start is refused", "write acknowledged",
 	"founder has another cluster ID",
-}}
+}, rare: []uint64{50136, 50142}} // a member asks the second founding for its times
 
 func TestLostFounders(t *testing.T) { lostFounderSuite.run(t) }
 

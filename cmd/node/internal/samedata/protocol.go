@@ -130,8 +130,10 @@ func (noteDifference) isEffect() {}
 func (release) isEffect()        {}
 func (stop) isEffect()           {}
 
-// verdict is what keeps a peer from being admitted. run and proof are empty unless it differs.
+// verdict is what is published about a peer. run and proof are empty unless it differs.
 type verdict struct {
 	standing         proto.Standing
 	name, run, proof string
+	// agreedRun is the run that has agreed, if any.
+	agreedRun string
 }
