@@ -15,7 +15,7 @@ func runCheck(args, environ []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	if err == nil {
-		err = o.checkLostDataDir()
+		err = o.checkFounding()
 	}
 	printProblems(o, err, stderr)
 	if err != nil {

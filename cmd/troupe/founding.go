@@ -2,10 +2,12 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -20,22 +22,59 @@ func (o *options) isNew() bool {
 // dataDirWords matches the keys for data-dir that are too far from it for a typo, such as etcd_data_directory.
 var dataDirWords = regexp.MustCompile(`(?i)data[-_. ]?(dir|path|folder)`)
 
-// checkLostDataDir refuses a file that has lost its data-dir, by a typo or by being emptied. The member would leave its
-// data where it is, and serve an empty cluster from ./NAME.etcd. One that has already run there goes on.
+// checkFounding refuses to found a cluster with settings that show a slip. A member that has data goes on.
+func (o *options) checkFounding() error {
+	if !o.isNew() || o.node.InitialClusterState == "existing" {
+		return nil
+	}
+	return errors.Join(o.checkLostDataDir(), o.checkLostState(), o.checkIdleRestrictions())
+}
+
+// checkLostDataDir refuses a data-dir that is misspelled, or that holds data and does not count, and a file that was
+// emptied. The member would leave its data where it is, and serve an empty cluster from ./NAME.etcd.
 func (o *options) checkLostDataDir() error {
+	used := slices.IndexFunc(o.mentions, func(m mention) bool {
+		return m.flag == flagDataDir && holdsWAL(filepath.Join(m.value, "member/wal"))
+	})
 	var slip string
 	switch {
-	case o.configFile == "" || o.node.DataDir != "" || !o.isNew() || o.node.InitialClusterState == "existing":
+	case o.node.DataDir != "":
+		return nil
+	case used >= 0:
+		slip = o.mentions[used].origin + " does not apply, although its directory holds a member's data"
+	case o.configFile == "":
 		return nil
 	case o.dataDirTypo != "":
 		slip = "the unknown key " + o.dataDirTypo + " seems meant for data-dir"
 	case len(o.set) == 0:
-		slip = "the file sets nothing"
+		slip = "--config-file " + o.configFile + " sets nothing"
 	default:
 		return nil
 	}
-	return fmt.Errorf("--config-file %s: %s: %w in ./%s; set data-dir, at the top level of the file", o.configFile, slip,
-		errWouldFound, o.dataDir())
+	return fmt.Errorf("%s: %w in ./%s; %s", slip, errWouldFound, o.dataDir(), o.placeOf(flagDataDir))
+}
+
+// checkLostState refuses an `existing` that has given way to the default.
+func (o *options) checkLostState() error {
+	i := slices.IndexFunc(o.mentions, func(m mention) bool { return m.flag == flagClusterState && m.value == "existing" })
+	if i < 0 || o.set[flagClusterState] {
+		return nil
+	}
+	return fmt.Errorf("%s does not apply: %w; %s", o.mentions[i].origin, errWouldFound, o.placeOf(flagClusterState))
+}
+
+// checkIdleRestrictions refuses a revocation list or allowed names on a port that asks for no certificate. With
+// --peer-auto-tls, that is on purpose.
+func (o *options) checkIdleRestrictions() (err error) {
+	for _, ca := range []string{flagClientCA, flagPeerCA} {
+		c, listens := o.tlsSide(tlsSectionOf(ca))
+		restricts := c.CRLFile != "" || len(c.AllowedCNs)+len(c.AllowedHostnames) > 0
+		if listens && restricts && !asksForCertificate(c) && !c.AutoTLS {
+			err = errors.Join(err, fmt.Errorf("a revocation list or an allowed name keeps no caller out, because the port "+
+				"asks for no certificate: %w, or give it a CA; %s", errLostProtection, o.placeOf(ca)))
+		}
+	}
+	return err
 }
 
 // foundingGauge tells doctor what the member would do if it lost its data.
@@ -59,6 +98,6 @@ func (o *options) nextClusterState() string {
 	if err != nil {
 		return o.node.InitialClusterState
 	}
-	state, _ := file.Value("initial-cluster-state") // a value of another type stops the start
+	state, _ := file.Value(flagClusterState) // a value of another type stops the start
 	return cmp.Or(state, "new")
 }

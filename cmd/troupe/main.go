@@ -64,7 +64,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		printVersion(stdout)
 		return exitOK
 	}
-	if err := o.checkLostDataDir(); err != nil {
+	if err := o.checkFounding(); err != nil {
 		return refuse(o, err, stderr)
 	}
 	warnOfPurge(o, "/")

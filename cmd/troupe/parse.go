@@ -35,7 +35,8 @@ func parse(args, environ []string) (*options, error) {
 	}
 	o, err := parseSources(args, environ, given, fs, o)
 	if err == nil && argumentsErr == nil { // after another mistake, the options are incomplete
-		err = o.checkProtection(append(o.mentions, mentionsBeside(fs, environ)...))
+		o.mentions = append(o.mentions, mentionsBeside(fs, environ)...)
+		err = o.checkProtection()
 	}
 	return o, errors.Join(argumentsErr, err)
 }

@@ -18,6 +18,13 @@ const (
 	trusted    = "  trusted-ca-file: ca\n"
 )
 
+func flagOrVariable(text string) (args, environ []string) {
+	if strings.HasPrefix(text, "--") {
+		return []string{text}, nil
+	}
+	return nil, strings.Fields(text)
+}
+
 func TestProtection_AppliesOrStopsTheStart(t *testing.T) {
 	const plaintext, strangers, revoked = "not be encrypted", "port would admit callers", "port would admit revoked"
 	for _, c := range []struct{ file, beside, want string }{
@@ -43,6 +50,13 @@ func TestProtection_AppliesOrStopsTheStart(t *testing.T) {
 		{peerPort, "TROUPE_PEER_TRUSTED_CA_FILE=ca", "peer " + strangers},
 		{clientPort + "  client-crl-file: l\n" + clientPair + trusted, "", "client " + revoked},
 		{peerPort + trusted + "  crl-file: l", "", "peer " + revoked},
+		{peerPort + trusted + "allowed-cn: [m1]", "", "peer port would admit every name"},
+		{peerPort + trusted + "  peer-cert-allowed-cn: [m1]", "", "with allowed-cn in it"},
+		{peerPort + trusted, "--peer-cert-allowed-hostname=m1", "with allowed-hostname in it"},
+		{clientPort + trusted + "  allowed_hostname: [a]", "", "client port would admit every name"},
+		{"backup_url: /b", "", "no backup"},
+		{"backup: {url: /b}", "", "no backup"},
+		{"name: a", "--backup-url=/b", "no backup"},
 
 		{backedUp + encrypted, "TROUPE_BACKUP_ENCRYPT_TO=" + ageKey, ""},
 		{backedUp + "backup-encrypt-to: ''\n#" + encrypted, "TROUPE_BACKUP_ENCRYPT_TO=", ""},
@@ -54,14 +68,12 @@ func TestProtection_AppliesOrStopsTheStart(t *testing.T) {
 		{clientPort + "discovery-config: {client: {secure: {cacert: ca}}}\nmonitoring: {ca-file: ca}", "", ""},
 		{clientPort + peerPair + "  ca-file: ca", "", ""}, // the peer port has only http
 		{clientPair + trusted + clientPair, "--trusted-ca-file=ca", ""},
+		{peerPort + trusted + "  allowed-cn: [m1]\n  allowed-hostname:\nallowed-cn: [m1]", "", ""},
+		{peerPort + trusted + clientPort + trusted + "  allowed-cn: [app]\n  allowed-hostname:", "", ""},
+		{"name: a\nbackup-dir: /b\nbackup-uri-note: x", "TROUPE_BACKUP_URL=/b", ""},
 		{clientPort, "--client-crl-file=l", ""}, // no certificate is asked for
 	} {
-		var args, environ []string
-		if strings.HasPrefix(c.beside, "--") {
-			args = []string{c.beside}
-		} else {
-			environ = strings.Fields(c.beside)
-		}
+		args, environ := flagOrVariable(c.beside)
 		_, err := fromFile(t, c.file, args, environ)
 		refused := errors.Is(err, errLostProtection) && strings.Contains(err.Error(), c.want)
 		if c.want == "" && err != nil || c.want != "" && !refused {
