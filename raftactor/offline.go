@@ -57,6 +57,11 @@ func SnapshotAtStart(d Disk, snapDir string, l *Log, r *Recovered, db DatabaseSt
 // SoleVoter reports whether the WAL's member is the only voter, and no uncommitted entry can have changed that.
 func SoleVoter(r *Recovered, db DatabaseState) (bool, error) { return recovery.SoleVoter(r, db) }
 
+// LatestMembers returns the members after all changes in the WAL, committed or not.
+func LatestMembers(r *Recovered, db DatabaseState) *proto.Membership {
+	return recovery.LatestMembers(r, db)
+}
+
 // ForceAlone makes this member the only one of its cluster, as etcd's --force-new-cluster does, and updates r. It
 // returns the removed members, which must never run again. Entries up to keep stay, also if they are not committed.
 func ForceAlone(l *Log, r *Recovered, applied, keep proto.Index, m *proto.Membership) ([]proto.MemberID, error) {

@@ -47,8 +47,8 @@
 //   - A founder starts without its volume, on a copy from when it was alone, or after a restore to it alone, while no
 //     leader of the cluster can reach it. Unless its data comes from a restore, this ends with its first exit.
 //   - A member starts with --force-new-cluster while the two others do not both serve under their old IDs, as when all
-//     reboot, or on a volume that has never been forced. Rule 4 then ends, because the flag removes the others. Once
-//     one of them has exited for that reason, the forced member's history is the cluster's.
+//     reboot, or on a changed volume that has never been forced. Rule 4 then ends, because the flag removes the others.
+//     Once one of them has exited for that reason, the forced member's history is the cluster's.
 //
 // # Restarts without a slip
 //

@@ -40,8 +40,8 @@ var (
 		"a founder first starts without the grown cluster's data while no leader of that cluster can reach it",
 		"The founder of a grown cluster has started alone, while that cluster's leader could not reach it")
 	forcedAlone = excuses.AddLimit(
-		"--force-new-cluster is set while the other voters do not serve under their old IDs, or on a new volume",
-		"`--force-new-cluster` was still set, and no majority answered, or the flag had never been used on these files")
+		"--force-new-cluster is set while the other voters do not serve under their old IDs, or on a changed volume",
+		"`--force-new-cluster` was set, and no majority answered that lists the member")
 )
 
 // startTime is how long a member may need to answer its peers.
@@ -130,7 +130,7 @@ func (r *round) allowApart(m *member) {
 	})
 	switch {
 	case m.endApart != nil:
-	case m.force && (!watched || !m.volume.forced):
+	case m.force && (!watched || !m.volume.forced && (m.volume.loss != nothingLost || m.volume.misplaced)):
 		m.endApart = r.calls.AllowApart(forcedAlone, m.name)
 		r.forcedOut = true
 	case m.volume.alone && !watched && (!m.volume.refused || m.volume.restoredAlone):

@@ -63,6 +63,7 @@ var table = []row{
 	{"founder on a copy from when it was alone", 7, []origin{grown, regrown}, onlyFounder, (*round).putBackLone},
 	{"founder restored alone, with its first IDs", 7, []origin{grown}, founderFromFile, (*round).restoreLone},
 	{"--force-new-cluster left behind", 36, []origin{recovered}, onlyFounder, (*round).leaveFlag},
+	{"--force-new-cluster by mistake", 3, nil, onlyFounder, (*round).leaveFlag},
 }
 
 func someMembers(d dice) slip { return slip{members: d.members(1, 1, 2, 2, 3)} }

@@ -26,7 +26,8 @@ func TestForceNewClusterAndRegrow(t *testing.T) {
 	}
 	survivor.Terminate(t)
 	c.Members = c.Members[:1]
-	survivor.SetArgs("--force-new-cluster")
+	// The database then misses the new members, which only the WAL has.
+	survivor.SetArgs("--force-new-cluster", "--backend-batch-interval=1h")
 	survivor.Start(t)
 	c.Add(t, harness.Troupe)
 	c.Promote(t, c.AddLearner(t, harness.Troupe))
@@ -40,6 +41,27 @@ func TestForceNewClusterAndRegrow(t *testing.T) {
 	if got := c.Converge(t); got != want {
 		t.Errorf("the data is %+v, want %+v", got, want)
 	}
+	wantHealthy(t, c)
+}
+
+func TestForceNewClusterBesideAQuorumIsRefused(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd removes the others")
+	t.Parallel()
+	c := start(t, 3)
+	m := c.Members[0]
+	c.Converge(t)
+	m.Terminate(t)
+	copied := filepath.Join(t.TempDir(), "copy")
+	harness.CopyDir(t, m.Dir, copied)
+	c.AdvanceLog(t, 5)
+	m.SetArgs("--force-new-cluster")
+	m.Launch(t)
+	wantExit(t, m, 1, "--force-new-cluster would remove the other members")
+
+	harness.Start(t, harness.Options{Dir: copied, Args: []string{"--force-new-cluster"}}) // at another address
+	m.SetArgs()
+	m.Start(t)
 	wantHealthy(t, c)
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -50,6 +51,22 @@ func CommittedMembers(r *wal.Recovered, applied proto.Index, m *proto.Membership
 		}
 	}
 	return members, nil
+}
+
+// LatestMembers returns the members after all changes in the WAL, committed or not. It skips those that are refused.
+func LatestMembers(r *wal.Recovered, db membership.DatabaseState) *proto.Membership {
+	m := db.Membership
+	for _, e := range r.Entries {
+		var cc raftpb.ConfChange
+		if e.GetIndex() <= uint64(db.Index) || e.GetType() != raftpb.EntryConfChange ||
+			pb.Unmarshal(e.GetData(), &cc) != nil {
+			continue
+		}
+		if added, err := membership.ValidateConfChange(m, &cc, math.MaxInt); err == nil {
+			m, _ = membership.ApplyConfChange(m, &cc, added)
+		}
+	}
+	return m
 }
 
 // ForceAlone makes this member the only one of its cluster, as etcd's --force-new-cluster does: what is not committed

@@ -71,3 +71,21 @@ func MajorityRuns(ctx context.Context, client Client, known *proto.Membership, s
 	}
 	return AnyOtherVoter(ctx, known, self, majorityProbeTimeout, completes)
 }
+
+// QuorumLists reports whether another voter completes a linearizable read, and lists self at one of its peer URLs.
+func QuorumLists(ctx context.Context, client Client, known *proto.Membership, self proto.Member) bool {
+	isSelf := func(m proto.Member) bool {
+		return m.ID == self.ID && slices.ContainsFunc(m.PeerURLs, func(url string) bool {
+			return slices.Contains(self.PeerURLs, url)
+		})
+	}
+	serves := func(ctx context.Context, _ proto.MemberID, url string) bool {
+		members, _, err := client.Members(ctx, url)
+		if err != nil || !slices.ContainsFunc(members, isSelf) {
+			return false
+		}
+		_, err = client.DowngradeEnabled(ctx, url)
+		return err == nil
+	}
+	return AnyOtherVoter(ctx, known, self.ID, majorityProbeTimeout, serves)
+}

@@ -1,0 +1,51 @@
+//go:build slow
+
+package membership
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"troupe/integration/harness"
+)
+
+func TestMembersThatWereEachRestoredAloneDoNotAllServe(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd runs three clusters")
+	t.Parallel()
+	troupectl := func(args ...string) {
+		t.Helper()
+		if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {
+			t.Fatalf("%v: %+v", args, out)
+		}
+	}
+	file := filepath.Join(t.TempDir(), "backup.db")
+	troupectl("snapshot", "save", file, "--endpoints", harness.Start(t, harness.Options{}).URL)
+	var servers []*harness.Server
+	var list []string
+	for i := range 3 {
+		dir := filepath.Join(t.TempDir(), "data")
+		troupectl("snapshot", "restore", file, "--data-dir", dir)
+		servers = append(servers, harness.New(t, harness.Options{Dir: dir}))
+		list = append(list, fmt.Sprintf("m%d=%s", i, servers[i].PeerURL))
+	}
+	for i, s := range servers {
+		s.SetArgs("--name", fmt.Sprint("m", i), "--initial-cluster", strings.Join(list, ","))
+	}
+	servers[1].Start(t)
+	for _, s := range []*harness.Server{servers[0], servers[2]} {
+		if err := s.Launch(); err != nil {
+			t.Fatal(err)
+		}
+		if !s.Log().Wait(harness.Context(t, time.Minute), "runs as a cluster of its own") {
+			t.Fatalf("a second cluster of one is not refused:\n%s", s.Log().Ending())
+		}
+	}
+	servers[1].Kill(t)
+	servers[1].Start(t)
+	servers[0].SetArgs("--name", "m0", "--initial-cluster", list[0])
+	servers[0].Start(t)
+}
