@@ -91,6 +91,7 @@ func TestAccess_OtherSitesAreRefused(t *testing.T) {
 		"behind a proxy":        {nil, nil, "POST /v3/kv/put", "[::1]", []string{site, "Sec-Fetch-Site: same-origin"}, false},
 		"a program":             {nil, nil, "POST /v3/kv/put", "db.example", nil, false},
 		"a program with Origin": {nil, nil, "POST /v3/kv/put", "db.example", []string{moved}, false},
+		"PowerShell":            {nil, nil, "POST /v3/kv/put", "db.example", []string{browser + " PowerShell/7.4"}, false},
 		"a monitor":             {nil, nil, "GET /health", "db.example", []string{browser}, false},
 		"an address":            {nil, nil, "GET /debug/actors", "192.0.2.1:2379", []string{browser}, false},
 		"a listed name":         {nil, []string{"*", "db.example"}, "GET /debug/", "db.example", []string{browser}, false},

@@ -45,9 +45,10 @@ func mayBeRebound(r *http.Request, host string) bool {
 		slices.ContainsFunc(dataPaths, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
 }
 
-// comesFromBrowser does not rely on the User-Agent alone, which Firefox lets a page replace.
+// comesFromBrowser does not rely on the User-Agent alone, which Firefox lets a page replace. PowerShell's begins
+// like a browser's.
 func comesFromBrowser(r *http.Request) bool {
-	return strings.HasPrefix(r.UserAgent(), "Mozilla/") ||
+	return strings.HasPrefix(r.UserAgent(), "Mozilla/") && !strings.Contains(r.UserAgent(), "PowerShell/") ||
 		r.Header["Origin"] != nil && r.Header["Accept-Language"] != nil
 }
 
