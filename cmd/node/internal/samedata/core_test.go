@@ -95,6 +95,15 @@ func TestCore_StopsOnlyForAMajorityThatAnswers(t *testing.T) {
 	}
 }
 
+func TestCore_AJoinerBesideEtcdDoesNotWaitForAVoterThatIsDown(t *testing.T) {
+	members := &proto.Membership{Members: []proto.Member{{ID: 1}, {ID: 2}, {ID: 3}}}
+	r := &rig{core: newCore(&Config{Self: 1}, "own"), t: t}
+	r.send(observed{members: members, applied: 10}, awaited{}, compared{peer: 3})
+	r.want("waits")
+	r.send(compared{peer: 2, cannotCompare: true})
+	r.want("serves")
+}
+
 func TestCore_AnAgreementIsFinalOnlyWhereTheOneAheadWas(t *testing.T) {
 	r := newRig(t, 3, Config{})
 	r.send(compared{peer: 2, run: "a", lower: 3, higher: position{6, 5}, agreedAt: 2}, awaited{})
