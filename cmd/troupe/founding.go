@@ -12,6 +12,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/cmd/internal/configfile"
+	"troupe/cmd/troupe/internal/dev"
 )
 
 // isNew reports whether the member has never run in the directories that the options name.
@@ -82,7 +83,7 @@ func (o *options) foundingGauge() prometheus.Collector {
 	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "troupe_founds_if_empty", Help: "1 if the next start has --initial-cluster-state=new.",
 	}, func() float64 {
-		if o.nextClusterState() == "new" {
+		if o.nextClusterState() == "new" && os.Getenv(dev.MemberVariable) == "" {
 			return 1
 		}
 		return 0

@@ -15,8 +15,8 @@ import (
 
 // A setting can be written down and yet not count: the file replaces all flags and variables, only its first document
 // is read, a repeated key or section replaces the earlier one, and an unknown key is ignored. As with etcd, that is
-// mostly a warning. But a member that has lost its backup's URL or key uploads nothing or plaintext, and a TLS port that
-// has lost a check admits strangers, while everything seems to work. So these stop the start.
+// mostly a warning. But a member that has lost its backup's URL or key uploads nothing or plaintext, and a TLS port
+// that has lost a check admits strangers, while everything seems to work. So these stop the start.
 
 const (
 	flagBackupURL = "backup-url"
@@ -106,7 +106,7 @@ func meantTLSFlag(side, key string) string {
 
 // mentionsBeside searches the command line, which fs has read, and the environment. An ETCD_* variable counts only
 // under its flag's exact name, because any other may belong to another program. So may the backup's URL, which
-// troupectl reads too.
+// troupectl reads too, and TROUPE_CACERT, which is what clients call their CA.
 func mentionsBeside(fs *flag.FlagSet, environ []string) (found []mention) {
 	given := givenFlags(fs)
 	for _, name := range mentionedFlags {
@@ -119,7 +119,7 @@ func mentionsBeside(fs *flag.FlagSet, environ []string) (found []mention) {
 		prefix, name, _ := strings.Cut(strings.ReplaceAll(key, "_", "-"), "-")
 		name = strings.ToLower(name)
 		ours := prefix == "TROUPE" || prefix == "ETCD" && slices.Contains(mentionedFlags, name)
-		if !ours || strings.TrimSpace(value) == "" {
+		if !ours || name == "cacert" || strings.TrimSpace(value) == "" {
 			continue
 		}
 		if meant := meantFlag(fs, "", name, value); meant != "" && meant != flagBackupURL {

@@ -60,6 +60,7 @@ func TestProtection_AppliesOrStopsTheStart(t *testing.T) {
 
 		{backedUp + encrypted, "TROUPE_BACKUP_ENCRYPT_TO=" + ageKey, ""},
 		{backedUp + "backup-encrypt-to: ''\n#" + encrypted, "TROUPE_BACKUP_ENCRYPT_TO=", ""},
+		{clientPort, "TROUPE_CACERT=ca", ""},
 		{backedUp, "ETCD_SCRIPT_KEY=" + ageKey, ""},
 		{"name: a", "--backup-encrypt-to=" + ageKey, ""},
 		{clientPort + clientPair + trusted, "--trusted-ca-file=other", ""},

@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// MemberVariable is set for the members. They are meant to begin empty once their data is deleted.
+const MemberVariable = "IN_TROUPE_DEV"
+
 const (
 	probeTimeout = time.Second
 	logTailBytes = 4096
@@ -43,7 +46,7 @@ func (m *member) start(environ []string, exited chan<- *member) error {
 	}
 	defer log.Close()
 	cmd := exec.Command(executable, append([]string{MemberCommand}, m.flags...)...)
-	cmd.Env = append([]string{}, environ...) // nil would inherit every variable
+	cmd.Env = append([]string{MemberVariable + "=1"}, environ...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, memberAttributes()
 	// cmd keeps the pipe open until Wait returns; see ExitWithSupervisor.
 	if _, err := cmd.StdinPipe(); err != nil {
