@@ -49,3 +49,22 @@ func TestMembersThatWereEachRestoredAloneDoNotAllServe(t *testing.T) {
 	servers[0].SetArgs("--name", "m0", "--initial-cluster", list[0])
 	servers[0].Start(t)
 }
+
+func TestAMemberThatHasRunAloneMayGrowButNotJoin(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd stays a cluster of its own")
+	t.Parallel()
+	tried, other := harness.Start(t, harness.Options{}), harness.Start(t, harness.Options{})
+	tried.Terminate(t)
+	tried.SetArgs("--name=m1", "--initial-cluster-state=existing",
+		"--initial-cluster=m1="+tried.PeerURL+",m2="+other.PeerURL)
+	if err := tried.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	if !tried.Log().Wait(harness.Context(t, time.Minute), "that this machine has run alone") {
+		t.Fatalf("it is not refused beside a cluster:\n%s", tried.Log().Ending())
+	}
+	tried.Kill(t)
+	other.Kill(t)
+	tried.Start(t)
+}
