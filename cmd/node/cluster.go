@@ -24,7 +24,7 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 		Version: CompatibleVersion, Seeds: seeds,
 		Dial: dialConfig(&t.cfg, t.tls.peer), ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
 		Raft: t.Raft, Snapshots: snapshots{t.Raft.Snapshots(), t},
-		Removed:              t.RemovedBy,
+		Removed: t.RemovedBy, ForcedOut: t.forcedOut,
 		CalledByOtherCluster: func(url string) { t.Compare.CalledFrom(url) },
 		Logger:               t.log, Metrics: t.Registry,
 	})
@@ -34,8 +34,13 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 	return nil
 }
 
-// RemovedBy stops a member that a peer has told of its removal, and keeps its later starts from running raft.
-func (t *Troupe) RemovedBy(peer proto.MemberID) {
+// RemovedBy stops a member that a peer has told of its removal. A forced one also keeps its later starts from running
+// raft. Any other is in a majority's logs, or was made in a history that a restore has ended.
+func (t *Troupe) RemovedBy(peer proto.MemberID, forced bool) {
+	if !forced {
+		t.Member.Fail(raftactor.ErrRemovedFromCluster)
+		return
+	}
 	t.Member.Report(start.RemovedBy(&t.cfg, peer), raftactor.ErrRemovedFromCluster)
 }
 

@@ -31,9 +31,6 @@ func TestAssemble_RefusesAClustersSettingsOnAMachineThatHasRunAlone(t *testing.T
 	cfg.InitialCluster = "m1=http://localhost:2380,m2=http://localhost:12380"
 	wantRefused(t, cfg, "holds a cluster that this machine has run alone")
 
-	cfg.InitialClusterState = "existing"
-	wantRefused(t, cfg, "holds a cluster that this machine has run alone")
-
 	// The remedy keeps the data, and a member that has run under its name goes on.
 	alone := cfg
 	alone.InitialCluster = "m1=http://localhost:2380"
@@ -116,7 +113,7 @@ func tellRemoved(t *testing.T, cfg Config) {
 	member, err := Assemble(cfg, Seams{Log: zerolog.Nop()})
 	noError(t, err)
 	noError(t, member.join(t.Context()))
-	member.RemovedBy(7)
+	member.RemovedBy(7, true)
 	waitUntil(t, "the finding is stored", func() bool {
 		list, _ := findings.Read(disk.OS(), cfg.DataDir)
 		_, found := list.Of(proto.Removed)

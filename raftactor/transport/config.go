@@ -54,7 +54,9 @@ type Config struct {
 	Raft      Raft
 	Snapshots Snapshots
 	// Removed is called at most once, when a peer answers that this member was removed. It must not wait. It may be nil.
-	Removed func(by proto.MemberID)
+	Removed func(by proto.MemberID, forced bool)
+	// ForcedOut are the members that --force-new-cluster has removed here. They are told that it was forced.
+	ForcedOut []proto.MemberID
 	// CalledByOtherCluster gets a URL of each caller that is refused for its cluster ID. It must not wait. It may be nil.
 	CalledByOtherCluster func(url string)
 	Logger               zerolog.Logger

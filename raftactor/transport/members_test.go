@@ -98,3 +98,18 @@ func TestRemovedMemberIsTold(t *testing.T) {
 		t.Fatalf("Removed was called %d and %d times, want 0 and 1", a.removals.Load(), b.removals.Load())
 	}
 }
+
+func TestRemovedMemberIsToldWhetherThatWasForced(t *testing.T) {
+	t.Parallel()
+	a := startNode(t, 1, func(c *Config) { c.ForcedOut = []proto.MemberID{3} })
+	a.SetMembers(&proto.Membership{Removed: []proto.MemberID{2, 3}})
+	for id, want := range map[proto.MemberID]bool{2: false, 3: true} {
+		told := make(chan bool, 1)
+		b := startNode(t, id, func(c *Config) { c.Removed = func(_ proto.MemberID, forced bool) { told <- forced } })
+		b.know(a.self)
+		eventually(t, "Removed", func() bool { return len(told) > 0 })
+		if forced := <-told; forced != want {
+			t.Errorf("member %v is told forced=%v", id, forced)
+		}
+	}
+}

@@ -3,6 +3,7 @@ package transport
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"strconv"
 
@@ -36,6 +37,9 @@ var (
 	errUnknownSender = errors.New("error sender not found")
 	errRemovedSender = errors.New("removed member")
 	errRemoved       = errors.New("the member has been permanently removed from the cluster")
+	// errForcedSender is troupe's own. etcd reads only the status of that refusal.
+	errForcedSender = errors.New("removed member, by --force-new-cluster")
+	errForcedOut    = fmt.Errorf("%w, by --force-new-cluster", errRemoved)
 )
 
 var (

@@ -41,7 +41,7 @@ func (p *peer) do(ctx context.Context, r request) error {
 		p.logFailure(base, err)
 	}
 	if errors.Is(err, errRemoved) && p.t.cfg.Removed != nil {
-		p.t.removed.Do(func() { p.t.cfg.Removed(p.id) })
+		p.t.removed.Do(func() { p.t.cfg.Removed(p.id, errors.Is(err, errForcedOut)) })
 	}
 	return err
 }
@@ -124,6 +124,8 @@ func (p *peer) responseError(resp *http.Response) error {
 	}
 	text := strings.TrimSpace(string(body))
 	switch {
+	case text == errForcedSender.Error():
+		return errForcedOut
 	// etcd also answers 403 to a message for another id, as happens when a new member takes over a URL.
 	case resp.StatusCode == http.StatusGone,
 		resp.StatusCode == http.StatusForbidden && !strings.Contains(text, "mismatch"):

@@ -7,6 +7,7 @@ import (
 	"log"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 
 	"troupe/proto"
@@ -128,11 +129,18 @@ func (t *Transport) refuse(w http.ResponseWriter, r *http.Request, refused *refu
 	http.Error(w, refused.err.Error(), refused.status)
 }
 
+func (t *Transport) removalOf(sender proto.MemberID) error {
+	if slices.Contains(t.cfg.ForcedOut, sender) {
+		return errForcedSender
+	}
+	return errRemovedSender
+}
+
 // rejectMessage answers 403 only if the sender itself was removed, not if it forwards a removed member's message.
 func (t *Transport) rejectMessage(sender proto.MemberID, err error) *refusal {
 	switch {
 	case t.isRemoved(sender):
-		return &refusal{http.StatusForbidden, errRemovedSender, logRejectedMessage + " from removed member"}
+		return &refusal{http.StatusForbidden, t.removalOf(sender), logRejectedMessage + " from removed member"}
 	case errors.Is(err, errRecipient):
 		return &refusal{http.StatusPreconditionFailed, err, logRejectedMessage + " for another member"}
 	}

@@ -70,7 +70,7 @@ func (t *Transport) serveStream(w http.ResponseWriter, r *http.Request) *refusal
 	case from == 0:
 		return &refusal{http.StatusNotFound, errInvalidSender, rejected}
 	case t.isRemoved(from):
-		return &refusal{http.StatusGone, errRemovedSender, rejected + " because it was removed"}
+		return &refusal{http.StatusGone, t.removalOf(from), rejected + " because it was removed"}
 	case p == nil || !p.member.Load():
 		t.heardFrom(from, r.Header)
 		return &refusal{http.StatusNotFound, errUnknownSender, "failed to find remote peer in cluster"}

@@ -255,7 +255,7 @@ func (p *process) removedBy(peer proto.MemberID) {
 		a.toldRemoved = append(a.toldRemoved, p.troupe.Meta)
 	}
 	p.retire(raftactor.ErrRemovedFromCluster)
-	p.troupe.RemovedBy(peer)
+	p.troupe.RemovedBy(peer, p.w.forcing)
 }
 
 func (p *process) retire(err error) {

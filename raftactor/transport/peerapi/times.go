@@ -17,7 +17,8 @@ const timesBytesMax = 1 << 20
 func pathTimes(run string) string { return "/troupe/times/" + url.PathEscape(run) }
 
 // WithTimes adds the route that Client.Times calls.
-func WithTimes(next http.Handler, cluster proto.ClusterID, run string, notes func() []*proto.RevisionNote) http.Handler {
+func WithTimes(next http.Handler, cluster proto.ClusterID, run string, notes func() []*proto.RevisionNote,
+) http.Handler {
 	mux := clusterMux{http.NewServeMux(), cluster}
 	mux.Handle("/", next)
 	mux.handle(http.MethodGet, pathTimes(run), func(w http.ResponseWriter, _ *http.Request) {

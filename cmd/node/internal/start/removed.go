@@ -13,7 +13,7 @@ import (
 // The log of a member that --force-new-cluster has removed never shows that. Only a peer's answer does. If such members
 // forgot it, a supervisor would restart them until the forced member is down, and then they would find a quorum.
 
-// RemovedBy is the finding of a member that a peer has told of its removal.
+// RemovedBy is the finding of a member that a peer has told of such a removal.
 func RemovedBy(cfg *config.Config, peer proto.MemberID) proto.Finding {
 	return proto.Finding{Kind: proto.Removed, File: config.DataDir(cfg), Evidence: peer.String(),
 		Reason: fmt.Sprintf("member %s has answered that this member was removed from the cluster", peer)}
