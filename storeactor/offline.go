@@ -52,16 +52,39 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 		{Bucket: proto.BucketMeta, Key: schema.MetaConsistentIndex, Value: number(uint64(start.Index))},
 		{Bucket: proto.BucketMeta, Key: schema.MetaTerm, Value: number(uint64(start.Term))},
 	}, members...)
-	if bump > uint64(max(0, bumpedRevisionMax-info.Revision)) {
-		return info, fmt.Errorf("revision %d plus %d exceeds the limit of %d", info.Revision, bump, bumpedRevisionMax)
+	bumped, err := bumpWrites(info.Revision, bump)
+	if err != nil {
+		return info, err
 	}
-	if bump > 0 {
-		revision := schema.AppendVersionKey(nil, proto.Version{Main: info.Revision + proto.Revision(bump)})
-		writes = append(writes,
-			proto.BucketWrite{Bucket: proto.BucketKey, Key: revision, Value: []byte{}},
-			proto.BucketWrite{Bucket: proto.BucketMeta, Key: schema.MetaScheduled, Value: revision})
-	}
+	writes = append(writes, bumped...)
 	return info, boltfile.Rewrite(path, []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}, writes)
+}
+
+// BumpDatabase does only the bump of ResetDatabase, to a database that nobody has open.
+func BumpDatabase(path string, bump uint64) error {
+	info, err := InspectDatabase(path)
+	if err != nil {
+		return err
+	}
+	writes, err := bumpWrites(info.Revision, bump)
+	if err != nil {
+		return err
+	}
+	return boltfile.Rewrite(path, nil, writes)
+}
+
+func bumpWrites(from proto.Revision, bump uint64) ([]proto.BucketWrite, error) {
+	if bump > uint64(max(0, bumpedRevisionMax-from)) {
+		return nil, fmt.Errorf("revision %d plus %d exceeds the limit of %d", from, bump, bumpedRevisionMax)
+	}
+	if bump == 0 {
+		return nil, nil
+	}
+	revision := schema.AppendVersionKey(nil, proto.Version{Main: from + proto.Revision(bump)})
+	return []proto.BucketWrite{
+		{Bucket: proto.BucketKey, Key: revision, Value: []byte{}},
+		{Bucket: proto.BucketMeta, Key: schema.MetaScheduled, Value: revision},
+	}, nil
 }
 
 // ReplaceAuth gives the database at path, which nobody has open, the records of another one's three auth buckets.

@@ -1,15 +1,19 @@
 package archivecmd
 
 import (
+	"encoding/json"
 	"io"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/storeactor"
 )
 
 func TestRestore_WarnsIfTheRevisionGoesBack(t *testing.T) {
@@ -35,8 +39,9 @@ func TestRestore_WarnsIfTheRevisionGoesBack(t *testing.T) {
 	}
 }
 
-func TestRestore_WarnsIfTheDefaultBumpIsTooSmall(t *testing.T) {
-	t.Parallel()
+// restorable archives a cluster up to revision 2, and returns the command that restores it. After runRestored, the
+// archive also has a cluster that was restored from it, at revision 1000000101.
+func restorable(t *testing.T) (command []string, runRestored func()) {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
@@ -44,12 +49,72 @@ func TestRestore_WarnsIfTheDefaultBumpIsTooSmall(t *testing.T) {
 	old.Base()
 	old.Apply(archivetest.Put("a", "", 0))
 	old.Segment()
-	restored := archivetest.New(t, store, 2)
-	restored.Edit = func(h *archive.Header) { h.Segment.End.Revision += 1_000_000_100 }
-	restored.Segment()
-	for flag, remedy := range map[string]string{"--data-dir": "again", "--snapshot-file": "this file"} {
-		expect(t, 0, "goes back from 1000000101 to 1000000002,.*restore "+remedy+" with .* --bump-revision 2000000000",
-			"restore", "--url", dir, "--chain", old.Chain, flag, filepath.Join(t.TempDir(), "new"))
+	return []string{"restore", "--url", dir, "--chain", old.Chain}, func() {
+		restored := archivetest.New(t, store, 2)
+		restored.Edit = func(h *archive.Header) { h.Segment.End.Revision += 1_000_000_100 }
+		restored.Segment()
+	}
+}
+
+func restoredMember(t *testing.T, command []string, flags string) (r snapshotfile.Restored) {
+	t.Helper()
+	args := slices.Concat(command, strings.Fields(flags), []string{"-wjson", "--data-dir", t.TempDir()})
+	must(t, json.Unmarshal([]byte(expect(t, 0, "", args...)), &r))
+	db, err := storeactor.InspectDatabase(r.DataDir + "/member/snap/db")
+	must(t, err)
+	if int64(db.Revision) != r.Revision {
+		t.Errorf("the database has revision %d, and the report %d", db.Revision, r.Revision)
+	}
+	return r
+}
+
+func TestRestore_ASecondOnePassesTheRevisionsOfTheFirst(t *testing.T) {
+	t.Parallel()
+	command, runRestored := restorable(t)
+	first := restoredMember(t, command, "")
+	runRestored()
+	second := restoredMember(t, command, "")
+	if second.Revision != 2_000_000_002 || second.Snapshot.Revision != 2 || second.ClusterID == first.ClusterID {
+		t.Errorf("got %+v after %+v", second, first)
+	}
+	if chosen := restoredMember(t, command, "--bump-revision=0"); chosen.Revision != 2 {
+		t.Errorf("got %+v", chosen)
+	}
+}
+
+func TestRestore_AFileGetsWhatTheDefaultBumpLacks(t *testing.T) {
+	t.Parallel()
+	command, runRestored := restorable(t)
+	runRestored()
+	for _, c := range []struct {
+		flags, output string
+		revision      int64
+	}{
+		{"", "bumped by 1000000000 .* keeps both\n$", 1_000_000_002},
+		{"--bump-revision=0", "goes back from 1000000101 to 1000000002,.*this file with .* --bump-revision 2000000000", 2},
+	} {
+		file := filepath.Join(t.TempDir(), "file")
+		expect(t, 0, c.output, slices.Concat(command, strings.Fields(c.flags), []string{"--snapshot-file", file})...)
+		if info, err := snapshotfile.Verify(t.Context(), file, false, nil); err != nil || info.Revision != c.revision {
+			t.Errorf("%+v: got %+v, %v", c, info, err)
+		}
+	}
+	expect(t, 1, "--bump-revision is for a data directory", append(command, "--snapshot-file=f", "--bump-revision=1")...)
+}
+
+func TestRestore_GuessesNoBumpForOneOfSeveralMembers(t *testing.T) {
+	t.Parallel()
+	command, runRestored := restorable(t)
+	command = append(command, "--initial-cluster=default=http://localhost:2380,b=http://localhost:2381")
+	first := restoredMember(t, command, "")
+	runRestored()
+	status, refusal := execute(t, io.Discard, append(command, "--data-dir", t.TempDir())...)
+	if status != 1 || !strings.Contains(refusal, "--bump-revision 2000000000 --mark-compacted\n") {
+		t.Fatalf("got status %d and %s", status, refusal)
+	}
+	late := restoredMember(t, command, refusal[strings.LastIndex(refusal, "--bump-revision"):])
+	if late.Revision != first.Revision || late.ClusterID != first.ClusterID {
+		t.Errorf("a late member got %+v, and the first %+v", late, first)
 	}
 }
 

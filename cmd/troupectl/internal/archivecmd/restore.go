@@ -13,8 +13,10 @@ import (
 
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/internal/shellword"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/snapshot"
+	"troupe/storeactor"
 )
 
 // growingFor is how long after its last moment a chain counts as growing. An idle cluster extends it every minute.
@@ -35,7 +37,8 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 		Use: "restore", Short: "Create a data directory or a snapshot file as of a moment", Args: cli.Args(0, 0),
 		Long: "Replays the backup up to a moment, by default the latest, into the data directory of one member of a new\n" +
 			"cluster. Run it for every member with the same moment.\n" + snapshot.DefaultsHelp +
-			"Or write a --snapshot-file once, which is not bumped, and restore that with `troupectl snapshot restore`.",
+			"Or write a --snapshot-file once, and restore that with `troupectl snapshot restore`, which adds the billion.\n" +
+			"If the backup has seen higher revisions, as after an earlier restore, this command adds what else is needed.",
 		Example: "  troupectl backup restore --url /backups --to-time '2026-12-26 14:01' --config-file troupe.yaml\n" +
 			"  troupectl backup restore --url /backups --to-revision 4711 --snapshot-file before.db\n" +
 			"  troupectl snapshot restore before.db --data-dir new.etcd",
@@ -63,7 +66,7 @@ func (o *restoreFlags) check(cmd *cobra.Command, warnings io.Writer) (err error)
 		return errors.New("--snapshot-file needs the name of a file")
 	}
 	o.memberFlags.VisitAll(func(f *pflag.Flag) {
-		if f.Changed {
+		if f.Changed && (f.Name != "bump-revision" || o.member.BumpRevision > 0) {
 			err = fmt.Errorf("--%s is for a data directory: pass it to `troupectl snapshot restore FILE` instead", f.Name)
 		}
 	})
@@ -85,7 +88,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		return err
 	}
 	if o.snapshotFile != "" {
-		return s.restoreFile(ctx, e, plan, o.users, o.snapshotFile)
+		return o.restoreFile(ctx, e, s, plan)
 	}
 	var result replay.Result
 	several := false
@@ -98,13 +101,21 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		}
 		stop = removeOnSignal(snapshotfile.StagingOf(database))
 		result, err = s.RestoreCluster(ctx, plan, s.all, o.users, database, nil)
-		return err
+		switch extra := s.extraBump(result); {
+		case err != nil || extra == 0 || !o.member.DefaultBump:
+			return err
+		case several:
+			return askForBump(database, o.member.Token, extra)
+		default:
+			return storeactor.BumpDatabase(database, extra)
+		}
 	})
 	stop()
 	s.bar.Clear()
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
+	r.Snapshot.Revision = int64(result.Moment.Revision) // without an extra bump
 	s.warnOfGoingBack(r.Revision, result, "restore again with")
 	if several {
 		s.warnOfDifferences(result, o.to.time)
@@ -116,6 +127,27 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		printResult(w, result, r.DataDir)
 		snapshot.PrintMember(w, r)
 	})
+}
+
+// extraBump returns what the default bump lacks to pass every revision in the archive. For example, a cluster that was
+// restored at revision 5 has handed out fencing tokens from 1000000005 on, so a second restore needs a billion more.
+func (s *session) extraBump(r replay.Result) uint64 {
+	return replay.BumpFor(max(0, replay.LastRevision(s.all)-int64(r.Moment.Revision))) - snapshot.DefaultBump
+}
+
+// askForBump refuses to choose an extra bump for one of several members. Once m1 and m2 run and write to the archive,
+// the restore of m3 looks like a second restore of the same moment, and would get another bump and other IDs.
+func askForBump(database, token string, extra uint64) error {
+	restored, err := snapshotfile.RestoredToken(token, database)
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("the backup has revisions that the default bump may not pass, as after an earlier restore\n"+
+		"  for a new cluster, write one --snapshot-file for all members, or give each of them the same new\n"+
+		"    --initial-cluster-token, and --bump-revision %d --mark-compacted\n"+
+		"  if the other members already run from this restore, add these flags, and ignore the warning of the revision:\n"+
+		"    --bump-revision %d --mark-compacted --initial-cluster-token %s",
+		snapshot.DefaultBump+extra, snapshot.DefaultBump, shellword.Quote(restored))
 }
 
 // warnOfDifferences warns if the same flags could give another member other data.
@@ -142,13 +174,17 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 		bump))
 }
 
-func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan, users replay.Users,
-	path string) error {
+// restoreFile puts any extra bump into the file, because the restore of a file cannot know that it needs one.
+func (o *restoreFlags) restoreFile(ctx context.Context, e *cli.Env, s *session, plan replay.Plan) error {
 	var result replay.Result
+	path := o.snapshotFile
 	stop := func() {}
 	info, err := snapshotfile.Create(ctx, path, func(database string) (err error) {
 		stop = removeOnSignal(filepath.Dir(database))
-		result, err = s.RestoreCluster(ctx, plan, s.all, users, database, nil)
+		result, err = s.RestoreCluster(ctx, plan, s.all, o.users, database, nil)
+		if extra := s.extraBump(result); err == nil && extra > 0 && !o.memberFlags.Changed("bump-revision") {
+			return storeactor.BumpDatabase(database, extra)
+		}
 		return err
 	}, s.bar.Phase("Saving"))
 	stop()
@@ -162,7 +198,13 @@ func (s *session) restoreFile(ctx context.Context, e *cli.Env, plan replay.Plan,
 		Path     string            `json:"path"`
 		Snapshot snapshotfile.Info `json:"snapshot"`
 		Revision int64             `json:"revision"`
-	}{result, path, info, info.Revision}, func(w io.Writer) { printResult(w, result, path) })
+	}{result, path, info, info.Revision}, func(w io.Writer) {
+		printResult(w, result, path)
+		if bump := info.Revision - int64(result.Moment.Revision); bump > 0 {
+			fmt.Fprintf(w, "The backup has seen higher revisions, so the file's is bumped by %d and its history "+
+				"compacted; --bump-revision 0 keeps both\n", bump)
+		}
+	})
 }
 
 func printResult(w io.Writer, r replay.Result, into string) {
