@@ -76,7 +76,9 @@ func TestEndpointsOfDifferentClusters(t *testing.T) {
 		equal(t, troupectl(t, s.URL).ok(t, "get", "k"), "")
 	}
 	file := filepath.Join(t.TempDir(), "db")
-	matches(t, c.run(t, "snapshot", "save", file).Stderr, "^Warning: .*different clusters")
+	must(t, checkFailure(c.run(t, "snapshot", "save", file), "different clusters"))
+	troupectl(t, a.URL).ok(t, "snapshot", "save", file)
+	matches(t, troupectl(t, b.URL).run(t, "snapshot", "save", file).Stderr, "^Warning: .*another cluster.*db.rev1\n")
 	matches(t, c.ok(t, "snapshot", "verify", file), `0 keys, hash \w+\n`)
 
 	b.Kill(t)

@@ -10,7 +10,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
+	"troupe/proto"
 	"troupe/raftactor/disk"
 	"troupe/storeactor"
 )
@@ -37,14 +39,24 @@ type Info struct {
 	AuthEnabled    bool     `json:"auth_enabled"`
 	ClusterVersion string   `json:"cluster_version"`
 	Alarms         []string `json:"alarms,omitempty"`
+	// Members are those of the cluster that the backup is from. A database has no cluster ID.
+	Members []proto.MemberID `json:"-"`
 }
 
 func (i *Info) describe(db storeactor.DatabaseInfo) {
 	i.Revision, i.Leases = int64(db.Revision), db.Leases
 	i.AuthEnabled, i.ClusterVersion = db.AuthEnabled, db.Membership.ClusterVersion
+	for _, m := range db.Membership.Members {
+		i.Members = append(i.Members, m.ID)
+	}
 	for _, alarm := range db.Alarms {
 		i.Alarms = append(i.Alarms, alarm.Type.String())
 	}
+}
+
+// SharesMember reports whether one of the members has an ID from the backup's cluster.
+func (i *Info) SharesMember(members []proto.Member) bool {
+	return slices.ContainsFunc(members, func(m proto.Member) bool { return slices.Contains(i.Members, m.ID) })
 }
 
 // Verify checks the checksum, the page structure and the records of a backup.
