@@ -59,6 +59,8 @@ func (o *RestoreOptions) choseEntries() bool {
 	return o.WALEntries == WALAll || o.WALEntries == WALCommitted
 }
 
+func (o *RestoreOptions) requiresWAL() bool { return o.choseEntries() || o.SourceWALDir != "" }
+
 // walBeside returns member/wal for a file in member/snap, if that holds a WAL.
 func walBeside(path string) (string, error) {
 	path, err := filepath.Abs(path)
@@ -79,7 +81,7 @@ func walBeside(path string) (string, error) {
 // returns nil for a backup, which is complete.
 func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database string, info Info, members int) (
 	*SourceWAL, error) {
-	required := o.choseEntries() || o.SourceWALDir != ""
+	required := o.requiresWAL()
 	if hasChecksum(info.Bytes) {
 		if required {
 			return nil, errors.New("--source-wal-dir and --wal-entries are for a member's db file, and this is a backup")

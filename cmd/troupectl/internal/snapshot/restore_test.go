@@ -99,6 +99,7 @@ func restored(t *testing.T, args ...string) snapshotfile.Restored {
 func TestRestore_BumpsABackupByDefault(t *testing.T) {
 	backup := backupOf(t, put(2, "a", "1"))
 	database := restored(t, backup, "--bump-revision=0").DataDir + "/member/snap/db"
+	bare := bareCopy(t, database)
 	etcdID := raftactor.NewMemberID([]string{"http://localhost:2380"}, "etcd-cluster").String()
 	for _, c := range []struct {
 		file, flags string
@@ -113,6 +114,10 @@ func TestRestore_BumpsABackupByDefault(t *testing.T) {
 		{backup, "--bump-revision=1000000000 --mark-compacted", 1_000_000_002, false},
 		{database, "--skip-hash-check", 2, false},
 		{database, "--skip-hash-check --bump-revision=5 --mark-compacted", 7, false},
+		{database, "--skip-hash-check --wal-entries=none", 1_000_000_002, true},
+		{bare, "--skip-hash-check", 1_000_000_002, true},
+		{bare, "--skip-hash-check --bump-revision=0", 2, false},
+		{bare, "--skip-hash-check --source-wal-dir=" + filepath.Join(database, "../../wal"), 2, false},
 	} {
 		r := restored(t, append(strings.Fields(c.flags), c.file)...)
 		db, err := storeactor.InspectDatabase(r.DataDir + "/member/snap/db")
@@ -132,6 +137,28 @@ func TestRestore_BumpsABackupByDefault(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: %v", flags, err)
 		}
+	}
+}
+
+func bareCopy(t *testing.T, database string) string {
+	t.Helper()
+	data, err := os.ReadFile(database)
+	must(t, err)
+	path := filepath.Join(t.TempDir(), "db")
+	must(t, os.WriteFile(path, data, 0o600))
+	return path
+}
+
+func TestRestore_ADatabaseAndItsCopiesFormOneCluster(t *testing.T) {
+	database := restored(t, backupOf(t, put(2, "a", "1")), "--bump-revision=0").DataDir + "/member/snap/db"
+	const cluster = "--initial-cluster=default=http://localhost:2380,b=http://localhost:2381"
+	original := restored(t, database, "--skip-hash-check", cluster)
+	copied := restored(t, bareCopy(t, database), "--skip-hash-check", cluster)
+	if original.ClusterID != copied.ClusterID || original.Revision != copied.Revision {
+		t.Errorf("the original gave %+v, and its copy %+v", original, copied)
+	}
+	if whole := restored(t, database, "--skip-hash-check", "--wal-entries=all", cluster); whole.Revision != 2 {
+		t.Errorf("with its WAL, it gave %+v", whole)
 	}
 }
 

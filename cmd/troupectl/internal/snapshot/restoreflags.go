@@ -61,7 +61,7 @@ func (o *RestoreFlags) Complete(warnings io.Writer) error {
 func (o *RestoreFlags) chooseBump() error {
 	chosen := o.flags.Changed("bump-revision")
 	switch {
-	// A member's database gets no default bump, and so could not be marked.
+	// A member's database may get no default bump, and so could not be marked.
 	case o.markCompacted != (o.BumpRevision > 0) && (chosen || o.SkipHashCheck):
 		return errors.New("--mark-compacted and a positive --bump-revision must be used together")
 	case !chosen && !o.markCompacted && o.flags.Changed("mark-compacted"):
