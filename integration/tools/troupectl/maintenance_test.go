@@ -63,7 +63,7 @@ func TestEndpointsOfDifferentClusters(t *testing.T) {
 	c := troupectl(t, a.URL, b.URL).with("ETCDCTL_DIAL_TIMEOUT=1h") // a slow endpoint would be left out
 	for _, line := range []string{
 		"status", "status --cluster", "doctor", "put k v", "del k", "compact 1", "alarm disarm", "member remove a",
-		"move-leader a", "defrag --cluster",
+		"move-leader a", "defrag --cluster", "export k", "put k v --user root:secret",
 	} {
 		out := c.run(t, strings.Fields(line)...)
 		must(t, checkFailure(out, "different clusters"))
@@ -81,6 +81,22 @@ func TestEndpointsOfDifferentClusters(t *testing.T) {
 	matches(t, troupectl(t, b.URL).run(t, "snapshot", "save", file).Stderr, "^Warning: .*another cluster.*db.rev1\n")
 	matches(t, c.ok(t, "snapshot", "verify", file), `0 keys, hash \w+\n`)
 
+	b.Kill(t)
+	equal(t, c.ok(t, "put", "k", "v"), "OK\n")
+}
+
+func TestEndpointsOfDifferentClusters_WithALogin(t *testing.T) {
+	t.Parallel()
+	a, b := single(t, harness.Troupe), single(t, harness.Troupe)
+	for _, s := range []*harness.Server{a, b} {
+		troupectl(t, s.URL).ok(t, "user", "add", "root:secret")
+		troupectl(t, s.URL).ok(t, "auth", "enable")
+	}
+	// Slow endpoints are compared too, and any wait for one that is down outlasts the test.
+	c := troupectl(t, a.URL, b.URL).with("ETCDCTL_DIAL_TIMEOUT=1000h").with("ETCDCTL_USER=root:secret")
+	for _, line := range []string{"put k v", "del k", "lease grant 60", "export k", "compact 1"} {
+		must(t, checkFailure(c.run(t, strings.Fields(line)...), "different clusters"))
+	}
 	b.Kill(t)
 	equal(t, c.ok(t, "put", "k", "v"), "OK\n")
 }

@@ -53,7 +53,7 @@ func (ex *fileExporter) run(ctx context.Context, args []string) error {
 	if ex.revision < 0 {
 		return errors.New("--rev cannot be negative")
 	}
-	client, err := e.Client(ctx)
+	client, err := e.Writer(ctx)
 	if err != nil {
 		return err
 	}

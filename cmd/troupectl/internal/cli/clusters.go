@@ -9,7 +9,10 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/connectivity"
 )
 
 // After the first endpoint has named its cluster, the others get --dial-timeout divided by one of these. A silent
@@ -60,12 +63,8 @@ func (e *Env) Admin(ctx context.Context) (*clientv3.Client, error) {
 	return e.checkedClient(ctx, e.dialTimeout/adminGraceDivisor)
 }
 
-// Writer is Admin for a write of keys, which must stay cheap. With --user it compares nothing, because that would
-// take a login at every endpoint.
+// Writer is Admin for a write or an export of keys, which must stay cheap.
 func (e *Env) Writer(ctx context.Context) (*clientv3.Client, error) {
-	if e.user != "" {
-		return e.Client(ctx)
-	}
 	return e.checkedClient(ctx, e.dialTimeout/writeGraceDivisor)
 }
 
@@ -95,29 +94,83 @@ func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.dialTimeout)
 	defer cancel()
+	if e.user != "" {
+		return CompareClusters(e.endpoints, e.loginHeaders(ctx, grace))
+	}
 	headers := make([]*pb.ResponseHeader, len(e.endpoints))
 	Each(e.endpoints, func(i int, endpoint string) {
+		client, err := e.unconnected(ctx, endpoint)
+		if err != nil {
+			return
+		}
+		defer client.Close()
 		// A refusal also starts the clock: an anonymous user may be refused everywhere.
-		if header, answered := e.header(ctx, endpoint); answered {
-			headers[i] = header
+		if headers[i], err = statusHeader(ctx, client.ActiveConnection()); !Unavailable(err) {
 			time.AfterFunc(grace, cancel)
 		}
 	})
 	return CompareClusters(e.endpoints, headers)
 }
 
-// header returns the header of an endpoint's status, or nil if the member refused the call. Unlike open, it does not
-// wait for a port that refuses connections.
-func (e *Env) header(ctx context.Context, endpoint string) (_ *pb.ResponseHeader, answered bool) {
+// loginHeaders logs in at each endpoint, because a member names its cluster only to a user.
+//
+// The grace is only for connecting, so it passes during the logins, and a member that is down delays nothing. The
+// logins get the longer grace, because the time to check a password varies. A member without a leader refuses at once.
+func (e *Env) loginHeaders(ctx context.Context, grace time.Duration) []*pb.ResponseHeader {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	connecting, stopConnecting := context.WithCancel(ctx)
+	defer stopConnecting()
+	headers := make([]*pb.ResponseHeader, len(e.endpoints))
+	Each(e.endpoints, func(i int, endpoint string) {
+		client, err := e.unconnected(ctx, endpoint)
+		if err != nil {
+			return
+		}
+		defer client.Close()
+		if !connects(connecting, client.ActiveConnection()) {
+			return
+		}
+		time.AfterFunc(grace, stopConnecting)
+		if headers[i], err = e.loginHeader(ctx, client.ActiveConnection()); !Unavailable(err) {
+			time.AfterFunc(e.dialTimeout/adminGraceDivisor, cancel)
+		}
+	})
+	return headers
+}
+
+// unconnected returns a client that does not log in. Unlike open, it waits for nothing.
+func (e *Env) unconnected(ctx context.Context, endpoint string) (*clientv3.Client, error) {
 	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{endpoint}, Context: ctx, MaxUnaryRetries: 1})
 	if err != nil {
-		return nil, false
+		return nil, err
 	}
-	client, err := clientv3.New(config)
-	if err != nil {
-		return nil, !Unavailable(err)
+	config.Username, config.Password = "", ""
+	return clientv3.New(config)
+}
+
+// connects reports whether the first attempt to connect succeeds.
+func connects(ctx context.Context, conn *grpc.ClientConn) bool {
+	for {
+		conn.Connect()
+		state := conn.GetState()
+		if state == connectivity.Ready || state == connectivity.TransientFailure || !conn.WaitForStateChange(ctx, state) {
+			return state == connectivity.Ready
+		}
 	}
-	defer client.Close()
-	response, err := pb.NewMaintenanceClient(client.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
-	return response.GetHeader(), !Unavailable(err)
+}
+
+// loginHeader prefers the login's own header, because etcd may show its status only to root.
+func (e *Env) loginHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
+	response, err := pb.NewAuthClient(conn).Authenticate(clientv3.WithRequireLeader(ctx),
+		&pb.AuthenticateRequest{Name: e.user, Password: e.password})
+	if errors.Is(err, rpctypes.ErrGRPCAuthNotEnabled) {
+		return statusHeader(ctx, conn)
+	}
+	return response.GetHeader(), err
+}
+
+func statusHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
+	response, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
+	return response.GetHeader(), err
 }
