@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -80,6 +81,25 @@ func (c *localCluster) checkRevocation(t *testing.T) {
 		return nil
 	})
 	c.as(t, "root").ok(t, "put", "a", "1")
+}
+
+func TestCert_DoctorChecksThatMembersHaveTheLists(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := startFromInit(t, harness.TroupeCtlPath(t))
+	folder, other := filepath.Join(c.dir, "members", "m1"), t.TempDir()
+	must(t, os.CopyFS(other, os.DirFS(folder)))
+	c.cert(t, "client", "web")
+	matches(t, c.cert(t, "revoke", "web"), `doctor\s+--crl-dir\s+`+regexp.QuoteMeta(folder))
+	const finding = "is not reported as the"
+	doctor := func(dir string) string { return c.as(t, "root").run(t, "doctor", "-wjson", "--crl-dir", dir).Stdout }
+	harness.Eventually(t, patience, "the member has the lists", func() error {
+		if out := doctor(folder); !strings.Contains(out, `"checks"`) || strings.Contains(out, finding) {
+			return errors.New(out)
+		}
+		return nil
+	})
+	matches(t, doctor(other), finding+" --client-crl-file of m1")
 }
 
 func TestInit_FilesServeAProxyAndAnEtcdMember(t *testing.T) {

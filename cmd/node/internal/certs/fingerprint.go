@@ -1,14 +1,10 @@
 package certs
 
-import (
-	"crypto/sha256"
-	"fmt"
-	"slices"
-)
+import "troupe/cmd/internal/pemfile"
 
 // The fingerprints that are no hash.
 const (
-	fingerprintNone     = "none"
+	fingerprintNone     = pemfile.EmptyFingerprint
 	fingerprintUnloaded = "unreadable"
 )
 
@@ -48,14 +44,8 @@ func (s *source) fingerprint() string {
 	}
 	for serial, issuers := range m.revoked {
 		for _, issuer := range issuers {
-			items = append(items, serial+" "+issuer)
+			items = append(items, pemfile.RevokedItem(serial, issuer))
 		}
 	}
-	if len(items) == 0 {
-		return fingerprintNone
-	}
-	slices.Sort(items)
-	items = slices.Compact(items)
-	sum := sha256.Sum256(fmt.Appendf(nil, "%q", items))
-	return fmt.Sprintf("%d with hash %x", len(items), sum[:6])
+	return pemfile.Fingerprint(items)
 }

@@ -21,6 +21,7 @@ type options struct {
 	limits
 	sample, hashTimeout time.Duration
 	strict              bool
+	crlDir              string
 	debugEndpoints      []string
 	findMembers         FindMembers
 }
@@ -58,6 +59,8 @@ func newCommand(e *cli.Env, find FindMembers) *cobra.Command {
 	f.DurationVar(&o.hashTimeout, "hash-timeout", time.Minute,
 		"time for comparing hashes, which reads each whole database; 0 skips it")
 	f.BoolVar(&o.strict, "strict", false, "also fail if a check is incomplete")
+	f.StringVar(&o.crlDir, "crl-dir", "",
+		"a member's `folder` from init, whose revocation lists all members must have loaded")
 	f.StringSliceVar(&o.debugEndpoints, "debug-endpoints", nil,
 		"`URLs` of the members' debug pages, if they are not on the client ports")
 	return cmd
@@ -70,6 +73,10 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 	if o.quotaPercent < 1 || o.quotaPercent > 100 {
 		return errors.New("--max-quota-percent must be between 1 and 100")
 	}
+	lists, err := readRevocationLists(o.crlDir)
+	if err != nil {
+		return err
+	}
 	if err := e.AskPassword(cmd.Context()); err != nil {
 		return err
 	}
@@ -77,6 +84,7 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 	if err != nil {
 		return err
 	}
+	f.revocationLists = lists
 	f.flags = connectionFlags(cmd)
 	f.token = copies.NewToken()
 	for _, name := range []string{"cert", "cacert"} {

@@ -21,6 +21,8 @@ type facts struct {
 	records recordBytes
 	// ownCertificates are those of --cert and --cacert.
 	ownCertificates []certificate
+	// revocationLists are those of --crl-dir.
+	revocationLists []revocationList
 	// flags are the connection flags that printed commands need.
 	flags []string
 	// token is a new cluster token, for the commands that make a new cluster.

@@ -23,6 +23,7 @@ func (m *member) protections() map[string]string {
 // reached one host, so the remedy names no side.
 func (j *judgement) protection() {
 	members := j.answering()
+	j.revocations(members)
 	flags := map[string]string{}
 	for _, m := range members {
 		maps.Copy(flags, m.protections())

@@ -19,3 +19,14 @@ func TestJudge_NamesMembersThatDifferInTheirProtection(t *testing.T) {
 		t.Errorf("got %+v", found)
 	}
 }
+
+func TestJudge_NamesMembersThatLackTheGivenRevocationList(t *testing.T) {
+	f := cluster(t, 3, 3)
+	f.revocationLists = []revocationList{{"client-crl-file", "client.crl", "1 with hash ab"}}
+	f.members[0].publish(t, `troupe_protection_info{flag="client-crl-file",value="none"} 1`)
+	f.members[1].publish(t, `troupe_protection_info{flag="client-crl-file",value="none"} 1`)
+	found := judge(f, testLimits).Findings
+	if len(found) != 1 || found[0].Problem != "client.crl is not reported as the --client-crl-file of m0, m1, m2" {
+		t.Errorf("got %+v", found)
+	}
+}
