@@ -117,6 +117,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 	}
 	r.Snapshot.Revision = int64(result.Moment.Revision) // without an extra bump
 	s.warnOfGoingBack(r.Revision, result, "restore again with")
+	snapshot.WarnOfOldIDs(e.Err, r)
 	if several {
 		s.warnOfDifferences(result, o.to.time)
 	}

@@ -140,6 +140,23 @@ func TestRestore_BumpsABackupByDefault(t *testing.T) {
 	}
 }
 
+func TestRestore_WarnsOfABumpUnderTheOldIDs(t *testing.T) {
+	database := restored(t, backupOf(t, put(2, "a", "1")), "--bump-revision=0").DataDir + "/member/snap/db"
+	for flags, want := range map[string]bool{
+		"--bump-revision=5 --mark-compacted":                             true,
+		"--bump-revision=5 --mark-compacted --initial-cluster-token=new": false,
+		"--bump-revision=0":  false,
+		"--wal-entries=none": false,
+	} {
+		_, warnings, err := tryRestore(t, append(strings.Fields(flags), database, "--skip-hash-check", "--data-dir",
+			t.TempDir())...)
+		must(t, err)
+		if strings.Contains(warnings, "the IDs are the old cluster's") != want {
+			t.Errorf("%s: got %q", flags, warnings)
+		}
+	}
+}
+
 func bareCopy(t *testing.T, database string) string {
 	t.Helper()
 	data, err := os.ReadFile(database)
