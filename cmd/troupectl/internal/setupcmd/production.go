@@ -40,9 +40,12 @@ func checkSettings(d *clusterdir.Dir, members []clusterdir.Member) []step {
 	if !d.HasOwnSettings() {
 		return nil
 	}
-	return []step{{On: names(members[:1]),
-		Text: "Check your settings. Correct any mistake or unknown key in " + d.SettingsFile() + " and in each " +
-			clusterdir.ConfigFile + ".",
+	text := "Check your settings. Correct any mistake or unknown key in " + d.SettingsFile() + " and in each " +
+		clusterdir.ConfigFile + "."
+	if d.Local {
+		return []step{{Text: text, Commands: []string{"troupe check --config-file " + shellword.Quote(d.Config(members[0]))}}}
+	}
+	return []step{{On: names(members[:1]), Text: text,
 		Commands: []string{"sudo troupe check --config-file " + clusterdir.ConfigDir + "/" + clusterdir.ConfigFile}}}
 }
 

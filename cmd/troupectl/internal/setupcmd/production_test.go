@@ -76,6 +76,13 @@ func TestInit_EveryMemberGetsTheBackupAndTheSettings(t *testing.T) {
 	succeed(t, "cert member c=j --dir d")
 }
 
+func TestInit_ALocalClusterChecksItsSettingsToo(t *testing.T) {
+	t.Chdir(t.TempDir())
+	expect(t, succeed(t, "init a=127.0.0.1 --local --dir d --set max-txn-opps=1"),
+		" troupe check --config-file d/members/a/troupe.yaml\n")
+	expect(t, succeed(t, "init a=127.0.0.1 --local --dir plain"), "!troupe check")
+}
+
 func TestInit_ADirectoryIsOpenedToTheService(t *testing.T) {
 	t.Chdir(t.TempDir())
 	_, first := execute(t, "init", "a=h", "--backup-url", "/mnt/100% $afe")
