@@ -123,6 +123,11 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 		accept()
 		r.awaitEqual()
 	}
+	for _, moved := range r.shuffled(r.moveEarly(clientv3.OpPut("b/balance", "new")),
+		r.moveEarly(clientv3.OpDelete("b/balance")), r.moveEarly(clientv3.OpPut("b/order", "new"))) {
+		moved()()
+		r.awaitEqual()
+	}
 	r.delayer.holdNext(t, r.write)
 	r.commit(clientv3.OpDelete("a/0", clientv3.WithRange("a0")))
 	r.write()
@@ -137,7 +142,7 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 
 	found := pairs{}
 	for _, kv := range r.destination.get(t, "").Kvs {
-		if key := string(kv.Key); !strings.HasPrefix(key, "b/") && key != checkpointPrefix+"b/" {
+		if key := string(kv.Key); !strings.HasPrefix(key, "b/") && key != checkpointPrefix+"b/" && key != busyKey {
 			found[key] = string(kv.Value)
 			if kv.ModRevision != untouched {
 				t.Errorf("%q was written", key)
@@ -185,16 +190,49 @@ func (r *trial) failover(interrupt fault) fault {
 		resume := interrupt()
 		ops := []clientv3.Op{clientv3.OpPut("b/balance", "new"), clientv3.OpDelete("b/balance"),
 			clientv3.OpPut("b/order", "new")}
-		op := ops[r.random.IntN(len(ops))]
-		clustertest.Retry(r, "a write to the copy", func(ctx context.Context) error {
-			_, err := r.destination.client.Do(ctx, op)
-			return err
-		})
+		r.atCopy(ops[r.random.IntN(len(ops))])
 		want := r.destination.read(r, "b/")
 		r.write()
 		resume()
 		return r.supervise("somebody else has", want)
 	}
+}
+
+// moveEarly lets an application change the copy while the mirror runs, and the source go on.
+func (r *trial) moveEarly(op clientv3.Op) fault {
+	return func() func() {
+		r.commit(clientv3.OpPut("a/balance", fmt.Sprint(r.random.Uint32())))
+		r.awaitEqual()
+		r.mirror.says(r, "following")
+		r.atCopy(op)
+		key := string(op.KeyBytes())
+		want := r.destination.read(r, key)
+		if r.random.IntN(2) == 0 {
+			r.write()
+		}
+		straggler := "a/" + strings.TrimPrefix(key, "b/")
+		if r.random.IntN(2) == 0 {
+			r.commit(clientv3.OpPut(straggler, "late"))
+		}
+		r.write()
+		r.mirror.exits(r.T, 5, "somebody else has")
+		must(r, differ(r.destination.read(r, key), want))
+		accept := r.supervise("somebody else has", r.destination.read(r, "b/"))
+		return func() {
+			r.commit(clientv3.OpDelete(straggler))
+			accept()
+		}
+	}
+}
+
+// busyKey is a key outside the destination's prefix that somebody else writes all the time.
+const busyKey = "busy"
+
+func (r *trial) atCopy(op clientv3.Op) {
+	clustertest.Retry(r, "a write to the destination", func(ctx context.Context) error {
+		_, err := r.destination.client.Do(ctx, op)
+		return err
+	})
 }
 
 func (r *trial) killMirror() func() {
@@ -288,6 +326,9 @@ func (r *trial) write() {
 			{clientv3.OpDelete(key, clientv3.WithPrefix())},
 		}
 		r.commit(choices[r.random.IntN(len(choices))]...)
+		if r.random.IntN(8) == 0 {
+			r.atCopy(clientv3.OpPut(busyKey, value))
+		}
 	}
 }
 

@@ -101,10 +101,41 @@ func (d *delayer) front(t *testing.T, member *grpc.ClientConn) string {
 	listener := listen(t)
 	server := grpc.NewServer()
 	pb.RegisterKVServer(server, delayedKV{delayer: d, member: pb.NewKVClient(member)})
+	pb.RegisterWatchServer(server, watches{member: pb.NewWatchClient(member)})
 	pb.RegisterAuthServer(server, logins{member: pb.NewAuthClient(member)})
 	go func() { _ = server.Serve(listener) }()
 	t.Cleanup(server.Stop)
 	return listener.Addr().String()
+}
+
+type watches struct {
+	pb.UnimplementedWatchServer
+	member pb.WatchClient
+}
+
+func (w watches) Watch(client pb.Watch_WatchServer) error {
+	ctx := client.Context()
+	token := strings.Join(metadata.ValueFromIncomingContext(ctx, rpctypes.TokenFieldNameGRPC), "")
+	member, err := w.member.Watch(clustertest.WithToken(ctx, token))
+	if err != nil {
+		return err
+	}
+	go func() {
+		for {
+			if r, err := client.Recv(); err != nil || member.Send(r) != nil {
+				return
+			}
+		}
+	}()
+	for {
+		r, err := member.Recv()
+		if err == nil {
+			err = client.Send(r)
+		}
+		if err != nil {
+			return err
+		}
+	}
 }
 
 type logins struct {

@@ -166,7 +166,10 @@ func (p process) says(t testing.TB, pattern string) {
 func (p process) exits(t *testing.T, status int, pattern string) {
 	t.Helper()
 	defer time.AfterFunc(patience, func() { _ = p.Process.Kill() }).Stop()
-	err := p.Wait()
+	var err error
+	if p.ProcessState == nil {
+		err = p.Wait()
+	}
 	if p.ProcessState.ExitCode() != status || !regexp.MustCompile(pattern).MatchString(p.output(t)) {
 		t.Fatalf("want status %d and %s, got %v", status, pattern, err)
 	}

@@ -3,7 +3,8 @@ package mirror
 // The checkpoint is one key of the destination that says how far the copy has come. Every transaction of the mirror
 // replaces it, on the condition that it is still the one that the mirror knows. Two things follow:
 //
-//   - A key of the copy with a later revision than the checkpoint is somebody else's write.
+//   - A key of the copy with a later revision than the checkpoint is somebody else's write. others.go tells those
+//     of earlier revisions.
 //   - No write lands twice or late. If "put a 1" times out, is repeated, and arrives after "put a 2", its condition
 //     fails. So does that of a mirror that was killed, or that runs beside this one.
 
@@ -14,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -42,6 +44,10 @@ type checkpoint struct {
 	Put     *knownPut `json:"put,omitempty"`
 	Log     logPoint  `json:"log,omitzero"`
 	Copied  span      `json:"copied"`
+	// Others are gaps between the mirror's revisions in the destination. One more lies between Previous and the
+	// checkpoint's own revision, which the mirror cannot know when it writes.
+	Others   gaps  `json:"others,omitempty"`
+	Previous int64 `json:"previous,omitempty"`
 	// Announced is the digest of a change that is too large to share a transaction with the checkpoint, and follows it.
 	Announced []byte `json:"announced,omitempty"`
 	// Stopped says how the source went back. The evidence itself goes away with the source's next writes and compaction.
@@ -77,16 +83,25 @@ type memory struct {
 	// examinedAt is a revision of the destination up to which the mirror knows of all writes. It passes savedAt only while
 	// a full destination takes no checkpoint.
 	examinedAt int64
-	// sent is the last checkpoint that the mirror has tried to write, and sentValue its JSON.
-	sent      checkpoint
-	sentValue []byte
+	// sent is the last checkpoint that the mirror has tried to write, together with sentChanges. sentValue is its JSON.
+	sent        checkpoint
+	sentChanges []change
+	sentValue   []byte
+
+	history history
+}
+
+// storedGaps leaves out those that a restore of the destination has taken away.
+func (m *memory) storedGaps() gaps {
+	end, _ := m.saved.Others.find(m.savedAt)
+	return slices.Clone(m.saved.Others[:end]).between(m.saved.Previous, m.savedAt)
 }
 
 // nextCheckpoint returns a checkpoint with what is now known of the source.
 func (m *mirror) nextCheckpoint(copied span) checkpoint {
 	next := checkpoint{
 		Format: checkpointFormat, Prefix: []byte(m.prefix), Cluster: m.source.id, Seen: m.source.revision, Log: m.log,
-		Copied: copied,
+		Copied: copied, Others: m.history.gaps.ends(storedGapsMax), Previous: m.history.last,
 	}
 	if m.lastPut != nil && len(m.lastPut.Key) <= putKeyBytesMax {
 		next.Put = m.lastPut
@@ -94,27 +109,36 @@ func (m *mirror) nextCheckpoint(copied span) checkpoint {
 	return next
 }
 
-// flatOpsMax is the most changes that stand directly in a transaction. More go into two nested ones, which the server
-// counts separately. So 128 changes and the checkpoint still fit a --max-txn-ops of 128.
+// flatOpsMax is the most changes without conditions that stand directly in a transaction. More go into two nested ones,
+// which the server counts separately. So 128 changes and the checkpoint still fit a --max-txn-ops of 128.
 const flatOpsMax = 5
 
 // transaction returns the request that makes changes and replaces the checkpoint, or else reads the checkpoint.
 func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 	next.Nonce = rand.Uint32() //nolint:gosec // it is no secret
-	m.sent = next
+	m.sent, m.sentChanges = next, changes
 	m.sentValue, _ = json.Marshal(next) //nolint:errchkjson // it has only numbers, strings and bytes
+	key := m.checkpointKey()
+	conditions := []*pb.Compare{
+		{Key: key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: m.savedAt}},
+	}
 	ops := make([]*pb.RequestOp, 0, len(changes)+1)
 	for _, c := range changes {
-		ops = append(ops, c.operation())
+		op := c.operation()
+		condition, needsKey := m.history.condition(c)
+		if condition != nil {
+			conditions = append(conditions, condition)
+		}
+		if needsKey { // such a put fails the transaction if its key is missing, and takes no second condition
+			op.GetRequestPut().IgnoreLease = true
+		}
+		ops = append(ops, op)
 	}
-	if len(ops) > flatOpsMax {
+	if len(ops) > flatOpsMax && len(conditions) == 1 {
 		ops = []*pb.RequestOp{nested(ops[:len(ops)/2]), nested(ops[len(ops)/2:])}
 	}
-	key := m.checkpointKey()
 	return &pb.TxnRequest{
-		Compare: []*pb.Compare{
-			{Key: key, Target: pb.Compare_MOD, TargetUnion: &pb.Compare_ModRevision{ModRevision: m.savedAt}},
-		},
+		Compare: conditions,
 		Success: append(ops, change{key: key, value: m.sentValue}.operation()),
 		Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: key}}}},
 	}
@@ -141,13 +165,16 @@ func (m *mirror) settle(r *pb.TxnResponse, hasCheckpoint bool) error {
 		if hasCheckpoint {
 			m.savedAt = r.Header.GetRevision()
 		}
+		if hasCheckpoint || len(m.sentChanges) > 0 {
+			m.history.wrote(r.Header.GetRevision(), m.sentChanges)
+		}
 		return nil
 	}
 	found := onlyPair(r.Responses[0].GetResponseRange())
-	if !bytes.Equal(found.GetValue(), m.sentValue) {
-		return errCheckpointMoved
+	if err := m.recognize(found); err != nil || bytes.Equal(found.GetValue(), m.sentValue) {
+		return err
 	}
-	return m.recognize(found)
+	return errUnexpected
 }
 
 var errCheckpointMoved = fmt.Errorf("another mirror writes to the copy, or the destination has gone back: %w", errAgain)
@@ -156,6 +183,9 @@ var errCheckpointMoved = fmt.Errorf("another mirror writes to the copy, or the d
 func (m *mirror) recognize(found *mvccpb.KeyValue) error {
 	switch {
 	case found != nil && bytes.Equal(found.Value, m.sentValue):
+		if found.ModRevision != m.savedAt {
+			m.history.wrote(found.ModRevision, m.sentChanges)
+		}
 		m.saved, m.savedAt = m.sent, found.ModRevision
 	case found.GetModRevision() != m.savedAt:
 		return errCheckpointMoved
@@ -187,7 +217,8 @@ func (m *mirror) pollDestination(ctx context.Context) error {
 	return m.recognize(found)
 }
 
-// loadCheckpoint replaces the mirror's memory. A value that is no checkpoint leaves Format at 0.
+// loadCheckpoint replaces the mirror's memory, but keeps the gaps that an unchanged checkpoint had no space for. A
+// value that is no checkpoint leaves Format at 0.
 func (m *mirror) loadCheckpoint(ctx context.Context) error {
 	found, err := m.readCheckpoint(ctx)
 	if m.dryRun && errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {
@@ -197,9 +228,16 @@ func (m *mirror) loadCheckpoint(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	known := m.memory
+	m.lookout.close()
 	m.memory = memory{savedAt: found.GetModRevision()}
 	if json.Unmarshal(found.GetValue(), &m.saved) != nil {
 		m.saved = checkpoint{}
+	}
+	m.history = historyFrom(m.savedAt, m.storedGaps())
+	if m.savedAt == known.savedAt && m.saved.Nonce == known.saved.Nonce {
+		end, _ := known.history.gaps.find(m.savedAt)
+		m.history.gaps = known.history.gaps[:end]
 	}
 	return nil
 }

@@ -53,8 +53,8 @@ change. DESTINATION is one or more client URLs, separated by commas. It waits ou
 can be restarted at any time. Keys are copied without their leases.
 
 It notes how far it has come in the destination's key ` + checkpointPrefix + `PREFIX.
-It exits with 5 rather than follow a source that was restored, or undo what others have written to the copy
-while it was stopped or disconnected.`
+It exits with 5 rather than follow a source that was restored, undo what others have written to the copy,
+or begin to overwrite a cluster from its own copy.`
 	cmd.Example = "  troupectl make-mirror --prefix /app/ --prune --dry-run 10.0.1.1:2379\n" +
 		"  troupectl make-mirror --prefix /app/ --prune 10.0.1.1:2379,10.0.1.2:2379,10.0.1.3:2379"
 	f := cmd.Flags()
@@ -68,7 +68,7 @@ while it was stopped or disconnected.`
 		"write only the last of a key's waiting changes, so that watchers of the copy may skip values")
 	f.BoolVar(&o.once, "once", false, "copy the present state, and end")
 	f.BoolVar(&o.overwrite, "overwrite", false,
-		"like --once, but accept a restored source, and undo what others have written to the copy")
+		"like --once, but accept a restored source or a failback, and undo what others have written to the copy")
 	f.StringVar(&o.name, "name", "", "keep a checkpoint of this `name`, if several mirrors share the destination's prefix")
 	f.BoolVar(&o.dryRun, "dry-run", false, "print the keys that differ, change nothing, and end")
 	f.BoolVar(&o.prune, "prune", false, "delete the keys under the destination's prefix that the source lacks")

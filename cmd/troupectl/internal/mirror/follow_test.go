@@ -50,6 +50,9 @@ func flatten(ops []*pb.RequestOp) (flat []*pb.RequestOp) {
 
 func (d *distantCopy) Txn(_ context.Context, r *pb.TxnRequest, _ ...grpc.CallOption) (*pb.TxnResponse, error) {
 	time.Sleep(d.delay)
+	if r.Success[0].GetRequestRange() != nil { // to an inspection, all keys are missing
+		return &pb.TxnResponse{Responses: make([]*pb.ResponseOp, len(r.Success))}, nil
+	}
 	ops := flatten(r.Success)
 	if len(ops) > d.opsMax {
 		return nil, rpctypes.ErrGRPCTooManyOps

@@ -29,11 +29,14 @@ func (m *mirror) resume(ctx context.Context) error {
 	}
 	m.interrupted = false
 	if m.savedAt == 0 {
-		return nil
+		return m.refuseSwappedSides(ctx)
 	}
 	if m.saved.Announced != nil && !m.dryRun {
 		m.report.warn(fmt.Sprintf("a write of a large value may still land, so the mirror waits for %v", m.recheckAfter))
 		if err := m.wait(ctx, m.recheckAfter); err != nil {
+			return err
+		}
+		if err := m.retry(ctx, m.destination, m.pollDestination); err != nil { // the comparison must cover that write
 			return err
 		}
 	}
@@ -80,6 +83,13 @@ func (m *mirror) recordStop(ctx context.Context, change string) {
 		return
 	}
 	next.Stopped = change
+	next.Others = m.storedGaps()
+	next.Previous = m.savedAt
+	m.record(ctx, next)
+}
+
+// record makes one attempt to replace the checkpoint.
+func (m *mirror) record(ctx context.Context, next checkpoint) {
 	ctx, cancel := context.WithTimeout(ctx, m.destination.env.CommandTimeout())
 	defer cancel()
 	if _, err := m.destination.kv.Txn(ctx, m.transaction(nil, next)); err != nil {

@@ -16,7 +16,7 @@ const (
 	waitingBytesMax     = 8 << 20
 )
 
-// watch is one stream of the source's changes. clientv3's watcher would buffer without bound during an outage of the
+// watch is one stream of a side's changes. clientv3's watcher would buffer without bound during an outage of the
 // destination, and resume in silence on a source that has been replaced.
 type watch struct {
 	// responses is closed when the stream has failed with err. The receiver releases each.
