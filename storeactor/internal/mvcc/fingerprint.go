@@ -120,9 +120,31 @@ func (n *newestVersions) add(version proto.Version) {
 	if n.dropped.Less(version) {
 		n.versions = append(n.versions, version)
 	}
-	if len(n.versions) == 2*digestValuesMax {
-		n.sort()
+	if len(n.versions) == 4*digestValuesMax {
+		n.thin()
 	}
+}
+
+// thin drops about the older half. Sorting instead would take most of a digest's time if later keys are newer.
+func (n *newestVersions) thin() {
+	var sample []proto.Version
+	for i := 0; i < len(n.versions); i += digestValuesMax / 16 {
+		sample = append(sample, n.versions[i])
+	}
+	slices.SortFunc(sample, schema.CompareVersions)
+	middle := sample[len(sample)/2]
+	newer := 0
+	for _, version := range n.versions {
+		if middle.Less(version) {
+			newer++
+		}
+	}
+	if newer < digestValuesMax {
+		n.sort()
+		return
+	}
+	n.dropped = middle
+	n.versions = slices.DeleteFunc(n.versions, func(version proto.Version) bool { return !middle.Less(version) })
 }
 
 // sort puts the versions in ascending order, and drops the excess.

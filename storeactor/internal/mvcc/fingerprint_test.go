@@ -3,6 +3,7 @@ package mvcc
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -87,5 +88,31 @@ func TestNewestRecord_OutlastsACompaction(t *testing.T) {
 	}
 	if got, err := NewestRecord(r.view(), kept-1); err != nil || got != (proto.RecordSum{}) {
 		t.Errorf("before the first put: %+v, %v", got, err)
+	}
+}
+
+func TestNewestVersions_AreTheHighestInAnyOrder(t *testing.T) {
+	const count = 9 * digestValuesMax
+	shuffled := rand.New(rand.NewPCG(1, 2)).Perm(count)
+	for name, place := range map[string]func(i int) int{
+		"rising":   func(i int) int { return i },
+		"falling":  func(i int) int { return count - 1 - i },
+		"shuffled": func(i int) int { return shuffled[i] },
+		"only the samples are new": func(i int) int {
+			const step = digestValuesMax / 16
+			if i%step == 0 {
+				return count - 1 - i/step
+			}
+			return i - i/step - 1
+		},
+	} {
+		var newest newestVersions
+		for i := range count {
+			newest.add(proto.Version{Main: proto.Revision(1 + place(i))})
+		}
+		newest.sort()
+		if got := newest.versions; len(got) != digestValuesMax || got[0].Main != count-digestValuesMax+1 {
+			t.Errorf("%s: %d versions from %v", name, len(got), got[0])
+		}
 	}
 }
