@@ -42,6 +42,8 @@ type backupPlan struct {
 	faults []backupFault
 	// staysFull begins without pruning and ends with a full store, in which a shorter retention must make room.
 	staysFull bool
+	// forgetsRetention restarts members without --backup-retention, whose default is shorter.
+	forgetsRetention bool
 }
 
 var (
@@ -51,7 +53,7 @@ var (
 
 	backupPlans = []backupPlan{
 		{name: "backup with store faults", faults: storeFaults},
-		{name: "backup with wrong clocks", faults: clockFaults},
+		{name: "backup with wrong clocks", faults: clockFaults, forgetsRetention: true},
 		{name: "backup with changing flags", faults: flagFaults},
 		{name: "backup with all faults", faults: slices.Concat(storeFaults, clockFaults, flagFaults)},
 		{name: "backup with store faults and changing flags", faults: slices.Concat(storeFaults, flagFaults)},

@@ -33,7 +33,12 @@ type RunHeader struct {
 	KeysAfter uint64 `json:"keys_after,omitempty"`
 	// FlushMillis is the writer's flush interval. Versions up to 0.5 wrote none.
 	FlushMillis int64 `json:"flush_ms,omitempty"`
+	// RetentionMillis is the retention that an operator has chosen, if the writer knows one. KeepAll stands for no limit.
+	RetentionMillis int64 `json:"retention_ms,omitempty"`
 }
+
+// KeepAll is a value of RunHeader.RetentionMillis.
+const KeepAll = -1
 
 // Run is what a chain still holds of a run.
 type Run struct {

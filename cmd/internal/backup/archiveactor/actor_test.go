@@ -114,6 +114,32 @@ func TestActor_RetentionKeepsEveryMomentOfItsPeriod(t *testing.T) {
 	})
 }
 
+func TestActor_AMemberWithoutARetentionTakesOverTheChosenOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		store, h := &storetest.Memory{}, newHistory(1)
+		for _, phase := range []struct {
+			own, wantMin, wantMax time.Duration
+			isDefault             bool
+		}{
+			{10 * time.Minute, 10 * time.Minute, 16 * time.Minute, false},
+			{time.Minute, 10 * time.Minute, 16 * time.Minute, true},
+			{time.Minute, 10 * time.Minute, 16 * time.Minute, true}, // from the record that the last member has repeated
+			{2 * time.Minute, 2 * time.Minute, 6 * time.Minute, false},
+		} {
+			a := spawn(t, store, h, 1, func(c *Config) {
+				c.BaseInterval, c.Retention, c.DefaultRetention = 2*time.Minute, phase.own, phase.isDefault
+			})
+			write(12*time.Minute, a)
+			if age := time.Since(onlySpan(t, store, "c1-0001").From.Time); age < phase.wantMin || age > phase.wantMax {
+				t.Fatalf("%+v: the oldest moment is %v old", phase, age)
+			}
+			if err := a.Stop(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+		}
+	})
+}
+
 func TestActor_IdleClusterStaysFresh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, h := &storetest.Memory{}, newHistory(1)

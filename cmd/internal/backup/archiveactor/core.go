@@ -24,6 +24,8 @@ type core struct {
 	stop       stopStage
 	// loggedAt is when a failure was last logged.
 	loggedAt time.Time
+	// recordedRetention is the last archive.RunHeader.RetentionMillis that the member has seen, or 0.
+	recordedRetention int64
 
 	times applyTimes
 	// confirming is set while the job confirm runs.

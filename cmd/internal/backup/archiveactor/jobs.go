@@ -94,7 +94,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case prune:
 		var err error
 		for _, plan := range j.plans {
-			err = errors.Join(err, w.prune(ctx, plan, j.known))
+			err = errors.Join(err, w.prune(ctx, plan, j))
 		}
 		return pruned{outcome{err}, j.known}
 	case checkOldChains:
@@ -348,10 +348,11 @@ func (w *worker) create(ctx context.Context, object archive.Object) error {
 	}
 }
 
-func (w *worker) prune(ctx context.Context, plan archive.Pruning, known map[string]content) error {
+func (w *worker) prune(ctx context.Context, plan archive.Pruning, j prune) error {
+	known := j.known
 	base := plan.Successor
 	if base == nil {
-		return w.pruneAndLog(ctx, plan)
+		return w.pruneAndLog(ctx, plan, j.retention)
 	}
 	if !known[base.Checksum].read {
 		switch err := w.archive.CheckBase(ctx, base); {
@@ -368,7 +369,7 @@ func (w *worker) prune(ctx context.Context, plan archive.Pruning, known map[stri
 	if err := known[base.Checksum].damage; err != nil {
 		return err
 	}
-	return w.pruneAndLog(ctx, plan)
+	return w.pruneAndLog(ctx, plan, j.retention)
 }
 
 func (w *worker) checkOldChains(ctx context.Context, wanted []string) (m oldChainsChecked) {

@@ -276,6 +276,8 @@ type (
 	prune struct {
 		plans []archive.Pruning
 		known map[string]content
+		// retention is for the log.
+		retention time.Duration
 	}
 	pruned struct {
 		outcome

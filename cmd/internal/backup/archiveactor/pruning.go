@@ -41,8 +41,6 @@ func (c *core) baseAges(t *archive.Tail, elapsed time.Duration) []time.Duration 
 	return ages
 }
 
-func (c *core) expired(age time.Duration) bool { return c.cfg.Retention > 0 && age >= c.cfg.Retention }
-
 // planPruning keeps the last base that is older than the retention and not known to be damaged, and all that follows.
 // The maintenance pass fails for as long as damage holds pruning back.
 func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruning {
@@ -87,7 +85,7 @@ func (c *core) prune() {
 // runPruning has each base read once before it takes the place of others, because listings and headers miss damage in
 // it.
 func (c *core) runPruning(plans ...archive.Pruning) {
-	j := prune{plans: plans, known: map[string]content{}}
+	j := prune{plans: plans, known: map[string]content{}, retention: c.retention()}
 	for _, p := range plans {
 		if base := p.Successor; base != nil {
 			j.known[base.Checksum] = c.seen[base.Checksum].content
@@ -122,7 +120,7 @@ func (c *core) checkOldChains() {
 		}
 	}
 	pass.checkedOld = true
-	if c.cfg.Retention == 0 || len(old) == 0 {
+	if c.retention() == 0 || len(old) == 0 {
 		c.endMaintenance()
 		return
 	}
@@ -141,6 +139,9 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 	for _, t := range chains {
 		if t.Last() == nil || !slices.Contains(pass.joined, chainRef{t.Name, t.Series}) {
 			continue
+		}
+		if c.recordedRetention == 0 { // a member that has begun a chain after its start has followed none
+			c.noteRetention(t.Last())
 		}
 		end := t.End()
 		if pass.chain != nil && c.readable(pass.newest, pass.head) && pass.head.Segment.Last > end.Index &&

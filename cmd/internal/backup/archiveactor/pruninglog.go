@@ -2,6 +2,7 @@ package archiveactor
 
 import (
 	"context"
+	"time"
 	"slices"
 	"strings"
 
@@ -11,12 +12,12 @@ import (
 
 // pruneAndLog logs what the store has deleted, which is less than the plan if its proof is gone or the job ends early.
 // The job writes the line itself, because a member that stops does not wait for its result.
-func (w *worker) pruneAndLog(ctx context.Context, plan archive.Pruning) error {
+func (w *worker) pruneAndLog(ctx context.Context, plan archive.Pruning, retention time.Duration) error {
 	d := &deletions{Store: w.archive.Store}
 	err := archive.Archive{Store: d}.Prune(ctx, plan)
 	if len(d.bases)+d.segments > 0 {
 		w.cfg.Log.Info().Str("chain", plan.Chain).Strs("bases", d.bases).Int("segments", d.segments).
-			Stringer("retention", w.cfg.Retention).Msg("deleted from the backup archive")
+			Stringer("retention", retention).Msg("deleted from the backup archive")
 	}
 	return err
 }

@@ -42,7 +42,7 @@ func TestPruning_LogsOnlyWhatWasDeleted(t *testing.T) {
 		w := newWorker(&Config{Store: &limitedDeletions{chain.archive.Store, allowed}, Log: zerolog.New(&log)},
 			clock{read: time.Now, start: time.Now()})
 		plan := chain.tail().PlanPruning(2)
-		err := w.prune(t.Context(), plan, map[string]content{plan.Successor.Checksum: {read: true}})
+		err := w.prune(t.Context(), plan, prune{known: map[string]content{plan.Successor.Checksum: {read: true}}})
 		want := fmt.Sprintf(`"bases":%q,"segments":%d`, plan.Bases, max(0, allowed-2))
 		if (err == nil) != (allowed == objects) || allowed == 0 && log.Len() > 0 ||
 			allowed > 0 && !strings.Contains(log.String(), want) {

@@ -61,6 +61,7 @@ func (c *core) onConfirmed(m confirmed) {
 // advance makes a segment the head.
 func (c *core) advance(h *archive.Header) {
 	c.chain = position{head: h, moved: c.now, checked: c.now}
+	c.noteRetention(h)
 	if origin := h.Segment.Origin; origin != nil {
 		c.origins[h.Series] = *origin
 	}
@@ -151,6 +152,7 @@ func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 	}
 	run.ElapsedMillis, run.KeysAfter = c.elapsed().Milliseconds(), c.keysAfter()
 	run.FlushMillis = c.cfg.FlushInterval.Milliseconds()
+	run.RetentionMillis = c.retentionRecord()
 	switch since := p.wall(p.since); {
 	case !run.Since.Time.IsZero() || since.Time.IsZero():
 		// The run has its Since already, or no quorum has confirmed the period yet, so it vouches for nothing.
@@ -179,7 +181,8 @@ func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 
 // firstRun describes the run of a chain's first segment, which ends with a confirmed moment.
 func (c *core) firstRun(p *period, end archive.Moment) *archive.RunHeader {
-	run := &archive.RunHeader{First: 1, FlushMillis: c.cfg.FlushInterval.Milliseconds()}
+	run := &archive.RunHeader{First: 1, FlushMillis: c.cfg.FlushInterval.Milliseconds(),
+		RetentionMillis: c.retentionRecord()}
 	if !p.since.Time.IsZero() && p.since.Index <= end.Index {
 		run.Since = end
 	}

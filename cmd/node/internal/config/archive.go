@@ -21,6 +21,8 @@ type ArchiveConfig struct {
 	FlushInterval, BaseInterval time.Duration
 	// Retention is the age of the oldest moment that is kept; 0 keeps all.
 	Retention time.Duration
+	// DefaultRetention says that no operator has chosen Retention, so it yields to a longer one in the archive.
+	DefaultRetention bool
 }
 
 func defaultArchive() ArchiveConfig {

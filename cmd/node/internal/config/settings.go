@@ -36,5 +36,8 @@ func SettingsGauge(c *Config) prometheus.Collector {
 	} {
 		gauge.WithLabelValues(flag, value).Set(1)
 	}
+	if c.Archive.URL != "" {
+		gauge.WithLabelValues("backup-retention", c.Archive.Retention.String()).Set(1)
+	}
 	return gauge
 }
