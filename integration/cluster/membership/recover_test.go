@@ -228,9 +228,13 @@ func TestAForcedMemberOutlivesTheOldLeader(t *testing.T) {
 	leader := clustertest.LeaderAmong(t, old...)
 	for _, m := range old {
 		m.ExpectWithdrawal(t)
+		m.Freeze(t) // or the flag is refused
 	}
 	survivor.SetArgs("--force-new-cluster")
 	survivor.Start(t)
+	for _, m := range old {
+		m.Thaw()
+	}
 	wantExit(t, leader, 0, "permanently removed") // so it has reached the survivor
 	harness.Serves(t, survivor.Server)
 }
