@@ -56,6 +56,13 @@ func TestMirror_RefusesWhatCouldDestroyData(t *testing.T) {
 		"--prune-whole-keyspace").exits(t, 0, `"a/" is left out`)
 	destination.holds(t, pairs{"1": "1"})
 
+	// A copy that has a checkpoint is no less the last one.
+	source.do(t, clientv3.OpDelete("a/", clientv3.WithPrefix()))
+	startMirror(t, source.URL, destination.URL, "--once", "--prefix=a/", "--no-dest-prefix", "--prune",
+		"--prune-whole-keyspace").exits(t, 1, "add --prune-to-empty")
+	destination.holds(t, pairs{"1": "1"})
+	source.put(t, pairs{"a/": "root", "a/1": "1"})
+
 	startMirror(t, source.URL, source.Endpoint(), "--prefix=a/", "--dest-prefix=a/b/").exits(t, 1, "overlap")
 	startMirror(t, source.URL, newLink(t, source.Endpoint()).address, "--once").exits(t, 1, "are one cluster")
 	startMirror(t, source.URL, source.URL, "--once", "--prefix=a/", "--dest-prefix=b/").exits(t, 0, "^compared")

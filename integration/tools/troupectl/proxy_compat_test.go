@@ -53,6 +53,18 @@ func TestEtcdGatewayInFrontOfTroupe(t *testing.T) {
 	}
 }
 
+func TestMirrorRestartsBehindEtcdGRPCProxy(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := behindProxy(t, steadyCluster(t), "grpc-proxy", "--data-dir", t.TempDir())
+	destination := harness.Start(t, harness.Options{})
+	c.ok(t, "put", "a/gone", "1")
+	c.ok(t, "make-mirror", "--once", "--prefix=a/", destination.URL)
+	c.ok(t, "del", "a/gone")
+	c.ok(t, "put", "a/later", "1") // so no deletion ends the history
+	matches(t, c.run(t, "make-mirror", "--once", "--prefix=a/", destination.URL).Stdout, "1 created, .* 1 deleted")
+}
+
 func TestEtcdGRPCProxyInFrontOfTroupe(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
