@@ -93,24 +93,25 @@ func TestParseKeys(t *testing.T) {
 		plain, strings.TrimSpace(plain), "\ufeff" + plain, asUTF16(binary.LittleEndian), asUTF16(binary.BigEndian),
 		strings.ReplaceAll(plain, "\n", "\r\n"), strings.ReplaceAll(plain, "aws_access", "AWS_ACCESS"),
 		strings.ReplaceAll(plain, "\n", " # note\n\n\t"), strings.ReplaceAll(plain, " =", ":"),
-		strings.ReplaceAll(plain, "ID", `"ID"`), strings.Replace(plain, "\n", "\naws_access_key_id = old\n", 1),
+		strings.ReplaceAll(plain, "ID", `"ID"`), strings.ReplaceAll(plain, "[default]", "[Default] # see [wiki]"),
+		strings.ReplaceAll(plain, "ID", `"ID";`), strings.ReplaceAll(plain, "ID", "ID\t# note"), plain + "[open\n",
 		strings.ReplaceAll(plain, "\n", "\r"), strings.ToUpper(plain), strings.ReplaceAll(plain, " ", "\u00a0\u200b"),
 		strings.ReplaceAll(plain, "[", "[ profile "), strings.ReplaceAll(plain, "ID", "“ID”"), "my keys\n" + plain + "\x1a",
 		"export AWS_ACCESS_KEY_ID=\"ID\" # note\nexport AWS_SECRET_ACCESS_KEY='SECRET/+#='\n",
 		"# aws_access_key_id = old\n" + plain + "credential_process = false\n[other]\naws_access_key_id = other\n",
 	} {
-		if k, err := parseKeys([]byte(text), "default"); err != nil || k != (keys{"ID", "SECRET/+#=", ""}) {
+		if k, err := parseKeys(string(plainText([]byte(text))), "default"); err != nil || k != (keys{"ID", "SECRET/+#=", ""}) {
 			t.Errorf("%q: %v, %v", text, k, err)
 		}
 	}
 	for _, c := range []struct{ text, profile, want string }{
 		{plain, "other", "no profile [other]"},
-		{"[default\nSECRET\n", "default", "not closed"},
+		{plain + "aws_access_key_id = SECRET\n", "default", "line 4"},
 		{strings.ReplaceAll(plain, "default", "other"), "default", "AWS_PROFILE"},
 		{"Access key ID,Secret access key\nID,SECRET\n", "default", "aws_access_key_id = "},
 		{"[default]\ncredential_process = echo SECRET\n", "default", "not supported"},
 	} {
-		_, err := parseKeys([]byte(c.text), c.profile)
+		_, err := parseKeys(c.text, c.profile)
 		if err == nil || !strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "SECRET") {
 			t.Errorf("%q: %v, want %q", c.text, err, c.want)
 		}
