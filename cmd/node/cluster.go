@@ -35,9 +35,14 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 }
 
 // RemovedBy stops a member that a peer has told of its removal. A forced one also keeps its later starts from running
-// raft. Any other is in a majority's logs, or was made in a history that a restore has ended.
+// raft; any other is in a majority's logs. A peer that has never run beside these files speaks of a history that a
+// restore has ended.
 func (t *Troupe) RemovedBy(peer proto.MemberID, forced bool) {
-	if !forced {
+	var teller *proto.Member
+	if members := t.Membership(); members != nil {
+		teller = members.Member(peer)
+	}
+	if !forced || teller != nil && len(teller.ClientURLs) == 0 {
 		t.Member.Fail(raftactor.ErrRemovedFromCluster)
 		return
 	}
