@@ -65,8 +65,11 @@ func (o *options) checkLostState() error {
 }
 
 // checkIdleRestrictions refuses a revocation list or allowed names on a port that asks for no certificate. With
-// --peer-auto-tls, that is on purpose.
+// --peer-auto-tls, that is on purpose. A member with auto may only be rejoining.
 func (o *options) checkIdleRestrictions() (err error) {
+	if o.node.InitialClusterState == "auto" {
+		return nil
+	}
 	for _, ca := range []string{flagClientCA, flagPeerCA} {
 		c, listens := o.tlsSide(tlsSectionOf(ca))
 		restricts := c.CRLFile != "" || len(c.AllowedCNs)+len(c.AllowedHostnames) > 0

@@ -83,6 +83,8 @@ func TestFounding_IsRefusedIfItsSettingsShowASlip(t *testing.T) {
 		{named + "initial-cluster-state: new", "ETCD_INITIAL_CLUSTER_STATE=existing", ""},
 		{named + "initial_cluster_state: new", "", ""},
 		{"data-dir: used\ninitial_cluster_state: existing\n" + peerPort + "  allowed-cn: [m1]", "", ""},
+		{"initial-cluster-state: auto\ninitial-cluster: default=https://127.0.0.1:2380\n" +
+			"initial-advertise-peer-urls: https://127.0.0.1:2380\n" + peerPort + "  allowed-cn: [m1]", "", ""},
 		{"initial-cluster-state: existing\n" + peerPort + "  allowed-cn: [m1]", "", ""},
 	} {
 		args, environ := flagOrVariable(c.beside)
