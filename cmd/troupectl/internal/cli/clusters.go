@@ -9,10 +9,8 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
-	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/connectivity"
 )
 
 // After the first endpoint has named its cluster, the others get --dial-timeout divided by one of these. A silent
@@ -94,8 +92,9 @@ func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, e.dialTimeout)
 	defer cancel()
+	header := statusHeader
 	if e.user != "" {
-		return CompareClusters(e.endpoints, e.loginHeaders(ctx, grace))
+		header = watchHeader
 	}
 	headers := make([]*pb.ResponseHeader, len(e.endpoints))
 	Each(e.endpoints, func(i int, endpoint string) {
@@ -105,38 +104,11 @@ func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
 		}
 		defer client.Close()
 		// A refusal also starts the clock: an anonymous user may be refused everywhere.
-		if headers[i], err = statusHeader(ctx, client.ActiveConnection()); !Unavailable(err) {
+		if headers[i], err = header(ctx, client.ActiveConnection()); !Unavailable(err) {
 			time.AfterFunc(grace, cancel)
 		}
 	})
 	return CompareClusters(e.endpoints, headers)
-}
-
-// loginHeaders logs in at each endpoint, because a member names its cluster only to a user.
-//
-// The grace is only for connecting, so it passes during the logins, and a member that is down delays nothing. The
-// logins get the longer grace, because the time to check a password varies. A member without a leader refuses at once.
-func (e *Env) loginHeaders(ctx context.Context, grace time.Duration) []*pb.ResponseHeader {
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	connecting, stopConnecting := context.WithCancel(ctx)
-	defer stopConnecting()
-	headers := make([]*pb.ResponseHeader, len(e.endpoints))
-	Each(e.endpoints, func(i int, endpoint string) {
-		client, err := e.unconnected(ctx, endpoint)
-		if err != nil {
-			return
-		}
-		defer client.Close()
-		if !connects(connecting, client.ActiveConnection()) {
-			return
-		}
-		time.AfterFunc(grace, stopConnecting)
-		if headers[i], err = e.loginHeader(ctx, client.ActiveConnection()); !Unavailable(err) {
-			time.AfterFunc(e.dialTimeout/adminGraceDivisor, cancel)
-		}
-	})
-	return headers
 }
 
 // unconnected returns a client that does not log in. Unlike open, it waits for nothing.
@@ -149,28 +121,25 @@ func (e *Env) unconnected(ctx context.Context, endpoint string) (*clientv3.Clien
 	return clientv3.New(config)
 }
 
-// connects reports whether the first attempt to connect succeeds.
-func connects(ctx context.Context, conn *grpc.ClientConn) bool {
-	for {
-		conn.Connect()
-		state := conn.GetState()
-		if state == connectivity.Ready || state == connectivity.TransientFailure || !conn.WaitForStateChange(ctx, state) {
-			return state == connectivity.Ready
-		}
-	}
-}
-
-// loginHeader prefers the login's own header, because etcd may show its status only to root.
-func (e *Env) loginHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
-	response, err := pb.NewAuthClient(conn).Authenticate(clientv3.WithRequireLeader(ctx),
-		&pb.AuthenticateRequest{Name: e.user, Password: e.password})
-	if errors.Is(err, rpctypes.ErrGRPCAuthNotEnabled) {
-		return statusHeader(ctx, conn)
-	}
-	return response.GetHeader(), err
-}
-
 func statusHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
 	response, err := pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{})
 	return response.GetHeader(), err
+}
+
+// watchHeader needs no login, which would cost each member a password check. A member refuses a watch from a negative
+// revision, or else one without a user, and names its cluster in either refusal. etcd's grpc-proxy names none.
+func watchHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stream, err := pb.NewWatchClient(conn).Watch(ctx)
+	if err != nil {
+		return nil, err
+	}
+	create := &pb.WatchCreateRequest{Key: []byte{0}, StartRevision: -1}
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // as Recv fails
+	response, err := stream.Recv()
+	if response.GetHeader().GetClusterId() == 0 {
+		return nil, err
+	}
+	return response.GetHeader(), nil
 }
