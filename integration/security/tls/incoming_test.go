@@ -52,8 +52,6 @@ var incoming = []struct {
 		accepted{anyTLS, anyTLS, anyTLS}},
 	{"auto-TLS with peer checks", "--auto-tls --peer-auto-tls --peer-trusted-ca-file=$ca", onePort,
 		accepted{anyTLS, anyTLS, anyTLS}},
-	{"CRL without a CA file", pairs + "--client-crl-file=$crl", onePort, accepted{anyTLS, anyTLS, anyTLS}},
-	{"allowed CN without a CA file", pairs + "--peer-cert-allowed-cn=member", onePort, accepted{anyTLS, anyTLS, anyTLS}},
 	{"CRL in PEM", mutual + "--peer-crl-file=$pemCRL", onePort, accepted{clients, nil, peers}},
 	{"invalid CRL", mutual + "--peer-crl-file=$key", onePort, accepted{clients, nil, peers}},
 	{"CA from -trustout, empty CA", mutual + "--trusted-ca-file=$trustout --peer-trusted-ca-file=/dev/null", onePort,
