@@ -5,6 +5,7 @@ package mirror
 import (
 	"fmt"
 	"strings"
+	"syscall"
 	"testing"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -173,4 +174,18 @@ func TestMirror_TellsSwappedSidesFromAFailback(t *testing.T) {
 	home.put(t, pairs{"c/k": "old"})
 	startMirror(t, home.URL, away.URL, "--prefix=c/", "--name=n", "--once").exits(t, 0, "1 created")
 	startMirror(t, away.URL, home.URL, "--prefix=c/", "--once").exits(t, 5, "may be swapped")
+}
+
+func TestMirror_GoesOnAfterAWriteThatChangedNoValue(t *testing.T) {
+	source, destination := twoStores(t)
+	source.put(t, pairs{"a/1": "old", "a/2": "old"})
+	p := startMirror(t, source.URL, destination.URL, "--prefix=a/")
+	p.says(t, "compared")
+	destination.put(t, pairs{"a/1": "old", "a/2": "old"})
+	source.put(t, pairs{"a/1": "new"})
+	destination.awaitValue(t, "a/1", "new")
+	must(t, p.Process.Signal(syscall.SIGTERM))
+	p.exits(t, 0, "stopped")
+	source.put(t, pairs{"a/2": "new"})
+	startMirror(t, source.URL, destination.URL, "--prefix=a/", "--once").exits(t, 0, "1 overwritten")
 }

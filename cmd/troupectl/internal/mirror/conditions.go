@@ -146,25 +146,40 @@ func (m *mirror) inspect(ctx context.Context, changes []change) error {
 	return nil
 }
 
-// protectKey lets a put pass if somebody else has put the same value.
+// protectKey lets a change pass if somebody else has put its value, or the one that the key had already.
 func (m *mirror) protectKey(ctx context.Context, c change, found *mvccpb.KeyValue) error {
 	evidence := m.history.undoes(c, found)
 	if evidence == "" {
 		return nil
 	}
 	d := m.destination
-	if found != nil && c.puts() {
+	if found != nil {
 		var now *mvccpb.KeyValue
 		err := m.retry(ctx, d, func(ctx context.Context) (err error) {
 			now, err = d.read(ctx, c.key, 0)
 			return err
 		})
-		if err != nil || now != nil && bytes.Equal(now.Value, c.value) {
+		if err != nil || now != nil && c.puts() && bytes.Equal(now.Value, c.value) {
 			return err
+		}
+		if m.sourceHad(ctx, now, max(m.position.revision, m.saved.Copied.Through)) {
+			return nil
 		}
 	}
 	if err := m.retry(ctx, d, m.pollDestination); err != nil { // it may be the write of another mirror
 		return err
 	}
 	return d.blame(copyNewerError{fmt.Sprintf("%s the key %.200q", evidence, c.key), found.GetModRevision()})
+}
+
+// sourceHad reports whether a pair of the copy, which may be nil, is known to have the source's value at a revision.
+// Such a write of somebody else has changed nothing that the mirror could undo, unless it has added a lease.
+func (m *mirror) sourceHad(ctx context.Context, copied *mvccpb.KeyValue, revision int64) bool {
+	if copied == nil || copied.Lease != 0 || revision <= 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, m.source.env.CommandTimeout())
+	defer cancel()
+	original, err := m.source.read(ctx, append([]byte(m.prefix), copied.Key[len(m.destPrefix):]...), revision)
+	return err == nil && original != nil && bytes.Equal(original.Value, copied.Value)
 }
