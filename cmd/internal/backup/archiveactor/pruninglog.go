@@ -2,9 +2,9 @@ package archiveactor
 
 import (
 	"context"
-	"time"
 	"slices"
 	"strings"
+	"time"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"

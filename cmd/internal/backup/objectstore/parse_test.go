@@ -100,7 +100,8 @@ func TestParseKeys(t *testing.T) {
 		"export AWS_ACCESS_KEY_ID=\"ID\" # note\nexport AWS_SECRET_ACCESS_KEY='SECRET/+#='\n",
 		"# aws_access_key_id = old\n" + plain + "credential_process = false\n[other]\naws_access_key_id = other\n",
 	} {
-		if k, err := parseKeys(string(plainText([]byte(text))), "default"); err != nil || k != (keys{"ID", "SECRET/+#=", ""}) {
+		k, err := parseKeys(string(plainText([]byte(text))), "default")
+		if err != nil || k != (keys{"ID", "SECRET/+#=", ""}) {
 			t.Errorf("%q: %v, %v", text, k, err)
 		}
 	}
