@@ -127,7 +127,7 @@ func statusHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeade
 }
 
 // watchHeader needs no login, which would cost each member a password check. A member refuses a watch from a negative
-// revision, or else one without a user, and names its cluster in either refusal. etcd's grpc-proxy names none.
+// revision, and names its cluster in that answer. etcd's grpc-proxy names none.
 func watchHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -135,7 +135,8 @@ func watchHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader
 	if err != nil {
 		return nil, err
 	}
-	create := &pb.WatchCreateRequest{Key: []byte{0}, StartRevision: -1}
+	// An older etcd that has never compacted accepts -1, and other watchers then miss events.
+	create := &pb.WatchCreateRequest{Key: []byte{0}, StartRevision: -2}
 	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // as Recv fails
 	response, err := stream.Recv()
 	if response.GetHeader().GetClusterId() == 0 {
