@@ -3,6 +3,7 @@
 package debugpage
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -30,7 +31,8 @@ func TestScreenshots(t *testing.T) {
 	}
 	b, store := findBrowser(t), s3test.NewFake(t)
 	c := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(3, harness.Troupe), Partitions: true,
-		SlowDisks: true, Env: store.Env(), Args: []string{"--election-timeout=3000"}})
+		SlowDisks: true, Env: append(store.Env(), harness.NewContainer(t, 1<<30).Env()...),
+		Args: []string{"--election-timeout=3000"}})
 	startNamed(t, c, "berlin", "lisbon", "oslo")
 	m := c.Members[0] // it alone takes backups, so that its page has their jobs
 	m.Terminate(t)
@@ -53,7 +55,7 @@ func TestScreenshots(t *testing.T) {
 	await(actors, `^raft/wal stalled for .*, 1m\d+s ago`)
 	b.shoot(t, actors, "actors-desktop", 1440, 900)
 
-	leave := leaveWatchesUnread(t, m)
+	leave := leaveListsUnread(t, m)
 	await(actors, `memory budget: .*, \d+ waiting`)
 	b.shoot(t, actors, "budget-desktop", 1360, 900)
 	leave()
@@ -79,16 +81,18 @@ func TestScreenshots(t *testing.T) {
 	m.SetSyncDelay(0)
 }
 
-// leaveWatchesUnread opens watches whose events exceed the memory budget, and reads none until leave is called.
-func leaveWatchesUnread(t *testing.T, m *clustertest.Member) (leave func()) {
+// leaveListsUnread asks for lists that exceed the memory budget, and reads none.
+func leaveListsUnread(t *testing.T, m *clustertest.Member) (leave func()) {
 	ctx := harness.Context(t, limit)
 	conn := succeeds(grpc.NewClient("passthrough:///"+strings.TrimPrefix(m.URL, "http://"),
 		grpc.WithTransportCredentials(insecure.NewCredentials()), grpc.WithStaticStreamWindowSize(64<<10)))(t)
-	put := succeeds(m.Client(t).Put(ctx, "large", strings.Repeat("v", 1<<20)))(t)
-	for range 400 {
-		stream := succeeds(pb.NewWatchClient(conn).Watch(ctx))(t)
-		if err := stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
-			CreateRequest: &pb.WatchCreateRequest{Key: []byte("large"), StartRevision: put.Header.Revision}}}); err != nil {
+	for i := range 8 {
+		succeeds(m.Client(t).Put(ctx, fmt.Sprint("large/", i), strings.Repeat("v", 1<<20)))(t)
+	}
+	for i := range 200 { // equal lists could share their memory
+		stream := succeeds(conn.NewStream(ctx, &grpc.StreamDesc{}, pb.KV_Range_FullMethodName))(t)
+		list := &pb.RangeRequest{Key: []byte("large/"), RangeEnd: fmt.Append(nil, "large0", i)}
+		if err := stream.SendMsg(list); err != nil {
 			t.Fatal(err)
 		}
 	}
