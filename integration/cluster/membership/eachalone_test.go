@@ -23,7 +23,9 @@ func TestMembersThatWereEachRestoredAloneDoNotAllServe(t *testing.T) {
 		}
 	}
 	file := filepath.Join(t.TempDir(), "backup.db")
-	troupectl("snapshot", "save", file, "--endpoints", harness.Start(t, harness.Options{}).URL)
+	source := harness.Start(t, harness.Options{})
+	troupectl("put", "a", "b", "--endpoints", source.URL)
+	troupectl("snapshot", "save", file, "--endpoints", source.URL)
 	var servers []*harness.Server
 	var list []string
 	for i := range 3 {
@@ -44,10 +46,38 @@ func TestMembersThatWereEachRestoredAloneDoNotAllServe(t *testing.T) {
 			t.Fatalf("a second cluster of one is not refused:\n%s", s.Log().Ending())
 		}
 	}
-	servers[1].Kill(t)
-	servers[1].Start(t)
 	servers[0].SetArgs("--name", "m0", "--initial-cluster", list[0])
 	servers[0].Start(t)
+	servers[1].Kill(t)
+	servers[1].Start(t) // it has served the key
+}
+
+func TestOfTwoClustersOfOneTheOneWithKeysStarts(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd runs both")
+	t.Parallel()
+	holder, empty := harness.New(t, harness.Options{}), harness.New(t, harness.Options{})
+	for name, s := range map[string]*harness.Server{"m1": holder, "m2": empty} {
+		s.SetArgs("--name="+name, "--initial-cluster="+name+"="+s.PeerURL)
+		s.Start(t)
+	}
+	list := "--initial-cluster=m1=" + holder.PeerURL + ",m2=" + empty.PeerURL
+	put := []string{"put", "a", "b", "--endpoints", holder.URL}
+	if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: put}); out.Code != 0 {
+		t.Fatalf("%+v", out)
+	}
+	holder.Kill(t)
+	holder.SetArgs("--name=m1", list)
+	holder.Start(t)
+
+	empty.Terminate(t)
+	empty.SetArgs("--name=m2", list)
+	if err := empty.Launch(); err != nil {
+		t.Fatal(err)
+	}
+	if !empty.Log().Wait(harness.Context(t, time.Minute), "runs as a cluster of its own") {
+		t.Fatalf("the empty one is not refused:\n%s", empty.Log().Ending())
+	}
 }
 
 func TestAMemberThatHasRunAloneMayGrowButNotJoin(t *testing.T) {
