@@ -59,6 +59,25 @@ func TestDev_SurvivesAKilledMemberAndKeepsItsData(t *testing.T) {
 	c.awaitCleanExit()
 }
 
+// With authentication, doctor warns of members that would found an empty cluster. Those of dev are meant to.
+func TestDev_PassesDoctor(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t)
+	c.start(binary(t), "--", "--bcrypt-cost=4")
+	c.awaitCtl(0, "created", "user", "add", "root:secret", "--command-timeout=1m")
+	c.awaitCtl(0, "Enabled", "auth", "enable", "--command-timeout=1m")
+	doctor := harness.Command{Program: harness.TroupeCtlPath(t),
+		Args: []string{"doctor", "--sample=10ms", "--user=root:secret", "--endpoints", c.url(0)}}
+	harness.Eventually(t, patience, "doctor passes", func() error {
+		if out := harness.Run(t, doctor); out.Code != 0 {
+			return fmt.Errorf("%+v", out)
+		}
+		return nil
+	})
+	c.signal(c.cmd.Process.Pid, syscall.SIGTERM)
+	c.awaitCleanExit()
+}
+
 func TestDev_LeavesNoMemberWhenKilled(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()

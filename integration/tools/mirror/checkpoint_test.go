@@ -3,6 +3,8 @@
 package mirror
 
 import (
+	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"regexp"
@@ -12,6 +14,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
 
 	"troupe/integration/harness"
 )
@@ -170,6 +173,42 @@ func TestMirror_SharesACopyWithItsSuccessor(t *testing.T) {
 	if old.kill(); old.ProcessState.Exited() {
 		t.Error("the old mirror has ended by itself")
 	}
+	source.put(t, pairs{"k": "last"})
+	destination.await(t, pairs{"k": "last"})
+}
+
+// overtakenKV lets another writer go before each transaction.
+type overtakenKV struct {
+	delayedKV
+	overtake func(context.Context) error
+}
+
+func (k overtakenKV) Txn(ctx context.Context, r *pb.TxnRequest) (*pb.TxnResponse, error) {
+	if err := k.overtake(ctx); err != nil {
+		return nil, err
+	}
+	return k.delayedKV.Txn(ctx, r)
+}
+
+func TestMirror_ASingleCopyGivesWayToABusyMirror(t *testing.T) {
+	source, destination := twoStores(t)
+	source.put(t, pairs{"k": "first"})
+	startMirror(t, source.URL, destination.URL).says(t, "following")
+	copied := destination.client.Watch(t.Context(), "k", clientv3.WithRev(destination.get(t, "k").Header.Revision+1))
+	listener := listen(t)
+	server := grpc.NewServer()
+	member := delayedKV{delayer: &delayer{}, member: pb.NewKVClient(destination.Conn(t))}
+	pb.RegisterKVServer(server, overtakenKV{member, func(ctx context.Context) error {
+		_, err := source.client.Put(ctx, "k", rand.Text())
+		if err == nil {
+			<-copied
+		}
+		return err
+	}})
+	go func() { _ = server.Serve(listener) }()
+	defer server.Stop()
+	once := startMirror(t, source.URL, listener.Addr().String(), "--once")
+	once.exits(t, 1, "Error: another mirror writes to the copy: stop it first")
 	source.put(t, pairs{"k": "last"})
 	destination.await(t, pairs{"k": "last"})
 }

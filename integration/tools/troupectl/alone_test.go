@@ -70,7 +70,8 @@ func TestMemberRestartedWithoutQuorum(t *testing.T) {
 	ctl := troupectl(t, m.URL).with("ETCDCTL_USER=root:" + clustertest.RootPassword)
 	backup := filepath.Join(t.TempDir(), "db")
 	matches(t, ctl.ok(t, "status"), m.Name+` .* no quorum\n`)
-	matches(t, ctl.run(t, "snapshot", "save", backup, "--command-timeout=2s").Stderr, "add --stale")
+	// Scripts raise the timeout for the download. The wait for a quorum still ends after 15 s.
+	matches(t, ctl.run(t, "snapshot", "save", backup, "--command-timeout=1h").Stderr, "add --stale")
 	ctl.ok(t, "snapshot", "save", backup, "--stale")
 	wantNoSnapshot(asRoot, t, m)
 	voter := c.Others(m)[0]
