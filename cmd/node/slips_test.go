@@ -2,6 +2,9 @@ package node
 
 import (
 	"errors"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"strings"
@@ -9,6 +12,7 @@ import (
 
 	"github.com/rs/zerolog"
 
+	"troupe/cmd/internal/fatal"
 	"troupe/cmd/internal/findings"
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
@@ -36,6 +40,23 @@ func TestAssemble_RefusesAClustersSettingsOnAMachineThatHasRunAlone(t *testing.T
 	alone.InitialCluster = "m1=http://localhost:2380"
 	wantPuts(t, alone, 1)
 	wantPuts(t, cfg, 1)
+}
+
+// Scripts delete the data directory after a line at level fatal, and etcd makes this start.
+func TestAssemble_ASecondClusterOfOneIsRefusedButNotAsFatal(t *testing.T) {
+	t.Parallel()
+	other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("X-Etcd-Cluster-ID", "b")
+		fmt.Fprint(w, `[{"id": 2, "peerURLs": ["http://m2.test:2380"]}]`)
+	}))
+	defer other.Close()
+	cfg := testConfig(t)
+	live(t, cfg, 1)
+	restoreInto(t, cfg, backupOf(t, cfg), "")
+	cfg.InitialCluster += ",a=" + other.URL
+	if err := refused(t, cfg); fatal.Is(err) || !strings.Contains(err.Error(), "runs as a cluster of its own") {
+		t.Errorf("fatal: %t, for: %v", fatal.Is(err), err)
+	}
 }
 
 func TestAssemble_RefusesARestoredDatabaseBesideTheWALOfAnEarlierRestore(t *testing.T) {
@@ -105,6 +126,31 @@ func TestAssemble_ForgetsARemovalWithTheWALAndTheDatabase(t *testing.T) {
 	}
 	live(t, cfg, 1)
 	wantPuts(t, cfg, 1)
+}
+
+// A restore can bring back IDs that were once forced out. The old member that says so has never run beside these files.
+func TestAssemble_StoresNoRemovalFromBeforeARestore(t *testing.T) {
+	t.Parallel()
+	old := httptest.NewServer(http.NotFoundHandler())
+	defer old.Close()
+	cfg := testConfig(t)
+	live(t, cfg, 1)
+	cfg.InitialCluster += ",old=" + old.URL
+	restoreInto(t, cfg, backupOf(t, cfg), "")
+	member, err := Assemble(cfg, Seams{Log: zerolog.Nop()})
+	noError(t, err)
+	member.Member.Begin(nil)
+	for _, peer := range member.Membership().Members {
+		if peer.ID != member.Meta.Member {
+			member.RemovedBy(peer.ID, true)
+		}
+	}
+	noError(t, member.Member.AwaitStopped(within(t)).Failure) // a removal is a clean stop
+	noError(t, member.Stop(t.Context()))
+	list, err := findings.Read(disk.OS(), cfg.DataDir)
+	if _, found := list.Of(proto.Removed); found || err != nil {
+		t.Errorf("the findings are %v, %v", list, err)
+	}
 }
 
 // tellRemoved runs the member until it has stored that a peer has told it of its removal.

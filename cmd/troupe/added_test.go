@@ -232,6 +232,20 @@ func TestAddedFlags_ATypoStopsTheStartOnlyWhereABackupIsAtStake(t *testing.T) {
 	}
 }
 
+func TestAddedFlags_OnlyAnAbsentRetentionYieldsToTheArchives(t *testing.T) {
+	for input, yields := range map[string]bool{
+		"--backup-url=/b":                                             true,
+		"backup-url: /b":                                              true,
+		"--backup-url=/b --backup-retention=7d":                       false,
+		"{backup-url: /b, backup-retention: 7d}":                      false,
+		"ETCD_NAME=a TROUPE_BACKUP_URL=/b TROUPE_BACKUP_RETENTION=7d": false,
+	} {
+		if o, err := parseAny(t, input); err != nil || o.node.Archive.DefaultRetention != yields {
+			t.Errorf("%s: error %v, want DefaultRetention %t", input, err, yields)
+		}
+	}
+}
+
 func TestAddedFlags_AnIgnoredRetentionKeepsEverything(t *testing.T) {
 	for input, keepsAll := range map[string]bool{
 		"{backup-url: /b, backup-retension: 30d}":                   true,
