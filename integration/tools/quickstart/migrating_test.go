@@ -12,10 +12,11 @@ import (
 )
 
 // swapBesideALearner runs the guide's checks while an ordinary learner, which refuses them, is listed with its URL.
+// That must have the log first: with an empty one it knows no member that could tell it of its removal.
 const swapBesideALearner = `retry troupectl member add m5 --learner --peer-urls http://127.0.0.1:5380
 member 5 --initial-cluster $CLUSTER,m5=http://127.0.0.1:5380 --initial-cluster-state existing
-listed() { test -n "$(id_of m5)"; }
-retry listed && swap troupe 5 2>&1 && troupectl member remove $(id_of m5)
+joined() { test -n "$(id_of m5)" && troupectl --endpoints 127.0.0.1:5379 get greeting --consistency s; }
+retry joined && swap troupe 5 2>&1 && troupectl member remove $(id_of m5)
 wait $(cat m5.pid) || true; rm -r m5.etcd`
 
 // TestMigratingGuide types the guide's code blocks into one shell, with etcd 3.5 as etcd.
