@@ -36,6 +36,11 @@ func TestFixture_EachReleaseIsComplete(t *testing.T) {
 		writeTransferred(t, release)
 		writeForcedOut(t, release)
 		writeRetention(t, release)
+		writeRemoved(t, release)
+		writeStranger(t, release)
+		writeTrial(t, release)
+		writeExpiry(t, release)
+		writeMirror(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)

@@ -6,7 +6,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
 	"troupe/integration/clustertest"
+	"troupe/integration/harness"
 )
 
 const (
@@ -54,5 +57,26 @@ func TestRetention_StoredAgesCount(t *testing.T) {
 			}
 			return errors.Join(errors.New("revision 2 is not compacted"), err)
 		})
+	})
+}
+
+// The fixture's member had --backup-retention=0. Without that flag, only the archive tells it to keep everything.
+func TestRetention_OfTheArchiveOutlivesItsFlag(t *testing.T) {
+	harness.Slow(t)
+	forEachFixture(t, []string{expiryKind}, func(t *testing.T, _, root, _ string) {
+		c := newContinuous(t, root, plainKind, harness.TroupeCtlPath(t))
+		m, before := c.Members[0], c.objects(t)
+		setArgs(c.Cluster, c.Members, "--backup-url", filepath.Join(root, storeDir))
+		c.Start(t)
+		set(t, m, "new", "after the upgrade")
+		c.awaitSpan(t, revision(t, m), 1)
+		m.Terminate(t)
+		c.requireObjects(t, maps.Clone(before))
+		for name, data := range c.objects(t) {
+			if _, old := before[name]; !old && strings.Contains(data, `"retention_ms":-1`) {
+				return
+			}
+		}
+		t.Error("no new segment records the retention")
 	})
 }

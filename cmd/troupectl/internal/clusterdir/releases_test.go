@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
@@ -53,6 +54,28 @@ func TestOpen_GoesOnWithTheDirectoryOfEachRelease(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// From 0.12.0 on, an archive also has settings.yaml and backup-s3. Its init had a bucket with made-up keys, and
+// --set quota-prefix-bytes=/a/=1MB.
+func TestOpen_GivesTheStoredSettingsToANewMember(t *testing.T) {
+	path, listed := unpack(t, "testdata/0.12.0.zip")
+	d, err := Open(path, listed[len(listed)-1].Expires)
+	must(t, err)
+	t.Cleanup(d.Close)
+	must(t, d.AddMember(Member{Name: "next", Host: d.Members[0].Host, ClientPort: 1, PeerPort: 2}, 1))
+	files := contents(t, d)
+	config := files["members/next/"+ConfigFile]
+	for _, want := range []string{
+		`quota-prefix-bytes: "/a/=1MB"`, `backup-url: "s3://`, `backup-encrypt-to: "age1`, `audit-log: "/var/log/`,
+	} {
+		if !strings.Contains(config, "\n"+want) {
+			t.Errorf("the member lacks %s:\n%s", want, config)
+		}
+	}
+	if got := files["members/next/backup-s3"]; got == "" || got != files["backup-s3"] {
+		t.Errorf("the member has the bucket's keys %q", got)
 	}
 }
 
