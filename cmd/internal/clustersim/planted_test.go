@@ -58,7 +58,7 @@ var compareMistakes = []mistake{
 	{"sole voter does not listen", "listen.go", "c.listen.needed", "false", founderListens},
 	{"callers are not asked", "listen.go", "!l.begun", "true", founderListens},
 	{"digests are not compared", "proof.go", "digest != *a.Digest", "false", strangersKeptOut},
-	{"wiped founder votes", "core.go", "m.listsAsStarted", "false", strangersSilent},
+	{"wiped founder votes", "core.go", "m.listsAsStarted", "false", leaderComplete},
 }
 
 // replacement returns a piece of the source, and one that makes the mistake if the variable names it.
@@ -76,7 +76,7 @@ func (m mistake) test() string {
 	if m.checker == historiesApart || m.checker == founderListens {
 		return "TestLostFounders"
 	}
-	if m.checker == strangersSilent || m.checker == strangersKeptOut {
+	if m.checker == strangersSilent || slices.Contains(compareMistakes, m) {
 		return "TestStrangers"
 	}
 	if slices.Contains(raftMistakes, m) {
