@@ -39,12 +39,15 @@ func (r *run) runEvent(ctx context.Context, e event, f Fault) {
 	r.count(FailedEvents, e.act(r, ctx, f))
 }
 
+// bytesInFlight bounds the set-up's puts. With more, heartbeats wait so long on a distant link that leaders step down.
+const bytesInFlight = 400_000
+
 // write puts values of a size to so many keys in turn.
 func (r *run) write(ctx context.Context, puts, keys, size int) error {
 	value := strings.Repeat("v", size)
 	return r.once(ctx, func(ctx context.Context, client *clientv3.Client) error {
 		var all errgroup.Group
-		all.SetLimit(32)
+		all.SetLimit(min(32, bytesInFlight/size))
 		for i := range puts {
 			all.Go(func() (err error) {
 				for range 3 { // an election in a busy machine is no reason to give the scenario up
