@@ -97,17 +97,6 @@ func TestUnary_EveryPathAnswersAsEtcdDoes(t *testing.T) {
 	p.http2(t)
 }
 
-// sameButGosQuoting allows for the two ways in which Go quotes the byte 0xff in an error: 'ÿ' up to 1.26, then '\xff'.
-func (p pair) sameButGosQuoting(t *testing.T, r request) {
-	t.Helper()
-	got, want := ask(t, p.troupe, r), ask(t, p.etcd, r)
-	asOlderGo := strings.NewReplacer(`\\xff`, "ÿ")
-	got.body, want.body = asOlderGo.Replace(got.body), asOlderGo.Replace(want.body)
-	if got != want {
-		t.Errorf("%s:\ntroupe: %+v\netcd:   %+v", r, got, want)
-	}
-}
-
 // errors compares refusals.
 func (p pair) errors(t *testing.T) {
 	const read = "/v3/kv/range"
@@ -123,7 +112,7 @@ func (p pair) errors(t *testing.T) {
 	} {
 		p.same(t, post(read, body))
 	}
-	p.sameButGosQuoting(t, post(read, "\xff\xfe"))
+	p.same(t, post(read, "\xff\xfe"))
 	for _, r := range []request{
 		post("/v3/kv/put", `{}`), post("/v3/kv/put", `{"key":"Zm9v","lease":"9"}`),
 		post("/v3/kv/put", `{"key":"Zm9v","ignore_value":true,"value":"Zm9v"}`),

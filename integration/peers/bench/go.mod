@@ -1,6 +1,6 @@
 module troupe/integration/peers/bench
 
-go 1.26
+go 1.27.0
 
 tool (
 	go.etcd.io/etcd/server/v3
