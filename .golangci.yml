@@ -60,7 +60,7 @@ linters:
       - text: 'func btree(Table|Set)\[.\]\.clone is unused'
         linters: [unused]
       # Released archives and flags have X25519 keys, so they must stay usable.
-      - text: "SA1019: age\\.(GenerateX25519Identity|X25519Identity|ParseRecipients) "
+      - text: "SA1019: filippo\\.io/age\\.(GenerateX25519Identity|ParseRecipients) "
         linters: [staticcheck]
       # Callers of this library never close the body of the handshake's answer.
       - source: websocket\.Dial\(

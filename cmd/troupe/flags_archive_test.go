@@ -52,12 +52,12 @@ func TestInitialRestore_NeedsAutoAnArchiveAndAFixedMoment(t *testing.T) {
 	const auto = "--initial-cluster-state=auto --backup-url=/b "
 	for input, want := range map[string]string{
 		auto + "--initial-restore=latest --initial-restore-chain=c --initial-restore-identity-file=/absent": "",
-		auto + "--initial-restore=4711":                                                  "",
-		auto + "--initial-restore=2026-12-26T14:02Z":                                     "",
-		auto + "--initial-restore=0":                                                     "must be latest",
-		auto + "--initial-restore=90m":                                                   "with its date",
-		auto + "--initial-restore=00:00":                                                 "with its date",
-		auto + "--initial-restore-chain=c":                                               "need --initial-restore",
+		auto + "--initial-restore=4711":              "",
+		auto + "--initial-restore=2026-12-26T14:02Z": "",
+		auto + "--initial-restore=0":                 "must be latest",
+		auto + "--initial-restore=90m":               "with its date",
+		auto + "--initial-restore=00:00":             "with its date",
+		auto + "--initial-restore-chain=c":           "need --initial-restore",
 		auto + "--initial-restore=1 --initial-restore-identity-file=AGE-SECRET-KEY-1ABC": "not the key",
 		"--initial-restore=latest --backup-url=/b":                                       "state=auto",
 		"--initial-restore=latest --initial-cluster-state=auto":                          "and --backup-url",

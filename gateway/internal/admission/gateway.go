@@ -168,7 +168,7 @@ func (g *Gateway) awaitZero(ctx context.Context, count *atomic.Int64) error {
 	m := drain{make(reply, 1), count}
 	g.send(m)
 	select {
-	case <-m.reply:
+	case <-m.reply: //nolint:errcheck // a drain is never refused
 	case <-g.stopped:
 	case <-ctx.Done():
 		if count.Load() > 0 {

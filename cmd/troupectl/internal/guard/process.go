@@ -96,5 +96,5 @@ func (p *Process) send(o order) {
 func (p *Process) Stop(grace time.Duration) {
 	p.deadline = min(p.deadline, sharedClock()+grace)
 	p.send(order{Signal: syscall.SIGTERM})
-	<-p.Done
+	<-p.Done //nolint:errcheck // the caller has ended the command, so its status says nothing
 }
