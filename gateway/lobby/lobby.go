@@ -19,7 +19,6 @@ import (
 
 	"troupe/gateway/formation"
 	"troupe/gateway/internal/conn"
-	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/member"
 )
 
@@ -100,7 +99,7 @@ func (l *Lobby) ServeProbes(listener net.Listener, m Member, metrics prometheus.
 	mux := http.NewServeMux()
 	mux.HandleFunc("/livez", alive)
 	mux.HandleFunc("/livez/", alive)
-	mux.Handle("/metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{AcceptedFormats: telemetry.ScrapeFormats}))
+	mux.Handle("/metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
 	mux.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Get("serializable") == "true" { // the liveness probe of older installers
 			_, _ = io.WriteString(w, `{"health":"true","reason":""}`)

@@ -8,14 +8,12 @@ import (
 	"slices"
 
 	"github.com/prometheus/client_golang/prometheus/promhttp"
-
-	"troupe/gateway/internal/telemetry"
 )
 
 // RegisterMetrics adds /metrics and the health probes.
 func (p *Pages) RegisterMetrics(mux *http.ServeMux) {
-	options := promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, AcceptedFormats: telemetry.ScrapeFormats}
-	mux.Handle("/metrics", promhttp.InstrumentMetricHandler(p.cfg.Registry, promhttp.HandlerFor(p.cfg.Registry, options)))
+	mux.Handle("/metrics", promhttp.InstrumentMetricHandler(p.cfg.Registry,
+		promhttp.HandlerFor(p.cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})))
 	for path, probe := range p.probes {
 		mux.Handle(path, only(http.MethodGet, probe))
 	}
