@@ -36,7 +36,7 @@ func newRepository(t *testing.T) *repository {
 		"REAL_CACHE="+os.Getenv("XDG_CACHE_HOME"), "XDG_CACHE_HOME="+work, "GIT_CONFIG_GLOBAL="+os.DevNull)
 	must(t, os.CopyFS(r.dir+"/.ci", os.DirFS(root+"/.ci")))
 	must(t, os.CopyFS(work+"/bin", os.DirFS("testdata")))
-	for _, program := range strings.Fields(`go gofmt gcc id apt-get micromamba chrt mountpoint promtool
+	for _, program := range strings.Fields(`go gofmt gcc node id apt-get micromamba chrt mountpoint promtool
 		qemu-aarch64-static`) {
 		must(t, os.Symlink("stand-in", work+"/bin/"+program))
 	}
