@@ -22,6 +22,11 @@ const (
 	writeGapMax = 3 * time.Second
 )
 
+// addPreStop gives the released chart's pods the hook of later charts. Without it a member exits before kube-proxy has
+// heard of the pod's deletion, and the gap is then kube-proxy's delay and the client's backoff.
+const addPreStop = `hook='lifecycle: {preStop: {exec: {command: [troupectl, sleep, 5s]}}}'
+sed -i "s/^\( *\)volumeMounts:$/\1$hook\n&/" templates/statefulset.yaml`
+
 // A finalizer keeps a deleted pod from being replaced, so its member stays down.
 const (
 	holdFirstPod    = `kubectl patch pod troupe-0 -p '{"metadata":{"finalizers":["troupe.test/hold"]}}'`
@@ -102,7 +107,7 @@ func (c *cluster) testUpgrade(t *testing.T) {
 	s.shell("echo 'image: {tag: next}' >>values.yaml")
 	released := t.TempDir()
 	run(t, exec.Command("git", "-C", "../../..", "archive", "-o", released+"/chart.tar", releasedChart))
-	s.shell("cd " + released + "; tar -xof chart.tar; rm chart.tar")
+	s.shell("cd " + released + "; tar -xof chart.tar; rm chart.tar; " + addPreStop)
 	s.follow("Install", "CHART="+released)
 	// With this flag Helm does not add the values that the released chart lacks.
 	s.shell(`helm upgrade troupe "$CHART" --reuse-values`)
