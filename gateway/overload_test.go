@@ -32,6 +32,7 @@ func blockReads(t *testing.T, e *edge) (letGo func()) {
 	e.room.set(func() {
 		e.room.rangeHook = func(r *pb.RangeRequest) {
 			if string(r.Key) == "k" { // the health check reads too
+				e.room.blockedReads.Add(1)
 				<-wait
 			}
 		}
@@ -39,7 +40,8 @@ func blockReads(t *testing.T, e *edge) (letGo func()) {
 	return letGo
 }
 
-// flood sends n gets that will wait, and waits until they are in flight.
+// flood sends n gets, and waits until blockReads holds them. The count of open requests would not tell that, because it
+// includes a get that may still be refused.
 func flood(t *testing.T, e *edge, n int) (ended func()) {
 	t.Helper()
 	var wait sync.WaitGroup
@@ -50,7 +52,7 @@ func flood(t *testing.T, e *edge, n int) (ended func()) {
 			}
 		})
 	}
-	eventually(t, "the gets are in flight", func() bool { return e.admission.Limits.Requests.Open() == int64(n) })
+	eventually(t, "the gets are in flight", func() bool { return e.room.blockedReads.Load() == int64(n) })
 	return wait.Wait
 }
 
