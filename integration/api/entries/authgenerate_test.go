@@ -19,8 +19,9 @@ type authGenerator struct {
 	// only37 includes what etcd 3.6 applies differently from 3.7: ranges that end before they begin; NOSPACE, which in
 	// 3.6 overlooks nested puts; and a transaction's top-level reads, which 3.6 checks only on the proposing member.
 	only37 bool
-	// alarms is false for etcd 3.5, which checks no permissions while one is raised.
-	alarms bool
+	// since36 includes alarms, during which etcd 3.5 checks no permissions, and the role root for other users than root.
+	// 3.5 can find an outdated record of a user in its read buffer, and then lets a deleted one with that role write.
+	since36 bool
 }
 
 // entries returns n entries. It follows the auth revision with troupe's policy; if that were wrong, the revision in
@@ -32,7 +33,7 @@ func (g authGenerator) entries(t *testing.T, n int) []*pb.InternalRaftRequest {
 	for i := range list {
 		r, who := g.keyEntry(), proto.Identity{User: g.user(), AuthRevision: policy.Revision()}
 		switch {
-		case g.alarms && (i%500 == 400 || i%500 == 430): // raised, and cleared 30 entries later
+		case g.since36 && (i%500 == 400 || i%500 == 430): // raised, and cleared 30 entries later
 			r = &pb.InternalRaftRequest{Alarm: &pb.AlarmRequest{
 				MemberID: 1, Alarm: pb.AlarmType(1 + i/500%2), Action: pb.AlarmRequest_AlarmAction(1 + i%500/430),
 			}}
@@ -48,6 +49,9 @@ func (g authGenerator) entries(t *testing.T, n int) []*pb.InternalRaftRequest {
 			if r = g.authEntry(); !g.chance(8) {
 				who.User = "root"
 			}
+		}
+		if grant := r.AuthUserGrantRole; !g.since36 && grant.GetRole() == "root" {
+			grant.User = "root"
 		}
 		if g.chance(10) {
 			who.AuthRevision = []uint64{0, who.AuthRevision - 1, who.AuthRevision + 1}[g.random.IntN(3)]
