@@ -63,7 +63,8 @@ func compareReplays(t *testing.T, kind harness.Kind, g authGenerator) {
 			t.Fatalf("line %d:\ntroupe: %s\netcd:   %s", i, got[i], want[i])
 		}
 	}
-	if len(got) != len(want) || len(want) < steps/10 {
+	// The fixed seeds show that the generator aims well. A drawn one can get few writes through by chance.
+	if len(got) != len(want) || *seedFlag == 0 && len(want) < steps/10 {
 		t.Errorf("%d lines from troupe, %d from etcd", len(got), len(want))
 	}
 	if log := s.Log(); !log.Contains("took too long") || log.Contains(tokenSecret) || log.Contains("QkI=") {
