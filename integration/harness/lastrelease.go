@@ -11,7 +11,7 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "e3d1ac69"
+const lastReleaseCommit = "aebf3651"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 
