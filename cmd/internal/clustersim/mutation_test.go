@@ -77,6 +77,11 @@ func (confirmAll) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
 
 // intercept applies the transport's mutations, and reports whether it has consumed the message.
 func (p *process) intercept(m *raftpb.Message) bool {
+	if p.w.bug == forwardedUnchecked && m.GetType() == raftpb.MsgProp {
+		for _, e := range m.GetEntries() {
+			e.Index = new(uint64(1)) // as from a member with --strict-reconfig-check=false
+		}
+	}
 	w, raft := p.w, p.troupe.Raft
 	switch {
 	case w.bug == staleReadIndex && m.GetType() == raftpb.MsgReadIndex:

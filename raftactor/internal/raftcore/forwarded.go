@@ -6,6 +6,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	pb "google.golang.org/protobuf/proto"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
@@ -91,11 +92,8 @@ func (c *Core) takeForwarded(leaderTerm proto.Term) []*raftpb.Entry {
 			unapplied += int64(size)
 		}
 		if leads && logentry.IsConfChange(f.entry) {
-			if !c.mayChange() {
+			if !c.mayChange() || !c.permitsForwarded(f.entry) {
 				return false
-			}
-			if c.removesLastVoter(f.entry) {
-				return true
 			}
 			c.changes.forwarded = true
 			f.entry = &raftpb.Entry{Type: f.entry.Type, Data: membership.WithLearnerFlag(c.members, f.entry.Data)}
@@ -106,12 +104,26 @@ func (c *Core) takeForwarded(leaderTerm proto.Term) []*raftpb.Entry {
 	return entries
 }
 
-// removesLastVoter reports whether a change would leave no voter. Its proposer has checked that against a membership
-// that may be out of date.
-func (c *Core) removesLastVoter(e *raftpb.Entry) bool {
-	var change raftpb.ConfChange
-	return c.soleVoter() && pb.Unmarshal(e.GetData(), &change) == nil &&
-		change.GetType() == raftpb.ConfChangeRemoveNode && proto.MemberID(change.GetNodeId()) == c.cfg.Member
+// uncheckedMark is the Index of a proposed change whose proposer runs with --strict-reconfig-check=false. A proposal
+// otherwise has none, and every leader overwrites it when it appends the entry.
+const uncheckedMark = 1
+
+// permitsForwarded repeats the checks of another member's change, whose proposer may have seen an older membership.
+//
+// Suppose m1 leads four voters, of which m4 is down, and m2 and m3 each remove themselves at once. Both see three
+// voters that answer, and so a quorum without them. Only m1 sees that the second change would leave m1 and m4.
+//
+// A change that fails waits, until it passes or its proposer has given up. The leader may have reached a new voter a
+// moment later than the proposer has, and must not make an operator's next step time out for that.
+func (c *Core) permitsForwarded(e *raftpb.Entry) bool {
+	cc := &raftpb.ConfChange{}
+	actors.Must(pb.Unmarshal(e.GetData(), cc) == nil, "a validated conf change cannot be decoded")
+	context, err := membership.ValidateConfChange(c.members, cc, c.cfg.LearnersMax)
+	if err != nil {
+		return true // it changes nothing, and its proposer learns the reason when it applies the entry
+	}
+	ch := &MemberChange{Kind: cc.GetType(), ID: proto.MemberID(cc.GetNodeId()), Promotes: context.IsPromote}
+	return c.changeError(ch, c.cfg.Strict && e.GetIndex() != uncheckedMark) == nil
 }
 
 // onUndelivered takes back this member's proposals that never left it. They wait for the next tick, because the leader

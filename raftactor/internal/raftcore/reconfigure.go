@@ -45,7 +45,7 @@ func (r *reconfiguration) forget() {
 
 // onChangeMembers takes a change of the membership or refuses it.
 func (c *Core) onChangeMembers(m *Propose) {
-	err := c.changeError(m.change)
+	err := c.changeError(m.change, c.cfg.Strict)
 	switch {
 	case err != nil:
 		c.refuse(m, err)
@@ -68,7 +68,7 @@ func (c *Core) queueChange() {
 			c.dropAbandoned(m)
 			continue
 		}
-		err := c.changeError(m.change)
+		err := c.changeError(m.change, c.cfg.Strict)
 		if c.outdated(m) {
 			err = errDecisionOutdated
 		}
@@ -84,6 +84,9 @@ func (c *Core) queueChange() {
 		}
 		m.data = membership.WithLearnerFlag(c.members, m.data)
 		m.Entry.Data = m.data
+		if !c.cfg.Strict && !c.leads() {
+			m.Entry.Index = new(uint64(uncheckedMark))
+		}
 		c.changes.given = m
 		c.proposals.queue(m)
 	}
@@ -112,13 +115,13 @@ func (c *Core) noteConfEntries(entries []*raftpb.Entry) {
 
 // changeError is why a change is not proposed, nil when it may be. These are the checks that no member repeats at
 // apply, because they depend on who is reached: a leader makes them in the turn in which the change goes to raft.
-func (c *Core) changeError(ch *MemberChange) error {
+func (c *Core) changeError(ch *MemberChange, strict bool) error {
 	switch {
 	case ch.Promotes:
-		return c.promotionError(ch.ID)
+		return c.promotionError(ch.ID, strict)
 	case ch.Kind == raftpb.ConfChangeRemoveNode:
-		return c.removalError(ch.ID)
-	case !c.cfg.Strict:
+		return c.removalError(ch.ID, strict)
+	case !strict:
 		return nil
 	case ch.votes() && !startedEnough(c.started(), c.voters()+1, true):
 		return rafterr.ErrNotEnoughStarted
@@ -138,7 +141,7 @@ func (c *Core) refusedAtApply(ch *MemberChange) error {
 
 // promotionError checks a promotion: the learner must have nearly all of the log, which the leader knows, and enough
 // members that have started must remain.
-func (c *Core) promotionError(id proto.MemberID) error {
+func (c *Core) promotionError(id proto.MemberID, strict bool) error {
 	switch {
 	case c.leader == 0:
 		return nil // it waits for a leader
@@ -159,7 +162,7 @@ func (c *Core) promotionError(id proto.MemberID) error {
 		return rafterr.ErrMemberNotFound
 	case float64(match) < float64(own)*learnerReadyPart:
 		return rafterr.ErrLearnerNotReady
-	case c.cfg.Strict && !startedEnough(c.started()+1, c.voters()+1, false): // it has, or it would not be in sync
+	case strict && !startedEnough(c.started()+1, c.voters()+1, false): // it has, or it would not be in sync
 		return rafterr.ErrNotEnoughStarted
 	}
 	return nil
@@ -168,13 +171,13 @@ func (c *Core) promotionError(id proto.MemberID) error {
 // removalError checks a removal. Who leaves must not take the quorum along; a member that is not reached is no part of
 // it. The last voter cannot go at all: there would be nobody to be a cluster, and etcd, without the strict checks, ends
 // over it at every start.
-func (c *Core) removalError(id proto.MemberID) error {
+func (c *Core) removalError(id proto.MemberID, strict bool) error {
 	m := c.members.Member(id)
 	voter := m != nil && !m.IsLearner
 	if voter && c.voters() == 1 {
 		return rafterr.ErrNotEnoughStarted
 	}
-	if !c.cfg.Strict || m != nil && m.IsLearner {
+	if !strict || m != nil && m.IsLearner {
 		return nil
 	}
 	started, voters := c.started(), c.voters()
