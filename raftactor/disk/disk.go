@@ -47,8 +47,8 @@ type File interface {
 	// for which Full holds, and not in the middle of an append. A file that is longer stays as it is. After an error the
 	// length may be anything between the old one and size; the bytes are as they were.
 	Preallocate(size int64) error
-	// Sync makes the bytes and the length durable (fdatasync). After an error the file must not be used again: the
-	// kernel may have dropped the pages and would report success for the next call.
+	// Sync makes the bytes and the length durable (fdatasync). After an error the bytes may stay readable, but no
+	// later call makes them durable, in any process, unless they are written again.
 	Sync(point Point) error
 	// Lock takes the exclusive lock of the file, without waiting. It is released by Close. ErrLocked when another open
 	// file has it.

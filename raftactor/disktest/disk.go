@@ -69,7 +69,8 @@ func (d *Disk) SetSegmentBytes(bytes int64) { d.segmentBytes = bytes }
 // Break makes the sync at that point do nothing and report success.
 func (d *Disk) Break(point disk.Point) { d.broken[point] = true }
 
-// FailSync makes the nth sync at that point, counted from 1, fail with EIO.
+// FailSync makes the nth sync at that point, counted from 1, fail with EIO. A file's unsynced writes then stay readable
+// until a crash, and no later sync makes them durable. A directory's names stay volatile.
 func (d *Disk) FailSync(point disk.Point, nth int) { d.syncFailures[point] = nth }
 
 // SetSpace lets files grow by that many bytes more, and by what is removed or cut off; then writes fail with ENOSPC,

@@ -1,6 +1,7 @@
 package disktest
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"syscall"
@@ -129,7 +130,9 @@ func (f *file) Sync(point disk.Point) error {
 	defer f.disk.mu.Unlock()
 	apply, err := f.disk.sync(f.generation, point)
 	if apply {
-		f.node.settle()
+		f.node.sync()
+	} else if errors.Is(err, syscall.EIO) {
+		f.node.failSync()
 	}
 	return err
 }

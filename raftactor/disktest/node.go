@@ -107,11 +107,29 @@ func (n *node) truncate(size int64) {
 	n.size = size
 }
 
-// settle makes the content durable.
+// settle makes all that is visible durable.
 func (n *node) settle() {
 	n.durableData = append([]byte(nil), n.data...)
 	n.durableSize = n.size
 	n.changes = nil
+}
+
+// sync makes the changes durable. What a failed sync has dropped from them stays as it was on the disk.
+func (n *node) sync() {
+	for _, c := range n.changes {
+		if c.data == nil {
+			n.durableData = n.durableData[:min(int64(len(n.durableData)), c.offset)]
+		} else {
+			n.durableData = overwrite(n.durableData, c.data, c.offset)
+		}
+	}
+	n.durableSize = n.size
+	n.changes = nil
+}
+
+// failSync forgets that the writes are still to be made, as Linux does. They stay visible. A journal keeps the sizes.
+func (n *node) failSync() {
+	n.changes = slices.DeleteFunc(n.changes, func(c dataChange) bool { return c.data != nil })
 }
 
 // crash replaces what is visible, here and below, by what survives.

@@ -14,6 +14,8 @@ type crashRun struct {
 	// crashAt is where the running process crashes, and operations lists its disk operations so far.
 	crashAt    crashPlan
 	operations []string
+	// failing is the sync of the running process that fails.
+	failing crashPlan
 	// inherited is the last index that an earlier process has applied, and acknowledged the last that a client has seen.
 	inherited, acknowledged proto.Index
 	// nextPause keeps pauses of the process apart, so that they do not add up to a request's timeout.

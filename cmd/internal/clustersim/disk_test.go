@@ -151,6 +151,7 @@ func (d slowDisk) MakeDir(dir string) error {
 
 func (d slowDisk) SyncDir(dir string, point disk.Point) error {
 	d.p.waitForDisk()
+	d.p.planSyncFailure(point)
 	err := d.p.diskOperation(syncOf(point), func() error { return d.Disk.SyncDir(dir, point) })
 	d.p.crashPoint()
 	return err
@@ -163,6 +164,9 @@ type slowFile struct {
 }
 
 func (f slowFile) WriteAt(data []byte, offset int64) (n int, err error) {
+	if f.skipsRewrite(data, offset) {
+		return len(data), nil
+	}
 	if f.p.w.crashes != nil {
 		fmt.Fprint(f.p.w.trace, f.kind, offset, crc32.ChecksumIEEE(data))
 	}
@@ -185,6 +189,7 @@ func (f slowFile) Preallocate(size int64) error {
 func (f slowFile) Sync(point disk.Point) error {
 	f.p.meets(f.p.stalledUntil)
 	f.p.waitForDisk()
+	f.p.planSyncFailure(point)
 	err := f.p.diskOperation(syncOf(point), func() error { return f.File.Sync(point) })
 	f.p.crashPoint()
 	return err
@@ -195,6 +200,9 @@ func (m *member) databaseOptions() filetest.ModelOptions {
 		switch p := m.process; {
 		case step == filetest.ModelBeforeSync:
 			p.waitForDisk()
+			if err := p.databaseSyncError(); err != nil {
+				return err
+			}
 		case step == filetest.ModelBeforeWrite && p.meets(m.databaseFullUntil):
 			p.w.note("no space for a commit", m)
 			return storeactor.ErrDiskFull

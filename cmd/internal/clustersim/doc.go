@@ -120,6 +120,9 @@
 // In TestRemovals a leader removes itself, and its links break for up to 0.8 s just as it commits that. The others
 // must elect a successor.
 //
+// In TestConcurrentChanges one of four or five voters is down, and the others are asked at once to remove themselves or
+// to add a voter. One change at least must succeed, and the cluster must keep its quorum.
+//
 // In TestLostFounders a cluster grows from one member. That member loses its disk, founds the cluster again, and takes
 // writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
 // never mix the two histories. Under a leader it must take no write at all. The others keep every guarantee.
@@ -217,6 +220,9 @@
 // TestCrashAtEveryWrite tries each disk operation of one run in turn. In TestFullDisk the disk counts bytes and fills
 // up, also before a start. The member must keep running, and take writes again soon after there is space.
 //
+// In TestFailedSyncs a sync fails. What it should have written stays readable, but no later sync writes it. The member
+// may exit, starts again, takes writes and loses power.
+//
 // # Mutations
 //
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
@@ -225,6 +231,8 @@
 // transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
 // into that for dropping them, three into that for recurring silences, two into that for followers' reads, and one
 // into that for unknown leaders.
+// TestConcurrentChangeMutations lets the leader pass every forwarded change, and TestFailedSyncMutations lets a start
+// sync without writing again.
 // TestPlantedRaftMistakes has those for the other departures from plain raft.
 // TestPlantedLockMistakes compiles eleven into package lockqueue, and TestLockMutations has one more.
 // TestPlantedVoterMistakes compiles six into the rules for damaged members.

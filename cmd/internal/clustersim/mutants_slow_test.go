@@ -69,6 +69,14 @@ func TestFailoverMutations(t *testing.T) {
 	})
 }
 
+func TestConcurrentChangeMutations(t *testing.T) {
+	concurrentChangeSuite.requireCaught(t, 1, []mutant{{forwardedUnchecked, changesKeepQuorum, 1}})
+}
+
+func TestFailedSyncMutations(t *testing.T) {
+	failedSyncSuite.requireCaught(t, 1, []mutant{{notRewritten, filesAgree, 2}})
+}
+
 func TestLockMutations(t *testing.T) {
 	lockSuite.requireCaught(t, 1, []mutant{{blindValueChange, valueStays, 1}})
 }

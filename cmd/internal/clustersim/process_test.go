@@ -84,6 +84,8 @@ type process struct {
 	calls []*call
 	// crashIn counts down the disk operations until a crash; 0 means none is planned.
 	crashIn int
+	// syncFailed entitles the process to exit.
+	syncFailed bool
 	// receiving is set from the first byte of a leader's snapshot, and installing from its hand-over to the store.
 	receiving, installing bool
 	installs              int
@@ -161,7 +163,11 @@ func (p *process) main() {
 	p.troupe, err = node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDamageable,
 		Random: w.random.Float64, CommitLog: w.wrapCommitLog,
-		Fatal:   func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
+		Fatal: func(_ string, reason any, stack []byte) {
+			if !p.exitsForFailedSync() {
+				w.panicked(reason, stack)
+			}
+		},
 		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, p.witness(m)} },
 		Simulation: &node.Simulation{
 			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
@@ -170,6 +176,9 @@ func (p *process) main() {
 			StoreConfig: p.limitStore, LeaseCheckpointInterval: w.mix.checkpointInterval, Compare: p.compareData,
 		},
 	})
+	if err != nil && p.exitsForFailedSync() {
+		return
+	}
 	if errors.Is(err, storeactor.ErrDiskFull) && p.joiner && p.served == 0 {
 		w.note("no space for a new database", p.member)
 		p.exit(false, w.upTo(time.Second))

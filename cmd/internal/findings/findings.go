@@ -102,12 +102,11 @@ func Read(d disk.Disk, dataDir string) (List, error) {
 		return nil, err
 	}
 	defer func() { _ = file.Close() }() // it was only read
-	newest, _, err := readNewest(file)
-	return newest.Findings, err
+	content, _, err := readSlots(file)
+	return newestOf(content).Findings, err
 }
 
-// Update replaces the findings by what change makes of them, durably. It creates the file with its space if necessary,
-// and writes nothing if the file is complete and the findings stay the same.
+// Update replaces the findings by what change makes of them, durably. It creates the file with its space if necessary.
 func Update(d disk.Disk, dataDir string, change func(List) List) error {
 	file, err := d.Open(Path(dataDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -116,55 +115,64 @@ func Update(d disk.Disk, dataDir string, change func(List) List) error {
 	if err != nil {
 		return err
 	}
-	created, err := update(file, change)
+	changed, err := update(file, change)
 	if err := errors.Join(err, file.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", Path(dataDir), err)
 	}
-	if !created {
+	if !changed {
 		return nil
 	}
 	return d.SyncDir(filepath.Dir(Path(dataDir)), disk.CreateDir)
 }
 
-func update(file disk.File, change func(List) List) (created bool, err error) {
-	newest, size, err := readNewest(file)
+// update first writes the file again as it reads it, filled to its size. If an earlier sync has failed, the newer slot
+// is only in the page cache, and the older one is all that a reboot would leave.
+func update(file disk.File, change func(List) List) (changed bool, err error) {
+	content, size, err := readSlots(file)
 	if err != nil {
 		return false, err
 	}
+	if err := writeSynced(file, content, 0); err != nil {
+		return false, err
+	}
+	newest := newestOf(content)
 	next := slot{Sequence: newest.Sequence + 1, Findings: change(newest.Findings)}
-	created = size < 2*slotBytes
-	if !created && slices.Equal(next.Findings, newest.Findings) {
-		return false, nil
+	if slices.Equal(next.Findings, newest.Findings) {
+		return size < len(content), nil
 	}
-	content, err := next.encode()
+	line, err := next.encode()
 	if err != nil {
 		return false, err
 	}
-	if created {
-		// Real bytes, because a hole or an unwritten extent can need space when it is filled.
-		if _, err := file.WriteAt(bytes.Repeat([]byte{' '}, 2*slotBytes-size), int64(size)); err != nil {
-			return false, err
-		}
-	}
-	if _, err := file.WriteAt(content, int64(next.Sequence%2)*slotBytes); err != nil {
-		return false, err
-	}
-	return created, file.Sync(disk.Open)
+	return true, writeSynced(file, line, int64(next.Sequence%2)*slotBytes)
 }
 
-// readNewest returns the valid slot that was written last, or a zero one, and the size of the file.
-func readNewest(file disk.File) (newest slot, size int, err error) {
-	content := make([]byte, 2*slotBytes)
+func writeSynced(file disk.File, content []byte, offset int64) error {
+	if _, err := file.WriteAt(content, offset); err != nil {
+		return err
+	}
+	return file.Sync(disk.Open)
+}
+
+// readSlots returns both slots, and the size of the file. What it lacks is spaces, because a hole or an unwritten
+// extent can need space when it is filled.
+func readSlots(file disk.File) (content []byte, size int, err error) {
+	content = make([]byte, 2*slotBytes)
 	size, err = file.ReadAt(content, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return slot{}, 0, err
+		return nil, 0, err
 	}
-	for line := range slices.Chunk(content[:size], slotBytes) {
+	return append(content[:size], bytes.Repeat([]byte{' '}, 2*slotBytes-size)...), size, nil
+}
+
+// newestOf returns the valid slot that was written last, or a zero one.
+func newestOf(content []byte) (newest slot) {
+	for line := range slices.Chunk(content, slotBytes) {
 		if s, valid := decode(line); valid && s.Sequence > newest.Sequence {
 			newest = s
 		}
 	}
-	return newest, size, nil
+	return newest
 }
 
 func checksumOf(object []byte) string { return fmt.Sprintf("%08x", crc32.ChecksumIEEE(object)) }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/raftactor/disk"
 	"troupe/raftactor/disktest"
 )
 
@@ -82,15 +83,19 @@ func TestUpdate_ACrashLeavesTheOldOrTheNewFindings(t *testing.T) {
 	}
 }
 
-func TestUpdate_WritesNothingWithoutAChange(t *testing.T) {
+func TestUpdate_StoresWhatAFailedSyncHasLeftReadable(t *testing.T) {
 	d := newDisk(t)
 	f := proto.Finding{Kind: proto.DatabaseDamaged, Evidence: "1"}
+	d.FailSync(disk.Open, d.Syncs(disk.Open)+2) // that of the new slot
+	if err := add(d, f); err == nil || len(read(t, d)) != 1 {
+		t.Fatalf("the failed sync gives %v, and leaves %v", err, read(t, d))
+	}
 	if err := add(d, f); err != nil {
 		t.Fatal(err)
 	}
-	d.StopAt(1)
-	if err := add(d, f); err != nil {
-		t.Errorf("the same finding was written again: %v", err)
+	d.Crash(1)
+	if got := read(t, d); len(got) != 1 {
+		t.Errorf("a power cut leaves %v", got)
 	}
 }
 

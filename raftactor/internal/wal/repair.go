@@ -3,8 +3,10 @@ package wal
 import (
 	"errors"
 	"fmt"
+	"io"
 	"path"
 	"slices"
+	"syscall"
 
 	"troupe/raftactor/disk"
 )
@@ -26,6 +28,9 @@ func (l *Log) resume(torn bool) (uncopied bool, err error) {
 	if err := l.reserveTail(); err != nil {
 		return false, err
 	}
+	if err := l.rewriteUnsynced(); err != nil {
+		return false, err
+	}
 	if err := l.tail().file.Sync(disk.Open); err != nil {
 		return false, err
 	}
@@ -33,6 +38,55 @@ func (l *Log) resume(torn bool) (uncopied bool, err error) {
 		return false, err
 	}
 	return uncopied, l.disk.SyncDir(path.Dir(l.dir), disk.OpenParent)
+}
+
+// rewriteUnsynced writes the records after the last noted sync again, or without a note all of the last segment.
+//
+// Suppose the sync of entry 7 has failed, and the member has exited. Linux keeps those pages readable, but has marked
+// them clean. A start that only synced would acknowledge entries 8 and 9 behind a hole, which a reboot brings to light.
+// Earlier segments have no such pages, because a segment is synced before the next one begins.
+func (l *Log) rewriteUnsynced() error {
+	_, point, err := readSyncPoint(l.disk, l.dir)
+	if err != nil {
+		return err
+	}
+	tail, from := l.tail(), int64(0)
+	if point.segment == tail.number && point.identities[0] == l.identities[0] {
+		from = point.offset
+	}
+	if from >= l.offset {
+		return nil
+	}
+	records := io.NewSectionReader(tail.file, from, l.offset-from)
+	buffer := make([]byte, min(records.Size(), readWindowBytes))
+	if _, err := io.CopyBuffer(io.NewOffsetWriter(tail.file, from), records, buffer); err != nil {
+		return fmt.Errorf("write the last records of %s again: %w", tail.name(), err)
+	}
+	return l.checkTailUnchanged()
+}
+
+// errTailChanged is an I/O error, so that a start reads the log again.
+var errTailChanged = fmt.Errorf("it has lost records since it was read: %w", syscall.EIO)
+
+// checkTailUnchanged checks the last segment's records once more. Linux may drop clean pages at any time, and if it has
+// done so before they were written again, zeros have been copied in their place.
+func (l *Log) checkTailUnchanged() error {
+	s, err := newSegmentScanner(l.tail().file, path.Join(l.dir, l.tail().name()), true)
+	if err != nil {
+		return err
+	}
+	var chain logReader
+	for s.offset < l.offset {
+		raw, frame, v, err := s.next()
+		if _, failed := errors.AsType[*ReadFailure](err); failed {
+			return err
+		}
+		if err != nil || v != frameFound || chain.checkSum(raw, s.offset == 0) != nil {
+			return &ReadFailure{File: s.path, Offset: s.offset, Length: l.offset - s.offset, Err: errTailChanged}
+		}
+		s.advance(frame)
+	}
+	return nil
 }
 
 // repairTail copies the last segment and truncates its torn tail. The tail was never acknowledged, so the

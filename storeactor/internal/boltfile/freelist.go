@@ -62,37 +62,19 @@ func (w *walk) worthStoringFreelist() bool {
 // It is a commit like bbolt's own, so a crash leaves the old transaction or the new one: the list goes to unused pages,
 // and only when those are synced to the other meta page. On a full disk it gives up, and bbolt walks.
 func (w *walk) storeFreelist(path string, options Options) (err error) {
-	f, err := options.openFile()(path, os.O_RDWR, fileMode)
+	f, err := w.openForWriting(path, options)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	if err := w.checkNotReplaced(path); err != nil { // after the open, so that it holds for f
-		return err
-	}
 	next := w.meta
 	list, first := w.encodeFreelist()
 	next.freelist, next.pages = first, max(next.pages, first+uint64(int64(len(list))/next.pageSize))
 	next.transaction++
 	meta, metaOffset := next.encode()
-	flush := func() error {
-		if options.NoSync {
-			return nil
-		}
-		return syncData(f)
-	}
-	write := func(b []byte, offset int64) error {
-		if _, err := f.WriteAt(b, offset); err != nil {
-			return describeWriteError(err)
-		}
-		return flush()
-	}
-	// A killed process may have left its last meta page unsynced. The one before it needs pages that now look free.
-	if err = flush(); err == nil {
-		err = write(list, int64(first)*next.pageSize)
-	}
+	err = writeSynced(f, list, int64(first)*next.pageSize, options)
 	if err == nil {
-		err = write(meta, metaOffset)
+		err = writeSynced(f, meta, metaOffset, options)
 	}
 	if errors.Is(err, dbfile.ErrDiskFull) {
 		return nil
@@ -101,6 +83,28 @@ func (w *walk) storeFreelist(path string, options Options) (err error) {
 		w.meta = next
 	}
 	return err
+}
+
+func writeSynced(f *os.File, b []byte, offset int64, options Options) error {
+	if _, err := f.WriteAt(b, offset); err != nil || options.NoSync {
+		return describeWriteError(err)
+	}
+	if err := syncData(f); err != nil {
+		return &os.PathError{Op: "sync", Path: f.Name(), Err: err}
+	}
+	return nil
+}
+
+// openForWriting opens the file that was walked a second time.
+func (w *walk) openForWriting(path string, options Options) (*os.File, error) {
+	f, err := options.openFile()(path, os.O_RDWR, fileMode)
+	if err != nil {
+		return nil, err
+	}
+	if err := w.checkNotReplaced(path); err != nil { // after the open, so that it holds for f
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 // checkNotReplaced fails unless path still names the file that was walked and is locked. A running member gives up its

@@ -93,6 +93,9 @@ func prepare(path string, options Options, pageSize int64, loader Loader, eviden
 	if err != nil {
 		return nil, err
 	}
+	if err := w.rewriteLastCommit(path, options); err != nil {
+		return nil, err
+	}
 	if loader == nil || !w.worthStoringFreelist() {
 		return w.manifest(), nil
 	}
