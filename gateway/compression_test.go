@@ -15,6 +15,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/encoding/gzip"
 	"google.golang.org/grpc/status"
+
+	"troupe/proto"
 )
 
 // countedConn counts what comes.
@@ -91,4 +93,45 @@ func TestCompression_AnUnreadResponseStaysInTheBudget(t *testing.T) {
 		t.Error("the value has changed")
 	}
 	eventually(t, "the memory is free", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+}
+
+// The value appears only at apply, so nothing was reserved for it. Only six copies would fit.
+func TestCompression_ResponsesToWritesShareAValueOrGoUncompressed(t *testing.T) {
+	const writes, size = 12, 2 << 20
+	value := make([]byte, size)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value)
+	body := encode(t, &pb.PutResponse{PrevKv: &mvccpb.KeyValue{Value: value}})
+	for name, c := range map[string]struct {
+		options []grpc.CallOption
+		copies  int64
+	}{"plain": {nil, 1}, "compressed": {[]grpc.CallOption{grpc.UseCompressor(gzip.Name)}, 6}} {
+		t.Run(name, func(t *testing.T) {
+			e := newReadyEdge(t, withMemory(6*size))
+			e.room.set(func() {
+				e.room.proposeFn = func(*pb.InternalRaftRequest) (*proto.Result, error) {
+					return &proto.Result{Revision: 2, Body: proto.Body{Pieces: [][]byte{body}}}, nil
+				}
+			})
+			var calls []grpc.ClientStream
+			for range writes {
+				call, err := dialGRPC(t, e).NewStream(within(t), &grpc.StreamDesc{}, "/etcdserverpb.KV/Put", c.options...)
+				wantCode(t, err, codes.OK)
+				wantCode(t, call.SendMsg(&pb.PutRequest{Key: []byte("k"), PrevKv: true}), codes.OK)
+				calls = append(calls, call)
+				eventually(t, "the response waits for its client", func() bool {
+					return len(e.room.proposed()) == len(calls) && e.admission.Limits.Requests.Open() == 0
+				})
+			}
+			if held := e.admission.Stats().ResponseBytes; held < size || held > c.copies*size*101/100 {
+				t.Errorf("%d bytes are held", held)
+			}
+			for _, call := range calls {
+				var response pb.PutResponse
+				if err := call.RecvMsg(&response); err != nil || !bytes.Equal(response.PrevKv.GetValue(), value) {
+					t.Fatalf("the value has not arrived: %v", err)
+				}
+			}
+			eventually(t, "the memory is free", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+		})
+	}
 }

@@ -60,6 +60,8 @@ type Command struct {
 	Answered *Result
 	// Answer is the local waiter's, or nil: then reads need not be executed.
 	Answer Answer
+	// Reserved is how large the response may be without taking more memory than the waiter holds for it.
+	Reserved int
 	// Writes are the bucket writes of apply's own cores (members, cluster), to go into the batch at this place.
 	Writes []BucketWrite
 	// Membership and ConfState are those of a batch that ended with this command. Without a Membership, none can.

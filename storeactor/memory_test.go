@@ -155,6 +155,7 @@ func TestMeter_EndsAReadThatLoadsTooMuch(t *testing.T) {
 // fullAccount has nothing free.
 type fullAccount struct{ held int64 }
 
+func (*fullAccount) Overdraw(int64) bool  { return false }
 func (*fullAccount) Take(int64) bool      { return false }
 func (a *fullAccount) Charge(bytes int64) { a.held += bytes }
 func (a *fullAccount) Return(bytes int64) { a.held -= bytes }

@@ -17,6 +17,8 @@ const (
 	// storeTurnMessages and storeTurnBytes bound one turn, so that one publish does not wait for a long queue.
 	storeTurnMessages = 256
 	storeTurnBytes    = 8 << 20
+	// loanPeriod is the least time for which a response beyond its reservation stays charged to the store.
+	loanPeriod = 50 * time.Millisecond
 	// storeControlMessages and storeControlBytes bound the control lane: what the backend reports. It has at most one
 	// report per write and per compaction outstanding, and those are bounded by the credit.
 	storeControlMessages = 1 << 16

@@ -7,8 +7,15 @@ type Account struct{ pool *pool }
 func (g *Gateway) Account() Account { return Account{&g.pool} }
 
 // Take charges bytes if they are free, and reports whether it did.
-func (a Account) Take(bytes int64) bool {
-	if _, taken := a.pool.take(bytes, bytes); !taken {
+func (a Account) Take(bytes int64) bool { return a.take(bytes, bytes) }
+
+// Overdraw is Take up to the point at which the pool is overdrawn.
+func (a Account) Overdraw(bytes int64) bool {
+	return a.take(bytes, bytes-a.pool.capacity.Load()/headroomDivisor)
+}
+
+func (a Account) take(bytes, needed int64) bool {
+	if _, taken := a.pool.take(bytes, needed); !taken {
 		return false
 	}
 	a.pool.applying.Add(bytes)

@@ -96,12 +96,19 @@ func (r *Reservation) sessionBytes() *atomic.Int64 {
 }
 
 // resize sets the size whether or not it fits. The caller holds the session's lock.
-func (r *Reservation) resize(bytes, allocated int64) {
-	if bytes == r.bytes && allocated == r.allocated {
+func (r *Reservation) resize(bytes, allocated int64) { r.resizeSharing(bytes, allocated, nil) }
+
+// resizeSharing is resize for bytes that include shared parts.
+func (r *Reservation) resizeSharing(bytes, allocated int64, shared []Part) {
+	if bytes == r.bytes && allocated == r.allocated && shared == nil {
 		return
 	}
 	p := &r.session.gateway.pool
 	again := r.unshare()
+	if shared != nil {
+		r.shared = shared
+		again -= p.shared.join(shared)
+	}
 	r.allocated -= again
 	change := bytes - r.bytes + again
 	p.count(r.kind, change) // first, so that the metrics never show the next holder beside this one

@@ -82,6 +82,16 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	return err
 }
 
+// Bytes returns how much is reserved.
+func (r *Reserver) Bytes() int {
+	if r.next == nil {
+		return 0
+	}
+	r.session.mu.Lock()
+	defer r.session.mu.Unlock()
+	return int(r.next.bytes)
+}
+
 // CouldReserve reports whether so many bytes would fit if no other client held anything. It implements
 // watchactor.BoundedCredit. What others are loading lowers the measured capacity for a while. So, as for a read, the
 // answer is no only after growthWaitMax in a quiet pool, or after waitMax.
@@ -135,13 +145,17 @@ func (r *Reserver) Take(bytes int) *Reservation {
 // TakeAwaited is Take for a response of any size above 0. Unless written is nil, it gets one value when the reservation
 // has been released, and must have space for that.
 func (r *Reserver) TakeAwaited(bytes int, written chan<- struct{}) *Reservation {
+	return r.take(bytes, nil, written)
+}
+
+func (r *Reserver) take(bytes int, shared []Part, written chan<- struct{}) *Reservation {
 	taken, s := r.reservation(), r.session
 	r.next = nil
 	r.begun = false
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	taken.written = written
-	taken.resize(int64(bytes), int64(bytes))
+	taken.resizeSharing(int64(bytes), int64(bytes), shared)
 	if s.unsent == nil {
 		taken.resize(0, 0) // closed
 	} else {

@@ -64,6 +64,31 @@ func (r *Reservation) Share(parts []Part) {
 	p.wakeWaiters()
 }
 
+// TakeShared is Take and Share in one step. A thousand responses with the same large value would otherwise overdraw the
+// pool between the two.
+func (r *Reserver) TakeShared(bytes int, parts []Part) *Reservation {
+	return r.take(bytes, parts, nil)
+}
+
+// Unshare charges all of a response again, which is about to be copied. It reports false, and changes nothing, if that
+// does not fit.
+func (r *Reservation) Unshare() bool {
+	s, p := r.session, &r.session.gateway.pool
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.shared == nil {
+		return true
+	}
+	if _, taken := p.take(r.bytes, r.bytes+headroom(r.bytes, p.forMessages())); !taken {
+		return false
+	}
+	again := r.unshare()
+	p.held.Add(again - r.bytes)
+	p.count(r.kind, again)
+	p.record(again, again)
+	return true
+}
+
 // unshare undoes Share, and returns the bytes that are to be charged again. The caller holds the session's lock.
 func (r *Reservation) unshare() (bytes int64) {
 	if r.shared != nil {

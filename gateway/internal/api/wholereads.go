@@ -90,6 +90,6 @@ func (s *Server) writeReturningValues(ctx context.Context, r *pb.InternalRaftReq
 		s.noteKeyBytes(values, mean)
 	}
 	out := s.response(result)
-	out.Reservation = reserver.Take(out.Len())
+	out.ChargeApplied(&reserver)
 	return out, nil
 }

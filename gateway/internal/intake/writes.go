@@ -119,6 +119,7 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 	if lacksSpace(in.cfg.Store.FileStatus(), r) {
 		err = storeactor.ErrDiskFull
 	} else {
+		c.Write.Reserved = reserver.Bytes() + 2*bytes // a request is charged twice its size
 		result, progress, err = in.cfg.Raft.ProposeTracked(ctx, r, &c.Write)
 	}
 	took := c.Lap(telemetry.PhaseApplyWait)

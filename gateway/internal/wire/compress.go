@@ -50,6 +50,11 @@ func (s *compressedStream) SendMsg(m any) error {
 	if !spliced || response.Reservation == nil {
 		return s.ServerStream.SendMsg(m)
 	}
+	if !response.Reservation.Unshare() { // there is no memory for a copy, and any message may go uncompressed
+		data := response.splice()
+		s.codec.Sent.Add(float64(data.Len()))
+		return s.write.call(binary.BigEndian.AppendUint32([]byte{0}, uint32(data.Len())), data)
+	}
 	plainBytes := response.Len()
 	body, err := s.compress(response)
 	if err != nil {

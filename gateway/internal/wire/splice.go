@@ -55,6 +55,16 @@ func (a *Response) splice() mem.BufferSlice {
 	return mem.BufferSlice{mem.NewBuffer(b, pool)}
 }
 
+// ChargeApplied takes the reservation of a response to a write, which cannot wait for memory. Its large values are lent
+// to gRPC, so they are charged once for all responses that hold them.
+func (a *Response) ChargeApplied(from *admission.Reserver) {
+	if size := a.Len(); size > chunkBytes {
+		a.Reservation = from.TakeShared(size, lentParts(a.Body.Pieces))
+	} else {
+		a.Reservation = from.Take(size)
+	}
+}
+
 // lentParts names the pieces that lend does not copy.
 func lentParts(pieces [][]byte) (parts []admission.Part) {
 	for _, piece := range pieces {

@@ -81,6 +81,7 @@ func (a *Core) normal(c *proto.Command, e *raftpb.Entry, waiter *raftcore.Propos
 	var r *etcdserverpb.InternalRaftRequest
 	if waiter != nil {
 		r, c.Answer = waiter.Request, waiter.Answer
+		c.Reserved = waiter.Reserved
 	} else {
 		var err error
 		r, err = logentry.DecodeCommitted(e.Data)

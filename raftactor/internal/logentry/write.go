@@ -29,6 +29,8 @@ const (
 type Write struct {
 	request pb.Message
 	data    []byte
+	// Reserved is the memory that the caller holds for the response. It may be set for a request of any kind.
+	Reserved int
 }
 
 // Read decodes the size bytes that copyTo supplies into an empty request, which must not be changed afterwards. If it
@@ -49,7 +51,7 @@ func (w *Write) Read(into pb.Message, size int, copyTo func([]byte) int) (ok boo
 		ok = readTxn(fetch(requestFieldTxn), r)
 	}
 	if ok {
-		*w = Write{into, data}
+		*w = Write{request: into, data: data}
 	}
 	return ok
 }

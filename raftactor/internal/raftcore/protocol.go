@@ -54,6 +54,8 @@ type Propose struct {
 	Caller parcel.Caller
 	// Tracked says that the sender bounds its requests itself.
 	Tracked bool
+	// Reserved becomes proto.Command.Reserved.
+	Reserved int
 	// HandedOver is when the actor gave the entry to apply. The core does not use it.
 	HandedOver time.Time
 }

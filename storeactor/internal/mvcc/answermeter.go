@@ -7,16 +7,18 @@ import (
 	"troupe/storeactor/internal/schema"
 )
 
-// answerFreeBytes is what the response to a write may load in any shortage: a few of the largest values.
+// answerFreeBytes is what the response to a write may load before the budget is asked: a few of the largest values.
 const answerFreeBytes = 8 << 20
 
 // Budget is the memory that the responses to writes share with all other clients. No method may wait.
 type Budget interface {
 	// Take charges bytes if they are free, and reports whether it did.
 	Take(bytes int64) bool
+	// Overdraw is Take for bytes that exist already. It refuses only what would endanger the process.
+	Overdraw(bytes int64) bool
 	// Charge counts what cannot be refused: a large deletion, until its commit.
 	Charge(bytes int64)
-	// Return releases what Take or Charge has charged.
+	// Return releases what the other methods have charged.
 	Return(bytes int64)
 }
 
@@ -46,6 +48,9 @@ func (a *answerMeter) Loaded(bytes int) error {
 func (m *Machine) AnswerWithin(budget Budget) {
 	m.answers.budget = budget
 	m.meter = &m.answers
+	if m.loans == nil && budget != nil {
+		m.loans = &loans{}
+	}
 }
 
 // ReturnBudget releases what the responses of a turn have charged. Their callers hold the memory from now on.
@@ -81,7 +86,11 @@ func (w *writing) failure() error {
 	if !w.unanswerable {
 		return nil
 	}
-	return fmt.Errorf("%w: at revision %d", schema.ErrAnswerTooLarge, w.current())
+	return errAnswerTooLarge(w.current())
+}
+
+func errAnswerTooLarge(at proto.Revision) error {
+	return fmt.Errorf("%w: at revision %d", schema.ErrAnswerTooLarge, at)
 }
 
 // noResult is the outcome of a write whose response nobody gets.

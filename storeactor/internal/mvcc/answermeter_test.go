@@ -23,6 +23,17 @@ func (b *testBudget) Take(bytes int64) bool {
 	return true
 }
 
+// testOverdraft is how far a testBudget may be overdrawn.
+const testOverdraft = 20 << 20
+
+func (b *testBudget) Overdraw(bytes int64) bool {
+	if bytes > b.free+testOverdraft {
+		return false
+	}
+	b.free -= bytes
+	return true
+}
+
 func (b *testBudget) Return(bytes int64) { b.free += bytes }
 
 // countingView counts the bytes that are read from the database.
@@ -113,7 +124,7 @@ func TestWrite_IsAppliedWhetherOrNotItsResponseFits(t *testing.T) {
 	}
 }
 
-func TestWrite_IsAnsweredWithAFewValuesHoweverShortMemoryIs(t *testing.T) {
+func TestWrite_IsAnsweredWithAFewValuesWhenNothingIsFree(t *testing.T) {
 	r, _ := rigWithLargeValues(t)
 	r.m.AnswerWithin(&testBudget{})
 	for _, end := range []string{"k05", "k10", "k15"} {
@@ -200,4 +211,4 @@ func TestWrite_CountsTwiceWhatItsResponseCopies(t *testing.T) {
 	}
 }
 
-func (*testBudget) Charge(int64) {}
+func (b *testBudget) Charge(bytes int64) { b.free -= bytes }

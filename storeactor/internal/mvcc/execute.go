@@ -237,6 +237,12 @@ func (m *Machine) command(c *proto.Command) (*proto.Result, error) {
 	m.scanned = 0
 	m.beginAnswer()
 	result, err := m.withScanned(m.request(c.Request, c.Index, c.Answer != nil))
+	if m.loans != nil {
+		if result != nil && c.Answer != nil {
+			result, err = m.cover(c, result)
+		}
+		m.loans.endEntry()
+	}
 	if overQuota && (err == nil || errors.Is(err, schema.ErrAnswerTooLarge)) {
 		m.out.OverQuota = true
 	}
@@ -383,6 +389,7 @@ func (m *Machine) Successor(r *Restored) *Machine {
 	r.Keys.cache = m.cache.Successor()
 	next := NewMachine(r, m.leaseTTLMin, m.quota)
 	next.Attach(m.now, m.reopen)
+	next.answers.budget, next.loans = m.answers.budget, m.loans
 	next.SetPrefixQuotas(m.tally.quotas())
 	return next
 }
