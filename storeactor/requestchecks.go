@@ -35,6 +35,6 @@ func TxnReadOnly(r *pb.TxnRequest) bool { return requestcheck.TxnReadOnly(r) }
 // TxnSerializable reports whether a txn consists of serializable ranges alone, so that it needs no quorum.
 func TxnSerializable(r *pb.TxnRequest) bool { return requestcheck.TxnSerializable(r) }
 
-// CheckRangeStream says whether a range can be read in chunks: only in key order, or sorted within each chunk when it
-// names a target without an order, as etcd has it, and without filters.
+// CheckRangeStream says whether a range can be read in chunks: as in etcd, only without filters, and in key order or
+// with a sort target and no order.
 func CheckRangeStream(q *pb.RangeRequest) error { return mvcc.CheckRangeStream(q) }

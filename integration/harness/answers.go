@@ -1,14 +1,17 @@
 package harness
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sort"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
+	"google.golang.org/protobuf/proto"
 )
 
 // OrderTies brings the pairs of a sorted answer that are equal in the sort target into the order of their keys. Sorting
@@ -54,6 +57,35 @@ func DropKeysOnlyLeases(request *pb.RangeRequest, reply *pb.RangeResponse) {
 			kv.Lease = 0
 		}
 	}
+}
+
+// NameSortOrders makes the ranges of a request that have a sort target, a limit and no order name the order ASCEND.
+// That means the same, but only then does etcd sort before it applies the limit (etcd-io/etcd#22612).
+func NameSortOrders(request proto.Message) (changed bool) {
+	switch r := request.(type) {
+	case *pb.RangeRequest:
+		changed = r.GetSortTarget() != pb.RangeRequest_KEY && r.GetLimit() > 0 && r.GetSortOrder() == pb.RangeRequest_NONE
+		if changed {
+			r.SortOrder = pb.RangeRequest_ASCEND
+		}
+	case *pb.TxnRequest:
+		for _, op := range slices.Concat(r.GetSuccess(), r.GetFailure()) {
+			changed = NameSortOrders(op.GetRequestRange()) || NameSortOrders(op.GetRequestTxn()) || changed
+		}
+	}
+	return changed
+}
+
+// ChangedTwice reports whether the revision of an event changes its key more than once. As the previous value of the
+// second change etcd names that before the revision, and troupe that of the first change.
+func ChangedTwice(history []*mvccpb.Event, e *mvccpb.Event) bool {
+	changes := 0
+	for _, other := range history {
+		if other.Kv.ModRevision == e.Kv.ModRevision && bytes.Equal(other.Kv.Key, e.Kv.Key) {
+			changes++
+		}
+	}
+	return changes > 1
 }
 
 // Page gives status and body of a page.

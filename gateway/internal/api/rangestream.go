@@ -97,7 +97,11 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 // sendLast sends the last chunk, with what is known only now.
 func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, out *wire.Response, next []byte, count int64) error {
 	if next != nil {
-		rest, err := s.cfg.Guard.CountFrom(stream.call, q, next)
+		from := next
+		if q.SortTarget != pb.RangeRequest_KEY { // the keys that were sent lie anywhere in the range
+			from, count = q.Key, 0
+		}
+		rest, err := s.cfg.Guard.CountFrom(stream.call, q, from)
 		if err != nil {
 			out.Release()
 			out.Reservation.Release()

@@ -52,7 +52,11 @@ func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte,
 	storeactor.RangeChunk, error) {
 	var chunk storeactor.RangeChunk
 	permit := func() error { return g.permitRange(ctx, r) }
-	_, err := g.read(ctx, pieceRead, permit, func() (_ *proto.Result, err error) {
+	kind := pieceRead
+	if r.SortTarget != pb.RangeRequest_KEY { // each piece walks the whole range
+		kind = func() intake.ReadKind { return g.cfg.Intake.KindOfRange(r) }
+	}
+	_, err := g.read(ctx, kind, permit, func() (_ *proto.Result, err error) {
 		chunk, err = g.cfg.Store.RangeChunk(ctx, r, from, limit)
 		return chunk.Result, err
 	})

@@ -184,3 +184,10 @@ func (w *world) recreates(revision int64) bool {
 		return again
 	})
 }
+
+// differInPrevious reports whether two events differ only in the previous value, of a key that their revision changes
+// twice. troupe's must then be of that revision.
+func (w *world) differInPrevious(etcd, troupe *event) bool {
+	return w.counters.excused.If(previousInRevision, harness.ChangedTwice(w.history, etcd) && etcd.Type == troupe.Type &&
+		proto.Equal(etcd.Kv, troupe.Kv) && troupe.PrevKv.GetModRevision() == troupe.Kv.ModRevision)
+}

@@ -19,6 +19,8 @@ var (
 	progressAfterCompaction = excuses.Add("progress request beside a watch whose revisions are gone")
 	negativeLimit           = excuses.Add("pieces of a streamed range with a negative limit")
 	sortWithoutOrder        = excuses.Add("keys of a streamed range that names a sort target and no order")
+	limitAfterSort          = excuses.Add("keys of a limited range that names a sort target and no order")
+	previousInRevision      = excuses.Add("previous value of a key that one revision changes twice")
 	deniedFirst             = excuses.Add("a denied request that also fails for another reason")
 	deniedWatch             = excuses.Add("a denied watch with a negative start revision")
 	keylessTxn              = excuses.Add("a txn that names no key")

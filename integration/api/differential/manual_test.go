@@ -26,6 +26,8 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 		"A stream with a compacted watch asks for progress. | answers |",
 		"RangeStream has a negative limit. | sends chunks",
 		"RangeStream has a sort target but no order. | sends each key once",
+		"A range has a sort target and a limit, but no order. | sorts, and then applies the limit",
+		"A transaction changes a key twice, and a watch asks for `prev_kv`. | names the value before each event",
 		"A denied request also has another fault, such as its size, an alarm",
 		"or a negative start revision. | may report the denial",
 		"A Txn names no key, and meets an outdated JWT or the CORRUPT alarm. | answers it",

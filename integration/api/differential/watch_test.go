@@ -106,16 +106,13 @@ func (w *world) settleHistory() *difference {
 	if etcd.fault != "" || troupe.fault != "" {
 		return &difference{what, etcd.fault, troupe.fault}
 	}
-	if d := sameEvents(what, etcd.events, troupe.events); d != nil {
-		return d
-	}
 	w.history = append(w.history, etcd.events...)
 	w.counters.events += len(etcd.events)
-	return nil
+	return w.sameEvents(what, etcd.events, troupe.events)
 }
 
 // sameEvents compares two lists of events.
-func sameEvents(what string, etcd, troupe []*event) *difference {
+func (w *world) sameEvents(what string, etcd, troupe []*event) *difference {
 	for i := range max(len(etcd), len(troupe)) {
 		a, b := "no event", "no event"
 		if i < len(etcd) {
@@ -124,7 +121,7 @@ func sameEvents(what string, etcd, troupe []*event) *difference {
 		if i < len(troupe) {
 			b = text(troupe[i])
 		}
-		if a != b {
+		if a != b && (i >= min(len(etcd), len(troupe)) || !w.differInPrevious(etcd[i], troupe[i])) {
 			return &difference{fmt.Sprintf("%s, event %d", what, i), a, b}
 		}
 	}
@@ -193,7 +190,7 @@ func (w *world) settleWatch(m *watchModel) *difference {
 	})
 	what := fmt.Sprintf("(events of watch %d on stream %d: %s)", m.id, m.stream, text(m.request))
 	for i, r := range results {
-		if d := sameEvents(what, m.expected, r.events); d != nil {
+		if d := w.sameEvents(what, m.expected, r.events); d != nil {
 			if i == etcdSide {
 				d.step += ": etcd does not send what it should"
 				d.etcd, d.troupe = d.troupe, "(should be "+d.etcd+")"

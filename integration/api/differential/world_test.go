@@ -498,7 +498,13 @@ func (w *world) ask(s step) [sides]answer {
 	if add, ok := request.(*pb.MemberAddRequest); ok {
 		defer w.awaitNextID(add)()
 	}
+	forEtcd := proto.Clone(request)
+	w.counters.excused.If(limitAfterSort, s.verb != verbRangeStream && harness.NameSortOrders(forEtcd))
 	answers := w.bothUnlessIneffective(s, func(side *side) answer {
+		request := request
+		if side == w.sides[etcdSide] || harness.EtcdStandsIn() {
+			request = forEtcd
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), callLimit)
 		defer cancel()
 		reply, err := side.call(side.as(ctx, s.caller), s.verb, side.outbound(request))

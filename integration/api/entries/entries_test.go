@@ -98,7 +98,9 @@ func (p *pair) step(ctx context.Context) bool {
 		return true // it would crash
 	}
 	answers := make(chan answer, 1)
-	go func() { answers <- send(ctx, p.etcdConn, proto.Clone(request.(proto.Message))) }()
+	forEtcd := proto.Clone(request.(proto.Message))
+	harness.NameSortOrders(forEtcd)
+	go func() { answers <- send(ctx, p.etcdConn, forEtcd) }()
 	got := send(ctx, p.troupeConn, request)
 	want := <-answers
 	if len(p.script) == scriptShown {
@@ -159,6 +161,9 @@ func history(ctx context.Context, t *testing.T, conn *grpc.ClientConn, from, thr
 		}
 		for _, e := range r.Events {
 			last = e.Kv.ModRevision
+			if harness.ChangedTwice(r.Events, e) {
+				e.PrevKv = nil
+			}
 		}
 		events = append(events, r.Events...)
 	}

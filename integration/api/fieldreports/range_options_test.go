@@ -36,8 +36,9 @@ func TestRange_EveryCombinationOfOptionsIsEtcds(t *testing.T) {
 	calls := 0
 	everyRange(func(r *pb.RangeRequest) {
 		calls++
-		got, want := rangeText(troupe, r), rangeText(etcd, r)
-		if got != want {
+		got := rangeText(troupe, r)
+		harness.NameSortOrders(r)
+		if want := rangeText(etcd, r); got != want {
 			t.Errorf("%v\ntroupe: %s\netcd:   %s", r, got, want)
 		}
 	})

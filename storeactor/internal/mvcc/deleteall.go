@@ -68,7 +68,7 @@ func (w *writing) deleteEntry(e *keyEntry, tombstone []byte) {
 	m := w.m
 	v := w.next()
 	event := proto.Event{Version: v, Kind: proto.EventDelete, KeyValue: tombstone}
-	event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
+	event.Previous, event.PreviousKeyValue = m.previous(e)
 	kv := codec.KeyValue{Key: e.key}
 	n := kv.Size()
 	event.Key = tombstone[n-len(e.key) : n : n] // the record ends with its key

@@ -179,6 +179,22 @@ func (e *keyEntry) eachAfter(v proto.Version, f func(v proto.Version, kind versi
 	}
 }
 
+// replacedBy returns the version that the change v has replaced, which may be of the same revision, or else zero.
+func (e *keyEntry) replacedBy(v proto.Version) (replaced proto.Version) {
+	if f, ok := e.get(v.Main - 1); ok {
+		replaced = f.version
+	}
+	if v.Sub > 0 {
+		e.eachAfter(proto.Version{Main: v.Main, Sub: -1}, func(earlier proto.Version, _ versionKind) bool {
+			if earlier.Less(v) {
+				replaced = earlier
+			}
+			return earlier.Less(v)
+		})
+	}
+	return replaced
+}
+
 // versionKind is what a version of a key is.
 type versionKind uint8
 

@@ -121,6 +121,11 @@ func compareEvent(rt *rapid.T, n *storetest.Naive, e *proto.Event, c storetest.N
 		rt.Fatalf("event %+v, want %+v", e, c)
 	}
 	previous := n.One(c.Main-1, string(c.Kv.Key))
+	for _, earlier := range n.Log {
+		if earlier.Main == c.Main && earlier.Sub < c.Sub && bytes.Equal(earlier.Kv.Key, c.Kv.Key) {
+			previous = earlier.Kv
+		}
+	}
 	if e.Created {
 		previous = nil // a created key has none, also when the same revision deleted it before
 	}

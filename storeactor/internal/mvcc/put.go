@@ -88,7 +88,7 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 		m.counts.add(e.key, v.Main, +1)
 	}
 	if event.Created = kv.Create == v.Main; !event.Created {
-		event.Previous, event.PreviousKeyValue = m.previous(e, v.Main)
+		event.Previous, event.PreviousKeyValue = m.previous(e)
 	}
 	encoded := kv.Encode()
 	if e.alive() {
@@ -106,17 +106,11 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	m.out.Tally.PutBytes += len(key) + len(value)
 }
 
-// previous gives the version that a change at `main` replaces and its bytes if they are at hand: what a reader of the
-// revision before would see, also when the same revision changes a key more than once.
-func (m *Machine) previous(e *keyEntry, main proto.Revision) (proto.Version, []byte) {
-	f, ok := e.get(main - 1)
-	if !ok {
-		return proto.Version{}, nil
-	}
-	if f.head {
-		return f.version, m.cached(f.version)
-	}
-	return f.version, m.recent.find(f.version)
+// previous gives the version that a change of a living key replaces, and its bytes if they are at hand. If a revision
+// changes a key twice, that is the first change. etcd names the value before the revision both times.
+func (m *Machine) previous(e *keyEntry) (proto.Version, []byte) {
+	head := e.live.last()
+	return head, m.cached(head)
 }
 
 // record hands one put to the file, to readers and to watchers.

@@ -1,8 +1,11 @@
 package mvcc
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -72,5 +75,37 @@ func TestRangeChunk_EndsEarlyAtLargeValues(t *testing.T) {
 	chunk, err := ReadChunk(NewView(r.m.State()), &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l")}, nil, 100)
 	if err != nil || chunk.Keys != 2 || string(chunk.Next) != "k2" {
 		t.Errorf("%d keys, then %q: %v", chunk.Keys, chunk.Next, err)
+	}
+}
+
+func TestRangeChunk_SortedPiecesAreTheSortedRange(t *testing.T) {
+	r := newRig(t)
+	for i := range 200 {
+		r.put(fmt.Sprintf("k%02d", i*i%83), fmt.Sprint(i*7%23))
+	}
+	r.checkpoint()
+	for target := pb.RangeRequest_VERSION; target <= pb.RangeRequest_VALUE; target++ {
+		for _, limit := range []int64{0, 1, 3, 20, 41, 42, 43} {
+			q := &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), SortTarget: target}
+			whole, got := &pb.RangeResponse{}, &pb.RangeResponse{}
+			storetest.Decode(t, r.must(&pb.InternalRaftRequest{Range: q}), whole)
+			slices.SortFunc(whole.Kvs, func(a, b *mvccpb.KeyValue) int {
+				by := []int{1: cmp.Compare(a.Version, b.Version), cmp.Compare(a.CreateRevision, b.CreateRevision),
+					cmp.Compare(a.ModRevision, b.ModRevision), bytes.Compare(a.Value, b.Value)}
+				return cmp.Or(by[target], bytes.Compare(a.Key, b.Key))
+			})
+			for from, more := []byte(nil), true; more && len(got.Kvs) <= len(whole.Kvs); more = from != nil {
+				chunk, err := ReadChunk(r.view(), q, from, limit)
+				storetest.NoError(t, err)
+				piece := &pb.RangeResponse{}
+				storetest.Decode(t, chunk.Result, piece)
+				got.Kvs = append(got.Kvs, piece.Kvs...)
+				q.Revision, from = int64(chunk.At), chunk.Next
+				r.put(string(whole.Kvs[len(got.Kvs)%len(whole.Kvs)].Key), fmt.Sprint(len(got.Kvs)%5))
+			}
+			if !gproto.Equal(got, &pb.RangeResponse{Kvs: whole.Kvs}) {
+				t.Errorf("by %v in pieces of %d:\ngot  %v\nwant %v", target, limit, got, whole)
+			}
+		}
 	}
 }

@@ -16,7 +16,7 @@ var errTie = errors.New("two of the first keys have the same revision")
 // wantsFirstByRevision reports whether a range asks for the oldest or newest keys, as locks and elections do.
 func wantsFirstByRevision(q *pb.RangeRequest) bool {
 	return (q.SortTarget == pb.RangeRequest_CREATE || q.SortTarget == pb.RangeRequest_MOD) &&
-		q.Limit > 0 && !limitPushed(q) && knownOrder(q.SortOrder)
+		q.Limit > 0 && knownOrder(q.SortOrder)
 }
 
 // firstByRevision returns the first Limit+1 items of such a range in their order, and the number of its keys. It walks

@@ -282,9 +282,7 @@ func (c *collector) add(e *keyEntry, v proto.Version, tombstone bool, shown []by
 		event.Created = kv.Create == kv.Mod
 	}
 	if v.Main-1 >= c.view.compacted && !event.Created {
-		if f, ok := e.get(v.Main - 1); ok {
-			event.Previous = f.version
-		}
+		event.Previous = e.replacedBy(v)
 	}
 	c.events = append(c.events, event)
 	c.size += event.Size()

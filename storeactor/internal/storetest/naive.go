@@ -142,7 +142,7 @@ func (n *naiveTxn) delete(d *pb.DeleteRangeRequest) *pb.DeleteRangeResponse {
 	return answer
 }
 
-// Ranged follows the description of a range step by step, sort after limit where that is the quirk.
+// Ranged follows the description of a range step by step.
 func (n *Naive) Ranged(q *pb.RangeRequest, current int64) (*pb.RangeResponse, error) {
 	rev := q.Revision
 	if rev > current {
@@ -158,12 +158,6 @@ func (n *Naive) Ranged(q *pb.RangeRequest, current int64) (*pb.RangeResponse, er
 	answer := &pb.RangeResponse{Count: int64(len(kvs)), Header: &pb.ResponseHeader{Revision: current}}
 	if q.CountOnly {
 		return answer, nil
-	}
-	filters := q.MinModRevision != 0 || q.MaxModRevision != 0 || q.MinCreateRevision != 0 || q.MaxCreateRevision != 0
-	keyOrder := q.SortOrder == pb.RangeRequest_NONE ||
-		q.SortOrder == pb.RangeRequest_ASCEND && q.SortTarget == pb.RangeRequest_KEY
-	if keyOrder && !filters && q.Limit > 0 && int64(len(kvs)) > q.Limit+1 {
-		kvs = kvs[:q.Limit+1]
 	}
 	kvs = slices.DeleteFunc(kvs, func(kv *mvccpb.KeyValue) bool {
 		return q.MaxModRevision != 0 && kv.ModRevision > q.MaxModRevision ||
