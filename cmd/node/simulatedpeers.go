@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -46,9 +47,36 @@ func (simulatedPeers) DowngradeEnabled(context.Context, string) (bool, error) {
 	return false, errNoAnswer
 }
 
-func (s simulatedPeers) hasLeader(_ context.Context, peerURL string) bool {
-	peer := s(peerURL)
-	return peer != nil && peer.Raft.Status().Leader != 0
+// surveyed is a Simulation as peers.Surveyed.
+type surveyed struct{ *Simulation }
+
+func (t *Troupe) surveyor(seams Seams) peers.Surveyor {
+	if s := seams.Simulation; s != nil {
+		return peers.Surveyor{Client: surveyed{s}, InTurn: true}
+	}
+	return peers.Surveyor{Client: t.peers}
+}
+
+func (s surveyed) Members(ctx context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error) {
+	if s.Peer == nil {
+		return nil, 0, errNoAnswer
+	}
+	return simulatedPeers(s.Peer).Members(ctx, peerURL)
+}
+
+func (s surveyed) Version(_ context.Context, peerURL string) (peerapi.Versions, error) {
+	if s.PeerVersion == nil {
+		return peerapi.Versions{Server: CompatibleVersion}, nil
+	}
+	return peerapi.Versions{Server: s.PeerVersion(peerURL)}, nil
+}
+
+// DowngradeEnabled takes a peer that has a leader to have a quorum.
+func (s surveyed) DowngradeEnabled(_ context.Context, peerURL string) (bool, error) {
+	if peer := s.Peer(peerURL); peer == nil || peer.Raft.Status().Leader == 0 {
+		return false, errNoAnswer
+	}
+	return false, nil
 }
 
 // askInTurn is peers.AnyOtherVoter without goroutines.

@@ -53,8 +53,10 @@ type Simulation struct {
 	Formation func(*member.Formation)
 	Searching func(*member.Client)
 	// Peer returns the member that answers a question at a peer URL, or nil. It may take time. Without it, a member that
-	// has lost its database asks the network.
+	// has lost its database asks the network, and one that starts gets no answer.
 	Peer func(peerURL string) *Troupe
+	// PeerVersion, unless nil, returns the etcd version that a starting member is told by a peer that has answered.
+	PeerVersion func(peerURL string) string
 	// Waits makes Assemble wait as Run does while the files cannot be read or are withheld. Otherwise it fails then.
 	Waits bool
 }

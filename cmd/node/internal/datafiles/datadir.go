@@ -59,6 +59,8 @@ type Files struct {
 	Founded bool
 	// duplicateWAL says that the data directory holds an unused copy of the WAL in --wal-dir.
 	duplicateWAL bool
+	// restoredRevision is the text of member/restored-revision once NoteRestoredRevision has run, or nil.
+	restoredRevision []byte
 }
 
 // Planner finds the identity and the cluster of a member that has no history.

@@ -26,8 +26,15 @@ func (f *Files) FromRestore() bool {
 	return f.Recovered != nil && f.Recovered.Start.Index > 0 && f.Recovered.Start.Term == 1
 }
 
+// WasRestored reports whether the files come from a restore, however long ago. A raft snapshot hides that in the WAL.
+func (f *Files) WasRestored() bool {
+	return f.FromRestore() || f.restoredRevision != nil && f.Recovered != nil && f.Recovered.Start.Index > 0
+}
+
 // NoteRestoredRevision runs before raft starts. A member that cannot write the note serves all the same.
 func (f *Files) NoteRestoredRevision(cfg *config.Config, seams Seams) {
+	earlier, err := ReadSmall(seams.Disk, restoredRevisionPath(cfg))
+	f.restoredRevision = earlier
 	if !f.FromRestore() {
 		return
 	}
@@ -35,9 +42,11 @@ func (f *Files) NoteRestoredRevision(cfg *config.Config, seams Seams) {
 	if walmatch.JustRestored(f.database()) {
 		note = f.revisionText()
 	}
-	earlier, err := ReadSmall(seams.Disk, restoredRevisionPath(cfg))
-	if err == nil && (earlier == nil || walmatch.Unused(f.Recovered) && string(earlier) != note) {
-		err = WriteSmall(seams.Disk, restoredRevisionPath(cfg), []byte(note))
+	if earlier == nil || walmatch.Unused(f.Recovered) && string(earlier) != note {
+		f.restoredRevision = []byte(note)
+		if err == nil {
+			err = WriteSmall(seams.Disk, restoredRevisionPath(cfg), f.restoredRevision)
+		}
 	}
 	if err != nil {
 		seams.Log.Warn().Err(err).Msg("could not record the revision of the restored database")

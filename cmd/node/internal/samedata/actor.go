@@ -2,9 +2,13 @@ package samedata
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/actors"
 )
@@ -17,6 +21,11 @@ const advice = "That follows when members are restored from different backups, o
 	"founded the cluster again. Either side may hold writes that the other lacks, so keep every data directory, and " +
 	`see "Members that differ" in docs/recovery.md`
 
+// ErrOldMembers is what a restored member stops with if the majority is from before its restore. Nothing is wrong with
+// its files.
+var ErrOldMembers = errors.New("it was restored from a backup, but they still run on their old data. To keep their " +
+	`data, see "Replace a member" in docs/recovery.md. To go back to the backup, stop them and restore them too`)
+
 // actor is the shell: it gives messages to the core and executes the effects.
 type actor struct {
 	client  *Client
@@ -24,6 +33,7 @@ type actor struct {
 	core    *core
 	self    actors.Self[message]
 	waiting actors.Reply[struct{}]
+	rivals  *prometheus.GaugeVec
 }
 
 // Start implements actors.Behavior.
@@ -69,6 +79,8 @@ func (a *actor) step(m message) {
 		case noteDifference:
 			a.cfg.Log.Error().Str("remote-peer-name", e.name).Str("proof", e.proof).Str("hint", advice).
 				Msg("a peer holds other data than this member, so they exchange no entries")
+		case noteRival:
+			a.report(e.rival)
 		case release:
 			a.waiting.Send(struct{}{})
 			a.waiting = actors.Reply[struct{}]{}
@@ -78,13 +90,28 @@ func (a *actor) step(m message) {
 	}
 }
 
-func outvoted(voters []verdict) error {
-	names := make([]string, len(voters))
-	for i, v := range voters {
-		names[i] = v.name
+func (a *actor) report(r rival) {
+	a.rivals.Reset()
+	if r.cluster == 0 {
+		a.cfg.Log.Info().Msg("the other cluster that listed this member no longer serves")
+		return
 	}
-	return fmt.Errorf("this member's data differs from that of a majority of the voters (%s). %s",
-		strings.Join(names, ", "), advice)
+	a.rivals.WithLabelValues(r.cluster.String()).Set(1)
+	a.cfg.Log.Error().Stringer("remote-cluster-id", r.cluster).Str("remote-peer-url", r.url).
+		Str("hint", `clients get other data there. Stop the members of one cluster, as in "Two clusters" in docs/recovery.md`).
+		Msg("another cluster serves, and lists this member")
+}
+
+func outvoted(voters []*peer) error {
+	names := make([]string, len(voters))
+	for i, p := range voters {
+		names[i] = p.verdict().name
+	}
+	problem := fmt.Sprintf("this member's data differs from that of a majority of the voters (%s)", strings.Join(names, ", "))
+	if slices.ContainsFunc(voters, func(p *peer) bool { return p.state == predecessor }) {
+		return fmt.Errorf("%s: %w", problem, ErrOldMembers)
+	}
+	return fmt.Errorf("%s. %s", problem, advice)
 }
 
 func lostVolume(peer string) error {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -129,28 +130,112 @@ func TestCore_AdmitsAPeerThatRunsButDoesNotAnswer(t *testing.T) {
 func TestCore_ASoleVoterListens(t *testing.T) {
 	timeout := due{timer{kind: listenTimer}}
 	call := called{"u"}
-	listed := errors.New("listed")
+	// These stand for the answer to the last question.
+	stranger, listing := callerAnswered{}, callerAnswered{rival: rival{2, "u"}}
 	for name, c := range map[string]struct {
+		past     Past
 		messages []message
 		want     string
 	}{
-		"for a while":                       {nil, "waits"},
-		"and nobody calls":                  {[]message{timeout}, "serves"},
-		"until a caller has answered":       {[]message{call, timeout}, "waits"},
-		"to a caller that does not list it": {[]message{call, call, callerAnswered{early: true}, timeout}, "serves"},
-		"to a caller that lists it":         {[]message{call, callerAnswered{true, listed}, timeout}, "stops"},
-		"also while it serves":              {[]message{timeout, call, callerAnswered{false, listed}}, "stops"},
+		"for a while":                       {Written, nil, "waits"},
+		"and nobody calls":                  {Founded, []message{timeout}, "serves"},
+		"until a caller has answered":       {Restored, []message{call, timeout}, "waits"},
+		"to a caller that does not list it": {Restored, []message{call, call, stranger, timeout}, "serves"},
+		"to a rival after a founding":       {Founded, []message{call, listing, timeout}, "stops"},
+		"also while that run serves":        {Founded, []message{timeout, call, listing}, "stops"},
+		"to a rival after a restore":        {Restored, []message{call, timeout, listing}, "stops"},
+		"also at a later start":             {Unwritten, []message{call, listing, timeout}, "stops"},
+		"but not once it serves":            {Restored, []message{timeout, call, listing}, "serves"},
+		"nor once it has taken a write":     {Written, []message{call, listing, timeout}, "serves"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newRig(t, 1, Config{PeersMayCall: true})
+			r := newRig(t, 1, Config{PeersMayCall: true, Past: c.past, Heartbeat: 1})
 			r.send(awaited{})
-			r.send(c.messages...)
+			for _, m := range c.messages {
+				if answer, is := m.(callerAnswered); is {
+					answer.early = last[askCaller](r).early
+					m = answer
+				}
+				r.send(m)
+			}
 			r.want(c.want)
+			if reports := c.want == "serves" && slices.Contains(c.messages, message(listing)); has[noteRival](r) != reports {
+				t.Errorf("it reports a rival: %t", !reports)
+			}
 		})
 	}
-	onLoopback := newRig(t, 1, Config{})
+	onLoopback := newRig(t, 1, Config{Heartbeat: 1})
 	onLoopback.send(awaited{})
 	onLoopback.want("serves")
+}
+
+func last[E effect](r *rig) (found E) {
+	for _, e := range r.effects {
+		if e, is := e.(E); is {
+			found = e
+		}
+	}
+	return found
+}
+
+func TestCore_ReportsARivalForAsLongAsItAnswers(t *testing.T) {
+	r := newRig(t, 3, Config{Past: Founded})
+	r.send(same(2), awaited{}, same(2), called{"u"}, callerAnswered{rival: rival{2, "u"}})
+	r.want("serves")
+	if got := last[noteRival](r); got.cluster != 2 || last[arm](r).kind != rivalTimer {
+		t.Fatalf("it reports %+v, and arms %+v", got, last[arm](r))
+	}
+	r.send(due{timer{kind: rivalTimer}})
+	if got := last[noteRival](r); got.cluster != 0 {
+		t.Errorf("it still reports %+v", got)
+	}
+}
+
+func TestCore_TellsOldMembersFromThoseOfAnotherBackup(t *testing.T) {
+	for _, c := range []struct {
+		past       Past
+		knows, old bool
+	}{{Restored, true, true}, {Restored, false, false}, {Written, true, false}} {
+		r := newRig(t, 3, Config{Past: c.past})
+		for _, id := range []proto.MemberID{2, 3} { // they have found the difference first
+			r.send(questioned{peerapi.Comparer{ID: id, Run: "a", Contradicts: "own"}})
+		}
+		for _, id := range []proto.MemberID{2, 3} {
+			r.send(compared{peer: id, run: "a", listsAsStarted: c.knows})
+		}
+		r.want("stops")
+		if cause := last[stop](r).cause; errors.Is(cause, ErrOldMembers) != c.old {
+			t.Errorf("%+v: %v", c, cause)
+		}
+	}
+}
+
+func TestCore_APeerThatHasCaughtUpIsNeverFarBehind(t *testing.T) {
+	r := newRig(t, 3, Config{})
+	r.send(compared{peer: 2, run: "a", lower: 3, higher: position{10, 9}, farBehind: true})
+	r.wantStanding(2, proto.PeerFarBehind)
+	r.send(compared{peer: 2, run: "a", lower: 9, higher: position{15, 14}, farBehind: true})
+	r.wantStanding(2, proto.PeerFarBehind)
+	r.send(compared{peer: 2, run: "a", lower: 15, higher: position{20, 19}, farBehind: true})
+	r.wantStanding(2, proto.PeerAdmitted)
+}
+
+// caller is the peer port of another cluster.
+type caller struct {
+	peers.Surveyed
+	listed proto.Member
+	quorum bool
+}
+
+func (c caller) Members(context.Context, string) ([]proto.Member, proto.ClusterID, error) {
+	return []proto.Member{c.listed}, 2, nil
+}
+
+func (c caller) DowngradeEnabled(context.Context, string) (bool, error) {
+	if !c.quorum {
+		return false, context.DeadlineExceeded
+	}
+	return false, nil
 }
 
 func TestAskCaller_NeedsAQuorumThatHasRunThisMember(t *testing.T) {
@@ -167,14 +252,9 @@ func TestAskCaller_NeedsAQuorumThatHasRunThisMember(t *testing.T) {
 		"it has data and is listed":  {self, true, false, false},
 		"it is empty and listed":     {self, true, true, true},
 	} {
-		e := examiner{cfg: &Config{
-			Members: func(context.Context, string) ([]proto.Member, proto.ClusterID, error) {
-				return []proto.Member{c.listed}, 2, nil
-			},
-			HasQuorum: func(context.Context, string) bool { return c.quorum },
-		}}
-		if proof := e.askCaller(t.Context(), askCaller{self: self, empty: c.empty}).proof; (proof != nil) != c.want {
-			t.Errorf("%s: %v", name, proof)
+		e := examiner{cfg: &Config{Peers: peers.Surveyor{Client: caller{listed: c.listed, quorum: c.quorum}, InTurn: true}}}
+		if got := e.askCaller(t.Context(), askCaller{self: self, empty: c.empty}); (got.cluster != 0) != c.want {
+			t.Errorf("%s: %+v", name, got)
 		}
 	}
 }
@@ -197,13 +277,13 @@ func TestCore_ComparesAgainWithAPeerThatHasRestarted(t *testing.T) {
 func TestCore_AFounderThatHasRunBeforeStopsBeforeItVotes(t *testing.T) {
 	knows := same(3)
 	knows.listsAsStarted = true
-	r := newRig(t, 3, Config{Founded: true})
+	r := newRig(t, 3, Config{Past: Founded})
 	r.send(knows)
 	r.want("stops")
 	r.wantStanding(3, proto.PeerUnchecked)
 
 	// Through member 2, this run may have told its URLs.
-	r = newRig(t, 3, Config{Founded: true})
+	r = newRig(t, 3, Config{Past: Founded})
 	r.send(same(2), knows)
 	r.wantStanding(3, proto.PeerAdmitted)
 }

@@ -15,11 +15,12 @@
 //     an election timeout. Until the member has caught up, this also holds for peers that its files do not list.
 //   - An agreement with a peer that is behind is not final: the histories may part later. So the member compares again
 //     until both have reached the index and the revision of the one that was ahead, and once more before it serves.
-//   - A peer whose revision is compacted here may catch up, but neither reads nor leads until it has agreed.
+//   - A peer whose revision is compacted here may catch up, but neither reads nor leads until it has agreed or
+//     caught up.
 //   - A founder that a peer knows to have run before has lost its volume. It stops before it has voted.
 //   - Raft does not talk to a peer that differs, until that starts again. The peer is told.
-//   - A member that differs from a majority of the voters stops, and its next start is refused. One that differs from
-//     fewer begins to serve only if a majority agrees with it.
+//   - A member that differs from a majority of the voters stops, and its next start is refused, unless it was
+//     just restored and they were not. One that differs from fewer begins to serve only if a majority agrees with it.
 //   - A sole voter listens for the members that it may have forgotten (listen.go).
 //
 // For example, m1 and m2 have founded the cluster again, and have 40 new keys. m3 returns with 5 old ones, at revision

@@ -47,10 +47,10 @@ type (
 	}
 	// called says that a member of another cluster has called from url. It may be dropped, since more calls follow.
 	called struct{ url string }
-	// callerAnswered is the end of an askCaller. proof is nil unless the caller's cluster lists this member.
+	// callerAnswered is the end of an askCaller. rival is zero unless the caller's cluster is one.
 	callerAnswered struct {
 		early bool
-		proof error
+		rival
 	}
 	// awaited comes once, when the member has caught up. It is answered when the member may serve.
 	awaited struct{ reply actors.Reply[struct{}] }
@@ -69,6 +69,12 @@ func (due) isMessage()            {}
 // Abort implements actors.Aborter.
 func (m awaited) Abort(err error) { m.reply.Fail(err) }
 
+// rival is another cluster that serves and lists this member, with the peer URL of one of its members.
+type rival struct {
+	cluster proto.ClusterID
+	url     string
+}
+
 // timer names a timer. Arming it again replaces it.
 type timer struct {
 	kind timerKind
@@ -86,6 +92,8 @@ const (
 	// listenTimer ends a sole voter's wait for calls, and callersTimer the pause before it asks a caller again.
 	listenTimer
 	callersTimer
+	// rivalTimer ends the report of a rival that no longer answers.
+	rivalTimer
 )
 
 type effect interface{ isEffect() }
@@ -116,6 +124,8 @@ type (
 	publish struct{ peers map[proto.MemberID]verdict }
 	// noteDifference logs that a peer is shut out.
 	noteDifference struct{ verdict }
+	// noteRival reports a rival, or with zero that it is gone.
+	noteRival struct{ rival }
 	// release lets the member serve.
 	release struct{}
 	// stop ends the member, whose data is not its cluster's.
@@ -127,6 +137,7 @@ func (askCaller) isEffect()      {}
 func (arm) isEffect()            {}
 func (publish) isEffect()        {}
 func (noteDifference) isEffect() {}
+func (noteRival) isEffect()      {}
 func (release) isEffect()        {}
 func (stop) isEffect()           {}
 

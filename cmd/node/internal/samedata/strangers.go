@@ -20,15 +20,14 @@ const (
 
 // meet begins to follow a peer, if it is a stranger. Config.Ask finds its URLs.
 func (c *core) meet(id proto.MemberID) {
-	if c.wary && id != anyStranger && len(c.peers) < peersMax {
+	if c.phase == catchingUp && id != anyStranger && len(c.peers) < peersMax {
 		c.addPeers([]proto.Member{{ID: id}}, unchecked)
 	}
 }
 
 // forgetStrangers runs when the member has caught up, and so lists every peer of its history.
 func (c *core) forgetStrangers() {
-	c.wary = false
 	maps.DeleteFunc(c.peers, func(id proto.MemberID, p *peer) bool {
-		return c.facts.members.Member(id) == nil && p.state != differs
+		return c.facts.members.Member(id) == nil && !p.shutOut()
 	})
 }
