@@ -71,7 +71,7 @@ func TestOpen_GivesTheVerdictOfAnOfflineCheck(t *testing.T) {
 		seams := Seams{Log: zerolog.Nop()}.withDefaults(&cfg)
 		for range 2 { // a start must not change the verdict
 			check("the check", walmatch.Dir{Disk: disk.ReadOnly(), Data: cfg.DataDir}.Examine().Refusal())
-			f, err := datafiles.Open(&cfg, seams.files(), func() (bootstrap.Plan, error) {
+			f, err := datafiles.Open(&cfg, seams.files(), func(bool) (bootstrap.Plan, error) {
 				return bootstrap.For(t.Context(), &cfg, nil, seams.Log)
 			})
 			check("the start", err)

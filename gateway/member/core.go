@@ -68,7 +68,7 @@ func (c *core) handle(now time.Duration, m message) []effect {
 // dispatch gives a message to the function of the current state.
 func (c *core) dispatch(m message) {
 	switch c.state {
-	case Waiting, Withheld:
+	case Waiting, Withheld, Postponed:
 		c.notServing(m)
 	case Repairing:
 		c.repairing(m)

@@ -5,12 +5,13 @@ import (
 	"errors"
 	"time"
 
+	"troupe/actors"
 	"troupe/gateway/formation"
 	"troupe/raftactor"
 )
 
-// A start looks at its files until the Opener says to serve or to refuse them. Waiting, Withheld and Repairing all
-// look again, so that a fault that has passed, or an operator's remedy, needs no restart.
+// A start looks at its files until the Opener says to serve or to refuse them. Waiting, Withheld, Postponed and
+// Repairing all look again, so that a fault that has passed, or an operator's remedy, needs no restart.
 
 const (
 	// waitPauseMin follows the first look that leaves a fact unknown. The pause then doubles up to waitPauseMax.
@@ -33,7 +34,7 @@ type opening struct {
 	learnt Learnt
 	// lookedAt is when the last look began, and nextLook when a repairing member looks again.
 	lookedAt, nextLook time.Duration
-	// waitPause is the last pause of Waiting.
+	// waitPause is the last pause of Waiting or Postponed.
 	waitPause time.Duration
 	// asking says that the next look waits for the archive.
 	asking bool
@@ -120,10 +121,13 @@ func (c *core) decide(d Decision) {
 		}
 		c.emit(arm{timer{taskTimer, askArchive}, d.Patience})
 	case VerdictWait:
-		o.waitPause = min(max(2*o.waitPause, waitPauseMin), waitPauseMax)
-		c.pauseIn(Waiting, d.Reason, max(o.waitPause, rest))
+		c.pauseIn(Waiting, NotServing+d.Reason.Error(), max(o.nextWaitPause(), rest))
+	case VerdictPostpone:
+		c.pauseIn(Postponed, d.Reason.Error(), max(o.nextWaitPause(), rest))
+	case VerdictFound:
+		actors.Must(false, "a look has not carried out its founding")
 	case VerdictWithhold:
-		c.pauseIn(Withheld, d.Reason, max(withheldPause, rest))
+		c.pauseIn(Withheld, NotServing+d.Reason.Error(), max(withheldPause, rest))
 	case VerdictSearch:
 		c.searchIn(Searching, d.Formation)
 	case VerdictRepair, VerdictReplace:
@@ -138,10 +142,15 @@ func (c *core) decide(d Decision) {
 	}
 }
 
-func (c *core) pauseIn(s State, reason error, pause time.Duration) {
+func (o *opening) nextWaitPause() time.Duration {
+	o.waitPause = min(max(2*o.waitPause, waitPauseMin), waitPauseMax)
+	return o.waitPause
+}
+
+func (c *core) pauseIn(s State, reason string, pause time.Duration) {
 	c.opening.learnt.Leader = false
-	c.delayIn(s, NotServing+reason.Error())
-	c.wait(NotServing + reason.Error())
+	c.delayIn(s, reason)
+	c.wait(reason)
 	c.emit(arm{timer{taskTimer, look}, pause})
 }
 
@@ -165,7 +174,7 @@ func (c *core) delayIn(s State, reason string) {
 	}
 }
 
-// notServing is Waiting and Withheld. To its peers the member is as silent as one that is down.
+// notServing is Waiting, Withheld and Postponed. To its peers the member is as silent as one that is down.
 func (c *core) notServing(m message) {
 	if m, ok := m.(asked); ok {
 		c.emit(respond{to: m.answer})

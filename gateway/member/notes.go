@@ -3,6 +3,8 @@ package member
 import (
 	"strings"
 
+	"github.com/rs/zerolog"
+
 	"troupe/gateway/serving"
 	"troupe/raftactor"
 )
@@ -91,6 +93,7 @@ func (a *actor) log(n note) {
 // logWaiting says what a delayed start waits for.
 func (a *actor) logWaiting(reason string) {
 	state, text := a.core.state, "this member has no data yet"
+	level := zerolog.InfoLevel
 	switch state {
 	case Waiting, Withheld:
 		a.cfg.Log.Error().Stringer("state", state).Str("error", strings.TrimPrefix(reason, NotServing)).
@@ -99,8 +102,10 @@ func (a *actor) logWaiting(reason string) {
 		return
 	case Repairing:
 		text = "this member waits for its repair"
+	case Postponed:
+		level = zerolog.WarnLevel
 	}
-	a.cfg.Log.Info().Stringer("state", state).Str("status", reason).Msg(text)
+	a.cfg.Log.WithLevel(level).Stringer("state", state).Str("status", reason).Msg(text)
 	a.reportWaiting(text + ": " + reason)
 }
 

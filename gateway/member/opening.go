@@ -54,6 +54,10 @@ const (
 	VerdictRepair
 	// VerdictReplace asks that leader to replace the member.
 	VerdictReplace
+	// VerdictPostpone looks again, because there are no files, and the cluster of the flags must not be founded yet.
+	VerdictPostpone
+	// VerdictFound founds that cluster. The look does that itself, and ends with the verdict on the new files.
+	VerdictFound
 )
 
 // Decision is the result of a Look.

@@ -49,10 +49,13 @@ const (
 	Repairing
 	// Damaged has lost its database while running. It only votes and appends, until the others can do without it.
 	Damaged
+	// Postponed has no data, and waits until it may found its cluster without auto. It comes before Starting.
+	Postponed
 )
 
 var stateNames = [...]string{"starting", "joining", "serving", "degraded", "handing-over", "draining", "stopped",
-	"searching", "founding", "enrolling", "learning", "detached", "waiting", "withheld", "repairing", "damaged"}
+	"searching", "founding", "enrolling", "learning", "detached", "waiting", "withheld", "repairing", "damaged",
+	"postponed"}
 
 func (s State) String() string { return stateNames[s] }
 
@@ -62,7 +65,7 @@ func (s State) searches() bool {
 }
 
 // delayed reports whether the member's files are not open, and it waits for something.
-func (s State) delayed() bool { return s.searches() || s == Waiting || s == Withheld }
+func (s State) delayed() bool { return s.searches() || s == Waiting || s == Withheld || s == Postponed }
 
 // stops reports whether the stop has begun.
 func (s State) stops() bool { return s == HandingOver || s == Draining || s == Stopped }

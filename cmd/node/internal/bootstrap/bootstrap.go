@@ -17,6 +17,7 @@ import (
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/internal/shellword"
 	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/peers"
 	"troupe/gateway/formation"
 	"troupe/proto"
 )
@@ -42,7 +43,7 @@ type Config struct {
 	// A step that may succeed later is repeated every RetryInterval until RetryTimeout has passed.
 	RetryInterval, RetryTimeout time.Duration
 
-	Peers    Peers
+	Peers    peers.Surveyed
 	Resolver peerurl.Resolver
 	Logger   zerolog.Logger
 }
@@ -72,11 +73,11 @@ func (c *Config) retry(ctx context.Context, message string, attempt func() (fina
 	}
 }
 
-// dataLost is the error for a member that has run before. It may have voted and acknowledged entries, and raft is
+// DataLost is the error for a member that has run before. It may have voted and acknowledged entries, and raft is
 // only safe if it remembers both.
-func (c *Config) dataLost(id proto.MemberID) error {
+func DataLost(id proto.MemberID, name string, peerURLs []string) error {
 	return fmt.Errorf("member %s has already been bootstrapped, but its WAL is missing: check --data-dir and --wal-dir; "+
 		"if the data is lost, run `troupectl member remove %s` and `troupectl member add %s --learner --peer-urls=%s`, "+
 		"start with an empty data directory and --initial-cluster-state=existing, and run `troupectl member promote ID`. %s",
-		id, id, shellword.Quote(c.Name), shellword.Quote(strings.Join(c.Cluster[c.Name], ",")), config.WithoutQuorum)
+		id, id, shellword.Quote(name), shellword.Quote(strings.Join(peerURLs, ",")), config.WithoutQuorum)
 }

@@ -11,6 +11,7 @@ import (
 
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/internal/peerurl"
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 )
 
@@ -55,7 +56,7 @@ func Join(ctx context.Context, c *Config) (Plan, error) {
 // choose picks the local member's identity from views that may disagree. Views carry no index, so their age is
 // unknown. An ID that any view lists as started is never adopted: it belongs either to this member before it lost its
 // data, or to a removed predecessor that a lagging peer still lists.
-func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final bool, err error) {
+func (c *Config) choose(ctx context.Context, views []peers.Answer) (plan Plan, final bool, err error) {
 	var (
 		candidates []Plan
 		started    []proto.MemberID
@@ -70,7 +71,7 @@ func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final boo
 		case err != nil:
 			mismatch = cmp.Or(mismatch, err)
 		default:
-			candidates = append(candidates, Plan{Member: local.ID, Cluster: v.cluster, Members: v.members, Joining: true})
+			candidates = append(candidates, Plan{Member: local.ID, Cluster: v.Cluster, Members: v.Members, Joining: true})
 		}
 	}
 	if len(candidates) == 0 {
@@ -78,7 +79,7 @@ func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final boo
 			return Plan{}, false, fatal.Mark(mismatch)
 		}
 		// A peer that did not answer may know that the member has been replaced.
-		return Plan{}, len(views) == len(c.peerURLs()), c.dataLost(started[0])
+		return Plan{}, len(views) == len(c.peerURLs()), DataLost(started[0], c.Name, c.Cluster[c.Name])
 	}
 	plan = candidates[0]
 	for _, other := range candidates[1:] {
@@ -94,9 +95,9 @@ func (c *Config) choose(ctx context.Context, views []view) (plan Plan, final boo
 	return plan, false, nil
 }
 
-func startedInAny(views []view, id proto.MemberID) bool {
-	return slices.ContainsFunc(views, func(v view) bool {
-		return slices.ContainsFunc(v.members, func(m proto.Member) bool { return m.ID == id && hasStarted(m) })
+func startedInAny(views []peers.Answer, id proto.MemberID) bool {
+	return slices.ContainsFunc(views, func(v peers.Answer) bool {
+		return slices.ContainsFunc(v.Members, func(m proto.Member) bool { return m.ID == id && hasStarted(m) })
 	})
 }
 

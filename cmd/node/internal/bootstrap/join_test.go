@@ -101,17 +101,15 @@ func TestJoin(t *testing.T) {
 	})
 }
 
-func TestJoinAndNewCluster(t *testing.T) {
-	for name, plan := range map[string]func(context.Context, *Config) (Plan, error){"join": Join, "new": NewCluster} {
-		run(t, name+" stops when cancelled", func(t *testing.T, c *Config, _ *network) {
-			ctx, cancel := context.WithCancel(t.Context())
-			time.AfterFunc(time.Millisecond, cancel)
-			start := time.Now()
-			_, err := plan(ctx, c)
-			wantError(t, err, context.Canceled.Error())
-			if waited := time.Since(start); waited != time.Millisecond {
-				t.Errorf("the fake clock advanced by %v", waited)
-			}
-		})
-	}
+func TestJoin_StopsWhenCancelled(t *testing.T) {
+	run(t, "among silent peers", func(t *testing.T, c *Config, _ *network) {
+		ctx, cancel := context.WithCancel(t.Context())
+		time.AfterFunc(time.Millisecond, cancel)
+		start := time.Now()
+		_, err := Join(ctx, c)
+		wantError(t, err, context.Canceled.Error())
+		if waited := time.Since(start); waited != time.Millisecond {
+			t.Errorf("the fake clock advanced by %v", waited)
+		}
+	})
 }

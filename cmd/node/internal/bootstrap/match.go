@@ -8,13 +8,14 @@ import (
 
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/internal/shellword"
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 )
 
 // match pairs the members of a view with the initial cluster by peer URLs. It returns the local member, whose ID is 0
 // if the view lacks it, and an error that names every member without a counterpart.
-func (c *Config) match(ctx context.Context, v view, urls *peerurl.Comparer) (local proto.Member, err error) {
-	names, members := c.names(), slices.Clone(v.members)
+func (c *Config) match(ctx context.Context, v peers.Answer, urls *peerurl.Comparer) (local proto.Member, err error) {
+	names, members := c.names(), slices.Clone(v.Members)
 	pair := func(equal func(a, b []string) bool) {
 		var unpaired []string
 		for _, name := range names {
@@ -40,7 +41,7 @@ func (c *Config) match(ctx context.Context, v view, urls *peerurl.Comparer) (loc
 		reason = "PeerURLs: no match found for existing member"
 	}
 	return local, fmt.Errorf("error validating peerURLs of cluster %s, as reported by %s: %s: %s%s",
-		v.cluster, v.url, reason, c.describeDifference(names, members), urls.ErrorSuffix())
+		v.Cluster, v.URL, reason, c.describeDifference(names, members), urls.ErrorSuffix())
 }
 
 // describeDifference lists the names that only the initial cluster has and the members that only the cluster has.

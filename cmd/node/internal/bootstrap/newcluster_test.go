@@ -47,32 +47,3 @@ func TestNewCluster_ComparesAdvertisedURLs(t *testing.T) {
 		})
 	}
 }
-
-func TestNewCluster_AsksPeers(t *testing.T) {
-	run(t, "a member that has run before is refused", func(t *testing.T, c *Config, n *network) {
-		plan, err := NewCluster(t.Context(), c)
-		wantError(t, err, "")
-		check := func(refusal string) {
-			t.Helper()
-			_, err := NewCluster(t.Context(), c)
-			wantError(t, err, refusal)
-		}
-		n.views[urlB] = with(started(9, urlC)) // in another cluster
-		check("")
-		restored := started(9, urlC)
-		restored.Name = c.Name
-		n.views[urlB] = with(restored)
-		check("To found a new cluster instead, first stop the members of cluster")
-		n.views[urlB] = with(added(9, urlC)) // a cluster that has grown has another ID than its members compute
-		check("start it with --initial-cluster-state=existing")
-		n.views[urlB] = with(started(9, urlC))
-		n.cluster = plan.Cluster
-		check("member 9 has already been bootstrapped")
-		n.views[urlB] = with(added(9, urlC))
-		check("start it with --initial-cluster-state=existing")
-		n.views[urlB] = with(added(plan.Member, urlC))
-		check("")
-		n.views[urlB] = with(started(plan.Member, urlC))
-		check("member " + plan.Member.String() + " has already been bootstrapped")
-	})
-}

@@ -7,23 +7,10 @@ import (
 	"sync"
 	"time"
 
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
-
-// Peers makes requests to the peer port of other members.
-type Peers interface {
-	Members(ctx context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error)
-	Version(ctx context.Context, peerURL string) (peerapi.Versions, error)
-	DowngradeEnabled(ctx context.Context, peerURL string) (bool, error)
-}
-
-// view is the membership that one peer has applied. It may lag behind the cluster.
-type view struct {
-	url     string
-	cluster proto.ClusterID
-	members []proto.Member
-}
 
 // peerURLs returns the URLs of all other members.
 func (c *Config) peerURLs() []string {
@@ -37,20 +24,18 @@ func (c *Config) peerURLs() []string {
 }
 
 // fetchViews asks all other members for their membership.
-func (c *Config) fetchViews(ctx context.Context, timeout time.Duration) (views []view, failures []string) {
-	return askAll(ctx, c.peerURLs(), timeout, func(ctx context.Context, url string) (view, error) {
-		members, cluster, err := c.Peers.Members(ctx, url)
-		return view{url, cluster, sortedByID(members)}, err
-	})
+func (c *Config) fetchViews(ctx context.Context, timeout time.Duration) (views []peers.Answer, failures []string) {
+	views, failures = peers.Surveyor{Client: c.Peers}.Ask(ctx, peers.Question{URLs: c.peerURLs(), Timeout: timeout})
+	for i := range views {
+		views[i].Members = sortedByID(views[i].Members)
+	}
+	return views, failures
 }
 
-// askAll makes one request to each URL concurrently. Replies and failures are in the order of the URLs.
-func askAll[T view | peerapi.Versions | bool](ctx context.Context, urls []string, timeout time.Duration,
+// askAll makes one request to each URL concurrently. The replies are in the order of the URLs.
+func askAll[T peerapi.Versions | bool](ctx context.Context, urls []string, timeout time.Duration,
 	ask func(context.Context, string) (T, error),
-) (replies []T, failures []string) {
-	if len(urls) == 0 {
-		return nil, nil
-	}
+) (replies []T) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	values, errs := make([]T, len(urls)), make([]error, len(urls))
@@ -60,13 +45,11 @@ func askAll[T view | peerapi.Versions | bool](ctx context.Context, urls []string
 	}
 	wg.Wait()
 	for i, err := range errs {
-		if err != nil {
-			failures = append(failures, urls[i]+": "+err.Error())
-		} else {
+		if err == nil {
 			replies = append(replies, values[i])
 		}
 	}
-	return replies, failures
+	return replies
 }
 
 // hasStarted reports whether the member has ever run: members publish their client URLs at every start.

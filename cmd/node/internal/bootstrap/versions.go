@@ -5,23 +5,23 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
+	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/proto/etcdversion"
 )
 
 // checkVersions requires that at least one peer reports a cluster version, and that the local member supports every
 // reported one: up to its own minor version, or the next one during a downgrade.
-func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, views []view) (final bool, err error) {
+func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, views []peers.Answer) (final bool, err error) {
 	var urls []string
 	for _, v := range views {
-		if v.cluster == cluster {
-			urls = append(urls, v.url)
+		if v.Cluster == cluster {
+			urls = append(urls, v.URL)
 		}
 	}
 	local := etcdversion.Of(c.Version)
-	versions, _ := askAll(ctx, urls, c.RequestTimeout, c.Peers.Version)
+	versions := askAll(ctx, urls, c.RequestTimeout, c.Peers.Version)
 	decided := false
 	for _, v := range versions {
 		if err := etcdversion.CheckPeer(v.Server); err != nil {
@@ -38,7 +38,7 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 		final = true
 		if running.Previous() == local {
 			// Asked only when it matters: the answer needs a quorum, which adding a second voter has just taken away.
-			enabled, _ := askAll(ctx, urls, c.RequestTimeout, c.Peers.DowngradeEnabled)
+			enabled := askAll(ctx, urls, c.RequestTimeout, c.Peers.DowngradeEnabled)
 			if slices.Contains(enabled, true) {
 				continue
 			}
@@ -52,25 +52,4 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 			"check that the cluster has a leader")
 	}
 	return false, nil
-}
-
-// CheckOldPeers refuses to restart a member of a cluster of etcd 3.1 to 3.4 while another member still runs that
-// version. 3.0 is what any new cluster may have. A peer that does not answer in time is left to the transport.
-func CheckOldPeers(ctx context.Context, peers Peers, m *proto.Membership, self proto.MemberID) error {
-	if v := etcdversion.Of(m.ClusterVersion); v.Minor <= 0 || !v.Less(etcdversion.V35) {
-		return nil
-	}
-	var urls []string
-	for _, member := range m.Members {
-		if member.ID != self {
-			urls = append(urls, member.PeerURLs...)
-		}
-	}
-	versions, _ := askAll(ctx, urls, 2*time.Second, peers.Version)
-	for _, v := range versions {
-		if err := etcdversion.CheckPeer(v.Server); err != nil {
-			return err
-		}
-	}
-	return nil
 }

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 
 	"github.com/rs/zerolog"
 
@@ -63,13 +62,13 @@ type Files struct {
 	restoredRevision []byte
 }
 
-// Planner finds the identity and the cluster of a member that has no history.
-type Planner func() (bootstrap.Plan, error)
+// Planner finds the identity and the cluster of a member that has no history. empty says that it has no data either,
+// unlike one whose database was restored without a WAL.
+type Planner func(empty bool) (bootstrap.Plan, error)
 
 // Open opens or makes the data directory. The database file comes first: its lock is what keeps a second process
 // out, and a crash between the two leaves an empty file without a log, which is a fresh start again.
 func Open(cfg *config.Config, seams Seams, plan Planner) (*Files, error) {
-	plan = sync.OnceValues(plan)
 	if err := checkCluster(cfg, seams, plan); err != nil {
 		return nil, err
 	}
@@ -98,7 +97,7 @@ func checkCluster(cfg *config.Config, seams Seams, plan Planner) error {
 	if _, err := os.Stat(config.FilePathOf(cfg)); err == nil || proto.IsIOFailure(err) {
 		return err
 	}
-	_, err = plan()
+	_, err = plan(true)
 	return err
 }
 
@@ -203,7 +202,7 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 	if f.Plan.Joining = cfg.InitialClusterState != "new"; f.Plan.Joining {
 		return nil
 	}
-	if f.Plan, err = plan(); err == nil && (f.Plan.Member != f.Meta.Member || f.Plan.Cluster != f.Meta.Cluster) {
+	if f.Plan, err = plan(f.Restored.Index == 0); err == nil && (f.Plan.Member != f.Meta.Member || f.Plan.Cluster != f.Meta.Cluster) {
 		err = fmt.Errorf("the log belongs to member %v of cluster %v, which --initial-cluster %q does not name",
 			f.Meta.Member, f.Meta.Cluster, cfg.InitialCluster)
 	}
@@ -237,7 +236,7 @@ func (f *Files) createLog(cfg *config.Config, seams Seams, plan Planner) error {
 		return markMissingWAL(cfg, f.missingWAL(cfg, seams), plan)
 	}
 	var err error
-	if f.Plan, err = plan(); err != nil {
+	if f.Plan, err = plan(true); err != nil {
 		return err
 	}
 	if err := dirOf(cfg, seams.Disk).LostBoth(); err != nil && !f.Plan.Joining { // a leader has what a joiner has lost

@@ -16,12 +16,12 @@ func TestOpen_CreatesNothingWithoutAPlanAndKeepsTheFirstIdentity(t *testing.T) {
 	cfg, seams := config.Default(), Seams{Disk: Unsynced(raftactor.OSDisk())}
 	cfg.DataDir, cfg.UnsafeNoFsync = t.TempDir(), true
 	noCluster := errors.New("no cluster")
-	_, err := Open(&cfg, seams, func() (bootstrap.Plan, error) { return bootstrap.Plan{}, noCluster })
+	_, err := Open(&cfg, seams, func(bool) (bootstrap.Plan, error) { return bootstrap.Plan{}, noCluster })
 	if made, _ := os.ReadDir(cfg.DataDir); !errors.Is(err, noCluster) || len(made) > 0 {
 		t.Fatalf("made %v: %v", made, err)
 	}
 	for _, plan := range []bootstrap.Plan{{Member: 1, Cluster: 9}, {Member: 1, Cluster: 9}, {Member: 2, Cluster: 9}} {
-		f, err := Open(&cfg, seams, func() (bootstrap.Plan, error) { return plan, nil })
+		f, err := Open(&cfg, seams, func(bool) (bootstrap.Plan, error) { return plan, nil })
 		if (err == nil) != (plan.Member == 1) {
 			t.Fatalf("as member %v: %v", plan.Member, err)
 		}

@@ -26,6 +26,11 @@ func (f *Files) FromRestore() bool {
 	return f.Recovered != nil && f.Recovered.Start.Index > 0 && f.Recovered.Start.Term == 1
 }
 
+// JustRestored reports whether the files are as a restore has left them.
+func (f *Files) JustRestored() bool {
+	return f.Recovered != nil && walmatch.JustRestored(f.database()) && walmatch.Unused(f.Recovered)
+}
+
 // WasRestored reports whether the files come from a restore, however long ago. A raft snapshot hides that in the WAL.
 func (f *Files) WasRestored() bool {
 	return f.FromRestore() || f.restoredRevision != nil && f.Recovered != nil && f.Recovered.Start.Index > 0

@@ -1,7 +1,6 @@
 package datafiles
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,24 +8,18 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/config"
-	"troupe/cmd/node/internal/peers"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
-	"troupe/raftactor/transport/peerapi"
 )
 
 const replaceAdvice = "if the other members have a quorum, remove this member and add it again with both directories " +
 	"empty; otherwise continue from one of them or restore a backup, as in docs/recovery.md"
-
-// restoredProbeTimeout is how long the first start after a restore waits for peers that are starting too.
-const restoredProbeTimeout = time.Second
 
 func dirOf(cfg *config.Config, d raftactor.Disk) walmatch.Dir {
 	return walmatch.Dir{Disk: d, Data: config.DataDir(cfg), WAL: cfg.WALDir}
@@ -153,7 +146,7 @@ func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner)
 		return false, nil
 	} else {
 		// The plan fails if a peer knows that this member has run before.
-		p, err := plan()
+		p, err := plan(false)
 		if err != nil || p.Joining || p.Cluster != meta.Cluster {
 			return false, err
 		}
@@ -165,27 +158,6 @@ func (f *Files) supplyRestoredWAL(cfg *config.Config, seams Seams, plan Planner)
 	}
 	seams.Log.Info().Str("wal-dir", config.WalDirOf(cfg)).Msg("created the WAL of the restored database")
 	return true, nil
-}
-
-// CheckRestoredAlone refuses the first start after a restore if a peer with the same cluster ID knows this member from
-// before. That peer was not restored, and its leader would replay the old log over the backup.
-func (f *Files) CheckRestoredAlone(ctx context.Context, client *peerapi.Client) error {
-	if f.Recovered == nil || !walmatch.JustRestored(f.database()) || !walmatch.Unused(f.Recovered) {
-		return nil
-	}
-	knowsThisMember := func(ctx context.Context, _ proto.MemberID, url string) bool {
-		members, cluster, err := client.Members(ctx, url)
-		return err == nil && cluster == f.Meta.Cluster && slices.ContainsFunc(members, func(m proto.Member) bool {
-			return m.ID == f.Meta.Member && len(m.ClientURLs) > 0
-		})
-	}
-	if !peers.AnyOtherVoter(ctx, f.Restored.Membership, f.Meta.Member, restoredProbeTimeout, knowsThisMember) {
-		return nil
-	}
-	return fmt.Errorf("member %s was restored from a backup, but other members of cluster %s still run on their old "+
-		"data, and they would diverge. To keep their data, remove this member and add it again with empty directories. To "+
-		"go back to the backup, stop and restore all members, with a new --initial-cluster-token. %s",
-		f.Meta.Member, f.Meta.Cluster, config.WithoutQuorum)
 }
 
 // removeDuplicateWAL deletes the unused WAL that a restore put into the data directory, once --wal-dir holds the same.

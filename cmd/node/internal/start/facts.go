@@ -4,10 +4,12 @@ package start
 type Facts struct {
 	Mode  Mode
 	Files Files
-	// Owner, Archive and Earlier are gathered only for sound files.
+	// Owner, Archive and Earlier are gathered only for sound files, and the last two for a founding.
 	Owner   Owner
 	Archive Archive
 	Earlier Earlier
+	// Peers is gathered last, and only if the other facts let the member go on.
+	Peers Peers
 	// Repair and Writes are gathered only for damaged ones.
 	Repair Repair
 	Writes Writes
@@ -29,7 +31,7 @@ const (
 )
 
 // Files is the condition of the database, the WAL and the small files beside them. The first that is not sound counts.
-type Files uint8
+type Files uint16
 
 // The conditions of the files.
 const (
@@ -37,7 +39,7 @@ const (
 	FilesUnknown Files = 1 << iota
 	// FilesSound have passed all checks, and are open.
 	FilesSound
-	// FilesAbsent are known not to exist. Without auto they are created at once, for the cluster that the flags name.
+	// FilesAbsent are known not to exist, on a member with auto.
 	FilesAbsent
 	// FilesRefused cannot be used, for a reason that a flag, a mount, a lock, a limit or a format can explain.
 	FilesRefused
@@ -49,6 +51,8 @@ const (
 	FilesSetAside
 	// FilesOfOtherHistory are sound, but an earlier run has found that the other members contradict them.
 	FilesOfOtherHistory
+	// FilesUntouched would be changed for good by opening them: they would found a cluster, or cease to be etcd 3.4's.
+	FilesUntouched
 )
 
 // Owner says whose the files are.
@@ -87,6 +91,33 @@ const (
 	EarlierUnknown Earlier = 1 << iota
 	EarlierAgreed
 	EarlierObjected
+)
+
+// Peers is what the other members know against a start.
+type Peers uint16
+
+// Their answers. peers.go and founding.go say when each is looked for.
+const (
+	// PeersDoNotObject have nothing against it, are silent, or need not be asked.
+	PeersDoNotObject Peers = 1 << iota
+	// PeersHaveFounded the cluster that this member would found, and it has yet to run there.
+	PeersHaveFounded
+	// PeersKnowFounder as a member that has run, and PeersHaveAdded it as a new one.
+	PeersKnowFounder
+	PeersHaveAdded
+	// PeersOfEarlierCluster have another cluster ID, and list this founder as one that has run.
+	PeersOfEarlierCluster
+	// PeersNeverJoined are on the list of a machine that has run alone, without a name.
+	PeersNeverJoined
+	// PeersRunAlone each as a cluster of one, as this member would.
+	PeersRunAlone
+	// PeersNotRestored know this member from before its restore.
+	PeersNotRestored
+	// PeersHaveQuorum that lists this member, and PeersHaveMajority of the voters together with it.
+	PeersHaveQuorum
+	PeersHaveMajority
+	// PeersTooOld run etcd 3.4 or older.
+	PeersTooOld
 )
 
 // Repair says whether a repair could be carried through.

@@ -1,7 +1,6 @@
 package start
 
 import (
-	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -99,8 +98,7 @@ func (r *rig) restart() {
 	found, err := NewFindings(repair.Dir{Config: &r.cfg, Disk: &r.disk}, now, zerolog.Nop(), prometheus.NewRegistry())
 	check(r.t, err)
 	r.opener = &Opener{Env: Env{Config: &r.cfg, Seams: datafiles.Seams{Disk: &r.disk}, Findings: found, Now: now,
-		Pin:        func() error { return nil },
-		CheckPeers: func(context.Context, *proto.Membership, proto.MemberID) error { return nil },
+		Pin: func() error { return nil },
 		Formation: func(id proto.MemberID, damaged *formation.Origin) *member.Formation {
 			return &member.Formation{Self: formation.Identity{ID: id}, Damaged: damaged}
 		}}}

@@ -8,6 +8,7 @@ import (
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/peers"
 	"troupe/cmd/node/internal/repair"
 	"troupe/gateway/member"
 	"troupe/raftactor"
@@ -17,7 +18,11 @@ import (
 // look is the facts of one look, each with the error that explains it, if any.
 type look struct {
 	Facts
-	filesErr, ownerErr, archiveErr, earlierErr, repairErr, writesErr error
+	filesErr, ownerErr, archiveErr, earlierErr, peersErr, repairErr, writesErr error
+	learnt                                                                     member.Learnt
+	// asked says that this look has asked the peers, and answers is what they have said.
+	asked   bool
+	answers []peers.Answer
 	// waysOut is the advice for damaged files.
 	waysOut string
 }
@@ -71,6 +76,9 @@ func (l *look) damage() error {
 func (l *look) unrepaired() error {
 	return fatal.Unmark(fmt.Errorf("%w. This member does not repair itself: %w", l.damage(), l.repairErr))
 }
+
+// objection prefers the error that has ended the opening, which wraps that of the peers.
+func (l *look) objection() error { return cmp.Or(l.filesErr, l.peersErr) }
 
 func (l *look) otherOwner() error { return l.ownerErr }
 

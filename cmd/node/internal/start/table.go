@@ -20,6 +20,9 @@ const (
 	// checked are the modes in which the owner and the archive can keep sound files from serving.
 	checked = automatic | Forced
 	lost    = FilesDamaged | FilesOnBadSector
+	// usable are the files that the peers can object to.
+	usable    = FilesSound | FilesUntouched
+	unopposed = PeersDoNotObject | PeersHaveFounded
 )
 
 // table has exactly one row for each combination of facts, so their order does not matter.
@@ -60,39 +63,92 @@ var table = []Row{
 		Facts{Files: FilesSetAside, Writes: WritesShown},
 		member.VerdictReplace, (*look).damage},
 
+	// It may have voted and acknowledged entries, and raft is only safe if it remembers both.
+	{"a founder has run before",
+		Facts{Files: usable, Peers: PeersKnowFounder},
+		member.VerdictRefuse, (*look).objection},
+	{"a founder was added to a running cluster",
+		Facts{Files: usable, Peers: PeersHaveAdded},
+		member.VerdictRefuse, (*look).objection},
+	// A script that founds a cluster again stops the old members one after the other.
+	{"an earlier cluster still lists a founder",
+		Facts{Files: usable, Peers: PeersOfEarlierCluster},
+		member.VerdictPostpone, (*look).objection},
+	{"the machine has run alone before it got its cluster's settings",
+		Facts{Files: usable, Peers: PeersNeverJoined},
+		member.VerdictRefuse, (*look).objection},
+	{"another listed member is a cluster of one too",
+		Facts{Files: usable, Peers: PeersRunAlone},
+		member.VerdictRefuse, (*look).objection},
+	{"only this member was restored",
+		Facts{Files: usable, Peers: PeersNotRestored},
+		member.VerdictRefuse, (*look).objection},
+	{"--force-new-cluster would remove members that have a quorum",
+		Facts{Files: usable, Peers: PeersHaveQuorum},
+		member.VerdictRefuse, (*look).objection},
+	{"--force-new-cluster was left in the configuration",
+		Facts{Files: usable, Peers: PeersHaveMajority},
+		member.VerdictRefuse, (*look).objection},
+	{"a peer still runs etcd 3.4",
+		Facts{Files: usable, Peers: PeersTooOld},
+		member.VerdictRefuse, (*look).objection},
+
+	{"a founder comes late",
+		Facts{Files: FilesUntouched, Peers: PeersHaveFounded},
+		member.VerdictFound, nil},
+	{"a founder has not asked the archive",
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveNotAsked},
+		member.VerdictAskArchive, nil},
+	{"nothing is against a founding",
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveAgrees},
+		member.VerdictFound, nil},
+	{"the archive holds the cluster that would be founded",
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveAhead | ArchiveSupersedes},
+		member.VerdictPostpone, (*look).outdated},
+	{"a founder cannot read the archive, which has never objected",
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveUnknown, Earlier: EarlierAgreed},
+		member.VerdictFound, nil},
+	{"a founder cannot read the archive, which has objected before",
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveUnknown,
+			Earlier: EarlierObjected | EarlierUnknown},
+		member.VerdictPostpone, (*look).outdatedEarlier},
+
 	{"the files are sound, and the operator has chosen them",
-		Facts{Mode: Manual, Files: FilesSound},
+		Facts{Mode: Manual, Files: FilesSound, Peers: unopposed},
 		member.VerdictServe, nil},
 	{"it is not known whose the files are",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerUnknown},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerUnknown},
 		member.VerdictWait, (*look).otherOwner},
 	{"the files are another member's",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerOther},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerOther},
 		member.VerdictWithhold, (*look).otherOwner},
 	{"the archive has not been asked",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveNotAsked},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveNotAsked},
 		member.VerdictAskArchive, nil},
 	{"the archive has nothing against the files",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveAgrees},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveAgrees},
 		member.VerdictServe, nil},
 	{"a restore has replaced the files' cluster",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveSupersedes},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveSupersedes},
 		member.VerdictWithhold, (*look).outdated},
 	{"a sole member runs on an older copy of its disk",
-		Facts{Mode: Auto | AutoAlone, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveAhead},
+		Facts{Mode: Auto | AutoAlone, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveAhead},
 		member.VerdictWithhold, (*look).outdated},
 	{"--force-new-cluster would drop archived writes",
-		Facts{Mode: forced, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveAhead},
+		Facts{Mode: forced, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveAhead},
 		member.VerdictRefuse, (*look).notForced},
 	// An outage of the object store must not become one of the cluster. The check is not passed, but stays due.
 	{"the archive cannot be read, and has never objected",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveUnknown, Earlier: EarlierAgreed},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf,
+			Archive: ArchiveUnknown, Earlier: EarlierAgreed},
 		member.VerdictServe, nil},
 	{"the archive cannot be read, and has objected before",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveUnknown, Earlier: EarlierObjected},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf,
+			Archive: ArchiveUnknown, Earlier: EarlierObjected},
 		member.VerdictWithhold, (*look).outdatedEarlier},
 	{"neither the archive nor its last answer can be read",
-		Facts{Mode: checked, Files: FilesSound, Owner: OwnerSelf, Archive: ArchiveUnknown, Earlier: EarlierUnknown},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf,
+			Archive: ArchiveUnknown, Earlier: EarlierUnknown},
 		member.VerdictWait, (*look).outdatedEarlier},
 }
 
@@ -109,8 +165,8 @@ func Decide(f Facts) Row {
 func (r Row) matches(f Facts) bool {
 	w := r.when
 	return allows(w.Mode, f.Mode) && allows(w.Files, f.Files) && allows(w.Owner, f.Owner) &&
-		allows(w.Archive, f.Archive) && allows(w.Earlier, f.Earlier) && allows(w.Repair, f.Repair) &&
-		allows(w.Writes, f.Writes)
+		allows(w.Archive, f.Archive) && allows(w.Earlier, f.Earlier) && allows(w.Peers, f.Peers) &&
+		allows(w.Repair, f.Repair) && allows(w.Writes, f.Writes)
 }
 
-func allows[Fact ~uint8](values, value Fact) bool { return values == 0 || values&value != 0 }
+func allows[Fact ~uint8 | ~uint16](values, value Fact) bool { return values == 0 || values&value != 0 }

@@ -3,12 +3,13 @@ package start
 import (
 	"errors"
 	"iter"
+	"sync"
 	"testing"
 
 	"troupe/gateway/member"
 )
 
-func bits[Fact ~uint8](last Fact) (values []Fact) {
+func bits[Fact ~uint8 | ~uint16](last Fact) (values []Fact) {
 	for value := Fact(1); value != 0 && value <= last; value <<= 1 {
 		values = append(values, value)
 	}
@@ -16,7 +17,7 @@ func bits[Fact ~uint8](last Fact) (values []Fact) {
 }
 
 // vary replaces each of some facts by one for each value of a fact.
-func vary[Fact ~uint8](all []Facts, last Fact, field func(*Facts) *Fact) (varied []Facts) {
+func vary[Fact ~uint8 | ~uint16](all []Facts, last Fact, field func(*Facts) *Fact) (varied []Facts) {
 	for _, f := range all {
 		for _, value := range bits(last) {
 			*field(&f) = value
@@ -26,22 +27,27 @@ func vary[Fact ~uint8](all []Facts, last Fact, field func(*Facts) *Fact) (varied
 	return varied
 }
 
-func everyCombination() iter.Seq2[Facts, member.Verdict] {
+var everyCombination = sync.OnceValue(func() iter.Seq2[Facts, member.Verdict] {
 	all := vary([]Facts{{}}, AutoForced, func(f *Facts) *Mode { return &f.Mode })
-	all = vary(all, FilesOfOtherHistory, func(f *Facts) *Files { return &f.Files })
+	all = vary(all, FilesUntouched, func(f *Facts) *Files { return &f.Files })
 	all = vary(all, OwnerOther, func(f *Facts) *Owner { return &f.Owner })
 	all = vary(all, ArchiveAhead, func(f *Facts) *Archive { return &f.Archive })
 	all = vary(all, EarlierObjected, func(f *Facts) *Earlier { return &f.Earlier })
+	all = vary(all, PeersTooOld, func(f *Facts) *Peers { return &f.Peers })
 	all = vary(all, RepairImpossible, func(f *Facts) *Repair { return &f.Repair })
 	all = vary(all, WritesShown, func(f *Facts) *Writes { return &f.Writes })
+	verdicts := make([]member.Verdict, len(all))
+	for i, f := range all {
+		verdicts[i] = Decide(f).Verdict
+	}
 	return func(yield func(Facts, member.Verdict) bool) {
-		for _, f := range all {
-			if !yield(f, Decide(f).Verdict) {
+		for i, f := range all {
+			if !yield(f, verdicts[i]) {
 				return
 			}
 		}
 	}
-}
+})
 
 func TestTable_HasOneRowForEveryCombination(t *testing.T) {
 	used, combinations := map[string]int{}, 0
@@ -57,7 +63,7 @@ func TestTable_HasOneRowForEveryCombination(t *testing.T) {
 			t.Fatalf("%+v has the rows %q", f, names)
 		}
 	}
-	if len(used) != len(table) || combinations != 5*8*3*5*3*3*3 {
+	if len(used) != len(table) || combinations != 5*9*3*5*3*11*3*3 {
 		t.Errorf("%d combinations use %d of %d rows", combinations, len(used), len(table))
 	}
 }
@@ -67,6 +73,7 @@ func TestTable_KeepsTheRules(t *testing.T) {
 	type facts = Facts
 	type verdict = member.Verdict
 	repairs := func(v verdict) bool { return v == member.VerdictRepair || v == member.VerdictReplace }
+	opposed := func(f facts) bool { return f.Peers != PeersDoNotObject && f.Peers != PeersHaveFounded }
 	rules := map[string]func(facts, verdict) bool{
 		"unknown files lead to another look": func(f facts, v verdict) bool {
 			return f.Files != FilesUnknown || v == member.VerdictWait
@@ -89,16 +96,25 @@ func TestTable_KeepsTheRules(t *testing.T) {
 			return v != member.VerdictServe || f.Mode == Manual || f.Owner == OwnerSelf && answered
 		},
 		"an unreadable archive alone keeps no member down": func(f facts, v verdict) bool {
-			fine := f.Files == FilesSound && f.Owner == OwnerSelf && f.Earlier == EarlierAgreed
+			fine := f.Files == FilesSound && f.Owner == OwnerSelf && f.Earlier == EarlierAgreed && !opposed(f)
 			return !fine || f.Archive != ArchiveUnknown || v == member.VerdictServe
 		},
 		"without auto, sound files are served as by etcd": func(f facts, v verdict) bool {
-			return f.Mode != Manual || f.Files != FilesSound || v == member.VerdictServe
+			return f.Mode != Manual || f.Files != FilesSound || opposed(f) || v == member.VerdictServe
 		},
 		"a member exits only on what it has confirmed": func(f facts, v verdict) bool {
 			unrepairable := f.Files&lost != 0 && (f.Mode != Auto || f.Repair == RepairImpossible)
 			dropsWrites := f.Files == FilesSound && f.Mode&forced != 0 && f.Archive == ArchiveAhead
-			return v != member.VerdictRefuse || f.Files&(FilesRefused|FilesOfOtherHistory) != 0 || unrepairable || dropsWrites
+			explained := f.Files&(FilesRefused|FilesOfOtherHistory) != 0 || opposed(f) && f.Peers != PeersOfEarlierCluster
+			return v != member.VerdictRefuse || explained || unrepairable || dropsWrites
+		},
+		"nothing is served or founded against the peers": func(f facts, v verdict) bool {
+			return !opposed(f) || v != member.VerdictServe && v != member.VerdictFound
+		},
+		"a cluster is founded beside its archive only if a peer has done so": func(f facts, v verdict) bool {
+			answered := f.Archive == ArchiveAgrees || f.Archive == ArchiveUnknown && f.Earlier == EarlierAgreed
+			return (v == member.VerdictFound) ==
+				(f.Files == FilesUntouched && (f.Peers == PeersHaveFounded || f.Peers == PeersDoNotObject && answered))
 		},
 	}
 	for name, holds := range rules {
@@ -114,8 +130,12 @@ func TestTable_KeepsTheRules(t *testing.T) {
 func TestTable_GivesAReasonWheneverTheMemberIsHeldBack(t *testing.T) {
 	cause := errors.New("the cause")
 	for f, v := range everyCombination() {
+		if f.Peers&^(PeersDoNotObject|PeersHaveFounded) != 0 && f.Files&usable == 0 {
+			continue // these rows do not look at the peers
+		}
 		row := Decide(f)
-		proceeds := v == member.VerdictServe || v == member.VerdictAskArchive || v == member.VerdictSearch
+		proceeds := v == member.VerdictServe || v == member.VerdictAskArchive || v == member.VerdictSearch ||
+			v == member.VerdictFound
 		if proceeds != (row.reason == nil) {
 			t.Fatalf("%q has a reason: %t", row.Name, !proceeds)
 		}

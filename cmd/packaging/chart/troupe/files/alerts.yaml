@@ -79,7 +79,7 @@ groups:
         annotations:
           summary: "No member is a scrape target. Check the pods and the service discovery."
       - alert: TroupeMemberWaiting
-        expr: sum without (state) (troupe_member_state{job=~".*troupe.*",state=~"searching|founding|enrolling"}) > 0
+        expr: sum without (state) (troupe_member_state{job=~".*troupe.*",state=~"searching|founding|enrolling|postponed"}) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
