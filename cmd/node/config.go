@@ -28,3 +28,6 @@ func ParseURLs(s string) ([]url.URL, error) { return config.ParseURLs(s) }
 
 // URLStrings is the inverse of ParseURLs, one string for each URL.
 func URLStrings(urls []url.URL) []string { return config.URLStrings(urls) }
+
+// OpenURLs returns those that other machines can reach.
+func OpenURLs(urls []url.URL) []url.URL { return config.OpenURLs(urls) }

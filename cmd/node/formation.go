@@ -28,6 +28,7 @@ func (t *Troupe) searching(ports *lobby.Lobby, seams Seams) func(proto.MemberID,
 		return t.formation(id, seams, func(f *member.Formation) {
 			f.Caller = ports.Caller
 			f.Damaged = damaged
+			f.Slip = seams.FoundingSlip
 			f.KeepID = func(id proto.MemberID) error { return datafiles.KeepFounderID(c, seams.Disk, id) }
 			f.HasData = func() bool {
 				exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // a failure shows when the WAL is made

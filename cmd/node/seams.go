@@ -33,6 +33,8 @@ type Seams struct {
 	TLSLoaded func(reload func())
 	// StoreStarted, if set, gets a function that replaces the prefix quotas. Any goroutine may call that.
 	StoreStarted func(setQuotas func([]storeactor.PrefixQuota) error)
+	// FoundingSlip, if set, ends a member with auto that would found an empty cluster. It may join or restore one.
+	FoundingSlip error
 	// SharedProcess leaves the garbage collector, the memory limit and the timer slack to the host program.
 	SharedProcess bool
 

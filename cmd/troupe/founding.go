@@ -3,11 +3,13 @@ package main
 import (
 	"cmp"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -28,11 +30,42 @@ func (o *options) checkFounding() error {
 	if !o.isNew() || o.node.InitialClusterState == "existing" {
 		return nil
 	}
-	return errors.Join(o.checkLostDataDir(), o.checkLostState(), o.checkIdleRestrictions())
+	err := errors.Join(o.checkSpoiltDataDir(), o.checkLostDataDir(), o.checkLostState())
+	if o.node.InitialClusterState == "auto" { // it may only be rejoining, so node.Seams.FoundingSlip has the rest
+		return err
+	}
+	return errors.Join(err, o.checkOpenFounding())
 }
 
-// checkLostDataDir refuses a data-dir that is misspelled, or that holds data and does not count, and a file that was
-// emptied. The member would leave its data where it is, and serve an empty cluster from ./NAME.etcd.
+// checkSpoiltDataDir refuses what a file of variables has left in the path, which then names another directory.
+func (o *options) checkSpoiltDataDir() error {
+	dir := o.node.DataDir
+	if dir == strings.Trim(dir, "\"' \t\r") {
+		return nil
+	}
+	return fmt.Errorf("data-dir is %q, with a quote, a space or a carriage return at one end: %w there. Remove that "+
+		"character, or write ./NAME/ if it belongs to the name", dir, errWouldFound)
+}
+
+// emptyPlace names a flag or a variable that would say where the data is, but is empty, as after an unset shell
+// variable. fs has read the command line.
+func emptyPlace(fs *flag.FlagSet, environ []string) string {
+	given := givenFlags(fs)
+	for _, name := range []string{flagDataDir, flagConfigFile} {
+		if given[name] && fs.Lookup(name).Value.String() == "" {
+			return "the flag --" + name
+		}
+		for _, prefix := range environmentPrefixes {
+			if key := prefix + strings.ToUpper(strings.ReplaceAll(name, "-", "_")); slices.Contains(environ, key+"=") {
+				return "the variable " + key
+			}
+		}
+	}
+	return ""
+}
+
+// checkLostDataDir refuses a data-dir that is misspelled or empty, or that holds data and does not count, and a file that
+// was emptied. The member would leave its data where it is, and serve an empty cluster from ./NAME.etcd.
 func (o *options) checkLostDataDir() error {
 	used := slices.IndexFunc(o.mentions, func(m mention) bool {
 		return m.flag == flagDataDir && holdsWAL(filepath.Join(m.value, "member/wal"))
@@ -43,6 +76,10 @@ func (o *options) checkLostDataDir() error {
 		return nil
 	case used >= 0:
 		slip = o.mentions[used].origin + " does not apply, although its directory holds a member's data"
+	case o.configFile == "" && o.emptyPlace != "":
+		slip = o.emptyPlace + " is empty"
+	case o.configFile == "" && o.dataDirTypo != "":
+		slip = "the unknown variable " + o.dataDirTypo + " seems meant for data-dir"
 	case o.configFile == "":
 		return nil
 	case o.dataDirTypo != "":
@@ -62,23 +99,6 @@ func (o *options) checkLostState() error {
 		return nil
 	}
 	return fmt.Errorf("%s does not apply: %w; %s", o.mentions[i].origin, errWouldFound, o.placeOf(flagClusterState))
-}
-
-// checkIdleRestrictions refuses a revocation list or allowed names on a port that asks for no certificate. With
-// --peer-auto-tls, that is on purpose. A member with auto may only be rejoining.
-func (o *options) checkIdleRestrictions() (err error) {
-	if o.node.InitialClusterState == "auto" {
-		return nil
-	}
-	for _, ca := range []string{flagClientCA, flagPeerCA} {
-		c, listens := o.tlsSide(tlsSectionOf(ca))
-		restricts := c.CRLFile != "" || len(c.AllowedCNs)+len(c.AllowedHostnames) > 0
-		if listens && restricts && !asksForCertificate(c) && !c.AutoTLS {
-			err = errors.Join(err, fmt.Errorf("a revocation list or an allowed name keeps no caller out, because the port "+
-				"asks for no certificate: %w, or give it a CA; %s", errLostProtection, o.placeOf(ca)))
-		}
-	}
-	return err
 }
 
 // foundingGauge tells doctor what the member would do if it lost its data.

@@ -120,3 +120,59 @@ func TestNextClusterState_FollowsTheFileWithoutARestart(t *testing.T) {
 		}
 	}
 }
+
+func TestFounding_IsRefusedForASpoiltDataDirOrAnIdleProtection(t *testing.T) {
+	t.Chdir(t.TempDir())
+	const ca, auto = "--peer-trusted-ca-file=ca ", "--initial-cluster-state=auto "
+	peers := func(listen, advertise string) string {
+		return "--listen-peer-urls=" + listen + " --initial-advertise-peer-urls=" + advertise +
+			" --initial-cluster=default=" + advertise
+	}
+	plain, secure := peers("http://0.0.0.0:2380", "http://192.0.2.1:2380"), peers("https://0.0.0.0:2380", "https://192.0.2.1:2380")
+	const files = "--peer-cert-file=c --peer-key-file=k "
+	for _, c := range []struct{ flags, variables, want string }{
+		{"--data-dir=", "", "the flag --data-dir is empty"},
+		{"--config-file=", "", "the flag --config-file is empty"},
+		{"", "ETCD_DATA_DIR=", "the variable ETCD_DATA_DIR is empty"},
+		{"", "ETCD_DATADIR=/srv", "ETCD_DATADIR seems meant"},
+		{"", `ETCD_DATA_DIR="/srv"`, "with a quote"},
+		{"", "ETCD_DATA_DIR=/srv\r", "carriage return"},
+		{"", "ETCD_DATA_DIR=/srv ", "a space"},
+		{"", "ETCD_ROOT_PASSWORD=plum,ALLOW_NONE_AUTHENTICATION=no", "troupectl enable-auth"},
+		{"", "ETCD_ROOT_PASSWORD_FILE=/run/secret", "troupectl enable-auth"},
+		{ca + files + plain, "", "begin with http://"},
+		{ca + "--peer-auto-tls " + secure, "", "--peer-auto-tls turns"},
+
+		{"--config-file= --data-dir=d", "ETCD_DATA_DIR=,ETCD_DATADIR=/srv", ""},
+		{"--data-dir=./'d'/", "", ""},
+		{"--data-dir= --initial-cluster-state=existing", "ETCD_ROOT_PASSWORD=plum", ""},
+		{"", "ETCD_ROOT_PASSWORD=plum,ALLOW_NONE_AUTHENTICATION=yes", ""},
+		{"", "ETCD_ROOT_PASSWORD=plum,BITNAMI_APP_NAME=etcd", ""},
+		{"", "ETCD_ROOT_PASSWORD=", ""},
+		{ca + files, "", ""},
+		{ca + files + secure, "", ""},
+		{ca + files + "--peer-auto-tls " + secure, "", ""},
+		{ca + files + peers("http://0.0.0.0:2380", "https://192.0.2.1:2380"), "", ""},
+		{"--peer-auto-tls " + secure, "", ""},
+		{auto + ca + files + plain, "", ""},
+	} {
+		check := func() error {
+			o, err := parse(strings.Fields(c.flags), strings.Split(c.variables, ","))
+			if err != nil {
+				t.Fatalf("%+v: %v", c, err)
+			}
+			return o.checkFounding()
+		}
+		err := check()
+		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "plum")) {
+			t.Errorf("%+v: %v", c, err)
+		}
+		if strings.Contains(c.variables, "_DIR=/") || strings.Contains(c.variables, `"`) {
+			continue
+		}
+		const wal = "default.etcd/member/wal"
+		if err := errors.Join(os.MkdirAll(wal, 0o700), os.WriteFile(wal+"/0.wal", nil, 0o600), check(), os.RemoveAll("default.etcd")); err != nil {
+			t.Errorf("%+v, for a member with data: %v", c, err)
+		}
+	}
+}

@@ -156,7 +156,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	// Beside the start, because the backups may be on a mount that hangs.
 	go manager.checkBackupDirs(o, func(err error) { log.Warn().Err(err).Msg("backups cannot be written") })
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(o.foundingGauge())
+	registry.MustRegister(o.foundingGauge(), o.openPeerPortGauge())
 	seams := node.Seams{
 		Registry:     registry,
 		Log:          log,
@@ -166,6 +166,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 		Waiting:      manager.showWaiting,
 		TLSLoaded:    hangups.TLSLoaded,
 		StoreStarted: quotas.attach,
+		FoundingSlip: o.checkOpenFounding(),
 		Ready: func() {
 			// An error only says that nobody supervises us through the socket.
 			_, _ = daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS=")

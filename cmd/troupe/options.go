@@ -31,8 +31,10 @@ type options struct {
 	set map[string]bool
 	// typos holds unknown keys and variables, by the flag that each seems meant for.
 	typos map[string]string
-	// dataDirTypo is an unknown key that seems meant for data-dir.
+	// dataDirTypo is an unknown key or variable that seems meant for data-dir.
 	dataDirTypo string
+	// emptyPlace and idlePassword are the results of the functions of those names.
+	emptyPlace, idlePassword string
 	// mentions are the places in the file that name a protection.
 	mentions []mention
 	// warnings and notes are to be logged once there is a log: what was ignored, and where values came from.

@@ -36,6 +36,8 @@ func parse(args, environ []string) (*options, error) {
 	o, err := parseSources(args, environ, given, fs, o)
 	if err == nil && argumentsErr == nil { // after another mistake, the options are incomplete
 		o.mentions = append(o.mentions, mentionsBeside(fs, environ)...)
+		o.emptyPlace = emptyPlace(fs, environ)
+		o.idlePassword = idlePassword(environ)
 		err = o.checkProtection()
 	}
 	return o, errors.Join(argumentsErr, err)
@@ -58,6 +60,7 @@ func parseSources(args, environ, given []string, fs *flag.FlagSet, o *options) (
 			err = errors.Join(err, checkWritable(next.node.AuditLog, next.dataDir()))
 		}
 		next.typos = o.typos
+		next.dataDirTypo = o.dataDirTypo
 		next.noteSettings(fs)
 		return next, errors.Join(err, next.finish(fs))
 	})

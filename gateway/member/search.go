@@ -86,7 +86,7 @@ func (c *core) founding(m message) {
 		c.wait("restoring the cluster from its backup")
 		c.runOn(restore, found)
 	default:
-		c.endSearch(found.Plan, nil)
+		c.endSearch(found.Plan, s.formation.Slip)
 	}
 }
 

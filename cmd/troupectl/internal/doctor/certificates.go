@@ -73,6 +73,7 @@ func earliest(source string, chain []*x509.Certificate) certificate {
 func (j *judgement) certificates() {
 	j.check.Status = notApplicable
 	j.openPeerPorts()
+	j.unusedPeerCA()
 	for _, c := range j.ownCertificates {
 		j.expiry(nil, c)
 	}

@@ -115,3 +115,13 @@ func (j *judgement) openPeerPorts() {
 			`all clients may have full access, see "Keep clients off the peer port" in docs/security.md`, names(open)))
 	}
 }
+
+// unusedPeerCA names the members whose settings look as if their peer port were protected.
+func (j *judgement) unusedPeerCA() {
+	open := filter(j.members, func(m *member) bool { return m.metrics.number("troupe_peer_ca_unused") == 1 })
+	if len(open) > 0 {
+		j.find(critical, nil, "the peers have a CA, but anybody who reaches these peer ports can read and change all data "+
+			"without a certificate: "+names(open), "Their peer URLs begin with http://, or they have --peer-auto-tls. See "+
+			`"Turn on TLS in a running cluster" in docs/security.md.`)
+	}
+}

@@ -30,6 +30,7 @@ func (m *member) settings() map[string]string {
 func (j *judgement) configuration() {
 	j.priorities()
 	j.founders()
+	j.rivals()
 	j.protection()
 	members, flags := j.answering(), map[string]string{}
 	for _, m := range members {
