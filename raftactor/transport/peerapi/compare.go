@@ -34,6 +34,15 @@ type DataQuestion struct {
 	Revision proto.Revision `json:"revision"`
 	// Compared is a revision at which both are known to agree, or 0.
 	Compared proto.Revision `json:"compared"`
+	// Users asks for DataAnswer.Users.
+	Users bool `json:"users,omitempty"`
+}
+
+// UserSpan is the digest of the users, roles and permissions that a member had after each entry from First to Last.
+type UserSpan struct {
+	Digest uint32      `json:"digest"`
+	First  proto.Index `json:"first"`
+	Last   proto.Index `json:"last"`
 }
 
 // DataAnswer describes a member's data. Revision is 0 if the member cannot read that.
@@ -48,6 +57,8 @@ type DataAnswer struct {
 	Digest     *uint32          `json:"digest,omitempty"`
 	Record     *proto.RecordSum `json:"record,omitempty"`
 	RecordKept proto.Revision   `json:"recordKept,omitempty"`
+	// Users is nil unless they were asked for. troupe 0.12.0 never tells them.
+	Users *UserSpan `json:"users,omitempty"`
 }
 
 // Compare asks the given member about its data. It fails if another one answers at that URL.

@@ -4,10 +4,12 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"slices"
+	"weak"
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
 	"troupe/storeactor/internal/schema"
+	"troupe/storeactor/internal/valuecache"
 )
 
 // Members compare their data at each start, so that must cost far less than HashKV, which reads the whole database. A
@@ -24,12 +26,27 @@ const (
 
 	// digestBufferBytes lets one call of the CRC cover many keys.
 	digestBufferBytes = 32 << 10
+
+	// A walk rests after so many keys or values, which take about half a millisecond.
+	keysPerRest   = 8192
+	valuesPerRest = 256
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// Digest returns the digest of the keys at a revision. Errors: ErrCompacted, ErrFutureRevision, those of a read.
-func Digest(v *View, at proto.Revision) (sum uint32, err error) {
+// DigestKey names a digest, which never changes until a leader's snapshot replaces the history.
+type DigestKey struct {
+	// history is the cache, which is replaced with it.
+	history weak.Pointer[valuecache.Cache]
+	at      proto.Revision
+}
+
+// DigestKeyOf returns the key of a view's digest at a revision.
+func DigestKeyOf(v *View, at proto.Revision) DigestKey { return DigestKey{weak.Make(v.cache), at} }
+
+// Digest returns the digest of the keys at a revision. It calls rest between its pieces of work. Errors: ErrCompacted,
+// ErrFutureRevision, those of a read and of rest.
+func Digest(v *View, at proto.Revision, rest func() error) (sum uint32, err error) {
 	if !HasIndex(v.state) {
 		return 0, dbfile.ErrViewCutOff
 	}
@@ -38,7 +55,7 @@ func Digest(v *View, at proto.Revision) (sum uint32, err error) {
 	}
 	var newest newestVersions
 	buffer := make([]byte, 0, 2*digestBufferBytes)
-	v.eachKeyAt(at, func(key []byte, version proto.Version) {
+	err = v.eachKeyAt(at, rest, func(key []byte, version proto.Version) {
 		newest.add(version)
 		buffer = append(buffer, key...)
 		buffer = binary.LittleEndian.AppendUint64(buffer, uint64(version.Main))
@@ -47,10 +64,13 @@ func Digest(v *View, at proto.Revision) (sum uint32, err error) {
 			buffer = buffer[:0]
 		}
 	})
+	if err != nil {
+		return 0, err
+	}
 	sum = crc32.Update(sum, castagnoli, buffer)
 	newest.sort()
 	read := 0
-	for _, version := range slices.Backward(newest.versions) {
+	for i, version := range slices.Backward(newest.versions) {
 		record, _, err := v.record(version)
 		if err != nil {
 			return 0, err
@@ -59,24 +79,29 @@ func Digest(v *View, at proto.Revision) (sum uint32, err error) {
 		if read += len(record); read >= digestBytesMax {
 			break
 		}
+		if i%valuesPerRest == valuesPerRest-1 {
+			if err := rest(); err != nil {
+				return 0, err
+			}
+		}
 	}
 	return sum, nil
 }
 
 // NewestRecord returns the last put up to a revision whose key has not changed since. A compaction keeps such a record,
 // so it can be compared where that revision cannot. The result is zero if there is none.
-func NewestRecord(v *View, upTo proto.Revision) (proto.RecordSum, error) {
+func NewestRecord(v *View, upTo proto.Revision, rest func() error) (proto.RecordSum, error) {
 	if !HasIndex(v.state) {
 		return proto.RecordSum{}, dbfile.ErrViewCutOff
 	}
 	var newest proto.Version
-	v.eachKeyAt(v.revision, func(_ []byte, version proto.Version) {
+	err := v.eachKeyAt(v.revision, rest, func(_ []byte, version proto.Version) {
 		if version.Main <= upTo && newest.Less(version) {
 			newest = version
 		}
 	})
-	if newest.Main == 0 {
-		return proto.RecordSum{}, nil
+	if err != nil || newest.Main == 0 {
+		return proto.RecordSum{}, err
 	}
 	return Record(v, newest)
 }
@@ -91,14 +116,19 @@ func Record(v *View, version proto.Version) (proto.RecordSum, error) {
 }
 
 // eachKeyAt calls f for the keys that exist at a revision, in order. The key is valid during the call.
-func (v *View) eachKeyAt(at proto.Revision, f func(key []byte, version proto.Version)) {
+func (v *View) eachKeyAt(at proto.Revision, rest func() error, f func(key []byte, version proto.Version)) (err error) {
+	walked := 0
 	v.tree.Ascend(nil, func(e *keyEntry) bool {
 		// The empty key is the marker of a restore with a bump, which no client can read.
 		if found, exists := e.get(at); exists && len(e.key) > 0 {
 			f(e.key, found.version)
 		}
-		return true
+		if walked++; walked%keysPerRest == 0 {
+			err = rest()
+		}
+		return err == nil
 	})
+	return err
 }
 
 // record reads a put without filling the cache.

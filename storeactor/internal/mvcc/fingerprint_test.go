@@ -15,7 +15,7 @@ import (
 
 func (r *rig) digest(at proto.Revision) uint32 {
 	r.tb.Helper()
-	sum, err := Digest(r.view(), at)
+	sum, err := Digest(r.view(), at, noRest)
 	storetest.NoError(r.tb, err)
 	return sum
 }
@@ -49,7 +49,7 @@ func TestDigest_DependsOnlyOnWhatAReadReturns(t *testing.T) {
 			t.Errorf("after %s: %#x, want %#x", step.name, got, want)
 		}
 	}
-	if _, err := Digest(r.view(), at-1); !errors.Is(err, schema.ErrCompacted) {
+	if _, err := Digest(r.view(), at-1, noRest); !errors.Is(err, schema.ErrCompacted) {
 		t.Errorf("a compacted revision: %v", err)
 	}
 }
@@ -83,10 +83,10 @@ func TestNewestRecord_OutlastsACompaction(t *testing.T) {
 	before, err := Record(r.view(), proto.Version{Main: kept})
 	storetest.NoError(t, err)
 	r.compactTo(r.put("b", "3"))
-	if got, err := NewestRecord(r.view(), changed); err != nil || got != before || got.Version.Main != kept {
+	if got, err := NewestRecord(r.view(), changed, noRest); err != nil || got != before || got.Version.Main != kept {
 		t.Errorf("%+v, %v, want %+v", got, err, before)
 	}
-	if got, err := NewestRecord(r.view(), kept-1); err != nil || got != (proto.RecordSum{}) {
+	if got, err := NewestRecord(r.view(), kept-1, noRest); err != nil || got != (proto.RecordSum{}) {
 		t.Errorf("before the first put: %+v, %v", got, err)
 	}
 }
@@ -116,3 +116,5 @@ func TestNewestVersions_AreTheHighestInAnyOrder(t *testing.T) {
 		}
 	}
 }
+
+func noRest() error { return nil }

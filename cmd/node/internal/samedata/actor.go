@@ -13,7 +13,8 @@ import (
 	"troupe/actors"
 )
 
-// digestTimePerKey is what a comparison is allowed for each key. It takes a tenth of that on an idle machine.
+// digestTimePerKey is what a comparison is allowed for each key. A walk takes a tenth of that on an idle member,
+// and a quarter beside requests.
 const digestTimePerKey = time.Microsecond
 
 // advice ends every message about a difference.

@@ -304,3 +304,17 @@ func TestCore_ComparesWithAStrangerUntilItHasCaughtUp(t *testing.T) {
 	joiner := newRig(t, 0, Config{})
 	joiner.wantStanding(4, proto.PeerAdmitted)
 }
+
+func TestCore_ARestoredMemberKeepsOutAPeerThatKnowsIt(t *testing.T) {
+	knows := same(3)
+	knows.listsAsStarted = true
+	r := newRig(t, 3, Config{Past: Restored})
+	r.send(knows)
+	r.want("waits")
+	r.wantStanding(3, proto.PeerDiffers)
+
+	// Through member 2, this run may have told its URLs.
+	r = newRig(t, 3, Config{Past: Restored})
+	r.send(same(2), knows)
+	r.wantStanding(3, proto.PeerAdmitted)
+}

@@ -18,6 +18,7 @@
 //   - A peer whose revision is compacted here may catch up, but neither reads nor leads until it has agreed or
 //     caught up.
 //   - A founder that a peer knows to have run before has lost its volume. It stops before it has voted.
+//   - A peer that knows a member which was just restored to have run is from before the restore, and so differs.
 //   - Raft does not talk to a peer that differs, until that starts again. The peer is told.
 //   - A member that differs from a majority of the voters stops, and its next start is refused, unless it was
 //     just restored and they were not. One that differs from fewer begins to serve only if a majority agrees with it.
@@ -28,7 +29,7 @@
 //
 // # Limits
 //
-// Users, roles and leases are not compared, and a digest covers only the newest values. A member whose revision the
-// others have compacted may be admitted without proof if it has run in their history too. Their snapshot or their
-// entries then overwrite its data.
+// Leases and passwords are not compared, users only after a restore (users.go), and a digest covers only the newest
+// values. A member whose revision the others have compacted may be admitted without proof if it has run in their
+// history too. Their snapshot or their entries then overwrite its data.
 package samedata

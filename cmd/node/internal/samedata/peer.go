@@ -95,7 +95,7 @@ func (p *peer) noteAnswer(m compared) {
 	p.level.applied = cmp.Or(p.level.applied, m.higher.applied)
 	p.level.revision = cmp.Or(p.level.revision, m.higher.revision)
 	p.agreedAt = max(p.agreedAt, m.agreedAt)
-	final := m.agreedAt != 0 && m.agreedAt >= p.level.revision && m.lower >= p.level.applied
+	final := m.agreedAt != 0 && m.agreedAt >= p.level.revision && m.lower >= p.level.applied && !m.usersPending
 	switch {
 	case m.blind:
 		p.state = blind

@@ -37,6 +37,8 @@ type (
 		listsAsStarted bool
 		// late says that the question has waited for the peer, and both have passed the revision that it has named.
 		late bool
+		// usersPending says that the users could not be compared, because one side has yet to apply a change.
+		usersPending bool
 		// proof says how the data differs, or is "".
 		proof string
 		// lower is the smaller of the two applied indexes, and higher has the greater index and the greater revision.
@@ -108,6 +110,8 @@ type (
 		agreedAt         proto.Revision
 		// unheard says that the peer is unchecked, and not known to run.
 		unheard bool
+		// users says that the users are compared too.
+		users bool
 	}
 	// askCaller asks a member of another cluster whether it lists this one.
 	askCaller struct {
