@@ -108,7 +108,7 @@ func (s modelSnapshot) Inspect() (info storeactor.DatabaseInfo, err error) {
 		return info, err
 	}
 	info.SnapshotInfo, err = model.Inspect()
-	if s.w.accidents != nil { // which has no model of the log
+	if s.w.forming != nil { // which has no model of the log
 		info.Revision = revisionOf(content)
 	} else {
 		info.Revision = proto.Revision(s.w.log[info.Index].revision)

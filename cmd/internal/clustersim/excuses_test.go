@@ -29,6 +29,9 @@ var (
 	strangerUnproved = newLimit("member of another founding admitted without proof",
 		"Faults keep a member from comparing its data with a peer whose raft messages arrive. The run ends there.",
 		"raft's messages arrive, but the comparison gets no answer")
+	founderServesOn = newLimit("second founding serves beside a restored cluster",
+		"A founder has restarted since its second founding, and only reports the others, which have another cluster ID.",
+		"they were restored with new IDs")
 	restoreUnknown = newLimit("superseded history serves unknowingly",
 		"A member serves a history that a restore has replaced. Its store has failed, and it has not learnt of "+
 			"the restore before.",

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	dto "github.com/prometheus/client_model/go"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/actors"
@@ -74,14 +76,29 @@ func (w *world) loseFounder() {
 		w.sleep(w.upTo(w.cfg.Election))
 	}
 	w.heal()
-	if !w.eventually(time.Minute, func() bool { return founder.retired }) {
+	if !w.eventually(time.Minute, func() bool { return founder.retired || founder.reportsRival() }) {
 		w.fail(liveness, "the founder does not exit%s", w.describe())
+	}
+	if !founder.retired {
+		if !w.excused(founderServesOn, w.restoredSince && founder.process != w.secondFounding) {
+			w.fail(liveness, "the founder only reports the others%s", w.describe())
+		}
+		founder.retired = true // as doctor advises
+		founder.process.exit(false, 0)
 	}
 	w.require("the founder is removed", func() bool {
 		return w.isRemoved(founder.ID) || w.anyProcess().changeMember(raftactor.RemoveMember, founder.Member)
 	})
 	w.checkRecovery()
 	w.checkHistory()
+}
+
+func (m *member) reportsRival() bool {
+	if m.process.dead || m.process.troupe == nil {
+		return false
+	}
+	isRival := func(f *dto.MetricFamily) bool { return f.GetName() == "troupe_rival_cluster" }
+	return slices.ContainsFunc(must(m.process.troupe.Registry.Gather()), isRival)
 }
 
 // foundAgain keeps the others away until the founder has taken writes on an empty disk.
@@ -99,6 +116,7 @@ func (w *world) foundAgain(founder *member) {
 	founder.refounded = true
 	w.newDisk(founder)
 	w.start(founder)
+	w.secondFounding = founder.process
 	w.require("the founder writes alone", func() bool { return w.count[strayWrite] > 0 })
 	w.sleep(w.upTo(3 * w.cfg.Election))
 	if w.oneIn(2) {
@@ -130,6 +148,10 @@ func (w *world) foundAgainUnderLeader(founder *member) {
 // supervisor restarts it until it refuses to start.
 func (p *process) mainRefounded() {
 	w, cfg := p.w, p.w.cfg
+	if w.starts != nil {
+		p.mainWithFlags()
+		return
+	}
 	cfg.Name = p.Name
 	cfg.ForceNewCluster = p.forced
 	cfg.AdvertisePeerURLs = must(node.ParseURLs("http://192.0.2.1:2380")) // so that it listens
@@ -148,7 +170,8 @@ func (p *process) mainRefounded() {
 		},
 	})
 	switch {
-	case isOtherHistory(err), errors.Is(err, raftactor.ErrRemovedFromCluster):
+	case isOtherHistory(err), errors.Is(err, raftactor.ErrRemovedFromCluster),
+		err != nil && strings.Contains(err.Error(), "has already been bootstrapped"):
 		w.note("its start is refused", p.member)
 		p.retired = true
 		p.exit(false, 0)

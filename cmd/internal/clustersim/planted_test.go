@@ -55,8 +55,8 @@ var mistakes = []mistake{
 
 // compareMistakes are in the actor that compares the members' data.
 var compareMistakes = []mistake{
-	{"sole voter does not listen", "listen.go", "c.listen.needed", "false", founderListens},
-	{"callers are not asked", "listen.go", "!l.begun", "true", founderListens},
+	{"sole voter does not listen", "listen.go", "c.listen.span > 0", "false", founderListens},
+	{"callers are not asked", "listen.go", "l.stage == beforeListening", "true", founderListens},
 	{"digests are not compared", "proof.go", "digest != *a.Digest", "false", strangersKeptOut},
 	{"wiped founder votes", "core.go", "m.listsAsStarted", "false", leaderComplete},
 }
@@ -73,6 +73,9 @@ func (m mistake) replacement() (right, either string) {
 
 // test is the one whose runs have the mistake's checker.
 func (m mistake) test() string {
+	if slices.Contains(startMistakes, m) {
+		return "TestStarts"
+	}
 	if m.checker == historiesApart || m.checker == founderListens {
 		return "TestLostFounders"
 	}

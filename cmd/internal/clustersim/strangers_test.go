@@ -215,6 +215,9 @@ func (w *world) wipeBesideALaggard() {
 	w.newDisk(wiped)
 	w.strangers.parted = true
 	w.partition([]*member{holder}, time.Hour)
+	if w.oneIn(2) { // its start gets no answer, so only the comparison can stop it
+		w.partition([]*member{wiped}, w.cfg.Election)
+	}
 	w.start(wiped)
 	w.require("the wiped member stays down", func() bool { return wiped.retired })
 }

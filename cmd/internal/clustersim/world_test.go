@@ -49,10 +49,14 @@ type world struct {
 	voters *voterRun
 	// strangers is nil unless a minority holds the data of another founding or restore.
 	strangers *strangerRun
+	// starts is nil unless the run is about the rules by which a start asks its peers.
+	starts *startRun
 	// forcing says that --force-new-cluster removes members, which the model does not follow.
 	forcing bool
 	// restoredSince says that a founder which starts again computes another cluster ID, as after a restore.
 	restoredSince bool
+	// secondFounding is the process in which such a founder has founded its cluster again.
+	secondFounding *process
 	// crashes is nil unless the run is about the crashes of a single member.
 	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.

@@ -1,0 +1,32 @@
+//go:build long
+
+package clustersim
+
+import "testing"
+
+// startMistakes switch off the rules by which a start asks its peers and its archive, or make them too strict.
+var startMistakes = []mistake{
+	{"wiped founder starts", "start/founding.go", "hasStarted(m) && m.ID == self.ID", "false", slipNeverServes},
+	{"earlier cluster ignored", "start/founding.go", "hasStarted(m) && sameURLs && m.Name == self.Name", "false",
+		slipNeverServes},
+	{"earlier cluster refuses", "start/founding.go", "hasStarted(m) && replacement && in == planned",
+		"hasStarted(m) && replacement", soundStays},
+	{"added member founds", "start/founding.go", `(in == planned || m.Name == "")`, "false", remedyWorks},
+	{"own archive ignored", "start/founding.go", "o.Backup != nil", "false", slipNeverServes},
+	{"late founder waits for good", "start/founding.go", "a.Cluster == plan.Cluster", "false", remedyWorks},
+	{"machine that ran alone starts", "start/peers.go", "existing && len(answers) == 0", "true", slipNeverServes},
+	{"second cluster of one starts", "start/peers.go", "len(a.Members) == 1", "false", slipNeverServes},
+	{"only restored member starts", "start/peers.go", "a.Cluster == cluster", "false", slipNeverServes},
+	{"forced beside a quorum", "start/peers.go", "m.ID == self.ID", "false", slipNeverServes},
+	{"forced a second time", "start/peers.go", "len(q.URLs) == 0", "true", slipNeverServes},
+	{"copy is not forced", "start/peers.go", "!f.IsCopy(ctx, c, o.Resolver)", "true", soundStays},
+	{"starts beside old etcd", "start/peers.go", "v.Minor > 0", "false", slipNeverServes},
+	{"every restart asks", "start/peers.go", "f.JustRestored()", "true", restartAsksNone},
+	{"rival stops a member with writes", "samedata/listen.go", "(m.early || c.foundedInThisRun())", "true", soundStays},
+	{"restored member does not listen", "samedata/listen.go", "c.past != Written", "false", slipNeverServes},
+	{"old members are admitted", "samedata/core.go", "c.past == Restored && m.listsAsStarted", "false", soundStays},
+	{"snapshot hides the restore", "datafiles/restoredrevision.go", "f.restoredRevision != nil", "false", remedyWorks},
+	{"users are not compared", "samedata/proof.go", "own.Digest != theirs.Digest", "false", slipNeverServes},
+}
+
+func TestPlantedStartMistakes(t *testing.T) { requireFound(t, "../../node/internal", startMistakes) }
