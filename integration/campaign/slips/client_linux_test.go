@@ -133,25 +133,30 @@ func (r *round) fill(m *member, revision int64) {
 }
 
 // revision waits until a member serves, and returns its revision.
-func (r *round) revision(m *member) (revision int64) {
+func (r *round) revision(m *member) int64 { return r.header(m).Revision }
+
+func (r *round) header(m *member) (header *pb.ResponseHeader) {
 	r.insist(m.name+" serves", func(ctx context.Context) error {
 		response, err := pb.NewKVClient(m.client.conn).Range(ctx, &pb.RangeRequest{Key: []byte(hotKey)})
-		revision = response.GetHeader().GetRevision()
+		header = response.GetHeader()
 		return err
 	})
-	return revision
+	return header
 }
 
 // burst tries to overwrite hotKey so many times, at the first member that serves.
 func (r *round) burst(count int) {
-	const writers = 50
 	serving := r.filter(func(m *member) bool { return m.reachable() && m.client.serves() })
-	if count == 0 || len(serving) == 0 {
-		return
+	if count > 0 && len(serving) > 0 {
+		r.burstAt(serving[0], count)
 	}
+}
+
+func (r *round) burstAt(m *member, count int) {
+	const writers = 50
 	ctx, cancel := context.WithTimeout(r.t.Context(), 5*callTimeout)
 	defer cancel()
-	kv := pb.NewKVClient(serving[0].client.conn)
+	kv := pb.NewKVClient(m.client.conn)
 	var group sync.WaitGroup
 	for range writers {
 		group.Go(func() {
@@ -163,7 +168,7 @@ func (r *round) burst(count int) {
 		})
 	}
 	group.Wait()
-	r.note("a burst of writes at %s ends", serving[0].name)
+	r.note("a burst of writes at %s ends", m.name)
 }
 
 // compact tries to compact the whole history of each member that serves.

@@ -27,6 +27,16 @@
 //  4. If the slips leave a majority untouched, none of it exits, and all of it serves. So does a cluster whose members
 //     were all restored alike.
 //
+// # Recoveries
+//
+// Every fifth round has no slip, but a deliberate act that looks like one, from recoveries_linux_test.go. It must work:
+//
+//   - A member is restored alone and takes writes, and the lost machines boot again. Under another cluster ID it serves
+//     on, also after a restart, and doctor reports both clusters. Under any, it serves once they are stopped.
+//   - A restored member that the old ones have stopped serves when they are restored too.
+//   - A cluster is founded again with a new token, host by host, and no member exits.
+//   - A copy of a member that was once forced is forced on another host, beside its cluster.
+//
 // # What no program can tell from a deliberate act
 //
 // excuses_linux_test.go has these cases, docs/known-limits.md admits them, and a run counts the reads that needed them.
@@ -45,7 +55,8 @@
 // it, and serve under a cluster ID that it has or has had.
 //
 //   - A founder starts without its volume, on a copy from when it was alone, or after a restore to it alone, while no
-//     leader of the cluster can reach it. Unless its data comes from a restore, this ends with its first exit.
+//     leader of the cluster can reach it. Unless its data comes from a restore, this ends with its first exit. If the
+//     others have another cluster ID, it does not end once the member has served from a restore, or has restarted.
 //   - A member starts with --force-new-cluster while the two others do not both serve under their old IDs, as when all
 //     reboot, or on a changed volume that has never been forced. Rule 4 then ends, because the flag removes the others.
 //     Once one of them has exited for that reason, the forced member's history is the cluster's.

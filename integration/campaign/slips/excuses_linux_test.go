@@ -126,6 +126,9 @@ func (r *round) allowApart(m *member) {
 	watched := !m.cut && !r.forcedOut && !slices.ContainsFunc(r.others(m), func(other *member) bool {
 		// Under other IDs, a member that has data must have run in their cluster to know that it belongs there.
 		stranger := other.volume.renamed && (m.force || m.volume.loss != wiped && !m.client.hasServedBeside(other.client))
+		// Nor do other IDs stop a member that has taken writes.
+		stranger = stranger || m.volume.loss == putBack && !m.force &&
+			(other.volume.renamed || m.client.cluster.Load() != other.client.cluster.Load())
 		return stranger || !other.sound() || !other.reachable() || !other.client.readSince(other.backAt)
 	})
 	switch {
@@ -169,10 +172,12 @@ func (r *round) adoptForced() {
 	}
 }
 
-// hasRival reports whether the other members can reach m, and serve under a cluster ID that m has or has had.
+// hasRival reports whether the other members can reach m, and serve under a cluster ID that must stop it: its own, or
+// one that it has had, if this process has founded its cluster.
 func (r *round) hasRival(m *member) bool {
 	return m.reachable() && !m.volume.misplaced && !slices.ContainsFunc(r.others(m), func(other *member) bool {
 		return !other.reachable() || other.volume.misplaced || !other.client.serves() ||
-			!m.client.hasServedBeside(other.client)
+			!m.client.hasServedBeside(other.client) ||
+			!m.startedEmpty && m.client.cluster.Load() != other.client.cluster.Load()
 	})
 }

@@ -35,18 +35,19 @@ type member struct {
 	*harness.Server
 	name, address string
 	client        *client
-	// list and state are its --initial-cluster and --initial-cluster-state.
-	list, state string
-	force       bool
-	volume      volume
-	cut, frozen bool
+	// list and state are its --initial-cluster and --initial-cluster-state. token is "" for the default.
+	list, state, token string
+	force              bool
+	volume             volume
+	cut, frozen        bool
 	// backAt is when it last started, or could be reached again.
 	backAt time.Time
 
 	// watched says that the last process was not told to end, and that its end has not been judged.
 	watched bool
-	// keysAtStart is what the database held before that process.
-	keysAtStart map[string]bool
+	// startedEmpty says that there was no database before that process, and keysAtStart is what it held.
+	startedEmpty bool
+	keysAtStart  map[string]bool
 	// exitedAt is set while the supervisor is to restart the member.
 	exitedAt time.Time
 	restarts int
@@ -100,10 +101,14 @@ func (m *member) lastMessage() string {
 func (r *round) launch(m *member) {
 	r.allowApart(m)
 	r.allowFounding(m)
+	m.startedEmpty = !m.hasDatabase()
 	var err error
 	m.keysAtStart, err = storedKeys(m)
 	must(r.t, err)
 	args := []string{"--name", m.name, "--initial-cluster", m.list, "--initial-cluster-state", m.state}
+	if m.token != "" {
+		args = append(args, "--initial-cluster-token", m.token)
+	}
 	if m.force {
 		args = append(args, "--force-new-cluster")
 	}

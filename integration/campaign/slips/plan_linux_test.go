@@ -16,6 +16,8 @@ const (
 	// shortBurst exceeds the length of a round's log. After longBurst, a member that is behind needs a snapshot.
 	shortBurst = 200
 	longBurst  = 16000
+	// One seed in recoveryShare has a recovery.
+	recoveryShare = 5
 )
 
 // origin is how a round's cluster came to be. That decides its members' flags, and the first entries of their logs.
@@ -48,7 +50,9 @@ type plan struct {
 	seed             uint64
 	origin           origin
 	auto, supervised bool
-	episodes         []episode
+	// A plan has either episodes or a recovery.
+	episodes []episode
+	recovery *recovery
 }
 
 // episode is some slips, and how the members leave before them and return afterwards.
@@ -87,6 +91,11 @@ func newPlan(seed uint64) plan {
 	// A member with auto needs a list of all members, which the founder of a grown cluster does not have.
 	p.auto = (p.origin == founded || p.origin == fromFile) && d.oneIn(4)
 	p.supervised = d.oneIn(2)
+	if seed%recoveryShare == 0 {
+		p.auto = false
+		p.recovery = d.recovery(p.origin)
+		return p
+	}
 	for range pick(d, 1, 1, 2) {
 		p.episodes = append(p.episodes, d.episode(p.origin))
 	}
@@ -166,6 +175,9 @@ func (p plan) has(condition func(slip) bool) bool {
 
 func (p plan) String() string {
 	lines := []string{fmt.Sprintf("seed %d: %s, auto %t, supervised %t", p.seed, p.origin, p.auto, p.supervised)}
+	if p.recovery != nil {
+		lines = append(lines, "recovery: "+strings.ToUpper(p.recovery.name))
+	}
 	for i, e := range p.episodes {
 		var steps []string
 		for _, m := range e.leaving {

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -68,6 +69,10 @@ func newRound(t *testing.T, p plan, tested programs, excused *excuse.Tally) *rou
 
 func (r *round) play() {
 	r.build()
+	if r.recovery != nil {
+		r.recovery.play(r, dice{rand.New(rand.NewPCG(r.seed, 1))})
+		return
+	}
 	r.startClients()
 	r.makeBackups()
 	r.writing.Store(true)
