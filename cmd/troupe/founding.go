@@ -64,8 +64,8 @@ func emptyPlace(fs *flag.FlagSet, environ []string) string {
 	return ""
 }
 
-// checkLostDataDir refuses a data-dir that is misspelled or empty, or that holds data and does not count, and a file that
-// was emptied. The member would leave its data where it is, and serve an empty cluster from ./NAME.etcd.
+// checkLostDataDir refuses a data-dir that is misspelled or empty, or that holds data and does not count, and a
+// file that was emptied. The member would leave its data where it is, and serve an empty cluster from ./NAME.etcd.
 func (o *options) checkLostDataDir() error {
 	used := slices.IndexFunc(o.mentions, func(m mention) bool {
 		return m.flag == flagDataDir && holdsWAL(filepath.Join(m.value, "member/wal"))

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -128,7 +129,8 @@ func TestFounding_IsRefusedForASpoiltDataDirOrAnIdleProtection(t *testing.T) {
 		return "--listen-peer-urls=" + listen + " --initial-advertise-peer-urls=" + advertise +
 			" --initial-cluster=default=" + advertise
 	}
-	plain, secure := peers("http://0.0.0.0:2380", "http://192.0.2.1:2380"), peers("https://0.0.0.0:2380", "https://192.0.2.1:2380")
+	plain := peers("http://0.0.0.0:2380", "http://192.0.2.1:2380")
+	secure := peers("https://0.0.0.0:2380", "https://192.0.2.1:2380")
 	const files = "--peer-cert-file=c --peer-key-file=k "
 	for _, c := range []struct{ flags, variables, want string }{
 		{"--data-dir=", "", "the flag --data-dir is empty"},
@@ -164,14 +166,16 @@ func TestFounding_IsRefusedForASpoiltDataDirOrAnIdleProtection(t *testing.T) {
 			return o.checkFounding()
 		}
 		err := check()
-		if (err == nil) != (c.want == "") || err != nil && (!strings.Contains(err.Error(), c.want) || strings.Contains(err.Error(), "plum")) {
+		text := fmt.Sprint(err)
+		if (err == nil) != (c.want == "") || !strings.Contains(text, c.want) || strings.Contains(text, "plum") {
 			t.Errorf("%+v: %v", c, err)
 		}
 		if strings.Contains(c.variables, "_DIR=/") || strings.Contains(c.variables, `"`) {
 			continue
 		}
 		const wal = "default.etcd/member/wal"
-		if err := errors.Join(os.MkdirAll(wal, 0o700), os.WriteFile(wal+"/0.wal", nil, 0o600), check(), os.RemoveAll("default.etcd")); err != nil {
+		err = errors.Join(os.MkdirAll(wal, 0o700), os.WriteFile(wal+"/0.wal", nil, 0o600), check())
+		if err := errors.Join(err, os.RemoveAll("default.etcd")); err != nil {
 			t.Errorf("%+v, for a member with data: %v", c, err)
 		}
 	}

@@ -79,8 +79,8 @@ func (o *options) checkIdlePassword() error {
 	if o.idlePassword == "" {
 		return nil
 	}
-	return fmt.Errorf("the variable %s works only in Bitnami's image, so the new cluster would be open to all. Remove it, "+
-		"and run `troupectl enable-auth` once the cluster serves", o.idlePassword)
+	return fmt.Errorf("the variable %s works only in Bitnami's image, so the new cluster would be open to all. Remove "+
+		"it, and run `troupectl enable-auth` once the cluster serves", o.idlePassword)
 }
 
 // openPeerPortGauge tells doctor of a member that runs with what checkIdlePeerCA refuses.

@@ -343,7 +343,8 @@ func (w *world) leaveTheFlagIn() {
 	w.switchOn(m)
 	w.settle(remedyWorks, m, second)
 	w.note("a copy is forced", elsewhere)
-	*w.flagsOf(elsewhere) = startHost{name: elsewhere.Name, state: "new", token: 1, list: []*member{elsewhere}, force: true}
+	*w.flagsOf(elsewhere) = startHost{name: elsewhere.Name, state: "new", token: 1, force: true,
+		list: []*member{elsewhere}}
 	w.switchOn(elsewhere)
 	w.awaitServing(remedyWorks, elsewhere)
 	w.settle(liveness, m, second)

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
@@ -187,9 +186,10 @@ func (r *round) demandHistory(m *member, earlier *pb.ResponseHeader) {
 }
 
 func (r *round) demandDoctor(m *member, finding string) {
-	words := append(r.router.prefix(), r.ctl, "--endpoints", m.URL, "doctor", "--sample", fmt.Sprint(100*time.Millisecond))
+	words := append(r.router.prefix(), r.ctl, "--endpoints", m.URL, "doctor", "--sample", "100ms")
 	r.await("doctor reports that "+finding, func() error {
-		if out := harness.Run(r.t, harness.Command{Program: words[0], Args: words[1:]}); !strings.Contains(out.Stdout, finding) {
+		out := harness.Run(r.t, harness.Command{Program: words[0], Args: words[1:]})
+		if !strings.Contains(out.Stdout, finding) {
 			return fmt.Errorf("%+v", out)
 		}
 		return nil

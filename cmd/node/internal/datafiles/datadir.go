@@ -202,7 +202,8 @@ func (f *Files) openLog(cfg *config.Config, seams Seams, plan Planner) error {
 	if f.Plan.Joining = cfg.InitialClusterState != "new"; f.Plan.Joining {
 		return nil
 	}
-	if f.Plan, err = plan(f.Restored.Index == 0); err == nil && (f.Plan.Member != f.Meta.Member || f.Plan.Cluster != f.Meta.Cluster) {
+	f.Plan, err = plan(f.Restored.Index == 0)
+	if err == nil && (f.Plan.Member != f.Meta.Member || f.Plan.Cluster != f.Meta.Cluster) {
 		err = fmt.Errorf("the log belongs to member %v of cluster %v, which --initial-cluster %q does not name",
 			f.Meta.Member, f.Meta.Cluster, cfg.InitialCluster)
 	}

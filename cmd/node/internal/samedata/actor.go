@@ -99,7 +99,7 @@ func (a *actor) report(r rival) {
 	}
 	a.rivals.WithLabelValues(r.cluster.String()).Set(1)
 	a.cfg.Log.Error().Stringer("remote-cluster-id", r.cluster).Str("remote-peer-url", r.url).
-		Str("hint", `clients get other data there. Stop the members of one cluster, as in "Two clusters" in docs/recovery.md`).
+		Str("hint", `clients get other data there. Stop one of the two, as in "Two clusters" in docs/recovery.md`).
 		Msg("another cluster serves, and lists this member")
 }
 
@@ -108,7 +108,8 @@ func outvoted(voters []*peer) error {
 	for i, p := range voters {
 		names[i] = p.verdict().name
 	}
-	problem := fmt.Sprintf("this member's data differs from that of a majority of the voters (%s)", strings.Join(names, ", "))
+	problem := fmt.Sprintf("this member's data differs from that of a majority of the voters (%s)",
+		strings.Join(names, ", "))
 	if slices.ContainsFunc(voters, func(p *peer) bool { return p.state == predecessor }) {
 		return fmt.Errorf("%s: %w", problem, ErrOldMembers)
 	}

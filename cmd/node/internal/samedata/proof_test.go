@@ -126,7 +126,8 @@ func TestCompare_UsersDifferOnlyAtOneEntry(t *testing.T) {
 		c.own.cfg.Ask = func(ctx context.Context, _ proto.Member, q peerapi.DataQuestion) (peerapi.DataAnswer, error) {
 			return c.peer.describe(ctx, q)
 		}
-		if got := c.own.compare(t.Context(), ask{users: c.asked}); (got.proof != "") != c.differ || got.usersPending != c.pending {
+		got := c.own.compare(t.Context(), ask{users: c.asked})
+		if (got.proof != "") != c.differ || got.usersPending != c.pending {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

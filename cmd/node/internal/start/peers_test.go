@@ -67,6 +67,9 @@ func listedFirst(id proto.MemberID, name string, started bool) []proto.Member {
 
 func TestLook_AsksThePeersOnceBeforeAFounding(t *testing.T) {
 	const existing, lost = "--initial-cluster-state=existing", "has already been bootstrapped"
+	listing := func(cluster proto.ClusterID, id proto.MemberID, name string, started bool) secondMember {
+		return secondMember{cluster: cluster, members: listedFirst(id, name, started)}
+	}
 	for name, c := range map[string]struct {
 		m2      secondMember
 		verdict member.Verdict
@@ -74,13 +77,13 @@ func TestLook_AsksThePeersOnceBeforeAFounding(t *testing.T) {
 		fatal   bool
 	}{
 		"silent":                 {secondMember{}, member.VerdictServe, "", false},
-		"it comes late":          {secondMember{cluster: 7, members: listedFirst(1, "m1", false)}, member.VerdictServe, "", false},
-		"an address was reused":  {secondMember{cluster: 8, members: listedFirst(9, "x", true)}, member.VerdictServe, "", false},
-		"it has run":             {secondMember{cluster: 7, members: listedFirst(1, "m1", true)}, member.VerdictRefuse, lost, true},
-		"its replacement has":    {secondMember{cluster: 7, members: listedFirst(9, "", true)}, member.VerdictRefuse, lost, false},
-		"it was added":           {secondMember{cluster: 7, members: listedFirst(9, "", false)}, member.VerdictRefuse, existing, false},
-		"to a cluster that grew": {secondMember{cluster: 8, members: listedFirst(9, "", false)}, member.VerdictRefuse, existing, false},
-		"an earlier cluster":     {secondMember{cluster: 8, members: listedFirst(9, "m1", true)}, member.VerdictPostpone, "cluster 8", false},
+		"it comes late":          {listing(7, 1, "m1", false), member.VerdictServe, "", false},
+		"an address was reused":  {listing(8, 9, "x", true), member.VerdictServe, "", false},
+		"it has run":             {listing(7, 1, "m1", true), member.VerdictRefuse, lost, true},
+		"its replacement has":    {listing(7, 9, "", true), member.VerdictRefuse, lost, false},
+		"it was added":           {listing(7, 9, "", false), member.VerdictRefuse, existing, false},
+		"to a cluster that grew": {listing(8, 9, "", false), member.VerdictRefuse, existing, false},
+		"an earlier cluster":     {listing(8, 9, "m1", true), member.VerdictPostpone, "cluster 8", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := newFounder(t, &c.m2)

@@ -17,7 +17,8 @@ func TestJudge_ReportsWhatAStartWouldRefuse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		j := &judgement{facts: facts{members: []*member{{Member: roster.Member{Name: "m1"}, sample: sample{metrics: parsed}}}}}
+		m1 := &member{Member: roster.Member{Name: "m1"}, sample: sample{metrics: parsed}}
+		j := &judgement{facts: facts{members: []*member{m1}}}
 		j.rivals()
 		j.unusedPeerCA()
 		found := j.report.Findings
