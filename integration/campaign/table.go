@@ -86,7 +86,7 @@ var campaigns = []campaign{
 				{"survivors", 1, 24, "^TestSurvivors$", simSeeds},
 				{"watch-order", 1, 30, "^TestWatchOrder$", simSeeds},
 				{"strangers", 5, 72, "^TestStrangers$", simSeeds},
-				{"starts", 5, 48, "^TestStarts$", simSeeds},
+				{"starts", 5, 52, "^TestStarts$", simSeeds},
 				{"forced-out", 1, 24, "^TestForcedOut$", simSeeds},
 				{"removals", 5, 200, "^TestRemovals$", simSeeds},
 				{"locks", 8, 90, "^TestLocks$", simSeeds},

@@ -27,6 +27,8 @@ var startMistakes = []mistake{
 	{"old members are admitted", "samedata/core.go", "c.past == Restored && m.listsAsStarted", "false", soundStays},
 	{"snapshot hides the restore", "datafiles/restoredrevision.go", "f.restoredRevision != nil", "false", remedyWorks},
 	{"users are not compared", "samedata/proof.go", "own.Digest != theirs.Digest", "false", slipNeverServes},
+	{"unlisted candidate learns no term", "../../../raftactor/internal/raftcore/receive.go",
+		"c.members.Member(proto.MemberID(m.GetFrom())) != nil", "true", remedyWorks},
 }
 
 func TestPlantedStartMistakes(t *testing.T) { requireFound(t, "../../node/internal", startMistakes) }

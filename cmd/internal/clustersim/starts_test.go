@@ -37,9 +37,10 @@ var startStories = []func(*world){
 	(*world).wipeAFounder, (*world).foundAgainHostByHost, (*world).startAnAddedMemberAsNew, (*world).runAloneFirst,
 	(*world).restoreEachAlone, (*world).restoreOnlyOne, (*world).restoreBesideOldMachines, (*world).forceBesideAQuorum,
 	(*world).leaveTheFlagIn, (*world).moveFromOldEtcd, (*world).loseAllBesideTheArchive, (*world).restoreOtherUsers,
+	(*world).returnAfterAReplacement,
 }
 
-var startSuite = suite{simulate: simulateStart, seeds: 48, coverage: []string{
+var startSuite = suite{simulate: simulateStart, seeds: 52, coverage: []string{
 	"held back: " + slipWiped, "held back: " + slipPairWiped, "held back: " + slipAdded, "held back: " + slipRanAlone,
 	"held back: " + slipEachAlone, "held back: " + slipOnlyOne, "held back: " + slipRestoredOne,
 	"held back: " + slipForced, "held back: " + slipFlagLeft, "held back: " + slipOldEtcd, "held back: " + slipArchived,
@@ -283,7 +284,7 @@ func (w *world) restoreBesideOldMachines() {
 	delete(w.starts.acknowledged, 1<<8|1<<m.ID)
 	w.switchOn(m)
 	w.settle(remedyWorks, m)
-	if w.cfg.SnapshotCount < 100 && w.oneIn(2) {
+	if w.cfg.SnapshotCount < 100 {
 		w.note("restored member is past a snapshot", m)
 		w.putAt(m, 2*int(w.cfg.SnapshotCount))
 		w.settle(liveness, m)
@@ -425,4 +426,28 @@ func (w *world) restoreOtherUsers() {
 	w.require(m.Name+" exits", func() bool { return h.held > 0 })
 	w.forbid(slipUsers, m)
 	w.settle(liveness, others...)
+}
+
+// returnAfterAReplacement brings back a member that has raised its term alone. The only other voter that runs was added
+// meanwhile.
+func (w *world) returnAfterAReplacement() {
+	w.cfg.PreVote = false
+	m, others := w.runCluster(w.members[:3]...)
+	added := w.members[3]
+	w.partition([]*member{m}, time.Hour)
+	w.sleep(20 * w.cfg.Election)
+	w.addVoter(added, others...)
+	w.join(added)
+	removed := proto.Member{ID: idWith(1, others[1])}
+	w.flagsOf(others[1]).mayExit = true
+	w.require("a removal", func() bool {
+		p := others[0].process
+		return p.troupe.Membership().Member(removed.ID) == nil || p.changeMember(raftactor.RemoveMember, removed)
+	})
+	w.settle(liveness, others[0], added)
+	w.switchOff(others...)
+	w.heal()
+	if !w.eventually(time.Minute, added.process.leads) {
+		w.fail(remedyWorks, "two of three voters elect no leader%s", w.describe())
+	}
 }
