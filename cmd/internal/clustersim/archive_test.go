@@ -26,7 +26,7 @@ import (
 // configureArchive draws intervals so short that a run has several segments and bases. One run in three prunes.
 func (w *world) configureArchive(seed uint64) {
 	a := &w.cfg.Archive
-	a.URL = "/simulated-archive" // wireArchive replaces the store before it is used
+	a.URL = "/simulated-archive" // which is never opened
 	a.FlushInterval = 300*time.Millisecond + w.upTo(time.Second)
 	if w.disks != nil || w.network != nil { // these runs are long
 		a.FlushInterval *= 3
@@ -42,7 +42,7 @@ func (w *world) configureArchive(seed uint64) {
 func (p *process) wireArchive(cfg archiveactor.Config) archiveactor.Config {
 	cfg.Store, cfg.Source = bucketClient{p}, archiveSource{cfg.Source, p}
 	cfg.ChainList, cfg.OriginFile = smallFile{p, &p.chainList}, smallFile{p, &p.originFile}
-	if p.w.accidents == nil { // only there does the node itself have the simulated store
+	if p.w.accidents == nil { // only there do the members have the flags of an owner
 		cfg.Ownership = nil
 	}
 	cfg.WallClock = func(now time.Time) time.Time { return now.Add(p.clockError) }

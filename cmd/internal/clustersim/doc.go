@@ -125,7 +125,8 @@
 //
 // In TestLostFounders a cluster grows from one member. That member loses its disk, founds the cluster again, and takes
 // writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
-// never mix the two histories. Under a leader it must take no write at all. The others keep every guarantee.
+// never mix the two histories. Under a leader it must take no write at all. Once it has restarted, others with another
+// cluster ID are only reported. The others keep every guarantee.
 //
 // In TestWatchOrder a stream has a watch for each register, and must get their events in one order while leaders fail.
 //
@@ -137,6 +138,10 @@
 //
 // In TestForcedOut one member starts with --force-new-cluster, and a supervisor restarts the others. Once they have
 // been told of their removal they must not serve, also while that member is down, until the operator allows that.
+//
+// In TestStarts an operator slips with the flags and volumes of members without auto, and then applies the remedy, or
+// makes a recovery that looks like a slip. A member must not serve after a slip that its peers or its archive can show,
+// and must neither exit nor be refused otherwise. An ordinary restart asks nobody. starts_test.go has the stories.
 //
 // # Locks
 //
@@ -235,6 +240,7 @@
 // sync without writing again.
 // TestPlantedRaftMistakes has those for the other departures from plain raft.
 // TestPlantedLockMistakes compiles eleven into package lockqueue, and TestLockMutations has one more.
+// TestPlantedStartMistakes switches off each rule by which a start asks its peers or its archive.
 // TestPlantedVoterMistakes compiles six into the rules for damaged members.
 //
 // # Limits

@@ -174,6 +174,7 @@ func (p *process) main() {
 			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
 			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive, Peer: p.answering,
 			StoreConfig: p.limitStore, LeaseCheckpointInterval: w.mix.checkpointInterval, Compare: p.compareData,
+			Store: bucketClient{p},
 		},
 	})
 	if err != nil && p.exitsForFailedSync() {
