@@ -92,8 +92,8 @@ type Options struct {
 // to a .broken file. It returns a LogDamage for corruption, disk.ErrLocked if another process has the log open, and
 // ErrMissing if there is none. Of the segments before the last snapshot, it reads only those among the newest five.
 //
-// Everything returned is durable. A killed process may have left unsynced records in the page cache, so Open writes them
-// again, and syncs the last segment, the directory and its parent.
+// Everything returned is durable. A killed process may have left unsynced records in the page cache, so Open writes
+// them again, and syncs the last segment, the directory and its parent.
 func Open(d disk.Disk, dir string, o Options) (*Log, *Recovered, error) {
 	omitted := omission{applied: o.Applied, appliedBytes: cmp.Or(o.AppliedBytes, AppliedBytesMax)}
 	log, recovered, err := load(d, dir, omitted, openSegmentsMin)
