@@ -54,8 +54,9 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 
 // checkVoters accepts the list from a configuration file only if it has the names and URLs of the database's voters.
 //
-// Each member's file keeps the list of its own first start. So if m1 has grown to three members, its file lists m1
-// alone, and that of m2 lists two. Restored with those lists, they would form different clusters.
+// Unless it was updated, each member's file has the list of its own first start. So if m1 has grown to three members,
+// its file lists m1 alone, and that of m2 lists two. Restored with those lists, they would form different clusters. A
+// backup from before the growth fits the file of m1, so the refusal on m2 must speak of m1 too.
 func (o *RestoreOptions) checkVoters(database string, listed []proto.Member) error {
 	if !o.ClusterFromFile {
 		return nil
@@ -66,8 +67,9 @@ func (o *RestoreOptions) checkVoters(database string, listed []proto.Member) err
 	}
 	if voters := votersList(db.Membership.Members); voters != votersList(listed) {
 		return fmt.Errorf("the configuration file lists the members %s, but the backup's voters are %s\n"+
-			"  pass --initial-cluster with all members of the new cluster, the same on every host", o.InitialCluster,
-			cmp.Or(voters, "unknown"))
+			"  pass --initial-cluster with all members of the new cluster, the same on every host\n"+
+			"  if another host has accepted its file, restore that again with this flag, or it forms a second cluster",
+			o.InitialCluster, cmp.Or(voters, "unknown"))
 	}
 	return nil
 }
