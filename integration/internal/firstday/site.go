@@ -98,6 +98,9 @@ func (s *site) followSteps(printed string) {
 			continue
 		}
 		for name := range strings.SplitSeq(step[1], ", ") {
+			if _, found := s.machines[name]; !found { // the steps say to skip a lost host
+				continue
+			}
 			outbox := "outbox/" + s.hosts[name]
 			files := s.run(s.admin, fmt.Sprintf("mkdir -p %s; tar -C %[1]s -c .; rm -r %[1]s", outbox))
 			_, err := s.try(s.machines[name], "tar -x --no-overwrite-dir\n"+script, files)

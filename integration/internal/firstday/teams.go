@@ -152,6 +152,7 @@ func (s teams) replaceHost(spare Machine) {
 	s.run(s.machines["m3"], "ip link set eth0 down; systemctl mask troupe; systemctl kill --signal KILL troupe")
 	s.await("troupectl put greeting again --command-timeout 5s --endpoints " + s.url("m1", clientPort))
 	s.task("replace a host", func() {
+		delete(s.machines, "m3")
 		s.follow("troupectl cert revoke m3")
 		s.machines["m3"] = spare
 		s.hosts["m3"] = spare.IP

@@ -41,6 +41,11 @@ const (
 // Endpoints returns the client URLs of all members, separated by commas.
 func (c Cluster) Endpoints() string { return c.join(Member.ClientURL) }
 
+// InitialCluster returns the value of initial-cluster that lists all members.
+func (c Cluster) InitialCluster() string {
+	return c.join(func(m Member) string { return m.Name + "=" + m.PeerURL() })
+}
+
 func (c Cluster) join(describe func(Member) string) string {
 	var parts []string
 	for _, m := range c.Members {
@@ -76,8 +81,8 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	set("advertise-client-urls", m.ClientURL())
 	set("listen-peer-urls", peer)
 	set("initial-advertise-peer-urls", m.PeerURL())
-	line("\n# These count only at a start without data.")
-	set("initial-cluster", d.join(func(m Member) string { return m.Name + "=" + m.PeerURL() }))
+	line("\n# These count only at a start without data. A restore reads the list too, so keep all members in it.")
+	set("initial-cluster", d.InitialCluster())
 	set("initial-cluster-token", d.Token)
 	line(string(how))
 	line("\n# The member reloads these files when they change.")
@@ -101,6 +106,21 @@ func (d *Dir) Config(m Member) string { return filepath.Join(d.MemberFolder(m.Na
 
 var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
 
+// unsetBackup begins the variables. Without it, a shell that reads the files of two clusters in turn would keep the
+// backup of the first, and check or import that for the second.
+const unsetBackup = "unset TROUPECTL_BACKUP_URL TROUPECTL_BACKUP_IDENTITY_FILE TROUPECTL_BACKUP_CREDENTIALS_FILE"
+
+// UpgradeVariables adds unsetBackup to the file of a release before 0.13.0.
+func (d *Dir) UpgradeVariables() error {
+	text, err := os.ReadFile(d.Variables())
+	if errors.Is(err, fs.ErrNotExist) || strings.Contains(string(text), unsetBackup) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	return writeFile(d.Variables(), append([]byte(unsetBackup+"\n"), text...), secretMode)
+}
+
 // writeVariables changes only the endpoints of a file that exists, because the administrator may have edited it.
 func (d *Dir) writeVariables() error {
 	endpoints := export("ETCDCTL_ENDPOINTS", d.Endpoints())
@@ -114,6 +134,7 @@ func (d *Dir) writeVariables() error {
 	folder := filepath.Join(d.absolute, clientsFolder, Root)
 	lines := []string{
 		"# With these variables, troupectl and etcdctl act as root. Correct the paths if you move this directory.",
+		unsetBackup,
 		endpoints,
 		export("ETCDCTL_CACERT", filepath.Join(folder, CAFile)),
 		export("ETCDCTL_CERT", filepath.Join(folder, Client.CertFile())),

@@ -160,6 +160,10 @@ func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) fun
 		if err != nil {
 			return err
 		}
+		if err := d.UpgradeVariables(); err != nil {
+			r.Warnings = append(r.Warnings, fmt.Sprintf("%s may leave another cluster's backup in a shell, and could "+
+				"not be corrected: %v", d.Variables(), err))
+		}
 		return o.print(d, r)
 	}
 }

@@ -1,8 +1,11 @@
 package setupcmd
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -34,9 +37,9 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert renew c --add-address fd00::3", 0, "Step 2. On c: "},
 		{"cert renew c", 0, "-t /etc/troupe troupe-files-c/server.crt troupe-files-c/peer.crt &&"},
 		{"cert renew c", 0, "ssh 10.0.0.3 mkdir -pm 700 troupe-files-c </dev/null && scp "},
-		{"cert revoke b", 0, "Step 5. On d: "},
+		{"cert revoke b", 0, "Step 6. On d: "},
 		{"cert revoke b", 0, "troupe-files-d/client-der.crl troupe-files-d/peer-der.crl &&"},
-		{"cert member e=e", 0, "On a: Once the cluster has answered, set initial-cluster-state to existing"},
+		{"cert member e=e", 0, "On a, c, d: List the present members in initial-cluster"},
 		{"cert client web", 0, "A JSON client such as Patroni must also log in"},
 		{"cert client root --no-user", 1, "choose another"},
 		{"cert client proxy --no-user", 0, "troupectl user add proxy\n"},
@@ -82,28 +85,71 @@ func TestKeyWarnings_NameALostKey(t *testing.T) {
 	}
 }
 
-func TestEndFounding_IsRepeatedForANewMemberWhileAFileFounds(t *testing.T) {
-	members := []clusterdir.Member{{Name: "a", Host: "a"}, {Name: "b", Host: "b"}, {Name: "c", Host: "c"}}
-	for _, c := range []struct {
-		founders, steps int
-		folderDeleted   bool
-	}{
-		{founders: 1, steps: 2},
-		{founders: 1, steps: 1, folderDeleted: true},
-		{founders: 2, steps: 2},
+// followSteps runs the edits on this machine, and returns all commands with the hosts on which they run.
+func followSteps(t *testing.T, arguments string) (all string) {
+	var r result
+	if err := json.Unmarshal([]byte(strings.Split(succeed(t, arguments+" -w json"), "\n")[0]), &r); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range r.Steps {
+		for _, command := range s.Commands {
+			all += fmt.Sprintln(s.On, command)
+			if !strings.HasPrefix(command, "sed ") {
+				continue
+			}
+			if out, err := exec.Command("sh", "-ec", command).CombinedOutput(); err != nil {
+				t.Fatalf("%s: %v\n%s", command, err, out)
+			}
+		}
+	}
+	return all
+}
+
+func TestMemberSteps_KeepEveryListUpToDate(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "init a=a")
+	for _, c := range []struct{ arguments, hosts, list string }{
+		{"cert member b=b", "[a]", "a=https://a:2380,b=https://b:2380"},
+		{"cert member c=fd00::1", "[a b]", "a=https://a:2380,b=https://b:2380,c=https://[fd00::1]:2380"},
+		{"cert revoke b", "[a c]", "a=https://a:2380,c=https://[fd00::1]:2380"},
 	} {
-		d, err := clusterdir.Create(t.TempDir(), clusterdir.Cluster{Members: members[:c.founders]}, clusterdir.Setup{},
-			time.Now(), 1)
-		if err != nil {
-			t.Fatal(err)
+		line := `initial-cluster: "` + c.list + `"`
+		expect(t, followSteps(t, c.arguments), c.hosts+" sudo sed -i 's|^initial-cluster: .*=.*|"+line)
+		expect(t, read(t, "troupe-cluster/members/a/troupe.yaml"), "\n"+line+"\n", "\ninitial-cluster-state: existing\n")
+	}
+	if err := os.RemoveAll("troupe-cluster/members/a"); err != nil {
+		t.Fatal(err)
+	}
+	expect(t, followSteps(t, "cert member d=d"), "[a c] sudo sed ")
+}
+
+func TestRemovalSteps_StopTheMemberFirstUnlessTheQuorumNeedsIt(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "init a=a b=b c=c")
+	for _, c := range []struct{ name, order string }{
+		{"c", `(?s)^\[c] sudo systemctl stop .*member remove c`},
+		{"b", `(?s)move-leader a.*member remove b.*\[b] sudo systemctl stop `},
+	} {
+		if got := followSteps(t, "cert revoke "+c.name); !regexp.MustCompile(c.order).MatchString(got) {
+			t.Errorf("want %s, got:\n%s", c.order, got)
 		}
-		defer d.Close()
-		err = d.AddMember(members[c.founders], 1)
-		if err == nil && c.folderDeleted {
-			err = os.RemoveAll(d.MemberFolder("a"))
-		}
-		if got := endFounding(d); err != nil || len(got) != c.steps {
-			t.Errorf("%+v: %v, %v", c, got, err)
+	}
+}
+
+func TestVariables_LeaveNoBackupOfAnotherCluster(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "init a=a --dir with --backup-url /backup")
+	succeed(t, "init a=a --dir without")
+	succeed(t, "init a=a --dir earlier")
+	if err := os.WriteFile("earlier/admin.env", []byte("export TROUPECTL_BACKUP_URL=/own\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	succeed(t, "cert list --dir earlier")
+	for dir, want := range map[string]string{"without": "\n", "earlier": "/own\n"} {
+		out, err := exec.Command("sh", "-ec",
+			". with/admin.env; . $0/admin.env; echo $TROUPECTL_BACKUP_URL$TROUPECTL_BACKUP_IDENTITY_FILE", dir).Output()
+		if err != nil || string(out) != want {
+			t.Errorf("%s: got %q, %v", dir, out, err)
 		}
 	}
 }
