@@ -26,6 +26,10 @@ type Report struct {
 	// CheckAge is the time since a listing last found the base and all segments after it. Whatever was deleted since
 	// does not show in Restorable yet. It is 0 unless Restorable is set, and from versions before 0.4.
 	CheckAge time.Duration `json:"checkAgeNanos,omitempty"`
+	// Incomplete says that moments are gone which the member has seen to be restorable, and which have not expired.
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Keys are the IDs of the member's --backup-encrypt-to, separated by spaces. Versions before 0.13 send none.
+	Keys string `json:"keys,omitempty"`
 	// Writer says that this member wrote the last segment it knows of.
 	Writer bool `json:"writer"`
 	// Failing says that its latest attempt at a segment, a base or pruning failed.
@@ -82,6 +86,8 @@ type Summary struct {
 	Writer string
 	// Failing names the members whose latest attempt failed.
 	Failing []string
+	// Incomplete names those that miss earlier moments. One is enough, because a member that is new has seen none.
+	Incomplete []string
 }
 
 // Summarize combines one or more reports. The freshest counts, because a standby may lag or be cut off from the store.
@@ -98,6 +104,9 @@ func Summarize(members []Member) Summary {
 		}
 		if m.Failing {
 			s.Failing = append(s.Failing, m.Name)
+		}
+		if m.Incomplete {
+			s.Incomplete = append(s.Incomplete, m.Name)
 		}
 		fresh = fresh || m.fresh()
 	}

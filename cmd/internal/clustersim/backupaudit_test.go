@@ -49,6 +49,7 @@ type report struct {
 	restorable, writer, failing bool
 	revision                    proto.Revision
 	age                         time.Duration
+	incomplete                  bool
 }
 
 func (p *process) report() (r report) {
@@ -64,7 +65,8 @@ func (p *process) report() (r report) {
 		values[strings.TrimPrefix(f.GetName(), "troupe_archive_")] = f.GetMetric()[0].GetGauge().GetValue()
 	}
 	return report{values["restorable"] == 1, values["writer"] == 1, values["failing"] == 1,
-		proto.Revision(values["revision"]), time.Duration(values["age_seconds"] * float64(time.Second))}
+		proto.Revision(values["revision"]), time.Duration(values["age_seconds"] * float64(time.Second)),
+		values["incomplete"] == 1}
 }
 
 func (p *process) noteAnswer(v *volume) {
@@ -229,6 +231,7 @@ func (w *world) sampleReport(p *process) {
 		return
 	}
 	r, volumes := p.report(), []*volume{w.volume(p.member)}
+	w.checkIncomplete(p, r)
 	if !r.restorable {
 		w.count["report of nothing restorable"]++
 		return
@@ -250,6 +253,18 @@ func (w *world) sampleReport(p *process) {
 		}
 		a.fail(reportRestores, "%s reports %+v, but with key %b: %v", p.Name, r, key, errors.Join(errs...))
 	})
+}
+
+// checkIncomplete lets a member report lost moments only once a store has been exchanged. Pruning is no loss, unless a
+// wrong clock makes what it deletes look young.
+func (w *world) checkIncomplete(p *process, r report) {
+	switch b := w.backups; {
+	case !r.incomplete:
+	case b.exchanged:
+		w.count["report of lost moments"]++
+	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock):
+		w.fail(reportRestores, "%s reports lost moments, but only pruning has deleted any", p.Name)
+	}
 }
 
 func (w *world) oneKeyOf(set keySet) keySet {

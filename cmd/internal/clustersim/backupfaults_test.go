@@ -70,6 +70,8 @@ type backupRun struct {
 	flags backupFlags
 	// firstWrongClock is when a clock was first wrong, or beyond the end of the run.
 	firstWrongClock time.Duration
+	// exchanged is set once a store has been mounted in place of another.
+	exchanged bool
 	// began is the start of the first calm period.
 	began time.Duration
 	// journal is what auditBackup replays.
@@ -212,6 +214,7 @@ func (w *world) remount(change func()) {
 		before[i] = w.volume(m)
 	}
 	change()
+	w.backups.exchanged = true
 	for i, m := range w.members {
 		if p := m.process; p != nil && w.volume(m) != before[i] {
 			w.note("store changes under a member", m)

@@ -13,6 +13,8 @@ type Backup struct {
 	AgeSeconds *float64 `json:"age_seconds"`
 	Writer     *string  `json:"writer"`
 	Stale      bool     `json:"stale"`
+	// Incomplete says that moments are gone which were restorable.
+	Incomplete bool `json:"incomplete,omitempty"`
 	// Failing names the members whose latest attempt failed.
 	Failing []string `json:"failing"`
 	// CheckAgeSeconds is the time since the backup was last found complete, if that is known.
@@ -22,7 +24,7 @@ type Backup struct {
 }
 
 // Warns reports whether the backup needs attention.
-func (b *Backup) Warns() bool { return b.Stale || len(b.Failing) > 0 }
+func (b *Backup) Warns() bool { return b.Stale || b.Incomplete || len(b.Failing) > 0 }
 
 // describeBackup returns nil if no member that answered has --backup-url.
 func describeBackup(answers []*answer) *Backup {
@@ -43,6 +45,10 @@ func describeBackup(answers []*answer) *Backup {
 	var warnings []string
 	if s.Stale {
 		warnings = append(warnings, "stale")
+	}
+	if len(s.Incomplete) > 0 {
+		b.Incomplete = true
+		warnings = append(warnings, "missing earlier moments")
 	}
 	if len(s.Failing) > 0 {
 		warnings = append(warnings, "failing on "+strings.Join(s.Failing, ", "))

@@ -21,6 +21,8 @@ type Base struct {
 	LeaseTTLMin int64 `json:"lease_ttl_min"`
 	// ElapsedMillis is the chain's RunHeader.ElapsedMillis when the base was completed. It is 0 if unknown.
 	ElapsedMillis int64 `json:"elapsed_ms,omitempty"`
+	// Requested says that an operator has asked for the base, and so accepted the loss of any earlier moments.
+	Requested bool `json:"requested,omitempty"`
 }
 
 // Elapsed returns ElapsedMillis.

@@ -38,6 +38,9 @@ type Moment struct {
 // TimeLayout is how a Moment's time is shown.
 const TimeLayout = "2006-01-02T15:04:05.000Z07:00"
 
+// After reports whether m follows another moment of the same history.
+func (m Moment) After(other Moment) bool { return later(m, other) }
+
 func (m Moment) String() string {
 	return fmt.Sprintf("revision %d at %s", m.Revision, m.Time.UTC().Format(TimeLayout))
 }

@@ -83,7 +83,8 @@ func (c *core) onCopied(m databaseCopied) {
 	b.header = archive.Header{Name: archive.BaseName(head.Chain(), b.id), Series: head.Series,
 		Member: c.cfg.Member.String(),
 		Base: &archive.Base{At: c.times.present().wall(m.at), Bytes: m.bytes, Segment: head.Segment.Number,
-			SegmentChecksum: head.Checksum, LogBytes: head.Segment.LogBytes, LeaseTTLMin: c.cfg.LeaseTTLMin}}
+			SegmentChecksum: head.Checksum, LogBytes: head.Segment.LogBytes, LeaseTTLMin: c.cfg.LeaseTTLMin,
+			Requested: c.maintenance.requests > 0}}
 	c.uploadNextPart()
 }
 
@@ -154,7 +155,7 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 		c.uploadNextPart()
 	default:
 		b.saved = m.header
-		c.runMaintenance(checkChain{pass.head})
+		c.runMaintenance(checkChain{pass.head, c.chainsToList()})
 	}
 }
 

@@ -3,6 +3,7 @@ package archiveactor
 import (
 	"cmp"
 	"context"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,7 @@ type Client struct {
 	clock   clock
 	status  atomic.Pointer[status]
 	metrics *metrics
+	keys    string
 }
 
 var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * messageBytes}
@@ -35,6 +37,7 @@ var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * message
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.Log = cfg.Log.With().Stringer("backup-url", cfg.Store).Logger()
 	c := &Client{clock: clock{read: sys.Clock().Now, start: sys.Clock().Now(), wall: cfg.WallClock}}
+	c.keys = strings.Join(archive.KeyIDs(cfg.Recipients), " ")
 	c.status.Store(&status{Report: archivehealth.Report{FlushInterval: cfg.FlushInterval}})
 	var err error
 	if c.metrics, err = newMetrics(cfg.Metrics, c); err != nil {
@@ -65,6 +68,7 @@ func (c *Client) Applied(index proto.Index, revision proto.Revision) {
 // Report returns what the member knows of the archive. It does not wait.
 func (c *Client) Report() archivehealth.Report {
 	s := *c.status.Load()
+	s.Keys = c.keys
 	s.Age = max(0, c.clock.now().Sub(cmp.Or(s.asOf, c.clock.start.Round(0))))
 	if s.Restorable {
 		s.CheckAge = max(1, c.clock.now().Sub(s.checked))

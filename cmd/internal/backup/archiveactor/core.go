@@ -52,6 +52,7 @@ type core struct {
 	maintenance *maintenance
 	seen        seenObjects
 	requests    requests
+	past        past
 }
 
 // position is the member's place in its chain.
@@ -125,6 +126,8 @@ func (c *core) handle(f facts, m message) []effect {
 		if m.err != nil {
 			c.emit(note{kind: noteOriginNotSaved, err: m.err})
 		}
+	case memorySaved:
+		c.onMemorySaved(m.err)
 	case flush:
 		c.confirmQuorum()
 		c.beginRound()

@@ -38,6 +38,7 @@ import (
 //	overwrite                                           the store loses its conditional writes
 //	swap late                                           the last segment's upload reaches the other store
 //	damage object=PATTERN [flip]                        empties the last object that matches, or changes its last byte
+//	delete object=PATTERN                               deletes the first object that matches
 //	misdirect number=N                                  adds a segment of another store to the chain of member 1
 //	objects                                             prints the names in the store
 //	status                                              prints the members' reports and the store's chains
@@ -117,6 +118,9 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "damage":
 		d.ScanArgs(t, "object", &name)
 		s.damage(regexp.MustCompile(name), d.HasArg("flip"))
+	case "delete":
+		d.ScanArgs(t, "object", &name)
+		s.delete(regexp.MustCompile(name))
 	case "misdirect":
 		d.ScanArgs(t, "number", &id)
 		s.addMisdirected(id)
@@ -203,6 +207,13 @@ func (s *script) damage(pattern *regexp.Regexp, flip bool) {
 	}
 }
 
+func (s *script) delete(pattern *regexp.Regexp) {
+	name := slices.Min(slices.DeleteFunc(s.store.Names(), func(n string) bool { return !pattern.MatchString(n) }))
+	if err := s.store.Delete(s.t.Context(), name); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
 func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 	m := s.members[id]
 	if m == nil {
@@ -245,8 +256,11 @@ func (s *script) clockOf(m *scripted) clock {
 func (s *script) printStatus() {
 	for _, m := range s.living() {
 		r := m.core.status
+		if r.Incomplete {
+			r.Cause += " (incomplete)"
+		}
 		fmt.Fprintf(&s.out, "m%v: restorable=%t revision=%d writer=%t failing=%t%s\n", m.cfg.Member, r.Restorable,
-			r.Revision, r.Writer, r.Failing, strings.TrimSuffix(" "+string(r.Cause), " "))
+			r.Revision, r.Writer, r.Failing, strings.TrimSuffix(" "+strings.TrimSpace(string(r.Cause)), " "))
 	}
 	chains, _ := archive.Archive{Store: s.store}.Chains(s.t.Context())
 	for _, c := range chains {
@@ -407,7 +421,7 @@ func (s *script) tell(m *scripted, in message) {
 func describe(e effect) (text string, important bool) {
 	switch e := e.(type) {
 	case run:
-		if e.job.name() == (confirm{}).name() {
+		if e.job.name() == (confirm{}).name() || e.job.name() == (saveMemory{}).name() {
 			return "", false
 		}
 		return strings.TrimSpace("run " + e.job.name() + " " + describeJob(e.job)), false

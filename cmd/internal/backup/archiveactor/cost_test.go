@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 )
@@ -51,9 +52,19 @@ func TestActor_RequestsOfThreeBusyMembers(t *testing.T) {
 		write(flushes*3*time.Second, a, b, c)
 		wantFresh(t, a, b, c)
 		creates, reads, listed = store.creates.Load()-creates, store.reads.Load()-reads, store.listedSegments.Load()-listed
-		if creates > flushes+1 || reads > 11*flushes || listed == 0 || listed > flushes {
+		listed -= 2 * int64(maintenanceInterval/(3*time.Second)) // so short a chain is also listed in full
+		if creates > flushes+1 || reads > 11*flushes || listed <= 0 || listed > flushes {
 			t.Errorf("%d flushes took %d writes and %d reads, and listed %d segments", flushes, creates, reads, listed)
 		}
 		t.Log(creates, reads, listed)
 	})
+}
+
+func TestListingPause_GrowsWithTheArchive(t *testing.T) {
+	for segments, want := range map[uint64]time.Duration{999: 0, 7 * 28_800: 201 * time.Minute} {
+		span := archive.Span{Bases: []*archive.Header{{Base: &archive.Base{Segment: 5}}}, Last: 5 + segments}
+		if got := listingPause([]archive.Span{span}); got != want {
+			t.Errorf("%d segments: got %v, want %v", segments, got, want)
+		}
+	}
 }

@@ -33,6 +33,7 @@
 // on, takes a base if one is due or requested, and prunes. A standby leaves a due base to the writer for a while.
 // schedule.go decides when, base.go has the steps of a base, and pruning.go chooses what to delete, by monotonic time.
 // latest.go asks, as a restore would, whether the latest moment of the whole archive is this chain's.
+// vanished.go notices if earlier moments are gone.
 //
 // # Ordering
 //

@@ -49,6 +49,8 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		return confirmed{outcome{err}, asked, w.position()}
 	case saveOrigin:
 		return originSaved{outcome{w.saveOrigin(ctx, j.kind)}}
+	case saveMemory:
+		return memorySaved{outcome{w.saveMemory(ctx, j.memory)}}
 	case catchUp:
 		return caughtUp{outcome{w.cfg.Source.Linearize(ctx)}}
 	case probe:
@@ -84,7 +86,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case saveChainList:
 		return chainListSaved{outcome{w.cfg.ChainList.Write(ctx, formatChainList(j.joined))}}
 	case checkChain:
-		return w.checkChain(ctx, j.head)
+		return w.checkChain(ctx, j)
 	case copyDatabase:
 		return w.copyDatabase(ctx, archive.NewBaseID(j.wall))
 	case uploadBase:
@@ -114,6 +116,7 @@ func (w *worker) probe(ctx context.Context) (m probed) {
 		return probed{outcome: outcome{withCause(archivehealth.Source, err)}}
 	}
 	m.joined = parseChainList(text)
+	m.memory = w.readMemory()
 	if w.cfg.OriginFile != nil {
 		text, _ = w.cfg.OriginFile.Read() // without it the origin is archive.Running, from which no reader concludes much
 		if kind := archive.OriginKind(bytes.TrimSpace(text)); kind.Known() {

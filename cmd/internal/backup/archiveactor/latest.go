@@ -10,7 +10,8 @@ import (
 	"troupe/proto/archivehealth"
 )
 
-func (w *worker) checkChain(ctx context.Context, head *archive.Header) (m chainChecked) {
+func (w *worker) checkChain(ctx context.Context, j checkChain) (m chainChecked) {
+	head := j.head
 	if w.cfg.Ownership != nil {
 		if err := w.cfg.Ownership.Confirm(ctx); err != nil {
 			return chainChecked{outcome: outcome{err}}
@@ -21,6 +22,7 @@ func (w *worker) checkChain(ctx context.Context, head *archive.Header) (m chainC
 		m.latest = w.checkLatest(ctx, m.chain.Chain)
 	}
 	if m.err == nil {
+		m.listing = w.listSpans(ctx, j.listed)
 		m.err = w.archive.Holds(ctx, head)
 	}
 	return m

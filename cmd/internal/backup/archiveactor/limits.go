@@ -41,6 +41,8 @@ const (
 
 	// maintenanceInterval separates two checks that the chain is whole.
 	maintenanceInterval = 15 * time.Minute
+	// listedPerRequest is how many names S3 returns at a time.
+	listedPerRequest = 1000
 	// basePause is the least time between two bases, unless the flag asks for less.
 	basePause = time.Minute
 	// A base is also due when the entries since the last one exceed both baseLogBytes and baseLogFactor times the
@@ -73,6 +75,9 @@ func (c Settings) takeoverTimeout() time.Duration { return max(takeoverTimeoutMi
 
 // refusalPause separates two looks of a member without keys at an encrypted backup.
 func (c Settings) refusalPause() time.Duration { return 5 * c.takeoverTimeout() }
+
+// vanishedPause separates two checks of an archive that has lost moments.
+func (c Settings) vanishedPause() time.Duration { return min(10*c.FlushInterval, time.Minute) }
 
 // baseDelay is how long a standby leaves a base that is due to the writer, or to a member that is adding parts. It
 // differs between members, so that they rarely begin together.

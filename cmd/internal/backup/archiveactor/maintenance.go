@@ -49,7 +49,7 @@ func (c *core) beginMaintenance() {
 	if c.requests.waiting() && c.hasOwnKeys(c.last.head) {
 		c.maintenance.requests = c.requests.received
 	}
-	c.runMaintenance(checkChain{c.last.head})
+	c.runMaintenance(checkChain{c.last.head, c.chainsToList()})
 }
 
 func (c *core) runMaintenance(j job) {
@@ -138,6 +138,7 @@ func (c *core) onChainChecked(m chainChecked) {
 	}
 	s.base, s.checked = pass.newest, pass.listed
 	c.noteLatest(m.latest)
+	c.comparePast(m)
 	switch {
 	case pass.base != nil:
 		c.verifyBase(fault)

@@ -25,6 +25,8 @@ func newMetrics(registry prometheus.Registerer, c *Client) (m *metrics, err erro
 		func() float64 { return float64(c.Report().Revision) })
 	gauge("troupe_archive_restorable", "1 if the latest moment is this cluster's, and can be restored with its keys.",
 		func() float64 { return number(c.Report().Restorable) })
+	gauge("troupe_archive_incomplete", "1 while moments that were restorable, and have not expired, are gone.",
+		func() float64 { return number(c.Report().Incomplete) })
 	gauge("troupe_archive_check_age_seconds", "Time since a listing last found the chain restorable; 0 if it is not.",
 		func() float64 { return c.Report().CheckAge.Seconds() })
 	gauge("troupe_archive_writer", "1 if this member wrote the last segment.",

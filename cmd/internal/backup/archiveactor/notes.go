@@ -23,6 +23,9 @@ const (
 	noteRoundFailed       noteKind = "failed to write to the backup archive; it is tried again"
 	noteMaintenanceFailed noteKind = "failed to maintain the backup archive; it is tried again"
 	noteLatestFails       noteKind = "the latest moment of the backup archive cannot be restored"
+	noteVanished          noteKind = "the backup archive has lost moments that were restorable; is its store mounted?"
+	noteComplete          noteKind = "the backup archive no longer lacks moments that it should have"
+	noteMemoryNotSaved    noteKind = "failed to note which moments the backup archive has"
 	noteRecovered         noteKind = "the backup archive works again"
 )
 
@@ -34,7 +37,7 @@ func (n note) write(log *zerolog.Logger) {
 	case noteBaseSaved:
 		line = log.Info().Str("object", h.Name).Int64("revision", int64(h.Base.At.Revision)).Int64("bytes", h.Base.Bytes).
 			Stringer("took", n.took)
-	case noteLeft, noteWriting, noteChainExpired, noteRecovered:
+	case noteLeft, noteWriting, noteChainExpired, noteRecovered, noteComplete:
 		line = log.Info()
 	default:
 		line = log.Warn()

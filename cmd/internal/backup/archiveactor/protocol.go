@@ -116,10 +116,14 @@ type (
 
 	saveOrigin  struct{ kind archive.OriginKind }
 	originSaved struct{ outcome }
+
+	saveMemory  struct{ memory memory }
+	memorySaved struct{ outcome }
 )
 
 func (confirm) name() string    { return "confirm quorum" }
 func (saveOrigin) name() string { return "save origin" }
+func (saveMemory) name() string { return "save memory" }
 
 // The jobs of a round, each followed by its result. One runs at a time.
 type (
@@ -127,11 +131,12 @@ type (
 	catchUp  struct{}
 	caughtUp struct{ outcome }
 
-	// probe reads the member's list of chains and its origin, and tests whether the store has conditional writes.
+	// probe reads the member's small files, and tests whether the store has conditional writes.
 	probe  struct{}
 	probed struct {
 		outcome
 		joined    []chainRef
+		memory    memory
 		bootstrap archive.OriginKind
 		exclusive bool
 	}
@@ -237,12 +242,17 @@ func (saveChainList) name() string   { return "save chain list" }
 // The jobs of a maintenance pass, each followed by its result. One runs at a time, beside that of a round.
 type (
 	// checkChain describes the end of a chain. Its error is an archive.ObjectError if that lacks the head.
-	checkChain   struct{ head *archive.Header }
+	checkChain struct {
+		head *archive.Header
+		// listed are the chains that it also lists in full.
+		listed []chainRef
+	}
 	chainChecked struct {
 		outcome
 		chain *archive.Tail
 		// latest is why a restore of the latest moment would not give this history, although the chain is sound.
-		latest error
+		latest  error
+		listing listing
 	}
 
 	// copyDatabase opens and checks a snapshot, and draws the ID of a base that begins at a wall time. The shell keeps the

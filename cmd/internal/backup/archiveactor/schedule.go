@@ -28,6 +28,8 @@ type schedule struct {
 	retry time.Duration
 	// next is when a maintenance pass begins at the latest, and nextBase when one may begin for a base.
 	next, nextBase time.Time
+	// nextListing is when one lists the member's chains in full again.
+	nextListing time.Time
 	// nextPrune is when one may begin again while segments fail.
 	nextPrune time.Time
 	// lateUntil is how long the last object of a failed base may still arrive.
@@ -122,6 +124,7 @@ func (c *core) endMaintenance() {
 		s.retry = 0
 	}
 	c.scheduleLatestCheck()
+	c.scheduleVanishedCheck()
 	c.publish()
 	if c.requests.waiting() {
 		c.beginRound()

@@ -86,6 +86,7 @@ func (c *core) searching(m message) {
 // onProbed decides whether members share a chain. That takes a store that lets only one of them create a segment.
 func (c *core) onProbed(m probed) {
 	c.search.joined = m.joined
+	c.past.memory = m.memory
 	if m.err != nil {
 		c.endRound(m.err)
 		return
@@ -195,6 +196,8 @@ func (c *core) onChainCompared(m compared) {
 		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
 			c.emit(note{kind: noteDiverged, chain: h.Chain()})
 			s.joined = nil
+			c.past.memory = memory{Archive: c.past.Archive}
+			c.saveMemory()
 			c.bootstrap = archive.Diverged
 			c.headClock = headClock{}
 			c.recordOrigin()
@@ -269,6 +272,7 @@ func (c *core) leave(reason string) {
 func (c *core) lose(err error) {
 	c.emit(note{kind: noteLost, chain: c.chain.head.Chain(), err: err})
 	c.search.gap = err.Error()
+	c.rememberHead()
 	c.forgetChain()
 	c.forgetRestorable()
 	c.endRound(err)

@@ -21,7 +21,8 @@ func baseCommand(e *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use: "base", Short: "Make a running member take a base now", Args: cli.Args(0, 0),
 		Long: "Asks each of --endpoints in turn, until one has stored a new base in its --backup-url. It waits up to two\n" +
-			"hours, or --command-timeout; the member goes on without it. It needs the root role.",
+			"hours, or --command-timeout; the member goes on without it. It needs the root role.\n" +
+			"If the backup has lost earlier moments, this accepts that, and ends the report of doctor and the alert.",
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			var failures []error

@@ -22,6 +22,7 @@ func (m metrics) archiveReport() (r archivehealth.Report, configured bool) {
 		Age:           seconds("troupe_archive_age_seconds"),
 		CheckAge:      seconds("troupe_archive_check_age_seconds"),
 		FlushInterval: seconds("troupe_archive_flush_interval_seconds"),
+		Incomplete:    m.number("troupe_archive_incomplete") == 1,
 		Writer:        m.number("troupe_archive_writer") == 1,
 		Failing:       m.number("troupe_archive_failing") == 1,
 	}
@@ -47,7 +48,9 @@ func (j *judgement) continuousBackup(scraped []*member) {
 	}
 	j.check.Status = passed
 	j.survivors(archiving)
-	switch s := archivehealth.Summarize(reports); {
+	s := archivehealth.Summarize(reports)
+	j.vanishedMoments(s.Incomplete)
+	switch {
 	case s.Stale || !s.Restorable && len(s.Failing) > 0:
 		problem := "the continuous backup is stale: " + s.String()
 		if !s.Stale || !s.Restorable && slices.ContainsFunc(reports, hasOtherHistory) {
@@ -77,6 +80,16 @@ func (j *judgement) continuousBackup(scraped []*member) {
 		}
 	}
 	j.unprunedChains(archiving)
+}
+
+func (j *judgement) vanishedMoments(witnesses []string) {
+	if len(witnesses) == 0 {
+		return
+	}
+	j.find(critical, nil, "the continuous backup has lost moments that were restorable, as noticed by "+
+		strings.Join(witnesses, ", "), "Check that --backup-url is mounted, and that nothing else deletes there, such as "+
+		"a lifecycle rule. `troupectl backup list --url URL` shows what is left. If the rest cannot be brought back, "+
+		"accept the loss with `troupectl backup base`. The other members notice either within a minute.")
 }
 
 func isNotOwner(m archivehealth.Member) bool { return m.Cause == archivehealth.Owner }

@@ -53,6 +53,19 @@ func TestJudge_ContinuousBackupNamesTheCulprit(t *testing.T) {
 	}
 }
 
+func TestJudge_FailsWhileOneMemberMissesEarlierMoments(t *testing.T) {
+	f := cluster(t, 3, 3)
+	for i, m := range f.members {
+		m.publish(t, fmt.Sprintf("troupe_archive_flush_interval_seconds 3\ntroupe_archive_restorable 1\n"+
+			"troupe_archive_incomplete %d", i%2))
+	}
+	r := judge(f, testLimits)
+	if out := text(r); !strings.Contains(strings.Join(r.checksWith(failed), " "), "backups") ||
+		!strings.Contains(out, "has lost moments that were restorable, as noticed by m1\n") {
+		t.Error(out)
+	}
+}
+
 func TestJudge_NamesTheChainsThatNoMemberPrunes(t *testing.T) {
 	f := cluster(t, 3, 2)
 	for _, m := range f.members[:2] {

@@ -244,6 +244,16 @@ tests:
       - expr: count by (alertname, instance) (ALERTS{alertstate="firing",job!=""})
         eval_time: 30m
         exp_samples: [{labels: '{alertname="TroupeArchiveFailing",instance="bad"}', value: 1}]
+  # One member is enough, because a new one has never seen what is gone.
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_archive_incomplete{job="troupe-good",instance="m1"}', values: 1x2 0x20}
+      - {series: 'troupe_archive_incomplete{job="troupe-bad",instance="m1"}', values: 1x22}
+      - {series: 'troupe_archive_incomplete{job="troupe-bad",instance="m2"}', values: 0x22}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing",job!=""})
+        eval_time: 10m
+        exp_samples: [{labels: '{alertname="TroupeArchiveIncomplete",job="troupe-bad"}', value: 1}]
   # A lost volume. A change between the waiting states does not restart the clock.
   - interval: 1m
     input_series:

@@ -259,6 +259,12 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The continuous backup has not been restorable for 2 hours. Run troupectl doctor."
+      - alert: TroupeArchiveIncomplete
+        expr: max by (job) (troupe_archive_incomplete{job=~".*troupe.*"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The continuous backup has lost moments that were restorable. Run troupectl doctor."
       - alert: TroupeArchiveFailing
         expr: troupe_archive_failing{job=~".*troupe.*"} == 1
         for: 10m
