@@ -73,6 +73,19 @@ func BumpDatabase(path string, bump uint64) error {
 	return boltfile.Rewrite(path, nil, writes)
 }
 
+// SetRestoreFloor records DatabaseInfo.RestoreFloor in a database that nobody has open. The record is never removed,
+// because it means nothing once the revision has passed it.
+func SetRestoreFloor(path string, floor proto.Revision) error {
+	return boltfile.Rewrite(path, nil, []proto.BucketWrite{{
+		Bucket: proto.BucketMeta, Key: schema.MetaRestoreFloor, Value: binary.BigEndian.AppendUint64(nil, uint64(floor)),
+	}})
+}
+
+// AuthOff returns the write that turns authentication off. The users and roles stay.
+func AuthOff() proto.BucketWrite {
+	return proto.BucketWrite{Bucket: proto.BucketAuth, Key: schema.AuthEnabledKey, Value: []byte{0}}
+}
+
 func bumpWrites(from proto.Revision, bump uint64) ([]proto.BucketWrite, error) {
 	if bump > uint64(max(0, bumpedRevisionMax-from)) {
 		return nil, fmt.Errorf("revision %d plus %d exceeds the limit of %d", from, bump, bumpedRevisionMax)

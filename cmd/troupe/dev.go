@@ -57,7 +57,10 @@ func devFlagSet(c *dev.Config) *flag.FlagSet {
 	fs.IntVar(&c.Members, "members", 3, fmt.Sprintf("Number of members, from 1 to %d.", dev.MembersMax))
 	fs.IntVar(&c.BasePort, "base-port", 2379, "First port. Each member takes the next two: client, then peer.")
 	fs.StringVar(&c.DataDir, "data-dir", "troupe-dev.etcd", "Directory for the members' data and log files.")
-	fs.StringVar(&c.Restore, "restore", "", "Backup file to start from. The data directory must be empty or absent.")
+	fs.StringVar(&c.Restore, "restore", "",
+		"Backup file, or a stopped member's data directory, to start from. --data-dir must be empty or absent.")
+	fs.BoolVar(&c.NoAuth, "no-auth", false,
+		"With --restore, turn authentication off in the copy. Every user of this machine can then read it.")
 	return fs
 }
 

@@ -38,7 +38,8 @@ func restoreKilled(t *testing.T, kind harness.Kind) {
 	s.Kill(t)
 
 	before, restored := listing(t, s.Dir), harness.New(t, harness.Options{})
-	out := succeeds(t, troupectl(t, restoreArgs(s.Dir+"/member/snap/db", restored, "--skip-hash-check")...))
+	args := restoreArgs(s.Dir+"/member/snap/db", restored, "--skip-hash-check", "--wal-entries=all")
+	out := succeeds(t, troupectl(t, args...))
 	equal(t, "reports the WAL", strings.Contains(out, "applied, 0 dropped"), true)
 	equal(t, "source", listing(t, s.Dir), before)
 	restored.Start(t)

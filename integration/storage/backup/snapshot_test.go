@@ -31,7 +31,7 @@ func savedBackup(t *testing.T) (string, *harness.Server) {
 	return dir + "/backup.db", s
 }
 
-func TestSave_KeepsAFileWithALaterRevision(t *testing.T) {
+func TestSave_KeepsTheFileOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	file, _ := savedBackup(t)
 	good := read(t, file)
@@ -42,15 +42,15 @@ func TestSave_KeepsAFileWithALaterRevision(t *testing.T) {
 		equal(t, "warning", strings.Contains(out.Stderr, "stays as"), night == 0)
 	}
 	equal(t, "files", len(glob(t, file+"*")), 2)
-	equal(t, "the kept file", bytes.Equal(read(t, file+".rev2"), good), true)
+	equal(t, "the kept file", bytes.Equal(read(t, glob(t, file+".of-*")[0]), good), true)
 
 	must(t, os.WriteFile(file, good, 0o600))
 	succeeds(t, troupectl(t, "snapshot", "save", file, "--endpoints", empty.URL))
-	equal(t, "files after a second loss", len(glob(t, file+"*")), 3)
+	equal(t, "files after a second turn", len(glob(t, file+"*")), 2)
 
 	must(t, os.WriteFile(file, []byte("no backup"), 0o600))
 	succeeds(t, troupectl(t, "snapshot", "save", file, "--endpoints", empty.URL))
-	equal(t, "files after one that is no backup", len(glob(t, file+"*")), 3)
+	equal(t, "files after one that is no backup", len(glob(t, file+"*")), 2)
 }
 
 func TestRefusalsLeaveNothing(t *testing.T) {

@@ -57,7 +57,7 @@ troupectl get / --prefix`, `4 +DELETE +- +/app/colour\n(?s:.*)`+
 	sh.enter(t, `kill $MEMBER; wait $MEMBER || true
 troupectl backup restore --to-revision 3 --data-dir restored.etcd
 troupe --data-dir restored.etcd 2>restored.log & MEMBER=$!
-troupectl get / --prefix`, `start at revision 1000000003\n/app/colour\nblue\n/app/size\nlarge\n$`)
+troupectl get / --prefix`, `start at revision 1\d{9}\n/app/colour\nblue\n/app/size\nlarge\n$`)
 
 	// The keys are /app/size, and two of the form /l\xff? whose lease has ended.
 	sh.enter(t, `cat >keys <<EOF

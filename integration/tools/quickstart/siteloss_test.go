@@ -48,7 +48,7 @@ for n in 4 5 6; do
 NAME=m$n DATA_DIR=m$n.etcd PEER_URL=http://127.0.0.1:${n}380
 `+restore[1]+`member $n --backup-url "$PWD/archive-2"
 done
-troupectl --endpoints $NEW get greeting`), `start at revision 1000000002\ngreeting\nhello\n$`)
+troupectl --endpoints $NEW get greeting`), `start at revision 1\d{9}\ngreeting\nhello\n$`)
 
 			// Without fencing, the old site returns as a second cluster.
 			sh.enter(t, `member 2

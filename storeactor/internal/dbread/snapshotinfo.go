@@ -12,6 +12,7 @@ import (
 	"troupe/storeactor/internal/boltfile"
 	"troupe/storeactor/internal/codec"
 	"troupe/storeactor/internal/dbfile"
+	"troupe/storeactor/internal/schema"
 )
 
 // SnapshotInfo is what a database says about itself.
@@ -108,6 +109,8 @@ type DatabaseInfo struct {
 	Revision proto.Revision
 	Leases   int
 	Alarms   []codec.Alarm
+	// RestoreFloor is the least revision at which a restore should start, or 0.
+	RestoreFloor proto.Revision
 	// Verified reports that checksums cover all records. It is false if another program wrote last.
 	Verified bool
 	// TornHeader reports that one of the two meta pages is invalid, as after a crash during a commit.
@@ -144,6 +147,11 @@ func readDatabaseInfo(view dbfile.FileView, keys *keyInspector) (info DatabaseIn
 	}
 	info = DatabaseInfo{Revision: max(r.Scheduled, r.Finished, 1), Leases: len(r.Leases), Alarms: r.Alarms}
 	info.ConfState = r.ConfState
+	floor, err := r.number(proto.BucketMeta, schema.MetaRestoreFloor)
+	if err != nil {
+		return info, err
+	}
+	info.RestoreFloor = proto.Revision(floor)
 	if info.SnapshotInfo, err = ReadSnapshotInfo(view); err != nil {
 		return info, err
 	}

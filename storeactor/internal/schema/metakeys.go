@@ -17,6 +17,7 @@ var (
 	MetaScheduled       = []byte("scheduledCompactRev") // revision bytes {rev, 0}
 	MetaFinished        = []byte("finishedCompactRev")  // revision bytes {rev, 0}
 	MetaStorageVersion  = []byte("storageVersion")      // "3.7.0"
+	MetaRestoreFloor    = []byte("troupeRestoreFloor")  // 8 bytes big endian; etcd does not know it
 	AuthRevisionKey     = []byte("authRevision")        // 8 bytes big endian
 	AuthEnabledKey      = []byte("authEnabled")         // one byte, 1 or 0
 	ClusterVersionKey   = []byte("clusterVersion")      // "3.7.0"

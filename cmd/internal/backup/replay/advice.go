@@ -76,10 +76,15 @@ func ambiguous(what string, all []archive.History) error {
 }
 
 var originTexts = map[archive.OriginKind]string{
-	archive.Empty:    "a cluster that was started empty",
+	archive.Empty:    "a cluster that was started empty beside an earlier one",
 	archive.Restored: "a cluster that was restored from a backup",
 	archive.Diverged: "a cluster that lacks writes of an earlier chain, as on reverted disks",
 	archive.Running:  "a cluster whose start was not archived",
+}
+
+// beganBefore tells a cluster that has lost its data from the one that had it. Both were empty at their start.
+func beganBefore(m archive.Moment) func(archive.History) bool {
+	return func(h archive.History) bool { return h.Origin().At.Time.Before(m.Time) }
 }
 
 // Describe lists histories, each on lines of its own: where it came from, and its chains, the newest first.
@@ -87,7 +92,11 @@ func Describe(all []archive.History) string {
 	var list strings.Builder
 	for _, h := range all {
 		origin := h.Origin()
-		fmt.Fprintf(&list, "\n  %s", originTexts[origin.Kind])
+		text := originTexts[origin.Kind]
+		if origin.Kind == archive.Empty && !slices.ContainsFunc(all, beganBefore(origin.At)) {
+			text = "the first cluster, since its founding"
+		}
+		fmt.Fprintf(&list, "\n  %s", text)
 		if origin.At.Index > 0 {
 			fmt.Fprintf(&list, ", archived from %v", origin.At)
 		}

@@ -1,18 +1,49 @@
 package replay
 
-import "troupe/cmd/internal/backup/archive"
+import (
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/proto"
+)
 
 // BumpStep is the unit of a revision bump. It exceeds a week of 1,600 writes a second.
 const BumpStep = 1_000_000_000
 
+const (
+	// revisionsPerMilli exceeds the writes that a cluster sustains.
+	revisionsPerMilli = 100
+	// silenceCountedMax limits what a wrong clock can add to a revision.
+	silenceCountedMax = 365 * 24 * time.Hour
+)
+
 // LastRevision returns the highest revision that the chains' clusters are known to have reached.
-func LastRevision(chains []*archive.Chain) (last int64) {
+func LastRevision(chains []*archive.Chain) int64 { return int64(highest(chains).Revision) }
+
+// highest returns the last moment with the highest revision.
+func highest(chains []*archive.Chain) (last archive.Moment) {
 	for _, c := range chains {
-		if c.Head != nil {
-			last = max(last, int64(c.Head.Segment.End.Revision))
+		if c.Head == nil {
+			continue
+		}
+		end := c.Head.Segment.End
+		if end.Revision > last.Revision || end.Revision == last.Revision && end.Time.After(last.Time) {
+			last = end
 		}
 	}
 	return last
+}
+
+// Floor returns the least revision at which a cluster that is restored now should start.
+//
+// The archive does not show a restored cluster whose backup has not begun. Say that it ends at noon with revision 5. A
+// cluster is restored at 12:10, takes 30 writes, and is restored again at 12:11 because the moment was wrong. With the
+// same bump, those 30 revisions would be used twice. So the floor grows with the time since noon, faster than the first
+// restored cluster can write.
+func Floor(chains []*archive.Chain, now time.Time) proto.Revision {
+	last := highest(chains)
+	silence := min(max(now.Sub(last.Time), 0), silenceCountedMax)
+	return last.Revision + BumpStep + proto.Revision(silence.Milliseconds()*revisionsPerMilli)
 }
 
 // BumpFor returns a multiple of BumpStep that makes up for so many revisions, and at least half a step more. That

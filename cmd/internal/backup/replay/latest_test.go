@@ -71,7 +71,10 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 			r, err := restore(t, a, replay.Target{})
 			got := []string{r.Chain}
 			if err != nil {
-				wantError(t, err, "different histories", "started empty")
+				wantError(t, err, "different histories", "the first cluster")
+				if strings.Contains(err.Error(), "started empty") != (c.all[1].kind == empty) {
+					t.Errorf("only a later cluster may be called started empty: %v", err)
+				}
 				got = nil
 				for _, rest := range strings.Split(err.Error(), "--chain ")[1:] {
 					got = append(got, strings.Fields(rest)[0])

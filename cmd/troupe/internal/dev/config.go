@@ -25,8 +25,10 @@ type Config struct {
 	BasePort int
 	// DataDir holds a data directory and a log file for each member.
 	DataDir string
-	// Restore is the path of a backup to start from, or empty.
+	// Restore is the path of a backup or of a stopped member's data directory to start from, or empty.
 	Restore string
+	// NoAuth turns authentication off in what is restored.
+	NoAuth bool
 	// MemberFlags are passed to every member.
 	MemberFlags []string
 }
@@ -41,6 +43,9 @@ func (c Config) Validate() error {
 	}
 	if c.DataDir == "" {
 		return errors.New("--data-dir must not be empty")
+	}
+	if c.NoAuth && c.Restore == "" {
+		return errors.New("--no-auth needs --restore; a copy that was restored with it stays without authentication")
 	}
 	return nil
 }

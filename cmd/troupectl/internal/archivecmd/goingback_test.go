@@ -8,9 +8,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/replay/archivetest"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/storeactor"
@@ -74,11 +76,36 @@ func TestRestore_ASecondOnePassesTheRevisionsOfTheFirst(t *testing.T) {
 	first := restoredMember(t, command, "")
 	runRestored()
 	second := restoredMember(t, command, "")
-	if second.Revision != 2_000_000_002 || second.Snapshot.Revision != 2 || second.ClusterID == first.ClusterID {
+	if second.Revision < first.Revision+100 || second.Snapshot.Revision != 2 || second.ClusterID == first.ClusterID {
 		t.Errorf("got %+v after %+v", second, first)
 	}
 	if chosen := restoredMember(t, command, "--bump-revision=0"); chosen.Revision != 2 {
 		t.Errorf("got %+v", chosen)
+	}
+}
+
+// The first restored cluster has not written to the archive, and may have used a revision every 10 µs.
+func TestRestore_ASecondOnePassesAFirstThatIsNotBackedUp(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	store, err := objectstore.Open(dir, "")
+	must(t, err)
+	h := archivetest.New(t, store, 1)
+	h.Now = time.Now().Add(-time.Hour)
+	h.Base()
+	h.Apply(archivetest.Put("a", "", 0), archivetest.Put("b", "", 0))
+	h.Segment()
+	first := restoredMember(t, []string{"restore", "--url", dir}, "")
+	const served = 20 * time.Millisecond
+	time.Sleep(served)
+	expect(t, 0, "", "restore", "--url", dir, "--to-revision=2", "--snapshot-file", dir+"/file")
+	second, err := snapshotfile.Restore(t.Context(), dir+"/file", snapshotfile.RestoreOptions{
+		Name: "m", InitialCluster: "m=http://127.0.0.1:1", PeerURLs: "http://127.0.0.1:1", DataDir: t.TempDir(),
+		BumpRevision: replay.BumpStep, DefaultBump: true,
+	}, nil)
+	must(t, err)
+	if second.Snapshot.Revision != 2 || second.Revision < first.Revision+int64(served/(10*time.Microsecond)) {
+		t.Errorf("got %+v after %+v", second, first)
 	}
 }
 
@@ -90,7 +117,7 @@ func TestRestore_AFileGetsWhatTheDefaultBumpLacks(t *testing.T) {
 		flags, output string
 		revision      int64
 	}{
-		{"", "bumped by 1000000000 .* keeps both\n$", 1_000_000_002},
+		{"", "bumped by 1000000099 .* keeps both\n$", 1_000_000_101},
 		{"--bump-revision=0", "goes back from 1000000101 to 1000000002,.*this file with .* --bump-revision 2000000000", 2},
 	} {
 		file := filepath.Join(t.TempDir(), "file")
@@ -121,7 +148,7 @@ func TestRestore_GuessesNoBumpForOneOfSeveralMembers(t *testing.T) {
 func TestRestore_BumpsADataDirectoryButNoSnapshotFile(t *testing.T) {
 	t.Parallel()
 	url, dir := archiveOf(t, "a"), t.TempDir()
-	expect(t, 0, "start at revision 1000000002\n", "restore", url, "--data-dir", dir+"/new")
+	expect(t, 0, `start at revision \d{10,}\n`, "restore", url, "--data-dir", dir+"/new")
 	expect(t, 0, `"revision": ?2\s*}\s*$`, "restore", url, "--snapshot-file", dir+"/file", "-wjson")
 	expect(t, 1, "--config-file is for a data directory", "restore", url, "--snapshot-file=f", "--config-file=c")
 }

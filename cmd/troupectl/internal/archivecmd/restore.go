@@ -37,8 +37,9 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 		Use: "restore", Short: "Create a data directory or a snapshot file as of a moment", Args: cli.Args(0, 0),
 		Long: "Replays the backup up to a moment, by default the latest, into the data directory of one member of a new\n" +
 			"cluster. Run it for every member with the same moment.\n" + snapshot.DefaultsHelp +
-			"Or write a --snapshot-file once, and restore that with `troupectl snapshot restore`, which adds the billion.\n" +
-			"If the backup has seen higher revisions, as after an earlier restore, this command adds what else is needed.",
+			"Or write a --snapshot-file once, and restore that with `troupectl snapshot restore`, which adds the bump.\n" +
+			"That bump passes every revision in the backup. For a file or a sole member, it also grows with the time since\n" +
+			"the backup's end, to pass those of an earlier restore that has not been backed up yet.",
 		Example: "  troupectl backup restore --url /backups --to-time '2026-12-26 14:01' --config-file troupe.yaml\n" +
 			"  troupectl backup restore --url /backups --to-revision 4711 --snapshot-file before.db\n" +
 			"  troupectl snapshot restore before.db --data-dir new.etcd",
@@ -102,20 +103,20 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 		stop = removeOnSignal(snapshotfile.StagingOf(database))
 		result, err = s.RestoreCluster(ctx, plan, s.all, o.users, database, nil)
 		switch extra := s.extraBump(result); {
-		case err != nil || extra == 0 || !o.member.DefaultBump:
+		case err != nil || !o.member.DefaultBump:
 			return err
-		case several:
+		case !several:
+			return storeactor.SetRestoreFloor(database, replay.Floor(s.all, time.Now()))
+		case extra > 0:
 			return askForBump(database, o.member.Token, extra)
-		default:
-			return storeactor.BumpDatabase(database, extra)
 		}
+		return nil
 	})
 	stop()
 	s.bar.Clear()
 	if err != nil {
 		return fmt.Errorf("nothing was restored: %w", err)
 	}
-	r.Snapshot.Revision = int64(result.Moment.Revision) // without an extra bump
 	s.warnOfGoingBack(r.Revision, result, "restore again with")
 	snapshot.WarnOfOldIDs(e.Err, r)
 	if several {
@@ -175,7 +176,18 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 		bump))
 }
 
-// restoreFile puts any extra bump into the file, because the restore of a file cannot know that it needs one.
+// prepareBump writes into a snapshot's database what its restore cannot know. The floor leaves the revision and the
+// history as they are. But etcdutl does not read it, so a file that needs more than a billion is bumped too.
+func (s *session) prepareBump(database string, r replay.Result) error {
+	if s.extraBump(r) > 0 {
+		behind := replay.LastRevision(s.all) - int64(r.Moment.Revision)
+		if err := storeactor.BumpDatabase(database, uint64(behind)); err != nil {
+			return err
+		}
+	}
+	return storeactor.SetRestoreFloor(database, replay.Floor(s.all, time.Now()))
+}
+
 func (o *restoreFlags) restoreFile(ctx context.Context, e *cli.Env, s *session, plan replay.Plan) error {
 	var result replay.Result
 	path := o.snapshotFile
@@ -183,10 +195,10 @@ func (o *restoreFlags) restoreFile(ctx context.Context, e *cli.Env, s *session, 
 	info, err := snapshotfile.Create(ctx, path, func(database string) (err error) {
 		stop = removeOnSignal(filepath.Dir(database))
 		result, err = s.RestoreCluster(ctx, plan, s.all, o.users, database, nil)
-		if extra := s.extraBump(result); err == nil && extra > 0 && !o.memberFlags.Changed("bump-revision") {
-			return storeactor.BumpDatabase(database, extra)
+		if err != nil || o.memberFlags.Changed("bump-revision") {
+			return err
 		}
-		return err
+		return s.prepareBump(database, result)
 	}, s.bar.Phase("Saving"))
 	stop()
 	s.bar.Clear()

@@ -19,7 +19,7 @@ import (
 const DefaultBump = replay.BumpStep
 
 // DefaultsHelp is the part of the help that all restores share.
-const DefaultsHelp = "By default the revision is bumped by a billion, and the history is compacted.\n" +
+const DefaultsHelp = "By default the revision is bumped by at least a billion, and the history is compacted.\n" +
 	"The new IDs follow from the data, which keeps out old members and those that were restored from other data.\n" +
 	"With --bump-revision the IDs are etcdutl's, so give all members a new --initial-cluster-token too.\n"
 
