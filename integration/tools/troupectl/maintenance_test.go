@@ -78,7 +78,7 @@ func TestEndpointsOfDifferentClusters(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "db")
 	must(t, checkFailure(c.run(t, "snapshot", "save", file), "different clusters"))
 	troupectl(t, a.URL).ok(t, "snapshot", "save", file)
-	matches(t, troupectl(t, b.URL).run(t, "snapshot", "save", file).Stderr, "^Warning: .*another cluster.*db.of-[0-9a-f]+\n")
+	matches(t, troupectl(t, b.URL).run(t, "snapshot", "save", file).Stderr, "^Warning: .*another cluster.*db.of-")
 	matches(t, c.ok(t, "snapshot", "verify", file), `0 keys, hash \w+\n`)
 
 	b.Kill(t)

@@ -75,7 +75,8 @@ type authorModel struct {
 	moments []modelMoment
 }
 
-type authoredChange struct{ key, user string }
+// authoredChange has, in with, another key that the same transaction has changed.
+type authoredChange struct{ key, user, with string }
 
 // modelMoment is the state after some changes.
 type modelMoment struct {
@@ -86,14 +87,14 @@ type modelMoment struct {
 
 func (m *authorModel) set(user, key string, state keyState) {
 	m.keys[key] = state
-	m.changes = append(m.changes, authoredChange{key, user})
+	m.changes = append(m.changes, authoredChange{key: key, user: user})
 }
 
 func (m *authorModel) remove(user string, selected func(string, keyState) bool) {
 	for key, state := range m.keys {
 		if selected(key, state) {
 			delete(m.keys, key)
-			m.changes = append(m.changes, authoredChange{key, user})
+			m.changes = append(m.changes, authoredChange{key: key, user: user})
 		}
 	}
 }
@@ -111,14 +112,14 @@ func (m *authorModel) act(r revertRig, user string, random *rand.Rand) {
 	state := keyState{value: fmt.Sprint(random.IntN(5))}
 	switch kind := random.IntN(10); {
 	case kind == 0:
-		r.write(clientv3.OpDelete(key, clientv3.WithRange(other)))
-		m.remove(user, func(k string, _ keyState) bool { return key <= k && k < other })
+		m.deleteRange(r, user, key, other, random.IntN(2) == 0)
 	case kind <= 2: // a transaction that moves a key, or else creates it
 		_, err := r.client.Txn(r.t.Context()).If(clientv3.Compare(clientv3.Version(key), ">", 0)).
 			Then(clientv3.OpDelete(key), clientv3.OpPut(other, state.value)).Else(clientv3.OpPut(key, state.value)).Commit()
 		must(r.t, err)
 		if _, exists := m.keys[key]; exists {
 			m.remove(user, func(k string, _ keyState) bool { return k == key })
+			m.changes[len(m.changes)-1].with = other
 			key = other
 		}
 		m.set(user, key, state)
@@ -138,23 +139,56 @@ func (m *authorModel) act(r revertRig, user string, random *rand.Rand) {
 	m.moments = append(m.moments, modelMoment{r.write(), len(m.changes), maps.Clone(m.keys)})
 }
 
+// deleteRange deletes at most two keys. Only a transaction ties them together.
+func (m *authorModel) deleteRange(r revertRig, user, key, end string, inTransaction bool) {
+	before := len(m.changes)
+	m.remove(user, func(k string, _ keyState) bool { return key <= k && k < end })
+	if !inTransaction {
+		_, err := r.client.Delete(r.t.Context(), key, clientv3.WithRange(end))
+		must(r.t, err)
+		return
+	}
+	r.write(clientv3.OpDelete(key, clientv3.WithRange(end)))
+	if deleted := m.changes[before:]; len(deleted) == 2 {
+		deleted[0].with = deleted[1].key
+	}
+}
+
 // expect returns the keys after a revert with --include-leased, and those that it lists as others'.
 func (m *authorModel) expect(user string, target modelMoment) (want map[string]keyState, others []string) {
-	want = maps.Clone(m.keys)
+	changes := m.changes[target.changes:]
+	mayGoBack := map[string]bool{} // a key of another history may not
+	var differing []string
 	for i := range 9 {
 		key := fmt.Sprint(m.prefix, i)
 		old, existed := target.keys[key]
 		now := m.keys[key]
 		leaseReplaced := existed && old.value == now.value && now.lease != 0 && m.ended[old.lease]
-		foreign := func(c authoredChange) bool { return c.key == key && c.user != user }
+		foreign := slices.ContainsFunc(changes, func(c authoredChange) bool { return c.key == key && c.user != user })
 		switch {
 		case old == now || leaseReplaced:
-		case slices.ContainsFunc(m.changes[target.changes:], foreign):
+			mayGoBack[key] = !foreign
+		case foreign:
 			others = append(others, key)
-		case !existed:
-			delete(want, key)
-		case !m.ended[old.lease]:
+		default:
+			mayGoBack[key] = !m.ended[old.lease]
+			differing = append(differing, key)
+		}
+	}
+	for range changes { // a key that stays holds back its transactions, and their keys hold back further ones
+		for _, c := range changes {
+			if c.user == user && c.with != "" && mayGoBack[c.key] != mayGoBack[c.with] {
+				delete(mayGoBack, c.key)
+				delete(mayGoBack, c.with)
+			}
+		}
+	}
+	want = maps.Clone(m.keys)
+	for _, key := range differing {
+		if old, existed := target.keys[key]; mayGoBack[key] && existed {
 			want[key] = old
+		} else if mayGoBack[key] {
+			delete(want, key)
 		}
 	}
 	return want, others
@@ -205,6 +239,7 @@ func (a authorRig) expireKeys(models []*authorModel, random *rand.Rand) {
 	})
 	for i, m := range models {
 		m.set(user, keys[i], keyState{"brief", lease.ID})
+		m.changes[len(m.changes)-1].with = keys[(i+1)%len(keys)]
 		m.endLease("", lease.ID)
 	}
 	harness.Eventually(a.t, patience, "the expiry", func() error {
@@ -227,11 +262,13 @@ func (report revertReport) keysWith(action string) (keys []string) {
 func TestRevertBy_AgreesWithAModel(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	var written, left atomic.Int64
+	var written, left, tied atomic.Int64
 	t.Cleanup(func() {
-		t.Logf("-revert.seed %d: %d keys were reverted, and %d left to others", *revertSeed, written.Load(), left.Load())
-		if written.Load() == 0 || left.Load() == 0 {
-			t.Error("the histories lack one of the two cases")
+		t.Logf("-revert.seed %d: %d keys were reverted, %d left to others, and %d kept with their transactions",
+			*revertSeed, written.Load(), left.Load(), tied.Load())
+		// About one history in ten has a key that is tied.
+		if written.Load() == 0 || left.Load() == 0 || tied.Load() == 0 && *authorHistories >= 200 {
+			t.Error("the histories lack one of the three cases")
 		}
 	})
 	for round := range *authorHistories / historiesPerMember {
@@ -252,6 +289,7 @@ func TestRevertBy_AgreesWithAModel(t *testing.T) {
 				equal(t, fmt.Sprint(report.keysWith("others")), fmt.Sprint(others))
 				written.Add(int64(report.Written))
 				left.Add(int64(len(others)))
+				tied.Add(int64(len(report.keysWith("tied"))))
 			}
 		})
 	}
@@ -267,7 +305,8 @@ func TestRevertBy_TrustsOnlyWhatTheArchiveHas(t *testing.T) {
 	alice := a.as("alice")
 	deploy := func() (target int64) {
 		target = a.write(clientv3.OpPut("/k/early", "good"), clientv3.OpPut("/k/late", "good"), clientv3.OpPut("/k/gone", ""))
-		alice.write(clientv3.OpPut("/k/early", "bad"), clientv3.OpPut("/k/late", "bad"), clientv3.OpDelete("/k/gone"))
+		alice.put("/k/early", "bad")
+		alice.write(clientv3.OpPut("/k/late", "bad"), clientv3.OpDelete("/k/gone"))
 		return target
 	}
 	target := deploy()
@@ -290,10 +329,39 @@ func TestRevertBy_TrustsOnlyWhatTheArchiveHas(t *testing.T) {
 	last := alice.put("/k/late", "bad")
 	args = []string{"/k/", "--prefix", toRevision(target), "--by=alice", "--dry-run", "--url", stale,
 		"--command-timeout=10s"} // for which it waits in vain
-	equal(t, fmt.Sprint(a.revert(args...).keysWith("unknown")), "[/k/late]")
+	report = a.revert(args...)
+	equal(t, fmt.Sprint(report.keysWith("unknown"), report.keysWith("overwrite")), "[/k/late] [/k/early]")
 	a.ok(t, "compact", fmt.Sprint(last))
 	report = a.revert(args...)
 	equal(t, fmt.Sprint(report.keysWith("unknown"), report.keysWith("overwrite")), "[/k/gone /k/late] [/k/early]")
 
 	a.fails(t, "no continuous backup", "revert", "/k/", toRevision(last), "--by=alice", "--url", t.TempDir())
+}
+
+func TestRevertBy_KeepsOrUndoesATransactionWhole(t *testing.T) {
+	t.Parallel()
+	a := newAuthorRig(t)
+	a.enableAuth()
+	alice := a.as("alice")
+	target := a.write(clientv3.OpPut("/k/a", "100"), clientv3.OpPut("/k/b", "100"), clientv3.OpPut("/k/todo", "job"))
+	alice.write(clientv3.OpPut("/k/a", "90"), clientv3.OpPut("/k/b", "110"))
+	a.as("bob").put("/k/b", "115")
+	alice.write(clientv3.OpDelete("/k/todo"), clientv3.OpPut("/k/running", "job"))
+	a.as("bob").write(clientv3.OpDelete("/k/running"))
+	alice.write(clientv3.OpPut("/k/item", "new"), clientv3.OpPut("/index", "item"))
+	before := a.state("/k/", 0)
+
+	report := a.revert("/k/", "--prefix", toRevision(target), "--by=alice")
+	equal(t, fmt.Sprint(report.keysWith("tied"), report.keysWith("partial")), "[/k/a /k/todo] [/k/item]")
+	a.expect("/k/", before)
+	a.fails(t, "no such user", "revert", "/", "--prefix", toRevision(target), "--by=alise", "--yes")
+	report = a.revert("/", "--prefix", toRevision(target), "--by=alice")
+	equal(t, fmt.Sprint(report.keysWith("delete"), report.Written), "[/index /k/item] 2")
+
+	// A revert that was interrupted within a transaction can be continued.
+	target = a.write()
+	planned := alice.write(clientv3.OpPut("/k/x", "new"), clientv3.OpPut("/k/y", "new"))
+	a.write(clientv3.OpDelete("/k/x"))
+	report = a.revert("/", "--prefix", toRevision(target), "--by=alice", fmt.Sprint("--keep-after=", planned))
+	equal(t, fmt.Sprint(report.keysWith("delete")), "[/k/y]")
 }

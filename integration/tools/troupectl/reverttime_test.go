@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +104,26 @@ func TestRevert_RefusesATimeThatTheNotesCannotPlace(t *testing.T) {
 	r.ok(t, "compact", fmt.Sprint(last))
 	refuses(r.tool, `(?s)had .*revision .*\d+ at that time, but revision \d+ is compacted.*--to-revision`, noted)
 	equal(t, r.write(), last)
+}
+
+func TestRevert_ToATimeNamesAWayAroundAnUnreachableBackup(t *testing.T) {
+	harness.Slow(t)
+	harness.TroupeOnly(t, "etcd notes no times")
+	t.Parallel()
+	r := newRevertRig(t, harness.Troupe)
+	r.put("/k/0", "good")
+	good := r.state("/k/", 0)
+	noted := toTime(r.notedMoment(t))
+	r.put("/k/0", "bad")
+	r.tool = r.with("TROUPECTL_BACKUP_URL=" + t.TempDir() + "/unmounted")
+	out := r.run(t, "revert", "/k/0", "--yes", noted)
+	equal(t, out.Code, 1)
+	_, command, found := strings.Cut(strings.TrimSpace(out.Stderr), "needs no backup: ")
+	if !found {
+		t.Fatal(out.Stderr)
+	}
+	r.paste(command)
+	r.expect("/k/", good)
 }
 
 // withNotes returns a troupectl whose endpoint has made-up notes, and passes all other calls on to the member.

@@ -158,10 +158,13 @@ func readFile(t *testing.T, path string) []byte {
 	return data
 }
 
+// logEnd follows the changes, unless a bound has ended them.
+const logEnd = `The backup ends with revision \d+ at [^\n]*\n$`
+
 func TestLog(t *testing.T) {
 	t.Parallel()
 	_, url := accident(t, "")
-	out := expect(t, 0, `^TIME.*103 +DELETE +alice +/a/09\n\S+ +103 +DELETE +alice +\.\.\. and 90 more\n$`,
+	out := expect(t, 0, `^TIME.*103 +DELETE +alice +/a/09\n\S+ +103 +DELETE +alice +\.\.\. and 90 more\n`+logEnd,
 		"log", "/a/", url, "--deletions")
 	if lines := strings.Count(out, "\n"); lines != 12 {
 		t.Errorf("got %d lines", lines)
@@ -235,8 +238,8 @@ func TestLog_ByOneUser(t *testing.T) {
 		asRoot(&pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 0xcd}}), // an expiry under etcd
 		asRoot(archivetest.Put("/own", "", 0)))
 	h.Segment()
-	expect(t, 0, `^TIME[^\n]*\n\S+ +110 +PUT +root +/own\n$`, "log", "", url, "--by=root")
-	expect(t, 0, `^TIME[^\n]*\n(\S+ +103 +DELETE +alice +[^\n]*\n){11}$`, "log", "", url, "--by=alice")
+	expect(t, 0, `^TIME[^\n]*\n\S+ +110 +PUT +root +/own\n`+logEnd, "log", "", url, "--by=root")
+	expect(t, 0, `^TIME[^\n]*\n(\S+ +103 +DELETE +alice +[^\n]*\n){11}`+logEnd, "log", "", url, "--by=alice")
 	expect(t, 0, "^No change matches", "log", "/b/", url, "--by=alice")
 	expect(t, 1, "--by is empty", "log", "", url, "--by=")
 }

@@ -29,6 +29,10 @@ const (
 	// because the backup lacks one.
 	actionOthers  action = "others"
 	actionUnknown action = "unknown"
+	// With --by, actionTied leaves a key as it is because a key that was written in the same transaction stays, and
+	// actionPartial because one lies outside the selected keys.
+	actionTied    action = "tied"
+	actionPartial action = "partial"
 	// actionTooLarge leaves a key as it is, because no request can hold its old value together with a guard.
 	actionTooLarge action = "too-large"
 

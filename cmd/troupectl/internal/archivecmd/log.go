@@ -123,6 +123,9 @@ func (o *logFlags) run(cmd *cobra.Command, e *cli.Env, prefix string) error {
 		if err == nil && !printed {
 			fmt.Fprintln(e.Err, "No change matches")
 		}
+		if latest, _ := replay.Latest(s.chains); err == nil && to.Latest() && latest != nil {
+			fmt.Fprintf(e.Err, "The backup ends with %s; the cluster may have later changes\n", describe(latest.End()))
+		}
 		return err
 	})
 }

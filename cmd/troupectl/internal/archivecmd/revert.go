@@ -22,6 +22,7 @@ It reads the cluster's history. A compacted revision and --chain need the contin
 --to-time takes the backup's exact times. Without one it takes the members' notes, and refuses if the keys
 changed too near to that time.
 --by reverts a key only if the backup has every change of it since then, and all are that user's.
+It keeps or undoes each transaction whole: if one of its keys stays, or is not among those named, all stay.
 A key that a client writes after the plan was made is kept and reported.
 So is a key with a live lease, unless it had none at the target, and the key of a lock or an election.
 A deleted key returns to its old lease. If that has ended, the key is skipped, unless you pass --lease-ttl.

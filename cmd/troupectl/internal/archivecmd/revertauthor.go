@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -48,9 +49,13 @@ type archivedChange struct {
 
 // authorship is what the archive says about the revisions after the target.
 type authorship struct {
-	user string
-	keys comparison
-	last map[*revertKey]archivedChange
+	user     string
+	selected *selection
+	keep     *keptRevisions
+	keys     comparison
+	last     map[*revertKey]archivedChange
+	// authors has all users who have changed any key.
+	authors map[string]bool
 	// seen is the last revision so far, and missing has the earlier ones that the archive lacks.
 	seen    int64
 	missing []revisionSpan
@@ -63,17 +68,32 @@ func (a *authorship) add(c replay.Change) error {
 	}
 	a.skipTo(revision - 1)
 	a.seen = revision
+	a.authors[c.Author()] = true
+	byOthers := c.Author() != a.user
+	var changed []*revertKey
+	var outside []byte
 	for _, event := range c.Events {
-		k := a.keys[string(event.Key)]
-		if k == nil {
+		if !a.selected.contains(event.Key) {
+			outside = event.Key
 			continue
+		}
+		k := a.keys[string(event.Key)]
+		if k == nil { // it has come and gone, but may connect two transactions
+			k = &revertKey{key: string(event.Key), sameValue: true}
+			a.keys[k.key] = k
 		}
 		var pair mvccpb.KeyValue
 		if err := protobuf.Unmarshal(event.KeyValue, &pair); err != nil {
 			return err
 		}
-		k.byOthers = k.byOthers || c.Author() != a.user
+		k.byOthers = k.byOthers || byOthers
+		// The command that continues a revert keeps that revert's own writes, which must not hold the rest back.
+		k.builtOn = k.builtOn || byOthers && !a.keep.contains(revision)
 		a.last[k] = archivedChange{revision, event.Kind == proto.EventDelete, sha256.Sum256(pair.Value)}
+		changed = append(changed, k)
+	}
+	if !byOthers && c.Request.GetTxn() != nil && len(changed) > 0 && len(c.Events) > 1 {
+		tie(changed, string(outside))
 	}
 	return nil
 }
@@ -104,7 +124,8 @@ func (r *reverter) markAuthors(ctx context.Context, cluster proto.ClusterID, pla
 	if plan.to.foreign {
 		return errors.New("--by needs this cluster's own backup, and --chain names that of another")
 	}
-	a := authorship{user: r.by, keys: keys, last: map[*revertKey]archivedChange{}, seen: plan.to.revision}
+	a := authorship{user: r.by, selected: &r.keys, keep: &r.keep, keys: keys, last: map[*revertKey]archivedChange{},
+		authors: map[string]bool{}, seen: plan.to.revision}
 	if err := r.readAuthors(ctx, cluster, plan, a.add); err != nil {
 		return fmt.Errorf("reading the authors: %w", err)
 	}
@@ -120,6 +141,24 @@ func (r *reverter) markAuthors(ctx context.Context, cluster proto.ClusterID, pla
 				"cluster with the same ID, or from before a restore; check --url", k.key)
 		}
 	}
+	return r.checkUser(ctx, a.authors)
+}
+
+// checkUser refuses a misspelled --by, for which the plan is empty. A user who has been deleted since is still among
+// the authors.
+func (r *reverter) checkUser(ctx context.Context, authors map[string]bool) error {
+	if authors[r.by] {
+		return nil
+	}
+	delete(authors, "")
+	known := fmt.Sprintf("the backup has no change by %q since the target; its authors are %q", r.by,
+		slices.Sorted(maps.Keys(authors)))
+	ctx, cancel := r.env.Timeout(ctx)
+	defer cancel()
+	if _, err := r.client.UserGet(ctx, r.by); errors.Is(err, rpctypes.ErrUserNotFound) {
+		return errors.New("the cluster has no such user, and " + known)
+	}
+	fmt.Fprintln(r.env.Err, "Warning:", known) // also if only root could find out
 	return nil
 }
 

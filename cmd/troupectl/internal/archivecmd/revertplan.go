@@ -33,6 +33,10 @@ type revertKey struct {
 	// With --by, byOthers says that a change since the target is not that user's, and unarchived that one may be missing
 	// from the backup.
 	byOthers, unarchived bool
+	// builtOn says so of a change that is not among the keptRevisions.
+	builtOn bool
+	// group is nil unless the key was written together with others, by the user of --by.
+	group *keyGroup
 
 	// planned is what the plan says. outcome stays empty until the cluster has answered, if the plan has a write.
 	planned, outcome action
@@ -53,6 +57,8 @@ type revertPlan struct {
 	// diffs has the output of --diff, by key. warned counts those with a warning.
 	diffs  map[string]string
 	warned int
+	// outside is an example of the keys that make others actionPartial.
+	outside string
 	// placed is 0 unless the target comes from the members' notes of times.
 	placed int64
 }
@@ -107,7 +113,7 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPla
 	}
 	plan.to, err = readTarget(ctx, cluster, target, keys.addPast)
 	if err != nil {
-		return nil, err
+		return nil, r.withWayAround(ctx, target, err)
 	}
 	if err := r.checkHistory(ctx, plan, keys); err != nil {
 		return nil, err
@@ -135,9 +141,10 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPla
 			k.outcome = k.planned
 		}
 	}
-	plan.keys = slices.DeleteFunc(plan.keys, func(k *revertKey) bool { return k.planned == "" })
 	slices.SortFunc(plan.keys, func(a, b *revertKey) int { return strings.Compare(a.key, b.key) })
-	plan.batches = batchesOf(pending(plan.keys), r.txnOpsMax, min(txnBytesMax, r.env.RequestBytesMax()))
+	plan.keepGroupsWhole()
+	plan.keys = slices.DeleteFunc(plan.keys, func(k *revertKey) bool { return k.planned == "" })
+	plan.batches = batchesOf(byGroup(pending(plan.keys)), r.txnOpsMax, min(txnBytesMax, r.env.RequestBytesMax()))
 	return plan, nil
 }
 

@@ -18,6 +18,8 @@ type revertReport struct {
 	// ByOthers and Unarchived count the keys that --by has left alone.
 	ByOthers   int `json:"by_others,omitempty"`
 	Unarchived int `json:"unarchived,omitempty"`
+	// Tied counts those that it has left alone so as not to undo a part of a transaction.
+	Tied int `json:"tied,omitempty"`
 	// Remaining counts the keys that were too large, unanswered or not reached. Keys has only the first kind.
 	Remaining    int   `json:"remaining"`
 	Transactions int   `json:"transactions"`
@@ -52,6 +54,8 @@ func (r *reverter) report(plan *revertPlan) revertReport {
 			report.ByOthers++
 		case actionUnknown:
 			report.Unarchived++
+		case actionTied, actionPartial:
+			report.Tied++
 		case actionLeased, actionLock:
 			report.InUse++
 		default:
@@ -95,6 +99,9 @@ func (r *reverter) printPlan(w io.Writer, plan *revertPlan) {
 	}
 	printCount(w, "Keys to keep, because a client has changed them", counts[actionKeep])
 	r.printAuthorCounts(w, counts[actionOthers], counts[actionUnknown])
+	printCount(w, "Keys left alone, because another key of the same transaction stays", counts[actionTied])
+	printCount(w, fmt.Sprintf("Keys left alone, because their transaction has also changed keys that you have not "+
+		"named, such as %q", plan.outside), counts[actionPartial])
 	printCount(w, "Keys to skip, because their lease has ended (--lease-ttl restores them)", counts[actionSkip]-permanent)
 	printCount(w, "Keys to skip, because their lease has ended and they are permanent by now", permanent)
 	printCount(w, "Keys to leave alone, because a running client's lease holds them (--include-leased reverts them)",
@@ -153,6 +160,10 @@ func (r *reverter) conclude(plan *revertPlan, writes revertWrites, failure error
 		report.Continue = r.continueCommand(plan)
 		failure = fmt.Errorf("the revert is incomplete: %w", r.adviseOnFailure(plan, failure))
 	}
+	if k := plan.halfUndone(); k != nil {
+		failure = errors.Join(failure, fmt.Errorf("a transaction of %q is undone only in part, because it took several "+
+			"writes and %q has stayed; check its keys, or run the command to undo", r.by, k.key))
+	}
 	return errors.Join(failure, cli.Print(r.env, report, func(w io.Writer) { r.printResult(w, plan, report) }))
 }
 
@@ -169,6 +180,7 @@ func (r *reverter) printResult(w io.Writer, plan *revertPlan, report revertRepor
 	fmt.Fprintln(w, "Keys reverted:", report.Written)
 	printCount(w, "Keys kept, because a client has changed them", report.Kept)
 	r.printAuthorCounts(w, report.ByOthers, report.Unarchived)
+	printCount(w, "Keys left alone, so that their transactions stay whole", report.Tied)
 	printCount(w, "Keys skipped, because their lease has ended", report.Skipped)
 	printCount(w, "Keys left to running clients", report.InUse)
 	printCount(w, "Keys that remain", report.Remaining)

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
+	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/kv"
 	"troupe/cmd/troupectl/internal/times"
 )
@@ -68,6 +69,24 @@ func (r *reverter) placeTime(ctx context.Context, at time.Time) (revision int64,
 }
 
 func (r *reverter) unplaced(reason string) error {
-	return fmt.Errorf("%s\n  choose a revision with `%s`, and pass --to-revision; "+
-		"or name a continuous backup with --url or TROUPECTL_BACKUP_URL", reason, r.historyCommand(r.keys.names[0]))
+	err := fmt.Errorf("%s\n  choose a revision with `%s`, and pass --to-revision", reason,
+		r.historyCommand(r.keys.names[0]))
+	if r.backup.location() != "" {
+		return err
+	}
+	return fmt.Errorf("%w; or name a continuous backup with --url or TROUPECTL_BACKUP_URL", err)
+}
+
+// withWayAround completes the error of a backup that could not place a time, as when its bucket is down. A revert to a
+// revision in the cluster's history does not read the backup, unless it has --by or --chain.
+func (r *reverter) withWayAround(ctx context.Context, t replay.Target, failure error) error {
+	if t.Revision != 0 || r.by != "" || r.backup.chain != "" || ctx.Err() != nil {
+		return failure
+	}
+	revision, err := r.placeTime(ctx, t.Time)
+	if err != nil {
+		return fmt.Errorf("%w\n  without the backup, by the members' notes: %v", failure, err)
+	}
+	return fmt.Errorf("%w\n  by the members' notes, this is the same revert, and needs no backup: %s", failure,
+		r.command(origin{revision: revision}, r.keep, r.leaseOptions))
 }

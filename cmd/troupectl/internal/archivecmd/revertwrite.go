@@ -34,6 +34,7 @@ func batchesOf(keys []*revertKey, opsMax, bytesMax int) (batches [][]*revertKey)
 				break
 			}
 		}
+		count = cutBetweenGroups(keys, count, count)
 		batches = append(batches, keys[:count])
 		keys = keys[count:]
 	}
@@ -89,6 +90,7 @@ func (w *revertWriter) writeBatch(ctx context.Context, batch []*revertKey) error
 		if err != nil {
 			return err
 		}
+		dropBrokenGroups(batch)
 	}
 	return nil
 }
@@ -98,10 +100,12 @@ func (w *revertWriter) writeHalves(ctx context.Context, batch []*revertKey) erro
 		batch[0].outcome = actionTooLarge
 		return nil
 	}
-	if err := w.writeBatch(ctx, batch[:len(batch)/2]); err != nil {
+	half := cutBetweenGroups(batch, len(batch)/2, len(batch))
+	if err := w.writeBatch(ctx, batch[:half]); err != nil {
 		return err
 	}
-	return w.writeBatch(ctx, batch[len(batch)/2:])
+	dropBrokenGroups(batch)
+	return w.writeBatch(ctx, pending(batch[half:]))
 }
 
 // commit writes all keys if none has changed since the plan. Otherwise it writes none, and keeps the changed ones.

@@ -67,6 +67,13 @@ func (s *selection) inNamespace(key []byte) bool {
 	return s.namespace == "" || string(namespaceOf(key)) == s.namespace
 }
 
+// contains reports whether a key is selected.
+func (s *selection) contains(key []byte) bool {
+	return s.inNamespace(key) && slices.ContainsFunc(s.names, func(name string) bool {
+		return string(key) == name || !s.exact && strings.HasPrefix(string(key), name)
+	})
+}
+
 // each calls f for the selected keys in order.
 func (s *selection) each(ctx context.Context, store *replay.Store, f func(*mvccpb.KeyValue) error) error {
 	if s.exact {

@@ -69,7 +69,7 @@ func TestRestore_UndoesNoChangeOfAccessUnasked(t *testing.T) {
 	h, _, url := withUsers(t)
 	h.Apply(addUser("brief"), deleteUser("brief"))
 	h.Segment()
-	restoredAccess(t, "1000000002\n$", url)
+	restoredAccess(t, `start at revision \d+\n$`, url)
 
 	withdraw(h)
 	dir := t.TempDir()
@@ -84,7 +84,7 @@ func TestRestore_UndoesNoChangeOfAccessUnasked(t *testing.T) {
 		wantFiles(t, dir, 0)
 	}
 	expect(t, 1, "must be moment or latest", "restore", url, "--users=all", "--data-dir", dir)
-	if enabled, gone := restoredAccess(t, "1000000002\n$", url, "--users=moment"); enabled || !gone {
+	if enabled, gone := restoredAccess(t, `start at revision \d+\n$`, url, "--users=moment"); enabled || !gone {
 		t.Errorf("the moment has authentication %t, and the user %t", enabled, gone)
 	}
 	const said = "users and roles are those of revision 3"
@@ -146,7 +146,7 @@ func TestLog_ShowsChangesOfAccess(t *testing.T) {
 	if strings.Count(out, "\n") != 9 || strings.Contains(out, "nobody") || strings.Contains(out, "c2VjcmV0") {
 		t.Errorf("want the 9 changes, and no password:\n%s", out)
 	}
-	expect(t, 0, `^TIME[^\n]*\n[^\n]*PUT[^\n]*\n[^\n]*PUT[^\n]*\n$`, "log", "k", url)
+	expect(t, 0, `^TIME[^\n]*\n[^\n]*PUT[^\n]*\n[^\n]*PUT[^\n]*\n`+logEnd, "log", "k", url)
 	expect(t, 0, "^No change matches", "log", "", url, "--deletions")
 	expect(t, 1, "PREFIX", "log", url)
 	expect(t, 1, "PREFIX", "log", "k", "--users", url)
