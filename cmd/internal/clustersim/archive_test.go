@@ -42,6 +42,7 @@ func (w *world) configureArchive(seed uint64) {
 func (p *process) wireArchive(cfg archiveactor.Config) archiveactor.Config {
 	cfg.Store, cfg.Source = bucketClient{p}, archiveSource{cfg.Source, p}
 	cfg.ChainList, cfg.OriginFile = smallFile{p, &p.chainList}, smallFile{p, &p.originFile}
+	cfg.MemoryFile = smallFile{p, &p.memoryFile}
 	if p.w.accidents == nil { // only there do the members have the flags of an owner
 		cfg.Ownership = nil
 	}

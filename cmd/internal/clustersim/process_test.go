@@ -51,8 +51,8 @@ type member struct {
 	watchers []*watcher
 	// served is the highest revision that the member has published while serving.
 	served proto.Revision
-	// chainList and originFile are the archive actor's files.
-	chainList, originFile []byte
+	// chainList, originFile and memoryFile are the archive actor's files.
+	chainList, originFile, memoryFile []byte
 	// flags are those of the next start.
 	flags backupFlags
 	// mountPoint, unless nil, is what the member finds in place of the shared volume.

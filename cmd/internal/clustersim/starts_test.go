@@ -116,6 +116,7 @@ func (w *world) replaceDisks(machines ...*member) {
 		w.newDisk(m)
 		m.chainList = nil
 		m.originFile = nil
+		m.memoryFile = nil
 	}
 }
 
@@ -339,7 +340,7 @@ func (w *world) leaveTheFlagIn() {
 	w.forbid(slipFlagLeft, m)
 
 	copyTree(m.disk, elsewhere.disk, dataDir)
-	elsewhere.mount(dataDirectory{elsewhere.disk, imageOf(m.database.Kill()), nil, nil})
+	elsewhere.mount(dataDirectory{elsewhere.disk, imageOf(m.database.Kill()), nil, nil, nil})
 	h.force = false
 	w.switchOn(m)
 	w.settle(remedyWorks, m, second)

@@ -11,8 +11,8 @@ import (
 
 // dataDirectory is all that a member stores, while no machine uses it.
 type dataDirectory struct {
-	disk                            *disktest.Disk
-	database, chainList, originFile []byte
+	disk                                        *disktest.Disk
+	database, chainList, originFile, memoryFile []byte
 }
 
 func must[T any](value T, err error) T {
@@ -39,14 +39,16 @@ func (w *world) takeDirectory(m *member) dataDirectory {
 	if m.process != nil {
 		m.process.exit(true, w.upTo(w.upTo(2*time.Second)))
 	}
-	taken := dataDirectory{m.disk, imageOf(m.database), m.chainList, m.originFile}
+	taken := dataDirectory{m.disk, imageOf(m.database), m.chainList, m.originFile, m.memoryFile}
 	w.newDisk(m)
 	m.chainList, m.originFile, w.host(m).exit = nil, nil, nil
+	m.memoryFile = nil
 	return taken
 }
 
 func (m *member) mount(d dataDirectory) {
 	m.disk, m.chainList, m.originFile = d.disk, d.chainList, d.originFile
+	m.memoryFile = d.memoryFile
 	m.database = must(filetest.LoadModelFile(d.database, m.databaseOptions()))
 }
 
@@ -89,7 +91,7 @@ func (w *world) cloneVolume(from, to *member) {
 	w.note("volume cloned", to)
 	w.takeDirectory(to)
 	copyTree(from.disk, to.disk, dataDir)
-	to.mount(dataDirectory{to.disk, imageOf(from.database), from.chainList, from.originFile})
+	to.mount(dataDirectory{to.disk, imageOf(from.database), from.chainList, from.originFile, from.memoryFile})
 }
 
 func copyTree(from, to *disktest.Disk, path string) {
