@@ -85,7 +85,7 @@ func (r *reverter) withWayAround(ctx context.Context, t replay.Target, failure e
 	}
 	revision, err := r.placeTime(ctx, t.Time)
 	if err != nil {
-		return fmt.Errorf("%w\n  without the backup, by the members' notes: %v", failure, err)
+		return fmt.Errorf("%w\n  without the backup, by the members' notes: %w", failure, err)
 	}
 	return fmt.Errorf("%w\n  by the members' notes, this is the same revert, and needs no backup: %s", failure,
 		r.command(origin{revision: revision}, r.keep, r.leaseOptions))
