@@ -6,7 +6,8 @@ import "testing"
 
 // startMistakes switch off the rules by which a start asks its peers and its archive, or make them too strict.
 var startMistakes = []mistake{
-	{"wiped founder starts", "start/founding.go", "hasStarted(m) && m.ID == self.ID", "false", slipNeverServes},
+	{"wiped founder starts", "start/founding.go", "objection != nil", "(objection != nil && !fatal.Is(objection))",
+		slipNeverServes},
 	{"earlier cluster ignored", "start/founding.go", "hasStarted(m) && sameURLs && m.Name == self.Name", "false",
 		slipNeverServes},
 	{"earlier cluster refuses", "start/founding.go", "hasStarted(m) && replacement && in == planned",
