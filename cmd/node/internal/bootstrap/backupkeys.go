@@ -1,0 +1,57 @@
+package bootstrap
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/node/internal/config"
+	"troupe/proto"
+	"troupe/raftactor/transport/peerapi"
+)
+
+// StatusClient is the part of peerapi.Client that CheckBackupKeys uses.
+type StatusClient interface {
+	Status(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (peerapi.Status, error)
+}
+
+// CheckBackupKeys refuses a member that is about to join without data, if it would encrypt the backup to a key that no
+// other member has.
+//
+// Say that a key has leaked, and m1 to m3 have got a new one. A year later m4 joins with settings that nobody has
+// updated. Once m4 comes to write the backup, the leaked key reads every secret again.
+//
+// The member joins if another one is silent or does not name its keys, because that one may have the key.
+func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config, plan Plan) error {
+	recipients, _ := archive.ParseRecipients(c.Archive.EncryptTo) // Validate has reported the error
+	if !plan.Joining || c.Archive.URL == "" {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+c.Election)
+	defer cancel()
+	unshared := archive.KeyIDs(recipients)
+	var theirs []string
+	for _, m := range plan.Members {
+		if len(unshared) == 0 || m.ID == plan.Member || !hasStarted(m) {
+			continue
+		}
+		status, err := client.Status(ctx, m.PeerURLs[0], plan.Cluster, m.ID)
+		if err != nil || status.Archive != nil && status.Archive.Keys == "" {
+			return nil //nolint:nilerr // nothing is known against the keys
+		}
+		if status.Archive != nil {
+			theirs = append(theirs, strings.Fields(status.Archive.Keys)...)
+			unshared = slices.DeleteFunc(unshared, func(key string) bool { return slices.Contains(theirs, key) })
+		}
+	}
+	if len(unshared) == 0 || len(theirs) == 0 {
+		return nil
+	}
+	return fmt.Errorf("--backup-encrypt-to has a key that no other member has, and that may have been replaced: its ID "+
+		"is %s, and theirs are %s. Copy the setting from a running member, also into the settings.yaml of troupectl init. "+
+		"If the key is new, restart another member with it first", strings.Join(unshared, " "),
+		strings.Join(slices.Compact(slices.Sorted(slices.Values(theirs))), " "))
+}
