@@ -251,11 +251,12 @@ var campaigns = []campaign{
 			{"seaweedfs", 3, 1, "^TestRestore_FromSeaweedFS$", "-archive.seed=SEED"},
 		}},
 	}},
-	{"mirror", "the mirror must converge after faults of both clusters and of its own", []test{
+	{"mirror", "the mirror must converge after faults of both clusters and of its own, and after failbacks", []test{
 		{tags: slow, dir: "integration/tools/mirror", run: "AfterFaults", settings: []setting{
 			{"seed", "mirror.seed", ""},
 		}, lines: []line{
-			{"", 15, 1, "^TestMirror_ConvergesAfterFaults$", "-mirror.seed=SEED"},
+			{"", 12, 1, "^TestMirror_ConvergesAfterFaults$", "-mirror.seed=SEED"},
+			{"failback", 3, 1, "^TestMirror_KeepsOneDirectionAfterFaults$", "-mirror.seed=SEED"},
 		}},
 	}},
 	{"revert", "reverts of random writes, also beside other writers", []test{

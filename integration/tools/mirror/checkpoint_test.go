@@ -131,8 +131,8 @@ func TestMirror_CatchesUpOnDeletionsBesideKeysOfOthers(t *testing.T) {
 	_, err := source.client.Compact(t.Context(), source.put(t, pairs{"kept": "2"}))
 	must(t, err)
 	source.do(t, clientv3.OpDelete("deleted"))
-	startMirror(t, source.URL, destination.URL, "--once").exits(t, 0, "1 deleted, 2 only in the destination")
-	destination.holds(t, pairs{"compacted": "1", "kept": "2", "own": "1"})
+	startMirror(t, source.URL, destination.URL, "--once").exits(t, 0, "2 deleted, 1 only in the destination")
+	destination.holds(t, pairs{"kept": "2", "own": "1"})
 }
 
 func TestMirror_NeitherCopiesNorPrunesACheckpoint(t *testing.T) {

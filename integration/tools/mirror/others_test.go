@@ -144,8 +144,9 @@ func checkNeighbours(t *testing.T, from, to harness.Kind) {
 	startMirror(t, source.URL, destination.URL, append(pruning, "--once")...).exits(t, 0, "1 deleted")
 }
 
-func TestMirror_TellsSwappedSidesFromAFailback(t *testing.T) {
-	home, away := twoStores(t)
+func TestMirror_TellsSwappedSidesFromAFailback(t *testing.T) { forEitherIDs(t, checkSwappedSides) }
+
+func checkSwappedSides(t *testing.T, home, away store) {
 	mirror := func(from, to store, flags ...string) process {
 		return startMirror(t, from.URL, to.URL, append(flags, "--prefix=a/", "--prune", "--once")...)
 	}
@@ -163,10 +164,11 @@ func TestMirror_TellsSwappedSidesFromAFailback(t *testing.T) {
 		mirror(away, home).exits(t, 5, "--overwrite")
 		mirror(away, home, "--overwrite").exits(t, 0, "1 overwritten")
 		mirror(away, home).exits(t, 0, "0 overwritten")
-		mirror(home, away).exits(t, 0, "0 overwritten")
+		mirror(home, away).exits(t, 5, "(?s)has since become a copy.*--overwrite")
 		home.put(t, pairs{"a/k": "after the " + value})
 		mirror(away, home).exits(t, 5, "somebody else has")
-		mirror(home, away).exits(t, 0, "1 overwritten")
+		mirror(home, away, "--overwrite").exits(t, 0, "1 overwritten")
+		mirror(home, away).exits(t, 0, "0 overwritten")
 	}
 	away.wipe(t)
 	mirror(home, away).exits(t, 0, "1 created")

@@ -10,6 +10,7 @@ package mirror
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -48,10 +49,13 @@ type checkpoint struct {
 	// checkpoint's own revision, which the mirror cannot know when it writes.
 	Others   gaps  `json:"others,omitempty"`
 	Previous int64 `json:"previous,omitempty"`
-	// Announced is the digest of a change that is too large to share a transaction with the checkpoint, and follows it.
+	// Announced is the digests of changes that are too large to share a transaction with the checkpoint, and follow it.
 	Announced []byte `json:"announced,omitempty"`
 	// Stopped says how the source went back. The evidence itself goes away with the source's next writes and compaction.
 	Stopped string `json:"stopped,omitempty"`
+	// Direction is explained in swapped.go, and Proof in provenance.go.
+	Direction direction `json:"direction,omitzero"`
+	Proof     proof     `json:"proof,omitzero"`
 }
 
 // span is the revisions of the source whose changes have all reached the copy. From is 0 once a comparison has ended.
@@ -65,6 +69,10 @@ func emptySpan(from int64) span { return span{From: from, Through: from - 1} }
 func (s span) has(revision int64) bool { return s.From <= revision && revision <= s.Through }
 
 func (c change) digest() []byte { return hash(fmt.Appendf(nil, "%d:%s%s", len(c.key), c.key, c.value)) }
+
+func (c checkpoint) announces(pair *mvccpb.KeyValue) bool {
+	return bytes.Contains(c.Announced, change{key: pair.Key, value: pair.Value}.digest())
+}
 
 func isCheckpoint(key []byte) bool { return bytes.HasPrefix(key, []byte(checkpointPrefix)) }
 
@@ -102,6 +110,7 @@ func (m *mirror) nextCheckpoint(copied span) checkpoint {
 	next := checkpoint{
 		Format: checkpointFormat, Prefix: []byte(m.prefix), Cluster: m.source.id, Seen: m.source.revision, Log: m.log,
 		Copied: copied, Others: m.history.gaps.ends(storedGapsMax), Previous: m.history.last,
+		Direction: m.direction, Proof: m.nextProof(),
 	}
 	if m.lastPut != nil && len(m.lastPut.Key) <= putKeyBytesMax {
 		next.Put = m.lastPut
@@ -128,6 +137,9 @@ func (m *mirror) transaction(changes []change, next checkpoint) *pb.TxnRequest {
 		condition, needsKey := m.history.condition(c)
 		if condition != nil {
 			conditions = append(conditions, condition)
+		}
+		if c.redundant {
+			continue
 		}
 		if needsKey { // such a put fails the transaction if its key is missing, and takes no second condition
 			op.GetRequestPut().IgnoreLease = true
@@ -235,9 +247,13 @@ func (m *mirror) loadCheckpoint(ctx context.Context) error {
 		m.saved = checkpoint{}
 	}
 	m.history = historyFrom(m.savedAt, m.storedGaps())
+	m.history.proven = m.storedProof()
 	if m.savedAt == known.savedAt && m.saved.Nonce == known.saved.Nonce {
 		end, _ := known.history.gaps.find(m.savedAt)
 		m.history.gaps = known.history.gaps[:end]
+		m.history.proven = known.history.proven
 	}
+	m.direction = m.saved.Direction
+	m.direction.ID = cmp.Or(m.direction.ID, newDirectionID())
 	return nil
 }

@@ -47,7 +47,7 @@ type cluster struct {
 	leases      pb.LeaseClient
 	maintenance pb.MaintenanceClient
 	// deletions is kv.Deletions for its prefix.
-	deletions func(ctx context.Context, first, last int64, visit func(key []byte, revision int64)) error
+	deletions func(ctx context.Context, first, last int64, visit func(key []byte, revision int64)) (int64, error)
 	// denied is the remedy for a refused login or permission.
 	denied string
 	// full means that it has refused a write for lack of space. Only a write ends that outage, since reads still work.
@@ -119,9 +119,8 @@ func (m *mirror) connect(ctx context.Context, c *cluster) error {
 			c.kv = pb.NewKVClient(client.ActiveConnection())
 			c.leases = pb.NewLeaseClient(client.ActiveConnection())
 			c.maintenance = pb.NewMaintenanceClient(client.ActiveConnection())
-			c.deletions = func(ctx context.Context, first, last int64, visit func([]byte, int64)) error {
-				_, err := kv.Deletions(ctx, c.env, client, c.first, c.end, first, last, visit)
-				return err
+			c.deletions = func(ctx context.Context, first, last int64, visit func([]byte, int64)) (int64, error) {
+				return kv.Deletions(ctx, c.env, client, c.first, c.end, first, last, visit)
 			}
 			return nil
 		}

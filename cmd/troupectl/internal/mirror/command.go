@@ -54,7 +54,7 @@ can be restarted at any time. Keys are copied without their leases.
 
 It notes how far it has come in the destination's key ` + checkpointPrefix + `PREFIX.
 It exits with 5 rather than follow a source that was restored, undo what others have written to the copy,
-or begin to overwrite a cluster from its own copy.`
+overwrite a cluster from its own copy, or run against the direction of a later failback.`
 	cmd.Example = "  troupectl make-mirror --prefix /app/ --prune --dry-run 10.0.1.1:2379\n" +
 		"  troupectl make-mirror --prefix /app/ --prune 10.0.1.1:2379,10.0.1.2:2379,10.0.1.3:2379"
 	f := cmd.Flags()

@@ -138,7 +138,7 @@ func (m *mirror) inspect(ctx context.Context, changes []change) error {
 	}
 	for i, c := range changes {
 		found := onlyPair(r.Responses[i].GetResponseRange())
-		if err := m.protectKey(ctx, c, found); err != nil {
+		if changes[i].redundant, err = m.protectKey(ctx, c, found); err != nil {
 			return err
 		}
 		changes[i].expects, changes[i].seen = expectSeen, found.GetModRevision()
@@ -146,11 +146,13 @@ func (m *mirror) inspect(ctx context.Context, changes []change) error {
 	return nil
 }
 
-// protectKey lets a change pass if somebody else has put its value, or the one that the key had already.
-func (m *mirror) protectKey(ctx context.Context, c change, found *mvccpb.KeyValue) error {
+// protectKey lets a change pass if somebody else has put the value that the key had already. If they have put the
+// change's own value, it is redundant. It may be the echo of that very put, which an opposite mirror has copied to the
+// source. Writing it would end the key's lease, and be copied again without end.
+func (m *mirror) protectKey(ctx context.Context, c change, found *mvccpb.KeyValue) (redundant bool, _ error) {
 	evidence := m.history.undoes(c, found)
 	if evidence == "" {
-		return nil
+		return false, nil
 	}
 	d := m.destination
 	if found != nil {
@@ -160,16 +162,16 @@ func (m *mirror) protectKey(ctx context.Context, c change, found *mvccpb.KeyValu
 			return err
 		})
 		if err != nil || now != nil && c.puts() && bytes.Equal(now.Value, c.value) {
-			return err
+			return err == nil, err
 		}
 		if m.sourceHad(ctx, now, max(m.position.revision, m.saved.Copied.Through)) {
-			return nil
+			return false, nil
 		}
 	}
 	if err := m.retry(ctx, d, m.pollDestination); err != nil { // it may be the write of another mirror
-		return err
+		return false, err
 	}
-	return d.blame(copyNewerError{fmt.Sprintf("%s the key %.200q", evidence, c.key), found.GetModRevision()})
+	return false, d.blame(copyNewerError{fmt.Sprintf("%s the key %.200q", evidence, c.key), found.GetModRevision()})
 }
 
 // sourceHad reports whether a pair of the copy, which may be nil, is known to have the source's value at a revision.

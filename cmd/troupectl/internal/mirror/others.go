@@ -81,10 +81,21 @@ type history struct {
 	own map[uint64]int64
 	// shared means that others write under the prefix.
 	shared bool
+	// proven are revisions that hold no key of others. provenance.go says what for.
+	proven gaps
+	// forgotten is a revision up to which gaps were dropped, so that the watch may take others' writes for the mirror's.
+	forgotten int64
 }
 
 func historyFrom(revision int64, older gaps) history {
 	return history{trusted: revision, watched: revision, last: revision, gaps: older}
+}
+
+// restart begins again at a revision. What is proven stays true.
+func (h *history) restart(revision int64, older gaps) {
+	proven := h.proven
+	*h = historyFrom(revision, older)
+	h.proven = proven
 }
 
 var keySeed = maphash.MakeSeed()
@@ -101,7 +112,9 @@ func (h *history) wrote(revision int64, changes []change) {
 	adjacent := revision == h.last+1
 	if h.gaps = h.gaps.between(h.last, revision); len(h.gaps) > gapsMax {
 		h.gaps = h.gaps.ends(gapsMax / 2)
+		h.forgotten = revision
 	}
+	h.proven = h.proven.with(gap{revision, revision})
 	if adjacent && h.watched == h.last {
 		h.pass(revision)
 	}
@@ -121,9 +134,12 @@ func (h *history) wrote(revision int64, changes []change) {
 		h.own = map[uint64]int64{}
 	}
 	for _, c := range changes {
-		if key := maphash.Bytes(keySeed, c.key); c.deletes {
+		switch key := maphash.Bytes(keySeed, c.key); {
+		case c.deletes:
 			delete(h.own, key)
-		} else {
+		case c.redundant:
+			h.own[key] = c.seen
+		default:
 			h.own[key] = revision
 		}
 	}
@@ -140,6 +156,7 @@ func (h *history) pass(revision int64) {
 	}
 	end, _ := h.gaps.find(revision + 1)
 	h.gaps = slices.Delete(h.gaps, first, max(first, end))
+	h.proven = h.proven.with(gap{max(h.watched, h.forgotten) + 1, revision})
 	if h.trusted == h.watched {
 		h.trusted = revision
 	}

@@ -46,7 +46,8 @@ func TestHistoryTellsWhoHasWrittenEachKey(t *testing.T) {
 				for key, pair := range copied {
 					stops := h.undoes(change{key: pair.Key, expects: expectPresent}, pair) != ""
 					recorded := pair.ModRevision > h.last || h.gaps.has(pair.ModRevision)
-					if stops != foreign[key] || recorded != foreign[key] {
+					provenWrongly := foreign[key] && h.proven.has(pair.ModRevision)
+					if stops != foreign[key] || recorded != foreign[key] || provenWrongly {
 						t.Fatalf("%v: stops %v, recorded %v, in %+v", pair, stops, recorded, h)
 					}
 				}

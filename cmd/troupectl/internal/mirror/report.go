@@ -58,6 +58,8 @@ type difference struct {
 	Deleted     int64 `json:"deleted"`
 	Extra       int64 `json:"extra"`
 	DryRun      bool  `json:"dry_run"`
+	// DeletionsLost means that some of the extra keys may be copies whose deletion the source has compacted.
+	DeletionsLost bool `json:"deletions_lost,omitempty"`
 }
 
 // plannedKey is a line of a dry run.
@@ -166,6 +168,10 @@ func (r *reporter) planned(a action, key []byte) error {
 
 func (r *reporter) compared(d difference) error {
 	r.last = stateCompared
+	if d.DeletionsLost {
+		r.warn(fmt.Sprintf("the source has compacted changes that the copy lacked, and may have deleted some of the keys "+
+			"that only the destination has (%d)\n  they stay, since they may be somebody else's; --dry-run lists them", d.Extra))
+	}
 	r.bar.Clear()
 	return cli.Print(r.env, d, func(w io.Writer) {
 		format := "compared: %d keys at revision %d, %d created, %d overwritten, %d deleted"

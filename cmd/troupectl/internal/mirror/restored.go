@@ -86,6 +86,11 @@ type knownPut struct {
 	SeenAt int64 `json:"seen_at"`
 }
 
+// is reports whether a pair, which may be nil, is the result of the put.
+func (p *knownPut) is(pair *mvccpb.KeyValue) bool {
+	return pair.GetModRevision() == p.Revision && bytes.Equal(hash(pair.GetValue()), p.ValueHash)
+}
+
 // notePut keeps the newest put, because a backup that lacks any put lacks that one.
 func (m *mirror) notePut(pair *mvccpb.KeyValue, seenAt int64) {
 	if m.lastPut == nil || pair.ModRevision >= m.lastPut.Revision {
@@ -134,7 +139,7 @@ func (m *mirror) verifySource(ctx context.Context) error {
 		return err
 	case err != nil: // waiting would not end a refusal
 		return nil
-	case found.GetModRevision() != put.Revision || !bytes.Equal(hash(found.GetValue()), put.ValueHash):
+	case !put.is(found):
 		return sourceReplacedError{fmt.Sprintf("it has lost the put of %.200q at revision %d", put.Key, put.Revision)}
 	}
 	return nil

@@ -16,8 +16,20 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 )
 
-// resume reads the checkpoint, and fails unless the source continues the history that it describes.
+// resume fails unless the mirror may go on from its checkpoint, or begin without one.
 func (m *mirror) resume(ctx context.Context) error {
+	if err := m.continueHistory(ctx); err != nil {
+		return err
+	}
+	opposites, err := m.findOpposites(ctx)
+	if err != nil {
+		return err
+	}
+	return m.refuseSwappedSides(ctx, opposites)
+}
+
+// continueHistory reads the checkpoint, and fails unless the source continues the history that it describes.
+func (m *mirror) continueHistory(ctx context.Context) error {
 	if err := m.retry(ctx, m.source, m.verifySource); err != nil {
 		return err
 	}
@@ -29,7 +41,7 @@ func (m *mirror) resume(ctx context.Context) error {
 	}
 	m.interrupted = false
 	if m.savedAt == 0 {
-		return m.refuseSwappedSides(ctx)
+		return nil
 	}
 	if m.saved.Announced != nil && !m.dryRun {
 		m.report.warn(fmt.Sprintf("a write of a large value may still land, so the mirror waits for %v", m.recheckAfter))
@@ -46,6 +58,8 @@ func (m *mirror) resume(ctx context.Context) error {
 	}
 	m.report.overridden(err, m.overwrite)
 	m.saved = checkpoint{}
+	m.direction.ID = newDirectionID()
+	m.history.proven = nil // what the new source lacks, it has not deleted
 	m.recall()
 	return m.retry(ctx, m.source, m.pollSource)
 }
@@ -90,6 +104,7 @@ func (m *mirror) recordStop(ctx context.Context, change string) {
 
 // record makes one attempt to replace the checkpoint.
 func (m *mirror) record(ctx context.Context, next checkpoint) {
+	next.Proof = m.nextProof()
 	ctx, cancel := context.WithTimeout(ctx, m.destination.env.CommandTimeout())
 	defer cancel()
 	if _, err := m.destination.kv.Txn(ctx, m.transaction(nil, next)); err != nil {

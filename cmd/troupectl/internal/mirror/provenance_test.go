@@ -1,0 +1,48 @@
+package mirror
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestRangesHoldWhatWasAddedAndNotTaken(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var ranges gaps
+		var want [40]bool
+		revisions := rapid.Int64Range(1, int64(len(want))-1)
+		t.Repeat(map[string]func(*rapid.T){
+			"with": func(t *rapid.T) {
+				added := gap{revisions.Draw(t, "first"), revisions.Draw(t, "last")}
+				ranges = ranges.with(added)
+				for revision := added[0]; revision <= added[1]; revision++ {
+					want[revision] = true
+				}
+			},
+			"without": func(t *rapid.T) {
+				revision := revisions.Draw(t, "revision")
+				ranges = ranges.without(revision)
+				want[revision] = false
+			},
+			"": func(t *rapid.T) {
+				for revision, held := range want {
+					if ranges.has(int64(revision)) != held || ranges.longest(2).has(int64(revision)) && !held {
+						t.Fatalf("%v is wrong about %d", ranges, revision)
+					}
+				}
+			},
+		})
+	})
+}
+
+// The watch cannot tell others' writes in gaps that the mirror has dropped.
+func TestNoForgottenGapIsProven(t *testing.T) {
+	h := historyFrom(1, nil)
+	for i := range int64(2 * gapsMax) {
+		h.wrote(3+2*i, nil)
+	}
+	h.pass(h.last)
+	if h.proven.has(gapsMax) || !h.proven.has(h.last) || len(h.proven) > provenMax {
+		t.Errorf("proven: %v", h.proven)
+	}
+}
