@@ -178,6 +178,7 @@ func (b *box[M]) tally(k *KindStats, now int64) urgency {
 	}
 	b.mu.Unlock()
 	if busySince != 0 {
+		busySince = b.sys.skipPauses(busySince)
 		k.Busy++
 		u.busy = max(now-busySince, 0)
 		if since := b.sys.base.Add(time.Duration(busySince)); k.BusySince.IsZero() || since.Before(k.BusySince) {

@@ -30,6 +30,8 @@ type pauses struct {
 	probed int64
 	used   time.Duration
 	recent []ProcessPause
+	// watched means that probes are due.
+	watched bool
 }
 
 // WatchPauses records pauses until stop is called. cpu returns the CPU time of the process. noted must not wait.
@@ -39,11 +41,36 @@ func (s *System) WatchPauses(cpu func() time.Duration, noted func(ProcessPause))
 	defer p.mu.Unlock()
 	p.probed = s.now()
 	p.used = cpu()
-	return s.Every(pauseProbe, func() {
+	p.watched = true
+	stopProbes := s.Every(pauseProbe, func() {
 		if pause, found := p.probe(s, cpu); found {
 			noted(pause)
 		}
 	})
+	return func() {
+		stopProbes()
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.watched = false
+	}
+}
+
+// skipPauses moves the start of a running turn on by the pauses since then. Otherwise a turn that a pause has met would
+// seem stuck until it ends. An overdue probe counts too, since a request for a page that has waited through the pause
+// may be served before it.
+func (s *System) skipPauses(since int64) int64 {
+	p := &s.pauses
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := s.now()
+	moved := since
+	for _, pause := range p.recent {
+		moved += max(min(int64(pause.Length), int64(pause.Ended.Sub(s.base))-since), 0)
+	}
+	if overdue := now - p.probed - int64(pauseProbe/2); p.watched && overdue >= int64(pauseMin) {
+		moved += min(overdue, now-since)
+	}
+	return min(moved, max(now, since))
 }
 
 func (p *pauses) probe(s *System, cpu func() time.Duration) (_ ProcessPause, found bool) {

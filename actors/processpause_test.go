@@ -65,3 +65,27 @@ func TestPauses_BlameNoActor(t *testing.T) {
 		}
 	}
 }
+
+func TestPauses_MakeNoRunningTurnOld(t *testing.T) {
+	clock := &jumpingClock{now: time.Unix(1000, 0)}
+	s := NewSystem(Config{Clock: clock})
+	defer s.WatchPauses(func() time.Duration { return 0 }, func(ProcessPause) {})()
+	began := s.now()
+	expect := func(when string, since int64, want time.Duration) {
+		t.Helper()
+		if age := time.Duration(s.now() - s.skipPauses(since)); (age - want).Abs() > pauseProbe {
+			t.Errorf("%s, the turn is %v old, want %v", when, age, want)
+		}
+	}
+	clock.now = clock.now.Add(5 * time.Second)
+	expect("before the probe", began, 0)
+	clock.due()
+	expect("after the probe", began, 0)
+	resumed := s.now()
+	for range 10 {
+		clock.now = clock.now.Add(pauseProbe)
+		clock.due()
+	}
+	expect("if it still runs", began, 10*pauseProbe)
+	expect("if it began after the pause", resumed, 10*pauseProbe)
+}

@@ -101,7 +101,7 @@ func (b *box[M]) stats() Stats {
 	}
 	busySince, busyWith := b.copyStats(&s)
 	if busySince != 0 {
-		s.BusySince = b.sys.base.Add(time.Duration(busySince))
+		s.BusySince = b.sys.base.Add(time.Duration(b.sys.skipPauses(busySince)))
 		s.BusyWith = b.typeName(busyWith)
 	}
 	return s
