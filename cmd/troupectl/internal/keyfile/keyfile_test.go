@@ -152,6 +152,10 @@ func TestRefusalsNameTheLine(t *testing.T) {
 		" c: x":               "invalid YAML",
 		"\tc: x":              "invalid YAML",
 		"<<<<<<< HEAD":        "invalid YAML",
+		"```":                 "Markdown fence",
+		"  c:\u00a0x":         "no-break space",
+		"\u00a0\u00a0c: x":    "no-break space",
+		"  c: [x\u00a0y]":     "lists",
 		"c: x":                "expected",
 		"---\nc: x":           "second document",
 		Incomplete:            "export",
@@ -159,6 +163,12 @@ func TestRefusalsNameTheLine(t *testing.T) {
 		_, err := Parse([]byte(start + "  a: 1\n  b: 1\n" + line + "\n# the\n# end\n"))
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, "line 5: ") || !strings.Contains(got, want) {
 			t.Errorf("%q: got %v, want %q", line, err, want)
+		}
+	}
+	for _, fence := range []string{"```yaml", "```", "~~~"} {
+		_, err := Parse([]byte(fence + "\n" + start + "  a: 1\n" + fence[:3] + "\n"))
+		if !strings.HasPrefix(fmt.Sprint(err), "line 1: this is a Markdown fence") {
+			t.Errorf("%s: %v", fence, err)
 		}
 	}
 	wide := asUTF16(start+"  a: 😀", binary.LittleEndian)

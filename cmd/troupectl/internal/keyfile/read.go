@@ -40,6 +40,14 @@ func Parse(data []byte) (File, error) {
 		return File{}, err
 	}
 	translateJSON(lines)
+	file, err := parseLines(lines)
+	if failure, ok := errors.AsType[errorAt](err); ok {
+		return File{}, explainPaste(lines, failure)
+	}
+	return file, err
+}
+
+func parseLines(lines []string) (File, error) {
 	documents, err := parseYAML(lines)
 	switch {
 	case err != nil:
@@ -53,7 +61,15 @@ func Parse(data []byte) (File, error) {
 	return r.file(documents[0].Content[0])
 }
 
-func lineError(line int, problem string) error { return fmt.Errorf("line %d: %s", line, problem) }
+// errorAt is a problem with its line.
+type errorAt struct {
+	line    int
+	problem string
+}
+
+func (e errorAt) Error() string { return fmt.Sprintf("line %d: %s", e.line, e.problem) }
+
+func lineError(line int, problem string) error { return errorAt{line, problem} }
 
 func parseYAML(lines []string) (documents []*yaml.Node, _ error) {
 	decoder := yaml.NewDecoder(strings.NewReader(strings.Join(lines, "")))
