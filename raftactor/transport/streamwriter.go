@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -22,6 +24,8 @@ type streamWriter struct {
 	encoder codec.Encoder
 	buffer  []byte
 	frames  []frame
+	// writing is held during a write.
+	writing sync.Mutex
 }
 
 // frame is a message in the buffer.
@@ -44,7 +48,9 @@ func (w *streamWriter) addHeartbeat() {
 
 // flush writes the buffer and calls unsent for each message of which no byte was written.
 func (w *streamWriter) flush(unsent func(*raftpb.Message)) (int, error) {
+	w.writing.Lock()
 	written, err := w.conn.Write(w.buffer)
+	w.writing.Unlock()
 	for _, f := range w.frames {
 		if f.offset >= written {
 			unsent(f.message)
@@ -104,6 +110,11 @@ func (p *peer) attach(kind codec.Kind, conn net.Conn) {
 	p.logStreamOpened("stream-writer-type", kind)
 	// The peer sends nothing more. Reading detects a closed connection before a proposal is written to it.
 	_, err = conn.Read(make([]byte, 1))
+	if errors.Is(err, io.EOF) {
+		// The peer may still be reading, as when a CA is rotated. Half of a proposal would be lost.
+		w.writing.Lock()
+		defer w.writing.Unlock()
+	}
 	p.detach(w, cmp.Or(err, errors.New("unexpected data after the stream request")))
 }
 

@@ -117,7 +117,7 @@ func (p *Port) handshake(c *pending) error {
 		return err
 	}
 	c.step(handshakeTimeout, handshakeGrace)
-	socket := &tlsSocket{Conn: c.Conn.Conn, replay: c.replay}
+	socket := &tlsSocket{Conn: c.Conn.Conn, owner: c.Conn, replay: c.replay}
 	c.replay = nil
 	secured, err := p.tls.Handshake(c.ctx, socket, func(offered []string) []string {
 		c.offersHTTP1 = slices.Contains(offered, "http/1.1")

@@ -17,10 +17,11 @@ import (
 // grpcConn is a connection as the gRPC server gets it.
 type grpcConn struct {
 	demux.Conn
-	session Session
-	writing sync.Mutex // guards window, and the order of writes
-	acks    ackJoiner
-	window  window
+	session   Session
+	writing   sync.Mutex // guards window, goAwayDue and the order of writes
+	acks      ackJoiner
+	window    window
+	goAwayDue bool
 	// adopted is closed at the handshake. Before it, a graceful stop closes the connection without GOAWAY.
 	adopted chan struct{}
 }
@@ -41,7 +42,9 @@ func (c *grpcConn) Write(p []byte) (int, error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()
 	c.window.raise(p, time.Now) // p is grpc-go's write buffer, which it does not read again
-	return c.acks.Write(p)
+	n, err := c.acks.Write(p)
+	c.sendDueGoAway()
+	return n, err
 }
 
 // Close implements net.Conn. When it returns, grpc-go ends all remaining streams at once.

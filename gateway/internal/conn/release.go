@@ -46,15 +46,38 @@ func (c *Conn) ForgetRefusals() { c.release.firstRefusal.Store(0) }
 func (c *Conn) Released() bool { return c.release.asked.Load() }
 
 // goAway writes the frame itself, because grpc-go can only drain all connections at once. If grpc-go is in the middle
-// of a write or a frame, that is left to the next refusal.
+// of a write, that is left to the next refusal.
 func (r *release) goAway() {
 	g := r.grpc.Load()
 	if g == nil || !g.writing.TryLock() {
 		return
 	}
 	defer g.writing.Unlock()
-	if g.window.betweenFrames() && r.grpc.CompareAndSwap(g, nil) {
-		_, _ = g.acks.Write([]byte(goAwayFrame)) // grpc-go gets the error at its next write
+	if r.grpc.CompareAndSwap(g, nil) {
+		g.goAwayDue = true
+		g.sendDueGoAway()
+	}
+}
+
+// insist is goAway for a connection that will soon be closed, so no later refusal could make up for a busy moment.
+// It does not wait for the client.
+func (r *release) insist() {
+	r.asked.Store(true)
+	if g := r.grpc.Swap(nil); g != nil {
+		go func() {
+			g.writing.Lock()
+			defer g.writing.Unlock()
+			g.goAwayDue = true
+			g.sendDueGoAway()
+		}()
+	}
+}
+
+// sendDueGoAway leaves it to the next write if a frame is incomplete. The caller holds the writing lock.
+func (c *grpcConn) sendDueGoAway() {
+	if c.goAwayDue && c.window.betweenFrames() {
+		c.goAwayDue = false
+		_, _ = c.acks.Write([]byte(goAwayFrame)) // grpc-go gets the error at its next write
 	}
 }
 

@@ -91,6 +91,7 @@ var batches sync.Pool
 // tlsSocket is the socket as crypto/tls sees it.
 type tlsSocket struct {
 	net.Conn
+	owner *Conn
 	// replay and paused belong to the reading goroutine. While paused, a read times out without a system call.
 	replay replay
 	paused bool
@@ -101,6 +102,9 @@ type tlsSocket struct {
 	batch *[]byte
 	err   error // of the first failed write, after which the record stream is broken
 }
+
+// AskToReconnect is for whoever has run the handshake, once that no longer trusts its certificate.
+func (s *tlsSocket) AskToReconnect() { s.owner.release.insist() }
 
 // Read implements net.Conn.
 func (s *tlsSocket) Read(p []byte) (int, error) {

@@ -5,13 +5,15 @@ package tls
 import (
 	"io"
 	"net"
+	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"troupe/integration/clustertest"
 )
 
-// relays forward TCP connections to the peer ports, so that a test can force new handshakes without a restart.
+// relays forward TCP connections to the peer ports, so that a test can see which of them have ended.
 type relays struct {
 	mu    sync.Mutex
 	conns []net.Conn
@@ -54,12 +56,10 @@ func (r *relays) serve(l net.Listener, target string) {
 	}
 }
 
-// disconnect closes every open peer connection.
-func (r *relays) disconnect() {
+// open returns the ends of the connections that are still relayed.
+func (r *relays) open() []net.Conn {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, conn := range r.conns {
-		conn.Close()
-	}
-	r.conns = nil
+	r.conns = slices.DeleteFunc(r.conns, func(c net.Conn) bool { return c.SetDeadline(time.Time{}) != nil })
+	return slices.Clone(r.conns)
 }

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -15,6 +16,10 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/status"
 
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
@@ -32,6 +37,7 @@ func TestCARotationUnderLoad(t *testing.T) {
 	links := relayPeers(t, c)
 	c.Start(t)
 	load := startLoad(t, c, oldClient)
+	term := termOf(t, c)
 	for _, m := range c.Members {
 		waitRejected(t, m.Server, newClient)
 	}
@@ -41,6 +47,7 @@ func TestCARotationUnderLoad(t *testing.T) {
 		waitAccepted(t, m.Server, newClient)
 		load.progress(t)
 	}
+	oldLinks := links.open()
 	load.config.Store(newClient)
 	for _, m := range c.Members {
 		must(t, m.Certs.SetLeaf(newCA.Issue(testpki.Local(m.Name))))
@@ -53,18 +60,33 @@ func TestCARotationUnderLoad(t *testing.T) {
 		waitRejected(t, m.Server, oldClient)
 		load.progress(t)
 	}
+	for _, watch := range load.watches {
+		if _, err := watch.Recv(); status.Code(err) != codes.Unavailable {
+			t.Errorf("a watch of the old CA got %v", err)
+		}
+	}
+	harness.Eventually(t, limit, "the peers' old connections end", func() error {
+		if slices.ContainsFunc(links.open(), func(c net.Conn) bool { return slices.Contains(oldLinks, c) }) {
+			return errors.New("one is open")
+		}
+		return nil
+	})
+	load.progress(t)
 	puts := load.stop()
+	if after := termOf(t, c); after != term {
+		t.Errorf("the term has gone from %d to %d", term, after)
+	}
 	if revision := c.Converge(t).Revision; revision != puts+1 {
 		t.Errorf("revision %d after %d puts", revision, puts)
 	}
-	t.Logf("%d puts and watch events on the original connections, %d requests on new ones", puts, 2*puts)
-
-	// The peer ports now present and accept only the new CA, so replication resumes only if the dialers use it too.
-	// The load has stopped because a broken connection may lose a forwarded proposal.
-	links.disconnect()
-	c.AdvanceLog(t, 1)
-	c.Converge(t)
+	t.Logf("%d puts", puts)
 	checkDialers(t, c, oldCA, newCA)
+}
+
+func termOf(t *testing.T, c *clustertest.Cluster) uint64 {
+	status, err := c.Leader(t).API.Status(harness.Context(t, limit), &pb.StatusRequest{})
+	must(t, err)
+	return status.RaftTerm
 }
 
 // checkDialers replaces a member by fake peers, to see what the others accept and present.
@@ -113,11 +135,12 @@ func waitRejected(t *testing.T, s *harness.Server, config *tls.Config) {
 	}
 }
 
-// strictLoad fails the test at the first failed request. In each round it writes and watches through a member's
-// original connection, and makes a gRPC and an HTTP request on new connections.
+// strictLoad fails the test at the first failed request. At each member, one client writes and asks for a lease on a
+// connection that it replaces only when the member asks for that. Another makes each request on a new connection.
 type strictLoad struct {
 	config  atomic.Pointer[tls.Config] // for new connections
-	rounds  []atomic.Int64             // per member
+	rounds  []atomic.Int64             // of the writers
+	watches []pb.Watch_WatchClient     // on their first connections
 	stopped atomic.Bool
 	workers sync.WaitGroup
 }
@@ -125,25 +148,52 @@ type strictLoad struct {
 func startLoad(t *testing.T, c *clustertest.Cluster, config *tls.Config) *strictLoad {
 	l := &strictLoad{rounds: make([]atomic.Int64, len(c.Members))}
 	l.config.Store(config)
-	t.Cleanup(func() { l.stop() })
+	lease, err := c.Leader(t).API.LeaseGrant(harness.Context(t, limit), &pb.LeaseGrantRequest{TTL: 3600})
+	must(t, err)
 	for i, m := range c.Members {
-		watch := openWatch(t, m.API, m.Name)
-		l.workers.Go(func() {
-			for !l.stopped.Load() {
-				ctx, cancel := context.WithTimeout(t.Context(), limit)
-				e, config := endpointOf(m.URL), l.config.Load()
-				err := errors.Join(watch.roundTrip(ctx, m.API), e.read(ctx, config), e.get(ctx, config, "/version"))
-				cancel()
-				if err != nil {
-					t.Errorf("a request to %s failed: %v", m, err)
-					return
-				}
-				l.rounds[i].Add(1)
-				time.Sleep(25 * time.Millisecond)
-			}
+		m.API = l.connect(t, m)
+		l.watches = append(l.watches, openWatch(t, m.API, "quiet").stream)
+		l.repeat(t, m, 25*time.Millisecond, func(ctx context.Context) error {
+			e, config := endpointOf(m.URL), l.config.Load()
+			return errors.Join(e.read(ctx, config), e.get(ctx, config, "/version"))
+		})
+		l.repeat(t, m, 0, func(ctx context.Context) error {
+			_, putErr := m.API.Put(ctx, &pb.PutRequest{Key: []byte(m.Name)})
+			_, leaseErr := m.API.LeaseTimeToLive(ctx, &pb.LeaseTimeToLiveRequest{ID: lease.ID})
+			l.rounds[i].Add(1)
+			return errors.Join(putErr, leaseErr)
 		})
 	}
+	t.Cleanup(func() { l.stop() })
 	return l
+}
+
+// connect returns a client that presents the load's current certificate in each handshake, as clientv3 does.
+func (l *strictLoad) connect(t *testing.T, m *clustertest.Member) clustertest.API {
+	config := l.config.Load().Clone()
+	config.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return l.config.Load().GetClientCertificate(request)
+	}
+	conn, err := grpc.NewClient("passthrough:///"+m.Endpoint(), grpc.WithTransportCredentials(credentials.NewTLS(config)))
+	must(t, err)
+	t.Cleanup(func() { conn.Close() })
+	return clustertest.API{KVClient: pb.NewKVClient(conn), WatchClient: pb.NewWatchClient(conn),
+		LeaseClient: pb.NewLeaseClient(conn), ClusterClient: pb.NewClusterClient(conn),
+		MaintenanceClient: pb.NewMaintenanceClient(conn)}
+}
+
+func (l *strictLoad) repeat(t *testing.T, m *clustertest.Member, pause time.Duration, call func(context.Context) error) {
+	l.workers.Go(func() {
+		for ; !l.stopped.Load(); time.Sleep(pause) {
+			ctx, cancel := context.WithTimeout(context.Background(), limit)
+			err := call(ctx)
+			cancel()
+			if err != nil {
+				t.Errorf("a request to %s failed: %v", m, err)
+				return
+			}
+		}
+	})
 }
 
 // progress waits for rounds that began after the call.

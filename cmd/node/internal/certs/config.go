@@ -165,7 +165,7 @@ func (c *Config) Warnings() (all []string) {
 			flag("client-cert-auth"), flag("trusted-ca-file")))
 	}
 	for _, u := range c.Listen {
-		if !IsTLS(u) && (c.CertFile != "" || c.AutoTLS || c.hasChecks()) {
+		if !IsTLS(u) && (c.CertFile != "" || c.KeyFile != "" || c.AutoTLS || c.hasChecks()) {
 			all = append(all, fmt.Sprintf("the TLS flags do not apply to the %s URL %s: it is not encrypted and checks no "+
 				"certificate; use https or unixs", c.Side, &u))
 		}

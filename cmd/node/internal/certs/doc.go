@@ -4,6 +4,7 @@
 // its own, so that a flood on one port leaves the handshake slots of the others free.
 //
 // Every handshake first looks for changed files. A damaged file does not replace an intact version. Sessions are not
-// resumed, so every new connection is checked against the current CA bundle and CRL. Open connections are not
-// checked again. A CA that another replaces stays trusted for an hour; trust.go has the rule.
+// resumed, so every new connection is checked against the current CA bundle and CRL. Open connections end when
+// their certificate is revoked or their CA removed (revoke.go). A CA that another replaces stays trusted for an hour
+// (trust.go), and an older CRL takes no revocation back (crl.go).
 package certs

@@ -42,9 +42,9 @@ func (s *source) fingerprint() string {
 	for _, ca := range m.certificates {
 		items = append(items, string(ca.RawSubject)+string(ca.RawSubjectPublicKeyInfo))
 	}
-	for serial, issuers := range m.revoked {
-		for _, issuer := range issuers {
-			items = append(items, pemfile.RevokedItem(serial, issuer))
+	for serial, lists := range m.revoked {
+		for _, list := range lists {
+			items = append(items, pemfile.RevokedItem(serial, list.issuer))
 		}
 	}
 	return pemfile.Fingerprint(items)

@@ -15,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -77,7 +78,14 @@ func encode(blockType string, der []byte) []byte {
 
 func revoke(t *testing.T, ca *identity, revoked ...*identity) []byte {
 	t.Helper()
-	list := &x509.RevocationList{Number: big.NewInt(1)}
+	return revokeAs(t, lastListNumber.Add(1), ca, revoked...)
+}
+
+var lastListNumber atomic.Int64
+
+func revokeAs(t *testing.T, number int64, ca *identity, revoked ...*identity) []byte {
+	t.Helper()
+	list := &x509.RevocationList{Number: big.NewInt(number)}
 	for _, id := range revoked {
 		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries,
 			x509.RevocationListEntry{SerialNumber: id.cert.SerialNumber, RevocationTime: time.Now()})

@@ -15,8 +15,9 @@ type material struct {
 	certificates []*x509.Certificate // of a pair or a bundle
 	pair         tls.Certificate
 	pool         *x509.CertPool
-	revoked      map[string][]string // the issuers that revoked it, by serial number in hexadecimal
-	skipped      error               // describes the parts of the file that could not be parsed
+	lists        []*crl
+	revoked      revocations
+	skipped      error // describes the parts of the file that could not be parsed
 }
 
 // parsePair parses a certificate chain and its key.
@@ -47,7 +48,7 @@ func parseCRL(contents [][]byte) (*material, error) {
 			}
 		}
 	}
-	m := &material{revoked: map[string][]string{}}
+	m := &material{revoked: revocations{}}
 	for first := true; first || len(bytes.TrimSpace(der)) > 0; first = false {
 		list, err := x509.ParseRevocationList(der)
 		if err != nil && (first || isPEM) {
@@ -58,11 +59,14 @@ func parseCRL(contents [][]byte) (*material, error) {
 			m.skipped = fmt.Errorf("the last %d bytes are %w: %w", len(der), pemfile.ErrDamaged, err)
 			break
 		}
-		issuer := list.Issuer.String()
+		header := &crl{list, list.Issuer.String()}
+		m.lists = append(m.lists, header)
 		for _, entry := range list.RevokedCertificateEntries {
 			number := entry.SerialNumber.Text(16)
-			m.revoked[number] = append(m.revoked[number], issuer)
+			m.revoked[number] = append(m.revoked[number], header)
 		}
+		list.RevokedCertificateEntries = nil
+		list.RevokedCertificates = nil //nolint:staticcheck // the parser fills it too, and it takes as much memory
 		der = der[len(list.Raw):]
 	}
 	return m, nil

@@ -3,37 +3,70 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"maps"
+	"slices"
 	"sync"
+	"time"
 	"weak"
+
+	"github.com/rs/zerolog"
 )
 
-// etcd checks a revocation list only in the handshake, so a revoked client keeps its watches, and a revoked member its
-// raft streams, for as long as their connections last. Here Poll checks every open connection against each new list.
-// Only the list counts: a certificate that has expired or was renewed, or whose CA was removed, closes nothing.
+// etcd checks a certificate only in the handshake, so a revoked client keeps its watches, and a revoked member its raft
+// streams, for as long as their connections last. Here Poll checks every open connection against each new list and
+// bundle. A certificate that has expired or was renewed closes nothing.
+//
+// A revoked certificate's connections are closed at once. Those of a removed CA are not: at the last step of an
+// ordinary rotation that is nearly all connections, and their owners have new certificates. So they are asked to
+// reconnect, which fails no request, and are closed after reconnectGrace.
+
+// reconnectGrace is how long the requests on a removed CA's connection have to finish.
+const reconnectGrace = 5 * time.Second
+
+var errCARemoved = errors.New("the connection was opened with a certificate whose CA is no longer trusted")
+
+// Reconnecter is a socket whose protocol can move the client to a new connection.
+type Reconnecter interface {
+	// AskToReconnect does not wait, and may be called again.
+	AskToReconnect()
+}
 
 // openConns are the connections with a certificate. Their owners close the sockets below them without telling
 // the Set, so the pointers are weak, and an entry goes once its connection has been collected.
 type openConns struct {
 	mu    sync.Mutex
-	conns map[weak.Pointer[tls.Conn]]openConn
+	conns map[weak.Pointer[tls.Conn]]*openConn
+	// checking is held while they are checked.
+	checking sync.Mutex
 }
 
 type openConn struct {
 	port Port
 	// leaf is the certificate of the other end.
 	leaf *x509.Certificate
-	// passed is the list of the last check. It is nil at first, because a reload may have overtaken the handshake.
-	passed *material
+
+	// openConns.checking guards the rest.
+
+	// passed is empty at first, because a reload may have overtaken the handshake.
+	passed rules
+	// asked is when it was first asked to reconnect, or zero.
+	asked time.Time
+}
+
+// rules is what a connection is checked against.
+type rules struct {
+	revoked *inForce
+	trust   *trust
 }
 
 func (o *openConns) add(conn *tls.Conn, port Port, leaf *x509.Certificate) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.conns == nil {
-		o.conns = map[weak.Pointer[tls.Conn]]openConn{}
+		o.conns = map[weak.Pointer[tls.Conn]]*openConn{}
 	}
-	o.conns[weak.Make(conn)] = openConn{port: port, leaf: leaf}
+	o.conns[weak.Make(conn)] = &openConn{port: port, leaf: leaf}
 }
 
 func (o *openConns) certificates() (leaves []*x509.Certificate) {
@@ -45,26 +78,100 @@ func (o *openConns) certificates() (leaves []*x509.Certificate) {
 	return leaves
 }
 
-// takeUnchecked returns the connections that have not been checked against list, and counts them as checked.
-func (o *openConns) takeUnchecked(list *material) map[*tls.Conn]Port {
+// unchecked returns the connections that have not passed these rules.
+func (o *openConns) unchecked(current rules) map[*tls.Conn]*openConn {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	maps.DeleteFunc(o.conns, func(key weak.Pointer[tls.Conn], _ openConn) bool { return key.Value() == nil })
-	unchecked := map[*tls.Conn]Port{}
+	maps.DeleteFunc(o.conns, func(key weak.Pointer[tls.Conn], _ *openConn) bool { return key.Value() == nil })
+	unchecked := map[*tls.Conn]*openConn{}
 	for key, c := range o.conns {
-		if conn := key.Value(); conn != nil && c.passed != list {
-			unchecked[conn] = c.port
-			o.conns[key] = openConn{c.port, c.leaf, list}
+		if conn := key.Value(); conn != nil && c.passed != current {
+			unchecked[conn] = c
 		}
 	}
 	return unchecked
 }
 
-// closeRevoked closes the sockets directly, because a TLS alert could wait for a client that does not read.
-func (s *Set) closeRevoked() {
-	for conn, port := range s.open.takeUnchecked(s.crl.loaded()) {
-		if r := s.checkRevocation(conn.ConnectionState()); r != nil && conn.NetConn().Close() == nil {
-			s.monitor.reject(port, conn, r)
+// checkOpen ends the connections that the lists or the bundle no longer admit.
+func (s *Set) checkOpen(now time.Time) {
+	s.open.checking.Lock()
+	defer s.open.checking.Unlock()
+	current := rules{s.revoked.Load(), s.trust.Load()}
+	stranded := sync.OnceValue(func() bool { return s.stranded(current.trust) })
+	for conn, c := range s.open.unchecked(current) {
+		state := conn.ConnectionState()
+		refusal := s.checkRevocation(state)
+		switch {
+		case refusal != nil:
+		case current.trust.admits(state):
+			c.asked = time.Time{}
+		case stranded():
+			continue
+		case c.asked.IsZero() || now.Sub(c.asked) < reconnectGrace:
+			c.askToReconnect(conn, now)
+			continue
+		default:
+			refusal = &rejection{ruleTrustedCA, c.leaf, errCARemoved}
+		}
+		c.passed = current
+		// The socket is closed directly, because a TLS alert could wait for a client that does not read.
+		if refusal != nil && conn.NetConn().Close() == nil {
+			s.monitor.reject(c.port, conn, refusal)
 		}
 	}
+}
+
+// askToReconnect ends a peer's connection in the direction of its requests. The member that serves it then closes it
+// after what it is writing, and the one that has dialed reads to the end, so no raft message is lost.
+func (c *openConn) askToReconnect(conn *tls.Conn, now time.Time) {
+	first := c.asked.IsZero()
+	if first {
+		c.asked = now
+	}
+	switch socket := conn.NetConn().(type) {
+	case Reconnecter:
+		socket.AskToReconnect()
+	case interface{ CloseRead() error }:
+		if c.port != peerDial {
+			_ = socket.CloseRead() // it fails if the connection has ended
+			return
+		}
+	}
+	if c.port == peerDial && first {
+		go func() { _ = conn.CloseWrite() }() // it waits for a write in progress, at most until the socket is closed
+	}
+}
+
+// stranded reports whether the peers' bundle lacks the CA of this member's own certificate. The bundle is then wrong, or
+// has come before the certificates. If that is so on all members, their open connections are all that keeps the quorum.
+func (s *Set) stranded(t *trust) bool {
+	own := s.dialing.loaded()
+	if s.cfg.Side != Peer || own == nil || t.verifies(own.certificates) {
+		return false
+	}
+	if s.warnedStranded.Swap(t) != t {
+		describe(s.event(zerolog.WarnLevel, s.ca), own.certificates[0]).
+			Str("hint", "replace the certificate, or add its CA to the file again").
+			Msg("the member's own certificate is not trusted; its open connections to peers stay, but cannot be replaced")
+	}
+	return true
+}
+
+// admits reports whether the CA of an open connection is still trusted. It is true if no bundle has verified it.
+func (t *trust) admits(state tls.ConnectionState) bool {
+	stays := func(c *x509.Certificate) bool { return !t.lacks(c) }
+	return t == nil || len(state.VerifiedChains) == 0 ||
+		slices.ContainsFunc(slices.Concat(state.VerifiedChains...), stays) ||
+		t.verifies(state.PeerCertificates) // as when a root has taken the place of its intermediate
+}
+
+// verifies takes a leaf and its intermediates.
+func (t *trust) verifies(presented []*x509.Certificate) bool {
+	options := x509.VerifyOptions{Roots: t.pool, Intermediates: x509.NewCertPool(),
+		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+	for _, c := range presented[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	_, err := presented[0].Verify(options)
+	return err == nil
 }

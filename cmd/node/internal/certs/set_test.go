@@ -108,7 +108,7 @@ func TestReloadCRL(t *testing.T) {
 		crl  []byte
 		want rule
 	}{
-		{revoked, ruleCRL}, {empty[:len(empty)-1], ruleCRL}, {[]byte("\n"), ruleCRL}, {empty, ""},
+		{revoked, ruleCRL}, {empty[:len(empty)-1], ruleCRL}, {[]byte("\n"), ruleCRL}, {revoke(t, ca), ""},
 		{slices.Concat(encode("X509 CRL", empty), encode("X509 CRL", revoked)), ruleCRL},
 	} {
 		write(t, m.cfg.CRLFile, step.crl)
@@ -290,6 +290,7 @@ func TestRevokedIntermediateInTheBundle(t *testing.T) {
 	// In the intermediate's own list, the same serial number means a leaf.
 	for issuer, want := range map[*identity]rule{root: ruleCRL, intermediate: ""} {
 		write(t, m.cfg.CRLFile, revoke(t, issuer, intermediate, root))
+		m := load(t, m.cfg)
 		m.wantAccept(t, ClientPort, peer, want)
 		m.wantDial(t, peer, want)
 		m.wantAccept(t, ClientPort, m, "")

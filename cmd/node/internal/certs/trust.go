@@ -33,8 +33,8 @@ type trust struct {
 type replacedCA struct {
 	certificate *x509.Certificate
 	until       time.Time
-	// crl is the list that was in use then, or nil. The new CA's list must not readmit those whom it revoked.
-	crl *material
+	// revoked is what was in force then, or nil. The new CA's list must not readmit those whom it revoked.
+	revoked *inForce
 }
 
 // sameCA also holds for a CA and its renewal, which verify the same certificates.
@@ -87,7 +87,7 @@ func (s *Set) updateTrust(now time.Time) {
 		}
 	}
 	for _, ca := range before.replacedBy(bundle) {
-		r := replacedCA{certificate: ca, until: now.Add(replacedCAGrace), crl: s.crl.loaded()}
+		r := replacedCA{certificate: ca, until: now.Add(replacedCAGrace), revoked: s.revoked.Load()}
 		next.replaced = append(next.replaced, r)
 		describe(s.event(zerolog.WarnLevel, s.ca), ca).Time("trusted-until", r.until).
 			Str("hint", "replace its certificates by then, or add it to the file again; a restart ends the trust at once").
@@ -100,15 +100,13 @@ func (s *Set) updateTrust(now time.Time) {
 	s.trust.Store(next)
 }
 
-// crlsFor returns the lists that apply to verified chains.
-func (s *Set) crlsFor(chains [][]*x509.Certificate) (crls []*material) {
-	if current := s.crl.loaded(); current != nil {
-		crls = append(crls, current)
-	}
+// revocationsFor returns the revocations that apply to verified chains.
+func (s *Set) revocationsFor(chains [][]*x509.Certificate) []revocations {
+	all := s.revoked.Load().all()
 	for _, r := range s.trust.Load().replacedCAs() {
-		if r.crl != nil && containsCA(slices.Concat(chains...), r.certificate) {
-			crls = append(crls, r.crl)
+		if containsCA(slices.Concat(chains...), r.certificate) {
+			all = append(all, r.revoked.all()...)
 		}
 	}
-	return crls
+	return all
 }
