@@ -109,15 +109,16 @@ func (c *Client) Policy() *Policy {
 	return policy
 }
 
-// Identify returns the owner of a token, or ErrInvalidToken. While auth is off, every token is anonymous. It waits only
-// for a simple token whose entry is not applied here yet, and can then fail with the error of Config.CatchUp.
+// Identify returns the owner of a token, or ErrInvalidToken, or ErrOldRevision for the JWT of an earlier password.
+// While auth is off, every token is anonymous. It waits only for a simple token whose entry is not applied here yet,
+// and can then fail with the error of Config.CatchUp.
 func (c *Client) Identify(ctx context.Context, token string) (proto.Identity, error) {
 	policy, applied := c.cfg.State()
 	switch {
 	case !policy.Enabled():
 		return proto.Identity{}, nil
 	case c.jwt != nil:
-		return c.jwt.identify(token)
+		return c.jwt.identify(policy, token)
 	}
 	who, err := c.simple.identify(token)
 	if err == nil {

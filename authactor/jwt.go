@@ -1,6 +1,8 @@
 package authactor
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"math"
 	"strings"
 	"sync"
@@ -20,12 +22,31 @@ const (
 
 	claimUser     = "username"
 	claimRevision = "revision"
+	// claimPassword ties a token to the password for which it was issued. etcd and other issuers neither set nor read it.
+	claimPassword = "troupe_password_id"
 )
 
 // verifiedJWT is the content of a token with a valid signature.
 type verifiedJWT struct {
 	who     proto.Identity
 	expires *jwt.NumericDate // nil: never
+	// passwordID is empty in a token from elsewhere.
+	passwordID string
+}
+
+// passwordID tells one password of a user from another. It is no help in guessing one, because the salt stays secret.
+func passwordID(p *Policy, user string) string {
+	sum := sha256.Sum256(p.User(user).GetPassword())
+	return hex.EncodeToString(sum[:8])
+}
+
+// outlivesPassword reports whether the token's user has got another password, or was deleted.
+//
+// Access to keys needs the present auth revision, but root's other calls do not, so that a script can make two changes
+// with one token. Without this check, root's old token could set the password again. The revisions come first: a member
+// that lags does not know a new password yet, and etcd before 3.5 gave each member another hash of the same one.
+func (v verifiedJWT) outlivesPassword(p *Policy) bool {
+	return v.passwordID != "" && p.passwordMayHaveChanged(v.who) && v.passwordID != passwordID(p, v.who.User)
 }
 
 // jwtTokens signs and verifies JWTs. It remembers verified tokens, because a signature check costs more than a put.
@@ -48,12 +69,13 @@ func newJWTTokens(options *jwtOptions, clock actors.Clock) *jwtTokens {
 	}
 }
 
-func (j *jwtTokens) sign(who proto.Identity) (string, error) {
-	claims := jwt.MapClaims{claimUser: who.User, claimRevision: who.AuthRevision, "exp": j.now().Add(j.ttl).Unix()}
+func (j *jwtTokens) sign(p *Policy, user string) (string, error) {
+	claims := jwt.MapClaims{claimUser: user, claimRevision: p.Revision(), claimPassword: passwordID(p, user),
+		"exp": j.now().Add(j.ttl).Unix()}
 	return jwt.NewWithClaims(j.method, claims).SignedString(j.signingKey)
 }
 
-func (j *jwtTokens) identify(token string) (proto.Identity, error) {
+func (j *jwtTokens) identify(p *Policy, token string) (proto.Identity, error) {
 	j.mu.RLock()
 	v, ok := j.cache[token]
 	j.mu.RUnlock()
@@ -65,6 +87,9 @@ func (j *jwtTokens) identify(token string) (proto.Identity, error) {
 	}
 	if !ok || v.expires != nil && !j.now().Before(v.expires.Time) {
 		return proto.Identity{}, ErrInvalidToken
+	}
+	if v.outlivesPassword(p) {
+		return proto.Identity{}, ErrOldRevision // what etcd answers when this token asks for a key
 	}
 	return v.who, nil
 }
@@ -92,7 +117,9 @@ func (j *jwtTokens) verify(token string) (verifiedJWT, bool) {
 		return verifiedJWT{}, false
 	}
 	// Other issuers cannot know the auth revision and may claim one beyond the range of uint64.
-	return verifiedJWT{proto.Identity{User: user, AuthRevision: uint64(min(revision, math.MaxInt64))}, expires}, true
+	who := proto.Identity{User: user, AuthRevision: uint64(min(revision, math.MaxInt64))}
+	password, _ := claims[claimPassword].(string)
+	return verifiedJWT{who, expires, password}, true
 }
 
 // remember caches a token, evicting arbitrary others to stay within the bound.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 	"go.etcd.io/etcd/api/v3/authpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 const hmacSecret = "secret\n"
@@ -167,4 +168,56 @@ func TestJWT_AnExpiryOfZeroIsNone(t *testing.T) {
 		m.rejects(sign(hmacSecret, dates))
 	}
 	m.rejects(sign("wrong", `"exp":0`))
+}
+
+func TestJWT_EndsWithItsPassword(t *testing.T) {
+	enterKeyDirectory(t)
+	deleteAlice := &pb.InternalRaftRequest{AuthUserDelete: &pb.AuthUserDeleteRequest{Name: "alice"}}
+	for name, c := range map[string]struct {
+		change func(*testMember)
+		want   error
+	}{
+		"a new password": {func(m *testMember) { m.setPassword("new") }, ErrOldRevision},
+		"deleted":        {func(m *testMember) { m.commit(deleteAlice) }, ErrOldRevision},
+		"recreated":      {func(m *testMember) { m.commit(deleteAlice); m.addUser("alice") }, ErrOldRevision},
+		"another user":   {func(m *testMember) { m.addUser("bob") }, nil},
+		"the same password": {func(m *testMember) {
+			m.commit(&pb.InternalRaftRequest{AuthUserChangePassword: &pb.AuthUserChangePasswordRequest{Name: "alice",
+				HashedPassword: base64.StdEncoding.EncodeToString(m.Policy().User("alice").Password)}})
+		}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newJWTMember(t, "HS256,priv-key=hmac")
+			token := m.login("alice", "pw", nil)
+			m.accepts(token)
+			c.change(m)
+			_, err := m.Identify(t.Context(), token)
+			check(t, err, c.want)
+
+			restarted := *m.Policy()
+			restarted.loadedAt, restarted.users = restarted.revision, newNameTable[policyUser]()
+			if alice := m.Policy().User("alice"); alice != nil {
+				restarted.users.Set("alice", restarted.resolveUser(alice, 0))
+			}
+			_, err = m.jwt.identify(&restarted, token)
+			check(t, err, c.want)
+			_, err = m.Identify(t.Context(), signElsewhere(t, jwt.SigningMethodHS256, hmacSecret,
+				`{"username":"alice","revision":1}`))
+			check(t, err, nil)
+		})
+	}
+}
+
+// The other member has salted the same password differently, and then lags.
+func TestJWT_AnotherHashAloneRefusesNothing(t *testing.T) {
+	enterKeyDirectory(t)
+	m, other := newJWTMember(t, "HS256,priv-key=hmac"), newJWTMember(t, "HS256,priv-key=hmac")
+	token := m.login("alice", "pw", nil)
+	m.addUser("bob")
+	other.addUser("bob")
+	m.setPassword("new")
+	for _, token := range []string{token, m.login("alice", "new", nil)} {
+		_, err := other.Identify(t.Context(), token)
+		check(t, err, nil)
+	}
 }

@@ -29,8 +29,10 @@ type Policy struct {
 	revision uint64
 	// disabledAt is the auth revision of the last AuthDisable since the policy was loaded, or 0.
 	disabledAt uint64
-	users      nameTable[policyUser]
-	roles      nameTable[policyRole]
+	// loadedAt is the auth revision at which the policy was loaded.
+	loadedAt uint64
+	users    nameTable[policyUser]
+	roles    nameTable[policyRole]
 }
 
 type policyUser struct {
@@ -80,6 +82,7 @@ func LoadPolicy(records []proto.BucketWrite) (proto.AuthPolicy, error) {
 			}
 		}
 	}
+	p.loadedAt = p.revision
 	return p, nil
 }
 
@@ -139,4 +142,13 @@ func (p *Policy) SameCredentials(earlier *Policy, user string) bool {
 	then, existed := earlier.users.Get(user)
 	return exists && existed && max(p.disabledAt, now.passwordSetAt) <= earlier.revision &&
 		bytes.Equal(now.record.Password, then.record.Password)
+}
+
+// passwordMayHaveChanged is false if the user is known to have kept its password since its auth revision.
+func (p *Policy) passwordMayHaveChanged(who proto.Identity) bool {
+	u, exists := p.users.Get(who.User)
+	if !exists {
+		return who.AuthRevision < p.revision
+	}
+	return who.AuthRevision < max(u.passwordSetAt, p.loadedAt)
 }

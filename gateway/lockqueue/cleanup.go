@@ -64,7 +64,7 @@ func (c *Call) onRevoked(r Result) Step {
 		c.place = place{}
 		return c.finish()
 	case rpcerr.IsDenial(r.Err):
-		// The caller's token has expired, and only a withdrawal can do without it.
+		// The caller has lost its access, and only a withdrawal can do without it.
 		c.granted = false
 		return c.withdraw()
 	}

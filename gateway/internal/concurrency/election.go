@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 	protobuf "google.golang.org/protobuf/proto"
 
+	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/upstream"
 	"troupe/gateway/internal/wire"
@@ -105,7 +106,7 @@ func (s *Service) leaderResponse(ctx context.Context, revision int64, leader *mv
 
 // Observe sends the leader of an election, each of its values, and each leader after it.
 func (s *Service) Observe(ctx context.Context, r *proto.LeaderRequest, send func(*wire.Response) error) error {
-	o := &observer{service: s, ctx: ctx, deliver: send, queue: queueOf(r.Name)}
+	o := &observer{service: s, ctx: guard.KeepUser(ctx), deliver: send, queue: queueOf(r.Name)}
 	for {
 		err := o.term()
 		switch cause := context.Cause(ctx); {

@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
@@ -27,6 +28,7 @@ const (
 
 // run executes the steps of a Lock or Campaign up to its answer. size is that of its name and value.
 func (s *Service) run(ctx context.Context, call *lockqueue.Call, size int) (*proto.CampaignResponse, error) {
+	ctx = guard.KeepUser(ctx)
 	step := call.Next(lockqueue.Result{})
 	for step.Action != lockqueue.Answer {
 		result := s.execute(ctx, step)

@@ -3,8 +3,10 @@ package guard
 import (
 	"bytes"
 	"context"
+	"sync/atomic"
 
 	"troupe/authactor"
+	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/upstream"
 	"troupe/proto"
 )
@@ -37,6 +39,36 @@ func (g *Guard) runningIdentity(ctx context.Context, p *authactor.Policy, a *adm
 		return proto.Identity{}
 	}
 	return g.certificateIdentity(ctx, p)
+}
+
+// keptUser is the context key of an *atomic.Pointer[admitted].
+type keptUser struct{}
+
+// KeepUser returns the context for a call that waits between its steps. Once one step has accepted the call's token,
+// the later ones act as that user, with its present permissions. Otherwise a standby that has waited for an hour in
+// Campaign would fail when its turn comes. Call it before ctx is shared.
+func KeepUser(ctx context.Context) context.Context {
+	user := new(atomic.Pointer[admitted])
+	if c, ok := ctx.(*telemetry.Call); ok { // a context around it would hide it from CallOf
+		c.Context = context.WithValue(c.Context, keptUser{}, user)
+		return c
+	}
+	return context.WithValue(ctx, keptUser{}, user)
+}
+
+// tokenIdentity names the owner of a token, or the user that KeepUser has kept.
+func (g *Guard) tokenIdentity(ctx context.Context, p *authactor.Policy, token string) (proto.Identity, error) {
+	kept, keeps := ctx.Value(keptUser{}).(*atomic.Pointer[admitted])
+	if keeps {
+		if user := kept.Load(); user != nil && !user.passwordChanged(p) {
+			return g.runningIdentity(ctx, p, user), nil
+		}
+	}
+	who, err := g.cfg.Auth.Identify(ctx, token)
+	if keeps && err == nil && who.AuthRevision >= p.Revision() && p.User(who.User) != nil {
+		kept.Store(admit(ctx, p, who))
+	}
+	return who, err
 }
 
 // Download is Housekeeping for a snapshot. The caller must ask permitted before it sends each piece.

@@ -167,12 +167,12 @@ func (w *authWorld) learn(s step) {
 			w.passwords[r.Name] = r.Password
 		}
 	case *pb.AuthUserChangePasswordRequest:
-		delete(w.fresh, r.Name)
+		w.endToken(r.Name)
 		if _, found := w.passwords[r.Name]; found {
 			w.passwords[r.Name] = r.Password
 		}
 	case *pb.AuthUserDeleteRequest:
-		delete(w.fresh, r.Name)
+		w.endToken(r.Name)
 		delete(w.passwords, r.Name)
 	case *pb.AuthRoleGrantPermissionRequest:
 		w.grants = append(w.grants, r)
@@ -187,6 +187,16 @@ func (w *authWorld) learn(s step) {
 	manages := strings.HasPrefix(s.verb, "User") || strings.HasPrefix(s.verb, "Role")
 	if w.jwt && manages && !slices.Contains(readVerbs, s.verb) {
 		clear(w.fresh)
+	}
+}
+
+// endToken follows a new password or a deletion. Only troupe then refuses the user's JWT for every call.
+func (w *authWorld) endToken(user string) {
+	delete(w.fresh, user)
+	if w.jwt {
+		for _, side := range w.sides {
+			delete(side.tokens, user)
+		}
 	}
 }
 

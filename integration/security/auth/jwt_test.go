@@ -186,3 +186,41 @@ func TestJWT_BadOptionsPreventTheStart(t *testing.T) {
 		}
 	}
 }
+
+func TestJWT_EndsWithItsPassword(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd accepts root's old token for everything but keys")
+	f := start(t, "--auth-token=jwt,sign-method=HS256,priv-key="+newKey(t, "HS256").private)
+	f.root.do(t, "Auth/UserChangePassword", credentials("root"))
+	f.root.do(t, "Auth/UserChangePassword", `{"name":"root","password":"new"}`)
+	for restarts := range 2 {
+		for call, request := range map[string]string{"Maintenance/Snapshot": `{}`, "Auth/AuthDisable": `{}`,
+			"Auth/UserChangePassword": credentials("root"), "Lease/LeaseGrant": `{"TTL":60}`} {
+			f.anonymous.withToken("root", f.root.token).expect(t, oldRevision, call, request)
+		}
+		if code, _ := f.root.get(t, "/debug/actors"); code != http.StatusUnauthorized {
+			t.Errorf("a debug page has status %d", code)
+		}
+		f.anonymous.withToken("writer", f.writer.token).do(t, "Lease/LeaseGrant", `{"TTL":60}`)
+		if restarts == 0 {
+			f.Terminate(t)
+			f.Start(t)
+			f.connect(t)
+		}
+	}
+}
+
+func TestJSON_ADenialComesBeforeAGuardsSlip(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	f := start(t)
+	const txn = `{"compares":[],"success":[{"request_put":{"key":'/a/k'}}]}`
+	for who, want := range map[caller]int{f.invalid: http.StatusUnauthorized, f.reader: http.StatusForbidden} {
+		response := who.request(t, http.MethodPost, "/v3/kv/txn", txn)
+		response.Body.Close()
+		if response.StatusCode != want {
+			t.Errorf("%s gets status %d, want %d", who.name, response.StatusCode, want)
+		}
+	}
+}

@@ -147,14 +147,43 @@ func TestLock_RefusalRemovesOnlyTheCallersOwnKey(t *testing.T) {
 	f.newUser(t, "one-key", `{"permType":"READWRITE","key":'/a/lock/1'}`).open(t, "Lock/Lock", held).expectRefusal(t)
 	f.awaitKeys(t, "/a/lock", 1)
 
-	t.Run("a waiter's token becomes invalid", func(t *testing.T) {
+	t.Run("a waiter's password changes", func(t *testing.T) {
 		harness.TroupeOnly(t, "etcd removes a waiter's key with the waiter's token")
 		f.writer.do(t, "Lease/LeaseGrant", `{"ID":2,"TTL":3600}`)
 		waiter := f.writer.open(t, "Lock/Lock", `{"name":'/a/lock',"lease":2}`)
 		f.awaitKeys(t, "/a/lock", 2)
-		f.root.do(t, "Auth/UserChangePassword", credentials("writer"))
+		f.root.do(t, "Auth/UserChangePassword", `{"name":"writer","password":"new"}`)
 		f.root.do(t, "Lock/Unlock", `{"key":'/a/lock/1'}`)
 		waiter.expectRefusal(t)
 		f.awaitKeys(t, "/a/lock", 0)
 	})
+}
+
+// Setting the same password again revokes a simple token, as its expiry does. Any change of a role outdates a JWT.
+func TestWaitingCalls_OutlastTheirToken(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	harness.TroupeOnly(t, "etcd uses the token again after the wait")
+	for _, kind := range []string{"simple", "jwt,sign-method=HS256,priv-key=" + newKey(t, "HS256").private} {
+		f := start(t, "--auth-token="+kind)
+		f.root.do(t, "KV/Put", `{"key":'/a/queue/holder'}`)
+		observe := f.writer.open(t, "Election/Observe", `{"name":'/a/queue'}`)
+		observe.expect(t, ok)
+		var waiters []stream
+		for i, call := range []string{"Lock/Lock", "Election/Campaign"} {
+			f.root.do(t, "Lease/LeaseGrant", fmt.Sprintf(`{"ID":%d,"TTL":3600}`, i+1))
+			waiters = append(waiters, f.writer.open(t, call, fmt.Sprintf(`{"name":'/a/queue',"lease":%d}`, i+1)))
+			f.awaitKeys(t, "/a/queue", int64(i+2))
+		}
+		f.root.do(t, "Auth/UserChangePassword", credentials("writer"))
+		f.root = f.login(t, "root")
+		if _, got := f.writer.call(t, "Lock/Lock", `{"name":'/a/other',"lease":1}`); got == ok {
+			t.Fatal("the token still begins a call")
+		}
+		for i, owner := range []string{"holder", "1"} {
+			f.root.do(t, "KV/DeleteRange", `{"key":'/a/queue/`+owner+`'}`)
+			waiters[i].expect(t, ok)
+			observe.expect(t, ok)
+		}
+	}
 }

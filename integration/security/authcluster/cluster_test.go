@@ -49,11 +49,7 @@ func start(t *testing.T, jwt bool) cluster {
 	args := []string{"--bcrypt-cost", "4", "--strict-reconfig-check=false",
 		"--snapshot-count", "100", "--snapshot-catchup-entries", "100"}
 	if jwt {
-		secret := filepath.Join(t.TempDir(), "secret")
-		if err := os.WriteFile(secret, []byte("the signing key, which includes this newline\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		args = append(args, "--auth-token", "jwt,sign-method=HS256,ttl=1h,priv-key="+secret)
+		args = append(args, jwtFlag(t))
 	}
 	all := clustertest.Start(t, clustertest.Options{
 		Kinds: []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}, Args: args, Partitions: true,
@@ -62,6 +58,14 @@ func start(t *testing.T, jwt bool) cluster {
 	c.EnableAuth(t)
 	addUser(t, c.troupe, "alice")
 	return c
+}
+
+func jwtFlag(t *testing.T) string {
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte("the signing key, which includes this newline\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return "--auth-token=jwt,sign-method=HS256,ttl=1h,priv-key=" + secret
 }
 
 // addUser creates a user with a role of the same name, which may read and write the keys under that name.

@@ -41,6 +41,34 @@ func (c cluster) testTokens(t *testing.T) {
 	}
 }
 
+func TestJWT_EveryReleaseAcceptsTheOthers(t *testing.T) {
+	t.Parallel()
+	harness.RequireLastRelease(t)
+	c := cluster{Cluster: clustertest.Start(t, clustertest.Options{Args: []string{"--bcrypt-cost=4", jwtFlag(t)},
+		Kinds: []harness.Kind{harness.Troupe, harness.LastRelease, harness.Etcd, harness.Etcd35}})}
+	c.EnableAuth(t)
+	addUser(t, c.Members[0], "alice")
+	c.expectEqual(t)
+	var roots []string
+	for _, issuer := range c.Members {
+		roots = append(roots, login(t, issuer, "root"))
+		token := login(t, issuer, "alice")
+		for _, m := range c.Members {
+			expectEnforced(t, m, "alice", token)
+		}
+	}
+	addUser(t, c.Members[0], "bob") // root's tokens now have an old revision, and still serve to administer
+	c.expectEqual(t)
+	for _, token := range roots {
+		for _, m := range c.Members {
+			expect(t, m, token, nil, func(ctx context.Context, api clustertest.API) error {
+				_, err := api.UserList(ctx, &pb.AuthUserListRequest{})
+				return err
+			})
+		}
+	}
+}
+
 // A member that has not applied a login or a grant yet must catch up instead of refusing (etcd-io/etcd#18437).
 func (c cluster) testLag(t *testing.T) {
 	harness.TroupeOnly(t, "a lagging etcd member refuses fresh tokens")
