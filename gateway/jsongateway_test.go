@@ -84,7 +84,7 @@ func TestJSON_BodiesAreBoundedTogether(t *testing.T) {
 	large := `{"key":"` + strings.Repeat("A", 200<<10)
 	hoarder := openJSON(t, e, "/v3/kv/put", large, len(large)+2)
 	eventually(t, "the body is read, into a buffer that doubles", func() bool {
-		return e.admission.Used(admission.JSONBody) == 2*int64(len(large))
+		return e.admission.Used(admission.JSONBody) == 3*int64(len(large))
 	})
 	release := leaveMemory(t, e, littleMemory)
 	wantJSON(t, e, "/v3/kv/put", large+`"}`, http.StatusTooManyRequests, tooManyRequests)
@@ -429,4 +429,20 @@ func TestJSON_CallsAreUnderTheLimitsOfGRPC(t *testing.T) {
 	wantJSON(t, e, "/v3/lock/lock", lock, http.StatusServiceUnavailable, `"message":"etcdserver: request timed out"`)
 	wantPage(t, e, "/metrics", `grpc_server_handled_total{grpc_code="OK",grpc_method="Range",`+
 		`grpc_service="etcdserverpb.KV",grpc_type="unary"} 2`, `troupe_gateway_rejected_total{kind="stream"} 1`)
+}
+
+func TestJSON_EtcdsRefusalComesBeforeThatOfAGuard(t *testing.T) {
+	e := newReadyEdge(t, func(*Config) {})
+	const put = `{"request_put":{"key":"aw=="}}`
+	for operations, want := range map[string]string{
+		put:                                "a comparison has the unknown field",
+		`{"request_range":{"key":"aw=="}}`: "a comparison has the unknown field",
+		`{"Request":{}}`:                   "etcdserver: key not found",
+		`{"request_put":{}}`:               "etcdserver: key is not provided",
+		put + "," + put:                    "etcdserver: duplicate key given in txn request",
+		strings.Repeat(put+",", 200) + put: "etcdserver: too many operations in txn request",
+	} {
+		body := `{"compare":[{"target":1,"key":"aw==","TargetUnion":null}],"success":[` + operations + `]}`
+		wantJSON(t, e, "/v3/kv/txn", body, http.StatusBadRequest, want)
+	}
 }

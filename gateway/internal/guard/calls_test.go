@@ -73,6 +73,9 @@ var calls = []call{
 		valuesReturned(&entry{DeleteRange: &pb.DeleteRangeRequest{Key: keyA, RangeEnd: keyC, PrevKv: true}})},
 	{"ValuesReturned by a transaction", clusterWide, ownersOfAB,
 		valuesReturned(&entry{Txn: &pb.TxnRequest{Success: []*pb.RequestOp{putOp(keyA), getOpAB}}})},
+	{"RefuseTxn", clusterWide, writersOfA, func(ctx context.Context, r *rig) (any, error) {
+		return succeeded(r.RefuseTxn(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{putOp(keyA)}}, nil))
+	}},
 	{"Withdraw", clusterWide, writersOfA, func(ctx context.Context, r *rig) (any, error) {
 		return r.Withdraw(ctx, &pb.TxnRequest{Success: []*pb.RequestOp{putOp(keyA)}}, keyA, false)
 	}},

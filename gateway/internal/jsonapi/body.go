@@ -34,6 +34,8 @@ type body struct {
 	memory               admission.Reservation
 	// untimed says that a stream may be silent: it is not in the middle of a large one.
 	untimed bool
+	// slip is what is wrong with the guard of the last message, or nil.
+	slip error
 
 	reading  sync.Mutex  // held during Read
 	complete atomic.Bool // the client has sent everything
@@ -173,26 +175,15 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 	if b.decoder == nil {
 		b.decoder = json.NewDecoder(b)
 	}
-	var text json.RawMessage
-	if err := b.decoder.Decode(&text); errors.Is(err, io.EOF) {
+	var refused error
+	err := b.decoder.Decode(new(inPlace(func(text []byte) { refused = b.decodeText(text, m) })))
+	switch {
+	case errors.Is(err, io.EOF):
 		return nil, err
-	} else if err != nil {
+	case err != nil:
 		return nil, b.fail(status.Error(codes.InvalidArgument, err.Error()))
-	}
-	// An empty object is two bytes of text, but a whole message in memory.
-	size := int64(len(text) + ObjectBytes*bytes.Count(text, []byte{'{'}))
-	if size > b.call.handler.BodyBytesMax {
-		return nil, b.fail(rpctypes.ErrGRPCRequestTooLarge)
-	}
-	if size > bodyBytesFree {
-		arrived := int64(len(text))
-		if err := b.reserve(size+(decodeCopies-1)*arrived, arrived); err != nil {
-			return nil, err
-		}
-		b.call.handler.Admission.AwaitCollection()
-	}
-	if err := decode(text, m); err != nil {
-		return nil, b.fail(status.Error(codes.InvalidArgument, err.Error()))
+	case refused != nil:
+		return nil, refused
 	}
 	b.advance()
 	encoded, err := protobuf.Marshal(m)
@@ -205,6 +196,35 @@ func (b *body) next(m protobuf.Message) ([]byte, error) {
 	}
 	b.memory.Keep(int64(len(encoded))) // the handler charges what it decodes from that
 	return encoded, nil
+}
+
+// inPlace gets a message's text while that is in the decoder's buffer. A json.RawMessage would copy it.
+type inPlace func(text []byte)
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (f *inPlace) UnmarshalJSON(text []byte) error {
+	(*f)(text)
+	return nil
+}
+
+// decodeText reserves the memory of a message, and decodes it.
+func (b *body) decodeText(text []byte, m protobuf.Message) (err error) {
+	// An empty object is two bytes of text, but a whole message in memory.
+	size := int64(len(text) + ObjectBytes*bytes.Count(text, []byte{'{'}))
+	if size > b.call.handler.BodyBytesMax {
+		return b.fail(rpctypes.ErrGRPCRequestTooLarge)
+	}
+	if size > bodyBytesFree {
+		arrived := int64(len(text))
+		if err := b.reserve(size+(decodeCopies-1)*arrived, arrived); err != nil {
+			return err
+		}
+		b.call.handler.Admission.AwaitCollection()
+	}
+	if b.slip, err = decode(text, m); err != nil {
+		return b.fail(status.Error(codes.InvalidArgument, err.Error()))
+	}
+	return nil
 }
 
 // advance moves past a message. A decoder never shrinks its buffer, so it is dropped after a large one.

@@ -16,6 +16,7 @@ import (
 
 	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/httpserver"
+	"troupe/gateway/internal/wire"
 )
 
 // errClientGone ends a call whose client cannot be told anything.
@@ -61,6 +62,9 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 	s := &stream{call: c, ctx: ctx, w: w}
 	if err == nil {
 		s.requests, err = c.readRequests(ctx)
+	}
+	if !c.route.ClientStreams && c.body.slip != nil {
+		s.ctx = wire.WithSlip(ctx, status.Error(codes.InvalidArgument, c.body.slip.Error()))
 	}
 	if err == nil && c.route.ServerStreams {
 		w.Header().Set("Transfer-Encoding", "chunked")

@@ -15,25 +15,24 @@ import (
 
 // format drops what it does not know, as etcd does, because real clients send stray fields. But a transaction would
 // then write under another guard than the one that was written down, or under none. So those slips are refused.
+// The handler does that, after the checks that etcd makes too, because programs match etcd's errors.
 
 // comparisonParts are the target, the result and the operand.
 const comparisonParts = 3
 
-// decode reads a request.
-func decode(text []byte, m protobuf.Message) error {
+// decode reads a request. slip says what is wrong with the guard of a transaction that could be read.
+func decode(text []byte, m protobuf.Message) (slip, err error) {
 	txn, isTxn := m.(*pb.TxnRequest)
 	if !isTxn {
-		return format.UnmarshalOptions.Unmarshal(text, m)
+		return nil, format.UnmarshalOptions.Unmarshal(text, m)
 	}
 	if protojson.Unmarshal(text, txn) != nil { // most have nothing unknown, and are read once
 		if err := format.UnmarshalOptions.Unmarshal(text, txn); err != nil {
-			return err
+			return nil, err
 		}
-		if err := (txnText{json.NewDecoder(bytes.NewReader(text))}).checkTxn(); err != nil {
-			return err
-		}
+		slip = txnText{json.NewDecoder(bytes.NewReader(text))}.checkTxn()
 	}
-	return checkOperands(txn)
+	return cmp.Or(slip, checkOperands(txn)), nil
 }
 
 // checkOperands refuses an operand that its comparison would ignore. Real clients send those that are zero.

@@ -33,12 +33,15 @@ func TestDecode_RefusesOnlyGuardsThatCannotMeanWhatTheySay(t *testing.T) {
 		`"compare":[{"target":2,"result":null,"modRevision":"7"}]`:  "",
 		`"failure":[{"request_range":{"sort_order":"descending"}}]`: "",
 	} {
-		err := decode([]byte("{"+text+","+put+"}"), new(pb.TxnRequest))
+		err, unreadable := decode([]byte("{"+text+","+put+"}"), new(pb.TxnRequest))
+		if unreadable != nil {
+			t.Errorf("%s: %v", text, unreadable)
+		}
 		if refusal == "" && err != nil || refusal != "" && (err == nil || !strings.Contains(err.Error(), refusal)) {
 			t.Errorf("%s: got %v, want %q", text, err, refusal)
 		}
 	}
-	if err := decode([]byte(`{"compares":1}`), new(pb.PutRequest)); err != nil {
-		t.Errorf("another call: %v", err)
+	if slip, err := decode([]byte(`{"compares":1}`), new(pb.PutRequest)); slip != nil || err != nil {
+		t.Errorf("another call: %v, %v", slip, err)
 	}
 }

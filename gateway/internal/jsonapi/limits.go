@@ -9,10 +9,10 @@ const (
 	// ObjectBytes is the memory of a nested message, however short its text: twice the largest in a transaction, because
 	// a request is decoded from JSON and then again by its handler.
 	ObjectBytes = 256
-	// bufferCopies is the memory of a body for each byte that has arrived: the decoder doubles its buffer. While it is
-	// decoded, decodeCopies adds the message's text, the message and its encoding.
-	bufferCopies = 2
-	decodeCopies = 5
+	// bufferCopies is the memory of a body for each byte that has arrived: the decoder doubles its buffer when
+	// that is three quarters full, which makes 8/3. While it is decoded, decodeCopies adds the message and its encoding.
+	bufferCopies = 3
+	decodeCopies = bufferCopies + 2
 	// wholeBytesMax is the largest protobuf encoding that is turned into text at once; see pieceWriter.
 	wholeBytesMax = 32 << 10
 	// wholeCopies is the memory that it takes to do so for each byte of the encoding: that is decoded, and its text is

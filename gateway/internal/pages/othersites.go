@@ -46,8 +46,11 @@ func mayBeRebound(r *http.Request, host string) bool {
 }
 
 // comesFromBrowser does not rely on the User-Agent alone, which Firefox lets a page replace. PowerShell's begins
-// like a browser's.
+// like a browser's, and so do those of other programs. But every browser sends an Origin with a POST.
 func comesFromBrowser(r *http.Request) bool {
+	if r.Method == http.MethodPost && r.Header["Origin"] == nil {
+		return false
+	}
 	return strings.HasPrefix(r.UserAgent(), "Mozilla/") && !strings.Contains(r.UserAgent(), "PowerShell/") ||
 		r.Header["Origin"] != nil && r.Header["Accept-Language"] != nil
 }
