@@ -30,7 +30,7 @@ var jwtOptionNames = []string{"sign-method", "priv-key", "pub-key", "ttl"}
 type TokenOptions struct {
 	// Ignored names the options that the kind of token does not have. etcd accepts them too.
 	Ignored []string
-	// Warnings describe options with which etcd starts too, but no login can succeed.
+	// Warnings describe options with which etcd starts too, but which have no effect, or let no login succeed.
 	Warnings []string
 
 	jwt *jwtOptions
@@ -72,7 +72,7 @@ func LoadTokenOptions(text string) (TokenOptions, error) {
 	var err error
 	options.jwt, err = loadJWTOptions(values)
 	if err == nil {
-		options.Warnings = options.jwt.warnings()
+		options.Warnings = slices.Concat(options.jwt.warnings(), options.jwt.unused(values))
 	}
 	return options, err
 }
@@ -89,6 +89,16 @@ func (o *jwtOptions) warnings() (all []string) {
 		if _, err := o.method.Sign("", o.signingKey); err != nil {
 			all = append(all, fmt.Sprintf("priv-key cannot sign with %s, so every login fails: %v", o.method.Alg(), err))
 		}
+	}
+	return all
+}
+
+func (o *jwtOptions) unused(values map[string]string) (all []string) {
+	if _, shared := o.method.(*jwt.SigningMethodHMAC); shared && values["pub-key"] != "" {
+		all = append(all, "pub-key has no effect, because "+o.method.Alg()+" verifies with the secret in priv-key")
+	}
+	if o.signingKey == nil && values["ttl"] != "" {
+		all = append(all, "ttl has no effect, because without priv-key the member issues no token")
 	}
 	return all
 }

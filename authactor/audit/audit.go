@@ -35,7 +35,7 @@ const gatherTime = 20 * time.Millisecond
 type Config struct {
 	// Path is the file. It is created with mode 0600; its directory must exist.
 	Path string
-	// MaxBytes, unless 0, is the size at which the file is renamed to Path with ".old", which replaces the earlier one.
+	// MaxBytes, unless 0, is the size at which the file gets the suffix ".old", and replaces the earlier one.
 	MaxBytes int64
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
@@ -73,6 +73,10 @@ func Spawn(sys *actors.System, cfg Config) (*Log, error) {
 	file, err := openPath(cfg.Path)
 	if err != nil {
 		return nil, err
+	}
+	if _, rotatable := fileBehind(cfg.Path); cfg.MaxBytes > 0 && !rotatable {
+		cfg.Logger.Warn().Msg("--audit-log-max-bytes has no effect, because --audit-log names a device, a pipe or a " +
+			"descriptor")
 	}
 	out := &rotatingFile{pathFile: file, maxBytes: cfg.MaxBytes, logger: cfg.Logger}
 	return spawn(sys, cfg.Metrics, &writer{out: out, torn: file.torn(), logger: cfg.Logger})

@@ -2,12 +2,17 @@ package audit
 
 import (
 	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/rs/zerolog"
 )
 
 // oldSuffix differs from logrotate's ".1", so that a rotation replaces no file of another program.
 const oldSuffix = ".old"
+
+// linksMax ends a circle of symbolic links.
+const linksMax = 40
 
 // rotatingFile renames its file once that has maxBytes. The pathFile then begins a new one with the next write.
 type rotatingFile struct {
@@ -24,13 +29,37 @@ func (f *rotatingFile) Write(p []byte) (int, error) {
 	if err != nil || f.maxBytes == 0 || f.info.Size()+int64(n) < f.maxBytes {
 		return n, err
 	}
-	if info, err := os.Lstat(f.path); err != nil || !info.Mode().IsRegular() { // such as the link /dev/stdout
+	target, rotatable := fileBehind(f.path)
+	if !rotatable {
 		return n, nil
 	}
-	failure := os.Rename(f.path, f.path+oldSuffix)
+	failure := os.Rename(target, target+oldSuffix)
 	if failure != nil && !f.failing {
 		f.logger.Error().Err(failure).Msg("cannot rotate the audit log; it keeps growing")
 	}
 	f.failing = failure != nil
 	return n, nil
+}
+
+// fileBehind follows symbolic links to the file that a rotation renames. The links stay, and lead to the next one.
+// It fails for a device or a pipe, and for a descriptor such as /dev/stdout, whose file belongs to whoever opened it.
+func fileBehind(path string) (_ string, rotatable bool) {
+	for range linksMax {
+		dir, name := filepath.Split(path)
+		dir, err := filepath.EvalSymlinks(dir + ".")
+		if err != nil || strings.HasPrefix(dir, "/proc/") || dir == "/dev/fd" {
+			return "", false
+		}
+		path = filepath.Join(dir, name)
+		target, err := os.Readlink(path)
+		if err != nil {
+			info, err := os.Lstat(path)
+			return path, err == nil && info.Mode().IsRegular()
+		}
+		path = target
+		if !filepath.IsAbs(target) {
+			path = dir + "/" + target // Join would drop a ".." that follows a link
+		}
+	}
+	return "", false
 }

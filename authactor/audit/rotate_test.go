@@ -1,6 +1,7 @@
 package audit
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -51,9 +52,23 @@ func TestRotation_LosesNothingIfItFails(t *testing.T) {
 	expectLetters(t, path, "abcde")
 }
 
-func TestRotation_LeavesALinkAlone(t *testing.T) {
-	link := filepath.Join(t.TempDir(), "link")
-	must(t, os.Symlink("target", link))
-	writeLines(t, link, 20, "abcde")
-	expectLetters(t, link, "abcde")
+func TestRotation_FollowsLinksAndKeepsThem(t *testing.T) {
+	t.Chdir(t.TempDir())
+	must(t, os.Mkdir("volume", 0o700))
+	must(t, os.Symlink("volume/link", "audit.log"))
+	must(t, os.Symlink("target", "volume/link"))
+	writeLines(t, "audit.log", 20, "abcde")
+	expectLetters(t, "volume/target"+oldSuffix, "cd")
+	expectLetters(t, "volume/target", "e")
+	expectLetters(t, "audit.log", "e")
+}
+
+func TestRotation_LeavesTheFileOfADescriptorAlone(t *testing.T) {
+	t.Chdir(t.TempDir())
+	output, err := os.Create("output")
+	must(t, err)
+	defer output.Close()
+	must(t, os.Symlink(fmt.Sprint("/dev/fd/", output.Fd()), "audit.log"))
+	writeLines(t, "audit.log", 20, "abcde")
+	expectLetters(t, "output", "abcde")
 }

@@ -90,7 +90,7 @@ func (c *Config) dangers() []string {
 	when(open && !anyURL(c.AdvertiseClientURLs, isOpen), "client URLs are open to other machines, but "+
 		"--advertise-client-urls tells clients addresses of this machine only: clients that ask for the members' "+
 		"addresses will not reach it from elsewhere")
-	return slices.Concat(all, c.incompleteURLs(), client.Warnings(), peer.Warnings())
+	return slices.Concat(all, c.incompleteURLs(), client.Warnings(), peer.Warnings(), c.idleSettings())
 }
 
 // unprotected returns a test for URLs that other machines can use without a certificate.

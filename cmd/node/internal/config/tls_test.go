@@ -37,6 +37,27 @@ func TestTLS_Warnings(t *testing.T) {
 	}
 }
 
+func TestIdleSettings_OfDiscoveryAndOfTheFile(t *testing.T) {
+	secure, skipping := []string{secureURL}, TLSConfig{TrustedCAFile: "ca", SkipClientSANVerification: true}
+	for name, c := range map[string]struct {
+		cfg  Config
+		want string
+	}{
+		"a CA":           {Config{Discovery: DiscoveryConfig{Endpoints: secure, CAFile: "ca", User: "ann"}}, ""},
+		"plain endpoint": {Config{Discovery: DiscoveryConfig{Endpoints: []string{plainURL}, CAFile: "ca"}}, "http://"},
+		"unverified": {Config{Discovery: DiscoveryConfig{Endpoints: secure, CAFile: "ca", InsecureSkipVerify: true}},
+			"--discovery-cacert"},
+		"no metrics": {Config{ClientTLS: skipping}, "no metrics URL"},
+		"metrics":    {Config{ClientTLS: skipping, ListenMetricsURLs: MustURLs(secureURL)}, ""},
+		"overridden": {Config{PeerTLS: TLSConfig{AutoTLS: true, ClientCertAuth: true, ClientCertFile: "c"},
+			ListenPeerURLs: MustURLs(secureURL)}, "--peer-client-cert-file"},
+	} {
+		if got := strings.Join(c.cfg.idleSettings(), "\n"); !strings.Contains(got, c.want) || c.want == "" && got != "" {
+			t.Errorf("%s: warnings %q, want %q", name, got, c.want)
+		}
+	}
+}
+
 func TestTLS_StoredPeerURLWithTheOtherScheme(t *testing.T) {
 	for listen, want := range map[string]bool{
 		secureURL: true, plainURL: false, "https://127.0.0.1:2": false, "https://127.0.0.2:1," + plainURL: false,
