@@ -182,7 +182,8 @@ func (l *strictLoad) connect(t *testing.T, m *clustertest.Member) clustertest.AP
 		MaintenanceClient: pb.NewMaintenanceClient(conn)}
 }
 
-func (l *strictLoad) repeat(t *testing.T, m *clustertest.Member, pause time.Duration, call func(context.Context) error) {
+func (l *strictLoad) repeat(t *testing.T, m *clustertest.Member, pause time.Duration,
+	call func(context.Context) error) {
 	l.workers.Go(func() {
 		for ; !l.stopped.Load(); time.Sleep(pause) {
 			ctx, cancel := context.WithTimeout(context.Background(), limit)

@@ -142,8 +142,8 @@ func (c *openConn) askToReconnect(conn *tls.Conn, now time.Time) {
 	}
 }
 
-// stranded reports whether the peers' bundle lacks the CA of this member's own certificate. The bundle is then wrong, or
-// has come before the certificates. If that is so on all members, their open connections are all that keeps the quorum.
+// stranded reports whether the peers' bundle lacks the CA of this member's own certificate. The bundle is then wrong,
+// or has come before the certificates. If that is so on all members, only their open connections keep the quorum.
 func (s *Set) stranded(t *trust) bool {
 	own := s.dialing.loaded()
 	if s.cfg.Side != Peer || own == nil || t.verifies(own.certificates) {
