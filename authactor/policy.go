@@ -33,6 +33,8 @@ type Policy struct {
 	loadedAt uint64
 	users    nameTable[policyUser]
 	roles    nameTable[policyRole]
+	// needs is nil except in the copy of NeedsOf.
+	needs *Needs
 }
 
 type policyUser struct {

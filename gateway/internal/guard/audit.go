@@ -59,6 +59,7 @@ func (g *Guard) needsNoPermission(r audit.Record, err error) bool {
 func (g *Guard) auditDenial(ctx context.Context, who proto.Identity, operation string, err error,
 	targets ...audit.Target) {
 	if rpcerr.IsDenial(err) {
+		g.noteDenial(ctx, who, operation, err)
 		targets = slices.DeleteFunc(targets, isEmptyTarget)
 		g.audit(ctx, audit.Record{Kind: audit.Denial, User: who.User, Operation: operation, Targets: targets}, err)
 	}

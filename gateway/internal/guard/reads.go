@@ -81,7 +81,7 @@ func (g *Guard) ReadTxn(ctx context.Context, r *pb.TxnRequest) (*proto.Result, e
 		who, err := g.check(ctx, local, func(p *authactor.Policy, who proto.Identity) error {
 			return p.CheckTxn(who, r, g.cfg.Store)
 		})
-		if err != nil && g.cfg.Audit != nil {
+		if err != nil {
 			g.auditDenial(ctx, who, "Txn", err, txnTargets(nil, r)...)
 		}
 		return err

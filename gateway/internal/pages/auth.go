@@ -18,6 +18,7 @@ import (
 	"troupe/authactor"
 	"troupe/authactor/audit"
 	"troupe/gateway/internal/rpcerr"
+	"troupe/gateway/internal/usage"
 )
 
 const (
@@ -39,6 +40,8 @@ type Guard interface {
 	Record(audit.Record)
 	// RecordMaintenance audits a permitted request. login is its HTTP Basic user, if it has one.
 	RecordMaintenance(ctx context.Context, operation, login string)
+	// Denials returns each client's last denial, and the present policy.
+	Denials() ([]usage.Denial, *authactor.Policy)
 }
 
 // publicRoutes are the first path segments that need no root. The guard checks each call under /v3/.

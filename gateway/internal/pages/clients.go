@@ -29,6 +29,7 @@ type clientsView struct {
 	Leases      leasesShown      `json:"leases"`
 	Budget      Budget           `json:"budget"`
 	Cluster     *clusterLoadView `json:"cluster"`
+	Denials     denialsShown     `json:"denials"`
 	*loadView
 
 	leads bool
@@ -123,6 +124,7 @@ func (p *Pages) serveClients(w http.ResponseWriter, r *http.Request) {
 	}
 	v := *p.clients.get(p.sampleClients)
 	v.loadView, v.Cluster = load, p.clusterLoad.get(p.sampleClusterLoad)
+	v.Denials = p.viewDenials()
 	p.render(w, r, "Clients", &v)
 }
 
@@ -180,6 +182,7 @@ func (v *clientsView) writeText(w io.Writer) {
 	for _, s := range v.Streams.Stalled() {
 		_, _ = fmt.Fprintln(w, s.Stall())
 	}
+	v.Denials.writeText(w)
 	_, _ = fmt.Fprintln(w, "the load on", strings.Join(v.Cluster.Members, ", "))
 	for _, reason := range v.Cluster.Missing {
 		_, _ = fmt.Fprintln(w, reason)

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"troupe/actors"
+	"troupe/authactor"
 	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/usage"
@@ -38,6 +39,7 @@ func (*fakeMember) State() health.State {
 	return health.State{Raft: &proto.RaftStatus{Leader: 7}, Ready: true, Revision: 2, Quota: 2 << 30}
 }
 func (*fakeMember) Enabled() bool                                  { return false }
+func (*fakeMember) Denials() ([]usage.Denial, *authactor.Policy)   { return nil, nil }
 func (*fakeMember) RequireRoot(context.Context, string) error      { return nil }
 func (*fakeMember) Read(context.Context, bool) error               { return nil }
 func (*fakeMember) ReadIndex(context.Context) (proto.Index, error) { return 1, nil }

@@ -1,4 +1,5 @@
-// Package usage counts what calls cost, by client, connection and key prefix, for /debug/clients.
+// Package usage counts what calls cost, by client, connection and key prefix, for /debug/clients. It also keeps
+// each client's last denial.
 //
 // Handlers record on their own goroutines, without allocating. The package starts no goroutine and reads no clock:
 // callers pass the time, and counts expire when they are next touched. Clients choose the names, so the tables have a

@@ -46,7 +46,8 @@ var remedies = []struct{ cause, remedy string }{
 	{"is a future revision", `"troupectl status" shows the current revision`},
 	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},
 	{"prefix quota exceeded",
-		`"troupectl keyspace PREFIX" shows what fills it; delete keys, and compact, which discards history`},
+		`"troupectl ls -l PREFIX" lists the keys; delete those that you can spare. Deleted and overwritten values count ` +
+			"until the next compaction; if that is too late, ask an administrator to compact or to raise the quota"},
 	{"corrupt cluster", `"troupectl doctor" names the damaged member`},
 	{"request is too large", "store less, or raise --max-request-bytes on the members"},
 	{"larger than max", "request less, or raise --max-request-bytes or --max-recv-bytes"},

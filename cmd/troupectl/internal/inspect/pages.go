@@ -22,7 +22,7 @@ type memberClients struct {
 // Clients returns the clients command.
 func Clients(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "clients", Short: "Show who is loading each endpoint, and its connections, watches and leases",
+		Use: "clients", Short: "Show each endpoint's load, denied clients, connections, watches and leases",
 		Args: cli.Args(0, 0), ValidArgsFunction: cobra.NoFileCompletions,
 	}
 	chosen := clusterFlag(e, cmd)
