@@ -41,11 +41,18 @@ func (c cluster) testTokens(t *testing.T) {
 	}
 }
 
+// etcd 3.5 and 3.7 cannot share a cluster.
 func TestJWT_EveryReleaseAcceptsTheOthers(t *testing.T) {
 	t.Parallel()
 	harness.RequireLastRelease(t)
+	for _, etcd := range []harness.Kind{harness.Etcd, harness.Etcd35} {
+		t.Run(etcd.String(), func(t *testing.T) { exchangeJWTs(t, etcd) })
+	}
+}
+
+func exchangeJWTs(t *testing.T, etcd harness.Kind) {
 	c := cluster{Cluster: clustertest.Start(t, clustertest.Options{Args: []string{"--bcrypt-cost=4", jwtFlag(t)},
-		Kinds: []harness.Kind{harness.Troupe, harness.LastRelease, harness.Etcd, harness.Etcd35}})}
+		Kinds: []harness.Kind{harness.Troupe, harness.LastRelease, etcd}})}
 	c.EnableAuth(t)
 	addUser(t, c.Members[0], "alice")
 	c.expectEqual(t)
