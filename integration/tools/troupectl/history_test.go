@@ -15,6 +15,14 @@ func TestHistory(t *testing.T) {
 	checkHistory(t, harness.Troupe)
 }
 
+// remainsOfAnHour is what a period from before the cluster's start lists of the compacted time. Only troupe has times.
+func remainsOfAnHour(kind harness.Kind) (lines, warning string) {
+	if kind != harness.Troupe {
+		return "", "before the compaction are left out"
+	}
+	return "3 PUT ab = 2 4 PUT a = 3 ", "history (before revision 5 )?is compacted"
+}
+
 func checkHistory(t *testing.T, kind harness.Kind) {
 	c := troupectl(t, single(t, kind).URL)
 	lists := func(args, want, note string) {
@@ -45,9 +53,9 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 			`^REVISION.*\n7 +changed +2 +z\n +To undo: troupectl revert z --to-revision=6 .*\n.*last of the 2 changes\.\n$`)
 	}
 	c.ok(t, "compact", "5")
-	lists("a --from-key --since 1h --times=false --summary", summary+"7 changed 2 z 6 deleted 1 a 6 deleted 1 ab",
-		"before the compaction are left out")
-	lists("a --prefix --since 1h --times=false", "6 DELETE a 6 DELETE ab", "before the compaction are left out")
+	remains, warning := remainsOfAnHour(kind)
+	lists("a --from-key --since 1h --times=false --summary", summary+"7 changed 2 z 6 deleted 1 a 6 deleted 1 ab", warning)
+	lists("a --prefix --since 1h --times=false", remains+"6 DELETE a 6 DELETE ab", warning)
 	lists("a --summary", summary+"6 deleted 1 a", "before revision 5 is compacted.*backup log")
 	lists("a --from-key", "3 PUT ab = 2 4 PUT a = 3 5 PUT z = 4 6 DELETE a 6 DELETE ab 7 PUT z = 5", "at revision 5:")
 	c.ok(t, "compact", "7")

@@ -9,8 +9,8 @@ import (
 )
 
 // RemainsLeftOut follows the report of a compaction, if the first revision of the period is not known.
-const RemainsLeftOut = "Keys that last changed before the compaction are left out, because it is unknown " +
-	"whether that was within the period."
+const RemainsLeftOut = "Keys that last changed before the compaction are left out if their time is unknown, " +
+	"although that may have been within the period."
 
 // Gaps returns a sentence for each reason why the summary lacks changes.
 func (s *Summary) Gaps() (sentences []string) {

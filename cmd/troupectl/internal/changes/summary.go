@@ -52,7 +52,7 @@ type Summary struct {
 	// Compacted, unless 0, is the revision before which the cluster no longer had the wanted events. Of that
 	// time, the summary has only the changes whose values are still current.
 	Compacted int64
-	// StartUnknown means that it has not even those, because nothing tells which of them are within the period.
+	// StartUnknown means that it lacks those without a known time, which may or may not be within the period.
 	StartUnknown bool
 	// Unexamined, unless empty, is the key from which on even those are missing, and Stopped says why.
 	Unexamined string

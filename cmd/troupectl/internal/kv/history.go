@@ -164,6 +164,10 @@ func (h *history) readTimes(ctx context.Context, timeout time.Duration) {
 	}
 }
 
+func (h *history) period(last int64) changes.Period {
+	return changes.Period{First: h.from, FirstTimed: h.times.FirstTimed(), Last: last}
+}
+
 func (h *history) printAll(ctx context.Context, last int64) error {
 	request := &pb.WatchCreateRequest{Key: []byte(h.key), RangeEnd: []byte(h.end), StartRevision: max(h.from, 1)}
 	request.PrevKv = h.display.Diffs
@@ -197,8 +201,12 @@ func (h *history) printRemains(ctx context.Context, cut compactedError) error {
 	if h.deletions {
 		return nil
 	}
-	if h.from == times.UnknownStart {
+	first, partial := h.period(cut.oldest).Remains()
+	if partial {
 		h.remark(changes.RemainsLeftOut)
+	}
+	first = max(first, cut.wanted)
+	if first >= cut.oldest {
 		return nil
 	}
 	keys := pager.Range{Key: []byte(h.key), End: []byte(h.end), Revision: cut.oldest, KeysOnly: h.keysOnly}
@@ -207,7 +215,7 @@ func (h *history) printRemains(ctx context.Context, cut compactedError) error {
 		if err != nil {
 			return err
 		}
-		if pair.ModRevision >= cut.wanted && pair.ModRevision < cut.oldest {
+		if pair.ModRevision >= first && pair.ModRevision < cut.oldest {
 			kept = append(kept, &mvccpb.Event{Kv: pair})
 		}
 	}

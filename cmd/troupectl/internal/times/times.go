@@ -5,6 +5,7 @@ package times
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -158,6 +159,14 @@ const InexactStart = "The revision at that time is not known, so older changes m
 
 // UnknownStart stands for the first revision of a period that begins before all notes.
 const UnknownStart = -1
+
+// FirstTimed returns the oldest revision that is proven to be no older than some time. Without notes, none is.
+func (t Table) FirstTimed() int64 {
+	if !t.Known() {
+		return math.MaxInt64
+	}
+	return t.notes[0].revision + 1
+}
 
 // Since returns the first revision that is not proven to be older than start, or UnknownStart.
 // Unless exact, that revision and later ones may be older by more than a few seconds.
