@@ -26,6 +26,9 @@ func TestDebugActors_HealthIsTheFirstLineInEveryForm(t *testing.T) {
 		"quota reached":       func(f *fakeRoom) { f.state.Sizes.Projected = 100 << 10 },
 		"disk full":           func(f *fakeRoom) { f.status.LogFull = true },
 		"disk stalled":        func(f *fakeRoom) { f.status.DiskStalledTicks = 20 },
+		"unhealthy: disk stalled | alarms: none | quorum: unknown": func(f *fakeRoom) {
+			f.status.DiskStalledTicks, f.readErr = 20, raftactor.ErrDiskStalled
+		},
 	} {
 		e := newReadyEdge(t, func(c *Config) { c.QuotaBytes = 100 << 10 })
 		e.room.set(func() { change(e.room) })

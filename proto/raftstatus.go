@@ -22,5 +22,8 @@ type RaftStatus struct {
 	TermApplied bool
 }
 
+// DiskStalledText is among the errors of the Status call while RaftStatus.DiskStalledTicks is set.
+const DiskStalledText = "etcdserver: the disk of this member is stalled"
+
 // IsLeader reports whether this member leads.
 func (s *RaftStatus) IsLeader() bool { return s.Leader == s.Member && s.Member != 0 }

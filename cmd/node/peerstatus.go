@@ -15,6 +15,8 @@ func (m localMember) Status() peerapi.Status {
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),
 		Links: map[proto.MemberID]bool{}, DiskFull: m.DiskFull(), Behind: m.t.Serving.Behind(),
+		DiskStalled:    raft.DiskStalledTicks > 0,
+		Confirmed:      m.t.Serving.Ready() && m.t.Serving.InContact(),
 		Damaged:        m.t.Store.Damage() != nil,
 		Stopping:       m.t.Serving.Stopping(),
 		LeaderPriority: new(m.t.cfg.LeaderPriority),

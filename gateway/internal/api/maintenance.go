@@ -109,6 +109,9 @@ func (s *Server) status(ctx context.Context, _ *pb.StatusRequest) (*pb.StatusRes
 	if s.cfg.Store.FileStatus().Full() {
 		out.Errors = append(out.Errors, storeactor.ErrDiskFull.Error())
 	}
+	if raft.DiskStalledTicks > 0 {
+		out.Errors = append(out.Errors, proto.DiskStalledText)
+	}
 	if s.cfg.State.Detached() {
 		out.Leader = 0 // raft has stopped, so its status is old
 		out.Errors = append(out.Errors, "etcdserver: "+serving.DetachedAdvice)

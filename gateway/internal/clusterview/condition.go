@@ -18,6 +18,8 @@ func condition(s peerapi.Status) string {
 		return "cannot use its database"
 	case s.DiskFull:
 		return "has a full disk"
+	case s.DiskStalled:
+		return "has a stalled disk"
 	case s.Behind:
 		return "sends its clients away"
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"troupe/actors"
 	"troupe/proto"
 	"troupe/proto/loadreport"
 	"troupe/raftactor/transport/peerapi"
@@ -23,6 +24,8 @@ const (
 	// Problems waits for a new sample for problemsWait, and then falls back on one that is at most problemsAgeMax old.
 	problemsWait   = 250 * time.Millisecond
 	problemsAgeMax = 10 * time.Second
+	// catchUpTime is what a member gets to make up for its lag. In a busy cluster, any can lag for a moment.
+	catchUpTime = 500 * time.Millisecond
 	// membersMax bounds the members that are asked and shown, urlsMax the URLs of each.
 	membersMax = 32
 	urlsMax    = 4
@@ -121,8 +124,32 @@ func (s *Source) sample(ctx context.Context, earlier *View) *View {
 	}
 	health := s.Health()
 	asking.Wait()
+	s.askLaggardsAgain(ctx, answers, v.leaderCommit(answers, health), local.ID)
 	v.combine(answers, health, earlier)
 	return v
+}
+
+// askLaggardsAgain updates only their applied index, so that it is compared with the earlier commit index.
+func (s *Source) askLaggardsAgain(ctx context.Context, answers []*answer, commit proto.Index, local proto.MemberID) {
+	var asking sync.WaitGroup
+	for _, a := range answers {
+		if a.status.Applied == 0 || a.status.Applied+lagMax >= commit {
+			continue
+		}
+		asking.Go(func() {
+			if actors.Pause(ctx, catchUpTime) != nil {
+				return
+			}
+			later := answer{member: a.member}
+			if a.member.ID == local {
+				later.status = s.Local.Status()
+			} else {
+				s.ask(ctx, &later)
+			}
+			a.status.Applied = max(a.status.Applied, later.status.Applied)
+		})
+	}
+	asking.Wait()
 }
 
 func (s *Source) ask(ctx context.Context, a *answer) {

@@ -1,6 +1,7 @@
 package clusterview
 
 import (
+	"cmp"
 	"io"
 	"net/http"
 	"net/http/httptest"
@@ -115,6 +116,52 @@ func TestView_SaysCatchingUpOnlyIfTheLagShrinks(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestView_ALagCountsOnlyIfItLasts(t *testing.T) {
+	for applied, want := range map[string]string{"7000": "b is 2000 entries behind", "8500": ""} {
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			client := &http.Client{Transport: roundTripper(func(r *http.Request) (*http.Response, error) {
+				status := `{"id":2,"applied":` + applied + "}"
+				if time.Since(began) == 0 {
+					status = `{"id":2,"applied":7000}`
+				}
+				return serving("c", map[string]string{"/troupe/status": status}).Transport.RoundTrip(r)
+			})}
+			if got := strings.Join(NewSampler(t.Context(), source(client, 1, fakeURL)).View().Problems, "|"); got != want {
+				t.Errorf("%q, want %q", got, want)
+			}
+		})
+	}
+}
+
+// The read of the member a has failed.
+func TestView_SaysNoQuorumOnlyIfThereIsNone(t *testing.T) {
+	stalled, confirmed := &peerapi.Status{DiskStalled: true}, &peerapi.Status{Confirmed: true}
+	silent := new(peerapi.Status)
+	for _, c := range []struct {
+		a, b, c *peerapi.Status
+		want    string
+	}{
+		{stalled, confirmed, confirmed, "a has a stalled disk|Quorum confirmed by other members"},
+		{stalled, silent, silent, "a has a stalled disk|Quorum unknown here"},
+		{silent, confirmed, nil, "Cannot reach c|a gets no answer from the leader|Quorum confirmed by other members"},
+		{stalled, stalled, confirmed, "No quorum|a has a stalled disk|b has a stalled disk|No quorum here"},
+		{stalled, silent, nil, "No quorum: cut off from c|a has a stalled disk|No quorum here"},
+		{silent, silent, silent, "No quorum|No quorum here"},
+	} {
+		var answers []*answer
+		for i, status := range []*peerapi.Status{c.a, c.b, c.c} {
+			member := proto.Member{ID: proto.MemberID(i + 1), Name: "abc"[i : i+1]}
+			answers = append(answers, &answer{member: member, status: *cmp.Or(status, silent), reachable: status != nil})
+		}
+		v := &View{MemberID: proto.MemberID(1).String(), Voters: 3}
+		v.combine(answers, Health{}, nil)
+		if got := strings.Join(append(v.Problems, v.QuorumLine()), "|"); !strings.HasPrefix(got, c.want) {
+			t.Errorf("%q, want %q", got, c.want)
+		}
+	}
 }
 
 func TestView_FollowsNoRedirect(t *testing.T) {

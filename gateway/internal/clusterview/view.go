@@ -28,6 +28,8 @@ type View struct {
 	Backup *Backup `json:"continuous_backup"`
 	// Placement is nil unless priorities differ, or the leader knows a better voter.
 	Placement *Placement `json:"leader_placement"`
+
+	quorum quorumState
 }
 
 // Member is one member of a View. Nil means unknown.
@@ -78,28 +80,24 @@ const (
 	linkUnknown LinkState = "unknown"
 )
 
-// lagMax is the lag above which a member counts as a problem. Members answer at slightly different times, so a busy
-// cluster always shows some.
-const lagMax = 5000
+// lagMax is the lag above which a member counts as a problem, as in doctor and the console.
+const lagMax = 1000
 
 // QuorumLine describes the quorum and its margin.
 func (v *View) QuorumLine() string {
-	state := "No quorum here"
-	if v.Quorum {
-		state = "Quorum confirmed"
-	}
+	state := map[quorumState]string{
+		quorumMissing: "No quorum here", quorumConfirmed: "Quorum confirmed",
+		quorumOfOthers: "Quorum confirmed by other members", quorumUnknown: "Quorum unknown here",
+	}[v.quorum]
 	return fmt.Sprintf("%s: %d of %d voters reachable, %d needed", state, v.VotersReachable, v.Voters, v.Voters/2+1)
 }
 
 func (v *View) combine(answers []*answer, health Health, earlier *View) {
 	slices.SortStableFunc(answers, func(a, b *answer) int { return cmp.Compare(a.member.Name, b.member.Name) })
-	v.Quorum, v.Members = health.Quorum, []Member{}
-	var commit proto.Index // without a quorum, the real leader may be far ahead
-	for _, a := range answers {
-		if health.Quorum && a.member.ID == health.Leader {
-			commit = a.status.Commit
-		}
-	}
+	v.quorum = v.judgeQuorum(answers, health)
+	v.Quorum = v.quorum == quorumConfirmed || v.quorum == quorumOfOthers
+	v.Members = []Member{}
+	commit := v.leaderCommit(answers, health)
 	for _, a := range answers {
 		m := a.describe(health)
 		m.Links = a.links(answers)
@@ -206,6 +204,8 @@ func (v *View) problems(health Health) []string {
 		}
 		if problem := m.problem(); problem != "" {
 			others = append(others, problem)
+		} else if m.ID == v.MemberID && v.quorum == quorumOfOthers {
+			others = append(others, m.Name+" gets no answer from the leader")
 		}
 	}
 	for _, raised := range health.Alarms { // includes those of removed members
@@ -216,9 +216,9 @@ func (v *View) problems(health Health) []string {
 	slices.Sort(alarms)
 	problems := []string{}
 	switch names := strings.Join(unreachable, ", "); {
-	case !v.Quorum && names != "":
+	case v.quorum == quorumMissing && names != "":
 		problems = append(problems, "No quorum: cut off from "+names)
-	case !v.Quorum:
+	case v.quorum == quorumMissing:
 		problems = append(problems, "No quorum")
 	case names != "":
 		problems = append(problems, "Cannot reach "+names)

@@ -30,6 +30,10 @@ type Status struct {
 	Quota int64 `json:"quota"`
 	// DiskFull says that the member refuses writes because the disk of its WAL or database is full.
 	DiskFull bool `json:"diskFull,omitempty"`
+	// DiskStalled says that the disk of its WAL has not answered for the request timeout.
+	DiskStalled bool `json:"diskStalled,omitempty"`
+	// Confirmed says that it has a leader, whom a majority has confirmed within the last few seconds.
+	Confirmed bool `json:"confirmed,omitempty"`
 	// Behind says that the member cannot keep up with the cluster, and sends its clients away.
 	Behind bool `json:"behind,omitempty"`
 	// Damaged says that the member cannot use its database. It only votes, and exits once the others can do without it.

@@ -18,6 +18,8 @@ import (
 	"google.golang.org/grpc/connectivity"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/status"
+
+	"troupe/proto"
 )
 
 // probeTimeoutMin leaves time for a diagnosis when --dial-timeout is very short.
@@ -29,6 +31,8 @@ type Finding struct {
 	Reachable bool
 	// NoQuorum means that the member has no leader, or cannot reach a majority.
 	NoQuorum bool
+	// DiskStalled means that the member's disk does not answer. It cannot tell whether there is a quorum then.
+	DiskStalled bool
 	// Silent means that the call timed out, and BadCertificate that one side rejected the other's certificate.
 	Silent, BadCertificate bool
 	// Waiting is what the member says if it runs but waits to take part in a cluster.
@@ -46,12 +50,15 @@ type Finding struct {
 const tryElsewhere = "there is no connection available"
 
 // Stale reports whether the member serves only local data, and no logins: it has no quorum, or cannot keep up.
-func (f *Finding) Stale() bool { return f.NoQuorum || f.behind }
+func (f *Finding) Stale() bool { return f.NoQuorum || f.DiskStalled || f.behind }
 
 func (f *Finding) Error() string { return f.Cause() + f.hint }
 
 // Cause is Error without advice about the address.
 func (f *Finding) Cause() string { return Text(f.endpoint + ": " + f.text) }
+
+// ProbeTimeout is how long Probe waits for an answer.
+func (e *Env) ProbeTimeout() time.Duration { return max(e.dialTimeout, probeTimeoutMin) }
 
 // Probe examines an endpoint without logging in. It is needed because clientv3 retries until its deadline, and then
 // reports only the deadline.
@@ -71,7 +78,7 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	defer client.Close()
 	// The caller's deadline has often just passed.
 	caller := withoutDeadline(ctx)
-	ctx, cancel := context.WithTimeout(caller, max(e.dialTimeout, probeTimeoutMin))
+	ctx, cancel := context.WithTimeout(caller, e.ProbeTimeout())
 	defer cancel()
 	maintenance := pb.NewMaintenanceClient(client.ActiveConnection())
 	response, err := maintenance.Status(ctx, &pb.StatusRequest{})
@@ -81,12 +88,16 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 		f.NoQuorum = errors.Is(rpctypes.Error(errLeader), rpctypes.ErrNoLeader) ||
 			errLeader != nil && err == nil && response.Leader == 0
 		f.behind = status.Convert(errLeader).Message() == tryElsewhere
+		f.DiskStalled = DiskStalled(response) || anonymous(err) && f.Stale() && e.failsDiskCheck(caller, config)
+		f.NoQuorum = f.NoQuorum && !f.DiskStalled
 	}
 	f.needsLogin, f.Silent = anonymous(err), status.Code(err) == codes.DeadlineExceeded
 	const noQuorum = "no quorum; start or reconnect a majority of the members"
 	switch detached := slices.IndexFunc(response.GetErrors(), saysDetached); {
 	case detached >= 0:
 		f.text = strings.TrimPrefix(response.Errors[detached], "etcdserver: ")
+	case f.DiskStalled:
+		f.text = "its disk is stalled; use another member, and check the disk and the kernel log of this one"
 	case f.NoQuorum && f.needsLogin:
 		f.text = noQuorum + " (logging in needs a quorum too, a client certificate does not)"
 	case f.NoQuorum:
@@ -114,6 +125,26 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	return f
 }
 
+// DiskStalled reports whether a member's status, which may be nil, says that its disk does not answer.
+func DiskStalled(r *pb.StatusResponse) bool {
+	return slices.Contains(r.GetErrors(), proto.DiskStalledText)
+}
+
+// failsDiskCheck is DiskStalled for a member that tells its status only after a login.
+func (e *Env) failsDiskCheck(ctx context.Context, config clientv3.Config) bool {
+	page := e.failedProbe(ctx, config, "/readyz/disk")
+	return page != nil && strings.Contains(page.text(), "disk failed")
+}
+
+// failedProbe returns the answer to a path that needs no login, unless that is none or a success.
+func (e *Env) failedProbe(ctx context.Context, config clientv3.Config, path string) *HTTPError {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeoutMin)
+	defer cancel()
+	_, err := e.fetch(ctx, clientv3.Config{Endpoints: config.Endpoints, TLS: config.TLS}, http.MethodGet, path)
+	page, _ := errors.AsType[*HTTPError](err)
+	return page
+}
+
 // saysDetached recognizes the error in the status of a member whose files have vanished. It includes the remedy.
 func saysDetached(text string) bool { return strings.Contains(text, "no longer at their path") }
 
@@ -131,11 +162,8 @@ func notServing(ctx context.Context, client *clientv3.Client) bool {
 // explainHTTP describes a port that closes gRPC connections, but answers HTTP. A member that waits does so, and its
 // first words tell its answer from a proxy's.
 func (e *Env) explainHTTP(ctx context.Context, f *Finding, config clientv3.Config) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeoutMin)
-	defer cancel()
-	_, err := e.fetch(ctx, clientv3.Config{Endpoints: config.Endpoints, TLS: config.TLS}, http.MethodGet, "/readyz")
-	switch page, answered := errors.AsType[*HTTPError](err); {
-	case !answered:
+	switch page := e.failedProbe(ctx, config, "/readyz"); {
+	case page == nil:
 	case strings.HasPrefix(page.text(), "this member "):
 		f.Waiting = page.text()
 		f.text = f.Waiting

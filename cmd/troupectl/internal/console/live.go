@@ -93,7 +93,7 @@ func (v *visit) live() error {
 func (v *visit) farewell(err error) update {
 	switch {
 	case v.Source.Alone != "":
-		return update{Problem: "No endpoint has a quorum."}
+		return update{Problem: v.Source.Trouble()}
 	case errors.Is(err, rpctypes.ErrCompacted):
 		return update{Problem: "The changes that this page has missed are compacted.", Final: true}
 	case errors.Is(err, rpctypes.ErrFutureRev):

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
 	"troupe/cmd/troupectl/internal/console/relay"
 	"troupe/cmd/troupectl/internal/doctor"
@@ -17,6 +18,8 @@ type membersView struct {
 	Members            []cluster.Member
 	Answering, Serving int
 	Quorum             bool
+	// Stalled says that the disk of every member that answers is stalled, so that none can tell of the quorum.
+	Stalled bool
 	// Troubled says that some member does not serve, or reports an error, such as an alarm.
 	Troubled bool
 	// Denied says that some member refuses the user, so that its state is not known.
@@ -52,6 +55,9 @@ func (v *visit) members() error {
 	view := membersView{Members: v.cluster.Observe(), Pages: relay.Pages}
 	view.Relay = "http://" + relayHost + strings.TrimPrefix(v.r.Host, consoleHost) + "/" + v.relayToken
 	view.Quorum = slices.ContainsFunc(view.Members, func(m cluster.Member) bool { return m.Quorum })
+	view.Stalled = !slices.ContainsFunc(view.Members, func(m cluster.Member) bool {
+		return m.Status != nil && !cli.DiskStalled(m.Status)
+	})
 	for _, m := range view.Members {
 		if m.Status != nil {
 			view.Answering++

@@ -48,19 +48,24 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 			p.sample = p.takeSample(ctx, p.statusError)
 		}
 		p.read(ctx)
+		if p.readError != "" { // a write that hangs has had the time to show
+			if later, err := p.scrape(ctx); err == nil {
+				p.metrics = later
+			}
+		}
 		p.readMigration(ctx)
 		p.readAuthStatus(ctx)
 		if p.statusError != "" && !p.follows() {
 			p.probePeerPort(ctx)
 			p.findAmongEndpoints(ctx)
 		}
-		if !p.isTroupe() {
-			p.handshakes(ctx)
-		} else {
+		if p.isTroupe() {
 			p.readLoad(ctx, debug)
+		} else if p.answers() || !p.silent {
+			p.handshakes(ctx)
 		}
 	})
-	collectHashes(ctx, probes, o.hashTimeout)
+	collectHashes(ctx, probes, o.hashTimeout, o.limits)
 	f.records = measureRecords(ctx, probes, debug, o.limits)
 	f.now = time.Now()
 	return f, ctx.Err()
@@ -152,6 +157,11 @@ func (p *probe) status(ctx context.Context) (*state, error) {
 }
 
 func (p *probe) scrape(ctx context.Context) (metrics, error) {
+	if p.silent && !p.answers() { // a member that starts answers this at once, and a frozen one never
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, p.env.ProbeTimeout())
+		defer cancel()
+	}
 	page, err := p.env.Get(ctx, p.endpoint, "/metrics")
 	if err != nil {
 		return nil, err

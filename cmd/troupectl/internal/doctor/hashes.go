@@ -25,7 +25,7 @@ const (
 )
 
 // collectHashes keeps the round in which most members were comparable.
-func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) {
+func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration, l limits) {
 	var asked []*probe
 	for _, p := range probes {
 		switch {
@@ -33,6 +33,8 @@ func collectHashes(ctx context.Context, probes []*probe, timeout time.Duration) 
 			p.hash.err = "--hash-timeout is 0"
 		case p.statusError != "":
 			p.hash.err = p.statusError
+		case l.stallOf(p.member) != stall{}: // the hash would wait for the disk
+			p.hash.err = "its disk hangs"
 		default:
 			asked = append(asked, p)
 		}

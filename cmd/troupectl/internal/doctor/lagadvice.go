@@ -11,6 +11,8 @@ func (j *judgement) lagAdvice(m *member) string {
 	switch {
 	case j.behind(m.state.applied) <= j.limits.lag:
 		return ""
+	case j.stalled(m):
+		return "Its disk hangs, so begin there."
 	case m.diskFull() || m.mostFsyncsExceed(lagFsyncFactor*j.limits.fsync):
 		return "Its disk is slow or full, so begin there."
 	case j.behind(m.state.committed) <= j.limits.lag:

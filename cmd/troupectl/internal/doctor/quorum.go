@@ -48,7 +48,7 @@ func (j *judgement) reachability() {
 		connected, known := j.link(m)
 		removable := known && !connected && server != nil && len(j.hashGroups()) < 2
 		switch {
-		case j.listError != "", m.detached(), m.inState("damaged"):
+		case j.listError != "", m.detached(), m.inState("damaged"), j.stalled(m):
 		case m.waiting != "":
 			j.find(warning, m, "is running but waits: "+m.waiting, "It goes on once that is resolved. Its log has more.")
 		case m.statusError == roster.NoEndpoint && connected:
@@ -86,6 +86,9 @@ func (j *judgement) quorum() {
 		}
 		return
 	}
+	if j.server() == nil && j.quorumDespiteStalls(voters) {
+		return
+	}
 	if j.server() == nil {
 		j.noQuorum(fmt.Sprintf("no quorum: no voter completes a linearizable read; %d of %d answer, %d must "+
 			"reach each other", len(filter(voters, (*member).answers)), len(voters), j.majority()))
@@ -93,7 +96,8 @@ func (j *judgement) quorum() {
 	}
 	missing := filter(voters, func(m *member) bool {
 		if m.answers() {
-			return !m.follows() || m.readError != "" && !m.inState("damaged") // which reads nothing, but votes
+			failsReads := m.readError != "" && !m.inState("damaged") // which reads nothing, but votes
+			return !m.follows() || failsReads || j.stalled(m)
 		}
 		connected, known := j.link(m)
 		if connected || !known {

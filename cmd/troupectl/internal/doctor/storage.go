@@ -114,12 +114,15 @@ func (m *member) slowFsyncs(limit time.Duration) (problem string, measured, earl
 func (j *judgement) disk() {
 	fast := filter(j.members, func(m *member) bool {
 		problem, measured, _ := m.slowFsyncs(j.limits.fsync)
-		return m.serves() && measured && problem == "" && !m.diskFull()
+		return m.serves() && measured && problem == "" && !m.diskFull() && !j.stalled(m)
 	})
 	for _, m := range j.scraped() {
 		if m.diskFull() {
 			fix, commands := j.freeDisk(m)
 			j.find(critical, m, "its disk is full", fix, commands...)
+		}
+		if j.findStall(m) {
+			continue
 		}
 		const fix = "Put its --wal-dir on a faster or less busy disk."
 		switch problem, measured, early := m.slowFsyncs(j.limits.fsync); {

@@ -18,6 +18,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
+	"troupe/proto"
 )
 
 // memberStatus extends the JSON of "etcdctl endpoint status", which has Endpoint and Status.
@@ -84,7 +85,7 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env, endpoint string) e
 		m.Role = "follower"
 	}
 	// A partitioned member can go on naming a leader.
-	m.Quorum = m.Status.Leader != 0 && !e.Probe(ctx, endpoint).NoQuorum
+	m.Quorum = m.Status.Leader != 0 && !cli.DiskStalled(m.Status) && !e.Probe(ctx, endpoint).NoQuorum
 	if !m.Status.IsLearner { // a learner refuses MemberList; see nameMembers
 		if list, err := client.MemberList(ctx, clientv3.WithSerializable()); err == nil {
 			m.members = list.Members
@@ -146,12 +147,14 @@ func (m *memberStatus) state(split bool) string {
 	if split {
 		problems = append(problems, fmt.Sprintf("in cluster %x", m.Status.Header.GetClusterId()))
 	}
-	if !m.Quorum {
+	if !m.Quorum && !cli.DiskStalled(m.Status) {
 		problems = append(problems, "no quorum")
 	}
 	for _, problem := range m.Status.Errors {
 		if _, alarm, ok := strings.Cut(problem, "alarm:"); ok {
 			problem = "alarm " + strings.TrimSpace(alarm)
+		} else if problem == proto.DiskStalledText {
+			problem = "disk stalled"
 		}
 		if problem != rpctypes.ErrNoLeader.Error() && !slices.Contains(problems, problem) {
 			problems = append(problems, problem)

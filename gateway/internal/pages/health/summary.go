@@ -14,12 +14,24 @@ import (
 // quorumTimeout is how long Quorum waits for a majority. On a follower that takes two round trips.
 const quorumTimeout = 2 * time.Second
 
-// QuorumOK is the result of Quorum when a majority has answered.
-const QuorumOK = "ok"
+const (
+	// QuorumOK is the result of Quorum when a majority has answered.
+	QuorumOK = "ok"
+	// quorumUnknown is that of a member whose disk is stalled. It refuses the read itself, whatever the others do.
+	quorumUnknown = "unknown"
+)
 
 // Quorum asks for a read index, which a majority must confirm. Knowing a leader is not enough: a learner never
 // campaigns, so it remembers a leader that is long gone.
 func Quorum(m Member) string {
+	result := askQuorum(m)
+	if result != QuorumOK && m.State().Raft.DiskStalledTicks > 0 {
+		return quorumUnknown
+	}
+	return result
+}
+
+func askQuorum(m Member) string {
 	if m.State().Raft.Leader == 0 {
 		return "no leader"
 	}
@@ -70,7 +82,7 @@ func Summarize(m Member) Summary {
 		when(s.Detached, "files no longer at their path"),
 		when(s.Damaged, "database unusable"),
 		when(s.Behind && !s.Detached && !s.Damaged, "behind the cluster"),
-		when(quorum != QuorumOK, "no answer from a quorum"),
+		when(quorum != QuorumOK && quorum != quorumUnknown, "no answer from a quorum"),
 	}, func(problem string) bool { return problem == "" })
 	h.Healthy = len(h.Problems) == 0
 

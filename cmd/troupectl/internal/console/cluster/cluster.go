@@ -32,6 +32,16 @@ type Source struct {
 	Client *clientv3.Client
 	// Alone names the member that answers from its own data, because no endpoint has a quorum. It is usually empty.
 	Alone string
+	// stalled says that this member's disk is why. The cluster may have a quorum then.
+	stalled bool
+}
+
+// Trouble says in a sentence why the source is Alone.
+func (s Source) Trouble() string {
+	if s.stalled {
+		return "No endpoint serves, and the disk of " + cli.Text(s.Alone) + " is stalled."
+	}
+	return "No endpoint has a quorum."
 }
 
 // Options returns a read's options, completed for this source.
@@ -143,7 +153,7 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	newest := slices.MaxFunc(answering, func(a, b Member) int {
 		return cmp.Compare(a.Status.RaftAppliedIndex, b.Status.RaftAppliedIndex)
 	})
-	return Source{Client: newest.connection.Client, Alone: c.nameAt(newest)}, nil
+	return Source{Client: newest.connection.Client, Alone: c.nameAt(newest), stalled: cli.DiskStalled(newest.Status)}, nil
 }
 
 // logInAhead connects in the background to the endpoints that were down or without a quorum. A login needs a quorum,

@@ -46,6 +46,8 @@ type Member struct {
 	displaced bool
 	// leaderless says that the member knows that it has no leader. One that cannot keep up has neither this nor Quorum.
 	leaderless bool
+	// cutOff says that it is leaderless, while another member has a quorum. Only Observe sets it.
+	cutOff bool
 }
 
 type survey struct {
@@ -66,6 +68,10 @@ func (m Member) Role() string {
 		return "access denied"
 	case m.Status == nil:
 		return "no answer"
+	case cli.DiskStalled(m.Status):
+		return "disk stalled"
+	case m.cutOff:
+		return "cut off"
 	case m.leaderless:
 		return "no quorum"
 	case m.Behind():

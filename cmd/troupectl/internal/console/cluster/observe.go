@@ -21,7 +21,9 @@ const (
 func (m Member) Behind() bool { return m.Lag > lagMax }
 
 // Serves reports whether the member keeps up, and answers its clients.
-func (m Member) Serves() bool { return m.Quorum && !m.FailsReads && !m.Behind() }
+func (m Member) Serves() bool {
+	return m.Quorum && !m.FailsReads && !m.Behind() && !cli.DiskStalled(m.Status)
+}
 
 // Addresses returns the member's endpoints, each in one spelling.
 func (m Member) Addresses() []string { return roster.Distinct(m.Endpoints) }
@@ -54,6 +56,10 @@ func (c *Cluster) observeKnown() []Member {
 	members := slices.Clone(c.Known())
 	cli.Each(members, func(i int, _ Member) { members[i].observe(c.lifetime) })
 	countLags(members)
+	served := slices.ContainsFunc(members, Member.Serves)
+	for i := range members {
+		members[i].cutOff = served && members[i].leaderless
+	}
 	return members
 }
 
