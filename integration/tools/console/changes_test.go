@@ -86,14 +86,14 @@ func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 	s.put("/key", "needle")
 	value := u.get("diffs?key=/key").linkNamed("Value")
 	match := u.get("find?q=needle").linkNamed("/key")
-	u.get(match).is(ok, "<code>needle</code>", "!as of revision")
+	u.get(match).is(ok, ">needle</mark>", "!as of revision")
 	for range keys {
 		s.put("/key", "later")
 	}
 	u.get(folder).is(ok, "21 changes to 21 keys")
 	u.get(u.get(past).is(ok, "21 changes to 21 keys").linkNamed("Show the latest")).is(ok, "0 changes")
 	u.get(value).is(ok, "<code>needle</code>")
-	u.get(match).is(ok, "<code>needle</code>", "been changed or deleted")
+	u.get(match).is(ok, ">needle</mark>", "been changed or deleted")
 
 	_, err := s.Compact(harness.Context(t, patience), s.put("/a/many/k0", ""))
 	must(t, err)
@@ -112,7 +112,7 @@ func TestChanges_AUserSeesOnlyItsPrefix(t *testing.T) {
 	endpoint := "--endpoints=" + c.Members[0].URL
 	for _, line := range []string{
 		"put /app/own 1", "put /app0 foreign", "put /foreign 1", "role add app", "user add app:pw",
-		"role grant-permission app read /app/ --prefix", "user grant-role app app",
+		"role grant-permission app readwrite /app/ --prefix", "user grant-role app app",
 	} {
 		args := append(strings.Fields(line), endpoint, "--command-timeout=1m")
 		if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {

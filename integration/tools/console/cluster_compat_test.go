@@ -117,6 +117,8 @@ func (r tour) restrictedUser(c secured) {
 	r.look("denied")
 	r.follow("/config/…", "checkout")
 	r.shows("main", "Versions", "!Delete", "!Edit", "!Who can")
+	r.follow("Each change")
+	r.shows("body", "Revision ", "read-only", "!can write", "!revert")
 	r.open(app.link + "change?do=delete&key=" + checkout)
 	r.submit("Delete this key", "no permission to change")
 	r.follow("Members")

@@ -142,9 +142,9 @@ func (v *visit) addPeriodStart(view *diffsView, first int64, newest *mvccpb.KeyV
 	}
 	start.Missing = before == nil
 	start.Version = keyLink(view.Key).With("reveal", v.Here.Get("reveal")).At("rev", start.Revision)
-	start.Revert = changes.RevertCommand(v.env, view.Key, first)
+	start.Revert = v.revertCommand(view.Key, first)
 	if !view.Hidden && !start.Missing {
-		start.Diff = v.compare(before.Value, newest.GetValue())
+		start.Diff = v.compare(before.Value, newest.GetValue()).ofKey(true, newest != nil)
 	}
 	return err
 }
@@ -172,9 +172,9 @@ func (v *visit) addChange(view *diffsView, after *mvccpb.KeyValue) (*mvccpb.KeyV
 	case before == nil && after == nil:
 		return nil, nil
 	case !c.Compacted:
-		c.Revert = changes.RevertCommand(v.env, view.Key, c.Revision)
+		c.Revert = v.revertCommand(view.Key, c.Revision)
 		if !view.Hidden {
-			c.Diff = v.compare(before.GetValue(), after.GetValue())
+			c.Diff = v.compare(before.GetValue(), after.GetValue()).ofKey(before != nil, after != nil)
 		}
 	}
 	view.Changes = append(view.Changes, c)

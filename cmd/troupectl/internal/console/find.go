@@ -57,11 +57,19 @@ func (v *visit) searchQuery() (q search.Query, err error) {
 	if err == nil && q.Revision == 0 {
 		q.Revision, err = v.revisionIn("at")
 	}
-	if err == nil && v.Here.Get("q") != "" {
-		syntax := search.Syntax{Regexp: v.Here.Get("regexp") != "", IgnoreCase: v.Here.Get("case") == ""}
-		q.Pattern, err = syntax.Compile(v.Here.Get("q"))
+	if err == nil {
+		q.Pattern, err = v.searchPattern()
 	}
 	return q, err
+}
+
+// searchPattern returns nil if the URL has no text to find.
+func (v *visit) searchPattern() (pattern *search.Pattern, err error) {
+	if text := v.Here.Get("q"); text != "" {
+		syntax := search.Syntax{Regexp: v.Here.Get("regexp") != "", IgnoreCase: v.Here.Get("case") == ""}
+		pattern, err = syntax.Compile(text)
+	}
+	return pattern, err
 }
 
 func (v *visit) find() error {
@@ -92,6 +100,9 @@ func (v *visit) find() error {
 		}
 		if len(m.Lines) > 0 && values.IsSecret(m.Name.String()) {
 			to = to.With("reveal", "1")
+		}
+		if len(m.Lines) > 0 {
+			to = to.With("q", v.Here.Get("q")).With("case", v.Here.Get("case")).With("regexp", v.Here.Get("regexp"))
 		}
 		view.Rows = append(view.Rows, matchRow{m, to})
 	}

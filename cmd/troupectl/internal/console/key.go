@@ -43,13 +43,16 @@ func (v *visit) hides(key string) bool { return values.IsSecret(key) && v.Here.G
 //	who     show who may use the key
 //	top     the revision at which the list of versions begins, so that it stays while the user steps through it
 //	base    the revision to compare with, instead of the previous version
+//	q       a search's text, whose first match is marked; "case" and "regexp" go with it
 type keyView struct {
 	// Row is that of the shown version. It has only the name if the key does not exist.
 	Row row
 	// Current says that the key has not changed since.
 	Current, Hidden bool
-	Value           valueView
-	WhoCan          *whoCanView
+	// Restored says that it has, but has this value and lease again.
+	Restored bool
+	Value    valueView
+	WhoCan   *whoCanView
 
 	Diff             *diffView
 	DiffFrom, DiffTo int64
@@ -94,6 +97,7 @@ func (v *visit) key() error {
 			return err
 		}
 		view.Current = latest.GetModRevision() == pair.ModRevision
+		view.Restored = sameContent(latest, pair)
 	}
 	if !view.Hidden {
 		view.Value = v.showValue(pair.Value)
@@ -113,6 +117,11 @@ func (v *visit) key() error {
 	return render(v, http.StatusOK, "key", view)
 }
 
+// sameContent reports whether two versions exist, and putting one back would change nothing.
+func sameContent(a, b *mvccpb.KeyValue) bool {
+	return a != nil && b != nil && bytes.Equal(a.Value, b.Value) && a.Lease == b.Lease
+}
+
 func (v *visit) showValue(stored []byte) valueView {
 	value, err := v.decoder.Decode(v.ctx, stored)
 	view := valueView{Forms: []string{"Text", "Hex"}, Form: "text", Decoded: !bytes.Equal(value, stored)}
@@ -128,28 +137,41 @@ func (v *visit) showValue(stored []byte) valueView {
 	} else if !values.IsText(value) {
 		view.Form = "hex"
 	}
+	pattern, _ := v.searchPattern() // the value does without its mark
 	wanted := v.Here.Get("as")
+	if wanted == "" && isJSON && locate(pattern, value) != nil && locate(pattern, indented) == nil {
+		wanted = "text"
+	}
 	if slices.ContainsFunc(view.Forms, func(form string) bool { return strings.ToLower(form) == wanted }) {
 		view.Form = wanted
 	}
-	cut := func(data []byte) string {
-		text := string(data)
-		view.Cut = len(text) > firstBytes && v.Here.Get("all") == ""
+	cut := func(text string, limit int) string {
+		view.Cut = len(text) > limit && v.Here.Get("all") == ""
 		if view.Cut {
-			return text[:runeStart(text, firstBytes)]
+			return text[:runeStart(text, limit)]
 		}
 		return text
 	}
+	show := func(data []byte, markup func(string) template.HTML) template.HTML {
+		if m := locate(pattern, data); m != nil {
+			return m.mark(cut(string(data), m.end+firstBytes), markup)
+		}
+		return markup(cut(string(data), firstBytes))
+	}
 	switch view.Form {
 	case "json":
-		view.Markup = jsonMarkup(cut(indented))
+		view.Markup = show(indented, jsonMarkup)
 	case "yaml":
 		value, view.Fold = v.foldObject(value)
-		view.Markup = yamlMarkup(cut(value))
+		view.Markup = show(value, yamlMarkup)
 	case "hex":
-		view.Markup = textMarkup(hex.Dump([]byte(cut(stored))))
+		limit := firstBytes
+		if m := locate(pattern, stored); m != nil {
+			limit += m.end
+		}
+		view.Markup = textMarkup(hex.Dump([]byte(cut(string(stored), limit))))
 	default:
-		view.Markup = textMarkup(cut(value))
+		view.Markup = show(value, textMarkup)
 	}
 	return view
 }
@@ -187,7 +209,7 @@ func (v *visit) addDiff(view *keyView, shown *mvccpb.KeyValue) error {
 	if older.GetModRevision() > newer.ModRevision {
 		older, newer = newer, older
 	}
-	view.Diff = v.compare(older.GetValue(), newer.Value)
+	view.Diff = v.compare(older.GetValue(), newer.Value).ofKey(older != nil, true)
 	view.DiffFrom = cmp.Or(older.GetModRevision(), base)
 	view.DiffTo = newer.ModRevision
 	return nil
@@ -247,8 +269,13 @@ func (v *visit) findDeleted() error {
 	case err != nil:
 		return err
 	case deleted != 0:
-		v.redirect(keyLink(key).At("rev", deleted-1))
-		return nil
+		if _, _, err := v.read(key, deleted-1); !errors.Is(err, rpctypes.ErrCompacted) {
+			v.redirect(keyLink(key).At("rev", deleted-1))
+			return nil
+		}
+		none.Sentence = fmt.Sprintf("The key was deleted at revision %d, but the cluster no longer has its value.", deleted)
+		compacted = max(compacted, deleted)
+		fallthrough
 	case compacted != 0:
 		none.Detail = fmt.Sprintf("What happened before revision %d is compacted. "+
 			`With a continuous backup, "troupectl backup log KEY" lists it.`, compacted)

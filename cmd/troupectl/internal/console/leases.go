@@ -150,10 +150,33 @@ func (v *visit) leases() error {
 	return render(v, http.StatusOK, "leases", view)
 }
 
+// jumpToLease takes a typed ID, which logs and -w json give in decimal. Of 1000, the hexadecimal reading comes first.
+func (v *visit) jumpToLease() error {
+	text := strings.TrimSpace(v.Here.Get("id"))
+	id, invalid := parseLease(text)
+	decimal, err := strconv.ParseInt(text, 10, 64)
+	switch {
+	case invalid != nil && err != nil:
+		return badInput(fmt.Sprintf("A lease's ID is a hexadecimal or decimal number, which %q is not.", text))
+	case invalid != nil:
+		id = decimal
+	case err == nil:
+		leases, err := v.readLeases([]int64{id, decimal}, 0)
+		if err != nil {
+			return err
+		}
+		if leases[0].Ended() && !leases[1].Ended() {
+			id = decimal
+		}
+	}
+	v.redirect(leaseLink(id))
+	return nil
+}
+
 func (v *visit) lease() error {
 	id, err := parseLease(v.Here.Get("id"))
-	if err != nil {
-		return err
+	if err != nil || v.Here.Get("typed") != "" {
+		return v.jumpToLease()
 	}
 	v.Title = fmt.Sprintf("Lease %x", id)
 	view, err := v.readLease(id, pageEntries)

@@ -68,6 +68,30 @@ func textMarkup(text string) template.HTML {
 	return template.HTML(out.String())
 }
 
+// valueMatch is where a search's text stands in a value.
+type valueMatch struct{ start, end int }
+
+// locate returns nil without a pattern or a match.
+func locate(pattern *search.Pattern, value []byte) *valueMatch {
+	if pattern == nil {
+		return nil
+	}
+	start, end, found := pattern.First(value)
+	if !found {
+		return nil
+	}
+	return &valueMatch{start, end}
+}
+
+// mark shows a text with its match, to which the page scrolls. That line has no colours: a match can cut a string.
+func (m *valueMatch) mark(text string, markup func(string) template.HTML) template.HTML {
+	lineStart := strings.LastIndexByte(text[:m.start], '\n') + 1
+	restOfLine, _, _ := strings.Cut(text[m.end:], "\n")
+	return markup(text[:lineStart]) + textMarkup(text[lineStart:m.start]) +
+		`<mark id="match" class="passed">` + textMarkup(text[m.start:m.end]) + "</mark>" +
+		textMarkup(restOfLine) + markup(text[m.end+len(restOfLine):])
+}
+
 var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 
 // jsonMarkup colours the field names and strings of indented JSON.
@@ -110,6 +134,18 @@ type diffView struct {
 	Note string
 	// Instead says why there are no lines, although the values differ.
 	Instead string
+}
+
+// ofKey explains a diff without lines, if the key is created or deleted with an empty value.
+func (d *diffView) ofKey(existed, exists bool) *diffView {
+	switch {
+	case len(d.Lines) > 0 || existed == exists:
+	case exists:
+		d.Instead = "The key is new, and its value is empty."
+	default:
+		d.Instead = "The deleted value is empty."
+	}
+	return d
 }
 
 type diffLine struct {

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"troupe/cmd/troupectl/internal/access"
+	"troupe/cmd/troupectl/internal/changes"
 	"troupe/cmd/troupectl/internal/listing"
 )
 
@@ -24,7 +25,24 @@ func (v *visit) MayRead(key string) bool {
 
 // MayWrite reports whether the console and the user may change a key.
 func (v *visit) MayWrite(key string) bool {
-	return v.writable && v.cluster.Rights(v.ctx).On(access.Keys{Key: []byte(key)}).Write == access.All
+	return v.writable && v.userMayWrite(key)
+}
+
+func (v *visit) userMayWrite(key string) bool {
+	return v.cluster.Rights(v.ctx).On(access.Keys{Key: []byte(key)}).Write == access.All
+}
+
+// revertCommand is empty if the cluster would refuse it to the user. It needs no --write, since the user runs it.
+func (v *visit) revertCommand(key string, revision int64) string {
+	if !v.userMayWrite(key) {
+		return ""
+	}
+	return changes.RevertCommand(v.env, key, revision)
+}
+
+// Writable reports whether the console and the user may change any key. It is for every page, so it does not wait.
+func (v *visit) Writable() bool {
+	return v.writable && v.cluster.KnownRights().On(keysOf(listing.Query{})).Write != access.None
 }
 
 // MayCreateIn reports whether the console and the user may write some key with a prefix.

@@ -128,12 +128,15 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, 
 
 func (v *visit) connect() (err error) {
 	v.Source, err = v.cluster.Source(v.ctx)
+	if err == nil && v.writable {
+		v.cluster.Rights(v.ctx) // for Writable
+	}
 	return err
 }
 
 func (v *visit) needQuorum() error {
 	if v.Source.Alone != "" {
-		return &problem{status: http.StatusServiceUnavailable, Sentence: "This needs a quorum, and no endpoint has one."}
+		return &problem{status: http.StatusServiceUnavailable, Sentence: "This needs a quorum. " + v.Source.Trouble()}
 	}
 	return nil
 }
@@ -184,9 +187,6 @@ func (v *visit) Endpoint() string { return v.env.Endpoints()[0] }
 
 // User returns the name of the credentials, if they have one.
 func (v *visit) User() string { return v.env.UserName() }
-
-// Writable reports whether the console has --write.
-func (v *visit) Writable() bool { return v.writable }
 
 // Time returns when the page was made.
 func (*visit) Time() string { return time.Now().UTC().Format("15:04:05 UTC") }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"errors"
@@ -23,6 +22,7 @@ import (
 // A change is planned anew for its form, its review and its write, so the console keeps no state. The form's URL
 // carries in "seen" the key's revision when the form was made, and both later steps insist on it. Only the review of an
 // edit goes on if the key has changed: it compares with the new value, and its button carries the new revision.
+// If the key was deleted, that write creates it again.
 //
 // A browser can change a field without any event, as when it restores a form or an extension corrects the text. So the
 // review's button carries the key and the value that the review shows, and the write ignores the fields.
@@ -137,7 +137,7 @@ func (v *visit) changeForm() (err error) {
 	}
 	c.Hidden = v.hides(c.Key)
 	if !c.Typed() && !c.Hidden {
-		c.Diff = v.compare(c.Present.GetValue(), []byte(c.Value))
+		c.Diff = v.compare(c.Present.GetValue(), []byte(c.Value)).ofKey(c.Present != nil, c.Do != remove)
 	}
 	return render(v, http.StatusOK, "change", c)
 }
@@ -153,26 +153,30 @@ func (v *visit) submitChange() error {
 		return err
 	}
 	if !exact {
-		c.Value = values.KeepLineEnds(string(c.Present.GetValue()), c.Value)
+		edited := c.Present
+		if edited == nil && c.Do == edit && c.Seen != 0 {
+			edited, _, _ = v.read(c.Key, c.Seen) // it may be compacted
+		}
+		c.Value = values.KeepLineEnds(string(edited.GetValue()), c.Value)
 	}
 	confirmed := v.r.PostFormValue("confirmed") != ""
 	if c.Present.GetModRevision() != c.Seen {
-		if confirmed || c.Do != edit || c.Present == nil || v.hasWantedValue(c) {
+		if confirmed || c.Do != edit || c.Present != nil && v.hasWantedValue(c) {
 			return v.conflict(c)
 		}
 		c.Overtaken = true
-		c.Seen = c.Present.ModRevision
+		c.Seen = c.Present.GetModRevision()
 	}
 	if err := v.plan(c); err != nil {
 		return err
 	}
-	if c.Do == edit && c.Value == string(c.Present.Value) {
+	if c.Do == edit && c.Present != nil && c.Value == string(c.Present.Value) {
 		return refusal("You have not changed the value.")
 	}
 	if confirmed {
 		return v.commit(c)
 	}
-	c.Diff = newDiffView(values.Diff(c.Present.GetValue(), []byte(c.Value)))
+	c.Diff = newDiffView(values.Diff(c.Present.GetValue(), []byte(c.Value))).ofKey(c.Present != nil, c.Do != remove)
 	return render(v, http.StatusOK, "review", c)
 }
 
@@ -190,7 +194,7 @@ func (v *visit) conflict(c *change) error {
 	case c.Do == create:
 		sentence = "This key exists already, so this attempt wrote nothing."
 	case c.Do == edit && c.Present == nil:
-		sentence = "The key was deleted meanwhile, so this attempt wrote nothing."
+		sentence = "The key was deleted meanwhile, so this attempt wrote nothing. Review offers to create it again."
 	case c.Do == edit:
 		sentence = "The key has changed meanwhile, so this attempt wrote nothing. Review compares with its new value."
 	default:
@@ -205,7 +209,7 @@ func (v *visit) hasWantedValue(c *change) bool {
 		return c.Value == string(c.Present.Value)
 	}
 	old, _, err := v.read(c.Key, v.Revision)
-	return err == nil && old != nil && bytes.Equal(old.Value, c.Present.Value) && old.Lease == c.Present.Lease
+	return err == nil && sameContent(old, c.Present)
 }
 
 // plan sets the lease to write, and the value unless it is typed, or refuses the change.
@@ -213,7 +217,7 @@ func (v *visit) plan(c *change) error {
 	switch {
 	case c.Title() == "":
 		return badInput("The link names no known change.")
-	case c.Do == create:
+	case c.Typed() && c.Present == nil:
 		if namedLikeLock(c.Key) || v.holdsLock(folderOf(c.Key)) {
 			c.Warning = "This key seems to belong to a lock or an election. It will have no lease, " +
 				"so it would block the lock until somebody deletes it."
@@ -258,7 +262,7 @@ func (v *visit) planPutBack(c *change) error {
 		return err
 	case old == nil:
 		return refusal(fmt.Sprintf("The key did not exist at revision %d.", v.Revision))
-	case c.Present != nil && bytes.Equal(old.Value, c.Present.Value) && old.Lease == c.Present.Lease:
+	case sameContent(old, c.Present):
 		return refusal("The key has this value already.")
 	}
 	switch (ownership.Revert{Key: c.Key, Lease: c.Present.GetLease(), Existed: true, OldLease: old.Lease}).Claim() {

@@ -87,6 +87,18 @@ func (p *Pattern) index(data []byte) (start, end int, found bool) {
 	return 0, 0, false
 }
 
+// First locates the first match within a line of a value.
+func (p *Pattern) First(value []byte) (start, end int, found bool) {
+	offset := 0
+	for line := range bytes.Lines(value) {
+		if start, end, found := p.index(bytes.TrimRight(line, "\r\n")); found {
+			return offset + start, offset + end, true
+		}
+		offset += len(line)
+	}
+	return 0, 0, false
+}
+
 // Excerpt is a text, split around its first match. It may hold any byte.
 type Excerpt struct{ Before, Match, After string }
 

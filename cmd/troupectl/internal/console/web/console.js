@@ -317,6 +317,7 @@ addEventListener('keydown', event => {
 
 document.querySelectorAll('form[method=post]').forEach(takeOver);
 focusAtEnd(document.querySelector('input[autofocus]'));
+byId('match')?.scrollIntoView({block: 'center', inline: 'center'});
 if (main.dataset.live) {
   follow();
 } else if ('polls' in main.dataset) {
