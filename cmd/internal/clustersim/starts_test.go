@@ -159,13 +159,14 @@ func (w *world) wipeAFounder() {
 
 func (w *world) foundAgainHostByHost() {
 	all := w.members[:3]
-	_, pair := w.runCluster(all...)
+	survivor, pair := w.runCluster(all...)
 	if w.oneIn(2) { // as after a restore, the flags give other IDs than the cluster has
 		w.replaceDisks(pair...)
 		for _, m := range pair {
 			w.flagsOf(m).token = 2
 		}
 		w.forbid(slipPairWiped, pair...)
+		w.silenceTheSurvivor(survivor, pair)
 	}
 	w.amongFaults(func() {
 		for _, i := range w.random.Perm(len(all)) {
@@ -176,6 +177,22 @@ func (w *world) foundAgainHostByHost() {
 		}
 	})
 	w.settle(remedyWorks, all...)
+}
+
+// silenceTheSurvivor reboots the only member with data, slowly, while the wiped ones wait.
+func (w *world) silenceTheSurvivor(survivor *member, wiped []*member) {
+	for _, m := range wiped {
+		w.flagsOf(m).slip = slipPairWiped
+	}
+	w.switchOn(wiped...)
+	w.sleep(w.cfg.Election)
+	w.switchOff(survivor)
+	w.sleep(w.upTo(20 * time.Second))
+	w.switchOff(wiped...)
+	for _, m := range wiped {
+		w.flagsOf(m).slip = ""
+	}
+	w.switchOn(survivor)
 }
 
 func (w *world) startAnAddedMemberAsNew() {
@@ -235,6 +252,7 @@ func (w *world) restoreAll(backup []byte, machines ...*member) {
 func (w *world) restoreOnlyOne() {
 	all := w.members[:3]
 	early := w.oneIn(3)
+	w.cfg.PreVote = !w.oneIn(3)
 	w.starts.opaque = !early && !w.oneIn(4)
 	m, others := w.runCluster(all...)
 	backup := m.process.backup()
@@ -253,7 +271,8 @@ func (w *world) restoreOnlyOne() {
 	w.switchOn(m)
 	w.require(m.Name+" runs", func() bool { return m.process.troupe != nil })
 	w.switchOn(others...)
-	w.require(m.Name+" exits", func() bool { return h.held > 0 })
+	exits := 1 + w.random.IntN(3) // a supervisor restarts it
+	w.require(m.Name+" exits", func() bool { return h.held >= exits })
 	w.note("old machines outvote a restore", m)
 	w.switchOff(m)
 	h.slip = ""

@@ -43,12 +43,8 @@ func (f *Files) CheckOwner(cfg *config.Config) error {
 // leads to this process, whatever the flags call it. No other process can then be reached as that member. An error
 // means that this could not be told, so it is worth asking again.
 func (f *Files) StillAtItsAddress(ctx context.Context, cfg *config.Config, resolver peerurl.Resolver) (bool, error) {
-	return leadHere(ctx, f.Restored.Membership.Member(f.Meta.Member).PeerURLs, cfg, resolver)
-}
-
-func leadHere(ctx context.Context, peerURLs []string, cfg *config.Config, resolver peerurl.Resolver) (bool, error) {
 	hosts := &hostLookups{resolver: resolver, found: map[string][]netip.Addr{}}
-	for _, text := range peerURLs {
+	for _, text := range f.Restored.Membership.Member(f.Meta.Member).PeerURLs {
 		stored, err := url.Parse(text)
 		if err != nil {
 			continue
@@ -60,19 +56,6 @@ func leadHere(ctx context.Context, peerURLs []string, cfg *config.Config, resolv
 		}
 	}
 	return false, hosts.unknown
-}
-
-// IsCopy reports whether this process is known not to run at the address of the files' member. resolver may be nil.
-func (f *Files) IsCopy(ctx context.Context, cfg *config.Config, resolver peerurl.Resolver) bool {
-	stored := f.LatestMembers().Member(f.Meta.Member)
-	if stored == nil || shareAddress(stored.PeerURLs, config.URLStrings(cfg.AdvertisePeerURLs)) {
-		return false
-	}
-	if resolver == nil {
-		return true
-	}
-	here, err := leadHere(ctx, stored.PeerURLs, cfg, resolver)
-	return !here && err == nil
 }
 
 // hostLookups looks each host up once, and collects the failures that leave a question open.

@@ -31,6 +31,14 @@ func (f *Files) JustRestored() bool {
 	return f.Recovered != nil && walmatch.JustRestored(f.database()) && walmatch.Unused(f.Recovered)
 }
 
+// FollowedNoLeader reports whether the files are as a restore has left them, apart from elections in which the member
+// has stood itself, as it does without pre-vote.
+func (f *Files) FollowedNoLeader() bool {
+	wal := f.Recovered
+	return f.JustRestored() ||
+		f.FromRestore() && wal.Last() == wal.Start.Index && wal.HardState.GetVote() == uint64(f.Meta.Member)
+}
+
 // WasRestored reports whether the files come from a restore, however long ago. A raft snapshot hides that in the WAL.
 func (f *Files) WasRestored() bool {
 	return f.FromRestore() || f.restoredRevision != nil && f.Recovered != nil && f.Recovered.Start.Index > 0

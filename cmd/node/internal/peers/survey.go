@@ -29,7 +29,7 @@ type Question struct {
 	Decisive func([]Answer) bool
 }
 
-// Answer is what one peer has applied. It may lag behind its cluster.
+// Answer is what one peer has applied. It may lag behind its cluster. One that has told only its version has no members.
 type Answer struct {
 	URL     string
 	Cluster proto.ClusterID
@@ -92,15 +92,16 @@ type survey struct {
 
 func (s *survey) ask(ctx context.Context, i int) (err error) {
 	a := Answer{URL: s.URLs[i]}
+	if s.Version {
+		if versions, err := s.client.Version(ctx, a.URL); err == nil {
+			a.Version = versions.Server
+			s.record(i, a)
+		}
+	}
 	if a.Members, a.Cluster, err = s.client.Members(ctx, a.URL); err != nil {
 		return err
 	}
 	s.record(i, a)
-	if s.Version {
-		versions, _ := s.client.Version(ctx, a.URL) // which leaves the version unknown
-		a.Version = versions.Server
-		s.record(i, a)
-	}
 	if s.Quorum != nil && s.Quorum(a) {
 		_, failure := s.client.DowngradeEnabled(ctx, a.URL) // the one route of the peer port that needs a quorum
 		a.Quorum = failure == nil

@@ -100,12 +100,12 @@ type Peers uint16
 const (
 	// PeersDoNotObject have nothing against it, are silent, or need not be asked.
 	PeersDoNotObject Peers = 1 << iota
-	// PeersHaveFounded the cluster that this member would found, and it has yet to run there.
+	// PeersHaveFounded the cluster that this member would found, and have run in it without this one.
 	PeersHaveFounded
 	// PeersKnowFounder as a member that has run, and PeersHaveAdded it as a new one.
 	PeersKnowFounder
 	PeersHaveAdded
-	// PeersOfEarlierCluster have another cluster ID, and list this founder as one that has run.
+	// PeersOfEarlierCluster have another cluster ID, and have listed this founder as one that has run.
 	PeersOfEarlierCluster
 	// PeersNeverJoined are on the list of a machine that has run alone, without a name.
 	PeersNeverJoined

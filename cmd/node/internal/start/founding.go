@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/bootstrap"
@@ -18,10 +17,6 @@ import (
 // With --initial-cluster-state=new, a member without a WAL founds the cluster of its flags. So does one that has lost
 // its volume. The peers and the archive may know better, so they are asked before anything is written.
 
-// earlierClusterSilence is how long an earlier cluster must be silent before a member stops waiting for it. One lost
-// answer or a quick restart must not let two wiped members found an empty cluster beside the third.
-const earlierClusterSilence = 5 * time.Second
-
 // untouchedError ends the opening of the files before anything in them has changed, because of the facts of the look.
 type untouchedError struct{ error }
 
@@ -29,9 +24,8 @@ func (e untouchedError) Unwrap() error { return e.error }
 
 // founding is what earlier looks have learnt against a founding.
 type founding struct {
-	// listed is the last objection of an earlier cluster, at listedAt.
-	listed   error
-	listedAt time.Time
+	// listed is the last objection of an earlier cluster.
+	listed error
 	// archived is the archive's objection, if it had one when it could last be read.
 	archived error
 }
@@ -50,7 +44,7 @@ func (o *Opener) checkFounding(ctx context.Context, l *look, plan bootstrap.Plan
 		if err := o.inquire(ctx, l, i); err != nil {
 			return err
 		}
-		o.rememberEarlierCluster(l)
+		o.rememberEarlierCluster(l, plan.Cluster)
 	}
 	switch row := Decide(l.Facts); {
 	case row.Verdict == member.VerdictFound:
@@ -75,7 +69,7 @@ func firstStart(plan bootstrap.Plan) inquiry {
 					return fact, objection
 				}
 			}
-			if a.Cluster == plan.Cluster {
+			if a.Cluster == plan.Cluster && a.Lists(hasStarted) { // a member that was just restored knows of none
 				fact = PeersHaveFounded
 			}
 		}
@@ -93,8 +87,9 @@ func listedAs(m proto.Member, in proto.ClusterID, self proto.Member, planned pro
 	case hasStarted(m) && replacement && in == planned:
 		return PeersKnowFounder, bootstrap.DataLost(m.ID, self.Name, self.PeerURLs)
 	case hasStarted(m) && sameURLs && m.Name == self.Name: // the token has changed, or a restore has changed the IDs
-		return PeersOfEarlierCluster, fmt.Errorf("it founds a new cluster once the members of cluster %s are stopped, which "+
-			"still list it. If it is meant to be one of them: %w", in, bootstrap.DataLost(m.ID, self.Name, self.PeerURLs))
+		return PeersOfEarlierCluster, fmt.Errorf("cluster %s has listed it as a member that has run. To found a new "+
+			"cluster, stop that one's members and start them empty: this one then follows, or else restart it. If it belongs "+
+			"to that cluster, stop it first, because %w", in, bootstrap.DataLost(m.ID, self.Name, self.PeerURLs))
 	case !hasStarted(m) && replacement && (in == planned || m.Name == ""): // founders have names
 		return PeersHaveAdded, fmt.Errorf("member %s was added to the running cluster %s: start it with "+
 			"--initial-cluster-state=existing", m.ID, in)
@@ -102,12 +97,16 @@ func listedAs(m proto.Member, in proto.ClusterID, self proto.Member, planned pro
 	return PeersDoNotObject, nil
 }
 
-func (o *Opener) rememberEarlierCluster(l *look) {
+// rememberEarlierCluster keeps a member waiting until a peer has begun the new cluster. Silence is not enough. Suppose
+// that m1 and m2 of a restored cluster lose their volumes, and m3 reboots: they would found an empty cluster. When a
+// script goes host by host instead, the last host meets no old member, and begins.
+func (o *Opener) rememberEarlierCluster(l *look, planned proto.ClusterID) {
 	switch f := &o.founding; {
 	case l.Peers == PeersOfEarlierCluster:
 		f.listed = l.peersErr
-		f.listedAt = o.Now()
-	case l.Peers == PeersDoNotObject && f.listed != nil && o.Now().Sub(f.listedAt) < earlierClusterSilence:
+	case slices.ContainsFunc(l.answers, func(a peers.Answer) bool { return a.Cluster == planned }):
+		f.listed = nil
+	case l.Peers == PeersDoNotObject && f.listed != nil:
 		l.Peers = PeersOfEarlierCluster
 		l.peersErr = f.listed
 	}

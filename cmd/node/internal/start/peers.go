@@ -31,7 +31,7 @@ const (
 // inquiry is a question to the peers, with the pure function that makes a fact of their answers.
 type inquiry struct {
 	peers.Question
-	// judge explains an objection with its error.
+	// judge explains an objection with its error. Unless the question says otherwise, an objection is decisive.
 	judge func([]peers.Answer) (Peers, error)
 }
 
@@ -46,9 +46,11 @@ func (o *Opener) ask(ctx context.Context, l *look, q peers.Question) []peers.Ans
 
 // inquire sets the fact Peers. It fails only if the member is being stopped, which makes any peer seem silent.
 func (o *Opener) inquire(ctx context.Context, l *look, i inquiry) error {
-	i.Decisive = func(answers []peers.Answer) bool {
-		_, objection := i.judge(answers)
-		return objection != nil
+	if i.Decisive == nil {
+		i.Decisive = func(answers []peers.Answer) bool {
+			_, objection := i.judge(answers)
+			return objection != nil
+		}
 	}
 	l.Peers, l.peersErr = i.judge(o.ask(ctx, l, i.Question))
 	return ctx.Err()
@@ -67,8 +69,8 @@ func (o *Opener) gatherPeers(ctx context.Context, l *look) error {
 			return err
 		}
 		self := proto.Member{ID: f.Meta.Member, PeerURLs: config.URLStrings(c.AdvertisePeerURLs)}
-		if usedBefore && !f.IsCopy(ctx, c, o.Resolver) {
-			return o.inquire(ctx, l, forcedAgain(f.LatestMembers(), self.ID))
+		if usedBefore {
+			return o.inquire(ctx, l, forcedAgain(f.LatestMembers(), self))
 		}
 		return o.inquire(ctx, l, forcedBesideQuorum(f.LatestMembers(), self))
 	case alone && !f.FromRestore() && stored.Members[0].Name == config.Default().Name && c.Name != config.Default().Name:
@@ -155,9 +157,8 @@ func restoredAlone(stored *proto.Membership, self proto.MemberID, cluster proto.
 // member has missed. A real recovery passes, because it lacks a quorum. So does a copy of the files at another address,
 // which takes nothing from the others.
 func forcedBesideQuorum(known *proto.Membership, self proto.Member) inquiry {
-	isOwnURL := func(url string) bool { return slices.Contains(self.PeerURLs, url) }
 	listsSelf := func(a peers.Answer) bool {
-		return a.Lists(func(m proto.Member) bool { return m.ID == self.ID && slices.ContainsFunc(m.PeerURLs, isOwnURL) })
+		return a.Lists(func(m proto.Member) bool { return m.ID == self.ID && sharesURL(m, self) })
 	}
 	q := peers.Question{URLs: peerURLs(voters(known), self.ID), Timeout: runningTimeout, Quorum: listsSelf}
 	return inquiry{q, func(answers []peers.Answer) (Peers, error) {
@@ -170,11 +171,21 @@ func forcedBesideQuorum(known *proto.Membership, self proto.Member) inquiry {
 }
 
 // forcedAgain is about a flag that has been used on the files before. It was probably left in the configuration, so it
-// is enough that a majority runs.
-func forcedAgain(known *proto.Membership, self proto.MemberID) inquiry {
-	q := peers.Question{URLs: peerURLs(voters(known), self), Timeout: runningTimeout}
+// is enough that a majority runs. A copy passes if its original answers. Other URLs alone do not show a copy, since a
+// member with data needs no --initial-advertise-peer-urls.
+func forcedAgain(known *proto.Membership, self proto.Member) inquiry {
+	q := peers.Question{URLs: peerURLs(voters(known), self.ID), Timeout: runningTimeout}
+	if len(q.URLs) == 0 {
+		return inquiry{q, func([]peers.Answer) (Peers, error) { return PeersDoNotObject, nil }}
+	}
+	original := cmp.Or(known.Member(self.ID), &self)
+	originalRuns := func(answers []peers.Answer) bool { return hasAnswered(*original, answers) }
+	if !sharesURL(*original, self) {
+		q.URLs = append(q.URLs, original.PeerURLs...)
+		q.Decisive = originalRuns
+	}
 	return inquiry{q, func(answers []peers.Answer) (Peers, error) {
-		if len(q.URLs) == 0 || !majorityRuns(known, self, answers) {
+		if originalRuns(answers) || !majorityRuns(known, self.ID, answers) {
 			return PeersDoNotObject, nil
 		}
 		return PeersHaveMajority, notForced("has been used on these files before, and a majority of the voters runs")
@@ -183,8 +194,8 @@ func forcedAgain(known *proto.Membership, self proto.MemberID) inquiry {
 
 func notForced(slip string) error {
 	return fmt.Errorf("--force-new-cluster %s, so it has changed nothing. Remove the flag, or ETCD_FORCE_NEW_CLUSTER, "+
-		"and this member rejoins the others. To remove them on purpose, stop them first. A copy needs other peer URLs, "+
-		"or must not reach them", slip)
+		"and this member rejoins the others. To remove them on purpose, stop them first. A copy must not reach them, "+
+		"unless it has other peer URLs and its original runs", slip)
 }
 
 // oldEtcd is about the files of etcd 3.1 to 3.4, which must stay as they are while another member still runs that
@@ -229,14 +240,22 @@ func majorityRuns(known *proto.Membership, self proto.MemberID, answers []peers.
 	all := voters(known)
 	running := 0
 	for _, voter := range all {
-		isFromVoter := func(a peers.Answer) bool {
-			return slices.Contains(voter.PeerURLs, a.URL) && a.Lists(func(m proto.Member) bool { return m.ID == voter.ID })
-		}
-		if voter.ID == self || slices.ContainsFunc(answers, isFromVoter) {
+		if voter.ID == self || hasAnswered(voter, answers) {
 			running++
 		}
 	}
 	return running > len(all)/2
+}
+
+// hasAnswered reports whether a peer at one of the member's URLs lists it.
+func hasAnswered(member proto.Member, answers []peers.Answer) bool {
+	return slices.ContainsFunc(answers, func(a peers.Answer) bool {
+		return slices.Contains(member.PeerURLs, a.URL) && a.Lists(func(m proto.Member) bool { return m.ID == member.ID })
+	})
+}
+
+func sharesURL(a, b proto.Member) bool {
+	return slices.ContainsFunc(a.PeerURLs, func(url string) bool { return slices.Contains(b.PeerURLs, url) })
 }
 
 func voters(m *proto.Membership) []proto.Member {

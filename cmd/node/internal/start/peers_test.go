@@ -102,20 +102,47 @@ func TestLook_AsksThePeersOnceBeforeAFounding(t *testing.T) {
 	}
 }
 
-func TestLook_WaitsUntilAnEarlierClusterStaysSilent(t *testing.T) {
-	m2 := &secondMember{cluster: 8, members: listedFirst(9, "m1", true)}
+func TestLook_WaitsBesideAnEarlierClusterUntilAPeerBegins(t *testing.T) {
+	m2 := &secondMember{}
 	r := newFounder(t, m2)
-	for range 3 {
-		r.want(member.VerdictPostpone, member.Learnt{})
+	for _, now := range []secondMember{
+		{cluster: 8, members: listedFirst(9, "m1", true)},
+		{}, // it reboots
+		{cluster: 8, members: founded.Members[1:]}, // it has removed m1, and will add it again
+	} {
+		*m2 = now
 		r.now = r.now.Add(time.Hour)
+		r.want(member.VerdictPostpone, member.Learnt{})
+		r.wantNoFiles()
 	}
-	r.want(member.VerdictPostpone, member.Learnt{})
-	m2.members = nil
-	r.now = r.now.Add(earlierClusterSilence / 2)
-	r.want(member.VerdictPostpone, member.Learnt{})
-	r.wantNoFiles()
-	r.now = r.now.Add(earlierClusterSilence)
+	*m2 = secondMember{cluster: 7, members: founded.Members}
 	r.want(member.VerdictServe, member.Learnt{})
+}
+
+func TestForcedAgain_PassesACopyOnlyBesideItsOriginal(t *testing.T) {
+	known := &proto.Membership{Members: founded.Members}
+	from := func(members ...proto.Member) (answers []peers.Answer) {
+		for _, m := range members {
+			answers = append(answers, peers.Answer{URL: m.PeerURLs[0], Members: founded.Members})
+		}
+		return answers
+	}
+	m1, m2 := founded.Members[0], founded.Members[1]
+	elsewhere := proto.Member{ID: m1.ID, PeerURLs: []string{"http://localhost:2380"}}
+	for name, c := range map[string]struct {
+		self    proto.Member
+		answers []peers.Answer
+		want    Peers
+	}{
+		"a recovery":                 {m1, nil, PeersDoNotObject},
+		"a flag that was left in":    {m1, from(m2), PeersHaveMajority},
+		"also without its peer URLs": {elsewhere, from(m2), PeersHaveMajority},
+		"a copy":                     {elsewhere, from(m2, m1), PeersDoNotObject},
+	} {
+		if got, _ := forcedAgain(known, c.self).judge(c.answers); got != c.want {
+			t.Errorf("%s: got %d", name, got)
+		}
+	}
 }
 
 func TestLook_FoundsNothingWhileTheMemberIsBeingStopped(t *testing.T) {
@@ -183,6 +210,8 @@ func TestLook_FoundsNoClusterBesideItsArchive(t *testing.T) {
 	store.err = nil
 	*m2 = secondMember{cluster: 8, members: listedFirst(9, "x", true)}
 	want(member.VerdictPostpone)
-	*m2 = secondMember{cluster: 7, members: listedFirst(1, "m1", false)} // this founder is only late
+	*m2 = secondMember{cluster: 7, members: listedFirst(1, "m1", false)} // m2 was just restored
+	want(member.VerdictPostpone)
+	m2.members[1].ClientURLs = []string{"http://127.0.0.1:4"} // this founder is only late
 	want(member.VerdictServe)
 }
