@@ -87,6 +87,8 @@ var campaigns = []campaign{
 				{"watch-order", 1, 30, "^TestWatchOrder$", simSeeds},
 				{"strangers", 5, 72, "^TestStrangers$", simSeeds},
 				{"starts", 5, 52, "^TestStarts$", simSeeds},
+				{"failed-syncs", 5, 90, "^TestFailedSyncs$", simSeeds},
+				{"concurrent-changes", 5, 45, "^TestConcurrentChanges$", simSeeds},
 				{"forced-out", 1, 24, "^TestForcedOut$", simSeeds},
 				{"removals", 5, 200, "^TestRemovals$", simSeeds},
 				{"locks", 8, 90, "^TestLocks$", simSeeds},

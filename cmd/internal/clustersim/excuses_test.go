@@ -31,7 +31,7 @@ var (
 		"raft's messages arrive, but the comparison gets no answer")
 	founderServesOn = newLimit("second founding serves beside a restored cluster",
 		"A founder has restarted since its second founding, and only reports the others, which have another cluster ID.",
-		"they were restored with new IDs")
+		"it serves on once it has restarted and served")
 	restoreUnknown = newLimit("superseded history serves unknowingly",
 		"A member serves a history that a restore has replaced. Its store has failed, and it has not learnt of "+
 			"the restore before.",
