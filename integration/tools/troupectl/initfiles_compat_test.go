@@ -154,7 +154,7 @@ func TestCert_GoesOnWithAClusterFromTheLastRelease(t *testing.T) {
 	data := filepath.Join(c.dir, "data", "m1")
 	must(t, os.Rename(data, data+".unmounted"))
 	empty := c.start(t, "m1")
-	empty.err.await(t, "cannot fetch cluster info")
+	empty.err.await(t, "has already been bootstrapped") // as m2 knows, which its list now names
 	equal(t, empty.exitCode(), 1)
 	must(t, os.RemoveAll(data))
 	must(t, os.Rename(data+".unmounted", data))
