@@ -29,7 +29,7 @@ type Question struct {
 	Decisive func([]Answer) bool
 }
 
-// Answer is what one peer has applied. It may lag behind its cluster. One that has told only its version has no members.
+// Answer is what one peer has applied. It may lag behind its cluster, and has no members if only a version came.
 type Answer struct {
 	URL     string
 	Cluster proto.ClusterID
