@@ -295,6 +295,19 @@ func TestRevertBy_AgreesWithAModel(t *testing.T) {
 	}
 }
 
+func TestRevertBy_UndoesAMirrorWithoutItsCheckpoint(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	a := newAuthorRig(t)
+	a.enableAuth()
+	a.put("/wrong/k", "bad")
+	target := a.put("/app/k", "good")
+	before := a.state("/app/", 0)
+	a.ok(t, "make-mirror", "--once", "--prefix=/wrong/", "--dest-prefix=/app/", "--dest-user=alice:secret", a.server.URL)
+	equal(t, a.revert("/app/", "--prefix", toRevision(target), "--by=alice").Written, 1)
+	a.expect("/app/", before)
+}
+
 func TestRevertBy_TrustsOnlyWhatTheArchiveHas(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()

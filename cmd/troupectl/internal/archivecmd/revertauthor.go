@@ -18,6 +18,7 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/kv"
+	"troupe/cmd/troupectl/internal/mirror"
 	"troupe/proto"
 )
 
@@ -74,7 +75,9 @@ func (a *authorship) add(c replay.Change) error {
 	var outside []byte
 	for _, event := range c.Events {
 		if !a.selected.contains(event.Key) {
-			outside = event.Key
+			if !mirror.IsCheckpoint(event.Key) { // each of a mirror's transactions has one, which is no part of the data
+				outside = event.Key
+			}
 			continue
 		}
 		k := a.keys[string(event.Key)]

@@ -74,7 +74,8 @@ func (c checkpoint) announces(pair *mvccpb.KeyValue) bool {
 	return bytes.Contains(c.Announced, change{key: pair.Key, value: pair.Value}.digest())
 }
 
-func isCheckpoint(key []byte) bool { return bytes.HasPrefix(key, []byte(checkpointPrefix)) }
+// IsCheckpoint reports whether a key is one in which a mirror notes how far it has come.
+func IsCheckpoint(key []byte) bool { return bytes.HasPrefix(key, []byte(checkpointPrefix)) }
 
 func (o *options) checkpointKey() []byte {
 	if o.name != "" {

@@ -41,7 +41,7 @@ func flatten(ops []*pb.RequestOp) (flat []*pb.RequestOp) {
 	for _, op := range ops {
 		if txn := op.GetRequestTxn(); txn != nil {
 			flat = append(flat, flatten(txn.Success)...)
-		} else if !isCheckpoint(op.GetRequestPut().GetKey()) {
+		} else if !IsCheckpoint(op.GetRequestPut().GetKey()) {
 			flat = append(flat, op)
 		}
 	}

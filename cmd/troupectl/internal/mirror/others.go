@@ -177,7 +177,7 @@ func (h *history) see(r *pb.WatchResponse) (foreign bool) {
 	reached := r.Header.GetRevision()
 	for _, event := range r.Events {
 		reached = event.Kv.ModRevision
-		if reached > h.watched && (reached > h.last || h.gaps.has(reached)) && !isCheckpoint(event.Kv.Key) {
+		if reached > h.watched && (reached > h.last || h.gaps.has(reached)) && !IsCheckpoint(event.Kv.Key) {
 			h.pass(reached - 1)
 			return true
 		}

@@ -194,7 +194,7 @@ func (m *mirror) copyTouched(ctx context.Context) (bool, error) {
 		if pair == nil {
 			return remaining != then.Count, err
 		}
-		if pair.ModRevision > since && !isCheckpoint(pair.Key) {
+		if pair.ModRevision > since && !IsCheckpoint(pair.Key) {
 			return true, nil
 		}
 		if pair.CreateRevision <= since {
