@@ -52,6 +52,6 @@ func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config,
 	}
 	return fmt.Errorf("--backup-encrypt-to has a key that no other member has, and that may have been replaced: its ID "+
 		"is %s, and theirs are %s. Copy the setting from a running member, also into the settings.yaml of troupectl init. "+
-		"If the key is new, restart another member with it first", strings.Join(unshared, " "),
+		"If the key is new, join with theirs, and change it afterwards", strings.Join(unshared, " "),
 		strings.Join(slices.Compact(slices.Sorted(slices.Values(theirs))), " "))
 }
