@@ -149,8 +149,8 @@ func (j *judgement) freeDisk(m *member) (fix string, commands []string) {
 	}
 	spacious := filter(j.members, func(o *member) bool { return o.serves() && !o.diskFull() })
 	if len(spacious) >= j.majority() {
-		return fix + " Or replace it, one member at a time: remove it, start it on a larger volume with empty " +
-				"directories and the settings that the second command prints, and promote it if it was a voter.",
+		return fix + " Or replace it, one member at a time: stop it, remove it, start it on a larger volume with " +
+				"empty directories and the settings that the second command prints, and promote it if it was a voter.",
 			j.replace(m, spacious[0])
 	}
 	if !m.serves() || m.metrics.number("troupe_raft_log_full") > 0 {
