@@ -8,15 +8,12 @@ import (
 // when it is applied. Suppose 1,500 small transactions wait in raft, and each returns a key that does not exist yet. A
 // put of 1.4 MB overtakes them, and their responses would take 2 GB within a few turns.
 //
-// So the store borrows from the budget whatever a response takes beyond its reservation. Responses share one copy of a
-// large value, which is borrowed once. If many keys have grown, the budget may refuse. The write is then applied, and
-// only its response fails.
+// So the store borrows a response from the budget if it exceeds its reservation by LargeValueBytes, below which nothing
+// is reserved. Responses share one copy of a large value, which is borrowed once. If so many keys have grown that the
+// loans exceed answerFreeBytes, the budget may refuse. The write is then applied, and only its response fails.
 //
 // A loan lasts until the handler has woken, and has charged the response itself. The store does not learn of that, so
 // it returns a loan at the second call of AgeLoans.
-
-// loanBytesMin is the size up to which a response costs less than its call.
-const loanBytesMin = 4 << 10
 
 // loans is what the store has borrowed for responses.
 type loans struct {
@@ -73,12 +70,10 @@ func (l *loans) borrow(budget Budget, body *proto.Body) bool {
 			shared[v] = piece
 		}
 	}
-	if bytes > loanBytesMin {
-		if !budget.Overdraw(bytes) {
-			return false
-		}
-	} else {
+	if bytes <= LargeValueBytes || l.older.bytes+l.recent.bytes+bytes <= answerFreeBytes {
 		budget.Charge(bytes)
+	} else if !budget.Overdraw(bytes) {
+		return false
 	}
 	l.recent.bytes += bytes
 	if l.recent.values == nil {
@@ -97,7 +92,7 @@ func (l *loans) borrow(budget Budget, body *proto.Body) bool {
 
 // cover returns the response to a write if its memory is reserved, charged already, or can be borrowed.
 func (m *Machine) cover(c *proto.Command, result *proto.Result) (*proto.Result, error) {
-	if result.Body.Len() <= max(c.Reserved, loanBytesMin) || m.answers.own > 0 || !LoadsValues(c.Request) ||
+	if result.Body.Len() <= c.Reserved+LargeValueBytes || m.answers.own > 0 || !LoadsValues(c.Request) ||
 		m.loans.borrow(m.answers.budget, &result.Body) {
 		return result, nil
 	}

@@ -3,6 +3,7 @@ package mvcc
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -59,6 +60,40 @@ func TestLoans_OnlyResponsesBeyondTheirReservationCanFail(t *testing.T) {
 		}
 		if answered != want {
 			t.Errorf("with %d bytes reserved, %d writes are answered, want %d", reserved, answered, want)
+		}
+	}
+}
+
+// overdrawnBudget is the pool in a flood of other clients.
+func overdrawnBudget() *testBudget { return &testBudget{free: -2 * testOverdraft} }
+
+func TestLoans_AFewGrownValuesAreAnsweredHoweverShortMemoryIs(t *testing.T) {
+	r, _ := rigWithLargeValues(t)
+	r.m.AnswerWithin(overdrawnBudget())
+	const few = answerFreeBytes/largeValueBytes - 1
+	for i := range 10 * few {
+		storetest.NoError(t, r.writeReturning(i%few, 0))
+	}
+	if err := r.writeReturning(few, 0); !errors.Is(err, schema.ErrAnswerTooLarge) {
+		t.Errorf("one value more: %v", err)
+	}
+}
+
+// The gateway reserves nothing for a value below LargeValueBytes, and for a larger one nothing for what surrounds it.
+func TestLoans_AValueThatHasNotGrownNeedsNone(t *testing.T) {
+	for _, size := range []int{12_000, 100_000} {
+		r, _ := rigWithLargeValues(t)
+		r.put("k", strings.Repeat("v", size))
+		r.m.AnswerWithin(overdrawnBudget())
+		reserved := 0
+		if size >= LargeValueBytes {
+			reserved = size
+		}
+		r.m.Execute(&proto.Batch{Commands: []proto.Command{{Index: r.m.applied + 1, Term: 1, Reserved: reserved,
+			Request: &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k"), PrevKv: true}},
+			Answer:  storetest.Discard{}}}})
+		if answer := r.m.TakeOutput().Answers[0]; answer.Err != nil || answer.Result.Body.Len() < size || r.m.HasLoans() {
+			t.Errorf("a value of %d bytes: error %v, loans %t", size, answer.Err, r.m.HasLoans())
 		}
 	}
 }
