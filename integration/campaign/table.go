@@ -283,7 +283,7 @@ var campaigns = []campaign{
 		model("storeactor/internal/caretaker", "care.seed", "care.runs", "^TestCaretaker_CompactsInTime", 2, 200),
 	}},
 	{"properties", "the property tests, which draw their cases with rapid", []test{
-		property("", "cmd/troupectl/internal/mirror", "PassesOnlyThroughStates|TellsWhoHasWritten", 2, 1000),
+		property("", "cmd/troupectl/internal/mirror", "PassesOnlyThroughStates|TellsWhoHasWritten|RangesHold", 2, 1000),
 		property("", "gateway", "PiecesAreTheWholeRange", 1, 500),
 		property("", "gateway/internal/admission", "CountsWhatIsHeld", 1, 2000),
 		property("", "gateway/internal/jsonapi", "AreTheTextOfTheWhole|AcceptsOrdinaryEvents|IsTheTextOfFormat", 1, 1000),
