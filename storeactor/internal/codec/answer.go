@@ -14,6 +14,9 @@ const (
 	answerChunkBytes     = 64 << 10
 	answerSmallBytes     = 4 << 10
 	answerReferenceBytes = 2 << 10
+	// answerFramingBytes holds the tags and lengths around a few referenced values. A pooled piece for those alone would
+	// take 96 MB while 1,500 such answers wait.
+	answerFramingBytes = 64
 )
 
 // CopiedBytes returns how much of an encoded KeyValue an answer copies.
@@ -222,7 +225,7 @@ func NewResult(revision proto.Revision, m message) *proto.Result {
 		m.write(&w)
 		return BytesResult(revision, w.open)
 	}
-	w := bodyWriter{pooled: true}
+	w := bodyWriter{pooled: true, open: make([]byte, 0, answerFramingBytes)}
 	m.write(&w)
 	w.close()
 	return &proto.Result{Revision: revision, Body: proto.Body{Pieces: w.pieces, Release: w.release}}
