@@ -105,12 +105,16 @@ func Spawn(sys *actors.System, config Config) (c *Client, err error) {
 	if err := c.registerMetrics(cfg.Metrics); err != nil {
 		return nil, err
 	}
-	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
+	var start func() error // the first jobs use c.ref
+	c.ref, start, err = actors.Reserve(sys, actors.Spec[message]{
 		Name:     "member",
 		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
 		Behavior: func() actors.Behavior[message] { return newActor(cfg, c, Starting) },
 		Tick:     func(int) message { return observed{} },
 	})
+	if err == nil {
+		err = start()
+	}
 	if err != nil {
 		return nil, err
 	}
