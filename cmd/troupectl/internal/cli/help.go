@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -26,9 +27,12 @@ func shortenHelp(root *cobra.Command) {
 // helpColumns is the width at which the help wraps a flag's description.
 const helpColumns = 120
 
+// addFlagHelp writes a map that cobra shares among all commands.
+var addFlagHelp = sync.OnceFunc(func() { cobra.AddTemplateFunc("flagHelp", flagHelp) })
+
 // tidyFlagHelp changes how the help of all commands lists flags.
 func tidyFlagHelp(root *cobra.Command) {
-	cobra.AddTemplateFunc("flagHelp", flagHelp)
+	addFlagHelp()
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", "Flags | flagHelp"))
 }
 
