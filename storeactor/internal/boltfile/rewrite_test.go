@@ -22,7 +22,7 @@ func TestOpen_WritesTheLastMetaPageAgainAndChangesNoByte(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	if info, err := os.Stat(path); err != nil || info.ModTime().Equal(long) {
 		t.Errorf("nothing was written: %v", err)
 	}
