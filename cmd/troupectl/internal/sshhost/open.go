@@ -1,0 +1,150 @@
+package sshhost
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	_ "embed"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+)
+
+//go:embed session.bash
+var sessionScript string
+
+const (
+	// loginTime bounds the way to the locks, which a hung home directory or directory server can block.
+	loginTime = time.Minute
+	// busyTime bounds the wait for the last command of an earlier session.
+	busyTime = 10 * time.Minute
+)
+
+// sshOptions override the user's configuration only where that would break a session or hang it. Several hosts are
+// opened at once, so ssh must ask no questions.
+var sshOptions = []string{"-T", "-o", "BatchMode=yes", "-o", "RemoteCommand=none", "-o", "ClearAllForwardings=yes",
+	"-o", "ConnectTimeout=10", "-o", "ServerAliveInterval=10", "-o", "ServerAliveCountMax=3"}
+
+// hostName matches nothing that ssh takes for an option or a user, or that the shell of a ProxyCommand would expand.
+var hostName = regexp.MustCompile(`^[\w:][\w.:%-]*$`)
+
+// Dialer opens sessions. Its zero value is ready for use.
+type Dialer struct {
+	// Waiting, if set, is called once when Open waits for the last command of an earlier session.
+	Waiting func(host string)
+
+	// Program replaces ssh, LockFile replaces /run/troupe-apply, and Silence the minute after which a host gives up.
+	// They are seams for tests.
+	Program  string
+	LockFile string
+	Silence  time.Duration
+}
+
+// Open logs in, becomes root and locks the host. ctx bounds only that; the session lasts until Close.
+func (d Dialer) Open(ctx context.Context, host string) (*Session, error) {
+	if !hostName.MatchString(host) {
+		return nil, fmt.Errorf("%q: %w; a user or a port belongs in ~/.ssh/config", host, ErrBadName)
+	}
+	s, err := start(cmp.Or(d.Program, "ssh"), host)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w (%w); install OpenSSH's client here", host, ErrUnreachable, err)
+	}
+	silence := cmp.Or(d.Silence, time.Minute)
+	stop := context.AfterFunc(ctx, s.kill)
+	err = d.greet(s, silence)
+	if !stop() {
+		err = fmt.Errorf("%s: %w", host, context.Cause(ctx))
+	}
+	if err != nil {
+		s.kill()
+		return nil, err
+	}
+	go s.keepAlive(silence / 6)
+	return s, nil
+}
+
+func start(program, host string) (*Session, error) {
+	// Unlike the pipe of StdoutPipe, this one can be read to its end after ssh has exited.
+	answers, stdout, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer stdout.Close()
+	s := &Session{host: host, pipe: answers, answers: bufio.NewReader(answers), exited: make(chan struct{})}
+	s.ssh = exec.Command(program, slices.Concat(sshOptions, []string{"--", host, "bash"})...)
+	s.ssh.Stdout = stdout
+	s.ssh.Stderr = &s.complaint
+	s.ssh.WaitDelay = time.Second // a ControlMaster or a ProxyCommand may keep the standard error open
+	if s.requests, err = s.ssh.StdinPipe(); err == nil {
+		err = s.ssh.Start()
+	}
+	if err != nil {
+		answers.Close()
+		return nil, err
+	}
+	go func() {
+		_ = s.ssh.Wait() // the last answer and the complaint say more than the status
+		close(s.exited)
+	}()
+	return s, nil
+}
+
+// greet follows the host's answers until the session is ready.
+func (d Dialer) greet(s *Session, silence time.Duration) error {
+	timer := time.AfterFunc(loginTime, s.kill)
+	defer timer.Stop()
+	// If ssh has failed already, so does this write. The missing answer reports that.
+	_, _ = io.WriteString(s.requests, sessionScript+request("hello", strconv.FormatFloat(silence.Seconds(), 'f', 3, 64),
+		cmp.Or(d.LockFile, "/run/troupe-apply"), administrator()))
+	var reached string
+	for {
+		verb, rest, err := s.answer()
+		switch {
+		case err != nil:
+			return s.refusal(reached)
+		case verb == "ready":
+			return nil
+		case verb == "locked":
+			return fmt.Errorf("%s: %w%s; let it finish. If its connection broke, the lock is free after a minute",
+				s.host, ErrLocked, quote(rest))
+		case verb == "busy" && reached != verb:
+			timer.Reset(busyTime)
+			if d.Waiting != nil {
+				d.Waiting(s.host)
+			}
+		}
+		reached = verb
+	}
+}
+
+// refusal explains a session that ended while it was opened, by the last answer that it had reached.
+func (s *Session) refusal(reached string) error {
+	complaint := s.lastWords()
+	switch {
+	case reached == "" || s.ssh.ProcessState.ExitCode() == 255: // ssh's own failures
+		return fmt.Errorf("%s: %w%s; %s", s.host, ErrUnreachable, quote(complaint), loginRemedy(s.host, complaint))
+	case reached == "login":
+		return fmt.Errorf("%s: %w%s; let this user run `sudo -n bash` without a password or a terminal, "+
+			"or set `User root` for this host in ~/.ssh/config", s.host, ErrSudo, quote(complaint))
+	case reached == "busy":
+		return fmt.Errorf("%s: %w, whose last command still runs; find it there with `pgrep -af troupe-apply`",
+			s.host, ErrLocked)
+	default:
+		return fmt.Errorf("%s: %w%s; the host needs flock, and a /run that root can write", s.host, ErrLost,
+			quote(complaint))
+	}
+}
+
+// administrator says who holds a lock.
+func administrator() string {
+	machine, err := os.Hostname()
+	if err == nil {
+		machine = " on " + machine
+	}
+	return cmp.Or(os.Getenv("USER"), "user "+strconv.Itoa(os.Getuid())) + machine
+}

@@ -1,0 +1,223 @@
+package sshhost
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	// chunkSize must cross the link within the silence that the host allows, which takes 9 kB/s.
+	chunkSize = 512 << 10
+	// maxOutput bounds each output of a command.
+	maxOutput = 64 << 20
+	// exitTime is how long ssh gets to exit by itself.
+	exitTime = 5 * time.Second
+)
+
+// Session is a root shell on a host, and holds that host's lock. Its calls take turns.
+//
+// A context that ends during a call ends the session. A command that has started still runs to its end.
+type Session struct {
+	host      string
+	ssh       *exec.Cmd
+	exited    chan struct{}
+	complaint tail
+
+	// calling is held for a whole call, and guards answers.
+	calling sync.Mutex
+	pipe    *os.File
+	answers *bufio.Reader
+
+	// sending keeps a keepalive out of another request.
+	sending  sync.Mutex
+	requests io.WriteCloser
+}
+
+// Command is a script for `bash -euo pipefail`. It runs as root in /, with LC_ALL=C and the umask 022.
+type Command struct {
+	// Script should be a constant. What varies belongs in Args, which it finds as "$1" and so on.
+	Script string
+	// Args are visible to the host's other users.
+	Args []string
+	// Stdin is the place for secrets. The host keeps it in memory.
+	Stdin []byte
+}
+
+// Output is what a command has left.
+type Output struct {
+	Stdout, Stderr []byte
+	Status         int
+}
+
+// Host returns the name with which the session was opened.
+func (s *Session) Host() string { return s.host }
+
+// Run runs a command. If its status is not 0, Run returns the output and an *ExitError.
+func (s *Session) Run(ctx context.Context, c Command) (Output, error) {
+	return s.call(ctx, "", bytes.NewReader(c.Stdin), func() []string { return append([]string{c.Script}, c.Args...) })
+}
+
+// Close ends the session. If the host still answers, its lock is free when Close returns.
+func (s *Session) Close() {
+	s.requests.Close()
+	s.lastWords()
+}
+
+// call sends input to a file, or to memory if that is empty. Then it asks for the command, and runs it.
+func (s *Session) call(ctx context.Context, file string, input io.Reader, command func() []string) (Output, error) {
+	s.calling.Lock()
+	defer s.calling.Unlock()
+	if ctx.Err() != nil {
+		return Output{}, fmt.Errorf("%s: %w", s.host, context.Cause(ctx))
+	}
+	stop := context.AfterFunc(ctx, s.kill)
+	out, err := s.exchange(file, input, command)
+	if !stop() {
+		return Output{}, fmt.Errorf("%s: %w", s.host, context.Cause(ctx))
+	}
+	return out, err
+}
+
+func (s *Session) exchange(file string, input io.Reader, command func() []string) (Output, error) {
+	if err := s.send(nil, "input", file); err != nil {
+		return Output{}, err
+	}
+	if err := s.stream(input); err != nil {
+		_ = s.send(nil, "input", "") // removes the part that was sent, as the end of the session would
+		return Output{}, err
+	}
+	if err := s.send(nil, "run", command()...); err != nil {
+		return Output{}, err
+	}
+	out, err := s.output()
+	if err != nil {
+		return Output{}, s.lost()
+	}
+	if out.Status != 0 {
+		return out, &ExitError{Host: s.host, Status: out.Status, Stderr: string(out.Stderr)}
+	}
+	return out, nil
+}
+
+func (s *Session) stream(input io.Reader) error {
+	var chunk bytes.Buffer
+	for {
+		chunk.Reset()
+		n, err := chunk.ReadFrom(io.LimitReader(input, chunkSize))
+		if err != nil {
+			return fmt.Errorf("%s: reading what to send: %w", s.host, err)
+		}
+		if n == 0 {
+			return nil
+		}
+		if err := s.send(chunk.Bytes(), "data", strconv.FormatInt(n, 10)); err != nil {
+			return err
+		}
+	}
+}
+
+func (s *Session) send(data []byte, verb string, words ...string) error {
+	if slices.ContainsFunc(words, func(word string) bool { return strings.Contains(word, "\x00") }) {
+		return fmt.Errorf("%s: an argument or a path contains a NUL byte", s.host)
+	}
+	s.sending.Lock()
+	defer s.sending.Unlock()
+	if _, err := s.requests.Write(append([]byte(request(verb, words...)), data...)); err != nil {
+		return s.lost()
+	}
+	return nil
+}
+
+// request returns a line whose words bash's `printf %b` restores. Each begins with "=", so that none is empty.
+func request(verb string, words ...string) string {
+	line := []byte(verb)
+	for _, word := range words {
+		line = append(line, " ="...)
+		for _, b := range []byte(word) {
+			if b <= ' ' || b > '~' || b == '\\' {
+				line = fmt.Appendf(line, `\x%02x`, b)
+			} else {
+				line = append(line, b)
+			}
+		}
+	}
+	return string(line) + "\n"
+}
+
+// answer returns the host's next line, and skips what its login scripts print.
+func (s *Session) answer() (verb, rest string, err error) {
+	for {
+		line, err := s.answers.ReadSlice('\n')
+		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+			return "", "", err
+		}
+		if text, ours := strings.CutPrefix(string(line), "troupe-apply "); ours {
+			verb, rest, _ = strings.Cut(strings.TrimSpace(text), " ")
+			return verb, rest, nil
+		}
+	}
+}
+
+func (s *Session) output() (out Output, err error) {
+	verb, rest, err := s.answer()
+	if err != nil {
+		return out, err
+	}
+	var stdout, stderr uint64
+	_, err = fmt.Sscan(rest, &out.Status, &stdout, &stderr)
+	if err != nil || verb != "done" || max(stdout, stderr) > maxOutput {
+		fmt.Fprintf(&s.complaint, "\nthe answer %q is too large or not understood\n", verb+" "+rest)
+		s.kill()
+		return out, ErrLost
+	}
+	both := make([]byte, stdout+stderr)
+	_, err = io.ReadFull(s.answers, both)
+	out.Stdout = both[:stdout:stdout]
+	out.Stderr = both[stdout:]
+	return out, err
+}
+
+func (s *Session) keepAlive(interval time.Duration) {
+	for {
+		select {
+		case <-s.exited:
+			return
+		case <-time.After(interval):
+			_ = s.send(nil, "ping") // the next call reports a lost session
+		}
+	}
+}
+
+func (s *Session) lost() error {
+	return fmt.Errorf("%s: %w%s; when the host answers, run apply again, which continues", s.host, ErrLost,
+		quote(s.lastWords()))
+}
+
+// lastWords ends ssh, and returns its complaint.
+func (s *Session) lastWords() string {
+	select {
+	case <-s.exited:
+	case <-time.After(exitTime):
+	}
+	s.kill()
+	return s.complaint.String()
+}
+
+// kill ends ssh at once, and with it each read and write.
+func (s *Session) kill() {
+	s.ssh.Process.Signal(os.Kill)
+	s.requests.Close()
+	s.pipe.Close()
+	<-s.exited
+}
