@@ -86,6 +86,7 @@ var campaigns = []campaign{
 				{"survivors", 1, 24, "^TestSurvivors$", simSeeds},
 				{"watch-order", 1, 30, "^TestWatchOrder$", simSeeds},
 				{"strangers", 5, 72, "^TestStrangers$", simSeeds},
+				{"reused-terms", 2, 45, "^TestReusedTerms$", simSeeds},
 				{"starts", 5, 52, "^TestStarts$", simSeeds},
 				{"failed-syncs", 5, 90, "^TestFailedSyncs$", simSeeds},
 				{"concurrent-changes", 5, 45, "^TestConcurrentChanges$", simSeeds},

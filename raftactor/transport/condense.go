@@ -41,7 +41,7 @@ func combine(first, next *raftpb.Message) *raftpb.Message {
 	case kind == raftpb.MsgApp && next.GetIndex() == first.GetIndex()+uint64(len(first.GetEntries())),
 		kind == raftpb.MsgProp && len(next.GetEntries()) > 0:
 		return &raftpb.Message{Type: first.Type, To: first.To, From: first.From, Term: first.Term, Index: first.Index,
-			LogTerm: first.LogTerm, Commit: next.Commit, Reject: first.Reject,
+			LogTerm: first.LogTerm, Commit: next.Commit, Reject: first.Reject, Context: first.Context,
 			Entries: slices.Concat(first.GetEntries(), next.GetEntries())}
 	}
 	return nil

@@ -41,6 +41,7 @@ func TestCondense(t *testing.T) {
 		"proposals of two terms": {in: list{at(prop, 0, 1), with(at(prop, 0, 1), term), at(prop, 0, 1)}},
 		"an announcement": {list{with(at(app, 5, 1), announced), with(at(app, 6, 1), announced)},
 			list{with(at(app, 5, 2), announced)}},
+		"a checksum":     {list{with(at(app, 5, 1), round), at(app, 6, 1)}, list{with(at(app, 5, 2), round)}},
 		"a gap":          {in: list{at(app, 5, 1), at(app, 7, 1)}},
 		"a repetition":   {in: list{at(app, 5, 1), at(app, 5, 1)}},
 		"another term":   {in: list{at(app, 5, 1), with(at(app, 6, 1), &raftpb.Message{Term: new(uint64(4))})}},

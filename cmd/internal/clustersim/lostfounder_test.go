@@ -9,9 +9,7 @@ import (
 	"time"
 
 	dto "github.com/prometheus/client_model/go"
-	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/actors"
 	"troupe/cmd/internal/findings"
 	"troupe/cmd/node"
 	"troupe/proto"
@@ -184,6 +182,7 @@ func (p *process) mainRefounded() {
 	}
 	p.troupe.Member.Begin(p)
 	if p.troupe.Member.AwaitServing(context.Background()) {
+		p.serving = w.strangers != nil && w.strangers.revisions != nil
 		w.spawn(p, p.readStrayKeys)
 		if w.strangers == nil || !w.strangers.parted {
 			w.spawn(p, p.writeStrayKeys)
@@ -211,9 +210,7 @@ func isOtherHistory(err error) bool {
 
 func (p *process) writeStrayKeys() {
 	for range 1 + p.w.random.IntN(10) {
-		put := &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte("stray")}}
-		_, err := ask(p, func(a actors.Reply[*proto.Result]) error { return p.troupe.Raft.ProposeTo(put, a) })
-		if err == nil {
+		if p.putStray() {
 			p.w.note(strayWrite, p.member)
 		}
 		p.w.sleep(p.w.upTo(p.w.cfg.Election))
@@ -223,7 +220,10 @@ func (p *process) writeStrayKeys() {
 
 // checkUnmerged runs after every turn. Only the first history has further members.
 func (p *process) checkUnmerged() {
-	if p.w.strangers != nil {
+	if r := p.w.strangers; r != nil {
+		if r.revisions != nil {
+			p.checkRevision(r.revisions)
+		}
 		return
 	}
 	if members := p.troupe.Store.State().Membership; members != nil && len(members.Members) > 1 {

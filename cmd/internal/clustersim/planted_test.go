@@ -50,6 +50,9 @@ var mistakes = []mistake{
 		"if c.leads() && leader == 0 && proto.Term(c.node.BasicStatus().GetTerm()) == c.term { c.patience = patience{} }",
 		cutsSeldomKeep},
 	{"only voter follows an unknown leader", "unknownleader.go", "!c.soleVoter()", "true", historiesApart},
+	{"a second leader of the term is answered", "reusedterm.go", "c.leader != 0", "false", rivalIsAlone},
+	{"appends carry no checksum", "reusedterm.go", "prev != nil", "false", logsUnmixed},
+	{"entries are not compared", "reusedterm.go", "!bytes.Equal(own.GetData(), e.GetData())", "false", logsUnmixed},
 	{"every peer admitted", "standing.go", "c.cfg.Standing == nil", "true", strangersSilent},
 }
 
@@ -78,6 +81,9 @@ func (m mistake) test() string {
 	}
 	if m.checker == historiesApart || m.checker == founderListens {
 		return "TestLostFounders"
+	}
+	if m.checker == rivalIsAlone || m.checker == logsUnmixed {
+		return "TestReusedTerms"
 	}
 	if m.checker == strangersSilent || slices.Contains(compareMistakes, m) {
 		return "TestStrangers"

@@ -37,6 +37,8 @@ type strangerRun struct {
 	sentSnapshots []*member
 	// overwritten have been seen with the model's data since.
 	overwritten []*member
+	// revisions has the revision after each entry, if all members must have the same.
+	revisions map[proto.Index]proto.Revision
 }
 
 func simulateStrangers(t *testing.T, seed uint64, bug mutation) *world {

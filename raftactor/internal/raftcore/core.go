@@ -386,6 +386,7 @@ func (c *Core) send(messages []*raftpb.Message) {
 		case withheld, c.repeatsProbe(m):
 			return true
 		case m.GetType() != raftpb.MsgSnap:
+			c.attachChecksum(m)
 		case c.startBackfill(m):
 			return true
 		default:
@@ -412,7 +413,7 @@ func (c *Core) onSoftState(s *raft.SoftState) {
 	}
 	if s.RaftState == raft.StateLeader && !c.leads() {
 		c.changes.last = c.log.last()
-		c.office = office{tried: c.cfg.Member, stranded: map[proto.MemberID]int{}}
+		c.office = office{tried: c.cfg.Member, stranded: map[proto.MemberID]int{}, matched: map[proto.MemberID]bool{}}
 	}
 	c.leader, c.role = leader, s.RaftState
 	c.endTransfers(leader)

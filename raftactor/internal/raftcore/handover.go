@@ -57,6 +57,8 @@ type office struct {
 	retryAt int
 	// stranded has the time since which a machineless leader's WAL is known not to reach a follower.
 	stranded map[proto.MemberID]int
+	// matched are the followers that have accepted an append.
+	matched map[proto.MemberID]bool
 }
 
 // handLeadershipOver begins a transfer if there is a reason for it.

@@ -25,7 +25,7 @@ func (c *Core) onOfferSnapshot(m *OfferSnapshot) {
 	taken := false
 	// A database that etcd wrote can be ahead of the commit index, and must not go back.
 	behind := uint64(m.Install.Index) > c.hard.GetCommit() && m.Install.Index <= c.published
-	if c.installing == nil && !c.rolledBack && !c.refuseUnknownSender(m.Message) && c.admitsFrom(m.Message) && !behind {
+	if c.installing == nil && c.mayHear(m.Message) && !c.isRival(m.Message) && !behind {
 		before := c.restored
 		_ = c.node.Step(m.Message) // a MsgSnap has no error
 		c.absorbReady()            // at once, so that no entry shares a write with the snapshot

@@ -119,7 +119,7 @@ func TestLinkCheck_ThePauseReachesTheNextLeader(t *testing.T) {
 		t.Errorf("%v are left", left)
 	}
 	c.cfg.Placement.Serving = func() bool { return false }
-	wantNotes(t, notesTo(c, 3, noted(raftpb.MsgHeartbeat, 3, 2, placement.Note{})),
+	wantNotes(t, notesTo(c, 3, noted(raftpb.MsgHeartbeat, 3, 3, placement.Note{})),
 		placement.Note{Kind: placement.Plain, PauseSeconds: 40})
 }
 

@@ -114,6 +114,14 @@ func (l *MemLog) Snapshot() (*raftpb.Snapshot, error) {
 
 func (l *MemLog) last() uint64 { return l.offset + uint64(len(l.entries)) }
 
+// entry is nil if the index is not in memory.
+func (l *MemLog) entry(index uint64) *raftpb.Entry {
+	if index <= l.offset || index > l.last() {
+		return nil
+	}
+	return l.entries[index-l.offset-1]
+}
+
 // append puts in entries in the order in which raft hands them out. They follow the last entry or replace a tail.
 func (l *MemLog) append(entries []*raftpb.Entry) {
 	if len(entries) == 0 {

@@ -77,8 +77,8 @@ var (
 	ErrRemovedFromCluster = errors.New("the member has been permanently removed from the cluster")
 	// ErrDataRolledBack says that the data directory was wiped or replaced by an older copy.
 	ErrDataRolledBack = errors.New("the data is older than what this member acknowledged")
-	// ErrLogContradicts says that this member has committed entries in whose place the leader has others.
-	ErrLogContradicts = errors.New("this member's committed log contradicts the leader's log")
+	// ErrLogContradicts says that the leader has other entries in the place of some that this member cannot give up.
+	ErrLogContradicts = errors.New("this member's log contradicts the leader's log")
 	// ErrUnknownLeader comes with ErrLogContradicts. This member is its cluster's only voter, so a restart would let it
 	// serve its own history again.
 	ErrUnknownLeader = errors.New("a leader that it does not know counts it as a member")

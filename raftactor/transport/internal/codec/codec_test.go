@@ -119,6 +119,9 @@ func TestRoundTrip(t *testing.T) {
 			values[j] = strings.Repeat(string(rune(i)), random.IntN(500))
 		}
 		messages = append(messages, msgApp(term, logTerm, index, values...))
+		if i%7 == 0 { // the short frame has no place for it
+			messages[i+1].Context = []byte{1, 2, 3, 4}
+		}
 		index += uint64(len(values))
 	}
 	for kind := range Kinds {

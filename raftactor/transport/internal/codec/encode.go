@@ -70,7 +70,7 @@ func (e *Encoder) Append(buf []byte, m *raftpb.Message) []byte {
 	if e.Kind == Messages {
 		return appendWithLength(buf, m)
 	}
-	if e.last != (position{m.GetTerm(), m.GetIndex()}) || m.GetLogTerm() != m.GetTerm() {
+	if e.last != (position{m.GetTerm(), m.GetIndex()}) || m.GetLogTerm() != m.GetTerm() || len(m.GetContext()) > 0 {
 		e.last = positionAfter(m)
 		return appendWithLength(append(buf, frameAppend), m)
 	}

@@ -1,0 +1,91 @@
+package raftcore
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"troupe/proto"
+	"troupe/raftactor/internal/rafterr"
+)
+
+// Raft takes two entries for equal if their index and term are, because a term has one leader. A voter that returns on
+// an old copy of its volume breaks that. Suppose m2 has elected m3 in term 3. m3 appends entry 51, and is cut off. m2
+// forgets its vote and elects m1 in term 3, which commits another entry 51. When m3 is back, it would apply its own.
+// Comparing the members' data comes too late for that, because it sees only what has been applied. So:
+//
+//   - A member that follows one leader drops the messages of another leader of that term. Its answers would let m3
+//     commit and read.
+//   - A member exits if the leader has other data in the place of an entry that it has yet to commit. An append shows
+//     the entries that it carries. Until a follower has accepted one, the leader also adds the checksum of the entry
+//     that the append follows. Entries carry their requests' IDs, so equal ones have equal predecessors.
+//
+// The checksum travels in the append's context, which raft does not use. A leader that sends none is believed.
+
+// foundingTerm is that of the entries which each founder writes for itself. Programs encode them differently.
+const foundingTerm = 1
+
+// isRival reports whether a message comes from a second leader of this member's term.
+func (c *Core) isRival(m *raftpb.Message) bool {
+	return m.GetTerm() == uint64(c.term) && c.leader != 0 && !c.leads() && m.GetFrom() != uint64(c.leader)
+}
+
+// attachChecksum tells a follower that has accepted no append yet which entry this one follows.
+func (c *Core) attachChecksum(m *raftpb.Message) {
+	if m.GetType() != raftpb.MsgApp || c.office.matched[proto.MemberID(m.GetTo())] {
+		return
+	}
+	if prev := c.log.entry(m.GetIndex()); prev != nil && prev.GetTerm() == m.GetLogTerm() {
+		m.Context = checksum(prev)
+	}
+}
+
+// noteMatch ends the checksums for a follower. From there on it gets every entry, and compares those that it has.
+func (c *Core) noteMatch(m *raftpb.Message) {
+	if m.GetType() == raftpb.MsgAppResp && !m.GetReject() && c.leads() && m.GetTerm() == uint64(c.term) {
+		c.office.matched[proto.MemberID(m.GetFrom())] = true
+	}
+}
+
+func checksum(e *raftpb.Entry) []byte {
+	return binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(e.GetData()))
+}
+
+// reusesTerm reports whether an append shows other data than an uncommitted entry with the same index and term has.
+// If so, this member leaves raft.
+func (c *Core) reusesTerm(m *raftpb.Message) bool {
+	if m.GetTerm() < uint64(c.term) || c.leads() {
+		return false
+	}
+	own := c.uncommitted(m.GetIndex(), m.GetLogTerm())
+	if own != nil && len(m.GetContext()) > 0 && !bytes.Equal(checksum(own), m.GetContext()) {
+		c.expelForReuse(m, own)
+		return true
+	}
+	for _, e := range m.GetEntries() {
+		if own := c.uncommitted(e.GetIndex(), e.GetTerm()); own != nil && !bytes.Equal(own.GetData(), e.GetData()) {
+			c.expelForReuse(m, own)
+			return true
+		}
+	}
+	return false
+}
+
+// uncommitted returns the entry that raft would take for a leader's entry with this index and term, and later apply.
+func (c *Core) uncommitted(index, term uint64) *raftpb.Entry {
+	if e := c.log.entry(index); e.GetTerm() == term && term > foundingTerm && index > c.hard.GetCommit() {
+		return e
+	}
+	return nil
+}
+
+func (c *Core) expelForReuse(m *raftpb.Message, own *raftpb.Entry) {
+	c.rolledBack = true
+	c.emit(Expel{fmt.Errorf("%w: leader %x has another entry %d of term %d. So that term had two leaders, because a "+
+		"voter runs on an old copy of its volume. Keep every data directory, and compare both sides before you replace "+
+		"anything: see \"Members that differ\" in docs/recovery.md", rafterr.ErrLogContradicts, m.GetFrom(),
+		own.GetIndex(), own.GetTerm())})
+}
