@@ -14,9 +14,12 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// RangeChunk reads at most limit keys of the range of q, beginning with the key from (nil: the range's first), at the
-// revision q.Revision, 0 meaning the current one. The caller owns the body. Errors: as of Range; ErrCompacted also when
-// a compaction has passed the revision since the last chunk.
+// SortPlanBytesMax is the size of RangeChunk.Next in a range with a sort target.
+const SortPlanBytesMax = mvcc.SortPlanBytesMax
+
+// RangeChunk reads at most limit keys of the range of q, beginning at a chunk's Next (nil: the range's first), at
+// the revision q.Revision, 0 meaning the current one. The caller owns the body. Errors: as of Range; ErrCompacted also
+// when a compaction has passed the revision since the last chunk.
 func (c *Client) RangeChunk(ctx context.Context, q *pb.RangeRequest, from []byte, limit int64) (RangeChunk, error) {
 	var chunk RangeChunk
 	_, err := c.read(ctx, func(v *View) (*proto.Result, error) {

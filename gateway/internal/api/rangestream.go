@@ -8,6 +8,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/protobuf/encoding/protowire"
 
+	"troupe/gateway/internal/admission"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/wire"
@@ -23,8 +24,8 @@ const (
 )
 
 // rangeStream answers a range in chunks that grow towards half of the largest request, all at one revision. Only the
-// last message has a header, `more` and `count`, as in etcd. Between chunks nothing is held: a client that does not
-// read pins no view, and a compaction that passes the revision ends the stream with that error.
+// last message has a header, `more` and `count`, as in etcd. Between chunks no view is held: a client that does not
+// read pins no history, and a compaction that passes the revision ends the stream with that error.
 func (s *Server) rangeStream(stream *stream, q *pb.RangeRequest) error {
 	// Now that the request has been read, a drain waits for the stream instead of ending it.
 	s.cfg.Admission.Work.Enter()
@@ -59,6 +60,18 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	if q.CountOnly {
 		return s.sendCount(stream, q)
 	}
+	if q.SortTarget != pb.RangeRequest_KEY {
+		plan := s.cfg.Admission.Reserver(ctx, admission.Response)
+		defer plan.Release()
+		if err := plan.Reserve(ctx, storeactor.SortPlanBytesMax); err != nil {
+			return err
+		}
+	}
+	return s.sendChunks(stream, q)
+}
+
+func (s *Server) sendChunks(stream *stream, q *pb.RangeRequest) error {
+	ctx := stream.call
 	limit, keys := cmp.Or(max(q.Limit, 0), math.MaxInt64), int64(rangeStreamKeysFirst)
 	sent, from := int64(0), []byte(nil)
 	var header wire.Header // that of the first chunk: clients watch from the revision after it

@@ -53,7 +53,7 @@ func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte,
 	var chunk storeactor.RangeChunk
 	permit := func() error { return g.permitRange(ctx, r) }
 	kind := pieceRead
-	if r.SortTarget != pb.RangeRequest_KEY { // each piece walks the whole range
+	if r.SortTarget != pb.RangeRequest_KEY { // a piece may walk the whole range
 		kind = func() intake.ReadKind { return g.cfg.Intake.KindOfRange(r) }
 	}
 	_, err := g.read(ctx, kind, permit, func() (_ *proto.Result, err error) {

@@ -109,3 +109,40 @@ func TestRangeChunk_SortedPiecesAreTheSortedRange(t *testing.T) {
 		}
 	}
 }
+
+func TestRangeChunk_SortsARangeThatOneWalkCannotPlan(t *testing.T) {
+	const keys = 45
+	for name, c := range map[string]struct {
+		keyBytes, valueBytes int
+		limit                int64
+	}{
+		"long keys":    {keyBytes: SortPlanBytesMax / 10},
+		"large values": {valueBytes: sortBytesMax / 16},
+		"a limit":      {limit: 4},
+	} {
+		r := newRig(t)
+		for i := range keys {
+			r.put(fmt.Sprintf("k%02d%*s", i, c.keyBytes, ""), fmt.Sprintf("%02d%*s", i*7%keys, c.valueBytes, ""))
+		}
+		q := &pb.RangeRequest{Key: []byte("k"), RangeEnd: []byte("l"), SortTarget: pb.RangeRequest_VALUE, Limit: c.limit}
+		sent := 0
+		for from, more := []byte(nil), true; more && sent <= keys; more = from != nil {
+			chunk, err := ReadChunk(r.view(), q, from, 7)
+			storetest.NoError(t, err)
+			piece := &pb.RangeResponse{}
+			storetest.Decode(t, chunk.Result, piece)
+			if from = chunk.Next; len(piece.Kvs) == 0 || len(from) > SortPlanBytesMax {
+				t.Fatalf("%s: %d keys, and a plan of %d bytes", name, len(piece.Kvs), len(from))
+			}
+			for _, kv := range piece.Kvs {
+				if string(kv.Value[:2]) != fmt.Sprintf("%02d", sent) {
+					t.Fatalf("%s: value %d begins with %s", name, sent, kv.Value[:2])
+				}
+				sent++
+			}
+		}
+		if sent != keys {
+			t.Errorf("%s: %d keys", name, sent)
+		}
+	}
+}

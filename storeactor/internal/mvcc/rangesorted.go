@@ -1,0 +1,185 @@
+package mvcc
+
+import (
+	"bytes"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/protobuf/encoding/protowire"
+
+	"troupe/proto"
+	"troupe/storeactor/internal/codec"
+	"troupe/storeactor/internal/schema"
+)
+
+// A range in chunks with a sort target comes in ascending order of that target, and among equal targets in key order.
+// Sorting walks the whole range, so one walk plans many chunks. The plan travels in RangeChunk.Next: the next keys,
+// each behind its length. If the range ends with them, an empty key follows. Else the next walk begins at the last one.
+
+const (
+	// SortPlanBytesMax bounds a plan, unless two keys take more.
+	SortPlanBytesMax = 2 << 20
+	// sortBytesMax bounds the keys and values that a walk keeps. It holds twice as much between two sorts.
+	sortBytesMax = 16 << 20
+)
+
+func (v *View) chunkSorted(into *codec.RangeResult, q *pb.RangeRequest, plan []byte, at proto.Revision,
+	limit int64) (next []byte, err error) {
+	if from, rest := firstPlanned(plan); len(rest) == 0 {
+		if plan, err = v.planFrom(q, from, at); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		key, rest := firstPlanned(plan)
+		if len(key) == 0 {
+			return nil, nil
+		}
+		if len(rest) == 0 || int64(len(into.Kvs)) == limit || into.Bytes >= chunkBytesMax {
+			return plan, nil
+		}
+		f, err := v.planned(key, at)
+		if err != nil {
+			return nil, err
+		}
+		kv, err := v.shown(q, key, f)
+		if err != nil {
+			return nil, err
+		}
+		into.Add(kv)
+		plan = rest
+	}
+}
+
+func firstPlanned(plan []byte) (key, rest []byte) {
+	if len(plan) == 0 {
+		return nil, nil
+	}
+	key, n := protowire.ConsumeBytes(plan)
+	return key, plan[n:]
+}
+
+// planned finds a key that an earlier walk has found at this revision.
+func (v *View) planned(key []byte, at proto.Revision) (found, error) {
+	if e := v.peek(key); e != nil {
+		if f, ok := e.get(at); ok {
+			return f, nil
+		}
+	}
+	return found{}, schema.ErrCompacted
+}
+
+// planFrom makes the plan that begins with the key from, or with the first one if that is nil.
+func (v *View) planFrom(q *pb.RangeRequest, from []byte, at proto.Revision) (plan []byte, err error) {
+	window := sortWindow{compare: byTargetAndKey(q.SortTarget), limit: q.Limit}
+	if from != nil {
+		f, err := v.planned(from, at)
+		if err != nil {
+			return nil, err
+		}
+		first, err := v.sortable(q, from, f)
+		if err != nil {
+			return nil, err
+		}
+		window.first = &first
+	}
+	if err := v.fill(&window, q, at); err != nil {
+		return nil, err
+	}
+	for i, item := range window.items {
+		if i >= 2 && len(plan)+len(item.key) > SortPlanBytesMax {
+			return plan, nil
+		}
+		plan = protowire.AppendBytes(plan, item.key)
+	}
+	if window.last == nil {
+		plan = protowire.AppendBytes(plan, nil)
+	}
+	return plan, nil
+}
+
+// fill walks the range, and reports the peak of the window's memory.
+func (v *View) fill(window *sortWindow, q *pb.RangeRequest, at proto.Revision) (failed error) {
+	peak := 0
+	v.visit(schema.NewKeyRange(q.Key, q.RangeEnd), func(e *keyEntry) bool {
+		f, ok := e.get(at)
+		if !ok {
+			return true
+		}
+		var item rangeItem
+		if item, failed = v.sortable(q, e.key, f); failed != nil {
+			return false
+		}
+		if window.add(item); window.bytes > peak {
+			failed = v.hold(window.bytes - peak)
+			peak = window.bytes
+		}
+		return failed == nil
+	})
+	window.cut()
+	return failed
+}
+
+// sortable returns an item with what the sort target needs.
+func (v *View) sortable(q *pb.RangeRequest, key []byte, f found) (item rangeItem, err error) {
+	item = rangeItem{key: key, found: f}
+	if q.SortTarget == pb.RangeRequest_VALUE {
+		if item.kv, err = v.value(f); err == nil {
+			item.value = mustParse(item.kv, f.version).Value
+		}
+	}
+	return item, err
+}
+
+// sortWindow collects the items that come first in an order.
+type sortWindow struct {
+	compare func(a, b rangeItem) int
+	// limit is the request's. One more item shows whether there is more.
+	limit int64
+	// Nothing before first or after last is needed. Either may be nil.
+	first, last *rangeItem
+	items       []rangeItem
+	bytes       int
+}
+
+func (w *sortWindow) add(item rangeItem) {
+	if w.first != nil && w.compare(item, *w.first) < 0 || w.last != nil && w.compare(item, *w.last) > 0 {
+		return
+	}
+	item.key = bytes.Clone(item.key)
+	w.items = append(w.items, item)
+	w.bytes += item.bytes()
+	if w.isFull(len(w.items)/2, w.bytes/2) {
+		w.cut()
+	}
+}
+
+// isFull is false for less than two items: one to send, and one with which the next walk begins.
+func (w *sortWindow) isFull(items, bytes int) bool {
+	return items >= 2 && (bytes >= sortBytesMax || w.limit > 0 && int64(items) > w.limit)
+}
+
+// cut sorts the items, and drops those that do not fit.
+func (w *sortWindow) cut() {
+	slices.SortFunc(w.items, w.compare)
+	w.bytes = 0
+	for i := range w.items {
+		if w.isFull(i, w.bytes) {
+			w.items = slices.Delete(w.items, i, len(w.items))
+			w.last = new(w.items[i-1])
+			return
+		}
+		w.bytes += w.items[i].bytes()
+	}
+}
+
+func (i *rangeItem) bytes() int { return rangeItemBytes + len(i.key) + len(i.kv) }
+
+func byTargetAndKey(target pb.RangeRequest_SortTarget) func(a, b rangeItem) int {
+	return func(a, b rangeItem) int {
+		if order := compareTargets(target, &a, &b); order != 0 {
+			return order
+		}
+		return bytes.Compare(a.key, b.key)
+	}
+}
