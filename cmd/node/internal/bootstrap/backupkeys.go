@@ -24,10 +24,11 @@ type StatusClient interface {
 // Say that a key has leaked, and m1 to m3 have got a new one. A year later m4 joins with settings that nobody has
 // updated. Once m4 comes to write the backup, the leaked key reads every secret again.
 //
-// The member joins if another one is silent or does not name its keys, because that one may have the key.
+// The member joins if another one is silent or does not name its keys, because that one may have the key. With auto
+// it joins too: a rollout may bring a new key and an empty volume at once, and its old voter is gone by now.
 func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config, plan Plan) error {
 	recipients, _ := archive.ParseRecipients(c.Archive.EncryptTo) // Validate has reported the error
-	if !plan.Joining || c.Archive.URL == "" {
+	if !plan.Joining || c.Archive.URL == "" || c.InitialClusterState == config.StateAuto {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+c.Election)

@@ -65,5 +65,9 @@ func TestCheckBackupKeys_RefusesOnlyAKeyThatNoMemberHas(t *testing.T) {
 		if (err != nil) != c.refused {
 			t.Errorf("%s: got %v", name, err)
 		}
+		cfg.InitialClusterState = config.StateAuto
+		if err := CheckBackupKeys(t.Context(), keyedPeers{ids: strings.NewReplacer(ids...)}, &cfg, plan); err != nil {
+			t.Errorf("%s, with auto: %v", name, err)
+		}
 	}
 }
