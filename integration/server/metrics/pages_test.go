@@ -23,7 +23,7 @@ var accepted = []string{
 	"text/plain;version=1.0.0;escaping=underscores", "image/png",
 }
 
-// TestMetrics_FormsAndPortsAreEtcds: content type, compression and status, on each port, whatever is asked for, and the
+// TestMetrics_FormsAndPortsAreEtcds: media type, compression and status, on each port, whatever is asked for, and the
 // times of calls only with --metrics=extensive.
 func TestMetrics_FormsAndPortsAreEtcds(t *testing.T) {
 	t.Parallel()
@@ -63,7 +63,8 @@ func TestMetrics_FormsAndPortsAreEtcds(t *testing.T) {
 	}
 }
 
-// form describes an answer without its numbers.
+// form describes an answer without its numbers. It leaves out the version of the format, which Prometheus' library
+// agrees on with the scraper.
 func form(t *testing.T, method, url, accept, encoding string) string {
 	t.Helper()
 	request, err := http.NewRequestWithContext(harness.Context(t, limit), method, url+"/metrics", nil)
@@ -84,6 +85,7 @@ func form(t *testing.T, method, url, accept, encoding string) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return fmt.Sprintf("%d, type %q, encoding %q, a body %v, origins %q", r.StatusCode, r.Header.Get("Content-Type"),
+	mediaType, _, _ := strings.Cut(r.Header.Get("Content-Type"), ";")
+	return fmt.Sprintf("%d, type %q, encoding %q, a body %v, origins %q", r.StatusCode, mediaType,
 		r.Header.Get("Content-Encoding"), len(body) > 0, r.Header.Get("Access-Control-Allow-Origin"))
 }
