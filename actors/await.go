@@ -2,10 +2,10 @@ package actors
 
 import "context"
 
-// Await waits for an answer that the actors of ref's System owe, as Reply.Wait does. Under a seeded dispatcher it steps
+// Await waits for an answer that the actors of r's System owe, as Reply.Wait does. Under a seeded dispatcher it steps
 // until the answer is there, and gives ErrStopped when nothing is left to run that could give it. Not for actors.
-func Await[M, R any](ctx context.Context, ref Ref[M], reply Reply[R]) (R, error) {
-	if ref.b == nil || ref.b.actorSystem().step == nil {
+func (r Ref[M]) Await[R any](ctx context.Context, reply Reply[R]) (R, error) {
+	if r.b == nil || r.b.actorSystem().step == nil {
 		return reply.Wait(ctx)
 	}
 	for {
@@ -16,7 +16,7 @@ func Await[M, R any](ctx context.Context, ref Ref[M], reply Reply[R]) (R, error)
 		if ctx.Err() != nil {
 			return none, context.Cause(ctx)
 		}
-		if !ref.b.actorSystem().step() {
+		if !r.b.actorSystem().step() {
 			return none, ErrStopped
 		}
 	}

@@ -37,7 +37,7 @@ func (*answering) Stop() {}
 // Await steps a seeded system until the answer is there, and says so when nobody is left to give it.
 func TestAwait_StepsASeededSystem(t *testing.T) {
 	sys := actors.NewSystem(actors.Config{Name: "t", Dispatcher: actorstest.NewStepper(1)})
-	ref, err := actors.Spawn(sys, actors.Spec[question]{
+	ref, err := sys.Spawn(actors.Spec[question]{
 		Name: "answering", Policy: actors.Reject[question](actors.Bound{Messages: 10, Bytes: 1000}),
 		Behavior: func() actors.Behavior[question] { return &answering{} },
 	})
@@ -53,7 +53,7 @@ func TestAwait_StepsASeededSystem(t *testing.T) {
 		if err := ref.Tell(actors.Normal, m); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := actors.Await(soon(t), ref, m.reply); got != c.want || !errors.Is(err, c.err) {
+		if got, err := ref.Await(soon(t), m.reply); got != c.want || !errors.Is(err, c.err) {
 			t.Errorf("never %v: got %d, %v", c.never, got, err)
 		}
 	}

@@ -104,7 +104,7 @@ func Example() {
 			clock.Now().Sub(actor.Jobs[0].Since))
 		return nil
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[message]{
+	ref, err := sys.Spawn(actors.Spec[message]{
 		Name:     "uploader",
 		Policy:   actors.Reject[message](actors.Bound{Messages: 2, Bytes: 1 << 10}),
 		Behavior: func() actors.Behavior[message] { return &shell{store: store} },

@@ -125,7 +125,7 @@ func mustSpawn(t testing.TB, sys *actors.System, spec actors.Spec[*note]) actors
 	if spec.Behavior == nil {
 		spec.Behavior = func() actors.Behavior[*note] { return &script{} }
 	}
-	ref, err := actors.Spawn(sys, spec)
+	ref, err := sys.Spawn(spec)
 	if err != nil {
 		t.Fatal(err)
 	}

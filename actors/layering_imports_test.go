@@ -69,7 +69,7 @@ func checkImport(pkg, imported string) string {
 	top, _, _ := strings.Cut(pkg, "/")
 	switch {
 	case within(imported, protoactor) && pkg != "actors":
-		return fmt.Sprintf("imports %s; only package actors may: use actors.Spawn, actors.Ref and actors.Reply", imported)
+		return fmt.Sprintf("imports %s; only package actors may: use actors.System, actors.Ref and actors.Reply", imported)
 	case within(imported, protoactor) && imported != protoactor+"/actor":
 		return fmt.Sprintf("imports %s; only the library's actor package is sound: write what you need in actors", imported)
 	case strings.HasSuffix(top, "actor") && within(imported, "google.golang.org/grpc"):

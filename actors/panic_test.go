@@ -219,7 +219,7 @@ func TestStart_ErrorIsReturnedAndTheNameIsFree(t *testing.T) {
 		for _, onPanic := range []actors.OnPanic{actors.StopActor, actors.RestartActor} {
 			for _, pinned := range []bool{false, true} {
 				stops, ended := 0, 0
-				_, err := actors.Spawn(sys, actors.Spec[*note]{
+				_, err := sys.Spawn(actors.Spec[*note]{
 					Name: "a", Policy: actors.Reject[*note](bound(1)), OnPanic: onPanic, Pinned: pinned,
 					Behavior: func() actors.Behavior[*note] { return &script{start: start, stop: func() { stops++ }} },
 					Stopped:  func(error) { ended++ },

@@ -15,7 +15,7 @@ func reservedSpec(name string, s *script) actors.Spec[*note] {
 
 func TestReserve_MessagesWaitForTheStartInOrder(t *testing.T) {
 	var got []int
-	ref, start, err := actors.Reserve(actors.NewSystem(actors.Config{}), reservedSpec("a", &script{
+	ref, start, err := actors.NewSystem(actors.Config{}).Reserve(reservedSpec("a", &script{
 		handle: func(_ actors.Self[*note], batch []*note) { got = append(got, batch[0].id) }}))
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestReserve_MessagesWaitForTheStartInOrder(t *testing.T) {
 }
 
 func TestReserve_AStopBeforeTheStartAbortsTheMessages(t *testing.T) {
-	ref, start, err := actors.Reserve(actors.NewSystem(actors.Config{}), reservedSpec("a", nil))
+	ref, start, err := actors.NewSystem(actors.Config{}).Reserve(reservedSpec("a", nil))
 	if err != nil {
 		t.Fatal(err)
 	}

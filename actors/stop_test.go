@@ -333,7 +333,7 @@ func TestSpawn_NameTakenLeavesNoGoroutine(t *testing.T) {
 		Behavior: func() actors.Behavior[*note] { return &script{} },
 	}
 	ref := mustSpawn(t, sys, spec)
-	if _, err := actors.Spawn(sys, spec); !errors.Is(err, actors.ErrNameTaken) {
+	if _, err := sys.Spawn(spec); !errors.Is(err, actors.ErrNameTaken) {
 		t.Errorf("Spawn gave %v", err)
 	}
 	if err := ref.Stop(soon(t)); err != nil {

@@ -34,7 +34,7 @@ func spawnSleeper(t *testing.T, listens bool) (Ref[int], *sleeper) {
 	t.Helper()
 	s := &sleeper{listens: listens, turns: make(chan int, 2*WhispersMax)}
 	sys := NewSystem(Config{Name: t.Name()})
-	ref, err := Spawn(sys, Spec[int]{Name: "sleeper", Behavior: func() Behavior[int] { return s },
+	ref, err := sys.Spawn(Spec[int]{Name: "sleeper", Behavior: func() Behavior[int] { return s },
 		Policy: Batch[int](Bound{Messages: 1 << 20, Bytes: 1 << 30}, Bound{Messages: 1 << 20, Bytes: 1 << 30})})
 	if err != nil {
 		t.Fatal(err)
@@ -115,7 +115,7 @@ func TestWhisper_AFullLaneWakesTheActor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			turns := make(chan int, 10)
-			ref, err := Spawn(NewSystem(Config{Name: name}), Spec[weight]{Name: "weigher", Policy: policy,
+			ref, err := NewSystem(Config{Name: name}).Spawn(Spec[weight]{Name: "weigher", Policy: policy,
 				Behavior: func() Behavior[weight] { return weigher{turns} }})
 			if err != nil {
 				t.Fatal(err)
@@ -138,7 +138,7 @@ func TestWhisper_IsCountedWhenItWakesNobody(t *testing.T) {
 	sys := NewSystem(Config{Name: t.Name()})
 	for i, want := range map[bool]uint64{false: 2, true: 0} {
 		turns := make(chan int, 10)
-		ref, err := Spawn(sys, Spec[int]{Name: "sleeper", Policy: Reject[int](Bound{Messages: 100, Bytes: 1 << 20}),
+		ref, err := sys.Spawn(Spec[int]{Name: "sleeper", Policy: Reject[int](Bound{Messages: 100, Bytes: 1 << 20}),
 			Behavior: func() Behavior[int] { return &sleeper{listens: i, turns: turns} }})
 		if err != nil {
 			t.Fatal(err)
@@ -173,7 +173,7 @@ func TestWhisper_EachLaneIsListenedToByItself(t *testing.T) {
 	bound := Bound{Messages: 100, Bytes: 1 << 20}
 	for deaf, heard := range map[Lane]Lane{Control: Normal, Normal: Control} {
 		turns := make(chan int, 10)
-		ref, err := Spawn(NewSystem(Config{Name: t.Name()}), Spec[int]{Name: "oneeared",
+		ref, err := NewSystem(Config{Name: t.Name()}).Spawn(Spec[int]{Name: "oneeared",
 			Policy:   Lanes(Batch[int](bound, bound), Batch[int](bound, bound)),
 			Behavior: func() Behavior[int] { return oneEared{deaf, turns} }})
 		if err != nil {

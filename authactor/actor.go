@@ -67,7 +67,7 @@ func (c *Client) spawnWorkers(sys *actors.System) error {
 	for i := range n {
 		w := &worker{client: c}
 		var err error
-		w.ref, err = actors.Spawn(sys, actors.Spec[message]{
+		w.ref, err = sys.Spawn(actors.Spec[message]{
 			Name: fmt.Sprintf("auth/%d", i+1), Kind: "auth", Policy: policy,
 			Behavior: func() actors.Behavior[message] { return w },
 			Tick:     func(int) message { return tokenWorkDue{} },
@@ -102,7 +102,7 @@ func (c *Client) compute(ctx context.Context, lane actors.Lane, bytes int, run f
 	}
 	j := &job{ctx: ctx, bytes: bytes, run: run, reply: actors.NewReply[struct{}]()}
 	c.submit(lane, j)
-	_, err := actors.Await(ctx, j.worker.ref, j.reply)
+	_, err := j.worker.ref.Await(ctx, j.reply)
 	return err
 }
 

@@ -69,7 +69,7 @@ func (b busyActor) Handle(actors.Self[int], []int) {
 func busySystem(t *testing.T) *actors.System {
 	t.Helper()
 	sys, busy := actors.NewSystem(actors.Config{Name: "busy"}), busyActor{make(chan struct{}), make(chan struct{})}
-	ref, err := actors.Spawn(sys, actors.Spec[int]{Name: "raft", Behavior: func() actors.Behavior[int] { return busy },
+	ref, err := sys.Spawn(actors.Spec[int]{Name: "raft", Behavior: func() actors.Behavior[int] { return busy },
 		Policy: actors.Reject[int](actors.Bound{Messages: 8, Bytes: 4096})})
 	if err != nil {
 		t.Fatal(err)

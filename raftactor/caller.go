@@ -47,7 +47,7 @@ func (c *Client) ProposeFor(caller Caller, r *etcdserverpb.InternalRaftRequest,
 func (c *Client) afterLeaving(ctx context.Context, p *proposal, reply actors.Reply[*proto.Result], cause error) (
 	*proto.Result, Progress, error) {
 	if ctx.Value(outcomeKey{}) != nil {
-		result, err := actors.Await(context.WithoutCancel(ctx), c.ref, reply)
+		result, err := c.ref.Await(context.WithoutCancel(ctx), reply)
 		if errors.Is(err, ErrNeverProposed) {
 			c.metrics.failed.Inc()
 		}

@@ -68,7 +68,7 @@ func (c *Client) ChangeMembersOn(ctx context.Context, term proto.Term, basis *pr
 	if err := c.proposeChange(ctx, term, basis, verb, m, reply); err != nil {
 		return err
 	}
-	_, err := actors.Await(ctx, c.ref, reply)
+	_, err := c.ref.Await(ctx, reply)
 	return rafterr.FromRuntime(err)
 }
 
@@ -127,6 +127,6 @@ func (c *Client) transfer(ctx context.Context, lane actors.Lane, m *raftcore.Tra
 	if err := c.ref.Tell(lane, m); err != nil {
 		return rafterr.FromRuntime(err)
 	}
-	_, err := actors.Await(ctx, c.ref, reply)
+	_, err := c.ref.Await(ctx, reply)
 	return rafterr.FromRuntime(err)
 }

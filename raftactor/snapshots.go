@@ -90,7 +90,7 @@ func (s *Snapshots) Receive(ctx context.Context, m *raftpb.Message, database io.
 		return errors.Join(rafterr.FromRuntime(err), s.dir.Remove(install.Index))
 	}
 	// Only raft's answer tells whether the WAL refers to the file, so the sender's going away does not end the wait.
-	taken, err := actors.Await(context.WithoutCancel(ctx), s.client.ref, offer.Taken)
+	taken, err := s.client.ref.Await(context.WithoutCancel(ctx), offer.Taken)
 	if taken || err != nil {
 		s.taken = install.Index
 		return err

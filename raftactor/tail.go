@@ -25,7 +25,7 @@ func (c *Client) Tail(log *Log) *Tail { return walactor.NewTail(log, c.awaitConf
 func (c *Client) awaitConfirmed(ctx context.Context, index proto.Index) error {
 	reply := actors.NewReply[error]()
 	c.ConfirmCommit(index, reply.Send)
-	refused, err := actors.Await(ctx, c.ref, reply)
+	refused, err := c.ref.Await(ctx, reply)
 	return cmp.Or(err, refused)
 }
 

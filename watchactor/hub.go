@@ -358,10 +358,10 @@ func (h *hub) spawn(name string) *route {
 	c.metrics.groups.Inc()
 	c.mu.Lock() // a group that ends at once is removed after it was added
 	defer c.mu.Unlock()
-	ref, err := actors.Spawn(c.sys, spec)
+	ref, err := c.sys.Spawn(spec)
 	if errors.Is(err, actors.ErrNameTaken) { // by a predecessor that is still ending
 		spec.Name = fmt.Sprintf("%s~%d", spec.Name, id)
-		ref, err = actors.Spawn(c.sys, spec)
+		ref, err = c.sys.Spawn(spec)
 	}
 	actors.Must(err == nil, "group %s cannot start: %v", name, err)
 	c.groups[id], h.groups[id] = ref, &route{id: id, ref: ref, mark: mark}

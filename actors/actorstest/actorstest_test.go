@@ -94,7 +94,7 @@ func TestMember_CrashesAlone(t *testing.T) {
 	counts := make([]int, len(machines))
 	var refs []actors.Ref[int]
 	for i, m := range machines {
-		ref, err := actors.Spawn(actors.NewSystem(actors.Config{Name: fmt.Sprint(i), Dispatcher: m}), actors.Spec[int]{
+		ref, err := actors.NewSystem(actors.Config{Name: fmt.Sprint(i), Dispatcher: m}).Spawn(actors.Spec[int]{
 			Name: "counter", Policy: actors.Reject[int](actors.Bound{Messages: 10, Bytes: 1 << 20}),
 			Behavior: func() actors.Behavior[int] { return counting{&counts[i]} },
 		})

@@ -26,7 +26,7 @@ func NewProbe[M any](t testing.TB, sys *actors.System, name string) *Probe[M] {
 	t.Helper()
 	p := &Probe[M]{t: t, fresh: make(chan struct{})}
 	room := actors.Bound{Messages: 1_000_000, Bytes: 1 << 40}
-	ref, err := actors.Spawn(sys, actors.Spec[M]{
+	ref, err := sys.Spawn(actors.Spec[M]{
 		Name:     name,
 		Kind:     "probe",
 		Policy:   actors.Reject[M](room),

@@ -93,7 +93,7 @@ func spawn(sys *actors.System, registry prometheus.Registerer, w *writer) (*Log,
 	}
 	w.merger = merger{}
 	var err error
-	w.log.ref, err = actors.Spawn(sys, actors.Spec[message]{
+	w.log.ref, err = sys.Spawn(actors.Spec[message]{
 		Name: "audit", Policy: actors.Batch[message](mailboxBound, writeBound), Pinned: true,
 		Behavior: func() actors.Behavior[message] { return w },
 		Tick:     func(int) message { return message{} },

@@ -106,7 +106,7 @@ func Spawn(sys *actors.System, config Config) (c *Client, err error) {
 		return nil, err
 	}
 	var start func() error // the first jobs use c.ref
-	c.ref, start, err = actors.Reserve(sys, actors.Spec[message]{
+	c.ref, start, err = sys.Reserve(actors.Spec[message]{
 		Name:     "member",
 		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
 		Behavior: func() actors.Behavior[message] { return newActor(cfg, c, Starting) },
@@ -185,13 +185,13 @@ func (c *Client) State() State { return State(c.state.Load()) }
 
 // AwaitServing waits until clients are served. It returns false if the stop begins or ctx ends first.
 func (c *Client) AwaitServing(ctx context.Context) bool {
-	served, _ := actors.Await(ctx, c.ref, c.serving)
+	served, _ := c.ref.Await(ctx, c.serving)
 	return served
 }
 
 // AwaitStopped waits for Stopped. If ctx or the actor ends first, that is the failure.
 func (c *Client) AwaitStopped(ctx context.Context) Outcome {
-	outcome, err := actors.Await(ctx, c.ref, c.stopped)
+	outcome, err := c.ref.Await(ctx, c.stopped)
 	if err != nil {
 		outcome.Failure = err
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"time"
 
-	"troupe/actors"
 	"troupe/gateway/formation"
 )
 
@@ -75,7 +74,7 @@ type Decision struct {
 // AwaitDelay reports whether the start has to wait for peers, a disk or an operator. It returns false once the files
 // are open or refused without such a wait, or ctx has ended.
 func (c *Client) AwaitDelay(ctx context.Context) bool {
-	delayed, _ := actors.Await(ctx, c.ref, c.delayed)
+	delayed, _ := c.ref.Await(ctx, c.delayed)
 	return delayed
 }
 

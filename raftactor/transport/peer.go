@@ -72,10 +72,10 @@ func (p *peer) spawnSender(kind codec.Kind, name string) {
 	t.tasks.Add(1)
 	t.spawned++
 	var err error
-	if p.senders[kind], err = actors.Spawn(t.system, spec); errors.Is(err, actors.ErrNameTaken) {
+	if p.senders[kind], err = t.system.Spawn(spec); errors.Is(err, actors.ErrNameTaken) {
 		// The peer was dropped a moment ago, and its previous actor is still stopping.
 		spec.Name = fmt.Sprintf("%s.%d", spec.Name, t.spawned)
-		p.senders[kind], err = actors.Spawn(t.system, spec)
+		p.senders[kind], err = t.system.Spawn(spec)
 	}
 	actors.Must(err == nil, "start peer actor: %v", err)
 }

@@ -37,7 +37,7 @@ func (p *peer) startSnapshot(m *raftpb.Message) bool {
 		return false
 	}
 	s := &snapshotSender{peer: p, message: m}
-	_, err := actors.Spawn(p.t.system, actors.Spec[snapshotSent]{
+	_, err := p.t.system.Spawn(actors.Spec[snapshotSent]{
 		Name: "raft/snapshot/" + p.id.String(), Kind: "raft/snapshot", Policy: snapshotMailbox,
 		Behavior: func() actors.Behavior[snapshotSent] { return s }, Stopped: s.report,
 	})

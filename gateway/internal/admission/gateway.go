@@ -100,7 +100,7 @@ func newGateway(cfg Config) *Gateway {
 
 func (g *Gateway) spawn(system *actors.System) (err error) {
 	g.clock = system.Clock()
-	g.ref, err = actors.Spawn(system, actors.Spec[message]{
+	g.ref, err = system.Spawn(actors.Spec[message]{
 		Name:     "gateway",
 		Policy:   actors.Batch[message](mailbox, mailbox),
 		Behavior: func() actors.Behavior[message] { return actor{g, newCore(&g.pool, &g.Limits)} },

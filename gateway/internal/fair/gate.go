@@ -53,7 +53,7 @@ var policy = actors.Lanes(actors.Reject[*ticket](actors.Bound{Messages: 16, Byte
 	actors.Fair(queueBound, func(t *ticket) (*actors.FairQueue[*ticket], int64) { return t.queue, t.cost }))
 
 func (g *gate) spawn(system *actors.System) (err error) {
-	g.ref, err = actors.Spawn(system, actors.Spec[*ticket]{Name: g.name, Policy: policy,
+	g.ref, err = system.Spawn(actors.Spec[*ticket]{Name: g.name, Policy: policy,
 		Behavior: func() actors.Behavior[*ticket] { return g },
 		Tick:     func(int) *ticket { return nil }})
 	return err

@@ -43,7 +43,7 @@ func newTroubled(t *testing.T) *troubled {
 	play := &troubled{}
 	refs := map[string]actors.Ref[int]{}
 	for _, name := range []string{"lease", "raft", "store", evilName} {
-		ref, err := actors.Spawn(sys, actors.Spec[int]{Name: name,
+		ref, err := sys.Spawn(actors.Spec[int]{Name: name,
 			Policy:   actors.Reject[int](actors.Bound{Messages: 8, Bytes: 4096}),
 			Behavior: func() actors.Behavior[int] { return blocker{release} }})
 		if err != nil {

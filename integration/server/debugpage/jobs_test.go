@@ -27,7 +27,7 @@ func (hanger) Start(self actors.Self[int]) error {
 func TestPage_AStuckJobIsNamedAndItsActorIsNotStuck(t *testing.T) {
 	t.Parallel()
 	b, m := findBrowser(t), startMember(t)
-	ref, err := actors.Spawn(m.sys, actors.Spec[int]{Name: "test/hung",
+	ref, err := m.sys.Spawn(actors.Spec[int]{Name: "test/hung",
 		Policy:   actors.Reject[int](actors.Bound{Messages: 32, Bytes: 1 << 20}),
 		Behavior: func() actors.Behavior[int] { return hanger{} }})
 	if err != nil {

@@ -29,7 +29,7 @@ func TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst(t *testing.T) {
 	m := startMember(t)
 	startLoad(t, m.client)
 	release := make(chan struct{})
-	ref, err := actors.Spawn(m.sys, actors.Spec[int]{Name: "test/clogged",
+	ref, err := m.sys.Spawn(actors.Spec[int]{Name: "test/clogged",
 		Policy:   actors.Reject[int](actors.Bound{Messages: 32, Bytes: 1 << 20}),
 		Behavior: func() actors.Behavior[int] { return clog{release} }})
 	if err != nil {

@@ -158,7 +158,7 @@ var applyPolicy = actors.Batch[*raftcore.ApplyWork](
 // Spawn starts the apply actor.
 func Spawn(sys *actors.System, core Core, machine Machine, log zerolog.Logger,
 	tell func(raftcore.Message)) (actors.Ref[*raftcore.ApplyWork], error) {
-	return actors.Spawn(sys, actors.Spec[*raftcore.ApplyWork]{
+	return sys.Spawn(actors.Spec[*raftcore.ApplyWork]{
 		Name:   "raft/apply",
 		Policy: applyPolicy,
 		Behavior: func() actors.Behavior[*raftcore.ApplyWork] {

@@ -47,7 +47,7 @@ type Versions struct{ ref actors.Ref[versionsMessage] }
 func Spawn(sys *actors.System, cfg Config) (*Versions, error) {
 	cfg.EndInterval = cmp.Or(cfg.EndInterval, downgradeEndIntervalDefault)
 	actor := &versionsActor{cfg: cfg, core: versionKeeper{endPause: cfg.EndInterval}}
-	ref, err := actors.Spawn(sys, actors.Spec[versionsMessage]{
+	ref, err := sys.Spawn(actors.Spec[versionsMessage]{
 		Name:     "raft/versions",
 		Policy:   actors.Reject[versionsMessage](actors.Bound{Messages: versionsMessagesMax, Bytes: versionsBytesMax}),
 		Behavior: func() actors.Behavior[versionsMessage] { return actor },
@@ -66,7 +66,7 @@ func (v *Versions) Settle(ctx context.Context) error {
 	if err := v.ref.Tell(actors.Normal, m); err != nil {
 		return rafterr.FromRuntime(err)
 	}
-	_, err := actors.Await(ctx, v.ref, m.reply)
+	_, err := v.ref.Await(ctx, m.reply)
 	return rafterr.FromRuntime(err)
 }
 

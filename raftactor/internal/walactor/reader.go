@@ -40,7 +40,7 @@ type readerActor struct {
 
 func spawnReader(sys *actors.System, cfg *Config) (actors.Ref[*Read], error) {
 	a := &readerActor{reader: wal.NewReader(cfg.Log), metrics: cfg.Meter.Metrics, log: cfg.Logger}
-	return actors.Spawn(sys, actors.Spec[*Read]{
+	return sys.Spawn(actors.Spec[*Read]{
 		Name:     walName + "/reader",
 		Policy:   actors.Reject[*Read](actors.Bound{Messages: readerInboxMessagesMax, Bytes: readerInboxBytesMax}),
 		Behavior: func() actors.Behavior[*Read] { return a },

@@ -57,7 +57,7 @@ func reclaimingWAL(t *testing.T, free int64) (*handWAL, *holdingDisk, *actorstes
 	w.actor.cfg.Disk = d
 	step := actorstest.NewStepper(1)
 	sys := actors.NewSystem(actors.Config{Name: "wal", Dispatcher: step, Clock: actorstest.NewManualClock()})
-	ref, err := actors.Spawn(sys, actors.Spec[Message]{
+	ref, err := sys.Spawn(actors.Spec[Message]{
 		Name: walName, Policy: walPolicy, Behavior: func() actors.Behavior[Message] { return w.actor },
 	})
 	if err != nil {

@@ -94,7 +94,7 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 		err := spares.Tell(actors.Normal, o)
 		actors.Must(err == nil || errors.Is(err, actors.ErrStopped), "an order for a segment was refused: %v", err)
 	}
-	c.ref, err = actors.Spawn(sys, actors.Spec[Message]{
+	c.ref, err = sys.Spawn(actors.Spec[Message]{
 		Name:   walName,
 		Policy: walPolicy,
 		Pinned: true,

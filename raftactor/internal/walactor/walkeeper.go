@@ -121,7 +121,7 @@ var sparePolicy = actors.Reject[spareMessage](actors.Bound{Messages: spareInboxM
 
 // spawnSpares starts the helper.
 func spawnSpares(sys *actors.System, d disk.Disk) (actors.Ref[spareMessage], error) {
-	return actors.Spawn(sys, actors.Spec[spareMessage]{
+	return sys.Spawn(actors.Spec[spareMessage]{
 		Name:     walName + "/spare",
 		Policy:   sparePolicy,
 		Behavior: func() actors.Behavior[spareMessage] { return &spareActor{disk: d} },

@@ -25,7 +25,7 @@ func Spawn(sys *actors.System, cfg Config) (Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("register the metrics of the file: %w", err)
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[backendMessage]{
+	ref, err := sys.Spawn(actors.Spec[backendMessage]{
 		Name:     "backend",
 		Policy:   mailboxPolicy(cfg.CreditBytes),
 		Behavior: func() actors.Behavior[backendMessage] { return newBackend(cfg, metrics) },
@@ -89,7 +89,7 @@ func (c *Ref) Stop(ctx context.Context) error {
 	if err := c.Ref.Tell(actors.Normal, last); err != nil {
 		return c.Ref.Stop(ctx)
 	}
-	_, err := actors.Await(ctx, c.Ref, last.reply)
+	_, err := c.Ref.Await(ctx, last.reply)
 	return errors.Join(err, c.Ref.Stop(ctx))
 }
 

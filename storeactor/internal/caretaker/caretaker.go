@@ -89,7 +89,7 @@ func Spawn(sys *actors.System, cfg CareConfig, store CaredStore) (*Caretaker, er
 	if cfg.DefragPercent > 0 {
 		actor.planner = newDefragPlanner(cfg.DefragPercent, cfg.QuotaBytes, actor.defragFacts())
 	}
-	ref, err := actors.Spawn(sys, actors.Spec[careMessage]{
+	ref, err := sys.Spawn(actors.Spec[careMessage]{
 		Name:     "store/caretaker",
 		Policy:   actors.Reject[careMessage](actors.Bound{Messages: caretakerMessagesMax, Bytes: caretakerBytesMax}),
 		Behavior: func() actors.Behavior[careMessage] { return actor },

@@ -44,7 +44,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 		return nil, err
 	}
 	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.settings()), worker: newWorker(&cfg, c.clock)}
-	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
+	c.ref, err = sys.Spawn(actors.Spec[message]{
 		Name:     "archive",
 		Policy:   actors.Batch[message](inbox, inbox),
 		Behavior: func() actors.Behavior[message] { return a },
@@ -82,7 +82,7 @@ func (c *Client) TakeBase(ctx context.Context) (archivehealth.Base, error) {
 	if err := c.ref.Tell(actors.Normal, takeBase{reply}); err != nil {
 		return archivehealth.Base{}, err
 	}
-	h, err := actors.Await(ctx, c.ref, reply)
+	h, err := c.ref.Await(ctx, reply)
 	if err != nil {
 		return archivehealth.Base{}, err
 	}
@@ -94,7 +94,7 @@ func (c *Client) TakeBase(ctx context.Context) (archivehealth.Base, error) {
 // Stop archives what is left if the store takes it within stopTimeout, and ends the actor. The WAL must still be open.
 func (c *Client) Stop(ctx context.Context) error {
 	if reply := actors.NewReply[struct{}](); c.ref.Tell(actors.Normal, finish{reply}) == nil {
-		_, _ = actors.Await(ctx, c.ref, reply) // otherwise another member or the next start archives it
+		_, _ = c.ref.Await(ctx, reply) // otherwise another member or the next start archives it
 	}
 	return c.ref.Stop(ctx)
 }

@@ -78,7 +78,7 @@ func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
 		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 			Name: "troupe_backup_interval_seconds", Help: "The value of --backup-interval.",
 		}, cfg.Interval.Seconds))
-	c.ref, err = actors.Spawn(sys, actors.Spec[message]{
+	c.ref, err = sys.Spawn(actors.Spec[message]{
 		Name: "backup", Policy: actors.Reject[message](mailbox), Tick: func(int) message { return ready{} },
 		Behavior: func() actors.Behavior[message] { return &actor{cfg: &cfg, client: c, retry: retryMin} },
 	})
