@@ -18,10 +18,8 @@ import (
 const bumpedRevisionMax = math.MaxInt64 / 2
 
 // InspectDatabase is InspectSnapshot for a backup or the database of a stopped member.
-func InspectDatabase(path string) (DatabaseInfo, error) { return InspectDatabaseKnowing(path, "") }
-
-// InspectDatabaseKnowing is InspectDatabase with the evidence of an earlier finding; see OpenBoltFileKnowing.
-func InspectDatabaseKnowing(path, evidence string) (DatabaseInfo, error) {
+// evidence is as in BoltOptions.
+func InspectDatabase(path, evidence string) (DatabaseInfo, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return DatabaseInfo{}, dbfile.WithFinding(path, err)
@@ -43,7 +41,7 @@ func HashContent(path string) ([]byte, error) {
 // old membership, and start is its position in the new WAL. A positive bump is added to the revision, which is then
 // marked as compacted. It returns what the backup held.
 func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite, bump uint64) (DatabaseInfo, error) {
-	info, err := InspectDatabase(path)
+	info, err := InspectDatabase(path, "")
 	if err != nil {
 		return info, err
 	}
@@ -62,7 +60,7 @@ func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite,
 
 // BumpDatabase does only the bump of ResetDatabase, to a database that nobody has open.
 func BumpDatabase(path string, bump uint64) error {
-	info, err := InspectDatabase(path)
+	info, err := InspectDatabase(path, "")
 	if err != nil {
 		return err
 	}

@@ -98,7 +98,7 @@ func wantRefusal(t *testing.T, cfg Config, text string) {
 func wantPuts(t *testing.T, cfg Config, puts proto.Revision) {
 	t.Helper()
 	live(t, cfg, 0)
-	db, err := storeactor.InspectDatabase(config.FilePathOf(&cfg))
+	db, err := storeactor.InspectDatabase(config.FilePathOf(&cfg), "")
 	noError(t, err)
 	if db.Revision != puts+1 {
 		t.Errorf("revision %d, want %d", db.Revision, puts+1)
@@ -231,7 +231,7 @@ func TestOpenFiles_CorrectsTheRecordedVoters(t *testing.T) {
 	noError(t, err)
 	file, err := waltest.NewestSnapFile(disk.OS(), config.SnapDirOf(&cfg))
 	noError(t, err)
-	db, err := storeactor.InspectDatabase(config.FilePathOf(&cfg))
+	db, err := storeactor.InspectDatabase(config.FilePathOf(&cfg), "")
 	noError(t, err)
 	for name, got := range map[string]*raftpb.ConfState{
 		"WAL": wal.Start.ConfState, ".snap file": file.GetMetadata().GetConfState(), "database": db.ConfState,

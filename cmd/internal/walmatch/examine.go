@@ -77,7 +77,7 @@ func (d Dir) Examine() *Examination {
 }
 
 func (x *Examination) inspectDatabase() {
-	db, err := storeactor.InspectDatabase(x.DatabasePath)
+	db, err := storeactor.InspectDatabase(x.DatabasePath, "")
 	x.Database = &db
 	if err != nil {
 		x.Database = nil

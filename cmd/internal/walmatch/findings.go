@@ -129,7 +129,7 @@ func (d Dir) describeWAL(thorough bool) (_ *present, err error) {
 }
 
 func (d Dir) describeDatabase(p *present) error {
-	db, err := storeactor.InspectDatabase(d.Database())
+	db, err := storeactor.InspectDatabase(d.Database(), "")
 	if err == nil {
 		p.db = raftactor.DatabaseState{Index: db.Index, Term: db.Term, Membership: db.Membership}
 		p.verified = db.Verified

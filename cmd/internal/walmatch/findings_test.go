@@ -198,7 +198,7 @@ func TestFindings_OfAZeroedPageEndWhenAFullCheckPasses(t *testing.T) {
 	zeroed := make([]byte, len(sound))
 	copy(zeroed, sound[:metaPages])
 	must(t, os.WriteFile(d.Database(), zeroed, 0o600))
-	_, damage := storeactor.InspectDatabase(d.Database())
+	_, damage := storeactor.InspectDatabase(d.Database(), "")
 	for name, c := range map[string]struct {
 		database []byte
 		evidence string

@@ -77,7 +77,9 @@ func compacted(t *testing.T, path string) string {
 }
 
 func openKnowing(path, evidence string) error {
-	f, err := OpenKnowing(path, smallFile, nil, evidence)
+	options := smallFile
+	options.Evidence = evidence
+	f, err := Open(path, options)
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,12 @@ type Options struct {
 	// CacheBytes returns how much memory is left for the page cache. A database that fits has all its pages mapped when
 	// it is opened. With nil none does.
 	CacheBytes func() int64
+	// NewLoader is for a caller that needs the whole key bucket. The database, and each snapshot installed later, is
+	// passed to a new Loader, which TakeLoader then returns.
+	NewLoader func() Loader
+	// Evidence is that of an earlier finding, or "". Open fails for as long as that damage may be in the database, also
+	// if another program has voided or renewed the checksums since. It does not apply to a snapshot installed later.
+	Evidence string
 }
 
 // File is an open bbolt database. It implements dbfile.File, dbfile.Installer and dbfile.Disk.
@@ -76,9 +82,8 @@ type File struct {
 	reclaimer  reclaimer
 	reserve    reserve
 	damage     damageLatch
-	holds      int           // under the lock; see Hold
-	newLoader  func() Loader // nil if nobody wants the records
-	loaded     Loader        // has seen the database as it is now; nil if none has
+	holds      int    // under the lock; see Hold
+	loaded     Loader // has seen the database as it is now; nil if none has
 
 	checksumsMissing bool
 }

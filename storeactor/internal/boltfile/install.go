@@ -14,7 +14,7 @@ func (f *File) Install(path string, check func(dbfile.File) error) error {
 	if _, err := os.Stat(path); err != nil { // bbolt would create it
 		return f.noteBadSnapshot(path, err)
 	}
-	received, err := openChecked(path, f.options, f.newLoader, "")
+	received, err := openChecked(path, f.options, "")
 	if err != nil {
 		return f.noteBadSnapshot(path, err)
 	}

@@ -20,17 +20,8 @@ type Loader interface {
 
 // Open opens and locks the database at path, creating it if necessary. It returns dbfile.ErrLocked if another process
 // holds the lock, and without writing, dbfile.ErrDamaged for an invalid file and dbfile.ErrUnreadable if a read fails.
-func Open(path string, options Options) (*File, error) { return OpenLoading(path, options, nil) }
-
-// OpenLoading is Open for a caller that needs the whole key bucket. The database, and each snapshot installed later, is
-// passed to a new Loader, which TakeLoader then returns.
-func OpenLoading(path string, options Options, newLoader func() Loader) (*File, error) {
-	return OpenKnowing(path, options, newLoader, "")
-}
-
-// OpenKnowing is OpenLoading with the evidence of an earlier finding.
-func OpenKnowing(path string, options Options, newLoader func() Loader, evidence string) (*File, error) {
-	f, err := openChecked(path, options, newLoader, evidence)
+func Open(path string, options Options) (*File, error) {
+	f, err := openChecked(path, options, options.Evidence)
 	return f, dbfile.WithFinding(path, err)
 }
 
@@ -45,10 +36,10 @@ func (f *File) TakeLoader() Loader {
 	return loader
 }
 
-func openChecked(path string, options Options, newLoader func() Loader, evidence string) (*File, error) {
+func openChecked(path string, options Options, evidence string) (*File, error) {
 	var loader Loader
-	if newLoader != nil {
-		loader = newLoader()
+	if options.NewLoader != nil {
+		loader = options.NewLoader()
 	}
 	pageSize, err := checkHeader(path)
 	if err != nil {
@@ -65,7 +56,6 @@ func openChecked(path string, options Options, newLoader func() Loader, evidence
 		return nil, err
 	}
 	f.populateChecked()
-	f.newLoader = newLoader
 	f.checksumsMissing = checked.sums != bucketSums{} && !checked.seal.covers(&checked.sums)
 	if f.generation.committed == checked { // otherwise it is new, or buckets have been created
 		f.loaded = loader

@@ -122,7 +122,7 @@ func mustPassBboltCheck(t *testing.T, f *File) {
 	}))
 }
 
-func TestOpenLoading_StoresAFreelistThatBboltAccepts(t *testing.T) {
+func TestOpen_StoresAFreelistThatBboltAccepts(t *testing.T) {
 	for name, c := range map[string]struct {
 		sizes  []int
 		remove func(int) bool
@@ -135,7 +135,7 @@ func TestOpenLoading_StoresAFreelistThatBboltAccepts(t *testing.T) {
 			path := writeDatabase(t, c.sizes, c.remove)
 			before := metaOf(t, path)
 			for range 2 { // the second start finds the list of the first
-				f, err := OpenLoading(path, Options{NoSync: true}, newTestLoader)
+				f, err := Open(path, Options{NoSync: true, NewLoader: newTestLoader})
 				noError(t, err)
 				meta := metaOf(t, path)
 				if meta.freelist == boltNoFreelist || meta.transaction != before.transaction+1 {
@@ -145,7 +145,7 @@ func TestOpenLoading_StoresAFreelistThatBboltAccepts(t *testing.T) {
 				mustPassBboltCheck(t, f)
 				noError(t, f.Close())
 			}
-			f, err := OpenLoading(path, Options{NoSync: true}, newTestLoader)
+			f, err := Open(path, Options{NoSync: true, NewLoader: newTestLoader})
 			noError(t, err)
 			putRecords(t, f.Begin, 1)
 			if f.TakeLoader() != nil || metaOf(t, path).freelist != boltNoFreelist {
@@ -185,13 +185,13 @@ func TestStoreFreelist_ExtendsADatabaseWithoutConsecutiveFreePages(t *testing.T)
 }
 
 // A crash while the freelist is stored leaves the list without a meta page, or with a torn one.
-func TestOpenLoading_SurvivesACrashWhileStoringTheFreelist(t *testing.T) {
+func TestOpen_SurvivesACrashWhileStoringTheFreelist(t *testing.T) {
 	path := writeDatabase(t, largeSizes(), func(i int) bool { return i%50 < 20 })
 	old, err := os.ReadFile(path)
 	noError(t, err)
 	var want map[string]uint32
 	for _, written := range []int{0, boltMetaOffset + 40, boltMetaOffset + boltChecksumFrom} {
-		f, err := OpenLoading(path, Options{NoSync: true}, newTestLoader)
+		f, err := Open(path, Options{NoSync: true, NewLoader: newTestLoader})
 		noError(t, err)
 		got := f.TakeLoader().(*testLoader).records
 		if want == nil {
@@ -205,13 +205,13 @@ func TestOpenLoading_SurvivesACrashWhileStoringTheFreelist(t *testing.T) {
 			t.Fatalf("%d bytes of the meta page: %d of %d records, or the list counts", written, len(got), len(want))
 		}
 	}
-	f, err := OpenLoading(path, Options{NoSync: true}, newTestLoader)
+	f, err := Open(path, Options{NoSync: true, NewLoader: newTestLoader})
 	noError(t, err)
 	f.TakeLoader().(*testLoader).mustEqual(t, f)
 	noError(t, f.Close())
 }
 
-func TestOpenLoading_NamesTheFirstDamagedLeafAndWritesNothing(t *testing.T) {
+func TestOpen_NamesTheFirstDamagedLeafAndWritesNothing(t *testing.T) {
 	path := writeDatabase(t, slices.Repeat([]int{400}, 10_000), nil)
 	content, err := os.ReadFile(path)
 	noError(t, err)
@@ -225,7 +225,7 @@ func TestOpenLoading_NamesTheFirstDamagedLeafAndWritesNothing(t *testing.T) {
 		}
 	}
 	noError(t, os.WriteFile(path, content, fileMode))
-	_, err = OpenLoading(path, Options{NoSync: true}, newTestLoader)
+	_, err = Open(path, Options{NoSync: true, NewLoader: newTestLoader})
 	if !errors.Is(err, dbfile.ErrDamaged) || !strings.Contains(err.Error(), fmt.Sprintf("page %d ", first)) {
 		t.Errorf("page %d is damaged: %v", first, err)
 	}
@@ -235,7 +235,7 @@ func TestOpenLoading_NamesTheFirstDamagedLeafAndWritesNothing(t *testing.T) {
 }
 
 func TestInstall_PassesTheSnapshotToANewLoader(t *testing.T) {
-	f, err := OpenLoading(filepath.Join(t.TempDir(), "db"), Options{NoSync: true}, newTestLoader)
+	f, err := Open(filepath.Join(t.TempDir(), "db"), Options{NoSync: true, NewLoader: newTestLoader})
 	noError(t, err)
 	defer func() { noError(t, f.Close()) }()
 	noError(t, f.Install(writeDatabase(t, largeSizes(), nil), func(dbfile.File) error { return nil }))
@@ -256,16 +256,16 @@ func (l *interruptedLoader) Accepts(dbfile.FileView) bool {
 
 // A second process that waits for the lock gets it on the old file when the running member defragments or installs a
 // snapshot. The path then names the member's new database.
-func TestOpenLoading_DoesNotWriteToADatabaseThatReplacedTheCheckedOne(t *testing.T) {
+func TestOpen_DoesNotWriteToADatabaseThatReplacedTheCheckedOne(t *testing.T) {
 	path, replacement := writeDatabase(t, largeSizes(), nil), writeDatabase(t, []int{100}, nil)
 	content, err := os.ReadFile(replacement)
 	noError(t, err)
 	running, err := Open(replacement, Options{NoSync: true})
 	noError(t, err)
 	defer func() { noError(t, running.Close()) }()
-	_, err = OpenLoading(path, Options{NoSync: true}, func() Loader {
+	_, err = Open(path, Options{NoSync: true, NewLoader: func() Loader {
 		return &interruptedLoader{interrupt: func() { noError(t, os.Rename(replacement, path)) }}
-	})
+	}})
 	if !errors.Is(err, dbfile.ErrLocked) {
 		t.Errorf("got %v, want ErrLocked", err)
 	}

@@ -38,7 +38,7 @@ func TestFile_StaysLockedInMemoryAfterDefragmentation(t *testing.T) {
 	}
 }
 
-func TestOpenLoading_NeedsNoSpaceForTheFreelist(t *testing.T) {
+func TestOpen_NeedsNoSpaceForTheFreelist(t *testing.T) {
 	path := writeDatabase(t, largeSizes(), nil)
 	opens := 0
 	full := func(path string, flags int, mode os.FileMode) (*os.File, error) {
@@ -47,7 +47,7 @@ func TestOpenLoading_NeedsNoSpaceForTheFreelist(t *testing.T) {
 		}
 		return os.OpenFile(path, flags, mode)
 	}
-	f, err := OpenLoading(path, Options{NoSync: true, OpenFile: full}, newTestLoader)
+	f, err := Open(path, Options{NoSync: true, OpenFile: full, NewLoader: newTestLoader})
 	noError(t, err)
 	defer func() { noError(t, f.Close()) }()
 	if opens != 2 || metaOf(t, path).freelist != boltNoFreelist {

@@ -56,7 +56,7 @@ func BenchmarkRestore_AMillionKeys(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.StartTimer()
-		if file, err = boltfile.OpenLoading(path, boltfile.Options{NoSync: true}, dbread.NewLoader); err != nil {
+		if file, err = boltfile.Open(path, boltfile.Options{NoSync: true, NewLoader: dbread.NewLoader}); err != nil {
 			b.Fatal(err)
 		}
 		r, err := Restore(file, 0)

@@ -29,7 +29,7 @@ func Create(ctx context.Context, path string, build func(database string) error,
 	if err := build(database); err != nil {
 		return info, err
 	}
-	db, err := storeactor.InspectDatabase(database)
+	db, err := storeactor.InspectDatabase(database, "")
 	if err != nil {
 		return info, err
 	}

@@ -61,7 +61,7 @@ func (o *RestoreOptions) checkVoters(database string, listed []proto.Member) err
 	if !o.ClusterFromFile {
 		return nil
 	}
-	db, err := storeactor.InspectDatabase(database)
+	db, err := storeactor.InspectDatabase(database, "")
 	if err != nil {
 		return err
 	}

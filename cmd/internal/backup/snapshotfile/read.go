@@ -65,7 +65,7 @@ func Verify(ctx context.Context, path string, skipHash bool, progress Progress) 
 	if err != nil {
 		return info, err
 	}
-	db, err := storeactor.InspectDatabase(path)
+	db, err := storeactor.InspectDatabase(path, "")
 	if err != nil {
 		return info, err
 	}

@@ -105,7 +105,7 @@ func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database st
 		return &SourceWAL{Warning: "there is no WAL beside the file. Unless its member stopped cleanly, the last " +
 			"acknowledged writes are only in its WAL: restore again with --source-wal-dir to keep them"}, nil
 	}
-	db, err := storeactor.InspectDatabase(database)
+	db, err := storeactor.InspectDatabase(database, "")
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (o *RestoreOptions) readSourceWAL(source, dir string, db raftactor.Database
 	}
 	if db.Index < wal.Start.Index {
 		received := filepath.Join(filepath.Dir(source), walmatch.ReceivedDatabase(wal))
-		if _, err := storeactor.InspectDatabase(received); err == nil {
+		if _, err := storeactor.InspectDatabase(received, ""); err == nil {
 			return nil, "", fmt.Errorf("the member was installing a newer database; restore %s instead", received)
 		}
 	}

@@ -97,7 +97,7 @@ func TestRestore_AMembersDatabase(t *testing.T) {
 				return
 			}
 			must(t, err)
-			db, err := storeactor.InspectDatabase(o.DataDir + "/member/snap/db")
+			db, err := storeactor.InspectDatabase(o.DataDir+"/member/snap/db", "")
 			must(t, err)
 			wal := r.SourceWAL
 			if int64(db.Revision) != c.puts+1 || r.Revision != c.puts+1 || int64(wal.Applied) != c.puts ||

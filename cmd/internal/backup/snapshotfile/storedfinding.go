@@ -28,7 +28,7 @@ func checkStoredFinding(path, copied string) error {
 	if err != nil || damage.Evidence == "" {
 		return err
 	}
-	if _, err := storeactor.InspectDatabaseKnowing(copied, damage.Evidence); err != nil {
+	if _, err := storeactor.InspectDatabase(copied, damage.Evidence); err != nil {
 		return fmt.Errorf("checked against %s: %w", findings.Path(dataDir), err)
 	}
 	return nil

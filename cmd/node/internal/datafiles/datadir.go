@@ -284,13 +284,14 @@ func openBolt(cfg *config.Config, s Seams, path string) (storeactor.File, error)
 	if err := config.EnsureDir(filepath.Dir(path)); err != nil {
 		return nil, err
 	}
-	file, err := storeactor.OpenBoltFileKnowing(path, storeactor.BoltOptions{
+	file, err := storeactor.OpenBoltFile(path, storeactor.BoltOptions{
 		QuotaBytes:    cfg.QuotaBytes,
 		NoSync:        cfg.UnsafeNoFsync,
 		ArrayFreelist: cfg.FreelistType == config.FreelistArray,
 		Locked:        cfg.MemoryLock,
 		CacheBytes:    s.CacheBytes,
-	}, s.Evidence)
+		Evidence:      s.Evidence,
+	})
 	switch {
 	case err != nil && cfg.MemoryLock && strings.Contains(err.Error(), "mlock"):
 		return nil, fmt.Errorf("%w (with --memory-mlock, which needs CAP_IPC_LOCK or a limit of locked memory, "+

@@ -62,7 +62,7 @@ func restoredMember(t *testing.T, command []string, flags string) (r snapshotfil
 	t.Helper()
 	args := slices.Concat(command, strings.Fields(flags), []string{"-wjson", "--data-dir", t.TempDir()})
 	must(t, json.Unmarshal([]byte(expect(t, 0, "", args...)), &r))
-	db, err := storeactor.InspectDatabase(r.DataDir + "/member/snap/db")
+	db, err := storeactor.InspectDatabase(r.DataDir+"/member/snap/db", "")
 	must(t, err)
 	if int64(db.Revision) != r.Revision {
 		t.Errorf("the database has revision %d, and the report %d", db.Revision, r.Revision)

@@ -25,7 +25,7 @@ func (m *member) applyFindings() {
 	if info, err := os.Stat(path); errors.Is(err, fs.ErrNotExist) || err == nil && info.Size() == 0 {
 		return
 	}
-	if _, err := storeactor.InspectDatabaseKnowing(path, damage.Evidence); err != nil {
+	if _, err := storeactor.InspectDatabase(path, damage.Evidence); err != nil {
 		m.Database = nil
 		m.DatabasePath = path
 		m.DatabaseErr = fmt.Errorf("%s: %w", filepath.Base(path), err)

@@ -35,7 +35,7 @@ func hiddenDamage(t *testing.T) (dir string, found proto.Finding) {
 	content, err := os.ReadFile(path)
 	must(t, err)
 	must(t, os.WriteFile(path, bytes.ReplaceAll(content, []byte(`"name":"m"`), []byte(`"name":"n"`)), 0o600))
-	_, err = storeactor.InspectDatabase(path)
+	_, err = storeactor.InspectDatabase(path, "")
 	found, _ = proto.FindingOf(err)
 	db, err := bbolt.Open(path, 0o600, &bbolt.Options{NoFreelistSync: true})
 	must(t, err)

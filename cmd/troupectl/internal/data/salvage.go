@@ -170,7 +170,7 @@ func (p *plan) build(ctx context.Context, path string) (db storeactor.DatabaseIn
 	if err := snapshotfile.ApplyWAL(ctx, path, p.wal.Entries); err != nil {
 		return db, fmt.Errorf("apply the WAL: %w", err)
 	}
-	db, err = storeactor.InspectDatabase(path)
+	db, err = storeactor.InspectDatabase(path, "")
 	if err == nil && db.Revision < p.revisionMin {
 		err = errPartialHistory // as after etcd has begun a new WAL beside an old database
 	}

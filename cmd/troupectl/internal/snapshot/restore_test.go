@@ -121,7 +121,7 @@ func TestRestore_BumpsABackupByDefault(t *testing.T) {
 		{bare, "--skip-hash-check --source-wal-dir=" + filepath.Join(database, "../../wal"), 2, false},
 	} {
 		r := restored(t, append(strings.Fields(c.flags), c.file)...)
-		db, err := storeactor.InspectDatabase(r.DataDir + "/member/snap/db")
+		db, err := storeactor.InspectDatabase(r.DataDir+"/member/snap/db", "")
 		must(t, err)
 		if r.Revision != c.revision || int64(db.Revision) != c.revision || r.Snapshot.Revision != 2 ||
 			(r.MemberID != etcdID) != c.newIDs || db.Membership.Members[0].ID.String() != r.MemberID {
