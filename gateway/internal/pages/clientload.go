@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"troupe/gateway/internal/clusterview"
-	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/usage"
+	"troupe/proto/bytesize"
 )
 
 // So few rows of each list are shown that all three fit one screen. JSON has more.
@@ -99,7 +99,7 @@ func (v *loadView) table(title string, rows []usage.Row, rowsMax int) loadTable 
 func (v *loadView) row(r usage.Row) loadRow {
 	return loadRow{Name: r.Label(), Agent: r.Agent, Percent: int(v.Load.Percent(r.Rates) + 0.5),
 		Calls: formatSmallRate(r.Calls), Scanned: formatSmallRate(r.ScannedKeys), Mostly: r.Mostly,
-		Received: health.FormatBytes(int64(r.ReceivedBytes)), Sent: health.FormatBytes(int64(r.SentBytes)),
+		Received: bytesize.Format(int64(r.ReceivedBytes)), Sent: bytesize.Format(int64(r.SentBytes)),
 		WaitPerCall: formatSeconds(r.WaitPerCall())}
 }
 

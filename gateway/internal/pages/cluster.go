@@ -11,6 +11,7 @@ import (
 	"troupe/gateway/internal/clusterview"
 	"troupe/gateway/internal/pages/health"
 	"troupe/proto"
+	"troupe/proto/bytesize"
 )
 
 func (p *Pages) clusterHealth() clusterview.Health {
@@ -47,7 +48,7 @@ func (v clusterView) writeText(w io.Writer) {
 	for _, m := range v.Members {
 		size := "unknown"
 		if m.DBSize != nil {
-			size = health.FormatBytes(*m.DBSize)
+			size = bytesize.Format(*m.DBSize)
 		}
 		if m.LearnerRole != nil {
 			m.Role += " (" + *m.LearnerRole + ")"

@@ -11,7 +11,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"troupe/gateway/internal/pages/health"
+	"troupe/proto/bytesize"
 )
 
 // keyBytesShownMax is the length at which a key is cut.
@@ -62,7 +62,7 @@ func quotaSuffix(quota int64) string {
 	if quota < 0 {
 		return ", no quota"
 	}
-	return " of " + health.FormatBytes(quota)
+	return " of " + bytesize.Format(quota)
 }
 
 // formatRange formats a key range. Keys may hold any bytes.
@@ -98,7 +98,7 @@ func printable(b []byte) string {
 func (b Budget) String() string {
 	parts := make([]string, len(b))
 	for i, s := range b {
-		parts[i] = s.Name + " " + health.FormatBytes(s.Bytes) + " of " + health.FormatBytes(s.Bound)
+		parts[i] = s.Name + " " + bytesize.Format(s.Bytes) + " of " + bytesize.Format(s.Bound)
 		if s.Waiting > 0 {
 			parts[i] += ", " + strconv.FormatInt(s.Waiting, 10) + " waiting"
 		}

@@ -1,8 +1,8 @@
 package pages
 
 import (
-	"troupe/gateway/internal/pages/health"
 	"troupe/proto"
+	"troupe/proto/bytesize"
 	"troupe/storeactor"
 )
 
@@ -30,7 +30,7 @@ func (k keyView) Live() string {
 	if k.LiveBytes == 0 {
 		return "deleted"
 	}
-	return health.FormatBytes(k.LiveBytes)
+	return bytesize.Format(k.LiveBytes)
 }
 
 func keyMessages(keys []keyView) (messages []*proto.KeyspaceKey) {

@@ -7,20 +7,20 @@ import (
 	"slices"
 	"text/tabwriter"
 
-	"troupe/gateway/internal/pages/health"
+	"troupe/proto/bytesize"
 )
 
 func (v *keyspaceView) writeText(w io.Writer) {
 	quota := "none"
 	if v.Quota > 0 {
-		quota = health.FormatBytes(v.Quota)
+		quota = bytesize.Format(v.Quota)
 	}
 	compacted := "never compacted"
 	if v.CompactRevision > 0 {
 		compacted = fmt.Sprint("compacted at revision ", v.CompactRevision)
 	}
 	_, _ = fmt.Fprintf(w, "database %s, in use %s, quota %s; %s\nscanned through revision %d in %s\n",
-		health.FormatBytes(v.DbSize), health.FormatBytes(v.DbSizeInUse), quota, compacted, v.ThroughRevision,
+		bytesize.Format(v.DbSize), bytesize.Format(v.DbSizeInUse), quota, compacted, v.ThroughRevision,
 		formatSeconds(v.TookSeconds))
 	v.writeQuotas(w)
 	if len(v.Prefixes) == 0 {
@@ -31,7 +31,7 @@ func (v *keyspaceView) writeText(w io.Writer) {
 	for _, list := range v.KeyLists() {
 		table := keyspaceTable(w, list.Title+":\nsize\tlive size\trevisions\t  key")
 		for _, k := range list.Keys {
-			_, _ = fmt.Fprintf(table, "%s\t%s\t%d\t  %s\n", health.FormatBytes(k.Bytes), k.Live(), k.Revisions,
+			_, _ = fmt.Fprintf(table, "%s\t%s\t%d\t  %s\n", bytesize.Format(k.Bytes), k.Live(), k.Revisions,
 				markCut(k.Key, k.Cut))
 		}
 		_ = table.Flush()
@@ -50,9 +50,9 @@ func (v *keyspaceView) writeQuotas(w io.Writer) {
 	for _, q := range v.PrefixQuotas {
 		used, full := "unknown", "-"
 		if q.Known {
-			used, full = health.FormatBytes(q.UsedBytes), fmt.Sprintf("%.1f %%", q.Percent())
+			used, full = bytesize.Format(q.UsedBytes), fmt.Sprintf("%.1f %%", q.Percent())
 		}
-		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t  %s\n", used, health.FormatBytes(q.LimitBytes), full, formatKey(q.Raw()))
+		_, _ = fmt.Fprintf(table, "%s\t%s\t%s\t  %s\n", used, bytesize.Format(q.LimitBytes), full, formatKey(q.Raw()))
 	}
 	_ = table.Flush()
 }
@@ -61,8 +61,8 @@ func (v *keyspaceView) writePrefixes(w io.Writer) {
 	table := keyspaceTable(w, "size\tshare\tlive size\tkeys\trevisions\t  prefix")
 	for _, r := range append(v.Rows(), v.row(v.Total, "all")) {
 		u := r.Use
-		_, _ = fmt.Fprintf(table, "%s\t%.1f %%\t%s\t%d\t%d\t  %s\n", health.FormatBytes(u.Bytes), r.Percent,
-			health.FormatBytes(u.LiveBytes), u.Keys, u.Revisions, markCut(cmp.Or(u.Prefix, "("+r.Label+")"), u.Cut))
+		_, _ = fmt.Fprintf(table, "%s\t%.1f %%\t%s\t%d\t%d\t  %s\n", bytesize.Format(u.Bytes), r.Percent,
+			bytesize.Format(u.LiveBytes), u.Keys, u.Revisions, markCut(cmp.Or(u.Prefix, "("+r.Label+")"), u.Cut))
 	}
 	_ = table.Flush()
 }

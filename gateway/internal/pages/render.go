@@ -13,7 +13,7 @@ import (
 	"sync"
 
 	"troupe/gateway/internal/clusterview"
-	"troupe/gateway/internal/pages/health"
+	"troupe/proto/bytesize"
 )
 
 // Each page is one response with its style and script: whoever debugs a member may have no internet access.
@@ -24,7 +24,7 @@ var files embed.FS
 // templates are parsed on first use, because most processes never serve HTML.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"seconds": formatSeconds, "rate": formatRate, "size": health.FormatBytes, "alarms": alarmList, "key": formatKey,
+		"seconds": formatSeconds, "rate": formatRate, "size": bytesize.Format, "alarms": alarmList, "key": formatKey,
 		"message":    func(name string) string { return name[strings.LastIndexByte(name, '.')+1:] }, // without the package
 		"navigation": func() []pageLink { return navigation }, "quota": quotaSuffix, "brief": formatBriefly,
 	}).ParseFS(files, "html/*.html"))

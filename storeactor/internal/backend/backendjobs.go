@@ -3,9 +3,9 @@ package backend
 import (
 	"context"
 	"errors"
-	"fmt"
-	"math"
 	"time"
+
+	"github.com/dustin/go-humanize"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -233,21 +233,7 @@ func (c *compactor) compacted(d *deletion, now time.Time) {
 }
 
 // SizeText prints a number of bytes for an operator as etcd does: decimal units, one digit behind the point below 10.
-func SizeText(bytes int64) string {
-	if bytes < 10 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	value, unit := float64(bytes), 0
-	for ; value >= 1000 && unit < len(sizeUnits)-1; unit++ {
-		value /= 1000
-	}
-	if value = math.Floor(value*10+0.5) / 10; value < 10 {
-		return fmt.Sprintf("%.1f %s", value, sizeUnits[unit])
-	}
-	return fmt.Sprintf("%.0f %s", value, sizeUnits[unit])
-}
-
-var sizeUnits = [...]string{"B", "kB", "MB", "GB", "TB", "PB", "EB"}
+func SizeText(bytes int64) string { return humanize.Bytes(uint64(max(bytes, 0))) }
 
 func (b *backend) viewEnded() bool {
 	v, endable := b.view.(dbfile.Revocable)

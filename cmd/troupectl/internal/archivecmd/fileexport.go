@@ -14,6 +14,7 @@ import (
 	"troupe/cmd/troupectl/internal/ownership"
 	"troupe/cmd/troupectl/internal/pager"
 	"troupe/cmd/troupectl/internal/values"
+	"troupe/proto/bytesize"
 )
 
 // fileExporter is one run of export.
@@ -70,8 +71,8 @@ func (ex *fileExporter) run(ctx context.Context, args []string) error {
 	printCount(e.Err, "Keys with a lease that are left out (--include-leased exports them)", ex.leased)
 	printCount(e.Err, "Keys of locks and elections that are left out", ex.locks)
 	if ex.bytes > keyfile.BytesMax {
-		fmt.Fprintf(e.Err, "Warning: the output has %s, and import reads at most %s\n  %s\n", cli.Size(int64(ex.bytes)),
-			cli.Size(keyfile.BytesMax), largeImportAdvice)
+		fmt.Fprintf(e.Err, "Warning: the output has %s, and import reads at most %s\n  %s\n", bytesize.Format(int64(ex.bytes)),
+			bytesize.Format(keyfile.BytesMax), largeImportAdvice)
 	}
 	return nil
 }

@@ -16,6 +16,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/ownership"
+	"troupe/proto/bytesize"
 )
 
 // importsAtOnce is how many keys are written at a time, so that they share the members' syncs.
@@ -134,10 +135,10 @@ func (im *importer) sizeWarning(pair exported) string {
 	const stops = "The import would stop at this key, after it has written others."
 	switch {
 	case size > im.env.RequestBytesMax():
-		return fmt.Sprintf("A write of %s exceeds troupectl's --max-request-bytes. %s", cli.Size(int64(size)), stops)
+		return fmt.Sprintf("A write of %s exceeds troupectl's --max-request-bytes. %s", bytesize.Format(int64(size)), stops)
 	case size > requestBytesDefault:
 		return fmt.Sprintf("A write of %s exceeds the members' --max-request-bytes, unless that was raised. %s",
-			cli.Size(int64(size)), stops)
+			bytesize.Format(int64(size)), stops)
 	}
 	return ""
 }

@@ -6,6 +6,7 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/bytesize"
 )
 
 // doubtsShownMax bounds the doubts that are printed for a chain. JSON has all.
@@ -102,7 +103,7 @@ func doubtsOf(c *archive.Chain, timeline archive.Timeline) []doubtReport {
 func (r backupReport) printChains(w io.Writer) {
 	rows := [][]string{{"CHAIN", "CLUSTER", "SERIES", "FROM", "TO", "REVISIONS", "BASES", "SIZE", "ENCRYPTED"}}
 	for _, c := range r.Chains {
-		size := cli.Size(c.Bytes)
+		size := bytesize.Format(c.Bytes)
 		for _, s := range c.Spans {
 			rows = append(rows, []string{c.Chain, c.Cluster, c.Series, localTime(s.From.Time), localTime(s.To.Time),
 				fmt.Sprintf("%d-%d", s.From.Revision, s.To.Revision), fmt.Sprint(len(s.Bases)), size, c.Encryption})

@@ -11,6 +11,7 @@ import (
 	"troupe/cmd/internal/shellword"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/quotas"
+	"troupe/proto/bytesize"
 )
 
 // A revert stores each old value a second time. If that fills a quota, the usual remedy is to compact the history,
@@ -42,7 +43,7 @@ func (r *reverter) checkSpace(ctx context.Context, plan *revertPlan) error {
 			setting = fmt.Sprintf("%s=%d in --quota-prefix-bytes", shellword.Quote(prefix), enough)
 		}
 		problems = append(problems, fmt.Sprintf("the plan needs about %s, but %s uses %s of its quota of %s",
-			cli.Size(need), name, cli.Size(q.Used), cli.Size(q.Limit)))
+			bytesize.Format(need), name, bytesize.Format(q.Used), bytesize.Format(q.Limit)))
 		settings = append(settings, setting)
 	}
 	if len(problems) == 0 {

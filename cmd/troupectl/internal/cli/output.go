@@ -152,15 +152,3 @@ func Table(w io.Writer, rows [][]string) {
 	}
 	_ = table.Flush() // Print reports write errors
 }
-
-// Size formats a number of bytes in binary units.
-func Size(bytes int64) string {
-	if bytes < 1024 {
-		return fmt.Sprintf("%d B", bytes)
-	}
-	size, unit := float64(bytes)/1024, 0
-	for ; size >= 1024; unit++ {
-		size /= 1024
-	}
-	return fmt.Sprintf("%.1f %ciB", size, "KMGTPE"[unit])
-}

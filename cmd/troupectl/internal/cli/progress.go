@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"golang.org/x/term"
+
+	"troupe/proto/bytesize"
 )
 
 const (
@@ -38,7 +40,7 @@ func (b ProgressBar) Phase(label string) func(done, total int64) {
 		drawn = time.Now()
 		percent := int(100 * done / max(total, done, 1))
 		b.Show(fmt.Sprintf("%-9s [%-*s] %3d%%  %s of %s", label, barColumns, strings.Repeat("=", percent*barColumns/100),
-			percent, Size(done), Size(total)))
+			percent, bytesize.Format(done), bytesize.Format(total)))
 	}
 }
 

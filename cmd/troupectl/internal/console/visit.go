@@ -17,8 +17,8 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
+	"troupe/proto/bytesize"
 )
 
 const (
@@ -34,7 +34,7 @@ var files embed.FS
 // templates are parsed on first use, which other commands need not wait for.
 var templates = sync.OnceValue(func() *template.Template {
 	return template.Must(template.New("").Funcs(template.FuncMap{
-		"name": nameMarkup, "typeable": typeable, "lower": strings.ToLower, "size": cli.Size, "count": countOf,
+		"name": nameMarkup, "typeable": typeable, "lower": strings.ToLower, "size": bytesize.Format, "count": countOf,
 		"keyLink": keyLink, "folderLink": folderLink, "lockLink": lockLink, "leaseLink": leaseLink, "linkTo": linkTo,
 		"namedLikeLock": namedLikeLock, "marked": excerptMarkup,
 	}).ParseFS(files, "web/*.html"))

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/bytesize"
 	"troupe/proto/loadreport"
 )
 
@@ -68,5 +68,5 @@ func describeHeaviest(r *loadreport.Report) string {
 		where = ", mostly on " + c.Mostly
 	}
 	return fmt.Sprintf("client %s makes %.0f%% of the load%s (%.0f calls, %s and %.0f scanned keys a second)", c.Name,
-		r.Percent(c.Rates), where, c.Calls, cli.Size(int64(c.ReceivedBytes+c.SentBytes)), c.ScannedKeys)
+		r.Percent(c.Rates), where, c.Calls, bytesize.Format(int64(c.ReceivedBytes+c.SentBytes)), c.ScannedKeys)
 }

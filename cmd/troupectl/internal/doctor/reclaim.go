@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/bytesize"
 )
 
 // keepForRevert goes with each advice to compact.
@@ -68,7 +68,7 @@ func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
 		fix += " Afterwards run these:"
 		commands = append(commands, j.compactEach(server, members, "current")...)
 	case full != nil && j.records.All > 0 && j.nearQuota(full, j.liveBytes(full)):
-		gain := cli.Size(full.state.inUse - j.liveBytes(full))
+		gain := bytesize.Format(full.state.inUse - j.liveBytes(full))
 		fix, commands = j.makeSpace(full, "A compaction would discard all history, and free only "+gain, j.liveBytes(full))
 		return fix + " Then run doctor again.", commands
 	case !hasHistory:
@@ -128,7 +128,7 @@ func (j *judgement) makeSpace(full *member, history string, live int64) (fix str
 	fix = fmt.Sprintf("%s: the current keys take %s of the quota of %s on %s. Either restart "+
 		"the members one at a time with --quota-backend-bytes=%d, or delete keys with `troupectl del KEY`, which "+
 		"still works.",
-		history, cli.Size(live), cli.Size(s.quota), full.Name, 2*max(s.inUse, s.quota))
+		history, bytesize.Format(live), bytesize.Format(s.quota), full.Name, 2*max(s.inUse, s.quota))
 	if m := first(j.members, func(m *member) bool { return m.serves() && m.isTroupe() }); m != nil {
 		fix += " The first command shows what takes the space."
 		commands = append(commands, j.command(m, "keyspace"))

@@ -19,6 +19,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
 	"troupe/proto"
+	"troupe/proto/bytesize"
 )
 
 // memberStatus extends the JSON of "etcdctl endpoint status", which has Endpoint and Status.
@@ -135,7 +136,7 @@ func printStatus(w io.Writer, members []memberStatus, split bool) {
 			row = append(row, "-", "-", "-", "-", "-", "unavailable")
 		} else {
 			row = append(row, cmp.Or(m.Release, s.Version), fmt.Sprint(s.RaftTerm), fmt.Sprint(s.Header.GetRevision()),
-				cli.Size(s.DbSize), cli.Size(s.DbSizeInUse), m.state(split))
+				bytesize.Format(s.DbSize), bytesize.Format(s.DbSizeInUse), m.state(split))
 		}
 		rows = append(rows, row)
 	}

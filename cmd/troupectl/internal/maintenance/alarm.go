@@ -15,6 +15,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
+	"troupe/proto/bytesize"
 )
 
 // Alarm returns the alarm command.
@@ -139,8 +140,8 @@ func warnOverQuota(ctx context.Context, e *cli.Env) {
 			fmt.Fprintf(e.Err, "Warning: %s does not answer; if it is over its quota, it will raise NOSPACE again\n", name)
 		case s.GetDbSizeQuota() > 0 && s.DbSize >= s.DbSizeQuota:
 			fmt.Fprintf(e.Err, "Warning: the database of %s is still over its quota (%s of %s, %s in use), so the next put "+
-				"can raise NOSPACE again\n  `%s` shows how to free space\n", name, cli.Size(s.DbSize),
-				cli.Size(s.DbSizeQuota), cli.Size(s.DbSizeInUse), e.CommandLine("doctor"))
+				"can raise NOSPACE again\n  `%s` shows how to free space\n", name, bytesize.Format(s.DbSize),
+				bytesize.Format(s.DbSizeQuota), bytesize.Format(s.DbSizeInUse), e.CommandLine("doctor"))
 		}
 	}
 }

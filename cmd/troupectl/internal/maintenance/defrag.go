@@ -15,6 +15,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/elsewhere"
 	"troupe/cmd/troupectl/internal/roster"
+	"troupe/proto/bytesize"
 )
 
 var (
@@ -139,7 +140,7 @@ func (d *defragmentation) run(ctx context.Context, e *cli.Env, m roster.Member) 
 func (d *defragmentation) write(w io.Writer) {
 	fmt.Fprintf(w, "Finished defragmenting etcd member[%s]. took %.3fs", cli.Text(d.Endpoint), d.Seconds)
 	if d.BytesAfter > 0 {
-		fmt.Fprintf(w, ", from %s to %s", cli.Size(d.BytesBefore), cli.Size(d.BytesAfter))
+		fmt.Fprintf(w, ", from %s to %s", bytesize.Format(d.BytesBefore), bytesize.Format(d.BytesAfter))
 	}
 	fmt.Fprintln(w)
 }

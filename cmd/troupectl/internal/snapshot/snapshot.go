@@ -11,6 +11,7 @@ import (
 
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/bytesize"
 )
 
 const skipHashUsage = "Do not check the SHA-256; needed for a db file from a data directory"
@@ -65,7 +66,7 @@ func withHint(err error) error {
 }
 
 func summary(info snapshotfile.Info) string {
-	text := fmt.Sprintf("revision %d, %s", info.Revision, cli.Size(info.Bytes))
+	text := fmt.Sprintf("revision %d, %s", info.Revision, bytesize.Format(info.Bytes))
 	if info.AuthEnabled {
 		text += ", authentication enabled"
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/bytesize"
 	"troupe/proto/loadreport"
 )
 
@@ -37,7 +38,7 @@ func (f *frame) loadLines(title string, rows []loadreport.Row, width int) []stri
 			name += ", " + r.Agent
 		}
 		lines = append(lines, fmt.Sprintf(columns, fmt.Sprintf("%.0f%%", f.Load.Percent(r.Rates)), formatRate(&r.Calls),
-			cli.Size(int64(r.ReceivedBytes)), cli.Size(int64(r.SentBytes)), formatRate(&r.ScannedKeys),
+			bytesize.Format(int64(r.ReceivedBytes)), bytesize.Format(int64(r.SentBytes)), formatRate(&r.ScannedKeys),
 			formatLatency(r.WaitPerCall()), cli.Text(name)))
 	}
 	return lines

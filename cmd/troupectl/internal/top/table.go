@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/bytesize"
 )
 
 const (
@@ -27,7 +28,7 @@ func (f *frame) memberLines(width int) []string {
 			rows = append(rows, []string{shorten(m.Name, width), string(m.State), "-", "-", "-", "-", "-"})
 			continue
 		}
-		role, size, verdict := "follower", cli.Size(m.health.DBSize), "ok"
+		role, size, verdict := "follower", bytesize.Format(m.health.DBSize), "ok"
 		if m.Leader {
 			role = "leader"
 		} else if m.entry.Learner {

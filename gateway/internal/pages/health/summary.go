@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"troupe/proto"
+	"troupe/proto/bytesize"
 )
 
 // quorumTimeout is how long Quorum waits for a majority. On a follower that takes two round trips.
@@ -90,22 +91,9 @@ func Summarize(m Member) Summary {
 	quorum += when(h.Voters > 0, fmt.Sprintf(" (needs %d of %d voters)", h.Voters/2+1, h.Voters))
 	quota := ", no quota"
 	if h.Quota > 0 {
-		quota = fmt.Sprintf(" of %s quota (%d%%)", FormatBytes(h.Quota), 100*h.DBSize/h.Quota)
+		quota = fmt.Sprintf(" of %s quota (%d%%)", bytesize.Format(h.Quota), 100*h.DBSize/h.Quota)
 	}
 	h.Summary = fmt.Sprintf("%s | alarms: %s | quorum: %s | database: %s%s", verdict,
-		cmp.Or(strings.Join(h.Alarms, ", "), "none"), quorum, FormatBytes(h.DBSize), quota)
+		cmp.Or(strings.Join(h.Alarms, ", "), "none"), quorum, bytesize.Format(h.DBSize), quota)
 	return h
-}
-
-// FormatBytes formats a size with a binary unit.
-func FormatBytes(n int64) string {
-	units := []string{"B", "KiB", "MiB", "GiB", "TiB"}
-	value, unit := float64(n), 0
-	for value >= 1024 && unit < len(units)-1 {
-		value, unit = value/1024, unit+1
-	}
-	if unit == 0 || value >= 100 {
-		return fmt.Sprintf("%.0f %s", value, units[unit])
-	}
-	return fmt.Sprintf("%.1f %s", value, units[unit])
 }
