@@ -46,7 +46,7 @@ func (t *Troupe) prepareAuth() (err error) {
 func (t *Troupe) spawnAuth() (err error) {
 	t.Auth, err = authactor.Spawn(t.System, authactor.Config{
 		State: t.authState, CatchUp: t.catchUp, Tokens: t.tokens, BcryptCost: int(config.BcryptCost(&t.cfg)),
-		SimpleTokenTTL: time.Duration(min(t.cfg.Waiting.AuthTokenTTL, math.MaxInt32)) * time.Second,
+		SimpleTokenTTL: time.Duration(min(t.cfg.AuthTokenTTL, math.MaxInt32)) * time.Second,
 		Metrics:        t.Registry, Logger: &t.log,
 	})
 	return err

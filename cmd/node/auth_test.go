@@ -73,7 +73,7 @@ func startWithAuth(t *testing.T, entries ...*pb.InternalRaftRequest) (member *Tr
 		}
 	}
 	cfg := testConfig(t)
-	cfg.Waiting.BcryptCost, cfg.Election = 4, 500*time.Millisecond
+	cfg.BcryptCost, cfg.Election = 4, 500*time.Millisecond
 	member, err := Assemble(cfg, Seams{})
 	check(err)
 	t.Cleanup(func() { check(member.Stop(context.Background())) })

@@ -58,9 +58,8 @@ func tracing(c *Config) gateway.Tracing {
 	if !c.EnableTracing {
 		return gateway.Tracing{}
 	}
-	w := &c.Waiting
-	return gateway.Tracing{Address: w.TracingAddress, ServiceName: w.TracingServiceName, InstanceID: w.TracingInstanceID,
-		SamplesPerMillion: w.TracingSamplingRate}
+	return gateway.Tracing{Address: c.TracingAddress, ServiceName: c.TracingServiceName, InstanceID: c.TracingInstanceID,
+		SamplesPerMillion: c.TracingSamplingRate}
 }
 
 func (t *Troupe) cannotDialLeader() bool {

@@ -10,9 +10,9 @@ func TestAuthFlags_EverySource(t *testing.T) {
 			t.Fatal(err)
 		}
 		c := o.node
-		if c.AuthToken != token || c.AuditLog != "a" || c.Waiting.AuthTokenTTL != 7 || c.Waiting.BcryptCost != 5 ||
+		if c.AuthToken != token || c.AuditLog != "a" || c.AuthTokenTTL != 7 || c.BcryptCost != 5 ||
 			len(o.warnings) > 0 {
-			t.Errorf("token %q, audit log %q, %+v, warnings %q", c.AuthToken, c.AuditLog, c.Waiting, o.warnings)
+			t.Errorf("%+v, warnings %q", c, o.warnings)
 		}
 	}
 	check(parse([]string{"--auth-token", token, "--audit-log=a", "--auth-token-ttl=7", "--bcrypt-cost=5"}, nil))

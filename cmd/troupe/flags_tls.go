@@ -50,7 +50,7 @@ func sharedTLSFlags(fs *flag.FlagSet, o *options) {
 	fs.StringVar(&c.TLSMaxVersion, "tls-max-version", c.TLSMaxVersion, "Highest TLS version; empty means no limit.")
 	fs.Var(namesValue{&c.CipherSuites}, "cipher-suites",
 		"Cipher suites for TLS 1.2, comma-separated; empty means Go's defaults.")
-	fs.UintVar(&c.Waiting.SelfSignedCertValidity, "self-signed-cert-validity", c.Waiting.SelfSignedCertValidity,
+	fs.UintVar(&c.SelfSignedCertValidity, "self-signed-cert-validity", c.SelfSignedCertValidity,
 		"Validity of the certificates that --auto-tls and --peer-auto-tls create, in years.")
 }
 

@@ -44,7 +44,7 @@ func TestTLS_ConfigFile(t *testing.T) {
 		CRLFile: "r", ClientCertAuth: true, AutoTLS: true, AllowedCNs: []string{"Acme, Inc.", "b"},
 		SkipClientSANVerification: true}
 	if c := &o.node; err != nil || !reflect.DeepEqual(c.ClientTLS, want) || !reflect.DeepEqual(c.PeerTLS, want) ||
-		c.Waiting.SelfSignedCertValidity != 3 || len(o.warnings) != 2 {
+		c.SelfSignedCertValidity != 3 || len(o.warnings) != 2 {
 		t.Errorf("error %v, warnings %q, client %+v, peer %+v", err, o.warnings, c.ClientTLS, c.PeerTLS)
 	}
 }

@@ -13,16 +13,16 @@ import (
 const samplingRateMax = 1_000_000
 
 func tracingFlags(fs *flag.FlagSet, o *options) {
-	w := &o.node.Waiting
+	c := &o.node
 	fs.BoolVar(&o.node.EnableTracing, "enable-distributed-tracing", o.node.EnableTracing,
 		"Send a span for each sampled call to an OpenTelemetry collector.")
-	fs.StringVar(&w.TracingAddress, "distributed-tracing-address", w.TracingAddress,
+	fs.StringVar(&c.TracingAddress, "distributed-tracing-address", c.TracingAddress,
 		"HOST:PORT at which the collector takes OTLP over gRPC. OTEL_EXPORTER_OTLP_CERTIFICATE turns TLS on.")
-	fs.StringVar(&w.TracingServiceName, "distributed-tracing-service-name", w.TracingServiceName,
+	fs.StringVar(&c.TracingServiceName, "distributed-tracing-service-name", c.TracingServiceName,
 		"The spans' service.name. Use the same on all members.")
-	fs.StringVar(&w.TracingInstanceID, "distributed-tracing-instance-id", w.TracingInstanceID,
+	fs.StringVar(&c.TracingInstanceID, "distributed-tracing-instance-id", c.TracingInstanceID,
 		"The spans' service.instance.id. Use another on each member.")
-	fs.IntVar(&w.TracingSamplingRate, "distributed-tracing-sampling-rate", w.TracingSamplingRate,
+	fs.IntVar(&c.TracingSamplingRate, "distributed-tracing-sampling-rate", c.TracingSamplingRate,
 		"How many of a million calls without a trace are sampled.\nFor calls with a trace, the caller decides.")
 }
 
@@ -36,15 +36,15 @@ func (o *options) checkTracing(fs *flag.FlagSet) {
 		})
 		return
 	}
-	w := &o.node.Waiting
-	standard := node.Default().Waiting
-	w.TracingAddress = cmp.Or(w.TracingAddress, standard.TracingAddress)
-	w.TracingServiceName = cmp.Or(w.TracingServiceName, standard.TracingServiceName)
-	if rate := w.TracingSamplingRate; rate < 0 || rate > samplingRateMax {
+	c := &o.node
+	standard := node.Default()
+	c.TracingAddress = cmp.Or(c.TracingAddress, standard.TracingAddress)
+	c.TracingServiceName = cmp.Or(c.TracingServiceName, standard.TracingServiceName)
+	if rate := c.TracingSamplingRate; rate < 0 || rate > samplingRateMax {
 		o.warn("--distributed-tracing-sampling-rate=%d is not between 0 and %d: using 0", rate, samplingRateMax)
-		w.TracingSamplingRate = 0
+		c.TracingSamplingRate = 0
 	}
-	if !isCollectorAddress(w.TracingAddress) {
+	if !isCollectorAddress(c.TracingAddress) {
 		o.warn("--distributed-tracing-address is not HOST:PORT: tracing is off")
 		o.node.EnableTracing = false
 	}

@@ -24,8 +24,8 @@ func TestParse_InvalidTracingOnlyWarns(t *testing.T) {
 		}
 		warnings := strings.Join(o.warnings, "\n")
 		if !strings.Contains(warnings, want.warning) || (warnings == "") != (want.warning == "") ||
-			o.node.EnableTracing != want.enabled || o.node.Waiting.TracingSamplingRate != want.rate {
-			t.Errorf("%s: warnings %q, enabled %v, %+v", setting, warnings, o.node.EnableTracing, o.node.Waiting)
+			o.node.EnableTracing != want.enabled || o.node.TracingSamplingRate != want.rate {
+			t.Errorf("%s: warnings %q, enabled %v, %+v", setting, warnings, o.node.EnableTracing, o.node)
 		}
 	}
 }

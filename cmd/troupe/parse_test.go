@@ -86,7 +86,7 @@ func TestParse_AuthAndTracingValues(t *testing.T) {
 		}
 	}
 	o, err := parse([]string{"--bcrypt-cost=12", "--auth-token-ttl=7", "--distributed-tracing-sampling-rate=3"}, nil)
-	if w := o.node.Waiting; err != nil || w.BcryptCost != 12 || w.AuthTokenTTL != 7 || w.TracingSamplingRate != 3 {
+	if w := o.node; err != nil || w.BcryptCost != 12 || w.AuthTokenTTL != 7 || w.TracingSamplingRate != 3 {
 		t.Errorf("kept: %+v, %v", w, err)
 	}
 	for _, arg := range []string{"--bcrypt-cost=x", "--bcrypt-cost=-1", "--auth-token-ttl=-1",

@@ -25,7 +25,7 @@ func (c *Config) idleSettings() (all []string) {
 		idle    bool
 		because string
 	}{
-		{"--auth-token-ttl", !isDefault(c.Waiting.AuthTokenTTL, Default().Waiting.AuthTokenTTL) &&
+		{"--auth-token-ttl", !isDefault(c.AuthTokenTTL, Default().AuthTokenTTL) &&
 			strings.HasPrefix(c.AuthToken, "jwt"), "a JWT lasts for the ttl in --auth-token"},
 		{"--audit-log-max-bytes", c.AuditLogMaxBytes > 0 && c.AuditLog == "", "--audit-log is not set"},
 		{"--client-cert-file with its key", client.ClientCertFile != "" || client.ClientKeyFile != "",
@@ -36,7 +36,7 @@ func (c *Config) idleSettings() (all []string) {
 			(!peerFlags.VerifiesClients() || !anyURL(peer.Listen, certs.IsTLS)), "peers are asked for no certificate"},
 		{"client-transport-security.skip-client-san-verification", client.SkipClientSANVerification &&
 			(!client.VerifiesClients() || len(client.Metrics) == 0), "no metrics URL asks for a certificate"},
-		{"--self-signed-cert-validity", !isDefault(c.Waiting.SelfSignedCertValidity, 1) && !selfSigned(client.Flags) &&
+		{"--self-signed-cert-validity", !isDefault(c.SelfSignedCertValidity, 1) && !selfSigned(client.Flags) &&
 			!selfSigned(peerFlags), "the member creates no certificate"},
 		{"--tls-min-version", !isDefault(c.TLSMinVersion, "TLS1.2") && !usesTLS, noTLS},
 		{"--tls-max-version", c.TLSMaxVersion != "" && !usesTLS, noTLS},

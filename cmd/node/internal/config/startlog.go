@@ -62,7 +62,7 @@ func (c *Config) dangers() []string {
 		"request is held in memory several times, and delays heartbeats while it is sent")
 	when(c.MaxRequestBytes > RequestBytes(c), "--max-request-bytes is above 511 MiB: larger requests are refused all "+
 		"the same, because members could not send them to each other")
-	when(c.Waiting.BcryptCost != 0 && c.Waiting.BcryptCost != BcryptCost(c),
+	when(c.BcryptCost != 0 && c.BcryptCost != BcryptCost(c),
 		"--bcrypt-cost is not between 4 and 31: passwords are hashed at cost 10")
 	when(c.QuotaBytes < 0, "--quota-backend-bytes is negative: nothing but the disk bounds the database")
 	when(c.hasOversizedPrefixQuota(), "--quota-prefix-bytes has a size that is not below --quota-backend-bytes: that "+

@@ -26,7 +26,7 @@ func TLSSides(c *Config) (client, peer certs.Config) {
 		return certs.Config{
 			Side: side, Flags: certs.Flags(flags), Listen: listen, Advertise: advertise,
 			Protocol: certs.Protocol{MinVersion: c.TLSMinVersion, MaxVersion: c.TLSMaxVersion, CipherSuites: c.CipherSuites},
-			AutoDir:  filepath.Join(DataDir(c), "fixtures", string(side)), AutoYears: c.Waiting.SelfSignedCertValidity,
+			AutoDir:  filepath.Join(DataDir(c), "fixtures", string(side)), AutoYears: c.SelfSignedCertValidity,
 			Resolver: net.DefaultResolver,
 		}
 	}

@@ -29,7 +29,7 @@ func TestTLS_Warnings(t *testing.T) {
 		"client scheme": {Config{ListenClientURLs: plain, AdvertiseClientURLs: secure}, "other scheme"},
 		"peer scheme":   {Config{PeerTLS: auto, ListenPeerURLs: secure, AdvertisePeerURLs: plain}, "other scheme"},
 	} {
-		c.cfg.MaxWALs, c.cfg.Waiting.SelfSignedCertValidity = 1, 1
+		c.cfg.MaxWALs, c.cfg.SelfSignedCertValidity = 1, 1
 		got := strings.Join(c.cfg.dangers(), "\n")
 		if err := c.cfg.validateTLS(); err != nil || !strings.Contains(got, c.want) || c.want == "" && got != "" {
 			t.Errorf("%s: error %v, warnings %q, want %q", name, err, got, c.want)
