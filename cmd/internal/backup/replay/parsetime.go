@@ -11,7 +11,7 @@ import (
 
 // TimeForms lists what ParseTime reads.
 const TimeForms = `"2026-12-26 14:02[:05] [UTC|+0100]", RFC 3339, a date, "[yesterday] 14:02", ` +
-	`"10 minutes ago", 90m, 2d, @SECONDS or the output of date`
+	`"10 minutes ago", 90m, 2d or @SECONDS`
 
 var (
 	errNotATime = errors.New("is not a time; use " + TimeForms)
@@ -54,9 +54,6 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		seconds, _ := strconv.ParseInt(match[1], 10, 64) // the digits fit
 		nanoseconds, _ := strconv.ParseInt((match[2] + "000000000")[:9], 10, 64)
 		return time.Unix(seconds, nanoseconds).In(now.Location()), nil
-	}
-	if match := dateOutput.FindStringSubmatch(strings.ToLower(text)); match != nil {
-		return parseDateOutput(match)
 	}
 	match := dayAndClock.FindStringSubmatch(strings.ToLower(text))
 	if match == nil && zoneName.MatchString(strings.ToLower(text)) {

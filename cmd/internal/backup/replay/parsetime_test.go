@@ -21,9 +21,6 @@ func TestParseTime(t *testing.T) {
 		"90m": "26 12:30:00", "-1h": "26 13:00:00", "2d1h ago": "24 13:00:00", "2d": "24 14:00:00", "1.5h": "26 12:30:00",
 		"10 minutes ago": "26 13:50:00", "an hour ago": "26 13:00:00", "1 week, 2 days and 3 secs ago": "17 13:59:57",
 		"500ms": "26 13:59:59.5", "@1798293725": "26 14:02:05", "@1798293725.25": "26 14:02:05.25",
-		"Sat Dec 26 14:02:05 UTC 2026": "26 14:02:05", "Sun Dec  6 14:02:05 CET 2026": "06 13:02:05",
-		"Sat Dec 26 02:02:05 PM EST 2026": "26 19:02:05", "Sat 26 Dec 2026 02:02:05 PM -03": "26 17:02:05",
-		"Sat 26 Dec 14:02:05 ACDT 2026": "26 03:32:05", "Sat, 26 Dec 2026 14:02:05 +0545": "26 08:17:05",
 	} {
 		at, err := ParseTime(text, now)
 		if got := at.UTC().Format("02 15:04:05.999"); err != nil || got != want {
@@ -34,7 +31,7 @@ func TestParseTime(t *testing.T) {
 		"", "0", "0s", "4711", "d", "ago", "UTC", "+0100", "0001-01-01T00:00:00Z", "2026-02-30", "24:00",
 		"13:00 pm", "14:02 UTC+1", "14:02 +9900", "2026-12-26-14:02", "12/11/2026", "1M", "2 months ago",
 		"in 10 minutes", "1h-5m", "99999999999d", "5000w 5000w 5000w", "@", "@-1", "@1798293725000", "1798293725",
-		"Fri Dec 26 14:02:05 UTC 2026", "Sat Dec 26 14:02:05 UTC", "Mon Jan 1 00:00:00 UTC 0001",
+		"Sat Dec 26 14:02:05 UTC 2026", "Sat, 26 Dec 2026 14:02:05 +0545",
 	} {
 		if at, err := ParseTime(text, now); !errors.Is(err, errNotATime) {
 			t.Errorf("%q: got %v, %v", text, at, err)
@@ -49,9 +46,6 @@ func TestParseTime_NeverGuesses(t *testing.T) {
 		{"Europe/Berlin", "yesterday", `needs a time of day`},
 		{"Europe/Berlin", "12:02 CET", `zone name`},
 		{"Europe/Berlin", "2026-10-24 14:02:05 Europe/Berlin", `zone name`},
-		{"America/Chicago", "Sat Dec 26 14:02:05 CST 2026", `zone CST, which does not name one offset`},
-		{"Europe/Berlin", "Sun Oct 25 02:30:00 CEST 2026", `^2026-10-25T00:30:00Z$`},
-		{"Europe/Berlin", "Sun Oct 25 02:30:00 CET 2026", `^2026-10-25T01:30:00Z$`},
 		{"Europe/Berlin", "2026-03-29 02:30", `does not occur.*T02:30:00\+01:00 .*T02:30:00\+02:00 `},
 		{"America/New_York", "2026-11-01 01:30", `twice.*-04:00 .*-05:00 `},
 		{"Australia/Lord_Howe", "2026-04-05 01:45", `twice.*\+11:00 .*\+10:30 `},
