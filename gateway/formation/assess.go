@@ -141,7 +141,7 @@ func assessEmpty(self *Identity, replies []Reply) Finding {
 		r := replyAt(replies, self.Listed[name])
 		// A member may not reach its own URL.
 		if name == self.Name && (r.Answer == nil || r.Answer.ID == self.ID && r.Answer.Backup == nil) {
-			r.Answer = &Answer{Identity: *self, Stage: Ready}
+			r.Answer = &Answer{Identity: *self, Stage: Ready, Backup: &Backup{}}
 		}
 		if problem := objection(self, name, r); problem != "" {
 			missing = append(missing, fmt.Sprintf("%s (%s)", name, problem))

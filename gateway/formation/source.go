@@ -39,7 +39,6 @@ func newestBackup(answers []*Answer) (newest *Answer, obstacle string) {
 	var offers []*Answer
 	for _, a := range answers {
 		switch b := a.Backup; {
-		case b == nil && a.Stage == Ready: // version 0.3, which has found no archive
 		case b == nil:
 			return nil, "waiting for " + a.hesitation()
 		case b.Target != "" && wanted.Target != "" && b.Target != wanted.Target:

@@ -111,6 +111,9 @@ func parseReply(fields []string) formation.Reply {
 		return proto.MemberID(n)
 	}
 	a := &formation.Answer{Identity: identity(fields[0], number(fields[1])), Stage: formation.Stage(fields[2]), Cluster: 7}
+	if a.Stage == formation.Ready {
+		a.Backup = &formation.Backup{}
+	}
 	for _, field := range fields[3:] {
 		switch key, value, _ := strings.Cut(field, "="); key {
 		case "members":

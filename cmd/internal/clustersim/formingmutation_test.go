@@ -19,7 +19,7 @@ func (p *process) mutateReplies(replies []formation.Reply, q formation.Question)
 	for i, r := range replies {
 		if p.w.bug == silenceIsEmpty && r.Answer == nil && p.troupe == nil {
 			m := p.w.machineAt(r.URL)
-			a := &formation.Answer{Identity: q.From, Stage: formation.Ready}
+			a := &formation.Answer{Identity: q.From, Stage: formation.Ready, Backup: &formation.Backup{}}
 			a.ID, a.Name = 100+m.ID, m.Name
 			replies[i].Answer = a
 		}

@@ -129,15 +129,6 @@ func unrecordedClaims(heads []*Chain) (claims []Claim) {
 	return claims
 }
 
-// AddUnrecorded adds a cluster whose chain a member of version 0.4 has begun, as after a restore during an upgrade.
-func (o *Owner) AddUnrecorded(cluster string, heads []*Chain) {
-	for _, claim := range unrecordedClaims(heads) {
-		if claim.Cluster == cluster {
-			o.Clusters = append(o.Clusters, claim)
-		}
-	}
-}
-
 // UpdateOwner adds a record if edit reports a change. It begins again if somebody else has added one meanwhile.
 // It adds none after a damaged record unless edit clears Damage, because a guess would then pass for a fact.
 func (a Archive) UpdateOwner(ctx context.Context, names []string, edit func(*Owner) (changed bool, err error)) error {

@@ -186,13 +186,6 @@ func TestOwnership_ARestoreByHandStopsNoUnrecordedOriginal(t *testing.T) {
 	wantError(t, claim(t, drill, 0xd), "belongs to another cluster, c1,")
 }
 
-func TestOwnership_OfARestoreThatAnOlderVersionHasArchivedFirst(t *testing.T) {
-	c, twin, h := owned(t)
-	addRestored(t, c, h, replay.BumpStep)
-	must(t, claim(t, twin, restoredCluster))
-	wantError(t, check(t, c, original), "a restore has replaced it")
-}
-
 func TestCheckReach(t *testing.T) {
 	c := member(t)
 	h := fill(t, c)
