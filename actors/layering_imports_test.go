@@ -31,7 +31,7 @@ var layers = map[string][][]string{
 	},
 	"cmd/node": {
 		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config", "samedata"},
-		{"bootstrap", "sockets"}, {"datafiles"}, {"firstrestore", "repair"}, {"start"}, {""},
+		{"bootstrap", "sockets"}, {"datafiles"}, {"archiverules", "repair"}, {"start"}, {""},
 	},
 	"cmd/internal/backup": {
 		{"objectstore"}, {"archive"}, {"replay"}, {"snapshotfile"}, {"snapshotactor"}, {"archiveactor"},

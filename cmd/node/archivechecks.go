@@ -9,7 +9,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archive"
-	"troupe/cmd/node/internal/firstrestore"
+	"troupe/cmd/node/internal/archiverules"
 	"troupe/gateway/member"
 	"troupe/proto"
 )
@@ -45,7 +45,7 @@ func (t *Troupe) checkHistory(ctx context.Context, chains []string) error {
 	cause := fmt.Errorf("%s%w", member.NotServing, err)
 	if finding, found := proto.FindingOf(err); found {
 		t.Member.Report(finding, cause)
-	} else if firstrestore.IsSuperseded(err) {
+	} else if archiverules.IsSuperseded(err) {
 		t.Member.Fail(cause)
 	}
 	return err

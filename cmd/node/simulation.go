@@ -7,8 +7,8 @@ import (
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/node/internal/archiverules"
 	"troupe/cmd/node/internal/bootstrap"
-	"troupe/cmd/node/internal/firstrestore"
 	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -45,7 +45,7 @@ type Simulation struct {
 	Archive func(archiveactor.Config) archiveactor.Config
 	// Store replaces the object store at --backup-url, and Install the files that --initial-restore writes.
 	Store   objectstore.Store
-	Install firstrestore.Installer
+	Install archiverules.Installer
 	// OwnerSilence, unless nil, replaces archive.Silence.
 	OwnerSilence func(flush time.Duration) time.Duration
 	// Formation replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given the

@@ -13,7 +13,6 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"troupe/cmd/internal/buildinfo"
-	"troupe/cmd/troupectl/internal/archivecmd"
 	"troupe/cmd/troupectl/internal/authcmd"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console"
@@ -30,6 +29,7 @@ import (
 	"troupe/cmd/troupectl/internal/maintenance"
 	"troupe/cmd/troupectl/internal/membercmd"
 	"troupe/cmd/troupectl/internal/mirror"
+	"troupe/cmd/troupectl/internal/recoverycmd"
 	"troupe/cmd/troupectl/internal/setupcmd"
 	"troupe/cmd/troupectl/internal/snapshot"
 	"troupe/cmd/troupectl/internal/top"
@@ -56,7 +56,7 @@ func newRoot() (*cobra.Command, *cli.Env) {
 	e := cli.New(root)
 	addGroup(root, "Set up a cluster:", setupcmd.Init(e), setupcmd.Cert(e))
 	addGroup(root, "Read and write keys:", kv.Put(e), kv.Get(e), kv.Ls(e), kv.Del(e), kv.Txn(e), kv.Watch(e),
-		kv.History(e), kv.Find(e), archivecmd.Export(e), archivecmd.Import(e))
+		kv.History(e), kv.Find(e), recoverycmd.Export(e), recoverycmd.Import(e))
 	addGroup(root, "Coordinate clients:", leasecmd.Command(e), lockcmd.Lock(e), lockcmd.Elect(e))
 	addGroup(root, "Control access:", authcmd.User(e), authcmd.Role(e), authcmd.Auth(e), enableauth.Command(e),
 		kv.WhoCan(e))
@@ -64,7 +64,7 @@ func newRoot() (*cobra.Command, *cli.Env) {
 		inspect.Keyspace(e), inspect.Clients(e), endpointcmd.Command(e))
 	addGroup(root, "Maintain the cluster:", membercmd.Command(e), maintenance.MoveLeader(e), maintenance.Compact(e),
 		maintenance.Defrag(e), maintenance.Alarm(e), maintenance.Downgrade(e))
-	addGroup(root, "Back up and recover:", snapshot.Command(e), archivecmd.Command(e), archivecmd.Revert(e),
+	addGroup(root, "Back up and recover:", snapshot.Command(e), recoverycmd.Command(e), recoverycmd.Revert(e),
 		data.Command(e), mirror.Command(e))
 	root.AddCommand(sleepCommand())
 	root.AddCommand(elsewhere.Commands()...)

@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/cmd/node/internal/archiverules"
 	"troupe/cmd/node/internal/bootstrap"
-	"troupe/cmd/node/internal/firstrestore"
 	"troupe/cmd/node/internal/peers"
 	"troupe/gateway/member"
 	"troupe/proto"
@@ -134,7 +134,7 @@ func (o *Opener) gatherOwnArchive(l *look, planned proto.ClusterID) {
 	case l.archiveErr == nil:
 		l.Archive = ArchiveAgrees
 		o.founding.archived = nil
-	case errors.Is(l.archiveErr, firstrestore.ErrClusterArchived):
+	case errors.Is(l.archiveErr, archiverules.ErrClusterArchived):
 		l.Archive = ArchiveAhead
 		o.founding.archived = l.archiveErr
 	case o.founding.archived != nil:

@@ -13,9 +13,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/cmd/internal/walmatch"
-	"troupe/cmd/troupectl/internal/archivecmd"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/copies"
+	"troupe/cmd/troupectl/internal/recoverycmd"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -47,7 +47,7 @@ type examined struct {
 }
 
 // compare verifies several directories, ranks them and lists the ways to continue from them.
-func compare(ctx context.Context, dirs []string, readBackup archivecmd.EndReader) (*comparison, error) {
+func compare(ctx context.Context, dirs []string, readBackup recoverycmd.EndReader) (*comparison, error) {
 	set := &copies.Set{Token: copies.NewToken()}
 	all := map[*copies.Copy]*examined{}
 	for _, dir := range dirs {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/troupectl/internal/archivecmd"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/recoverycmd"
 	"troupe/proto"
 )
 
@@ -20,7 +20,7 @@ import (
 func Command(e *cli.Env) *cobra.Command {
 	var walDir string
 	var rank bool
-	var readBackup archivecmd.EndReader
+	var readBackup recoverycmd.EndReader
 	verifyCommand := &cobra.Command{
 		Use: "verify DIR...", Short: "Check the WAL, .snap files and database of stopped members",
 		Long: "Checks a data directory of troupe or etcd without changing it. If troupe would not start on it, it\n" +
@@ -40,7 +40,7 @@ func Command(e *cli.Env) *cobra.Command {
 	}
 	verifyCommand.Flags().StringVar(&walDir, "wal-dir", "", "The member's --wal-dir, if it has one")
 	verifyCommand.Flags().BoolVar(&rank, "rank", false, "List the ways to continue even for a single directory")
-	readBackup = archivecmd.AddRankingFlags(e, verifyCommand)
+	readBackup = recoverycmd.AddRankingFlags(e, verifyCommand)
 	verifyCommand.ValidArgsFunction = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
 	cmd := &cobra.Command{
 		Use: "data", Short: "Check or salvage a data directory offline", Args: cobra.NoArgs,

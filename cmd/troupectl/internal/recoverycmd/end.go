@@ -1,0 +1,71 @@
+package recoverycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/copies"
+	"troupe/proto"
+)
+
+// EndReader finds out how far the backup of a cluster can be restored. It returns nil if the user has named none.
+type EndReader func(context.Context, proto.ClusterID) (*copies.Backup, error)
+
+// AddRankingFlags adds the flags that name a backup to a command that ranks it among data directories.
+func AddRankingFlags(e *cli.Env, cmd *cobra.Command) EndReader {
+	var src source
+	src.addFlags(cmd)
+	cmd.Flag("url").Usage = "Rank the continuous backup at this --backup-url too; implies --rank"
+	return func(ctx context.Context, cluster proto.ClusterID) (*copies.Backup, error) {
+		if !cmd.Flags().Changed("url") {
+			return nil, nil
+		}
+		if src.url == "" {
+			return nil, errors.New("--url is empty: pass the members' --backup-url")
+		}
+		b, err := src.end(ctx, e, cluster)
+		if err != nil {
+			return nil, fmt.Errorf("the backup cannot be ranked: %w\n  without --url, the directories are ranked alone", err)
+		}
+		var words []string
+		for _, name := range []string{"url", "credentials-file", "identity-file", "chain"} {
+			if f := cmd.Flag(name); f.Changed {
+				words = append(words, cli.FlagWords(f)...)
+			}
+		}
+		b.Flags = strings.Join(words, " ")
+		return b, nil
+	}
+}
+
+// end describes what a restore of the latest moment gives. cluster is 0 if damage hides it.
+func (s *source) end(ctx context.Context, e *cli.Env, cluster proto.ClusterID) (*copies.Backup, error) {
+	opened, err := s.openFor(ctx, e, replay.Target{})
+	if err != nil {
+		return nil, err
+	}
+	plan, err := opened.Choose(ctx, opened.chains, replay.Target{})
+	if err != nil {
+		return nil, err
+	}
+	name, last := plan.End()
+	if writer := archive.ClusterOf(name); cluster != 0 && writer != cluster.String() {
+		return nil, fmt.Errorf("its latest moment is of cluster %s, but the directories are of cluster %v", writer, cluster)
+	}
+	b := &copies.Backup{Revision: last.Revision}
+	b.End.Index = last.Index
+	chain := opened.chains[slices.IndexFunc(opened.chains, func(c *archive.Chain) bool { return c.Name == name })]
+	if head := chain.Head; head != nil && head.Segment.Last >= last.Index {
+		b.End.Index = head.Segment.Last
+		b.End.Term = head.Segment.LastTerm
+	}
+	return b, nil
+}

@@ -1,0 +1,152 @@
+package recoverycmd
+
+import (
+	"fmt"
+	"io"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/bytesize"
+)
+
+// doubtsShownMax bounds the doubts that are printed for a chain. JSON has all.
+const doubtsShownMax = 5
+
+type backupReport struct {
+	Chains []chainReport `json:"chains"`
+	// Latest is what a restore without a target gives. LatestError says why there is none.
+	Latest      *latestReport `json:"latest"`
+	LatestError string        `json:"latest_error,omitempty"`
+	// Owner is the ID of the cluster that has claimed the backup last. Version 0.4 recorded none.
+	Owner string `json:"owner,omitempty"`
+	// OwnerError says why the owner is unknown.
+	OwnerError string `json:"owner_error,omitempty"`
+}
+
+type latestReport struct {
+	Chain  string         `json:"chain"`
+	Moment archive.Moment `json:"moment"`
+}
+
+type chainReport struct {
+	Chain   string             `json:"chain"`
+	Cluster string             `json:"cluster"`
+	Series  string             `json:"series"`
+	Origin  archive.OriginKind `json:"origin"`
+	Bytes   int64              `json:"bytes"`
+	// Encryption is yes, no, partly or unchecked. Encrypted is true for yes.
+	Encrypted  bool   `json:"encrypted"`
+	Encryption string `json:"encryption"`
+	// Gap says why the chain before this one ended.
+	Gap    string        `json:"gap,omitempty"`
+	Spans  []spanReport  `json:"spans"`
+	Faults []string      `json:"faults"`
+	Doubts []doubtReport `json:"doubtful_times"`
+
+	unchecked bool
+}
+
+type spanReport struct {
+	From  archive.Moment   `json:"from"`
+	To    archive.Moment   `json:"to"`
+	Bases []archive.Moment `json:"bases"`
+}
+
+// doubtReport is a stretch of a chain that can be restored by revision, but not by time.
+type doubtReport struct {
+	From   archive.Moment `json:"from"`
+	To     archive.Moment `json:"to"`
+	Reason string         `json:"reason"`
+}
+
+func newChainReport(c *archive.Chain, timeline archive.Timeline, origin archive.OriginKind) chainReport {
+	r := chainReport{Chain: c.Name, Cluster: c.Cluster(), Series: c.Series, Origin: origin, Bytes: c.Bytes, Gap: c.Gap,
+		Spans: []spanReport{}, Faults: texts(c.Faults), Doubts: doubtsOf(c, timeline), unchecked: c.RunsIncomplete}
+	for _, span := range c.Spans {
+		report := spanReport{From: span.From, To: span.To}
+		for _, base := range span.Bases {
+			report.Bases = append(report.Bases, base.Base.At)
+		}
+		r.Spans = append(r.Spans, report)
+	}
+	return r
+}
+
+func texts(errs []error) []string {
+	all := []string{}
+	for _, err := range errs {
+		all = append(all, err.Error())
+	}
+	return all
+}
+
+func doubtsOf(c *archive.Chain, timeline archive.Timeline) []doubtReport {
+	doubts := []doubtReport{}
+	var before *archive.TimedRun
+	for _, run := range timeline {
+		if run.Chain != c {
+			continue
+		}
+		switch {
+		case run.Doubt != "" && before != nil && before.Doubt == run.Doubt:
+			doubts[len(doubts)-1].To = run.To
+		case run.Doubt != "":
+			doubts = append(doubts, doubtReport{run.From, run.To, run.Doubt})
+		case before != nil && before.Doubt == "" && before.To.Revision != run.From.Revision:
+			doubts = append(doubts, doubtReport{before.To, run.From, "no member was timing the entries"})
+		}
+		before = &run
+	}
+	return doubts
+}
+
+func (r backupReport) printChains(w io.Writer) {
+	rows := [][]string{{"CHAIN", "CLUSTER", "SERIES", "FROM", "TO", "REVISIONS", "BASES", "SIZE", "ENCRYPTED"}}
+	for _, c := range r.Chains {
+		size := bytesize.Format(c.Bytes)
+		for _, s := range c.Spans {
+			rows = append(rows, []string{c.Chain, c.Cluster, c.Series, localTime(s.From.Time), localTime(s.To.Time),
+				fmt.Sprintf("%d-%d", s.From.Revision, s.To.Revision), fmt.Sprint(len(s.Bases)), size, c.Encryption})
+			size = "-" // it is the whole chain's
+		}
+		if len(c.Spans) == 0 {
+			rows = append(rows, []string{c.Chain, c.Cluster, c.Series, "-", "-", "-", "0", size, c.Encryption})
+		}
+	}
+	cli.Table(w, rows)
+	for _, c := range r.Chains {
+		for _, note := range c.notes() {
+			fmt.Fprintln(w, cli.Text(note))
+		}
+	}
+}
+
+func (c chainReport) notes() (notes []string) {
+	if c.Gap != "" {
+		notes = append(notes, fmt.Sprintf("Gap before %s: %s", c.Chain, c.Gap))
+	}
+	if len(c.Spans) == 0 {
+		notes = append(notes, c.Chain+" has no complete base, so none of it can be restored")
+	}
+	if c.Encryption == "partly" {
+		notes = append(notes, c.Chain+" holds plaintext beside encrypted objects, until the retention has passed")
+	}
+	if c.unchecked {
+		notes = append(notes, c.Chain+" has many segments of version 0.2, whose times and encryption only verify checks")
+	}
+	hidden := max(0, len(c.Doubts)-doubtsShownMax)
+	if hidden > 0 {
+		notes = append(notes, fmt.Sprintf("Doubtful times in %s: %d earlier stretches, which -w json shows", c.Chain, hidden))
+	}
+	for _, d := range c.Doubts[hidden:] {
+		notes = append(notes, fmt.Sprintf("Doubtful times in %s, from %s to %s: %s", c.Chain, describe(d.From),
+			describe(d.To), d.Reason))
+	}
+	if len(c.Doubts) > 0 {
+		notes = append(notes, "Doubtful times are no damage, and affect only --to-time: use --to-revision for those moments")
+	}
+	for _, fault := range c.Faults {
+		notes = append(notes, "Fault: "+fault)
+	}
+	return notes
+}

@@ -1,0 +1,232 @@
+package recoverycmd
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/kv"
+	"troupe/cmd/troupectl/internal/mirror"
+	"troupe/proto"
+)
+
+// revert --by writes a key only if the archive proves that every change of it since the target is that user's. The
+// database has no authors, and the archive may lack revisions: those before its first base, in a gap, or after its last
+// segment. For those, the cluster's history tells which keys have changed, and such a key is left alone.
+
+// archivePoll is the pause between two looks at an archive that has not reached the plan's revision.
+const archivePoll = 200 * time.Millisecond
+
+var errAuthorsNeedBackup = errors.New("--by needs the continuous backup, because only that records who has changed " +
+	"a key: name it with --url or TROUPECTL_BACKUP_URL\n  the members' audit logs also name the users; " +
+	"to undo the revisions that they show, use --keep-revisions")
+
+// checkAuthor refuses an empty --by, as from a script's unset variable, which would select everybody's changes.
+func checkAuthor(cmd *cobra.Command, user string) error {
+	if cmd.Flags().Changed("by") && user == "" {
+		return errors.New("--by is empty: name a user")
+	}
+	return nil
+}
+
+// archivedChange is the last change of a key that the archive has.
+type archivedChange struct {
+	revision  int64
+	deleted   bool
+	valueHash [sha256.Size]byte
+}
+
+// authorship is what the archive says about the revisions after the target.
+type authorship struct {
+	user     string
+	selected *selection
+	keep     *keptRevisions
+	keys     comparison
+	last     map[*revertKey]archivedChange
+	// authors has all users who have changed any key.
+	authors map[string]bool
+	// seen is the last revision so far, and missing has the earlier ones that the archive lacks.
+	seen    int64
+	missing []revisionSpan
+}
+
+func (a *authorship) add(c replay.Change) error {
+	revision := int64(c.Revision)
+	if len(c.Events) == 0 || revision <= a.seen {
+		return nil
+	}
+	a.skipTo(revision - 1)
+	a.seen = revision
+	a.authors[c.Author()] = true
+	byOthers := c.Author() != a.user
+	var changed []*revertKey
+	var outside []byte
+	for _, event := range c.Events {
+		if !a.selected.contains(event.Key) {
+			if !mirror.IsCheckpoint(event.Key) { // each of a mirror's transactions has one, which is no part of the data
+				outside = event.Key
+			}
+			continue
+		}
+		k := a.keys[string(event.Key)]
+		if k == nil { // it has come and gone, but may connect two transactions
+			k = &revertKey{key: string(event.Key), sameValue: true}
+			a.keys[k.key] = k
+		}
+		var pair mvccpb.KeyValue
+		if err := protobuf.Unmarshal(event.KeyValue, &pair); err != nil {
+			return err
+		}
+		k.byOthers = k.byOthers || byOthers
+		// The command that continues a revert keeps that revert's own writes, which must not hold the rest back.
+		k.builtOn = k.builtOn || byOthers && !a.keep.contains(revision)
+		a.last[k] = archivedChange{revision, event.Kind == proto.EventDelete, sha256.Sum256(pair.Value)}
+		changed = append(changed, k)
+	}
+	if !byOthers && c.Request.GetTxn() != nil && len(changed) > 0 && len(c.Events) > 1 {
+		tie(changed, string(outside))
+	}
+	return nil
+}
+
+func (a *authorship) skipTo(revision int64) {
+	if revision > a.seen {
+		a.missing = append(a.missing, revisionSpan{a.seen + 1, revision})
+	}
+}
+
+// explains reports whether the archived changes of a key lead to its present state.
+func (a *authorship) explains(k *revertKey, target int64) bool {
+	last, changed := a.last[k]
+	switch {
+	case !changed:
+		return k.modRevision != 0 && k.modRevision <= target
+	case last.deleted:
+		return k.modRevision == 0
+	}
+	return last.revision == k.modRevision && last.valueHash == k.valueHash
+}
+
+// markAuthors marks the keys that --by must leave alone.
+func (r *reverter) markAuthors(ctx context.Context, cluster proto.ClusterID, plan *revertPlan, keys comparison) error {
+	if r.by == "" {
+		return nil
+	}
+	if plan.to.foreign {
+		return errors.New("--by needs this cluster's own backup, and --chain names that of another")
+	}
+	a := authorship{user: r.by, selected: &r.keys, keep: &r.keep, keys: keys, last: map[*revertKey]archivedChange{},
+		authors: map[string]bool{}, seen: plan.to.revision}
+	if err := r.readAuthors(ctx, cluster, plan, a.add); err != nil {
+		return fmt.Errorf("reading the authors: %w", err)
+	}
+	a.skipTo(plan.from)
+	for _, span := range a.missing {
+		if err := r.markUnarchived(ctx, keys, span); err != nil {
+			return err
+		}
+	}
+	for _, k := range keys {
+		if !k.unarchived && !a.explains(k, plan.to.revision) {
+			return fmt.Errorf("the backup and the cluster disagree about the changes of %q, so the backup is of another "+
+				"cluster with the same ID, or from before a restore; check --url", k.key)
+		}
+	}
+	return r.checkUser(ctx, a.authors)
+}
+
+// checkUser refuses a misspelled --by, for which the plan is empty. A user who has been deleted since is still among
+// the authors.
+func (r *reverter) checkUser(ctx context.Context, authors map[string]bool) error {
+	if authors[r.by] {
+		return nil
+	}
+	delete(authors, "")
+	known := fmt.Sprintf("the backup has no change by %q since the target; its authors are %q", r.by,
+		slices.Sorted(maps.Keys(authors)))
+	ctx, cancel := r.env.Timeout(ctx)
+	defer cancel()
+	if _, err := r.client.UserGet(ctx, r.by); errors.Is(err, rpctypes.ErrUserNotFound) {
+		return errors.New("the cluster has no such user, and " + known)
+	}
+	fmt.Fprintln(r.env.Err, "Warning:", known) // also if only root could find out
+	return nil
+}
+
+// readAuthors visits the archived changes between the target and the plan's revision.
+func (r *reverter) readAuthors(ctx context.Context, cluster proto.ClusterID, plan *revertPlan,
+	visit func(replay.Change) error,
+) error {
+	s, end, err := r.awaitArchive(ctx, cluster, plan.from)
+	if err != nil || min(end, plan.from) <= plan.to.revision {
+		return err
+	}
+	defer s.bar.Clear()
+	first := replay.Target{Revision: proto.Revision(plan.to.revision + 1)}
+	last := replay.Target{Revision: proto.Revision(min(end, plan.from))}
+	return r.temp.use(ctx, func(database string) error { return s.Changes(ctx, s.chains, first, last, database, visit) })
+}
+
+// awaitArchive opens the cluster's chains, and returns their last revision. The members upload every few seconds, so it
+// waits for the given revision, for at most --command-timeout.
+func (r *reverter) awaitArchive(ctx context.Context, cluster proto.ClusterID, revision int64) (*session, int64, error) {
+	deadline := time.Now().Add(r.env.CommandTimeout())
+	for {
+		s, err := r.backup.open(ctx, r.env)
+		if err != nil {
+			return nil, 0, err
+		}
+		s.chains = slices.DeleteFunc(s.chains, func(c *archive.Chain) bool { return c.Cluster() != cluster.String() })
+		if len(s.chains) == 0 {
+			return nil, 0, fmt.Errorf("the backup has no chain of this cluster, %v; check --url", cluster)
+		}
+		var end int64
+		for _, chain := range s.chains {
+			for _, span := range chain.Spans {
+				end = max(end, int64(span.To.Revision))
+			}
+		}
+		if end >= revision || time.Now().After(deadline) {
+			return s, end, nil
+		}
+		select {
+		case <-ctx.Done():
+			return nil, 0, ctx.Err()
+		case <-time.After(archivePoll):
+		}
+	}
+}
+
+// markUnarchived marks the keys that have changed in a span. If that is compacted, any key may have, unless it exists
+// and is older.
+func (r *reverter) markUnarchived(ctx context.Context, keys comparison, span revisionSpan) error {
+	key, end := r.keys.bounds(r.keys.names[0])
+	compacted, err := kv.Events(ctx, r.env, r.client, key, end, span.first, span.last, func(event *clientv3.Event) {
+		if k := keys[string(event.Kv.GetKey())]; k != nil {
+			k.unarchived = true
+		}
+	})
+	if err == nil && compacted == 0 {
+		// A watch may begin at the very revision of a compaction, whose deletions older releases of etcd drop.
+		_, err = r.get(ctx, key, clientv3.WithCountOnly(), clientv3.WithRev(span.first-1))
+	}
+	if compacted == 0 && !errors.Is(err, rpctypes.ErrCompacted) {
+		return err
+	}
+	for _, k := range keys {
+		k.unarchived = k.unarchived || k.modRevision == 0 || k.modRevision >= span.first
+	}
+	return nil
+}

@@ -1,0 +1,114 @@
+package recoverycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"go.etcd.io/etcd/api/v3/mvccpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/pager"
+	"troupe/proto"
+)
+
+// origin says from where the keys of a moment were read.
+type origin struct {
+	revision int64
+	// chain is empty for the cluster's history.
+	chain string
+	// foreign means that the chain has another cluster's ID.
+	foreign bool
+	// digest is that of the keys which were read from the chain.
+	digest keysDigest
+}
+
+// readPast visits the selected keys of a moment. It takes them from the history if it can, and else from the backup.
+// If a compaction overtakes the reading, the first keys are visited twice.
+func (r *reverter) readPast(ctx context.Context, cluster proto.ClusterID, t replay.Target, visit func(*mvccpb.KeyValue),
+) (origin, error) {
+	if t.Revision == 0 {
+		return r.readBackup(ctx, cluster, t, visit)
+	}
+	err := r.readHistory(ctx, int64(t.Revision), visit)
+	switch {
+	case !errors.Is(err, rpctypes.ErrCompacted):
+		return origin{revision: int64(t.Revision)}, err
+	case r.backup.location() == "":
+		return origin{}, fmt.Errorf("%v is compacted; name a continuous backup with --url or TROUPECTL_BACKUP_URL", t)
+	}
+	return r.readBackup(ctx, cluster, t, visit)
+}
+
+func (r *reverter) readHistory(ctx context.Context, revision int64, visit func(*mvccpb.KeyValue)) error {
+	key, end := r.keys.bounds(r.keys.names[0])
+	progress := newKeyProgress(r.env.Err, fmt.Sprint("Reading revision ", revision))
+	defer progress.bar.Clear()
+	pages := pager.New(pager.From(r.env, r.client), pager.Range{Key: key, End: end, Revision: revision})
+	for !pages.Done() {
+		page, err := pages.Next(ctx)
+		if err != nil {
+			return fmt.Errorf("reading revision %d: %w", revision, err)
+		}
+		for _, kv := range page.Kvs {
+			if r.keys.inNamespace(kv.Key) {
+				visit(kv)
+			}
+		}
+		progress.total = int(pages.Total())
+		progress.add(len(page.Kvs))
+	}
+	return nil
+}
+
+func (r *reverter) get(ctx context.Context, key []byte, o ...clientv3.OpOption) (*clientv3.GetResponse, error) {
+	ctx, cancel := r.env.Timeout(ctx)
+	defer cancel()
+	return r.client.Get(ctx, string(key), o...)
+}
+
+// readBackup refuses the chain of another cluster unless --chain names it. With a stale variable, the plan
+// would replace all keys with those of that cluster.
+func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t replay.Target,
+	visit func(*mvccpb.KeyValue),
+) (origin, error) {
+	s, err := r.backup.openFor(ctx, r.env, t)
+	if err != nil {
+		return origin{}, err
+	}
+	defer s.bar.Clear()
+	plan, err := s.Choose(ctx, s.chains, t)
+	if err != nil {
+		return origin{}, withChainWarning(err, s.chains, cluster)
+	}
+	chain, _ := plan.End()
+	writer := archive.ClusterOf(chain)
+	from := origin{foreign: writer != cluster.String()}
+	if from.foreign {
+		problem := fmt.Sprintf("the backup has %v of cluster %s, but this is cluster %v", t, writer, cluster)
+		if err := r.allowForeign(problem, chain); err != nil {
+			return origin{}, err
+		}
+	}
+	key, end := r.keys.bounds(r.keys.names[0])
+	read := func(store *replay.Store) error {
+		return store.Keys(ctx, key, end, func(kv *mvccpb.KeyValue) error {
+			if r.keys.inNamespace(kv.Key) {
+				from.digest.add(kv)
+				visit(kv)
+			}
+			return nil
+		})
+	}
+	var result replay.Result
+	err = r.temp.use(ctx, func(database string) (err error) {
+		result, err = s.Restore(ctx, plan, database, read)
+		return err
+	})
+	from.revision = int64(result.Moment.Revision)
+	from.chain = result.Chain
+	return from, err
+}

@@ -1,0 +1,92 @@
+package recoverycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/kv"
+	"troupe/cmd/troupectl/internal/times"
+)
+
+// Without a backup, --to-time relies on the members' notes. They give no revision for a time, but two bounds: say, the
+// cluster had reached revision 40, and had not passed 45. If none of 41 to 45 touched the selected keys, the revert
+// goes to 40. Otherwise nothing tells on which side of the time that write was, and the user must choose.
+
+// meansBackup reports whether the user has tried to name a backup. A script whose variable is empty by mistake must
+// fail, and not go on with less exact times.
+func (r *reverter) meansBackup() bool {
+	isSet := func(variable string) bool {
+		_, set := os.LookupEnv(variable)
+		return set
+	}
+	flags := []string{"url", "credentials-file", "identity-file", "chain", "temp-dir"}
+	return slices.ContainsFunc(flags, r.cmd.Flags().Changed) || slices.ContainsFunc(backupVariables, isSet)
+}
+
+// placeTime finds the revision for a time, or refuses.
+func (r *reverter) placeTime(ctx context.Context, at time.Time) (revision int64, _ error) {
+	if at.After(time.Now()) {
+		return 0, errors.New("--to-time is in the future")
+	}
+	key, end := r.keys.bounds(r.keys.names[0])
+	now, err := r.get(ctx, key, clientv3.WithCountOnly())
+	if err != nil {
+		return 0, err
+	}
+	limited, cancel := r.env.Timeout(ctx)
+	defer cancel()
+	table := times.Read(limited, r.env)
+	p := table.At(at, now.Header.Revision)
+	if p.Lowest == 0 {
+		return 0, r.unplaced(table.Reach() + "\n  " + table.Advice)
+	}
+	changed := false
+	compacted, err := kv.Events(ctx, r.env, r.client, key, end, p.Lowest+1, p.Highest, func(event *clientv3.Event) {
+		changed = changed || r.keys.inNamespace(event.Kv.GetKey())
+	})
+	if err == nil {
+		_, err = r.get(ctx, key, clientv3.WithCountOnly(), clientv3.WithRev(p.Lowest))
+	}
+	switch {
+	case compacted != 0 || errors.Is(err, rpctypes.ErrCompacted):
+		return 0, r.unplaced(fmt.Sprintf("%v, but revision %d is compacted, so only a backup has it", p, p.Lowest))
+	case err != nil:
+		return 0, err
+	case changed:
+		command := func(revision int64) string { return r.command(origin{revision: revision}, r.keep, r.leaseOptions) }
+		return 0, r.unplaced(fmt.Sprintf("%v, and the keys changed in between\n  to undo those changes too: %s\n"+
+			"  to keep them: %s", p, command(p.Lowest), command(p.Highest)))
+	}
+	return p.Lowest, nil
+}
+
+func (r *reverter) unplaced(reason string) error {
+	err := fmt.Errorf("%s\n  choose a revision with `%s`, and pass --to-revision", reason,
+		r.historyCommand(r.keys.names[0]))
+	if r.backup.location() != "" {
+		return err
+	}
+	return fmt.Errorf("%w; or name a continuous backup with --url or TROUPECTL_BACKUP_URL", err)
+}
+
+// withWayAround completes the error of a backup that could not place a time, as when its bucket is down. A revert to a
+// revision in the cluster's history does not read the backup, unless it has --by or --chain.
+func (r *reverter) withWayAround(ctx context.Context, t replay.Target, failure error) error {
+	if t.Revision != 0 || r.by != "" || r.backup.chain != "" || ctx.Err() != nil {
+		return failure
+	}
+	revision, err := r.placeTime(ctx, t.Time)
+	if err != nil {
+		return fmt.Errorf("%w\n  without the backup, by the members' notes: %w", failure, err)
+	}
+	return fmt.Errorf("%w\n  by the members' notes, this is the same revert, and needs no backup: %s", failure,
+		r.command(origin{revision: revision}, r.keep, r.leaseOptions))
+}

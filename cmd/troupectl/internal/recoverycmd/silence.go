@@ -1,0 +1,74 @@
+package recoverycmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"troupe/cmd/internal/backup/archive"
+)
+
+// checkOwnerIsSilent keeps a command that was pasted from a drill's log from stopping production.
+func checkOwnerIsSilent(ctx context.Context, a archive.Archive, next string) error {
+	names, err := a.ChainNames(ctx)
+	if err != nil {
+		return err
+	}
+	heads, err := a.Heads(ctx, names)
+	if err != nil {
+		return err
+	}
+	owner, err := a.Owner(ctx, names)
+	if err != nil {
+		return err
+	}
+	judged := map[string]bool{next: true}
+	for _, c := range heads {
+		cluster := c.Cluster()
+		if judged[cluster] {
+			continue
+		}
+		judged[cluster] = true
+		own := slices.DeleteFunc(slices.Clone(heads), func(c *archive.Chain) bool { return c.Cluster() != cluster })
+		former := slices.Contains(owner.Dismissed, cluster) || owner.Successor(cluster, heads) != nil
+		doubt, err := whyAlive(ctx, a, own, former)
+		if err != nil {
+			return err
+		}
+		if doubt != "" {
+			return fmt.Errorf("cluster %s %s. A transfer ends its backup, and stops its members if they use auto. If it "+
+				"is to stay, make no transfer; a drill needs none. If it is gone or is to go, add --force", cluster, doubt)
+		}
+	}
+	return nil
+}
+
+// whyAlive says why the writer of these chains may still run, or "" if it has been silent for too long. Of a former
+// owner, which has already lost the backup, only a recent write counts.
+func whyAlive(ctx context.Context, a archive.Archive, chains []*archive.Chain, former bool) (string, error) {
+	const unknown = ", so it is not known whether it still runs"
+	last := archive.LastWritten(chains)
+	if last == nil || chains[len(chains)-1].Head == nil {
+		if former {
+			return "", nil
+		}
+		return "has no readable last segment" + unknown, nil
+	}
+	age := time.Since(last.Head.Segment.End.Time)
+	if age < -archive.ClockTolerance {
+		return fmt.Sprintf("has a clock that is at least %v ahead of this one%s", -age.Round(time.Second), unknown), nil
+	}
+	wrote := fmt.Sprintf("wrote to this backup %v ago", max(age, 0).Round(time.Second))
+	flush, err := a.FlushInterval(ctx, last)
+	silence := archive.Silence(flush)
+	switch {
+	case err != nil:
+		return "", err
+	case flush == 0 && !former:
+		return wrote + ", and its segments do not show how often it writes" + unknown, nil
+	case age < silence:
+		return fmt.Sprintf("%s, so it may still run: it counts as stopped after %v", wrote, silence.Round(time.Second)), nil
+	}
+	return "", nil
+}
