@@ -182,7 +182,7 @@ func (r *Ring[V, T]) AppendIfFree(e Entry[V]) bool {
 // Gap records that the producer has missed the positions first to last. A cursor that reaches the gap is behind until
 // it has passed last.
 func (r *Ring[V, T]) Gap(first, last int64) {
-	r.append(&ringEntry[V, T]{Entry: Entry[V]{First: first, Last: last}, gap: true})
+	r.append(&ringEntry[V, T]{First: first, Last: last, gap: true})
 }
 
 func (r *Ring[V, T]) append(e *ringEntry[V, T]) {

@@ -56,7 +56,7 @@ func (p *Policy) login(index proto.Index, r *pb.InternalAuthenticateRequest) (pr
 		return proto.AuthOutcome{}, ErrAuthFailed
 	}
 	return proto.AuthOutcome{Policy: p, Login: &proto.Login{
-		Identity: proto.Identity{User: r.Name, AuthRevision: p.revision}, Index: index, Secret: r.SimpleToken, Policy: p,
+		User: r.Name, AuthRevision: p.revision, Index: index, Secret: r.SimpleToken, Policy: p,
 	}}, nil
 }
 

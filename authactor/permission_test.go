@@ -66,7 +66,7 @@ func TestGrants_OddRanges(t *testing.T) {
 		{"x-a b-d", "b-c", true},
 	} {
 		role := &authpb.Role{}
-		for _, text := range strings.Fields(c.granted) {
+		for text := range strings.FieldsSeq(c.granted) {
 			key, end, _ := strings.Cut(text, "-")
 			role.KeyPermission = append(role.KeyPermission, &authpb.Permission{Key: []byte(key), RangeEnd: []byte(end)})
 		}

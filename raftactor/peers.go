@@ -68,7 +68,7 @@ func (c *Client) ReportUnreachable(id proto.MemberID) {
 // ReportUndelivered returns a MsgProp of which no byte reached the leader. Its proposals are made again.
 func (c *Client) ReportUndelivered(m *raftpb.Message) {
 	// The timeout answers what is dropped.
-	_ = c.ref.Tell(actors.Normal, &raftcore.Undelivered{Receive: raftcore.Receive{Message: m}})
+	_ = c.ref.Tell(actors.Normal, &raftcore.Undelivered{Message: m})
 }
 
 // ReportSnapshot says how the sending of a snapshot ended. Raft sends that member no entries until then.

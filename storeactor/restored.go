@@ -5,7 +5,6 @@ import (
 
 	"troupe/proto"
 	"troupe/storeactor/internal/dbfile"
-	"troupe/storeactor/internal/dbread"
 	"troupe/storeactor/internal/mvcc"
 )
 
@@ -57,11 +56,10 @@ func Restore(file File, cacheBytes int64) (*Restored, error) {
 
 // internal converts r back, with what the caller has changed in it.
 func (r *Restored) internal() *mvcc.Restored {
-	return &mvcc.Restored{Keys: (*mvcc.RestoredKeys)(r.Keys), Sizes: r.Sizes, Buckets: dbread.Buckets{
+	return &mvcc.Restored{Keys: (*mvcc.RestoredKeys)(r.Keys), Sizes: r.Sizes,
 		Index: r.Index, Term: r.Term, ConfState: r.ConfState, Scheduled: r.Scheduled, Finished: r.Finished,
 		Leases: r.Leases, Alarms: r.Alarms, Membership: r.Membership,
-		AuthEnabled: r.AuthEnabled, AuthRevision: r.AuthRevision, View: r.View, AuthRecords: r.auth,
-	}}
+		AuthEnabled: r.AuthEnabled, AuthRevision: r.AuthRevision, View: r.View, AuthRecords: r.auth}
 }
 
 // Put commits one record to the file that r was read from, before Spawn, and renews r's read handle. It is for records

@@ -19,7 +19,7 @@ func TestAssess_AnAnswerCountsOnlyFromTheMemberThatWasMeant(t *testing.T) {
 		{"u1", "m2", "u2", Wait},
 		{"u1", "m1", "u1", Refuse},
 	} {
-		answer := &Answer{Identity: Identity{ID: 9, Name: c.name}, Stage: Running, Leader: 9,
+		answer := &Answer{ID: 9, Name: c.name, Stage: Running, Leader: 9,
 			Members: []proto.Member{{ID: 9, PeerURLs: []string{c.url}}}}
 		if got := Assess(&self, []Reply{{URL: c.asked, Answer: answer}}); got.Verdict != c.want {
 			t.Errorf("%+v: got %+v", c, got)

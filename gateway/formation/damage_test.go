@@ -16,7 +16,7 @@ func following(leaders ...proto.MemberID) (replies []Reply) {
 	}
 	for i, leader := range leaders {
 		m := members[i+1]
-		replies = append(replies, Reply{URL: m.PeerURLs[0], Answer: &Answer{Identity: Identity{ID: m.ID, Name: m.Name},
+		replies = append(replies, Reply{URL: m.PeerURLs[0], Answer: &Answer{ID: m.ID, Name: m.Name,
 			Stage: Running, Cluster: 7, Leader: leader, Members: members}})
 	}
 	return replies

@@ -45,8 +45,8 @@ func (s *script) runFormation(t *testing.T, d *datadriven.TestData) {
 		s.tell(observed{Facts{caller: name}})
 	case "asked":
 		d.ScanArgs(t, "purpose", &purpose)
-		s.tell(asked{Question: formation.Question{Purpose: formation.Purpose(purpose),
-			From: identity(name, proto.MemberID(id))}})
+		s.tell(asked{Purpose: formation.Purpose(purpose),
+			From: identity(name, proto.MemberID(id))})
 	case "replies":
 		m := ended{task: query, filled: d.HasArg("filled")}
 		if s.core.running[enroll] {

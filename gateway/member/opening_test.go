@@ -38,7 +38,7 @@ func (s *script) runOpening(t *testing.T, d *datadriven.TestData) {
 	case "archive-answers":
 		s.tell(archiveAnswered{})
 	case "report":
-		s.tell(reported{Finding: proto.Finding{Kind: proto.FindingKind(d.CmdArgs[0].Key), Reason: "found"}})
+		s.tell(reported{Kind: proto.FindingKind(d.CmdArgs[0].Key), Reason: "found"})
 	}
 }
 

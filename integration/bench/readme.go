@@ -64,7 +64,8 @@ func readmeTable(manual string) (string, error) {
 		}
 	}
 	usual := headlines[0].version(manual)
-	table := "| | " + usual + " | etcd |\n|---|---|---|\n"
+	var table strings.Builder
+	table.WriteString("| | " + usual + " | etcd |\n|---|---|---|\n")
 	for _, h := range headlines {
 		figures := h.figures(manual)
 		if len(figures) < 2 {
@@ -73,9 +74,9 @@ func readmeTable(manual string) (string, error) {
 		if version := h.version(manual); version != usual {
 			return "", fmt.Errorf("%q was measured with %s, and the first row with %s", h.title, version, usual)
 		}
-		table += "| " + h.title + " | " + strings.Join(figures[len(figures)-2:], " | ") + " |\n"
+		table.WriteString("| " + h.title + " | " + strings.Join(figures[len(figures)-2:], " | ") + " |\n")
 	}
-	return table, nil
+	return table.String(), nil
 }
 
 // version returns the version that the headline's table has measured, or "".

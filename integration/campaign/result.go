@@ -88,11 +88,11 @@ func lastMessage(output, test string) string {
 
 // replay returns a shell command that repeats a failed piece, or only its first failed test and seed.
 func (p piece) replay(output, logs string) string {
-	command := ""
+	var command strings.Builder
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
 		if value != "" && replayedVariable.MatchString(name) {
-			command += name + "=" + shellLine([]string{value}) + " "
+			command.WriteString(name + "=" + shellLine([]string{value}) + " ")
 		}
 	}
 	run := p.run
@@ -104,7 +104,7 @@ func (p piece) replay(output, logs string) string {
 		words = append(words, "-exec=env -C "+shellLine([]string{logs})) // where the input is
 	}
 	seed, count := p.seedsToReplay(output)
-	return command + "go " + shellLine(append(words, p.testFlags(seed, count, "")...))
+	return command.String() + "go " + shellLine(append(words, p.testFlags(seed, count, "")...))
 }
 
 func (p piece) seedsToReplay(output string) (first, count uint64) {

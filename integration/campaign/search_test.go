@@ -136,7 +136,7 @@ func TestJudge_PassesOnlyWhatHasBeenTested(t *testing.T) {
 		{"^FuzzA", "execs: 9\n--- FAIL: FuzzA (1s)\n    context deadline exceeded\n", exit, false, passed},
 		{"^FuzzA", "execs: 9\n--- FAIL: FuzzA (1s)\n    a.go:1: context deadline exceeded\n", exit, false, failed},
 	} {
-		p := piece{target: &target{line: line{run: c.run}}}
+		p := piece{target: &target{run: c.run}}
 		if got, _ := p.judge(c.output, c.exit, c.cancelled); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}

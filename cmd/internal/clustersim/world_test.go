@@ -110,8 +110,8 @@ func newWorld(t *testing.T, seed, stream uint64, bug mutation) *world {
 	cryptotest.SetGlobalRandom(t, seed)
 	clock := actorstest.NewManualClock()
 	w := &world{
-		scheduler: scheduler{random: rand.New(rand.NewPCG(seed, stream)), clock: clock, began: clock.Now()},
-		bug:       bug, count: map[string]int{}, trace: fnv.New64a(), segmentBytes: 4096,
+		random: rand.New(rand.NewPCG(seed, stream)), clock: clock, began: clock.Now(),
+		bug: bug, count: map[string]int{}, trace: fnv.New64a(), segmentBytes: 4096,
 		applied: map[requestID]*entry{}, refused: map[requestID]error{},
 	}
 	w.panicked = func(reason any, stack []byte) { w.fail(noFailStop, "%v\n%s", reason, stack) }

@@ -93,7 +93,7 @@ func (portCredentials) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthIn
 	}
 	if accepted := At(c.RemoteAddr()); accepted != nil && accepted.TLS() != nil {
 		return c, credentials.TLSInfo{State: *accepted.TLS(),
-			CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity}}, nil
+			SecurityLevel: credentials.PrivacyAndIntegrity}, nil
 	}
 	return c, nil, nil
 }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 
 	"github.com/grpc-ecosystem/grpc-gateway/v2/runtime"
-	"google.golang.org/protobuf/encoding/protojson"
 	protobuf "google.golang.org/protobuf/proto"
 )
 
@@ -12,8 +11,8 @@ import (
 type marshaler struct{ runtime.JSONPb }
 
 // format uses the field names of the .proto files, omits unset fields and skips unknown ones.
-var format = &marshaler{runtime.JSONPb{MarshalOptions: protojson.MarshalOptions{UseProtoNames: true},
-	UnmarshalOptions: protojson.UnmarshalOptions{DiscardUnknown: true}}}
+var format = &marshaler{runtime.JSONPb{UseProtoNames: true,
+	DiscardUnknown: true}}
 
 // Marshal implements runtime.Marshaler for protobuf messages.
 func (f *marshaler) Marshal(v any) ([]byte, error) {

@@ -71,7 +71,7 @@ func TestDebugClients_LoadIsTextInEveryForm(t *testing.T) {
 	const hostile = "<b>\x1b[2J\n\t\u202e\xff"
 	rows := func() []usage.Row {
 		return []usage.Row{{Name: hostile, Client: hostile, Mostly: hostile,
-			Rates: usage.Rates{Weight: 75, Calls: 2, WaitedSeconds: 0.5}}}
+			Weight: 75, Calls: 2, WaitedSeconds: 0.5}}
 	}
 	e := newFixture(t, &fakeMember{usage: usage.Report{Total: usage.Rates{Weight: 100}, Clients: rows(),
 		Connections: rows(), Prefixes: rows()}})

@@ -33,8 +33,8 @@ func aReport() storeactor.Keyspace {
 		LargestKeys:   []storeactor.PrefixUse{{Prefix: []byte("<b>"), Keys: 1, LiveBytes: 2048, Revisions: 1, Bytes: 2048}},
 		RewrittenKeys: []storeactor.PrefixUse{{Prefix: []byte("gone\n"), Revisions: 7, Bytes: 70}},
 		Quotas: []storeactor.PrefixQuotaUse{
-			{PrefixQuota: storeactor.PrefixQuota{Prefix: "/full/", Limit: 1 << 20}, Used: 1 << 20, Known: true},
-			{PrefixQuota: storeactor.PrefixQuota{Prefix: "/new/", Limit: 1 << 20}}}}
+			{Prefix: "/full/", Limit: 1 << 20, Used: 1 << 20, Known: true},
+			{Prefix: "/new/", Limit: 1 << 20}}}
 }
 
 func TestKeyspace_TablePageAndWhatIsAskedFor(t *testing.T) {

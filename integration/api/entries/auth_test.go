@@ -80,7 +80,7 @@ func appendCommitted(t *testing.T, dir string, requests []*pb.InternalRaftReques
 	for i, r := range requests {
 		data, err := proto.Marshal(r)
 		must(t, err)
-		state.Commit = proto.Uint64(uint64(found.Last()) + uint64(i+1))
+		state.Commit = new(uint64(found.Last()) + uint64(i+1))
 		entries = append(entries, &raftpb.Entry{Term: state.Term, Index: state.Commit, Data: data})
 	}
 	must(t, errors.Join(log.Append(state, entries), log.Sync(), log.Close()))

@@ -19,7 +19,7 @@ import (
 //	all lose      anything
 //	all keep      what was shown so far, in any later loss
 func forkedHistory(steps string) *history {
-	h := &history{Options: Options{Prefix: "k/"}}
+	h := &history{Prefix: "k/"}
 	revisions := map[string]int64{}
 	var since time.Duration
 	for _, member := range []string{"m1", "m2"} {

@@ -36,11 +36,11 @@ func newRepository(t *testing.T) *repository {
 		"REAL_CACHE="+os.Getenv("XDG_CACHE_HOME"), "XDG_CACHE_HOME="+work, "GIT_CONFIG_GLOBAL="+os.DevNull)
 	must(t, os.CopyFS(r.dir+"/.ci", os.DirFS(root+"/.ci")))
 	must(t, os.CopyFS(work+"/bin", os.DirFS("testdata")))
-	for _, program := range strings.Fields(`go gofmt gcc node id apt-get micromamba chrt mountpoint promtool
+	for program := range strings.FieldsSeq(`go gofmt gcc node id apt-get micromamba chrt mountpoint promtool
 		qemu-aarch64-static`) {
 		must(t, os.Symlink("stand-in", work+"/bin/"+program))
 	}
-	for _, script := range strings.Fields(`cmd/packaging/release cmd/packaging/reproduce cmd/packaging/vulncheck
+	for script := range strings.FieldsSeq(`cmd/packaging/release cmd/packaging/reproduce cmd/packaging/vulncheck
 		integration/harness/cgroup/emulate`) {
 		must(t, os.MkdirAll(filepath.Join(r.dir, filepath.Dir(script)), 0o755))
 		must(t, os.Symlink(work+"/bin/stand-in", filepath.Join(r.dir, script)))

@@ -46,7 +46,7 @@ func TestPage_AMailboxAtItsBoundIsWhatOneSeesFirst(t *testing.T) {
 		}
 		return nil
 	})
-	for n := 0; n < 40; n++ {
+	for n := range 40 {
 		_ = ref.Tell(actors.Normal, n)
 	}
 	dom := b.dom(t, m.url+"/debug/actors")

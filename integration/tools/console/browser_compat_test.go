@@ -39,7 +39,7 @@ func startBrowser(t *testing.T) *tab {
 		t.Skip("no Chromium on this machine (apt-get install chromium)")
 	}
 	options := []chromedp.ExecAllocatorOption{chromedp.ExecPath(path), chromedp.Flag("no-sandbox", os.Geteuid() == 0)}
-	for _, name := range strings.Fields("headless disable-gpu disable-quic no-first-run disable-background-networking " +
+	for name := range strings.FieldsSeq("headless disable-gpu disable-quic no-first-run disable-background-networking " +
 		"disable-component-update disable-sync disable-dev-shm-usage hide-scrollbars") {
 		options = append(options, chromedp.Flag(name, true))
 	}

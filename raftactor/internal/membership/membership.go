@@ -281,7 +281,7 @@ func VersionLess(a, b string) bool { return etcdversion.Of(a).Less(etcdversion.O
 
 // EncodePromotion gives the context of a promotion.
 func EncodePromotion(id proto.MemberID) []byte {
-	return encodeJSON(&MemberContext{Member: proto.Member{ID: id}, IsPromote: true})
+	return encodeJSON(&MemberContext{ID: id, IsPromote: true})
 }
 
 // WithLearnerFlag returns an encoded conf change, corrected if it updates a member and misstates whether that is a

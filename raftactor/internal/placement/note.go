@@ -114,7 +114,7 @@ func NoteOf(m *raftpb.Message) Note {
 	word, sets, load := m.GetRejectHint(), m.GetVote(), m.GetLogTerm()
 	return Note{Kind: Kind(word & kindMask), Ready: word&readyBit != 0, PauseSeconds: uint8(word >> pauseShift),
 		Priority: uint16(word >> priorityShift),
-		Links: Links{Voters: uint32(word >> highShift), Answering: Set(sets), Connected: Set(sets >> highShift),
-			Unused: Set(load >> highShift)},
-		Load: Load{Known: load&knownBit != 0, Open: load&openBit != 0, Calls: uint32(load & CallsMax)}}
+		Voters:   uint32(word >> highShift), Answering: Set(sets), Connected: Set(sets >> highShift),
+		Unused: Set(load >> highShift),
+		Load:   Load{Known: load&knownBit != 0, Open: load&openBit != 0, Calls: uint32(load & CallsMax)}}
 }

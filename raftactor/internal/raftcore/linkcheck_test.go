@@ -61,7 +61,7 @@ func TestLinkCheck_AFollowerReportsWhoAnswersItsPings(t *testing.T) {
 	notesTo(c, 2, ask())
 	wantNotes(t, notesTo(c, 3, &Tick{1}), placement.Note{Kind: placement.Ping})
 	report := placement.Note{Kind: placement.LinkCheck, Priority: 7, Ready: true,
-		Links: placement.Links{Voters: placement.Fingerprint(c.voterIDs()), Answering: 0b100, Connected: 0b110}}
+		Voters: placement.Fingerprint(c.voterIDs()), Answering: 0b100, Connected: 0b110}
 	wantNotes(t, notesTo(c, 2, noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong}), ask()), report)
 	for range 11 {
 		notesTo(c, 2, &Tick{1}, ask())

@@ -69,8 +69,7 @@ var refusals = []error{raftactor.ErrLearnerReadOnly, raftactor.ErrMemberNotFound
 // Refusal returns the raftactor error with which the leader refused a promotion, given the error of Promote. It returns
 // nil if another attempt may succeed.
 func Refusal(err error) error {
-	var status *statusError
-	if errors.As(err, &status) {
+	if status, ok := errors.AsType[*statusError](err); ok {
 		for _, refusal := range refusals {
 			if strings.Contains(status.text, refusal.Error()) {
 				return refusal

@@ -10,8 +10,8 @@ import (
 )
 
 func TestCompare_TakesAnAnswerOnlyFromTheMemberThatItMeans(t *testing.T) {
-	q := DataQuestion{Comparer: Comparer{ID: 2, Run: "a"}, Revision: 7}
-	want := DataAnswer{Comparer: Comparer{ID: 1, Run: "b", Contradicts: "a"}, Revision: 7}
+	q := DataQuestion{ID: 2, Run: "a", Revision: 7}
+	want := DataAnswer{ID: 1, Run: "b", Contradicts: "a", Revision: 7}
 	if got, err := clientOf(fakeMember{}).Compare(t.Context(), testURL, testCluster, 1, q); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -50,7 +50,7 @@ func (fakeMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
 }
 
 func (m fakeMember) DescribeData(_ context.Context, q DataQuestion) (DataAnswer, error) {
-	return DataAnswer{Comparer: Comparer{ID: 1, Run: "b", Contradicts: q.Run}, Revision: q.Revision}, m.err
+	return DataAnswer{ID: 1, Run: "b", Contradicts: q.Run, Revision: q.Revision}, m.err
 }
 
 func (m fakeMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {

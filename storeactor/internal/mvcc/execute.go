@@ -357,10 +357,8 @@ func (m *Machine) Recycle(o *Output) {
 // NewMachine makes the state machine from what was restored. A quota of 0 is QuotaBytesDefault, a negative one none.
 func NewMachine(r *Restored, leaseTTLMin, quota int64) *Machine {
 	m := &Machine{
-		reader: reader{
-			tree: r.Keys.tree, cache: r.Keys.cache, file: r.View,
-			revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: newCountLog(RestoredRevision(r)),
-		},
+		tree: r.Keys.tree, cache: r.Keys.cache, file: r.View,
+		revision: RestoredRevision(r), compacted: max(r.Finished, r.Scheduled), counts: newCountLog(RestoredRevision(r)),
 		leases: *r.Keys.leases, keys: r.Keys.keys, storedRevision: RestoredRevision(r),
 		replacementBytes: r.Keys.replacementBytes,
 		applied:          r.Index, term: r.Term, membership: r.Membership,

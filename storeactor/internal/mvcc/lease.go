@@ -28,10 +28,9 @@ type leaseTable struct {
 }
 
 func newLeaseTable() leaseTable {
-	return leaseTable{dirty: true, ends: newLeaseEnds(), leaseView: leaseView{
+	return leaseTable{dirty: true, ends: newLeaseEnds(),
 		table: newSortedSet(func(a, b proto.Lease) bool { return a.ID < b.ID }),
-		keys:  keytree.New[keytree.NoRef](),
-	}}
+		keys:  keytree.New[keytree.NoRef]()}
 }
 
 // publish gives what the next state shows, the same as before when nothing changed.

@@ -15,7 +15,7 @@ import (
 
 func TestPrefixQuota_WhichRequestsAreRefused(t *testing.T) {
 	quota := func(prefix string, used int64, known bool) keyspace.PrefixQuotaUse {
-		return keyspace.PrefixQuotaUse{PrefixQuota: keyspace.PrefixQuota{Prefix: prefix, Limit: 1000},
+		return keyspace.PrefixQuotaUse{Prefix: prefix, Limit: 1000,
 			Used: used, Known: known}
 	}
 	quotas := []keyspace.PrefixQuotaUse{quota("/a/full/", 1200, true), quota("/a/", 500, true), quota("/a/free/", 0, true),

@@ -49,7 +49,7 @@ func restore(file dbfile.File, keys boltfile.Loader, cacheBytes int64) (*Restore
 	if err != nil {
 		return nil, err
 	}
-	r := &Restored{Buckets: dbread.Buckets{View: view}, Sizes: file.Sizes()}
+	r := &Restored{View: view, Sizes: file.Sizes()}
 	if err := r.read(keys, cacheBytes); err != nil {
 		view.Release()
 		return nil, err

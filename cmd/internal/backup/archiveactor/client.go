@@ -38,7 +38,7 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.Log = cfg.Log.With().Stringer("backup-url", cfg.Store).Logger()
 	c := &Client{clock: clock{read: sys.Clock().Now, start: sys.Clock().Now(), wall: cfg.WallClock}}
 	c.keys = strings.Join(archive.KeyIDs(cfg.Recipients), " ")
-	c.status.Store(&status{Report: archivehealth.Report{FlushInterval: cfg.FlushInterval}})
+	c.status.Store(&status{FlushInterval: cfg.FlushInterval})
 	var err error
 	if c.metrics, err = newMetrics(cfg.Metrics, c); err != nil {
 		return nil, err

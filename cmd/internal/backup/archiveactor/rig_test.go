@@ -146,7 +146,7 @@ func (c *copied) Inspect() (info storeactor.DatabaseInfo, err error) {
 }
 
 func testConfig(t *testing.T, store objectstore.Store, s *source, id proto.MemberID) Config {
-	return Config{Settings: Settings{FlushInterval: 3 * time.Second, BaseInterval: time.Hour, Cluster: 0xc1, Member: id},
+	return Config{FlushInterval: 3 * time.Second, BaseInterval: time.Hour, Cluster: 0xc1, Member: id,
 		Store: store, ChainList: snapshotfile.StateFile(filepath.Join(t.TempDir(), "chains")), Source: s, Log: zerolog.Nop(),
 		MemoryFile: snapshotfile.StateFile(filepath.Join(t.TempDir(), "memory")),
 		OriginFile: snapshotfile.StateFile(filepath.Join(t.TempDir(), "origin")), Metrics: prometheus.NewRegistry()}

@@ -50,7 +50,7 @@ func (v *Verdict) note(err error) error {
 // Verify reads every object of a chain's spans, replays from each base to the next and compares the two. It removes
 // the database at path. An error means that it could not finish.
 func (r Replayer) Verify(ctx context.Context, chain *archive.Chain, path string) (Verdict, error) {
-	v := verification{Replayer: r, Verdict: Verdict{Faults: slices.Clone(chain.Faults)}, path: path}
+	v := verification{Replayer: r, Faults: slices.Clone(chain.Faults), path: path}
 	for _, s := range spansOf([]*archive.Chain{chain}) {
 		known := len(v.Faults)
 		if err := v.span(ctx, s); err != nil {

@@ -202,7 +202,7 @@ func TestCheckReach(t *testing.T) {
 			t.Errorf("%+v: %v", p, err)
 		}
 		// `troupectl data verify` reads the backup's index from the stored message.
-		stored := findings.List{{Finding: proto.Finding{Kind: proto.BehindArchive, Reason: fmt.Sprint(err)}}}
+		stored := findings.List{{Kind: proto.BehindArchive, Reason: fmt.Sprint(err)}}
 		if got := walmatch.ShortfallOf(stored, p.Index); (got.Reached > p.Index) != behind {
 			t.Errorf("%q shows %+v", err, got)
 		}

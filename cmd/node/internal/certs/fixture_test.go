@@ -126,11 +126,9 @@ func configFor(t *testing.T, id, ca *identity) Config {
 	return Config{
 		Side:     Peer,
 		Resolver: stubResolver{"127.0.0.1": "a.b.ptr.test.", "here.test": "127.0.0.1", "there.test": "127.0.0.2"},
-		Flags: Flags{
-			CertFile: write(t, filepath.Join(dir, "cert"), id.certPEM), KeyFile: write(t, filepath.Join(dir, "key"), id.keyPEM),
-			TrustedCAFile: write(t, filepath.Join(dir, "ca"), ca.certPEM),
-			CRLFile:       write(t, filepath.Join(dir, "crl"), revoke(t, ca)),
-		},
+		CertFile: write(t, filepath.Join(dir, "cert"), id.certPEM), KeyFile: write(t, filepath.Join(dir, "key"), id.keyPEM),
+		TrustedCAFile: write(t, filepath.Join(dir, "ca"), ca.certPEM),
+		CRLFile:       write(t, filepath.Join(dir, "crl"), revoke(t, ca)),
 	}
 }
 

@@ -71,7 +71,7 @@ func TestCertificateForDialing(t *testing.T) {
 	load(t, cfg).wantLog(t, 1, "lacks the clientAuth key usage")
 	cfg.ClientCertFile, cfg.ClientKeyFile = server.cfg.CertFile, server.cfg.KeyFile
 	server.wantAccept(t, PeerPort, load(t, cfg), "")
-	server.wantAccept(t, PeerPort, load(t, Config{Flags: Flags{TrustedCAFile: cfg.TrustedCAFile}}), ruleRequired)
+	server.wantAccept(t, PeerPort, load(t, Config{TrustedCAFile: cfg.TrustedCAFile}), ruleRequired)
 }
 
 func TestVersionsAndCipherSuites(t *testing.T) {

@@ -92,7 +92,7 @@ func TestSymlinkSwap(t *testing.T) {
 		return filepath.Join(mount, name)
 	}
 	before := publish()
-	m := load(t, Config{Flags: Flags{CertFile: link("cert"), KeyFile: link("key"), TrustedCAFile: link("ca")}})
+	m := load(t, Config{CertFile: link("cert"), KeyFile: link("key"), TrustedCAFile: link("ca")})
 	m.wantAccept(t, PeerPort, before, "")
 	m.wantAccept(t, PeerPort, publish(), "")
 	m.Poll(time.Now().Add(replacedCAGrace))
@@ -192,11 +192,11 @@ func TestDamagedPartsAreSkippedAtStart(t *testing.T) {
 func TestUnusedFlagsDoNotStopTheStart(t *testing.T) {
 	both := Flags{AllowedCNs: []string{"a"}, AllowedHostnames: []string{"b"}}
 	for _, cfg := range []Config{
-		{Side: Client, Flags: Flags{CertFile: "absent"}},
-		{Side: Client, Flags: Flags{KeyFile: "absent"}},
-		{Side: Peer, Flags: Flags{ClientCertFile: "absent"}},
+		{Side: Client, CertFile: "absent"},
+		{Side: Client, KeyFile: "absent"},
+		{Side: Peer, ClientCertFile: "absent"},
 		{Side: Peer, Flags: both},
-		{Side: Peer, Flags: Flags{AutoTLS: true, TrustedCAFile: "absent"}},
+		{Side: Peer, AutoTLS: true, TrustedCAFile: "absent"},
 	} {
 		cfg.AutoDir, cfg.AutoYears = t.TempDir(), 1
 		if _, err := tryLoad(cfg); err != nil {
@@ -208,7 +208,7 @@ func TestUnusedFlagsDoNotStopTheStart(t *testing.T) {
 func TestPeerAutoTLSOverridesPeerChecks(t *testing.T) {
 	auto := func() *member {
 		return load(t, Config{Side: Peer, Listen: secureURLs, AutoDir: t.TempDir(), AutoYears: 1,
-			Flags: Flags{AutoTLS: true, ClientCertAuth: true, TrustedCAFile: "absent", AllowedCNs: []string{"a"}}})
+			AutoTLS: true, ClientCertAuth: true, TrustedCAFile: "absent", AllowedCNs: []string{"a"}})
 	}
 	if dialing, accepting := connect(t, auto(), auto().NewAcceptor(PeerPort)); dialing != "" || accepting != "" {
 		t.Errorf("rules %q and %q", dialing, accepting)
@@ -245,7 +245,7 @@ func TestWarnsOfAnotherMembersCertificate(t *testing.T) {
 
 func TestAutoTLS(t *testing.T) {
 	auto := func() Config {
-		return Config{Side: Peer, Flags: Flags{AutoTLS: true}, AutoDir: filepath.Join(t.TempDir(), "peer"), AutoYears: 2,
+		return Config{Side: Peer, AutoTLS: true, AutoDir: filepath.Join(t.TempDir(), "peer"), AutoYears: 2,
 			Listen: []url.URL{{Scheme: "https", Host: "127.0.0.1:1"}}}
 	}
 	cfg := auto()
@@ -254,7 +254,7 @@ func TestAutoTLS(t *testing.T) {
 	m.wantLog(t, 1, "created a self-signed")
 	load(t, cfg).wantLog(t, 0, "created a self-signed")
 	m.wantAccept(t, PeerPort, load(t, auto()), "")
-	load(t, Config{Flags: Flags{TrustedCAFile: cfg.autoCertFile()}}).wantDial(t, m, "")
+	load(t, Config{TrustedCAFile: cfg.autoCertFile()}).wantDial(t, m, "")
 
 	cfg.Side, cfg.TrustedCAFile = Client, write(t, filepath.Join(t.TempDir(), "ca"), issue(t, nil).certPEM)
 	load(t, cfg).wantAccept(t, ClientPort, m, ruleTrustedCA)
@@ -263,7 +263,7 @@ func TestAutoTLS(t *testing.T) {
 func TestAutoTLSWithChecksStillVerifiesDialedPeers(t *testing.T) {
 	ca, other := issue(t, nil), issue(t, nil)
 	peer := load(t, configFor(t, issue(t, ca), ca))
-	m := load(t, Config{Side: Peer, Flags: Flags{AutoTLS: true, TrustedCAFile: peer.cfg.TrustedCAFile},
+	m := load(t, Config{Side: Peer, AutoTLS: true, TrustedCAFile: peer.cfg.TrustedCAFile,
 		AutoDir: t.TempDir(), AutoYears: 1})
 	m.wantDial(t, peer, "")
 	m.wantDial(t, load(t, configFor(t, issue(t, other), other)), ruleTrustedCA)
@@ -309,7 +309,7 @@ func TestFailingReloadStaysVisible(t *testing.T) {
 	list.Fields = list.Fields[1 : len(list.Fields)-1] // without version and extensions
 	version1, err := asn1.Marshal(list)
 	must(t, err)
-	m := load(t, Config{Side: Client, Flags: Flags{CRLFile: write(t, filepath.Join(t.TempDir(), "crl"), valid)}})
+	m := load(t, Config{Side: Client, CRLFile: write(t, filepath.Join(t.TempDir(), "crl"), valid)})
 	for i, step := range []struct {
 		crl  []byte
 		want float64

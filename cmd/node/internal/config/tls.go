@@ -25,8 +25,8 @@ func TLSSides(c *Config) (client, peer certs.Config) {
 	side := func(side certs.Side, flags TLSConfig, listen, advertise []url.URL) certs.Config {
 		return certs.Config{
 			Side: side, Flags: certs.Flags(flags), Listen: listen, Advertise: advertise,
-			Protocol: certs.Protocol{MinVersion: c.TLSMinVersion, MaxVersion: c.TLSMaxVersion, CipherSuites: c.CipherSuites},
-			AutoDir:  filepath.Join(DataDir(c), "fixtures", string(side)), AutoYears: c.SelfSignedCertValidity,
+			MinVersion: c.TLSMinVersion, MaxVersion: c.TLSMaxVersion, CipherSuites: c.CipherSuites,
+			AutoDir: filepath.Join(DataDir(c), "fixtures", string(side)), AutoYears: c.SelfSignedCertValidity,
 			Resolver: net.DefaultResolver,
 		}
 	}

@@ -71,7 +71,7 @@ func TestStillAtItsAddress(t *testing.T) {
 		{"here:1", "flaky:1", false, true},
 	} {
 		m := proto.Member{ID: 1}
-		for _, address := range strings.Fields(c.stored) {
+		for address := range strings.FieldsSeq(c.stored) {
 			m.PeerURLs = append(m.PeerURLs, "https://"+address)
 		}
 		f := Files{Meta: raftactor.LogMeta{Member: 1},

@@ -97,11 +97,11 @@ func (r *rig) restart() {
 	now := func() time.Time { return r.now }
 	found, err := NewFindings(repair.Dir{Config: &r.cfg, Disk: &r.disk}, now, zerolog.Nop(), prometheus.NewRegistry())
 	check(r.t, err)
-	r.opener = &Opener{Env: Env{Config: &r.cfg, Seams: datafiles.Seams{Disk: &r.disk}, Findings: found, Now: now,
+	r.opener = &Opener{Config: &r.cfg, Seams: datafiles.Seams{Disk: &r.disk}, Findings: found, Now: now,
 		Pin: func() error { return nil },
 		Formation: func(id proto.MemberID, damaged *formation.Origin) *member.Formation {
 			return &member.Formation{Self: formation.Identity{ID: id}, Damaged: damaged}
-		}}}
+		}}
 }
 
 func (r *rig) want(verdict member.Verdict, learnt member.Learnt) member.Decision {

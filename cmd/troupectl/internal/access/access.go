@@ -116,7 +116,7 @@ func (p policy) report(wanted Keys) Report {
 func (k Keys) reachedBy(granted []*authpb.Permission) (reaching []Permission) {
 	for _, g := range granted {
 		name, known := authpb.Permission_Type_name[int32(g.PermType)] // etcd stores any number, which grants nothing
-		p := Permission{Type: strings.ToLower(name), Keys: Keys{Key: g.Key, RangeEnd: g.RangeEnd}}
+		p := Permission{Type: strings.ToLower(name), Key: g.Key, RangeEnd: g.RangeEnd}
 		p.Covers = k.coveredBy([]Keys{p.Keys})
 		if known && p.Covers != None {
 			reaching = append(reaching, p)

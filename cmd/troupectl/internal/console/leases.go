@@ -17,7 +17,6 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
-	"troupe/cmd/troupectl/internal/listing"
 	"troupe/cmd/troupectl/internal/pager"
 )
 
@@ -95,7 +94,7 @@ func (v *visit) readLease(id int64, keysMax int) (leaseView, error) {
 		keys = keys[:keysMax]
 	}
 	for _, key := range keys {
-		view.Keys = append(view.Keys, row{Entry: listing.Entry{Name: string(key)}, Lease: id})
+		view.Keys = append(view.Keys, row{Name: string(key), Lease: id})
 	}
 	return view, nil
 }

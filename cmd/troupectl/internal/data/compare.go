@@ -123,7 +123,7 @@ func examine(dir string, m *member) (*examined, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &examined{verifier: v, Copy: copies.Copy{Label: dir}}
+	x := &examined{verifier: v, Label: dir}
 	db := m.State()
 	x.End, x.Commit = walmatch.Position{Term: db.Term, Index: db.Index}, db.Index
 	if db.Index > 0 {

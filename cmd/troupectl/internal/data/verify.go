@@ -50,7 +50,7 @@ func (m *member) verify() (*report, error) {
 }
 
 func (m *member) examine() (*verifier, error) {
-	v := &verifier{member: m, report: report{Starts: m.Refusal() == nil}}
+	v := &verifier{member: m, Starts: m.Refusal() == nil}
 	v.describeDatabase()
 	v.describeWAL()
 	if err := v.checkSnapFiles(); err != nil {

@@ -52,7 +52,7 @@ func cluster(t *testing.T, n, up int) facts {
 		page += fmt.Sprintf("%s{Remote=\"a%d\"} 1\n", activePeers, i)
 	}
 	for i := range n {
-		m := &member{Member: roster.Member{ID: fmt.Sprint("a", i), Name: fmt.Sprint("m", i)}, endpoint: fmt.Sprint("e", i)}
+		m := &member{ID: fmt.Sprint("a", i), Name: fmt.Sprint("m", i), endpoint: fmt.Sprint("e", i)}
 		if f.members = append(f.members, m); i >= up {
 			m.statusError, m.hash.err = "refused", "refused"
 			continue

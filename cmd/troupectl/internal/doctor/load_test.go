@@ -9,7 +9,7 @@ import (
 
 func TestJudge_WarnsOnlyIfOthersWaitBehindTheHeaviestClient(t *testing.T) {
 	greedy := loadreport.Row{Name: "greedy", Mostly: "/a/\x1b",
-		Rates: loadreport.Rates{Weight: 1 << 30, Calls: 500, WaitedSeconds: 400}}
+		Weight: 1 << 30, Calls: 500, WaitedSeconds: 400}
 	for name, c := range map[string]struct {
 		listed, unlisted loadreport.Rates
 		failed, want     string

@@ -3,8 +3,6 @@ package doctor
 import (
 	"strings"
 	"testing"
-
-	"troupe/cmd/troupectl/internal/roster"
 )
 
 func TestJudge_ReportsWhatAStartWouldRefuse(t *testing.T) {
@@ -17,8 +15,8 @@ func TestJudge_ReportsWhatAStartWouldRefuse(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m1 := &member{Member: roster.Member{Name: "m1"}, sample: sample{metrics: parsed}}
-		j := &judgement{facts: facts{members: []*member{m1}}}
+		m1 := &member{Name: "m1", metrics: parsed}
+		j := &judgement{members: []*member{m1}}
 		j.rivals()
 		j.unusedPeerCA()
 		found := j.report.Findings

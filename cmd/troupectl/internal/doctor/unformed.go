@@ -208,7 +208,7 @@ func (j *judgement) unreachedPeers() {
 		}
 	}
 	for _, p := range ports {
-		called := &member{Member: roster.Member{Name: p.name}}
+		called := &member{Name: p.name}
 		j.find(warning, called, fmt.Sprintf("its peer port %s %s, as seen from %s: %s", p.urls, p.problem,
 			names(callers[p]), example[p]), p.fix)
 	}

@@ -83,11 +83,12 @@ func checkAlarms(ctx context.Context, client *clientv3.Client) error {
 	if err != nil || len(r.Alarms) == 0 {
 		return err
 	}
-	text := "Active Alarm(s): "
+	var text strings.Builder
+	text.WriteString("Active Alarm(s): ")
 	for _, alarm := range r.Alarms {
-		text += alarm.Alarm.String() + " "
+		text.WriteString(alarm.Alarm.String() + " ")
 	}
-	return errors.New(text)
+	return errors.New(text.String())
 }
 
 func (a healthAnswer) row() []string {

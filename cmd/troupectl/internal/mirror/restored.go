@@ -11,6 +11,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -106,9 +107,9 @@ func hash(value []byte) []byte {
 // newestPut returns the last put that a read can find, or nil. A nested transaction can put a key and then delete it.
 func newestPut(events []*mvccpb.Event) *mvccpb.KeyValue {
 	deletedAt := map[string]int64{}
-	for i := len(events) - 1; i >= 0; i-- {
-		pair := events[i].Kv
-		if events[i].Type == mvccpb.Event_DELETE {
+	for _, event := range slices.Backward(events) {
+		pair := event.Kv
+		if event.Type == mvccpb.Event_DELETE {
 			deletedAt[string(pair.Key)] = pair.ModRevision
 		} else if deletedAt[string(pair.Key)] != pair.ModRevision {
 			return pair

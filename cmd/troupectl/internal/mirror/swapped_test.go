@@ -21,7 +21,7 @@ func TestTheLaterOfTwoOppositeMirrorsHasPrecedence(t *testing.T) {
 		"the other follows a busier cluster": {first, direction{ID: 2}, 30, 61, precedenceOwn},
 	} {
 		m := memory{savedAt: 50, saved: checkpoint{Seen: 20, Direction: c.own}}
-		o := opposite{checkpoint: checkpoint{Seen: c.otherSeen, Direction: c.other}, savedAt: c.otherAt}
+		o := opposite{Seen: c.otherSeen, Direction: c.other, savedAt: c.otherAt}
 		if got := m.precedenceOver(o, revision); got != c.want {
 			t.Errorf("%s: got %d, want %d", name, got, c.want)
 		}

@@ -55,7 +55,7 @@ type fileImportReport struct {
 
 // Import returns the import command.
 func Import(e *cli.Env) *cobra.Command {
-	im := fileImporter{importer: importer{env: e}, oldValues: map[string][]byte{}}
+	im := fileImporter{env: e, oldValues: map[string][]byte{}}
 	im.cmd = &cobra.Command{
 		Use: "import FILE", Short: "Write the keys of an exported file, after a diff", Args: cli.Args(1, 1),
 		Long:    fileImportHelp,
@@ -116,7 +116,7 @@ func (im *fileImporter) readFile(ctx context.Context, path string) error {
 		if key == "" {
 			return fmt.Errorf("%s: line %d: a key cannot be empty, but its name and the prefix both are", path, pair.Line)
 		}
-		im.input.keys = append(im.input.keys, importKey{exported: exported{Key: []byte(key), Value: []byte(pair.Value)}})
+		im.input.keys = append(im.input.keys, importKey{Key: []byte(key), Value: []byte(pair.Value)})
 	}
 	slices.SortFunc(im.input.keys, func(a, b importKey) int { return bytes.Compare(a.Key, b.Key) })
 	return nil

@@ -35,7 +35,7 @@ type revertReport struct {
 
 func (r *reverter) report(plan *revertPlan) revertReport {
 	report := revertReport{
-		importReport: importReport{DryRun: r.dryRun, Keys: make([]keyAction, 0, len(plan.keys))},
+		DryRun: r.dryRun, Keys: make([]keyAction, 0, len(plan.keys)),
 		Transactions: len(plan.batches), FromRevision: plan.from, ToRevision: plan.to.revision, Chain: plan.to.chain,
 	}
 	for _, k := range plan.keys {

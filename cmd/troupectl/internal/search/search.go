@@ -86,7 +86,7 @@ func New(e *cli.Env, client *clientv3.Client, q Query) *Search {
 func newSearch(source pager.Source, q Query, readable func(context.Context) ([]listing.Range, error)) *Search {
 	from, end := listing.Query{Prefix: q.Prefix, From: q.From}.Bounds()
 	return &Search{
-		Progress: Progress{Revision: q.Revision}, query: q, source: source, readable: readable,
+		Revision: q.Revision, query: q, source: source, readable: readable,
 		unread: []listing.Range{{Key: from, End: end}},
 	}
 }

@@ -11,7 +11,7 @@ import (
 // afterKeys returns the screen of a loaded cluster after some typing, with one line for each row.
 func afterKeys(t *testing.T, typed string) string {
 	row := func(name string, weight, calls float64) loadreport.Row {
-		return loadreport.Row{Name: name, Rates: loadreport.Rates{Weight: weight, Calls: calls}}
+		return loadreport.Row{Name: name, Weight: weight, Calls: calls}
 	}
 	f := frame{Members: []member{
 		{Name: "m1", actors: []actor{{Name: "raft"}}, load: &loadreport.Report{Total: loadreport.Rates{Weight: 70},

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -147,7 +148,7 @@ func (p *probes) serveChecks(kind string, byName bool, checks ...check) http.Han
 		ctx, cancel := context.WithTimeout(r.Context(), p.timeout)
 		defer cancel()
 		query := r.URL.Query()
-		var lines string
+		var lines strings.Builder
 		var failed []string
 		for _, c := range checks {
 			if !byName && slices.Contains(query["exclude"], c.name) {
@@ -157,12 +158,12 @@ func (p *probes) serveChecks(kind string, byName bool, checks ...check) http.Han
 			switch reason := c.failure(ctx, p.member.State()); {
 			case reason == "":
 				value, result = 1, "success"
-				lines += "[+]" + c.name + " ok\n"
+				lines.WriteString("[+]" + c.name + " ok\n")
 			case c.name == checkSpace && !byName:
-				lines += "[!]" + c.name + " warns: " + reason + "\n"
+				lines.WriteString("[!]" + c.name + " warns: " + reason + "\n")
 			default:
 				failed = append(failed, c.name+" failed: "+reason)
-				lines += "[-]" + c.name + " failed: " + reason + "\n"
+				lines.WriteString("[-]" + c.name + " failed: " + reason + "\n")
 			}
 			p.lastResult.WithLabelValues(kind, c.name).Set(value)
 			p.results.WithLabelValues(kind, c.name, result).Inc()
@@ -171,12 +172,12 @@ func (p *probes) serveChecks(kind string, byName bool, checks ...check) http.Han
 			if p.checkLines.Sample(zerolog.WarnLevel) {
 				p.log.Warn().Strs("checks", failed).Msg("serving /" + kind + " false")
 			}
-			http.Error(w, lines, http.StatusServiceUnavailable)
+			http.Error(w, lines.String(), http.StatusServiceUnavailable)
 			return
 		}
 		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 		w.Header().Set("X-Content-Type-Options", "nosniff")
-		_, _ = io.WriteString(w, when(query.Has("verbose"), lines)+"ok\n")
+		_, _ = io.WriteString(w, when(query.Has("verbose"), lines.String())+"ok\n")
 	}
 }
 

@@ -79,21 +79,22 @@ func (r *results) table(rounds int) string {
 
 // ratioLine renders the ratios of a row's medians, troupe to etcd, and whether they reach the row's targets.
 func (r *results) ratioLine(row row) string {
-	line := "| | ratio |"
+	var line strings.Builder
+	line.WriteString("| | ratio |")
 	var judged []string
 	for _, c := range columns {
 		_, troupe, _ := spread(r.samples[row.name][harness.Troupe], c.value)
 		_, etcd, _ := spread(r.samples[row.name][r.reference], c.value)
 		if etcd == 0 {
-			line += " - |"
+			line.WriteString(" - |")
 			continue
 		}
-		line += fmt.Sprintf(" **%.2f** |", troupe/etcd)
+		line.WriteString(fmt.Sprintf(" **%.2f** |", troupe/etcd))
 		if bound, ok := row.targets[c.head]; ok && r.reference == harness.Etcd {
 			judged = append(judged, fmt.Sprintf("%s at most %.2f: %s", c.head, bound, report.MetWord(troupe/etcd <= bound)))
 		}
 	}
-	return line + " " + strings.Join(judged, "; ") + " |\n"
+	return line.String() + " " + strings.Join(judged, "; ") + " |\n"
 }
 
 // spread gives the lowest, the median and the highest value of the samples.
