@@ -42,9 +42,9 @@ begin() {
 	set +C
 }
 
-# append SIZE consumes that many bytes, also if the disk is full.
+# append SIZE consumes that many bytes, also if the disk is full. Unlike dd, head may read beyond them.
 append() {
-	timeout "$silence" head -c "$1" | {
+	timeout "$silence" dd bs="$1" count=1 iflag=fullblock status=none | {
 		[ ! -s "$work/fault" ] && cat 2>"$work/fault" >&7 || cat >/dev/null
 	}
 	[ "${PIPESTATUS[0]}" = 0 ] || exit
