@@ -69,7 +69,7 @@ func (a *actor) log(n note) {
 		log.Warn().Err(n.err).Msg("server error")
 		log.Warn().Str("data-dir", a.cfg.DataDir).Str("wal-dir", a.cfg.WALDir).
 			Str("hint", "move it aside: after another member's --force-new-cluster it may hold the only copy of some writes. "+
-				`To undo such a start, see "A forced start by mistake" in docs/recovery.md`).
+				`To undo such a start, see "A forced start by mistake" in docs/split.md`).
 			Msg("data-dir used by this member must be removed")
 	case noteStopping:
 		log.Info().AnErr("error", a.core.stop.cause).AnErr("signal", a.core.stop.signal).Msg("stopping")

@@ -15,7 +15,7 @@
 // stale read.
 //
 // A WAL that ends in a past term is an exception. A leader that was cut off has appended requests which its successor
-// has replaced, and they have timed out. The restore applies them, as docs/recovery.md says, so its last revisions can
+// has replaced, and they have timed out. The restore applies them, as docs/members.md says, so its last revisions can
 // be a state that no client has seen. The round then restores twice. The checker judges the part up to the WAL's commit
 // index, and the whole may only add revisions to that part.
 //

@@ -42,7 +42,7 @@ func testService(t *testing.T) {
 troupectl put greeting hello; troupectl snapshot save backup.db
 systemctl stop troupe; rm -r /var/lib/troupe/data`)
 	contains(t, m.shell(t, "! sudo -u troupe troupectl snapshot restore backup.db --data-dir /tmp/d 2>&1"), "sudo cat")
-	m.shell(t, manual(t, "installing.md", "The service")[0]+"systemctl start troupe")
+	m.shell(t, manual(t, "restore.md", "Restore the cluster")[1]+"systemctl start troupe")
 	equal(t, m.shell(t, getGreeting), "hello")
 
 	const process = "systemctl show troupe --property MainPID"

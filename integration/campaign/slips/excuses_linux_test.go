@@ -16,32 +16,32 @@ var excuses excuse.List
 // The cluster may go back once.
 var (
 	majorityRestored = excuses.AddLimit("a majority has lost its data, and one of it was restored from a file",
-		"A majority was restored, or partly restored and partly wiped")
+		"m1 and m2 were restored, or one was restored and the other wiped")
 	majorityPutBack = excuses.AddLimit(
 		"a majority has lost its data, and one of it was put back in time or has a history that was given up",
-		"A majority runs on old copies of its volumes, or partly on empty ones")
+		"they run on old copies of their volumes, or one on an empty volume")
 	majorityWiped = excuses.AddLimit("a majority is wiped, and one of it starts while no member with data can be reached",
-		"A majority has lost its volumes, and one of it started while no member with data could be reached")
+		"m1 and m2 lost their volumes, and started while m3 was down")
 	forgetfulVote = excuses.AddLimit(
 		"a member with older data makes a quorum with one that is behind, while the third is away",
-		"One member runs on an old copy, and has elected one that was behind, while the third was away")
+		"m1 started on an old copy, and elected m2, which was behind, while m3 was away")
 	emptyVote = excuses.AddLimit("a wiped member restarts before it has met a peer, and elects one that is behind",
-		"An empty volume has the same effect, if the member starts twice with `new` before it meets a peer")
+		"An empty volume has the same effect, if m1 starts twice with `new` before it meets a peer")
 )
 
 // outvoted excuses an exit.
 var outvoted = excuses.AddLimit(
 	"a sound member exits, because one that has lost its data has elected one that was behind",
-	"The third may exit when it returns")
+	"Only m3 has those writes, and it may exit when it returns")
 
 // One member may serve a history of its own.
 var (
 	founderAlone = excuses.AddLimit(
 		"a founder first starts without the grown cluster's data while no leader of that cluster can reach it",
-		"The founder of a grown cluster has started alone, while that cluster's leader could not reach it")
+		"while the real leader could not reach it")
 	forcedAlone = excuses.AddLimit(
 		"--force-new-cluster is set while the other voters do not serve under their old IDs, or on a changed volume",
-		"`--force-new-cluster` was set, and no majority answered that lists the member")
+		"It still had `--force-new-cluster`, and no majority answered")
 )
 
 // startTime is how long a member may need to answer its peers.

@@ -92,7 +92,7 @@ func (s teams) undoDeployment(payments *payments) {
 	s.as("pay", "troupectl put /flags/checkout fixed")
 	s.await("troupectl backup log /flags/ --by pay | grep checkout")
 
-	blocks := s.shown("recovery.md", "Undo one user's changes")
+	blocks := s.shown("undo.md", "Undo one user's changes")
 	var revision int64
 	var user string
 	s.task("find who did it", func() {

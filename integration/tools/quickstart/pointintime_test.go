@@ -17,7 +17,7 @@ func TestPointInTimeGuide(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup")
-	blocks := guideBlocks(t, "recovery.md", "Undo a mistake")
+	blocks := guideBlocks(t, "undo.md", "Revert a prefix")
 	if len(blocks) != 2 {
 		t.Fatalf("the guide has %d code blocks, but the test knows 2", len(blocks))
 	}

@@ -13,7 +13,7 @@ func TestRecoveryGuide(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "the manual")
-	blocks := guideBlocks(t, "recovery.md", "Replace a member")
+	blocks := guideBlocks(t, "members.md", "Replace a member")
 	if len(blocks) != 2 {
 		t.Fatalf("the guide has %d code blocks, but the test knows 2", len(blocks))
 	}

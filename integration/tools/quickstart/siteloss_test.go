@@ -31,9 +31,9 @@ func TestSiteLossGuide(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, "continuous backup and read-only learners")
-	blocks, restore := guideBlocks(t, "recovery.md", "A lost site"), guideBlocks(t, "recovery.md", "Restore the cluster")
-	if len(blocks) != 2 || len(restore) != 2 {
-		t.Fatalf("the guides have %d and %d code blocks, but the test knows 2 of each", len(blocks), len(restore))
+	blocks, restore := guideBlocks(t, "restore.md", "A lost site"), guideBlocks(t, "restore.md", "Restore the cluster")
+	if len(blocks) != 2 || len(restore) != 3 {
+		t.Fatalf("the guides have %d and %d code blocks, but the test knows 2 and 3", len(blocks), len(restore))
 	}
 	for _, source := range []struct{ name, commands, outcome string }{
 		{"archive", restore[0], `Restored revision 2 .* into backup.db\n$`},
@@ -46,7 +46,7 @@ func TestSiteLossGuide(t *testing.T) {
 			sh.enter(t, move(`kill $(cat m3.pid); wait
 for n in 4 5 6; do
 NAME=m$n DATA_DIR=m$n.etcd PEER_URL=http://127.0.0.1:${n}380
-`+restore[1]+`member $n --backup-url "$PWD/archive-2"
+`+restore[2]+`member $n --backup-url "$PWD/archive-2"
 done
 troupectl --endpoints $NEW get greeting`), `start at revision 1\d{9}\ngreeting\nhello\n$`)
 

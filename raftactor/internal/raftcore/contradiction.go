@@ -43,7 +43,7 @@ func (c *Core) expelIfOther(m *raftpb.Message, index, term uint64) bool {
 	c.rolledBack = true
 	c.emit(Expel{fmt.Errorf("%w: this member has committed %d entries, and leader %x has another entry %d. Either side "+
 		"may hold acknowledged writes that the other lacks. Keep every data directory, and compare both sides before "+
-		"you replace anything: see \"Members that differ\" in docs/recovery.md", rafterr.ErrLogContradicts,
+		"you replace anything: see \"Members that differ\" in docs/split.md", rafterr.ErrLogContradicts,
 		c.hard.GetCommit(), m.GetFrom(), index)})
 	return true
 }

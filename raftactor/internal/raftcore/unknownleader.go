@@ -48,7 +48,7 @@ func (c *Core) refuseUnknownSender(m *raftpb.Message) bool {
 	c.emit(Expel{fmt.Errorf("%w: it is the only voter, but %w (%v). It has started without its volume and has "+
 		"founded the cluster again, or it runs on a copy from before the cluster grew, or it was restored while the old "+
 		"members still run. Keep every data directory, and see \"A second founding\" in "+
-		"docs/recovery.md",
+		"docs/split.md",
 		rafterr.ErrLogContradicts, rafterr.ErrUnknownLeader, sender)})
 	return true
 }

@@ -34,6 +34,6 @@ func (b *Backup) CheckReach(ctx context.Context, p Position) error {
 	}
 	return &BehindError{last, fmt.Sprintf("the backup reaches further than this member. Its data ends with raft index "+
 		"%d, and the backup with index %d, %v. To keep the later writes, move the data aside and restore the cluster from "+
-		"the backup, as in docs/recovery.md. To give them up, start with a new --backup-url, and restart the clients, "+
+		"the backup, as in docs/restore.md. To give them up, start with a new --backup-url, and restart the clients, "+
 		"because the revision goes back", p.Index, last.Segment.Last, last.Segment.End)}
 }

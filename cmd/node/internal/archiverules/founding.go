@@ -29,6 +29,6 @@ func (b *Backup) CheckFounding(ctx context.Context, planned proto.ClusterID, ans
 		}
 	}
 	return fmt.Errorf("%w, and no member of that answers. Mount the volume of %s, or start the other members. If all "+
-		`have lost their data, see "Restore the cluster" in docs/recovery.md. To start empty, choose another --backup-url `+
+		`have lost their data, see "Restore the cluster" in docs/restore.md. To start empty, choose another --backup-url `+
 		"or --initial-cluster-token", ErrClusterArchived, config.DataDir(b.Config))
 }

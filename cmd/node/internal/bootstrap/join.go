@@ -24,7 +24,7 @@ const slowRequestTimeout = 10 * time.Second
 func Join(ctx context.Context, c *Config) (Plan, error) {
 	if len(c.Cluster) == 1 {
 		return Plan{}, fatal.Mark(errors.New("cannot fetch cluster info from peer urls: the data directory is empty. " +
-			"If this member has run before, mount its volume, or replace it as in docs/recovery.md. To join with " +
+			"If this member has run before, mount its volume, or replace it as in docs/members.md. To join with " +
 			"--initial-cluster-state=existing, --initial-cluster must also name the other members; `member add` " +
 			"prints the value"))
 	}

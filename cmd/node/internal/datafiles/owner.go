@@ -35,7 +35,7 @@ func (f *Files) CheckOwner(cfg *config.Config) error {
 		"quorum. If that member has really moved here, start it once with --initial-cluster-state=existing (and "+
 		"--learner-role=auto, if it has --learner-promote-after), and run "+
 		"`troupectl member update %s --peer-urls=%[5]s`. That needs a quorum: if all members have moved, continue from "+
-		"one of them with --force-new-cluster, as in docs/recovery.md", config.DataDir(cfg),
+		"one of them with --force-new-cluster, as in docs/members.md", config.DataDir(cfg),
 		owner.Name, strings.Join(owner.PeerURLs, ","), cfg.Name, strings.Join(own, ","), owner.ID)
 }
 

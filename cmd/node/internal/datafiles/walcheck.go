@@ -19,7 +19,7 @@ import (
 )
 
 const replaceAdvice = "if the other members have a quorum, remove this member and add it again with both directories " +
-	"empty; otherwise continue from one of them or restore a backup, as in docs/recovery.md"
+	"empty; otherwise continue from one of them or restore a backup, as in docs/members.md"
 
 func dirOf(cfg *config.Config, d raftactor.Disk) walmatch.Dir {
 	return walmatch.Dir{Disk: d, Data: config.DataDir(cfg), WAL: cfg.WALDir}

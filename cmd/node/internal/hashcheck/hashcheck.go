@@ -26,7 +26,7 @@ import (
 const recheckPause = time.Second
 
 // keepAllCopies goes with every mismatch. A majority proves nothing, because a snapshot spreads its sender's damage.
-const keepAllCopies = "no checksum says which side is right, so delete no member's data; see docs/recovery.md"
+const keepAllCopies = "no checksum says which side is right, so delete no member's data; see docs/split.md"
 
 // ErrInconsistent is the failure of the initial check.
 var ErrInconsistent = errors.New("found data inconsistency with peers")

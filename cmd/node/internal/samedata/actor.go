@@ -20,12 +20,12 @@ const digestTimePerKey = time.Microsecond
 // advice ends every message about a difference.
 const advice = "That follows when members are restored from different backups, or some have lost their volumes and " +
 	"founded the cluster again. Either side may hold writes that the other lacks, so keep every data directory, and " +
-	`see "Members that differ" in docs/recovery.md`
+	`see "Members that differ" in docs/split.md`
 
 // ErrOldMembers is what a restored member stops with if the majority is from before its restore. Nothing is wrong with
 // its files.
 var ErrOldMembers = errors.New("it was restored from a backup, but they still run on their old data. To keep their " +
-	`data, see "Replace a member" in docs/recovery.md. To go back to the backup, stop them and restore them too`)
+	`data, see "Replace a member" in docs/members.md. To go back to the backup, stop them and restore them too`)
 
 // actor is the shell: it gives messages to the core and executes the effects.
 type actor struct {
@@ -99,7 +99,7 @@ func (a *actor) report(r rival) {
 	}
 	a.rivals.WithLabelValues(r.cluster.String()).Set(1)
 	a.cfg.Log.Error().Stringer("remote-cluster-id", r.cluster).Str("remote-peer-url", r.url).
-		Str("hint", `clients get other data there. Stop one of the two, as in "Two clusters" in docs/recovery.md`).
+		Str("hint", `clients get other data there. Stop one of the two, as in "Two clusters" in docs/split.md`).
 		Msg("another cluster serves, and lists this member")
 }
 
@@ -118,5 +118,5 @@ func outvoted(voters []*peer) error {
 
 func lostVolume(peer string) error {
 	return fmt.Errorf("this member has already been bootstrapped, as %s knows, but has started without its data. Mount "+
-		`its volume. If that is lost, move the new directory aside, and see "Replace a member" in docs/recovery.md`, peer)
+		`its volume. If that is lost, move the new directory aside, and see "Replace a member" in docs/members.md`, peer)
 }

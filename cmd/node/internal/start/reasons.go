@@ -96,9 +96,9 @@ func (o *Opener) waysOut() string {
 	if repair.Enabled(o.Config) {
 		rejoin = "this member can rejoin"
 	}
-	restore := "go back to a snapshot, as in docs/recovery.md"
+	restore := "go back to a snapshot, as in docs/restore.md"
 	if o.Backup != nil {
-		restore = fmt.Sprintf("restore the archive at %s, as in docs/recovery.md", o.Backup.Store)
+		restore = fmt.Sprintf("restore the archive at %s, as in docs/restore.md", o.Backup.Store)
 	}
 	salvage := walmatch.Dir{Data: config.DataDir(o.Config), WAL: o.Config.WALDir}.SalvageCommand()
 	return "Keep these files. If other members have a quorum, " + rejoin + " with empty directories. If they have " +

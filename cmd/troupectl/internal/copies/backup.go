@@ -59,7 +59,7 @@ func (b *Backup) warning(c *Copy) string {
 func (s *Set) restoreBackup(ranked []*Copy) Choice {
 	b := s.Backup
 	if b == nil {
-		return Choice{Advice: "Restore a backup, as in docs/recovery.md. That gives up all later writes. " +
+		return Choice{Advice: "Restore a backup, as in docs/restore.md. That gives up all later writes. " +
 			"Their number cannot be known here, so compare its revision with that of the other choices."}
 	}
 	c := Choice{Advice: "Make a new cluster from the continuous backup"}

@@ -122,14 +122,14 @@ func installSteps(name string) []cli.Step {
 			Command: `mkdir -p -m 700 "$DATA_DIR" && mv ` + RecoveredDir + `/member "$DATA_DIR" && ` +
 				`chown -R "${OWNER:?}" "$DATA_DIR"`},
 		{Text: "Start " + name + " alone, with its usual flags."},
-		{Text: "Add the others one at a time with empty directories, as in docs/recovery.md. Then run doctor."},
+		{Text: "Add the others one at a time with empty directories, as in docs/members.md. Then run doctor."},
 	}
 }
 
 func (s *Set) force(survivor, furthest *Copy) Choice {
 	c := Choice{GivesUp: entriesAfter(survivor.Commit, furthest), LosesAtLeast: s.missing(survivor.Commit),
 		LossKnown: s.Complete()}
-	c.Advice = fmt.Sprintf("To keep the cluster ID, continue %s with --force-new-cluster, as in docs/recovery.md. It "+
+	c.Advice = fmt.Sprintf("To keep the cluster ID, continue %s with --force-new-cluster, as in docs/members.md. It "+
 		"drops all after its commit index %d. %s", survivor.Label, survivor.Commit, c.cost(furthest))
 	if s.Backup != nil && s.Backup.End.Index > survivor.Commit {
 		c.Advice += " The backup reaches further, so the member refuses this unless it gets a new --backup-url."

@@ -18,7 +18,7 @@ import (
 )
 
 const archiveNote = "This member has a continuous backup, which this damage does not affect. See how far it reaches " +
-	"with `troupectl backup list --url BACKUP_URL`; docs/recovery.md says how to restore it"
+	"with `troupectl backup list --url BACKUP_URL`; docs/restore.md says how to restore it"
 
 func salvageCommand(e *cli.Env) *cobra.Command {
 	var o salvageOptions

@@ -35,9 +35,9 @@ var findingTexts = map[proto.FindingKind]struct{ problem, fix string }{
 	proto.BehindArchive: {"lacked writes that its continuous backup holds",
 		"Check that the right volume is mounted. Its log has the ways to recover."},
 	proto.OtherHistory: {"held other data than the rest of its cluster",
-		`Keep every data directory, and see "Members that differ" in docs/recovery.md.`},
+		`Keep every data directory, and see "Members that differ" in docs/split.md.`},
 	proto.Removed: {"was told that it had been removed",
-		`Make sure that the member which told it stays down. See "A forced start by mistake" in docs/recovery.md.`},
+		`Make sure that the member which told it stays down. See "A forced start by mistake" in docs/split.md.`},
 }
 
 const checkDisk = "Check its disk. Its log and member/findings name the file and the place."
@@ -72,7 +72,7 @@ func (j *judgement) damagedMember(m *member) {
 	switch {
 	case server != nil && m.inState("damaged") && len(filter(j.members, (*member).voter)) == 2:
 		j.find(critical, m, problem, "The other voter has all data, but no quorum without it. Leave it running, and "+
-			"remove it with `troupectl member remove "+m.ID+"`. Then add it again, as in docs/recovery.md.")
+			"remove it with `troupectl member remove "+m.ID+"`. Then add it again, as in docs/members.md.")
 	case server != nil && m.inState("damaged"):
 		j.find(critical, m, problem, "Leave it running, and bring back any missing voter: the quorum may need its vote "+
 			"and its WAL. It stops by itself once the others have caught up and can commit without it. Its next start "+
@@ -81,7 +81,7 @@ func (j *judgement) damagedMember(m *member) {
 		j.find(critical, m, problem, "Leave it running, because it votes and passes on its WAL. "+j.bestCopy())
 	case server != nil:
 		j.find(critical, m, problem, "The others have a quorum, so nothing is lost. Unless it repairs itself, replace "+
-			"it as in docs/recovery.md.")
+			"it as in docs/members.md.")
 	default:
 		j.find(critical, m, problem, j.bestCopy())
 	}
@@ -154,7 +154,7 @@ func (j *judgement) damage() {
 	for _, m := range j.scraped() {
 		if m.detached() {
 			j.find(critical, m, "its files were deleted, moved or mounted over, so it accepts no writes",
-				"It may hold the only copy of the data. Save that before you stop it; docs/recovery.md has the next steps.",
+				"It may hold the only copy of the data. Save that before you stop it; docs/members.md has the next steps.",
 				j.command(m, "snapshot", "save", "member-"+m.ID+".db", "--stale"))
 		}
 		if m.metrics.number("troupe_damaged_files_kept") > 0 {

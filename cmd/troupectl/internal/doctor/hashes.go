@@ -183,5 +183,5 @@ func (j *judgement) undecided(problem string, groups []group) {
 		saves = append(saves, j.command(m, "snapshot", "save", "member-"+m.ID+".db", "--stale"))
 	}
 	j.find(critical, nil, problem, "No checksum says which side is right, and a majority can share a wrong copy, so "+
-		"delete nothing. Save each side and compare the data, as docs/recovery.md describes.", saves...)
+		"delete nothing. Save each side and compare the data, as docs/split.md describes.", saves...)
 }

@@ -8,6 +8,6 @@ func (j *judgement) rivals() {
 		listed := filter(j.members, func(m *member) bool { return m.metrics.find(metric, "cluster_id", id) != nil })
 		j.find(critical, nil, "two clusters serve: cluster "+id+" has a quorum of its own, and also lists "+names(listed),
 			"Their clients get different data. Stop the members of the one that you do not want, and keep their "+
-				`directories. The log names an address under "another cluster serves". See "Two clusters" in docs/recovery.md.`)
+				`directories. The log names an address under "another cluster serves". See "Two clusters" in docs/split.md.`)
 	}
 }

@@ -62,7 +62,7 @@ func (j *judgement) noQuorum(problem string) {
 		j.find(critical, nil, problem, "Restart nobody before you have followed the finding about damage.")
 		return
 	case j.listError == "" && !slices.ContainsFunc(j.members, lost):
-		j.find(critical, nil, problem, start+" Only if they are gone for good, follow docs/recovery.md.")
+		j.find(critical, nil, problem, start+" Only if they are gone for good, follow docs/members.md.")
 		return
 	}
 	fix := []string{start}
