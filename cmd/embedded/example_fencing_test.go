@@ -43,13 +43,7 @@ func Example_fencing() {
 
 // lead waits until this candidate leads. Stop working when the session is Done, and Close it to resign.
 func lead(ctx context.Context, client *clientv3.Client, name string) (_ *concurrency.Session, token int64, _ error) {
-	const seconds = 30
-	lease, err := client.Grant(ctx, seconds)
-	if err != nil {
-		return nil, 0, err
-	}
-	// The session does not get ctx, because it could not resign once that has ended.
-	session, err := concurrency.NewSession(client, concurrency.WithLease(lease.ID), concurrency.WithTTL(seconds))
+	session, err := newSession(ctx, client)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -1,6 +1,7 @@
 package embedded_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -31,9 +32,18 @@ func TestGuide_QuotesTheExamples(t *testing.T) {
 	if len(blocks) < len(files) {
 		t.Errorf("the guide has %d excerpts of %d files", len(blocks), len(files))
 	}
-	for _, block := range blocks {
+	imports := blocks[0][1]
+	var excerpts strings.Builder
+	for _, block := range blocks[1:] {
+		excerpts.WriteString(block[1])
 		if !strings.Contains(source.String(), block[1]) {
 			t.Errorf("no example has:\n%s", block[1])
+		}
+	}
+	for _, line := range regexp.MustCompile(`(?m)^(?:(\w+) )?"(?:.*/)?(\w+)"$`).FindAllStringSubmatch(source.String(), -1) {
+		used := regexp.MustCompile(`\b` + cmp.Or(line[1], line[2]) + `\.[A-Z]`).MatchString(excerpts.String())
+		if listed := strings.Contains(imports, line[0]); listed != used {
+			t.Errorf("the guide's excerpts use %s: %t, but it imports that: %t", line[0], used, listed)
 		}
 	}
 }
