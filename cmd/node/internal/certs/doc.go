@@ -6,5 +6,6 @@
 // Every handshake first looks for changed files. A damaged file does not replace an intact version. Sessions are not
 // resumed, so every new connection is checked against the current CA bundle and CRL. Open connections end when
 // their certificate is revoked or their CA removed (revoke.go). A CA that another replaces stays trusted for an hour
-// (trust.go), and an older CRL takes no revocation back (crl.go).
+// (trust.go), and an older CRL takes no revocation back (crl.go). A serial number below 2³² counts only for the CA that
+// its CRL names, and those below it.
 package certs
