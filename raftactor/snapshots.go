@@ -131,7 +131,7 @@ func FinishInstall(d Disk, snapDir, database string, index proto.Index, check fu
 	if err != nil {
 		return fmt.Errorf("%w: the WAL starts at index %d and %s is older: %w; if the other members have a quorum, "+
 			"remove this member and add it again with an empty data directory; otherwise continue from one of them or "+
-			"restore a backup, as in docs/recovery.md",
+			"restore a backup, as in docs/members.md",
 			ErrFileBehindLog, index, database, err)
 	}
 	return nil

@@ -86,6 +86,6 @@ func (c *Core) expelForReuse(m *raftpb.Message, own *raftpb.Entry) {
 	c.rolledBack = true
 	c.emit(Expel{fmt.Errorf("%w: leader %x has another entry %d of term %d. So that term had two leaders, because a "+
 		"voter runs on an old copy of its volume. Keep every data directory, and compare both sides before you replace "+
-		"anything: see \"Members that differ\" in docs/recovery.md", rafterr.ErrLogContradicts, m.GetFrom(),
+		"anything: see \"Members that differ\" in docs/split.md", rafterr.ErrLogContradicts, m.GetFrom(),
 		own.GetIndex(), own.GetTerm())})
 }
