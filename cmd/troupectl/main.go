@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/grpclog"
 
 	"troupe/cmd/internal/buildinfo"
+	"troupe/cmd/troupectl/internal/applycmd"
 	"troupe/cmd/troupectl/internal/authcmd"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console"
@@ -54,7 +55,7 @@ func newRoot() (*cobra.Command, *cli.Env) {
 			"Each global flag can also be set by a variable, such as ETCDCTL_ENDPOINTS for --endpoints.",
 	}
 	e := cli.New(root)
-	addGroup(root, "Set up a cluster:", setupcmd.Init(e), setupcmd.Cert(e))
+	addGroup(root, "Set up a cluster:", setupcmd.Init(e), setupcmd.Cert(e), applycmd.Command(e))
 	addGroup(root, "Read and write keys:", kv.Put(e), kv.Get(e), kv.Ls(e), kv.Del(e), kv.Txn(e), kv.Watch(e),
 		kv.History(e), kv.Find(e), recoverycmd.Export(e), recoverycmd.Import(e))
 	addGroup(root, "Coordinate clients:", leasecmd.Command(e), lockcmd.Lock(e), lockcmd.Elect(e))

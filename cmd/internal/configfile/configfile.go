@@ -38,6 +38,11 @@ func Read(path string) (*File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--config-file: %w", err) // which names the path
 	}
+	return Parse(path, text)
+}
+
+// Parse is Read for a file's content.
+func Parse(path string, text []byte) (*File, error) {
 	f := &File{Path: path, Text: text}
 	if laterDocument.Match(bytes.TrimPrefix(text, []byte("\ufeff"))) {
 		f.warn("only the first YAML document is read; remove the separator line")

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"troupe/cmd/troupectl/internal/planner"
 )
 
 // memberPrefix begins a member's common name. A client's name has no colon, so no member passes for a user.
@@ -132,12 +134,13 @@ func (d *Dir) addClient(c Certificate, days int) error {
 func (d *Dir) AddMember(m Member, days int) error {
 	members := append(slices.Clone(d.Members), m)
 	unused := d.checkUnused(m.Name, d.MemberFolder(m.Name), filepath.Join(d.file(dataFolder), m.Name))
-	err := cmp.Or(unused, checkMembers(members), d.checkSigners(Server, Peer), d.readSettings())
+	err := cmp.Or(unused, checkMembers(members), d.checkSigners(Server, Peer), d.readSettings(members),
+		d.readRecord())
 	if err != nil {
 		return err
 	}
 	d.Members = members
-	if err := d.writeMember(m, joining, days); err != nil {
+	if err := d.writeMember(m, planner.Arrival{Members: d.InitialCluster(), Learner: true}, days); err != nil {
 		return err
 	}
 	return d.saveMembers()
@@ -185,12 +188,17 @@ func (d *Dir) LacksKey(c Certificate) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-func (d *Dir) writeMember(m Member, how arrival, days int) error {
+func (d *Dir) writeMember(m Member, a planner.Arrival, days int) error {
 	if err := d.copyCredentials(m); err != nil { // first, because it may find that they are missing
 		return err
 	}
+	config := d.Render(m, a)
+	digest := ParseConfig(config).Settings.Digest() // so that apply knows the file, also if a person delivers it
+	if err := d.SaveRecord(d.record.Know(m.Host, digest).Know(planner.FolderPlace(m.Name), digest)); err != nil {
+		return err
+	}
 	for name, data := range map[string][]byte{
-		ConfigFile: d.config(m, how),
+		ConfigFile: config,
 		CAFile:     encodeCertificates(d.clientCA.certificate),
 		PeerCAFile: encodeCertificates(d.peerCA.certificate),
 	} {
@@ -316,12 +324,5 @@ func (d *Dir) revokeAll(c Certificate) error {
 	if err := a.revoke(all, d.now); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(d.file(revokedFolder), folderMode); err != nil {
-		return err
-	}
-	err := os.Rename(d.folder(c), filepath.Join(d.file(revokedFolder), fmt.Sprintf("%s-%.8s", c.Name, c.Serial)))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	return err
+	return d.setAside(c)
 }

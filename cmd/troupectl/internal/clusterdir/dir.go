@@ -1,19 +1,22 @@
 // Package clusterdir keeps the directory in which an administrator holds a cluster's CAs, certificates and settings.
 // It opens no connection.
 //
-//	admin.env      variables for troupectl and etcdctl, with root's certificate
-//	settings.yaml  the settings that each new member gets
-//	backup.key     the secret key of the continuous backup
-//	backup-s3      the keys of its bucket
-//	steps.txt      what init has printed
-//	ca/            both CAs, all certificates that they have signed or revoked, and cluster.json
-//	members/NAME/  a member's /etc/troupe
-//	clients/NAME/  a client's certificate and key, and the CA's certificate
-//	revoked/       the folders of revoked members and clients
-//	data/NAME/     the data of a member in a local cluster
+//	admin.env           variables for troupectl and etcdctl, with root's certificate
+//	settings.yaml       the settings of all members
+//	settings-NAME.yaml  those of one member, which take their place
+//	delivered           what apply has done or begun
+//	backup.key          the secret key of the continuous backup
+//	backup-s3           the keys of its bucket
+//	steps.txt           what init has printed
+//	ca/                 both CAs, all certificates that they have signed or revoked, and cluster.json
+//	members/NAME/       a member's /etc/troupe
+//	clients/NAME/       a client's certificate and key, and the CA's certificate
+//	revoked/            the folders of revoked members and clients
+//	replaced/           edited settings from the members' folders, which apply has replaced
+//	data/NAME/          the data of a member in a local cluster
 //
-// Later commands rely only on ca/, settings.yaml and backup-s3. The last two lie outside ca/, which a rotation of the
-// CAs replaces. The folders of members and clients may be edited, or deleted once delivered.
+// The settings and the backup's keys lie outside ca/, which a rotation of the CAs replaces. The folders of members and
+// clients may be edited, or deleted once delivered, but apply needs root's.
 package clusterdir
 
 import (
@@ -29,23 +32,30 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
+
+	"troupe/cmd/troupectl/internal/planner"
 )
 
 // Root is the administrator's user.
 const Root = "root"
 
+// DefaultPath is the default of --dir.
+const DefaultPath = "troupe-cluster"
+
 const (
-	caFolder      = "ca"
-	membersFolder = "members"
-	clientsFolder = "clients"
-	revokedFolder = "revoked"
-	dataFolder    = "data"
-	variablesFile = "admin.env"
-	stepsFile     = "steps.txt"
-	clusterFile   = caFolder + "/cluster.json"
-	lockFile      = caFolder + "/lock"
-	clientCAStem  = caFolder + "/ca"
-	peerCAStem    = caFolder + "/peer-ca"
+	caFolder       = "ca"
+	membersFolder  = "members"
+	clientsFolder  = "clients"
+	revokedFolder  = "revoked"
+	dataFolder     = "data"
+	replacedFolder = "replaced"
+	recordFile     = "delivered"
+	variablesFile  = "admin.env"
+	stepsFile      = "steps.txt"
+	clusterFile    = caFolder + "/cluster.json"
+	lockFile       = caFolder + "/lock"
+	clientCAStem   = caFolder + "/ca"
+	peerCAStem     = caFolder + "/peer-ca"
 
 	settingsFile    = "settings.yaml"
 	backupKeyFile   = "backup.key"
@@ -76,7 +86,10 @@ type Dir struct {
 	// Warnings name the parts of the settings that do not count.
 	Warnings []string
 
-	settings         Settings
+	settings Settings
+	// own has the settings of single members, by name.
+	own              map[string]Settings
+	record           planner.Record
 	absolute         string
 	now              time.Time
 	clientCA, peerCA *authority
@@ -102,7 +115,7 @@ func Create(path string, c Cluster, setup Setup, now time.Time, days int) (*Dir,
 	if err := os.Mkdir(filepath.Join(path, caFolder), folderMode); err != nil { // only one of two runs gets further
 		return nil, err
 	}
-	d, err := lockDir(path, now)
+	d, err := lockDir(path, now, fileutil.LockFile)
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(filepath.Join(path, caFolder)))
 	}
@@ -111,7 +124,7 @@ func Create(path string, c Cluster, setup Setup, now time.Time, days int) (*Dir,
 	d.Token = strings.ToLower(rand.Text())
 	if err := d.fill(setup, days); err != nil {
 		for _, name := range []string{
-			membersFolder, clientsFolder, variablesFile, settingsFile, backupKeyFile, credentialsFile, caFolder,
+			membersFolder, clientsFolder, variablesFile, settingsFile, backupKeyFile, credentialsFile, recordFile, caFolder,
 		} {
 			err = errors.Join(err, os.RemoveAll(d.file(name)))
 		}
@@ -133,7 +146,7 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 		return err
 	}
 	for _, m := range d.Members {
-		if err := d.writeMember(m, founding, days); err != nil {
+		if err := d.writeMember(m, planner.Arrival{Members: d.InitialCluster(), New: true}, days); err != nil {
 			return err
 		}
 	}
@@ -144,12 +157,31 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 }
 
 // Open opens a directory that Create has filled.
-func Open(path string, now time.Time) (*Dir, error) {
+func Open(path string, now time.Time) (*Dir, error) { return open(path, now, fileutil.LockFile) }
+
+// OpenWhole is Open for apply. It also reads the settings and the record, and does not wait for another process.
+func OpenWhole(path string, now time.Time) (*Dir, error) {
+	d, err := open(path, now, fileutil.TryLockFile)
+	if errors.Is(err, fileutil.ErrLocked) {
+		return nil, fmt.Errorf("%s is locked by another apply or cert; wait until that has ended", path)
+	} else if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(d.readSettings(d.Members), d.readRecord()); err != nil {
+		d.Close()
+		return nil, err
+	}
+	return d, nil
+}
+
+type locker func(path string, flag int, mode fs.FileMode) (*fileutil.LockedFile, error)
+
+func open(path string, now time.Time, lock locker) (*Dir, error) {
 	if _, err := os.Stat(filepath.Join(path, clusterFile)); errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s has no %s; pass --dir with the directory that troupectl init has written",
 			path, clusterFile)
 	}
-	d, err := lockDir(path, now)
+	d, err := lockDir(path, now, lock)
 	if err != nil {
 		return nil, err
 	}
@@ -160,7 +192,7 @@ func Open(path string, now time.Time) (*Dir, error) {
 	return d, nil
 }
 
-func lockDir(path string, now time.Time) (d *Dir, err error) {
+func lockDir(path string, now time.Time, lock locker) (d *Dir, err error) {
 	d = &Dir{Path: path, now: now}
 	if d.absolute, err = filepath.Abs(path); err != nil {
 		return nil, err
@@ -168,7 +200,7 @@ func lockDir(path string, now time.Time) (d *Dir, err error) {
 	if strings.HasPrefix(filepath.Clean(path), "-") || strings.Contains(path, ":") {
 		d.Path = d.absolute // printed commands would take it for a flag or a host
 	}
-	d.lock, err = fileutil.LockFile(d.file(lockFile), os.O_CREATE|os.O_WRONLY, secretMode)
+	d.lock, err = lock(d.file(lockFile), os.O_CREATE|os.O_WRONLY, secretMode)
 	return d, err
 }
 

@@ -13,6 +13,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 	"sigs.k8s.io/yaml"
+
+	"troupe/cmd/troupectl/internal/planner"
 )
 
 var today = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -85,7 +87,7 @@ func TestConfig_HasThePackagedDefaults(t *testing.T) {
 	packaged, err := os.ReadFile("../../../packaging/troupe.yaml")
 	must(t, err)
 	for _, d.Kubernetes = range []bool{false, true} {
-		config := d.config(d.Members[1], founding)
+		config := d.Render(d.Members[1], planner.Arrival{Members: d.InitialCluster(), New: true})
 		for _, line := range regexp.MustCompile(`(?m)^\w.*\n`).FindAllString(string(packaged), -1) {
 			if !strings.Contains(strings.ReplaceAll(string(config), `"`, ""), line) {
 				t.Errorf("the configuration lacks %s", line)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"troupe/cmd/internal/shellword"
+	"troupe/cmd/troupectl/internal/planner"
 )
 
 // The paths of the Debian package.
@@ -30,14 +31,6 @@ const (
 	PeerDERFile   = "peer-der.crl"
 )
 
-// arrival is how a member enters its cluster, as lines of its configuration.
-type arrival string
-
-const (
-	founding arrival = "initial-cluster-state: new"
-	joining  arrival = "initial-cluster-state: existing\n# Become a voter after catching up.\nlearner-role: auto"
-)
-
 // Endpoints returns the client URLs of all members, separated by commas.
 func (c Cluster) Endpoints() string { return c.join(Member.ClientURL) }
 
@@ -54,8 +47,8 @@ func (c Cluster) join(describe func(Member) string) string {
 	return strings.Join(parts, ",")
 }
 
-// config returns a member's troupe.yaml.
-func (d *Dir) config(m Member, how arrival) []byte {
+// Render returns a member's troupe.yaml.
+func (d *Dir) Render(m Member, a planner.Arrival) []byte {
 	folder := ConfigDir
 	data := DataDir
 	if d.Local {
@@ -64,8 +57,16 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	}
 	var text []byte
 	line := func(s string) { text = fmt.Appendln(text, s) }
-	set := func(key, value string) { text = fmt.Appendf(text, "%s: %q\n", key, value) } // YAML has Go's escapes
+	own := d.own[m.Name]
+	set := func(key, value string) {
+		if own[key] == nil {
+			text = fmt.Appendf(text, "%s: %q\n", key, value) // YAML has Go's escapes
+		}
+	}
 	security := func(side string, kind Kind, ca, crl string) {
+		if own[side+"-transport-security"] != nil {
+			return
+		}
 		line(side + "-transport-security:")
 		set("  cert-file", filepath.Join(folder, kind.CertFile()))
 		set("  key-file", filepath.Join(folder, kind.KeyFile()))
@@ -82,9 +83,12 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	set("listen-peer-urls", peer)
 	set("initial-advertise-peer-urls", m.PeerURL())
 	line("\n# These count only at a start without data. A restore reads the list too, so keep all members in it.")
-	set("initial-cluster", d.InitialCluster())
+	set("initial-cluster", a.Members)
 	set("initial-cluster-token", d.Token)
-	line(string(how))
+	line(stateLine(a))
+	if a.Learner {
+		line("# Become a voter after catching up.\nlearner-role: auto")
+	}
 	line("\n# The member reloads these files when they change.")
 	line(`# etcd ignores the crl-file keys, and admits revoked certificates: see "Go back" in docs/migrating.md.`)
 	security("client", Server, CAFile, ClientCRLFile)
@@ -93,12 +97,11 @@ func (d *Dir) config(m Member, how arrival) []byte {
 	return append(text, d.sharedConfig(m)...)
 }
 
-var foundingLine = regexp.MustCompile(`(?m)^` + string(founding))
-
-// Founds reports whether the member's folder has a configuration that starts a new cluster if the member has no data.
-func (d *Dir) Founds(m Member) bool {
-	text, err := os.ReadFile(d.Config(m))
-	return err == nil && foundingLine.Match(text)
+func stateLine(a planner.Arrival) string {
+	if a.New {
+		return keyState + ": new"
+	}
+	return keyState + ": existing"
 }
 
 // Config returns the path of the configuration in a member's folder.
@@ -145,3 +148,6 @@ func (d *Dir) writeVariables() error {
 }
 
 func export(name, value string) string { return "export " + name + "=" + shellword.Quote(value) }
+
+// Founds reports whether the member's folder has a configuration that starts a new cluster if the member has no data.
+func (d *Dir) Founds(m Member) bool { return d.folderConfig(m).New }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -25,8 +26,8 @@ const (
 	keyAuditBytes = "audit-log-max-bytes"
 )
 
-const settingsHeader = "# troupectl cert member gives these settings to each new member.\n" +
-	"# An edit here changes no member that exists, so repeat it in their troupe.yaml.\n"
+const settingsHeader = "# The settings of all members. After an edit, run troupectl apply, or repeat it in their " +
+	"troupe.yaml.\n# settings-NAME.yaml can have other values for one member. null leaves a key out.\n"
 
 // Settings are keys of troupe.yaml that all members share. A value is JSON, which is also YAML. null leaves out what
 // would be a default.
@@ -36,10 +37,12 @@ var (
 	settingKey = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 	// plainValue matches what YAML must not read as a string, because etcd would refuse it.
 	plainValue = regexp.MustCompile(`^(true|false|0|-?[1-9]\d{0,17})$`)
-	// ownKey matches the keys that Dir.config writes for each member, and the TLS flags that its sections override.
+	// ownKey matches the keys that Dir.Render writes for each member, and the TLS flags that its sections override.
 	ownKey = regexp.MustCompile(`^(name|data-dir|(listen|advertise)-client-urls|(listen|initial-advertise)-peer-urls|` +
 		`initial-cluster(-token|-state)?|learner-role|(client|peer)-transport-security|` +
 		`(peer-)?(cert|key|trusted-ca)-file|(client|peer)-crl-file|(peer-)?client-cert-auth)$`)
+	// identityKey matches those of them that follow from the list of members.
+	identityKey = regexp.MustCompile(`^(name|initial-advertise-peer-urls|initial-cluster(-token|-state)?|learner-role)$`)
 )
 
 // ParseSettings parses arguments of the form KEY=VALUE. An empty value turns off what init would set.
@@ -64,19 +67,29 @@ func ParseSettings(arguments []string) (Settings, error) {
 			s.set(key, value)
 		}
 	}
-	return s, s.check()
+	return s, s.check(true)
 }
 
-func (s Settings) check() error {
+func (s Settings) check(shared bool) error {
 	for _, key := range slices.Sorted(maps.Keys(s)) {
-		switch {
-		case !settingKey.MatchString(key):
-			return fmt.Errorf("%q is not the name of a flag, in lower case", key)
-		case key == "force-new-cluster":
-			return errors.New("force-new-cluster would make each member a cluster of its own; give it to one, for one start")
-		case ownKey.MatchString(key):
-			return fmt.Errorf("%s is written for each member; to change it, edit that member's %s", key, ConfigFile)
+		if err := CheckKey(key, shared); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// CheckKey says why a key cannot be in the shared settings, or in those of one member.
+func CheckKey(key string, shared bool) error {
+	switch {
+	case !settingKey.MatchString(key):
+		return fmt.Errorf("%q is not the name of a flag, in lower case", key)
+	case key == "force-new-cluster":
+		return errors.New("force-new-cluster would make each member a cluster of its own; give it to one, for one start")
+	case identityKey.MatchString(key):
+		return fmt.Errorf("%s is written for each member, from the list of members; leave it out", key)
+	case shared && ownKey.MatchString(key):
+		return fmt.Errorf("%s is written for each member; to change it, put it into that member's settings-NAME.yaml", key)
 	}
 	return nil
 }
@@ -139,23 +152,44 @@ func (d *Dir) createSettings(setup Setup) error {
 	return writeFile(d.SettingsFile(), append([]byte(settingsHeader), d.settings.encode()...), secretMode)
 }
 
+// OwnSettingsFile returns the path of one member's settings.
+func (d *Dir) OwnSettingsFile(name string) string { return d.file("settings-" + name + ".yaml") }
+
 // readSettings finds none in the directory of a release before 0.12.0.
-func (d *Dir) readSettings() error {
-	file, err := configfile.Read(d.SettingsFile())
+func (d *Dir) readSettings(members []Member) (err error) {
+	if d.settings, err = d.readSettingsFile(d.SettingsFile(), true); err != nil {
+		return err
+	}
+	d.own = map[string]Settings{}
+	for _, m := range members {
+		if d.own[m.Name], err = d.readSettingsFile(d.OwnSettingsFile(m.Name), false); err != nil {
+			return err
+		}
+	}
+	files, _ := fs.Glob(os.DirFS(d.Path), "settings-*.yaml") // the pattern is valid
+	for _, file := range files {
+		if !slices.ContainsFunc(members, func(m Member) bool { return d.OwnSettingsFile(m.Name) == d.file(file) }) {
+			d.Warnings = append(d.Warnings, d.file(file)+" does not count, because no member has that name")
+		}
+	}
+	return nil
+}
+
+func (d *Dir) readSettingsFile(path string, shared bool) (Settings, error) {
+	file, err := configfile.Read(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil
+		return nil, nil
 	case err != nil:
-		return errors.New(strings.TrimPrefix(err.Error(), "--config-file: "))
+		return nil, errors.New(strings.TrimPrefix(err.Error(), "--config-file: "))
 	}
-	d.settings = file.Written
 	for _, warning := range file.Warnings {
 		d.Warnings = append(d.Warnings, strings.TrimPrefix(warning, "--config-file "))
 	}
-	if err := d.settings.check(); err != nil {
-		return fmt.Errorf("%s: %w", d.SettingsFile(), err)
+	if err := Settings(file.Written).check(shared); err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return nil
+	return file.Written, nil
 }
 
 // sharedConfig returns the end of a member's troupe.yaml. The file replaces the packaged one, and so repeats what that
@@ -165,7 +199,7 @@ func (d *Dir) sharedConfig(m Member) []byte {
 	if !d.Kubernetes {
 		defaults["auto-compaction-retention"] = json.RawMessage("1h")
 	}
-	s := d.settings.over(defaults)
+	s := d.own[m.Name].over(d.settings.over(defaults))
 	maps.DeleteFunc(s, func(_ string, value json.RawMessage) bool { return string(value) == "null" })
 	if path := s.text(keyAuditLog); d.Local && path != "" { // the members share a machine
 		s.set(keyAuditLog, filepath.Join(filepath.Dir(path), m.Name+"-"+filepath.Base(path)))
@@ -185,7 +219,7 @@ func (d *Dir) Unshared(m Member) (keys []string) {
 			continue
 		}
 		for key := range file.Written {
-			if own.Written[key] == nil {
+			if own.Written[key] == nil && d.own[other.Name][key] == nil {
 				keys = append(keys, key)
 			}
 		}

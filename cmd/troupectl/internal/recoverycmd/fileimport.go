@@ -147,7 +147,7 @@ func (im *fileImporter) reviewAndWrite(ctx context.Context) error {
 			fmt.Fprintln(w, "Nothing was changed.")
 		})
 	}
-	if err := confirm(ctx, im.env, im.yes, printPlan); err != nil {
+	if err := cli.Confirm(ctx, im.env, im.yes, printPlan); err != nil {
 		return fmt.Errorf("nothing was imported: %w", err)
 	}
 	return im.conclude(im.each(ctx, im.putIfUnchanged))

@@ -158,7 +158,7 @@ func (r *reverter) run(ctx context.Context, target replay.Target) error {
 			fmt.Fprintln(w, "Nothing was changed.")
 		})
 	}
-	if err := confirm(ctx, r.env, r.yes, func(w io.Writer) { r.printPlan(w, plan) }); err != nil {
+	if err := cli.Confirm(ctx, r.env, r.yes, func(w io.Writer) { r.printPlan(w, plan) }); err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if len(plan.batches) > 1 { // a killed process could not say it later

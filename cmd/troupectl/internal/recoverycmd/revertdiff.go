@@ -52,3 +52,11 @@ func (r *reverter) printKeys(w io.Writer, keys []keyAction, diffs map[string]str
 	}
 	printActions(r.env, w, keys[first:])
 }
+
+// warningLine returns the line that a plan has below a key's diff, or "" for no warning.
+func warningLine(warning string) string {
+	if warning == "" {
+		return ""
+	}
+	return "    Warning: " + warning + "\n"
+}

@@ -18,7 +18,6 @@ import (
 )
 
 const (
-	defaultDir  = "troupe-cluster"
 	defaultDays = 365
 
 	memberHelp = "A member is " + clusterdir.MemberSyntax + ".\n" +
@@ -38,7 +37,7 @@ type options struct {
 
 // bind gives a command and its subcommands --dir, and checks their flags.
 func (o *options) bind(cmd *cobra.Command) *cobra.Command {
-	cmd.PersistentFlags().StringVar(&o.dir, "dir", defaultDir, "`directory` with the cluster's CAs and folders")
+	cmd.PersistentFlags().StringVar(&o.dir, "dir", clusterdir.DefaultPath, "`directory` with the cluster's CAs and folders")
 	cmd.PersistentPreRunE = func(running *cobra.Command, args []string) error {
 		switch {
 		case o.dir == "":

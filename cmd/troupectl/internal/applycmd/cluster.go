@@ -1,0 +1,224 @@
+package applycmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/status"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// readTimeout bounds each question to a member, and changeTimeout each change.
+const (
+	readTimeout   = 3 * time.Second
+	changeTimeout = 10 * time.Second
+)
+
+// errAgain means that the cluster may accept a change later, or has made it without saying so.
+var errAgain = errors.New("the cluster to accept it")
+
+// cluster calls the members as root. Each call has a connection of its own, so none waits for a backoff.
+type cluster struct {
+	tls *tls.Config
+	// fault says why there is no certificate.
+	fault error
+}
+
+func (c cluster) call(ctx context.Context, endpoint string, timeout time.Duration,
+	do func(context.Context, *grpc.ClientConn) error,
+) error {
+	if c.fault != nil {
+		return c.fault
+	}
+	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(endpoint, "https://"),
+		grpc.WithTransportCredentials(credentials.NewTLS(c.tls)), grpc.WithNoProxy())
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return do(ctx, conn)
+}
+
+// answer is what one endpoint says.
+type answer struct {
+	endpoint string
+	// status is nil if the member does not answer, and members if it gives no list.
+	status  *pb.StatusResponse
+	members []*pb.Member
+	// quorum means that members is from a linearizable read. Otherwise err says why not.
+	quorum bool
+	err    error
+}
+
+func (c cluster) ask(ctx context.Context, endpoints []string) []answer {
+	answers := make([]answer, len(endpoints))
+	inParallel(endpoints, func(i int, endpoint string) {
+		a := answer{endpoint: endpoint}
+		a.err = c.call(ctx, endpoint, readTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+			if a.status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err != nil {
+				return err
+			}
+			members := pb.NewClusterClient(conn)
+			list, _ := members.MemberList(ctx, &pb.MemberListRequest{})
+			a.members = list.GetMembers()
+			if list, err = members.MemberList(clientv3.WithRequireLeader(ctx),
+				&pb.MemberListRequest{Linearizable: true}); err == nil {
+				a.members, a.quorum = list.Members, true
+			}
+			return err
+		})
+		answers[i] = a
+	})
+	return answers
+}
+
+// best returns the answer with the newest list of members.
+func best(answers []answer) answer {
+	rank := func(a answer) int {
+		if a.quorum {
+			return 2
+		}
+		return min(len(a.members), 1)
+	}
+	return slices.MaxFunc(answers, func(a, b answer) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.status.GetRaftIndex(), b.status.GetRaftIndex()))
+	})
+}
+
+// summarize returns what the answers say of the whole cluster.
+func summarize(answers []answer) planner.Cluster {
+	c := planner.Cluster{Quorum: best(answers).quorum}
+	var ids []uint64
+	var clusters, silent []string
+	for _, a := range answers {
+		if a.status != nil {
+			ids = append(ids, a.status.Header.ClusterId)
+			clusters = append(clusters, fmt.Sprintf("%s is in %x", a.endpoint, a.status.Header.ClusterId))
+		}
+		if a.err != nil {
+			silent = append(silent, a.endpoint+": "+status.Convert(a.err).Message())
+		}
+	}
+	if len(slices.Compact(ids)) > 1 {
+		c.Split = strings.Join(clusters, ", ")
+	}
+	c.Silence = strings.Join(silent, "; ")
+	return c
+}
+
+// ready asks /readyz, which listen-client-http-urls moves to a port of its own.
+func (c cluster) ready(ctx context.Context, endpoint string, settings planner.Settings) bool {
+	first, _, _ := strings.Cut(clusterdir.Text(settings, "listen-client-http-urls"), ",")
+	if own, err := url.Parse(first); err == nil && own.Port() != "" {
+		endpoint = own.Scheme + "://" + net.JoinHostPort(hostOf(endpoint), own.Port())
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/readyz", nil)
+	if err != nil || c.fault != nil {
+		return false
+	}
+	response, err := (&http.Transport{TLSClientConfig: c.tls.Clone(), DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	return response.StatusCode == http.StatusOK
+}
+
+func hostOf(endpoint string) string {
+	if u, err := url.Parse(endpoint); err == nil {
+		return u.Hostname()
+	}
+	return endpoint
+}
+
+func (c cluster) hasUsers(ctx context.Context, endpoint string) (enabled bool) {
+	_ = c.call(ctx, endpoint, readTimeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+		response, err := pb.NewAuthClient(conn).AuthStatus(ctx, &pb.AuthStatusRequest{})
+		enabled = response.GetEnabled()
+		return err // then they are turned on once more
+	})
+	return enabled
+}
+
+// change makes a call that can be repeated. The errors of done mean that an earlier one has taken effect.
+func (c cluster) change(ctx context.Context, endpoint string, do func(context.Context, *grpc.ClientConn) error,
+	done ...error,
+) error {
+	err := rpctypes.Error(c.call(ctx, endpoint, changeTimeout, do))
+	is := func(target error) bool { return errors.Is(err, target) }
+	switch {
+	case err == nil, slices.ContainsFunc(done, is):
+		return nil
+	case cli.Unavailable(err), is(rpctypes.ErrUnhealthy), is(rpctypes.ErrNotLeader),
+		is(rpctypes.ErrMemberNotEnoughStarted):
+		return fmt.Errorf("%w (%w)", errAgain, err)
+	}
+	return err
+}
+
+func (c cluster) enableUsers(ctx context.Context, endpoint string) error {
+	const root = clusterdir.Root
+	for _, do := range []func(context.Context, clientv3.Auth) error{
+		func(ctx context.Context, a clientv3.Auth) error {
+			_, err := a.UserAddWithOptions(ctx, root, "", &clientv3.UserAddOptions{NoPassword: true})
+			return err
+		},
+		func(ctx context.Context, a clientv3.Auth) error { _, err := a.RoleAdd(ctx, root); return err },
+		func(ctx context.Context, a clientv3.Auth) error {
+			_, err := a.UserGrantRole(ctx, root, root)
+			return err
+		},
+		func(ctx context.Context, a clientv3.Auth) error { _, err := a.AuthEnable(ctx); return err },
+	} {
+		err := c.change(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
+			return do(ctx, clientv3.NewAuthFromAuthClient(pb.NewAuthClient(conn), nil))
+		}, rpctypes.ErrUserAlreadyExist, rpctypes.ErrRoleAlreadyExist)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c cluster) addLearner(ctx context.Context, endpoint, peerURL string) error {
+	return c.change(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, err := pb.NewClusterClient(conn).MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL}, IsLearner: true})
+		return err
+	}, rpctypes.ErrPeerURLExist)
+}
+
+func (c cluster) remove(ctx context.Context, endpoint string, id uint64) error {
+	return c.change(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, err := pb.NewClusterClient(conn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: id})
+		return err
+	}, rpctypes.ErrMemberNotFound)
+}
+
+// handOver makes another member the leader, if the one at the endpoint is.
+func (c cluster) handOver(ctx context.Context, endpoint string, to uint64) error {
+	return c.change(ctx, endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
+		_, err := pb.NewMaintenanceClient(conn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: to})
+		return err
+	}, rpctypes.ErrNotLeader)
+}

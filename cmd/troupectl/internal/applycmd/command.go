@@ -1,0 +1,141 @@
+// Package applycmd implements troupectl apply. It reads the facts from the hosts and the cluster, asks the planner for
+// the next steps, carries those out, and reads again.
+package applycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// defaultTimeout exceeds the 90 s for which a restarted follower may wait for DNS.
+const defaultTimeout = 3 * time.Minute
+
+type options struct {
+	dir, deb, snapshot           string
+	dryRun, yes, rehearse        bool
+	again, overwrite, adoptHosts bool
+	timeout                      time.Duration
+}
+
+// Command returns the apply command.
+func Command(e *cli.Env) *cobra.Command {
+	var o options
+	cmd := cli.Leaf("apply", "Bring the hosts to the state in the directory of init", 0, 0,
+		func(ctx context.Context, _ []string) error { return o.run(ctx, e) })
+	cmd.Long = "Reads the hosts over ssh, prints a plan, asks, and carries it out. A second run continues an interrupted\n" +
+		"one. The hosts need systemd, dpkg, and a login as root or with sudo without a password.\n" +
+		"Only --dir says which cluster is meant: the ETCDCTL_* variables do not count."
+	cmd.Example = "  troupectl apply --package troupe.deb   # after init or cert member, or to upgrade\n" +
+		"  troupectl apply                        # after cert revoke or renew, or an edit of settings.yaml\n" +
+		"  troupectl apply --restore backup.db"
+	f := cmd.Flags()
+	f.StringVar(&o.dir, "dir", clusterdir.DefaultPath, "`directory` with the cluster's CAs and folders")
+	f.StringVar(&o.deb, "package", "", "install this Debian package `file` on all hosts")
+	f.StringVar(&o.snapshot, "restore", "", "replace the data of all members with this snapshot `file`")
+	f.BoolVar(&o.again, "again", false, "with --restore, also if that file has been restored before")
+	f.BoolVar(&o.rehearse, "print", false, "with --restore, only try the file here and print the steps; contact nothing")
+	f.BoolVar(&o.overwrite, "overwrite", false, "replace an edited troupe.yaml, and keep a copy")
+	f.BoolVar(&o.adoptHosts, "adopt", false,
+		"first take the hosts' members, certificates and revocations into an older copy of the directory")
+	f.BoolVar(&o.dryRun, "dry-run", false, "only print the plan")
+	f.BoolVar(&o.yes, "yes", false, "do not ask")
+	f.DurationVar(&o.timeout, "timeout", defaultTimeout, "time to wait for a member or a quorum")
+	cmd.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error { return o.check(cmd) } // reads no variables
+	return cmd
+}
+
+func (o *options) check(cmd *cobra.Command) (err error) {
+	cmd.Flags().Visit(func(f *pflag.Flag) {
+		if cmd.InheritedFlags().Lookup(f.Name) != nil && f.Name != "write-out" {
+			err = fmt.Errorf("apply takes no --%s, because --dir says how to reach the cluster", f.Name)
+		} else if f.Value.String() == "" { // as from a script's unset variable
+			err = fmt.Errorf("--%s is empty", f.Name)
+		}
+	})
+	switch {
+	case err != nil:
+		return err
+	case o.timeout <= 0:
+		return errors.New("--timeout must be positive")
+	case o.snapshot == "" && (o.again || o.rehearse):
+		return errors.New("--again and --print need --restore")
+	case o.adoptHosts && (o.dryRun || o.rehearse):
+		return errors.New("--adopt changes the directory, so try it on a copy instead of with --dry-run or --print")
+	}
+	return nil
+}
+
+// report is the output with -w json.
+type report struct {
+	Planned []string `json:"planned"`
+	Done    []string `json:"done"`
+}
+
+func (o *options) run(ctx context.Context, e *cli.Env) error {
+	d, err := clusterdir.OpenWhole(o.dir, time.Now())
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	for _, warning := range d.Warnings {
+		fmt.Fprintln(e.Err, "Warning:", cli.Text(warning))
+	}
+	r := &run{options: *o, env: e, dir: d, out: e.Out, flags: planner.Flags{Again: o.again, Overwrite: o.overwrite}}
+	if e.JSON() {
+		r.out = e.Err
+	}
+	if err := r.readInputs(ctx); err != nil {
+		return err
+	}
+	if o.rehearse {
+		err = r.rehearseRestore()
+	} else {
+		defer r.hosts.close()
+		err = r.converge(ctx)
+	}
+	return errors.Join(err, cli.Print(e, r.report, func(io.Writer) {}))
+}
+
+// readInputs finds what is wrong with the directory, the package or the snapshot, before any host is contacted.
+func (r *run) readInputs(ctx context.Context) (err error) {
+	if r.dir.Local {
+		return fmt.Errorf("%s is from init --local, and has no hosts; follow %s", r.dir.Path, r.dir.Steps())
+	}
+	for i, m := range r.dir.Members {
+		if slices.ContainsFunc(r.dir.Members[:i], func(other clusterdir.Member) bool { return other.Host == m.Host }) {
+			return fmt.Errorf("several members are on %s, but apply runs one on each host; revoke one, or follow the "+
+				"printed steps", m.Host)
+		}
+	}
+	w, err := r.dir.Describe()
+	if err != nil {
+		return err
+	}
+	for _, h := range w.Hosts {
+		if dir := backupDir(h.Want.Settings); dir != "" && !inDataVolume(dir) {
+			if err := clusterdir.CheckBackupDir(dir); err != nil {
+				return fmt.Errorf("%s: %w", r.dir.SettingsFile(), err)
+			}
+		}
+	}
+	if r.deb != "" {
+		if r.flags.Package, r.debDigest, err = readPackage(ctx, r.deb); err != nil {
+			return fmt.Errorf("--package %s: %w; take the .deb file of a release, as docs/installing.md says", r.deb, err)
+		}
+	}
+	if r.snapshot != "" {
+		return r.readSnapshot(ctx)
+	}
+	return nil
+}

@@ -1,0 +1,199 @@
+package applycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync"
+	"time"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+const (
+	pollInterval = 300 * time.Millisecond
+	// attemptsMax is how often a run takes the same step. One that is due again has had no lasting effect.
+	attemptsMax = 2
+)
+
+// run is one call of apply.
+type run struct {
+	options
+	env       *cli.Env
+	dir       *clusterdir.Dir
+	flags     planner.Flags
+	debDigest string
+	hosts     hosts
+	cluster   cluster
+	report    report
+
+	// confirmed has the steps that the administrator has agreed to, and attempts counts those that were taken.
+	confirmed []consent
+	attempts  map[string]int
+
+	mu  sync.Mutex
+	out io.Writer
+	// activity is what the run has been doing or waiting for, and since when.
+	activity string
+	since    time.Time
+}
+
+// consent is what the administrator agrees to in a step. Its place in the plan may change, as with the leader.
+type consent struct {
+	kind         planner.Kind
+	address      string
+	outage, keep bool
+}
+
+func consentTo(s planner.Step) consent { return consent{s.Kind, s.Address, s.Outage, s.Keep} }
+
+// converge takes steps until there is none, and nothing more to wait for.
+func (r *run) converge(ctx context.Context) error {
+	defer r.showProgress()()
+	r.cluster.tls, r.cluster.fault = r.dir.RootTLS()
+	r.attempts = map[string]int{}
+	r.begin("reading the hosts")
+	for lastStep := time.Now(); ; {
+		f, err := r.observe(ctx)
+		if err != nil {
+			return err
+		}
+		if r.adoptHosts {
+			if r.adoptHosts, err = r.adopt(f); err != nil {
+				return err
+			} else if r.adoptHosts {
+				continue
+			}
+		}
+		if r.dryRun {
+			return r.preview(f.World)
+		}
+		next := planner.Next(f.World)
+		if r.cluster.fault != nil {
+			next.Waiting = "" // it would not show
+		}
+		switch {
+		case slices.ContainsFunc(next.Steps, r.unconfirmed):
+			err = r.ask(ctx, f.World)
+			lastStep = time.Now()
+		case len(next.Steps) > 0:
+			if err = r.take(ctx, f, next); errors.Is(err, errAgain) {
+				next.Waiting = err.Error()
+				err = r.wait(ctx, f, next, lastStep)
+			} else {
+				lastStep = time.Now()
+			}
+		case next.Waiting != "":
+			err = r.wait(ctx, f, next, lastStep)
+		default:
+			return r.finish(f.World, next)
+		}
+		if err != nil {
+			return err
+		}
+	}
+}
+
+func (r *run) unconfirmed(s planner.Step) bool { return !slices.Contains(r.confirmed, consentTo(s)) }
+
+// ask prints the plan. The facts are read again afterwards, because the answer may take long.
+func (r *run) ask(ctx context.Context, w planner.World) error {
+	groups, last := planner.Plan(w)
+	title := "Plan:"
+	if len(r.confirmed) > 0 {
+		title = "The facts have changed. New plan:"
+	}
+	r.begin("")
+	err := cli.Confirm(ctx, r.env, r.yes, func(out io.Writer) { r.printPlan(out, title, groups, last) })
+	for _, s := range slices.Concat(groups...) {
+		r.confirmed = append(r.confirmed, consentTo(s))
+	}
+	return err
+}
+
+func (r *run) preview(w planner.World) error {
+	groups, last := planner.Plan(w)
+	if len(groups) > 0 {
+		r.printPlan(r.out, "Plan:", groups, planner.Decision{})
+	} else if waiting := planner.Next(w).Waiting; waiting != "" {
+		r.say("apply would wait for " + waiting + ".")
+	} else if len(last.Problems) == 0 {
+		r.say("Nothing to do.")
+	}
+	return r.failure(last)
+}
+
+// take carries out a group of steps. A failure on one host does not hold up the others.
+func (r *run) take(ctx context.Context, f facts, next planner.Decision) error {
+	for _, s := range next.Steps {
+		if r.attempts[fmt.Sprint(s)] < attemptsMax {
+			continue
+		}
+		err := fmt.Errorf("%s has had no lasting effect. Remove the cause, and run apply again", describe(s))
+		if s.Kind == planner.Start {
+			err = r.hosts[s.Address].withLog(ctx, fmt.Errorf("%s stops after each start. Remove the cause, and run apply "+
+				`again. To replace it, run "troupectl cert revoke %[1]s"`, s.Name))
+		}
+		return err
+	}
+	if err := r.dir.SaveRecord(f.Remember(next)); err != nil {
+		return err
+	}
+	lines := describeAll(next.Steps)
+	if len(r.report.Done) == 0 || r.report.Done[len(r.report.Done)-1] != lines[len(lines)-1] {
+		r.say(lines...)
+		r.begin("working")
+	}
+	errs := make([]error, len(next.Steps))
+	inParallel(next.Steps, func(i int, s planner.Step) {
+		if errs[i] = r.execute(ctx, f, s); errs[i] != nil && s.Name != "" && !errors.Is(errs[i], errAgain) {
+			errs[i] = fmt.Errorf("%s: %w", s.Name, errs[i])
+		}
+	})
+	if len(r.report.Done) == 0 || r.report.Done[len(r.report.Done)-1] != lines[len(lines)-1] {
+		r.report.Done = append(r.report.Done, lines...)
+	}
+	if err := errors.Join(errs...); err != nil {
+		return err
+	}
+	for _, s := range next.Steps {
+		r.attempts[fmt.Sprint(s)]++
+		if s.Kind == planner.Release {
+			r.flags.Restore = planner.Restore{} // nothing in this run may begin it again
+		}
+	}
+	return nil
+}
+
+func (r *run) wait(ctx context.Context, f facts, next planner.Decision, since time.Time) error {
+	if err := r.dir.SaveRecord(f.Remember(planner.Decision{Waiting: next.Waiting})); err != nil {
+		return err
+	}
+	if time.Since(since) < r.timeout {
+		r.begin("waiting for " + next.Waiting)
+		return pause(ctx, pollInterval)
+	}
+	next.Problems = slices.Insert(next.Problems, 0, fmt.Sprintf(`waited %v for %s. "troupectl doctor" says why; `+
+		"if it only needs longer, run apply again", r.timeout, next.Waiting))
+	err := r.failure(next)
+	if i := slices.IndexFunc(f.Hosts, func(h planner.Host) bool { return h.Unit != planner.Stopped && !h.Ready }); i >= 0 {
+		return r.hosts[f.Hosts[i].Address].withLog(ctx, err)
+	}
+	return err
+}
+
+func (r *run) finish(w planner.World, last planner.Decision) error {
+	if err := errors.Join(r.failure(last), r.dir.SaveRecord(w.Remember(last))); err != nil {
+		return err
+	}
+	if len(r.report.Done) == 0 {
+		r.say("Nothing to do.")
+		return nil
+	}
+	r.say("Done. The members serve at " + r.dir.Endpoints())
+	return r.dir.UpgradeVariables()
+}

@@ -1,0 +1,222 @@
+package applycmd
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/cmd/troupectl/internal/sshhost"
+)
+
+// workDir is where a package waits on a host.
+const workDir = "/var/cache/troupe-apply"
+
+// task is a step on its way to a host.
+type task struct {
+	*run
+	planner.Step
+	facts facts
+	// on is the host as the planner has seen it, and host its session.
+	on   planner.Host
+	host *host
+	// stamp names what is moved aside.
+	stamp string
+}
+
+var executors = map[planner.Kind]func(task, context.Context) error{
+	planner.Install:      task.install,
+	planner.Prepare:      task.prepare,
+	planner.Deliver:      task.deliver,
+	planner.Relist:       task.relist,
+	planner.Restart:      task.restart,
+	planner.Reconfigure:  task.reconfigure,
+	planner.Reload:       task.reload,
+	planner.Remove:       task.remove,
+	planner.Clear:        task.clear,
+	planner.Stage:        task.stage,
+	planner.Swap:         task.swap,
+	planner.Release:      task.release,
+	planner.UpdateFolder: task.updateFolder,
+
+	planner.Start:  func(t task, ctx context.Context) error { return t.host.do(ctx, "launch", "start") },
+	planner.Stop:   func(t task, ctx context.Context) error { return t.host.do(ctx, "stop") },
+	planner.Unmark: func(t task, ctx context.Context) error { return t.host.do(ctx, "unmark", markFound) },
+	planner.Begin:  func(task, context.Context) error { return nil }, // the record has it
+
+	planner.EnableUsers: func(t task, ctx context.Context) error { return t.cluster.enableUsers(ctx, t.facts.confirming) },
+	planner.Add: func(t task, ctx context.Context) error {
+		return t.cluster.addLearner(ctx, t.facts.confirming, t.on.Want.PeerURL)
+	},
+}
+
+func (r *run) execute(ctx context.Context, f facts, s planner.Step) error {
+	t := task{run: r, Step: s, facts: f, on: f.Host(s.Address), host: r.hosts[s.Address],
+		stamp: "before-" + time.Now().UTC().Format(clusterdir.StampLayout)}
+	return executors[s.Kind](t, ctx)
+}
+
+func (t task) member() clusterdir.Member {
+	m, _ := t.dir.Member(t.on.Want.Name) // only the directory's members get settings
+	return m
+}
+
+func (t task) config() []byte { return t.dir.Render(t.member(), t.Arrival) }
+
+func (t task) upload(ctx context.Context, local string, to sshhost.File) error {
+	file, err := os.Open(local)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return t.host.session.Upload(ctx, to, file)
+}
+
+// install lets the new program judge the member's settings, before it replaces the old one.
+func (t task) install(ctx context.Context) error {
+	if err := t.host.do(ctx, "workdir"); err != nil {
+		return err
+	}
+	err := t.upload(ctx, t.deb, sshhost.File{Path: workDir + "/troupe.deb", Mode: 0o600, SHA256: t.debDigest})
+	if err != nil {
+		return err
+	}
+	if err := t.host.do(ctx, "unpack"); err != nil {
+		return fmt.Errorf("--package %s: %w", t.deb, err)
+	}
+	if err := t.check(ctx, workDir+"/package"); err != nil {
+		return err
+	}
+	if err := t.host.do(ctx, "install_package"); err != nil {
+		return fmt.Errorf("the package was not installed; remove the cause, and run apply again: %w", err)
+	}
+	return nil
+}
+
+// check lets the program under a root directory judge the member's settings.
+func (t task) check(ctx context.Context, root string) error {
+	config := t.dir.Render(t.member(), planner.Arrival{Members: t.dir.InitialCluster()})
+	_, err := t.host.call(ctx, config, "check", root)
+	if refused, ok := errors.AsType[*sshhost.ExitError](err); ok {
+		return fmt.Errorf("troupe refuses the settings, so nothing was changed there; correct %s:\n%s", t.settingsFiles(),
+			refused.Stderr)
+	}
+	return err
+}
+
+func (t task) settingsFiles() string {
+	if _, err := os.Stat(t.dir.OwnSettingsFile(t.Name)); err == nil {
+		return t.dir.SettingsFile() + " or " + t.dir.OwnSettingsFile(t.Name)
+	}
+	return t.dir.SettingsFile()
+}
+
+// prepare writes the mark first and the settings last. So a host that has the token either has the mark, or has run.
+func (t task) prepare(ctx context.Context) error {
+	if err := t.check(ctx, ""); err != nil {
+		return err
+	}
+	if t.Arrival.New {
+		if err := t.host.do(ctx, "mark", markFound); err != nil {
+			return err
+		}
+	}
+	if err := errors.Join(t.shareBackup(ctx), t.deliver(ctx)); err != nil {
+		return err
+	}
+	_, err := t.host.call(ctx, t.config(), "configure", t.copySuffix())
+	return err
+}
+
+func (t task) shareBackup(ctx context.Context) error {
+	dir := backupDir(t.on.Want.Settings)
+	if dir == "" || inDataVolume(dir) || t.on.Data && dir == backupDir(t.on.Config.Settings) {
+		return nil
+	}
+	_, err := t.host.call(ctx, []byte(strings.Join(clusterdir.BackupDropIn(dir), "\n")), "share", dir)
+	return err
+}
+
+// copySuffix asks for a copy of the host's troupe.yaml if settings or comments of somebody else would be lost.
+func (t task) copySuffix() string {
+	ours := t.dir.Render(t.member(), planner.Arrival{Learner: true})
+	keep := t.Keep
+	for line := range bytes.Lines(t.host.files[clusterdir.ConfigFile]) {
+		keep = keep || bytes.Contains(line, []byte("#")) && !bytes.Contains(ours, line)
+	}
+	if keep {
+		return t.stamp
+	}
+	return ""
+}
+
+func (t task) deliver(ctx context.Context) error {
+	for _, name := range slices.Sorted(maps.Keys(t.Files)) {
+		content, err := t.dir.Content(t.on.Want.Name, name, t.Files[name])
+		if err != nil {
+			return err
+		}
+		if _, err := t.host.call(ctx, content, "put", clusterdir.ConfigDir+"/"+name); err != nil {
+			return fmt.Errorf("%s was not delivered: %w", name, err)
+		}
+	}
+	return nil
+}
+
+func (t task) relist(ctx context.Context) error {
+	_, err := t.host.call(ctx, clusterdir.Relist(t.host.files[clusterdir.ConfigFile], t.Arrival), "configure", "")
+	return err
+}
+
+func (t task) updateFolder(context.Context) error {
+	return t.dir.UpdateFolder(t.member(), t.Arrival, t.Keep)
+}
+
+// remove disables one of two voters before its removal, because afterwards no list has its address.
+func (t task) remove(ctx context.Context) error {
+	if t.Heir == "" {
+		i := slices.IndexFunc(t.facts.Hosts, func(h planner.Host) bool {
+			return h.Ready && h.Seat.ID != 0 && h.Address != t.Address
+		})
+		if i < 0 {
+			return t.cluster.remove(ctx, t.facts.confirming, t.on.Seat.ID)
+		}
+		return t.cluster.remove(ctx, t.facts.endpoints[t.facts.Hosts[i].Address], t.on.Seat.ID)
+	}
+	if t.Stops {
+		if err := t.host.do(ctx, "disable"); err != nil {
+			return err
+		}
+	}
+	if err := t.cluster.handOver(ctx, t.facts.endpoints[t.Address], t.facts.Host(t.Heir).Seat.ID); err != nil {
+		return err
+	}
+	if err := t.cluster.remove(ctx, t.facts.endpoints[t.Heir], t.on.Seat.ID); err != nil || !t.Stops {
+		return err
+	}
+	return t.host.do(ctx, "stop")
+}
+
+func (t task) clear(ctx context.Context) error {
+	for _, s := range []planner.Settings{t.on.Want.Settings, t.on.Config.Settings} {
+		if wal := clusterdir.Text(s, "wal-dir"); wal != "" && t.on.Data {
+			return fmt.Errorf("the revoked member has a wal-dir, so move %s and %s aside yourself, and run apply again",
+				wal, dataDir(s))
+		}
+	}
+	for _, dir := range dataDirs(t.on.Want.Settings, t.on.Config.Settings) {
+		if err := t.host.do(ctx, "set_aside", t.stamp, dir); err != nil {
+			return err
+		}
+	}
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(t.Files)),
+		func(name string) bool { return name == planner.PeerCertificate })
+	return t.host.do(ctx, slices.Concat([]string{"retire", t.stamp}, names)...)
+}

@@ -1,0 +1,119 @@
+package applycmd
+
+import (
+	"context"
+	_ "embed"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"troupe/cmd/troupectl/internal/sshhost"
+)
+
+// functions is the script of all that apply does on a host. Its first argument names the function.
+//
+//go:embed host.bash
+var functions string
+
+// lockAttempts is how often a run tries hosts that another has locked, lockPause apart.
+const (
+	lockAttempts = 6
+	lockPause    = 500 * time.Millisecond
+)
+
+// host is a session, or the reason why there is none. A host that has failed is not tried again in the same run.
+type host struct {
+	session *sshhost.Session
+	fault   error
+	// files has the content of troupe.yaml, the certificates and the revocation lists, as last read.
+	files map[string][]byte
+	// revision is that of the stopped member's database, once revisionRead.
+	revision     int64
+	revisionRead bool
+}
+
+// call runs a function of host.bash, and returns its output.
+func (h *host) call(ctx context.Context, input []byte, function ...string) (string, error) {
+	if h.fault != nil {
+		return "", h.fault
+	}
+	out, err := h.session.Run(ctx, sshhost.Command{Script: functions, Args: function, Stdin: input})
+	if errors.Is(err, sshhost.ErrLost) {
+		h.fault = err
+	}
+	return string(out.Stdout), err
+}
+
+func (h *host) do(ctx context.Context, function ...string) error {
+	_, err := h.call(ctx, nil, function...)
+	return err
+}
+
+// hosts are by address.
+type hosts map[string]*host
+
+// connect opens the sessions that have not been tried.
+//
+// Two runs that begin together may each get some of the locks. The one that lacks the first host's gives way.
+func (r *run) connect(ctx context.Context, addresses []string) {
+	if r.hosts == nil {
+		r.hosts = hosts{}
+	}
+	addresses = slices.DeleteFunc(slices.Clone(addresses), func(a string) bool { return r.hosts[a] != nil })
+	for _, address := range addresses {
+		r.hosts[address] = &host{fault: sshhost.ErrLocked}
+	}
+	locked := func(address string) bool { return errors.Is(r.hosts[address].fault, sshhost.ErrLocked) }
+	dialer := sshhost.Dialer{Waiting: func(address string) {
+		r.say("Waiting for the last command of an earlier run on " + address)
+	}}
+	for attempt := 1; ; attempt++ {
+		inParallel(addresses, func(_ int, address string) {
+			if h := r.hosts[address]; locked(address) {
+				h.session, h.fault = dialer.Open(ctx, address)
+			}
+		})
+		first := slices.IndexFunc(addresses, func(a string) bool { return locked(a) || r.hosts[a].fault == nil })
+		if !slices.ContainsFunc(addresses, locked) || locked(addresses[first]) || attempt == lockAttempts ||
+			pause(ctx, lockPause) != nil {
+			return
+		}
+	}
+}
+
+func (all *hosts) close() {
+	var closing sync.WaitGroup
+	for _, h := range *all {
+		if h.session != nil {
+			closing.Go(h.session.Close)
+		}
+	}
+	closing.Wait()
+}
+
+// withLog adds the end of the member's log to an error.
+func (h *host) withLog(ctx context.Context, err error) error {
+	if log, failed := h.call(ctx, nil, "log"); failed == nil && log != "" {
+		return fmt.Errorf("%w\nIts log on %s ends with:\n%s", err, h.session.Host(), log)
+	}
+	return err
+}
+
+func inParallel[T any](items []T, do func(int, T)) {
+	var running sync.WaitGroup
+	for i, item := range items {
+		running.Go(func() { do(i, item) })
+	}
+	running.Wait()
+}
+
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}

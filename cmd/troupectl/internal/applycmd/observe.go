@@ -1,0 +1,160 @@
+package applycmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// facts are the planner's, and where the members serve.
+type facts struct {
+	planner.World
+	// endpoints are the client URLs, by address.
+	endpoints map[string]string
+	// confirming is an endpoint that has a quorum.
+	confirming string
+}
+
+// observe reads everything anew.
+//
+// The cluster comes before the hosts. Otherwise a member that starts in between would seem to have run and to have no
+// data.
+func (r *run) observe(ctx context.Context) (facts, error) {
+	w, err := r.dir.Describe()
+	if err != nil {
+		return facts{}, err
+	}
+	w.Flags = r.flags
+	f := facts{World: w, endpoints: map[string]string{}}
+	var addresses, endpoints []string
+	for _, m := range r.dir.Members {
+		addresses = append(addresses, m.Host)
+		endpoints = append(endpoints, m.ClientURL())
+		f.endpoints[m.Host] = m.ClientURL()
+	}
+	r.connect(ctx, addresses)
+	answers := r.cluster.ask(ctx, endpoints)
+	r.observeHosts(ctx, f.Hosts)
+	if best(answers).members == nil { // after a move to new hosts, only the revoked members know the cluster
+		var former []string
+		for _, revoked := range f.Undelivered() {
+			former = append(former, r.dir.FormerURLs(revoked)...)
+		}
+		answers = r.askFurther(ctx, answers, former)
+	}
+	if err := r.seat(ctx, &f, answers); err != nil {
+		return f, err
+	}
+	if f.Directory.Unfounded && !f.Directory.Record.Founded && !slices.ContainsFunc(f.Hosts,
+		func(h planner.Host) bool { return h.Data || h.Found }) {
+		f.Directory.Archive = r.inspectBucket(ctx)
+	}
+	return f, ctx.Err()
+}
+
+func (r *run) observeHosts(ctx context.Context, all []planner.Host) {
+	inParallel(all, func(i int, h planner.Host) { r.hosts[h.Address].observe(ctx, &all[i], r.flags.Restore.File != "") })
+}
+
+func (r *run) askFurther(ctx context.Context, answers []answer, endpoints []string) []answer {
+	endpoints = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(endpoints))), func(endpoint string) bool {
+		return slices.ContainsFunc(answers, func(a answer) bool { return a.endpoint == endpoint })
+	})
+	return append(answers, r.cluster.ask(ctx, endpoints)...)
+}
+
+// seat adds the cluster's list to the facts, and the hosts that only that list has.
+func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
+	list := best(answers)
+	wanted := len(f.Hosts)
+	var addresses, endpoints []string
+	for _, m := range list.members {
+		address := hostOf(m.PeerURLs[0])
+		i := slices.IndexFunc(f.Hosts, func(h planner.Host) bool { return h.Address == address })
+		if i < 0 {
+			i = len(f.Hosts)
+			f.Hosts = append(f.Hosts, planner.Host{Address: address})
+			addresses = append(addresses, address)
+		} else if f.Hosts[i].Seat.PeerURL != "" {
+			return fmt.Errorf("the cluster has several members on %s, but apply runs one on each host; follow the steps "+
+				"that cert prints", address)
+		}
+		f.Hosts[i].Seat = seatOf(m, list.status.Leader)
+		if len(m.ClientURLs) > 0 {
+			f.endpoints[address] = m.ClientURLs[0]
+			endpoints = append(endpoints, m.ClientURLs[0])
+		}
+	}
+	r.connect(ctx, addresses)
+	answers = r.askFurther(ctx, answers, endpoints)
+	r.observeHosts(ctx, f.Hosts[wanted:])
+	inParallel(f.Hosts, func(i int, h planner.Host) {
+		for _, a := range answers {
+			if a.endpoint == f.endpoints[h.Address] && a.status != nil {
+				f.Hosts[i].Revision = max(h.Revision, a.status.Header.Revision)
+				f.Hosts[i].Ready = r.cluster.ready(ctx, a.endpoint, h.Config.Settings)
+			}
+		}
+	})
+	f.Cluster = summarize(answers)
+	f.Cluster.Quorum = list.quorum
+	f.confirming = list.endpoint
+	if list.quorum && !f.Directory.Record.Founded {
+		f.Cluster.Users = r.cluster.hasUsers(ctx, list.endpoint)
+	}
+	return nil
+}
+
+func seatOf(m *pb.Member, leader uint64) planner.Seat {
+	return planner.Seat{ID: m.ID, Name: m.Name, PeerURL: strings.Join(m.PeerURLs, ","), Learner: m.IsLearner,
+		Started: len(m.ClientURLs) > 0, Leader: m.ID == leader}
+}
+
+// inspectBucket says why the backup's bucket is not known to be empty. One that only the hosts' roles can read is left
+// to the members, which ask it before they found.
+func (r *run) inspectBucket(ctx context.Context) string {
+	if r.dir.BackupCredentials() == "" {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	used := false
+	store, err := objectstore.Open(r.dir.BackupURL(), r.dir.BackupCredentials())
+	if err == nil {
+		err = store.List(ctx, objectstore.Range{}, func(objectstore.Item) { used = true })
+	}
+	switch {
+	case err != nil:
+		return fmt.Sprintf("the backup cannot be read from this machine: %v. Correct backup-url in %s, or the keys in %s",
+			err, r.dir.SettingsFile(), r.dir.BackupCredentials())
+	case used:
+		return "the backup's bucket is not empty, so a cluster may have run before. Add --restore FILE to bring it back, " +
+			"or choose another backup-url in " + r.dir.SettingsFile()
+	}
+	return ""
+}
+
+// adopt takes what a lost copy of the directory has given to the hosts. It reports whether that was anything.
+func (r *run) adopt(f facts) (bool, error) {
+	var found []clusterdir.HostFiles
+	for _, h := range f.Hosts {
+		if h.Access == planner.Busy {
+			return false, nil
+		}
+		if h.Access == planner.Locked {
+			found = append(found, clusterdir.HostFiles{Files: r.hosts[h.Address].files, Listed: h.Seat.PeerURL != ""})
+		}
+	}
+	changes, err := r.dir.Adopt(found)
+	for _, change := range changes {
+		r.say("Adopted: " + change)
+	}
+	return len(changes) > 0, err
+}

@@ -1,0 +1,150 @@
+package applycmd
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// progressInterval is how long a run may be silent.
+const progressInterval = 5 * time.Second
+
+func (r *run) say(lines ...string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, line := range lines {
+		fmt.Fprintln(r.out, cli.Text(line))
+	}
+}
+
+// begin names what the run does from now on. While that is "", it shows no progress.
+func (r *run) begin(activity string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if activity != r.activity || activity == "working" {
+		r.activity, r.since = activity, time.Now()
+	}
+}
+
+// showProgress reports each activity that takes long, until stop is called.
+func (r *run) showProgress() (stop func()) {
+	done := make(chan struct{})
+	go func() {
+		for ticks := time.Tick(progressInterval); ; {
+			select {
+			case <-done:
+				return
+			case <-ticks:
+			}
+			r.mu.Lock()
+			if took := time.Since(r.since); r.activity != "" && took >= progressInterval {
+				fmt.Fprintf(r.env.Err, "  still %s (%v)\n", cli.Text(r.activity), took.Round(time.Second))
+			}
+			r.mu.Unlock()
+		}
+	}()
+	return func() { done <- struct{}{} }
+}
+
+func describe(s planner.Step) string { return describeAll([]planner.Step{s})[0] }
+
+// describeAll returns a line for each text, with the members that it applies to.
+func describeAll(steps []planner.Step) (lines []string) {
+	var texts []string
+	names := map[string][]string{}
+	for _, s := range steps {
+		text := s.Text()
+		if names[text] == nil {
+			texts = append(texts, text)
+		}
+		name := s.Name
+		if s.Kind == planner.Stop || s.Kind == planner.Remove || s.Kind == planner.Prepare {
+			name += " at " + s.Address // two members may have the name
+		}
+		names[text] = append(names[text], name)
+	}
+	for _, text := range texts {
+		lines = append(lines, strings.TrimPrefix(strings.Join(names[text], ", ")+": "+text, ": "))
+	}
+	return lines
+}
+
+func (r *run) printPlan(out io.Writer, title string, groups [][]planner.Step, last planner.Decision) {
+	fmt.Fprintln(out, title)
+	r.report.Planned = nil
+	for _, steps := range groups {
+		r.report.Planned = append(r.report.Planned, describeAll(steps)...)
+	}
+	for i, line := range r.report.Planned {
+		fmt.Fprintf(out, "%3d. %s\n", i+1, cli.Text(line))
+	}
+	if len(last.Problems) > 0 {
+		fmt.Fprintln(out, "That will leave these problems:")
+	}
+	for _, problem := range last.Problems {
+		fmt.Fprintln(out, "   - "+cli.Text(problem))
+	}
+	fmt.Fprintln(out)
+}
+
+// failure returns the problems of a decision as an error.
+func (r *run) failure(d planner.Decision) error {
+	if len(d.Problems) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(slices.Concat(d.Problems, r.adoption(d.Edits)), "\n"))
+}
+
+var secretKey = regexp.MustCompile(`password|secret`)
+
+// adoption returns the lines that would make the directory agree with edited files. A line that all members have is for
+// settings.yaml.
+func (r *run) adoption(edits []planner.Edit) (text []string) {
+	if len(edits) == 0 {
+		return nil
+	}
+	byMember := map[string]planner.Settings{}
+	for _, inFolder := range []bool{true, false} { // a host's value counts over its folder's
+		for _, edit := range edits {
+			if byMember[edit.Name] == nil {
+				byMember[edit.Name] = planner.Settings{}
+			}
+			if edit.InFolder == inFolder {
+				maps.Copy(byMember[edit.Name], edit.Settings)
+			}
+		}
+	}
+	byFile := map[string][]string{}
+	for name, settings := range byMember {
+		for key, value := range settings {
+			file := r.dir.OwnSettingsFile(name)
+			differs := func(m clusterdir.Member) bool { return byMember[m.Name][key] != value }
+			if !slices.ContainsFunc(r.dir.Members, differs) && clusterdir.CheckKey(key, true) == nil {
+				file = r.dir.SettingsFile()
+			}
+			if secretKey.MatchString(key) && value != "null" {
+				value = "(copy its value from troupe.yaml)"
+			}
+			if clusterdir.CheckKey(key, false) != nil {
+				text = append(text, fmt.Sprintf("The directory cannot keep %s's %s; undo that edit.", name, key))
+				continue
+			}
+			byFile[file] = append(byFile[file], "    "+key+": "+value)
+		}
+	}
+	slices.Sort(text)
+	for _, file := range slices.Sorted(maps.Keys(byFile)) {
+		text = append(text, "To keep the edits, put these lines into "+file+", in place of any with the same key:")
+		text = append(text, slices.Compact(slices.Sorted(slices.Values(byFile[file])))...)
+	}
+	return append(text, "To drop the edits, add --overwrite. If this is an older copy of the directory, use the newest.")
+}

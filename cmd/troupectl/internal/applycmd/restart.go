@@ -1,0 +1,98 @@
+package applycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// change gives the member its program and settings, and restarts it. It returns the ID of the start before.
+func (t task) change(ctx context.Context) (invocation string, err error) {
+	if t.Version != "" {
+		err = t.install(ctx)
+	} else {
+		err = t.check(ctx, "")
+	}
+	if err == nil {
+		err = t.shareBackup(ctx)
+	}
+	if err != nil {
+		return "", err
+	}
+	var config []byte
+	if len(t.Changes) > 0 {
+		config = t.config()
+	}
+	invocation, err = t.host.call(ctx, config, "change", t.copySuffix())
+	return strings.TrimSpace(invocation), err
+}
+
+func (t task) reconfigure(ctx context.Context) error {
+	_, err := t.change(ctx)
+	return err
+}
+
+func (t task) reload(ctx context.Context) error {
+	if err := t.check(ctx, ""); err != nil {
+		return err
+	}
+	_, err := t.host.call(ctx, t.config(), "reload", t.copySuffix())
+	return err
+}
+
+// restart puts the previous settings back if the member does not become ready, and then ends the run.
+func (t task) restart(ctx context.Context) error {
+	before, err := t.change(ctx)
+	if err != nil {
+		return err
+	}
+	failure := t.awaitReady(ctx, before, t.on.Want.Settings)
+	if failure == nil {
+		return t.host.do(ctx, "unmark", markPrevious)
+	}
+	failure = t.host.withLog(ctx, failure)
+	out, err := t.host.call(ctx, nil, "revert")
+	if err != nil {
+		return errors.Join(failure, err)
+	}
+	advice := "No further member was changed."
+	if before, reverted := strings.CutPrefix(out, "reverted"); reverted {
+		state := "is ready again"
+		if t.awaitReady(ctx, strings.TrimSpace(before), t.on.Config.Settings) != nil {
+			state = "is still not ready"
+		}
+		advice = fmt.Sprintf("%s has its previous settings, and %s. %s Correct %s, and run apply again.", t.Name, state,
+			advice, t.settingsFiles())
+	}
+	if t.Version != "" {
+		advice += " To go back, give --package the file of " + t.From + "."
+	}
+	return fmt.Errorf("%w\n%s", failure, advice)
+}
+
+// awaitReady waits for a start after the one with the given ID.
+func (t task) awaitReady(ctx context.Context, before string, settings planner.Settings) error {
+	t.begin("waiting for " + t.Name + " to be ready")
+	for deadline := time.Now().Add(t.timeout); time.Now().Before(deadline); {
+		out, err := t.host.call(ctx, nil, "unit")
+		if err != nil {
+			return err
+		}
+		switch u := parseUnit(out); {
+		case u["InvocationID"] == before && u["SubState"] == "auto-restart": // the failure before the restart
+		case u.state() == planner.Stopped:
+			return errors.New("it has stopped after its restart")
+		case u.state() == planner.Active && u["InvocationID"] != before &&
+			t.cluster.ready(ctx, t.facts.endpoints[t.Address], settings):
+			return nil
+		}
+		if err := pause(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("it was not ready within %v of its restart; if it needs longer, raise --timeout", t.timeout)
+}

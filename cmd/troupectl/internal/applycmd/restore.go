@@ -1,0 +1,109 @@
+package applycmd
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/troupectl/internal/cli"
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/cmd/troupectl/internal/sshhost"
+)
+
+// readSnapshot restores the file on this machine, which proves it and gives the least bump. That happens inside the
+// directory, which is secret and locked, and where the next run finds what a killed one has left.
+func (r *run) readSnapshot(ctx context.Context) (err error) {
+	scratch := filepath.Join(r.dir.Path, "restore.tmp")
+	if err := os.RemoveAll(scratch); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(scratch)) }()
+	bar := cli.NewProgressBar(r.env.Err)
+	defer bar.Clear()
+	const url = "https://127.0.0.1:2380"
+	restored, err := snapshotfile.Restore(ctx, r.snapshot, snapshotfile.RestoreOptions{
+		Name: "trial", InitialCluster: "trial=" + url, PeerURLs: url, DataDir: scratch,
+		BumpRevision: replay.BumpStep, DefaultBump: true,
+	}, bar.Phase("Trying"))
+	if err != nil {
+		return fmt.Errorf(`--restore %s: %w; take a file from "troupectl snapshot save FILE" or "troupectl backup `+
+			`restore --snapshot-file FILE"`, r.snapshot, err)
+	}
+	r.flags.Revision = restored.Snapshot.Revision
+	r.flags.Restore = planner.Restore{Token: "restored-" + strings.ToLower(rand.Text()), Start: restored.Revision}
+	if r.flags.Restore.File, err = digestOf(r.snapshot); err != nil {
+		return err
+	}
+	bar.Clear()
+	r.say(fmt.Sprintf("%s is sound, and has revision %d.", r.snapshot, restored.Snapshot.Revision))
+	if !restored.Snapshot.AuthEnabled {
+		fmt.Fprintln(r.env.Err, "Warning: the snapshot has users turned off, so any certificate will read and write all keys")
+	}
+	return nil
+}
+
+// rehearseRestore prints the plan for hosts that have lost their data.
+func (r *run) rehearseRestore() error {
+	w, err := r.dir.Describe()
+	if err != nil {
+		return err
+	}
+	w = w.Assumed()
+	w.Cluster = planner.Cluster{}
+	w.Flags = r.flags
+	w.Flags.Again = true
+	for i := range w.Hosts {
+		w.Hosts[i].Seat = planner.Seat{}
+	}
+	groups, last := planner.Plan(w)
+	r.printPlan(r.out, "Plan, if the hosts are as the directory says:", groups, planner.Decision{})
+	return r.failure(last)
+}
+
+// stage gives the bump and the token, so that hosts with different releases get the same cluster.
+func (t task) stage(ctx context.Context) error {
+	dir := dataDir(t.on.Want.Settings)
+	if err := errors.Join(t.check(ctx, ""), t.host.do(ctx, "staging", dir)); err != nil {
+		return err
+	}
+	err := t.upload(ctx, t.snapshot, sshhost.File{Path: dir + "/apply-restore/snapshot.db", Owner: "troupe",
+		Group: "troupe", Mode: 0o600, SHA256: t.Restore.File})
+	if err != nil {
+		return err
+	}
+	out, err := t.host.call(ctx, nil, "stage", dir, t.Restore.Token, "--name="+t.Name,
+		"--initial-cluster="+t.Restore.Members, "--initial-advertise-peer-urls="+t.on.Want.PeerURL,
+		fmt.Sprint("--bump-revision=", t.Restore.Start-t.flags.Revision), "--mark-compacted", "--write-out=json")
+	if err != nil {
+		return err
+	}
+	var restored snapshotfile.Restored
+	if err := json.Unmarshal([]byte(out), &restored); err != nil || restored.Revision != t.Restore.Start {
+		return fmt.Errorf("troupectl on %s has not restored revision %d, but says %q; add --package with this release",
+			t.Address, t.Restore.Start, out)
+	}
+	_, err = t.host.call(ctx, []byte(t.Restore.Token), "staged", dir)
+	return err
+}
+
+func (t task) mark(phase planner.Phase) string {
+	t.Restore.Phase = phase
+	text, _ := json.Marshal(t.Restore) // it has only strings and numbers
+	return string(text)
+}
+
+func (t task) swap(ctx context.Context) error {
+	return t.host.do(ctx, "swap", t.stamp, dataDir(t.on.Want.Settings), t.mark(planner.Swapping), t.mark(planner.Restored))
+}
+
+func (t task) release(ctx context.Context) error {
+	_, err := t.host.call(ctx, []byte(t.mark(planner.Released)), "mark", markRestore)
+	return err
+}

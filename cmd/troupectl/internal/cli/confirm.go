@@ -1,0 +1,34 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+)
+
+// Confirm prints the plan, and fails unless the user agrees. It reads no answer from a pipe, which may carry the rest
+// of a script.
+func Confirm(ctx context.Context, e *Env, yes bool, printPlan func(io.Writer)) error {
+	out := bufio.NewWriter(e.Out)
+	if e.JSON() || !yes && !IsTerminal(e.Out) && IsTerminal(e.Err) {
+		out.Reset(e.Err) // whoever is asked must see the plan
+	}
+	printPlan(out)
+	if err := out.Flush(); err != nil || yes {
+		return err
+	}
+	if keyboard, ok := e.In.(*os.File); !ok || !IsTerminal(keyboard) {
+		return errors.New("there is no terminal to ask for a confirmation; add --yes to apply this plan")
+	}
+	fmt.Fprint(e.Err, "Apply this plan? [y/N] ")
+	answer, err := Interruptible(ctx, func() (string, error) { return bufio.NewReader(e.In).ReadString('\n') })
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	if err != nil || answer != "y" && answer != "yes" {
+		return errors.New("the plan was not confirmed")
+	}
+	return nil
+}

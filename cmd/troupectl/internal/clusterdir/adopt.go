@@ -1,0 +1,179 @@
+package clusterdir
+
+import (
+	"bytes"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"troupe/cmd/internal/pemfile"
+)
+
+// HostFiles are troupe.yaml, the certificates and the revocation lists in a host's /etc/troupe.
+type HostFiles struct {
+	Files map[string][]byte
+	// Listed means that the cluster has a member on the host.
+	Listed bool
+}
+
+// Adopt brings an older copy of the directory up to date with what a lost one has delivered, and says what it has
+// taken. It takes only what its own CAs have signed. Repeating it finishes a failed run.
+func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
+	for _, side := range []struct {
+		kind Kind
+		list string
+	}{{Server, ClientCRLFile}, {Peer, PeerCRLFile}} {
+		a := d.issuer(side.kind)
+		for _, h := range hosts {
+			taken, err := d.adoptCertificate(a, h.Files[side.kind.CertFile()])
+			if err != nil {
+				return changes, err
+			}
+			revoked, err := d.adoptRevocations(a, h.Files[side.list])
+			if changes = slices.Concat(changes, taken, revoked); err != nil {
+				return changes, err
+			}
+		}
+	}
+	if err := d.setRevokedAside(); err != nil {
+		return changes, err
+	}
+	members := slices.DeleteFunc(slices.Clone(d.Members), func(m Member) bool { return !d.holdsPeer(m.Name) })
+	for _, h := range hosts {
+		m, valid := d.memberOn(h)
+		i := slices.IndexFunc(members, func(other Member) bool { return other.Name == m.Name })
+		switch {
+		case !valid:
+		case i < 0:
+			members = append(members, m)
+		case members[i].PeerURL() != m.PeerURL():
+			members[i] = m
+		}
+	}
+	if list := (Cluster{Members: members}).InitialCluster(); list != d.InitialCluster() {
+		if err := checkMembers(members); err != nil || len(members) == 0 {
+			return changes, errors.Join(err, errors.New("the members cannot be adopted; let all their hosts answer"))
+		}
+		d.Members = members
+		changes = append(changes, "the members "+list)
+	}
+	if len(changes) == 0 {
+		return nil, nil
+	}
+	for _, m := range d.Members {
+		if err := d.writeCRLs(m); err != nil {
+			return changes, err
+		}
+	}
+	return changes, errors.Join(d.saveMembers(), d.readSettings(d.Members))
+}
+
+func (d *Dir) holdsPeer(name string) bool {
+	return slices.ContainsFunc(d.peerCA.issued[1:], func(issued *x509.Certificate) bool {
+		c := d.describe(d.peerCA, issued)
+		return c.Name == name && !c.Revoked
+	})
+}
+
+// signed returns the certificate in a file, if the CA has signed it.
+func (a *authority) signed(data []byte) *x509.Certificate {
+	bundle, err := pemfile.ParseBundle(data)
+	if err != nil || len(bundle.List) != 1 || bundle.List[0].CheckSignatureFrom(a.certificate) != nil {
+		return nil
+	}
+	return bundle.List[0]
+}
+
+// adoptCertificate also revokes a certificate whose key this copy has revoked, and renews the one in a folder.
+func (d *Dir) adoptCertificate(a *authority, data []byte) ([]string, error) {
+	issued := a.signed(data)
+	if issued == nil || slices.ContainsFunc(a.issued, issued.Equal) {
+		return nil, nil
+	}
+	sameKey := func(other *x509.Certificate) bool {
+		return other != nil && bytes.Equal(other.RawSubjectPublicKeyInfo, issued.RawSubjectPublicKeyInfo)
+	}
+	c := d.describe(a, issued)
+	path := filepath.Join(d.folder(c), c.Kind.CertFile())
+	old, _ := os.ReadFile(path) // the folder may have been deleted
+	var err error
+	if slices.ContainsFunc(a.issued, func(other *x509.Certificate) bool { return sameKey(other) && a.revoked(other) }) {
+		err = a.revoke([]*x509.Certificate{issued}, d.now)
+	} else if own := a.signed(old); sameKey(own) && !own.NotBefore.After(issued.NotBefore) {
+		err = writeFile(path, data, publicMode)
+	}
+	if err != nil {
+		return nil, err
+	}
+	a.issued = append(a.issued, issued)
+	slices.SortStableFunc(a.issued[1:], func(x, y *x509.Certificate) int { return x.NotBefore.Compare(y.NotBefore) })
+	return []string{fmt.Sprintf("a %s certificate of %s", c.Kind, c.Name)},
+		writeFile(a.stem+".issued", encodeCertificates(a.issued...), publicMode)
+}
+
+func (d *Dir) adoptRevocations(a *authority, data []byte) ([]string, error) {
+	crl := parseCRL(data)
+	if crl == nil || crl.CheckSignatureFrom(a.certificate) != nil {
+		return nil, nil
+	}
+	var missing []*x509.Certificate
+	for _, entry := range crl.RevokedCertificateEntries {
+		if c := (&x509.Certificate{SerialNumber: entry.SerialNumber}); !a.revoked(c) {
+			missing = append(missing, c)
+		}
+	}
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	if crl.Number != nil && (a.crl.Number == nil || crl.Number.Cmp(a.crl.Number) > 0) {
+		a.crl.Number = crl.Number
+	}
+	return []string{fmt.Sprintf("%d revocations of %s", len(missing), filepath.Base(a.stem))}, a.revoke(missing, d.now)
+}
+
+// setRevokedAside moves the folders whose certificates are revoked.
+func (d *Dir) setRevokedAside() error {
+	for _, c := range d.Certificates() {
+		data, _ := os.ReadFile(filepath.Join(d.folder(c), c.Kind.CertFile())) // a folder may be gone
+		a := d.issuer(c.Kind)
+		if issued := a.signed(data); c.Kind != CA && issued != nil && a.revoked(issued) {
+			if err := d.setAside(d.describe(a, issued)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+func (d *Dir) setAside(c Certificate) error {
+	if err := os.MkdirAll(d.file(revokedFolder), folderMode); err != nil {
+		return err
+	}
+	err := os.Rename(d.folder(c), filepath.Join(d.file(revokedFolder), fmt.Sprintf("%s-%.8s", c.Name, c.Serial)))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+// memberOn returns the member that runs on a host, if the cluster lists it and its certificate is valid.
+func (d *Dir) memberOn(h HostFiles) (Member, bool) {
+	issued := d.peerCA.signed(h.Files[Peer.CertFile()])
+	settings := ParseConfig(h.Files[ConfigFile]).Settings
+	client, badClient := url.Parse(Text(settings, "advertise-client-urls"))
+	peer, badPeer := url.Parse(Text(settings, "initial-advertise-peer-urls"))
+	if !h.Listed || issued == nil || d.peerCA.revoked(issued) || badClient != nil || badPeer != nil {
+		return Member{}, false
+	}
+	c := d.describe(d.peerCA, issued)
+	m, err := ParseMember(fmt.Sprintf("%s=[%s]:%s:%s", c.Name, peer.Hostname(), client.Port(), peer.Port()))
+	if listens, _ := m.listenURLs(); listens != Text(settings, "listen-client-urls") {
+		m.Further = slices.DeleteFunc(c.Hosts, func(host string) bool { return host == m.Host })
+	}
+	return m, err == nil
+}

@@ -1,0 +1,107 @@
+package clusterdir
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"troupe/cmd/internal/configfile"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+const (
+	keyMembers = "initial-cluster"
+	keyState   = "initial-cluster-state"
+	keyRole    = "learner-role"
+)
+
+// ParseConfig reads a troupe.yaml as the daemon does.
+func ParseConfig(text []byte) planner.Config {
+	file, err := configfile.Parse(ConfigFile, text)
+	if err != nil {
+		return planner.Config{Broken: strings.TrimPrefix(err.Error(), "--config-file: ")}
+	}
+	var values Settings
+	_ = json.Unmarshal(file.Folded, &values) // Parse has checked it
+	state := values.text(keyState)
+	role := values.text(keyRole)
+	c := planner.Config{Settings: planner.Settings{},
+		Arrival: planner.Arrival{Members: values.text(keyMembers), New: state == "new" || state == "", Learner: role == "auto"}}
+	for key, value := range values {
+		arrival := key == keyMembers || key == keyState && state != "auto" ||
+			key == keyRole && (role == "auto" || role == "manual")
+		if !arrival && string(value) != "null" {
+			c.Settings[key] = string(value)
+		}
+	}
+	return c
+}
+
+// Text returns the value of a key if that is a string.
+func Text(s planner.Settings, key string) string {
+	return Settings{key: json.RawMessage(s[key])}.text(key)
+}
+
+var (
+	membersLine = regexp.MustCompile(`(?m)^` + keyMembers + `:.*`)
+	stateOfLine = regexp.MustCompile(`(?m)^` + keyState + `:.*`)
+)
+
+// Relist returns a troupe.yaml with another list of members and state. Its other lines stay, unless it has a form in
+// which those two are not lines of their own.
+func Relist(text []byte, a planner.Arrival) []byte {
+	before := ParseConfig(text)
+	edited := membersLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "%s: %q", keyMembers, a.Members))
+	edited = stateOfLine.ReplaceAllLiteral(edited, []byte(stateLine(a)))
+	if after := ParseConfig(edited); after.Arrival == a && maps.Equal(after.Settings, before.Settings) {
+		return edited
+	}
+	all := Settings{}
+	for key, value := range before.Settings {
+		all[key] = json.RawMessage(value)
+	}
+	all.set(keyMembers, a.Members)
+	if a.Learner {
+		all.set(keyRole, "auto")
+	}
+	return fmt.Appendln(all.encode(), stateLine(a))
+}
+
+func (d *Dir) folderConfig(m Member) planner.Config {
+	text, err := os.ReadFile(d.Config(m))
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return planner.Config{}
+	case err != nil:
+		return planner.Config{Broken: err.Error()}
+	}
+	return ParseConfig(text)
+}
+
+// UpdateFolder brings the troupe.yaml in a member's folder up to date. With keep, the old one goes to replaced/.
+func (d *Dir) UpdateFolder(m Member, a planner.Arrival, keep bool) error {
+	old, err := os.ReadFile(d.Config(m))
+	if err != nil {
+		return err
+	}
+	text := d.Render(m, a)
+	if maps.Equal(ParseConfig(old).Settings, ParseConfig(text).Settings) {
+		text = Relist(old, a)
+	}
+	if keep {
+		name := m.Name + "-" + d.now.UTC().Format(StampLayout) + ".yaml"
+		if err := writeFile(filepath.Join(d.file(replacedFolder), name), old, secretMode); err != nil {
+			return err
+		}
+	}
+	return writeFile(d.Config(m), text, publicMode)
+}
+
+// StampLayout is the time in the name of what is moved aside.
+const StampLayout = "20060102T150405.000Z"

@@ -1,0 +1,240 @@
+package clusterdir
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/pemfile"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// Describe returns the directory's part of the planner's facts, with a host for each member.
+func (d *Dir) Describe() (planner.World, error) {
+	dir := planner.Directory{Token: d.Token, Issued: map[string]bool{}, Record: d.record,
+		ClientLists: describeFiles(d.clientCA.lists(ClientCRLFile, ClientDERFile))}
+	for _, a := range []*authority{d.clientCA, d.peerCA} {
+		for _, issued := range a.issued {
+			c := d.describe(a, issued)
+			dir.Issued[c.Serial] = true
+			if c.Revoked && c.Kind == Peer {
+				dir.Revoked = append(dir.Revoked, planner.Revoked{Serial: c.Serial, Name: c.Name, Addresses: c.Hosts})
+			}
+		}
+	}
+	w := planner.World{Directory: dir}
+	founders, joiners := 0, 0
+	for _, m := range d.Members {
+		files, err := d.memberFiles(m)
+		if err != nil {
+			return w, err
+		}
+		want := planner.Member{Name: m.Name, PeerURL: m.PeerURL(), Files: describeFiles(files), Folder: d.folderConfig(m)}
+		rendered := ParseConfig(d.Render(m, planner.Arrival{}))
+		if rendered.Broken != "" {
+			return w, fmt.Errorf("the settings of %s: %s", m.Name, rendered.Broken)
+		}
+		want.Settings = rendered.Settings
+		if want.Folder.New {
+			founders++
+		} else if want.Folder.Learner {
+			joiners++
+		}
+		w.Hosts = append(w.Hosts, planner.Host{Address: m.Host, Want: want})
+	}
+	w.Directory.Unfounded = founders > 0 && founders+joiners == len(d.Members)
+	return w, nil
+}
+
+func describeFiles(contents map[string][]byte) map[string]planner.File {
+	files := map[string]planner.File{}
+	for name, data := range contents {
+		files[name] = DescribeFile(name, data)
+	}
+	return files
+}
+
+// DescribeFile reads the serial numbers of a file that has only certificates, or one revocation list.
+func DescribeFile(name string, data []byte) planner.File {
+	f := planner.File{Digest: fmt.Sprintf("%x", sha256.Sum256(data))}
+	if crl := parseCRL(data); crl != nil && strings.HasSuffix(name, ".crl") {
+		f.Issuer = crl.Issuer.String()
+		for _, entry := range crl.RevokedCertificateEntries {
+			f.Serials = append(f.Serials, entry.SerialNumber.Text(16))
+		}
+	} else if bundle, err := pemfile.ParseBundle(data); err == nil && bundle.Skipped == nil &&
+		strings.HasSuffix(name, ".crt") {
+		for _, c := range bundle.List {
+			f.Serials = append(f.Serials, c.SerialNumber.Text(16))
+		}
+	}
+	slices.Sort(f.Serials)
+	return f
+}
+
+// parseCRL returns nil unless the data is one list, in PEM or DER.
+func parseCRL(data []byte) *x509.RevocationList {
+	if blocks, _, err := pemfile.Decode(data); err == nil && len(blocks) == 1 {
+		data = blocks[0].Bytes
+	}
+	crl, _ := x509.ParseRevocationList(data)
+	return crl
+}
+
+func (a *authority) lists(pemName, derName string) map[string][]byte {
+	return map[string][]byte{pemName: a.encodeCRL(), derName: a.crl.Raw}
+}
+
+// leftover matches the files in a folder that editors and file managers leave behind.
+var leftover = regexp.MustCompile(`^[.#]|~$|^troupe\.yaml`)
+
+// memberFiles returns the member's /etc/troupe, except troupe.yaml.
+//
+// The folder's files count, because a rotation of the CAs begins there. ca/ has those that a deleted folder lacks,
+// except the keys. It also has the newest revocations, if a failed `cert revoke` has not reached the folder.
+func (d *Dir) memberFiles(m Member) (map[string][]byte, error) {
+	files := map[string][]byte{
+		CAFile: encodeCertificates(d.clientCA.certificate), PeerCAFile: encodeCertificates(d.peerCA.certificate),
+		ClientCRLFile: d.clientCA.encodeCRL(), ClientDERFile: d.clientCA.crl.Raw,
+		PeerCRLFile: d.peerCA.encodeCRL(), PeerDERFile: d.peerCA.crl.Raw,
+	}
+	for _, a := range []*authority{d.clientCA, d.peerCA} {
+		for _, issued := range a.issued[1:] {
+			if c := d.describe(a, issued); c.Name == m.Name && c.Kind != Client && !c.Revoked {
+				files[c.Kind.CertFile()] = encodeCertificates(issued)
+			}
+		}
+	}
+	entries, err := os.ReadDir(d.MemberFolder(m.Name))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, entry := range entries {
+		name := entry.Name()
+		if entry.IsDir() || leftover.MatchString(name) {
+			continue
+		}
+		data, err := pemfile.Read(filepath.Join(d.MemberFolder(m.Name), name))
+		if err != nil {
+			return nil, err
+		}
+		if issuer := DescribeFile(name, data).Issuer; issuer == "" || issuer != DescribeFile(name, files[name]).Issuer {
+			files[name] = data
+		}
+	}
+	if credentials, err := os.ReadFile(d.file(credentialsFile)); err == nil &&
+		d.settings.text(keyCredentials) == deliveredCredentials {
+		files[credentialsFile] = credentials
+	}
+	return files, nil
+}
+
+// Content returns a file of a planner.Step. A revoked member, which has no name here, only gets revocation lists.
+func (d *Dir) Content(member, name string, f planner.File) ([]byte, error) {
+	if f.Digest == "" {
+		der, err := d.peerCA.partialCRL(f.Serials, d.now)
+		if name == PeerDERFile || err != nil {
+			return der, err
+		}
+		return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}), nil
+	}
+	files := d.clientCA.lists(ClientCRLFile, ClientDERFile)
+	if m, listed := d.Member(member); listed && DescribeFile(name, files[name]).Digest != f.Digest {
+		var err error
+		if files, err = d.memberFiles(m); err != nil {
+			return nil, err
+		}
+	}
+	if DescribeFile(name, files[name]).Digest != f.Digest {
+		return nil, fmt.Errorf("%s of %s has just changed; run apply again", name, member)
+	}
+	return files[name], nil
+}
+
+// partialCRL signs a list with only some of the revocations.
+func (a *authority) partialCRL(serials []string, now time.Time) ([]byte, error) {
+	key, err := a.signer(now)
+	if err != nil {
+		return nil, err
+	}
+	entries := slices.DeleteFunc(slices.Clone(a.crl.RevokedCertificateEntries), func(e x509.RevocationListEntry) bool {
+		return !slices.Contains(serials, e.SerialNumber.Text(16))
+	})
+	return x509.CreateRevocationList(rand.Reader, &x509.RevocationList{Number: a.crl.Number,
+		ThisUpdate: a.crl.ThisUpdate, NextUpdate: a.crl.NextUpdate, RevokedCertificateEntries: entries}, a.certificate, key)
+}
+
+// Member returns the member with a name.
+func (c Cluster) Member(name string) (Member, bool) {
+	if i := slices.IndexFunc(c.Members, func(m Member) bool { return m.Name == name }); i >= 0 {
+		return c.Members[i], true
+	}
+	return Member{}, false
+}
+
+// FormerURLs returns where a revoked member may serve clients. Its folder has the port, if it was kept.
+func (d *Dir) FormerURLs(r planner.Revoked) (urls []string) {
+	folders, _ := fs.Glob(os.DirFS(d.Path), revokedFolder+"/"+r.Name+"-*") // a name has no character of a pattern
+	for _, folder := range folders {
+		text, _ := os.ReadFile(filepath.Join(d.file(folder), ConfigFile))
+		if s := ParseConfig(text).Settings; Text(s, "name") == r.Name {
+			urls = append(urls, strings.Split(Text(s, "advertise-client-urls"), ",")[0])
+		}
+	}
+	if len(urls) > 0 {
+		return urls
+	}
+	for _, address := range r.Addresses {
+		urls = append(urls, httpsURL(address, defaultClientPort))
+	}
+	return urls
+}
+
+// RootTLS returns the settings with which the administrator connects.
+func (d *Dir) RootTLS() (*tls.Config, error) {
+	file := func(name string) string { return filepath.Join(d.ClientFolder(Root), name) }
+	pair, err := tls.LoadX509KeyPair(file(Client.CertFile()), file(Client.KeyFile()))
+	if err != nil {
+		return nil, fmt.Errorf(`root's certificate is needed: %w; after "troupectl cert revoke root", `+
+			`"troupectl cert client root" writes a new one`, err)
+	}
+	trusted, err := pemfile.ReadBundle(file(CAFile))
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", file(CAFile), err)
+	}
+	return &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, RootCAs: trusted.Pool()}, nil
+}
+
+// BackupCredentials returns the path of the bucket's keys on this machine, or "".
+func (d *Dir) BackupCredentials() string {
+	if d.settings.text(keyCredentials) != deliveredCredentials {
+		return ""
+	}
+	return d.file(credentialsFile)
+}
+
+// CheckBackupDir refuses a directory that the service could not be given.
+func CheckBackupDir(dir string) error {
+	if !filepath.IsAbs(dir) {
+		return fmt.Errorf("backup-url must be the directory's full path, and not %q", dir)
+	}
+	return checkServiceDir(dir)
+}
+
+// BackupDropIn returns the lines of a drop-in that lets the service write a backup in a directory. The minus of
+// ReadWritePaths= lets a member start without that directory.
+func BackupDropIn(dir string) []string {
+	dir = strings.ReplaceAll(dir, "%", "%%")
+	return []string{"[Unit]", `RequiresMountsFor="` + dir + `"`, "[Service]", `ReadWritePaths="-` + dir + `"`}
+}

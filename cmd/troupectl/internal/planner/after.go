@@ -1,0 +1,127 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+)
+
+// After returns the facts that follow if the step succeeds.
+func (s Step) After(w World) World {
+	w.Hosts = slices.Clone(w.Hosts)
+	i := slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == s.Address })
+	if i < 0 {
+		w.Cluster.Users = w.Cluster.Users || s.Kind == EnableUsers
+		return w
+	}
+	w.Hosts[i] = s.afterOn(w.Hosts[i])
+	if s.Kind == Stop && s.Outage || s.Kind == Swap { // the old cluster has ended
+		w.Cluster = Cluster{Users: w.Cluster.Users}
+		for i := range w.Hosts {
+			w.Hosts[i].Seat = Seat{}
+		}
+	}
+	if s.Kind == Release {
+		w.Flags.Restore = Restore{}
+	}
+	if s.Kind == Remove || s.Kind == Swap {
+		w.Hosts = w.where(func(h Host) bool { return h.wanted() || h.listed() })
+	}
+	return w
+}
+
+func (s Step) afterOn(h Host) Host {
+	if s.Version != "" {
+		h.Version = s.Version
+	}
+	switch s.Kind {
+	case Prepare, Restart, Reconfigure, Reload:
+		h.Config = Config{Settings: h.Want.Settings, Arrival: s.Arrival}
+	default:
+	}
+	switch s.Kind {
+	case Deliver, Prepare:
+		files := map[string]File{}
+		maps.Copy(files, h.Files)
+		maps.Copy(files, s.Files)
+		h.Files = files
+		h.Found = h.Found || s.Arrival.New
+	case Start, Reconfigure:
+		h = h.started(Starting)
+		h.Changing = h.Changing || s.Kind == Reconfigure
+	case Restart:
+		h = h.started(Active)
+		h.Changing = false
+	case Relist:
+		h.Config.Arrival = s.Arrival
+	case Unmark:
+		h.Found = false
+	case UpdateFolder:
+		h.Want.Folder = Config{Settings: h.Want.Settings, Arrival: s.Arrival}
+	case Add:
+		h.Seat = Seat{PeerURL: h.Want.PeerURL, Learner: true}
+	case Stop, Remove:
+		h.Unit = Stopped
+		h.Enabled, h.Ready = false, false
+		h.Replaced = ""
+		if s.Kind == Remove {
+			h.Seat = Seat{}
+		}
+	case Clear:
+		h.Machine = Machine{Version: h.Version, Backup: h.Backup, Staged: h.Staged}
+	case Stage:
+		h.Staged = s.Restore.Token
+	case Swap:
+		h.Machine = Machine{Version: h.Version, Backup: h.Backup, Config: h.Config, Files: h.Files, Data: true,
+			Restore: s.Restore}
+		h.Restore.Phase = Restored
+	case Release:
+		h.Restore.Phase = Released
+	default:
+	}
+	return h
+}
+
+func (h Host) started(unit Unit) Host {
+	h.Unit = unit
+	h.Ready = unit == Active
+	h.Enabled, h.Data = true, true
+	h.Refused = false
+	h.Replaced = ""
+	return h
+}
+
+// settled returns the facts that follow if a wait ends well. A cluster that lists nobody is taken to have the members
+// that have data.
+func (w World) settled() World {
+	w.Hosts = slices.Clone(w.Hosts)
+	unlisted := !w.some(Host.listed)
+	for i, h := range w.Hosts {
+		if unlisted && h.wanted() && (h.Data || h.running() || !h.answers()) {
+			h.Seat = Seat{Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true}
+		}
+		if h.running() && w.seated(h) {
+			h.Seat = Seat{ID: h.Seat.ID, Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true, Leader: h.Seat.Leader}
+		}
+		if h.running() && h.listed() {
+			h.Unit = Active
+			h.Ready, h.Data = true, true
+		}
+		w.Hosts[i] = h
+	}
+	w.Cluster.Quorum = true
+	return w
+}
+
+// Assumed returns the facts of a healthy cluster that is as the directory says.
+func (w World) Assumed() World {
+	w.Cluster = Cluster{Quorum: true, Users: true}
+	w.Hosts = slices.Clone(w.Hosts)
+	for i, h := range w.Hosts {
+		h.Access = Locked
+		h.Seat = Seat{Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true}
+		h.Machine = Machine{Version: "any", Files: h.Want.Files,
+			Config: Config{Settings: h.Want.Settings, Arrival: Arrival{Members: w.members()}}}
+		w.Hosts[i] = h.started(Active)
+	}
+	return w
+}

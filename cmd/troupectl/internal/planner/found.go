@@ -1,0 +1,118 @@
+package planner
+
+import "maps"
+
+// founding reports whether nothing shows that the cluster has ever run. A host that has the token, but neither data nor
+// the mark, may only lack its volume.
+func (p *pass) founding() bool {
+	ran := p.Directory.Record.Founded || p.some(func(h Host) bool {
+		files := p.standing(h) == ours || p.standing(h) == retired
+		return !h.Found && (h.listed() || files)
+	})
+	return p.Directory.Unfounded && !p.Cluster.Quorum && (!ran || !p.on(guardFounded))
+}
+
+// found prepares all hosts, and only then starts any, so that a fault on the last leaves no half of a cluster.
+func (p *pass) found() []Step {
+	if !p.allEquipped() || !p.mayFound() {
+		return nil
+	}
+	unstarted := func(h Host) bool { return h.stopped() && !h.Data }
+	arrival := Arrival{Members: p.members(), New: true}
+	steps := first(
+		p.each(func(h Host) bool { return p.standing(h) == retired }, p.clearing),
+		p.each(func(h Host) bool { return h.stopped() && p.needsPackage(h) }, p.installing),
+		p.each(func(h Host) bool { return unstarted(h) && (!h.Found || !prepared(h, arrival, nil)) },
+			func(h Host) Step { return p.preparing(h, arrival, nil) }),
+		p.reconfigure(),
+		p.each(Host.stopped, Start.on))
+	p.wait("the new cluster's quorum")
+	p.note(`no member confirms a quorum: %s. "troupectl doctor" says more`, p.Cluster.Silence)
+	return steps
+}
+
+func (p *pass) mayFound() bool {
+	begun := p.where(func(h Host) bool { return h.Data || h.running() })
+	for _, h := range begun {
+		if (!h.Config.lists(p.members()) || !p.own(h)) && p.on(guardFounders) {
+			p.note("%s has begun to found a cluster of other members. If no client has used that, stop the service on "+
+				"all hosts, and move their data aside", h.Name())
+			return false
+		}
+	}
+	used := p.some(func(h Host) bool { return h.Backup == BackupUsed })
+	switch {
+	case len(begun) > 0 || !p.on(guardArchive):
+		return true
+	case used:
+		p.note("the backup's directory is not empty, so a cluster may have run before. Add --restore FILE to bring it " +
+			"back, or choose another backup-url in settings.yaml")
+	case p.Directory.Archive != "":
+		p.note("%s", p.Directory.Archive)
+	}
+	return !used && p.Directory.Archive == ""
+}
+
+// endFounding turns users on, and takes `new` out of the settings. Otherwise members that lose their data would start
+// an empty cluster with the same IDs, in which any certificate reads and writes everything.
+func (p *pass) endFounding() []Step {
+	if !p.Cluster.Quorum {
+		return nil
+	}
+	if !p.founded() {
+		return []Step{{Kind: EnableUsers}}
+	}
+	return first(
+		p.each(func(h Host) bool { return p.configured(h) && h.Config.New }, p.relisting),
+		p.each(func(h Host) bool { return p.own(h) && h.Found && !h.Config.New }, Unmark.on))
+}
+
+// founded reports whether the founding needs nothing more from the cluster.
+func (w World) founded() bool {
+	marked := w.some(func(h Host) bool { return w.own(h) && h.Found })
+	return w.Directory.Record.Founded || w.Cluster.Quorum && (w.Cluster.Users || !marked)
+}
+
+// first returns the first group that has steps.
+func first(groups ...[]Step) []Step {
+	for _, steps := range groups {
+		if len(steps) > 0 {
+			return steps
+		}
+	}
+	return nil
+}
+
+func (p *pass) needsPackage(h Host) bool {
+	return p.Flags.Package != "" && h.Version != p.Flags.Package
+}
+
+func (p *pass) installing(h Host) Step {
+	s := Install.on(h)
+	s.Version = p.Flags.Package
+	return s
+}
+
+// prepared reports whether a host has all files for a first start.
+func prepared(h Host, a Arrival, withheld []string) bool {
+	return maps.Equal(h.Config.Settings, h.Want.Settings) && h.Config.lists(a.Members) && h.Config.New == a.New &&
+		(h.Config.Learner || !a.Learner) && len(stale(h, h.Want.Files, withheld)) == 0
+}
+
+func (p *pass) preparing(h Host, a Arrival, withheld []string) Step {
+	s := Prepare.on(h)
+	s.Arrival = a
+	s.Files = stale(h, h.Want.Files, withheld)
+	s.Keep = p.edited(h.Config, h.Want.Settings, h.Address)
+	return s
+}
+
+// clearing stops a revoked member, or moves its data and files out of its successor's way.
+func (p *pass) clearing(h Host) Step {
+	if h.running() || h.Enabled {
+		return Stop.on(h)
+	}
+	s := Clear.on(h)
+	s.Files = h.Want.Files
+	return s
+}

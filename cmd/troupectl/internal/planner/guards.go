@@ -1,0 +1,265 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// guard names a rule that only forbids. The property test switches each off, and demands a failure.
+type guard uint32
+
+const (
+	guardBusy guard = 1 << iota
+	guardMajority
+	guardForeign
+	guardSplit
+	guardStranger
+	guardNewlyRevoked
+	guardWithhold
+	guardUnknownFile
+	guardEdits
+	guardUnmanaged
+	guardFixedKeys
+	guardSkip
+	guardBackupDir
+	guardArchive
+	guardFounded
+	guardFounders
+	guardLostData
+	guardUnlistedData
+	guardRefused
+	guardRestartQuorum
+	guardRemovalQuorum
+	guardHalfRestored
+	guardRepeat
+	guardBump
+	guardsEnd
+)
+
+func (w World) on(g guard) bool { return w.off&g == 0 }
+
+// level is how much the facts allow. A problem lowers it only as far as needed, so that an edit on m1 does not keep a
+// revocation from m2.
+type level uint8
+
+const (
+	// nothing is for a second administrator.
+	nothing level = iota
+	// trust delivers certificates and revocation lists.
+	trust
+	// repair also starts members, and removes revoked ones. It needs the directory to be the cluster's newest.
+	repair
+	// change is everything. It needs the directory to describe all hosts.
+	change
+)
+
+// fixedKeys say where a member is. A member that starts with others has lost its data or its peers.
+var fixedKeys = []string{
+	"data-dir", "wal-dir", "initial-advertise-peer-urls", "listen-peer-urls", "advertise-client-urls",
+}
+
+const olderCopy = "If this is an older copy of the directory, use the newest; if that is lost, add --adopt"
+
+// Edit is a troupe.yaml that somebody else has written.
+type Edit struct {
+	Name string
+	// InFolder means that the file is the one in the member's folder, and not on its host.
+	InFolder bool
+	// Settings has the file's values where they differ from the directory's. A key that it lacks is null.
+	Settings Settings
+}
+
+// refuse notes a problem, and lowers the level to the most that it allows.
+func (p *pass) refuse(allowed level, format string, values ...string) {
+	p.level = min(p.level, allowed)
+	if problem := sprintf(format, values); !slices.Contains(p.Problems, problem) {
+		p.Problems = append(p.Problems, problem)
+	}
+}
+
+// note is refuse for a problem that keeps no other step from running.
+func (p *pass) note(format string, values ...string) { p.refuse(change, format, values...) }
+
+// wait notes the first thing that may still happen by itself.
+func (p *pass) wait(format string, values ...string) {
+	p.Waiting = cmp.Or(p.Waiting, sprintf(format, values))
+}
+
+func sprintf(format string, values []string) string {
+	parts := strings.Split(format, "%s")
+	for i, value := range values {
+		parts[i] += value
+	}
+	return strings.Join(parts, "")
+}
+
+// survey applies the guards that concern more than one step.
+func (p *pass) survey() {
+	p.checkLocks()
+	if p.Cluster.Split != "" && !p.restoring && p.on(guardSplit) {
+		p.refuse(trust, `the members belong to different clusters: %s. "troupectl doctor" shows the way out`,
+			p.Cluster.Split)
+	}
+	for _, h := range p.Hosts {
+		if h.listed() && !p.seated(h) && !p.leaving(h) && p.on(guardStranger) {
+			p.refuse(trust, `the cluster has a member %s at %s, which the directory neither lists nor newly revokes. `+
+				`%s. If it should go, run "troupectl member remove %s"`,
+				cmp.Or(h.Seat.Name, "without a name"), h.Seat.PeerURL, olderCopy, fmt.Sprintf("%x", h.Seat.ID))
+		}
+		if h.wanted() {
+			p.checkHost(h)
+			p.checkFolder(h)
+		}
+		for _, version := range []string{h.Version, h.Replaced} {
+			if h.listed() && h.Data && skips(version, p.Flags.Package) && !p.restoring && p.on(guardSkip) {
+				p.refuse(repair, "%s has troupe %s, and %s would skip a release; apply each release in turn",
+					h.Name(), version, p.Flags.Package)
+			}
+		}
+	}
+}
+
+// checkLocks keeps two administrators apart, also if each reaches only some of the hosts.
+func (p *pass) checkLocks() {
+	for _, h := range p.Hosts {
+		switch {
+		case h.Access == Busy && p.on(guardBusy):
+			p.refuse(nothing, "%s: %s", h.Name(), h.Fault)
+		case h.wanted() && !h.answers():
+			p.note("%s: %s", h.Name(), h.Fault)
+		}
+	}
+	counts := Host.wanted
+	if p.Cluster.Quorum && !p.restoring {
+		counts = Host.votes
+	}
+	locked := p.count(func(h Host) bool { return counts(h) && h.answers() })
+	if locked < majority(p.count(counts)) && p.on(guardMajority) && p.level > nothing {
+		p.refuse(trust, "without ssh to most of the members' hosts, only certificates and revocations are delivered")
+	}
+}
+
+func (p *pass) checkHost(h Host) {
+	switch p.standing(h) {
+	case unseen:
+		return
+	case foreign:
+		p.refuse(repair, "%s: %s has the settings or the data of another cluster or member, with the name %s and the "+
+			"token %s. Check the address. To use this host, stop its service, and move /etc/troupe and its data aside",
+			h.Name(), h.Address, cmp.Or(h.Config.Settings["name"], "default"),
+			cmp.Or(h.Config.Settings["initial-cluster-token"], "etcd-cluster"))
+		return
+	case bare, ours:
+		p.checkFiles(h)
+		p.checkSettings(h)
+	case retired: // its files are moved aside
+	}
+	const backup = "backup-url"
+	if h.Backup == BackupMissing && (!h.Data || h.Config.Settings[backup] != h.Want.Settings[backup]) &&
+		p.on(guardBackupDir) {
+		p.refuse(repair, "%s: the backup's directory %s is missing on %s; mount or create it, shared by all hosts",
+			h.Name(), h.Want.Settings[backup], h.Address)
+	}
+}
+
+func (p *pass) checkFiles(h Host) {
+	for _, name := range p.unknown(h, h.Want.Files) {
+		if h.Files[name].Issuer != "" {
+			p.refuse(trust, "the hosts have revocations that the directory lacks. %s", olderCopy)
+			continue
+		}
+		p.refuse(repair, "%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to members/%s; to "+
+			"replace it, move it away. %s", h.Name(), name, h.Address, h.Name(), olderCopy)
+	}
+}
+
+func (p *pass) checkSettings(h Host) {
+	has := h.Config.Settings
+	for _, key := range []string{"initial-cluster-state", "learner-role"} { // Arrival has the values that apply handles
+		if has[key] != "" && p.on(guardUnmanaged) {
+			p.refuse(trust, "%s has %s: %s, so apply only delivers certificates to this cluster; follow the steps that "+
+				"cert prints", h.Name(), key, has[key])
+			return
+		}
+	}
+	if p.edited(h.Config, h.Want.Settings, h.Address) && !p.Flags.Overwrite {
+		p.refuseEdit(h, h.Config, false)
+		return
+	}
+	for _, key := range fixedKeys {
+		if has != nil && h.Data && has[key] != h.Want.Settings[key] && p.on(guardFixedKeys) {
+			p.refuse(repair, "%s has %s: %s, which apply does not change; put that line into settings-%s.yaml, or "+
+				"replace the member", h.Name(), key, cmp.Or(has[key], "null"), h.Name())
+		}
+	}
+}
+
+// checkFolder finds an edit in a member's folder. An earlier release has recorded nothing, so there the host's file
+// counts, and the folder's is replaced with a copy kept.
+func (p *pass) checkFolder(h Host) {
+	place := FolderPlace(h.Want.Name)
+	recorded := len(p.Directory.Record.Known[place]) > 0
+	undelivered := h.answers() && !p.own(h)
+	if (recorded || undelivered) && p.edited(h.Want.Folder, h.Want.Settings, place) && !p.Flags.Overwrite {
+		p.refuseEdit(h, h.Want.Folder, true)
+	}
+}
+
+func (p *pass) refuseEdit(h Host, c Config, inFolder bool) {
+	file := "/etc/troupe/troupe.yaml on " + h.Address
+	if inFolder {
+		file = FolderPlace(h.Want.Name) + "/troupe.yaml"
+	}
+	if c.Broken != "" {
+		p.refuse(repair, "%s: %s cannot be read: %s. Correct it, or add --overwrite", h.Name(), file, c.Broken)
+		return
+	}
+	edit := Edit{Name: h.Want.Name, InFolder: inFolder, Settings: Settings{}}
+	for _, key := range c.Settings.changes(h.Want.Settings) {
+		edit.Settings[key] = cmp.Or(c.Settings[key], "null")
+	}
+	p.Edits = append(p.Edits, edit)
+	p.refuse(repair, "%s: %s has settings that this directory did not write: %s", h.Name(), file,
+		strings.Join(slices.Sorted(maps.Keys(edit.Settings)), ", "))
+}
+
+// equipped reports whether there are a program and keys for a member's first start on the host.
+func (p *pass) equipped(h Host) bool {
+	for _, key := range []string{PeerKey, ServerKey} {
+		if h.Want.Files[key].Digest == "" && (h.Files[key].Digest == "" || p.standing(h) == retired) {
+			p.note(`%s has no %s, neither in its folder nor on its host; get a new one with "troupectl cert revoke %s" `+
+				`and "troupectl cert member NAME=HOST"`, h.Name(), key, h.Name())
+			return false
+		}
+	}
+	if h.Version == "" && p.Flags.Package == "" {
+		p.note("%s: troupe is not installed on %s; add --package FILE.deb", h.Name(), h.Address)
+		return false
+	}
+	return true
+}
+
+// allEquipped reports whether every member's host answers, and is equipped.
+func (p *pass) allEquipped() bool {
+	return p.count(func(h Host) bool { return h.wanted() && (!h.answers() || !p.equipped(h)) }) == 0
+}
+
+// othersKeepQuorum reports whether the ready voters are a majority without this one.
+func (p *pass) othersKeepQuorum(h Host) bool {
+	ready := p.count(func(o Host) bool { return o.votes() && o.ready() && o.Address != h.Address })
+	return ready >= majority(p.count(Host.votes))
+}
+
+// othersReady reports whether all other voters are ready, and otherwise says what has to wait.
+func (p *pass) othersReady(h Host, held string) bool {
+	for _, o := range p.Hosts {
+		if o.votes() && !o.ready() && o.Address != h.Address {
+			p.note(`%s waits until %s is ready. If that is lost, run "troupectl cert revoke %s"`, held, o.Name(), o.Name())
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,245 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Decision is what to do next. Without Steps, Waiting and Problems, the hosts are as the directory says.
+type Decision struct {
+	// Steps are of one Kind, and may run at the same time.
+	Steps []Step
+	// Waiting is what may still happen by itself. It counts only without Steps.
+	Waiting string
+	// Problems say what cannot be done, with the remedies. They count only without Steps.
+	Problems []string
+	Edits    []Edit
+}
+
+// pass is one decision in the making.
+type pass struct {
+	World
+	Decision
+	level level
+	// restoring means that the members' data is still to be replaced.
+	restoring bool
+}
+
+// row gives the steps of one task, if it has any that the guards allow.
+type row struct {
+	needs level
+	steps func(*pass) []Step
+}
+
+var (
+	foundingRows = []row{
+		{trust, (*pass).deliver},
+		{change, (*pass).found},
+	}
+	restoringRows = []row{
+		{trust, (*pass).deliver},
+		{change, (*pass).restore},
+	}
+	runningRows = []row{
+		{trust, (*pass).deliver},
+		{repair, (*pass).release},
+		{repair, (*pass).endFounding},
+		{change, (*pass).reconfigure},
+		{repair, (*pass).start},
+		{repair, (*pass).remove},
+		{trust, (*pass).deliverToLeaving},
+		{change, (*pass).restart},
+		{change, (*pass).join},
+		{change, (*pass).relist},
+		{change, (*pass).updateFolders},
+		{trust, (*pass).review},
+	}
+)
+
+// Next returns the steps of the first row that has any.
+func Next(w World) Decision {
+	p := &pass{World: w, level: change}
+	p.restoring = p.chooseRestoring()
+	p.survey()
+	rows := runningRows
+	if p.restoring {
+		rows = restoringRows
+	} else if p.founding() {
+		rows = foundingRows
+	}
+	for _, r := range rows {
+		if r.needs > p.level {
+			continue
+		}
+		if p.Steps = r.steps(p); len(p.Steps) > 0 {
+			break
+		}
+	}
+	return p.Decision
+}
+
+// Plan returns all steps, in the groups of Next, if each succeeds and each wait ends. last is the decision after them.
+func Plan(w World) (groups [][]Step, last Decision) {
+	waited := false
+	for range 100 * len(w.Hosts) { // far more than any task takes
+		last = Next(w)
+		switch {
+		case len(last.Steps) > 0:
+			groups = append(groups, last.Steps)
+			w.Directory.Record = w.Remember(last)
+			for _, s := range last.Steps {
+				w = s.After(w)
+			}
+			waited = false
+		case last.Waiting != "" && !waited:
+			w = w.settled()
+			waited = true
+		default:
+			return groups, last
+		}
+	}
+	return groups, Decision{Problems: []string{"the plan does not end; please report this"}}
+}
+
+// each returns a step for each host that passes the test.
+func (p *pass) each(test func(Host) bool, step func(Host) Step) (steps []Step) {
+	for _, h := range p.where(test) {
+		steps = append(steps, step(h))
+	}
+	return steps
+}
+
+// deliver brings certificates and revocation lists to the members, which take them without a restart.
+func (p *pass) deliver() (steps []Step) {
+	for _, h := range p.where(p.own) {
+		steps = append(steps, p.delivery(h, h.Want.Files)...)
+	}
+	return steps
+}
+
+// deliverToLeaving is for revoked members that go on serving clients until their successors have joined.
+func (p *pass) deliverToLeaving() (steps []Step) {
+	for _, h := range p.where(func(h Host) bool { return h.listed() && h.running() && p.standing(h) == retired }) {
+		steps = append(steps, p.delivery(h, p.Directory.ClientLists)...)
+	}
+	return steps
+}
+
+// delivery leaves certificates and keys alone if one file is unknown, because they only work together.
+func (p *pass) delivery(h Host, wanted map[string]File) []Step {
+	files := stale(h, wanted, p.withheld())
+	if unknown := p.unknown(h, wanted); len(unknown) > 0 {
+		maps.DeleteFunc(files, func(name string, f File) bool { return f.Issuer == "" || slices.Contains(unknown, name) })
+	}
+	if len(files) == 0 {
+		return nil
+	}
+	s := Deliver.on(h)
+	s.Files = files
+	return []Step{s}
+}
+
+// start starts the stopped members that have data. Without a quorum the list is unknown, but a member that was
+// removed stops again by itself.
+func (p *pass) start() []Step {
+	return p.each(func(h Host) bool {
+		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h)
+		return p.own(h) && h.stopped() && h.Data && (p.seated(h) || !p.Cluster.Quorum) && !restarts && p.mayStart(h)
+	}, Start.on)
+}
+
+// mayStart leaves a member alone that has asked for a person, unless its last start was apply's.
+func (p *pass) mayStart(h Host) bool {
+	if h.stopped() && h.Refused && !h.Changing && !h.Found && p.on(guardRefused) {
+		p.note(`%s has stopped with status 78. On %s, read "journalctl -u troupe", remove the cause, and run `+
+			`"systemctl start troupe"`, h.Name(), h.Address)
+		return false
+	}
+	return true
+}
+
+// relist brings initial-cluster up to date. If m1 still listed itself alone, it would accept a backup from before the
+// cluster grew, and be restored by hand as a cluster of its own.
+func (p *pass) relist() []Step {
+	if !p.Cluster.Quorum || p.some(func(h Host) bool { return !p.seated(h) || h.Seat.Learner }) {
+		return nil
+	}
+	return p.each(func(h Host) bool { return p.configured(h) && !h.Config.lists(p.members()) }, p.relisting)
+}
+
+func (p *pass) configured(h Host) bool { return p.own(h) && h.Data && h.Config.Settings != nil }
+
+func (p *pass) relisting(h Host) Step {
+	s := Relist.on(h)
+	s.Arrival = p.arrived(h.Config)
+	return s
+}
+
+// arrived returns the Arrival of a member that has data.
+func (p *pass) arrived(c Config) Arrival { return Arrival{Members: p.members(), Learner: c.Learner} }
+
+// updateFolders keeps each folder a complete /etc/troupe, for playbooks.
+func (p *pass) updateFolders() []Step {
+	return p.each(func(h Host) bool {
+		f := h.Want.Folder
+		return p.Cluster.Quorum && h.answers() && f.exists() &&
+			(f.New || !f.lists(p.members()) || !maps.Equal(f.Settings, h.Want.Settings))
+	}, func(h Host) Step {
+		s := UpdateFolder.on(h)
+		s.Arrival = p.arrived(h.Want.Folder)
+		s.Changes = h.Want.Folder.Settings.changes(h.Want.Settings)
+		s.Keep = p.edited(h.Want.Folder, h.Want.Settings, FolderPlace(h.Want.Name))
+		return s
+	})
+}
+
+// review has no steps. It says what is unfinished.
+func (p *pass) review() []Step {
+	if !p.Cluster.Quorum {
+		p.reviewOutage()
+	}
+	var versions []string
+	for _, h := range p.where(p.seated) {
+		switch {
+		case !p.Cluster.Quorum:
+		case h.running() && h.Seat.Learner:
+			p.wait("%s to catch up and become a voter", h.Name())
+		case h.running() && !h.ready():
+			p.wait("%s to be ready", h.Name())
+		case h.answers() && !h.Data && h.Seat.Started:
+			p.note(`%s has run before, but has no data on %s. If its volume is not mounted, mount it. If the data is `+
+				`lost, run "troupectl cert revoke %s", and then "troupectl cert member NAME=HOST"`, h.Name(), h.Address, h.Name())
+		}
+		if p.own(h) {
+			versions = append(versions, h.Version)
+		}
+	}
+	if versions = slices.Compact(slices.Sorted(slices.Values(versions))); len(versions) > 1 && p.Flags.Package == "" {
+		p.note("the members have different packages (%s); add --package FILE.deb", strings.Join(versions, ", "))
+	}
+	for _, r := range p.Directory.Revoked {
+		if slices.Contains(p.withheld(), r.Serial) {
+			p.note("peer.crl does not name %s yet, because the cluster may still count it as a member", r.Name)
+		}
+	}
+	return nil
+}
+
+func (p *pass) reviewOutage() {
+	lost := func(h Host) bool { return h.wanted() && h.answers() && !h.Data && !h.running() }
+	running := p.count(func(h Host) bool { return p.own(h) && h.running() })
+	possible := p.count(func(h Host) bool { return h.wanted() && (!h.answers() || p.own(h) && h.Data) })
+	if running >= majority(possible) {
+		p.wait("a quorum")
+	}
+	if p.count(lost) == p.count(Host.wanted) {
+		p.note("no host has data, and this cluster may have run before. If its volumes are not mounted, mount them. " +
+			"Otherwise add --restore FILE, or begin again with a new directory from init")
+		return
+	}
+	for _, h := range p.where(lost) {
+		p.note("%s has no data on %s", h.Name(), h.Address)
+	}
+	p.note(`no member confirms a quorum: %s. "troupectl doctor" says more`, p.Cluster.Silence)
+}

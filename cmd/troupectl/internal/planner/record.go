@@ -1,0 +1,107 @@
+package planner
+
+import (
+	"maps"
+	"slices"
+)
+
+// Record is the directory's memory of what it has done or begun.
+type Record struct {
+	// Founded means that the cluster has answered, and so is never founded again.
+	Founded bool `json:"founded"`
+	// Known has the digests of the files and settings that were written to a place, or found there as they should be.
+	// A place is a host's address, or a FolderPlace.
+	Known    map[string][]string `json:"known,omitempty"`
+	Restores []Restore           `json:"restores,omitempty"`
+}
+
+// FolderPlace returns the key of a member's folder in Record.Known.
+func FolderPlace(name string) string { return "members/" + name }
+
+// Know returns the record with further digests at a place.
+func (r Record) Know(place string, digests ...string) Record {
+	return r.knowOnly(place, slices.Concat(r.Known[place], digests))
+}
+
+func (r Record) knowOnly(place string, digests []string) Record {
+	known := map[string][]string{}
+	maps.Copy(known, r.Known)
+	digests = slices.DeleteFunc(digests, func(digest string) bool { return digest == "" })
+	known[place] = slices.Compact(slices.Sorted(slices.Values(digests)))
+	r.Known = known
+	return r
+}
+
+// Remember returns the record to store before the decision is carried out.
+func (w World) Remember(d Decision) Record {
+	r := w.Directory.Record
+	r.Founded = w.founded()
+	r.Restores = slices.Clone(r.Restores)
+	for _, h := range w.where(Host.wanted) {
+		if maps.Equal(h.Want.Folder.Settings, h.Want.Settings) {
+			r = r.knowOnly(FolderPlace(h.Want.Name), []string{h.Want.Settings.Digest()})
+		}
+		if w.own(h) {
+			r = r.rememberEqual(h)
+		}
+	}
+	for _, s := range d.Steps {
+		r = r.rememberStep(s, w.Host(s.Address))
+	}
+	for i, restore := range r.Restores {
+		if restore.Phase != Finished && w.released(restore.Token) && w.Cluster.Quorum && len(d.Steps) == 0 &&
+			d.Waiting == "" {
+			r.Restores[i].Phase = Finished
+		}
+	}
+	return r
+}
+
+// rememberEqual forgets earlier contents once a host is up to date. If they come back, somebody else has put them
+// there.
+func (r Record) rememberEqual(h Host) Record {
+	var equal []string
+	for name, file := range h.Want.Files {
+		if file.same(h.Files[name]) {
+			equal = append(equal, h.Files[name].Digest)
+		}
+	}
+	if maps.Equal(h.Config.Settings, h.Want.Settings) {
+		equal = append(equal, h.Want.Settings.Digest())
+	}
+	if len(equal) > len(h.Want.Files) && !h.Changing {
+		return r.knowOnly(h.Address, equal)
+	}
+	return r.Know(h.Address, equal...)
+}
+
+func (r Record) rememberStep(s Step, h Host) Record {
+	switch s.Kind {
+	case Deliver, Prepare, Restart, Reconfigure, Reload:
+		for _, file := range s.Files {
+			r = r.Know(s.Address, file.Digest)
+		}
+		if s.Kind != Deliver {
+			r = r.Know(s.Address, h.Want.Settings.Digest())
+		}
+	case Begin, Stage, Release:
+		r.Founded = true
+		restore := s.Restore
+		restore.Phase = Begun
+		if s.Kind == Release {
+			restore.Phase = Released
+		}
+		r.Restores = slices.DeleteFunc(r.Restores, func(other Restore) bool { return other.Token == restore.Token })
+		r.Restores = append(r.Restores, restore)
+	default:
+	}
+	return r
+}
+
+// Host returns the host at an address, or an empty one.
+func (w World) Host(address string) Host {
+	if i := slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == address }); i >= 0 {
+		return w.Hosts[i]
+	}
+	return Host{}
+}

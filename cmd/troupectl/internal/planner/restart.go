@@ -1,0 +1,79 @@
+package planner
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+)
+
+// outdated reports whether a member may run with another program or other settings than it should.
+func (p *pass) outdated(h Host) bool {
+	return p.needsPackage(h) || h.Replaced != "" || h.Changing || !maps.Equal(h.Config.Settings, h.Want.Settings)
+}
+
+// reconfigure changes the members that have not come up, in a cluster without a quorum. Their settings or their program
+// may be the cause, and none can be ready before the others have the change too.
+func (p *pass) reconfigure() []Step {
+	return p.each(func(h Host) bool {
+		differs := p.needsPackage(h) || !maps.Equal(h.Config.Settings, h.Want.Settings)
+		return !p.Cluster.Quorum && p.own(h) && h.Data && h.Unit != Active && differs && p.mayStart(h)
+	}, func(h Host) Step { return p.changing(Reconfigure, h) })
+}
+
+// restart changes one member. Those that are not ready go first, since they may be the only ones that can, and the
+// leader goes last, so that there is one election.
+func (p *pass) restart() []Step {
+	outdated := p.where(func(h Host) bool {
+		return p.own(h) && h.Data && p.outdated(h) && (p.seated(h) || !p.Cluster.Quorum && h.Changing)
+	})
+	slices.SortStableFunc(outdated, func(a, b Host) int {
+		return cmp.Or(falseFirst(!a.Changing, !b.Changing), falseFirst(a.ready(), b.ready()),
+			falseFirst(a.Seat.Leader, b.Seat.Leader))
+	})
+	for _, h := range outdated {
+		s := p.changing(Restart, h)
+		if h.ready() && !h.Changing && h.Replaced == "" && s.Version == "" &&
+			slices.Equal(s.Changes, []string{"quota-prefix-bytes"}) {
+			s.Kind = Reload
+			return []Step{s}
+		}
+		if allowed, outage := p.mayRestart(h); allowed && p.mayStart(h) {
+			s.Outage = outage
+			return []Step{s}
+		}
+	}
+	return nil
+}
+
+func (p *pass) mayRestart(h Host) (allowed, outage bool) {
+	unseen := p.where(func(o Host) bool { return p.seated(o) && !o.answers() })
+	switch {
+	case !p.on(guardRestartQuorum):
+		return true, false
+	case !p.Cluster.Quorum:
+		// An active member may be serving clients, and only this machine be shut out.
+		few := p.count(Host.wanted) < 3
+		return h.Changing && (h.Unit != Active || few), h.Unit == Active
+	case h.stopped(), h.Seat.Learner, !h.ready() && p.othersKeepQuorum(h):
+		return true, false
+	case len(unseen) > 0 && !h.Changing:
+		p.note("the members are restarted once the host of %s answers too", unseen[0].Name())
+		return false, false
+	}
+	return p.othersReady(h, "the restart of "+h.Name()), !p.othersKeepQuorum(h)
+}
+
+func (p *pass) changing(kind Kind, h Host) Step {
+	s := kind.on(h)
+	s.Arrival = p.arrived(h.Config)
+	if h.Found { // its data may be too young to count
+		s.Arrival = h.Config.Arrival
+	}
+	s.Changes = h.Config.Settings.changes(h.Want.Settings)
+	s.Keep = p.edited(h.Config, h.Want.Settings, h.Address)
+	if p.needsPackage(h) {
+		s.Version = p.Flags.Package
+		s.From = h.Version
+	}
+	return s
+}

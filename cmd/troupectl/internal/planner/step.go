@@ -1,0 +1,130 @@
+package planner
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Kind is what a step does. Step.Text says it in words.
+type Kind string
+
+// The kinds of steps.
+const (
+	Install      Kind = "install"
+	Prepare      Kind = "prepare"
+	Deliver      Kind = "deliver"
+	Start        Kind = "start"
+	EnableUsers  Kind = "enable-users"
+	Relist       Kind = "relist"
+	Unmark       Kind = "unmark"
+	UpdateFolder Kind = "update-folder"
+	Restart      Kind = "restart"
+	Reconfigure  Kind = "reconfigure"
+	Reload       Kind = "reload"
+	Add          Kind = "add"
+	Stop         Kind = "stop"
+	Remove       Kind = "remove"
+	Clear        Kind = "clear"
+	Begin        Kind = "begin-restore"
+	Stage        Kind = "stage"
+	Swap         Kind = "swap"
+	Release      Kind = "release"
+)
+
+// Step is one change. Any part of it may have happened when a run is interrupted.
+type Step struct {
+	Kind Kind
+	// Address and Name are those of the host and its member. A step of the whole cluster has none.
+	Address, Name string
+	// Files are written, or moved aside by Clear. A revocation list without a Digest has to be signed first.
+	Files map[string]File
+	// Arrival goes into troupe.yaml, and Changes are the keys of its other settings that change.
+	Arrival Arrival
+	Changes []string
+	// Keep asks for a copy of the troupe.yaml that is replaced.
+	Keep bool
+	// Version is the package to install, and From the one that it replaces.
+	Version, From string
+	// Outage means that the cluster stops serving.
+	Outage bool
+	// Heir is the address of the other of two voters, which takes the lead. The removed one then Stops, if it can be
+	// reached.
+	Heir    string
+	Stops   bool
+	Restore Restore
+	// Lost are the revoked members that a restore cannot stop.
+	Lost []string
+}
+
+func (k Kind) on(h Host) Step { return Step{Kind: k, Address: h.Address, Name: h.Name()} }
+
+var texts = map[Kind]string{
+	Start:        "start the service, and enable it",
+	EnableUsers:  "turn users on, with root's certificate in place of a password",
+	Relist:       "list the present members in initial-cluster, with the state existing; this needs no restart",
+	Unmark:       "note that the founding has ended",
+	UpdateFolder: "update troupe.yaml in the folder on this machine",
+	Reload:       "change quota-prefix-bytes; this needs no restart",
+	Add:          "add to the cluster as a learner, which becomes a voter once it has caught up",
+	Stop:         "stop the service, and disable it",
+	Remove:       "remove from the cluster",
+	Clear:        "move the revoked member's data and files aside",
+	Stage:        "restore the snapshot beside the present data",
+	Swap:         "move the present data aside, and put the restored data in its place",
+	Release:      "note that all members are restored",
+}
+
+// Text says what the step does to its member, with everything that the administrator must know before.
+func (s Step) Text() string {
+	text := texts[s.Kind]
+	switch s.Kind {
+	case Install:
+		text = "install troupe " + s.Version
+	case Deliver:
+		text = "deliver " + strings.Join(slices.Sorted(maps.Keys(s.Files)), ", ")
+	case Prepare:
+		text = "deliver the settings and certificates"
+		if s.Arrival.New {
+			text += " of a NEW, EMPTY cluster"
+		}
+	case Restart, Reconfigure:
+		text = s.restartText()
+	case Begin:
+		return s.beginText()
+	default:
+	}
+	if s.Keep {
+		text += "; the edited troupe.yaml is replaced, and a copy kept"
+	}
+	if s.Outage {
+		text += "; THE CLUSTER DOES NOT SERVE MEANWHILE"
+	}
+	return text
+}
+
+func (s Step) restartText() (text string) {
+	if s.Version != "" {
+		text = "install troupe " + s.Version + " in place of " + s.From + ", "
+	}
+	if len(s.Changes) > 0 {
+		text += "change " + strings.Join(s.Changes, ", ") + ", "
+	}
+	if s.Kind == Reconfigure {
+		return text + "and start"
+	}
+	return text + "restart, and wait until it is ready"
+}
+
+func (s Step) beginText() string {
+	text := fmt.Sprintf("begin a new cluster from the snapshot, at revision %d; ALL LATER WRITES ARE LOST",
+		s.Restore.Start)
+	if s.Outage {
+		text += ", AND THE PRESENT CLUSTER STILL SERVES"
+	}
+	if len(s.Lost) > 0 {
+		text += "; make sure that the revoked " + strings.Join(s.Lost, ", ") + " cannot run again"
+	}
+	return text
+}
