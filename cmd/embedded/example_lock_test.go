@@ -36,7 +36,7 @@ func appendToReport(ctx context.Context, client *clientv3.Client, text string) e
 	if err != nil {
 		return err
 	}
-	defer session.Close() // revokes the lease, which releases the lock or leaves its queue
+	defer func() { _ = session.Close() }() // revokes the lease, which releases the lock or leaves its queue
 	mutex := concurrency.NewMutex(session, "/locks/report")
 	if err := mutex.Lock(ctx); err != nil {
 		return err

@@ -40,7 +40,8 @@ func TestGuide_QuotesTheExamples(t *testing.T) {
 			t.Errorf("no example has:\n%s", block[1])
 		}
 	}
-	for _, line := range regexp.MustCompile(`(?m)^(?:(\w+) )?"(?:.*/)?(\w+)"$`).FindAllStringSubmatch(source.String(), -1) {
+	importLine := regexp.MustCompile(`(?m)^(?:(\w+) )?"(?:.*/)?(\w+)"$`)
+	for _, line := range importLine.FindAllStringSubmatch(source.String(), -1) {
 		used := regexp.MustCompile(`\b` + cmp.Or(line[1], line[2]) + `\.[A-Z]`).MatchString(excerpts.String())
 		if listed := strings.Contains(imports, line[0]); listed != used {
 			t.Errorf("the guide's excerpts use %s: %t, but it imports that: %t", line[0], used, listed)
