@@ -152,7 +152,7 @@ func (p *pass) mayRestore() bool {
 		case !h.answers():
 			p.note(`a restore needs every host. If that of %s is lost, run "troupectl cert revoke %s"`, h.Name(), h.Name())
 		case h.Want.Settings["wal-dir"] != "":
-			p.note("%s has a wal-dir, so restore it by hand, as docs/recovery.md says", h.Name())
+			p.note("%s has a wal-dir, so restore it by hand, as docs/restore.md says", h.Name())
 			return false
 		}
 	}
