@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +16,7 @@ func runCheck(args, environ []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	if err == nil {
-		err = o.checkFounding()
+		err = cmp.Or(o.checkFounding(), o.checkCredentials()) // a member with data would start, without its backup
 	}
 	printProblems(o, err, stderr)
 	if err != nil {

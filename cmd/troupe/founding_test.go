@@ -180,3 +180,40 @@ func TestFounding_IsRefusedForASpoiltDataDirOrAnIdleProtection(t *testing.T) {
 		}
 	}
 }
+
+func TestFounding_IsRefusedForAMalformedCredentialsFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("AWS_PROFILE", "")
+	const keys, wal = "[default]\naws_access_key_id = ID\naws_secret_access_key = plum\n", "used/member/wal"
+	err := errors.Join(os.WriteFile("good", []byte(keys), 0o600), os.WriteFile("bad", []byte(keys+"plum\n"), 0o600),
+		os.MkdirAll(wal, 0o700), os.WriteFile(wal+"/0.wal", nil, 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		flags          string
+		starts, checks bool
+	}{
+		{"--backup-credentials-file=good", true, true},
+		{"--backup-credentials-file=not-yet-mounted", true, true},
+		{"--backup-credentials-file=bad --backup-url=/directory", true, true},
+		{"--backup-credentials-file=bad", false, false},
+		{"--backup-credentials-file=bad --data-dir=used", true, false},
+		{"--backup-credentials-file=bad --initial-cluster-state=existing", true, false},
+	} {
+		args := strings.Fields("--backup-url=s3://bucket?endpoint=http://127.0.0.1:1 " + c.flags)
+		o, err := parse(args, nil)
+		if err != nil {
+			t.Fatalf("%s: %v", c.flags, err)
+		}
+		if err := o.checkFounding(); (err == nil) != c.starts {
+			t.Errorf("%s: the start gives %v", c.flags, err)
+		}
+		var out strings.Builder
+		passed := runCheck(args, nil, &out, &out) == exitOK
+		if text := out.String(); passed != c.checks || passed == strings.Contains(text, "bad: line 4") ||
+			strings.Contains(text, "plum") {
+			t.Errorf("%s: the check says %s", c.flags, text)
+		}
+	}
+}

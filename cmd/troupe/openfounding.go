@@ -9,6 +9,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node"
 )
 
@@ -20,7 +21,12 @@ func (o *options) checkOpenFounding() error {
 	if !lastWrite(o.dataDir()).IsZero() { // a restore without --wal-dir has left only the database
 		return o.checkIdleRestrictions()
 	}
-	return errors.Join(o.checkIdleRestrictions(), o.checkIdlePeerCA(), o.checkIdlePassword())
+	return errors.Join(o.checkIdleRestrictions(), o.checkIdlePeerCA(), o.checkIdlePassword(), o.checkCredentials())
+}
+
+// checkCredentials refuses a credentials file with which the cluster would run without its backup.
+func (o *options) checkCredentials() error {
+	return objectstore.CheckCredentials(o.node.Archive.URL, o.node.Archive.CredentialsFile)
 }
 
 // checkIdleRestrictions refuses a revocation list or allowed names on a port that asks for no certificate. With

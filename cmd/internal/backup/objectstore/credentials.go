@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -39,35 +38,37 @@ var errNoCredentials = errors.New("no S3 credentials: give a credentials file, s
 
 // chooseKeys picks one source. It never falls back to another, which would act under an identity nobody chose.
 func chooseKeys(file string, instance bool, transport *http.Transport) (keySource, error) {
-	profile := cmp.Or(getenv("AWS_PROFILE"), defaultProfile)
 	env := keys{getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY"), getenv("AWS_SESSION_TOKEN")}
-	shared := getenv("AWS_SHARED_CREDENTIALS_FILE")
-	switch {
+	switch f := chooseFile(file); {
 	case instance && file != "":
 		return nil, errors.New("give either a credentials file or credentials=instance, not both")
 	case instance:
 		return instanceKeys(transport), nil
-	case file != "":
-		return (&keyFile{path: file, profile: profile}).read, nil
+	case f != nil:
+		return f.read, nil
 	case env.id != "" && env.secret != "":
 		return func(context.Context) (keys, error) { return env, nil }, nil
 	case env.id != "" || env.secret != "":
 		return noKeys(errors.New("only one of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY is set")), nil
-	case shared != "":
-		return (&keyFile{path: shared, profile: profile}).read, nil
+	}
+	return noKeys(errNoCredentials), nil
+}
+
+// chooseFile returns the file that has the keys, or nil if the variables have them or there is no home directory.
+func chooseFile(given string) *keyFile {
+	if given == "" && getenv("AWS_ACCESS_KEY_ID")+getenv("AWS_SECRET_ACCESS_KEY") != "" {
+		return nil
+	}
+	if path := cmp.Or(given, getenv("AWS_SHARED_CREDENTIALS_FILE")); path != "" {
+		return newKeyFile(path)
 	}
 	home, err := os.UserHomeDir()
 	if err != nil {
-		return noKeys(errNoCredentials), nil
+		return nil
 	}
-	usual := &keyFile{path: filepath.Join(home, ".aws", "credentials"), profile: profile}
-	return func(ctx context.Context) (keys, error) {
-		k, err := usual.read(ctx)
-		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) {
-			err = fmt.Errorf("%w (%w)", errNoCredentials, err)
-		}
-		return k, err
-	}, nil
+	f := newKeyFile(filepath.Join(home, ".aws", "credentials"))
+	f.usual = true
+	return f
 }
 
 func noKeys(err error) keySource { return func(context.Context) (keys, error) { return keys{}, err } }

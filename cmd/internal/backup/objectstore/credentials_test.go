@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/s3test"
 )
 
@@ -67,7 +68,9 @@ func TestCredentials_FromAPipe(t *testing.T) {
 	defer r.Close()
 	fmt.Fprint(w, keyLines(s3test.AccessKey, s3test.SecretKey))
 	w.Close()
-	s := openWith(t, s3test.NewFake(t).URL(""), fmt.Sprint("/dev/fd/", r.Fd()))
+	url, file := s3test.NewFake(t).URL(""), fmt.Sprint("/dev/fd/", r.Fd())
+	must(t, objectstore.CheckCredentials(url, file))
+	s := openWith(t, url, file)
 	must(t, s.Create(t.Context(), "1", nil))
 	wantList(t, s, "", "1:0")
 }

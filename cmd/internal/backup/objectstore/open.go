@@ -17,7 +17,7 @@ var (
 // reads no credentials. Its errors do not repeat the URL, in which a user may have put a secret.
 // credentialsFile, if set, holds S3 keys in the format of ~/.aws/credentials.
 func Open(location, credentialsFile string) (Store, error) {
-	if strings.EqualFold(schemePattern.FindString(location), "s3:") {
+	if isBucket(location) {
 		return openBucket(location, credentialsFile)
 	}
 	top, err := parseDir(location)
@@ -25,6 +25,10 @@ func Open(location, credentialsFile string) (Store, error) {
 		return nil, err
 	}
 	return newDirectory(top), nil
+}
+
+func isBucket(location string) bool {
+	return strings.EqualFold(schemePattern.FindString(location), "s3:")
 }
 
 // LocalDir returns the absolute path of the directory that a URL names, if it names one.
