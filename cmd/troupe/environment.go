@@ -29,7 +29,7 @@ func settingsOf(variables []variable, given []string, o *options) (settings []se
 			o.warn("environment variable %s is ignored: --%s is read only from TROUPE_%s", v.key, v.flag,
 				strings.TrimPrefix(v.standardKey(), "ETCD_"))
 			if v.flag == flagRetention {
-				o.typos[v.flag] = v.key
+				o.mentions = append(o.mentions, mention{flag: v.flag, origin: v.key, kind: misspelled})
 			}
 			continue
 		}

@@ -87,16 +87,15 @@ func (o *options) checkOptionalTLS() error {
 	return nil
 }
 
-// renamedKeys are keys that guides put into a TLS section, with the key that they mean.
-var renamedKeys = map[string]string{"ca-file": "trusted-ca-file", "cacert": "trusted-ca-file", "cert": "cert-file",
-	"key": "key-file"}
-
 // meantInSection suggests what an unknown key of a section stands for.
 func meantInSection(fs *flag.FlagSet, section, key string) string {
 	keys := sortedKeys(sections[section])
 	plain := strings.TrimPrefix(strings.TrimPrefix(strings.ReplaceAll(key, "_", "-"), "experimental-"), "peer-")
+	meant := meantTLSFlag(section, plain)
 	for _, known := range keys {
-		if known == plain || known == renamedKeys[plain] || strings.TrimPrefix(sections[section][known], "peer-") == plain {
+		name := sections[section][known]
+		if slices.Contains([]string{plain, plain + "-file"}, known) || strings.TrimPrefix(name, "peer-") == plain ||
+			meant != "" && name == meant {
 			return "; did you mean " + known + "?"
 		}
 	}

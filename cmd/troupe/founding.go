@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -21,9 +20,6 @@ import (
 func (o *options) isNew() bool {
 	return !holdsWAL(cmp.Or(o.node.WALDir, filepath.Join(o.dataDir(), "member/wal")))
 }
-
-// dataDirWords matches the keys for data-dir that are too far from it for a typo, such as etcd_data_directory.
-var dataDirWords = regexp.MustCompile(`(?i)data[-_. ]?(dir|path|folder)`)
 
 // checkFounding refuses to found a cluster with settings that show a slip. A member that has data goes on.
 func (o *options) checkFounding() error {
@@ -68,8 +64,9 @@ func emptyPlace(fs *flag.FlagSet, environ []string) string {
 // file that was emptied. The member would leave its data where it is, and serve an empty cluster from ./NAME.etcd.
 func (o *options) checkLostDataDir() error {
 	used := slices.IndexFunc(o.mentions, func(m mention) bool {
-		return m.flag == flagDataDir && holdsWAL(filepath.Join(m.value, "member/wal"))
+		return m.flag == flagDataDir && m.kind == written && holdsWAL(filepath.Join(m.value, "member/wal"))
 	})
+	typo := slices.IndexFunc(o.mentions, func(m mention) bool { return m.flag == flagDataDir && m.kind == misspelled })
 	var slip string
 	switch {
 	case o.node.DataDir != "":
@@ -78,12 +75,12 @@ func (o *options) checkLostDataDir() error {
 		slip = o.mentions[used].origin + " does not apply, although its directory holds a member's data"
 	case o.configFile == "" && o.emptyPlace != "":
 		slip = o.emptyPlace + " is empty"
-	case o.configFile == "" && o.dataDirTypo != "":
-		slip = "the unknown variable " + o.dataDirTypo + " seems meant for data-dir"
+	case o.configFile == "" && typo >= 0:
+		slip = "the unknown variable " + o.mentions[typo].origin + " seems meant for data-dir"
 	case o.configFile == "":
 		return nil
-	case o.dataDirTypo != "":
-		slip = "the unknown key " + o.dataDirTypo + " seems meant for data-dir"
+	case typo >= 0:
+		slip = "the unknown key " + o.mentions[typo].origin + " seems meant for data-dir"
 	case len(o.set) == 0:
 		slip = "--config-file " + o.configFile + " sets nothing"
 	default:

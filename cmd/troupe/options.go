@@ -29,13 +29,9 @@ type options struct {
 	priorities string
 	// set holds the flags that were given, by command line, environment or file.
 	set map[string]bool
-	// typos holds unknown keys and variables, by the flag that each seems meant for.
-	typos map[string]string
-	// dataDirTypo is an unknown key or variable that seems meant for data-dir.
-	dataDirTypo string
 	// emptyPlace and idlePassword are the results of the functions of those names.
 	emptyPlace, idlePassword string
-	// mentions are the places in the file that name a protection.
+	// mentions are the places that show which flags somebody wanted. See losses.
 	mentions []mention
 	// warnings and notes are to be logged once there is a log: what was ignored, and where values came from.
 	warnings []string
@@ -57,7 +53,6 @@ func defaultOptions() *options {
 		log:     defaultLogOptions(),
 		metrics: "basic",
 		set:     map[string]bool{},
-		typos:   map[string]string{},
 	}
 }
 
@@ -67,7 +62,7 @@ func (o *options) warn(format string, args ...any) {
 
 // finish turns what was read into a configuration that node can run, and says what is wrong with it.
 func (o *options) finish(fs *flag.FlagSet) error {
-	errs := []error{o.log.validate(), o.gates.validate(), o.checkLegacy(fs), o.checkTypos(fs)}
+	errs := []error{o.log.validate(), o.gates.validate(), o.checkLegacy(fs)}
 	if o.node.CompactHashCheckTime <= 0 { // like etcd, even while the check is disabled
 		errs = append(errs, fmt.Errorf("--compact-hash-check-time must be >0 (set to %v)", o.node.CompactHashCheckTime))
 	}
@@ -106,6 +101,7 @@ func (o *options) fill() {
 	if o.set["listen-client-urls"] && !o.set["advertise-client-urls"] {
 		c.AdvertiseClientURLs = nil
 	}
+	c.Archive.DefaultRetention = o.archives() && !o.set[flagRetention]
 	c.ExtensiveMetrics = o.metrics == "extensive"
 	gates := o.gates.effective()
 	c.Features = gates

@@ -38,7 +38,7 @@ func parse(args, environ []string) (*options, error) {
 		o.mentions = append(o.mentions, mentionsBeside(fs, environ)...)
 		o.emptyPlace = emptyPlace(fs, environ)
 		o.idlePassword = idlePassword(environ)
-		err = o.checkProtection()
+		err = o.checkLosses()
 	}
 	return o, errors.Join(argumentsErr, err)
 }
@@ -59,8 +59,7 @@ func parseSources(args, environ, given []string, fs *flag.FlagSet, o *options) (
 		if slices.ContainsFunc(settings, func(s setting) bool { return s.optional && s.flag == "audit-log" }) {
 			err = errors.Join(err, checkWritable(next.node.AuditLog, next.dataDir()))
 		}
-		next.typos = o.typos
-		next.dataDirTypo = o.dataDirTypo
+		next.mentions = o.mentions
 		next.noteSettings(fs)
 		return next, errors.Join(err, next.finish(fs))
 	})
@@ -170,7 +169,7 @@ func variablesOf(fs *flag.FlagSet, environ []string, o *options) []variable {
 			earlier := slices.IndexFunc(found, func(v variable) bool { return v.flag == name })
 			switch {
 			case fs.Lookup(name) == nil:
-				meant := o.suggest(fs, key, name)
+				meant := o.noteUnknown(fs, key, name)
 				o.warn("unrecognized environment variable %s=%s%s", key, redact(key, redact(meant, value)),
 					didYouMean(name, "the variable of --", flagNames(fs)))
 			case value == "":

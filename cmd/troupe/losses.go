@@ -1,0 +1,265 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"flag"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/configfile"
+	"troupe/cmd/node"
+)
+
+// A setting can be written down and yet not count: the file replaces all flags and variables, only its first document
+// is read, a repeated key or section replaces the earlier one, and an unknown key is ignored. As with etcd, that is
+// mostly a warning. But a member that has lost its backup's URL or key uploads nothing or plaintext, and a TLS port
+// that has lost a check admits strangers, while everything seems to work. So these stop the start.
+
+const (
+	flagBackupURL = "backup-url"
+	flagEncryptTo = "backup-encrypt-to"
+	flagRetention = "backup-retention"
+	flagClientCA  = "trusted-ca-file"
+	flagPeerCA    = "peer-trusted-ca-file"
+	flagClientCRL = "client-crl-file"
+	flagPeerCRL   = "peer-crl-file"
+
+	flagPeerCN         = "peer-cert-allowed-cn"
+	flagPeerHostname   = "peer-cert-allowed-hostname"
+	flagClientHostname = "client-cert-allowed-hostname"
+
+	flagDataDir      = "data-dir"
+	flagClusterState = "initial-cluster-state"
+)
+
+// evidence says what shows that somebody wanted a flag.
+type evidence uint8
+
+const (
+	// written is a value that is surely meant for the flag, whether or not its place counts.
+	written evidence = 1 << iota
+	// misspelled is an unknown key or variable that resembles the flag, in a place that counts.
+	misspelled
+)
+
+// loss is what happens for lack of a flag.
+type loss struct {
+	flag    string
+	shownBy evidence
+	// happens reports whether the flag is missing, and has something to protect.
+	happens func(*options) bool
+	effect  string
+}
+
+const (
+	admitsStrangers = " port would admit callers without a certificate from that CA"
+	admitsRevoked   = " port would admit revoked certificates"
+	admitsAllNames  = " port would admit every name that its CA has signed"
+)
+
+// losses stop every start, except that of the retention. checkFounding judges the loss of data-dir and of
+// initial-cluster-state, which matters only to a member without data.
+var losses = []loss{
+	{flagBackupURL, written, func(o *options) bool { return !o.archives() }, "there would be no backup"},
+	{flagEncryptTo, written | misspelled, (*options).archivesPlaintext, "the backup would not be encrypted"},
+	{flagRetention, misspelled, (*options).archives, "nothing is pruned"},
+	{"backup-interval", misspelled, (*options).savesBackups, "the default could delete backups early"},
+	{"backup-keep", misspelled, (*options).savesBackups, "the default could delete backups early"},
+	{flagClientCA, written, onPort(sectionClientTLS, lacksCA), "the client" + admitsStrangers},
+	{flagPeerCA, written, onPort(sectionPeerTLS, lacksCA), "the peer" + admitsStrangers},
+	{flagClientCRL, written, onPort(sectionClientTLS, lacksCRL), "the client" + admitsRevoked},
+	{flagPeerCRL, written, onPort(sectionPeerTLS, lacksCRL), "the peer" + admitsRevoked},
+	{flagPeerCN, written, onPort(sectionPeerTLS, lacksNames), "the peer" + admitsAllNames},
+	{flagPeerHostname, written, onPort(sectionPeerTLS, lacksNames), "the peer" + admitsAllNames},
+	{flagClientHostname, written, onPort(sectionClientTLS, lacksNames), "the client" + admitsAllNames},
+}
+
+func (o *options) savesBackups() bool { return o.node.Backup.Dir != "" }
+func (o *options) archives() bool     { return o.node.Archive.URL != "" }
+
+func (o *options) archivesPlaintext() bool {
+	return o.archives() && strings.Trim(o.node.Archive.EncryptTo, ", ") == ""
+}
+
+func onPort(section string, lacks func(*node.TLSConfig) bool) func(*options) bool {
+	return func(o *options) bool {
+		c, listens := o.tlsSide(section)
+		return listens && lacks(c)
+	}
+}
+
+func asksForCertificate(c *node.TLSConfig) bool { return c.TrustedCAFile != "" || c.ClientCertAuth }
+func lacksCA(c *node.TLSConfig) bool            { return c.TrustedCAFile == "" }
+func lacksCRL(c *node.TLSConfig) bool           { return asksForCertificate(c) && c.CRLFile == "" }
+
+func lacksNames(c *node.TLSConfig) bool {
+	return asksForCertificate(c) && len(c.AllowedCNs)+len(c.AllowedHostnames) == 0
+}
+
+var errLostProtection = errors.New("correct or remove it")
+
+// mention is a place that shows that somebody wanted a flag.
+type mention struct {
+	flag, origin, value string
+	kind                evidence
+}
+
+// checkLosses refuses the options if a protection is written down and does not apply. Only the retention has a safe
+// value. With "backup-retension: 30d", the default would delete 23 days of history within a minute, so all is kept.
+func (o *options) checkLosses() (err error) {
+	for _, l := range losses {
+		i := slices.IndexFunc(o.mentions, func(m mention) bool {
+			return m.flag == l.flag && m.kind&l.shownBy != 0 && (m.kind == written || !o.set[l.flag])
+		})
+		if i < 0 || !l.happens(o) {
+			continue
+		}
+		switch m := o.mentions[i]; {
+		case l.flag == flagRetention:
+			o.node.Archive.Retention = 0
+			o.warn("%s may be meant for --%s, so %s until you set that flag", m.origin, l.flag, l.effect)
+		case m.kind == misspelled:
+			err = errors.Join(err, fmt.Errorf("%s is unknown, and seems meant for --%s, so %s: %w", m.origin, l.flag,
+				l.effect, errLostProtection))
+		default:
+			err = errors.Join(err, fmt.Errorf("%s does not apply, so %s: %w; %s", m.origin, l.effect, errLostProtection,
+				o.placeOf(l.flag)))
+		}
+	}
+	return err
+}
+
+var (
+	agePublicKey = regexp.MustCompile(`\bage1[a-z0-9]{50,}`)
+	// tlsFileKey matches the names under which older releases of etcd, and other programs, take a CA or a CRL.
+	tlsFileKey = regexp.MustCompile(`^(peer|client)?(trusted)?(ca|crl)(cert)?(file)?$`)
+	allowedKey = regexp.MustCompile(`^(peer|client)?(cert)?allowed(cn|hostname)s?$`)
+	tlsSection = regexp.MustCompile(`transport|security`)
+	// dataDirWords matches the keys for data-dir that are too far from it for a typo, such as etcd_data_directory.
+	dataDirWords = regexp.MustCompile(`data[-. ]?(dir|path|folder)`)
+)
+
+// meantFlag returns the flag that a key or a variable seems meant for, or "". It is sure only of a protection, of
+// data-dir and of initial-cluster-state. section is empty at the top level.
+func meantFlag(fs *flag.FlagSet, section, key, value string) (name string, sure bool) {
+	key = strings.ReplaceAll(strings.ToLower(key), "_", "-")
+	section = strings.ToLower(section)
+	near := nearest(strings.TrimPrefix(section+"-"+key, "-"), flagNames(fs))
+	tlsFlag := cmp.Or(meantTLSFlag(section, key), meantTLSFlag(section, nearest(key, flagNames(fs))))
+	switch {
+	case key == flagEncryptTo, agePublicKey.MatchString(value):
+		return flagEncryptTo, true
+	case near == flagBackupURL && strings.HasSuffix(key, "url"), near == flagDataDir, near == flagClusterState:
+		return near, true
+	case tlsFlag != "":
+		return tlsFlag, true
+	case strings.Contains(key, "retention") && !strings.Contains(key, "compact"):
+		return flagRetention, false
+	case dataDirWords.MatchString(key):
+		return flagDataDir, false
+	}
+	return near, false
+}
+
+func meantTLSFlag(section, key string) string {
+	side := ""
+	switch {
+	case section != "" && !tlsSection.MatchString(section):
+		return ""
+	case strings.Contains(section, "peer"):
+		side = "peer"
+	case strings.Contains(section, "client"):
+		side = "client"
+	}
+	key = strings.ReplaceAll(key, "-", "")
+	if match := allowedKey.FindStringSubmatch(key); match != nil {
+		switch client := cmp.Or(match[1], side) == "client"; {
+		case client && match[3] == "cn":
+			return "" // which is no flag
+		case client:
+			return flagClientHostname
+		case match[3] == "cn":
+			return flagPeerCN
+		}
+		return flagPeerHostname
+	}
+	match := tlsFileKey.FindStringSubmatch(key)
+	if match == nil {
+		return ""
+	}
+	switch peer, crl := match[1] == "peer" || side == "peer", match[3] == "crl"; {
+	case peer && crl:
+		return flagPeerCRL
+	case peer:
+		return flagPeerCA
+	case crl:
+		return flagClientCRL
+	}
+	return flagClientCA
+}
+
+// noteUnknown records an unknown key or variable, and returns the flag that it seems meant for. An ETCD_* variable may
+// be another program's, so it never stops a member that has data.
+func (o *options) noteUnknown(fs *flag.FlagSet, origin, name string) string {
+	meant, _ := meantFlag(fs, "", name, "")
+	if !strings.HasPrefix(origin, "ETCD_") || meant == flagRetention || meant == flagDataDir {
+		o.mentions = append(o.mentions, mention{flag: meant, origin: origin, kind: misspelled})
+	}
+	return meant
+}
+
+// mentionsBeside searches the command line, which fs has read, and the environment. An ETCD_* variable counts only
+// under its flag's exact name, because any other may belong to another program. So may the backup's URL, which
+// troupectl reads too, and TROUPE_CACERT, which is what clients call their CA.
+func mentionsBeside(fs *flag.FlagSet, environ []string) (found []mention) {
+	exact := []string{flagDataDir, flagClusterState}
+	for _, l := range losses {
+		if l.shownBy&written != 0 {
+			exact = append(exact, l.flag)
+		}
+	}
+	fs.Visit(func(f *flag.Flag) {
+		if value := f.Value.String(); slices.Contains(exact, f.Name) && value != "" {
+			found = append(found, mention{f.Name, "the flag --" + f.Name, value, written})
+		}
+	})
+	for _, entry := range environ {
+		key, value, _ := strings.Cut(entry, "=")
+		prefix, name, _ := strings.Cut(strings.ReplaceAll(key, "_", "-"), "-")
+		name = strings.ToLower(name)
+		ours := prefix == "TROUPE" || prefix == "ETCD" && slices.Contains(exact, name)
+		if !ours || name == "cacert" || strings.TrimSpace(value) == "" {
+			continue
+		}
+		if meant, sure := meantFlag(fs, "", name, value); sure && meant != flagBackupURL {
+			found = append(found, mention{meant, "the variable " + key, value, written})
+		}
+	}
+	return found
+}
+
+func mentionsIn(fs *flag.FlagSet, file *configfile.File) (found []mention) {
+	for _, entry := range file.Strings() {
+		if meant, sure := meantFlag(fs, entry.Section, entry.Key, entry.Value); sure {
+			key := strings.TrimPrefix(entry.Section+"."+entry.Key, ".")
+			found = append(found, mention{meant, "the key " + key + " in " + file.Path, entry.Value, written})
+		}
+	}
+	return found
+}
+
+func (o *options) placeOf(name string) string {
+	section := tlsSectionOf(name)
+	switch {
+	case o.configFile == "":
+		return "the setting is --" + name
+	case section == "":
+		return "the file must have " + name + " once, at the top level of its first document"
+	}
+	keys := sortedKeys(sections[section])
+	key := keys[slices.IndexFunc(keys, func(key string) bool { return sections[section][key] == name })]
+	return fmt.Sprintf("the file's first document must have one section %s, with %s in it", section, key)
+}
