@@ -14,6 +14,7 @@
 // After each round the cluster returns to the same state: the round's leases have expired, its keys are deleted and
 // compacted, and the raft log in memory holds only small entries. Then each process is measured. judge_test.go has the
 // quantities, and the rule that tells a leak from noise. At the end all clients leave, and the gauges must return to 0.
+// Each member's goroutineleak profile must then be empty.
 //
 // A failed run keeps each round's heap and goroutine profiles, and prints what has changed in them.
 //

@@ -68,6 +68,18 @@ func (p *process) measure(t *testing.T) {
 	p.samples = append(p.samples, s)
 }
 
+// checkStuckGoroutines fails for a goroutine that waits for a channel or a lock which nothing else can reach.
+func (p *process) checkStuckGoroutines(t *testing.T) {
+	var text string
+	await(t, "profile "+p.name, func(ctx context.Context) (err error) {
+		text, err = storm.Fetch(ctx, p.server, "/debug/pprof/goroutineleak?debug=1")
+		return err
+	})
+	if !strings.HasPrefix(text, "goroutineleak profile: total 0\n") {
+		t.Errorf("%s has goroutines that can never go on:\n%s", p.name, text)
+	}
+}
+
 // measureHeap collects twice, because what is in a sync.Pool survives one collection.
 func (p *process) measureHeap(ctx context.Context, s sample) error {
 	if _, err := storm.Fetch(ctx, p.server, "/debug/pprof/heap?gc=1"); err != nil {

@@ -48,6 +48,11 @@ func TestSoak(t *testing.T) {
 	r.cluster.Converge(t)
 	r.stopLastingClients()
 	r.awaitIdleGauges(t)
+	for _, p := range r.processes {
+		if p.isMember {
+			p.checkStuckGoroutines(t)
+		}
+	}
 }
 
 func TestPlantedLeak(t *testing.T) {
