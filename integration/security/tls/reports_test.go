@@ -80,9 +80,9 @@ func TestTrustedCAFileIsReloaded(t *testing.T) {
 	waitAccepted(t, s, oldClient) // its CA was replaced, and is withdrawn next
 	must(t, s.Certs.SetTrusted(oldCA, newCA))
 	waitAccepted(t, s, oldClient)
+	must(t, watch.roundTrip(harness.Context(t, limit), pb.NewKVClient(session)))
 	must(t, s.Certs.SetTrusted(newCA))
 	waitRejected(t, s, oldClient)
-	must(t, watch.roundTrip(harness.Context(t, limit), pb.NewKVClient(session)))
 
 	must(t, testpki.Replace(s.Certs.CA, []byte("-----BEGIN CERTIFICATE-----\nMIIB")))
 	waitAccepted(t, s, newClient)
