@@ -63,6 +63,7 @@ type session struct{}
 func (session) EndStreams()    {}
 func (session) Streams() int64 { return 0 }
 func (session) Calls() int64   { return 0 }
+func (session) Crowded() bool  { return false }
 func (session) Closed()        {}
 
 // New returns a lobby without ports.

@@ -85,6 +85,9 @@ func (s *Session) Closed() {
 // AwaitCollection is that of the Gateway.
 func (s *Session) AwaitCollection() { s.gateway.AwaitCollection() }
 
+// Crowded implements conn.Session.
+func (s *Session) Crowded() bool { return s.gateway.pool.free() < s.gateway.pool.capacity.Load()/2 }
+
 // Reservation returns an empty reservation for a request.
 func (s *Session) Reservation(kind Kind) Reservation { return Reservation{session: s, kind: kind} }
 

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"google.golang.org/grpc/mem"
+
 	"troupe/gateway/internal/conn/conntest"
 )
 
@@ -20,6 +22,8 @@ func (s streams) Streams() int64 { return int64(s) }
 func (streams) Calls() int64 { return 0 }
 
 func (streams) Closed() {}
+
+func (streams) Crowded() bool { return false }
 
 func newSet(t *testing.T) *Set {
 	set := &Set{NewSession: func(*Conn) Session { return streams(0) }}
@@ -129,6 +133,43 @@ func TestGRPCConn_YieldsBeforeAWriteOnlyWithSeveralStreams(t *testing.T) {
 		}
 		if got := yielded > 10; got != want {
 			t.Errorf("%d streams: %d of 20 writes yielded", n, yielded)
+		}
+	}
+}
+
+// crowd is a Session whose memory is scarce or not.
+type crowd struct {
+	streams
+	crowded bool
+}
+
+func (c crowd) Crowded() bool { return c.crowded }
+
+// endlessInput always has a full buffer to read.
+type endlessInput struct{ net.Conn }
+
+func (endlessInput) ReadOnReady(size int, _ mem.BufferPool) (*[]byte, int, error) {
+	return nil, size, nil
+}
+
+func TestGRPCConn_YieldsAfterALargeReadOnlyIfMemoryIsScarce(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	for _, c := range []struct {
+		bytes         int
+		crowded, want bool
+	}{{uploadPieceBytes, true, true}, {uploadPieceBytes, false, false}, {100, true, false}} {
+		yielded := 0
+		for range 20 {
+			var ran atomic.Bool
+			upload := newGRPCConn(endlessInput{}, crowd{crowded: c.crowded})
+			go ran.Store(true)
+			if _, _, err := upload.ReadOnReady(c.bytes, nil); err == nil && ran.Load() {
+				yielded++
+			}
+			eventually(t, "the other goroutine runs", ran.Load)
+		}
+		if got := yielded > 10; got != c.want {
+			t.Errorf("%+v: %d of 20 reads yielded", c, yielded)
 		}
 	}
 }

@@ -14,6 +14,9 @@ import (
 	"troupe/gateway/internal/conn/demux"
 )
 
+// uploadPieceBytes is more than small calls bring at once, and less than a TLS record holds.
+const uploadPieceBytes = 8 << 10
+
 // grpcConn is a connection as the gRPC server gets it.
 type grpcConn struct {
 	demux.Conn
@@ -45,6 +48,17 @@ func (c *grpcConn) Write(p []byte) (int, error) {
 	n, err := c.acks.Write(p)
 	c.sendDueGoAway()
 	return n, err
+}
+
+// ReadOnReady lets the handlers run between the pieces of an upload, if memory is scarce. grpc-go would otherwise copy
+// a stream's whole window before its handler gets to charge or refuse it. On a member that lacks CPU time, 75 puts of
+// 1 MiB would so take 75 MiB that nothing counts.
+func (c *grpcConn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
+	buffer, n, err := c.Conn.ReadOnReady(size, pool)
+	if n >= uploadPieceBytes && c.session.Crowded() {
+		runtime.Gosched()
+	}
+	return buffer, n, err
 }
 
 // Close implements net.Conn. When it returns, grpc-go ends all remaining streams at once.

@@ -16,6 +16,8 @@ type Session interface {
 	EndStreams()
 	// Calls returns the number of running calls, including streams.
 	Calls() int64
+	// Crowded reports whether clients hold most of the memory that they may have.
+	Crowded() bool
 	// Closed is called once, after the connection has been closed.
 	Closed()
 }
