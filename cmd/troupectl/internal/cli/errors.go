@@ -42,9 +42,11 @@ var remedies = []struct{ cause, remedy string }{
 	{permissionDenied, "use another --user or --cert; administration needs the root role. Root can " +
 		"grant a key, also with its certificate in place of --user: " +
 		`"troupectl role grant-permission ROLE readwrite KEY --user root"`},
-	{"has been compacted", "that history is gone; read the current keys, and continue from their revision"},
+	{"has been compacted", "that history is gone; read the current keys, and continue from their revision. " +
+		"A backup may have it: docs/undo.md"},
 	{"is a future revision", `"troupectl status" shows the current revision`},
-	{"database space exceeded", `"troupectl keyspace" shows what uses the space, "troupectl doctor" how to free it`},
+	{"database space exceeded", `the quota or a disk is full; "troupectl doctor" says which, and how to free space. ` +
+		`"troupectl keyspace" shows what the keys use`},
 	{"prefix quota exceeded",
 		`"troupectl ls -l PREFIX" lists the keys; delete those that you can spare. Deleted and overwritten values count ` +
 			"until the next compaction; if that is too late, ask an administrator to compact or to raise the quota"},

@@ -110,8 +110,8 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	case f.Reachable:
 		f.text = `reachable; try again, raise --command-timeout, or run "troupectl doctor"`
 	case f.Silent && notServing(caller, client):
-		f.text = "it is running, but serves nothing until it has found a quorum; start a majority of the members, " +
-			"or read in its log why it cannot reach them"
+		f.text = "it is running, but serves nothing until it has found a quorum; if a majority of the members runs, " +
+			"its log says why it cannot reach them; otherwise start them"
 	case f.Silent && e.lookupFails(caller, net.DefaultResolver, endpoint):
 		f.text = "its host name could not be resolved in time; check the DNS, the member itself may be healthy"
 	case f.Silent:

@@ -115,7 +115,8 @@ func (j *judgement) expiry(m *member, c certificate) {
 	case c.err != "":
 		j.skip(m, c.source+": "+c.err)
 	case c.expires.Before(j.now):
-		j.find(critical, m, fmt.Sprintf("a certificate of %s expired at %s", c.source, date), fix)
+		j.find(critical, m, fmt.Sprintf("a certificate of %s expired at %s", c.source, date),
+			fix+" Restart no member before that: connections that are open still work, but new ones may fail.")
 	case c.expires.Sub(j.now) < j.limits.certificate:
 		j.find(warning, m, fmt.Sprintf("a certificate of %s expires at %s", c.source, date), fix)
 	}

@@ -152,7 +152,8 @@ func (j *judgement) peers() {
 		}
 		if len(cut) > 0 {
 			j.find(warning, m, "is not connected to "+names(cut),
-				"Check the firewall, the peer URLs and the peer certificates. Its log has the reason.")
+				"Check the firewall and the peer certificates. If a member has moved, `troupectl member list` must "+
+					"show its new peer URL; docs/members.md says how to change that. Its log has the reason.")
 		}
 		if len(distant) > 0 {
 			j.find(warning, m, fmt.Sprintf("most round trips to %s took over %s", names(distant), j.limits.peerLatency),

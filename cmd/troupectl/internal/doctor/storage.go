@@ -156,9 +156,10 @@ func (j *judgement) freeDisk(m *member) (fix string, commands []string) {
 	if !m.serves() || m.metrics.number("troupe_raft_log_full") > 0 {
 		return fix, nil
 	}
-	fix += " Or make space inside the database: save a backup to another disk, delete the keys that you can spare " +
-		"(see `troupectl keyspace`), and compact, which discards all history. If the compaction times out, delete the " +
-		"keys that were written last and compact again." + keepForRevert
+	fix += " Only if you cannot, make space inside the database with the commands below: from a directory on " +
+		"another disk, save a backup. Delete the keys that you can spare (see `troupectl keyspace`), and compact, which " +
+		"discards all history. If the compaction times out, delete the keys that were written last " +
+		"and compact again." + keepForRevert
 	return fix, []string{j.saveBackup(server), j.command(m, "compact", "--physical", "current")}
 }
 
