@@ -73,6 +73,13 @@ var campaigns = []campaign{
 			{"leases", 4, 500, "^TestLeases_KeepTheirPromises$", "-lease.seed=SEED -lease.runs=COUNT"},
 		}},
 	}},
+	{"plans", "the planner of troupectl apply on simulated hosts", []test{
+		{dir: "cmd/troupectl/internal/planner", run: "IsSafeAndConverges$", timeout: "1h", settings: []setting{
+			{"seed", "plan.seed", ""}, {"runs", "plan.runs", "10000"},
+		}, lines: []line{
+			{"", 4, 1000, "IsSafeAndConverges$", "-plan.seed=SEED -plan.runs=COUNT"},
+		}},
+	}},
 	{"sim-cluster", "simulated clusters under faults, also while they form", []test{
 		{tags: long, dir: simulator, run: "Seeds|Forming$|Accidents$", timeout: "1h", settings: simulated("500"),
 			lines: []line{

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -115,7 +116,7 @@ func summarize(answers []answer) planner.Cluster {
 			clusters = append(clusters, fmt.Sprintf("%s is in %x", a.endpoint, a.status.Header.ClusterId))
 		}
 		if a.err != nil {
-			silent = append(silent, a.endpoint+": "+status.Convert(a.err).Message())
+			silent = append(silent, a.endpoint+": "+cause(a.err))
 		}
 	}
 	if len(slices.Compact(ids)) > 1 {
@@ -124,6 +125,11 @@ func summarize(answers []answer) planner.Cluster {
 	c.Silence = strings.Join(silent, "; ")
 	return c
 }
+
+var wrapping = regexp.MustCompile(`^connection error: desc = "transport: (Error while dialing: dial tcp \S+ )?|"$`)
+
+// cause returns an error without gRPC's words around it.
+func cause(err error) string { return wrapping.ReplaceAllString(status.Convert(err).Message(), "") }
 
 // ready asks /readyz, which listen-client-http-urls moves to a port of its own.
 func (c cluster) ready(ctx context.Context, endpoint string, settings planner.Settings) bool {

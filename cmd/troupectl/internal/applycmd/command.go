@@ -33,8 +33,8 @@ func Command(e *cli.Env) *cobra.Command {
 	var o options
 	cmd := cli.Leaf("apply", "Bring the hosts to the state in the directory of init", 0, 0,
 		func(ctx context.Context, _ []string) error { return o.run(ctx, e) })
-	cmd.Long = "Reads the hosts over ssh, prints a plan, asks, and carries it out. A second run continues an interrupted\n" +
-		"one. The hosts need systemd, dpkg, and a login as root or with sudo without a password.\n" +
+	cmd.Long = "Reads the hosts over ssh, prints a plan, asks, and carries it out. A second run continues an\n" +
+		"interrupted one. The hosts need systemd, dpkg, and a login as root or with sudo without a password.\n" +
 		"Only --dir says which cluster is meant: the ETCDCTL_* variables do not count."
 	cmd.Example = "  troupectl apply --package troupe.deb   # after init or cert member, or to upgrade\n" +
 		"  troupectl apply                        # after cert revoke or renew, or an edit of settings.yaml\n" +
@@ -92,6 +92,7 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 		fmt.Fprintln(e.Err, "Warning:", cli.Text(warning))
 	}
 	r := &run{options: *o, env: e, dir: d, out: e.Out, flags: planner.Flags{Again: o.again, Overwrite: o.overwrite}}
+	r.report = report{Planned: []string{}, Done: []string{}}
 	if e.JSON() {
 		r.out = e.Err
 	}

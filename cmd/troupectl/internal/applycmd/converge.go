@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/planner"
@@ -27,6 +28,8 @@ type run struct {
 	dir       *clusterdir.Dir
 	flags     planner.Flags
 	debDigest string
+	// restoring describes the file of --restore.
+	restoring snapshotfile.Info
 	hosts     hosts
 	cluster   cluster
 	report    report
@@ -57,7 +60,8 @@ func (r *run) converge(ctx context.Context) error {
 	r.cluster.tls, r.cluster.fault = r.dir.RootTLS()
 	r.attempts = map[string]int{}
 	r.begin("reading the hosts")
-	for lastStep := time.Now(); ; {
+	lastStep := time.Now()
+	for first := true; ; first = false {
 		f, err := r.observe(ctx)
 		if err != nil {
 			return err
@@ -68,6 +72,9 @@ func (r *run) converge(ctx context.Context) error {
 			} else if r.adoptHosts {
 				continue
 			}
+		}
+		if first {
+			r.warnOfOtherCluster(f.Hosts)
 		}
 		if r.dryRun {
 			return r.preview(f.World)
@@ -195,5 +202,9 @@ func (r *run) finish(w planner.World, last planner.Decision) error {
 		return nil
 	}
 	r.say("Done. The members serve at " + r.dir.Endpoints())
+	if r.snapshot != "" && r.dir.BackupURL() != "" {
+		r.say(`The continuous backup goes on within two minutes. Check that with "troupectl doctor". If no member has ` +
+			"kept its name and address, THERE IS NO BACKUP until you run the transfer that doctor prints.")
+	}
 	return r.dir.UpgradeVariables()
 }

@@ -131,7 +131,7 @@ func (t task) prepare(ctx context.Context) error {
 	if err := errors.Join(t.shareBackup(ctx), t.deliver(ctx)); err != nil {
 		return err
 	}
-	_, err := t.host.call(ctx, t.config(), "configure", t.copySuffix())
+	_, err := t.write(ctx, "configure", t.config())
 	return err
 }
 
@@ -144,17 +144,16 @@ func (t task) shareBackup(ctx context.Context) error {
 	return err
 }
 
-// copySuffix asks for a copy of the host's troupe.yaml if settings or comments of somebody else would be lost.
-func (t task) copySuffix() string {
-	ours := t.dir.Render(t.member(), planner.Arrival{Learner: true})
-	keep := t.Keep
+// write gives a troupe.yaml to a function on the host. That keeps a copy of the old one, if somebody's settings or
+// comments would be lost.
+func (t task) write(ctx context.Context, function string, config []byte) (string, error) {
+	var suffix string
 	for line := range bytes.Lines(t.host.files[clusterdir.ConfigFile]) {
-		keep = keep || bytes.Contains(line, []byte("#")) && !bytes.Contains(ours, line)
+		if t.Keep || bytes.Contains(line, []byte("#")) && !bytes.Contains(config, line) {
+			suffix = t.stamp
+		}
 	}
-	if keep {
-		return t.stamp
-	}
-	return ""
+	return t.host.call(ctx, config, function, suffix)
 }
 
 func (t task) deliver(ctx context.Context) error {
@@ -171,7 +170,7 @@ func (t task) deliver(ctx context.Context) error {
 }
 
 func (t task) relist(ctx context.Context) error {
-	_, err := t.host.call(ctx, clusterdir.Relist(t.host.files[clusterdir.ConfigFile], t.Arrival), "configure", "")
+	_, err := t.write(ctx, "configure", clusterdir.Relist(t.host.files[clusterdir.ConfigFile], t.Arrival))
 	return err
 }
 

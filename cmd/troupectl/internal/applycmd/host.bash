@@ -31,7 +31,7 @@ machine() {
 	fact unit "$state"
 	fact package "$(dpkg-query -W -f '${db:Status-Status} ${Version}' troupe 2>/dev/null)"
 	pid=$(sed -n 's/^MainPID=//p' <<<"$state")
-	if [[ $(readlink "/proc/$pid/exe") == */troupe*' (deleted)' ]]; then
+	if [[ $(readlink "/proc/$pid/exe") == /usr/bin/troupe*' (deleted)' ]]; then
 		fact replaced "$("/proc/$pid/exe" --version | sed -n 's/^troupe Version: //p')"
 	fi
 	packaged=$(dpkg-query -W -f '${Conffiles}' troupe 2>/dev/null) || true
@@ -65,7 +65,7 @@ volumes() {
 
 database() { troupectl snapshot verify --skip-hash-check -w json "$1/member/snap/db"; }
 
-log() { journalctl -u troupe -n 15 -o cat --no-pager | cut -c-600; }
+log() { journalctl -u troupe -n 200 -o cat --no-pager | sed -E '/"level":"(debug|info)"/d' | tail -n 10 | cut -c-900; }
 
 workdir() { install -d -m 700 "$work"; }
 
@@ -97,11 +97,15 @@ install_package() {
 	rm -r "$work"
 }
 
-# share DIR lets the service write the backup, with the drop-in in the input. Any other drop-in stays.
+# share DIR lets the service write the backup, with the drop-in in the input. Any other drop-in stays, and so does
+# the owner of a directory that is in use.
 share() {
 	local text file=/etc/systemd/system/troupe.service.d/backup
 	text=$(cat)
-	runuser -u troupe -- test -w "$1" || chown troupe "$1" || fail "let the user troupe write $1"
+	if ! runuser -u troupe -- test -w "$1"; then
+		[ -z "$(ls -A -I lost+found "$1")" ] && chown troupe "$1" ||
+			fail "let the user troupe write $1, or give the backup an empty directory of its own"
+	fi
 	if [ -e "$file.conf" ] && [ "$(cat "$file.conf")" != "$text" ]; then
 		file+=-$(sha256sum <<<"$text" | cut -c-8)
 	fi

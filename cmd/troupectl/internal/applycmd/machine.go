@@ -42,7 +42,8 @@ func (h *host) observe(ctx context.Context, into *planner.Host, restoring bool) 
 		into.Access = planner.Locked
 		into.Machine = machine
 	}
-	if restoring && into.Data && into.Unit == planner.Stopped && !h.revisionRead && into.Restore.Phase != planner.Restored {
+	oldData := into.Data && into.Restore.Phase != planner.Restored
+	if restoring && oldData && into.Unit == planner.Stopped && !h.revisionRead {
 		var info snapshotfile.Info
 		out, _ := h.call(ctx, nil, "database", dataDir(into.Config.Settings)) // a damaged one shows no revision
 		_ = json.Unmarshal([]byte(out), &info)

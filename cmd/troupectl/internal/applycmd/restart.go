@@ -27,7 +27,7 @@ func (t task) change(ctx context.Context) (invocation string, err error) {
 	if len(t.Changes) > 0 {
 		config = t.config()
 	}
-	invocation, err = t.host.call(ctx, config, "change", t.copySuffix())
+	invocation, err = t.write(ctx, "change", config)
 	return strings.TrimSpace(invocation), err
 }
 
@@ -40,7 +40,7 @@ func (t task) reload(ctx context.Context) error {
 	if err := t.check(ctx, ""); err != nil {
 		return err
 	}
-	_, err := t.host.call(ctx, t.config(), "reload", t.copySuffix())
+	_, err := t.write(ctx, "reload", t.config())
 	return err
 }
 

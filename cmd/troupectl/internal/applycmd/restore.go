@@ -15,6 +15,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/planner"
 	"troupe/cmd/troupectl/internal/sshhost"
+	"troupe/proto"
 )
 
 // readSnapshot restores the file on this machine, which proves it and gives the least bump. That happens inside the
@@ -36,6 +37,7 @@ func (r *run) readSnapshot(ctx context.Context) (err error) {
 		return fmt.Errorf(`--restore %s: %w; take a file from "troupectl snapshot save FILE" or "troupectl backup `+
 			`restore --snapshot-file FILE"`, r.snapshot, err)
 	}
+	r.restoring = restored.Snapshot
 	r.flags.Revision = restored.Snapshot.Revision
 	r.flags.Restore = planner.Restore{Token: "restored-" + strings.ToLower(rand.Text()), Start: restored.Revision}
 	if r.flags.Restore.File, err = digestOf(r.snapshot); err != nil {
@@ -47,6 +49,20 @@ func (r *run) readSnapshot(ctx context.Context) (err error) {
 		fmt.Fprintln(r.env.Err, "Warning: the snapshot has users turned off, so any certificate will read and write all keys")
 	}
 	return nil
+}
+
+// warnOfOtherCluster is no refusal, because each restore gives the members new IDs.
+func (r *run) warnOfOtherCluster(all []planner.Host) {
+	var listed []proto.Member
+	for _, h := range all {
+		if h.Seat.ID != 0 {
+			listed = append(listed, proto.Member{ID: proto.MemberID(h.Seat.ID)})
+		}
+	}
+	if r.snapshot != "" && len(listed) > 0 && !r.restoring.SharesMember(listed) {
+		fmt.Fprintln(r.env.Err, "Warning: the snapshot has none of the present members. It is from another cluster, or "+
+			"from before a restore")
+	}
 }
 
 // rehearseRestore prints the plan for hosts that have lost their data.

@@ -130,13 +130,18 @@ func (d *Dir) addClient(c Certificate, days int) error {
 	return d.issueWithKey(c, days)
 }
 
+// CheckJoining says why the members cannot be added.
+func (d *Dir) CheckJoining(joining ...Member) (err error) {
+	for _, m := range joining {
+		err = cmp.Or(err, d.checkUnused(m.Name, d.MemberFolder(m.Name), filepath.Join(d.file(dataFolder), m.Name)))
+	}
+	return cmp.Or(err, checkMembers(slices.Concat(d.Members, joining)), d.checkSigners(Server, Peer))
+}
+
 // AddMember writes the folder of a member that joins the running cluster.
 func (d *Dir) AddMember(m Member, days int) error {
 	members := append(slices.Clone(d.Members), m)
-	unused := d.checkUnused(m.Name, d.MemberFolder(m.Name), filepath.Join(d.file(dataFolder), m.Name))
-	err := cmp.Or(unused, checkMembers(members), d.checkSigners(Server, Peer), d.readSettings(members),
-		d.readRecord())
-	if err != nil {
+	if err := cmp.Or(d.CheckJoining(m), d.readSettings(members), d.readRecord()); err != nil {
 		return err
 	}
 	d.Members = members
@@ -214,12 +219,11 @@ func (d *Dir) writeMember(m Member, a planner.Arrival, days int) error {
 	return d.writeCRLs(m)
 }
 
-func (d *Dir) writeCRLs(m Member) error {
-	return errors.Join(
-		writeFile(filepath.Join(d.MemberFolder(m.Name), ClientDERFile), d.clientCA.crl.Raw, publicMode),
-		writeFile(filepath.Join(d.MemberFolder(m.Name), PeerDERFile), d.peerCA.crl.Raw, publicMode),
-		writeFile(filepath.Join(d.MemberFolder(m.Name), ClientCRLFile), d.clientCA.encodeCRL(), publicMode),
-		writeFile(filepath.Join(d.MemberFolder(m.Name), PeerCRLFile), d.peerCA.encodeCRL(), publicMode))
+func (d *Dir) writeCRLs(m Member) (err error) {
+	for name, data := range d.lists() {
+		err = errors.Join(err, writeFile(filepath.Join(d.MemberFolder(m.Name), name), data, publicMode))
+	}
+	return err
 }
 
 func (d *Dir) issueWithKey(c Certificate, days int) error {
@@ -283,20 +287,33 @@ func (d *Dir) Renew(names, further []string, days int) error {
 	return nil
 }
 
+// CheckRevoking says why the names cannot be revoked.
+func (d *Dir) CheckRevoking(names ...string) error {
+	for _, name := range names {
+		if !slices.ContainsFunc(d.Certificates(), func(c Certificate) bool { return c.Kind != CA && c.Name == name }) {
+			return fmt.Errorf("no member or client in %s is named %q", d.Path, name)
+		}
+	}
+	switch {
+	case slices.ContainsFunc(d.Members, func(m Member) bool { return !slices.Contains(names, m.Name) }):
+		return nil
+	case len(d.Members) == 1:
+		return fmt.Errorf("%s is the only member; add another first", d.Members[0].Name)
+	}
+	return errors.New("that would leave no member; add another first")
+}
+
 // Revoke revokes every certificate that a name has had, because renewed ones share their key. It sets the name's
 // folder aside, drops it from the members, and returns its newest certificates. Repeating it finishes a failed run.
 func (d *Dir) Revoke(name string) ([]Certificate, error) {
+	if err := d.CheckRevoking(name); err != nil {
+		return nil, err
+	}
 	newest := d.Held(name)
 	if len(newest) == 0 {
 		newest = slices.DeleteFunc(d.Certificates(), func(c Certificate) bool { return c.Kind == CA || c.Name != name })
 	}
 	remaining := slices.DeleteFunc(slices.Clone(d.Members), func(m Member) bool { return m.Name == name })
-	switch {
-	case len(newest) == 0:
-		return nil, fmt.Errorf("no member or client in %s is named %q", d.Path, name)
-	case len(remaining) == 0:
-		return nil, fmt.Errorf("%s is the only member; add another first", name)
-	}
 	for i, c := range newest {
 		if err := d.revokeAll(c); err != nil {
 			return nil, err

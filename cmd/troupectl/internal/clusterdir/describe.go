@@ -23,7 +23,7 @@ import (
 // Describe returns the directory's part of the planner's facts, with a host for each member.
 func (d *Dir) Describe() (planner.World, error) {
 	dir := planner.Directory{Token: d.Token, Issued: map[string]bool{}, Record: d.record,
-		ClientLists: describeFiles(d.clientCA.lists(ClientCRLFile, ClientDERFile))}
+		Lists: describeFiles(d.lists())}
 	for _, a := range []*authority{d.clientCA, d.peerCA} {
 		for _, issued := range a.issued {
 			c := d.describe(a, issued)
@@ -92,8 +92,11 @@ func parseCRL(data []byte) *x509.RevocationList {
 	return crl
 }
 
-func (a *authority) lists(pemName, derName string) map[string][]byte {
-	return map[string][]byte{pemName: a.encodeCRL(), derName: a.crl.Raw}
+func (d *Dir) lists() map[string][]byte {
+	return map[string][]byte{
+		ClientCRLFile: d.clientCA.encodeCRL(), ClientDERFile: d.clientCA.crl.Raw,
+		PeerCRLFile: d.peerCA.encodeCRL(), PeerDERFile: d.peerCA.crl.Raw,
+	}
 }
 
 // leftover matches the files in a folder that editors and file managers leave behind.
@@ -104,11 +107,9 @@ var leftover = regexp.MustCompile(`^[.#]|~$|^troupe\.yaml`)
 // The folder's files count, because a rotation of the CAs begins there. ca/ has those that a deleted folder lacks,
 // except the keys. It also has the newest revocations, if a failed `cert revoke` has not reached the folder.
 func (d *Dir) memberFiles(m Member) (map[string][]byte, error) {
-	files := map[string][]byte{
-		CAFile: encodeCertificates(d.clientCA.certificate), PeerCAFile: encodeCertificates(d.peerCA.certificate),
-		ClientCRLFile: d.clientCA.encodeCRL(), ClientDERFile: d.clientCA.crl.Raw,
-		PeerCRLFile: d.peerCA.encodeCRL(), PeerDERFile: d.peerCA.crl.Raw,
-	}
+	files := d.lists()
+	files[CAFile] = encodeCertificates(d.clientCA.certificate)
+	files[PeerCAFile] = encodeCertificates(d.peerCA.certificate)
 	for _, a := range []*authority{d.clientCA, d.peerCA} {
 		for _, issued := range a.issued[1:] {
 			if c := d.describe(a, issued); c.Name == m.Name && c.Kind != Client && !c.Revoked {
@@ -149,7 +150,7 @@ func (d *Dir) Content(member, name string, f planner.File) ([]byte, error) {
 		}
 		return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der}), nil
 	}
-	files := d.clientCA.lists(ClientCRLFile, ClientDERFile)
+	files := d.lists()
 	if m, listed := d.Member(member); listed && DescribeFile(name, files[name]).Digest != f.Digest {
 		var err error
 		if files, err = d.memberFiles(m); err != nil {

@@ -174,6 +174,15 @@ func OpenWhole(path string, now time.Time) (*Dir, error) {
 	return d, nil
 }
 
+// InUse reports whether Open would wait.
+func InUse(path string) bool {
+	lock, err := fileutil.TryLockFile(filepath.Join(path, lockFile), os.O_WRONLY, secretMode)
+	if err == nil {
+		_ = lock.Close()
+	}
+	return errors.Is(err, fileutil.ErrLocked)
+}
+
 type locker func(path string, flag int, mode fs.FileMode) (*fileutil.LockedFile, error)
 
 func open(path string, now time.Time, lock locker) (*Dir, error) {

@@ -148,6 +148,3 @@ func (d *Dir) writeVariables() error {
 }
 
 func export(name, value string) string { return "export " + name + "=" + shellword.Quote(value) }
-
-// Founds reports whether the member's folder has a configuration that starts a new cluster if the member has no data.
-func (d *Dir) Founds(m Member) bool { return d.folderConfig(m).New }

@@ -157,6 +157,7 @@ func (d *Dir) OwnSettingsFile(name string) string { return d.file("settings-" + 
 
 // readSettings finds none in the directory of a release before 0.12.0.
 func (d *Dir) readSettings(members []Member) (err error) {
+	d.Warnings = nil
 	if d.settings, err = d.readSettingsFile(d.SettingsFile(), true); err != nil {
 		return err
 	}

@@ -33,10 +33,8 @@ func (s Step) afterOn(h Host) Host {
 	if s.Version != "" {
 		h.Version = s.Version
 	}
-	switch s.Kind {
-	case Prepare, Restart, Reconfigure, Reload:
+	if s.Kind == Prepare || s.Kind != UpdateFolder && len(s.Changes) > 0 {
 		h.Config = Config{Settings: h.Want.Settings, Arrival: s.Arrival}
-	default:
 	}
 	switch s.Kind {
 	case Deliver, Prepare:
@@ -112,6 +110,9 @@ func (w World) settled() World {
 	return w
 }
 
+// AnyVersion is the version of the package on assumed hosts.
+const AnyVersion = "any"
+
 // Assumed returns the facts of a healthy cluster that is as the directory says.
 func (w World) Assumed() World {
 	w.Cluster = Cluster{Quorum: true, Users: true}
@@ -119,7 +120,7 @@ func (w World) Assumed() World {
 	for i, h := range w.Hosts {
 		h.Access = Locked
 		h.Seat = Seat{Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true}
-		h.Machine = Machine{Version: "any", Files: h.Want.Files,
+		h.Machine = Machine{Version: AnyVersion, Files: h.Want.Files,
 			Config: Config{Settings: h.Want.Settings, Arrival: Arrival{Members: w.members()}}}
 		w.Hosts[i] = h.started(Active)
 	}

@@ -6,7 +6,7 @@ package planner
 
 import (
 	"crypto/sha256"
-	"fmt"
+	"encoding/hex"
 	"maps"
 	"slices"
 	"strings"
@@ -38,8 +38,8 @@ type Directory struct {
 	Issued map[string]bool
 	// Revoked are the revoked peer certificates.
 	Revoked []Revoked
-	// ClientLists are the files of the client CA's revocation list.
-	ClientLists map[string]File
+	// Lists are the files of both CAs' revocation lists.
+	Lists map[string]File
 	// Unfounded means that the members' folders are as before the cluster's first start.
 	Unfounded bool
 	// Archive says why the backup's bucket is not known to be empty, or is "".
@@ -212,7 +212,12 @@ type Settings map[string]string
 
 // Digest identifies the settings, whatever the file's comments and order.
 func (s Settings) Digest() string {
-	return fmt.Sprintf("%x", sha256.Sum256(fmt.Appendf(nil, "%q", map[string]string(s)))) // fmt sorts the keys
+	var text []byte
+	for _, key := range slices.Sorted(maps.Keys(s)) {
+		text = append(text, key+"\x00"+s[key]+"\x00"...)
+	}
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:])
 }
 
 // changes returns the keys whose values differ.
@@ -243,11 +248,23 @@ func (h Host) stopped() bool { return h.answers() && h.Unit == Stopped }
 // ready distrusts an answer from before a stop.
 func (h Host) ready() bool { return h.Ready && (!h.answers() || h.Unit == Active) }
 
-func (w World) where(test func(Host) bool) []Host {
-	return slices.DeleteFunc(slices.Clone(w.Hosts), func(h Host) bool { return !test(h) })
+func (w World) where(test func(Host) bool) (hosts []Host) {
+	for _, h := range w.Hosts {
+		if test(h) {
+			hosts = append(hosts, h)
+		}
+	}
+	return hosts
 }
 
-func (w World) count(test func(Host) bool) int { return len(w.where(test)) }
+func (w World) count(test func(Host) bool) (n int) {
+	for _, h := range w.Hosts {
+		if test(h) {
+			n++
+		}
+	}
+	return n
+}
 
 func (w World) some(test func(Host) bool) bool { return slices.ContainsFunc(w.Hosts, test) }
 

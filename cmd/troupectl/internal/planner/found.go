@@ -59,7 +59,7 @@ func (p *pass) endFounding() []Step {
 	if !p.Cluster.Quorum {
 		return nil
 	}
-	if !p.founded() {
+	if !p.founded() && p.some(p.marked) {
 		return []Step{{Kind: EnableUsers}}
 	}
 	return first(
@@ -67,11 +67,14 @@ func (p *pass) endFounding() []Step {
 		p.each(func(h Host) bool { return p.own(h) && h.Found && !h.Config.New }, Unmark.on))
 }
 
-// founded reports whether the founding needs nothing more from the cluster.
+// founded reports whether the founding needs nothing more from the cluster. One that a person has founded has no marks,
+// and keeps its users as they are. But a host that does not answer may have a mark.
 func (w World) founded() bool {
-	marked := w.some(func(h Host) bool { return w.own(h) && h.Found })
-	return w.Directory.Record.Founded || w.Cluster.Quorum && (w.Cluster.Users || !marked)
+	unmarked := !w.some(func(h Host) bool { return w.marked(h) || h.wanted() && !h.answers() })
+	return w.Directory.Record.Founded || w.Cluster.Quorum && (w.Cluster.Users || unmarked)
 }
+
+func (w World) marked(h Host) bool { return h.Found && w.standing(h) != foreign }
 
 // first returns the first group that has steps.
 func first(groups ...[]Step) []Step {

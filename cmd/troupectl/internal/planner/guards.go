@@ -113,10 +113,11 @@ func (p *pass) survey() {
 			p.checkHost(h)
 			p.checkFolder(h)
 		}
+		next := cmp.Or(p.Flags.Package, h.Version)
 		for _, version := range []string{h.Version, h.Replaced} {
-			if h.listed() && h.Data && skips(version, p.Flags.Package) && !p.restoring && p.on(guardSkip) {
+			if h.listed() && h.Data && skips(version, next) && !p.restoring && p.on(guardSkip) {
 				p.refuse(repair, "%s has troupe %s, and %s would skip a release; apply each release in turn",
-					h.Name(), version, p.Flags.Package)
+					h.Name(), version, next)
 			}
 		}
 	}

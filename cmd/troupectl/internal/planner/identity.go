@@ -27,11 +27,11 @@ func (w World) standing(h Host) standing {
 	switch {
 	case !h.answers():
 		return unseen
-	case configured && h.Config.Settings["initial-cluster-token"] != strconv.Quote(w.Directory.Token):
+	case configured && !w.hasToken(h):
 		return w.foreignOr(ours)
 	case slices.ContainsFunc(w.Directory.Revoked, func(r Revoked) bool { return r.Serial == serial }):
 		return retired
-	case configured && h.wanted() && h.Config.Settings["name"] != strconv.Quote(h.Want.Name):
+	case configured && h.wanted() && h.Config.Settings["name"] != `"`+h.Want.Name+`"`:
 		return foreign
 	case configured:
 		return ours
@@ -41,6 +41,10 @@ func (w World) standing(h Host) standing {
 		return ours
 	}
 	return w.foreignOr(bare)
+}
+
+func (w World) hasToken(h Host) bool {
+	return h.Config.Settings["initial-cluster-token"] == `"`+w.Directory.Token+`"`
 }
 
 func (w World) foreignOr(otherwise standing) standing {
@@ -56,17 +60,22 @@ func (w World) own(h Host) bool { return h.wanted() && w.standing(h) == ours }
 // Undelivered returns the revocations that no host has yet. Only their members can still be in the cluster, because a
 // revocation is delivered after its member's removal.
 func (w World) Undelivered() []Revoked {
-	return slices.DeleteFunc(slices.Clone(w.Directory.Revoked), func(r Revoked) bool {
-		return w.on(guardNewlyRevoked) && w.some(func(h Host) bool {
-			return slices.Contains(h.Files["peer.crl"].Serials, r.Serial)
-		})
-	})
+	return slices.DeleteFunc(slices.Clone(w.Directory.Revoked), w.delivered)
+}
+
+func (w World) delivered(r Revoked) bool {
+	return w.on(guardNewlyRevoked) &&
+		w.some(func(h Host) bool { return slices.Contains(h.Files["peer.crl"].Serials, r.Serial) })
 }
 
 // mayHold reports whether a listed member may have the revoked certificate, as far as its name tells.
 func (w World) mayHold(h Host, r Revoked) bool {
 	named := h.Seat.Name == r.Name || h.Seat.Name == "" && slices.Contains(r.Addresses, h.Address)
-	return h.listed() && named && w.standing(h) != ours
+	if !h.listed() || !named {
+		return false
+	}
+	standing := w.standing(h)
+	return standing == retired || standing != ours && !w.hasToken(h)
 }
 
 // leaving reports whether the listed member is revoked.
@@ -76,7 +85,7 @@ func (w World) mayHold(h Host, r Revoked) bool {
 // has the revocation.
 func (w World) leaving(h Host) bool {
 	return h.listed() && (w.standing(h) == retired ||
-		slices.ContainsFunc(w.Undelivered(), func(r Revoked) bool { return w.mayHold(h, r) }))
+		slices.ContainsFunc(w.Directory.Revoked, func(r Revoked) bool { return w.mayHold(h, r) && !w.delivered(r) }))
 }
 
 // seated reports whether the cluster lists the directory's member.
@@ -90,8 +99,11 @@ func (w World) withheld() (serials []string) {
 	if !w.on(guardWithhold) {
 		return nil
 	}
+	// The list may be that of a member that was restored as a cluster of its own.
+	doubtful := !w.Cluster.Quorum || w.Cluster.Split != "" ||
+		w.some(func(h Host) bool { return w.own(h) && h.Data && !h.listed() })
 	for _, r := range w.Undelivered() {
-		if !w.Cluster.Quorum || w.some(func(h Host) bool { return w.mayHold(h, r) }) {
+		if doubtful || w.some(func(h Host) bool { return w.mayHold(h, r) }) {
 			serials = append(serials, r.Serial)
 		}
 	}

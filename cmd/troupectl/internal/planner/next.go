@@ -104,31 +104,34 @@ func Plan(w World) (groups [][]Step, last Decision) {
 
 // each returns a step for each host that passes the test.
 func (p *pass) each(test func(Host) bool, step func(Host) Step) (steps []Step) {
-	for _, h := range p.where(test) {
-		steps = append(steps, step(h))
+	for _, h := range p.Hosts {
+		if test(h) {
+			steps = append(steps, step(h))
+		}
 	}
 	return steps
 }
 
 // deliver brings certificates and revocation lists to the members, which take them without a restart.
 func (p *pass) deliver() (steps []Step) {
+	withheld := p.withheld()
 	for _, h := range p.where(p.own) {
-		steps = append(steps, p.delivery(h, h.Want.Files)...)
+		steps = append(steps, p.delivery(h, h.Want.Files, withheld)...)
 	}
 	return steps
 }
 
-// deliverToLeaving is for revoked members that go on serving clients until their successors have joined.
+// deliverToLeaving is for revoked members that go on serving until their successors have joined.
 func (p *pass) deliverToLeaving() (steps []Step) {
 	for _, h := range p.where(func(h Host) bool { return h.listed() && h.running() && p.standing(h) == retired }) {
-		steps = append(steps, p.delivery(h, p.Directory.ClientLists)...)
+		steps = append(steps, p.delivery(h, p.Directory.Lists, p.withheld())...)
 	}
 	return steps
 }
 
 // delivery leaves certificates and keys alone if one file is unknown, because they only work together.
-func (p *pass) delivery(h Host, wanted map[string]File) []Step {
-	files := stale(h, wanted, p.withheld())
+func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Step {
+	files := stale(h, wanted, withheld)
 	if unknown := p.unknown(h, wanted); len(unknown) > 0 {
 		maps.DeleteFunc(files, func(name string, f File) bool { return f.Issuer == "" || slices.Contains(unknown, name) })
 	}
@@ -145,6 +148,9 @@ func (p *pass) delivery(h Host, wanted map[string]File) []Step {
 func (p *pass) start() []Step {
 	return p.each(func(h Host) bool {
 		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h)
+		if h.running() { // an interrupted restore may have disabled it
+			return p.own(h) && p.seated(h) && h.ready() && !h.Enabled
+		}
 		return p.own(h) && h.stopped() && h.Data && (p.seated(h) || !p.Cluster.Quorum) && !restarts && p.mayStart(h)
 	}, Start.on)
 }
@@ -181,10 +187,12 @@ func (p *pass) arrived(c Config) Arrival { return Arrival{Members: p.members(), 
 
 // updateFolders keeps each folder a complete /etc/troupe, for playbooks.
 func (p *pass) updateFolders() []Step {
+	if !p.Cluster.Quorum || p.some(func(h Host) bool { return h.Seat.Learner }) {
+		return nil
+	}
 	return p.each(func(h Host) bool {
 		f := h.Want.Folder
-		return p.Cluster.Quorum && h.answers() && f.exists() &&
-			(f.New || !f.lists(p.members()) || !maps.Equal(f.Settings, h.Want.Settings))
+		return h.answers() && f.exists() && (f.New || !f.lists(p.members()) || !maps.Equal(f.Settings, h.Want.Settings))
 	}, func(h Host) Step {
 		s := UpdateFolder.on(h)
 		s.Arrival = p.arrived(h.Want.Folder)
@@ -218,8 +226,9 @@ func (p *pass) review() []Step {
 	if versions = slices.Compact(slices.Sorted(slices.Values(versions))); len(versions) > 1 && p.Flags.Package == "" {
 		p.note("the members have different packages (%s); add --package FILE.deb", strings.Join(versions, ", "))
 	}
+	withheld := p.withheld()
 	for _, r := range p.Directory.Revoked {
-		if slices.Contains(p.withheld(), r.Serial) {
+		if slices.Contains(withheld, r.Serial) {
 			p.note("peer.crl does not name %s yet, because the cluster may still count it as a member", r.Name)
 		}
 	}

@@ -24,11 +24,14 @@ func (r Record) Know(place string, digests ...string) Record {
 }
 
 func (r Record) knowOnly(place string, digests []string) Record {
-	known := map[string][]string{}
-	maps.Copy(known, r.Known)
 	digests = slices.DeleteFunc(digests, func(digest string) bool { return digest == "" })
-	known[place] = slices.Compact(slices.Sorted(slices.Values(digests)))
-	r.Known = known
+	slices.Sort(digests)
+	if digests = slices.Compact(digests); !slices.Equal(digests, r.Known[place]) {
+		known := map[string][]string{}
+		maps.Copy(known, r.Known)
+		known[place] = digests
+		r.Known = known
+	}
 	return r
 }
 
@@ -85,11 +88,11 @@ func (r Record) rememberStep(s Step, h Host) Record {
 			r = r.Know(s.Address, h.Want.Settings.Digest())
 		}
 	case Begin, Stage, Release:
-		r.Founded = true
 		restore := s.Restore
 		restore.Phase = Begun
 		if s.Kind == Release {
 			restore.Phase = Released
+			r.Founded = true
 		}
 		r.Restores = slices.DeleteFunc(r.Restores, func(other Restore) bool { return other.Token == restore.Token })
 		r.Restores = append(r.Restores, restore)

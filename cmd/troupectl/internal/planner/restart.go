@@ -56,6 +56,9 @@ func (p *pass) mayRestart(h Host) (allowed, outage bool) {
 		return h.Changing && (h.Unit != Active || few), h.Unit == Active
 	case h.stopped(), h.Seat.Learner, !h.ready() && p.othersKeepQuorum(h):
 		return true, false
+	case p.count(Host.votes) < 3 && p.count(Host.wanted) >= 3 && !h.Changing && h.ready():
+		p.note("the members are restarted once there are three voters, so that the cluster goes on serving")
+		return false, false
 	case len(unseen) > 0 && !h.Changing:
 		p.note("the members are restarted once the host of %s answers too", unseen[0].Name())
 		return false, false
@@ -70,6 +73,7 @@ func (p *pass) changing(kind Kind, h Host) Step {
 		s.Arrival = h.Config.Arrival
 	}
 	s.Changes = h.Config.Settings.changes(h.Want.Settings)
+	s.Dropped = slices.DeleteFunc(slices.Clone(s.Changes), func(key string) bool { return h.Want.Settings[key] != "" })
 	s.Keep = p.edited(h.Config, h.Want.Settings, h.Address)
 	if p.needsPackage(h) {
 		s.Version = p.Flags.Package

@@ -40,9 +40,10 @@ type Step struct {
 	Address, Name string
 	// Files are written, or moved aside by Clear. A revocation list without a Digest has to be signed first.
 	Files map[string]File
-	// Arrival goes into troupe.yaml, and Changes are the keys of its other settings that change.
-	Arrival Arrival
-	Changes []string
+	// Arrival goes into troupe.yaml. Changes are the keys of its other settings that change, and Dropped those of them
+	// that get their default.
+	Arrival          Arrival
+	Changes, Dropped []string
 	// Keep asks for a copy of the troupe.yaml that is replaced.
 	Keep bool
 	// Version is the package to install, and From the one that it replaces.
@@ -72,7 +73,7 @@ var texts = map[Kind]string{
 	Remove:       "remove from the cluster",
 	Clear:        "move the revoked member's data and files aside",
 	Stage:        "restore the snapshot beside the present data",
-	Swap:         "move the present data aside, and put the restored data in its place",
+	Swap:         "move the present data aside, and put the restored data in its place; ALL LATER WRITES ARE LOST",
 	Release:      "note that all members are restored",
 }
 
@@ -108,8 +109,12 @@ func (s Step) restartText() (text string) {
 	if s.Version != "" {
 		text = "install troupe " + s.Version + " in place of " + s.From + ", "
 	}
-	if len(s.Changes) > 0 {
-		text += "change " + strings.Join(s.Changes, ", ") + ", "
+	set := slices.DeleteFunc(slices.Clone(s.Changes), func(key string) bool { return slices.Contains(s.Dropped, key) })
+	if len(set) > 0 {
+		text += "change " + strings.Join(set, ", ") + ", "
+	}
+	if len(s.Dropped) > 0 {
+		text += "DROP " + strings.Join(s.Dropped, ", ") + ", "
 	}
 	if s.Kind == Reconfigure {
 		return text + "and start"

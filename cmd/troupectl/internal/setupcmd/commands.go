@@ -4,10 +4,12 @@ package setupcmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -19,6 +21,7 @@ import (
 
 const (
 	defaultDays = 365
+	withPackage = " --package FILE.deb"
 
 	memberHelp = "A member is " + clusterdir.MemberSyntax + ".\n" +
 		"HOST is the name or IP address at which the others reach it. Before a port, write IPv6 as [ADDRESS].\n" +
@@ -37,7 +40,8 @@ type options struct {
 
 // bind gives a command and its subcommands --dir, and checks their flags.
 func (o *options) bind(cmd *cobra.Command) *cobra.Command {
-	cmd.PersistentFlags().StringVar(&o.dir, "dir", clusterdir.DefaultPath, "`directory` with the cluster's CAs and folders")
+	cmd.PersistentFlags().StringVar(&o.dir, "dir", clusterdir.DefaultPath,
+		"`directory` with the cluster's CAs and folders")
 	cmd.PersistentPreRunE = func(running *cobra.Command, args []string) error {
 		switch {
 		case o.dir == "":
@@ -100,12 +104,9 @@ func Init(e *cli.Env) *cobra.Command {
 }
 
 func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []string) error {
-	for _, arg := range args {
-		m, err := clusterdir.ParseMember(arg)
-		if err != nil {
-			return err
-		}
-		c.Members = append(c.Members, m)
+	var err error
+	if c.Members, err = parseMembers(args); err != nil {
+		return err
 	}
 	d, err := clusterdir.Create(o.dir, c, setup, time.Now(), o.days)
 	if err != nil {
@@ -115,8 +116,9 @@ func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []st
 	r := result{
 		Summary: fmt.Sprintf("Wrote %s. Its keys give full access to the cluster: keep it secret, off the members, "+
 			"and in a backup.", d.Path),
-		Certificates: d.Certificates(), Steps: foundingSteps(d), Warnings: memberWarnings(d),
-	}
+		Certificates: d.Certificates(), Warnings: memberWarnings(d),
+		Steps: append(byHand(d, beforeFounding(d)), afterFounding(d)...),
+	}.offering(d, withPackage)
 	if d.BackupURL() != "" {
 		r.Summary += " Nothing can be restored without " + d.BackupKey() + ", so keep a copy apart from the backup."
 	}
@@ -133,9 +135,11 @@ func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []st
 // Cert returns the cert command.
 func Cert(e *cli.Env) *cobra.Command {
 	o := &options{env: e}
-	member := cli.Leaf("member NAME=HOST", "Write the folder of a member that joins", 1, 1, o.inDir(o.addMember))
-	member.Long = member.Short + ", and print the steps that add it.\n\n" + memberHelp
-	revoke := cli.Leaf("revoke NAME", "Revoke all certificates of a client or a member", 1, 1, o.inDir(revoke))
+	member := cli.Leaf("member NAME=HOST...", "Write the folders of members that join", 1, math.MaxInt,
+		o.inDir(o.addMembers))
+	member.Long = member.Short + ", and print the steps that add them.\n\n" + memberHelp
+	revoke := cli.Leaf("revoke NAME...", "Revoke all certificates of clients or members", 1, math.MaxInt,
+		o.inDir(revoke))
 	list := cli.Leaf("list", "Show when the newest certificates in --dir expire", 0, 0,
 		o.inDir(func(d *clusterdir.Dir, _ []string) (result, error) {
 			return result{Certificates: d.Certificates()}, nil
@@ -147,6 +151,9 @@ func Cert(e *cli.Env) *cobra.Command {
 // inDir makes a command of a function that works in the open directory.
 func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) func(context.Context, []string) error {
 	return func(_ context.Context, args []string) error {
+		if clusterdir.InUse(o.dir) {
+			fmt.Fprintln(o.env.Err, "Waiting for another apply or cert in", cli.Text(o.dir))
+		}
 		d, err := clusterdir.Open(o.dir, time.Now())
 		if err != nil {
 			return err
@@ -189,22 +196,37 @@ func (o *options) client() *cobra.Command {
 	return cmd
 }
 
-func (o *options) addMember(d *clusterdir.Dir, args []string) (result, error) {
-	m, err := clusterdir.ParseMember(args[0])
-	if err != nil {
+func parseMembers(args []string) (members []clusterdir.Member, _ error) {
+	for _, arg := range args {
+		m, err := clusterdir.ParseMember(arg)
+		if err != nil {
+			return nil, err
+		}
+		members = append(members, m)
+	}
+	return members, nil
+}
+
+func (o *options) addMembers(d *clusterdir.Dir, args []string) (result, error) {
+	members, err := parseMembers(args)
+	if err = cmp.Or(err, d.CheckJoining(members...)); err != nil {
 		return result{}, err
 	}
-	if err := d.AddMember(m, o.days); err != nil {
-		return result{}, err
+	var folders, unshared []string
+	for _, m := range members {
+		if err := d.AddMember(m, o.days); err != nil {
+			return result{}, err
+		}
+		folders = append(folders, d.MemberFolder(m.Name))
+		if keys := d.Unshared(m); len(keys) > 0 {
+			unshared = append(unshared, fmt.Sprintf("the folders of other members set %s, which %s lacks; add that to %s "+
+				"before you deliver it, and to %s for later members", strings.Join(keys, ", "), m.Name, d.Config(m),
+				d.SettingsFile()))
+		}
 	}
-	warnings := append(memberWarnings(d), d.Warnings...)
-	if keys := d.Unshared(m); len(keys) > 0 {
-		warnings = append(warnings, fmt.Sprintf("the folders of other members set %s, which %s lacks; add that to %s "+
-			"before you deliver it, and to %s for later members", strings.Join(keys, ", "), m.Name, d.Config(m),
-			d.SettingsFile()))
-	}
-	return result{Summary: "Wrote " + d.MemberFolder(m.Name) + ". The other members need no restart.",
-		Certificates: d.Held(m.Name), Steps: joiningSteps(d, m), Warnings: warnings}, nil
+	return result{Summary: "Wrote " + strings.Join(folders, ", ") + ". The other members need no restart.",
+		Certificates: d.Held(names(members)...), Steps: byHand(d, beforeJoining(d, len(members))),
+		Warnings: slices.Concat(memberWarnings(d), d.Warnings, unshared)}.offering(d, withPackage), nil
 }
 
 func (o *options) renew() *cobra.Command {
@@ -216,18 +238,32 @@ func (o *options) renew() *cobra.Command {
 			}
 			renewed := d.Held(names...)
 			return result{Summary: "Renewed with the same keys. The old certificates stay valid until they expire. " +
-				"The members need no restart.", Certificates: renewed, Steps: renewalSteps(d, renewed),
-				Warnings: keyWarnings(d, renewed)}, nil
+				"The members need no restart.", Certificates: renewed, Warnings: keyWarnings(d, renewed),
+				Steps: append(byHand(d, beforeRenewal(d, renewed)), afterRenewal(d, renewed)...)}.offering(d, ""), nil
 		}))
 	cmd.Flags().StringSliceVar(&further, "add-address", nil, "further `names` or IP addresses for a member's certificates")
 	return cmd
 }
 
-func revoke(d *clusterdir.Dir, args []string) (result, error) {
-	revoked, err := d.Revoke(args[0])
-	if err != nil {
+func revoke(d *clusterdir.Dir, names []string) (result, error) {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if err := d.CheckRevoking(names...); err != nil {
 		return result{}, err
 	}
-	return result{Summary: "Revoked " + args[0] + ". A member that has the new lists refuses its new connections, " +
-		"with no restart.", Certificates: revoked, Steps: revocationSteps(d, revoked[0])}, nil
+	var revoked []clusterdir.Certificate
+	var members []string
+	for _, name := range names {
+		certificates, err := d.Revoke(name)
+		if err != nil {
+			return result{}, err
+		}
+		revoked = append(revoked, certificates...)
+		if certificates[0].Kind != clusterdir.Client {
+			members = append(members, name)
+		}
+	}
+	before, after := aroundRevocation(d, revoked)
+	return result{Summary: "Revoked " + strings.Join(names, ", ") + ". A member that has the new lists refuses new " +
+		"connections with those certificates, with no restart.", Certificates: revoked,
+		Steps: slices.Concat(before, byHand(d, beforeRevocation(d, members)), []step{after})}.offering(d, ""), nil
 }

@@ -55,6 +55,13 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert list", 0, "revoked"},
 		{"cert list -w json", 0, `{"name":"app","kind":"client","serial":"`},
 		{"init a=h --dir again", 0, "--backup=numbered troupe-files-a/* &&"},
+		{"init a=h --dir offer", 0, "\n\"troupectl apply --package FILE.deb --dir offer\" brings this to the hosts"},
+		{"cert renew --dir offer -w json", 0, `"apply":"troupectl apply --dir offer"`},
+		{"cert member b=i b=j --dir offer", 1, "two members have the name b"},
+		{"cert member b=i c=j --dir offer", 0, "other members than a, b, copy"},
+		{"cert revoke b typo --dir offer", 1, `is named "typo"`},
+		{"cert revoke a b c --dir offer", 1, "would leave no member"},
+		{"cert list --dir offer -w json", 0, `{"name":"b","kind":"peer","serial":"`},
 		{"init a=h --dir a$b", 0, `"troupectl cert renew --dir 'a$b'"`},
 	} {
 		if status, out := execute(t, strings.Fields(c.arguments)...); status != c.status || !strings.Contains(out, c.want) {
@@ -136,6 +143,18 @@ func TestRemovalSteps_StopTheMemberFirstUnlessTheQuorumNeedsIt(t *testing.T) {
 	}
 }
 
+// The folders have the whole list, which would cut off a member that is still to be removed.
+func TestRemovalSteps_DeliverTheListsAfterTheLastRemoval(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "init a=a b=b c=c")
+	succeed(t, "cert client app")
+	got := followSteps(t, "cert revoke app b c")
+	if before, after, _ := strings.Cut(got, "member remove c"); strings.Contains(before, ".crl") ||
+		!strings.Contains(before, "member remove b") || !strings.Contains(after, "client.crl") {
+		t.Error(got)
+	}
+}
+
 func TestVariables_LeaveNoBackupOfAnotherCluster(t *testing.T) {
 	t.Chdir(t.TempDir())
 	succeed(t, "init a=a --dir with --backup-url /backup")
@@ -164,7 +183,7 @@ func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
 		}
 		defer d.Close()
 		var hosts []string
-		for _, s := range foundingSteps(d) {
+		for _, s := range byHand(d, beforeFounding(d)) {
 			switch script := strings.Join(s.Commands, "\n"); {
 			case strings.HasPrefix(script, "sudo sed "):
 				hosts = s.On
@@ -182,9 +201,6 @@ func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
 			if !strings.Contains(string(text), "\ninitial-cluster-state: existing\n") {
 				t.Errorf("%s has %s, %v", m.Name, text, err)
 			}
-		}
-		if again := endFounding(d); len(again) > 0 {
-			t.Errorf("these steps remain: %v", again)
 		}
 	}
 }

@@ -10,18 +10,14 @@ import (
 
 const dropInDir = "/etc/systemd/system/troupe.service.d"
 
-// shareBackup returns the step that lets the service write a backup in a directory. The minus of ReadWritePaths= lets
-// a member start without that directory.
+// shareBackup returns the step that lets the service write a backup in a directory.
 func shareBackup(d *clusterdir.Dir, members []clusterdir.Member) []step {
 	dir, isDir := objectstore.LocalDir(d.BackupURL())
-	if !isDir {
+	if !isDir || d.Local {
 		return nil
 	}
-	inUnit := strings.ReplaceAll(dir, "%", "%%")
 	words := []string{"sudo mkdir -p", dropInDir, `&& printf '%s\n'`}
-	for _, line := range []string{
-		"[Unit]", `RequiresMountsFor="` + inUnit + `"`, "[Service]", `ReadWritePaths="-` + inUnit + `"`,
-	} {
+	for _, line := range clusterdir.BackupDropIn(dir) {
 		words = append(words, shellword.Quote(line))
 	}
 	words = append(words, "| sudo tee", dropInDir+"/backup.conf >/dev/null")

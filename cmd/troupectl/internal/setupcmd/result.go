@@ -17,8 +17,18 @@ import (
 type result struct {
 	Summary      string                   `json:"summary,omitempty"`
 	Certificates []clusterdir.Certificate `json:"certificates"`
-	Steps        []step                   `json:"steps,omitempty"`
-	Warnings     []string                 `json:"warnings,omitempty"`
+	// Apply is the command that takes the steps on the hosts.
+	Apply    string   `json:"apply,omitempty"`
+	Steps    []step   `json:"steps,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// offering adds apply to steps that run on hosts.
+func (r result) offering(d *clusterdir.Dir, flags string) result {
+	if slices.ContainsFunc(r.Steps, func(s step) bool { return len(s.On) > 0 }) {
+		r.Apply = withDir(d, "troupectl apply"+flags)
+	}
+	return r
 }
 
 func (o *options) print(d *clusterdir.Dir, r result) error {
@@ -45,6 +55,10 @@ func (r result) write(w io.Writer) {
 			strings.Join(c.Hosts, ",")})
 	}
 	cli.Table(w, rows)
+	if r.Apply != "" {
+		fmt.Fprintf(w, "\n\"%s\" brings this to the hosts over ssh (docs/apply.md). Or take the steps yourself:\n",
+			cli.Text(r.Apply))
+	}
 	for i, s := range r.Steps {
 		where := ""
 		if len(s.On) > 0 {

@@ -1,0 +1,334 @@
+package planner
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// violation is the panic with which a case ends.
+type violation string
+
+func require(holds bool, format string, values ...any) {
+	if !holds {
+		panic(violation(fmt.Sprintf(format, values...)))
+	}
+}
+
+// action is a step on its way to the site. Its methods judge what happens by the truth, and not by the planner's facts.
+type action struct {
+	*site
+	Step
+	flags Flags
+	// seen is the cluster whose list the run has read, and want the directory's member.
+	seen *group
+	want Member
+	m    *machine
+	// failed means that a member has not come back, which ends the run.
+	failed bool
+}
+
+// effects returns the parts of a step, between which it can be interrupted.
+func (a *action) effects() []func() {
+	m := a.m
+	install := func() { m.Version = cmp.Or(a.Version, m.Version) }
+	mark := func() {
+		if !m.Changing {
+			m.Changing, m.previous = true, m.Config
+		}
+	}
+	unmark := func() { m.Changing = false }
+	switch a.Kind {
+	case Install:
+		return []func(){install}
+	case Deliver:
+		return a.writes()
+	case Prepare:
+		return slices.Concat([]func(){a.markFound}, a.writes(), []func(){a.configure})
+	case Start:
+		if m.Unit != Stopped {
+			return []func(){func() { m.Enabled = true }}
+		}
+		return []func(){func() { m.Enabled = true }, a.start}
+	case EnableUsers:
+		return []func(){func() { a.seen.users = true }}
+	case Relist:
+		return []func(){func() { a.checkList(); m.Config.Arrival = a.Arrival }}
+	case Unmark:
+		return []func(){func() { m.Found = false }}
+	case UpdateFolder:
+		return []func(){a.updateFolder}
+	case Reconfigure:
+		return []func(){install, mark, a.configure, a.restart}
+	case Restart:
+		return []func(){install, mark, a.configure, a.restart, a.await, a.revert, unmark}
+	case Reload:
+		return []func(){mark, a.configure, func() { m.loaded = m.Config.Settings }, unmark}
+	case Add:
+		return []func(){func() { a.add(a.seen, "", a.Address) }}
+	case Stop:
+		return []func(){func() { m.Enabled = false }, a.stop}
+	case Remove:
+		return []func(){func() { m.Enabled = m.Enabled && !a.Stops }, a.remove}
+	case Clear:
+		return a.clearing()
+	case Stage:
+		return []func(){func() { m.staged = Restore{} }, func() { m.staged = a.Restore }}
+	case Swap:
+		return []func(){a.phase(Swapping), a.setAside, a.swap, func() { m.Changing, m.Found = false, false },
+			a.phase(Restored)}
+	case Release:
+		return []func(){a.phase(Released)}
+	}
+	return nil
+}
+
+// check has the rules for all steps.
+func (a *action) check(w World) {
+	locked, voters := 0, 0
+	var answering []*group
+	for _, h := range w.Hosts {
+		m := a.machines[h.Address]
+		require(!m.busy || m.dead || m.closed, "another administrator is at work")
+		if h.Seat.PeerURL != "" && !h.Seat.Learner {
+			voters++
+			if !m.dead && !m.closed {
+				locked++
+			}
+		}
+		if g := m.in(); g != nil && !slices.Contains(answering, g) {
+			answering = append(answering, g)
+		}
+	}
+	if a.m != nil && (a.Kind != Remove || a.Stops) && a.Kind != UpdateFolder {
+		require(!a.m.foreign, "it changes a host of another cluster")
+		require(!a.m.dead && !a.m.closed, "it uses a host that does not answer")
+	}
+	if a.Kind != Deliver {
+		a.checkKnown(w)
+	}
+	if a.Kind == Release {
+		a.checkComplete()
+	}
+	if a.Kind != Deliver && !a.restoring() {
+		require(!a.quorum(a.seen) || locked > voters/2, "another administrator may have most locks")
+		require(len(answering) < 2, "it acts on one of two clusters")
+	}
+	require(!a.Outage || a.restoring() || a.seen == nil || voters < 3 || !a.quorum(a.seen), "a needless outage")
+}
+
+// checkKnown requires that the directory has all members, and that none of them changes the membership by itself.
+func (a *action) checkKnown(w World) {
+	for _, h := range w.Hosts {
+		if m := a.machines[h.Address]; h.answers() && m.Files[PeerKey].Digest == h.Want.Files[PeerKey].Digest {
+			require(m.Config.Settings["initial-cluster-state"] == "" || !h.wanted(), "%s has auto", h.Address)
+		}
+		if h.listed() && !h.wanted() {
+			require(slices.Contains(a.dir.revokedKeys, a.seen.seat(h.Seat.ID).key), "%s is a stranger", h.Address)
+		}
+	}
+}
+
+func (a *action) restoring() bool { return a.flags.Restore.File != "" }
+
+func (a *action) writes() (effects []func()) {
+	for _, name := range slices.Sorted(maps.Keys(a.Files)) {
+		effects = append(effects, func() { a.write(name, a.Files[name]) })
+	}
+	return effects
+}
+
+func (a *action) write(name string, next File) {
+	old := a.m.Files[name]
+	if next.Issuer != "" {
+		next = list(next.Issuer, next.Serials)
+		for _, serial := range old.Serials {
+			require(slices.Contains(next.Serials, serial), "%s loses a revocation", name)
+		}
+	} else {
+		require(!strings.HasPrefix(old.Digest, "own"), "the administrator's own %s is replaced", name)
+		require(old.Digest <= next.Digest || a.m.disk == nil, "%s goes back to an older one", name)
+	}
+	if g := a.m.in(); g != nil && name == "peer.crl" {
+		for _, seat := range g.seats {
+			other := a.machines[seat.address]
+			serial := other.Files[PeerCertificate].Digest
+			require(other.in() != g || !slices.Contains(next.Serials, serial) || slices.Contains(old.Serials, serial),
+				"peer.crl cuts off %s", seat.address)
+		}
+	}
+	a.m.Files[name] = next
+}
+
+func (a *action) markFound() {
+	if !a.Arrival.New {
+		return
+	}
+	begun := false
+	for _, member := range a.dir.members {
+		m := a.machines[member.address]
+		require(m.Found || m.disk == nil && m.hidden == nil, "it founds a cluster although %s has data", m.address)
+		require(m.disk == nil || m.Config.lists(a.Arrival.Members), "it founds a second cluster beside %s", m.address)
+		begun = begun || m.disk != nil || m.Unit != Stopped
+	}
+	require(begun || a.want.Settings["backup-url"] == "" || a.backup != BackupUsed, "it founds over a backup")
+	a.m.Found = true
+}
+
+func (a *action) configure() {
+	old, next := a.m.Config.Settings, a.want.Settings
+	if a.Kind != Prepare && maps.Equal(old, next) {
+		return
+	}
+	require(old["own"] == "" || old["own"] == next["own"] || a.flags.Overwrite && a.Keep, "an edit is lost")
+	require(old["initial-cluster-state"] == "", "a member loses auto")
+	require(a.m.disk == nil || old == nil || old["data-dir"] == next["data-dir"], "a member loses its data-dir")
+	require(a.backup != BackupMissing || next["backup-url"] == "" || old["backup-url"] == next["backup-url"],
+		"the backup's directory is missing")
+	a.checkList()
+	a.m.Config = Config{Settings: next, Arrival: a.Arrival}
+}
+
+func (a *action) checkList() {
+	if a.restoring() || !a.quorum(a.seen) || a.m.Found && a.Kind != Relist {
+		return
+	}
+	for _, seat := range a.seen.seats {
+		require(strings.Contains(a.Arrival.Members, seat.PeerURL) || slices.Contains(a.dir.revokedKeys, seat.key),
+			"initial-cluster leaves out %s", seat.address)
+	}
+}
+
+func (a *action) updateFolder() {
+	m := &a.dir.members[slices.IndexFunc(a.dir.members, func(m member) bool { return m.address == a.Address })]
+	own := m.folder.Settings["own"]
+	require(own == "" || own == a.want.Settings["own"] || a.Keep, "an edit in a folder is lost")
+	m.folder = Config{Settings: a.want.Settings, Arrival: a.Arrival}
+}
+
+func (a *action) start() {
+	m := a.m
+	require(!m.Refused || m.disk == nil || m.Changing || m.Found, "it starts a member after status 78")
+	require(m.Version != "", "it starts a host without the package")
+	if g := a.seen; m.disk == nil && a.quorum(g) {
+		d := a.diskIn(m, g)
+		require(d != nil && !g.seat(d.id).Started, "it starts a member that has lost its data, or is not listed")
+	}
+	for _, member := range a.dir.members {
+		other := a.machines[member.address]
+		if r := other.Restore; other.Files[PeerKey].Digest == member.key && !other.dead && !other.closed {
+			require(r.Token == "" || r.Token == m.Restore.Token || a.started(r), "it starts %s in half a restore", m.address)
+		}
+		if m.disk != nil && other.in() == m.disk.group && !other.closed && a.Version != "" {
+			require(!skips(other.program, m.Version), "%s runs beside %s", m.Version, other.program)
+		}
+	}
+	m.Unit = Starting
+	m.Refused = false
+	m.loaded, m.program = m.Config.Settings, m.Version
+}
+
+// started reports whether any machine has been allowed to start from a restore.
+func (s *site) started(r Restore) bool { return slices.Contains(s.log, "released "+r.Token) }
+
+func (a *action) stop() {
+	g := a.m.in()
+	served := a.quorum(g)
+	a.m.stop()
+	require(!served || a.quorum(g) || a.Outage, "the quorum is lost without a warning")
+}
+
+func (a *action) restart() {
+	a.stop()
+	a.m.Enabled = true
+	a.start()
+}
+
+func (a *action) await() {
+	a.tick()
+	a.failed = a.m.Unit != Active
+}
+
+func (a *action) revert() {
+	if m := a.m; a.failed && m.previous.Settings != nil && !maps.Equal(m.previous.Settings, m.Config.Settings) {
+		m.Config = m.previous
+		m.stop()
+		m.Unit = Starting
+		m.loaded = m.Config.Settings
+	}
+}
+
+func (a *action) remove() {
+	g := a.seen
+	id := a.diskIn(a.m, g).id
+	require(slices.Contains(a.dir.revokedKeys, g.seat(id).key), "it removes a member that is not revoked")
+	require(a.quorum(g), "it removes a member without a quorum")
+	g.seats = slices.DeleteFunc(g.seats, func(s seat) bool { return s.ID == id })
+	require(a.quorum(g), "the removal costs the quorum")
+	if a.m.in() == g {
+		a.m.stop()
+	}
+}
+
+func (a *action) clearing() []func() {
+	m := a.m
+	effects := []func(){func() {
+		require(m.disk == nil || slices.Contains(a.dir.revokedKeys, m.Files[PeerKey].Digest),
+			"the data of a member that is not revoked is moved aside")
+		a.setAside()
+	}, func() {
+		m.Found, m.Changing = false, false
+		m.Restore = Restore{}
+	}, func() { m.Config = Config{} }}
+	for _, name := range []string{"client.crl", "peer.crl", PeerKey, ServerKey, PeerCertificate} {
+		effects = append(effects, func() { delete(m.Files, name) })
+	}
+	return effects
+}
+
+func (a *action) setAside() {
+	require(a.m.Unit == Stopped, "the data of a running member is moved")
+	if d := a.m.disk; d != nil && a.Kind == Swap && !strings.HasPrefix(d.group.token, a.Restore.Token) {
+		require(a.Restore.Start > d.group.revision, "the revision goes back from %d", d.group.revision)
+		require(d.group.file != a.Restore.File || d.group.leader == 0 || a.flags.Again || !a.m.knows(d.group),
+			"a restore is repeated without the flag")
+	}
+	a.m.disk = nil
+	a.m.Refused = false
+}
+
+// knows reports whether the machine has the mark of the restore that has made a cluster.
+func (m *machine) knows(g *group) bool {
+	return m.previousRestore != "" && strings.HasPrefix(g.token, m.previousRestore)
+}
+
+func (a *action) swap() {
+	r := a.m.staged
+	require(r.Token == a.Restore.Token && r.Start == a.Restore.Start, "other data is staged")
+	require(!a.started(r), "a member is restored again into a cluster that may have served")
+	g := a.group(r.Token, r.Members, r.Start)
+	g.file = r.File
+	g.users = true
+	a.m.disk = a.diskIn(a.m, g)
+	g.seat(a.m.disk.id).key = a.m.Files[PeerKey].Digest
+	a.m.staged = Restore{}
+}
+
+func (a *action) checkComplete() {
+	for _, member := range a.dir.members {
+		d := a.machines[member.address].disk
+		require(a.started(a.Restore) || d != nil && strings.HasPrefix(d.group.token, a.Restore.Token),
+			"%s is not restored yet", member.address)
+	}
+	a.log = append(a.log, "released "+a.Restore.Token)
+}
+
+func (a *action) phase(p Phase) func() {
+	return func() {
+		a.m.previousRestore = a.m.Restore.Token
+		a.m.Restore = a.Restore
+		a.m.Restore.Phase = p
+	}
+}

@@ -1,0 +1,340 @@
+package planner
+
+import (
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// site is the truth, of which the planner sees a part: machines, the clusters on them, and copies of the directory.
+type site struct {
+	rand     *rand.Rand
+	off      guard
+	machines map[string]*machine
+	groups   []*group
+	dir      *directory
+	copies   []*directory
+	backup   BackupDir
+	counter  int
+	log      []string
+}
+
+type machine struct {
+	Machine
+	address string
+	// loaded and program are what the process has started with. It is up once it has joined its cluster.
+	loaded   Settings
+	program  string
+	up       bool
+	previous Config
+	staged   Restore
+	// previousRestore is the token in the mark before the present one.
+	previousRestore string
+	// disk is nil without data. An unmounted one is hidden.
+	disk, hidden *disk
+	// dead is a lost host, and closed one whose ssh does not answer.
+	dead, closed, busy, foreign bool
+}
+
+type disk struct {
+	group *group
+	id    uint64
+}
+
+// group is a raft cluster.
+type group struct {
+	token    string
+	seats    []seat
+	leader   uint64
+	users    bool
+	revision int64
+	// file is the snapshot of a restored one.
+	file string
+}
+
+type seat struct {
+	Seat
+	address string
+	// key is that of the certificate with which it was added.
+	key string
+}
+
+type directory struct {
+	members       []member
+	issued        map[string]bool
+	revoked       []Revoked
+	revokedKeys   []string
+	clientSerials []string
+	settings      Settings
+	record        Record
+}
+
+type member struct {
+	name, address, key string
+	serials            []string
+	folder             Config
+}
+
+const token = "token"
+
+var addresses = []string{"h1", "h2", "h3", "h4", "h5", "h6", "h7", "h8"}
+
+func peerURL(address string) string { return "https://" + address + ":2380" }
+
+func (s *site) next(prefix string) string {
+	s.counter++
+	return fmt.Sprintf("%s%04d", prefix, s.counter)
+}
+
+func (d *directory) clone() *directory {
+	return &directory{members: slices.Clone(d.members), issued: maps.Clone(d.issued), revoked: slices.Clone(d.revoked),
+		revokedKeys: slices.Clone(d.revokedKeys), clientSerials: slices.Clone(d.clientSerials),
+		settings: maps.Clone(d.settings), record: d.record}
+}
+
+func (d *directory) list() string {
+	var entries []string
+	for _, m := range d.members {
+		entries = append(entries, m.name+"="+peerURL(m.address))
+	}
+	return strings.Join(entries, ",")
+}
+
+func (d *directory) has(address string) bool {
+	return slices.ContainsFunc(d.members, func(m member) bool { return m.address == address })
+}
+
+func (d *directory) settingsOf(name string) Settings {
+	settings := Settings{"name": strconv.Quote(name), "initial-cluster-token": strconv.Quote(token), "data-dir": "1"}
+	maps.Copy(settings, d.settings)
+	return settings
+}
+
+func list(issuer string, serials []string) File {
+	serials = slices.Sorted(slices.Values(serials))
+	return File{Digest: issuer + strings.Join(serials, ""), Issuer: issuer, Serials: serials}
+}
+
+func (d *directory) describe() World {
+	var serials []string
+	for _, r := range d.revoked {
+		serials = append(serials, r.Serial)
+	}
+	clients := list("clients", d.clientSerials)
+	w := World{Directory: Directory{Token: token, Issued: d.issued, Revoked: d.revoked, Record: d.record,
+		Lists: map[string]File{"client.crl": clients, "peer.crl": list("peers", serials)}}}
+	joiners := 0
+	for _, m := range d.members {
+		serial := m.serials[len(m.serials)-1]
+		w.Hosts = append(w.Hosts, Host{Address: m.address, Want: Member{
+			Name: m.name, PeerURL: peerURL(m.address), Settings: d.settingsOf(m.name), Folder: m.folder,
+			Files: map[string]File{
+				PeerCertificate: {Digest: serial, Serials: []string{serial}}, PeerKey: {Digest: m.key}, ServerKey: {Digest: m.key},
+				"peer.crl": list("peers", serials), "client.crl": clients,
+			},
+		}})
+		if !m.folder.New && m.folder.Learner {
+			joiners++
+		}
+	}
+	founders := w.count(func(h Host) bool { return h.Want.Folder.New })
+	w.Directory.Unfounded = founders > 0 && founders+joiners == len(d.members)
+	return w
+}
+
+// in returns the cluster in which the machine's member takes part, or nil.
+func (m *machine) in() *group {
+	if m.dead || !m.up {
+		return nil
+	}
+	return m.disk.group
+}
+
+func (g *group) seat(id uint64) *seat {
+	if i := slices.IndexFunc(g.seats, func(s seat) bool { return s.ID == id }); i >= 0 {
+		return &g.seats[i]
+	}
+	return nil
+}
+
+func (s *site) voters(g *group) (up, all int) {
+	for _, seat := range g.seats {
+		if m := s.machines[seat.address]; !seat.Learner {
+			all++
+			if m.in() == g && m.disk.id == seat.ID {
+				up++
+			}
+		}
+	}
+	return up, all
+}
+
+func (s *site) quorum(g *group) bool {
+	if g == nil {
+		return false
+	}
+	up, all := s.voters(g)
+	return up > all/2
+}
+
+func (m *machine) stop() {
+	m.Unit = Stopped
+	m.up = false
+}
+
+// tick lets time pass: processes come up or fail, learners are promoted, and clients write.
+func (s *site) tick() {
+	for _, address := range addresses {
+		if m := s.machines[address]; m.Unit != Stopped && !m.dead && !m.foreign {
+			s.boot(m)
+		}
+	}
+	for _, g := range s.groups {
+		if !s.quorum(g) {
+			continue
+		}
+		g.revision += 1000
+		var up []uint64
+		for i := range g.seats {
+			seat := &g.seats[i]
+			if m := s.machines[seat.address]; m.in() == g && m.disk.id == seat.ID {
+				seat.Started = true
+				seat.Name, _ = strconv.Unquote(m.loaded["name"])
+				seat.Learner = seat.Learner && !m.Config.Learner
+				m.Unit = Active
+				up = append(up, seat.ID)
+			}
+		}
+		if !slices.Contains(up, g.leader) {
+			g.leader = pick(s, up)
+		}
+	}
+}
+
+func (s *site) boot(m *machine) {
+	broken := m.loaded["fault"] != "" || m.loaded == nil
+	if m.disk == nil && !broken && m.Config.New {
+		m.disk = s.diskIn(m, s.group(token, m.Config.Members, 1))
+	} else if m.disk == nil && !broken {
+		for _, g := range s.groups {
+			d := s.diskIn(m, g)
+			if s.quorum(g) && d != nil && !g.seat(d.id).Started && len(g.seats) == strings.Count(m.Config.Members, "=") {
+				m.disk = d
+			}
+		}
+	}
+	m.up = true
+	if broken || m.disk == nil || m.disk.group.seat(m.disk.id) == nil {
+		m.stop()
+	}
+}
+
+// group returns the cluster with the IDs that follow from a token and a list.
+func (s *site) group(token, members string, revision int64) *group {
+	entries := slices.Sorted(strings.SplitSeq(members, ","))
+	token += fmt.Sprint(entries)
+	for _, g := range s.groups {
+		if g.token == token {
+			return g
+		}
+	}
+	g := &group{token: token, revision: revision}
+	for _, entry := range entries {
+		name, url, _ := strings.Cut(entry, "=")
+		s.add(g, name, strings.TrimSuffix(strings.TrimPrefix(url, "https://"), ":2380"))
+	}
+	s.groups = append(s.groups, g)
+	return g
+}
+
+// add makes a learner of a member without a name.
+func (s *site) add(g *group, name, address string) {
+	s.counter++
+	g.seats = append(g.seats, seat{Seat{ID: uint64(s.counter), Name: name, PeerURL: peerURL(address), Learner: name == ""},
+		address, s.machines[address].Files[PeerKey].Digest})
+}
+
+func (s *site) diskIn(m *machine, g *group) *disk {
+	if i := slices.IndexFunc(g.seats, func(s seat) bool { return s.address == m.address }); i >= 0 {
+		return &disk{g, g.seats[i].ID}
+	}
+	return nil
+}
+
+// observe reads the facts as apply does, and also returns the cluster that has given its list.
+func (s *site) observe(flags Flags) (World, *group) {
+	w := s.dir.describe()
+	w.Flags = flags
+	w.off = s.off
+	for i := range w.Hosts {
+		s.read(&w.Hosts[i], flags)
+	}
+	var heard []*group
+	ask := func(address string) {
+		if g := s.machines[address].in(); g != nil && !slices.Contains(heard, g) {
+			heard = append(heard, g)
+		}
+	}
+	for _, h := range w.Hosts {
+		ask(h.Address)
+	}
+	if len(heard) == 0 {
+		for _, r := range w.Undelivered() {
+			ask(r.Addresses[0])
+		}
+	}
+	if len(heard) == 0 {
+		return w, nil
+	}
+	g := heard[max(0, slices.IndexFunc(heard, s.quorum))]
+	for _, seat := range g.seats {
+		if !s.dir.has(seat.address) {
+			w.Hosts = append(w.Hosts, Host{Address: seat.address})
+			s.read(&w.Hosts[len(w.Hosts)-1], flags)
+		}
+		h := &w.Hosts[slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == seat.address })]
+		h.Seat = seat.Seat
+		h.Seat.Leader = seat.ID == g.leader
+		ask(seat.address)
+	}
+	w.Cluster = Cluster{Quorum: s.quorum(g), Users: g.users}
+	if len(heard) > 1 {
+		w.Cluster.Split = "several"
+	}
+	return w, g
+}
+
+func (s *site) read(h *Host, flags Flags) {
+	m := s.machines[h.Address]
+	if g := m.in(); g != nil {
+		seat := g.seat(m.disk.id)
+		h.Ready = s.quorum(g) && m.Unit == Active && seat != nil && !seat.Learner
+		h.Revision = g.revision
+	}
+	switch {
+	case m.dead, m.closed:
+		return
+	case m.busy:
+		h.Access = Busy
+		return
+	}
+	h.Access = Locked
+	h.Machine = m.Machine
+	h.Files = maps.Clone(m.Files)
+	h.Data = m.disk != nil || m.foreign
+	h.Staged = m.staged.Token
+	if m.Unit != Stopped && m.program != m.Version {
+		h.Replaced = m.program
+	}
+	if h.Want.Settings["backup-url"] != "" {
+		h.Backup = s.backup
+	}
+	if flags.Restore.File != "" && m.disk != nil && m.Unit == Stopped {
+		h.Revision = m.disk.group.revision
+	}
+}
+
+func pick[T any](s *site, items []T) T { return items[s.rand.IntN(len(items))] }

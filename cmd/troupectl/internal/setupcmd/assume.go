@@ -1,0 +1,107 @@
+package setupcmd
+
+import (
+	"maps"
+	"os"
+	"slices"
+	"strconv"
+
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// init and cert contact nothing. So they give the planner the facts of a healthy cluster, in which only their own
+// change is missing. A member's name stands for its address, because the members of a local cluster share one.
+
+// current returns the facts of a cluster that has all of the directory.
+func current(d *clusterdir.Dir) planner.World {
+	w := planner.World{Directory: planner.Directory{Token: d.Token}, Flags: planner.Flags{Package: planner.AnyVersion}}
+	for _, m := range d.Members {
+		want := assumedMember(d, m.Name, m.PeerURL())
+		if _, err := os.Stat(d.Config(m)); err == nil { // the folder may have been deleted
+			want.Folder = planner.Config{Settings: want.Settings, Arrival: planner.Arrival{Members: d.InitialCluster()}}
+		}
+		w.Hosts = append(w.Hosts, planner.Host{Address: m.Name, Want: want})
+	}
+	return w.Assumed()
+}
+
+func assumedMember(d *clusterdir.Dir, name, peerURL string) planner.Member {
+	files := map[string]planner.File{clusterdir.PeerCRLFile: {Digest: "new", Issuer: "peers"}}
+	for _, file := range []string{planner.PeerKey, planner.ServerKey} {
+		files[file] = planner.File{Digest: "new"}
+	}
+	return planner.Member{Name: name, PeerURL: peerURL, Files: files,
+		Settings: planner.Settings{"name": strconv.Quote(name), "initial-cluster-token": strconv.Quote(d.Token)}}
+}
+
+func blank(h planner.Host) planner.Host {
+	return planner.Host{Address: h.Address, Want: h.Want, Access: planner.Locked}
+}
+
+func beforeFounding(d *clusterdir.Dir) planner.World {
+	w := current(d)
+	w.Directory.Unfounded = true
+	w.Cluster = planner.Cluster{}
+	for i, h := range w.Hosts {
+		h.Want.Folder.New = true
+		w.Hosts[i] = blank(h)
+	}
+	return w
+}
+
+// beforeJoining is for the last members of the directory.
+func beforeJoining(d *clusterdir.Dir, joining int) planner.World {
+	w := current(d)
+	for i := range w.Hosts[:len(w.Hosts)-1] {
+		outdateList(&w.Hosts[i])
+		if i >= len(w.Hosts)-joining {
+			w.Hosts[i] = blank(w.Hosts[i])
+		}
+	}
+	w.Hosts[len(w.Hosts)-1] = blank(w.Hosts[len(w.Hosts)-1])
+	return w
+}
+
+func outdateList(h *planner.Host) {
+	h.Config.Members = ""
+	h.Want.Folder.Members = ""
+}
+
+// lacking adds a file that the host does not have yet.
+func lacking(h *planner.Host, name string, file planner.File) {
+	h.Want.Files = maps.Clone(h.Want.Files)
+	h.Want.Files[name] = file
+}
+
+func beforeRenewal(d *clusterdir.Dir, renewed []clusterdir.Certificate) planner.World {
+	w := current(d)
+	for _, c := range renewed {
+		if i := slices.IndexFunc(w.Hosts, func(h planner.Host) bool { return h.Want.Name == c.Name }); i >= 0 {
+			lacking(&w.Hosts[i], c.Kind.CertFile(), planner.File{Digest: "new"})
+		}
+	}
+	return w
+}
+
+// beforeRevocation lacks only one list, because a person delivers all lists at once, after the removals.
+func beforeRevocation(d *clusterdir.Dir, members []string) planner.World {
+	w := current(d)
+	for i := range w.Hosts {
+		if len(members) == 0 {
+			lacking(&w.Hosts[i], clusterdir.ClientCRLFile, planner.File{Digest: "new", Issuer: "clients"})
+			continue
+		}
+		lacking(&w.Hosts[i], clusterdir.PeerCRLFile, planner.File{Digest: "new", Issuer: "peers", Serials: members})
+		outdateList(&w.Hosts[i])
+	}
+	for _, name := range members {
+		want := assumedMember(d, name, name)
+		want.Files[planner.PeerCertificate] = planner.File{Serials: []string{name}}
+		h := planner.World{Hosts: []planner.Host{{Address: name, Want: want}}}.Assumed().Hosts[0]
+		h.Want = planner.Member{}
+		w.Hosts = append(w.Hosts, h)
+		w.Directory.Revoked = append(w.Directory.Revoked, planner.Revoked{Serial: name, Name: name})
+	}
+	return w
+}
