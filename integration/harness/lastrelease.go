@@ -31,6 +31,9 @@ func LastReleaseCtlPath(t testing.TB) string {
 	return requireBuilt(t, lastReleaseCtlPath)
 }
 
+// BuildLastReleaseCtl is LastReleaseCtlPath for code that runs before the tests.
+func BuildLastReleaseCtl() (string, error) { return lastReleaseCtlPath() }
+
 func requireBuilt(t testing.TB, build func() (string, error)) string {
 	t.Helper()
 	path, err := build()

@@ -3,6 +3,7 @@
 //
 //   - TestDebian installs the package under systemd, and moves three members from Debian's etcd-server and back.
 //   - TestFirstDay follows the steps that troupectl init and cert print, with the package under systemd.
+//   - TestApply runs every task of troupectl apply over real sshd and sudo, under load, and kills it at each step.
 //   - TestImage runs the image under podman.
 //   - TestKubeadm founds clusters with troupe as their etcd. It kills each leader under load, also with
 //     --etcd-servers-overrides, and brings back a deleted namespace.

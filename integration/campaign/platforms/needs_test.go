@@ -23,6 +23,8 @@ const (
 	needKubernetes
 	// needMoveImages is etcd, and images of it and of the newer build.
 	needMoveImages
+	// needOtherDebs is packages of the last release, and of a higher version.
+	needOtherDebs
 )
 
 func (n needs) has(some needs) bool { return n&some != 0 }
@@ -32,6 +34,7 @@ var parts = map[string]needs{
 	"TestDebian":       needDeb | needNewer,
 	"TestFirstDay":     needDeb,
 	"TestTeams":        needDeb,
+	"TestApply":        needDeb | needOtherDebs,
 	"TestImage":        needImage,
 	"TestKubeadm":      needImage | needKubernetes,
 	"TestKubeadmFlood": needImage | needKubernetes,
@@ -95,8 +98,9 @@ func TestNeeds_FollowTheChosenParts(t *testing.T) {
 	const cluster = needImage | needKubernetes
 	const move = cluster | needNewer | needMoveImages
 	for pattern, want := range map[string]needs{
-		"":                       move | needDeb,
-		"/Move":                  move | needDeb,
+		"":                       move | needDeb | needOtherDebs,
+		"/Move":                  move | needDeb | needOtherDebs,
+		"Apply/Killed":           needDeb | needOtherDebs,
 		"Debian":                 needDeb | needNewer,
 		"Debian/Move":            needDeb | needNewer,
 		"Debian/(Service|Image)": needDeb | needNewer,

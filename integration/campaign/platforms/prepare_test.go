@@ -58,6 +58,16 @@ for program in kube-{apiserver,controller-manager,scheduler}; do
 done`
 	shareMoveImages = `image etcd-old "etcd:$ETCD_TAG" "$PWD/bin/etcd-old"
 image troupe-newer "etcd:$NEWER_TAG" "$PWD/bin/troupe-newer" "$PWD"/bin/{etcdctl,troupectl}`
+	// last.deb has another troupe.yaml, so that dpkg would ask about the edited one.
+	shareOtherDebs = `mkdir other
+repack() { sed -i "/^Version:/$2" tree/DEBIAN/control; dpkg-deb -Znone --build tree "other/$1.deb" >/dev/null; }
+dpkg-deb --raw-extract dist/*.deb tree
+repack next 's/$/.1/'
+cp "$DAEMON" tree/usr/bin/troupe
+cp "$CTL" tree/usr/bin/troupectl
+echo '# of the last release' >>tree/etc/troupe/troupe.yaml
+repack last "s/ .*/ $("$DAEMON" --version | awk '/^troupe Version:/ {print $3}')-1/"
+rm -r tree`
 	// sharePrelude runs before each of them.
 	sharePrelude = `mkdir -p shared/{bin,dist,images}
 cd shared
@@ -80,6 +90,7 @@ func prepare(ctx context.Context, wanted needs) error {
 		{"Kubernetes", needKubernetes, func() error { return provideLayer(ctx, "kubernetes", "micromamba") }},
 		{"the release", wanted, func() error { return buildRelease(ctx, wanted) }},
 		{"the Debian package", needDeb, func() error { return share(ctx, shareDeb) }},
+		{"two other versions of it", needOtherDebs, func() error { return shareOtherVersions(ctx) }},
 		{"the image", needImage, func() error { return share(ctx, shareImage) }},
 		{"the newer build", needNewer, func() error { return shareProgram(ctx, harness.Troupe, "troupe-newer") }},
 		{"the images of a control plane", needKubernetes, func() error { return share(ctx, shareControlPlane) }},
@@ -157,6 +168,19 @@ func shareProgram(ctx context.Context, kind harness.Kind, name string) error {
 		return err
 	}
 	return share(ctx, `cp "$PROGRAM" bin/`+name, "PROGRAM="+program)
+}
+
+// shareOtherVersions writes last.deb and next.deb into /shared/other.
+func shareOtherVersions(ctx context.Context) error {
+	daemon, err := harness.BinaryPath(harness.LastRelease)
+	if err != nil {
+		return err
+	}
+	ctl, err := harness.BuildLastReleaseCtl()
+	if err != nil {
+		return err
+	}
+	return share(ctx, shareOtherDebs, "DAEMON="+daemon, "CTL="+ctl)
 }
 
 // share runs a script in the directory that the machines see as /shared.
