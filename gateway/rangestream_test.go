@@ -1,12 +1,19 @@
 package gateway
 
 import (
+	"context"
 	"errors"
 	"io"
 	"testing"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc/codes"
+	"google.golang.org/protobuf/encoding/protowire"
+	protobuf "google.golang.org/protobuf/proto"
+
+	"troupe/proto"
+	"troupe/storeactor"
 )
 
 // collect reads a stream to its end and checks that only the last message says what is known at the end.
@@ -70,5 +77,45 @@ func TestRangeStream_RefusesSortingAndFilters(t *testing.T) {
 			_, err = stream.Recv()
 		}
 		wantStatus(t, err, codes.Unimplemented, text)
+	}
+}
+
+// sortingRoom answers with a plan of 2 MiB, and then with a value of 3 MiB. It reports the plans that it gets back.
+type sortingRoom struct {
+	*fakeRoom
+	planBytes chan int
+}
+
+func (r sortingRoom) RangeChunk(_ context.Context, _ *pb.RangeRequest, from []byte, _ int64) (
+	storeactor.RangeChunk, error) {
+	chunk := storeactor.RangeChunk{Keys: 1, At: 8, Result: &proto.Result{Revision: 9}}
+	kv := &mvccpb.KeyValue{Key: []byte("a")}
+	if from == nil {
+		chunk.Next = protowire.AppendBytes(protowire.AppendBytes(nil, []byte("b")), make([]byte, 2<<20))
+	} else {
+		r.planBytes <- len(from)
+		kv.Value = make([]byte, 3<<20)
+	}
+	piece, err := protobuf.Marshal(&pb.RangeResponse{Kvs: []*mvccpb.KeyValue{kv}})
+	chunk.Result.Body.Pieces = [][]byte{piece}
+	return chunk, err
+}
+
+func TestRangeStream_KeepsItsPlanOnlyWhileMemoryIsFree(t *testing.T) {
+	for memory, keeps := range map[int64]bool{6 << 20: false, 64 << 20: true} {
+		plans := make(chan int, 100)
+		e := newReadyEdge(t, func(c *Config) {
+			withMemory(memory)(c)
+			c.Store = sortingRoom{c.Store.(*fakeRoom), plans}
+		})
+		q := &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z"), SortTarget: pb.RangeRequest_VALUE}
+		sizes, _ := collect(t, e, q)
+		last := 0
+		for len(plans) > 0 {
+			last = <-plans
+		}
+		if len(sizes) != 2 || last > 2<<20 != keeps {
+			t.Errorf("with %d bytes: chunks of %v keys, the last from a plan of %d bytes", memory, sizes, last)
+		}
 	}
 }

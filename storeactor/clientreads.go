@@ -14,8 +14,8 @@ import (
 	"troupe/storeactor/internal/mvcc"
 )
 
-// SortPlanBytesMax is the size of RangeChunk.Next in a range with a sort target.
-const SortPlanBytesMax = mvcc.SortPlanBytesMax
+// ShortenPlan cuts a RangeChunk.Next of a range with a sort target down to one key. The next chunk then sorts again.
+func ShortenPlan(plan []byte) []byte { return mvcc.ShortenPlan(plan) }
 
 // RangeChunk reads at most limit keys of the range of q, beginning at a chunk's Next (nil: the range's first), at
 // the revision q.Revision, 0 meaning the current one. The caller owns the body. Errors: as of Range; ErrCompacted also

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"math"
@@ -60,25 +61,46 @@ func (s *Server) sendRange(stream *stream, q *pb.RangeRequest) error {
 	if q.CountOnly {
 		return s.sendCount(stream, q)
 	}
-	if q.SortTarget != pb.RangeRequest_KEY {
-		plan := s.cfg.Admission.Reserver(ctx, admission.Response)
-		defer plan.Release()
-		if err := plan.Reserve(ctx, storeactor.SortPlanBytesMax); err != nil {
-			return err
-		}
-	}
 	return s.sendChunks(stream, q)
+}
+
+// rangeCursor is where a stream goes on. With a sort target that is a plan, which is kept only while memory is free.
+type rangeCursor struct {
+	from   []byte
+	sorted bool
+	memory admission.Reserver
+}
+
+func (c *rangeCursor) moveTo(next []byte) {
+	if c.from = next; !c.sorted {
+		return
+	}
+	c.from = bytes.Clone(next) // without the part that has been sent
+	c.memory.Release()
+	if !c.memory.Try(len(next), len(next)) {
+		c.dropPlan()
+	}
+}
+
+func (c *rangeCursor) dropPlan() {
+	if c.sorted {
+		c.from = storeactor.ShortenPlan(c.from)
+		c.memory.Release()
+	}
 }
 
 func (s *Server) sendChunks(stream *stream, q *pb.RangeRequest) error {
 	ctx := stream.call
 	limit, keys := cmp.Or(max(q.Limit, 0), math.MaxInt64), int64(rangeStreamKeysFirst)
-	sent, from := int64(0), []byte(nil)
+	sent := int64(0)
+	at := rangeCursor{sorted: q.SortTarget != pb.RangeRequest_KEY}
+	at.memory = s.cfg.Admission.Reserver(ctx, admission.Response)
+	defer at.memory.Release()
 	var header wire.Header // that of the first chunk: clients watch from the revision after it
 	for {
 		var chunk storeactor.RangeChunk
-		out, err := s.readGrowing(ctx, false, func(ctx context.Context) (_ *proto.Result, err error) {
-			chunk, err = s.cfg.Guard.RangeChunk(ctx, q, from, min(keys, limit-sent))
+		out, err := s.readHolding(ctx, at.sorted, at.dropPlan, func(ctx context.Context) (_ *proto.Result, err error) {
+			chunk, err = s.cfg.Guard.RangeChunk(ctx, q, at.from, min(keys, limit-sent))
 			return chunk.Result, err
 		})
 		s.cfg.Store.NoteRange() // as in etcd, each chunk counts as a range
@@ -86,7 +108,7 @@ func (s *Server) sendChunks(stream *stream, q *pb.RangeRequest) error {
 		if err != nil {
 			return err
 		}
-		if from == nil {
+		if at.from == nil {
 			header, q.Revision = out.Header, int64(chunk.At)
 		}
 		sent += chunk.Keys
@@ -94,7 +116,7 @@ func (s *Server) sendChunks(stream *stream, q *pb.RangeRequest) error {
 			out.Header = header
 			return s.sendLast(stream, q, out, chunk.Next, sent)
 		}
-		from = chunk.Next
+		at.moveTo(chunk.Next)
 		switch { // twice as many keys while chunks are small, half as many when they are too large
 		case chunk.Bytes < s.cfg.RequestBytesMax/2 && chunk.Keys == keys: // the store may have ended it early
 			keys *= 2

@@ -24,6 +24,13 @@ var errNoRoom = errors.New("gateway: the read does not fit into memory now")
 // sorted range or a transaction, the finished response could be larger than the process.
 func (s *Server) readGrowing(ctx context.Context, several bool, read func(context.Context) (*proto.Result, error)) (
 	*wire.Response, error) {
+	return s.readHolding(ctx, several, func() {}, read)
+}
+
+// readHolding is readGrowing for a caller that holds other memory. letGo releases that before a wait, because calls
+// that hold while they wait could wait for each other.
+func (s *Server) readHolding(ctx context.Context, several bool, letGo func(),
+	read func(context.Context) (*proto.Result, error)) (*wire.Response, error) {
 	reserver := s.cfg.Admission.Reserver(ctx, admission.Response)
 	defer reserver.Release()
 	needed := 0
@@ -55,6 +62,7 @@ func (s *Server) readGrowing(ctx context.Context, several bool, read func(contex
 		if try == gatherTriesMax {
 			return nil, s.cfg.Admission.RefuseResponse(needed)
 		}
+		letGo()
 		err = reserver.Reserve(ctx, needed)
 		if err != nil {
 			return nil, err

@@ -115,10 +115,12 @@ func TestRangeChunk_SortsARangeThatOneWalkCannotPlan(t *testing.T) {
 	for name, c := range map[string]struct {
 		keyBytes, valueBytes int
 		limit                int64
+		shortened            bool
 	}{
 		"long keys":    {keyBytes: SortPlanBytesMax / 10},
 		"large values": {valueBytes: sortBytesMax / 16},
 		"a limit":      {limit: 4},
+		"short plans":  {shortened: true},
 	} {
 		r := newRig(t)
 		for i := range keys {
@@ -133,6 +135,9 @@ func TestRangeChunk_SortsARangeThatOneWalkCannotPlan(t *testing.T) {
 			storetest.Decode(t, chunk.Result, piece)
 			if from = chunk.Next; len(piece.Kvs) == 0 || len(from) > SortPlanBytesMax {
 				t.Fatalf("%s: %d keys, and a plan of %d bytes", name, len(piece.Kvs), len(from))
+			}
+			if c.shortened {
+				from = ShortenPlan(from)
 			}
 			for _, kv := range piece.Kvs {
 				if string(kv.Value[:2]) != fmt.Sprintf("%02d", sent) {

@@ -59,6 +59,12 @@ func firstPlanned(plan []byte) (key, rest []byte) {
 	return key, plan[n:]
 }
 
+// ShortenPlan returns a copy of the plan with only its first key. It returns nil for nil.
+func ShortenPlan(plan []byte) []byte {
+	_, rest := firstPlanned(plan)
+	return bytes.Clone(plan[:len(plan)-len(rest)])
+}
+
 // planned finds a key that an earlier walk has found at this revision.
 func (v *View) planned(key []byte, at proto.Revision) (found, error) {
 	if e := v.peek(key); e != nil {
