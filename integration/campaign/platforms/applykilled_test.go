@@ -90,7 +90,9 @@ func (k killer) runAndKill(command string) (killed bool) {
 		}
 		if _, err := os.Stat(k.dir + "/new"); err == nil {
 			kill()
-			<-ended
+			if err := <-ended; cmd.ProcessState.ExitCode() > 0 {
+				k.t.Fatalf("before it was killed, %s: %v\n%s", command, err, &out)
+			}
 			must(k.t, os.Remove(k.dir+"/new"))
 			return true
 		}
