@@ -37,7 +37,7 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert renew c --add-address fd00::3", 0, "Step 2. On c: "},
 		{"cert renew c", 0, "-t /etc/troupe troupe-files-c/server.crt troupe-files-c/peer.crt &&"},
 		{"cert renew c", 0, "ssh 10.0.0.3 mkdir -pm 700 troupe-files-c </dev/null && scp "},
-		{"cert revoke b", 0, "Step 6. On d: "},
+		{"cert revoke b", 0, "Step 5. On d: "},
 		{"cert revoke b", 0, "troupe-files-d/client-der.crl troupe-files-d/peer-der.crl &&"},
 		{"cert member e=e", 0, "On a, c, d: List the present members in initial-cluster"},
 		{"cert client web", 0, "A JSON client such as Patroni must also log in"},
@@ -130,15 +130,17 @@ func TestMemberSteps_KeepEveryListUpToDate(t *testing.T) {
 	expect(t, followSteps(t, "cert member d=d"), "[a c] sudo sed ")
 }
 
-func TestRemovalSteps_StopTheMemberFirstUnlessTheQuorumNeedsIt(t *testing.T) {
+// While another voter is down, a stop would cost the quorum.
+func TestRemovalSteps_LeaveItToTheClusterToStopTheMember(t *testing.T) {
 	t.Chdir(t.TempDir())
 	succeed(t, "init a=a b=b c=c")
 	for _, c := range []struct{ name, order string }{
-		{"c", `(?s)^\[c] sudo systemctl stop .*member remove c`},
-		{"b", `(?s)move-leader a.*member remove b.*\[b] sudo systemctl stop `},
+		{"c", `member remove c`},
+		{"b", `(?s)move-leader a.*member remove b`},
 	} {
-		if got := followSteps(t, "cert revoke "+c.name); !regexp.MustCompile(c.order).MatchString(got) {
-			t.Errorf("want %s, got:\n%s", c.order, got)
+		got := followSteps(t, "cert revoke "+c.name)
+		if !regexp.MustCompile(c.order).MatchString(got) || strings.Contains(got, "systemctl") {
+			t.Errorf("want %s and no stop, got:\n%s", c.order, got)
 		}
 	}
 }
