@@ -2,6 +2,7 @@ package clusterdir
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -40,7 +41,9 @@ func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 			}
 		}
 	}
-	if err := d.setRevokedAside(); err != nil {
+	finished, err := d.finishRevocations()
+	changes = append(changes, finished...)
+	if err = cmp.Or(err, d.setRevokedAside()); err != nil {
 		return changes, err
 	}
 	members := slices.DeleteFunc(slices.Clone(d.Members), func(m Member) bool { return !d.holdsPeer(m.Name) })
@@ -71,6 +74,20 @@ func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 		}
 	}
 	return changes, errors.Join(d.saveMembers(), d.readSettings(d.Members))
+}
+
+// finishRevocations revokes the members that have only their peer certificate left. The hosts learn of that one's
+// revocation only after the member's removal, which the lost copy has not reached.
+func (d *Dir) finishRevocations() (changes []string, _ error) {
+	for _, m := range slices.Clone(d.Members) {
+		if held := d.Held(m.Name); len(held) == 1 && held[0].Kind == Peer && d.CheckRevoking(m.Name) == nil {
+			if _, err := d.Revoke(m.Name); err != nil {
+				return changes, err
+			}
+			changes = append(changes, "the revocation of "+m.Name+", which is still to be removed")
+		}
+	}
+	return changes, nil
 }
 
 func (d *Dir) holdsPeer(name string) bool {

@@ -143,3 +143,17 @@ func TestAdopt_LetsAnOlderCopyDescribeTheHosts(t *testing.T) {
 	}
 	must(t, older.AddClient(Root, 1))
 }
+
+func TestAdopt_FinishesARevocationThatOnlyTheClientsListHas(t *testing.T) {
+	newer := wholeDir(t, t.TempDir(), "a=a", "b=b", "c=c")
+	path := t.TempDir()
+	must(t, os.CopyFS(path, os.DirFS(newer.Path)))
+	_, err := newer.Revoke("b")
+	must(t, err)
+	older := wholeDir(t, path)
+	_, err = older.Adopt([]HostFiles{{Files: map[string][]byte{ClientCRLFile: newer.lists()[ClientCRLFile]}}})
+	must(t, err)
+	if held := older.Held("b"); len(held) > 0 || older.InitialCluster() != newer.InitialCluster() {
+		t.Errorf("the members are %s, and b has %+v", older.InitialCluster(), held)
+	}
+}
