@@ -21,7 +21,7 @@ func testApplyRefusals(t *testing.T) {
 	}{
 		{"BadInput", refuseBadInput}, {"Login", refuseWithoutLogin}, {"TwoAdministrators", refuseSecondAdministrator},
 		{"HandEdit", refuseHandEdit}, {"OlderCopy", refuseOlderCopy}, {"OtherCluster", refuseOtherCluster},
-		{"MissingData", refuseMissingData}, {"HostDown", revokeWhileOneIsDown},
+		{"MissingData", refuseMissingData}, {"BadSuccessor", refuseBadSuccessor}, {"HostDown", revokeWhileOneIsDown},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			f := &fleet{t: t, admin: shared.admin, hosts: shared.hosts}
@@ -133,6 +133,16 @@ func refuseMissingData(f *fleet) {
 	f.refuses(apply+thisPackage, m.name, "data")
 	m.shell(f.t, "mv /var/lib/unmounted "+dataDir)
 	f.task("start a stopped member", apply)
+}
+
+// A member that serves does not make way for one that cannot start.
+func refuseBadSuccessor(f *fleet) {
+	m := f.hosts[2]
+	own := "troupe-cluster/settings-" + m.name + ".yaml"
+	before := m.shell(f.t, mainPID)
+	f.fails(certRevoke(m)+"; "+certMember(m)+"; echo 'snapshot-cuont: 5' >"+own+"; "+apply, "snapshot-cuont")
+	equal(f.t, m.shell(f.t, mainPID), before)
+	f.task("replace a member that serves", "rm "+own, apply)
 }
 
 func revokeWhileOneIsDown(f *fleet) {

@@ -3,6 +3,7 @@
 package applycmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -105,6 +106,12 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 		defer r.hosts.close()
 		err = r.converge(ctx)
 	}
+	if ctx.Err() != nil && len(r.report.Done) > 0 {
+		fmt.Fprintln(e.Err, "The plan is unfinished, and members may be stopped. Run the same command again.")
+	}
+	if err != nil { // the general remedies name flags that apply lacks, and would match words in a member's log
+		err = cli.AdvisedError{Cause: err}
+	}
 	return errors.Join(err, cli.Print(e, r.report, func(io.Writer) {}))
 }
 
@@ -120,7 +127,7 @@ func (r *run) readInputs(ctx context.Context) (err error) {
 		}
 	}
 	w, err := r.dir.Describe()
-	if err != nil {
+	if err = cmp.Or(err, r.dir.CheckFolders()); err != nil {
 		return err
 	}
 	for _, h := range w.Hosts {

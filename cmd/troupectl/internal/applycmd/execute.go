@@ -2,6 +2,7 @@ package applycmd
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -39,6 +40,7 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 	planner.Restart:      task.restart,
 	planner.Reconfigure:  task.reconfigure,
 	planner.Reload:       task.reload,
+	planner.Stop:         task.stop,
 	planner.Remove:       task.remove,
 	planner.Clear:        task.clear,
 	planner.Stage:        task.stage,
@@ -47,7 +49,6 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 	planner.UpdateFolder: task.updateFolder,
 
 	planner.Start:  func(t task, ctx context.Context) error { return t.host.do(ctx, "launch", "start") },
-	planner.Stop:   func(t task, ctx context.Context) error { return t.host.do(ctx, "stop") },
 	planner.Unmark: func(t task, ctx context.Context) error { return t.host.do(ctx, "unmark", markFound) },
 	planner.Begin:  func(task, context.Context) error { return nil }, // the record has it
 
@@ -176,6 +177,17 @@ func (t task) relist(ctx context.Context) error {
 
 func (t task) updateFolder(context.Context) error {
 	return t.dir.UpdateFolder(t.member(), t.Arrival, t.Keep)
+}
+
+// stop keeps a member that serves, if its successor on the same host could not start with its settings. A package that
+// is still to be installed may know more keys than the present one.
+func (t task) stop(ctx context.Context) error {
+	if t.on.Ready && t.on.Want.Name != "" && cmp.Or(t.flags.Package, t.on.Version) == t.on.Version {
+		if err := t.check(ctx, ""); err != nil {
+			return err
+		}
+	}
+	return t.host.do(ctx, "stop")
 }
 
 // remove disables one of two voters before its removal, because afterwards no list has its address.

@@ -96,15 +96,8 @@ func TestApply_FindsBadInputBeforeItContactsAHost(t *testing.T) {
 		{"", "backup-url: /home/x\n", "home directory"},
 	} {
 		must(t, os.WriteFile(d.SettingsFile(), []byte(c.settings), 0o600))
-		var out strings.Builder
-		root := &cobra.Command{Use: "troupectl"}
-		root.SetOut(&out)
-		root.SetErr(&out)
-		root.SetArgs(strings.Fields("apply " + c.arguments))
-		e := cli.New(root)
-		root.AddCommand(Command(e))
-		if status := e.Execute(t.Context(), root); status != 1 || !strings.Contains(out.String(), c.want) {
-			t.Errorf("%+v: %d, %s", c, status, &out)
+		if status, out := apply(t, c.arguments); status != 1 || !strings.Contains(out, c.want) {
+			t.Errorf("%+v: %d, %s", c, status, out)
 		}
 	}
 }
@@ -141,4 +134,26 @@ func TestUnitState_CountsAQueuedJobAndAWaitForTheNextAttempt(t *testing.T) {
 			t.Errorf("%s is %d", properties, got)
 		}
 	}
+}
+
+func TestApply_DeliversNoKeyWithWhichAMemberCannotStart(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("PATH", "") // no ssh
+	d := newDir(t, "127.0.0.1")
+	must(t, os.WriteFile(filepath.Join(d.MemberFolder("m1"), planner.PeerKey), nil, 0o600))
+	if status, out := apply(t, "--yes"); status != 1 || !strings.Contains(out, "peer.key: it is not the key") {
+		t.Errorf("%d, %s", status, out)
+	}
+}
+
+func apply(t *testing.T, arguments string) (status int, output string) {
+	var out strings.Builder
+	root := &cobra.Command{Use: "troupectl"}
+	root.SetOut(&out)
+	root.SetErr(&out)
+	root.SetArgs(strings.Fields("apply " + arguments))
+	e := cli.New(root)
+	root.AddCommand(Command(e))
+	status = e.Execute(t.Context(), root)
+	return status, out.String()
 }

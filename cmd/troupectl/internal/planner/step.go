@@ -99,6 +99,9 @@ func (s Step) Text() string {
 	if s.Keep {
 		text += "; the edited troupe.yaml is replaced, and a copy kept"
 	}
+	if s.Heir != "" {
+		text += "; ONLY ONE VOTER IS LEFT"
+	}
 	if s.Outage {
 		text += "; THE CLUSTER DOES NOT SERVE MEANWHILE"
 	}

@@ -1,0 +1,89 @@
+package clusterdir
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"troupe/cmd/internal/pemfile"
+)
+
+// CheckFolders refuses TLS files with which a member could not start, or would lose its peers. They go to all hosts at
+// once, and a running member keeps its previous ones. So an encrypted peer.key would show only at the next power cut.
+func (d *Dir) CheckFolders() error {
+	folders := map[string]map[string][]byte{}
+	for _, m := range d.Members {
+		files, err := d.memberFiles(m)
+		if err != nil {
+			return err
+		}
+		if name, err := unusable(files); err != nil {
+			return fmt.Errorf("%s: %w. Put the right file back, or remove it from the folder",
+				filepath.Join(d.MemberFolder(m.Name), name), err)
+		}
+		folders[m.Name] = files
+	}
+	for _, m := range d.Members {
+		file := filepath.Join(d.MemberFolder(m.Name), Peer.CertFile())
+		chain, err := pemfile.ParseBundle(folders[m.Name][Peer.CertFile()])
+		if err != nil { // an interrupted `cert revoke` has left it none
+			continue
+		}
+		if err := chain.List[0].VerifyHostname(m.Host); err != nil {
+			return fmt.Errorf("%s is for another host: %w. Put the right certificate and key back", file, err)
+		}
+		for _, other := range d.Members {
+			if trusted, _ := pemfile.ParseBundle(folders[other.Name][PeerCAFile]); !signsAny(trusted.List, chain.List) {
+				return fmt.Errorf(`%s is not from a CA in %s. Follow "Rotate a CA" in docs/security.md step by step`,
+					file, filepath.Join(d.MemberFolder(other.Name), PeerCAFile))
+			}
+		}
+	}
+	return nil
+}
+
+// unusable returns the first of a member's TLS files that the daemon would not load. A key may be only on the host.
+func unusable(files map[string][]byte) (name string, _ error) {
+	for _, name := range []string{CAFile, PeerCAFile, Server.CertFile(), Peer.CertFile()} {
+		if data, exists := files[name]; exists {
+			if bundle, err := pemfile.ParseBundle(data); err != nil || bundle.Skipped != nil {
+				return name, errors.Join(err, bundle.Skipped)
+			}
+		}
+	}
+	for _, kind := range []Kind{Server, Peer} {
+		if key, exists := files[kind.KeyFile()]; exists {
+			if _, _, err := pemfile.ParsePair(files[kind.CertFile()], key); err != nil {
+				return kind.KeyFile(), fmt.Errorf("it is not the key of %s: %w", kind.CertFile(), err)
+			}
+		}
+	}
+	for _, name := range []string{ClientCRLFile, PeerCRLFile} {
+		if !hasOnlyLists(files[name]) {
+			return name, errors.New("it is no revocation list")
+		}
+	}
+	return "", nil
+}
+
+func hasOnlyLists(data []byte) bool {
+	blocks, damaged, err := pemfile.Decode(data)
+	if err != nil {
+		return parseCRL(data) != nil // in DER
+	}
+	for _, block := range blocks {
+		damaged = damaged || parseCRL(block.Bytes) == nil
+	}
+	return !damaged
+}
+
+// signsAny ignores the dates, because an expired certificate must not hold up the delivery of others.
+func signsAny(authorities, chain []*x509.Certificate) bool {
+	return slices.ContainsFunc(authorities, func(ca *x509.Certificate) bool {
+		return slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
+			return c.Equal(ca) || c.CheckSignatureFrom(ca) == nil
+		})
+	})
+}

@@ -1,0 +1,68 @@
+package clusterdir
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func threeMembers(t *testing.T) *Dir { return wholeDir(t, t.TempDir(), "a=a", "b=b", "c=c") }
+
+func TestCheckFolders_RefusesFilesWithWhichAMemberFails(t *testing.T) {
+	d := threeMembers(t)
+	own, other := contents(t, d), contents(t, threeMembers(t))
+	for want, files := range map[string]map[string]string{
+		"b/peer.key: it is not":     {"peer.key": "$ANSIBLE_VAULT;1.1;AES256\n6231"},
+		"b/server.key: it is not":   {"server.crt": own["members/a/server.crt"]},
+		"b/ca.crt: a PEM block is":  {"ca.crt": own["members/b/ca.crt"] + other["members/b/ca.crt"][:200]},
+		"b/peer-ca.crt: found no":   {"peer-ca.crt": ""},
+		"b/peer.crl: it is no":      {"peer.crl": own["members/b/peer.crl"][:100]},
+		"b/client.crl: it is no":    {"client.crl": own["members/b/ca.crt"]},
+		"b/peer.crt is for another": {"peer.crt": own["members/a/peer.crt"], "peer.key": own["members/a/peer.key"]},
+		"b/peer.crt is not from a":  {"peer.crt": other["members/b/peer.crt"], "peer.key": other["members/b/peer.key"]},
+		"a/peer.crt is not from a":  {"peer-ca.crt": other["members/b/peer-ca.crt"]},
+	} {
+		for name, content := range files {
+			must(t, os.WriteFile(filepath.Join(d.MemberFolder("b"), name), []byte(content), secretMode))
+		}
+		if err := d.CheckFolders(); err == nil || !strings.Contains(filepath.ToSlash(err.Error()), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+		for name := range files {
+			must(t, os.WriteFile(filepath.Join(d.MemberFolder("b"), name), []byte(own["members/b/"+name]), secretMode))
+		}
+	}
+	must(t, os.RemoveAll(d.MemberFolder("b")))
+	must(t, d.CheckFolders())
+}
+
+func TestCheckFolders_AcceptsEachStageOfARotation(t *testing.T) {
+	d := threeMembers(t)
+	old, next := contents(t, d), contents(t, threeMembers(t))
+	for stage, names := range [][]string{
+		{CAFile, PeerCAFile, ClientCRLFile, PeerCRLFile},
+		{"server.crt", "server.key", "peer.crt", "peer.key"},
+		{CAFile, PeerCAFile, ClientCRLFile, PeerCRLFile},
+	} {
+		for _, m := range d.Members {
+			for _, name := range names {
+				path := "members/" + m.Name + "/" + name
+				content := next[path]
+				if stage == 0 {
+					content = old[path] + content
+				}
+				must(t, os.WriteFile(d.file(path), []byte(content), secretMode))
+			}
+			must(t, d.CheckFolders())
+		}
+	}
+}
+
+func TestCheckFolders_AcceptsTheDirectoryOfEachRelease(t *testing.T) {
+	archives, _ := filepath.Glob("testdata/*.zip") // the pattern is valid
+	for _, archive := range archives {
+		path, _ := unpack(t, archive)
+		must(t, wholeDir(t, path).CheckFolders())
+	}
+}
