@@ -253,8 +253,14 @@ func (s *site) group(token, members string, revision int64) *group {
 // add makes a learner of a member without a name.
 func (s *site) add(g *group, name, address string) {
 	s.counter++
-	g.seats = append(g.seats, seat{Seat{ID: uint64(s.counter), Name: name, PeerURL: peerURL(address), Learner: name == ""},
-		address, s.machines[address].Files[PeerKey].Digest})
+	key := s.machines[address].Files[PeerKey].Digest
+	for _, m := range s.dir.members {
+		if m.address == address && key == "" { // a founder whose files are still to come
+			key = m.key
+		}
+	}
+	added := Seat{ID: uint64(s.counter), Name: name, PeerURL: peerURL(address), Learner: name == ""}
+	g.seats = append(g.seats, seat{added, address, key})
 }
 
 func (s *site) diskIn(m *machine, g *group) *disk {
