@@ -113,6 +113,13 @@ func (w World) withheld() (serials []string) {
 	return serials
 }
 
+// awaitsRevocation reports whether a new member could not be told from its predecessor, were it to join now.
+func (w World) awaitsRevocation(h Host) bool {
+	return slices.ContainsFunc(w.Undelivered(), func(r Revoked) bool {
+		return (r.Name == h.Want.Name || slices.Contains(r.Addresses, h.Address)) && slices.Contains(w.withheld(), r.Serial)
+	})
+}
+
 // stale returns those of the files that the host lacks. Revocation lists come without the withheld entries.
 func stale(h Host, files map[string]File, withheld []string) map[string]File {
 	lacking := map[string]File{}

@@ -83,6 +83,8 @@ func (p *pass) join() []Step {
 		case !h.answers():
 		case len(learners) > 0:
 			p.note("%s joins once %s has become a voter", h.Name(), learners[0].Name())
+		case p.awaitsRevocation(h):
+			p.note("%s joins once the hosts have got its predecessor's revocation", h.Name())
 		case p.mayJoin(h) && p.othersReady(h, "adding "+h.Name()):
 			return first(p.equipping(h), []Step{Add.on(h)})
 		}

@@ -439,3 +439,10 @@ func (t *trial) checkDone(flags Flags) {
 	groups, last := Plan(w)
 	require(len(groups) == 0 && len(last.Problems) == 0, "a second run has more to do")
 }
+
+// In this rare case a revocation is withheld while its member is replaced, and the successor's host is then wiped.
+func TestPlanner_TakesNoSuccessorForItsPredecessor(t *testing.T) {
+	if broken, log := try(207983, 0); broken != "" {
+		t.Fatalf("%s\n%s", broken, strings.Join(log, "\n"))
+	}
+}
