@@ -51,6 +51,7 @@ var mistakes = []mistake{
 		cutsSeldomKeep},
 	{"only voter follows an unknown leader", "unknownleader.go", "!c.soleVoter()", "true", historiesApart},
 	{"a second leader of the term is answered", "reusedterm.go", "c.leader != 0", "false", rivalIsAlone},
+	{"a follower that is ahead confirms reads", "contradiction.go", "m.GetCommit() > commit", "false", rivalIsAlone},
 	{"appends carry no checksum", "reusedterm.go", "prev != nil", "false", logsUnmixed},
 	{"entries are not compared", "reusedterm.go", "!bytes.Equal(own.GetData(), e.GetData())", "false", logsUnmixed},
 	{"every peer admitted", "standing.go", "c.cfg.Standing == nil", "true", strangersSilent},

@@ -22,6 +22,7 @@ const (
 var reusedTermSuite = suite{simulate: simulateReusedTerm, seeds: 45, coverage: []string{
 	termWonTwice, "the first leader was frozen", "the first leader was only cut off", "the first leader restarts",
 	"the others reach a later term", "the first leader exits", "the first leader follows",
+	"the first leader has the later term",
 }}
 
 func TestReusedTerms(t *testing.T) { reusedTermSuite.run(t) }
@@ -49,6 +50,10 @@ func (w *world) forgetAVote() {
 	copies := map[*member]dataDirectory{pair[0]: w.copyDirectory(pair[0]), pair[1]: w.copyDirectory(pair[1])}
 	absent.process.exit(false, time.Hour)
 
+	if w.oneIn(4) { // so that two votes are forgotten
+		w.leaderAmong(pair).process.exit(false, time.Hour)
+		w.startMajority(pair)
+	}
 	first := w.leaderAmong(pair)
 	forgetful := pair[1-slices.Index(pair, first)]
 	term := first.process.troupe.Raft.Status().Term
@@ -71,7 +76,7 @@ func (w *world) forgetAVote() {
 		w.leaderAmong(majority).process.exit(false, time.Hour)
 		w.startMajority(majority)
 	}
-	w.meetAgain(first, majority)
+	w.meetAgain(first, term, majority)
 }
 
 func (w *world) keepAway(m *member) {
@@ -87,18 +92,23 @@ func (w *world) keepAway(m *member) {
 	}
 }
 
-func (w *world) meetAgain(first *member, majority []*member) {
+func (w *world) meetAgain(first *member, term proto.Term, majority []*member) {
 	write := func() bool { return w.leaderAmong(majority).process.putStray() }
 	for range 1 + w.random.IntN(10) {
 		w.require("a write", write)
 	}
 	acknowledged := w.leaderAmong(majority).process.troupe.Store.State().Applied
+	outranks := term > w.leaderAmong(majority).process.troupe.Raft.Status().Term
 	w.heal()
 	for i := 0; i < 100 && !first.retired; i++ {
 		if p := first.process; p.serving {
 			w.spawn(p, func() { p.readAtLeast(acknowledged) })
 		}
 		w.sleep(w.upTo(w.cfg.Heartbeat))
+	}
+	if outranks { // it has needed two elections, so it is the others who cannot follow, and exit
+		w.note("the first leader has the later term", first)
+		return
 	}
 	w.require("the majority still writes", write)
 	w.require("the first leader exits or follows", func() bool {

@@ -58,3 +58,18 @@ func (c *Core) showLogEnd(m *raftpb.Message) {
 	c.send([]*raftpb.Message{{Type: raftpb.MsgApp.Enum(), From: m.To, To: m.From, Term: m.Term,
 		Index: &last, LogTerm: new(uint64(c.termAt(proto.Index(last)))), Commit: new(c.hard.GetCommit())}})
 }
+
+// reportCommit adds the commit index to a heartbeat response, until the follower has committed an entry of this term.
+func (c *Core) reportCommit(m *raftpb.Message) {
+	commit := c.hard.GetCommit()
+	if m.GetType() == raftpb.MsgHeartbeatResp && c.termAt(proto.Index(commit)) != c.term {
+		m.Commit = &commit
+	}
+}
+
+// outruns reports whether a follower has committed entries of earlier terms beyond one that this leader has committed
+// in its own. Until an append shows it the contradiction, its heartbeat responses would confirm this leader's reads.
+func (c *Core) outruns(m *raftpb.Message) bool {
+	commit := c.hard.GetCommit()
+	return m.GetCommit() > commit && c.leads() && m.GetTerm() == uint64(c.term) && c.termAt(proto.Index(commit)) == c.term
+}

@@ -368,6 +368,7 @@ func (c *Core) absorb(ready raft.Ready) {
 			c.onStorageApply(m)
 		default:
 			c.reportDisk(m)
+			c.reportCommit(m)
 			c.attachNote(m)
 			announce(m)
 			peers = append(peers, m)
