@@ -67,7 +67,7 @@ func (a *action) effects() []func() {
 	case Reload:
 		return []func(){mark, a.configure, func() { m.loaded = m.Config.Settings }, unmark}
 	case Add:
-		return []func(){func() { a.add(a.seen, "", a.Address) }}
+		return []func(){func() { a.add(a.seen, "", a.Address, m.Files[PeerKey].Digest) }}
 	case Stop:
 		return []func(){func() { m.Enabled = false }, a.stop}
 	case Remove:
@@ -189,6 +189,7 @@ func (a *action) configure() {
 		"the backup's directory is missing")
 	a.checkList()
 	a.m.Config = Config{Settings: next, Arrival: a.Arrival}
+	a.m.founders = a.dir.keys()
 }
 
 func (a *action) checkList() {
@@ -308,7 +309,7 @@ func (a *action) swap() {
 	r := a.m.staged
 	require(r.Token == a.Restore.Token && r.Start == a.Restore.Start, "other data is staged")
 	require(!a.started(r), "a member is restored again into a cluster that may have served")
-	g := a.group(r.Token, r.Members, r.Start)
+	g := a.group(r.Token, r.Members, r.Start, a.dir.keys())
 	g.file = r.File
 	g.users = true
 	a.m.disk = a.diskIn(a.m, g)

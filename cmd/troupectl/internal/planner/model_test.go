@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -33,6 +34,8 @@ type machine struct {
 	staged   Restore
 	// previousRestore is the token in the mark before the present one.
 	previousRestore string
+	// founders has the keys of the members that its settings list, as the directory had them when it wrote those.
+	founders map[string]string
 	// disk is nil without data. An unmounted one is hidden.
 	disk, hidden *disk
 	// dead is a lost host, and closed one whose ssh does not answer.
@@ -101,6 +104,15 @@ func (d *directory) list() string {
 		entries = append(entries, m.name+"="+peerURL(m.address))
 	}
 	return strings.Join(entries, ",")
+}
+
+// keys returns the members' keys by their addresses.
+func (d *directory) keys() map[string]string {
+	keys := map[string]string{}
+	for _, m := range d.members {
+		keys[m.address] = m.key
+	}
+	return keys
 }
 
 func (d *directory) has(address string) bool {
@@ -217,7 +229,10 @@ func (s *site) tick() {
 func (s *site) boot(m *machine) {
 	broken := m.loaded["fault"] != "" || m.loaded == nil
 	if m.disk == nil && !broken && m.Config.New {
-		m.disk = s.diskIn(m, s.group(token, m.Config.Members, 1))
+		m.disk = s.diskIn(m, s.group(token, m.Config.Members, 1, m.founders))
+		if d := m.disk; d != nil && !d.group.seat(d.id).Started { // a successor may take a seat that nobody has used
+			d.group.seat(d.id).key = m.Files[PeerKey].Digest
+		}
 	} else if m.disk == nil && !broken {
 		for _, g := range s.groups {
 			d := s.diskIn(m, g)
@@ -232,8 +247,9 @@ func (s *site) boot(m *machine) {
 	}
 }
 
-// group returns the cluster with the IDs that follow from a token and a list.
-func (s *site) group(token, members string, revision int64) *group {
+// group returns the cluster with the IDs that follow from a token and a list. keys are those of the listed members,
+// whose hosts may not have their files yet.
+func (s *site) group(token, members string, revision int64, keys map[string]string) *group {
 	entries := slices.Sorted(strings.SplitSeq(members, ","))
 	token += fmt.Sprint(entries)
 	for _, g := range s.groups {
@@ -244,21 +260,16 @@ func (s *site) group(token, members string, revision int64) *group {
 	g := &group{token: token, revision: revision}
 	for _, entry := range entries {
 		name, url, _ := strings.Cut(entry, "=")
-		s.add(g, name, strings.TrimSuffix(strings.TrimPrefix(url, "https://"), ":2380"))
+		address := strings.TrimSuffix(strings.TrimPrefix(url, "https://"), ":2380")
+		s.add(g, name, address, cmp.Or(s.machines[address].Files[PeerKey].Digest, keys[address]))
 	}
 	s.groups = append(s.groups, g)
 	return g
 }
 
 // add makes a learner of a member without a name.
-func (s *site) add(g *group, name, address string) {
+func (s *site) add(g *group, name, address, key string) {
 	s.counter++
-	key := s.machines[address].Files[PeerKey].Digest
-	for _, m := range s.dir.members {
-		if m.address == address && key == "" { // a founder whose files are still to come
-			key = m.key
-		}
-	}
 	added := Seat{ID: uint64(s.counter), Name: name, PeerURL: peerURL(address), Learner: name == ""}
 	g.seats = append(g.seats, seat{added, address, key})
 }

@@ -322,7 +322,7 @@ func (t *trial) removeByHand(m *machine) {
 
 func (t *trial) restoreAlone(m *machine, name string) {
 	if m.in() != nil && m.Restore.Token == "" && !m.Found {
-		m.disk = t.diskIn(m, t.group(t.next("alone"), name+"="+peerURL(m.address), 1))
+		m.disk = t.diskIn(m, t.group(t.next("alone"), name+"="+peerURL(m.address), 1, nil))
 		m.disk.group.users = true
 	}
 }
@@ -443,6 +443,13 @@ func (t *trial) checkDone(flags Flags) {
 // In this rare case a revocation is withheld while its member is replaced, and the successor's host is then wiped.
 func TestPlanner_TakesNoSuccessorForItsPredecessor(t *testing.T) {
 	if broken, log := try(207983, 0); broken != "" {
+		t.Fatalf("%s\n%s", broken, strings.Join(log, "\n"))
+	}
+}
+
+// In this rare case a founder is revoked before its host has the files, and another founder is started by hand.
+func TestPlanner_KnowsAFounderThatNeverGotItsFiles(t *testing.T) {
+	if broken, log := try(302023, 0); broken != "" {
 		t.Fatalf("%s\n%s", broken, strings.Join(log, "\n"))
 	}
 }
