@@ -252,6 +252,7 @@ func revoke(d *clusterdir.Dir, names []string) (result, error) {
 	}
 	var revoked []clusterdir.Certificate
 	var members []string
+	former := slices.Clone(d.Members)
 	for _, name := range names {
 		certificates, err := d.Revoke(name)
 		if err != nil {
@@ -263,7 +264,8 @@ func revoke(d *clusterdir.Dir, names []string) (result, error) {
 		}
 	}
 	before, after := aroundRevocation(d, revoked)
+	steps := byHand(d, beforeRevocation(d, members), former...)
 	return result{Summary: "Revoked " + strings.Join(names, ", ") + ". A member that has the new lists refuses new " +
 		"connections with those certificates, with no restart.", Certificates: revoked,
-		Steps: slices.Concat(before, byHand(d, beforeRevocation(d, members)), []step{after})}.offering(d, ""), nil
+		Steps: slices.Concat(before, steps, []step{after})}.offering(d, ""), nil
 }

@@ -37,7 +37,7 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		{"cert renew c --add-address fd00::3", 0, "Step 2. On c: "},
 		{"cert renew c", 0, "-t /etc/troupe troupe-files-c/server.crt troupe-files-c/peer.crt &&"},
 		{"cert renew c", 0, "ssh 10.0.0.3 mkdir -pm 700 troupe-files-c </dev/null && scp "},
-		{"cert revoke b", 0, "Step 5. On d: "},
+		{"cert revoke b", 0, "Step 6. On d: "},
 		{"cert revoke b", 0, "troupe-files-d/client-der.crl troupe-files-d/peer-der.crl &&"},
 		{"cert member e=e", 0, "On a, c, d: List the present members in initial-cluster"},
 		{"cert client web", 0, "A JSON client such as Patroni must also log in"},
@@ -130,17 +130,53 @@ func TestMemberSteps_KeepEveryListUpToDate(t *testing.T) {
 	expect(t, followSteps(t, "cert member d=d"), "[a c] sudo sed ")
 }
 
-// While another voter is down, a stop would cost the quorum.
-func TestRemovalSteps_LeaveItToTheClusterToStopTheMember(t *testing.T) {
-	t.Chdir(t.TempDir())
-	succeed(t, "init a=a b=b c=c")
-	for _, c := range []struct{ name, order string }{
-		{"c", `member remove c`},
-		{"b", `(?s)move-leader a.*member remove b`},
+func TestRemovalSteps_StopOnlyAServiceOfItsOwnThatTheQuorumCanSpare(t *testing.T) {
+	for _, c := range []struct {
+		members, order string
+		stops          bool
+	}{
+		{"a=a b=b c=fd00::3", `(?s)ssh '?fd00::3'? sudo systemctl disable --now troupe .*member remove c`, true},
+		{"a=a c=c", `(?s)move-leader a.*member remove c`, false},
+		{"a=a b=h c=h:3379", `member remove c`, false},
+		{"--local a=127.0.0.1 b=127.0.0.2 c=127.0.0.3", `member remove c`, false},
 	} {
-		got := followSteps(t, "cert revoke "+c.name)
-		if !regexp.MustCompile(c.order).MatchString(got) || strings.Contains(got, "systemctl") {
-			t.Errorf("want %s and no stop, got:\n%s", c.order, got)
+		t.Chdir(t.TempDir())
+		succeed(t, "init "+c.members)
+		got := followSteps(t, "cert revoke c")
+		if !regexp.MustCompile(c.order).MatchString(got) || strings.Contains(got, "systemctl") != c.stops {
+			t.Errorf("%s: want %s, and a stop: %t, got:\n%s", c.members, c.order, c.stops, got)
+		}
+	}
+}
+
+// The stand-in for ssh fails, and would swallow the later commands if it were given them.
+func TestRemovalSteps_StopOnlyAmongHealthyVotersAndAlwaysRemove(t *testing.T) {
+	const standIns = `ssh() { cat >/dev/null; echo "ssh $*"; return 255; }
+troupectl() { case $2 in health) return $HEALTH;; list) printf %s "$LIST";; remove) echo "$*";; esac; }
+`
+	const voter = "1, started, a, https://a:2380, https://a:2379, false\n"
+	t.Chdir(t.TempDir())
+	succeed(t, "init a=a b=b c=h")
+	script := standIns
+	for line := range strings.Lines(followSteps(t, "cert revoke c")) {
+		if script += strings.TrimPrefix(line, "[] "); strings.Contains(line, "member remove") {
+			break
+		}
+	}
+	for name, c := range map[string]struct{ health, list, want string }{
+		"all healthy":       {"0", voter + voter + voter, "ssh h sudo systemctl disable --now troupe\n"},
+		"one is down":       {"1", voter + voter + voter, ""},
+		"only two":          {"0", voter + voter, ""},
+		"no list":           {"0", "", ""},
+		"a learner":         {"0", voter + voter + "2, started, b, https://b:2380, https://b:2379, true\n", ""},
+		"a late founder":    {"0", voter + voter + "2, started, b, https://b:2380, , false\n", ""},
+		"an unstarted join": {"0", "2, unstarted, , https://d:2380, , false\n" + voter + voter + voter, ""},
+	} {
+		shell := exec.Command("sh", "-e")
+		shell.Stdin = strings.NewReader(script)
+		shell.Env = append(os.Environ(), "HEALTH="+c.health, "LIST="+c.list)
+		if out, err := shell.CombinedOutput(); err != nil || string(out) != c.want+"member remove c\n" {
+			t.Errorf("%s: got %q, %v", name, out, err)
 		}
 	}
 }
