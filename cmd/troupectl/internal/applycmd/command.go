@@ -127,7 +127,7 @@ func (r *run) readInputs(ctx context.Context) (err error) {
 		}
 	}
 	w, err := r.dir.Describe()
-	if err = cmp.Or(err, r.dir.CheckFolders()); err != nil {
+	if err = cmp.Or(err, r.dir.CheckFolders(), r.dir.CheckSettingsNames()); err != nil {
 		return err
 	}
 	for _, h := range w.Hosts {

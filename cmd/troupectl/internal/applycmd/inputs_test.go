@@ -3,6 +3,7 @@ package applycmd
 import (
 	"archive/tar"
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"fmt"
 	"os"
@@ -92,10 +93,11 @@ func TestApply_FindsBadInputBeforeItContactsAHost(t *testing.T) {
 		{"--endpoints other", "", "takes no --endpoints"},
 		{"--adopt --dry-run", "", "on a copy"},
 		{"", "a: 1\n\tb: 2\n", "line 2"},
+		{"", "\n", "settings.yaml is empty"},
 		{"", "data-dir: /x\n", "settings-NAME.yaml"},
 		{"", "backup-url: /home/x\n", "home directory"},
 	} {
-		must(t, os.WriteFile(d.SettingsFile(), []byte(c.settings), 0o600))
+		must(t, os.WriteFile(d.SettingsFile(), []byte(cmp.Or(c.settings, "# none\n")), 0o600))
 		if status, out := apply(t, c.arguments); status != 1 || !strings.Contains(out, c.want) {
 			t.Errorf("%+v: %d, %s", c, status, out)
 		}

@@ -158,6 +158,9 @@ func (d *Dir) OwnSettingsFile(name string) string { return d.file("settings-" + 
 // readSettings finds none in the directory of a release before 0.12.0.
 func (d *Dir) readSettings(members []Member) (err error) {
 	d.Warnings = nil
+	if err := d.checkSettingsFiles(); err != nil {
+		return err
+	}
 	if d.settings, err = d.readSettingsFile(d.SettingsFile(), true); err != nil {
 		return err
 	}
@@ -167,10 +170,46 @@ func (d *Dir) readSettings(members []Member) (err error) {
 			return err
 		}
 	}
+	for _, name := range d.unusedSettings(members) {
+		d.Warnings = append(d.Warnings, d.OwnSettingsFile(name)+" does not count, because no member has that name")
+	}
+	return nil
+}
+
+// checkSettingsFiles refuses the slips by which the members would get other settings than the operator has written.
+func (d *Dir) checkSettingsFiles() error {
+	for _, pattern := range []string{"settings.yml", "settings-*.yml"} {
+		if files, _ := fs.Glob(os.DirFS(d.Path), pattern); len(files) > 0 { // the patterns are valid
+			return fmt.Errorf("%s would not be read; move its lines to %s, and remove it", d.file(files[0]),
+				d.file(strings.TrimSuffix(files[0], ".yml")+".yaml"))
+		}
+	}
+	if text, err := os.ReadFile(d.SettingsFile()); err == nil && strings.TrimSpace(string(text)) == "" {
+		return fmt.Errorf("%s is empty, which would drop every shared setting. Put its lines back; if you want none, "+
+			"write a comment into it", d.SettingsFile())
+	}
+	return nil
+}
+
+// unusedSettings returns the names that have a settings-NAME.yaml, and are none of the members'.
+func (d *Dir) unusedSettings(members []Member) (names []string) {
 	files, _ := fs.Glob(os.DirFS(d.Path), "settings-*.yaml") // the pattern is valid
 	for _, file := range files {
-		if !slices.ContainsFunc(members, func(m Member) bool { return d.OwnSettingsFile(m.Name) == d.file(file) }) {
-			d.Warnings = append(d.Warnings, d.file(file)+" does not count, because no member has that name")
+		name := strings.TrimSuffix(strings.TrimPrefix(file, "settings-"), ".yaml")
+		if _, listed := (Cluster{Members: members}).Member(name); !listed {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// CheckSettingsNames refuses a settings-NAME.yaml whose name no member has ever had. That of a revoked member must not
+// hold up its removal, and may be meant for its successor.
+func (d *Dir) CheckSettingsNames() error {
+	for _, name := range d.unusedSettings(d.Members) {
+		if !slices.ContainsFunc(d.Certificates(), func(c Certificate) bool { return c.Kind == Peer && c.Name == name }) {
+			return fmt.Errorf("%s would not be read, because no member has that name; rename or remove it",
+				d.OwnSettingsFile(name))
 		}
 	}
 	return nil

@@ -4,14 +4,17 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 
+	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/pemfile"
 )
 
 // CheckFolders refuses TLS files with which a member could not start, or would lose its peers. They go to all hosts at
 // once, and a running member keeps its previous ones. So an encrypted peer.key would show only at the next power cut.
+// It also checks the keys of the backup's bucket.
 func (d *Dir) CheckFolders() error {
 	folders := map[string]map[string][]byte{}
 	for _, m := range d.Members {
@@ -22,6 +25,9 @@ func (d *Dir) CheckFolders() error {
 		if name, err := unusable(files); err != nil {
 			return fmt.Errorf("%s: %w. Put the right file back, or remove it from the folder",
 				filepath.Join(d.MemberFolder(m.Name), name), err)
+		}
+		if err := d.checkCredentials(m, files); err != nil {
+			return err
 		}
 		folders[m.Name] = files
 	}
@@ -40,6 +46,22 @@ func (d *Dir) CheckFolders() error {
 					file, filepath.Join(d.MemberFolder(other.Name), PeerCAFile))
 			}
 		}
+	}
+	return nil
+}
+
+// checkCredentials refuses keys of a bucket with which the member's backup would stop.
+func (d *Dir) checkCredentials(m Member, files map[string][]byte) error {
+	text, delivered := files[credentialsFile]
+	if !delivered || d.own[m.Name].over(d.settings.over(Settings{})).text(keyCredentials) != deliveredCredentials {
+		return nil
+	}
+	path := d.file(credentialsFile)
+	if _, err := os.Stat(path); err != nil || d.BackupCredentials() == "" {
+		path = filepath.Join(d.MemberFolder(m.Name), credentialsFile)
+	}
+	if err := objectstore.CheckDefaultProfile(text); err != nil {
+		return fmt.Errorf("%s: %w. Put the bucket's keys back", path, err)
 	}
 	return nil
 }

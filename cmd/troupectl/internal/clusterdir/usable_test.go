@@ -1,6 +1,7 @@
 package clusterdir
 
 import (
+	"cmp"
 	"os"
 	"path/filepath"
 	"strings"
@@ -64,5 +65,46 @@ func TestCheckFolders_AcceptsTheDirectoryOfEachRelease(t *testing.T) {
 	for _, archive := range archives {
 		path, _ := unpack(t, archive)
 		must(t, wholeDir(t, path).CheckFolders())
+	}
+}
+
+func TestCheckFolders_RefusesKeysOfABucketThatTheDaemonCannotRead(t *testing.T) {
+	d := threeMembers(t)
+	d.settings.set(keyCredentials, deliveredCredentials)
+	t.Setenv("AWS_PROFILE", "administrator") // the service does not have it
+	const keys = "[default]\naws_access_key_id = id\naws_secret_access_key = hidden\n"
+	for _, path := range []string{filepath.Join(d.MemberFolder("b"), credentialsFile), d.file(credentialsFile)} {
+		for _, text := range []string{"", keys[:33], "$ANSIBLE_VAULT;1.1;AES256\nhidden"} {
+			must(t, os.WriteFile(path, []byte(text), secretMode))
+			err := d.CheckFolders()
+			if err == nil || !strings.HasPrefix(err.Error(), path+": ") || strings.Contains(err.Error(), "hidden") {
+				t.Errorf("%q in %s: got %v", text, path, err)
+			}
+		}
+		must(t, os.WriteFile(path, []byte(keys), secretMode))
+		must(t, d.CheckFolders())
+	}
+}
+
+func TestSettingsFiles_RefuseSlips(t *testing.T) {
+	const line = "log-level: debug\n"
+	for _, c := range []struct{ file, text, want string }{
+		{"settings.yml", line, "settings.yml would not be read"},
+		{"settings-a.yml", line, "settings-a.yml would not be read"},
+		{"settings-typo.yaml", line, "settings-typo.yaml would not be read"},
+		{"settings.yaml", "", "settings.yaml is empty"},
+		{"settings.yaml", " \r\n\t\n", "settings.yaml is empty"},
+		{"settings.yaml", "# none\n", ""},
+		{"settings-a.yaml", "", ""},
+		{"settings-c.yaml", line, ""}, // c is revoked
+	} {
+		d := threeMembers(t)
+		_, err := d.Revoke("c")
+		must(t, err)
+		must(t, os.WriteFile(d.file(c.file), []byte(c.text), secretMode))
+		err = cmp.Or(d.readSettings(d.Members), d.CheckSettingsNames())
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+			t.Errorf("%q in %s: got %v, want %q", c.text, c.file, err, c.want)
+		}
 	}
 }
