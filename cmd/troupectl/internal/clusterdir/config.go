@@ -31,9 +31,8 @@ func ParseConfig(text []byte) planner.Config {
 	_ = json.Unmarshal(file.Folded, &values) // Parse has checked it
 	state := values.text(keyState)
 	role := values.text(keyRole)
-	c := planner.Config{Settings: planner.Settings{}, Arrival: planner.Arrival{
-		Members: values.text(keyMembers), New: state == "new" || state == "", Learner: role == "auto",
-	}}
+	c := planner.Config{Settings: planner.Settings{},
+		Members: values.text(keyMembers), New: state == "new" || state == "", Learner: role == "auto"}
 	for key, value := range values {
 		arrival := key == keyMembers || key == keyState && state != "auto" ||
 			key == keyRole && (role == "auto" || role == "manual")

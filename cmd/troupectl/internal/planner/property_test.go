@@ -70,7 +70,7 @@ func (t *trial) chance(percent int) bool { return t.rand.IntN(100) < percent }
 func (t *trial) say(values ...any) { t.log = append(t.log, strings.TrimSpace(fmt.Sprintln(values...))) }
 
 func (t *trial) wipe(address string) {
-	t.machines[address] = &machine{address: address, Machine: Machine{Files: map[string]File{}}}
+	t.machines[address] = &machine{address: address, Files: map[string]File{}}
 }
 
 func (t *trial) usePackage() { t.flags.Package = fmt.Sprintf("0.%d.0-1", t.release) }
@@ -95,7 +95,7 @@ func (t *trial) addMember(name, address string) {
 	d.members = append(d.members, member{name: name, address: address, key: t.next("key")})
 	m := &d.members[len(d.members)-1]
 	t.renew(m)
-	m.folder = Config{Settings: d.settingsOf(name), Arrival: Arrival{Members: d.list(), Learner: true}}
+	m.folder = Config{Settings: d.settingsOf(name), Members: d.list(), Learner: true}
 	d.record = d.record.Know(address, m.folder.Settings.Digest()).Know(FolderPlace(name), m.folder.Settings.Digest())
 	t.usePackage()
 }

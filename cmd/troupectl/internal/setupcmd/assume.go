@@ -19,7 +19,7 @@ func current(d *clusterdir.Dir) planner.World {
 	for _, m := range d.Members {
 		want := assumedMember(d, m.Name, m.PeerURL())
 		if _, err := os.Stat(d.Config(m)); err == nil { // the folder may have been deleted
-			want.Folder = planner.Config{Settings: want.Settings, Arrival: planner.Arrival{Members: d.InitialCluster()}}
+			want.Folder = planner.Config{Settings: want.Settings, Members: d.InitialCluster()}
 		}
 		w.Hosts = append(w.Hosts, planner.Host{Address: m.Name, Want: want})
 	}
