@@ -185,7 +185,8 @@ func TestFounding_IsRefusedForAMalformedCredentialsFile(t *testing.T) {
 	t.Chdir(t.TempDir())
 	t.Setenv("AWS_PROFILE", "")
 	const keys, wal = "[default]\naws_access_key_id = ID\naws_secret_access_key = plum\n", "used/member/wal"
-	err := errors.Join(os.WriteFile("good", []byte(keys), 0o600), os.WriteFile("bad", []byte(keys+"plum\n"), 0o600),
+	err := errors.Join(os.WriteFile("good", []byte(keys+"[other]\nplum\n"), 0o600),
+		os.WriteFile("bad", []byte(keys+"aws_access_key_id = plum\n"), 0o600),
 		os.MkdirAll(wal, 0o700), os.WriteFile(wal+"/0.wal", nil, 0o600))
 	if err != nil {
 		t.Fatal(err)

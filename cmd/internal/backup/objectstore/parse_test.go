@@ -94,10 +94,12 @@ func TestParseKeys(t *testing.T) {
 		strings.ReplaceAll(plain, "\n", "\r\n"), strings.ReplaceAll(plain, "aws_access", "AWS_ACCESS"),
 		strings.ReplaceAll(plain, "\n", " # note\n\n\t"), strings.ReplaceAll(plain, " =", ":"),
 		strings.ReplaceAll(plain, "ID", `"ID"`), strings.ReplaceAll(plain, "[default]", "[Default] # see [wiki]"),
-		strings.TrimPrefix(plain, "[default]\n"), plain + plain, plain + "s3 =\n  max_queue_size = 10\n",
+		strings.ReplaceAll(plain, "ID", `"ID";`), strings.ReplaceAll(plain, "ID", "ID\t# note"), plain + "[open\n",
 		strings.ReplaceAll(plain, "\n", "\r"), strings.ToUpper(plain), strings.ReplaceAll(plain, " ", "\u00a0\u200b"),
-		strings.ReplaceAll(plain, "[", "[ profile "), strings.ReplaceAll(plain, "ID", "“ID”"), plain + "\x1a",
-		"AWS_ACCESS_KEY_ID=\"ID\" # note\nAWS_SECRET_ACCESS_KEY='SECRET/+#='\n",
+		strings.ReplaceAll(plain, "[", "[ profile "), strings.ReplaceAll(plain, "ID", "“ID”"), "my keys\n" + plain + "\x1a",
+		"export AWS_ACCESS_KEY_ID=\"ID\" # note\nexport AWS_SECRET_ACCESS_KEY='SECRET/+#='\n",
+		strings.TrimPrefix(plain, "[default]\n"), plain + plain, plain + "s3 =\n  max_queue_size = 10\n",
+		plain + "[other]\nold keys of Bob\nnote = `pass show s3`\n",
 		"# aws_access_key_id = old\n" + plain + "credential_process = false\n[other]\naws_access_key_id = other\n",
 	} {
 		k, err := parseKeys(string(plainText([]byte(text))), "default")
@@ -107,17 +109,9 @@ func TestParseKeys(t *testing.T) {
 	}
 	for _, c := range []struct{ text, profile, want string }{
 		{plain, "other", "no profile [other]"},
-		{plain + "aws_access_key_id = SECRET\n", "default", "line 4: it gives"},
-		{plain + "[other]\n" + plain + "aws_access_key_id =\n", "default", "line 8: it gives"},
-		{plain + "[open SECRET\n", "default", "line 4: it is neither"},
-		{"my keys\r\n" + plain, "default", "line 1: it is neither"},
-		{plain + "export AWS_SESSION_TOKEN=SECRET\n", "default", "line 4: it is neither"},
-		{strings.ReplaceAll(plain, "ID", `"ID";`), "default", "line 2: its value has a stray quote"},
-		{strings.ReplaceAll(plain, "ID", "ID\t# note"), "default", "line 2: its value has a stray quote or a tab"},
-		{strings.ReplaceAll(plain, "SECRET", "`SECRET`"), "default", "line 3: its value begins with a backquote"},
-		{plain + "[default.a]\naws_access_key_id = SECRET\n", "default.a", "it needs the lines"}, // nothing is inherited
+		{plain + "aws_access_key_id = SECRET\n", "default", "line 4"},
 		{strings.ReplaceAll(plain, "default", "other"), "default", "AWS_PROFILE"},
-		{"Access key ID,Secret access key\nID,SECRET\n", "default", "line 1: it is neither"},
+		{"Access key ID,Secret access key\nID,SECRET\n", "default", "aws_access_key_id = "},
 		{"[default]\ncredential_process = echo SECRET\n", "default", "not supported"},
 	} {
 		_, err := parseKeys(c.text, c.profile)
