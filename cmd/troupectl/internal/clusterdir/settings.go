@@ -113,7 +113,8 @@ var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
 // backup of the first, and check or import that for the second.
 const unsetBackup = "unset TROUPECTL_BACKUP_URL TROUPECTL_BACKUP_IDENTITY_FILE TROUPECTL_BACKUP_CREDENTIALS_FILE"
 
-// UpgradeVariables adds unsetBackup to the file of a release before 0.13.0.
+// UpgradeVariables adds unsetBackup to the file of a release before 0.13.0. It writes in place, which keeps the owner,
+// the mode and a link: root's cron job may run `cert list` in an administrator's directory.
 func (d *Dir) UpgradeVariables() error {
 	text, err := os.ReadFile(d.Variables())
 	if errors.Is(err, fs.ErrNotExist) || strings.Contains(string(text), unsetBackup) {
@@ -121,7 +122,12 @@ func (d *Dir) UpgradeVariables() error {
 	} else if err != nil {
 		return err
 	}
-	return writeFile(d.Variables(), append([]byte(unsetBackup+"\n"), text...), secretMode)
+	file, err := os.OpenFile(d.Variables(), os.O_WRONLY, 0) // the text only grows, so a failure leaves no empty file
+	if err != nil {
+		return err
+	}
+	_, err = file.Write(append([]byte(unsetBackup+"\n"), text...))
+	return errors.Join(err, file.Sync(), file.Close())
 }
 
 // writeVariables changes only the endpoints of a file that exists, because the administrator may have edited it.

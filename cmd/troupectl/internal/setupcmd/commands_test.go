@@ -2,6 +2,7 @@ package setupcmd
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -209,6 +210,22 @@ func TestVariables_LeaveNoBackupOfAnotherCluster(t *testing.T) {
 			t.Errorf("%s: got %q, %v", dir, out, err)
 		}
 	}
+}
+
+func TestCertList_LeavesTheVariablesInTheirFile(t *testing.T) {
+	t.Chdir(t.TempDir())
+	succeed(t, "init a=a --dir d")
+	write(t, "shared.env", "export A=1\n")
+	err := errors.Join(os.Chmod("shared.env", 0o640), os.Remove("d/admin.env"), os.Symlink("../shared.env", "d/admin.env"))
+	before, missing := os.Stat("d/admin.env")
+	if err != nil || missing != nil {
+		t.Fatal(err, missing)
+	}
+	succeed(t, "cert list --dir d")
+	if after, err := os.Stat("d/admin.env"); err != nil || !os.SameFile(before, after) || after.Mode() != before.Mode() {
+		t.Errorf("the file was replaced, and so has the owner of whoever ran the command: %v", err)
+	}
+	expect(t, read(t, "shared.env"), "unset TROUPECTL_BACKUP_URL", "\nexport A=1\n")
 }
 
 func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
