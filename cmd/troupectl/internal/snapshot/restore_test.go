@@ -158,6 +158,24 @@ func TestRestore_WarnsOfABumpUnderTheOldIDs(t *testing.T) {
 	}
 }
 
+func TestRestore_WarnsOfASumThatDoesNotPassTheDefaultBump(t *testing.T) {
+	database := bareCopy(t, restored(t, backupOf(t, put(2, "a", "1")), "--bump-revision=0").DataDir+"/member/snap/db")
+	must(t, storeactor.SetRestoreFloor(database, 9_640_000_002)) // the backup ended a day before the file was written
+	for flags, want := range map[string]bool{
+		"": false,
+		"--mark-compacted --bump-revision=1000000000":  false, // as beside etcdutl
+		"--mark-compacted --bump-revision=2000000000":  true,
+		"--mark-compacted --bump-revision=11000000000": false,
+	} {
+		_, warnings, err := tryRestore(t, append(strings.Fields(flags), database, "--skip-hash-check", "--data-dir",
+			t.TempDir())...)
+		must(t, err)
+		if strings.Contains(warnings, "--bump-revision 11000000000 ") != want {
+			t.Errorf("%s: got %q", flags, warnings)
+		}
+	}
+}
+
 func bareCopy(t *testing.T, database string) string {
 	t.Helper()
 	data, err := os.ReadFile(database)
