@@ -3,6 +3,7 @@
 package mirror
 
 import (
+	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -176,6 +177,26 @@ func TestMirror_KeepsTheKeysOfAnEarlierSource(t *testing.T) {
 	source.wipe(t)
 	source.put(t, pairs{"a/new": "1"})
 	startMirror(t, source.URL, destination.URL, "--prefix=a/", "--overwrite").exits(t, 0, "1 only in")
+	source.compact(t)
+	source.compact(t)
+	startMirror(t, source.URL, destination.URL, "--prefix=a/", "--once").exits(t, 0, "0 deleted, 1 only in")
+}
+
+// A checkpoint without a direction does not say whether --overwrite has since accepted another source.
+func TestMirror_KeepsTheKeysThatCameWithACheckpointWithoutADirection(t *testing.T) {
+	const key = "__troupe_mirror:a/"
+	source, destination := twoStores(t)
+	source.put(t, pairs{"a/new": "1"})
+	startMirror(t, source.URL, destination.URL, "--prefix=a/", "--once").exits(t, 0, "1 created")
+	stored := destination.get(t, key).Kvs[0]
+	var fields map[string]json.RawMessage
+	must(t, json.Unmarshal(stored.Value, &fields))
+	delete(fields, "direction")
+	delete(fields, "proof")
+	fields["previous"] = fmt.Append(nil, stored.ModRevision)
+	checkpoint, err := json.Marshal(fields)
+	must(t, err)
+	destination.put(t, pairs{"a/lost": "1", key: string(checkpoint)})
 	source.compact(t)
 	source.compact(t)
 	startMirror(t, source.URL, destination.URL, "--prefix=a/", "--once").exits(t, 0, "0 deleted, 1 only in")

@@ -6,7 +6,8 @@ package mirror
 //
 //   - The checkpoint lists revisions in which no key of others lies. After a comparison, those are all but the
 //     revisions of the extra keys. The mirror's own follow, and those in which the watch has seen nobody else.
-//   - The destination's history shows that the same transaction has written the checkpoint.
+//   - The destination's history shows that the same transaction has written the checkpoint. One of 0.12 does not
+//     count, since it may be that of an earlier source, whose keys the operator has kept with --overwrite.
 //
 // Forgetting a revision is safe: its key stays, and is reported.
 
@@ -127,7 +128,7 @@ func (c *comparison) cameFromSource(ctx context.Context, copied *mvccpb.KeyValue
 		var then checkpoint
 		mirrored = found.GetModRevision() == revision && json.Unmarshal(found.Value, &then) == nil &&
 			then.Direction.ID == c.before.saved.Direction.ID && then.Cluster == c.before.saved.Cluster &&
-			(then.Proof.Cluster == 0 || then.Proof.Cluster == c.destination.id)
+			then.Proof.Cluster == c.destination.id
 		return nil
 	})
 	past.mirrored[revision] = mirrored
