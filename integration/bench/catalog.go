@@ -39,9 +39,6 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 		return growth.Scenarios(), nil
 	case floods.Name:
 		return floods.Choose(o.Options)
-	case ordinary.Name:
-		s, err := ordinary.Scenario(o.Rows)
-		return []runner.Scenario{s}, err
 	case kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
 		return o.capacity.Choose(o.Scenario)
 	}
@@ -81,7 +78,7 @@ func sectionOf(o runner.Options) report.Section {
 	case o.Scenario == floods.Name && o.Nodes > 1:
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
-		floods.Name, capacity.Name, ordinary.Name, growth.Name,
+		floods.Name, capacity.Name, growth.Name,
 		kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)

@@ -13,6 +13,7 @@
 //	go run ./integration/bench -scenario capacity            the largest loads in 256 MiB and 1 GiB; also with -rows
 //	go run ./integration/bench -scenario pipeline            what a call costs; also with -nodes, -rows and -tls
 //	go run ./integration/bench -scenario ordinary            three members at a usual load; also with -rows 0,400
+//	go run ./integration/bench -scenario ordinary ./a ./b    the same, with further binaries of troupe
 //	go run ./integration/bench -scenario costs               CPU, allocations and system calls; also with -rows watchers
 //	go run ./integration/bench -scenario growth              each of eight loads, and ten times as much of it
 //	go run ./integration/bench -binary new -baseline old     two troupe binaries instead of troupe and etcd
@@ -174,6 +175,8 @@ func run() error {
 		return speed.RunPipeline(o.Options)
 	case o.Scenario == capacity.Name:
 		return capacity.Run(o.Options, sectionOf(o.Options))
+	case o.Scenario == ordinary.Name:
+		return ordinary.Run(o.Options, flag.Args())
 	case o.Scenario == costs.Name:
 		return costs.Run(o.Options)
 	case o.Scenario != "":

@@ -39,6 +39,8 @@ var ErrNotReady = errors.New("harness: server did not become ready")
 // Options describe a server to start. The zero value is troupe on a fresh directory with default settings.
 type Options struct {
 	Kind Kind
+	// Binary, if set, is run in place of the kind's usual program.
+	Binary string
 	// Dir is the data directory; empty: a new one that goes away with the test.
 	Dir string
 	// Args are added after the usual ones, so that they win.
@@ -122,9 +124,12 @@ func New(t testing.TB, o Options) *Server {
 
 // NewServer is New for programs that are not tests; Options.Dir must be set, and the caller calls Close.
 func NewServer(o Options) (*Server, error) {
-	binary, err := BinaryPath(o.Kind)
-	if err != nil {
-		return nil, err
+	binary := o.Binary
+	if binary == "" {
+		var err error
+		if binary, err = BinaryPath(o.Kind); err != nil {
+			return nil, err
+		}
 	}
 	client, err := reservePort()
 	if err != nil {

@@ -7,64 +7,69 @@ import (
 	"time"
 
 	"troupe/integration/bench/internal/meter"
-	"troupe/integration/bench/internal/rpc"
+	"troupe/integration/bench/internal/report"
 	"troupe/integration/bench/internal/runner"
 )
 
-// costs are summed over the members.
-type costs struct {
-	cpuSeconds, switches, packets, syncs float64
+// counters are what the kernel has counted, summed over the members.
+type counters struct {
+	cpu               time.Duration
+	switches, packets int64
 }
 
-// startCounting returns a function that tells what the members have spent since this call, per second of a load of
-// this length. A server that falls behind thus pays for its backlog. The scrapes are not counted, because they would
-// cost an idle member more than all else.
-func startCounting(cluster runner.Cluster, length time.Duration) (func() (costs, error), error) {
-	syncsBefore, errSyncs := countSyncs(cluster)
-	before, errProcesses := readProcesses(cluster)
-	seconds := length.Seconds()
-	return func() (costs, error) {
-		after, errProcesses := readProcesses(cluster)
-		syncsAfter, errSyncs := countSyncs(cluster)
-		return costs{
-			cpuSeconds: (after.cpuSeconds - before.cpuSeconds) / seconds,
-			switches:   (after.switches - before.switches) / seconds,
-			packets:    (after.packets - before.packets) / seconds,
-			syncs:      (syncsAfter - syncsBefore) / seconds,
-		}, errors.Join(errProcesses, errSyncs)
-	}, errors.Join(errSyncs, errProcesses)
+// tally is what the slices of one row have cost one cluster.
+type tally struct {
+	counters
+	// kernel is the CPU time of the kernel's threads, which the idle clusters hardly use.
+	kernel, length time.Duration
+	// memory is the most at the end of a slice.
+	memory float64
+	// writes are all calls of a full pipeline.
+	writes, reads, bursts meter.Latencies
 }
 
-// countSyncs counts one for each sync of a WAL, and two for each commit of a database.
-func countSyncs(cluster runner.Cluster) (float64, error) {
-	var syncs float64
-	for _, member := range cluster {
-		metrics, err := rpc.Scrape(member.HTTPClient(), member.HTTPURL())
-		if err != nil {
-			return 0, err
-		}
-		syncs += metrics["etcd_disk_wal_fsync_duration_seconds_count"]
-		syncs += 2 * metrics["etcd_disk_backend_commit_duration_seconds_count"]
+func (t *tally) figures() report.Values {
+	seconds, cpu, calls := t.length.Seconds(), (t.cpu + t.kernel).Seconds(), float64(len(t.writes))
+	return report.Values{
+		"cpu": 100 * cpu / seconds, "kernel": 100 * t.kernel.Seconds() / seconds, "call cpu": 1e6 * cpu / calls,
+		"switches": float64(t.switches) / seconds, "packets": float64(t.packets) / seconds,
+		"rate": calls / seconds, "memory": t.memory, "burst": t.bursts.Quantile(0.5),
+		"write p50": t.writes.Quantile(0.5), "write p99": t.writes.Quantile(0.99),
+		"read p50": t.reads.Quantile(0.5), "read p99": t.reads.Quantile(0.99),
 	}
-	return syncs, nil
 }
 
-// readProcesses returns what the kernel has counted for the members so far, which is all but the syncs.
-func readProcesses(cluster runner.Cluster) (costs, error) {
+// startCounting returns a function that adds what the members have spent since this call to a tally.
+func startCounting(cluster runner.Cluster) (func(*tally) error, error) {
+	kernel := meter.ReadKernelThreads()
+	before, err := readCounters(cluster)
+	return func(t *tally) error {
+		after, err := readCounters(cluster)
+		t.kernel += meter.ReadKernelThreads().Since(kernel)
+		t.cpu += after.cpu - before.cpu
+		t.switches += after.switches - before.switches
+		t.packets += after.packets - before.packets
+		memory, errMemory := runner.SumOver(cluster, meter.AnonymousMemory)
+		t.memory = max(t.memory, memory)
+		return errors.Join(err, errMemory)
+	}, err
+}
+
+func readCounters(cluster runner.Cluster) (counters, error) {
 	peerPorts, err := peerPortsOf(cluster)
 	if err != nil {
-		return costs{}, err
+		return counters{}, err
 	}
-	var sum costs
+	var sum counters
 	for _, member := range cluster {
 		scheduled, errScheduled := meter.Scheduled(member.Pid())
 		packets, errPackets := meter.PacketsSent(member.Pid(), peerPorts)
 		if err := errors.Join(errScheduled, errPackets); err != nil {
-			return costs{}, err
+			return counters{}, err
 		}
-		sum.cpuSeconds += scheduled.CPU.Seconds()
-		sum.switches += float64(scheduled.Switches)
-		sum.packets += float64(packets)
+		sum.cpu += scheduled.CPU
+		sum.switches += scheduled.Switches
+		sum.packets += packets
 	}
 	return sum, nil
 }

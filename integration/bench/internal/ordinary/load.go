@@ -10,6 +10,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
 	"google.golang.org/protobuf/proto"
 
 	"troupe/integration/bench/internal/meter"
@@ -26,7 +27,7 @@ const (
 	// objectsPerTransaction is for the first write of all objects.
 	objectsPerTransaction = 100
 
-	prefix, prefixEnd = "/registry/leases/", "/registry/leases0"
+	prefix, prefixEnd = "/registry/minions/", "/registry/minions0"
 )
 
 // load is one API server for each member. Each has one connection, and one watch of all objects.
@@ -47,9 +48,9 @@ type load struct {
 }
 
 // startLoad writes all objects, and opens the watches.
-func startLoad(ctx context.Context, cluster runner.Cluster) (*load, error) {
+func startLoad(ctx context.Context, cluster runner.Cluster, leader *grpc.ClientConn) (*load, error) {
 	l := &load{value: rpc.RandomValue(valueBytes)}
-	if err := l.create(ctx, cluster); err != nil {
+	if err := l.create(ctx, leader); err != nil {
 		return nil, err
 	}
 	watch := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: &pb.WatchCreateRequest{
@@ -68,18 +69,13 @@ func startLoad(ctx context.Context, cluster runner.Cluster) (*load, error) {
 	return l, nil
 }
 
-func (l *load) create(ctx context.Context, cluster runner.Cluster) error {
-	conns, _, err := cluster.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer conns.Close()
+func (l *load) create(ctx context.Context, leader *grpc.ClientConn) error {
 	for len(l.revisions) < objects {
 		txn := &pb.TxnRequest{}
 		for i := range objectsPerTransaction {
 			txn.Success = append(txn.Success, rpc.PutOp(objectKey(len(l.revisions)+i), l.value))
 		}
-		r, err := pb.NewKVClient(conns[0]).Txn(ctx, txn)
+		r, err := pb.NewKVClient(leader).Txn(ctx, txn)
 		if err != nil {
 			return err
 		}
@@ -97,9 +93,10 @@ func (l *load) close() {
 }
 
 // run starts writes at this rate, and as many reads, whether or not earlier ones have ended. The gaps are random, as
-// between independent clients, and the same in every run. It returns when every response and event has arrived.
-func (l *load) run(ctx context.Context, rate int, length time.Duration) (writes, reads meter.Latencies, err error) {
-	random := rand.New(rand.NewPCG(1, uint64(rate)))
+// between independent clients, and follow from the seed. It returns when every response and event has arrived.
+func (l *load) run(ctx context.Context, rate int, length time.Duration, seed uint64) (
+	writes, reads meter.Latencies, err error) {
+	random := rand.New(rand.NewPCG(seed, uint64(rate)))
 	begin := time.Now()
 	calls := int(2 * float64(rate) * length.Seconds())
 	moments := make([]time.Duration, calls)
