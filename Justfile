@@ -45,7 +45,7 @@ bench *args:
 
 # measure the tables of docs/benchmarks.md and the benchmark's README anew, and copy the headlines; needs an idle machine
 tables *args:
-    for table in 'scenario=ordinary rounds=3 scale=0.5' \
+    for table in 'scenario=ordinary rounds=3' \
         'rounds=3 scale=0.3' 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3 -tls' \
         scenario={failover,slow-disk} 'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \

@@ -30,6 +30,8 @@ type contender struct {
 	load  *load
 	// full is dialled by the first row that needs it.
 	full pipeline.Full
+	// loaded is when its last load ended.
+	loaded time.Time
 }
 
 func startContender(ctx context.Context, s server, options harness.Options) (c *contender, err error) {

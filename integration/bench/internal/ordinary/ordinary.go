@@ -15,6 +15,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"syscall"
+	"time"
 
 	"troupe/integration/bench/internal/meter"
 	"troupe/integration/bench/internal/report"
@@ -133,6 +134,7 @@ func playRow(ctx context.Context, r row, all []*contender, count int, random *ra
 		if slices[i], err = r.prepare(ctx, c, count); err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
 		}
+		c.loaded = time.Now()
 	}
 	if err := sleep(ctx, runner.WorkBehind); err != nil {
 		return nil, err
@@ -140,9 +142,13 @@ func playRow(ctx context.Context, r row, all []*contender, count int, random *ra
 	for range count {
 		seed := random.Uint64()
 		for _, i := range random.Perm(len(all)) {
+			if err := sleep(ctx, r.rest-time.Since(all[i].loaded)); err != nil {
+				return nil, err
+			}
 			if err := slices[i](seed, &tallies[i]); err != nil {
 				return nil, fmt.Errorf("%s: %w", all[i].name, err)
 			}
+			all[i].loaded = time.Now()
 		}
 	}
 	return tallies, nil

@@ -17,19 +17,21 @@ type slice func(seed uint64, t *tally) error
 type row struct {
 	name, title string
 	table       *table
+	// rest is the least time between two slices of one cluster.
+	rest time.Duration
 	// prepare is told how many slices will follow.
 	prepare func(ctx context.Context, c *contender, count int) (slice, error)
 }
 
-// jumpRest is how long a cluster is idle, at least, before a jump.
-const jumpRest = 1500 * time.Millisecond
+// burstRest lets a burst find the members as it would after a quiet time.
+const burstRest = 1500 * time.Millisecond
 
 // allRows are played in this order. Logins come last, because they leave authentication on.
 var allRows = []row{
 	steady(0), steady(100), steady(UsualRate), steady(1400),
 	burst("list", "a sorted list of all objects", prepareList),
 	burst("compaction", "a compaction of 5,000 revisions", prepareCompaction),
-	saturated("jump", "a jump from idle to 1,536 guarded writes", pipeline.Guarded, 1536, jumpRest),
+	saturated("jump", "a jump from idle to 1,536 guarded writes", pipeline.Guarded, 1536, burstRest),
 	saturated("guarded", "guarded writes", pipeline.Guarded, 6000, 0),
 	saturated("gets", "gets", pipeline.Get, 15_000, 0),
 	burst("logins", "four logins at once", prepareLogins),
@@ -62,7 +64,7 @@ func RowTitle(rate int) string {
 
 // steady has so many writes a second, and as many reads.
 func steady(rate int) row {
-	return row{fmt.Sprint(rate), RowTitle(rate), &steadyTable, func(ctx context.Context, c *contender, _ int) (
+	return row{fmt.Sprint(rate), RowTitle(rate), &steadyTable, 0, func(ctx context.Context, c *contender, _ int) (
 		slice, error) {
 		return func(seed uint64, t *tally) error { return c.paced(ctx, rate, seed, nil, t) }, nil
 	}}
@@ -70,25 +72,18 @@ func steady(rate int) row {
 
 // burst makes one expensive call in each slice of the usual load.
 func burst(name, title string, prepare func(context.Context, *contender, int) (func() error, error)) row {
-	return row{name, title, &burstTable, func(ctx context.Context, c *contender, count int) (slice, error) {
+	return row{name, title, &burstTable, burstRest, func(ctx context.Context, c *contender, count int) (slice, error) {
 		call, err := prepare(ctx, c, count)
 		return func(seed uint64, t *tally) error { return c.paced(ctx, UsualRate, seed, call, t) }, err
 	}}
 }
 
-// saturated fills the leader's pipeline with so many calls in each slice, after it has been idle for rest.
+// saturated fills the leader's pipeline with so many calls in each slice.
 func saturated(name, title string, load pipeline.Load, calls int, rest time.Duration) row {
-	return row{name, title, &fullTable, func(ctx context.Context, c *contender, _ int) (_ slice, err error) {
+	return row{name, title, &fullTable, rest, func(ctx context.Context, c *contender, _ int) (_ slice, err error) {
 		if c.full == nil {
 			c.full, err = pipeline.DialFull(ctx, c.cluster[0].Endpoint(), c.cluster[0].TLS)
 		}
-		last := time.Now()
-		return func(_ uint64, t *tally) error {
-			defer func() { last = time.Now() }()
-			if err := sleep(ctx, rest-time.Since(last)); err != nil {
-				return err
-			}
-			return c.saturated(ctx, load, calls, t)
-		}, err
+		return func(_ uint64, t *tally) error { return c.saturated(ctx, load, calls, t) }, err
 	}}
 }
