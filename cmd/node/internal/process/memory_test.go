@@ -38,9 +38,19 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 		{"idle again", 2 * time.Minute, mib, 16 * mib, gcPercentMin},
 	} {
 		now, allocated = now.Add(c.after), allocated+c.allocated
-		if got := g.collected(now, allocated, c.live); got != c.want {
+		if got := g.collected(now, 2*now.Sub(time.Unix(1, 0)), allocated, c.live); got != c.want {
 			t.Errorf("%s: %d %%, want %d", c.name, got, c.want)
 		}
+	}
+}
+
+func TestGCTuner_CollectsNoMoreOftenPerCallWhenStarved(t *testing.T) {
+	const mib, work = 1 << 20, 100 * time.Millisecond
+	begin := time.Unix(1, 0)
+	free, starved := gcTuner{at: begin}, gcTuner{at: begin}
+	want := free.collected(begin.Add(work), work, 16*mib, 16*mib)
+	if got := starved.collected(begin.Add(5*work), work, 16*mib, 16*mib); got != want || want == gcPercentMin {
+		t.Errorf("%d %% with a fifth of a processor, %d %% with a whole one", got, want)
 	}
 }
 
