@@ -56,8 +56,14 @@ func (g *Gateway) newSession(client Client) *Session {
 	return &Session{gateway: g, client: client, unsent: make(map[*Reservation]struct{})}
 }
 
+// SessionHolder is a context that may know its session, which saves a walk through its parents.
+type SessionHolder interface{ KnownSession() *Session }
+
 // Session returns the session of a call. Calls without a connection share one that is never evicted.
 func (g *Gateway) Session(call context.Context) *Session {
+	if holder, ok := call.(SessionHolder); ok && holder.KnownSession() != nil {
+		return holder.KnownSession()
+	}
 	if p, ok := peer.FromContext(call); ok {
 		if c := conn.At(p.Addr); c != nil {
 			return c.Session.(interface{ self() *Session }).self()

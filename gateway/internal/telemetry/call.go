@@ -45,6 +45,8 @@ type Call struct {
 	// rested is the time that is no phase's.
 	rested  time.Duration
 	longest wait
+	// Session is that of the call's connection, or nil if nobody has looked it up.
+	Session *admission.Session
 	// User is the caller, once the guard has identified it.
 	User string
 	// Probe marks a health check, which never waits for other clients.
@@ -65,6 +67,9 @@ func (c *Call) Begin(ctx context.Context) {
 	c.Context, c.began = ctx, Now()
 	c.last = c.began
 }
+
+// KnownSession implements admission.SessionHolder.
+func (c *Call) KnownSession() *admission.Session { return c.Session }
 
 // Lap counts the time since the last lap as spent in a phase, and returns it.
 func (c *Call) Lap(p Phase) time.Duration {
