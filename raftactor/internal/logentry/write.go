@@ -119,34 +119,51 @@ func readList[T pb.Message](f *fields, field protowire.Number, list *[]T, read f
 // readCompare takes comparisons of one key's version or revisions.
 func readCompare(f fields) (*etcdserverpb.Compare, bool) {
 	result, target := f.number(1), f.number(2)
-	c := &etcdserverpb.Compare{Result: etcdserverpb.Compare_CompareResult(result),
-		Target: etcdserverpb.Compare_CompareTarget(target), Key: f.bytes(3)}
+	all := new(struct { // one allocation
+		compare  etcdserverpb.Compare
+		version  etcdserverpb.Compare_Version
+		created  etcdserverpb.Compare_CreateRevision
+		modified etcdserverpb.Compare_ModRevision
+	})
+	c := &all.compare
+	c.Result, c.Target = etcdserverpb.Compare_CompareResult(result), etcdserverpb.Compare_CompareTarget(target)
+	c.Key = f.bytes(3)
 	var operand uint64
 	switch target {
 	case uint64(etcdserverpb.Compare_VERSION):
 		operand, f = f.peek(4, protowire.VarintType)
-		c.TargetUnion = &etcdserverpb.Compare_Version{Version: int64(operand)}
+		c.TargetUnion, all.version.Version = &all.version, int64(operand)
 	case uint64(etcdserverpb.Compare_CREATE):
 		operand, f = f.peek(5, protowire.VarintType)
-		c.TargetUnion = &etcdserverpb.Compare_CreateRevision{CreateRevision: int64(operand)}
+		c.TargetUnion, all.created.CreateRevision = &all.created, int64(operand)
 	case uint64(etcdserverpb.Compare_MOD):
 		operand, f = f.peek(6, protowire.VarintType)
-		c.TargetUnion = &etcdserverpb.Compare_ModRevision{ModRevision: int64(operand)}
+		c.TargetUnion, all.modified.ModRevision = &all.modified, int64(operand)
 	default:
 		return nil, false
 	}
 	return c, f != nil && len(f) == 0 && result <= uint64(etcdserverpb.Compare_NOT_EQUAL)
 }
 
-// readOp takes a put, or the get of one key.
+// readOp takes a put, or the get of one key. Each is one allocation.
 func readOp(f fields) (*etcdserverpb.RequestOp, bool) {
-	get := f.bytes(1)
-	if get != nil {
-		op := &etcdserverpb.RequestOp_RequestRange{RequestRange: &etcdserverpb.RangeRequest{Key: get.bytes(1)}}
-		return &etcdserverpb.RequestOp{Request: op}, len(get) == 0 && len(f) == 0
+	if get := f.bytes(1); get != nil {
+		all := new(struct {
+			op      etcdserverpb.RequestOp
+			choice  etcdserverpb.RequestOp_RequestRange
+			request etcdserverpb.RangeRequest
+		})
+		all.op.Request, all.choice.RequestRange, all.request.Key = &all.choice, &all.request, get.bytes(1)
+		return &all.op, len(get) == 0 && len(f) == 0
 	}
-	put, op := f.bytes(2), &etcdserverpb.RequestOp_RequestPut{RequestPut: new(etcdserverpb.PutRequest)}
-	return &etcdserverpb.RequestOp{Request: op}, len(f) == 0 && readPut(put, op.RequestPut)
+	all := new(struct {
+		op      etcdserverpb.RequestOp
+		choice  etcdserverpb.RequestOp_RequestPut
+		request etcdserverpb.PutRequest
+	})
+	all.op.Request, all.choice.RequestPut = &all.choice, &all.request
+	put := f.bytes(2)
+	return &all.op, len(f) == 0 && readPut(put, &all.request)
 }
 
 // fields is the unread part of a message. A field that is not next, is empty, or is not in its shortest encoding reads

@@ -114,7 +114,7 @@ func (d *Decoder) entries() (*raftpb.Message, error) {
 		if err != nil {
 			return nil, err
 		}
-		e := new(raftpb.Entry)
+		e := newEntry()
 		if err := unmarshal(data, e); err != nil {
 			return nil, err
 		}
@@ -127,6 +127,16 @@ func (d *Decoder) entries() (*raftpb.Message, error) {
 	m.Commit = &commit
 	d.last.index += count
 	return m, nil
+}
+
+// newEntry has room for the two numbers that every entry has, so that decoding does not allocate them.
+func newEntry() *raftpb.Entry {
+	all := new(struct {
+		entry       raftpb.Entry
+		term, index uint64
+	})
+	all.entry.Term, all.entry.Index = &all.term, &all.index
+	return &all.entry
 }
 
 func (d *Decoder) message() (*raftpb.Message, error) {

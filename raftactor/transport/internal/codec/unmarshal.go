@@ -35,8 +35,9 @@ func Unmarshal(data []byte) (*raftpb.Message, error) {
 	return m, unmarshal(data, m)
 }
 
+// unmarshal fills a new message.
 func unmarshal(data []byte, into pb.Message) error {
-	if err := (pb.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(data, into); err != nil {
+	if err := (pb.UnmarshalOptions{DiscardUnknown: true, Merge: true}).Unmarshal(data, into); err != nil {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
 	return nil
