@@ -170,7 +170,7 @@ func Send(stream grpc.ServerStream, m any) error {
 }
 
 // KeyCount looks for the count in the encoded response to a request: that of a range, or of the deleted keys. It looks
-// at answers of one piece only, which small ones are; large ones know their count.
+// at small answers only; large ones know their count.
 func KeyCount(in protobuf.Message, out *Response) int64 {
 	var field protowire.Number
 	switch in.(type) {
@@ -183,21 +183,19 @@ func KeyCount(in protobuf.Message, out *Response) int64 {
 	default:
 		return -1
 	}
-	if out.Count > 0 || len(out.More) > 0 || len(out.Body.Pieces) > 1 {
+	if out.Count > 0 || len(out.More) > 0 || out.Body.Len() > chunkBytes {
 		return out.Count
 	}
-	for _, b := range out.Body.Pieces {
-		for len(b) > 0 {
-			number, value, n := consumeField(b)
-			if n < 0 {
-				return -1
-			}
-			if number == field && value == nil {
-				count, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
-				return int64(count)
-			}
-			b = b[n:]
+	for b := appendPieces(nil, out.Body.Pieces); len(b) > 0; {
+		number, value, n := consumeField(b)
+		if n < 0 {
+			return -1
 		}
+		if number == field && value == nil {
+			count, _ := protowire.ConsumeVarint(b[protowire.SizeTag(field):])
+			return int64(count)
+		}
+		b = b[n:]
 	}
 	return 0
 }

@@ -1,6 +1,7 @@
 package codec
 
 import (
+	"slices"
 	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -14,6 +15,8 @@ const (
 	answerChunkBytes     = 64 << 10
 	answerSmallBytes     = 4 << 10
 	answerReferenceBytes = 2 << 10
+	// getReferenceBytes is answerReferenceBytes for the only value of a range.
+	getReferenceBytes = 256
 	// answerFramingBytes holds the tags and lengths around a few referenced values. A pooled piece for those alone would
 	// take 96 MB while 1,500 such answers wait.
 	answerFramingBytes = 64
@@ -71,6 +74,10 @@ func (r *RangeResult) write(w *bodyWriter) {
 	for _, kv := range r.Kvs {
 		w.field(tagRangeKeyValue, kv)
 	}
+	r.writeCounts(w)
+}
+
+func (r *RangeResult) writeCounts(w *bodyWriter) {
 	if r.More {
 		w.number(tagRangeMore, 1)
 	}
@@ -216,6 +223,9 @@ type message interface {
 
 // NewResult makes the answer with that revision and that body.
 func NewResult(revision proto.Revision, m message) *proto.Result {
+	if r, ok := m.(*RangeResult); ok && len(r.Kvs) == 1 && r.Count > 0 && r.Bytes >= getReferenceBytes {
+		return getResult(revision, r)
+	}
 	size := m.size()
 	if size == 0 {
 		return &proto.Result{Revision: revision}
@@ -229,6 +239,21 @@ func NewResult(revision proto.Revision, m message) *proto.Result {
 	m.write(&w)
 	w.close()
 	return &proto.Result{Revision: revision, Body: proto.Body{Pieces: w.pieces, Release: w.release}}
+}
+
+// getResult refers to the only value of a range, which is cheaper than to copy even a small one.
+func getResult(revision proto.Revision, found *RangeResult) *proto.Result {
+	r := new(struct {
+		proto.Result
+		pieces  [3][]byte
+		framing [24]byte
+	})
+	head := appendBytesHead(r.framing[:0], tagRangeKeyValue, len(found.Kvs[0]))
+	tail := bodyWriter{open: head[len(head):]}
+	found.writeCounts(&tail)
+	r.pieces = [...][]byte{slices.Clip(head), found.Kvs[0], tail.open}
+	r.Revision, r.Body.Pieces = revision, r.pieces[:]
+	return &r.Result
 }
 
 // BytesResult makes the answer with that body, which may be empty.
