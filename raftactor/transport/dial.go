@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 	"golang.org/x/net/http/httpproxy"
 
+	"troupe/proto/rawsocket"
 	"troupe/raftactor/transport/internal/hedge"
 )
 
@@ -113,6 +114,7 @@ func (o connectionOptions) transport(network string, connector Connector, dialer
 	dial := func(ctx context.Context, address string, secure bool) (net.Conn, error) {
 		socket, _ := ctx.Value(socketKey{}).(string)
 		conn, err := connect(ctx, network, cmp.Or(socket, address))
+		conn = rawsocket.Wrap(conn)
 		if err == nil && secure {
 			conn, err = connectTLS(ctx, connector, conn, address)
 		}

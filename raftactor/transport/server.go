@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"troupe/proto"
+	"troupe/proto/rawsocket"
 )
 
 const logRejectedMessage = "rejected Raft message"
@@ -47,7 +48,7 @@ func (t *Transport) Serve(l net.Listener, api http.Handler) error {
 	}
 	t.servers = append(t.servers, server)
 	t.mu.Unlock()
-	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := server.Serve(rawsocket.Listener{Listener: l}); !errors.Is(err, http.ErrServerClosed) {
 		return fmt.Errorf("serve peers on %s: %w", l.Addr(), err)
 	}
 	return nil

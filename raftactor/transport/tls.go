@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"sync"
+
+	"troupe/proto/rawsocket"
 )
 
 // Handshaker runs the server's TLS handshake and certificate checks. It bounds them in number and time, and closes c
@@ -23,7 +25,8 @@ type Connector interface {
 // ServeTLS is Serve with TLS. Each handshake runs in its connection's goroutine and counts towards the read timeout of
 // the first request. No ALPN protocol is agreed, so callers use HTTP/1.1.
 func (t *Transport) ServeTLS(l net.Listener, h Handshaker, api http.Handler) error {
-	return t.Serve(tlsListener{l, func(c net.Conn) (*tls.Conn, error) { return h.Handshake(t.ctx, c, nil) }}, api)
+	handshake := func(c net.Conn) (*tls.Conn, error) { return h.Handshake(t.ctx, c, nil) }
+	return t.Serve(tlsListener{rawsocket.Listener{Listener: l}, handshake}, api)
 }
 
 type tlsListener struct {

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"troupe/gateway/internal/conn/demux"
+	"troupe/proto/rawsocket"
 )
 
 // Server serves the connections of a listener, and closes the listener when it stops. *grpc.Server and *http.Server
@@ -108,7 +109,7 @@ func (p *Port) Serve() error {
 // admit makes a socket a pending connection, or closes it and returns nil.
 func (p *Port) admit(raw net.Conn) *pending {
 	p.makeRoom()
-	c := &pending{Conn: p.set.Add(raw)}
+	c := &pending{Conn: p.set.Add(rawsocket.Wrap(raw))}
 	if p.cfg.Accepted != nil && !p.cfg.Accepted(c.Conn) {
 		_ = c.Close()
 		return nil

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"google.golang.org/grpc/mem"
+
+	"troupe/proto/rawsocket"
 )
 
 // readiness is what a connection needs to wait for bytes without a buffer. One goroutine uses it.
@@ -50,21 +52,20 @@ func (r *readiness) readOnReady(socket net.Conn, size int, pool mem.BufferPool) 
 
 // open prepares raw reads. It returns false for a connection that is not a bare socket.
 func (r *readiness) open(conn net.Conn) bool {
-	switch conn.(type) {
-	case *net.TCPConn, *net.UnixConn:
-	default:
+	socket, bare := conn.(syscall.Conn)
+	if !bare {
 		return false
 	}
-	raw, err := conn.(syscall.Conn).SyscallConn()
+	raw, err := socket.SyscallConn()
 	if err != nil {
 		return false
 	}
 	r.raw = raw
 	r.read = func(fd uintptr) bool {
 		b := r.pool.Get(r.size)
-		n, err := syscall.Read(int(fd), *b)
+		n, err := rawsocket.Read(int(fd), *b)
 		for errors.Is(err, syscall.EINTR) {
-			n, err = syscall.Read(int(fd), *b)
+			n, err = rawsocket.Read(int(fd), *b)
 		}
 		if err != nil {
 			r.pool.Put(b)

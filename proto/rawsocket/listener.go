@@ -1,0 +1,12 @@
+package rawsocket
+
+import "net"
+
+// Listener wraps each connection that it accepts.
+type Listener struct{ net.Listener }
+
+// Accept implements net.Listener.
+func (l Listener) Accept() (net.Conn, error) {
+	plain, err := l.Listener.Accept()
+	return Wrap(plain), err
+}
