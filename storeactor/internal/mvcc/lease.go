@@ -70,15 +70,7 @@ func (t *leaseTable) attachment(id proto.LeaseID, key []byte) []byte {
 
 // LeaseKeyCount counts the keys attached to the lease, up to `most`.
 func (s *State) LeaseKeyCount(id proto.LeaseID, most int) int {
-	n := 0
-	s.leases.visitKeys(id, func([]byte) bool {
-		if n == most {
-			return false
-		}
-		n++
-		return true
-	})
-	return n
+	return min(s.leases.keyCount(id), most)
 }
 
 func leaseKey(id proto.LeaseID) []byte { return binary.BigEndian.AppendUint64(nil, uint64(id)) }
@@ -119,11 +111,7 @@ func (m *Machine) leaseRevoke(r *pb.LeaseRevokeRequest) (*proto.Result, error) {
 
 // deleteKeysOf deletes the keys attached to a lease, in order. All of them are alive, as a deletion detaches.
 func (m *Machine) deleteKeysOf(id proto.LeaseID) {
-	keys := 0
-	m.leases.visitKeys(id, func([]byte) bool {
-		keys++
-		return true
-	})
+	keys := m.leases.keyCount(id)
 	w := m.begin(false)
 	w.expectDeletions(keys)
 	var b bulkDeletion
