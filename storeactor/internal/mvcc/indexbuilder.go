@@ -59,6 +59,7 @@ func (b *indexBuilder) add(r *dbread.KeyRecord) {
 		if b.open = &b.first.keyEntry; !r.Tombstone {
 			// The oldest surviving record of a key tells when its life began; what was before it has been compacted.
 			b.first.only[0], b.first.lease = r.Version, r.Lease
+			b.first.unleased = r.Lease == 0
 			b.first.live = generation{created: proto.Version{Main: r.Created}, number: r.Number, versions: b.first.only[:]}
 			return
 		}
@@ -66,12 +67,16 @@ func (b *indexBuilder) add(r *dbread.KeyRecord) {
 	switch e := b.open; {
 	case !r.Tombstone:
 		b.open = e.withPut(r.Version, r.Lease)
+		if live := &b.open.live; live.created.Main != r.Created || live.number != r.Number {
+			b.open.unleased = false // a salvage has lost records before this one, so only the record has its numbers
+		}
 	case e.alive():
 		b.open = e.withTombstone(r.Version)
 	default:
 		// A tombstone that is a key's first surviving record gets a life that is nothing else. So does a second one in a
 		// row: a compaction deletes only the records that the index has.
-		b.open = &keyEntry{key: e.key, closed: append(e.closed, generation{number: 1, versions: []proto.Version{r.Version}})}
+		closed := append(e.closed, generation{number: 1, versions: []proto.Version{r.Version}})
+		b.open = &keyEntry{key: e.key, closed: closed, unleased: e.unleased || len(e.closed) == 0}
 	}
 }
 

@@ -45,9 +45,14 @@ type found struct {
 	number int64
 	// head is true for the newest version of a living key, the only one that is cached.
 	head bool
-	// lease is known only for the head.
+	// unleased is that of the entry.
+	unleased bool
+	// lease is known only if complete.
 	lease proto.LeaseID
 }
+
+// complete reports whether f has all of the record but its key and value.
+func (f found) complete() bool { return f.head || f.unleased }
 
 // keyEntry is all the index knows about one key. It is immutable: a change makes a new entry, which takes the old
 // one's place in the tree, so that any number of published trees may share entries.
@@ -59,6 +64,9 @@ type keyEntry struct {
 	live generation
 	// lease is that of the newest value; 0 while the key is deleted.
 	lease proto.LeaseID
+	// unleased says that none of the values has a lease, so keys_only need not read an older one's record. False promises
+	// nothing: it stays after the leased values have been compacted, and so may differ between members.
+	unleased bool
 }
 
 // alive reports whether the key exists now.
@@ -71,6 +79,7 @@ func (e *keyEntry) get(rev proto.Revision) (found, bool) {
 		if f.head {
 			f.lease = e.lease
 		}
+		f.unleased = e.unleased
 		return f, true
 	}
 	// Of the closed ones only the first that ends above rev can show a value at rev: those before it ended at or below
@@ -78,7 +87,9 @@ func (e *keyEntry) get(rev proto.Revision) (found, bool) {
 	if c := e.closedAt(rev + 1); c < len(e.closed) {
 		g := &e.closed[c]
 		if i := g.at(rev); i >= 0 {
-			return g.found(i, false), true
+			f := g.found(i, false)
+			f.unleased = e.unleased
+			return f, true
 		}
 	}
 	return found{}, false
@@ -100,6 +111,7 @@ type singleEntry struct {
 func (e *keyEntry) withPut(v proto.Version, lease proto.LeaseID) *keyEntry {
 	if !e.alive() {
 		s := &singleEntry{keyEntry{key: e.key, closed: e.closed, lease: lease}, [1]proto.Version{v}}
+		s.unleased = lease == 0 && (e.unleased || len(e.closed) == 0)
 		s.live = generation{created: v, number: 1, versions: s.only[:]}
 		return &s.keyEntry
 	}
@@ -107,6 +119,7 @@ func (e *keyEntry) withPut(v proto.Version, lease proto.LeaseID) *keyEntry {
 	// The second place is for a tombstone, or deleting many keys would copy all their histories at once.
 	n.live.versions, n.lease = append(slices.Grow(n.live.versions, 2), v), lease
 	n.live.number++
+	n.unleased = e.unleased && lease == 0
 	return &n
 }
 
@@ -115,7 +128,7 @@ func (e *keyEntry) withTombstone(v proto.Version) *keyEntry {
 	g := e.live
 	g.versions = append(g.versions, v)
 	g.number++
-	return &keyEntry{key: e.key, closed: append(e.closed, g)}
+	return &keyEntry{key: e.key, closed: append(e.closed, g), unleased: e.unleased}
 }
 
 // closedAt gives the position of the first closed generation that ended at or above the revision, or else
@@ -234,7 +247,7 @@ func (e *keyEntry) compacted(rev proto.Revision) *keyEntry {
 		}
 		return e
 	}
-	n := &keyEntry{key: e.key, lease: e.lease}
+	n := &keyEntry{key: e.key, lease: e.lease, unleased: e.unleased}
 	for c := cut; c <= len(e.closed); c++ {
 		g := *e.generation(c)
 		i := g.at(rev)

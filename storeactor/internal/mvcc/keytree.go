@@ -56,7 +56,7 @@ func (t *keyTree) SetDeleted(e *keyEntry, v proto.Version) {
 	var buffer [packedBytesMax]byte
 	ended := generation{created: e.live.created, number: e.live.number + 1,
 		versions: append(append(versions[:0], e.live.versions...), v)}
-	t.keys().Set(e.key, ended.appendPacked(buffer[:0]), buried)
+	t.keys().Set(e.key, ended.appendPacked(buffer[:0], e.unleased), buried)
 }
 
 // Delete removes the entry of a key.
@@ -104,9 +104,12 @@ func (e *keyEntry) packedRef() *keyEntry {
 // packedBytesMax is the size of a count, two varints for the key and for each version, and a lease.
 const packedBytesMax = 1 + (2+2*packedEndedMax)*binary.MaxVarintLen64 + 8
 
+// packedUnleased is the bit of the count that holds keyEntry.unleased.
+const packedUnleased = 0x80
+
 // appendPacked encodes a packable entry without its key. Lease IDs are large numbers, so they are not varints.
 func (e *keyEntry) appendPacked(to []byte) []byte {
-	to = e.generation(0).appendPacked(to)
+	to = e.generation(0).appendPacked(to, e.unleased)
 	if e.lease != 0 {
 		to = binary.LittleEndian.AppendUint64(to, uint64(e.lease))
 	}
@@ -114,9 +117,13 @@ func (e *keyEntry) appendPacked(to []byte) []byte {
 }
 
 // appendPacked encodes each main revision relative to the one before it, and the first to the creation.
-func (g *generation) appendPacked(to []byte) []byte {
+func (g *generation) appendPacked(to []byte, unleased bool) []byte {
 	before := g.created.Main
-	to = append(to, byte(len(g.versions)))
+	count := byte(len(g.versions))
+	if unleased {
+		count |= packedUnleased
+	}
+	to = append(to, count)
 	to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(before)), uint64(g.number))
 	for _, v := range g.versions {
 		to = binary.AppendUvarint(binary.AppendUvarint(to, uint64(v.Main-before)), uint64(v.Sub))
@@ -134,7 +141,8 @@ type unpackedEntry struct {
 
 // unpack overwrites u, which must be zero or unpacked before, with what appendPacked has encoded.
 func (u *unpackedEntry) unpack(key, packed []byte, ref *keyEntry) *keyEntry {
-	count := int(packed[0])
+	count := int(packed[0] &^ packedUnleased)
+	u.unleased = packed[0]&packedUnleased != 0
 	main, at := packedNumber(packed, 1)
 	u.key, u.closed, u.lease, u.live.created.Main = key, nil, 0, proto.Revision(main)
 	u.live.number, at = packedNumber(packed, at)

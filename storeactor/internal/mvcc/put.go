@@ -81,7 +81,8 @@ func (w *writing) put(e *keyEntry, key, value []byte, lease proto.LeaseID) {
 	case e.alive():
 		kv.Create, kv.Version = e.live.created.Main, e.live.number+1
 	default:
-		e = &keyEntry{key: bytes.Clone(key), closed: e.ownClosed()} // the old key may be part of a slab
+		// The old key may be part of a slab.
+		e = &keyEntry{key: bytes.Clone(key), closed: e.ownClosed(), unleased: e.unleased}
 	}
 	if !e.alive() {
 		m.keys++
