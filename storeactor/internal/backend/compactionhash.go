@@ -33,18 +33,18 @@ func (r *deletedRun) add(v proto.Version, key, value []byte) {
 
 // compute reads a view that has all deletions of this compaction and none of a later one.
 func (c *compactionHash) compute(view dbfile.FileView) (HashResult, error) {
-	sum, deleted := emptyKeyHash, c.deleted
+	sum, deleted := newRunningCRC(emptyKeyHash), c.deleted
 	addDeletedBefore := func(v proto.Version) {
 		for ; len(deleted) > 0 && deleted[0].first.Less(v); deleted = deleted[1:] {
-			sum = concatCRC(sum, deleted[0].sum, deleted[0].size)
+			sum.sum = concatCRC(sum.value(), deleted[0].sum, deleted[0].size)
 		}
 	}
 	err := scanVersions(view, c.revision, func(key, value []byte, v proto.Version, _ bool) {
 		addDeletedBefore(v)
-		sum = crc32.Update(crc32.Update(sum, castagnoli, key), castagnoli, value)
+		sum.add(key, value)
 	})
 	addDeletedBefore(proto.Version{Main: c.revision + 1})
-	return HashResult{Hash: sum, CompactRevision: c.previous, HashRevision: c.revision}, err
+	return HashResult{Hash: sum.value(), CompactRevision: c.previous, HashRevision: c.revision}, err
 }
 
 // concatCRC returns the CRC32-C of two strings in a row from their CRCs and the length of the second. Appending n bytes

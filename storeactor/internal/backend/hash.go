@@ -32,9 +32,37 @@ type HashRule struct {
 // added to it, in order.
 var emptyKeyHash = crc32.Update(0, castagnoli, []byte(proto.BucketKey))
 
+// runningCRC is the CRC32-C of records in a row. It gathers small ones first: the library sums three parts of a long
+// slice at once, but not of a short one.
+type runningCRC struct {
+	sum     uint32
+	waiting []byte
+}
+
+// crcGatherBytes is how much a runningCRC gathers. It fits the processor's first cache.
+const crcGatherBytes = 16 << 10
+
+func newRunningCRC(sum uint32) *runningCRC {
+	return &runningCRC{sum: sum, waiting: make([]byte, 0, crcGatherBytes)}
+}
+
+func (c *runningCRC) add(key, value []byte) {
+	if len(value) < crcGatherBytes/16 && len(c.waiting)+len(key)+len(value) <= crcGatherBytes {
+		c.waiting = append(append(c.waiting, key...), value...)
+		return
+	}
+	c.sum = crc32.Update(crc32.Update(c.value(), castagnoli, key), castagnoli, value)
+}
+
+func (c *runningCRC) value() uint32 {
+	c.sum = crc32.Update(c.sum, castagnoli, c.waiting)
+	c.waiting = c.waiting[:0]
+	return c.sum
+}
+
 // HashKeyValues computes HashKV over a view by the rule. It reads all of the key bucket up to the rule's revision.
 func HashKeyValues(view dbfile.FileView, rule HashRule) (uint32, error) {
-	sum, keep := emptyKeyHash, rule.Keep
+	sum, keep := newRunningCRC(emptyKeyHash), rule.Keep
 	err := scanVersions(view, rule.Revision, func(key, value []byte, v proto.Version, tombstone bool) {
 		for len(keep) > 0 && keep[0].Less(v) {
 			keep = keep[1:]
@@ -42,9 +70,9 @@ func HashKeyValues(view dbfile.FileView, rule HashRule) (uint32, error) {
 		if v.Main == rule.Compacted && tombstone || v.Main <= rule.Compacted && (len(keep) == 0 || keep[0] != v) {
 			return
 		}
-		sum = crc32.Update(crc32.Update(sum, castagnoli, key), castagnoli, value)
+		sum.add(key, value)
 	})
-	return sum, err
+	return sum.value(), err
 }
 
 // scanVersions calls f for each record of the key bucket at or below a revision.
@@ -71,22 +99,21 @@ func scanVersions(
 // hashWholeFile computes Hash over a view: CRC32-C over the name of every bucket and all keys and values in it, in
 // order, without the three meta records that differ between equal members.
 func hashWholeFile(view dbfile.FileView) (uint32, error) {
-	sum := uint32(0)
+	sum := newRunningCRC(0)
 	for _, name := range dbfile.Buckets {
-		sum = crc32.Update(sum, castagnoli, []byte(name))
+		sum.add([]byte(name), nil)
 		err := view.Scan(name, nil, nil, func(key, value []byte) bool {
 			if name == proto.BucketMeta && schema.MetaOutsideHash(key) {
 				return true
 			}
-			sum = crc32.Update(sum, castagnoli, key)
-			sum = crc32.Update(sum, castagnoli, value)
+			sum.add(key, value)
 			return true
 		})
 		if err != nil {
 			return 0, err
 		}
 	}
-	return sum, nil
+	return sum.value(), nil
 }
 
 // StoredHashes are the hashes of the last finished compactions of this process, by revision. etcd answers HashKV at

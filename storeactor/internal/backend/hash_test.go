@@ -1,6 +1,8 @@
 package backend
 
 import (
+	"hash/crc32"
+	"math/rand/v2"
 	"testing"
 
 	"go.etcd.io/etcd/api/v3/mvccpb"
@@ -135,6 +137,23 @@ func TestStoredHashes_KeepTheNewestTen(t *testing.T) {
 		h, found := s.at(rev)
 		if found != (rev > 15-hashesStoredMax) || found && h.Hash != uint32(rev) {
 			t.Errorf("revision %d: %+v %v", rev, h, found)
+		}
+	}
+}
+
+func TestRunningCRC_IsThatOfAllBytes(t *testing.T) {
+	random := rand.NewChaCha8([32]byte{})
+	sum, want := newRunningCRC(emptyKeyHash), emptyKeyHash
+	for i := range 5000 {
+		record := make([]byte, 17+random.Uint64()%300)
+		if i%1000 > 900 {
+			record = make([]byte, 17+random.Uint64()%(2<<(i%16)))
+		}
+		_, _ = random.Read(record)
+		sum.add(record[:17], record[17:])
+		want = crc32.Update(want, castagnoli, record)
+		if i%500 == 499 && sum.value() != want {
+			t.Fatalf("after %d records: %x, want %x", i+1, sum.value(), want)
 		}
 	}
 }
