@@ -183,6 +183,9 @@ func (c *cursor) next() (key, value []byte) {
 	return c.current()
 }
 
+// leaf returns the page of the record that was returned last.
+func (c *cursor) leaf() uint64 { return c.path[len(c.path)-1].id }
+
 // descend extends the path from a page down to a leaf, towards a key.
 func (c *cursor) descend(id uint64, key []byte) error {
 	for {

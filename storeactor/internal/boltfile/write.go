@@ -45,6 +45,7 @@ func (f *File) Begin() (dbfile.FileWrite, error) {
 	// Revisions only grow, so nothing is inserted into a page once it has been split, and it may be filled. That also
 	// holds for the pages that a compaction merges.
 	w.buckets[keyBucket].FillPercent = revisionFillPercent
+	w.deleter = deleter{ours: cursor{tree: &w.trees[keyBucket]}, theirs: w.buckets[keyBucket].Cursor()}
 	return w, nil
 }
 
@@ -65,6 +66,8 @@ type writeTx struct {
 	manifest *manifest
 	edits    []checksum.Edit
 	written  bool
+	// deleter is that of the key bucket.
+	deleter deleter
 }
 
 // Put implements dbfile.FileWrite.
@@ -104,6 +107,13 @@ func (w *writeTx) change(name proto.Bucket, key []byte, edit checksum.Edit, writ
 	}
 	var replaced checksum.Sum
 	err := w.file.guard(w.file.generation, func() error {
+		if inTable && edit.Delete {
+			if deleted, err := w.deleter.tryDelete(key); deleted || err != nil {
+				return err
+			}
+		} else if bucket == keyBucket {
+			w.deleter.ended = true
+		}
 		// bbolt changes no branch before the commit, so it takes this very path.
 		if _, err := w.trees[bucket].get(key); err != nil {
 			return err
