@@ -1,9 +1,12 @@
 package actors
 
 import (
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	dto "github.com/prometheus/client_model/go"
 )
 
 // collector walks the actors at scrape time. Nothing is counted twice for it, and nothing is registered per actor.
@@ -30,7 +33,7 @@ func (c collector) Collect(out chan<- prometheus.Metric) {
 }
 
 func (k *KindStats) collect(now time.Time, emit func(prometheus.Metric)) {
-	s := series{emit, []string{"kind"}, []string{k.Kind}}
+	s := series{emit: emit}.with("kind", k.Kind)
 	s.gauge("troupe_actor_instances", "Living actors.", float64(k.Living))
 	s.gauge("troupe_actor_busy_age_seconds", "Age of the oldest turn that is running now.", ageOf(k.BusySince, now))
 	s.counter("troupe_actor_messages_handled_total", "Messages handled.", k.Handled)
@@ -38,7 +41,7 @@ func (k *KindStats) collect(now time.Time, emit func(prometheus.Metric)) {
 	s.counter("troupe_actor_restarts_total", "Restarts after a panic.", k.Restarts)
 	s.histogram("troupe_actor_turn_seconds", "Duration of turns, without the first 32 of each actor.", &k.Work)
 	for _, l := range k.Lanes {
-		s := series{emit, []string{"kind", "lane"}, []string{k.Kind, l.Lane.String()}}
+		s := s.with("lane", l.Lane.String())
 		s.gauge("troupe_actor_mailbox_depth", "Messages that wait in the mailboxes of this kind.", float64(l.Depth))
 		s.gauge("troupe_actor_mailbox_bytes", "Bytes that wait in the mailboxes of this kind.", float64(l.Bytes))
 		s.gauge("troupe_actor_mailbox_high_water", "Greatest depth that a mailbox of this kind has had.",
@@ -56,7 +59,7 @@ func (k *KindStats) collect(now time.Time, emit func(prometheus.Metric)) {
 	}
 	for _, j := range k.Jobs {
 		// Prometheus has its own label "job", and would rename ours.
-		s := series{emit, []string{"kind", "name"}, []string{k.Kind, j.Name}}
+		s := s.with("name", j.Name)
 		s.counter("troupe_actor_jobs_started_total", "Jobs started.", j.Started)
 		s.gauge("troupe_actor_jobs_running", "Jobs that are running now.", float64(j.Running))
 		s.gauge("troupe_actor_jobs_stuck", "Running jobs that have made no progress for longer than they should.",
@@ -73,31 +76,81 @@ func ageOf(since, now time.Time) float64 {
 	return max(now.Sub(since).Seconds(), 0)
 }
 
-// series emits metrics that have the same labels.
+// series emits metrics that have the same labels. A scrape has about a thousand, so they share their descriptions and
+// labels, which prometheus.NewConstMetric would make and check anew for each.
 type series struct {
-	emit           func(prometheus.Metric)
-	labels, values []string
+	emit   func(prometheus.Metric)
+	labels []*dto.LabelPair
 }
 
-func (s series) desc(name, help string) *prometheus.Desc {
-	return prometheus.NewDesc(name, help, s.labels, nil)
+// with returns the series that have one more label. Its name must sort after the others.
+func (s series) with(name, value string) series {
+	return series{s.emit, append(slices.Clip(s.labels), &dto.LabelPair{Name: &name, Value: &value})}
+}
+
+// descriptions has the *prometheus.Desc of each name.
+var descriptions sync.Map
+
+func (s series) sample(name, help string) *sample {
+	desc, found := descriptions.Load(name)
+	if !found {
+		var labels []string
+		for _, l := range s.labels {
+			labels = append(labels, l.GetName())
+		}
+		desc, _ = descriptions.LoadOrStore(name, prometheus.NewDesc(name, help, labels, nil))
+	}
+	return &sample{desc: desc.(*prometheus.Desc), labels: s.labels}
 }
 
 func (s series) gauge(name, help string, value float64) {
-	s.emit(prometheus.MustNewConstMetric(s.desc(name, help), prometheus.GaugeValue, value, s.values...))
+	m := s.sample(name, help)
+	m.gauge = &dto.Gauge{Value: &value}
+	s.emit(m)
 }
 
 func (s series) counter(name, help string, value uint64) {
-	s.emit(prometheus.MustNewConstMetric(s.desc(name, help), prometheus.CounterValue, float64(value), s.values...))
+	m := s.sample(name, help)
+	m.counter = &dto.Counter{Value: new(float64(value))}
+	s.emit(m)
 }
 
 // histogram emits g as Prometheus has it: cumulative, in seconds.
 func (s series) histogram(name, help string, g *Histogram) {
-	buckets := make(map[float64]uint64, histogramBuckets)
-	var seen uint64
-	for i, n := range g.Counts[:histogramBuckets-1] {
-		seen += n
-		buckets[g.UpperBound(i).Seconds()] = seen
+	var all [histogramBuckets - 1]struct {
+		dto.Bucket
+		count uint64
+		bound float64
 	}
-	s.emit(prometheus.MustNewConstHistogram(s.desc(name, help), g.Count(), g.Sum.Seconds(), buckets, s.values...))
+	buckets := make([]*dto.Bucket, len(all))
+	var seen uint64
+	for i := range all {
+		seen += g.Counts[i]
+		b := &all[i]
+		b.count, b.bound = seen, g.UpperBound(i).Seconds()
+		b.CumulativeCount, b.UpperBound = &b.count, &b.bound
+		buckets[i] = &b.Bucket
+	}
+	m := s.sample(name, help)
+	m.histogram = &dto.Histogram{SampleCount: new(g.Count()), SampleSum: new(g.Sum.Seconds()), Bucket: buckets}
+	s.emit(m)
+}
+
+// sample is a prometheus.Metric with one of the three values.
+type sample struct {
+	desc      *prometheus.Desc
+	labels    []*dto.LabelPair
+	gauge     *dto.Gauge
+	counter   *dto.Counter
+	histogram *dto.Histogram
+}
+
+// Desc implements prometheus.Metric.
+func (m *sample) Desc() *prometheus.Desc { return m.desc }
+
+// Write implements prometheus.Metric.
+func (m *sample) Write(out *dto.Metric) error {
+	out.Label = m.labels
+	out.Gauge, out.Counter, out.Histogram = m.gauge, m.counter, m.histogram
+	return nil
 }

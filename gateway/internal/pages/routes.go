@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"bufio"
 	"fmt"
 	"io"
 	"net/http"
@@ -12,12 +13,29 @@ import (
 
 // RegisterMetrics adds /metrics and the health probes.
 func (p *Pages) RegisterMetrics(mux *http.ServeMux) {
-	mux.Handle("/metrics", promhttp.InstrumentMetricHandler(p.cfg.Registry,
-		promhttp.HandlerFor(p.cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})))
+	metrics := promhttp.HandlerFor(p.cfg.Registry, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
+	mux.Handle("/metrics", promhttp.InstrumentMetricHandler(p.cfg.Registry, buffered(metrics)))
 	for path, probe := range p.probes {
 		mux.Handle(path, only(http.MethodGet, probe))
 	}
 }
+
+// buffered joins the small writes of a long response. net/http would make a system call for each 4 KiB.
+func buffered(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body := bufio.NewWriterSize(w, 64<<10)
+		next.ServeHTTP(bufferedResponse{w, body}, r)
+		_ = body.Flush() // fails only if the client has gone
+	})
+}
+
+type bufferedResponse struct {
+	http.ResponseWriter
+	body *bufio.Writer
+}
+
+// Write implements http.ResponseWriter.
+func (w bufferedResponse) Write(p []byte) (int, error) { return w.body.Write(p) }
 
 // RegisterDebug adds the debug pages. Serve mux through Restrict. Only a debug port may change the log level.
 func (p *Pages) RegisterDebug(mux *http.ServeMux, debugPort bool) {
