@@ -12,6 +12,9 @@ import (
 
 // site is the truth, of which the planner sees a part: machines, the clusters on them, and copies of the directory.
 type site struct {
+	// addresses are those of the machines, in a fixed order.
+	addresses []string
+
 	rand     *rand.Rand
 	off      guard
 	machines map[string]*machine
@@ -82,8 +85,6 @@ type member struct {
 }
 
 const token = "token"
-
-var addresses = []string{"h1", "h2", "h3", "h4", "h5", "h6", "h7", "h8"}
 
 func peerURL(address string) string { return "https://" + address + ":2380" }
 
@@ -199,7 +200,7 @@ func (m *machine) stop() {
 
 // tick lets time pass: processes come up or fail, learners are promoted, and clients write.
 func (s *site) tick() {
-	for _, address := range addresses {
+	for _, address := range s.addresses {
 		if m := s.machines[address]; m.Unit != Stopped && !m.dead && !m.foreign {
 			s.boot(m)
 		}

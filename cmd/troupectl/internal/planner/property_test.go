@@ -38,11 +38,23 @@ type trial struct {
 	flags   Flags
 }
 
+// newTrial begins with so many empty machines.
+func newTrial(seed uint64, machines int) *trial {
+	t := &trial{release: 12, site: &site{rand: rand.New(rand.NewPCG(seed, 0)), machines: map[string]*machine{},
+		dir: &directory{issued: map[string]bool{}, settings: Settings{}}}}
+	for i := range machines {
+		t.addresses = append(t.addresses, fmt.Sprint("h", i+1))
+		t.wipe(t.addresses[i])
+	}
+	return t
+}
+
 func try(seed uint64, off guard) (broken violation, log []string) {
-	s := &site{rand: rand.New(rand.NewPCG(seed, 0)), off: off, machines: map[string]*machine{},
-		dir: &directory{issued: map[string]bool{}, settings: Settings{}}}
+	t := newTrial(seed, 8)
+	t.off = off
+	t.hostile = seed%2 == 1
 	defer func() {
-		log = s.log
+		log = t.log
 		if r := recover(); r != nil {
 			var known bool
 			if broken, known = r.(violation); !known {
@@ -50,11 +62,10 @@ func try(seed uint64, off guard) (broken violation, log []string) {
 			}
 		}
 	}()
-	t := &trial{site: s, hostile: seed%2 == 1, release: 12}
-	for _, address := range addresses {
-		t.wipe(address)
+	if t.chance(50) {
+		t.dir.settings["backup-url"] = "1"
 	}
-	t.initialize()
+	t.initialize(1 + t.rand.IntN(5))
 	for range 5 {
 		t.finishTask()
 		t.flags = Flags{}
@@ -75,12 +86,9 @@ func (t *trial) wipe(address string) {
 
 func (t *trial) usePackage() { t.flags.Package = fmt.Sprintf("0.%d.0-1", t.release) }
 
-func (t *trial) initialize() {
-	if t.chance(50) {
-		t.dir.settings["backup-url"] = "1"
-	}
-	for i := range 1 + t.rand.IntN(5) {
-		t.addMember(t.next("m"), addresses[i])
+func (t *trial) initialize(members int) {
+	for i := range members {
+		t.addMember(t.next("m"), t.addresses[i])
 	}
 	for i := range t.dir.members {
 		t.dir.members[i].folder.Arrival = Arrival{Members: t.dir.list(), New: true}
@@ -123,8 +131,8 @@ func (t *trial) revoke(m member) bool {
 
 // spare returns a host that is no member's, or "". It may have the files of a former one.
 func (t *trial) spare() string {
-	for _, i := range t.rand.Perm(len(addresses)) {
-		if m := t.machines[addresses[i]]; !t.dir.has(m.address) && !m.dead && m.Unit == Stopped {
+	for _, i := range t.rand.Perm(len(t.addresses)) {
+		if m := t.machines[t.addresses[i]]; !t.dir.has(m.address) && !m.dead && m.Unit == Stopped {
 			return m.address
 		}
 	}
@@ -166,13 +174,17 @@ func (t *trial) editDirectory() {
 		t.revoke(m)
 	case 7, 8:
 		t.replace(m)
-	case 9: // a move to new hosts
-		for _, old := range slices.Clone(d.members) {
-			t.grow(t.next("m"))
-			t.revoke(old)
-		}
+	case 9:
+		t.moveToNewHosts()
 	default:
 		t.askForRestore()
+	}
+}
+
+func (t *trial) moveToNewHosts() {
+	for _, old := range slices.Clone(t.dir.members) {
+		t.grow(t.next("m"))
+		t.revoke(old)
 	}
 }
 
@@ -246,7 +258,7 @@ func (t *trial) finishTask() {
 
 // recover ends most of the faults that pass by themselves.
 func (t *trial) recover() {
-	for _, address := range addresses {
+	for _, address := range t.addresses {
 		if m := t.machines[address]; t.hostile && t.chance(80) {
 			m.closed, m.busy = false, false
 		}
