@@ -117,7 +117,12 @@ func (c *copier) settle() error {
 
 // keep copies bytes into the arena, where they stay until the next commit.
 func (c *copier) keep(b []byte) []byte {
+	// A piece may begin just below the size of a batch. Growing to that by quarters would allocate it five times.
+	const small, full = 64 << 10, copyBatchBytes + copyBatchBytes/4
 	begin := len(c.arena)
+	if begin > small && cap(c.arena) < full {
+		c.arena = append(make([]byte, 0, full), c.arena...)
+	}
 	c.arena = append(c.arena, b...)
 	return c.arena[begin:len(c.arena):len(c.arena)]
 }
