@@ -38,6 +38,12 @@ var columns = []report.Figure{
 	{Key: "calls", Title: "system calls", Digits: 3},
 }
 
+// latencyColumns are those of a timed load.
+var latencyColumns = []report.Figure{
+	{Key: "p50", Title: "p50 ms", Digits: 2},
+	{Key: "p99", Title: "p99 ms", Digits: 2},
+}
+
 // Run measures the loads on each server, and prints a table for each that troupe is compared with. A higher cost is
 // reported, and is no error.
 func Run(o runner.Options) error {
@@ -83,10 +89,17 @@ func choose(rows string) ([]runner.Scenario, error) {
 	var chosen []runner.Scenario
 	for _, l := range loads {
 		if len(wanted) == 0 || slices.ContainsFunc(wanted, l.isNamed) {
-			chosen = append(chosen, runner.Scenario{Name: l.name, Title: l.unit, Figures: columns, Play: l.play})
+			chosen = append(chosen, runner.Scenario{Name: l.name, Title: l.unit, Figures: l.figures(), Play: l.play})
 		}
 	}
 	return chosen, nil
+}
+
+func (l load) figures() []report.Figure {
+	if l.timed {
+		return slices.Concat(columns, latencyColumns)
+	}
+	return columns
 }
 
 func (l load) isNamed(row string) bool {
@@ -119,46 +132,63 @@ func (l load) play(base *runner.Trial) error {
 }
 
 // measure sets the figures to what the members spend on the work, including any member that the work adds.
+//
+// A scrape, which tells the allocations, costs as much as a small piece of work. So it lies outside the time whose CPU
+// counts.
 func (t *trial) measure(work func() error) error {
-	before, err := t.spent()
-	if err != nil {
+	if err := t.Sleep(runner.WorkBehind); err != nil {
+		return err
+	}
+	spent := report.Values{}
+	if err := errors.Join(t.addAllocations(spent, -1), t.addCPU(spent, -1)); err != nil {
 		return err
 	}
 	defer t.members.Profile(t.Profiles, Name)()
 	if err := work(); err != nil {
 		return err
 	}
-	after, err := t.spent()
+	err := errors.Join(t.Sleep(runner.WorkBehind), t.addCPU(spent, 1), t.addAllocations(spent, 1))
 	for _, c := range columns {
-		t.Set(c.Key, (after[c.Key]-before[c.Key])/float64(t.units))
+		t.Set(c.Key, spent[c.Key]/float64(t.units))
 	}
 	return err
 }
 
-// spent waits for deferred work, and returns what the members have used since they started.
-func (t *trial) spent() (report.Values, error) {
-	if err := t.Sleep(runner.WorkBehind); err != nil {
-		return nil, err
-	}
-	sum := report.Values{}
-	for _, member := range t.members {
-		metrics, errMetrics := rpc.Scrape(member.HTTPClient(), member.HTTPURL())
-		scheduled, errCPU := meter.Scheduled(member.Pid())
-		calls, errCalls := meter.ReadsAndWrites(member.Pid())
-		if err := errors.Join(errMetrics, errCPU, errCalls); err != nil {
-			return nil, err
-		}
-		sum["cpu"] += float64(scheduled.CPU.Microseconds())
-		sum["allocations"] += metrics["go_memstats_mallocs_total"]
-		sum["kB"] += metrics["go_memstats_alloc_bytes_total"] / 1000
-		sum["calls"] += float64(calls)
-	}
-	return sum, nil
+func (t *trial) setLatencies(l meter.Latencies) {
+	t.Set("p50", l.Quantile(0.5))
+	t.Set("p99", l.Quantile(0.99))
 }
 
-// table renders the medians, with one line for each load.
+// addCPU adds or subtracts the CPU time and the system calls that the members have used since they started.
+func (t *trial) addCPU(sum report.Values, sign float64) error {
+	for _, member := range t.members {
+		scheduled, errCPU := meter.Scheduled(member.Pid())
+		calls, errCalls := meter.ReadsAndWrites(member.Pid())
+		if err := errors.Join(errCPU, errCalls); err != nil {
+			return err
+		}
+		sum["cpu"] += sign * float64(scheduled.CPU.Microseconds())
+		sum["calls"] += sign * float64(calls)
+	}
+	return nil
+}
+
+// addAllocations does the same with their allocations.
+func (t *trial) addAllocations(sum report.Values, sign float64) error {
+	for _, member := range t.members {
+		metrics, err := rpc.Scrape(member.HTTPClient(), member.HTTPURL())
+		if err != nil {
+			return err
+		}
+		sum["allocations"] += sign * metrics["go_memstats_mallocs_total"]
+		sum["kB"] += sign * metrics["go_memstats_alloc_bytes_total"] / 1000
+	}
+	return nil
+}
+
+// table renders the medians, with one line for each load. The latencies of a timed load follow in a sentence.
 func table(p runner.Plan, played *runner.Played, reference harness.Kind) string {
-	var b strings.Builder
+	var b, latencies strings.Builder
 	fmt.Fprintf(&b, "%s Each cell is troupe / %s.\n\n| row | cost of |", report.Conditions(p.Rounds), reference)
 	for _, c := range columns {
 		fmt.Fprintf(&b, " %s |", c.Title)
@@ -172,8 +202,15 @@ func table(p runner.Plan, played *runner.Played, reference harness.Kind) string 
 			fmt.Fprintf(&b, " %s |", c.Pair(c.Key, ours, theirs))
 		}
 		b.WriteString("\n")
+		var pairs []string
+		for _, c := range s.Figures[len(columns):] {
+			pairs = append(pairs, c.Title+" "+c.Pair(c.Key, ours, theirs))
+		}
+		if len(pairs) > 0 {
+			fmt.Fprintf(&latencies, "\nLatency in the row `%s`: %s.\n", s.Name, strings.Join(pairs, ", "))
+		}
 	}
-	return b.String()
+	return b.String() + latencies.String()
 }
 
 // verdict names, in one line, each cost whose median is higher by more than noise. It leaves out those whose rounds
@@ -182,7 +219,7 @@ func verdict(p runner.Plan, played *runner.Played, reference harness.Kind) strin
 	var dearer []string
 	for _, s := range p.Scenarios {
 		var rises []string
-		for _, c := range columns {
+		for _, c := range s.Figures {
 			ourLowest, ours, _ := runner.Spread(played.Values[s.Name][harness.Troupe], c.Key)
 			_, theirs, theirHighest := runner.Spread(played.Values[s.Name][reference], c.Key)
 			if report.Lower.Loses(ours, theirs) && ourLowest > theirHighest {

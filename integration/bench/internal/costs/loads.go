@@ -38,6 +38,8 @@ type load struct {
 	members int
 	tls     bool
 	args    []string
+	// timed says that run also calls setLatencies.
+	timed bool
 	// run prepares the cluster, and calls measure once.
 	run func(t *trial) error
 }
@@ -56,6 +58,8 @@ var workloads = []load{
 	{name: "json-1", unit: "a put with one watcher on JSON", units: 20_000, run: jsonWatchers(1).run},
 	{name: "json-10", unit: "a put with 10 watchers on JSON", units: 5000, run: jsonWatchers(10).run},
 	{name: "json-500", unit: "a put with 500 watchers on JSON", units: 300, run: jsonWatchers(500).run},
+	{name: "progress", unit: "a progress request, with a put for every four", units: 4000, timed: true,
+		run: askProgressBesidePuts},
 	{name: "lists", unit: "a list of 10 MB, TLS", units: 60, tls: true, run: list(10).run},
 	{name: "lists-100", unit: "a list of 100 MB, TLS", units: 8, tls: true, run: list(100).run},
 	{name: "lists-json", unit: "a list of 20,000 values of 200 bytes on JSON", units: 10, run: listJSON},

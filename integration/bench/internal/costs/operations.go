@@ -31,7 +31,7 @@ var operations = []load{
 	{name: "op-watch", unit: "creating and cancelling a watch", units: 10_000, run: createWatches},
 	{name: "op-watch-stream", unit: "a new watch stream", units: 4000, run: openStreams},
 	{name: "op-metrics", unit: "`/metrics`", units: 100, run: scrapeMetrics},
-	{name: "op-hashkv", unit: "HashKV of 100,000 versions", units: 5, run: hashKV},
+	{name: "op-hashkv", unit: "HashKV of 100,000 versions", units: 20, run: hashKV},
 	{name: "op-catch-up", unit: "catching up on 50,000 events", units: 5, run: catchUp},
 	{name: "op-progress", unit: "a progress request for 100 watches", units: 4000, run: askProgress},
 	{name: "op-delete", unit: "deleting 5,000 keys", units: 10, run: deleteRanges},
@@ -39,7 +39,7 @@ var operations = []load{
 	{name: "op-lease-keys", unit: "a lease's 5,000 keys", units: 300, run: leaseKeys{}.run},
 	{name: "op-json-lease-keys", unit: "the same on JSON", units: 100, run: leaseKeys{json: true}.run},
 	{name: "op-json-put", unit: "a JSON put of 100 kB", units: 100, run: putJSON},
-	{name: "op-hash", unit: "Hash of 100,000 versions", units: 5, run: hash},
+	{name: "op-hash", unit: "Hash of 100,000 versions", units: 20, run: hash},
 }
 
 // fill writes so many versions of the first operationKeys bulk keys.

@@ -75,11 +75,10 @@ func openStreams(t *trial) error {
 }
 
 func askProgress(t *trial) error {
-	ask := &pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{ProgressRequest: &pb.WatchProgressRequest{}}}
 	return t.measureCalls(1, 1, func(ctx context.Context, conn *grpc.ClientConn) error {
 		return withWatches(ctx, conn, progressWatches, func(stream pb.Watch_WatchClient) (err error) {
 			for i := 0; i < t.units && err == nil; i++ {
-				if err = stream.Send(ask); err == nil {
+				if err = stream.Send(progressRequest); err == nil {
 					_, err = stream.Recv()
 				}
 			}
