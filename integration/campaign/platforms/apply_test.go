@@ -271,7 +271,35 @@ func (f *fleet) followByHand(command string) {
 	}
 }
 
-// The last release founds the cluster by its printed steps. Then all hosts get one edit, and one host another.
+// startMirror copies the traffic to a member on the administrator's machine. It is the last release's, and nothing
+// restarts it.
+const startMirror = `systemd-run --unit copy ~/last/usr/bin/troupe --data-dir ~/copy.etcd
+troupectl put started yes --dial-timeout 1m
+systemd-run --unit mirror --same-dir bash -c '` + asRoot + `exec last/usr/bin/troupectl make-mirror --prefix load/ \
+  127.0.0.1:2379'`
+
+// copiesHold requires that the mirror and the backup have all of the traffic, and that both releases restore it.
+func (f *fleet) copiesHold(w *traffic) {
+	t := f.t
+	get := "troupectl get --prefix " + w.prefix
+	f.shell(asRoot + get + " >written")
+	f.admin.await(t, get+" | cmp - written")
+	f.shell("systemctl is-active mirror")
+
+	f.awaitBackup()
+	f.shell(asRoot + "troupectl backup verify")
+	equal(t, f.shell(asRoot+"troupectl backup log "+w.prefix+" | grep -c PUT"), fmt.Sprint(w.writes.Load()))
+	for _, ctl := range []string{"last/usr/bin/troupectl", "troupectl"} {
+		f.shell(asRoot + "rm -rf all.db trial; " + ctl + " backup restore --snapshot-file all.db")
+		f.shell("systemd-run --unit trial --collect --same-dir /shared/bin/troupe dev --members 1 --base-port 3379 " +
+			"--data-dir trial --restore all.db --no-auth")
+		f.admin.await(t, get+" --endpoints 127.0.0.1:3379 | cmp - written")
+		f.shell("systemctl stop trial")
+	}
+}
+
+// The last release founds the cluster by its printed steps, with a backup and a mirror. Then all hosts get one edit,
+// and one host another.
 func testApplyTakeover(t *testing.T) {
 	f := newFleet(t, 3)
 	h := f.hosts
@@ -281,7 +309,10 @@ func testApplyTakeover(t *testing.T) {
 	onAll(t, h, setInYAML(settings, metricsKey, metricsURL)+"; systemctl restart troupe")
 	h[2].shell(t, setInYAML(settings, "log-level", "warn")+"; systemctl restart troupe")
 	last := h[0].shell(t, getVersion)
+	f.awaitBackup()
+	f.shell(startMirror)
 	w := f.startTraffic()
+	f.admin.await(t, "troupectl get --prefix --limit 1 "+w.prefix+" | grep set")
 
 	own := "settings-" + h[2].name + ".yaml"
 	f.refuses(apply+thisPackage, metricsKey, "settings.yaml", "log-level", own)
@@ -297,5 +328,6 @@ func testApplyTakeover(t *testing.T) {
 	f.task("go back to the last release", apply+lastPackage)
 	check(strings.TrimSuffix(last, "-1"))
 	w.finish()
+	f.copiesHold(w)
 	equal(t, f.shell(asRoot+getGreeting), "hello")
 }
