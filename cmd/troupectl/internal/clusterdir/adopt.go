@@ -40,6 +40,10 @@ func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 				return changes, err
 			}
 		}
+		renewals, err := d.revokeRenewals(a)
+		if changes = append(changes, renewals...); err != nil {
+			return changes, err
+		}
 	}
 	finished, err := d.finishRevocations()
 	changes = append(changes, finished...)
@@ -106,26 +110,39 @@ func (a *authority) signed(data []byte) *x509.Certificate {
 	return bundle.List[0]
 }
 
-// adoptCertificate also revokes a certificate whose key this copy has revoked, and renews the one in a folder.
+func sameKey(a, b *x509.Certificate) bool {
+	return bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
+}
+
+// revokeRenewals revokes the certificates that one copy has renewed, and whose key the other has revoked.
+func (d *Dir) revokeRenewals(a *authority) (changes []string, _ error) {
+	var renewals []*x509.Certificate
+	for _, issued := range a.issued[1:] {
+		lost := func(other *x509.Certificate) bool { return sameKey(issued, other) && a.revoked(other) }
+		if c := d.describe(a, issued); !c.Revoked && slices.ContainsFunc(a.issued, lost) {
+			renewals = append(renewals, issued)
+			changes = append(changes, fmt.Sprintf("the revocation of a renewed %s certificate of %s", c.Kind, c.Name))
+		}
+	}
+	if len(renewals) == 0 {
+		return nil, nil
+	}
+	return changes, a.revoke(renewals, d.now)
+}
+
+// adoptCertificate also renews the certificate in a folder.
 func (d *Dir) adoptCertificate(a *authority, data []byte) ([]string, error) {
 	issued := a.signed(data)
 	if issued == nil || slices.ContainsFunc(a.issued, issued.Equal) {
 		return nil, nil
 	}
-	sameKey := func(other *x509.Certificate) bool {
-		return other != nil && bytes.Equal(other.RawSubjectPublicKeyInfo, issued.RawSubjectPublicKeyInfo)
-	}
 	c := d.describe(a, issued)
 	path := filepath.Join(d.folder(c), c.Kind.CertFile())
 	old, _ := os.ReadFile(path) // the folder may have been deleted
-	var err error
-	if slices.ContainsFunc(a.issued, func(other *x509.Certificate) bool { return sameKey(other) && a.revoked(other) }) {
-		err = a.revoke([]*x509.Certificate{issued}, d.now)
-	} else if own := a.signed(old); sameKey(own) && !own.NotBefore.After(issued.NotBefore) {
-		err = writeFile(path, data, publicMode)
-	}
-	if err != nil {
-		return nil, err
+	if own := a.signed(old); own != nil && sameKey(own, issued) && !own.NotBefore.After(issued.NotBefore) {
+		if err := writeFile(path, data, publicMode); err != nil {
+			return nil, err
+		}
 	}
 	a.issued = append(a.issued, issued)
 	slices.SortStableFunc(a.issued[1:], func(x, y *x509.Certificate) int { return x.NotBefore.Compare(y.NotBefore) })

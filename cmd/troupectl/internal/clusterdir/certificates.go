@@ -58,7 +58,8 @@ type Certificate struct {
 	public crypto.PublicKey
 }
 
-// Certificates returns the CAs, and then the newest certificate of each name and kind.
+// Certificates returns the CAs, and then the newest certificate of each name and kind. A valid one goes before a newer
+// one that is revoked, as Adopt can leave it.
 func (d *Dir) Certificates() []Certificate {
 	var authorities, leaves []Certificate
 	for _, a := range []*authority{d.clientCA, d.peerCA} {
@@ -68,6 +69,8 @@ func (d *Dir) Certificates() []Certificate {
 		}
 	}
 	order := func(a, b Certificate) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Kind, b.Kind)) }
+	valid := slices.DeleteFunc(slices.Clone(leaves), func(c Certificate) bool { return c.Revoked })
+	leaves = append(valid, leaves...)
 	slices.SortStableFunc(leaves, order)
 	return append(authorities, slices.CompactFunc(leaves, func(a, b Certificate) bool { return order(a, b) == 0 })...)
 }

@@ -144,6 +144,39 @@ func TestAdopt_LetsAnOlderCopyDescribeTheHosts(t *testing.T) {
 	must(t, older.AddClient(Root, 1))
 }
 
+// The older copy renews everything, and only then learns that b was replaced, and that c and app are revoked.
+func TestAdopt_RevokesWhatTheOlderCopyHasRenewedOfRevokedKeys(t *testing.T) {
+	newer := wholeDir(t, t.TempDir(), "a=a", "b=b", "c=c")
+	must(t, newer.AddClient("app", 1))
+	path := t.TempDir()
+	must(t, os.CopyFS(path, os.DirFS(newer.Path)))
+	b := newer.Members[1]
+	for _, name := range []string{"b", "c", "app"} {
+		_, err := newer.Revoke(name)
+		must(t, err)
+	}
+	must(t, newer.AddMember(b, 1))
+	files, err := newer.memberFiles(b)
+	must(t, err)
+	files[ConfigFile] = newer.Render(b, planner.Arrival{})
+
+	older := wholeDir(t, path)
+	older.now = older.now.Add(time.Hour)
+	must(t, older.Renew(nil, nil, 1))
+	_, err = older.Adopt([]HostFiles{{Files: files, Listed: true}})
+	must(t, err)
+	if held := older.Held("c", "app"); len(held) > 0 || older.InitialCluster() != newer.InitialCluster() {
+		t.Errorf("the members are %s, and these are valid: %+v", older.InitialCluster(), held)
+	}
+	sameSerial := func(a, b Certificate) bool { return a.Serial == b.Serial }
+	if got, want := older.Held("b"), newer.Held("b"); !slices.EqualFunc(got, want, sameSerial) {
+		t.Errorf("b has %+v, and not %+v", got, want)
+	}
+	if _, err := os.Stat(filepath.Join(older.MemberFolder("b"), Peer.KeyFile())); err == nil {
+		t.Error("b's revoked key is still in its folder")
+	}
+}
+
 func TestAdopt_FinishesARevocationThatOnlyTheClientsListHas(t *testing.T) {
 	newer := wholeDir(t, t.TempDir(), "a=a", "b=b", "c=c")
 	path := t.TempDir()
