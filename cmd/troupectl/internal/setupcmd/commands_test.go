@@ -155,7 +155,7 @@ func TestRemovalSteps_StopOnlyAmongHealthyVotersAndAlwaysRemove(t *testing.T) {
 	const standIns = `ssh() { cat >/dev/null; echo "ssh $*"; return 255; }
 troupectl() { case $2 in health) return $HEALTH;; list) printf %s "$LIST";; remove) echo "$*";; esac; }
 `
-	const voter = "1, started, a, https://a:2380, https://a:2379, false\n"
+	const voter = "1, started, c, https://h:2380, https://h:2379, false\n"
 	t.Chdir(t.TempDir())
 	succeed(t, "init a=a b=b c=h")
 	script := standIns
@@ -167,6 +167,7 @@ troupectl() { case $2 in health) return $HEALTH;; list) printf %s "$LIST";; remo
 	for name, c := range map[string]struct{ health, list, want string }{
 		"all healthy":       {"0", voter + voter + voter, "ssh h sudo systemctl disable --now troupe\n"},
 		"one is down":       {"1", voter + voter + voter, ""},
+		"removed before":    {"0", strings.Repeat("2, started, b, https://b:2380, https://b:2379, false\n", 3), ""},
 		"only two":          {"0", voter + voter, ""},
 		"no list":           {"0", "", ""},
 		"a learner":         {"0", voter + voter + "2, started, b, https://b:2380, https://b:2379, true\n", ""},
