@@ -112,6 +112,7 @@ func summarize(answers []answer) planner.Cluster {
 	var clusters, silent []string
 	for _, a := range answers {
 		if a.status != nil {
+			c.Size = max(c.Size, a.status.DbSize)
 			ids = append(ids, a.status.Header.ClusterId)
 			clusters = append(clusters, fmt.Sprintf("%s is in %x", a.endpoint, a.status.Header.ClusterId))
 		}

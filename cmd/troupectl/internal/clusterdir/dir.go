@@ -59,7 +59,7 @@ const (
 
 	settingsFile    = "settings.yaml"
 	backupKeyFile   = "backup.key"
-	credentialsFile = "backup-s3"
+	credentialsFile = planner.BucketKeys
 
 	folderMode = 0o700
 	secretMode = 0o600

@@ -17,6 +17,7 @@ const (
 	PeerCertificate = "peer.crt"
 	PeerKey         = "peer.key"
 	ServerKey       = "server.key"
+	BucketKeys      = "backup-s3"
 )
 
 // World is everything that a decision depends on.
@@ -74,6 +75,8 @@ type Cluster struct {
 	Split string
 	// Silence says why no member has confirmed a quorum.
 	Silence string
+	// Size is that of the largest database, in bytes.
+	Size int64
 }
 
 // Host is one address, with what should be there and what is.

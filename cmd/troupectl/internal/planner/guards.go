@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -148,14 +150,13 @@ func (p *pass) checkHost(h Host) {
 	case unseen:
 		return
 	case foreign:
-		p.refuse(repair, "%s: %s has the settings or the data of another cluster or member, with the name %s and the "+
-			"token %s. Check the address. To use this host, stop its service, and move /etc/troupe and its data aside",
-			h.Name(), h.Address, cmp.Or(h.Config.Settings["name"], "default"),
-			cmp.Or(h.Config.Settings["initial-cluster-token"], "etcd-cluster"))
+		p.refuseForeign(h)
 		return
 	case bare, ours:
 		p.checkFiles(h)
 		p.checkSettings(h)
+		p.checkForced(h)
+		p.checkQuota(h)
 	case retired: // its files are moved aside
 	}
 	const backup = "backup-url"
@@ -166,14 +167,32 @@ func (p *pass) checkHost(h Host) {
 	}
 }
 
+// refuseForeign does not send away the data of a member that only has another token, as after a restore by hand.
+func (p *pass) refuseForeign(h Host) {
+	name := cmp.Or(h.Config.Settings["name"], "default")
+	token := cmp.Or(h.Config.Settings["initial-cluster-token"], "etcd-cluster")
+	if key := h.Want.Files[PeerKey].Digest; key != "" && key == h.Files[PeerKey].Digest && name == `"`+h.Want.Name+`"` {
+		p.refuse(repair, "%s: %s has this member's key, but the token %s. If all members have that one, put it into "+
+			"ca/cluster.json. Otherwise correct it in troupe.yaml, which needs no restart", h.Name(), h.Address, token)
+		return
+	}
+	p.refuse(repair, "%s: %s has the settings or the data of another cluster or member, with the name %s and the "+
+		"token %s. Check the address. To use this host, stop its service, and move /etc/troupe and its data aside",
+		h.Name(), h.Address, name, token)
+}
+
 func (p *pass) checkFiles(h Host) {
 	for _, name := range p.unknown(h, h.Want.Files) {
 		if h.Files[name].Issuer != "" {
 			p.refuse(trust, "the hosts have revocations that the directory lacks. %s", olderCopy)
 			continue
 		}
-		p.refuse(repair, "%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to members/%s; to "+
-			"replace it, move it away. %s", h.Name(), name, h.Address, h.Name(), olderCopy)
+		place := FolderPlace(h.Name())
+		if name == BucketKeys {
+			place += " and to the top of the directory, whose copy counts first"
+		}
+		p.refuse(repair, "%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to %s; to "+
+			"replace it, move it away. %s", h.Name(), name, h.Address, place, olderCopy)
 	}
 }
 
@@ -196,6 +215,35 @@ func (p *pass) checkSettings(h Host) {
 				"replace the member", h.Name(), key, cmp.Or(has[key], "null"), h.Name())
 		}
 	}
+}
+
+// checkForced starts nobody while a stopped member has force-new-cluster. Its own start would remove the others, and
+// theirs may bring back the cluster that it has replaced.
+func (p *pass) checkForced(h Host) {
+	if h.stopped() && h.Config.Settings["force-new-cluster"] == "true" && !p.restoring {
+		p.refuse(trust, "%s has force-new-cluster in /etc/troupe/troupe.yaml on %s, so apply starts no member. Remove "+
+			"that line; if this member is to remove all others, start it yourself first", h.Name(), h.Address)
+	}
+}
+
+// checkQuota refuses to lower the quota to the size of the data. The first member that starts with it would stop the
+// writes of all, and be ready nevertheless.
+func (p *pass) checkQuota(h Host) {
+	next := quota(h.Want.Settings)
+	if next < quota(h.Config.Settings) && next <= p.Cluster.Size && h.Config.Settings != nil && !p.restoring {
+		p.refuse(repair, "%s would get a quota-backend-bytes of %s, which stops all writes, because a database has %s "+
+			"bytes. Raise it, or compact and defragment first", h.Name(), fmt.Sprint(next), fmt.Sprint(p.Cluster.Size))
+	}
+}
+
+// quota returns the limit of a member's database, in bytes.
+func quota(s Settings) int64 {
+	const quotaBytesDefault = 2 << 30
+	limit, err := strconv.ParseInt(cmp.Or(s["quota-backend-bytes"], "0"), 10, 64)
+	if err != nil || limit < 0 { // troupe check refuses what is no number
+		return math.MaxInt64
+	}
+	return cmp.Or(limit, quotaBytesDefault)
 }
 
 // checkFolder finds an edit in a member's folder. An earlier release has recorded nothing, so there the host's file

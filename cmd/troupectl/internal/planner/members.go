@@ -33,10 +33,20 @@ func (p *pass) due(h Host) bool {
 	if len(pending) == 0 {
 		return true
 	}
-	joinsFirst := slices.ContainsFunc(pending, func(o Host) bool { return p.seated(o) || p.free(o) })
-	return !joinsFirst && p.level == change && slices.ContainsFunc(pending, func(o Host) bool {
-		return (o.Address == h.Address || o.Want.Name == h.Seat.Name) && o.answers() && p.equipped(o)
+	joinsFirst := slices.ContainsFunc(pending, func(o Host) bool {
+		return p.seated(o) || p.free(o) && !p.some(func(old Host) bool { return p.leaving(old) && p.inTheWay(old, o) })
 	})
+	return !joinsFirst && p.level == change && slices.ContainsFunc(pending, func(o Host) bool {
+		return p.inTheWay(h, o) && o.answers() && p.equipped(o)
+	})
+}
+
+// inTheWay reports whether a revoked member has a new one's name or host, or may have a certificate for that host.
+func (p *pass) inTheWay(old, next Host) bool {
+	return next.Address == old.Address || next.Want.Name == old.Seat.Name ||
+		slices.ContainsFunc(p.Undelivered(), func(r Revoked) bool {
+			return p.mayHold(old, r) && slices.Contains(r.Addresses, next.Address)
+		})
 }
 
 // removal stops a member before it is removed, because it then finishes its clients' writes, which a removal fails.
