@@ -39,7 +39,8 @@ func chooseScenarios(o flags) ([]runner.Scenario, error) {
 		return growth.Scenarios(), nil
 	case floods.Name:
 		return floods.Choose(o.Options)
-	case kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName:
+	case kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
+		kubernetes.SaturatedName:
 		return o.capacity.Choose(o.Scenario)
 	}
 	if i := slices.IndexFunc(standalone(), named(o.Scenario)); i >= 0 {
@@ -68,7 +69,7 @@ func list(o flags) {
 		{Name: growth.Name, Title: growth.Title},
 	}
 	for _, s := range slices.Concat(stress.Scenarios(), standalone(), o.capacity.Scenarios(), others, growth.Scenarios()) {
-		fmt.Printf("%-16s %s\n", s.Name, s.Title)
+		fmt.Printf("%-20s %s\n", s.Name, s.Title)
 	}
 }
 
@@ -80,6 +81,7 @@ func sectionOf(o runner.Options) report.Section {
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
 		floods.Name, capacity.Name, growth.Name,
 		kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
+		kubernetes.SaturatedName,
 	}, o.Scenario):
 		return report.NamedSection(o.Scenario)
 	case o.Scenario != "":

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,9 @@ type feed struct {
 	idle      chan *writer
 	scheduled int
 	written   atomic.Int64
+	// responses are those of the successful writes of saturating traffic. The connections add to it.
+	responses   []reached
+	responsesMu sync.Mutex
 
 	// txn is kube-apiserver's update. It refers to the three fields below, which change for each write.
 	txn   pb.TxnRequest
@@ -68,7 +72,7 @@ func (f *feed) run(ctx context.Context) {
 		for _, conn := range f.conns {
 			conn.Flush()
 		}
-		if f.traffic.endsBefore(f.nextDue()) && len(f.idle) == cap(f.idle) {
+		if f.traffic.endsBefore(f.nextDue(now)) && len(f.idle) == cap(f.idle) {
 			return
 		}
 		intoTick := now.Sub(f.traffic.begin) % writeTick
@@ -76,15 +80,19 @@ func (f *feed) run(ctx context.Context) {
 	}
 }
 
-func (f *feed) nextDue() time.Time {
+func (f *feed) nextDue(now time.Time) time.Time {
 	offset := time.Duration(float64(f.scheduled) / f.perSecond * float64(time.Second))
-	return f.traffic.begin.Add(offset.Truncate(writeTick))
+	due := f.traffic.begin.Add(offset.Truncate(writeTick))
+	if f.traffic.saturating && due.Before(now) {
+		return now
+	}
+	return due
 }
 
 // sendDue starts the writes that are due, as far as writers are idle.
 func (f *feed) sendDue(now time.Time) {
 	for len(f.idle) > 0 {
-		due := f.nextDue()
+		due := f.nextDue(now)
 		if due.After(now) || f.traffic.endsBefore(due) {
 			return
 		}
@@ -173,6 +181,16 @@ func (w *writer) End(err error) {
 		f.revisions[w.object].Store(w.revision)
 		f.written.Add(1)
 		f.traffic.succeed(w.revision)
+		f.noteResponse(w.revision)
 	}
 	f.idle <- w
+}
+
+func (f *feed) noteResponse(revision int64) {
+	if !f.traffic.saturating {
+		return
+	}
+	f.responsesMu.Lock()
+	defer f.responsesMu.Unlock()
+	f.responses = append(f.responses, reached{revision, time.Now()})
 }

@@ -23,6 +23,8 @@ const (
 	HugeName = "kubernetes-50k"
 	// ReadsName selects the reads of a modest cluster during compactions and failures.
 	ReadsName = "kubernetes-reads"
+	// SaturatedName selects the watches of a member that gets more writes than it can take.
+	SaturatedName = "kubernetes-saturated"
 	// retainedWAL is how much WAL a member may keep under these loads: the default size.
 	retainedWAL = 4 << 30
 )
@@ -41,7 +43,7 @@ func (o *Options) Declare(set *flag.FlagSet) {
 	const kube = "kubernetes: "
 	set.StringVar(&o.phases, "phases", "",
 		kube+"some of load,hash,restart; empty: all with three members, load,restart with one; "+
-			ReadsName+" has phases of its own")
+			ReadsName+" and "+SaturatedName+" have phases of their own")
 	set.DurationVar(&o.interval, "interval", time.Minute, kube+"time between compactions")
 	set.IntVar(&o.compactions, "compactions", 5, kube+"compactions during the load")
 	set.Float64Var(&o.rate, "rate", 1, kube+"factor on the write rate alone")
@@ -55,7 +57,7 @@ func (o *Options) Declare(set *flag.FlagSet) {
 func (o Options) Scenarios() []runner.Scenario {
 	return []runner.Scenario{
 		o.kubeScenario(kubeModest), o.kubeScenario(kubeSmall), o.kubeScenario(kubeLarge), o.kubeScenario(kubeHuge),
-		o.readsScenario(),
+		o.readsScenario(), o.saturatedScenario(),
 	}
 }
 
@@ -84,6 +86,12 @@ func (o Options) checkPhases(name string) error {
 func phaseNames(scenario string) (names []string) {
 	if scenario == ReadsName {
 		for _, p := range readPhases {
+			names = append(names, p.name)
+		}
+		return names
+	}
+	if scenario == SaturatedName {
+		for _, p := range saturatedPhases {
 			names = append(names, p.name)
 		}
 		return names

@@ -117,6 +117,8 @@ type kubeRun struct {
 	// intervals counts those of the load phase, and overloaded tells that -patience ended it.
 	intervals  int
 	overloaded bool
+	// saturating is passed on to the traffic.
+	saturating bool
 }
 
 func (o Options) newRun(t *runner.Trial, size kubeSize) *kubeRun {

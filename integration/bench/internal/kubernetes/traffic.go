@@ -54,7 +54,10 @@ type traffic struct {
 	apiServers int
 	// previousValues makes the watches ask for them.
 	previousValues bool
-	begin          time.Time
+	// saturating is for more writes than the member can take. Most then wait ever longer in the generator, which says
+	// nothing about the member. So a write counts from when it is sent, and those that still wait at the end are left out.
+	saturating bool
+	begin      time.Time
 	// ended is closed once end is set. No write or read is due after end.
 	ended   chan struct{}
 	end     time.Time
@@ -71,6 +74,7 @@ type traffic struct {
 	failed        atomic.Int64
 	firstFailure  atomic.Pointer[error]
 	watchFailure  atomic.Pointer[error]
+	watchesEnded  atomic.Int64
 }
 
 // startTraffic spreads the API servers over the members. Each has its own connections for each resource.
@@ -87,7 +91,7 @@ func (k *kubeRun) startTraffic(members runner.Cluster) (*traffic, error) {
 	}
 	ctx, cancel := context.WithCancel(k.Ctx)
 	f := &traffic{
-		apiServers: k.size.apiServers, previousValues: k.previousValues,
+		apiServers: k.size.apiServers, previousValues: k.previousValues, saturating: k.saturating,
 		cancel: cancel, ended: make(chan struct{}), revision: &k.revision,
 	}
 	for _, r := range k.resources {

@@ -32,6 +32,8 @@ type watch struct {
 	conn     *grpc.ClientConn
 	stream   grpc.ClientStream
 	received atomic.Int64
+	// deliveries has an item for each response, if the traffic is saturating. It belongs to receive.
+	deliveries []reached
 }
 
 // watches are those of all API servers.
@@ -136,12 +138,16 @@ func (w *watch) receive(ctx context.Context) {
 		if err := w.stream.RecvMsg(&response); err != nil {
 			if ctx.Err() == nil {
 				w.traffic.watchFailure.CompareAndSwap(nil, &err)
+				w.traffic.watchesEnded.Add(1)
 			}
 			return
 		}
 		w.traffic.lags.add(response.lags...)
 		w.received.Add(int64(len(response.lags)))
 		w.cache.advance(response.revision)
+		if w.traffic.saturating {
+			w.deliveries = append(w.deliveries, reached{response.revision, time.Now()})
+		}
 	}
 }
 
