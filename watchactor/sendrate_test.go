@@ -119,6 +119,12 @@ func TestSendRate_PausesAreNotMadeUpWithLargerPieces(t *testing.T) {
 	for range 50 {
 		b.write(turn)
 	}
+	b.streams[0].rate.add(b.clock.Now(), 16<<20) // it has read fast so far
+	for i := 0; b.seen[0] == 0 && i < 10; i++ {
+		b.read()
+		b.write(turn)
+	}
+	b.seen[0], b.largest = 0, 0
 	for range 200 {
 		b.read()
 		b.write(turn)
