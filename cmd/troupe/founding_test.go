@@ -147,6 +147,7 @@ func TestFounding_IsRefusedForASpoiltDataDirOrAnIdleProtection(t *testing.T) {
 
 		{"--config-file= --data-dir=d", "ETCD_DATA_DIR=,ETCD_DATADIR=/srv", ""},
 		{"--data-dir=./'d'/", "", ""},
+		{"", "ETCD_DATA_PORT=tcp://192.0.2.1:2379,TROUPE_DATA_PORT=tcp://192.0.2.1:2379", ""},
 		{"--data-dir= --initial-cluster-state=existing", "ETCD_ROOT_PASSWORD=plum", ""},
 		{"", "ETCD_ROOT_PASSWORD=plum,ALLOW_NONE_AUTHENTICATION=yes", ""},
 		{"", "ETCD_ROOT_PASSWORD=plum,BITNAMI_APP_NAME=etcd", ""},

@@ -168,6 +168,8 @@ func variablesOf(fs *flag.FlagSet, environ []string, o *options) []variable {
 			name := strings.ToLower(strings.ReplaceAll(suffix, "_", "-"))
 			earlier := slices.IndexFunc(found, func(v variable) bool { return v.flag == name })
 			switch {
+			case serviceLink(key, value):
+				o.warn("unrecognized environment variable %s=%s", key, redact(key, value))
 			case fs.Lookup(name) == nil:
 				meant := o.noteUnknown(fs, key, name)
 				o.warn("unrecognized environment variable %s=%s%s", key, redact(key, redact(meant, value)),
@@ -182,6 +184,12 @@ func variablesOf(fs *flag.FlagSet, environ []string, o *options) []variable {
 		}
 	}
 	return found
+}
+
+// serviceLink reports whether Kubernetes has set a variable, as it does in every pod for each Service of the namespace.
+// The ETCD_DATA_PORT of a Service named etcd-data resembles ETCD_DATA_DIR, but is no typo.
+func serviceLink(key, value string) bool {
+	return strings.HasSuffix(key, "_PORT") && strings.HasPrefix(value, "tcp://")
 }
 
 // testVariable names variables that steer the project's own tests, not the daemon.
