@@ -11,7 +11,7 @@ import (
 // healthy returns the facts of m1 to m3 on h1 to h3, after a change of the directory that has not been applied.
 func healthy(change func(*trial)) World {
 	t := &trial{site: &site{dir: &directory{issued: map[string]bool{}, settings: Settings{}}}}
-	for i, address := range addresses[:3] {
+	for i, address := range []string{"h1", "h2", "h3"} {
 		t.addMember(fmt.Sprint("m", i+1), address)
 	}
 	before := t.dir.describe().Assumed()
