@@ -89,9 +89,7 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 		return err
 	}
 	defer d.Close()
-	for _, warning := range d.Warnings {
-		fmt.Fprintln(e.Err, "Warning:", cli.Text(warning))
-	}
+	warn(e.Err, d.Warnings)
 	r := &run{options: *o, env: e, dir: d, out: e.Out, flags: planner.Flags{Again: o.again, Overwrite: o.overwrite}}
 	r.report = report{Planned: []string{}, Done: []string{}}
 	if e.JSON() {

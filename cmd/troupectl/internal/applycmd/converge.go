@@ -206,5 +206,6 @@ func (r *run) finish(w planner.World, last planner.Decision) error {
 		r.say(`The continuous backup goes on within two minutes. Check that with "troupectl doctor". If no member has ` +
 			"kept its name and address, THERE IS NO BACKUP until you run the transfer that doctor prints.")
 	}
-	return r.dir.UpgradeVariables()
+	warn(r.env.Err, r.dir.UpgradeVariables())
+	return nil
 }

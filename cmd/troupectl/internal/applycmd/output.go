@@ -26,6 +26,12 @@ func (r *run) say(lines ...string) {
 	}
 }
 
+func warn(w io.Writer, warnings []string) {
+	for _, warning := range warnings {
+		fmt.Fprintln(w, "Warning:", cli.Text(warning))
+	}
+}
+
 // begin names what the run does from now on. While that is "", it shows no progress.
 func (r *run) begin(activity string) {
 	r.mu.Lock()

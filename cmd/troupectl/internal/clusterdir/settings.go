@@ -115,18 +115,31 @@ const unsetBackup = "unset TROUPECTL_BACKUP_URL TROUPECTL_BACKUP_IDENTITY_FILE T
 
 // UpgradeVariables adds unsetBackup to the file of a release before 0.13.0. It writes in place, which keeps the owner,
 // the mode and a link: root's cron job may run `cert list` in an administrator's directory.
-func (d *Dir) UpgradeVariables() error {
-	text, err := os.ReadFile(d.Variables())
+// A failure is only a warning, because the administrator may have made the file read-only.
+func (d *Dir) UpgradeVariables() (warnings []string) {
+	if err := prependUnset(d.Variables()); err != nil {
+		return []string{fmt.Sprintf("%s may leave another cluster's backup in a shell, and could not be corrected: %v",
+			d.Variables(), err)}
+	}
+	return nil
+}
+
+func prependUnset(path string) error {
+	text, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) || strings.Contains(string(text), unsetBackup) {
 		return nil
 	} else if err != nil {
 		return err
 	}
-	file, err := os.OpenFile(d.Variables(), os.O_WRONLY, 0) // the text only grows, so a failure leaves no empty file
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
 		return err
 	}
-	_, err = file.Write(append([]byte(unsetBackup+"\n"), text...))
+	// Blank lines claim the space first, so that a full disk does not cut off the end of the text.
+	const line = unsetBackup + "\n"
+	if _, err = file.WriteAt([]byte(strings.Repeat("\n", len(line))), int64(len(text))); err == nil {
+		_, err = file.WriteAt(append([]byte(line), text...), 0)
+	}
 	return errors.Join(err, file.Sync(), file.Close())
 }
 

@@ -166,10 +166,7 @@ func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) fun
 		if err != nil {
 			return err
 		}
-		if err := d.UpgradeVariables(); err != nil {
-			r.Warnings = append(r.Warnings, fmt.Sprintf("%s may leave another cluster's backup in a shell, and could "+
-				"not be corrected: %v", d.Variables(), err))
-		}
+		r.Warnings = append(r.Warnings, d.UpgradeVariables()...)
 		return o.print(d, r)
 	}
 }
