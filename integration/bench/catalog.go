@@ -79,7 +79,7 @@ func sectionOf(o runner.Options) report.Section {
 	case o.Scenario == floods.Name && o.Nodes > 1:
 		return report.NamedSection(fmt.Sprintf("%s %d members", floods.Name, o.Nodes))
 	case slices.ContainsFunc(standalone(), named(o.Scenario)), slices.Contains([]string{
-		floods.Name, capacity.Name, growth.Name,
+		floods.Name, capacity.Name, ordinary.Name, growth.Name,
 		kubernetes.ModestName, kubernetes.SmallName, kubernetes.LargeName, kubernetes.HugeName, kubernetes.ReadsName,
 		kubernetes.SaturatedName,
 	}, o.Scenario):

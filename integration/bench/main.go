@@ -176,7 +176,7 @@ func run() error {
 	case o.Scenario == capacity.Name:
 		return capacity.Run(o.Options, sectionOf(o.Options))
 	case o.Scenario == ordinary.Name:
-		return ordinary.Run(o.Options, flag.Args())
+		return ordinary.Run(o.Options, flag.Args(), sectionOf(o.Options))
 	case o.Scenario == costs.Name:
 		return costs.Run(o.Options)
 	case o.Scenario != "":

@@ -45,7 +45,7 @@ type server struct {
 }
 
 // Run measures the rows that o selects, on the servers that it selects and on any further binaries of troupe.
-func Run(o runner.Options, further []string) error {
+func Run(o runner.Options, further []string, section report.Section) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	rows, err := choose(o.Rows)
@@ -70,7 +70,7 @@ func Run(o runner.Options, further []string) error {
 	if o.Out == "" {
 		return nil
 	}
-	return o.Publish(report.NamedSection(Name), r.tables([]string{harness.Troupe.String(), harness.Etcd.String()}))
+	return o.Publish(section, r.tables([]string{harness.Troupe.String(), harness.Etcd.String()}))
 }
 
 func serversOf(o runner.Options, further []string) (servers []server, err error) {
