@@ -28,23 +28,21 @@ type deleter struct {
 func (d *deleter) tryDelete(key []byte) (deleted bool, _ error) {
 	if d.ended || bytes.Compare(key, d.last) <= 0 || !d.moveTo(key) {
 		d.ended = true
-		return false, d.ours.err
+		return false, nil
 	}
 	d.last = append(d.last[:0], key...)
 	d.leaf = d.ours.leaf()
 	return true, d.theirs.Delete()
 }
 
-// moveTo reports whether both cursors have found the key.
+// moveTo reports whether both cursors have found the key. It reports no damage: the next page may be none that the
+// transaction needs, and the plain deletion checks the key's own path.
 func (d *deleter) moveTo(key []byte) bool {
 	if d.inStep {
 		if next, _ := d.ours.next(); bytes.Equal(next, key) {
 			next, _ = d.theirs.Next()
 			return bytes.Equal(next, key)
 		}
-	}
-	if d.ours.err != nil {
-		return false
 	}
 	if found, _ := d.ours.seek(key); !bytes.Equal(found, key) {
 		return false

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 
@@ -105,5 +106,38 @@ func TestDeleter_StopsAtACycle(t *testing.T) {
 		if reason := damageFinding(t, dbfile.Commit(f.Begin, writes...)).Reason; !strings.Contains(reason, "ancestor") {
 			t.Errorf("got %s", reason)
 		}
+	}
+}
+
+func TestDeleter_PassesADamagedPageThatItDoesNotNeed(t *testing.T) {
+	for name, begin := range map[string]func(*File) (dbfile.FileWrite, error){
+		"plain": (*File).beginWithoutDeleter, "deleter": (*File).Begin,
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := openTestFile(t, smallFile)
+			var puts []proto.BucketWrite
+			for n := range 500 * pageScale {
+				puts = append(puts, proto.BucketWrite{Bucket: proto.BucketKey, Key: revisionKey(n), Value: make([]byte, 50)})
+			}
+			noError(t, dbfile.Commit(f.Begin, puts...))
+			v, err := f.openView()
+			noError(t, err)
+			var leaves []uint64
+			var firsts []int // of each leaf
+			c, n := cursor{tree: &v.trees[keyBucket]}, 0
+			for key, _ := c.seek(nil); key != nil; key, _ = c.next() {
+				if !slices.Contains(leaves, c.leaf()) {
+					leaves, firsts = append(leaves, c.leaf()), append(firsts, n)
+				}
+				n++
+			}
+			v.Release()
+			_, err = f.generation.file.WriteAt(make([]byte, boltPageHeader), int64(leaves[1])*int64(f.generation.pageSize))
+			noError(t, err)
+
+			write := func() (dbfile.FileWrite, error) { return begin(f) }
+			noError(t, dbfile.Commit(write, deletionOf(firsts[1]-1), deletionOf(firsts[3])))
+			damageFinding(t, dbfile.Commit(write, deletionOf(firsts[1]-2), deletionOf(firsts[1])))
+		})
 	}
 }
