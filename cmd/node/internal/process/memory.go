@@ -14,9 +14,6 @@ import (
 // percentage is chosen after each collection, to last gcInterval at the current rate of allocation. The slack is at
 // most heapSlackBytes, which keeps a small member near kubeadm's request of 100 MiB.
 //
-// Time counts only while the member runs. One that gets a fifth of a processor would otherwise collect five times as
-// often for each call, just when it can least afford that.
-//
 // The percentage also has a floor. A small heap is quickly marked, so half of Go's default costs it little CPU. A large
 // one belongs to a member whose limit is CPU, so the floor rises with the heap, to Go's default at largeHeapBytes.
 // Where memory is scarce the container's limit makes the collector come sooner.
@@ -34,18 +31,16 @@ const (
 
 // gcTuner chooses the collector's percentage.
 type gcTuner struct {
-	// These are the time, and the CPU time and bytes used so far, as of the last collection.
+	// at and allocated are the time and the bytes allocated so far, as of the last collection.
 	at        time.Time
-	cpu       time.Duration
 	allocated int64
 }
 
 // collected returns the percentage that holds until the next collection.
-func (g *gcTuner) collected(now time.Time, cpu time.Duration, allocated, live int64) int {
-	ran := min(now.Sub(g.at), cpu-g.cpu)
+func (g *gcTuner) collected(now time.Time, allocated, live int64) int {
 	// One short burst, such as the start, at most doubles the slack.
-	rate := float64(allocated-g.allocated) / max(ran, gcInterval/2).Seconds()
-	g.at, g.cpu, g.allocated = now, cpu, allocated
+	rate := float64(allocated-g.allocated) / max(now.Sub(g.at), gcInterval/2).Seconds()
+	g.at, g.allocated = now, allocated
 	slack := min(rate*gcInterval.Seconds(), heapSlackBytes)
 	floor := min(gcPercentLarge, max(gcPercentMin, gcPercentLarge*float64(live)/largeHeapBytes))
 	return int(min(gcPercentMax, max(floor, 100*slack/float64(max(live, 1)))))
@@ -66,10 +61,10 @@ func TuneMemory(ctx context.Context, log *zerolog.Logger) *Memory {
 		line.Str("gc-percent", text)
 	} else {
 		memory.back = new(memoryBack)
-		tuner, meter := gcTuner{at: time.Now(), cpu: cpuTime()}, newMeter()
+		tuner, meter := gcTuner{at: time.Now()}, newMeter()
 		afterEachCollection(context.Background(), func() {
 			m := meter.read()
-			debug.SetGCPercent(tuner.collected(time.Now(), cpuTime(), m.allocated, m.live))
+			debug.SetGCPercent(tuner.collected(time.Now(), m.allocated, m.live))
 		})
 		line.Str("gc-percent", "by heap size")
 	}

@@ -35,22 +35,13 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 		{"tiny heap", 100 * time.Millisecond, 32 * mib, mib, gcPercentMax},
 		{"large heap", time.Second, 1024 * mib, 1024 * mib, gcPercentLarge},
 		{"medium heap", 10 * time.Second, 48 * mib, 48 * mib, 75},
+		{"a few large values a second", 2 * time.Second, 32 * mib, 16 * mib, gcPercentMin},
 		{"idle again", 2 * time.Minute, mib, 16 * mib, gcPercentMin},
 	} {
 		now, allocated = now.Add(c.after), allocated+c.allocated
-		if got := g.collected(now, 2*now.Sub(time.Unix(1, 0)), allocated, c.live); got != c.want {
+		if got := g.collected(now, allocated, c.live); got != c.want {
 			t.Errorf("%s: %d %%, want %d", c.name, got, c.want)
 		}
-	}
-}
-
-func TestGCTuner_CollectsNoMoreOftenPerCallWhenStarved(t *testing.T) {
-	const mib, work = 1 << 20, 100 * time.Millisecond
-	begin := time.Unix(1, 0)
-	free, starved := gcTuner{at: begin}, gcTuner{at: begin}
-	want := free.collected(begin.Add(work), work, 16*mib, 16*mib)
-	if got := starved.collected(begin.Add(5*work), work, 16*mib, 16*mib); got != want || want == gcPercentMin {
-		t.Errorf("%d %% with a fifth of a processor, %d %% with a whole one", got, want)
 	}
 }
 
