@@ -148,6 +148,9 @@ func run() error {
 	if err := validate(o.Options); err != nil {
 		return err
 	}
+	if flag.NArg() > 0 && !o.floor && o.Scenario != ordinary.Name {
+		return fmt.Errorf("%q is no flag; only -scenario %s takes further binaries", flag.Arg(0), ordinary.Name)
+	}
 	if err := errors.Join(
 		useBinary("TROUPE_TEST_BINARY", o.binary), useBinary("TROUPE_BASELINE_BINARY", o.Baseline),
 	); err != nil {

@@ -128,6 +128,9 @@ func (k *kubeRun) runOverload(phase saturatedPhase, interval time.Duration) erro
 		return err
 	}
 	f.finish(k.Trial)
+	if asked := k.writesPerSecond(); rate >= keepingUp*asked {
+		return fmt.Errorf("the member took %.0f of %.0f writes a second, so it was not saturated; raise -scale", rate, asked)
+	}
 	lags := f.lagsAfterResponses(time.Now())
 	k.Set(phase.key("rate"), rate)
 	k.Set(phase.key("p99"), f.writes.since(0).Quantile(0.99))
