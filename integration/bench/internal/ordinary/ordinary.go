@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"syscall"
 	"time"
@@ -58,7 +59,9 @@ func Run(o runner.Options, further []string, section report.Section) error {
 	}
 	r := results{rows: rows, rounds: cmp.Or(o.Rounds, 1), values: map[cell][]report.Values{}}
 	for round := range r.rounds {
-		if err := playRound(ctx, o, servers, round, r); err != nil {
+		// A cluster's place in the order of starting can be worth a few percent.
+		first := round % len(servers)
+		if err := playRound(ctx, o, slices.Concat(servers[first:], servers[:first]), round, r); err != nil {
 			return err
 		}
 	}
@@ -128,10 +131,10 @@ func playRound(ctx context.Context, o runner.Options, servers []server, round in
 // playRow gives each contender the same slices, in an order that changes.
 func playRow(ctx context.Context, r row, all []*contender, count int, random *rand.Rand) ([]tally, error) {
 	tallies := make([]tally, len(all))
-	slices := make([]slice, len(all))
+	turns := make([]slice, len(all))
 	for i, c := range all {
 		var err error
-		if slices[i], err = r.prepare(ctx, c, count); err != nil {
+		if turns[i], err = r.prepare(ctx, c, count); err != nil {
 			return nil, fmt.Errorf("%s: %w", c.name, err)
 		}
 		c.loaded = time.Now()
@@ -145,7 +148,7 @@ func playRow(ctx context.Context, r row, all []*contender, count int, random *ra
 			if err := sleep(ctx, r.rest-time.Since(all[i].loaded)); err != nil {
 				return nil, err
 			}
-			if err := slices[i](seed, &tallies[i]); err != nil {
+			if err := turns[i](seed, &tallies[i]); err != nil {
 				return nil, fmt.Errorf("%s: %w", all[i].name, err)
 			}
 			all[i].loaded = time.Now()
