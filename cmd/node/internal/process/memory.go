@@ -3,9 +3,7 @@ package process
 import (
 	"context"
 	"os"
-	"runtime"
 	"runtime/debug"
-	"runtime/metrics"
 	"time"
 
 	"github.com/rs/zerolog"
@@ -15,10 +13,6 @@ import (
 // of its CPU on that. Fixed slack would save the CPU, but also double the memory of a member with little to do. So the
 // percentage is chosen after each collection, to last gcInterval at the current rate of allocation. The slack is at
 // most heapSlackBytes, which keeps a small member near kubeadm's request of 100 MiB.
-//
-// The time in which the member waits for a processor does not count. One that gets a fifth of what it wants would
-// otherwise collect five times as often for each call, just when it can least afford that. Idle time does count, or a
-// member that writes a few large values a second would keep the whole slack.
 //
 // The percentage also has a floor. A small heap is quickly marked, so half of Go's default costs it little CPU. A large
 // one belongs to a member whose limit is CPU, so the floor rises with the heap, to Go's default at largeHeapBytes.
@@ -37,25 +31,16 @@ const (
 
 // gcTuner chooses the collector's percentage.
 type gcTuner struct {
-	// at, unhindered and allocated are the time and the counts so far, as of the last collection.
-	at         time.Time
-	unhindered time.Duration
-	allocated  int64
-}
-
-// unhinderedTime sums the time in which each of Go's processors has run or has been idle, as of the last collection.
-func unhinderedTime() time.Duration {
-	idle := []metrics.Sample{{Name: "/cpu/classes/idle:cpu-seconds"}}
-	metrics.Read(idle)
-	return cpuTime() + time.Duration(idle[0].Value.Float64()*float64(time.Second))
+	// at and allocated are the time and the bytes allocated so far, as of the last collection.
+	at        time.Time
+	allocated int64
 }
 
 // collected returns the percentage that holds until the next collection.
-func (g *gcTuner) collected(now time.Time, unhindered time.Duration, processors int, allocated, live int64) int {
-	passed := min(now.Sub(g.at), (unhindered-g.unhindered)/time.Duration(processors))
+func (g *gcTuner) collected(now time.Time, allocated, live int64) int {
 	// One short burst, such as the start, at most doubles the slack.
-	rate := float64(allocated-g.allocated) / max(passed, gcInterval/2).Seconds()
-	g.at, g.unhindered, g.allocated = now, unhindered, allocated
+	rate := float64(allocated-g.allocated) / max(now.Sub(g.at), gcInterval/2).Seconds()
+	g.at, g.allocated = now, allocated
 	slack := min(rate*gcInterval.Seconds(), heapSlackBytes)
 	floor := min(gcPercentLarge, max(gcPercentMin, gcPercentLarge*float64(live)/largeHeapBytes))
 	return int(min(gcPercentMax, max(floor, 100*slack/float64(max(live, 1)))))
@@ -76,10 +61,10 @@ func TuneMemory(ctx context.Context, log *zerolog.Logger) *Memory {
 		line.Str("gc-percent", text)
 	} else {
 		memory.back = new(memoryBack)
-		tuner, meter := gcTuner{at: time.Now(), unhindered: unhinderedTime()}, newMeter()
+		tuner, meter := gcTuner{at: time.Now()}, newMeter()
 		afterEachCollection(context.Background(), func() {
 			m := meter.read()
-			debug.SetGCPercent(tuner.collected(time.Now(), unhinderedTime(), runtime.GOMAXPROCS(0), m.allocated, m.live))
+			debug.SetGCPercent(tuner.collected(time.Now(), m.allocated, m.live))
 		})
 		line.Str("gc-percent", "by heap size")
 	}

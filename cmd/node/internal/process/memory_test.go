@@ -39,33 +39,10 @@ func TestGCTuner_GivesSlackOnlyToASmallHeapUnderLoad(t *testing.T) {
 		{"idle again", 2 * time.Minute, mib, 16 * mib, gcPercentMin},
 	} {
 		now, allocated = now.Add(c.after), allocated+c.allocated
-		if got := g.collected(now, 2*now.Sub(time.Unix(1, 0)), 2, allocated, c.live); got != c.want {
+		if got := g.collected(now, allocated, c.live); got != c.want {
 			t.Errorf("%s: %d %%, want %d", c.name, got, c.want)
 		}
 	}
-}
-
-func TestGCTuner_CollectsNoMoreOftenPerCallWhenStarved(t *testing.T) {
-	const mib, work = 1 << 20, 100 * time.Millisecond
-	begin := time.Unix(1, 0)
-	free, starved := gcTuner{at: begin}, gcTuner{at: begin}
-	want := free.collected(begin.Add(work), 2*work, 2, 16*mib, 16*mib)
-	if got := starved.collected(begin.Add(5*work), 2*work, 2, 16*mib, 16*mib); got != want || want == gcPercentMin {
-		t.Errorf("%d %% with a fifth of the processors, %d %% with all", got, want)
-	}
-}
-
-// A member that waits for calls is not starved, and must not get the slack of one.
-func TestUnhinderedTime_CountsIdleProcessors(t *testing.T) {
-	idle := func() time.Duration { runtime.GC(); return unhinderedTime() - cpuTime() }
-	before := idle()
-	for range 300 {
-		time.Sleep(100 * time.Millisecond)
-		if idle()-before > 100*time.Millisecond {
-			return
-		}
-	}
-	t.Error("the time asleep does not count")
 }
 
 // inContainer gives the test a cgroup with that text in memory.max, and returns a function that changes its files.
