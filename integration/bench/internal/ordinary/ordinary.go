@@ -59,7 +59,7 @@ func Run(o runner.Options, further []string, section report.Section) error {
 	}
 	r := results{rows: rows, rounds: cmp.Or(o.Rounds, 1), values: map[cell][]report.Values{}}
 	for round := range r.rounds {
-		// A cluster's place in the order of starting can be worth a few percent.
+		// No server always has the oldest files and memory.
 		first := round % len(servers)
 		if err := playRound(ctx, o, slices.Concat(servers[first:], servers[:first]), round, r); err != nil {
 			return err
