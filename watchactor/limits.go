@@ -102,9 +102,9 @@ const (
 	cacheLifetime  = 10 * time.Second
 	// extraBytesMax is how much a response may grow for a client that reads fast. The cache holds four such pieces.
 	extraBytesMax = cacheBytesMax / 4
-	// sendRateWindow is how long a sent response counts for that growth. Growth begins at five pieces of history in this
-	// time, and a saturated member can need 100 ms for one, however fast the client reads.
-	sendRateWindow = time.Second
+	// sendRateWindow is how long a sent response counts for that growth. It is not above pauseMax, so that streams cannot
+	// make up for the longest pause with larger pieces.
+	sendRateWindow = 250 * time.Millisecond
 	// eventCost and mebibyteCost estimate the processor time to send history and to decode it in a client.
 	eventCost    = 4 * time.Microsecond
 	mebibyteCost = 3 * time.Millisecond

@@ -20,16 +20,10 @@ func (r *sendRate) add(now time.Time, bytes int) {
 	r.bytes, r.at = bytes, now
 }
 
-// forget discounts the bytes for a pause, and drops all for the longest. Otherwise streams would make up for their
-// pauses with larger pieces.
-func (r *sendRate) forget(pause time.Duration) {
-	r.bytes = int(int64(r.bytes) * int64(pauseMax-pause) / int64(pauseMax))
-}
-
 // extraBytes returns how much larger than usual the stream's next response may be.
 //
 // Every response waits for the scheduler and for gRPC, and a piece of history also for the reader and the disk. On a
-// saturated member that can take 100 ms whatever the size, so a fixed size limits a watch to less than the writes.
+// busy member that takes milliseconds whatever the size, so a fixed size limits a watch to less than the write rate.
 // A response may therefore have half of what the client has just read. Slow, stalled and paced streams get no extra.
 func (s *Stream) extraBytes() int {
 	b := s.client.cfg.bounds
@@ -38,13 +32,4 @@ func (s *Stream) extraBytes() int {
 		return 0
 	}
 	return min(max(s.rate.recent(s.client.sys.Clock().Now())/2-usual, 0), s.client.extraBytesMax())
-}
-
-// pieceShare returns how much of a response's extra bytes a piece of history may read, so that it still fits one
-// response. Encoding adds a little to the events, and previous values double them.
-func (as variant) pieceShare(extra int) int {
-	if as&variantPrevious != 0 {
-		return extra / 3
-	}
-	return extra / 4 * 3
 }

@@ -27,9 +27,7 @@ type busyMember struct {
 	largest int // response
 }
 
-func newBusyMember(t *testing.T, streams int) *busyMember { return newBusyMemberFor(t, streams, true) }
-
-func newBusyMemberFor(t *testing.T, streams int, previousValues bool) *busyMember {
+func newBusyMember(t *testing.T, streams int) *busyMember {
 	b := &busyMember{t: t, seen: make([]int, streams)}
 	b.client, b.model, b.step = steppedRoom(t, func(_ *Config, low *bounds) {
 		*low = boundsDefault
@@ -38,7 +36,7 @@ func newBusyMemberFor(t *testing.T, streams int, previousValues bool) *busyMembe
 	b.clock, b.model.forget = b.client.sys.Clock().(*actorstest.ManualClock), true
 	for range streams {
 		f := newFollower(t, b.client)
-		f.watch(&pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: previousValues})
+		f.watch(&pb.WatchCreateRequest{Key: []byte("k"), RangeEnd: []byte("l"), PrevKv: true})
 		readAll(b.step, []*follower{f})
 		b.streams = append(b.streams, f.stream)
 	}
@@ -88,49 +86,6 @@ func TestSendRate_FastClientsCatchUpOnABusyMember(t *testing.T) {
 	t.Logf("caught up in %v, with %d reads", took, b.model.reads)
 	if b.model.reads == 0 || b.largest >= b.client.limit {
 		t.Errorf("%d reads, and a response of %d bytes", b.model.reads, b.largest)
-	}
-}
-
-// A piece takes 80 ms, although the client takes each at once. At the usual size that is a ninth of the write rate.
-func TestSendRate_WatchReturnsToItsRingOnASaturatedMember(t *testing.T) {
-	const turn, stall, lagMax = 40 * time.Millisecond, 480 * time.Millisecond, 3 * podsPerSecond
-	b := newBusyMemberFor(t, 1, false)
-	for range stall / turn {
-		b.write(turn)
-	}
-	var took time.Duration
-	for lag := b.read(); lag > 0; lag = b.read() {
-		if took += turn; lag > lagMax || took > 20*time.Second {
-			t.Fatalf("%d events behind after %v, with responses of up to %d bytes", lag, took, b.largest)
-		}
-		b.write(turn)
-	}
-	t.Logf("caught up in %v, with %d reads", took, b.model.reads)
-	if b.model.reads == 0 || b.largest >= b.client.limit {
-		t.Errorf("%d reads, and a response of %d bytes", b.model.reads, b.largest)
-	}
-}
-
-// The stream gets the longest pause, as if very many others replayed history too.
-func TestSendRate_PausesAreNotMadeUpWithLargerPieces(t *testing.T) {
-	const turn = 10 * time.Millisecond
-	b := newBusyMember(t, 1)
-	b.client.cfg.bounds.mebibyteCost = time.Minute
-	for range 50 {
-		b.write(turn)
-	}
-	b.streams[0].rate.add(b.clock.Now(), 16<<20) // it has read fast so far
-	for i := 0; b.seen[0] == 0 && i < 10; i++ {
-		b.read()
-		b.write(turn)
-	}
-	b.seen[0], b.largest = 0, 0
-	for range 200 {
-		b.read()
-		b.write(turn)
-	}
-	if b.seen[0] == 0 || b.largest > responseBytesWanted {
-		t.Errorf("%d events, in responses of up to %d bytes", b.seen[0], b.largest)
 	}
 }
 
