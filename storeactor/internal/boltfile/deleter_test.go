@@ -132,7 +132,7 @@ func TestDeleter_PassesADamagedPageThatItDoesNotNeed(t *testing.T) {
 				n++
 			}
 			v.Release()
-			_, err = f.generation.file.WriteAt(make([]byte, boltPageHeader), int64(leaves[1])*int64(f.generation.pageSize))
+			_, err = f.generation.file.WriteAt(make([]byte, boltPageHeader), int64(leaves[1])*f.generation.pageSize)
 			noError(t, err)
 
 			write := func() (dbfile.FileWrite, error) { return begin(f) }
