@@ -8,6 +8,8 @@ import "testing"
 var raftMistakes = []mistake{
 	{"a check lowers the commit index", raftCore + "probes.go", "before sent.sentAt = c.now",
 		"if len(sent.followed) > 1 { m.Commit = new(min(m.GetCommit(), sent.followed[1])) }", oneChangeOpen},
+	{"a late append loses a new entry", raftCore + "lateappend.go", "before m.Index, m.LogTerm, m.Entries =",
+		"commit++", noFailStop},
 	{"a start trusts a torn commit index", "raftactor/internal/recovery/provencommit.go",
 		"proven <= r.HardState.GetCommit()", "true", oneChangeOpen},
 	{"an append from the WAL lacks the commit index", raftCore + "backfill.go", "before c.sendAppend(b, b.sent, uint64(",
