@@ -47,7 +47,7 @@ var networkPlans = []networkPlan{
 	}},
 	{name: "flapping link", strike: (*world).flapLink},
 	{name: "flapping preferred member", ranked: true, strike: (*world).flapMember},
-	{name: "operator moves the leader", ranked: true, strike: (*world).transferLeadership},
+	{name: "operator moves the leader", ranked: true, strike: (*world).moveLeader},
 	{name: "preferred member's disk fails", ranked: true, watch: watchPause, strike: (*world).breakLeaderDisk},
 	{name: "cut link to a member without clients", strike: (*world).cutUnusedMember},
 }
@@ -175,6 +175,13 @@ func (w *world) cutUnusedMember(leader, follower *process) {
 		w.fail(leaderPlaced, "%s: %s judges %+v", r.name, leader.Name, judged)
 	}
 	r.avoided = nil
+}
+
+// moveLeader waits for the outcome of a transfer that has timed out, since its successor can still begin an election.
+func (w *world) moveLeader(leader, follower *process) {
+	if w.transferLeadership(leader, follower); leader.leads() {
+		w.sleep(2 * w.cfg.Election)
+	}
 }
 
 func (w *world) flapMember(leader, _ *process) {
