@@ -183,6 +183,10 @@ func (p *process) checkPlaintext(v *volume, name string) {
 // noteDeleted checks that a deletion leaves every state restorable that the deleter's retention keeps, and the newest.
 func (p *process) noteDeleted(v *volume, name string) {
 	retention := p.archiver.flags.retention
+	if b := &p.w.archive; retention > 0 &&
+		(b.retentionMillis == archive.KeepAll || retention.Milliseconds() < b.retentionMillis) {
+		b.prunedUnrecorded = true
+	}
 	p.w.record(func(a *audit) {
 		before, c := a.restorable(v), a.copyOf(v)
 		c.chains = nil
@@ -256,13 +260,14 @@ func (w *world) sampleReport(p *process) {
 }
 
 // checkIncomplete lets a member report lost moments only once a store has been exchanged. Pruning is no loss, unless a
-// wrong clock makes what it deletes look young.
+// wrong clock makes what it deletes look young, or the others cannot know the retention by which it went.
 func (w *world) checkIncomplete(p *process, r report) {
 	switch b := w.backups; {
 	case !r.incomplete:
 	case b.exchanged:
 		w.count["report of lost moments"]++
-	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock):
+	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock) &&
+		!w.excused(unrecordedRetention, w.archive.prunedUnrecorded):
 		w.fail(reportRestores, "%s reports lost moments, but only pruning has deleted any", p.Name)
 	}
 }

@@ -69,6 +69,10 @@ type bucket struct {
 	// chains are those that were begun, and writers maps each to the member that created its last segment.
 	chains  []string
 	writers map[string]string
+	// retentionMillis is the last one that a segment has recorded. prunedUnrecorded is set once a member has pruned by a
+	// shorter one.
+	retentionMillis  int64
+	prunedUnrecorded bool
 	// earlier is the log of the cluster before a restore, and earlierSeries are the series that it began.
 	earlier               []*entry
 	series, earlierSeries []string
@@ -183,6 +187,9 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 		w.note("archive final segment", c.p.member)
 	}
 	b.writers[chain] = head.Member
+	if run := head.Segment.Run; run != nil {
+		b.retentionMillis = cmp.Or(run.RetentionMillis, b.retentionMillis)
+	}
 	return nil
 }
 

@@ -121,6 +121,9 @@ var (
 	misleadingClock = newLimit("time misled by a wrong clock",
 		"After a wrong clock, a report's age is too low, a time is not covered, or the error looks like downtime.",
 		"a wrong clock can shift them unnoticed")
+	unrecordedRetention = newLimit("moments lost to a shorter retention",
+		"A member reports lost moments, after another has pruned by a shorter retention than the archive records.",
+		"has pruned before it could record that in the archive")
 	historiesUnordered = newLimit("wrong clock hides the order of two histories",
 		"A restore of the latest moment finds several histories, because the present one began under a wrong "+
 			"clock.",
