@@ -121,11 +121,25 @@ func (r *run) start(ctx context.Context, members ...*member) error {
 func (r *run) restart(ctx context.Context, f Fault) error {
 	var all sync.WaitGroup
 	for _, m := range r.targets(f) {
-		all.Go(func() { m.stop(level(f, syscall.SIGTERM, syscall.SIGKILL)) })
+		all.Go(func() { r.stopCounting(m, level(f, syscall.SIGTERM, syscall.SIGKILL)) })
 	}
 	sleep(ctx, level(f, stopGrace, time.Second))
 	all.Wait()
 	return r.start(ctx, r.targets(f)...)
+}
+
+// stopCounting stops a member, and counts the transfers that it finishes meanwhile. One that fails is an election.
+func (r *run) stopCounting(m *member, signal syscall.Signal) {
+	m.mu.Lock()
+	log := m.server.Log()
+	m.mu.Unlock()
+	before := len(log.Lines()) // etcd logs the transfers of the set-up in the same words
+	m.stop(signal)
+	for _, line := range log.Lines()[before:] {
+		if strings.Contains(line, `"msg":"leadership transfer finished"`) {
+			r.transfersAtStops.Add(1)
+		}
+	}
 }
 
 // newcomer returns the cluster's record of the member that joins, or nil. A call that failed may have had its effect.

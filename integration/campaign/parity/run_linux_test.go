@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"regexp"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -34,6 +35,8 @@ const (
 type run struct {
 	*cluster
 	*tally
+	// transfersAtStops counts the leaders that have handed over at a restart.
+	transfersAtStops atomic.Int32
 }
 
 // play sets a cluster up on a perfect network, applies the faults after a delay while clients use it, ends them, and
@@ -43,7 +46,7 @@ func play(s Scenario, dir string, delay time.Duration) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	r := &run{c, newTally()}
+	r := &run{cluster: c, tally: newTally()}
 	ctx := context.Background() // whatever is left ends with the process
 	clients, term, err := r.setUp(ctx)
 	if err != nil {
@@ -240,9 +243,11 @@ func (r *run) inspect(ctx context.Context, firstTerm uint64) {
 	}, r.running()...))
 }
 
-// handOvers counts the transfers by which troupe avoids a bad link or disk. They raise the term, but leave the cluster
-// without a leader for a round trip only, and any call that they fail is counted.
-func (r *run) handOvers() (count int) {
+// handOvers counts the transfers by which troupe avoids a bad link or disk, and those of either server at a restart.
+// They raise the term, but leave the cluster without a leader for a round trip only, and any call that they fail is
+// counted.
+func (r *run) handOvers() int {
+	count := int(r.transfersAtStops.Load())
 	for _, m := range r.running() {
 		m.mu.Lock()
 		for _, line := range m.server.Log().Lines() {
