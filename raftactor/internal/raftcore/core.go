@@ -386,6 +386,8 @@ func (c *Core) send(messages []*raftpb.Message) {
 			c.onSnapshotSent(proto.MemberID(m.GetTo()), false)
 		case withheld, c.repeatsProbe(m):
 			return true
+		case m.GetType() == raftpb.MsgTimeoutNow:
+			c.office.holdUntil = c.now + c.cfg.ElectionTicks + 1 // a part of this tick has passed
 		case m.GetType() != raftpb.MsgSnap:
 			c.attachChecksum(m)
 		case c.startBackfill(m):

@@ -55,6 +55,8 @@ type office struct {
 	// tried is the last voter that was asked to take over, and retryAt the earliest time for another attempt.
 	tried   proto.MemberID
 	retryAt int
+	// holdUntil is the time until which a successor that was told to campaign may ask for this member's vote.
+	holdUntil int
 	// stranded has the time since which a machineless leader's WAL is known not to reach a follower.
 	stranded map[proto.MemberID]int
 	// matched are the followers that have accepted an append.
@@ -79,6 +81,15 @@ func (c *Core) handLeadershipOver() {
 			return
 		}
 	}
+}
+
+// handsOver reports whether proposals must wait for a successor.
+//
+// Raft gives a transfer one election timeout from its beginning. On a slow link, the successor may need most of that to
+// catch up. If the leader then appended again, the request for its vote would depose it, and be refused for a shorter
+// log. Nobody would lead until the next election. So the successor gets an election timeout from when it is told.
+func (c *Core) handsOver(status *raft.BasicStatus) bool {
+	return status.LeadTransferee != raft.None || status.RaftState == raft.StateLeader && c.now < c.office.holdUntil
 }
 
 // successor returns the best live voter that is accepted, or 0.
