@@ -387,7 +387,7 @@ func (c *Core) send(messages []*raftpb.Message) {
 		case withheld, c.repeatsProbe(m):
 			return true
 		case m.GetType() == raftpb.MsgTimeoutNow:
-			c.office.holdUntil = c.now + c.cfg.ElectionTicks + 1 // a part of this tick has passed
+			c.office.holdUntil = c.now + c.cfg.ElectionTicks
 		case m.GetType() != raftpb.MsgSnap:
 			c.attachChecksum(m)
 		case c.startBackfill(m):

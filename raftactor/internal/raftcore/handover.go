@@ -88,6 +88,7 @@ func (c *Core) handLeadershipOver() {
 // Raft gives a transfer one election timeout from its beginning. On a slow link, the successor may need most of that to
 // catch up. If the leader then appended again, the request for its vote would depose it, and be refused for a shorter
 // log. Nobody would lead until the next election. So the successor gets an election timeout from when it is told.
+// It gets no more, or an operator who keeps asking for a dead successor would join one wait to the next.
 func (c *Core) handsOver(status *raft.BasicStatus) bool {
 	return status.LeadTransferee != raft.None || status.RaftState == raft.StateLeader && c.now < c.office.holdUntil
 }

@@ -16,7 +16,7 @@ func lateSuccessor(t *testing.T) *coreScript {
 	if !strings.Contains(s.out.String(), "send MsgTimeoutNow to 2") {
 		t.Fatalf("the successor is not told to campaign:\n%s", &s.out)
 	}
-	for range 10 {
+	for range 9 {
 		s.turn(t, "recv MsgHeartbeatResp from=3 term=2", "tick 1")
 	}
 	return s
@@ -32,5 +32,20 @@ func TestHandOver_WritesGoOnIfTheSuccessorStaysSilent(t *testing.T) {
 	s := lateSuccessor(t)
 	if s.turn(t, "tick 1"); s.core.log.last() != 4 {
 		t.Errorf("the log ends at %d, want 4", s.core.log.last())
+	}
+}
+
+func TestHandOver_ASuccessorThatIsToldAtOnceGetsOnlyRaftsTime(t *testing.T) {
+	s := leaderOfThree(t)
+	s.turn(t, "transfer 2 moved")
+	s.turn(t, "propose held")
+	for range 10 {
+		if s.core.log.last() != 2 {
+			t.Fatal("the write was not held")
+		}
+		s.turn(t, "recv MsgHeartbeatResp from=3 term=2", "tick 1")
+	}
+	if s.core.log.last() != 3 {
+		t.Errorf("the log ends at %d, want 3", s.core.log.last())
 	}
 }
