@@ -140,8 +140,9 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		if t.Last() == nil || !slices.Contains(pass.joined, chainRef{t.Name, t.Series}) {
 			continue
 		}
-		if c.recordedRetention == 0 { // a member that has begun a chain after its start has followed none
-			c.noteRetention(t.Last())
+		// A member that has begun a chain after its start has followed none.
+		if c.recordedRetention == 0 && t.Head != nil {
+			c.noteRetention(t.Head)
 		}
 		end := t.End()
 		if pass.chain != nil && c.readable(pass.newest, pass.head) && pass.head.Segment.Last > end.Index &&

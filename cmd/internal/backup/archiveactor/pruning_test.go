@@ -69,3 +69,16 @@ func TestPruning_ABaseThatExpiresAfterItsListingDeletesNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestPruning_AnEarlierChainWithoutSegmentsKeepsItsBase(t *testing.T) {
+	const name = "c1-0001"
+	tail := &archive.Tail{Chain: &archive.Chain{Name: name, Series: "s"}}
+	tail.Bases = []*archive.Header{{Name: archive.BaseName(name, "only"), Checksum: "only", Base: &archive.Base{}}}
+	c := newCore(Settings{Retention: 10 * time.Second})
+	c.now = time.Unix(1, 0)
+	c.maintenance = &maintenance{joined: []chainRef{{name, "s"}}, listed: c.now}
+	c.pruneOldChains([]*archive.Tail{tail})
+	if plan := c.maintenance.running.(prune).plans[0]; plan.All || len(plan.Bases) > 0 {
+		t.Errorf("the plan is %+v, want no deletion", plan)
+	}
+}
