@@ -93,7 +93,7 @@ func (c *Core) stepProposals() {
 		return // elected in this turn: they are proposed behind the term's first entry, in the next one
 	}
 	c.refuseOutOfTerm(leads, status.HardState.GetTerm())
-	if status.Lead == raft.None || c.handsOver(&status) {
+	if status.Lead == raft.None || c.handsOver(&status) || !leads && !c.talksTo(status.Lead) {
 		return
 	}
 	leaderTerm := proto.Term(0)

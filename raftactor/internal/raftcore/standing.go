@@ -45,9 +45,14 @@ func (c *Core) admitsFrom(m *raftpb.Message) bool {
 
 // admitsTo reports whether a message may go to its peer.
 func (c *Core) admitsTo(m *raftpb.Message) bool {
-	standing := c.standing(m.GetTo())
-	return standing == proto.PeerAdmitted || standing == proto.PeerFarBehind ||
-		m.GetType() == raftpb.MsgHeartbeat || asksForVote(m)
+	return c.talksTo(m.GetTo()) || m.GetType() == raftpb.MsgHeartbeat || asksForVote(m)
+}
+
+// talksTo reports whether every kind of message may go to a peer. Proposals wait for that, since one that is dropped
+// would keep its caller waiting for the request timeout.
+func (c *Core) talksTo(id uint64) bool {
+	standing := c.standing(id)
+	return standing == proto.PeerAdmitted || standing == proto.PeerFarBehind
 }
 
 func asksForVote(m *raftpb.Message) bool {
