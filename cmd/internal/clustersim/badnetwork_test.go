@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"troupe/proto"
 )
 
@@ -79,6 +81,13 @@ func (r *networkRun) elected(now time.Duration) {
 }
 
 func (w *world) noteChange() { w.network.changes = append(w.network.changes, w.now()) }
+
+// noteCampaign takes each message that is sent. An election whose votes are split is one too.
+func (w *world) noteCampaign(m *raftpb.Message) {
+	if w.network != nil && m.GetType() == raftpb.MsgVote {
+		w.noteChange()
+	}
+}
 
 func (w *world) drawPriorities() {
 	for i := range w.priorities {

@@ -121,6 +121,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 		w.traceMessage(m)
 		p.noteCatchUp(w.link(p.ID, to), m)
 		p.checkTransfer(m)
+		w.noteCampaign(m)
 		p.watchSent(m)
 		p.checkVote(m)
 		p.sendAsOld(m)
