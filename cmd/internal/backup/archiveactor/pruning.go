@@ -140,9 +140,12 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		if t.Last() == nil || !slices.Contains(pass.joined, chainRef{t.Name, t.Series}) {
 			continue
 		}
-		// A member that has begun a chain after its start has followed none.
-		if c.recordedRetention == 0 && t.Head != nil {
+		switch {
+		case c.recordedRetention != 0:
+		case t.Head != nil: // a member that has begun a chain after its start has followed none
 			c.noteRetention(t.Head)
+		case c.cfg.DefaultRetention:
+			continue // the lost segments may have recorded a longer one
 		}
 		end := t.End()
 		if pass.chain != nil && c.readable(pass.newest, pass.head) && pass.head.Segment.Last > end.Index &&

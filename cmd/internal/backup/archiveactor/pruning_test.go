@@ -82,3 +82,22 @@ func TestPruning_AnEarlierChainWithoutSegmentsKeepsItsBase(t *testing.T) {
 		t.Errorf("the plan is %+v, want no deletion", plan)
 	}
 }
+
+func TestPruning_TheDefaultRetentionSparesAChainThatHasLostItsRecord(t *testing.T) {
+	const name = "c1-0001"
+	tail := &archive.Tail{Chain: &archive.Chain{Name: name, Series: "s"}}
+	for i, id := range []string{"first", "second", "third"} {
+		tail.Bases = append(tail.Bases, &archive.Header{Name: archive.BaseName(name, id), Checksum: id,
+			Base: &archive.Base{ElapsedMillis: 1 + int64(i)*20_000}})
+	}
+	for _, isDefault := range []bool{true, false} {
+		c := newCore(Settings{Retention: 10 * time.Second, DefaultRetention: isDefault})
+		c.now = time.Unix(1, 0)
+		pass := &maintenance{joined: []chainRef{{name, "s"}}, listed: c.now}
+		c.maintenance = pass
+		c.pruneOldChains([]*archive.Tail{tail})
+		if job, _ := pass.running.(prune); (len(job.plans) > 0 && len(job.plans[0].Bases) > 0) == isDefault {
+			t.Errorf("default retention %t: the plans are %+v", isDefault, job.plans)
+		}
+	}
+}
