@@ -3,10 +3,13 @@
 package troupectl
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"troupe/integration/harness"
+	"troupe/proto"
 )
 
 func TestHistory(t *testing.T) {
@@ -23,8 +26,25 @@ func remainsOfAnHour(kind harness.Kind) (lines, warning string) {
 	return "3 PUT ab = 2 4 PUT a = 3 ", "history (before revision 5 )?is compacted"
 }
 
+// awaitFirstTime returns when a member has noted its revision, so that every later change has a time.
+func awaitFirstTime(t *testing.T, s *harness.Server) {
+	conn := s.Conn(t)
+	harness.Eventually(t, time.Minute, "the member notes a time", func() error {
+		var r proto.RevisionTimesResponse
+		err := conn.Invoke(t.Context(), "/troupe.times.v1.Times/Revisions", &proto.RevisionTimesRequest{}, &r)
+		if err == nil && len(r.Notes) == 0 {
+			return errors.New("it has none")
+		}
+		return err
+	})
+}
+
 func checkHistory(t *testing.T, kind harness.Kind) {
-	c := troupectl(t, single(t, kind).URL)
+	s := single(t, kind)
+	if kind == harness.Troupe {
+		awaitFirstTime(t, s)
+	}
+	c := troupectl(t, s.URL)
 	lists := func(args, want, note string) {
 		t.Helper()
 		out := c.run(t, strings.Fields("history "+args)...)
