@@ -26,8 +26,12 @@ func remainsOfAnHour(kind harness.Kind) (lines, warning string) {
 	return "3 PUT ab = 2 4 PUT a = 3 ", "history (before revision 5 )?is compacted"
 }
 
-// awaitFirstTime returns when a member has noted its revision, so that every later change has a time.
-func awaitFirstTime(t *testing.T, s *harness.Server) {
+// timedSingle starts a member. It returns when troupe has noted its revision, so that every later change has a time.
+func timedSingle(t *testing.T, kind harness.Kind) *harness.Server {
+	s := single(t, kind)
+	if kind != harness.Troupe {
+		return s
+	}
 	conn := s.Conn(t)
 	harness.Eventually(t, time.Minute, "the member notes a time", func() error {
 		var r proto.RevisionTimesResponse
@@ -37,14 +41,11 @@ func awaitFirstTime(t *testing.T, s *harness.Server) {
 		}
 		return err
 	})
+	return s
 }
 
 func checkHistory(t *testing.T, kind harness.Kind) {
-	s := single(t, kind)
-	if kind == harness.Troupe {
-		awaitFirstTime(t, s)
-	}
-	c := troupectl(t, s.URL)
+	c := troupectl(t, timedSingle(t, kind).URL)
 	lists := func(args, want, note string) {
 		t.Helper()
 		out := c.run(t, strings.Fields("history "+args)...)
