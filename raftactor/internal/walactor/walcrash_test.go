@@ -97,6 +97,8 @@ func (c *crashRun) run(lives int) error {
 		c.end()
 	}
 	c.disk.StopAt(0)
+	// A power cut brings deleted files back, and no disk holds more than its size.
+	c.disk.SetSpace(c.disk.FreeBytes(crashWALDir))
 	if c.space != nil && !c.tailHasItsSpace() {
 		c.disk.SetSpace(-1) // on a full disk this start may be refused, like any other
 	}
