@@ -86,6 +86,7 @@ func (r tour) deepMatch() {
 func (r tour) editOfADeletedKey() {
 	r.store.put("/edited", "a\r\n")
 	r.open(r.ui.link + "change?do=edit&key=/edited")
+	r.await("document.activeElement.name", "value")
 	r.press("b")
 	r.submit("Review", "Write this change")
 	r.store.delete("/edited")
