@@ -41,6 +41,7 @@ func TestFixture_EachReleaseIsComplete(t *testing.T) {
 		writeTrial(t, release)
 		writeExpiry(t, release)
 		writeMirror(t, release)
+		writeMoments(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)

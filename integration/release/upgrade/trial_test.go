@@ -59,13 +59,13 @@ func writeTrial(t *testing.T, release string) {
 	m.Kill(t)
 	original.Terminate(t)
 	must(t, os.RemoveAll(original.Dir))
-	renameArchive(t, m, root, trialKind)
+	renameArchive(t, m, waitFile, root, trialKind)
 	pack(t, root, filepath.Join(release, trialKind+".zip"))
 }
 
-// renameArchive edits member/backup-wait, which names the archive by its absolute path.
-func renameArchive(t *testing.T, m *clustertest.Member, oldRoot, newRoot string) {
-	path := filepath.Join(m.Dir, waitFile)
+// renameArchive edits a file of the member that names the archive by its absolute path.
+func renameArchive(t *testing.T, m *clustertest.Member, file, oldRoot, newRoot string) {
+	path := filepath.Join(m.Dir, file)
 	text, err := os.ReadFile(path)
 	must(t, err)
 	from, to := filepath.Join(oldRoot, storeDir), filepath.Join(newRoot, storeDir)
@@ -85,7 +85,7 @@ func TestTrial_OpensWholeAndLeavesTheArchiveAlone(t *testing.T) {
 	forEachFixture(t, []string{trialKind}, func(t *testing.T, _, root, listing string) {
 		c := newTrial(t, root, harness.TroupeCtlPath(t))
 		m, before := c.Members[0], c.objects(t)
-		renameArchive(t, m, trialKind, root)
+		renameArchive(t, m, waitFile, trialKind, root)
 		c.start(t)
 		requireListing(t, listing, contents(t, m))
 		requireLog(t, m, "has written there since this one started")

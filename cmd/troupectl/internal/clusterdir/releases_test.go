@@ -5,8 +5,11 @@ import (
 	"encoding/json"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"troupe/cmd/troupectl/internal/planner"
 )
 
 // Each archive has the folder ca of a release, after init, cert member, cert client, cert revoke and cert renew. Its
@@ -76,6 +79,44 @@ func TestOpen_GivesTheStoredSettingsToANewMember(t *testing.T) {
 	}
 	if got := files["members/next/backup-s3"]; got == "" || got != files["backup-s3"] {
 		t.Errorf("the member has the bucket's keys %q", got)
+	}
+}
+
+// From 0.13.0 on, an archive also has the members' folders, delivered, and a settings-m3.yaml that was written before
+// m3 joined. If a digest were computed otherwise, apply would take each member's settings for somebody's edit.
+func TestOpen_RecognizesWhatTheReleaseHasDelivered(t *testing.T) {
+	path, listed := unpack(t, "testdata/0.13.0.zip")
+	d, err := OpenWhole(path, listed[len(listed)-1].Expires)
+	must(t, err)
+	t.Cleanup(d.Close)
+	w, err := d.Describe()
+	must(t, err)
+	for _, h := range w.Hosts {
+		for _, place := range []string{h.Address, planner.FolderPlace(h.Want.Name)} {
+			if known := w.Directory.Record.Known[place]; !slices.Contains(known, h.Want.Folder.Settings.Digest()) {
+				t.Errorf("the settings of %s are none of those noted for %s: %q", h.Want.Name, place, known)
+			}
+		}
+	}
+	config := string(d.Render(d.Members[2], planner.Arrival{}))
+	if !strings.Contains(config, `log-level: "warn"`) || strings.Contains(config, "audit-log-max-bytes") {
+		t.Errorf("m3 lacks its own settings:\n%s", config)
+	}
+}
+
+// Only apply writes these fields, so no archive has them. Without them it could found or restore a cluster again.
+func TestOpen_ReadsWhatApplyHasBegun(t *testing.T) {
+	path, listed := unpack(t, "testdata/0.13.0.zip")
+	const stored = `{"founded": true, "restores": [
+		{"file": "digest", "token": "new", "members": "m1=https://m1.test:2380", "start": 7, "phase": "released"}]}`
+	must(t, os.WriteFile(filepath.Join(path, "delivered"), []byte(stored), 0o600))
+	d, err := OpenWhole(path, listed[len(listed)-1].Expires)
+	must(t, err)
+	t.Cleanup(d.Close)
+	want := []planner.Restore{
+		{File: "digest", Token: "new", Members: "m1=https://m1.test:2380", Start: 7, Phase: planner.Released}}
+	if !d.record.Founded || !slices.Equal(d.record.Restores, want) {
+		t.Errorf("the record is %+v", d.record)
 	}
 }
 
