@@ -47,7 +47,8 @@ func skipWithout(t *testing.T, programs ...string) {
 // run returns the output of a command that must succeed.
 func run(t *testing.T, command ...string) string {
 	t.Helper()
-	out := harness.Run(t, harness.Command{Program: command[0], Args: command[1:]})
+	const limit = 10 * time.Minute // promtool's test of the alerts takes minutes on a busy machine
+	out := harness.Run(t, harness.Command{Program: command[0], Args: command[1:], Limit: limit})
 	if out.Code != 0 {
 		t.Fatalf("%q: exit status %d\n%s%s", command, out.Code, out.Stdout, out.Stderr)
 	}
