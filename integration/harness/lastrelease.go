@@ -11,7 +11,7 @@ import (
 )
 
 // lastReleaseCommit is what the kind LastRelease is built from.
-const lastReleaseCommit = "aebf3651"
+const lastReleaseCommit = "76bfd6de"
 
 var errNoHistory = errors.New("needs git and a clone with the release's commit")
 

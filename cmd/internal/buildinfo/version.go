@@ -7,7 +7,7 @@ import (
 )
 
 // Number is troupe's version. The release script reads this line.
-const Number = "0.13.0"
+const Number = "0.14.0"
 
 // Compatible is the etcd version whose behaviour this version has.
 const Compatible = "3.7.5"
@@ -17,7 +17,7 @@ const shortHashLength = 7
 // commit is set by the release script with the linker's -X flag. Other builds rely on the toolchain's VCS stamp.
 var commit string
 
-// String returns the version and the commit, such as "0.13.0 (commit 1a2b3c4)".
+// String returns the version and the commit, such as "0.14.0 (commit 1a2b3c4)".
 func String() string { return Number + " (commit " + Commit() + ")" }
 
 // Commit returns the abbreviated commit hash, followed by "-dirty" if the work tree had changes. It is "unknown" for
