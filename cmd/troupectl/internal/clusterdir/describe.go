@@ -46,6 +46,7 @@ func (d *Dir) Describe() (planner.World, error) {
 			return w, fmt.Errorf("the settings of %s: %s", m.Name, rendered.Broken)
 		}
 		want.Settings = rendered.Settings
+		want.Mistakes = d.mistakes(m, want.Settings)
 		if want.Folder.New {
 			founders++
 		} else if want.Folder.Learner {

@@ -138,6 +138,9 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 	if err := d.createSettings(setup); err != nil {
 		return err
 	}
+	if err := d.checkNewSettings(); err != nil {
+		return err
+	}
 	id := rand.Text()[:8] // tells CAs apart in logs, and in a bundle during a rotation
 	if d.clientCA, err = createAuthority(d.file(clientCAStem), "troupe client CA "+id, d.now); err != nil {
 		return err

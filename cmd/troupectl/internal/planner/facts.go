@@ -101,6 +101,8 @@ type Host struct {
 type Member struct {
 	Name, PeerURL string
 	Settings      Settings
+	// Mistakes are the reasons why the member must not get these Settings, each with its remedy.
+	Mistakes []string
 	// Files are those of /etc/troupe, except troupe.yaml.
 	Files map[string]File
 	// Folder is the troupe.yaml in its folder.

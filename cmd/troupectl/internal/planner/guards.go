@@ -114,6 +114,7 @@ func (p *pass) survey() {
 		if h.wanted() {
 			p.checkHost(h)
 			p.checkFolder(h)
+			p.checkMistakes(h)
 		}
 		next := cmp.Or(p.Flags.Package, h.Version)
 		for _, version := range []string{h.Version, h.Replaced} {
@@ -156,9 +157,9 @@ func (p *pass) checkHost(h Host) {
 		p.checkFiles(h)
 		p.checkSettings(h)
 		p.checkForced(h)
-		p.checkQuota(h)
 	case retired: // its files are moved aside
 	}
+	p.checkQuota(h)
 	const backup = "backup-url"
 	if h.Backup == BackupMissing && (!h.Data || h.Config.Settings[backup] != h.Want.Settings[backup]) &&
 		p.on(guardBackupDir) {
@@ -226,11 +227,21 @@ func (p *pass) checkForced(h Host) {
 	}
 }
 
-// checkQuota refuses to lower the quota to the size of the data. The first member that starts with it would stop the
-// writes of all, and be ready nevertheless.
+// checkMistakes keeps wrong settings from all hosts. Revocations, starts and removals do not use the settings.
+func (p *pass) checkMistakes(h Host) {
+	for _, mistake := range h.Want.Mistakes {
+		p.refuse(repair, "the settings have a mistake: %s", mistake)
+	}
+}
+
+// checkQuota refuses a quota at or below the size of the data, if the quota is lowered or the member is new. The first
+// member that starts with that quota would stop the writes of all, and be ready nevertheless.
 func (p *pass) checkQuota(h Host) {
 	next := quota(h.Want.Settings)
-	if next < quota(h.Config.Settings) && next <= p.Cluster.Size && h.Config.Settings != nil && !p.restoring {
+	lowered := h.Config.Settings != nil && next < quota(h.Config.Settings)
+	hasRun := h.Data || p.seated(h) && h.Seat.Started
+	joins := !hasRun || p.standing(h) == retired
+	if (lowered || joins) && next <= p.Cluster.Size && !p.restoring {
 		p.refuse(repair, "%s would get a quota-backend-bytes of %s, which stops all writes, because a database has %s "+
 			"bytes. Raise it, or compact and defragment first", h.Name(), fmt.Sprint(next), fmt.Sprint(p.Cluster.Size))
 	}

@@ -110,3 +110,33 @@ func TestPlan_NamesARemedyThatKeepsWhatTheHostsHave(t *testing.T) {
 		}
 	}
 }
+
+func TestPlan_AddsNoMemberWhoseQuotaTheDataExceeds(t *testing.T) {
+	for address, change := range map[string]func(*trial){
+		"h4": func(t *trial) { t.addMember("m4", "h4") },
+		"h3": func(t *trial) { t.revoke(t.dir.members[2]); t.addMember("m3", "h3") },
+	} {
+		for limit, refused := range map[string]bool{"20480": true, "20481": false} {
+			w := healthy(change)
+			w.Flags.Overwrite = true
+			w.Cluster.Size = 20480
+			w.Host(address).Want.Settings["quota-backend-bytes"] = limit
+			steps, problems := outcome(w)
+			if slices.Contains(steps, "add "+address) == refused || strings.Contains(problems, "quota") != refused {
+				t.Errorf("%s with a quota of %s: %q\n%s", address, limit, steps, problems)
+			}
+		}
+	}
+}
+
+func TestPlan_DeliversARevocationDespiteAMistakeInTheSettings(t *testing.T) {
+	w := healthy(func(t *trial) {
+		t.dir.clientSerials = []string{"leaked"}
+		t.dir.settings["log-level"] = "1"
+	})
+	w.Hosts[0].Want.Mistakes = []string{"correct log-level"}
+	steps, problems := outcome(w)
+	if !slices.Equal(steps, []string{"deliver h1", "deliver h2", "deliver h3"}) || !strings.Contains(problems, "log-level") {
+		t.Errorf("%q\n%s", steps, problems)
+	}
+}
