@@ -141,7 +141,7 @@
 //
 // In TestReusedTerms a voter returns on an old volume, and helps to elect a second leader of a term. The first leader
 // comes back with entries of its own. It must neither apply them nor answer a stale read, and the others must go on,
-// unless its term is later than theirs.
+// unless they have elected it with a log that reached a voter's commit index.
 //
 // In TestStarts an operator slips with the flags and volumes of members without auto, and then applies the remedy, or
 // makes a recovery that looks like a slip. A member must not serve after a slip that its peers or its archive can show,

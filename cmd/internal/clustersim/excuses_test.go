@@ -32,6 +32,10 @@ var (
 	founderServesOn = newLimit("second founding serves beside a restored cluster",
 		"A founder has restarted since its second founding, and only reports the others, which have another cluster ID.",
 		"it serves on once it has restarted and served")
+	outdatedElected = newLimit("majority exits under an outdated leader",
+		"A voter has forgotten two votes. Their winner is elected again, and its log has reached the commit index of a "+
+			"voter that elected it. Members of the majority then exit.",
+		"its log is at least as long as what one of them knows to be committed")
 	restoreUnknown = newLimit("superseded history serves unknowingly",
 		"A member serves a history that a restore has replaced. Its store has failed, and it has not learnt of "+
 			"the restore before.",

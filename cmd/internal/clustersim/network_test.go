@@ -124,6 +124,7 @@ func (p *process) Send(messages []*raftpb.Message) {
 		w.noteCampaign(m)
 		p.watchSent(m)
 		p.checkVote(m)
+		p.watchComeback(m)
 		p.sendAsOld(m)
 		switch peer := p.peer(to); {
 		case p.intercept(m), p.delayProposal(m):

@@ -54,6 +54,7 @@ var mistakes = []mistake{
 	{"a follower that is ahead confirms reads", "contradiction.go", "m.GetCommit() > commit", "false", rivalIsAlone},
 	{"appends carry no checksum", "reusedterm.go", "prev != nil", "false", logsUnmixed},
 	{"entries are not compared", "reusedterm.go", "!bytes.Equal(own.GetData(), e.GetData())", "false", logsUnmixed},
+	{"a candidate may lack committed entries", "reusedterm.go", "asksForVote(m)", "false", majorityStays},
 	{"every peer admitted", "standing.go", "c.cfg.Standing == nil", "true", strangersSilent},
 }
 
@@ -83,7 +84,7 @@ func (m mistake) test() string {
 	if m.checker == historiesApart || m.checker == founderListens {
 		return "TestLostFounders"
 	}
-	if m.checker == rivalIsAlone || m.checker == logsUnmixed {
+	if m.checker == rivalIsAlone || m.checker == logsUnmixed || m.checker == majorityStays {
 		return "TestReusedTerms"
 	}
 	if m.checker == strangersSilent || slices.Contains(compareMistakes, m) {

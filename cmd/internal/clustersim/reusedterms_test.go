@@ -6,6 +6,7 @@ import (
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
 	"troupe/proto"
@@ -15,6 +16,8 @@ import (
 const (
 	logsUnmixed  invariant = "members apply the same entries, also if a term has had two leaders"
 	rivalIsAlone invariant = "the first leader of a term that was won twice answers no stale read"
+
+	majorityStays invariant = "an outdated member does not make the majority exit"
 
 	termWonTwice = "term won twice"
 )
@@ -93,12 +96,16 @@ func (w *world) keepAway(m *member) {
 }
 
 func (w *world) meetAgain(first *member, term proto.Term, majority []*member) {
+	back := &comeback{member: first, logEnds: map[uint64]uint64{}, reachedCommit: map[uint64]bool{}}
+	w.strangers.comeback = back
 	write := func() bool { return w.leaderAmong(majority).process.putStray() }
 	for range 1 + w.random.IntN(10) {
 		w.require("a write", write)
 	}
 	acknowledged := w.leaderAmong(majority).process.troupe.Store.State().Applied
-	outranks := term > w.leaderAmong(majority).process.troupe.Raft.Status().Term
+	if term > w.leaderAmong(majority).process.troupe.Raft.Status().Term { // it has needed two elections
+		w.note("the first leader has the later term", first)
+	}
 	w.heal()
 	for i := 0; i < 100 && !first.retired; i++ {
 		if p := first.process; p.serving {
@@ -106,21 +113,49 @@ func (w *world) meetAgain(first *member, term proto.Term, majority []*member) {
 		}
 		w.sleep(w.upTo(w.cfg.Heartbeat))
 	}
-	if outranks { // it has needed two elections, so it is the others who cannot follow, and exit
-		w.note("the first leader has the later term", first)
+	exited := func() bool { return slices.ContainsFunc(majority, func(m *member) bool { return m.retired }) }
+	w.require("the first leader exits or follows", func() bool {
+		return exited() || first.retired || first.process.serving && first.revision() == majority[0].revision()
+	})
+	if exited() {
+		if !w.excused(outdatedElected, back.elected) {
+			w.fail(majorityStays, "a member of the majority has exited%s", w.describe())
+		}
 		return
 	}
 	w.require("the majority still writes", write)
-	w.require("the first leader exits or follows", func() bool {
-		return first.retired || first.process.serving && first.revision() == majority[0].revision()
-	})
 	if first.retired {
 		w.note("the first leader exits", first)
 	} else {
 		w.note("the first leader follows", first)
 	}
-	if slices.ContainsFunc(majority, func(m *member) bool { return m.retired }) {
-		w.fail(liveness, "a member of the majority has exited%s", w.describe())
+}
+
+// comeback follows the elections in which the first leader is a candidate after its return.
+type comeback struct {
+	*member
+	// logEnds has the candidate's last index in each term.
+	logEnds map[uint64]uint64
+	// reachedCommit has the terms in which the candidate got the vote of a member whose commit index its log reached.
+	reachedCommit map[uint64]bool
+	// elected is set once the candidate leads such a term.
+	elected bool
+}
+
+// watchComeback takes each message that is sent.
+func (p *process) watchComeback(m *raftpb.Message) {
+	if p.w.strangers == nil || p.w.strangers.comeback == nil {
+		return
+	}
+	c, term := p.w.strangers.comeback, m.GetTerm()
+	granted := m.GetType() == raftpb.MsgVoteResp && !m.GetReject()
+	switch {
+	case p.member == c.member && m.GetType() == raftpb.MsgVote:
+		c.logEnds[term] = m.GetIndex()
+	case p.member == c.member && fromLeader(m):
+		c.elected = c.elected || c.reachedCommit[term]
+	case granted && proto.MemberID(m.GetTo()) == c.ID && c.logEnds[term] >= p.raft.commit:
+		c.reachedCommit[term] = true
 	}
 }
 

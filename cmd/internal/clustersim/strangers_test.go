@@ -39,6 +39,8 @@ type strangerRun struct {
 	overwritten []*member
 	// revisions has the revision after each entry, if all members must have the same.
 	revisions map[proto.Index]proto.Revision
+	// comeback is set in TestReusedTerms once the majority has a leader of its own.
+	comeback *comeback
 }
 
 func simulateStrangers(t *testing.T, seed uint64, bug mutation) *world {

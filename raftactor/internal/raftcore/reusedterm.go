@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 
 	"go.etcd.io/raft/v3/raftpb"
+	pb "google.golang.org/protobuf/proto"
 
 	"troupe/proto"
 	"troupe/raftactor/internal/rafterr"
@@ -22,6 +23,7 @@ import (
 //   - A member exits if the leader has other data in the place of an entry that it has yet to commit. An append shows
 //     the entries that it carries. Until a follower has accepted one, the leader also adds the checksum of the entry
 //     that the append follows. Entries carry their requests' IDs, so equal ones have equal predecessors.
+//   - A voter rejects a candidate whose log ends before the voter's commit index.
 //
 // The checksum travels in the append's context, which raft does not use. A leader that sends none is believed.
 
@@ -31,6 +33,26 @@ const foundingTerm = 1
 // isRival reports whether a message comes from a second leader of this member's term.
 func (c *Core) isRival(m *raftpb.Message) bool {
 	return m.GetTerm() == uint64(c.term) && c.leader != 0 && !c.leads() && m.GetFrom() != uint64(c.leader)
+}
+
+// candidateLacksCommitted reports whether m is a vote request from a candidate whose log ends before this member's
+// commit index.
+//
+// Raft prefers the log with the later last term, however short that log is. Suppose that m2 has elected m3 in terms 3
+// and 4, and then returns on an old volume. m2 and m1 commit new writes in term 3. When m3 returns, its last entry has
+// term 4, so both would vote for m3, and then exit because their committed entries contradict the leader's.
+//
+// Without a forgotten vote, a candidate that lacks a committed entry cannot win, so the rejection delays no election.
+func (c *Core) candidateLacksCommitted(m *raftpb.Message) bool {
+	return asksForVote(m) && m.GetIndex() < c.node.BasicStatus().GetCommit()
+}
+
+// withoutLastTerm returns a copy of a vote request that raft rejects as outdated. The request must not simply be
+// dropped: without pre-vote, the request and its rejection are how the two members learn each other's terms.
+func withoutLastTerm(m *raftpb.Message) *raftpb.Message {
+	outdated := pb.CloneOf(m)
+	outdated.LogTerm = nil
+	return outdated
 }
 
 // attachChecksum tells a follower that has accepted no append yet which entry this one follows.
