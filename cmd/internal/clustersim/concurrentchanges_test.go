@@ -18,7 +18,7 @@ const (
 )
 
 var concurrentChangeSuite = suite{simulate: simulateConcurrentChanges, seeds: 45, coverage: []string{
-	"concurrent change accepted", "concurrent change failed",
+	"concurrent change accepted", "concurrent change failed", "a link of the leader is new",
 }}
 
 func TestConcurrentChanges(t *testing.T) { concurrentChangeSuite.run(t) }
@@ -39,6 +39,9 @@ func (w *world) changeAtOnce() {
 	leader := w.leader()
 	w.members[int(leader.ID)%len(w.founders)].process.exit(true, time.Hour)
 	w.sleep(healthyAfter)
+	if w.oneIn(3) {
+		w.renewLeaderLink(leader)
+	}
 	for _, p := range w.processes() {
 		if p.dead || p == leader && w.oneIn(2) {
 			continue
@@ -65,5 +68,17 @@ func (w *world) changeAtOnce() {
 	}
 	if !w.eventually(time.Minute, func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) }) {
 		w.fail(changesKeepQuorum, "no write succeeds%s", w.describe())
+	}
+}
+
+// renewLeaderLink cuts a follower off from the leader for a moment, so that the leader reaches a voter over a new link.
+func (w *world) renewLeaderLink(leader *process) {
+	for _, p := range w.processes() {
+		if !p.dead && p != leader {
+			w.note("a link of the leader is new", p.member)
+			w.cut(leader.member, p.member, w.cfg.Heartbeat)
+			w.sleep(2 * w.cfg.Heartbeat)
+			return
+		}
 	}
 }

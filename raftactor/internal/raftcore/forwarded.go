@@ -122,7 +122,8 @@ func (c *Core) permitsForwarded(e *raftpb.Entry) bool {
 	if err != nil {
 		return true // it changes nothing, and its proposer learns the reason when it applies the entry
 	}
-	ch := &MemberChange{Kind: cc.GetType(), ID: proto.MemberID(cc.GetNodeId()), Promotes: context.IsPromote}
+	ch := &MemberChange{Kind: cc.GetType(), ID: proto.MemberID(cc.GetNodeId()), Promotes: context.IsPromote,
+		forwarded: true}
 	return c.changeError(ch, c.cfg.Strict && e.GetIndex() != uncheckedMark) == nil
 }
 

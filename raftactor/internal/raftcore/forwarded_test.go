@@ -54,17 +54,30 @@ func TestForwarded_TheLeaderChecksAChangeAgainstItsOwnMembers(t *testing.T) {
 func TestForwarded_AChangeWaitsUntilItPassesOrItsProposerHasGivenUp(t *testing.T) {
 	for ticks, appended := range map[int]uint64{5: 1, 70: 0} {
 		s := leaderOfThree(t)
-		s.turn(t, "reached 3=49")
 		before := s.core.log.last()
 		if s.forward(t, "remove", 2, 0) {
-			t.Fatal("appended before member 3 counts as connected")
+			t.Fatal("appended before member 3 is reached")
 		}
 		for range ticks {
 			s.turn(t, "tick 1", "recv MsgHeartbeatResp from=2 term=2")
 		}
-		s.turn(t, "reached 3=50")
+		s.turn(t, "reached 3=0")
 		if got := s.core.log.last() - before; got != appended || !s.core.leads() {
 			t.Errorf("after %d ticks: %d entries appended, leads %t", ticks, got, s.core.leads())
+		}
+	}
+}
+
+// The links of a leader that has just restarted are new, but those of the proposer have lasted.
+func TestForwarded_AChangeDoesNotWaitForTheLeadersLinksToLast(t *testing.T) {
+	for _, c := range []struct {
+		verb string
+		node uint64
+	}{{"learner", 4}, {"add", 4}, {"remove", 2}} {
+		s := leaderOfThree(t)
+		s.turn(t, "reached 2=0", "reached 3=0")
+		if !s.forward(t, c.verb, c.node, 0) {
+			t.Errorf("%s %d was not appended", c.verb, c.node)
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (c *Core) changeError(ch *MemberChange, strict bool) error {
 	case ch.Promotes:
 		return c.promotionError(ch.ID, strict)
 	case ch.Kind == raftpb.ConfChangeRemoveNode:
-		return c.removalError(ch.ID, strict)
+		return c.removalError(ch, strict)
 	case !strict:
 		return nil
 	case ch.votes() && !startedEnough(c.started(), c.voters()+1, true):
@@ -171,8 +171,8 @@ func (c *Core) promotionError(id proto.MemberID, strict bool) error {
 // removalError checks a removal. Who leaves must not take the quorum along; a member that is not reached is no part of
 // it. The last voter cannot go at all: there would be nobody to be a cluster, and etcd, without the strict checks, ends
 // over it at every start.
-func (c *Core) removalError(id proto.MemberID, strict bool) error {
-	m := c.members.Member(id)
+func (c *Core) removalError(ch *MemberChange, strict bool) error {
+	m := c.members.Member(ch.ID)
 	voter := m != nil && !m.IsLearner
 	if voter && c.voters() == 1 {
 		return rafterr.ErrNotEnoughStarted
@@ -190,10 +190,10 @@ func (c *Core) removalError(id proto.MemberID, strict bool) error {
 	if !startedEnough(started, voters, false) {
 		return rafterr.ErrNotEnoughStarted
 	}
-	if _, reached := c.reached(id); id != c.cfg.Member && !reached {
+	if _, reached := c.reached(ch.ID); ch.ID != c.cfg.Member && !reached {
 		return nil
 	}
-	if c.connected()-1 < quorum(c.voters()-1) {
+	if c.connected(ch)-1 < quorum(c.voters()-1) {
 		return rafterr.ErrUnhealthy
 	}
 	return nil
@@ -203,9 +203,9 @@ func (c *Core) removalError(id proto.MemberID, strict bool) error {
 // member of a cluster is let in: it could never have two before. A learner leaves the quorum as it is.
 func (c *Core) healthyToAdd(ch *MemberChange) bool {
 	if !ch.votes() {
-		return c.connected() >= quorum(c.voters())
+		return c.connected(ch) >= quorum(c.voters())
 	}
-	return c.voters() == 1 || c.connected() >= quorum(c.voters()+1)
+	return c.voters() == 1 || c.connected(ch) >= quorum(c.voters()+1)
 }
 
 // startedEnough reports whether so many of so many voters are a quorum. grows says that a single one may take in a
@@ -229,13 +229,20 @@ func (c *Core) started() (n int) {
 }
 
 // connected is the number of voters, this member included, that have been reached for a while without a break.
-func (c *Core) connected() (n int) {
+//
+// For a forwarded change, every voter that is reached now counts. The proposer has already checked that its own links
+// are steady, and the links of a leader that has just restarted are all new.
+func (c *Core) connected(ch *MemberChange) (n int) {
+	steadyTicks := c.cfg.HealthTicks
+	if ch.forwarded {
+		steadyTicks = 0
+	}
 	for i := range c.members.Members {
 		m := &c.members.Members[i]
 		if m.IsLearner {
 			continue
 		}
-		if since, reached := c.reached(m.ID); m.ID == c.cfg.Member || reached && since >= c.cfg.HealthTicks {
+		if since, reached := c.reached(m.ID); m.ID == c.cfg.Member || reached && since >= steadyTicks {
 			n++
 		}
 	}
@@ -256,6 +263,8 @@ type MemberChange struct {
 	ID   proto.MemberID
 	// Promotes says that an addition gives a learner a vote.
 	Promotes bool
+	// forwarded is set if another member has checked the change and proposed it.
+	forwarded bool
 	// entry is the conf change itself.
 	entry *raftpb.ConfChange
 	// DecidedOn is the membership on which the leader based an automatic change; nil for a requested one.
