@@ -5,14 +5,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"sort"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore/storetest"
@@ -42,6 +47,31 @@ type archiver struct {
 	answers   int
 	// readFrom says where it has last found an object of each chain.
 	readFrom map[string]*volume
+	// lastLost is the newest entry that the actor named when it last began to report lost moments.
+	lastLost proto.Index
+}
+
+// lostEntries matches the warning with which that report begins. The metrics do not name the entries.
+var lostEntries = regexp.MustCompile(`"entries between \d+ and (\d+), up to`)
+
+// logger passes the warnings of a process in a backup run to its archiver.
+func (p *process) logger() zerolog.Logger {
+	log := p.w.logger(p.Name)
+	switch {
+	case p.w.backups == nil:
+		return log
+	case *verbose:
+		return log.Output(io.MultiWriter(os.Stdout, &p.archiver))
+	}
+	return zerolog.New(&p.archiver).Level(zerolog.WarnLevel)
+}
+
+// Write takes a line of the process's log.
+func (a *archiver) Write(line []byte) (int, error) {
+	if match := lostEntries.FindSubmatch(line); match != nil {
+		a.lastLost = proto.Index(must(strconv.ParseUint(string(match[1]), 10, 64)))
+	}
+	return len(line), nil
 }
 
 // report is what a member's metrics say.
@@ -83,6 +113,8 @@ type audit struct {
 	// at is the time of the journal's present entry.
 	at     time.Duration
 	copies map[*volume]*volumeCopy
+	// prunedUnrecorded is true for the entries that were pruned by a shorter retention than the archive recorded.
+	prunedUnrecorded map[proto.Index]bool
 }
 
 type volumeCopy struct {
@@ -104,7 +136,8 @@ func (w *world) record(step func(*audit)) {
 }
 
 func (w *world) auditBackup(scratchDir string) {
-	a := &audit{world: w, path: filepath.Join(scratchDir, "db"), copies: map[*volume]*volumeCopy{}}
+	a := &audit{world: w, path: filepath.Join(scratchDir, "db"), copies: map[*volume]*volumeCopy{},
+		prunedUnrecorded: map[proto.Index]bool{}}
 	for _, step := range w.backups.journal {
 		if step(a); w.failure != nil {
 			w.failure.at = a.at
@@ -182,11 +215,8 @@ func (p *process) checkPlaintext(v *volume, name string) {
 
 // noteDeleted checks that a deletion leaves every state restorable that the deleter's retention keeps, and the newest.
 func (p *process) noteDeleted(v *volume, name string) {
-	retention := p.archiver.flags.retention
-	if b := &p.w.archive; retention > 0 &&
-		(b.retentionMillis == archive.KeepAll || retention.Milliseconds() < b.retentionMillis) {
-		b.prunedUnrecorded = true
-	}
+	retention, recorded := p.archiver.flags.retention, p.w.archive.retentionMillis
+	unrecorded := retention > 0 && (recorded == archive.KeepAll || retention.Milliseconds() < recorded)
 	p.w.record(func(a *audit) {
 		before, c := a.restorable(v), a.copyOf(v)
 		c.chains = nil
@@ -202,6 +232,9 @@ func (p *process) noteDeleted(v *volume, name string) {
 				a.fail(pruningKeeps, "%s, with a retention of %v, has deleted %s, and so entry %d of %v", p.Name, retention,
 					name, i, a.log[i].time)
 				return
+			}
+			if before[i] && !after[i] {
+				a.prunedUnrecorded[proto.Index(i)] = unrecorded
 			}
 		}
 		a.count["deletion checked"]++
@@ -266,9 +299,13 @@ func (w *world) checkIncomplete(p *process, r report) {
 	case !r.incomplete:
 	case b.exchanged:
 		w.count["report of lost moments"]++
-	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock) &&
-		!w.excused(unrecordedRetention, w.archive.prunedUnrecorded):
-		w.fail(reportRestores, "%s reports lost moments, but only pruning has deleted any", p.Name)
+	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock):
+		last := p.archiver.lastLost
+		w.record(func(a *audit) {
+			if !a.excused(unrecordedRetention, a.prunedUnrecorded[last]) {
+				a.fail(reportRestores, "%s reports lost moments up to entry %d, but only pruning has deleted any", p.Name, last)
+			}
+		})
 	}
 }
 

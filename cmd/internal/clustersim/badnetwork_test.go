@@ -82,9 +82,11 @@ func (r *networkRun) elected(now time.Duration) {
 
 func (w *world) noteChange() { w.network.changes = append(w.network.changes, w.now()) }
 
-// noteCampaign takes each message that is sent. An election whose votes are split is one too.
+// noteCampaign takes each message that is sent. While there is no leader, each round of an election counts as a change,
+// because its votes may be split. A vote request that leaves a leader in place excuses no failure.
 func (w *world) noteCampaign(m *raftpb.Message) {
-	if w.network != nil && m.GetType() == raftpb.MsgVote {
+	leads := func(p *process) bool { return !p.dead && p.raft.leads }
+	if w.network != nil && m.GetType() == raftpb.MsgVote && !slices.ContainsFunc(w.processes(), leads) {
 		w.noteChange()
 	}
 }

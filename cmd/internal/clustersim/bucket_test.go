@@ -69,10 +69,8 @@ type bucket struct {
 	// chains are those that were begun, and writers maps each to the member that created its last segment.
 	chains  []string
 	writers map[string]string
-	// retentionMillis is the last one that a segment has recorded. prunedUnrecorded is set once a member has pruned by a
-	// shorter one.
-	retentionMillis  int64
-	prunedUnrecorded bool
+	// retentionMillis is the last one that a segment has recorded.
+	retentionMillis int64
 	// earlier is the log of the cluster before a restore, and earlierSeries are the series that it began.
 	earlier               []*entry
 	series, earlierSeries []string

@@ -56,7 +56,8 @@ var (
 		"A request fails, and its member does not serve, is avoided by clients, has a bad disk, or has a cut "+
 			"link to the leader.")
 	nearChange = newExcuse("request fails near a change of the leader or the links",
-		"A request fails within three election timeouts of an election or a change of the network.")
+		"A request fails within three election timeouts of a change of the network, a won election, or a vote "+
+			"request that was sent while there was no leader.")
 	noMajority = newExcuse("request or lease fails without a working majority",
 		"Half or more of the disks are full or hung, and a request fails. With a hung one, a renewed lease may "+
 			"end too.")
@@ -126,7 +127,8 @@ var (
 		"After a wrong clock, a report's age is too low, a time is not covered, or the error looks like downtime.",
 		"a wrong clock can shift them unnoticed")
 	unrecordedRetention = newLimit("moments lost to a shorter retention",
-		"A member reports lost moments, after another has pruned by a shorter retention than the archive records.",
+		"A member reports lost moments, and a pruning by a shorter retention than the archive records has deleted "+
+			"the newest of them.",
 		"has pruned before it could record that in the archive")
 	historiesUnordered = newLimit("wrong clock hides the order of two histories",
 		"A restore of the latest moment finds several histories, because the present one began under a wrong "+

@@ -161,7 +161,7 @@ func (p *process) main() {
 	p.applyBackupFlags(&cfg)
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
-		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDamageable,
+		Log: p.logger(), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDamageable,
 		Random: w.random.Float64, CommitLog: w.wrapCommitLog,
 		Fatal: func(_ string, reason any, stack []byte) {
 			if !p.exitsForFailedSync() {
