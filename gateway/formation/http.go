@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"troupe/proto/urltext"
 )
 
 // Path is the route on the peer port. Only members that run with auto have it.
@@ -71,7 +73,7 @@ func ask(ctx context.Context, client *http.Client, peerURL string, q Question) (
 	if err != nil {
 		return nil, err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodPost, peerURL+Path, bytes.NewReader(body))
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, urltext.Plain(peerURL)+Path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"troupe/proto"
+	"troupe/proto/urltext"
 )
 
 // Identity is what a member says about itself.
@@ -177,5 +178,6 @@ func replyAt(replies []Reply, urls []string) (found Reply) {
 }
 
 func overlap(a, b []string) bool {
-	return slices.ContainsFunc(a, func(url string) bool { return slices.Contains(b, url) })
+	b = urltext.PlainAll(b)
+	return slices.ContainsFunc(a, func(url string) bool { return slices.Contains(b, urltext.Plain(url)) })
 }

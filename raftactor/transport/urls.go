@@ -4,12 +4,14 @@ import (
 	"net/url"
 	"slices"
 	"sync"
+
+	"troupe/proto/urltext"
 )
 
 // baseURLs returns the scheme and host of each URL that has both.
 func baseURLs(texts []string) (bases []string) {
 	for _, text := range texts {
-		if u, err := url.Parse(text); err == nil && u.Scheme != "" && u.Host != "" {
+		if u, err := urltext.Parse(text); err == nil && u.Scheme != "" && u.Host != "" {
 			bases = append(bases, (&url.URL{Scheme: u.Scheme, Host: u.Host}).String())
 		}
 	}

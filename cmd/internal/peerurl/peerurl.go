@@ -6,9 +6,10 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"net/url"
 	"slices"
 	"time"
+
+	"troupe/proto/urltext"
 )
 
 // LookupTimeout leaves the system resolver, which waits 5 s for a name server, time to try the next one.
@@ -54,8 +55,8 @@ func (u *Comparer) ContainsAll(ctx context.Context, list, wanted []string) bool 
 
 // sameEndpoint reports whether two TCP URLs have the same scheme and port, and hosts that share an address.
 func (u *Comparer) sameEndpoint(ctx context.Context, a, b string) bool {
-	x, errX := url.Parse(a)
-	y, errY := url.Parse(b)
+	x, errX := urltext.Parse(a)
+	y, errY := urltext.Parse(b)
 	if errX != nil || errY != nil || x.Scheme != y.Scheme || x.Port() != y.Port() || x.Port() == "" {
 		return false
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -13,6 +12,7 @@ import (
 
 	"troupe/gateway/internal/rpcerr"
 	"troupe/proto"
+	"troupe/proto/urltext"
 	"troupe/raftactor"
 )
 
@@ -92,7 +92,7 @@ func (s *Server) memberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*
 	if _, err := checkPeerURLs(r.PeerURLs); err != nil {
 		return nil, err
 	}
-	updated := proto.Member{ID: proto.MemberID(r.ID), PeerURLs: r.PeerURLs}
+	updated := proto.Member{ID: proto.MemberID(r.ID), PeerURLs: urltext.PlainAll(r.PeerURLs)}
 	m, err := s.changeMembers(ctx, raftactor.UpdateMember, updated)
 	if err != nil {
 		return nil, err
@@ -124,7 +124,7 @@ func checkPeerURLs(urls []string) ([]string, error) {
 	}
 	out := make([]string, len(urls))
 	for i, text := range urls {
-		u, err := url.Parse(strings.TrimSpace(text))
+		u, err := urltext.Parse(strings.TrimSpace(text))
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", rpcerr.ErrMemberURLs, err)
 		}

@@ -15,6 +15,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/proto"
+	"troupe/proto/urltext"
 	"troupe/raftactor"
 	"troupe/raftactor/transport/internal/hedge"
 )
@@ -124,6 +125,7 @@ func decodeMembers(body []byte, members *[]proto.Member) error {
 		if m.ID == 0 {
 			return errors.New("a member has no ID")
 		}
+		m.PeerURLs = urltext.PlainAll(m.PeerURLs)
 		*members = append(*members, m)
 	}
 	_, err := d.Token()
@@ -158,7 +160,7 @@ func noRoute(err error) bool {
 }
 
 func (c *Client) do(ctx context.Context, peerURL string, call call) (http.Header, error) {
-	url := peerURL + call.path
+	url := urltext.Plain(peerURL) + call.path
 	request, err := http.NewRequestWithContext(ctx, call.method, url, bytes.NewReader(call.body))
 	if err != nil {
 		return nil, err

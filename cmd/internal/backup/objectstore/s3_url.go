@@ -13,6 +13,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"troupe/proto/urltext"
 )
 
 // s3Config is what an s3:// URL and the environment say about a bucket.
@@ -115,7 +117,7 @@ func parseEndpoint(parameter string) (url.URL, error) {
 	if !strings.Contains(text, "://") {
 		text = "https://" + text
 	}
-	u, err := url.Parse(text)
+	u, err := urltext.Parse(text)
 	if err != nil || strings.ContainsAny(text, "@?#") || u.Scheme != "http" && u.Scheme != "https" ||
 		strings.Trim(u.Path, "/") != "" || !s3utils.IsValidDomain(u.Hostname()) && !s3utils.IsValidIP(u.Hostname()) {
 		return url.URL{}, errors.New("the endpoint, from the URL, AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL, must be " +

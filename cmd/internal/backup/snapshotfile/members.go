@@ -13,6 +13,7 @@ import (
 
 	"troupe/cmd/internal/peerurl"
 	"troupe/proto"
+	"troupe/proto/urltext"
 	"troupe/raftactor"
 	"troupe/storeactor"
 )
@@ -23,7 +24,7 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	if len(o.Members) > 0 {
 		return o.Members, o.Self, nil
 	}
-	cluster, err := types.NewURLsMap(o.InitialCluster)
+	cluster, err := types.NewURLsMap(urltext.Plain(o.InitialCluster))
 	if err != nil {
 		return nil, self, fmt.Errorf("--initial-cluster=%q is not a list of NAME=http://HOST:PORT or "+
 			"NAME=https://HOST:PORT: %w", o.InitialCluster, err)
@@ -35,7 +36,7 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	if urls := cluster.URLs(); len(slices.Compact(slices.Clone(urls))) != len(urls) {
 		return nil, self, fmt.Errorf("--initial-cluster=%q has a duplicate URL", o.InitialCluster)
 	}
-	advertised, err := types.NewURLs(strings.Split(o.PeerURLs, ","))
+	advertised, err := types.NewURLs(strings.Split(urltext.Plain(o.PeerURLs), ","))
 	if err != nil {
 		return nil, self, fmt.Errorf("--initial-advertise-peer-urls needs http://HOST:PORT or https://HOST:PORT: %w", err)
 	}
@@ -81,7 +82,7 @@ func votersList(members []proto.Member) string {
 		if m.IsLearner {
 			continue
 		}
-		for _, url := range m.PeerURLs {
+		for _, url := range urltext.PlainAll(m.PeerURLs) {
 			entries = append(entries, cmp.Or(m.Name, "NAME")+"="+url) // a member that has never started has no name
 		}
 	}

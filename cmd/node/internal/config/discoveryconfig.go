@@ -9,6 +9,8 @@ import (
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"troupe/proto/urltext"
 )
 
 // DiscoveryConfig tells a member without a WAL where to look up its initial cluster. Set SRVDomain or Endpoints
@@ -84,7 +86,7 @@ func ClientSpec(d *DiscoveryConfig) (clientv3.ConfigSpec, error) {
 			d.MaxSendBytes, d.MaxReceiveBytes)
 	}
 	return clientv3.ConfigSpec{
-		Endpoints:          d.Endpoints,
+		Endpoints:          urltext.PlainAll(d.Endpoints),
 		DialTimeout:        cmp.Or(d.DialTimeout, defaultDiscovery().DialTimeout),
 		RequestTimeout:     cmp.Or(d.RequestTimeout, defaultDiscovery().RequestTimeout),
 		KeepAliveTime:      d.KeepaliveTime,

@@ -14,6 +14,7 @@ import (
 	"troupe/cmd/internal/fatal"
 	"troupe/cmd/node/internal/certs"
 	"troupe/proto"
+	"troupe/proto/urltext"
 )
 
 // TLSConfig holds the TLS settings for clients or for peers. They apply to URLs with the scheme https or unixs. All
@@ -47,7 +48,7 @@ func (c *Config) validateTLS() error {
 func WarnOfStoredPeerURLs(c *Config, log zerolog.Logger, self proto.Member) {
 	_, peer := TLSSides(c)
 	for _, stored := range self.PeerURLs {
-		if u, err := url.Parse(stored); err == nil && peer.WrongScheme(*u) {
+		if u, err := urltext.Parse(stored); err == nil && peer.WrongScheme(*u) {
 			log.Warn().Str("url", stored).Stringer("local-member-id", self.ID).
 				Msg("the member's stored peer URL has a port that is served only with the other scheme, so peers cannot " +
 					"connect; change it with `troupectl member update ID --peer-urls=URLS`, which needs a quorum, or change " +

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"troupe/cmd/internal/fatal"
+	"troupe/proto/urltext"
 )
 
 func (c *Config) validateURLs() (err error) {
@@ -89,7 +90,7 @@ func ParseCluster(s string) (map[string][]string, error) {
 		if _, err := ParseURLs(address); err != nil {
 			return nil, fmt.Errorf("error setting up initial cluster: %w (--initial-cluster)", err)
 		}
-		members[name] = append(members[name], address)
+		members[name] = append(members[name], urltext.Plain(address))
 	}
 	if len(members) == 0 {
 		return nil, fmt.Errorf("--initial-cluster %q names no member: give name=peer-url", s)
@@ -105,7 +106,7 @@ func ParseURLs(s string) ([]url.URL, error) {
 		if part == "" {
 			continue
 		}
-		u, err := url.Parse(part)
+		u, err := urltext.Parse(part)
 		if err == nil {
 			err = checkURLForm(u)
 		}

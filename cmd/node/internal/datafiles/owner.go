@@ -14,6 +14,7 @@ import (
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
+	"troupe/proto/urltext"
 )
 
 // CheckOwner fails if the data is that of another member than the flags describe, as on a cloned or swapped volume. Two
@@ -45,7 +46,7 @@ func (f *Files) CheckOwner(cfg *config.Config) error {
 func (f *Files) StillAtItsAddress(ctx context.Context, cfg *config.Config, resolver peerurl.Resolver) (bool, error) {
 	hosts := &hostLookups{resolver: resolver, found: map[string][]netip.Addr{}}
 	for _, text := range f.Restored.Membership.Member(f.Meta.Member).PeerURLs {
-		stored, err := url.Parse(text)
+		stored, err := urltext.Parse(text)
 		if err != nil {
 			continue
 		}
@@ -133,7 +134,7 @@ var foreignAddressErrors = []syscall.Errno{
 
 // shareAddress ignores the scheme, which changes when TLS is turned on.
 func shareAddress(a, b []string) bool {
-	address := func(url string) string { return url[strings.Index(url, ":")+1:] }
+	address := func(url string) string { return urltext.Plain(url[strings.Index(url, ":")+1:]) }
 	return slices.ContainsFunc(a, func(url string) bool {
 		return slices.ContainsFunc(b, func(other string) bool { return address(url) == address(other) })
 	})

@@ -18,6 +18,7 @@ func TestCheckOwner(t *testing.T) {
 	members := []proto.Member{
 		{ID: 1, Name: "m1", PeerURLs: []string{"http://a:1"}}, {ID: 2, Name: "m2", PeerURLs: []string{"http://b:1"}},
 	}
+	members[0].PeerURLs = append(members[0].PeerURLs, "http://[10.0.0.1]:1") // as an older etcd has stored it
 	for what, c := range map[string]struct {
 		list    string // which begins with the member that starts on the data of m1
 		members int
@@ -25,6 +26,7 @@ func TestCheckOwner(t *testing.T) {
 	}{
 		"unchanged":                  {"m1=http://a:1,m2=http://b:1", 2, true},
 		"renamed, with TLS":          {"n1=https://a:1,n2=https://b:1", 2, true},
+		"stored with brackets":       {"n1=http://10.0.0.1:1,n2=http://b:1", 2, true},
 		"moved":                      {"m1=http://c:1,m2=http://b:1", 2, true},
 		"moved alone":                {"m1=http://c:1", 1, true},
 		"swapped":                    {"m2=http://b:1,m1=http://a:1", 2, false},

@@ -14,6 +14,7 @@ import (
 	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
+	"troupe/proto/urltext"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
 )
@@ -115,7 +116,7 @@ func checkIdentity(cfg *config.Config, id proto.MemberID, m *proto.Membership) e
 	}
 	urls := slices.Sorted(slices.Values(config.URLStrings(cfg.AdvertisePeerURLs)))
 	for _, other := range m.Members {
-		if other.Name == cfg.Name && slices.Equal(urls, slices.Sorted(slices.Values(other.PeerURLs))) {
+		if other.Name == cfg.Name && slices.Equal(urls, slices.Sorted(slices.Values(urltext.PlainAll(other.PeerURLs)))) {
 			return fmt.Errorf("the WAL in %s belongs to member %s (%q), but --name and --initial-advertise-peer-urls are "+
 				"those of member %s: pass this member's own --wal-dir. If its WAL is lost: %s", config.WalDirOf(cfg), id,
 				owner.Name,

@@ -5,12 +5,12 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"net/url"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"troupe/proto"
+	"troupe/proto/urltext"
 	"troupe/raftactor/transport/peerapi"
 )
 
@@ -93,7 +93,7 @@ func (d *DialBack) Awaited(raft *proto.RaftStatus, members *proto.Membership, up
 func HasHostName(peerURLs []string) bool { return slices.ContainsFunc(peerURLs, hasHostName) }
 
 func hasHostName(peerURL string) bool {
-	u, err := url.Parse(peerURL)
+	u, err := urltext.Parse(peerURL)
 	if err != nil {
 		return false
 	}

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"troupe/proto/urltext"
 )
 
 // Endpoints returns the endpoints that the user named, or those discovered with --discovery-srv.
@@ -67,7 +69,7 @@ func (e *Env) resolveEndpoints(ctx context.Context) error {
 		return errors.New("--endpoints is empty")
 	}
 	for i := range e.endpoints {
-		e.endpoints[i] = strings.TrimSpace(e.endpoints[i])
+		e.endpoints[i] = urltext.Plain(strings.TrimSpace(e.endpoints[i]))
 		if _, err := e.parseEndpoint(e.endpoints[i]); err != nil {
 			return err
 		}

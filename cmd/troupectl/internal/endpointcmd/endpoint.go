@@ -16,6 +16,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/urltext"
 )
 
 // Command returns the endpoint command.
@@ -53,7 +54,7 @@ func (s *survey) endpoints(ctx context.Context) ([]string, error) {
 	}
 	var urls []string
 	for _, m := range r.Members {
-		urls = append(urls, m.ClientURLs...)
+		urls = append(urls, urltext.PlainAll(m.ClientURLs)...)
 	}
 	if len(urls) == 0 {
 		return nil, errors.New("the member list has no client URLs yet; name the members in --endpoints, without --cluster")

@@ -12,6 +12,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
+	"troupe/proto/urltext"
 )
 
 // clusterFlag adds --cluster. The function it returns lists the endpoints to ask, and the address to print for each.
@@ -51,7 +52,8 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoint
 // member. Another may answer at the first client URL, so that is printed as it is.
 func addresses(members []*pb.Member, m *pb.Member, forwarded string) (dialled, printed string) {
 	if forwarded == "" {
-		return m.ClientURLs[0], m.ClientURLs[0]
+		first := urltext.Plain(m.ClientURLs[0])
+		return first, first
 	}
 	return forwarded, roster.Printed(members, m.ClientURLs, forwarded)
 }

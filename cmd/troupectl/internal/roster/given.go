@@ -3,7 +3,6 @@ package roster
 import (
 	"context"
 	"net"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/urltext"
 )
 
 // IDs are derived from flags, so they do not tell two clusters apart. A server behind a forwarded port may advertise
@@ -115,7 +115,7 @@ func redial(ctx context.Context, client *clientv3.Client, endpoint string) *pb.R
 func sameAddress(a, b string) bool {
 	plain := func(address string) string {
 		address = strings.TrimPrefix(strings.TrimPrefix(address, "http://"), "https://")
-		address = strings.TrimSuffix(address, "/")
+		address = urltext.Plain(strings.TrimSuffix(address, "/"))
 		if port, local := strings.CutPrefix(address, "localhost:"); local {
 			return "127.0.0.1:" + port
 		}
@@ -169,7 +169,7 @@ func (m *Member) preferGiven(answers []answer) {
 // localhost is no such URL. Without any, and in errors and suggested commands, it is the dialled address.
 func Printed(members []*pb.Member, advertised []string, dialled string) string {
 	own := slices.DeleteFunc(slices.Clone(advertised), func(address string) bool {
-		u, err := url.Parse(address)
+		u, err := urltext.Parse(address)
 		return err != nil || u.Scheme != "http" && u.Scheme != "https" || slices.Contains(localHosts, u.Hostname()) ||
 			advertisers(members, address) > 1
 	})

@@ -15,6 +15,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/cmd/troupectl/internal/cli"
+	"troupe/proto/urltext"
 )
 
 // Member is an entry of the member list, or a bare endpoint if there is no list.
@@ -96,7 +97,7 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 }
 
 func inDialOrder(clientURLs []string) []string {
-	urls := slices.Sorted(slices.Values(clientURLs))
+	urls := slices.Sorted(slices.Values(urltext.PlainAll(clientURLs)))
 	slices.Reverse(urls) // https before http
 	return urls
 }
@@ -104,7 +105,8 @@ func inDialOrder(clientURLs []string) []string {
 func newMember(header *pb.ResponseHeader, m *pb.Member) Member {
 	urls := inDialOrder(m.ClientURLs)
 	return Member{ID: Hex(m.ID), Name: cmp.Or(m.Name, Hex(m.ID)), Learner: m.IsLearner,
-		Cluster: Hex(header.GetClusterId()), PeerURLs: m.PeerURLs, Endpoints: urls, ClientURLs: m.ClientURLs}
+		Cluster: Hex(header.GetClusterId()), PeerURLs: urltext.PlainAll(m.PeerURLs), Endpoints: urls,
+		ClientURLs: urltext.PlainAll(m.ClientURLs)}
 }
 
 // Listed returns the member list that an open connection yields. Unlike Find, it waits for no dead endpoint.
