@@ -13,7 +13,12 @@ import (
 
 // dialConfig says how this member connects to its peers.
 func dialConfig(c *Config, tls transport.Connector) transport.DialConfig {
-	return transport.DialConfig{Timeout: time.Second + c.Election, LocalAddr: config.LocalAddr(c), TLS: tls}
+	var hosts []string
+	for _, u := range c.AdvertisePeerURLs {
+		hosts = append(hosts, u.Hostname())
+	}
+	return transport.DialConfig{Timeout: time.Second + c.Election, LocalAddr: config.LocalAddr(c), TLS: tls,
+		Routes: transport.NewRoutes(hosts)}
 }
 
 // newTransport makes the transport. seeds are the peers that a new member knows of before its log names them.
@@ -22,7 +27,7 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 	t.transport, err = transport.New(t.System, transport.Config{
 		Member: t.Meta.Member, Cluster: t.Meta.Cluster, PeerURLs: URLStrings(t.cfg.AdvertisePeerURLs),
 		Version: CompatibleVersion, Seeds: seeds,
-		Dial: dialConfig(&t.cfg, t.tls.peer), ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
+		Dial: t.peerDial, ReadTimeout: t.cfg.RaftReadTimeout, WriteTimeout: t.cfg.RaftWriteTimeout,
 		Raft: t.Raft, Snapshots: snapshots{t.Raft.Snapshots(), t},
 		Removed: t.RemovedBy, ForcedOut: t.forcedOut,
 		CalledByOtherCluster: func(url string) { t.Compare.CalledFrom(url) },

@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
 	"github.com/rs/zerolog"
 	"golang.org/x/net/http/httpproxy"
 
-	"troupe/proto/rawsocket"
 	"troupe/raftactor/transport/internal/hedge"
 )
 
@@ -23,6 +21,8 @@ type DialConfig struct {
 	Timeout time.Duration
 	// LocalAddr is the source address of TCP connections. It may be nil.
 	LocalAddr net.Addr
+	// Routes is shared by all connections of the member. It may be nil.
+	Routes *Routes
 	// Resolver resolves the names of peers, which are then dialed directly. If it is nil, the system's resolver,
 	// HTTP_PROXY, HTTPS_PROXY and NO_PROXY apply.
 	Resolver *net.Resolver
@@ -53,83 +53,65 @@ type connectionOptions struct {
 }
 
 // roundTripper selects the network by the scheme of the URL.
-type roundTripper struct{ tcp, unix *http.Transport }
+type roundTripper struct {
+	tcp, unix *http.Transport
+	router    *httpRouter
+}
 
 // socketKey is the context key of a socket's name. The address that net/http dials may have a port added.
 type socketKey struct{}
 
+// dialFunc opens a connection to HOST:PORT.
+type dialFunc func(ctx context.Context, address string) (net.Conn, error)
+
 func newRoundTripper(cfg DialConfig, options connectionOptions, log *limitedLog) roundTripper {
-	timeout := cmp.Or(cfg.Timeout, dialTimeoutDefault)
+	timeout, routes := cmp.Or(cfg.Timeout, dialTimeoutDefault), cmp.Or(cfg.Routes, NewRoutes(nil))
 	// Keep-alive probes detect a host that disappears while we wait for a slow response.
 	keepAlive := net.KeepAliveConfig{Enable: true, Idle: ioTimeoutDefault, Interval: ioTimeoutDefault, Count: 3}
-	tcp := &net.Dialer{Timeout: timeout, LocalAddr: cfg.LocalAddr, Resolver: cfg.Resolver, KeepAliveConfig: keepAlive}
-	r := roundTripper{
-		tcp:  options.transport("tcp", cfg.TLS, tcp),
-		unix: options.transport("unix", cfg.TLS, &net.Dialer{Timeout: timeout}),
+	tcp := &directDialer{network: "tcp", tls: cfg.TLS, routes: routes, log: log,
+		dialer: &net.Dialer{Timeout: timeout, LocalAddr: cfg.LocalAddr, Resolver: cfg.Resolver, KeepAliveConfig: keepAlive}}
+	if options.lastAddress {
+		tcp.last = &lastAddresses{}
 	}
+	unix := &directDialer{network: "unix", tls: cfg.TLS, routes: NewRoutes(nil), log: log,
+		dialer: &net.Dialer{Timeout: timeout}}
+	proxies := &httpproxy.Config{}
 	if cfg.Resolver == nil {
-		options.useProxies(r.tcp, &proxyDialer{dialer: tcp, log: log,
-			secure: func(ctx context.Context, c net.Conn, address string) (net.Conn, error) {
-				return connectTLS(ctx, cfg.TLS, c, address)
-			}})
+		proxies = httpproxy.FromEnvironment()
 	}
+	proxyFor := proxies.ProxyFunc()
+	dialTLS := (&proxyDialer{proxyFor: proxyFor, direct: tcp}).dial
 	if options.hedged {
-		once := r.tcp.DialTLSContext
-		r.tcp.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-			return hedge.Dial(ctx, hedgeInterval, func(ctx context.Context) (net.Conn, error) {
-				return once(ctx, network, address)
-			})
-		}
+		dialTLS = hedged(dialTLS)
 	}
+	r := roundTripper{
+		tcp:    options.transport(tcp.dial, dialTLS),
+		unix:   options.transport(unix.dial, unix.dialTLS),
+		router: &httpRouter{proxyFor: proxyFor, direct: tcp},
+	}
+	r.tcp.Proxy = r.router.proxy
 	return r
 }
 
-// useProxies makes t follow the proxy variables of the environment. net/http itself handles only http peers.
-func (o connectionOptions) useProxies(t *http.Transport, proxied *proxyDialer) {
-	proxyFor, direct := httpproxy.FromEnvironment().ProxyFunc(), t.DialTLSContext
-	t.Proxy = func(req *http.Request) (*url.URL, error) {
-		if req.URL.Scheme != "http" {
-			return nil, nil
-		}
-		return proxyFor(req.URL)
-	}
-	t.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
-		via, err := proxyFor(&url.URL{Scheme: "https", Host: address})
-		if err != nil || via == nil || via.Host == address {
-			return direct(ctx, network, address)
-		}
-		conn, err := proxied.dial(ctx, via, address)
-		if err != nil {
-			return nil, err
-		}
-		return withTimeouts(conn, o.read, o.write), nil
+func hedged(once dialFunc) dialFunc {
+	return func(ctx context.Context, address string) (net.Conn, error) {
+		return hedge.Dial(ctx, hedgeInterval, func(ctx context.Context) (net.Conn, error) { return once(ctx, address) })
 	}
 }
 
-func (o connectionOptions) transport(network string, connector Connector, dialer *net.Dialer) *http.Transport {
-	connect := dialer.DialContext
-	if o.lastAddress && network == "tcp" {
-		connect = (&lastAddresses{dialer: dialer}).dial
-	}
-	dial := func(ctx context.Context, address string, secure bool) (net.Conn, error) {
-		socket, _ := ctx.Value(socketKey{}).(string)
-		conn, err := connect(ctx, network, cmp.Or(socket, address))
-		conn = rawsocket.Wrap(conn)
-		if err == nil && secure {
-			conn, err = connectTLS(ctx, connector, conn, address)
+func (o connectionOptions) transport(plain, secure dialFunc) *http.Transport {
+	timed := func(dial dialFunc) func(context.Context, string, string) (net.Conn, error) {
+		return func(ctx context.Context, _, address string) (net.Conn, error) {
+			conn, err := dial(ctx, address)
+			if err != nil {
+				return nil, err
+			}
+			return withTimeouts(conn, o.read, o.write), nil
 		}
-		if err != nil {
-			return nil, err
-		}
-		return withTimeouts(conn, o.read, o.write), nil
 	}
 	return &http.Transport{
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return dial(ctx, address, false)
-		},
-		DialTLSContext: func(ctx context.Context, _, address string) (net.Conn, error) {
-			return dial(ctx, address, true)
-		},
+		DialContext:            timed(plain),
+		DialTLSContext:         timed(secure),
 		DisableCompression:     true,
 		DisableKeepAlives:      o.idle == 0,
 		IdleConnTimeout:        o.idle,
@@ -143,7 +125,9 @@ func (o connectionOptions) transport(network string, connector Connector, dialer
 func (r roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	switch scheme := req.URL.Scheme; {
 	case scheme == "http" || scheme == "https":
-		return r.tcp.RoundTrip(req)
+		resp, err := r.tcp.RoundTrip(req)
+		r.router.learn(req, resp, err)
+		return resp, err
 	case (scheme == "unix" || scheme == "unixs") && req.URL.Host != "":
 		req = req.Clone(context.WithValue(req.Context(), socketKey{}, req.URL.Host))
 		req.URL.Scheme = strings.Replace(scheme, "unix", "http", 1)

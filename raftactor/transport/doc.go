@@ -35,8 +35,14 @@
 // # TLS
 //
 // The caller owns certificates and checks: ServeTLS takes a Handshaker, and DialConfig a Connector. The protocol stays
-// HTTP/1.1. A failed handshake counts as a failed dial, so its proposal goes back to raft. Connections follow
-// HTTP_PROXY, HTTPS_PROXY and NO_PROXY.
+// HTTP/1.1. A failed handshake counts as a failed dial, so its proposal goes back to raft.
+//
+// # Routes
+//
+// A host's environment must not cut its member off, so a connection that fails is tried by another route. An https peer
+// is dialed through HTTPS_PROXY first, and directly if that fails (proxyDialer). An http peer is dialed directly first,
+// and through HTTP_PROXY if that fails (httpRouter). NO_PROXY applies to both. A direct connection comes from the
+// address that the kernel picks, and from the advertised address if that fails (directDialer).
 //
 // # Removal
 //

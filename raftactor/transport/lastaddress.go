@@ -14,21 +14,19 @@ const lastAddressesMax = 256
 // where etcd would wait for it to recover, and that must not make a healed link depend on DNS. It is for streams only,
 // which name their recipient: a member that has inherited the address refuses them.
 type lastAddresses struct {
-	dialer *net.Dialer
-
 	mu     sync.Mutex
 	byName map[string]string
 }
 
-func (l *lastAddresses) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	conn, err := l.dialer.DialContext(ctx, network, address)
+func (l *lastAddresses) dial(ctx context.Context, dialer *net.Dialer, address string) (net.Conn, error) {
+	conn, err := dialer.DialContext(ctx, "tcp", address)
 	if err == nil {
 		l.remember(address, conn.RemoteAddr().String())
 		return conn, nil
 	}
 	lookup, failed := errors.AsType[*net.DNSError](err)
 	if last := l.recall(address); failed && !lookup.IsNotFound && last != "" {
-		if conn, lastErr := l.dialer.DialContext(ctx, network, last); lastErr == nil {
+		if conn, lastErr := dialer.DialContext(ctx, "tcp", last); lastErr == nil {
 			return conn, nil
 		}
 	}

@@ -24,10 +24,10 @@ func TestLastAddresses_StandInOnlyForAResolverThatFails(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer listener.Close()
-	known := &lastAddresses{dialer: &net.Dialer{Resolver: resolver}}
+	known, dialer := &lastAddresses{}, &net.Dialer{Resolver: resolver}
 	check := func(when string, connects bool) {
 		t.Helper()
-		conn, err := known.dial(testContext(t), "tcp", strings.Replace(listener.Addr().String(), "127.0.0.1", "m1.test", 1))
+		conn, err := known.dial(testContext(t), dialer, strings.Replace(listener.Addr().String(), "127.0.0.1", "m1.test", 1))
 		if err == nil {
 			conn.Close()
 		}

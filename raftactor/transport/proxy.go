@@ -14,13 +14,16 @@ import (
 // for the whole machine, with a proxy that cannot reach the peers or whose address they reject. It therefore falls back
 // to a direct connection, and keeps to the route that worked last.
 type proxyDialer struct {
-	dialer       *net.Dialer
-	secure       tunnel.Secure
-	log          *limitedLog
+	proxyFor     func(*url.URL) (*url.URL, error)
+	direct       *directDialer
 	preferDirect atomic.Bool
 }
 
-func (d *proxyDialer) dial(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+func (d *proxyDialer) dial(ctx context.Context, address string) (net.Conn, error) {
+	via, err := d.proxyFor(&url.URL{Scheme: "https", Host: address})
+	if err != nil || via == nil || via.Host == address {
+		return d.direct.dialTLS(ctx, address)
+	}
 	direct := d.preferDirect.Load()
 	conn, err := d.dialRoute(ctx, direct, via, address)
 	if err != nil {
@@ -38,7 +41,7 @@ func (d *proxyDialer) dial(ctx context.Context, via *url.URL, address string) (n
 		case !accepted:
 			d.preferDirect.Store(!direct)
 		case direct:
-			d.log.problem("proxy").Str("proxy", via.Host).Str("remote-addr", address).Err(err).
+			d.direct.log.problem("proxy").Str("proxy", via.Host).Str("remote-addr", address).Err(err).
 				Msg("a connection through HTTPS_PROXY failed; connecting to peers directly; add them to NO_PROXY")
 		}
 	}}, nil
@@ -46,19 +49,19 @@ func (d *proxyDialer) dial(ctx context.Context, via *url.URL, address string) (n
 
 func (d *proxyDialer) dialRoute(ctx context.Context, direct bool, via *url.URL, address string) (net.Conn, error) {
 	if direct {
-		conn, err := d.dialer.DialContext(ctx, "tcp", address)
-		if err != nil {
-			return nil, err
-		}
-		return d.secure(ctx, conn, address)
+		return d.direct.dialTLS(ctx, address)
 	}
 	limited, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	conn, err := tunnel.Open(limited, d.dialer, d.secure, via, address)
+	conn, err := tunnel.Open(limited, d.direct.dialer, d.secure, via, address)
 	if err != nil {
 		return nil, &net.OpError{Op: opProxy, Net: "tcp", Err: err}
 	}
 	return d.secure(ctx, conn, address)
+}
+
+func (d *proxyDialer) secure(ctx context.Context, conn net.Conn, address string) (net.Conn, error) {
+	return connectTLS(ctx, d.direct.tls, conn, address)
 }
 
 // trialConn reports whether the peer answers or ends the connection. With TLS 1.3, the first read is the earliest that

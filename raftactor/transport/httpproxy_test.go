@@ -1,0 +1,81 @@
+package transport
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+
+	"github.com/rs/zerolog"
+)
+
+// The peer has a name, because no proxy is ever used for a loopback address.
+func TestHTTPProxy_IsUsedOnlyWhileADirectConnectionFails(t *testing.T) {
+	var atPeer, atProxy, dials atomic.Int64
+	var blocked, forwards atomic.Bool
+	respondAsPeer := func(w http.ResponseWriter, r *http.Request) {
+		if body, _ := io.ReadAll(r.Body); string(body) != "proposal" {
+			t.Errorf("the peer got %q", body)
+		}
+		atPeer.Add(1)
+		w.Header().Set(headerCluster, testCluster.String())
+	}
+	peer := httptest.NewServer(http.HandlerFunc(respondAsPeer))
+	defer peer.Close()
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if atProxy.Add(1); forwards.Load() {
+			respondAsPeer(w, r)
+		} else {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer proxy.Close()
+	t.Setenv("HTTP_PROXY", proxy.URL)
+	t.Setenv("NO_PROXY", "other")
+	r := newRoundTripper(DialConfig{Timeout: testTimeout}, connectionOptions{}, newLimitedLog(zerolog.Nop()))
+	r.router.direct.dialer.Control = func(_, address string, _ syscall.RawConn) error {
+		if address == peer.Listener.Addr().String() && blocked.Load() {
+			dials.Add(1)
+			return syscall.ECONNREFUSED
+		}
+		return nil
+	}
+	type counts struct{ atPeer, atProxy, refusedDials int64 }
+	for _, step := range []struct {
+		name              string
+		blocked, forwards bool
+		want              counts
+	}{
+		{"an inherited proxy is not asked", false, false, counts{1, 0, 0}},
+		{"the peer stops", true, false, counts{0, 0, 1}},
+		{"the proxy does not reach it either", true, false, counts{0, 1, 1}},
+		{"the peer is back", false, false, counts{1, 0, 0}},
+		{"a firewall comes between", true, true, counts{0, 0, 1}},
+		{"the proxy reaches the peer", true, true, counts{1, 1, 1}},
+		{"the proxy is remembered", true, true, counts{1, 1, 0}},
+		{"the proxy refuses", false, false, counts{0, 1, 0}},
+		{"the direct route is found again", false, false, counts{1, 0, 0}},
+	} {
+		blocked.Store(step.blocked)
+		forwards.Store(step.forwards)
+		url := strings.Replace(peer.URL, "127.0.0.1", "peer", 1)
+		req, err := http.NewRequestWithContext(testContext(t), http.MethodPost, url, strings.NewReader("proposal"))
+		must(t, err)
+		if resp, err := r.RoundTrip(req); err == nil {
+			must(t, resp.Body.Close())
+		}
+		if got := (counts{atPeer.Swap(0), atProxy.Swap(0), dials.Swap(0)}); got != step.want {
+			t.Errorf("%s: got %+v, want %+v", step.name, got, step.want)
+		}
+	}
+}
+
+func TestStoredURLMayHaveBracketsAroundIPv4(t *testing.T) {
+	a, b := startNode(t, 1), startNode(t, 2)
+	b.know(a.self)
+	a.know(memberAt(2, strings.Replace(b.self.PeerURLs[0], "127.0.0.1", "[127.0.0.1]", 1)))
+	a.waitReached(t, 2, true)
+}

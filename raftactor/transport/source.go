@@ -1,0 +1,144 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"slices"
+
+	"troupe/proto/rawsocket"
+)
+
+// directDialer connects to peers without a proxy, and chooses the source address.
+//
+// The kernel may pick a source that the peers do not know, such as a floating address of keepalived. A peer then
+// rejects the connection because this member's certificate lacks that address, or a firewall drops the connection.
+// Always binding to the advertised address is no solution: a host with two networks may reach some peers only from its
+// other address. So the kernel chooses until its choice fails, and directDialer then tries the advertised address. If
+// that fails too, the next connection uses the kernel's choice again.
+type directDialer struct {
+	network string
+	dialer  *net.Dialer
+	tls     Connector
+	routes  *Routes
+	// last is nil unless a name is dialed at its last address while the resolver fails.
+	last *lastAddresses
+	log  *limitedLog
+}
+
+// dial returns a connection without TLS.
+func (d *directDialer) dial(ctx context.Context, address string) (net.Conn, error) {
+	conn, _, err := d.connect(ctx, address)
+	return conn, err
+}
+
+// dialTLS returns a connection with TLS. If the peer rejects it, the next connection comes from the other source.
+func (d *directDialer) dialTLS(ctx context.Context, address string) (net.Conn, error) {
+	socket, source, err := d.connect(ctx, address)
+	if err != nil {
+		return nil, err
+	}
+	rejected := func() {
+		if other, exists := d.otherSource(context.WithoutCancel(ctx), source, socket.RemoteAddr()); exists {
+			d.routes.setSource(address, other)
+		}
+	}
+	conn, err := connectTLS(ctx, d.tls, socket, address)
+	if err != nil {
+		if isAlert(err) || closedByPeer(err) {
+			rejected()
+		}
+		return nil, err
+	}
+	return &trialConn{Conn: conn, verdict: func(accepted bool) {
+		switch {
+		case !accepted:
+			rejected()
+		case source.IsValid():
+			d.log.problem("source").Stringer("local-addr", source).Str("remote-addr", address).
+				Msg("connecting to a peer from the advertised address, because a connection from another address failed")
+		}
+	}}, nil
+}
+
+// connect tries the remembered source and then the other one. It returns the source that it has used.
+func (d *directDialer) connect(ctx context.Context, address string) (net.Conn, netip.Addr, error) {
+	source := d.routes.get(address).source
+	conn, err := d.connectFrom(ctx, source, address)
+	failure, failed := errors.AsType[*net.OpError](err)
+	if !failed {
+		return conn, source, err
+	}
+	if other, exists := d.otherSource(ctx, source, failure.Addr); exists {
+		if conn, otherErr := d.connectFrom(ctx, other, address); otherErr == nil {
+			d.routes.setSource(address, other)
+			return conn, other, nil
+		}
+	}
+	return nil, source, err // a firewall that refuses the other source does not mean that the peer is down
+}
+
+func (d *directDialer) connectFrom(ctx context.Context, source netip.Addr, address string) (net.Conn, error) {
+	dialer := *d.dialer
+	if source.IsValid() {
+		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))
+	}
+	if d.last != nil {
+		conn, err := d.last.dial(ctx, &dialer, address)
+		return rawsocket.Wrap(conn), err
+	}
+	socket, isSocket := ctx.Value(socketKey{}).(string)
+	if isSocket {
+		address = socket
+	}
+	conn, err := dialer.DialContext(ctx, d.network, address)
+	return rawsocket.Wrap(conn), err
+}
+
+// otherSource returns the source to try after a connection from the given one has failed. There is none in the usual
+// case, in which the kernel picks an advertised address by itself.
+func (d *directDialer) otherSource(ctx context.Context, failed netip.Addr, remote net.Addr) (_ netip.Addr, ok bool) {
+	if failed.IsValid() {
+		return netip.Addr{}, true
+	}
+	peer, isTCP := remote.(*net.TCPAddr)
+	if !isTCP || d.dialer.LocalAddr != nil {
+		return netip.Addr{}, false
+	}
+	picked, err := kernelSource(peer)
+	if err != nil {
+		return netip.Addr{}, false
+	}
+	own := d.ownAddresses(ctx, picked.Is4())
+	if len(own) == 0 || slices.Contains(own, picked) {
+		return netip.Addr{}, false
+	}
+	return own[0], true
+}
+
+// kernelSource returns the source address that the kernel picks for a peer. Connecting a UDP socket sends no packet.
+func kernelSource(peer *net.TCPAddr) (netip.Addr, error) {
+	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(peer.AddrPort()))
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	defer conn.Close()
+	local, err := netip.ParseAddrPort(conn.LocalAddr().String())
+	return local.Addr(), err
+}
+
+// ownAddresses returns the addresses of one family that the advertised hosts have.
+func (d *directDialer) ownAddresses(ctx context.Context, ipv4 bool) (own []netip.Addr) {
+	ctx, cancel := context.WithTimeout(ctx, d.dialer.Timeout)
+	defer cancel()
+	for _, host := range d.routes.ownHosts {
+		addresses, _ := d.dialer.Resolver.LookupNetIP(ctx, "ip", host) // a name that fails to resolve offers no source
+		for _, a := range addresses {
+			if a = a.Unmap(); a.Is4() == ipv4 && !a.IsUnspecified() {
+				own = append(own, a)
+			}
+		}
+	}
+	return own
+}
