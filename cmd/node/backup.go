@@ -9,10 +9,12 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/cmd/internal/backup/snapshotactor"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/node/internal/config"
+	"troupe/raftactor"
 )
 
-func (t *Troupe) spawnBackups() (err error) {
+func (t *Troupe) spawnBackups(disk raftactor.Disk) (err error) {
 	b := t.cfg.Backup
 	if b.Dir == "" {
 		return nil
@@ -20,8 +22,14 @@ func (t *Troupe) spawnBackups() (err error) {
 	t.backups, err = snapshotactor.Spawn(t.System, snapshotactor.Config{
 		Dir: b.Dir, Interval: b.Interval, Keep: b.Keep, Name: t.cfg.Name, Source: backupSource{localMember{t}},
 		SeriesFile: filepath.Join(config.DataDir(&t.cfg), "member", "backup-series"), Log: t.log, Metrics: t.Registry,
+		Disks: t.memberDisks(disk),
 	})
 	return err
+}
+
+func (t *Troupe) memberDisks(disk raftactor.Disk) snapshotfile.MemberDisks {
+	return snapshotfile.MemberDisks{Dirs: []string{config.DataDir(&t.cfg), config.WalDirOf(&t.cfg)},
+		FreeBytes: disk.FreeBytes}
 }
 
 // backupSource implements snapshotactor.Source.

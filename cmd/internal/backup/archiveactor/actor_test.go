@@ -20,6 +20,7 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/snapshotactor"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/proto"
 	"troupe/proto/archivehealth"
 )
@@ -430,8 +431,8 @@ func TestActor_StopFlushesButDoesNotWaitForAStalledStore(t *testing.T) {
 
 func TestSameDisk_LeavesTheMemberItsSpace(t *testing.T) {
 	dir := t.TempDir()
-	s := SameDisk{Store: &storetest.Memory{}, Dir: dir + "/not/mounted", MemberDirs: []string{dir},
-		SpareBytes: func(string) int64 { return 10 }}
+	s := SameDisk{Store: &storetest.Memory{}, Dir: dir + "/not/mounted",
+		Member: snapshotfile.MemberDisks{Dirs: []string{dir}, FreeBytes: func(string) int64 { return 128<<20 + 10 }}}
 	if err := s.Create(t.Context(), "a", make([]byte, 10)); err != nil {
 		t.Error(err)
 	}

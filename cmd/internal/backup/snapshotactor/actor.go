@@ -104,7 +104,7 @@ func (a *actor) onListed(m listed) {
 		a.fail(errDiskFull)
 	default:
 		t.series, t.began = m.series, a.self.Now()
-		a.start(inspectJob(a.cfg.Source))
+		a.start(inspectJob(a.cfg))
 	}
 }
 

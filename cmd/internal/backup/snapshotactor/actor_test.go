@@ -16,6 +16,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -217,5 +218,42 @@ func TestNoBackupBeforeTheMemberIsReady(t *testing.T) {
 			synctest.Wait()
 		}
 		wantFiles(t, c, "*-1.db")
+	})
+}
+
+func TestPruningFollowsARenamedMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newConfig(t)
+		runAndStop(t, c, &member{}, 0)
+		first := wantFiles(t, c, "a_b-*-1.db")[0]
+		if err := os.Link(first, filepath.Join(c.Dir, "keep-"+filepath.Base(first))); err != nil {
+			t.Fatal(err)
+		}
+		for _, c.Name = range []string{"ip-10-0-1-7", "ip-10-0-3-22", "ip-10-0-2-41"} {
+			runAndStop(t, c, &member{}, time.Hour)
+		}
+		wantFiles(t, c, "ip-10-0-3-22-*-3.db", "ip-10-0-2-41-*-4.db", "keep-a_b-*-1.db")
+	})
+}
+
+func TestBackupLeavesSpaceOnTheMembersDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, m := newConfig(t), &member{}
+		var free atomic.Int64
+		c.Disks = snapshotfile.MemberDisks{Dirs: []string{t.TempDir()}, FreeBytes: func(string) int64 { return free.Load() }}
+		free.Store(128<<20 + m.Size())
+		s, stop := run(t, c, m, 0)
+		defer stop()
+		free.Add(-1)
+		time.Sleep(3 * time.Hour)
+		synctest.Wait()
+		wantFiles(t, c, "*-1.db")
+		if testutil.ToFloat64(s.failing) != 1 || m.open.Load() {
+			t.Errorf("failing %v, snapshot open %v", testutil.ToFloat64(s.failing), m.open.Load())
+		}
+		free.Add(1)
+		time.Sleep(retryMax)
+		synctest.Wait()
+		wantFiles(t, c, "*-1.db", "*-2.db")
 	})
 }

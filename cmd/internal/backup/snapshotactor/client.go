@@ -13,6 +13,7 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/storeactor"
 )
 
@@ -29,9 +30,11 @@ type Config struct {
 	Name string
 	// SeriesFile is the path in the data directory that holds the ID by which the member recognizes its backups.
 	SeriesFile string
-	Source     Source
-	Log        zerolog.Logger
-	Metrics    prometheus.Registerer
+	// Disks are those that a backup must not fill.
+	Disks   snapshotfile.MemberDisks
+	Source  Source
+	Log     zerolog.Logger
+	Metrics prometheus.Registerer
 }
 
 // Source is the member that is backed up.

@@ -2,6 +2,7 @@ package snapshotactor
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"time"
 
@@ -16,11 +17,16 @@ func listJob(cfg *Config) actors.Job[message] {
 	}}
 }
 
-func inspectJob(source Source) actors.Job[message] {
+func inspectJob(cfg *Config) actors.Job[message] {
 	return actors.Job[message]{Name: "check snapshot", StuckAfter: StallTimeout, Run: func(ctx context.Context) message {
-		snapshot, err := source.Snapshot(ctx)
+		snapshot, err := cfg.Source.Snapshot(ctx)
 		if err != nil {
 			return inspected{err: err}
+		}
+		if err := cfg.Disks.CheckSpace(cfg.Dir, snapshot.Size()); err != nil {
+			_ = snapshot.Close()
+			return inspected{err: fmt.Errorf("%w; move the backups to another disk, or delete some and lower "+
+				"--backup-keep", err)}
 		}
 		info, err := snapshot.Inspect()
 		if err != nil {

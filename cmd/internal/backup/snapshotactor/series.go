@@ -25,6 +25,8 @@ const (
 	timeLayout   = "20060102T150405Z"
 	nameBytesMax = 100
 	idLength     = 10
+	// namesMax bounds the member's names that are remembered. The oldest are forgotten.
+	namesMax = 1000
 )
 
 var (
@@ -61,7 +63,14 @@ func openSeries(ctx context.Context, c *Config) (*series, error) {
 		return nil, err
 	}
 	s := &series{dir: c.Dir, id: id, member: unsafeName.ReplaceAllString(c.Name[:min(len(c.Name), nameBytesMax)], "_")}
-	pattern := regexp.QuoteMeta(s.member) + `-(\d{8}T\d{6}Z)-rev(\d+)-` + id + `-(\d{1,18})\.db`
+	names, err := memberNames(ctx, snapshotfile.StateFile(c.SeriesFile+"-names"), s.member)
+	if err != nil {
+		return nil, err
+	}
+	for i, name := range names {
+		names[i] = regexp.QuoteMeta(name)
+	}
+	pattern := `(?:` + strings.Join(names, "|") + `)-(\d{8}T\d{6}Z)-rev(\d+)-` + id + `-(\d{1,18})\.db`
 	complete, partial := regexp.MustCompile(`^`+pattern+`$`), regexp.MustCompile(`^\.`+pattern+`\.\d+\.part$`)
 	for _, entry := range entries {
 		if !entry.Type().IsRegular() {
@@ -95,6 +104,22 @@ func seriesID(ctx context.Context, f snapshotfile.StateFile) (string, error) {
 	}
 	id = strings.ToLower(rand.Text()[:idLength])
 	return id, f.Write(ctx, []byte(id+"\n"))
+}
+
+// memberNames returns the names under which this data directory has saved backups, and records the present one. A
+// member that is named after its host may get a new name at each boot. Matching the series' ID alone would also match a
+// file that an operator has given a prefix in order to keep it.
+func memberNames(ctx context.Context, f snapshotfile.StateFile, present string) ([]string, error) {
+	text, err := f.Read()
+	if err != nil {
+		return nil, err
+	}
+	names := slices.DeleteFunc(strings.Fields(string(text)), unsafeName.MatchString)
+	if slices.Contains(names, present) {
+		return names, nil
+	}
+	names = append(names[max(0, len(names)+1-namesMax):], present)
+	return names, f.Write(ctx, []byte(strings.Join(names, "\n")+"\n"))
 }
 
 // newest returns the zero file if there is none.

@@ -1,0 +1,41 @@
+package snapshotfile
+
+import (
+	"fmt"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+)
+
+// marginBytes is the free space that a backup must leave on the member's own disk: two WAL segments.
+const marginBytes = 128 << 20
+
+// MemberDisks keeps backups from filling the file systems of a member's data and WAL.
+type MemberDisks struct {
+	// Dirs are the data directory and the WAL directory.
+	Dirs []string
+	// FreeBytes returns the free space of a directory's file system.
+	FreeBytes func(dir string) int64
+}
+
+// CheckSpace fails if a file of that size in backupDir would take space that the member needs.
+func (d MemberDisks) CheckSpace(backupDir string, bytes int64) error {
+	for _, dir := range d.Dirs {
+		if d.FreeBytes(dir)-marginBytes < bytes && sameFileSystem(dir, backupDir) {
+			return fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left", backupDir, dir)
+		}
+	}
+	return nil
+}
+
+// sameFileSystem takes the nearest existing parent for a path that does not exist.
+func sameFileSystem(existing, path string) bool {
+	var a, b unix.Stat_t
+	for unix.Stat(path, &b) != nil {
+		if filepath.Dir(path) == path {
+			return false
+		}
+		path = filepath.Dir(path)
+	}
+	return unix.Stat(existing, &a) == nil && a.Dev == b.Dev
+}
