@@ -12,8 +12,15 @@ import (
 
 var errLearnerUnreachable = errors.New("the learner is not connected")
 
-// LearnerPolicy is what this member answers when the leader asks for its role.
-func (t *Troupe) LearnerPolicy() proto.LearnerPolicy { return config.Policy(config.LearnerOf(&t.cfg)) }
+// LearnerPolicy is what this member answers when the leader asks for its role. A learner whose promotion would stop
+// all writes asks to be promoted only by hand.
+func (t *Troupe) LearnerPolicy() proto.LearnerPolicy {
+	policy := config.Policy(config.LearnerOf(&t.cfg))
+	if policy.Role != proto.LearnerReadOnly && t.promotionStopsWrites() {
+		return proto.LearnerPolicy{Role: proto.LearnerManual}
+	}
+	return policy
+}
 
 // LearnerPolicy implements peerapi.Learner.
 func (m localMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {

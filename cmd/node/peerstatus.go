@@ -10,7 +10,7 @@ import (
 func (m localMember) Status() peerapi.Status {
 	raft, state := m.t.Raft.Status(), m.t.Store.State()
 	s := peerapi.Status{
-		ID: m.t.Meta.Member, Versions: m.Versions(), LearnerRole: m.t.LearnerPolicy().Role,
+		ID: m.t.Meta.Member, Versions: m.Versions(), LearnerRole: config.Policy(config.LearnerOf(&m.t.cfg)).Role,
 		Leads: raft.Leader == raft.Member, Follows: raft.Leader != 0 && raft.Leader != raft.Member,
 		Term: raft.Term, Commit: raft.Commit, Applied: state.Applied,
 		DBSize: state.Sizes.Total, DBSizeInUse: state.Sizes.InUse, Quota: config.Quota(&m.t.cfg),

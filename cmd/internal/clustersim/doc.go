@@ -123,6 +123,9 @@
 // In TestConcurrentChanges one of four or five voters is down, and the others are asked at once to remove themselves or
 // to add a voter. One change at least must succeed, and the cluster must keep its quorum.
 //
+// In TestSmallLearners a learner that asks for its promotion joins with a quota that its database exceeds, while
+// leaders fail. No alarm may be raised, and the learner must be promoted only after a restart with the voters' quota.
+//
 // In TestLostFounders a cluster grows from one member. That member loses its disk, founds the cluster again, and takes
 // writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
 // never mix the two histories. Under a leader it must take no write at all. Once it has restarted, others with another

@@ -61,6 +61,8 @@ type member struct {
 	clockError time.Duration
 	// clockBehind is how far the clock of all actors has been set back between starts.
 	clockBehind time.Duration
+	// quotaBytes is a joiner's --quota-backend-bytes; 0 is the default.
+	quotaBytes int64
 	voter
 }
 
@@ -156,6 +158,7 @@ func (p *process) main() {
 	w, cfg := p.w, p.w.cfg
 	if cfg.Name = p.Name; p.joiner {
 		cfg.InitialClusterState, cfg.Learner = "existing", w.learner
+		cfg.QuotaBytes = p.quotaBytes
 	}
 	cfg.LeaderPriority = w.priorities[p.ID-1]
 	p.applyBackupFlags(&cfg)

@@ -77,11 +77,15 @@ func (j *judgement) alarms() {
 
 func (j *judgement) quota() {
 	j.prefixQuotas(j.scraped())
+	small, votersQuota := j.smallLearners()
+	for _, m := range filter(small, func(m *member) bool { return j.nearQuota(m, m.state.size) }) {
+		j.learnerQuota(m, votersQuota)
+	}
 	full := filter(filter(j.members, (*member).answers), func(m *member) bool {
 		if m.state.quota == 0 {
 			j.skip(m, "it does not report its quota")
 		}
-		return m.state.quota > 0 && 100*m.state.size/m.state.quota >= int64(j.limits.quotaPercent)
+		return j.nearQuota(m, m.state.size) && !slices.Contains(small, m)
 	})
 	if len(full) == 0 {
 		return
