@@ -4,6 +4,7 @@ import (
 	"net/url"
 
 	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/sockets"
 )
 
 // The settings of a member. Package internal/config documents their fields.
@@ -18,6 +19,8 @@ type (
 	LearnerConfig = config.LearnerConfig
 	// BackupConfig holds the --backup-* flags.
 	BackupConfig = config.BackupConfig
+	// PortServedError means that another process listens on a client port or a peer port.
+	PortServedError = sockets.PortServedError
 )
 
 // Default is the configuration of `troupe` without any flag.

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"troupe/cmd/node"
 	"troupe/proto"
 	"troupe/proto/printable"
 	"troupe/raftactor"
@@ -68,7 +69,7 @@ func (s systemd) exitStatus(err error, displaces bool) int {
 	if finding.Kind == proto.OtherHistory || errors.Is(err, raftactor.ErrUnknownLeader) {
 		return exitOtherHistory
 	}
-	if s.socket != "" && displaces && errors.Is(err, syscall.EADDRINUSE) {
+	if s.socket != "" && displaces && errors.As(err, new(node.PortServedError)) {
 		return exitPortInUse
 	}
 	return exitFailure

@@ -9,10 +9,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"troupe/cmd/node"
 )
 
 func TestSystemd_DoesNotRetryAPortInUse(t *testing.T) {
-	inUse := fmt.Errorf("listen: %w", syscall.EADDRINUSE)
+	inUse := fmt.Errorf("listen: %w", node.PortServedError{})
 	unit, err := os.ReadFile("../packaging/troupe.service")
 	manager := systemd{"socket"}
 	want := fmt.Sprintf("\nRestartPreventExitStatus=%d\n", manager.exitStatus(inUse, true))
@@ -21,6 +23,9 @@ func TestSystemd_DoesNotRetryAPortInUse(t *testing.T) {
 	}
 	if manager.exitStatus(syscall.EADDRNOTAVAIL, true) != exitFailure {
 		t.Error("an address that the machine does not have yet must be retried")
+	}
+	if manager.exitStatus(syscall.EADDRINUSE, true) != exitFailure {
+		t.Error("a port on which no other process listens must be retried")
 	}
 	if (systemd{}).exitStatus(inUse, true) != exitFailure {
 		t.Error("without systemd the status must be etcd's")
@@ -38,7 +43,7 @@ func TestSystemd_RetriesForAMemberWithDataUnlessEtcdIsInstalled(t *testing.T) {
 		want int
 	}{{"other", exitPortInUse}, {"member/snap/db", exitFailure}, {"etcd", exitPortInUse}} {
 		err := os.WriteFile(dir+"/"+step.file, nil, 0o700)
-		got := systemd{"socket"}.exitStatus(syscall.EADDRINUSE, mayDisplaceEtcd(dir))
+		got := systemd{"socket"}.exitStatus(node.PortServedError{}, mayDisplaceEtcd(dir))
 		if err != nil || got != step.want {
 			t.Errorf("with %s: status %d, %v", step.file, got, err)
 		}

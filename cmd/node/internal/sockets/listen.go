@@ -60,6 +60,9 @@ func Listen(cfg *config.Config) (*Listeners, error) {
 			}
 			s, err := listenOn(&u, options)
 			if err != nil {
+				if out != &l.Metrics && out != &l.Debug {
+					err = explainInUse(err)
+				}
 				err = fmt.Errorf("%s %s: %w", g.Flag, u.String(), err)
 				if out != &l.Debug && !config.IsUnix(u) { // etcd has no debug port, and replaces a socket file
 					err = fatal.Mark(err)
