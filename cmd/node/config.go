@@ -32,5 +32,8 @@ func ParseURLs(s string) ([]url.URL, error) { return config.ParseURLs(s) }
 // URLStrings is the inverse of ParseURLs, one string for each URL.
 func URLStrings(urls []url.URL) []string { return config.URLStrings(urls) }
 
+// RetentionWarning explains an --auto-compaction-retention by which nothing is ever compacted. It is "" for any other.
+func RetentionWarning(c *Config) string { return config.RetentionWarning(c) }
+
 // OpenURLs returns those that other machines can reach.
 func OpenURLs(urls []url.URL) []url.URL { return config.OpenURLs(urls) }

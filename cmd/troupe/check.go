@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
+
+	"troupe/cmd/node"
 )
 
 // runCheck is `troupe check`: it judges flags, variables and the configuration file as a start would. It binds no port
@@ -17,6 +19,9 @@ func runCheck(args, environ []string, stdout, stderr io.Writer) int {
 	}
 	if err == nil {
 		err = cmp.Or(o.checkFounding(), o.checkCredentials()) // a member with data would start, without its backup
+		if warning := node.RetentionWarning(&o.node); warning != "" {
+			o.warnings = append(o.warnings, warning)
+		}
 	}
 	printProblems(o, err, stderr)
 	if err != nil {

@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/rs/zerolog"
-
 	"troupe/cmd/internal/fatal"
 	"troupe/storeactor"
 )
@@ -59,15 +57,18 @@ func (c *Config) parseRetention() (number int64, period time.Duration, err error
 	return 0, period, err
 }
 
-// warnOfRetention says what a duration means in revision mode, where etcd reads it as its nanoseconds.
-func (c *Config) warnOfRetention(log zerolog.Logger) {
-	number, period, err := c.parseRetention()
-	if keep, _ := Retention(c); keep == (storeactor.Retention{}) && (number != 0 || period != 0) {
-		log.Warn().Msg("--auto-compaction-retention is negative or too many hours: nothing is compacted")
+// RetentionWarning explains an --auto-compaction-retention by which nothing is ever compacted. It is "" for any other.
+// In revision mode, etcd reads a duration as its number of nanoseconds. Reading it as a period instead would delete
+// history that the cluster has kept so far.
+func RetentionWarning(c *Config) string {
+	number, period, _ := c.parseRetention() // Validate reports the error
+	switch keep, _ := Retention(c); {
+	case keep == (storeactor.Retention{}) && (number != 0 || period != 0):
+		return "--auto-compaction-retention is negative or too many hours: nothing is compacted"
+	case period > 0 && c.AutoCompactionMode == compactionRevision:
+		return fmt.Sprintf("--auto-compaction-retention is a duration, but the mode is revision: %s keeps %d revisions, "+
+			"which is practically all; give a number, or --auto-compaction-mode=periodic", c.AutoCompactionRetention,
+			int64(period))
 	}
-	if err == nil && period > 0 && c.AutoCompactionMode == compactionRevision {
-		log.Warn().Str("auto-compaction-retention", c.AutoCompactionRetention).Int64("revisions", int64(period)).
-			Msg("--auto-compaction-retention is a duration, but the mode is revision: it keeps so many revisions, which is " +
-				"practically all; give a number, or --auto-compaction-mode=periodic")
-	}
+	return ""
 }

@@ -41,7 +41,9 @@ func LogConfiguration(log zerolog.Logger, c *Config) {
 		Str("auto-compaction-mode", c.AutoCompactionMode).Str("auto-compaction-retention", c.AutoCompactionRetention).
 		Int("max-txn-ops", c.MaxTxnOps).Bool("unsafe-no-fsync", c.UnsafeNoFsync).
 		Msg("starting a member")
-	c.warnOfRetention(log)
+	if warning := RetentionWarning(c); warning != "" {
+		log.Warn().Msg(warning)
+	}
 	for _, danger := range c.dangers() {
 		log.Warn().Msg(danger)
 	}

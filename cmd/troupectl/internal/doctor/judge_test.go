@@ -98,6 +98,13 @@ func TestJudge(t *testing.T) {
 		{func(m *member) { m.Learner, m.Endpoints, m.hash.err, m.state.size = true, []string{"e2"}, "x", 90 },
 			"quorum quota", "m2 cannot be defragmented", "e2 defrag"},
 		{func(m *member) { m.Learner, m.state.size = true, 90 }, "quorum quota", "e2 defrag", "cannot"},
+		{func(m *member) { m.Learner, m.state.quota = true, 5 }, "quorum quota configuration",
+			"Restart it with --quota-backend-bytes=100", "compact"},
+		{publish(settingInfo + `{flag="auto-compaction-mode",value="revision"} 1` + "\n" + settingInfo +
+			`{flag="auto-compaction-retention",value="3600000000000"} 1`), "configuration",
+			"automatic compaction never happens on m2", "CRITICAL"},
+		{publish(settingInfo + `{flag="auto-compaction-mode",value="revision"} 1` + "\n" + settingInfo +
+			`{flag="auto-compaction-retention",value="100000"} 1`), "", "No check failed", "never happens"},
 		{func(m *member) { m.state.quota = 200 }, "configuration", "largest", "=100"},
 		{func(m *member) { m.Name = "\x1b[2J\n"; full(m) }, "disk", "member add a2", "\x1b"},
 		{func(m *member) { m.PeerURLs = []string{"\x1b"}; full(m) }, "disk", `\033`, "\x1b"},

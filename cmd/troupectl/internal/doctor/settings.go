@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"time"
 
 	"troupe/cmd/internal/shellword"
 	"troupe/proto/etcdversion"
@@ -32,6 +33,7 @@ func (j *judgement) configuration() {
 	j.founders()
 	j.rivals()
 	j.protection()
+	j.retention()
 	members, flags := j.answering(), map[string]string{}
 	for _, m := range members {
 		if m.metrics[settingInfo] == nil && len(j.members) > 1 {
@@ -57,6 +59,23 @@ func (j *judgement) configuration() {
 				shellword.Quote("--"+flag+"="+most.value))
 		}
 		j.find(warning, nil, fmt.Sprintf("--%s differs: %s", flag, describe(groups)), fix)
+	}
+}
+
+// retention reports the members that never compact, although they are told to. In revision mode, a duration counts as
+// its number of nanoseconds, and no database can hold a billion revisions.
+func (j *judgement) retention() {
+	idle := filter(j.answering(), func(m *member) bool {
+		settings := m.settings()
+		revisions, _ := strconv.ParseInt(settings["auto-compaction-retention"], 10, 64)
+		return settings["auto-compaction-mode"] == "revision" && revisions >= int64(time.Second)
+	})
+	if len(idle) > 0 {
+		j.find(warning, nil, fmt.Sprintf("automatic compaction never happens on %s: in revision mode, the retention "+
+			"means %s revisions", names(idle), idle[0].settings()["auto-compaction-retention"]),
+			"If --auto-compaction-retention is a duration such as 1h, set --auto-compaction-mode=periodic. Otherwise "+
+				"give a smaller number of revisions. Restart one member at a time. The first compaction then discards "+
+				"the older history.")
 	}
 }
 
