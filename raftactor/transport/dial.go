@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 
@@ -54,8 +55,8 @@ type connectionOptions struct {
 
 // roundTripper selects the network by the scheme of the URL.
 type roundTripper struct {
-	tcp, unix *http.Transport
-	router    *httpRouter
+	tcp  *httpRouter
+	unix *http.Transport
 }
 
 // socketKey is the context key of a socket's name. The address that net/http dials may have a port added.
@@ -84,13 +85,13 @@ func newRoundTripper(cfg DialConfig, options connectionOptions, log *limitedLog)
 	if options.hedged {
 		dialTLS = hedged(dialTLS)
 	}
-	r := roundTripper{
-		tcp:    options.transport(tcp.dial, dialTLS),
-		unix:   options.transport(unix.dial, unix.dialTLS),
-		router: &httpRouter{proxyFor: proxyFor, direct: tcp},
+	proxied := options.transport(tcp.dial, dialTLS)
+	proxied.Proxy = func(req *http.Request) (*url.URL, error) { return proxyFor(req.URL) }
+	return roundTripper{
+		tcp: &httpRouter{proxyFor: proxyFor, direct: options.transport(tcp.dial, dialTLS), proxied: proxied,
+			routes: routes, headStart: directHeadStart, testTimeout: 3 * timeout}, // two dials and a response
+		unix: options.transport(unix.dial, unix.dialTLS),
 	}
-	r.tcp.Proxy = r.router.proxy
-	return r
 }
 
 func hedged(once dialFunc) dialFunc {
@@ -125,9 +126,7 @@ func (o connectionOptions) transport(plain, secure dialFunc) *http.Transport {
 func (r roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 	switch scheme := req.URL.Scheme; {
 	case scheme == "http" || scheme == "https":
-		resp, err := r.tcp.RoundTrip(req)
-		r.router.learn(req, resp, err)
-		return resp, err
+		return r.tcp.RoundTrip(req)
 	case (scheme == "unix" || scheme == "unixs") && req.URL.Host != "":
 		req = req.Clone(context.WithValue(req.Context(), socketKey{}, req.URL.Host))
 		req.URL.Scheme = strings.Replace(scheme, "unix", "http", 1)
@@ -141,6 +140,7 @@ func (r roundTripper) RoundTrip(req *http.Request) (*http.Response, error) {
 
 // CloseIdleConnections closes pooled connections and cancels dials that no request waits for.
 func (r roundTripper) CloseIdleConnections() {
-	r.tcp.CloseIdleConnections()
+	r.tcp.direct.CloseIdleConnections()
+	r.tcp.proxied.CloseIdleConnections()
 	r.unix.CloseIdleConnections()
 }

@@ -1,94 +1,99 @@
 package transport
 
 import (
-	"cmp"
 	"context"
-	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"time"
 )
+
+// directHeadStart is how long a request waits for the test of the direct route. A firewall may drop the test's packets.
+const directHeadStart = 300 * time.Millisecond
 
 // httpRoute says whether requests to an http peer go through HTTP_PROXY.
 type httpRoute uint8
 
 const (
-	// httpUnknown makes the next request test a direct connection, and use the proxy only if the test fails.
+	// httpUnknown makes the next request test the direct route, and use the proxy only if the test fails.
 	httpUnknown httpRoute = iota
 	httpDirect
 	httpProxied
 )
 
+// gatewayStatuses are the responses with which a proxy or a firewall refuses to pass a request on.
+var gatewayStatuses = []int{http.StatusForbidden, http.StatusProxyAuthRequired, http.StatusBadGateway,
+	http.StatusGatewayTimeout}
+
 // httpRouter chooses the route to the http peers for which HTTP_PROXY and NO_PROXY select a proxy. The variable is
 // often set for the whole machine, with a proxy that cannot reach the peers. Some peers can be reached only through the
 // proxy, however. The route is chosen before a request is sent, so no request is ever sent twice.
 type httpRouter struct {
-	proxyFor func(*url.URL) (*url.URL, error)
-	direct   *directDialer
+	proxyFor        func(*url.URL) (*url.URL, error)
+	direct, proxied *http.Transport
+	routes          *Routes
+	// headStart is directHeadStart, and testTimeout bounds the whole test of the direct route.
+	headStart, testTimeout time.Duration
 }
 
-// proxy implements http.Transport.Proxy. It leaves https peers to proxyDialer.
-func (r *httpRouter) proxy(req *http.Request) (*url.URL, error) {
-	via := r.selectedProxy(req.URL)
-	if via == nil {
-		return nil, nil
+// RoundTrip implements http.RoundTripper. It leaves the proxy for https peers to proxyDialer.
+func (r *httpRouter) RoundTrip(req *http.Request) (*http.Response, error) {
+	if !r.hasProxy(req.URL) {
+		return r.direct.RoundTrip(req)
 	}
-	switch address := httpAddress(req.URL); r.direct.routes.get(address).http {
-	case httpDirect:
-		return nil, nil
-	case httpUnknown:
-		if r.connectsDirectly(req.Context(), address) {
-			r.direct.routes.setHTTP(address, httpDirect)
-			return nil, nil
+	peer := req.URL.Host
+	known := r.routes.get(peer).http
+	if known == httpDirect || known == httpUnknown && r.testDirect(req.Context(), peer) {
+		resp, err := r.direct.RoundTrip(req)
+		if err != nil && req.Context().Err() == nil {
+			r.routes.setHTTP(peer, httpUnknown)
 		}
-	case httpProxied:
+		return resp, err
 	}
-	return via, nil
+	// The proxy is remembered only once a peer has responded through it. A peer that was merely restarting must be
+	// dialed directly again.
+	resp, err := r.proxied.RoundTrip(req)
+	switch {
+	case err == nil && resp.Header.Get(headerCluster) != "":
+		r.routes.replaceHTTP(peer, httpUnknown, httpProxied)
+	case err != nil, resp.StatusCode == http.StatusServiceUnavailable, slices.Contains(gatewayStatuses, resp.StatusCode):
+		r.routes.replaceHTTP(peer, httpProxied, httpUnknown)
+	}
+	return resp, err
 }
 
-// selectedProxy returns the proxy that the environment selects for an http peer, or nil.
-func (r *httpRouter) selectedProxy(peer *url.URL) *url.URL {
+func (r *httpRouter) hasProxy(peer *url.URL) bool {
 	if peer.Scheme != "http" {
-		return nil
+		return false
 	}
 	via, _ := r.proxyFor(peer) // an invalid variable selects no proxy
-	return via
+	return via != nil
 }
 
-// connectsDirectly leaves half of a request's time to the proxy, because a firewall may drop the test's packets.
-func (r *httpRouter) connectsDirectly(ctx context.Context, address string) bool {
-	if deadline, limited := ctx.Deadline(); limited {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, time.Until(deadline)/2)
+// testDirect reports whether the peer responds directly within directHeadStart. A slower test goes on, so that later
+// requests take the direct route over a slow link too. The test is a request, because some firewalls accept every
+// connection and refuse only then.
+func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
+	passed := make(chan bool, 1)
+	go func() {
+		ctx, cancel := context.WithTimeout(context.Background(), r.testTimeout)
 		defer cancel()
+		probe := &http.Request{URL: &url.URL{Scheme: "http", Host: peer, Path: pathProbing}, Header: http.Header{}}
+		resp, err := r.direct.RoundTrip(probe.WithContext(ctx))
+		if err == nil {
+			_ = resp.Body.Close() // only the status counts
+		}
+		responds := err == nil && !slices.Contains(gatewayStatuses, resp.StatusCode)
+		if responds {
+			r.routes.setHTTP(peer, httpDirect)
+		}
+		passed <- responds
+	}()
+	select {
+	case responds := <-passed:
+		return responds
+	case <-time.After(r.headStart):
+	case <-ctx.Done():
 	}
-	conn, err := r.direct.dial(ctx, address)
-	if err == nil {
-		_ = conn.Close() // nothing was sent
-	}
-	return err == nil
+	return false
 }
-
-// learn takes the outcome of a request. The proxy is remembered only once a peer has responded through it: a peer that
-// was merely restarting must be dialed directly again.
-func (r *httpRouter) learn(req *http.Request, resp *http.Response, err error) {
-	if r.selectedProxy(req.URL) == nil || req.Context().Err() != nil {
-		return
-	}
-	address, routes := httpAddress(req.URL), r.direct.routes
-	known := routes.get(address).http
-	fromPeer := err == nil && resp.Header.Get(headerCluster) != ""
-	switch {
-	case err != nil, known == httpProxied && !fromPeer && isProxyError(resp.StatusCode):
-		routes.setHTTP(address, httpUnknown)
-	case known == httpUnknown && fromPeer:
-		routes.setHTTP(address, httpProxied)
-	}
-}
-
-func isProxyError(status int) bool {
-	return status == http.StatusForbidden || status == http.StatusProxyAuthRequired ||
-		status >= http.StatusInternalServerError
-}
-
-func httpAddress(u *url.URL) string { return net.JoinHostPort(u.Hostname(), cmp.Or(u.Port(), "80")) }

@@ -1,7 +1,9 @@
 package transport
 
 import (
+	"context"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -23,7 +25,11 @@ func TestHTTPProxy_IsUsedOnlyWhileADirectConnectionFails(t *testing.T) {
 		atPeer.Add(1)
 		w.Header().Set(headerCluster, testCluster.String())
 	}
-	peer := httptest.NewServer(http.HandlerFunc(respondAsPeer))
+	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != pathProbing {
+			respondAsPeer(w, r)
+		}
+	}))
 	defer peer.Close()
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if atProxy.Add(1); forwards.Load() {
@@ -36,12 +42,14 @@ func TestHTTPProxy_IsUsedOnlyWhileADirectConnectionFails(t *testing.T) {
 	t.Setenv("HTTP_PROXY", proxy.URL)
 	t.Setenv("NO_PROXY", "other")
 	r := newRoundTripper(DialConfig{Timeout: testTimeout}, connectionOptions{}, newLimitedLog(zerolog.Nop()))
-	r.router.direct.dialer.Control = func(_, address string, _ syscall.RawConn) error {
-		if address == peer.Listener.Addr().String() && blocked.Load() {
+	r.tcp.headStart = testTimeout
+	dial := r.tcp.direct.DialContext
+	r.tcp.direct.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		if blocked.Load() {
 			dials.Add(1)
-			return syscall.ECONNREFUSED
+			return nil, syscall.ECONNREFUSED
 		}
-		return nil
+		return dial(ctx, network, address)
 	}
 	type counts struct{ atPeer, atProxy, refusedDials int64 }
 	for _, step := range []struct {
@@ -70,6 +78,44 @@ func TestHTTPProxy_IsUsedOnlyWhileADirectConnectionFails(t *testing.T) {
 		if got := (counts{atPeer.Swap(0), atProxy.Swap(0), dials.Swap(0)}); got != step.want {
 			t.Errorf("%s: got %+v, want %+v", step.name, got, step.want)
 		}
+	}
+}
+
+func TestHTTPProxy_DirectRouteIsSlowOrIntercepted(t *testing.T) {
+	for name, c := range map[string]struct {
+		directStatus, proxyStatus int
+		want                      httpRoute
+	}{
+		"a slow link beside a proxy that refuses": {http.StatusOK, http.StatusForbidden, httpDirect},
+		"a firewall that accepts and refuses":     {http.StatusForbidden, http.StatusOK, httpProxied},
+	} {
+		release := make(chan struct{})
+		direct := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			<-release
+			w.WriteHeader(c.directStatus)
+		}))
+		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if c.proxyStatus == http.StatusOK {
+				w.Header().Set(headerCluster, testCluster.String())
+			}
+			w.WriteHeader(c.proxyStatus)
+		}))
+		t.Setenv("HTTP_PROXY", proxy.URL)
+		t.Setenv("NO_PROXY", "other")
+		r := newRoundTripper(DialConfig{Timeout: testTimeout}, connectionOptions{}, newLimitedLog(zerolog.Nop()))
+		url := strings.Replace(direct.URL, "127.0.0.1", "peer", 1)
+		req, err := http.NewRequestWithContext(testContext(t), http.MethodGet, url, nil)
+		must(t, err)
+		resp, err := r.RoundTrip(req) // which must not wait for the direct route
+		must(t, err)
+		must(t, resp.Body.Close())
+		close(release)
+		eventually(t, name, func() bool { return r.tcp.routes.get(req.URL.Host).http == c.want })
+		if c.want == httpProxied && r.tcp.testDirect(testContext(t), req.URL.Host) {
+			t.Errorf("%s: the firewall was taken for the peer", name)
+		}
+		direct.Close()
+		proxy.Close()
 	}
 }
 

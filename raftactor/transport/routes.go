@@ -44,6 +44,15 @@ func (r *Routes) setHTTP(address string, http httpRoute) {
 	r.update(address, func(known *route) { known.http = http })
 }
 
+// replaceHTTP changes nothing if another request has changed the route meanwhile.
+func (r *Routes) replaceHTTP(address string, from, to httpRoute) {
+	r.update(address, func(known *route) {
+		if known.http == from {
+			known.http = to
+		}
+	})
+}
+
 func (r *Routes) update(address string, change func(*route)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
