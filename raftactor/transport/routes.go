@@ -26,6 +26,8 @@ func NewRoutes(ownHosts []string) *Routes {
 type route struct {
 	// source is the source address of direct connections. The zero value leaves the choice to the kernel.
 	source netip.Addr
+	// connectedFrom is the source address that the last connection had.
+	connectedFrom netip.Addr
 	// http matters only for an http peer to which HTTP_PROXY applies.
 	http httpRoute
 }

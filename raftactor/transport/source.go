@@ -1,11 +1,13 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
 	"net/netip"
 	"slices"
+	"syscall"
 
 	"troupe/proto/rawsocket"
 )
@@ -64,36 +66,52 @@ func (d *directDialer) dialTLS(ctx context.Context, address string) (net.Conn, e
 
 // connect tries the remembered source and then the other one. It returns the source that it has used.
 func (d *directDialer) connect(ctx context.Context, address string) (net.Conn, netip.Addr, error) {
-	source := d.routes.get(address).source
-	conn, err := d.connectFrom(ctx, source, address)
+	known := d.routes.get(address)
+	conn, err := d.connectFrom(ctx, known.source, address)
 	failure, failed := errors.AsType[*net.OpError](err)
-	if !failed {
-		return conn, source, err
+	if !failed || known.peerStopped(failure) {
+		return conn, known.source, err
 	}
-	if other, exists := d.otherSource(ctx, source, failure.Addr); exists {
+	if other, exists := d.otherSource(ctx, known.source, failure.Addr); exists {
+		// The peer is most often just down, and the next attempt from the first source must not wait for long.
+		ctx, cancel := context.WithTimeout(ctx, d.dialer.Timeout/4)
+		defer cancel()
 		if conn, otherErr := d.connectFrom(ctx, other, address); otherErr == nil {
 			d.routes.setSource(address, other)
 			return conn, other, nil
 		}
 	}
-	return nil, source, err // a firewall that refuses the other source does not mean that the peer is down
+	return nil, known.source, err // a firewall that refuses the other source does not mean that the peer is down
 }
 
-func (d *directDialer) connectFrom(ctx context.Context, source netip.Addr, address string) (net.Conn, error) {
+// peerStopped reports whether the peer refuses a source from which it has accepted the last connection. Trying another
+// source would then only delay the failover.
+func (r route) peerStopped(failure *net.OpError) bool {
+	if !errors.Is(failure, syscall.ECONNREFUSED) || !r.connectedFrom.IsValid() {
+		return false
+	}
+	if r.source.IsValid() {
+		return r.source == r.connectedFrom
+	}
+	return kernelSource(failure.Addr) == r.connectedFrom
+}
+
+func (d *directDialer) connectFrom(ctx context.Context, source netip.Addr, address string) (conn net.Conn, err error) {
 	dialer := *d.dialer
 	if source.IsValid() {
 		dialer.LocalAddr = net.TCPAddrFromAddrPort(netip.AddrPortFrom(source, 0))
 	}
 	if d.last != nil {
-		conn, err := d.last.dial(ctx, &dialer, address)
-		return rawsocket.Wrap(conn), err
+		conn, err = d.last.dial(ctx, &dialer, address)
+	} else {
+		socket, _ := ctx.Value(socketKey{}).(string)
+		conn, err = dialer.DialContext(ctx, d.network, cmp.Or(socket, address))
 	}
-	socket, isSocket := ctx.Value(socketKey{}).(string)
-	if isSocket {
-		address = socket
+	if err != nil {
+		return nil, err
 	}
-	conn, err := dialer.DialContext(ctx, d.network, address)
-	return rawsocket.Wrap(conn), err
+	d.routes.update(address, func(known *route) { known.connectedFrom = localIP(conn) })
+	return rawsocket.Wrap(conn), nil
 }
 
 // otherSource returns the source to try after a connection from the given one has failed. There is none in the usual
@@ -102,12 +120,8 @@ func (d *directDialer) otherSource(ctx context.Context, failed netip.Addr, remot
 	if failed.IsValid() {
 		return netip.Addr{}, true
 	}
-	peer, isTCP := remote.(*net.TCPAddr)
-	if !isTCP || d.dialer.LocalAddr != nil {
-		return netip.Addr{}, false
-	}
-	picked, err := kernelSource(peer)
-	if err != nil {
+	picked := kernelSource(remote)
+	if !picked.IsValid() || d.dialer.LocalAddr != nil {
 		return netip.Addr{}, false
 	}
 	own := d.ownAddresses(ctx, picked.Is4())
@@ -117,15 +131,25 @@ func (d *directDialer) otherSource(ctx context.Context, failed netip.Addr, remot
 	return own[0], true
 }
 
-// kernelSource returns the source address that the kernel picks for a peer. Connecting a UDP socket sends no packet.
-func kernelSource(peer *net.TCPAddr) (netip.Addr, error) {
+// kernelSource returns the source address that the kernel picks for a peer, or the zero value if there is no route.
+// Connecting a UDP socket sends no packet.
+func kernelSource(remote net.Addr) netip.Addr {
+	peer, isTCP := remote.(*net.TCPAddr)
+	if !isTCP {
+		return netip.Addr{}
+	}
 	conn, err := net.DialUDP("udp", nil, net.UDPAddrFromAddrPort(peer.AddrPort()))
 	if err != nil {
-		return netip.Addr{}, err
+		return netip.Addr{}
 	}
-	defer conn.Close()
-	local, err := netip.ParseAddrPort(conn.LocalAddr().String())
-	return local.Addr(), err
+	defer func() { _ = conn.Close() }()
+	return localIP(conn)
+}
+
+// localIP returns the zero value for a Unix socket.
+func localIP(conn net.Conn) netip.Addr {
+	local, _ := netip.ParseAddrPort(conn.LocalAddr().String())
+	return local.Addr()
 }
 
 // ownAddresses returns the addresses of one family that the advertised hosts have.

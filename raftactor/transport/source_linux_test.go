@@ -74,28 +74,39 @@ func TestSource_AFailedConnectionIsTriedFromTheOtherAddress(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	must(t, err)
 	defer listener.Close()
-	var refusals int // of the firewall, which refuses the next attempts
-	firewall := func(string, string, syscall.RawConn) error {
-		if refusals == 0 {
-			return nil
+	var failures []error // of the next attempts
+	firewall := func(string, string, syscall.RawConn) (err error) {
+		if len(failures) > 0 {
+			err, failures = failures[0], failures[1:]
 		}
-		refusals--
-		return syscall.ECONNREFUSED
+		return err
 	}
 	d := &directDialer{network: "tcp", routes: NewRoutes([]string{ownAddress}),
-		dialer: &net.Dialer{Timeout: testTimeout, Control: firewall}}
-	for i, step := range []struct {
-		refusals int
+		dialer: &net.Dialer{Timeout: 4 * testTimeout, Control: firewall}}
+	const refused, dropped = syscall.ECONNREFUSED, syscall.ETIMEDOUT
+	for _, step := range []struct {
+		name     string
+		failures []error
 		source   string
-	}{{0, kernelPick}, {1, ownAddress}, {0, ownAddress}, {2, ""}, {0, ownAddress}, {1, kernelPick}, {0, kernelPick}} {
-		refusals = step.refusals
+	}{
+		{"a firewall refuses the kernel's choice", []error{refused}, ownAddress},
+		{"the source is remembered", nil, ownAddress},
+		{"the peer has stopped", []error{refused}, ""},
+		{"the peer is cut off", []error{dropped, dropped}, ""},
+		{"the peer is back", nil, ownAddress},
+		{"the host has lost the address", []error{syscall.EADDRNOTAVAIL}, kernelPick},
+		{"the peer has stopped again", []error{refused}, ""},
+		{"the kernel's choice is remembered", nil, kernelPick},
+		{"a firewall drops it", []error{dropped}, ownAddress},
+	} {
+		failures = step.failures
 		source := ""
 		if conn, err := d.dial(testContext(t), listener.Addr().String()); err == nil {
-			source, _, _ = strings.Cut(conn.LocalAddr().String(), ":")
+			source = localIP(conn).String()
 			must(t, conn.Close())
 		}
 		if source != step.source {
-			t.Errorf("step %d: connected from %q, want %q", i, source, step.source)
+			t.Errorf("%s: connected from %q, want %q", step.name, source, step.source)
 		}
 	}
 }
