@@ -18,6 +18,7 @@ var errRevocationsLost = errors.New("revocations are missing")
 // crl is one revocation list without its entries.
 type crl struct {
 	*x509.RevocationList
+	coverage
 	issuer string
 }
 
@@ -28,11 +29,12 @@ type revocations map[string][]*crl
 //
 // etcd compares only serial numbers. If two CAs count from 1, revoking the first one's number 2 then also shuts out the
 // second one's. Here a presented certificate is spared if its number is short and the list is none of its CAs'.
+// An indirect list revokes the certificates of other CAs, so its entries match by serial number alone, as in etcd.
 // An intermediate from the CA bundle, which etcd does not check, needs a list of its own issuer.
 func (r revocations) find(state tls.ConnectionState) *x509.Certificate {
 	for _, c := range state.PeerCertificates {
 		for _, list := range r[c.SerialNumber.Text(16)] {
-			if c.SerialNumber.BitLen() > countedSerialBits || list.isAbove(c, state.VerifiedChains) {
+			if c.SerialNumber.BitLen() > countedSerialBits || list.indirect || list.isAbove(c, state.VerifiedChains) {
 				return c
 			}
 		}
@@ -68,8 +70,14 @@ func (l *crl) sameSeries(other *crl) bool {
 }
 
 // supersedes compares two lists of one series. The date counts only where the number cannot: without one, or without
-// the key ID that tells a new CA from its namesake.
+// the key ID that tells a new CA from its namesake, or between two scopes, which a CA may number separately.
 func (l *crl) supersedes(earlier *crl) bool {
+	if !l.includes(earlier.coverage) {
+		return false
+	}
+	if l.scope != earlier.scope && !l.ThisUpdate.Equal(earlier.ThisUpdate) {
+		return l.ThisUpdate.After(earlier.ThisUpdate)
+	}
 	numbered := l.Number != nil && earlier.Number != nil
 	if numbered && l.Number.Cmp(earlier.Number) > 0 {
 		return true
@@ -92,7 +100,8 @@ func (l *crl) outlasts(next, bundle *material) bool {
 // Only a later list of the same CA takes a revocation back. Suppose that list 2 has revoked app, and the file is then
 // replaced by list 1 from a backup, by a list 2 that revokes another client in a copy of the CA's directory, or by a
 // file without a list of that CA. The new file applies, but app stays revoked while its CA is in the bundle. The reload
-// counts as failing meanwhile, because a restart knows only the file.
+// counts as failing meanwhile, because a restart knows only the file. The same holds if the later list is partial: a
+// delta list, or a list for another scope, can lack app although app is still revoked.
 type inForce struct {
 	file, bundle *material
 	// kept is what the file lacks.
@@ -114,7 +123,8 @@ func (f *inForce) next(file, bundle *material) *inForce {
 	for _, earlier := range f.all() {
 		for number, lists := range earlier {
 			for _, l := range lists {
-				if slices.ContainsFunc(file.revoked[number], func(n *crl) bool { return n.issuer == l.issuer }) {
+				repeats := func(n *crl) bool { return n.issuer == l.issuer && (n.indirect || !l.indirect) }
+				if slices.ContainsFunc(file.revoked[number], repeats) {
 					continue
 				}
 				if _, known := outlasts[l]; !known {

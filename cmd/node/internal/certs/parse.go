@@ -59,7 +59,7 @@ func parseCRL(contents [][]byte) (*material, error) {
 			m.skipped = fmt.Errorf("the last %d bytes are %w: %w", len(der), pemfile.ErrDamaged, err)
 			break
 		}
-		header := &crl{list, list.Issuer.String()}
+		header := &crl{list, coverageOf(list), list.Issuer.String()}
 		m.lists = append(m.lists, header)
 		for _, entry := range list.RevokedCertificateEntries {
 			number := entry.SerialNumber.Text(16)

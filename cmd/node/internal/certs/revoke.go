@@ -9,8 +9,6 @@ import (
 	"sync"
 	"time"
 	"weak"
-
-	"github.com/rs/zerolog"
 )
 
 // etcd checks a certificate only in the handshake, so a revoked client keeps its watches, and a revoked member its raft
@@ -39,12 +37,16 @@ type openConns struct {
 	conns map[weak.Pointer[tls.Conn]]*openConn
 	// checking is held while they are checked.
 	checking sync.Mutex
+	// warnedStranded is what stranded has last warned of. checking guards it.
+	warnedStranded strandedFiles
 }
 
 type openConn struct {
 	port Port
 	// leaf is the certificate of the other end.
 	leaf *x509.Certificate
+	// opening is this member's end.
+	opening opening
 
 	// openConns.checking guards the rest.
 
@@ -60,13 +62,13 @@ type rules struct {
 	trust   *trust
 }
 
-func (o *openConns) add(conn *tls.Conn, port Port, leaf *x509.Certificate) {
+func (o *openConns) add(conn *tls.Conn, c *openConn) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.conns == nil {
 		o.conns = map[weak.Pointer[tls.Conn]]*openConn{}
 	}
-	o.conns[weak.Make(conn)] = &openConn{port: port, leaf: leaf}
+	o.conns[weak.Make(conn)] = c
 }
 
 func (o *openConns) certificates() (leaves []*x509.Certificate) {
@@ -76,6 +78,17 @@ func (o *openConns) certificates() (leaves []*x509.Certificate) {
 		leaves = append(leaves, c.leaf)
 	}
 	return leaves
+}
+
+// openings returns the distinct openings of the connections.
+func (o *openConns) openings() map[opening]bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := map[opening]bool{}
+	for _, c := range o.conns {
+		all[c.opening] = true
+	}
+	return all
 }
 
 // unchecked returns the connections that have not passed these rules.
@@ -142,21 +155,6 @@ func (c *openConn) askToReconnect(conn *tls.Conn, now time.Time) {
 	}
 }
 
-// stranded reports whether the peers' bundle lacks the CA of this member's own certificate. The bundle is then wrong,
-// or has come before the certificates. If that is so on all members, only their open connections keep the quorum.
-func (s *Set) stranded(t *trust) bool {
-	own := s.dialing.loaded()
-	if s.cfg.Side != Peer || own == nil || t.verifies(own.certificates) {
-		return false
-	}
-	if s.warnedStranded.Swap(t) != t {
-		describe(s.event(zerolog.WarnLevel, s.ca), own.certificates[0]).
-			Str("hint", "replace the certificate, or add its CA to the file again").
-			Msg("the member's own certificate is not trusted; its open connections to peers stay, but cannot be replaced")
-	}
-	return true
-}
-
 // admits reports whether the CA of an open connection is still trusted. It is true if no bundle has verified it.
 func (t *trust) admits(state tls.ConnectionState) bool {
 	stays := func(c *x509.Certificate) bool { return !t.lacks(c) }
@@ -166,12 +164,15 @@ func (t *trust) admits(state tls.ConnectionState) bool {
 }
 
 // verifies takes a leaf and its intermediates.
-func (t *trust) verifies(presented []*x509.Certificate) bool {
+func (t *trust) verifies(presented []*x509.Certificate) bool { return len(t.chains(presented)) > 0 }
+
+// chains returns the chains from a leaf through its intermediates to a trusted CA, for any key usage.
+func (t *trust) chains(presented []*x509.Certificate) [][]*x509.Certificate {
 	options := x509.VerifyOptions{Roots: t.pool, Intermediates: x509.NewCertPool(),
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
 	for _, c := range presented[1:] {
 		options.Intermediates.AddCert(c)
 	}
-	_, err := presented[0].Verify(options)
-	return err == nil
+	chains, _ := presented[0].Verify(options) // there are none after an error
+	return chains
 }

@@ -158,7 +158,7 @@ func TestPoll_APeerReadsARemovedCAsStreamToItsEnd(t *testing.T) {
 	if !isOpen(reader) || !isOpen(otherWriter) {
 		t.Fatal("a member that could not reconnect has ended its connections")
 	}
-	m.wantLog(t, 1, "own certificate is not trusted")
+	m.wantLog(t, 1, "the certificate is not trusted")
 
 	renewed := issue(t, next)
 	write(t, m.cfg.CertFile, renewed.certPEM)

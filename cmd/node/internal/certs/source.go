@@ -2,6 +2,7 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
@@ -53,6 +54,8 @@ type source struct {
 	files   []*file
 	parse   func(contents [][]byte) (*material, error)
 	current atomic.Pointer[material] // nil until the files have been valid once
+	// checkUsable can refuse content that is valid, in favour of the previous content.
+	checkUsable func(src *source, previous, next *material, now time.Time) error
 
 	contents [][]byte // that current was parsed from
 	failure  string   // the reload error that was logged last
@@ -83,7 +86,7 @@ func (s *source) load(now time.Time) (replaced bool, err error) {
 	}
 	next, err := s.parse(contents)
 	if previous := s.current.Load(); err == nil && previous != nil {
-		err = next.checkReplaces(previous, now)
+		err = cmp.Or(next.checkReplaces(previous, now), s.checkUsable(s, previous, next, now))
 	}
 	if err != nil {
 		return false, fmt.Errorf("%s: %w", strings.Join(names, " with "), err)
