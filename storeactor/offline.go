@@ -103,6 +103,9 @@ func ReplaceAuth(path string, records []proto.BucketWrite) error {
 	return boltfile.Rewrite(path, []proto.Bucket{proto.BucketAuth, proto.BucketAuthUsers, proto.BucketAuthRoles}, records)
 }
 
+// ZeroFreePages removes the remains of deleted values from a new database that nobody has open. The caller syncs it.
+func ZeroFreePages(path string) error { return dbfile.WithFinding(path, boltfile.ZeroFreePages(path)) }
+
 // InspectSnapshot checks a database received from a peer, without changing it.
 func InspectSnapshot(path string) (SnapshotInfo, error) { return dbread.InspectSnapshot(path) }
 

@@ -2,11 +2,14 @@ package storeactor
 
 import (
 	"bytes"
+	"context"
 	"errors"
+	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"testing"
 
 	"go.etcd.io/bbolt"
@@ -127,5 +130,41 @@ func TestInspectSnapshot_SurvivesDamagedPages(t *testing.T) {
 	}
 	if refused < rounds/10 {
 		t.Errorf("only %d of %d damaged files were refused", refused, rounds)
+	}
+}
+
+func TestSnapshots_OfEveryKindLackDeletedValues(t *testing.T) {
+	s, secret := newLeader(t), strings.Repeat("secret ", 10000)
+	record := storetest.Record(proto.BucketAuthRoles, "role", secret)
+	for _, w := range []proto.BucketWrite{record, {Bucket: record.Bucket, Key: record.Key, Delete: true}} {
+		s.send(nil, w)
+		storetest.NoError(t, s.WaitApplied(s.ctx, s.index))
+		committed, err := s.StreamSnapshot(s.ctx)
+		storetest.NoError(t, err)
+		storetest.NoError(t, committed.Close())
+	}
+	hasSecret := func(r io.Reader) bool {
+		content, err := io.ReadAll(r)
+		storetest.NoError(t, err)
+		return bytes.Contains(content, []byte("secret secret"))
+	}
+	own, err := os.ReadFile(s.path)
+	if err != nil || !hasSecret(bytes.NewReader(own)) {
+		t.Fatalf("the member's own file lacks the value: %v", err)
+	}
+	for name, open := range map[string]func(context.Context) (*Snapshot, error){
+		"copied": s.Snapshot, "streamed": s.StreamSnapshot, "downloaded": s.DownloadSnapshot,
+	} {
+		snapshot, err := open(s.ctx)
+		storetest.NoError(t, err)
+		if hasSecret(io.NewSectionReader(snapshot, 0, snapshot.Size())) {
+			t.Errorf("a %s snapshot has the value", name)
+		}
+		storetest.NoError(t, snapshot.Close())
+	}
+	forPeer, err := s.PeerSnapshot(s.ctx)
+	storetest.NoError(t, err)
+	if hasSecret(forPeer) {
+		t.Error("a peer's snapshot has the value")
 	}
 }

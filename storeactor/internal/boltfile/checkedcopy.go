@@ -14,6 +14,11 @@ func (v *view) Checked(image io.ReaderAt, size int64) io.ReaderAt {
 // checkedCopy checks the leaves of the key bucket right behind its reader, while they are cached. A check before the
 // copy would miss damage that happens during it. One after the copy would read a large database twice, and keep the
 // receiver waiting until it times out.
+//
+// checkedCopy also returns zeros for free pages, which still contain values that were deleted and compacted. Only the
+// checked walk decides what is free. A page that no branch names may be an overflow page of a leaf, but an overflow
+// page always follows its leaf, and every leaf before the end of a read has been checked by then. Damage can hide a
+// live page from the walk, but then the sums differ, and the copy fails before its last byte.
 type checkedCopy struct {
 	of       *File
 	image    io.ReaderAt
@@ -21,8 +26,8 @@ type checkedCopy struct {
 	manifest *manifest // the view's
 
 	mu     sync.Mutex
-	walk   *walk  // nil before the first read
-	leaves []span // still to be checked, in the order of the file
+	walk   *walk     // nil before the first read
+	leaves []pageRef // still to be checked, in the order of the file
 	err    error
 }
 
@@ -35,13 +40,26 @@ func (c *checkedCopy) ReadAt(b []byte, offset int64) (int, error) {
 	if err == nil {
 		err = c.check(end)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		return 0, c.of.noteDamage(err)
-	case n < len(b):
+	}
+	c.zeroFreePages(b[:n], offset)
+	if n < len(b) {
 		return n, io.EOF
 	}
 	return n, nil
+}
+
+// zeroFreePages clears the free pages in b, which was read at offset. The check must have passed up to the end of b.
+func (c *checkedCopy) zeroFreePages(b []byte, offset int64) {
+	pageSize := c.walk.meta.pageSize
+	for len(b) > 0 {
+		n := min(int64(len(b)), pageSize-offset%pageSize)
+		if !c.walk.hasContent(uint64(offset / pageSize)) {
+			clear(b[:n])
+		}
+		b, offset = b[n:], offset+n
+	}
 }
 
 // check repeats its first error, because a walk cannot resume after one.
@@ -61,14 +79,16 @@ func (c *checkedCopy) checkThrough(end int64) error {
 			return err
 		}
 		c.walk = w
-		c.leaves = w.spans(leaves)
+		c.leaves = leaves
+		slices.SortFunc(c.leaves, comparePages)
 	}
-	for len(c.leaves) > 0 && int64(c.leaves[0].end)*c.walk.meta.pageSize <= end {
-		if err := c.walk.workers[0].checkSpan(&c.leaves[0]); err != nil {
+	read, _ := slices.BinarySearchFunc(c.leaves, pageRef{id: uint64(end / c.walk.meta.pageSize)}, comparePages)
+	for _, s := range c.walk.spans(c.leaves[:read]) {
+		if err := c.walk.workers[0].checkSpan(&s); err != nil {
 			return err
 		}
-		c.leaves = c.leaves[1:]
 	}
+	c.leaves = c.leaves[read:]
 	if end < c.size {
 		return nil
 	}

@@ -45,10 +45,18 @@ func (c *pageChecker) checkFreelist() error {
 		return damagedPage(id, "points beyond its end")
 	}
 	list, err := c.read(&p, at, 8*int64(count))
-	for ; err == nil && len(list) > 0; list = list[8:] {
-		err = c.claim(binary.LittleEndian.Uint64(list))
+	if err != nil {
+		return err
 	}
-	return err
+	c.listed = make([]uint64, len(c.used))
+	for ; len(list) > 0; list = list[8:] {
+		free := binary.LittleEndian.Uint64(list)
+		if err := c.claim(free); err != nil {
+			return err
+		}
+		c.listed[free/64] |= 1 << (free % 64)
+	}
+	return nil
 }
 
 func (w *walk) worthStoringFreelist() bool {

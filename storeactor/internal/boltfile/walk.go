@@ -40,6 +40,7 @@ type walk struct {
 	meta    boltMeta
 	records Records         // nil if nobody wants them
 	used    []atomic.Uint64 // one bit per page
+	listed  []uint64        // one bit per page that a stored freelist names; nil without such a list
 	workers []*pageChecker
 
 	workersMax int
@@ -162,6 +163,15 @@ func (w *walk) claim(id uint64) error {
 
 func (w *walk) isFree(id uint64) bool { return w.used[id/64].Load()&(1<<(id%64)) == 0 }
 
+// hasContent reports whether a page is a meta page, or belongs to a tree or to the stored freelist itself. The pages
+// that this list names are claimed too, but have no content.
+func (w *walk) hasContent(id uint64) bool {
+	listed := w.listed != nil && w.listed[id/64]&(1<<(id%64)) != 0
+	return id < 2 || !w.isFree(id) && !listed
+}
+
+func comparePages(a, b pageRef) int { return cmp.Compare(a.id, b.id) }
+
 // span is a part of the file that is read at once, and the pages that begin in it.
 type span struct {
 	refs []pageRef
@@ -171,7 +181,7 @@ type span struct {
 
 // spans sorts the pages of a level and groups them.
 func (w *walk) spans(level []pageRef) (spans []span) {
-	slices.SortFunc(level, func(a, b pageRef) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(level, comparePages)
 	spanPages, gapPages := uint64(spanBytesMax/w.meta.pageSize), uint64(gapBytesMax/w.meta.pageSize)
 	first := 0
 	for i, ref := range level {

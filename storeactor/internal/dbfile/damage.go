@@ -46,6 +46,7 @@ func UnlessDamaged(file File, step func()) (damage error) {
 // CopyChecker is a view that can check a copy of itself while that is read.
 type CopyChecker interface {
 	// Checked wraps the bytes of Copyable.Image or Extendable.ImageWith. The result returns their end only if they have
-	// passed all checks, so nobody gets a whole damaged copy. It outlives the view.
+	// passed all checks, so nobody gets a whole damaged copy. It returns zeros for free pages, so that deleted values do
+	// not leave the member. It outlives the view.
 	Checked(image io.ReaderAt, size int64) io.ReaderAt
 }

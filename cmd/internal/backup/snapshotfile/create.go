@@ -29,6 +29,9 @@ func Create(ctx context.Context, path string, build func(database string) error,
 	if err := build(database); err != nil {
 		return info, err
 	}
+	if err := storeactor.ZeroFreePages(database); err != nil {
+		return info, err
+	}
 	db, err := storeactor.InspectDatabase(database, "")
 	if err != nil {
 		return info, err

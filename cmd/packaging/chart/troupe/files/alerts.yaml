@@ -208,7 +208,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The file of {{ $labels.flag }} cannot be loaded. Fix it before the next restart; the server log says why."
+          summary: "The file of {{ $labels.flag }} cannot be loaded or used. Fix it before the next restart; the server log says why."
       - alert: TroupeAuditRecordsLost
         expr: increase(troupe_audit_records_lost_total{job=~".*troupe.*"}[15m]) > 0
         labels: {severity: warning}
