@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sort"
 	"sync"
+	"weak"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 )
@@ -37,62 +38,102 @@ func intervalOf(key, end []byte) keyInterval {
 
 func (i keyInterval) empty() bool { return !i.begin.below(i.end) }
 
-// grants is the permissions of a list of roles. They are indexed on first use, so that a change to a role costs little
-// for each user who holds it.
-type grants struct {
-	roles   []*authpb.Role
-	indexes [2]grantIndex // by Permission_READ and Permission_WRITE
-}
-
-type grantIndex struct {
-	mergeOnce sync.Once
-	merged    []keyInterval // sorted, with a gap between any two
-
-	treeOnce sync.Once
-	tree     *intervalNode
+// roleIndex is the permissions of one role. All users who hold the role share it, so the memory for indexes does not
+// grow with the number of users. It is built on first use, so that a series of changes to a role costs little.
+type roleIndex struct {
+	role  *authpb.Role
+	kinds [2]struct { // by Permission_READ and Permission_WRITE
+		once   sync.Once
+		merged []keyInterval // sorted, with a gap between any two
+	}
 }
 
 // intervals lists the permissions that include kind, in stored order.
-func (g *grants) intervals(kind authpb.Permission_Type) []keyInterval {
+func (x *roleIndex) intervals(kind authpb.Permission_Type) []keyInterval {
 	var list []keyInterval
-	for _, role := range g.roles {
-		for _, p := range role.KeyPermission {
-			if p.PermType == kind || p.PermType == authpb.Permission_READWRITE {
-				list = append(list, intervalOf(p.Key, p.RangeEnd))
-			}
+	for _, p := range x.role.KeyPermission {
+		if p.PermType == kind || p.PermType == authpb.Permission_READWRITE {
+			list = append(list, intervalOf(p.Key, p.RangeEnd))
 		}
 	}
 	return list
 }
 
-// allow reports whether the permissions together cover a range for reading or for writing.
-func (g *grants) allow(kind authpb.Permission_Type, key, end []byte) bool {
-	x := &g.indexes[kind]
-	x.mergeOnce.Do(func() { x.merge(g.intervals(kind)) })
-	i := sort.Search(len(x.merged), func(i int) bool { return keyBound(key).below(x.merged[i].end) })
-	if i == len(x.merged) || keyBound(key).below(x.merged[i].begin) {
-		return false
+// reach reports whether the role permits key, and returns the end of the permitted interval that contains key.
+func (x *roleIndex) reach(kind authpb.Permission_Type, key keyBound) (end keyBound, permitted bool) {
+	index := &x.kinds[kind]
+	index.once.Do(func() { index.merged = mergeIntervals(x.intervals(kind)) })
+	merged := index.merged
+	i := sort.Search(len(merged), func(i int) bool { return key.below(merged[i].end) })
+	if i == len(merged) || key.below(merged[i].begin) {
+		return nil, false
 	}
-	if len(end) == 0 {
-		return true
-	}
-	wanted := intervalOf(key, end)
-	if !wanted.empty() {
-		return !x.merged[i].end.below(wanted.end)
-	}
-	x.treeOnce.Do(func() { x.tree = newIntervalTree(g.intervals(kind)) })
-	return x.tree.covers(wanted)
+	return merged[i].end, true
 }
 
-func (x *grantIndex) merge(list []keyInterval) {
+func mergeIntervals(list []keyInterval) (merged []keyInterval) {
 	slices.SortFunc(list, func(a, b keyInterval) int { return a.begin.compare(b.begin) })
 	for _, next := range list {
-		switch last := len(x.merged) - 1; {
+		switch last := len(merged) - 1; {
 		case next.empty(): // old versions of etcd stored such permissions
-		case last < 0 || x.merged[last].end.below(next.begin):
-			x.merged = append(x.merged, next)
-		case x.merged[last].end.below(next.end):
-			x.merged[last].end = next.end
+		case last < 0 || merged[last].end.below(next.begin):
+			merged = append(merged, next)
+		case merged[last].end.below(next.end):
+			merged[last].end = next.end
 		}
 	}
+	return merged
+}
+
+// grants is the permissions of one user: those of its roles together.
+type grants struct {
+	roles []*roleIndex
+
+	// trees decide on empty and inverted ranges, by Permission_READ and Permission_WRITE. A tree's shape depends on all
+	// roles of the user, so users cannot share one. The pointers are weak, so that the trees cannot fill the memory.
+	mu    sync.Mutex
+	trees [2]weak.Pointer[intervalNode]
+}
+
+// allow reports whether the permissions together cover a range for reading or for writing.
+func (g *grants) allow(kind authpb.Permission_Type, key, end []byte) bool {
+	reach, permitted := g.reach(kind, key)
+	if !permitted || len(end) == 0 {
+		return permitted
+	}
+	wanted := intervalOf(key, end)
+	if wanted.empty() {
+		return g.tree(kind).covers(wanted)
+	}
+	for permitted && reach.below(wanted.end) { // another role may continue where one ends
+		reach, permitted = g.reach(kind, reach)
+	}
+	return permitted
+}
+
+// reach reports whether a role permits key, and returns the furthest end of the permitted intervals that contain key.
+func (g *grants) reach(kind authpb.Permission_Type, key keyBound) (end keyBound, permitted bool) {
+	end = key
+	for _, role := range g.roles {
+		if reach, found := role.reach(kind, key); found && end.below(reach) {
+			end, permitted = reach, true
+		}
+	}
+	return end, permitted
+}
+
+// tree returns etcd's interval tree of the permissions that include kind.
+func (g *grants) tree(kind authpb.Permission_Type) *intervalNode {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	tree := g.trees[kind].Value()
+	if tree == nil {
+		var list []keyInterval
+		for _, role := range g.roles {
+			list = append(list, role.intervals(kind)...)
+		}
+		tree = newIntervalTree(list)
+		g.trees[kind] = weak.Make(tree)
+	}
+	return tree
 }

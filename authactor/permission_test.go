@@ -21,20 +21,20 @@ func TestGrants_AgreeWithAKeyByKeyCheck(t *testing.T) {
 	}
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 500 {
-		g, readable := &grants{roles: []*authpb.Role{{}, {}}}, map[string]bool{}
+		g, readable := &grants{roles: []*roleIndex{{role: &authpb.Role{}}, {role: &authpb.Role{}}}}, map[string]bool{}
 		for range random.IntN(12) {
 			key, end := bounds[random.IntN(len(bounds))], ends[random.IntN(len(ends))]
 			if !within(key, key, end) {
 				continue
 			}
 			p := &authpb.Permission{PermType: authpb.Permission_Type(random.IntN(3)), Key: []byte(key), RangeEnd: []byte(end)}
-			role := g.roles[random.IntN(2)]
+			role := g.roles[random.IntN(2)].role
 			role.KeyPermission = append(role.KeyPermission, p)
 			for _, k := range keys {
 				readable[k] = readable[k] || within(k, key, end) && p.PermType != authpb.Permission_WRITE
 			}
 		}
-		tree := newIntervalTree(g.intervals(authpb.Permission_READ))
+		tree := g.tree(authpb.Permission_READ)
 		for _, key := range bounds {
 			for _, end := range ends {
 				want := !slices.ContainsFunc(keys, func(k string) bool { return within(k, key, end) && !readable[k] })
@@ -71,7 +71,8 @@ func TestGrants_OddRanges(t *testing.T) {
 			role.KeyPermission = append(role.KeyPermission, &authpb.Permission{Key: []byte(key), RangeEnd: []byte(end)})
 		}
 		key, end, _ := strings.Cut(c.wanted, "-")
-		if got := newPolicyRole(role).grants.allow(authpb.Permission_READ, []byte(key), []byte(end)); got != c.want {
+		g := &grants{roles: []*roleIndex{{role: role}}}
+		if got := g.allow(authpb.Permission_READ, []byte(key), []byte(end)); got != c.want {
 			t.Errorf("%q with %q: %t", c.wanted, c.granted, got)
 		}
 	}

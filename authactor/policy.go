@@ -47,11 +47,11 @@ type policyUser struct {
 
 type policyRole struct {
 	record *authpb.Role
-	grants *grants // shared by the users who hold only this role
+	index  *roleIndex
 }
 
 func newPolicyRole(record *authpb.Role) policyRole {
-	return policyRole{record: record, grants: &grants{roles: []*authpb.Role{record}}}
+	return policyRole{record: record, index: &roleIndex{role: record}}
 }
 
 // resolveUser links a user's record to the roles of this policy.
@@ -60,11 +60,8 @@ func (p *Policy) resolveUser(record *authpb.User, passwordSetAt uint64) policyUs
 		record: record, root: slices.Contains(record.Roles, rootName), grants: &grants{}, passwordSetAt: passwordSetAt,
 	}
 	for _, name := range record.Roles {
-		switch role, ok := p.roles.Get(name); {
-		case ok && len(record.Roles) == 1:
-			u.grants = role.grants
-		case ok:
-			u.grants.roles = append(u.grants.roles, role.record)
+		if role, ok := p.roles.Get(name); ok {
+			u.grants.roles = append(u.grants.roles, role.index)
 		}
 	}
 	return u

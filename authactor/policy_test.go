@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"golang.org/x/crypto/bcrypt"
 	"google.golang.org/protobuf/encoding/prototext"
@@ -82,7 +83,11 @@ func describePolicy(p *Policy) string {
 		lines = append(lines, role.record.String())
 	}
 	for _, u := range p.users.Values() {
-		lines = append(lines, fmt.Sprint(u.record, u.root, u.grants.roles))
+		var roles []*authpb.Role
+		for _, index := range u.grants.roles {
+			roles = append(roles, index.role)
+		}
+		lines = append(lines, fmt.Sprint(u.record, u.root, roles))
 	}
 	return strings.Join(lines, "\n")
 }
@@ -162,7 +167,10 @@ func TestPolicy_HashesThePlainPasswordOfAnOldEntry(t *testing.T) {
 
 type attachedKeyMap map[proto.LeaseID][][]byte
 
-func (m attachedKeyMap) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] { return slices.Values(m[id]) }
+func (m attachedKeyMap) AttachedKeys(id proto.LeaseID, from []byte) iter.Seq[[]byte] {
+	first, _ := slices.BinarySearchFunc(m[id], from, slices.Compare)
+	return slices.Values(m[id][first:])
+}
 
 func TestPolicy_CheckEntry(t *testing.T) {
 	s, leases := newStoredPolicy(t), attachedKeyMap{1: {[]byte("a"), []byte("w")}, 2: {[]byte("a"), []byte("r")}}

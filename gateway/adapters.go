@@ -42,8 +42,8 @@ func (r storeAdapter) LeaseCount() int { return r.Client.State().LeaseCount() }
 func (r storeAdapter) LeaseKeys(id proto.LeaseID) [][]byte { return r.Client.State().LeaseKeys(id) }
 
 // AttachedKeys implements proto.LeaseKeys without copying the list.
-func (r storeAdapter) AttachedKeys(id proto.LeaseID) iter.Seq[[]byte] {
-	return r.Client.State().AttachedKeys(id)
+func (r storeAdapter) AttachedKeys(id proto.LeaseID, from []byte) iter.Seq[[]byte] {
+	return r.Client.State().AttachedKeys(id, from)
 }
 
 // HashKV hashes the history up to a revision.

@@ -15,8 +15,9 @@ type Identity struct {
 
 // LeaseKeys looks up the keys attached to leases.
 type LeaseKeys interface {
-	// AttachedKeys yields the keys of a lease in order, and none for an unknown lease. They are read-only.
-	AttachedKeys(id LeaseID) iter.Seq[[]byte]
+	// AttachedKeys yields the keys of a lease that are not below from, in order, and none for an unknown lease. They are
+	// read-only.
+	AttachedKeys(id LeaseID, from []byte) iter.Seq[[]byte]
 }
 
 // AuthPolicy is the users, roles and permissions at one applied index, as the store needs them. It is immutable.

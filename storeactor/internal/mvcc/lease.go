@@ -116,7 +116,7 @@ func (m *Machine) deleteKeysOf(id proto.LeaseID) {
 	w.expectDeletions(keys)
 	var b bulkDeletion
 	for left := keys; left > 0; left -= bulkStepKeys {
-		m.leases.visitKeys(id, func(key []byte) bool {
+		m.leases.visitKeys(id, nil, func(key []byte) bool {
 			e := m.peek(key)
 			if e == nil || !e.alive() {
 				actors.Must(false, "lease %d has the key %q, which does not exist", id, key)
