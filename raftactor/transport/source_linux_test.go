@@ -83,7 +83,7 @@ func TestSource_AFailedConnectionIsTriedFromTheOtherAddress(t *testing.T) {
 	}
 	d := &directDialer{network: "tcp", routes: NewRoutes([]string{ownAddress}),
 		dialer: &net.Dialer{Timeout: 4 * testTimeout, Control: firewall}}
-	const refused, dropped = syscall.ECONNREFUSED, syscall.ETIMEDOUT
+	const refused, dropped, lost = syscall.ECONNREFUSED, syscall.ETIMEDOUT, syscall.EADDRNOTAVAIL
 	for _, step := range []struct {
 		name     string
 		failures []error
@@ -94,7 +94,7 @@ func TestSource_AFailedConnectionIsTriedFromTheOtherAddress(t *testing.T) {
 		{"the peer has stopped", []error{refused}, ""},
 		{"the peer is cut off", []error{dropped, dropped}, ""},
 		{"the peer is back", nil, ownAddress},
-		{"the host has lost the address", []error{syscall.EADDRNOTAVAIL}, kernelPick},
+		{"the host has lost the address", []error{lost, lost, lost}, kernelPick}, // package net tries three times
 		{"the peer has stopped again", []error{refused}, ""},
 		{"the kernel's choice is remembered", nil, kernelPick},
 		{"a firewall drops it", []error{dropped}, ownAddress},

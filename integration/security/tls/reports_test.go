@@ -136,6 +136,9 @@ func TestAnotherNodesCertificateIsReported(t *testing.T) {
 	m := c.Members[0]
 	must(t, m.Certs.SetLeaf(ca.Issue(testpki.Spec{CN: "third-node", Hosts: []string{"127.0.0.3"}})))
 	waitLog(t, m.Server, `"warn"`, "advertised", m.Certs.Cert, "127.0.0.1", "127.0.0.3")
+	for _, url := range []string{m.Server.URL, m.Server.PeerURL} { // the previous certificate is still in use
+		must(t, endpointOf(url).get(harness.Context(t, limit), m.TLS, "/version"))
+	}
 }
 
 // launchWith launches three members that share a certificate, without waiting for them.

@@ -70,9 +70,11 @@ func (s *Set) requireAdvertisedHost(pair *material) error {
 			hosts = append(hosts, u.Hostname())
 		}
 	}
-	covered := func(host string) bool { return pair.certificates[0].VerifyHostname(host) == nil }
+	leaf := pair.certificates[0]
+	covered := func(host string) bool { return leaf.VerifyHostname(host) == nil }
 	if len(hosts) > 0 && !slices.ContainsFunc(hosts, covered) {
-		return fmt.Errorf("the certificate covers none of the advertised hosts %q", hosts)
+		return fmt.Errorf("the certificate covers none of the advertised hosts %q; it has the DNS names %q and the IP "+
+			"addresses %q", hosts, leaf.DNSNames, leaf.IPAddresses)
 	}
 	return nil
 }
