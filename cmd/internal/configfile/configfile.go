@@ -44,7 +44,7 @@ func Read(path string) (*File, error) {
 // Parse is Read for a file's content.
 func Parse(path string, text []byte) (*File, error) {
 	f := &File{Path: path, Text: text}
-	if laterDocument.Match(bytes.TrimPrefix(text, []byte("\ufeff"))) {
+	if f.HasLaterDocument() {
 		f.warn("only the first YAML document is read; remove the separator line")
 	}
 	body, err := yaml.YAMLToJSONStrict(text)
@@ -60,6 +60,11 @@ func Parse(path string, text []byte) (*File, error) {
 	}
 	f.Folded = f.foldKeys(body, foldedLevels)
 	return f, nil
+}
+
+// HasLaterDocument reports whether the file has settings after its first YAML document. Those do not count.
+func (f *File) HasLaterDocument() bool {
+	return laterDocument.Match(bytes.TrimPrefix(f.Text, []byte("\ufeff")))
 }
 
 // bytesMax is hundreds of times the size of a file with every key. It keeps a database that was named by mistake from

@@ -134,7 +134,7 @@ func cause(err error) string { return wrapping.ReplaceAllString(status.Convert(e
 
 // ready asks /readyz, which listen-client-http-urls moves to a port of its own.
 func (c cluster) ready(ctx context.Context, endpoint string, settings planner.Settings) bool {
-	first, _, _ := strings.Cut(clusterdir.Text(settings, "listen-client-http-urls"), ",")
+	first, _, _ := strings.Cut(settings.Text("listen-client-http-urls"), ",")
 	if own, err := url.Parse(first); err == nil && own.Port() != "" {
 		endpoint = own.Scheme + "://" + net.JoinHostPort(hostOf(endpoint), own.Port())
 	}

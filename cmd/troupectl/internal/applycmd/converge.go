@@ -194,7 +194,11 @@ func (r *run) wait(ctx context.Context, f facts, next planner.Decision, since ti
 }
 
 func (r *run) finish(w planner.World, last planner.Decision) error {
-	if err := errors.Join(r.failure(last), r.dir.SaveRecord(w.Remember(last))); err != nil {
+	err := errors.Join(r.failure(last), r.dir.SaveRecord(w.Remember(last)))
+	if w.BackupApplied() {
+		warn(r.env.Err, r.dir.FollowBackup())
+	}
+	if err != nil {
 		return err
 	}
 	if len(r.report.Done) == 0 {
@@ -206,6 +210,5 @@ func (r *run) finish(w planner.World, last planner.Decision) error {
 		r.say(`The continuous backup goes on within two minutes. Check that with "troupectl doctor". If no member has ` +
 			"kept its name and address, THERE IS NO BACKUP until you run the transfer that doctor prints.")
 	}
-	warn(r.env.Err, r.dir.UpgradeVariables())
 	return nil
 }

@@ -217,7 +217,7 @@ func (t task) remove(ctx context.Context) error {
 
 func (t task) clear(ctx context.Context) error {
 	for _, s := range []planner.Settings{t.on.Want.Settings, t.on.Config.Settings} {
-		if wal := clusterdir.Text(s, "wal-dir"); wal != "" && t.on.Data {
+		if wal := s.Text("wal-dir"); wal != "" && t.on.Data {
 			return fmt.Errorf("the revoked member has a wal-dir, so move %s and %s aside yourself, and run apply again",
 				wal, dataDir(s))
 		}

@@ -159,17 +159,3 @@ func apply(t *testing.T, arguments string) (status int, output string) {
 	status = e.Execute(t.Context(), root)
 	return status, out.String()
 }
-
-// A folder stands for a read-only file, which root could write.
-func TestFinish_SucceedsIfTheVariablesCannotBeCorrected(t *testing.T) {
-	t.Chdir(t.TempDir())
-	d := newDir(t, "127.0.0.1")
-	must(t, os.Remove(d.Variables()))
-	must(t, os.Mkdir(d.Variables(), 0o700))
-	var out strings.Builder
-	r := &run{env: &cli.Env{Err: &out}, dir: d, out: &out, report: report{Done: []string{"restart m1"}}}
-	must(t, r.finish(planner.World{}, planner.Decision{}))
-	if !strings.Contains(out.String(), "Warning: "+d.Variables()) {
-		t.Error(out.String())
-	}
-}

@@ -153,7 +153,7 @@ func dataDir(s planner.Settings) string {
 	if s == nil {
 		return clusterdir.DataDir
 	}
-	dir := cmp.Or(clusterdir.Text(s, "data-dir"), cmp.Or(clusterdir.Text(s, "name"), "default")+".etcd")
+	dir := cmp.Or(s.Text("data-dir"), cmp.Or(s.Text("name"), "default")+".etcd")
 	if path.IsAbs(dir) {
 		return path.Clean(dir)
 	}
@@ -167,7 +167,7 @@ func dataDirs(want, has planner.Settings) []string {
 
 // backupDir returns the directory of the continuous backup, or "".
 func backupDir(s planner.Settings) string {
-	if url := clusterdir.Text(s, "backup-url"); url != "" {
+	if url := s.Text("backup-url"); url != "" {
 		if dir, isDir := objectstore.LocalDir(url); isDir {
 			return dir
 		}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -110,8 +109,6 @@ func (r *run) failure(d planner.Decision) error {
 	return errors.New(strings.Join(slices.Concat(d.Problems, r.adoption(d.Edits)), "\n"))
 }
 
-var secretKey = regexp.MustCompile(`password|secret`)
-
 // adoption returns the lines that would make the directory agree with edited files. A line that all members have is for
 // settings.yaml.
 func (r *run) adoption(edits []planner.Edit) (text []string) {
@@ -137,7 +134,7 @@ func (r *run) adoption(edits []planner.Edit) (text []string) {
 			if !slices.ContainsFunc(r.dir.Members, differs) && clusterdir.CheckKey(key, true) == nil {
 				file = r.dir.SettingsFile()
 			}
-			if secretKey.MatchString(key) && value != "null" {
+			if planner.Secret(key, value) && value != "null" {
 				value = "(copy its value from troupe.yaml)"
 			}
 			if clusterdir.CheckKey(key, false) != nil {

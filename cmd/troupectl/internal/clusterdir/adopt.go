@@ -47,7 +47,7 @@ func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 	}
 	finished, err := d.finishRevocations()
 	changes = append(changes, finished...)
-	if err = cmp.Or(err, d.setRevokedAside()); err != nil {
+	if err = cmp.Or(err, d.setRevokedAside(), d.noteUnseen(d.doubtfulClients()...)); err != nil {
 		return changes, err
 	}
 	members := slices.DeleteFunc(slices.Clone(d.Members), func(m Member) bool { return !d.holdsPeer(m.Name) })
@@ -137,6 +137,11 @@ func (d *Dir) adoptCertificate(a *authority, data []byte) ([]string, error) {
 		return nil, nil
 	}
 	c := d.describe(a, issued)
+	if _, derived := generationOf(issued); !derived { // the lost copy may have delivered others before this one
+		if err := d.noteUnseen(c.Name); err != nil {
+			return nil, err
+		}
+	}
 	path := filepath.Join(d.folder(c), c.Kind.CertFile())
 	old, _ := os.ReadFile(path) // the folder may have been deleted
 	if own := a.signed(old); own != nil && sameKey(own, issued) && !own.NotBefore.After(issued.NotBefore) {
@@ -199,14 +204,14 @@ func (d *Dir) setAside(c Certificate) error {
 func (d *Dir) memberOn(h HostFiles) (Member, bool) {
 	issued := d.peerCA.signed(h.Files[Peer.CertFile()])
 	settings := ParseConfig(h.Files[ConfigFile]).Settings
-	client, badClient := url.Parse(Text(settings, "advertise-client-urls"))
-	peer, badPeer := url.Parse(Text(settings, "initial-advertise-peer-urls"))
+	client, badClient := url.Parse(settings.Text("advertise-client-urls"))
+	peer, badPeer := url.Parse(settings.Text("initial-advertise-peer-urls"))
 	if !h.Listed || issued == nil || d.peerCA.revoked(issued) || badClient != nil || badPeer != nil {
 		return Member{}, false
 	}
 	c := d.describe(d.peerCA, issued)
 	m, err := ParseMember(fmt.Sprintf("%s=[%s]:%s:%s", c.Name, peer.Hostname(), client.Port(), peer.Port()))
-	if listens, _ := m.listenURLs(); listens != Text(settings, "listen-client-urls") {
+	if listens, _ := m.listenURLs(); listens != settings.Text("listen-client-urls") {
 		m.Further = slices.DeleteFunc(c.Hosts, func(host string) bool { return host == m.Host })
 	}
 	return m, err == nil

@@ -118,7 +118,7 @@ func (a *authority) issue(template *x509.Certificate, public crypto.PublicKey, n
 // signAndRecord stores a certificate before anybody gets it, so that each one in use can be revoked.
 func (a *authority) signAndRecord(template *x509.Certificate, public crypto.PublicKey, key crypto.Signer,
 ) (*x509.Certificate, error) {
-	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, public, key) // with a random serial number
+	der, err := x509.CreateCertificate(rand.Reader, template, a.certificate, public, key)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +142,7 @@ func (a *authority) revoke(certificates []*x509.Certificate, now time.Time) erro
 		RevokedCertificateEntries: a.crl.RevokedCertificateEntries,
 	}
 	for _, c := range certificates {
-		if !a.revoked(c) {
+		if !listsSerial(next, c) {
 			entry := x509.RevocationListEntry{SerialNumber: c.SerialNumber, RevocationTime: now}
 			next.RevokedCertificateEntries = append(next.RevokedCertificateEntries, entry)
 		}
@@ -154,8 +154,10 @@ func (a *authority) revoke(certificates []*x509.Certificate, now time.Time) erro
 	return writeFile(a.stem+".crl", a.encodeCRL(), publicMode)
 }
 
-func (a *authority) revoked(c *x509.Certificate) bool {
-	return slices.ContainsFunc(a.crl.RevokedCertificateEntries, func(entry x509.RevocationListEntry) bool {
+func (a *authority) revoked(c *x509.Certificate) bool { return listsSerial(a.crl, c) }
+
+func listsSerial(crl *x509.RevocationList, c *x509.Certificate) bool {
+	return slices.ContainsFunc(crl.RevokedCertificateEntries, func(entry x509.RevocationListEntry) bool {
 		return entry.SerialNumber.Cmp(c.SerialNumber) == 0
 	})
 }

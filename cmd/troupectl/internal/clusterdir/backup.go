@@ -124,16 +124,3 @@ func (d *Dir) copyCredentials(m Member) error {
 	}
 	return writeFile(filepath.Join(d.MemberFolder(m.Name), credentialsFile), credentials, secretMode)
 }
-
-// backupVariables returns the variables with which troupectl reads the backup. No member may read them, or one that is
-// started in the same shell would claim the archive.
-func (d *Dir) backupVariables() (lines []string) {
-	if d.BackupURL() != "" {
-		lines = append(lines, export("TROUPECTL_BACKUP_URL", d.BackupURL()),
-			export("TROUPECTL_BACKUP_IDENTITY_FILE", filepath.Join(d.absolute, backupKeyFile)))
-	}
-	if d.settings.text(keyCredentials) != "" {
-		lines = append(lines, export("TROUPECTL_BACKUP_CREDENTIALS_FILE", filepath.Join(d.absolute, credentialsFile)))
-	}
-	return lines
-}

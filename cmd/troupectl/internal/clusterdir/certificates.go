@@ -255,6 +255,10 @@ func (d *Dir) issue(c Certificate, days int) error {
 			template.DNSNames = append(template.DNSNames, host)
 		}
 	}
+	var err error
+	if template.SerialNumber, err = d.issuer(c.Kind).nextSerial(c.Kind, c.public); err != nil {
+		return err
+	}
 	issued, err := d.issuer(c.Kind).issue(template, c.public, d.now, days)
 	if err != nil {
 		return err
@@ -338,9 +342,14 @@ func (d *Dir) Revoke(name string) ([]Certificate, error) {
 // revokeAll revokes c and its predecessors, and sets their folder aside.
 func (d *Dir) revokeAll(c Certificate) error {
 	a := d.issuer(c.Kind)
-	all := slices.DeleteFunc(slices.Clone(a.issued[1:]), func(issued *x509.Certificate) bool {
-		return d.describe(a, issued).Name != c.Name
-	})
+	var all []*x509.Certificate
+	for _, issued := range a.issued[1:] {
+		if other := d.describe(a, issued); other.Name == c.Name {
+			for _, serial := range withUnseen(issued, other.Kind) {
+				all = append(all, &x509.Certificate{SerialNumber: serial})
+			}
+		}
+	}
 	if err := a.revoke(all, d.now); err != nil {
 		return err
 	}

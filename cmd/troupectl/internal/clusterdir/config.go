@@ -43,11 +43,6 @@ func ParseConfig(text []byte) planner.Config {
 	return c
 }
 
-// Text returns the value of a key if that is a string.
-func Text(s planner.Settings, key string) string {
-	return Settings{key: json.RawMessage(s[key])}.text(key)
-}
-
 var (
 	membersLine = regexp.MustCompile(`(?m)^` + keyMembers + `:.*`)
 	stateOfLine = regexp.MustCompile(`(?m)^` + keyState + `:.*`)

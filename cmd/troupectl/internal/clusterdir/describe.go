@@ -190,8 +190,8 @@ func (d *Dir) FormerURLs(r planner.Revoked) (urls []string) {
 	folders, _ := fs.Glob(os.DirFS(d.Path), revokedFolder+"/"+r.Name+"-*") // a name has no character of a pattern
 	for _, folder := range folders {
 		text, _ := os.ReadFile(filepath.Join(d.file(folder), ConfigFile))
-		if s := ParseConfig(text).Settings; Text(s, "name") == r.Name {
-			urls = append(urls, strings.Split(Text(s, "advertise-client-urls"), ",")[0])
+		if s := ParseConfig(text).Settings; s.Text("name") == r.Name {
+			urls = append(urls, strings.Split(s.Text("advertise-client-urls"), ",")[0])
 		}
 	}
 	if len(urls) > 0 {

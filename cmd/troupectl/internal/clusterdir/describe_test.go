@@ -49,7 +49,7 @@ func TestRender_OwnSettingsReplaceAnyLine(t *testing.T) {
 	d = wholeDir(t, path)
 	w := described(t, d)
 	a, b := w.Hosts[0].Want.Settings, w.Hosts[1].Want.Settings
-	if Text(a, "data-dir") != "/srv/$(x)" || a["audit-log"] != "" || Text(b, "data-dir") != DataDir ||
+	if a.Text("data-dir") != "/srv/$(x)" || a["audit-log"] != "" || b.Text("data-dir") != DataDir ||
 		a["client-transport-security"] != `{"cert-file":"/c"}` {
 		t.Errorf("a has %v, and b %v", a, b)
 	}

@@ -8,7 +8,7 @@
 //	backup.key          the secret key of the continuous backup
 //	backup-s3           the keys of its bucket
 //	steps.txt           what init has printed
-//	ca/                 both CAs, all certificates that they have signed or revoked, and cluster.json
+//	ca/                 both CAs, all certificates that they have signed or revoked, cluster.json, and unseen
 //	members/NAME/       a member's /etc/troupe
 //	clients/NAME/       a client's certificate and key, and the CA's certificate
 //	revoked/            the folders of revoked members and clients
@@ -88,7 +88,9 @@ type Dir struct {
 
 	settings Settings
 	// own has the settings of single members, by name.
-	own              map[string]Settings
+	own map[string]Settings
+	// misread has what YAML drops or changes in each settings file, by path.
+	misread          map[string][]string
 	record           planner.Record
 	absolute         string
 	now              time.Time

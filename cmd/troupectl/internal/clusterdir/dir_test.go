@@ -160,7 +160,7 @@ func TestRevoke_CoversEarlierCertificatesAndFreesTheName(t *testing.T) {
 		d = reopen(t, d, today)
 	}
 	must(t, d.Renew(nil, nil, 1))
-	if len(d.clientCA.crl.RevokedCertificateEntries) != 4 || len(d.peerCA.crl.RevokedCertificateEntries) != 2 ||
+	if len(d.clientCA.crl.RevokedCertificateEntries) != 3 || len(d.peerCA.crl.RevokedCertificateEntries) != 2 ||
 		len(d.Held(Root, "m1")) != 0 {
 		t.Errorf("not all are revoked: %+v", d.Certificates())
 	}

@@ -1,27 +1,101 @@
 package clusterdir
 
 import (
+	"encoding/json"
 	"fmt"
+	"maps"
+	"regexp"
+	"slices"
 	"strings"
 	"time"
 
+	"troupe/cmd/internal/configfile"
 	"troupe/cmd/troupectl/internal/planner"
 )
 
+// topLevelTLSKey matches the TLS keys that count only inside a member's client- or peer-transport-security.
+var topLevelTLSKey = regexp.MustCompile(
+	`^((peer-)?(cert|key|trusted-ca)-file|(client|peer)-crl-file|(peer-)?client-cert-auth|allowed-(cn|hostname))$`)
+
+// revocationLists are the two lists of a member. Flag is also the list's key inside Section.
+var revocationLists = []RevocationList{
+	{Section: "client-transport-security", Flag: "client-crl-file", File: ClientCRLFile},
+	{Section: "peer-transport-security", Flag: "peer-crl-file", File: PeerCRLFile},
+}
+
+// RevocationList says where a member's settings name one of the lists, and which file of /etc/troupe that should be.
+type RevocationList struct{ Section, Flag, File string }
+
+// RevocationLists returns the clients' list and the peers' list.
+func RevocationLists() []RevocationList { return slices.Clone(revocationLists) }
+
+// In reports whether the settings make a member load the list that apply delivers.
+func (l RevocationList) In(s planner.Settings) bool {
+	return l.section(s).text(l.Flag) == ConfigDir+"/"+l.File
+}
+
+// section returns nil if the settings have no such section.
+func (l RevocationList) section(s planner.Settings) (section Settings) {
+	_ = json.Unmarshal([]byte(s[l.Section]), &section) // troupe check refuses a section that is no map
+	return section
+}
+
 // mistakes returns the reasons why a member must not get its settings, each with its remedy. The daemon would start
-// with these settings, but would not do what the operator meant.
-func (d *Dir) mistakes(m Member, s planner.Settings) (found []string) {
-	retention := Text(s, "auto-compaction-retention")
-	period, _ := time.ParseDuration(strings.TrimSpace(retention)) // a plain number is no duration
-	if Text(s, "auto-compaction-mode") == "revision" && period > 0 {
-		found = append(found, fmt.Sprintf("auto-compaction-mode is revision, but auto-compaction-retention is the "+
-			"duration %s, so nothing would ever be compacted. Set auto-compaction-retention to a number of revisions, "+
-			"or remove auto-compaction-mode", retention))
+// with most of these settings, but would not do what the operator meant.
+func (d *Dir) mistakes(m Member, s planner.Settings) []string {
+	own := d.OwnSettingsFile(m.Name)
+	found := slices.Concat(d.misread[d.SettingsFile()], d.misread[own], valueMistakes(s))
+	for _, key := range slices.Sorted(maps.Keys(s)) {
+		if topLevelTLSKey.MatchString(key) {
+			found = append(found, misplacedTLSKey(key, own))
+		}
+	}
+	for _, list := range revocationLists {
+		section := list.section(s)
+		if section != nil && section.text(list.Flag) == "" && string(section[list.Flag]) != "null" {
+			found = append(found, fmt.Sprintf(`%s in %s replaces the whole generated section, and lacks %s, so %s would `+
+				`admit revoked certificates. Add "%[3]s: %[5]s/%[6]s" to that section, or "%[3]s: null" for no list`,
+				list.Section, own, list.Flag, m.Name, ConfigDir, list.File))
+		}
 	}
 	return found
 }
 
-// checkNewSettings refuses the settings of init if they have a mistake. All members have the same ones at that point.
+func misplacedTLSKey(key, file string) string {
+	return fmt.Sprintf("%s has no effect at the top level. Copy the whole client- or peer-transport-security section "+
+		"from the member's troupe.yaml to %s, and make the change there", key, file)
+}
+
+func valueMistakes(s planner.Settings) (found []string) {
+	retention := s.Text("auto-compaction-retention")
+	period, _ := time.ParseDuration(strings.TrimSpace(retention)) // a plain number is no duration
+	if s.Text("auto-compaction-mode") == "revision" && period > 0 {
+		found = append(found, fmt.Sprintf("auto-compaction-mode is revision, but auto-compaction-retention is the "+
+			"duration %s, so nothing would ever be compacted. Set auto-compaction-retention to a number of revisions, "+
+			"or remove auto-compaction-mode", retention))
+	}
+	if _, valid := s.Quota(); !valid {
+		found = append(found, fmt.Sprintf("quota-backend-bytes is %s. Write a whole number of bytes, such as 8000000000",
+			s["quota-backend-bytes"]))
+	}
+	return found
+}
+
+// misreadIn returns what YAML drops or changes in a settings file. The daemon cannot notice that, because a member's
+// troupe.yaml gets only the parsed values.
+func misreadIn(file *configfile.File) (found []string) {
+	if file.HasLaterDocument() {
+		found = append(found, file.Path+" has settings after a line with --- or ..., which would be dropped. Remove "+
+			"that line")
+	}
+	numbers := file.Misread()
+	for _, key := range slices.Sorted(maps.Keys(numbers)) {
+		found = append(found, numbers[key].Error())
+	}
+	return found
+}
+
+// checkNewSettings refuses the settings of init if they have a mistake.
 func (d *Dir) checkNewSettings() error {
 	for _, m := range d.Members {
 		if found := d.mistakes(m, ParseConfig(d.Render(m, planner.Arrival{})).Settings); len(found) > 0 {

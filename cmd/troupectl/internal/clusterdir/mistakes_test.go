@@ -25,6 +25,18 @@ func TestDescribe_FindsMistakesInTheSettings(t *testing.T) {
 		{shared, "auto-compaction-mode: revision\nauto-compaction-retention: \"0\"", ""},
 		{shared, "auto-compaction-mode: revision\nauto-compaction-retention: null", ""},
 		{shared, "auto-compaction-mode: periodic", ""},
+		{shared, "quota-backend-bytes: 8GB", "whole number of bytes"},
+		{shared, `quota-backend-bytes: " 08000000000"`, ""},
+		{shared, "backup-url: /b\n---\nbackup-encrypt-to: age1x", "would be dropped"},
+		{shared, "---\nbackup-url: /b\n", ""},
+		{shared, "backup-keep: 1.000", "as 1;"},
+		{own, "auto-defrag-percent: 050", "as 40;"},
+		{own, "client-crl-file: /etc/company.crl", "no effect at the top level"},
+		{own, "tls-min-version: TLS1.3", ""},
+		{own, "client-transport-security: {cert-file: /c}", "lacks client-crl-file"},
+		{own, "peer-transport-security: {cert-file: /c, peer-crl-file: ''}", "lacks peer-crl-file"},
+		{own, "client-transport-security: {cert-file: /c, client-crl-file: null}", ""},
+		{own, "client-transport-security: {cert-file: /c, Client-CRL-File: /etc/troupe/client.crl}", ""},
 	} {
 		if got := mistakesWith(t, c.file, c.text); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 			t.Errorf("%q in %s: got %q, want %q", c.text, c.file, got, c.want)

@@ -1,15 +1,10 @@
 package clusterdir
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
-	"troupe/cmd/internal/shellword"
 	"troupe/cmd/troupectl/internal/planner"
 )
 
@@ -106,64 +101,3 @@ func stateLine(a planner.Arrival) string {
 
 // Config returns the path of the configuration in a member's folder.
 func (d *Dir) Config(m Member) string { return filepath.Join(d.MemberFolder(m.Name), ConfigFile) }
-
-var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
-
-// unsetBackup begins the variables. Without it, a shell that reads the files of two clusters in turn would keep the
-// backup of the first, and check or import that for the second.
-const unsetBackup = "unset TROUPECTL_BACKUP_URL TROUPECTL_BACKUP_IDENTITY_FILE TROUPECTL_BACKUP_CREDENTIALS_FILE"
-
-// UpgradeVariables adds unsetBackup to the file of a release before 0.13.0. It writes in place, which keeps the owner,
-// the mode and a link: root's cron job may run `cert list` in an administrator's directory.
-// A failure is only a warning, because the administrator may have made the file read-only.
-func (d *Dir) UpgradeVariables() (warnings []string) {
-	if err := prependUnset(d.Variables()); err != nil {
-		return []string{fmt.Sprintf("%s may leave another cluster's backup in a shell, and could not be corrected: %v",
-			d.Variables(), err)}
-	}
-	return nil
-}
-
-func prependUnset(path string) error {
-	text, err := os.ReadFile(path)
-	if errors.Is(err, fs.ErrNotExist) || strings.Contains(string(text), unsetBackup) {
-		return nil
-	} else if err != nil {
-		return err
-	}
-	file, err := os.OpenFile(path, os.O_WRONLY, 0)
-	if err != nil {
-		return err
-	}
-	// Blank lines claim the space first, so that a full disk does not cut off the end of the text.
-	const line = unsetBackup + "\n"
-	if _, err = file.WriteAt([]byte(strings.Repeat("\n", len(line))), int64(len(text))); err == nil {
-		_, err = file.WriteAt(append([]byte(line), text...), 0)
-	}
-	return errors.Join(err, file.Sync(), file.Close())
-}
-
-// writeVariables changes only the endpoints of a file that exists, because the administrator may have edited it.
-func (d *Dir) writeVariables() error {
-	endpoints := export("ETCDCTL_ENDPOINTS", d.Endpoints())
-	text, err := os.ReadFile(d.Variables())
-	if err == nil {
-		return writeFile(d.Variables(), endpointsLine.ReplaceAllLiteral(text, []byte(endpoints)), secretMode)
-	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	folder := filepath.Join(d.absolute, clientsFolder, Root)
-	lines := []string{
-		"# With these variables, troupectl and etcdctl act as root. Correct the paths if you move this directory.",
-		unsetBackup,
-		endpoints,
-		export("ETCDCTL_CACERT", filepath.Join(folder, CAFile)),
-		export("ETCDCTL_CERT", filepath.Join(folder, Client.CertFile())),
-		export("ETCDCTL_KEY", filepath.Join(folder, Client.KeyFile())),
-	}
-	lines = append(lines, d.backupVariables()...)
-	return writeFile(d.Variables(), []byte(strings.Join(lines, "\n")+"\n"), secretMode)
-}
-
-func export(name, value string) string { return "export " + name + "=" + shellword.Quote(value) }

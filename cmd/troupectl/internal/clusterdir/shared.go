@@ -37,10 +37,9 @@ var (
 	settingKey = regexp.MustCompile(`^[a-z][a-z0-9-]*$`)
 	// plainValue matches what YAML must not read as a string, because etcd would refuse it.
 	plainValue = regexp.MustCompile(`^(true|false|0|-?[1-9]\d{0,17})$`)
-	// ownKey matches the keys that Dir.Render writes for each member, and the TLS flags that its sections override.
+	// ownKey matches the keys that Dir.Render writes for each member.
 	ownKey = regexp.MustCompile(`^(name|data-dir|(listen|advertise)-client-urls|(listen|initial-advertise)-peer-urls|` +
-		`initial-cluster(-token|-state)?|learner-role|(client|peer)-transport-security|` +
-		`(peer-)?(cert|key|trusted-ca)-file|(client|peer)-crl-file|(peer-)?client-cert-auth)$`)
+		`initial-cluster(-token|-state)?|learner-role|(client|peer)-transport-security)$`)
 	// identityKey matches those of them that follow from the list of members.
 	identityKey = regexp.MustCompile(`^(name|initial-advertise-peer-urls|initial-cluster(-token|-state)?|learner-role)$`)
 )
@@ -88,6 +87,8 @@ func CheckKey(key string, shared bool) error {
 		return errors.New("force-new-cluster would make each member a cluster of its own; give it to one, for one start")
 	case identityKey.MatchString(key):
 		return fmt.Errorf("%s is written for each member, from the list of members; leave it out", key)
+	case shared && topLevelTLSKey.MatchString(key):
+		return errors.New(misplacedTLSKey(key, "its settings-NAME.yaml"))
 	case shared && ownKey.MatchString(key):
 		return fmt.Errorf("%s is written for each member; to change it, put it into that member's settings-NAME.yaml", key)
 	}
@@ -158,6 +159,7 @@ func (d *Dir) OwnSettingsFile(name string) string { return d.file("settings-" + 
 // readSettings finds none in the directory of a release before 0.12.0.
 func (d *Dir) readSettings(members []Member) (err error) {
 	d.Warnings = nil
+	d.misread = map[string][]string{}
 	if err := d.checkSettingsFiles(); err != nil {
 		return err
 	}
@@ -226,6 +228,7 @@ func (d *Dir) readSettingsFile(path string, shared bool) (Settings, error) {
 	for _, warning := range file.Warnings {
 		d.Warnings = append(d.Warnings, strings.TrimPrefix(warning, "--config-file "))
 	}
+	d.misread[path] = misreadIn(file)
 	if err := Settings(file.Written).check(shared); err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

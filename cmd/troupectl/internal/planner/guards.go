@@ -6,7 +6,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 )
 
@@ -221,7 +220,7 @@ func (p *pass) checkSettings(h Host) {
 // checkForced starts nobody while a stopped member has force-new-cluster. Its own start would remove the others, and
 // theirs may bring back the cluster that it has replaced.
 func (p *pass) checkForced(h Host) {
-	if h.stopped() && h.Config.Settings["force-new-cluster"] == "true" && !p.restoring {
+	if h.stopped() && h.Config.Settings.word("force-new-cluster") == "true" && !p.restoring {
 		p.refuse(trust, "%s has force-new-cluster in /etc/troupe/troupe.yaml on %s, so apply starts no member. Remove "+
 			"that line; if this member is to remove all others, start it yourself first", h.Name(), h.Address)
 	}
@@ -250,8 +249,8 @@ func (p *pass) checkQuota(h Host) {
 // quota returns the limit of a member's database, in bytes.
 func quota(s Settings) int64 {
 	const quotaBytesDefault = 2 << 30
-	limit, err := strconv.ParseInt(cmp.Or(s["quota-backend-bytes"], "0"), 10, 64)
-	if err != nil || limit < 0 { // troupe check refuses what is no number
+	limit, valid := s.Quota()
+	if !valid || limit < 0 { // what is no number is among the member's Mistakes
 		return math.MaxInt64
 	}
 	return cmp.Or(limit, quotaBytesDefault)

@@ -174,7 +174,7 @@ func (p *pass) relist() []Step {
 	return p.each(func(h Host) bool { return p.configured(h) && !h.Config.lists(p.members()) }, p.relisting)
 }
 
-func (p *pass) configured(h Host) bool { return p.own(h) && h.Data && h.Config.Settings != nil }
+func (w World) configured(h Host) bool { return w.own(h) && h.Data && h.Config.Settings != nil }
 
 func (p *pass) relisting(h Host) Step {
 	s := Relist.on(h)
@@ -196,7 +196,7 @@ func (p *pass) updateFolders() []Step {
 	}, func(h Host) Step {
 		s := UpdateFolder.on(h)
 		s.Arrival = p.arrived(h.Want.Folder)
-		s.Changes = h.Want.Folder.Settings.changes(h.Want.Settings)
+		s.Changes = h.Want.Folder.Settings.changesTo(h.Want.Settings)
 		s.Keep = p.edited(h.Want.Folder, h.Want.Settings, FolderPlace(h.Want.Name))
 		return s
 	})

@@ -76,7 +76,7 @@ func TestPlan_LowersNoQuotaToTheSizeOfTheData(t *testing.T) {
 	}{
 		{"", "8", 20480, true}, {"8000000000", "", 3 << 30, true}, {"-1", "0", 3 << 30, true},
 		{"", "1000000", 20480, false}, {"8000000000", "", 1 << 30, false}, {"8", "-1", 20480, false},
-		{"8", "9", 20480, false},
+		{"8", "9", 20480, false}, {"", `" 08"`, 20480, true}, {`"8"`, "9", 20480, false},
 	} {
 		w := healthy(func(*trial) {})
 		w.Flags.Overwrite = true

@@ -13,6 +13,8 @@ type Record struct {
 	// A place is a host's address, or a FolderPlace.
 	Known    map[string][]string `json:"known,omitempty"`
 	Restores []Restore           `json:"restores,omitempty"`
+	// BackupURLs are the values of backup-url that the members have had. admin.env may still name any of them.
+	BackupURLs []string `json:"backup_urls,omitempty"`
 }
 
 // FolderPlace returns the key of a member's folder in Record.Known.
@@ -44,8 +46,9 @@ func (w World) Remember(d Decision) Record {
 		if maps.Equal(h.Want.Folder.Settings, h.Want.Settings) {
 			r = r.knowOnly(FolderPlace(h.Want.Name), []string{h.Want.Settings.Digest()})
 		}
+		r = r.rememberBackup(h.Want.Folder.Settings)
 		if w.own(h) {
-			r = r.rememberEqual(h)
+			r = r.rememberEqual(h).rememberBackup(h.Config.Settings)
 		}
 	}
 	for _, s := range d.Steps {
@@ -58,6 +61,23 @@ func (w World) Remember(d Decision) Record {
 		}
 	}
 	return r
+}
+
+func (r Record) rememberBackup(s Settings) Record {
+	if url := s.Text(backupURL); url != "" && !slices.Contains(r.BackupURLs, url) {
+		r.BackupURLs = append(slices.Clone(r.BackupURLs), url)
+	}
+	return r
+}
+
+// BackupApplied reports whether the members that answer have been ready with the directory's backup-url.
+func (w World) BackupApplied() bool {
+	return w.some(w.configured) && !w.some(func(h Host) bool { return w.movesBackup(h) || w.own(h) && h.Changing })
+}
+
+// movesBackup reports whether a member that has run is to get another backup-url.
+func (w World) movesBackup(h Host) bool {
+	return w.configured(h) && h.Config.Settings[backupURL] != h.Want.Settings[backupURL]
 }
 
 // rememberEqual forgets earlier contents once a host is up to date. If they come back, somebody else has put them

@@ -33,7 +33,7 @@ func (p *pass) restart() []Step {
 	for _, h := range outdated {
 		s := p.changing(Restart, h)
 		if h.ready() && !h.Changing && h.Replaced == "" && s.Version == "" &&
-			slices.Equal(s.Changes, []string{"quota-prefix-bytes"}) {
+			len(s.Changes) == 1 && s.Changes[0].Key == "quota-prefix-bytes" {
 			s.Kind = Reload
 			return []Step{s}
 		}
@@ -72,8 +72,7 @@ func (p *pass) changing(kind Kind, h Host) Step {
 	if h.Found { // its data may be too young to count
 		s.Arrival = h.Config.Arrival
 	}
-	s.Changes = h.Config.Settings.changes(h.Want.Settings)
-	s.Dropped = slices.DeleteFunc(slices.Clone(s.Changes), func(key string) bool { return h.Want.Settings[key] != "" })
+	s.Changes = h.Config.Settings.changesTo(h.Want.Settings)
 	s.Keep = p.edited(h.Config, h.Want.Settings, h.Address)
 	if p.needsPackage(h) {
 		s.Version = p.Flags.Package

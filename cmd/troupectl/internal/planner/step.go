@@ -40,10 +40,9 @@ type Step struct {
 	Address, Name string
 	// Files are written, or moved aside by Clear. A revocation list without a Digest has to be signed first.
 	Files map[string]File
-	// Arrival goes into troupe.yaml. Changes are the keys of its other settings that change, and Dropped those of them
-	// that get their default.
-	Arrival          Arrival
-	Changes, Dropped []string
+	// Arrival goes into troupe.yaml, and Changes are those of its other settings.
+	Arrival Arrival
+	Changes []Change
 	// Keep asks for a copy of the troupe.yaml that is replaced.
 	Keep bool
 	// Version is the package to install, and From the one that it replaces.
@@ -67,7 +66,6 @@ var texts = map[Kind]string{
 	Relist:       "list the present members in initial-cluster, with the state existing; this needs no restart",
 	Unmark:       "note that the founding has ended",
 	UpdateFolder: "update troupe.yaml in the folder on this machine",
-	Reload:       "change quota-prefix-bytes; this needs no restart",
 	Add:          "add to the cluster as a learner, which becomes a voter once it has caught up",
 	Stop:         "stop the service, and disable it",
 	Remove:       "remove from the cluster",
@@ -92,6 +90,8 @@ func (s Step) Text() string {
 		}
 	case Restart, Reconfigure:
 		text = s.restartText()
+	case Reload:
+		text = s.Changes[0].String() + "; this needs no restart"
 	case Begin:
 		return s.beginText()
 	default:
@@ -112,12 +112,8 @@ func (s Step) restartText() (text string) {
 	if s.Version != "" {
 		text = "install troupe " + s.Version + " in place of " + s.From + ", "
 	}
-	set := slices.DeleteFunc(slices.Clone(s.Changes), func(key string) bool { return slices.Contains(s.Dropped, key) })
-	if len(set) > 0 {
-		text += "change " + strings.Join(set, ", ") + ", "
-	}
-	if len(s.Dropped) > 0 {
-		text += "DROP " + strings.Join(s.Dropped, ", ") + ", "
+	for _, change := range s.Changes {
+		text += change.String() + ", "
 	}
 	if s.Kind == Reconfigure {
 		return text + "and start"

@@ -113,11 +113,15 @@ func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []st
 		return err
 	}
 	defer d.Close()
+	steps, err := byHand(d, beforeFounding(d))
+	if err != nil {
+		return err
+	}
 	r := result{
 		Summary: fmt.Sprintf("Wrote %s. Its keys give full access to the cluster: keep it secret, off the members, "+
 			"and in a backup.", d.Path),
 		Certificates: d.Certificates(), Warnings: memberWarnings(d),
-		Steps: append(byHand(d, beforeFounding(d)), afterFounding(d)...),
+		Steps: append(steps, afterFounding(d)...),
 	}.offering(d, withPackage)
 	if d.BackupURL() != "" {
 		r.Summary += " Nothing can be restored without " + d.BackupKey() + ", so keep a copy apart from the backup."
@@ -167,7 +171,7 @@ func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) fun
 			return err
 		}
 		r.Warnings = append(r.Warnings, d.UpgradeVariables()...)
-		return o.print(d, r)
+		return errors.Join(o.print(d, r), r.shortfall)
 	}
 }
 
@@ -221,9 +225,10 @@ func (o *options) addMembers(d *clusterdir.Dir, args []string) (result, error) {
 				d.SettingsFile()))
 		}
 	}
+	steps, err := byHand(d, beforeJoining(d, len(members)))
 	return result{Summary: "Wrote " + strings.Join(folders, ", ") + ". The other members need no restart.",
-		Certificates: d.Held(names(members)...), Steps: byHand(d, beforeJoining(d, len(members))),
-		Warnings: slices.Concat(memberWarnings(d), d.Warnings, unshared)}.offering(d, withPackage), nil
+		Certificates: d.Held(names(members)...), Steps: steps,
+		Warnings: slices.Concat(memberWarnings(d), d.Warnings, unshared)}.offering(d, withPackage), err
 }
 
 func (o *options) renew() *cobra.Command {
@@ -234,9 +239,10 @@ func (o *options) renew() *cobra.Command {
 				return result{}, err
 			}
 			renewed := d.Held(names...)
+			steps, err := byHand(d, beforeRenewal(d, renewed))
 			return result{Summary: "Renewed with the same keys. The old certificates stay valid until they expire. " +
 				"The members need no restart.", Certificates: renewed, Warnings: keyWarnings(d, renewed),
-				Steps: append(byHand(d, beforeRenewal(d, renewed)), afterRenewal(d, renewed)...)}.offering(d, ""), nil
+				Steps: append(steps, afterRenewal(d, renewed)...)}.offering(d, ""), err
 		}))
 	cmd.Flags().StringSliceVar(&further, "add-address", nil, "further `names` or IP addresses for a member's certificates")
 	return cmd
@@ -261,8 +267,8 @@ func revoke(d *clusterdir.Dir, names []string) (result, error) {
 		}
 	}
 	before, after := aroundRevocation(d, revoked)
-	steps := byHand(d, beforeRevocation(d, members), former...)
+	steps, err := byHand(d, beforeRevocation(d, members), former...)
 	return result{Summary: "Revoked " + strings.Join(names, ", ") + ". A member that has the new lists refuses new " +
 		"connections with those certificates, with no restart.", Certificates: revoked,
-		Steps: slices.Concat(before, steps, []step{after})}.offering(d, ""), nil
+		Steps: slices.Concat(before, steps, []step{after}), shortfall: unseenCertificates(d, revoked)}.offering(d, ""), err
 }

@@ -239,7 +239,11 @@ func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
 		}
 		defer d.Close()
 		var hosts []string
-		for _, s := range byHand(d, beforeFounding(d)) {
+		steps, err := byHand(d, beforeFounding(d))
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, s := range steps {
 			switch script := strings.Join(s.Commands, "\n"); {
 			case strings.HasPrefix(script, "sudo sed "):
 				hosts = s.On

@@ -1,0 +1,81 @@
+package clusterdir
+
+import (
+	"os"
+	"slices"
+	"testing"
+
+	"troupe/cmd/troupectl/internal/planner"
+)
+
+// loseAfter lets a copy of the directory make a change and deliver it. The original then adopts what the hosts have.
+func loseAfter(t *testing.T, older *Dir, change func(lost *Dir)) (lost *Dir) {
+	t.Helper()
+	path := t.TempDir()
+	must(t, os.CopyFS(path, os.DirFS(older.Path)))
+	lost, err := OpenWhole(path, older.now)
+	must(t, err)
+	t.Cleanup(lost.Close)
+	change(lost)
+	var hosts []HostFiles
+	for _, m := range lost.Members {
+		files, err := lost.memberFiles(m)
+		must(t, err)
+		files[ConfigFile] = lost.Render(m, planner.Arrival{})
+		hosts = append(hosts, HostFiles{Files: files, Listed: true})
+	}
+	_, err = older.Adopt(hosts)
+	must(t, err)
+	return lost
+}
+
+func TestRevoke_CoversTheRenewalsOfALostCopy(t *testing.T) {
+	d := wholeDir(t, t.TempDir(), "a=a", "b=b")
+	must(t, d.AddClient("app", 1))
+	lost := loseAfter(t, d, func(lost *Dir) {
+		for range 3 {
+			must(t, lost.Renew(nil, nil, 1))
+		}
+	})
+	for _, name := range []string{"app", "b"} {
+		_, err := d.Revoke(name)
+		must(t, err)
+	}
+	for _, kind := range []Kind{Client, Peer} {
+		a := lost.issuer(kind)
+		for _, issued := range a.issued[1:] {
+			c := lost.describe(a, issued)
+			if want := c.Name == "app" || c.Name == "b"; d.issuer(kind).revoked(issued) != want {
+				t.Errorf("revoked should be %t for %+v", want, c)
+			}
+		}
+	}
+	if unseen, err := d.Unseen(); len(unseen) > 0 || err != nil {
+		t.Errorf("unseen: %q, %v", unseen, err)
+	}
+}
+
+func TestAdopt_NotesAClientThatMayHaveANewKey(t *testing.T) {
+	d := wholeDir(t, t.TempDir(), "a=a")
+	must(t, d.AddClient("app", 1))
+	loseAfter(t, d, func(lost *Dir) {
+		_, err := lost.Revoke("app")
+		must(t, err)
+		must(t, lost.AddClient("app", 1))
+	})
+	if unseen, err := d.Unseen(); !slices.Equal(unseen, []string{"app"}) {
+		t.Errorf("unseen: %q, %v", unseen, err)
+	}
+}
+
+func TestAdopt_NotesTheClientsOfAnEarlierRelease(t *testing.T) {
+	path, listed := unpack(t, "testdata/0.13.0.zip")
+	d, err := OpenWhole(path, listed[len(listed)-1].Expires)
+	must(t, err)
+	t.Cleanup(d.Close)
+	must(t, d.AddClient("new", 1))
+	loseAfter(t, d, func(*Dir) {})
+	if unseen, err := d.Unseen(); !slices.Contains(unseen, "app") || slices.Contains(unseen, "new") {
+		t.Errorf("unseen: %q, %v", unseen, err)
+	}
+}

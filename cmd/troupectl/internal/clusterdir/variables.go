@@ -1,0 +1,163 @@
+package clusterdir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"troupe/cmd/internal/shellword"
+)
+
+// The variables with which troupectl reads the backup. No member may read them, or one that is started in the same
+// shell would claim the archive.
+const (
+	urlVariable         = "TROUPECTL_BACKUP_URL"
+	identityVariable    = "TROUPECTL_BACKUP_IDENTITY_FILE"
+	credentialsVariable = "TROUPECTL_BACKUP_CREDENTIALS_FILE"
+)
+
+// unsetBackup begins the variables. Without it, a shell that reads the files of two clusters in turn would keep the
+// backup of the first, and check or import that for the second.
+const unsetBackup = "unset " + urlVariable + " " + identityVariable + " " + credentialsVariable
+
+var endpointsLine = regexp.MustCompile(`(?m)^export ETCDCTL_ENDPOINTS=\S*`)
+
+func export(name, value string) string { return "export " + name + "=" + shellword.Quote(value) }
+
+// writeVariables changes only the endpoints of a file that exists, because the administrator may have edited it.
+func (d *Dir) writeVariables() error {
+	endpoints := export("ETCDCTL_ENDPOINTS", d.Endpoints())
+	text, err := os.ReadFile(d.Variables())
+	if err == nil {
+		return writeFile(d.Variables(), endpointsLine.ReplaceAllLiteral(text, []byte(endpoints)), secretMode)
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	folder := filepath.Join(d.absolute, clientsFolder, Root)
+	lines := []string{
+		"# With these variables, troupectl and etcdctl act as root. Correct the paths if you move this directory.",
+		unsetBackup,
+		endpoints,
+		export("ETCDCTL_CACERT", filepath.Join(folder, CAFile)),
+		export("ETCDCTL_CERT", filepath.Join(folder, Client.CertFile())),
+		export("ETCDCTL_KEY", filepath.Join(folder, Client.KeyFile())),
+	}
+	for _, v := range d.backupVariables() {
+		if v.value != "" {
+			lines = append(lines, export(v.name, v.value))
+		}
+	}
+	return writeFile(d.Variables(), []byte(strings.Join(lines, "\n")+"\n"), secretMode)
+}
+
+// variable is a line of admin.env that follows from the settings.
+type variable struct {
+	name string
+	// value is "" if the settings need no such line.
+	value string
+	// generated are the values that init or apply may have written. Any other value is the administrator's.
+	generated []string
+}
+
+func (d *Dir) backupVariables() []variable {
+	url := variable{name: urlVariable, value: d.BackupURL(), generated: d.record.BackupURLs}
+	identity := variable{name: identityVariable}
+	if _, err := os.Stat(d.BackupKey()); err == nil && url.value != "" {
+		identity.value = filepath.Join(d.absolute, backupKeyFile)
+	}
+	credentials := variable{name: credentialsVariable, generated: []string{filepath.Join(d.absolute, credentialsFile)}}
+	if _, err := os.Stat(d.file(credentialsFile)); err == nil && d.settings.text(keyCredentials) != "" {
+		credentials.value = credentials.generated[0]
+	}
+	return []variable{url, identity, credentials}
+}
+
+// update brings the variable's first line up to date, unless the administrator has changed it or commented it out. A
+// new line goes right after unsetBackup, so that the administrator's own lines override it.
+func (v variable) update(lines []string) (_ []string, edited bool) {
+	var next []string
+	if v.value != "" {
+		next = []string{export(v.name, v.value)}
+	}
+	i := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, v.name+"=") })
+	switch {
+	case i < 0:
+		return slices.Insert(lines, slices.Index(lines, unsetBackup)+1, next...), false
+	case slices.ContainsFunc(v.generated, func(old string) bool { return lines[i] == export(v.name, old) }):
+		return slices.Replace(lines, i, i+1, next...), false
+	}
+	return lines, v.value != "" && lines[i] != next[0]
+}
+
+// FollowBackup makes admin.env name the backup of settings.yaml. Call it only when the members have those settings,
+// because until then a restore needs the former backup.
+func (d *Dir) FollowBackup() (warnings []string) {
+	err := editInPlace(d.Variables(), func(text string) string {
+		lines := strings.Split(withUnset(text), "\n")
+		for _, v := range d.backupVariables() {
+			var edited bool
+			if lines, edited = v.update(lines); edited && v.name == urlVariable {
+				warnings = append(warnings, fmt.Sprintf("the members write their backup to %s, but %s in %s has another "+
+					"value. Correct that line, or a restore may read an abandoned backup. If the value is intended, put "+
+					"the line %q before it", v.value, v.name, d.Variables(), export(v.name, v.value)))
+			}
+		}
+		return strings.Join(lines, "\n")
+	})
+	if err != nil {
+		warnings = append(warnings, fmt.Sprintf("%s may name the wrong backup, and could not be corrected: %v",
+			d.Variables(), err))
+	}
+	return warnings
+}
+
+// UpgradeVariables adds unsetBackup to the file of a release before 0.13.0.
+// A failure is only a warning, because the administrator may have made the file read-only.
+func (d *Dir) UpgradeVariables() (warnings []string) {
+	if err := editInPlace(d.Variables(), withUnset); err != nil {
+		return []string{fmt.Sprintf("%s may leave another cluster's backup in a shell, and could not be corrected: %v",
+			d.Variables(), err)}
+	}
+	return nil
+}
+
+func withUnset(text string) string {
+	if strings.Contains(text, unsetBackup) {
+		return text
+	}
+	return unsetBackup + "\n" + text
+}
+
+// editInPlace changes a file if it exists. Writing in place keeps the owner, the mode and a link: root's cron job may
+// run `cert list` in an administrator's directory.
+func editInPlace(path string, edit func(string) string) error {
+	old, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	text := edit(string(old))
+	if text == string(old) {
+		return nil
+	}
+	file, err := os.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	// Blank lines claim the space first, so that a full disk does not cut off the end of the text.
+	_, err = file.WriteAt([]byte(strings.Repeat("\n", max(0, len(text)-len(old)))), int64(len(old)))
+	if err == nil {
+		_, err = file.WriteAt([]byte(text), 0)
+	}
+	if err == nil {
+		err = file.Truncate(int64(len(text)))
+	}
+	return errors.Join(err, file.Sync(), file.Close())
+}
