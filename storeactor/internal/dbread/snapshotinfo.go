@@ -117,6 +117,8 @@ type DatabaseInfo struct {
 	TornHeader bool
 	// ConfState is the confState record, nil if there is none. It can be another cluster's: Membership is what counts.
 	ConfState *raftpb.ConfState
+	// AuthRecords are the records of the three auth buckets.
+	AuthRecords []proto.BucketWrite
 }
 
 // InspectDatabase checks f and closes it. evidence is that of an earlier finding, or "".
@@ -147,6 +149,7 @@ func readDatabaseInfo(view dbfile.FileView, keys *keyInspector) (info DatabaseIn
 	}
 	info = DatabaseInfo{Revision: max(r.Scheduled, r.Finished, 1), Leases: len(r.Leases), Alarms: r.Alarms}
 	info.ConfState = r.ConfState
+	info.AuthRecords = r.AuthRecords
 	floor, err := r.number(proto.BucketMeta, schema.MetaRestoreFloor)
 	if err != nil {
 		return info, err

@@ -68,7 +68,7 @@ func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*archive.Cha
 		result.UsersAt = &latest.at
 		err = storeactor.ReplaceAuth(path, latest.records)
 	default:
-		err = askForUsers(p.target, latest.at, differences)
+		err = askForUsers(fmt.Sprintf("%v and the backup's %v", p.target, latest.at), differences)
 	}
 	if err != nil {
 		return Result{}, errors.Join(err, removeFile(path))
@@ -76,12 +76,26 @@ func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*archive.Cha
 	return result, nil
 }
 
-func askForUsers(t Target, latest archive.Moment, differences []string) error {
+// RequireSameAccess fails, and asks for --users, unless two databases have the same users, roles and state of
+// authentication. between names the two.
+func RequireSameAccess(earlier, later storeactor.DatabaseInfo, between string) error {
+	before, errBefore := decodeAccess(earlier.AuthEnabled, earlier.AuthRecords)
+	after, errAfter := decodeAccess(later.AuthEnabled, later.AuthRecords)
+	if err := errors.Join(errBefore, errAfter); err != nil {
+		return err
+	}
+	if differences := before.changesTo(after); len(differences) > 0 {
+		return askForUsers(between, differences)
+	}
+	return nil
+}
+
+func askForUsers(between string, differences []string) error {
 	if more := len(differences) - differencesShownMax; more > 0 {
 		differences = append(differences[:differencesShownMax], fmt.Sprintf("... and %d more", more))
 	}
-	return fmt.Errorf("access has changed between %v and the backup's %v:\n    %s\n"+
-		"  pass --users=latest to keep these changes, or --users=moment to undo them, as after a break-in", t, latest,
+	return fmt.Errorf("access has changed between %s:\n    %s\n"+
+		"  pass --users=latest to keep these changes, or --users=moment to undo them, as after a break-in", between,
 		strings.Join(differences, "\n    "))
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
@@ -45,6 +46,12 @@ type cluster struct {
 func (c cluster) call(ctx context.Context, endpoint string, timeout time.Duration,
 	do func(context.Context, *grpc.ClientConn) error,
 ) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.connect(endpoint, func(conn *grpc.ClientConn) error { return do(ctx, conn) })
+}
+
+func (c cluster) connect(endpoint string, do func(*grpc.ClientConn) error) error {
 	if c.fault != nil {
 		return c.fault
 	}
@@ -54,9 +61,7 @@ func (c cluster) call(ctx context.Context, endpoint string, timeout time.Duratio
 		return err
 	}
 	defer conn.Close()
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return do(ctx, conn)
+	return do(conn)
 }
 
 // answer is what one endpoint says.
@@ -132,24 +137,32 @@ var wrapping = regexp.MustCompile(`^connection error: desc = "transport: (Error 
 // cause returns an error without gRPC's words around it.
 func cause(err error) string { return wrapping.ReplaceAllString(status.Convert(err).Message(), "") }
 
-// ready asks /readyz, which listen-client-http-urls moves to a port of its own.
 func (c cluster) ready(ctx context.Context, endpoint string, settings planner.Settings) bool {
+	_, err := c.get(ctx, endpoint, settings, "/readyz")
+	return err == nil
+}
+
+// get reads one of a member's pages, which listen-client-http-urls moves to a port of their own.
+func (c cluster) get(ctx context.Context, endpoint string, settings planner.Settings, page string) ([]byte, error) {
 	first, _, _ := strings.Cut(settings.Text("listen-client-http-urls"), ",")
 	if own, err := url.Parse(first); err == nil && own.Port() != "" {
 		endpoint = own.Scheme + "://" + net.JoinHostPort(hostOf(endpoint), own.Port())
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+"/readyz", nil)
-	if err != nil || c.fault != nil {
-		return false
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, endpoint+page, nil)
+	if err = cmp.Or(c.fault, err); err != nil {
+		return nil, err
 	}
 	response, err := (&http.Transport{TLSClientConfig: c.tls.Clone(), DisableKeepAlives: true}).RoundTrip(request)
 	if err != nil {
-		return false
+		return nil, err
 	}
 	defer response.Body.Close()
-	return response.StatusCode == http.StatusOK
+	if response.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("%s%s: %s", endpoint, page, response.Status)
+	}
+	return io.ReadAll(response.Body)
 }
 
 func hostOf(endpoint string) string {

@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/planner"
@@ -27,6 +29,7 @@ type options struct {
 	dryRun, yes, rehearse        bool
 	again, overwrite, adoptHosts bool
 	timeout                      time.Duration
+	users                        replay.Users
 }
 
 // Command returns the apply command.
@@ -44,6 +47,9 @@ func Command(e *cli.Env) *cobra.Command {
 	f.StringVar(&o.dir, "dir", clusterdir.DefaultPath, "`directory` with the cluster's CAs and folders")
 	f.StringVar(&o.deb, "package", "", "install this Debian package `file` on all hosts")
 	f.StringVar(&o.snapshot, "restore", "", "replace the data of all members with this snapshot `file`")
+	f.StringVar((*string)(&o.users), "users", "",
+		"with --restore, whose users to keep if they differ: moment for the file's, or latest for the running cluster's")
+	cli.CompleteFlag(cmd, "users", string(replay.UsersOfMoment), string(replay.UsersLatest))
 	f.BoolVar(&o.again, "again", false, "with --restore, also if that file has been restored before")
 	f.BoolVar(&o.rehearse, "print", false, "with --restore, only try the file here and print the steps; contact nothing")
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace an edited troupe.yaml, and keep a copy")
@@ -69,8 +75,10 @@ func (o *options) check(cmd *cobra.Command) (err error) {
 		return err
 	case o.timeout <= 0:
 		return errors.New("--timeout must be positive")
-	case o.snapshot == "" && (o.again || o.rehearse):
-		return errors.New("--again and --print need --restore")
+	case o.snapshot == "" && (o.again || o.rehearse || o.users != ""):
+		return errors.New("--again, --print and --users need --restore")
+	case o.users.Check() != nil:
+		return fmt.Errorf("--users=%w", o.users.Check())
 	case o.adoptHosts && (o.dryRun || o.rehearse):
 		return errors.New("--adopt changes the directory, so try it on a copy instead of with --dry-run or --print")
 	}
@@ -102,6 +110,7 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 		err = r.rehearseRestore()
 	} else {
 		defer r.hosts.close()
+		defer os.RemoveAll(r.scratch())
 		err = r.converge(ctx)
 	}
 	if ctx.Err() != nil && len(r.report.Done) > 0 {

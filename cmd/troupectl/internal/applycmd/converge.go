@@ -2,6 +2,7 @@ package applycmd
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"io"
@@ -30,9 +31,20 @@ type run struct {
 	debDigest string
 	// restoring describes the file of --restore.
 	restoring snapshotfile.Info
-	hosts     hosts
-	cluster   cluster
-	report    report
+	// sent is the snapshot that the hosts get. It is that file, or a copy with other users once usersChosen.
+	sent        struct{ path, digest string }
+	usersChosen bool
+	// id tells this run's locks from those of another run.
+	id string
+	// backupFaults has the results of the step TestBackup, by address. It is nil before that step.
+	backupFaults map[string]string
+	// wrongKeys says that the bucket has refused the directory's keys, once keysTried.
+	wrongKeys string
+	keysTried bool
+
+	hosts   hosts
+	cluster cluster
+	report  report
 
 	// confirmed has the steps that the administrator has agreed to, and attempts counts those that were taken.
 	confirmed []consent
@@ -43,6 +55,7 @@ type run struct {
 	// activity is what the run has been doing or waiting for, and since when.
 	activity string
 	since    time.Time
+	warned   []string
 }
 
 // consent is what the administrator agrees to in a step. Its place in the plan may change, as with the leader.
@@ -59,6 +72,7 @@ func (r *run) converge(ctx context.Context) error {
 	defer r.showProgress()()
 	r.cluster.tls, r.cluster.fault = r.dir.RootTLS()
 	r.attempts = map[string]int{}
+	r.id = rand.Text()
 	r.begin("reading the hosts")
 	lastStep := time.Now()
 	for first := true; ; first = false {
@@ -75,6 +89,13 @@ func (r *run) converge(ctx context.Context) error {
 		}
 		if first {
 			r.warnOfOtherCluster(f.Hosts)
+		}
+		if r.snapshot != "" && !r.usersChosen && replacesData(f.World) {
+			r.usersChosen = true
+			if err := r.chooseUsers(ctx, f); err != nil {
+				return err
+			}
+			continue // the download may have taken long
 		}
 		if r.dryRun {
 			return r.preview(f.World)
@@ -97,7 +118,7 @@ func (r *run) converge(ctx context.Context) error {
 		case next.Waiting != "":
 			err = r.wait(ctx, f, next, lastStep)
 		default:
-			return r.finish(f.World, next)
+			return r.finish(ctx, f, next)
 		}
 		if err != nil {
 			return err
@@ -191,24 +212,4 @@ func (r *run) wait(ctx context.Context, f facts, next planner.Decision, since ti
 		return r.hosts[f.Hosts[i].Address].withLog(ctx, err)
 	}
 	return err
-}
-
-func (r *run) finish(w planner.World, last planner.Decision) error {
-	err := errors.Join(r.failure(last), r.dir.SaveRecord(w.Remember(last)))
-	if w.BackupApplied() {
-		warn(r.env.Err, r.dir.FollowBackup())
-	}
-	if err != nil {
-		return err
-	}
-	if len(r.report.Done) == 0 {
-		r.say("Nothing to do.")
-		return nil
-	}
-	r.say("Done. The members serve at " + r.dir.Endpoints())
-	if r.snapshot != "" && r.dir.BackupURL() != "" {
-		r.say(`The continuous backup goes on within two minutes. Check that with "troupectl doctor". If no member has ` +
-			"kept its name and address, THERE IS NO BACKUP until you run the transfer that doctor prints.")
-	}
-	return nil
 }

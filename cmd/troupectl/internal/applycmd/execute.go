@@ -2,7 +2,6 @@ package applycmd
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +39,6 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 	planner.Restart:      task.restart,
 	planner.Reconfigure:  task.reconfigure,
 	planner.Reload:       task.reload,
-	planner.Stop:         task.stop,
 	planner.Remove:       task.remove,
 	planner.Clear:        task.clear,
 	planner.Stage:        task.stage,
@@ -49,9 +47,17 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 	planner.UpdateFolder: task.updateFolder,
 
 	planner.Start:  func(t task, ctx context.Context) error { return t.host.do(ctx, "launch", "start") },
+	planner.Stop:   func(t task, ctx context.Context) error { return t.host.do(ctx, "stop") },
 	planner.Unmark: func(t task, ctx context.Context) error { return t.host.do(ctx, "unmark", markFound) },
 	planner.Begin:  func(task, context.Context) error { return nil }, // the record has it
 
+	planner.RemoveDropIn: func(t task, ctx context.Context) error {
+		return t.host.do(ctx, append([]string{"remove_dropins"}, t.DropIns...)...)
+	},
+	planner.TestBackup: func(t task, ctx context.Context) error {
+		t.backupFaults = t.testBackup(ctx, t.facts.Hosts, true)
+		return nil
+	},
 	planner.EnableUsers: func(t task, ctx context.Context) error { return t.cluster.enableUsers(ctx, t.facts.confirming) },
 	planner.Add: func(t task, ctx context.Context) error {
 		return t.cluster.addLearner(ctx, t.facts.confirming, t.on.Want.PeerURL)
@@ -61,7 +67,21 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 func (r *run) execute(ctx context.Context, f facts, s planner.Step) error {
 	t := task{run: r, Step: s, facts: f, on: f.Host(s.Address), host: r.hosts[s.Address],
 		stamp: "before-" + time.Now().UTC().Format(clusterdir.StampLayout)}
-	return executors[s.Kind](t, ctx)
+	err := executors[s.Kind](t, ctx)
+	if ctx.Err() == nil && t.dispensable(err) {
+		t.host.giveUp(err)
+		return nil
+	}
+	return err
+}
+
+// dispensable reports whether the run can go on without a host on which a step has failed, as on a read-only disk. It
+// can if the step was a delivery, or was to stop a revoked member that no successor on that host waits for. A restore
+// must stop every old member that it can reach.
+func (t task) dispensable(err error) bool {
+	_, failed := errors.AsType[*sshhost.ExitError](err)
+	retires := (t.Kind == planner.Stop || t.Kind == planner.Remove) && t.on.Want.Name == "" && t.flags.Restore.File == ""
+	return (failed || errors.Is(err, sshhost.ErrTimeout)) && (t.Kind == planner.Deliver || retires)
 }
 
 func (t task) member() clusterdir.Member {
@@ -92,7 +112,7 @@ func (t task) install(ctx context.Context) error {
 	if err := t.host.do(ctx, "unpack"); err != nil {
 		return fmt.Errorf("--package %s: %w", t.deb, err)
 	}
-	if err := t.check(ctx, workDir+"/package"); err != nil {
+	if err := t.checkSettings(ctx, t.on, workDir+"/package"); err != nil {
 		return err
 	}
 	if err := t.host.do(ctx, "install_package"); err != nil {
@@ -101,29 +121,15 @@ func (t task) install(ctx context.Context) error {
 	return nil
 }
 
-// check lets the program under a root directory judge the member's settings.
-func (t task) check(ctx context.Context, root string) error {
-	config := t.dir.Render(t.member(), planner.Arrival{Members: t.dir.InitialCluster()})
-	_, err := t.host.call(ctx, config, "check", root)
-	if refused, ok := errors.AsType[*sshhost.ExitError](err); ok {
-		return fmt.Errorf("troupe refuses the settings, so nothing was changed there; correct %s:\n%s", t.settingsFiles(),
-			refused.Stderr)
+func (r *run) settingsFiles(name string) string {
+	if _, err := os.Stat(r.dir.OwnSettingsFile(name)); err == nil {
+		return r.dir.SettingsFile() + " or " + r.dir.OwnSettingsFile(name)
 	}
-	return err
-}
-
-func (t task) settingsFiles() string {
-	if _, err := os.Stat(t.dir.OwnSettingsFile(t.Name)); err == nil {
-		return t.dir.SettingsFile() + " or " + t.dir.OwnSettingsFile(t.Name)
-	}
-	return t.dir.SettingsFile()
+	return r.dir.SettingsFile()
 }
 
 // prepare writes the mark first and the settings last. So a host that has the token either has the mark, or has run.
 func (t task) prepare(ctx context.Context) error {
-	if err := t.check(ctx, ""); err != nil {
-		return err
-	}
 	if t.Arrival.New {
 		if err := t.host.do(ctx, "mark", markFound); err != nil {
 			return err
@@ -141,7 +147,10 @@ func (t task) shareBackup(ctx context.Context) error {
 	if dir == "" || inDataVolume(dir) || t.on.Data && dir == backupDir(t.on.Config.Settings) {
 		return nil
 	}
-	_, err := t.host.call(ctx, []byte(strings.Join(clusterdir.BackupDropIn(dir), "\n")), "share", dir)
+	if t.on.Backup != planner.BackupMissing {
+		t.host.claimBackup(ctx, dir)
+	}
+	_, err := t.host.call(ctx, []byte(strings.Join(clusterdir.BackupDropIn(dir), "\n")), "share")
 	return err
 }
 
@@ -179,19 +188,12 @@ func (t task) updateFolder(context.Context) error {
 	return t.dir.UpdateFolder(t.member(), t.Arrival, t.Keep)
 }
 
-// stop keeps a member that serves, if its successor on the same host could not start with its settings. A package that
-// is still to be installed may know more keys than the present one.
-func (t task) stop(ctx context.Context) error {
-	if t.on.Ready && t.on.Want.Name != "" && cmp.Or(t.flags.Package, t.on.Version) == t.on.Version {
-		if err := t.check(ctx, ""); err != nil {
-			return err
-		}
-	}
-	return t.host.do(ctx, "stop")
-}
-
 // remove disables one of two voters before its removal, because afterwards no list has its address.
 func (t task) remove(ctx context.Context) error {
+	if t.host.broken != nil {
+		t.warnOnce(fmt.Sprintf("the host of the revoked %s is broken, so it counts as lost, and YOU MUST SWITCH IT OFF: %v",
+			t.Name, t.host.broken))
+	}
 	if t.Heir == "" {
 		i := slices.IndexFunc(t.facts.Hosts, func(h planner.Host) bool {
 			return h.Ready && h.Seat.ID != 0 && h.Address != t.Address

@@ -3,6 +3,9 @@ etc=/etc/troupe
 config=$etc/troupe.yaml
 marks=$etc/apply
 work=/var/cache/troupe-apply
+dropins=/etc/systemd/system/troupe.service.d
+# The files that test the backup's directory begin with this. The daemon takes such a name for an unfinished object.
+probe=.troupe-part-apply-
 
 fail() { echo "$*" >&2; exit 1; }
 
@@ -20,20 +23,28 @@ put() {
 }
 
 unit() {
-	systemctl show troupe -p ActiveState,SubState,Job,MainPID,ExecMainStatus,UnitFileState,InvocationID
+	systemctl show troupe -p ActiveState,SubState,Job,MainPID,ExecMainStatus,UnitFileState,InvocationID \
+		-p LoadState,ExecStart,FragmentPath,DropInPaths
 }
 
 machine() {
 	command -v dpkg >/dev/null && [ -d /run/systemd/system ] ||
 		fail 'apply needs systemd and dpkg; on other hosts, follow the steps that init and cert print'
-	local state pid file packaged
+	local state pid program file packaged
 	state=$(unit)
 	fact unit "$state"
 	fact package "$(dpkg-query -W -f '${db:Status-Status} ${Version}' troupe 2>/dev/null)"
 	pid=$(sed -n 's/^MainPID=//p' <<<"$state")
-	if [[ $(readlink "/proc/$pid/exe") == /usr/bin/troupe*' (deleted)' ]]; then
-		fact replaced "$("/proc/$pid/exe" --version | sed -n 's/^troupe Version: //p')"
+	if program=$(readlink "/proc/$pid/exe"); then
+		fact arguments "$(tr '\0' ' ' <"/proc/$pid/cmdline")"
+		# While a unit starts, its process may still be systemd's own.
+		if [[ $program != "$(readlink -f /usr/bin/troupe)" && ($program == */troupe* || $state == *State=active*) ]]; then
+			fact replaced "$("/proc/$pid/exe" --version | sed -n 's/^troupe Version: //p')"
+		fi
 	fi
+	for file in "$dropins"/backup*.conf; do
+		[ ! -f "$file" ] || fact "dropin:$file" "$(cat "$file")"
+	done
 	packaged=$(dpkg-query -W -f '${Conffiles}' troupe 2>/dev/null) || true
 	for file in "$etc"/* "$marks"/*; do
 		[ -f "$file" ] || continue
@@ -45,16 +56,16 @@ machine() {
 	done
 }
 
-# volumes BACKUP_DIR DATA_DIR... looks at the directories that the settings name.
+listeners() {
+	fact sockets "$(grep -hs ' 0A ' /proc/net/tcp /proc/net/tcp6)"
+	fact uid "$(id -u troupe 2>/dev/null)"
+}
+
+# volumes WAL_DIR DATA_DIR... looks at the member's data. The head of each WAL segment has the IDs.
 volumes() {
-	local dir
-	if [ -z "$1" ]; then
-		fact backup empty
-	elif ! timeout 20 test -d "$1"; then
-		fact backup missing
-	elif [ -e "$1/troupe-archive.txt" ]; then
-		fact backup used
-	fi
+	local dir segments=("$1"/*.wal)
+	fact wal "$(head -c 512 "${segments[-1]}" 2>/dev/null | base64 -w0)"
+	fact forced "$(cat "${@: -1}/member/forced-out" 2>/dev/null)"
 	fact staged "$(cat "$2/apply-restore/token" 2>/dev/null)"
 	for dir in "${@:2}"; do
 		if [ -e "$dir/member/snap/db" ] || [ -n "$(find "$dir/member/wal" -name '*.wal' 2>/dev/null)" ]; then
@@ -77,19 +88,18 @@ unpack() {
 		fail "the package is for $architecture; take the one for $(dpkg --print-architecture)"
 	rm -rf "$work/package"
 	dpkg-deb --extract "$work/troupe.deb" "$work/package" && "$work/package/usr/bin/troupe" --version >/dev/null ||
-		fail 'the package is damaged; download it again'
+		fail 'the package is damaged, or /var/cache is full; download it again, or make space'
 }
 
-# check ROOT judges the settings in the input with the program under ROOT. Releases before 0.12.0 cannot.
+# check ROOT judges the settings in the input with the program under ROOT, and prints its warnings. Releases before
+# 0.12.0 cannot.
 check() {
 	local said status=0
-	workdir
-	cat >"$work/troupe.yaml"
-	said=$("$1/usr/bin/troupe" check --config-file "$work/troupe.yaml" 2>&1) || status=$?
-	rm "$work/troupe.yaml"
+	said=$("$1/usr/bin/troupe" check --config-file /dev/stdin 2>&1) || status=$?
 	[[ $said != *'"check" is not a valid flag'* ]] || return 0
-	[[ $status = 0 && $said != *'unknown key'* ]] ||
-		fail "$(sed "/^The settings are valid/d; s|--config-file[: ]*$work/troupe.yaml: ||" <<<"$said")"
+	said=$(sed '/^The settings are valid/d; s|--config-file[: ]*/dev/stdin: ||' <<<"$said")
+	[[ $status = 0 && $said != *'unknown key'* ]] || fail "$said"
+	echo "$said"
 }
 
 install_package() {
@@ -97,15 +107,36 @@ install_package() {
 	rm -r "$work"
 }
 
-# share DIR lets the service write the backup, with the drop-in in the input. Any other drop-in stays, and so does
-# the owner of a directory that is in use.
-share() {
-	local text file=/etc/systemd/system/troupe.service.d/backup
-	text=$(cat)
-	if ! runuser -u troupe -- test -w "$1"; then
-		[ -z "$(ls -A -I lost+found "$1")" ] && chown troupe "$1" ||
-			fail "let the user troupe write $1, or give the backup an empty directory of its own"
+# The functions backup_* DIR are the only ones that touch the backup's directory, whose mount may hang.
+backup_state() {
+	if [ ! -d "$1" ]; then
+		echo missing
+	elif [ -e "$1/troupe-archive.txt" ]; then
+		echo used
 	fi
+}
+
+as_troupe() { runuser -u troupe -- bash -euc "$1" troupe-apply "${@:2}"; }
+
+# backup_claim gives an empty directory to the user troupe. One that is in use keeps its owner.
+backup_claim() {
+	[[ $1 != /var/lib/troupe/* ]] || as_troupe 'umask 077; mkdir -p "$1"' "$1"
+	as_troupe 'test -w "$1"' "$1" || { [ -z "$(ls -A -I lost+found "$1")" ] && chown troupe "$1"; }
+}
+
+# backup_write creates the file that the input names. backup_read prints those of the input's names that it cannot read.
+backup_write() { as_troupe 'umask 077; echo test >"$1"' "$1/$probe$(cat)"; }
+
+backup_read() {
+	as_troupe 'for name in $(cat); do [ "$(cat "$1$name" 2>/dev/null)" = test ] || echo "$name"; done' "$1/$probe"
+}
+
+backup_clean() { as_troupe 'rm -f "$1"*' "$1/$probe"; }
+
+# share lets the service write the backup, with the drop-in in the input. Any other drop-in stays.
+share() {
+	local text file=$dropins/backup
+	text=$(cat)
 	if [ -e "$file.conf" ] && [ "$(cat "$file.conf")" != "$text" ]; then
 		file+=-$(sha256sum <<<"$text" | cut -c-8)
 	fi
@@ -113,6 +144,11 @@ share() {
 		put "$file.conf" <<<"$text"
 		chmod 644 "$file.conf"
 	fi
+	systemctl daemon-reload
+}
+
+remove_dropins() {
+	rm -f -- "$@"
 	systemctl daemon-reload
 }
 
@@ -162,9 +198,12 @@ launch() {
 
 disable() { systemctl disable --quiet troupe; }
 
+# stop also stops a member that it cannot disable, as on a read-only disk, and then fails.
 stop() {
-	disable
+	local status=0
+	disable || status=$?
 	systemctl stop troupe
+	return $status
 }
 
 # set_aside STAMP DATA_DIR renames the member's data, within its volume.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -23,12 +24,42 @@ const (
 	lockPause    = 500 * time.Millisecond
 )
 
+// A volume that hangs must not block the run, so the host kills each command at a limit.
+const (
+	// readLimit is for the functions that only look at the host, or touch the backup's directory.
+	readLimit = 30 * time.Second
+	// changeLimit exceeds the three minutes in which systemd ends a service that does not stop.
+	changeLimit = 5 * time.Minute
+	// bulkLimit is for dpkg, and for the functions that read a whole database.
+	bulkLimit = time.Hour
+)
+
+func limitOf(function string) time.Duration {
+	switch {
+	case slices.Contains([]string{"machine", "volumes", "listeners", "unit", "log"}, function),
+		strings.HasPrefix(function, "backup_"):
+		return readLimit
+	case slices.Contains([]string{"install_package", "stage", "database"}, function):
+		return bulkLimit
+	}
+	return changeLimit
+}
+
 // host is a session, or the reason why there is none. A host that has failed is not tried again in the same run.
 type host struct {
 	session *sshhost.Session
 	fault   error
+	// broken is the cause of the fault, if ssh works and the run has given up on the host.
+	broken error
 	// files has the content of troupe.yaml, the certificates and the revocation lists, as last read.
 	files map[string][]byte
+	// unit and dropIns, which has the text of each drop-in for a backup by its path, are as last read too.
+	unit    unit
+	dropIns map[string]string
+	// settingsAccepted means that the program which the member will run has accepted the directory's settings.
+	settingsAccepted bool
+	// backupHangs spares the run another wait for the backup's directory.
+	backupHangs bool
 	// revision is that of the stopped member's database, once revisionRead.
 	revision     int64
 	revisionRead bool
@@ -39,7 +70,8 @@ func (h *host) call(ctx context.Context, input []byte, function ...string) (stri
 	if h.fault != nil {
 		return "", h.fault
 	}
-	out, err := h.session.Run(ctx, sshhost.Command{Script: functions, Args: function, Stdin: input})
+	out, err := h.session.Run(ctx, sshhost.Command{Script: functions, Args: function, Stdin: input,
+		Limit: limitOf(function[0])})
 	if errors.Is(err, sshhost.ErrLost) {
 		h.fault = err
 	}
@@ -49,6 +81,15 @@ func (h *host) call(ctx context.Context, input []byte, function ...string) (stri
 func (h *host) do(ctx context.Context, function ...string) error {
 	_, err := h.call(ctx, nil, function...)
 	return err
+}
+
+// giveUp makes the rest of the run treat a broken host like one that is down.
+func (h *host) giveUp(cause error) {
+	if h.fault == nil {
+		h.broken = cause
+		h.fault = fmt.Errorf(`%w. Check the host's disks, and run apply again. If the host is broken, replace its member, `+
+			`beginning with "troupectl cert revoke NAME"`, cause)
+	}
 }
 
 // hosts are by address.
@@ -66,7 +107,7 @@ func (r *run) connect(ctx context.Context, addresses []string) {
 		r.hosts[address] = &host{fault: sshhost.ErrLocked}
 	}
 	locked := func(address string) bool { return errors.Is(r.hosts[address].fault, sshhost.ErrLocked) }
-	dialer := sshhost.Dialer{Waiting: func(address string) {
+	dialer := sshhost.Dialer{Run: r.id, Waiting: func(address string) {
 		r.say("Waiting for the last command of an earlier run on " + address)
 	}}
 	for attempt := 1; ; attempt++ {

@@ -35,6 +35,10 @@ func (h *host) observe(ctx context.Context, into *planner.Host, restoring bool) 
 	case errors.Is(err, sshhost.ErrLocked):
 		into.Access = planner.Busy
 		into.Fault = err.Error()
+	case errors.Is(err, sshhost.ErrSameMachine):
+		into.Access = planner.Duplicate
+		into.Fault = err.Error() + `, but apply runs one member on each host, under one address. Run "troupectl cert ` +
+			`revoke" for the new member, and add it with the address that the cluster has, or on another host`
 	case err != nil:
 		into.Access = planner.Unreachable
 		into.Fault = err.Error()
@@ -52,30 +56,59 @@ func (h *host) observe(ctx context.Context, into *planner.Host, restoring bool) 
 	into.Revision = max(into.Revision, h.revision)
 }
 
+// look runs a function that prints facts. A host on which that hangs counts as down, so that the run goes on.
+func (h *host) look(ctx context.Context, at string, function ...string) (map[string]string, error) {
+	out, err := h.call(ctx, nil, function...)
+	if errors.Is(err, sshhost.ErrTimeout) {
+		h.giveUp(fmt.Errorf("%w, while it read %s", err, at))
+		err = h.fault
+	}
+	return parseFacts(out), err
+}
+
 func (h *host) readMachine(ctx context.Context, want planner.Settings) (m planner.Machine, _ error) {
-	out, err := h.call(ctx, nil, "machine")
+	facts, err := h.look(ctx, "the service and "+clusterdir.ConfigDir, "machine")
 	if err != nil {
 		return m, err
 	}
-	facts := parseFacts(out)
-	m, h.files, err = parseMachine(facts)
-	if err != nil {
+	if m, h.files, err = parseMachine(facts); err != nil {
 		return m, err
 	}
-	if out, err = h.call(ctx, nil, slices.Concat([]string{"volumes", backupDir(want)},
-		dataDirs(want, m.Config.Settings))...); err != nil {
+	h.unit = parseUnit(facts["unit"])
+	h.dropIns = map[string]string{}
+	for key, text := range facts {
+		if file, isDropIn := strings.CutPrefix(key, "dropin:"); isDropIn {
+			h.dropIns[file] = text
+		}
+	}
+	dirs := dataDirs(want, m.Config.Settings)
+	volumes := append([]string{"volumes", walDir(m.Config.Settings)}, dirs...)
+	if facts, err = h.look(ctx, dirs[0], volumes...); err != nil {
 		return m, err
 	}
-	facts = parseFacts(out)
 	m.Data = facts["data"] != ""
 	m.Staged = facts["staged"]
-	switch dir := backupDir(want); {
-	case facts["backup"] == "used":
-		m.Backup = planner.BackupUsed
-	case facts["backup"] == "missing" && !inDataVolume(dir):
-		m.Backup = planner.BackupMissing
+	m.History = parseHistory(facts["wal"], facts["forced"])
+	if dir := backupDir(want); dir != "" && (!m.Data || dir != backupDir(m.Config.Settings)) {
+		m.Backup = h.readBackupDir(ctx, dir)
 	}
-	return m, nil
+	return m, h.fault
+}
+
+func (h *host) readBackupDir(ctx context.Context, dir string) planner.BackupDir {
+	var state string
+	if !h.backupHangs {
+		var err error
+		state, err = h.call(ctx, nil, "backup_state", dir)
+		h.backupHangs = errors.Is(err, sshhost.ErrTimeout)
+	}
+	switch {
+	case state == "used\n":
+		return planner.BackupUsed
+	case h.backupHangs, state == "missing\n" && !inDataVolume(dir):
+		return planner.BackupMissing
+	}
+	return planner.BackupEmpty
 }
 
 // parseFacts reads the output of fact in host.bash.
@@ -92,11 +125,14 @@ func parseFacts(out string) map[string]string {
 func parseMachine(facts map[string]string) (m planner.Machine, contents map[string][]byte, err error) {
 	unit := parseUnit(facts["unit"])
 	m = planner.Machine{Unit: unit.state(), Enabled: unit["UnitFileState"] == "enabled", Files: map[string]planner.File{},
-		Refused: unit["ActiveState"] == "failed" && unit["ExecMainStatus"] == "78"}
+		Refused:  unit["ActiveState"] == "failed" && unit["ExecMainStatus"] == "78",
+		Retrying: unit["SubState"] == "auto-restart"}
 	if version, installed := strings.CutPrefix(facts["package"], "installed "); installed {
 		m.Version = version
 	}
-	if version, replaced := facts["replaced"]; replaced {
+	arguments := facts["arguments"]
+	otherSettings := arguments != "" && m.Unit == planner.Active && !usesConfig.MatchString(arguments)
+	if version, replaced := facts["replaced"]; replaced || otherSettings {
 		m.Replaced = cmp.Or(version, m.Version)
 	}
 	contents = map[string][]byte{}
@@ -153,7 +189,16 @@ func dataDir(s planner.Settings) string {
 	if s == nil {
 		return clusterdir.DataDir
 	}
-	dir := cmp.Or(s.Text("data-dir"), cmp.Or(s.Text("name"), "default")+".etcd")
+	return servicePath(cmp.Or(s.Text("data-dir"), cmp.Or(s.Text("name"), "default")+".etcd"))
+}
+
+// walDir returns where a member with these settings has its WAL.
+func walDir(s planner.Settings) string {
+	return servicePath(cmp.Or(s.Text("wal-dir"), dataDir(s)+"/member/wal"))
+}
+
+// servicePath makes a path of the settings absolute.
+func servicePath(dir string) string {
 	if path.IsAbs(dir) {
 		return path.Clean(dir)
 	}

@@ -8,7 +8,6 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/planner"
 )
@@ -18,7 +17,7 @@ type facts struct {
 	planner.World
 	// endpoints are the client URLs, by address.
 	endpoints map[string]string
-	// confirming is an endpoint that has a quorum.
+	// confirming is the endpoint with the newest list of members, which has a quorum if any has.
 	confirming string
 }
 
@@ -56,11 +55,17 @@ func (r *run) observe(ctx context.Context) (facts, error) {
 		func(h planner.Host) bool { return h.Data || h.Found }) {
 		f.Directory.Archive = r.inspectBucket(ctx)
 	}
+	f.Directory.WrongKeys = r.checkBucketKeys(ctx, f.Hosts)
 	return f, ctx.Err()
 }
 
 func (r *run) observeHosts(ctx context.Context, all []planner.Host) {
-	inParallel(all, func(i int, h planner.Host) { r.hosts[h.Address].observe(ctx, &all[i], r.flags.Restore.File != "") })
+	inParallel(all, func(i int, h planner.Host) {
+		r.hosts[h.Address].observe(ctx, &all[i], r.flags.Restore.File != "")
+		if all[i].Access == planner.Locked && h.Want.Name != "" {
+			all[i].Checks = r.checkHost(ctx, all[i])
+		}
+	})
 }
 
 func (r *run) askFurther(ctx context.Context, answers []answer, endpoints []string) []answer {
@@ -99,6 +104,7 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 		for _, a := range answers {
 			if a.endpoint == f.endpoints[h.Address] && a.status != nil {
 				f.Hosts[i].Revision = max(h.Revision, a.status.Header.Revision)
+				f.Hosts[i].Responds = true
 				f.Hosts[i].Ready = r.cluster.ready(ctx, a.endpoint, h.Config.Settings)
 			}
 		}
@@ -106,7 +112,7 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 	f.Cluster = summarize(answers)
 	f.Cluster.Quorum = list.quorum
 	f.confirming = list.endpoint
-	if list.quorum && !f.Directory.Record.Founded {
+	if list.quorum {
 		f.Cluster.Users = r.cluster.hasUsers(ctx, list.endpoint)
 	}
 	return nil
@@ -115,30 +121,6 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 func seatOf(m *pb.Member, leader uint64) planner.Seat {
 	return planner.Seat{ID: m.ID, Name: m.Name, PeerURL: strings.Join(m.PeerURLs, ","), Learner: m.IsLearner,
 		Started: len(m.ClientURLs) > 0, Leader: m.ID == leader}
-}
-
-// inspectBucket says why the backup's bucket is not known to be empty. One that only the hosts' roles can read is left
-// to the members, which ask it before they found.
-func (r *run) inspectBucket(ctx context.Context) string {
-	if r.dir.BackupCredentials() == "" {
-		return ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
-	defer cancel()
-	used := false
-	store, err := objectstore.Open(r.dir.BackupURL(), r.dir.BackupCredentials())
-	if err == nil {
-		err = store.List(ctx, objectstore.Range{}, func(objectstore.Item) { used = true })
-	}
-	switch {
-	case err != nil:
-		return fmt.Sprintf("the backup cannot be read from this machine: %v. Correct backup-url in %s, or the keys in %s",
-			err, r.dir.SettingsFile(), r.dir.BackupCredentials())
-	case used:
-		return "the backup's bucket is not empty, so a cluster may have run before. Add --restore FILE to bring it back, " +
-			"or choose another backup-url in " + r.dir.SettingsFile()
-	}
-	return ""
 }
 
 // adopt takes what a lost copy of the directory has given to the hosts. It reports whether that was anything.

@@ -31,6 +31,16 @@ func warn(w io.Writer, warnings []string) {
 	}
 }
 
+// warnOnce prints a warning unless the run has printed it before.
+func (r *run) warnOnce(warning string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Contains(r.warned, warning) {
+		r.warned = append(r.warned, warning)
+		warn(r.env.Err, []string{warning})
+	}
+}
+
 // begin names what the run does from now on. While that is "", it shows no progress.
 func (r *run) begin(activity string) {
 	r.mu.Lock()

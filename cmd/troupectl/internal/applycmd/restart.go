@@ -14,8 +14,6 @@ import (
 func (t task) change(ctx context.Context) (invocation string, err error) {
 	if t.Version != "" {
 		err = t.install(ctx)
-	} else {
-		err = t.check(ctx, "")
 	}
 	if err == nil {
 		err = t.shareBackup(ctx)
@@ -37,9 +35,6 @@ func (t task) reconfigure(ctx context.Context) error {
 }
 
 func (t task) reload(ctx context.Context) error {
-	if err := t.check(ctx, ""); err != nil {
-		return err
-	}
 	_, err := t.write(ctx, "reload", t.config())
 	return err
 }
@@ -66,7 +61,7 @@ func (t task) restart(ctx context.Context) error {
 			state = "is still not ready"
 		}
 		advice = fmt.Sprintf("%s has its previous settings, and %s. %s Correct %s, and run apply again.", t.Name, state,
-			advice, t.settingsFiles())
+			advice, t.settingsFiles(t.Name))
 	}
 	if t.Version != "" {
 		advice += " To go back, give --package the file of " + t.From + "."

@@ -18,10 +18,13 @@ import (
 	"troupe/proto"
 )
 
-// readSnapshot restores the file on this machine, which proves it and gives the least bump. That happens inside the
-// directory, which is secret and locked, and where the next run finds what a killed one has left.
+// scratch returns the place for copies of databases. It is inside the directory, which is secret and locked, and where
+// the next run finds what a killed one has left.
+func (r *run) scratch() string { return filepath.Join(r.dir.Path, "restore.tmp") }
+
+// readSnapshot restores the file on this machine, which proves it and gives the least bump.
 func (r *run) readSnapshot(ctx context.Context) (err error) {
-	scratch := filepath.Join(r.dir.Path, "restore.tmp")
+	scratch := r.scratch()
 	if err := os.RemoveAll(scratch); err != nil {
 		return err
 	}
@@ -39,15 +42,14 @@ func (r *run) readSnapshot(ctx context.Context) (err error) {
 	}
 	r.restoring = restored.Snapshot
 	r.flags.Revision = restored.Snapshot.Revision
-	r.flags.Restore = planner.Restore{Token: "restored-" + strings.ToLower(rand.Text()), Start: restored.Revision}
+	r.flags.Restore = planner.Restore{Token: "restored-" + strings.ToLower(rand.Text()), Start: restored.Revision,
+		EnableUsers: !restored.Snapshot.AuthEnabled}
 	if r.flags.Restore.File, err = digestOf(r.snapshot); err != nil {
 		return err
 	}
+	r.sent.path, r.sent.digest = r.snapshot, r.flags.Restore.File
 	bar.Clear()
 	r.say(fmt.Sprintf("%s is sound, and has revision %d.", r.snapshot, restored.Snapshot.Revision))
-	if !restored.Snapshot.AuthEnabled {
-		fmt.Fprintln(r.env.Err, "Warning: the snapshot has users turned off, so any certificate will read and write all keys")
-	}
 	return nil
 }
 
@@ -71,6 +73,7 @@ func (r *run) rehearseRestore() error {
 	if err != nil {
 		return err
 	}
+	r.warnOfOpenSnapshot(w)
 	w = w.Assumed()
 	w.Cluster = planner.Cluster{}
 	w.Flags = r.flags
@@ -86,11 +89,11 @@ func (r *run) rehearseRestore() error {
 // stage gives the bump and the token, so that hosts with different releases get the same cluster.
 func (t task) stage(ctx context.Context) error {
 	dir := dataDir(t.on.Want.Settings)
-	if err := errors.Join(t.check(ctx, ""), t.host.do(ctx, "staging", dir)); err != nil {
+	if err := t.host.do(ctx, "staging", dir); err != nil {
 		return err
 	}
-	err := t.upload(ctx, t.snapshot, sshhost.File{Path: dir + "/apply-restore/snapshot.db", Owner: "troupe",
-		Group: "troupe", Mode: 0o600, SHA256: t.Restore.File})
+	err := t.upload(ctx, t.sent.path, sshhost.File{Path: dir + "/apply-restore/snapshot.db", Owner: "troupe",
+		Group: "troupe", Mode: 0o600, SHA256: t.sent.digest})
 	if err != nil {
 		return err
 	}
@@ -121,5 +124,5 @@ func (t task) swap(ctx context.Context) error {
 
 func (t task) release(ctx context.Context) error {
 	_, err := t.host.call(ctx, []byte(t.mark(planner.Released)), "mark", markRestore)
-	return err
+	return errors.Join(err, t.forgetUsers())
 }

@@ -240,3 +240,11 @@ func BackupDropIn(dir string) []string {
 	dir = strings.ReplaceAll(dir, "%", "%%")
 	return []string{"[Unit]", `RequiresMountsFor="` + dir + `"`, "[Service]", `ReadWritePaths="-` + dir + `"`}
 }
+
+// DropInDir returns the directory for which BackupDropIn has made a text, if it has.
+func DropInDir(text string) (dir string, generated bool) {
+	_, dir, _ = strings.Cut(text, `RequiresMountsFor="`)
+	dir, _, _ = strings.Cut(dir, `"`)
+	dir = strings.ReplaceAll(dir, "%%", "%")
+	return dir, strings.TrimSpace(text) == strings.Join(BackupDropIn(dir), "\n")
+}

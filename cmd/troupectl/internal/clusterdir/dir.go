@@ -5,6 +5,7 @@
 //	settings.yaml       the settings of all members
 //	settings-NAME.yaml  those of one member, which take their place
 //	delivered           what apply has done or begun
+//	restore-users       the running cluster's users, during apply --restore --users=latest
 //	backup.key          the secret key of the continuous backup
 //	backup-s3           the keys of its bucket
 //	steps.txt           what init has printed

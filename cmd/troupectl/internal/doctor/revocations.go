@@ -36,11 +36,15 @@ func readRevocationLists(dir string) ([]revocationList, error) {
 	return lists, nil
 }
 
-func readRevoked(path string) (items []string, _ error) {
+func readRevoked(path string) ([]string, error) {
 	data, err := pemfile.Read(path)
 	if err != nil {
 		return nil, err
 	}
+	return revokedIn(path, data)
+}
+
+func revokedIn(path string, data []byte) (items []string, _ error) {
 	block, rest := pem.Decode(data)
 	if block == nil {
 		return nil, fmt.Errorf("%s is not in PEM", path)

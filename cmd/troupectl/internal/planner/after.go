@@ -11,6 +11,9 @@ func (s Step) After(w World) World {
 	i := slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == s.Address })
 	if i < 0 {
 		w.Cluster.Users = w.Cluster.Users || s.Kind == EnableUsers
+		for i, h := range w.Hosts {
+			w.Hosts[i].Checks.BackupPending = h.Checks.BackupPending && s.Kind != TestBackup
+		}
 		return w
 	}
 	w.Hosts[i] = s.afterOn(w.Hosts[i])
@@ -51,6 +54,8 @@ func (s Step) afterOn(h Host) Host {
 		h.Changing = false
 	case Relist:
 		h.Config.Arrival = s.Arrival
+	case RemoveDropIn:
+		h.Checks.UnusedDropIns = nil
 	case Unmark:
 		h.Found = false
 	case UpdateFolder:
@@ -59,7 +64,7 @@ func (s Step) afterOn(h Host) Host {
 		h.Seat = Seat{PeerURL: h.Want.PeerURL, Learner: true}
 	case Stop, Remove:
 		h.Unit = Stopped
-		h.Enabled, h.Ready = false, false
+		h.Enabled, h.Responds, h.Ready = false, false, false
 		h.Replaced = ""
 		if s.Kind == Remove {
 			h.Seat = Seat{}

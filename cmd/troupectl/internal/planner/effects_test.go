@@ -173,7 +173,8 @@ func (a *action) markFound() {
 		require(m.disk == nil || m.Config.lists(a.Arrival.Members), "it founds a second cluster beside %s", m.address)
 		begun = begun || m.disk != nil || m.Unit != Stopped
 	}
-	require(begun || a.want.Settings["backup-url"] == "" || a.backup != BackupUsed, "it founds over a backup")
+	require(begun || a.want.Settings["backup-url"] == "" || a.backup == BackupEmpty,
+		"it founds over a backup, or without its directory")
 	a.m.Found = true
 }
 
@@ -185,8 +186,8 @@ func (a *action) configure() {
 	require(old["own"] == "" || old["own"] == next["own"] || a.flags.Overwrite && a.Keep, "an edit is lost")
 	require(old["initial-cluster-state"] == "", "a member loses auto")
 	require(a.m.disk == nil || old == nil || old["data-dir"] == next["data-dir"], "a member loses its data-dir")
-	require(a.backup != BackupMissing || next["backup-url"] == "" || old["backup-url"] == next["backup-url"],
-		"the backup's directory is missing")
+	moves := a.Kind != Prepare && next["backup-url"] != "" && old["backup-url"] != next["backup-url"]
+	require(!moves || a.backup != BackupMissing, "the backup moves to a missing directory")
 	a.checkList()
 	a.m.Config = Config{Settings: next, Arrival: a.Arrival}
 	a.m.founders = a.dir.keys()
@@ -221,6 +222,8 @@ func (a *action) start() {
 		other := a.machines[member.address]
 		if r := other.Restore; other.Files[PeerKey].Digest == member.key && !other.dead && !other.closed {
 			require(r.Token == "" || r.Token == m.Restore.Token || a.started(r), "it starts %s in half a restore", m.address)
+			differs := m.disk != nil && other.disk != nil && other.disk.group != m.disk.group
+			require(a.Kind != Start || !differs || a.quorum(m.disk.group), "it starts a cluster beside another")
 		}
 		if m.disk != nil && other.in() == m.disk.group && !other.closed && a.Version != "" {
 			require(!skips(other.program, m.Version), "%s runs beside %s", m.Version, other.program)

@@ -45,7 +45,9 @@ type Directory struct {
 	Unfounded bool
 	// Archive says why the backup's bucket is not known to be empty, or is "".
 	Archive string
-	Record  Record
+	// WrongKeys says that the bucket has refused keys which the members do not have yet, or is "".
+	WrongKeys string
+	Record    Record
 }
 
 // Revoked is a revoked peer certificate.
@@ -58,7 +60,8 @@ type Revoked struct {
 type Flags struct {
 	// Package is the version of --package.
 	Package string
-	// Restore has the File of --restore, the Start that a plain restore would choose, and an unused Token.
+	// Restore has the File of --restore, the Start that a plain restore would choose, and an unused Token. Its
+	// EnableUsers means only that the file has authentication off.
 	Restore Restore
 	// Revision is that of the file.
 	Revision         int64
@@ -86,8 +89,8 @@ type Host struct {
 	Want Member
 	// Seat has no PeerURL if the cluster lists no member here.
 	Seat Seat
-	// Ready means that /readyz succeeds.
-	Ready bool
+	// Responds means that the member answers on its client port, and Ready that /readyz succeeds.
+	Responds, Ready bool
 	// Revision is the highest one that the member or its database has shown.
 	Revision int64
 
@@ -95,6 +98,7 @@ type Host struct {
 	// Fault says why the host is not Locked, with the remedy.
 	Fault string
 	Machine
+	Checks Checks
 }
 
 // Member is what the directory says about one member.
@@ -119,10 +123,11 @@ type Seat struct {
 // Access is how far ssh has got.
 type Access uint8
 
-// Only a Locked host has a Machine.
+// Only a Locked host has a Machine. A Duplicate is the machine of another address in the same run.
 const (
 	Unreachable Access = iota
 	Busy
+	Duplicate
 	Locked
 )
 
@@ -130,16 +135,20 @@ const (
 type Machine struct {
 	// Version is that of the installed package, or "".
 	Version string
-	// Replaced is the version of the running program, if its file has been replaced.
+	// Replaced is the version of the running program, unless that is the installed one and has started with troupe.yaml.
 	Replaced string
 	Unit     Unit
 	Enabled  bool
 	// Refused means that the last exit status was 78, after which systemd does not try again.
 	Refused bool
-	Config  Config
-	Files   map[string]File
-	Data    bool
-	Backup  BackupDir
+	// Retrying means that the member has failed, and systemd is about to start it again.
+	Retrying bool
+	Config   Config
+	Files    map[string]File
+	Data     bool
+	History  History
+	// Backup is read only if the backup's directory is new to the host.
+	Backup BackupDir
 
 	// Found marks a founding, from before the host gets its files until the cluster has users.
 	Found bool

@@ -1,6 +1,9 @@
 package planner
 
-import "maps"
+import (
+	"fmt"
+	"maps"
+)
 
 // founding reports whether nothing shows that the cluster has ever run. A host that has the token, but neither data nor
 // the mark, may only lack its volume.
@@ -22,33 +25,40 @@ func (p *pass) found() []Step {
 	steps := first(
 		p.each(func(h Host) bool { return p.standing(h) == retired }, p.clearing),
 		p.each(func(h Host) bool { return h.stopped() && p.needsPackage(h) }, p.installing),
+		p.testingBackup(func(Host) bool { return !p.some(Host.begun) }),
 		p.each(func(h Host) bool { return unstarted(h) && (!h.Found || !prepared(h, arrival, nil)) },
 			func(h Host) Step { return p.preparing(h, arrival, nil) }),
 		p.reconfigure(),
 		p.each(Host.stopped, Start.on))
 	p.wait("the new cluster's quorum")
-	p.note(`no member confirms a quorum: %s. "troupectl doctor" says more`, p.Cluster.Silence)
+	p.note(fmt.Sprintf(`no member confirms a quorum: %s. "troupectl doctor" says more`, p.Cluster.Silence))
 	return steps
 }
 
+func (h Host) begun() bool { return h.Data || h.running() }
+
 func (p *pass) mayFound() bool {
-	begun := p.where(func(h Host) bool { return h.Data || h.running() })
+	begun := p.where(Host.begun)
 	for _, h := range begun {
 		if (!h.Config.lists(p.members()) || !p.own(h)) && p.on(guardFounders) {
-			p.note("%s has begun to found a cluster of other members. If no client has used that, stop the service on "+
-				"all hosts, and move their data aside", h.Name())
+			p.note(fmt.Sprintf("%s has begun to found a cluster of other members. If no client has used that, stop the service "+
+				"on all hosts, and move their data aside", h.Name()))
 			return false
 		}
 	}
 	used := p.some(func(h Host) bool { return h.Backup == BackupUsed })
 	switch {
-	case len(begun) > 0 || !p.on(guardArchive):
+	case len(begun) > 0:
+		return true
+	case p.backupFails():
+		return false
+	case !p.on(guardArchive):
 		return true
 	case used:
 		p.note("the backup's directory is not empty, so a cluster may have run before. Add --restore FILE to bring it " +
 			"back, or choose another backup-url in settings.yaml")
 	case p.Directory.Archive != "":
-		p.note("%s", p.Directory.Archive)
+		p.note(p.Directory.Archive)
 	}
 	return !used && p.Directory.Archive == ""
 }

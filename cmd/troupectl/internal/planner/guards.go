@@ -37,6 +37,7 @@ const (
 	guardHalfRestored
 	guardRepeat
 	guardBump
+	guardReplaced
 	guardsEnd
 )
 
@@ -74,52 +75,48 @@ type Edit struct {
 }
 
 // refuse notes a problem, and lowers the level to the most that it allows.
-func (p *pass) refuse(allowed level, format string, values ...string) {
+func (p *pass) refuse(allowed level, problem string) {
 	p.level = min(p.level, allowed)
-	if problem := sprintf(format, values); !slices.Contains(p.Problems, problem) {
+	if !slices.Contains(p.Problems, problem) {
 		p.Problems = append(p.Problems, problem)
 	}
 }
 
 // note is refuse for a problem that keeps no other step from running.
-func (p *pass) note(format string, values ...string) { p.refuse(change, format, values...) }
+func (p *pass) note(problem string) { p.refuse(change, problem) }
 
 // wait notes the first thing that may still happen by itself.
-func (p *pass) wait(format string, values ...string) {
-	p.Waiting = cmp.Or(p.Waiting, sprintf(format, values))
-}
-
-func sprintf(format string, values []string) string {
-	parts := strings.Split(format, "%s")
-	for i, value := range values {
-		parts[i] += value
-	}
-	return strings.Join(parts, "")
-}
+func (p *pass) wait(event string) { p.Waiting = cmp.Or(p.Waiting, event) }
 
 // survey applies the guards that concern more than one step.
 func (p *pass) survey() {
 	p.checkLocks()
+	if p.Directory.WrongKeys != "" {
+		p.note(p.Directory.WrongKeys)
+	}
 	if p.Cluster.Split != "" && !p.restoring && p.on(guardSplit) {
-		p.refuse(trust, `the members belong to different clusters: %s. "troupectl doctor" shows the way out`,
-			p.Cluster.Split)
+		p.refuse(trust, fmt.Sprintf(`the members belong to different clusters: %s. "troupectl doctor" shows the way out`,
+			p.Cluster.Split))
 	}
 	for _, h := range p.Hosts {
 		if h.listed() && !p.seated(h) && !p.leaving(h) && p.on(guardStranger) {
-			p.refuse(trust, `the cluster has a member %s at %s, which the directory neither lists nor newly revokes. `+
-				`%s. If it should go, run "troupectl member remove %s"`,
-				cmp.Or(h.Seat.Name, "without a name"), h.Seat.PeerURL, olderCopy, fmt.Sprintf("%x", h.Seat.ID))
+			p.refuse(trust, fmt.Sprintf(`the cluster has a member %s at %s, which the directory neither lists nor newly `+
+				`revokes. %s. If it should go, run "troupectl member remove %x"`,
+				cmp.Or(h.Seat.Name, "without a name"), h.Seat.PeerURL, olderCopy, h.Seat.ID))
 		}
 		if h.wanted() {
 			p.checkHost(h)
 			p.checkFolder(h)
-			p.checkMistakes(h)
+			p.reportChecks(h)
+		}
+		if p.restoring {
+			p.checkWholeCluster(h)
 		}
 		next := cmp.Or(p.Flags.Package, h.Version)
 		for _, version := range []string{h.Version, h.Replaced} {
 			if h.listed() && h.Data && skips(version, next) && !p.restoring && p.on(guardSkip) {
-				p.refuse(repair, "%s has troupe %s, and %s would skip a release; apply each release in turn",
-					h.Name(), version, next)
+				p.refuse(repair, fmt.Sprintf("%s has troupe %s, and %s would skip a release; apply each release in turn",
+					h.Name(), version, next))
 			}
 		}
 	}
@@ -130,9 +127,11 @@ func (p *pass) checkLocks() {
 	for _, h := range p.Hosts {
 		switch {
 		case h.Access == Busy && p.on(guardBusy):
-			p.refuse(nothing, "%s: %s", h.Name(), h.Fault)
+			p.refuse(nothing, fmt.Sprintf("%s: %s", h.Name(), h.Fault))
+		case h.Access == Duplicate:
+			p.refuse(repair, h.Name()+": "+h.Fault)
 		case h.wanted() && !h.answers():
-			p.note("%s: %s", h.Name(), h.Fault)
+			p.note(fmt.Sprintf("%s: %s", h.Name(), h.Fault))
 		}
 	}
 	counts := Host.wanted
@@ -159,12 +158,6 @@ func (p *pass) checkHost(h Host) {
 	case retired: // its files are moved aside
 	}
 	p.checkQuota(h)
-	const backup = "backup-url"
-	if h.Backup == BackupMissing && (!h.Data || h.Config.Settings[backup] != h.Want.Settings[backup]) &&
-		p.on(guardBackupDir) {
-		p.refuse(repair, "%s: the backup's directory %s is missing on %s; mount or create it, shared by all hosts",
-			h.Name(), h.Want.Settings[backup], h.Address)
-	}
 }
 
 // refuseForeign does not send away the data of a member that only has another token, as after a restore by hand.
@@ -172,27 +165,27 @@ func (p *pass) refuseForeign(h Host) {
 	name := cmp.Or(h.Config.Settings["name"], "default")
 	token := cmp.Or(h.Config.Settings["initial-cluster-token"], "etcd-cluster")
 	if key := h.Want.Files[PeerKey].Digest; key != "" && key == h.Files[PeerKey].Digest && name == `"`+h.Want.Name+`"` {
-		p.refuse(repair, "%s: %s has this member's key, but the token %s. If all members have that one, put it into "+
-			"ca/cluster.json. Otherwise correct it in troupe.yaml, which needs no restart", h.Name(), h.Address, token)
+		p.refuse(repair, fmt.Sprintf("%s: %s has this member's key, but the token %s. If all members have that one, put it "+
+			"into ca/cluster.json. Otherwise correct it in troupe.yaml, which needs no restart", h.Name(), h.Address, token))
 		return
 	}
-	p.refuse(repair, "%s: %s has the settings or the data of another cluster or member, with the name %s and the "+
-		"token %s. Check the address. To use this host, stop its service, and move /etc/troupe and its data aside",
-		h.Name(), h.Address, name, token)
+	p.refuse(repair, fmt.Sprintf("%s: %s has the settings or the data of another cluster or member, with the name %s and "+
+		"the token %s. Check the address. To use this host, stop its service, and move /etc/troupe and its data aside",
+		h.Name(), h.Address, name, token))
 }
 
 func (p *pass) checkFiles(h Host) {
 	for _, name := range p.unknown(h, h.Want.Files) {
 		if h.Files[name].Issuer != "" {
-			p.refuse(trust, "the hosts have revocations that the directory lacks. %s", olderCopy)
+			p.refuse(trust, fmt.Sprintf("the hosts have revocations that the directory lacks. %s", olderCopy))
 			continue
 		}
 		place := FolderPlace(h.Name())
 		if name == BucketKeys {
 			place += " and to the top of the directory, whose copy counts first"
 		}
-		p.refuse(repair, "%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to %s; to "+
-			"replace it, move it away. %s", h.Name(), name, h.Address, place, olderCopy)
+		p.refuse(repair, fmt.Sprintf("%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to %s; to "+
+			"replace it, move it away. %s", h.Name(), name, h.Address, place, olderCopy))
 	}
 }
 
@@ -200,8 +193,8 @@ func (p *pass) checkSettings(h Host) {
 	has := h.Config.Settings
 	for _, key := range []string{"initial-cluster-state", "learner-role"} { // Arrival has the values that apply handles
 		if has[key] != "" && p.on(guardUnmanaged) {
-			p.refuse(trust, "%s has %s: %s, so apply only delivers certificates to this cluster; follow the steps that "+
-				"cert prints", h.Name(), key, has[key])
+			p.refuse(trust, fmt.Sprintf("%s has %s: %s, so apply only delivers certificates to this cluster; follow the steps "+
+				"that cert prints", h.Name(), key, has[key]))
 			return
 		}
 	}
@@ -211,8 +204,8 @@ func (p *pass) checkSettings(h Host) {
 	}
 	for _, key := range fixedKeys {
 		if has != nil && h.Data && has[key] != h.Want.Settings[key] && p.on(guardFixedKeys) {
-			p.refuse(repair, "%s has %s: %s, which apply does not change; put that line into settings-%s.yaml, or "+
-				"replace the member", h.Name(), key, cmp.Or(has[key], "null"), h.Name())
+			p.refuse(repair, fmt.Sprintf("%s has %s: %s, which apply does not change; put that line into settings-%s.yaml, or "+
+				"replace the member", h.Name(), key, cmp.Or(has[key], "null"), h.Name()))
 		}
 	}
 }
@@ -221,15 +214,8 @@ func (p *pass) checkSettings(h Host) {
 // theirs may bring back the cluster that it has replaced.
 func (p *pass) checkForced(h Host) {
 	if h.stopped() && h.Config.Settings.word("force-new-cluster") == "true" && !p.restoring {
-		p.refuse(trust, "%s has force-new-cluster in /etc/troupe/troupe.yaml on %s, so apply starts no member. Remove "+
-			"that line; if this member is to remove all others, start it yourself first", h.Name(), h.Address)
-	}
-}
-
-// checkMistakes keeps wrong settings from all hosts. Revocations, starts and removals do not use the settings.
-func (p *pass) checkMistakes(h Host) {
-	for _, mistake := range h.Want.Mistakes {
-		p.refuse(repair, "the settings have a mistake: %s", mistake)
+		p.refuse(trust, fmt.Sprintf("%s has force-new-cluster in /etc/troupe/troupe.yaml on %s, so apply starts no member. "+
+			"Remove that line; if this member is to remove all others, start it yourself first", h.Name(), h.Address))
 	}
 }
 
@@ -241,8 +227,8 @@ func (p *pass) checkQuota(h Host) {
 	hasRun := h.Data || p.seated(h) && h.Seat.Started
 	joins := !hasRun || p.standing(h) == retired
 	if (lowered || joins) && next <= p.Cluster.Size && !p.restoring {
-		p.refuse(repair, "%s would get a quota-backend-bytes of %s, which stops all writes, because a database has %s "+
-			"bytes. Raise it, or compact and defragment first", h.Name(), fmt.Sprint(next), fmt.Sprint(p.Cluster.Size))
+		p.refuse(repair, fmt.Sprintf("%s would get a quota-backend-bytes of %d, which stops all writes, because a database "+
+			"has %d bytes. Raise it, or compact and defragment first", h.Name(), next, p.Cluster.Size))
 	}
 }
 
@@ -273,7 +259,7 @@ func (p *pass) refuseEdit(h Host, c Config, inFolder bool) {
 		file = FolderPlace(h.Want.Name) + "/troupe.yaml"
 	}
 	if c.Broken != "" {
-		p.refuse(repair, "%s: %s cannot be read: %s. Correct it, or add --overwrite", h.Name(), file, c.Broken)
+		p.refuse(repair, fmt.Sprintf("%s: %s cannot be read: %s. Correct it, or add --overwrite", h.Name(), file, c.Broken))
 		return
 	}
 	edit := Edit{Name: h.Want.Name, InFolder: inFolder, Settings: Settings{}}
@@ -281,24 +267,24 @@ func (p *pass) refuseEdit(h Host, c Config, inFolder bool) {
 		edit.Settings[key] = cmp.Or(c.Settings[key], "null")
 	}
 	p.Edits = append(p.Edits, edit)
-	p.refuse(repair, "%s: %s has settings that this directory did not write: %s", h.Name(), file,
-		strings.Join(slices.Sorted(maps.Keys(edit.Settings)), ", "))
+	p.refuse(repair, fmt.Sprintf("%s: %s has settings that this directory did not write: %s", h.Name(), file,
+		strings.Join(slices.Sorted(maps.Keys(edit.Settings)), ", ")))
 }
 
-// equipped reports whether there are a program and keys for a member's first start on the host.
+// equipped reports whether the host is fit for a member's first start, and there are a program and keys.
 func (p *pass) equipped(h Host) bool {
 	for _, key := range []string{PeerKey, ServerKey} {
 		if h.Want.Files[key].Digest == "" && (h.Files[key].Digest == "" || p.standing(h) == retired) {
-			p.note(`%s has no %s, neither in its folder nor on its host; get a new one with "troupectl cert revoke %s" `+
-				`and "troupectl cert member NAME=HOST"`, h.Name(), key, h.Name())
+			p.note(fmt.Sprintf(`%s has no %s, neither in its folder nor on its host; get a new one with "troupectl cert revoke `+
+				`%s" and "troupectl cert member NAME=HOST"`, h.Name(), key, h.Name()))
 			return false
 		}
 	}
 	if h.Version == "" && p.Flags.Package == "" {
-		p.note("%s: troupe is not installed on %s; add --package FILE.deb", h.Name(), h.Address)
+		p.note(fmt.Sprintf("%s: troupe is not installed on %s; add --package FILE.deb", h.Name(), h.Address))
 		return false
 	}
-	return true
+	return h.fit()
 }
 
 // allEquipped reports whether every member's host answers, and is equipped.
@@ -316,7 +302,8 @@ func (p *pass) othersKeepQuorum(h Host) bool {
 func (p *pass) othersReady(h Host, held string) bool {
 	for _, o := range p.Hosts {
 		if o.votes() && !o.ready() && o.Address != h.Address {
-			p.note(`%s waits until %s is ready. If that is lost, run "troupectl cert revoke %s"`, held, o.Name(), o.Name())
+			p.note(fmt.Sprintf(`%s waits until %s is ready. If that is lost, run "troupectl cert revoke %s"`,
+				held, o.Name(), o.Name()))
 			return false
 		}
 	}

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 )
@@ -19,7 +20,7 @@ func (p *pass) remove() []Step {
 	})
 	for _, h := range leaving {
 		if serves(h) && !p.due(h) {
-			p.note("%s is revoked, but stays a member until the new members have joined", seatName(h))
+			p.note(fmt.Sprintf("%s is revoked, but stays a member until the new members have joined", seatName(h)))
 		} else if steps := p.removal(h); len(steps) > 0 {
 			return steps
 		}
@@ -63,7 +64,8 @@ func (p *pass) removal(h Host) []Step {
 		}
 		return []Step{remove}
 	case len(others) == 0:
-		p.note("%s is revoked, but it is the only voter; add a member with another name and host first", stop.Name)
+		p.note(fmt.Sprintf("%s is revoked, but it is the only voter; add a member with another name and host first",
+			stop.Name))
 	case p.othersReady(h, "the removal of "+stop.Name): // so there is one other
 		remove.Heir = others[0].Address
 		remove.Stops = reachable
@@ -92,9 +94,9 @@ func (p *pass) join() []Step {
 		switch {
 		case !h.answers():
 		case len(learners) > 0:
-			p.note("%s joins once %s has become a voter", h.Name(), learners[0].Name())
+			p.note(fmt.Sprintf("%s joins once %s has become a voter", h.Name(), learners[0].Name()))
 		case p.awaitsRevocation(h):
-			p.note("%s joins once the hosts have got its predecessor's revocation", h.Name())
+			p.note(fmt.Sprintf("%s joins once the hosts have got its predecessor's revocation", h.Name()))
 		case p.mayJoin(h) && p.othersReady(h, "adding "+h.Name()):
 			return first(p.equipping(h), []Step{Add.on(h)})
 		}
@@ -107,11 +109,12 @@ func (p *pass) mayJoin(h Host) bool {
 	switch {
 	// Somebody has removed it, or the members that answer have become a cluster of their own.
 	case p.own(h) && (h.Data || h.running()) && p.on(guardUnlistedData), h.Ready:
-		p.note(`%s has run on %s, but the cluster does not list it. If its data is no longer needed, stop it, and run `+
-			`"troupectl cert revoke %s". Then "troupectl cert member NAME=HOST" brings it back`, h.Name(), h.Address, h.Name())
+		p.note(fmt.Sprintf(`%s has run on %s, but the cluster does not list it. If its data is no longer needed, stop it, `+
+			`and run "troupectl cert revoke %s". Then "troupectl cert member NAME=HOST" brings it back`,
+			h.Name(), h.Address, h.Name()))
 	case !p.equipped(h):
 	case !sameProgram && p.Flags.Package == "":
-		p.note("%s has troupe %s, unlike the members; add --package FILE.deb", h.Name(), h.Version)
+		p.note(fmt.Sprintf("%s has troupe %s, unlike the members; add --package FILE.deb", h.Name(), h.Version))
 	default:
 		return true
 	}

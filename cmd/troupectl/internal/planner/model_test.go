@@ -331,6 +331,7 @@ func (s *site) read(h *Host, flags Flags) {
 		seat := g.seat(m.disk.id)
 		h.Ready = s.quorum(g) && m.Unit == Active && seat != nil && !seat.Learner
 		h.Revision = g.revision
+		h.Responds = true
 	}
 	switch {
 	case m.dead, m.closed:
@@ -344,6 +345,9 @@ func (s *site) read(h *Host, flags Flags) {
 	h.Files = maps.Clone(m.Files)
 	h.Data = m.disk != nil || m.foreign
 	h.Staged = m.staged.Token
+	if m.disk != nil {
+		h.History = History{Cluster: uint64(1 + slices.Index(s.groups, m.disk.group)), Member: m.disk.id}
+	}
 	if m.Unit != Stopped && m.program != m.Version {
 		h.Replaced = m.program
 	}

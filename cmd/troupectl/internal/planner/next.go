@@ -1,6 +1,7 @@
 package planner
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -45,6 +46,9 @@ var (
 		{trust, (*pass).deliver},
 		{repair, (*pass).release},
 		{repair, (*pass).endFounding},
+		{repair, (*pass).enableRestoredUsers},
+		{change, (*pass).testMovedBackup},
+		{change, (*pass).removeDropIns},
 		{change, (*pass).reconfigure},
 		{repair, (*pass).start},
 		{repair, (*pass).remove},
@@ -135,6 +139,9 @@ func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Ste
 	if unknown := p.unknown(h, wanted); len(unknown) > 0 {
 		maps.DeleteFunc(files, func(name string, f File) bool { return f.Issuer == "" || slices.Contains(unknown, name) })
 	}
+	if p.Directory.WrongKeys != "" {
+		delete(files, BucketKeys)
+	}
 	if len(files) == 0 {
 		return nil
 	}
@@ -147,7 +154,7 @@ func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Ste
 // removed stops again by itself.
 func (p *pass) start() []Step {
 	return p.each(func(h Host) bool {
-		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h)
+		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h) && p.mayChange(h)
 		if h.running() { // an interrupted restore may have disabled it
 			return p.own(h) && p.seated(h) && h.ready() && !h.Enabled
 		}
@@ -155,14 +162,15 @@ func (p *pass) start() []Step {
 	}, Start.on)
 }
 
-// mayStart leaves a member alone that has asked for a person, unless its last start was apply's.
+// mayStart leaves a member alone that has asked for a person, unless its last start was apply's. It also starts no
+// other program than the package's, and no cluster that may have been replaced.
 func (p *pass) mayStart(h Host) bool {
 	if h.stopped() && h.Refused && !h.Changing && !h.Found && p.on(guardRefused) {
-		p.note(`%s has stopped with status 78. On %s, read "journalctl -u troupe", remove the cause, and run `+
-			`"systemctl start troupe"`, h.Name(), h.Address)
+		p.note(fmt.Sprintf(`%s has stopped with status 78. On %s, read "journalctl -u troupe", remove the cause, and run `+
+			`"systemctl start troupe"`, h.Name(), h.Address))
 		return false
 	}
-	return true
+	return h.Checks.Unit == "" && (h.running() || !p.mayBeReplaced(h))
 }
 
 // relist brings initial-cluster up to date. If m1 still listed itself alone, it would accept a backup from before the
@@ -212,30 +220,53 @@ func (p *pass) review() []Step {
 		switch {
 		case !p.Cluster.Quorum:
 		case h.running() && h.Seat.Learner:
-			p.wait("%s to catch up and become a voter", h.Name())
+			p.wait(fmt.Sprintf("%s to catch up and become a voter", h.Name()))
 		case h.running() && !h.ready():
-			p.wait("%s to be ready", h.Name())
+			p.wait(fmt.Sprintf("%s to be ready", h.Name()))
 		case h.answers() && !h.Data && h.Seat.Started:
-			p.note(`%s has run before, but has no data on %s. If its volume is not mounted, mount it. If the data is `+
-				`lost, run "troupectl cert revoke %s", and then "troupectl cert member NAME=HOST"`, h.Name(), h.Address, h.Name())
+			p.note(fmt.Sprintf(`%s has run before, but has no data on %s. If its volume is not mounted, mount it. If the data `+
+				`is lost, run "troupectl cert revoke %s", and then "troupectl cert member NAME=HOST"`,
+				h.Name(), h.Address, h.Name()))
 		}
 		if p.own(h) {
 			versions = append(versions, h.Version)
 		}
 	}
 	if versions = slices.Compact(slices.Sorted(slices.Values(versions))); len(versions) > 1 && p.Flags.Package == "" {
-		p.note("the members have different packages (%s); add --package FILE.deb", strings.Join(versions, ", "))
+		p.note(fmt.Sprintf("the members have different packages (%s); add --package FILE.deb", strings.Join(versions, ", ")))
 	}
 	withheld := p.withheld()
 	for _, r := range p.Directory.Revoked {
 		if slices.Contains(withheld, r.Serial) {
-			p.note("peer.crl does not name %s yet, because the cluster may still count it as a member", r.Name)
+			p.note(fmt.Sprintf("peer.crl does not name %s yet, because the cluster may still count it as a member", r.Name))
 		}
 	}
 	return nil
 }
 
+// quorumIsGone reports whether too many of the listed voters are revoked and silent, or have lost their data.
+func (p *pass) quorumIsGone() bool {
+	voters := p.count(Host.votes)
+	gone := p.where(func(h Host) bool {
+		return h.votes() && !h.Responds && !h.running() && (p.leaving(h) || h.answers() && !h.Data && h.Seat.Started)
+	})
+	if len(gone) == 0 || voters-len(gone) >= majority(voters) {
+		return false
+	}
+	var names []string
+	for _, h := range gone {
+		names = append(names, seatName(h))
+	}
+	p.note(fmt.Sprintf(`too few voters are left for a quorum: of %d, %s are revoked or have no data. If they can run `+
+		`with their data, start them, which loses nothing. Otherwise run "troupectl snapshot save FILE --stale", or take `+
+		`the backup if that is newer, and run apply with --restore FILE`, voters, strings.Join(names, ", ")))
+	return true
+}
+
 func (p *pass) reviewOutage() {
+	if p.quorumIsGone() {
+		return
+	}
 	lost := func(h Host) bool { return h.wanted() && h.answers() && !h.Data && !h.running() }
 	running := p.count(func(h Host) bool { return p.own(h) && h.running() })
 	possible := p.count(func(h Host) bool { return h.wanted() && (!h.answers() || p.own(h) && h.Data) })
@@ -248,7 +279,7 @@ func (p *pass) reviewOutage() {
 		return
 	}
 	for _, h := range p.where(lost) {
-		p.note("%s has no data on %s", h.Name(), h.Address)
+		p.note(fmt.Sprintf("%s has no data on %s", h.Name(), h.Address))
 	}
-	p.note(`no member confirms a quorum: %s. "troupectl doctor" says more`, p.Cluster.Silence)
+	p.note(fmt.Sprintf(`no member confirms a quorum: %s. "troupectl doctor" says more`, p.Cluster.Silence))
 }

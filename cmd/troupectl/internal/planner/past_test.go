@@ -136,7 +136,7 @@ func TestPlan_DeliversARevocationDespiteAMistakeInTheSettings(t *testing.T) {
 	})
 	w.Hosts[0].Want.Mistakes = []string{"correct log-level"}
 	steps, problems := outcome(w)
-	if !slices.Equal(steps, []string{"deliver h1", "deliver h2", "deliver h3"}) || !strings.Contains(problems, "log-level") {
+	if strings.Join(steps, ",") != "deliver h1,deliver h2,deliver h3" || !strings.Contains(problems, "log-level") {
 		t.Errorf("%q\n%s", steps, problems)
 	}
 }

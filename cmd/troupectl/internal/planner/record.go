@@ -15,6 +15,8 @@ type Record struct {
 	Restores []Restore           `json:"restores,omitempty"`
 	// BackupURLs are the values of backup-url that the members have had. admin.env may still name any of them.
 	BackupURLs []string `json:"backup_urls,omitempty"`
+	// BackupUntested means that a host has got a backup-url, and no run has seen since that the hosts share it.
+	BackupUntested bool `json:"backup_untested,omitempty"`
 }
 
 // FolderPlace returns the key of a member's folder in Record.Known.
@@ -55,8 +57,8 @@ func (w World) Remember(d Decision) Record {
 		r = r.rememberStep(s, w.Host(s.Address))
 	}
 	for i, restore := range r.Restores {
-		if restore.Phase != Finished && w.released(restore.Token) && w.Cluster.Quorum && len(d.Steps) == 0 &&
-			d.Waiting == "" {
+		serves := w.Cluster.Quorum && (w.Cluster.Users || !restore.EnableUsers)
+		if w.released(restore.Token) && serves && len(d.Steps) == 0 && d.Waiting == "" {
 			r.Restores[i].Phase = Finished
 		}
 	}
@@ -106,6 +108,8 @@ func (r Record) rememberStep(s Step, h Host) Record {
 		}
 		if s.Kind != Deliver {
 			r = r.Know(s.Address, h.Want.Settings.Digest())
+			isNew := s.Kind == Prepare || h.Config.Settings[backupURL] != h.Want.Settings[backupURL]
+			r.BackupUntested = r.BackupUntested || isNew && h.Want.Settings[backupURL] != ""
 		}
 	case Begin, Stage, Release:
 		restore := s.Restore

@@ -2,6 +2,7 @@ package planner
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 )
@@ -16,7 +17,7 @@ func (p *pass) outdated(h Host) bool {
 func (p *pass) reconfigure() []Step {
 	return p.each(func(h Host) bool {
 		differs := p.needsPackage(h) || !maps.Equal(h.Config.Settings, h.Want.Settings)
-		return !p.Cluster.Quorum && p.own(h) && h.Data && h.Unit != Active && differs && p.mayStart(h)
+		return !p.Cluster.Quorum && p.own(h) && h.Data && h.Unit != Active && differs && p.mayChange(h) && p.mayStart(h)
 	}, func(h Host) Step { return p.changing(Reconfigure, h) })
 }
 
@@ -24,7 +25,7 @@ func (p *pass) reconfigure() []Step {
 // leader goes last, so that there is one election.
 func (p *pass) restart() []Step {
 	outdated := p.where(func(h Host) bool {
-		return p.own(h) && h.Data && p.outdated(h) && (p.seated(h) || !p.Cluster.Quorum && h.Changing)
+		return p.own(h) && h.Data && p.outdated(h) && (p.seated(h) || !p.Cluster.Quorum && h.Changing) && p.mayChange(h)
 	})
 	slices.SortStableFunc(outdated, func(a, b Host) int {
 		return cmp.Or(falseFirst(!a.Changing, !b.Changing), falseFirst(a.ready(), b.ready()),
@@ -60,7 +61,7 @@ func (p *pass) mayRestart(h Host) (allowed, outage bool) {
 		p.note("the members are restarted once there are three voters, so that the cluster goes on serving")
 		return false, false
 	case len(unseen) > 0 && !h.Changing:
-		p.note("the members are restarted once the host of %s answers too", unseen[0].Name())
+		p.note(fmt.Sprintf("the members are restarted once the host of %s answers too", unseen[0].Name()))
 		return false, false
 	}
 	return p.othersReady(h, "the restart of "+h.Name()), !p.othersKeepQuorum(h)
@@ -76,7 +77,7 @@ func (p *pass) changing(kind Kind, h Host) Step {
 	s.Keep = p.edited(h.Config, h.Want.Settings, h.Address)
 	if p.needsPackage(h) {
 		s.Version = p.Flags.Package
-		s.From = h.Version
+		s.From = cmp.Or(h.Version, h.Replaced)
 	}
 	return s
 }

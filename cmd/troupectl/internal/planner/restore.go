@@ -19,6 +19,13 @@ type Restore struct {
 	// Start is its first revision.
 	Start int64 `json:"start"`
 	Phase Phase `json:"phase"`
+	// Users is the operator's choice of users, if there was one. UsersDigest identifies the users that replace the
+	// snapshot's own.
+	Users       replay.Users `json:"users,omitempty"`
+	UsersDigest string       `json:"users_digest,omitempty"`
+	// EnableUsers means that the snapshot has authentication off, and that the directory has never had a cluster. The
+	// restore then turns authentication on, as a bootstrap does.
+	EnableUsers bool `json:"enable_users,omitempty"`
 }
 
 // Phase is how far a restore has got, on one host or as a whole.
@@ -77,12 +84,43 @@ func (w World) seen(token string) (revision int64) {
 	return revision
 }
 
+// BegunRestore returns the last restore, if it was of the file of --restore and has been interrupted.
+func (w World) BegunRestore() (last Restore) {
+	for _, r := range w.restores() {
+		if r.Start >= last.Start {
+			last = r
+		}
+	}
+	if last.File != w.Flags.Restore.File || w.released(last.Token) {
+		return Restore{}
+	}
+	return last
+}
+
+// NeverRan reports whether the directory has never had a cluster, apart from a restore that is not finished yet.
+func (w World) NeverRan() bool { return (&pass{World: w}).founding() || w.owesUsers() }
+
+// owesUsers reports whether the directory's last restore has yet to turn authentication on.
+func (w World) owesUsers() bool {
+	records := w.Directory.Record.Restores
+	return len(records) > 0 && records[len(records)-1].EnableUsers && records[len(records)-1].Phase != Finished
+}
+
+// enableRestoredUsers turns authentication on in the first cluster of a directory. Otherwise the grants of the clients
+// that `cert client` sets up would restrict nothing.
+func (p *pass) enableRestoredUsers() []Step {
+	if !p.owesUsers() || !p.Cluster.Quorum || p.Cluster.Users {
+		return nil
+	}
+	return []Step{{Kind: EnableUsers}}
+}
+
 // resumable returns an earlier attempt with the same file that is still right. The old cluster may have gone on since.
 func (p *pass) resumable() (Restore, bool) {
 	for _, r := range p.restores() {
 		ahead := r.Start > p.seen(r.Token)+replay.BumpStep/4 || !p.on(guardBump)
-		if r.File == p.Flags.Restore.File && (Arrival{Members: r.Members}).lists(p.members()) && !p.released(r.Token) &&
-			ahead {
+		sameData := r.File == p.Flags.Restore.File && r.UsersDigest == p.Flags.Restore.UsersDigest
+		if sameData && (Arrival{Members: r.Members}).lists(p.members()) && !p.released(r.Token) && ahead {
 			return r, true
 		}
 	}
@@ -95,8 +133,8 @@ func (p *pass) chooseRestoring() bool {
 	if file == "" {
 		for _, h := range p.where(p.own) {
 			if r := h.Restore; r.Token != "" && !p.released(r.Token) && !p.complete(r) && p.on(guardHalfRestored) {
-				p.refuse(trust, "a restore was interrupted after it had changed the data of %s; run apply with the same "+
-					"--restore FILE again", h.Name())
+				p.refuse(trust, fmt.Sprintf("a restore was interrupted after it had changed the data of %s; run apply with the "+
+					"same --restore FILE again", h.Name()))
 			}
 		}
 		return false
@@ -150,9 +188,10 @@ func (p *pass) mayRestore() bool {
 	for _, h := range p.where(Host.wanted) {
 		switch {
 		case !h.answers():
-			p.note(`a restore needs every host. If that of %s is lost, run "troupectl cert revoke %s"`, h.Name(), h.Name())
+			p.note(fmt.Sprintf(`a restore needs every host. If that of %s is lost, run "troupectl cert revoke %s"`,
+				h.Name(), h.Name()))
 		case h.Want.Settings["wal-dir"] != "":
-			p.note("%s has a wal-dir, so restore it by hand, as docs/restore.md says", h.Name())
+			p.note(fmt.Sprintf("%s has a wal-dir, so restore it by hand, as docs/restore.md says", h.Name()))
 			return false
 		}
 	}
@@ -165,6 +204,7 @@ func (p *pass) beginning() Step {
 	r := p.Flags.Restore
 	r.Members = p.members()
 	r.Phase = Begun
+	r.EnableUsers = r.EnableUsers && p.NeverRan()
 	if behind := p.seen(r.Token) - p.Flags.Revision; behind > 0 && p.on(guardBump) {
 		r.Start = max(r.Start, p.Flags.Revision+int64(replay.BumpFor(behind)))
 	}

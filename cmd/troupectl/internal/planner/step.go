@@ -31,6 +31,8 @@ const (
 	Stage        Kind = "stage"
 	Swap         Kind = "swap"
 	Release      Kind = "release"
+	TestBackup   Kind = "test-backup"
+	RemoveDropIn Kind = "remove-drop-in"
 )
 
 // Step is one change. Any part of it may have happened when a run is interrupted.
@@ -56,6 +58,8 @@ type Step struct {
 	Restore Restore
 	// Lost are the revoked members that a restore cannot stop.
 	Lost []string
+	// DropIns are the files that RemoveDropIn removes.
+	DropIns []string
 }
 
 func (k Kind) on(h Host) Step { return Step{Kind: k, Address: h.Address, Name: h.Name()} }
@@ -72,6 +76,7 @@ var texts = map[Kind]string{
 	Clear:        "move the revoked member's data and files aside",
 	Stage:        "restore the snapshot beside the present data",
 	Swap:         "move the present data aside, and put the restored data in its place; ALL LATER WRITES ARE LOST",
+	TestBackup:   "test that the user troupe can write the backup's directory, and that the hosts share it",
 	Release:      "note that all members are restored",
 }
 
@@ -90,6 +95,8 @@ func (s Step) Text() string {
 		}
 	case Restart, Reconfigure:
 		text = s.restartText()
+	case RemoveDropIn:
+		text = "remove " + strings.Join(s.DropIns, ", ") + ", which ties the service to a former backup's mount"
 	case Reload:
 		text = s.Changes[0].String() + "; this needs no restart"
 	case Begin:
@@ -126,6 +133,9 @@ func (s Step) beginText() string {
 		s.Restore.Start)
 	if s.Outage {
 		text += ", AND THE PRESENT CLUSTER STILL SERVES"
+	}
+	if s.Restore.UsersDigest != "" {
+		text += "; the users and roles stay those of the present cluster"
 	}
 	if len(s.Lost) > 0 {
 		text += "; make sure that the revoked " + strings.Join(s.Lost, ", ") + " cannot run again"

@@ -18,7 +18,7 @@ func (s Settings) Text(key string) (text string) {
 	return text
 }
 
-// word returns a number or a boolean as the daemon reads it. The daemon accepts both in quotes, as templates write them.
+// word returns a number or a boolean as the daemon reads it. The daemon also accepts both in quotes.
 func (s Settings) word(key string) string {
 	return strings.ToLower(strings.TrimSpace(cmp.Or(s.Text(key), s[key])))
 }

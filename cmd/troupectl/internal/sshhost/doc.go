@@ -9,7 +9,7 @@
 //	hello SILENCE LOCK WHO   take the locks
 //	input FILE               begin the next command's input, in FILE or else beside the lock, which is in memory
 //	data SIZE                append the SIZE bytes after this line to it
-//	run SCRIPT ARGUMENT...   run a command with that input
+//	run LIMIT SCRIPT ARG...  run a command with that input, for at most LIMIT seconds unless that is 0
 //	ping                     nothing
 //
 // So a command starts only when all its input has arrived. The host answers with lines that begin with "troupe-apply".
@@ -18,7 +18,7 @@
 // # Two locks
 //
 // The first lock excludes a second administrator. It is free as soon as the connection ends, or has been silent for a
-// minute. A command is never cut short, because half a run of dpkg is worse than a whole one. It keeps the second lock,
-// for which the next session waits. So whoever kills apply during an installation can run it again at once, and the new
-// run reads the host only when dpkg has ended.
+// minute. That does not cut a command short, because half a run of dpkg is worse than a whole one. The command keeps
+// the second lock, for which the next session waits. So whoever kills apply during an installation can run it again at
+// once, and the new run reads the host only when dpkg has ended.
 package sshhost

@@ -15,7 +15,11 @@ var (
 	ErrSudo        = errors.New("sudo is refused")
 	ErrLocked      = errors.New("locked by another apply")
 	ErrLost        = errors.New("the ssh session has ended")
+	ErrSameMachine = errors.New("the same machine")
 )
+
+// ErrTimeout says that the host has killed a command at its limit.
+var ErrTimeout = errors.New("a command still hung")
 
 // ExitError says that a command ran and failed. The session goes on.
 type ExitError struct {

@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -37,6 +38,9 @@ var hostName = regexp.MustCompile(`^[\w:][\w.:%-]*$`)
 type Dialer struct {
 	// Waiting, if set, is called once when Open waits for the last command of an earlier session.
 	Waiting func(host string)
+	// Run, if set, is a random word that all sessions of one run put into their locks. Open then fails with
+	// ErrSameMachine instead of ErrLocked if the run itself holds the lock, under another address.
+	Run string
 
 	// Program replaces ssh, LockFile replaces /run/troupe-apply, and Silence the minute after which a host gives up.
 	// They are seams for tests.
@@ -100,7 +104,7 @@ func (d Dialer) greet(s *Session, silence time.Duration) error {
 	defer timer.Stop()
 	// If ssh has failed already, so does this write. The missing answer reports that.
 	_, _ = io.WriteString(s.requests, sessionScript+request("hello", strconv.FormatFloat(silence.Seconds(), 'f', 3, 64),
-		cmp.Or(d.LockFile, "/run/troupe-apply"), administrator()))
+		cmp.Or(d.LockFile, "/run/troupe-apply"), administrator()+d.runMark()+s.host))
 	var reached string
 	for {
 		verb, rest, err := s.answer()
@@ -110,8 +114,7 @@ func (d Dialer) greet(s *Session, silence time.Duration) error {
 		case verb == "ready":
 			return nil
 		case verb == "locked":
-			return fmt.Errorf("%s: %w%s; let it finish. If its connection broke, the lock is free after a minute",
-				s.host, ErrLocked, quote(rest))
+			return d.lockedOut(s.host, rest)
 		case verb == "busy" && reached != verb:
 			timer.Reset(busyTime)
 			if d.Waiting != nil {
@@ -120,6 +123,19 @@ func (d Dialer) greet(s *Session, silence time.Duration) error {
 		}
 		reached = verb
 	}
+}
+
+// runMark stands in the lock before the address under which the session was opened.
+func (d Dialer) runMark() string { return ", in run " + cmp.Or(d.Run, "-") + " at " }
+
+// lockedOut explains a lock by the line that its holder has written.
+func (d Dialer) lockedOut(host, holder string) error {
+	if _, rest, own := strings.Cut(holder, d.runMark()); own && d.Run != "" {
+		other, _, _ := strings.Cut(rest, ",")
+		return fmt.Errorf("%s and %s are %w", host, other, ErrSameMachine)
+	}
+	return fmt.Errorf("%s: %w%s; let it finish. If its connection broke, the lock is free after a minute", host, ErrLocked,
+		quote(holder))
 }
 
 // refusal explains a session that ended while it was opened, by the last answer that it had reached.

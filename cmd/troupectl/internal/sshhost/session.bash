@@ -50,7 +50,8 @@ append() {
 	[ "${PIPESTATUS[0]}" = 0 ] || exit
 }
 
-# run SCRIPT ARGUMENT... answers when the command has ended. What that leaves running holds no lock.
+# run LIMIT SCRIPT ARGUMENT... answers when the command has ended. What that leaves running holds no lock. After LIMIT
+# seconds, timeout kills its whole process group and so itself, which also works if the command hangs in the kernel.
 run() {
 	local status=1 sizes
 	exec 9>&- 7>&-
@@ -58,7 +59,8 @@ run() {
 		cat "$work/fault" >"$work/err" 2>"$work/out"
 	else
 		umask 022
-		bash --norc -euo pipefail -c "$1" troupe-apply "${@:2}" <&6 >"$work/out" 2>"$work/err" 6<&- 8>&-
+		timeout -s KILL "$1" bash --norc -euo pipefail -c "$2" troupe-apply "${@:3}" \
+			<&6 >"$work/out" 2>"$work/err" 6<&- 8>&-
 		status=$?
 	fi
 	mapfile -t sizes < <(stat -c %s "$work"/{out,err})

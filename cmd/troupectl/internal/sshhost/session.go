@@ -23,6 +23,8 @@ const (
 	maxOutput = 64 << 20
 	// exitTime is how long ssh gets to exit by itself.
 	exitTime = 5 * time.Second
+	// noLimit is the limit of a command that may take any time.
+	noLimit = "0"
 )
 
 // Session is a root shell on a host, and holds that host's lock. Its calls take turns.
@@ -52,6 +54,8 @@ type Command struct {
 	Args []string
 	// Stdin is the place for secrets. The host keeps it in memory.
 	Stdin []byte
+	// Limit is the time after which the host kills the command, or 0 for none.
+	Limit time.Duration
 }
 
 // Output is what a command has left.
@@ -63,9 +67,17 @@ type Output struct {
 // Host returns the name with which the session was opened.
 func (s *Session) Host() string { return s.host }
 
-// Run runs a command. If its status is not 0, Run returns the output and an *ExitError.
+// Run runs a command. If its status is not 0, Run returns the output and an *ExitError. After its Limit, the
+// error is ErrTimeout, and the session goes on.
 func (s *Session) Run(ctx context.Context, c Command) (Output, error) {
-	return s.call(ctx, "", bytes.NewReader(c.Stdin), func() []string { return append([]string{c.Script}, c.Args...) })
+	const statusKilled = 128 + 9
+	out, err := s.call(ctx, "", bytes.NewReader(c.Stdin), func() []string {
+		return append([]string{strconv.FormatFloat(c.Limit.Seconds(), 'f', 3, 64), c.Script}, c.Args...)
+	})
+	if c.Limit > 0 && out.Status == statusKilled {
+		err = fmt.Errorf("%s: %w after %v", s.host, ErrTimeout, c.Limit)
+	}
+	return out, err
 }
 
 // Close ends the session. If the host still answers, its lock is free when Close returns.

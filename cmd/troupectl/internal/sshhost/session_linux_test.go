@@ -302,3 +302,28 @@ func TestUpload_SurvivesAFullDisk(t *testing.T) {
 	}
 	must(t, s.Upload(t.Context(), file, strings.NewReader("small")))
 }
+
+func TestRun_KillsACommandAtItsLimitAndGoesOn(t *testing.T) {
+	s := newStub(t, localShell, willingSudo).open(t)
+	_, err := s.Run(t.Context(), Command{Script: "sleep 600 | cat", Limit: time.Millisecond})
+	if !errors.Is(err, ErrTimeout) {
+		t.Errorf("got %v", err)
+	}
+	if out, err := s.Run(t.Context(), Command{Script: "echo next", Limit: time.Hour}); string(out.Stdout) != "next\n" {
+		t.Errorf("the next command: %q, %v", out.Stdout, err)
+	}
+}
+
+func TestOpen_TellsItsOwnLockFromAnotherRuns(t *testing.T) {
+	h := newStub(t, localShell, willingSudo)
+	h.Run = "first"
+	h.open(t)
+	_, err := h.Open(t.Context(), "alias")
+	if !errors.Is(err, ErrSameMachine) || !strings.Contains(err.Error(), "and h1 ") {
+		t.Errorf("the same run: %v", err)
+	}
+	h.Run = "second"
+	if _, err := h.Open(t.Context(), "alias"); !errors.Is(err, ErrLocked) {
+		t.Errorf("another run: %v", err)
+	}
+}

@@ -45,7 +45,7 @@ func (s *Session) Upload(ctx context.Context, f File, content io.Reader) error {
 	unfinished := dir + "." + name + ".upload"
 	sent := sha256.New()
 	_, err := s.call(ctx, unfinished, io.TeeReader(content, sent), func() []string {
-		return []string{placeScript, unfinished, f.Path, f.Owner + ":" + f.Group, fmt.Sprintf("%o", f.Mode.Perm()),
+		return []string{noLimit, placeScript, unfinished, f.Path, f.Owner + ":" + f.Group, fmt.Sprintf("%o", f.Mode.Perm()),
 			cmp.Or(f.SHA256, hex.EncodeToString(sent.Sum(nil)))}
 	})
 	if err != nil {

@@ -1,0 +1,37 @@
+package applycmd
+
+import (
+	"encoding/base64"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/raftactor"
+	"troupe/raftactor/disk"
+)
+
+// parseHistory reads the first sector of a member's WAL, in base64, and its file forced-out. What cannot be read stays
+// unknown, because a damaged member must not keep the others from starting.
+func parseHistory(walHead, forcedOut string) (h planner.History) {
+	for _, word := range strings.Fields(forcedOut) {
+		if id, err := strconv.ParseUint(word, 16, 64); err == nil {
+			h.ForcedOut = append(h.ForcedOut, id)
+		}
+	}
+	head, err := base64.StdEncoding.DecodeString(walHead)
+	if err != nil || len(head) == 0 {
+		return h
+	}
+	dir, err := os.MkdirTemp("", "troupe-apply-") // the WAL's reader takes a directory
+	if err != nil {
+		return h
+	}
+	defer os.RemoveAll(dir)
+	if os.WriteFile(filepath.Join(dir, "0000000000000000-0000000000000000.wal"), head, 0o600) == nil {
+		meta, _ := raftactor.LookUpLogMeta(disk.ReadOnly(), dir)
+		h.Cluster, h.Member = uint64(meta.Cluster), uint64(meta.Member)
+	}
+	return h
+}

@@ -1,0 +1,141 @@
+package applycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/doctor"
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/proto/archivehealth"
+)
+
+// A failure must last to count: a member loads a new file within 2 s, and retries a failed backup by itself.
+const (
+	// settleTime is how long a failure may last after the last step, and recheckTime in a run without steps.
+	settleTime  = 20 * time.Second
+	recheckTime = 5 * time.Second
+	// firstBaseTime outlasts the timeouts of a bucket that does not answer. The first base of a large database takes
+	// longer, which is no failure.
+	firstBaseTime = time.Minute
+)
+
+// finish ends a run that has no step left. It says "Done" only after it has checked what the steps have achieved.
+//
+// That each member runs the installed program with troupe.yaml needs no check here. Any other process is among the
+// planner's facts, and so has led to a restart or to a problem.
+func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error {
+	record := f.Remember(last)
+	err := errors.Join(r.failure(last), r.dir.SaveRecord(record))
+	if f.BackupApplied() {
+		warn(r.env.Err, r.dir.FollowBackup())
+	}
+	if err == nil {
+		r.begin("checking the result")
+		err = errors.Join(r.checkSharing(ctx, f, record), r.checkMembers(ctx, f))
+	}
+	switch {
+	case err != nil && len(r.report.Done) > 0:
+		return fmt.Errorf("the steps above have taken effect, but this is left:\n%w", err)
+	case err != nil:
+		return err
+	case len(r.report.Done) == 0:
+		r.say("Nothing to do.")
+	default:
+		r.say("Done. The members serve at " + r.dir.Endpoints())
+	}
+	return nil
+}
+
+// checkSharing tests the backup's directory after a host has got it. The record keeps that duty until a test passes, so
+// a second run does not report success either.
+func (r *run) checkSharing(ctx context.Context, f facts, record planner.Record) error {
+	if !record.BackupUntested {
+		return nil
+	}
+	faults := r.testBackup(ctx, f.Hosts, false)
+	if len(faults) == 0 {
+		record.BackupUntested = false
+		return r.dir.SaveRecord(record)
+	}
+	var lines []string
+	for _, h := range f.Hosts {
+		if fault := faults[h.Address]; fault != "" {
+			lines = append(lines, h.Name()+": "+fault)
+		}
+	}
+	return errors.New(strings.Join(lines, "\n") + "\nThen restart each member whose directory was missing or is newly " +
+		"mounted, one at a time, and run apply again")
+}
+
+// checkMembers asks the members until doctor's checks pass, or a failure has lasted. It writes no key.
+func (r *run) checkMembers(ctx context.Context, f facts) error {
+	failureTime, pendingTime := recheckTime, time.Duration(0)
+	if len(r.report.Done) > 0 {
+		failureTime, pendingTime = settleTime, firstBaseTime
+	}
+	for began := time.Now(); ; {
+		o := r.readOutcome(ctx, f)
+		waited := time.Since(began)
+		switch failed := len(o.Failures) > 0; {
+		case failed && waited >= min(failureTime, r.timeout):
+			return errors.New(strings.Join(o.Failures, "\n"))
+		case failed, o.BackupPending && waited < min(pendingTime, r.timeout):
+		default:
+			r.explain(o)
+			return nil
+		}
+		if err := pause(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+func (r *run) explain(o doctor.Outcome) {
+	if o.BackupPaused {
+		r.say(`The continuous backup goes on once the former cluster has been silent for two minutes. Check that with ` +
+			`"troupectl doctor".`)
+	}
+	if o.BackupPending {
+		r.warnOnce(`the backup reports no failure, but cannot be restored yet, because its first base is not complete. ` +
+			`Check it later with "troupectl doctor"`)
+	}
+}
+
+func (r *run) readOutcome(ctx context.Context, f facts) doctor.Outcome {
+	members := slices.DeleteFunc(slices.Clone(f.Hosts), func(h planner.Host) bool { return h.Want.Name == "" })
+	readings := make([]doctor.Reading, len(members))
+	errs := make([]error, len(members))
+	inParallel(members, func(i int, h planner.Host) { readings[i], errs[i] = r.read(ctx, h, f.endpoints[h.Address]) })
+	o := doctor.CheckOutcome(readings)
+	for i, err := range errs {
+		if err != nil {
+			o.Failures = append(o.Failures, fmt.Sprintf(`%s could not be checked: %v. "troupectl doctor" says more`,
+				members[i].Name(), err))
+		}
+	}
+	return o
+}
+
+func (r *run) read(ctx context.Context, h planner.Host, endpoint string) (_ doctor.Reading, err error) {
+	s := h.Want.Settings
+	reading := doctor.Reading{Name: h.Name(), Lists: map[string][]byte{}, BacksUp: s.Text("backup-url") != ""}
+	for _, list := range clusterdir.RevocationLists() {
+		if list.In(s) {
+			reading.Lists[list.Flag] = r.hosts[h.Address].files[list.File]
+		} else if len(h.Want.Files[list.File].Serials) > 0 {
+			r.warnOnce(fmt.Sprintf("%s does not load %s/%s, because %s says so. THE DIRECTORY'S REVOCATIONS DO NOT COUNT "+
+				"THERE, unless you add them to its own list", h.Name(), clusterdir.ConfigDir, list.File,
+				r.dir.OwnSettingsFile(h.Name())))
+		}
+	}
+	reading.Metrics, err = r.cluster.get(ctx, endpoint, s, "/metrics")
+	if reading.BacksUp {
+		reading.BackupStatus, _ = r.cluster.get(ctx, endpoint, s, archivehealth.StatusPath) // it only adds the reason
+	}
+	return reading, err
+}

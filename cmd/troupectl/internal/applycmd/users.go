@@ -1,0 +1,163 @@
+package applycmd
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"google.golang.org/grpc"
+
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/cmd/troupectl/internal/snapshot"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// A snapshot has the users of its time, so restoring it can give back access that was withdrawn since. Taking the
+// running cluster's users is no safe default either, because after a break-in they include the intruder. So if the two
+// differ, the operator chooses with --users, as for `backup restore`.
+
+// usersFile keeps the running cluster's users in the directory during a restore with --users=latest. The run after an
+// interrupted one may find that cluster stopped.
+const usersFile = "restore-users"
+
+// replacesData reports whether the plan restores the snapshot on any host.
+func replacesData(w planner.World) bool {
+	groups, _ := planner.Plan(w)
+	return slices.ContainsFunc(groups, func(steps []planner.Step) bool { return steps[0].Kind == planner.Swap })
+}
+
+// chooseUsers settles whose users the restored cluster gets, or fails because the operator must choose.
+func (r *run) chooseUsers(ctx context.Context, f facts) error {
+	begun := f.BegunRestore()
+	choice := cmp.Or(r.users, begun.Users)
+	if r.users == "" && choice != "" {
+		r.say(fmt.Sprintf("The interrupted restore had --users=%s, which still counts.", choice))
+	}
+	r.flags.Restore.Users = choice
+	if choice == replay.UsersOfMoment {
+		r.warnOfOpenSnapshot(f.World)
+		return nil
+	}
+	r.begin("reading the running cluster's users")
+	latest, err := r.readCluster(ctx, f)
+	switch {
+	case ctx.Err() != nil:
+		return ctx.Err()
+	case err != nil && choice == replay.UsersLatest:
+		return r.resumeUsers(ctx, begun, err)
+	case err != nil && !f.NeverRan():
+		r.warnOnce(fmt.Sprintf("the cluster's users cannot be read (%v). The snapshot's users count, SO ACCESS THAT WAS "+
+			"WITHDRAWN SINCE COMES BACK. Withdraw it again after the restore", err))
+	case err == nil && choice == replay.UsersLatest:
+		return r.replaceUsers(ctx, latest.AuthRecords)
+	case err == nil:
+		if err := r.requireSameUsers(latest); err != nil {
+			return err
+		}
+	}
+	r.warnOfOpenSnapshot(f.World)
+	return nil
+}
+
+func (r *run) warnOfOpenSnapshot(w planner.World) {
+	if !r.restoring.AuthEnabled && !w.NeverRan() {
+		r.warnOnce("the snapshot has users turned off, so any certificate will read and write all keys")
+	}
+}
+
+// readCluster downloads a snapshot of the running cluster, because no other call returns the users' passwords.
+func (r *run) readCluster(ctx context.Context, f facts) (info storeactor.DatabaseInfo, _ error) {
+	if !slices.ContainsFunc(f.Hosts, func(h planner.Host) bool { return h.Responds }) {
+		return info, errors.New("no member answers")
+	}
+	if err := os.MkdirAll(r.scratch(), 0o700); err != nil {
+		return info, err
+	}
+	file := filepath.Join(r.scratch(), "running.db")
+	defer os.Remove(file)
+	err := r.cluster.connect(f.confirming, func(conn *grpc.ClientConn) error {
+		return snapshotfile.Write(ctx, file, func(w io.Writer) error {
+			return snapshot.Download(ctx, conn, true, w, func(int64, int64) {})
+		}, nil)
+	})
+	if err != nil {
+		return info, err
+	}
+	return storeactor.InspectDatabase(file, "")
+}
+
+func (r *run) requireSameUsers(latest storeactor.DatabaseInfo) error {
+	own, err := storeactor.InspectDatabase(r.snapshot, "")
+	if err != nil {
+		return err
+	}
+	return replay.RequireSameAccess(own, latest, r.snapshot+" and the running cluster")
+}
+
+// resumeUsers takes the users that an interrupted run has kept. unreadable says why the cluster cannot give them.
+func (r *run) resumeUsers(ctx context.Context, begun planner.Restore, unreadable error) error {
+	var records []proto.BucketWrite
+	text, err := os.ReadFile(filepath.Join(r.dir.Path, usersFile))
+	if err != nil || fmt.Sprintf("%x", sha256.Sum256(text)) != begun.UsersDigest || json.Unmarshal(text, &records) != nil {
+		return fmt.Errorf("--users=latest needs the cluster's users, which cannot be read: %w. Start a member, or pass "+
+			"--users=moment for the snapshot's users", unreadable)
+	}
+	return r.replaceUsers(ctx, records)
+}
+
+// replaceUsers makes the hosts get a copy of the snapshot that has these users, roles and state of authentication.
+func (r *run) replaceUsers(ctx context.Context, records []proto.BucketWrite) error {
+	text, _ := json.Marshal(records) // they have only numbers and bytes
+	r.flags.Restore.UsersDigest = fmt.Sprintf("%x", sha256.Sum256(text))
+	if r.dryRun {
+		return nil
+	}
+	err := errors.Join(os.MkdirAll(r.scratch(), 0o700),
+		snapshotfile.StateFile(filepath.Join(r.dir.Path, usersFile)).Write(ctx, text))
+	if err != nil {
+		return err
+	}
+	r.sent.path = filepath.Join(r.scratch(), "latest-users.db")
+	if _, err := snapshotfile.Create(ctx, r.sent.path, func(database string) error {
+		if err := copyDatabase(ctx, r.snapshot, database, r.restoring.Bytes-sha256.Size); err != nil {
+			return err
+		}
+		return storeactor.ReplaceAuth(database, records)
+	}, nil); err != nil {
+		return err
+	}
+	r.sent.digest, err = digestOf(r.sent.path)
+	return err
+}
+
+// copyDatabase copies a snapshot without the checksum at its end.
+func copyDatabase(ctx context.Context, from, to string, size int64) error {
+	file, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer file.Close()
+	return snapshotfile.Write(ctx, to, func(w io.Writer) error {
+		_, err := snapshotfile.Copy(ctx, w, file, size, nil)
+		return err
+	}, nil)
+}
+
+// forgetUsers removes the passwords' hashes from the directory, once all members have the restored data.
+func (r *run) forgetUsers() error {
+	if err := os.Remove(filepath.Join(r.dir.Path, usersFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
