@@ -26,6 +26,7 @@ func TestApply(t *testing.T) {
 	t.Run("Loss", testApplyAfterLoss)
 	t.Run("Small", testApplyToSmallClusters)
 	t.Run("Takeover", testApplyTakeover)
+	t.Run("Past", testApplyToHostsWithAPast)
 	t.Run("Refusals", testApplyRefusals)
 	t.Run("Killed", testApplyKilled)
 }
