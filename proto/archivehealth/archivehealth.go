@@ -60,6 +60,10 @@ const (
 	Histories Cause = "histories"
 )
 
+// PauseReason is a part of the Reason of a restored cluster that waits to inherit the archive. troupectl apply tells
+// that pause from a failure by these words, also for older releases, so they must stay as they are.
+const PauseReason = "If that stays silent, this cluster's backup begins at"
+
 // Causes lists them all.
 func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source, Owner, Histories} }
 

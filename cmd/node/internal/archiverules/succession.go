@@ -19,6 +19,7 @@ import (
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 )
 
 // vigil is the file member/backup-wait, as JSON. It exists from the first start of a restored data directory, or the
@@ -131,8 +132,8 @@ func (o Ownership) checkSilence(ctx context.Context, last *archive.Chain, since,
 	if !now.Before(end) {
 		return nil
 	}
-	return fmt.Errorf("%w, %s, which may still run. If that stays silent, this cluster's backup begins at %s, "+
-		"and has all its data", archive.ErrNotOwner, last.Cluster(), end.UTC().Format(time.RFC3339))
+	return fmt.Errorf("%w, %s, which may still run. %s %s, and has all its data", archive.ErrNotOwner, last.Cluster(),
+		archivehealth.PauseReason, end.UTC().Format(time.RFC3339))
 }
 
 func (o Ownership) copyRefusal(alive string) error {

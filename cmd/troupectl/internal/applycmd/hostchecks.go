@@ -66,13 +66,14 @@ func (u unit) fault(address string) string {
 }
 
 // settingsFault lets the host's program judge settings with which it has not run yet. If --package replaces that
-// program, the installation makes this check with the new one.
+// program, the installation makes this check with the new one. A restore installs only after it has stopped the
+// cluster, so there a running member's old program judges too.
 func (r *run) settingsFault(ctx context.Context, h planner.Host) string {
 	host := r.hosts[h.Address]
 	installed := h.Version != "" || h.Data
-	final := cmp.Or(r.flags.Package, h.Version) == h.Version
+	judges := cmp.Or(r.flags.Package, h.Version) == h.Version || r.flags.Restore.File != "" && h.Unit != planner.Stopped
 	proven := h.Data && h.Replaced == "" && !h.Changing && maps.Equal(h.Config.Settings, h.Want.Settings)
-	if !installed || !final || proven || host.settingsAccepted {
+	if !installed || !judges || proven || host.settingsAccepted {
 		return ""
 	}
 	if err := r.checkSettings(ctx, h, ""); err != nil {

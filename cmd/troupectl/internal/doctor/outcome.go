@@ -32,9 +32,6 @@ type Outcome struct {
 	BackupPaused bool
 }
 
-// pauseReason is a part of the reason that a member gives while it waits to inherit the backup.
-const pauseReason = "If that stays silent, this cluster's backup begins at"
-
 // CheckOutcome makes the checks that say whether a cluster does its job: no alarm refuses writes, the revocation lists
 // are in force, and the backup is being written. What an older release does not report is no failure.
 func CheckOutcome(readings []Reading) (o Outcome) {
@@ -97,7 +94,7 @@ func (j *judgement) backupWritten() (pending, paused bool) {
 			continue
 		}
 		reports = append(reports, archivehealth.Member{Name: m.Name, Report: r})
-		if r.Cause == archivehealth.Owner && strings.Contains(m.archiveReason, pauseReason) {
+		if r.Cause == archivehealth.Owner && strings.Contains(m.archiveReason, archivehealth.PauseReason) {
 			paused = true
 		} else if r.Failing {
 			j.archiveFailure(m, r.Cause)

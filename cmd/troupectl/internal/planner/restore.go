@@ -100,10 +100,15 @@ func (w World) BegunRestore() (last Restore) {
 // NeverRan reports whether the directory has never had a cluster, apart from a restore that is not finished yet.
 func (w World) NeverRan() bool { return (&pass{World: w}).founding() || w.owesUsers() }
 
-// owesUsers reports whether the directory's last restore has yet to turn authentication on.
+// owesUsers reports whether the directory's last restore has yet to turn authentication on. One that was given up for a
+// bootstrap has not.
 func (w World) owesUsers() bool {
-	records := w.Directory.Record.Restores
-	return len(records) > 0 && records[len(records)-1].EnableUsers && records[len(records)-1].Phase != Finished
+	record := w.Directory.Record
+	if len(record.Restores) == 0 {
+		return false
+	}
+	last := record.Restores[len(record.Restores)-1]
+	return last.EnableUsers && (last.Phase == Released || last.Phase == Begun && !record.Founded)
 }
 
 // enableRestoredUsers turns authentication on in the first cluster of a directory. Otherwise the grants of the clients

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -125,6 +126,10 @@ func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []st
 	}.offering(d, withPackage)
 	if d.BackupURL() != "" {
 		r.Summary += " Nothing can be restored without " + d.BackupKey() + ", so keep a copy apart from the backup."
+	}
+	if keys, _ := os.ReadFile(d.BackupCredentials()); bytes.Contains(keys, []byte("aws_session_token")) {
+		r.Warnings = append(r.Warnings, "the bucket's keys have a session token, so the backup stops when they expire; "+
+			"put lasting keys into "+d.BackupCredentials()+", or use credentials=instance")
 	}
 	var text bytes.Buffer
 	r.write(&text)

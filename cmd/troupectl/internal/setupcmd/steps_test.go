@@ -36,3 +36,10 @@ func TestRevoke_FailsIfALostCopyMayHaveIssuedOtherCertificates(t *testing.T) {
 	}
 	expect(t, out, "Revoked app", "MAY STILL HAVE A VALID CERTIFICATE", "troupectl user delete app")
 }
+
+func TestInit_WarnsOfKeysThatExpire(t *testing.T) {
+	t.Chdir(t.TempDir())
+	t.Setenv("AWS_PROFILE", "")
+	write(t, "keys", "[default]\naws_access_key_id = a\naws_secret_access_key = b\naws_session_token = c\n")
+	expect(t, succeed(t, "init a=a --backup-url s3://bucket/a --backup-credentials-file keys"), "when they expire")
+}
