@@ -9,7 +9,8 @@
 //	hello SILENCE LOCK WHO   take the locks
 //	input FILE               begin the next command's input, in FILE or else beside the lock, which is in memory
 //	data SIZE                append the SIZE bytes after this line to it
-//	run LIMIT SCRIPT ARG...  run a command with that input, for at most LIMIT seconds unless that is 0
+//	script SCRIPT            set the script of the following commands
+//	run LIMIT ARGUMENT...    run the script with that input, for at most LIMIT seconds unless that is 0
 //	ping                     nothing
 //
 // So a command starts only when all its input has arrived. The host answers with lines that begin with "troupe-apply".

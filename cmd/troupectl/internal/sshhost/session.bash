@@ -50,7 +50,7 @@ append() {
 	[ "${PIPESTATUS[0]}" = 0 ] || exit
 }
 
-# run LIMIT SCRIPT ARGUMENT... answers when the command has ended. What that leaves running holds no lock. After LIMIT
+# run LIMIT ARGUMENT... answers when the command has ended. What that leaves running holds no lock. After LIMIT
 # seconds, timeout kills its whole process group and so itself, which also works if the command hangs in the kernel.
 run() {
 	local status=1 sizes
@@ -59,7 +59,7 @@ run() {
 		cat "$work/fault" >"$work/err" 2>"$work/out"
 	else
 		umask 022
-		timeout -s KILL "$1" bash --norc -euo pipefail -c "$2" troupe-apply "${@:3}" \
+		timeout -s KILL "$1" bash --norc -euo pipefail -c "$script" troupe-apply "${@:2}" \
 			<&6 >"$work/out" 2>"$work/err" 6<&- 8>&-
 		status=$?
 	fi
@@ -77,7 +77,7 @@ finish() {
 }
 
 serve() {
-	local silence=60 verb words input work
+	local silence=60 verb words input work script
 	export LC_ALL=C PATH=$PATH:/usr/sbin:/sbin
 	umask 077
 	cd / || exit
@@ -96,6 +96,7 @@ serve() {
 		ping) ;;
 		input) begin "${words[0]}" ;;
 		data) append "${words[0]}" ;;
+		script) script=${words[0]} ;;
 		run) run "${words[@]}" & ;;
 		*) exit 1 ;;
 		esac

@@ -36,10 +36,12 @@ type Session struct {
 	exited    chan struct{}
 	complaint tail
 
-	// calling is held for a whole call, and guards answers.
+	// calling is held for a whole call, and guards answers and script.
 	calling sync.Mutex
 	pipe    *os.File
 	answers *bufio.Reader
+	// script is the one that the host has. bash reads a request byte by byte, so sending it each time would be slow.
+	script string
 
 	// sending keeps a keepalive out of another request.
 	sending  sync.Mutex
@@ -71,8 +73,8 @@ func (s *Session) Host() string { return s.host }
 // error is ErrTimeout, and the session goes on.
 func (s *Session) Run(ctx context.Context, c Command) (Output, error) {
 	const statusKilled = 128 + 9
-	out, err := s.call(ctx, "", bytes.NewReader(c.Stdin), func() []string {
-		return append([]string{strconv.FormatFloat(c.Limit.Seconds(), 'f', 3, 64), c.Script}, c.Args...)
+	out, err := s.call(ctx, c.Script, "", bytes.NewReader(c.Stdin), func() []string {
+		return append([]string{strconv.FormatFloat(c.Limit.Seconds(), 'f', 3, 64)}, c.Args...)
 	})
 	if c.Limit > 0 && out.Status == statusKilled {
 		err = fmt.Errorf("%s: %w after %v", s.host, ErrTimeout, c.Limit)
@@ -86,22 +88,30 @@ func (s *Session) Close() {
 	s.lastWords()
 }
 
-// call sends input to a file, or to memory if that is empty. Then it asks for the command, and runs it.
-func (s *Session) call(ctx context.Context, file string, input io.Reader, command func() []string) (Output, error) {
+// call sends input to a file, or to memory if that is empty. Then it asks command for the limit and the
+// arguments, and runs the script.
+func (s *Session) call(ctx context.Context, script, file string, input io.Reader, command func() []string,
+) (Output, error) {
 	s.calling.Lock()
 	defer s.calling.Unlock()
 	if ctx.Err() != nil {
 		return Output{}, fmt.Errorf("%s: %w", s.host, context.Cause(ctx))
 	}
 	stop := context.AfterFunc(ctx, s.kill)
-	out, err := s.exchange(file, input, command)
+	out, err := s.exchange(script, file, input, command)
 	if !stop() {
 		return Output{}, fmt.Errorf("%s: %w", s.host, context.Cause(ctx))
 	}
 	return out, err
 }
 
-func (s *Session) exchange(file string, input io.Reader, command func() []string) (Output, error) {
+func (s *Session) exchange(script, file string, input io.Reader, command func() []string) (Output, error) {
+	if script != s.script {
+		if err := s.send(nil, "script", script); err != nil {
+			return Output{}, err
+		}
+		s.script = script
+	}
 	if err := s.send(nil, "input", file); err != nil {
 		return Output{}, err
 	}

@@ -44,8 +44,8 @@ func (s *Session) Upload(ctx context.Context, f File, content io.Reader) error {
 	// The name is fixed, so that the next upload removes what a power cut has left.
 	unfinished := dir + "." + name + ".upload"
 	sent := sha256.New()
-	_, err := s.call(ctx, unfinished, io.TeeReader(content, sent), func() []string {
-		return []string{noLimit, placeScript, unfinished, f.Path, f.Owner + ":" + f.Group, fmt.Sprintf("%o", f.Mode.Perm()),
+	_, err := s.call(ctx, placeScript, unfinished, io.TeeReader(content, sent), func() []string {
+		return []string{noLimit, unfinished, f.Path, f.Owner + ":" + f.Group, fmt.Sprintf("%o", f.Mode.Perm()),
 			cmp.Or(f.SHA256, hex.EncodeToString(sent.Sum(nil)))}
 	})
 	if err != nil {
