@@ -7,7 +7,7 @@ import "testing"
 // Each host has a past that would make a run end with a wrong "Done". apply must name the cause, and succeed once the
 // operator has followed its advice.
 func testApplyToHostsWithAPast(t *testing.T) {
-	t.Run("Archive", func(t *testing.T) { upgradeFromArchive(newFleet(t, 1)) })
+	t.Run("Archive", func(t *testing.T) { upgradeFromArchive(newFleet(t, 2)) })
 	t.Run("Others", func(t *testing.T) {
 		f := newFleet(t, 3)
 		foundAfterEtcdWithOtherIDs(f)
@@ -34,7 +34,7 @@ func upgradeFromArchive(f *fleet) {
 	f.fails(apply+thisPackage, "/usr/local/bin/troupe", unit)
 	m.shell(f.t, "! dpkg-query --show troupe; rm "+unit+"; systemctl daemon-reload")
 	f.task("move from the archive to the package", apply+thisPackage)
-	f.finished(f.hosts)
+	f.finished(f.hosts[:1])
 }
 
 // The first host runs etcd, and on the last one another user has taken the ID that troupe gets on the others.
