@@ -38,7 +38,7 @@ func (h *host) observe(ctx context.Context, into *planner.Host, restoring bool) 
 	case errors.Is(err, sshhost.ErrSameMachine):
 		into.Access = planner.Duplicate
 		into.Fault = err.Error() + `, but apply runs one member on each host, under one address. Run "troupectl cert ` +
-			`revoke" for the new member, and add it with the address that the cluster has, or on another host`
+			`revoke NAME" for the new member, and add it with the address that the cluster has, or on another host`
 	case err != nil:
 		into.Access = planner.Unreachable
 		into.Fault = err.Error()
