@@ -34,6 +34,8 @@ type run struct {
 	// sent is the snapshot that the hosts get. It is that file, or a copy with other users once usersChosen.
 	sent        struct{ path, digest string }
 	usersChosen bool
+	// delivered is when the last files were delivered to running members.
+	delivered time.Time
 	// id tells this run's locks from those of another run.
 	id string
 	// backupFaults has the results of the step TestBackup, by address. It is nil before that step.
@@ -190,6 +192,9 @@ func (r *run) take(ctx context.Context, f facts, next planner.Decision) error {
 	}
 	for _, s := range next.Steps {
 		r.attempts[fmt.Sprint(s)]++
+		if s.Kind == planner.Deliver {
+			r.delivered = time.Now()
+		}
 		if s.Kind == planner.Release {
 			r.flags.Restore = planner.Restore{} // nothing in this run may begin it again
 		}

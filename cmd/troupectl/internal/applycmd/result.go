@@ -14,11 +14,13 @@ import (
 	"troupe/proto/archivehealth"
 )
 
-// A failure must last to count: a member loads a new file within 2 s, and retries a failed backup by itself.
+// A failure must last to count: a member may be slow to load a file, and retries a failed backup by itself.
 const (
 	// settleTime is how long a failure may last after the last step, and recheckTime in a run without steps.
 	settleTime  = 20 * time.Second
 	recheckTime = 5 * time.Second
+	// loadTime is how long after a delivery a member has either loaded the files or reported that it cannot.
+	loadTime = 3 * time.Second
 	// firstBaseTime outlasts the timeouts of a bucket that does not answer. The first base of a large database takes
 	// longer, which is no failure.
 	firstBaseTime = time.Minute
@@ -77,6 +79,9 @@ func (r *run) checkMembers(ctx context.Context, f facts) error {
 	failureTime, pendingTime := recheckTime, time.Duration(0)
 	if len(r.report.Done) > 0 {
 		failureTime, pendingTime = settleTime, firstBaseTime
+	}
+	if err := pause(ctx, loadTime-time.Since(r.delivered)); err != nil {
+		return err
 	}
 	for began := time.Now(); ; {
 		o := r.readOutcome(ctx, f)

@@ -89,12 +89,7 @@ func (j *judgement) certificates() {
 		}
 		j.replacedCAs(m)
 		j.rejectedPeers(m)
-		for _, s := range m.metrics["troupe_tls_reload_failing"].GetMetric() {
-			if value(s) > 0 {
-				j.find(warning, m, "cannot reload --"+label(s, "flag"),
-					"Repair the file before the next restart. The member's log has the reason.")
-			}
-		}
+		j.failedReloads(m)
 	}
 }
 
@@ -119,5 +114,14 @@ func (j *judgement) expiry(m *member, c certificate) {
 			fix+" Restart no member before that: connections that are open still work, but new ones may fail.")
 	case c.expires.Sub(j.now) < j.limits.certificate:
 		j.find(warning, m, fmt.Sprintf("a certificate of %s expires at %s", c.source, date), fix)
+	}
+}
+
+func (j *judgement) failedReloads(m *member) {
+	for _, s := range m.metrics["troupe_tls_reload_failing"].GetMetric() {
+		if value(s) > 0 {
+			j.find(warning, m, "cannot reload --"+label(s, "flag"),
+				"Repair the file before the next restart. The member's log has the reason.")
+		}
 	}
 }

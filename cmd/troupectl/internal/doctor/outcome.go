@@ -32,7 +32,7 @@ type Outcome struct {
 	BackupPaused bool
 }
 
-// CheckOutcome makes the checks that say whether a cluster does its job: no alarm refuses writes, the revocation lists
+// CheckOutcome makes the checks that say whether a cluster does its job: no alarm refuses writes, the TLS files
 // are in force, and the backup is being written. What an older release does not report is no failure.
 func CheckOutcome(readings []Reading) (o Outcome) {
 	j := &judgement{}
@@ -69,6 +69,7 @@ func (j *judgement) protectionsInForce(m *member, r Reading) {
 				"Its log says why it has not loaded the file. If it has started with other settings: "+restart)
 		}
 	}
+	j.failedReloads(m)
 	if r.BacksUp && reported["backup-url"] == "off" {
 		j.find(critical, m, "it runs without the backup-url of its troupe.yaml", restart)
 	}

@@ -41,6 +41,7 @@ func TestCheckOutcome_FailsOnlyForWhatAMemberReports(t *testing.T) {
 		{metrics: "troupe_protection_info{flag=\"backup-url\",value=\"off\"} 1\n", failure: "without the backup-url"},
 		{metrics: written + "troupe_archive_failing 1\n", reason: "permission denied", failure: "permission denied"},
 		{metrics: written + "troupe_archive_age_seconds 999\n", failure: "stale"},
+		{metrics: "troupe_tls_reload_failing{flag=\"cert-file\"} 1\n", failure: "cannot reload --cert-file"},
 		{metrics: archiving, pending: true},
 		{metrics: notOwner, reason: archivehealth.PauseReason, paused: true},
 		{metrics: notOwner, reason: "this one is not backed up", failure: "backup transfer"},
