@@ -27,7 +27,7 @@ func (d *Dir) Describe() (planner.World, error) {
 	for _, a := range []*authority{d.clientCA, d.peerCA} {
 		for _, issued := range a.issued {
 			c := d.describe(a, issued)
-			dir.Issued[c.Serial] = true
+			dir.Issued[c.Serial], dir.Issued[hashOf(issued)] = true, true
 			if c.Revoked && c.Kind == Peer {
 				dir.Revoked = append(dir.Revoked, planner.Revoked{Serial: c.Serial, Name: c.Name, Addresses: c.Hosts})
 			}
@@ -78,11 +78,14 @@ func DescribeFile(name string, data []byte) planner.File {
 		strings.HasSuffix(name, ".crt") {
 		for _, c := range bundle.List {
 			f.Serials = append(f.Serials, c.SerialNumber.Text(16))
+			f.Hashes = append(f.Hashes, hashOf(c))
 		}
 	}
 	slices.Sort(f.Serials)
 	return f
 }
+
+func hashOf(c *x509.Certificate) string { return fmt.Sprintf("%x", sha256.Sum256(c.Raw)) }
 
 // parseCRL returns nil unless the data is one list, in PEM or DER.
 func parseCRL(data []byte) *x509.RevocationList {

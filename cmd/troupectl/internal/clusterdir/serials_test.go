@@ -79,3 +79,19 @@ func TestAdopt_NotesTheClientsOfAnEarlierRelease(t *testing.T) {
 		t.Errorf("unseen: %q, %v", unseen, err)
 	}
 }
+
+// The older copy's certificate has the same serial number, and lacks the further address.
+func TestDescribe_TellsARenewalFromThatOfAnotherCopy(t *testing.T) {
+	newer := wholeDir(t, t.TempDir(), "a=a")
+	path := t.TempDir()
+	must(t, os.CopyFS(path, os.DirFS(newer.Path)))
+	older := wholeDir(t, path)
+	must(t, newer.Renew([]string{"a"}, []string{"further"}, 1))
+	must(t, older.Renew([]string{"a"}, nil, 1))
+
+	w, wanted := described(t, newer).Assumed(), described(t, older)
+	w.Directory, w.Hosts[0].Want = wanted.Directory, wanted.Hosts[0].Want
+	if next := planner.Next(w); len(next.Steps) > 0 || len(next.Problems) == 0 {
+		t.Errorf("%+v", next)
+	}
+}

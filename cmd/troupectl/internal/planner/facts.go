@@ -35,7 +35,7 @@ type World struct {
 // Directory is what init's directory says about the whole cluster.
 type Directory struct {
 	Token string
-	// Issued has the serial numbers of all certificates that the CAs have signed.
+	// Issued has the serial numbers and the hashes of all certificates that the CAs have signed.
 	Issued map[string]bool
 	// Revoked are the revoked peer certificates.
 	Revoked []Revoked
@@ -187,6 +187,8 @@ type File struct {
 	Issuer string
 	// Serials are sorted. They are the entries of a revocation list, or the certificates in a file.
 	Serials []string
+	// Hashes identify the certificates in a file. Two copies of the directory give their renewals the same serial number.
+	Hashes []string
 }
 
 // same compares revocation lists by their entries, because each signature has other bytes.

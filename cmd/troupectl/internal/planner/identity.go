@@ -158,7 +158,7 @@ func (w World) replaceable(h Host, has, next File) bool {
 		return true
 	}
 	return has.Issuer == "" && len(has.Serials) > 0 &&
-		!slices.ContainsFunc(has.Serials, func(s string) bool { return !w.Directory.Issued[s] })
+		!slices.ContainsFunc(slices.Concat(has.Serials, has.Hashes), func(s string) bool { return !w.Directory.Issued[s] })
 }
 
 // edited reports whether a troupe.yaml has settings that the directory neither wants nor has written to that place.
