@@ -27,6 +27,9 @@ func (r *run) checkHost(ctx context.Context, h planner.Host) planner.Checks {
 		Unit: host.unit.fault(h.Address), UnusedDropIns: unusedDropIns(host.dropIns, h.Want.Settings),
 		Backup: r.backupFaults[h.Address], BackupPending: r.backupFaults == nil && backupDir(h.Want.Settings) != "",
 	}
+	if h.Data && host.unit["LoadState"] == "not-found" && r.flags.Package == "" {
+		c.Unit = fmt.Sprintf("%s has data, but no unit troupe; add --package FILE.deb", h.Address)
+	}
 	if c.Unit == "" {
 		c.Settings = r.settingsFault(ctx, h)
 	}

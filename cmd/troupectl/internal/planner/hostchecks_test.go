@@ -135,3 +135,11 @@ func TestRemember_KeepsTheDutyToTestANewBackup(t *testing.T) {
 		}
 	}
 }
+
+// The operator has removed the unit of the tar archive, whose program still runs.
+func TestPlan_InstallsThePackageBeforeItEnablesItsUnit(t *testing.T) {
+	w := changed(func(*trial) {})
+	w.Flags.Package = AnyVersion
+	w.edit("h1", func(h *Host) { h.Version, h.Replaced, h.Enabled = "", AnyVersion, false })
+	expectPlan(t, w, []string{"restart h1"}, []string{"start"}, "")
+}

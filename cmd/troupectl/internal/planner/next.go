@@ -155,8 +155,8 @@ func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Ste
 func (p *pass) start() []Step {
 	return p.each(func(h Host) bool {
 		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h) && p.mayChange(h)
-		if h.running() { // an interrupted restore may have disabled it
-			return p.own(h) && p.seated(h) && h.ready() && !h.Enabled
+		if h.running() { // an interrupted restore may have disabled it; without the package there may be no unit to enable
+			return p.own(h) && p.seated(h) && h.ready() && !h.Enabled && h.Version != ""
 		}
 		return p.own(h) && h.stopped() && h.Data && (p.seated(h) || !p.Cluster.Quorum) && !restarts && p.mayStart(h)
 	}, Start.on)
