@@ -110,8 +110,7 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 		err = r.rehearseRestore()
 	} else {
 		defer r.hosts.close()
-		defer os.RemoveAll(r.scratch())
-		err = r.converge(ctx)
+		err = errors.Join(r.converge(ctx), os.RemoveAll(r.scratch()))
 	}
 	if ctx.Err() != nil && len(r.report.Done) > 0 {
 		fmt.Fprintln(e.Err, "The plan is unfinished, and members may be stopped. Run the same command again.")

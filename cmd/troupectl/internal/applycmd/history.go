@@ -28,7 +28,7 @@ func parseHistory(walHead, forcedOut string) (h planner.History) {
 	if err != nil {
 		return h
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }() // it holds nothing that the result depends on
 	if os.WriteFile(filepath.Join(dir, "0000000000000000-0000000000000000.wal"), head, 0o600) == nil {
 		meta, _ := raftactor.LookUpLogMeta(disk.ReadOnly(), dir)
 		h.Cluster, h.Member = uint64(meta.Cluster), uint64(meta.Member)

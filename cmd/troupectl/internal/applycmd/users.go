@@ -85,7 +85,7 @@ func (r *run) readCluster(ctx context.Context, f facts) (info storeactor.Databas
 		return info, err
 	}
 	file := filepath.Join(r.scratch(), "running.db")
-	defer os.Remove(file)
+	defer func() { _ = os.Remove(file) }() // frees the space early; the end of the run removes the whole scratch folder
 	err := r.cluster.connect(f.confirming, func(conn *grpc.ClientConn) error {
 		return snapshotfile.Write(ctx, file, func(w io.Writer) error {
 			return snapshot.Download(ctx, conn, true, w, func(int64, int64) {})
