@@ -87,7 +87,12 @@ func (j *judgement) writesRefused() {
 	}
 }
 
+// backupWritten accepts the pause after a restore if one member reports it. Only the members that have kept their name
+// and address can inherit the backup, and until then the others report that it belongs to another cluster.
 func (j *judgement) backupWritten() (pending, paused bool) {
+	paused = slices.ContainsFunc(j.members, func(m *member) bool {
+		return strings.Contains(m.archiveReason, archivehealth.PauseReason)
+	})
 	var reports []archivehealth.Member
 	for _, m := range j.members {
 		r, configured := m.metrics.archiveReport()
@@ -95,9 +100,7 @@ func (j *judgement) backupWritten() (pending, paused bool) {
 			continue
 		}
 		reports = append(reports, archivehealth.Member{Name: m.Name, Report: r})
-		if r.Cause == archivehealth.Owner && strings.Contains(m.archiveReason, archivehealth.PauseReason) {
-			paused = true
-		} else if r.Failing {
+		if excused := paused && r.Cause == archivehealth.Owner; r.Failing && !excused {
 			j.archiveFailure(m, r.Cause)
 		}
 	}

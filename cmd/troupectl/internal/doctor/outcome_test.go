@@ -55,3 +55,15 @@ func TestCheckOutcome_FailsOnlyForWhatAMemberReports(t *testing.T) {
 		}
 	}
 }
+
+func TestCheckOutcome_ExcusesNewMembersWhileAnOldOneWaitsToInheritTheBackup(t *testing.T) {
+	notOwner := []byte("troupe_archive_flush_interval_seconds 1\ntroupe_archive_failing 1\n" +
+		"troupe_archive_failure_cause{cause=\"owner\"} 1\n")
+	o := CheckOutcome([]Reading{
+		{Name: "new", Metrics: notOwner, BackupStatus: []byte(`{"reason": "this one is not backed up"}`)},
+		{Name: "kept", Metrics: notOwner, BackupStatus: []byte(`{"reason": "` + archivehealth.PauseReason + `"}`)},
+	})
+	if len(o.Failures) > 0 || !o.BackupPaused {
+		t.Errorf("got %+v", o)
+	}
+}
