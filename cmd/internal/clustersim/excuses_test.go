@@ -89,6 +89,10 @@ var (
 		"The old leader wins again, because its successor's disk hangs or can take an election timeout for a "+
 			"vote. A full one then keeps leading, and may refuse writes, until its next attempt.",
 		"needs more than an election timeout to sync its vote, the old leader may win again")
+	slowHandOver = newLimit("faults end during a hand-over to a slow successor",
+		"No working member leads when the faults end. A successor whose vote can take an election timeout was told "+
+			"to take over less than a request timeout before.",
+		"needs more than an election timeout to sync its vote, the old leader may win again")
 )
 
 // Locks. Each concerns what a failed call leaves behind.

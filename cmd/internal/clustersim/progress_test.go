@@ -59,8 +59,9 @@ type diskRun struct {
 	// syncs is the most that one append waits for.
 	syncs     int
 	elections int
-	// successor is the member that was last told to take over.
+	// successor is the member that was last told to take over, at toldAt.
 	successor *member
+	toldAt    time.Duration
 	// After a full leader has been elected again, it pauses until retryAt. Each time, that pause doubles.
 	retryAt, retryPause time.Duration
 }
@@ -211,10 +212,18 @@ func (w *world) successorHung(from, to *member) bool {
 	return r.successor.fault == hung && r.successor.brokenAt != 0
 }
 
+// handsOverSlowly reports whether a successor whose vote can take an election timeout was told to take over within the
+// last request timeout. The old leader's campaign can then depose the successor just after it has won.
+func (w *world) handsOverSlowly() bool {
+	r := w.disks
+	return r.successor != nil && r.successor.fault == slow && time.Duration(r.syncs)*r.worst >= w.cfg.Election &&
+		w.now() < r.toldAt+w.requestTimeout()
+}
+
 // noteSuccessor takes each message that is sent.
 func (w *world) noteSuccessor(to *process, m *raftpb.Message) {
 	if w.disks != nil && m.GetType() == raftpb.MsgTimeoutNow {
-		w.disks.successor = to.member
+		w.disks.successor, w.disks.toldAt = to.member, w.now()
 	}
 }
 
@@ -224,7 +233,7 @@ func (w *world) checkSettled(kept *lease) {
 	// A leader whose disk has just broken has the request timeout to hand over, during which nobody may lead.
 	overdue := p.brokenAt != 0 && w.now() > p.brokenAt+w.requestTimeout() &&
 		!w.excused(successorHangs, w.now() < w.disks.retryAt)
-	if w.majorityWorks() && (p.brokenAt == 0 && !p.leads() || overdue) {
+	if w.majorityWorks() && (p.brokenAt == 0 && !p.leads() || overdue) && !w.excused(slowHandOver, w.handsOverSlowly()) {
 		w.fail(leadershipSettles, "%s: no working member leads%s", w.disks.name, w.describe())
 	}
 	// Renewals write nothing, so full disks do not stop them.
