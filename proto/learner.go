@@ -23,4 +23,6 @@ type LearnerPolicy struct {
 	Role LearnerRole
 	// Delay is how long a LearnerAuto must keep up, or how long a voter must be dead for a LearnerStandby to replace it.
 	Delay time.Duration
+	// QuotaBytes is the learner's --quota-backend-bytes. It is 0 if unknown, and negative if there is no quota.
+	QuotaBytes int64
 }

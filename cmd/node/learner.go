@@ -12,14 +12,11 @@ import (
 
 var errLearnerUnreachable = errors.New("the learner is not connected")
 
-// LearnerPolicy is what this member answers when the leader asks for its role. A learner whose promotion would stop
-// all writes asks to be promoted only by hand.
+// LearnerPolicy is what this member answers when the leader asks for its role.
 func (t *Troupe) LearnerPolicy() proto.LearnerPolicy {
 	policy := config.Policy(config.LearnerOf(&t.cfg))
-	if policy.Role != proto.LearnerReadOnly && t.promotionStopsWrites() {
-		return proto.LearnerPolicy{Role: proto.LearnerManual}
-	}
-	return policy
+	policy.QuotaBytes = config.Quota(&t.cfg)
+	return t.unlessOverQuota(policy)
 }
 
 // LearnerPolicy implements peerapi.Learner.
@@ -30,7 +27,7 @@ func (m localMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
 // askLearner is raftactor.Config.LearnerPolicy. The zero policy stands for any failure.
 func (t *Troupe) askLearner(ctx context.Context, m proto.Member) proto.LearnerPolicy {
 	policy, _ := t.policyOf(ctx, &m)
-	return policy
+	return t.unlessOverQuota(policy)
 }
 
 // policyOf asks a learner for its policy. Each of its URLs gets an equal share of the time.

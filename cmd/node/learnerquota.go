@@ -7,6 +7,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/cmd/node/internal/config"
+	"troupe/proto"
+	"troupe/raftactor"
 	"troupe/storeactor"
 )
 
@@ -31,10 +33,28 @@ func (t *Troupe) unlessLearner(raiseAlarm func()) func() {
 	}
 }
 
-// promotionStopsWrites reports whether this member would raise NOSPACE as a voter. That does no harm while the alarm
-// is raised anyway, and such a cluster must still be able to replace a lost voter.
-func (t *Troupe) promotionStopsWrites() bool {
-	state, quota := t.Store.State(), config.Quota(&t.cfg)
+// unlessOverQuota replaces a learner's role by manual if this member's database exceeds that learner's quota. The
+// learner calls it for its own file. The leader calls it too, because a learner that is still installing a snapshot
+// counts as caught up, and does not know yet how large its database will be.
+//
+// A promotion does no harm while NOSPACE is raised anyway, and such a cluster must still be able to replace a voter.
+func (t *Troupe) unlessOverQuota(policy proto.LearnerPolicy) proto.LearnerPolicy {
+	state := t.Store.State()
+	automatic := policy.Role == proto.LearnerAuto || policy.Role == proto.LearnerStandby
+	exceeded := policy.QuotaBytes > 0 && state.Sizes.Projected(state.Unwritten) >= policy.QuotaBytes
 	alarmed := slices.ContainsFunc(state.Alarms, func(a storeactor.Alarm) bool { return a.Type == pb.AlarmType_NOSPACE })
-	return quota > 0 && state.Sizes.Projected(state.Unwritten) >= quota && !alarmed
+	if automatic && exceeded && !alarmed {
+		return proto.LearnerPolicy{Role: proto.LearnerManual}
+	}
+	return policy
+}
+
+// askSimulatedLearner is askLearner for a simulation. It returns nil if the simulation asks no learners.
+func (t *Troupe) askSimulatedLearner(ask raftactor.AskLearner) raftactor.AskLearner {
+	if ask == nil {
+		return nil
+	}
+	return func(learner proto.Member, answer func(proto.LearnerPolicy)) {
+		ask(learner, func(policy proto.LearnerPolicy) { answer(t.unlessOverQuota(policy)) })
+	}
 }

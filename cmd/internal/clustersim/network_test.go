@@ -242,7 +242,7 @@ func (p *process) sendSnapshot(m *raftpb.Message) bool {
 func (p *process) askLearner(m proto.Member, answer func(proto.LearnerPolicy)) {
 	var policy proto.LearnerPolicy
 	if _, reached := p.Reached(m.ID); reached && !p.w.listener(m.ID).paused && !p.w.glitch() {
-		policy = p.w.listener(m.ID).troupe.LearnerPolicy()
+		policy = p.w.listener(m.ID).learnerPolicy()
 	}
 	p.AfterFunc(p.w.upTo(2*p.w.latency), func() { answer(policy) })
 }

@@ -63,6 +63,8 @@ type member struct {
 	clockBehind time.Duration
 	// quotaBytes is a joiner's --quota-backend-bytes; 0 is the default.
 	quotaBytes int64
+	// knowsNoSize makes a learner report its role as it does while it installs its first snapshot.
+	knowsNoSize bool
 	voter
 }
 

@@ -30,7 +30,7 @@ func simulateSmallLearner(t *testing.T, seed uint64, bug mutation) *world {
 func (w *world) joinWithSmallQuota() {
 	w.startFounders()
 	learner := w.members[len(w.founders)]
-	learner.quotaBytes = 1
+	learner.quotaBytes, learner.knowsNoSize = 1, w.oneIn(2)
 	added := learner.Member
 	added.Name, added.IsLearner = "", true
 	w.faulty = true
@@ -54,4 +54,12 @@ func (w *world) joinWithSmallQuota() {
 	w.requireOfAll("all members write", func(p *process) bool { return w.writeRegisters(p, "root", w.newPut()) })
 	w.requireOfAll("all requests are answered", func(p *process) bool { return len(p.calls) == 0 })
 	w.checkHistory()
+}
+
+// learnerPolicy is the process's response to the leader.
+func (p *process) learnerPolicy() proto.LearnerPolicy {
+	if p.knowsNoSize && p.quotaBytes > 0 {
+		return proto.LearnerPolicy{Role: p.w.learner.Role, Delay: p.w.learner.PromoteAfter, QuotaBytes: p.quotaBytes}
+	}
+	return p.troupe.LearnerPolicy()
 }

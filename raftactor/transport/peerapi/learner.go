@@ -17,6 +17,7 @@ type learnerResponse struct {
 	ID    proto.MemberID    `json:"id"`
 	Role  proto.LearnerRole `json:"role"`
 	Delay time.Duration     `json:"delayNanoseconds"`
+	Quota int64             `json:"quotaBytes,omitempty"`
 }
 
 // LearnerPolicy returns the policy of the given member, or an error if another member answers at that URL. A peer
@@ -34,5 +35,5 @@ func (c *Client) LearnerPolicy(ctx context.Context, peerURL string, cluster prot
 	case r.ID != id || header.Get(headerClusterID) != cluster.String():
 		return proto.LearnerPolicy{}, fmt.Errorf("%s is not member %v of cluster %v", peerURL, id, cluster)
 	}
-	return proto.LearnerPolicy{Role: r.Role, Delay: r.Delay}, nil
+	return proto.LearnerPolicy{Role: r.Role, Delay: r.Delay, QuotaBytes: r.Quota}, nil
 }
