@@ -63,7 +63,11 @@ func (x *roleIndex) intervals(kind authpb.Permission_Type) []keyInterval {
 func (x *roleIndex) reach(kind authpb.Permission_Type, key keyBound) (end keyBound, permitted bool) {
 	index := &x.kinds[kind]
 	index.once.Do(func() { index.merged = mergeIntervals(x.intervals(kind)) })
-	merged := index.merged
+	return reachIn(index.merged, key)
+}
+
+// reachIn is roleIndex.reach for the result of mergeIntervals.
+func reachIn(merged []keyInterval, key keyBound) (end keyBound, permitted bool) {
 	i := sort.Search(len(merged), func(i int) bool { return key.below(merged[i].end) })
 	if i == len(merged) || key.below(merged[i].begin) {
 		return nil, false
@@ -93,11 +97,14 @@ type grants struct {
 	// roles of the user, so users cannot share one. The pointers are weak, so that the trees cannot fill the memory.
 	mu    sync.Mutex
 	trees [2]weak.Pointer[intervalNode]
+	// merged are the intervals of all roles together, for checks that cross many of them. They are weak too.
+	merged [2]weak.Pointer[[]keyInterval]
 }
 
 // allow reports whether the permissions together cover a range for reading or for writing.
 func (g *grants) allow(kind authpb.Permission_Type, key, end []byte) bool {
-	reach, permitted := g.reach(kind, key)
+	search := grantSearch{grants: g, kind: kind}
+	reach, permitted := search.reach(key)
 	if !permitted || len(end) == 0 {
 		return permitted
 	}
@@ -106,16 +113,36 @@ func (g *grants) allow(kind authpb.Permission_Type, key, end []byte) bool {
 		return g.tree(kind).covers(wanted)
 	}
 	for permitted && reach.below(wanted.end) { // another role may continue where one ends
-		reach, permitted = g.reach(kind, reach)
+		reach, permitted = search.reach(reach)
 	}
 	return permitted
 }
 
-// reach reports whether a role permits key, and returns the furthest end of the permitted intervals that contain key.
-func (g *grants) reach(kind authpb.Permission_Type, key keyBound) (end keyBound, permitted bool) {
+// roleSearchesMax is the number of searches in roles' indexes after which a check uses one index of all the user's
+// roles. Otherwise a range or a lease that crosses 500 roles would search each of them 500 times.
+const roleSearchesMax = 16
+
+// grantSearch looks up the keys of one check.
+type grantSearch struct {
+	*grants
+	kind         authpb.Permission_Type
+	roleSearches int
+	all          *[]keyInterval
+}
+
+// reach reports whether a role permits key, and returns the end of a permitted interval that contains key.
+func (s *grantSearch) reach(key keyBound) (end keyBound, permitted bool) {
+	if s.all == nil && s.roleSearches >= roleSearchesMax && len(s.roles) > 1 {
+		s.all = untilCollected(s.grants, &s.merged[s.kind], s.kind,
+			func(list []keyInterval) *[]keyInterval { return new(mergeIntervals(list)) })
+	}
+	if s.all != nil {
+		return reachIn(*s.all, key)
+	}
+	s.roleSearches += len(s.roles)
 	end = key
-	for _, role := range g.roles {
-		if reach, found := role.reach(kind, key); found && end.below(reach) {
+	for _, role := range s.roles {
+		if reach, found := role.reach(s.kind, key); found && end.below(reach) {
 			end, permitted = reach, true
 		}
 	}
@@ -124,16 +151,23 @@ func (g *grants) reach(kind authpb.Permission_Type, key keyBound) (end keyBound,
 
 // tree returns etcd's interval tree of the permissions that include kind.
 func (g *grants) tree(kind authpb.Permission_Type) *intervalNode {
+	return untilCollected(g, &g.trees[kind], kind, newIntervalTree)
+}
+
+// untilCollected returns an index of all the user's permissions that include kind, and builds it if the garbage
+// collector has taken it from kept.
+func untilCollected[Index intervalNode | []keyInterval](g *grants, kept *weak.Pointer[Index],
+	kind authpb.Permission_Type, build func([]keyInterval) *Index) *Index {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	tree := g.trees[kind].Value()
-	if tree == nil {
+	index := kept.Value()
+	if index == nil {
 		var list []keyInterval
 		for _, role := range g.roles {
 			list = append(list, role.intervals(kind)...)
 		}
-		tree = newIntervalTree(list)
-		g.trees[kind] = weak.Make(tree)
+		index = build(list)
+		*kept = weak.Make(index)
 	}
-	return tree
+	return index
 }

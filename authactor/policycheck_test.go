@@ -83,9 +83,13 @@ func randomKey(random *rand.Rand) []byte {
 func randomPolicy(random *rand.Rand) *Policy {
 	p := &Policy{enabled: true, revision: 2, users: newNameTable[policyUser](), roles: newNameTable[policyRole]()}
 	names := []string{"deleted"}
-	for i := range 5 {
+	roles, permissionsMax := 5, 5
+	if random.IntN(3) == 0 { // so that checks pass roleSearchesMax
+		roles, permissionsMax = 2*roleSearchesMax, 1
+	}
+	for i := range roles {
 		role := &authpb.Role{}
-		for range random.IntN(6) {
+		for range random.IntN(permissionsMax + 1) {
 			role.KeyPermission = append(role.KeyPermission, &authpb.Permission{
 				PermType: authpb.Permission_Type(random.IntN(3)), Key: randomKey(random), RangeEnd: randomKey(random),
 			})
@@ -214,4 +218,22 @@ func TestGrants_AUserKeepsNoIndexOfItsOwn(t *testing.T) {
 		t.Error("the user's tree has outlasted a collection")
 	}
 	check(t, s.CheckRead(who, []byte("b"), []byte("b")), nil)
+}
+
+func TestGrantSearch_SearchesManyRolesOnlyOnce(t *testing.T) {
+	const roles = 500
+	g, keyOf := &grants{}, func(i int) []byte { return fmt.Appendf(nil, "k%03d", i) }
+	for i := range roles {
+		g.roles = append(g.roles, &roleIndex{role: &authpb.Role{
+			KeyPermission: []*authpb.Permission{{Key: keyOf(i), RangeEnd: keyOf(i + 1)}}}})
+	}
+	search := grantSearch{grants: g, kind: authpb.Permission_READ}
+	for i := range roles + 1 {
+		if _, permitted := search.reach(keyOf(i)); permitted != (i < roles) {
+			t.Fatalf("key %d: permitted %t", i, permitted)
+		}
+	}
+	if search.roleSearches > roles {
+		t.Errorf("%d searches in %d roles", search.roleSearches, roles)
+	}
 }
