@@ -34,26 +34,35 @@ func (s *Set) requirements(src *source) (all []requirement) {
 		return nil
 	}
 	if src == s.serving && s.cfg.listensWithTLS() {
-		all = append(all, requireUsage(x509.ExtKeyUsageServerAuth, "serverAuth"), s.requireAdvertisedHost)
+		all = append(all, s.requireUsage(x509.ExtKeyUsageServerAuth, "serverAuth"), s.requireAdvertisedHost)
 	}
 	if src == s.dialing && s.cfg.Side == Peer && s.cfg.VerifiesClients() {
-		all = append(all, requireUsage(x509.ExtKeyUsageClientAuth, "clientAuth"))
+		all = append(all, s.requireUsage(x509.ExtKeyUsageClientAuth, "clientAuth"))
 	}
 	return all
 }
 
-func requireUsage(usage x509.ExtKeyUsage, name string) requirement {
+// requireUsage also looks at the bundle if that verifies the pair, because a CA there may restrict the usages too.
+func (s *Set) requireUsage(usage x509.ExtKeyUsage, name string) requirement {
 	return func(pair *material) error {
-		if !pair.permits(usage) {
+		if !permits(pair.certificates, usage) {
 			return fmt.Errorf("the certificate lacks the %s key usage", name)
+		}
+		var chains [][]*x509.Certificate
+		if t := s.trust.Load(); t != nil {
+			chains = t.chains(pair.certificates)
+		}
+		usable := func(chain []*x509.Certificate) bool { return permits(chain, usage) }
+		if len(chains) > 0 && !slices.ContainsFunc(chains, usable) {
+			return fmt.Errorf("the certificate's CA does not permit the %s key usage", name)
 		}
 		return nil
 	}
 }
 
-// permits reports whether a key pair has an extended key usage. An intermediate CA restricts the usages of its leaves.
-func (m *material) permits(usage x509.ExtKeyUsage) bool {
-	for i, c := range m.certificates {
+// permits reports whether a chain has an extended key usage. A CA restricts the usages of its leaves.
+func permits(chain []*x509.Certificate, usage x509.ExtKeyUsage) bool {
+	for i, c := range chain {
 		restricted := (i == 0 || c.IsCA) && len(c.ExtKeyUsage)+len(c.UnknownExtKeyUsage) > 0
 		if restricted && !slices.Contains(c.ExtKeyUsage, usage) && !slices.Contains(c.ExtKeyUsage, x509.ExtKeyUsageAny) {
 			return false

@@ -95,6 +95,19 @@ func TestReload_AnIntermediateRestrictsTheUsages(t *testing.T) {
 	}
 }
 
+func TestReload_ACAInTheBundleRestrictsTheUsages(t *testing.T) {
+	oldCA, newCA := issue(t, nil, asCA("old")), issue(t, nil, asCA("servers"), usage(serverAuth))
+	previous := issue(t, oldCA)
+	cfg := advertising(t, Peer, previous, oldCA)
+	write(t, cfg.TrustedCAFile, slices.Concat(oldCA.certPEM, newCA.certPEM))
+	m := load(t, cfg)
+	m.install(t, issue(t, newCA))
+	m.Poll(time.Now())
+	if !m.serves(previous) {
+		t.Error("the member has loaded a certificate with which it cannot dial")
+	}
+}
+
 func TestReload_GivesUpAPreviousCertificateThatStopsWorking(t *testing.T) {
 	oldCA, newCA, otherCA := issue(t, nil, asCA("old")), issue(t, nil, asCA("new")), issue(t, nil, asCA("other"))
 	previous, next := issue(t, oldCA), issue(t, newCA, names("there.test"))
