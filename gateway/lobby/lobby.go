@@ -89,6 +89,7 @@ func (l *Lobby) ServePeers(listener net.Listener, m Member) {
 			// Without it the caller would report that this is no peer port.
 			w.Header().Set("X-Etcd-Cluster-ID", r.Header.Get("X-Etcd-Cluster-ID"))
 		}
+		w.Header().Set("X-Troupe", "1") // a caller that has HTTP_PROXY learns that the direct route works
 		http.Error(w, "this member waits; its /readyz says why", http.StatusServiceUnavailable)
 	})
 	l.serve(listener, mux)

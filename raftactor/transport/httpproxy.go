@@ -21,9 +21,9 @@ const (
 	httpProxied
 )
 
-// gatewayStatuses are the responses with which a proxy or a firewall refuses to pass a request on.
+// gatewayStatuses are the responses with which a proxy refuses to pass a request on.
 var gatewayStatuses = []int{http.StatusForbidden, http.StatusProxyAuthRequired, http.StatusBadGateway,
-	http.StatusGatewayTimeout}
+	http.StatusServiceUnavailable, http.StatusGatewayTimeout}
 
 // httpRouter chooses the route to the http peers for which HTTP_PROXY and NO_PROXY select a proxy. The variable is
 // often set for the whole machine, with a proxy that cannot reach the peers. Some peers can be reached only through the
@@ -56,7 +56,7 @@ func (r *httpRouter) RoundTrip(req *http.Request) (*http.Response, error) {
 	switch {
 	case err == nil && resp.Header.Get(headerCluster) != "":
 		r.routes.replaceHTTP(peer, httpUnknown, httpProxied)
-	case err != nil, resp.StatusCode == http.StatusServiceUnavailable, slices.Contains(gatewayStatuses, resp.StatusCode):
+	case err != nil, slices.Contains(gatewayStatuses, resp.StatusCode):
 		r.routes.replaceHTTP(peer, httpProxied, httpUnknown)
 	}
 	return resp, err
@@ -72,7 +72,7 @@ func (r *httpRouter) hasProxy(peer *url.URL) bool {
 
 // testDirect reports whether the peer responds directly within directHeadStart. A slower test goes on, so that later
 // requests take the direct route over a slow link too. The test is a request, because some firewalls accept every
-// connection and refuse only then.
+// connection, and then respond with a page of their own.
 func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 	passed := make(chan bool, 1)
 	go func() {
@@ -80,10 +80,7 @@ func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 		defer cancel()
 		probe := &http.Request{URL: &url.URL{Scheme: "http", Host: peer, Path: pathProbing}, Header: http.Header{}}
 		resp, err := r.direct.RoundTrip(probe.WithContext(ctx))
-		if err == nil {
-			_ = resp.Body.Close() // only the status counts
-		}
-		responds := err == nil && !slices.Contains(gatewayStatuses, resp.StatusCode)
+		responds := err == nil && isFromPeer(resp)
 		if responds {
 			r.routes.setHTTP(peer, httpDirect)
 		}
@@ -96,4 +93,12 @@ func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 	case <-ctx.Done():
 	}
 	return false
+}
+
+// isFromPeer takes the response to a probe, and closes it. A member that still waits for its data responds with an
+// error, and with headerTroupe.
+func isFromPeer(resp *http.Response) bool {
+	defer func() { _ = resp.Body.Close() }()
+	_, err := readProbeReply(resp)
+	return err == nil || resp.Header.Get(headerTroupe) != ""
 }

@@ -26,7 +26,9 @@ func TestHTTPProxy_IsUsedOnlyWhileADirectConnectionFails(t *testing.T) {
 		w.Header().Set(headerCluster, testCluster.String())
 	}
 	peer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path != pathProbing {
+		if r.URL.Path == pathProbing {
+			serveProbe(w)
+		} else {
 			respondAsPeer(w, r)
 		}
 	}))
@@ -82,17 +84,27 @@ func TestHTTPProxy_IsUsedOnlyWhileADirectConnectionFails(t *testing.T) {
 }
 
 func TestHTTPProxy_DirectRouteIsSlowOrIntercepted(t *testing.T) {
+	page := func(status int, header string) func(http.ResponseWriter) {
+		return func(w http.ResponseWriter) {
+			w.Header().Set(header, "1")
+			http.Error(w, "<html>", status)
+		}
+	}
 	for name, c := range map[string]struct {
-		directStatus, proxyStatus int
-		want                      httpRoute
+		direct      func(http.ResponseWriter)
+		proxyStatus int
+		want        httpRoute
 	}{
-		"a slow link beside a proxy that refuses": {http.StatusOK, http.StatusForbidden, httpDirect},
-		"a firewall that accepts and refuses":     {http.StatusForbidden, http.StatusOK, httpProxied},
+		"a slow link beside a proxy that refuses": {serveProbe, http.StatusForbidden, httpDirect},
+		"a peer that waits for its data":          {page(503, headerTroupe), http.StatusForbidden, httpDirect},
+		"a firewall's page of its own":            {page(200, "Server"), http.StatusOK, httpProxied},
+		"a sidecar without a route":               {page(503, "Server"), http.StatusOK, httpProxied},
+		"a firewall that accepts and refuses":     {page(403, "Server"), http.StatusOK, httpProxied},
 	} {
 		release := make(chan struct{})
 		direct := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			<-release
-			w.WriteHeader(c.directStatus)
+			c.direct(w)
 		}))
 		proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			if c.proxyStatus == http.StatusOK {

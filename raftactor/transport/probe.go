@@ -23,6 +23,13 @@ func serveProbe(w http.ResponseWriter) {
 	_ = json.NewEncoder(w).Encode(probeReply{OK: true, Now: time.Now()}) // fails only if the caller has gone
 }
 
+func readProbeReply(resp *http.Response) (reply probeReply, _ error) {
+	if err := json.NewDecoder(io.LimitReader(resp.Body, replyBytesMax)).Decode(&reply); err != nil || !reply.OK {
+		return reply, fmt.Errorf("invalid probe response with status %d", resp.StatusCode)
+	}
+	return reply, nil
+}
+
 // runProbes probes the peer while it is reached. The stream readers report a peer that is down.
 func (p *peer) runProbes() {
 	for wait := redialInterval; actors.Pause(p.ctx, wait) == nil; {
@@ -52,9 +59,9 @@ func (p *peer) probe() error {
 		return err
 	}
 	defer resp.Body.Close()
-	var reply probeReply
-	if err := json.NewDecoder(io.LimitReader(resp.Body, replyBytesMax)).Decode(&reply); err != nil || !reply.OK {
-		return fmt.Errorf("invalid probe response with status %d", resp.StatusCode)
+	reply, err := readProbeReply(resp)
+	if err != nil {
+		return err
 	}
 	end := time.Now()
 	p.metrics.roundTrip.Observe(end.Sub(start).Seconds())

@@ -23,7 +23,8 @@ const (
 	headerMinVersion = "X-Min-Cluster-Version"
 	headerCluster    = "X-Etcd-Cluster-ID"
 	headerPeerURLs   = "X-PeerURLs"
-	// headerTroupe marks the streams of a troupe member. etcd ignores it.
+	// headerTroupe marks the streams of a troupe member, and the responses of one that waits for its data.
+	// etcd ignores it.
 	headerTroupe = "X-Troupe"
 
 	minClusterVersion = "3.0.0"
