@@ -55,7 +55,8 @@ func (s *Server) memberAdd(ctx context.Context, r *pb.MemberAddRequest) (*pb.Mem
 	if err != nil {
 		return nil, err
 	}
-	added := proto.Member{ID: newMemberID(s.cfg.Store.State().Membership, urls), PeerURLs: urls,
+	members := s.cfg.Store.State().Membership
+	added := proto.Member{ID: newMemberID(members, urls), PeerURLs: spelledAsOthers(members, 0, urls),
 		IsLearner: r.IsLearner || s.cfg.LearnerByDefault}
 	m, err := s.changeMembers(ctx, raftactor.AddMember, added)
 	if err != nil {
@@ -92,7 +93,8 @@ func (s *Server) memberUpdate(ctx context.Context, r *pb.MemberUpdateRequest) (*
 	if _, err := checkPeerURLs(r.PeerURLs); err != nil {
 		return nil, err
 	}
-	updated := proto.Member{ID: proto.MemberID(r.ID), PeerURLs: urltext.PlainAll(r.PeerURLs)}
+	updated := proto.Member{ID: proto.MemberID(r.ID)}
+	updated.PeerURLs = spelledAsOthers(s.cfg.Store.State().Membership, updated.ID, r.PeerURLs)
 	m, err := s.changeMembers(ctx, raftactor.UpdateMember, updated)
 	if err != nil {
 		return nil, err
@@ -114,6 +116,23 @@ func (s *Server) moveLeader(ctx context.Context, r *pb.MoveLeaderRequest) (*pb.M
 		return nil, err
 	}
 	return &pb.MoveLeaderResponse{}, nil
+}
+
+// spelledAsOthers returns the URLs without brackets around IPv4 addresses, except where a member other than self has
+// the same URL stored with them. Apply compares URLs as text, as etcd does, and then refuses such a duplicate.
+func spelledAsOthers(members *proto.Membership, self proto.MemberID, urls []string) []string {
+	urls = urltext.PlainAll(urls)
+	if members == nil {
+		return urls
+	}
+	for _, m := range members.Members {
+		for _, stored := range m.PeerURLs {
+			if i := slices.Index(urls, urltext.Plain(stored)); i >= 0 && m.ID != self {
+				urls[i] = stored
+			}
+		}
+	}
+	return urls
 }
 
 // checkPeerURLs returns the peer URLs of a new member in order, or ErrMemberURLs: there must be some, of a scheme that

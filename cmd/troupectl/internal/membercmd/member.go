@@ -16,6 +16,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/roster"
+	"troupe/proto/urltext"
 )
 
 // Command returns the member command.
@@ -67,9 +68,9 @@ func add(e *cli.Env) *cobra.Command {
 		r, err := cli.Call(cmd.Context(), e, e.Admin,
 			func(ctx context.Context, c *clientv3.Client) (*clientv3.MemberAddResponse, error) {
 				if *learner {
-					return c.MemberAddAsLearner(ctx, *urls)
+					return c.MemberAddAsLearner(ctx, urltext.PlainAll(*urls))
 				}
-				return c.MemberAdd(ctx, *urls)
+				return c.MemberAdd(ctx, urltext.PlainAll(*urls))
 			})
 		if err != nil {
 			return err
@@ -83,7 +84,7 @@ func update(e *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{Use: "update NAME|ID --peer-urls URLS", Short: "Change a member's peer URLs"}
 	urls := peerURLs(cmd)
 	return byID(e, cmd, "updated in", func(ctx context.Context, c *clientv3.Client, id uint64) (response, error) {
-		r, err := c.MemberUpdate(ctx, id, *urls)
+		r, err := c.MemberUpdate(ctx, id, urltext.PlainAll(*urls))
 		return (*pb.MemberUpdateResponse)(r), err
 	})
 }
