@@ -25,8 +25,7 @@ func inspectJob(cfg *Config) actors.Job[message] {
 		}
 		if err := cfg.Disks.CheckSpace(cfg.Dir, snapshot.Size()); err != nil {
 			_ = snapshot.Close()
-			return inspected{err: fmt.Errorf("%w; move the backups to another disk, or delete some and lower "+
-				"--backup-keep", err)}
+			return inspected{err: fmt.Errorf("%w; move --backup-dir to another disk, or make space on this one", err)}
 		}
 		info, err := snapshot.Inspect()
 		if err != nil {

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 
 	"golang.org/x/sys/unix"
+
+	"troupe/proto/bytesize"
 )
 
 // marginBytes is the free space that a backup must leave on the member's own disk: two WAL segments.
@@ -21,8 +23,10 @@ type MemberDisks struct {
 // CheckSpace fails if a file of that size in backupDir would take space that the member needs.
 func (d MemberDisks) CheckSpace(backupDir string, bytes int64) error {
 	for _, dir := range d.Dirs {
-		if d.FreeBytes(dir)-marginBytes < bytes && sameFileSystem(dir, backupDir) {
-			return fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left", backupDir, dir)
+		if free := d.FreeBytes(dir); free-marginBytes < bytes && sameFileSystem(dir, backupDir) {
+			return fmt.Errorf("%s is on the same disk as %s, and the member needs the space that is left: %s are free, "+
+				"the backup takes %s, and %s must stay free", backupDir, dir, bytesize.Format(free), bytesize.Format(bytes),
+				bytesize.Format(marginBytes))
 		}
 	}
 	return nil
