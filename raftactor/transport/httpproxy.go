@@ -6,6 +6,8 @@ import (
 	"net/url"
 	"slices"
 	"time"
+
+	"troupe/raftactor/transport/internal/hedge"
 )
 
 // directHeadStart is how long a request waits for the test of the direct route. A firewall may drop the test's packets.
@@ -74,8 +76,7 @@ func (r *httpRouter) hasProxy(peer *url.URL) bool {
 // requests take the direct route over a slow link too. The test is a request, because some firewalls accept every
 // connection, and then respond with a page of their own.
 func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
-	passed := make(chan bool, 1)
-	go func() {
+	return hedge.HeadStart(ctx, r.headStart, func() bool {
 		ctx, cancel := context.WithTimeout(context.Background(), r.testTimeout)
 		defer cancel()
 		probe := &http.Request{URL: &url.URL{Scheme: "http", Host: peer, Path: pathProbing}, Header: http.Header{}}
@@ -84,15 +85,8 @@ func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 		if responds {
 			r.routes.setHTTP(peer, httpDirect)
 		}
-		passed <- responds
-	}()
-	select {
-	case responds := <-passed:
 		return responds
-	case <-time.After(r.headStart):
-	case <-ctx.Done():
-	}
-	return false
+	})
 }
 
 // isFromPeer takes the response to a probe, and closes it. A member that still waits for its data responds with an
