@@ -9,7 +9,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -25,6 +24,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/planner"
+	"troupe/proto/urltext"
 )
 
 // readTimeout bounds each question to a member, and changeTimeout each change.
@@ -92,6 +92,9 @@ func (c cluster) ask(ctx context.Context, endpoints []string) []answer {
 			}
 			return err
 		})
+		for _, m := range a.members {
+			m.PeerURLs, m.ClientURLs = urltext.PlainAll(m.PeerURLs), urltext.PlainAll(m.ClientURLs)
+		}
 		answers[i] = a
 	})
 	return answers
@@ -145,7 +148,7 @@ func (c cluster) ready(ctx context.Context, endpoint string, settings planner.Se
 // get reads one of a member's pages, which listen-client-http-urls moves to a port of their own.
 func (c cluster) get(ctx context.Context, endpoint string, settings planner.Settings, page string) ([]byte, error) {
 	first, _, _ := strings.Cut(settings.Text("listen-client-http-urls"), ",")
-	if own, err := url.Parse(first); err == nil && own.Port() != "" {
+	if own, err := urltext.Parse(first); err == nil && own.Port() != "" {
 		endpoint = own.Scheme + "://" + net.JoinHostPort(hostOf(endpoint), own.Port())
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
@@ -166,7 +169,7 @@ func (c cluster) get(ctx context.Context, endpoint string, settings planner.Sett
 }
 
 func hostOf(endpoint string) string {
-	if u, err := url.Parse(endpoint); err == nil {
+	if u, err := urltext.Parse(endpoint); err == nil {
 		return u.Hostname()
 	}
 	return endpoint

@@ -15,7 +15,7 @@ import (
 // parseHistory reads the first sector of a member's WAL, in base64, and its file forced-out. What cannot be read stays
 // unknown, because a damaged member must not keep the others from starting.
 func parseHistory(walHead, forcedOut string) (h planner.History) {
-	for _, word := range strings.Fields(forcedOut) {
+	for word := range strings.FieldsSeq(forcedOut) {
 		if id, err := strconv.ParseUint(word, 16, 64); err == nil {
 			h.ForcedOut = append(h.ForcedOut, id)
 		}

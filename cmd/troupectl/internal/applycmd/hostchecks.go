@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"net/url"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,6 +17,7 @@ import (
 	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/planner"
 	"troupe/cmd/troupectl/internal/sshhost"
+	"troupe/proto/urltext"
 )
 
 // checkHost makes the checks that change nothing on a member's host. The planner decides what a failure holds back.
@@ -114,7 +114,7 @@ var (
 func listenAddresses(s planner.Settings) (all []netip.AddrPort) {
 	for _, key := range listenKeys {
 		for _, text := range listenURL.FindAllString(s[key], -1) {
-			u, err := url.Parse(text)
+			u, err := urltext.Parse(text)
 			if err != nil {
 				continue // troupe check refuses it
 			}

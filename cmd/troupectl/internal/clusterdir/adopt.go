@@ -7,12 +7,12 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/url"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"troupe/cmd/internal/pemfile"
+	"troupe/proto/urltext"
 )
 
 // HostFiles are troupe.yaml, the certificates and the revocation lists in a host's /etc/troupe.
@@ -204,8 +204,8 @@ func (d *Dir) setAside(c Certificate) error {
 func (d *Dir) memberOn(h HostFiles) (Member, bool) {
 	issued := d.peerCA.signed(h.Files[Peer.CertFile()])
 	settings := ParseConfig(h.Files[ConfigFile]).Settings
-	client, badClient := url.Parse(settings.Text("advertise-client-urls"))
-	peer, badPeer := url.Parse(settings.Text("initial-advertise-peer-urls"))
+	client, badClient := urltext.Parse(settings.Text("advertise-client-urls"))
+	peer, badPeer := urltext.Parse(settings.Text("initial-advertise-peer-urls"))
 	if !h.Listed || issued == nil || d.peerCA.revoked(issued) || badClient != nil || badPeer != nil {
 		return Member{}, false
 	}
