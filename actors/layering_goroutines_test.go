@@ -17,6 +17,7 @@ var socketLoops = []string{
 	"raftactor/transport/peer.go", "raftactor/transport/streamreader.go", "raftactor/transport/pipeline.go",
 	"raftactor/transport/down.go", "raftactor/transport/transport.go",
 	"raftactor/transport/internal/hedge/hedge.go", "raftactor/transport/internal/hedge/dial.go",
+	"raftactor/transport/internal/hedge/headstart.go",
 }
 
 // TestLayering_ActorsStartNoGoroutine covers the five actor folders, and every other package that has a Behavior.
