@@ -160,7 +160,7 @@ func (d *Dir) OwnSettingsFile(name string) string { return d.file("settings-" + 
 func (d *Dir) readSettings(members []Member) (err error) {
 	d.Warnings = nil
 	d.misread = map[string][]string{}
-	if err := d.checkSettingsFiles(); err != nil {
+	if err := d.checkSettingsFiles(members); err != nil {
 		return err
 	}
 	if d.settings, err = d.readSettingsFile(d.SettingsFile(), true); err != nil {
@@ -179,18 +179,29 @@ func (d *Dir) readSettings(members []Member) (err error) {
 }
 
 // checkSettingsFiles refuses the slips by which the members would get other settings than the operator has written.
-func (d *Dir) checkSettingsFiles() error {
+func (d *Dir) checkSettingsFiles(members []Member) error {
 	for _, pattern := range []string{"settings.yml", "settings-*.yml"} {
 		if files, _ := fs.Glob(os.DirFS(d.Path), pattern); len(files) > 0 { // the patterns are valid
 			return fmt.Errorf("%s would not be read; move its lines to %s, and remove it", d.file(files[0]),
 				d.file(strings.TrimSuffix(files[0], ".yml")+".yaml"))
 		}
 	}
-	if text, err := os.ReadFile(d.SettingsFile()); err == nil && strings.TrimSpace(string(text)) == "" {
+	if isBlank(d.SettingsFile()) {
 		return fmt.Errorf("%s is empty, which would drop every shared setting. Put its lines back; if you want none, "+
 			"write a comment into it", d.SettingsFile())
 	}
+	for _, m := range members {
+		if path := d.OwnSettingsFile(m.Name); isBlank(path) {
+			return fmt.Errorf("%s is empty, which would drop that member's own settings. Put its lines back; if you want "+
+				"none, delete the file", path)
+		}
+	}
 	return nil
+}
+
+func isBlank(path string) bool {
+	text, err := os.ReadFile(path)
+	return err == nil && strings.TrimSpace(string(text)) == ""
 }
 
 // unusedSettings returns the names that have a settings-NAME.yaml, and are none of the members'.
