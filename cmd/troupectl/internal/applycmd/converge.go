@@ -34,6 +34,8 @@ type run struct {
 	// sent is the snapshot that the hosts get. It is that file, or a copy with other users once usersChosen.
 	sent        struct{ path, digest string }
 	usersChosen bool
+	// unseen names the revocations that --adopt could not complete. The run delivers them, and then fails.
+	unseen error
 	// delivered is when the last files were delivered to running members.
 	delivered time.Time
 	// id tells this run's locks from those of another run.

@@ -138,5 +138,8 @@ func (r *run) adopt(f facts) (bool, error) {
 	for _, change := range changes {
 		r.say("Adopted: " + change)
 	}
+	if err == nil {
+		r.unseen = r.dir.CheckPendingRevocations(found)
+	}
 	return len(changes) > 0, err
 }

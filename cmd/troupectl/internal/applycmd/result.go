@@ -40,7 +40,7 @@ func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error 
 		r.begin("checking the result")
 		err = errors.Join(r.checkSharing(ctx, f, record), r.checkMembers(ctx, f))
 	}
-	switch {
+	switch err = errors.Join(err, r.unseen); {
 	case err != nil && len(r.report.Done) > 0:
 		return fmt.Errorf("the steps above have taken effect, but this is left:\n%w", err)
 	case err != nil:

@@ -47,7 +47,8 @@ func (d *Dir) Adopt(hosts []HostFiles) (changes []string, _ error) {
 	}
 	finished, err := d.finishRevocations()
 	changes = append(changes, finished...)
-	if err = cmp.Or(err, d.setRevokedAside(), d.noteUnseen(d.doubtfulClients()...)); err != nil {
+	doubtful := slices.Concat(d.doubtfulClients(), d.doubtfulMembers(hosts))
+	if err = cmp.Or(err, d.setRevokedAside(), d.noteUnseen(doubtful...)); err != nil {
 		return changes, err
 	}
 	members := slices.DeleteFunc(slices.Clone(d.Members), func(m Member) bool { return !d.holdsPeer(m.Name) })

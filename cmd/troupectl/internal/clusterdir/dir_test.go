@@ -160,9 +160,14 @@ func TestRevoke_CoversEarlierCertificatesAndFreesTheName(t *testing.T) {
 		d = reopen(t, d, today)
 	}
 	must(t, d.Renew(nil, nil, 1))
-	if len(d.clientCA.crl.RevokedCertificateEntries) != 3 || len(d.peerCA.crl.RevokedCertificateEntries) != 2 ||
+	if len(d.clientCA.crl.RevokedCertificateEntries) != 3 || len(d.peerCA.crl.RevokedCertificateEntries) != 1 ||
 		len(d.Held(Root, "m1")) != 0 {
 		t.Errorf("not all are revoked: %+v", d.Certificates())
+	}
+	for _, issued := range d.peerCA.issued[1:] { // a renewal shares its entry with the first certificate
+		if c := d.describe(d.peerCA, issued); c.Revoked != (c.Name == "m1") {
+			t.Errorf("%+v", c)
+		}
 	}
 	_, err := d.Revoke("no")
 	wantError(t, err, "only member")

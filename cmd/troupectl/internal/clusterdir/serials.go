@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"math/big"
@@ -17,8 +18,10 @@ import (
 // A revocation list names serial numbers, and a renewal keeps its key. With random serial numbers, an older copy of the
 // directory could not revoke what a lost copy has renewed. So a serial number is a hash of the key and a generation:
 //
-//   - A member's renewal has the next generation. Adopt finds the newest on the host, and so knows all before it.
-//   - No host has a client's certificate. So a client's renewal stays at generation 0, and keeps its serial number.
+//   - The renewal of a client or a peer certificate stays at generation 0, and so keeps its serial number. No host has
+//     a client's certificate, and the host of a member that must be revoked is often lost.
+//   - The renewal of a server certificate has the next generation, because browsers refuse a reused serial number. That
+//     certificate gives no access to a member.
 //
 // Releases before 0.14.0 chose random serial numbers. unseenFile lists the names that may have such certificates, or
 // other keys, of which this copy knows nothing.
@@ -47,7 +50,7 @@ func (a *authority) nextSerial(kind Kind, public crypto.PublicKey) (*big.Int, er
 	var next uint32
 	for _, issued := range a.issued[1:] {
 		generation, derived := generationOf(issued)
-		if derived && kind != Client && slices.Equal(issued.RawSubjectPublicKeyInfo, key) {
+		if derived && kind == Server && slices.Equal(issued.RawSubjectPublicKeyInfo, key) {
 			next = max(next, generation+1)
 		}
 	}
@@ -58,7 +61,7 @@ func (a *authority) nextSerial(kind Kind, public crypto.PublicKey) (*big.Int, er
 func withUnseen(c *x509.Certificate, kind Kind) []*big.Int {
 	serials := []*big.Int{c.SerialNumber}
 	earlier, derived := generationOf(c)
-	if kind == Client {
+	if kind != Server {
 		return append(serials, serialOf(c.RawSubjectPublicKeyInfo, 0))
 	}
 	for generation := uint32(0); derived && generation < earlier; generation++ {
@@ -80,6 +83,61 @@ func (d *Dir) doubtfulClients() (names []string) {
 		}
 	}
 	return names
+}
+
+// doubtfulMembers returns the members whose peer certificate a lost copy of an earlier release may have renewed, and
+// whose host has not shown its present one.
+func (d *Dir) doubtfulMembers(hosts []HostFiles) (names []string) {
+	shown := map[string]bool{}
+	for _, h := range hosts {
+		if issued := d.peerCA.signed(h.Files[Peer.CertFile()]); issued != nil {
+			shown[d.describe(d.peerCA, issued).Name] = true
+		}
+	}
+	for _, issued := range d.peerCA.issued[1:] {
+		name := d.describe(d.peerCA, issued).Name
+		if _, derived := generationOf(issued); !derived && !shown[name] {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// CheckPendingRevocations fails for the revocations that this copy has made before Adopt, and that may miss a renewal
+// of the lost copy. `cert revoke` could not know that at the time. A revocation that a host has is not pending.
+func (d *Dir) CheckPendingRevocations(hosts []HostFiles) error {
+	var pending []Certificate
+	for a, list := range map[*authority]string{d.clientCA: ClientCRLFile, d.peerCA: PeerCRLFile} {
+		for _, issued := range a.issued[1:] {
+			delivered := func(h HostFiles) bool {
+				crl := parseCRL(h.Files[list])
+				return crl != nil && listsSerial(crl, issued)
+			}
+			if _, derived := generationOf(issued); !derived && a.revoked(issued) && !slices.ContainsFunc(hosts, delivered) {
+				pending = append(pending, d.describe(a, issued))
+			}
+		}
+	}
+	return d.CheckRevoked(pending)
+}
+
+// CheckRevoked fails if a lost copy of the directory may have issued certificates of these names that are still valid.
+func (d *Dir) CheckRevoked(revoked []Certificate) error {
+	unseen, err := d.Unseen()
+	for _, name := range unseen {
+		i := slices.IndexFunc(revoked, func(c Certificate) bool { return c.Name == name && c.Kind != Server })
+		if i < 0 {
+			continue
+		}
+		remedy := `If its key may have leaked, follow "Rotate a CA" in docs/security.md`
+		if c := revoked[i]; c.Kind == Client && name != Root && !c.NoUser {
+			remedy = fmt.Sprintf(`To shut it out, run "troupectl user delete %s", and give the application a certificate `+
+				`and a user with another name. Or follow "Rotate a CA" in docs/security.md`, name)
+		}
+		err = errors.Join(err, fmt.Errorf("%s MAY STILL HAVE A VALID CERTIFICATE. All that this directory knows are "+
+			"revoked. But apply --adopt has made it replace a lost copy, which may have issued others. %s", name, remedy))
+	}
+	return err
 }
 
 // Unseen returns the names whose revocation may leave a certificate valid, because a lost copy has issued that.

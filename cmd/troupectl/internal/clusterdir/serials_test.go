@@ -55,6 +55,40 @@ func TestRevoke_CoversTheRenewalsOfALostCopy(t *testing.T) {
 	}
 }
 
+func TestRevoke_CoversTheRenewalsOfAMemberWhoseHostIsLost(t *testing.T) {
+	d, path := wholeDir(t, t.TempDir(), "a=a", "b=b"), t.TempDir()
+	must(t, os.CopyFS(path, os.DirFS(d.Path)))
+	lost := wholeDir(t, path)
+	must(t, lost.Renew(nil, nil, 1))
+	_, err := d.Revoke("b")
+	must(t, err)
+	for _, issued := range lost.peerCA.issued[1:] {
+		if d.peerCA.revoked(issued) != (lost.describe(lost.peerCA, issued).Name == "b") {
+			t.Errorf("%s: revoked is %t", issued.Subject, d.peerCA.revoked(issued))
+		}
+	}
+}
+
+func TestAdopt_ReportsAnEarlierRevocationThatMayMissARenewal(t *testing.T) {
+	path, listed := unpack(t, "testdata/0.13.0.zip")
+	d, err := OpenWhole(path, listed[len(listed)-1].Expires)
+	must(t, err)
+	t.Cleanup(d.Close)
+	delivered := func() []HostFiles {
+		return []HostFiles{{Files: map[string][]byte{ClientCRLFile: d.clientCA.encodeCRL(), PeerCRLFile: d.peerCA.encodeCRL()}}}
+	}
+	hosts := delivered()
+	_, err = d.Revoke("app")
+	must(t, err)
+	_, err = d.Adopt(hosts)
+	must(t, err)
+	wantError(t, d.CheckPendingRevocations(hosts), "app MAY STILL HAVE A VALID CERTIFICATE")
+	must(t, d.CheckPendingRevocations(delivered()))
+	if unseen, err := d.Unseen(); !slices.Contains(unseen, d.Members[0].Name) {
+		t.Errorf("no host has shown a peer certificate, but unseen is %q, %v", unseen, err)
+	}
+}
+
 func TestAdopt_NotesAClientThatMayHaveANewKey(t *testing.T) {
 	d := wholeDir(t, t.TempDir(), "a=a")
 	must(t, d.AddClient("app", 1))

@@ -1,10 +1,8 @@
 package setupcmd
 
 import (
-	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 
 	"troupe/cmd/internal/shellword"
 	"troupe/cmd/troupectl/internal/clusterdir"
@@ -85,23 +83,4 @@ func aroundRevocation(d *clusterdir.Dir, revoked []clusterdir.Certificate) (befo
 		}
 	}
 	return before, after
-}
-
-// unseenCertificates fails if a lost copy of the directory may have issued certificates that are still valid.
-func unseenCertificates(d *clusterdir.Dir, revoked []clusterdir.Certificate) error {
-	unseen, err := d.Unseen()
-	for _, c := range revoked {
-		if c.Kind == clusterdir.Server || !slices.Contains(unseen, c.Name) {
-			continue
-		}
-		remedy := `If its key may have leaked, follow "Rotate a CA" in docs/security.md`
-		if c.Kind == clusterdir.Client && c.Name != clusterdir.Root && !c.NoUser {
-			remedy = fmt.Sprintf(`To shut it out, run "troupectl user delete %s", and give the application a certificate `+
-				`and a user with another name. Or follow "Rotate a CA" in docs/security.md`, c.Name)
-		}
-		err = errors.Join(err, fmt.Errorf("%s MAY STILL HAVE A VALID CERTIFICATE. All that this directory knows are "+
-			"revoked, so take the steps above. But apply --adopt has made it replace a lost copy, which may have issued "+
-			"others. %s", c.Name, remedy))
-	}
-	return err
 }

@@ -275,5 +275,5 @@ func revoke(d *clusterdir.Dir, names []string) (result, error) {
 	steps, err := byHand(d, beforeRevocation(d, members), former...)
 	return result{Summary: "Revoked " + strings.Join(names, ", ") + ". A member that has the new lists refuses new " +
 		"connections with those certificates, with no restart.", Certificates: revoked,
-		Steps: slices.Concat(before, steps, []step{after}), shortfall: unseenCertificates(d, revoked)}.offering(d, ""), err
+		Steps: slices.Concat(before, steps, []step{after}), shortfall: d.CheckRevoked(revoked)}.offering(d, ""), err
 }
