@@ -34,13 +34,14 @@ func (p *pass) mayBeReplaced(h Host) bool {
 			`Run "troupectl cert revoke NAME" for each member that was left behind, and then apply again`)
 		return true
 	}
-	silent := p.where(func(o Host) bool { return o.wanted() && !o.answers() && !o.Responds })
+	// A host that has booted without its data volume shows no more than one that is down.
+	silent := p.where(func(o Host) bool { return !o.Responds && (o.wanted() && !o.answers() || p.own(o) && !o.Data) })
 	if p.Cluster.Quorum || len(silent) == 0 || !h.stoppedByHand() {
 		return false
 	}
-	p.note(fmt.Sprintf(`%s was stopped by hand, and %s does not answer, so it may have continued as a cluster of its `+
-		`own. If you are sure that it has not, run "ssh %s sudo systemctl start --no-block troupe"`, h.Name(),
-		silent[0].Name(), h.Address))
+	p.note(fmt.Sprintf(`%s was stopped by hand, and %s does not answer or lacks its data, so it may have continued as a `+
+		`cluster of its own. If you are sure that it has not, run "ssh %s sudo systemctl start --no-block troupe"`,
+		h.Name(), silent[0].Name(), h.Address))
 	return true
 }
 

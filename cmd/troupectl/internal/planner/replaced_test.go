@@ -25,6 +25,7 @@ func TestPlan_StartsNoClusterThatMayHaveBeenReplaced(t *testing.T) {
 		"different clusters":        func(h *Host) { h.History.Cluster = 8 },
 		"left behind":               func(h *Host) { h.History.ForcedOut = []uint64{2, 3} },
 		"ssh h2 sudo systemctl sta": silent,
+		"lacks its data":            func(h *Host) { h.Data, h.History = false, History{} },
 	} {
 		w := allStopped(func(t *trial) { t.dir.clientSerials = []string{"leaked"} })
 		w.edit("h1", recover)
