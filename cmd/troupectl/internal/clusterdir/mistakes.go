@@ -1,6 +1,7 @@
 package clusterdir
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -31,7 +32,12 @@ func RevocationLists() []RevocationList { return slices.Clone(revocationLists) }
 
 // In reports whether the settings make a member load the list that apply delivers.
 func (l RevocationList) In(s planner.Settings) bool {
-	return l.section(s).text(l.Flag) == ConfigDir+"/"+l.File
+	return cmp.Or(l.section(s).text(l.Flag), s.Text(l.Flag)) == ConfigDir+"/"+l.File
+}
+
+// isAtTopLevel reports whether the list's key stands outside its section and applies, because the section lacks it.
+func (l RevocationList) isAtTopLevel(s planner.Settings) bool {
+	return s.Text(l.Flag) != "" && l.section(s)[l.Flag] == nil
 }
 
 // section returns nil if the settings have no such section.
@@ -46,13 +52,15 @@ func (d *Dir) mistakes(m Member, s planner.Settings) []string {
 	own := d.OwnSettingsFile(m.Name)
 	found := slices.Concat(d.misread[d.SettingsFile()], d.misread[own], valueMistakes(s))
 	for _, key := range slices.Sorted(maps.Keys(s)) {
-		if topLevelTLSKey.MatchString(key) {
+		applies := func(l RevocationList) bool { return l.Flag == key && l.isAtTopLevel(s) }
+		if topLevelTLSKey.MatchString(key) && !slices.ContainsFunc(revocationLists, applies) {
 			found = append(found, misplacedTLSKey(key, own))
 		}
 	}
 	for _, list := range revocationLists {
 		section := list.section(s)
-		if section != nil && section.text(list.Flag) == "" && string(section[list.Flag]) != "null" {
+		named := section.text(list.Flag) != "" || list.isAtTopLevel(s)
+		if section != nil && !named && string(section[list.Flag]) != "null" {
 			found = append(found, fmt.Sprintf(`%s in %s replaces the whole generated section, and lacks %s, so %s would `+
 				`admit revoked certificates. Add "%[3]s: %[5]s/%[6]s" to that section, or "%[3]s: null" for no list`,
 				list.Section, own, list.Flag, m.Name, ConfigDir, list.File))
@@ -62,8 +70,8 @@ func (d *Dir) mistakes(m Member, s planner.Settings) []string {
 }
 
 func misplacedTLSKey(key, file string) string {
-	return fmt.Sprintf("%s has no effect at the top level. Copy the whole client- or peer-transport-security section "+
-		"from the member's troupe.yaml to %s, and make the change there", key, file)
+	return fmt.Sprintf("%s has no effect at the top level, or only where its section omits it. Copy the whole client- "+
+		"or peer-transport-security section from the member's troupe.yaml to %s, and make the change there", key, file)
 }
 
 func valueMistakes(s planner.Settings) (found []string) {

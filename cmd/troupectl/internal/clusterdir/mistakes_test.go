@@ -32,6 +32,7 @@ func TestDescribe_FindsMistakesInTheSettings(t *testing.T) {
 		{shared, "backup-keep: 1.000", "as 1;"},
 		{own, "auto-defrag-percent: 050", "as 40;"},
 		{own, "client-crl-file: /etc/company.crl", "no effect at the top level"},
+		{own, "client-crl-file: /etc/troupe/client.crl\nclient-transport-security: {cert-file: /c}", ""},
 		{own, "tls-min-version: TLS1.3", ""},
 		{own, "client-transport-security: {cert-file: /c}", "lacks client-crl-file"},
 		{own, "peer-transport-security: {cert-file: /c, peer-crl-file: ''}", "lacks peer-crl-file"},
