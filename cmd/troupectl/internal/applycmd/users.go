@@ -56,7 +56,10 @@ func (r *run) chooseUsers(ctx context.Context, f facts) error {
 		return ctx.Err()
 	case err != nil && choice == replay.UsersLatest:
 		return r.resumeUsers(ctx, begun, err)
-	case err != nil && !f.NeverRan():
+	case errors.As(err, new(*fs.PathError)): // this machine has failed, and not the cluster
+		return fmt.Errorf("the cluster's users cannot be compared with the snapshot's: %w. Remove the cause, or pass "+
+			"--users=moment for the snapshot's users", err)
+	case err != nil && (!f.NeverRan() || r.restoring.AuthEnabled):
 		r.warnOnce(fmt.Sprintf("the cluster's users cannot be read (%v). The snapshot's users count, SO ACCESS THAT WAS "+
 			"WITHDRAWN SINCE COMES BACK. Withdraw it again after the restore", err))
 	case err == nil && choice == replay.UsersLatest:
