@@ -147,10 +147,10 @@ func (t task) shareBackup(ctx context.Context) error {
 	if dir == "" || inDataVolume(dir) || t.on.Data && dir == backupDir(t.on.Config.Settings) {
 		return nil
 	}
+	_, err := t.host.call(ctx, []byte(strings.Join(clusterdir.BackupDropIn(dir), "\n")), "share", dir)
 	if t.on.Backup != planner.BackupMissing {
 		t.host.claimBackup(ctx, dir)
 	}
-	_, err := t.host.call(ctx, []byte(strings.Join(clusterdir.BackupDropIn(dir), "\n")), "share")
 	return err
 }
 

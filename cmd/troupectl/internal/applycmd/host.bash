@@ -133,10 +133,28 @@ backup_read() {
 
 backup_clean() { as_troupe 'rm -f "$1"*' "$1/$probe"; }
 
-# share lets the service write the backup, with the drop-in in the input. Any other drop-in stays.
+# failing_mount DIR prints the mount unit that DIR needs, if systemd cannot start that unit.
+failing_mount() {
+	local path=$1 unit
+	while [[ $path == /?* ]] && unit=$(systemd-escape --path --suffix=mount "$path" 2>/dev/null); do
+		if [ "$(systemctl show --property=LoadState --value "$unit")" = loaded ] &&
+			! timeout 15 systemctl start "$unit" >/dev/null 2>&1; then
+			echo "$unit"
+			return
+		fi
+		path=$(dirname "$path")
+	done
+}
+
+# share DIR lets the service write the backup, with the drop-in in the input. Any other drop-in stays. If DIR's mount
+# fails, the member only waits for it instead of requiring it, because the member would otherwise not start.
 share() {
-	local text file=$dropins/backup
+	local text mount file=$dropins/backup
 	text=$(cat)
+	mount=$(failing_mount "$1")
+	if [ -n "$mount" ]; then
+		text=$(printf '[Unit]\nWants=%s\nAfter=%s\n[Service]\n' "$mount" "$mount"; grep ^ReadWritePaths= <<<"$text")
+	fi
 	if [ -e "$file.conf" ] && [ "$(cat "$file.conf")" != "$text" ]; then
 		file+=-$(sha256sum <<<"$text" | cut -c-8)
 	fi
