@@ -48,28 +48,33 @@ type archiver struct {
 	// readFrom says where it has last found an object of each chain.
 	readFrom map[string]*volume
 	// lastLost is the newest entry that the actor named when it last began to report lost moments.
-	lastLost proto.Index
+	// recordedThen is the retention that the archive recorded at that time.
+	lastLost     proto.Index
+	recordedThen int64
 }
 
 // lostEntries matches the warning with which that report begins. The metrics do not name the entries.
 var lostEntries = regexp.MustCompile(`"entries between \d+ and (\d+), up to`)
 
-// logger passes the warnings of a process in a backup run to its archiver.
+// logger passes the warnings of a process in a backup run to a lossLog.
 func (p *process) logger() zerolog.Logger {
 	log := p.w.logger(p.Name)
 	switch {
 	case p.w.backups == nil:
 		return log
 	case *verbose:
-		return log.Output(io.MultiWriter(os.Stdout, &p.archiver))
+		return log.Output(io.MultiWriter(os.Stdout, lossLog{p}))
 	}
-	return zerolog.New(&p.archiver).Level(zerolog.WarnLevel)
+	return zerolog.New(lossLog{p}).Level(zerolog.WarnLevel)
 }
 
-// Write takes a line of the process's log.
-func (a *archiver) Write(line []byte) (int, error) {
+// lossLog reads the log of a process.
+type lossLog struct{ p *process }
+
+func (l lossLog) Write(line []byte) (int, error) {
 	if match := lostEntries.FindSubmatch(line); match != nil {
-		a.lastLost = proto.Index(must(strconv.ParseUint(string(match[1]), 10, 64)))
+		l.p.archiver.lastLost = proto.Index(must(strconv.ParseUint(string(match[1]), 10, 64)))
+		l.p.archiver.recordedThen = l.p.w.archive.retentionMillis
 	}
 	return len(line), nil
 }
@@ -113,8 +118,21 @@ type audit struct {
 	// at is the time of the journal's present entry.
 	at     time.Duration
 	copies map[*volume]*volumeCopy
-	// prunedUnrecorded is true for the entries that were pruned by a shorter retention than the archive recorded.
-	prunedUnrecorded map[proto.Index]bool
+	// prunedBy has the pruning that made an entry unrestorable.
+	prunedBy map[proto.Index]pruning
+}
+
+// pruning has the deleting member's retention, and the one that the archive recorded at the time.
+type pruning struct {
+	retention      time.Duration
+	recordedMillis int64
+}
+
+// unknownTo reports whether a member that has read this record cannot know the pruning's retention. Either that was not
+// recorded yet, or a writer with a longer retention has replaced the record since.
+func (p pruning) unknownTo(readMillis int64) bool {
+	shorterThan := func(millis int64) bool { return millis == archive.KeepAll || p.retention.Milliseconds() < millis }
+	return p.retention > 0 && (shorterThan(p.recordedMillis) || shorterThan(readMillis))
 }
 
 type volumeCopy struct {
@@ -137,7 +155,7 @@ func (w *world) record(step func(*audit)) {
 
 func (w *world) auditBackup(scratchDir string) {
 	a := &audit{world: w, path: filepath.Join(scratchDir, "db"), copies: map[*volume]*volumeCopy{},
-		prunedUnrecorded: map[proto.Index]bool{}}
+		prunedBy: map[proto.Index]pruning{}}
 	for _, step := range w.backups.journal {
 		if step(a); w.failure != nil {
 			w.failure.at = a.at
@@ -216,7 +234,6 @@ func (p *process) checkPlaintext(v *volume, name string) {
 // noteDeleted checks that a deletion leaves every state restorable that the deleter's retention keeps, and the newest.
 func (p *process) noteDeleted(v *volume, name string) {
 	retention, recorded := p.archiver.flags.retention, p.w.archive.retentionMillis
-	unrecorded := retention > 0 && (recorded == archive.KeepAll || retention.Milliseconds() < recorded)
 	p.w.record(func(a *audit) {
 		before, c := a.restorable(v), a.copyOf(v)
 		c.chains = nil
@@ -234,7 +251,7 @@ func (p *process) noteDeleted(v *volume, name string) {
 				return
 			}
 			if before[i] && !after[i] {
-				a.prunedUnrecorded[proto.Index(i)] = unrecorded
+				a.prunedBy[proto.Index(i)] = pruning{retention, recorded}
 			}
 		}
 		a.count["deletion checked"]++
@@ -300,9 +317,9 @@ func (w *world) checkIncomplete(p *process, r report) {
 	case b.exchanged:
 		w.count["report of lost moments"]++
 	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock):
-		last := p.archiver.lastLost
+		last, read := p.archiver.lastLost, p.archiver.recordedThen
 		w.record(func(a *audit) {
-			if !a.excused(unrecordedRetention, a.prunedUnrecorded[last]) {
+			if !a.excused(unrecordedRetention, a.prunedBy[last].unknownTo(read)) {
 				a.fail(reportRestores, "%s reports lost moments up to entry %d, but only pruning has deleted any", p.Name, last)
 			}
 		})
