@@ -81,7 +81,11 @@ func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 		defer cancel()
 		probe := &http.Request{URL: &url.URL{Scheme: "http", Host: peer, Path: pathProbing}, Header: http.Header{}}
 		resp, err := r.direct.RoundTrip(probe.WithContext(ctx))
-		responds := err == nil && isFromPeer(resp)
+		if err != nil {
+			return false
+		}
+		defer func() { _ = resp.Body.Close() }()
+		responds := isFromPeer(resp)
 		if responds {
 			r.routes.setHTTP(peer, httpDirect)
 		}
@@ -89,10 +93,9 @@ func (r *httpRouter) testDirect(ctx context.Context, peer string) bool {
 	})
 }
 
-// isFromPeer takes the response to a probe, and closes it. A member that still waits for its data responds with an
-// error, and with headerTroupe.
+// isFromPeer takes the response to a probe. A member that still waits for its data responds with an error, and with
+// headerTroupe.
 func isFromPeer(resp *http.Response) bool {
-	defer func() { _ = resp.Body.Close() }()
 	_, err := readProbeReply(resp)
 	return err == nil || resp.Header.Get(headerTroupe) != ""
 }

@@ -39,11 +39,11 @@ func mayHaveListener(address *net.TCPAddr) bool {
 	if err != nil {
 		return true
 	}
-	ipv4, err := proc.NetTCP()
+	ipv4, err := proc.NetTCP() //nolint:staticcheck // Its successor uses netlink, which the systemd unit forbids.
 	if err != nil {
 		return true
 	}
-	ipv6, _ := proc.NetTCP6() // the kernel may lack IPv6
+	ipv6, _ := proc.NetTCP6() //nolint:staticcheck // As above. The kernel may lack IPv6.
 	isWildcard := func(ip net.IP) bool { return ip == nil || ip.IsUnspecified() }
 	for _, s := range slices.Concat(ipv4, ipv6) {
 		overlaps := isWildcard(address.IP) || isWildcard(s.LocalAddr) || s.LocalAddr.Equal(address.IP)
