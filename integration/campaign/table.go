@@ -97,6 +97,7 @@ var campaigns = []campaign{
 				{"starts", 5, 52, "^TestStarts$", simSeeds},
 				{"failed-syncs", 5, 90, "^TestFailedSyncs$", simSeeds},
 				{"concurrent-changes", 5, 45, "^TestConcurrentChanges$", simSeeds},
+				{"small-learners", 2, 18, "^TestSmallLearners$", simSeeds},
 				{"forced-out", 1, 24, "^TestForcedOut$", simSeeds},
 				{"removals", 5, 200, "^TestRemovals$", simSeeds},
 				{"locks", 8, 90, "^TestLocks$", simSeeds},
