@@ -133,6 +133,21 @@ backup_read() {
 
 backup_clean() { as_troupe 'rm -f "$1"*' "$1/$probe"; }
 
+# installation DIR prints what is wrong although the member runs. DIR is the backup's directory, or empty.
+installation() {
+	local pid
+	if [ -n "$(dpkg-divert --list /usr/bin/troupe 2>/dev/null)" ] ||
+		dpkg --verify troupe 2>/dev/null | grep -q '^..5.* /usr/bin/troupe$'; then
+		echo foreign-program
+	fi
+	pid=$(unit | sed -n 's/^MainPID=//p')
+	# The member sees the directory through the unit's sandbox, and tries to write only while it is the backup's writer.
+	if [ -n "$1" ] && [ "${pid:-0}" != 0 ] && findmnt --task "$pid" --noheadings --output VFS-OPTIONS --target "$1" |
+		tail -n 1 | grep -q '^ro\b' && as_troupe 'test -w "$1"' "$1"; then
+		echo read-only-backup
+	fi
+}
+
 # failing_mount DIR prints the mount unit that DIR needs, if systemd cannot start that unit.
 failing_mount() {
 	local path=$1 unit

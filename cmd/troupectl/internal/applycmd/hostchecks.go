@@ -62,7 +62,9 @@ func (u unit) fault(address string) string {
 		return ""
 	}
 	files := slices.DeleteFunc(strings.Fields(u["FragmentPath"]+" "+u["DropInPaths"]),
-		func(file string) bool { return strings.Contains(file, "/lib/systemd/") })
+		func(file string) bool {
+			return strings.Contains(file, "/lib/systemd/") || strings.Contains(file, "/troupe.service.d/backup")
+		})
 	return fmt.Sprintf(`the unit on %s runs %q, and not the package's program with /etc/troupe/troupe.yaml. Remove what `+
 		`sets that ExecStart (%s), run "systemctl daemon-reload" there, and run apply again`, address, command[1],
 		cmp.Or(strings.Join(files, ", "), `see "systemctl cat troupe"`))

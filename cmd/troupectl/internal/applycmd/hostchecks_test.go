@@ -136,3 +136,14 @@ func TestDispensable_LetsARunGoOnWithoutABrokenHost(t *testing.T) {
 		}
 	}
 }
+
+func TestInstallationFaults(t *testing.T) {
+	for found, want := range map[string]string{
+		"": "", "foreign-program\n": "dpkg -i", "foreign-program\nread-only-backup\n": `ReadWritePaths="-/mnt/b"`,
+	} {
+		err := installationFaults(planner.Host{Address: "h1"}, "/mnt/b", found)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: got %v, want %q", found, err, want)
+		}
+	}
+}

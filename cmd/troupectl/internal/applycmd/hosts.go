@@ -36,7 +36,7 @@ const (
 
 func limitOf(function string) time.Duration {
 	switch {
-	case slices.Contains([]string{"machine", "volumes", "listeners", "unit", "log"}, function),
+	case slices.Contains([]string{"machine", "volumes", "listeners", "unit", "log", "installation"}, function),
 		strings.HasPrefix(function, "backup_"):
 		return readLimit
 	case slices.Contains([]string{"install_package", "stage", "database"}, function):

@@ -31,14 +31,13 @@ const (
 // That each member runs the installed program with troupe.yaml needs no check here. Any other process is among the
 // planner's facts, and so has led to a restart or to a problem.
 func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error {
-	record := f.Remember(last)
-	err := errors.Join(r.failure(last), r.dir.SaveRecord(record))
+	err := errors.Join(r.failure(last), r.dir.SaveRecord(f.Remember(last)))
 	if f.BackupApplied() {
 		warn(r.env.Err, r.dir.FollowBackup())
 	}
 	if err == nil {
 		r.begin("checking the result")
-		err = errors.Join(r.checkSharing(ctx, f, record), r.checkMembers(ctx, f))
+		err = errors.Join(r.checkSharing(ctx, f), r.checkInstallations(ctx, f), r.checkMembers(ctx, f))
 	}
 	switch err = errors.Join(err, r.unseen); {
 	case err != nil && len(r.report.Done) > 0:
@@ -53,16 +52,11 @@ func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error 
 	return nil
 }
 
-// checkSharing tests the backup's directory after a host has got it. The record keeps that duty until a test passes, so
-// a second run does not report success either.
-func (r *run) checkSharing(ctx context.Context, f facts, record planner.Record) error {
-	if !record.BackupUntested {
-		return nil
-	}
+// checkSharing tests the backup's directory in every run, because a host may have lost its mount at a reboot.
+func (r *run) checkSharing(ctx context.Context, f facts) error {
 	faults := r.testBackup(ctx, f.Hosts, false)
 	if len(faults) == 0 {
-		record.BackupUntested = false
-		return r.dir.SaveRecord(record)
+		return nil
 	}
 	var lines []string
 	for _, h := range f.Hosts {
@@ -72,6 +66,34 @@ func (r *run) checkSharing(ctx context.Context, f facts, record planner.Record) 
 	}
 	return errors.New(strings.Join(lines, "\n") + "\nThen restart each member whose directory was missing or is newly " +
 		"mounted, one at a time, and run apply again")
+}
+
+// checkInstallations looks on the hosts for what the members' metrics do not show.
+func (r *run) checkInstallations(ctx context.Context, f facts) error {
+	errs := make([]error, len(f.Hosts))
+	inParallel(f.Hosts, func(i int, h planner.Host) {
+		if h.Want.Name != "" && h.Access == planner.Locked {
+			dir := backupDir(h.Want.Settings)
+			found, _ := r.hosts[h.Address].call(ctx, nil, "installation", dir) // checkSharing reports a directory that hangs
+			errs[i] = installationFaults(h, dir, found)
+		}
+	})
+	return errors.Join(errs...)
+}
+
+// installationFaults explains the output of the function installation in host.bash.
+func installationFaults(h planner.Host, backupDir, found string) (err error) {
+	if strings.Contains(found, "foreign-program") {
+		err = fmt.Errorf(`%s: /usr/bin/troupe on %s is not the package's program. Remove any diversion that `+
+			`"dpkg-divert --list /usr/bin/troupe" shows, install the package again with "dpkg -i", and run apply again`,
+			h.Name(), h.Address)
+	}
+	if strings.Contains(found, "read-only-backup") {
+		err = errors.Join(err, fmt.Errorf(`%s: the unit on %s does not let the member write %s. Add these lines with `+
+			`"systemctl edit troupe", and restart the member:`+"\n  %s", h.Name(), h.Address, backupDir,
+			strings.Join(clusterdir.BackupDropIn(backupDir), "\n  ")))
+	}
+	return err
 }
 
 // checkMembers asks the members until doctor's checks pass, or a failure has lasted. It writes no key.
@@ -137,6 +159,10 @@ func (r *run) read(ctx context.Context, h planner.Host, endpoint string) (_ doct
 				"THERE, unless you add them to its own list", h.Name(), clusterdir.ConfigDir, list.File,
 				r.dir.OwnSettingsFile(h.Name())))
 		}
+	}
+	if reading.BacksUp && r.dir.BackupKeyIsUnused(s) {
+		r.warnOnce(fmt.Sprintf("backup-encrypt-to lacks the public key of %s, SO THAT KEY CANNOT RESTORE THE BACKUP. Add "+
+			"it, or make sure that you have another secret key", r.dir.BackupKey()))
 	}
 	reading.Metrics, err = r.cluster.get(ctx, endpoint, s, "/metrics")
 	if reading.BacksUp {

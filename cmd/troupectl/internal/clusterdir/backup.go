@@ -6,10 +6,14 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
+
+	"filippo.io/age"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore"
+	"troupe/cmd/troupectl/internal/planner"
 )
 
 const (
@@ -109,6 +113,17 @@ func (d *Dir) createBackup(setup Setup) error {
 
 // BackupURL returns where a new member writes the continuous backup, or "".
 func (d *Dir) BackupURL() string { return d.settings.text(keyBackupURL) }
+
+// BackupKeyIsUnused reports whether a member with these settings encrypts its backup only to other keys than the
+// directory's. The operator may have those elsewhere.
+func (d *Dir) BackupKeyIsUnused(s planner.Settings) bool {
+	identities, _ := archive.ReadIdentities(d.BackupKey()) // the operator may keep that file offline too
+	recipients := s.Text(keyEncryptTo)
+	return len(identities) > 0 && recipients != "" && !slices.ContainsFunc(identities, func(i age.Identity) bool {
+		key, isX25519 := i.(*age.X25519Identity)
+		return !isX25519 || strings.Contains(recipients, key.Recipient().String())
+	})
+}
 
 // BackupKey returns the path of the backup's secret key.
 func (d *Dir) BackupKey() string { return d.file(backupKeyFile) }

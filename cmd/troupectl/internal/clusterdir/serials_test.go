@@ -75,7 +75,8 @@ func TestAdopt_ReportsAnEarlierRevocationThatMayMissARenewal(t *testing.T) {
 	must(t, err)
 	t.Cleanup(d.Close)
 	delivered := func() []HostFiles {
-		return []HostFiles{{Files: map[string][]byte{ClientCRLFile: d.clientCA.encodeCRL(), PeerCRLFile: d.peerCA.encodeCRL()}}}
+		lists := map[string][]byte{ClientCRLFile: d.clientCA.encodeCRL(), PeerCRLFile: d.peerCA.encodeCRL()}
+		return []HostFiles{{Files: lists}}
 	}
 	hosts := delivered()
 	_, err = d.Revoke("app")

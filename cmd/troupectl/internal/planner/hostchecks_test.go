@@ -127,15 +127,6 @@ func TestPlan_RemovesAFormerDropInAfterTheRestart(t *testing.T) {
 	expectPlan(t, w, nil, []string{"remove-drop-in"}, "is missing")
 }
 
-func TestRemember_KeepsTheDutyToTestANewBackup(t *testing.T) {
-	for key, want := range map[string]bool{backupURL: true, "log-level": false} {
-		w := changed(func(t *trial) { t.dir.settings[key] = `"new"` })
-		if got := w.Remember(Next(w)).BackupUntested; got != want {
-			t.Errorf("after a change of %s: %t", key, got)
-		}
-	}
-}
-
 // The operator has removed the unit of the tar archive, whose program still runs.
 func TestPlan_InstallsThePackageBeforeItEnablesItsUnit(t *testing.T) {
 	w := changed(func(*trial) {})

@@ -15,8 +15,6 @@ type Record struct {
 	Restores []Restore           `json:"restores,omitempty"`
 	// BackupURLs are the values of backup-url that the members have had. admin.env may still name any of them.
 	BackupURLs []string `json:"backup_urls,omitempty"`
-	// BackupUntested means that a host has got a backup-url, and no run has seen since that the hosts share it.
-	BackupUntested bool `json:"backup_untested,omitempty"`
 }
 
 // FolderPlace returns the key of a member's folder in Record.Known.
@@ -108,8 +106,6 @@ func (r Record) rememberStep(s Step, h Host) Record {
 		}
 		if s.Kind != Deliver {
 			r = r.Know(s.Address, h.Want.Settings.Digest())
-			isNew := s.Kind == Prepare || h.Config.Settings[backupURL] != h.Want.Settings[backupURL]
-			r.BackupUntested = r.BackupUntested || isNew && h.Want.Settings[backupURL] != ""
 		}
 	case Begin, Stage, Release:
 		restore := s.Restore
