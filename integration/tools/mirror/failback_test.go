@@ -13,10 +13,12 @@ import (
 	"troupe/integration/harness"
 )
 
+const twinPeerURL = "http://127.0.0.1:2380"
+
 // startTwin starts a cluster that has the same ID as every other twin. No member dials its advertised peer URL.
 func startTwin(t *testing.T) store {
-	const peer = "http://127.0.0.1:2380"
-	return startStore(t, harness.Troupe, "--initial-advertise-peer-urls="+peer, "--initial-cluster=default="+peer)
+	return startStore(t, harness.Troupe,
+		"--initial-advertise-peer-urls="+twinPeerURL, "--initial-cluster=default="+twinPeerURL)
 }
 
 // forEitherIDs runs a test on two clusters with different IDs, and on two with equal ones.
@@ -156,6 +158,8 @@ func TestMirror_DeletesItsOwnKeysAfterACompaction(t *testing.T) {
 	p.kill()
 	destination.put(t, pairs{"a/changed": "theirs"})
 	source.do(t, clientv3.OpDelete("a/", clientv3.WithPrefix()))
+	source.put(t, pairs{"a/later": "1"}) // an empty source may have lost its data
+	want["later"] = "1"
 	source.compact(t)
 	startMirror(t, source.URL, destination.URL, flags...).exits(t, 0, `(?s)may have deleted.*42 deleted, 42 only in`)
 	must(t, differ(destination.read(t, "a/"), want))

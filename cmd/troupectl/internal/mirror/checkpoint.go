@@ -98,6 +98,8 @@ type memory struct {
 	sentValue   []byte
 
 	history history
+	// discarded is proof.Discarded for the next checkpoint.
+	discarded int64
 }
 
 // storedGaps leaves out those that a restore of the destination has taken away.
@@ -249,6 +251,7 @@ func (m *mirror) loadCheckpoint(ctx context.Context) error {
 	}
 	m.history = historyFrom(m.savedAt, m.storedGaps())
 	m.history.proven = m.storedProof()
+	m.discarded = min(m.saved.Proof.Discarded, m.savedAt) // an import into another cluster gives other revisions
 	if m.savedAt == known.savedAt && m.saved.Nonce == known.saved.Nonce {
 		end, _ := known.history.gaps.find(m.savedAt)
 		m.history.gaps = known.history.gaps[:end]

@@ -11,7 +11,7 @@ func TestCheckpoint_KeepsEveryFieldOfARelease(t *testing.T) {
 		`"put":{"key":"YXBwL2tlcHQ=","revision":3,"hash":"Qc9nlLpCALg5xTUxVV8POZjfTLsBpNXLC5Tjyl4jlH0=","seen_at":3},` +
 		`"log":{"revision":2,"index":5},"copied":{"through":3},"others":[[4,4]],"previous":5,` +
 		`"direction":{"id":1832259526,"supersedes":[7]},` +
-		`"proof":{"cluster":"16238563416746253755","revisions":[[1,3],[5,5]]}}`
+		`"proof":{"cluster":"16238563416746253755","revisions":[[1,3],[5,5]],"discarded":2}}`
 	var c checkpoint
 	if err := json.Unmarshal([]byte(stored), &c); err != nil {
 		t.Fatal(err)

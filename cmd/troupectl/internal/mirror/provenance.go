@@ -10,6 +10,9 @@ package mirror
 //     count, since it may be that of an earlier source, whose keys the operator has kept with --overwrite.
 //
 // Forgetting a revision is safe: its key stays, and is reported.
+//
+// Both proofs show only that the source once had the key. A source that was restored or wiped lacks keys too, and the
+// copy may then be the only place that has them. So a comparison that cannot rule this out discards both proofs first.
 
 import (
 	"cmp"
@@ -36,6 +39,8 @@ type proof struct {
 	Cluster uint64 `json:"cluster,string"`
 	// Revisions hold only keys that the source has had.
 	Revisions gaps `json:"revisions"`
+	// Discarded is the destination's revision when the proofs were last discarded. Only its later history is a proof.
+	Discarded int64 `json:"discarded,omitempty"`
 }
 
 // with adds some revisions, and joins the ranges that they touch. It overwrites gs.
@@ -81,7 +86,58 @@ func (gs gaps) longest(n int) gaps {
 }
 
 func (m *mirror) nextProof() proof {
-	return proof{Cluster: m.destination.id, Revisions: m.history.proven.longest(storedProvenMax)}
+	return proof{Cluster: m.destination.id, Revisions: m.history.proven.longest(storedProvenMax), Discarded: m.discarded}
+}
+
+// sourceDoubt is the reason why the source may have lost keys, rather than deleted them.
+type sourceDoubt string
+
+const (
+	doubtNone    sourceDoubt = ""
+	doubtEmpty   sourceDoubt = "it has no key under the prefix, as after a loss of its data"
+	doubtRestore sourceDoubt = "its revision has grown more than its raft index, as after a restore"
+	doubtUnknown sourceDoubt = "without its raft index, now and at the checkpoint, a restore cannot be ruled out " +
+		"(the mirror's user must be allowed to call Status)"
+)
+
+// doubtAbout compares the source's log at the checkpoint with its log now.
+//
+// An entry of the log makes at most one revision, also if it is a transaction or the expiry of a lease. A restore keeps
+// or raises the revision, but begins a new log, whose index lags from then on.
+func doubtAbout(then, now logPoint, empty bool) sourceDoubt {
+	switch {
+	case empty:
+		return doubtEmpty
+	case then.Index == 0 || now.Index == 0:
+		return doubtUnknown
+	case now.Index-then.Index < now.Revision-then.Revision:
+		return doubtRestore
+	}
+	return doubtNone
+}
+
+// reviewProofs discards the proofs if there is a doubt about the source. It must precede a comparison's first write,
+// because that write replaces the checkpoint's log point, and the next run would find no reason for doubt.
+func (c *comparison) reviewProofs(ctx context.Context) error {
+	first, err := c.original.peek(ctx)
+	if err != nil {
+		return err
+	}
+	var now logPoint
+	err = c.retry(ctx, c.source, func(ctx context.Context) (err error) {
+		now, err = c.source.logPoint(ctx, c.found.Revision)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	c.found.doubt = doubtAbout(c.saved.Log, now, first == nil)
+	if c.found.doubt != doubtNone {
+		c.history.proven = nil
+		c.discarded = c.destination.revision
+	}
+	c.log = now
+	return nil
 }
 
 // storedProof returns the proven revisions of the saved checkpoint, with its own.
@@ -104,7 +160,7 @@ type pastWriters struct {
 // cameFromSource reports whether a key of the destination is known to be a copy that nobody else has changed.
 func (c *comparison) cameFromSource(ctx context.Context, copied *mvccpb.KeyValue) (bool, error) {
 	revision := copied.ModRevision
-	if c.before.laterWrite(nil, copied) != "" {
+	if c.found.doubt != doubtNone || c.before.laterWrite(nil, copied) != "" {
 		return false, nil
 	}
 	if c.before.history.proven.has(revision) {
@@ -112,7 +168,7 @@ func (c *comparison) cameFromSource(ctx context.Context, copied *mvccpb.KeyValue
 	}
 	past := &c.past
 	mirrored, known := past.mirrored[revision]
-	if known || revision <= past.compacted || past.spent > historyTimeMax {
+	if known || revision <= max(past.compacted, c.discarded) || past.spent > historyTimeMax {
 		return mirrored, nil
 	}
 	err := c.retry(ctx, c.destination, func(ctx context.Context) error {

@@ -46,3 +46,26 @@ func TestNoForgottenGapIsProven(t *testing.T) {
 		t.Errorf("proven: %v", h.proven)
 	}
 }
+
+func TestOnlyALogThatHasGrownWithTheRevisionRemovesTheDoubt(t *testing.T) {
+	then := logPoint{Revision: 100, Index: 150}
+	for name, c := range map[string]struct {
+		then, now logPoint
+		empty     bool
+		want      sourceDoubt
+	}{
+		"no write":                   {then, then, false, doubtNone},
+		"a revision for each entry":  {then, logPoint{200, 250}, false, doubtNone},
+		"entries without a revision": {then, logPoint{200, 900}, false, doubtNone},
+		"one revision too many":      {then, logPoint{201, 250}, false, doubtRestore},
+		"a new log":                  {then, logPoint{120, 30}, false, doubtRestore},
+		"a bump":                     {then, logPoint{5000, 200}, false, doubtRestore},
+		"an empty source":            {then, logPoint{200, 900}, true, doubtEmpty},
+		"Status is refused":          {then, logPoint{Revision: 200}, false, doubtUnknown},
+		"Status was refused":         {logPoint{Revision: 100}, logPoint{200, 900}, false, doubtUnknown},
+	} {
+		if got := doubtAbout(c.then, c.now, c.empty); got != c.want {
+			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		}
+	}
+}

@@ -60,6 +60,8 @@ type difference struct {
 	DryRun      bool  `json:"dry_run"`
 	// DeletionsLost means that some of the extra keys may be copies whose deletion the source has compacted.
 	DeletionsLost bool `json:"deletions_lost,omitempty"`
+	// doubt is the reason why none of those keys was deleted, if there is one.
+	doubt sourceDoubt
 }
 
 // plannedKey is a line of a dry run.
@@ -168,7 +170,12 @@ func (r *reporter) planned(a action, key []byte) error {
 
 func (r *reporter) compared(d difference) error {
 	r.last = stateCompared
-	if d.DeletionsLost {
+	switch {
+	case d.DeletionsLost && d.doubt != doubtNone:
+		r.warn(fmt.Sprintf("the source has compacted changes that the copy lacked, and may have deleted or lost the keys "+
+			"that only the destination has (%d): %s\n"+
+			"  they stay, since the copy may be the only place that has them; --dry-run lists them", d.Extra, d.doubt))
+	case d.DeletionsLost:
 		r.warn(fmt.Sprintf("the source has compacted changes that the copy lacked, and may have deleted some of the keys "+
 			"that only the destination has (%d)\n  they stay, since they may be somebody else's; --dry-run lists them", d.Extra))
 	}
