@@ -53,12 +53,13 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 	return members, self, nil
 }
 
-// checkVoters accepts the list from a configuration file only if it has the names and URLs of the database's voters.
+// settleVoters accepts the list from a configuration file only if it has the names and URLs of the database's voters.
+// The list may also have the database's learners. It removes those from InitialCluster, since they would become voters.
 //
 // Unless it was updated, each member's file has the list of its own first start. So if m1 has grown to three members,
 // its file lists m1 alone, and that of m2 lists two. Restored with those lists, they would form different clusters. A
 // backup from before the growth fits the file of m1, so the refusal on m2 must speak of m1 too.
-func (o *RestoreOptions) checkVoters(database string, listed []proto.Member) error {
+func (o *RestoreOptions) settleVoters(database string, listed []proto.Member) error {
 	if !o.ClusterFromFile {
 		return nil
 	}
@@ -66,13 +67,31 @@ func (o *RestoreOptions) checkVoters(database string, listed []proto.Member) err
 	if err != nil {
 		return err
 	}
-	if voters := votersList(db.Membership.Members); voters != votersList(listed) {
-		return fmt.Errorf("the configuration file lists the members %s, but the backup's voters are %s\n"+
-			"  pass --initial-cluster with all members of the new cluster, the same on every host\n"+
-			"  if another host has accepted its file, restore that again with this flag, or it forms a second cluster",
+	const askForAll = "pass --initial-cluster with all members of the new cluster, the same on every host\n" +
+		"  if another host has accepted its file, restore that again with this flag, or it forms a second cluster"
+	listed = slices.Clone(listed)
+	for i, m := range listed {
+		listed[i].IsLearner = hasLearnerAt(db.Membership.Members, m.PeerURLs)
+		if listed[i].IsLearner && m.Name == o.Name {
+			return fmt.Errorf("%s is a learner in the backup, so restore only the voters, and then add %[1]s again\n"+
+				"  to restore it as a voter instead, "+askForAll, o.Name)
+		}
+	}
+	voters := votersList(db.Membership.Members)
+	if voters != votersList(listed) {
+		return fmt.Errorf("the configuration file lists the members %s, but the backup's voters are %s\n  "+askForAll,
 			o.InitialCluster, cmp.Or(voters, "unknown"))
 	}
+	o.InitialCluster = voters
 	return nil
+}
+
+// hasLearnerAt compares URLs, because a learner that has never started has no name.
+func hasLearnerAt(members []proto.Member, peerURLs []string) bool {
+	sorted := func(urls []string) []string { return slices.Sorted(slices.Values(urltext.PlainAll(urls))) }
+	return slices.ContainsFunc(members, func(m proto.Member) bool {
+		return m.IsLearner && slices.Equal(sorted(m.PeerURLs), sorted(peerURLs))
+	})
 }
 
 // votersList spells the voters as a sorted --initial-cluster.

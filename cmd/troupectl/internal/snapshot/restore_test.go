@@ -250,6 +250,7 @@ func TestRestore_TakesTheMemberFromItsConfigFile(t *testing.T) {
 		"plain":         {whole, "", ""},
 		"from Windows":  {"\ufeff" + strings.ReplaceAll(whole, "\n", "\r\n"), "", ""},
 		"in other case": {strings.ReplaceAll(whole, "data-dir", "Data-Dir"), "", ""},
+		"a learner":     {secondYAML + "initial-cluster: m3=http://127.0.0.1:3," + bothVoters, "", ""},
 		"a doubled key": {"name: m1\n" + whole, "", "given twice"},
 		"flags":         {strings.Replace(secondYAML, "m2", "other", 1), "--name=m2 --initial-cluster=" + bothVoters, ""},
 	} {
@@ -260,6 +261,16 @@ func TestRestore_TakesTheMemberFromItsConfigFile(t *testing.T) {
 			t.Errorf("%s: got %+v, %q, %v; want %+v", name, r, warnings, err, want)
 		}
 	}
+}
+
+func TestRestore_MakesNoVoterOfALearnerUnlessTheFlagListsIt(t *testing.T) {
+	backup := backupOf(t, member(1, false), member(2, true))
+	config := configIn(t, t.TempDir(), secondYAML+"initial-cluster: "+bothVoters)
+	if _, _, err := tryRestore(t, backup, config); err == nil || !strings.Contains(err.Error(), "m2 is a learner") {
+		t.Errorf("got %v", err)
+	}
+	_, _, err := tryRestore(t, backup, config, "--initial-cluster", bothVoters)
+	must(t, err)
 }
 
 func TestRestore_ALoneMembersFileNeedsNoList(t *testing.T) {
