@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash/maphash"
 	"maps"
 	"slices"
 	"time"
@@ -48,6 +49,8 @@ type archivedChange struct {
 	valueHash [sha256.Size]byte
 }
 
+var keySeed = maphash.MakeSeed()
+
 // authorship is what the archive says about the revisions after the target.
 type authorship struct {
 	user     string
@@ -55,6 +58,9 @@ type authorship struct {
 	keep     *keptRevisions
 	keys     comparison
 	last     map[*revertKey]archivedChange
+	// builtOn stands in for revertKey.builtOn of the keys that have come and gone, and that are not in keys. A queue can
+	// have millions of those, so it has only their hashes. A collision can only leave a transaction alone.
+	builtOn map[uint64]struct{}
 	// authors has all users who have changed any key.
 	authors map[string]bool
 	// seen is the last revision so far, and missing has the earlier ones that the archive lacks.
@@ -71,6 +77,9 @@ func (a *authorship) add(c replay.Change) error {
 	a.seen = revision
 	a.authors[c.Author()] = true
 	byOthers := c.Author() != a.user
+	// The command that continues a revert keeps that revert's own writes, which must not hold the rest back.
+	buildsOn := byOthers && !a.keep.contains(revision)
+	ties := !byOthers && c.Request.GetTxn() != nil && len(c.Events) > 1
 	var changed []*revertKey
 	var outside []byte
 	for _, event := range c.Events {
@@ -81,24 +90,37 @@ func (a *authorship) add(c replay.Change) error {
 			continue
 		}
 		k := a.keys[string(event.Key)]
-		if k == nil { // it has come and gone, but may connect two transactions
-			k = &revertKey{key: string(event.Key), sameValue: true}
-			a.keys[k.key] = k
+		if k == nil && ties {
+			k = a.addTransient(event.Key)
+		}
+		if k == nil {
+			if buildsOn {
+				a.builtOn[maphash.Bytes(keySeed, event.Key)] = struct{}{}
+			}
+			continue
 		}
 		var pair mvccpb.KeyValue
 		if err := protobuf.Unmarshal(event.KeyValue, &pair); err != nil {
 			return err
 		}
 		k.byOthers = k.byOthers || byOthers
-		// The command that continues a revert keeps that revert's own writes, which must not hold the rest back.
-		k.builtOn = k.builtOn || byOthers && !a.keep.contains(revision)
+		k.builtOn = k.builtOn || buildsOn
 		a.last[k] = archivedChange{revision, event.Kind == proto.EventDelete, sha256.Sum256(pair.Value)}
 		changed = append(changed, k)
 	}
-	if !byOthers && c.Request.GetTxn() != nil && len(changed) > 0 && len(c.Events) > 1 {
+	if ties && len(changed) > 0 {
 		tie(changed, string(outside))
 	}
 	return nil
+}
+
+// addTransient adds a key that exists neither at the target nor now. Such a key is never written, but it can connect
+// two transactions, or hold one back.
+func (a *authorship) addTransient(key []byte) *revertKey {
+	k := &revertKey{key: string(key), sameValue: true}
+	_, k.builtOn = a.builtOn[maphash.Bytes(keySeed, key)]
+	a.keys[k.key] = k
+	return k
 }
 
 func (a *authorship) skipTo(revision int64) {
@@ -128,7 +150,7 @@ func (r *reverter) markAuthors(ctx context.Context, cluster proto.ClusterID, pla
 		return errors.New("--by needs this cluster's own backup, and --chain names that of another")
 	}
 	a := authorship{user: r.by, selected: &r.keys, keep: &r.keep, keys: keys, last: map[*revertKey]archivedChange{},
-		authors: map[string]bool{}, seen: plan.to.revision}
+		builtOn: map[uint64]struct{}{}, authors: map[string]bool{}, seen: plan.to.revision}
 	if err := r.readAuthors(ctx, cluster, plan, a.add); err != nil {
 		return fmt.Errorf("reading the authors: %w", err)
 	}
