@@ -10,3 +10,7 @@ const (
 // StaleMetadata is the gRPC metadata by which a caller accepts a snapshot from a member that has found no quorum since
 // its start. Its value does not matter.
 const StaleMetadata = "troupe-stale"
+
+// ProbeMetadata is the gRPC metadata that marks a call whose caller expects a denial, and goes on after one. A member
+// audits such a denial, but does not list it as the client's last. Its value does not matter.
+const ProbeMetadata = "troupe-probe"

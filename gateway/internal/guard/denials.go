@@ -6,6 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"google.golang.org/grpc/metadata"
+
 	"troupe/authactor"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/usage"
@@ -29,16 +31,23 @@ func (permitted rule) decide(p *authactor.Policy, who proto.Identity) error {
 	return err
 }
 
-// noteDenial keeps a denial that only an administrator can end. A token that has expired is none, because the client
-// logs in again. Nor is a page without credentials, since a browser sends them only when it is asked.
+// noteDenial keeps a denial that only an administrator can end. It leaves out these, which would replace such a one:
+//
+//   - An expired token, because the client logs in again.
+//   - A page, because its response has the reason, and a browser sends credentials only when it is asked.
+//   - A probe, such as those of troupectl.
 func (g *Guard) noteDenial(ctx context.Context, who proto.Identity, operation string, err error) {
+	isPage := strings.Contains(operation, "/")
+	if isPage || len(metadata.ValueFromIncomingContext(ctx, proto.ProbeMetadata)) > 0 {
+		return
+	}
 	d := usage.Denial{User: who.User, Operation: operation}
 	switch denied, explained := errors.AsType[*deniedError](err); {
 	case explained:
 		d.Needs = denied.needs
 	case errors.Is(err, authactor.ErrUserNotFound), errors.Is(err, authactor.ErrPermissionDenied):
 		d.Needs.Root = true
-	case !errors.Is(err, authactor.ErrUserEmpty), strings.Contains(operation, "/"):
+	case !errors.Is(err, authactor.ErrUserEmpty):
 		return
 	}
 	d.At = time.Now()

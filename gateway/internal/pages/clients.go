@@ -32,8 +32,11 @@ type clientsView struct {
 	Denials     denialsShown     `json:"denials"`
 	*loadView
 
-	leads bool
+	leads, authEnabled bool
 }
+
+// AuthEnabled reports whether there can be denials.
+func (v *clientsView) AuthEnabled() bool { return v.authEnabled }
 
 // Leads reports whether the member was the leader, which alone knows of overdue leases.
 func (v *clientsView) Leads() bool { return v.leads }
@@ -124,7 +127,7 @@ func (p *Pages) serveClients(w http.ResponseWriter, r *http.Request) {
 	}
 	v := *p.clients.get(p.sampleClients)
 	v.loadView, v.Cluster = load, p.clusterLoad.get(p.sampleClusterLoad)
-	v.Denials = p.viewDenials()
+	v.Denials, v.authEnabled = p.viewDenials()
 	p.render(w, r, "Clients", &v)
 }
 
@@ -182,7 +185,9 @@ func (v *clientsView) writeText(w io.Writer) {
 	for _, s := range v.Streams.Stalled() {
 		_, _ = fmt.Fprintln(w, s.Stall())
 	}
-	v.Denials.writeText(w)
+	if v.authEnabled {
+		v.Denials.writeText(w)
+	}
 	_, _ = fmt.Fprintln(w, "the load on", strings.Join(v.Cluster.Members, ", "))
 	for _, reason := range v.Cluster.Missing {
 		_, _ = fmt.Fprintln(w, reason)

@@ -4,8 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"regexp"
-	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -13,7 +12,6 @@ import (
 
 	"troupe/authactor"
 	"troupe/gateway/internal/usage"
-	"troupe/proto"
 )
 
 // denialsInText is how many denials the text and the HTML page show. JSON has all.
@@ -27,28 +25,21 @@ type denialView struct {
 	Count      int64   `json:"count"`
 	Operation  string  `json:"operation"`
 	Reason     string  `json:"reason"`
-	// Allowed says that the user has since got all that the call lacked.
-	Allowed bool `json:"allowed_since"`
-	// Commands would allow the call. A key that cannot be typed has none.
-	Commands []string `json:"commands"`
+	remedy
 }
 
 type denialsShown []denialView
 
 // viewDenials is not part of a shared sample, which could outlast `auth disable`.
-func (p *Pages) viewDenials() denialsShown {
+func (p *Pages) viewDenials() (_ denialsShown, authEnabled bool) {
 	denials, policy := p.cfg.Guard.Denials()
 	views := denialsShown{}
 	for _, d := range denials {
-		v := denialView{Client: formatKey([]byte(d.Client)), Remote: d.Remote, AgeSeconds: time.Since(d.At).Seconds(),
-			Count: d.Count, Operation: d.Operation, Reason: reasonOf(d, policy), Allowed: allowedSince(d, policy),
-			Commands: []string{}}
-		if d.User != "" && !v.Allowed {
-			v.Commands = append(v.Commands, commandsFor(d, policy)...)
-		}
-		views = append(views, v)
+		views = append(views, denialView{Client: formatKey([]byte(d.Client)), Remote: d.Remote,
+			AgeSeconds: time.Since(d.At).Seconds(), Count: d.Count, Operation: d.Operation, Reason: reasonOf(d, policy),
+			remedy: remedyFor(d, policy)})
 	}
-	return views
+	return views, policy != nil
 }
 
 func reasonOf(d usage.Denial, p *authactor.Policy) string {
@@ -60,7 +51,7 @@ func reasonOf(d usage.Denial, p *authactor.Policy) string {
 		needs = append(needs, "the root role")
 	}
 	for _, n := range d.Needs.Ranges {
-		needs = append(needs, strings.ToLower(n.Kind.String())+" on "+formatRange(n.Key, n.End))
+		needs = append(needs, strings.ToLower(n.Kind.String())+" on "+describeRange(n))
 	}
 	if d.Needs.More {
 		needs = append(needs, "and more")
@@ -71,77 +62,56 @@ func reasonOf(d usage.Denial, p *authactor.Policy) string {
 	return "needs " + strings.Join(needs, ", ")
 }
 
-func allowedSince(d usage.Denial, p *authactor.Policy) bool {
-	if p.CheckRoot(proto.Identity{User: d.User}) == nil {
-		return true
+// rangeShape is how a grant names a range.
+type rangeShape int
+
+const (
+	shapeKey rangeShape = iota
+	shapeAll
+	shapeFromKey
+	shapePrefix
+	shapeInterval
+	// shapeEmpty has an end that is not after its beginning.
+	shapeEmpty
+)
+
+func shapeOf(n authactor.Need) rangeShape {
+	switch key, end := string(n.Key), string(n.End); {
+	case end == "":
+		return shapeKey
+	case end == "\x00" && key <= "\x00":
+		return shapeAll
+	case end == "\x00":
+		return shapeFromKey
+	case end == clientv3.GetPrefixRangeEnd(key):
+		return shapePrefix
+	case end > key || isCut(n): // the two may differ only behind the cut
+		return shapeInterval
 	}
-	lacks := func(n authactor.Need) bool { return isCut(n) || !p.Meets(d.User, n) }
-	return d.User != "" && !d.Needs.Root && !d.Needs.More && !slices.ContainsFunc(d.Needs.Ranges, lacks)
+	return shapeEmpty
 }
 
-func isCut(n authactor.Need) bool { return max(len(n.Key), len(n.End)) == usage.DeniedBytesMax }
-
-// commandsFor grants to the role with the user's name, else to its only role. It never proposes the root role.
-func commandsFor(d usage.Denial, p *authactor.Policy) (commands []string) {
-	if d.Needs.Root {
-		return nil
+// describeRange quotes every key, so that no key reads like a prefix, or like a part of the sentence.
+func describeRange(n authactor.Need) string {
+	switch shapeOf(n) {
+	case shapeKey:
+		return "the key " + quoteKey(n.Key)
+	case shapeAll:
+		return "all keys"
+	case shapeFromKey:
+		return "the keys from " + quoteKey(n.Key) + " on"
+	case shapePrefix:
+		return "the prefix " + quoteKey(n.Key)
+	case shapeInterval, shapeEmpty:
 	}
-	add := func(verb string, words ...string) {
-		if command, typable := commandOf(verb, words); typable {
-			commands = append(commands, command)
-		}
-	}
-	if p.User(d.User) == nil {
-		add("user add --no-password", d.User)
-	}
-	role, held := "ROLE", p.User(d.User).GetRoles()
-	switch {
-	case slices.Contains(held, d.User):
-		role = d.User
-	case len(held) == 1:
-		role = held[0]
-	case len(held) == 0:
-		add("user grant-role", d.User, role)
-	}
-	for _, n := range d.Needs.Ranges {
-		if isCut(n) || p.Meets(d.User, n) {
-			continue
-		}
-		words := []string{role, strings.ToLower(p.KindToGrant(role, n).String()), string(n.Key)}
-		switch end := string(n.End); {
-		case end == "":
-			add("role grant-permission", words...)
-		case end == "\x00" && string(n.Key) <= "\x00":
-			add("role grant-permission --prefix", role, words[1], "")
-		case end == "\x00":
-			add("role grant-permission --from-key", words...)
-		case end == clientv3.GetPrefixRangeEnd(string(n.Key)):
-			add("role grant-permission --prefix", words...)
-		case end > string(n.Key): // an empty range cannot be granted
-			add("role grant-permission", append(words, end)...)
-		}
-	}
-	return commands
+	return "the keys from " + quoteKey(n.Key) + " up to " + quoteKey(n.End)
 }
 
-var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-// commandOf makes a command line for a POSIX shell. Clients choose the words, so it fails for an unprintable one.
-func commandOf(verb string, words []string) (command string, typable bool) {
-	command = "troupectl " + verb
-	if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") }) {
-		command += " --"
+func quoteKey(key []byte) string {
+	if len(key) > keyBytesShownMax {
+		return strconv.Quote(string(key[:keyBytesShownMax])) + "…"
 	}
-	for _, word := range words {
-		switch {
-		case word != "" && printable([]byte(word)) != word:
-			return "", false
-		case !plainWord.MatchString(word):
-			word = "'" + strings.ReplaceAll(word, "'", `'"'"'`) + "'"
-		}
-		command += " " + word
-	}
-	return command, true
+	return strconv.Quote(string(key))
 }
 
 // Newest returns those that the text and the HTML page show.
@@ -155,9 +125,10 @@ func (v denialView) Call() string {
 
 func (s denialsShown) writeText(w io.Writer) {
 	if len(s) == 0 {
-		return
+		_, _ = fmt.Fprintln(w, "no denials on this member")
+	} else {
+		_, _ = fmt.Fprintf(w, "each client's last denial on this member, %d of %d:\n", len(s.Newest()), len(s))
 	}
-	_, _ = fmt.Fprintf(w, "each client's last denial on this member, %d of %d:\n", len(s.Newest()), len(s))
 	for _, v := range s.Newest() {
 		_, _ = fmt.Fprintf(w, "%s %s (%s)\n", v.Client, v.Reason, v.Call())
 		if v.Allowed {
@@ -166,6 +137,9 @@ func (s denialsShown) writeText(w io.Writer) {
 		for _, command := range v.Commands {
 			_, _ = fmt.Fprintln(w, " ", command)
 		}
+		for _, note := range v.Notes {
+			_, _ = fmt.Fprintln(w, "  #", note)
+		}
 	}
-	_, _ = fmt.Fprintln(w)
+	_, _ = fmt.Fprint(w, "other members may have further denials; \"troupectl clients --cluster\" asks them all\n\n")
 }

@@ -13,7 +13,7 @@ func TestCommandOf_KeepsAClientsKeyText(t *testing.T) {
 		"\x1b[2J":   "",
 		"\xff":      "",
 	} {
-		if got, typable := commandOf("get", []string{word}); got != want || typable != (want != "") {
+		if got, typable := commandOf("get", word), isTypable(word); typable != (want != "") || typable && got != want {
 			t.Errorf("%q: got %q, %t", word, got, typable)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 type denial struct {
 	Client, Operation, Reason string
 	Allowed                   bool `json:"allowed_since"`
-	Commands                  []string
+	Commands, Notes           []string
 }
 
 func (f *fixture) lastDenial(t *testing.T, client string) denial {
@@ -54,16 +54,18 @@ func TestDenials_NameTheGrantThatAllowsTheCall(t *testing.T) {
 	f.root.do(t, "Lease/LeaseGrant", `{"ID":1,"TTL":3600}`)
 	f.root.do(t, "KV/Put", `{"key":'/b/leased',"lease":1}`)
 	for i, c := range []struct{ call, request, reason string }{
-		{"KV/Range", `{"key":'traefik',"range_end":'traefil'}`, "needs read on traefik*"},
-		{"KV/Range", `{"key":'\0',"range_end":'\0'}`, `needs read on from "\x00"`},
-		{"KV/Range", `{"key":'/b',"range_end":'\0'}`, "needs read on from /b"},
-		{"Watch/Watch", `{"create_request":{"key":'-x',"range_end":'y z'}}`, "needs read on -x to y z"},
-		{"KV/Put", `{"key":'/b/$(exit 1);',"prev_kv":true}`, "needs readwrite on /b/$(exit 1);"},
-		{"KV/DeleteRange", `{"key":'/a/',"range_end":'/a0'}`, "needs write on /a/*"},
-		{"KV/Txn", `{"compare":[{"key":'/b/k'}]}`, "needs read on /b/k"},
+		{"KV/Range", `{"key":'traefik',"range_end":'traefil'}`, `needs read on the prefix "traefik"`},
+		{"KV/Range", `{"key":'\0',"range_end":'\0'}`, "needs read on all keys"},
+		{"KV/Range", `{"key":'/b',"range_end":'\0'}`, `needs read on the keys from "/b" on`},
+		{"Watch/Watch", `{"create_request":{"key":'-x',"range_end":'y z'}}`,
+			`needs read on the keys from "-x" up to "y z"`},
+		{"KV/Put", `{"key":'/b/$(exit 1);',"prev_kv":true}`, `needs readwrite on the key "/b/$(exit 1);"`},
+		{"KV/DeleteRange", `{"key":'/a/',"range_end":'/a0'}`, `needs write on the prefix "/a/"`},
+		{"KV/Txn", `{"compare":[{"key":'/b/k'}]}`, `needs read on the key "/b/k"`},
+		{"KV/Range", `{"key":'/s/*'}`, `needs read on the key "/s/*"`},
 		{"KV/Txn", `{"compare":[{"key":'/a/k'},{"key":'/c'}],"failure":[{"request_put":{"key":'/d'}}]}`,
-			"needs read on /c, write on /d"},
-		{"Lease/LeaseKeepAlive", `{"ID":1}`, "needs write on /b/leased"},
+			`needs read on the key "/c", write on the key "/d"`},
+		{"Lease/LeaseKeepAlive", `{"ID":1}`, `needs write on the key "/b/leased"`},
 	} {
 		user := f.newUser(t, fmt.Sprint("team", i), prefix("READ", "/a"))
 		if _, got := user.call(t, c.call, c.request); got != denied && got != cancelled(denied) {
@@ -105,7 +107,7 @@ func TestDenials_OnlyRootSeesThem(t *testing.T) {
 		t.Errorf("got %+v", d)
 	}
 	if _, page := f.root.get(t, "/debug/clients?format=html"); strings.Contains(page, secret) ||
-		!strings.Contains(page, "needs read on /b/x/&lt;b&gt;plum-4711") {
+		!strings.Contains(page, "needs read on the key &#34;/b/x/&lt;b&gt;plum-4711") {
 		t.Errorf("the page does not have the key as text:\n%s", page)
 	}
 	expectHidden := func(who caller, path string, want int) {

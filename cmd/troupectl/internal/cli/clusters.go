@@ -90,7 +90,7 @@ func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
 	if err := e.AskPassword(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, e.dialTimeout)
+	ctx, cancel := context.WithTimeout(ExpectDenial(ctx), e.dialTimeout)
 	defer cancel()
 	header := statusHeader
 	if e.user != "" {

@@ -17,6 +17,7 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/connectivity"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
 
 	"troupe/proto"
@@ -57,6 +58,12 @@ func (f *Finding) Error() string { return f.Cause() + f.hint }
 // Cause is Error without advice about the address.
 func (f *Finding) Cause() string { return Text(f.endpoint + ": " + f.text) }
 
+// ExpectDenial marks calls that a command goes on without. Their denials then do not replace that of a real client with
+// the same user or address in "troupectl clients".
+func ExpectDenial(ctx context.Context) context.Context {
+	return metadata.AppendToOutgoingContext(ctx, proto.ProbeMetadata, "true")
+}
+
 // ProbeTimeout is how long Probe waits for an answer.
 func (e *Env) ProbeTimeout() time.Duration { return max(e.dialTimeout, probeTimeoutMin) }
 
@@ -78,7 +85,7 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	defer client.Close()
 	// The caller's deadline has often just passed.
 	caller := withoutDeadline(ctx)
-	ctx, cancel := context.WithTimeout(caller, e.ProbeTimeout())
+	ctx, cancel := context.WithTimeout(ExpectDenial(caller), e.ProbeTimeout())
 	defer cancel()
 	maintenance := pb.NewMaintenanceClient(client.ActiveConnection())
 	response, err := maintenance.Status(ctx, &pb.StatusRequest{})

@@ -26,6 +26,7 @@ type probe struct {
 
 func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	var f facts
+	ctx = cli.ExpectDenial(ctx) // a check that the user may not make is skipped
 	listed, err := o.findMembers(ctx)
 	if errors.Is(err, cli.ErrSeveralClusters) {
 		return f, err

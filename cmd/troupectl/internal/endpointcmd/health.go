@@ -67,7 +67,7 @@ func (s *survey) check(ctx context.Context, endpoint string) (took string, _ err
 	ctx, cancel := s.env.Timeout(ctx)
 	defer cancel()
 	began := time.Now()
-	_, err = client.Get(ctx, "health")
+	_, err = client.Get(cli.ExpectDenial(ctx), "health")
 	took = time.Since(began).String()
 	if err == nil || errors.Is(err, rpctypes.ErrPermissionDenied) {
 		err = checkAlarms(ctx, client)

@@ -23,6 +23,8 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"troupe/cmd/troupectl/internal/cli"
 )
 
 var errSwapped = errors.New("the sides may be swapped, so the mirror stops\n" +
@@ -159,7 +161,7 @@ func (m *mirror) readOpposites(ctx context.Context) (found []opposite, _ error) 
 	revision := m.source.revision
 	var allowed []*pb.RangeRequest
 	for _, request := range m.oppositeReads {
-		r, err := m.source.kv.Range(ctx, request)
+		r, err := m.source.kv.Range(cli.ExpectDenial(ctx), request)
 		if errors.Is(err, rpctypes.ErrGRPCPermissionDenied) {
 			continue
 		}
