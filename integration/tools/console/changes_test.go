@@ -75,6 +75,22 @@ func TestChanges_ListKeysThatChangedBeforeACompaction(t *testing.T) {
 	u.get(diffs.linkNamed("Value")).is(http.StatusOK, "<code>new</code>")
 }
 
+func TestChanges_MarkKeysWhoseTimeARestartHasLost(t *testing.T) {
+	t.Parallel()
+	server := harness.Start(t, harness.Options{})
+	s := store{server.Client(t), t}
+	s.put("/app/k", "")
+	_, err := s.Compact(harness.Context(t, patience), s.put("/other", ""))
+	must(t, err)
+	server.Kill(t)
+	server.Start(t)
+	u := startUI(t, "--endpoints="+server.URL)
+	u.get("changes?prefix=/app/&last=all").is(http.StatusOK, "to 1 key", "!time unknown")
+	for _, since := range []string{"1h", "2020-01-01"} {
+		u.get("changes?prefix=/app/&since="+since).is(http.StatusOK, "to 1 key", ">time unknown<")
+	}
+}
+
 func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 	_, s, u := startSingle(t)
 	const keys, ok = 21, http.StatusOK

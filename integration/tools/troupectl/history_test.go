@@ -18,14 +18,6 @@ func TestHistory(t *testing.T) {
 	checkHistory(t, harness.Troupe)
 }
 
-// remainsOfAnHour is what a period from before the cluster's start lists of the compacted time. Only troupe has times.
-func remainsOfAnHour(kind harness.Kind) (lines, warning string) {
-	if kind != harness.Troupe {
-		return "", "before the compaction are left out"
-	}
-	return "3 PUT ab = 2 4 PUT a = 3 ", "history (before revision 5 )?is compacted"
-}
-
 // timedSingle starts a member. It returns when troupe has noted its revision, so that every later change has a time.
 func timedSingle(t *testing.T, kind harness.Kind) *harness.Server {
 	s := single(t, kind)
@@ -68,13 +60,14 @@ func checkHistory(t *testing.T, kind harness.Kind) {
 	lists("z --since 1h --times=false", "5 PUT z = 4 7 PUT z = 5", "older changes may be listed too")
 	if kind != harness.Troupe {
 		lists("z --since 1ms -w json --keys-only",
-			`{"revision":5,"operation":"PUT","key":"eg=="} {"revision":7,"operation":"PUT","key":"eg=="}`, "only troupe 0.10")
+			`{"revision":5,"operation":"PUT","key":"eg==","time_unknown":true} `+
+				`{"revision":7,"operation":"PUT","key":"eg==","time_unknown":true}`, "only troupe 0.10")
 		matches(t, c.ok(t, "history", "z", "--times"), `7 +unknown +PUT`)
 		matches(t, c.run(t, "history", "z", "--since=1ms", "--times=false", "--summary", "--show-revert").Stdout,
 			`^REVISION.*\n7 +changed +2 +z\n +To undo: troupectl revert z --to-revision=6 .*\n.*last of the 2 changes\.\n$`)
 	}
 	c.ok(t, "compact", "5")
-	remains, warning := remainsOfAnHour(kind)
+	const remains, warning = "3 PUT ab = 2 4 PUT a = 3 ", "history (before revision 5 )?is compacted"
 	lists("a --from-key --since 1h --times=false --summary", summary+"7 changed 2 z 6 deleted 1 a 6 deleted 1 ab", warning)
 	lists("a --prefix --since 1h --times=false", remains+"6 DELETE a 6 DELETE ab", warning)
 	lists("a --summary", summary+"6 deleted 1 a", "before revision 5 is compacted.*backup log")

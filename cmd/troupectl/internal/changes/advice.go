@@ -8,19 +8,12 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// RemainsLeftOut follows the report of a compaction, if the first revision of the period is not known.
-const RemainsLeftOut = "Keys that last changed before the compaction are left out if their time is unknown, " +
-	"although that may have been within the period."
-
 // Gaps returns a sentence for each reason why the summary lacks changes.
 func (s *Summary) Gaps() (sentences []string) {
 	if s.Compacted != 0 {
 		sentences = append(sentences, fmt.Sprintf("The history before revision %d is compacted, so "+
 			"deletions and the number of changes before then are unknown. "+
 			`With a continuous backup, "troupectl backup log PREFIX" lists them.`, s.Compacted))
-	}
-	if s.Compacted != 0 && s.StartUnknown {
-		sentences = append(sentences, RemainsLeftOut)
 	}
 	if s.Unexamined != "" {
 		sentences = append(sentences, fmt.Sprintf("Keys from %.200q on may be missing if they last changed before "+

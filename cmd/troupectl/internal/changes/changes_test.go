@@ -39,9 +39,27 @@ func TestSummary_DropsTheOldestKeysAndSaysSo(t *testing.T) {
 	for i := range int64(count) {
 		s.Add(event(fmt.Sprint(i, strings.Repeat("k", keyBytes)), i+1, 1))
 	}
+	s.Trim()
 	keys := s.Keys()
 	if len(keys)*keyBytes > summaryBytesMax || int64(len(keys)) != count-s.Dropped || len(s.Gaps()) != 1 {
 		t.Errorf("%d keys are left after revision %d; gaps %q", len(keys), s.Dropped, s.Gaps())
+	}
+}
+
+func TestSummary_OfALongerPeriodHasNoFewerKeys(t *testing.T) {
+	const last = 12
+	padding := strings.Repeat("k", summaryBytesMax/4)
+	listed := 0
+	for first := int64(last); first > 0; first-- {
+		var s Summary
+		for revision := first; revision <= last; revision++ {
+			s.Add(event(fmt.Sprint(revision, padding), revision, 1))
+		}
+		s.Trim()
+		if len(s.Keys()) < listed {
+			t.Errorf("from revision %d on it has %d keys, and from the next %d", first, len(s.Keys()), listed)
+		}
+		listed = len(s.Keys())
 	}
 }
 

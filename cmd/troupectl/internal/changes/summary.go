@@ -12,6 +12,7 @@ import (
 
 const (
 	// summaryBytesMax bounds a Summary, in which a key takes its name and keyOverheadBytes: about 100,000 keys.
+	// Until its last Trim, a Summary may have twice as many, so that it sorts them rarely.
 	summaryBytesMax  = 16 << 20
 	keyOverheadBytes = 120
 )
@@ -52,8 +53,6 @@ type Summary struct {
 	// Compacted, unless 0, is the revision before which the cluster no longer had the wanted events. Of that
 	// time, the summary has only the changes whose values are still current.
 	Compacted int64
-	// StartUnknown means that it lacks those without a known time, which may or may not be within the period.
-	StartUnknown bool
 	// Unexamined, unless empty, is the key from which on even those are missing, and Stopped says why.
 	Unexamined string
 	Stopped    error
@@ -79,24 +78,30 @@ func (s *Summary) Add(event *mvccpb.Event) {
 	key.Revision = event.Kv.GetModRevision()
 	key.Count++
 	s.keys[key.Name] = key
-	if s.bytes > summaryBytesMax {
-		s.dropOlderHalf()
+	if s.bytes > 2*summaryBytesMax {
+		s.Trim()
 	}
 }
 
-// Join adds a summary of other keys. Each has had its own bound, so the keys of neither displace the other's.
+// Join trims and adds a summary of other keys. Each has had its own bound, so the keys of neither displace the other's.
 func (s *Summary) Join(other *Summary) {
 	if s.keys == nil {
 		s.keys = map[string]Key{}
 	}
+	other.Trim()
 	maps.Copy(s.keys, other.keys)
 	s.bytes += other.bytes
 	s.Dropped = max(s.Dropped, other.Dropped)
 }
 
-func (s *Summary) dropOlderHalf() {
+// Trim keeps the newest keys that fit the bound. Call it after the last Add. Otherwise the number of keys depends on
+// when Add has last trimmed them, and a longer period can list fewer.
+func (s *Summary) Trim() {
+	if s.bytes <= summaryBytesMax {
+		return
+	}
 	for _, key := range slices.Backward(s.Keys()) {
-		if s.bytes <= summaryBytesMax/2 {
+		if s.bytes <= summaryBytesMax {
 			return
 		}
 		delete(s.keys, key.Name)

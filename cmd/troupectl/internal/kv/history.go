@@ -15,7 +15,6 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"troupe/cmd/troupectl/internal/changes"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/pager"
 	"troupe/cmd/troupectl/internal/times"
@@ -164,10 +163,6 @@ func (h *history) readTimes(ctx context.Context, timeout time.Duration) {
 	}
 }
 
-func (h *history) period(last int64) changes.Period {
-	return changes.Period{First: h.from, FirstTimed: h.times.FirstTimed(), Last: last}
-}
-
 func (h *history) printAll(ctx context.Context, last int64) error {
 	request := &pb.WatchCreateRequest{Key: []byte(h.key), RangeEnd: []byte(h.end), StartRevision: max(h.from, 1)}
 	request.PrevKv = h.display.Diffs
@@ -201,21 +196,13 @@ func (h *history) printRemains(ctx context.Context, cut compactedError) error {
 	if h.deletions {
 		return nil
 	}
-	first, partial := h.period(cut.oldest).Remains()
-	if partial {
-		h.remark(changes.RemainsLeftOut)
-	}
-	first = max(first, cut.wanted)
-	if first >= cut.oldest {
-		return nil
-	}
 	keys := pager.Range{Key: []byte(h.key), End: []byte(h.end), Revision: cut.oldest, KeysOnly: h.keysOnly}
 	var kept []*mvccpb.Event
 	for pair, err := range pager.New(pager.From(h.env, h.client), keys).All(ctx) {
 		if err != nil {
 			return err
 		}
-		if pair.ModRevision >= first && pair.ModRevision < cut.oldest {
+		if pair.ModRevision >= cut.wanted && pair.ModRevision < cut.oldest {
 			kept = append(kept, &mvccpb.Event{Kv: pair})
 		}
 	}

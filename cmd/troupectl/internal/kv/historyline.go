@@ -20,9 +20,20 @@ type change struct {
 	Value     []byte `json:"value,omitempty"`
 
 	times.Span
+	// TimeUnknown marks a change that --since lists although it may be older.
+	TimeUnknown bool `json:"time_unknown,omitempty"`
+
 	Kind    changes.Kind `json:"kind,omitempty"`
 	Changes int64        `json:"changes,omitempty"`
 	Revert  string       `json:"revert,omitempty"`
+}
+
+// when is the time column. Under --since, "before 14:01:20" would read as if the change were within the period.
+func (c change) when(now time.Time) string {
+	if c.TimeUnknown {
+		return times.Span{}.Text(now)
+	}
+	return c.Text(now)
 }
 
 // printChange adds the time and the revert command, if they are wanted. text is the last column, and below has further
@@ -33,6 +44,9 @@ func (h *history) printChange(c change, text, below string) error {
 		if !c.Exact() {
 			h.remark(h.times.Advice)
 		}
+	}
+	if c.TimeUnknown = !h.since.IsZero() && h.times.Of(c.Revision).Unknown(); c.TimeUnknown && h.showTimes {
+		h.remark("A change whose time is unknown may be older than --since.")
 	}
 	if h.showRevert && c.Revision <= h.compacted {
 		h.remark(fmt.Sprintf("To undo a change up to revision %d, revert needs a continuous backup.", h.compacted))
@@ -49,7 +63,7 @@ func (h *history) printChange(c change, text, below string) error {
 		if !h.printed {
 			h.printColumns(w, "REVISION", now.Format("TIME (MST)"), "OPERATION", "CHANGES", "KEY")
 		}
-		h.printColumns(w, strconv.FormatInt(c.Revision, 10), c.Text(now), operation, strconv.FormatInt(c.Changes, 10), text)
+		h.printColumns(w, strconv.FormatInt(c.Revision, 10), c.when(now), operation, strconv.FormatInt(c.Changes, 10), text)
 		fmt.Fprint(w, below)
 		if c.Revert != "" {
 			fmt.Fprintln(w, "    To undo:", c.Revert)

@@ -45,7 +45,7 @@ func (h *history) printSummary(ctx context.Context, last int64) error {
 // summarize applies --deletions before it groups by key, or a key that was created again would hide its deletion.
 func (h *history) summarize(ctx context.Context, last int64) (*changes.Summary, error) {
 	if !h.deletions {
-		return Summarize(ctx, h.env, h.client, h.key, h.end, h.period(last), 0)
+		return Summarize(ctx, h.env, h.client, h.key, h.end, changes.Period{First: h.from, Last: last}, 0)
 	}
 	first := max(h.from, 1)
 	var summary changes.Summary
@@ -53,6 +53,7 @@ func (h *history) summarize(ctx context.Context, last int64) (*changes.Summary, 
 		summary.Add(&mvccpb.Event{Kv: &mvccpb.KeyValue{Key: key, ModRevision: revision}})
 	}
 	compacted, err := Deletions(ctx, h.env, h.client, []byte(h.key), []byte(h.end), first, last, add)
+	summary.Trim()
 	summary.Compacted = compacted
 	return &summary, err
 }

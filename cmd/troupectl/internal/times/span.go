@@ -16,6 +16,9 @@ func (s Span) Exact() bool {
 	return !s.NotBefore.IsZero() && s.NotAfter.Sub(s.NotBefore) <= exactSpanMax
 }
 
+// Unknown reports whether the revision may be of any age, as after a restart of all members.
+func (s Span) Unknown() bool { return s.NotBefore.IsZero() }
+
 // Text shows the span in the zone of now. It leaves out the date if the whole span lies on that day.
 func (s Span) Text(now time.Time) string {
 	if s.NotAfter.IsZero() {

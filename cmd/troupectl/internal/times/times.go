@@ -5,7 +5,6 @@ package times
 import (
 	"cmp"
 	"context"
-	"math"
 	"slices"
 	"time"
 
@@ -157,23 +156,12 @@ func (t Table) Of(revision int64) Span {
 // InexactStart is the warning for a start that Since could not place.
 const InexactStart = "The revision at that time is not known, so older changes may be listed too."
 
-// UnknownStart stands for the first revision of a period that begins before all notes.
-const UnknownStart = -1
-
-// FirstTimed returns the oldest revision that is proven to be no older than some time. Without notes, none is.
-func (t Table) FirstTimed() int64 {
-	if !t.Known() {
-		return math.MaxInt64
-	}
-	return t.notes[0].revision + 1
-}
-
-// Since returns the first revision that is not proven to be older than start, or UnknownStart.
+// Since returns the first revision that is not proven to be older than start.
 // Unless exact, that revision and later ones may be older by more than a few seconds.
 func (t Table) Since(start time.Time) (first int64, exact bool) {
 	i, _ := slices.BinarySearchFunc(t.notes, start, func(n note, at time.Time) int { return n.reached.Compare(at) })
 	if i == 0 {
-		return UnknownStart, false
+		return 1, false
 	}
 	first = t.notes[i-1].revision + 1
 	return first, start.Sub(t.Of(first).NotBefore) <= exactSpanMax

@@ -47,7 +47,7 @@ func TestSince_OmitsOnlyWhatIsProvenOlder(t *testing.T) {
 		first int64
 		exact bool
 	}{
-		{48 * time.Hour, UnknownStart, false},
+		{48 * time.Hour, 1, false},
 		{time.Hour, 11, true}, {600 * time.Second, 11, true}, {450 * time.Second, 21, true},
 		{2 * time.Minute, 31, false}, {time.Second, 41, true},
 	} {
