@@ -49,6 +49,7 @@ func TestUser_IsNeverThatOfTheCertificate(t *testing.T) {
 	late := startUI(t, with("--user=alice:apple --dial-timeout=1s --command-timeout=5s")...)
 	must(t, contains(late.get("key?key=/payroll").body, "!hunter2"))
 	late.get("members").is(http.StatusOK, "no quorum")
+	must(t, contains(late.get("leases").body, "!Keys come from"))
 	late.post("doctor", "").is(http.StatusOK, "quorum")
 	if !harness.EtcdStandsIn() { // etcd checks no password without a quorum
 		late.get("key?key=/alice/a").is(http.StatusOK, "hers")

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"html/template"
@@ -152,26 +151,28 @@ func (v *visit) showValue(stored []byte) valueView {
 		}
 		return text
 	}
-	show := func(data []byte, markup func(string) template.HTML) template.HTML {
-		if m := locate(pattern, data); m != nil {
+	show := func(data []byte, m *valueMatch, markup func(string) template.HTML) template.HTML {
+		if m != nil {
 			return m.mark(cut(string(data), m.end+firstBytes), markup)
 		}
 		return markup(cut(string(data), firstBytes))
 	}
 	switch view.Form {
 	case "json":
-		view.Markup = show(indented, jsonMarkup)
+		view.Markup = show(indented, locate(pattern, indented), jsonMarkup)
 	case "yaml":
-		value, view.Fold = v.foldObject(value)
-		view.Markup = show(value, yamlMarkup)
+		var m *valueMatch
+		value, m, view.Fold = v.objectAtMatch(pattern, stored, value)
+		view.Markup = show(value, m, yamlMarkup)
 	case "hex":
 		limit := firstBytes
-		if m := locate(pattern, stored); m != nil {
+		m := locate(pattern, stored)
+		if m != nil {
 			limit += m.end
 		}
-		view.Markup = textMarkup(hex.Dump([]byte(cut(string(stored), limit))))
+		view.Markup = hexMarkup([]byte(cut(string(stored), limit)), m)
 	default:
-		view.Markup = show(value, textMarkup)
+		view.Markup = show(value, locate(pattern, value), textMarkup)
 	}
 	return view
 }

@@ -41,6 +41,8 @@ type leaseView struct {
 	Next    string
 	// Note says why the keys are not known.
 	Note string
+	// Decimal, unless 0, is another live lease, which the typed ID names as a decimal number.
+	Decimal int64
 }
 
 // Ended reports whether the lease has expired, was revoked, or never existed.
@@ -164,8 +166,13 @@ func (v *visit) jumpToLease() error {
 		if err != nil {
 			return err
 		}
-		if leases[0].Ended() && !leases[1].Ended() {
+		switch {
+		case leases[1].Ended() || id == decimal:
+		case leases[0].Ended():
 			id = decimal
+		default:
+			v.redirect(leaseLink(id).With("decimal", strconv.FormatInt(decimal, 10)))
+			return nil
 		}
 	}
 	v.redirect(leaseLink(id))
@@ -182,6 +189,7 @@ func (v *visit) lease() error {
 	if err != nil {
 		return err
 	}
+	view.Decimal, _ = strconv.ParseInt(v.Here.Get("decimal"), 10, 64) // the page does without its note
 	// The API returns all keys of a lease at once. Of a large one, only the time is kept current.
 	v.Polls = !view.Ended() && view.Note == "" && view.Further == 0 && v.Here.Get("from") == ""
 	return render(v, http.StatusOK, "lease", view)

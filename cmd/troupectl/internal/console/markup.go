@@ -1,6 +1,7 @@
 package console
 
 import (
+	"encoding/hex"
 	"html"
 	"html/template"
 	"regexp"
@@ -78,9 +79,35 @@ func locate(pattern *search.Pattern, value []byte) *valueMatch {
 	}
 	start, end, found := pattern.First(value)
 	if !found {
+		start, end, found = pattern.FirstEscaped(value)
+	}
+	if !found {
 		return nil
 	}
 	return &valueMatch{start, end}
+}
+
+// hexMarkup shows a hex dump. It marks a match, which may be nil, in the column of characters.
+func hexMarkup(value []byte, m *valueMatch) template.HTML {
+	// The layout is that of hex.Dump.
+	const rowBytes, rowWidth, charactersAt = 16, 79, 61
+	dump := hex.Dump(value)
+	var out strings.Builder
+	done := 0
+	if m != nil {
+		open := `<mark id="match" class="passed">`
+		for at := m.start; at < m.end; {
+			count := min(m.end-at, rowBytes-at%rowBytes)
+			first := at/rowBytes*rowWidth + charactersAt + at%rowBytes
+			writeElement(&out, "", dump[done:first], "")
+			done = first + count
+			writeElement(&out, open, dump[first:done], "</mark>")
+			open = `<mark class="passed">`
+			at += count
+		}
+	}
+	writeElement(&out, "", dump[done:], "")
+	return template.HTML(out.String())
 }
 
 // mark shows a text with its match, to which the page scrolls. That line has no colours: a match can cut a string.

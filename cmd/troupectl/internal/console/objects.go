@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"troupe/cmd/troupectl/internal/kube"
+	"troupe/cmd/troupectl/internal/search"
 	"troupe/cmd/troupectl/internal/values"
 )
 
@@ -30,6 +31,26 @@ func (v *visit) foldObject(yaml []byte) ([]byte, *label) {
 	}
 	folded := fmt.Appendf(nil, "  managedFields: # %d lines are folded\n", bytes.Count(managed, []byte("\n")))
 	return slices.Concat(before, folded, after), &label{"Show managedFields", v.Here.With("managed", "1")}
+}
+
+// objectAtMatch is foldObject with the match of a search, which may be nil. If the folded YAML does not show the
+// match, it returns the whole YAML. A match within an escaped or base64 string marks the rest of that string's line.
+func (v *visit) objectAtMatch(pattern *search.Pattern, stored, yaml []byte) ([]byte, *valueMatch, *label) {
+	folded, fold := v.foldObject(yaml)
+	if m := locate(pattern, folded); m != nil || pattern == nil {
+		return folded, m, fold
+	}
+	if m := locate(pattern, yaml); m != nil {
+		return yaml, m, nil
+	}
+	whole, escaped, _ := kube.DecodeWithEscaped(stored) // it has been decoded before
+	for _, e := range escaped {
+		if _, _, found := pattern.First([]byte(e.Text)); found {
+			line, _, _ := bytes.Cut(whole[e.Offset:], []byte("\n"))
+			return whole, &valueMatch{e.Offset, e.Offset + len(line)}, nil
+		}
+	}
+	return folded, nil, fold
 }
 
 // compareObjects returns nil where the usual diff is right, such as when only managedFields differ.

@@ -45,6 +45,9 @@ func (v *visit) Writable() bool {
 	return v.writable && v.cluster.KnownRights().On(keysOf(listing.Query{})).Write != access.None
 }
 
+// KnowsRights reports whether Writable rests on the user's permissions, and not on --write alone.
+func (v *visit) KnowsRights() bool { return v.cluster.KnownRights().Known() }
+
 // MayCreateIn reports whether the console and the user may write some key with a prefix.
 func (v *visit) MayCreateIn(prefix string) bool {
 	return v.writable && v.cluster.Rights(v.ctx).On(keysOf(listing.Query{Prefix: prefix})).Write != access.None

@@ -100,7 +100,9 @@ type visit struct {
 	// Gone is a compacted revision that the user has asked for, instead of which the page shows what still exists.
 	Gone   int64
 	Source cluster.Source
-	Crumbs []label
+	// LacksQuorum says that the page needs one, and so shows nothing from a Source that is alone.
+	LacksQuorum bool
+	Crumbs      []label
 	// Live is the URL of the page's updates, if it has any. Polls makes the browser fetch the page again instead.
 	Live  string
 	Polls bool
@@ -129,13 +131,14 @@ func (c *console) serve(w http.ResponseWriter, r *http.Request, section string, 
 func (v *visit) connect() (err error) {
 	v.Source, err = v.cluster.Source(v.ctx)
 	if err == nil && v.writable {
-		v.cluster.Rights(v.ctx) // for Writable
+		v.cluster.LearnRights(v.ctx) // for Writable
 	}
 	return err
 }
 
 func (v *visit) needQuorum() error {
-	if v.Source.Alone != "" {
+	v.LacksQuorum = v.Source.Alone != ""
+	if v.LacksQuorum {
 		return &problem{status: http.StatusServiceUnavailable, Sentence: "This needs a quorum. " + v.Source.Trouble()}
 	}
 	return nil

@@ -50,6 +50,8 @@ type change struct {
 	Present *mvccpb.KeyValue
 	Value   string
 	Lease   int64
+	// PutsBack is the revision that has written Value before, or 0.
+	PutsBack int64
 
 	Hidden  bool
 	Diff    *diffView
@@ -115,14 +117,24 @@ func (v *visit) needWriteFlag() error {
 	return nil
 }
 
-func (v *visit) changeForm() (err error) {
+// readPresent sets c.Present. A user who may only write a key is denied here.
+func (v *visit) readPresent(c *change) (err error) {
+	c.Present, _, err = v.read(c.Key, 0)
+	if errors.Is(err, rpctypes.ErrPermissionDenied) {
+		return &problem{status: http.StatusForbidden, Sentence: "Your user has no permission to read this key.",
+			Detail: "The console compares before it writes, so it needs read permission as well as write permission. " +
+				`"troupectl put" and "troupectl del" need only write permission.`}
+	}
+	return err
+}
+
+func (v *visit) changeForm() error {
 	c := &change{Do: operation(v.Here.Get("do")), Key: v.Here.Get("key")}
 	v.locate(c.Key)
 	if c.Do == create {
 		return render(v, http.StatusOK, "change", c)
 	}
-	c.Present, _, err = v.read(c.Key, 0)
-	if err != nil {
+	if err := v.readPresent(c); err != nil {
 		return err
 	}
 	if c.Present == nil && (c.Do == edit || c.Do == remove) { // it was deleted after its page was made
@@ -148,8 +160,7 @@ func (v *visit) submitChange() error {
 	if err != nil {
 		return err
 	}
-	c.Present, _, err = v.read(c.Key, 0)
-	if err != nil {
+	if err := v.readPresent(c); err != nil {
 		return err
 	}
 	if !exact {
@@ -280,6 +291,7 @@ func (v *visit) planPutBack(c *change) error {
 	}
 	c.Value = string(old.Value)
 	c.Lease = old.Lease
+	c.PutsBack = old.ModRevision
 	if c.Present.GetLease() != 0 {
 		c.Warning = "That version had no lease, so the key will no longer expire."
 	}

@@ -15,7 +15,8 @@ func (j *judgement) pauses() {
 		if longest := value(series); longest > j.limits.pause.Seconds() {
 			j.find(warning, m, fmt.Sprintf("its process was paused for %.1fs within the last ten minutes", longest),
 				"A pause can cause an election, and look like a slow disk or link. A process cannot see why it did not "+
-					"run, so ask its host. The server log has the time of each pause. --max-pause accepts a known one.")
+					"run, so ask its host. The server log has the time of each pause. "+
+					"`troupectl doctor --max-pause DURATION` accepts a known one.")
 		}
 	}
 }

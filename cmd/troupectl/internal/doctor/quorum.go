@@ -158,7 +158,8 @@ func (j *judgement) peers() {
 		if len(distant) > 0 {
 			j.find(warning, m, fmt.Sprintf("most round trips to %s took over %s", names(distant), j.limits.peerLatency),
 				"Check the network and CPU load. If the distance is intended, give all members a --heartbeat-interval "+
-					"of one round trip and an --election-timeout of ten, and raise --max-peer-latency.")
+					"of one round trip and an --election-timeout of ten. "+
+					"`troupectl doctor --max-peer-latency DURATION` then accepts it.")
 		}
 	}
 }

@@ -16,6 +16,8 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/health"
+	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/proto"
@@ -134,6 +136,7 @@ func (c *pastCluster) listen(t *testing.T) (endpoint string) {
 	pb.RegisterKVServer(server, c)
 	pb.RegisterWatchServer(server, c)
 	pb.RegisterMaintenanceServer(server, c)
+	healthpb.RegisterHealthServer(server, health.NewServer())
 	go func() { _ = server.Serve(listener) }() // it ends with Stop
 	t.Cleanup(server.Stop)
 	return listener.Addr().String()

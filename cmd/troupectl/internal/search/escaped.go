@@ -45,6 +45,39 @@ func (p *Pattern) escapedLines(value []byte, escaped []kube.Escaped, limit int) 
 	return lines, more
 }
 
+// FirstEscaped is First for the strings of JSON that have escapes. The offsets are those in the document.
+func (p *Pattern) FirstEscaped(document []byte) (start, end int, found bool) {
+	if p.anchored || !p.mayMatchInJSON(document) {
+		return 0, 0, false
+	}
+	for _, e := range escapedInJSON(document) {
+		if start, end, found := p.First([]byte(e.Text)); found {
+			first := e.Offset + 1
+			literal := document[first:closingQuote(document, e.Offset)]
+			return first + escapedOffset(literal, start), first + escapedOffset(literal, end), true
+		}
+	}
+	return 0, 0, false
+}
+
+// escapedOffset converts an offset in a string's text to one in its JSON, without the quotes.
+func escapedOffset(literal []byte, offset int) (escaped int) {
+	for offset > 0 && escaped < len(literal) {
+		r, size := utf8.DecodeRune(literal[escaped:])
+		if r == '\\' {
+			r, size = unescape(literal[escaped+1:])
+			size++
+		}
+		escaped += size
+		if utf16.IsSurrogate(r) {
+			offset -= utf8.UTFMax / 2
+		} else {
+			offset -= utf8.RuneLen(r)
+		}
+	}
+	return escaped
+}
+
 func hasAnchor(expression *syntax.Regexp) bool {
 	anchors := []syntax.Op{syntax.OpBeginLine, syntax.OpEndLine, syntax.OpBeginText, syntax.OpEndText}
 	return slices.Contains(anchors, expression.Op) || slices.ContainsFunc(expression.Sub, hasAnchor)

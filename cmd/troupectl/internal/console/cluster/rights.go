@@ -17,9 +17,17 @@ type rights struct {
 
 // Rights returns what the user may do. While they cannot be read, the last ones hold.
 func (c *Cluster) Rights(ctx context.Context) access.Own {
+	if c.env.UserName() == "" { // no answer would limit what a page offers
+		return c.KnownRights()
+	}
+	return c.LearnRights(ctx)
+}
+
+// LearnRights is Rights, but also asks for a user without a name, who may do everything if authentication is off.
+func (c *Cluster) LearnRights(ctx context.Context) access.Own {
 	last := c.rights.Load()
 	client := c.preferred.Load()
-	if time.Since(last.read) < rightsAge || client == nil || c.env.UserName() == "" {
+	if time.Since(last.read) < rightsAge || client == nil {
 		return last.Own
 	}
 	ctx, cancel := c.env.Timeout(ctx)
