@@ -145,15 +145,15 @@ var plainWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
 
 // commandOf makes a command line for a POSIX shell. Clients choose the words, which must be typable.
 func commandOf(verb string, words ...string) string {
-	command := "troupectl " + verb
+	command := []string{"troupectl", verb}
 	if slices.ContainsFunc(words, func(word string) bool { return strings.HasPrefix(word, "-") }) {
-		command += " --"
+		command = append(command, "--")
 	}
 	for _, word := range words {
 		if !plainWord.MatchString(word) {
 			word = "'" + strings.ReplaceAll(word, "'", `'"'"'`) + "'"
 		}
-		command += " " + word
+		command = append(command, word)
 	}
-	return command
+	return strings.Join(command, " ")
 }

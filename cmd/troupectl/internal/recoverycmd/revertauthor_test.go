@@ -16,8 +16,8 @@ func TestAuthorship_KeepsOnlyTheTransientKeysOfTheUsersTransactions(t *testing.T
 		keys: comparison{result.key: result}, last: map[*revertKey]archivedChange{}, builtOn: map[uint64]struct{}{},
 		authors: map[string]bool{}}
 	change := func(user string, keys ...string) {
-		c := replay.Change{Request: &pb.InternalRaftRequest{Header: &pb.RequestHeader{Username: user}, Txn: &pb.TxnRequest{}}}
-		c.Revision = proto.Revision(a.seen + 1)
+		request := &pb.InternalRaftRequest{Header: &pb.RequestHeader{Username: user}, Txn: &pb.TxnRequest{}}
+		c := replay.Change{Request: request, Revision: proto.Revision(a.seen + 1)}
 		for _, key := range keys {
 			c.Events = append(c.Events, proto.Event{Key: []byte(key)})
 		}
