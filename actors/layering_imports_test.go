@@ -30,7 +30,7 @@ var layers = map[string][][]string{
 		{"wire", "telemetry", "lockqueue"}, {"intake"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
 	},
 	"cmd/node": {
-		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config", "samedata"},
+		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config", "protections", "samedata"},
 		{"bootstrap", "sockets"}, {"datafiles"}, {"archiverules", "repair"}, {"start"}, {""},
 	},
 	"cmd/internal/backup": {

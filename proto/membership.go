@@ -27,6 +27,10 @@ type Membership struct {
 	// Vacancy is a digest of the members that the removal of a dead voter left, while a standby has yet to take its seat.
 	// Otherwise it is empty, or the digest of an earlier membership.
 	Vacancy string
+	// Settings has what each member has published. A member without an entry has not published, or has not started.
+	Settings map[MemberID]*MemberSettings
+	// Revocations may be nil.
+	Revocations *Revocations
 }
 
 // Lowering is an entry that lowered the cluster version, and the version before it. The log up to that entry may hold

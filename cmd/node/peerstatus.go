@@ -3,6 +3,7 @@ package node
 import (
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
+	"troupe/proto/archivehealth"
 	"troupe/raftactor/transport/peerapi"
 )
 
@@ -35,9 +36,18 @@ func (m localMember) Status() peerapi.Status {
 		}
 	}
 	if m.t.archive != nil {
-		s.Archive = new(m.t.archive.Report())
+		s.Archive = new(m.t.ArchiveReport())
 	}
 	return s
+}
+
+// ArchiveReport returns the state of the continuous backup. The member must have --backup-url.
+func (t *Troupe) ArchiveReport() archivehealth.Report {
+	r := t.archive.Report()
+	if store := t.settings.Backup.Store; t.Membership().KeyAgreement(store) != nil {
+		r.KeysAgreedFor = store
+	}
+	return r
 }
 
 // DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database. A

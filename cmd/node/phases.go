@@ -35,6 +35,9 @@ func (t *Troupe) phases() []actors.Phase {
 	if t.Versions != nil {
 		add("versions", time.Second, "decides nothing more", t.Versions.Stop)
 	}
+	if t.protections != nil {
+		add("protections", time.Second, "proposes nothing more", t.protections.Stop)
+	}
 	if t.Auth != nil {
 		add("auth", time.Second, "waiting logins fail; tokens can still be registered and checked", t.Auth.Stop)
 	}

@@ -98,6 +98,7 @@ var campaigns = []campaign{
 				{"failed-syncs", 5, 90, "^TestFailedSyncs$", simSeeds},
 				{"concurrent-changes", 5, 45, "^TestConcurrentChanges$", simSeeds},
 				{"small-learners", 2, 18, "^TestSmallLearners$", simSeeds},
+				{"settings", 5, 24, "^TestSettings$", simSeeds},
 				{"forced-out", 1, 24, "^TestForcedOut$", simSeeds},
 				{"removals", 5, 200, "^TestRemovals$", simSeeds},
 				{"locks", 8, 90, "^TestLocks$", simSeeds},

@@ -49,10 +49,6 @@ func (p *process) wireArchive(cfg archiveactor.Config) archiveactor.Config {
 	cfg.WallClock = func(now time.Time) time.Time { return now.Add(p.clockError) }
 	p.archiver.metrics, p.archiver.readFrom = prometheus.NewRegistry(), map[string]*volume{}
 	cfg.Metrics = p.archiver.metrics
-	if b := p.w.backups; b != nil && b.forgetsRetention && p.chainList != nil {
-		cfg.Retention /= 4
-		cfg.DefaultRetention = true
-	}
 	return p.mutateArchive(cfg)
 }
 

@@ -5,19 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
-	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"sort"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
-	"github.com/rs/zerolog"
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/objectstore/storetest"
@@ -47,36 +42,6 @@ type archiver struct {
 	answers   int
 	// readFrom says where it has last found an object of each chain.
 	readFrom map[string]*volume
-	// lastLost is the newest entry that the actor named when it last began to report lost moments.
-	// recordedThen is the retention that the archive recorded at that time.
-	lastLost     proto.Index
-	recordedThen int64
-}
-
-// lostEntries matches the warning with which that report begins. The metrics do not name the entries.
-var lostEntries = regexp.MustCompile(`"entries between \d+ and (\d+), up to`)
-
-// logger passes the warnings of a process in a backup run to a lossLog.
-func (p *process) logger() zerolog.Logger {
-	log := p.w.logger(p.Name)
-	switch {
-	case p.w.backups == nil:
-		return log
-	case *verbose:
-		return log.Output(io.MultiWriter(os.Stdout, lossLog{p}))
-	}
-	return zerolog.New(lossLog{p}).Level(zerolog.WarnLevel)
-}
-
-// lossLog reads the log of a process.
-type lossLog struct{ p *process }
-
-func (l lossLog) Write(line []byte) (int, error) {
-	if match := lostEntries.FindSubmatch(line); match != nil {
-		l.p.archiver.lastLost = proto.Index(must(strconv.ParseUint(string(match[1]), 10, 64)))
-		l.p.archiver.recordedThen = l.p.w.archive.retentionMillis
-	}
-	return len(line), nil
 }
 
 // report is what a member's metrics say.
@@ -118,21 +83,6 @@ type audit struct {
 	// at is the time of the journal's present entry.
 	at     time.Duration
 	copies map[*volume]*volumeCopy
-	// prunedBy has the pruning that made an entry unrestorable.
-	prunedBy map[proto.Index]pruning
-}
-
-// pruning has the deleting member's retention, and the one that the archive recorded at the time.
-type pruning struct {
-	retention      time.Duration
-	recordedMillis int64
-}
-
-// unknownTo reports whether a member that has read this record cannot know the pruning's retention. Either that was not
-// recorded yet, or a writer with a longer retention has replaced the record since.
-func (p pruning) unknownTo(readMillis int64) bool {
-	shorterThan := func(millis int64) bool { return millis == archive.KeepAll || p.retention.Milliseconds() < millis }
-	return p.retention > 0 && (shorterThan(p.recordedMillis) || shorterThan(readMillis))
 }
 
 type volumeCopy struct {
@@ -154,8 +104,7 @@ func (w *world) record(step func(*audit)) {
 }
 
 func (w *world) auditBackup(scratchDir string) {
-	a := &audit{world: w, path: filepath.Join(scratchDir, "db"), copies: map[*volume]*volumeCopy{},
-		prunedBy: map[proto.Index]pruning{}}
+	a := &audit{world: w, path: filepath.Join(scratchDir, "db"), copies: map[*volume]*volumeCopy{}}
 	for _, step := range w.backups.journal {
 		if step(a); w.failure != nil {
 			w.failure.at = a.at
@@ -231,27 +180,21 @@ func (p *process) checkPlaintext(v *volume, name string) {
 	}
 }
 
-// noteDeleted checks that a deletion leaves every state restorable that the deleter's retention keeps, and the newest.
+// noteDeleted checks that a deletion leaves every state restorable that the longest retention keeps, and the newest.
 func (p *process) noteDeleted(v *volume, name string) {
-	retention, recorded := p.archiver.flags.retention, p.w.archive.retentionMillis
+	expired, retentions := p.expiredUntil()
 	p.w.record(func(a *audit) {
 		before, c := a.restorable(v), a.copyOf(v)
 		c.chains = nil
 		_ = c.Delete(context.Background(), name) // a store in memory does not fail
-		after, oldest := a.restorable(v), proto.Index(0)
-		if retention > 0 {
-			oldest = a.indexAt(a.at - retention)
-		}
+		after, oldest := a.restorable(v), a.indexAt(expired)
 		for i := range a.log {
 			// The state at the cutoff counts only if the archive shows for how long it lasted.
 			kept := i > int(oldest) || i == int(oldest) && before[i+1] || !slices.Contains(before[i+1:], true)
 			if before[i] && !after[i] && kept {
-				a.fail(pruningKeeps, "%s, with a retention of %v, has deleted %s, and so entry %d of %v", p.Name, retention,
+				a.fail(pruningKeeps, "%s, with a retention of %s, has deleted %s, and so entry %d of %v", p.Name, retentions,
 					name, i, a.log[i].time)
 				return
-			}
-			if before[i] && !after[i] {
-				a.prunedBy[proto.Index(i)] = pruning{retention, recorded}
 			}
 		}
 		a.count["deletion checked"]++
@@ -293,7 +236,7 @@ func (w *world) sampleReport(p *process) {
 	if p.archiver.answers < answersToNotice {
 		volumes = append(volumes, p.archiver.former...)
 	}
-	key := w.oneKeyOf(p.archiver.flags.keys)
+	key := w.oneKeyOf(w.keysNamed(strings.Fields(p.troupe.ArchiveReport().Keys)))
 	w.record(func(a *audit) {
 		var errs []error
 		for i, v := range volumes {
@@ -310,19 +253,14 @@ func (w *world) sampleReport(p *process) {
 }
 
 // checkIncomplete lets a member report lost moments only once a store has been exchanged. Pruning is no loss, unless a
-// wrong clock makes what it deletes look young, or the others cannot know the retention by which it went.
+// wrong clock makes what it deletes look young.
 func (w *world) checkIncomplete(p *process, r report) {
 	switch b := w.backups; {
 	case !r.incomplete:
 	case b.exchanged:
 		w.count["report of lost moments"]++
 	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock):
-		last, read := p.archiver.lastLost, p.archiver.recordedThen
-		w.record(func(a *audit) {
-			if !a.excused(unrecordedRetention, a.prunedBy[last].unknownTo(read)) {
-				a.fail(reportRestores, "%s reports lost moments up to entry %d, but only pruning has deleted any", p.Name, last)
-			}
-		})
+		w.fail(reportRestores, "%s reports lost moments, but only pruning has deleted any", p.Name)
 	}
 }
 

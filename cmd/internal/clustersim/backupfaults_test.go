@@ -72,8 +72,12 @@ type backupRun struct {
 	firstWrongClock time.Duration
 	// exchanged is set once a store has been mounted in place of another.
 	exchanged bool
+	// keyed is set once a member has started with keys.
+	keyed bool
 	// began is the start of the first calm period.
 	began time.Duration
+	// authority is nil unless the members have revocation lists.
+	authority *authority
 	// journal is what auditBackup replays.
 	journal []func(*audit)
 }
@@ -130,7 +134,11 @@ func (p *process) applyBackupFlags(cfg *node.Config) {
 	}
 	a, f := &cfg.Archive, p.flags
 	a.FlushInterval, a.BaseInterval, a.Retention = f.flush, f.base, f.retention
+	if p.w.backups.forgetsRetention && p.chainList != nil {
+		a.Retention, a.DefaultRetention = a.Retention/4, true
+	}
 	a.EncryptTo = strings.Join(recipients, ",")
+	p.w.backups.keyed = p.w.backups.keyed || f.keys != 0
 	p.archiver.flags, p.archiver.started = f, p.w.now()
 	p.w.logf("%s: starts with %+v, and its clock is %v ahead", p.Name, f, p.clockError)
 }
@@ -371,7 +379,8 @@ func (w *world) changeIntervals(p *process) {
 func (w *world) endBackupFaults() {
 	w.faulty = false
 	keys, clocksStay := w.anyProcess().flags.keys, w.oneIn(4)
-	if keys == 0 && w.archive.shared.keyed { // members without keys would rightly refuse it for good
+	// Members without keys would rightly go on with the earlier ones, or refuse the store for good.
+	if keys == 0 && w.backups.keyed {
 		keys = w.drawKeys()
 	}
 	for _, m := range w.members {

@@ -34,8 +34,6 @@ type volume struct {
 	readOnlyUntil   time.Duration
 	// encrypted says since when each chain has had an encrypted segment.
 	encrypted map[string]time.Duration
-	// keyed is set once a member with keys has sent it an object. Even an empty segment names them.
-	keyed bool
 	// strays are the objects that were on their way to another volume when this one was mounted.
 	strays []string
 }
@@ -69,8 +67,6 @@ type bucket struct {
 	// chains are those that were begun, and writers maps each to the member that created its last segment.
 	chains  []string
 	writers map[string]string
-	// retentionMillis is the last one that a segment has recorded.
-	retentionMillis int64
 	// earlier is the log of the cluster before a restore, and earlierSeries are the series that it began.
 	earlier               []*entry
 	series, earlierSeries []string
@@ -130,7 +126,6 @@ func (c bucketClient) Create(ctx context.Context, name string, data []byte) erro
 	if w.chaotic() && w.oneIn(w.archive.glitchOdds/2) {
 		w.note("object arrives late", c.p.member)
 		v, delay := w.volume(c.p.member), w.upTo(requestDelayElections*w.cfg.Election)
-		c.noteKeys(v, name)
 		w.clock.AfterFunc(delay, func() { _ = c.create(v, meant, name, data) }) // nobody hears the answer
 		return errStoreAway
 	}
@@ -150,7 +145,7 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 			w.note("object reaches another store", c.p.member)
 			v.strays = append(v.strays, name)
 		}
-		c.noteKeys(v, name)
+		c.p.checkBackupKeys(data)
 		c.p.checkDrillCreated(name)
 		c.p.noteCreated(v, name, data)
 	}
@@ -185,14 +180,7 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 		w.note("archive final segment", c.p.member)
 	}
 	b.writers[chain] = head.Member
-	if run := head.Segment.Run; run != nil {
-		b.retentionMillis = cmp.Or(run.RetentionMillis, b.retentionMillis)
-	}
 	return nil
-}
-
-func (c bucketClient) noteKeys(v *volume, name string) {
-	v.keyed = v.keyed || c.p.archiver.flags.keys != 0 && chainOf(name) != name
 }
 
 // refusal says why a volume does not take an object.

@@ -130,10 +130,6 @@ var (
 	misleadingClock = newLimit("time misled by a wrong clock",
 		"After a wrong clock, a report's age is too low, a time is not covered, or the error looks like downtime.",
 		"a wrong clock can shift them unnoticed")
-	unrecordedRetention = newLimit("moments lost to a shorter retention",
-		"A member reports lost moments, and a pruning has deleted the newest of them. Its retention was shorter than "+
-			"the one that the archive recorded, at the pruning or when the report began.",
-		"has pruned before it could record that in the archive")
 	historiesUnordered = newLimit("wrong clock hides the order of two histories",
 		"A restore of the latest moment finds several histories, because the present one began under a wrong "+
 			"clock.",

@@ -74,6 +74,7 @@ type entry struct {
 	time      time.Duration
 	// before and after are the memberships around the batch in which it was first applied.
 	before, after *proto.Membership
+	settings      sharedSettings
 }
 
 func (w *world) head() *entry { return w.log[len(w.log)-1] }
@@ -125,6 +126,7 @@ func (r recorder) Apply(b *proto.Batch) error {
 	}
 	if len(w.log) > known && len(w.log) > len(w.founders) {
 		w.reconfigure(b.Membership)
+		w.checkRevocations(b.Membership)
 		for _, e := range w.log[known:] {
 			e.after = w.membership()
 		}
@@ -136,6 +138,7 @@ func (r recorder) Apply(b *proto.Batch) error {
 func (w *world) commit(c *proto.Command, request []byte) {
 	e := &entry{index: c.Index, term: c.Term, request: request, model: w.head().model, appliedAt: w.tick(), time: w.now()}
 	e.before, e.after = w.membership(), w.membership()
+	e.settings = w.settingsAfter(w.head().settings, c)
 	w.log = append(w.log, e)
 	if c.Request == nil {
 		return

@@ -146,6 +146,15 @@ func (s archiveSource) Read(ctx context.Context, after, through proto.Index) ([]
 	return entries, err
 }
 
+// Policy lets a mutated member cut the other members' retentions, as it cuts its own.
+func (s archiveSource) Policy() archiveactor.Policy {
+	policy := s.Source.Policy()
+	for i := 0; s.p.w.bug == shortRetention && i < len(policy.OtherRetentions); i++ {
+		policy.OtherRetentions[i].Age /= 4
+	}
+	return policy
+}
+
 // mutateArchive applies the mutations of the archive's settings and store.
 func (p *process) mutateArchive(cfg archiveactor.Config) archiveactor.Config {
 	switch p.w.bug {

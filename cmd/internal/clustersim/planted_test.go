@@ -81,6 +81,9 @@ func (m mistake) test() string {
 	if slices.Contains(startMistakes, m) {
 		return "TestStarts"
 	}
+	if slices.Contains(settingsMistakes, m) {
+		return "TestSettings"
+	}
 	if m.checker == historiesApart || m.checker == founderListens {
 		return "TestLostFounders"
 	}

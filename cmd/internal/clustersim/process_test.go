@@ -55,6 +55,8 @@ type member struct {
 	chainList, originFile, memoryFile []byte
 	// flags are those of the next start.
 	flags backupFlags
+	// list is the position of its revocation list in authority.lists.
+	list int
 	// mountPoint, unless nil, is what the member finds in place of the shared volume.
 	mountPoint *volume
 	// clockError is how far the machine's wall clock is ahead.
@@ -164,9 +166,10 @@ func (p *process) main() {
 	}
 	cfg.LeaderPriority = w.priorities[p.ID-1]
 	p.applyBackupFlags(&cfg)
+	p.applyRevocationList(&cfg)
 	var err error
 	p.troupe, err = node.Assemble(cfg, node.Seams{
-		Log: p.logger(), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDamageable,
+		Log: p.w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openDamageable,
 		Random: w.random.Float64, CommitLog: w.wrapCommitLog,
 		Fatal: func(_ string, reason any, stack []byte) {
 			if !p.exitsForFailedSync() {

@@ -35,6 +35,7 @@ func (w *world) restoreInto(size int) {
 	w.sleep(time.Second)
 	w.archive.earlier, w.archive.earlierSeries = w.log, slices.Clone(w.archive.series)
 	w.found(size)
+	w.changeSettingsAtRestore()
 	for range size {
 		w.log = append(w.log, &entry{model: state, appliedAt: w.tick(), time: w.now(), before: w.membership(),
 			after: w.membership()})

@@ -146,6 +146,11 @@ func simulateCluster(t *testing.T, seed uint64, bug mutation) *world {
 	if w.configureArchive(seed); planned && isBackupSeed(seed) {
 		w.planBackupRun(backupPlans[seed/8%uint64(len(backupPlans))])
 	}
+	return w.playCluster(t, size)
+}
+
+// playCluster runs the scenario, and then checks the archive.
+func (w *world) playCluster(t *testing.T, size int) *world {
 	w.found(size)
 	scratchDir := t.TempDir() // for the downloads of restores
 	defer w.close()
@@ -184,7 +189,7 @@ func (w *world) addMember(joiner bool) *member {
 	m.joiner = joiner
 	m.watchers = []*watcher{{key: keyOf(0), end: keyOf(lockSlot + 1), from: 1}}
 	if w.backups != nil {
-		m.flags = w.backups.flags
+		m.flags, m.list = w.backups.flags, 1
 	}
 	w.mutateStorage(m)
 	return m
@@ -236,6 +241,7 @@ func (w *world) scenario() {
 	w.checkHistory()
 	if w.backups != nil {
 		w.checkBackupRecovery()
+		w.awaitRevocations()
 	}
 	w.awaitArchive()
 	w.outliveRetention()

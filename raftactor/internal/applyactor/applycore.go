@@ -130,7 +130,7 @@ func (a *Core) internal(r *etcdserverpb.InternalRaftRequest, index proto.Index) 
 	case r.ClusterVersionSet != nil:
 		next, writes = membership.ApplyClusterVersion(a.Membership, r.ClusterVersionSet, a.Version, index)
 	case r.ClusterMemberAttrSet != nil:
-		next, writes = membership.ApplyAttributes(a.Membership, r.ClusterMemberAttrSet)
+		next, writes = membership.ApplyAttributes(a.Membership, r.ClusterMemberAttrSet, index)
 	case r.DowngradeInfoSet != nil:
 		next, writes = membership.ApplyDowngrade(a.Membership, r.DowngradeInfoSet)
 	case r.DowngradeVersionTest != nil:

@@ -48,8 +48,8 @@ type confStateRecord struct {
 	AutoLeave      bool     `json:"auto_leave"`
 }
 
-func encodeJSON[T proto.Member | MemberContext | downgradeInfo | confStateRecord | v2Node | v2RaftAttributes |
-	v2Attributes](record *T) []byte {
+func encodeJSON[T proto.Member | proto.StoredMember | MemberContext | downgradeInfo | confStateRecord | v2Node |
+	v2RaftAttributes | v2Attributes](record *T) []byte {
 	data, err := json.Marshal(record)
 	actors.Must(err == nil, "a %T cannot be encoded: %v", record, err)
 	return data
@@ -202,10 +202,11 @@ func changeMembers(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext
 		next.Members = slices.DeleteFunc(next.Members, func(x proto.Member) bool { return x.ID == id })
 		next.Removed = append(next.Removed, id)
 		slices.Sort(next.Removed)
-		return next, []proto.BucketWrite{
+		setSettings(next, id, nil)
+		return next, append([]proto.BucketWrite{
 			{Bucket: proto.BucketMembers, Key: memberKey(id), Delete: true},
 			{Bucket: proto.BucketMembersRemoved, Key: memberKey(id), Value: removedValue},
-		}
+		}, settleSettings(m, next, id)...)
 	case cc.GetType() == raftpb.ConfChangeUpdateNode:
 		next.Member(id).PeerURLs = ctx.PeerURLs
 	case ctx.IsPromote:
@@ -216,18 +217,19 @@ func changeMembers(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext
 		})
 		next.Members = slices.Insert(next.Members, at, ctx.Member)
 	}
-	return next, []proto.BucketWrite{MemberWrite(next.Member(id))}
+	return next, []proto.BucketWrite{MemberWrite(next, id)}
 }
 
 // MemberWrite returns the write that stores a member in the members bucket.
-func MemberWrite(m *proto.Member) proto.BucketWrite {
-	return proto.BucketWrite{Bucket: proto.BucketMembers, Key: memberKey(m.ID), Value: EncodeMember(m)}
+func MemberWrite(m *proto.Membership, id proto.MemberID) proto.BucketWrite {
+	record := proto.StoredMember{Member: *m.Member(id), Settings: m.Settings[id]}
+	return proto.BucketWrite{Bucket: proto.BucketMembers, Key: memberKey(id), Value: encodeJSON(&record)}
 }
 
 // ApplyAttributes gives the membership after a ClusterMemberAttrSet. The attributes of a removed member are ignored; an
 // id that never was a member is a broken log, as every member proposes only its own.
-func ApplyAttributes(m *proto.Membership, r *membershippb.ClusterMemberAttrSetRequest) (*proto.Membership,
-	[]proto.BucketWrite) {
+func ApplyAttributes(m *proto.Membership, r *membershippb.ClusterMemberAttrSetRequest,
+	index proto.Index) (*proto.Membership, []proto.BucketWrite) {
 	id := proto.MemberID(r.GetMember_ID())
 	if m.Member(id) == nil {
 		actors.Must(IsRemoved(m, id), "attributes of member %v, which never was one; is --max-learners lower than "+
@@ -238,14 +240,16 @@ func ApplyAttributes(m *proto.Membership, r *membershippb.ClusterMemberAttrSetRe
 	member := next.Member(id)
 	member.Name = r.GetMemberAttributes().GetName()
 	member.ClientURLs = r.GetMemberAttributes().GetClientUrls()
-	write := MemberWrite(member)
+	revocationWrites := applyPublication(next, id, proto.PublicationOf(r), index)
+	otherMembers := settleSettings(m, next, id)
+	writes := slices.Concat([]proto.BucketWrite{MemberWrite(next, id)}, otherMembers, revocationWrites)
 	// etcd 3.6 publishes text that is not UTF-8, which no response could hold. The record has U+FFFD for each such byte.
 	member.Name = string([]rune(member.Name))
 	member.ClientURLs = slices.Clone(member.ClientURLs)
 	for i, address := range member.ClientURLs {
 		member.ClientURLs[i] = string([]rune(address))
 	}
-	return next, []proto.BucketWrite{write}
+	return next, writes
 }
 
 // ApplyClusterVersion gives the membership after a ClusterVersionSet. A version above this program's own stops it: it

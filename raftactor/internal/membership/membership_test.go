@@ -134,14 +134,14 @@ func TestApplyAttributes(t *testing.T) {
 		return &membershippb.ClusterMemberAttrSetRequest{Member_ID: id,
 			MemberAttributes: &membershippb.Attributes{Name: "n", ClientUrls: []string{"http://c:1"}}}
 	}
-	next, writes := ApplyAttributes(three(), set(2))
+	next, writes := ApplyAttributes(three(), set(2), 1)
 	if m := next.Member(2); m.Name != "n" || m.ClientURLs[0] != "http://c:1" || len(writes) != 1 {
 		t.Fatalf("got %+v, %+v", m, writes)
 	}
-	if next, writes := ApplyAttributes(three(), set(9)); len(writes) != 0 || !reflect.DeepEqual(next, three()) {
+	if next, writes := ApplyAttributes(three(), set(9), 1); len(writes) != 0 || !reflect.DeepEqual(next, three()) {
 		t.Fatal("the attributes of a removed member were not ignored")
 	}
-	fixture.MustPanic(t, "attributes of an unknown member", func() { ApplyAttributes(three(), set(77)) })
+	fixture.MustPanic(t, "attributes of an unknown member", func() { ApplyAttributes(three(), set(77), 1) })
 }
 
 func TestApplyVersions(t *testing.T) {

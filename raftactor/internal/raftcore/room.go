@@ -1,6 +1,9 @@
 package raftcore
 
 import (
+	"go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"troupe/proto"
 	"troupe/raftactor/internal/logentry"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
@@ -33,12 +36,22 @@ func useOf(m *Propose) walactor.Use {
 	switch {
 	case m.change != nil:
 		return walactor.UseClient
+	case addsRevocations(r):
+		return walactor.UseClient // a long list must not use up the space that is reserved for starts and elections
 	case m.Term != 0, r == nil, r.ClusterVersionSet != nil, r.ClusterMemberAttrSet != nil:
 		return walactor.UseOwn
 	case r.LeaseRevoke != nil, r.DeleteRange != nil, r.Compaction != nil, r.Alarm != nil:
 		return walactor.UseFreeing
 	}
 	return walactor.UseClient
+}
+
+func addsRevocations(r *etcdserverpb.InternalRaftRequest) bool {
+	if r.GetClusterMemberAttrSet() == nil {
+		return false
+	}
+	p := proto.PublicationOf(r.ClusterMemberAttrSet)
+	return p != nil && p.Add != ""
 }
 
 // onRoom takes over what wal says about its room.

@@ -25,7 +25,7 @@ func CreateRestoredLog(d disk.Disk, walDir, snapDir string, meta wal.LogMeta,
 	err = wal.CreateRestored(d, walDir, meta, membership.BootstrapEntries(members), hard, start)
 	writes := make([]proto.BucketWrite, len(members))
 	for i := range members {
-		writes[i] = membership.MemberWrite(&members[i])
+		writes[i] = membership.MemberWrite(cluster, members[i].ID)
 	}
 	return start, append(writes, membership.ConfStateRecord(cluster)), err
 }

@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -158,14 +159,20 @@ func (r *Buckets) readMembers() error {
 		if err != nil {
 			return err
 		}
-		var member proto.Member
+		var member proto.StoredMember
 		if err := json.Unmarshal(value, &member); err != nil {
 			return err
 		}
 		if member.ID != proto.MemberID(id) {
 			return fmt.Errorf("the record is of member %s", member.ID)
 		}
-		r.Membership.Members = append(r.Membership.Members, member)
+		r.Membership.Members = append(r.Membership.Members, member.Member)
+		if member.Settings != nil {
+			if r.Membership.Settings == nil {
+				r.Membership.Settings = map[proto.MemberID]*proto.MemberSettings{}
+			}
+			r.Membership.Settings[member.ID] = member.Settings
+		}
 		return nil
 	})
 	if err != nil {
@@ -192,6 +199,9 @@ func (r *Buckets) readCluster() error {
 		return err
 	}
 	r.Membership.ClusterVersion, r.Membership.Vacancy = string(version), string(vacancy)
+	if err := r.readRevocations(); err != nil {
+		return err
+	}
 	value, err := r.record(proto.BucketCluster, schema.ClusterDowngradeKey)
 	if err != nil || value == nil {
 		return err
@@ -207,6 +217,26 @@ func (r *Buckets) readCluster() error {
 		r.Membership.DowngradeTarget = downgrade.Target
 	}
 	return nil
+}
+
+func (r *Buckets) readRevocations() error {
+	records := map[string]proto.RevocationRecord{}
+	err := r.each(proto.BucketCluster, func(key, value []byte) error {
+		id, isRevocation := strings.CutPrefix(string(key), proto.RevocationKeyPrefix)
+		if !isRevocation {
+			return nil
+		}
+		record, ok := proto.DecodeRevocationRecord(id, value)
+		if !ok {
+			return errors.New("the revocations do not match their hash")
+		}
+		records[id] = record
+		return nil
+	})
+	if len(records) > 0 {
+		r.Membership.Revocations = &proto.Revocations{Records: records}
+	}
+	return err
 }
 
 func (r *Buckets) readAuth() error {

@@ -40,8 +40,10 @@ func decodable(record proto.BucketWrite) bool {
 // renewable reports whether a new cluster writes the record again. A wrong one could keep it from starting.
 func renewable(r proto.BucketWrite) bool {
 	switch r.Bucket {
-	case proto.BucketAlarm, proto.BucketCluster, proto.BucketMembers, proto.BucketMembersRemoved:
+	case proto.BucketAlarm, proto.BucketMembers, proto.BucketMembersRemoved:
 		return true
+	case proto.BucketCluster: // a revocation is not written again, and decodable has checked its hash
+		return !bytes.HasPrefix(r.Key, []byte(proto.RevocationKeyPrefix))
 	}
 	return r.Bucket == proto.BucketMeta && bytes.Equal(r.Key, schema.MetaStorageVersion)
 }

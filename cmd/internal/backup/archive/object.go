@@ -97,6 +97,12 @@ func NewBuilder(recipients []age.Recipient) *Builder { return &Builder{recipient
 // Reset discards the payload.
 func (b *Builder) Reset() { b.buffer, b.encrypter, b.plainBytes, b.entryTime = nil, nil, 0, 0 }
 
+// ResetTo is Reset, and also replaces the keys that payloads are encrypted to.
+func (b *Builder) ResetTo(recipients []age.Recipient) {
+	b.Reset()
+	b.recipients = recipients
+}
+
 // Len returns the size of the payload before compression.
 func (b *Builder) Len() int64 { return b.plainBytes }
 

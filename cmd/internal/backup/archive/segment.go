@@ -29,6 +29,8 @@ type Segment struct {
 	Final bool `json:"final,omitempty"`
 	// Gap says, in the first segment of a chain, why the chain before it could not be continued.
 	Gap string `json:"gap,omitempty"`
+	// Loss is set while the writer knows that restorable moments have vanished.
+	Loss *Loss `json:"loss,omitempty"`
 	// Run and Origin are nil in segments of version 0.2.
 	Run    *RunHeader `json:"run,omitempty"`
 	Origin *Origin    `json:"origin,omitempty"`

@@ -15,6 +15,7 @@ type actor struct {
 	self   actors.Self[message]
 	core   *core
 	worker *worker
+	keys   keyChooser
 	// copy is the snapshot of the base that is being taken, or nil.
 	copy *databaseCopy
 	// finished is the reply to finish until it is answered.
@@ -34,7 +35,7 @@ func (a *actor) Start(self actors.Self[message]) error {
 
 // Handle implements actors.Behavior.
 func (a *actor) Handle(_ actors.Self[message], batch []message) {
-	f := observe(a.cfg.Source, a.client.clock)
+	f := observe(a.cfg.Source, a.client.clock, &a.keys)
 	for _, m := range batch {
 		switch m := m.(type) {
 		case finish:
@@ -48,7 +49,7 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 			a.requests = append(a.requests, m.reply)
 		case databaseCopied:
 			if m.err == nil {
-				a.copy = &databaseCopy{m.snapshot, archive.NewBuilder(a.cfg.Recipients)}
+				a.copy = &databaseCopy{m.snapshot, archive.NewBuilder(nil)}
 			}
 		}
 		a.step(f, m)
@@ -91,7 +92,10 @@ func (a *actor) step(f facts, m message) {
 		case entered:
 			a.cfg.Log.Debug().Stringer("state", e.state).Msg("the archive actor's state has changed")
 		case publish:
-			a.client.status.Store(&e.status)
+			before := a.client.status.Swap(&e.status)
+			if before.retention != e.status.retention && a.cfg.RetentionChanged != nil {
+				a.cfg.RetentionChanged()
+			}
 		case count:
 			a.client.metrics.add(e)
 		case finished:

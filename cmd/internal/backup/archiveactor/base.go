@@ -95,7 +95,7 @@ func (c *core) uploadNextPart() {
 	if offset := int64(h.Base.Parts) * archive.ObjectBytes; offset < h.Base.Bytes {
 		part := archive.Header{Name: archive.PartName(h.Chain(), b.id, h.Base.Parts+1), Series: h.Series, Member: h.Member,
 			Previous: h.Previous}
-		c.runMaintenance(uploadBase{part, offset, min(archive.ObjectBytes, h.Base.Bytes-offset)})
+		c.runMaintenance(uploadBase{part, offset, min(archive.ObjectBytes, h.Base.Bytes-offset), c.keys})
 		return
 	}
 	c.releaseCopy()
@@ -123,7 +123,7 @@ func (c *core) completeBase() bool {
 		pass.base.header.Base.ElapsedMillis = max(1, c.elapsed().Milliseconds())
 	}
 	pass.head = head
-	c.runMaintenance(uploadBase{header: pass.base.header})
+	c.runMaintenance(uploadBase{header: pass.base.header, keys: c.keys})
 	return true
 }
 

@@ -20,6 +20,7 @@ type status struct {
 	// asOf is the monotonic time of Revision, and checked the one from which CheckAge counts.
 	asOf, checked time.Time
 	otherChains   string // see otherChains.chains
+	retention     time.Duration
 }
 
 // Client is the address of the archive actor.
@@ -28,7 +29,6 @@ type Client struct {
 	clock   clock
 	status  atomic.Pointer[status]
 	metrics *metrics
-	keys    string
 }
 
 var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * messageBytes}
@@ -37,13 +37,14 @@ var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * message
 func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.Log = cfg.Log.With().Stringer("backup-url", cfg.Store).Logger()
 	c := &Client{clock: clock{read: sys.Clock().Now, start: sys.Clock().Now(), wall: cfg.WallClock}}
-	c.keys = strings.Join(archive.KeyIDs(cfg.Recipients), " ")
-	c.status.Store(&status{FlushInterval: cfg.FlushInterval})
+	own := newKeyring(cfg.Recipients)
+	c.status.Store(&status{FlushInterval: cfg.FlushInterval, Keys: strings.Join(own.ids, " "), retention: cfg.Retention})
 	var err error
 	if c.metrics, err = newMetrics(cfg.Metrics, c); err != nil {
 		return nil, err
 	}
-	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.settings()), worker: newWorker(&cfg, c.clock)}
+	a := &actor{cfg: &cfg, client: c, core: newCore(cfg.Settings), worker: newWorker(&cfg, c.clock),
+		keys: keyChooser{own: own}}
 	c.ref, err = sys.Spawn(actors.Spec[message]{
 		Name:     "archive",
 		Policy:   actors.Batch[message](inbox, inbox),
@@ -68,13 +69,15 @@ func (c *Client) Applied(index proto.Index, revision proto.Revision) {
 // Report returns what the member knows of the archive. It does not wait.
 func (c *Client) Report() archivehealth.Report {
 	s := *c.status.Load()
-	s.Keys = c.keys
 	s.Age = max(0, c.clock.now().Sub(cmp.Or(s.asOf, c.clock.start.Round(0))))
 	if s.Restorable {
 		s.CheckAge = max(1, c.clock.now().Sub(s.checked))
 	}
 	return s.Report
 }
+
+// Retention returns the retention that was in force in the last round; 0 keeps all. It does not wait.
+func (c *Client) Retention() time.Duration { return c.status.Load().retention }
 
 // TakeBase takes a base that begins after the call, and returns once it has been found complete in the store.
 func (c *Client) TakeBase(ctx context.Context) (archivehealth.Base, error) {

@@ -26,6 +26,11 @@ type core struct {
 	loggedAt time.Time
 	// recordedRetention is the last archive.RunHeader.RetentionMillis that the member has seen, or 0.
 	recordedRetention int64
+	// policyConfirmed is the last moment at which the policy is known to have been the cluster's.
+	policyConfirmed time.Time
+	// keys are those of the present round. The member had applied the entry keysSince when it began to use them.
+	keys      keyring
+	keysSince proto.Index
 
 	times applyTimes
 	// confirming is set while the job confirm runs.
@@ -112,6 +117,9 @@ func newCore(cfg Settings) *core {
 func (c *core) handle(f facts, m message) []effect {
 	c.facts, c.out = f, c.out[:0]
 	c.times.setClock(c.now, c.wallOffset)
+	if c.keysOutdated() {
+		c.abandonMaintenance(errKeysChanged)
+	}
 	switch m := m.(type) {
 	case started:
 		c.nextFlush = c.now
@@ -185,6 +193,7 @@ func (c *core) beginRound() {
 		return
 	}
 	c.round = &round{marks: slices.Clone(c.times.marks), final: c.stop == stopping}
+	c.adoptKeys()
 	switch {
 	case c.schedule.disowned:
 		c.forgetRestorable()
@@ -194,6 +203,8 @@ func (c *core) beginRound() {
 			c.search.broken = refOf(c.chain.head)
 		}
 		c.lose(c.chain.damage)
+	case len(c.keys.ids) == 0 && c.chain.head != nil && encrypted(c.chain.head): // it had another member's keys
+		c.refusePlaintext(c.chain.head.Chain())
 	case c.chain.pending != nil:
 		c.round.backlog = true
 		c.uploadPending()

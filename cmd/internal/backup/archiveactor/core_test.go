@@ -33,6 +33,7 @@ import (
 //	start m=N others                                    lets it know that the cluster has other members
 //	start m=N new-id                                    gives it another cluster ID
 //	start m=N new-history                               gives it another log, as after a restore
+//	agree key=x|y|none                                  puts that key in force, or each member's own
 //	base m=N                                            asks for a base
 //	swap, fill                                          mounts another store or the first again; allows no more objects
 //	overwrite                                           the store loses its conditional writes
@@ -76,6 +77,7 @@ type scripted struct {
 	cfg          Config
 	core         *core
 	worker       *worker
+	keys         keyChooser
 	copy         *databaseCopy
 	timers       map[timer]time.Time
 	dead, paused bool
@@ -140,6 +142,8 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		m.paused = d.Cmd == "pause"
 	case "set":
 		m.set(t, d)
+	case "agree":
+		s.agree(d.CmdArgs[0].Vals[0])
 	case "headers":
 		s.printHeaders()
 	case "commit":
@@ -170,6 +174,21 @@ func (m *scripted) set(t *testing.T, d *datadriven.TestData) {
 	if m.diskFull.Store(full); d.HasArg("purge") {
 		m.purged = m.last() - 1
 	}
+}
+
+var publicKeys = map[string]string{
+	"x": "age1jxt5gtcddu4yqlha9ht4ea4ncqaye6jt36k7tc7dnpl6mq5d5p6sx4kl7m",
+	"y": "age13f5cfyphemqrkq50x8hmx2y2upykkzghdk0st3ftumtntz770cyqsn3jwd",
+}
+
+func (s *script) agree(key string) {
+	for _, m := range s.members {
+		m.policy = Policy{}
+		if public, known := publicKeys[key]; known {
+			m.policy = Policy{OtherKeys: []string{public}, KeysAgreed: true, AllPublished: true}
+		}
+	}
+	s.commit()
 }
 
 func (s *script) swap(late bool) {
@@ -240,7 +259,8 @@ func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 }
 
 func (s *script) start(m *scripted) {
-	m.core = newCore(m.cfg.settings())
+	m.core = newCore(m.cfg.Settings)
+	m.keys = keyChooser{own: newKeyring(m.cfg.Recipients)}
 	m.worker = newWorker(&m.cfg, clock{read: func() time.Time { return s.now }, start: s.now})
 	m.timers, m.dead = map[timer]time.Time{}, false
 	s.tell(m, started{})
@@ -269,6 +289,9 @@ func (s *script) printStatus() {
 			fmt.Fprintf(&s.out, "; %d bases restore %d to %d", len(span.Bases), span.From.Index, span.To.Index)
 		}
 		fmt.Fprintln(&s.out)
+	}
+	if archive.UnacceptedLoss(chains) != nil {
+		fmt.Fprintln(&s.out, "the archive records a loss")
 	}
 }
 
@@ -378,7 +401,7 @@ func (s *script) end(j *scriptedJob) {
 	}
 	switch result := result.(type) {
 	case databaseCopied:
-		m.copy = &databaseCopy{result.snapshot, archive.NewBuilder(m.cfg.Recipients)}
+		m.copy = &databaseCopy{result.snapshot, archive.NewBuilder(nil)}
 	case proposed:
 		s.announce()
 	}
@@ -389,7 +412,7 @@ func (s *script) end(j *scriptedJob) {
 var randomID = regexp.MustCompile(`Z-[a-z2-7]{10}`)
 
 func (s *script) tell(m *scripted, in message) {
-	for _, e := range m.core.handle(observe(m.source, s.clockOf(m)), in) {
+	for _, e := range m.core.handle(observe(m.source, s.clockOf(m), &m.keys), in) {
 		text, important := describe(e)
 		if _, isStatus := e.(publish); isStatus && text == m.status {
 			text = ""

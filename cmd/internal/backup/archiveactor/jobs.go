@@ -37,7 +37,7 @@ type databaseCopy struct {
 func newWorker(cfg *Config, c clock) *worker {
 	store := objectstore.Observed{Store: cfg.Store, Progress: actors.Progress} // a job of many calls is not stuck
 	return &worker{cfg: cfg, archive: archive.Archive{Store: store}, now: c.now, wall: c.wallNow,
-		payload: archive.NewBuilder(cfg.Recipients)}
+		payload: archive.NewBuilder(nil)}
 }
 
 // run does a job and returns its result. database is nil unless a base holds a copy.
@@ -79,7 +79,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 		err := w.cfg.Source.Propose(ctx)
 		return proposed{outcome{err}, before, w.position()}
 	case buildSegment:
-		object, err := w.buildSegment(ctx, j.draft)
+		object, err := w.buildSegment(ctx, j.draft, j.keys)
 		return segmentBuilt{outcome{err}, object}
 	case uploadSegment:
 		return segmentUploaded{outcome{w.uploadSegment(ctx, j)}}
@@ -164,17 +164,17 @@ func (w *worker) readOtherChains(ctx context.Context, j readOtherChains) otherCh
 			own = append(own, name)
 		}
 	}
-	m := w.readHeads(ctx, own)
+	m := w.readHeads(ctx, own, j.keyless)
 	if j.maybeRestored && m.err == nil && m.encrypted == "" {
-		others := w.readHeads(ctx, foreign)
+		others := w.readHeads(ctx, foreign, j.keyless)
 		m.err, m.encryptedForeign = others.err, others.encrypted
 	}
 	return m
 }
 
-func (w *worker) readHeads(ctx context.Context, names []string) (m otherChainsRead) {
+func (w *worker) readHeads(ctx context.Context, names []string, keyless bool) (m otherChainsRead) {
 	for _, name := range names[max(0, len(names)-chainsMax):] {
-		if len(w.cfg.Recipients) == 0 {
+		if keyless {
 			if found, err := w.archive.HasEncryptedBase(ctx, name); found || err != nil {
 				return otherChainsRead{outcome: outcome{err}, encrypted: name}
 			}
@@ -183,7 +183,7 @@ func (w *worker) readHeads(ctx context.Context, names []string) (m otherChainsRe
 		case err != nil && !archive.Unusable(err):
 			return otherChainsRead{outcome: outcome{err}}
 		case head == nil:
-		case len(w.cfg.Recipients) == 0 && encrypted(head):
+		case keyless && encrypted(head):
 			return otherChainsRead{encrypted: name}
 		default:
 			m.heads = append(m.heads, head)
@@ -238,11 +238,11 @@ func (w *worker) holds(ctx context.Context, h *archive.Header) (bool, error) {
 	return result.verdict == ours, withCause(archivehealth.Source, result.err)
 }
 
-func (w *worker) buildSegment(ctx context.Context, d draft) (archive.Object, error) {
+func (w *worker) buildSegment(ctx context.Context, d draft, keys keyring) (archive.Object, error) {
 	if d.header.Series == "" {
 		d.header.Series = archive.NewID()
 	}
-	w.payload.Reset()
+	w.payload.ResetTo(keys.recipients)
 	for after, through := d.wanted(w.payload); after < through; after, through = d.wanted(w.payload) {
 		entries, err := w.cfg.Source.Read(ctx, after, through)
 		if err != nil && !d.empty() {
@@ -298,9 +298,10 @@ func (w *worker) copyDatabase(ctx context.Context, id string) databaseCopied {
 }
 
 func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databaseCopy) baseUploaded {
-	began, payload := w.now(), archive.NewBuilder(w.cfg.Recipients) // the last object names the keys too
+	began, payload := w.now(), archive.NewBuilder(j.keys.recipients) // the last object names the keys too
 	if j.bytes > 0 {
 		payload = database.payload
+		payload.ResetTo(j.keys.recipients)
 		if _, err := io.Copy(payload, io.NewSectionReader(database.snapshot, j.offset, j.bytes)); err != nil {
 			return baseUploaded{outcome: outcome{withCause(archivehealth.Source, err)}}
 		}

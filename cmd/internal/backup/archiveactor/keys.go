@@ -17,14 +17,14 @@ var errUnencrypted = withCause(archivehealth.Keys, errors.New("this member has n
 func encrypted(h *archive.Header) bool { return len(h.Keys) > 0 || h.Payload.Encrypted }
 
 // hasOwnKeys reports whether an object's writer had the same keys as this member.
-func (c *core) hasOwnKeys(h *archive.Header) bool { return slices.Equal(h.Keys, c.cfg.keys) }
+func (c *core) hasOwnKeys(h *archive.Header) bool { return slices.Equal(h.Keys, c.keys.ids) }
 
 // opens reports whether each of the member's keys opens an object. One key of several may be all that is left.
 func (c *core) opens(h *archive.Header) bool {
-	if len(c.cfg.keys) == 0 {
+	if len(c.keys.ids) == 0 {
 		return !encrypted(h)
 	}
-	return !slices.ContainsFunc(c.cfg.keys, func(key string) bool { return !slices.Contains(h.Keys, key) })
+	return !slices.ContainsFunc(c.keys.ids, func(key string) bool { return !slices.Contains(h.Keys, key) })
 }
 
 // readable reports whether the member's keys open a base, which may be nil, and the segments from there to a head.
@@ -51,17 +51,18 @@ func (c *core) keysAfter() uint64 {
 // take them in turn.
 func (c *core) keysError() error {
 	h := c.last.head
-	if h == nil || c.state != standby || h.Segment.Run == nil || h.Segment.Final || c.hasOwnKeys(h) {
+	if h == nil || c.state != standby || h.Segment.Run == nil || h.Segment.Final || c.hasOwnKeys(h) ||
+		c.awaitsWriterKeys(h) {
 		return nil
 	}
 	return withCause(archivehealth.Keys, fmt.Errorf("the keys differ: member %s writes the backup with %v, and this "+
-		"member has %v; give all members the same --backup-encrypt-to", h.Member, h.Keys, c.cfg.keys))
+		"member has %v; give all members the same --backup-encrypt-to", h.Member, h.Keys, c.keys.ids))
 }
 
 // replacesPlainWriter reports whether this member encrypts and the writer does not. It then takes over at once, and the
 // other member stops writing for good.
 func (c *core) replacesPlainWriter() bool {
-	return len(c.cfg.keys) > 0 && c.chain.head.Segment.Run != nil && !encrypted(c.chain.head)
+	return len(c.keys.ids) > 0 && c.chain.head.Segment.Run != nil && !encrypted(c.chain.head)
 }
 
 // refusePlaintext ends the round of a member without keys that has met an encrypted chain that may hold its data.
@@ -77,10 +78,11 @@ func (c *core) refusePlaintext(chain string) {
 // waitsForEncryptedChain ends the round of a member without keys that is about to begin its cluster's only chain.
 //
 // If m1 and m2 have --backup-encrypt-to and m3 lacks it by mistake, m3 must not store the data in plaintext. It refuses
-// once it sees an encrypted chain, but an empty store has none. So m3 gives the others a head start.
+// once it sees an encrypted chain, but an empty store has none. So m3 gives the others a head start. That is not needed
+// once all members have published their settings, because m3 would then be using their keys.
 func (c *core) waitsForEncryptedChain() bool {
 	s := &c.search
-	if len(c.cfg.keys) > 0 || c.alone || s.metPlaintext {
+	if len(c.keys.ids) > 0 || c.alone || s.metPlaintext || c.policy.AllPublished {
 		return false
 	}
 	if s.headStartUntil.IsZero() {

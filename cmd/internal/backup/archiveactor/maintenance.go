@@ -132,7 +132,7 @@ func (c *core) onChainChecked(m chainChecked) {
 	}
 	pass.chain, pass.newest = m.chain, nil
 	_, span, fault := archive.History{pass.chain.Chain}.Latest()
-	if fault == nil && (len(c.cfg.keys) > 0 || !pass.chain.Encrypted) &&
+	if fault == nil && (len(c.keys.ids) > 0 || !pass.chain.Encrypted) &&
 		c.seen[span.Bases[0].Checksum].content.damage == nil {
 		pass.newest = span.Bases[0]
 	}

@@ -70,7 +70,7 @@ func (c *manualChain) tail() *archive.Tail {
 // planAsOldChain returns what a member of a later chain, whose end is at an index, deletes of the chain.
 func (c *manualChain) planAsOldChain(member *core, second int64, last proto.Index) archive.Pruning {
 	base := &archive.Header{Checksum: "later", Base: &archive.Base{At: archive.Moment{Index: last}}}
-	member.now = time.Unix(second, 0)
+	member.now, member.policyConfirmed = time.Unix(second, 0), time.Unix(second, 0)
 	member.headClock.zero = member.now
 	member.maintenance = &maintenance{listed: member.now, joined: []chainRef{{manualChainName, "s"}},
 		chain: &archive.Tail{Chain: &archive.Chain{}},
@@ -87,7 +87,7 @@ func TestPruning_MisdirectedSegmentDoesNotAgeBases(t *testing.T) {
 	chain.addBase()
 
 	writer := newCore(Settings{Retention: 10 * time.Second})
-	writer.now = time.Unix(1, 0)
+	writer.now, writer.policyConfirmed = time.Unix(1, 0), time.Unix(1, 0)
 	writer.maintenance = &maintenance{listed: writer.now}
 	writer.headClock.zero = writer.now.Add(-2 * time.Second)
 	if tail := chain.tail(); len(writer.planPruning(tail, writer.elapsedIn(tail)).Bases) > 0 {

@@ -38,7 +38,7 @@ func (c *core) scheduleOtherChains(pause time.Duration) {
 
 func (c *core) checkOtherChains() {
 	c.scheduleOtherChains(2 * c.otherChains.pause)
-	c.emit(run{readOtherChains{except: c.chain.head.Chain()}})
+	c.emit(run{readOtherChains{except: c.chain.head.Chain(), keyless: len(c.keys.ids) == 0}})
 }
 
 // onOtherChainsRead picks the last head of each other series. An earlier one may precede a fork. If the store has

@@ -31,6 +31,9 @@ type facts struct {
 	ready, alone, diskFull bool
 	applied                proto.Index
 	databaseBytes          int64
+	policy                 Policy
+	// wantedKeys are those that the policy asks for.
+	wantedKeys keyring
 }
 
 // timer names a timer of the core.
@@ -162,6 +165,7 @@ type (
 		except string
 		// maybeRestored looks for encryption in other clusters' chains too, because a restore changes the ID.
 		maybeRestored bool
+		keyless       bool
 	}
 	otherChainsRead struct {
 		outcome
@@ -205,7 +209,10 @@ type (
 	}
 
 	// buildSegment fills a draft from the WAL, compresses and encrypts it. An empty series gets a new ID.
-	buildSegment struct{ draft }
+	buildSegment struct {
+		draft
+		keys keyring
+	}
 	segmentBuilt struct {
 		outcome
 		object archive.Object
@@ -270,6 +277,7 @@ type (
 	uploadBase struct {
 		header        archive.Header
 		offset, bytes int64
+		keys          keyring
 	}
 	baseUploaded struct {
 		outcome

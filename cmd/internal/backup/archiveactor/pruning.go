@@ -49,7 +49,7 @@ func (c *core) planPruning(t *archive.Tail, elapsed time.Duration) archive.Pruni
 	// Ages count as of the listing. A base may have been completed since, and need earlier segments than a listed one.
 	outdated := c.now.Sub(c.maintenance.listed)
 	for i, age := range c.baseAges(t, elapsed) {
-		if !c.expired(age - outdated) {
+		if !c.expired(age, c.maintenance.listed) {
 			break
 		}
 		damage = c.seen[t.Bases[i].Checksum].content.damage
@@ -144,12 +144,12 @@ func (c *core) pruneOldChains(chains []*archive.Tail) {
 		case c.recordedRetention != 0:
 		case t.Head != nil: // a member that has begun a chain after its start has followed none
 			c.noteRetention(t.Head)
-		case c.cfg.DefaultRetention:
+		case slices.ContainsFunc(c.retentions(), func(r Retention) bool { return r.Default }):
 			continue // the lost segments may have recorded a longer one
 		}
 		end := t.End()
 		if pass.chain != nil && c.readable(pass.newest, pass.head) && pass.head.Segment.Last > end.Index &&
-			c.expired(max(c.laterBaseAge(end.Index), c.seen.age(fmt.Sprint("after ", end), c.now))) {
+			c.expired(max(c.laterBaseAge(end.Index), c.seen.age(fmt.Sprint("after ", end), c.now)), c.now) {
 			c.emit(note{kind: noteChainExpired, chain: t.Name})
 			plans = append(plans, archive.Pruning{Chain: t.Name, Proof: t.Last(), All: true, End: end, Successor: pass.newest})
 			continue

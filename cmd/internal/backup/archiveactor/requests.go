@@ -31,7 +31,8 @@ func (c *core) refuseRequests() {
 	switch {
 	case c.last.err != nil:
 		c.answer(c.requests.received, nil, c.last.err)
-	case c.state == standby && !c.last.head.Segment.Final && !c.hasOwnKeys(c.last.head):
+	case c.state == standby && !c.last.head.Segment.Final && !c.hasOwnKeys(c.last.head) &&
+		!c.awaitsWriterKeys(c.last.head):
 		c.answer(c.requests.received, nil, errOtherKeys)
 	}
 }

@@ -67,6 +67,7 @@ type source struct {
 	// purged is the last entry that its WAL lacks, and retained the last argument of Retain.
 	purged, retained proto.Index
 	noQuorum, others bool
+	policy           Policy
 	copies           int
 	diskFull         atomic.Bool
 }
@@ -74,6 +75,7 @@ type source struct {
 func (s *source) Ready() bool          { return true }
 func (s *source) Alone() bool          { return !s.others }
 func (s *source) DiskFull() bool       { return s.diskFull.Load() }
+func (s *source) Policy() Policy       { return s.policy }
 func (s *source) DatabaseBytes() int64 { return 0 }
 
 func (s *source) Position() (proto.Index, proto.Revision) {

@@ -49,7 +49,7 @@ func (w *world) member(h *history, id proto.MemberID) *member {
 }
 
 func (m *member) restart() {
-	m.core, m.seen = newCore(m.cfg.settings()), 0
+	m.core, m.seen = newCore(m.cfg.Settings), 0
 	m.worker = newWorker(&m.cfg, clock{read: func() time.Time { return m.world.now }, start: m.world.now})
 }
 
@@ -71,7 +71,8 @@ func (m *member) flush(final bool) {
 // step gives a message to the core, and returns the result of the job that follows. No maintenance gets past its first
 // job.
 func (m *member) step(in message) (result message) {
-	f := observe(m.source, clock{read: func() time.Time { return m.world.now }, start: m.world.now})
+	f := observe(m.source, clock{read: func() time.Time { return m.world.now }, start: m.world.now},
+		&keyChooser{own: newKeyring(m.cfg.Recipients)})
 	if at := m.worker.position(); at.Index != m.seen {
 		m.seen = at.Index
 		m.core.handle(f, applied(at))

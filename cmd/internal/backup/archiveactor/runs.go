@@ -52,6 +52,7 @@ func (c *core) onConfirmed(m confirmed) {
 	c.confirming = false
 	if m.err == nil {
 		c.times.confirm(m.asked, m.at)
+		c.policyConfirmed = m.asked
 	}
 	if c.stop == notStopping {
 		c.emit(arm{confirmTimer, c.cfg.confirmInterval()})
@@ -135,8 +136,7 @@ func (c *core) nextMoments() (*period, []archive.Moment) {
 }
 
 // nextRun describes the run of the next segment, whose first moment is given. The segment continues the head's run if
-// this process wrote the head in the same period, and otherwise begins a run. Keys change only with a restart, so a run
-// has one set of them.
+// this process wrote the head in the same period and with the same keys, and otherwise begins a run.
 //
 // The difficulty is Since, after which the run vouches for times. If Since is too early, a restore by time trusts
 // entries that were dated long after their commit. If it is too late, each change of writer leaves times that cannot be
@@ -147,7 +147,7 @@ func (c *core) nextMoments() (*period, []archive.Moment) {
 func (c *core) nextRun(p *period, first archive.Moment) *archive.RunHeader {
 	before := c.chain.head.Segment
 	run := archive.RunHeader{First: before.Number + 1, StepMillis: c.headClock.step(p.offset).Milliseconds()}
-	if c.chain.period == p {
+	if c.chain.period == p && c.hasOwnKeys(c.chain.head) {
 		run = *before.Run
 	}
 	run.ElapsedMillis, run.KeysAfter = c.elapsed().Milliseconds(), c.keysAfter()

@@ -43,7 +43,7 @@ type schedule struct {
 func (c *core) scheduleMaintenance() {
 	if c.maintenance != nil {
 		c.completeBase()
-	} else if c.stop == notStopping && c.maintenanceDue() {
+	} else if c.stop == notStopping && !c.keysOutdated() && c.maintenanceDue() {
 		c.beginMaintenance()
 	}
 }
@@ -79,7 +79,7 @@ func (c *core) baseDue(base, head *archive.Header) bool {
 // writer for a while.
 func (c *core) takesBase() bool {
 	pass, s, parts := c.maintenance, &c.schedule, 0
-	plaintext := len(c.cfg.keys) == 0 && (pass.chain.Encrypted || encrypted(pass.chain.Head))
+	plaintext := len(c.keys.ids) == 0 && (pass.chain.Encrypted || encrypted(pass.chain.Head))
 	if pass.pruneOnly || plaintext || !c.hasOwnKeys(pass.head) ||
 		pass.requests == 0 && !c.baseDue(pass.newest, pass.head) {
 		s.dueSince = time.Time{}

@@ -133,8 +133,8 @@ func (c *core) onListed(m chainsListed) {
 	slices.Sort(s.untried)
 	slices.Reverse(s.untried)
 	s.untried = s.untried[:min(len(s.untried), chainsMax)]
-	if len(c.cfg.keys) == 0 && len(m.names) > 0 {
-		c.emit(run{readOtherChains{maybeRestored: c.bootstrap != archive.Empty && len(s.joined) == 0}})
+	if len(c.keys.ids) == 0 && len(m.names) > 0 {
+		c.emit(run{readOtherChains{maybeRestored: c.bootstrap != archive.Empty && len(s.joined) == 0, keyless: true}})
 		return
 	}
 	c.tryNextChain()
@@ -173,7 +173,7 @@ func (c *core) onHeadRead(m headRead) {
 		c.tryNextChain()
 	case m.err != nil:
 		c.endRound(m.err)
-	case len(c.cfg.keys) == 0 && encrypted(m.head):
+	case len(c.keys.ids) == 0 && encrypted(m.head):
 		c.refusePlaintext(m.head.Chain())
 	default:
 		if _, known := c.origins[m.head.Series]; !known {
@@ -223,6 +223,10 @@ func (c *core) beginChain(m proposed) {
 		c.endRound(withCause(archivehealth.Source, fmt.Errorf("begin a chain: %w", m.err)))
 		return
 	}
+	if c.keysOutdated() {
+		c.repeatRound()
+		return
+	}
 	c.times.confirm(m.before.Time, m.after)
 	s, p := &c.search, c.times.present()
 	end := p.wall(m.after)
@@ -234,7 +238,7 @@ func (c *core) beginChain(m proposed) {
 		h.Segment.Gap = fmt.Sprintf("%.500s", cmp.Or(s.gap, "chain "+s.joined[n-1].chain+" is missing or damaged"))
 	}
 	h.Segment.Origin, c.drafted = c.firstOrigin(h.Series, end), p
-	c.emit(run{buildSegment{draft{header: h, marks: []archive.Moment{end}}}})
+	c.emit(run{buildSegment{draft{header: h, marks: []archive.Moment{end}}, c.keys}})
 }
 
 // join makes the member part of a segment's chain, and ends the round once the data directory lists it.
@@ -244,7 +248,7 @@ func (c *core) join(h *archive.Header) {
 	c.adoptOrigin(h.Series)
 	c.scheduleOtherChains(c.cfg.FlushInterval)
 	s.gap, s.waitingSince, s.waitedFor = "", time.Time{}, ""
-	s.metPlaintext = len(c.cfg.keys) == 0
+	s.metPlaintext = len(c.keys.ids) == 0
 	c.emit(note{kind: noteJoined, object: h})
 	if s.wasLastIn(h) {
 		c.repeatRound()

@@ -39,7 +39,7 @@ func (c *core) onFollowed(m followed) {
 			err = unlinked
 			break
 		}
-		if len(c.cfg.keys) == 0 && encrypted(next) {
+		if len(c.keys.ids) == 0 && encrypted(next) {
 			c.refusePlaintext(next.Chain())
 			return
 		}
@@ -81,7 +81,7 @@ func (c *core) considerTakeover() {
 // takeoverDue reports whether a standby has to write the next segment.
 func (c *core) takeoverDue() bool {
 	last, marks := c.chain.head.Segment, c.round.marks
-	if c.round.final || last.Final || c.replacesPlainWriter() {
+	if c.round.final || last.Final || c.replacesPlainWriter() || c.writerMissesLoss() {
 		return true
 	}
 	still, delay := c.now.Sub(c.chain.moved), c.cfg.takeoverDelay()

@@ -19,6 +19,8 @@ import (
 // are not. It goes on writing. The report ends when they are back, when the retention would have deleted them, or when
 // an operator accepts the loss by asking for a base. That base says so, and tells the other members.
 //
+// The writer records the loss in its segments, so that backup verify fails too.
+//
 // A gap is no such loss, because its moments never were restorable.
 
 // stretch is consecutive entries.
@@ -123,9 +125,12 @@ func listingPause(spans []archive.Span) (pause time.Duration) {
 	return pause
 }
 
-// shortestRetention is the member's own, or a shorter one by which the writer prunes. 0 keeps all.
+// shortestRetention is the shortest one by which another member may prune. 0 keeps all.
+//
+// Members that publish their settings never go below this member's own, even if it has not yet learned of a change in
+// theirs. A writer of an earlier release prunes by the one that it records.
 func (c *core) shortestRetention() time.Duration {
-	return shorter(c.retention(), time.Duration(c.recordedRetention)*time.Millisecond)
+	return shorter(c.resolve(c.ownRetention()), time.Duration(c.recordedRetention)*time.Millisecond)
 }
 
 func shorter(a, b time.Duration) time.Duration {
@@ -176,6 +181,25 @@ func merge(stretches []stretch) (merged []stretch) {
 	}
 	return merged
 }
+
+// loss is archive.Segment.Loss.
+func (c *core) loss() *archive.Loss {
+	v := c.past.vanished
+	if len(v) == 0 {
+		return nil
+	}
+	return &archive.Loss{Until: v[len(v)-1].Until, Accepted: c.past.Accepted}
+}
+
+// lossChanged reports whether the head records another loss than this member knows of.
+func (c *core) lossChanged() bool {
+	recorded, own := c.chain.head.Segment.Loss, c.loss()
+	return (recorded == nil) != (own == nil) || own != nil && own.Accepted.After(recorded.Accepted)
+}
+
+// writerMissesLoss reports whether a standby must take over in order to record a loss. The writer may be a new member,
+// which has never seen the moments that are gone.
+func (c *core) writerMissesLoss() bool { return len(c.past.vanished) > 0 && c.lossChanged() }
 
 // scheduleVanishedCheck lets the report end soon after another member has taken a requested base.
 func (c *core) scheduleVanishedCheck() {

@@ -45,10 +45,10 @@ func (c *core) appendSegment() {
 		Member: c.cfg.Member.String(), Previous: head.Checksum,
 		Segment: &archive.Segment{Number: before.Number + 1, After: before.Last, Last: before.Last,
 			LastTerm: before.LastTerm, Anchor: before.Anchor, End: before.End, LogBytes: before.LogBytes,
-			Run: c.nextRun(p, marks[0]), Origin: c.nextOrigin()}}
+			Run: c.nextRun(p, marks[0]), Origin: c.nextOrigin(), Loss: c.loss()}}
 	c.drafted = p
 	final := c.round.final && !c.round.goesBeyond(marks[len(marks)-1].Index)
-	c.emit(run{buildSegment{draft{header: h, marks: marks, final: final}}})
+	c.emit(run{buildSegment{draft{header: h, marks: marks, final: final}, c.keys}})
 }
 
 // checkHead notices a store that was emptied or replaced while there is nothing to write.
@@ -67,7 +67,8 @@ func (c *core) headCheck() checkHead { return checkHead{c.chain.head, !c.chain.s
 func (c *core) segmentDue() bool {
 	last, confirmed := c.chain.head.Segment.Last, c.times.present().confirmed
 	return c.round.goesBeyond(last) || confirmed.Index == last &&
-		(confirmed.Time.Sub(c.headTime()) >= idleInterval || c.sameHistoryChanged() || !c.hasOwnKeys(c.chain.head))
+		(confirmed.Time.Sub(c.headTime()) >= idleInterval || c.sameHistoryChanged() || !c.hasOwnKeys(c.chain.head) ||
+			c.lossChanged())
 }
 
 func (c *core) onAppended(m segmentBuilt) {

@@ -7,6 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+
+	"troupe/cmd/node/internal/revocations"
 )
 
 // countedSerialBits is the length up to which a serial number may come from a counter, so that several CAs use it.
@@ -18,12 +20,12 @@ var errRevocationsLost = errors.New("revocations are missing")
 // crl is one revocation list without its entries.
 type crl struct {
 	*x509.RevocationList
-	coverage
+	revocations.Coverage
 	issuer string
 }
 
-// revocations has the lists that revoke a certificate, by its serial number in hexadecimal.
-type revocations map[string][]*crl
+// revoked has the lists that revoke a certificate, by its serial number in hexadecimal.
+type revoked map[string][]*crl
 
 // find returns a revoked certificate of the other end, or nil.
 //
@@ -31,10 +33,10 @@ type revocations map[string][]*crl
 // second one's. Here a presented certificate is spared if its number is short and the list is none of its CAs'.
 // An indirect list revokes the certificates of other CAs, so its entries match by serial number alone, as in etcd.
 // An intermediate from the CA bundle, which etcd does not check, needs a list of its own issuer.
-func (r revocations) find(state tls.ConnectionState) *x509.Certificate {
+func (r revoked) find(state tls.ConnectionState) *x509.Certificate {
 	for _, c := range state.PeerCertificates {
 		for _, list := range r[c.SerialNumber.Text(16)] {
-			if c.SerialNumber.BitLen() > countedSerialBits || list.indirect || list.isAbove(c, state.VerifiedChains) {
+			if c.SerialNumber.BitLen() > countedSerialBits || list.Indirect || list.isAbove(c, state.VerifiedChains) {
 				return c
 			}
 		}
@@ -69,20 +71,31 @@ func (l *crl) sameSeries(other *crl) bool {
 	return l.issuer == other.issuer && bytes.Equal(l.AuthorityKeyId, other.AuthorityKeyId)
 }
 
-// supersedes compares two lists of one series. The date counts only where the number cannot: without one, or without
-// the key ID that tells a new CA from its namesake, or between two scopes, which a CA may number separately.
+func (l *crl) version() revocations.Version {
+	return revocations.Version{Number: l.Number, Date: l.ThisUpdate.Unix(), Coverage: l.Coverage}
+}
+
+// supersedes compares two lists of one series. Without a key ID, a new CA cannot be told from its namesake.
 func (l *crl) supersedes(earlier *crl) bool {
-	if !l.includes(earlier.coverage) {
-		return false
+	return l.version().Supersedes(earlier.version(), len(l.AuthorityKeyId) == 0)
+}
+
+// signerIn returns the CA in a bundle that has signed the list, or nil.
+func (l *crl) signerIn(bundle *material) *x509.Certificate {
+	for _, ca := range bundle.certificates {
+		if ca.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil {
+			return ca
+		}
 	}
-	if l.scope != earlier.scope && !l.ThisUpdate.Equal(earlier.ThisUpdate) {
-		return l.ThisUpdate.After(earlier.ThisUpdate)
-	}
-	numbered := l.Number != nil && earlier.Number != nil
-	if numbered && l.Number.Cmp(earlier.Number) > 0 {
-		return true
-	}
-	return (!numbered || len(l.AuthorityKeyId) == 0) && l.ThisUpdate.After(earlier.ThisUpdate)
+	return nil
+}
+
+// hasDeltaWithoutBase reports whether a CRL file has a delta list, but no complete list of the same CA and scope.
+func (m *material) hasDeltaWithoutBase() bool {
+	return slices.ContainsFunc(m.lists, func(l *crl) bool {
+		isBase := func(b *crl) bool { return !b.Delta && b.sameSeries(l) && b.Scope == l.Scope }
+		return l.Delta && !slices.ContainsFunc(m.lists, isBase)
+	})
 }
 
 // outlasts reports whether the revocations of l stay in force although the next file lacks them. bundle may be nil.
@@ -90,9 +103,7 @@ func (l *crl) outlasts(next, bundle *material) bool {
 	if slices.ContainsFunc(next.lists, l.sameSeries) {
 		return !slices.ContainsFunc(next.lists, func(n *crl) bool { return n.sameSeries(l) && n.supersedes(l) })
 	}
-	return bundle != nil && slices.ContainsFunc(bundle.certificates, func(ca *x509.Certificate) bool {
-		return ca.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil
-	})
+	return bundle != nil && l.signerIn(bundle) != nil
 }
 
 // inForce is the revocations that apply. It is immutable.
@@ -105,25 +116,25 @@ func (l *crl) outlasts(next, bundle *material) bool {
 type inForce struct {
 	file, bundle *material
 	// kept is what the file lacks.
-	kept revocations
+	kept revoked
 }
 
 // all is empty for nil.
-func (f *inForce) all() []revocations {
+func (f *inForce) all() []revoked {
 	if f == nil {
 		return nil
 	}
-	return []revocations{f.file.revoked, f.kept}
+	return []revoked{f.file.revoked, f.kept}
 }
 
 // next returns what is in force with these files. f may be nil.
 func (f *inForce) next(file, bundle *material) *inForce {
-	kept := revocations{}
+	kept := revoked{}
 	outlasts := map[*crl]bool{}
 	for _, earlier := range f.all() {
 		for number, lists := range earlier {
 			for _, l := range lists {
-				repeats := func(n *crl) bool { return n.issuer == l.issuer && (n.indirect || !l.indirect) }
+				repeats := func(n *crl) bool { return n.issuer == l.issuer && (n.Indirect || !l.Indirect) }
 				if slices.ContainsFunc(file.revoked[number], repeats) {
 					continue
 				}

@@ -100,6 +100,7 @@ func TestCRL_AnIndirectListMatchesBySerialNumber(t *testing.T) {
 			{Id: asn1.ObjectIdentifier{2, 5, 29, 29}, Critical: true, Value: []byte{0x30, 0}},
 		}
 	}
+	const tagIndirectCRL = 4
 	for name, c := range map[string]struct {
 		edit listEdit
 		want rule

@@ -8,6 +8,7 @@ import (
 	"fmt"
 
 	"troupe/cmd/internal/pemfile"
+	"troupe/cmd/node/internal/revocations"
 )
 
 // material is the parsed content of a key pair, a CA bundle or a CRL. It is immutable.
@@ -16,7 +17,7 @@ type material struct {
 	pair         tls.Certificate
 	pool         *x509.CertPool
 	lists        []*crl
-	revoked      revocations
+	revoked      revoked
 	skipped      error // describes the parts of the file that could not be parsed
 }
 
@@ -48,7 +49,7 @@ func parseCRL(contents [][]byte) (*material, error) {
 			}
 		}
 	}
-	m := &material{revoked: revocations{}}
+	m := &material{revoked: revoked{}}
 	for first := true; first || len(bytes.TrimSpace(der)) > 0; first = false {
 		list, err := x509.ParseRevocationList(der)
 		if err != nil && (first || isPEM) {
@@ -59,7 +60,7 @@ func parseCRL(contents [][]byte) (*material, error) {
 			m.skipped = fmt.Errorf("the last %d bytes are %w: %w", len(der), pemfile.ErrDamaged, err)
 			break
 		}
-		header := &crl{list, coverageOf(list), list.Issuer.String()}
+		header := &crl{list, revocations.CoverageOf(list), list.Issuer.String()}
 		m.lists = append(m.lists, header)
 		for _, entry := range list.RevokedCertificateEntries {
 			number := entry.SerialNumber.Text(16)

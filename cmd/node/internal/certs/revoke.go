@@ -9,6 +9,8 @@ import (
 	"sync"
 	"time"
 	"weak"
+
+	"troupe/proto"
 )
 
 // etcd checks a certificate only in the handshake, so a revoked client keeps its watches, and a revoked member its raft
@@ -60,6 +62,7 @@ type openConn struct {
 type rules struct {
 	revoked *inForce
 	trust   *trust
+	shared  *proto.Revocations
 }
 
 func (o *openConns) add(conn *tls.Conn, c *openConn) {
@@ -109,7 +112,7 @@ func (o *openConns) unchecked(current rules) map[*tls.Conn]*openConn {
 func (s *Set) checkOpen(now time.Time) {
 	s.open.checking.Lock()
 	defer s.open.checking.Unlock()
-	current := rules{s.revoked.Load(), s.trust.Load()}
+	current := rules{s.revoked.Load(), s.trust.Load(), s.sharedRevocations()}
 	stranded := sync.OnceValue(func() bool { return s.stranded(current.trust) })
 	for conn, c := range s.open.unchecked(current) {
 		state := conn.ConnectionState()

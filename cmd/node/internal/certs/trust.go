@@ -27,6 +27,8 @@ type trust struct {
 	bundle   *material
 	replaced []replacedCA
 	pool     *x509.CertPool
+	// signers has the CAs of the pool by their signerID.
+	signers map[string]*x509.Certificate
 }
 
 // replacedCA has left the bundle, and is still trusted.
@@ -76,7 +78,10 @@ func (s *Set) updateTrust(now time.Time) {
 	if bundle == nil || before != nil && before.bundle == bundle && !slices.ContainsFunc(before.replaced, over) {
 		return
 	}
-	next := &trust{bundle: bundle, pool: bundle.pool.Clone()}
+	next := &trust{bundle: bundle, pool: bundle.pool.Clone(), signers: map[string]*x509.Certificate{}}
+	for _, ca := range bundle.certificates {
+		next.signers[signerID(ca)] = ca
+	}
 	for _, r := range before.replacedCAs() {
 		switch {
 		case containsCA(bundle.certificates, r.certificate):
@@ -95,13 +100,14 @@ func (s *Set) updateTrust(now time.Time) {
 	}
 	for _, r := range next.replaced {
 		next.pool.AddCert(r.certificate)
+		next.signers[signerID(r.certificate)] = r.certificate
 	}
 	s.monitor.replaced.WithLabelValues(s.ca.files[0].flag).Set(float64(len(next.replaced)))
 	s.trust.Store(next)
 }
 
 // revocationsFor returns the revocations that apply to verified chains.
-func (s *Set) revocationsFor(chains [][]*x509.Certificate) []revocations {
+func (s *Set) revocationsFor(chains [][]*x509.Certificate) []revoked {
 	all := s.revoked.Load().all()
 	for _, r := range s.trust.Load().replacedCAs() {
 		if containsCA(slices.Concat(chains...), r.certificate) {

@@ -30,3 +30,21 @@ func TestJudge_NamesMembersThatLackTheGivenRevocationList(t *testing.T) {
 		t.Errorf("got %+v", found)
 	}
 }
+
+func TestJudge_NamesOverriddenSettingsWithTheirRemedy(t *testing.T) {
+	for series, want := range map[string][]string{
+		`troupe_setting_overridden{flag="backup-retention",members="m2"} 1`: {
+			"its --backup-retention is not in force, because of the setting of m2", "troupectl member remove"},
+		`troupe_setting_overridden{flag="client-crl-file",members=""} 1`: {"lacks revocations", "newest full list"},
+		`troupe_tls_unshared_revocations{reason="too-long"} 200001`:      {"m0 does not share 200001 revocations"},
+	} {
+		f := cluster(t, 3, 3)
+		f.members[0].publish(t, series)
+		got := strings.Join(strings.Fields(text(judge(f, testLimits))), " ")
+		for _, part := range want {
+			if !strings.Contains(got, part) {
+				t.Errorf("%s: the report lacks %q:\n%s", series, part, got)
+			}
+		}
+	}
+}

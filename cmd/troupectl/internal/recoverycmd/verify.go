@@ -87,6 +87,11 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 	if r.OwnerError != "" {
 		failures = append(failures, errors.New(r.OwnerError))
 	}
+	if loss := archive.UnacceptedLoss(s.chains); loss != nil {
+		failures = append(failures, fmt.Errorf("the members report that restorable moments up to %s have vanished from "+
+			"the backup\n  if its store is not mounted or objects were moved, put them back; otherwise accept the loss with "+
+			"`troupectl backup base`", loss.Until.UTC().Format(time.RFC3339)))
+	}
 	for i, c := range s.chains {
 		verdict, err := s.Verify(ctx, c, database)
 		if err != nil {

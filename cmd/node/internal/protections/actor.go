@@ -1,0 +1,157 @@
+package protections
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/cmd/node/internal/certs"
+	"troupe/cmd/node/internal/revocations"
+	"troupe/proto"
+)
+
+// retryPause follows a failed proposal.
+const retryPause = time.Second
+
+// Config configures the actor. Only Publish may wait.
+type Config struct {
+	Own        Own
+	Membership func() *proto.Membership
+	// Ready reports whether the member has caught up with its cluster since its start.
+	Ready func() bool
+	// Publish proposes an entry, and waits until this member has applied it.
+	Publish func(context.Context, *proto.Publication) error
+	// Retention returns the backup's retention that is in force. It is called only if Own.Backup is set.
+	Retention func() time.Duration
+	Lists     Lists
+	Decoder   *revocations.Decoder
+
+	Log     zerolog.Logger
+	Metrics prometheus.Registerer
+}
+
+// Lists is the member's --client-crl-file. certs.Set implements it.
+type Lists interface {
+	OwnLists() *certs.OwnLists
+	NotInOwnFile(records []*revocations.Record) (count int, serial string)
+}
+
+// message is changed or published.
+type message interface{ message() }
+
+type (
+	// changed is Client.Changed, and the end of retryPause. Signals that wait are merged.
+	changed struct{}
+	// published is the end of the job that proposes an entry.
+	published struct{ err error }
+)
+
+func (changed) message()   {}
+func (published) message() {}
+
+// Client is the address of the actor.
+type Client struct {
+	ref    actors.Ref[message]
+	report atomic.Pointer[report]
+}
+
+// Spawn starts the actor.
+func Spawn(sys *actors.System, cfg Config) (*Client, error) {
+	c := &Client{}
+	c.report.Store(&report{})
+	err := cfg.Metrics.Register(collector(&c.report))
+	if err != nil {
+		return nil, err
+	}
+	a := &actor{cfg: cfg, report: &c.report}
+	c.ref, err = sys.Spawn(actors.Spec[message]{
+		Name:     "protections",
+		Policy:   actors.Reject[message](actors.Bound{Messages: 4, Bytes: 4 << 10}), // only the job and the timer send
+		Behavior: func() actors.Behavior[message] { return a },
+		Tick:     func(int) message { return changed{} },
+		OnPanic:  actors.FailStop,
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// Changed says that the membership, the readiness, the retention or a TLS file may have changed. It never waits.
+func (c *Client) Changed() { c.ref.Tick() }
+
+// Stop ends the actor. An entry that it has proposed may still be applied.
+func (c *Client) Stop(ctx context.Context) error { return c.ref.Stop(ctx) }
+
+type actor struct {
+	cfg     Config
+	planner planner
+	report  *atomic.Pointer[report]
+	// publishing is set while the job runs. No job starts before retryAt.
+	publishing bool
+	retryAt    time.Time
+	// reported is what the report was made from.
+	reported reportInput
+}
+
+type reportInput struct {
+	members   *proto.Membership
+	lists     *certs.OwnLists
+	retention time.Duration
+}
+
+// Start implements actors.Behavior.
+func (*actor) Start(actors.Self[message]) error { return nil }
+
+// Stop implements actors.Behavior.
+func (*actor) Stop() {}
+
+// Handle implements actors.Behavior.
+func (a *actor) Handle(self actors.Self[message], batch []message) {
+	for _, m := range batch {
+		if m, ok := m.(published); ok {
+			if a.publishing = false; m.err != nil {
+				a.cfg.Log.Debug().Err(m.err).Msg("failed to publish this member's settings; it is tried again")
+				a.planner.discard()
+				a.retryAt = self.Now().Add(retryPause)
+				self.Arm("retry", retryPause, changed{})
+			}
+		}
+	}
+	if a.publishing || self.Now().Before(a.retryAt) || !a.cfg.Ready() {
+		return
+	}
+	m, lists := a.cfg.Membership(), a.cfg.Lists.OwnLists()
+	change, found := a.planner.next(m, lists, a.cfg.Decoder)
+	if !found && !a.cfg.Own.mustPublish(m) {
+		a.updateReport(m, lists)
+		return
+	}
+	p := a.cfg.Own.Publication(m)
+	p.RevocationChange, a.publishing = change, true
+	self.Go(actors.Job[message]{Name: "publish",
+		Run: func(ctx context.Context) message { return published{a.cfg.Publish(ctx, p)} }})
+}
+
+func (a *actor) updateReport(m *proto.Membership, lists *certs.OwnLists) {
+	input := reportInput{members: m, lists: lists}
+	if a.cfg.Own.Backup != nil {
+		input.retention = a.cfg.Retention()
+	}
+	if input == a.reported {
+		return
+	}
+	a.reported = input
+	r := &report{overrides: a.cfg.Own.backupOverrides(m, input.retention), unsigned: lists.Unsigned,
+		tooLong: lists.TooLong}
+	if count, serial := a.cfg.Lists.NotInOwnFile(a.cfg.Decoder.Decode(m.Revocations)); count > 0 {
+		r.overrides = append(r.overrides, override{flag: listFlag,
+			inForce: fmt.Sprintf("revocations that the file lacks: %d, such as serial %s", count, serial)})
+	}
+	r.logChanges(a.report.Swap(r), &a.cfg.Log)
+}

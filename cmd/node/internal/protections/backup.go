@@ -1,0 +1,81 @@
+package protections
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"slices"
+	"time"
+
+	"filippo.io/age"
+
+	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/proto"
+)
+
+// StoreID returns proto.BackupSettings.Store for the URL of an object store.
+func StoreID(url string) string { return fmt.Sprintf("%.8x", sha256.Sum256([]byte(url))) }
+
+// PublicKeys returns proto.BackupSettings.Keys.
+func PublicKeys(recipients []age.Recipient) (keys []string) {
+	for _, r := range recipients {
+		keys = append(keys, fmt.Sprint(r))
+	}
+	slices.Sort(keys)
+	return slices.Compact(keys)
+}
+
+// BackupPolicy combines the settings of the members that have the same store. o.Backup must not be nil.
+func (o Own) BackupPolicy(m *proto.Membership) archiveactor.Policy {
+	var p archiveactor.Policy
+	keys := o.Backup.Keys
+	for _, id := range o.otherMembersWithStore(m) {
+		other := m.Settings[id].Backup
+		p.OtherRetentions = append(p.OtherRetentions,
+			archiveactor.Retention{Age: other.Retention, Default: other.DefaultRetention})
+		if len(keys) == 0 { // any key is better than plaintext
+			keys = other.Keys
+		}
+	}
+	if agreement := m.KeyAgreement(o.Backup.Store); agreement != nil {
+		keys, p.KeysAgreed = agreement.Keys, true
+	}
+	if !slices.Equal(keys, o.Backup.Keys) {
+		p.OtherKeys = keys
+	}
+	p.AllPublished = len(m.Settings) == len(m.Members)
+	return p
+}
+
+func (o Own) otherMembersWithStore(m *proto.Membership) []proto.MemberID {
+	return slices.DeleteFunc(m.MembersWithStore(o.Backup.Store), func(id proto.MemberID) bool { return id == o.ID })
+}
+
+// backupOverrides returns the member's backup settings that are not in force. retention is the one that is.
+func (o Own) backupOverrides(m *proto.Membership, retention time.Duration) (all []override) {
+	if o.Backup == nil {
+		return nil
+	}
+	membersWith := func(differs func(*proto.BackupSettings) bool) (names []string) {
+		for _, id := range o.otherMembersWithStore(m) {
+			if differs(m.Settings[id].Backup) {
+				names = append(names, m.NameOf(id))
+			}
+		}
+		slices.Sort(names)
+		return names
+	}
+	if keys := o.BackupPolicy(m).OtherKeys; keys != nil {
+		all = append(all, override{flag: keysFlag, inForce: describeKeys(keys),
+			members: membersWith(func(b *proto.BackupSettings) bool { return !slices.Equal(b.Keys, o.Backup.Keys) })})
+	}
+	if own := o.Backup.Retention; !o.Backup.DefaultRetention && isLonger(retention, own) {
+		all = append(all, override{flag: retentionFlag, inForce: retention.String(),
+			members: membersWith(func(b *proto.BackupSettings) bool {
+				return b.DefaultRetention || isLonger(b.Retention, own)
+			})})
+	}
+	return all
+}
+
+// isLonger compares two retentions, of which 0 has no limit.
+func isLonger(a, b time.Duration) bool { return b != 0 && (a == 0 || a > b) }

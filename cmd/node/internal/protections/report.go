@@ -1,0 +1,116 @@
+package protections
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/node/internal/revocations"
+)
+
+const (
+	keysFlag      = "backup-encrypt-to"
+	retentionFlag = "backup-retention"
+	listFlag      = "client-crl-file"
+
+	backupHint = "give all members with this --backup-url the same setting, and restart them one at a time; the " +
+		"setting of a stopped member counts until you run `troupectl member remove`"
+	listHint = "give this member the CA's newest full list; only a full list with a higher number takes a revocation " +
+		"back"
+)
+
+// override is a setting of this member that is not in force.
+type override struct {
+	flag string
+	// inForce describes what applies instead.
+	inForce string
+	// members are those whose settings cause that. It is empty for revocations, which outlast their members.
+	members []string
+}
+
+func (o override) equals(other override) bool {
+	return o.flag == other.flag && o.inForce == other.inForce && slices.Equal(o.members, other.members)
+}
+
+func describeKeys(keys []string) string {
+	recipients, _ := archive.ParseRecipients(strings.Join(keys, ",")) // their member has validated them
+	return "keys " + strings.Join(archive.KeyIDs(recipients), " ")
+}
+
+// report is what the metrics show. It is immutable.
+type report struct {
+	overrides []override
+	// unsigned and tooLong are the fields of certs.OwnLists.
+	unsigned, tooLong int
+}
+
+// logChanges logs each problem when it begins or changes, and when it ends.
+func (r *report) logChanges(before *report, log *zerolog.Logger) {
+	for _, o := range r.overrides {
+		if slices.ContainsFunc(before.overrides, o.equals) {
+			continue
+		}
+		line := log.Warn().Str("flag", o.flag).Str("in-force", o.inForce)
+		if o.flag == listFlag {
+			line.Str("hint", listHint)
+		} else {
+			line.Strs("members-that-differ", o.members).Str("hint", backupHint)
+		}
+		line.Msg("a setting of this member is overridden by the cluster's")
+	}
+	for _, o := range before.overrides {
+		if !slices.ContainsFunc(r.overrides, func(now override) bool { return now.flag == o.flag }) {
+			log.Info().Str("flag", o.flag).Msg("a setting of this member is no longer overridden")
+		}
+	}
+	warn := func(count, earlier int, hint string) {
+		if count > 0 && count != earlier {
+			log.Warn().Str("flag", listFlag).Int("revoked", count).Str("hint", hint).
+				Msg("a revocation list is not shared with the other members; each of them needs the file")
+		}
+	}
+	warn(r.unsigned, before.unsigned, "no CA in --trusted-ca-file has signed the list; add its CA to that file")
+	warn(r.tooLong, before.tooLong,
+		fmt.Sprintf("the list has more than %d entries; drop those of expired certificates", revocations.ListMax))
+}
+
+// collector has series only while there is something to report.
+func collector(latest *atomic.Pointer[report]) prometheus.Collector {
+	return reportCollector{
+		latest: latest,
+		overridden: prometheus.NewDesc("troupe_setting_overridden",
+			"1 for each flag whose value on this member is not in force, with the members whose value differs.",
+			[]string{"flag", "members"}, nil),
+		unshared: prometheus.NewDesc("troupe_tls_unshared_revocations",
+			"Entries of --client-crl-file that apply only on this member, by the reason.", []string{"reason"}, nil),
+	}
+}
+
+type reportCollector struct {
+	latest               *atomic.Pointer[report]
+	overridden, unshared *prometheus.Desc
+}
+
+// Describe implements prometheus.Collector.
+func (c reportCollector) Describe(to chan<- *prometheus.Desc) {
+	to <- c.overridden
+	to <- c.unshared
+}
+
+// Collect implements prometheus.Collector.
+func (c reportCollector) Collect(to chan<- prometheus.Metric) {
+	r := c.latest.Load()
+	for _, o := range r.overrides {
+		to <- prometheus.MustNewConstMetric(c.overridden, prometheus.GaugeValue, 1, o.flag, strings.Join(o.members, ", "))
+	}
+	for reason, count := range map[string]int{"unsigned": r.unsigned, "too-long": r.tooLong} {
+		if count > 0 {
+			to <- prometheus.MustNewConstMetric(c.unshared, prometheus.GaugeValue, float64(count), reason)
+		}
+	}
+}

@@ -1,0 +1,32 @@
+package proto
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+)
+
+const (
+	revocationIDBytes    = 16
+	revocationIndexBytes = 8
+)
+
+// RevocationID returns the ID of the record with this text. Members that publish the same text add only one record.
+func RevocationID(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return hex.EncodeToString(sum[:revocationIDBytes])
+}
+
+// Encode returns the record's value in the cluster bucket: the index in big-endian order, and then the text.
+func (r RevocationRecord) Encode() []byte {
+	return append(binary.BigEndian.AppendUint64(nil, uint64(r.Index)), r.Text...)
+}
+
+// DecodeRevocationRecord is the inverse of Encode. It fails if the text does not have this ID.
+func DecodeRevocationRecord(id string, value []byte) (r RevocationRecord, ok bool) {
+	if len(value) < revocationIndexBytes {
+		return r, false
+	}
+	r = RevocationRecord{Index(binary.BigEndian.Uint64(value)), string(value[revocationIndexBytes:])}
+	return r, RevocationID(r.Text) == id
+}
