@@ -9,7 +9,7 @@ import (
 )
 
 // Members replicate their backup settings and their clients' revocations through raft, so that one member with outdated
-// files cannot weaken the cluster. This file has the data. ARCHITECTURE.md describes the rules.
+// files cannot weaken the cluster. This file has the data. cmd/node/DESIGN.md has the rules.
 
 // RevocationKeyPrefix precedes the ID of a RevocationRecord in the cluster bucket.
 const RevocationKeyPrefix = "troupeRevoked/"

@@ -91,7 +91,8 @@
 //   - A restore by time gives the state of that time, within archive.ClockTolerance, or names revisions that include
 //     it, or says that the backup does not cover it. With right clocks, it says that only outside the spans, a calm
 //     time is restored exactly, and exact answers outnumber unsure ones by four to one.
-//   - No deletion removes the newest moment, or one within the retention of the member that deletes.
+//   - No deletion removes the newest moment, or one within the longest retention that the members have published.
+//   - No segment or base is encrypted to a key that a majority had replaced before its last entry.
 //   - No plaintext follows an encrypted segment, or is stored beside an encrypted chain.
 //   - After healing, the metrics of all members become healthy, and "latest" restores the last revision. That holds
 //     too if clocks stay wrong, or if the store stays full and the retention is shortened.
@@ -122,6 +123,10 @@
 //
 // In TestConcurrentChanges one of four or five voters is down, and the others are asked at once to remove themselves or
 // to add a voter. One change at least must succeed, and the cluster must keep its quorum.
+//
+// In TestSettings random members get new or outdated backup keys, retentions and revocation lists, also after a restore
+// from before a key change. Besides the checks of a backup run, only a later list may take a revocation back. In the
+// end all members must hold the same revocations, and must stop proposing although their files still differ.
 //
 // In TestSmallLearners a learner that asks for its promotion joins with a quota that its database exceeds, while
 // leaders fail. No alarm may be raised, and the learner must be promoted only after a restart with the voters' quota.

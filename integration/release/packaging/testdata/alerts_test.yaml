@@ -378,6 +378,16 @@ tests:
       - expr: count by (alertname, job) (max_over_time(ALERTS{alertstate="firing",job!=""}[70m]))
         eval_time: 70m
         exp_samples: [{labels: '{alertname="TroupeProtectionDiffers",job="troupe-bad"}', value: 1}]
+  # The good member's rollout takes 50 minutes. The members that differ from the bad one change meanwhile.
+  - interval: 1m
+    input_series:
+      - {series: 'troupe_setting_overridden{job="troupe",instance="good",flag="backup-retention",members="m2"}', values: 1x50 stale}
+      - {series: 'troupe_setting_overridden{job="troupe",instance="bad",flag="backup-retention",members="m2, m3"}', values: 1x30 stale}
+      - {series: 'troupe_setting_overridden{job="troupe",instance="bad",flag="backup-retention",members="m3"}', values: _x31 1x49}
+    promql_expr_test:
+      - expr: count by (alertname, instance) (max_over_time(ALERTS{alertstate="firing",job!=""}[70m]))
+        eval_time: 70m
+        exp_samples: [{labels: '{alertname="TroupeSettingOverridden",instance="bad"}', value: 1}]
   # The bad one has used 55 %, and is full half an hour later.
   - interval: 1m
     input_series:

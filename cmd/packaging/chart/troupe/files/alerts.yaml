@@ -221,6 +221,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The members have differed in --{{ $labels.flag }} for an hour. Run troupectl doctor."
+      - alert: TroupeSettingOverridden
+        expr: max without (members) (troupe_setting_overridden{job=~".*troupe.*"}) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "This member's --{{ $labels.flag }} has not been in force for an hour. Run troupectl doctor."
       # Only informational, because the members do not know of a job that saves snapshots.
       - alert: TroupeNoBackup
         expr: >-
