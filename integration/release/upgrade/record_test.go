@@ -42,6 +42,7 @@ func TestFixture_EachReleaseIsComplete(t *testing.T) {
 		writeExpiry(t, release)
 		writeMirror(t, release)
 		writeMoments(t, release)
+		writeSharing(t, release)
 	}
 	entries, err := os.ReadDir("testdata")
 	must(t, err)
