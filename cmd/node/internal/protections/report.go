@@ -19,7 +19,7 @@ const (
 	listFlag      = "client-crl-file"
 
 	backupHint = "give all members with this --backup-url the same setting, and restart them one at a time; the " +
-		"setting of a stopped member counts until you run `troupectl member remove`"
+		"setting of a stopped member counts until you run `troupectl member remove NAME`"
 	listHint = "give this member the CA's newest full list; only a full list with a higher number takes a revocation " +
 		"back"
 )

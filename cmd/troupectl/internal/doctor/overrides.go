@@ -15,7 +15,7 @@ func (j *judgement) overriddenSettings(m *member) {
 		others := label(s, "members")
 		j.find(warning, m, fmt.Sprintf("its --%s is not in force, because of the setting of %s", flag, others),
 			"Unless a change is under way, give all members the same setting, and restart them one at a time. The "+
-				"setting of a stopped member counts until you remove that member with `troupectl member remove ID`.")
+				"setting of a stopped member counts until you remove that member with `troupectl member remove NAME`.")
 	}
 	for _, s := range m.metrics["troupe_tls_unshared_revocations"].GetMetric() {
 		reason := "no CA in its --trusted-ca-file has signed their list"
