@@ -11,6 +11,8 @@ func (s Step) After(w World) World {
 	i := slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == s.Address })
 	if i < 0 {
 		w.Cluster.Users = w.Cluster.Users || s.Kind == EnableUsers
+		w.Cluster.Downgraded = w.Cluster.Downgraded || s.Kind == Downgrade
+		w.Flags.Saved = w.Flags.Saved || s.Kind == SaveSnapshot
 		for i, h := range w.Hosts {
 			w.Hosts[i].Checks.BackupPending = h.Checks.BackupPending && s.Kind != TestBackup
 		}
@@ -52,6 +54,8 @@ func (s Step) afterOn(h Host) Host {
 	case Restart:
 		h = h.started(Active)
 		h.Changing = false
+	case Halt, Move, MoveBack:
+		h = h.afterMove(s.Kind)
 	case Relist:
 		h.Config.Arrival = s.Arrival
 	case RemoveDropIn:

@@ -77,12 +77,12 @@ func (a *action) effects() []func() {
 	case Stage:
 		return []func(){func() { m.staged = Restore{} }, func() { m.staged = a.Restore }}
 	case Swap:
-		return []func(){a.phase(Swapping), a.setAside, a.swap, func() { m.Changing, m.Found = false, false },
+		return []func(){a.phase(Swapping), a.setAside, a.swap, func() { m.Changing, m.Found, m.Moving = false, false, false },
 			a.phase(Restored)}
 	case Release:
 		return []func(){a.phase(Released)}
 	}
-	return nil
+	return a.moveEffects()
 }
 
 // check has the rules for all steps.
@@ -116,7 +116,11 @@ func (a *action) check(w World) {
 		require(!a.quorum(a.seen) || locked > voters/2, "another administrator may have most locks")
 		require(len(answering) < 2, "it acts on one of two clusters")
 	}
-	require(!a.Outage || a.restoring() || a.seen == nil || voters < 3 || !a.quorum(a.seen), "a needless outage")
+	require(!a.Outage || a.restoring() || a.Kind == Halt || a.seen == nil || voters < 3 || !a.quorum(a.seen),
+		"a needless outage")
+	require(a.dir.etcd.Release == "" || a.Kind != EnableUsers && !a.Arrival.New, "it treats etcd's cluster as a new one")
+	usesData := []Kind{Start, Restart, Reconfigure, Stop, Clear, Swap}
+	require(a.m == nil || !a.m.Etcd || !slices.Contains(usesData, a.Kind), "it takes etcd's member for troupe's")
 }
 
 // checkKnown requires that the directory has all members, and that none of them changes the membership by itself.
@@ -225,7 +229,7 @@ func (a *action) start() {
 			differs := m.disk != nil && other.disk != nil && other.disk.group != m.disk.group
 			require(a.Kind != Start || !differs || a.quorum(m.disk.group), "it starts a cluster beside another")
 		}
-		if m.disk != nil && other.in() == m.disk.group && !other.closed && a.Version != "" {
+		if m.disk != nil && other.in() == m.disk.group && !other.closed && !other.Etcd && a.Version != "" {
 			require(!skips(other.program, m.Version), "%s runs beside %s", m.Version, other.program)
 		}
 	}
@@ -283,7 +287,7 @@ func (a *action) clearing() []func() {
 			"the data of a member that is not revoked is moved aside")
 		a.setAside()
 	}, func() {
-		m.Found, m.Changing = false, false
+		m.Found, m.Changing, m.Moving = false, false, false
 		m.Restore = Restore{}
 	}, func() { m.Config = Config{} }}
 	for _, name := range []string{"client.crl", "peer.crl", PeerKey, ServerKey, PeerCertificate} {

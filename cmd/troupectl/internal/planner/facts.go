@@ -48,6 +48,7 @@ type Directory struct {
 	// WrongKeys says that the bucket has refused keys which the members do not have yet, or is "".
 	WrongKeys string
 	Record    Record
+	Etcd      Origin
 }
 
 // Revoked is a revoked peer certificate.
@@ -66,6 +67,8 @@ type Flags struct {
 	// Revision is that of the file.
 	Revision         int64
 	Again, Overwrite bool
+	// ToEtcd asks for the way back to etcd. Saved means that this run has taken the step SaveSnapshot.
+	ToEtcd, Saved bool
 }
 
 // Cluster is what the members say, beside each Seat.
@@ -80,6 +83,10 @@ type Cluster struct {
 	Silence string
 	// Size is that of the largest database, in bytes.
 	Size int64
+	// Version is the cluster version, such as 3.5. Downgraded means that a downgrade is enabled, and that every member's
+	// data has followed it. Both are read only for the way back to etcd.
+	Version    string
+	Downgraded bool
 }
 
 // Host is one address, with what should be there and what is.
@@ -111,6 +118,11 @@ type Member struct {
 	Files map[string]File
 	// Folder is the troupe.yaml in its folder.
 	Folder Config
+	// EtcdID is the ID of a member that ran etcd at init, and EtcdSettings are the Settings that init has written for it.
+	EtcdID       uint64
+	EtcdSettings Settings
+	// Needs are the files that the Settings name, and that only the administrator can provide.
+	Needs []string
 }
 
 // Seat is an entry in the cluster's list of members. One that was added has no Name until it has Started.
@@ -158,6 +170,12 @@ type Machine struct {
 	Restore Restore
 	// Staged is the Token of a restore whose data lies ready beside the member's.
 	Staged string
+
+	// Etcd means that etcd has the member's data. Unit, Data and History are then those of etcd.
+	Etcd bool
+	// Moving marks a member from before its stop until it is ready with the other program. Halted marks an etcd 3.4 that
+	// is stopped, and that a reboot does not start.
+	Moving, Halted bool
 }
 
 // Unit is the state of the service.

@@ -38,6 +38,10 @@ const (
 	guardRepeat
 	guardBump
 	guardReplaced
+	guardMoveQuorum
+	guardHalt
+	guardDowngrade
+	guardWayBack
 	guardsEnd
 )
 
@@ -91,6 +95,7 @@ func (p *pass) wait(event string) { p.Waiting = cmp.Or(p.Waiting, event) }
 // survey applies the guards that concern more than one step.
 func (p *pass) survey() {
 	p.checkLocks()
+	p.checkWayBack()
 	if p.Directory.WrongKeys != "" {
 		p.note(p.Directory.WrongKeys)
 	}
@@ -104,6 +109,7 @@ func (p *pass) survey() {
 				`revokes. %s. If it should go, run "troupectl member remove %x"`,
 				cmp.Or(h.Seat.Name, "without a name"), h.Seat.PeerURL, olderCopy, h.Seat.ID))
 		}
+		p.checkEtcd(h)
 		if h.wanted() {
 			p.checkHost(h)
 			p.checkFolder(h)
@@ -277,6 +283,13 @@ func (p *pass) equipped(h Host) bool {
 		if h.Want.Files[key].Digest == "" && (h.Files[key].Digest == "" || p.standing(h) == retired) {
 			p.note(fmt.Sprintf(`%s has no %s, neither in its folder nor on its host; get a new one with "troupectl cert revoke `+
 				`%s" and "troupectl cert member NAME=HOST"`, h.Name(), key, h.Name()))
+			return false
+		}
+	}
+	for _, name := range h.Want.Needs {
+		if h.Want.Files[name].Digest == "" && (h.Files[name].Digest == "" || p.standing(h) == retired) {
+			p.note(fmt.Sprintf("%s needs %s, which its settings name. Issue it with your own CA, and put it into %s",
+				h.Name(), name, FolderPlace(h.Name())))
 			return false
 		}
 	}

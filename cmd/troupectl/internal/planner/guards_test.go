@@ -12,6 +12,10 @@ func TestPlanner_NeedsEachGuard(t *testing.T) {
 	for g := guard(1); g < guardsEnd; g <<= 1 {
 		var broken violation
 		seed := uint64(1)
+		try := try
+		if g >= guardMoveQuorum {
+			try = tryMove
+		}
 		for broken == "" && seed < 20000 {
 			seed += 2
 			broken, _ = try(seed, g)

@@ -13,6 +13,7 @@ import (
 //	Ports     the first start on the host, and all restarts
 //	Settings  every step that delivers settings
 //	Backup    a bootstrap, and the restarts that move the backup
+//	Etcd      the move from etcd, and the way back
 //
 // All restarts wait for one host, because a rolling change that cannot finish would leave the members different.
 type Checks struct {
@@ -26,6 +27,8 @@ type Checks struct {
 	// not taken that step yet.
 	Backup        string
 	BackupPending bool
+	// Etcd says how etcd's installation differs from the one that init has read.
+	Etcd string
 	// UnusedDropIns are the drop-ins for former backup directories that none of the directory's settings uses.
 	UnusedDropIns []string
 }

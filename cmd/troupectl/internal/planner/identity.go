@@ -35,7 +35,7 @@ func (w World) standing(h Host) standing {
 		return foreign
 	case configured:
 		return ours
-	case !h.Config.exists() && !h.Data && !h.running():
+	case !h.Config.exists() && (h.Etcd || !h.Data && !h.running()):
 		return bare
 	case w.Directory.Issued[serial]:
 		return ours

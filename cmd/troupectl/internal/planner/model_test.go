@@ -24,6 +24,8 @@ type site struct {
 	backup   BackupDir
 	counter  int
 	log      []string
+	// saved means that a snapshot of etcd exists.
+	saved bool
 }
 
 type machine struct {
@@ -43,6 +45,9 @@ type machine struct {
 	disk, hidden *disk
 	// dead is a lost host, and closed one whose ssh does not answer.
 	dead, closed, busy, foreign bool
+	// etcdSettings are those in etcd's own files. etcdChanged means that somebody has edited those, or removed etcd.
+	etcdSettings Settings
+	etcdChanged  bool
 }
 
 type disk struct {
@@ -59,6 +64,9 @@ type group struct {
 	revision int64
 	// file is the snapshot of a restored one.
 	file string
+	// version is the cluster version of one that began as etcd.
+	version    string
+	downgraded bool
 }
 
 type seat struct {
@@ -76,12 +84,15 @@ type directory struct {
 	clientSerials []string
 	settings      Settings
 	record        Record
+	etcd          Origin
 }
 
 type member struct {
 	name, address, key string
 	serials            []string
 	folder             Config
+	etcdID             uint64
+	etcdSettings       Settings
 }
 
 const token = "token"
@@ -96,7 +107,7 @@ func (s *site) next(prefix string) string {
 func (d *directory) clone() *directory {
 	return &directory{members: slices.Clone(d.members), issued: maps.Clone(d.issued), revoked: slices.Clone(d.revoked),
 		revokedKeys: slices.Clone(d.revokedKeys), clientSerials: slices.Clone(d.clientSerials),
-		settings: maps.Clone(d.settings), record: d.record}
+		settings: maps.Clone(d.settings), record: d.record, etcd: d.etcd}
 }
 
 func (d *directory) list() string {
@@ -137,13 +148,14 @@ func (d *directory) describe() World {
 		serials = append(serials, r.Serial)
 	}
 	clients := list("clients", d.clientSerials)
-	w := World{Directory: Directory{Token: token, Issued: d.issued, Revoked: d.revoked, Record: d.record,
+	w := World{Directory: Directory{Token: token, Issued: d.issued, Revoked: d.revoked, Record: d.record, Etcd: d.etcd,
 		Lists: map[string]File{"client.crl": clients, "peer.crl": list("peers", serials)}}}
 	joiners := 0
 	for _, m := range d.members {
 		serial := m.serials[len(m.serials)-1]
 		w.Hosts = append(w.Hosts, Host{Address: m.address, Want: Member{
 			Name: m.name, PeerURL: peerURL(m.address), Settings: d.settingsOf(m.name), Folder: m.folder,
+			EtcdID: m.etcdID, EtcdSettings: m.etcdSettings,
 			Files: map[string]File{
 				PeerCertificate: {Digest: serial, Serials: []string{serial}}, PeerKey: {Digest: m.key}, ServerKey: {Digest: m.key},
 				"peer.crl": list("peers", serials), "client.crl": clients,
@@ -210,6 +222,7 @@ func (s *site) tick() {
 			continue
 		}
 		g.revision += 1000
+		s.raiseVersion(g)
 		var up []uint64
 		for i := range g.seats {
 			seat := &g.seats[i]
@@ -318,7 +331,7 @@ func (s *site) observe(flags Flags) (World, *group) {
 		h.Seat.Leader = seat.ID == g.leader
 		ask(seat.address)
 	}
-	w.Cluster = Cluster{Quorum: s.quorum(g), Users: g.users}
+	w.Cluster = Cluster{Quorum: s.quorum(g), Users: g.users, Version: g.version, Downgraded: g.downgraded}
 	if len(heard) > 1 {
 		w.Cluster.Split = "several"
 	}
@@ -348,7 +361,10 @@ func (s *site) read(h *Host, flags Flags) {
 	if m.disk != nil {
 		h.History = History{Cluster: uint64(1 + slices.Index(s.groups, m.disk.group)), Member: m.disk.id}
 	}
-	if m.Unit != Stopped && m.program != m.Version {
+	if m.etcdChanged && (m.Etcd || flags.ToEtcd) {
+		h.Checks.Etcd = "changed"
+	}
+	if m.Unit != Stopped && m.program != m.Version && !m.Etcd {
 		h.Replaced = m.program
 	}
 	if h.Want.Settings["backup-url"] != "" {

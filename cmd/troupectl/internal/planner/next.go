@@ -42,6 +42,13 @@ var (
 		{trust, (*pass).deliver},
 		{change, (*pass).restore},
 	}
+	movingRows = []row{
+		{trust, (*pass).deliver},
+		{change, (*pass).move},
+		{repair, (*pass).start},
+		{repair, (*pass).remove},
+		{trust, (*pass).review},
+	}
 	runningRows = []row{
 		{trust, (*pass).deliver},
 		{repair, (*pass).release},
@@ -69,6 +76,8 @@ func Next(w World) Decision {
 	rows := runningRows
 	if p.restoring {
 		rows = restoringRows
+	} else if p.moving() {
+		rows = movingRows
 	} else if p.founding() {
 		rows = foundingRows
 	}
@@ -154,7 +163,10 @@ func (p *pass) delivery(h Host, wanted map[string]File, withheld []string) []Ste
 // removed stops again by itself.
 func (p *pass) start() []Step {
 	return p.each(func(h Host) bool {
-		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h) && p.mayChange(h)
+		if h.Etcd || h.unmoved() {
+			return false
+		}
+		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h) && p.mayChange(h) && !p.moving()
 		if h.running() { // an interrupted restore may have disabled it; without the package there may be no unit to enable
 			return p.own(h) && p.seated(h) && h.ready() && !h.Enabled && h.Version != ""
 		}

@@ -49,7 +49,8 @@ func newTrial(seed uint64, machines int) *trial {
 	return t
 }
 
-func try(seed uint64, off guard) (broken violation, log []string) {
+// play runs a case, and returns the rule that it has broken.
+func play(seed uint64, off guard, tasks func(*trial)) (broken violation, log []string) {
 	t := newTrial(seed, 8)
 	t.off = off
 	t.hostile = seed%2 == 1
@@ -62,6 +63,15 @@ func try(seed uint64, off guard) (broken violation, log []string) {
 			}
 		}
 	}()
+	tasks(t)
+	return "", nil
+}
+
+func try(seed uint64, off guard) (violation, []string) {
+	return play(seed, off, (*trial).foundAndChange)
+}
+
+func (t *trial) foundAndChange() {
 	if t.chance(50) {
 		t.dir.settings["backup-url"] = "1"
 	}
@@ -73,7 +83,6 @@ func try(seed uint64, off guard) (broken violation, log []string) {
 			t.editDirectory()
 		}
 	}
-	return "", nil
 }
 
 func (t *trial) chance(percent int) bool { return t.rand.IntN(100) < percent }
@@ -393,6 +402,7 @@ func (t *trial) apply(interrupt bool) string {
 		} else if next.Steps[0].Kind == Release {
 			flags.Restore = Restore{}
 		}
+		flags.Saved = flags.Saved || next.Steps[0].Kind == SaveSnapshot
 		t.passTime()
 	}
 }
@@ -433,11 +443,16 @@ func (t *trial) checkPlanned(s Step, before World, planned [][]Step) {
 }
 
 func (t *trial) checkDone(flags Flags) {
+	if flags.ToEtcd {
+		t.checkBack(flags)
+		return
+	}
 	g := t.machines[t.dir.members[0].address].in()
 	require(t.quorum(g) && len(g.seats) == len(t.dir.members), "the cluster has other members")
-	require(g.users, "the cluster has no users")
+	require(g.users || t.dir.etcd.Release != "", "the cluster has no users")
 	for _, h := range t.dir.describe().Hosts {
 		m := t.machines[h.Address]
+		require(!m.Etcd && !m.Moving, "%s has not moved", h.Address)
 		require(m.in() == g && !g.seat(m.disk.id).Learner, "%s is no voter", h.Address)
 		require(maps.Equal(m.loaded, h.Want.Settings), "%s runs with other settings", h.Address)
 		require(flags.Package == "" || m.program == flags.Package, "%s runs another program", h.Address)

@@ -33,6 +33,11 @@ const (
 	Release      Kind = "release"
 	TestBackup   Kind = "test-backup"
 	RemoveDropIn Kind = "remove-drop-in"
+	SaveSnapshot Kind = "save-snapshot"
+	Halt         Kind = "halt-etcd"
+	Move         Kind = "move"
+	MoveBack     Kind = "move-back"
+	Downgrade    Kind = "downgrade"
 )
 
 // Step is one change. Any part of it may have happened when a run is interrupted.
@@ -78,6 +83,11 @@ var texts = map[Kind]string{
 	Swap:         "move the present data aside, and put the restored data in its place; ALL LATER WRITES ARE LOST",
 	TestBackup:   "test that the user troupe can write the backup's directory, and that the hosts share it",
 	Release:      "note that all members are restored",
+	SaveSnapshot: "check that etcd has no alarm and equal hashes, and save a snapshot in the directory",
+	Halt:         "stop etcd 3.4, which cannot run beside troupe",
+	Move:         "give etcd's data to troupe, start troupe in place of etcd, and compare the hashes",
+	MoveBack:     "give the data back to etcd, start etcd in place of troupe, and compare the hashes",
+	Downgrade:    "lower the cluster version to 3.6, which etcd needs",
 }
 
 // Text says what the step does to its member, with everything that the administrator must know before.
