@@ -70,30 +70,37 @@ func (k killer) task(name, preparation, command string) {
 
 // runAndKill requires that a run succeeds unless it is killed.
 func (k killer) runAndKill(command string) (killed bool) {
-	ctx, kill := context.WithCancel(harness.Context(k.t, 2*limit))
+	if killed = k.runUntil(command, k.dir+"/new"); killed {
+		must(k.t, os.Remove(k.dir+"/new"))
+	}
+	return killed
+}
+
+// runUntil kills the administrator's command when a file appears. A command that ends before must succeed.
+func (f *fleet) runUntil(command, file string) (killed bool) {
+	ctx, kill := context.WithCancel(harness.Context(f.t, 2*limit))
 	defer kill()
-	cmd := k.admin.command(ctx, "bash", "-euc", command)
+	cmd := f.admin.command(ctx, "bash", "-euc", command)
 	var out bytes.Buffer
 	cmd.Stdout = &out
 	cmd.Stderr = &out
-	must(k.t, cmd.Start())
+	must(f.t, cmd.Start())
 	ended := make(chan error, 1)
 	go func() { ended <- cmd.Wait() }()
 	for {
 		select {
 		case err := <-ended:
 			if err != nil {
-				k.t.Fatalf("%s: %v\n%s", command, err, &out)
+				f.t.Fatalf("%s: %v\n%s", command, err, &out)
 			}
 			return false
 		case <-time.After(5 * time.Millisecond):
 		}
-		if _, err := os.Stat(k.dir + "/new"); err == nil {
+		if _, err := os.Stat(file); err == nil {
 			kill()
 			if err := <-ended; cmd.ProcessState.ExitCode() > 0 {
-				k.t.Fatalf("before it was killed, %s: %v\n%s", command, err, &out)
+				f.t.Fatalf("before it was killed, %s: %v\n%s", command, err, &out)
 			}
-			must(k.t, os.Remove(k.dir+"/new"))
 			return true
 		}
 	}

@@ -3,7 +3,6 @@
 package platforms
 
 import (
-	"fmt"
 	"regexp"
 	"strings"
 	"testing"
@@ -27,7 +26,7 @@ dpkg-deb -Znone --build newer`
 func TestDebian(t *testing.T) {
 	takeTurn(t)
 	inParallel(t, map[string]func(*testing.T){
-		"Service": testService, "Cluster": testDebianCluster, "BesideEtcd": testBesideEtcd, "Move": testDebianMove,
+		"Service": testService, "Cluster": testDebianCluster, "BesideEtcd": testBesideEtcd,
 	})
 }
 
@@ -138,6 +137,10 @@ func testDebianCluster(t *testing.T) {
 		m.shell(t, "systemctl start --no-block troupe")
 	}
 	wantGreeting(t, machines, "troupe", "hello")
+
+	onAll(t, machines, makeNewerDeb+"\nPACKAGE=newer.deb\n"+manual(t, "maintenance.md", "Upgrade")[0])
+	onAll(t, machines, "cmp /shared/bin/troupe-newer /proc/$("+mainPID+")/exe")
+	wantGreeting(t, machines, "troupe", "hello")
 }
 
 func onAll(t *testing.T, machines []*machine, script string) {
@@ -169,49 +172,4 @@ func testBesideEtcd(t *testing.T) {
 	m.await(t, "systemctl is-failed troupe")
 	wantGreeting(t, machines, "etcd", "hello")
 	contains(t, m.shell(t, "! troupe --data-dir /var/lib/etcd/default 2>&1"), "purging the package etcd-server")
-}
-
-const etcdDefaults = `ETCD_LISTEN_CLIENT_URLS="http://%[1]s:2379,http://127.0.0.1:2379"
-ETCD_ADVERTISE_CLIENT_URLS="http://%[1]s:2379"
-ETCD_LISTEN_PEER_URLS="http://%[1]s:2380"
-ETCD_INITIAL_ADVERTISE_PEER_URLS="http://%[1]s:2380"
-ETCD_INITIAL_CLUSTER="%[2]s"
-ETCD_DATA_DIR="/var/lib/etcd/default"`
-
-func testDebianMove(t *testing.T) {
-	machines := newMachines(t, 3)
-	for _, m := range machines {
-		m.shell(t, installEtcd+"; systemctl stop etcd; rm -r /var/lib/etcd/default; ln -s /shared/dist/*.deb .")
-		m.write(t, "/etc/default/etcd", fmt.Appendf(nil, etcdDefaults, m.ip, initialCluster(machines)))
-	}
-	onAll(t, machines, "systemctl start --no-block etcd")
-	onAll(t, machines, "systemctl start etcd")
-	follow := func(page string, headings ...string) {
-		for _, heading := range headings {
-			for _, block := range manual(t, page, heading) {
-				onAll(t, machines, "PACKAGE=newer.deb\n"+block)
-			}
-		}
-	}
-	first := machines[0]
-	first.shell(t, "etcdctl put greeting old")
-	members := first.shell(t, "etcdctl member list")
-
-	follow("migrating.md", "Prepare", "Stop etcd", "Start troupe")
-	wantGreeting(t, machines, "troupe", "old")
-	first.shell(t, "etcdctl put greeting lost")
-	follow("migrating.md", "Go back to etcd-server")
-	wantGreeting(t, machines, "etcd", "old")
-
-	follow("migrating.md", "Stop etcd", "Start troupe")
-	wantGreeting(t, machines, "troupe", "old")
-	first.shell(t, "etcdctl put greeting new")
-	onAll(t, machines, makeNewerDeb)
-	follow("migrating.md", "Remove etcd")
-	follow("maintenance.md", "Upgrade")
-	onAll(t, machines, "test ! -e /var/lib/etcd/default; cmp /shared/bin/troupe-newer /proc/$("+mainPID+")/exe")
-	first.powerOff(t)
-	first.boot(t)
-	wantGreeting(t, machines, "troupe", "new")
-	equal(t, first.shell(t, "etcdctl member list"), members)
 }

@@ -200,13 +200,15 @@ func setForAll(key, value string) string {
 	return setInYAML("troupe-cluster/settings.yaml", key, value)
 }
 
-// traffic is an ordinary client that follows the list of members. It never repeats a write, and none may fail.
+// traffic is an ordinary client that follows the list of members. It never repeats a write.
 type traffic struct {
 	t      *testing.T
 	client *clientv3.Client
 	prefix string
 	calls  *history.Recorder
 	writes atomic.Int64
+	// failed counts the writes that have returned an error.
+	failed atomic.Int64
 	stop   func()
 }
 
@@ -218,13 +220,19 @@ func (f *fleet) startTraffic() *traffic {
 	must(f.t, err)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(f.shell("cat troupe-cluster/clients/root/ca.crt")))
+	return f.startTrafficWith(clientv3.Config{
+		Endpoints: strings.Split(f.shell(asRoot+"echo $ETCDCTL_ENDPOINTS"), ","),
+		TLS:       &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}},
+	}, 0)
+}
+
+// startTrafficWith fails the test if more writes fail than are allowed to.
+func (f *fleet) startTrafficWith(config clientv3.Config, allowed int) *traffic {
 	w := &traffic{t: f.t, prefix: fmt.Sprintf("load/%d/", trafficCount.Add(1))}
 	w.calls = history.NewRecorder(history.Options{Prefix: w.prefix})
-	w.client, err = clientv3.New(clientv3.Config{
-		Endpoints: strings.Split(f.shell(asRoot+"echo $ETCDCTL_ENDPOINTS"), ","), AutoSyncInterval: time.Second,
-		TLS:    &tls.Config{RootCAs: roots, Certificates: []tls.Certificate{pair}},
-		Logger: zap.NewNop(), DialOptions: w.calls.DialOptions("writer"),
-	})
+	config.AutoSyncInterval, config.Logger, config.DialOptions = time.Second, zap.NewNop(), w.calls.DialOptions("writer")
+	var err error
+	w.client, err = clientv3.New(config)
 	must(f.t, err)
 	f.t.Cleanup(func() { w.client.Close() })
 	w.stop = keep(f.t, 10*time.Millisecond, func() {
@@ -232,7 +240,10 @@ func (f *fleet) startTraffic() *traffic {
 		defer cancel()
 		_, err := w.client.Put(ctx, fmt.Sprintf("%s%06d", w.prefix, w.writes.Add(1)), "set")
 		if err != nil && f.t.Context().Err() == nil {
-			f.t.Errorf("a write failed at %s: %v", time.Now().Format(time.StampMilli), err)
+			f.t.Logf("a write failed at %s: %v", time.Now().Format(time.StampMilli), err)
+			if w.failed.Add(1) > int64(allowed) {
+				f.t.Errorf("more than %d writes have failed", allowed)
+			}
 		}
 	})
 	return w
@@ -244,10 +255,10 @@ func (w *traffic) finish() {
 	w.stop()
 	got, err := w.client.Get(harness.Context(w.t, limit), w.prefix, clientv3.WithPrefix())
 	must(w.t, err)
-	if got.Count == 0 || got.Count != w.writes.Load() {
+	if got.Count == 0 || got.Count < w.writes.Load()-w.failed.Load() {
 		w.t.Errorf("%d keys are left of %d writes", got.Count, w.writes.Load())
 	}
 	must(w.t, w.calls.Check().Err())
-	w.t.Logf("%d writes, and %d keys", w.writes.Load(), got.Count)
+	w.t.Logf("%d writes, of which %d have failed, and %d keys", w.writes.Load(), w.failed.Load(), got.Count)
 	w.client.Close()
 }

@@ -25,6 +25,8 @@ const (
 	needMoveImages
 	// needOtherDebs is packages of the last release, and of a higher version.
 	needOtherDebs
+	// needEtcds is the programs of etcd 3.5, 3.6 and 3.7.
+	needEtcds
 )
 
 func (n needs) has(some needs) bool { return n&some != 0 }
@@ -35,6 +37,7 @@ var parts = map[string]needs{
 	"TestFirstDay":     needDeb,
 	"TestTeams":        needDeb,
 	"TestApply":        needDeb | needOtherDebs,
+	"TestFromEtcd":     needDeb | needOtherDebs | needEtcds,
 	"TestImage":        needImage,
 	"TestKubeadm":      needImage | needKubernetes,
 	"TestKubeadmFlood": needImage | needKubernetes,
@@ -98,11 +101,11 @@ func TestNeeds_FollowTheChosenParts(t *testing.T) {
 	const cluster = needImage | needKubernetes
 	const move = cluster | needNewer | needMoveImages
 	for pattern, want := range map[string]needs{
-		"":                       move | needDeb | needOtherDebs,
-		"/Move":                  move | needDeb | needOtherDebs,
+		"":                       move | needDeb | needOtherDebs | needEtcds,
+		"/Move":                  move | needDeb | needOtherDebs | needEtcds,
 		"Apply/Killed":           needDeb | needOtherDebs,
 		"Debian":                 needDeb | needNewer,
-		"Debian/Move":            needDeb | needNewer,
+		"Debian/Cluster":         needDeb | needNewer,
 		"Debian/(Service|Image)": needDeb | needNewer,
 		"Image":                  needImage,
 		"(Debian|Image)/Service": needDeb | needNewer | needImage,

@@ -91,6 +91,7 @@ func prepare(ctx context.Context, wanted needs) error {
 		{"the release", wanted, func() error { return buildRelease(ctx, wanted) }},
 		{"the Debian package", needDeb, func() error { return share(ctx, shareDeb) }},
 		{"two other versions of it", needOtherDebs, func() error { return shareOtherVersions(ctx) }},
+		{"three releases of etcd", needEtcds, func() error { return shareEtcds(ctx) }},
 		{"the image", needImage, func() error { return share(ctx, shareImage) }},
 		{"the newer build", needNewer, func() error { return shareProgram(ctx, harness.Troupe, "troupe-newer") }},
 		{"the images of a control plane", needKubernetes, func() error { return share(ctx, shareControlPlane) }},
@@ -168,6 +169,11 @@ func shareProgram(ctx context.Context, kind harness.Kind, name string) error {
 		return err
 	}
 	return share(ctx, `cp "$PROGRAM" bin/`+name, "PROGRAM="+program)
+}
+
+func shareEtcds(ctx context.Context) error {
+	return errors.Join(shareProgram(ctx, harness.Etcd35, "etcd-3.5"), shareProgram(ctx, harness.Etcd36, "etcd-3.6"),
+		shareProgram(ctx, harness.Etcd, "etcd-3.7"))
 }
 
 // shareOtherVersions writes last.deb and next.deb into /shared/other.

@@ -19,6 +19,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/status"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -41,26 +42,42 @@ type cluster struct {
 	tls *tls.Config
 	// fault says why there is no certificate.
 	fault error
+	// The rest is for a cluster from etcd. plain means that its client URLs have no TLS. passwordPlace says where the
+	// user and the password come from.
+	plain                         bool
+	user, password, passwordPlace string
 }
 
 func (c cluster) call(ctx context.Context, endpoint string, timeout time.Duration,
 	do func(context.Context, *grpc.ClientConn) error,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	return c.connect(endpoint, func(conn *grpc.ClientConn) error { return do(ctx, conn) })
+	return c.connect(ctx, endpoint, func(conn *grpc.ClientConn) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return do(ctx, conn)
+	})
 }
 
-func (c cluster) connect(endpoint string, do func(*grpc.ClientConn) error) error {
+func (c cluster) connect(ctx context.Context, endpoint string, do func(*grpc.ClientConn) error) error {
 	if c.fault != nil {
 		return c.fault
 	}
-	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(endpoint, "https://"),
-		grpc.WithTransportCredentials(credentials.NewTLS(c.tls)), grpc.WithNoProxy())
+	scheme, transport := "https://", credentials.NewTLS(c.tls)
+	if c.plain {
+		scheme, transport = "http://", insecure.NewCredentials()
+	}
+	var user login
+	conn, err := grpc.NewClient("passthrough:///"+strings.TrimPrefix(endpoint, scheme),
+		grpc.WithTransportCredentials(transport), grpc.WithPerRPCCredentials(&user), grpc.WithNoProxy())
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
+	if c.user != "" {
+		if user.metadata, err = c.logIn(ctx, conn); err != nil {
+			return err
+		}
+	}
 	return do(conn)
 }
 
@@ -140,9 +157,17 @@ var wrapping = regexp.MustCompile(`^connection error: desc = "transport: (Error 
 // cause returns an error without gRPC's words around it.
 func cause(err error) string { return wrapping.ReplaceAllString(status.Convert(err).Message(), "") }
 
-func (c cluster) ready(ctx context.Context, endpoint string, settings planner.Settings) bool {
-	_, err := c.get(ctx, endpoint, settings, "/readyz")
+func (c cluster) ready(ctx context.Context, endpoint string, s service, settings planner.Settings) bool {
+	_, err := c.get(ctx, endpoint, settings, s.readiness)
 	return err == nil
+}
+
+// isReady asks the program that has the host's member.
+func (c cluster) isReady(ctx context.Context, endpoint string, h planner.Host) bool {
+	if h.Etcd {
+		return c.ready(ctx, endpoint, etcdService, h.Want.EtcdSettings)
+	}
+	return c.ready(ctx, endpoint, troupeService, h.Config.Settings)
 }
 
 // get reads one of a member's pages, which listen-client-http-urls moves to a port of their own.

@@ -28,6 +28,7 @@ type options struct {
 	dir, deb, snapshot           string
 	dryRun, yes, rehearse        bool
 	again, overwrite, adoptHosts bool
+	toEtcd                       bool
 	timeout                      time.Duration
 	users                        replay.Users
 }
@@ -42,7 +43,8 @@ func Command(e *cli.Env) *cobra.Command {
 		"Only --dir says which cluster is meant: the ETCDCTL_* variables do not count."
 	cmd.Example = "  troupectl apply --package troupe.deb   # after init or cert member, or to upgrade\n" +
 		"  troupectl apply                        # after cert revoke or renew, or an edit of settings.yaml\n" +
-		"  troupectl apply --restore backup.db"
+		"  troupectl apply --restore backup.db\n" +
+		"  troupectl apply --to-etcd              # after init --from-etcd and apply, to go back"
 	f := cmd.Flags()
 	f.StringVar(&o.dir, "dir", clusterdir.DefaultPath, "`directory` with the cluster's CAs and folders")
 	f.StringVar(&o.deb, "package", "", "install this Debian package `file` on all hosts")
@@ -55,6 +57,7 @@ func Command(e *cli.Env) *cobra.Command {
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace an edited troupe.yaml, and keep a copy")
 	f.BoolVar(&o.adoptHosts, "adopt", false,
 		"first take the hosts' members, certificates and revocations into an older copy of the directory")
+	f.BoolVar(&o.toEtcd, "to-etcd", false, "give the members of a cluster from init --from-etcd back to etcd")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print the plan")
 	f.BoolVar(&o.yes, "yes", false, "do not ask")
 	f.DurationVar(&o.timeout, "timeout", defaultTimeout, "time to wait for a member or a quorum")
@@ -77,6 +80,8 @@ func (o *options) check(cmd *cobra.Command) (err error) {
 		return errors.New("--timeout must be positive")
 	case o.snapshot == "" && (o.again || o.rehearse || o.users != ""):
 		return errors.New("--again, --print and --users need --restore")
+	case o.toEtcd && (o.deb != "" || o.snapshot != "" || o.adoptHosts):
+		return errors.New("--to-etcd takes no --package, --restore or --adopt")
 	case o.users.Check() != nil:
 		return fmt.Errorf("--users=%w", o.users.Check())
 	case o.adoptHosts && (o.dryRun || o.rehearse):
@@ -98,7 +103,8 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 	}
 	defer d.Close()
 	warn(e.Err, d.Warnings)
-	r := &run{options: *o, env: e, dir: d, out: e.Out, flags: planner.Flags{Again: o.again, Overwrite: o.overwrite}}
+	r := &run{options: *o, env: e, dir: d, out: e.Out,
+		flags: planner.Flags{Again: o.again, Overwrite: o.overwrite, ToEtcd: o.toEtcd}}
 	r.report = report{Planned: []string{}, Done: []string{}}
 	if e.JSON() {
 		r.out = e.Err
@@ -125,6 +131,14 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 func (r *run) readInputs(ctx context.Context) (err error) {
 	if r.dir.Local {
 		return fmt.Errorf("%s is from init --local, and has no hosts; follow %s", r.dir.Path, r.dir.Steps())
+	}
+	switch {
+	case r.toEtcd && r.dir.FromEtcd == nil:
+		return fmt.Errorf(`%s is not from init --from-etcd, so its hosts have no etcd to go back to; follow "Go back" in `+
+			"docs/migrating.md", r.dir.Path)
+	case r.adoptHosts && r.dir.FromEtcd != nil:
+		return errors.New(`--adopt cannot take the certificates of your own CA from the hosts. Use the newest copy of ` +
+			`the directory, or follow "If the directory is lost" in docs/from-etcd.md`)
 	}
 	for i, m := range r.dir.Members {
 		if slices.ContainsFunc(r.dir.Members[:i], func(other clusterdir.Member) bool { return other.Host == m.Host }) {

@@ -74,7 +74,7 @@ func consentTo(s planner.Step) consent { return consent{s.Kind, s.Address, s.Out
 // converge takes steps until there is none, and nothing more to wait for.
 func (r *run) converge(ctx context.Context) error {
 	defer r.showProgress()()
-	r.cluster.tls, r.cluster.fault = r.dir.RootTLS()
+	r.cluster = clusterOf(r.dir)
 	r.attempts = map[string]int{}
 	r.id = rand.Text()
 	r.begin("reading the hosts")
@@ -216,6 +216,9 @@ func (r *run) wait(ctx context.Context, f facts, next planner.Decision, since ti
 		"if it only needs longer, run apply again", r.timeout, next.Waiting))
 	err := r.failure(next)
 	if i := slices.IndexFunc(f.Hosts, func(h planner.Host) bool { return h.Unit != planner.Stopped && !h.Ready }); i >= 0 {
+		if f.Hosts[i].Etcd {
+			return r.hosts[f.Hosts[i].Address].withLogOf(ctx, etcdService, err)
+		}
 		return r.hosts[f.Hosts[i].Address].withLog(ctx, err)
 	}
 	return err

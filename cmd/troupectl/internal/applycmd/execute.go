@@ -45,6 +45,11 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 	planner.Swap:         task.swap,
 	planner.Release:      task.release,
 	planner.UpdateFolder: task.updateFolder,
+	planner.SaveSnapshot: task.saveSnapshot,
+	planner.Halt:         task.halt,
+	planner.Move:         task.move,
+	planner.MoveBack:     task.moveBack,
+	planner.Downgrade:    task.downgrade,
 
 	planner.Start:  func(t task, ctx context.Context) error { return t.host.do(ctx, "launch", "start") },
 	planner.Stop:   func(t task, ctx context.Context) error { return t.host.do(ctx, "stop") },

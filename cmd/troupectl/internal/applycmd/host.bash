@@ -76,7 +76,8 @@ volumes() {
 
 database() { troupectl snapshot verify --skip-hash-check -w json "$1/member/snap/db"; }
 
-log() { journalctl -u troupe -n 200 -o cat --no-pager | sed -E '/"level":"(debug|info)"/d' | tail -n 10 | cut -c-900; }
+journal() { journalctl -u "$1" -n 200 -o cat --no-pager | sed -E '/"level":"(debug|info)"/d' | tail -n 10 | cut -c-900; }
+log() { journal troupe; }
 
 workdir() { install -d -m 700 "$work"; }
 
@@ -286,6 +287,7 @@ swap() {
 	sync "$2"
 	unmark previous.yaml
 	unmark found
+	unmark moving
 	mark restore <<<"$4"
 	rm -r "$2/apply-restore"
 }

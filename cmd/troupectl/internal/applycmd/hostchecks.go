@@ -27,13 +27,17 @@ func (r *run) checkHost(ctx context.Context, h planner.Host) planner.Checks {
 		Unit: host.unit.fault(h.Address), UnusedDropIns: unusedDropIns(host.dropIns, h.Want.Settings),
 		Backup: r.backupFaults[h.Address], BackupPending: r.backupFaults == nil && backupDir(h.Want.Settings) != "",
 	}
-	if h.Data && host.unit["LoadState"] == "not-found" && r.flags.Package == "" {
+	c.Etcd = r.etcdFault(ctx, h)
+	if r.toEtcd { // the way back must stay open if troupe or its settings are at fault
+		return planner.Checks{Etcd: c.Etcd}
+	}
+	if h.Data && !h.Etcd && host.unit["LoadState"] == "not-found" && r.flags.Package == "" {
 		c.Unit = fmt.Sprintf("%s has data, but no unit troupe; add --package FILE.deb", h.Address)
 	}
 	if c.Unit == "" {
 		c.Settings = r.settingsFault(ctx, h)
 	}
-	if unbound := unboundAddresses(h); len(unbound) > 0 {
+	if unbound := unboundAddresses(h); len(unbound) > 0 && !h.Etcd {
 		out, _ := host.call(ctx, nil, "listeners") // without the list, a taken port shows at the start
 		facts := parseFacts(out)
 		c.Ports = portFault(h.Address, unbound, foreignListeners(facts["sockets"], facts["uid"]))
@@ -75,9 +79,9 @@ func (u unit) fault(address string) string {
 // cluster, so there a running member's old program judges too.
 func (r *run) settingsFault(ctx context.Context, h planner.Host) string {
 	host := r.hosts[h.Address]
-	installed := h.Version != "" || h.Data
+	installed := h.Version != "" || h.Data && !h.Etcd
 	judges := cmp.Or(r.flags.Package, h.Version) == h.Version || r.flags.Restore.File != "" && h.Unit != planner.Stopped
-	proven := h.Data && h.Replaced == "" && !h.Changing && maps.Equal(h.Config.Settings, h.Want.Settings)
+	proven := h.Data && !h.Etcd && !h.Moving && h.Replaced == "" && !h.Changing && maps.Equal(h.Config.Settings, h.Want.Settings)
 	if !installed || !judges || proven || host.settingsAccepted {
 		return ""
 	}

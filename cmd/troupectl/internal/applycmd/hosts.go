@@ -10,13 +10,24 @@ import (
 	"sync"
 	"time"
 
+	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/sshhost"
 )
 
-// functions is the script of all that apply does on a host. Its first argument names the function.
-//
-//go:embed host.bash
-var functions string
+var (
+	//go:embed host.bash
+	hostFunctions string
+	//go:embed etcd.bash
+	etcdFunctions string
+	// functions is the script of all that apply does on a host. Its first argument names the function.
+	functions = etcdFunctions + hostFunctions
+)
+
+// service has the functions that show a program's unit and log, and the page that says whether it is ready.
+type service struct{ unit, log, readiness string }
+
+// etcd has no /readyz before 3.5.11.
+var troupeService, etcdService = service{"unit", "log", "/readyz"}, service{"etcd_unit", "etcd_log", "/health"}
 
 // lockAttempts is how often a run tries hosts that another has locked, lockPause apart.
 const (
@@ -37,9 +48,9 @@ const (
 func limitOf(function string) time.Duration {
 	switch {
 	case slices.Contains([]string{"machine", "volumes", "listeners", "unit", "log", "installation"}, function),
-		strings.HasPrefix(function, "backup_"):
+		strings.HasPrefix(function, "backup_"), strings.HasPrefix(function, "etcd_") && function != "etcd_flags":
 		return readLimit
-	case slices.Contains([]string{"install_package", "stage", "database"}, function):
+	case slices.Contains([]string{"install_package", "stage", "database", "halt", "take"}, function):
 		return bulkLimit
 	}
 	return changeLimit
@@ -56,6 +67,8 @@ type host struct {
 	// unit and dropIns, which has the text of each drop-in for a backup by its path, are as last read too.
 	unit    unit
 	dropIns map[string]string
+	// etcd is the installation that init has read here, or nil.
+	etcd *clusterdir.EtcdHost
 	// settingsAccepted means that the program which the member will run has accepted the directory's settings.
 	settingsAccepted bool
 	// backupHangs spares the run another wait for the backup's directory.
@@ -136,7 +149,11 @@ func (all *hosts) close() {
 
 // withLog adds the end of the member's log to an error.
 func (h *host) withLog(ctx context.Context, err error) error {
-	if log, failed := h.call(ctx, nil, "log"); failed == nil && log != "" {
+	return h.withLogOf(ctx, troupeService, err)
+}
+
+func (h *host) withLogOf(ctx context.Context, s service, err error) error {
+	if log, failed := h.call(ctx, nil, s.log); failed == nil && log != "" {
 		return fmt.Errorf("%w\nIts log on %s ends with:\n%s", err, h.session.Host(), log)
 	}
 	return err

@@ -23,6 +23,8 @@ const (
 	markFound    = "found"
 	markPrevious = "previous.yaml"
 	markRestore  = "restore"
+	markMoving   = "moving"
+	markHalted   = "halted"
 )
 
 // serviceHome is the service's working directory, and writable for it.
@@ -89,6 +91,11 @@ func (h *host) readMachine(ctx context.Context, want planner.Settings) (m planne
 	m.Data = facts["data"] != ""
 	m.Staged = facts["staged"]
 	m.History = parseHistory(facts["wal"], facts["forced"])
+	if h.etcd != nil {
+		if err := h.readEtcd(ctx, &m); err != nil {
+			return m, err
+		}
+	}
 	if dir := backupDir(want); dir != "" && (!m.Data || dir != backupDir(m.Config.Settings)) {
 		m.Backup = h.readBackupDir(ctx, dir)
 	}
@@ -152,6 +159,8 @@ func parseMachine(facts map[string]string) (m planner.Machine, contents map[stri
 	}
 	_, m.Found = contents["apply/"+markFound]
 	_, m.Changing = contents["apply/"+markPrevious]
+	_, m.Moving = contents["apply/"+markMoving]
+	_, m.Halted = contents["apply/"+markHalted]
 	if text, exists := contents["apply/"+markRestore]; exists {
 		if err := json.Unmarshal(text, &m.Restore); err != nil {
 			return m, nil, fmt.Errorf("%s/apply/%s: %w", clusterdir.ConfigDir, markRestore, err)

@@ -61,6 +61,9 @@ func (r *run) observe(ctx context.Context) (facts, error) {
 
 func (r *run) observeHosts(ctx context.Context, all []planner.Host) {
 	inParallel(all, func(i int, h planner.Host) {
+		if etcd, found := r.dir.EtcdHost(h.Address); found {
+			r.hosts[h.Address].etcd = &etcd
+		}
 		r.hosts[h.Address].observe(ctx, &all[i], r.flags.Restore.File != "")
 		if all[i].Access == planner.Locked && h.Want.Name != "" {
 			all[i].Checks = r.checkHost(ctx, all[i])
@@ -93,8 +96,8 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 		}
 		f.Hosts[i].Seat = seatOf(m, list.status.Leader)
 		if len(m.ClientURLs) > 0 {
-			f.endpoints[address] = m.ClientURLs[0]
-			endpoints = append(endpoints, m.ClientURLs[0])
+			f.endpoints[address] = r.endpointOf(m, address)
+			endpoints = append(endpoints, f.endpoints[address])
 		}
 	}
 	r.connect(ctx, addresses)
@@ -105,7 +108,7 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 			if a.endpoint == f.endpoints[h.Address] && a.status != nil {
 				f.Hosts[i].Revision = max(h.Revision, a.status.Header.Revision)
 				f.Hosts[i].Responds = true
-				f.Hosts[i].Ready = r.cluster.ready(ctx, a.endpoint, h.Config.Settings)
+				f.Hosts[i].Ready = r.cluster.isReady(ctx, a.endpoint, h)
 			}
 		}
 	})
@@ -115,7 +118,20 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 	if list.quorum {
 		f.Cluster.Users = r.cluster.hasUsers(ctx, list.endpoint)
 	}
+	if r.toEtcd {
+		f.Cluster.Version, f.Cluster.Downgraded = r.clusterVersion(ctx, *f), downgraded(answers)
+	}
 	return nil
+}
+
+// endpointOf returns where a listed member serves. One from etcd may advertise a URL that only its own host can use, so
+// there the URL that init has tried counts, also after a restore or a revocation.
+func (r *run) endpointOf(m *pb.Member, address string) string {
+	if etcd, found := r.dir.EtcdHost(address); found && etcd.Settings.Text("name") == m.Name &&
+		slices.Contains(strings.Split(etcd.Settings.Text("advertise-client-urls"), ","), m.ClientURLs[0]) {
+		return etcd.ClientURL
+	}
+	return m.ClientURLs[0]
 }
 
 func seatOf(m *pb.Member, leader uint64) planner.Seat {

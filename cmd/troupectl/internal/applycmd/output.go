@@ -102,6 +102,9 @@ func (r *run) printPlan(out io.Writer, title string, groups [][]planner.Step, la
 	for i, line := range r.report.Planned {
 		fmt.Fprintf(out, "%3d. %s\n", i+1, cli.Text(line))
 	}
+	for _, note := range r.moveNotes(groups) {
+		fmt.Fprintln(out, cli.Text(note))
+	}
 	if len(last.Problems) > 0 {
 		fmt.Fprintln(out, "That will leave these problems:")
 	}

@@ -45,7 +45,7 @@ func (t task) restart(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	failure := t.awaitReady(ctx, before, t.on.Want.Settings)
+	failure := t.awaitReady(ctx, troupeService, before, t.on.Want.Settings)
 	if failure == nil {
 		return t.host.do(ctx, "unmark", markPrevious)
 	}
@@ -57,7 +57,7 @@ func (t task) restart(ctx context.Context) error {
 	advice := "No further member was changed."
 	if before, reverted := strings.CutPrefix(out, "reverted"); reverted {
 		state := "is ready again"
-		if t.awaitReady(ctx, strings.TrimSpace(before), t.on.Config.Settings) != nil {
+		if t.awaitReady(ctx, troupeService, strings.TrimSpace(before), t.on.Config.Settings) != nil {
 			state = "is still not ready"
 		}
 		advice = fmt.Sprintf("%s has its previous settings, and %s. %s Correct %s, and run apply again.", t.Name, state,
@@ -70,10 +70,10 @@ func (t task) restart(ctx context.Context) error {
 }
 
 // awaitReady waits for a start after the one with the given ID.
-func (t task) awaitReady(ctx context.Context, before string, settings planner.Settings) error {
+func (t task) awaitReady(ctx context.Context, s service, before string, settings planner.Settings) error {
 	t.begin("waiting for " + t.Name + " to be ready")
 	for deadline := time.Now().Add(t.timeout); time.Now().Before(deadline); {
-		out, err := t.host.call(ctx, nil, "unit")
+		out, err := t.host.call(ctx, nil, s.unit)
 		if err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func (t task) awaitReady(ctx context.Context, before string, settings planner.Se
 		case u.state() == planner.Stopped:
 			return errors.New("it has stopped after its restart")
 		case u.state() == planner.Active && u["InvocationID"] != before &&
-			t.cluster.ready(ctx, t.facts.endpoints[t.Address], settings):
+			t.cluster.ready(ctx, t.facts.endpoints[t.Address], s, settings):
 			return nil
 		}
 		if err := pause(ctx, pollInterval); err != nil {

@@ -32,10 +32,10 @@ const (
 // planner's facts, and so has led to a restart or to a problem.
 func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error {
 	err := errors.Join(r.failure(last), r.dir.SaveRecord(f.Remember(last)))
-	if f.BackupApplied() {
+	if f.BackupApplied() && !r.toEtcd {
 		warn(r.env.Err, r.dir.FollowBackup())
 	}
-	if err == nil {
+	if err == nil && !r.toEtcd {
 		r.begin("checking the result")
 		err = errors.Join(r.checkSharing(ctx, f), r.checkInstallations(ctx, f), r.checkMembers(ctx, f))
 	}
@@ -46,6 +46,8 @@ func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error 
 		return err
 	case len(r.report.Done) == 0:
 		r.say("Nothing to do.")
+	case r.toEtcd:
+		r.say("Done. The members run etcd, and serve at " + r.dir.Endpoints())
 	default:
 		r.say("Done. The members serve at " + r.dir.Endpoints())
 	}
@@ -154,7 +156,7 @@ func (r *run) read(ctx context.Context, h planner.Host, endpoint string) (_ doct
 	for _, list := range clusterdir.RevocationLists() {
 		if list.In(s) {
 			reading.Lists[list.Flag] = r.hosts[h.Address].files[list.File]
-		} else if len(h.Want.Files[list.File].Serials) > 0 {
+		} else if len(h.Want.Files[list.File].Serials) > 0 && r.dir.FromEtcd == nil {
 			r.warnOnce(fmt.Sprintf("%s does not load %s/%s, because %s says so. THE DIRECTORY'S REVOCATIONS DO NOT COUNT "+
 				"THERE, unless you add them to its own list", h.Name(), clusterdir.ConfigDir, list.File,
 				r.dir.OwnSettingsFile(h.Name())))

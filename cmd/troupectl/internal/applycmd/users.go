@@ -89,7 +89,7 @@ func (r *run) readCluster(ctx context.Context, f facts) (info storeactor.Databas
 	}
 	file := filepath.Join(r.scratch(), "running.db")
 	defer func() { _ = os.Remove(file) }() // frees the space early; the end of the run removes the whole scratch folder
-	err := r.cluster.connect(f.confirming, func(conn *grpc.ClientConn) error {
+	err := r.cluster.connect(ctx, f.confirming, func(conn *grpc.ClientConn) error {
 		return snapshotfile.Write(ctx, file, func(w io.Writer) error {
 			return snapshot.Download(ctx, conn, true, w, func(int64, int64) {})
 		}, nil)

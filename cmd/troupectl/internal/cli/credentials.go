@@ -19,6 +19,9 @@ func (e *Env) wantsTLS() bool {
 	return e.caFile+e.certFile+e.keyFile != "" || e.skipVerify || !e.insecureTransport
 }
 
+// TLSFiles returns the paths of --cacert, --cert and --key.
+func (e *Env) TLSFiles() (ca, cert, key string) { return e.caFile, e.certFile, e.keyFile }
+
 func (e *Env) loadTLS() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: e.skipVerify}
 	if !e.insecureDiscovery {

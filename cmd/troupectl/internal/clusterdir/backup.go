@@ -29,6 +29,9 @@ type Setup struct {
 	Settings Settings
 	// BackupURL turns the continuous backup on. CredentialsFile has the keys of its bucket.
 	BackupURL, CredentialsFile string
+
+	// etcd is set by CreateFromEtcd, and takes the place of the other fields.
+	etcd *EtcdCluster
 }
 
 var (

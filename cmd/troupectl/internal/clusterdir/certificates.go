@@ -137,12 +137,16 @@ func (d *Dir) addClient(c Certificate, days int) error {
 func (d *Dir) CheckJoining(joining ...Member) (err error) {
 	for _, m := range joining {
 		err = cmp.Or(err, d.checkUnused(m.Name, d.MemberFolder(m.Name), filepath.Join(d.file(dataFolder), m.Name)))
+		if d.FromEtcd != nil {
+			err = cmp.Or(err, d.checkFormerAddress(m))
+		}
 	}
 	return cmp.Or(err, checkMembers(slices.Concat(d.Members, joining)), d.checkSigners(Server, Peer))
 }
 
 // AddMember writes the folder of a member that joins the running cluster.
 func (d *Dir) AddMember(m Member, days int) error {
+	m.PlainClients, m.PlainPeers = d.Members[0].PlainClients, d.Members[0].PlainPeers
 	members := append(slices.Clone(d.Members), m)
 	if err := cmp.Or(d.CheckJoining(m), d.readSettings(members), d.readRecord()); err != nil {
 		return err
@@ -150,6 +154,11 @@ func (d *Dir) AddMember(m Member, days int) error {
 	d.Members = members
 	if err := d.writeMember(m, planner.Arrival{Members: d.InitialCluster(), Learner: true}, days); err != nil {
 		return err
+	}
+	if d.FromEtcd != nil {
+		if err := d.inheritEtcdFiles(m); err != nil {
+			return err
+		}
 	}
 	return d.saveMembers()
 }

@@ -55,6 +55,7 @@ func (d *Dir) Describe() (planner.World, error) {
 		w.Hosts = append(w.Hosts, planner.Host{Address: m.Host, Want: want})
 	}
 	w.Directory.Unfounded = founders > 0 && founders+joiners == len(d.Members)
+	d.describeEtcd(&w)
 	return w, nil
 }
 
@@ -201,7 +202,7 @@ func (d *Dir) FormerURLs(r planner.Revoked) (urls []string) {
 		return urls
 	}
 	for _, address := range r.Addresses {
-		urls = append(urls, httpsURL(address, defaultClientPort))
+		urls = append(urls, memberURL(d.Members[0].PlainClients, address, defaultClientPort))
 	}
 	return urls
 }

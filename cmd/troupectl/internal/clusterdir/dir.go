@@ -8,6 +8,7 @@
 //	restore-users       the running cluster's users, during apply --restore --users=latest
 //	backup.key          the secret key of the continuous backup
 //	backup-s3           the keys of its bucket
+//	before-troupe.db    the snapshot of etcd, from before apply has stopped it
 //	steps.txt           what init has printed
 //	ca/                 both CAs, all certificates that they have signed or revoked, cluster.json, and unseen
 //	members/NAME/       a member's /etc/troupe
@@ -77,6 +78,8 @@ type Cluster struct {
 	Local bool `json:"local"`
 	// Days is how long the first certificates were valid. It is 0 in a directory of release 0.9.0.
 	Days int `json:"days,omitempty"`
+	// FromEtcd is nil unless the directory is from init --from-etcd.
+	FromEtcd *FromEtcd `json:"from_etcd,omitempty"`
 }
 
 // Dir is an open directory. Other processes wait for it until Close.
@@ -131,6 +134,9 @@ func Create(path string, c Cluster, setup Setup, now time.Time, days int) (*Dir,
 		} {
 			err = errors.Join(err, os.RemoveAll(d.file(name)))
 		}
+		for name := range d.own {
+			err = errors.Join(err, os.RemoveAll(d.OwnSettingsFile(name)))
+		}
 		d.Close()
 		return nil, err
 	}
@@ -150,6 +156,9 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 	}
 	if d.peerCA, err = createAuthority(d.file(peerCAStem), "troupe peer CA "+id, d.now); err != nil {
 		return err
+	}
+	if setup.etcd != nil {
+		return d.fillFromEtcd(setup.etcd)
 	}
 	for _, m := range d.Members {
 		if err := d.writeMember(m, planner.Arrival{Members: d.InitialCluster(), New: true}, days); err != nil {

@@ -1,6 +1,7 @@
 package clusterdir
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -37,6 +38,14 @@ type Member struct {
 	PeerPort   uint16 `json:"peer_port"`
 	// Further are the other names and addresses of its first certificates.
 	Further []string `json:"further_addresses,omitempty"`
+
+	// The rest is set only in a cluster from etcd. PlainClients and PlainPeers mean http in place of https.
+	PlainClients bool `json:"plain_clients,omitempty"`
+	PlainPeers   bool `json:"plain_peers,omitempty"`
+	// ClientHost is the host in the client URL, if that is not Host.
+	ClientHost string `json:"client_host,omitempty"`
+	// EtcdID is the ID of a member that ran etcd at init.
+	EtcdID uint64 `json:"etcd_id,omitempty,string"`
 }
 
 // ParseMember parses an argument in MemberSyntax. The peer port defaults to the one after the client port.
@@ -143,16 +152,23 @@ func parseHost(text string) (string, error) {
 }
 
 // ClientURL returns the URL that the member advertises to clients.
-func (m Member) ClientURL() string { return httpsURL(m.Host, m.ClientPort) }
+func (m Member) ClientURL() string { return m.clientURLAt(cmp.Or(m.ClientHost, m.Host)) }
 
 // PeerURL returns the URL that the member advertises to its peers.
-func (m Member) PeerURL() string { return httpsURL(m.Host, m.PeerPort) }
+func (m Member) PeerURL() string { return m.peerURLAt(m.Host) }
+
+func (m Member) clientURLAt(host string) string { return memberURL(m.PlainClients, host, m.ClientPort) }
+func (m Member) peerURLAt(host string) string   { return memberURL(m.PlainPeers, host, m.PeerPort) }
 
 // Loopback reports whether only the member's own machine can reach it.
 func (m Member) Loopback() bool { return m.Host == "localhost" || net.ParseIP(m.Host).IsLoopback() }
 
-func httpsURL(host string, port uint16) string {
-	return "https://" + net.JoinHostPort(host, strconv.Itoa(int(port)))
+func memberURL(plain bool, host string, port uint16) string {
+	scheme := "https://"
+	if plain {
+		scheme = "http://"
+	}
+	return scheme + net.JoinHostPort(host, strconv.Itoa(int(port)))
 }
 
 // listenURLs uses all addresses where one cannot be bound: a name, or a further address, which may be a balancer's.
@@ -162,11 +178,11 @@ func (m Member) listenURLs() (client, peer string) {
 	case m.Loopback():
 		return m.ClientURL(), m.PeerURL()
 	case net.ParseIP(m.Host) == nil:
-		return httpsURL(all, m.ClientPort), httpsURL(all, m.PeerPort)
+		return m.clientURLAt(all), m.peerURLAt(all)
 	case len(m.Further) > 0:
-		return httpsURL(all, m.ClientPort), m.PeerURL()
+		return m.clientURLAt(all), m.PeerURL()
 	}
-	return m.ClientURL() + "," + httpsURL("127.0.0.1", m.ClientPort), m.PeerURL()
+	return m.ClientURL() + "," + m.clientURLAt("127.0.0.1"), m.PeerURL()
 }
 
 // hosts returns what a certificate of the member names. Local tools connect to loopback, and a member at any loopback

@@ -60,7 +60,7 @@ func (d *Dir) mistakes(m Member, s planner.Settings) []string {
 	for _, list := range revocationLists {
 		section := list.section(s)
 		named := section.text(list.Flag) != "" || list.isAtTopLevel(s)
-		if section != nil && !named && string(section[list.Flag]) != "null" {
+		if section != nil && !named && d.FromEtcd == nil && string(section[list.Flag]) != "null" {
 			found = append(found, fmt.Sprintf(`%s in %s replaces the whole generated section, and lacks %s, so %s would `+
 				`admit revoked certificates. Add "%[3]s: %[5]s/%[6]s" to that section, or "%[3]s: null" for no list`,
 				list.Section, own, list.Flag, m.Name, ConfigDir, list.File))
@@ -107,6 +107,9 @@ func misreadIn(file *configfile.File) (found []string) {
 func (d *Dir) checkNewSettings() error {
 	for _, m := range d.Members {
 		if found := d.mistakes(m, ParseConfig(d.Render(m, planner.Arrival{})).Settings); len(found) > 0 {
+			if d.FromEtcd != nil {
+				return fmt.Errorf("etcd's settings cannot be carried over: %s, with --set KEY=VALUE", found[0])
+			}
 			return fmt.Errorf("--set: %s", found[0])
 		}
 	}

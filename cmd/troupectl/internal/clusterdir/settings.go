@@ -85,9 +85,13 @@ func (d *Dir) Render(m Member, a planner.Arrival) []byte {
 		line("# Become a voter after catching up.\nlearner-role: auto")
 	}
 	line("\n# The member reloads these files when they change.")
-	line(`# etcd ignores the crl-file keys, and admits revoked certificates: see "Go back" in docs/migrating.md.`)
-	security("client", Server, CAFile, ClientCRLFile)
-	security("peer", Peer, PeerCAFile, PeerCRLFile)
+	if d.FromEtcd != nil {
+		line(strings.Join(d.etcdSections(m), "\n"))
+	} else {
+		line(`# etcd ignores the crl-file keys, and admits revoked certificates: see "Go back" in docs/migrating.md.`)
+		security("client", Server, CAFile, ClientCRLFile)
+		security("peer", Peer, PeerCAFile, PeerCRLFile)
+	}
 	line("\n# These should be the same on all members. quota-prefix-bytes needs only `systemctl reload troupe`.")
 	return append(text, d.sharedConfig(m)...)
 }

@@ -136,6 +136,9 @@ func (d *Dir) HasOwnSettings() bool {
 // createSettings writes the operator's settings over init's own. Kubernetes has an audit log of its own, and writes
 // so much that ours would last only hours.
 func (d *Dir) createSettings(setup Setup) error {
+	if setup.etcd != nil {
+		return d.divideSettings(setup.etcd.Members)
+	}
 	defaults := Settings{}
 	if !d.Kubernetes {
 		defaults.set(keyAuditLog, auditLogPath)
@@ -252,6 +255,9 @@ func (d *Dir) sharedConfig(m Member) []byte {
 	defaults := Settings{"auto-defrag-percent": json.RawMessage("40")}
 	if !d.Kubernetes {
 		defaults["auto-compaction-retention"] = json.RawMessage("1h")
+	}
+	if d.FromEtcd != nil { // a default would delete history that etcd has kept
+		clear(defaults)
 	}
 	s := d.own[m.Name].over(d.settings.over(defaults))
 	maps.DeleteFunc(s, func(_ string, value json.RawMessage) bool { return string(value) == "null" })

@@ -32,6 +32,11 @@ func (d *Dir) CheckFolders() error {
 		folders[m.Name] = files
 	}
 	for _, m := range d.Members {
+		if d.FromEtcd != nil {
+			if err := d.checkEtcdFiles(m, folders); err != nil {
+				return err
+			}
+		}
 		file := filepath.Join(d.MemberFolder(m.Name), Peer.CertFile())
 		chain, err := pemfile.ParseBundle(folders[m.Name][Peer.CertFile()])
 		if err != nil { // an interrupted `cert revoke` has left it none

@@ -39,15 +39,12 @@ func (d *Dir) writeVariables() error {
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	folder := filepath.Join(d.absolute, clientsFolder, Root)
 	lines := []string{
 		"# With these variables, troupectl and etcdctl act as root. Correct the paths if you move this directory.",
 		unsetBackup,
 		endpoints,
-		export("ETCDCTL_CACERT", filepath.Join(folder, CAFile)),
-		export("ETCDCTL_CERT", filepath.Join(folder, Client.CertFile())),
-		export("ETCDCTL_KEY", filepath.Join(folder, Client.KeyFile())),
 	}
+	lines = append(lines, d.adminVariables()...)
 	for _, v := range d.backupVariables() {
 		if v.value != "" {
 			lines = append(lines, export(v.name, v.value))

@@ -315,7 +315,7 @@ func (m *machine) knows(g *group) bool {
 func (a *action) swap() {
 	r := a.m.staged
 	require(r.Token == a.Restore.Token && r.Start == a.Restore.Start, "other data is staged")
-	require(!a.started(r), "a member is restored again into a cluster that may have served")
+	require(!slices.Contains(a.log, "may start "+r.Token), "a member is restored again into a cluster that may have served")
 	g := a.group(r.Token, r.Members, r.Start, a.dir.keys())
 	g.file = r.File
 	g.users = true
@@ -338,5 +338,8 @@ func (a *action) phase(p Phase) func() {
 		a.m.previousRestore = a.m.Restore.Token
 		a.m.Restore = a.Restore
 		a.m.Restore.Phase = p
+		if p == Released {
+			a.log = append(a.log, "may start "+a.Restore.Token)
+		}
 	}
 }

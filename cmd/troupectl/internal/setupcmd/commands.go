@@ -73,13 +73,19 @@ func Init(e *cli.Env) *cobra.Command {
 	var c clusterdir.Cluster
 	var setup clusterdir.Setup
 	var settings []string
+	var etcdHost string
 	cmd := cli.Leaf("init NAME=HOST...", "Write the certificates and settings of a new, secure cluster", 1, math.MaxInt,
-		func(_ context.Context, args []string) (err error) {
+		func(ctx context.Context, args []string) (err error) {
 			if setup.Settings, err = clusterdir.ParseSettings(settings); err != nil {
 				return fmt.Errorf("--set: %w", err)
 			}
+			if len(args) == 0 {
+				return o.createFromEtcd(ctx, etcdHost, setup.Settings)
+			}
 			return o.create(c, setup, args)
 		})
+	needsMembers := cmd.Args
+	cmd.Args = func(cmd *cobra.Command, args []string) error { return checkInitArguments(cmd, args, needsMembers) }
 	cmd.PreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Flags().Changed("backup-url") && setup.BackupURL == "" { // as from a script's unset variable
 			return errors.New("--backup-url is empty; for a cluster without a backup, leave it out")
@@ -88,10 +94,14 @@ func Init(e *cli.Env) *cobra.Command {
 	}
 	cmd.Long = "Writes a CA for clients and one for peers, a folder for each member's /etc/troupe, and root's\n" +
 		"certificate, and prints the steps that start the cluster. It contacts nothing and overwrites nothing.\n\n" +
+		"With --from-etcd, it instead reads a running etcd cluster and its hosts over ssh, so that apply can\n" +
+		"move that cluster to troupe. If authentication is on, add --user, or --cert and --key.\n\n" +
 		memberHelp
 	cmd.Example = "  troupectl init m1=10.0.0.1 m2=db2.example.com m3=10.0.0.3,192.168.0.3\n" +
 		"  troupectl init m1=10.0.0.1 --backup-url /mnt/backup --set listen-metrics-urls=http://0.0.0.0:2381\n" +
-		"  troupectl init --local m1=127.0.0.1:2379 m2=127.0.0.1:3379 m3=127.0.0.1:4379"
+		"  troupectl init --local m1=127.0.0.1:2379 m2=127.0.0.1:3379 m3=127.0.0.1:4379\n" +
+		"  troupectl init --from-etcd 10.0.0.1"
+	cmd.Flags().StringVar(&etcdHost, flagFromEtcd, "", "describe the running etcd cluster that has a member on this `host`")
 	cmd.Flags().BoolVar(&c.Kubernetes, "kubernetes", false, "leave compaction and auditing to Kubernetes' API server")
 	cmd.Flags().StringVar(&setup.BackupURL, "backup-url", "",
 		"shared directory or s3://BUCKET/PREFIX for a continuous backup, encrypted with a new key")
@@ -145,20 +155,21 @@ func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []st
 func Cert(e *cli.Env) *cobra.Command {
 	o := &options{env: e}
 	member := cli.Leaf("member NAME=HOST...", "Write the folders of members that join", 1, math.MaxInt,
-		o.inDir(o.addMembers))
+		o.inDir(addEtcdMembers, o.addMembers))
 	member.Long = member.Short + ", and print the steps that add them.\n\n" + memberHelp
 	revoke := cli.Leaf("revoke NAME...", "Revoke all certificates of clients or members", 1, math.MaxInt,
-		o.inDir(revoke))
+		o.inDir(removeEtcdMembers, revoke))
 	list := cli.Leaf("list", "Show when the newest certificates in --dir expire", 0, 0,
-		o.inDir(func(d *clusterdir.Dir, _ []string) (result, error) {
+		o.inDir(listEtcdCertificates, func(d *clusterdir.Dir, _ []string) (result, error) {
 			return result{Certificates: d.Certificates()}, nil
 		}))
 	return o.bind(cli.Parent("cert", "Issue, renew, revoke and list the certificates of a cluster from init",
 		o.withDays(o.client()), o.withDays(member), o.withDays(o.renew()), revoke, list))
 }
 
-// inDir makes a command of a function that works in the open directory.
-func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) func(context.Context, []string) error {
+// inDir makes a command of a function that works in the open directory. fromEtcd takes its place in one from etcd.
+func (o *options) inDir(fromEtcd etcdCommand, run func(*clusterdir.Dir, []string) (result, error),
+) func(context.Context, []string) error {
 	return func(_ context.Context, args []string) error {
 		if clusterdir.InUse(o.dir) {
 			fmt.Fprintln(o.env.Err, "Waiting for another apply or cert in", cli.Text(o.dir))
@@ -170,6 +181,9 @@ func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) fun
 		defer d.Close()
 		if o.inheritDays && d.Days > 0 {
 			o.days = d.Days
+		}
+		if d.FromEtcd != nil {
+			return fromEtcd(o, d, args)
 		}
 		r, err := run(d, args)
 		if err != nil {
@@ -183,7 +197,7 @@ func (o *options) inDir(run func(*clusterdir.Dir, []string) (result, error)) fun
 func (o *options) client() *cobra.Command {
 	var noUser bool
 	cmd := cli.Leaf("client NAME", "Issue a certificate that acts as the user NAME", 1, 1,
-		o.inDir(func(d *clusterdir.Dir, args []string) (result, error) {
+		o.inDir(refuseClient, func(d *clusterdir.Dir, args []string) (result, error) {
 			name := args[0]
 			add := d.AddClient
 			steps := clientSteps
@@ -239,7 +253,7 @@ func (o *options) addMembers(d *clusterdir.Dir, args []string) (result, error) {
 func (o *options) renew() *cobra.Command {
 	var further []string
 	cmd := cli.Leaf("renew [NAME...]", "Renew the certificates of all members and clients, or of those named",
-		0, math.MaxInt, o.inDir(func(d *clusterdir.Dir, names []string) (result, error) {
+		0, math.MaxInt, o.inDir(refuseRenewal, func(d *clusterdir.Dir, names []string) (result, error) {
 			if err := d.Renew(names, further, o.days); err != nil {
 				return result{}, err
 			}

@@ -1,0 +1,120 @@
+package applycmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/proto/etcdversion"
+)
+
+// spareKiB is the space that must be left beside the copy of etcd 3.4's data. It is that of two WAL segments.
+const spareKiB = 128 << 10
+
+// readEtcd replaces troupe's unit and data in the facts by those of etcd, if etcd has the member. If both programs have
+// data, troupe has the member unless etcd runs.
+func (h *host) readEtcd(ctx context.Context, m *planner.Machine) error {
+	dir := h.etcd.DataDir
+	facts, err := h.look(ctx, dir, "etcd_state", dir)
+	state := parseUnit(facts["unit"]).state()
+	if err != nil || facts["data"] == "" || m.Data && state == planner.Stopped {
+		return err
+	}
+	m.Etcd, m.Data, m.Unit = true, true, state
+	m.Replaced, m.Refused, m.Retrying = "", false, false
+	facts, err = h.look(ctx, dir, "volumes", dir+"/member/wal", dir)
+	m.History = parseHistory(facts["wal"], "")
+	return err
+}
+
+// installation is the output of etcd_installation in etcd.bash.
+type installation map[string]string
+
+func (h *host) readInstallation(ctx context.Context, etcd clusterdir.EtcdHost) (installation, error) {
+	return h.look(ctx, "etcd's files", slices.Concat(
+		[]string{"etcd_installation", etcd.Program, etcd.DataDir, etcd.ConfigFile},
+		slices.Sorted(maps.Values(etcd.Files)))...)
+}
+
+var etcdVersion = regexp.MustCompile(`(?m)^etcd Version: (\S+)`)
+
+// version returns that of the installed etcd, or "" if the program is missing or is troupe.
+func (in installation) version() string {
+	match := etcdVersion.FindStringSubmatch(in["version"])
+	if match == nil || strings.Contains(in["version"], "troupe Version") {
+		return ""
+	}
+	return match[1]
+}
+
+// digests identify etcd's settings, by the unit or file that has them.
+func (in installation) digests() map[string]string {
+	digests := map[string]string{}
+	for key, digest := range in {
+		if place, isSettings := strings.CutPrefix(key, "settings:"); isSettings {
+			digests[place] = digest
+		}
+	}
+	return digests
+}
+
+// etcdFault says why the member cannot move in the direction of this run, or returns "".
+func (r *run) etcdFault(ctx context.Context, h planner.Host) string {
+	host := r.hosts[h.Address]
+	if h.Want.EtcdID == 0 || h.Etcd == r.toEtcd {
+		return ""
+	}
+	in, err := host.readInstallation(ctx, *host.etcd)
+	if err != nil {
+		return err.Error()
+	}
+	return in.fault(h, *host.etcd, r.dir.FromEtcd.Release)
+}
+
+// fault compares the installation with the one that init has read. The member is to leave the program that it has.
+func (in installation) fault(h planner.Host, etcd clusterdir.EtcdHost, release string) string {
+	again := ""
+	if h.Etcd {
+		again = ". If no member has moved yet, you can instead run init --from-etcd again, with a new directory"
+	}
+	size, _ := strconv.Atoi(strings.TrimSpace(in["size"])) // without the sizes, a full disk shows at the copy
+	free, unknown := strconv.Atoi(strings.TrimSpace(in["free"]))
+	switch version := in.version(); {
+	case in["state"] != "loaded" || version == "":
+		return fmt.Sprintf("etcd is no longer installed on %s, or its unit is masked. Install etcd %s as %s, with its "+
+			"former settings", h.Address, release, etcd.Program)
+	case etcdversion.Short(version) != release:
+		return fmt.Sprintf("%s on %s is etcd %s, but init has read etcd %s. Install that release%s", etcd.Program,
+			h.Address, version, release, again)
+	case in["both"] != "":
+		return fmt.Sprintf("both %s and %s on %s have a folder member. Move the one aside that is not in use",
+			etcd.DataDir, clusterdir.DataDir, h.Address)
+	case h.Etcd && (dataDir(h.Want.Settings) != clusterdir.DataDir || h.Want.Settings["wal-dir"] != ""):
+		return "the move puts the data into " + clusterdir.DataDir + ", so remove data-dir and wal-dir from the settings"
+	case h.Etcd && (planner.Origin{Release: release}).NeedsOutage() && unknown == nil && free < size+spareKiB:
+		return fmt.Sprintf("%s on %s needs %d MiB of free space for a copy of the data, and has %d", etcd.DataDir,
+			h.Address, (size+spareKiB)>>10, free>>10)
+	}
+	digests := in.digests()
+	for _, place := range slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(digests)),
+		maps.Keys(etcd.Digests)))) {
+		if digests[place] != etcd.Digests[place] {
+			return fmt.Sprintf("etcd's settings in %s on %s have changed since init has read them. Undo that change%s",
+				place, h.Address, again)
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(etcd.Files)) {
+		if file := etcd.Files[name]; in["file:"+file] != cmp.Or(h.Want.Files[name].Digest, h.Files[name].Digest) {
+			return fmt.Sprintf("etcd's %s on %s differs from %s/%s in the directory. Copy the newer one over the other",
+				file, h.Address, planner.FolderPlace(h.Want.Name), name)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,65 @@
+package applycmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+
+	"troupe/cmd/troupectl/internal/clusterdir"
+	"troupe/proto"
+)
+
+// clusterOf returns the administrator's access to the directory's cluster.
+func clusterOf(d *clusterdir.Dir) (c cluster) {
+	if d.FromEtcd == nil {
+		c.tls, c.fault = d.RootTLS()
+		return c
+	}
+	admin, err := d.Admin()
+	if c = clusterAs(admin, d.Members[0].PlainClients); err != nil {
+		c.fault = err
+	} else if c.fault != nil {
+		c.fault = fmt.Errorf("%s: %w", d.ClientFolder(clusterdir.Root), c.fault)
+	}
+	c.passwordPlace = d.Login()
+	return c
+}
+
+func clusterAs(admin clusterdir.Admin, plain bool) cluster {
+	c := cluster{plain: plain, user: admin.User, password: admin.Password, passwordPlace: "--user and --password"}
+	c.tls, c.fault = admin.TLS()
+	return c
+}
+
+// login has the metadata that names the user of one connection.
+type login struct{ metadata map[string]string }
+
+// GetRequestMetadata implements credentials.PerRPCCredentials.
+func (l *login) GetRequestMetadata(context.Context, ...string) (map[string]string, error) {
+	return l.metadata, nil
+}
+
+// RequireTransportSecurity implements credentials.PerRPCCredentials.
+func (*login) RequireTransportSecurity() bool { return false }
+
+// logIn gets a token for one connection, because a member forgets its tokens when it restarts. A login needs a quorum.
+// Without one, the calls carry the password, which troupe accepts for its status and a stale snapshot.
+func (c cluster) logIn(ctx context.Context, conn *grpc.ClientConn) (map[string]string, error) {
+	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), readTimeout)
+	defer cancel()
+	response, err := pb.NewAuthClient(conn).Authenticate(ctx, &pb.AuthenticateRequest{Name: c.user, Password: c.password})
+	switch err = rpctypes.Error(err); {
+	case err == nil:
+		return map[string]string{rpctypes.TokenFieldNameGRPC: response.Token}, nil
+	case errors.Is(err, rpctypes.ErrAuthNotEnabled):
+		return nil, nil
+	case errors.Is(err, rpctypes.ErrAuthFailed):
+		return nil, fmt.Errorf("the user %s or its password is refused; correct %s", c.user, c.passwordPlace)
+	}
+	return map[string]string{proto.UserMetadata: c.user, proto.PasswordMetadata: c.password}, nil
+}
