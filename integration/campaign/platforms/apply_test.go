@@ -24,6 +24,7 @@ func TestApply(t *testing.T) {
 	t.Run("Changes", testApplyChanges)
 	t.Run("Members", testApplyMembers)
 	t.Run("Loss", testApplyAfterLoss)
+	t.Run("Recover", testApplyRecover)
 	t.Run("Small", testApplyToSmallClusters)
 	t.Run("Takeover", testApplyTakeover)
 	t.Run("Past", testApplyToHostsWithAPast)

@@ -28,7 +28,7 @@ type options struct {
 	dir, deb, snapshot           string
 	dryRun, yes, rehearse        bool
 	again, overwrite, adoptHosts bool
-	toEtcd                       bool
+	toEtcd, recovers             bool
 	timeout                      time.Duration
 	users                        replay.Users
 }
@@ -44,6 +44,7 @@ func Command(e *cli.Env) *cobra.Command {
 	cmd.Example = "  troupectl apply --package troupe.deb   # after init or cert member, or to upgrade\n" +
 		"  troupectl apply                        # after cert revoke or renew, or an edit of settings.yaml\n" +
 		"  troupectl apply --restore backup.db\n" +
+		"  troupectl apply --recover              # after a lost quorum and cert revoke of the lost members\n" +
 		"  troupectl apply --to-etcd              # after init --from-etcd and apply, to go back"
 	f := cmd.Flags()
 	f.StringVar(&o.dir, "dir", clusterdir.DefaultPath, "`directory` with the cluster's CAs and folders")
@@ -57,6 +58,7 @@ func Command(e *cli.Env) *cobra.Command {
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace an edited troupe.yaml, and keep a copy")
 	f.BoolVar(&o.adoptHosts, "adopt", false,
 		"first take the hosts' members, certificates and revocations into an older copy of the directory")
+	f.BoolVar(&o.recovers, "recover", false, "continue from the best survivor of a lost quorum")
 	f.BoolVar(&o.toEtcd, "to-etcd", false, "give the members of a cluster from init --from-etcd back to etcd")
 	f.BoolVar(&o.dryRun, "dry-run", false, "only print the plan")
 	f.BoolVar(&o.yes, "yes", false, "do not ask")
@@ -82,6 +84,8 @@ func (o *options) check(cmd *cobra.Command) (err error) {
 		return errors.New("--again, --print and --users need --restore")
 	case o.toEtcd && (o.deb != "" || o.snapshot != "" || o.adoptHosts):
 		return errors.New("--to-etcd takes no --package, --restore or --adopt")
+	case o.recovers && (o.toEtcd || o.snapshot != "" || o.adoptHosts):
+		return errors.New("--recover takes no --to-etcd, --restore or --adopt")
 	case o.users.Check() != nil:
 		return fmt.Errorf("--users=%w", o.users.Check())
 	case o.adoptHosts && (o.dryRun || o.rehearse):
@@ -116,7 +120,7 @@ func (o *options) run(ctx context.Context, e *cli.Env) error {
 		err = r.rehearseRestore()
 	} else {
 		defer r.hosts.close()
-		err = errors.Join(r.converge(ctx), os.RemoveAll(r.scratch()))
+		err = errors.Join(r.reach(ctx), os.RemoveAll(r.scratch()))
 	}
 	if ctx.Err() != nil && len(r.report.Done) > 0 {
 		fmt.Fprintln(e.Err, "The plan is unfinished, and members may be stopped. Run the same command again.")

@@ -71,13 +71,27 @@ type consent struct {
 
 func consentTo(s planner.Step) consent { return consent{s.Kind, s.Address, s.Outage, s.Keep} }
 
-// converge takes steps until there is none, and nothing more to wait for.
-func (r *run) converge(ctx context.Context) error {
+// reach is the part of a run that contacts the hosts and the cluster.
+func (r *run) reach(ctx context.Context) error {
 	defer r.showProgress()()
 	r.cluster = clusterOf(r.dir)
 	r.attempts = map[string]int{}
 	r.id = rand.Text()
 	r.begin("reading the hosts")
+	if !r.recovers {
+		return r.converge(ctx)
+	}
+	if err := r.prepareRecovery(ctx); err != nil || r.snapshot == "" {
+		return err
+	}
+	if err := r.converge(ctx); err != nil || r.dryRun {
+		return err
+	}
+	return r.endRecovery()
+}
+
+// converge takes steps until there is none, and nothing more to wait for.
+func (r *run) converge(ctx context.Context) error {
 	lastStep := time.Now()
 	for first := true; ; first = false {
 		f, err := r.observe(ctx)
@@ -91,7 +105,7 @@ func (r *run) converge(ctx context.Context) error {
 				continue
 			}
 		}
-		if first {
+		if first && !r.recovers {
 			r.warnOfOtherCluster(f.Hosts)
 		}
 		if r.snapshot != "" && !r.usersChosen && replacesData(f.World) {

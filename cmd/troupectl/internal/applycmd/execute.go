@@ -9,7 +9,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/planner"
@@ -71,7 +70,7 @@ var executors = map[planner.Kind]func(task, context.Context) error{
 
 func (r *run) execute(ctx context.Context, f facts, s planner.Step) error {
 	t := task{run: r, Step: s, facts: f, on: f.Host(s.Address), host: r.hosts[s.Address],
-		stamp: "before-" + time.Now().UTC().Format(clusterdir.StampLayout)}
+		stamp: "before-" + stamp()}
 	err := executors[s.Kind](t, ctx)
 	if ctx.Err() == nil && t.dispensable(err) {
 		t.host.giveUp(err)

@@ -76,6 +76,10 @@ volumes() {
 
 database() { troupectl snapshot verify --skip-hash-check -w json "$1/member/snap/db"; }
 
+# member_files DATA_DIR prints the size of each of the member's files. file_part FILE SIZE N prints a part of one.
+member_files() { cd "$1" && find -L member -type f ! -name '[0-9].tmp' -printf '%p\0%s\0'; }
+file_part() { dd if="$1" bs="$2" skip="$3" count=1 iflag=fullblock status=none | gzip --fast; }
+
 journal() { journalctl -u "$1" -n 200 -o cat --no-pager | sed -E '/"level":"(debug|info)"/d' | tail -n 10 | cut -c-900; }
 log() { journal troupe; }
 

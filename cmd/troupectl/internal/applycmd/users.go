@@ -74,7 +74,7 @@ func (r *run) chooseUsers(ctx context.Context, f facts) error {
 }
 
 func (r *run) warnOfOpenSnapshot(w planner.World) {
-	if !r.restoring.AuthEnabled && !w.NeverRan() {
+	if !r.restoring.AuthEnabled && !w.NeverRan() && !r.recovers {
 		r.warnOnce("the snapshot has users turned off, so any certificate will read and write all keys")
 	}
 }

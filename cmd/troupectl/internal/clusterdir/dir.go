@@ -15,6 +15,7 @@
 //	clients/NAME/       a client's certificate and key, and the CA's certificate
 //	revoked/            the folders of revoked members and clients
 //	replaced/           edited settings from the members' folders, which apply has replaced
+//	recovery/           the snapshots of an unfinished apply --recover
 //	data/NAME/          the data of a member in a local cluster
 //
 // The settings and the backup's keys lie outside ca/, which a rotation of the CAs replaces. The folders of members and

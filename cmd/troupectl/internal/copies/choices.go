@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"troupe/cmd/internal/shellword"
+	"troupe/cmd/internal/walmatch"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
@@ -26,6 +27,10 @@ type Choice struct {
 	Commands  []string `json:"commands,omitempty"`
 	// Steps follow the commands.
 	Steps []cli.Step `json:"steps,omitempty"`
+	// Database and WAL are the paths of the files, if the choice is to restore those. End is where that WAL ends.
+	Database string            `json:"-"`
+	WAL      string            `json:"-"`
+	End      walmatch.Position `json:"-"`
 }
 
 // Lossless reports whether the choice is known to keep every acknowledged write.
@@ -80,6 +85,7 @@ func (s *Set) furthestPair(ranked []*Copy) (database, wal *Copy) {
 
 func (s *Set) restore(database, wal, furthest *Copy) Choice {
 	c := Choice{GivesUp: wal.lacks(furthest), LosesAtLeast: s.missing(wal.End.Index), LossKnown: s.Complete()}
+	c.Database, c.WAL, c.End = database.Database, wal.WAL, wal.End
 	command := "troupectl snapshot restore " + shellword.Quote(database.Database) + " --skip-hash-check --wal-entries all"
 	source := "the database and the WAL of " + database.Label
 	if wal != database {

@@ -270,8 +270,8 @@ func (p *pass) quorumIsGone() bool {
 		names = append(names, seatName(h))
 	}
 	p.note(fmt.Sprintf(`too few voters are left for a quorum: of %d, %s are revoked or have no data. If they can run `+
-		`with their data, start them, which loses nothing. Otherwise run "troupectl snapshot save FILE --stale", or take `+
-		`the backup if that is newer, and run apply with --restore FILE`, voters, strings.Join(names, ", ")))
+		`with their data, start them, which loses nothing. Otherwise add --recover, which continues from the `+
+		`best survivor`, voters, strings.Join(names, ", ")))
 	return true
 }
 

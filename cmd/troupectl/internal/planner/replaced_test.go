@@ -67,7 +67,7 @@ func TestNext_DoesNotWaitForAQuorumOfRevokedMembers(t *testing.T) {
 			}
 		}
 		d := Next(w)
-		if (d.Waiting != "") != waits || strings.Contains(strings.Join(d.Problems, ""), "--stale") == waits {
+		if (d.Waiting != "") != waits || strings.Contains(strings.Join(d.Problems, ""), "--recover") == waits {
 			t.Errorf("with %d lost: %+v", lost, d)
 		}
 	}

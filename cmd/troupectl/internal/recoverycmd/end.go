@@ -46,6 +46,13 @@ func AddRankingFlags(e *cli.Env, cmd *cobra.Command) EndReader {
 	}
 }
 
+// BackupEnd is an EndReader for a command that has no flags for the backup. The two files may be "".
+func BackupEnd(ctx context.Context, e *cli.Env, url, credentialsFile, identityFile string, cluster proto.ClusterID,
+) (*copies.Backup, error) {
+	src := source{url: url, credentialsFile: credentialsFile, identityFiles: []string{identityFile}}
+	return src.end(ctx, e, cluster)
+}
+
 // end describes what a restore of the latest moment gives. cluster is 0 if damage hides it.
 func (s *source) end(ctx context.Context, e *cli.Env, cluster proto.ClusterID) (*copies.Backup, error) {
 	opened, err := s.openFor(ctx, e, replay.Target{})

@@ -1,0 +1,226 @@
+package applycmd
+
+import (
+	"compress/gzip"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/internal/walmatch"
+	"troupe/cmd/troupectl/internal/copies"
+	"troupe/cmd/troupectl/internal/data"
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/cmd/troupectl/internal/recoverycmd"
+	"troupe/proto"
+	"troupe/storeactor"
+)
+
+// partBytes is how much of a file one call fetches. The host keeps a call's output in memory.
+const partBytes = 16 << 20
+
+// candidate is a snapshot from which the cluster could continue.
+type candidate struct {
+	file string
+	// end is the last entry that it has applied, in the old cluster's log.
+	end      walmatch.Position
+	revision int64
+}
+
+// beats is false for a snapshot from before a restore, whose log may be longer, but whose revision is lower.
+func (c candidate) beats(other candidate) bool {
+	return c.revision > other.revision || c.revision == other.revision && c.end.Compare(other.end) > 0
+}
+
+func (r *run) staleSnapshots() []string {
+	names, _ := fs.Glob(os.DirFS(r.recoveryFile()), "stale-*.db") // the pattern is valid
+	for i, name := range names {
+		names[i] = r.recoveryFile(name)
+	}
+	return names
+}
+
+// bestStale returns the furthest snapshot that this recovery has saved of a running member.
+func (r *run) bestStale() (best candidate, _ error) {
+	for _, file := range r.staleSnapshots() {
+		db, err := storeactor.InspectDatabase(file, "")
+		if err != nil {
+			return best, fmt.Errorf("%s: %w; move it away, and run apply again", file, err)
+		}
+		if c := (candidate{file, walmatch.Position{Term: db.Term, Index: db.Index}, int64(db.Revision)}); c.beats(best) {
+			best = c
+		}
+	}
+	return best, nil
+}
+
+// continueFromBest writes recovered.db, unless the backup or a salvage would give more.
+func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) error {
+	stale, err := r.bestStale()
+	if err != nil {
+		return err
+	}
+	dirs, err := r.fetchCopies(ctx, survivors, stale)
+	if err != nil {
+		return err
+	}
+	r.begin("ranking the copies")
+	var backup *copies.Backup
+	readBackup := func(ctx context.Context, cluster proto.ClusterID) (*copies.Backup, error) {
+		backup = r.readBackupEnd(ctx, cluster)
+		return backup, nil
+	}
+	var ranking data.Ranking
+	if len(dirs) == 0 {
+		backup = r.readBackupEnd(ctx, 0)
+	} else if ranking, err = data.Rank(ctx, dirs, readBackup); err != nil {
+		return err
+	}
+	r.say(ranking.Logs...)
+	best := stale
+	if ranking.Best.Database != "" {
+		replayed, err := r.replay(ctx, ranking.Best)
+		if err != nil {
+			return err
+		}
+		if !stale.beats(replayed) {
+			r.say(strings.TrimSpace(ranking.Best.Advice + " " + ranking.Doubt))
+			best = replayed
+		}
+	}
+	switch {
+	case backup != nil && int64(backup.Revision) > best.revision:
+		return fmt.Errorf(`the continuous backup reaches revision %d, which is further than the survivors. Restore it `+
+			"instead:\n  . %s\n  troupectl backup restore --snapshot-file restored.db\n  troupectl apply --restore restored.db",
+			backup.Revision, r.dir.Variables())
+	case best.file == "":
+		return fmt.Errorf(`no survivor has a sound database and WAL. Restore the backup, as "Restore" in docs/apply.md `+
+			`shows, or run "troupectl data verify %s/* --rank" for a salvage`, r.recoveryFile("copies"))
+	case best == stale:
+		r.say(fmt.Sprintf("Continuing from %s, at revision %d, because no files on the hosts reach further. WRITES THAT THE "+
+			"MEMBER HAD NOT APPLIED YET ARE LOST.", stale.file, stale.revision))
+	}
+	return r.writeRecovered(ctx, best, best == stale)
+}
+
+func (r *run) readBackupEnd(ctx context.Context, cluster proto.ClusterID) *copies.Backup {
+	if r.dir.BackupURL() == "" {
+		return nil
+	}
+	key := r.dir.BackupKey()
+	if _, err := os.Stat(key); err != nil {
+		key = ""
+	}
+	backup, err := recoverycmd.BackupEnd(ctx, r.env, r.dir.BackupURL(), r.dir.BackupCredentials(), key, cluster)
+	if err != nil {
+		r.warnOnce(fmt.Sprintf("THE CONTINUOUS BACKUP WAS NOT COMPARED, and may have later writes: %v", err))
+	}
+	return backup
+}
+
+// fetchCopies copies the survivors' data directories. If one has lost only its database, the stale snapshot takes that
+// place, so that the WAL can still bring it up to date.
+func (r *run) fetchCopies(ctx context.Context, survivors []planner.Host, stale candidate) (dirs []string, _ error) {
+	if err := os.RemoveAll(r.recoveryFile("copies")); err != nil {
+		return nil, err
+	}
+	for _, h := range survivors {
+		if !h.Data {
+			continue
+		}
+		r.begin("copying the data of " + h.Name())
+		dir := r.recoveryFile("copies", h.Name())
+		database := filepath.Join(dir, "member/snap/db")
+		err := errors.Join(os.MkdirAll(filepath.Dir(database), 0o700), os.MkdirAll(filepath.Join(dir, "member/wal"), 0o700),
+			r.hosts[h.Address].fetchMember(ctx, dataDir(h.Config.Settings), dir))
+		if _, missing := os.Stat(database); err == nil && missing != nil && stale.file != "" {
+			err = copyWithoutChecksum(ctx, stale.file, database)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the data of %s was not copied: %w", h.Name(), err)
+		}
+		dirs = append(dirs, dir)
+	}
+	return dirs, nil
+}
+
+func copyWithoutChecksum(ctx context.Context, snapshot, to string) error {
+	info, err := os.Stat(snapshot)
+	if err != nil {
+		return err
+	}
+	return copyDatabase(ctx, snapshot, to, info.Size()-sha256.Size)
+}
+
+// fetchMember copies the folder member of a stopped member.
+func (h *host) fetchMember(ctx context.Context, from, to string) error {
+	listing, err := h.call(ctx, nil, "member_files", from)
+	if err != nil {
+		return err
+	}
+	for name, sizeText := range parseFacts(listing) {
+		size, err := strconv.ParseInt(sizeText, 10, 64)
+		if err != nil || !filepath.IsLocal(name) {
+			return fmt.Errorf("the host lists the file %q with the size %q", name, sizeText)
+		}
+		file := filepath.Join(to, name)
+		if err := os.MkdirAll(filepath.Dir(file), 0o700); err != nil {
+			return err
+		}
+		fill := func(w io.Writer) error { return h.fetch(ctx, from+"/"+name, size, w) }
+		if err := snapshotfile.Write(ctx, file, fill, nil); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (h *host) fetch(ctx context.Context, file string, size int64, w io.Writer) error {
+	for done := int64(0); done < size; done += partBytes {
+		packed, err := h.call(ctx, nil, "file_part", file, fmt.Sprint(partBytes), fmt.Sprint(done/partBytes))
+		if err != nil {
+			return err
+		}
+		part, err := gzip.NewReader(strings.NewReader(packed))
+		if err == nil {
+			_, err = io.CopyN(w, part, min(partBytes, size-done))
+		}
+		if err != nil {
+			return fmt.Errorf("%s: %w", file, err)
+		}
+	}
+	return nil
+}
+
+// replay applies all entries of the chosen WAL to the chosen database. That includes the entries after the commit
+// index, because a follower hears of a commit only after the client.
+func (r *run) replay(ctx context.Context, choice copies.Choice) (candidate, error) {
+	r.begin("applying the WAL")
+	const url = "https://127.0.0.1:2380"
+	restored, err := snapshotfile.Restore(ctx, choice.Database, snapshotfile.RestoreOptions{
+		Name: "recovered", InitialCluster: "recovered=" + url, PeerURLs: url, DataDir: r.recoveryFile("copies", ".replayed"),
+		SkipHashCheck: true, SourceWALDir: choice.WAL, WALEntries: snapshotfile.WALAll,
+	}, nil)
+	return candidate{filepath.Join(restored.DataDir, "member/snap/db"), choice.End, restored.Revision}, err
+}
+
+// writeRecovered replaces the file of an earlier attempt, which no restore is using.
+func (r *run) writeRecovered(ctx context.Context, best candidate, hasChecksum bool) error {
+	if err := os.RemoveAll(r.recovered()); err != nil {
+		return err
+	}
+	_, err := snapshotfile.Create(ctx, r.recovered(), func(database string) error {
+		if hasChecksum {
+			return copyWithoutChecksum(ctx, best.file, database)
+		}
+		return os.Rename(best.file, database)
+	}, nil)
+	return err
+}

@@ -1,0 +1,139 @@
+package planner
+
+import (
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// A recovery makes a snapshot of the best survivor of a lost quorum. An ordinary restore of that snapshot follows, so
+// the rules in this file only decide whether a recovery may begin.
+
+// Recovery describes a cluster that has lost its quorum for good.
+type Recovery struct {
+	// Survivors are the directory's members that have data, or that still run.
+	Survivors []Host
+	// Stopped are the hosts on which the recovery stops the service. They include those of revoked members.
+	Stopped []Host
+	// Voters is their number, and Lost names the voters that are no Survivors.
+	Voters int
+	Lost   []string
+}
+
+// ConfiguredMembers returns the names in the survivors' initial-cluster, by their addresses. That list stands in for
+// the cluster's own if no member answers.
+func (w World) ConfiguredMembers() map[string]string {
+	names := map[string]string{}
+	for _, h := range w.where(w.configured) {
+		for entry := range strings.SplitSeq(h.Config.Members, ",") {
+			name, peerURL, _ := strings.Cut(entry, "=")
+			if u, err := url.Parse(peerURL); err == nil && u.Hostname() != "" {
+				names[u.Hostname()] = name
+			}
+		}
+	}
+	return names
+}
+
+// Recover returns the recovery that the facts allow, or the reasons against one, each with its remedy.
+func (w World) Recover() (r Recovery, problems []string) {
+	if w.Cluster.Quorum {
+		return r, []string{"the cluster has a quorum, so there is nothing to recover; run apply without --recover"}
+	}
+	if w.Cluster.Split != "" {
+		return r, []string{fmt.Sprintf(`the members belong to different clusters: %s. "troupectl doctor" shows the way out`,
+			w.Cluster.Split)}
+	}
+	survives := func(h Host) bool { return w.own(h) && (h.Data || h.Responds) }
+	r.Survivors = w.where(survives)
+	r.Stopped = w.where(func(h Host) bool { return survives(h) || w.standing(h) == retired && (h.running() || h.Enabled) })
+	configured := w.ConfiguredMembers()
+	var able []string
+	for _, h := range w.Hosts {
+		name, votes := seatName(h), h.votes()
+		if !w.some(Host.listed) {
+			name, votes = configured[h.Address]
+		}
+		if problem := w.obstacleToRecovery(h, name, votes); problem != "" {
+			problems = append(problems, problem)
+		}
+		if !votes {
+			continue
+		}
+		r.Voters++
+		if !survives(h) {
+			r.Lost = append(r.Lost, name)
+		}
+		if w.canVote(h) {
+			able = append(able, name+" on "+h.Address)
+		}
+	}
+	if r.Voters > 0 && len(able) >= majority(r.Voters) {
+		problems = append(problems, fmt.Sprintf(`%s run or have their data, and are a majority of the %d voters. Start `+
+			`those that are stopped, with "systemctl start troupe", which loses nothing. If they all run, "troupectl doctor" `+
+			`says what keeps them apart. If one can never run again, stop it, and move its data aside`,
+			strings.Join(able, ", "), r.Voters))
+	}
+	if len(problems) == 0 {
+		problems = w.obstaclesToRestore()
+	}
+	return r, problems
+}
+
+// canVote reports whether a voter runs, or would if somebody started it. One that systemd has seen fail would not.
+func (w World) canVote(h Host) bool {
+	isMember := w.standing(h) == ours || w.standing(h) == retired
+	return h.Responds || isMember && h.Data && !h.Refused && !h.Retrying
+}
+
+func (w World) obstacleToRecovery(h Host, name string, votes bool) string {
+	revoked := slices.ContainsFunc(w.Directory.Revoked, func(r Revoked) bool {
+		return slices.Contains(r.Addresses, h.Address)
+	})
+	switch {
+	case h.wanted() && !h.answers():
+		return fmt.Sprintf(`%s is neither reachable nor revoked: %s. If its host is lost for good, run "troupectl cert `+
+			`revoke %[1]s"`, h.Name(), h.Fault)
+	case votes && !h.wanted() && !revoked:
+		return fmt.Sprintf("the cluster has a voter %s at %s, which the directory neither lists nor revokes. Use the "+
+			"newest copy of the directory", name, h.Address)
+	case w.own(h) && h.running() && !h.Responds:
+		return fmt.Sprintf(`%s runs, but does not answer this machine, so it may have a quorum or the only copy of the `+
+			`data: %s. Remove the cause. To go on without asking it, run "systemctl stop troupe" on %s`, h.Name(),
+			w.Cluster.Silence, h.Address)
+	}
+	return ""
+}
+
+// obstaclesToRestore tries the plan of the restore, so that no survivor is stopped for a restore that cannot follow.
+func (w World) obstaclesToRestore() []string {
+	const start = 1 << 60 // beyond any revision, so that the trial needs no bump
+	w.Flags.Restore = Restore{File: "recovery", Token: "recovery", Start: start}
+	groups, last := Plan(w)
+	if slices.ContainsFunc(groups, func(steps []Step) bool { return steps[0].Kind == Swap }) {
+		return nil
+	}
+	return append(last.Problems, "the recovery ends with a restore, which cannot run now")
+}
+
+// ResumesRecovery reports whether an interrupted recovery has begun to restore the file of the flags, and that file is
+// still the best copy. It is not if the old cluster may have run since.
+func (w World) ResumesRecovery() bool {
+	restores := w.Directory.Record.Restores
+	if len(restores) == 0 {
+		return false
+	}
+	last := restores[len(restores)-1]
+	switch {
+	case last.File != w.Flags.Restore.File || last.Phase == Finished:
+		return false
+	case w.released(last.Token):
+		return Arrival{Members: last.Members}.lists(w.members())
+	case w.some(func(h Host) bool { return h.Restore.Token == last.Token }):
+		return true
+	}
+	return !w.Cluster.Quorum && !w.some(func(h Host) bool {
+		return w.own(h) && h.Data && (h.running() || h.Enabled || h.Revision > w.Flags.Revision)
+	})
+}
