@@ -112,7 +112,8 @@ func (e *etcdFleet) installEtcd(m *machine, release string, layout int) {
 		"initial-advertise-peer-urls=" + url + ":2380", "quota-backend-bytes=3000000000", "initial-cluster-state=new",
 		"initial-cluster=" + strings.ReplaceAll(initialCluster(e.members), "http", e.scheme)}
 	yaml := strings.Join(flags, "\n") + "\n"
-	m.shell(t, "useradd --system etcd; mkdir -p /etc/etcd /var/lib/etcd; cp /shared/bin/etcd-"+release+" /usr/local/bin/etcd")
+	m.shell(t, "useradd --system etcd; mkdir -p /etc/etcd /var/lib/etcd")
+	m.shell(t, "cp /shared/bin/etcd-"+release+" /usr/local/bin/etcd")
 	if e.scheme == "https" {
 		e.shell(issue + "issue " + m.name + " " + m.ip)
 		for to, from := range map[string]string{"ca.crt": "ca.crt", "own.crt": m.name + ".crt", "own.key": m.name + ".key"} {
@@ -129,7 +130,8 @@ func (e *etcdFleet) installEtcd(m *machine, release string, layout int) {
 	user, command := "root", "/usr/local/bin/etcd"
 	switch layout {
 	case 0:
-		variables := regexp.MustCompile(`(?m)^[^=]+`).ReplaceAllStringFunc(strings.Join(flags, "\n"), func(name string) string {
+		names := regexp.MustCompile(`(?m)^[^=]+`)
+		variables := names.ReplaceAllStringFunc(strings.Join(flags, "\n"), func(name string) string {
 			return "ETCD_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 		})
 		m.write(t, "/etc/etcd.env", []byte(strings.ReplaceAll(variables, "=true", "=True")+"\nETCD_BACKUP_INTERVAL=12h\n"))

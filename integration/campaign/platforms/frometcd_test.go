@@ -54,7 +54,8 @@ func testMoveAndBack(t *testing.T, release string, how access) {
 	}
 	e.serves("troupe")
 	equal(t, e.appPIDs(), apps)
-	e.shell("troupectl snapshot verify troupe-cluster/before-troupe.db; ! grep -rF \"$(sed -n 2p ca.key || echo none-)\" troupe-cluster")
+	e.shell("troupectl snapshot verify troupe-cluster/before-troupe.db")
+	e.shell(`[ ! -e ca.key ] || ! grep -rF -e "$(sed -n 3p ca.key)" troupe-cluster`)
 	onAll(t, e.members, "grep -x 'quota-backend-bytes: 3000000000' "+settings+"; ! grep -E 'auto-|audit|backup' "+settings)
 	e.unchangedBy(func() { contains(t, e.task("nothing to do", apply), "Nothing to do") })
 
@@ -96,7 +97,8 @@ func testTasksAfterMove(t *testing.T, release string, how access) {
 	}
 	if how != plainHTTP {
 		e.task("renew", provide(h[0]), apply)
-		e.admin.await(t, "openssl s_client -connect "+h[0].ip+":2379 </dev/null 2>/dev/null | openssl x509 | cmp - "+h[0].name+".crt")
+		e.admin.await(t, "openssl s_client -connect "+h[0].ip+":2379 </dev/null 2>/dev/null | openssl x509 | "+
+			"cmp - "+h[0].name+".crt")
 		contains(t, e.shell("troupectl cert list"), "own-ca")
 		e.refuses(toEtcd, "/etc/etcd/own.")
 	}
@@ -115,7 +117,8 @@ func testTasksAfterMove(t *testing.T, release string, how access) {
 	e.serves("troupe")
 
 	users := e.shell(asRoot + "troupectl auth status | head -1")
-	e.task("restore", asRoot+"troupectl snapshot save saved.db; troupectl put greeting discarded", apply+" --restore saved.db")
+	e.task("restore", asRoot+"troupectl snapshot save saved.db; troupectl put greeting discarded",
+		apply+" --restore saved.db")
 	equal(t, e.shell(asRoot+getGreeting), "hello")
 	equal(t, e.shell(asRoot+"troupectl auth status | head -1"), users)
 	onAll(t, e.members, "! grep auto- "+settings)
@@ -128,7 +131,8 @@ func testMoveRefusals(t *testing.T) {
 	e := newFleet(t, 4).startEtcd("3.5", withoutUsers)
 	first := e.members[0]
 	restartWith := func(variable string) {
-		first.shell(t, "sed -i '/^#added/,$d' /etc/etcd.env; printf '#added\\n%s\\n' "+variable+" >>/etc/etcd.env; systemctl restart etcd")
+		first.shell(t, "sed -i '/^#added/,$d' /etc/etcd.env; printf '#added\\n%s\\n' "+variable+" >>/etc/etcd.env")
+		first.shell(t, "systemctl restart etcd")
 	}
 	e.refuses("troupectl init --from-etcd "+e.hosts[3].ip, "does not run here", "kubeadm.md")
 	restartWith("ETCD_ENABLE_V2=true")
@@ -155,7 +159,8 @@ func testMoveRefusals(t *testing.T) {
 	e.refuses(toEtcd, "no longer installed")
 	first.shell(t, "mv /usr/local/bin/etcd{.gone,}")
 	e.shell(asRoot + "troupectl downgrade cancel")
-	e.admin.await(t, "curl -fsS --cacert ca.crt --cert root.crt --key root.key https://"+first.ip+":2379/version | grep 'cluster\":\"3.7'")
+	e.admin.await(t, "curl -fsS --cacert ca.crt --cert root.crt --key root.key https://"+first.ip+
+		":2379/version | grep 'cluster\":\"3.7'")
 	e.refuses(toEtcd, "the cluster version has been raised")
 	e.serves("troupe")
 }
@@ -255,7 +260,9 @@ func testMoveFromDebian(t *testing.T) {
 	first.shell(t, "etcdctl put greeting lost")
 	e.refuses(toEtcd, "Go back to etcd 3.4")
 	onAll(t, e.members, manual(t, "from-etcd.md", "Go back to etcd 3.4")[0])
-	e.task("start etcd", toEtcd)
+	if out := e.task("start etcd", toEtcd); strings.Contains(out, "problems") {
+		t.Error("the plan foresees problems")
+	}
 	wantGreeting(t, e.members, "etcd", "old")
 
 	newKiller(f).task("move again", "true", apply)

@@ -129,7 +129,6 @@ func TestFollowedSections_HaveCommands(t *testing.T) {
 	for _, calls := range []struct{ dir, page, pattern string }{
 		{quickstart, "", `guideBlocks\(t, ("[^)]+)\)`},
 		{platforms, "", `manual\(t, ("[^)]+")\)`},
-		{platforms, "", `\tfollow\(("[^)]+)\)`},
 		{platforms, "kubernetes.md", `s\.(?:follow\(|upgrade\(load, )("[^"]+")`},
 		{platforms, "kubeadm.md", `m\.blocks\(("[^"]+")`},
 	} {

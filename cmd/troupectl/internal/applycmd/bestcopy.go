@@ -95,8 +95,11 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 			best = replayed
 		}
 	}
+	// At an equal revision, the backup may still have later changes of users and leases, if no WAL has outranked it.
+	backupWins := backup != nil && (int64(backup.Revision) > best.revision ||
+		int64(backup.Revision) == best.revision && len(dirs) > 0 && ranking.Best.Database == "")
 	switch {
-	case backup != nil && int64(backup.Revision) > best.revision:
+	case backupWins:
 		return fmt.Errorf(`the continuous backup reaches revision %d, which is further than the survivors. Restore it `+
 			"instead:\n  . %s\n  troupectl backup restore --snapshot-file restored.db\n  troupectl apply --restore restored.db",
 			backup.Revision, r.dir.Variables())

@@ -78,16 +78,10 @@ func (r *run) reach(ctx context.Context) error {
 	r.attempts = map[string]int{}
 	r.id = rand.Text()
 	r.begin("reading the hosts")
-	if !r.recovers {
-		return r.converge(ctx)
+	if r.recovers {
+		return r.recoverQuorum(ctx)
 	}
-	if err := r.prepareRecovery(ctx); err != nil || r.snapshot == "" {
-		return err
-	}
-	if err := r.converge(ctx); err != nil || r.dryRun {
-		return err
-	}
-	return r.endRecovery()
+	return r.converge(ctx)
 }
 
 // converge takes steps until there is none, and nothing more to wait for.

@@ -81,7 +81,8 @@ func (r *run) settingsFault(ctx context.Context, h planner.Host) string {
 	host := r.hosts[h.Address]
 	installed := h.Version != "" || h.Data && !h.Etcd
 	judges := cmp.Or(r.flags.Package, h.Version) == h.Version || r.flags.Restore.File != "" && h.Unit != planner.Stopped
-	proven := h.Data && !h.Etcd && !h.Moving && h.Replaced == "" && !h.Changing && maps.Equal(h.Config.Settings, h.Want.Settings)
+	hasRun := h.Data && !h.Etcd && !h.Moving
+	proven := hasRun && h.Replaced == "" && !h.Changing && maps.Equal(h.Config.Settings, h.Want.Settings)
 	if !installed || !judges || proven || host.settingsAccepted {
 		return ""
 	}

@@ -31,36 +31,46 @@ func (r *run) recovered() string { return r.recoveryFile("recovered.db") }
 
 func stamp() string { return time.Now().UTC().Format(clusterdir.StampLayout) }
 
-// prepareRecovery sets the file that the rest of the run restores. It leaves that empty after a dry run.
-func (r *run) prepareRecovery(ctx context.Context) error {
-	resumes, err := r.resumesRecovery(ctx)
+// recoverQuorum makes the file unless an interrupted run has, and restores it.
+func (r *run) recoverQuorum(ctx context.Context) error {
+	earlier, err := r.observeEarlierRecovery(ctx)
 	if err != nil {
 		return err
 	}
-	if resumes {
+	if earlier.ResumesRecovery() || earlier.FinishedRecovery() {
 		r.say("Continuing the interrupted recovery.")
-	} else if err := r.makeRecovered(ctx); err != nil || r.dryRun {
+	} else {
+		r.flags.Again = true // an earlier recovery may have made the same file
+		if err := r.makeRecovered(ctx); err != nil || r.dryRun {
+			return err
+		}
+	}
+	if !earlier.FinishedRecovery() { // otherwise only the check of the result is left
+		r.snapshot, r.users = r.recovered(), replay.UsersOfMoment
+		if err := r.readSnapshot(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.converge(ctx); err != nil || r.dryRun {
 		return err
 	}
-	r.snapshot, r.users = r.recovered(), replay.UsersOfMoment
-	r.flags.Again = !resumes // an earlier recovery may have made the same file
-	return r.readSnapshot(ctx)
+	return r.endRecovery()
 }
 
-func (r *run) resumesRecovery(ctx context.Context) (bool, error) {
+// observeEarlierRecovery returns the facts for a restore of the file that an earlier run has left, or none.
+func (r *run) observeEarlierRecovery(ctx context.Context) (facts, error) {
 	info, err := snapshotfile.Verify(ctx, r.recovered(), false, nil)
 	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
+		return facts{}, nil
 	} else if err != nil {
-		return false, fmt.Errorf("%s: %w; move it away, and run apply again", r.recovered(), err)
+		return facts{}, fmt.Errorf("%s: %w; move it away, and run apply again", r.recovered(), err)
 	}
 	defer func(flags planner.Flags) { r.flags = flags }(r.flags)
 	r.flags.Revision = info.Revision
 	if r.flags.Restore.File, err = digestOf(r.recovered()); err != nil {
-		return false, err
+		return facts{}, err
 	}
-	f, err := r.observe(ctx)
-	return err == nil && f.ResumesRecovery(), err
+	return r.observe(ctx)
 }
 
 // planRecovery also reads the hosts of revoked members that no running member lists.

@@ -30,7 +30,8 @@ type runningEtcd struct {
 var plainPath = regexp.MustCompile(`^[\w./@+-]+$`)
 
 // readRunningEtcd reads the settings from the process, and not from the unit, which may compute them in any way.
-func (h *host) readRunningEtcd(ctx context.Context, address string, overrides clusterdir.Settings) (runningEtcd, error) {
+func (h *host) readRunningEtcd(ctx context.Context, address string, overrides clusterdir.Settings,
+) (runningEtcd, error) {
 	var etcd runningEtcd
 	process, err := h.look(ctx, "etcd's process", "etcd_process")
 	if err != nil && h.fault == nil {
@@ -179,7 +180,7 @@ func (h *host) readEtcdData(ctx context.Context, etcd *runningEtcd) error {
 		return fmt.Errorf("troupe has settings or data here. If this cluster has a directory from init, use that with "+
 			"apply. Otherwise move %s and %s aside", clusterdir.ConfigDir, clusterdir.DataDir)
 	case !plainPath.MatchString(in.DataDir):
-		return fmt.Errorf("the path of the data directory %q has a space or another special character. %s", in.DataDir, byHand)
+		return fmt.Errorf("the data directory %q has a space or another special character. %s", in.DataDir, byHand)
 	case layout["apart"] != "":
 		return fmt.Errorf("%s is a link or a mount point, so one rename cannot move the data. %s", layout["apart"], byHand)
 	case layout["purged"] != "":

@@ -64,7 +64,8 @@ func (d *Dir) Admin() (a Admin, _ error) {
 		CAFile: &a.CA, Client.CertFile(): &a.Cert, Client.KeyFile(): &a.Key, loginFile: &login,
 	} {
 		var err error
-		if *into, err = pemfile.Read(filepath.Join(d.ClientFolder(Root), name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		*into, err = pemfile.Read(filepath.Join(d.ClientFolder(Root), name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return a, err
 		}
 	}

@@ -106,9 +106,8 @@ func (d *Dir) divideSettings(members []EtcdMember) error {
 			continue
 		}
 		d.own[m.Name] = own
-		header := fmt.Sprintf("# The settings of etcd that only %s has.\n", m.Name)
-		err := cmp.Or(own.check(false), writeFile(d.OwnSettingsFile(m.Name), append([]byte(header), own.encode()...), secretMode))
-		if err != nil {
+		text := fmt.Appendf(nil, "# The settings of etcd that only %s has.\n%s", m.Name, own.encode())
+		if err := cmp.Or(own.check(false), writeFile(d.OwnSettingsFile(m.Name), text, secretMode)); err != nil {
 			return err
 		}
 	}

@@ -32,7 +32,7 @@ type Process struct {
 	Arguments, Environment []string
 }
 
-// Values are settings as JSON, by the name of their flag. The keys of a file's TLS sections have their flags' names too.
+// Values are settings as JSON, by the name of their flag. That includes the keys of a file's TLS sections.
 type Values map[string]json.RawMessage
 
 var (

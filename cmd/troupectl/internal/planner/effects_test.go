@@ -315,7 +315,8 @@ func (m *machine) knows(g *group) bool {
 func (a *action) swap() {
 	r := a.m.staged
 	require(r.Token == a.Restore.Token && r.Start == a.Restore.Start, "other data is staged")
-	require(!slices.Contains(a.log, "may start "+r.Token), "a member is restored again into a cluster that may have served")
+	require(!slices.Contains(a.log, "may start "+r.Token),
+		"a member is restored again into a cluster that may have served")
 	g := a.group(r.Token, r.Members, r.Start, a.dir.keys())
 	g.file = r.File
 	g.users = true

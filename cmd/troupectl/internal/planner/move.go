@@ -29,6 +29,12 @@ func (o Origin) NeedsDowngrade() bool { return o.Release == "3.6" }
 // ranEtcd is false for a member that has joined since init, also at the address of one that ran etcd.
 func (h Host) ranEtcd() bool { return h.Want.EtcdID != 0 }
 
+// hasOtherID reports whether the cluster's list or the member's data shows another ID than init has read.
+func (h Host) hasOtherID() bool {
+	differs := func(id uint64) bool { return id != 0 && id != h.Want.EtcdID }
+	return differs(h.Seat.ID) || differs(h.History.Member)
+}
+
 func (h Host) onEtcd() bool { return h.Etcd }
 
 // unmoved reports whether the member has yet to reach troupe.
@@ -50,7 +56,7 @@ func (p *pass) checkEtcd(h Host) {
 		p.refuse(trust, fmt.Sprintf(`%s has not moved to troupe yet. Finish the move with apply before you restore. If `+
 			`etcd cannot run, run "systemctl disable --now etcd" on %s, and move the folder member out of etcd's data `+
 			`directory`, h.Name(), h.Address))
-	case h.listed() && h.Seat.ID != h.Want.EtcdID, h.History.Member != 0 && h.History.Member != h.Want.EtcdID:
+	case h.hasOtherID():
 		p.refuse(trust, fmt.Sprintf("etcd on %s is not the member that init has read. Run init --from-etcd again, with "+
 			"a new directory", h.Address))
 	}
@@ -63,10 +69,7 @@ func (p *pass) checkWayBack() {
 	}
 	origin := p.Directory.Etcd
 	refuse := func(problem string) { p.refuse(nothing, problem) }
-	other := func(h Host) bool {
-		return !h.ranEtcd() || h.listed() && h.Seat.ID != h.Want.EtcdID ||
-			h.History.Member != 0 && h.History.Member != h.Want.EtcdID
-	}
+	other := func(h Host) bool { return !h.ranEtcd() || h.hasOtherID() }
 	switch {
 	case origin.NeedsOutage() && p.some(Host.onTroupe):
 		refuse(`etcd 3.4 cannot open troupe's files. To return to the data from before the move, and lose the writes ` +

@@ -163,7 +163,8 @@ func (a *action) moveEffects() []func() {
 	case Move:
 		return slices.Concat([]func(){mark}, a.toTroupe(), []func(){a.awaitMoved, a.reverse, unmark})
 	case MoveBack:
-		return slices.Concat([]func(){a.checkWayBack, func() { m.Moving = m.Moving || !m.Etcd }}, a.toEtcd(), []func(){a.awaitMoved, unmark})
+		mark = func() { m.Moving = m.Moving || !m.Etcd }
+		return slices.Concat([]func(){a.checkWayBack, mark}, a.toEtcd(), []func(){a.awaitMoved, unmark})
 	}
 	return nil
 }

@@ -117,6 +117,13 @@ func (w World) obstaclesToRestore() []string {
 	return append(last.Problems, "the recovery ends with a restore, which cannot run now")
 }
 
+// FinishedRecovery reports whether the file of the flags is the last one that was restored, and its cluster serves.
+func (w World) FinishedRecovery() bool {
+	restores := w.Directory.Record.Restores
+	return w.Cluster.Quorum && len(restores) > 0 && restores[len(restores)-1].File == w.Flags.Restore.File &&
+		restores[len(restores)-1].Phase == Finished
+}
+
 // ResumesRecovery reports whether an interrupted recovery has begun to restore the file of the flags, and that file is
 // still the best copy. It is not if the old cluster may have run since.
 func (w World) ResumesRecovery() bool {

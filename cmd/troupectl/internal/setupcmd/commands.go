@@ -56,6 +56,7 @@ func (o *options) bind(cmd *cobra.Command) *cobra.Command {
 		if err := running.Flags().Set("discovery-srv", ""); err != nil {
 			return err
 		}
+		defer func() { running.Flag("discovery-srv").Changed = false }() // or the commands in errors would repeat it
 		return running.Root().PersistentPreRunE(running, args)
 	}
 	return cmd
@@ -101,7 +102,7 @@ func Init(e *cli.Env) *cobra.Command {
 		"  troupectl init m1=10.0.0.1 --backup-url /mnt/backup --set listen-metrics-urls=http://0.0.0.0:2381\n" +
 		"  troupectl init --local m1=127.0.0.1:2379 m2=127.0.0.1:3379 m3=127.0.0.1:4379\n" +
 		"  troupectl init --from-etcd 10.0.0.1"
-	cmd.Flags().StringVar(&etcdHost, flagFromEtcd, "", "describe the running etcd cluster that has a member on this `host`")
+	cmd.Flags().StringVar(&etcdHost, flagFromEtcd, "", "read the running etcd cluster with a member on this `host`")
 	cmd.Flags().BoolVar(&c.Kubernetes, "kubernetes", false, "leave compaction and auditing to Kubernetes' API server")
 	cmd.Flags().StringVar(&setup.BackupURL, "backup-url", "",
 		"shared directory or s3://BUCKET/PREFIX for a continuous backup, encrypted with a new key")

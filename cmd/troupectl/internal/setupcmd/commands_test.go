@@ -27,6 +27,10 @@ func TestCommands_SayWhatToDo(t *testing.T) {
 		want      string
 	}{
 		{"cert list", 1, "pass --dir"},
+		{"init --from-etcd https://h:2379", 1, "without a scheme or a port"},
+		{"init --from-etcd=", 1, "one member's host"},
+		{"init --from-etcd h a=h", 1, "takes one host"},
+		{"init --from-etcd h --backup-url /mnt", 1, "after the move"},
 		{"init a=h --days 0", 1, "--days must be"},
 		{"init a=fd00::1", 0, "scp troupe-cluster/members/a/* '[fd00::1]:troupe-files-a'"},
 		{"init a=h", 1, "nothing was changed"},
