@@ -73,7 +73,7 @@ func newSharing(t *testing.T, root, program string) (c *continuous, tlsArgs func
 func writeSharing(t *testing.T, release string) {
 	c, tlsArgs := newSharing(t, t.TempDir(), releasedTroupectl())
 	ca, list := testpki.NewCA("clients"), filepath.Join(t.TempDir(), "crl")
-	must(t, os.WriteFile(filepath.Join(c.root, "ca.crt"), (*testpki.Leaf)(ca).CertPEM(), 0o600))
+	must(t, testpki.Files{CA: filepath.Join(c.root, "ca.crt")}.SetTrusted(ca))
 	must(t, os.WriteFile(list, ca.CRL(ca.Issue(testpki.Local("app")).Cert), 0o600))
 	for _, key := range []string{"old", "new"} {
 		stop(t, c.Cluster)
