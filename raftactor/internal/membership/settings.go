@@ -31,7 +31,8 @@ func applyPublication(next *proto.Membership, id proto.MemberID, p *proto.Public
 	}
 	settings := p.Settings
 	settings.Index, settings.Agreement = index, nil
-	if p.Ask {
+	// An index that lies ahead comes from files of another history. No later publication could ever answer it.
+	if p.Ask || settings.AskedAt > index {
 		settings.AskedAt = index
 	}
 	setSettings(next, id, &settings)

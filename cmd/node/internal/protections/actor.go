@@ -127,6 +127,9 @@ func (a *actor) Handle(self actors.Self[message], batch []message) {
 		return
 	}
 	m, lists := a.cfg.Membership(), a.cfg.Lists.OwnLists()
+	if m.Member(a.cfg.Own.ID) == nil { // the entries of a removed member are ignored
+		return
+	}
 	change, found := a.planner.next(m, lists, a.cfg.Decoder)
 	if !found && !a.cfg.Own.mustPublish(m) {
 		a.updateReport(m, lists)

@@ -68,11 +68,10 @@ func (o Own) backupOverrides(m *proto.Membership, retention time.Duration) (all 
 		all = append(all, override{flag: keysFlag, inForce: describeKeys(keys),
 			members: membersWith(func(b *proto.BackupSettings) bool { return !slices.Equal(b.Keys, o.Backup.Keys) })})
 	}
-	if own := o.Backup.Retention; !o.Backup.DefaultRetention && isLonger(retention, own) {
-		all = append(all, override{flag: retentionFlag, inForce: retention.String(),
-			members: membersWith(func(b *proto.BackupSettings) bool {
-				return b.DefaultRetention || isLonger(b.Retention, own)
-			})})
+	own := o.Backup.Retention
+	longer := membersWith(func(b *proto.BackupSettings) bool { return b.DefaultRetention || isLonger(b.Retention, own) })
+	if !o.Backup.DefaultRetention && isLonger(retention, own) && len(longer) > 0 {
+		all = append(all, override{flag: retentionFlag, inForce: describeRetention(retention), members: longer})
 	}
 	return all
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
@@ -20,6 +21,8 @@ const (
 
 	backupHint = "give all members with this --backup-url the same setting, and restart them one at a time; the " +
 		"setting of a stopped member counts until you run `troupectl member remove NAME`"
+	noKeysHint = "no member has --backup-encrypt-to, so the earlier keys stay in force and you still need their secret " +
+		"key; give the members the keys again, or, to turn encryption off, a new --backup-url"
 	listHint = "give this member the CA's newest full list; only a full list with a higher number takes a revocation " +
 		"back"
 )
@@ -29,7 +32,8 @@ type override struct {
 	flag string
 	// inForce describes what applies instead.
 	inForce string
-	// members are those whose settings cause that. It is empty for revocations, which outlast their members.
+	// members are those whose settings cause that. It is empty for revocations, and for keys that no member has
+	// any longer.
 	members []string
 }
 
@@ -40,6 +44,13 @@ func (o override) equals(other override) bool {
 func describeKeys(keys []string) string {
 	recipients, _ := archive.ParseRecipients(strings.Join(keys, ",")) // their member has validated them
 	return "keys " + strings.Join(archive.KeyIDs(recipients), " ")
+}
+
+func describeRetention(retention time.Duration) string {
+	if retention == 0 {
+		return "no limit"
+	}
+	return retention.String()
 }
 
 // report is what the metrics show. It is immutable.
@@ -56,9 +67,12 @@ func (r *report) logChanges(before *report, log *zerolog.Logger) {
 			continue
 		}
 		line := log.Warn().Str("flag", o.flag).Str("in-force", o.inForce)
-		if o.flag == listFlag {
+		switch {
+		case o.flag == listFlag:
 			line.Str("hint", listHint)
-		} else {
+		case len(o.members) == 0:
+			line.Str("hint", noKeysHint)
+		default:
 			line.Strs("members-that-differ", o.members).Str("hint", backupHint)
 		}
 		line.Msg("a setting of this member is overridden by the cluster's")

@@ -70,6 +70,7 @@ func (j *judgement) protectionsInForce(m *member, r Reading) {
 		}
 	}
 	j.failedReloads(m)
+	j.overriddenSetting(critical, m, "backup-encrypt-to")
 	if r.BacksUp && reported["backup-url"] == "off" {
 		j.find(critical, m, "it runs without the backup-url of its troupe.yaml", restart)
 	}

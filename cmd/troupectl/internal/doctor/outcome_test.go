@@ -38,6 +38,7 @@ func TestCheckOutcome_FailsOnlyForWhatAMemberReports(t *testing.T) {
 		{metrics: list + "1 with hash 0\"} 1\n", failure: "m1: its client-crl-file is not in force"},
 		{metrics: "etcd_debugging_server_alarms{server_id=\"a\",alarm_type=\"NOSPACE\"} 1\n", failure: "alarm disarm"},
 		{metrics: "etcd_debugging_server_alarms{server_id=\"a\",alarm_type=\"CORRUPT\"} 1\n", failure: "CORRUPT"},
+		{metrics: "troupe_setting_overridden{flag=\"backup-encrypt-to\"} 1\n", failure: "earlier keys stay in force"},
 		{metrics: "troupe_protection_info{flag=\"backup-url\",value=\"off\"} 1\n", failure: "without the backup-url"},
 		{metrics: written + "troupe_archive_failing 1\n", reason: "permission denied", failure: "permission denied"},
 		{metrics: written + "troupe_archive_age_seconds 999\n", failure: "stale"},

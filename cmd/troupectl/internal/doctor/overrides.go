@@ -2,20 +2,30 @@ package doctor
 
 import "fmt"
 
-// overriddenSettings reports the settings that are not in force, because the members share safer ones.
-func (j *judgement) overriddenSettings(m *member) {
-	for _, s := range m.metrics["troupe_setting_overridden"].GetMetric() {
-		flag := label(s, "flag")
-		if flag == "client-crl-file" {
-			j.find(warning, m, "its --client-crl-file lacks revocations that the members share, and that it enforces too",
-				"Give it the CA's newest full list; its log names a missing serial number. To admit a client again, "+
-					"issue a new certificate, or a full list with a higher number.")
-			continue
-		}
-		others := label(s, "members")
-		j.find(warning, m, fmt.Sprintf("its --%s is not in force, because of the setting of %s", flag, others),
+// overriddenSetting reports a flag of a member that is not in force, because the members share a safer setting.
+func (j *judgement) overriddenSetting(s severity, m *member, flag string) {
+	series := m.metrics.find("troupe_setting_overridden", "flag", flag)
+	switch others := label(series, "members"); {
+	case series == nil:
+	case flag == "client-crl-file":
+		j.find(s, m, "its --client-crl-file lacks revocations that the members share, and that it enforces too",
+			"Give it the CA's newest full list; its log names a missing serial number. To admit a client again, "+
+				"issue a new certificate, or a full list with a higher number.")
+	case others == "":
+		j.find(s, m, "it has no --backup-encrypt-to, but the earlier keys stay in force",
+			"Keep their secret key, and give the members the keys again. To turn encryption off, give all members a new "+
+				"--backup-url.")
+	default:
+		j.find(s, m, fmt.Sprintf("its --%s is not in force, because of the setting of %s", flag, others),
 			"Unless a change is under way, give all members the same setting, and restart them one at a time. The "+
 				"setting of a stopped member counts until you remove that member with `troupectl member remove NAME`.")
+	}
+}
+
+// sharedSettings reports what a member says about the settings that the members share.
+func (j *judgement) sharedSettings(m *member) {
+	for _, flag := range []string{"backup-encrypt-to", "backup-retention", "client-crl-file"} {
+		j.overriddenSetting(warning, m, flag)
 	}
 	for _, s := range m.metrics["troupe_tls_unshared_revocations"].GetMetric() {
 		reason := "no CA in its --trusted-ca-file has signed their list"

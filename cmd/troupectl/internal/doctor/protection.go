@@ -27,7 +27,7 @@ func (j *judgement) protection() {
 	flags := map[string]string{}
 	for _, m := range members {
 		maps.Copy(flags, m.protections())
-		j.overriddenSettings(m)
+		j.sharedSettings(m)
 	}
 	for _, flag := range slices.Sorted(maps.Keys(flags)) {
 		groups := groupBy(members, func(m *member) string { return m.protections()[flag] })
