@@ -42,13 +42,7 @@ func (m localMember) Status() peerapi.Status {
 }
 
 // ArchiveReport returns the state of the continuous backup. The member must have --backup-url.
-func (t *Troupe) ArchiveReport() archivehealth.Report {
-	r := t.archive.Report()
-	if store := t.settings.Backup.Store; t.Membership().KeyAgreement(store) != nil {
-		r.KeysAgreedFor = store
-	}
-	return r
-}
+func (t *Troupe) ArchiveReport() archivehealth.Report { return t.archive.Report() }
 
 // DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database. A
 // damaged database is not written any more, so what it reported last does not count.

@@ -28,10 +28,10 @@ type Report struct {
 	CheckAge time.Duration `json:"checkAgeNanos,omitempty"`
 	// Incomplete says that moments are gone which the member has seen to be restorable, and which have not expired.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// Keys are the IDs of the keys that the member encrypts to, separated by spaces. Versions before 0.13 send none.
+	// Keys are the IDs of the member's --backup-encrypt-to, separated by spaces. Versions before 0.13 send none.
 	Keys string `json:"keys,omitempty"`
-	// KeysAgreedFor is the member's proto.BackupSettings.Store if the members have agreed on the keys for that store.
-	KeysAgreedFor string `json:"keysAgreedFor,omitempty"`
+	// KeysInForce are the IDs of the keys that it encrypts to, which may be those of other members.
+	KeysInForce string `json:"keysInForce,omitempty"`
 	// Writer says that this member wrote the last segment it knows of.
 	Writer bool `json:"writer"`
 	// Failing says that its latest attempt at a segment, a base or pruning failed.

@@ -236,7 +236,7 @@ func (w *world) sampleReport(p *process) {
 	if p.archiver.answers < answersToNotice {
 		volumes = append(volumes, p.archiver.former...)
 	}
-	key := w.oneKeyOf(w.keysNamed(strings.Fields(p.troupe.ArchiveReport().Keys)))
+	key := w.oneKeyOf(w.keysNamed(strings.Fields(p.troupe.ArchiveReport().KeysInForce)))
 	w.record(func(a *audit) {
 		var errs []error
 		for i, v := range volumes {

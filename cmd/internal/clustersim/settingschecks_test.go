@@ -77,7 +77,7 @@ func (w *world) vote(s *sharedSettings) {
 		if f != nil {
 			votes[f.keys]++
 		}
-		if f != nil || s.keys == 0 {
+		if s.keys != 0 && f != nil || s.keys == 0 && (f == nil || f.keys != 0) {
 			voters++
 		}
 	}

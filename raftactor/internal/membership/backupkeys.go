@@ -15,7 +15,7 @@ const retiredKeysMax = 256
 //
 // A member cannot tell whether its own keys are outdated or new, so the members with that store vote:
 //   - Keys take effect when more than half of those members have exactly these keys.
-//   - A member without keys counts, but having no key never wins.
+//   - Having no key never wins.
 //   - A key that was given up may have leaked, so it returns only if all those members have it.
 //
 // While any member's settings are unknown, proto.Membership.KeyAgreement hides the result, so current is nil.
@@ -26,6 +26,12 @@ func agreeOnKeys(m *proto.Membership, store string, current *proto.KeyAgreement)
 		// Members that have yet to start count too. Otherwise the first member to start after a restore would be a
 		// majority of one, and could impose an outdated key on the second.
 		electorate += len(m.Members) - len(m.Settings)
+		// Members without keys do not count yet. They could prevent any agreement, and each member would keep its own keys.
+		for _, id := range ids {
+			if len(m.Settings[id].Backup.Keys) == 0 {
+				electorate--
+			}
+		}
 	}
 	for _, id := range ids {
 		keys := m.Settings[id].Backup.Keys

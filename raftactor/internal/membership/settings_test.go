@@ -74,6 +74,8 @@ func TestKeyAgreement(t *testing.T) {
 		"half of the members":                {2, "1=A 2=A 1=B", "A"},
 		"a key is added":                     {3, allA + "1=AB 2=AB", "AB"},
 		"no keys":                            {3, allA + "1= 2= 3=", "A"},
+		"no keys prevent no agreement":       {4, "1=B 2=B 3=A 4=", "B"},
+		"no keys help no minority":           {3, allA + "2= 3= 1=B", "A"},
 		"a majority returns":                 {3, allB + "1=A 2=A", "B"},
 		"a majority adds a retired key":      {3, allB + "1=AB 2=AB", "B"},
 		"all return":                         {3, allB + "1=A 2=A 3=A", "A"},

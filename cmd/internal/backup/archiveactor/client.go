@@ -29,6 +29,7 @@ type Client struct {
 	clock   clock
 	status  atomic.Pointer[status]
 	metrics *metrics
+	ownKeys string
 }
 
 var inbox = actors.Bound{Messages: inboxMessages, Bytes: inboxMessages * messageBytes}
@@ -38,7 +39,8 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	cfg.Log = cfg.Log.With().Stringer("backup-url", cfg.Store).Logger()
 	c := &Client{clock: clock{read: sys.Clock().Now, start: sys.Clock().Now(), wall: cfg.WallClock}}
 	own := newKeyring(cfg.Recipients)
-	c.status.Store(&status{FlushInterval: cfg.FlushInterval, Keys: strings.Join(own.ids, " "), retention: cfg.Retention})
+	c.ownKeys = strings.Join(own.ids, " ")
+	c.status.Store(&status{FlushInterval: cfg.FlushInterval, retention: cfg.Retention})
 	var err error
 	if c.metrics, err = newMetrics(cfg.Metrics, c); err != nil {
 		return nil, err
@@ -69,6 +71,7 @@ func (c *Client) Applied(index proto.Index, revision proto.Revision) {
 // Report returns what the member knows of the archive. It does not wait.
 func (c *Client) Report() archivehealth.Report {
 	s := *c.status.Load()
+	s.Keys = c.ownKeys
 	s.Age = max(0, c.clock.now().Sub(cmp.Or(s.asOf, c.clock.start.Round(0))))
 	if s.Restorable {
 		s.CheckAge = max(1, c.clock.now().Sub(s.checked))

@@ -29,7 +29,7 @@ import (
 //	pause m=N, resume m=N                               holds back its timers
 //	set m=N [quorum=B] [disk-full=B] [purge]            purge leaves only the last entry in its WAL
 //	set m=N ahead=D                                     sets its wall clock
-//	start m=N keys=LETTERS retention=D                  starts it with other flags
+//	start m=N keys=LETTERS retention=D server=HOST      starts it with other flags
 //	start m=N others                                    lets it know that the cluster has other members
 //	start m=N new-id                                    gives it another cluster ID
 //	start m=N new-history                               gives it another log, as after a restore
@@ -244,6 +244,7 @@ func (s *script) configure(id uint64, d *datadriven.TestData) *Config {
 	var keys string
 	d.MaybeScanArgs(s.t, "keys", &keys)
 	d.MaybeScanArgs(s.t, "retention", &m.cfg.Retention)
+	d.MaybeScanArgs(s.t, "server", &m.cfg.Server)
 	if d.HasArg("new-id") {
 		m.cfg.Cluster = 0xc2
 	}

@@ -61,6 +61,7 @@ func (c *core) onConfirmed(m confirmed) {
 
 // advance makes a segment the head.
 func (c *core) advance(h *archive.Header) {
+	c.noteRecordedLoss(h)
 	c.chain = position{head: h, moved: c.now, checked: c.now}
 	c.noteRetention(h)
 	if origin := h.Segment.Origin; origin != nil {

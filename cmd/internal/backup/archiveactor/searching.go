@@ -196,7 +196,7 @@ func (c *core) onChainCompared(m compared) {
 		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
 			c.emit(note{kind: noteDiverged, chain: h.Chain()})
 			s.joined = nil
-			c.past.memory = memory{Archive: c.past.Archive}
+			c.past.memory = memory{Archive: c.past.Archive, Server: c.past.Server}
 			c.saveMemory()
 			c.bootstrap = archive.Diverged
 			c.headClock = headClock{}

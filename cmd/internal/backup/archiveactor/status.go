@@ -18,7 +18,7 @@ func (c *core) publish() {
 	if err := cmp.Or(c.last.err, keysErr, c.schedule.err, c.schedule.latest); err != nil {
 		s.Failing, s.Cause, s.Reason = true, causeOf(err), fmt.Sprintf("%.1000s", err)
 	}
-	s.Keys, s.retention = strings.Join(c.keys.ids, " "), c.retention()
+	s.KeysInForce, s.retention = strings.Join(c.keys.ids, " "), c.retention()
 	s.Incomplete = len(c.past.vanished) > 0
 	s.checked, s.otherChains = c.schedule.checked, c.otherChains.chains
 	switch head := c.last.head; {

@@ -35,6 +35,8 @@ type stretch struct {
 type memory struct {
 	// Archive names the store and the cluster. A member that is given another --backup-url expects nothing there.
 	Archive string `json:"archive"`
+	// Server tells apart buckets of the same name. It is empty in the files of 0.13.0, which then fit any server.
+	Server string `json:"server,omitempty"`
 	// Restorable ascends, and includes what has vanished.
 	Restorable []stretch `json:"restorable"`
 	// Retention is the one at the last check, by which a member may have pruned since.
@@ -47,6 +49,8 @@ type memory struct {
 type past struct {
 	memory
 	vanished []stretch
+	// uncheckedSince is when the member found a loss in the head that it has not yet looked for itself, or zero.
+	uncheckedSince time.Time
 	// saving is set while the job saveMemory runs, and unsaved if the memory has changed since that began.
 	saving, unsaved bool
 }
@@ -54,7 +58,7 @@ type past struct {
 // chainsToList returns the chains that the next check lists in full. After a base that is not delayed, since the reason
 // for the base may be a loss.
 func (c *core) chainsToList() []chainRef {
-	if c.maintenance.base == nil && c.now.Before(c.schedule.nextListing) {
+	if c.maintenance.base == nil && c.past.uncheckedSince.IsZero() && c.now.Before(c.schedule.nextListing) {
 		return nil
 	}
 	return c.maintenance.joined
@@ -75,6 +79,9 @@ func (c *core) comparePast(m chainChecked) {
 		c.schedule.nextListing = c.now.Add(listingPause(m.listing.spans))
 		p.vanished = p.Restorable
 		p.Restorable = nil
+		if !c.maintenance.listed.Before(p.uncheckedSince) {
+			p.uncheckedSince = time.Time{}
+		}
 	}
 	p.vanished = slices.DeleteFunc(subtract(p.vanished, spans), c.mayBePruned)
 	p.Restorable = append(p.Restorable, p.vanished...)
@@ -185,10 +192,23 @@ func merge(stretches []stretch) (merged []stretch) {
 // loss is archive.Segment.Loss.
 func (c *core) loss() *archive.Loss {
 	v := c.past.vanished
-	if len(v) == 0 {
-		return nil
+	switch {
+	case len(v) > 0:
+		return &archive.Loss{Until: v[len(v)-1].Until, Accepted: c.past.Accepted}
+	case !c.past.uncheckedSince.IsZero(): // or a member that takes over, as at a stop, would erase the record
+		return c.chain.head.Segment.Loss
 	}
-	return &archive.Loss{Until: v[len(v)-1].Until, Accepted: c.past.Accepted}
+	return nil
+}
+
+// noteRecordedLoss runs before a segment becomes the head. If another member has recorded a loss in it, this member
+// lists its chains at once.
+func (c *core) noteRecordedLoss(next *archive.Header) {
+	isNews := next.Segment.Loss != nil && (c.chain.head == nil || c.chain.head.Segment.Loss == nil)
+	if isNews && len(c.past.vanished) == 0 {
+		c.past.uncheckedSince = c.now
+		c.schedule.next = time.Time{}
+	}
 }
 
 // lossChanged reports whether the head records another loss than this member knows of.
@@ -203,7 +223,8 @@ func (c *core) writerMissesLoss() bool { return len(c.past.vanished) > 0 && c.lo
 
 // scheduleVanishedCheck lets the report end soon after another member has taken a requested base.
 func (c *core) scheduleVanishedCheck() {
-	if next := c.now.Add(c.cfg.vanishedPause()); len(c.past.vanished) > 0 && next.Before(c.schedule.next) {
+	suspected := len(c.past.vanished) > 0 || !c.past.uncheckedSince.IsZero()
+	if next := c.now.Add(c.cfg.vanishedPause()); suspected && next.Before(c.schedule.next) {
 		c.schedule.next = next
 	}
 }
@@ -231,12 +252,15 @@ func (c *core) onMemorySaved(err error) {
 
 // readMemory returns an empty one if the file is unreadable, because the backup must go on without it.
 func (w *worker) readMemory() memory {
-	empty := memory{Archive: fmt.Sprint(w.cfg.Cluster, " ", w.cfg.Store)}
+	empty := memory{Archive: fmt.Sprint(w.cfg.Cluster, " ", w.cfg.Store), Server: w.cfg.Server}
 	if w.cfg.MemoryFile == nil {
 		return empty
 	}
 	var m memory
 	if text, err := w.cfg.MemoryFile.Read(); err != nil || json.Unmarshal(text, &m) != nil || m.Archive != empty.Archive {
+		return empty
+	}
+	if m.Server = cmp.Or(m.Server, empty.Server); m.Server != empty.Server {
 		return empty
 	}
 	return m

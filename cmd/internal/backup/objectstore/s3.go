@@ -60,6 +60,14 @@ func openBucket(location, credentialsFile string) (Store, error) {
 
 func (b *bucket) String() string { return b.url("") }
 
+// Server returns the host of a bucket's endpoint, which Store.String leaves out. It is empty for a directory.
+func Server(s Store) string {
+	if b, isBucket := s.(*bucket); isBucket {
+		return b.config.endpoint.Host
+	}
+	return ""
+}
+
 func (b *bucket) url(name string) string {
 	return strings.TrimSuffix("s3://"+b.config.bucket+"/"+b.config.prefix+name, "/")
 }

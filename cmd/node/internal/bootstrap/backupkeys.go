@@ -9,7 +9,6 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/node/internal/config"
-	"troupe/cmd/node/internal/protections"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )
@@ -25,8 +24,8 @@ type StatusClient interface {
 // Say that a key has leaked, and m1 to m3 have got a new one. A year later m4 joins with settings that nobody has
 // updated. Once m4 comes to write the backup, the leaked key reads every secret again.
 //
-// The check is needed only while the members have not agreed on the keys for the joiner's store, as beside etcd or an
-// earlier troupe. Otherwise the joiner will use the agreed keys, whatever its own are.
+// The members' agreement on their keys does not replace this check, because a new member votes too. After two such
+// hosts have replaced m2 and m3, the leaked key would have a majority.
 //
 // The member joins if another one is silent or does not name its keys, because that one may have the key. With auto
 // it joins too: a rollout may bring a new key and an empty volume at once, and its old voter is gone by now.
@@ -34,10 +33,6 @@ func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config,
 	recipients, _ := archive.ParseRecipients(c.Archive.EncryptTo) // Validate has reported the error
 	if !plan.Joining || c.Archive.URL == "" || c.InitialClusterState == config.StateAuto {
 		return nil
-	}
-	store, err := config.OpenArchive(c)
-	if err != nil {
-		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+c.Election)
 	defer cancel()
@@ -51,11 +46,8 @@ func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config,
 		if err != nil || status.Archive != nil && status.Archive.Keys == "" {
 			return nil //nolint:nilerr // nothing is known against the keys
 		}
-		if status.Archive != nil && status.Archive.KeysAgreedFor == protections.StoreID(store.String()) {
-			return nil
-		}
 		if status.Archive != nil {
-			theirs = append(theirs, strings.Fields(status.Archive.Keys)...)
+			theirs = append(theirs, strings.Fields(status.Archive.Keys+" "+status.Archive.KeysInForce)...)
 			unshared = slices.DeleteFunc(unshared, func(key string) bool { return slices.Contains(theirs, key) })
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/node/internal/config"
-	"troupe/cmd/node/internal/protections"
 	"troupe/proto"
 	"troupe/proto/archivehealth"
 	"troupe/raftactor/transport/peerapi"
@@ -23,9 +22,6 @@ func (p keyedPeers) Status(_ context.Context, url string, _ proto.ClusterID, _ p
 		return peerapi.Status{}, errors.New("no answer")
 	case "no backup":
 		return peerapi.Status{}, nil
-	case "/backup", "/other": // the members have agreed on the key B for that store
-		return peerapi.Status{Archive: &archivehealth.Report{Keys: p.ids.Replace("B"),
-			KeysAgreedFor: protections.StoreID(url)}}, nil
 	}
 	return peerapi.Status{Archive: &archivehealth.Report{Keys: p.ids.Replace(url)}}, nil
 }
@@ -46,17 +42,15 @@ func TestCheckBackupKeys_RefusesOnlyAKeyThatNoMemberHas(t *testing.T) {
 		peers   []string
 		refused bool
 	}{
-		"the same key":             {"A", []string{"A", "A"}, false},
-		"a replaced key":           {"A", []string{"B", "no backup", "B"}, true},
-		"a withdrawn key":          {"A,B", []string{"B", "B"}, true},
-		"fewer keys":               {"A", []string{"A B"}, false},
-		"a change under way":       {"A", []string{"B", "A"}, false},
-		"a silent peer":            {"A", []string{"B", "silent"}, false},
-		"a peer that names none":   {"A", []string{"B", ""}, false},
-		"the only one to archive":  {"A", []string{"no backup"}, false},
-		"agreed keys":              {"A", []string{"/backup"}, false},
-		"agreed for another store": {"A", []string{"/other"}, true},
-		"no key":                   {"", []string{"B"}, false},
+		"the same key":            {"A", []string{"A", "A"}, false},
+		"a replaced key":          {"A", []string{"B", "no backup", "B"}, true},
+		"a withdrawn key":         {"A,B", []string{"B", "B"}, true},
+		"fewer keys":              {"A", []string{"A B"}, false},
+		"a change under way":      {"A", []string{"B", "A"}, false},
+		"a silent peer":           {"A", []string{"B", "silent"}, false},
+		"a peer that names none":  {"A", []string{"B", ""}, false},
+		"the only one to archive": {"A", []string{"no backup"}, false},
+		"no key":                  {"", []string{"B"}, false},
 	} {
 		cfg := config.Default()
 		cfg.Archive.URL = "/backup"

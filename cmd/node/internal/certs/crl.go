@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"troupe/cmd/internal/pemfile"
 	"troupe/cmd/node/internal/revocations"
 )
 
@@ -72,7 +73,8 @@ func (l *crl) sameSeries(other *crl) bool {
 }
 
 func (l *crl) version() revocations.Version {
-	return revocations.Version{Number: l.Number, Date: l.ThisUpdate.Unix(), Coverage: l.Coverage}
+	return revocations.Version{Number: l.Number, Date: l.ThisUpdate.Unix(), Coverage: l.Coverage,
+		AddsOnly: pemfile.IsInitCA(l.Issuer.CommonName)}
 }
 
 // supersedes compares two lists of one series. Without a key ID, a new CA cannot be told from its namesake.
@@ -80,8 +82,11 @@ func (l *crl) supersedes(earlier *crl) bool {
 	return l.version().Supersedes(earlier.version(), len(l.AuthorityKeyId) == 0)
 }
 
-// signerIn returns the CA in a bundle that has signed the list, or nil.
+// signerIn returns the CA in a bundle that has signed the list, or nil. bundle may be nil.
 func (l *crl) signerIn(bundle *material) *x509.Certificate {
+	if bundle == nil {
+		return nil
+	}
 	for _, ca := range bundle.certificates {
 		if ca.CheckSignature(l.SignatureAlgorithm, l.RawTBSRevocationList, l.Signature) == nil {
 			return ca
@@ -103,7 +108,7 @@ func (l *crl) outlasts(next, bundle *material) bool {
 	if slices.ContainsFunc(next.lists, l.sameSeries) {
 		return !slices.ContainsFunc(next.lists, func(n *crl) bool { return n.sameSeries(l) && n.supersedes(l) })
 	}
-	return bundle != nil && l.signerIn(bundle) != nil
+	return l.signerIn(bundle) != nil
 }
 
 // inForce is the revocations that apply. It is immutable.

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -62,7 +63,7 @@ func (s *Set) OwnLists() *OwnLists {
 	shared, file, bundle := s.shared.Load(), s.crl.loaded(), s.ca.loaded()
 	shared.mu.Lock()
 	defer shared.mu.Unlock()
-	if bundle != nil && (file != shared.file || bundle != shared.bundle) {
+	if file != shared.file || bundle != shared.bundle {
 		shared.file, shared.bundle, shared.own = file, bundle, shareable(file, bundle)
 	}
 	return shared.own
@@ -96,8 +97,8 @@ func shareable(file, bundle *material) *OwnLists {
 	return own
 }
 
-// NotInOwnFile returns how many shared revocations of trusted CAs the member's CRL file lacks, and one of them.
-func (s *Set) NotInOwnFile(records []*revocations.Record) (count int, serial string) {
+// NotInOwnFile returns the serial numbers that the CAs in the bundle have revoked, and the member's CRL file lacks.
+func (s *Set) NotInOwnFile(records []*revocations.Record) (serials []string) {
 	var own revoked
 	if file := s.crl.loaded(); file != nil {
 		own = file.revoked
@@ -109,11 +110,12 @@ func (s *Set) NotInOwnFile(records []*revocations.Record) (count int, serial str
 		}
 		for _, number := range r.Serials {
 			if own[number] == nil {
-				count, serial = count+1, number
+				serials = append(serials, number)
 			}
 		}
 	}
-	return count, serial
+	slices.Sort(serials)
+	return slices.Compact(serials)
 }
 
 // findShared returns a certificate of the other end that a shared record revokes, or nil.
@@ -127,11 +129,20 @@ func (s *Set) findShared(state tls.ConnectionState) *x509.Certificate {
 		return nil
 	}
 	records := shared.decoder.Decode(shared.published())
+	if len(records) == 0 {
+		return nil
+	}
+	signers := maps.Clone(t.signers)
+	for _, chain := range state.VerifiedChains {
+		for _, ca := range chain[1:] { // the caller may have sent an intermediate CA that only other members have
+			signers[signerID(ca)] = ca
+		}
+	}
 	for _, chain := range append([][]*x509.Certificate{state.PeerCertificates}, state.VerifiedChains...) {
 		for i, c := range chain {
 			serial := c.SerialNumber.Text(16)
 			for _, r := range records {
-				signer := t.signers[r.Signer]
+				signer := signers[r.Signer]
 				if signer == nil || !r.Has(serial) {
 					continue
 				}

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"troupe/cmd/internal/pemfile"
 	"troupe/cmd/node/internal/revocations"
 	"troupe/proto"
 )
@@ -48,12 +49,13 @@ func TestShare_RefusesWhomAnotherMembersListRevokes(t *testing.T) {
 		"the root lists a leaf":       {revoke(t, first, below), all, chained, ruleCRL},
 		"the root lists the issuer":   {revoke(t, first, intermediate), all, chained, ruleCRL},
 		"the issuer is in the bundle": {revoke(t, first, intermediate), withIssuer, below, ruleCRL},
+		"only others have the issuer": {revoke(t, intermediate, below), all, chained, ruleCRL},
 		"an indirect list":            {signList(t, second, 1, revoking(two), distributionPoint(4)), all, two, ruleCRL},
 		"the signer has left":         {revoke(t, first, othersRandom), second.certPEM, othersRandom, ""},
 		"an unknown signer":           {revoke(t, issue(t, nil), random), all, random, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			records, _ := sharedBy(t, first, all, c.file)
+			records, _ := sharedBy(t, first, withIssuer, c.file)
 			cfg := configFor(t, issue(t, first), first)
 			cfg.CRLFile = ""
 			write(t, cfg.TrustedCAFile, c.trusted)
@@ -78,14 +80,23 @@ func TestShare_ClosesOpenConnectionsAndNamesWhatTheFileLacks(t *testing.T) {
 	if m.CloseRevoked(); isOpen(fromThief) || !isOpen(fromFriend) {
 		t.Error("the wrong connections are open")
 	}
-	count, serial := m.NotInOwnFile(decoder.Decode(records))
-	if count != 1 || serial != leaked.cert.SerialNumber.Text(16) {
-		t.Errorf("the file lacks %d, such as %q", count, serial)
+	if got := m.NotInOwnFile(decoder.Decode(records)); !slices.Equal(got, []string{leaked.cert.SerialNumber.Text(16)}) {
+		t.Errorf("the file lacks %q", got)
 	}
 	write(t, cfg.CRLFile, revoke(t, ca, leaked))
 	m.Poll(time.Now())
-	if count, _ := m.NotInOwnFile(decoder.Decode(records)); count != 0 {
-		t.Errorf("the newest file lacks %d", count)
+	if got := m.NotInOwnFile(decoder.Decode(records)); len(got) > 0 {
+		t.Errorf("the newest file lacks %q", got)
+	}
+}
+
+// Two copies of a directory from init count their lists separately.
+func TestShare_AListFromInitTakesNothingBack(t *testing.T) {
+	ca := issue(t, nil, asCA(pemfile.InitClientCA+"1f"))
+	records, _ := sharedBy(t, ca, ca.certPEM, revokeAs(t, 2, ca, issue(t, ca)))
+	_, later := sharedBy(t, ca, ca.certPEM, revokeAs(t, 3, ca))
+	if changes := revocations.Plan(new(revocations.Decoder).Decode(records), later.Lists); len(changes) > 0 {
+		t.Errorf("the later list makes the changes %v", changes)
 	}
 }
 

@@ -2,7 +2,6 @@ package protections
 
 import (
 	"context"
-	"fmt"
 	"sync/atomic"
 	"time"
 
@@ -15,8 +14,12 @@ import (
 	"troupe/proto"
 )
 
-// retryPause follows a failed proposal.
-const retryPause = time.Second
+const (
+	// retryPause follows a failed proposal.
+	retryPause = time.Second
+	// warnAtFailure is the number of consecutive failures that is logged. A change of leader may cause one or two.
+	warnAtFailure = 5
+)
 
 // Config configures the actor. Only Publish may wait.
 type Config struct {
@@ -38,7 +41,7 @@ type Config struct {
 // Lists is the member's --client-crl-file. certs.Set implements it.
 type Lists interface {
 	OwnLists() *certs.OwnLists
-	NotInOwnFile(records []*revocations.Record) (count int, serial string)
+	NotInOwnFile(records []*revocations.Record) (serials []string)
 }
 
 // message is changed or published.
@@ -95,6 +98,7 @@ type actor struct {
 	// publishing is set while the job runs. No job starts before retryAt.
 	publishing bool
 	retryAt    time.Time
+	failures   int
 	// reported is what the report was made from.
 	reported reportInput
 }
@@ -115,12 +119,7 @@ func (*actor) Stop() {}
 func (a *actor) Handle(self actors.Self[message], batch []message) {
 	for _, m := range batch {
 		if m, ok := m.(published); ok {
-			if a.publishing = false; m.err != nil {
-				a.cfg.Log.Debug().Err(m.err).Msg("failed to publish this member's settings; it is tried again")
-				a.planner.discard()
-				a.retryAt = self.Now().Add(retryPause)
-				self.Arm("retry", retryPause, changed{})
-			}
+			a.onPublished(self, m.err)
 		}
 	}
 	if a.publishing || self.Now().Before(a.retryAt) || !a.cfg.Ready() {
@@ -141,6 +140,21 @@ func (a *actor) Handle(self actors.Self[message], batch []message) {
 		Run: func(ctx context.Context) message { return published{a.cfg.Publish(ctx, p)} }})
 }
 
+func (a *actor) onPublished(self actors.Self[message], err error) {
+	a.publishing = false
+	if err == nil {
+		a.failures = 0
+		return
+	}
+	if a.failures++; a.failures == warnAtFailure {
+		a.cfg.Log.Warn().Err(err).
+			Msg("failed to share this member's revocations or backup settings with the others; it is tried again")
+	}
+	a.planner.discard()
+	a.retryAt = self.Now().Add(retryPause)
+	self.Arm("retry", retryPause, changed{})
+}
+
 func (a *actor) updateReport(m *proto.Membership, lists *certs.OwnLists) {
 	input := reportInput{members: m, lists: lists}
 	if a.cfg.Own.Backup != nil {
@@ -152,9 +166,8 @@ func (a *actor) updateReport(m *proto.Membership, lists *certs.OwnLists) {
 	a.reported = input
 	r := &report{overrides: a.cfg.Own.backupOverrides(m, input.retention), unsigned: lists.Unsigned,
 		tooLong: lists.TooLong}
-	if count, serial := a.cfg.Lists.NotInOwnFile(a.cfg.Decoder.Decode(m.Revocations)); count > 0 {
-		r.overrides = append(r.overrides, override{flag: listFlag,
-			inForce: fmt.Sprintf("revocations that the file lacks: %d, such as serial %s", count, serial)})
+	if serials := a.cfg.Lists.NotInOwnFile(a.cfg.Decoder.Decode(m.Revocations)); len(serials) > 0 {
+		r.overrides = append(r.overrides, override{flag: listFlag, inForce: describeRevocations(serials)})
 	}
 	r.logChanges(a.report.Swap(r), &a.cfg.Log)
 }

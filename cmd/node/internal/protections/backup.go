@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"filippo.io/age"
@@ -65,7 +66,7 @@ func (o Own) backupOverrides(m *proto.Membership, retention time.Duration) (all 
 		return names
 	}
 	if keys := o.BackupPolicy(m).OtherKeys; keys != nil {
-		all = append(all, override{flag: keysFlag, inForce: describeKeys(keys),
+		all = append(all, override{flag: keysFlag, inForce: strings.Join(keys, ","),
 			members: membersWith(func(b *proto.BackupSettings) bool { return !slices.Equal(b.Keys, o.Backup.Keys) })})
 	}
 	own := o.Backup.Retention

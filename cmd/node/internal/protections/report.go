@@ -10,7 +10,6 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/rs/zerolog"
 
-	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/node/internal/revocations"
 )
 
@@ -19,12 +18,15 @@ const (
 	retentionFlag = "backup-retention"
 	listFlag      = "client-crl-file"
 
+	serialsLoggedMax = 20
+
 	backupHint = "give all members with this --backup-url the same setting, and restart them one at a time; the " +
 		"setting of a stopped member counts until you run `troupectl member remove NAME`"
 	noKeysHint = "no member has --backup-encrypt-to, so the earlier keys stay in force and you still need their secret " +
-		"key; give the members the keys again, or, to turn encryption off, a new --backup-url"
-	listHint = "give this member the CA's newest full list; only a full list with a higher number takes a revocation " +
-		"back"
+		"key; give the members the keys again, or, to turn encryption off, a --backup-url with another " +
+		"directory, bucket or prefix"
+	listHint = "give this member a list with all of the CA's revocations; only a full list with a higher number takes " +
+		"one back, and none from troupectl does"
 )
 
 // override is a setting of this member that is not in force.
@@ -41,9 +43,9 @@ func (o override) equals(other override) bool {
 	return o.flag == other.flag && o.inForce == other.inForce && slices.Equal(o.members, other.members)
 }
 
-func describeKeys(keys []string) string {
-	recipients, _ := archive.ParseRecipients(strings.Join(keys, ",")) // their member has validated them
-	return "keys " + strings.Join(archive.KeyIDs(recipients), " ")
+func describeRevocations(serials []string) string {
+	return fmt.Sprintf("revocations that the file lacks: %d; serial numbers: %s", len(serials),
+		strings.Join(serials[:min(len(serials), serialsLoggedMax)], " "))
 }
 
 func describeRetention(retention time.Duration) string {

@@ -8,6 +8,9 @@ type Version struct {
 	Number *big.Int `json:"number,omitempty"`
 	// Date is the list's thisUpdate, in Unix time.
 	Date int64 `json:"date"`
+	// AddsOnly is set for the CAs of `troupectl init`, which never take a revocation back. A later list of theirs that
+	// lacks one comes from an old copy of their directory.
+	AddsOnly bool `json:"addsOnly,omitempty"`
 	Coverage
 }
 
@@ -16,7 +19,7 @@ type Version struct {
 // The date counts only where the number cannot: without a number, between two scopes, which a CA may number separately,
 // and if mayBeRenumbered is set because the two lists may be from different CAs of the same name.
 func (v Version) Supersedes(earlier Version, mayBeRenumbered bool) bool {
-	if !v.includes(earlier.Coverage) {
+	if v.AddsOnly || !v.includes(earlier.Coverage) {
 		return false
 	}
 	if v.Scope != earlier.Scope && v.Date != earlier.Date {

@@ -170,6 +170,9 @@ func (d *Dir) adoptRevocations(a *authority, data []byte) ([]string, error) {
 	if len(missing) == 0 {
 		return nil, nil
 	}
+	if crl.Number != nil && (a.crl.Number == nil || crl.Number.Cmp(a.crl.Number) > 0) {
+		a.crl.Number = crl.Number
+	}
 	return []string{fmt.Sprintf("%d revocations of %s", len(missing), filepath.Base(a.stem))}, a.revoke(missing, d.now)
 }
 

@@ -44,7 +44,7 @@ func createAuthority(stem, name string, now time.Time) (*authority, error) {
 		KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		IsCA:     true, BasicConstraintsValid: true, MaxPathLenZero: true,
 	}
-	a := &authority{stem: stem, certificate: template, crl: &x509.RevocationList{Number: big.NewInt(1)}}
+	a := &authority{stem: stem, certificate: template, crl: &x509.RevocationList{Number: new(big.Int)}}
 	if a.certificate, err = a.signAndRecord(template, key.Public(), key); err != nil {
 		return nil, err
 	}
@@ -131,16 +131,13 @@ func (a *authority) signAndRecord(template *x509.Certificate, public crypto.Publ
 }
 
 // revoke writes the next revocation list, which also has these certificates.
-//
-// The list keeps its number. Members treat a higher number as taking back every revocation that the list lacks, and an
-// old copy of the directory lacks some. This CA never takes a revocation back.
 func (a *authority) revoke(certificates []*x509.Certificate, now time.Time) error {
 	key, err := a.signer(now)
 	if err != nil {
 		return err
 	}
 	next := &x509.RevocationList{
-		Number:     cmp.Or(a.crl.Number, new(big.Int)),
+		Number:     new(big.Int).Add(cmp.Or(a.crl.Number, new(big.Int)), big.NewInt(1)),
 		ThisUpdate: now.Add(-clockSkew), NextUpdate: a.certificate.NotAfter,
 		RevokedCertificateEntries: a.crl.RevokedCertificateEntries,
 	}

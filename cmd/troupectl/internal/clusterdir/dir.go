@@ -36,6 +36,7 @@ import (
 
 	"go.etcd.io/etcd/client/pkg/v3/fileutil"
 
+	"troupe/cmd/internal/pemfile"
 	"troupe/cmd/troupectl/internal/planner"
 )
 
@@ -152,10 +153,10 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 		return err
 	}
 	id := rand.Text()[:8] // tells CAs apart in logs, and in a bundle during a rotation
-	if d.clientCA, err = createAuthority(d.file(clientCAStem), "troupe client CA "+id, d.now); err != nil {
+	if d.clientCA, err = createAuthority(d.file(clientCAStem), pemfile.InitClientCA+id, d.now); err != nil {
 		return err
 	}
-	if d.peerCA, err = createAuthority(d.file(peerCAStem), "troupe peer CA "+id, d.now); err != nil {
+	if d.peerCA, err = createAuthority(d.file(peerCAStem), pemfile.InitPeerCA+id, d.now); err != nil {
 		return err
 	}
 	if setup.etcd != nil {

@@ -9,12 +9,12 @@ func (j *judgement) overriddenSetting(s severity, m *member, flag string) {
 	case series == nil:
 	case flag == "client-crl-file":
 		j.find(s, m, "its --client-crl-file lacks revocations that the members share, and that it enforces too",
-			"Give it the CA's newest full list; its log names a missing serial number. To admit a client again, "+
-				"issue a new certificate, or a full list with a higher number.")
+			"Give it the CA's newest full list; its log names the missing serial numbers. To admit a client again, "+
+				"issue a new certificate.")
 	case others == "":
 		j.find(s, m, "it has no --backup-encrypt-to, but the earlier keys stay in force",
-			"Keep their secret key, and give the members the keys again. To turn encryption off, give all members a new "+
-				"--backup-url.")
+			"Keep their secret key, and give the members the keys again. To turn encryption off, give all members a "+
+				"--backup-url with another directory, bucket or prefix.")
 	default:
 		j.find(s, m, fmt.Sprintf("its --%s is not in force, because of the setting of %s", flag, others),
 			"Unless a change is under way, give all members the same setting, and restart them one at a time. The "+

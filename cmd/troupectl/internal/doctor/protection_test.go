@@ -35,7 +35,7 @@ func TestJudge_NamesOverriddenSettingsWithTheirRemedy(t *testing.T) {
 	for series, want := range map[string][]string{
 		`troupe_setting_overridden{flag="backup-retention",members="m2"} 1`: {
 			"its --backup-retention is not in force, because of the setting of m2", "troupectl member remove"},
-		`troupe_setting_overridden{flag="backup-encrypt-to",members=""} 1`: {"earlier keys stay", "new --backup-url"},
+		`troupe_setting_overridden{flag="backup-encrypt-to",members=""} 1`: {"earlier keys stay", "another directory"},
 		`troupe_setting_overridden{flag="client-crl-file",members=""} 1`:   {"lacks revocations", "newest full list"},
 		`troupe_tls_unshared_revocations{reason="too-long"} 200001`:        {"m0 does not share 200001 revocations"},
 	} {
