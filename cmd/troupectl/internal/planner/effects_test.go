@@ -238,7 +238,8 @@ func (a *action) start() {
 	m.loaded, m.program = m.Config.Settings, m.Version
 }
 
-// started reports whether any machine has been allowed to start from a restore.
+// started reports whether any host has got the mark that lets members start with the restored data. A step Release
+// that was interrupted before it wrote that mark has changed nothing.
 func (s *site) started(r Restore) bool { return slices.Contains(s.log, "released "+r.Token) }
 
 func (a *action) stop() {
@@ -315,8 +316,7 @@ func (m *machine) knows(g *group) bool {
 func (a *action) swap() {
 	r := a.m.staged
 	require(r.Token == a.Restore.Token && r.Start == a.Restore.Start, "other data is staged")
-	require(!slices.Contains(a.log, "may start "+r.Token),
-		"a member is restored again into a cluster that may have served")
+	require(!a.started(r), "a member is restored again into a cluster that may have served")
 	g := a.group(r.Token, r.Members, r.Start, a.dir.keys())
 	g.file = r.File
 	g.users = true
@@ -331,7 +331,6 @@ func (a *action) checkComplete() {
 		require(a.started(a.Restore) || d != nil && strings.HasPrefix(d.group.token, a.Restore.Token),
 			"%s is not restored yet", member.address)
 	}
-	a.log = append(a.log, "released "+a.Restore.Token)
 }
 
 func (a *action) phase(p Phase) func() {
@@ -340,7 +339,7 @@ func (a *action) phase(p Phase) func() {
 		a.m.Restore = a.Restore
 		a.m.Restore.Phase = p
 		if p == Released {
-			a.log = append(a.log, "may start "+a.Restore.Token)
+			a.log = append(a.log, "released "+a.Restore.Token)
 		}
 	}
 }
