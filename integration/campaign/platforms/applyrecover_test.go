@@ -88,5 +88,6 @@ func testRecoverPrefersTheBackup(t *testing.T) {
 	h[2].powerOff(t)
 	f.fails(certRevoke(h[1:]...)+"; "+recoverQuorum, "further than the survivors", "--snapshot-file restored.db")
 	f.task("restore", asRoot+"troupectl backup restore --snapshot-file restored.db", apply+" --restore restored.db")
+	f.shell("test ! -e troupe-cluster/recovery") // or the next recovery would take its snapshots for new ones
 	f.keptKeysAndRevision(before)
 }

@@ -123,7 +123,9 @@ func (r *run) readBackupEnd(ctx context.Context, cluster proto.ClusterID) *copie
 	}
 	backup, err := recoverycmd.BackupEnd(ctx, r.env, r.dir.BackupURL(), r.dir.BackupCredentials(), key, cluster)
 	if err != nil {
-		r.warnOnce(fmt.Sprintf("THE CONTINUOUS BACKUP WAS NOT COMPARED, and may have later writes: %v", err))
+		r.warnOnce(fmt.Sprintf("THE CONTINUOUS BACKUP WAS NOT COMPARED, and may have later writes: %v\nBefore you go "+
+			`on, run "troupectl backup list" where the backup can be read, such as with sudo on a survivor. If the backup `+
+			`reaches a higher revision, follow "Restore" in docs/apply.md instead`, err))
 	}
 	return backup
 }

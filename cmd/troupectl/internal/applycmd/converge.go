@@ -81,7 +81,10 @@ func (r *run) reach(ctx context.Context) error {
 	if r.recovers {
 		return r.recoverQuorum(ctx)
 	}
-	return r.converge(ctx)
+	if err := r.converge(ctx); err != nil || r.dryRun {
+		return err
+	}
+	return r.endRecovery() // of one that was given up, because the cluster has returned or was restored instead
 }
 
 // converge takes steps until there is none, and nothing more to wait for.

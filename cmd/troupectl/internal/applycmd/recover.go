@@ -196,10 +196,13 @@ func (r *run) stopSurvivors(ctx context.Context, f facts, recovery planner.Recov
 	return nil
 }
 
-// endRecovery puts the files of a finished recovery out of the next one's way.
+// endRecovery puts the files of a recovery aside once the cluster serves. A recovery months later would otherwise take
+// the old snapshots for those of its own survivors.
 func (r *run) endRecovery() error {
 	kept := r.recoveryFile() + "-" + stamp()
-	if err := os.Rename(r.recoveryFile(), kept); err != nil {
+	if err := os.Rename(r.recoveryFile(), kept); errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
 		return err
 	}
 	r.say("The snapshots of the recovery are in " + kept + ". Delete them when you no longer need them.")

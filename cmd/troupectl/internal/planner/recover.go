@@ -136,7 +136,8 @@ func (w World) ResumesRecovery() bool {
 	case last.File != w.Flags.Restore.File || last.Phase == Finished:
 		return false
 	case w.released(last.Token):
-		return Arrival{Members: last.Members}.lists(w.members())
+		lost := func(h Host) bool { return h.wanted() && h.answers() && !h.Data } // it had data at the release
+		return Arrival{Members: last.Members}.lists(w.members()) && !w.some(lost)
 	case w.some(func(h Host) bool { return h.Restore.Token == last.Token }):
 		return true
 	}

@@ -60,6 +60,9 @@ func TestRecover_BeginsOnlyIfTheQuorumIsLostForGood(t *testing.T) {
 }
 
 func TestResumesRecovery_NotIfTheOldClusterMayHaveRunSince(t *testing.T) {
+	released := func(w *World) {
+		w.Directory.Record.Restores[0].Phase, w.Directory.Record.Restores[0].Members = Released, w.members()
+	}
 	for name, c := range map[string]struct {
 		change  func(*World)
 		resumes bool
@@ -69,6 +72,8 @@ func TestResumesRecovery_NotIfTheOldClusterMayHaveRunSince(t *testing.T) {
 		"it has a later revision":       {func(w *World) { w.Hosts[0].Revision = 6 }, false},
 		"its data is being replaced":    {func(w *World) { w.Hosts[0].Revision, w.Hosts[0].Restore.Token = 6, "r" }, true},
 		"the restore has finished":      {func(w *World) { w.Directory.Record.Restores[0].Phase = Finished }, false},
+		"only the start is left":        {released, true},
+		"data was lost after the start": {func(w *World) { released(w); w.Hosts[0].Data = false }, false},
 		"another file was restored":     {func(w *World) { w.Flags.Restore.File = "other" }, false},
 	} {
 		w := withoutQuorum()
