@@ -6,12 +6,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"net"
 	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
 	"troupe/cmd/troupectl/internal/planner"
+	"troupe/proto/urltext"
 )
 
 // A directory from `init --from-etcd` has CAs and certificates like any other, but they only identify the hosts to
@@ -89,7 +91,8 @@ func (d *Dir) divideSettings(members []EtcdMember) error {
 				return err
 			}
 			d.FromEtcd.Sections[key] = section
-		} else if CheckKey(key, true) == nil && !slices.ContainsFunc(members, differs) {
+		} else if CheckKey(key, true) == nil && !bindsOneHost(key, members[0].Settings) &&
+			!slices.ContainsFunc(members, differs) {
 			d.settings[key] = value
 		}
 	}
@@ -112,6 +115,20 @@ func (d *Dir) divideSettings(members []EtcdMember) error {
 		}
 	}
 	return writeFile(d.SettingsFile(), append([]byte(settingsHeader), d.settings.encode()...), secretMode)
+}
+
+// bindsOneHost reports whether a setting listens on an address that other hosts lack. In a cluster of one, nothing else
+// shows that a later member must not get it.
+func bindsOneHost(key string, s Settings) bool {
+	urls := strings.Split(s.text(key), ",")
+	return strings.HasPrefix(key, "listen-") && slices.ContainsFunc(urls, func(text string) bool {
+		u, err := urltext.Parse(strings.TrimSpace(text))
+		if err != nil {
+			return false
+		}
+		ip := net.ParseIP(u.Hostname())
+		return ip != nil && !ip.IsLoopback() && !ip.IsUnspecified()
+	})
 }
 
 // fillFromEtcd writes the folders. The record says that the cluster has run, so apply never bootstraps it.

@@ -78,6 +78,26 @@ func TestCreateFromEtcd_AddsNothingToEtcdsSettings(t *testing.T) {
 	}
 }
 
+func TestCreateFromEtcd_KeepsTheAddressOfASingleMemberFromLaterOnes(t *testing.T) {
+	for urls, shared := range map[string]bool{
+		"http://0.0.0.0:2381": true, "http://localhost:2381": true,
+		"http://127.0.0.1:2381,http://10.0.0.1:2381": false, "http://[fd00::1]:2381": false,
+	} {
+		m := EtcdMember{Settings: Settings{}, Member: Member{Name: "m1", Host: "10.0.0.1", ClientPort: 2379,
+			PeerPort: 2380, PlainClients: true, PlainPeers: true, EtcdID: 1}}
+		m.Settings.set("listen-metrics-urls", urls)
+		d, err := CreateFromEtcd(t.TempDir(), EtcdCluster{Release: "3.6", Members: []EtcdMember{m}}, time.Now())
+		must(t, err)
+		t.Cleanup(d.Close)
+		must(t, d.AddMember(Member{Name: "m2", Host: "10.0.0.2", ClientPort: 2379, PeerPort: 2380}, 30))
+		for i, want := range []bool{true, shared} {
+			if text := d.Render(d.Members[i], planner.Arrival{}); strings.Contains(string(text), urls) != want {
+				t.Errorf("%s:\n%s", urls, text)
+			}
+		}
+	}
+}
+
 func TestAddMember_InheritsOnlyWhatFitsItsAddress(t *testing.T) {
 	d, _ := createFromEtcd(t)
 	_, err := d.Revoke("m2")

@@ -9,6 +9,7 @@ import (
 	"path"
 	"regexp"
 	"slices"
+	"strings"
 
 	"troupe/cmd/troupectl/internal/clusterdir"
 )
@@ -71,7 +72,9 @@ var (
 		`initial-cluster(-token|-state)?|discovery(-.*)?|proxy(-.*)?|v2-deprecation|logger)$`)
 	// logStream matches the values of log-outputs that are no files.
 	logStream = regexp.MustCompile(`^((default|stderr|stdout|systemd/journal)(,|$))+$`)
-	jwtKey    = regexp.MustCompile(`,(pub|priv)-key=([^,]*)`)
+	// unixSocket matches a list of URLs that has a socket. troupe's unit may create one only in its private directory.
+	unixSocket = regexp.MustCompile(`(^|,)\s*unixs?:`)
+	jwtKey     = regexp.MustCompile(`,(pub|priv)-key=([^,]*)`)
 )
 
 const (
@@ -124,6 +127,9 @@ func (v Values) Convert(workDir string, overrides clusterdir.Settings) (Converte
 		case name == "log-outputs" && !logStream.MatchString(text):
 			errs = append(errs, fmt.Errorf("log-outputs=%s cannot be carried over, because troupe's service cannot write "+
 				"there. Add --set log-outputs= for the journal, or --set log-outputs=/var/log/troupe/troupe.log", text))
+		case strings.HasPrefix(name, "listen-") && unixSocket.MatchString(text):
+			errs = append(errs, fmt.Errorf("%s=%s cannot be carried over, because the clients could not reach a socket of "+
+				"troupe's service. Restart etcd without that URL. Otherwise: %s", name, text, byHand))
 		case replaceable[name] != "":
 			errs = append(errs, fmt.Errorf("%s cannot be carried over, because troupe lacks it. To go on without it, add %s",
 				name, replaceable[name]))

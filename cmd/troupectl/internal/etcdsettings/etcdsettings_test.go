@@ -12,7 +12,7 @@ import (
 var kinds = map[string]Kind{
 	"name": Valued, "data-dir": Valued, "quota-backend-bytes": Valued, "cert-file": Valued, "key-file": Valued,
 	"peer-cert-allowed-cn": Valued, "auth-token": Valued, "wal-dir": Valued, "log-outputs": Valued,
-	"initial-cluster-state": Valued, "client-crl-file": Valued, "trusted-ca-file": Valued,
+	"initial-cluster-state": Valued, "client-crl-file": Valued, "trusted-ca-file": Valued, "listen-client-urls": Valued,
 	"client-cert-auth": Boolean, "enable-v2": Boolean, "peer-auto-tls": Boolean, "debug": Boolean,
 }
 
@@ -87,6 +87,8 @@ func TestConvert_NamesWhatCannotBeCarriedOver(t *testing.T) {
 		{"--peer-auto-tls", "debug=", "peer-auto-tls cannot"},
 		{"--debug", "log-level=debug", "--set debug="},
 		{"--debug", "debug=", ""},
+		{"--listen-client-urls=http://10.0.0.1:2379,unix:///run/etcd/socket", "debug=", "listen-client-urls="},
+		{"--listen-client-urls=http://unix:2379", "debug=", ""},
 		{"--log-outputs=stderr,/var/log/etcd.log", "debug=", "--set log-outputs="},
 		{"--log-outputs=stderr,/var/log/etcd.log", "log-outputs=", ""},
 		{"--log-outputs=stderr,systemd/journal", "debug=", ""},
