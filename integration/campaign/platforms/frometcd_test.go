@@ -59,6 +59,7 @@ func testMoveAndBack(t *testing.T, release string, how access) {
 	onAll(t, e.members, "grep -x 'quota-backend-bytes: 3000000000' "+settings+"; ! grep -E 'auto-|audit|backup' "+settings)
 	e.unchangedBy(func() { contains(t, e.task("nothing to do", apply), "Nothing to do") })
 
+	e.members[0].shell(t, "rmdir /var/lib/etcd") // somebody has tidied up
 	w = e.startTraffic(0)
 	e.task("go back", toEtcd)
 	w.finish()
@@ -144,6 +145,7 @@ func testMoveRefusals(t *testing.T) {
 
 	for _, c := range []struct{ change, undo, text string }{
 		{"echo ETCD_MAX_TXN_OPS=500 >>/etc/etcd.env", "sed -i '$d' /etc/etcd.env", "/etc/etcd.env"},
+		{"mount --mkdir -t tmpfs tmpfs " + dataDir, "umount " + dataDir + "; rm -r /var/lib/troupe", "mount point"},
 		{"echo >>/etc/etcd/own.crt", "sed -i '$d' /etc/etcd/own.crt", "/etc/etcd/own.crt"},
 	} {
 		first.shell(t, c.change)

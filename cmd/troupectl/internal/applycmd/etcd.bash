@@ -14,7 +14,7 @@ etcd_process() {
 	local main pid program
 	main=$(systemctl show etcd -p MainPID --value)
 	[ "${main:-0}" != 0 ] || return 0
-	fact unit "$(systemctl show etcd -p RequiredBy,BoundBy,RequisiteOf)"
+	fact unit "$(systemctl show etcd -p RequiredBy,BoundBy,RequisiteOf,IPAddressDeny)"
 	! systemctl is-active --quiet etcd-events || fact second etcd-events.service
 	for pid in "$main" $(cat "/proc/$main/task/$main/children" 2>/dev/null); do
 		program=$(readlink "/proc/$pid/exe") || continue
@@ -42,28 +42,43 @@ etcd_flags() {
 
 etcd_read() { cat -- "$1"; }
 
-# on_own_volume DIR succeeds if a rename from DIR to troupe's directory would copy the data instead.
-on_own_volume() {
-	local home=${troupe_data%/*}
-	[ -e $home ] || home=/var/lib
-	volume_of() { findmnt --noheadings --output ID --target "$1" | tail -n 1 && stat -L -c %d "$1"; }
-	[ "$(volume_of "$1")" != "$(volume_of $home)" ]
+# volume_of DIR identifies the mount and the device on which a directory is, or on which it would be created.
+volume_of() {
+	local dir=$1
+	while [ ! -e "$dir" ]; do dir=$(dirname "$dir"); done
+	findmnt --noheadings --output ID --target "$dir" | tail -n 1 && stat -L -c %d "$dir"
 }
+
+# same_volume DIR DIR fails if mv would copy the data from one to the other, which a power cut could leave half done.
+same_volume() { [ "$(volume_of "$1")" = "$(volume_of "$2")" ]; }
 
 has_data() { [ -e "$1/member/snap/db" ]; }
 
-# etcd_layout DATA_DIR prints where the data really is, and what would keep one rename from moving it.
+# find_place DATA_DIR sets `to` to the directory that has troupe's data, or that will get it. The volumes decide only
+# the second case, because they may have changed since the move, and a bind mount would then hide the data.
+find_place() {
+	to=$1/troupe
+	if ! has_data "$to" && { has_data $troupe_data || same_volume "$1" $troupe_data; }; then to=$troupe_data; fi
+}
+
+# etcd_layout DATA_DIR prints where the data really is, and who owns it.
 etcd_layout() {
-	local from part
+	local from
 	from=$(realpath -e "$1")
 	fact dir "$from"
 	fact owner "$(stat -c %U:%G "$from/member" | grep -v UNKNOWN || stat -c %u:%g "$from/member")"
-	for part in "$from"/member{,/wal,/snap} $troupe_data; do
+}
+
+# obstacles DATA_DIR prints what would keep one rename from moving the data, or would leave the data in danger.
+obstacles() {
+	local part
+	find_place "$1"
+	for part in {"$1",$troupe_data}/member{,/wal,/snap} $troupe_data; do
+		[ ! "$part" -ef "$1/troupe" ] || continue # the move's own bind mount
 		if [ -L "$part" ] || mountpoint -q "$part"; then fact apart "$part"; fi
 	done
-	if on_own_volume "$from" && [[ $from/ == /var/lib/etcd/* && -e /var/lib/dpkg/info/etcd-server.postrm ]]; then
-		fact purged yes
-	fi
+	same_volume "$1" "$to" || fact distant yes
+	if [[ $to == /var/lib/etcd/* && -e /var/lib/dpkg/info/etcd-server.postrm ]]; then fact purged yes; fi
 }
 
 # etcd_state DATA_DIR says whether etcd has data, and whether it runs.
@@ -80,6 +95,7 @@ etcd_installation() {
 	fact state "$(systemctl show etcd -p LoadState --value)"
 	fact version "$(env -i "$1" --version 2>/dev/null)"
 	! has_data "$2" || ! has_data $troupe_data || fact both yes
+	obstacles "$2"
 	fact size "$(du -sk "$2/member" 2>/dev/null | cut -f1)"
 	fact free "$(df -k --output=avail "$2" 2>/dev/null | tail -n 1)"
 	fact settings:etcd.service "$(systemctl show etcd -p ExecStart,Environment,User,WorkingDirectory |
@@ -102,13 +118,8 @@ put_unit() {
 	sync "${1%/*}/.."
 }
 
-# find_place DATA_DIR sets `to` to the directory on etcd's volume that troupe sees as its own.
-find_place() {
-	to=$troupe_data
-	if [ -e /etc/systemd/system/$bind_mount ] || on_own_volume "$1"; then to=$1/troupe; fi
-}
-
-# make_place DATA_DIR creates that directory, and mounts it at troupe's path if it is on a volume of its own.
+# make_place DATA_DIR creates the directory for troupe's data. If that is on etcd's volume, it is mounted at troupe's
+# path.
 make_place() {
 	find_place "$1"
 	install -d -o troupe -g troupe -m 700 $troupe_data "$to"
@@ -147,6 +158,7 @@ halt() {
 
 # hand_over FROM TO renames the data. What is in its way has no database, and is left over from a failed start.
 hand_over() {
+	same_volume "$1" "$2" || fail "$1 and $2 are on different volumes"
 	[ ! -e "$2/member" ] || mv -T --backup=numbered "$2/member" "$2/member.unused"
 	mv -T "$1/member" "$2/member"
 	sync "$1" "$2"

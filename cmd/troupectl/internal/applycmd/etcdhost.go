@@ -65,6 +65,23 @@ func (in installation) digests() map[string]string {
 	return digests
 }
 
+// obstacle says why the host's volumes rule out a rename of the data, or returns "". dir is etcd's data directory.
+func (in installation) obstacle(dir string, toTroupe bool) string {
+	switch {
+	case in["apart"] != "":
+		return fmt.Sprintf(`%s is a link or a mount point, so one rename cannot move the data. Make it a plain `+
+			`directory, or follow "Swap the binary" in docs/migrating.md`, in["apart"])
+	case in["distant"] != "":
+		return fmt.Sprintf("%s and %s are no longer on one volume, so one rename cannot move the data. Put the volumes "+
+			"back as they were at the move", dir, clusterdir.DataDir)
+	case in["purged"] != "" && toTroupe:
+		return fmt.Sprintf("%s is on another volume than %s, so the data would stay there, and a purge of etcd-server "+
+			"deletes everything under /var/lib/etcd. Put both on one volume, or give etcd a data-dir outside "+
+			"/var/lib/etcd, one member at a time", dir, clusterdir.DataDir)
+	}
+	return ""
+}
+
 // etcdFault says why the member cannot move in the direction of this run, or returns "".
 func (r *run) etcdFault(ctx context.Context, h planner.Host) string {
 	host := r.hosts[h.Address]
@@ -96,6 +113,8 @@ func (in installation) fault(h planner.Host, etcd clusterdir.EtcdHost, release s
 	case in["both"] != "":
 		return fmt.Sprintf("both %s and %s on %s have a folder member. Move the one aside that is not in use",
 			etcd.DataDir, clusterdir.DataDir, h.Address)
+	case in.obstacle(etcd.DataDir, h.Etcd) != "":
+		return "on " + h.Address + ", " + in.obstacle(etcd.DataDir, h.Etcd)
 	case h.Etcd && (dataDir(h.Want.Settings) != clusterdir.DataDir || h.Want.Settings["wal-dir"] != ""):
 		return "the move puts the data into " + clusterdir.DataDir + ", so remove data-dir and wal-dir from the settings"
 	case h.Etcd && (planner.Origin{Release: release}).NeedsOutage() && unknown == nil && free < size+spareKiB:

@@ -20,6 +20,9 @@ func TestInstallation_NamesWhatHasChangedSinceInit(t *testing.T) {
 		{"version", "", "no longer installed"},
 		{"state", "masked", "masked"},
 		{"both", "yes", "Move the one aside"},
+		{"apart", "/var/lib/troupe/data", "mount point"},
+		{"distant", "yes", "no longer on one volume"},
+		{"purged", "yes", "a purge of etcd-server"},
 		{"free", " 132000\n", "free space"},
 		{"settings:/etc/etcd.env", "other", "/etc/etcd.env"},
 		{"settings:/etc/new.env", "new", "/etc/new.env"},
@@ -30,6 +33,16 @@ func TestInstallation_NamesWhatHasChangedSinceInit(t *testing.T) {
 		in[c.key] = c.value
 		if got := in.fault(h, etcd, "3.4"); (got == "") != (c.fault == "") || !strings.Contains(got, c.fault) {
 			t.Errorf("%+v: %q", c, got)
+		}
+	}
+}
+
+func TestCheckProcess_WarnsOfTheUnitsAddressFilter(t *testing.T) {
+	for denied, warnings := range map[string]int{"": 0, "0.0.0.0/0 ::/0": 1} {
+		var e runningEtcd
+		err := e.checkProcess(map[string]string{"program": "/usr/bin/etcd", "unit": "IPAddressDeny=" + denied})
+		if err != nil || len(e.warnings) != warnings {
+			t.Errorf("%q: %q, %v", denied, e.warnings, err)
 		}
 	}
 }

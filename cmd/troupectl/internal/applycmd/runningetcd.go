@@ -60,6 +60,10 @@ func (e *runningEtcd) checkProcess(process map[string]string) error {
 	u := parseUnit(process["unit"])
 	bound := strings.TrimSpace(u["BoundBy"] + " " + u["RequisiteOf"])
 	e.Installation.Program = process["program"]
+	if u["IPAddressDeny"] != "" {
+		e.warnings = append(e.warnings, "etcd.service shuts out addresses, but TROUPE WILL ADMIT THEM. Before the move, "+
+			"copy its IPAddressDeny= and IPAddressAllow= into /etc/systemd/system/troupe.service.d/addresses.conf")
+	}
 	switch {
 	case process["unit"] == "":
 		return errors.New(`the unit etcd.service does not run here. For a static pod, follow docs/kubeadm.md. For a ` +
@@ -181,12 +185,8 @@ func (h *host) readEtcdData(ctx context.Context, etcd *runningEtcd) error {
 			"apply. Otherwise move %s and %s aside", clusterdir.ConfigDir, clusterdir.DataDir)
 	case !plainPath.MatchString(in.DataDir):
 		return fmt.Errorf("the data directory %q has a space or another special character. %s", in.DataDir, byHand)
-	case layout["apart"] != "":
-		return fmt.Errorf("%s is a link or a mount point, so one rename cannot move the data. %s", layout["apart"], byHand)
-	case layout["purged"] != "":
-		return fmt.Errorf("%s is on a volume of its own, where the data would stay, and a purge of etcd-server deletes "+
-			"everything under /var/lib/etcd. Mount the volume elsewhere, and change etcd's data-dir, one member at a time",
-			in.DataDir)
+	case installed.obstacle(in.DataDir, true) != "":
+		return errors.New(installed.obstacle(in.DataDir, true))
 	}
 	wal, err := h.look(ctx, in.DataDir, "volumes", in.DataDir+"/member/wal", in.DataDir)
 	etcd.history = parseHistory(wal["wal"], "")
