@@ -150,11 +150,11 @@ func (f File) Names() []string { return validNames(slices.Collect(maps.Keys(f.ke
 var fileOnly = []string{"socket-options", "experimental-snapshot-catch-up-entries"}
 
 // Values returns the settings that etcd takes from the file. It omits the keys that etcd ignores, because troupe would
-// apply some of them, and returns a warning for each.
+// apply some of them, and returns a warning for each that would otherwise have been carried over.
 func (f File) Values(kinds map[string]Kind) (_ Values, warnings []string, _ error) {
 	values := Values{}
 	ignore := func(key string, value json.RawMessage) {
-		if !isEmpty(value) && string(value) != "false" {
+		if !isEmpty(value) && string(value) != "false" && !unneeded.MatchString(key) {
 			warnings = append(warnings, fmt.Sprintf("etcd ignores %s in %s, so it is not carried over", key, f.path))
 		}
 	}

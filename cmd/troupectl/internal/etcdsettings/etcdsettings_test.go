@@ -72,7 +72,7 @@ func TestConvert_GivesTheSameForFlagsVariablesAndAFile(t *testing.T) {
 // troupe would apply these keys, and so refuse clients that etcd admits.
 func TestFile_DropsWhatEtcdIgnores(t *testing.T) {
 	f, err := ParseFile("etcd.yaml", []byte("trusted-ca-file: /ca\nbackup-dir: /b\nclient-transport-security:\n"+
-		"  client-crl-file: /crl\n"))
+		"  client-crl-file: /crl\nproxy-dial-timeout: 1000\n"))
 	must(t, err)
 	values, warnings, err := f.Values(kinds)
 	if must(t, err); len(values) > 0 || len(warnings) != 3 {
