@@ -325,12 +325,16 @@ func (a *action) swap() {
 	a.m.staged = Restore{}
 }
 
+// checkComplete requires that all members have the restored data at the first attempt to release one. The directory
+// records that attempt, so a later run may release the others although a host has been wiped since.
 func (a *action) checkComplete() {
+	completed := "completed " + a.Restore.Token
 	for _, member := range a.dir.members {
 		d := a.machines[member.address].disk
-		require(a.started(a.Restore) || d != nil && strings.HasPrefix(d.group.token, a.Restore.Token),
+		require(slices.Contains(a.log, completed) || d != nil && strings.HasPrefix(d.group.token, a.Restore.Token),
 			"%s is not restored yet", member.address)
 	}
+	a.log = append(a.log, completed)
 }
 
 func (a *action) phase(p Phase) func() {
