@@ -123,7 +123,7 @@ func (v *visit) readPresent(c *change) (err error) {
 	if errors.Is(err, rpctypes.ErrPermissionDenied) {
 		return &problem{status: http.StatusForbidden, Sentence: "Your user has no permission to read this key.",
 			Detail: "The console compares before it writes, so it needs read permission as well as write permission. " +
-				`"troupectl put" and "troupectl del" need only write permission.`}
+				`"troupectl put KEY VALUE" and "troupectl del KEY" need only write permission.`}
 	}
 	return err
 }
