@@ -25,7 +25,7 @@ type remedy struct {
 const (
 	noteAnonymous = "No grant helps a client without a user. Give it a name and a password, or a certificate."
 	noteNoUser    = "This user was deleted, or never added. If it should have access, add it with " +
-		`"troupectl user add", and look here again for the grants.`
+		`"troupectl user add NAME", and look here again for the grants.`
 	noteRoot       = "Only the root role allows this call. That role allows everything, so no grant is suggested."
 	noteUntypable  = "A name of the user or the role is not printable, so no command is suggested."
 	noteLongKey    = "A key is too long for the member to keep it whole. Grant a prefix of that key."

@@ -167,7 +167,8 @@ func listedMembers(listed []*pb.Member) (members []clusterdir.Member, addresses 
 		switch {
 		case isLocal(host) && host != "" || m.PeerURL() != peerURL:
 			return nil, nil, fmt.Errorf(`%s has the peer URL %s, but apply needs exactly one, in lower case, with the `+
-				`host's own address. Change it with "troupectl member update". Otherwise: %s`, name, peerURL, byHand)
+				`host's own address. Change it with "troupectl member update ID --peer-urls=URL". Otherwise: %s`,
+				name, peerURL, byHand)
 		case err != nil:
 			return nil, nil, fmt.Errorf("%w. %s", errors.Unwrap(err), byHand)
 		case slices.Contains(addresses, m.Host):

@@ -1,6 +1,9 @@
 package doctor
 
-import "fmt"
+import (
+	"fmt"
+	"math"
+)
 
 // pauses reports a member whose whole process has not run for a while. The metric covers the last ten minutes. etcd
 // and older releases of troupe lack it.
@@ -16,7 +19,7 @@ func (j *judgement) pauses() {
 			j.find(warning, m, fmt.Sprintf("its process was paused for %.1fs within the last ten minutes", longest),
 				"A pause can cause an election, and look like a slow disk or link. A process cannot see why it did not "+
 					"run, so ask its host. The server log has the time of each pause. "+
-					"`troupectl doctor --max-pause DURATION` accepts a known one.")
+					fmt.Sprintf("`troupectl doctor --max-pause %ds` accepts this one.", int(math.Ceil(longest))))
 		}
 	}
 }

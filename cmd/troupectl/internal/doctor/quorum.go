@@ -159,7 +159,7 @@ func (j *judgement) peers() {
 			j.find(warning, m, fmt.Sprintf("most round trips to %s took over %s", names(distant), j.limits.peerLatency),
 				"Check the network and CPU load. If the distance is intended, give all members a --heartbeat-interval "+
 					"of one round trip and an --election-timeout of ten. "+
-					"`troupectl doctor --max-peer-latency DURATION` then accepts it.")
+					"Then give doctor a limit above the round trip, as in `troupectl doctor --max-peer-latency 500ms`.")
 		}
 	}
 }
