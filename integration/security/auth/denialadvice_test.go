@@ -191,7 +191,7 @@ func TestDenials_OutlastTheChecksOfTroupectl(t *testing.T) {
 	f.anonymous.expect(t, noUser, "KV/Put", `{"key":'/a/k'}`)
 	f.reader.expect(t, denied, "KV/Put", `{"key":'/a/k'}`)
 	for _, user := range []string{"root", "reader"} {
-		for _, command := range []string{"status", "doctor", "endpoint health", "clients", "member list"} {
+		for _, command := range []string{"status", "doctor", "endpoint health", "clients", "member list", "find k"} {
 			// Some of these fail for the reader, and doctor may warn.
 			f.asRoot(t, fmt.Sprintf("ETCDCTL_USER=%s:%s troupectl %s || true", user, password(user), command))
 		}
@@ -204,4 +204,20 @@ func TestDenials_OutlastTheChecksOfTroupectl(t *testing.T) {
 			t.Errorf("the last denial of %s is %+v", client, d)
 		}
 	}
+}
+
+func TestDenials_HaveOnlyWhatEndsACommandOfTroupectl(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	harness.TroupeOnly(t, troupePage)
+	f := start(t)
+	f.addUser(t, "feeder", prefix("WRITE", "/a"))
+	asFeeder := "ETCDCTL_USER=feeder:" + password("feeder") + " troupectl "
+	f.asRoot(t, "troupectl get --prefix /a/ -w json | "+asFeeder+"backup import --overwrite --allow-empty-values")
+	if d := f.lastDenial(t, "feeder"); d.Operation != "" {
+		t.Errorf("an import that has succeeded has left %+v", d)
+	}
+	f.asRoot(t, "! "+asFeeder+"find k /b/")
+	f.asRoot(t, strings.Join(f.lastDenial(t, "feeder").Commands, " && "))
+	f.asRoot(t, asFeeder+"find k /b/")
 }

@@ -78,3 +78,33 @@ func TestWriteMode_PromisesOnlyWhatTheUserMayDo(t *testing.T) {
 	with("--user=app:word").post("change?do=create", "typed=/drop/a&value=v").
 		is(http.StatusForbidden, "needs read permission as well", "!to change this key")
 }
+
+// Otherwise an administrator who looks at the keys as an application's user would be advised to grant it all keys.
+func TestPages_ReplaceNoDenialOfTheUser(t *testing.T) {
+	harness.Slow(t)
+	t.Parallel()
+	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe),
+		Args: []string{"--bcrypt-cost=4"}})
+	m := c.Members[0]
+	for _, line := range []string{
+		"role add app", "role grant-permission app read /app/ --prefix", "user add app:word", "user grant-role app app",
+	} {
+		if out := ctl(t, m.URL, strings.Fields(line)...); out.Code != 0 {
+			t.Fatalf("%s: %+v", line, out)
+		}
+	}
+	c.EnableAuth(t)
+	login, err := pb.NewAuthClient(m.Conn(t)).
+		Authenticate(harness.Context(t, patience), &pb.AuthenticateRequest{Name: "app", Password: "word"})
+	must(t, err)
+	ctl(t, m.URL, "--user=app:word", "put", "/app/k", "v")
+	ctl(t, m.URL, "del", "/app/k")
+	for _, credentials := range []string{"--user=app:word", "--auth-jwt-token=" + login.Token, "--user="} {
+		u := startUI(t, credentials, "--write", "--endpoints="+m.URL)
+		for _, page := range []string{"", "keys", "changes", "find?q=k", "leases", "members"} {
+			u.get(page)
+		}
+	}
+	out := ctl(t, m.URL, "--user=root:"+clustertest.RootPassword, "clients")
+	must(t, contains(out.Stdout, "names a user (DeleteRange from", `app needs write on the key "/app/k"`))
+}

@@ -71,6 +71,8 @@ func (c *console) run(ctx context.Context) error {
 	for _, listener := range listeners {
 		defer listener.Close()
 	}
+	// A page tries the whole folder before the parts that the user may read, and explains each denial itself.
+	ctx = cli.ExpectDenial(ctx)
 	c.cluster, err = cluster.Connect(ctx, c.env)
 	if err != nil {
 		return err

@@ -220,9 +220,11 @@ func (im *importer) put(ctx context.Context, pair exported) (action, error) {
 func (im *importer) putWith(ctx context.Context, pair exported, lease clientv3.LeaseID) (action, error) {
 	key := string(pair.Key)
 	put := clientv3.OpPut(key, string(pair.Value), clientv3.WithLease(lease))
-	txn := im.client.Txn(ctx)
-	if !im.overwrite {
-		txn = txn.If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0))
+	var txn clientv3.Txn
+	if im.overwrite { // a user who may only write goes on with the plain put
+		txn = im.client.Txn(cli.ExpectDenial(ctx))
+	} else {
+		txn = im.client.Txn(ctx).If(clientv3.Compare(clientv3.CreateRevision(key), "=", 0))
 	}
 	response, err := txn.Then(clientv3.OpGet(key, clientv3.WithCountOnly()), put).Commit()
 	if im.overwrite && errors.Is(err, rpctypes.ErrPermissionDenied) {

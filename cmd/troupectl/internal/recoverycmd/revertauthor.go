@@ -18,6 +18,7 @@ import (
 
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/kv"
 	"troupe/cmd/troupectl/internal/mirror"
 	"troupe/proto"
@@ -180,7 +181,7 @@ func (r *reverter) checkUser(ctx context.Context, authors map[string]bool) error
 		slices.Sorted(maps.Keys(authors)))
 	ctx, cancel := r.env.Timeout(ctx)
 	defer cancel()
-	if _, err := r.client.UserGet(ctx, r.by); errors.Is(err, rpctypes.ErrUserNotFound) {
+	if _, err := r.client.UserGet(cli.ExpectDenial(ctx), r.by); errors.Is(err, rpctypes.ErrUserNotFound) {
 		return errors.New("the cluster has no such user, and " + known)
 	}
 	fmt.Fprintln(r.env.Err, "Warning:", known) // also if only root could find out

@@ -72,6 +72,8 @@ type Search struct {
 	pages  *pager.Pager
 	// pending has the pairs that are read, but not yet searched.
 	pending []*mvccpb.KeyValue
+	// denied is set by the first denial. Only a second one ends the search, and appears in "troupectl clients".
+	denied bool
 }
 
 // New returns a Search that has not read anything yet.
@@ -139,8 +141,13 @@ func (s *Search) read(ctx context.Context) error {
 			KeysOnly: s.query.SkipValues, Serializable: s.query.Serializable,
 		})
 	}
+	if !s.denied {
+		ctx = cli.ExpectDenial(ctx)
+	}
 	page, err := s.pages.Next(ctx)
-	if errors.Is(err, rpctypes.ErrPermissionDenied) && s.narrow(ctx) {
+	if errors.Is(err, rpctypes.ErrPermissionDenied) && !s.denied {
+		s.denied, s.pages = true, nil
+		s.narrow(ctx)
 		return nil
 	}
 	if err != nil {
@@ -157,20 +164,12 @@ func (s *Search) read(ctx context.Context) error {
 	return nil
 }
 
-// narrow limits the search to what the user may read, once. It reports whether anything is left.
-func (s *Search) narrow(ctx context.Context) bool {
-	if s.Narrowed {
-		return false
-	}
+// narrow limits the search to what the user may read. If that is nothing, the range stays, and its next read fails.
+func (s *Search) narrow(ctx context.Context) {
 	readable, err := s.readable(ctx)
-	parts := intersect(s.unread[0], readable)
-	if err != nil || len(parts) == 0 {
-		return false
+	if parts := intersect(s.unread[0], readable); err == nil && len(parts) > 0 {
+		s.Narrowed, s.unread = true, parts
 	}
-	s.Narrowed = true
-	s.unread = parts
-	s.pages = nil
-	return true
 }
 
 // intersect returns the parts of wanted that the sorted ranges cover, without overlaps.
