@@ -83,8 +83,8 @@ func TestCreateFromEtcd_KeepsTheAddressOfASingleMemberFromLaterOnes(t *testing.T
 		"http://0.0.0.0:2381": true, "http://localhost:2381": true,
 		"http://127.0.0.1:2381,http://10.0.0.1:2381": false, "http://[fd00::1]:2381": false,
 	} {
-		m := EtcdMember{Settings: Settings{}, Member: Member{Name: "m1", Host: "10.0.0.1", ClientPort: 2379,
-			PeerPort: 2380, PlainClients: true, PlainPeers: true, EtcdID: 1}}
+		m := EtcdMember{Settings: Settings{}, Name: "m1", Host: "10.0.0.1", ClientPort: 2379,
+			PeerPort: 2380, PlainClients: true, PlainPeers: true, EtcdID: 1}
 		m.Settings.set("listen-metrics-urls", urls)
 		d, err := CreateFromEtcd(t.TempDir(), EtcdCluster{Release: "3.6", Members: []EtcdMember{m}}, time.Now())
 		must(t, err)
