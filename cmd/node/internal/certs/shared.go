@@ -18,6 +18,9 @@ import (
 // The client side refuses the certificates that any member's list has revoked. The peer side does not: a new member's
 // folder can revoke a member that the quorum still needs, and without a quorum no list could take that back.
 
+// examplesMax keeps a log line short.
+const examplesMax = 20
+
 // sharing connects a Set to the revocations that raft replicates.
 type sharing struct {
 	published func() *proto.Revocations
@@ -97,8 +100,9 @@ func shareable(file, bundle *material) *OwnLists {
 	return own
 }
 
-// NotInOwnFile returns the serial numbers that the CAs in the bundle have revoked, and the member's CRL file lacks.
-func (s *Set) NotInOwnFile(records []*revocations.Record) (serials []string) {
+// NotInOwnFile counts the shared revocations by CAs in the bundle that the member's CRL file lacks. It also returns
+// the serial numbers of the first few.
+func (s *Set) NotInOwnFile(records []*revocations.Record) (count int, examples []string) {
 	var own revoked
 	if file := s.crl.loaded(); file != nil {
 		own = file.revoked
@@ -109,13 +113,15 @@ func (s *Set) NotInOwnFile(records []*revocations.Record) (serials []string) {
 			continue
 		}
 		for _, number := range r.Serials {
-			if own[number] == nil {
-				serials = append(serials, number)
+			if own[number] != nil {
+				continue
+			}
+			if count++; count <= examplesMax {
+				examples = append(examples, number)
 			}
 		}
 	}
-	slices.Sort(serials)
-	return slices.Compact(serials)
+	return count, examples
 }
 
 // findShared returns a certificate of the other end that a shared record revokes, or nil.

@@ -80,12 +80,13 @@ func TestShare_ClosesOpenConnectionsAndNamesWhatTheFileLacks(t *testing.T) {
 	if m.CloseRevoked(); isOpen(fromThief) || !isOpen(fromFriend) {
 		t.Error("the wrong connections are open")
 	}
-	if got := m.NotInOwnFile(decoder.Decode(records)); !slices.Equal(got, []string{leaked.cert.SerialNumber.Text(16)}) {
+	_, got := m.NotInOwnFile(decoder.Decode(records))
+	if !slices.Equal(got, []string{leaked.cert.SerialNumber.Text(16)}) {
 		t.Errorf("the file lacks %q", got)
 	}
 	write(t, cfg.CRLFile, revoke(t, ca, leaked))
 	m.Poll(time.Now())
-	if got := m.NotInOwnFile(decoder.Decode(records)); len(got) > 0 {
+	if count, got := m.NotInOwnFile(decoder.Decode(records)); count > 0 {
 		t.Errorf("the newest file lacks %q", got)
 	}
 }

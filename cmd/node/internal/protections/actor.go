@@ -15,6 +15,10 @@ import (
 )
 
 const (
+	// pauseTimer holds back the next entry while it is armed.
+	pauseTimer = "pause"
+	// entryPause follows each entry, so that a long list does not delay the clients' writes.
+	entryPause = 20 * time.Millisecond
 	// retryPause follows a failed proposal.
 	retryPause = time.Second
 	// warnAtFailure is the number of consecutive failures that is logged. A change of leader may cause one or two.
@@ -41,14 +45,14 @@ type Config struct {
 // Lists is the member's --client-crl-file. certs.Set implements it.
 type Lists interface {
 	OwnLists() *certs.OwnLists
-	NotInOwnFile(records []*revocations.Record) (serials []string)
+	NotInOwnFile(records []*revocations.Record) (count int, examples []string)
 }
 
 // message is changed or published.
 type message interface{ message() }
 
 type (
-	// changed is Client.Changed, and the end of retryPause. Signals that wait are merged.
+	// changed is Client.Changed, and the end of a pause. Signals that wait are merged.
 	changed struct{}
 	// published is the end of the job that proposes an entry.
 	published struct{ err error }
@@ -95,10 +99,10 @@ type actor struct {
 	cfg     Config
 	planner planner
 	report  *atomic.Pointer[report]
-	// publishing is set while the job runs. No job starts before retryAt.
+	// publishing is set while the job runs.
 	publishing bool
-	retryAt    time.Time
-	failures   int
+	// failures counts the proposals that have failed since the last success.
+	failures int
 	// reported is what the report was made from.
 	reported reportInput
 }
@@ -122,7 +126,7 @@ func (a *actor) Handle(self actors.Self[message], batch []message) {
 			a.onPublished(self, m.err)
 		}
 	}
-	if a.publishing || self.Now().Before(a.retryAt) || !a.cfg.Ready() {
+	if a.publishing || self.Armed(pauseTimer) || !a.cfg.Ready() {
 		return
 	}
 	m, lists := a.cfg.Membership(), a.cfg.Lists.OwnLists()
@@ -144,6 +148,7 @@ func (a *actor) onPublished(self actors.Self[message], err error) {
 	a.publishing = false
 	if err == nil {
 		a.failures = 0
+		self.Arm(pauseTimer, entryPause, changed{})
 		return
 	}
 	if a.failures++; a.failures == warnAtFailure {
@@ -151,8 +156,7 @@ func (a *actor) onPublished(self actors.Self[message], err error) {
 			Msg("failed to share this member's revocations or backup settings with the others; it is tried again")
 	}
 	a.planner.discard()
-	a.retryAt = self.Now().Add(retryPause)
-	self.Arm("retry", retryPause, changed{})
+	self.Arm(pauseTimer, retryPause, changed{})
 }
 
 func (a *actor) updateReport(m *proto.Membership, lists *certs.OwnLists) {
@@ -166,8 +170,9 @@ func (a *actor) updateReport(m *proto.Membership, lists *certs.OwnLists) {
 	a.reported = input
 	r := &report{overrides: a.cfg.Own.backupOverrides(m, input.retention), unsigned: lists.Unsigned,
 		tooLong: lists.TooLong}
-	if serials := a.cfg.Lists.NotInOwnFile(a.cfg.Decoder.Decode(m.Revocations)); len(serials) > 0 {
-		r.overrides = append(r.overrides, override{flag: listFlag, inForce: describeRevocations(serials)})
+	if count, examples := a.cfg.Lists.NotInOwnFile(a.cfg.Decoder.Decode(m.Revocations)); count > 0 {
+		r.overrides = append(r.overrides,
+			override{flag: listFlag, inForce: describeRevocations(count, examples), missing: count})
 	}
 	r.logChanges(a.report.Swap(r), &a.cfg.Log)
 }

@@ -18,7 +18,8 @@ const (
 	retentionFlag = "backup-retention"
 	listFlag      = "client-crl-file"
 
-	serialsLoggedMax = 20
+	// missingLoggedMax is the number of missing revocations beyond which further ones are not logged.
+	missingLoggedMax = 20
 
 	backupHint = "give all members with this --backup-url the same setting, and restart them one at a time; the " +
 		"setting of a stopped member counts until you run `troupectl member remove NAME`"
@@ -37,15 +38,19 @@ type override struct {
 	// members are those whose settings cause that. It is empty for revocations, and for keys that no member has
 	// any longer.
 	members []string
+	// missing counts the revocations that the member's file lacks.
+	missing int
 }
 
-func (o override) equals(other override) bool {
-	return o.flag == other.flag && o.inForce == other.inForce && slices.Equal(o.members, other.members)
+// continues reports whether an earlier override has been logged in its place. A long list arrives in a hundred entries,
+// and a line for each would flood the log.
+func (o override) continues(earlier override) bool {
+	sameCause := o.inForce == earlier.inForce && slices.Equal(o.members, earlier.members)
+	return o.flag == earlier.flag && (sameCause || o.missing > 0 && earlier.missing >= missingLoggedMax)
 }
 
-func describeRevocations(serials []string) string {
-	return fmt.Sprintf("revocations that the file lacks: %d; serial numbers: %s", len(serials),
-		strings.Join(serials[:min(len(serials), serialsLoggedMax)], " "))
+func describeRevocations(count int, examples []string) string {
+	return fmt.Sprintf("revocations that the file lacks: %d, such as the serials %s", count, strings.Join(examples, " "))
 }
 
 func describeRetention(retention time.Duration) string {
@@ -65,7 +70,7 @@ type report struct {
 // logChanges logs each problem when it begins or changes, and when it ends.
 func (r *report) logChanges(before *report, log *zerolog.Logger) {
 	for _, o := range r.overrides {
-		if slices.ContainsFunc(before.overrides, o.equals) {
+		if slices.ContainsFunc(before.overrides, o.continues) {
 			continue
 		}
 		line := log.Warn().Str("flag", o.flag).Str("in-force", o.inForce)

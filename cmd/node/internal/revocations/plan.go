@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// ListMax is the most revocations that a shared list may have. They take about 8 MB on every member.
+	// ListMax is the most revocations that a shared list may have. They take about 9 MB in the database.
 	ListMax = 200_000
 	// recordBytesMax bounds the serial numbers in one record, and so the size of a raft entry.
 	recordBytesMax = 32 << 10
