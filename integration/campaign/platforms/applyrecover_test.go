@@ -86,7 +86,9 @@ func testRecoverPrefersTheBackup(t *testing.T) {
 	f.awaitBackup()
 	h[1].powerOff(t)
 	h[2].powerOff(t)
-	f.fails(certRevoke(h[1:]...)+"; "+recoverQuorum, "further than the survivors", "--snapshot-file restored.db")
+	withoutShare := "unshare --mount sh -c 'mount -t tmpfs none /srv/nfs && " + recoverQuorum + "'"
+	f.fails(certRevoke(h[1:]...)+"; "+withoutShare, "further than the survivors", "but root on "+h[0].ip+" can")
+	f.fails(recoverQuorum, "further than the survivors", "--snapshot-file restored.db")
 	f.task("restore", asRoot+"troupectl backup restore --snapshot-file restored.db", apply+" --restore restored.db")
 	f.shell("test ! -e troupe-cluster/recovery") // or the next recovery would take its snapshots for new ones
 	f.keptKeysAndRevision(before)

@@ -18,7 +18,6 @@ import (
 	"troupe/cmd/troupectl/internal/copies"
 	"troupe/cmd/troupectl/internal/data"
 	"troupe/cmd/troupectl/internal/planner"
-	"troupe/cmd/troupectl/internal/recoverycmd"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -72,14 +71,14 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 		return err
 	}
 	r.begin("ranking the copies")
-	var backup *copies.Backup
+	var backup backupEnd
 	readBackup := func(ctx context.Context, cluster proto.ClusterID) (*copies.Backup, error) {
-		backup = r.readBackupEnd(ctx, cluster)
-		return backup, nil
+		backup = r.readBackupEnd(ctx, cluster, survivors)
+		return backup.Backup, nil
 	}
 	var ranking data.Ranking
 	if len(dirs) == 0 {
-		backup = r.readBackupEnd(ctx, 0)
+		backup = r.readBackupEnd(ctx, 0, survivors)
 	} else if ranking, err = data.Rank(ctx, dirs, readBackup); err != nil {
 		return err
 	}
@@ -96,13 +95,11 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 		}
 	}
 	// At an equal revision, the backup may still have later changes of users and leases, if no WAL has outranked it.
-	backupWins := backup != nil && (int64(backup.Revision) > best.revision ||
+	backupWins := backup.Backup != nil && (int64(backup.Revision) > best.revision ||
 		int64(backup.Revision) == best.revision && len(dirs) > 0 && ranking.Best.Database == "")
 	switch {
 	case backupWins:
-		return fmt.Errorf(`the continuous backup reaches revision %d, which is further than the survivors. Restore it `+
-			"instead:\n  . %s\n  troupectl backup restore --snapshot-file restored.db\n  troupectl apply --restore restored.db",
-			backup.Revision, r.dir.Variables())
+		return r.restoreInstead(backup)
 	case best.file == "":
 		return fmt.Errorf(`no survivor has a sound database and WAL. Restore the backup, as "Restore" in docs/apply.md `+
 			`shows, or run "troupectl data verify %s/* --rank" for a salvage`, r.recoveryFile("copies"))
@@ -111,23 +108,6 @@ func (r *run) continueFromBest(ctx context.Context, survivors []planner.Host) er
 			"MEMBER HAD NOT APPLIED YET ARE LOST.", stale.file, stale.revision))
 	}
 	return r.writeRecovered(ctx, best, best == stale)
-}
-
-func (r *run) readBackupEnd(ctx context.Context, cluster proto.ClusterID) *copies.Backup {
-	if r.dir.BackupURL() == "" {
-		return nil
-	}
-	key := r.dir.BackupKey()
-	if _, err := os.Stat(key); err != nil {
-		key = ""
-	}
-	backup, err := recoverycmd.BackupEnd(ctx, r.env, r.dir.BackupURL(), r.dir.BackupCredentials(), key, cluster)
-	if err != nil {
-		r.warnOnce(fmt.Sprintf("THE CONTINUOUS BACKUP WAS NOT COMPARED, and may have later writes: %v\nBefore you go "+
-			`on, run "troupectl backup list" where the backup can be read, such as with sudo on a survivor. If the backup `+
-			`reaches a higher revision, follow "Restore" in docs/apply.md instead`, err))
-	}
-	return backup
 }
 
 // fetchCopies copies the survivors' data directories. If one has lost only its database, the stale snapshot takes that

@@ -80,6 +80,9 @@ database() { troupectl snapshot verify --skip-hash-check -w json "$1/member/snap
 member_files() { cd "$1" && find -L member -type f ! -name '[0-9].tmp' -printf '%p\0%s\0'; }
 file_part() { dd if="$1" bs="$2" skip="$3" count=1 iflag=fullblock status=none | gzip --fast; }
 
+# backup_list URL [CREDENTIALS_FILE] describes the continuous backup as this host sees it.
+backup_list() { troupectl backup list -w json --url "$1" ${2:+--credentials-file "$2"}; }
+
 journal() { journalctl -u "$1" -n 200 -o cat --no-pager | sed -E '/"level":"(debug|info)"/d' | tail -n 10 | cut -c-900; }
 log() { journal troupe; }
 

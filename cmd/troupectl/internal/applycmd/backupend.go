@@ -1,0 +1,90 @@
+package applycmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+
+	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/troupectl/internal/copies"
+	"troupe/cmd/troupectl/internal/planner"
+	"troupe/cmd/troupectl/internal/recoverycmd"
+	"troupe/proto"
+)
+
+// backupEnd is how far the continuous backup reaches.
+type backupEnd struct {
+	// Backup is nil if there is no backup, or if nobody can read it.
+	*copies.Backup
+	// onlyOn is the address of the host that has read the backup, if this machine cannot.
+	onlyOn string
+}
+
+// readBackupEnd asks the survivors' hosts if this machine cannot read the backup. That is usual for a directory, which
+// only root and the user troupe can read. cluster is 0 if it is unknown.
+func (r *run) readBackupEnd(ctx context.Context, cluster proto.ClusterID, survivors []planner.Host) backupEnd {
+	if r.dir.BackupURL() == "" {
+		return backupEnd{}
+	}
+	key := r.dir.BackupKey()
+	if _, err := os.Stat(key); err != nil {
+		key = ""
+	}
+	backup, failure := recoverycmd.BackupEnd(ctx, r.env, r.dir.BackupURL(), r.dir.BackupCredentials(), key, cluster)
+	if failure == nil {
+		return backupEnd{Backup: backup}
+	}
+	for _, h := range survivors {
+		backup, err := r.hosts[h.Address].backupEnd(ctx, h.Config.Settings, cluster)
+		if err == nil {
+			return backupEnd{backup, h.Address}
+		}
+		failure = errors.Join(failure, fmt.Errorf("on %s: %w", h.Address, err))
+	}
+	r.warnOnce(fmt.Sprintf("THE CONTINUOUS BACKUP WAS NOT COMPARED, and may have later writes: %v\nIf it can be read "+
+		`again, run "troupectl backup list" before you go on. If the backup reaches a higher revision, follow "Restore" `+
+		`in docs/apply.md instead`, failure))
+	return backupEnd{}
+}
+
+// backupEnd lists the backup with the member's own settings. A list needs no secret key.
+func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.ClusterID) (*copies.Backup, error) {
+	listed, err := h.call(ctx, nil, "backup_list", s.Text("backup-url"), s.Text("backup-credentials-file"))
+	if err != nil {
+		return nil, err
+	}
+	var report struct {
+		Latest *struct {
+			Chain  string         `json:"chain"`
+			Moment archive.Moment `json:"moment"`
+		} `json:"latest"`
+		LatestError string `json:"latest_error"`
+	}
+	if err := json.Unmarshal([]byte(listed), &report); err != nil {
+		return nil, err
+	}
+	if report.Latest == nil {
+		return nil, fmt.Errorf("the backup has no latest moment: %s", report.LatestError)
+	}
+	if writer := archive.ClusterOf(report.Latest.Chain); cluster != 0 && writer != cluster.String() {
+		return nil, fmt.Errorf("its latest moment is of cluster %s, but the survivors are of cluster %v", writer, cluster)
+	}
+	b := &copies.Backup{Revision: report.Latest.Moment.Revision}
+	b.End.Index = report.Latest.Moment.Index
+	return b, nil
+}
+
+// restoreInstead is the error of a recovery whose survivors are behind the backup.
+func (r *run) restoreInstead(b backupEnd) error {
+	where := ""
+	if b.onlyOn != "" {
+		where = fmt.Sprintf("\nThis machine cannot read the backup, but root on %s can. Run the second command there with "+
+			"sudo, adding --url and --identity-file for the backup and a copy of its secret key. Then fetch restored.db, and "+
+			"delete both files there", b.onlyOn)
+	}
+	return fmt.Errorf(`the continuous backup reaches revision %d, which is further than the survivors. Restore it `+
+		"instead:\n  . %s\n  troupectl backup restore --snapshot-file restored.db\n  troupectl apply --restore restored.db%s",
+		b.Revision, r.dir.Variables(), where)
+}
