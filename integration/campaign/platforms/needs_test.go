@@ -36,7 +36,7 @@ var parts = map[string]needs{
 	"TestDebian":       needDeb | needNewer,
 	"TestFirstDay":     needDeb,
 	"TestTeams":        needDeb,
-	"TestApply":        needDeb | needOtherDebs,
+	"TestApply":        needDeb | needOtherDebs | needEtcds,
 	"TestFromEtcd":     needDeb | needOtherDebs | needEtcds,
 	"TestImage":        needImage,
 	"TestKubeadm":      needImage | needKubernetes,
