@@ -103,7 +103,7 @@ func TestNeeds_FollowTheChosenParts(t *testing.T) {
 	for pattern, want := range map[string]needs{
 		"":                       move | needDeb | needOtherDebs | needEtcds,
 		"/Move":                  move | needDeb | needOtherDebs | needEtcds,
-		"Apply/Killed":           needDeb | needOtherDebs,
+		"Apply/Killed":           needDeb | needOtherDebs | needEtcds,
 		"Debian":                 needDeb | needNewer,
 		"Debian/Cluster":         needDeb | needNewer,
 		"Debian/(Service|Image)": needDeb | needNewer,
