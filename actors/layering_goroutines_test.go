@@ -32,7 +32,7 @@ func TestLayering_ActorsStartNoGoroutine(t *testing.T) {
 			hasActor[path.Dir(s.path)] = true
 		}
 	}
-	if !hasActor["gateway/member"] {
+	if !hasActor["cmd/node/member"] {
 		t.Fatal("the member actor was not recognized as an actor")
 	}
 	for _, s := range files {

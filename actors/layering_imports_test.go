@@ -25,17 +25,24 @@ var layers = map[string][][]string{
 		{"logentry"}, {"walactor"}, {"raftcore", "versionsactor", "recovery"}, {"applyactor"},
 	},
 	"gateway": {
-		{"serving", "nospace", "usage", "formation"}, {"member"}, {"conn", "clusterview", "upstream", "fair"}, {"admission"},
-		{"rpcerr", "httpserver", "lobby"},
+		{"serving", "nospace", "usage"}, {"conn", "clusterview", "upstream", "fair"}, {"admission"},
+		{"rpcerr", "httpserver"},
 		{"wire", "telemetry", "lockqueue"}, {"intake"}, {"guard"}, {"concurrency"}, {"api"}, {"pages", "jsonapi"}, {""},
 	},
 	"cmd/node": {
+		{"autobootstrap"}, {"member"}, {"startupserver"},
 		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config", "protections", "samedata"},
 		{"bootstrap", "sockets"}, {"datafiles"}, {"archiverules", "repair"}, {"start"}, {""},
 	},
 	"cmd/internal/backup": {
 		{"objectstore"}, {"archive"}, {"replay"}, {"snapshotfile"}, {"snapshotactor"}, {"archiveactor"},
 	},
+}
+
+// upwardImports are the test files that may import one package of a higher layer: path -> imported package.
+var upwardImports = map[string]string{
+	// The gateway's tests get their readiness from a real member actor, as the gateway does in the daemon.
+	"gateway/member_test.go": module + "/cmd/node/member",
 }
 
 // layerOf returns the name under which folder holds a package, and its layer.
@@ -58,6 +65,9 @@ func checkImports(s source) (findings []string) {
 		return []string{"is in a folder that is not one of the top-level folders: move it into one"}
 	}
 	for _, p := range imports {
+		if upwardImports[s.path] == p {
+			continue
+		}
 		if f := checkImport(path.Dir(s.path), p); f != "" {
 			findings = append(findings, f)
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/telemetry"
 	"troupe/proto"
 )

@@ -10,7 +10,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"troupe/gateway/internal/conn/conntest"
+	"troupe/gateway/internal/conntest"
 )
 
 // On a shared port a client gets the port's SETTINGS, and then those of net/http. nghttp2, which curl uses, ends the

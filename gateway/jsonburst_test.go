@@ -14,7 +14,7 @@ import (
 
 	"google.golang.org/grpc/codes"
 
-	"troupe/gateway/internal/conn/conntest"
+	"troupe/gateway/internal/conntest"
 	"troupe/proto"
 	"troupe/watchactor"
 )

@@ -17,7 +17,7 @@ import (
 	protobuf "google.golang.org/protobuf/proto"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/conn/conntest"
+	"troupe/gateway/internal/conntest"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/proto"
 	"troupe/raftactor"

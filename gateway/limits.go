@@ -3,7 +3,7 @@ package gateway
 import (
 	"time"
 
-	"troupe/gateway/internal/conn/demux"
+	"troupe/gateway/internal/demux"
 )
 
 // Limits that operators set have their default here; those without a flag are constants.

@@ -6,7 +6,7 @@ import (
 
 	"google.golang.org/grpc"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/guard"
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"

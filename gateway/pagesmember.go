@@ -14,7 +14,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/actors"
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/rpcerr"

@@ -20,7 +20,7 @@ import (
 
 	"troupe/actors/actorstest"
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/conn/conntest"
+	"troupe/gateway/internal/conntest"
 )
 
 // proxy is a reverse proxy that has one HTTP/2 connection to a TLS port, with clients of both kinds.

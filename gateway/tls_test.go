@@ -23,7 +23,7 @@ import (
 
 	"troupe/actors/actorstest"
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/conn/conntest"
+	"troupe/gateway/internal/conntest"
 )
 
 // tlsPort is an additional port of a test server, with mutual TLS.

@@ -84,7 +84,7 @@ func TestJSON_ABodyMayTakeAnyTimeWhileItMoves(t *testing.T) {
 	}
 }
 
-// How far the window grows on which link is tested in internal/conn.
+// How far the window grows on which link is tested in package conn.
 func TestServer_LetsAFastClientUploadMuchInOneRoundTrip(t *testing.T) {
 	c := say(t, newReadyEdge(t, nil).addr, http2Hello)
 	frames, data := http2.NewFramer(c, c), make([]byte, 16<<10)

@@ -10,7 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/node/internal/archiverules"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 )
 

@@ -9,22 +9,23 @@ import (
 	"slices"
 	"time"
 
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/certs"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/sockets"
+	"troupe/cmd/node/internal/startupserver"
+	"troupe/cmd/node/member"
 	"troupe/gateway"
-	"troupe/gateway/formation"
-	"troupe/gateway/lobby"
-	"troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
 )
 
 // searching is what a member without usable files needs to find its cluster. It is start.Env.Formation.
-func (t *Troupe) searching(ports *lobby.Lobby, seams Seams) func(proto.MemberID, *formation.Origin) *member.Formation {
+func (t *Troupe) searching(ports *startupserver.Lobby, seams Seams,
+) func(proto.MemberID, *autobootstrap.Origin) *member.Formation {
 	c := &t.cfg
-	return func(id proto.MemberID, damaged *formation.Origin) *member.Formation {
+	return func(id proto.MemberID, damaged *autobootstrap.Origin) *member.Formation {
 		return t.formation(id, seams, func(f *member.Formation) {
 			f.Caller = ports.Caller
 			f.Damaged = damaged
@@ -37,7 +38,7 @@ func (t *Troupe) searching(ports *lobby.Lobby, seams Seams) func(proto.MemberID,
 			f.FindArchive = func(context.Context) member.Archive { return member.Archive{} }
 			if t.backup != nil {
 				f.FindArchive = t.backup.Find
-				f.KeepSource = func(source formation.Backup) error { return t.backup.KeepSource(config.DataDir(c), source) }
+				f.KeepSource = func(source autobootstrap.Backup) error { return t.backup.KeepSource(config.DataDir(c), source) }
 				f.RestoreCluster = t.backup.Restore
 			}
 		})
@@ -57,10 +58,11 @@ func (t *Troupe) formation(id proto.MemberID, seams Seams, complete func(*member
 	c := &t.cfg
 	token := sha256.Sum256([]byte(c.InitialClusterToken))
 	f := &member.Formation{
-		Self: formation.Identity{ID: id, Name: c.Name, Listed: config.Listed(c), Token: hex.EncodeToString(token[:]),
+		Self: autobootstrap.Identity{ID: id, Name: c.Name, Listed: config.Listed(c), Token: hex.EncodeToString(token[:]),
 			StaysLearner: config.StaysLearner(c.Learner)},
-		AskAll: func(ctx context.Context, urls []string, q formation.Question, timeout time.Duration) []formation.Reply {
-			return formation.AskAll(ctx, t.peerHTTP, urls, q, timeout)
+		AskAll: func(ctx context.Context, urls []string, q autobootstrap.Question,
+			timeout time.Duration) []autobootstrap.Reply {
+			return autobootstrap.AskAll(ctx, t.peerHTTP, urls, q, timeout)
 		},
 	}
 	complete(f)
@@ -71,7 +73,8 @@ func (t *Troupe) formation(id proto.MemberID, seams Seams, complete func(*member
 }
 
 // openLobby lends the sockets to the lobby, until the function that it returns is called.
-func (t *Troupe) openLobby(ports *lobby.Lobby, m lobby.Member, bound *sockets.Listeners) (closeLobby func() error) {
+func (t *Troupe) openLobby(ports *startupserver.Lobby, m startupserver.Member, bound *sockets.Listeners,
+) (closeLobby func() error) {
 	var lent []*sockets.Socket
 	lend := func(group []*sockets.Socket, h gateway.Handshaker, serve func(net.Listener)) {
 		for _, s := range group {

@@ -10,7 +10,7 @@ import (
 	"troupe/actors"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/hashcheck"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"troupe/cmd/node/internal/config"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 )
 
 // pathCheckPause separates two looks at the paths.

@@ -7,9 +7,9 @@ import (
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
-	"troupe/gateway/formation"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/transport/peerapi"
@@ -25,7 +25,7 @@ func (t *Troupe) peerHandler() http.Handler {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", api)
-	mux.Handle(formation.Path, formation.Handler(t.Member.Answer))
+	mux.Handle(autobootstrap.Path, autobootstrap.Handler(t.Member.Answer))
 	return mux
 }
 

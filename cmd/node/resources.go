@@ -6,8 +6,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/cmd/node/internal/process"
+	"troupe/cmd/node/member"
 	"troupe/gateway"
-	"troupe/gateway/member"
 )
 
 var _ gateway.Memory = (*process.MemoryPool)(nil)

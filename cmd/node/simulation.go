@@ -9,7 +9,7 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node/internal/archiverules"
 	"troupe/cmd/node/internal/bootstrap"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/transport/peerapi"

@@ -11,12 +11,12 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/actors"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
 	"troupe/cmd/node/internal/repair"
 	"troupe/cmd/node/internal/start"
-	"troupe/gateway/formation"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"
@@ -127,9 +127,10 @@ func (t *Troupe) checkDetached(ctx context.Context) error {
 			urls = append(urls, m.PeerURLs...)
 		}
 	}
-	question := formation.Question{Purpose: formation.Look, From: formation.Identity{ID: t.Meta.Member, Name: t.cfg.Name}}
-	replies := formation.AskAll(ctx, t.peerHTTP, urls, question, config.RequestTimeout(&t.cfg))
-	if !formation.QuorumWithout(t.Meta.Member, t.Meta.Cluster, replies) {
+	question := autobootstrap.Question{Purpose: autobootstrap.Look, From: autobootstrap.Identity{ID: t.Meta.Member,
+		Name: t.cfg.Name}}
+	replies := autobootstrap.AskAll(ctx, t.peerHTTP, urls, question, config.RequestTimeout(&t.cfg))
+	if !autobootstrap.QuorumWithout(t.Meta.Member, t.Meta.Cluster, replies) {
 		return nil
 	}
 	return errors.New("this member's files are no longer at their path. The other members have a quorum and all data, " +

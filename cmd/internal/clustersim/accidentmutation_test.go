@@ -8,8 +8,8 @@ import (
 	"troupe/cmd/internal/backup/archiveactor"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node"
-	"troupe/gateway/formation"
-	lifecycle "troupe/gateway/member"
+	"troupe/cmd/node/autobootstrap"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 )
@@ -88,7 +88,8 @@ func (p *process) mutateFormation(f *lifecycle.Formation) {
 	sound := *f
 	switch bug := p.w.bug; bug {
 	case restoredAlone, restoreUnconfirmed:
-		f.RestoreCluster = func(ctx context.Context, plan formation.Plan, b formation.Backup, confirm func() error) error {
+		f.RestoreCluster = func(ctx context.Context, plan autobootstrap.Plan, b autobootstrap.Backup,
+			confirm func() error) error {
 			if bug == restoreUnconfirmed {
 				return sound.RestoreCluster(ctx, plan, b, func() error { return nil })
 			}
@@ -115,15 +116,15 @@ func (p *process) mutateFormation(f *lifecycle.Formation) {
 }
 
 // askCredulously makes a running member look like the one that was asked, and tells a leader that it is listed.
-func (p *process) askCredulously(ctx context.Context, urls []string, q formation.Question,
-	timeout time.Duration) []formation.Reply {
-	if q.Purpose == formation.Join {
+func (p *process) askCredulously(ctx context.Context, urls []string, q autobootstrap.Question,
+	timeout time.Duration) []autobootstrap.Reply {
+	if q.Purpose == autobootstrap.Join {
 		q = overTheWire(q)
 		q.From.Listed["leader"] = urls
 	}
 	replies := p.askAll(ctx, urls, q, timeout)
 	for _, r := range replies {
-		if a := r.Answer; a != nil && a.Stage == formation.Running && p.troupe == nil && r.URL != p.PeerURLs[0] {
+		if a := r.Answer; a != nil && a.Stage == autobootstrap.Running && p.troupe == nil && r.URL != p.PeerURLs[0] {
 			a.Name = p.w.machineAt(r.URL).Name
 			a.Listed[a.Name] = []string{r.URL}
 		}

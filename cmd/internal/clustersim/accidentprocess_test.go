@@ -16,7 +16,7 @@ import (
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/node"
-	lifecycle "troupe/gateway/member"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/storeactor"
 	"troupe/storeactor/filetest"

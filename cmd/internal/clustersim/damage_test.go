@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	lifecycle "troupe/gateway/member"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"

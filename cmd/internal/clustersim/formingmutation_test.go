@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"troupe/gateway/formation"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/raftactor/disk"
 )
 
@@ -15,11 +15,11 @@ const (
 	idFromFlags    mutation = "ID kept through a wipe"
 )
 
-func (p *process) mutateReplies(replies []formation.Reply, q formation.Question) []formation.Reply {
+func (p *process) mutateReplies(replies []autobootstrap.Reply, q autobootstrap.Question) []autobootstrap.Reply {
 	for i, r := range replies {
 		if p.w.bug == silenceIsEmpty && r.Answer == nil && p.troupe == nil {
 			m := p.w.machineAt(r.URL)
-			a := &formation.Answer{Identity: q.From, Stage: formation.Ready, Backup: &formation.Backup{}}
+			a := &autobootstrap.Answer{Identity: q.From, Stage: autobootstrap.Ready, Backup: &autobootstrap.Backup{}}
 			a.ID, a.Name = 100+m.ID, m.Name
 			replies[i].Answer = a
 		}

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"troupe/cmd/node"
-	"troupe/gateway/formation"
-	lifecycle "troupe/gateway/member"
+	"troupe/cmd/node/autobootstrap"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -134,18 +134,18 @@ func (p *process) caller() string {
 	return ""
 }
 
-// askAll is formation.AskAll on the simulated network.
-func (p *process) askAll(_ context.Context, urls []string, q formation.Question,
-	timeout time.Duration) []formation.Reply {
+// askAll is autobootstrap.AskAll on the simulated network.
+func (p *process) askAll(_ context.Context, urls []string, q autobootstrap.Question,
+	timeout time.Duration) []autobootstrap.Reply {
 	w := p.w
 	w.forming.machines[q.From.ID] = w.members[p.ID-1]
-	replies, open := make([]formation.Reply, len(urls)), len(urls)
+	replies, open := make([]autobootstrap.Reply, len(urls)), len(urls)
 	for i, url := range urls {
-		replies[i] = formation.Reply{URL: url, Err: errNoAnswer}
+		replies[i] = autobootstrap.Reply{URL: url, Err: errNoAnswer}
 		w.spawn(nil, func() {
-			p.askOne(w.resolve(url), overTheWire(q), func(a *formation.Answer) {
+			p.askOne(w.resolve(url), overTheWire(q), func(a *autobootstrap.Answer) {
 				if open--; a != nil {
-					replies[i] = formation.Reply{URL: url, Answer: a}
+					replies[i] = autobootstrap.Reply{URL: url, Answer: a}
 				}
 			})
 		})
@@ -155,7 +155,7 @@ func (p *process) askAll(_ context.Context, urls []string, q formation.Question,
 }
 
 // askOne calls done with the answer, or with nil if the connection is refused, or never.
-func (p *process) askOne(to *member, q formation.Question, done func(*formation.Answer)) {
+func (p *process) askOne(to *member, q autobootstrap.Question, done func(*autobootstrap.Answer)) {
 	w := p.w
 	w.sleep(w.upTo(w.latency) + 3*w.distance())
 	peer := to.process

@@ -11,7 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	gproto "google.golang.org/protobuf/proto"
 
-	lifecycle "troupe/gateway/member"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"

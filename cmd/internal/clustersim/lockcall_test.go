@@ -11,9 +11,9 @@ import (
 
 	"troupe/actors"
 	"troupe/authactor"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/gateway"
 	"troupe/gateway/lockqueue"
-	lifecycle "troupe/gateway/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"

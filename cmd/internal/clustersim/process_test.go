@@ -12,7 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/node"
-	lifecycle "troupe/gateway/member"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/gateway/serving"
 	"troupe/proto"
 	"troupe/raftactor"

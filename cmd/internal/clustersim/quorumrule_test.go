@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	lifecycle "troupe/gateway/member"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 )

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"troupe/cmd/node"
-	lifecycle "troupe/gateway/member"
+	lifecycle "troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"

@@ -20,7 +20,7 @@ var voterMistakes = []mistake{
 		quorumServes},
 	{"no search for an overlap", raftCore + "overlap.go", "s.low > s.high", "true", quorumServes},
 	{"no other WAL gets a turn", raftCore + "handover.go", "c.needsOtherWAL()", "false", quorumServes},
-	{"a newcomer joins a small cluster as a voter", "gateway/formation/admit.go", "before return free, nil",
+	{"a newcomer joins a small cluster as a voter", "cmd/node/autobootstrap/admit.go", "before return free, nil",
 		"free = free && voters > 3", quorumKept},
 }
 

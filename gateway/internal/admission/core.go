@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 )
 
 // waitMax is how long a read waits while the queue does not move. Evictions take less.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 )
 
 const (

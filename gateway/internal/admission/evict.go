@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 )
 
 const (

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 )
 
 func TestEviction(t *testing.T) {

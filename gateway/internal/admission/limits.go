@@ -4,7 +4,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/storeactor"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/grpc/peer"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/fair"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/rpcerr"
 	"troupe/gateway/serving"
 )

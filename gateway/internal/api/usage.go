@@ -8,7 +8,7 @@ import (
 	"google.golang.org/grpc/metadata"
 	protobuf "google.golang.org/protobuf/proto"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/usage"
 	"troupe/gateway/internal/wire"

@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 )
 
 // Pace is how slowly a client may read. One that never reads would otherwise keep a handler, a connection slot and the

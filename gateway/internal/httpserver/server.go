@@ -12,9 +12,9 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/peer"
 
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/conn"
-	"troupe/gateway/internal/conn/demux"
+	"troupe/gateway/internal/demux"
 )
 
 const (

@@ -12,8 +12,8 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/httpserver"
 	"troupe/gateway/internal/wire"
 )

@@ -17,7 +17,7 @@ import (
 
 	"troupe/actors"
 	"troupe/authactor"
-	"troupe/gateway/internal/conn"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/usage"
 	"troupe/leaseactor"

@@ -12,8 +12,8 @@ import (
 	"github.com/rs/zerolog"
 
 	"troupe/actors"
+	"troupe/gateway/conn"
 	"troupe/gateway/internal/clusterview"
-	"troupe/gateway/internal/conn"
 	"troupe/gateway/internal/pages/health"
 	"troupe/gateway/internal/telemetry"
 	"troupe/gateway/internal/usage"

@@ -13,7 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"troupe/gateway/internal/admission"
-	"troupe/gateway/internal/conn/demux"
+	"troupe/gateway/internal/demux"
 	"troupe/gateway/internal/rpcerr"
 )
 

@@ -84,7 +84,7 @@ func pathsInSource(t *testing.T) (paths []string) {
 	t.Helper()
 	root, err := harness.ModuleRoot()
 	must(t, err)
-	must(t, filepath.WalkDir(filepath.Join(root, "gateway"), func(name string, _ os.DirEntry, err error) error {
+	collect := func(name string, _ os.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") {
 			return err
 		}
@@ -98,6 +98,9 @@ func pathsInSource(t *testing.T) (paths []string) {
 			}
 		}
 		return nil
-	}))
+	}
+	for _, dir := range []string{"gateway", "cmd/node/autobootstrap", "cmd/node/internal/startupserver"} {
+		must(t, filepath.WalkDir(filepath.Join(root, dir), collect))
+	}
 	return paths
 }

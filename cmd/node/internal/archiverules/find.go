@@ -2,7 +2,7 @@
 // the archive, whether a restore has replaced its data, and whether that is behind the archive.
 //
 // With --initial-cluster-state=auto it also describes the archive to the other members, and restores it when all are
-// empty. Package formation decides whether to restore, and on which member.
+// empty. Package autobootstrap decides whether to restore, and on which member.
 package archiverules
 
 import (
@@ -21,9 +21,9 @@ import (
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/internal/shellword"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
-	"troupe/gateway/formation"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/raftactor"
 )
 
@@ -64,7 +64,7 @@ func (b *Backup) Find(ctx context.Context) (found member.Archive) {
 
 // describe reports how far the archive reaches, also where that end cannot be restored.
 func describe(ctx context.Context, a archive.Archive, chains []*archive.Chain,
-	flags config.InitialRestoreConfig) (b formation.Backup) {
+	flags config.InitialRestoreConfig) (b autobootstrap.Backup) {
 	history, _ := replay.Newest(archive.Histories(chains))
 	plan, err := choose(ctx, replay.Replayer{Archive: a}, chains, flags)
 	if err != nil {

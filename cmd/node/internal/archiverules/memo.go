@@ -4,9 +4,9 @@ import (
 	"encoding/json"
 	"path/filepath"
 
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
-	"troupe/gateway/formation"
 	"troupe/proto"
 )
 
@@ -14,7 +14,7 @@ import (
 type memo struct {
 	Backup string `json:"backup"`
 	// Source is what the cluster was founded from, until the archive is seen to have a chain of the cluster.
-	Source *formation.Backup `json:"source,omitempty"`
+	Source *autobootstrap.Backup `json:"source,omitempty"`
 	// Successor lets the member claim an archive that records no owner, as those of version 0.4 do. It is set if an
 	// operator has restored this directory, or if the restored database had one of the new cluster's members.
 	Successor bool `json:"successor,omitempty"`
@@ -45,11 +45,11 @@ func (b *Backup) writeMemo(dataDir string, m memo) error {
 }
 
 // KeepSource records what a new cluster begins from, unless the operator has chosen that.
-func (b *Backup) KeepSource(dataDir string, source formation.Backup) error {
+func (b *Backup) KeepSource(dataDir string, source autobootstrap.Backup) error {
 	return b.writeMemo(dataDir, memoOf(source))
 }
 
-func memoOf(source formation.Backup) memo {
+func memoOf(source autobootstrap.Backup) memo {
 	if source.Chosen() {
 		return memo{}
 	}

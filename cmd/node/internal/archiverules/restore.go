@@ -12,9 +12,9 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
-	"troupe/gateway/formation"
 	"troupe/raftactor"
 )
 
@@ -27,7 +27,7 @@ var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--t
 //
 // The WAL is written into the data directory even with --wal-dir, so that one rename completes the restore. The start
 // that follows creates the WAL in --wal-dir. Until then, only the database shows that the member has data.
-func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source formation.Backup,
+func (b *Backup) Restore(ctx context.Context, cluster autobootstrap.Plan, source autobootstrap.Backup,
 	confirm func() error) error {
 	c, log := b.Config, b.Log
 	err := errors.Join(datafiles.DropNotes(c, b.Disk), b.Disk.RemoveAll(memoPath(config.DataDir(c))),
@@ -94,7 +94,7 @@ func (b *Backup) Restore(ctx context.Context, cluster formation.Plan, source for
 
 func choose(ctx context.Context, r replay.Replayer, chains []*archive.Chain, flags config.InitialRestoreConfig) (
 	replay.Plan, error) {
-	flags.Moment = cmp.Or(flags.Moment, formation.Latest)
+	flags.Moment = cmp.Or(flags.Moment, autobootstrap.Latest)
 	target, err := config.RestoreTarget(flags)
 	if err != nil {
 		return replay.Plan{}, err

@@ -18,9 +18,9 @@ import (
 	"troupe/cmd/internal/backup/archive"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/archiverules"
 	"troupe/cmd/node/internal/config"
-	"troupe/gateway/formation"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -76,7 +76,7 @@ const restoredCluster = 0xb
 // tryRestore restores the first of two founders. objection is the result of the last look at the others.
 func tryRestore(t *testing.T, c *config.Config, objection error) error {
 	b := backupOf(t, c)
-	plan := formation.Plan{Member: 1, Cluster: restoredCluster, Members: []proto.Member{{ID: 1}, {ID: 2}}}
+	plan := autobootstrap.Plan{Member: 1, Cluster: restoredCluster, Members: []proto.Member{{ID: 1}, {ID: 2}}}
 	return b.Restore(t.Context(), plan, b.Find(t.Context()).Backup, func() error { return objection })
 }
 

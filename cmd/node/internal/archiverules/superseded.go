@@ -7,8 +7,8 @@ import (
 	"slices"
 
 	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
-	"troupe/gateway/formation"
 	"troupe/proto"
 )
 
@@ -113,7 +113,8 @@ func (b *Backup) replacement(ctx context.Context, owner *archive.Owner, cluster 
 		"with %v", what, b.Store, cluster, next[0].Cluster(), next.Origin().At)), nil
 }
 
-func (b *Backup) grownSince(ctx context.Context, source *formation.Backup, cluster string) (SupersededError, error) {
+func (b *Backup) grownSince(ctx context.Context, source *autobootstrap.Backup, cluster string,
+) (SupersededError, error) {
 	a, chains, err := b.read(ctx, config.InitialRestoreConfig{})
 	if err != nil || len(chains) == 0 ||
 		slices.ContainsFunc(chains, func(c *archive.Chain) bool { return c.Cluster() == cluster }) {

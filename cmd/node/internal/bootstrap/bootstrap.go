@@ -16,15 +16,15 @@ import (
 	"troupe/actors"
 	"troupe/cmd/internal/peerurl"
 	"troupe/cmd/internal/shellword"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
-	"troupe/gateway/formation"
 	"troupe/proto"
 )
 
 // Plan is the identity that a member creates its WAL with. If it is Joining, the cluster already runs. Members then
 // only tells the transport where the peers are: the raft log starts empty, and the membership arrives from the leader.
-type Plan = formation.Plan
+type Plan = autobootstrap.Plan
 
 // Config describes the local member and the cluster it expects.
 type Config struct {

@@ -21,9 +21,9 @@ import (
 	"slices"
 	"strings"
 
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
-	"troupe/gateway/formation"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -46,8 +46,8 @@ type Record struct {
 	// Number is higher than that of any repair whose files are kept.
 	Number int `json:"number"`
 	// Damage is the error that was found.
-	Damage string           `json:"damage"`
-	Origin formation.Origin `json:"origin"`
+	Damage string               `json:"damage"`
+	Origin autobootstrap.Origin `json:"origin"`
 	// Aside says that all damaged files are out of the way, so that those in their place are new.
 	Aside bool `json:"aside"`
 }
@@ -78,10 +78,10 @@ func (d Dir) Prepare(damage error, inspect func(path string) (raftactor.Database
 }
 
 // origin asks the WAL whose the files are, or else the database.
-func (d Dir) origin(inspect func(path string) (raftactor.DatabaseState, error)) (origin formation.Origin, _ error) {
+func (d Dir) origin(inspect func(path string) (raftactor.DatabaseState, error)) (origin autobootstrap.Origin, _ error) {
 	meta, walErr := raftactor.LookUpLogMeta(d.Disk, config.WalDirOf(d.Config))
 	if meta.Cluster != 0 {
-		return formation.Origin{Cluster: meta.Cluster, Member: meta.Member}, nil
+		return autobootstrap.Origin{Cluster: meta.Cluster, Member: meta.Member}, nil
 	}
 	db, err := inspect(config.FilePathOf(d.Config))
 	if err == nil && db.Membership != nil {

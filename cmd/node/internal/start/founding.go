@@ -10,7 +10,7 @@ import (
 	"troupe/cmd/node/internal/archiverules"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/peers"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/fatal"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/storeactor"
 )
 

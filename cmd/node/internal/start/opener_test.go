@@ -15,11 +15,11 @@ import (
 	"go.etcd.io/bbolt"
 
 	"troupe/cmd/internal/findings"
+	"troupe/cmd/node/autobootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/repair"
-	"troupe/gateway/formation"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/raftactor/disk"
@@ -61,7 +61,7 @@ type rig struct {
 	opener *Opener
 }
 
-var founded = &formation.Plan{Member: 1, Cluster: 7, Members: []proto.Member{
+var founded = &autobootstrap.Plan{Member: 1, Cluster: 7, Members: []proto.Member{
 	{ID: 1, Name: "m1", PeerURLs: []string{"http://127.0.0.1:1"}},
 	{ID: 2, Name: "m2", PeerURLs: []string{"http://127.0.0.1:2"}},
 }}
@@ -99,8 +99,8 @@ func (r *rig) restart() {
 	check(r.t, err)
 	r.opener = &Opener{Config: &r.cfg, Seams: datafiles.Seams{Disk: &r.disk}, Findings: found, Now: now,
 		Pin: func() error { return nil },
-		Formation: func(id proto.MemberID, damaged *formation.Origin) *member.Formation {
-			return &member.Formation{Self: formation.Identity{ID: id}, Damaged: damaged}
+		Formation: func(id proto.MemberID, damaged *autobootstrap.Origin) *member.Formation {
+			return &member.Formation{Self: autobootstrap.Identity{ID: id}, Damaged: damaged}
 		}}
 }
 
@@ -183,7 +183,7 @@ func TestLook_ARepairChangesNothingBeforeItIsAdmitted(t *testing.T) {
 	if !d.Formation.Damaged.Asked || r.exists("damaged") {
 		t.Fatalf("after a restart the origin is %+v, or files were moved", d.Formation.Damaged)
 	}
-	admitted := &formation.Plan{Member: d.Formation.Self.ID, Cluster: 7, Joining: true}
+	admitted := &autobootstrap.Plan{Member: d.Formation.Self.ID, Cluster: 7, Joining: true}
 	r.want(member.VerdictServe, member.Learnt{Plan: admitted})
 	if r.opener.opened.Meta.Member != admitted.Member || !r.exists("damaged/1/member/snap/db") ||
 		!r.exists("damaged/1/member/findings") || r.exists("member/repair") || r.exists("member/repair.tmp") {

@@ -15,7 +15,7 @@ import (
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/cmd/node/internal/peers"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor/disk"
 )

@@ -10,7 +10,7 @@ import (
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/peers"
 	"troupe/cmd/node/internal/repair"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/raftactor"
 	"troupe/storeactor"
 )

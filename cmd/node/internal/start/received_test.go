@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/cmd/internal/findings"
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 	"troupe/proto"
 	"troupe/raftactor"
 	"troupe/storeactor"

@@ -1,6 +1,6 @@
 package start
 
-import "troupe/gateway/member"
+import "troupe/cmd/node/member"
 
 // Row is one case of a start.
 type Row struct {

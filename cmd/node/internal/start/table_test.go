@@ -6,7 +6,7 @@ import (
 	"sync"
 	"testing"
 
-	"troupe/gateway/member"
+	"troupe/cmd/node/member"
 )
 
 func bits[Fact ~uint8 | ~uint16](last Fact) (values []Fact) {

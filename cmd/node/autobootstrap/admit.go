@@ -1,0 +1,229 @@
+package autobootstrap
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/proto"
+	"troupe/raftactor"
+)
+
+// Admission is what a leader knows about a request to join.
+type Admission struct {
+	Leader, Candidate Identity
+	// Members is the current membership.
+	Members *proto.Membership
+	// Replies are those from URLs.
+	Replies     []Reply
+	LearnersMax int
+}
+
+// Change is one step of an admission.
+type Change struct {
+	Verb   raftactor.MemberVerb
+	Member proto.Member
+}
+
+// DuplicateError refuses a candidate because the member that it would replace is running.
+type DuplicateError string
+
+func (e DuplicateError) Error() string { return string(e) }
+
+// ErrAdmitted means that the candidate is a member already.
+var ErrAdmitted = errors.New("it is a member already")
+
+// Check refuses a candidate on its own words, before anybody is asked.
+func (a *Admission) Check() error {
+	switch c := &a.Candidate; {
+	case c.ID == 0 || len(c.PeerURLs()) == 0:
+		return errors.New("the request has no member ID or no peer URL")
+	case c.Token != a.Leader.Token:
+		return errors.New("the cluster has another --initial-cluster-token")
+	case a.Members.Member(c.ID) != nil:
+		return ErrAdmitted
+	case !overlap(c.ListedURLs(), a.Leader.PeerURLs()) && !slices.ContainsFunc(a.Members.Members,
+		func(m proto.Member) bool { return overlap(c.ListedURLs(), m.PeerURLs) }):
+		return errors.New("the --initial-cluster of the request lists no member of this cluster")
+	}
+	return nil
+}
+
+// URLs returns where the leader must ask before it decides: at the candidate and at all other members.
+func (a *Admission) URLs() []string {
+	urls := slices.Clone(a.Candidate.PeerURLs())
+	for _, m := range a.Members.Members {
+		if m.ID != a.Leader.ID {
+			urls = append(urls, m.PeerURLs...)
+		}
+	}
+	slices.Sort(urls)
+	return slices.Compact(urls)
+}
+
+// Next returns the next change: the removal of the candidate's predecessor, or its addition.
+func (a *Admission) Next() (Change, error) {
+	c := &a.Candidate
+	old, err := a.predecessor()
+	if err != nil {
+		return Change{}, err
+	}
+	a.Replies = genuine(a.Replies, nil)
+	switch r := replyAt(a.Replies, c.PeerURLs()); {
+	case r.Answer == nil:
+		return Change{}, fmt.Errorf("the leader cannot reach this member: %w", r.Err)
+	case r.Answer.ID != c.ID:
+		return Change{}, fmt.Errorf("the leader reaches another process at %s", r.URL)
+	}
+	next := slices.DeleteFunc(slices.Clone(a.Members.Members), func(m proto.Member) bool {
+		return old != nil && m.ID == old.ID
+	})
+	learner, err := a.joinsAsLearner(next, old != nil)
+	if err != nil {
+		return Change{}, err
+	}
+	added := proto.Member{ID: c.ID, PeerURLs: c.PeerURLs(), IsLearner: learner}
+	err = a.checkLists(func(list *Identity) bool {
+		if !c.StaysLearner && !overlap(list.ListedURLs(), added.PeerURLs) {
+			// A majority, so that one of them can still be replaced.
+			inside, outside := a.split(list, append(next, added))
+			return inside > outside
+		}
+		return !a.outsidersRule(list, next) || a.outsidersRule(list, a.Members.Members)
+	})
+	if old != nil {
+		return Change{raftactor.RemoveMember, *old}, err
+	}
+	return Change{raftactor.AddMember, added}, err
+}
+
+// predecessor returns the member whose peer URL the candidate has taken over, or nil. Silence at another URL does not
+// prove that a member is gone, so the name alone replaces nobody.
+func (a *Admission) predecessor() (old *proto.Member, err error) {
+	c := &a.Candidate
+	for i := range a.Members.Members {
+		m := &a.Members.Members[i]
+		if m.Name != c.Name && !overlap(m.PeerURLs, c.PeerURLs()) {
+			continue
+		}
+		for _, r := range a.Replies {
+			if r.Answer != nil && r.Answer.ID == m.ID && !r.Answer.empty() {
+				return nil, DuplicateError(stillRuns(m.Name, m.ID, r.URL))
+			}
+		}
+		switch r := replyAt(a.Replies, m.PeerURLs); {
+		case m.ID == a.Leader.ID:
+			return nil, DuplicateError(stillRuns(m.Name, m.ID, m.PeerURLs[0]))
+		case !overlap(m.PeerURLs, c.PeerURLs()):
+			return nil, fmt.Errorf("member %s (%s) has another peer URL, %s, and may still run there; if it is gone for "+
+				"good, run `troupectl member remove %s`", m.Name, m.ID, m.PeerURLs[0], m.ID)
+		case r.Answer != nil && r.Answer.ID == c.ID:
+			old = m
+		}
+	}
+	return old, nil
+}
+
+// joinsAsLearner lets one candidate in at a time. A predecessor may go meanwhile: the learner before it may not be
+// promoted while a voter is dead.
+//
+// A standby or a dead learner can hold the last slot of --max-learners for ever. Neither may be removed, because a
+// silent learner may only be rebooting. The candidate then joins as a voter, if the others are a quorum without it.
+func (a *Admission) joinsAsLearner(members []proto.Member, removal bool) (bool, error) {
+	var learners []string
+	voters, running := 1, 0
+	for _, m := range members {
+		switch answer := a.answerOf(&m); {
+		case !m.IsLearner:
+			voters++
+			if m.ID == a.Leader.ID || answer != nil && answer.Stage == Running {
+				running++
+			}
+		case answer == nil || answer.StaysLearner:
+			learners = append(learners, fmt.Sprintf("%s at %s", m.ID, strings.Join(m.PeerURLs, ",")))
+		case removal:
+			return true, nil
+		default:
+			return false, fmt.Errorf("%s joins first", answer.Name)
+		}
+	}
+	free := len(learners) < a.LearnersMax
+	if !free && (a.Candidate.StaysLearner || running <= voters/2) {
+		return false, fmt.Errorf("--max-learners=%d is used up by %s; raise the flag on all members", a.LearnersMax,
+			strings.Join(learners, " and "))
+	}
+	return free, nil
+}
+
+// answerOf returns what a member has said itself, or nil.
+func (a *Admission) answerOf(m *proto.Member) *Answer {
+	if r := replyAt(a.Replies, m.PeerURLs); r.Answer != nil && r.Answer.ID == m.ID {
+		return r.Answer
+	}
+	return nil
+}
+
+// checkLists requires safe of every list whose members could found a cluster together. Such a list has a member in
+// every quorum, so the answers of a quorum show them all.
+func (a *Admission) checkLists(safe func(list *Identity) bool) error {
+	known := []*Identity{&a.Leader}
+	for _, r := range a.Replies {
+		if r.Answer != nil {
+			known = append(known, &r.Answer.Identity)
+		}
+	}
+	if err := a.checkHeard(); err != nil {
+		return err
+	}
+	for _, list := range known {
+		divided := slices.ContainsFunc(known, func(other *Identity) bool {
+			return overlap(list.ListedURLs(), other.PeerURLs()) && !other.agrees(list)
+		})
+		if !divided && !safe(list) {
+			names := strings.Join(list.names(), ", ")
+			return fmt.Errorf("the --initial-cluster of %s lists only %s, who would found a second cluster after losing "+
+				"their data and must therefore stay a majority; restart one of them with a list of all members", list.Name,
+				names)
+		}
+	}
+	return nil
+}
+
+// checkHeard requires a reply from a quorum. A member that runs without auto founds nothing by these rules.
+func (a *Admission) checkHeard() error {
+	voters, heard := 0, 0
+	for _, m := range a.Members.Members {
+		r := replyAt(a.Replies, m.PeerURLs)
+		if m.IsLearner {
+			continue
+		}
+		voters++
+		if m.ID == a.Leader.ID || r.Answer != nil || errors.Is(r.Err, ErrNotAuto) {
+			heard++
+		}
+	}
+	if heard <= voters/2 {
+		return fmt.Errorf("only %d of %d voters have answered the leader", heard, voters)
+	}
+	return nil
+}
+
+// split counts the voters that a list has, and the members outside of it that vote or may come to vote.
+func (a *Admission) split(list *Identity, members []proto.Member) (inside, outside int) {
+	for _, m := range members {
+		switch listed, answer := overlap(list.ListedURLs(), m.PeerURLs), a.answerOf(&m); {
+		case listed && !m.IsLearner:
+			inside++
+		case !listed && (!m.IsLearner || answer == nil || !answer.StaysLearner):
+			outside++
+		}
+	}
+	return inside, outside
+}
+
+// outsidersRule reports whether the members outside a list are a quorum by themselves.
+func (a *Admission) outsidersRule(list *Identity, members []proto.Member) bool {
+	inside, outside := a.split(list, members)
+	return outside > inside
+}

@@ -1,0 +1,149 @@
+// Package startupserver serves the ports of a member that has no data that it may serve. Peers get the answers of
+// package formation, probes learn what the member waits for, and gRPC clients are disconnected, so that they use the
+// others.
+package startupserver
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"troupe/cmd/node/autobootstrap"
+	"troupe/cmd/node/member"
+	"troupe/gateway/conn"
+)
+
+const (
+	// callerLifetime is how long a raft request counts. Members redial a peer several times a second.
+	callerLifetime = 5 * time.Second
+	// requestTimeout bounds a whole request. No connection is kept for a second one.
+	requestTimeout = 30 * time.Second
+	headerBytesMax = 64 << 10
+	callerBytesMax = 256
+	// connectionsMax bounds the open connections of all ports together.
+	connectionsMax = 1024
+)
+
+// Withheld begins what a member waits for that has data, but must not serve it.
+const Withheld = member.NotServing
+
+// Member is the member actor.
+type Member interface {
+	Answer(context.Context, autobootstrap.Question) (*autobootstrap.Answer, error)
+	// Waiting says what the member waits for.
+	Waiting() string
+}
+
+// Lobby is safe for concurrent use, except for Close.
+type Lobby struct {
+	conns   conn.Set
+	ports   []*conn.Port
+	serving sync.WaitGroup
+	call    atomic.Pointer[call]
+}
+
+// call is the last raft request.
+type call struct {
+	from string
+	at   time.Time
+}
+
+// session is a connection without state.
+type session struct{}
+
+func (session) EndStreams()    {}
+func (session) Streams() int64 { return 0 }
+func (session) Calls() int64   { return 0 }
+func (session) Crowded() bool  { return false }
+func (session) Closed()        {}
+
+// New returns a lobby without ports.
+func New() *Lobby {
+	return &Lobby{conns: conn.Set{NewSession: func(*conn.Conn) conn.Session { return session{} }}}
+}
+
+// Caller returns the peer URL of a member that has just sent a raft request, or "".
+func (l *Lobby) Caller() string {
+	if c := l.call.Load(); c != nil && time.Since(c.at) < callerLifetime {
+		return c.from
+	}
+	return ""
+}
+
+// ServePeers serves a peer port until Close. The listener may be marked by gateway.WithTLS.
+func (l *Lobby) ServePeers(listener net.Listener, m Member) {
+	mux := http.NewServeMux()
+	mux.Handle(autobootstrap.Path, autobootstrap.Handler(m.Answer))
+	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+		if from := r.Header.Get("X-PeerURLs"); from != "" {
+			l.call.Store(&call{from[:min(len(from), callerBytesMax)], time.Now()})
+			// Without it the caller would report that this is no peer port.
+			w.Header().Set("X-Etcd-Cluster-ID", r.Header.Get("X-Etcd-Cluster-ID"))
+		}
+		w.Header().Set("X-Troupe", "1") // a caller that has HTTP_PROXY learns that the direct route works
+		http.Error(w, "this member waits; its /readyz says why", http.StatusServiceUnavailable)
+	})
+	l.serve(listener, mux)
+}
+
+// ServeProbes serves any other port until Close.
+func (l *Lobby) ServeProbes(listener net.Listener, m Member, metrics prometheus.Gatherer) {
+	alive := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") }
+	mux := http.NewServeMux()
+	mux.HandleFunc("/livez", alive)
+	mux.HandleFunc("/livez/", alive)
+	mux.Handle("/metrics", promhttp.HandlerFor(metrics, promhttp.HandlerOpts{}))
+	mux.HandleFunc("/health", func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Query().Get("serializable") == "true" { // the liveness probe of older installers
+			_, _ = io.WriteString(w, `{"health":"true","reason":""}`)
+			return
+		}
+		quoted, _ := json.Marshal(status(m)) // strings always encode
+		http.Error(w, `{"health":"false","reason":`+string(quoted)+`}`, http.StatusServiceUnavailable)
+	})
+	mux.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, status(m), http.StatusServiceUnavailable)
+	})
+	l.serve(listener, mux)
+}
+
+func status(m Member) string {
+	reason := m.Waiting()
+	if strings.HasPrefix(reason, Withheld) {
+		return reason
+	}
+	return "this member has no data yet: " + reason
+}
+
+func (l *Lobby) serve(listener net.Listener, handler http.Handler) {
+	var protocols http.Protocols
+	protocols.SetHTTP1(true)
+	protocols.SetUnencryptedHTTP2(true) // the port has terminated TLS
+	server := &http.Server{Protocols: &protocols, ReadTimeout: requestTimeout, WriteTimeout: requestTimeout,
+		MaxHeaderBytes: headerBytesMax, ErrorLog: log.New(io.Discard, "", 0), Handler: handler}
+	server.SetKeepAlivesEnabled(false)
+	port := l.conns.NewPort(listener, conn.PortConfig{HTTP: server,
+		Accepted: func(*conn.Conn) bool { return l.conns.Len() <= connectionsMax }})
+	l.ports = append(l.ports, port)
+	// A listener that fails now fails again for the member's own server, which reports it.
+	l.serving.Go(func() { _ = port.Serve() })
+}
+
+// Close closes the listeners and all connections.
+func (l *Lobby) Close() {
+	for _, port := range l.ports {
+		port.Close()
+	}
+	l.conns.Close()
+	l.serving.Wait()
+}

@@ -1,0 +1,202 @@
+package member
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/rs/zerolog"
+
+	"troupe/actors"
+	"troupe/cmd/node/autobootstrap"
+	"troupe/gateway/serving"
+	"troupe/proto"
+)
+
+// mailbox bounds each lane. Control holds one message for each task and each timer.
+var mailbox = actors.Bound{Messages: 64, Bytes: 64 << 10}
+
+// Config configures the actor. Serving, Observe, Confirm and the timeouts are required.
+type Config struct {
+	// Serving is where readiness is published.
+	Serving *serving.State
+	// Observe returns the current facts. It must not wait.
+	Observe func() Facts
+	// Confirm returns an index that a quorum has confirmed, or 0 if it can only tell that there is a quorum.
+	Confirm func(context.Context) (proto.Index, error)
+	// PeerApplied reports whether another voter that serves its clients has applied an index; nil means yes.
+	PeerApplied func(context.Context, proto.Index) bool
+	// Tasks are the exported tasks. One that is missing succeeds.
+	Tasks  map[Task]func(context.Context) error
+	Duties []Duty
+	// Formation is nil without --initial-cluster-state=auto.
+	Formation *Formation
+	// Opener is for Open.
+	Opener Opener
+	// Count is told each finding that is reported, in the actor's turn. Keep then makes it durable, in a job. Both may be
+	// nil.
+	Count func(proto.Finding)
+	Keep  func(proto.Finding) error
+	// Entered is told each new state, in the actor's turn. It may be nil.
+	Entered func(State)
+	// Waiting, if set, gets each logged reason why the member does not serve yet. It must not block.
+	Waiting func(reason string)
+
+	Heartbeat, Election, RequestTimeout time.Duration
+	// HideLearner makes the member unhealthy while it is a learner.
+	HideLearner bool
+	// Version is the etcd version that this member implements. If it is empty, PollVersions never runs.
+	Version string
+
+	// ExplainNoLeader, DataDir and WALDir are for log lines.
+	ExplainNoLeader func() string
+	DataDir, WALDir string
+	Log             zerolog.Logger
+	// Metrics may be nil.
+	Metrics prometheus.Registerer
+}
+
+// Clients are the member's client connections. *gateway.Server implements it.
+type Clients interface {
+	// GoAway moves clients to other members, and serves them until they have left or ctx ends.
+	GoAway(ctx context.Context)
+	// LongestRoundTrip is that of the most distant client.
+	LongestRoundTrip() time.Duration
+	// Stop refuses new requests and waits for the running ones. It fails if ctx ends first, and cuts them off then.
+	Stop(ctx context.Context) error
+}
+
+// Outcome is how a member's life has ended.
+type Outcome struct {
+	// Failure is nil after a signal or a removal from the cluster.
+	Failure error
+	// StopBegan is when the member turned unready.
+	StopBegan time.Time
+}
+
+// Client is the way to the actor. It is safe for concurrent use, and only the methods with a context wait.
+type Client struct {
+	ref     actors.Ref[message]
+	serving actors.Reply[bool]
+	stopped actors.Reply[Outcome]
+	state   atomic.Uint32
+	// awaited is the index that the monitor follows, or 0.
+	awaited atomic.Uint64
+
+	// cfg is what Begin gives the actor.
+	cfg        *Config
+	plan       actors.Reply[autobootstrap.Plan]
+	delayed    actors.Reply[bool]
+	waiting    atomic.Pointer[string]
+	questions  atomic.Int32
+	admissions *prometheus.CounterVec
+	// archiveAnswered is set by the job askArchive, and cleared by the next turn.
+	archiveAnswered atomic.Bool
+}
+
+// Spawn starts the actor, which stays in Starting until Begin. With an Opener it first opens the data directory, and
+// needs only Count, Keep, Election, RequestTimeout, Log, Metrics and Waiting. Configure then gives it the rest.
+func Spawn(sys *actors.System, config Config) (c *Client, err error) {
+	cfg := &config
+	c = &Client{serving: actors.NewReply[bool](), stopped: actors.NewReply[Outcome](), cfg: cfg,
+		plan: actors.NewReply[autobootstrap.Plan](), delayed: actors.NewReply[bool]()}
+	c.state.Store(uint32(Starting))
+	if err := c.registerMetrics(cfg.Metrics); err != nil {
+		return nil, err
+	}
+	var start func() error // the first jobs use c.ref
+	c.ref, start, err = sys.Reserve(actors.Spec[message]{
+		Name:     "member",
+		Policy:   actors.Lanes(actors.Batch[message](mailbox, mailbox), actors.Drop[message](mailbox)),
+		Behavior: func() actors.Behavior[message] { return newActor(cfg, c, Starting) },
+		Tick:     func(int) message { return observed{} },
+	})
+	if err == nil {
+		err = start()
+	}
+	if err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func (c *Client) registerMetrics(r prometheus.Registerer) error {
+	c.admissions = prometheus.NewCounterVec(prometheus.CounterOpts{Name: "troupe_member_admissions_total",
+		Help: "Changes that this member made as leader for members that ask to join, and the refusals that it logged."},
+		[]string{"action"})
+	if r == nil {
+		return nil
+	}
+	for _, action := range []string{actionRemoved, actionAdded, actionAddedVoter, actionRefused} {
+		c.admissions.WithLabelValues(action)
+	}
+	for s := range State(len(stateNames)) {
+		if err := r.Register(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+			Name: "troupe_member_state", Help: "1 for the state that the member is in.",
+			ConstLabels: prometheus.Labels{"state": s.String()},
+		}, func() float64 {
+			if c.State() == s {
+				return 1
+			}
+			return 0
+		})); err != nil {
+			return err
+		}
+	}
+	return r.Register(c.admissions)
+}
+
+// Begin starts the member's life. Call it once, when its ports are served. clients may be nil.
+func (c *Client) Begin(clients Clients) { _ = c.ref.Tell(actors.Control, begin{clients, c.cfg}) }
+
+// Shutdown stops the member cleanly. signal is the reason for the log, and must not be nil.
+func (c *Client) Shutdown(signal error) { _ = c.ref.Tell(actors.Normal, leave{signal: signal}) }
+
+// Fail stops the member because it cannot go on. Only the first reason for a stop counts.
+func (c *Client) Fail(err error) { _ = c.ref.Tell(actors.Normal, leave{cause: err}) }
+
+// FailAtOnce is Fail for a member whose data cannot be trusted. Its clients are sent elsewhere before it hands over.
+func (c *Client) FailAtOnce(err error) {
+	_ = c.ref.Tell(actors.Normal, leave{cause: err, atOnce: true})
+}
+
+// Report tells the member of a finding. It stores it, and stops serving if its kind calls for that. cause is the error
+// that it would stop with; nil means the finding's reason.
+func (c *Client) Report(f proto.Finding, cause error) {
+	_ = c.ref.Tell(actors.Control, reported{f, cause})
+}
+
+// Detach says that the member's files are no longer at their path. Call it only after Begin.
+func (c *Client) Detach(err error) { _ = c.ref.Tell(actors.Normal, detach{err}) }
+
+// Changed says that leadership or the membership has changed.
+func (c *Client) Changed() { c.ref.Tick() }
+
+// Applied says that the store has published an index. It wakes the actor only for one that it waits for.
+func (c *Client) Applied(index proto.Index) {
+	if awaited := c.awaited.Load(); awaited != 0 && uint64(index) >= awaited && c.awaited.CompareAndSwap(awaited, 0) {
+		c.ref.Tick()
+	}
+}
+
+// State returns the current state.
+func (c *Client) State() State { return State(c.state.Load()) }
+
+// AwaitServing waits until clients are served. It returns false if the stop begins or ctx ends first.
+func (c *Client) AwaitServing(ctx context.Context) bool {
+	served, _ := c.ref.Await(ctx, c.serving)
+	return served
+}
+
+// AwaitStopped waits for Stopped. If ctx or the actor ends first, that is the failure.
+func (c *Client) AwaitStopped(ctx context.Context) Outcome {
+	outcome, err := c.ref.Await(ctx, c.stopped)
+	if err != nil {
+		outcome.Failure = err
+	}
+	return outcome
+}
+
+// Stop ends the actor in whatever state, and cancels its tasks.
+func (c *Client) Stop(ctx context.Context) error { return c.ref.Stop(ctx) }

@@ -1,0 +1,67 @@
+package member
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"troupe/cmd/node/autobootstrap"
+)
+
+// errOutdated ends a restore whose reasons no longer hold. The member searches again.
+var errOutdated = errors.New("the restore was given up")
+
+// searchTask runs a task of the search, outside of the actor.
+func searchTask(ctx context.Context, cfg *Config, r run) ended {
+	f, end, timeout := r.formation, ended{task: r.task}, cfg.queryTimeout()
+	switch r.task {
+	case query:
+		end.replies = f.AskAll(ctx, r.urls, r.question, timeout)
+	case enroll:
+		end.replies = f.AskAll(ctx, r.urls, r.question, timeout+cfg.admitTimeout())
+	case findBackup:
+		end.archive = f.findArchive(ctx)
+	case accept:
+		if f.KeepSource != nil {
+			end.err = f.KeepSource(*r.found.Source)
+		}
+		if end.err == nil && f.Restore == nil { // which needs an empty directory
+			end.err = f.KeepID(r.question.From.ID)
+		}
+	case restore:
+		if f.Restore != nil {
+			end.err = f.Restore(ctx)
+			break
+		}
+		end.err = f.RestoreCluster(ctx, r.found.Plan, *r.found.Source, func() error { return confirmRestore(ctx, cfg, r) })
+	}
+	end.filled = f.Damaged == nil && f.HasData()
+	return end
+}
+
+// confirmRestore looks once more, because a replay takes long enough for volumes to arrive. Their data is then newer
+// than the backup, and this member should join their cluster.
+func confirmRestore(ctx context.Context, cfg *Config, r run) error {
+	f, self, source := r.formation, &r.question.From, r.found.Source
+	if !source.Chosen() {
+		found := f.findArchive(ctx)
+		now := found.Backup
+		if now.Fault != "" {
+			return fmt.Errorf("%w, because of the backup: %s", errOutdated, now.Fault)
+		} else if now != *source && !found.Copy {
+			return fmt.Errorf("%w, because some cluster still writes to the backup; to copy a running cluster, use "+
+				"`troupectl backup restore --url URL`, and give the copy a --backup-url of its own", errOutdated)
+		}
+	}
+	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.queryTimeout())
+	// A member that has restarted keeps its ID, but accepts nothing. It may have served from another volume meanwhile.
+	withdrawn := slices.ContainsFunc(replies, func(reply autobootstrap.Reply) bool {
+		a := reply.Answer
+		return a != nil && slices.Contains(r.found.IDs, a.ID) && (a.Accepts == nil || *a.Accepts != *source)
+	})
+	if withdrawn || !slices.Equal(autobootstrap.Assess(self, replies).IDs, r.found.IDs) {
+		return fmt.Errorf("%w, because a member has restarted, is silent, or has found data", errOutdated)
+	}
+	return nil
+}
