@@ -21,7 +21,7 @@ var layers = map[string][][]string{
 		{"dbread"}, {"mvcc", "salvage"}, {"backend"}, {"caretaker"}, {""}, {"filetest"},
 	},
 	"raftactor/internal": {
-		{"wal", "snapdb", "promotion", "placement", "parcel"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"},
+		{"wal", "snapdb", "promotion", "placement", "forwarding"}, {"rafterr"}, {"fixture"}, {"limits"}, {"membership"},
 		{"logentry"}, {"walactor"}, {"raftcore", "versionsactor", "recovery"}, {"applyactor"},
 	},
 	"gateway": {
@@ -32,10 +32,10 @@ var layers = map[string][][]string{
 	"cmd/node": {
 		{"autobootstrap"}, {"member"}, {"startupserver"},
 		{"certs", "discovery", "forward", "hashcheck", "peers", "process"}, {"config", "protections", "samedata"},
-		{"bootstrap", "sockets"}, {"datafiles"}, {"archiverules", "repair"}, {"start"}, {""},
+		{"bootstrap", "sockets"}, {"datafiles"}, {"backuprules", "repair"}, {"start"}, {""},
 	},
 	"cmd/internal/backup": {
-		{"objectstore"}, {"archive"}, {"replay"}, {"snapshotfile"}, {"snapshotactor"}, {"archiveactor"},
+		{"objectstore"}, {"continuous"}, {"replay"}, {"snapshotfile"}, {"snapshotactor"}, {"backupactor"},
 	},
 }
 

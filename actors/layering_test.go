@@ -374,7 +374,7 @@ func TestLayering_FindsEveryBreach(t *testing.T) {
 		{"imports", "storeactor/a.go", imports("troupe/cmd/node/member"), "not lower"},
 		{"imports", "cmd/node/member/a.go", imports("troupe/cmd/node"), "not lower"},
 		{"imports", "cmd/node/member/a.go", imports("troupe/actors", "troupe/gateway/serving"), ""},
-		{"imports", "cmd/internal/backup/archive/a.go", imports("troupe/cmd/internal/backup/replay"), "not lower"},
+		{"imports", "cmd/internal/backup/continuous/a.go", imports("troupe/cmd/internal/backup/replay"), "not lower"},
 		{"imports", "internal/shared/a.go", imports("os"), "not one of the top-level folders"},
 		{"imports", "gateway/a.go", "package", "does not parse"},
 		{

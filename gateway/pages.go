@@ -11,7 +11,7 @@ import (
 	"troupe/gateway/internal/jsonapi"
 	"troupe/gateway/internal/pages"
 	"troupe/gateway/internal/pages/facts"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 	"troupe/raftactor/transport/peerapi"
 )
 
@@ -27,9 +27,9 @@ type LogLevel interface {
 // Archive is what the routes under /backup need of the continuous backup.
 type Archive interface {
 	// Report never waits.
-	Report() archivehealth.Report
+	Report() backuphealth.Report
 	// TakeBase returns once a base that began after the call is complete.
-	TakeBase(ctx context.Context) (archivehealth.Base, error)
+	TakeBase(ctx context.Context) (backuphealth.Base, error)
 }
 
 // setUpPages makes the servers of the debug and metrics ports, and adds Introspect to the client port.

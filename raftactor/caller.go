@@ -9,16 +9,16 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
-	"troupe/raftactor/internal/parcel"
+	"troupe/raftactor/internal/forwarding"
 	"troupe/raftactor/internal/rafterr"
 )
 
 // Caller is whoever waits for a write. A context.Context is one. Once its Err is not nil, a write that has not left
 // the member is dropped, and answered with ErrNeverProposed.
-type Caller = parcel.Caller
+type Caller = forwarding.Caller
 
 // Parcel is a forwarded proposal with the callers of its entries.
-type Parcel = parcel.Parcel
+type Parcel = forwarding.Parcel
 
 type outcomeKey struct{}
 

@@ -8,8 +8,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"troupe/actors"
-	"troupe/cmd/internal/backup/archive"
-	"troupe/cmd/node/internal/archiverules"
+	"troupe/cmd/internal/backup/continuous"
+	"troupe/cmd/node/internal/backuprules"
 	"troupe/cmd/node/member"
 	"troupe/proto"
 )
@@ -33,7 +33,7 @@ func (t *Troupe) historyChecks() []member.Duty {
 			if !t.history.Due() {
 				return
 			}
-			if chains, err := (archive.Archive{Store: t.backup.Store}).ChainNames(ctx); err == nil {
+			if chains, err := (continuous.Archive{Store: t.backup.Store}).ChainNames(ctx); err == nil {
 				_ = t.checkHistory(ctx, chains) // after a failure the check stays due
 			}
 		}}}
@@ -45,7 +45,7 @@ func (t *Troupe) checkHistory(ctx context.Context, chains []string) error {
 	cause := fmt.Errorf("%s%w", member.NotServing, err)
 	if finding, found := proto.FindingOf(err); found {
 		t.Member.Report(finding, cause)
-	} else if archiverules.IsSuperseded(err) {
+	} else if backuprules.IsSuperseded(err) {
 		t.Member.Fail(cause)
 	}
 	return err
@@ -75,7 +75,7 @@ func (t *Troupe) archiveEndChecks() []member.Duty {
 
 // archivedRevision returns 0 if it is not known, and warns if the member is behind it.
 func (t *Troupe) archivedRevision(ctx context.Context) proto.Revision {
-	last, err := archive.Archive{Store: t.backup.Store}.LastOf(ctx, t.Meta.Cluster.String())
+	last, err := continuous.Archive{Store: t.backup.Store}.LastOf(ctx, t.Meta.Cluster.String())
 	if err != nil || last == nil {
 		return 0
 	}

@@ -3,7 +3,7 @@ package node
 import (
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 	"troupe/raftactor/transport/peerapi"
 )
 
@@ -42,7 +42,7 @@ func (m localMember) Status() peerapi.Status {
 }
 
 // ArchiveReport returns the state of the continuous backup. The member must have --backup-url.
-func (t *Troupe) ArchiveReport() archivehealth.Report { return t.archive.Report() }
+func (t *Troupe) ArchiveReport() backuphealth.Report { return t.archive.Report() }
 
 // DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database. A
 // damaged database is not written any more, so what it reported last does not count.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/node/internal/protections"
 	"troupe/cmd/node/internal/revocations"
 	"troupe/proto"
@@ -14,7 +14,7 @@ import (
 func (t *Troupe) spawnProtections() error {
 	t.settings.ID = t.Meta.Member
 	if a := t.cfg.Archive; t.backup != nil {
-		recipients, err := archive.ParseRecipients(a.EncryptTo)
+		recipients, err := continuous.ParseRecipients(a.EncryptTo)
 		if err != nil {
 			return err
 		}

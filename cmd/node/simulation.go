@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"troupe/actors"
-	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/backupactor"
 	"troupe/cmd/internal/backup/objectstore"
-	"troupe/cmd/node/internal/archiverules"
+	"troupe/cmd/node/internal/backuprules"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/member"
 	"troupe/proto"
@@ -42,11 +42,11 @@ type Simulation struct {
 	// LeaseCheckpointInterval replaces the time between the checkpoints of a lease, unless it is 0.
 	LeaseCheckpointInterval time.Duration
 	// Archive changes what the archive actor reads and writes: its store, its list of chains and its source.
-	Archive func(archiveactor.Config) archiveactor.Config
+	Archive func(backupactor.Config) backupactor.Config
 	// Store replaces the object store at --backup-url, and Install the files that --initial-restore writes.
 	Store   objectstore.Store
-	Install archiverules.Installer
-	// OwnerSilence, unless nil, replaces archive.Silence.
+	Install backuprules.Installer
+	// OwnerSilence, unless nil, replaces continuous.Silence.
 	OwnerSilence func(flush time.Duration) time.Duration
 	// Formation replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given the
 	// member actor when it begins to answer before its files are open.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"troupe/integration/internal/history"
-	"troupe/integration/internal/planted"
+	"troupe/integration/internal/injected"
 )
 
 func TestSearch_FindsPlantedMistakes(t *testing.T) {
@@ -21,7 +21,7 @@ func TestSearch_FindsPlantedMistakes(t *testing.T) {
 	t.Run("consensus, in the simulator", func(t *testing.T) {
 		root, err := os.Getwd()
 		must(t, err)
-		overlay, err := planted.Overlay(root, t.TempDir(), "lost-write-not-repeated")
+		overlay, err := injected.Overlay(root, t.TempDir(), "lost-write-not-repeated")
 		must(t, err)
 		t.Setenv("GOFLAGS", os.Getenv("GOFLAGS")+" -overlay="+overlay)
 		requireFound(t, "sim-leader-failures/failovers", " violated")

@@ -230,7 +230,7 @@ var campaigns = []campaign{
 		}},
 	}},
 	{"slips", "an operator's slips with volumes, restores and flags must not make members differ (Linux, root)", []test{
-		{tags: long, dir: "integration/campaign/slips", run: "TestSlips$", settings: []setting{
+		{tags: long, dir: "integration/campaign/operatorerrors", run: "TestSlips$", settings: []setting{
 			{"rounds", "slips.rounds", "100"}, {"seed", "slips.seed", ""}, {"minutes", "slips.minutes", ""},
 			{"server", "slips.server", ""}, {"only", "slips.only", ""}, {"clusters", "parallel", "3"},
 		}, lines: []line{
@@ -238,7 +238,7 @@ var campaigns = []campaign{
 		}},
 	}},
 	{"sound-restarts", "restarts beside slow, frozen and damaged peers must stop no sound member (Linux 5.19)", []test{
-		{tags: long, dir: "integration/campaign/slips", run: "TestSoundRestarts$", settings: []setting{
+		{tags: long, dir: "integration/campaign/operatorerrors", run: "TestSoundRestarts$", settings: []setting{
 			{"count", "sound.restarts", "200"}, {"seed", "sound.seed", ""}, {"server", "slips.server", ""},
 			{"clusters", "parallel", "2"},
 		}, lines: []line{
@@ -256,7 +256,7 @@ var campaigns = []campaign{
 		}},
 	}},
 	{"archive", "etcd on restores from a continuous backup in each kind of store, and what a disaster loses", []test{
-		{tags: long, dir: "integration/storage/archive", timeout: "30m", settings: []setting{
+		{tags: long, dir: "integration/storage/continuousbackup", timeout: "30m", settings: []setting{
 			{"restores", "archive.restores", "20"}, {"seed", "archive.seed", ""},
 		}, lines: []line{
 			{"local", 12, 1, "^TestRestore_From(Directory|FaultyS3)$", "-archive.seed=SEED"},
@@ -308,7 +308,7 @@ var campaigns = []campaign{
 		property("", "watchactor", "DecodesToTheEvents|FindsWhatAListFinds", 1, 2000),
 	}},
 	{"fuzz", "the fuzz targets on their saved inputs; `just search only=fuzz` looks for new ones", []test{
-		fuzzed("cmd/internal/backup/archive", "Object", "Reader", "Headers"),
+		fuzzed("cmd/internal/backup/continuous", "Object", "Reader", "Headers"),
 		fuzzed("cmd/internal/backup/replay", "Entries", "Archive"),
 		fuzzed("cmd/troupectl/internal/keyfile", "File"),
 		fuzzed("cmd/troupectl/internal/kube", "KubernetesObject", "KubernetesString"),

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"testing"
 
-	"troupe/integration/internal/planted"
+	"troupe/integration/internal/injected"
 )
 
 // buildMode is one way of compiling the programs that the harness runs.
@@ -31,7 +31,7 @@ var (
 // buildCommand builds a program of this source tree's cmd folder, and returns its path.
 func buildCommand(name string) (string, error) { return buildWithMistake(name, "") }
 
-// BuildWithMistake builds the daemon with a mistake of package planted, or without for "", and returns its path.
+// BuildWithMistake builds the daemon with a mistake of package injected, or without for "", and returns its path.
 func BuildWithMistake(mistake string) (string, error) { return buildWithMistake("troupe", mistake) }
 
 // BuildWithRaceDetector builds "troupe" or "troupectl" with the race detector, and with a mistake unless that is "". It
@@ -68,7 +68,7 @@ func buildIn(mode buildMode, name, mistake string) (string, error) {
 	}
 	build := func() error {
 		if mistake != "" {
-			overlay, err := planted.Overlay(root, filepath.Dir(path), mistake)
+			overlay, err := injected.Overlay(root, filepath.Dir(path), mistake)
 			if err != nil {
 				return err
 			}

@@ -4,14 +4,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
-	"troupe/raftactor/internal/parcel"
+	"troupe/raftactor/internal/forwarding"
 )
 
 // A proposal waits in its peer's mailbox while the connection is slow or missing. If its caller leaves meanwhile, it
 // goes back to raft instead of to the peer. The callers are asked right before a stream or a request takes the bytes.
 
 // Forward is Send for a MsgProp with its callers. It implements raftactor.Transport.
-func (t *Transport) Forward(proposal parcel.Parcel) {
+func (t *Transport) Forward(proposal forwarding.Parcel) {
 	to := proto.MemberID(proposal.Message.GetTo())
 	if p := t.peer(to); p == nil || !p.enqueue(outgoing(proposal)) {
 		t.undelivered(proposal.Message)
@@ -20,7 +20,7 @@ func (t *Transport) Forward(proposal parcel.Parcel) {
 }
 
 // withoutAbandoned returns to raft the entries whose callers have left. If that is all, the result has no message.
-func (t *Transport) withoutAbandoned(p parcel.Parcel) parcel.Parcel {
+func (t *Transport) withoutAbandoned(p forwarding.Parcel) forwarding.Parcel {
 	wanted, abandoned := p.Split()
 	if abandoned != nil {
 		t.undelivered(abandoned)
@@ -29,14 +29,14 @@ func (t *Transport) withoutAbandoned(p parcel.Parcel) parcel.Parcel {
 }
 
 // addWanted adds to a stream's buffer what is still wanted of a message.
-func (s *sender) addWanted(w *streamWriter, p parcel.Parcel) {
+func (s *sender) addWanted(w *streamWriter, p forwarding.Parcel) {
 	if m := s.t.withoutAbandoned(p).Message; m != nil {
 		w.add(m)
 	}
 }
 
 // callerIndex finds the callers of entries again after the pipeline has joined their messages.
-type callerIndex map[*raftpb.Entry]parcel.Caller
+type callerIndex map[*raftpb.Entry]forwarding.Caller
 
 func indexCallers(batch []outgoing) callerIndex {
 	index := callerIndex{}
@@ -48,8 +48,8 @@ func indexCallers(batch []outgoing) callerIndex {
 	return index
 }
 
-func (index callerIndex) parcelOf(m *raftpb.Message) parcel.Parcel {
-	p := parcel.Parcel{Message: m}
+func (index callerIndex) parcelOf(m *raftpb.Message) forwarding.Parcel {
+	p := forwarding.Parcel{Message: m}
 	if m.GetType() == raftpb.MsgProp {
 		for _, e := range m.GetEntries() {
 			p.Callers = append(p.Callers, index[e])

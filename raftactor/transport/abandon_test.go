@@ -10,7 +10,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/raftactor/internal/parcel"
+	"troupe/raftactor/internal/forwarding"
 	"troupe/raftactor/transport/internal/codec"
 )
 
@@ -31,9 +31,9 @@ func (c *leavingCaller) Err() error {
 }
 
 // oldAndOther is a proposal of two writes. Only the first has a caller.
-func oldAndOther(caller parcel.Caller) parcel.Parcel {
-	return parcel.Parcel{Message: message(raftpb.MsgProp, 1, 2, []byte("old"), []byte("other")),
-		Callers: []parcel.Caller{caller, nil}}
+func oldAndOther(caller forwarding.Caller) forwarding.Parcel {
+	return forwarding.Parcel{Message: message(raftpb.MsgProp, 1, 2, []byte("old"), []byte("other")),
+		Callers: []forwarding.Caller{caller, nil}}
 }
 
 func wantProposal(t *testing.T, got *raftpb.Message, values ...string) {

@@ -18,7 +18,7 @@ import (
 
 	"troupe/actors"
 	"troupe/proto"
-	"troupe/raftactor/internal/parcel"
+	"troupe/raftactor/internal/forwarding"
 	"troupe/raftactor/transport/internal/codec"
 )
 
@@ -101,7 +101,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex)
 
 // startPost posts m in the background, and then frees the slot that the caller took. written is closed no later than
 // done.
-func (s *sender) startPost(ctx context.Context, m parcel.Parcel) (written, done chan struct{}) {
+func (s *sender) startPost(ctx context.Context, m forwarding.Parcel) (written, done chan struct{}) {
 	written, done = make(chan struct{}), make(chan struct{})
 	wrote := sync.OnceFunc(func() { close(written) })
 	go func() {
@@ -128,7 +128,7 @@ func (s *sender) startPost(ctx context.Context, m parcel.Parcel) (written, done 
 var errCallerLeft = errors.New("a proposal's caller has left")
 
 // post makes one request. The result is nil if the peer took the message.
-func (p *peer) post(ctx context.Context, wanted parcel.Parcel, wrote func()) error {
+func (p *peer) post(ctx context.Context, wanted forwarding.Parcel, wrote func()) error {
 	m := wanted.Message
 	data, err := pb.Marshal(m)
 	actors.Must(err == nil, "encode raft message: %v", err)

@@ -4,12 +4,12 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/actors"
-	"troupe/raftactor/internal/parcel"
+	"troupe/raftactor/internal/forwarding"
 	"troupe/raftactor/transport/internal/codec"
 )
 
 // outgoing is a message in a peer's mailbox. The zero value asks for a link heartbeat.
-type outgoing parcel.Parcel
+type outgoing forwarding.Parcel
 
 // Size estimates the encoded size.
 func (o outgoing) Size() int {
@@ -72,7 +72,7 @@ func (s *sender) Handle(_ actors.Self[outgoing], batch []outgoing) {
 func (s *sender) sendByStream(w *streamWriter, batch []outgoing) {
 	for _, o := range batch {
 		if o.Message != nil {
-			s.addWanted(w, parcel.Parcel(o))
+			s.addWanted(w, forwarding.Parcel(o))
 		} else {
 			w.addHeartbeat()
 		}

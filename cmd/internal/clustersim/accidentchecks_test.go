@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -74,7 +74,7 @@ func (p *process) noteRestored(id proto.ClusterID, database []byte, confirming t
 	}
 }
 
-func (p *process) noteArchived(v *volume, head *archive.Header) {
+func (p *process) noteArchived(v *volume, head *continuous.Header) {
 	w, h := p.w, p.history(p.troupe.Meta.Cluster)
 	if since, ok := w.supersededSince(h, v); ok && since < p.startedAt {
 		w.fail(supersededStays, "%s adds %s to the archive", p.Name, head.Name)
@@ -186,7 +186,7 @@ func (p *process) checkAcknowledged(written write) {
 // archivesRestore reports whether the latest moment of every archive at home can be restored.
 func (w *world) archivesRestore() bool {
 	for _, m := range w.accidents.home {
-		r := replay.Replayer{Archive: archive.Archive{Store: w.volume(m)}}
+		r := replay.Replayer{Archive: continuous.Archive{Store: w.volume(m)}}
 		chains := must(r.Archive.Chains(context.Background()))
 		if _, err := r.Choose(context.Background(), chains, replay.Target{}); err != nil && m.process.archives() {
 			return false

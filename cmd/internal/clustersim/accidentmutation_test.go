@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/backupactor"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/node"
 	"troupe/cmd/node/autobootstrap"
@@ -56,12 +56,12 @@ func (p *process) mutateStart(cfg *node.Config, s *node.Simulation) {
 			s.Store = unlistedStore{bucketClient{p}}
 		}
 	case writerUnchecked:
-		s.Archive = func(cfg archiveactor.Config) archiveactor.Config {
+		s.Archive = func(cfg backupactor.Config) backupactor.Config {
 			cfg.CheckHistory = nil
 			return p.wireArchive(cfg)
 		}
 	case ownerUnchecked:
-		s.Archive = func(cfg archiveactor.Config) archiveactor.Config {
+		s.Archive = func(cfg backupactor.Config) backupactor.Config {
 			if p.w.isDrill(p.member) {
 				cfg.Ownership = nil
 			}

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/node"
@@ -100,9 +100,9 @@ func (p *process) accidentFlags() node.Config {
 		cfg.InitialClusterToken += w.accidents.drill.tokenSuffix
 		cfg.InitialRestore.Moment = "latest"
 		if w.accidents.drill.twin { // with a chosen chain it goes on serving when its original writes
-			a := archive.Archive{Store: p.mountPoint}
+			a := continuous.Archive{Store: p.mountPoint}
 			heads := must(a.Heads(context.Background(), must(a.ChainNames(context.Background()))))
-			cfg.InitialRestore.Chain = archive.LastWritten(heads).Name
+			cfg.InitialRestore.Chain = continuous.LastWritten(heads).Name
 		}
 	} else if p.archives() {
 		cfg.InitialRestore.Moment, cfg.InitialRestore.Chain = w.accidents.restore, w.accidents.chain
@@ -122,7 +122,7 @@ func (p *process) install(plan replay.Plan, o snapshotfile.RestoreOptions, finis
 	w := p.w
 	w.note("restore begun", p.member)
 	var database storeactor.File
-	r := replay.Replayer{Archive: archive.Archive{Store: w.volume(p.member)}, Now: w.clock.Now,
+	r := replay.Replayer{Archive: continuous.Archive{Store: w.volume(p.member)}, Now: w.clock.Now,
 		OpenFile: func(path string) (_ storeactor.File, err error) {
 			database, err = openModel(path)
 			return database, err

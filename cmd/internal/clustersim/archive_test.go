@@ -14,8 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"troupe/cmd/internal/backup/archive"
-	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/backupactor"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/internal/backup/snapshotactor"
 	"troupe/proto"
@@ -39,7 +39,7 @@ func (w *world) configureArchive(seed uint64) {
 	w.archive.shared, w.archive.glitchOdds = newVolume(), 60
 }
 
-func (p *process) wireArchive(cfg archiveactor.Config) archiveactor.Config {
+func (p *process) wireArchive(cfg backupactor.Config) backupactor.Config {
 	cfg.Store, cfg.Source = bucketClient{p}, archiveSource{cfg.Source, p}
 	cfg.ChainList, cfg.OriginFile = smallFile{p, &p.chainList}, smallFile{p, &p.originFile}
 	cfg.MemoryFile = smallFile{p, &p.memoryFile}
@@ -68,7 +68,7 @@ func (f smallFile) Write(_ context.Context, text []byte) error {
 
 // archiveSource is the daemon's source, with snapshots that are model databases.
 type archiveSource struct {
-	archiveactor.Source
+	backupactor.Source
 	p *process
 }
 
@@ -141,8 +141,8 @@ func (w *world) outliveRetention() {
 }
 
 // ownChains leaves out the chains of a cluster that a restore has replaced.
-func (w *world) ownChains(chains []*archive.Chain) []*archive.Chain {
-	return slices.DeleteFunc(slices.Clone(chains), func(c *archive.Chain) bool { return w.isEarlier(c.Series) })
+func (w *world) ownChains(chains []*continuous.Chain) []*continuous.Chain {
+	return slices.DeleteFunc(slices.Clone(chains), func(c *continuous.Chain) bool { return w.isEarlier(c.Series) })
 }
 
 func (w *world) isEarlier(series string) bool {
@@ -150,15 +150,15 @@ func (w *world) isEarlier(series string) bool {
 }
 
 func (w *world) archiveReaches(index proto.Index) error {
-	chains, err := archive.Archive{Store: w.archive.shared}.Chains(context.Background())
+	chains, err := continuous.Archive{Store: w.archive.shared}.Chains(context.Background())
 	if err != nil {
 		return err
 	}
 	chains = w.ownChains(chains)
 	err = errors.New("there is no chain")
 	// A member that has never joined a chain, and cannot check it, begins a series of its own.
-	for _, history := range archive.Histories(chains) {
-		var last *archive.Span
+	for _, history := range continuous.Histories(chains) {
+		var last *continuous.Span
 		if _, last, err = history.Latest(); err != nil {
 			continue
 		}
@@ -174,7 +174,7 @@ func (w *world) archiveReaches(index proto.Index) error {
 // last step, because a replay has goroutines of its own.
 func (w *world) checkArchive(scratchDir string) {
 	ctx, path := context.Background(), filepath.Join(scratchDir, "db")
-	replayer := replay.Replayer{Archive: archive.Archive{Store: w.archive.shared, Identities: w.identities(allKeys)},
+	replayer := replay.Replayer{Archive: continuous.Archive{Store: w.archive.shared, Identities: w.identities(allKeys)},
 		OpenFile: openModel, Now: w.clock.Now}
 	chains, err := replayer.Archive.Chains(ctx)
 	if err != nil {
@@ -185,7 +185,7 @@ func (w *world) checkArchive(scratchDir string) {
 	}
 	for _, chain := range chains {
 		fromStray := func(err error) bool { // what a stray refers to is in another store, and readers are right to say so
-			return isAny(err, []error{archive.ErrMissing, archive.ErrForeign}) &&
+			return isAny(err, []error{continuous.ErrMissing, continuous.ErrForeign}) &&
 				w.excused(strayObject, w.archive.shared.hasStray(chain.Name))
 		}
 		replayer.Warn = func(err error) {
@@ -199,7 +199,7 @@ func (w *world) checkArchive(scratchDir string) {
 		for _, span := range chain.Spans {
 			between := span.From.Index + proto.Index(w.random.Uint64N(uint64(span.To.Index-span.From.Index+1)))
 			for _, index := range []proto.Index{span.To.Index, between} {
-				got, err := w.restoreExactly(replayer, []*archive.Chain{chain}, replay.Target{Index: index}, path)
+				got, err := w.restoreExactly(replayer, []*continuous.Chain{chain}, replay.Target{Index: index}, path)
 				if err != nil || got.Index != index {
 					w.fail(archiveRestores, "%s at index %d gives index %d: %v", chain.Name, index, got.Index, err)
 				}
@@ -215,12 +215,12 @@ func (w *world) checkArchive(scratchDir string) {
 }
 
 // restoreExactly restores a target, and compares the database with the model at the moment that the restore names.
-func (w *world) restoreExactly(r replay.Replayer, chains []*archive.Chain, t replay.Target, path string) (
-	archive.Moment, error) {
+func (w *world) restoreExactly(r replay.Replayer, chains []*continuous.Chain, t replay.Target, path string) (
+	continuous.Moment, error) {
 	ctx := context.Background()
 	plan, err := r.Choose(ctx, chains, t)
 	if err != nil {
-		return archive.Moment{}, err
+		return continuous.Moment{}, err
 	}
 	keys := keyspace{}
 	var state *storeactor.State
@@ -232,7 +232,7 @@ func (w *world) restoreExactly(r replay.Replayer, chains []*archive.Chain, t rep
 		})
 	})
 	if err != nil {
-		return archive.Moment{}, err
+		return continuous.Moment{}, err
 	}
 	log, at := w.log, result.Moment
 	if w.isEarlier(result.Series) {

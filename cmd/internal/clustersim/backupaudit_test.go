@@ -14,7 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/proto"
@@ -88,7 +88,7 @@ type audit struct {
 type volumeCopy struct {
 	storetest.Memory
 	// chains is nil after a change.
-	chains []*archive.Chain
+	chains []*continuous.Chain
 	// stored says when each object was created.
 	stored map[string]time.Duration
 }
@@ -120,17 +120,17 @@ func (a *audit) copyOf(v *volume) *volumeCopy {
 	return a.copies[v]
 }
 
-func (a *audit) chainsOf(v *volume) []*archive.Chain {
+func (a *audit) chainsOf(v *volume) []*continuous.Chain {
 	c := a.copyOf(v)
 	if c.chains == nil {
-		c.chains, _ = archive.Archive{Store: c}.Chains(context.Background()) // a store in memory does not fail
+		c.chains, _ = continuous.Archive{Store: c}.Chains(context.Background()) // a store in memory does not fail
 	}
 	return c.chains
 }
 
 func (a *audit) replayer(v *volume, keys keySet) replay.Replayer {
 	now := a.began.Add(a.at)
-	return replay.Replayer{Archive: archive.Archive{Store: a.copyOf(v), Identities: a.identities(keys)},
+	return replay.Replayer{Archive: continuous.Archive{Store: a.copyOf(v), Identities: a.identities(keys)},
 		OpenFile: openModel, Now: func() time.Time { return now }}
 }
 
@@ -275,13 +275,13 @@ func (w *world) oneKeyOf(set keySet) keySet {
 
 func (a *audit) checkReport(r report, v *volume, key keySet) error {
 	// The age of a segment that a member finds is known only from its writer's clock.
-	had := a.revisionAt(a.at - r.age - archive.ClockTolerance)
+	had := a.revisionAt(a.at - r.age - continuous.ClockTolerance)
 	if r.revision < had && !a.excused(misleadingClock, a.at >= a.backups.firstWrongClock) {
 		return fmt.Errorf("the cluster had revision %d by then", had)
 	}
 	err := errors.New("there is no chain")
-	for _, h := range archive.Histories(a.ownChains(a.chainsOf(v))) {
-		var got archive.Moment
+	for _, h := range continuous.Histories(a.ownChains(a.chainsOf(v))) {
+		var got continuous.Moment
 		got, err = a.restoreExactly(a.replayer(v, key), h, replay.Target{Revision: r.revision}, a.path)
 		if err == nil && got.Revision != r.revision {
 			return fmt.Errorf("the restore has %v", got)
@@ -337,7 +337,7 @@ func (w *world) checkBackupRecovery() {
 }
 
 // beganUnderWrongClock reports whether the chains' origin is dated before its entry was applied.
-func (a *audit) beganUnderWrongClock(h archive.History) bool {
+func (a *audit) beganUnderWrongClock(h continuous.History) bool {
 	at := h.Origin().At
-	return at.Time.Before(a.began.Add(a.log[at.Index].time - archive.ClockTolerance))
+	return at.Time.Before(a.began.Add(a.log[at.Index].time - continuous.ClockTolerance))
 }

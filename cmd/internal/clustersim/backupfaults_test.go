@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	// backupFaultsPerRun come backupFaultPause/2 apart on average. Runs are much longer than archive.ClockTolerance, or
+	// backupFaultsPerRun come backupFaultPause/2 apart on average. Runs are much longer than continuous.ClockTolerance, or
 	// every answer for a time would be within it.
 	backupFaultsPerRun = 8
 	backupFaultPause   = 10 * time.Second

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 )
 
@@ -65,7 +65,7 @@ func (a *audit) checkTime(v *volume, t, delay time.Duration) {
 	r, now := a.replayer(v, allKeys), a.began.Add(a.at+delay)
 	r.Now = func() time.Time { return now }
 	got, err := a.restoreTime(r, v, t)
-	low, high := a.revisionAt(t-archive.ClockTolerance), a.revisionAt(t+archive.ClockTolerance)
+	low, high := a.revisionAt(t-continuous.ClockTolerance), a.revisionAt(t+continuous.ClockTolerance)
 	unsure, isUnsure := errors.AsType[*replay.UnsureError](err)
 	clocks := rightClocks
 	if a.at >= a.backups.firstWrongClock {
@@ -93,9 +93,9 @@ func isUncovered(err error) bool {
 
 // spanned reports whether a span reaches well beyond both sides of a time.
 func (a *audit) spanned(v *volume, t time.Duration) bool {
-	return slices.ContainsFunc(a.ownChains(a.chainsOf(v)), func(c *archive.Chain) bool {
-		return slices.ContainsFunc(c.Spans, func(s archive.Span) bool {
-			return s.From.Time.Sub(a.began) < t-archive.ClockTolerance && a.log[s.To.Index].time > t+archive.ClockTolerance
+	return slices.ContainsFunc(a.ownChains(a.chainsOf(v)), func(c *continuous.Chain) bool {
+		return slices.ContainsFunc(c.Spans, func(s continuous.Span) bool {
+			return s.From.Time.Sub(a.began) < t-continuous.ClockTolerance && a.log[s.To.Index].time > t+continuous.ClockTolerance
 		})
 	})
 }
@@ -104,11 +104,11 @@ func (a *audit) spanned(v *volume, t time.Duration) bool {
 // with right ones and some downtime would have written. A time that lies in a run with the right clock is never
 // excused.
 func (a *audit) looksLikeDowntime(v *volume, r replay.Replayer, t time.Duration) bool {
-	return slices.ContainsFunc(archive.Histories(a.ownChains(a.chainsOf(v))), func(h archive.History) bool {
+	return slices.ContainsFunc(continuous.Histories(a.ownChains(a.chainsOf(v))), func(h continuous.History) bool {
 		runs, _ := r.Timeline(context.Background(), h, math.MaxInt) // a store in memory does not fail
 		wrong, end := false, time.Time{}
 		for _, run := range runs {
-			stored := a.copyOf(v).stored[archive.SegmentName(run.Chain.Name, run.Last)]
+			stored := a.copyOf(v).stored[continuous.SegmentName(run.Chain.Name, run.Last)]
 			at := run.To.Time.Sub(a.began)
 			right := a.log[run.To.Index].time-time.Second <= at && at <= stored+time.Second
 			switch {

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 )
@@ -158,7 +158,7 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 		w.note("archive name taken", c.p.member)
 		return err
 	}
-	head, err := archive.Archive{Store: v}.Head(ctx, chain)
+	head, err := continuous.Archive{Store: v}.Head(ctx, chain)
 	if err != nil {
 		w.fail(archiveRestores, "after %s: %v", name, err)
 		return err

@@ -88,7 +88,7 @@
 //
 //   - The revision that a member's metrics report as restorable restores the model's state, with any one of its keys.
 //     Unless a clock has been wrong, the reported age is not too low.
-//   - A restore by time gives the state of that time, within archive.ClockTolerance, or names revisions that include
+//   - A restore by time gives the state of that time, within continuous.ClockTolerance, or names revisions that include
 //     it, or says that the backup does not cover it. With right clocks, it says that only outside the spans, a calm
 //     time is restored exactly, and exact answers outnumber unsure ones by four to one.
 //   - No deletion removes the newest moment, or one within the longest retention that the members have published.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 )
 
 // drill is a cluster of one that restores the archive at home, and keeps its --backup-url.
@@ -61,9 +61,9 @@ func (w *world) practiseRestore() {
 
 // practiseAsTwin leaves the drill running, and lets it restart, while its original first writes and then falls silent.
 func (w *world) practiseAsTwin(m *member) {
-	a := archive.Archive{Store: m.mountPoint}
+	a := continuous.Archive{Store: m.mountPoint}
 	recordDrill := func(fingerprint string) (recorded bool) {
-		check(a.UpdateOwner(context.Background(), nil, func(o *archive.Owner) (bool, error) {
+		check(a.UpdateOwner(context.Background(), nil, func(o *continuous.Owner) (bool, error) {
 			if recorded = o.Members != nil; recorded {
 				o.Members[m.Name] = fingerprint
 			}
@@ -73,7 +73,7 @@ func (w *world) practiseAsTwin(m *member) {
 	}
 	ends := func() map[string]uint64 {
 		names := must(a.ChainNames(context.Background()))
-		return archive.LastSegments(must(a.Heads(context.Background(), names)))
+		return continuous.LastSegments(must(a.Heads(context.Background(), names)))
 	}
 	grows := func() bool {
 		before := ends()
@@ -83,11 +83,11 @@ func (w *world) practiseAsTwin(m *member) {
 		text, err := m.disk.Open(dataDir + "/member/backup-wait")
 		return err == nil && bytes.Contains(must(io.ReadAll(io.NewSectionReader(text, 0, 1<<16))), []byte(`"heads"`))
 	}
-	if grows() && recordDrill(archive.Fingerprint(w.cfg.InitialClusterToken, m.PeerURLs)) {
+	if grows() && recordDrill(continuous.Fingerprint(w.cfg.InitialClusterToken, m.PeerURLs)) {
 		w.start(m)
 		if w.eventually(20*time.Second, waits) && grows() {
 			w.note("drill with the flags of its original", m)
-			silence := archive.Silence(w.cfg.Archive.FlushInterval) + 20*time.Second
+			silence := continuous.Silence(w.cfg.Archive.FlushInterval) + 20*time.Second
 			for _, original := range w.accidents.home {
 				original.process.exit(false, silence)
 			}
@@ -105,13 +105,13 @@ func (w *world) practiseAsTwin(m *member) {
 // ownerSilence shortens the wait of a real restore in two runs of three, so that later accidents meet its chain.
 func (p *process) ownerSilence(flush time.Duration) time.Duration {
 	if p.w.isDrill(p.member) || p.w.accidents.waitsInFull {
-		return archive.Silence(flush)
+		return continuous.Silence(flush)
 	}
 	return flush
 }
 
 func (p *process) checkDrillCreated(name string) {
-	if p.w.isDrill(p.member) && name != archive.MarkerName {
+	if p.w.isDrill(p.member) && name != continuous.MarkerName {
 		p.w.fail(drillHarmless, "%s has stored %s", p.Name, name)
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	gproto "google.golang.org/protobuf/proto"
 
-	"troupe/cmd/internal/backup/archive"
-	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/backupactor"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/proto"
@@ -147,7 +147,7 @@ func (s archiveSource) Read(ctx context.Context, after, through proto.Index) ([]
 }
 
 // Policy lets a mutated member cut the other members' retentions, as it cuts its own.
-func (s archiveSource) Policy() archiveactor.Policy {
+func (s archiveSource) Policy() backupactor.Policy {
 	policy := s.Source.Policy()
 	for i := 0; s.p.w.bug == shortRetention && i < len(policy.OtherRetentions); i++ {
 		policy.OtherRetentions[i].Age /= 4
@@ -156,7 +156,7 @@ func (s archiveSource) Policy() archiveactor.Policy {
 }
 
 // mutateArchive applies the mutations of the archive's settings and store.
-func (p *process) mutateArchive(cfg archiveactor.Config) archiveactor.Config {
+func (p *process) mutateArchive(cfg backupactor.Config) backupactor.Config {
 	switch p.w.bug {
 	case staleKey:
 		for i, r := range cfg.Recipients {
@@ -178,7 +178,7 @@ type misnamedKey struct {
 func (k misnamedKey) String() string { return k.name }
 
 // restoreTime restores a true time. A mutated reader takes the last moment that an unsure one could mean.
-func (a *audit) restoreTime(r replay.Replayer, v *volume, t time.Duration) (archive.Moment, error) {
+func (a *audit) restoreTime(r replay.Replayer, v *volume, t time.Duration) (continuous.Moment, error) {
 	got, err := a.restoreExactly(r, a.chainsOf(v), replay.Target{Time: a.began.Add(t)}, a.path)
 	if unsure, ok := errors.AsType[*replay.UnsureError](err); ok && a.bug == guessedTime {
 		return unsure.High, nil

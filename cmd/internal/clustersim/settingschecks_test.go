@@ -11,7 +11,7 @@ import (
 
 	"filippo.io/age"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 )
 
@@ -100,7 +100,7 @@ func (w *world) vote(s *sharedSettings) {
 // keysNamed returns the keys that have these IDs.
 func (w *world) keysNamed(ids []string) (set keySet) {
 	for i := 0; w.backups != nil && i < keyCount; i++ {
-		if slices.Contains(ids, archive.KeyIDs([]age.Recipient{w.backups.keys[i].Recipient()})[0]) {
+		if slices.Contains(ids, continuous.KeyIDs([]age.Recipient{w.backups.keys[i].Recipient()})[0]) {
 			set |= 1 << i
 		}
 	}
@@ -108,7 +108,7 @@ func (w *world) keysNamed(ids []string) (set keySet) {
 }
 
 // headerOf returns an empty header for an object without one.
-func headerOf(object []byte) (h archive.Header) {
+func headerOf(object []byte) (h continuous.Header) {
 	if lines := bytes.SplitN(object, []byte("\n"), 3); len(lines) == 3 {
 		_ = json.Unmarshal(lines[1], &h)
 	}

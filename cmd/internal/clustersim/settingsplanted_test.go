@@ -7,7 +7,7 @@ import "testing"
 const (
 	keyRules        = "raftactor/internal/membership/backupkeys.go"
 	revocationRules = "cmd/node/internal/revocations/plan.go"
-	archiveActor    = "cmd/internal/backup/archiveactor/"
+	archiveActor    = "cmd/internal/backup/backupactor/"
 )
 
 // settingsMistakes are for TestSettings. The rules for etcd and earlier releases have a model in package protections.

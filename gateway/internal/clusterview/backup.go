@@ -3,7 +3,7 @@ package clusterview
 import (
 	"strings"
 
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 // Backup is the state of the continuous backup. It is no part of Problems, because the cluster serves without it.
@@ -28,16 +28,16 @@ func (b *Backup) Warns() bool { return b.Stale || b.Incomplete || len(b.Failing)
 
 // describeBackup returns nil if no member that answered has --backup-url.
 func describeBackup(answers []*answer) *Backup {
-	var members []archivehealth.Member
+	var members []backuphealth.Member
 	for _, a := range answers {
 		if report := a.status.Archive; report != nil {
-			members = append(members, archivehealth.Member{Name: Name(&a.member), Report: *report})
+			members = append(members, backuphealth.Member{Name: Name(&a.member), Report: *report})
 		}
 	}
 	if len(members) == 0 {
 		return nil
 	}
-	s := archivehealth.Summarize(members)
+	s := backuphealth.Summarize(members)
 	b := &Backup{Writer: known(s.Writer), Stale: s.Stale, Failing: s.Failing, Line: "Continuous backup"}
 	if s.Restorable {
 		b.Revision, b.AgeSeconds, b.CheckAgeSeconds = &s.Revision, new(s.Age.Seconds()), s.CheckAge.Seconds()

@@ -5,15 +5,15 @@ import (
 	"encoding/json"
 	"net/http"
 
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 // Archive is the continuous backup of a member.
 type Archive interface {
 	// Report never waits.
-	Report() archivehealth.Report
+	Report() backuphealth.Report
 	// TakeBase returns once a base that began after the call is complete. The base goes on if ctx ends.
-	TakeBase(ctx context.Context) (archivehealth.Base, error)
+	TakeBase(ctx context.Context) (backuphealth.Base, error)
 }
 
 // RegisterBackup adds the routes of the continuous backup. Serve mux through Restrict. archive is nil without
@@ -29,12 +29,12 @@ func (p *Pages) RegisterBackup(mux *http.ServeMux, archive Archive) {
 			serve(w, r)
 		}))
 	}
-	handle(http.MethodGet, archivehealth.StatusPath, func(w http.ResponseWriter, _ *http.Request) {
+	handle(http.MethodGet, backuphealth.StatusPath, func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(archive.Report())
 	})
-	handle(http.MethodPost, archivehealth.BasePath, func(w http.ResponseWriter, r *http.Request) {
+	handle(http.MethodPost, backuphealth.BasePath, func(w http.ResponseWriter, r *http.Request) {
 		login, _, _ := r.BasicAuth()
-		p.cfg.Guard.RecordMaintenance(withCredentials(r.Context(), r), archivehealth.BasePath, login)
+		p.cfg.Guard.RecordMaintenance(withCredentials(r.Context(), r), backuphealth.BasePath, login)
 		base, err := archive.TakeBase(r.Context())
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)

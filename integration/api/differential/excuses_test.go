@@ -6,10 +6,10 @@ import (
 	"os"
 	"testing"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
-var excuses excuse.List
+var excuses exception.List
 
 // The deliberate differences from etcd, which are no limits of troupe. List a new one in manual_test.go too.
 var (

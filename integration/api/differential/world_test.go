@@ -21,7 +21,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe/integration/harness"
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 const (
@@ -87,7 +87,7 @@ type counters struct {
 	scripts, steps, refused, events, restarts int
 	snapshots, records                        int // compared, with the records in them
 	used                                      map[string]int
-	excused                                   excuse.Tally
+	excused                                   exception.Tally
 	// outcomes counts what etcd said: how well the generator aims.
 	outcomes map[string]int
 }

@@ -4,14 +4,14 @@ import (
 	"os"
 	"testing"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 	"troupe/integration/internal/history"
 )
 
 var (
-	excuses excuse.List
+	excuses exception.List
 	// excused counts for all plans of the process, and includes the excuses of package history.
-	excused excuse.Tally
+	excused exception.Tally
 )
 
 // Limits of troupe.
@@ -48,7 +48,7 @@ var (
 )
 
 // without leaves out the violations of some guarantees, and counts each as a use of an excuse.
-func without(verdict history.Verdict, e excuse.Excuse, guarantees ...history.Guarantee) history.Verdict {
+func without(verdict history.Verdict, e exception.Excuse, guarantees ...history.Guarantee) history.Verdict {
 	rest := verdict.Without(guarantees...)
 	excused.Add(e, len(verdict.Violations)-len(rest.Violations))
 	return rest

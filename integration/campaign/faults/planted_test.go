@@ -10,7 +10,7 @@ import (
 	"troupe/integration/clustertest"
 	"troupe/integration/harness"
 	"troupe/integration/internal/history"
-	"troupe/integration/internal/planted"
+	"troupe/integration/internal/injected"
 )
 
 // plantedRounds bounds how often each fault is tried against one mistake.
@@ -18,7 +18,7 @@ const plantedRounds = 4
 
 // TestPlantedMistakes runs the preset "guarantees" on a daemon with one mistake, until the checker finds it.
 func TestPlantedMistakes(t *testing.T) {
-	for _, mistake := range planted.Mistakes {
+	for _, mistake := range injected.Mistakes {
 		t.Run(mistake.Name, func(t *testing.T) {
 			program, err := harness.BuildWithMistake(mistake.Name)
 			if err != nil {

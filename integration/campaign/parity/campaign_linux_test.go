@@ -19,7 +19,7 @@ import (
 
 	"troupe/integration/harness"
 	"troupe/integration/harness/cgroup"
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 var (
@@ -48,7 +48,7 @@ type campaign struct {
 	*testing.T
 	slots   *semaphore.Weighted
 	dir     string
-	excused *excuse.Tally
+	excused *exception.Tally
 }
 
 func TestParity(t *testing.T) {
@@ -58,7 +58,7 @@ func TestParity(t *testing.T) {
 	if _, err := harness.BinaryPath(harness.Troupe); err != nil {
 		t.Fatal(err)
 	}
-	c := campaign{t, semaphore.NewWeighted(*parallel), logDir(t), new(excuse.Tally)}
+	c := campaign{t, semaphore.NewWeighted(*parallel), logDir(t), new(exception.Tally)}
 	t.Log("values are troupe / etcd, once for each run")
 	var all sync.WaitGroup
 	var mu sync.Mutex

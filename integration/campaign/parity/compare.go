@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 // Row is something that a run measures. Less is better.
@@ -87,9 +87,9 @@ func (s *Scenario) Listed(faults time.Duration) map[Row]float64 {
 }
 
 // Worse returns the rows in which troupe did worse.
-func (p Pair) Worse() []Row { return p.worse(new(excuse.Tally)) }
+func (p Pair) Worse() []Row { return p.worse(new(exception.Tally)) }
 
-func (p Pair) worse(excused *excuse.Tally) (rows []Row) {
+func (p Pair) worse(excused *exception.Tally) (rows []Row) {
 	for _, m := range margins {
 		ours := p.Troupe.Values[m.row]
 		theirs, measured := p.Etcd.Values[m.row]

@@ -1,8 +1,8 @@
 package parity
 
-import "troupe/integration/internal/excuse"
+import "troupe/integration/internal/exception"
 
-var excuses excuse.List
+var excuses exception.List
 
 // A deliberate difference from etcd.
 var (

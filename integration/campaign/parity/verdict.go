@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"slices"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 // verdict is the result of one scenario.
@@ -20,8 +20,8 @@ const (
 )
 
 // dropIncomparable takes the rows that say nothing in a scenario out of the comparison.
-func (p Pair) dropIncomparable(s *Scenario, isFixed bool, excused *excuse.Tally) {
-	drop := func(e excuse.Excuse, rows ...Row) {
+func (p Pair) dropIncomparable(s *Scenario, isFixed bool, excused *exception.Tally) {
+	drop := func(e exception.Excuse, rows ...Row) {
 		for _, row := range rows {
 			excused.If(e, slices.Contains(p.Worse(), row))
 			delete(p.Etcd.Values, row)
@@ -46,7 +46,7 @@ func needsRepeat(pairs []Pair, repeats int) bool {
 }
 
 // judge returns the verdict on the runs of one scenario, and the rows that differed.
-func judge(pairs []Pair, excused *excuse.Tally) (verdict, []Row) {
+func judge(pairs []Pair, excused *exception.Tally) (verdict, []Row) {
 	rows := pairs[0].worse(excused)
 	last := pairs[len(pairs)-1]
 	switch repeated := Repeated(pairs); {

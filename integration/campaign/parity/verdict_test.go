@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 func TestExcuses_QuoteTheirLimits(t *testing.T) {
@@ -15,7 +15,7 @@ func TestExcuses_QuoteTheirLimits(t *testing.T) {
 }
 
 func TestVerdicts_ACampaignThatJudgesNothingFails(t *testing.T) {
-	var excused excuse.Tally
+	var excused exception.Tally
 	all := verdicts{verdictNotRun: 1}
 	for _, starved := range []bool{true, true, false} {
 		p := pair(values{Elections: 0}, values{Elections: 0})
@@ -32,7 +32,7 @@ func TestVerdicts_ACampaignThatJudgesNothingFails(t *testing.T) {
 }
 
 func TestJudge_CountsOnlyExcusesThatHideADifference(t *testing.T) {
-	var excused excuse.Tally
+	var excused exception.Tally
 	p := pair(values{ReadLatency: 900, WriteLatency: 5}, values{ReadLatency: 5, WriteLatency: 5})
 	p.dropIncomparable(&Scenario{}, true, &excused)
 	if v, _ := judge([]Pair{p}, &excused); v != verdictNoWorse || excused.Uses()[failuresOnly] != 1 {
@@ -53,7 +53,7 @@ func TestJudge_ExcusesNoBrokenGuarantee(t *testing.T) {
 		"only in a repeat":  {slow, broken},
 		"on a busy machine": {starved},
 	} {
-		v, rows := judge(pairs, new(excuse.Tally))
+		v, rows := judge(pairs, new(exception.Tally))
 		if v != verdictWorse || !strings.Contains(Describe(pairs, rows), "a write is lost") {
 			t.Errorf("%s: %s%s", name, v, Describe(pairs, rows))
 		}

@@ -5,7 +5,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 // checker is the state of one check.
@@ -13,7 +13,7 @@ type checker struct {
 	*history
 	scope    span
 	verdict  Verdict
-	excused  *excuse.Tally
+	excused  *exception.Tally
 	log      log
 	timeline timeline
 	gaps     gaps
@@ -34,7 +34,7 @@ func check(h *history) Verdict {
 		history: h, scope: under(h.Prefix), verdict: Verdict{Answered: map[string]int{}},
 		log: log{byRevision: map[int64][]*change{}}, writers: map[int64]*operation{},
 		candidates: candidates{byKey: map[string][]candidate{}},
-		leases:     map[int64]*lease{}, contenders: map[string][]*call{}, excused: new(excuse.Tally),
+		leases:     map[int64]*lease{}, contenders: map[string][]*call{}, excused: new(exception.Tally),
 	}
 	for _, recorded := range h.calls {
 		c.index(recorded)

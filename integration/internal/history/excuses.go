@@ -1,8 +1,8 @@
 package history
 
-import "troupe/integration/internal/excuse"
+import "troupe/integration/internal/exception"
 
-var excuses excuse.List
+var excuses exception.List
 
 // Limits of troupe.
 var (

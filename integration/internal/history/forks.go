@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 // CheckForks judges a history in which an operator may have restored a backup, or put back an old volume. The cluster
@@ -49,7 +49,8 @@ type forkChecker struct {
 
 func checkForks(h *history) Verdict {
 	c := &forkChecker{
-		history: h, verdict: Verdict{Answered: map[string]int{}, Excused: new(excuse.Tally)}, byKey: map[string][]*showing{},
+		history: h, verdict: Verdict{Answered: map[string]int{}, Excused: new(exception.Tally)},
+		byKey: map[string][]*showing{},
 	}
 	for _, recorded := range h.calls {
 		c.index(recorded)

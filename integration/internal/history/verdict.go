@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"troupe/integration/internal/excuse"
+	"troupe/integration/internal/exception"
 )
 
 // Guarantee is one item of the list in docs/concepts.md, in its words.
@@ -67,7 +67,7 @@ type Verdict struct {
 	// Events counts what watches received.
 	Events int
 	// Excused counts the cases in which the checker has accepted less.
-	Excused *excuse.Tally
+	Excused *exception.Tally
 }
 
 // Of returns the violations of one guarantee.

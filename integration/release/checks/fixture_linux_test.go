@@ -49,7 +49,7 @@ func newRepository(t *testing.T) *repository {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	r.copy("integration/internal/planted/mistakes.go", "cmd/internal/clustersim/planted_test.go",
+	r.copy("integration/internal/injected/mistakes.go", "cmd/internal/clustersim/planted_test.go",
 		"cmd/internal/clustersim/invariants_test.go")
 	r.git("init")
 	r.recordRelease()

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"troupe/integration/internal/planted"
+	"troupe/integration/internal/injected"
 )
 
 func TestRelease_HasEachPlantedMistakeInOneQuarter(t *testing.T) {
@@ -18,15 +18,15 @@ func TestRelease_HasEachPlantedMistakeInOneQuarter(t *testing.T) {
 	for seed := range 4 {
 		r.commit(fmt.Sprintf("raftactor/%d.go", seed))
 		r.write(".git/release-checks/planted.seed", fmt.Sprint(seed))
-		contains(t, r.release("", "planted"), "rotated out: ", fmt.Sprintf("of %d mistakes", len(planted.Mistakes)))
+		contains(t, r.release("", "planted"), "rotated out: ", fmt.Sprintf("of %d mistakes", len(injected.Mistakes)))
 		_, subtests, _ := strings.Cut(r.callsOf("campaign")[0].flag("run"), "/")
-		for _, mistake := range planted.Mistakes {
+		for _, mistake := range injected.Mistakes {
 			if regexp.MustCompile(subtests).MatchString(mistake.Name) {
 				runs[mistake.Name]++
 			}
 		}
 	}
-	for _, mistake := range planted.Mistakes {
+	for _, mistake := range injected.Mistakes {
 		if runs[mistake.Name] != 1 {
 			t.Errorf("%s is in %d quarters", mistake.Name, runs[mistake.Name])
 		}

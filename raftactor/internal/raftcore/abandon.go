@@ -3,7 +3,7 @@ package raftcore
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/raftactor/internal/parcel"
+	"troupe/raftactor/internal/forwarding"
 	"troupe/raftactor/internal/rafterr"
 )
 
@@ -19,17 +19,17 @@ import (
 // the entries whose callers have left.
 
 // abandoned reports whether the proposal's caller has left.
-func (m *Propose) abandoned() bool { return parcel.Left(m.Caller) }
+func (m *Propose) abandoned() bool { return forwarding.Left(m.Caller) }
 
 // ParcelOf adds the callers to a MsgProp of this turn. The entries that this member only relays have none.
-func (c *Core) ParcelOf(m *raftpb.Message) parcel.Parcel {
-	callers := make([]parcel.Caller, len(m.GetEntries()))
+func (c *Core) ParcelOf(m *raftpb.Message) forwarding.Parcel {
+	callers := make([]forwarding.Caller, len(m.GetEntries()))
 	for i, e := range m.GetEntries() {
 		if own := c.proposals.proposerOf(e); own != nil {
 			callers[i] = own.Caller
 		}
 	}
-	return parcel.Parcel{Message: m, Callers: callers}
+	return forwarding.Parcel{Message: m, Callers: callers}
 }
 
 // dropAbandoned ends a proposal of which no copy can commit. The client has counted it as failed.

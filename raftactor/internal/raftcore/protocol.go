@@ -7,9 +7,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"troupe/proto"
+	"troupe/raftactor/internal/forwarding"
 	"troupe/raftactor/internal/limits"
 	"troupe/raftactor/internal/logentry"
-	"troupe/raftactor/internal/parcel"
 	"troupe/raftactor/internal/rafterr"
 	"troupe/raftactor/internal/walactor"
 )
@@ -51,7 +51,7 @@ type Propose struct {
 	attemptTerm proto.Term
 
 	// Caller, unless it is nil, may leave. The proposal is then dropped if it is still in this member (abandon.go).
-	Caller parcel.Caller
+	Caller forwarding.Caller
 	// Tracked says that the sender bounds its requests itself.
 	Tracked bool
 	// Reserved becomes proto.Command.Reserved.

@@ -7,7 +7,7 @@ import (
 	"net/http"
 
 	"troupe/proto"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 // pathStatus is troupe's own route. etcd never calls it and answers it with 404.
@@ -49,7 +49,7 @@ type Status struct {
 	// Placement is nil unless the member leads.
 	Placement *proto.Placement `json:"placement,omitempty"`
 	// Archive is nil unless the member has --backup-url.
-	Archive *archivehealth.Report `json:"archive,omitempty"`
+	Archive *backuphealth.Report `json:"archive,omitempty"`
 }
 
 // Reporter reports the local member's status.

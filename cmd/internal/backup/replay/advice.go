@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 )
 
-func withLastMoment(err error, chain string, m archive.Moment) error {
+func withLastMoment(err error, chain string, m continuous.Moment) error {
 	return fmt.Errorf("%w\n  %s", err, lastMoment(chain, m))
 }
 
@@ -25,7 +25,7 @@ func (e withoutAdvice) Error() string {
 	return line
 }
 
-func lastMoment(chain string, m archive.Moment) string {
+func lastMoment(chain string, m continuous.Moment) string {
 	return fmt.Sprintf("the last moment that can be restored is %v: %s", m, flagsFor(chain, m.Revision))
 }
 
@@ -34,9 +34,9 @@ func flagsFor(chain string, revision proto.Revision) string {
 }
 
 // uncovered names what can be restored on either side of a target, in each series.
-func uncovered(chains []*archive.Chain, t Target) error {
+func uncovered(chains []*continuous.Chain, t Target) error {
 	var sides strings.Builder
-	for _, series := range archive.Histories(chains) {
+	for _, series := range continuous.Histories(chains) {
 		spans := spansOf(series)
 		for _, s := range slices.Backward(spans) {
 			if t.compare(s.To) > 0 {
@@ -57,12 +57,12 @@ func uncovered(chains []*archive.Chain, t Target) error {
 	if len(spansOf(chains)) == 0 {
 		sides.WriteString(": there is no usable base in " + chainNames(chains))
 	} else if sides.Len() == 0 { // only an untrusted clock puts the time into a span
-		sides.WriteString("; it has:" + Describe(archive.Histories(chains)))
+		sides.WriteString("; it has:" + Describe(continuous.Histories(chains)))
 	}
 	return errors.Join(append(faults, fmt.Errorf("the backup does not cover %v%s", t, &sides))...)
 }
 
-func chainNames(chains []*archive.Chain) string {
+func chainNames(chains []*continuous.Chain) string {
 	var names []string
 	for _, c := range chains {
 		names = append(names, "chain "+c.Name)
@@ -70,38 +70,38 @@ func chainNames(chains []*archive.Chain) string {
 	return cmp.Or(strings.Join(names, " or "), "it")
 }
 
-func ambiguous(what string, all []archive.History) error {
+func ambiguous(what string, all []continuous.History) error {
 	return fmt.Errorf("%s could be in %d different histories; choose one, here with the newest first:%s", what,
 		len(all), Describe(all))
 }
 
-var originTexts = map[archive.OriginKind]string{
-	archive.Empty:    "a cluster that was started empty beside an earlier one",
-	archive.Restored: "a cluster that was restored from a backup",
-	archive.Diverged: "a cluster that lacks writes of an earlier chain, as on reverted disks",
-	archive.Running:  "a cluster whose start was not archived",
+var originTexts = map[continuous.OriginKind]string{
+	continuous.Empty:    "a cluster that was started empty beside an earlier one",
+	continuous.Restored: "a cluster that was restored from a backup",
+	continuous.Diverged: "a cluster that lacks writes of an earlier chain, as on reverted disks",
+	continuous.Running:  "a cluster whose start was not archived",
 }
 
 // beganBefore tells a cluster that has lost its data from the one that had it. Both were empty at their start.
-func beganBefore(m archive.Moment) func(archive.History) bool {
-	return func(h archive.History) bool { return h.Origin().At.Time.Before(m.Time) }
+func beganBefore(m continuous.Moment) func(continuous.History) bool {
+	return func(h continuous.History) bool { return h.Origin().At.Time.Before(m.Time) }
 }
 
 // Describe lists histories, each on lines of its own: where it came from, and its chains, the newest first.
-func Describe(all []archive.History) string {
+func Describe(all []continuous.History) string {
 	var list strings.Builder
 	for _, h := range all {
 		origin := h.Origin()
 		text := originTexts[origin.Kind]
-		if origin.Kind == archive.Empty && !slices.ContainsFunc(all, beganBefore(origin.At)) {
+		if origin.Kind == continuous.Empty && !slices.ContainsFunc(all, beganBefore(origin.At)) {
 			text = "the first cluster, since its founding"
 		}
 		fmt.Fprintf(&list, "\n  %s", text)
 		if origin.At.Index > 0 {
 			fmt.Fprintf(&list, ", archived from %v", origin.At)
 		}
-		for _, c := range slices.SortedStableFunc(slices.Values(h), func(a, b *archive.Chain) int {
-			return cmp.Compare(archive.History{b}.End().Index, archive.History{a}.End().Index)
+		for _, c := range slices.SortedStableFunc(slices.Values(h), func(a, b *continuous.Chain) int {
+			return cmp.Compare(continuous.History{b}.End().Index, continuous.History{a}.End().Index)
 		}) {
 			fmt.Fprintf(&list, "\n    --chain %s  (series %s): ", c.Name, cmp.Or(c.Series, "unknown"))
 			if n := len(c.Spans); n > 0 {

@@ -8,13 +8,13 @@ import (
 	"os"
 	"strings"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 	"troupe/storeactor"
 )
 
 // open downloads a base to path, which must not exist, and loads it. After an error the file is gone.
-func (r Replayer) open(ctx context.Context, base *archive.Header, path string, revisionMax proto.Revision) (
+func (r Replayer) open(ctx context.Context, base *continuous.Header, path string, revisionMax proto.Revision) (
 	*Store, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
@@ -31,19 +31,19 @@ func (r Replayer) open(ctx context.Context, base *archive.Header, path string, r
 	return store, nil
 }
 
-func (r Replayer) load(base *archive.Header, path string, revisionMax proto.Revision) (*Store, error) {
+func (r Replayer) load(base *continuous.Header, path string, revisionMax proto.Revision) (*Store, error) {
 	store, err := OpenStore(path, StoreOptions{LeaseTTLMin: base.Base.LeaseTTLMin, revisionMax: revisionMax,
 		openFile: r.OpenFile})
 	if errors.Is(err, storeactor.ErrFileDamaged) {
 		cause, _, _ := strings.Cut(err.Error(), "; ") // the advice that follows is for a member
-		return nil, archive.Faulty(base.Name, archive.ErrAltered, "its database is invalid: "+cause)
+		return nil, continuous.Faulty(base.Name, continuous.ErrAltered, "its database is invalid: "+cause)
 	} else if err != nil {
 		return nil, err
 	}
 	if state, at := store.State(), base.Base.At; state.Applied != at.Index || state.Revision != at.Revision {
 		detail := fmt.Sprintf("its database has index %d and revision %d, its header %d and %d", state.Applied,
 			state.Revision, at.Index, at.Revision)
-		return nil, errors.Join(archive.Faulty(base.Name, archive.ErrAltered, detail), store.Close())
+		return nil, errors.Join(continuous.Faulty(base.Name, continuous.ErrAltered, detail), store.Close())
 	}
 	return store, nil
 }
@@ -64,7 +64,7 @@ func (r Replayer) openFirst(ctx context.Context, starts []start, path string, re
 	var faults []error
 	for _, from := range starts {
 		store, err := r.open(ctx, from.base, path, revisionMax)
-		if archive.Unusable(err) {
+		if continuous.Unusable(err) {
 			faults = append(faults, err)
 			continue
 		}
@@ -73,9 +73,9 @@ func (r Replayer) openFirst(ctx context.Context, starts []start, path string, re
 		}
 		return store, from, err
 	}
-	return nil, start{}, errors.Join(faults[:min(len(faults), archive.FaultsShownMax)]...)
+	return nil, start{}, errors.Join(faults[:min(len(faults), continuous.FaultsShownMax)]...)
 }
 
 func lacksKey(err error) bool {
-	return errors.Is(err, archive.ErrNoKey) || errors.Is(err, archive.ErrWrongKey)
+	return errors.Is(err, continuous.ErrNoKey) || errors.Is(err, continuous.ErrWrongKey)
 }

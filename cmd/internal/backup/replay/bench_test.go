@@ -13,10 +13,10 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 // BenchmarkRestore replays puts of 100 bytes to 10,000 keys, with a compaction every 50,000 entries. The peak is that
@@ -59,15 +59,15 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-func longArchive(b *testing.B, entries int) archive.Archive {
+func longArchive(b *testing.B, entries int) continuous.Archive {
 	store, err := objectstore.Open(b.TempDir(), "")
 	must(b, err)
-	h, value := archivetest.New(b, store, 1), strings.Repeat("v", 100)
+	h, value := backuptest.New(b, store, 1), strings.Repeat("v", 100)
 	h.Base()
 	requests := make([]*request, 10_000)
 	for done := 0; done < entries; done += len(requests) {
 		for i := range requests {
-			requests[i] = archivetest.Put(fmt.Sprintf("/key/%08d", i*7919%len(requests)), value, 0)
+			requests[i] = backuptest.Put(fmt.Sprintf("/key/%08d", i*7919%len(requests)), value, 0)
 		}
 		if done%50_000 == 0 {
 			requests[0] = &request{Compaction: &pb.CompactionRequest{Revision: int64(h.Moment().Revision)}}
@@ -76,5 +76,5 @@ func longArchive(b *testing.B, entries int) archive.Archive {
 		h.Segment()
 	}
 	must(b, h.Machine.Stop())
-	return archive.Archive{Store: store}
+	return continuous.Archive{Store: store}
 }

@@ -3,7 +3,7 @@ package replay
 import (
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 )
 
@@ -18,10 +18,10 @@ const (
 )
 
 // LastRevision returns the highest revision that the chains' clusters are known to have reached.
-func LastRevision(chains []*archive.Chain) int64 { return int64(highest(chains).Revision) }
+func LastRevision(chains []*continuous.Chain) int64 { return int64(highest(chains).Revision) }
 
 // highest returns the last moment with the highest revision.
-func highest(chains []*archive.Chain) (last archive.Moment) {
+func highest(chains []*continuous.Chain) (last continuous.Moment) {
 	for _, c := range chains {
 		if c.Head == nil {
 			continue
@@ -40,7 +40,7 @@ func highest(chains []*archive.Chain) (last archive.Moment) {
 // cluster is restored at 12:10, takes 30 writes, and is restored again at 12:11 because the moment was wrong. With the
 // same bump, those 30 revisions would be used twice. So the floor grows with the time since noon, faster than the first
 // restored cluster can write.
-func Floor(chains []*archive.Chain, now time.Time) proto.Revision {
+func Floor(chains []*continuous.Chain, now time.Time) proto.Revision {
 	last := highest(chains)
 	silence := min(max(now.Sub(last.Time), 0), silenceCountedMax)
 	return last.Revision + BumpStep + proto.Revision(silence.Milliseconds()*revisionsPerMilli)
@@ -51,7 +51,7 @@ func Floor(chains []*archive.Chain, now time.Time) proto.Revision {
 func BumpFor(behind int64) uint64 { return uint64((behind+BumpStep/2)/BumpStep+1) * BumpStep }
 
 // Bump returns the bump that takes the plan's result beyond all chains.
-func (p Plan) Bump(chains []*archive.Chain) uint64 {
+func (p Plan) Bump(chains []*continuous.Chain) uint64 {
 	last, behind := LastRevision(chains), int64(0)
 	for _, s := range p.starts { // the result is not before its base
 		behind = max(behind, last-int64(s.base.Base.At.Revision))

@@ -10,13 +10,13 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 )
 
 // Change is an entry that raised the revision, or one that changed users, roles or authentication.
 type Change struct {
-	archive.Moment
+	continuous.Moment
 	Request *pb.InternalRaftRequest
 	Events  []proto.Event
 	// Access describes an entry of the second kind, which has no events.
@@ -62,7 +62,7 @@ func (r *playback) report(commands []proto.Command, details []detail, outcomes [
 		if n == 0 && (access == "" || o.revision == 0) {
 			continue
 		}
-		at := archive.Moment{Index: commands[i].Index, Revision: o.revision, Time: details[i].time}
+		at := continuous.Moment{Index: commands[i].Index, Revision: o.revision, Time: details[i].time}
 		if err := r.changed(Change{Moment: at, Request: request, Events: events[:n], Access: access}); err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (r *playback) report(commands []proto.Command, details []detail, outcomes [
 
 // Changes calls f for each change between two bounds, which are included; a zero bound is open. It warns of gaps, and
 // goes on after a damaged object with the next base, but then ends with an error. It removes the database at path.
-func (r Replayer) Changes(ctx context.Context, chains []*archive.Chain, from, to Target, path string,
+func (r Replayer) Changes(ctx context.Context, chains []*continuous.Chain, from, to Target, path string,
 	f func(Change) error) error {
 	l := changeLog{Replayer: r, from: from, to: to, path: path, changed: f}
 	spans, err := l.choose(ctx, chains)
@@ -93,12 +93,12 @@ func (r Replayer) Changes(ctx context.Context, chains []*archive.Chain, from, to
 
 // choose returns the spans between the bounds, and locates the bounds in their history. Of several histories it takes
 // the one that "latest" means, unless a bound is a revision.
-func (l *changeLog) choose(ctx context.Context, chains []*archive.Chain) (spans []span, err error) {
-	var found []archive.History
+func (l *changeLog) choose(ctx context.Context, chains []*continuous.Chain) (spans []span, err error) {
+	var found []continuous.History
 	var bounds [2]location
-	all := archive.Histories(chains)
+	all := continuous.Histories(chains)
 	if newest, err := Newest(all); err == nil { // it need not have the last time
-		rest := slices.DeleteFunc(all, func(h archive.History) bool { return h[0] == newest[0] })
+		rest := slices.DeleteFunc(all, func(h continuous.History) bool { return h[0] == newest[0] })
 		all = slices.Insert(rest, 0, newest)
 	}
 	for _, candidate := range slices.Backward(all) {
@@ -147,9 +147,9 @@ type changeLog struct {
 	from, to Target
 	path     string
 	changed  func(Change) error
-	timeline archive.Timeline
+	timeline continuous.Timeline
 	// seen is the last moment that has been replayed.
-	seen   archive.Moment
+	seen   continuous.Moment
 	faults []error
 }
 
@@ -166,7 +166,7 @@ func (l *changeLog) walk(ctx context.Context, s span) error {
 	}
 	for len(starts) > 0 {
 		err := l.replay(ctx, starts)
-		if !archive.Unusable(err) {
+		if !continuous.Unusable(err) {
 			if err == nil && s.Fault != nil && l.to.compare(s.To) > 0 {
 				l.faults = append(l.faults, s.Fault)
 			}
@@ -183,7 +183,7 @@ func (l *changeLog) walk(ctx context.Context, s span) error {
 
 // precedes reports whether a change is before the lower bound. The entry of the bound's own state is, unless it has the
 // bound's very time.
-func (l *changeLog) precedes(m archive.Moment) bool {
+func (l *changeLog) precedes(m continuous.Moment) bool {
 	if l.from.located && m.Index == l.from.low.Index {
 		return !m.Time.Equal(l.from.Time.Truncate(time.Millisecond))
 	}

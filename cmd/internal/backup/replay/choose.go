@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"slices"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 )
 
 // span is a span with its chain.
 type span struct {
-	*archive.Span
-	chain *archive.Chain
+	*continuous.Span
+	chain *continuous.Chain
 }
 
 func (s span) covers(t Target) bool {
@@ -25,7 +25,7 @@ func (s span) covers(t Target) bool {
 }
 
 // spansOf returns the spans of one series, sorted by their ends.
-func spansOf(series []*archive.Chain) (spans []span) {
+func spansOf(series []*continuous.Chain) (spans []span) {
 	for _, c := range series {
 		for i := range c.Spans {
 			spans = append(spans, span{&c.Spans[i], c})
@@ -45,7 +45,7 @@ func byStart(spans []span) []span {
 }
 
 // surrounds reports whether a series has moments on both sides of a target, which may be in one of its gaps.
-func surrounds(series []*archive.Chain, t Target) bool {
+func surrounds(series []*continuous.Chain, t Target) bool {
 	began, continued := false, false
 	for _, c := range series {
 		continued = continued || c.Head != nil && t.compare(c.Head.Segment.End) <= 0
@@ -59,7 +59,7 @@ func surrounds(series []*archive.Chain, t Target) bool {
 // start is a base from which a replay can begin.
 type start struct {
 	span
-	base *archive.Header
+	base *continuous.Header
 }
 
 // Plan says how a target is reached.
@@ -72,22 +72,22 @@ type Plan struct {
 	// others says which other histories the user may have meant.
 	others error
 	// partial is the history if only its end was read. It may then have more starts.
-	partial archive.History
+	partial continuous.History
 }
 
 // End returns the chain that holds the target, and the last moment of its span.
-func (p Plan) End() (chain string, last archive.Moment) {
+func (p Plan) End() (chain string, last continuous.Moment) {
 	return p.starts[0].chain.Name, p.starts[0].To
 }
 
 // Choose plans the replay to a target. It refuses to guess a history or a time, and to give less than was asked for.
 // Its errors name the flags of `troupectl backup` that would work.
-func (r Replayer) Choose(ctx context.Context, chains []*archive.Chain, t Target) (Plan, error) {
+func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Target) (Plan, error) {
 	if t.Latest() {
 		return chooseLatest(chains)
 	}
-	all := archive.Histories(chains)
-	var found []archive.History
+	all := continuous.Histories(chains)
+	var found []continuous.History
 	var at location
 	for _, h := range all {
 		l, err := r.locate(ctx, h, t)
@@ -116,7 +116,7 @@ func (r Replayer) Choose(ctx context.Context, chains []*archive.Chain, t Target)
 			Why: "the chain that has timed these entries has no base before them"}
 	}
 	// One that ended before the chosen one began cannot have been meant.
-	rivals := slices.DeleteFunc(all, func(h archive.History) bool {
+	rivals := slices.DeleteFunc(all, func(h continuous.History) bool {
 		return h[0] == found[0][0] || h.End().Index > 0 && h.End().Time.Before(p.starts[0].From.Time)
 	})
 	if len(rivals) > 0 {
@@ -127,8 +127,8 @@ func (r Replayer) Choose(ctx context.Context, chains []*archive.Chain, t Target)
 }
 
 // unproven returns a warning if only IDs, indexes and times say that the series of a history are from one cluster.
-func unproven(h archive.History) error {
-	parts := archive.ProvenHistories(h)
+func unproven(h continuous.History) error {
+	parts := continuous.ProvenHistories(h)
 	if len(parts) == 1 {
 		return nil
 	}
@@ -138,22 +138,22 @@ func unproven(h archive.History) error {
 
 // Newest returns the history that "latest" means: of those that the archive does not record as replaced, the only one,
 // or one that supersedes all others.
-func Newest(all []archive.History) (archive.History, error) {
+func Newest(all []continuous.History) (continuous.History, error) {
 	if len(all) == 0 {
-		return nil, archive.ErrNoBase
+		return nil, continuous.ErrNoBase
 	}
-	current := slices.DeleteFunc(slices.Clone(all), func(h archive.History) bool { return h[0].Replaced })
+	current := slices.DeleteFunc(slices.Clone(all), func(h continuous.History) bool { return h[0].Replaced })
 	if len(current) > 0 {
 		all = current
 	}
-	if slices.ContainsFunc(all[1:], func(h archive.History) bool { return !all[0].Supersedes(h) }) {
+	if slices.ContainsFunc(all[1:], func(h continuous.History) bool { return !all[0].Supersedes(h) }) {
 		return nil, ambiguous("the latest moment", all)
 	}
 	return all[0], nil
 }
 
 // CheckLatest fails unless the end of a history can be restored, and then says what can.
-func CheckLatest(h archive.History) error {
+func CheckLatest(h continuous.History) error {
 	chain, last, err := h.Latest()
 	switch {
 	case last == nil:
@@ -166,8 +166,8 @@ func CheckLatest(h archive.History) error {
 
 // Latest is the one verdict on whether the latest moment can be restored. A restore, `backup verify` and the members'
 // metrics all use it. It returns the history that "latest" means, or nil if there is no single one.
-func Latest(chains []*archive.Chain) (archive.History, error) {
-	h, err := Newest(archive.Histories(chains))
+func Latest(chains []*continuous.Chain) (continuous.History, error) {
+	h, err := Newest(continuous.Histories(chains))
 	if err != nil {
 		return nil, err
 	}
@@ -175,23 +175,24 @@ func Latest(chains []*archive.Chain) (archive.History, error) {
 }
 
 // ChainsFor describes the chains as far as a target needs them.
-func ChainsFor(ctx context.Context, a archive.Archive, t Target) ([]*archive.Chain, error) {
+func ChainsFor(ctx context.Context, a continuous.Archive, t Target) ([]*continuous.Chain, error) {
 	if t.Latest() {
 		return a.ChainEnds(ctx)
 	}
 	return a.Chains(ctx)
 }
 
-func chooseLatest(chains []*archive.Chain) (Plan, error) {
+func chooseLatest(chains []*continuous.Chain) (Plan, error) {
 	h, err := Latest(chains)
 	if h == nil {
 		return Plan{}, err
 	}
 	var others error
-	rest := slices.DeleteFunc(archive.Histories(chains), func(other archive.History) bool { return other[0] == h[0] })
+	rest := slices.DeleteFunc(continuous.Histories(chains),
+		func(other continuous.History) bool { return other[0] == h[0] })
 	if len(rest) > 0 {
 		what := "the remains of an earlier chain"
-		if h.Origin().Kind == archive.Restored {
+		if h.Origin().Kind == continuous.Restored {
 			what = "what came before that cluster was restored"
 		} else if rest[0][0].Replaced {
 			what = "the history of a former owner"
@@ -205,7 +206,7 @@ func chooseLatest(chains []*archive.Chain) (Plan, error) {
 	spans := spansOf(h)
 	p := plan(spans[:slices.IndexFunc(spans, func(s span) bool { return s.Span == last })+1], Target{})
 	p.others = errors.Join(others, unproven(h))
-	if slices.ContainsFunc(h, func(c *archive.Chain) bool { return c.Partial }) {
+	if slices.ContainsFunc(h, func(c *continuous.Chain) bool { return c.Partial }) {
 		p.partial = h
 	}
 	return p, nil

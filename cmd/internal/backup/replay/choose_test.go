@@ -8,20 +8,20 @@ import (
 
 	"filippo.io/age"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 	"troupe/proto"
 )
 
-func puts(h *archivetest.History, n int) {
+func puts(h *backuptest.History, n int) {
 	for range n {
-		h.Apply(archivetest.Put("k", "v", 0))
+		h.Apply(backuptest.Put("k", "v", 0))
 	}
 }
 
-func changedRevisions(t *testing.T, a archive.Archive) (revisions []proto.Revision, err error) {
+func changedRevisions(t *testing.T, a continuous.Archive) (revisions []proto.Revision, err error) {
 	chains, err := a.Chains(t.Context())
 	must(t, err)
 	err = replay.Replayer{Archive: a}.Changes(t.Context(), chains, replay.Target{}, replay.Target{},
@@ -35,7 +35,7 @@ func changedRevisions(t *testing.T, a archive.Archive) (revisions []proto.Revisi
 func TestChoose_AnotherSeriesDoesNotFillAGap(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, ours, theirs := archive.Archive{Store: store}, archivetest.New(t, store, 1), archivetest.New(t, store, 3)
+	a, ours, theirs := continuous.Archive{Store: store}, backuptest.New(t, store, 1), backuptest.New(t, store, 3)
 	ours.Base()
 	puts(ours, 2)
 	inGap := ours.Now
@@ -58,8 +58,8 @@ func TestChoose_AnotherSeriesDoesNotFillAGap(t *testing.T) {
 func TestOverlappingChainsOfOneSeries(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, long, short := archive.Archive{Store: store}, archivetest.New(t, store, 1), archivetest.New(t, store, 2)
-	short.Edit = func(h *archive.Header) { h.Series = "series1" }
+	a, long, short := continuous.Archive{Store: store}, backuptest.New(t, store, 1), backuptest.New(t, store, 2)
+	short.Edit = func(h *continuous.Header) { h.Series = "series1" }
 	long.Base()
 	puts(long, 5)
 	segment := long.Segment() // revisions 1 to 6
@@ -96,7 +96,7 @@ func TestRestore_KeyThatOnlyASegmentNeeds(t *testing.T) {
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	store := &storetest.Memory{}
-	a, h := archive.Archive{Store: store}, archivetest.New(t, store, 1)
+	a, h := continuous.Archive{Store: store}, backuptest.New(t, store, 1)
 	h.Base()
 	h.EncryptTo(key.Recipient())
 	puts(h, 1)
@@ -111,13 +111,13 @@ func TestRestore_KeyThatOnlyASegmentNeeds(t *testing.T) {
 func TestRestore_OlderBaseThatBeginsAfterTheFaultySegment(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, h := archive.Archive{Store: store}, archivetest.New(t, store, 1)
+	a, h := continuous.Archive{Store: store}, backuptest.New(t, store, 1)
 	h.Base()
 	puts(h, 1)
 	faulty := h.Segment()
 	older := h.Base()
 	puts(h, 1)
-	h.Edit = func(header *archive.Header) {
+	h.Edit = func(header *continuous.Header) {
 		if b := header.Base; b != nil {
 			b.Segment, b.SegmentChecksum = faulty.Segment.Number-1, faulty.Previous
 		}

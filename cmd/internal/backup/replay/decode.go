@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/buildinfo"
 	"troupe/proto"
 	"troupe/raftactor"
@@ -23,7 +23,7 @@ const (
 
 // chunk is consecutive entries of one segment, or none. The segment's End is never in the middle of one.
 type chunk struct {
-	segment  *archive.Header // nil if it could not be read
+	segment  *continuous.Header // nil if it could not be read
 	commands []proto.Command
 	details  []detail // one for each command
 	// reached says that the target's time or index excludes what follows.
@@ -41,7 +41,7 @@ type detail struct {
 
 // decoder turns the segments after a base into chunks, up to a target's time or index.
 type decoder struct {
-	archive archive.Archive
+	archive continuous.Archive
 	from    start
 	target  Target
 	// floor is an entry that a base proves to be older than the target's time. An entry's own time may be late, so the
@@ -84,7 +84,7 @@ func (d *decoder) chunks(ctx context.Context) iter.Seq[chunk] {
 	}
 }
 
-func (d *decoder) decode(segment *archive.Batch, send func(chunk) bool) bool {
+func (d *decoder) decode(segment *continuous.Batch, send func(chunk) bool) bool {
 	c, bytes, s := chunk{segment: segment.Header}, 0, segment.Segment
 	for e := range segment.Entries() {
 		index := proto.Index(e.GetIndex())
@@ -116,14 +116,14 @@ func (d *decoder) decode(segment *archive.Batch, send func(chunk) bool) bool {
 }
 
 func (d *decoder) late(index proto.Index, t time.Time) bool {
-	return !d.target.Time.IsZero() && d.target.compare(archive.Moment{Index: index, Time: t}) < 0
+	return !d.target.Time.IsZero() && d.target.compare(continuous.Moment{Index: index, Time: t}) < 0
 }
 
 // passed reports whether a moment is after the target's time, even if it has the target's state.
-func (d *decoder) passed(m archive.Moment) bool {
+func (d *decoder) passed(m continuous.Moment) bool {
 	return d.late(m.Index, m.Time) || d.target.located && m.Index >= d.target.high.Index && m.Time.After(d.target.Time)
 }
 
 func unreplayable(segment string, err error) error {
-	return &archive.ObjectError{Name: segment, Err: fmt.Errorf("cannot be replayed: %w", err)}
+	return &continuous.ObjectError{Name: segment, Err: fmt.Errorf("cannot be replayed: %w", err)}
 }

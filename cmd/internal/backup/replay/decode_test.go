@@ -3,7 +3,7 @@ package replay
 import (
 	"testing"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/proto"
 )
@@ -17,22 +17,22 @@ func FuzzEntries(f *testing.F) {
 	add := append([]byte{1, 1, 2, byte(6 + len(context)), 0x10, 0, 0x18, 2, 0x22, byte(len(context))}, context...)
 	f.Add(put, uint8(1))
 	f.Add(append(add, put...), uint8(2))
-	builder := archive.NewBuilder(nil)
-	base := &archive.Header{Name: archive.BaseName("c1-0001", "base"), Base: &archive.Base{}}
+	builder := continuous.NewBuilder(nil)
+	base := &continuous.Header{Name: continuous.BaseName("c1-0001", "base"), Base: &continuous.Base{}}
 	f.Fuzz(func(t *testing.T, entries []byte, count uint8) {
 		_, _ = builder.Write(entries)
-		object, err := builder.Seal(archive.Header{Name: archive.SegmentName("c1-0001", 1),
-			Segment: &archive.Segment{Number: 1, Last: proto.Index(count)}})
+		object, err := builder.Seal(continuous.Header{Name: continuous.SegmentName("c1-0001", 1),
+			Segment: &continuous.Segment{Number: 1, Last: proto.Index(count)}})
 		store := &storetest.Memory{}
 		if err != nil || store.Create(t.Context(), object.Header.Name, object.Data) != nil {
 			t.Fatal(err)
 		}
-		d := decoder{archive: archive.Archive{Store: store}, from: start{span{Span: &archive.Span{Last: 1}}, base},
+		d := decoder{archive: continuous.Archive{Store: store}, from: start{span{Span: &continuous.Span{Last: 1}}, base},
 			membership: &proto.Membership{Members: []proto.Member{{ID: 1}}}}
 		decoded := 0
 		for c := range d.chunks(t.Context()) {
 			if decoded += len(c.commands); c.err != nil {
-				if !archive.Unusable(c.err) {
+				if !continuous.Unusable(c.err) {
 					t.Fatal(c.err)
 				}
 				return

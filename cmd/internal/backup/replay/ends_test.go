@@ -9,16 +9,16 @@ import (
 	"testing"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
-func requireLatestFromEnds(t *testing.T, store objectstore.Store, want archive.Moment) {
+func requireLatestFromEnds(t *testing.T, store objectstore.Store, want continuous.Moment) {
 	t.Helper()
-	r := replay.Replayer{Archive: archive.Archive{Store: store}}
+	r := replay.Replayer{Archive: continuous.Archive{Store: store}}
 	chains, err := replay.ChainsFor(t.Context(), r.Archive, replay.Target{})
 	must(t, err)
 	plan, err := r.Choose(t.Context(), chains, replay.Target{})
@@ -33,7 +33,7 @@ func requireLatestFromEnds(t *testing.T, store objectstore.Store, want archive.M
 func TestLatest_AgeAddsOnlyTheNamesOfBases(t *testing.T) {
 	t.Parallel()
 	memory := &storetest.Memory{}
-	h := archivetest.New(t, memory, 1)
+	h := backuptest.New(t, memory, 1)
 	const days = 5
 	var seen [2]atomic.Int64 // requests and listed names
 	for age := range seen {
@@ -55,7 +55,7 @@ func TestLatest_AgeAddsOnlyTheNamesOfBases(t *testing.T) {
 func TestVerify_ReadsTheSegmentsOfAnIdleClusterOnce(t *testing.T) {
 	t.Parallel()
 	memory := &storetest.Memory{}
-	h := archivetest.New(t, memory, 1)
+	h := backuptest.New(t, memory, 1)
 	const days, segmentsPerDay = 8, 50
 	puts(h, 1)
 	for range days {
@@ -67,23 +67,23 @@ func TestVerify_ReadsTheSegmentsOfAnIdleClusterOnce(t *testing.T) {
 	}
 	var seen atomic.Int64 // requests and listed names
 	store := objectstore.Observed{Store: memory, Progress: func(context.Context) { seen.Add(1) }}
-	v := verify(t, archive.Archive{Store: store})
+	v := verify(t, continuous.Archive{Store: store})
 	if len(v.Faults) > 0 || v.Compared != days-1 || seen.Load() > 3*days*segmentsPerDay {
 		t.Errorf("after %d requests and names: %+v", seen.Load(), v)
 	}
-	name := archive.SegmentName(h.Chain, 3*segmentsPerDay/2)
+	name := continuous.SegmentName(h.Chain, 3*segmentsPerDay/2)
 	must(t, memory.Delete(t.Context(), name))
 	must(t, memory.Create(t.Context(), name, []byte("damaged")))
-	wantError(t, errors.Join(verify(t, archive.Archive{Store: memory}).Faults...), name)
+	wantError(t, errors.Join(verify(t, continuous.Archive{Store: memory}).Faults...), name)
 }
 
 func TestLatest_AnEarlierBaseMakesUpForTheNewest(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{Overwrites: true}
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	h.Base()
 	puts(h, 2)
-	part := archive.PartName(h.Chain, filepath.Base(h.Base().Name), 2)
+	part := continuous.PartName(h.Chain, filepath.Base(h.Base().Name), 2)
 	must(t, store.Create(t.Context(), part, []byte("damaged")))
 	requireLatestFromEnds(t, store, h.Moment())
 	must(t, store.Delete(t.Context(), part))
@@ -93,13 +93,13 @@ func TestLatest_AnEarlierBaseMakesUpForTheNewest(t *testing.T) {
 func TestLatest_ALargeSegmentAmongSmallOnes(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	h.Base()
 	value := make([]byte, 400<<10)
 	_, _ = rand.NewChaCha8([32]byte{}).Read(value) // it does not fail
 	for i := range 100 {
 		if i%40 == 39 {
-			h.Apply(archivetest.Put("large", string(value), 0))
+			h.Apply(backuptest.Put("large", string(value), 0))
 		}
 		h.Segment()
 	}
@@ -109,14 +109,14 @@ func TestLatest_ALargeSegmentAmongSmallOnes(t *testing.T) {
 func TestLastOf_ListsOnePageOfALongChain(t *testing.T) {
 	t.Parallel()
 	memory := &storetest.Memory{}
-	h := archivetest.New(t, memory, 1)
+	h := backuptest.New(t, memory, 1)
 	want := h.Base()
 	for range 5500 {
 		want = h.Segment()
 	}
 	seen := 0
-	a := archive.Archive{Store: objectstore.Observed{Store: memory, Progress: func(context.Context) { seen++ }}}
-	last, err := a.LastOf(t.Context(), archivetest.Cluster)
+	a := continuous.Archive{Store: objectstore.Observed{Store: memory, Progress: func(context.Context) { seen++ }}}
+	last, err := a.LastOf(t.Context(), backuptest.Cluster)
 	must(t, err)
 	if last.Name != want.Name || seen > 1000 {
 		t.Errorf("got %s after %d requests and names, want %s", last.Name, seen, want.Name)

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/proto"
 )
@@ -34,8 +34,8 @@ func FuzzArchive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, object uint8, header, data []byte, revision uint8) {
 		store, name := fx.copy(t), names[int(object)%len(names)]
 		if len(header) > 0 {
-			var h archive.Header
-			builder := archive.NewBuilder(nil)
+			var h continuous.Header
+			builder := continuous.NewBuilder(nil)
 			_, err := builder.Write(data)
 			must(t, err)
 			_ = json.Unmarshal(header, &h) // what it has set counts
@@ -47,7 +47,7 @@ func FuzzArchive(f *testing.F) {
 			data = sealed.Data
 		}
 		must(t, store.Create(t.Context(), name, data))
-		a, target := archive.Archive{Store: store}, replay.Target{Revision: proto.Revision(revision)}
+		a, target := continuous.Archive{Store: store}, replay.Target{Revision: proto.Revision(revision)}
 		r, err := restore(t, a, target)
 		if err == nil && revision != 0 && r.digest.Revision != target.Revision {
 			t.Errorf("got revision %d, want %d", r.digest.Revision, target.Revision)

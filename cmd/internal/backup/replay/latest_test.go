@@ -8,22 +8,22 @@ import (
 	"testing"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 // series begins at a minute and after some puts, and then has two more puts in as many minutes as it lasts.
 type series struct {
-	kind                 archive.OriginKind
+	kind                 continuous.OriginKind
 	begins, after, lasts int
 	sameHistory          string
 }
 
 func TestLatest_AmongSeveralSeries(t *testing.T) {
 	t.Parallel()
-	const empty, restored, running = archive.Empty, archive.Restored, archive.Running
+	const empty, restored, running = continuous.Empty, continuous.Restored, continuous.Running
 	first := series{kind: empty, lasts: 10}
 	for name, c := range map[string]struct {
 		all  []series
@@ -49,7 +49,7 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 			[]series{first, {kind: empty, begins: 20}, {kind: running, begins: 30, after: 5}}, "c1-0003 c1-0002 c1-0001"},
 		"rolled back": {[]series{first, {kind: running, begins: 20}}, "c1-0002 c1-0001"},
 		"rolled back, and then written to": {
-			[]series{first, {kind: archive.Diverged, begins: 20, after: 5}}, "c1-0002 c1-0001"},
+			[]series{first, {kind: continuous.Diverged, begins: 20, after: 5}}, "c1-0002 c1-0001"},
 		"a drill beside the cluster": {
 			[]series{first, {kind: restored, begins: 5, lasts: 1}}, "c1-0001 c1-0002"},
 		"a drill that outlives it": {
@@ -58,16 +58,16 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := &storetest.Memory{}
 			for i, s := range c.all {
-				h := archivetest.New(t, store, i+1)
+				h := backuptest.New(t, store, i+1)
 				h.Now = h.Now.Add(time.Duration(s.begins) * time.Minute)
 				puts(h, s.after)
-				h.Origin = &archive.Origin{Kind: s.kind, At: h.Moment(), SameHistory: strings.Fields(s.sameHistory)}
+				h.Origin = &continuous.Origin{Kind: s.kind, At: h.Moment(), SameHistory: strings.Fields(s.sameHistory)}
 				h.Base()
 				h.Now = h.Now.Add(time.Duration(s.lasts) * time.Minute)
 				puts(h, 2)
 				h.Segment()
 			}
-			a := archive.Archive{Store: store}
+			a := continuous.Archive{Store: store}
 			r, err := restore(t, a, replay.Target{})
 			got := []string{r.Chain}
 			if err != nil {
@@ -106,11 +106,11 @@ func TestLatest_WithASeriesInTheGapOfAnother(t *testing.T) {
 	t.Parallel()
 	for learnerPuts, fits := range map[int]bool{2: true, 20: false} {
 		store := &storetest.Memory{}
-		h, learner := archivetest.New(t, store, 1), archivetest.New(t, store, 9)
-		h.Origin = &archive.Origin{Kind: archive.Empty, At: h.Moment()}
+		h, learner := backuptest.New(t, store, 1), backuptest.New(t, store, 9)
+		h.Origin = &continuous.Origin{Kind: continuous.Empty, At: h.Moment()}
 		h.Base()
 		puts(learner, 4)
-		learner.Origin = &archive.Origin{Kind: archive.Running, At: learner.Moment()}
+		learner.Origin = &continuous.Origin{Kind: continuous.Running, At: learner.Moment()}
 		learner.Base()
 		puts(learner, learnerPuts)
 		learner.Segment()
@@ -118,7 +118,7 @@ func TestLatest_WithASeriesInTheGapOfAnother(t *testing.T) {
 		h.Gap()
 		h.Base()
 
-		a := archive.Archive{Store: store}
+		a := continuous.Archive{Store: store}
 		r, err := restore(t, a, replay.Target{})
 		if !fits {
 			wantError(t, err, "different histories")
@@ -141,12 +141,12 @@ func TestLatest_BesideABaseWithoutSegments(t *testing.T) {
 	for _, lost := range []string{"/log/", "/log/|/parts/"} {
 		for _, overtaken := range []bool{true, false} {
 			store := &storetest.Memory{}
-			h, misdirected := archivetest.New(t, store, 1), archivetest.New(t, store, 1)
+			h, misdirected := backuptest.New(t, store, 1), backuptest.New(t, store, 1)
 			h.Base()
 			puts(misdirected, 2)
 			misdirected.Gap()
 			var names []string
-			misdirected.Edit = func(header *archive.Header) { names = append(names, header.Name) }
+			misdirected.Edit = func(header *continuous.Header) { names = append(names, header.Name) }
 			misdirected.Base()
 			for _, name := range names {
 				if regexp.MustCompile(lost).MatchString(name) {
@@ -157,7 +157,7 @@ func TestLatest_BesideABaseWithoutSegments(t *testing.T) {
 				puts(h, 2)
 			}
 			want := h.Segment().Segment.End
-			r, err := restore(t, archive.Archive{Store: store}, replay.Target{})
+			r, err := restore(t, continuous.Archive{Store: store}, replay.Target{})
 			if !overtaken {
 				wantError(t, err, "the latest moment cannot be restored")
 			} else if err != nil || r.Moment.Revision != want.Revision {
@@ -171,10 +171,10 @@ func TestLatest_BesideUnreadableRemains(t *testing.T) {
 	t.Parallel()
 	for remains, refused := range map[string]bool{"c1-0001": false, "c1-0003": true, "c2-0001": true} {
 		store := &storetest.Memory{}
-		h := archivetest.New(t, store, 2)
+		h := backuptest.New(t, store, 2)
 		h.Base()
-		must(t, store.Create(t.Context(), archive.SegmentName(remains, 5), nil))
-		r, err := restore(t, archive.Archive{Store: store}, replay.Target{})
+		must(t, store.Create(t.Context(), continuous.SegmentName(remains, 5), nil))
+		r, err := restore(t, continuous.Archive{Store: store}, replay.Target{})
 		if refused {
 			wantError(t, err, "different histories")
 			continue

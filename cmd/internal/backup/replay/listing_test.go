@@ -5,11 +5,11 @@ import (
 	"slices"
 	"testing"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 // skipping leaves objects out of its listings, as a directory may do with those that are created meanwhile.
@@ -29,7 +29,7 @@ func (s skipping) List(ctx context.Context, r objectstore.Range, visit func(obje
 func TestRestore_SegmentsThatAListingSkipsAreNotMissing(t *testing.T) {
 	t.Parallel()
 	store := skipping{Store: &storetest.Memory{}}
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	h.Base()
 	for _, skipped := range []bool{false, true, true, false, true, false} {
 		puts(h, 1)
@@ -37,7 +37,7 @@ func TestRestore_SegmentsThatAListingSkipsAreNotMissing(t *testing.T) {
 			store.names = append(store.names, segment.Name)
 		}
 	}
-	r, err := restore(t, archive.Archive{Store: store}, replay.Target{})
+	r, err := restore(t, continuous.Archive{Store: store}, replay.Target{})
 	if must(t, err); r.Moment.Index != h.Moment().Index || len(r.warnings) > 0 {
 		t.Errorf("got %+v, want %+v", r, h.Moment())
 	}

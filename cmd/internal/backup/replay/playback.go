@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"sort"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 )
 
@@ -19,7 +19,7 @@ type playback struct {
 	changed func(Change) error
 
 	// at is the store's moment, and checked the last one that a header has confirmed.
-	at, checked archive.Moment
+	at, checked continuous.Moment
 	// reached says that the replay has ended at its target, and not at the end of the span.
 	reached bool
 }
@@ -62,7 +62,7 @@ func (r *playback) replay(ctx context.Context, progress func(done, total int64))
 		return err
 	}
 	if !r.reached && (r.at.Index < r.from.To.Index || r.at.Revision < r.from.To.Revision) {
-		return archive.Faulty(archive.SegmentName(r.from.chain.Name, r.from.Last), archive.ErrAltered,
+		return continuous.Faulty(continuous.SegmentName(r.from.chain.Name, r.from.Last), continuous.ErrAltered,
 			fmt.Sprint("it does not reach ", r.from.To))
 	}
 	return nil
@@ -86,7 +86,7 @@ func (r *playback) logBytes(ctx context.Context) (bytes int64) {
 }
 
 // check compares the revision with the End of a segment, if the store is there.
-func (r *playback) check(segment *archive.Header) error {
+func (r *playback) check(segment *continuous.Header) error {
 	end := segment.Segment.End
 	if end.Index != r.at.Index {
 		return nil
@@ -139,6 +139,6 @@ func (r *playback) execute(ctx context.Context, commands []proto.Command, detail
 		return err
 	}
 	state := r.store.State()
-	r.at = archive.Moment{Index: state.Applied, Revision: state.Revision, Time: last.time}
+	r.at = continuous.Moment{Index: state.Applied, Revision: state.Revision, Time: last.time}
 	return r.report(commands, details, outcomes, events)
 }

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"testing"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 // interrupted is a store that fails after some deletions.
@@ -28,20 +28,20 @@ func (s *interrupted) Delete(ctx context.Context, name string) error {
 }
 
 // twoBases returns a store with a chain of two bases, each of which is followed by a segment.
-func twoBases(t *testing.T) (*storetest.Memory, *archivetest.History) {
+func twoBases(t *testing.T) (*storetest.Memory, *backuptest.History) {
 	store := &storetest.Memory{Overwrites: true}
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	for range 2 {
 		h.Base()
-		h.Apply(archivetest.Put("k", "v", 0))
+		h.Apply(backuptest.Put("k", "v", 0))
 		h.Segment()
 	}
 	return store, h
 }
 
-func tail(t *testing.T, store objectstore.Store, chain string) *archive.Tail {
+func tail(t *testing.T, store objectstore.Store, chain string) *continuous.Tail {
 	t.Helper()
-	tail, err := archive.Archive{Store: store}.Tail(t.Context(), chain)
+	tail, err := continuous.Archive{Store: store}.Tail(t.Context(), chain)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,8 +65,8 @@ func TestPrune_DeletesADamagedChainAfterAnInterruption(t *testing.T) {
 					if chain.Last() == nil || chain.Series != series {
 						t.Fatalf("after %d deletions nothing says whose these are: %v", deletions, store.Names())
 					}
-					plan := archive.Pruning{Chain: h.Chain, Proof: chain.Last(), All: true}
-					return archive.Archive{Store: s}.Prune(t.Context(), plan)
+					plan := continuous.Pruning{Chain: h.Chain, Proof: chain.Last(), All: true}
+					return continuous.Archive{Store: s}.Prune(t.Context(), plan)
 				}
 				if finished = deleteAll(&interrupted{store, deletions}) == nil; !finished {
 					if err := deleteAll(store); err != nil {
@@ -83,10 +83,10 @@ func TestPrune_DeletesADamagedChainAfterAnInterruption(t *testing.T) {
 
 func TestTail_BaseInAnotherClustersChainDoesNotClaimIt(t *testing.T) {
 	store, h := twoBases(t)
-	other := archivetest.New(t, store, 1)
-	other.Edit = func(header *archive.Header) { header.Series = "other" }
+	other := backuptest.New(t, store, 1)
+	other.Edit = func(header *continuous.Header) { header.Series = "other" }
 	for range 9 {
-		other.Apply(archivetest.Put("k", "v", 0))
+		other.Apply(backuptest.Put("k", "v", 0))
 		other.Segment()
 	}
 	if chain := tail(t, store, h.Chain); chain.Series == "other" || chain.Last() != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/storeactor"
 )
 
@@ -23,7 +23,7 @@ func withKeyAdvice(err error) error {
 
 // Replayer replays an archive. Its methods build a database at a path that must not exist.
 type Replayer struct {
-	Archive archive.Archive
+	Archive continuous.Archive
 	// Phase, if set, is told of each step, and returns what is told how many of the step's bytes are done.
 	Phase func(label string) func(done, total int64)
 	// Warn, if set, is told of what is wrong but does not prevent the result.
@@ -49,24 +49,24 @@ func (r Replayer) warn(err error) {
 
 // Result describes a restored database.
 type Result struct {
-	Chain  string         `json:"chain"`
-	Series string         `json:"series"`
-	Base   string         `json:"base"`
-	Moment archive.Moment `json:"moment"`
+	Chain  string            `json:"chain"`
+	Series string            `json:"series"`
+	Base   string            `json:"base"`
+	Moment continuous.Moment `json:"moment"`
 	// Open says that the replay ended with the chain, so that the same target may give more once that has grown.
 	Open bool `json:"open"`
 	// UsersAt is set if the users and roles are those of a later moment.
-	UsersAt *archive.Moment `json:"users_at,omitempty"`
+	UsersAt *continuous.Moment `json:"users_at,omitempty"`
 }
 
 // Restore builds the database of a plan's target at path, without syncing it. read, if set, may read it at the end.
 // After an error the file is gone.
 func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*Store) error) (Result, error) {
 	result, err := r.restore(ctx, p, path, read)
-	if p.partial == nil || !archive.Unusable(err) {
+	if p.partial == nil || !continuous.Unusable(err) {
 		return result, err
 	}
-	var chains []*archive.Chain // an earlier base may avoid the fault
+	var chains []*continuous.Chain // an earlier base may avoid the fault
 	for _, c := range p.partial {
 		whole, err := r.Archive.Chain(ctx, c.Name)
 		if err != nil {
@@ -120,7 +120,7 @@ func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed start, fa
 	p.starts = slices.DeleteFunc(slices.Clone(p.starts[slices.Index(p.starts, failed)+1:]), func(s start) bool {
 		return s.chain == failed.chain && s.base.Base.Segment <= failed.base.Base.Segment
 	})
-	if len(p.starts) == 0 || !archive.Unusable(fault) {
+	if len(p.starts) == 0 || !continuous.Unusable(fault) {
 		return Result{}, fault
 	}
 	result, err := r.restore(ctx, p, path, read)
@@ -142,7 +142,7 @@ func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed start, fa
 // withoutBase adds what else can be restored to the errors of all of a plan's bases.
 func (p Plan) withoutBase(err error) error {
 	switch {
-	case !archive.Unusable(err):
+	case !continuous.Unusable(err):
 		return err
 	case lacksKey(err):
 		return fmt.Errorf("%w\n  %s", err, keyAdvice)
@@ -157,7 +157,7 @@ func (p Plan) withoutBase(err error) error {
 func (r Replayer) reach(ctx context.Context, playback *playback, earlier *span) error {
 	t, chain := playback.target, playback.from.chain
 	err := playback.replay(ctx, r.phase("Replaying"))
-	if err != nil && !archive.Unusable(err) {
+	if err != nil && !continuous.Unusable(err) {
 		return err
 	}
 	crashed := errors.Is(err, errCrashed)

@@ -19,11 +19,11 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	protobuf "google.golang.org/protobuf/proto"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 	"troupe/proto"
 )
 
@@ -60,26 +60,26 @@ func draw(random *rand.Rand, revision proto.Revision) *request {
 	case 5:
 		return &request{AuthUserAdd: &pb.AuthUserAddRequest{Name: key, Options: &authpb.UserAddOptions{NoPassword: true}}}
 	case 6, 7:
-		put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: archivetest.Put(key, "txn", 0).Put}}
+		put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: backuptest.Put(key, "txn", 0).Put}}
 		return &request{Txn: &pb.TxnRequest{Compare: []*pb.Compare{{Key: []byte(key)}}, Success: []*pb.RequestOp{put}}}
 	case 8, 9:
-		return archivetest.Put(key, "leased", lease)
+		return backuptest.Put(key, "leased", lease)
 	}
-	return archivetest.Put(key, fmt.Sprint(revision), 0)
+	return backuptest.Put(key, fmt.Sprint(revision), 0)
 }
 
 // fixture is a chain with three bases, and the state at each of its moments.
 type fixture struct {
-	*archivetest.History
+	*backuptest.History
 	store   *storetest.Memory
-	moments []archive.Moment
+	moments []continuous.Moment
 	digests map[proto.Index]replay.Digest
-	bases   []*archive.Header
+	bases   []*continuous.Header
 }
 
 func newFixture(t testing.TB, recipients ...age.Recipient) *fixture {
 	f := &fixture{store: &storetest.Memory{Overwrites: true}, digests: map[proto.Index]replay.Digest{}}
-	f.History = archivetest.New(t, f.store, 1, recipients...)
+	f.History = backuptest.New(t, f.store, 1, recipients...)
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 60 {
 		at := f.Apply(draw(random, f.Moment().Revision))
@@ -116,7 +116,7 @@ type restored struct {
 }
 
 // restore reopens the result, and checks that a failure leaves no file.
-func restore(t testing.TB, a archive.Archive, target replay.Target) (r restored, err error) {
+func restore(t testing.TB, a continuous.Archive, target replay.Target) (r restored, err error) {
 	t.Helper()
 	chains, err := a.Chains(t.Context())
 	must(t, err)
@@ -142,7 +142,7 @@ func restore(t testing.TB, a archive.Archive, target replay.Target) (r restored,
 	return r, nil
 }
 
-func (f *fixture) expect(t *testing.T, a archive.Archive, target replay.Target, want proto.Index) restored {
+func (f *fixture) expect(t *testing.T, a continuous.Archive, target replay.Target, want proto.Index) restored {
 	t.Helper()
 	r, err := restore(t, a, target)
 	must(t, err)
@@ -174,7 +174,7 @@ func TestRestore_EveryRevisionFromEveryBase(t *testing.T) {
 	for _, base := range f.bases[1:] {
 		must(t, oneBase.Delete(t.Context(), base.Name))
 	}
-	for _, a := range []archive.Archive{{Store: f.store}, {Store: oneBase}} {
+	for _, a := range []continuous.Archive{{Store: f.store}, {Store: oneBase}} {
 		for i, m := range f.moments {
 			if i+1 == len(f.moments) || f.moments[i+1].Revision > m.Revision {
 				f.expect(t, a, replay.Target{Revision: m.Revision}, m.Index)
@@ -193,23 +193,23 @@ func TestRestore_EveryRevisionFromEveryBase(t *testing.T) {
 func TestRestore_TimeDoesNotDependOnTheBaseIfEntriesAreLate(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	h.Base()
 	before := h.Now
 	h.Now = h.Now.Add(100 * time.Second)
-	want := h.Apply(archivetest.Put("k", "v", 0))
-	h.Edit = func(header *archive.Header) {
+	want := h.Apply(backuptest.Put("k", "v", 0))
+	h.Edit = func(header *continuous.Header) {
 		if header.Base != nil {
 			header.Base.At.Time = before.Add(30 * time.Second)
 		}
 	}
 	base := h.Base()
-	h.Apply(archivetest.Put("k", "later", 0))
+	h.Apply(backuptest.Put("k", "later", 0))
 	h.Segment()
 	part := strings.Replace(base.Name, "/bases/", "/parts/", 1) + "/000000000001"
 	store.Overwrites = true
 	for range 2 {
-		r, err := restore(t, archive.Archive{Store: store}, replay.Target{Time: before.Add(time.Minute)})
+		r, err := restore(t, continuous.Archive{Store: store}, replay.Target{Time: before.Add(time.Minute)})
 		if must(t, err); r.Moment.Index != want.Index {
 			t.Errorf("from %s: got %+v, want %+v", r.Base, r.Moment, want)
 		}
@@ -224,14 +224,14 @@ func damages(t *testing.T, f *fixture) map[string]func(name string) []byte {
 		"truncated": func(name string) []byte { data := read(t, f.store, name); return data[:len(data)-1] },
 		"header":    func(name string) []byte { data := read(t, f.store, name); data[40] ^= 1; return data },
 		"payload":   func(name string) []byte { data := read(t, f.store, name); data[len(data)-2] ^= 1; return data },
-		"renamed":   func(string) []byte { return read(t, f.store, archive.SegmentName(f.Chain, 1)) },
+		"renamed":   func(string) []byte { return read(t, f.store, continuous.SegmentName(f.Chain, 1)) },
 		"foreign": func(name string) []byte {
-			header := archive.Header{Name: name, Series: "other"}
+			header := continuous.Header{Name: name, Series: "other"}
 			if _, number, ok := strings.Cut(name, "/log/"); ok {
 				n, _ := strconv.ParseUint(number, 10, 64)
-				header.Segment = &archive.Segment{Number: n}
+				header.Segment = &continuous.Segment{Number: n}
 			}
-			object, err := archive.NewBuilder(nil).Seal(header)
+			object, err := continuous.NewBuilder(nil).Seal(header)
 			must(t, err)
 			return object.Data
 		},
@@ -244,8 +244,8 @@ func damage(t *testing.T, store objectstore.Store, name string, data []byte) {
 	}
 }
 
-func verify(t testing.TB, a archive.Archive) replay.Verdict {
-	chain, err := a.Chain(t.Context(), archive.ChainName(archivetest.Cluster, 1))
+func verify(t testing.TB, a continuous.Archive) replay.Verdict {
+	chain, err := a.Chain(t.Context(), continuous.ChainName(backuptest.Cluster, 1))
 	must(t, err)
 	verdict, err := replay.Replayer{Archive: a}.Verify(t.Context(), chain, filepath.Join(t.TempDir(), "db"))
 	must(t, err)
@@ -256,13 +256,13 @@ func TestRestore_DamagedSegment(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	last := f.Segment().Segment.Number - 1
-	must(t, f.store.Delete(t.Context(), archive.SegmentName(f.Chain, last+1)))
+	must(t, f.store.Delete(t.Context(), continuous.SegmentName(f.Chain, last+1)))
 	for kind, damaged := range damages(t, f) {
 		for _, n := range []uint64{2, last / 2, last} {
 			if kind == "missing" && n == last {
 				continue // nothing shows that it was ever written
 			}
-			name, a := archive.SegmentName(f.Chain, n), archive.Archive{Store: f.copy(t)}
+			name, a := continuous.SegmentName(f.Chain, n), continuous.Archive{Store: f.copy(t)}
 			t.Log(kind, name)
 			damage(t, a.Store, name, damaged(name))
 			wantError(t, errors.Join(verify(t, a).Faults...), name)
@@ -286,13 +286,13 @@ func TestRestore_DamagedBase(t *testing.T) {
 	for kind, damaged := range damages(t, f) {
 		for i, base := range f.bases {
 			// The first part of the first base, the middle one of the second, and the last one of the third.
-			part := archive.PartName(f.Chain, filepath.Base(base.Name), uint64(i+1))
+			part := continuous.PartName(f.Chain, filepath.Base(base.Name), uint64(i+1))
 			for _, name := range []string{part, base.Name} {
 				if kind == "missing" && name == base.Name {
 					continue // like a base that is still being written
 				}
 				t.Log(kind, name)
-				a, target := archive.Archive{Store: f.copy(t)}, replay.Target{Index: base.Base.At.Index + 3}
+				a, target := continuous.Archive{Store: f.copy(t)}, replay.Target{Index: base.Base.At.Index + 3}
 				damage(t, a.Store, name, damaged(name))
 				if i == 1 {
 					wantError(t, errors.Join(verify(t, a).Faults...), name)
@@ -311,13 +311,13 @@ func TestRestore_DamagedBase(t *testing.T) {
 func TestRestore_BaseThatContradictsItsHeader(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	f.Edit = func(h *archive.Header) {
+	f.Edit = func(h *continuous.Header) {
 		if h.Base != nil {
 			h.Base.At.Revision--
 		}
 	}
 	base := f.Base()
-	r := f.expect(t, archive.Archive{Store: f.store}, replay.Target{}, f.Moment().Index)
+	r := f.expect(t, continuous.Archive{Store: f.store}, replay.Target{}, f.Moment().Index)
 	wantError(t, errors.Join(r.warnings...), base.Name, "its header")
 }
 
@@ -326,10 +326,10 @@ func TestRestore_Keys(t *testing.T) {
 	right, _ := age.GenerateX25519Identity()
 	wrong, _ := age.GenerateX25519Identity()
 	f := newFixture(t, right.Recipient())
-	f.expect(t, archive.Archive{Store: f.store, Identities: []age.Identity{wrong, right}}, replay.Target{},
+	f.expect(t, continuous.Archive{Store: f.store, Identities: []age.Identity{wrong, right}}, replay.Target{},
 		f.Moment().Index)
-	for want, identities := range map[error][]age.Identity{archive.ErrNoKey: nil, archive.ErrWrongKey: {wrong}} {
-		_, err := restore(t, archive.Archive{Store: f.store, Identities: identities}, replay.Target{})
+	for want, identities := range map[error][]age.Identity{continuous.ErrNoKey: nil, continuous.ErrWrongKey: {wrong}} {
+		_, err := restore(t, continuous.Archive{Store: f.store, Identities: identities}, replay.Target{})
 		wantError(t, err, want.Error(), f.Chain+"/parts/", "--identity-file")
 	}
 }
@@ -347,8 +347,8 @@ func TestRestore_EntryThatCannotBeReplayed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			good, a := f.Moment(), archive.Archive{Store: f.store}
-			f.Apply(archivetest.Put("k", "v", 0))
+			good, a := f.Moment(), continuous.Archive{Store: f.store}
+			f.Apply(backuptest.Put("k", "v", 0))
 			f.Replace(data)
 			segment := f.Segment()
 			_, err := restore(t, a, replay.Target{})
@@ -377,7 +377,7 @@ func TestStore_PanicIsAnError(t *testing.T) {
 
 func TestRestore_Interrupted(t *testing.T) {
 	t.Parallel()
-	a := archive.Archive{Store: newFixture(t).store}
+	a := continuous.Archive{Store: newFixture(t).store}
 	chains, err := a.Chains(t.Context())
 	must(t, err)
 	plan, err := replay.Replayer{}.Choose(t.Context(), chains, replay.Target{})
@@ -403,10 +403,10 @@ func TestRestore_Interrupted(t *testing.T) {
 func TestChoose_GapsAndSeries(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, h := archive.Archive{Store: store}, archivetest.New(t, store, 1)
-	put := func(h *archivetest.History, n int) {
+	a, h := continuous.Archive{Store: store}, backuptest.New(t, store, 1)
+	put := func(h *backuptest.History, n int) {
 		for range n {
-			h.Apply(archivetest.Put("k", "v", 0))
+			h.Apply(backuptest.Put("k", "v", 0))
 		}
 	}
 	refused := func(target replay.Target, parts ...string) {
@@ -439,7 +439,7 @@ func TestChoose_GapsAndSeries(t *testing.T) {
 	refused(replay.Target{Revision: 6}, "--chain c1-0001 --to-revision 5", "--chain c1-0002 --to-revision 8")
 	refused(replay.Target{Time: h.Now.Add(time.Second)}, "--chain c1-0002 --to-revision 9")
 
-	empty := archivetest.New(t, store, 3)
+	empty := backuptest.New(t, store, 3)
 	empty.Base() // revisions 1 to 3
 	put(empty, 2)
 	empty.Segment()
@@ -452,18 +452,19 @@ func TestChoose_GapsAndSeries(t *testing.T) {
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	a := archive.Archive{Store: f.store}
+	a := continuous.Archive{Store: f.store}
 	if v := verify(t, a); len(v.Faults) > 0 || v.Compared != 2 || v.Last.Index != f.Moment().Index {
 		t.Fatalf("a sound chain: %+v", v)
 	}
-	f.Apply(archivetest.Put("k", "one", 0))
-	other, err := protobuf.Marshal(&request{ID: 1, Put: archivetest.Put("k", "two", 0).Put})
+	f.Apply(backuptest.Put("k", "one", 0))
+	other, err := protobuf.Marshal(&request{ID: 1, Put: backuptest.Put("k", "two", 0).Put})
 	must(t, err)
 	f.Replace(other)
 	base := f.Base()
 	wantError(t, errors.Join(verify(t, a).Faults...), base.Name+" differs from the replay")
 
-	names := []string{archive.SegmentName(f.Chain, 3), archive.SegmentName(f.Chain, 4), archive.SegmentName(f.Chain, 5)}
+	names := []string{continuous.SegmentName(f.Chain, 3), continuous.SegmentName(f.Chain, 4),
+		continuous.SegmentName(f.Chain, 5)}
 	for _, name := range names {
 		damage(t, f.store, name, damages(t, f)["payload"](name))
 	}
@@ -473,18 +474,18 @@ func TestVerify(t *testing.T) {
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	var all []archive.Moment
+	var all []continuous.Moment
 	for i, m := range f.moments[1:] {
 		if m.Revision > f.moments[i].Revision {
 			all = append(all, m)
 		}
 	}
-	changes := func(from, to replay.Target, want []archive.Moment) error {
+	changes := func(from, to replay.Target, want []continuous.Moment) error {
 		t.Helper()
-		a := archive.Archive{Store: f.store}
+		a := continuous.Archive{Store: f.store}
 		chains, err := a.Chains(t.Context())
 		must(t, err)
-		var got []archive.Moment
+		var got []continuous.Moment
 		err = replay.Replayer{Archive: a}.Changes(t.Context(), chains, from, to, filepath.Join(t.TempDir(), "db"),
 			func(c replay.Change) error {
 				c.Time = c.Time.UTC()
@@ -507,10 +508,10 @@ func TestChanges(t *testing.T) {
 		must(t, changes(from, to, all[i:i+4]))
 	}
 
-	name := archive.SegmentName(f.Chain, 4)
-	lost, err := archive.Archive{Store: f.store}.SegmentHeader(t.Context(), f.Chain, 4)
+	name := continuous.SegmentName(f.Chain, 4)
+	lost, err := continuous.Archive{Store: f.store}.SegmentHeader(t.Context(), f.Chain, 4)
 	must(t, err)
-	rest := slices.DeleteFunc(all, func(m archive.Moment) bool {
+	rest := slices.DeleteFunc(all, func(m continuous.Moment) bool {
 		return m.Index > lost.Segment.After && m.Index <= f.bases[1].Base.At.Index
 	})
 	for _, kind := range []string{"payload", "missing"} {

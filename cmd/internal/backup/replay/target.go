@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 )
 
@@ -21,7 +21,7 @@ type Target struct {
 	// located says that Time lies between the moments low and high. Other moments are then compared by their index,
 	// because their times may be from another clock.
 	located   bool
-	low, high archive.Moment
+	low, high continuous.Moment
 }
 
 // Latest reports whether no moment is named.
@@ -36,11 +36,11 @@ func (t Target) String() string {
 	case t.Index != 0:
 		return fmt.Sprint("raft index ", t.Index)
 	}
-	return t.Time.UTC().Format(archive.TimeLayout)
+	return t.Time.UTC().Format(continuous.TimeLayout)
 }
 
 // compare is negative if the target is before m, and positive if it is after m. The latest is after every moment.
-func (t Target) compare(m archive.Moment) int {
+func (t Target) compare(m continuous.Moment) int {
 	switch {
 	case t.Latest():
 		return 1
@@ -59,14 +59,14 @@ func (t Target) compare(m archive.Moment) int {
 		return 0
 	case m.Index == t.low.Index:
 		return max(byTime, 0)
-	case m.Index > t.high.Index || m.Time.Before(t.low.Time.Add(-archive.ClockTolerance)):
+	case m.Index > t.high.Index || m.Time.Before(t.low.Time.Add(-continuous.ClockTolerance)):
 		return -1
 	}
 	return byTime
 }
 
 // between locates the target's time.
-func (t Target) between(low, high archive.Moment) Target {
+func (t Target) between(low, high continuous.Moment) Target {
 	t.located, t.low, t.high = true, low, high
 	return t
 }

@@ -8,19 +8,19 @@ import (
 	"testing"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore/storetest"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 	"troupe/proto"
 )
 
 // timed is a history that knows the true time of each revision.
 type timed struct {
-	*archivetest.History
-	archive archive.Archive
+	*backuptest.History
+	archive continuous.Archive
 	wrongBy time.Duration
-	truth   []archive.Moment
+	truth   []continuous.Moment
 }
 
 // inBothFormats runs a test on segments that name their runs, and on those of version 0.2.
@@ -29,9 +29,9 @@ func inBothFormats(t *testing.T, test func(*testing.T, *timed)) {
 		t.Run(fmt.Sprint("named=", named), func(t *testing.T) {
 			t.Parallel()
 			store := &storetest.Memory{}
-			h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
+			h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
 			if named {
-				h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+				h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
 			}
 			h.Base()
 			test(t, h)
@@ -41,7 +41,7 @@ func inBothFormats(t *testing.T, test func(*testing.T, *timed)) {
 
 func (h *timed) work(n int) {
 	for range n {
-		m := h.Apply(archivetest.Put("k", "v", 0))
+		m := h.Apply(backuptest.Put("k", "v", 0))
 		m.Time = m.Time.Add(-h.wrongBy)
 		h.truth = append(h.truth, m)
 		if m.Revision%2 == 0 {
@@ -156,8 +156,8 @@ func TestTimes_AClockInTheReadersFuture(t *testing.T) {
 
 func TestTimes_AStepThatTheWriterMeasured(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
-	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
 	h.Base()
 	h.work(2)
 	h.restartWithClock(time.Minute)
@@ -173,7 +173,7 @@ func TestTimes_Downtime(t *testing.T) {
 		h.Restart(time.Hour)
 		h.work(2)
 		crashed := h.Now.Add(time.Minute)
-		h.Restart(time.Hour, archivetest.Put("k", "acknowledged before the crash", 0))
+		h.Restart(time.Hour, backuptest.Put("k", "acknowledged before the crash", 0))
 		h.work(2)
 		wantRevisions(t, h.unsure(t))
 		r, err := restore(t, h.archive, replay.Target{Time: quiet})
@@ -187,11 +187,11 @@ func TestTimes_Downtime(t *testing.T) {
 
 func TestTimes_ABacklogThatNoMemberWasTiming(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
-	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
 	h.Base()
 	h.work(2)
-	h.Run = &archive.RunHeader{First: h.Segment().Segment.Number + 1}
+	h.Run = &continuous.RunHeader{First: h.Segment().Segment.Number + 1}
 	h.work(2)
 	wantRevisions(t, h.unsure(t), 4, 5)
 }
@@ -199,10 +199,10 @@ func TestTimes_ABacklogThatNoMemberWasTiming(t *testing.T) {
 func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, h *timed) {
 		h.work(8)
-		misdirected := archivetest.New(t, h.archive.Store, 2)
-		misdirected.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+		misdirected := backuptest.New(t, h.archive.Store, 2)
+		misdirected.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
 		puts(misdirected, 2)
-		misdirected.Run = &archive.RunHeader{First: 1, Since: misdirected.Moment()}
+		misdirected.Run = &continuous.RunHeader{First: 1, Since: misdirected.Moment()}
 		puts(misdirected, 1)
 		misdirected.Segment()
 		wantRevisions(t, h.unsure(t))
@@ -212,16 +212,16 @@ func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
 // The writer's chain has lost its early base. Another reaches back that far, but has dated those entries much later.
 func TestTimes_AChainWithALateBacklogDoesNotDecideATime(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
-	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
 	h.work(8)
 	h.Base()
-	late := archivetest.New(t, store, 2)
-	late.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+	late := backuptest.New(t, store, 2)
+	late.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
 	late.Base()
 	late.Now = h.Now.Add(time.Minute)
 	puts(late, 8)
-	late.Run = &archive.RunHeader{First: 1, Since: late.Moment()}
+	late.Run = &continuous.RunHeader{First: 1, Since: late.Moment()}
 	late.Segment()
 	if refused := h.unsure(t); len(refused) == 0 {
 		t.Error("no time is in doubt")
@@ -231,9 +231,9 @@ func TestTimes_AChainWithALateBacklogDoesNotDecideATime(t *testing.T) {
 // The chain with the base was restarted within one segment of the other, and has dated revisions 5 to 7 late.
 func TestTimes_AShortRestartLeavesOnlyItsOwnEntriesInDoubt(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: archivetest.New(t, store, 1), archive: archive.Archive{Store: store}}
-	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
-	put := archivetest.Put("k", "v", 0)
+	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
+	put := backuptest.Put("k", "v", 0)
 	for i := range 9 {
 		if i == 6 {
 			h.Now = h.Now.Add(3 * time.Second)
@@ -243,9 +243,9 @@ func TestTimes_AShortRestartLeavesOnlyItsOwnEntriesInDoubt(t *testing.T) {
 	}
 	h.Segment()
 	h.Base()
-	restarted := archivetest.New(t, store, 2)
-	restarted.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
-	restarted.Run = &archive.RunHeader{First: 1, Since: restarted.Moment()}
+	restarted := backuptest.New(t, store, 2)
+	restarted.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
+	restarted.Run = &continuous.RunHeader{First: 1, Since: restarted.Moment()}
 	restarted.Base()
 	puts(restarted, 3)
 	restarted.Restart(3*time.Second, put, put, put)
@@ -263,18 +263,18 @@ func TestTimes_AMisdirectedSegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 			misdirected, s := *head, *head.Segment
 			s.Number, s.After, s.Last, s.End.Index = s.Number+beyond, s.Last, s.Last+1, s.Last+1
 			if s.End.Time = s.End.Time.Add(time.Hour); s.Run != nil {
-				s.Run = &archive.RunHeader{First: 1, Since: s.Run.Since}
+				s.Run = &continuous.RunHeader{First: 1, Since: s.Run.Since}
 				s.Run.Since.Time = s.Run.Since.Time.Add(time.Hour)
 			}
-			misdirected.Name = archive.SegmentName(h.Chain, s.Number)
+			misdirected.Name = continuous.SegmentName(h.Chain, s.Number)
 			misdirected.Previous, misdirected.Segment = "of another store", &s
-			object, err := archive.NewBuilder(nil).Seal(misdirected)
+			object, err := continuous.NewBuilder(nil).Seal(misdirected)
 			must(t, err)
 			must(t, h.archive.Store.Create(t.Context(), misdirected.Name, object.Data))
 
 			chain, err := h.archive.Chain(t.Context(), h.Chain)
 			must(t, err)
-			if _, span, err := (archive.History{chain}).Latest(); err == nil || span.To != head.Segment.End {
+			if _, span, err := (continuous.History{chain}).Latest(); err == nil || span.To != head.Segment.End {
 				t.Fatalf("the span ends with %v, want %v and a fault: %v", span.To, head.Segment.End, err)
 			}
 			for _, m := range h.truth {
@@ -290,11 +290,11 @@ func TestTimes_AMisdirectedSegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 func TestTimes_AShortChainThatBeginsJustBeforeTheWritersRun(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, h *timed) {
 		h.work(8)
-		misdirected := archivetest.New(t, h.archive.Store, 2)
-		misdirected.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+		misdirected := backuptest.New(t, h.archive.Store, 2)
+		misdirected.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
 		misdirected.Now = misdirected.Now.Add(-3 * time.Second)
 		puts(misdirected, 2)
-		misdirected.Run = &archive.RunHeader{First: 1, Since: misdirected.Moment()}
+		misdirected.Run = &continuous.RunHeader{First: 1, Since: misdirected.Moment()}
 		misdirected.Segment()
 		wantRevisions(t, h.unsure(t))
 	})
@@ -304,11 +304,11 @@ func TestTimes_OverlappingChainsWhoseClocksDisagree(t *testing.T) {
 	for _, wrongBy := range []time.Duration{-time.Hour, time.Hour} {
 		inBothFormats(t, func(t *testing.T, h *timed) {
 			h.work(8)
-			other := archivetest.New(t, h.archive.Store, 2)
-			other.Origin = &archive.Origin{Kind: archive.Running, SameHistory: []string{"series1"}}
+			other := backuptest.New(t, h.archive.Store, 2)
+			other.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
 			other.Now = other.Now.Add(wrongBy)
 			puts(other, 2)
-			other.Run = &archive.RunHeader{First: 1, Since: other.Moment()}
+			other.Run = &continuous.RunHeader{First: 1, Since: other.Moment()}
 			other.Base()
 			puts(other, 2)
 			at := other.Segment().Segment.End.Time.Add(-time.Second)

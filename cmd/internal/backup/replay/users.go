@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/proto"
 	"troupe/storeactor"
 )
@@ -41,7 +41,7 @@ const differencesShownMax = 30
 
 // RestoreCluster is Restore for a database that will serve clients. all are the archive's chains, also those that the
 // plan was not chosen from.
-func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*archive.Chain, users Users, path string,
+func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.Chain, users Users, path string,
 	read func(*Store) error) (Result, error) {
 	if p.target.Latest() || users == UsersOfMoment {
 		return r.Restore(ctx, p, path, read)
@@ -102,20 +102,20 @@ func askForUsers(between string, differences []string) error {
 // latestAccess is the users and roles at the last moment that can be read.
 type latestAccess struct {
 	access
-	at archive.Moment
+	at continuous.Moment
 	// sameHistory says that the index of at can be compared with the target's.
 	sameHistory bool
 }
 
 // latestHistory returns the history with the present users: that of the plan, unless a restored cluster has replaced
 // it. A cluster that was started empty, as by mistake, has no users to offer.
-func latestHistory(p Plan, all []*archive.Chain) (h archive.History, same bool) {
-	hasTarget := func(h archive.History) bool {
-		return slices.ContainsFunc(h, func(c *archive.Chain) bool { return c.Name == p.starts[0].chain.Name })
+func latestHistory(p Plan, all []*continuous.Chain) (h continuous.History, same bool) {
+	hasTarget := func(h continuous.History) bool {
+		return slices.ContainsFunc(h, func(c *continuous.Chain) bool { return c.Name == p.starts[0].chain.Name })
 	}
-	histories := archive.Histories(all)
+	histories := continuous.Histories(all)
 	newest, err := Newest(histories)
-	if err == nil && newest.Origin().Kind == archive.Restored && len(spansOf(newest)) > 0 {
+	if err == nil && newest.Origin().Kind == continuous.Restored && len(spansOf(newest)) > 0 {
 		return newest, hasTarget(newest)
 	}
 	return histories[slices.IndexFunc(histories, hasTarget)], true
@@ -123,7 +123,7 @@ func latestHistory(p Plan, all []*archive.Chain) (h archive.History, same bool) 
 
 // readLatestAccess replays the end of the archive at path, and removes that database. The result is nil if nothing
 // later can be read. Damage is only a warning, because it may be why an earlier moment is restored.
-func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*archive.Chain, path string) (
+func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuous.Chain, path string) (
 	_ *latestAccess, err error) {
 	h, same := latestHistory(p, all)
 	warn := func(err error) {
@@ -139,7 +139,7 @@ func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*archive.C
 	quiet := r
 	quiet.Warn = nil // an older base leads to the same end
 	store, from, err := quiet.openFirst(ctx, end.starts, path, 0)
-	if archive.Unusable(err) {
+	if continuous.Unusable(err) {
 		warn(err)
 		return nil, nil
 	} else if err != nil {
@@ -147,7 +147,7 @@ func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*archive.C
 	}
 	playback := r.newPlayback(store, from, Target{})
 	err = playback.replay(ctx, r.phase("Checking"))
-	if archive.Unusable(err) {
+	if continuous.Unusable(err) {
 		warn(err)
 		if errors.Is(err, errCrashed) {
 			_ = store.Close() // it repeats the crash

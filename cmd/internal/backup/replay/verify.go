@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 )
 
 // Verdict is the result of verifying a chain.
@@ -16,7 +16,7 @@ type Verdict struct {
 	// Compared counts the bases that equal the replay from an earlier one.
 	Compared int
 	// Last is the last moment that a replay has reached and confirmed, or zero.
-	Last archive.Moment
+	Last continuous.Moment
 }
 
 // LacksKey reports whether there are faults, and all are objects that the given keys do not open.
@@ -37,7 +37,7 @@ func (v *Verdict) Advice(chain string) string {
 
 // note records an ObjectError, and returns any other error.
 func (v *Verdict) note(err error) error {
-	fault, ok := errors.AsType[*archive.ObjectError](err)
+	fault, ok := errors.AsType[*continuous.ObjectError](err)
 	if !ok {
 		return err
 	}
@@ -49,9 +49,9 @@ func (v *Verdict) note(err error) error {
 
 // Verify reads every object of a chain's spans, replays from each base to the next and compares the two. It removes
 // the database at path. An error means that it could not finish.
-func (r Replayer) Verify(ctx context.Context, chain *archive.Chain, path string) (Verdict, error) {
+func (r Replayer) Verify(ctx context.Context, chain *continuous.Chain, path string) (Verdict, error) {
 	v := verification{Replayer: r, Faults: slices.Clone(chain.Faults), path: path}
-	for _, s := range spansOf([]*archive.Chain{chain}) {
+	for _, s := range spansOf([]*continuous.Chain{chain}) {
 		known := len(v.Faults)
 		if err := v.span(ctx, s); err != nil {
 			return v.Verdict, err
@@ -73,15 +73,15 @@ type verification struct {
 }
 
 func (v *verification) span(ctx context.Context, s span) error {
-	var sound *archive.Header // the last base that could be opened
-	var replayed *Digest      // of the replay up to the next base
+	var sound *continuous.Header // the last base that could be opened
+	var replayed *Digest         // of the replay up to the next base
 	for i, base := range s.Bases {
 		var next Target
 		if i+1 < len(s.Bases) {
 			next.Index = s.Bases[i+1].Base.At.Index
 		}
 		store, err := v.open(ctx, base, v.path, 0)
-		if archive.Unusable(err) && !lacksKey(err) && sound != nil {
+		if continuous.Unusable(err) && !lacksKey(err) && sound != nil {
 			_ = v.note(err) // an ObjectError
 			base, replayed = sound, nil
 			store, err = v.open(ctx, base, v.path, 0)
@@ -105,7 +105,7 @@ func (v *verification) span(ctx context.Context, s span) error {
 
 // untilIdleBase ends the span at the base with position next, if no entry lies between from and that. A replay stops
 // only at an entry beyond its target, so from each base of an idle cluster it would read all later segments.
-func (s span) untilIdleBase(from *archive.Header, next int) span {
+func (s span) untilIdleBase(from *continuous.Header, next int) span {
 	if next < len(s.Bases) && s.Bases[next].Base.At.Index == from.Base.At.Index {
 		s.Span = new(*s.Span)
 		s.Last = max(s.Bases[next].Base.Segment, from.Base.Segment)
@@ -125,7 +125,7 @@ func (v *verification) interval(ctx context.Context, r *playback, replayed *Dige
 		if own == *replayed {
 			v.Compared++
 		} else {
-			v.Faults = append(v.Faults, &archive.ObjectError{Name: r.from.base.Name,
+			v.Faults = append(v.Faults, &continuous.ObjectError{Name: r.from.base.Name,
 				Err: fmt.Errorf("differs from the replay of the log before it: it has %+v, the replay %+v", own, *replayed)})
 		}
 	}
@@ -151,8 +151,8 @@ func (v *verification) segments(ctx context.Context, s span) error {
 	for n := s.Bases[0].Base.Segment + 1; n <= s.Last; n++ {
 		h, err := v.Archive.SegmentHeader(ctx, s.chain.Name, n)
 		if err == nil {
-			before := &archive.Header{Name: h.Name, Series: s.chain.Series, Base: &archive.Base{
-				At: archive.Moment{Index: h.Segment.After}, Segment: n - 1, SegmentChecksum: h.Previous,
+			before := &continuous.Header{Name: h.Name, Series: s.chain.Series, Base: &continuous.Base{
+				At: continuous.Moment{Index: h.Segment.After}, Segment: n - 1, SegmentChecksum: h.Previous,
 			}}
 			for _, err = range v.Archive.Segments(ctx, before, s.Last) {
 				if err == nil {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
 	"troupe/raftactor/transport/peerapi"
@@ -30,13 +30,13 @@ type StatusClient interface {
 // The member joins if another one is silent or does not name its keys, because that one may have the key. With auto
 // it joins too: a rollout may bring a new key and an empty volume at once, and its old voter is gone by now.
 func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config, plan Plan) error {
-	recipients, _ := archive.ParseRecipients(c.Archive.EncryptTo) // Validate has reported the error
+	recipients, _ := continuous.ParseRecipients(c.Archive.EncryptTo) // Validate has reported the error
 	if !plan.Joining || c.Archive.URL == "" || c.InitialClusterState == config.StateAuto {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second+c.Election)
 	defer cancel()
-	unshared := archive.KeyIDs(recipients)
+	unshared := continuous.KeyIDs(recipients)
 	var theirs []string
 	for _, m := range plan.Members {
 		if len(unshared) == 0 || m.ID == plan.Member || !hasStarted(m) {

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/node/internal/config"
 	"troupe/proto"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 	"troupe/raftactor/transport/peerapi"
 )
 
@@ -23,19 +23,19 @@ func (p keyedPeers) Status(_ context.Context, url string, _ proto.ClusterID, _ p
 	case "no backup":
 		return peerapi.Status{}, nil
 	}
-	return peerapi.Status{Archive: &archivehealth.Report{Keys: p.ids.Replace(url)}}, nil
+	return peerapi.Status{Archive: &backuphealth.Report{Keys: p.ids.Replace(url)}}, nil
 }
 
 func TestCheckBackupKeys_RefusesOnlyAKeyThatNoMemberHas(t *testing.T) {
 	var keys, ids []string
 	for _, name := range []string{"A", "B"} {
-		public, _, _ := archive.NewKey()
-		recipients, err := archive.ParseRecipients(public)
+		public, _, _ := continuous.NewKey()
+		recipients, err := continuous.ParseRecipients(public)
 		if err != nil {
 			t.Fatal(err)
 		}
 		keys = append(keys, name, public)
-		ids = append(ids, name, archive.KeyIDs(recipients)[0])
+		ids = append(ids, name, continuous.KeyIDs(recipients)[0])
 	}
 	for name, c := range map[string]struct {
 		own     string

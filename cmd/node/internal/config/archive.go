@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 )
 
@@ -56,7 +56,7 @@ func (c *Config) validateArchive() error {
 	case local && (isInside(dir, DataDir(c)) || isInside(dir, WalDirOf(c))):
 		return fmt.Errorf("--backup-url=%s must be outside the data and WAL directories, which a recovery replaces", dir)
 	}
-	if _, err := archive.ParseRecipients(a.EncryptTo); err != nil {
+	if _, err := continuous.ParseRecipients(a.EncryptTo); err != nil {
 		return fmt.Errorf("--backup-encrypt-to: %w", err)
 	}
 	_, err := OpenArchive(c)

@@ -6,7 +6,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/node/internal/certs"
 )
 
@@ -29,10 +29,10 @@ func ProtectionInfo(c *Config, sides ...*certs.Set) prometheus.Collector {
 		fixed["backup-url"] = onOff[c.Archive.URL != ""]
 	}
 	if c.Archive.URL != "" {
-		recipients, _ := archive.ParseRecipients(c.Archive.EncryptTo) // Validate reports the error
+		recipients, _ := continuous.ParseRecipients(c.Archive.EncryptTo) // Validate reports the error
 		fixed["backup-encrypt-to"] = "off"
 		if len(recipients) > 0 {
-			fixed["backup-encrypt-to"] = "keys " + strings.Join(archive.KeyIDs(recipients), " ")
+			fixed["backup-encrypt-to"] = "keys " + strings.Join(continuous.KeyIDs(recipients), " ")
 		}
 	}
 	desc := prometheus.NewDesc("troupe_protection_info",

@@ -3,7 +3,7 @@ package datafiles
 import (
 	"path/filepath"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/node/internal/config"
 )
@@ -15,12 +15,12 @@ func ChainList(cfg *config.Config) snapshotfile.StateFile {
 
 // Origin says how the data directory was made, if this is its first start. A restore leaves a snapshot of term 1, and
 // the first election raises the term.
-func (f *Files) Origin() archive.OriginKind {
+func (f *Files) Origin() continuous.OriginKind {
 	switch r := f.Recovered; {
 	case f.Founded, !f.Begun() && !f.Plan.Joining:
-		return archive.Empty
+		return continuous.Empty
 	case f.Begun() && r.Start.Index > 0 && r.HardState.GetTerm() == 1:
-		return archive.Restored
+		return continuous.Restored
 	}
 	return ""
 }

@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/backupactor"
 	"troupe/proto"
 )
 
@@ -26,13 +26,13 @@ func PublicKeys(recipients []age.Recipient) (keys []string) {
 }
 
 // BackupPolicy combines the settings of the members that have the same store. o.Backup must not be nil.
-func (o Own) BackupPolicy(m *proto.Membership) archiveactor.Policy {
-	var p archiveactor.Policy
+func (o Own) BackupPolicy(m *proto.Membership) backupactor.Policy {
+	var p backupactor.Policy
 	keys := o.Backup.Keys
 	for _, id := range o.otherMembersWithStore(m) {
 		other := m.Settings[id].Backup
 		p.OtherRetentions = append(p.OtherRetentions,
-			archiveactor.Retention{Age: other.Retention, Default: other.DefaultRetention})
+			backupactor.Retention{Age: other.Retention, Default: other.DefaultRetention})
 		if len(keys) == 0 { // any key is better than plaintext
 			keys = other.Keys
 		}

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"troupe/cmd/internal/fatal"
-	"troupe/cmd/node/internal/archiverules"
+	"troupe/cmd/node/internal/backuprules"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/peers"
 	"troupe/cmd/node/member"
@@ -134,7 +134,7 @@ func (o *Opener) gatherOwnArchive(l *look, planned proto.ClusterID) {
 	case l.archiveErr == nil:
 		l.Archive = ArchiveAgrees
 		o.founding.archived = nil
-	case errors.Is(l.archiveErr, archiverules.ErrClusterArchived):
+	case errors.Is(l.archiveErr, backuprules.ErrClusterArchived):
 		l.Archive = ArchiveAhead
 		o.founding.archived = l.archiveErr
 	case o.founding.archived != nil:

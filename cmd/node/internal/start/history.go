@@ -10,28 +10,28 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
-	"troupe/cmd/internal/backup/archive"
-	"troupe/cmd/internal/backup/archiveactor"
+	"troupe/cmd/internal/backup/backupactor"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/findings"
-	"troupe/cmd/node/internal/archiverules"
+	"troupe/cmd/node/internal/backuprules"
 	"troupe/cmd/node/internal/datafiles"
 	"troupe/proto"
 )
 
 // History compares a member's files with its archive. Two things can be wrong:
 //
-//   - A restore has replaced their cluster. Package archiverules has the rules.
+//   - A restore has replaced their cluster. Package backuprules has the rules.
 //   - The archive reaches further, and no leader can send the rest. That concerns the survivor of a lost quorum, and a
 //     sole member on an older copy of its disk.
 //
 // It is safe for concurrent use.
 type History struct {
-	backup  *archiverules.Backup
+	backup  *backuprules.Backup
 	cluster proto.ClusterID
 	mode    Mode
 	// end is where the files of a survivor or a sole member ended at the start. It is nil for any other member.
-	end *archiverules.Position
+	end *backuprules.Position
 	// joined are the series of the archive that the files had been part of by then.
 	joined []string
 	// objection is the last finding that the member is behind this archive, or nil.
@@ -45,8 +45,8 @@ type behindEvidence struct {
 	Cluster proto.ClusterID `json:"cluster"`
 	// ServedFrom is nil unless the member has served before it found that out. Its files have grown since, so only that
 	// position shows it. Series is the series that goes on beyond it.
-	ServedFrom *archiverules.Position `json:"servedFrom,omitempty"`
-	Series     string                 `json:"series,omitempty"`
+	ServedFrom *backuprules.Position `json:"servedFrom,omitempty"`
+	Series     string                `json:"series,omitempty"`
 }
 
 // followHistory notes what the archive will be asked about files that were just opened.
@@ -63,7 +63,7 @@ func (o *Opener) followHistory(f *datafiles.Files, stored findings.List) error {
 		if proto.IsIOFailure(err) {
 			return err
 		}
-		h.joined = archiveactor.SeriesOf(text)
+		h.joined = backupactor.SeriesOf(text)
 	}
 	behind, found := stored.Of(proto.BehindArchive)
 	if found && mode&forced == 0 && behind.File == o.Backup.Store.String() &&
@@ -82,16 +82,16 @@ func evidenceOf(f *proto.Finding) (e behindEvidence) {
 }
 
 // survivorEnd returns what --force-new-cluster would keep, or nil at the first start of the files.
-func survivorEnd(f *datafiles.Files) *archiverules.Position {
+func survivorEnd(f *datafiles.Files) *backuprules.Position {
 	if !f.Begun() || f.Origin() != "" {
 		return nil
 	}
-	return &archiverules.Position{Cluster: f.Meta.Cluster, Revision: f.Restored.Revision(),
+	return &backuprules.Position{Cluster: f.Meta.Cluster, Revision: f.Restored.Revision(),
 		Index: max(f.Restored.Index, proto.Index(f.Recovered.HardState.GetCommit()))}
 }
 
 // soleEnd returns the end of the WAL of a cluster's only member, or nil for any other.
-func soleEnd(f *datafiles.Files) *archiverules.Position {
+func soleEnd(f *datafiles.Files) *backuprules.Position {
 	changesMembers := func(e *raftpb.Entry) bool {
 		return e.GetType() != raftpb.EntryNormal && proto.Index(e.GetIndex()) > f.Restored.Index
 	}
@@ -100,10 +100,10 @@ func soleEnd(f *datafiles.Files) *archiverules.Position {
 		slices.ContainsFunc(f.Recovered.Entries, changesMembers) {
 		return nil
 	}
-	return &archiverules.Position{Cluster: f.Meta.Cluster, Index: f.Recovered.Last(), Revision: f.Restored.Revision()}
+	return &backuprules.Position{Cluster: f.Meta.Cluster, Index: f.Recovered.Last(), Revision: f.Restored.Revision()}
 }
 
-// checkAtStart returns nil, a archiverules.SupersededError, or an error with a BehindArchive finding. Any other error
+// checkAtStart returns nil, a backuprules.SupersededError, or an error with a BehindArchive finding. Any other error
 // means that the answer is not known.
 func (h *History) checkAtStart(ctx context.Context, answered func()) error {
 	b := *h.backup
@@ -113,7 +113,7 @@ func (h *History) checkAtStart(ctx context.Context, answered func()) error {
 			return err
 		}
 	}
-	chains, err := archive.Archive{Store: b.Store}.ChainNames(ctx)
+	chains, err := continuous.Archive{Store: b.Store}.ChainNames(ctx)
 	if err == nil {
 		err = b.Check(ctx, h.cluster, chains)
 	}
@@ -142,8 +142,8 @@ func (h *History) Due() bool { return h.due.Load() }
 
 // checkReverted fails if a series that the files have been part of goes on beyond them. Any other series may be that
 // of an earlier cluster with the same ID.
-func (h *History) checkReverted(ctx context.Context, b *archiverules.Backup, chains []string,
-	servedFrom *archiverules.Position) error {
+func (h *History) checkReverted(ctx context.Context, b *backuprules.Backup, chains []string,
+	servedFrom *backuprules.Position) error {
 	if objection := h.objection.Load(); objection != nil {
 		if len(chains) == 0 { // a store that is not mounted looks empty
 			return errorOf(*objection)
@@ -162,15 +162,15 @@ func (h *History) checkReverted(ctx context.Context, b *archiverules.Backup, cha
 
 // goesOn drops a result of CheckReach that speaks of none of these series.
 func goesOn(err error, series ...string) error {
-	if behind, is := errors.AsType[*archiverules.BehindError](err); is && !slices.Contains(series, behind.Last.Series) {
+	if behind, is := errors.AsType[*backuprules.BehindError](err); is && !slices.Contains(series, behind.Last.Series) {
 		return nil
 	}
 	return err
 }
 
-// behind turns a *archiverules.BehindError into a finding. Other results pass unchanged.
-func (h *History) behind(err error, servedFrom *archiverules.Position) error {
-	behind, is := errors.AsType[*archiverules.BehindError](err)
+// behind turns a *backuprules.BehindError into a finding. Other results pass unchanged.
+func (h *History) behind(err error, servedFrom *backuprules.Position) error {
+	behind, is := errors.AsType[*backuprules.BehindError](err)
 	if !is {
 		return err
 	}
@@ -201,7 +201,7 @@ func (h *History) earlier() (Earlier, error) {
 	switch err := h.backup.LastVerdict(h.cluster); {
 	case err == nil:
 		return EarlierAgreed, nil
-	case archiverules.IsSuperseded(err):
+	case backuprules.IsSuperseded(err):
 		return EarlierObjected, err
 	default:
 		return EarlierUnknown, fmt.Errorf("it cannot read what the backup has last said of it: %w", err)

@@ -10,7 +10,7 @@ import (
 
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/fatal"
-	"troupe/cmd/node/internal/archiverules"
+	"troupe/cmd/node/internal/backuprules"
 	"troupe/cmd/node/internal/bootstrap"
 	"troupe/cmd/node/internal/config"
 	"troupe/cmd/node/internal/datafiles"
@@ -188,7 +188,7 @@ func TestLook_FoundsNoClusterBesideItsArchive(t *testing.T) {
 	begin := func(store *chainStore) (*secondMember, func(member.Verdict)) {
 		m2 := &secondMember{}
 		r := newFounder(t, m2)
-		r.opener.Backup = &archiverules.Backup{Config: &r.cfg, Store: store}
+		r.opener.Backup = &backuprules.Backup{Config: &r.cfg, Store: store}
 		return m2, func(verdict member.Verdict) {
 			t.Helper()
 			r.want(member.VerdictAskArchive, member.Learnt{})

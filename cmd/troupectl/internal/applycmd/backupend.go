@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"os"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/troupectl/internal/copies"
 	"troupe/cmd/troupectl/internal/planner"
 	"troupe/cmd/troupectl/internal/recoverycmd"
@@ -57,8 +57,8 @@ func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.
 	}
 	var report struct {
 		Latest *struct {
-			Chain  string         `json:"chain"`
-			Moment archive.Moment `json:"moment"`
+			Chain  string            `json:"chain"`
+			Moment continuous.Moment `json:"moment"`
 		} `json:"latest"`
 		LatestError string `json:"latest_error"`
 	}
@@ -68,7 +68,7 @@ func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.
 	if report.Latest == nil {
 		return nil, fmt.Errorf("the backup has no latest moment: %s", report.LatestError)
 	}
-	if writer := archive.ClusterOf(report.Latest.Chain); cluster != 0 && writer != cluster.String() {
+	if writer := continuous.ClusterOf(report.Latest.Chain); cluster != 0 && writer != cluster.String() {
 		return nil, fmt.Errorf("its latest moment is of cluster %s, but the survivors are of cluster %v", writer, cluster)
 	}
 	b := &copies.Backup{Revision: report.Latest.Moment.Revision}

@@ -11,7 +11,7 @@ import (
 	"troupe/cmd/troupectl/internal/clusterdir"
 	"troupe/cmd/troupectl/internal/doctor"
 	"troupe/cmd/troupectl/internal/planner"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 // A failure must last to count: a member may be slow to load a file, and retries a failed backup by itself.
@@ -168,7 +168,7 @@ func (r *run) read(ctx context.Context, h planner.Host, endpoint string) (_ doct
 	}
 	reading.Metrics, err = r.cluster.get(ctx, endpoint, s, "/metrics")
 	if reading.BacksUp {
-		reading.BackupStatus, _ = r.cluster.get(ctx, endpoint, s, archivehealth.StatusPath) // it only adds the reason
+		reading.BackupStatus, _ = r.cluster.get(ctx, endpoint, s, backuphealth.StatusPath) // it only adds the reason
 	}
 	return reading, err
 }

@@ -11,7 +11,7 @@ import (
 
 	"filippo.io/age"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/troupectl/internal/planner"
 )
@@ -52,7 +52,7 @@ func (s Setup) checkBackup(local bool) error {
 	if _, err := objectstore.Open(s.BackupURL, s.CredentialsFile); err != nil {
 		return fmt.Errorf("--backup-url: %w", err)
 	}
-	if _, err := archive.ParseRecipients(s.Settings.text(keyEncryptTo)); err != nil {
+	if _, err := continuous.ParseRecipients(s.Settings.text(keyEncryptTo)); err != nil {
 		return fmt.Errorf("%s: %w", keyEncryptTo, err)
 	}
 	dir, isDir := objectstore.LocalDir(s.BackupURL)
@@ -88,7 +88,7 @@ func (d *Dir) createBackup(setup Setup) error {
 	if setup.BackupURL == "" {
 		return nil
 	}
-	public, secret, err := archive.NewKey()
+	public, secret, err := continuous.NewKey()
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (d *Dir) BackupURL() string { return d.settings.text(keyBackupURL) }
 // BackupKeyIsUnused reports whether a member with these settings encrypts its backup only to other keys than the
 // directory's. The operator may have those elsewhere.
 func (d *Dir) BackupKeyIsUnused(s planner.Settings) bool {
-	identities, _ := archive.ReadIdentities(d.BackupKey()) // the operator may keep that file offline too
+	identities, _ := continuous.ReadIdentities(d.BackupKey()) // the operator may keep that file offline too
 	recipients := s.Text(keyEncryptTo)
 	return len(identities) > 0 && recipients != "" && !slices.ContainsFunc(identities, func(i age.Identity) bool {
 		key, isX25519 := i.(*age.X25519Identity)

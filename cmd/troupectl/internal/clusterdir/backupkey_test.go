@@ -5,15 +5,15 @@ import (
 	"strconv"
 	"testing"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/troupectl/internal/planner"
 )
 
 func TestBackupKeyIsUnused(t *testing.T) {
 	d := create(t)
-	own, secret, err := archive.NewKey()
+	own, secret, err := continuous.NewKey()
 	must(t, err)
-	other, _, err := archive.NewKey()
+	other, _, err := continuous.NewKey()
 	must(t, err)
 	unused := func(recipients string) bool {
 		return d.BackupKeyIsUnused(planner.Settings{keyEncryptTo: strconv.Quote(recipients)})

@@ -11,7 +11,7 @@ import (
 	"troupe/cmd/troupectl/internal/console/cluster"
 	"troupe/cmd/troupectl/internal/console/relay"
 	"troupe/cmd/troupectl/internal/doctor"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 type membersView struct {
@@ -44,8 +44,8 @@ func (view membersView) Report(text string) string {
 	if err != nil {
 		return text
 	}
-	name := "member " + roster.Hex(id)
-	if i := slices.IndexFunc(view.Members, func(m cluster.Member) bool { return m.ID == roster.Hex(id) }); i >= 0 {
+	name := "member " + memberlist.Hex(id)
+	if i := slices.IndexFunc(view.Members, func(m cluster.Member) bool { return m.ID == memberlist.Hex(id) }); i >= 0 {
 		name = view.Members[i].Name
 	}
 	return "alarm " + match[2] + " on " + name

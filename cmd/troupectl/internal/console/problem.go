@@ -11,8 +11,8 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
 	"troupe/cmd/troupectl/internal/listing"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/cmd/troupectl/internal/pager"
-	"troupe/cmd/troupectl/internal/roster"
 )
 
 // problem says in a sentence what the console cannot show or do, and where to go instead.
@@ -49,7 +49,7 @@ func (v *visit) explain(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok {
 		return p
 	}
-	detail := cli.Lines(roster.Reason(err))
+	detail := cli.Lines(memberlist.Reason(err))
 	present := []label{{"Show the present", v.Here.Without("rev", "at", "first")}}
 	if key := v.Here.Get("key"); key != "" {
 		present[0].Link = keyLink(key)

@@ -9,14 +9,14 @@ import (
 	"strings"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
-	"troupe/proto/archivehealth"
+	"troupe/cmd/internal/backup/continuous"
+	"troupe/proto/backuphealth"
 )
 
 // archiveReport reads the metrics of a member with --backup-url.
-func (m metrics) archiveReport() (r archivehealth.Report, configured bool) {
+func (m metrics) archiveReport() (r backuphealth.Report, configured bool) {
 	seconds := func(name string) time.Duration { return time.Duration(m.number(name) * float64(time.Second)) }
-	r = archivehealth.Report{
+	r = backuphealth.Report{
 		Restorable:    m.number("troupe_archive_restorable") == 1,
 		Revision:      int64(m.number("troupe_archive_revision")),
 		Age:           seconds("troupe_archive_age_seconds"),
@@ -26,7 +26,7 @@ func (m metrics) archiveReport() (r archivehealth.Report, configured bool) {
 		Writer:        m.number("troupe_archive_writer") == 1,
 		Failing:       m.number("troupe_archive_failing") == 1,
 	}
-	for _, cause := range archivehealth.Causes() {
+	for _, cause := range backuphealth.Causes() {
 		if value(m.find("troupe_archive_failure_cause", "cause", string(cause))) == 1 {
 			r.Cause = cause
 		}
@@ -37,10 +37,10 @@ func (m metrics) archiveReport() (r archivehealth.Report, configured bool) {
 // continuousBackup is the part of the backups check that covers --backup-url, on voters and learners alike.
 func (j *judgement) continuousBackup(scraped []*member) {
 	var archiving []*member
-	var reports []archivehealth.Member
+	var reports []backuphealth.Member
 	for _, m := range scraped {
 		if r, configured := m.metrics.archiveReport(); configured {
-			archiving, reports = append(archiving, m), append(reports, archivehealth.Member{Name: m.Name, Report: r})
+			archiving, reports = append(archiving, m), append(reports, backuphealth.Member{Name: m.Name, Report: r})
 		}
 	}
 	if len(archiving) == 0 {
@@ -48,7 +48,7 @@ func (j *judgement) continuousBackup(scraped []*member) {
 	}
 	j.check.Status = passed
 	j.survivors(archiving)
-	s := archivehealth.Summarize(reports)
+	s := backuphealth.Summarize(reports)
 	j.vanishedMoments(s.Incomplete)
 	switch {
 	case s.Stale || !s.Restorable && len(s.Failing) > 0:
@@ -92,9 +92,9 @@ func (j *judgement) vanishedMoments(witnesses []string) {
 		"accept the loss with `troupectl backup base`. The other members notice either within a minute.")
 }
 
-func isNotOwner(m archivehealth.Member) bool { return m.Cause == archivehealth.Owner }
+func isNotOwner(m backuphealth.Member) bool { return m.Cause == backuphealth.Owner }
 
-func hasOtherHistory(m archivehealth.Member) bool { return m.Cause == archivehealth.Histories }
+func hasOtherHistory(m backuphealth.Member) bool { return m.Cause == backuphealth.Histories }
 
 // survivors compares the voters of a cluster without a leader with its archive, before the operator picks one.
 func (j *judgement) survivors(archiving []*member) {
@@ -134,7 +134,7 @@ func (m *member) revision() int64 {
 // moments, or belong to another cluster with the same ID, so the operator decides.
 func (j *judgement) unprunedChains(archiving []*member) {
 	chains := slices.DeleteFunc(labelValues(archiving, "troupe_archive_other_chain_info", "chain"), func(c string) bool {
-		owner, _ := archive.ParseChainName(c)
+		owner, _ := continuous.ParseChainName(c)
 		_, id, ofOneMember := strings.Cut(owner, "-")
 		return !ofOneMember || j.listed(id)
 	})
@@ -146,34 +146,34 @@ func (j *judgement) unprunedChains(archiving []*member) {
 }
 
 // archiveFixes has the remedy for each cause.
-var archiveFixes = map[archivehealth.Cause]string{
-	archivehealth.Store: "Check the route to its --backup-url, the credentials, and the space and permissions there.",
-	archivehealth.Lost: "Its --backup-url no longer holds what was stored. Check that it is mounted, and that nothing " +
+var archiveFixes = map[backuphealth.Cause]string{
+	backuphealth.Store: "Check the route to its --backup-url, the credentials, and the space and permissions there.",
+	backuphealth.Lost: "Its --backup-url no longer holds what was stored. Check that it is mounted, and that nothing " +
 		"else deletes there; then run `troupectl backup verify --url URL`.",
-	archivehealth.Keys: "Give all members the same --backup-encrypt-to.",
-	archivehealth.Disk: "Free space on the member's own disk. If --backup-url is a directory there, check that it is " +
+	backuphealth.Keys: "Give all members the same --backup-encrypt-to.",
+	backuphealth.Disk: "Free space on the member's own disk. If --backup-url is a directory there, check that it is " +
 		"mounted.",
-	archivehealth.Source: "The member cannot give its data, and the object store is not at fault. Fix its other " +
+	backuphealth.Source: "The member cannot give its data, and the object store is not at fault. Fix its other " +
 		"findings first.",
-	archivehealth.Owner: "Give a copy its own --backup-url. If this cluster takes the place of the owner, run " +
+	backuphealth.Owner: "Give a copy its own --backup-url. If this cluster takes the place of the owner, run " +
 		"`troupectl backup transfer --to CLUSTER-ID --url URL`.",
-	archivehealth.Histories: "Compare the histories in `troupectl backup list --url URL`: each may have writes that " +
+	backuphealth.Histories: "Compare the histories in `troupectl backup list --url URL`: each may have writes that " +
 		"the other lacks. To keep this cluster's, stop whatever writes the other, and move the directories of its " +
 		"chains out of --backup-url.",
 }
 
-func (j *judgement) archiveFailure(m *member, cause archivehealth.Cause) {
+func (j *judgement) archiveFailure(m *member, cause backuphealth.Cause) {
 	problem := "its latest attempt at the continuous backup failed" + m.describeOldestJob("archive")
-	if cause == archivehealth.Histories {
+	if cause == backuphealth.Histories {
 		problem = "its continuous backup holds another history"
 	}
-	fix := archiveFixes[cmp.Or(cause, archivehealth.Store)]
+	fix := archiveFixes[cmp.Or(cause, backuphealth.Store)]
 	if m.archiveReason != "" {
 		problem += ": " + m.archiveReason
 	} else {
 		fix += " Its log has the reason."
 	}
-	if cause != archivehealth.Keys {
+	if cause != backuphealth.Keys {
 		fix += " It retries by itself."
 	}
 	j.find(warning, m, problem, fix)
@@ -181,8 +181,8 @@ func (j *judgement) archiveFailure(m *member, cause archivehealth.Cause) {
 
 // archiveReason is empty for a user without the root role, and for a member of version 0.2.
 func (p *probe) archiveReason(ctx context.Context) string {
-	var r archivehealth.Report
-	if page, err := p.env.Get(ctx, p.endpoint, archivehealth.StatusPath); err != nil || json.Unmarshal(page, &r) != nil {
+	var r backuphealth.Report
+	if page, err := p.env.Get(ctx, p.endpoint, backuphealth.StatusPath); err != nil || json.Unmarshal(page, &r) != nil {
 		return ""
 	}
 	return r.Reason

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 func TestJudge_ContinuousBackupOnALearner(t *testing.T) {
@@ -36,9 +36,9 @@ func TestJudge_ContinuousBackupOnALearner(t *testing.T) {
 }
 
 func TestJudge_ContinuousBackupNamesTheCulprit(t *testing.T) {
-	for cause, want := range map[archivehealth.Cause]string{
-		archivehealth.Store: "the credentials", archivehealth.Lost: "no longer holds", archivehealth.Disk: "own disk",
-		archivehealth.Keys: "the same --backup-encrypt-to", archivehealth.Source: "not at fault",
+	for cause, want := range map[backuphealth.Cause]string{
+		backuphealth.Store: "the credentials", backuphealth.Lost: "no longer holds", backuphealth.Disk: "own disk",
+		backuphealth.Keys: "the same --backup-encrypt-to", backuphealth.Source: "not at fault",
 	} {
 		f := cluster(t, 3, 3)
 		f.members[1].publish(t, fmt.Sprintf("troupe_archive_flush_interval_seconds 3\ntroupe_archive_failing 1\n"+
@@ -47,7 +47,7 @@ func TestJudge_ContinuousBackupNamesTheCulprit(t *testing.T) {
 		out := text(judge(f, testLimits))
 		if !strings.Contains(out, want) || !strings.Contains(out, "failed: the reason") || strings.Contains(out, "\x1b") ||
 			!strings.Contains(out, "CRITICAL [backups] cluster: the latest moment") ||
-			strings.Contains(out, "credentials") != (cause == archivehealth.Store) {
+			strings.Contains(out, "credentials") != (cause == backuphealth.Store) {
 			t.Errorf("for the cause %s:\n%s", cause, out)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 func TestHandshakes_UseAGivenEndpointWithoutAScheme(t *testing.T) {
@@ -15,7 +15,7 @@ func TestHandshakes_UseAGivenEndpointWithoutAScheme(t *testing.T) {
 	defer given.Close()
 	advertised := httptest.NewTLSServer(nil)
 	defer advertised.Close()
-	entry := roster.Member{
+	entry := memberlist.Member{
 		Given: true, Endpoints: []string{given.Listener.Addr().String()}, ClientURLs: []string{advertised.URL},
 	}
 	for plaintext, want := range map[string]string{"false": given.URL, "true": advertised.URL} {

@@ -14,7 +14,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // probe collects the facts of one member.
@@ -31,7 +31,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	if errors.Is(err, cli.ErrSeveralClusters) {
 		return f, err
 	} else if err != nil {
-		f.listError, listed = err.Error(), roster.Bare(e)
+		f.listError, listed = err.Error(), memberlist.Bare(e)
 	}
 	var probes []*probe
 	for _, entry := range listed {
@@ -74,7 +74,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 
 // connect takes the first sample, at the first endpoint where the member answers.
 func (p *probe) connect(ctx context.Context) {
-	p.statusError = roster.NoEndpoint
+	p.statusError = memberlist.NoEndpoint
 	for _, p.endpoint = range p.Endpoints {
 		var err error
 		p.client, err = p.env.Member(ctx, p.endpoint)
@@ -83,7 +83,7 @@ func (p *probe) connect(ctx context.Context) {
 			p.signs = signs{clientTLS: found.BadCertificate, silent: found.Silent, waiting: found.Waiting,
 				unreached: !found.Reachable}
 		}
-		p.sample = p.takeSample(ctx, roster.Reason(err))
+		p.sample = p.takeSample(ctx, memberlist.Reason(err))
 		if p.statusError != "" {
 			p.close()
 		}
@@ -106,7 +106,7 @@ func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 	var err error
 	if p.client != nil {
 		s.state, err = p.status(ctx)
-		s.statusError = roster.Reason(err)
+		s.statusError = memberlist.Reason(err)
 	}
 	if p.otherCluster != "" { // its metrics may carry the same member ID
 		return s
@@ -138,8 +138,8 @@ func (p *probe) status(ctx context.Context) (*state, error) {
 		return nil, err
 	}
 	id := r.GetHeader().GetMemberId()
-	err = p.identify(roster.Hex(id))
-	if cluster := roster.Hex(r.GetHeader().GetClusterId()); p.Cluster != "" && cluster != p.Cluster {
+	err = p.identify(memberlist.Hex(id))
+	if cluster := memberlist.Hex(r.GetHeader().GetClusterId()); p.Cluster != "" && cluster != p.Cluster {
 		p.otherCluster, err = cluster, fmt.Errorf("a member of another cluster, %s, answers at %s", cluster, p.endpoint)
 	}
 	if err != nil {
@@ -151,7 +151,7 @@ func (p *probe) status(ctx context.Context) (*state, error) {
 	for _, text := range r.Errors {
 		if match := alarmText.FindStringSubmatch(text); match != nil {
 			owner, _ := strconv.ParseUint(match[1], 10, 64) // 0 is omitted
-			s.alarms = append(s.alarms, alarm{roster.Hex(owner), match[2]})
+			s.alarms = append(s.alarms, alarm{memberlist.Hex(owner), match[2]})
 		}
 	}
 	return s, nil
@@ -198,5 +198,5 @@ func (p *probe) read(ctx context.Context) {
 	ctx, cancel := p.env.Timeout(ctx)
 	defer cancel()
 	r, err := pb.NewClusterClient(p.client.ActiveConnection()).MemberList(ctx, &pb.MemberListRequest{Linearizable: true})
-	p.listed, p.readError = r.GetMembers(), roster.Reason(err)
+	p.listed, p.readError = r.GetMembers(), memberlist.Reason(err)
 }

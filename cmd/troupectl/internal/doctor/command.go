@@ -14,7 +14,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/copies"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 type options struct {
@@ -27,11 +27,14 @@ type options struct {
 }
 
 // FindMembers lists the members to check, with the addresses at which to ask them.
-type FindMembers func(context.Context) ([]roster.Member, error)
+type FindMembers func(context.Context) ([]memberlist.Member, error)
 
 // Command returns the doctor command.
 func Command(e *cli.Env) *cobra.Command {
-	return newCommand(e, func(ctx context.Context) ([]roster.Member, error) { return roster.Find(ctx, e, e.Endpoints()) })
+	return newCommand(e, func(ctx context.Context) ([]memberlist.Member, error) {
+		return memberlist.Find(ctx, e,
+			e.Endpoints())
+	})
 }
 
 func newCommand(e *cli.Env, find FindMembers) *cobra.Command {

@@ -6,7 +6,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/load"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // debugPort is one of --debug-endpoints, with the member that answers there or the reason why none does.
@@ -20,7 +20,7 @@ type debugPorts []debugPort
 func identifyDebugPorts(ctx context.Context, e *cli.Env, endpoints []string) debugPorts {
 	ports := make(debugPorts, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint string) {
-		id, err := roster.DebugID(ctx, e, endpoint)
+		id, err := memberlist.DebugID(ctx, e, endpoint)
 		ports[i] = debugPort{endpoint, id, err}
 	})
 	return ports
@@ -40,10 +40,10 @@ func (p *probe) readLoad(ctx context.Context, debug debugPorts) {
 	if p.load, err = load.Fetch(ctx, p.env, debug.endpointOf(p.member)); err == nil {
 		return
 	}
-	p.loadError = roster.Reason(err)
+	p.loadError = memberlist.Reason(err)
 	for _, port := range debug {
 		if port.err != nil { // it may be this member's
-			p.loadError += "; " + roster.Reason(port.err)
+			p.loadError += "; " + memberlist.Reason(port.err)
 		}
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto/loadreport"
 )
 
@@ -31,7 +31,7 @@ type facts struct {
 
 // member holds the facts about one member.
 type member struct {
-	roster.Member
+	memberlist.Member
 	endpoint string
 	// sample was taken at least --sample after earlier.
 	sample

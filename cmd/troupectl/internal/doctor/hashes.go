@@ -13,7 +13,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 const (
@@ -102,10 +102,10 @@ func commonRevision(ctx context.Context, probes []*probe, round int) int64 {
 func (p *probe) hashAt(ctx context.Context, revision int64) hash {
 	r, err := pb.NewMaintenanceClient(p.client.ActiveConnection()).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
 	if err == nil {
-		err = p.identify(roster.Hex(r.GetHeader().GetMemberId()))
+		err = p.identify(memberlist.Hex(r.GetHeader().GetMemberId()))
 	}
 	if err != nil {
-		return hash{err: roster.Reason(err)}
+		return hash{err: memberlist.Reason(err)}
 	}
 	revision = cmp.Or(revision, r.HashRevision, r.GetHeader().GetRevision()) // etcd 3.5 has no HashRevision
 	return hash{value: r.Hash, revision: revision, compacted: max(r.CompactRevision, 0)}

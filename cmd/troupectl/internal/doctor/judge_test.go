@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"troupe/cmd/internal/shellword"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 var testLimits = limits{lag: 1000, quotaPercent: 80, fsync: 32 * time.Millisecond,
@@ -83,7 +83,7 @@ func TestJudge(t *testing.T) {
 		{func(m *member) { m.state.committed, m.state.applied = 9000, 9000 }, "", "No check failed", "behind"},
 		{func(m *member) { m.state.applied = 10 }, "lag", "4990 entries", "remove"},
 		{func(m *member) { m.sample, m.hash.err = sample{}, "x" }, "members", "connected to its peers", "remove"},
-		{func(m *member) { m.sample, m.hash.err = sample{statusError: roster.NoEndpoint}, "x" }, "members",
+		{func(m *member) { m.sample, m.hash.err = sample{statusError: memberlist.NoEndpoint}, "x" }, "members",
 			"early etcd 3.5", "never started"},
 		{func(m *member) { m.readError = "stalled" }, "members quorum", "no margin", "remove"},
 		{func(m *member) { m.metrics = nil }, "", "not checked [quota, disk, peers, version, backups, jobs, pauses]",

@@ -8,7 +8,7 @@ import (
 
 	"github.com/coreos/go-semver/semver"
 
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto/etcdversion"
 )
 
@@ -106,7 +106,7 @@ func (j *judgement) compareRoles() {
 	for _, m := range j.members {
 		roles := groupBy(j.members, func(asked *member) string {
 			for _, listed := range asked.listed {
-				if roster.Hex(listed.ID) == m.ID {
+				if memberlist.Hex(listed.ID) == m.ID {
 					return map[bool]string{true: "a learner", false: "a voter"}[listed.IsLearner]
 				}
 			}

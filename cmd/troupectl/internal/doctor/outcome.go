@@ -8,13 +8,13 @@ import (
 	"strings"
 
 	"troupe/cmd/internal/pemfile"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 // Reading is what apply has read from one member after a run, and what it expects of that member.
 type Reading struct {
 	Name string
-	// Metrics is the page /metrics, and BackupStatus the one at archivehealth.StatusPath, if the member has that.
+	// Metrics is the page /metrics, and BackupStatus the one at backuphealth.StatusPath, if the member has that.
 	Metrics, BackupStatus []byte
 	// Lists has the revocation lists that the member must have loaded, in PEM, by their flag.
 	Lists map[string][]byte
@@ -45,7 +45,7 @@ func CheckOutcome(readings []Reading) (o Outcome) {
 		}
 		m.ID = label(m.metrics.first("etcd_server_id"), "server_id")
 		m.state = m.metrics.state()
-		var status archivehealth.Report
+		var status backuphealth.Report
 		_ = json.Unmarshal(r.BackupStatus, &status) // without the page, the finding points to the member's log
 		m.archiveReason = status.Reason
 		j.members = append(j.members, m)
@@ -92,23 +92,23 @@ func (j *judgement) writesRefused() {
 // and address can inherit the backup, and until then the others report that it belongs to another cluster.
 func (j *judgement) backupWritten() (pending, paused bool) {
 	paused = slices.ContainsFunc(j.members, func(m *member) bool {
-		return strings.Contains(m.archiveReason, archivehealth.PauseReason)
+		return strings.Contains(m.archiveReason, backuphealth.PauseReason)
 	})
-	var reports []archivehealth.Member
+	var reports []backuphealth.Member
 	for _, m := range j.members {
 		r, configured := m.metrics.archiveReport()
 		if !configured {
 			continue
 		}
-		reports = append(reports, archivehealth.Member{Name: m.Name, Report: r})
-		if excused := paused && r.Cause == archivehealth.Owner; r.Failing && !excused {
+		reports = append(reports, backuphealth.Member{Name: m.Name, Report: r})
+		if excused := paused && r.Cause == backuphealth.Owner; r.Failing && !excused {
 			j.archiveFailure(m, r.Cause)
 		}
 	}
 	if len(reports) == 0 || paused {
 		return false, paused
 	}
-	s := archivehealth.Summarize(reports)
+	s := backuphealth.Summarize(reports)
 	if s.Stale && len(s.Failing) == 0 {
 		j.find(critical, nil, "the continuous backup is stale: "+s.String(), "Follow `troupectl doctor`.")
 	}

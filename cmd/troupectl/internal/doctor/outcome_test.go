@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"troupe/cmd/internal/pemfile"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 func emptyList(t *testing.T) []byte {
@@ -44,7 +44,7 @@ func TestCheckOutcome_FailsOnlyForWhatAMemberReports(t *testing.T) {
 		{metrics: written + "troupe_archive_age_seconds 999\n", failure: "stale"},
 		{metrics: "troupe_tls_reload_failing{flag=\"cert-file\"} 1\n", failure: "cannot reload --cert-file"},
 		{metrics: archiving, pending: true},
-		{metrics: notOwner, reason: archivehealth.PauseReason, paused: true},
+		{metrics: notOwner, reason: backuphealth.PauseReason, paused: true},
 		{metrics: notOwner, reason: "this one is not backed up", failure: "backup transfer"},
 	} {
 		o := CheckOutcome([]Reading{{Name: "m1", Metrics: []byte(c.metrics), BacksUp: true,
@@ -62,7 +62,7 @@ func TestCheckOutcome_ExcusesNewMembersWhileAnOldOneWaitsToInheritTheBackup(t *t
 		"troupe_archive_failure_cause{cause=\"owner\"} 1\n")
 	o := CheckOutcome([]Reading{
 		{Name: "new", Metrics: notOwner, BackupStatus: []byte(`{"reason": "this one is not backed up"}`)},
-		{Name: "kept", Metrics: notOwner, BackupStatus: []byte(`{"reason": "` + archivehealth.PauseReason + `"}`)},
+		{Name: "kept", Metrics: notOwner, BackupStatus: []byte(`{"reason": "` + backuphealth.PauseReason + `"}`)},
 	})
 	if len(o.Failures) > 0 || !o.BackupPaused {
 		t.Errorf("got %+v", o)

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 const activePeers = "etcd_network_active_peers"
@@ -51,7 +51,7 @@ func (j *judgement) reachability() {
 		case j.listError != "", m.detached(), m.inState("damaged"), j.stalled(m):
 		case m.waiting != "":
 			j.find(warning, m, "is running but waits: "+m.waiting, "It goes on once that is resolved. Its log has more.")
-		case m.statusError == roster.NoEndpoint && connected:
+		case m.statusError == memberlist.NoEndpoint && connected:
 			j.find(warning, m, "is connected to its peers, but the member list lacks its client URLs",
 				"Add its URL to --endpoints. Unless it is still starting, an early etcd 3.5 did not store them: upgrade it "+
 					"if it runs one, and restart it.")

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // A member answers no gRPC call before its first quorum, so there is no member list. But its metrics show that it has
@@ -63,7 +63,7 @@ func (p *probe) readPeerView(ctx context.Context, debug debugPorts) {
 	}
 	var err error
 	if p.view, err = fetchPeerView(ctx, p.env, debug.endpointOf(p.member)); err != nil {
-		p.viewError = roster.Reason(err)
+		p.viewError = memberlist.Reason(err)
 	} else if name := p.view.self().Name; name != "" {
 		p.Name = name
 	}

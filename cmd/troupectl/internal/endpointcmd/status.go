@@ -9,7 +9,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 var statusColumns = []string{
@@ -37,7 +37,7 @@ func (a statusAnswer) row() []string {
 	unused := 100 - 100*s.DbSizeInUse/max(s.DbSize, 1)
 	size := func(n int64) string { return humanize.Bytes(uint64(n)) }
 	return []string{
-		a.Endpoint, roster.Hex(id), s.Version, s.StorageVersion,
+		a.Endpoint, memberlist.Hex(id), s.Version, s.StorageVersion,
 		size(s.DbSize), size(s.DbSizeInUse), fmt.Sprint(unused, "%"), size(s.DbSizeQuota),
 		fmt.Sprint(s.Leader == id), fmt.Sprint(s.IsLearner),
 		fmt.Sprint(s.RaftTerm), fmt.Sprint(s.RaftIndex), fmt.Sprint(s.RaftAppliedIndex),

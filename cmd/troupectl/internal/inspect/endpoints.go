@@ -11,7 +11,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto/urltext"
 )
 
@@ -33,7 +33,7 @@ func clusterFlag(e *cli.Env, cmd *cobra.Command) func(context.Context) (endpoint
 			return nil, nil, err
 		}
 		slices.SortFunc(list.Members, func(a, b *pb.Member) int { return cmp.Compare(a.Name, b.Name) })
-		forwarded := roster.Forwarded(ctx, e, list.Members)
+		forwarded := memberlist.Forwarded(ctx, e, list.Members)
 		for _, m := range list.Members {
 			if len(m.ClientURLs) > 0 {
 				dialled, name := addresses(list.Members, m, forwarded[m.ID])
@@ -55,7 +55,7 @@ func addresses(members []*pb.Member, m *pb.Member, forwarded string) (dialled, p
 		first := urltext.Plain(m.ClientURLs[0])
 		return first, first
 	}
-	return forwarded, roster.Printed(members, m.ClientURLs, forwarded)
+	return forwarded, memberlist.Printed(members, m.ClientURLs, forwarded)
 }
 
 // forEach asks all endpoints concurrently and joins their errors.

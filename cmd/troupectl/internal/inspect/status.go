@@ -17,7 +17,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto"
 	"troupe/proto/bytesize"
 )
@@ -68,7 +68,7 @@ func Status(e *cli.Env) *cobra.Command {
 }
 
 func (m *memberStatus) fetch(ctx context.Context, e *cli.Env, endpoint string) error {
-	client, err := roster.Member{Endpoints: []string{endpoint}}.Reach(ctx, e)
+	client, err := memberlist.Member{Endpoints: []string{endpoint}}.Reach(ctx, e)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func (m *memberStatus) fetch(ctx context.Context, e *cli.Env, endpoint string) e
 	ctx, cancel := e.Timeout(ctx)
 	defer cancel()
 	id := client.Initial.Header.GetMemberId()
-	m.Status, m.ID = client.Initial, roster.Hex(id)
+	m.Status, m.ID = client.Initial, memberlist.Hex(id)
 	switch {
 	case m.Status.IsLearner:
 		m.Role = "learner"
@@ -113,7 +113,7 @@ func Release(ctx context.Context, e *cli.Env, endpoint string) string {
 func nameMembers(members []memberStatus) {
 	for _, source := range members {
 		for _, listed := range source.members {
-			id := roster.Hex(listed.ID)
+			id := memberlist.Hex(listed.ID)
 			for i, m := range members {
 				advertised := func(u string) bool { return u == m.Endpoint || strings.HasSuffix(u, "://"+m.Endpoint) }
 				if listed.Name != "" && (m.ID == id || m.ID == "" && slices.ContainsFunc(listed.ClientURLs, advertised)) {

@@ -14,7 +14,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto/bytesize"
 )
 
@@ -62,7 +62,7 @@ func listAlarms(ctx context.Context, c *clientv3.Client) (alarms, error) {
 }
 
 func (a alarms) name(alarm *pb.AlarmMember) string {
-	return cli.Text(cmp.Or(a.names[alarm.MemberID], roster.Hex(alarm.MemberID)))
+	return cli.Text(cmp.Or(a.names[alarm.MemberID], memberlist.Hex(alarm.MemberID)))
 }
 
 func (a alarms) show(e *cli.Env) error {
@@ -130,11 +130,11 @@ func disarmCommand(e *cli.Env) *cobra.Command {
 
 // warnOverQuota names the members that will raise NOSPACE again.
 func warnOverQuota(ctx context.Context, e *cli.Env) {
-	members, err := roster.Find(ctx, e, e.Endpoints())
+	members, err := memberlist.Find(ctx, e, e.Endpoints())
 	if err != nil {
 		fmt.Fprintln(e.Err, "Warning: the sizes of the databases were not checked:", cli.Text(err.Error()))
 	}
-	for i, s := range roster.Statuses(ctx, e, members) {
+	for i, s := range memberlist.Statuses(ctx, e, members) {
 		switch name := cli.Text(members[i].Name); {
 		case s == nil && len(members[i].Endpoints) > 0:
 			fmt.Fprintf(e.Err, "Warning: %s does not answer; if it is over its quota, it will raise NOSPACE again\n", name)

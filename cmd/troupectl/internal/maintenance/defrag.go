@@ -14,7 +14,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/elsewhere"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto/bytesize"
 )
 
@@ -50,12 +50,12 @@ func Defrag(e *cli.Env) *cobra.Command {
 		if cmd.Flags().Changed("data-dir") {
 			return errors.New("defrag works on running members; for a stopped one, " + elsewhere.Use("etcdutl defrag"))
 		}
-		members := roster.Bare(e)
+		members := memberlist.Bare(e)
 		if *all {
-			if members, err = roster.Find(cmd.Context(), e, e.Endpoints()); err != nil {
+			if members, err = memberlist.Find(cmd.Context(), e, e.Endpoints()); err != nil {
 				return err
 			}
-			members = slices.DeleteFunc(members, func(m roster.Member) bool { return len(m.Endpoints) == 0 })
+			members = slices.DeleteFunc(members, func(m memberlist.Member) bool { return len(m.Endpoints) == 0 })
 		}
 		return defragmentAll(cmd.Context(), e, leaderLast(cmd.Context(), e, members))
 	}
@@ -63,12 +63,12 @@ func Defrag(e *cli.Env) *cobra.Command {
 }
 
 // leaderLast lets a problem show on a follower first. An etcd member serves nothing while it defragments.
-func leaderLast(ctx context.Context, e *cli.Env, members []roster.Member) []roster.Member {
+func leaderLast(ctx context.Context, e *cli.Env, members []memberlist.Member) []memberlist.Member {
 	if len(members) < 2 {
 		return members
 	}
-	var followers, leaders []roster.Member
-	for i, s := range roster.Statuses(ctx, e, members) {
+	var followers, leaders []memberlist.Member
+	for i, s := range memberlist.Statuses(ctx, e, members) {
 		if s != nil && s.Leader == s.Header.GetMemberId() {
 			leaders = append(leaders, members[i])
 		} else {
@@ -78,7 +78,7 @@ func leaderLast(ctx context.Context, e *cli.Env, members []roster.Member) []rost
 	return append(followers, leaders...)
 }
 
-func defragmentAll(ctx context.Context, e *cli.Env, members []roster.Member) error {
+func defragmentAll(ctx context.Context, e *cli.Env, members []memberlist.Member) error {
 	results, busy := make([]defragmentation, len(members)), false
 	var failures []error
 	for i, m := range members {
@@ -107,7 +107,7 @@ func defragmentAll(ctx context.Context, e *cli.Env, members []roster.Member) err
 	return errors.Join(append(failures, cli.Print(e, results, func(io.Writer) {}))...)
 }
 
-func (d *defragmentation) run(ctx context.Context, e *cli.Env, m roster.Member) error {
+func (d *defragmentation) run(ctx context.Context, e *cli.Env, m memberlist.Member) error {
 	c, err := m.Reach(ctx, e)
 	if err != nil {
 		return err

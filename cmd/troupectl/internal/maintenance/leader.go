@@ -15,7 +15,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/membercmd"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // transferAttemptsMax bounds how often an election may come between finding the leader and asking it.
@@ -33,7 +33,7 @@ func MoveLeader(e *cli.Env) *cobra.Command {
 		Use: "move-leader MEMBER", Short: "Make a voter, given by name or ID, the leader",
 		Args: cli.Args(1, 1), ValidArgsFunction: e.Complete(membercmd.SuggestIDs),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			members, err := roster.Find(cmd.Context(), e, e.Endpoints())
+			members, err := memberlist.Find(cmd.Context(), e, e.Endpoints())
 			if err != nil {
 				return err
 			}
@@ -41,7 +41,7 @@ func MoveLeader(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			var from roster.Member
+			var from memberlist.Member
 			for range transferAttemptsMax {
 				if from, err = moveLeader(cmd.Context(), e, members, to); !errors.Is(err, rpctypes.ErrNotLeader) {
 					break
@@ -62,36 +62,37 @@ func MoveLeader(e *cli.Env) *cobra.Command {
 }
 
 // chooseVoter prefers an ID to a name, as etcdctl knows only IDs.
-func chooseVoter(members []roster.Member, word string) (roster.Member, error) {
+func chooseVoter(members []memberlist.Member, word string) (memberlist.Member, error) {
 	id, notHex := strconv.ParseUint(word, 16, 64)
-	found := slices.DeleteFunc(slices.Clone(members), func(m roster.Member) bool {
-		return notHex != nil || m.ID != roster.Hex(id)
+	found := slices.DeleteFunc(slices.Clone(members), func(m memberlist.Member) bool {
+		return notHex != nil || m.ID != memberlist.Hex(id)
 	})
 	if len(found) == 0 {
-		found = slices.DeleteFunc(slices.Clone(members), func(m roster.Member) bool { return m.Name != word })
+		found = slices.DeleteFunc(slices.Clone(members), func(m memberlist.Member) bool { return m.Name != word })
 	}
 	switch {
 	case len(found) == 0:
-		return roster.Member{}, errors.New(`no member has that name or ID; "troupectl member list" shows them`)
+		return memberlist.Member{}, errors.New(`no member has that name or ID; "troupectl member list" shows them`)
 	case len(found) > 1:
-		return roster.Member{}, errors.New(`several members have that name; use an ID from "troupectl member list"`)
+		return memberlist.Member{}, errors.New(`several members have that name; use an ID from "troupectl member list"`)
 	case found[0].Learner:
-		return roster.Member{}, fmt.Errorf(`%s is a learner; first run "troupectl member promote %s", `+
+		return memberlist.Member{}, fmt.Errorf(`%s is a learner; first run "troupectl member promote %s", `+
 			"which needs a quorum", found[0].Name, found[0].ID)
 	}
 	return found[0], nil
 }
 
 // moveLeader finds the leader, asks it to hand over, and returns it.
-func moveLeader(ctx context.Context, e *cli.Env, members []roster.Member, to roster.Member) (roster.Member, error) {
+func moveLeader(ctx context.Context, e *cli.Env, members []memberlist.Member, to memberlist.Member,
+) (memberlist.Member, error) {
 	id, err := cli.Call(ctx, e, e.Client, func(ctx context.Context, c *clientv3.Client) (string, error) {
 		s, err := pb.NewMaintenanceClient(c.ActiveConnection()).Status(ctx, &pb.StatusRequest{})
-		return roster.Hex(s.GetLeader()), err
+		return memberlist.Hex(s.GetLeader()), err
 	})
 	if err != nil || id == to.ID {
 		return to, err
 	}
-	i := slices.IndexFunc(members, func(m roster.Member) bool { return m.ID == id })
+	i := slices.IndexFunc(members, func(m memberlist.Member) bool { return m.ID == id })
 	if i < 0 {
 		return to, rpctypes.ErrNotLeader // an election has just begun
 	}
@@ -101,7 +102,7 @@ func moveLeader(ctx context.Context, e *cli.Env, members []roster.Member, to ros
 		return from, fmt.Errorf("only the leader, %s, can hand over: %w", from.Name, err)
 	}
 	defer c.Close()
-	target, _ := strconv.ParseUint(to.ID, 16, 64) // roster.Hex wrote it
+	target, _ := strconv.ParseUint(to.ID, 16, 64) // memberlist.Hex wrote it
 	ctx, cancel := e.Timeout(ctx)
 	defer cancel()
 	_, err = c.Maintenance().MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: target})

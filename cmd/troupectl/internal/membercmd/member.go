@@ -15,7 +15,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto/urltext"
 )
 
@@ -102,7 +102,7 @@ func promote(e *cli.Env) *cobra.Command {
 
 func promoteAtLeader(ctx context.Context, e *cli.Env, c *clientv3.Client, id uint64,
 ) (*clientv3.MemberPromoteResponse, error) {
-	leader, err := roster.Leader(ctx, e, c)
+	leader, err := memberlist.Leader(ctx, e, c)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func SuggestIDs(ctx context.Context, c *clientv3.Client, typed string) (words []
 		return nil, cobra.ShellCompDirectiveDefault
 	}
 	for _, m := range r.Members {
-		word := roster.Hex(m.ID)
+		word := memberlist.Hex(m.ID)
 		if cli.ShellSafe(m.Name) {
 			word = cobra.CompletionWithDesc(word, cmp.Or(m.Name, "unstarted"))
 		}

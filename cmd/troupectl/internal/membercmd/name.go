@@ -10,7 +10,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // hexNameDigitsMax is the length of a container's host name. A longer number is an ID, even if it is also the name of a
@@ -39,7 +39,7 @@ func choose(members []*pb.Member, word string) (uint64, error) {
 			return id, nil
 		}
 		if m.Name == word && word != "" {
-			named = append(named, roster.Hex(m.ID))
+			named = append(named, memberlist.Hex(m.ID))
 			namedID = m.ID
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // response is what the responses of the Cluster service have in common.
@@ -45,12 +45,12 @@ func printResponse(e *cli.Env, r response, text func(io.Writer)) error {
 		return cli.Show(e, r, forms)
 	}
 	h := r.GetHeader()
-	view := hexResponse{Header: hexHeader{roster.Hex(h.GetClusterId()), roster.Hex(h.GetMemberId()), h}}
+	view := hexResponse{Header: hexHeader{memberlist.Hex(h.GetClusterId()), memberlist.Hex(h.GetMemberId()), h}}
 	if added, ok := r.(*pb.MemberAddResponse); ok {
-		view.Member = &hexMember{roster.Hex(added.Member.GetID()), added.Member}
+		view.Member = &hexMember{memberlist.Hex(added.Member.GetID()), added.Member}
 	}
 	for _, m := range r.GetMembers() {
-		view.Members = append(view.Members, hexMember{roster.Hex(m.ID), m})
+		view.Members = append(view.Members, hexMember{memberlist.Hex(m.ID), m})
 	}
 	return cli.Show(e, view, forms)
 }
@@ -79,7 +79,7 @@ func printList(e *cli.Env, w io.Writer, members []*pb.Member) {
 			state = "unstarted"
 		}
 		peers, clients := strings.Join(m.PeerURLs, ","), strings.Join(m.ClientURLs, ",")
-		rows = append(rows, []string{roster.Hex(m.ID), state, m.Name, peers, clients, strconv.FormatBool(m.IsLearner)})
+		rows = append(rows, []string{memberlist.Hex(m.ID), state, m.Name, peers, clients, strconv.FormatBool(m.IsLearner)})
 	}
 	if e.Tabular() {
 		cli.Table(w, rows)

@@ -15,7 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
@@ -61,13 +61,13 @@ func (s *source) addFlags(cmd *cobra.Command) {
 // session is an opened backup.
 type session struct {
 	replay.Replayer
-	chains []*archive.Chain
+	chains []*continuous.Chain
 	bar    cli.ProgressBar
 	// all includes the chains that --chain hides.
-	all []*archive.Chain
+	all []*continuous.Chain
 }
 
-func (s *source) archive() (a archive.Archive, _ error) {
+func (s *source) archive() (a continuous.Archive, _ error) {
 	if err := s.checkLocation(); err != nil {
 		return a, err
 	}
@@ -87,7 +87,7 @@ func (s *source) archive() (a archive.Archive, _ error) {
 		if strings.HasPrefix(strings.ToUpper(file), "AGE-SECRET-KEY-") {
 			return a, errors.New("--identity-file takes the name of a file, not the key")
 		}
-		identities, err := archive.ReadIdentities(file)
+		identities, err := continuous.ReadIdentities(file)
 		if err != nil {
 			return a, err
 		}
@@ -98,25 +98,25 @@ func (s *source) archive() (a archive.Archive, _ error) {
 
 // open describes the whole backup.
 func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
-	return s.openWith(e, func(a archive.Archive) ([]*archive.Chain, error) { return a.Chains(ctx) })
+	return s.openWith(e, func(a continuous.Archive) ([]*continuous.Chain, error) { return a.Chains(ctx) })
 }
 
 // openFor describes as much of it as a target needs.
 func (s *source) openFor(ctx context.Context, e *cli.Env, t replay.Target) (*session, error) {
-	return s.openWith(e, func(a archive.Archive) ([]*archive.Chain, error) { return replay.ChainsFor(ctx, a, t) })
+	return s.openWith(e, func(a continuous.Archive) ([]*continuous.Chain, error) { return replay.ChainsFor(ctx, a, t) })
 }
 
 // listingStep is how many objects are listed between two updates of the progress bar.
 const listingStep = 1000
 
-func (s *source) openWith(e *cli.Env, list func(archive.Archive) ([]*archive.Chain, error)) (*session, error) {
+func (s *source) openWith(e *cli.Env, list func(continuous.Archive) ([]*continuous.Chain, error)) (*session, error) {
 	a, err := s.archive()
 	if err != nil {
 		return nil, err
 	}
 	bar := cli.NewProgressBar(e.Err)
 	var listed atomic.Int64
-	chains, err := list(archive.Archive{Store: objectstore.Observed{Store: a.Store, Progress: func(context.Context) {
+	chains, err := list(continuous.Archive{Store: objectstore.Observed{Store: a.Store, Progress: func(context.Context) {
 		if n := listed.Add(1); n%listingStep == 0 {
 			bar.Show(fmt.Sprintf("Listing   %d objects", n))
 		}

@@ -16,9 +16,9 @@ import (
 	"github.com/spf13/cobra"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/cmd/troupectl/internal/cli"
 )
@@ -55,21 +55,21 @@ func expect(t *testing.T, status int, pattern string, args ...string) string {
 
 // accident archives 100 puts (revisions 2 to 101), a leased key (102), alice's deletion of the 100 (103), a transaction
 // (104) and the end of the lease (105). It returns the flag that names the archive.
-func accident(t *testing.T, publicKey string) (*archivetest.History, string) {
+func accident(t *testing.T, publicKey string) (*backuptest.History, string) {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
-	recipients, err := archive.ParseRecipients(publicKey)
+	recipients, err := continuous.ParseRecipients(publicKey)
 	must(t, err)
-	h := archivetest.New(t, store, 1, recipients...)
+	h := backuptest.New(t, store, 1, recipients...)
 	h.Base()
 	for i := range 100 {
-		h.Apply(archivetest.Put(fmt.Sprintf("/a/%02d", i), "secret", 0))
+		h.Apply(backuptest.Put(fmt.Sprintf("/a/%02d", i), "secret", 0))
 	}
 	h.Apply(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 0xab, TTL: 60}},
-		archivetest.Put("/b/\x1b\xff", "", 0xab))
+		backuptest.Put("/b/\x1b\xff", "", 0xab))
 	h.Base()
-	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: archivetest.Put("/b/txn", "v", 0).Put}}
+	put := &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: backuptest.Put("/b/txn", "v", 0).Put}}
 	h.Apply(
 		&pb.InternalRaftRequest{
 			Header:      &pb.RequestHeader{Username: "alice"},
@@ -233,10 +233,10 @@ func TestLog_ByOneUser(t *testing.T) {
 		RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte("/lock/cd")}}}}}
 	withdrawal := &pb.TxnRequest{Success: []*pb.RequestOp{{Request: &pb.RequestOp_RequestTxn{RequestTxn: deletion}}}}
 	h.Apply(&pb.InternalRaftRequest{LeaseGrant: &pb.LeaseGrantRequest{ID: 0xcd, TTL: 60}},
-		archivetest.Put("/lock/cd", "", 0xcd), archivetest.Put("/leased", "", 0xcd),
+		backuptest.Put("/lock/cd", "", 0xcd), backuptest.Put("/leased", "", 0xcd),
 		asRoot(&pb.InternalRaftRequest{Txn: withdrawal}),
 		asRoot(&pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: 0xcd}}), // an expiry under etcd
-		asRoot(archivetest.Put("/own", "", 0)))
+		asRoot(backuptest.Put("/own", "", 0)))
 	h.Segment()
 	expect(t, 0, `^TIME[^\n]*\n\S+ +110 +PUT +root +/own\n`+logEnd, "log", "", url, "--by=root")
 	expect(t, 0, `^TIME[^\n]*\n(\S+ +103 +DELETE +alice +[^\n]*\n){11}`+logEnd, "log", "", url, "--by=alice")

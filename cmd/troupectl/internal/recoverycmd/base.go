@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/proto/archivehealth"
+	"troupe/proto/backuphealth"
 )
 
 // baseTimeout replaces the default --command-timeout: the base of a large database may take an hour.
@@ -44,14 +44,14 @@ func baseCommand(e *cli.Env) *cobra.Command {
 	}
 }
 
-func takeBase(ctx context.Context, e *cli.Env, endpoint string) (base archivehealth.Base, err error) {
+func takeBase(ctx context.Context, e *cli.Env, endpoint string) (base backuphealth.Base, err error) {
 	// A quick answer shows that the member is worth the long wait.
-	if _, err := e.Get(ctx, endpoint, archivehealth.StatusPath); err != nil {
+	if _, err := e.Get(ctx, endpoint, backuphealth.StatusPath); err != nil {
 		return base, err
 	}
 	ctx, cancel := e.TimeoutOr(ctx, baseTimeout)
 	defer cancel()
-	body, err := e.Post(ctx, endpoint, archivehealth.BasePath)
+	body, err := e.Post(ctx, endpoint, backuphealth.BasePath)
 	if err == nil && (json.Unmarshal(body, &base) != nil || base.Chain == "") {
 		err = fmt.Errorf("%s: the answer describes no base; check --endpoints", cli.Text(endpoint))
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/times"
@@ -70,8 +70,8 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 	return t, nil
 }
 
-func localTime(t time.Time) string { return t.Local().Format(archive.TimeLayout) }
+func localTime(t time.Time) string { return t.Local().Format(continuous.TimeLayout) }
 
-func describe(m archive.Moment) string {
+func describe(m continuous.Moment) string {
 	return fmt.Sprintf("revision %d at %s", m.Revision, localTime(m.Time))
 }

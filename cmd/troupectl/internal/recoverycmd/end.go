@@ -9,7 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/copies"
@@ -64,12 +64,12 @@ func (s *source) end(ctx context.Context, e *cli.Env, cluster proto.ClusterID) (
 		return nil, err
 	}
 	name, last := plan.End()
-	if writer := archive.ClusterOf(name); cluster != 0 && writer != cluster.String() {
+	if writer := continuous.ClusterOf(name); cluster != 0 && writer != cluster.String() {
 		return nil, fmt.Errorf("its latest moment is of cluster %s, but the directories are of cluster %v", writer, cluster)
 	}
 	b := &copies.Backup{Revision: last.Revision}
 	b.End.Index = last.Index
-	chain := opened.chains[slices.IndexFunc(opened.chains, func(c *archive.Chain) bool { return c.Name == name })]
+	chain := opened.chains[slices.IndexFunc(opened.chains, func(c *continuous.Chain) bool { return c.Name == name })]
 	if head := chain.Head; head != nil && head.Segment.Last >= last.Index {
 		b.End.Index = head.Segment.Last
 		b.End.Term = head.Segment.LastTerm

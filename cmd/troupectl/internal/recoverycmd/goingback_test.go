@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 	"troupe/cmd/internal/backup/snapshotfile"
 	"troupe/storeactor"
 )
@@ -47,13 +47,13 @@ func restorable(t *testing.T) (command []string, runRestored func()) {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
-	old := archivetest.New(t, store, 1)
+	old := backuptest.New(t, store, 1)
 	old.Base()
-	old.Apply(archivetest.Put("a", "", 0))
+	old.Apply(backuptest.Put("a", "", 0))
 	old.Segment()
 	return []string{"restore", "--url", dir, "--chain", old.Chain}, func() {
-		restored := archivetest.New(t, store, 2)
-		restored.Edit = func(h *archive.Header) { h.Segment.End.Revision += 1_000_000_100 }
+		restored := backuptest.New(t, store, 2)
+		restored.Edit = func(h *continuous.Header) { h.Segment.End.Revision += 1_000_000_100 }
 		restored.Segment()
 	}
 }
@@ -90,10 +90,10 @@ func TestRestore_ASecondOnePassesAFirstThatIsNotBackedUp(t *testing.T) {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	h.Now = time.Now().Add(-time.Hour)
 	h.Base()
-	h.Apply(archivetest.Put("a", "", 0), archivetest.Put("b", "", 0))
+	h.Apply(backuptest.Put("a", "", 0), backuptest.Put("b", "", 0))
 	h.Segment()
 	first := restoredMember(t, []string{"restore", "--url", dir}, "")
 	const served = 20 * time.Millisecond

@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/troupectl/internal/cli"
 )
 
@@ -23,7 +23,7 @@ func keygenCommand(e *cli.Env) *cobra.Command {
 			if args[0] == "-" {
 				return errors.New("name a file for the secret key")
 			}
-			public, secret, err := archive.NewKey()
+			public, secret, err := continuous.NewKey()
 			if err != nil {
 				return err
 			}

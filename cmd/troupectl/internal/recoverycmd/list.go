@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 )
@@ -35,11 +35,11 @@ func listCommand(e *cli.Env) *cobra.Command {
 	return cmd
 }
 
-// report describes the chains. scanMax is as in archive.ReadRuns.
+// report describes the chains. scanMax is as in continuous.ReadRuns.
 func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err error) {
-	timelines := map[*archive.Chain]archive.Timeline{}
-	origins := map[*archive.Chain]archive.Origin{}
-	for _, h := range archive.Histories(s.chains) {
+	timelines := map[*continuous.Chain]continuous.Timeline{}
+	origins := map[*continuous.Chain]continuous.Origin{}
+	for _, h := range continuous.Histories(s.chains) {
 		timeline, err := s.Timeline(ctx, h, scanMax)
 		if err != nil {
 			return r, err
@@ -75,7 +75,7 @@ func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err 
 }
 
 // encryption is yes only if no object of the chain is known to hold plaintext, and none was left unread.
-func (s *session) encryption(ctx context.Context, c *archive.Chain) (string, error) {
+func (s *session) encryption(ctx context.Context, c *continuous.Chain) (string, error) {
 	var encrypted, plain bool
 	for _, run := range c.Runs {
 		encrypted, plain = encrypted || run.Encrypted, plain || run.Plain
@@ -85,7 +85,7 @@ func (s *session) encryption(ctx context.Context, c *archive.Chain) (string, err
 			is, err := s.Archive.Encrypted(ctx, base)
 			if err == nil {
 				encrypted, plain = encrypted || is, plain || !is
-			} else if !archive.Unusable(err) {
+			} else if !continuous.Unusable(err) {
 				return "", err
 			}
 		}

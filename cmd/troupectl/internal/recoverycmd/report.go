@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"io"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/proto/bytesize"
 )
@@ -24,16 +24,16 @@ type backupReport struct {
 }
 
 type latestReport struct {
-	Chain  string         `json:"chain"`
-	Moment archive.Moment `json:"moment"`
+	Chain  string            `json:"chain"`
+	Moment continuous.Moment `json:"moment"`
 }
 
 type chainReport struct {
-	Chain   string             `json:"chain"`
-	Cluster string             `json:"cluster"`
-	Series  string             `json:"series"`
-	Origin  archive.OriginKind `json:"origin"`
-	Bytes   int64              `json:"bytes"`
+	Chain   string                `json:"chain"`
+	Cluster string                `json:"cluster"`
+	Series  string                `json:"series"`
+	Origin  continuous.OriginKind `json:"origin"`
+	Bytes   int64                 `json:"bytes"`
 	// Encryption is yes, no, partly or unchecked. Encrypted is true for yes.
 	Encrypted  bool   `json:"encrypted"`
 	Encryption string `json:"encryption"`
@@ -47,19 +47,19 @@ type chainReport struct {
 }
 
 type spanReport struct {
-	From  archive.Moment   `json:"from"`
-	To    archive.Moment   `json:"to"`
-	Bases []archive.Moment `json:"bases"`
+	From  continuous.Moment   `json:"from"`
+	To    continuous.Moment   `json:"to"`
+	Bases []continuous.Moment `json:"bases"`
 }
 
 // doubtReport is a stretch of a chain that can be restored by revision, but not by time.
 type doubtReport struct {
-	From   archive.Moment `json:"from"`
-	To     archive.Moment `json:"to"`
-	Reason string         `json:"reason"`
+	From   continuous.Moment `json:"from"`
+	To     continuous.Moment `json:"to"`
+	Reason string            `json:"reason"`
 }
 
-func newChainReport(c *archive.Chain, timeline archive.Timeline, origin archive.OriginKind) chainReport {
+func newChainReport(c *continuous.Chain, timeline continuous.Timeline, origin continuous.OriginKind) chainReport {
 	r := chainReport{Chain: c.Name, Cluster: c.Cluster(), Series: c.Series, Origin: origin, Bytes: c.Bytes, Gap: c.Gap,
 		Spans: []spanReport{}, Faults: texts(c.Faults), Doubts: doubtsOf(c, timeline), unchecked: c.RunsIncomplete}
 	for _, span := range c.Spans {
@@ -80,9 +80,9 @@ func texts(errs []error) []string {
 	return all
 }
 
-func doubtsOf(c *archive.Chain, timeline archive.Timeline) []doubtReport {
+func doubtsOf(c *continuous.Chain, timeline continuous.Timeline) []doubtReport {
 	doubts := []doubtReport{}
-	var before *archive.TimedRun
+	var before *continuous.TimedRun
 	for _, run := range timeline {
 		if run.Chain != c {
 			continue

@@ -10,21 +10,21 @@ import (
 
 	"filippo.io/age"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 // begun returns a chain with a base and a put, whose last moment has an age, and the flag that names it.
-func begun(t *testing.T, age time.Duration, recipients ...age.Recipient) (*archivetest.History, string) {
+func begun(t *testing.T, age time.Duration, recipients ...age.Recipient) (*backuptest.History, string) {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
-	h := archivetest.New(t, store, 1, recipients...)
+	h := backuptest.New(t, store, 1, recipients...)
 	h.Now = time.Now().Add(-age).Truncate(time.Millisecond)
-	h.Run = &archive.RunHeader{First: 1, Since: h.Moment()}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
 	h.Base()
-	h.Apply(archivetest.Put("k", "v", 0))
+	h.Apply(backuptest.Put("k", "v", 0))
 	h.Segment()
 	return h, "--url=" + dir
 }
@@ -51,9 +51,9 @@ func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
 
 	store, err := objectstore.Open(strings.TrimPrefix(url, "--url="), "")
 	must(t, err)
-	restored := archivetest.New(t, store, 2)
+	restored := backuptest.New(t, store, 2)
 	restored.Now = time.Now().Truncate(time.Millisecond)
-	restored.Origin = &archive.Origin{Kind: archive.Restored, At: restored.Moment()}
+	restored.Origin = &continuous.Origin{Kind: continuous.Restored, At: restored.Moment()}
 	restored.Segment()
 	if status, stderr := execute(t, io.Discard, "verify", url); status != 1 || strings.Contains(stderr, "delete") {
 		t.Errorf("verify exits with %d, or suggests deleting the only chain with a base:\n%s", status, stderr)
@@ -65,7 +65,7 @@ func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
 
 func TestAllCommandsAgreeThatTheLatestMomentIsLost(t *testing.T) {
 	h, url := begun(t, time.Hour)
-	h.Apply(archivetest.Put("k", "lost", 0))
+	h.Apply(backuptest.Put("k", "lost", 0))
 	h.Gap()
 	h.Apply(nil)
 	h.Segment()
@@ -91,9 +91,9 @@ func TestList_PlaintextInAnEncryptedChain(t *testing.T) {
 		for _, recipients := range [][]age.Recipient{nil, {key.Recipient()}} {
 			first := h.Segment().Segment.Number + 1
 			if h.EncryptTo(recipients...); named {
-				h.Run = &archive.RunHeader{First: first, Since: h.Moment()}
+				h.Run = &continuous.RunHeader{First: first, Since: h.Moment()}
 			}
-			h.Apply(archivetest.Put("k", "v", 0))
+			h.Apply(backuptest.Put("k", "v", 0))
 		}
 		h.Segment()
 		expect(t, 0, "partly\n.*holds plaintext", "list", url)
@@ -104,7 +104,7 @@ func TestList_PlaintextInAnEncryptedChain(t *testing.T) {
 func TestDoubtfulTimesShowEverywhere(t *testing.T) {
 	h, url := begun(t, 3*time.Hour)
 	crashed := h.Now.Add(time.Minute).Format(time.RFC3339)
-	h.Restart(time.Hour, archivetest.Put("k", "w", 0))
+	h.Restart(time.Hour, backuptest.Put("k", "w", 0))
 	expect(t, 0, "Doubtful times in c1-0001, from revision 2 .* to revision 3.*only --to-time", "list", url)
 	expect(t, 0, `2  PUT +- +k\n.* 3  PUT +- +k  \(time doubtful\)\n`, "log", "", url)
 	expect(t, 1, "could mean any revision from 2 to 3", "export", "", url, "--to-time", crashed)

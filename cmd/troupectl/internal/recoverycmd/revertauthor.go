@@ -16,7 +16,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 	protobuf "google.golang.org/protobuf/proto"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/kv"
@@ -211,7 +211,7 @@ func (r *reverter) awaitArchive(ctx context.Context, cluster proto.ClusterID, re
 		if err != nil {
 			return nil, 0, err
 		}
-		s.chains = slices.DeleteFunc(s.chains, func(c *archive.Chain) bool { return c.Cluster() != cluster.String() })
+		s.chains = slices.DeleteFunc(s.chains, func(c *continuous.Chain) bool { return c.Cluster() != cluster.String() })
 		if len(s.chains) == 0 {
 			return nil, 0, fmt.Errorf("the backup has no chain of this cluster, %v; check --url", cluster)
 		}

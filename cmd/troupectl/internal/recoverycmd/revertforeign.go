@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/proto"
 )
@@ -25,7 +25,7 @@ func (r *reverter) allowForeign(problem, chain string) error {
 }
 
 // withChainWarning completes an error that may offer --chain.
-func withChainWarning(err error, chains []*archive.Chain, cluster proto.ClusterID) error {
+func withChainWarning(err error, chains []*continuous.Chain, cluster proto.ClusterID) error {
 	for _, c := range chains {
 		if c.Cluster() != cluster.String() {
 			err = fmt.Errorf("%w\n  chain %s is of cluster %s, but this is cluster %v", err, c.Name, c.Cluster(), cluster)

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/pager"
 	"troupe/proto"
@@ -85,7 +85,7 @@ func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t re
 		return origin{}, withChainWarning(err, s.chains, cluster)
 	}
 	chain, _ := plan.End()
-	writer := archive.ClusterOf(chain)
+	writer := continuous.ClusterOf(chain)
 	from := origin{foreign: writer != cluster.String()}
 	if from.foreign {
 		problem := fmt.Sprintf("the backup has %v of cluster %s, but this is cluster %v", t, writer, cluster)

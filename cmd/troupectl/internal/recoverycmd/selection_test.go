@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"troupe/cmd/internal/backup/objectstore"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 // archiveOf archives keys with empty values, and returns the flag that names the archive.
@@ -13,10 +13,10 @@ func archiveOf(t *testing.T, keys ...string) string {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	h.Base()
 	for _, key := range keys {
-		h.Apply(archivetest.Put(key, "", 0))
+		h.Apply(backuptest.Put(key, "", 0))
 	}
 	h.Segment()
 	return "--url=" + dir

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 )
 
 // checkOwnerIsSilent keeps a command that was pasted from a drill's log from stopping production.
-func checkOwnerIsSilent(ctx context.Context, a archive.Archive, next string) error {
+func checkOwnerIsSilent(ctx context.Context, a continuous.Archive, next string) error {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
 		return err
@@ -30,7 +30,7 @@ func checkOwnerIsSilent(ctx context.Context, a archive.Archive, next string) err
 			continue
 		}
 		judged[cluster] = true
-		own := slices.DeleteFunc(slices.Clone(heads), func(c *archive.Chain) bool { return c.Cluster() != cluster })
+		own := slices.DeleteFunc(slices.Clone(heads), func(c *continuous.Chain) bool { return c.Cluster() != cluster })
 		former := slices.Contains(owner.Dismissed, cluster) || owner.Successor(cluster, heads) != nil
 		doubt, err := whyAlive(ctx, a, own, former)
 		if err != nil {
@@ -46,9 +46,9 @@ func checkOwnerIsSilent(ctx context.Context, a archive.Archive, next string) err
 
 // whyAlive says why the writer of these chains may still run, or "" if it has been silent for too long. Of a former
 // owner, which has already lost the backup, only a recent write counts.
-func whyAlive(ctx context.Context, a archive.Archive, chains []*archive.Chain, former bool) (string, error) {
+func whyAlive(ctx context.Context, a continuous.Archive, chains []*continuous.Chain, former bool) (string, error) {
 	const unknown = ", so it is not known whether it still runs"
-	last := archive.LastWritten(chains)
+	last := continuous.LastWritten(chains)
 	if last == nil || chains[len(chains)-1].Head == nil {
 		if former {
 			return "", nil
@@ -56,12 +56,12 @@ func whyAlive(ctx context.Context, a archive.Archive, chains []*archive.Chain, f
 		return "has no readable last segment" + unknown, nil
 	}
 	age := time.Since(last.Head.Segment.End.Time)
-	if age < -archive.ClockTolerance {
+	if age < -continuous.ClockTolerance {
 		return fmt.Sprintf("has a clock that is at least %v ahead of this one%s", -age.Round(time.Second), unknown), nil
 	}
 	wrote := fmt.Sprintf("wrote to this backup %v ago", max(age, 0).Round(time.Second))
 	flush, err := a.FlushInterval(ctx, last)
-	silence := archive.Silence(flush)
+	silence := continuous.Silence(flush)
 	switch {
 	case err != nil:
 		return "", err

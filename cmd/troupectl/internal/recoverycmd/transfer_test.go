@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 // writer is a cluster that has written segments with a pause between them, and then nothing for a while.
@@ -22,12 +22,12 @@ type writer struct {
 	segments              int
 }
 
-func (w writer) archive(t *testing.T) (dir string, head *archive.Header) {
+func (w writer) archive(t *testing.T) (dir string, head *continuous.Header) {
 	dir = t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
-	h := archivetest.New(t, store, 1)
-	h.Run = &archive.RunHeader{First: 1, FlushMillis: w.flush.Milliseconds()}
+	h := backuptest.New(t, store, 1)
+	h.Run = &continuous.RunHeader{First: 1, FlushMillis: w.flush.Milliseconds()}
 	end := time.Now().Add(-w.silence)
 	for i := range w.segments {
 		h.Now = end.Add(-time.Duration(w.segments-1-i) * w.pause)
@@ -68,10 +68,10 @@ func TestTransfer_DoesNotTakeAnUnreadableSegmentForSilence(t *testing.T) {
 func TestVerify_FailsOnADamagedOwnerRecordUntilATransfer(t *testing.T) {
 	_, url := accident(t, "")
 	expect(t, 0, "belongs", "transfer", "--to=abc", "--force", url)
-	must(t, os.Truncate(filepath.Join(url[len("--url="):], archive.OwnerPrefix+"000000000001"), 30))
+	must(t, os.Truncate(filepath.Join(url[len("--url="):], continuous.OwnerPrefix+"000000000001"), 30))
 	expect(t, 1, `"valid": ?false.*owner is unknown.*backup transfer`, "verify", "-w", "json", url)
 	expect(t, 0, "owner is unknown", "list", url)
-	expect(t, 0, "belongs", "transfer", "--to", archivetest.Cluster, url)
+	expect(t, 0, "belongs", "transfer", "--to", backuptest.Cluster, url)
 	expect(t, 0, "is valid", "verify", url)
 }
 
@@ -82,7 +82,7 @@ type failingRecords struct {
 }
 
 func (s *failingRecords) Read(ctx context.Context, name string, limit int64) ([]byte, error) {
-	if strings.HasPrefix(name, archive.OwnerPrefix) && s.failures > 0 {
+	if strings.HasPrefix(name, continuous.OwnerPrefix) && s.failures > 0 {
 		s.failures--
 		return nil, syscall.EIO
 	}
@@ -95,8 +95,8 @@ func TestTransfer_ReplacesARecordThatStaysUnreadable(t *testing.T) {
 	sound, err := objectstore.Open(dir, "")
 	must(t, err)
 	store := &failingRecords{Store: sound}
-	a := archive.Archive{Store: store}
-	owner := func(failures int) *archive.Owner {
+	a := continuous.Archive{Store: store}
+	owner := func(failures int) *continuous.Owner {
 		store.failures = failures
 		o, err := a.RecordedOwner(t.Context())
 		must(t, err)

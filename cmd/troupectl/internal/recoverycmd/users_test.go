@@ -10,10 +10,10 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 
 	"troupe/authactor"
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/objectstore"
 	"troupe/cmd/internal/backup/replay"
-	"troupe/cmd/internal/backup/replay/archivetest"
+	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
 type request = pb.InternalRaftRequest
@@ -27,22 +27,22 @@ func deleteUser(name string) *request {
 }
 
 // withUsers archives the users root and gone and the role shop, and then revisions 2 and 3.
-func withUsers(t *testing.T) (_ *archivetest.History, _ objectstore.Store, url string) {
+func withUsers(t *testing.T) (_ *backuptest.History, _ objectstore.Store, url string) {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
-	h := archivetest.New(t, store, 1)
+	h := backuptest.New(t, store, 1)
 	h.Base()
 	h.Apply(addUser("root"), addUser("gone"), &request{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "shop"}},
 		&request{AuthRoleGrantPermission: &pb.AuthRoleGrantPermissionRequest{
 			Name: "shop", Perm: &authpb.Permission{Key: []byte("/pay/"), RangeEnd: []byte("/pay0")},
-		}}, archivetest.Put("k", "good", 0), archivetest.Put("k", "bad", 0))
+		}}, backuptest.Put("k", "good", 0), backuptest.Put("k", "bad", 0))
 	h.Segment()
 	return h, store, "--url=" + dir
 }
 
 // withdraw makes every kind of change, and one that fails.
-func withdraw(h *archivetest.History) {
+func withdraw(h *backuptest.History) {
 	h.Apply(deleteUser("gone"), deleteUser("nobody"),
 		&request{AuthRoleRevokePermission: &pb.AuthRoleRevokePermissionRequest{
 			Role: "shop", Key: []byte("/pay/"), RangeEnd: []byte("/pay0"),
@@ -110,11 +110,11 @@ func TestRestore_FindsAWithdrawalInAGap(t *testing.T) {
 
 func TestRestore_TakesTheLatestUsersOnlyFromARestoredSuccessor(t *testing.T) {
 	t.Parallel()
-	for kind, status := range map[archive.OriginKind]int{archive.Restored: 1, archive.Empty: 0} {
+	for kind, status := range map[continuous.OriginKind]int{continuous.Restored: 1, continuous.Empty: 0} {
 		old, store, url := withUsers(t)
-		next := archivetest.New(t, store, 2)
+		next := backuptest.New(t, store, 2)
 		next.Now = old.Now.AddDate(0, 0, 1)
-		next.Origin = &archive.Origin{Kind: kind, At: next.Apply(addUser("root"))}
+		next.Origin = &continuous.Origin{Kind: kind, At: next.Apply(addUser("root"))}
 		next.Base()
 		expect(t, status, "", "restore", url, "--to-revision=2", "--chain", old.Chain, "--data-dir", t.TempDir())
 	}
@@ -127,7 +127,7 @@ func TestRestore_WarnsIfTheLaterArchiveIsUnreadable(t *testing.T) {
 		if withdrawn {
 			withdraw(h)
 		}
-		h.Apply(archivetest.Put("k", "later", 0))
+		h.Apply(backuptest.Put("k", "later", 0))
 		segment := filepath.Join(strings.TrimPrefix(url, "--url="), h.Segment().Name)
 		h.Segment()
 		must(t, os.WriteFile(segment, append(readFile(t, segment), 0), 0o600))

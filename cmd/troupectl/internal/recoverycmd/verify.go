@@ -11,7 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 	"troupe/cmd/internal/backup/replay"
 	"troupe/cmd/troupectl/internal/cli"
 )
@@ -87,7 +87,7 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 	if r.OwnerError != "" {
 		failures = append(failures, errors.New(r.OwnerError))
 	}
-	if loss := archive.UnacceptedLoss(s.chains); loss != nil {
+	if loss := continuous.UnacceptedLoss(s.chains); loss != nil {
 		failures = append(failures, fmt.Errorf("the members report that restorable moments up to %s have vanished from "+
 			"the backup\n  if its store is not mounted or objects were moved, put them back; otherwise accept the loss with "+
 			"`troupectl backup base`", loss.Until.UTC().Format(time.RFC3339)))
@@ -106,13 +106,13 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 }
 
 // chainFailure describes a verdict with faults. No member prunes an earlier history, so only the user can end those.
-func (s *session) chainFailure(c *archive.Chain, v *replay.Verdict) error {
+func (s *session) chainFailure(c *continuous.Chain, v *replay.Verdict) error {
 	problem := fmt.Sprintf("has faults (%d); the first", len(v.Faults))
 	if v.LacksKey() {
 		problem = "cannot be checked with these keys"
 	}
 	err := fmt.Errorf("chain %s %s: %w\n  %s", c.Name, problem, v.Faults[0], v.Advice(c.Name))
-	newest, ambiguous := replay.Newest(archive.Histories(s.chains))
+	newest, ambiguous := replay.Newest(continuous.Histories(s.chains))
 	if ambiguous == nil && !slices.Contains(newest, c) && replay.CheckLatest(newest) == nil {
 		return fmt.Errorf("%w\n  it precedes the current history, which does not need it, and stays until you delete its "+
 			"directory; --chain checks another chain alone", err)
@@ -128,11 +128,11 @@ func (s *session) checkLatest(latest *latestReport, now time.Time, maxAge time.D
 	return checkAge(latest.Moment, now, maxAge)
 }
 
-func checkAge(m archive.Moment, now time.Time, maxAge time.Duration) error {
+func checkAge(m continuous.Moment, now time.Time, maxAge time.Duration) error {
 	switch age := now.Sub(m.Time).Round(time.Second); {
 	case age > maxAge:
 		return fmt.Errorf("the latest moment, %s, is %v old, and --max-age is %v", describe(m), age, maxAge)
-	case time.Until(m.Time) > max(maxAge, archive.ClockTolerance):
+	case time.Until(m.Time) > max(maxAge, continuous.ClockTolerance):
 		return fmt.Errorf("the latest moment, %s, is in the future, so its age is unknown: check the clocks", describe(m))
 	}
 	return nil

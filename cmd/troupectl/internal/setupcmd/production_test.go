@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 )
 
 func succeed(t *testing.T, arguments string) string {
@@ -61,7 +61,7 @@ func TestInit_EveryMemberGetsTheBackupAndTheSettings(t *testing.T) {
 			`auto-compaction-retention: "8h"`, "!retention: 1h", "!AGE-SECRET")
 		expect(t, read(t, folder+"backup-s3"), "aws_secret_access_key = pass\n", "!unrelated")
 	}
-	if _, err := archive.ReadIdentities("d/backup.key"); err != nil {
+	if _, err := continuous.ReadIdentities("d/backup.key"); err != nil {
 		t.Error(err)
 	}
 	expect(t, read(t, "d/admin.env"), "TROUPECTL_BACKUP_URL='s3://", "/d/backup.key\n", "/d/backup-s3\n",

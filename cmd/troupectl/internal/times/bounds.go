@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"troupe/cmd/internal/backup/archive"
+	"troupe/cmd/internal/backup/continuous"
 )
 
 // Bounds enclose the revision that the cluster had at some time.
@@ -47,5 +47,5 @@ func (t Table) Reach() string {
 	}
 	first := t.notes[0]
 	return fmt.Sprintf("the members' notes of times reach back only to %s, when the cluster had revision %d",
-		first.reached.Local().Format(archive.TimeLayout), first.revision)
+		first.reached.Local().Format(continuous.TimeLayout), first.revision)
 }

@@ -16,7 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // intervalMin is just above the time for which a member reuses its sample.
@@ -68,11 +68,11 @@ func (v *viewer) run(ctx context.Context) error {
 		return err
 	}
 	f := frame{choice: chosen}
-	members, err := roster.Find(ctx, v.env, v.env.Endpoints())
+	members, err := memberlist.Find(ctx, v.env, v.env.Endpoints())
 	if errors.Is(err, cli.ErrSeveralClusters) {
 		return err
 	} else if err != nil {
-		f.Warning, members = err.Error(), roster.Bare(v.env)
+		f.Warning, members = err.Error(), memberlist.Bare(v.env)
 	}
 	f.setMembers(members)
 	if out, ok := v.env.Out.(*os.File); ok && cli.IsTerminal(out) && os.Getenv("TERM") != "dumb" &&

@@ -12,7 +12,7 @@ import (
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/load"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // page is the part of /debug/actors that top shows.
@@ -29,7 +29,7 @@ type page struct {
 
 // fetch returns the member with fresh data, from the first of its endpoints that answers.
 func (v *viewer) fetch(ctx context.Context, old member) member {
-	m := old.blank(stateUnreachable, roster.NoEndpoint)
+	m := old.blank(stateUnreachable, memberlist.NoEndpoint)
 	for i, endpoint := range old.entry.Endpoints {
 		m = v.fetchAt(ctx, old, endpoint)
 		if m.State != stateUnreachable {
@@ -60,7 +60,7 @@ func (v *viewer) fetchAt(ctx context.Context, old member, endpoint string) membe
 		}
 		return old.blank(stateHidden, err.Error())
 	} else if err != nil {
-		return old.blank(stateUnreachable, roster.Reason(err))
+		return old.blank(stateUnreachable, memberlist.Reason(err))
 	}
 	var p page
 	if err := json.Unmarshal(body, &p); err != nil || p.Member.ID == "" {
@@ -73,7 +73,7 @@ func (v *viewer) fetchAt(ctx context.Context, old member, endpoint string) membe
 	m.Leader, m.Requests = p.Member.Leader, p.Requests
 	m.health, m.clusterProblems, m.actors = p.Health, p.ClusterProblems, p.Actors
 	if m.load, err = load.Fetch(ctx, v.env, endpoint); err != nil {
-		m.loadError = roster.Reason(err)
+		m.loadError = memberlist.Reason(err)
 	}
 	return m
 }

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 	"troupe/proto/loadreport"
 )
 
@@ -39,7 +39,7 @@ type member struct {
 	Detail   string   `json:"detail"`
 	Requests requests `json:"requests,omitzero"`
 
-	entry           roster.Member
+	entry           memberlist.Member
 	health          health
 	clusterProblems []string
 	actors          []actor
@@ -105,7 +105,7 @@ func (f *frame) index(m member) int {
 }
 
 // setMembers replaces the list, and keeps the data of the members that stay.
-func (f *frame) setMembers(entries []roster.Member) {
+func (f *frame) setMembers(entries []memberlist.Member) {
 	var members []member
 	for _, entry := range entries {
 		m := member{entry: entry}.blank(stateConnecting, "")

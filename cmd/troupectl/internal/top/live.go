@@ -12,7 +12,7 @@ import (
 
 	"troupe/actors"
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 const (
@@ -25,7 +25,7 @@ const (
 )
 
 // live redraws until the user quits. Each member has at most one request in flight, and none delays another.
-func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster.Member) error {
+func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []memberlist.Member) error {
 	ctx, quit := signal.NotifyContext(ctx, syscall.SIGHUP, syscall.SIGQUIT)
 	defer quit()
 	keys := make(chan string)
@@ -44,7 +44,7 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster
 	fmt.Fprint(out, enterScreen) // draw reports a broken terminal
 	defer fmt.Fprint(out, leaveScreen)
 	s := screen{out: out}
-	results, lists, inFlight := make(chan member), make(chan []roster.Member), map[string]bool{}
+	results, lists, inFlight := make(chan member), make(chan []memberlist.Member), map[string]bool{}
 	go v.relist(ctx, known, lists)
 	for redraw := time.Tick(redrawInterval); ; {
 		select {
@@ -80,11 +80,11 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []roster
 }
 
 // relist follows membership changes, also after the members in --endpoints have left.
-func (v *viewer) relist(ctx context.Context, known []roster.Member, lists chan<- []roster.Member) {
+func (v *viewer) relist(ctx context.Context, known []memberlist.Member, lists chan<- []memberlist.Member) {
 	for actors.Pause(ctx, listInterval) == nil {
-		members, err := roster.Find(ctx, v.env, v.env.Endpoints())
+		members, err := memberlist.Find(ctx, v.env, v.env.Endpoints())
 		for i := 0; err != nil && i < len(known); i++ {
-			members, err = roster.Find(ctx, v.env, known[i].Endpoints)
+			members, err = memberlist.Find(ctx, v.env, known[i].Endpoints)
 		}
 		if err == nil {
 			for _, m := range known {
@@ -96,7 +96,7 @@ func (v *viewer) relist(ctx context.Context, known []roster.Member, lists chan<-
 	}
 }
 
-func send[T string | member | []roster.Member](ctx context.Context, to chan<- T, value T) {
+func send[T string | member | []memberlist.Member](ctx context.Context, to chan<- T, value T) {
 	select {
 	case to <- value:
 	case <-ctx.Done():

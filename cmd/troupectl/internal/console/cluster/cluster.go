@@ -18,7 +18,7 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // answerTimeout is how long a page waits for a connection that has worked, before it looks for another.
@@ -91,7 +91,7 @@ func Connect(ctx context.Context, e *cli.Env) (*Cluster, error) {
 	c.last.Store(&survey{})
 	c.rights.Store(&rights{})
 	var given survey
-	for _, endpoint := range roster.Bare(e) {
+	for _, endpoint := range memberlist.Bare(e) {
 		given.members = append(given.members, Member{Member: endpoint})
 	}
 	c.given.Store(&given)
@@ -192,5 +192,5 @@ func serves(ctx context.Context, client *clientv3.Client) bool {
 func Denied(err error) bool {
 	reasons := []string{"permission denied", "user name is empty", "authentication failed", "invalid auth token"}
 	return err != nil && !errors.Is(err, ErrUnreachable) &&
-		slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(roster.Reason(err), reason) })
+		slices.ContainsFunc(reasons, func(reason string) bool { return strings.Contains(memberlist.Reason(err), reason) })
 }

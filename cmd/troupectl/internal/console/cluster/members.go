@@ -15,7 +15,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/inspect"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 const (
@@ -27,7 +27,7 @@ const (
 
 // Member is a member's state at the last survey.
 type Member struct {
-	roster.Member
+	memberlist.Member
 	// Status is nil if the member did not answer. Problem then says why.
 	Status  *pb.StatusResponse
 	Problem string
@@ -41,7 +41,7 @@ type Member struct {
 	Lag        int64
 	FailsReads bool
 
-	connection *roster.Connection
+	connection *memberlist.Connection
 	// displaced says that another member answers at its address.
 	displaced bool
 	// leaderless says that the member knows that it has no leader. One that cannot keep up has neither this nor Quorum.
@@ -135,7 +135,7 @@ func (c *Cluster) nameAt(endpoint Member) string {
 	return endpoint.Name
 }
 
-func (m Member) answeredBy() string { return roster.Hex(m.Status.GetHeader().GetMemberId()) }
+func (m Member) answeredBy() string { return memberlist.Hex(m.Status.GetHeader().GetMemberId()) }
 
 func (c *Cluster) refreshAll(members []Member) {
 	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
@@ -153,11 +153,11 @@ func outdated(ctx context.Context, members []Member) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
 	defer cancel()
-	listed, err := roster.Listed(ctx, members[i].connection.Client)
+	listed, err := memberlist.Listed(ctx, members[i].connection.Client)
 	if err != nil {
 		return false
 	}
-	unknown := func(entry roster.Member) bool {
+	unknown := func(entry memberlist.Member) bool {
 		return !slices.ContainsFunc(members, func(m Member) bool { return m.ID == entry.ID && m.Name == entry.Name })
 	}
 	return len(listed) != len(members) || slices.ContainsFunc(listed, unknown)
@@ -176,12 +176,12 @@ func (c *Cluster) endpoints() []string {
 
 // Roster reads the member list wherever a member still answers. A member that has answered at one of --endpoints keeps
 // that address, even if it is dead now.
-func (c *Cluster) Roster(ctx context.Context) ([]roster.Member, error) {
+func (c *Cluster) Roster(ctx context.Context) ([]memberlist.Member, error) {
 	return c.listAfter(ctx, c.Known())
 }
 
-func (c *Cluster) listAfter(ctx context.Context, old []Member) ([]roster.Member, error) {
-	list, err := roster.Find(ctx, c.env, c.endpoints())
+func (c *Cluster) listAfter(ctx context.Context, old []Member) ([]memberlist.Member, error) {
+	list, err := memberlist.Find(ctx, c.env, c.endpoints())
 	for _, m := range old {
 		m.KeepGiven(list)
 	}
@@ -197,7 +197,7 @@ func (c *Cluster) relist(old []Member) (members []Member) {
 	case len(old) > 0:
 		return old
 	default:
-		list = roster.Bare(c.env)
+		list = memberlist.Bare(c.env)
 	}
 	for _, entry := range list {
 		var m Member
@@ -233,9 +233,9 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 		err = m.readStatus(ctx, answerTimeout)
 		m.Release = inspect.Release(ctx, e, m.connection.Endpoint)
 	}
-	m.Problem = roster.Reason(err)
+	m.Problem = memberlist.Reason(err)
 	m.Denied = Denied(err)
-	m.displaced = errors.As(err, new(roster.OtherMemberError))
+	m.displaced = errors.As(err, new(memberlist.OtherMemberError))
 }
 
 // readStatus asks again requiring a leader, because a partitioned member can go on naming one. A member that cannot

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"troupe/cmd/troupectl/internal/cli"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 const (
@@ -26,7 +26,7 @@ func (m Member) Serves() bool {
 }
 
 // Addresses returns the member's endpoints, each in one spelling.
-func (m Member) Addresses() []string { return roster.Distinct(m.Endpoints) }
+func (m Member) Addresses() []string { return memberlist.Distinct(m.Endpoints) }
 
 // Observe returns what each member does right now. A survey dials and logs in, so a frozen member holds it up for many
 // seconds, which is just when the user wants to know. So Observe asks over the open connections, and while a member is
@@ -83,7 +83,7 @@ func (m *Member) observe(ctx context.Context) {
 	}
 	if err := m.readStatus(ctx, observeTimeout); err != nil {
 		m.Denied = Denied(err)
-		m.Problem = roster.Reason(err)
+		m.Problem = memberlist.Reason(err)
 		if cli.Unavailable(err) {
 			m.Problem = fmt.Sprintf("It has not answered within %s.", observeTimeout)
 		}

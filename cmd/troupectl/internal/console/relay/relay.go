@@ -23,7 +23,7 @@ import (
 
 	"troupe/cmd/troupectl/internal/cli"
 	"troupe/cmd/troupectl/internal/console/cluster"
-	"troupe/cmd/troupectl/internal/roster"
+	"troupe/cmd/troupectl/internal/memberlist"
 )
 
 // pageTimeout leaves time for the keyspace page, which scans all keys.
@@ -151,7 +151,7 @@ func (rl *Relay) locate(ctx context.Context, m cluster.Member) (string, error) {
 		rl.located.Store(m.Slug(), candidates[i])
 		return candidates[i], nil
 	}
-	distinct := roster.Distinct(candidates)
+	distinct := memberlist.Distinct(candidates)
 	for i, endpoint := range candidates {
 		if !slices.Contains(distinct, endpoint) || slices.Index(candidates, endpoint) < i {
 			failures[i] = nil // it would say the same twice
@@ -161,7 +161,7 @@ func (rl *Relay) locate(ctx context.Context, m cluster.Member) (string, error) {
 }
 
 func (rl *Relay) identify(ctx context.Context, m cluster.Member, endpoint string) error {
-	id, err := roster.DebugID(ctx, rl.Env, endpoint)
+	id, err := memberlist.DebugID(ctx, rl.Env, endpoint)
 	if refusal, ok := errors.AsType[*cli.HTTPError](err); ok && refusal.Status == http.StatusNotFound {
 		return fmt.Errorf("%w; name that URL in --debug-endpoints", err)
 	} else if err != nil {

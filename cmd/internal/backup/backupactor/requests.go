@@ -1,0 +1,45 @@
+package backupactor
+
+import (
+	"errors"
+
+	"troupe/actors"
+	"troupe/cmd/internal/backup/continuous"
+)
+
+var (
+	errOtherKeys = errors.New("the member that writes the backup is not known to have this member's keys")
+	errBusy      = errors.New("too many requests wait for a base already")
+)
+
+// requests counts the calls of Client.TakeBase. One base answers all that came before it began.
+type requests struct{ received, answered uint64 }
+
+func (r requests) waiting() bool { return r.received > r.answered }
+
+func (c *core) onBaseRequested() {
+	c.requests.received++
+	if c.stop != notStopping {
+		c.answer(c.requests.received, nil, actors.ErrStopped)
+		return
+	}
+	c.beginRound()
+}
+
+// refuseRequests answers after a round that rules a base out.
+func (c *core) refuseRequests() {
+	switch {
+	case c.last.err != nil:
+		c.answer(c.requests.received, nil, c.last.err)
+	case c.state == standby && !c.last.head.Segment.Final && !c.hasOwnKeys(c.last.head) &&
+		!c.awaitsWriterKeys(c.last.head):
+		c.answer(c.requests.received, nil, errOtherKeys)
+	}
+}
+
+func (c *core) answer(through uint64, base *continuous.Header, err error) {
+	if through > c.requests.answered {
+		c.emit(answer{int(through - c.requests.answered), base, err})
+		c.requests.answered = through
+	}
+}

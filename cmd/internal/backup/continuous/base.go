@@ -1,0 +1,89 @@
+package continuous
+
+import (
+	"context"
+	"io"
+	"time"
+)
+
+// Base describes a copy of the database. The object has no payload, and is written after the parts and after the
+// segment that holds the entry At.Index.
+type Base struct {
+	At Moment `json:"at"`
+	// Bytes is the size of the database, which Parts objects hold.
+	Bytes int64  `json:"bytes"`
+	Parts uint64 `json:"parts"`
+	// Segment, SegmentChecksum and LogBytes are those of a segment that ends at or before At. A replay starts after it.
+	Segment         uint64 `json:"segment"`
+	SegmentChecksum string `json:"segment_checksum"`
+	LogBytes        int64  `json:"log_bytes"`
+	// LeaseTTLMin is the cluster's least TTL of a lease, in seconds. A replay needs it to grant the same TTLs.
+	LeaseTTLMin int64 `json:"lease_ttl_min"`
+	// ElapsedMillis is the chain's RunHeader.ElapsedMillis when the base was completed. It is 0 if unknown.
+	ElapsedMillis int64 `json:"elapsed_ms,omitempty"`
+	// Requested says that an operator has asked for the base, and so accepted the loss of any earlier moments.
+	Requested bool `json:"requested,omitempty"`
+}
+
+// Elapsed returns ElapsedMillis.
+func (b *Base) Elapsed() (elapsed time.Duration, known bool) {
+	return time.Duration(b.ElapsedMillis) * time.Millisecond, b.ElapsedMillis > 0
+}
+
+// ReadBase writes the database of a base to w, without the checksum that ends a snapshot file. What it has written is
+// valid only if it returns nil. progress is told of each part.
+func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer, progress func(done, total int64)) error {
+	name := func(n uint64) string { return PartName(base.Chain(), base.baseID(), n) }
+	previous, written := "", int64(0)
+	for part, err := range a.fetch(ctx, 1, base.Base.Parts, name) {
+		if err != nil {
+			return err
+		}
+		if err := part.follows(base.Series, previous); err != nil {
+			return err
+		}
+		if _, err := w.Write(part.plain); err != nil {
+			return err
+		}
+		previous, written = part.Checksum, written+int64(len(part.plain))
+		progress(written, base.Base.Bytes)
+	}
+	if previous != base.Previous || written != base.Base.Bytes {
+		return notLastPart(name(base.Base.Parts), base)
+	}
+	return nil
+}
+
+// CheckBase reads the parts of a base one at a time, and returns an ObjectError unless all are as they were written. It
+// needs no key.
+func (a Archive) CheckBase(ctx context.Context, base *Header) error {
+	var name, previous string
+	for n := range base.Base.Parts {
+		name = PartName(base.Chain(), base.baseID(), n+1)
+		part, stored, err := a.read(ctx, name, plainBytesMax)
+		if err != nil {
+			return err
+		}
+		if err := part.Payload.check(stored); err != nil {
+			return &ObjectError{name, err}
+		}
+		if err := part.follows(base.Series, previous); err != nil {
+			return err
+		}
+		previous = part.Checksum
+	}
+	if previous != base.Previous {
+		return notLastPart(name, base)
+	}
+	return nil
+}
+
+func notLastPart(name string, base *Header) error {
+	return Faulty(name, ErrForeign, "it is not the last part of "+base.Name)
+}
+
+// Encrypted reports whether the database of a base is encrypted.
+func (a Archive) Encrypted(ctx context.Context, base *Header) (bool, error) {
+	part, _, err := a.read(ctx, PartName(base.Chain(), base.baseID(), 1), headerBytesMax)
+	return err == nil && part.Payload.Encrypted, err
+}

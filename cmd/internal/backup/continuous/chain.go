@@ -1,0 +1,311 @@
+package continuous
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"troupe/proto"
+)
+
+// Chain is what the listings and a few headers say about a chain. Only a replay checks every object.
+type Chain struct {
+	Name, Series string
+	// Spans are the restorable parts, oldest first. There is one, unless objects are lost or no base is complete.
+	Spans []Span
+	// Head is the last readable segment that is not misdirected, or nil.
+	Head *Header
+	// Gap says why the chain before this one ended, for as long as the first segment is kept.
+	Gap string
+	// Faults are the ObjectErrors that were met, without repetition.
+	Faults []error
+	// Bytes is the stored size of the segments and the complete bases.
+	Bytes int64
+	// Runs, oldest first, and RunsIncomplete are set by ReadRuns.
+	Runs           []Run
+	RunsIncomplete bool
+	// Begins is the moment of the oldest complete base, or zero.
+	Begins Moment
+	// Partial says that only the end of the chain was read. Spans, Faults, Gap and Bytes may lack what precedes that.
+	Partial bool
+	// Replaced says that the archive's Owner names a successor of the chain's cluster.
+	Replaced bool
+
+	segments []uint64
+	// baseLinks has the SegmentChecksum of each complete base.
+	baseLinks []string
+	// partless is the last base whose header is valid, but whose parts are not all there, or nil.
+	partless *Header
+	// mixed is set if an object has a valid header of another series or a newer format.
+	mixed bool
+}
+
+// Span is a range of moments that can all be restored.
+type Span struct {
+	From, To Moment
+	// Bases are complete, and sorted by index. From is the moment of the first.
+	Bases []*Header
+	// Last is the number of the last segment.
+	Last uint64
+	// Fault names the object at which the span ends. It is nil if the span ends where the chain does.
+	Fault error
+
+	lastIndex proto.Index
+}
+
+// Chains describes every chain that holds an object.
+func (a Archive) Chains(ctx context.Context) ([]*Chain, error) { return a.describeAll(ctx, a.Chain) }
+
+func (a Archive) describeAll(ctx context.Context, describe func(context.Context, string) (*Chain, error)) (
+	[]*Chain, error) {
+	names, err := a.ChainNames(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var chains []*Chain
+	for _, name := range names {
+		c, err := describe(ctx, name)
+		if err != nil {
+			return nil, err
+		}
+		if c.Series != "" || len(c.Faults) > 0 {
+			chains = append(chains, c)
+		}
+	}
+	return chains, a.markReplaced(ctx, chains)
+}
+
+// Select returns the chain with a name, or all if that is empty. It fails rather than return none.
+func (a Archive) Select(chains []*Chain, name string) ([]*Chain, error) {
+	if len(chains) == 0 {
+		return nil, fmt.Errorf("there is no continuous backup at %s", a.Store)
+	}
+	if name == "" {
+		return chains, nil
+	}
+	var names []string
+	for i, c := range chains {
+		if c.Name == name {
+			return chains[i : i+1], nil
+		}
+		names = append(names, c.Name)
+	}
+	return nil, fmt.Errorf("%s has no chain %q, only %s", a.Store, name, strings.Join(names, ", "))
+}
+
+// Chain describes one chain.
+func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
+	c := &Chain{Name: name}
+	// Bases are listed first, so that the segments that they wait for are in the second listing.
+	bases, err := a.bases(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	if err := a.readSegments(ctx, c, 0); err != nil {
+		return nil, err
+	}
+	for _, base := range bases {
+		if err := a.addBase(ctx, c, base); err != nil {
+			return nil, err
+		}
+	}
+	c.adoptPartless()
+	return c, nil
+}
+
+// adoptPartless takes the series from a base without its parts, if the chain has nothing else.
+func (c *Chain) adoptPartless() {
+	if c.Series == "" && len(c.segments) == 0 && c.partless != nil {
+		c.Series = c.partless.Series
+	}
+}
+
+// readSegments lists the segments from a number on, and reads the headers at their ends.
+func (a Archive) readSegments(ctx context.Context, c *Chain, from uint64) error {
+	segments, bytes, err := a.numbersIn(ctx, c.Name+"/log", from, 0)
+	if err != nil {
+		return err
+	}
+	if segments, err = a.addUnlisted(ctx, c.Name, segments); err != nil || len(segments) == 0 {
+		return err
+	}
+	c.segments, c.Bytes = segments, c.Bytes+bytes
+	return a.readEnds(ctx, c)
+}
+
+// addUnlisted looks for the last segments that a listing has skipped. That of a directory has no order, so it can miss
+// a segment that is created meanwhile and yet show the next.
+func (a Archive) addUnlisted(ctx context.Context, chain string, numbers []uint64) ([]uint64, error) {
+	for i := len(numbers) - 1; i > 0; i-- {
+		for numbers[i]-1 > numbers[i-1] {
+			if _, err := a.SegmentHeader(ctx, chain, numbers[i]-1); Unusable(err) {
+				return numbers, nil
+			} else if err != nil {
+				return nil, err
+			}
+			numbers = slices.Insert(numbers, i, numbers[i]-1)
+		}
+	}
+	return numbers, nil
+}
+
+// note records an ObjectError, and returns any other error.
+func (c *Chain) note(err error) error {
+	if !Unusable(err) {
+		return err
+	}
+	c.mixed = c.mixed || errors.Is(err, ErrNewerFormat)
+	if !slices.ContainsFunc(c.Faults, func(known error) bool { return known.Error() == err.Error() }) {
+		c.Faults = append(c.Faults, err)
+	}
+	return nil
+}
+
+func (a Archive) readEnds(ctx context.Context, c *Chain) (err error) {
+	if c.Head, _, err = a.lastReadable(ctx, c, c.segments[0]-1, c.segments[len(c.segments)-1]); err != nil {
+		return err
+	}
+	if c.Head != nil && c.Series == "" {
+		c.Series = c.Head.Series
+	}
+	if c.segments[0] != 1 {
+		return nil
+	}
+	first, err := a.SegmentHeader(ctx, c.Name, 1)
+	if err == nil {
+		c.Gap = first.Segment.Gap
+	} else if Unusable(err) {
+		return nil // no replay reads it
+	}
+	return err
+}
+
+// bases returns the chain's complete bases by index, and takes the series from the first.
+func (a Archive) bases(ctx context.Context, c *Chain) ([]*Header, error) {
+	ids, err := a.names(ctx, c.Name+"/bases", basePattern, false)
+	if err != nil {
+		return nil, err
+	}
+	return a.readBases(ctx, c, ids)
+}
+
+func (a Archive) readBases(ctx context.Context, c *Chain, ids []string) (bases []*Header, _ error) {
+	for _, id := range ids {
+		h, err := a.base(ctx, c, id)
+		if err == nil {
+			bases, c.baseLinks = append(bases, h), append(c.baseLinks, h.Base.SegmentChecksum)
+		} else if err := c.note(err); err != nil {
+			return nil, err
+		}
+	}
+	slices.SortStableFunc(bases, func(a, b *Header) int {
+		return cmp.Or(cmp.Compare(a.Base.At.Index, b.Base.At.Index), cmp.Compare(a.Base.Segment, b.Base.Segment),
+			cmp.Compare(a.Base.ElapsedMillis, b.Base.ElapsedMillis))
+	})
+	if len(bases) > 0 {
+		c.Series = bases[0].Series
+		c.Begins = bases[0].Base.At
+	}
+	return bases, nil
+}
+
+func (a Archive) base(ctx context.Context, c *Chain, id string) (*Header, error) {
+	h, _, err := a.read(ctx, BaseName(c.Name, id), headerBytesMax)
+	if err != nil {
+		return nil, err
+	}
+	if h.Base == nil || h.Base.Parts == 0 || h.Base.Segment >= 1e12 {
+		return nil, Faulty(h.Name, ErrAltered, "its header is not that of a base")
+	}
+	parts, bytes, err := a.numbers(ctx, c.Name+"/parts/"+id)
+	if err != nil {
+		return nil, err
+	}
+	if last := lastConsecutive(parts, 0); last < h.Base.Parts {
+		if c.partless == nil || later(h.Base.At, c.partless.Base.At) {
+			c.partless = h
+		}
+		return nil, &ObjectError{PartName(c.Name, id, last+1), ErrMissing}
+	}
+	c.Bytes += bytes
+	return h, nil
+}
+
+// lastConsecutive returns the last of the consecutive numbers that follow after, or after itself.
+func lastConsecutive(sorted []uint64, after uint64) uint64 {
+	for i, _ := slices.BinarySearch(sorted, after+1); i < len(sorted) && sorted[i] == after+1; i++ {
+		after++
+	}
+	return after
+}
+
+// addBase adds a base to the last span if that reaches it, and otherwise begins a span.
+func (a Archive) addBase(ctx context.Context, c *Chain, base *Header) error {
+	if base.Series != c.Series {
+		return c.note(Faulty(base.Name, ErrForeign, "it is from another series"))
+	}
+	b := base.Base
+	if n := len(c.Spans); n > 0 && b.Segment <= c.Spans[n-1].Last && b.At.Index <= c.Spans[n-1].lastIndex {
+		c.Spans[n-1].Bases = append(c.Spans[n-1].Bases, base)
+		c.Spans[n-1].reach(b.At)
+		return nil
+	}
+	span := Span{From: b.At, To: b.At, Bases: []*Header{base}, Last: b.Segment, lastIndex: b.At.Index}
+	end := lastConsecutive(c.segments, b.Segment)
+	last, fault, err := a.lastReadable(ctx, c, b.Segment, end)
+	if err != nil {
+		return err
+	}
+	if last != nil {
+		span.Last, span.lastIndex = last.Segment.Number, max(b.At.Index, last.Segment.Last)
+		span.reach(last.Segment.End)
+	}
+	// A base is written after the segment that reaches it, and a chain's last segment is never pruned.
+	if fault == nil && (c.Head == nil || end < c.Head.Segment.Number || c.Head.Segment.Last < b.At.Index) {
+		fault = &ObjectError{SegmentName(c.Name, end+1), ErrMissing}
+	}
+	span.Fault = fault
+	c.Spans = append(c.Spans, span)
+	return c.note(fault)
+}
+
+func (s *Span) reach(m Moment) {
+	if later(m, s.To) {
+		s.To = m
+	}
+}
+
+// unreadableMax bounds the search for the last readable segment.
+const unreadableMax = 100
+
+// lastReadable returns the last segment after one number and up to another whose header is valid and that is not
+// misdirected, or nil. fault is what is wrong with the segment that follows it, if that is among them.
+func (a Archive) lastReadable(ctx context.Context, c *Chain, after, last uint64) (h *Header, fault, err error) {
+	for n := last; n > after && last-n < unreadableMax; n-- {
+		h, err := a.SegmentHeader(ctx, c.Name, n)
+		if err == nil && c.Series != "" && h.Series != c.Series {
+			c.mixed, err = true, Faulty(h.Name, ErrForeign, "it is from another series")
+		} else if err == nil {
+			err = a.checkMisdirected(ctx, c, h)
+		}
+		if err == nil {
+			return h, fault, nil
+		}
+		if other := c.note(err); other != nil {
+			return nil, nil, other
+		}
+		fault = err
+	}
+	return nil, fault, nil
+}
+
+// Current returns the span that ends where the chain does, or nil.
+func (c *Chain) Current() *Span {
+	if n := len(c.Spans); n > 0 && c.Spans[n-1].Fault == nil {
+		return &c.Spans[n-1]
+	}
+	return nil
+}

@@ -1,0 +1,217 @@
+package continuous
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"troupe/proto"
+)
+
+// Tail is what a writer needs to know of a chain. Reading it lists only the segments from the newest base on.
+type Tail struct {
+	// Chain has at most the span of the newest base.
+	*Chain
+	// Bases are all complete bases of the series, by index, and Damaged the IDs of those that are unusable.
+	Bases   []*Header
+	Damaged []string
+	// Unfinished has the number of parts of each base that has not been completed.
+	Unfinished map[string]int
+	// Encrypted says so of the newest base.
+	Encrypted bool
+}
+
+// Tail describes the end of a chain.
+func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
+	c := &Chain{Name: name, Partial: true}
+	t := &Tail{Chain: c}
+	ids, err := a.names(ctx, name+"/bases", basePattern, false)
+	if err != nil {
+		return nil, err
+	}
+	if t.Bases, err = a.readBases(ctx, c, ids); err != nil {
+		return nil, err
+	}
+	if t.Unfinished, err = a.unfinished(ctx, name, ids); err != nil {
+		return nil, err
+	}
+	t.Damaged = slices.DeleteFunc(ids, func(id string) bool {
+		return slices.ContainsFunc(t.Bases, func(base *Header) bool { return base.baseID() == id })
+	})
+	complete := len(t.Bases)
+	t.Bases = slices.DeleteFunc(t.Bases, func(base *Header) bool { return base.Series != c.Series })
+	c.mixed = c.mixed || len(t.Bases) < complete
+	if len(t.Bases) == 0 {
+		err := a.readSegments(ctx, c, 0)
+		c.adoptPartless()
+		return t, err
+	}
+	newest := t.Bases[len(t.Bases)-1]
+	if err := a.readSegments(ctx, c, newest.Base.Segment); err != nil {
+		return nil, err
+	}
+	if err := a.addBase(ctx, c, newest); err != nil {
+		return nil, err
+	}
+	t.Encrypted, err = a.Encrypted(ctx, newest)
+	if c.note(err) != nil {
+		return nil, err
+	}
+	return t, a.checkLink(ctx, c, newest)
+}
+
+// Elapsed returns the highest elapsed time of the bases and the head. A head after a hole does not count: it may be a
+// misdirected segment, with the time of another store's chain.
+func (t *Tail) Elapsed() time.Duration {
+	var millis int64
+	if t.Head != nil && t.Head.Segment.Run != nil && t.Current() != nil {
+		millis = t.Head.Segment.Run.ElapsedMillis
+	}
+	for _, base := range t.Bases {
+		millis = max(millis, base.Base.ElapsedMillis)
+	}
+	return time.Duration(millis) * time.Millisecond
+}
+
+// Last returns the object that shows whose chain this is: the head, or if that is lost the newest base. It is nil if
+// there is none, or if the base may be misdirected in another cluster's chain.
+func (t *Tail) Last() *Header {
+	switch {
+	case t.Head != nil || t.mixed:
+		return t.Head
+	case len(t.Bases) > 0:
+		return t.Bases[len(t.Bases)-1]
+	}
+	return t.partless
+}
+
+// End is where a chain ends. It changes whenever a segment is added, even below a misdirected segment that stays the
+// head.
+type End struct {
+	// Index is the highest entry that the chain is known to hold.
+	Index proto.Index
+	// Last is the checksum of Tail.Last, and Segment the number of the last segment that the newest base reaches.
+	Last    string
+	Segment uint64
+}
+
+// End returns the end of a chain whose Last is not nil.
+func (t *Tail) End() End {
+	last := t.Last()
+	end := End{Last: last.Checksum}
+	if t.Head != nil {
+		end.Index = t.Head.Segment.Last
+	} else {
+		end.Index = last.Base.At.Index
+	}
+	for _, span := range t.Spans {
+		end.Index, end.Segment = max(end.Index, span.lastIndex), span.Last
+	}
+	return end
+}
+
+func (a Archive) unfinished(ctx context.Context, chain string, complete []string) (map[string]int, error) {
+	begun, err := a.names(ctx, chain+"/parts", basePattern, true)
+	if err != nil {
+		return nil, err
+	}
+	unfinished := map[string]int{}
+	for _, id := range begun {
+		if slices.Contains(complete, id) {
+			continue
+		}
+		parts, _, err := a.numbers(ctx, chain+"/parts/"+id)
+		if err != nil {
+			return nil, err
+		}
+		unfinished[id] = len(parts)
+	}
+	return unfinished, nil
+}
+
+// checkLink ends the span of a base at once if the segments after it are not those that it was taken for.
+func (a Archive) checkLink(ctx context.Context, c *Chain, base *Header) error {
+	span := c.Current()
+	if span == nil || span.Last == base.Base.Segment {
+		return nil
+	}
+	next, err := a.SegmentHeader(ctx, c.Name, base.Base.Segment+1)
+	if err == nil {
+		err = next.follows(base.Series, base.Base.SegmentChecksum)
+	}
+	if err != nil {
+		span.To, span.Last, span.Fault = span.From, base.Base.Segment, err
+	}
+	return c.note(err)
+}
+
+// Head returns the header of a chain's last segment, or nil if it has none.
+func (a Archive) Head(ctx context.Context, chain string) (*Header, error) {
+	base, err := a.lastNamedBase(ctx, chain)
+	if err != nil {
+		return nil, err
+	}
+	var numbers []uint64
+	if base != nil {
+		numbers, _, err = a.numbersIn(ctx, chain+"/log", base.Base.Segment, 0)
+	}
+	if len(numbers) == 0 && err == nil {
+		numbers, _, err = a.numbers(ctx, chain+"/log")
+	}
+	if err != nil || len(numbers) == 0 {
+		return nil, err
+	}
+	h, err := a.SegmentHeader(ctx, chain, numbers[len(numbers)-1])
+	if errors.Is(err, ErrMissing) {
+		return nil, nil // the chain is being deleted
+	}
+	return h, err
+}
+
+// lastNamedBase returns the base that is the newest if no clock was wrong, or nil. It does not check the parts.
+func (a Archive) lastNamedBase(ctx context.Context, chain string) (*Header, error) {
+	ids, err := a.names(ctx, chain+"/bases", basePattern, false)
+	if err != nil || len(ids) == 0 {
+		return nil, err
+	}
+	h, _, err := a.read(ctx, BaseName(chain, ids[len(ids)-1]), headerBytesMax)
+	if Unusable(err) || err == nil && (h.Base == nil || h.Base.Segment >= 1e12) {
+		return nil, nil
+	}
+	return h, err
+}
+
+// HasEncryptedBase reports whether a chain's last base is encrypted.
+func (a Archive) HasEncryptedBase(ctx context.Context, chain string) (encrypted bool, err error) {
+	base, err := a.lastNamedBase(ctx, chain)
+	if base != nil {
+		encrypted, err = a.Encrypted(ctx, base)
+	}
+	if Unusable(err) {
+		return len(base.Keys) > 0, nil
+	}
+	return encrypted, err
+}
+
+// Holds returns an ObjectError unless the store has exactly this object.
+func (a Archive) Holds(ctx context.Context, want *Header) error {
+	h, _, err := a.read(ctx, want.Name, headerBytesMax)
+	if err == nil && h.Checksum != want.Checksum {
+		return Faulty(h.Name, ErrForeign, "it has been replaced")
+	}
+	return err
+}
+
+// OriginOf returns the origin that a chain's head names, or else one with the chain's oldest known moment.
+func (a Archive) OriginOf(ctx context.Context, head *Header) (Origin, error) {
+	if head.Segment.Origin != nil {
+		return *head.Segment.Origin, nil
+	}
+	origin := Origin{Kind: Running, At: head.Segment.End}
+	bases, err := a.bases(ctx, &Chain{Name: head.Chain()})
+	if len(bases) > 0 && later(origin.At, bases[0].Base.At) {
+		origin.At = bases[0].Base.At
+	}
+	return origin, err
+}

@@ -1,0 +1,150 @@
+package backuprules
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"troupe/cmd/internal/backup/backupactor"
+	"troupe/cmd/internal/backup/continuous"
+	"troupe/cmd/internal/shellword"
+	"troupe/cmd/node/internal/config"
+	"troupe/proto"
+)
+
+// Ownership is the right of a member's cluster to write to the archive. It implements backupactor.Ownership.
+type Ownership struct {
+	*Backup
+	Cluster proto.ClusterID
+	// Silence is continuous.Silence, except in a simulation.
+	Silence func(flush time.Duration) time.Duration
+}
+
+// Claim records the cluster and this member as the archive's owner, or fails with continuous.ErrNotOwner. names are
+// those of the archive's chains.
+func (o Ownership) Claim(ctx context.Context, names []string, c backupactor.Claimant) error {
+	return o.record(ctx, names, func(owner *continuous.Owner) error { return o.awaitSilence(ctx, owner, names, c) })
+}
+
+// record is Claim. object may fail for an owner that this member could succeed.
+func (o Ownership) record(ctx context.Context, names []string, object func(*continuous.Owner) error) error {
+	kept, err := o.readMemo()
+	if err != nil {
+		return err
+	}
+	a, cluster := o.archive(), o.Cluster.String()
+	return a.UpdateOwner(ctx, names, func(owner *continuous.Owner) (bool, error) {
+		if !o.mayWrite(owner, cluster, kept) {
+			return false, o.refusal(owner)
+		}
+		if err := object(owner); err != nil {
+			return false, err
+		}
+		if owner.Damage != nil {
+			o.Log.Warn().Err(owner.Damage).Msg("this cluster goes on with its backup, which may have been transferred")
+		}
+		changed := o.addMembers(owner)
+		switch {
+		case !owner.Recorded && len(names) > 0 && owner.ClaimOf(cluster) == nil && kept.ByHand:
+			owner.Clusters = append(owner.Clusters, continuous.Claim{Cluster: cluster, Unproven: true})
+			return true, nil
+		case !continuous.HasChainOf(names, cluster):
+			heads, err := a.Heads(ctx, names)
+			return owner.Succeed(cluster, heads) || changed, err
+		}
+		return changed, nil
+	})
+}
+
+// Confirm fails with continuous.ErrNotOwner if the archive has become another cluster's since Claim.
+func (o Ownership) Confirm(ctx context.Context) error {
+	owner, err := o.archive().RecordedOwner(ctx)
+	switch {
+	case err != nil:
+		return err
+	case owner.Recorded && !o.mayWrite(owner, o.Cluster.String(), memo{}):
+		return o.refusal(owner)
+	case owner.Members[o.Config.Name] != "":
+		return nil
+	}
+	// The record is lost, or the archive was transferred away and back.
+	names, err := o.archive().ChainNames(ctx)
+	if err != nil || !continuous.HasChainOf(names, o.Cluster.String()) {
+		return err
+	}
+	return o.record(ctx, names, func(*continuous.Owner) error { return nil })
+}
+
+func (o Ownership) refusal(owner *continuous.Owner) error {
+	if owner.Damage != nil {
+		return fmt.Errorf("%w or to this one, %s, which is not backed up: %w", continuous.ErrNotOwner, o.Cluster,
+			owner.Damage)
+	}
+	return fmt.Errorf("%w, %s, so this one is not backed up. If it is a copy, give it its own --backup-url, or none. If "+
+		"it takes the place of the other, make sure that that no longer serves, and run `%s`", continuous.ErrNotOwner,
+		owner.Newest(), o.transferCommand(o.Cluster.String()))
+}
+
+func (b *Backup) transferCommand(cluster string) string {
+	return "troupectl backup transfer --to " + cluster + " " + b.sourceFlags()
+}
+
+// sourceFlags name the backup to troupectl.
+func (b *Backup) sourceFlags() string {
+	flags := "--url " + shellword.Quote(b.Config.Archive.URL)
+	if file := b.Config.Archive.CredentialsFile; file != "" {
+		flags += " --credentials-file " + shellword.Quote(file)
+	}
+	return flags
+}
+
+// mayWrite reports whether this member may write to the archive for a cluster. The memo counts only if the
+// archive records no owner.
+func (b *Backup) mayWrite(owner *continuous.Owner, cluster string, kept memo) bool {
+	switch {
+	case len(owner.Clusters) == 0 || owner.ClaimOf(cluster) != nil:
+		return true
+	case slices.Contains(owner.Dismissed, cluster):
+		return false
+	case !owner.Recorded:
+		return kept.Successor
+	}
+	return b.isMemberOf(owner)
+}
+
+func (b *Backup) isMemberOf(owner *continuous.Owner) bool {
+	return owner.Members[b.Config.Name] == b.fingerprint()
+}
+
+func (b *Backup) fingerprint() string {
+	return continuous.Fingerprint(b.Config.InitialClusterToken, config.URLStrings(b.Config.AdvertisePeerURLs))
+}
+
+// addMembers records this member's flags, and reports whether they are new. It adds the other listed members, which
+// saves each a record, but never overrules what one has said of itself.
+func (b *Backup) addMembers(owner *continuous.Owner) (changed bool) {
+	if b.isMemberOf(owner) {
+		return false
+	}
+	if owner.Members == nil {
+		owner.Members = map[string]string{}
+	}
+	owner.Members[b.Config.Name] = b.fingerprint()
+	listed, _ := config.ParseCluster(b.Config.InitialCluster) // a member with data may have any value there
+	for name, urls := range listed {
+		if owner.Members[name] == "" && listed[b.Config.Name] != nil {
+			owner.Members[name] = continuous.Fingerprint(b.Config.InitialClusterToken, urls)
+		}
+	}
+	return true
+}
+
+// sharesMember reports whether a restored database had a member with the name and the address of a new one.
+func sharesMember(restored, planned []proto.Member) bool {
+	return slices.ContainsFunc(restored, func(old proto.Member) bool {
+		return slices.ContainsFunc(planned, func(m proto.Member) bool {
+			return m.Name == old.Name && continuous.Fingerprint("", m.PeerURLs) == continuous.Fingerprint("", old.PeerURLs)
+		})
+	})
+}

@@ -1,0 +1,127 @@
+package backuprules
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"troupe/cmd/internal/backup/continuous"
+	"troupe/cmd/internal/backup/replay"
+	"troupe/cmd/internal/backup/snapshotfile"
+	"troupe/cmd/node/autobootstrap"
+	"troupe/cmd/node/internal/config"
+	"troupe/cmd/node/internal/datafiles"
+	"troupe/raftactor"
+)
+
+// daemonFlags rewrites advice that names the flags of troupectl.
+var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--to-revision", "--initial-restore",
+	"--identity-file", "--initial-restore-identity-file", "--users", "--initial-restore-users")
+
+// Restore creates this member's data directory in a new cluster, from the moment that --initial-restore names. After an
+// error or a crash the member is still empty, and Restore can be called again. It is member.Formation.RestoreCluster.
+//
+// The WAL is written into the data directory even with --wal-dir, so that one rename completes the restore. The start
+// that follows creates the WAL in --wal-dir. Until then, only the database shows that the member has data.
+func (b *Backup) Restore(ctx context.Context, cluster autobootstrap.Plan, source autobootstrap.Backup,
+	confirm func() error) error {
+	c, log := b.Config, b.Log
+	err := errors.Join(datafiles.DropNotes(c, b.Disk), b.Disk.RemoveAll(memoPath(config.DataDir(c))),
+		b.Disk.RemoveAll(vigilPath(c)))
+	if err != nil {
+		return err
+	}
+	a, chains, err := b.read(ctx, c.InitialRestore)
+	if err != nil {
+		return err
+	}
+	if file := c.InitialRestore.IdentityFile; file != "" {
+		if a.Identities, err = continuous.ReadIdentities(file); err != nil {
+			return fmt.Errorf("--initial-restore-identity-file: %w", err)
+		}
+	}
+	r := replay.Replayer{Archive: a, Phase: b.phase, Warn: func(err error) {
+		log.Warn().Str("warning", daemonFlags.Replace(err.Error())).Msg("the restore continues despite a problem")
+	}}
+	plan, err := choose(ctx, r, chains, c.InitialRestore)
+	if err != nil {
+		return adviceError{err}
+	}
+	log.Info().Stringer("backup", a.Store).Str("initial-restore", c.InitialRestore.Moment).Msg("restoring the backup")
+	o := snapshotfile.RestoreOptions{Members: cluster.Members, BumpRevision: plan.Bump(chains),
+		Self: raftactor.LogMeta{Member: cluster.Member, Cluster: cluster.Cluster}}
+	kept := memoOf(source)
+	finish := func(dataDir string) error {
+		if err := b.writeMemo(dataDir, kept); err != nil {
+			return err
+		}
+		return confirm()
+	}
+	if b.Install != nil {
+		return b.Install(plan, o, finish)
+	}
+	var result replay.Result
+	var restored snapshotfile.Restored
+	err = install(c, func(dir string) (err error) {
+		o.DataDir = dir
+		restored, err = snapshotfile.RestoreFrom(ctx, o, func(database string, _ int) (err error) {
+			result, err = r.RestoreCluster(ctx, plan, chains, c.InitialRestore.Users, database, func(s *replay.Store) error {
+				kept.Successor = sharesMember(s.State().Membership.Members, cluster.Members)
+				return nil
+			})
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		return finish(dir)
+	})
+	if err != nil {
+		return adviceError{err}
+	}
+	log.Info().Str("chain", result.Chain).Int64("restored-revision", int64(result.Moment.Revision)).
+		Time("restored-time", result.Moment.Time).Int64("revision", restored.Revision).
+		Bool("later-users", result.UsersAt != nil).Str("cluster-id", restored.ClusterID).
+		Msg("restored the backup as a new cluster")
+	log.Warn().Stringer("age", time.Since(result.Moment.Time).Round(time.Second)).Stringer("moment", result.Moment).
+		Msg("the cluster has gone back to a backup of this age; later writes exist only on the old volumes, so keep those")
+	return nil
+}
+
+func choose(ctx context.Context, r replay.Replayer, chains []*continuous.Chain, flags config.InitialRestoreConfig) (
+	replay.Plan, error) {
+	flags.Moment = cmp.Or(flags.Moment, autobootstrap.Latest)
+	target, err := config.RestoreTarget(flags)
+	if err != nil {
+		return replay.Plan{}, err
+	}
+	if chains, err = r.Archive.Select(chains, flags.Chain); err != nil {
+		return replay.Plan{}, err
+	}
+	plan, err := r.Choose(ctx, chains, target)
+	if err != nil {
+		return plan, err
+	}
+	// A moment that was left in the flags after one restore would undo everything that the restored cluster has done.
+	name, _ := plan.End()
+	all := continuous.Histories(chains)
+	newest, err := replay.Newest(all)
+	if err == nil && !slices.ContainsFunc(newest, func(c *continuous.Chain) bool { return c.Name == name }) {
+		return plan, fmt.Errorf("%v is from before the last restore: pass --initial-restore=latest, or confirm it with "+
+			"--chain %s; the backup has:%s", target, name, replay.Describe(all))
+	}
+	return plan, nil
+}
+
+// adviceError names the daemon's flags.
+type adviceError struct{ error }
+
+func (e adviceError) Error() string {
+	return "nothing was restored: " + daemonFlags.Replace(e.error.Error())
+}
+
+func (e adviceError) Unwrap() error { return e.error }

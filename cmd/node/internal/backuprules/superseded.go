@@ -1,0 +1,135 @@
+package backuprules
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"troupe/cmd/internal/backup/continuous"
+	"troupe/cmd/node/autobootstrap"
+	"troupe/cmd/node/internal/config"
+	"troupe/proto"
+)
+
+// A volume that was missing during a restore can come back, and nothing on it shows what has happened since. Only the
+// archive does. So a member reads the archive before it takes part in raft, and again before it writes there:
+//
+//   - The archive's owner record must name no successor of its cluster.
+//   - If the archive has no chain of its cluster yet, it must still end where it did when the cluster was founded.
+//     Otherwise the old volumes have come back and served in between, and this cluster lacks their writes. That does
+//     not apply to a copy of another cluster, whose original is expected to go on.
+
+// SupersededError says that the archive holds a later history than the member's data.
+type SupersededError string
+
+func (e SupersededError) Error() string { return string(e) }
+
+// LastVerdict returns the SupersededError of the last Check that has read the archive, or nil. Any other error means
+// that this is not known.
+func (b *Backup) LastVerdict(cluster proto.ClusterID) error {
+	m, err := b.readMemo()
+	if err != nil {
+		return err
+	}
+	return b.withChoices(m.Superseded, cluster)
+}
+
+func (b *Backup) withChoices(verdict SupersededError, cluster proto.ClusterID) error {
+	if verdict == "" {
+		return nil
+	}
+	return fmt.Errorf("%w. Either may have writes that the other lacks. To keep this data, as when the other was only a "+
+		"drill, make sure that no member of the other cluster serves, and run `%s`, or give this one's members a new "+
+		"--backup-url. To go on with the other cluster, start this member on its volume from that time, or move this data "+
+		"directory aside", verdict, b.transferCommand(cluster.String()))
+}
+
+// Check returns a SupersededError if the archive holds a later history than that of a cluster. Any other error means
+// that this is not known. names are those of the archive's chains.
+func (b *Backup) Check(ctx context.Context, cluster proto.ClusterID, names []string) error {
+	if len(names) == 0 {
+		return b.LastVerdict(cluster)
+	}
+	before, err := b.readMemo()
+	if err != nil {
+		return err
+	}
+	now, err := b.judge(ctx, before, cluster.String(), names)
+	if err != nil {
+		return err
+	}
+	if now != before {
+		if err := b.writeMemo(config.DataDir(b.Config), now); err != nil {
+			b.Log.Warn().Err(err).Msg("could not record what the backup says of this member's data")
+		}
+	}
+	return b.withChoices(now.Superseded, cluster)
+}
+
+// judge brings a memo up to date.
+func (b *Backup) judge(ctx context.Context, m memo, cluster string, names []string) (memo, error) {
+	if !slices.ContainsFunc(names, func(chain string) bool { return continuous.ClusterOf(chain) != cluster }) {
+		return memo{Backup: m.Backup}, nil
+	}
+	owner, err := b.archive().Owner(ctx, names)
+	if err != nil {
+		return m, err
+	}
+	if owner.Damage != nil {
+		return m, owner.Doubt(cluster) // the last verdict stands
+	}
+	replaced, err := b.replacement(ctx, owner, cluster, names)
+	claim := owner.ClaimOf(cluster)
+	switch {
+	case err != nil:
+	case replaced != "" || continuous.HasChainOf(names, cluster) || claim != nil && claim.Transferred:
+		m = memo{Backup: m.Backup, Superseded: replaced}
+	case m.Source == nil: // deleting this cluster's chains does not make its data current
+	case b.mayWrite(owner, cluster, m) || !owner.Recorded && m.Source.Cluster == "":
+		m.Superseded, err = b.grownSince(ctx, m.Source, cluster)
+	default:
+		m.Superseded = ""
+	}
+	return m, err
+}
+
+// replacement reads the chains only if the owner record calls for that, because it delays every start.
+func (b *Backup) replacement(ctx context.Context, owner *continuous.Owner, cluster string, names []string) (
+	SupersededError, error) {
+	if !owner.Challenged(cluster) {
+		return "", nil
+	}
+	heads, err := b.archive().Heads(ctx, names)
+	next := owner.Successor(cluster, heads)
+	if err != nil || next == nil {
+		return "", err
+	}
+	what := "a restore has replaced it"
+	if slices.Contains(owner.Dismissed, cluster) {
+		what = "its backup was transferred"
+	}
+	return SupersededError(fmt.Sprintf("%s. The backup at %s has passed from its cluster %s to cluster %s, which begins "+
+		"with %v", what, b.Store, cluster, next[0].Cluster(), next.Origin().At)), nil
+}
+
+func (b *Backup) grownSince(ctx context.Context, source *autobootstrap.Backup, cluster string,
+) (SupersededError, error) {
+	a, chains, err := b.read(ctx, config.InitialRestoreConfig{})
+	if err != nil || len(chains) == 0 ||
+		slices.ContainsFunc(chains, func(c *continuous.Chain) bool { return c.Cluster() == cluster }) {
+		return "", err
+	}
+	now := describe(ctx, a, chains, config.InitialRestoreConfig{})
+	if now.Cluster != "" && now.Cluster == source.Cluster && now.Index <= source.Index {
+		return "", nil
+	}
+	return SupersededError(fmt.Sprintf("the backup at %s holds entries of another cluster that were not there when this "+
+		"one was founded; `troupectl backup list %s` shows them", b.Store, b.sourceFlags())), nil
+}
+
+// IsSuperseded reports whether an error of Check is a verdict.
+func IsSuperseded(err error) bool {
+	_, is := errors.AsType[SupersededError](err)
+	return is
+}

@@ -1,3 +1,0 @@
-// Package answers checks responses that are assembled while other clients write and compact. The differential test
-// sends one request at a time and cannot see such faults.
-package answers
