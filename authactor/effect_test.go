@@ -22,7 +22,7 @@ func TestCheckEffect(t *testing.T) {
 	password := func(user, hash string) *entry {
 		return &entry{AuthUserChangePassword: &pb.AuthUserChangePasswordRequest{Name: user, HashedPassword: hash}}
 	}
-	founding := []*entry{
+	bootstrap := []*entry{
 		{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "app"}}, {AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "root"}},
 		{AuthUserAdd: &pb.AuthUserAddRequest{Name: "ann"}},
 		{AuthUserAdd: &pb.AuthUserAddRequest{Name: "cert", Options: &authpb.UserAddOptions{NoPassword: true}}},
@@ -52,7 +52,7 @@ func TestCheckEffect(t *testing.T) {
 	} {
 		policy, err := LoadPolicy(nil)
 		last := len(c.entries) - 1
-		for _, r := range append(founding[:len(founding):len(founding)], c.entries[:last]...) {
+		for _, r := range append(bootstrap[:len(bootstrap):len(bootstrap)], c.entries[:last]...) {
 			outcome, applyErr := policy.Apply(1, r)
 			if err = errors.Join(err, applyErr); err != nil {
 				t.Fatalf("%s: %v", name, err)

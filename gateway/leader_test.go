@@ -29,21 +29,21 @@ func TestHealthService_FollowsTheLeader(t *testing.T) {
 // transferringRaft knows no leader for a number of looks at its status.
 type transferringRaft struct {
 	Raft
-	looks *atomic.Int64
+	samples *atomic.Int64
 }
 
 func (r transferringRaft) Status() *proto.RaftStatus {
 	s := r.Raft.Status()
-	if r.looks.Add(-1) >= 0 {
+	if r.samples.Add(-1) >= 0 {
 		s.Leader = 0
 	}
 	return s
 }
 
 func TestRequireLeader_WaitsThroughATransfer(t *testing.T) {
-	var looks atomic.Int64
-	e := newReadyEdge(t, func(c *Config) { c.Raft = transferringRaft{c.Raft, &looks} })
-	looks.Store(2)
+	var samples atomic.Int64
+	e := newReadyEdge(t, func(c *Config) { c.Raft = transferringRaft{c.Raft, &samples} })
+	samples.Store(2)
 	_, err := pb.NewKVClient(e.conn).Put(clientv3.WithRequireLeader(within(t)), &pb.PutRequest{Key: []byte("k")})
 	if err != nil {
 		t.Fatal(err)

@@ -24,8 +24,8 @@ type LogLevel interface {
 	SetLevel(name string) error
 }
 
-// Archive is what the routes under /backup need of the continuous backup.
-type Archive interface {
+// Backup is what the routes under /backup need of the continuous backup.
+type Backup interface {
 	// Report never waits.
 	Report() backuphealth.Report
 	// TakeBase returns once a base that began after the call is complete.

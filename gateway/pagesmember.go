@@ -38,7 +38,7 @@ func (m pagesMember) State() health.State {
 		Ready: s.state.Ready(), Stopping: s.state.Stopping(), Behind: s.state.Behind(), Alone: s.state.Alone(),
 		Detached:         s.state.Detached(),
 		Damaged:          s.state.Damaged(),
-		Obstacle:         s.state.StartObstacle(),
+		Blocker:          s.state.StartBlocker(),
 		AwaitedPeer:      s.state.AwaitedPeer(),
 		DatabaseDiskFull: s.store.FileStatus().Full(),
 		QuotaReached:     quota >= 0 && state.Sizes.Projected+int64(storeactor.PutCost(&pb.PutRequest{})) >= quota,

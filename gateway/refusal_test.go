@@ -47,7 +47,7 @@ func TestRefusal_ALockThatLeavesItsKeyBehindIsNotRefused(t *testing.T) {
 }
 
 // The value makes this call too large for the memory of cleanups that outlive their handlers.
-func TestRefusal_TheAnswerWaitsForACleanupThatDoesNotFit(t *testing.T) {
+func TestRefusal_TheResponseWaitsForACleanupThatDoesNotFit(t *testing.T) {
 	e := newLineEdge(t, func(*Server) {})
 	e.hold(t, 1)
 	ctx, done := within(t), make(chan error, 1)

@@ -17,18 +17,18 @@ func stallUpload(t *testing.T, client *http.Client, url, contentType, start stri
 		io.Reader
 		io.Closer
 	}{io.MultiReader(strings.NewReader(start+strings.Repeat("A", 100<<10)), rest), rest}
-	answer := make(chan string, 1)
+	reply := make(chan string, 1)
 	go func() {
 		response, err := client.Post(url, contentType, body)
 		if err != nil {
-			answer <- err.Error()
+			reply <- err.Error()
 			return
 		}
 		text, _ := io.ReadAll(response.Body) // the connection may close
 		_ = response.Body.Close()
-		answer <- response.Header.Get("Grpc-Message") + string(text)
+		reply <- response.Header.Get("Grpc-Message") + string(text)
 	}()
-	return answer
+	return reply
 }
 
 func TestStalledUploads_HoldWhatTheySentUntilMemoryIsShort(t *testing.T) {
@@ -37,7 +37,7 @@ func TestStalledUploads_HoldWhatTheySentUntilMemoryIsShort(t *testing.T) {
 	p := serveTLS(t, e.ServeClients, false)
 	const oneMiB = "\x00\x00\x10\x00\x00"
 	url := "https://" + p.addr
-	answers := map[<-chan string]string{
+	responses := map[<-chan string]string{
 		stallUpload(t, p.http(t, "h2"), url+"/etcdserverpb.KV/Put", "application/grpc", oneMiB):      "too many requests",
 		stallUpload(t, p.http(t, "h2"), url+"/etcdserverpb.Watch/Watch", "application/grpc", oneMiB): "too many requests",
 		stallUpload(t, p.http(t, "h2"), url+"/v3/kv/put", "application/json", `{"key":"`):            "memory was short",
@@ -56,8 +56,8 @@ func TestStalledUploads_HoldWhatTheySentUntilMemoryIsShort(t *testing.T) {
 		release()
 		return queuedBytes(e)+gateShown(e, "json_bytes") == 0
 	})
-	for answer, want := range answers {
-		if got := receive(t, answer); !strings.Contains(got, want) {
+	for response, want := range responses {
+		if got := receive(t, response); !strings.Contains(got, want) {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -36,8 +36,8 @@ func TestWaiting_LargeRequestsOfEveryKindAreRefusedAtOnceAndPassLater(t *testing
 			return err
 		},
 		admission.JSONBody: func(e *edge) error {
-			if code, answer := postJSON(t, e, "/v3/kv/put", jsonPut(size)); code != http.StatusOK {
-				return fmt.Errorf("%d %s", code, answer)
+			if code, response := postJSON(t, e, "/v3/kv/put", jsonPut(size)); code != http.StatusOK {
+				return fmt.Errorf("%d %s", code, response)
 			}
 			return nil
 		},
@@ -79,8 +79,8 @@ func TestJSON_ABodyMayTakeAnyTimeWhileItMoves(t *testing.T) {
 	if line, err := bufio.NewReader(plain).ReadString('\n'); !strings.Contains(line, "200 OK") {
 		t.Errorf("HTTP: %q, %v", line, err)
 	}
-	if _, answer, err := socket.Read(within(t)); !strings.Contains(string(answer), `"header"`) {
-		t.Errorf("websocket: %s, %v", answer, err)
+	if _, response, err := socket.Read(within(t)); !strings.Contains(string(response), `"header"`) {
+		t.Errorf("websocket: %s, %v", response, err)
 	}
 }
 

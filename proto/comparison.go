@@ -6,13 +6,14 @@ type RecordSum struct {
 	Sum     uint32  `json:"sum"`
 }
 
-// Standing says what a member has learnt from comparing its data with a peer's, and so whether raft talks to that peer.
-type Standing uint8
+// PeerDataStatus says what a member has learnt from comparing its data with a peer's, and so whether raft talks to that
+// peer.
+type PeerDataStatus uint8
 
 // The standings.
 const (
 	// PeerAdmitted has not been shown to hold other data.
-	PeerAdmitted Standing = iota
+	PeerAdmitted PeerDataStatus = iota
 	// PeerUnchecked has not been compared since this member started.
 	PeerUnchecked
 	// PeerFarBehind cannot be compared until it has caught up, because this member has compacted its revision.

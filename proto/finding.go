@@ -25,10 +25,10 @@ const (
 	ChecksumsMissing FindingKind = "checksums-missing"
 	// RolledBack means that a leader has seen this member acknowledge entries that its WAL lacks.
 	RolledBack FindingKind = "rolled-back"
-	// BehindArchive means that the archive holds writes which a sole member has once had, and lacks.
-	BehindArchive FindingKind = "behind-archive"
-	// OtherHistory means that the files are sound, but the cluster's other members hold the data of another history.
-	OtherHistory FindingKind = "other-history"
+	// BehindBackup means that the archive holds writes which a sole member has once had, and lacks.
+	BehindBackup FindingKind = "behind-archive"
+	// OtherTimeline means that the files are sound, but the cluster's other members hold the data of another history.
+	OtherTimeline FindingKind = "other-history"
 	// Removed means that a peer has answered that this member was removed. The evidence is that peer's ID.
 	Removed FindingKind = "removed"
 )
@@ -36,7 +36,7 @@ const (
 // FindingKinds returns all kinds.
 func FindingKinds() []FindingKind {
 	return []FindingKind{DatabaseDamaged, WALDamaged, FileUnreadable, DiskCopyDamaged, SegmentDamaged, ChecksumsMissing,
-		RolledBack, BehindArchive, OtherHistory, Removed}
+		RolledBack, BehindBackup, OtherTimeline, Removed}
 }
 
 // Finding is a fault that a check has met in one of a member's files. Whoever finds one reports it to the member

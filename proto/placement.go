@@ -8,9 +8,9 @@ type Placement struct {
 	// Preferred is the voter that should lead instead.
 	Preferred MemberID        `json:"preferred,omitempty"`
 	Reason    PlacementReason `json:"reason,omitempty"`
-	// Obstacle is why leadership has not moved there.
-	Obstacle PlacementObstacle `json:"obstacle,omitempty"`
-	// PauseSeconds is what is left of ObstaclePause.
+	// Blocker is why leadership has not moved there.
+	Blocker PlacementBlocker `json:"obstacle,omitempty"`
+	// PauseSeconds is what is left of BlockerPause.
 	PauseSeconds int `json:"pauseSeconds,omitempty"`
 }
 
@@ -25,25 +25,25 @@ const (
 	ReasonPriority PlacementReason = "priority"
 )
 
-// PlacementObstacle is why a preferred voter does not lead.
-type PlacementObstacle string
+// PlacementBlocker is why a preferred voter does not lead.
+type PlacementBlocker string
 
 // The obstacles.
 const (
-	// ObstacleUnreachable means that the voter does not answer the leader, or accepts no connection from it.
-	ObstacleUnreachable PlacementObstacle = "unreachable"
-	// ObstacleDisk means that its disk is full or slow.
-	ObstacleDisk PlacementObstacle = "disk"
-	// ObstacleUnready means that it is starting, stopping or slow to apply, or has lately handed over for its disk.
-	ObstacleUnready PlacementObstacle = "unready"
-	// ObstacleBehind means that it lacks entries that were committed an election timeout ago.
-	ObstacleBehind PlacementObstacle = "behind"
-	// ObstacleLinks means that it does not reach every voter that the leader reaches.
-	ObstacleLinks PlacementObstacle = "links"
-	// ObstaclePause means that leadership was handed over less than a minute ago.
-	ObstaclePause PlacementObstacle = "pause"
-	// ObstacleClients means that the leader has most of the client calls, and the voters that it misses have no clients.
-	ObstacleClients PlacementObstacle = "clients"
-	// ObstacleObserving means that it has not been the better choice for long enough.
-	ObstacleObserving PlacementObstacle = "observing"
+	// BlockerUnreachable means that the voter does not answer the leader, or accepts no connection from it.
+	BlockerUnreachable PlacementBlocker = "unreachable"
+	// BlockerDisk means that its disk is full or slow.
+	BlockerDisk PlacementBlocker = "disk"
+	// BlockerUnready means that it is starting, stopping or slow to apply, or has lately handed over for its disk.
+	BlockerUnready PlacementBlocker = "unready"
+	// BlockerBehind means that it lacks entries that were committed an election timeout ago.
+	BlockerBehind PlacementBlocker = "behind"
+	// BlockerLinks means that it does not reach every voter that the leader reaches.
+	BlockerLinks PlacementBlocker = "links"
+	// BlockerPause means that leadership was handed over less than a minute ago.
+	BlockerPause PlacementBlocker = "pause"
+	// BlockerClients means that the leader has most of the client calls, and the voters that it misses have no clients.
+	BlockerClients PlacementBlocker = "clients"
+	// BlockerObserving means that it has not been the better choice for long enough.
+	BlockerObserving PlacementBlocker = "observing"
 )

@@ -17,8 +17,8 @@ import (
 // the member is dropped, and answered with ErrNeverProposed.
 type Caller = forwarding.Caller
 
-// Parcel is a forwarded proposal with the callers of its entries.
-type Parcel = forwarding.Parcel
+// ForwardedProposal is a forwarded proposal with the callers of its entries.
+type ForwardedProposal = forwarding.Proposal
 
 type outcomeKey struct{}
 
@@ -30,12 +30,12 @@ func WithOutcome(ctx context.Context) context.Context {
 
 // ProposeFor is ProposeTo on behalf of a caller that may leave. The answer comes also after it has left.
 func (c *Client) ProposeFor(caller Caller, r *etcdserverpb.InternalRaftRequest,
-	answer actors.Reply[*proto.Result]) error {
+	response actors.Reply[*proto.Result]) error {
 	p, err := c.prepare(r, nil)
 	if err != nil {
 		return err
 	}
-	p.message.Answer, p.message.Caller = answer, caller
+	p.message.Answer, p.message.Caller = response, caller
 	if err := c.ref.Whisper(actors.Normal, &p.message); err != nil {
 		c.metrics.failed.Inc()
 		return rafterr.FromRuntime(err)
@@ -69,7 +69,7 @@ func (a *raftActor) send(messages []*raftpb.Message) {
 	for i, m := range messages {
 		if m.GetType() == raftpb.MsgProp {
 			a.cfg.Peers.Send(messages[next:i])
-			a.cfg.Peers.Forward(a.core.ParcelOf(m))
+			a.cfg.Peers.Forward(a.core.ForwardedProposalOf(m))
 			next = i + 1
 		}
 	}

@@ -273,7 +273,7 @@ func TestCluster_StepDownSkipsALaggardAndLosesNoProposal(t *testing.T) {
 func TestCluster_ALeaderWithAFullDiskStepsDown(t *testing.T) {
 	for what, fill := range map[string]func(*rigMember){
 		"database": func(m *rigMember) { m.databaseFull = true },
-		"WAL":      func(m *rigMember) { m.client.complete(&raftcore.Persisted{Room: walactor.Room{Full: true}}) },
+		"WAL":      func(m *rigMember) { m.client.complete(&raftcore.Persisted{Room: walactor.FreeSpace{Full: true}}) },
 	} {
 		r := newClusterRig(t, 1)
 		leader, _, _ := r.roles()
@@ -296,13 +296,13 @@ func TestCluster_ALeaderWithAFullDiskStepsDown(t *testing.T) {
 	}
 }
 
-func TestCluster_AWipedMemberIsExpelledAndSilent(t *testing.T) {
+func TestCluster_AWipedMemberIsFailStoppedAndSilent(t *testing.T) {
 	r := newClusterRig(t, 1)
 	leader, follower, _ := r.roles()
 	follower.crash()
 	follower.disk = disktest.New(1)
 	follower.start()
-	r.until("expelled", func() bool { return errors.Is(follower.expelled, ErrDataRolledBack) })
+	r.until("expelled", func() bool { return errors.Is(follower.failStopped, ErrDataRolledBack) })
 	leader.crash()
 	r.lose = func(m *raftpb.Message) bool {
 		if m.GetFrom() == uint64(follower.id) {

@@ -73,7 +73,7 @@ type rigMember struct {
 	client       *Client
 	state        rigState
 	up           bool
-	expelled     error
+	failStopped  error
 	databaseFull bool
 	// finished counts the starts that had to finish an install.
 	finished int
@@ -104,7 +104,7 @@ func (m *rigMember) start() {
 	r := m.rig
 	cfg := Config{Meta: LogMeta{Member: m.id, Cluster: 7}, Disk: m.disk, SnapDir: rigSnapDir, CatchUpEntries: 5,
 		Bootstrap: fixture.Membership(1, 2, 3).Members, Machine: m, Database: m, Peers: m, Logger: zerolog.Nop(),
-		Expelled: func(err error) { m.expelled = err }, DatabaseFull: func() bool { return m.databaseFull }}
+		Expelled: func(err error) { m.failStopped = err }, DatabaseFull: func() bool { return m.databaseFull }}
 	if r.configure != nil {
 		r.configure(&cfg)
 	}
@@ -194,7 +194,7 @@ func (m *rigMember) SetMembers(*proto.Membership) {}
 
 func (m *rigMember) IsEtcd(proto.MemberID) bool { return false }
 
-func (m *rigMember) Forward(p Parcel) { m.Send([]*raftpb.Message{p.Message}) }
+func (m *rigMember) Forward(p ForwardedProposal) { m.Send([]*raftpb.Message{p.Message}) }
 
 func (m *rigMember) Reached(id proto.MemberID) (time.Duration, bool) {
 	return time.Hour, id != m.id && m.rig.members[id-1].up
@@ -293,8 +293,8 @@ func (r *clusterRig) converge() {
 	leader, a, b := r.roles()
 	r.until("equal indexes", func() bool { return a.state.Index == leader.state.Index && b.state.Index == a.state.Index })
 	for _, m := range r.members {
-		if !slices.Equal(m.state.Keys, leader.state.Keys) || m.expelled != nil {
-			r.t.Fatalf("member %v (%v) has %v, the leader %v", m.id, m.expelled, m.state.Keys, leader.state.Keys)
+		if !slices.Equal(m.state.Keys, leader.state.Keys) || m.failStopped != nil {
+			r.t.Fatalf("member %v (%v) has %v, the leader %v", m.id, m.failStopped, m.state.Keys, leader.state.Keys)
 		}
 		m.noReceivedFiles()
 	}

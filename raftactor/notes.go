@@ -76,7 +76,7 @@ func (a *raftActor) noteFailover(e raftcore.NoteFailover) {
 		Msg("the leader closed its connections and refuses new ones; electing another at once")
 }
 
-func (a *raftActor) notePatience() {
+func (a *raftActor) noteElectionBackoff() {
 	a.log.Warn().Stringer("tolerated-silence", a.duration(2*a.cfg.ElectionTicks)).
 		Str("hint", "look for CPU starvation, paused processes or packet loss, or raise --election-timeout").
 		Msg("leaders keep falling silent and coming back; waiting longer before the next election")

@@ -35,7 +35,7 @@ func TestClient_AFloodDoesNotKeepLeasesAlive(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p.message.Answer = &fixture.AnswerCount{}
+		p.message.Answer = &fixture.ResponseCount{}
 		if flooded = errors.Is(s.client.ref.Tell(actors.Normal, &p.message), actors.ErrFull); flooded {
 			break
 		}

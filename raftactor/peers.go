@@ -22,7 +22,7 @@ type Transport interface {
 	Send(messages []*raftpb.Message)
 	// Forward is Send for each MsgProp. Before the first byte is written, it splits the parcel, and passes the abandoned
 	// part to Client.ReportUndelivered.
-	Forward(Parcel)
+	Forward(ForwardedProposal)
 	// Reached is for how long a member has been reached without a break; now is false when it is not reached.
 	Reached(id proto.MemberID) (since time.Duration, now bool)
 	// IsEtcd reports whether a member is known to run etcd.

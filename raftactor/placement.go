@@ -11,13 +11,13 @@ import (
 
 // placementState is what raft publishes about where leaders and clients are better off.
 type placementState struct {
-	judgement atomic.Pointer[proto.Placement]
-	elsewhere atomic.Bool
+	placementResult atomic.Pointer[proto.Placement]
+	elsewhere       atomic.Bool
 }
 
 // Placement is this member's judgement of who should lead. It is the zero value unless the member leads.
 func (c *Client) Placement() proto.Placement {
-	if p := c.placement.judgement.Load(); p != nil && c.Status().IsLeader() {
+	if p := c.placement.placementResult.Load(); p != nil && c.Status().IsLeader() {
 		return *p
 	}
 	return proto.Placement{}
@@ -47,7 +47,7 @@ func (a *raftActor) notePlacement(e raftcore.NotePlacement) {
 	for i, id := range e.Missed {
 		missed[i] = members.NameOf(id)
 	}
-	if e.Obstacle == proto.ObstacleClients {
+	if e.Blocker == proto.BlockerClients {
 		a.log.Warn().Stringer("preferred", e.Preferred).Str("preferred-name", members.NameOf(e.Preferred)).
 			Strs("not-reached", missed).Msg("another voter reaches more voters; keeping leadership while this member " +
 			"has most of the client calls and the voters that it misses have no clients")

@@ -76,9 +76,9 @@ func (p *promoter) askLearner(self actors.Self[raftcore.Message], q promotion.Qu
 		}})
 }
 
-func (p *promoter) onAnswer(m *raftcore.LearnerAnswered) {
+func (p *promoter) onResponse(m *raftcore.LearnerAnswered) {
 	switch {
-	case !p.planner.Answer(m.Question, m.Policy):
+	case !p.planner.RecordPolicy(m.Question, m.Policy):
 	case m.Policy.Role == "":
 		p.describeMember(p.log.Warn(), m.Question.Member).
 			Msg("learner did not report its role and is not promoted automatically")

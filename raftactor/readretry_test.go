@@ -19,7 +19,7 @@ func (m *rigMember) startRead() *proto.Index {
 	return index
 }
 
-func TestReadRetry_ALateAnswerCountsForItsOwnRoundOnly(t *testing.T) {
+func TestReadRetry_ALateResponseCountsForItsOwnRoundOnly(t *testing.T) {
 	r := newClusterRig(t, 1)
 	_, follower, _ := r.roles()
 	var late []*raftpb.Message
@@ -34,8 +34,8 @@ func TestReadRetry_ALateAnswerCountsForItsOwnRoundOnly(t *testing.T) {
 	r.until("two retries", func() bool { return len(late) == 3 })
 	second := follower.startRead()
 	r.settle()
-	for i, answer := range late[:3] {
-		follower.client.Receive(answer)
+	for i, response := range late[:3] {
+		follower.client.Receive(response)
 		if r.settle(); *first == 0 || *second != 0 {
 			t.Fatalf("after answer %d to the first read, the reads have the indexes %d and %d", i, *first, *second)
 		}

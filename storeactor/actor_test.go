@@ -448,7 +448,7 @@ func TestStore_DefragmentationIsAnsweredWhenItsSizesArePublished(t *testing.T) {
 func TestKeyspace_EndsWithItsCaller(t *testing.T) {
 	s := newStage(t)
 	answered := 0
-	for i := range 2 * keyspacePieceVersions {
+	for i := range 2 * keyspaceChunkVersions {
 		s.apply(s.batch(&answered, storetest.PutOf(fmt.Sprint(i), 1)))
 		if i%100 == 0 {
 			s.run()
@@ -461,7 +461,7 @@ func TestKeyspace_EndsWithItsCaller(t *testing.T) {
 		t.Errorf("after the caller left: %v", err)
 	}
 	report, err := s.client.Keyspace(storetest.TestContext(t), KeyspaceQuery{})
-	if err != nil || report.Total.Keys != 2*keyspacePieceVersions || report.Through != s.client.State().Revision {
+	if err != nil || report.Total.Keys != 2*keyspaceChunkVersions || report.Through != s.client.State().Revision {
 		t.Errorf("%+v, %v", report.Total, err)
 	}
 }

@@ -32,7 +32,7 @@ type turnsWorld struct {
 type turnsEntry struct {
 	request *pb.InternalRaftRequest
 	from    *turnsMember
-	answer  actors.Reply[*proto.Result]
+	reply   actors.Reply[*proto.Result]
 }
 
 type turnsMember struct {
@@ -51,11 +51,11 @@ func (m *turnsMember) ProposeInTerm(proto.Term, *pb.InternalRaftRequest, actors.
 	return errors.New("not the leader")
 }
 
-func (m *turnsMember) ProposeTo(r *pb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error {
+func (m *turnsMember) ProposeTo(r *pb.InternalRaftRequest, response actors.Reply[*proto.Result]) error {
 	if m.refused = !m.refused && m.random.IntN(5) == 0; m.refused {
 		return errors.New("no leader")
 	}
-	m.log = append(m.log, turnsEntry{r, m, answer})
+	m.log = append(m.log, turnsEntry{r, m, response})
 	return nil
 }
 
@@ -79,7 +79,7 @@ func (m *turnsMember) second() {
 		e := m.log[m.applied]
 		executeOn(m.t, m.machine, m.file, e.request)
 		if e.from == m {
-			e.answer.Send(&proto.Result{})
+			e.reply.Send(&proto.Result{})
 		}
 	}
 	if m.running != m || m.clock.Now().Before(m.ends) {

@@ -79,7 +79,7 @@ func (c *Client) walk(ctx context.Context, piece func(v *View, most int) (done b
 			return err
 		}
 		began := time.Now()
-		done, err := piece(v, keyspacePieceVersions)
+		done, err := piece(v, keyspaceChunkVersions)
 		v.Release()
 		pause := c.out.traffic.Pause(c.clock.Now(), keyspaceRest*time.Since(began))
 		switch {

@@ -26,9 +26,9 @@ func (c *Client) LimitQueue(bytes int64) {
 // Budget is the memory for the values that the store loads for the responses to writes.
 type Budget = mvcc.Budget
 
-// AnswerWithin makes the store charge large responses to a budget, from its next turn on. A write whose response does
+// LimitResponses makes the store charge large responses to a budget, from its next turn on. A write whose response does
 // not fit is applied, and answered with ErrAnswerTooLarge.
-func (c *Client) AnswerWithin(budget Budget) { c.out.budget.Store(&budget) }
+func (c *Client) LimitResponses(budget Budget) { c.out.budget.Store(&budget) }
 
 // Meter bounds the memory of a read. If the context of Range or Txn implements it, they call it after each MiB.
 type Meter = mvcc.Meter

@@ -163,7 +163,7 @@ func (a *fullAccount) Return(bytes int64) { a.held -= bytes }
 func TestDeletion_IsChargedUntilItsCommitAndNeverWaits(t *testing.T) {
 	s := newStage(t)
 	account := new(fullAccount)
-	s.client.AnswerWithin(account)
+	s.client.LimitResponses(account)
 	answered := 0
 	s.apply(s.batch(&answered, storetest.PutOf(strings.Repeat("k", chargedBytesMin), 1),
 		&pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("a"), RangeEnd: []byte("z")}}))

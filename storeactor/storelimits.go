@@ -39,9 +39,9 @@ const (
 	cutOffRetry = time.Millisecond
 	// quotaReadTimeout ends that wait for the check of a prefix quota, which has no context. It is a write's default.
 	quotaReadTimeout = 7 * time.Second
-	// keyspacePieceVersions is how many versions one piece of the walk counts: half a millisecond when their pages are in
+	// keyspaceChunkVersions is how many versions one piece of the walk counts: half a millisecond when their pages are in
 	// memory. A piece is not interrupted, and a member at rest has one processor.
-	keyspacePieceVersions = 256
+	keyspaceChunkVersions = 256
 	// keyspaceRest is the rest after a piece, in lengths of the piece.
 	keyspaceRest = 3
 )

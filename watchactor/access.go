@@ -13,25 +13,25 @@ type Access interface {
 	// Admit checks a create request. It runs in the goroutine that calls Stream.Request, and may wait.
 	Admit(ctx context.Context, key, end []byte) (refusal string)
 	// Changed reports whether the policy has changed since the last call. It is called for every response with
-	// events, so it must be cheap and must not wait. Calls of Changed, Judge and Refusal never overlap.
+	// events, so it must be cheap and must not wait. Calls of Changed, Recheck and Refusal never overlap.
 	Changed() bool
-	// Judge checks a running watch after a change. It must not wait.
-	Judge(key, end []byte) Verdict
+	// Recheck checks a running watch after a change. It must not wait.
+	Recheck(key, end []byte) AccessDecision
 	// Refusal checks an admitted create when the actor handles it, and a watch that is to be cancelled. It must not wait.
 	Refusal(key, end []byte) string
 }
 
-// Verdict says what becomes of a running watch.
+// AccessDecision says what becomes of a running watch.
 //
 // Tools replace a permission by revoking and granting it. etcd checks a watch only when it is created, so its clients
 // do not reopen one that ends in between. Such a watch is therefore suspended: its cursor stands still, and it gets
 // neither events nor progress. It resumes there if it is permitted within suspensionMax, and is cancelled otherwise.
 // That discloses nothing, because whoever has the permission again can read the same events from history.
-type Verdict uint8
+type AccessDecision uint8
 
 // The verdicts of an Access.
 const (
-	Refused Verdict = iota
+	Refused AccessDecision = iota
 	Suspended
 	Permitted
 )
@@ -66,7 +66,7 @@ func (s *Stream) checkAccess() {
 		return
 	}
 	for _, w := range sortedValues(s.watches) {
-		switch s.access.Judge([]byte(w.keys.Key), []byte(w.keys.End)) {
+		switch s.access.Recheck([]byte(w.keys.Key), []byte(w.keys.End)) {
 		case Permitted:
 			s.endSuspension(w)
 		case Suspended:

@@ -31,7 +31,7 @@ func (a *suspendKey) Refusal(key, _ []byte) string {
 	return ""
 }
 
-func (a *suspendKey) Judge(key, _ []byte) Verdict {
+func (a *suspendKey) Recheck(key, _ []byte) AccessDecision {
 	if a.denies(string(key)) {
 		return Suspended
 	}

@@ -148,12 +148,12 @@ func TestStart_SaysWhatEachMemberWaitsFor(t *testing.T) {
 		c.InitialClusterState = "auto"
 		c.InitialCluster = fmt.Sprintf("%s=%s,peer-of-%[1]s=unix://absent:0", c.Name, &c.AdvertisePeerURLs[0])
 	}}
-	for patience := 200 * time.Millisecond; ; patience *= 2 { // a slow machine has not asked for that one yet
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+	for timeout := 200 * time.Millisecond; ; timeout *= 2 { // a slow machine has not asked for that one yet
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		_, err := embedded.Start(ctx, o)
 		cancel()
-		if !errors.Is(err, context.DeadlineExceeded) || patience > time.Minute {
-			t.Fatalf("after %v: %v", patience, err)
+		if !errors.Is(err, context.DeadlineExceeded) || timeout > time.Minute {
+			t.Fatalf("after %v: %v", timeout, err)
 		}
 		if strings.Contains(err.Error(), "for peer-of-m1") && strings.Contains(err.Error(), "for peer-of-m2") {
 			return

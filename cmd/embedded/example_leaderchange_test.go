@@ -64,8 +64,8 @@ func placeOrder(ctx context.Context, client *clientv3.Client, key string) error 
 
 // isRefusal reports an error that no repeat cures.
 func isRefusal(err error) bool {
-	answer, ok := errors.AsType[rpctypes.EtcdError](err)
-	return ok && (answer.Code() == codes.PermissionDenied || answer.Code() == codes.InvalidArgument)
+	response, ok := errors.AsType[rpctypes.EtcdError](err)
+	return ok && (response.Code() == codes.PermissionDenied || response.Code() == codes.InvalidArgument)
 }
 
 // findLeader needs all members to run.

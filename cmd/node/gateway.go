@@ -16,9 +16,9 @@ import (
 func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server, error) {
 	c := &t.cfg
 	space := &peers.LeaderSpace{Client: t.peers, Cluster: t.Meta.Cluster, Status: t.Raft.Status, Membership: t.Membership}
-	var archive gateway.Archive
+	var backup gateway.Backup
 	if t.archive != nil {
-		archive = t.archive
+		backup = t.archive
 	}
 	var auditor gateway.Auditor
 	if t.audit != nil {
@@ -41,7 +41,7 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 		PagesElsewhere: len(c.ListenClientHTTPURLs) > 0, Features: c.Features,
 		StopServingOnDefragment: c.StopServingOnDefragment,
 		LearnerByDefault:        c.Learner.ByDefault, ReadOnlyLearner: config.ReadOnly(c.Learner),
-		Peers: t.peers, PeerVersions: t.peerVersions().Poll, Reporter: localMember{t}, Archive: archive,
+		Peers: t.peers, PeerVersions: t.peerVersions().Poll, Reporter: localMember{t}, Archive: backup,
 		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
 		LeaderHasSpace: space.Available, CannotDialLeader: t.cannotDialLeader, RevisionTimes: t.Care.RevisionTimes,
 		// A member that joins does not know the voters yet.
@@ -49,7 +49,7 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 			c.InitialClusterState == config.StateAuto && !t.votes(),
 	})
 	if err == nil {
-		t.Store.AnswerWithin(edge.AnswerMemory())
+		t.Store.LimitResponses(edge.ResponseMemory())
 	}
 	return edge, err
 }

@@ -19,7 +19,7 @@ import (
 const hashBytesPerSecond = 100 << 20
 
 // hashChecks are the enabled periodic and compaction checks.
-func (t *Troupe) hashChecks() (duties []member.Duty) {
+func (t *Troupe) hashChecks() (periodicJobs []member.PeriodicJob) {
 	add := func(name string, every time.Duration, check func(context.Context) error) {
 		run := func(ctx context.Context) {
 			if err := check(ctx); err != nil && ctx.Err() == nil {
@@ -27,7 +27,7 @@ func (t *Troupe) hashChecks() (duties []member.Duty) {
 			}
 		}
 		// A check waits for the backend's hash job, which shows its own progress.
-		duties = append(duties, member.Duty{Name: name, Every: every, StuckAfter: actors.Never, Run: run})
+		periodicJobs = append(periodicJobs, member.PeriodicJob{Name: name, Every: every, StuckAfter: actors.Never, Run: run})
 	}
 	if t.cfg.CorruptCheckTime > 0 {
 		add("compare hashes", t.cfg.CorruptCheckTime, t.hashChecker().Periodic)
@@ -35,7 +35,7 @@ func (t *Troupe) hashChecks() (duties []member.Duty) {
 	if t.cfg.CompactHashCheck {
 		add("compare compactions", t.cfg.CompactHashCheckTime, t.hashChecker().Compactions)
 	}
-	return duties
+	return periodicJobs
 }
 
 func (t *Troupe) hashChecker() *hashcheck.Checker {

@@ -25,7 +25,7 @@ func withAbsoluteDirs(cfg Config) Config {
 }
 
 // pathChecks detaches the member after two findings in a row. Replacing a symbolic link can explain a single one.
-func (t *Troupe) pathChecks() []member.Duty {
+func (t *Troupe) pathChecks() []member.PeriodicJob {
 	if t.place.Pinned == nil {
 		return nil
 	}
@@ -37,10 +37,11 @@ func (t *Troupe) pathChecks() []member.Duty {
 		}
 		suspected = path != ""
 	}
-	duties := []member.Duty{{Name: "check the paths", Every: pathCheckPause, Always: true, Run: check}}
+	periodicJobs := []member.PeriodicJob{{Name: "check the paths", Every: pathCheckPause, Always: true, Run: check}}
 	if t.findings.CountKept() { // only a start sets files aside
-		duties = append(duties, member.Duty{Name: "look for damaged files", Every: pathCheckPause, Always: true,
-			Run: func(context.Context) { t.findings.CountKept() }})
+		periodicJobs = append(periodicJobs, member.PeriodicJob{Name: "look for damaged files", Every: pathCheckPause,
+			Always: true,
+			Run:    func(context.Context) { t.findings.CountKept() }})
 	}
-	return duties
+	return periodicJobs
 }

@@ -25,7 +25,7 @@ func (t *Troupe) peerHandler() http.Handler {
 	}
 	mux := http.NewServeMux()
 	mux.Handle("/", api)
-	mux.Handle(autobootstrap.Path, autobootstrap.Handler(t.Member.Answer))
+	mux.Handle(autobootstrap.Path, autobootstrap.Handler(t.Member.Respond))
 	return mux
 }
 
@@ -40,7 +40,7 @@ func (m localMember) Membership() *proto.Membership {
 	return m.t.Membership()
 }
 
-func (m localMember) DescribeData(ctx context.Context, q peerapi.DataQuestion) (peerapi.DataAnswer, error) {
+func (m localMember) DescribeData(ctx context.Context, q peerapi.DataQuestion) (peerapi.DataResponse, error) {
 	return m.t.Compare.Describe(ctx, q)
 }
 

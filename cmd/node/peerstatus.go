@@ -36,13 +36,13 @@ func (m localMember) Status() peerapi.Status {
 		}
 	}
 	if m.t.archive != nil {
-		s.Archive = new(m.t.ArchiveReport())
+		s.Backup = new(m.t.BackupReport())
 	}
 	return s
 }
 
-// ArchiveReport returns the state of the continuous backup. The member must have --backup-url.
-func (t *Troupe) ArchiveReport() backuphealth.Report { return t.archive.Report() }
+// BackupReport returns the state of the continuous backup. The member must have --backup-url.
+func (t *Troupe) BackupReport() backuphealth.Report { return t.archive.Report() }
 
 // DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database. A
 // damaged database is not written any more, so what it reported last does not count.

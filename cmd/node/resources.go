@@ -34,12 +34,12 @@ func newResources(ctx context.Context, log *zerolog.Logger, shared bool) *resour
 	return r
 }
 
-// duties follow a container that is resized. A nil r, as in a simulation, has none.
-func (r *resources) duties() []member.Duty {
+// periodicJobs follow a container that is resized. A nil r, as in a simulation, has none.
+func (r *resources) periodicJobs() []member.PeriodicJob {
 	if r == nil {
 		return nil
 	}
-	return []member.Duty{{Name: "follow the container", Every: process.FollowPause, Always: true, Run: r.follow}}
+	return []member.PeriodicJob{{Name: "follow the container", Every: process.FollowPause, Always: true, Run: r.follow}}
 }
 
 func (r *resources) follow(context.Context) {

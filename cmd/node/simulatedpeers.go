@@ -10,7 +10,7 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-var errNoAnswer = errors.New("the peer does not answer")
+var errNoResponse = errors.New("the peer does not answer")
 
 // simulatedPeers is Simulation.Peer as a peers.Client.
 type simulatedPeers func(peerURL string) *Troupe
@@ -18,7 +18,7 @@ type simulatedPeers func(peerURL string) *Troupe
 func (s simulatedPeers) Members(_ context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error) {
 	peer := s(peerURL)
 	if peer == nil {
-		return nil, 0, errNoAnswer
+		return nil, 0, errNoResponse
 	}
 	return localMember{peer}.Membership().Members, peer.Meta.Cluster, nil
 }
@@ -27,7 +27,7 @@ func (s simulatedPeers) Status(_ context.Context, peerURL string, cluster proto.
 	peerapi.Status, error) {
 	peer := s(peerURL)
 	if peer == nil || peer.Meta.Cluster != cluster || peer.Meta.Member != id {
-		return peerapi.Status{}, errNoAnswer
+		return peerapi.Status{}, errNoResponse
 	}
 	return localMember{peer}.Status(), nil
 }
@@ -38,13 +38,13 @@ func (s simulatedPeers) Times(_ context.Context, peerURL, run string) ([]*proto.
 	}
 	peer := s(peerURL)
 	if peer == nil || peer.Care == nil || peer.Compare.Run() != run {
-		return nil, errNoAnswer
+		return nil, errNoResponse
 	}
 	return peer.Care.RevisionTimes(), nil
 }
 
 func (simulatedPeers) DowngradeEnabled(context.Context, string) (bool, error) {
-	return false, errNoAnswer
+	return false, errNoResponse
 }
 
 // surveyed is a Simulation as peers.Surveyed.
@@ -59,7 +59,7 @@ func (t *Troupe) surveyor(seams Seams) peers.Surveyor {
 
 func (s surveyed) Members(ctx context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error) {
 	if s.Peer == nil {
-		return nil, 0, errNoAnswer
+		return nil, 0, errNoResponse
 	}
 	return simulatedPeers(s.Peer).Members(ctx, peerURL)
 }
@@ -74,7 +74,7 @@ func (s surveyed) Version(_ context.Context, peerURL string) (peerapi.Versions, 
 // DowngradeEnabled takes a peer that has a leader to have a quorum.
 func (s surveyed) DowngradeEnabled(_ context.Context, peerURL string) (bool, error) {
 	if peer := s.Peer(peerURL); peer == nil || peer.Raft.Status().Leader == 0 {
-		return false, errNoAnswer
+		return false, errNoResponse
 	}
 	return false, nil
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
-// Assemble, not with Run. Peers are assumed to run this member's version. All but Archive, Expelled, Peer, Store
+// Assemble, not with Run. Peers are assumed to run this member's version. All but Backup, FailStop, Peer, Store
 // and Install are required; the last two only with --initial-cluster-state=auto.
 type Simulation struct {
 	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
@@ -28,9 +28,9 @@ type Simulation struct {
 	// AskLearner replaces the request for a peer's Troupe.LearnerPolicy.
 	AskLearner raftactor.AskLearner
 	// Compare replaces the request for a peer's Troupe.Compare.Describe. It may take time.
-	Compare func(context.Context, proto.Member, peerapi.DataQuestion) (peerapi.DataAnswer, error)
-	// Expelled replaces what the member does when raft says that it must exit. It must not wait.
-	Expelled func(error)
+	Compare func(context.Context, proto.Member, peerapi.DataQuestion) (peerapi.DataResponse, error)
+	// FailStop replaces what the member does when raft says that it must exit. It must not wait.
+	FailStop func(error)
 	// InspectSnapshot replaces storeactor.InspectSnapshot for a file on Seams.Disk.
 	InspectSnapshot func(path string) (storeactor.SnapshotInfo, error)
 	// StoreConfig edits the configuration of the store.
@@ -41,17 +41,17 @@ type Simulation struct {
 	ReadIndex func(round func(done func(error))) func(done func(error))
 	// LeaseCheckpointInterval replaces the time between the checkpoints of a lease, unless it is 0.
 	LeaseCheckpointInterval time.Duration
-	// Archive changes what the archive actor reads and writes: its store, its list of chains and its source.
-	Archive func(backupactor.Config) backupactor.Config
+	// Backup changes what the archive actor reads and writes: its store, its list of chains and its source.
+	Backup func(backupactor.Config) backupactor.Config
 	// Store replaces the object store at --backup-url, and Install the files that --initial-restore writes.
 	Store   objectstore.Store
 	Install backuprules.Installer
 	// OwnerSilence, unless nil, replaces continuous.Silence.
 	OwnerSilence func(flush time.Duration) time.Duration
-	// Formation replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given the
-	// member actor when it begins to answer before its files are open.
-	Formation func(*member.Formation)
-	Searching func(*member.Client)
+	// AutoBootstrap replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given
+	// the member actor when it begins to answer before its files are open.
+	AutoBootstrap func(*member.AutoBootstrap)
+	Searching     func(*member.Client)
 	// Peer returns the member that answers a question at a peer URL, or nil. It may take time. Without it, a member that
 	// has lost its database asks the network, and one that starts gets no answer.
 	Peer func(peerURL string) *Troupe

@@ -127,7 +127,7 @@ func (t *Troupe) checkDetached(ctx context.Context) error {
 			urls = append(urls, m.PeerURLs...)
 		}
 	}
-	question := autobootstrap.Question{Purpose: autobootstrap.Look, From: autobootstrap.Identity{ID: t.Meta.Member,
+	question := autobootstrap.Question{Purpose: autobootstrap.Inspect, From: autobootstrap.Identity{ID: t.Meta.Member,
 		Name: t.cfg.Name}}
 	replies := autobootstrap.AskAll(ctx, t.peerHTTP, urls, question, config.RequestTimeout(&t.cfg))
 	if !autobootstrap.QuorumWithout(t.Meta.Member, t.Meta.Cluster, replies) {
@@ -146,9 +146,9 @@ func (t *Troupe) report(f proto.Finding) {
 	t.Member.Report(f, cause)
 }
 
-// expelled is raftactor.Config.Expelled. It drops raft's advice to replace the member whose data this is, if that is
+// failStop is raftactor.Config.FailStop. It drops raft's advice to replace the member whose data this is, if that is
 // another member.
-func (t *Troupe) expelled(err error) {
+func (t *Troupe) failStop(err error) {
 	if errors.Is(err, raftactor.ErrUnknownLeader) {
 		t.contradicted(err)
 		return

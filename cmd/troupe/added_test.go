@@ -232,7 +232,7 @@ func TestAddedFlags_ATypoStopsTheStartOnlyWhereABackupIsAtStake(t *testing.T) {
 	}
 }
 
-func TestAddedFlags_OnlyAnAbsentRetentionYieldsToTheArchives(t *testing.T) {
+func TestAddedFlags_OnlyAnAbsentRetentionYieldsToTheBackups(t *testing.T) {
 	for input, yields := range map[string]bool{
 		"--backup-url=/b":                                             true,
 		"backup-url: /b":                                              true,

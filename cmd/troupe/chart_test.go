@@ -173,7 +173,7 @@ func TestChart_Everything(t *testing.T) {
 	objects := render(t, chartValues+"everything.yaml")
 	pods := podSettings(t, objects["StatefulSet"])
 	c := pods[1]
-	got := fmt.Sprintln(pods[0].LeaderPriority, c.LeaderPriority, pods[4].LeaderPriority, c.InitialRestore.Moment,
+	got := fmt.Sprintln(pods[0].LeaderPriority, c.LeaderPriority, pods[4].LeaderPriority, c.InitialRestore.RestorePoint,
 		c.AutoCompactionRetention, c.MaxTxnOps, c.ListenPeerURLs[0].Scheme, c.ClientTLS.ClientCertAuth,
 		c.InitialRestore.Users)
 	if want := "5 10 0 2000004711 5m 256 https true latest\n"; got != want {

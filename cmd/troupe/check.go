@@ -18,7 +18,7 @@ func runCheck(args, environ []string, stdout, stderr io.Writer) int {
 		return exitOK
 	}
 	if err == nil {
-		err = cmp.Or(o.checkFounding(), o.checkCredentials()) // a member with data would start, without its backup
+		err = cmp.Or(o.checkBootstrap(), o.checkCredentials()) // a member with data would start, without its backup
 		if warning := node.RetentionWarning(&o.node); warning != "" {
 			o.warnings = append(o.warnings, warning)
 		}

@@ -22,7 +22,7 @@ func settingsOf(variables []variable, given []string, o *options) (settings []se
 	for _, v := range variables {
 		rules, added := addedFlags[v.flag]
 		optional := strings.HasPrefix(v.key, "ETCD_") && (added || isOld(v.flag))
-		if v.flag == "backup-encrypt-to" && archiving(variables, given) {
+		if v.flag == "backup-encrypt-to" && backingUp(variables, given) {
 			optional = false // ignoring it would store the data unencrypted
 		}
 		if optional && rules.troupeOnly {

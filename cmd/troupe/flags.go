@@ -33,7 +33,7 @@ var flagGroups = []flagGroup{
 	{"Authentication and audit", authFlags},
 	{"Storage", storageFlags},
 	{"Scheduled backups", backupFlags},
-	{"Continuous backup", archiveFlags},
+	{"Continuous backup", continuousBackupFlags},
 	{"Requests and clients", limitFlags},
 	{"Plain HTTP", httpFlags},
 	{"Monitoring", monitoringFlags},

@@ -82,7 +82,7 @@ func TestLegacy_HarmlessFlagsAreIgnored(t *testing.T) {
 	}
 }
 
-func TestLegacy_NoSourceLetsANewMemberFoundItsOwnCluster(t *testing.T) {
+func TestLegacy_NoSourceLetsANewMemberBootstrapItsOwnCluster(t *testing.T) {
 	for input, refused := range map[string]bool{
 		"ETCD_DISCOVERY=x": true, "ETCD_PROXY=on": true, "discovery: x": true, "proxy: 'on'": true, "proxy: readonly": true,
 		"proxy: off": false, "proxy: 'off'": false, "discovery:": false, "enable-v2: true": false,

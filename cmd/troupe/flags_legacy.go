@@ -37,8 +37,8 @@ func isOld(name string) bool {
 	return strings.HasPrefix(name, experimental) || legacy.Lookup(name) != nil
 }
 
-// errWouldFound stops a start whether the setting is a flag, a variable or a key.
-var errWouldFound = errors.New("this member has no data, and would found a cluster of its own")
+// errWouldBootstrap stops a start whether the setting is a flag, a variable or a key.
+var errWouldBootstrap = errors.New("this member has no data, and would found a cluster of its own")
 
 // checkLegacy warns of the legacy flags, and refuses those without which the process would do something else than it
 // was told. Like etcd 3.5, a member that has data ignores --proxy and --discovery.
@@ -49,9 +49,9 @@ func (o *options) checkLegacy(fs *flag.FlagSet) (err error) {
 		var reason error
 		switch value := fs.Lookup(f.Name).Value.String(); {
 		case f.Name == "proxy" && isNew && (value == "on" || value == "readonly"):
-			reason = fmt.Errorf("%w; the v2 proxy is gone, so give its clients the members' URLs", errWouldFound)
+			reason = fmt.Errorf("%w; the v2 proxy is gone, so give its clients the members' URLs", errWouldBootstrap)
 		case f.Name == "discovery" && isNew && value != "" && !hasMembers:
-			reason = fmt.Errorf("%w; v2 discovery is gone, so name the members with --initial-cluster", errWouldFound)
+			reason = fmt.Errorf("%w; v2 discovery is gone, so name the members with --initial-cluster", errWouldBootstrap)
 		case f.Name == "experimental-enable-v2v3" && value != "":
 			reason = errors.New("the v2 API is gone; move its clients to v3, then remove the flag")
 		case o.set[f.Name]:

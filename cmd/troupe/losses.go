@@ -60,12 +60,12 @@ const (
 	admitsAllNames  = " port would admit every name that its CA has signed"
 )
 
-// losses stop every start, except that of the retention. checkFounding judges the loss of data-dir and of
+// losses stop every start, except that of the retention. checkBootstrap judges the loss of data-dir and of
 // initial-cluster-state, which matters only to a member without data.
 var losses = []loss{
-	{flagBackupURL, written, func(o *options) bool { return !o.archives() }, "there would be no backup"},
-	{flagEncryptTo, written | misspelled, (*options).archivesPlaintext, "the backup would not be encrypted"},
-	{flagRetention, misspelled, (*options).archives, "nothing is pruned"},
+	{flagBackupURL, written, func(o *options) bool { return !o.backsUp() }, "there would be no backup"},
+	{flagEncryptTo, written | misspelled, (*options).backsUpPlaintext, "the backup would not be encrypted"},
+	{flagRetention, misspelled, (*options).backsUp, "nothing is pruned"},
 	{"backup-interval", misspelled, (*options).savesBackups, "the default could delete backups early"},
 	{"backup-keep", misspelled, (*options).savesBackups, "the default could delete backups early"},
 	{flagClientCA, written, onPort(sectionClientTLS, lacksCA), "the client" + admitsStrangers},
@@ -78,10 +78,10 @@ var losses = []loss{
 }
 
 func (o *options) savesBackups() bool { return o.node.Backup.Dir != "" }
-func (o *options) archives() bool     { return o.node.Archive.URL != "" }
+func (o *options) backsUp() bool      { return o.node.Archive.URL != "" }
 
-func (o *options) archivesPlaintext() bool {
-	return o.archives() && strings.Trim(o.node.Archive.EncryptTo, ", ") == ""
+func (o *options) backsUpPlaintext() bool {
+	return o.backsUp() && strings.Trim(o.node.Archive.EncryptTo, ", ") == ""
 }
 
 func onPort(section string, lacks func(*node.TLSConfig) bool) func(*options) bool {

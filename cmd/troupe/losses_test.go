@@ -90,7 +90,7 @@ func TestProtection_AMisspelledVariableStopsTheStart(t *testing.T) {
 	}
 }
 
-func TestCheck_JudgesAsAStartAndWritesNothing(t *testing.T) {
+func TestCheck_DecidesAsAStartDoesAndWritesNothing(t *testing.T) {
 	dir := t.TempDir()
 	t.Chdir(dir)
 	for text, want := range map[string]int{

@@ -64,7 +64,7 @@ func run(args, environ []string, stdout, stderr io.Writer) int {
 		printVersion(stdout)
 		return exitOK
 	}
-	if err := o.checkFounding(); err != nil {
+	if err := o.checkBootstrap(); err != nil {
 		return refuse(o, err, stderr)
 	}
 	warnOfPurge(o, "/")
@@ -156,7 +156,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 	// Beside the start, because the backups may be on a mount that hangs.
 	go manager.checkBackupDirs(o, func(err error) { log.Warn().Err(err).Msg("backups cannot be written") })
 	registry := prometheus.NewRegistry()
-	registry.MustRegister(o.foundingGauge(), o.openPeerPortGauge())
+	registry.MustRegister(o.bootstrapGauge(), o.openPeerPortGauge())
 	seams := node.Seams{
 		Registry:     registry,
 		Log:          log,
@@ -166,7 +166,7 @@ func serve(o *options, sink *logSink, log zerolog.Logger, level *logLevel) int {
 		Waiting:      manager.showWaiting,
 		TLSLoaded:    hangups.TLSLoaded,
 		StoreStarted: quotas.attach,
-		FoundingSlip: o.checkOpenFounding(),
+		FoundingSlip: o.checkOpenBootstrap(),
 		Ready: func() {
 			// An error only says that nobody supervises us through the socket.
 			_, _ = daemon.SdNotify(false, daemon.SdNotifyReady+"\nSTATUS=")

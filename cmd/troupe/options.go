@@ -101,7 +101,7 @@ func (o *options) fill() {
 	if o.set["listen-client-urls"] && !o.set["advertise-client-urls"] {
 		c.AdvertiseClientURLs = nil
 	}
-	c.Archive.DefaultRetention = o.archives() && !o.set[flagRetention]
+	c.Archive.DefaultRetention = o.backsUp() && !o.set[flagRetention]
 	c.ExtensiveMetrics = o.metrics == "extensive"
 	gates := o.gates.effective()
 	c.Features = gates

@@ -36,7 +36,7 @@ type builder func([]setting) (*options, error)
 // resolve builds the options without those groups of optional settings that would stop the start.
 func resolve(settings []setting, build builder) (*options, error) {
 	all, allErr := build(settings)
-	if allErr == nil || errors.Is(allErr, errWouldFound) { // dropping is no remedy for that
+	if allErr == nil || errors.Is(allErr, errWouldBootstrap) { // dropping is no remedy for that
 		return all, allErr
 	}
 	var groups []string

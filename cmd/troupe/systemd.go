@@ -24,8 +24,8 @@ const (
 	// exitPortInUse is the unit's RestartPreventExitStatus. Suppose that etcd has the ports. If the start were retried,
 	// troupe would take them during etcd's next restart, and serve etcd's clients from other data.
 	exitPortInUse = 78
-	// exitOtherHistory prevents a restart too. Only an operator can say which of two histories is the right one.
-	exitOtherHistory = exitPortInUse
+	// exitOtherTimeline prevents a restart too. Only an operator can say which of two histories is the right one.
+	exitOtherTimeline = exitPortInUse
 	// statusTimeout keeps a busy systemd from delaying the member, which repeats its status anyway.
 	statusTimeout = 50 * time.Millisecond
 	// statusBytesMax leaves room in systemd's buffer of 4 KiB.
@@ -66,8 +66,8 @@ func mayDisplaceEtcd(dataDir string) bool {
 // exitStatus returns the status for a member that has failed. displaces is mayDisplaceEtcd from before its start.
 func (s systemd) exitStatus(err error, displaces bool) int {
 	finding, _ := proto.FindingOf(err)
-	if finding.Kind == proto.OtherHistory || errors.Is(err, raftactor.ErrUnknownLeader) {
-		return exitOtherHistory
+	if finding.Kind == proto.OtherTimeline || errors.Is(err, raftactor.ErrUnknownLeader) {
+		return exitOtherTimeline
 	}
 	if s.socket != "" && displaces && errors.As(err, new(node.PortServedError)) {
 		return exitPortInUse

@@ -157,7 +157,7 @@ func TestGRPCConn_YieldsAfterALargeReadOnlyIfMemoryIsScarce(t *testing.T) {
 	for _, c := range []struct {
 		bytes         int
 		crowded, want bool
-	}{{uploadPieceBytes, true, true}, {uploadPieceBytes, false, false}, {100, true, false}} {
+	}{{uploadChunkBytes, true, true}, {uploadChunkBytes, false, false}, {100, true, false}} {
 		yielded := 0
 		for range 20 {
 			var ran atomic.Bool

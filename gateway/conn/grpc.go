@@ -14,8 +14,8 @@ import (
 	"troupe/gateway/internal/demux"
 )
 
-// uploadPieceBytes is more than small calls bring at once, and less than a TLS record holds.
-const uploadPieceBytes = 8 << 10
+// uploadChunkBytes is more than small calls bring at once, and less than a TLS record holds.
+const uploadChunkBytes = 8 << 10
 
 // grpcConn is a connection as the gRPC server gets it.
 type grpcConn struct {
@@ -55,7 +55,7 @@ func (c *grpcConn) Write(p []byte) (int, error) {
 // 1 MiB would so take 75 MiB that nothing counts.
 func (c *grpcConn) ReadOnReady(size int, pool mem.BufferPool) (*[]byte, int, error) {
 	buffer, n, err := c.Conn.ReadOnReady(size, pool)
-	if n >= uploadPieceBytes && c.session.Crowded() {
+	if n >= uploadChunkBytes && c.session.Crowded() {
 		runtime.Gosched()
 	}
 	return buffer, n, err

@@ -40,13 +40,13 @@ func pingAck(payload byte) []byte {
 func TestPingAcks_TravelWithTheNextWrite(t *testing.T) {
 	conn := &writesRecorder{}
 	joiner := &ackJoiner{to: conn, armed: true} // no timer starts
-	answer := []byte("an answer")
-	for _, p := range [][]byte{pingAck(1), answer} {
+	response := []byte("an answer")
+	for _, p := range [][]byte{pingAck(1), response} {
 		if n, err := joiner.Write(p); n != len(p) || err != nil {
 			t.Fatalf("wrote %d of %d bytes, %v", n, len(p), err)
 		}
 	}
-	if n, all := conn.written(); n != 1 || !bytes.Equal(all, append(pingAck(1), answer...)) {
+	if n, all := conn.written(); n != 1 || !bytes.Equal(all, append(pingAck(1), response...)) {
 		t.Errorf("%d writes of %q", n, all)
 	}
 }

@@ -32,8 +32,8 @@ type Call struct {
 	found bool
 
 	// failure is why the call fails, and nil until then.
-	failure  error
-	answered bool
+	failure   error
+	responded bool
 	// failedCleanups counts the withdrawals and revocations that have failed.
 	failedCleanups int
 }
@@ -70,11 +70,11 @@ func (c *Call) Next(r Result) Step {
 		r.Err = r.Left
 	}
 	step := c.state(r)
-	if r.Left != nil && c.failure == nil && !c.answered {
+	if r.Left != nil && c.failure == nil && !c.responded {
 		// The state has noted what the last step did. Nothing more is written for this caller, except to clean up.
 		step = c.fail(r.Left)
 	}
-	c.answered = c.answered || step.Action == Answer
+	c.responded = c.responded || step.Action == Respond
 	return step
 }
 
@@ -124,7 +124,7 @@ func (c *Call) onFound(r Result) Step {
 	if c.campaign && !bytes.Equal(own.GetValue(), c.value) {
 		return c.changeValue(c.joined.GetRevision())
 	}
-	return c.ownOrLook(c.joined)
+	return c.ownOrReadPosition(c.joined)
 }
 
 // noteWrite is rule 3.
@@ -146,7 +146,7 @@ func (c *Call) onValueChanged(r Result) Step {
 	}
 	if r.Txn.GetSucceeded() {
 		c.noteWrite(r)
-		return c.ownOrLook(r.Txn.GetHeader())
+		return c.ownOrReadPosition(r.Txn.GetHeader())
 	}
 	if now := keyAt(r.Txn, 0); now.GetCreateRevision() == c.place.created {
 		return c.changeValue(now.GetModRevision())
@@ -154,18 +154,18 @@ func (c *Call) onValueChanged(r Result) Step {
 	return c.vanished()
 }
 
-// ownOrLook goes on after a write to a key that the call has found.
-func (c *Call) ownOrLook(at *pb.ResponseHeader) Step {
+// ownOrReadPosition goes on after a write to a key that the call has found.
+func (c *Call) ownOrReadPosition(at *pb.ResponseHeader) Step {
 	if c.place.first {
 		return c.own(at)
 	}
-	return c.look()
+	return c.readPosition()
 }
 
-// look asks the quorum, so that a member that is cut off announces no turn to a lease that has ended.
-func (c *Call) look() Step {
+// readPosition asks the quorum, so that a member that is cut off announces no turn to a lease that has ended.
+func (c *Call) readPosition() Step {
 	c.state = c.onLooked
-	return Step{Action: Read, Txn: c.queue.look(c.place.created)}
+	return Step{Action: Read, Txn: c.queue.readPosition(c.place.created)}
 }
 
 func (c *Call) onLooked(r Result) Step {
@@ -214,7 +214,7 @@ func (c *Call) onWatched(r Result) Step {
 	if r.Err != nil {
 		return c.fail(r.Err)
 	}
-	return c.look()
+	return c.readPosition()
 }
 
 // own answers that the lease owns the lock. As in etcd, a Campaign has the header of its join.
@@ -223,7 +223,7 @@ func (c *Call) own(at *pb.ResponseHeader) Step {
 		at = c.joined
 	}
 	c.state = done
-	return Step{Action: Answer, Owner: &proto.CampaignResponse{
+	return Step{Action: Respond, Owner: &proto.CampaignResponse{
 		Header: &proto.ResponseHeader{ClusterId: at.GetClusterId(), MemberId: at.GetMemberId(),
 			Revision: at.GetRevision(), RaftTerm: at.GetRaftTerm()},
 		Leader: &proto.LeaderKey{Name: c.name, Key: c.queue.key, Rev: c.place.created, Lease: c.lease},

@@ -64,7 +64,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	r.Left = s.left
 	step := s.call.Next(r)
 	out := describe(step)
-	if step.Action == Answer {
+	if step.Action == Respond {
 		out += "\n" + describe(s.call.Next(Result{Left: s.left}))
 	}
 	return out

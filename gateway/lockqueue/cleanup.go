@@ -28,16 +28,16 @@ func (c *Call) fail(err error) Step {
 	c.failure = err
 	if c.joined == nil && outcomeUnknown(err) {
 		// The caller has waited for a whole request timeout already.
-		return c.answerThen(c.cleanUp)
+		return c.respondThen(c.cleanUp)
 	}
 	return c.cleanUp()
 }
 
-// answerThen gives the caller its error, unless it has it already, and goes on with next.
+// respondThen gives the caller its error, unless it has it already, and goes on with next.
 //
 // A refusal promises that the keys are as before the call. It becomes a timeout if they are not.
-func (c *Call) answerThen(next func() Step) Step {
-	if c.answered {
+func (c *Call) respondThen(next func() Step) Step {
+	if c.responded {
 		return next()
 	}
 	err := c.failure
@@ -45,10 +45,10 @@ func (c *Call) answerThen(next func() Step) Step {
 		err = raftactor.ErrTimeout
 	}
 	c.state = func(Result) Step { return next() }
-	return Step{Action: Answer, Err: err}
+	return Step{Action: Respond, Err: err}
 }
 
-func (c *Call) finish() Step { return c.answerThen(func() Step { return Step{Action: Done} }) }
+func (c *Call) finish() Step { return c.respondThen(func() Step { return Step{Action: Done} }) }
 
 func (c *Call) cleanUp() Step {
 	if c.granted {
@@ -98,7 +98,7 @@ func (c *Call) repeatCleanup(err error) Step {
 	if denied || errors.Is(err, raftactor.ErrStopped) || c.failedCleanups == cleanupsMax {
 		return c.finish()
 	}
-	return c.answerThen(func() Step {
+	return c.respondThen(func() Step {
 		step := c.cleanUp()
 		step.Delay = min(cleanupDelayFirst<<(c.failedCleanups-1), cleanupDelayMax)
 		return step

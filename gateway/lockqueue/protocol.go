@@ -27,8 +27,8 @@ const (
 	Withdraw Action = "withdraw"
 	// Revoke revokes Lease after Delay.
 	Revoke Action = "revoke"
-	// Answer gives the caller Owner or Err. It comes once. Withdraw and Revoke may follow it.
-	Answer Action = "answer"
+	// Respond gives the caller Owner or Err. It comes once. Withdraw and Revoke may follow it.
+	Respond Action = "answer"
 	// Done ends the call.
 	Done Action = "done"
 )
@@ -39,7 +39,7 @@ type Step struct {
 	Txn     *pb.TxnRequest
 	Watches []*pb.WatchCreateRequest
 	Lease   int64
-	// Delay is set only after the Answer. A member that stops meanwhile may drop the call.
+	// Delay is set only after the Respond. A member that stops meanwhile may drop the call.
 	Delay time.Duration
 	// Key is the one that a Withdraw may delete. Permitted says that the caller has been allowed to write it. Only then
 	// may the Withdraw fall back to root.

@@ -39,8 +39,8 @@ func (q queue) changeValue(modified int64, value []byte, lease int64) *pb.TxnReq
 	return txn
 }
 
-// look returns the key and the one just ahead.
-func (q queue) look(created int64) *pb.TxnRequest {
+// readPosition returns the key and the one just ahead.
+func (q queue) readPosition(created int64) *pb.TxnRequest {
 	return &pb.TxnRequest{Success: []*pb.RequestOp{q.ownOp(), rangeOp(q.ahead(created))}}
 }
 

@@ -73,12 +73,12 @@ func (s *State) CannotLogIn() bool {
 	return !s.Ready() || s.Behind() || !s.InContact()
 }
 
-// StartObstacle returns Config.PeerObstacle until the member is ready.
-func (s *State) StartObstacle() string {
-	if s.cfg.PeerObstacle == nil || s.Ready() {
+// StartBlocker returns Config.PeerBlocker until the member is ready.
+func (s *State) StartBlocker() string {
+	if s.cfg.PeerBlocker == nil || s.Ready() {
 		return ""
 	}
-	return s.cfg.PeerObstacle()
+	return s.cfg.PeerBlocker()
 }
 
 // AwaitedPeer returns Config.AwaitedPeer once the member is ready.

@@ -33,8 +33,8 @@ type Config struct {
 	OthersMayHaveQuorum func() bool
 	// DatabaseFull, unless nil, reports whether the database's disk is full.
 	DatabaseFull func() bool
-	// PeerObstacle, unless nil, says why this member cannot work with a peer that is running, or returns "".
-	PeerObstacle func() string
+	// PeerBlocker, unless nil, says why this member cannot work with a peer that is running, or returns "".
+	PeerBlocker func() string
 	// AwaitedPeer, unless nil, says which voter has yet to connect to this member after its start, or returns "".
 	AwaitedPeer func() string
 	// Clock times out a read round while the quorum is lost; nil means real time.

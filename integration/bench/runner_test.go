@@ -17,7 +17,7 @@ import (
 	"troupe/integration/harness"
 )
 
-func TestScenarioTable_JudgesTargetsAndShowsFailures(t *testing.T) {
+func TestScenarioTable_ChecksTargetsAndShowsFailures(t *testing.T) {
 	s := runner.Scenario{Name: "x", Title: "something", Figures: []report.Figure{
 		{Key: "before", Title: "before, ms"},
 		{Key: "while", Title: "while, ms", Target: report.TimesBefore("while", "before", 1.5)},
@@ -54,7 +54,7 @@ func TestScenarioTable_JudgesTargetsAndShowsFailures(t *testing.T) {
 	}
 }
 
-func TestScenarioTable_DoesNotJudgeABaselineAsEtcd(t *testing.T) {
+func TestScenarioTable_DoesNotCheckABaselineAsEtcd(t *testing.T) {
 	s := runner.Scenario{Name: "watch-lag", Figures: []report.Figure{
 		{Key: "p50", Digits: 1, Target: report.BelowEtcd("p50")},
 	}}

@@ -25,7 +25,7 @@ func (o outcome) String() string {
 }
 
 type result struct {
-	piece
+	testRun
 	outcome outcome
 	took    time.Duration
 	// detail is the reason for a skip, or the report of a failure.
@@ -49,8 +49,8 @@ var (
 	replayedVariable = regexp.MustCompile(`^(GOFLAGS|TROUPE_(TEST_MISTAKE|TEST_WEED|PEERS_DIR|\w+_BINARY|\w+_CTL))$`)
 )
 
-// judge returns the outcome of a piece, and its reason. A test program also succeeds if it has tested nothing.
-func (p piece) judge(output string, exit error, cancelled bool) (outcome, string) {
+// classify returns the outcome of a piece, and its reason. A test program also succeeds if it has tested nothing.
+func (p testRun) classify(output string, exit error, cancelled bool) (outcome, string) {
 	skip := skippedTest.FindStringSubmatch(output)
 	switch {
 	case fuzzTimeOver.MatchString(output) && fuzzedInput.MatchString(output):
@@ -87,7 +87,7 @@ func lastMessage(output, test string) string {
 }
 
 // replay returns a shell command that repeats a failed piece, or only its first failed test and seed.
-func (p piece) replay(output, logs string) string {
+func (p testRun) replay(output, logs string) string {
 	var command strings.Builder
 	for _, variable := range os.Environ() {
 		name, value, _ := strings.Cut(variable, "=")
@@ -99,7 +99,7 @@ func (p piece) replay(output, logs string) string {
 	if m := failedTest.FindStringSubmatch(output); m != nil && !strings.Contains(run, "/") {
 		run = "^" + m[1] + "$"
 	}
-	words := test{tags: p.tags, dir: p.dir, timeout: pieceTimeout.String()}.goTest(run)
+	words := test{tags: p.tags, dir: p.dir, timeout: testRunTimeout.String()}.goTest(run)
 	if p.fuzzes() {
 		words = append(words, "-exec=env -C "+shellLine([]string{logs})) // where the input is
 	}
@@ -107,7 +107,7 @@ func (p piece) replay(output, logs string) string {
 	return command.String() + "go " + shellLine(append(words, p.testFlags(seed, count, "")...))
 }
 
-func (p piece) seedsToReplay(output string) (first, count uint64) {
+func (p testRun) seedsToReplay(output string) (first, count uint64) {
 	if m := failedSeed.FindStringSubmatch(output); m != nil && strings.Contains(p.flags, "COUNT") {
 		seed, err := strconv.ParseUint(m[1]+m[2], 10, 64)
 		if err == nil && seed >= p.seed {

@@ -1,8 +1,8 @@
 package main
 
 // A randomized test on fixed seeds finds nothing new after its first run. The search gives all such tests new seeds,
-// in short pieces, until its time is over. This file decides which line runs next, and reports. piece.go runs a piece,
-// and result.go reads its output.
+// in short pieces, until its time is over. This file decides which line runs next, and reports. testrun.go runs a
+// piece, and result.go reads its output.
 
 import (
 	"cmp"
@@ -25,8 +25,8 @@ import (
 const (
 	// The seeds of pieces lie above all fixed seeds, and fit into 31 bits.
 	seedMin, seedMax = 1_000_000, 2_000_000_000
-	// usualPiece stands in for the time of a piece that has not ended.
-	usualPiece = 30 * time.Second
+	// usualTestRun stands in for the time of a piece that has not ended.
+	usualTestRun = 30 * time.Second
 	// A line stops after triesMax failures, or after so many skips without a pass. More would only repeat them.
 	triesMax = 3
 )
@@ -37,7 +37,7 @@ type target struct {
 	tags, dir string
 	// random depends only on the search's seed and the line's name, so that other lines do not shift its seeds.
 	random *rand.Rand
-	// offset is a random part of usualPiece. Without it, all short searches would run the same lines.
+	// offset is a random part of usualTestRun. Without it, all short searches would run the same lines.
 	offset  time.Duration
 	spent   time.Duration
 	running int
@@ -47,7 +47,7 @@ type target struct {
 func (t *target) belongsTo(name string) bool { return strings.HasPrefix(t.name+"/", name+"/") }
 func (t *target) startsServers() bool        { return strings.HasPrefix(t.dir, "integration/") }
 func (t *target) fuzzes() bool               { return strings.HasPrefix(t.run, "^Fuzz") }
-func (t *target) pieces() int                { return t.ended[passed] + t.ended[failed] + t.ended[skipped] }
+func (t *target) testRuns() int              { return t.ended[passed] + t.ended[failed] + t.ended[skipped] }
 func (t *target) begun() bool                { return t.running+t.ended[passed]+t.ended[failed] > 0 }
 
 func (t *target) stopped() bool {
@@ -56,7 +56,7 @@ func (t *target) stopped() bool {
 
 // timePerWeight is least for the line that is furthest behind its share.
 func (t *target) timePerWeight() time.Duration {
-	return (t.offset + t.spent + time.Duration(t.running)*usualPiece) / time.Duration(t.weight)
+	return (t.offset + t.spent + time.Duration(t.running)*usualTestRun) / time.Duration(t.weight)
 }
 
 type search struct {
@@ -92,7 +92,7 @@ func searchTable(ctx context.Context, table []campaign, args []string, out io.Wr
 		return err
 	}
 	fmt.Fprintf(out, "searching %d lines with minutes=%g seed=%d jobs=%d\n", len(s.targets), s.minutes, s.seed, s.jobs)
-	s.runPieces(ctx, r.run)
+	s.runTests(ctx, r.run)
 	return errors.Join(s.summarize(), context.Cause(ctx), r.close())
 }
 
@@ -107,13 +107,13 @@ func newSearch(table []campaign, args []string, out io.Writer) (*search, error) 
 	}
 	for _, t := range targets {
 		t.random = rand.New(rand.NewPCG(o.seed, uint64(crc32.ChecksumIEEE([]byte(t.name)))))
-		t.offset = time.Duration(t.random.Int64N(int64(usualPiece)))
+		t.offset = time.Duration(t.random.Int64N(int64(usualTestRun)))
 	}
 	return &search{options: o, targets: targets, out: out}, nil
 }
 
-// runPieces returns when the time is over and the last piece has ended.
-func (s *search) runPieces(ctx context.Context, run func(context.Context, piece) result) {
+// runTests returns when the time is over and the last piece has ended.
+func (s *search) runTests(ctx context.Context, run func(context.Context, testRun) result) {
 	end := time.Now().Add(time.Duration(s.minutes * float64(time.Minute)))
 	results := make(chan result)
 	running := 0
@@ -121,7 +121,7 @@ func (s *search) runPieces(ctx context.Context, run func(context.Context, piece)
 		t := s.next(time.Now().Before(end))
 		switch {
 		case t != nil && running < s.jobs && ctx.Err() == nil:
-			p := piece{target: t, seed: seedMin + t.random.Uint64N(seedMax-seedMin)}
+			p := testRun{target: t, seed: seedMin + t.random.Uint64N(seedMax-seedMin)}
 			t.running++
 			running++
 			go func() { results <- run(ctx, p) }()
@@ -193,11 +193,11 @@ func (s *search) summarize() error {
 	fmt.Fprintln(table, "\nline\tpieces\tseeds\ttime\tskipped\tfailures")
 	var passes, failures, lines int
 	for _, t := range s.targets {
-		if t.pieces() == 0 {
+		if t.testRuns() == 0 {
 			continue
 		}
-		seeds := t.seeds * uint64(t.pieces()-t.ended[skipped])
-		fmt.Fprintf(table, "%s\t%d\t%d\t%v\t%d\t%d\n", t.name, t.pieces(), seeds, t.spent.Round(time.Second),
+		seeds := t.seeds * uint64(t.testRuns()-t.ended[skipped])
+		fmt.Fprintf(table, "%s\t%d\t%d\t%v\t%d\t%d\n", t.name, t.testRuns(), seeds, t.spent.Round(time.Second),
 			t.ended[skipped], t.ended[failed])
 		passes += t.ended[passed]
 		failures += t.ended[failed]

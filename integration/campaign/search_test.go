@@ -27,7 +27,7 @@ func pretend(t *testing.T, args string, ends map[string]outcome) *pretended {
 	must(t, err)
 	seen := &pretended{search: s, seeds: map[string][]uint64{}}
 	var mu sync.Mutex
-	count := func(p piece, change int) {
+	count := func(p testRun, change int) {
 		mu.Lock()
 		defer mu.Unlock()
 		if p.startsServers() {
@@ -36,8 +36,8 @@ func pretend(t *testing.T, args string, ends map[string]outcome) *pretended {
 		}
 	}
 	synctest.Test(t, func(t *testing.T) {
-		s.runPieces(t.Context(), func(_ context.Context, p piece) result {
-			r := result{piece: p, outcome: passed, took: time.Duration(2*len(p.name)) * time.Second, detail: "why"}
+		s.runTests(t.Context(), func(_ context.Context, p testRun) result {
+			r := result{testRun: p, outcome: passed, took: time.Duration(2*len(p.name)) * time.Second, detail: "why"}
 			count(p, 1)
 			time.Sleep(r.took)
 			count(p, -1)
@@ -117,7 +117,7 @@ func TestSearch_RefusesWrongKeys(t *testing.T) {
 	}
 }
 
-func TestJudge_PassesOnlyWhatHasBeenTested(t *testing.T) {
+func TestClassify_PassesOnlyWhatHasBeenTested(t *testing.T) {
 	exit := errors.New("exit status 1")
 	for _, c := range []struct {
 		run, output string
@@ -136,8 +136,8 @@ func TestJudge_PassesOnlyWhatHasBeenTested(t *testing.T) {
 		{"^FuzzA", "execs: 9\n--- FAIL: FuzzA (1s)\n    context deadline exceeded\n", exit, false, passed},
 		{"^FuzzA", "execs: 9\n--- FAIL: FuzzA (1s)\n    a.go:1: context deadline exceeded\n", exit, false, failed},
 	} {
-		p := piece{target: &target{run: c.run}}
-		if got, _ := p.judge(c.output, c.exit, c.cancelled); got != c.want {
+		p := testRun{target: &target{run: c.run}}
+		if got, _ := p.classify(c.output, c.exit, c.cancelled); got != c.want {
 			t.Errorf("%+v: %v", c, got)
 		}
 	}

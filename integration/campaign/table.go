@@ -89,7 +89,7 @@ var campaigns = []campaign{
 				{"accidents", 10, 18, "^TestAccidents$", simSeeds},
 				{"damage", 12, 9, "^TestDamageAccidents$", simSeeds},
 				{"damaged-voters", 12, 90, "^TestDamagedVoters$", simSeeds},
-				{"lost-founders", 5, 36, "^TestLostFounders$", simSeeds},
+				{"lost-founders", 5, 36, "^TestLostInitialMembers$", simSeeds},
 				{"survivors", 1, 24, "^TestSurvivors$", simSeeds},
 				{"watch-order", 1, 30, "^TestWatchOrder$", simSeeds},
 				{"strangers", 5, 72, "^TestStrangers$", simSeeds},
@@ -105,7 +105,7 @@ var campaigns = []campaign{
 			}},
 	}},
 	{"sim-leader-failures", "simulated failures of the leader, and the mistakes that the simulator must find", []test{
-		{tags: long, dir: simulator, run: "Failover|StaleLeaders|Planted", settings: simulated("10000"), lines: []line{
+		{tags: long, dir: simulator, run: "Failover|StaleLeaders|Injected", settings: simulated("10000"), lines: []line{
 			{"failovers", 10, 90, "^TestFailovers$", simSeeds},
 			{"stale-leaders", 6, 45, "^TestStaleLeaders$", simSeeds},
 			{"silences", 5, 45, "^TestSilences$", simSeeds},
@@ -230,11 +230,11 @@ var campaigns = []campaign{
 		}},
 	}},
 	{"slips", "an operator's slips with volumes, restores and flags must not make members differ (Linux, root)", []test{
-		{tags: long, dir: "integration/campaign/operatorerrors", run: "TestSlips$", settings: []setting{
+		{tags: long, dir: "integration/campaign/operatorerrors", run: "TestOperatorErrors$", settings: []setting{
 			{"rounds", "slips.rounds", "100"}, {"seed", "slips.seed", ""}, {"minutes", "slips.minutes", ""},
 			{"server", "slips.server", ""}, {"only", "slips.only", ""}, {"clusters", "parallel", "3"},
 		}, lines: []line{
-			{"", 40, 6, "^TestSlips$", "-slips.seed=SEED -slips.rounds=COUNT -test.parallel=3"},
+			{"", 40, 6, "^TestOperatorErrors$", "-slips.seed=SEED -slips.rounds=COUNT -test.parallel=3"},
 		}},
 	}},
 	{"sound-restarts", "restarts beside slow, frozen and damaged peers must stop no sound member (Linux 5.19)", []test{
@@ -309,7 +309,7 @@ var campaigns = []campaign{
 	}},
 	{"fuzz", "the fuzz targets on their saved inputs; `just search only=fuzz` looks for new ones", []test{
 		fuzzed("cmd/internal/backup/continuous", "Object", "Reader", "Headers"),
-		fuzzed("cmd/internal/backup/replay", "Entries", "Archive"),
+		fuzzed("cmd/internal/backup/replay", "Entries", "Backup"),
 		fuzzed("cmd/troupectl/internal/keyfile", "File"),
 		fuzzed("cmd/troupectl/internal/kube", "KubernetesObject", "KubernetesString"),
 		fuzzed("gateway", "Request", "JSON"),

@@ -38,8 +38,8 @@ func (c *Cluster) Isolate(group ...*Member) {
 	}
 }
 
-// Excuse keeps members from counting as live until Heal, for a fault under which they run but cannot serve.
-func (c *Cluster) Excuse(group ...*Member) {
+// ExemptFromLiveness keeps members from counting as live until Heal, for a fault under which they run but cannot serve.
+func (c *Cluster) ExemptFromLiveness(group ...*Member) {
 	for _, m := range group {
 		m.isolated = true
 	}

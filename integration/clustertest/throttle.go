@@ -10,7 +10,7 @@ import (
 // as live meanwhile.
 func (c *Cluster) Throttle(m *Member, bytesPerSecond int) {
 	c.requireProxies()
-	c.Excuse(m)
+	c.ExemptFromLiveness(m)
 	c.network.mu.Lock()
 	defer c.network.mu.Unlock()
 	c.network.rates[m] = bytesPerSecond

@@ -23,8 +23,8 @@ const (
 	keysEnd        = "workload0"
 	markerKey      = WorkloadPrefix + "deleted"
 	fenceKey       = WorkloadPrefix + "fence"
-	// Patience is the workload's history.Options.Patience. It is longer than the request timeout.
-	Patience = 9 * time.Second
+	// CleanupTimeout is the workload's history.Options.CleanupTimeout. It is longer than the request timeout.
+	CleanupTimeout = 9 * time.Second
 )
 
 // Workload sends 40 reads, puts, transactions and deletes per second to each voter, watches each voter, and records
@@ -78,7 +78,7 @@ func (c *Cluster) StartWorkload(t testing.TB, seed uint64) *Workload {
 		w.base = r.GetHeader().GetRevision()
 		return err
 	})
-	w.History = history.NewRecorder(history.Options{Prefix: WorkloadPrefix, Base: w.base, Patience: Patience})
+	w.History = history.NewRecorder(history.Options{Prefix: WorkloadPrefix, Base: w.base, CleanupTimeout: CleanupTimeout})
 	w.ctx, w.cancel = context.WithCancel(t.Context())
 	t.Cleanup(w.Stop)
 	c.workload = w
@@ -234,7 +234,7 @@ func (w *Workload) Check(t testing.TB) {
 
 // Finish requires that every live voter still makes progress. It then stops the workload, reads all its keys from each
 // of them, and returns the checker's verdict.
-func (w *Workload) Finish(t testing.TB) history.Verdict {
+func (w *Workload) Finish(t testing.TB) history.Result {
 	t.Helper()
 	w.Progress(t, 20)
 	close(w.draining)
@@ -259,7 +259,7 @@ func (w *Workload) Finish(t testing.TB) history.Verdict {
 		})
 	}
 	began := time.Now()
-	verdict := w.History.Check()
-	t.Logf("checked in %v: %v", time.Since(began).Round(time.Millisecond), verdict)
-	return verdict
+	result := w.History.Check()
+	t.Logf("checked in %v: %v", time.Since(began).Round(time.Millisecond), result)
+	return result
 }

@@ -22,7 +22,7 @@ func TestOperations_WithTroupectl(t *testing.T) {
 	t.Run("revert", func(t *testing.T) { revertUndoesADelete(t, s) })
 	t.Run("compaction", func(t *testing.T) { compactionDropsOnlyHistory(t, s) })
 	t.Run("snapshot", func(t *testing.T) { snapshotRestores(t, s) })
-	t.Run("continuous backup", func(t *testing.T) { backupRestoresAMoment(t, s, backupURL) })
+	t.Run("continuous backup", func(t *testing.T) { backupRestoresAPointInTime(t, s, backupURL) })
 	t.Run("permissions", func(t *testing.T) { roleLimitsItsUser(t, c) }) // last, since it leaves authentication on
 }
 
@@ -60,7 +60,7 @@ func snapshotRestores(t *testing.T, s *harness.Server) {
 	requireValue(t, restore(t, file), "saved", "before")
 }
 
-func backupRestoresAMoment(t *testing.T, s *harness.Server, url string) {
+func backupRestoresAPointInTime(t *testing.T, s *harness.Server, url string) {
 	file := filepath.Join(t.TempDir(), "backup.db")
 	untilSuccess := func(args ...string) {
 		harness.Eventually(t, clustertest.Timeout, fmt.Sprint(args), func() error {

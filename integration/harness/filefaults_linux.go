@@ -116,7 +116,7 @@ func (f FileFaults) Start(cmd *exec.Cmd, exited <-chan struct{}) error {
 			if operation, ok := n.fileOperation(); ok && f(operation) {
 				errno = unix.EIO
 			}
-			n.answer(listener, errno)
+			n.respond(listener, errno)
 		})
 	}()
 	return nil

@@ -90,7 +90,7 @@ func (d *slowDisk) listen(listener int, exited <-chan struct{}) {
 			} else if d.full.Load() {
 				errno = unix.ENOSPC
 			}
-			n.answer(listener, errno)
+			n.respond(listener, errno)
 		})
 	})
 }
@@ -117,8 +117,8 @@ func eachNotification(listener int, exited <-chan struct{}, take func(notificati
 	}
 }
 
-// answer fails the call with errno, or lets it go on if that is 0.
-func (n *notification) answer(listener int, errno unix.Errno) {
+// respond fails the call with errno, or lets it go on if that is 0.
+func (n *notification) respond(listener int, errno unix.Errno) {
 	v := verdict{id: n.id, errno: -int32(errno)}
 	if errno == 0 {
 		v.flags = unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE

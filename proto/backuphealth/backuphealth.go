@@ -58,8 +58,8 @@ const (
 	Source Cause = "member"
 	// Owner is an archive that belongs to another cluster.
 	Owner Cause = "owner"
-	// Histories is an archive in which another history could be, or is, the latest.
-	Histories Cause = "histories"
+	// Timelines is an archive in which another history could be, or is, the latest.
+	Timelines Cause = "histories"
 )
 
 // PauseReason is a part of the Reason of a restored cluster that waits to inherit the archive. troupectl apply tells
@@ -67,7 +67,7 @@ const (
 const PauseReason = "If that stays silent, this cluster's backup begins at"
 
 // Causes lists them all.
-func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source, Owner, Histories} }
+func Causes() []Cause { return []Cause{Store, Lost, Keys, Disk, Source, Owner, Timelines} }
 
 func (r Report) recent() bool { return r.Age <= staleFlushes*r.FlushInterval+staleMargin }
 func (r Report) fresh() bool  { return r.Restorable && r.recent() }

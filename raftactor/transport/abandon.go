@@ -11,7 +11,7 @@ import (
 // goes back to raft instead of to the peer. The callers are asked right before a stream or a request takes the bytes.
 
 // Forward is Send for a MsgProp with its callers. It implements raftactor.Transport.
-func (t *Transport) Forward(proposal forwarding.Parcel) {
+func (t *Transport) Forward(proposal forwarding.Proposal) {
 	to := proto.MemberID(proposal.Message.GetTo())
 	if p := t.peer(to); p == nil || !p.enqueue(outgoing(proposal)) {
 		t.undelivered(proposal.Message)
@@ -20,7 +20,7 @@ func (t *Transport) Forward(proposal forwarding.Parcel) {
 }
 
 // withoutAbandoned returns to raft the entries whose callers have left. If that is all, the result has no message.
-func (t *Transport) withoutAbandoned(p forwarding.Parcel) forwarding.Parcel {
+func (t *Transport) withoutAbandoned(p forwarding.Proposal) forwarding.Proposal {
 	wanted, abandoned := p.Split()
 	if abandoned != nil {
 		t.undelivered(abandoned)
@@ -29,7 +29,7 @@ func (t *Transport) withoutAbandoned(p forwarding.Parcel) forwarding.Parcel {
 }
 
 // addWanted adds to a stream's buffer what is still wanted of a message.
-func (s *sender) addWanted(w *streamWriter, p forwarding.Parcel) {
+func (s *sender) addWanted(w *streamWriter, p forwarding.Proposal) {
 	if m := s.t.withoutAbandoned(p).Message; m != nil {
 		w.add(m)
 	}
@@ -48,8 +48,8 @@ func indexCallers(batch []outgoing) callerIndex {
 	return index
 }
 
-func (index callerIndex) parcelOf(m *raftpb.Message) forwarding.Parcel {
-	p := forwarding.Parcel{Message: m}
+func (index callerIndex) proposalOf(m *raftpb.Message) forwarding.Proposal {
+	p := forwarding.Proposal{Message: m}
 	if m.GetType() == raftpb.MsgProp {
 		for _, e := range m.GetEntries() {
 			p.Callers = append(p.Callers, index[e])

@@ -31,8 +31,8 @@ func (c *leavingCaller) Err() error {
 }
 
 // oldAndOther is a proposal of two writes. Only the first has a caller.
-func oldAndOther(caller forwarding.Caller) forwarding.Parcel {
-	return forwarding.Parcel{Message: message(raftpb.MsgProp, 1, 2, []byte("old"), []byte("other")),
+func oldAndOther(caller forwarding.Caller) forwarding.Proposal {
+	return forwarding.Proposal{Message: message(raftpb.MsgProp, 1, 2, []byte("old"), []byte("other")),
 		Callers: []forwarding.Caller{caller, nil}}
 }
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// answerDNS answers one query in TCP framing: NXDOMAIN, or 127.0.0.1 if the name exists.
-func answerDNS(conn net.Conn, exists bool) {
+// serveDNS answers one query in TCP framing: NXDOMAIN, or 127.0.0.1 if the name exists.
+func serveDNS(conn net.Conn, exists bool) {
 	defer conn.Close()
 	var length uint16
 	if binary.Read(conn, binary.BigEndian, &length) != nil {
@@ -22,13 +22,13 @@ func answerDNS(conn net.Conn, exists bool) {
 	if _, err := io.ReadFull(conn, query); err != nil {
 		return
 	}
-	const header, responseCode, answerCount, typeA = 12, 3, 7, 1
+	const header, responseCode, responseCount, typeA = 12, 3, 7, 1
 	nameEnd := header + bytes.IndexByte(query[header:], 0) + 1
 	reply := append([]byte{query[0], query[1], 0x85, 0x80, 0, 1, 0, 0, 0, 0, 0, 0}, query[header:nameEnd+4]...)
 	if !exists {
 		reply[responseCode] |= 3
 	} else if binary.BigEndian.Uint16(query[nameEnd:]) == typeA {
-		reply[answerCount] = 1
+		reply[responseCount] = 1
 		reply = append(reply, 0xc0, header, 0, typeA, 0, 1, 0, 0, 0, 0, 0, 4, 127, 0, 0, 1)
 	}
 	_, _ = conn.Write(append(binary.BigEndian.AppendUint16(nil, uint16(len(reply))), reply...))
@@ -39,7 +39,7 @@ func TestPeerNameResolvesLate(t *testing.T) {
 	var exists atomic.Bool
 	resolver := &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		near, far := net.Pipe()
-		go answerDNS(far, exists.Load())
+		go serveDNS(far, exists.Load())
 		return near, nil
 	}}
 	a, b := startNode(t, 1, func(c *Config) { c.Dial.Resolver = resolver }), startNode(t, 2)

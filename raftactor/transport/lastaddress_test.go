@@ -18,7 +18,7 @@ func TestLastAddresses_StandInOnlyForAResolverThatFails(t *testing.T) {
 			return nil, syscall.ENETUNREACH
 		}
 		near, far := net.Pipe()
-		go answerDNS(far, !gone.Load())
+		go serveDNS(far, !gone.Load())
 		return near, nil
 	}}
 	listener, err := net.Listen("tcp", "127.0.0.1:0")

@@ -29,8 +29,8 @@ type peer struct {
 	ctx    context.Context
 	cancel context.CancelFunc
 
-	name     atomic.Pointer[string] // nil until the membership has one
-	obstacle atomic.Pointer[string] // why requests fail although the peer is running
+	name    atomic.Pointer[string] // nil until the membership has one
+	blocker atomic.Pointer[string] // why requests fail although the peer is running
 
 	member          atomic.Bool  // false for a remote
 	isTroupe        atomic.Bool  // as of its latest stream

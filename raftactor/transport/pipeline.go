@@ -61,7 +61,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex)
 		m, e := messages[0], s.epochs[s.kind].Load() // before the stream, whose opening ends it
 		if w := s.writers[s.kind].Load(); w != nil {
 			for _, m := range messages {
-				s.addWanted(w, callers.parcelOf(m))
+				s.addWanted(w, callers.proposalOf(m))
 			}
 			s.sendByStream(w, nil)
 			return
@@ -79,7 +79,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex)
 		case <-e.over:
 			continue
 		}
-		wanted := s.t.withoutAbandoned(callers.parcelOf(m))
+		wanted := s.t.withoutAbandoned(callers.proposalOf(m))
 		if wanted.Message == nil {
 			<-s.posts
 			continue
@@ -101,7 +101,7 @@ func (s *sender) sendByPipeline(messages []*raftpb.Message, callers callerIndex)
 
 // startPost posts m in the background, and then frees the slot that the caller took. written is closed no later than
 // done.
-func (s *sender) startPost(ctx context.Context, m forwarding.Parcel) (written, done chan struct{}) {
+func (s *sender) startPost(ctx context.Context, m forwarding.Proposal) (written, done chan struct{}) {
 	written, done = make(chan struct{}), make(chan struct{})
 	wrote := sync.OnceFunc(func() { close(written) })
 	go func() {
@@ -128,14 +128,14 @@ func (s *sender) startPost(ctx context.Context, m forwarding.Parcel) (written, d
 var errCallerLeft = errors.New("a proposal's caller has left")
 
 // post makes one request. The result is nil if the peer took the message.
-func (p *peer) post(ctx context.Context, wanted forwarding.Parcel, wrote func()) error {
+func (p *peer) post(ctx context.Context, wanted forwarding.Proposal, wrote func()) error {
 	m := wanted.Message
 	data, err := pb.Marshal(m)
 	actors.Must(err == nil, "encode raft message: %v", err)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	// A message that is written may still be in the socket's buffer, and take long to cross a slow link.
-	patience := p.t.cfg.ReadTimeout + time.Duration(len(data))*time.Second/slowLinkBytesPerSecond
+	waitTimeout := p.t.cfg.ReadTimeout + time.Duration(len(data))*time.Second/slowLinkBytesPerSecond
 	timeout := time.AfterFunc(math.MaxInt64, func() { cancel(errNoResponse) })
 	defer timeout.Stop()
 	var connected, abandoned atomic.Bool
@@ -147,7 +147,7 @@ func (p *peer) post(ctx context.Context, wanted forwarding.Parcel, wrote func())
 				_ = got.Conn.Close() // net/http writes after this call, also if the context has ended
 			}
 			connected.Store(true)
-			timeout.Reset(patience)
+			timeout.Reset(waitTimeout)
 		},
 		WroteRequest: func(httptrace.WroteRequestInfo) { wrote() },
 	})

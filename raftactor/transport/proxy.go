@@ -36,7 +36,7 @@ func (d *proxyDialer) dial(ctx context.Context, address string) (net.Conn, error
 		}
 		d.preferDirect.Store(direct)
 	}
-	return &trialConn{Conn: conn, verdict: func(accepted bool) {
+	return &trialConn{Conn: conn, onResult: func(accepted bool) {
 		switch {
 		case !accepted:
 			d.preferDirect.Store(!direct)
@@ -68,14 +68,14 @@ func (d *proxyDialer) secure(ctx context.Context, conn net.Conn, address string)
 // a caller learns of its rejection.
 type trialConn struct {
 	net.Conn
-	verdict func(accepted bool)
+	onResult func(accepted bool)
 }
 
 func (c *trialConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.verdict != nil && (n > 0 || isAlert(err) || closedByPeer(err)) {
-		c.verdict(n > 0)
-		c.verdict = nil
+	if c.onResult != nil && (n > 0 || isAlert(err) || closedByPeer(err)) {
+		c.onResult(n > 0)
+		c.onResult = nil
 	}
 	return n, err
 }

@@ -37,7 +37,7 @@ func (p *peer) do(ctx context.Context, r request) error {
 	}
 	if !errors.Is(err, errUnknownSender) {
 		p.urls.failed(base)
-		p.noteObstacle(base, err)
+		p.noteBlocker(base, err)
 		p.logFailure(base, err)
 	}
 	if errors.Is(err, errRemoved) && p.t.cfg.Removed != nil {
@@ -72,7 +72,7 @@ func (p *peer) roundTrip(ctx context.Context, base string, r request) error {
 	}
 	defer resp.Body.Close()
 	if resp.Header.Get(headerCluster) == cfg.Cluster.String() {
-		p.obstacle.Store(nil)
+		p.blocker.Store(nil)
 	}
 	if resp.StatusCode != r.status || resp.Header.Get(headerCluster) != cfg.Cluster.String() {
 		defer time.AfterFunc(cfg.ReadTimeout, cancel).Stop()

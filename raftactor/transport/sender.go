@@ -9,7 +9,7 @@ import (
 )
 
 // outgoing is a message in a peer's mailbox. The zero value asks for a link heartbeat.
-type outgoing forwarding.Parcel
+type outgoing forwarding.Proposal
 
 // Size estimates the encoded size.
 func (o outgoing) Size() int {
@@ -72,7 +72,7 @@ func (s *sender) Handle(_ actors.Self[outgoing], batch []outgoing) {
 func (s *sender) sendByStream(w *streamWriter, batch []outgoing) {
 	for _, o := range batch {
 		if o.Message != nil {
-			s.addWanted(w, forwarding.Parcel(o))
+			s.addWanted(w, forwarding.Proposal(o))
 		} else {
 			w.addHeartbeat()
 		}

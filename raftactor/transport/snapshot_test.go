@@ -15,8 +15,8 @@ func TestSnapshotOutcomeFollowsReceiver(t *testing.T) {
 	t.Parallel()
 	a, b := startPair(t)
 	database := strings.Repeat("database", 1<<18)
-	b.store.verdicts = make(chan error)
-	for i, verdict := range []error{errors.New("disk full"), nil} {
+	b.store.results = make(chan error)
+	for i, result := range []error{errors.New("disk full"), nil} {
 		a.store.source, a.store.size = strings.NewReader(database), int64(len(database))
 		a.send(message(raftpb.MsgSnap, 1, 2))
 		if got := b.store.saved.wait(t, i+1)[i]; got != (savedSnapshot{42, database, nil}) {
@@ -25,7 +25,7 @@ func TestSnapshotOutcomeFollowsReceiver(t *testing.T) {
 		// During a transfer, messages pass and a second snapshot fails.
 		a.send(message(raftpb.MsgSnap, 1, 2), message(raftpb.MsgHeartbeat, 1, 2))
 		b.received.wait(t, i+1)
-		b.store.verdicts <- verdict
+		b.store.results <- result
 		a.outcomes.wait(t, 2*(i+1))
 	}
 	if got := a.outcomes.all(); !slices.Equal(got, []bool{false, false, false, true}) || a.store.closed.Load() != 2 {
@@ -77,7 +77,7 @@ func TestStopEndsSnapshotTransfer(t *testing.T) {
 	t.Parallel()
 	for stopped := range 2 {
 		a, b := startPair(t)
-		a.store.source, b.store.verdicts = strings.NewReader(""), make(chan error)
+		a.store.source, b.store.results = strings.NewReader(""), make(chan error)
 		a.send(message(raftpb.MsgSnap, 1, 2))
 		b.store.saved.wait(t, 1)
 		must(t, []*node{a, b}[stopped].Stop(testContext(t)))

@@ -53,7 +53,7 @@ func (d *directDialer) dialTLS(ctx context.Context, address string) (net.Conn, e
 		}
 		return nil, err
 	}
-	return &trialConn{Conn: conn, verdict: func(accepted bool) {
+	return &trialConn{Conn: conn, onResult: func(accepted bool) {
 		switch {
 		case !accepted:
 			rejected()

@@ -36,13 +36,13 @@ func (c *leavingCaller) Err() error {
 
 // proposeAndMaybeLeave proposes for a client that sometimes gives up, and then writes the key again through any member.
 // The checkers still get the answer.
-func (p *process) proposeAndMaybeLeave(r *pb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error {
+func (p *process) proposeAndMaybeLeave(r *pb.InternalRaftRequest, response actors.Reply[*proto.Result]) error {
 	w := p.w
-	if !w.chaotic() || w.forming != nil || w.backups != nil || len(w.founders) == 1 || !w.oneIn(4) {
-		return p.troupe.Raft.ProposeTo(r, answer)
+	if !w.chaotic() || w.forming != nil || w.backups != nil || len(w.initialMembers) == 1 || !w.oneIn(4) {
+		return p.troupe.Raft.ProposeTo(r, response)
 	}
 	caller, term := new(leavingCaller), p.troupe.Raft.Status().Term
-	if err := p.troupe.Raft.ProposeFor(caller, r, answer); err != nil {
+	if err := p.troupe.Raft.ProposeFor(caller, r, response); err != nil {
 		return err
 	}
 	p.proposals.callers[r.GetHeader().GetID()] = caller
@@ -67,16 +67,16 @@ func (p *process) proposeAndMaybeLeave(r *pb.InternalRaftRequest, answer actors.
 }
 
 // Forward implements raftactor.Transport. Only a proposal that is delayed can lose its caller here.
-func (p *process) Forward(parcel raftactor.Parcel) {
-	p.proposals.forwarding = parcel.Callers
-	p.Send([]*raftpb.Message{parcel.Message})
+func (p *process) Forward(proposal raftactor.ForwardedProposal) {
+	p.proposals.forwarding = proposal.Callers
+	p.Send([]*raftpb.Message{proposal.Message})
 }
 
 // withoutAbandoned is what a transport does before it writes a proposal. It returns nil if nothing is left.
-func (p *process) withoutAbandoned(parcel raftactor.Parcel, unsent bool) *raftpb.Message {
-	wanted, abandoned := parcel.Split()
+func (p *process) withoutAbandoned(proposal raftactor.ForwardedProposal, unsent bool) *raftpb.Message {
+	wanted, abandoned := proposal.Split()
 	if abandoned == nil || p.w.bug == abandonedSent {
-		return parcel.Message
+		return proposal.Message
 	}
 	p.w.count["abandoned write left out by the transport"]++
 	if unsent {

@@ -18,8 +18,8 @@ import (
 // noticeMax is how long a member may take to read its archive, among stalled requests.
 const noticeMax = 15 * time.Second
 
-// history is what the checkers know of one cluster. They take nothing from the members' own judgement.
-type history struct {
+// timeline is what the checkers know of one cluster. They take nothing from the members' own judgement.
+type timeline struct {
 	id   proto.ClusterID
 	list []*member
 	// restored is the database that it began with, or nil. chosen says that the operator has named its source.
@@ -28,7 +28,7 @@ type history struct {
 	// openedAt is the logical time at which one of its members last started.
 	openedAt int64
 	writes   []write
-	archived map[*volume]*archivedPart
+	inBackup map[*volume]*backedUpPart
 }
 
 // write is an acknowledged put. began is a logical time.
@@ -38,15 +38,15 @@ type write struct {
 	began    int64
 }
 
-// archivedPart is what one archive holds of a history.
-type archivedPart struct {
+// backedUpPart is what one archive holds of a history.
+type backedUpPart struct {
 	// first and last are when segments were stored.
 	first, last time.Duration
 	// ends leaves out the segments that arrived after their sender's death, which no member can wait for.
 	ends map[time.Duration]proto.Revision
 }
 
-func (a *archivedPart) revisionAt(t time.Duration) (highest proto.Revision) {
+func (a *backedUpPart) revisionAt(t time.Duration) (highest proto.Revision) {
 	for stored, revision := range a.ends {
 		if stored < t {
 			highest = max(highest, revision)
@@ -55,34 +55,34 @@ func (a *archivedPart) revisionAt(t time.Duration) (highest proto.Revision) {
 	return highest
 }
 
-func (p *process) history(id proto.ClusterID) *history {
+func (p *process) timeline(id proto.ClusterID) *timeline {
 	r := p.w.accidents
-	i := slices.IndexFunc(r.histories, func(h *history) bool { return h.id == id })
+	i := slices.IndexFunc(r.timelines, func(h *timeline) bool { return h.id == id })
 	if i < 0 {
-		i = len(r.histories)
-		r.histories = append(r.histories, &history{id: id, list: p.w.listOf(p.member),
-			archived: map[*volume]*archivedPart{}})
+		i = len(r.timelines)
+		r.timelines = append(r.timelines, &timeline{id: id, list: p.w.listOf(p.member),
+			inBackup: map[*volume]*backedUpPart{}})
 	}
-	return r.histories[i]
+	return r.timelines[i]
 }
 
 func (p *process) noteRestored(id proto.ClusterID, database []byte, confirming time.Duration) {
-	h := p.history(id)
+	h := p.timeline(id)
 	h.restored, h.chosen = database, p.w.accidents.chain != "" || p.w.isDrill(p.member)
 	for _, m := range h.list {
 		p.checkComplete(h, p.w.volume(m), confirming)
 	}
 }
 
-func (p *process) noteArchived(v *volume, head *continuous.Header) {
-	w, h := p.w, p.history(p.troupe.Meta.Cluster)
+func (p *process) noteBackedUp(v *volume, head *continuous.Header) {
+	w, h := p.w, p.timeline(p.troupe.Meta.Cluster)
 	if since, ok := w.supersededSince(h, v); ok && since < p.startedAt {
 		w.fail(supersededStays, "%s adds %s to the archive", p.Name, head.Name)
 	}
-	if h.archived[v] == nil {
-		h.archived[v] = &archivedPart{first: w.now(), ends: map[time.Duration]proto.Revision{}}
+	if h.inBackup[v] == nil {
+		h.inBackup[v] = &backedUpPart{first: w.now(), ends: map[time.Duration]proto.Revision{}}
 	}
-	part := h.archived[v]
+	part := h.inBackup[v]
 	part.last = w.now()
 	if !p.dead {
 		part.ends[w.now()] = head.Segment.End.Revision
@@ -90,10 +90,10 @@ func (p *process) noteArchived(v *volume, head *continuous.Header) {
 }
 
 // supersededSince returns since when an archive has shown that a later restore has followed a history.
-func (w *world) supersededSince(h *history, v *volume) (time.Duration, bool) {
-	all := w.accidents.histories
+func (w *world) supersededSince(h *timeline, v *volume) (time.Duration, bool) {
+	all := w.accidents.timelines
 	for _, later := range all[slices.Index(all, h)+1:] {
-		if own, next := h.archived[v], later.archived[v]; own != nil && next != nil && later.restored != nil &&
+		if own, next := h.inBackup[v], later.inBackup[v]; own != nil && next != nil && later.restored != nil &&
 			next.first > own.last {
 			return next.first, true
 		}
@@ -102,14 +102,14 @@ func (w *world) supersededSince(h *history, v *volume) (time.Duration, bool) {
 }
 
 // checkComplete requires of a restored history all writes archived before a time, except superseded ones.
-func (p *process) checkComplete(h *history, v *volume, before time.Duration) {
-	for _, other := range p.w.accidents.histories {
-		if _, superseded := p.w.supersededSince(other, v); h.chosen || superseded || other.archived[v] == nil {
+func (p *process) checkComplete(h *timeline, v *volume, before time.Duration) {
+	for _, other := range p.w.accidents.timelines {
+		if _, superseded := p.w.supersededSince(other, v); h.chosen || superseded || other.inBackup[v] == nil {
 			continue
 		}
 		for _, write := range other.writes {
 			record := fmt.Appendf(nil, "=0a%02x%x", len(write.key), write.key)
-			if write.revision <= other.archived[v].revisionAt(before) && !bytes.Contains(h.restored, record) {
+			if write.revision <= other.inBackup[v].revisionAt(before) && !bytes.Contains(h.restored, record) {
 				p.w.fail(restoreComplete, "%s has restored %v without %s of cluster %v", p.Name, h.id, write.key, other.id)
 			}
 		}
@@ -119,7 +119,7 @@ func (p *process) checkComplete(h *history, v *volume, before time.Duration) {
 // checkOpened runs when a process is about to take part in raft.
 func (p *process) checkOpened() {
 	w, meta, v := p.w, p.troupe.Meta, p.w.volume(p.member)
-	h := p.history(meta.Cluster)
+	h := p.timeline(meta.Cluster)
 	h.openedAt = w.tick()
 	if owner := w.forming.machines[meta.Member]; owner != nil && owner != p.member {
 		w.fail(ownVolume, "%s runs as %s", p.Name, owner.Name)
@@ -131,16 +131,16 @@ func (p *process) checkOpened() {
 	if h.restored != nil && len(p.troupe.Membership().Members) == 0 {
 		w.note("restored cluster joined", p.member)
 	}
-	if h.restored != nil && len(h.archived) == 0 && len(h.writes) == 0 && p.archives() && p.storeFailedAt == 0 {
+	if h.restored != nil && len(h.inBackup) == 0 && len(h.writes) == 0 && p.backups() && p.storeFailedAt == 0 {
 		p.checkComplete(h, v, p.startedAt) // it may have lain under the old volumes while those served
 	}
 	since, superseded := w.supersededSince(h, v)
 	switch {
-	case !p.archives() || !superseded || since > p.startedAt:
+	case !p.backups() || !superseded || since > p.startedAt:
 	case p.storeFailedAt == 0 || slices.Contains(w.accidents.knowing, p.disk):
 		w.fail(supersededStays, "%s runs cluster %v", p.Name, h.id)
 	default:
-		w.excuse(restoreUnknown)
+		w.countException(restoreUnknown)
 	}
 }
 
@@ -167,28 +167,28 @@ func (p *process) checkMembersListed() {
 
 // checkAcknowledged finds two clusters that serve at once: another one has served while no member of this one started.
 func (p *process) checkAcknowledged(written write) {
-	w, h, v := p.w, p.history(p.troupe.Meta.Cluster), p.w.volume(p.member)
+	w, h, v := p.w, p.timeline(p.troupe.Meta.Cluster), p.w.volume(p.member)
 	w.count["write acknowledged"]++
-	for _, other := range w.accidents.histories {
+	for _, other := range w.accidents.timelines {
 		if other != h && other.list[0] == h.list[0] && slices.ContainsFunc(other.writes, func(earlier write) bool {
 			return h.openedAt < earlier.began && earlier.began < written.began
 		}) {
 			w.fail(oneCluster, "%s acknowledges a write in cluster %v while %v serves", p.Name, h.id, other.id)
 		}
 	}
-	if since, ok := w.supersededSince(h, v); ok && p.archives() &&
-		w.now() > max(since, p.startedAt, p.storeFailedAt, w.archive.awayUntil)+noticeMax {
+	if since, ok := w.supersededSince(h, v); ok && p.backups() &&
+		w.now() > max(since, p.startedAt, p.storeFailedAt, w.backup.awayUntil)+noticeMax {
 		w.fail(supersededStays, "%s still serves cluster %v", p.Name, h.id)
 	}
 	h.writes = append(h.writes, written)
 }
 
-// archivesRestore reports whether the latest moment of every archive at home can be restored.
-func (w *world) archivesRestore() bool {
+// backupsRestore reports whether the latest moment of every archive at home can be restored.
+func (w *world) backupsRestore() bool {
 	for _, m := range w.accidents.home {
-		r := replay.Replayer{Archive: continuous.Archive{Store: w.volume(m)}}
-		chains := must(r.Archive.Chains(context.Background()))
-		if _, err := r.Choose(context.Background(), chains, replay.Target{}); err != nil && m.process.archives() {
+		r := replay.Replayer{Backup: continuous.Backup{Store: w.volume(m)}}
+		chains := must(r.Backup.Chains(context.Background()))
+		if _, err := r.Choose(context.Background(), chains, replay.Target{}); err != nil && m.process.backups() {
 			return false
 		}
 	}

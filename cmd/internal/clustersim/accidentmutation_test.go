@@ -15,17 +15,17 @@ import (
 )
 
 const (
-	restoredAlone      mutation = "restore as a cluster of one"
-	restoreUnconfirmed mutation = "restore installed without asking again"
-	firstArchive       mutation = "first member's archive restored"
-	anyAnswer          mutation = "answer taken from whoever gives it"
-	anyVolume          mutation = "owner of the data not checked"
-	startUnchecked     mutation = "archive not read at the start"
-	writerUnchecked    mutation = "archive not read before writing to it"
-	sourceForgotten    mutation = "source of a restore forgotten"
-	verdictForgotten   mutation = "superseded history forgotten at a restart"
-	ownerUnchecked     mutation = "owner of the archive not checked"
-	learnersOnly       mutation = "no healing without a slot for a learner"
+	restoredAlone       mutation = "restore as a cluster of one"
+	restoreUnconfirmed  mutation = "restore installed without asking again"
+	firstBackup         mutation = "first member's archive restored"
+	anyResponse         mutation = "answer taken from whoever gives it"
+	anyVolume           mutation = "owner of the data not checked"
+	startUnchecked      mutation = "archive not read at the start"
+	writerUnchecked     mutation = "archive not read before writing to it"
+	sourceForgotten     mutation = "source of a restore forgotten"
+	supersededForgotten mutation = "superseded history forgotten at a restart"
+	ownerUnchecked      mutation = "owner of the archive not checked"
+	learnersOnly        mutation = "no healing without a slot for a learner"
 )
 
 // drawAccident prefers the accident that a mutation needs if that shows only in a race, to keep the search short.
@@ -34,17 +34,17 @@ func (w *world) drawAccident(kinds int) int {
 	case restoredAlone, restoreUnconfirmed, sourceForgotten:
 		return lateVolumes
 	case writerUnchecked:
-		return unreadArchive
+		return unreadBackup
 	}
 	return w.random.IntN(kinds)
 }
 
 // mutateStart takes from a process the fact on which one rule rests.
 func (p *process) mutateStart(cfg *node.Config, s *node.Simulation) {
-	wire := s.Formation
-	s.Formation = func(f *lifecycle.Formation) {
+	wire := s.AutoBootstrap
+	s.AutoBootstrap = func(f *lifecycle.AutoBootstrap) {
 		wire(f)
-		p.mutateFormation(f)
+		p.mutateAutoBootstrap(f)
 	}
 	switch p.w.bug {
 	case anyVolume:
@@ -56,19 +56,19 @@ func (p *process) mutateStart(cfg *node.Config, s *node.Simulation) {
 			s.Store = unlistedStore{bucketClient{p}}
 		}
 	case writerUnchecked:
-		s.Archive = func(cfg backupactor.Config) backupactor.Config {
-			cfg.CheckHistory = nil
-			return p.wireArchive(cfg)
+		s.Backup = func(cfg backupactor.Config) backupactor.Config {
+			cfg.CheckTimeline = nil
+			return p.wireBackup(cfg)
 		}
 	case ownerUnchecked:
-		s.Archive = func(cfg backupactor.Config) backupactor.Config {
+		s.Backup = func(cfg backupactor.Config) backupactor.Config {
 			if p.w.isDrill(p.member) {
 				cfg.Ownership = nil
 			}
-			return p.wireArchive(cfg)
+			return p.wireBackup(cfg)
 		}
-	case sourceForgotten, verdictForgotten:
-		if slices.Contains(p.w.accidents.knowing, p.disk) == (p.w.bug == verdictForgotten) {
+	case sourceForgotten, supersededForgotten:
+		if slices.Contains(p.w.accidents.knowing, p.disk) == (p.w.bug == supersededForgotten) {
 			_ = p.disk.Remove(dataDir + "/member/backup-check") // it may not exist
 		}
 	}
@@ -84,7 +84,7 @@ func (s unlistedStore) List(ctx context.Context, r objectstore.Range, visit func
 	return s.bucketClient.List(ctx, r, visit)
 }
 
-func (p *process) mutateFormation(f *lifecycle.Formation) {
+func (p *process) mutateAutoBootstrap(f *lifecycle.AutoBootstrap) {
 	sound := *f
 	switch bug := p.w.bug; bug {
 	case restoredAlone, restoreUnconfirmed:
@@ -96,15 +96,15 @@ func (p *process) mutateFormation(f *lifecycle.Formation) {
 			plan.Members = slices.DeleteFunc(plan.Members, func(m proto.Member) bool { return m.ID != plan.Member })
 			return sound.RestoreCluster(ctx, plan, b, confirm)
 		}
-	case firstArchive:
-		f.FindArchive = func(ctx context.Context) lifecycle.Archive {
-			a := sound.FindArchive(ctx)
+	case firstBackup:
+		f.FindBackup = func(ctx context.Context) lifecycle.BackupSearchResult {
+			a := sound.FindBackup(ctx)
 			if a.Backup.Index > 0 {
 				a.Backup.Index = 1 << 40
 			}
 			return a
 		}
-	case anyAnswer:
+	case anyResponse:
 		f.AskAll = p.askCredulously
 	case learnersOnly:
 		f.Change = func(ctx context.Context, term proto.Term, basis *proto.Membership, verb raftactor.MemberVerb,
@@ -124,7 +124,7 @@ func (p *process) askCredulously(ctx context.Context, urls []string, q autoboots
 	}
 	replies := p.askAll(ctx, urls, q, timeout)
 	for _, r := range replies {
-		if a := r.Answer; a != nil && a.Stage == autobootstrap.Running && p.troupe == nil && r.URL != p.PeerURLs[0] {
+		if a := r.Response; a != nil && a.Stage == autobootstrap.Running && p.troupe == nil && r.URL != p.PeerURLs[0] {
 			a.Name = p.w.machineAt(r.URL).Name
 			a.Listed[a.Name] = []string{r.URL}
 		}

@@ -25,18 +25,18 @@ import (
 // mainAmongAccidents is main for a member with auto, under a supervisor that restarts it.
 func (p *process) mainAmongAccidents() {
 	w := p.w
-	p.archiver.readFrom = map[string]*volume{}
+	p.backupWriter.readFrom = map[string]*volume{}
 	seams := node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.openUnlessDamaged,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
-		Machine: p.witness,
+		Machine: p.observeApplies,
 		Simulation: &node.Simulation{
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectAnyDatabase, ReadIndex: w.wrapLeaseRound,
-			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Expelled: p.expelled,
-			Archive: p.wireArchive, Store: bucketClient{p}, Install: p.install, Compare: p.compareData,
-			Peer:      p.answering,
-			Formation: func(f *lifecycle.Formation) { f.AskAll, f.Caller = p.askAll, p.caller },
-			Searching: func(c *lifecycle.Client) { p.searching = c }, Waits: true, OwnerSilence: p.ownerSilence,
+			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, FailStop: p.failStop,
+			Backup: p.wireBackup, Store: bucketClient{p}, Install: p.install, Compare: p.compareData,
+			Peer:          p.reachable,
+			AutoBootstrap: func(f *lifecycle.AutoBootstrap) { f.AskAll, f.Caller = p.askAll, p.caller },
+			Searching:     func(c *lifecycle.Client) { p.searching = c }, Waits: true, OwnerSilence: p.ownerSilence,
 		},
 		Waiting: p.noteWaiting,
 	}
@@ -61,7 +61,7 @@ func (p *process) noteWaiting(reason string) {
 	case strings.Contains(reason, "cannot tell whether its files are sound"):
 		p.w.note("member waits for its disk", p.member)
 	case strings.HasPrefix(reason, lifecycle.NotServing):
-		p.noteObjection("data withheld", errors.New(reason))
+		p.noteRefusal("data withheld", errors.New(reason))
 		// An operator restarts a superseded member, which must still know that when the archive is away.
 		if slices.Contains(p.w.accidents.knowing, p.disk) {
 			p.w.clock.AfterFunc(time.Second, func() { p.exit(false, time.Second+p.w.upTo(time.Second)) })
@@ -69,7 +69,7 @@ func (p *process) noteWaiting(reason string) {
 	}
 }
 
-func (p *process) noteObjection(event string, err error) {
+func (p *process) noteRefusal(event string, err error) {
 	p.w.note(event, p.member)
 	p.w.logf("%s: %v", p.Name, err)
 	p.w.host(p.member).exit = err
@@ -80,7 +80,7 @@ func (p *process) noteObjection(event string, err error) {
 }
 
 func (p *process) exitWith(event string, err error) {
-	p.noteObjection(event, err)
+	p.noteRefusal(event, err)
 	p.exit(false, time.Second+p.w.upTo(2*time.Second))
 }
 
@@ -98,22 +98,22 @@ func (p *process) accidentFlags() node.Config {
 	}
 	if w.isDrill(p.member) {
 		cfg.InitialClusterToken += w.accidents.drill.tokenSuffix
-		cfg.InitialRestore.Moment = "latest"
+		cfg.InitialRestore.RestorePoint = "latest"
 		if w.accidents.drill.twin { // with a chosen chain it goes on serving when its original writes
-			a := continuous.Archive{Store: p.mountPoint}
+			a := continuous.Backup{Store: p.mountPoint}
 			heads := must(a.Heads(context.Background(), must(a.ChainNames(context.Background()))))
 			cfg.InitialRestore.Chain = continuous.LastWritten(heads).Name
 		}
-	} else if p.archives() {
-		cfg.InitialRestore.Moment, cfg.InitialRestore.Chain = w.accidents.restore, w.accidents.chain
+	} else if p.backups() {
+		cfg.InitialRestore.RestorePoint, cfg.InitialRestore.Chain = w.accidents.restore, w.accidents.chain
 	} else {
 		cfg.Archive.URL = ""
 	}
 	return cfg
 }
 
-// archives reports whether the member writes to a --backup-url: the voters at home do.
-func (p *process) archives() bool {
+// backups reports whether the member writes to a --backup-url: the voters at home do.
+func (p *process) backups() bool {
 	return int(p.ID) <= len(p.w.accidents.home) && p.w.host(p.member).role == ""
 }
 
@@ -122,7 +122,7 @@ func (p *process) install(plan replay.Plan, o snapshotfile.RestoreOptions, finis
 	w := p.w
 	w.note("restore begun", p.member)
 	var database storeactor.File
-	r := replay.Replayer{Archive: continuous.Archive{Store: w.volume(p.member)}, Now: w.clock.Now,
+	r := replay.Replayer{Backup: continuous.Backup{Store: w.volume(p.member)}, Now: w.clock.Now,
 		OpenFile: func(path string) (_ storeactor.File, err error) {
 			database, err = openModel(path)
 			return database, err
@@ -133,7 +133,7 @@ func (p *process) install(plan replay.Plan, o snapshotfile.RestoreOptions, finis
 		return err
 	}
 	check(os.Remove(path))
-	revision := fmt.Sprintf("%016x5f%016x", uint64(result.Moment.Revision)+o.BumpRevision, 0)
+	revision := fmt.Sprintf("%016x5f%016x", uint64(result.RestorePoint.Revision)+o.BumpRevision, 0)
 	image := fmt.Appendf(imageOf(database.(*filetest.ModelFile).Reopen()), "%s %s=\n%s %x=%s\n", proto.BucketKey,
 		revision, proto.BucketMeta, "scheduledCompactRev", revision)
 	w.sleep(w.upTo(w.upTo(10 * time.Second)))

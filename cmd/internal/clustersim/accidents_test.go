@@ -21,7 +21,7 @@ type accidentRun struct {
 	hosts            [membersMax]host
 	// restore and chain are --initial-restore and --initial-restore-chain at home.
 	restore, chain string
-	histories      []*history
+	timelines      []*timeline
 	// toldRemoved are the members that a peer has told of their removal.
 	toldRemoved []raftactor.LogMeta
 	// knowing are the disks on which a member has found its history superseded.
@@ -72,10 +72,10 @@ var layouts = [][3]int{{3, 0, 3}, {3, 0, 1}, {3, 1, 1}, {5, 0, 1}, {3, 0, 1}, {1
 
 func simulateAccidents(t *testing.T, seed uint64, bug mutation) *world {
 	w := newFormingWorld(t, seed, bug)
-	w.configureArchive(0)
+	w.configureBackup(0)
 	w.cfg.MaxLearners, w.cfg.Learner.PromoteAfter = 1, 0
 	w.cfg.Archive.BaseInterval *= 4
-	w.archive.glitchOdds = 300 // a restore needs hundreds of calls, which a real client would retry
+	w.backup.glitchOdds = 300 // a restore needs hundreds of calls, which a real client would retry
 	layout, r := layouts[seed%uint64(len(layouts))], &accidentRun{scratchDir: t.TempDir()}
 	w.accidents = r
 	r.waitsInFull = seed%3 == 0
@@ -179,7 +179,7 @@ func (w *world) loseOneVolume() {
 }
 
 func (w *world) awaitRestorable() {
-	for end := w.now() + time.Minute; w.now() < end && !w.archivesRestore(); {
+	for end := w.now() + time.Minute; w.now() < end && !w.backupsRestore(); {
 		w.sleep(time.Second)
 	}
 }
@@ -194,14 +194,14 @@ func (w *world) loseAllVolumes() {
 	for _, m := range home {
 		w.replaceVolume(m)
 	}
-	if !w.eventually(3*time.Minute, func() bool { return w.serveAsOne(home) }) && w.archivesRestore() {
+	if !w.eventually(3*time.Minute, func() bool { return w.serveAsOne(home) }) && w.backupsRestore() {
 		w.fail(unattended, "the loss of all volumes%s", w.describeForming())
 	}
 	w.note("all volumes lost", home[0])
 }
 
 // The accidents that drawAccident may prefer.
-const lateVolumes, unreadArchive = 3, 7
+const lateVolumes, unreadBackup = 3, 7
 
 func (w *world) injectAccident() {
 	home := w.accidents.home
@@ -215,12 +215,12 @@ func (w *world) injectAccident() {
 	case 6:
 		w.note("some volumes go or return", m)
 		w.toggleVolumes(slices.DeleteFunc(slices.Clone(home), func(*member) bool { return w.oneIn(2) })...)
-	case unreadArchive:
+	case unreadBackup:
 		w.note("all volumes go or return while the archive is away", m)
-		w.archive.awayUntil = w.now() + w.upTo(10*time.Second)
+		w.backup.awayUntil = w.now() + w.upTo(10*time.Second)
 		w.toggleVolumes(home...)
 	case 13:
-		w.archive.awayUntil = w.now() + w.upTo(10*time.Second)
+		w.backup.awayUntil = w.now() + w.upTo(10*time.Second)
 	case 8:
 		w.cloneVolume(other, m)
 	case 9:

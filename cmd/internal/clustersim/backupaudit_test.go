@@ -22,24 +22,24 @@ import (
 
 const (
 	ageMagic = "age-encryption.org/v1\n"
-	// A standby looks for its head after headCheckPause or four flush intervals. It then needs up to answersToNotice
+	// A standby looks for its head after headCheckPause or four flush intervals. It then needs up to responsesToNotice
 	// answers to find out that its store is another one.
-	headCheckPause  = 5 * time.Second
-	answersToNotice = 4
+	headCheckPause    = 5 * time.Second
+	responsesToNotice = 4
 	// plaintextNotice covers a few flush intervals, a stalled request and a pause.
 	plaintextNotice = 15 * time.Second
 )
 
-// archiver is what the checkers know of a process's archive actor.
-type archiver struct {
+// backupWriter is what the checkers know of a process's archive actor.
+type backupWriter struct {
 	flags   backupFlags
 	started time.Duration
 	metrics *prometheus.Registry
-	// former are the volumes that were taken from under it, the last at remounted. answers counts those from the
+	// former are the volumes that were taken from under it, the last at remounted. responses counts those from the
 	// present one since it was due to check its head.
 	former    []*volume
 	remounted time.Duration
-	answers   int
+	responses int
 	// readFrom says where it has last found an object of each chain.
 	readFrom map[string]*volume
 }
@@ -56,7 +56,7 @@ func (p *process) report() (r report) {
 	if p.troupe == nil {
 		return r
 	}
-	families, err := p.archiver.metrics.Gather()
+	families, err := p.backupWriter.metrics.Gather()
 	if err != nil {
 		p.w.fail(reportRestores, "%s has no metrics: %v", p.Name, err)
 	}
@@ -69,9 +69,9 @@ func (p *process) report() (r report) {
 		values["incomplete"] == 1}
 }
 
-func (p *process) noteAnswer(v *volume) {
-	if a := &p.archiver; v == p.w.volume(p.member) && p.w.now() > a.remounted+max(headCheckPause, 4*a.flags.flush) {
-		a.answers++
+func (p *process) noteResponse(v *volume) {
+	if a := &p.backupWriter; v == p.w.volume(p.member) && p.w.now() > a.remounted+max(headCheckPause, 4*a.flags.flush) {
+		a.responses++
 	}
 }
 
@@ -123,14 +123,14 @@ func (a *audit) copyOf(v *volume) *volumeCopy {
 func (a *audit) chainsOf(v *volume) []*continuous.Chain {
 	c := a.copyOf(v)
 	if c.chains == nil {
-		c.chains, _ = continuous.Archive{Store: c}.Chains(context.Background()) // a store in memory does not fail
+		c.chains, _ = continuous.Backup{Store: c}.Chains(context.Background()) // a store in memory does not fail
 	}
 	return c.chains
 }
 
 func (a *audit) replayer(v *volume, keys keySet) replay.Replayer {
 	now := a.began.Add(a.at)
-	return replay.Replayer{Archive: continuous.Archive{Store: a.copyOf(v), Identities: a.identities(keys)},
+	return replay.Replayer{Backup: continuous.Backup{Store: a.copyOf(v), Identities: a.identities(keys)},
 		OpenFile: openModel, Now: func() time.Time { return now }}
 }
 
@@ -165,18 +165,18 @@ func (p *process) noteCreated(v *volume, name string, data []byte) {
 // checkPlaintext allows plaintext in a volume with an encrypted chain only from a member that was at work before that
 // chain appeared, until it can have noticed. No segment may follow an encrypted one even then.
 func (p *process) checkPlaintext(v *volume, name string) {
-	w, a := p.w, &p.archiver
+	w, a := p.w, &p.backupWriter
 	if a.flags.keys != 0 {
 		w.fail(staysEncrypted, "%s has keys, and has stored %s as plaintext", p.Name, name)
 	}
 	for _, chain := range slices.Sorted(maps.Keys(v.encrypted)) {
 		appeared := max(v.encrypted[chain], a.remounted)
-		follows := strings.HasPrefix(name, chain+"/log/") && !w.excused(strayObject, slices.Contains(v.strays, name))
+		follows := strings.HasPrefix(name, chain+"/log/") && !w.allowsException(strayObject, slices.Contains(v.strays, name))
 		if follows || appeared < a.started || w.now() > appeared+plaintextNotice {
 			w.fail(staysEncrypted, "%s has stored %s as plaintext, but chain %s is encrypted since %v", p.Name, name, chain,
 				v.encrypted[chain])
 		}
-		w.excuse(plaintextRace)
+		w.countException(plaintextRace)
 	}
 }
 
@@ -233,16 +233,16 @@ func (w *world) sampleReport(p *process) {
 		w.count["report of nothing restorable"]++
 		return
 	}
-	if p.archiver.answers < answersToNotice {
-		volumes = append(volumes, p.archiver.former...)
+	if p.backupWriter.responses < responsesToNotice {
+		volumes = append(volumes, p.backupWriter.former...)
 	}
-	key := w.oneKeyOf(w.keysNamed(strings.Fields(p.troupe.ArchiveReport().KeysInForce)))
+	key := w.oneKeyOf(w.keysNamed(strings.Fields(p.troupe.BackupReport().KeysInForce)))
 	w.record(func(a *audit) {
 		var errs []error
 		for i, v := range volumes {
 			err := a.checkReport(r, v, key)
 			if errs = append(errs, err); err == nil {
-				if !a.excused(formerStore, i > 0) {
+				if !a.allowsException(formerStore, i > 0) {
 					a.count["report restored"]++
 				}
 				return
@@ -259,7 +259,7 @@ func (w *world) checkIncomplete(p *process, r report) {
 	case !r.incomplete:
 	case b.exchanged:
 		w.count["report of lost moments"]++
-	case !w.excused(misleadingClock, w.now() >= b.firstWrongClock):
+	case !w.allowsException(misleadingClock, w.now() >= b.firstWrongClock):
 		w.fail(reportRestores, "%s reports lost moments, but only pruning has deleted any", p.Name)
 	}
 }
@@ -276,12 +276,12 @@ func (w *world) oneKeyOf(set keySet) keySet {
 func (a *audit) checkReport(r report, v *volume, key keySet) error {
 	// The age of a segment that a member finds is known only from its writer's clock.
 	had := a.revisionAt(a.at - r.age - continuous.ClockTolerance)
-	if r.revision < had && !a.excused(misleadingClock, a.at >= a.backups.firstWrongClock) {
+	if r.revision < had && !a.allowsException(misleadingClock, a.at >= a.backups.firstWrongClock) {
 		return fmt.Errorf("the cluster had revision %d by then", had)
 	}
 	err := errors.New("there is no chain")
-	for _, h := range continuous.Histories(a.ownChains(a.chainsOf(v))) {
-		var got continuous.Moment
+	for _, h := range continuous.Timelines(a.ownChains(a.chainsOf(v))) {
+		var got continuous.RestorePoint
 		got, err = a.restoreExactly(a.replayer(v, key), h, replay.Target{Revision: r.revision}, a.path)
 		if err == nil && got.Revision != r.revision {
 			return fmt.Errorf("the restore has %v", got)
@@ -294,13 +294,13 @@ func (a *audit) checkReport(r report, v *volume, key keySet) error {
 
 // awaitHealthyBackup waits until the metrics of all members are healthy, and name the present revision.
 func (w *world) awaitHealthyBackup() {
-	var obstacle string
+	var blocker string
 	healthy := func() bool {
 		for _, m := range w.membership().Members {
 			p := w.members[m.ID-1].process
 			if r := p.report(); p.dead || !r.restorable || r.failing || int64(r.revision) != w.head().revision ||
-				r.age > 3*p.archiver.flags.flush {
-				obstacle = fmt.Sprintf("%s reports %+v at revision %d", p.Name, r, w.head().revision)
+				r.age > 3*p.backupWriter.flags.flush {
+				blocker = fmt.Sprintf("%s reports %+v at revision %d", p.Name, r, w.head().revision)
 				return false
 			}
 		}
@@ -308,7 +308,7 @@ func (w *world) awaitHealthyBackup() {
 	}
 	for end := w.now() + 2*time.Minute; !healthy(); w.sleep(500 * time.Millisecond) {
 		if w.now() > end {
-			w.fail(backupRecovers, "after two minutes, %s%s", obstacle, w.describe())
+			w.fail(backupRecovers, "after two minutes, %s%s", blocker, w.describe())
 			w.suspend()
 		}
 	}
@@ -322,12 +322,12 @@ func (w *world) checkBackupRecovery() {
 		w.sampleReport(w.members[m.ID-1].process)
 	}
 	w.sampleTime()
-	v, key, want := w.archive.shared, w.oneKeyOf(w.leader().flags.keys), proto.Revision(w.head().revision)
+	v, key, want := w.backup.shared, w.oneKeyOf(w.leader().flags.keys), proto.Revision(w.head().revision)
 	w.record(func(a *audit) {
 		got, err := a.restoreExactly(a.replayer(v, key), a.chainsOf(v), replay.Target{}, a.path)
 		// Only clocks tell whether a restored cluster began after the old one had ended, or ran beside it.
 		if own := a.ownChains(a.chainsOf(v)); err != nil && strings.Contains(err.Error(), "different histories") &&
-			a.excused(historiesUnordered, a.beganUnderWrongClock(own)) {
+			a.allowsException(timelinesUnordered, a.beganUnderWrongClock(own)) {
 			got, err = a.restoreExactly(a.replayer(v, key), own, replay.Target{}, a.path)
 		}
 		if err != nil || got.Revision != want {
@@ -337,7 +337,7 @@ func (w *world) checkBackupRecovery() {
 }
 
 // beganUnderWrongClock reports whether the chains' origin is dated before its entry was applied.
-func (a *audit) beganUnderWrongClock(h continuous.History) bool {
+func (a *audit) beganUnderWrongClock(h continuous.Timeline) bool {
 	at := h.Origin().At
 	return at.Time.Before(a.began.Add(a.log[at.Index].time - continuous.ClockTolerance))
 }

@@ -89,7 +89,7 @@ func (w *world) planBackupRun(plan backupPlan) {
 	for i := range b.keys {
 		b.keys[i], _ = age.GenerateX25519Identity() // crypto/rand is seeded, and does not fail
 	}
-	w.backups, w.archive.glitchOdds = b, 200<<w.random.IntN(3)
+	w.backups, w.backup.glitchOdds = b, 200<<w.random.IntN(3)
 	if b.flags = w.drawIntervals(); !w.oneIn(3) {
 		b.flags.keys = w.drawKeys()
 	}
@@ -139,7 +139,7 @@ func (p *process) applyBackupFlags(cfg *node.Config) {
 	}
 	a.EncryptTo = strings.Join(recipients, ",")
 	p.w.backups.keyed = p.w.backups.keyed || f.keys != 0
-	p.archiver.flags, p.archiver.started = f, p.w.now()
+	p.backupWriter.flags, p.backupWriter.started = f, p.w.now()
 	p.w.logf("%s: starts with %+v, and its clock is %v ahead", p.Name, f, p.clockError)
 }
 
@@ -160,12 +160,12 @@ func (w *world) breakBackup() {
 		w.sleep(w.upTo(backupFaultPause))
 		p := w.anyProcess()
 		if !w.oneIn(3) {
-			p = w.archiveWriter()
+			p = w.backupWriterOf()
 		}
 		b.faults[w.random.IntN(len(b.faults))](w, p)
 		switch w.sleep(w.upTo(w.upTo(2 * time.Second))); w.random.IntN(4) {
 		case 0:
-			w.restart(w.archiveWriter())
+			w.restart(w.backupWriterOf())
 		case 1:
 			w.injectFault()
 		}
@@ -186,8 +186,8 @@ func (w *world) occasionalClient() {
 	}
 }
 
-// archiveWriter returns a process that reports to be the writer, or else any.
-func (w *world) archiveWriter() *process {
+// backupWriterOf returns a process that reports to be the writer, or else any.
+func (w *world) backupWriterOf() *process {
 	for _, p := range w.processes() {
 		if !p.dead && p.report().writer {
 			return p
@@ -226,23 +226,23 @@ func (w *world) remount(change func()) {
 	for i, m := range w.members {
 		if p := m.process; p != nil && w.volume(m) != before[i] {
 			w.note("store changes under a member", m)
-			a := &p.archiver
-			a.former, a.remounted, a.answers = append(a.former, before[i]), w.now(), 0
+			a := &p.backupWriter
+			a.former, a.remounted, a.responses = append(a.former, before[i]), w.now(), 0
 		}
 	}
 }
 
 // swapStore gives all members the same empty store. One time in four, the old one never returns.
 func (w *world) swapStore(p *process) {
-	old, empty := w.archive.shared, newVolume()
+	old, empty := w.backup.shared, newVolume()
 	w.note("store vanishes", p.member)
-	if w.remount(func() { w.archive.shared = empty }); w.oneIn(4) {
+	if w.remount(func() { w.backup.shared = empty }); w.oneIn(4) {
 		return
 	}
 	w.clock.AfterFunc(w.upTo(2*backupFaultPause), func() {
-		if w.faulty && w.archive.shared == empty {
+		if w.faulty && w.backup.shared == empty {
 			w.note("store returns", p.member)
-			w.remount(func() { w.archive.shared = old })
+			w.remount(func() { w.backup.shared = old })
 		}
 	})
 }
@@ -274,7 +274,7 @@ func (w *world) fillStore(p *process) {
 
 // fillForGood fills the store until the WALs have moved on. Then the operator shortens the retention.
 func (w *world) fillForGood() {
-	w.archive.shared.capacity = w.archive.shared.bytes
+	w.backup.shared.capacity = w.backup.shared.bytes
 	for range 2 {
 		w.flood()
 		w.sleep(w.upTo(backupFaultPause))
@@ -388,11 +388,11 @@ func (w *world) endBackupFaults() {
 		if !clocksStay {
 			w.setClock(m, 0)
 		}
-		if m.flags.keys = keys; m.process != nil && m.process.archiver.flags.keys != keys {
+		if m.flags.keys = keys; m.process != nil && m.process.backupWriter.flags.keys != keys {
 			m.process.exit(false, w.upTo(time.Second))
 		}
 	}
-	if w.archive.shared.readOnlyUntil = 0; !w.backups.staysFull {
-		w.archive.shared.capacity = 0
+	if w.backup.shared.readOnlyUntil = 0; !w.backups.staysFull {
+		w.backup.shared.capacity = 0
 	}
 }

@@ -33,7 +33,7 @@ func (w *world) workCalmly() {
 		w.sleep(w.upTo(calmPause/2) + time.Millisecond)
 	}
 	w.awaitHealthyBackup()
-	v, t := w.archive.shared, times[w.random.IntN(len(times)-1)]
+	v, t := w.backup.shared, times[w.random.IntN(len(times)-1)]
 	if w.now() >= w.backups.firstWrongClock {
 		w.record(func(a *audit) { a.checkTime(v, t, 0) })
 		return
@@ -49,7 +49,7 @@ func (w *world) workCalmly() {
 
 // sampleTime asks for a true time, more often a recent one. One reader in four comes days later.
 func (w *world) sampleTime() {
-	v, past := w.archive.shared, w.now()-w.backups.began
+	v, past := w.backup.shared, w.now()-w.backups.began
 	if w.oneIn(2) {
 		past = w.upTo(past)
 	}
@@ -78,10 +78,10 @@ func (a *audit) checkTime(v *volume, t, delay time.Duration) {
 		a.count["time restored within the tolerance"+clocks]++
 	case isUnsure && (unsure.Low.Revision <= high || unsure.OrEarlier) && (low <= unsure.High.Revision || unsure.OrLater):
 		a.count[timeUnsure+clocks]++
-	case isUncovered(err) && (!a.spanned(v, t) || a.excused(misleadingClock, clocks == wrongClocks)):
+	case isUncovered(err) && (!a.spanned(v, t) || a.allowsException(misleadingClock, clocks == wrongClocks)):
 		a.count["time not covered"+clocks]++
 	case (err == nil || isUnsure) && a.looksLikeDowntime(v, r, t):
-		a.excuse(misleadingClock)
+		a.countException(misleadingClock)
 	default:
 		a.fail(timeIsRight, "%v (read %v later) gives %v, want revision %d: %v", t, delay, got, a.revisionAt(t), err)
 	}
@@ -104,8 +104,8 @@ func (a *audit) spanned(v *volume, t time.Duration) bool {
 // with right ones and some downtime would have written. A time that lies in a run with the right clock is never
 // excused.
 func (a *audit) looksLikeDowntime(v *volume, r replay.Replayer, t time.Duration) bool {
-	return slices.ContainsFunc(continuous.Histories(a.ownChains(a.chainsOf(v))), func(h continuous.History) bool {
-		runs, _ := r.Timeline(context.Background(), h, math.MaxInt) // a store in memory does not fail
+	return slices.ContainsFunc(continuous.Timelines(a.ownChains(a.chainsOf(v))), func(h continuous.Timeline) bool {
+		runs, _ := r.Chronology(context.Background(), h, math.MaxInt) // a store in memory does not fail
 		wrong, end := false, time.Time{}
 		for _, run := range runs {
 			stored := a.copyOf(v).stored[continuous.SegmentName(run.Chain.Name, run.Last)]

@@ -129,7 +129,7 @@ func (w *world) breakNetwork() {
 	w.faulty, w.slowNetworkUntil, kept.kept = true, forever, true
 	w.spawn(nil, w.lockClient)
 	w.spawn(nil, func() { w.renewThroughout(kept) })
-	for _, m := range w.members[:len(w.founders)] {
+	for _, m := range w.members[:len(w.initialMembers)] {
 		w.spawn(nil, func() { w.useThroughout(m) })
 	}
 	w.awaitPlacement()
@@ -182,8 +182,8 @@ func (w *world) cutUnusedMember(leader, follower *process) {
 	w.cut(leader.member, follower.member, forever)
 	w.cut(follower.member, leader.member, forever)
 	w.checkLeaderStays(watchMin)
-	if judged := leader.troupe.Raft.Placement(); !w.bestLeader(leader) && judged.Obstacle != proto.ObstacleClients {
-		w.fail(leaderPlaced, "%s: %s judges %+v", r.name, leader.Name, judged)
+	if checked := leader.troupe.Raft.Placement(); !w.bestLeader(leader) && checked.Blocker != proto.BlockerClients {
+		w.fail(leaderPlaced, "%s: %s judges %+v", r.name, leader.Name, checked)
 	}
 	r.avoided = nil
 }
@@ -219,7 +219,7 @@ func (w *world) useThroughout(m *member) {
 		} else {
 			ok = w.writeRegisters(p, "root", w.newPut())
 		}
-		if !ok && !w.excused(cannotServe, unable || p.fault != healthy) {
+		if !ok && !w.allowsException(cannotServe, unable || p.fault != healthy) {
 			w.network.failures = append(w.network.failures, failedRequest{kind + " through " + p.Name, began, w.now()})
 		}
 	}
@@ -246,7 +246,7 @@ func (w *world) checkRequests(kept *lease) {
 	run := fmt.Sprintf("%s, round trips of %v", r.name, w.roundTrip)
 	for _, f := range r.failures {
 		near := func(at time.Duration) bool { return f.began-margin <= at && at <= f.ended+margin }
-		if !w.excused(nearChange, slices.ContainsFunc(r.changes, near)) {
+		if !w.allowsException(nearChange, slices.ContainsFunc(r.changes, near)) {
 			w.fail(progress, "%s: a %s failed from %v to %v", run, f.what, f.began, f.ended)
 		}
 	}

@@ -53,7 +53,7 @@ func chainOf(object string) string {
 }
 
 // volume returns what the member has mounted.
-func (w *world) volume(m *member) *volume { return cmp.Or(m.mountPoint, w.archive.shared) }
+func (w *world) volume(m *member) *volume { return cmp.Or(m.mountPoint, w.backup.shared) }
 
 // bucket is the object store that all members share, with what the checkers know of it.
 type bucket struct {
@@ -72,8 +72,8 @@ type bucket struct {
 	series, earlierSeries []string
 }
 
-// startPatience is the silence of the store after which a start goes on without it.
-const startPatience = 2 * time.Second
+// startSilenceTimeout is the silence of the store after which a start goes on without it.
+const startSilenceTimeout = 2 * time.Second
 
 // bucketClient is one process's way to the bucket. A call takes effect between two delays.
 type bucketClient struct{ p *process }
@@ -93,11 +93,11 @@ func (c bucketClient) call(ctx context.Context, request func(*volume) error) (er
 	}
 	fault := -1
 	if w.chaotic() {
-		fault = w.random.IntN(w.archive.glitchOdds)
+		fault = w.random.IntN(w.backup.glitchOdds)
 	}
-	w.sleep(w.upTo(w.archive.latency))
+	w.sleep(w.upTo(w.backup.latency))
 	switch {
-	case w.faulty && w.now() < w.archive.awayUntil:
+	case w.faulty && w.now() < w.backup.awayUntil:
 		return errStoreAway
 	case fault == 0:
 		w.note("object store refuses", c.p.member)
@@ -105,25 +105,25 @@ func (c bucketClient) call(ctx context.Context, request func(*volume) error) (er
 	case fault == 1:
 		w.note("object store stalls", c.p.member)
 		stall := w.upTo(requestDelayElections * w.cfg.Election)
-		if stall+2*w.archive.latency+jobDelayMax >= startPatience {
+		if stall+2*w.backup.latency+jobDelayMax >= startSilenceTimeout {
 			c.p.storeFailedAt = w.now()
 		}
 		w.sleep(stall)
 	}
 	v := w.volume(c.p.member)
 	err = request(v)
-	w.sleep(w.upTo(w.archive.latency))
+	w.sleep(w.upTo(w.backup.latency))
 	if fault == 2 {
 		w.note("object store loses its answer", c.p.member)
 		return errStoreAway
 	}
-	c.p.noteAnswer(v)
+	c.p.noteResponse(v)
 	return err
 }
 
 func (c bucketClient) Create(ctx context.Context, name string, data []byte) error {
-	w, meant := c.p.w, c.p.archiver.readFrom[chainOf(name)]
-	if w.chaotic() && w.oneIn(w.archive.glitchOdds/2) {
+	w, meant := c.p.w, c.p.backupWriter.readFrom[chainOf(name)]
+	if w.chaotic() && w.oneIn(w.backup.glitchOdds/2) {
 		w.note("object arrives late", c.p.member)
 		v, delay := w.volume(c.p.member), w.upTo(requestDelayElections*w.cfg.Election)
 		w.clock.AfterFunc(delay, func() { _ = c.create(v, meant, name, data) }) // nobody hears the answer
@@ -134,7 +134,7 @@ func (c bucketClient) Create(ctx context.Context, name string, data []byte) erro
 
 // create stores an object, and counts what the new segments show. Its sender has last seen its chain in meant.
 func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
-	w, b, ctx := c.p.w, &c.p.w.archive, context.Background()
+	w, b, ctx := c.p.w, &c.p.w.backup, context.Background()
 	if err := c.refusal(v, name, len(data)); err != nil {
 		return err
 	}
@@ -158,13 +158,13 @@ func (c bucketClient) create(v, meant *volume, name string, data []byte) error {
 		w.note("archive name taken", c.p.member)
 		return err
 	}
-	head, err := continuous.Archive{Store: v}.Head(ctx, chain)
+	head, err := continuous.Backup{Store: v}.Head(ctx, chain)
 	if err != nil {
-		w.fail(archiveRestores, "after %s: %v", name, err)
+		w.fail(backupRestores, "after %s: %v", name, err)
 		return err
 	}
 	if w.accidents != nil {
-		c.p.noteArchived(v, head)
+		c.p.noteBackedUp(v, head)
 	}
 	if !slices.Contains(b.series, head.Series) {
 		b.series = append(b.series, head.Series)
@@ -200,7 +200,7 @@ func (c bucketClient) refusal(v *volume, name string, bytes int) (err error) {
 func (c bucketClient) Read(ctx context.Context, name string, limit int64) (data []byte, err error) {
 	err = c.call(ctx, func(v *volume) (err error) {
 		if data, err = v.Read(ctx, name, limit); err == nil {
-			c.p.archiver.readFrom[chainOf(name)] = v
+			c.p.backupWriter.readFrom[chainOf(name)] = v
 		}
 		return err
 	})

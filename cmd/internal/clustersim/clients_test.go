@@ -52,7 +52,7 @@ func (p *process) writeFor(caller raftactor.Caller, user string, r *pb.InternalR
 	e := w.applied[idOf(r)]
 	switch {
 	case w.crashes != nil && p.givesUpNeedlessly(err):
-		w.fail(truthfulAnswer, "%s answered %v to %v without a reason", p.Name, err, r)
+		w.fail(truthfulResponse, "%s answered %v to %v without a reason", p.Name, err, r)
 	case isAny(err, outcomeUnknown):
 		w.count["write with unknown outcome"]++
 	case e == nil && isAny(err, neverProposed):
@@ -61,9 +61,9 @@ func (p *process) writeFor(caller raftactor.Caller, user string, r *pb.InternalR
 		}
 		w.refused[idOf(r)] = err
 	case e == nil:
-		w.fail(truthfulAnswer, "%s answered %v to %v, which is not applied", p.Name, err, r)
+		w.fail(truthfulResponse, "%s answered %v to %v, which is not applied", p.Name, err, r)
 	case !errors.Is(err, e.err) || err == nil && int64(result.Revision) != e.revision:
-		w.fail(truthfulAnswer, "%s answered %+v, %v to %v; want revision %d, %v", p.Name, result, err, r, e.revision, e.err)
+		w.fail(truthfulResponse, "%s answered %+v, %v to %v; want revision %d, %v", p.Name, result, err, r, e.revision, e.err)
 	case err == nil:
 		w.count["write acknowledged"]++
 		return result, nil
@@ -74,11 +74,11 @@ func (p *process) writeFor(caller raftactor.Caller, user string, r *pb.InternalR
 }
 
 func (w *world) writeAsRoot(p *process, r *pb.InternalRaftRequest) bool {
-	return p.call("write", w.patience(), func() bool { return p.write("root", r) != nil })
+	return p.call("write", w.clientTimeout(), func() bool { return p.write("root", r) != nil })
 }
 
-// patience is how long a client waits for an answer before it goes on.
-func (w *world) patience() time.Duration {
+// clientTimeout is how long a client waits for an answer before it goes on.
+func (w *world) clientTimeout() time.Duration {
 	if w.disks != nil || w.network != nil {
 		return w.requestTimeout()
 	}
@@ -134,7 +134,7 @@ func (w *world) registerClient(user string) {
 }
 
 func (w *world) writeRegisters(p *process, user string, r *pb.InternalRaftRequest) bool {
-	return p.call("write", w.patience(), func() bool {
+	return p.call("write", w.clientTimeout(), func() bool {
 		op := w.beginOperation(p, r)
 		result := p.write(user, r)
 		if result != nil {
@@ -146,9 +146,9 @@ func (w *world) writeRegisters(p *process, user string, r *pb.InternalRaftReques
 
 // readRegisters is a linearizable read.
 func (w *world) readRegisters(p *process, user string) bool {
-	return p.call("read", w.patience(), func() bool {
+	return p.call("read", w.clientTimeout(), func() bool {
 		op := w.beginOperation(p, nil)
-		index, err := ask(p, func(answer actors.Reply[proto.Index]) error { return p.troupe.Raft.ReadIndexTo(answer) })
+		index, err := ask(p, func(response actors.Reply[proto.Index]) error { return p.troupe.Raft.ReadIndexTo(response) })
 		p.await(func() bool { return p.troupe.Store.State().Applied >= index && !p.indexFreed() })
 		if err != nil || !p.serving {
 			return false

@@ -10,12 +10,12 @@ import (
 
 // compareData is Simulation.Compare. The question and the answer take time, and either may fail.
 func (p *process) compareData(ctx context.Context, to proto.Member, q peerapi.DataQuestion) (
-	peerapi.DataAnswer, error) {
+	peerapi.DataResponse, error) {
 	w := p.w
 	if len(to.PeerURLs) == 0 {
 		i := slices.IndexFunc(w.members, func(m *member) bool { return m.ID == to.ID })
 		if i < 0 {
-			return peerapi.DataAnswer{}, errNoAnswer
+			return peerapi.DataResponse{}, errNoResponse
 		}
 		w.count["compared with an unlisted peer"]++
 		to = w.members[i].Member
@@ -27,11 +27,11 @@ func (p *process) compareData(ctx context.Context, to proto.Member, q peerapi.Da
 	peer := w.listener(machine.ID)
 	switch {
 	case cut(), w.glitch(), peer == nil, p.troupe == nil, peer.troupe.Meta.Cluster != p.troupe.Meta.Cluster:
-		return peerapi.DataAnswer{}, errNoAnswer
+		return peerapi.DataResponse{}, errNoResponse
 	case peer.old:
-		return peerapi.DataAnswer{}, peerapi.ErrCannotCompare
+		return peerapi.DataResponse{}, peerapi.ErrCannotCompare
 	}
-	var answer *peerapi.DataAnswer
+	var response *peerapi.DataResponse
 	w.spawn(peer, func() {
 		a, err := peer.troupe.Compare.Describe(ctx, overTheWire(q))
 		if err != nil || cut() {
@@ -43,13 +43,13 @@ func (p *process) compareData(ctx context.Context, to proto.Member, q peerapi.Da
 		}
 		p.AfterFunc(delay, func() {
 			w.logf("%s has asked %s: %+v, %+v", p.Name, peer.Name, q, a)
-			answer = new(overTheWire(a))
+			response = new(overTheWire(a))
 			p.wakeWaiters()
 		})
 	})
-	p.await(func() bool { return answer != nil || ctx.Err() != nil })
-	if answer == nil || answer.ID != to.ID {
-		return peerapi.DataAnswer{}, errNoAnswer
+	p.await(func() bool { return response != nil || ctx.Err() != nil })
+	if response == nil || response.ID != to.ID {
+		return peerapi.DataResponse{}, errNoResponse
 	}
-	return *answer, nil
+	return *response, nil
 }

@@ -28,16 +28,16 @@ func simulateConcurrentChanges(t *testing.T, seed uint64, bug mutation) *world {
 	w := newWorld(t, seed, 0x6c, bug)
 	w.cfg.StrictReconfigCheck = true
 	w.learner.Role = proto.LearnerManual
-	w.found(4 + int(seed%2))
+	w.bootstrap(4 + int(seed%2))
 	return w.play(w.changeAtOnce)
 }
 
 func (w *world) changeAtOnce() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.sleep(w.cfg.Election)
 	w.awaitCommonLeader()
 	leader := w.leader()
-	w.members[int(leader.ID)%len(w.founders)].process.exit(true, time.Hour)
+	w.members[int(leader.ID)%len(w.initialMembers)].process.exit(true, time.Hour)
 	w.sleep(healthyAfter)
 	if w.oneIn(3) {
 		w.renewLeaderLink(leader)

@@ -48,7 +48,7 @@ func (p *process) work(requests int) {
 		case n == 25 && w.oneIn(4):
 			p.checkContents()
 		case n == 26 && !w.crashes.fills:
-			p.awaitAnswers()
+			p.awaitResponses()
 		default:
 			w.sleep(w.upTo(60 * time.Millisecond))
 		}
@@ -56,8 +56,8 @@ func (p *process) work(requests int) {
 	}
 }
 
-// awaitAnswers requires that every request so far is answered, without a further one to wake the member.
-func (p *process) awaitAnswers() {
+// awaitResponses requires that every request so far is answered, without a further one to wake the member.
+func (p *process) awaitResponses() {
 	p.w.require("all requests are answered", func() bool { return p.dead || len(p.calls) == 0 })
 }
 
@@ -110,7 +110,7 @@ func (p *process) renewAlone() {
 	before := p.troupe.Store.State().Applied
 	ttl, err := p.troupe.Leases.Renew(context.Background(), proto.LeaseID(id))
 	if err != nil && !isAny(err, []error{leaseactor.ErrStopped, leaseactor.ErrNotPrimary}) {
-		w.fail(truthfulAnswer, "renew lease %d: %v", id, err)
+		w.fail(truthfulResponse, "renew lease %d: %v", id, err)
 	}
 	if ttl <= 0 {
 		return
@@ -123,7 +123,7 @@ func (p *process) renewAlone() {
 			return
 		}
 	}
-	w.fail(truthfulAnswer, "lease %d was renewed for %d s, but does not exist", id, ttl)
+	w.fail(truthfulResponse, "lease %d was renewed for %d s, but does not exist", id, ttl)
 }
 
 // deleteAndCompact compacts at exactly the revision of a deletion, which must remain in the history.

@@ -72,7 +72,7 @@ func newCrashWorld(t *testing.T, seed uint64, bug mutation) *world {
 	c.SnapshotCount, c.CatchUpEntries = uint64(3+w.random.IntN(12)), 3
 	c.BatchInterval, c.BatchLimit = w.upTo(100*time.Millisecond), 1+w.random.IntN(1+w.random.IntN(20))
 	c.CompactionBatchLimit = 1 + w.random.IntN(4)
-	w.found(1)
+	w.bootstrap(1)
 	w.members[0].watchers = []*watcher{
 		{key: unbounded, end: unbounded, from: 1, quiet: w.oneIn(2)},
 		{key: keyOf(0), from: 1, quiet: w.oneIn(2)},
@@ -104,7 +104,7 @@ func simulateCrashes(t *testing.T, seed uint64, bug mutation) *world {
 		p := w.recoverAndHash()
 		p.work(60)
 		w.faulty = false
-		p.awaitAnswers()
+		p.awaitResponses()
 		w.requireOfAll("all watches catch up", (*process).watchesCaughtUp)
 		p.checkContents()
 		w.crashes.hashes.compare(p, 0, time.Minute)

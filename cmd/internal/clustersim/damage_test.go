@@ -32,10 +32,10 @@ const (
 
 func simulateDamage(t *testing.T, seed uint64, bug mutation) *world {
 	w := newFormingWorld(t, seed, bug)
-	w.configureArchive(0)
+	w.configureBackup(0)
 	w.cfg.Learner.PromoteAfter = 0
 	w.cfg.Archive.BaseInterval *= 4
-	w.archive.glitchOdds = 300
+	w.backup.glitchOdds = 300
 	voters := []int{3, 3, 5}[seed%3]
 	for range voters + 1 {
 		w.addMachine()
@@ -207,7 +207,7 @@ func (w *world) crashDuringRepair(m *member) {
 
 // loseAllButDamaged must lead to no new or restored cluster, however far the repair has come.
 func (w *world) loseAllButDamaged(m *member) {
-	clusters := len(w.accidents.histories)
+	clusters := len(w.accidents.timelines)
 	w.damage(m)
 	removeKept(m)
 	if !w.oneIn(3) {
@@ -221,14 +221,14 @@ func (w *world) loseAllButDamaged(m *member) {
 	}
 	begun := w.count["restore begun"]
 	w.sleep(15 * time.Second)
-	if len(w.accidents.histories) > clusters || w.count["restore begun"] > begun {
-		w.fail(foundedEmpty, "the damaged %s has counted as empty%s", m.Name, w.describeForming())
+	if len(w.accidents.timelines) > clusters || w.count["restore begun"] > begun {
+		w.fail(bootstrappedEmpty, "the damaged %s has counted as empty%s", m.Name, w.describeForming())
 	}
 }
 
 func (w *world) requireAllWrites() {
 	for _, m := range w.accidents.home {
-		writes := m.process.history(walOf(m).Cluster).writes
+		writes := m.process.timeline(walOf(m).Cluster).writes
 		hasAll := func() bool {
 			image := imageOf(m.database)
 			return !slices.ContainsFunc(writes, func(written write) bool {

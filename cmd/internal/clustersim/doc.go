@@ -99,8 +99,8 @@
 //
 // # Excuses
 //
-// excuses_test.go describes the cases in which a checker accepts less, or a fault is withheld. Those that are limits of
-// troupe also quote docs/known-limits.md. With -v, each test prints how often it has used them.
+// exceptions_test.go describes the cases in which a checker accepts less, or a fault is withheld. Those that are limits
+// of troupe also quote docs/known-limits.md. With -v, each test prints how often it has used them.
 //
 // # Failovers
 //
@@ -131,10 +131,10 @@
 // In TestSmallLearners a learner that asks for its promotion joins with a quota that its database exceeds, while
 // leaders fail. No alarm may be raised, and the learner must be promoted only after a restart with the voters' quota.
 //
-// In TestLostFounders a cluster grows from one member. That member loses its disk, founds the cluster again, and takes
-// writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it, and
-// never mix the two histories. Under a leader it must take no write at all. Once it has restarted, others with another
-// cluster ID are only reported. The others keep every guarantee.
+// In TestLostInitialMembers a cluster grows from one member. That member loses its disk, founds the cluster again, and
+// takes writes while the others are down or cut off. It may crash meanwhile. It must exit when their leader reaches it,
+// and never mix the two histories. Under a leader it must take no write at all. Once it has restarted, others with
+// another cluster ID are only reported. The others keep every guarantee.
 //
 // In TestWatchOrder a stream has a watch for each register, and must get their events in one order while leaders fail.
 //
@@ -245,15 +245,15 @@
 // TestMutations injects twelve bugs and requires that the matching checker finds each within 200 seeds.
 // TestFormingMutations does the same with four, and TestAccidentMutations with eleven. TestCrashMutations leaves out
 // each sync in turn, and lets the database commit without asking the WAL. TestFailoverMutations has three bugs of the
-// transport. TestPlantedMistakes, with the tag long, compiles nine mistakes into the rule for repeating writes, two
+// transport. TestInjectedBugs, with the tag long, compiles nine mistakes into the rule for repeating writes, two
 // into that for dropping them, three into that for recurring silences, two into that for followers' reads, and one
 // into that for unknown leaders.
 // TestConcurrentChangeMutations lets the leader pass every forwarded change, and TestFailedSyncMutations lets a start
 // sync without writing again.
-// TestPlantedRaftMistakes has those for the other departures from plain raft.
-// TestPlantedLockMistakes compiles eleven into package lockqueue, and TestLockMutations has one more.
-// TestPlantedStartMistakes switches off each rule by which a start asks its peers or its archive.
-// TestPlantedVoterMistakes compiles six into the rules for damaged members.
+// TestInjectedRaftBugs has those for the other departures from plain raft.
+// TestInjectedLockBugs compiles eleven into package lockqueue, and TestLockMutations has one more.
+// TestInjectedStartBugs switches off each rule by which a start asks its peers or its archive.
+// TestInjectedVoterBugs compiles six into the rules for damaged members.
 //
 // # Limits
 //

@@ -61,7 +61,7 @@ func (w *world) practiseRestore() {
 
 // practiseAsTwin leaves the drill running, and lets it restart, while its original first writes and then falls silent.
 func (w *world) practiseAsTwin(m *member) {
-	a := continuous.Archive{Store: m.mountPoint}
+	a := continuous.Backup{Store: m.mountPoint}
 	recordDrill := func(fingerprint string) (recorded bool) {
 		check(a.UpdateOwner(context.Background(), nil, func(o *continuous.Owner) (bool, error) {
 			if recorded = o.Members != nil; recorded {
@@ -127,7 +127,7 @@ func (p *process) checkDrillStopsNobody(err error) {
 		}
 		p.w.fail(drillHarmless, "%s refuses its own data: %v", p.Name, err)
 	}
-	for _, h := range p.w.accidents.histories {
+	for _, h := range p.w.accidents.timelines {
 		if p.w.isDrill(h.list[0]) && strings.Contains(err.Error(), h.id.String()) {
 			p.w.fail(drillHarmless, "%s stops: %v", p.Name, err)
 		}

@@ -54,7 +54,7 @@ func simulateFailover(t *testing.T, seed uint64, bug mutation) *world {
 	if w.oneIn(5) {
 		size = 5
 	}
-	w.found(size)
+	w.bootstrap(size)
 	for _, m := range w.members {
 		m.watchers = nil
 	}
@@ -62,7 +62,7 @@ func simulateFailover(t *testing.T, seed uint64, bug mutation) *world {
 }
 
 func (w *world) failLeaders() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.faulty = true
 	w.spawn(nil, w.writeWithoutWaiting)
 	if !w.failovers.calm && w.oneIn(4) {
@@ -136,7 +136,7 @@ func (w *world) failLeaderAndRecover() {
 	p, term, duration := w.leader(), w.highestTerm, w.upTo(3*w.cfg.Election)
 	w.failLeader(duration)
 	w.sleep(duration)
-	if w.isCut(p.ID, p.ID%proto.MemberID(len(w.founders))+1) {
+	if w.isCut(p.ID, p.ID%proto.MemberID(len(w.initialMembers))+1) {
 		w.require("another member leads", func() bool { return w.highestTerm > term })
 		w.heal()
 		w.faulty = true
@@ -162,10 +162,10 @@ func (w *world) hideTerm() {
 	w.sleep(2 * w.cfg.Election)
 }
 
-// checkCalmAnswer excuses only a member that stops, or that needs a snapshot.
-func (p *process) checkCalmAnswer(r *pb.InternalRaftRequest, err error) {
+// checkCalmResponse excuses only a member that stops, or that needs a snapshot.
+func (p *process) checkCalmResponse(r *pb.InternalRaftRequest, err error) {
 	if f := p.w.failovers; f != nil && f.calm && isAny(err, slices.Concat(outcomeUnknown, neverProposed)) &&
-		!p.w.excused(memberStops, p.stopping) && !p.w.excused(hiddenBySnapshot, p.proposals.offers > 0) {
+		!p.w.allowsException(memberStops, p.stopping) && !p.w.allowsException(hiddenBySnapshot, p.proposals.offers > 0) {
 		p.w.fail(noWriteFails, "%s answered %q to %v", p.Name, err, r)
 	}
 }
@@ -185,9 +185,9 @@ func (p *process) delayProposal(m *raftpb.Message) bool {
 	if repeats && p.peer(to) != nil && !w.isCut(p.ID, to) {
 		p.transmit(first, gproto.CloneOf(m))
 	}
-	parcel := raftactor.Parcel{Message: m, Callers: p.proposals.forwarding}
+	proposal := raftactor.ForwardedProposal{Message: m, Callers: p.proposals.forwarding}
 	p.AfterFunc(w.upTo(4*w.cfg.Election), func() {
-		if m = p.withoutAbandoned(parcel, !repeats); m == nil {
+		if m = p.withoutAbandoned(proposal, !repeats); m == nil {
 			return
 		}
 		if w.bug == joinedTerms && m.GetTerm() != 0 {

@@ -67,7 +67,7 @@ func (w *world) injectFault() {
 	case 18:
 		// The WALs move on meanwhile, and may lose what the archive lacks.
 		w.note("object store away", p.member)
-		w.archive.awayUntil = w.now() + w.cfg.Election + duration
+		w.backup.awayUntil = w.now() + w.cfg.Election + duration
 		w.flood()
 	default:
 		w.injectDiskFault(p, w.now()+2*duration)
@@ -85,7 +85,7 @@ func (w *world) injectDiskFault(p *process, until time.Duration) {
 			m.slowDown(delay, until)
 		}
 	case 2:
-		if !w.excused(fullDuringInstall, p.receiving) {
+		if !w.allowsException(fullDuringInstall, p.receiving) {
 			w.note("full disk among other faults", p.member)
 			p.fill(until)
 		}
@@ -190,7 +190,7 @@ func (w *world) strandLeaseHolder() {
 
 func (w *world) transferLeadership(p, to *process) {
 	if to != p && p.call("transfer", w.cfg.Election, func() bool {
-		_, err := ask(p, func(answer actors.Reply[struct{}]) error { return p.troupe.Raft.MoveLeaderTo(to.ID, answer) })
+		_, err := ask(p, func(response actors.Reply[struct{}]) error { return p.troupe.Raft.MoveLeaderTo(to.ID, response) })
 		return err == nil
 	}) {
 		w.note("leadership transfer", to.member)
@@ -200,7 +200,7 @@ func (w *world) transferLeadership(p, to *process) {
 // replaceMember is an operator who adds the spare member and removes a founder, in either order. It leaves
 // to the leader what the spare's role makes automatic.
 func (w *world) replaceMember() {
-	spare, leaver := w.members[len(w.founders)].Member, w.founders[w.random.IntN(len(w.founders))]
+	spare, leaver := w.members[len(w.initialMembers)].Member, w.initialMembers[w.random.IntN(len(w.initialMembers))]
 	spare.Name, spare.IsLearner = "", w.learner.Role != proto.LearnerManual || w.oneIn(2)
 	standby := w.learner.Role == proto.LearnerStandby
 	remove := func() {

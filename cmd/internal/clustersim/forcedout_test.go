@@ -22,7 +22,7 @@ func simulateForcedOut(t *testing.T, seed uint64, bug mutation) *world {
 	w.learner.Role = proto.LearnerManual
 	w.forcing = true
 	w.strangers = &strangerRun{}
-	w.found(pick(w, 3, 3, 5))
+	w.bootstrap(pick(w, 3, 3, 5))
 	return w.play(w.forceAndSupervise)
 }
 

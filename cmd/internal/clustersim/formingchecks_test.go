@@ -15,8 +15,8 @@ import (
 // formedCluster is what the checkers know about one cluster.
 type formedCluster struct {
 	id proto.ClusterID
-	// foundedAt is the logical time at which its first member had its WAL.
-	foundedAt int64
+	// bootstrappedAt is the logical time at which its first member had its WAL.
+	bootstrappedAt int64
 	// members is the newest membership that anybody has applied, at index applied.
 	members *proto.Membership
 	applied proto.Index
@@ -67,12 +67,12 @@ func (p *process) opened() {
 	if w.note("cluster founded", p.member); len(r.clusters) > 0 {
 		w.note("second cluster founded", p.member)
 	}
-	if r.archived {
-		w.fail(foundedEmpty, "%s has founded a cluster although there is an archive", p.Name)
+	if r.inBackup {
+		w.fail(bootstrappedEmpty, "%s has founded a cluster although there is an archive", p.Name)
 	}
 	for _, m := range w.members[:r.listed[p.member]] {
 		if other := walOf(m); other.Cluster != 0 && other.Cluster != meta.Cluster && p.listsSinceItsStart(m) {
-			w.fail(foundedEmpty, "%s has founded a cluster although %s has data", p.Name, m.Name)
+			w.fail(bootstrappedEmpty, "%s has founded a cluster although %s has data", p.Name, m.Name)
 		}
 	}
 	for _, old := range r.clusters {
@@ -81,7 +81,7 @@ func (p *process) opened() {
 			w.fail(oneCluster, "%s has founded a cluster although %+v has a quorum", p.Name, old.members)
 		}
 	}
-	r.clusters = append(r.clusters, &formedCluster{id: meta.Cluster, foundedAt: w.tick()})
+	r.clusters = append(r.clusters, &formedCluster{id: meta.Cluster, bootstrappedAt: w.tick()})
 }
 
 // listsSinceItsStart reports whether m is among the founders. The list may have grown between a crash and this start.
@@ -96,7 +96,7 @@ func (w *world) intact(id proto.MemberID) bool {
 	if first := w.forming.disks[id]; first != nil {
 		return first == m.disk
 	}
-	offered, _ := m.disk.ReadFile(founderIDPath)
+	offered, _ := m.disk.ReadFile(initialMemberIDPath)
 	return strings.HasPrefix(string(offered), id.String()+" ") || walOf(m).Member == id
 }
 
@@ -147,7 +147,7 @@ func (w *world) lostForGood() bool {
 			return true
 		}
 	}
-	return !hasData && w.forming.archived
+	return !hasData && w.forming.inBackup
 }
 
 // followMembership runs after every turn.
@@ -182,9 +182,9 @@ func (p *process) followMembership() {
 func (p *process) acknowledged(key string, began int64) {
 	w, r := p.w, p.w.forming
 	c := w.cluster(p.troupe.Meta.Cluster)
-	c.written, r.archived = append(c.written, key), r.backedUp
+	c.written, r.inBackup = append(c.written, key), r.backedUp
 	w.count["write acknowledged"]++
-	if newest := r.clusters[len(r.clusters)-1]; newest != c && newest.foundedAt < began {
+	if newest := r.clusters[len(r.clusters)-1]; newest != c && newest.bootstrappedAt < began {
 		w.fail(oneCluster, "%s acknowledges a write in cluster %v after %v was founded", p.Name, c.id, newest.id)
 	}
 }

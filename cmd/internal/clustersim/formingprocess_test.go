@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	restoreCommand = "troupectl restore the archive"
-	founderIDPath  = dataDir + "/member/founder-id"
+	restoreCommand      = "troupectl restore the archive"
+	initialMemberIDPath = dataDir + "/member/founder-id"
 )
 
-var errNoAnswer = errors.New("no answer")
+var errNoResponse = errors.New("no answer")
 
 // mainWithAuto is main for a member with --initial-cluster-state=auto.
 func (p *process) mainWithAuto() {
@@ -32,18 +32,18 @@ func (p *process) mainWithAuto() {
 	}
 	cfg.Name, cfg.InitialCluster, cfg.InitialClusterState = p.Name, strings.Join(listed, ","), "auto"
 	cfg.AdvertisePeerURLs, _ = node.ParseURLs(p.PeerURLs[0]) // a constant
-	if _, err := p.disk.ReadFile(founderIDPath); err == nil {
+	if _, err := p.disk.ReadFile(initialMemberIDPath); err == nil {
 		w.note("founder resumes with its ID", p.member)
 	}
 	troupe, err := node.Assemble(cfg, node.Seams{
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.reopenDatabase,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
-		Machine: p.witness,
+		Machine: p.observeApplies,
 		Simulation: &node.Simulation{
 			Transport: p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, ReadIndex: w.wrapLeaseRound,
-			Notify:    func(n storeactor.Notify) storeactor.Notify { return n },
-			Expelled:  func(err error) { w.fail(livingStays, "%s was expelled: %v", p.Name, err) },
-			Formation: p.wireFormation, Compare: p.compareData,
+			Notify:        func(n storeactor.Notify) storeactor.Notify { return n },
+			FailStop:      func(err error) { w.fail(livingStays, "%s was expelled: %v", p.Name, err) },
+			AutoBootstrap: p.wireAutoBootstrap, Compare: p.compareData,
 			Searching: func(c *lifecycle.Client) {
 				p.searching = c
 				w.spawn(p, func() { p.awaitAmbush(c) })
@@ -102,17 +102,17 @@ func (w *world) startImpostor(of *member) {
 
 func (p *process) isImpostor() bool { return p.w.members[p.ID-1] != p.member }
 
-func (p *process) wireFormation(f *lifecycle.Formation) {
+func (p *process) wireAutoBootstrap(f *lifecycle.AutoBootstrap) {
 	w, r := p.w, p.w.forming
 	f.AskAll, f.Caller = p.askAll, p.caller
-	f.FindArchive = func(context.Context) lifecycle.Archive {
+	f.FindBackup = func(context.Context) lifecycle.BackupSearchResult {
 		switch w.sleep(w.upTo(200 * time.Millisecond)); {
 		case r.backedUp && w.faulty && w.oneIn(20):
-			return lifecycle.Archive{Failure: "the store is away"}
-		case r.archived && w.bug != archiveIgnored:
-			return lifecycle.Archive{Command: restoreCommand}
+			return lifecycle.BackupSearchResult{Failure: "the store is away"}
+		case r.inBackup && w.bug != backupIgnored:
+			return lifecycle.BackupSearchResult{Command: restoreCommand}
 		}
-		return lifecycle.Archive{}
+		return lifecycle.BackupSearchResult{}
 	}
 	if w.bug == listsIgnored && f.Change != nil {
 		f.Self.Listed = map[string][]string{}
@@ -141,11 +141,11 @@ func (p *process) askAll(_ context.Context, urls []string, q autobootstrap.Quest
 	w.forming.machines[q.From.ID] = w.members[p.ID-1]
 	replies, open := make([]autobootstrap.Reply, len(urls)), len(urls)
 	for i, url := range urls {
-		replies[i] = autobootstrap.Reply{URL: url, Err: errNoAnswer}
+		replies[i] = autobootstrap.Reply{URL: url, Err: errNoResponse}
 		w.spawn(nil, func() {
-			p.askOne(w.resolve(url), overTheWire(q), func(a *autobootstrap.Answer) {
+			p.askOne(w.resolve(url), overTheWire(q), func(a *autobootstrap.Response) {
 				if open--; a != nil {
-					replies[i] = autobootstrap.Reply{URL: url, Answer: a}
+					replies[i] = autobootstrap.Reply{URL: url, Response: a}
 				}
 			})
 		})
@@ -155,7 +155,7 @@ func (p *process) askAll(_ context.Context, urls []string, q autobootstrap.Quest
 }
 
 // askOne calls done with the answer, or with nil if the connection is refused, or never.
-func (p *process) askOne(to *member, q autobootstrap.Question, done func(*autobootstrap.Answer)) {
+func (p *process) askOne(to *member, q autobootstrap.Question, done func(*autobootstrap.Response)) {
 	w := p.w
 	w.sleep(w.upTo(w.latency) + 3*w.distance())
 	peer := to.process
@@ -172,7 +172,7 @@ func (p *process) askOne(to *member, q autobootstrap.Question, done func(*autobo
 		if life == nil {
 			life = peer.troupe.Member
 		}
-		a, err := life.Answer(context.Background(), q)
+		a, err := life.Respond(context.Background(), q)
 		delay := w.upTo(w.latency) + w.distance()
 		switch {
 		case err != nil:
@@ -184,7 +184,7 @@ func (p *process) askOne(to *member, q autobootstrap.Question, done func(*autobo
 			delay += w.upTo(4 * time.Second)
 			fallthrough
 		default:
-			if a = overTheWire(a); strings.Contains(a.Obstacle, "stay a majority") {
+			if a = overTheWire(a); strings.Contains(a.Blocker, "stay a majority") {
 				w.count["growth held back"]++
 			}
 		}

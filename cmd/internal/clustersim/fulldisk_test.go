@@ -34,7 +34,7 @@ func simulateFullDisk(t *testing.T, seed uint64, bug mutation) *world {
 		lostSpare := false
 		for range 6 {
 			m.disk.SetSpace(-1)
-			if w.oneIn(2) && !w.excused(startNeedsSpace, !m.lastSegmentIsPreallocated()) {
+			if w.oneIn(2) && !w.allowsException(startNeedsSpace, !m.lastSegmentIsPreallocated()) {
 				w.note("start on a full disk", m)
 				m.disk.SetSpace(w.random.Int64N(100))
 			}
@@ -78,7 +78,7 @@ func (m *member) hasSpare() bool {
 func (p *process) freeSpaceIfStartWaits() {
 	w := p.w
 	waits := func() bool { return !p.dead && !p.serving }
-	if !w.excused(spareLost, waits() && p.troupe != nil && p.troupe.Raft.Status().LogFull) {
+	if !w.allowsException(spareLost, waits() && p.troupe != nil && p.troupe.Raft.Status().LogFull) {
 		return
 	}
 	p.disk.SetSpace(-1)
@@ -99,7 +99,7 @@ func (p *process) freeSpace() {
 	if !resumed {
 		w.fail(liveness, "there is space, and writes are refused")
 	}
-	p.awaitAnswers()
+	p.awaitResponses()
 	if wasFull && !p.dead {
 		w.note("writes resumed", p.member)
 	}

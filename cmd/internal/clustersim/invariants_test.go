@@ -31,7 +31,7 @@ const (
 	watchesInOrder    invariant = "the watches of a stream get their events in one order"
 	leaseHolds        invariant = "no lease ends earlier than its holder was told"
 	atMostOnce        invariant = "a request is applied at most once"
-	truthfulAnswer    invariant = "every request gets one true answer"
+	truthfulResponse  invariant = "every request gets one true answer"
 	standbyReplaces   invariant = "a standby replaces exactly one voter"
 	liveness          invariant = "a healthy cluster makes progress"
 	progress          invariant = "a working majority serves requests and keeps leases"
@@ -40,14 +40,14 @@ const (
 	transferRate      invariant = "placement waits a minute after any transfer"
 	termDurable       invariant = "a member remembers the terms in which it led"
 	snapshotMembers   invariant = "a snapshot record names the members at its index"
-	archiveRestores   invariant = "the archive restores the cluster's state"
+	backupRestores    invariant = "the archive restores the cluster's state"
 	reportRestores    invariant = "what a member reports as restorable restores exactly"
 	timeIsRight       invariant = "a restore by time is right or says that it is unsure"
 	pruningKeeps      invariant = "pruning never removes a kept moment"
 	staysEncrypted    invariant = "an encrypted chain gets no plaintext"
 	backupRecovers    invariant = "the backup becomes healthy unaided"
 	oneCluster        invariant = "two clusters never serve at once"
-	foundedEmpty      invariant = "a cluster is founded only if no listed member has data, nor the backup"
+	bootstrappedEmpty invariant = "a cluster is founded only if no listed member has data, nor the backup"
 	oneDisk           invariant = "a member ID runs on one disk"
 	livingStays       invariant = "a member that has its data is not removed"
 	writesLast        invariant = "no acknowledged write is lost"
@@ -124,7 +124,7 @@ func (r recorder) Apply(b *proto.Batch) error {
 			w.fail(logsMatch, "%s applies another entry %d: term %d, %v", r.p.Name, index, c.Term, c.Request)
 		}
 	}
-	if len(w.log) > known && len(w.log) > len(w.founders) {
+	if len(w.log) > known && len(w.log) > len(w.initialMembers) {
 		w.reconfigure(b.Membership)
 		w.checkRevocations(b.Membership)
 		for _, e := range w.log[known:] {
@@ -152,7 +152,7 @@ func (w *world) commit(c *proto.Command, request []byte) {
 		w.fail(atMostOnce, "entry %d repeats %v", c.Index, c.Request)
 	}
 	if err := w.refused[id]; err != nil {
-		w.fail(truthfulAnswer, "entry %d was refused with %q", c.Index, err)
+		w.fail(truthfulResponse, "entry %d was refused with %q", c.Index, err)
 	}
 	w.applied[id] = e
 	// The leader may have committed the entry before it applied the last membership change.
@@ -203,7 +203,7 @@ func (w *world) reconfigure(next *proto.Membership) {
 		}
 		w.configurations = append(w.configurations, next)
 	}
-	voters, size := countVoters(next), len(w.founders)
+	voters, size := countVoters(next), len(w.initialMembers)
 	if before := countVoters(last); before != voters {
 		w.count[fmt.Sprintf("from %d to %d voters", before, voters)]++
 	}
@@ -336,7 +336,7 @@ func (p *process) checkSnapshotMembers(where string, index proto.Index, conf *ra
 	if before.Equivalent(conf) != nil && after.Equivalent(conf) != nil {
 		w.fail(snapshotMembers, "%s has %v at index %d in %s, want %v", p.Name, conf, index, where, after)
 	}
-	if w.restoredSize != 0 && len(w.founders) == w.restoredSize && int(index) > w.restoredSize {
+	if w.restoredSize != 0 && len(w.initialMembers) == w.restoredSize && int(index) > w.restoredSize {
 		w.count["snapshot after a restore"]++
 	}
 }
@@ -396,7 +396,7 @@ func (p *process) checkKeys(view *storeactor.View, revision int64, want keyspace
 
 func (w *world) decode(pieces [][]byte, response gproto.Message) {
 	if err := gproto.Unmarshal(bytes.Join(pieces, nil), response); err != nil {
-		w.fail(truthfulAnswer, "invalid %T: %v", response, err)
+		w.fail(truthfulResponse, "invalid %T: %v", response, err)
 	}
 }
 
@@ -406,7 +406,7 @@ func (w *world) require(what string, condition func() bool) {
 		return
 	}
 	if w.mix.resizes && w.removalUnlearnt() {
-		w.excuse(removedVoterMissed)
+		w.countException(removedVoterMissed)
 		w.checkHistory()
 		w.quorumLost = true
 	} else {

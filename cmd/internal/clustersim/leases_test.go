@@ -78,14 +78,14 @@ func (w *world) hold(l *lease) bool {
 		}
 		w.sleep(w.upTo(w.cfg.Election / 2))
 		if asked := p; w.mix.faults > 0 && w.oneIn(8) {
-			asked.call("time to live", w.patience(), func() bool { return asked.checkTimeToLive(l) })
+			asked.call("time to live", w.clientTimeout(), func() bool { return asked.checkTimeToLive(l) })
 		}
 	}
 	return true
 }
 
 func (w *world) renewAt(p *process, l *lease) bool {
-	return p.call("renewal", w.patience(), func() bool { return p.renew(l) })
+	return p.call("renewal", w.clientTimeout(), func() bool { return p.renew(l) })
 }
 
 func (p *process) renew(l *lease) bool {

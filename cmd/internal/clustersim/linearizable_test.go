@@ -77,14 +77,14 @@ func (e *entry) visibleAt() int64 {
 // checkHistory runs Porcupine. The log settles the writes without an answer, which keeps the search small: one that
 // was applied took effect by visibleAt, and any other must never be seen.
 func (w *world) checkHistory() {
-	var history []porcupine.Operation
+	var timeline []porcupine.Operation
 	for _, op := range w.operations {
 		returned := op.returned
 		if e := w.applied[idOf(op.request)]; op.request != nil && e != nil && e.err == nil {
 			returned, op.position = cmp.Or(returned, e.visibleAt()), 2*e.appliedAt
 		}
 		if returned != 0 {
-			history = append(history, porcupine.Operation{Input: op, Call: op.called, Return: returned})
+			timeline = append(timeline, porcupine.Operation{Input: op, Call: op.called, Return: returned})
 			w.logf("operation: %v", op)
 		}
 	}
@@ -97,25 +97,25 @@ func (w *world) checkHistory() {
 			ok, next := op.(*operation).step(state.(registers))
 			return ok && steps <= searchStepsMax, next
 		},
-	}, history):
+	}, timeline):
 		w.count["history linearized by search"]++
-	case steps > searchStepsMax && checkLogOrder(history) == nil:
+	case steps > searchStepsMax && checkLogOrder(timeline) == nil:
 		w.count["history linearized in log order"]++
 	default:
-		w.fail(linearizable, "no order was found for the %d operations. In the log's order: %v", len(history),
-			checkLogOrder(history))
+		w.fail(linearizable, "no order was found for the %d operations. In the log's order: %v", len(timeline),
+			checkLogOrder(timeline))
 	}
 }
 
 // checkLogOrder checks a single order, the one that the cluster chose, against the model and real time. It names the
 // first operation that does not fit.
-func checkLogOrder(history []porcupine.Operation) error {
-	slices.SortStableFunc(history, func(a, b porcupine.Operation) int {
+func checkLogOrder(timeline []porcupine.Operation) error {
+	slices.SortStableFunc(timeline, func(a, b porcupine.Operation) int {
 		return cmp.Compare(a.Input.(*operation).position, b.Input.(*operation).position)
 	})
 	var state registers
 	var calledLast porcupine.Operation
-	for _, op := range history {
+	for _, op := range timeline {
 		ok, next := op.Input.(*operation).step(state)
 		if !ok {
 			return fmt.Errorf("%v, does not fit the values %q", op.Input, state)
@@ -142,8 +142,8 @@ func TestLogOrderRejectsWrongReads(t *testing.T) {
 		"stale":               {operation{called: 4, position: -1}, false},
 		"lost write":          {operation{called: 4, position: 1}, false},
 	} {
-		history := []porcupine.Operation{{Input: put, Call: 1, Return: 3}, {Input: &c.read, Call: c.read.called, Return: 5}}
-		if got := checkLogOrder(history) == nil; got != c.want {
+		timeline := []porcupine.Operation{{Input: put, Call: 1, Return: 3}, {Input: &c.read, Call: c.read.called, Return: 5}}
+		if got := checkLogOrder(timeline) == nil; got != c.want {
 			t.Errorf("%s: got %t, want %t", name, got, c.want)
 		}
 	}

@@ -36,7 +36,7 @@ type lockCall struct {
 	// giveUp wakes the client, once.
 	giveUp func()
 	// These are logical times. left is 0 until the member knows that the client has gone.
-	began, left, answeredAt int64
+	began, left, respondedAt int64
 
 	answered bool
 	owner    *proto.LeaderKey
@@ -63,7 +63,7 @@ func (c *lockCall) Err() error {
 }
 
 // send runs the call's handler at its member, and waits for the answer. A patience of 0 sets no deadline.
-func (c *lockCall) send(patience time.Duration, handler func()) {
+func (c *lockCall) send(timeout time.Duration, handler func()) {
 	p, w, client := c.p, c.p.w, c.p.w.current
 	if !p.serving || w.avoids(p) {
 		w.sleep(10 * time.Millisecond)
@@ -74,8 +74,8 @@ func (c *lockCall) send(patience time.Duration, handler func()) {
 	c.since = w.visible()
 	c.giveUp = sync.OnceFunc(func() { w.wake(client) })
 	p.handle(&call{"lock call", c.giveUp}, handler)
-	if patience > 0 {
-		defer w.clock.AfterFunc(patience, c.giveUp)()
+	if timeout > 0 {
+		defer w.clock.AfterFunc(timeout, c.giveUp)()
 	}
 	w.suspend()
 	if !c.answered {
@@ -137,11 +137,11 @@ func (c *lockCall) execute(step lockqueue.Step) (r lockqueue.Result) {
 		c.lease.released = c.lease.released || c.granted
 		c.p.w.count["granted lease revoked"]++
 		_, r.Err = c.propose(step.Action, &pb.InternalRaftRequest{LeaseRevoke: &pb.LeaseRevokeRequest{ID: step.Lease}})
-	case lockqueue.Answer:
+	case lockqueue.Respond:
 		c.answered = true
-		c.answeredAt = c.p.w.tick()
+		c.respondedAt = c.p.w.tick()
 		c.owner, c.err = step.Owner.GetLeader(), step.Err
-		c.checkAnswer()
+		c.checkResponse()
 		c.giveUp()
 	}
 	c.noteResult(step.Action, r.Err)

@@ -143,11 +143,11 @@ func (w *world) keyDeleted(v *place, write lockWrite, before *entry) {
 
 // repeatedBy reports whether another call began when this one's member knew that it was over.
 func (c *lockCall) repeatedBy(other *lockCall) bool {
-	return c.left != 0 && c.left < other.began || c.answeredAt != 0 && c.answeredAt < other.began
+	return c.left != 0 && c.left < other.began || c.respondedAt != 0 && c.respondedAt < other.began
 }
 
-// checkAnswer runs when the member answers, whether or not the client still listens.
-func (c *lockCall) checkAnswer() {
+// checkResponse runs when the member answers, whether or not the client still listens.
+func (c *lockCall) checkResponse() {
 	switch w, v := c.p.w, c.place; {
 	case c.err == nil:
 		c.checkOwner()
@@ -199,20 +199,20 @@ func (c *lockCall) checkCleanedUp() {
 	switch head := w.head(); {
 	case c.err == nil:
 	case !c.p.serving, c.failedCleanups >= cleanupsMin:
-		w.excused(cleanupGivenUp, v != nil && v.goneAt == 0 || c.granted && c.lease.ended == 0)
+		w.allowsException(cleanupGivenUp, v != nil && v.goneAt == 0 || c.granted && c.lease.ended == 0)
 	case c.granted && c.lease.ended == 0:
 		w.fail(waiterLeaves, "call %d has failed, and its granted lease %d remains", c.began, c.lease.id)
 	case v == nil, v.goneAt != 0:
 	case v.writer != c:
-		w.excuse(rewrittenKey)
+		w.countException(rewrittenKey)
 	case isAny(c.lastWrite, outcomeUnknown):
-		w.excuse(unknownJoin)
+		w.countException(unknownJoin)
 	case v.creator != c && c.leftDuringWrite:
-		w.excuse(lateJoin)
+		w.countException(lateJoin)
 	case head.keys.first() != v.created:
 		w.fail(waiterLeaves, "call %d has failed, and %s remains in the queue", c.began, keyOf(v.slot))
 	case v.creator != c || !v.behind:
-		w.excuse(firstKey)
+		w.countException(firstKey)
 	default:
 		w.fail(waiterLeaves, "call %d has failed, and its key %s is now first", c.began, keyOf(v.slot))
 	}

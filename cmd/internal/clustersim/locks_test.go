@@ -36,7 +36,7 @@ func simulateLocks(t *testing.T, seed uint64, bug mutation) *world {
 	w.cfg.Election, w.segmentBytes = 5*w.cfg.Heartbeat, 64<<10
 	w.cfg.SnapshotCount *= 4
 	w.learner.Role = proto.LearnerManual
-	w.found(3)
+	w.bootstrap(3)
 	for _, m := range w.members {
 		m.watchers = nil
 	}
@@ -44,7 +44,7 @@ func simulateLocks(t *testing.T, seed uint64, bug mutation) *world {
 }
 
 func (w *world) contendAmongFaults() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.faulty = true
 	running := contenders
 	for range contenders {
@@ -137,8 +137,8 @@ func (v *contender) ask(p *process) *lockCall {
 		}
 		core = lockqueue.Campaign(&proto.CampaignRequest{Name: keyOf(lockSlot), Lease: id, Value: v.value})
 	}
-	patience := []time.Duration{w.upTo(w.cfg.Heartbeat), w.upTo(w.cfg.Election), w.upTo(4 * w.cfg.Election), 0}
-	c.send(patience[w.random.IntN(len(patience))], func() { c.run(core) })
+	timeout := []time.Duration{w.upTo(w.cfg.Heartbeat), w.upTo(w.cfg.Election), w.upTo(4 * w.cfg.Election), 0}
+	c.send(timeout[w.random.IntN(len(timeout))], func() { c.run(core) })
 	return c
 }
 
@@ -183,7 +183,7 @@ func (v *contender) unlock(key []byte) {
 // write is an Unlock, a Proclaim or a Resign.
 func (v *contender) write(r *pb.InternalRaftRequest) {
 	c := &lockCall{p: v.w.anyProcess(), lease: v.lease}
-	c.send(v.w.patience(), func() {
+	c.send(v.w.clientTimeout(), func() {
 		_, c.err = c.propose("", r)
 		c.answered = true
 	})

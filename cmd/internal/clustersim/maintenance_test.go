@@ -49,8 +49,8 @@ func (p *process) askForSnapshot() bool {
 type hashes map[[2]proto.Revision]uint32
 
 // compare hashes a member's keys up to a revision, or all for 0, and reports whether it got an answer in time.
-func (known hashes) compare(p *process, revision proto.Revision, patience time.Duration) bool {
-	return p.call("hash", patience, func() bool {
+func (known hashes) compare(p *process, revision proto.Revision, timeout time.Duration) bool {
+	return p.call("hash", timeout, func() bool {
 		h, err := p.troupe.Store.HashKV(context.Background(), revision)
 		if err != nil {
 			if p.w.crashes != nil {

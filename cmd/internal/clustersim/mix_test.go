@@ -33,7 +33,7 @@ func pick[T int | int64 | time.Duration | proto.Member](w *world, choices ...T) 
 
 // drawMix returns the number of founders. The sizes lie on both sides of 4 KiB, above which appends and proposals have
 // rules of their own, and of a segment's size.
-func (w *world) drawMix() (founders int) {
+func (w *world) drawMix() (initialMembers int) {
 	x, c := &w.mix, &w.cfg
 	for range 1 + w.random.IntN(faultKinds) {
 		x.kinds = append(x.kinds, w.random.IntN(faultKinds))

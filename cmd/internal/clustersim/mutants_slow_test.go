@@ -52,7 +52,7 @@ func TestMutations(t *testing.T) {
 		{resentProposal, atMostOnce, 10},
 		{halfInstalled, statesMatch, 170},
 		{droppedAtResync, watchComplete, 62},
-		{alteredInArchive, archiveRestores, 1},
+		{alteredInBackup, backupRestores, 1},
 	})
 	clusterSuite.requireCaught(t, 8, []mutant{ // every eighth seed from 5 is a backup run
 		{staleKey, reportRestores, 13},
@@ -83,9 +83,9 @@ func TestLockMutations(t *testing.T) {
 
 func TestFormingMutations(t *testing.T) {
 	formingSuite.requireCaught(t, 1, []mutant{
-		{silenceIsEmpty, foundedEmpty, 199},
+		{silenceIsEmpty, bootstrappedEmpty, 199},
 		{listsIgnored, oneCluster, 93},
-		{archiveIgnored, foundedEmpty, 36},
+		{backupIgnored, bootstrappedEmpty, 36},
 		{idFromFlags, oneDisk, 1},
 	})
 }
@@ -94,13 +94,13 @@ func TestAccidentMutations(t *testing.T) {
 	accidentSuite.requireCaught(t, 1, []mutant{
 		{restoredAlone, oneCluster, 79},
 		{restoreUnconfirmed, restoreComplete, 112},
-		{firstArchive, restoreComplete, 4},
-		{anyAnswer, ownCluster, 70},
+		{firstBackup, restoreComplete, 4},
+		{anyResponse, ownCluster, 70},
 		{anyVolume, ownVolume, 27},
 		{startUnchecked, supersededStays, 14},
 		{writerUnchecked, supersededStays, 117},
 		{sourceForgotten, restoreComplete, 8},
-		{verdictForgotten, supersededStays, 7},
+		{supersededForgotten, supersededStays, 7},
 		{ownerUnchecked, drillHarmless, 1},
 		{learnersOnly, unattended, 23},
 	})

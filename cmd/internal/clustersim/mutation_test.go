@@ -29,19 +29,19 @@ import (
 type mutation string
 
 const (
-	none             mutation = ""
-	ackBeforeFsync   mutation = "acknowledge before fsync"
-	staleReadIndex   mutation = "stale read index"
-	deposedRenewal   mutation = "renewal by a deposed leader"
-	resentProposal   mutation = "resent proposal"
-	halfInstalled    mutation = "half-installed snapshot"
-	droppedAtResync  mutation = "event dropped after an install"
-	alteredInArchive mutation = "value altered on its way into the archive"
-	staleKey         mutation = "objects encrypted to another key"
-	guessedTime      mutation = "unsure time guessed"
-	shortRetention   mutation = "retention cut to a quarter"
-	plaintextPart    mutation = "base uploaded without encryption"
-	stuckReadOnly    mutation = "uploads given up after a refusal"
+	none            mutation = ""
+	ackBeforeFsync  mutation = "acknowledge before fsync"
+	staleReadIndex  mutation = "stale read index"
+	deposedRenewal  mutation = "renewal by a deposed leader"
+	resentProposal  mutation = "resent proposal"
+	halfInstalled   mutation = "half-installed snapshot"
+	droppedAtResync mutation = "event dropped after an install"
+	alteredInBackup mutation = "value altered on its way into the archive"
+	staleKey        mutation = "objects encrypted to another key"
+	guessedTime     mutation = "unsure time guessed"
+	shortRetention  mutation = "retention cut to a quarter"
+	plaintextPart   mutation = "base uploaded without encryption"
+	stuckReadOnly   mutation = "uploads given up after a refusal"
 
 	unsyncedCommit    mutation = "database committed without a sync"
 	unconfirmedCommit mutation = "database committed without asking the WAL"
@@ -130,9 +130,9 @@ func (w *world) recoveredSnapshot(content []byte) []byte {
 
 // Read lets a mutated member archive a put with another value of the same length. Request IDs, revisions and checksums
 // stay valid, so only a comparison of states can notice.
-func (s archiveSource) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error) {
+func (s backupSource) Read(ctx context.Context, after, through proto.Index) ([]*raftpb.Entry, error) {
 	entries, err := s.Source.Read(ctx, after, through)
-	if s.p.w.bug != alteredInArchive {
+	if s.p.w.bug != alteredInBackup {
 		return entries, err
 	}
 	for i, e := range entries {
@@ -147,7 +147,7 @@ func (s archiveSource) Read(ctx context.Context, after, through proto.Index) ([]
 }
 
 // Policy lets a mutated member cut the other members' retentions, as it cuts its own.
-func (s archiveSource) Policy() backupactor.Policy {
+func (s backupSource) Policy() backupactor.Policy {
 	policy := s.Source.Policy()
 	for i := 0; s.p.w.bug == shortRetention && i < len(policy.OtherRetentions); i++ {
 		policy.OtherRetentions[i].Age /= 4
@@ -155,8 +155,8 @@ func (s archiveSource) Policy() backupactor.Policy {
 	return policy
 }
 
-// mutateArchive applies the mutations of the archive's settings and store.
-func (p *process) mutateArchive(cfg backupactor.Config) backupactor.Config {
+// mutateBackup applies the mutations of the archive's settings and store.
+func (p *process) mutateBackup(cfg backupactor.Config) backupactor.Config {
 	switch p.w.bug {
 	case staleKey:
 		for i, r := range cfg.Recipients {
@@ -178,7 +178,7 @@ type misnamedKey struct {
 func (k misnamedKey) String() string { return k.name }
 
 // restoreTime restores a true time. A mutated reader takes the last moment that an unsure one could mean.
-func (a *audit) restoreTime(r replay.Replayer, v *volume, t time.Duration) (continuous.Moment, error) {
+func (a *audit) restoreTime(r replay.Replayer, v *volume, t time.Duration) (continuous.RestorePoint, error) {
 	got, err := a.restoreExactly(r, a.chainsOf(v), replay.Target{Time: a.began.Add(t)}, a.path)
 	if unsure, ok := errors.AsType[*replay.UnsureError](err); ok && a.bug == guessedTime {
 		return unsure.High, nil

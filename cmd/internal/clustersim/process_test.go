@@ -102,8 +102,8 @@ type process struct {
 	// lastArrival is when the last message sent so far arrives.
 	lastArrival time.Duration
 	// placed is the number of transfers for placement that the checker has seen this process begin.
-	placed   float64
-	archiver archiver
+	placed       float64
+	backupWriter backupWriter
 	// searching is the member actor of a process that has started without data, with --initial-cluster-state=auto.
 	searching *lifecycle.Client
 	// storeFailedAt is when a call to the object store last failed.
@@ -176,11 +176,11 @@ func (p *process) main() {
 				w.panicked(reason, stack)
 			}
 		},
-		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, p.witness(m)} },
+		Machine: func(m raftactor.Machine) raftactor.Machine { return recorder{p, p.observeApplies(m)} },
 		Simulation: &node.Simulation{
-			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.founders),
-			Transport: p, AskLearner: p.askLearner, Expelled: p.expelled, InspectSnapshot: p.inspectSnapshot,
-			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Archive: p.wireArchive, Peer: p.answering,
+			Identity: raftactor.LogMeta{Member: p.ID, Cluster: 1}, Members: slices.Clone(w.initialMembers),
+			Transport: p, AskLearner: p.askLearner, FailStop: p.failStop, InspectSnapshot: p.inspectSnapshot,
+			Notify: p.wrapNotify, ReadIndex: w.wrapLeaseRound, Backup: p.wireBackup, Peer: p.reachable,
 			StoreConfig: p.limitStore, LeaseCheckpointInterval: w.mix.checkpointInterval, Compare: p.compareData,
 			Store: bucketClient{p},
 		},
@@ -238,31 +238,31 @@ func (p *process) propose(r *pb.InternalRaftRequest) (*proto.Result, error) {
 
 func (p *process) proposeFor(caller raftactor.Caller, r *pb.InternalRaftRequest) (result *proto.Result, err error) {
 	done := false
-	answer := actors.ReplyTo(func(value *proto.Result, failure error) {
+	response := actors.ReplyTo(func(value *proto.Result, failure error) {
 		result, err, done = value, failure, true
 		if p.damage != nil && errors.Is(err, storeactor.ErrStopped) {
 			err = raftactor.ErrStopped // a client gets the same error for both
 		}
 		p.checkTimeout(r, err)
-		p.checkCalmAnswer(r, err)
+		p.checkCalmResponse(r, err)
 		if e := p.w.applied[idOf(r)]; e != nil && errors.Is(err, e.err) && p.troupe.Store.State().Applied < e.index {
-			p.w.fail(truthfulAnswer, "%s answered entry %d before publishing it", p.Name, e.index)
+			p.w.fail(truthfulResponse, "%s answered entry %d before publishing it", p.Name, e.index)
 		}
 	})
 	send := p.proposeAndMaybeLeave
 	if caller != nil {
-		send = func(r *pb.InternalRaftRequest, answer actors.Reply[*proto.Result]) error {
-			return p.troupe.Raft.ProposeFor(caller, r, answer)
+		send = func(r *pb.InternalRaftRequest, response actors.Reply[*proto.Result]) error {
+			return p.troupe.Raft.ProposeFor(caller, r, response)
 		}
 	}
-	if refusal := send(r, answer); refusal != nil {
+	if refusal := send(r, response); refusal != nil {
 		return nil, refusal
 	}
 	p.await(func() bool { return done })
 	return result, err
 }
 
-func (p *process) expelled(err error) {
+func (p *process) failStop(err error) {
 	p.retire(err)
 	p.troupe.Member.Fail(err)
 }
@@ -448,7 +448,7 @@ type call struct {
 }
 
 // call runs a handler in p and reports whether it succeeded before the client gave up. The handler goes on regardless.
-func (p *process) call(name string, patience time.Duration, handler func() bool) (ok bool) {
+func (p *process) call(name string, timeout time.Duration, handler func() bool) (ok bool) {
 	w, client, released := p.w, p.w.current, false
 	if !p.serving || w.avoids(p) {
 		w.sleep(10 * time.Millisecond)
@@ -462,7 +462,7 @@ func (p *process) call(name string, patience time.Duration, handler func() bool)
 		}
 	}}
 	p.handle(c, func() { ok = p.serving && handler() })
-	cancel := w.clock.AfterFunc(patience, c.release)
+	cancel := w.clock.AfterFunc(timeout, c.release)
 	w.suspend()
 	cancel()
 	return ok

@@ -76,7 +76,7 @@ func (w *world) planDiskRun(plan diskPlan) {
 	if plan.extreme || plan.leader != full && plan.follower != full && w.oneIn(2) {
 		w.segmentBytes, w.cfg.SnapshotCount, r.worst, r.syncs = 1<<20, 10_000, w.requestTimeout()*2/5, 1
 	} else {
-		w.excuse(syncsShortened)
+		w.countException(syncsShortened)
 	}
 	if !plan.extreme {
 		r.worst -= w.upTo(r.worst / 2)
@@ -136,7 +136,7 @@ func (m *member) works() bool { return m.fault == healthy || m.fault == slow }
 
 func (w *world) majorityWorks() bool {
 	broken := slices.DeleteFunc(w.processes(), func(p *process) bool { return p.works() })
-	return 2*len(broken) < len(w.founders)
+	return 2*len(broken) < len(w.initialMembers)
 }
 
 // probe writes and reads through one member. With a working majority, a working member fails no request.
@@ -150,10 +150,10 @@ func (w *world) probe(p *process) {
 		}
 		switch {
 		case !p.works():
-			w.excused(cannotServe, !ok)
+			w.allowsException(cannotServe, !ok)
 		case !w.majorityWorks():
-			w.excused(noMajority, !ok)
-		case !ok && !w.excused(successorHangs, kind == "write" && began < w.disks.retryAt):
+			w.allowsException(noMajority, !ok)
+		case !ok && !w.allowsException(successorHangs, kind == "write" && began < w.disks.retryAt):
 			w.fail(progress, "%s: a %s through %s failed after %v%s", w.disks.name, kind, p.Name, w.now()-began,
 				w.describe())
 		case w.now()-began > 2*w.cfg.Election:
@@ -187,7 +187,7 @@ func (w *world) checkHandOver(from, to *member) {
 	case from.fault == slow && time.Duration(r.syncs)*(r.worst+w.syncTime) < 2*w.cfg.Election-2*w.cfg.Heartbeat:
 		w.fail(leadershipSettles, "%s: %s lost leadership with syncs of only %v", r.name, from.Name, r.worst)
 	case to.brokenAt != 0 && w.now() > to.brokenAt+noticeElections*w.cfg.Election &&
-		!w.excused(successorHangs, w.successorHung(from, to)):
+		!w.allowsException(successorHangs, w.successorHung(from, to)):
 		w.fail(leadershipSettles, "%s: %s was elected, %s since %v", r.name, to.Name, to.fault, to.brokenAt)
 	case r.elections > faults+1:
 		w.fail(leadershipSettles, "%s: %d elections for %d bad disks", r.name, r.elections, faults)
@@ -232,13 +232,14 @@ func (w *world) checkSettled(kept *lease) {
 	p := w.leader()
 	// A leader whose disk has just broken has the request timeout to hand over, during which nobody may lead.
 	overdue := p.brokenAt != 0 && w.now() > p.brokenAt+w.requestTimeout() &&
-		!w.excused(successorHangs, w.now() < w.disks.retryAt)
-	if w.majorityWorks() && (p.brokenAt == 0 && !p.leads() || overdue) && !w.excused(slowHandOver, w.handsOverSlowly()) {
+		!w.allowsException(successorHangs, w.now() < w.disks.retryAt)
+	if w.majorityWorks() && (p.brokenAt == 0 && !p.leads() || overdue) &&
+		!w.allowsException(slowHandOver, w.handsOverSlowly()) {
 		w.fail(leadershipSettles, "%s: no working member leads%s", w.disks.name, w.describe())
 	}
 	// Renewals write nothing, so full disks do not stop them.
 	hangs := w.disks.leader == hung || w.disks.follower == hung
-	if kept.ended != 0 && !w.excused(noMajority, hangs && !w.majorityWorks()) {
+	if kept.ended != 0 && !w.allowsException(noMajority, hangs && !w.majorityWorks()) {
 		w.fail(progress, "%s: a lease that was being renewed ended at %v", w.disks.name, kept.ended)
 	}
 }

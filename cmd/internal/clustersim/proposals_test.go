@@ -34,19 +34,21 @@ func newProposalWatch() proposalWatch {
 		callers: map[uint64]*leavingCaller{}}
 }
 
-// witness shows the proposal checker what raft hands to the store.
-type witness struct {
+// applyObserver shows the proposal checker what raft hands to the store.
+type applyObserver struct {
 	p     *process
 	store raftactor.Machine
 }
 
-func (p *process) witness(store raftactor.Machine) raftactor.Machine { return witness{p, store} }
+func (p *process) observeApplies(store raftactor.Machine) raftactor.Machine {
+	return applyObserver{p, store}
+}
 
-func (v witness) Install(install *proto.Install) error {
+func (v applyObserver) Install(install *proto.Install) error {
 	return v.store.Install(install)
 }
 
-func (v witness) Apply(b *proto.Batch) error {
+func (v applyObserver) Apply(b *proto.Batch) error {
 	seen := &v.p.proposals
 	for i := range b.Commands {
 		c := &b.Commands[i]
@@ -92,9 +94,9 @@ func (p *process) checkTimeout(r *pb.InternalRaftRequest, err error) {
 	attempt := max(forwardedIn, seen.ledIn)
 	switch {
 	case seen.offers > 0:
-		w.excuse(hiddenBySnapshot)
+		w.countException(hiddenBySnapshot)
 	case p.old || w.failovers != nil && w.failovers.oldTerms[forwardedIn]:
-		w.excuse(olderVersion)
+		w.countException(olderVersion)
 	case attempt != 0 && attempt < seen.appliedTerm:
 		w.fail(lostRepeated, "%s answered %q to %v of term %d, and has applied term %d", p.Name, err, r, attempt,
 			seen.appliedTerm)

@@ -30,16 +30,16 @@ func simulateRemoval(t *testing.T, seed uint64, bug mutation) *world {
 	w.cfg.StrictReconfigCheck = false
 	w.cfg.Election = 2 * removalGrace // or the removed member would still be there to vote
 	w.learner.Role = proto.LearnerManual
-	w.found(2 + 2*int(seed%2))
+	w.bootstrap(2 + 2*int(seed%2))
 	return w.play(w.removeLeaderInABreak)
 }
 
 func (w *world) removeLeaderInABreak() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.sleep(w.cfg.Election)
 	w.awaitCommonLeader()
 	leader, term := w.leader(), w.highestTerm
-	if len(w.founders) == 4 {
+	if len(w.initialMembers) == 4 {
 		w.members[leader.ID%4].process.exit(true, time.Hour)
 	}
 	leader.loseCommitOfChange()

@@ -18,13 +18,13 @@ import (
 // restoreInto takes a backup of the running cluster, destroys the cluster, and restores the members of another from
 // the backup. The model, the leases and the clients' history carry over.
 func (w *world) restoreInto(size int) {
-	w.count[fmt.Sprintf("restore of %d into %d members", len(w.founders), size)]++
+	w.count[fmt.Sprintf("restore of %d into %d members", len(w.initialMembers), size)]++
 	p := w.leader()
 	for range 3 {
 		w.require("a write before the backup", func() bool { return w.writeRegisters(p, "root", w.newPut()) })
 	}
 	if w.cfg.Archive.URL != "" {
-		w.awaitArchive()
+		w.awaitBackup()
 	}
 	w.require("a lease before the backup", func() bool { return w.grant(p, 2) != nil })
 	backup, state := p.backup(), w.head().model
@@ -33,15 +33,15 @@ func (w *world) restoreInto(size int) {
 		old.exit(true, 0)
 	}
 	w.sleep(time.Second)
-	w.archive.earlier, w.archive.earlierSeries = w.log, slices.Clone(w.archive.series)
-	w.found(size)
+	w.backup.earlier, w.backup.earlierSeries = w.log, slices.Clone(w.backup.series)
+	w.bootstrap(size)
 	w.changeSettingsAtRestore()
 	for range size {
 		w.log = append(w.log, &entry{model: state, appliedAt: w.tick(), time: w.now(), before: w.membership(),
 			after: w.membership()})
 	}
 	for _, m := range w.members[:size] {
-		if err := m.restore(backup, raftactor.LogMeta{Member: m.ID, Cluster: 1}, w.founders); err != nil {
+		if err := m.restore(backup, raftactor.LogMeta{Member: m.ID, Cluster: 1}, w.initialMembers); err != nil {
 			w.fail(noFailStop, "%s cannot be restored: %v", m.Name, err)
 		}
 	}

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	logsUnmixed  invariant = "members apply the same entries, also if a term has had two leaders"
-	rivalIsAlone invariant = "the first leader of a term that was won twice answers no stale read"
+	logsUnmixed            invariant = "members apply the same entries, also if a term has had two leaders"
+	duplicateLeaderIsAlone invariant = "the first leader of a term that was won twice answers no stale read"
 
 	majorityStays invariant = "an outdated member does not make the majority exit"
 
@@ -37,7 +37,7 @@ func simulateReusedTerm(t *testing.T, seed uint64, bug mutation) *world {
 	w.learner.Role = proto.LearnerManual
 	w.cfg.SnapshotCount *= uint64(pick(w, 1, 100)) // the entries come from the WAL or from memory
 	w.strangers = &strangerRun{revisions: map[proto.Index]proto.Revision{}}
-	w.found(3)
+	w.bootstrap(3)
 	return w.play(w.forgetAVote)
 }
 
@@ -118,7 +118,7 @@ func (w *world) meetAgain(first *member, term proto.Term, majority []*member) {
 		return exited() || first.retired || first.process.serving && first.revision() == majority[0].revision()
 	})
 	if exited() {
-		if !w.excused(outdatedElected, back.elected) {
+		if !w.allowsException(outdatedElected, back.elected) {
 			w.fail(majorityStays, "a member of the majority has exited%s", w.describe())
 		}
 		return
@@ -179,7 +179,7 @@ func (w *world) copyDirectory(m *member) dataDirectory {
 
 func (p *process) readAtLeast(acknowledged proto.Index) {
 	if index, err := ask(p, p.troupe.Raft.ReadIndexTo); err == nil && index < acknowledged {
-		p.w.fail(rivalIsAlone, "%s reads at entry %d after entry %d", p.Name, index, acknowledged)
+		p.w.fail(duplicateLeaderIsAlone, "%s reads at entry %d after entry %d", p.Name, index, acknowledged)
 	}
 }
 

@@ -100,7 +100,7 @@ func (s suite) run(t *testing.T) map[string]int {
 			t.Logf("%8d %s", total[event], event)
 		}
 	}
-	logExcuses(t, total)
+	logExceptions(t, total)
 	if s.mustCover() && len(missing()) > 0 {
 		t.Errorf("no seed exercised %q", missing())
 	}

@@ -25,7 +25,7 @@ func simulateSettings(t *testing.T, seed uint64, bug mutation) *world {
 	if seed%3 == 0 {
 		size, w.restoredSize = 3, size
 	}
-	w.configureArchive(seed)
+	w.configureBackup(seed)
 	w.planBackupRun(settingsPlan)
 	w.backups.flags.keys = w.drawKeys()
 	w.backups.authority = newAuthority(t.TempDir())

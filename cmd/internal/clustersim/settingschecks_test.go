@@ -32,7 +32,7 @@ func (w *world) settingsAfter(before sharedSettings, c *proto.Command) sharedSet
 	}
 	s := before
 	s.flags = map[proto.MemberID]*backupFlags{}
-	for _, m := range w.founders {
+	for _, m := range w.initialMembers {
 		s.flags[m.ID] = nil
 	}
 	if before.flags != nil {
@@ -119,7 +119,7 @@ func headerOf(object []byte) (h continuous.Header) {
 // ones. While none are in force, a member with keys must use its own. Other checkers verify that a header names the
 // true keys.
 func (p *process) checkBackupKeys(object []byte) {
-	w, h, own := p.w, headerOf(object), p.archiver.flags.keys
+	w, h, own := p.w, headerOf(object), p.backupWriter.flags.keys
 	var last proto.Index
 	switch {
 	case w.backups == nil || p.retired || w.isEarlier(h.Series):
@@ -158,7 +158,7 @@ func (s sharedSettings) anyKeys() bool {
 // expiredUntil returns the latest time whose state has ever been older than the longest retention then, counting a
 // member's own. It is 0 if there is none.
 func (p *process) expiredUntil() (until time.Duration, retentions string) {
-	w, own := p.w, p.archiver.flags.retention
+	w, own := p.w, p.backupWriter.flags.retention
 	end := w.now()
 	for _, e := range slices.Backward(w.log) {
 		longest := own

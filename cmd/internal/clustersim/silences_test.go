@@ -41,12 +41,12 @@ func simulateSilencesOf(t *testing.T, seed uint64, bug mutation, percent time.Du
 	if seed%3 == 0 {
 		size = 5
 	}
-	w.found(size)
+	w.bootstrap(size)
 	for _, m := range w.members {
 		m.watchers = nil
 	}
 	return w.play(func() {
-		w.startFounders()
+		w.startInitialMembers()
 		if seed%2 == 0 {
 			w.failAndHeal()
 		} else {
@@ -105,7 +105,7 @@ func (w *world) requireSuccessor(within time.Duration, event string) {
 // keep the dead lease. TestShortCuts bounds the share of such runs.
 func (w *world) silenceLeaders(percent time.Duration, cut bool) {
 	w.failovers.calm, w.faulty = true, true
-	dead := w.grantPatiently()
+	dead := w.grantUnrenewed()
 	if !cut {
 		w.spawn(nil, w.writeWithoutWaiting)
 	}
@@ -123,11 +123,11 @@ func (w *world) silenceLeaders(percent time.Duration, cut bool) {
 		w.count["dead lease ended"]++
 	}
 	elections := len(w.leaders) - before
-	if dead.ended == 0 && !w.excused(recurringCuts, cut) {
+	if dead.ended == 0 && !w.allowsException(recurringCuts, cut) {
 		w.fail(silencesEnd, "pauses of %d%% have kept a dead lease", percent)
 	}
 	if cut || percent > 175 {
-		w.excused(longSilences, elections > 2)
+		w.allowsException(longSilences, elections > 2)
 		return
 	}
 	if elections > 2 {
@@ -137,8 +137,8 @@ func (w *world) silenceLeaders(percent time.Duration, cut bool) {
 	w.requireSuccessor(w.cfg.Election/2, "patient members replace a dead leader")
 }
 
-// grantPatiently returns a lease that nobody will renew.
-func (w *world) grantPatiently() (l *lease) {
+// grantUnrenewed returns a lease that nobody will renew.
+func (w *world) grantUnrenewed() (l *lease) {
 	for range 10 {
 		if l = w.grant(w.leader(), deadLeaseSeconds); l != nil {
 			return l

@@ -20,7 +20,7 @@ func simulateSmallLearner(t *testing.T, seed uint64, bug mutation) *world {
 	w := newWorld(t, seed, 0x51, bug)
 	w.failovers = &failoverRun{oldTerms: map[proto.Term]bool{}}
 	w.learner = node.LearnerConfig{Role: proto.LearnerAuto, PromoteAfter: w.cfg.Election}
-	w.found(3)
+	w.bootstrap(3)
 	for _, m := range w.members {
 		m.watchers = nil
 	}
@@ -28,8 +28,8 @@ func simulateSmallLearner(t *testing.T, seed uint64, bug mutation) *world {
 }
 
 func (w *world) joinWithSmallQuota() {
-	w.startFounders()
-	learner := w.members[len(w.founders)]
+	w.startInitialMembers()
+	learner := w.members[len(w.initialMembers)]
 	learner.quotaBytes, learner.knowsNoSize = 1, w.oneIn(2)
 	added := learner.Member
 	added.Name, added.IsLearner = "", true

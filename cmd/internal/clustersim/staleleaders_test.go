@@ -28,7 +28,7 @@ func simulateStaleLeaders(t *testing.T, seed uint64, bug mutation) *world {
 	if seed%2 == 0 {
 		size = 5
 	}
-	w.found(size)
+	w.bootstrap(size)
 	for _, m := range w.members {
 		m.watchers = nil
 	}
@@ -36,7 +36,7 @@ func simulateStaleLeaders(t *testing.T, seed uint64, bug mutation) *world {
 }
 
 func (w *world) replaceLeadersUnderReads() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.faulty = true
 	w.spawn(nil, w.writeAndReadBack)
 	if w.oneIn(3) {

@@ -20,10 +20,10 @@ import (
 )
 
 const (
-	slipNeverServes invariant = "a member does not serve after a slip that its peers or its archive can show"
-	soundStays      invariant = "a member whose operator has done nothing wrong neither exits nor is refused"
-	remedyWorks     invariant = "a member serves once the cause of its refusal is gone"
-	restartAsksNone invariant = "an ordinary restart asks no peer before raft runs"
+	operatorErrorNeverServes invariant = "a member does not serve after a slip that its peers or its archive can show"
+	soundStays               invariant = "a member whose operator has done nothing wrong neither exits nor is refused"
+	remedyWorks              invariant = "a member serves once the cause of its refusal is gone"
+	restartAsksNone          invariant = "an ordinary restart asks no peer before raft runs"
 
 	// tokensMax bounds the tokens of a run. A member that was added has the ID of addedToken.
 	tokensMax  = 4
@@ -47,9 +47,9 @@ type startHost struct {
 	force       bool
 	// version is what it tells a starting peer.
 	version string
-	// slip, unless "", is why it must not serve. mayExit allows exits without forbidding that.
-	slip    string
-	mayExit bool
+	// operatorError, unless "", is why it must not serve. mayExit allows exits without forbidding that.
+	operatorError string
+	mayExit       bool
 	// ordinary says that nothing about its files or flags needs the peers' word.
 	ordinary bool
 	// held counts its exits, refusals and postponements.
@@ -101,10 +101,10 @@ func (p *process) mainWithFlags() {
 		Log: w.logger(p.Name), Clock: p, Dispatcher: p, Disk: slowDisk{p.disk, p}, OpenFile: p.reopenDatabase,
 		Random: w.random.Float64, Fatal: func(_ string, reason any, stack []byte) { w.panicked(reason, stack) },
 		Simulation: &node.Simulation{
-			Identity: identity, Members: members, Peer: p.answeringAtStart, Compare: p.compareUnlessOpaque,
+			Identity: identity, Members: members, Peer: p.reachableAtStart, Compare: p.compareUnlessOpaque,
 			PeerVersion: func(url string) string { return w.flagsOf(w.machineAt(url)).version },
 			Transport:   p, AskLearner: p.askLearner, InspectSnapshot: p.inspectSnapshot, ReadIndex: w.wrapLeaseRound,
-			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Archive: p.wireArchive, Store: bucketClient{p},
+			Notify: func(n storeactor.Notify) storeactor.Notify { return n }, Backup: p.wireBackup, Store: bucketClient{p},
 			Waits: true,
 			Searching: func(c *lifecycle.Client) { // nothing else delays a start here
 				p.searching = c
@@ -119,8 +119,8 @@ func (p *process) mainWithFlags() {
 	}
 	p.troupe = troupe
 	troupe.Member.Begin(p)
-	if p.serving = troupe.Member.AwaitServing(context.Background()) && !p.drained; p.serving && h.slip != "" {
-		w.fail(slipNeverServes, "%s serves, although %s", p.Name, h.slip)
+	if p.serving = troupe.Member.AwaitServing(context.Background()) && !p.drained; p.serving && h.operatorError != "" {
+		w.fail(operatorErrorNeverServes, "%s serves, although %s", p.Name, h.operatorError)
 	}
 	failure := troupe.Member.AwaitStopped(context.Background()).Failure
 	if !p.signalled {
@@ -138,26 +138,26 @@ func (p *process) endRun(event string, cause error) {
 	w, h := p.w, p.w.flagsOf(p.member)
 	w.note(event, p.member)
 	w.logf("%s: %v", p.Name, cause)
-	if h.held++; h.slip == "" && !h.mayExit {
+	if h.held++; h.operatorError == "" && !h.mayExit {
 		w.fail(soundStays, "%s: %s: %v", p.Name, event, cause)
 	}
 	p.exit(false, w.upTo(time.Second))
 }
 
-func (p *process) answeringAtStart(peerURL string) *node.Troupe {
+func (p *process) reachableAtStart(peerURL string) *node.Troupe {
 	if p.troupe == nil && p.w.flagsOf(p.member).ordinary {
 		p.w.fail(restartAsksNone, "%s asks %s", p.Name, peerURL)
 	}
-	return p.answering(peerURL)
+	return p.reachable(peerURL)
 }
 
 func (p *process) compareUnlessOpaque(ctx context.Context, to proto.Member, q peerapi.DataQuestion) (
-	peerapi.DataAnswer, error) {
+	peerapi.DataResponse, error) {
 	if !p.w.starts.opaque {
 		return p.compareData(ctx, to, q)
 	}
 	p.w.sleep(p.w.upTo(p.w.latency))
-	return peerapi.DataAnswer{}, peerapi.ErrCannotCompare
+	return peerapi.DataResponse{}, peerapi.ErrCannotCompare
 }
 
 // insist repeats a request at a member until it is acknowledged, or refused for the reason that it has been applied.
@@ -263,10 +263,10 @@ func (w *world) trouble(p *process) {
 
 // forbid starts machines that have slipped, crashes them now and then, and switches them off again. Their peers stay
 // undisturbed, because a peer that does not answer keeps no member down.
-func (w *world) forbid(slip string, machines ...*member) {
+func (w *world) forbid(operatorError string, machines ...*member) {
 	for _, m := range machines {
 		h := w.flagsOf(m)
-		h.slip = slip
+		h.operatorError = operatorError
 		h.held = 0
 	}
 	w.switchOn(machines...)
@@ -279,8 +279,8 @@ func (w *world) forbid(slip string, machines ...*member) {
 	w.sleep(8 * w.cfg.Election)
 	w.switchOff(machines...)
 	for _, m := range machines {
-		if w.flagsOf(m).slip = ""; w.flagsOf(m).held > 0 {
-			w.note("held back: "+slip, m)
+		if w.flagsOf(m).operatorError = ""; w.flagsOf(m).held > 0 {
+			w.note("held back: "+operatorError, m)
 		}
 	}
 }

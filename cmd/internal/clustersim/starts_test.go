@@ -18,33 +18,36 @@ import (
 
 // The slips of startStories.
 const (
-	slipWiped       = "it has lost its volume"
-	slipPairWiped   = "an earlier cluster lists it"
-	slipAdded       = "it was added, and has the flags of a founder"
-	slipRanAlone    = "it has run alone before it got its list"
-	slipEachAlone   = "another listed member is a cluster of one too"
-	slipOnlyOne     = "the others were not restored"
-	slipRestoredOne = "it was restored alone beside its cluster"
-	slipForced      = "it is forced beside a quorum"
-	slipFlagLeft    = "its flag was left in"
-	slipOldEtcd     = "its peers run etcd 3.4"
-	slipArchived    = "its archive holds its cluster"
-	slipUsers       = "its backup has other users"
+	operatorErrorWiped       = "it has lost its volume"
+	operatorErrorPairWiped   = "an earlier cluster lists it"
+	operatorErrorAdded       = "it was added, and has the flags of a founder"
+	operatorErrorRanAlone    = "it has run alone before it got its list"
+	operatorErrorEachAlone   = "another listed member is a cluster of one too"
+	operatorErrorOnlyOne     = "the others were not restored"
+	operatorErrorRestoredOne = "it was restored alone beside its cluster"
+	operatorErrorForced      = "it is forced beside a quorum"
+	operatorErrorFlagLeft    = "its flag was left in"
+	operatorErrorOldEtcd     = "its peers run etcd 3.4"
+	operatorErrorBackedUp    = "its archive holds its cluster"
+	operatorErrorUsers       = "its backup has other users"
 )
 
 // startStories each tell of a slip and its remedy, or of a recovery that looks like one. They take turns.
 var startStories = []func(*world){
-	(*world).wipeAFounder, (*world).foundAgainHostByHost, (*world).startAnAddedMemberAsNew, (*world).runAloneFirst,
+	(*world).wipeAnInitialMember, (*world).bootstrapAgainHostByHost, (*world).startAnAddedMemberAsNew,
+	(*world).runAloneFirst,
 	(*world).restoreEachAlone, (*world).restoreOnlyOne, (*world).restoreBesideOldMachines, (*world).forceBesideAQuorum,
-	(*world).leaveTheFlagIn, (*world).moveFromOldEtcd, (*world).loseAllBesideTheArchive, (*world).restoreOtherUsers,
+	(*world).leaveTheFlagIn, (*world).moveFromOldEtcd, (*world).loseAllBesideTheBackup, (*world).restoreOtherUsers,
 	(*world).returnAfterAReplacement,
 }
 
 var startSuite = suite{simulate: simulateStart, seeds: 52, coverage: []string{
-	"held back: " + slipWiped, "held back: " + slipPairWiped, "held back: " + slipAdded, "held back: " + slipRanAlone,
-	"held back: " + slipEachAlone, "held back: " + slipOnlyOne, "held back: " + slipRestoredOne,
-	"held back: " + slipForced, "held back: " + slipFlagLeft, "held back: " + slipOldEtcd, "held back: " + slipArchived,
-	"held back: " + slipUsers, "founding postponed", "old machines return with the same IDs",
+	"held back: " + operatorErrorWiped, "held back: " + operatorErrorPairWiped, "held back: " + operatorErrorAdded,
+	"held back: " + operatorErrorRanAlone,
+	"held back: " + operatorErrorEachAlone, "held back: " + operatorErrorOnlyOne, "held back: " + operatorErrorRestoredOne,
+	"held back: " + operatorErrorForced, "held back: " + operatorErrorFlagLeft, "held back: " + operatorErrorOldEtcd,
+	"held back: " + operatorErrorBackedUp,
+	"held back: " + operatorErrorUsers, "founding postponed", "old machines return with the same IDs",
 	"old machines return with another cluster ID", "restored member is past a snapshot", "old machines outvote a restore",
 	"users change before the late start", "a copy is forced", "a founder comes after the first backup",
 }}
@@ -62,7 +65,7 @@ func simulateStart(t *testing.T, seed uint64, bug mutation) *world {
 	w.strangers = &strangerRun{}
 	w.forming = &formingRun{machines: map[proto.MemberID]*member{}}
 	w.starts = &startRun{hosts: map[*member]*startHost{}, acknowledged: map[proto.ClusterID]int64{}}
-	w.found(4)
+	w.bootstrap(4)
 	for _, m := range w.members {
 		m.PeerURLs = []string{fmt.Sprintf("http://192.0.2.%d:2380", m.ID)} // so that a sole voter listens
 		m.refounded = true
@@ -148,16 +151,16 @@ func (w *world) join(m *member) {
 	w.settle(remedyWorks, w.flagsOf(m).list...)
 }
 
-func (w *world) wipeAFounder() {
+func (w *world) wipeAnInitialMember() {
 	w.starts.opaque = !w.oneIn(4)
 	m, others := w.runCluster(w.members[:3]...)
 	w.replaceDisks(m)
 	w.reboot(others...)
-	w.forbid(slipWiped, m)
+	w.forbid(operatorErrorWiped, m)
 	w.settle(liveness, others...)
 }
 
-func (w *world) foundAgainHostByHost() {
+func (w *world) bootstrapAgainHostByHost() {
 	all := w.members[:3]
 	survivor, pair := w.runCluster(all...)
 	if w.oneIn(2) { // as after a restore, the flags give other IDs than the cluster has
@@ -165,7 +168,7 @@ func (w *world) foundAgainHostByHost() {
 		for _, m := range pair {
 			w.flagsOf(m).token = 2
 		}
-		w.forbid(slipPairWiped, pair...)
+		w.forbid(operatorErrorPairWiped, pair...)
 		w.silenceTheSurvivor(survivor, pair)
 	}
 	w.amongFaults(func() {
@@ -182,7 +185,7 @@ func (w *world) foundAgainHostByHost() {
 // silenceTheSurvivor reboots the only member with data, slowly, while the wiped ones wait.
 func (w *world) silenceTheSurvivor(survivor *member, wiped []*member) {
 	for _, m := range wiped {
-		w.flagsOf(m).slip = slipPairWiped
+		w.flagsOf(m).operatorError = operatorErrorPairWiped
 	}
 	w.switchOn(wiped...)
 	w.sleep(w.cfg.Election)
@@ -190,17 +193,17 @@ func (w *world) silenceTheSurvivor(survivor *member, wiped []*member) {
 	w.sleep(w.upTo(20 * time.Second))
 	w.switchOff(wiped...)
 	for _, m := range wiped {
-		w.flagsOf(m).slip = ""
+		w.flagsOf(m).operatorError = ""
 	}
 	w.switchOn(survivor)
 }
 
 func (w *world) startAnAddedMemberAsNew() {
-	founders, m := w.members[:2], w.members[2]
-	w.runCluster(founders...)
-	w.addVoter(m, founders...)
-	w.settle(liveness, founders...)
-	w.forbid(slipAdded, m)
+	initialMembers, m := w.members[:2], w.members[2]
+	w.runCluster(initialMembers...)
+	w.addVoter(m, initialMembers...)
+	w.settle(liveness, initialMembers...)
+	w.forbid(operatorErrorAdded, m)
 	w.join(m)
 }
 
@@ -220,7 +223,7 @@ func (w *world) runAloneFirst() {
 		w.switchOn(others...)
 		w.settle(liveness, others...)
 	}
-	w.forbid(slipRanAlone, m)
+	w.forbid(operatorErrorRanAlone, m)
 	h.state = "new"
 	w.replaceDisks(m)
 	w.amongFaults(func() { w.switchOn(h.list...) })
@@ -236,7 +239,7 @@ func (w *world) restoreEachAlone() {
 	}
 	w.switchOn(first)
 	w.settle(liveness, first)
-	w.forbid(slipEachAlone, others...)
+	w.forbid(operatorErrorEachAlone, others...)
 	w.restoreAll(backup, all...)
 }
 
@@ -260,14 +263,14 @@ func (w *world) restoreOnlyOne() {
 	w.restoreAs(all, backup, m)
 	if !early {
 		w.reboot(others...)
-		w.forbid(slipOnlyOne, m)
+		w.forbid(operatorErrorOnlyOne, m)
 		w.restoreAll(backup, others...)
 		return
 	}
 	// The others are down when it starts, so only the comparison can stop it.
 	w.switchOff(others...)
 	h := w.flagsOf(m)
-	h.slip = slipOnlyOne
+	h.operatorError = operatorErrorOnlyOne
 	w.switchOn(m)
 	w.require(m.Name+" runs", func() bool { return m.process.troupe != nil })
 	w.switchOn(others...)
@@ -275,7 +278,7 @@ func (w *world) restoreOnlyOne() {
 	w.require(m.Name+" exits", func() bool { return h.held >= exits })
 	w.note("old machines outvote a restore", m)
 	w.switchOff(m)
-	h.slip = ""
+	h.operatorError = ""
 	w.restoreAll(backup, others...)
 }
 
@@ -298,7 +301,7 @@ func (w *world) restoreBesideOldMachines() {
 	h.list = []*member{m}
 	if w.oneIn(3) {
 		w.settle(liveness, old...)
-		w.forbid(slipRestoredOne, m)
+		w.forbid(operatorErrorRestoredOne, m)
 	}
 	w.switchOff(old...)
 	delete(w.starts.acknowledged, 1<<8|1<<m.ID)
@@ -334,7 +337,7 @@ func (w *world) forceBesideAQuorum() {
 	w.sleep(3 * w.cfg.Election)
 	w.settle(liveness, others...)
 	w.flagsOf(m).force = true
-	w.forbid(slipForced, m)
+	w.forbid(operatorErrorForced, m)
 	w.flagsOf(m).force = false
 	w.switchOn(m)
 	w.settle(remedyWorks, w.members[:3]...)
@@ -356,7 +359,7 @@ func (w *world) leaveTheFlagIn() {
 	w.join(second)
 	w.shutDown(m)
 	w.sleep(3 * w.cfg.Election)
-	w.forbid(slipFlagLeft, m)
+	w.forbid(operatorErrorFlagLeft, m)
 
 	copyTree(m.disk, elsewhere.disk, dataDir)
 	elsewhere.mount(dataDirectory{elsewhere.disk, imageOf(m.database.Kill()), nil, nil, nil})
@@ -382,14 +385,14 @@ func (w *world) moveFromOldEtcd() {
 	w.switchOn(others...)
 	w.settle(remedyWorks, others...)
 	w.flagsOf(others[0]).version = "3.4.30"
-	w.forbid(slipOldEtcd, m)
+	w.forbid(operatorErrorOldEtcd, m)
 	w.flagsOf(others[0]).version = node.CompatibleVersion
 	w.switchOn(m)
 	w.settle(remedyWorks, all...)
 }
 
-func (w *world) loseAllBesideTheArchive() {
-	w.configureArchive(0)
+func (w *world) loseAllBesideTheBackup() {
+	w.configureBackup(0)
 	all := w.members[:pick(w, 1, 3)]
 	for _, m := range all {
 		w.flagsOf(m).list = all
@@ -397,14 +400,14 @@ func (w *world) loseAllBesideTheArchive() {
 	early := all[:len(all)/2+1]
 	w.switchOn(early...)
 	w.settle(liveness, early...)
-	w.require("the first backup", func() bool { return len(w.archive.chains) > 0 })
+	w.require("the first backup", func() bool { return len(w.backup.chains) > 0 })
 	if late := all[len(early):]; len(late) > 0 {
 		w.note("a founder comes after the first backup", late[0])
 		w.amongFaults(func() { w.switchOn(late...) })
 		w.settle(remedyWorks, all...)
 	}
 	w.replaceDisks(all...)
-	w.forbid(slipArchived, all...)
+	w.forbid(operatorErrorBackedUp, all...)
 	for _, m := range all {
 		w.flagsOf(m).token = 2
 	}
@@ -441,10 +444,10 @@ func (w *world) restoreOtherUsers() {
 	}
 	w.restoreAs(all, earlier, m)
 	h := w.flagsOf(m)
-	h.slip = slipUsers
+	h.operatorError = operatorErrorUsers
 	w.switchOn(m)
 	w.require(m.Name+" exits", func() bool { return h.held > 0 })
-	w.forbid(slipUsers, m)
+	w.forbid(operatorErrorUsers, m)
 	w.settle(liveness, others...)
 }
 

@@ -50,7 +50,7 @@ func simulateStrangers(t *testing.T, seed uint64, bug mutation) *world {
 	w.mix.resizes = true
 	w.learner.Role = proto.LearnerManual
 	w.strangers = &strangerRun{restored: w.oneIn(3), calm: w.oneIn(2)}
-	w.found(pick(w, 3, 3, 5))
+	w.bootstrap(pick(w, 3, 3, 5))
 	return w.play(w.meetStrangers)
 }
 
@@ -58,11 +58,11 @@ func (w *world) meetStrangers() {
 	r := w.strangers
 	switch {
 	case !r.restored:
-		w.foundTwice()
+		w.bootstrapTwice()
 	case len(w.members) == 3 && w.oneIn(2):
 		w.wipeBesideALaggard()
 	case w.oneIn(3):
-		w.restoreBesideAFounder()
+		w.restoreBesideAnInitialMember()
 	default:
 		w.restoreFromTwoBackups()
 	}
@@ -102,8 +102,8 @@ func (w *world) chooseStrangers() (majority []*member) {
 	return all[count:]
 }
 
-// foundTwice lets a majority lose its disks and found the cluster again, while the others are away.
-func (w *world) foundTwice() {
+// bootstrapTwice lets a majority lose its disks and found the cluster again, while the others are away.
+func (w *world) bootstrapTwice() {
 	for _, m := range w.members {
 		m.refounded = true
 		w.start(m)
@@ -158,15 +158,15 @@ func (w *world) foundTwice() {
 
 // restoreFromTwoBackups gives the strangers an earlier backup than the others.
 func (w *world) restoreFromTwoBackups() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
 	earlier := w.leader().backup()
-	w.restoreInto(len(w.founders))
+	w.restoreInto(len(w.initialMembers))
 	majority := w.chooseStrangers()
 	for _, m := range w.strangers.members {
 		w.note("stranger has another backup", m)
 		w.newDisk(m)
-		check(m.restore(earlier, raftactor.LogMeta{Member: m.ID, Cluster: 1}, w.founders))
+		check(m.restore(earlier, raftactor.LogMeta{Member: m.ID, Cluster: 1}, w.initialMembers))
 		if w.oneIn(2) {
 			w.start(m)
 		}
@@ -181,15 +181,16 @@ func (w *world) restoreFromTwoBackups() {
 	}
 }
 
-// restoreBesideAFounder leaves the strangers out of a restore, so they found an empty cluster whose log begins like the
-// restored one. They meet the others only after those have gone on, when nothing but the count of revisions differs.
-func (w *world) restoreBesideAFounder() {
+// restoreBesideAnInitialMember leaves the strangers out of a restore, so they found an empty cluster whose log begins
+// like the restored one. They meet the others only after those have gone on, when nothing but the count of revisions
+// differs.
+func (w *world) restoreBesideAnInitialMember() {
 	const revisions = 200 // more than the run adds in entries that make none
-	w.startFounders()
+	w.startInitialMembers()
 	for range revisions {
 		w.require("a write", func() bool { return w.writeRegisters(w.leader(), "root", w.newPut()) })
 	}
-	w.restoreInto(len(w.founders))
+	w.restoreInto(len(w.initialMembers))
 	majority := w.chooseStrangers()
 	w.partition(majority, time.Hour)
 	for _, m := range w.strangers.members {
@@ -204,7 +205,7 @@ func (w *world) restoreBesideAFounder() {
 
 // wipeBesideALaggard starts a member on an empty disk, where it meets only one that lacks acknowledged writes.
 func (w *world) wipeBesideALaggard() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.requireOfAll("all know that all have run", func(p *process) bool {
 		return !slices.ContainsFunc(p.troupe.Membership().Members, func(m proto.Member) bool { return m.ClientURLs == nil })
 	})
@@ -277,12 +278,12 @@ func (p *process) checkStrangersKeptOut() {
 	w, r := p.w, p.w.strangers
 	for _, m := range r.members {
 		switch {
-		case r.restored || w.isRemoved(m.ID) || p.troupe.Compare.Standing(m.ID) != proto.PeerAdmitted:
+		case r.restored || w.isRemoved(m.ID) || p.troupe.Compare.DataStatus(m.ID) != proto.PeerAdmitted:
 		case m.process == nil || m.process.dead || m.process.troupe == nil: // it sends nothing
 		case r.calm:
 			w.fail(strangersKeptOut, "%s admits %s", p.Name, m.Name)
 		default:
-			w.excuse(strangerUnproved)
+			w.countException(strangerUnproved)
 			w.quorumLost = true
 		}
 	}

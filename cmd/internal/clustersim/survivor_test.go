@@ -19,15 +19,15 @@ func TestSurvivors(t *testing.T) { survivorSuite.run(t) }
 
 func simulateSurvivor(t *testing.T, seed uint64, bug mutation) *world {
 	w := newWorld(t, seed, 0x5a, bug)
-	w.found(3)
+	w.bootstrap(3)
 	return w.play(w.withdrawAndCrash)
 }
 
 // withdrawAndCrash stops all members after alice has lost her access, and starts the one that has acknowledged that.
 func (w *world) withdrawAndCrash() {
-	w.startFounders()
+	w.startInitialMembers()
 	w.setUpAuth()
-	survivor := w.members[w.random.IntN(len(w.founders))]
+	survivor := w.members[w.random.IntN(len(w.initialMembers))]
 	write := func(r *pb.InternalRaftRequest) {
 		if !w.writeAsRoot(survivor.process, r) {
 			w.fail(liveness, "%v failed before the first fault%s", r, w.describe())
@@ -65,7 +65,7 @@ func (w *world) withdrawAndCrash() {
 	default:
 		w.note("survivor waits", survivor)
 	}
-	for _, m := range w.members[:len(w.founders)] {
+	for _, m := range w.members[:len(w.initialMembers)] {
 		w.start(m)
 	}
 	w.heal()

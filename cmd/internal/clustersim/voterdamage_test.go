@@ -178,8 +178,8 @@ func (p *process) expects(err error) bool {
 		p.w.voters != nil && errors.Is(err, errFilesVanished)
 }
 
-// answering is Simulation.Peer.
-func (p *process) answering(peerURL string) *node.Troupe {
+// reachable is Simulation.Peer.
+func (p *process) reachable(peerURL string) *node.Troupe {
 	w := p.w
 	m := w.members[slices.IndexFunc(w.members, func(m *member) bool { return m.PeerURLs[0] == peerURL })]
 	w.sleep(w.upTo(2 * w.latency))

@@ -35,26 +35,26 @@ func simulateVoters(t *testing.T, seed uint64, bug mutation) *world {
 	w := newWorld(t, seed, 0xdb, bug)
 	w.voters = &voterRun{plot: voterPlots[seed%uint64(len(voterPlots))]}
 	w.cfg.Election, w.cfg.MaxWALs = 5*w.cfg.Heartbeat, 2<<w.random.IntN(4)
-	archives := w.oneIn(20)
-	if archives {
-		w.configureArchive(0)
+	backups := w.oneIn(20)
+	if backups {
+		w.configureBackup(0)
 	}
-	w.found([]int{3, 3, 5}[w.random.IntN(3)])
+	w.bootstrap([]int{3, 3, 5}[w.random.IntN(3)])
 	watchers := w.random.IntN(2)
 	for _, m := range w.members {
 		m.watchers = m.watchers[:watchers]
 	}
 	return w.play(func() {
 		w.damageVoters()
-		if archives {
-			w.awaitArchive()
+		if backups {
+			w.awaitBackup()
 		}
 	})
 }
 
 func (w *world) damageVoters() {
-	w.startFounders()
-	w.count[[]string{3: "3 members", 5: "5 members"}[len(w.founders)]]++
+	w.startInitialMembers()
+	w.count[[]string{3: "3 members", 5: "5 members"}[len(w.initialMembers)]]++
 	w.faulty = true
 	w.spawn(nil, func() { w.registerClient("root") })
 	for _, client := range []func(){w.lockClient, w.administrator, w.maintainer, w.replaceMember} {
@@ -65,9 +65,12 @@ func (w *world) damageVoters() {
 	if !w.oneIn(4) {
 		w.spawn(nil, w.disturb)
 	}
-	founders := slices.Clone(w.members[:len(w.founders)])
-	w.random.Shuffle(len(founders), func(i, j int) { founders[i], founders[j] = founders[j], founders[i] })
-	w.voters.plot(w, cast{damaged: founders[0], absent: founders[1 : 1+len(founders)/2]})
+	initialMembers := slices.Clone(w.members[:len(w.initialMembers)])
+	w.random.Shuffle(len(initialMembers), func(i, j int) {
+		initialMembers[i], initialMembers[j] = initialMembers[j],
+			initialMembers[i]
+	})
+	w.voters.plot(w, cast{damaged: initialMembers[0], absent: initialMembers[1 : 1+len(initialMembers)/2]})
 	w.heal()
 	w.requireQuorumRule()
 	w.requireRelief()
@@ -125,9 +128,9 @@ func (w *world) damageDuringAbsence(c cast) {
 	w.moveOn()
 }
 
-// loseSoundWitnesses leaves the newest entries on damaged members only.
-func (w *world) loseSoundWitnesses(c cast) {
-	witnesses := slices.DeleteFunc(slices.Clone(w.members[:len(w.founders)]), func(m *member) bool {
+// loseIntactCopies leaves the newest entries on damaged members only.
+func (w *world) loseIntactCopies(c cast) {
+	witnesses := slices.DeleteFunc(slices.Clone(w.members[:len(w.initialMembers)]), func(m *member) bool {
 		return m == c.damaged || slices.Contains(c.absent, m)
 	})
 	for i, m := range witnesses {
@@ -141,7 +144,7 @@ func (w *world) loseSoundWitnesses(c cast) {
 
 func (w *world) loseLeaderAfterAbsence(c cast) {
 	w.damageDuringAbsence(c)
-	w.loseSoundWitnesses(c)
+	w.loseIntactCopies(c)
 	w.bringBack(c.absent...)
 	w.sleep(w.upTo(6 * w.cfg.Election))
 }
@@ -156,7 +159,7 @@ func (w *world) returnSlowly(c cast) {
 	w.bringBack(c.absent...)
 	w.sleep(w.upTo(slow + 3*time.Second))
 	if w.oneIn(2) {
-		w.loseSoundWitnesses(c)
+		w.loseIntactCopies(c)
 	}
 }
 
@@ -175,7 +178,7 @@ func (w *world) leaveDamagedBehind(c cast) {
 		w.moveOn()
 	}
 	if w.oneIn(2) {
-		w.loseSoundWitnesses(c)
+		w.loseIntactCopies(c)
 		w.bringBack(c.absent...)
 	}
 }

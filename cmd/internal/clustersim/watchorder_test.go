@@ -25,9 +25,9 @@ func simulateWatchOrder(t *testing.T, seed uint64, bug mutation) *world {
 	w.cfg.Election = 5 * w.cfg.Heartbeat
 	w.cfg.PreVote = true
 	w.learner.Role = proto.LearnerManual
-	w.found(3)
+	w.bootstrap(3)
 	return w.play(func() {
-		w.startFounders()
+		w.startInitialMembers()
 		w.faulty = true
 		for range 4 {
 			w.spawn(nil, w.writeWithoutWaiting)

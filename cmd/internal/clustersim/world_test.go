@@ -55,19 +55,19 @@ type world struct {
 	forcing bool
 	// restoredSince says that a founder which starts again computes another cluster ID, as after a restore.
 	restoredSince bool
-	// secondFounding is the process in which such a founder has founded its cluster again.
-	secondFounding *process
+	// secondBootstrap is the process in which such a founder has founded its cluster again.
+	secondBootstrap *process
 	// crashes is nil unless the run is about the crashes of a single member.
 	crashes *crashRun
 	// roundTrip, less jitter, is added to the latency until slowNetworkUntil.
 	roundTrip, slowNetworkUntil time.Duration
 	priorities                  [machinesMax]int
 
-	archive bucket
+	backup bucket
 
-	founders []proto.Member
-	members  []*member // the founders and those that may join, by ID
-	links    [machinesMax][machinesMax]link
+	initialMembers []proto.Member
+	members        []*member // the founders and those that may join, by ID
+	links          [machinesMax][machinesMax]link
 	// faulty is set while faults are injected and clients work.
 	faulty bool
 	// quorumLost ends a run that has met the limit of removalUnlearnt.
@@ -143,7 +143,7 @@ func simulateCluster(t *testing.T, seed uint64, bug mutation) *world {
 		sizes := restoreSizes[seed/5%uint64(len(restoreSizes))]
 		size, w.restoredSize = sizes[0], sizes[1]
 	}
-	if w.configureArchive(seed); planned && isBackupSeed(seed) {
+	if w.configureBackup(seed); planned && isBackupSeed(seed) {
 		w.planBackupRun(backupPlans[seed/8%uint64(len(backupPlans))])
 	}
 	return w.playCluster(t, size)
@@ -151,7 +151,7 @@ func simulateCluster(t *testing.T, seed uint64, bug mutation) *world {
 
 // playCluster runs the scenario, and then checks the archive.
 func (w *world) playCluster(t *testing.T, size int) *world {
-	w.found(size)
+	w.bootstrap(size)
 	scratchDir := t.TempDir() // for the downloads of restores
 	defer w.close()
 	w.runTask(w.scenario)
@@ -159,7 +159,7 @@ func (w *world) playCluster(t *testing.T, size int) *world {
 		w.auditBackup(scratchDir)
 	}
 	if w.failure == nil && !w.quorumLost {
-		w.checkArchive(scratchDir)
+		w.checkBackup(scratchDir)
 	}
 	return w
 }
@@ -167,20 +167,20 @@ func (w *world) playCluster(t *testing.T, size int) *world {
 // restoreSizes are the numbers of members before and after a restore.
 var restoreSizes = [][2]int{{1, 3}, {3, 5}, {5, 3}}
 
-// found makes the machines of a new cluster.
-func (w *world) found(size int) {
-	w.members, w.founders = nil, nil
+// bootstrap makes the machines of a new cluster.
+func (w *world) bootstrap(size int) {
+	w.members, w.initialMembers = nil, nil
 	w.log = []*entry{{model: newModel()}}
 	w.leaders, w.highestTerm = map[proto.Term]*member{}, 0
 	w.raft = newRaftHistory()
 	w.published = 0
 	for range size {
-		w.founders = append(w.founders, w.addMember(false).Member)
+		w.initialMembers = append(w.initialMembers, w.addMember(false).Member)
 	}
 	if !w.mix.resizes {
 		w.addMember(true) // the spare
 	}
-	w.configurations = []*proto.Membership{{Members: w.founders}}
+	w.configurations = []*proto.Membership{{Members: w.initialMembers}}
 }
 
 // addMember makes the machine of a founder or a joiner.
@@ -217,15 +217,15 @@ func (w *world) configure(seed uint64) {
 
 // scenario is the main task of a run.
 func (w *world) scenario() {
-	w.startFounders()
+	w.startInitialMembers()
 	if w.disks == nil && w.oneIn(2) {
 		w.setUpAuth()
 	}
 	if w.restoredSize != 0 {
 		w.restoreInto(w.restoredSize)
-		w.startFounders()
+		w.startInitialMembers()
 	}
-	w.count[fmt.Sprintf("%d members", len(w.founders))]++
+	w.count[fmt.Sprintf("%d members", len(w.initialMembers))]++
 	switch {
 	case w.disks != nil:
 		w.breakDisks()
@@ -243,12 +243,12 @@ func (w *world) scenario() {
 		w.checkBackupRecovery()
 		w.awaitRevocations()
 	}
-	w.awaitArchive()
+	w.awaitBackup()
 	w.outliveRetention()
 }
 
-func (w *world) startFounders() {
-	for _, m := range w.members[:len(w.founders)] {
+func (w *world) startInitialMembers() {
+	for _, m := range w.members[:len(w.initialMembers)] {
 		w.start(m)
 		w.sleep(w.upTo(w.cfg.Heartbeat / 2)) // a process ticks from its start, and real ones do not tick together
 	}

@@ -19,12 +19,12 @@ package fatal
 
 import "slices"
 
-type verdict struct {
+type fatalError struct {
 	error
 	fatal bool
 }
 
-func (v verdict) Unwrap() error { return v.error }
+func (v fatalError) Unwrap() error { return v.error }
 
 // Mark returns err with the same text, marked as fatal. It returns nil for nil.
 func Mark(err error) error { return with(err, true) }
@@ -36,13 +36,13 @@ func with(err error, fatal bool) error {
 	if err == nil {
 		return nil
 	}
-	return verdict{err, fatal}
+	return fatalError{err, fatal}
 }
 
 // Is reports whether err is marked. Joined errors must all be marked: etcd might have stopped at any of them.
 func Is(err error) bool {
 	switch e := err.(type) { //nolint:errorlint // errors.As would accept one mark among several errors
-	case verdict:
+	case fatalError:
 		return e.fatal
 	case interface{ Unwrap() error }:
 		return Is(e.Unwrap())

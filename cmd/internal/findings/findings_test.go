@@ -49,7 +49,7 @@ func TestUpdate_StoresEveryKindOnAFullDisk(t *testing.T) {
 	long := strings.Repeat("x", 5000)
 	for _, kind := range proto.FindingKinds() {
 		f := proto.Finding{Kind: kind, File: long[:200], Place: long[:100], Reason: long}
-		if kind == proto.DatabaseDamaged || kind == proto.BehindArchive {
+		if kind == proto.DatabaseDamaged || kind == proto.BehindBackup {
 			f.Evidence = long[:proto.EvidenceBytesMax]
 		}
 		if err := add(d, f); err != nil {

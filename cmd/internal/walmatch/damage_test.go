@@ -25,7 +25,7 @@ func usedDatabase(index proto.Index) raftactor.DatabaseState {
 	return raftactor.DatabaseState{Index: index, Term: 2, Membership: &proto.Membership{Members: []proto.Member{{ID: 1}}}}
 }
 
-func TestDir_TakesNoFailedReadForAnAnswer(t *testing.T) {
+func TestDir_TakesNoFailedReadForAResponse(t *testing.T) {
 	root := t.TempDir()
 	d := Dir{Disk: unreadableDisk{}, Data: filepath.Join(root, "data"), WAL: filepath.Join(root, "wal")}
 	db := usedDatabase(5)

@@ -225,7 +225,7 @@ func (d unreadableWAL) Open(name string) (disk.File, error) {
 	return d.Disk.Open(name)
 }
 
-func TestFindings_TakeNoFailedReadForAnAnswer(t *testing.T) {
+func TestFindings_TakeNoFailedReadForAResponse(t *testing.T) {
 	d := files{joined: 25}.write(t)
 	store(t, d, zeroedPage, findings.Owner{})
 	d.Disk = unreadableWAL{d.Disk}
@@ -265,7 +265,7 @@ func TestCheck_HoldsLostRecordsOnlyAgainstTheirWAL(t *testing.T) {
 		t.Fatalf("the original is refused with %v", refusal)
 	}
 	lost := proto.Finding{Kind: proto.WALDamaged, Reason: refusal.Error(), Evidence: LostSyncedEvidence}
-	if got := ShortfallOf(findings.List{{Finding: lost}}, 3); got.Reached != 4 {
+	if got := LogLossOf(findings.List{{Finding: lost}}, 3); got.Reached != 4 {
 		t.Errorf("%q shows %+v", lost.Reason, got)
 	}
 	// This is the copy of a running member, whose note was taken after its segments.

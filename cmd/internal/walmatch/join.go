@@ -72,7 +72,7 @@ func Join(db raftactor.DatabaseState, own *raftactor.Recovered, source Source) (
 
 // checkAhead requires that log has every entry of own that may be committed.
 func checkAhead(log, own *raftactor.Recovered) error {
-	if err := OneHistory(log, own); err != nil {
+	if err := SameTimeline(log, own); err != nil {
 		return err
 	}
 	differs := firstDifference(log, own)
@@ -111,13 +111,13 @@ func checkOrigin(d raftactor.Disk, log *raftactor.Recovered, db raftactor.Databa
 		return errors.New("the database has no members")
 	}
 	if JustRestored(db) && max(log.Installed.Index, log.Purged) < db.Index {
-		return fmt.Errorf("%w: the database was restored from a backup, and the WAL is from before that", ErrOtherHistory)
+		return fmt.Errorf("%w: the database was restored from a backup, and the WAL is from before that", ErrOtherTimeline)
 	}
 	knows := func(m *proto.Membership) bool {
 		return m.Member(log.Meta.Member) != nil || slices.Contains(m.Removed, log.Meta.Member)
 	}
 	if !knows(raftactor.LastKnownMembers(d, "", db, log.Entries)) {
-		return fmt.Errorf("%w: neither the database nor a later entry knows member %s", ErrOtherHistory, log.Meta.Member)
+		return fmt.Errorf("%w: neither the database nor a later entry knows member %s", ErrOtherTimeline, log.Meta.Member)
 	}
 	return nil
 }

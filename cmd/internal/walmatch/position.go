@@ -10,8 +10,8 @@ import (
 	"troupe/raftactor"
 )
 
-// ErrOtherHistory means that two members' files cannot both come from one raft log.
-var ErrOtherHistory = errors.New("they hold different histories")
+// ErrOtherTimeline means that two members' files cannot both come from one raft log.
+var ErrOtherTimeline = errors.New("they hold different histories")
 
 // Position is where a log ends.
 type Position struct {
@@ -30,14 +30,14 @@ func (p Position) Compare(other Position) int {
 
 func (p Position) String() string { return fmt.Sprintf("index %d of term %d", p.Index, p.Term) }
 
-// OneHistory returns an error that wraps ErrOtherHistory if the WALs of two members contradict each other.
-func OneHistory(a, b *raftactor.Recovered) error {
+// SameTimeline returns an error that wraps ErrOtherTimeline if the WALs of two members contradict each other.
+func SameTimeline(a, b *raftactor.Recovered) error {
 	if a.Meta.Cluster != b.Meta.Cluster {
-		return fmt.Errorf("%w: they are of the clusters %s and %s", ErrOtherHistory, a.Meta.Cluster, b.Meta.Cluster)
+		return fmt.Errorf("%w: they are of the clusters %s and %s", ErrOtherTimeline, a.Meta.Cluster, b.Meta.Cluster)
 	}
 	// One leader writes one entry per index, and no leader replaces a committed entry.
 	if i := firstDifference(a, b); i > 0 && (a.TermAt(i) == b.TermAt(i) || i <= min(commitOf(a), commitOf(b))) {
-		return fmt.Errorf("%w: their entries at index %d differ", ErrOtherHistory, i)
+		return fmt.Errorf("%w: their entries at index %d differ", ErrOtherTimeline, i)
 	}
 	return nil
 }

@@ -71,9 +71,9 @@ func (a *Admission) Next() (Change, error) {
 	}
 	a.Replies = genuine(a.Replies, nil)
 	switch r := replyAt(a.Replies, c.PeerURLs()); {
-	case r.Answer == nil:
+	case r.Response == nil:
 		return Change{}, fmt.Errorf("the leader cannot reach this member: %w", r.Err)
-	case r.Answer.ID != c.ID:
+	case r.Response.ID != c.ID:
 		return Change{}, fmt.Errorf("the leader reaches another process at %s", r.URL)
 	}
 	next := slices.DeleteFunc(slices.Clone(a.Members.Members), func(m proto.Member) bool {
@@ -108,7 +108,7 @@ func (a *Admission) predecessor() (old *proto.Member, err error) {
 			continue
 		}
 		for _, r := range a.Replies {
-			if r.Answer != nil && r.Answer.ID == m.ID && !r.Answer.empty() {
+			if r.Response != nil && r.Response.ID == m.ID && !r.Response.empty() {
 				return nil, DuplicateError(stillRuns(m.Name, m.ID, r.URL))
 			}
 		}
@@ -118,7 +118,7 @@ func (a *Admission) predecessor() (old *proto.Member, err error) {
 		case !overlap(m.PeerURLs, c.PeerURLs()):
 			return nil, fmt.Errorf("member %s (%s) has another peer URL, %s, and may still run there; if it is gone for "+
 				"good, run `troupectl member remove %s`", m.Name, m.ID, m.PeerURLs[0], m.ID)
-		case r.Answer != nil && r.Answer.ID == c.ID:
+		case r.Response != nil && r.Response.ID == c.ID:
 			old = m
 		}
 	}
@@ -134,18 +134,18 @@ func (a *Admission) joinsAsLearner(members []proto.Member, removal bool) (bool, 
 	var learners []string
 	voters, running := 1, 0
 	for _, m := range members {
-		switch answer := a.answerOf(&m); {
+		switch response := a.responseOf(&m); {
 		case !m.IsLearner:
 			voters++
-			if m.ID == a.Leader.ID || answer != nil && answer.Stage == Running {
+			if m.ID == a.Leader.ID || response != nil && response.Stage == Running {
 				running++
 			}
-		case answer == nil || answer.StaysLearner:
+		case response == nil || response.StaysLearner:
 			learners = append(learners, fmt.Sprintf("%s at %s", m.ID, strings.Join(m.PeerURLs, ",")))
 		case removal:
 			return true, nil
 		default:
-			return false, fmt.Errorf("%s joins first", answer.Name)
+			return false, fmt.Errorf("%s joins first", response.Name)
 		}
 	}
 	free := len(learners) < a.LearnersMax
@@ -156,10 +156,10 @@ func (a *Admission) joinsAsLearner(members []proto.Member, removal bool) (bool, 
 	return free, nil
 }
 
-// answerOf returns what a member has said itself, or nil.
-func (a *Admission) answerOf(m *proto.Member) *Answer {
-	if r := replyAt(a.Replies, m.PeerURLs); r.Answer != nil && r.Answer.ID == m.ID {
-		return r.Answer
+// responseOf returns what a member has said itself, or nil.
+func (a *Admission) responseOf(m *proto.Member) *Response {
+	if r := replyAt(a.Replies, m.PeerURLs); r.Response != nil && r.Response.ID == m.ID {
+		return r.Response
 	}
 	return nil
 }
@@ -169,8 +169,8 @@ func (a *Admission) answerOf(m *proto.Member) *Answer {
 func (a *Admission) checkLists(safe func(list *Identity) bool) error {
 	known := []*Identity{&a.Leader}
 	for _, r := range a.Replies {
-		if r.Answer != nil {
-			known = append(known, &r.Answer.Identity)
+		if r.Response != nil {
+			known = append(known, &r.Response.Identity)
 		}
 	}
 	if err := a.checkHeard(); err != nil {
@@ -199,7 +199,7 @@ func (a *Admission) checkHeard() error {
 			continue
 		}
 		voters++
-		if m.ID == a.Leader.ID || r.Answer != nil || errors.Is(r.Err, ErrNotAuto) {
+		if m.ID == a.Leader.ID || r.Response != nil || errors.Is(r.Err, ErrNotAuto) {
 			heard++
 		}
 	}
@@ -212,10 +212,10 @@ func (a *Admission) checkHeard() error {
 // split counts the voters that a list has, and the members outside of it that vote or may come to vote.
 func (a *Admission) split(list *Identity, members []proto.Member) (inside, outside int) {
 	for _, m := range members {
-		switch listed, answer := overlap(list.ListedURLs(), m.PeerURLs), a.answerOf(&m); {
+		switch listed, response := overlap(list.ListedURLs(), m.PeerURLs), a.responseOf(&m); {
 		case listed && !m.IsLearner:
 			inside++
-		case !listed && (!m.IsLearner || answer == nil || !answer.StaysLearner):
+		case !listed && (!m.IsLearner || response == nil || !response.StaysLearner):
 			outside++
 		}
 	}

@@ -30,16 +30,16 @@ func admission(members string, candidate int) *Admission {
 	}
 	a := &Admission{Leader: identity(1, 1), Candidate: identity(candidate, 99), Members: &proto.Membership{},
 		LearnersMax: 1}
-	a.Replies = []Reply{{URL: a.Candidate.PeerURLs()[0], Answer: &Answer{Identity: a.Candidate, Stage: Empty}}}
+	a.Replies = []Reply{{URL: a.Candidate.PeerURLs()[0], Response: &Response{Identity: a.Candidate, Stage: Empty}}}
 	for i, kind := range members {
-		answer := &Answer{Identity: identity(i+1, proto.MemberID(i+1)), Stage: Running}
-		answer.StaysLearner = kind == 'r'
+		response := &Response{Identity: identity(i+1, proto.MemberID(i+1)), Stage: Running}
+		response.StaysLearner = kind == 'r'
 		if kind != '-' {
-			a.Members.Members = append(a.Members.Members, proto.Member{ID: answer.ID, Name: answer.Name,
-				PeerURLs: answer.PeerURLs(), IsLearner: strings.ContainsRune("lrd", kind)})
+			a.Members.Members = append(a.Members.Members, proto.Member{ID: response.ID, Name: response.Name,
+				PeerURLs: response.PeerURLs(), IsLearner: strings.ContainsRune("lrd", kind)})
 		}
 		if i > 0 && i+1 != candidate && strings.ContainsRune("vlr", kind) {
-			a.Replies = append(a.Replies, Reply{URL: answer.PeerURLs()[0], Answer: answer})
+			a.Replies = append(a.Replies, Reply{URL: response.PeerURLs()[0], Response: response})
 		}
 	}
 	return a

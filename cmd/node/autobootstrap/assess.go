@@ -10,13 +10,13 @@ import (
 	"troupe/raftactor"
 )
 
-// Verdict is what a member without data concludes from one round of answers.
-type Verdict uint8
+// Conclusion is what a member without data concludes from one round of answers.
+type Conclusion uint8
 
 // The verdicts.
 const (
 	// Wait means that the answers allow nothing yet.
-	Wait Verdict = iota
+	Wait Conclusion = iota
 	// AllEmpty means that every listed member has answered, has no data, and has the same list.
 	AllEmpty
 	// Enroll means that a cluster runs, whose leader must be asked.
@@ -31,7 +31,7 @@ const (
 
 // Finding is a verdict with what follows from it.
 type Finding struct {
-	Verdict Verdict
+	Conclusion Conclusion
 	// Reason says what the member waits for. With AllEmpty it is empty if this member may found the cluster.
 	Reason string
 	// Plan is the cluster to adopt. With AllEmpty it is the one to found, and zero unless that is up to this member.
@@ -51,16 +51,16 @@ type Finding struct {
 
 // Assess judges the replies to a question, which was sent to self.ListedURLs or to a leader.
 func Assess(self *Identity, replies []Reply) Finding {
-	var running []*Answer
+	var running []*Response
 	replies = genuine(replies, self.Listed)
 	for _, r := range replies {
-		a := r.Answer
+		a := r.Response
 		switch {
 		case a == nil:
 		case a.Duplicate:
-			return Finding{Verdict: Refuse, Reason: a.Obstacle}
+			return Finding{Conclusion: Refuse, Reason: a.Blocker}
 		case a.ID != self.ID && a.Stage == Running && slices.Contains(self.PeerURLs(), r.URL):
-			return Finding{Verdict: Refuse, Reason: stillRuns(a.Name, a.ID, r.URL)}
+			return Finding{Conclusion: Refuse, Reason: stillRuns(a.Name, a.ID, r.URL)}
 		case a.Stage == Running:
 			running = append(running, a)
 		}
@@ -75,8 +75,8 @@ func Assess(self *Identity, replies []Reply) Finding {
 func Refusal(replies []Reply) string {
 	replies = genuine(replies, nil)
 	for _, r := range replies {
-		if a := r.Answer; a != nil {
-			return fmt.Sprintf("waiting for %s to admit this member: %s", a.Name, cmp.Or(a.Obstacle, "it has no data"))
+		if a := r.Response; a != nil {
+			return fmt.Sprintf("waiting for %s to admit this member: %s", a.Name, cmp.Or(a.Blocker, "it has no data"))
 		}
 	}
 	return fmt.Sprintf("waiting for the leader to admit this member: %v", replies[0].Err)
@@ -87,26 +87,27 @@ func stillRuns(name string, id proto.MemberID, url string) string {
 		name, id, url)
 }
 
-func assessCluster(self *Identity, running []*Answer) Finding {
+func assessCluster(self *Identity, running []*Response) Finding {
 	first := running[0]
 	for _, a := range running {
 		if a.Cluster != first.Cluster {
-			return Finding{Verdict: Wait, Reason: fmt.Sprintf("%s is in cluster %s and %s in cluster %s; check their "+
+			return Finding{Conclusion: Wait, Reason: fmt.Sprintf("%s is in cluster %s and %s in cluster %s; check their "+
 				"volumes and --initial-cluster, and compare them with `troupectl doctor`", first.Name, first.Cluster, a.Name,
 				a.Cluster)}
 		}
 	}
-	if slices.ContainsFunc(running, func(a *Answer) bool { return a.Removed }) {
-		return Finding{Verdict: Renew, Reason: "this member was removed before it had joined, and takes a new ID"}
+	if slices.ContainsFunc(running, func(a *Response) bool { return a.Removed }) {
+		return Finding{Conclusion: Renew, Reason: "this member was removed before it had joined, and takes a new ID"}
 	}
 	for _, a := range running {
 		if slices.ContainsFunc(a.Members, func(m proto.Member) bool { return m.ID == self.ID }) {
-			return Finding{Verdict: Adopt, Plan: adopt(self.ID, a)}
+			return Finding{Conclusion: Adopt, Plan: adopt(self.ID, a)}
 		}
 	}
-	found := Finding{Verdict: Wait, Reason: fmt.Sprintf("waiting for cluster %s, of which %s has data, to have a leader; "+
-		"that needs a quorum of its voters", first.Cluster, first.Name)}
-	if !slices.ContainsFunc(running, func(a *Answer) bool { return len(a.Members) > 0 }) {
+	found := Finding{Conclusion: Wait,
+		Reason: fmt.Sprintf("waiting for cluster %s, of which %s has data, to have a leader; "+
+			"that needs a quorum of its voters", first.Cluster, first.Name)}
+	if !slices.ContainsFunc(running, func(a *Response) bool { return len(a.Members) > 0 }) {
 		found.Reason = fmt.Sprintf("%s has joined cluster %s, but no member that answers has received its data. If the "+
 			"member that restored it has lost its volume, move all data directories aside to restore again", first.Name,
 			first.Cluster)
@@ -117,8 +118,8 @@ func assessCluster(self *Identity, running []*Answer) Finding {
 		if i < 0 || len(a.Members[i].PeerURLs) == 0 || overlap(a.Members[i].PeerURLs, self.PeerURLs()) {
 			continue
 		}
-		if found.Verdict == Wait || a.Leader == a.ID {
-			found = Finding{Verdict: Enroll, LeaderURLs: a.Members[i].PeerURLs}
+		if found.Conclusion == Wait || a.Leader == a.ID {
+			found = Finding{Conclusion: Enroll, LeaderURLs: a.Members[i].PeerURLs}
 		}
 	}
 	return found
@@ -126,7 +127,7 @@ func assessCluster(self *Identity, running []*Answer) Finding {
 
 // adopt writes the founders' first entries too, if it can, so that the others are a quorum without the first of them.
 // The ID of a cluster that began empty is a hash of the founders' IDs.
-func adopt(id proto.MemberID, a *Answer) Plan {
+func adopt(id proto.MemberID, a *Response) Plan {
 	members := slices.SortedFunc(slices.Values(a.Members), byID)
 	return Plan{Member: id, Cluster: a.Cluster, Members: members, Joining: raftactor.NewClusterID(members) != a.Cluster}
 }
@@ -134,36 +135,36 @@ func adopt(id proto.MemberID, a *Answer) Plan {
 func byID(a, b proto.Member) int { return cmp.Compare(a.ID, b.ID) }
 
 func assessEmpty(self *Identity, replies []Reply) Finding {
-	found := Finding{Verdict: AllEmpty}
-	var answers []*Answer
+	found := Finding{Conclusion: AllEmpty}
+	var responses []*Response
 	var missing []string
 	for _, name := range self.names() {
 		r := replyAt(replies, self.Listed[name])
 		// A member may not reach its own URL.
-		if name == self.Name && (r.Answer == nil || r.Answer.ID == self.ID && r.Answer.Backup == nil) {
-			r.Answer = &Answer{Identity: *self, Stage: Ready, Backup: &Backup{}}
+		if name == self.Name && (r.Response == nil || r.Response.ID == self.ID && r.Response.Backup == nil) {
+			r.Response = &Response{Identity: *self, Stage: Ready, Backup: &Backup{}}
 		}
-		if problem := objection(self, name, r); problem != "" {
+		if problem := whyNotEmpty(self, name, r); problem != "" {
 			missing = append(missing, fmt.Sprintf("%s (%s)", name, problem))
 			continue
 		}
-		answers = append(answers, r.Answer)
-		found.IDs, found.Called = append(found.IDs, r.Answer.ID), found.Called || r.Answer.Called
+		responses = append(responses, r.Response)
+		found.IDs, found.Called = append(found.IDs, r.Response.ID), found.Called || r.Response.Called
 	}
 	switch {
 	case len(missing) > 0:
-		return Finding{Verdict: Wait, Reason: "waiting for " + strings.Join(missing, ", ")}
-	case !slices.ContainsFunc(answers, votes):
-		return Finding{Verdict: Wait, Reason: "waiting for a voter: every listed member has a --learner-role that stays"}
+		return Finding{Conclusion: Wait, Reason: "waiting for " + strings.Join(missing, ", ")}
+	case !slices.ContainsFunc(responses, votes):
+		return Finding{Conclusion: Wait, Reason: "waiting for a voter: every listed member has a --learner-role that stays"}
 	}
-	newest, obstacle := newestBackup(answers)
+	newest, blocker := newestBackup(responses)
 	switch {
-	case obstacle != "":
-		found.Reason = obstacle
+	case blocker != "":
+		found.Reason = blocker
 	case newest == nil:
-		found.plan(self, answers, answers[slices.IndexFunc(answers, votes)], Backup{})
+		found.plan(self, responses, responses[slices.IndexFunc(responses, votes)], Backup{})
 	case newest.Backup.Target != "" && votes(newest):
-		found.plan(self, answers, newest, *newest.Backup)
+		found.plan(self, responses, newest, *newest.Backup)
 	default: // A command on every member would invite a restore on each, which makes as many clusters.
 		found.Earlier = newest.Name
 		found.Reason = "all members are empty, but --backup-url holds a backup. Restore it on " + newest.Name +
@@ -172,13 +173,13 @@ func assessEmpty(self *Identity, replies []Reply) Finding {
 	return found
 }
 
-func votes(a *Answer) bool { return !a.StaysLearner }
+func votes(a *Response) bool { return !a.StaysLearner }
 
 // plan completes the finding for a new cluster, which one member founds once all have accepted its source.
-func (f *Finding) plan(self *Identity, answers []*Answer, founder *Answer, source Backup) {
+func (f *Finding) plan(self *Identity, responses []*Response, initialMember *Response, source Backup) {
 	var voters []proto.Member
 	var unready []string
-	for _, a := range answers {
+	for _, a := range responses {
 		if !a.accepts(source) {
 			unready = append(unready, a.hesitation())
 		}
@@ -190,8 +191,8 @@ func (f *Finding) plan(self *Identity, answers []*Answer, founder *Answer, sourc
 	if len(unready) > 0 {
 		f.Reason = "waiting for " + strings.Join(unready, ", ")
 	}
-	if founder.ID != self.ID {
-		f.Reason = cmp.Or(f.Reason, "waiting for "+founder.Name+" to found the cluster")
+	if initialMember.ID != self.ID {
+		f.Reason = cmp.Or(f.Reason, "waiting for "+initialMember.Name+" to found the cluster")
 		return
 	}
 	slices.SortFunc(voters, byID)
@@ -203,15 +204,15 @@ func (f *Finding) plan(self *Identity, answers []*Answer, founder *Answer, sourc
 	}
 }
 
-// objection returns why a reply does not show a listed member to be empty, or "".
-func objection(self *Identity, name string, r Reply) string {
-	switch a := r.Answer; {
+// whyNotEmpty returns why a reply does not show a listed member to be empty, or "".
+func whyNotEmpty(self *Identity, name string, r Reply) string {
+	switch a := r.Response; {
 	case a == nil:
 		return fmt.Sprint(r.Err)
 	case name == self.Name && a.ID != self.ID:
 		return fmt.Sprintf("another process, named %s, answers at %s", a.Name, r.URL)
 	case !a.empty():
-		return cmp.Or(a.Obstacle, "it is opening its data directory")
+		return cmp.Or(a.Blocker, "it is opening its data directory")
 	case a.Token != self.Token:
 		return "it has another --initial-cluster-token"
 	case !a.agrees(self):

@@ -7,11 +7,11 @@ import (
 	"troupe/proto"
 )
 
-func TestAssess_AnAnswerCountsOnlyFromTheMemberThatWasMeant(t *testing.T) {
+func TestAssess_AResponseCountsOnlyFromTheMemberThatWasMeant(t *testing.T) {
 	self := listing(1, 1, 2)
 	for _, c := range []struct {
 		asked, name, url string
-		want             Verdict
+		want             Conclusion
 	}{
 		{"u2", "m2", "u2", Enroll},
 		{"u2", "m2", "elsewhere", Wait},
@@ -19,9 +19,9 @@ func TestAssess_AnAnswerCountsOnlyFromTheMemberThatWasMeant(t *testing.T) {
 		{"u1", "m2", "u2", Wait},
 		{"u1", "m1", "u1", Refuse},
 	} {
-		answer := &Answer{ID: 9, Name: c.name, Stage: Running, Leader: 9,
+		response := &Response{ID: 9, Name: c.name, Stage: Running, Leader: 9,
 			Members: []proto.Member{{ID: 9, PeerURLs: []string{c.url}}}}
-		if got := Assess(&self, []Reply{{URL: c.asked, Answer: answer}}); got.Verdict != c.want {
+		if got := Assess(&self, []Reply{{URL: c.asked, Response: response}}); got.Conclusion != c.want {
 			t.Errorf("%+v: got %+v", c, got)
 		}
 	}
@@ -49,7 +49,7 @@ func TestNewestBackup(t *testing.T) {
 		"chosen":              {backup("3", "", 0, "away"), backup("3", "a", 5, ""), "from m2"},
 		"nothing to restore":  {&Backup{}, &Backup{Target: Latest}, "holds nothing for --initial-restore"},
 	} {
-		newest, got := newestBackup([]*Answer{
+		newest, got := newestBackup([]*Response{
 			{Identity: listing(1, 1, 2), Backup: c.m1}, {Identity: listing(2, 2, 2), Backup: c.m2},
 		})
 		if newest != nil {
@@ -63,8 +63,8 @@ func TestNewestBackup(t *testing.T) {
 
 func TestAssess_SaysWhenNobodyHasReceivedTheRestoredData(t *testing.T) {
 	self := listing(1, 1, 2)
-	got := Assess(&self, []Reply{{URL: "u2", Answer: &Answer{Identity: listing(2, 2, 2), Stage: Running}}})
-	if got.Verdict != Wait || !strings.Contains(got.Reason, "to restore again") {
+	got := Assess(&self, []Reply{{URL: "u2", Response: &Response{Identity: listing(2, 2, 2), Stage: Running}}})
+	if got.Conclusion != Wait || !strings.Contains(got.Reason, "to restore again") {
 		t.Errorf("got %+v", got)
 	}
 }

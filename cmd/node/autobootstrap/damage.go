@@ -25,7 +25,7 @@ type Origin struct {
 	Asked bool `json:"-"`
 }
 
-func (o *Origin) matches(a *Answer) bool {
+func (o *Origin) matches(a *Response) bool {
 	if o.Cluster != 0 {
 		return a.Cluster == o.Cluster
 	}
@@ -34,23 +34,24 @@ func (o *Origin) matches(a *Answer) bool {
 
 // AssessDamaged is Assess for a member with damaged files. Its verdict is never AllEmpty.
 func AssessDamaged(self *Identity, origin *Origin, replies []Reply) Finding {
-	var running []*Answer
+	var running []*Response
 	for _, r := range genuine(replies, self.Listed) {
-		if r.Answer != nil && r.Answer.Stage == Running {
-			running = append(running, r.Answer)
+		if r.Response != nil && r.Response.Stage == Running {
+			running = append(running, r.Response)
 		}
 	}
 	switch {
 	case len(running) == 0:
-		return Finding{Verdict: Wait, Reason: "waiting for a quorum of the other members, of which none answers that it " +
+		return Finding{Conclusion: Wait, Reason: "waiting for a quorum of the other members, of which none answers that it " +
 			"runs with data and --initial-cluster-state=auto"}
 	case !slices.ContainsFunc(running, origin.matches):
-		return Finding{Verdict: Wait, Reason: fmt.Sprintf("%s is in cluster %s, from which the damaged files do not come; "+
-			"to join it nevertheless, move the data directory aside", running[0].Name, running[0].Cluster)}
+		return Finding{Conclusion: Wait,
+			Reason: fmt.Sprintf("%s is in cluster %s, from which the damaged files do not come; "+
+				"to join it nevertheless, move the data directory aside", running[0].Name, running[0].Cluster)}
 	}
-	removed := slices.ContainsFunc(running, func(a *Answer) bool { return a.FormerRemoved })
+	removed := slices.ContainsFunc(running, func(a *Response) bool { return a.FormerRemoved })
 	if removed && !origin.Asked && !slices.ContainsFunc(running, self.isWantedBy) {
-		return Finding{Verdict: Wait, Reason: fmt.Sprintf("member %s has been removed from the cluster, so it does not "+
+		return Finding{Conclusion: Wait, Reason: fmt.Sprintf("member %s has been removed from the cluster, so it does not "+
 			"join again by itself; to let it, move the data directory aside", origin.Member)}
 	}
 	found := Assess(self, replies) // which waits unless all are in one cluster
@@ -59,7 +60,7 @@ func AssessDamaged(self *Identity, origin *Origin, replies []Reply) Finding {
 }
 
 // isWantedBy reports whether an answer shows that the removal of a damaged member was not meant to keep it out.
-func (i *Identity) isWantedBy(a *Answer) bool {
+func (i *Identity) isWantedBy(a *Response) bool {
 	addedAgain := slices.ContainsFunc(a.Members, func(m proto.Member) bool { return overlap(m.PeerURLs, i.PeerURLs()) })
 	return a.FormerForcedOut || a.FormerRemoved && addedAgain
 }
@@ -67,16 +68,16 @@ func (i *Identity) isWantedBy(a *Answer) bool {
 // QuorumWithout reports whether the replies show a leader of a cluster that a majority of its voters follows, without
 // counting one member.
 func QuorumWithout(absent proto.MemberID, cluster proto.ClusterID, replies []Reply) bool {
-	answers := map[proto.MemberID]*Answer{}
+	responses := map[proto.MemberID]*Response{}
 	for _, r := range genuine(replies, nil) {
-		if a := r.Answer; a != nil && a.Stage == Running && a.Cluster == cluster && a.ID != absent {
-			answers[a.ID] = a
+		if a := r.Response; a != nil && a.Stage == Running && a.Cluster == cluster && a.ID != absent {
+			responses[a.ID] = a
 		}
 	}
-	for _, leader := range answers {
+	for _, leader := range responses {
 		margin := 0
 		for _, m := range leader.Members {
-			switch a := answers[m.ID]; {
+			switch a := responses[m.ID]; {
 			case m.IsLearner:
 			case a != nil && a.Leader == leader.ID:
 				margin++

@@ -16,7 +16,7 @@ func following(leaders ...proto.MemberID) (replies []Reply) {
 	}
 	for i, leader := range leaders {
 		m := members[i+1]
-		replies = append(replies, Reply{URL: m.PeerURLs[0], Answer: &Answer{ID: m.ID, Name: m.Name,
+		replies = append(replies, Reply{URL: m.PeerURLs[0], Response: &Response{ID: m.ID, Name: m.Name,
 			Stage: Running, Cluster: 7, Leader: leader, Members: members}})
 	}
 	return replies
@@ -24,11 +24,11 @@ func following(leaders ...proto.MemberID) (replies []Reply) {
 
 func TestAssessDamaged_JoinsOnlyItsOwnCluster(t *testing.T) {
 	self := listing(1, 11, 3)
-	for origin, want := range map[*Origin]Verdict{
+	for origin, want := range map[*Origin]Conclusion{
 		{Cluster: 7}: Enroll, {Members: []proto.MemberID{3, 9}}: Enroll,
 		{Cluster: 8}: Wait, {Members: []proto.MemberID{9}}: Wait, {}: Wait,
 	} {
-		if got := AssessDamaged(&self, origin, following(2, 2)); got.Verdict != want {
+		if got := AssessDamaged(&self, origin, following(2, 2)); got.Conclusion != want {
 			t.Errorf("%+v: got %+v", origin, got)
 		}
 	}
@@ -38,7 +38,7 @@ func TestAssessDamaged_StaysOutOnlyAfterAnOperatorsRemoval(t *testing.T) {
 	self := listing(1, 11, 3)
 	for name, c := range map[string]struct {
 		asked, forced, addedAgain bool
-		want                      Verdict
+		want                      Conclusion
 	}{
 		"removed":                {want: Wait},
 		"removed at its request": {asked: true, want: Enroll},
@@ -47,15 +47,15 @@ func TestAssessDamaged_StaysOutOnlyAfterAnOperatorsRemoval(t *testing.T) {
 	} {
 		replies := following(2, 2)
 		for _, r := range replies {
-			r.Answer.FormerRemoved = true
-			r.Answer.Members = r.Answer.Members[1:]
+			r.Response.FormerRemoved = true
+			r.Response.Members = r.Response.Members[1:]
 			if c.addedAgain {
-				r.Answer.Members = append(r.Answer.Members, proto.Member{ID: 4, PeerURLs: self.PeerURLs()})
+				r.Response.Members = append(r.Response.Members, proto.Member{ID: 4, PeerURLs: self.PeerURLs()})
 			}
 		}
-		replies[1].Answer.FormerForcedOut = c.forced
+		replies[1].Response.FormerForcedOut = c.forced
 		got := AssessDamaged(&self, &Origin{Cluster: 7, Member: 1, Asked: c.asked}, replies)
-		if got.Verdict != c.want || got.Replaced != (c.want == Enroll) {
+		if got.Conclusion != c.want || got.Replaced != (c.want == Enroll) {
 			t.Errorf("%s: got %+v", name, got)
 		}
 	}

@@ -30,7 +30,7 @@ const (
 var ErrNotAuto = errors.New("it runs without --initial-cluster-state=auto")
 
 // Handler serves Path with a member's answers.
-func Handler(answer func(context.Context, Question) (*Answer, error)) http.HandlerFunc {
+func Handler(answer func(context.Context, Question) (*Response, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
 			w.Header().Set("Allow", http.MethodPost)
@@ -60,15 +60,15 @@ func AskAll(ctx context.Context, client *http.Client, urls []string, q Question,
 	var asking sync.WaitGroup
 	for i, peerURL := range urls {
 		asking.Go(func() {
-			answer, err := ask(ctx, client, peerURL, q)
-			replies[i] = Reply{peerURL, answer, err}
+			response, err := ask(ctx, client, peerURL, q)
+			replies[i] = Reply{peerURL, response, err}
 		})
 	}
 	asking.Wait()
 	return replies
 }
 
-func ask(ctx context.Context, client *http.Client, peerURL string, q Question) (*Answer, error) {
+func ask(ctx context.Context, client *http.Client, peerURL string, q Question) (*Response, error) {
 	body, err := json.Marshal(q)
 	if err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func ask(ctx context.Context, client *http.Client, peerURL string, q Question) (
 		return nil, fmt.Errorf("%s answers with status %d: %q", peerURL, response.StatusCode,
 			strings.TrimSpace(string(text)))
 	}
-	var a Answer
+	var a Response
 	if err := json.NewDecoder(io.LimitReader(response.Body, bodyBytesMax)).Decode(&a); err != nil {
 		return nil, fmt.Errorf("invalid answer from %s: %w", peerURL, err)
 	}

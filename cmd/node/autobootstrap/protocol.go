@@ -45,8 +45,8 @@ type Purpose string
 
 // The purposes.
 const (
-	// Look changes nothing.
-	Look Purpose = "look"
+	// Inspect changes nothing.
+	Inspect Purpose = "look"
 	// Confirm is the founder's second round.
 	Confirm Purpose = "confirm"
 	// Join asks the leader for the next change that admits the caller.
@@ -78,12 +78,12 @@ const (
 	Running Stage = "running"
 )
 
-// Answer is the response to a Question.
-type Answer struct {
+// Response is the response to a Question.
+type Response struct {
 	Identity
 	Stage Stage `json:"stage"`
-	// Obstacle is why a member without data would not found a cluster, or why a leader has not admitted the caller.
-	Obstacle string `json:"obstacle,omitempty"`
+	// Blocker is why a member without data would not found a cluster, or why a leader has not admitted the caller.
+	Blocker string `json:"obstacle,omitempty"`
 	// Called says that a member of some cluster sends raft requests to this one, which has no data.
 	Called bool `json:"called,omitempty"`
 	// Backup is nil until a member without data has looked into its --backup-url. Accepts is the backup, of any member,
@@ -105,15 +105,15 @@ type Answer struct {
 	FormerForcedOut bool `json:"formerForcedOut,omitempty"`
 }
 
-func (a *Answer) empty() bool { return a.Stage == Empty || a.Stage == Ready }
+func (a *Response) empty() bool { return a.Stage == Empty || a.Stage == Ready }
 
 // hesitation names a member that has not agreed to a new cluster, with its reason.
-func (a *Answer) hesitation() string {
-	return fmt.Sprintf("%s (%s)", a.Name, cmp.Or(a.Obstacle, "it has not heard from all members"))
+func (a *Response) hesitation() string {
+	return fmt.Sprintf("%s (%s)", a.Name, cmp.Or(a.Blocker, "it has not heard from all members"))
 }
 
 // accepts reports whether the member has agreed to a new cluster that begins from a source.
-func (a *Answer) accepts(source Backup) bool {
+func (a *Response) accepts(source Backup) bool {
 	if source == (Backup{}) {
 		return a.Stage == Ready
 	}
@@ -121,7 +121,7 @@ func (a *Answer) accepts(source Backup) bool {
 }
 
 // ownURLs are the member's peer URLs by its flags, and by its cluster if it has one.
-func (a *Answer) ownURLs() []string {
+func (a *Response) ownURLs() []string {
 	if i := slices.IndexFunc(a.Members, func(m proto.Member) bool { return m.ID == a.ID }); i >= 0 {
 		return slices.Concat(a.Members[i].PeerURLs, a.PeerURLs())
 	}
@@ -131,9 +131,9 @@ func (a *Answer) ownURLs() []string {
 // Reply is the outcome of a question at one URL.
 type Reply struct {
 	URL string
-	// Answer is nil if Err says why there is none.
-	Answer *Answer
-	Err    error
+	// Response is nil if Err says why there is none.
+	Response *Response
+	Err      error
 }
 
 // Plan is the cluster that a member creates its WAL for. The zero value means that the data directory has been filled
@@ -152,16 +152,16 @@ type Plan struct {
 func genuine(replies []Reply, listed map[string][]string) []Reply {
 	replies = slices.Clone(replies)
 	for i, r := range replies {
-		if r.Answer == nil {
+		if r.Response == nil {
 			continue
 		}
-		meant := slices.Contains(r.Answer.ownURLs(), r.URL)
+		meant := slices.Contains(r.Response.ownURLs(), r.URL)
 		for name, urls := range listed {
-			meant = meant && (name == r.Answer.Name || !slices.Contains(urls, r.URL))
+			meant = meant && (name == r.Response.Name || !slices.Contains(urls, r.URL))
 		}
 		if !meant {
 			replies[i] = Reply{URL: r.URL, Err: fmt.Errorf("%s leads to the member %s at %s; check DNS and "+
-				"--initial-cluster", r.URL, r.Answer.Name, strings.Join(slices.Compact(r.Answer.ownURLs()), ","))}
+				"--initial-cluster", r.URL, r.Response.Name, strings.Join(slices.Compact(r.Response.ownURLs()), ","))}
 		}
 	}
 	return replies
@@ -170,7 +170,7 @@ func genuine(replies []Reply, listed map[string][]string) []Reply {
 // replyAt returns the best reply from a member's URLs: an answer if there is one, otherwise the last failure.
 func replyAt(replies []Reply, urls []string) (found Reply) {
 	for _, r := range replies {
-		if found.Answer == nil && slices.Contains(urls, r.URL) {
+		if found.Response == nil && slices.Contains(urls, r.URL) {
 			found = r
 		}
 	}

@@ -34,10 +34,10 @@ func (b *Backup) Chosen() bool { return b.Target != "" && b.Target != Latest }
 // Members may each have an archive of their own. If m1 was down for the last hour before the loss, its archive lacks
 // writes that the archive of m2 holds. So every member reports where its archive ends, and the one that reaches
 // furthest is restored. Indexes can be compared only within one cluster. All other cases are for the operator.
-func newestBackup(answers []*Answer) (newest *Answer, obstacle string) {
+func newestBackup(responses []*Response) (newest *Response, blocker string) {
 	var wanted Backup
-	var offers []*Answer
-	for _, a := range answers {
+	var offers []*Response
+	for _, a := range responses {
 		switch b := a.Backup; {
 		case b == nil:
 			return nil, "waiting for " + a.hesitation()
@@ -49,10 +49,10 @@ func newestBackup(answers []*Answer) (newest *Answer, obstacle string) {
 			offers = append(offers, a)
 		}
 	}
-	offers = slices.DeleteFunc(offers, func(a *Answer) bool {
+	offers = slices.DeleteFunc(offers, func(a *Response) bool {
 		return a.Backup.Cluster == "" && a.Backup.Fault == "" || wanted.Chosen() && !a.Backup.Chosen()
 	})
-	sound := slices.DeleteFunc(slices.Clone(offers), func(a *Answer) bool { return a.Backup.Fault != "" })
+	sound := slices.DeleteFunc(slices.Clone(offers), func(a *Response) bool { return a.Backup.Fault != "" })
 	if wanted.Chosen() && len(sound) > 0 {
 		offers = sound
 	}
@@ -78,7 +78,7 @@ func newestBackup(answers []*Answer) (newest *Answer, obstacle string) {
 }
 
 // fitness ranks members whose backups end at the same entry.
-func (a *Answer) fitness() int {
+func (a *Response) fitness() int {
 	switch {
 	case a.Backup.Fault != "":
 		return 0
@@ -90,12 +90,12 @@ func (a *Answer) fitness() int {
 	return 3
 }
 
-func unusable(a *Answer) string {
+func unusable(a *Response) string {
 	return fmt.Sprintf("all members are empty, and the --backup-url of %s may hold their newest data, but %s", a.Name,
 		a.Backup.Fault)
 }
 
-func choices(sound []*Answer) (text string) {
+func choices(sound []*Response) (text string) {
 	for _, a := range sound {
 		text += fmt.Sprintf("\n  to restore %s from the backup of %s, start all members with --initial-restore=latest "+
 			"--initial-restore-chain=%s", a.Backup.End, a.Name, a.Backup.Chain)

@@ -29,8 +29,8 @@ type actor struct {
 func newActor(cfg *Config, c *Client, first State) *actor {
 	a := &actor{cfg: cfg, client: c, core: core{cfg: cfg, state: first, running: map[Task]bool{}},
 		serving: c.serving, stopped: c.stopped, plan: c.plan, delayed: c.delayed}
-	if cfg.Formation != nil {
-		a.core.search = search{formation: cfg.Formation, self: cfg.Formation.Self}
+	if cfg.AutoBootstrap != nil {
+		a.core.search = search{autoBootstrap: cfg.AutoBootstrap, self: cfg.AutoBootstrap.Self}
 	}
 	a.core.opening = opening{active: cfg.Opener != nil, mayEnroll: cfg.Opener == nil}
 	return a
@@ -41,7 +41,7 @@ func (a *actor) Start(self actors.Self[message]) error {
 	a.self, a.started = self, self.Now()
 	a.Handle(self, nil)
 	if a.core.opening.active {
-		a.step(due{timer{taskTimer, look}})
+		a.step(due{timer{taskTimer, tryOpen}})
 	} else if a.core.state.searches() {
 		a.step(due{timer{taskTimer, query}})
 	}
@@ -51,7 +51,7 @@ func (a *actor) Start(self actors.Self[message]) error {
 // Handle implements actors.Behavior.
 func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	a.observe()
-	if a.client.archiveAnswered.Swap(false) {
+	if a.client.backupResponded.Swap(false) {
 		a.step(archiveAnswered{})
 	}
 	for _, m := range batch {
@@ -77,7 +77,7 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 func (a *actor) observe() {
 	switch {
 	case a.core.state.searches():
-		a.step(observed{Facts{caller: a.core.search.formation.Caller()}})
+		a.step(observed{Facts{caller: a.core.search.autoBootstrap.Caller()}})
 	case a.cfg.Observe != nil:
 		a.step(observed{a.cfg.Observe()})
 	}
@@ -114,10 +114,10 @@ func (a *actor) step(m message) {
 				a.cfg.Count(e.Finding)
 			}
 		case respond:
-			if e.answer == nil {
+			if e.reply == nil {
 				e.to.Fail(errNotServing)
 			} else {
-				e.to.Send(e.answer)
+				e.to.Send(e.reply)
 			}
 		case explain:
 			a.client.waiting.Store(&e.reason)
@@ -170,8 +170,8 @@ func (a *actor) run(r run) {
 }
 
 func (a *actor) jobName(task Task) string {
-	if task >= firstDuty {
-		return a.cfg.Duties[task-firstDuty].Name
+	if task >= firstPeriodicJob {
+		return a.cfg.PeriodicJobs[task-firstPeriodicJob].Name
 	}
 	return jobNames[task]
 }
@@ -180,9 +180,9 @@ func (a *actor) jobName(task Task) string {
 // backend, which shows its own progress.
 func (a *actor) stuckAfter(task Task) time.Duration {
 	switch {
-	case task >= firstDuty:
-		return a.cfg.Duties[task-firstDuty].StuckAfter
-	case task == CheckData || task == SettleVersion || task == Prepare || task == restore || task == look:
+	case task >= firstPeriodicJob:
+		return a.cfg.PeriodicJobs[task-firstPeriodicJob].StuckAfter
+	case task == CheckData || task == SettleVersion || task == Prepare || task == restore || task == tryOpen:
 		return actors.Never
 	case task == enroll || task == admit:
 		return stuckMargin + 2*a.cfg.admitTimeout()
@@ -194,18 +194,18 @@ func (a *actor) stuckAfter(task Task) time.Duration {
 func execute(ctx context.Context, cfg *Config, client *Client, clients Clients, r run) ended {
 	end := ended{task: r.task, finding: r.finding}
 	switch {
-	case r.task >= firstDuty:
-		cfg.Duties[r.task-firstDuty].Run(ctx)
+	case r.task >= firstPeriodicJob:
+		cfg.PeriodicJobs[r.task-firstPeriodicJob].Run(ctx)
 	case r.task == admit:
 		end.change, end.err = admitTask(ctx, cfg, r.question.From)
 	case r.task >= query:
 		return searchTask(ctx, cfg, r)
-	case r.task == look:
-		end.decision = cfg.Opener.Look(ctx, r.learnt)
-	case r.task == askArchive:
-		cfg.Opener.AskArchive(ctx, func() {
+	case r.task == tryOpen:
+		end.decision = cfg.Opener.TryOpen(ctx, r.learnt)
+	case r.task == askBackup:
+		cfg.Opener.AskBackup(ctx, func() {
 			actors.Progress(ctx)
-			client.noteArchiveAnswer()
+			client.noteBackupResponse()
 		})
 	case r.task == keep && cfg.Keep != nil:
 		end.err = cfg.Keep(r.finding)

@@ -17,14 +17,14 @@ type admission struct {
 	refused string
 }
 
-// answerPeers answers the questions of members without data, once this one has a cluster. It reports whether the
+// respondToPeers answers the questions of members without data, once this one has a cluster. It reports whether the
 // message was one of that exchange.
-func (c *core) answerPeers(m message) bool {
+func (c *core) respondToPeers(m message) bool {
 	switch m := m.(type) {
 	case asked:
 		switch {
 		case !c.begun:
-			c.emit(respond{m.answer, &autobootstrap.Answer{Identity: c.search.self, Stage: autobootstrap.Opening}})
+			c.emit(respond{m.reply, &autobootstrap.Response{Identity: c.search.self, Stage: autobootstrap.Opening}})
 		case m.Purpose != autobootstrap.Join:
 			c.respond(m, "")
 		case c.facts.Raft.LeaderTerm == 0 || c.state != Serving:
@@ -47,42 +47,42 @@ func (c *core) answerPeers(m message) bool {
 
 func (c *core) endAdmission(m ended) {
 	a := &c.admission
-	answer := c.runningAnswer(a.asked)
+	response := c.runningResponse(a.asked)
 	switch {
 	case errors.Is(m.err, autobootstrap.ErrAdmitted):
 	case m.err != nil:
-		answer.Obstacle = m.err.Error()
-		_, answer.Duplicate = errors.AsType[autobootstrap.DuplicateError](m.err)
-		if refusal := a.From.Name + answer.Obstacle; refusal != a.refused {
+		response.Blocker = m.err.Error()
+		_, response.Duplicate = errors.AsType[autobootstrap.DuplicateError](m.err)
+		if refusal := a.From.Name + response.Blocker; refusal != a.refused {
 			a.refused = refusal
 			c.emit(admitted{a.From.Name, m.change, m.err})
 		}
 	default:
 		a.refused = ""
 		if m.change.Verb == raftactor.RemoveMember {
-			answer.Obstacle = "it has removed this member's predecessor, and adds this one next"
+			response.Blocker = "it has removed this member's predecessor, and adds this one next"
 		}
 		c.emit(admitted{a.From.Name, m.change, nil})
 	}
-	c.emit(respond{a.answer, answer})
+	c.emit(respond{a.reply, response})
 	a.asked = asked{}
 }
 
-func (c *core) respond(m asked, obstacle string) {
-	answer := c.runningAnswer(m)
-	answer.Obstacle = obstacle
-	c.emit(respond{m.answer, answer})
+func (c *core) respond(m asked, blocker string) {
+	response := c.runningResponse(m)
+	response.Blocker = blocker
+	c.emit(respond{m.reply, response})
 }
 
-func (c *core) runningAnswer(m asked) *autobootstrap.Answer {
-	a := &autobootstrap.Answer{Identity: c.cfg.Formation.Self, Stage: autobootstrap.Running,
-		Cluster: c.cfg.Formation.Cluster,
+func (c *core) runningResponse(m asked) *autobootstrap.Response {
+	a := &autobootstrap.Response{Identity: c.cfg.AutoBootstrap.Self, Stage: autobootstrap.Running,
+		Cluster: c.cfg.AutoBootstrap.Cluster,
 		Leader:  c.facts.Raft.Leader}
 	if members := c.facts.Members; members != nil {
 		a.Members, a.Removed = members.Members, slices.Contains(members.Removed, m.From.ID)
 		a.FormerRemoved = slices.Contains(members.Removed, m.Former)
 	}
-	a.FormerForcedOut = slices.Contains(c.cfg.Formation.ForcedOut, m.Former)
+	a.FormerForcedOut = slices.Contains(c.cfg.AutoBootstrap.ForcedOut, m.Former)
 	return a
 }
 
@@ -90,7 +90,7 @@ func (c *core) runningAnswer(m asked) *autobootstrap.Answer {
 // the leader is no longer the one that it was decided on.
 func admitTask(ctx context.Context, cfg *Config, candidate autobootstrap.Identity,
 ) (change autobootstrap.Change, err error) {
-	f := cfg.Formation
+	f := cfg.AutoBootstrap
 	term := cfg.Observe().Raft.LeaderTerm
 	if err := f.Linearize(ctx); err != nil {
 		return change, fmt.Errorf("no quorum has confirmed the membership: %w", err)
@@ -100,7 +100,7 @@ func admitTask(ctx context.Context, cfg *Config, candidate autobootstrap.Identit
 	if err := a.Check(); err != nil {
 		return change, err
 	}
-	a.Replies = f.AskAll(ctx, a.URLs(), autobootstrap.Question{Purpose: autobootstrap.Look, From: f.Self},
+	a.Replies = f.AskAll(ctx, a.URLs(), autobootstrap.Question{Purpose: autobootstrap.Inspect, From: f.Self},
 		cfg.queryTimeout())
 	if change, err = a.Next(); err != nil {
 		return change, err

@@ -28,10 +28,10 @@ type Config struct {
 	// PeerApplied reports whether another voter that serves its clients has applied an index; nil means yes.
 	PeerApplied func(context.Context, proto.Index) bool
 	// Tasks are the exported tasks. One that is missing succeeds.
-	Tasks  map[Task]func(context.Context) error
-	Duties []Duty
-	// Formation is nil without --initial-cluster-state=auto.
-	Formation *Formation
+	Tasks        map[Task]func(context.Context) error
+	PeriodicJobs []PeriodicJob
+	// AutoBootstrap is nil without --initial-cluster-state=auto.
+	AutoBootstrap *AutoBootstrap
 	// Opener is for Open.
 	Opener Opener
 	// Count is told each finding that is reported, in the actor's turn. Keep then makes it durable, in a job. Both may be
@@ -91,8 +91,8 @@ type Client struct {
 	waiting    atomic.Pointer[string]
 	questions  atomic.Int32
 	admissions *prometheus.CounterVec
-	// archiveAnswered is set by the job askArchive, and cleared by the next turn.
-	archiveAnswered atomic.Bool
+	// backupResponded is set by the job askBackup, and cleared by the next turn.
+	backupResponded atomic.Bool
 }
 
 // Spawn starts the actor, which stays in Starting until Begin. With an Opener it first opens the data directory, and

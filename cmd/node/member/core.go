@@ -58,7 +58,7 @@ func (c *core) handle(now time.Duration, m message) []effect {
 	case detach:
 		c.detach(m)
 	}
-	if !c.open(m) && !c.keepFindings(m) && (c.state.delayed() || !c.answerPeers(m)) {
+	if !c.open(m) && !c.keepFindings(m) && (c.state.delayed() || !c.respondToPeers(m)) {
 		c.dispatch(m)
 	}
 	c.publish()
@@ -74,8 +74,8 @@ func (c *core) dispatch(m message) {
 		c.repairing(m)
 	case Searching:
 		c.searching(m)
-	case Founding:
-		c.founding(m)
+	case Bootstrapping:
+		c.bootstrapping(m)
 	case Enrolling:
 		c.enrolling(m)
 	case Starting:
@@ -109,7 +109,7 @@ func (c *core) starting(m message) {
 			c.leave(c.stop.leave)
 			return
 		}
-		c.beginDuties()
+		c.beginPeriodicJobs()
 		c.run(CheckData, 0)
 	case leave:
 		if c.begun {
@@ -126,7 +126,7 @@ func (c *core) starting(m message) {
 		}
 	}
 	c.awaitLeader(m)
-	c.runDuties(m)
+	c.runPeriodicJobs(m)
 	c.pollVersions(m)
 }
 
@@ -151,7 +151,7 @@ func (c *core) joining(m message) {
 		}
 	}
 	c.awaitLeader(m)
-	c.runDuties(m)
+	c.runPeriodicJobs(m)
 	c.pollVersions(m)
 }
 
@@ -165,7 +165,7 @@ func (c *core) learning(m message) {
 		}
 	}
 	c.awaitLeader(m)
-	c.runDuties(m)
+	c.runPeriodicJobs(m)
 }
 
 func (c *core) beginServing() {
@@ -176,13 +176,13 @@ func (c *core) beginServing() {
 	}
 	c.readiness.Ready, c.contact = true, contact{term: c.facts.Raft.Term}
 	c.enter(Serving)
-	c.armLeaderDuties()
+	c.armLeaderJobs()
 }
 
 // awaitsVote reports whether the member has joined by itself and does not vote yet. Clients list it already, and those
 // that check no health would lose watches and leases on a learner, so their connections are held.
 func (c *core) awaitsVote() bool {
-	f := c.cfg.Formation
+	f := c.cfg.AutoBootstrap
 	if f == nil || f.Self.StaysLearner {
 		return false
 	}
@@ -212,7 +212,7 @@ func (c *core) work(m message) bool {
 		return false
 	}
 	c.monitor(m)
-	c.runDuties(m)
+	c.runPeriodicJobs(m)
 	c.pollVersions(m)
 	return true
 }

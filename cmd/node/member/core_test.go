@@ -55,12 +55,13 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 			Heartbeat: 100 * time.Millisecond, Election: time.Second, RequestTimeout: 3 * time.Second, Version: "3.7.3",
 			HideLearner: d.HasArg("hide-learner")}}}
 		if d.HasArg("duties") {
-			s.core.cfg.Duties = []Duty{{Always: true, Every: 400 * time.Millisecond}, {Every: 600 * time.Millisecond}}
+			s.core.cfg.PeriodicJobs = []PeriodicJob{{Always: true, Every: 400 * time.Millisecond},
+				{Every: 600 * time.Millisecond}}
 		}
 		s.facts = Facts{Raft: &proto.RaftStatus{Member: 1},
 			Members: &proto.Membership{ClusterVersion: "3.7.0", Members: []proto.Member{{ID: 1}, {ID: 2}}}}
 		if d.HasArg("auto") {
-			s.core.cfg.Formation = &Formation{Self: identity("m1", 1), Cluster: 7}
+			s.core.cfg.AutoBootstrap = &AutoBootstrap{Self: identity("m1", 1), Cluster: 7}
 		}
 		s.observe(t, d)
 		if d.Cmd == "ready" {
@@ -95,7 +96,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "open", "decide", "archive-answers", "report":
 		s.runOpening(t, d)
 	default:
-		s.runFormation(t, d)
+		s.runAutoBootstrap(t, d)
 	}
 	return s.out.String()
 }
@@ -160,11 +161,11 @@ func (s *script) describe(e effect) string {
 		}
 		return "state: " + e.String()
 	case respond, explain, planned, admitted:
-		return describeFormation(e)
+		return describeAutoBootstrap(e)
 	case count:
 		return "count " + string(e.Kind)
 	case run:
-		if e.task == look || e.task == keep {
+		if e.task == tryOpen || e.task == keep {
 			return s.describeOpening(e)
 		}
 		if e.urls != nil {

@@ -27,9 +27,9 @@ func (c *core) onFinding(m reported) {
 	switch m.Kind {
 	case proto.DatabaseDamaged, proto.FileUnreadable:
 		c.loseDatabase(cause)
-	case proto.WALDamaged, proto.OtherHistory:
+	case proto.WALDamaged, proto.OtherTimeline:
 		c.dispatch(leave{cause: cause, atOnce: true})
-	case proto.RolledBack, proto.BehindArchive, proto.Removed:
+	case proto.RolledBack, proto.BehindBackup, proto.Removed:
 		c.dispatch(leave{cause: cause})
 	case proto.DiskCopyDamaged, proto.SegmentDamaged, proto.ChecksumsMissing:
 		// The member has all that it needs, and goes on.

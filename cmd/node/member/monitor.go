@@ -34,7 +34,7 @@ type contact struct {
 	// term is that of the last confirmation, or of the last election that has ended.
 	term proto.Term
 	// unconfirmed counts the ticks since the last confirmation, except those that were excused by an election.
-	unconfirmed, excused int
+	unconfirmed, duringElection int
 	// leaderless counts the unconfirmed ticks since raft last had a leader.
 	leaderless int
 }
@@ -133,8 +133,8 @@ func (c *core) countSilence() {
 	raft, silence, ticksMax := c.facts.Raft, &c.contact, slowQuorumTicks
 	if raft.TermApplied && raft.Term > silence.term {
 		if !c.readiness.QuorumLost {
-			ticks := min(silence.unconfirmed, c.requestTicks()-silence.excused)
-			silence.unconfirmed, silence.excused = silence.unconfirmed-ticks, silence.excused+ticks
+			ticks := min(silence.unconfirmed, c.requestTicks()-silence.duringElection)
+			silence.unconfirmed, silence.duringElection = silence.unconfirmed-ticks, silence.duringElection+ticks
 		}
 		silence.term = raft.Term
 	}
@@ -151,8 +151,8 @@ func (c *core) countSilence() {
 		c.publish() // first, so that clients that check health reconnect elsewhere
 		c.emit(shed{})
 	}
-	if (c.facts.SyncingVote || raft.Leader != 0 && raft.Term > silence.term) && silence.excused < c.requestTicks() {
-		silence.excused++
+	if (c.facts.SyncingVote || raft.Leader != 0 && raft.Term > silence.term) && silence.duringElection < c.requestTicks() {
+		silence.duringElection++
 		return
 	}
 	silence.unconfirmed++

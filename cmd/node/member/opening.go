@@ -13,62 +13,62 @@ const NotServing = "this member does not serve its data: "
 
 var errNotServing = errors.New(NotServing + "its /readyz says why")
 
-// Opener gathers the facts of a start and decides from them. Its methods run as jobs. Two calls of Look never overlap,
-// but AskArchive may still be blocked when the next begins.
+// Opener gathers the facts of a start and decides from them. Its methods run as jobs. Two calls of TryOpen never
+// overlap, but AskBackup may still be blocked when the next begins.
 type Opener interface {
-	// Look examines the member's files. It leaves them open with VerdictServe.
-	Look(context.Context, Learnt) Decision
-	// AskArchive reads the archive for the next Look. It calls answered whenever the object store has answered.
-	AskArchive(ctx context.Context, answered func())
+	// TryOpen examines the member's files. It leaves them open with ActionServe.
+	TryOpen(context.Context, Learnt) Decision
+	// AskBackup reads the archive for the next TryOpen. It calls answered whenever the object store has answered.
+	AskBackup(ctx context.Context, answered func())
 }
 
-// Learnt is what the actor has found out for a Look.
+// Learnt is what the actor has found out for a TryOpen.
 type Learnt struct {
-	// ArchiveAsked says that AskArchive has ended, or has been silent for too long.
-	ArchiveAsked bool
+	// BackupAsked says that AskBackup has ended, or has been silent for too long.
+	BackupAsked bool
 	// Leader says that the cluster of the damaged files has a leader, which could replace this member.
 	Leader bool
 	// Plan is the cluster that has admitted this member or is founded with it, or nil.
 	Plan *autobootstrap.Plan
 }
 
-// Verdict is what a member does with its files.
-type Verdict uint8
+// Action is what a member does with its files.
+type Action uint8
 
 // The verdicts.
 const (
-	// VerdictServe starts raft on the files.
-	VerdictServe Verdict = iota + 1
-	// VerdictRefuse ends the member.
-	VerdictRefuse
-	// VerdictWait looks again, because a fact is unknown.
-	VerdictWait
-	// VerdictWithhold looks again, because the files are sound but must not be served.
-	VerdictWithhold
-	// VerdictAskArchive looks again with the archive's answer.
-	VerdictAskArchive
-	// VerdictSearch looks for a cluster, because there are no files.
-	VerdictSearch
-	// VerdictRepair waits for a leader of the cluster that the damaged files come from. It changes nothing.
-	VerdictRepair
-	// VerdictReplace asks that leader to replace the member.
-	VerdictReplace
-	// VerdictPostpone looks again, because there are no files, and the cluster of the flags must not be founded yet.
-	VerdictPostpone
-	// VerdictFound founds that cluster. The look does that itself, and ends with the verdict on the new files.
-	VerdictFound
+	// ActionServe starts raft on the files.
+	ActionServe Action = iota + 1
+	// ActionRefuse ends the member.
+	ActionRefuse
+	// ActionWait looks again, because a fact is unknown.
+	ActionWait
+	// ActionWithhold looks again, because the files are sound but must not be served.
+	ActionWithhold
+	// ActionAskBackup looks again with the archive's answer.
+	ActionAskBackup
+	// ActionSearch looks for a cluster, because there are no files.
+	ActionSearch
+	// ActionRepair waits for a leader of the cluster that the damaged files come from. It changes nothing.
+	ActionRepair
+	// ActionReplace asks that leader to replace the member.
+	ActionReplace
+	// ActionPostpone looks again, because there are no files, and the cluster of the flags must not be founded yet.
+	ActionPostpone
+	// ActionBootstrap founds that cluster. The look does that itself, and ends with the verdict on the new files.
+	ActionBootstrap
 )
 
-// Decision is the result of a Look.
+// Decision is the result of a TryOpen.
 type Decision struct {
-	Verdict Verdict
-	// Reason says why the member does not serve, and what an operator can do. It is nil with VerdictServe,
-	// VerdictAskArchive and VerdictSearch.
+	Action Action
+	// Reason says why the member does not serve, and what an operator can do. It is nil with ActionServe,
+	// ActionAskBackup and ActionSearch.
 	Reason error
-	// Formation is set with VerdictSearch, VerdictRepair and VerdictReplace.
-	Formation *Formation
-	// Patience is set with VerdictAskArchive. It is how long the archive's first answer may take.
-	Patience time.Duration
+	// AutoBootstrap is set with ActionSearch, ActionRepair and ActionReplace.
+	AutoBootstrap *AutoBootstrap
+	// BackupTimeout is set with ActionAskBackup. It is how long the archive's first answer may take.
+	BackupTimeout time.Duration
 }
 
 // AwaitDelay reports whether the start has to wait for peers, a disk or an operator. It returns false once the files
@@ -84,9 +84,9 @@ func (c *Client) AwaitOpened(ctx context.Context) error {
 	return err
 }
 
-// noteArchiveAnswer may be called very often, so it takes no place in the mailbox.
-func (c *Client) noteArchiveAnswer() {
-	if !c.archiveAnswered.Swap(true) {
+// noteBackupResponse may be called very often, so it takes no place in the mailbox.
+func (c *Client) noteBackupResponse() {
+	if !c.backupResponded.Swap(true) {
 		c.ref.Tick()
 	}
 }

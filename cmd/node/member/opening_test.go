@@ -13,9 +13,9 @@ import (
 	"troupe/proto"
 )
 
-var verdicts = map[string]Verdict{"serve": VerdictServe, "refuse": VerdictRefuse, "wait": VerdictWait,
-	"withhold": VerdictWithhold, "ask-archive": VerdictAskArchive, "search": VerdictSearch, "repair": VerdictRepair,
-	"replace": VerdictReplace}
+var actions = map[string]Action{"serve": ActionServe, "refuse": ActionRefuse, "wait": ActionWait,
+	"withhold": ActionWithhold, "ask-archive": ActionAskBackup, "search": ActionSearch, "repair": ActionRepair,
+	"replace": ActionReplace}
 
 // runOpening has the commands of a start and of findings. "decide" ends a look with a verdict, whose reason is the
 // input. Damaged files are those of member 1 of cluster 7, and m1 draws the ID 11.
@@ -24,17 +24,17 @@ func (s *script) runOpening(t *testing.T, d *datadriven.TestData) {
 	case "open":
 		*s = script{timers: map[timer]time.Duration{}, core: &core{running: map[Task]bool{},
 			cfg: &Config{Election: time.Second}, opening: opening{active: true}}}
-		s.tell(due{timer{taskTimer, look}})
+		s.tell(due{timer{taskTimer, tryOpen}})
 	case "decide":
-		decision := Decision{Verdict: verdicts[d.CmdArgs[0].Key], Patience: 2 * time.Second,
-			Formation: &Formation{Self: identity("m1", 11)}}
+		decision := Decision{Action: actions[d.CmdArgs[0].Key], BackupTimeout: 2 * time.Second,
+			AutoBootstrap: &AutoBootstrap{Self: identity("m1", 11)}}
 		if d.Input != "" {
 			decision.Reason = errors.New(d.Input)
 		}
-		if v := decision.Verdict; v == VerdictRepair || v == VerdictReplace {
-			decision.Formation.Damaged = &autobootstrap.Origin{Cluster: 7, Member: 1, Asked: v == VerdictReplace}
+		if v := decision.Action; v == ActionRepair || v == ActionReplace {
+			decision.AutoBootstrap.Damaged = &autobootstrap.Origin{Cluster: 7, Member: 1, Asked: v == ActionReplace}
 		}
-		s.end(t, d, ended{task: look, decision: decision})
+		s.end(t, d, ended{task: tryOpen, decision: decision})
 	case "archive-answers":
 		s.tell(archiveAnswered{})
 	case "report":
@@ -48,7 +48,7 @@ func (s *script) describeOpening(r run) string {
 		return "run keep " + string(r.finding.Kind)
 	}
 	words := []string{"run look"}
-	if r.learnt.ArchiveAsked {
+	if r.learnt.BackupAsked {
 		words = append(words, "archive asked")
 	}
 	if r.learnt.Leader {

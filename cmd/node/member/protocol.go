@@ -32,8 +32,8 @@ const (
 	// Searching has no data, and asks the listed members whether they know of a cluster. It comes before Starting, as do
 	// the next two.
 	Searching
-	// Founding has found all of them empty, and asks once more before it founds or restores the cluster.
-	Founding
+	// Bootstrapping has found all of them empty, and asks once more before it founds or restores the cluster.
+	Bootstrapping
 	// Enrolling asks a leader to admit this member.
 	Enrolling
 	// Learning comes after Joining. It keeps clients away until the member votes.
@@ -61,7 +61,7 @@ func (s State) String() string { return stateNames[s] }
 
 // searches reports whether the member asks its peers for a cluster.
 func (s State) searches() bool {
-	return s == Searching || s == Founding || s == Enrolling || s == Repairing
+	return s == Searching || s == Bootstrapping || s == Enrolling || s == Repairing
 }
 
 // delayed reports whether the member's files are not open, and it waits for something.
@@ -98,9 +98,9 @@ const (
 	// confirm makes one read round. Knowing a leader proves too little: a learner never forgets its leader, nor does a
 	// follower that hears it but cannot answer.
 	confirm
-	// look and askArchive are the methods of Opener. keep is Config.Keep.
-	look
-	askArchive
+	// tryOpen and askBackup are the methods of Opener. keep is Config.Keep.
+	tryOpen
+	askBackup
 	keep
 	// query asks the listed members, and enroll a leader. findBackup looks into the backup URL. accept keeps the
 	// member's ID and the source of the new cluster.
@@ -108,15 +108,16 @@ const (
 	enroll
 	findBackup
 	accept
-	// restore is Formation.RestoreCluster.
+	// restore is AutoBootstrap.RestoreCluster.
 	restore
 	// admit makes one change for a candidate.
 	admit
-	// firstDuty is the first of Config.Duties; the others follow.
-	firstDuty
+	// firstPeriodicJob is the first of Config.PeriodicJobs; the others follow.
+	firstPeriodicJob
 )
 
-var jobNames = [firstDuty]string{"check data", "publish", "settle version", "prepare", "poll versions", "hand over",
+var jobNames = [firstPeriodicJob]string{"check data", "publish", "settle version", "prepare", "poll versions",
+	"hand over",
 	"leave raft", "look for a quorum", "move clients", "close clients", "confirm quorum", "look at the files",
 	"ask the archive", "store a finding", "ask peers", "ask leader", "look for a backup", "keep the ID", "restore",
 	"admit a member"}
@@ -134,7 +135,7 @@ type Facts struct {
 	// MayServeAlone says that the data may be served without a quorum, once it is checked.
 	MayServeAlone bool
 
-	// caller is Formation.Caller, the only fact of a member without data.
+	// caller is AutoBootstrap.Caller, the only fact of a member without data.
 	caller string
 }
 
@@ -177,7 +178,7 @@ type (
 		proto.Finding
 		cause error
 	}
-	// archiveAnswered says that the object store has answered askArchive since the last turn.
+	// archiveAnswered says that the object store has answered askBackup since the last turn.
 	archiveAnswered struct{}
 	due             struct{ timer }
 	// ended is the end of a task.
@@ -190,7 +191,7 @@ type (
 		replies []autobootstrap.Reply
 		filled  bool
 		// findBackup sets archive.
-		archive Archive
+		backup BackupSearchResult
 		// admit sets the change that it has made.
 		change autobootstrap.Change
 		// look sets decision, and keep the finding that it was given.
@@ -200,7 +201,7 @@ type (
 	// asked is a peer's question. It may be dropped, and is answered once otherwise.
 	asked struct {
 		autobootstrap.Question
-		answer actors.Reply[*autobootstrap.Answer]
+		reply actors.Reply[*autobootstrap.Response]
 	}
 )
 
@@ -215,7 +216,7 @@ func (ended) isMessage()           {}
 func (asked) isMessage()           {}
 
 // Abort implements actors.Aborter.
-func (m asked) Abort(err error) { m.answer.Fail(err) }
+func (m asked) Abort(err error) { m.reply.Fail(err) }
 
 type effect interface{ isEffect() }
 
@@ -234,8 +235,8 @@ type (
 		urls     []string
 		// found is what accept and restore act on.
 		found *autobootstrap.Finding
-		// formation is what the tasks of the search use.
-		formation *Formation
+		// autoBootstrap is what the tasks of the search use.
+		autoBootstrap *AutoBootstrap
 		// learnt is for look, and finding for keep.
 		learnt  Learnt
 		finding proto.Finding
@@ -261,8 +262,8 @@ type (
 	count struct{ proto.Finding }
 	// respond without an answer says that the member does not serve its data.
 	respond struct {
-		to     actors.Reply[*autobootstrap.Answer]
-		answer *autobootstrap.Answer
+		to    actors.Reply[*autobootstrap.Response]
+		reply *autobootstrap.Response
 	}
 	// explain publishes what a delayed start waits for.
 	explain struct{ reason string }

@@ -16,8 +16,8 @@ const (
 	queryPause = 250 * time.Millisecond
 	// confirmPause precedes the founder's second round. Members that it does not list have that long to call.
 	confirmPause = time.Second
-	// archivePause separates two looks at the backup while the members cannot decide what to begin from.
-	archivePause = 10 * time.Second
+	// backupPause separates two looks at the backup while the members cannot decide what to begin from.
+	backupPause = 10 * time.Second
 	// waitingPause separates the lines of a start that keeps waiting, and changePause those of changing reasons.
 	waitingPause = time.Minute
 	changePause  = 2 * time.Second
@@ -25,13 +25,13 @@ const (
 
 // search is the state of a member without data. Package autobootstrap has the rules and their reasons.
 type search struct {
-	formation *Formation
-	self      autobootstrap.Identity
+	autoBootstrap *AutoBootstrap
+	self          autobootstrap.Identity
 	// caller is the URL of a member of some cluster that has just called, or "".
 	caller string
-	// archive is what the backup URL held at archiveAt. It is nil unless every round since has found all members empty.
-	archive   *Archive
-	archiveAt time.Duration
+	// backup is what the backup URL held at backupAt. It is nil unless every round since has found all members empty.
+	backup   *BackupSearchResult
+	backupAt time.Duration
 	// accepted is the source of the new cluster for which self.ID is on disk, or nil.
 	accepted *autobootstrap.Backup
 	// staleRound discards the round that is under way.
@@ -53,23 +53,23 @@ func (c *core) searching(m message) {
 		return
 	}
 	switch s := &c.search; {
-	case found.Verdict != autobootstrap.AllEmpty:
+	case found.Conclusion != autobootstrap.AllEmpty:
 		c.follow(found)
-	case c.mayFound(found):
+	case c.mayBootstrap(found):
 		s.proposed = found.IDs
-		c.enter(Founding)
+		c.enter(Bootstrapping)
 		c.wait("founding the cluster")
 		c.emit(arm{timer{taskTimer, query}, confirmPause})
 	case found.Earlier == s.self.Name:
-		c.waitAndAsk(cmp.Or(c.obstacle(), "all members are empty, but --backup-url holds a backup. To start empty, choose "+
+		c.waitAndAsk(cmp.Or(c.blocker(), "all members are empty, but --backup-url holds a backup. To start empty, choose "+
 			"another URL. To restore, set --initial-restore=latest on all members, or run this for this member alone: "+
-			s.archive.Command))
+			s.backup.Command))
 	default:
-		c.waitAndAsk(cmp.Or(c.obstacle(), found.Reason))
+		c.waitAndAsk(cmp.Or(c.blocker(), found.Reason))
 	}
 }
 
-func (c *core) founding(m message) {
+func (c *core) bootstrapping(m message) {
 	s := &c.search
 	if e, ok := m.(ended); ok && e.task == restore {
 		c.endRestore(e)
@@ -77,16 +77,16 @@ func (c *core) founding(m message) {
 	}
 	switch found, ok := c.queryPeers(m); {
 	case !ok:
-	case found.Verdict != autobootstrap.AllEmpty:
+	case found.Conclusion != autobootstrap.AllEmpty:
 		c.follow(found)
-	case !c.mayFound(found) || !slices.Equal(found.IDs, s.proposed):
+	case !c.mayBootstrap(found) || !slices.Equal(found.IDs, s.proposed):
 		c.enter(Searching)
-		c.waitAndAsk(cmp.Or(c.obstacle(), found.Reason, "a member has restarted"))
+		c.waitAndAsk(cmp.Or(c.blocker(), found.Reason, "a member has restarted"))
 	case *found.Source != autobootstrap.Backup{}:
 		c.wait("restoring the cluster from its backup")
 		c.runOn(restore, found)
 	default:
-		c.endSearch(found.Plan, s.formation.Slip)
+		c.endSearch(found.Plan, s.autoBootstrap.SettingsError)
 	}
 }
 
@@ -95,7 +95,7 @@ func (c *core) endRestore(e ended) {
 	case e.err == nil || e.filled:
 		c.endSearch(autobootstrap.Plan{}, nil)
 	case errors.Is(e.err, errOutdated):
-		c.search.archive, c.search.accepted = nil, nil
+		c.search.backup, c.search.accepted = nil, nil
 		c.enter(Searching)
 		c.waitAndAsk(e.err.Error())
 	default:
@@ -107,7 +107,7 @@ func (c *core) enrolling(m message) {
 	e, _ := m.(ended)
 	switch found, ok := c.queryPeers(m); {
 	case !ok:
-	case e.task == enroll && (found.Verdict == autobootstrap.Enroll || found.Verdict == autobootstrap.Wait):
+	case e.task == enroll && (found.Conclusion == autobootstrap.Enroll || found.Conclusion == autobootstrap.Wait):
 		c.waitAndAsk(autobootstrap.Refusal(e.replies))
 	default:
 		c.follow(found)
@@ -122,10 +122,10 @@ func (c *core) queryPeers(m message) (found autobootstrap.Finding, ok bool) {
 		s.caller = m.caller
 	case asked:
 		s.staleRound = s.staleRound || m.Purpose == autobootstrap.Confirm && m.From.ID != s.self.ID
-		c.emit(respond{m.answer, c.emptyAnswer()})
+		c.emit(respond{m.reply, c.emptyResponse()})
 	case due:
-		purpose := autobootstrap.Look
-		if c.state == Founding {
+		purpose := autobootstrap.Inspect
+		if c.state == Bootstrapping {
 			purpose = autobootstrap.Confirm
 		}
 		c.ask(query, purpose, s.self.ListedURLs())
@@ -140,7 +140,7 @@ func (c *core) endRound(m ended) (found autobootstrap.Finding, ok bool) {
 	case m.err != nil || m.filled:
 		c.endSearch(autobootstrap.Plan{}, m.err)
 	case m.task == findBackup:
-		s.archive, s.archiveAt = &m.archive, c.now
+		s.backup, s.backupAt = &m.backup, c.now
 		fallthrough
 	case m.task == accept || s.staleRound:
 		c.emit(arm{timer{taskTimer, query}, 0})
@@ -153,18 +153,18 @@ func (c *core) endRound(m ended) (found autobootstrap.Finding, ok bool) {
 // assess returns the finding of a round, unless the member has something to do before it can act on one.
 func (c *core) assess(replies []autobootstrap.Reply) (found autobootstrap.Finding, ok bool) {
 	s := &c.search
-	if origin := s.formation.Damaged; origin != nil {
+	if origin := s.autoBootstrap.Damaged; origin != nil {
 		return autobootstrap.AssessDamaged(&s.self, origin, replies), true
 	}
 	for _, url := range s.self.PeerURLs() { // which it may not reach
-		replies = append(replies, autobootstrap.Reply{URL: url, Answer: c.emptyAnswer()})
+		replies = append(replies, autobootstrap.Reply{URL: url, Response: c.emptyResponse()})
 	}
 	found = autobootstrap.Assess(&s.self, replies)
 	switch {
-	case found.Verdict != autobootstrap.AllEmpty:
-		s.archive = nil
+	case found.Conclusion != autobootstrap.AllEmpty:
+		s.backup = nil
 	case c.state != Searching:
-	case s.archive == nil || found.Source == nil && c.now-s.archiveAt >= archivePause:
+	case s.backup == nil || found.Source == nil && c.now-s.backupAt >= backupPause:
 		c.runOn(findBackup, found)
 		return found, false
 	case found.Source != nil && (s.accepted == nil || *s.accepted != *found.Source):
@@ -178,7 +178,7 @@ func (c *core) assess(replies []autobootstrap.Reply) (found autobootstrap.Findin
 
 func (c *core) runOn(task Task, found autobootstrap.Finding) {
 	c.running[task] = true
-	c.emit(run{task: task, found: &found, formation: c.search.formation,
+	c.emit(run{task: task, found: &found, autoBootstrap: c.search.autoBootstrap,
 		question: autobootstrap.Question{Purpose: autobootstrap.Confirm, From: c.search.self}})
 }
 
@@ -186,10 +186,10 @@ func (c *core) runOn(task Task, found autobootstrap.Finding) {
 func (c *core) follow(found autobootstrap.Finding) {
 	s := &c.search
 	state := Searching
-	if found.Verdict == autobootstrap.Enroll {
+	if found.Conclusion == autobootstrap.Enroll {
 		state = Enrolling
 	}
-	switch found.Verdict {
+	switch found.Conclusion {
 	case autobootstrap.Adopt:
 		c.endSearch(found.Plan, nil)
 		return
@@ -209,8 +209,8 @@ func (c *core) follow(found autobootstrap.Finding) {
 	}
 }
 
-// obstacle is why this member would not be part of a new cluster although all are empty, or "".
-func (c *core) obstacle() string {
+// blocker is why this member would not be part of a new cluster although all are empty, or "".
+func (c *core) blocker() string {
 	if c.search.caller == "" {
 		return ""
 	}
@@ -218,26 +218,26 @@ func (c *core) obstacle() string {
 		"--initial-cluster, and otherwise check which of its peers' names leads here"
 }
 
-// mayFound reports whether founding is up to this member, and nothing speaks against it.
-func (c *core) mayFound(found autobootstrap.Finding) bool {
-	return found.Plan.Member != 0 && found.Reason == "" && c.obstacle() == ""
+// mayBootstrap reports whether founding is up to this member, and nothing speaks against it.
+func (c *core) mayBootstrap(found autobootstrap.Finding) bool {
+	return found.Plan.Member != 0 && found.Reason == "" && c.blocker() == ""
 }
 
-func (c *core) emptyAnswer() *autobootstrap.Answer {
+func (c *core) emptyResponse() *autobootstrap.Response {
 	s := &c.search
-	a := &autobootstrap.Answer{Identity: s.self, Stage: autobootstrap.Empty, Obstacle: c.obstacle(),
+	a := &autobootstrap.Response{Identity: s.self, Stage: autobootstrap.Empty, Blocker: c.blocker(),
 		Called: s.caller != ""}
 	if !c.running[accept] && !a.Called {
 		a.Accepts = s.accepted
 	}
 	switch nothing := (autobootstrap.Backup{}); {
-	case s.formation.Damaged != nil:
+	case s.autoBootstrap.Damaged != nil:
 		a.Stage = autobootstrap.Damaged
-		a.Obstacle = "its files are damaged, and may hold the newest data; its /readyz says what to do"
+		a.Blocker = "its files are damaged, and may hold the newest data; its /readyz says what to do"
 	case c.running[restore]:
-		a.Stage, a.Obstacle = autobootstrap.Opening, "it is restoring the cluster"
-	case s.archive != nil:
-		a.Backup = &s.archive.Backup
+		a.Stage, a.Blocker = autobootstrap.Opening, "it is restoring the cluster"
+	case s.backup != nil:
+		a.Backup = &s.backup.Backup
 		if a.Accepts != nil && *a.Accepts == nothing && *a.Backup == nothing {
 			a.Stage = autobootstrap.Ready
 		}
@@ -248,10 +248,10 @@ func (c *core) emptyAnswer() *autobootstrap.Answer {
 func (c *core) ask(task Task, purpose autobootstrap.Purpose, urls []string) {
 	c.search.staleRound, c.running[task] = false, true
 	question := autobootstrap.Question{Purpose: purpose, From: c.search.self}
-	if origin := c.search.formation.Damaged; origin != nil {
+	if origin := c.search.autoBootstrap.Damaged; origin != nil {
 		question.Former = origin.Member
 	}
-	c.emit(run{task: task, urls: urls, formation: c.search.formation, question: question})
+	c.emit(run{task: task, urls: urls, autoBootstrap: c.search.autoBootstrap, question: question})
 }
 
 func (c *core) waitAndAsk(reason string) {
@@ -267,7 +267,8 @@ func (c *core) wait(reason string) {
 		c.emit(explain{shown})
 	}
 	since := c.now - s.loggedAt
-	if s.logged == "" || since >= waitingPause || reason != s.logged && (since >= changePause || c.state == Founding) {
+	if s.logged == "" || since >= waitingPause || reason != s.logged && (since >= changePause ||
+		c.state == Bootstrapping) {
 		s.logged, s.loggedAt = reason, c.now
 		c.emit(note{noteWaiting, errors.New(reason)})
 	}
@@ -289,5 +290,5 @@ func (c *core) endSearch(plan autobootstrap.Plan, err error) {
 	if c.state != Repairing {
 		c.enter(Starting)
 	}
-	c.look()
+	c.beginAttempt()
 }

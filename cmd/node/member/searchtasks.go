@@ -14,14 +14,14 @@ var errOutdated = errors.New("the restore was given up")
 
 // searchTask runs a task of the search, outside of the actor.
 func searchTask(ctx context.Context, cfg *Config, r run) ended {
-	f, end, timeout := r.formation, ended{task: r.task}, cfg.queryTimeout()
+	f, end, timeout := r.autoBootstrap, ended{task: r.task}, cfg.queryTimeout()
 	switch r.task {
 	case query:
 		end.replies = f.AskAll(ctx, r.urls, r.question, timeout)
 	case enroll:
 		end.replies = f.AskAll(ctx, r.urls, r.question, timeout+cfg.admitTimeout())
 	case findBackup:
-		end.archive = f.findArchive(ctx)
+		end.backup = f.findBackup(ctx)
 	case accept:
 		if f.KeepSource != nil {
 			end.err = f.KeepSource(*r.found.Source)
@@ -43,9 +43,9 @@ func searchTask(ctx context.Context, cfg *Config, r run) ended {
 // confirmRestore looks once more, because a replay takes long enough for volumes to arrive. Their data is then newer
 // than the backup, and this member should join their cluster.
 func confirmRestore(ctx context.Context, cfg *Config, r run) error {
-	f, self, source := r.formation, &r.question.From, r.found.Source
+	f, self, source := r.autoBootstrap, &r.question.From, r.found.Source
 	if !source.Chosen() {
-		found := f.findArchive(ctx)
+		found := f.findBackup(ctx)
 		now := found.Backup
 		if now.Fault != "" {
 			return fmt.Errorf("%w, because of the backup: %s", errOutdated, now.Fault)
@@ -57,7 +57,7 @@ func confirmRestore(ctx context.Context, cfg *Config, r run) error {
 	replies := f.AskAll(ctx, self.ListedURLs(), r.question, cfg.queryTimeout())
 	// A member that has restarted keeps its ID, but accepts nothing. It may have served from another volume meanwhile.
 	withdrawn := slices.ContainsFunc(replies, func(reply autobootstrap.Reply) bool {
-		a := reply.Answer
+		a := reply.Response
 		return a != nil && slices.Contains(r.found.IDs, a.ID) && (a.Accepts == nil || *a.Accepts != *source)
 	})
 	if withdrawn || !slices.Equal(autobootstrap.Assess(self, replies).IDs, r.found.IDs) {

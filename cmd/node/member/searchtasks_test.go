@@ -19,13 +19,13 @@ func TestConfirmRestore(t *testing.T) {
 		"silent":    {"m3", "5!"},
 		"has data":  {"m3 9 running", "5!"},
 	} {
-		cfg := &Config{Formation: &Formation{
-			FindArchive: func(context.Context) Archive { return Archive{Backup: *parseBackup(c.backup)} },
+		cfg := &Config{AutoBootstrap: &AutoBootstrap{
+			FindBackup: func(context.Context) BackupSearchResult { return BackupSearchResult{Backup: *parseBackup(c.backup)} },
 			AskAll: func(context.Context, []string, autobootstrap.Question, time.Duration) []autobootstrap.Reply {
 				return []autobootstrap.Reply{parseReply(strings.Fields("m2 2 empty accepts=5!")), parseReply(strings.Fields(c.m3))}
 			},
 		}}
-		err := confirmRestore(t.Context(), cfg, run{formation: cfg.Formation,
+		err := confirmRestore(t.Context(), cfg, run{autoBootstrap: cfg.AutoBootstrap,
 			question: autobootstrap.Question{From: identity("m1", 1)},
 			found:    &autobootstrap.Finding{IDs: []proto.MemberID{1, 2, 3}, Source: parseBackup("5!")}})
 		if errors.Is(err, errOutdated) == (name == "unchanged") {

@@ -12,8 +12,8 @@ import (
 func TestStart_ServesLocalCallsOnlyAfterFailingToFindAQuorum(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := newMember(t)
-		call := func(local bool, patience time.Duration) error {
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
+		call := func(local bool, timeout time.Duration) error {
+			ctx, cancel := context.WithTimeout(t.Context(), timeout)
 			defer cancel()
 			return m.s.AwaitReady(ctx, func() bool { return local })
 		}

@@ -50,7 +50,7 @@ func (c *core) withdraw(s State, why note) {
 func (c *core) damaged(m message) {
 	c.withdrawn(m)
 	if c.state == Damaged {
-		c.runDuties(m)
+		c.runPeriodicJobs(m)
 	}
 }
 

@@ -32,8 +32,8 @@ func (a actor) Handle(self actors.Self[message], batch []message) {
 	for _, e := range out.evictions {
 		a.evict(self, e)
 	}
-	for _, answer := range out.answers {
-		answer.to <- answer.err
+	for _, response := range out.responses {
+		response.to <- response.err
 	}
 	if out.remeasure {
 		self.Go(actors.Job[message]{Name: "remeasure", Run: func(context.Context) message {

@@ -27,7 +27,7 @@ type reply chan error
 
 // effects are the outputs of one step.
 type effects struct {
-	answers   []answer
+	responses []response
 	evictions []eviction
 	// needsCheck asks for a check within checkInterval.
 	needsCheck bool
@@ -35,7 +35,7 @@ type effects struct {
 	remeasure bool
 }
 
-type answer struct {
+type response struct {
 	to  reply
 	err error
 }
@@ -75,7 +75,7 @@ func (c *core) step(now time.Time, batch ...message) effects {
 	c.drains = slices.DeleteFunc(c.drains, func(d drain) bool {
 		done := d.count.Load() == 0
 		if done {
-			c.answer(d.reply, nil)
+			c.addResponse(d.reply, nil)
 		}
 		return done
 	})
@@ -84,7 +84,9 @@ func (c *core) step(now time.Time, batch ...message) effects {
 	return c.out
 }
 
-func (c *core) answer(to reply, err error) { c.out.answers = append(c.out.answers, answer{to, err}) }
+func (c *core) addResponse(to reply, err error) {
+	c.out.responses = append(c.out.responses, response{to, err})
+}
 
 // grant serves the head of each queue if it fits, first those whose sessions hold least. It reports whether any did.
 func (c *core) grant(now time.Time) (served bool) {
@@ -151,7 +153,7 @@ func (c *core) dequeue(w *waiter, err error) {
 	c.queues[w.reservation.session].Remove(w.element)
 	w.element = nil
 	c.pool.queued.Add(-1)
-	c.answer(w.reply, err)
+	c.addResponse(w.reply, err)
 }
 
 // expire refuses the reads that have waited too long, and forgets empty queues.

@@ -50,7 +50,7 @@ type world struct {
 	ticked  bool
 	armed   bool // the timer of the next check
 	waiters map[reply]*waiter
-	answers map[reply]error
+	results map[reply]error
 	evicted []eviction
 	output  conn.Output
 }
@@ -58,7 +58,7 @@ type world struct {
 func newWorld(capacity int64) *world {
 	memory := &fakeMemory{capacity: capacity}
 	w := &world{Gateway: newGateway(Config{Memory: memory}), memory: memory, now: time.Unix(1, 0),
-		waiters: make(map[reply]*waiter), answers: make(map[reply]error)}
+		waiters: make(map[reply]*waiter), results: make(map[reply]error)}
 	w.core = newCore(&w.pool, &w.Limits)
 	w.pool.wake = func() { w.ticked = true }
 	w.uploads.nextSearch = math.MaxInt64 // uploads stall by the real clock
@@ -68,11 +68,11 @@ func newWorld(capacity int64) *world {
 // step also does what the actor and the handlers do with its effects, except for closing connections.
 func (w *world) step(m message) {
 	out := w.core.step(w.now, m)
-	for _, a := range out.answers {
-		if _, twice := w.answers[a.to]; twice {
+	for _, a := range out.responses {
+		if _, twice := w.results[a.to]; twice {
 			panic("answered twice")
 		}
-		w.answers[a.to] = a.err
+		w.results[a.to] = a.err
 		if m := w.waiters[a.to]; m != nil && a.err == nil {
 			c := Reserver{gateway: w.Gateway, session: m.reservation.session, next: m.reservation}
 			c.Take(int(m.bytes))
@@ -108,7 +108,7 @@ func (w *world) close(s *Session) {
 // setCapacity changes the capacity, and lets the pool see that.
 func (w *world) setCapacity(bytes int64) {
 	w.memory.capacity = bytes
-	w.pool.look()
+	w.pool.sampleCapacity()
 	w.settle()
 }
 
@@ -118,7 +118,7 @@ func (w *world) respond(s *Session, kind Kind, bytes int) *waiter {
 	m := &waiter{reply: make(reply), reservation: c.reservation(), bytes: int64(bytes)}
 	if c.Try(bytes, 0) {
 		c.Take(bytes)
-		w.answers[m.reply] = nil
+		w.results[m.reply] = nil
 		w.settle()
 	} else {
 		w.waiters[m.reply] = m
@@ -147,7 +147,7 @@ func admits(s *Session, bytes int64) bool {
 }
 
 func (w *world) granted(r reply) bool {
-	err, answered := w.answers[r]
+	err, answered := w.results[r]
 	return answered && err == nil
 }
 
@@ -286,7 +286,7 @@ func TestCore_ReadsAreRefusedIfTheQueueStandsStillButWatchesNever(t *testing.T) 
 	if w.pass(waitMax - checkInterval); w.Stats().Waiting != reads+2 {
 		t.Errorf("before the deadline: %+v", w.Stats())
 	}
-	if w.pass(checkInterval); w.Stats().Waiting != 1 || !errors.Is(w.answers[other.reply], ErrTooManyAnswers) {
+	if w.pass(checkInterval); w.Stats().Waiting != 1 || !errors.Is(w.results[other.reply], ErrTooManyAnswers) {
 		t.Errorf("after the deadline: %+v", w.Stats())
 	}
 	w.step(cancelled{watch})
@@ -304,11 +304,11 @@ func TestCore_AReadWaitsAsLongAsTheQueueMoves(t *testing.T) {
 	if w.release(held); !w.granted(first.reply) {
 		t.Fatal("the first did not get the memory")
 	}
-	if w.pass(waitMax - checkInterval); len(w.answers) != 1 {
+	if w.pass(waitMax - checkInterval); len(w.results) != 1 {
 		t.Fatal("the second was answered although the queue has moved")
 	}
-	if w.pass(checkInterval); !errors.Is(w.answers[second.reply], ErrTooManyAnswers) {
-		t.Errorf("the second got %v", w.answers[second.reply])
+	if w.pass(checkInterval); !errors.Is(w.results[second.reply], ErrTooManyAnswers) {
+		t.Errorf("the second got %v", w.results[second.reply])
 	}
 }
 
@@ -326,11 +326,12 @@ func TestCore_TheDownloadStalledLongestLosesItsSlot(t *testing.T) {
 	bad, worse := w.download(downloadStallMax), w.download(time.Hour)
 	first, second, third := w.download(0), w.download(0), w.download(0)
 	want := []eviction{{download: worse, stalled: time.Hour}, {download: bad, stalled: downloadStallMax}}
-	if _, answered := w.answers[third.reply]; !slices.Equal(w.evicted, want) || answered {
-		t.Fatalf("evicted %v; the third got %v", w.evicted, w.answers[third.reply])
+	if _, answered := w.results[third.reply]; !slices.Equal(w.evicted, want) || answered {
+		t.Fatalf("evicted %v; the third got %v", w.evicted, w.results[third.reply])
 	}
 	w.step(downloadCancelled{second})
-	if w.granted(first.reply) || !errors.Is(w.answers[second.reply], context.Canceled) || w.Limits.Snapshots.Open() != 4 {
+	if w.granted(first.reply) || !errors.Is(w.results[second.reply], context.Canceled) ||
+		w.Limits.Snapshots.Open() != 4 {
 		t.Fatal("a slot changed hands before its copy was closed")
 	}
 	w.step(downloadClosed{worse})
@@ -362,12 +363,12 @@ func TestCore_ADownloadThatStallsLaterLosesItsSlotToOneThatWaits(t *testing.T) {
 	}
 }
 
-func TestCore_AReadThatTheIndexHasLeftNoRoomForIsRefusedSoon(t *testing.T) {
+func TestCore_AReadThatTheIndexHasLeftNoSpaceForIsRefusedSoon(t *testing.T) {
 	w := newWorld(gib)
 	w.setCapacity(100 * mib)
 	read := w.respond(w.open(), Response, 200*mib)
-	if w.pass(growthWaitMax); !errors.Is(w.answers[read.reply], ErrExceedsMemory) {
-		t.Errorf("got %v", w.answers[read.reply])
+	if w.pass(growthWaitMax); !errors.Is(w.results[read.reply], ErrExceedsMemory) {
+		t.Errorf("got %v", w.results[read.reply])
 	}
 }
 
@@ -376,7 +377,7 @@ func TestCore_AReadMayBeRetriedIfAFloodCanExplainTheLowCapacity(t *testing.T) {
 	w.respond(w.open(), Response, 50*mib)
 	w.setCapacity(100 * mib)
 	read := w.respond(w.open(), Response, 200*mib)
-	if w.pass(growthWaitMax); !errors.Is(w.answers[read.reply], ErrTooManyAnswers) {
-		t.Errorf("got %v", w.answers[read.reply])
+	if w.pass(growthWaitMax); !errors.Is(w.results[read.reply], ErrTooManyAnswers) {
+		t.Errorf("got %v", w.results[read.reply])
 	}
 }

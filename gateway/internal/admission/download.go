@@ -47,7 +47,7 @@ func (c *core) startDownloads(now time.Time) {
 		d := c.nextDownloads[0]
 		c.downloads, c.nextDownloads = append(c.downloads, d), slices.Delete(c.nextDownloads, 0, 1)
 		c.limits.Snapshots.open.Add(1)
-		c.answer(d.reply, nil)
+		c.addResponse(d.reply, nil)
 	}
 	for range c.nextDownloads {
 		worst, ending := eviction{}, 0
@@ -72,7 +72,7 @@ type downloadCancelled struct{ download *Download }
 func (m downloadCancelled) apply(c *core, _ time.Time) {
 	if i := slices.Index(c.nextDownloads, m.download); i >= 0 {
 		c.nextDownloads = slices.Delete(c.nextDownloads, i, i+1)
-		c.answer(m.download.reply, context.Canceled)
+		c.addResponse(m.download.reply, context.Canceled)
 	}
 }
 

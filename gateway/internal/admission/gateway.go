@@ -113,11 +113,11 @@ func (g *Gateway) spawn(system *actors.System) (err error) {
 func (g *Gateway) send(m message) { _ = g.ref.Offer(context.Background(), actors.Normal, m) }
 
 // ask sends m and waits for the answer. If ctx ends, it sends cancel and still waits, because m may have been granted.
-func (g *Gateway) ask(ctx context.Context, m message, answer reply, cancel message) error {
+func (g *Gateway) ask(ctx context.Context, m message, response reply, cancel message) error {
 	g.send(m)
 	for done := ctx.Done(); ; done = nil {
 		select {
-		case err := <-answer:
+		case err := <-response:
 			if err != nil {
 				return cmp.Or(context.Cause(ctx), err)
 			}
@@ -130,8 +130,8 @@ func (g *Gateway) ask(ctx context.Context, m message, answer reply, cancel messa
 	}
 }
 
-// findRoom reports whether something fits. If not at first, it ends the stalled uploads and measures again.
-func (g *Gateway) findRoom(fits func() bool) bool {
+// findSpace reports whether something fits. If not at first, it ends the stalled uploads and measures again.
+func (g *Gateway) findSpace(fits func() bool) bool {
 	if fits() {
 		return true
 	}
@@ -142,7 +142,7 @@ func (g *Gateway) findRoom(fits func() bool) bool {
 
 func (g *Gateway) remeasure() {
 	g.pool.memory.Remeasure()
-	g.pool.look()
+	g.pool.sampleCapacity()
 }
 
 // AwaitCollection comes before memory is allocated for a client. It waits while garbage endangers the process.

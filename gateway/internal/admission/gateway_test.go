@@ -192,7 +192,7 @@ func TestGateway_OneLowMeasurementCancelsNoWatch(t *testing.T) {
 			memory.measured.Store(3)
 			g := newGateway(Config{Memory: memory})
 			memory.measured.Store(measured)
-			g.pool.look()
+			g.pool.sampleCapacity()
 			began, watch := time.Now(), g.Reserver(t.Context(), Watch)
 			if got := watch.CouldReserve(capacity / 2); got != want || time.Since(began) > growthWaitMax {
 				t.Errorf("%t after %v, want %t", got, time.Since(began), want)

@@ -41,7 +41,7 @@ func TestLimits_WhoHoldsMostIsRefusedFirst(t *testing.T) {
 	}
 }
 
-func TestLimits_AFloodOfOneConnectionLeavesRoomForLargeAndParallelCalls(t *testing.T) {
+func TestLimits_AFloodOfOneConnectionLeavesSpaceForLargeAndParallelCalls(t *testing.T) {
 	for name, flood := range map[string]func(*Gateway){
 		"watches":    func(g *Gateway) { fill(g.local, &g.Limits.Streams) },
 		"keepalives": func(g *Gateway) { fill(g.local, &g.Limits.Leases) },

@@ -212,8 +212,8 @@ func (m *model) check(t *rapid.T) {
 			t.Fatalf("a response of %d bytes was reported as written %d times", r.bytes, len(written))
 		}
 	}
-	answered := len(m.answers)
-	if m.step(released{}); len(m.answers) != answered || m.Stats().Waiting > 0 && !m.armed {
+	answered := len(m.results)
+	if m.step(released{}); len(m.results) != answered || m.Stats().Waiting > 0 && !m.armed {
 		t.Fatalf("a waiter was not woken, or has no timer: %+v", m.Stats())
 	}
 }
@@ -242,8 +242,8 @@ func (m *model) finish(t *rapid.T) {
 	if got := m.counted(); got != (counters{}) || len(m.pool.shared.holders)+len(m.uploads.open) > 0 {
 		t.Fatalf("left: %+v, %d parts, %d uploads", got, len(m.pool.shared.holders), len(m.uploads.open))
 	}
-	if m.Stats().Waiting != 0 || len(m.answers) != len(m.responses) {
-		t.Fatalf("%+v; %d of %d answered", m.Stats(), len(m.answers), len(m.responses))
+	if m.Stats().Waiting != 0 || len(m.results) != len(m.responses) {
+		t.Fatalf("%+v; %d of %d answered", m.Stats(), len(m.results), len(m.responses))
 	}
 }
 

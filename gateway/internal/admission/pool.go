@@ -64,9 +64,9 @@ const (
 	allowanceBytes = 128 << 10
 	// reserveDivisor gives the size of the reserve, as a part of the highest capacity so far.
 	reserveDivisor = 24
-	// The capacity is asked for again when a part of it has been charged or released: at most lookBytesMax.
-	lookDivisor  = 128
-	lookBytesMax = 8 << 20
+	// The capacity is asked for again when a part of it has been charged or released: at most sampleBytesMax.
+	sampleDivisor  = 128
+	sampleBytesMax = 8 << 20
 )
 
 // rank is how many sixteenths of the reserve something may fill. A response can wait, and lease renewals must not fail.
@@ -91,10 +91,10 @@ type pool struct {
 	held, allocated atomic.Int64
 	// calls is the part of held that connections and calls take, and applying that of the Account.
 	calls, applying atomic.Int64
-	// moved adds up all changes. Memory is asked for the capacity whenever a bit from lookShift upwards changes.
-	moved     atomic.Int64
-	lookShift atomic.Int64
-	looking   sync.Mutex
+	// moved adds up all changes. Memory is asked for the capacity whenever a bit from sampleShift upwards changes.
+	moved       atomic.Int64
+	sampleShift atomic.Int64
+	looking     sync.Mutex
 	// capacity is the last answer, and highest the greatest so far that the present limit allows.
 	capacity, highest atomic.Int64
 
@@ -126,7 +126,7 @@ func (p *pool) setCapacity(capacity int64) {
 	highest := max(min(p.highest.Load(), p.memory.CapacityMax()), capacity)
 	p.capacity.Store(capacity)
 	p.highest.Store(highest)
-	p.lookShift.Store(int64(bits.Len64(uint64(min(highest/lookDivisor, lookBytesMax)) / 2)))
+	p.sampleShift.Store(int64(bits.Len64(uint64(min(highest/sampleDivisor, sampleBytesMax)) / 2)))
 }
 
 // free is negative after what cannot be refused, such as the response to a write, or when the capacity has fallen.
@@ -226,14 +226,14 @@ func (p *pool) record(held, allocated int64) {
 	p.allocated.Add(allocated)
 	change := max(held, -held, allocated, -allocated)
 	moved := p.moved.Add(change)
-	shift := p.lookShift.Load()
+	shift := p.sampleShift.Load()
 	if moved>>shift != (moved-change)>>shift {
-		p.look()
+		p.sampleCapacity()
 	}
 }
 
-// look renews the capacity.
-func (p *pool) look() {
+// sampleCapacity renews the capacity.
+func (p *pool) sampleCapacity() {
 	p.looking.Lock()
 	p.setCapacity(p.memory.Capacity(p.held.Load(), p.allocated.Load()))
 	p.looking.Unlock()

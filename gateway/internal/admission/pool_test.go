@@ -62,7 +62,7 @@ func TestPool_WhatWasReservedIsNotReadIntoAPoolThatIsOverdrawn(t *testing.T) {
 func TestPool_MemoryKnowsOfALargeChargeBeforeItReturns(t *testing.T) {
 	for _, capacity := range []int64{32 * mib, 180 * mib, 64 * gib} {
 		w := newWorld(capacity)
-		step := min(capacity/lookDivisor, lookBytesMax)
+		step := min(capacity/sampleDivisor, sampleBytesMax)
 		request, response := w.local.Reservation(Request), w.Reserver(t.Context(), Response)
 		if request.Admit(2*step, step) != nil || w.memory.held != 2*step || w.memory.allocated != step {
 			t.Errorf("of a request of %d bytes, Memory knows %+v", 2*step, w.memory)
@@ -170,9 +170,9 @@ func TestPool_WhatDerivesFromTheCapacityFollowsTheLimit(t *testing.T) {
 	} {
 		memory.limit = c.limit
 		memory.capacity = c.capacity
-		g.pool.look()
-		reserve, step := g.pool.reserveMax(), int64(1)<<g.pool.lookShift.Load()
-		if reserve != c.want/reserveDivisor || step > c.want/lookDivisor || step < c.want/lookDivisor/2 {
+		g.pool.sampleCapacity()
+		reserve, step := g.pool.reserveMax(), int64(1)<<g.pool.sampleShift.Load()
+		if reserve != c.want/reserveDivisor || step > c.want/sampleDivisor || step < c.want/sampleDivisor/2 {
 			t.Errorf("%+v: the reserve is %d, and a look follows %d bytes", c, reserve, step)
 		}
 	}

@@ -32,7 +32,7 @@ func (r *Reservation) Admit(bytes, allocated int64) error {
 type headroomRule func(held, whole int64) int64
 
 func (r *Reservation) admit(bytes, allocated int64, rule headroomRule) error {
-	if r.session.gateway.findRoom(func() bool { return r.grow(bytes, allocated, rule) }) {
+	if r.session.gateway.findSpace(func() bool { return r.grow(bytes, allocated, rule) }) {
 		return nil
 	}
 	return r.refuse(bytes)

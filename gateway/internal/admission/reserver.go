@@ -67,7 +67,7 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	}
 	r.Release()
 	g := r.gateway
-	if g.findRoom(func() bool { return r.Try(bytes, 0) }) {
+	if g.findSpace(func() bool { return r.Try(bytes, 0) }) {
 		return nil
 	}
 	if r.kind != Watch && !couldFit(int64(bytes), g.pool.highest.Load()) {
@@ -98,7 +98,7 @@ func (r *Reserver) Bytes() int {
 func (r *Reserver) CouldReserve(bytes int) bool {
 	p := &r.gateway.pool
 	fits := func() bool { return couldFit(int64(bytes), p.capacity.Load()) }
-	for waited, quiet := time.Duration(0), time.Duration(0); !r.gateway.findRoom(fits); waited += checkInterval {
+	for waited, quiet := time.Duration(0), time.Duration(0); !r.gateway.findSpace(fits); waited += checkInterval {
 		if !p.quiet() {
 			quiet = 0
 		}

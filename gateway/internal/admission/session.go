@@ -103,7 +103,7 @@ func (s *Session) Enter(limit *Limit) error {
 	g := s.gateway
 	vital := limit.rank >= leaseRank || limit == &g.Limits.Logins // an operator may have to log in first
 	if !vital && s.client != nil && !s.client.Kept() {
-		g.findRoom(g.affordsConnection)
+		g.findSpace(g.affordsConnection)
 		if s.client.Keep() != nil {
 			return context.Canceled
 		}
@@ -122,7 +122,7 @@ func (s *Session) Charge(limit *Limit) error {
 	limit.open.Add(1)
 	p.chargeCall(limit.cost)
 	held := s.calls[limit.index].Add(1) * limit.cost
-	if s.gateway.findRoom(func() bool { return p.affordsCalls(held) || s.useReserve(limit, held) }) {
+	if s.gateway.findSpace(func() bool { return p.affordsCalls(held) || s.useReserve(limit, held) }) {
 		return nil
 	}
 	s.uncharge(limit)

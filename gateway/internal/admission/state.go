@@ -35,7 +35,7 @@ func (g *Gateway) AdmitWatch() error { return g.admitState(g.FitsWatch) }
 
 // admitState measures again before it refuses, because a compaction may have freed memory since.
 func (g *Gateway) admitState(fits func() bool) error {
-	if g.findRoom(fits) {
+	if g.findSpace(fits) {
 		return nil
 	}
 	bytes, bound := g.pool.memory.State()
@@ -48,7 +48,7 @@ func (g *Gateway) admitState(fits func() bool) error {
 // Backs reports whether reserved bytes really exist. A full member keeps a least capacity on credit. That is no ground
 // for a write, which would kill it again at each start.
 func (g *Gateway) Backs(bytes int64) bool {
-	if g.findRoom(func() bool { return bytes <= g.pool.memory.Unused() }) {
+	if g.findSpace(func() bool { return bytes <= g.pool.memory.Unused() }) {
 		return true
 	}
 	g.warnLimit("apply_bytes", max(g.pool.memory.Unused(), 0)).Int64("bytes", bytes).

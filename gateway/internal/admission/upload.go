@@ -66,7 +66,7 @@ func (r *Reservation) Track(interrupt func()) *Upload {
 // calls in turn: of 1,000 puts of 1 MB, most would otherwise be refused only when half sent.
 func (r *Reservation) Announce(length int64, interrupt func()) (*Upload, error) {
 	s, p := r.session, &r.session.gateway.pool
-	fits := s.gateway.findRoom(func() bool {
+	fits := s.gateway.findSpace(func() bool {
 		announced := s.announced.Load() + Copies*length
 		held := s.requestBytes.Load() + announced
 		return p.free()-announced >= headroom(held, p.forMessages()) || held <= allowanceBytes // Grow asks the reserve

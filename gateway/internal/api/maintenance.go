@@ -74,7 +74,7 @@ func (s *Server) catchUpBriefly(ctx context.Context) error {
 	if err == nil {
 		err = s.cfg.Store.WaitApplied(brief, index)
 	}
-	telemetry.CallOf(ctx).Lap(telemetry.PhaseReadIndex)
+	telemetry.CallOf(ctx).EndPhase(telemetry.PhaseReadIndex)
 	return err
 }
 

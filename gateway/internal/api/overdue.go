@@ -17,9 +17,9 @@ const (
 	overduePoll = 20 * time.Millisecond
 )
 
-// patience returns the context for waiting beyond the request timeout, which etcd does not apply to changes of the
-// cluster. It ends with the client's deadline, and when this member stops or redirects the call.
-func (s *Server) patience(ctx context.Context) (context.Context, context.CancelFunc) {
+// extendedContext returns the context for waiting beyond the request timeout, which etcd does not apply to changes of
+// the cluster. It ends with the client's deadline, and when this member stops or redirects the call.
+func (s *Server) extendedContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(overdueWaitDefault)
@@ -46,18 +46,18 @@ func poll(ctx context.Context, done func() bool) bool {
 // After another timeout it waits for the change to appear.
 func (s *Server) changeMembers(ctx context.Context, verb raftactor.MemberVerb, m proto.Member) (
 	*proto.Membership, error) {
-	patient, cancel := s.patience(ctx)
+	extended, cancel := s.extendedContext(ctx)
 	defer cancel()
 	before := s.cfg.Store.State().Membership
 	after, err := s.cfg.Guard.ChangeMembers(ctx, verb, m)
-	for errors.Is(err, raftactor.ErrNeverProposed) && patient.Err() == nil {
+	for errors.Is(err, raftactor.ErrNeverProposed) && extended.Err() == nil {
 		after, err = s.cfg.Guard.ChangeMembers(ctx, verb, m)
 	}
 	overdue := errors.Is(err, raftactor.ErrTimeout) || errors.Is(err, raftactor.ErrTimeoutLeaderFail)
 	if !overdue || hasChange(before, verb, m) {
 		return after, err
 	}
-	if !poll(patient, func() bool {
+	if !poll(extended, func() bool {
 		after = s.cfg.Store.State().Membership
 		return hasChange(after, verb, m)
 	}) {
@@ -89,9 +89,9 @@ func (s *Server) transfer(ctx context.Context, to proto.MemberID) error {
 	if !errors.Is(err, raftactor.ErrTransferTimeout) {
 		return err
 	}
-	patient, cancel := s.patience(ctx)
+	extended, cancel := s.extendedContext(ctx)
 	defer cancel()
-	if s.cfg.State.AwaitLeader(patient) == to {
+	if s.cfg.State.AwaitLeader(extended) == to {
 		return nil
 	}
 	return err

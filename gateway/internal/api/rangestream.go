@@ -104,7 +104,7 @@ func (s *Server) sendChunks(stream *stream, q *pb.RangeRequest) error {
 			return chunk.Result, err
 		})
 		s.cfg.Store.NoteRange() // as in etcd, each chunk counts as a range
-		s.cfg.Recorder.ObserveRange(ctx.Lap(telemetry.PhaseRead), err)
+		s.cfg.Recorder.ObserveRange(ctx.EndPhase(telemetry.PhaseRead), err)
 		if err != nil {
 			return err
 		}
@@ -150,7 +150,7 @@ func (s *Server) sendLast(stream *stream, q *pb.RangeRequest, out *wire.Response
 
 func (s *Server) sendCount(stream *stream, q *pb.RangeRequest) error {
 	result, err := s.cfg.Guard.Range(stream.call, q)
-	s.cfg.Recorder.ObserveRange(stream.call.Lap(telemetry.PhaseRead), err)
+	s.cfg.Recorder.ObserveRange(stream.call.EndPhase(telemetry.PhaseRead), err)
 	if err != nil {
 		return err
 	}
@@ -164,6 +164,6 @@ func (s *Server) sendChunk(stream *stream, front []byte, out *wire.Response) err
 	prefix = protowire.AppendVarint(prefix, uint64(len(front)+size))
 	out.Prefix = append(prefix, front...)
 	stream.bytes += len(out.Prefix) + size
-	defer stream.call.Lap(telemetry.PhaseSend)
+	defer stream.call.EndPhase(telemetry.PhaseSend)
 	return stream.send(out)
 }

@@ -19,7 +19,8 @@ import (
 func (s *Server) recordCall(c *telemetry.Call, in *wire.Request, sentBytes int) {
 	counts := usage.Counts{Calls: 1, ReceivedBytes: int64(in.Bytes), SentBytes: int64(sentBytes), ScannedKeys: c.Scanned,
 		Waited: c.Waited}
-	s.cfg.Recorder.Usage.Record(c.LastLap(), in.Session.ClientName(c.User), usageOf(c.Context), keyOf(in.Into), &counts)
+	s.cfg.Recorder.Usage.Record(c.LastPhaseEnd(), in.Session.ClientName(c.User), usageOf(c.Context), keyOf(in.Into),
+		&counts)
 }
 
 // recordMessage counts a message of a stream. A stream does not know its user, so it counts for the client of its

@@ -17,8 +17,8 @@ import (
 // keyValueBytesMin is the least that a key with its revisions takes in a response.
 const keyValueBytesMin = 10
 
-// errNoRoom ends a read that must wait for memory and start again.
-var errNoRoom = errors.New("gateway: the read does not fit into memory now")
+// errNoMemory ends a read that must wait for memory and start again.
+var errNoMemory = errors.New("gateway: the read does not fit into memory now")
 
 // readGrowing is readWhole for a read of values. It reserves memory as the store loads them. With several, as in a
 // sorted range or a transaction, the finished response could be larger than the process.
@@ -44,7 +44,7 @@ func (s *Server) readHolding(ctx context.Context, several bool, letGo func(),
 		if several {
 			needed = s.cfg.Admission.WithGuess(loaded, math.MaxInt64)
 		}
-		return errNoRoom
+		return errNoMemory
 	}
 	for try := 0; ; try++ {
 		result, err := read(call)
@@ -56,7 +56,7 @@ func (s *Server) readHolding(ctx context.Context, several bool, letGo func(),
 		case err == nil:
 			needed = result.Body.Len()
 			upstream.Release(result)
-		case !errors.Is(err, errNoRoom):
+		case !errors.Is(err, errNoMemory):
 			return nil, err
 		}
 		if try == gatherTriesMax {

@@ -27,10 +27,10 @@ type Backup struct {
 func (b *Backup) Warns() bool { return b.Stale || b.Incomplete || len(b.Failing) > 0 }
 
 // describeBackup returns nil if no member that answered has --backup-url.
-func describeBackup(answers []*answer) *Backup {
+func describeBackup(responses []*response) *Backup {
 	var members []backuphealth.Member
-	for _, a := range answers {
-		if report := a.status.Archive; report != nil {
+	for _, a := range responses {
+		if report := a.status.Backup; report != nil {
 			members = append(members, backuphealth.Member{Name: Name(&a.member), Report: *report})
 		}
 	}

@@ -6,7 +6,7 @@ import (
 )
 
 func TestView_ShowsTheBackupOfAPeer(t *testing.T) {
-	for _, c := range []struct{ archive, line, json string }{
+	for _, c := range []struct{ backup, line, json string }{
 		{`null`, "", `null`},
 		{`{"ageNanos":5000000000}`, "Continuous backup: no complete base is known yet, after 5s",
 			`{"revision":null,"age_seconds":null,"writer":null,"stale":false,"failing":[]}`},
@@ -18,11 +18,11 @@ func TestView_ShowsTheBackupOfAPeer(t *testing.T) {
 				"last found complete at an unknown time",
 			`{"revision":7,"age_seconds":90,"writer":null,"stale":true,"failing":["b"]}`},
 	} {
-		peer := serving("c", map[string]string{"/troupe/status": `{"id":2,"archive":` + c.archive + `}`})
+		peer := serving("c", map[string]string{"/troupe/status": `{"id":2,"archive":` + c.backup + `}`})
 		v := NewSampler(t.Context(), source(peer, 1, fakeURL)).View()
 		got, err := json.Marshal(v.Backup)
 		if err != nil || string(got) != c.json || v.Backup != nil && v.Backup.Line != c.line || !v.Healthy {
-			t.Errorf("%s: got %s, %+v, problems %q, %v", c.archive, got, v.Backup, v.Problems, err)
+			t.Errorf("%s: got %s, %+v, problems %q, %v", c.backup, got, v.Backup, v.Problems, err)
 		}
 	}
 }

@@ -20,11 +20,11 @@ const (
 	quorumUnknown
 )
 
-func (v *View) judgeQuorum(answers []*answer, health Health) quorumState {
+func (v *View) assessQuorum(responses []*response, health Health) quorumState {
 	var stalledHere, confirmedByPeer bool
 	mayWork := v.Voters
-	answering := 0
-	for _, a := range answers {
+	reachable := 0
+	for _, a := range responses {
 		local := a.member.ID.String() == v.MemberID
 		stalledHere = stalledHere || local && a.status.DiskStalled
 		confirmedByPeer = confirmedByPeer || !local && a.status.Confirmed && !a.status.DiskStalled
@@ -33,7 +33,7 @@ func (v *View) judgeQuorum(answers []*answer, health Health) quorumState {
 		case a.status.DiskStalled:
 			mayWork--
 		case a.reachable:
-			answering++
+			reachable++
 		}
 	}
 	switch majority := v.Voters/2 + 1; {
@@ -41,22 +41,22 @@ func (v *View) judgeQuorum(answers []*answer, health Health) quorumState {
 		return quorumConfirmed
 	case confirmedByPeer && mayWork >= majority:
 		return quorumOfOthers
-	case stalledHere && answering >= majority:
+	case stalledHere && reachable >= majority:
 		return quorumUnknown
 	}
 	return quorumMissing
 }
 
 // leaderCommit returns the leader's commit index, or 0. Without a quorum, the real leader may be far ahead.
-func (v *View) leaderCommit(answers []*answer, health Health) proto.Index {
-	i := slices.IndexFunc(answers, func(a *answer) bool {
+func (v *View) leaderCommit(responses []*response, health Health) proto.Index {
+	i := slices.IndexFunc(responses, func(a *response) bool {
 		if health.Quorum {
 			return a.member.ID == health.Leader
 		}
-		return v.judgeQuorum(answers, health) == quorumOfOthers && a.status.Leads && a.status.Confirmed
+		return v.assessQuorum(responses, health) == quorumOfOthers && a.status.Leads && a.status.Confirmed
 	})
 	if i < 0 {
 		return 0
 	}
-	return answers[i].status.Commit
+	return responses[i].status.Commit
 }

@@ -92,8 +92,8 @@ func (s *Sampler) Problems() []string {
 	return []string{"Not all members have answered yet"}
 }
 
-// answer is the result of asking one member. A reachable member has an error if its status is incomplete.
-type answer struct {
+// response is the result of asking one member. A reachable member has an error if its status is incomplete.
+type response struct {
 	member    proto.Member
 	status    peerapi.Status
 	reachable bool
@@ -103,7 +103,7 @@ type answer struct {
 func (s *Source) sample(ctx context.Context, earlier *View) *View {
 	local := s.Local.Status()
 	v := &View{Time: time.Now(), ClusterID: s.Cluster.String(), MemberID: local.ID.String()}
-	var answers []*answer
+	var responses []*response
 	var asking sync.WaitGroup
 	if membership := s.Membership(); membership != nil {
 		for i, m := range membership.Members {
@@ -112,27 +112,28 @@ func (s *Source) sample(ctx context.Context, earlier *View) *View {
 			}
 			switch {
 			case m.ID == local.ID:
-				answers = append(answers, &answer{member: m, status: local, reachable: true})
+				responses = append(responses, &response{member: m, status: local, reachable: true})
 			case i >= membersMax:
 				v.Omitted++
 			default:
-				a := &answer{member: m}
-				answers = append(answers, a)
+				a := &response{member: m}
+				responses = append(responses, a)
 				asking.Go(func() { s.ask(ctx, a) })
 			}
 		}
 	}
 	health := s.Health()
 	asking.Wait()
-	s.askLaggardsAgain(ctx, answers, v.leaderCommit(answers, health), local.ID)
-	v.combine(answers, health, earlier)
+	s.askLaggardsAgain(ctx, responses, v.leaderCommit(responses, health), local.ID)
+	v.combine(responses, health, earlier)
 	return v
 }
 
 // askLaggardsAgain updates only their applied index, so that it is compared with the earlier commit index.
-func (s *Source) askLaggardsAgain(ctx context.Context, answers []*answer, commit proto.Index, local proto.MemberID) {
+func (s *Source) askLaggardsAgain(ctx context.Context, responses []*response, commit proto.Index, local proto.MemberID,
+) {
 	var asking sync.WaitGroup
-	for _, a := range answers {
+	for _, a := range responses {
 		if a.status.Applied == 0 || a.status.Applied+lagMax >= commit {
 			continue
 		}
@@ -140,7 +141,7 @@ func (s *Source) askLaggardsAgain(ctx context.Context, answers []*answer, commit
 			if actors.Pause(ctx, catchUpTime) != nil {
 				return
 			}
-			later := answer{member: a.member}
+			later := response{member: a.member}
 			if a.member.ID == local {
 				later.status = s.Local.Status()
 			} else {
@@ -152,7 +153,7 @@ func (s *Source) askLaggardsAgain(ctx context.Context, answers []*answer, commit
 	asking.Wait()
 }
 
-func (s *Source) ask(ctx context.Context, a *answer) {
+func (s *Source) ask(ctx context.Context, a *response) {
 	a.status, a.err = tryURLs(ctx, a.member.PeerURLs, func(ctx context.Context, url string) (peerapi.Status, error) {
 		return s.Peers.Status(ctx, url, s.Cluster, a.member.ID)
 	})

@@ -55,7 +55,7 @@ func serving(cluster string, pages map[string]string) *http.Client {
 
 const fakeURL = "http://127.0.0.1:1" // never dialed
 
-func TestView_UsesOnlyValidAnswers(t *testing.T) {
+func TestView_UsesOnlyValidResponses(t *testing.T) {
 	troupe := func(status string) map[string]string { return map[string]string{"/troupe/status": status} }
 	etcd := func(id, applied string) map[string]string {
 		return map[string]string{"/members": "[]", "/version": `{"etcdserver":"3.7.0"}`,
@@ -151,13 +151,13 @@ func TestView_SaysNoQuorumOnlyIfThereIsNone(t *testing.T) {
 		{stalled, silent, nil, "No quorum: cut off from c|a has a stalled disk|No quorum here"},
 		{silent, silent, silent, "No quorum|No quorum here"},
 	} {
-		var answers []*answer
+		var responses []*response
 		for i, status := range []*peerapi.Status{c.a, c.b, c.c} {
 			member := proto.Member{ID: proto.MemberID(i + 1), Name: "abc"[i : i+1]}
-			answers = append(answers, &answer{member: member, status: *cmp.Or(status, silent), reachable: status != nil})
+			responses = append(responses, &response{member: member, status: *cmp.Or(status, silent), reachable: status != nil})
 		}
 		v := &View{MemberID: proto.MemberID(1).String(), Voters: 3}
-		v.combine(answers, Health{}, nil)
+		v.combine(responses, Health{}, nil)
 		if got := strings.Join(append(v.Problems, v.QuorumLine()), "|"); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%q, want %q", got, c.want)
 		}

@@ -92,15 +92,15 @@ func (v *View) QuorumLine() string {
 	return fmt.Sprintf("%s: %d of %d voters reachable, %d needed", state, v.VotersReachable, v.Voters, v.Voters/2+1)
 }
 
-func (v *View) combine(answers []*answer, health Health, earlier *View) {
-	slices.SortStableFunc(answers, func(a, b *answer) int { return cmp.Compare(a.member.Name, b.member.Name) })
-	v.quorum = v.judgeQuorum(answers, health)
+func (v *View) combine(responses []*response, health Health, earlier *View) {
+	slices.SortStableFunc(responses, func(a, b *response) int { return cmp.Compare(a.member.Name, b.member.Name) })
+	v.quorum = v.assessQuorum(responses, health)
 	v.Quorum = v.quorum == quorumConfirmed || v.quorum == quorumOfOthers
 	v.Members = []Member{}
-	commit := v.leaderCommit(answers, health)
-	for _, a := range answers {
+	commit := v.leaderCommit(responses, health)
+	for _, a := range responses {
 		m := a.describe(health)
-		m.Links = a.links(answers)
+		m.Links = a.links(responses)
 		if commit != 0 && m.Applied != nil {
 			m.Lag = new(commit - min(commit, *m.Applied))
 		}
@@ -111,12 +111,12 @@ func (v *View) combine(answers []*answer, health Health, earlier *View) {
 		}
 		v.Members = append(v.Members, m)
 	}
-	v.Backup, v.Placement = describeBackup(answers), describePlacement(answers, health)
+	v.Backup, v.Placement = describeBackup(responses), describePlacement(responses, health)
 	v.Problems = v.problems(health)
 	v.Healthy = len(v.Problems) == 0
 }
 
-func (a *answer) describe(health Health) Member {
+func (a *response) describe(health Health) Member {
 	s := a.status
 	m := Member{ID: a.member.ID.String(), Name: Name(&a.member), PeerURLs: []string{}, Reachable: a.reachable,
 		Term: known(s.Term), Applied: known(s.Applied), DBSize: known(s.DBSize), DBSizeInUse: known(s.DBSizeInUse),
@@ -149,7 +149,7 @@ func (a *answer) describe(health Health) Member {
 	return m
 }
 
-func (a *answer) links(all []*answer) []Link {
+func (a *response) links(all []*response) []Link {
 	links := []Link{}
 	for _, peer := range all {
 		if peer == a {

@@ -30,7 +30,7 @@ const (
 func (s *Service) run(ctx context.Context, call *lockqueue.Call, size int) (*proto.CampaignResponse, error) {
 	ctx = guard.KeepUser(ctx)
 	step := call.Next(lockqueue.Result{})
-	for step.Action != lockqueue.Answer {
+	for step.Action != lockqueue.Respond {
 		result := s.execute(ctx, step)
 		result.Left = context.Cause(ctx)
 		step = call.Next(result)

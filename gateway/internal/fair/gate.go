@@ -39,13 +39,13 @@ type ticket struct {
 	weight, cost int64
 	// decided is set by the actor when it answers, or by the call when it gives up.
 	decided atomic.Bool
-	answer  chan error
+	result  chan error
 }
 
 // Abort implements actors.Aborter.
 func (t *ticket) Abort(err error) {
 	if t != nil && t.decided.CompareAndSwap(false, true) {
-		t.answer <- err
+		t.result <- err
 	}
 }
 
@@ -81,7 +81,7 @@ func (g *gate) tryPass(weight int64) bool {
 func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, timeout time.Duration) (
 	*actors.FairQueue[*ticket], error) {
 	queue, _ := who.queue(g)
-	t := &ticket{queue: queue, weight: weight, cost: cost, answer: make(chan error, 1)}
+	t := &ticket{queue: queue, weight: weight, cost: cost, result: make(chan error, 1)}
 	first := g.waiting.Add(1) == 1
 	err := g.ref.Tell(actors.Normal, t)
 	if err != nil {
@@ -98,14 +98,14 @@ func (g *gate) wait(ctx context.Context, who Caller, weight, cost int64, timeout
 		expired = timer.C
 	}
 	select {
-	case err := <-t.answer:
+	case err := <-t.result:
 		return t.queue, err
 	case <-ctx.Done():
 		err = context.Cause(ctx)
 	case <-expired:
 		err = context.DeadlineExceeded
 	}
-	if !t.decided.CompareAndSwap(false, true) && <-t.answer == nil {
+	if !t.decided.CompareAndSwap(false, true) && <-t.result == nil {
 		g.free(weight)
 	}
 	return nil, err
@@ -169,5 +169,5 @@ func (g *gate) admit(t *ticket) {
 	}
 	g.passed.Add(1)
 	g.used.Add(t.weight)
-	t.answer <- nil
+	t.result <- nil
 }

@@ -175,7 +175,7 @@ func TestGuard_ARunningWatchFollowsThePolicy(t *testing.T) {
 	for _, step := range []struct {
 		name   string
 		change func()
-		want   watchactor.Verdict
+		want   watchactor.AccessDecision
 	}{
 		{"no change", func() {}, watchactor.Permitted},
 		{"a revoked role", func() { r.revokeRole("reader", "reader") }, watchactor.Suspended},
@@ -191,10 +191,10 @@ func TestGuard_ARunningWatchFollowsThePolicy(t *testing.T) {
 	} {
 		step.change()
 		changed := access.Changed()
-		verdict := access.Judge(keyA, keyC)
+		result := access.Recheck(keyA, keyC)
 		refusal := access.Refusal(keyA, keyC)
-		if !changed || verdict != step.want || (refusal == "") != (step.want == watchactor.Permitted) {
-			t.Errorf("after %s: changed %t, verdict %v, refusal %q", step.name, changed, verdict, refusal)
+		if !changed || result != step.want || (refusal == "") != (step.want == watchactor.Permitted) {
+			t.Errorf("after %s: changed %t, verdict %v, refusal %q", step.name, changed, result, refusal)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func (g *Guard) read(ctx context.Context, kind func() intake.ReadKind, permit fu
 	return result, err
 }
 
-func pieceRead() intake.ReadKind  { return intake.PieceRead }
+func chunkRead() intake.ReadKind  { return intake.ChunkRead }
 func exemptRead() intake.ReadKind { return intake.ExemptRead }
 
 func (g *Guard) permitRange(ctx context.Context, r *pb.RangeRequest) error {
@@ -52,7 +52,7 @@ func (g *Guard) RangeChunk(ctx context.Context, r *pb.RangeRequest, from []byte,
 	storeactor.RangeChunk, error) {
 	var chunk storeactor.RangeChunk
 	permit := func() error { return g.permitRange(ctx, r) }
-	kind := pieceRead
+	kind := chunkRead
 	if r.SortTarget != pb.RangeRequest_KEY { // a piece may walk the whole range
 		kind = func() intake.ReadKind { return g.cfg.Intake.KindOfRange(r) }
 	}

@@ -115,14 +115,14 @@ func (in *Intake) proposeInTurn(ctx context.Context, c *telemetry.Call, r *pb.In
 			}
 		}
 	}
-	c.Lap(telemetry.PhaseQueue)
+	c.EndPhase(telemetry.PhaseQueue)
 	if lacksSpace(in.cfg.Store.FileStatus(), r) {
 		err = storeactor.ErrDiskFull
 	} else {
 		c.Write.Reserved = reserver.Bytes() + 2*bytes // a request is charged twice its size
 		result, progress, err = in.cfg.Raft.ProposeTracked(ctx, r, &c.Write)
 	}
-	took := c.Lap(telemetry.PhaseApplyWait)
+	took := c.EndPhase(telemetry.PhaseApplyWait)
 	if progress.Outcome.Valid() { // raft still has the request
 		c.WaitedAt(telemetry.AtCommitOrApply, took)
 	} else {

@@ -34,8 +34,8 @@ type body struct {
 	memory               admission.Reservation
 	// untimed says that a stream may be silent: it is not in the middle of a large one.
 	untimed bool
-	// slip is what is wrong with the guard of the last message, or nil.
-	slip error
+	// guardErr is what is wrong with the guard of the last message, or nil.
+	guardErr error
 
 	reading  sync.Mutex  // held during Read
 	complete atomic.Bool // the client has sent everything
@@ -221,7 +221,7 @@ func (b *body) decodeText(text []byte, m protobuf.Message) (err error) {
 		}
 		b.call.handler.Admission.AwaitCollection()
 	}
-	if b.slip, err = decode(text, m); err != nil {
+	if b.guardErr, err = decode(text, m); err != nil {
 		return b.fail(status.Error(codes.InvalidArgument, err.Error()))
 	}
 	return nil

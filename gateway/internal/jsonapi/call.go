@@ -63,8 +63,8 @@ func (c *call) serve(w http.ResponseWriter, r *http.Request) {
 	if err == nil {
 		s.requests, err = c.readRequests(ctx)
 	}
-	if !c.route.ClientStreams && c.body.slip != nil {
-		s.ctx = wire.WithSlip(ctx, status.Error(codes.InvalidArgument, c.body.slip.Error()))
+	if !c.route.ClientStreams && c.body.guardErr != nil {
+		s.ctx = wire.WithGuardError(ctx, status.Error(codes.InvalidArgument, c.body.guardErr.Error()))
 	}
 	if err == nil && c.route.ServerStreams {
 		w.Header().Set("Transfer-Encoding", "chunked")

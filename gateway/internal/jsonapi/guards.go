@@ -20,8 +20,8 @@ import (
 // comparisonParts are the target, the result and the operand.
 const comparisonParts = 3
 
-// decode reads a request. slip says what is wrong with the guard of a transaction that could be read.
-func decode(text []byte, m protobuf.Message) (slip, err error) {
+// decode reads a request. guardErr says what is wrong with the guard of a transaction that could be read.
+func decode(text []byte, m protobuf.Message) (guardErr, err error) {
 	txn, isTxn := m.(*pb.TxnRequest)
 	if !isTxn {
 		return nil, format.UnmarshalOptions.Unmarshal(text, m)
@@ -30,9 +30,9 @@ func decode(text []byte, m protobuf.Message) (slip, err error) {
 		if err := format.UnmarshalOptions.Unmarshal(text, txn); err != nil {
 			return nil, err
 		}
-		slip = txnText{json.NewDecoder(bytes.NewReader(text))}.checkTxn()
+		guardErr = txnText{json.NewDecoder(bytes.NewReader(text))}.checkTxn()
 	}
-	return cmp.Or(slip, checkOperands(txn)), nil
+	return cmp.Or(guardErr, checkOperands(txn)), nil
 }
 
 // checkOperands refuses an operand that its comparison would ignore. Real clients send those that are zero.

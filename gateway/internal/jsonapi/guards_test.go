@@ -41,7 +41,7 @@ func TestDecode_RefusesOnlyGuardsThatCannotMeanWhatTheySay(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", text, err, refusal)
 		}
 	}
-	if slip, err := decode([]byte(`{"compares":1}`), new(pb.PutRequest)); slip != nil || err != nil {
-		t.Errorf("another call: %v, %v", slip, err)
+	if guardErr, err := decode([]byte(`{"compares":1}`), new(pb.PutRequest)); guardErr != nil || err != nil {
+		t.Errorf("another call: %v, %v", guardErr, err)
 	}
 }

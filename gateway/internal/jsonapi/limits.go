@@ -13,7 +13,7 @@ const (
 	// that is three quarters full, which makes 8/3. While it is decoded, decodeCopies adds the message and its encoding.
 	bufferCopies = 3
 	decodeCopies = bufferCopies + 2
-	// wholeBytesMax is the largest protobuf encoding that is turned into text at once; see pieceWriter.
+	// wholeBytesMax is the largest protobuf encoding that is turned into text at once; see chunkEncoder.
 	wholeBytesMax = 32 << 10
 	// wholeCopies is the memory that it takes to do so for each byte of the encoding: that is decoded, and its text is
 	// up to three times as long.

@@ -305,18 +305,18 @@ func TestHistory_RecentQuantilesAreAboutNow(t *testing.T) {
 	work.Counts[3] = 1_000_000
 	var h history
 	now := time.Now()
-	look := func() *actorsView {
+	sample := func() *actorsView {
 		now = now.Add(time.Second)
 		lanes := []actors.LaneStats{{Wait: work}}
 		return h.next(&actors.Picture{At: now, Actors: []actors.Stats{{Name: "a", Lanes: lanes, Work: work}},
 			Kinds: []actors.KindStats{{Kind: "a", Lanes: []actors.LaneSums{{LaneStats: lanes[0]}}, Work: work}}})
 	}
-	if first := look(); first.RecentSeconds != 0 || first.Actors[0].Work.RecentCount != 0 ||
+	if first := sample(); first.RecentSeconds != 0 || first.Actors[0].Work.RecentCount != 0 ||
 		first.Actors[0].Work.RecentP99 != 0 || first.Actors[0].Rate != nil {
 		t.Errorf("recent at the first look: %+v", first)
 	}
 	work.Counts[20] += 5
-	v := look()
+	v := sample()
 	for name, got := range map[string]timesView{"work": v.Actors[0].Work, "wait": v.Actors[0].Lanes[0].Wait,
 		"work of the kind": v.Kinds[0].Work, "wait of the kind": v.Kinds[0].Lanes[0].Wait} {
 		if got.RecentCount != 5 || got.RecentP99 != work.UpperBound(20).Seconds() || got.P99 != work.UpperBound(3).Seconds() {
@@ -325,16 +325,16 @@ func TestHistory_RecentQuantilesAreAboutNow(t *testing.T) {
 	}
 	for range 2 {
 		now = now.Add(recentSpan)
-		if v := look(); v.IntervalSeconds != 0 || v.Actors[0].Rate != nil || v.Actors[0].Work.RecentCount != 5 {
+		if v := sample(); v.IntervalSeconds != 0 || v.Actors[0].Rate != nil || v.Actors[0].Work.RecentCount != 5 {
 			t.Errorf("after a pause: %+v", v)
 		}
 	}
-	if got := look().Actors[0].Work; got.RecentCount != 0 {
+	if got := sample().Actors[0].Work; got.RecentCount != 0 {
 		t.Errorf("a minute later: %+v", got)
 	}
 	work = actors.Histogram{} // an actor of the same name began anew
 	work.Counts[1] = 7
-	if got := look().Actors[0].Work; got.RecentCount != 7 {
+	if got := sample().Actors[0].Work; got.RecentCount != 7 {
 		t.Errorf("after a new beginning: %+v", got)
 	}
 }
@@ -358,7 +358,7 @@ func TestDebugActors_ViewersShareASampleForLongerThanItTook(t *testing.T) {
 	}
 }
 
-func TestDebugActors_ARefusalSinceTheLastLookIsFullADropIsStrain(t *testing.T) {
+func TestDebugActors_ARefusalSinceTheLastSampleIsFullADropIsStrain(t *testing.T) {
 	for _, c := range []struct {
 		change func(*actors.LaneStats)
 		want   actors.Condition

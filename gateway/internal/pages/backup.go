@@ -8,20 +8,20 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// Archive is the continuous backup of a member.
-type Archive interface {
+// Backup is the continuous backup of a member.
+type Backup interface {
 	// Report never waits.
 	Report() backuphealth.Report
 	// TakeBase returns once a base that began after the call is complete. The base goes on if ctx ends.
 	TakeBase(ctx context.Context) (backuphealth.Base, error)
 }
 
-// RegisterBackup adds the routes of the continuous backup. Serve mux through Restrict. archive is nil without
+// RegisterBackup adds the routes of the continuous backup. Serve mux through Restrict. backup is nil without
 // --backup-url.
-func (p *Pages) RegisterBackup(mux *http.ServeMux, archive Archive) {
+func (p *Pages) RegisterBackup(mux *http.ServeMux, backup Backup) {
 	handle := func(method, path string, serve http.HandlerFunc) {
 		mux.Handle(path, only(method, func(w http.ResponseWriter, r *http.Request) {
-			if archive == nil {
+			if backup == nil {
 				http.Error(w, "this member has no --backup-url", http.StatusConflict)
 				return
 			}
@@ -30,12 +30,12 @@ func (p *Pages) RegisterBackup(mux *http.ServeMux, archive Archive) {
 		}))
 	}
 	handle(http.MethodGet, backuphealth.StatusPath, func(w http.ResponseWriter, _ *http.Request) {
-		_ = json.NewEncoder(w).Encode(archive.Report())
+		_ = json.NewEncoder(w).Encode(backup.Report())
 	})
 	handle(http.MethodPost, backuphealth.BasePath, func(w http.ResponseWriter, r *http.Request) {
 		login, _, _ := r.BasicAuth()
 		p.cfg.Guard.RecordMaintenance(withCredentials(r.Context(), r), backuphealth.BasePath, login)
-		base, err := archive.TakeBase(r.Context())
+		base, err := backup.TakeBase(r.Context())
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusServiceUnavailable)
 			return

@@ -130,18 +130,18 @@ func (c *cache[V]) expireAt(at time.Time) {
 }
 
 func within(t testing.TB) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
+	ctx, cancel := context.WithTimeout(context.Background(), testTimeout)
 	t.Cleanup(cancel)
 	return ctx
 }
 
-// testPatience is how long a test waits for what must happen, on a slow machine with the race detector too.
-const testPatience = time.Minute
+// testTimeout is how long a test waits for what must happen, on a slow machine with the race detector too.
+const testTimeout = time.Minute
 
 // eventually waits for a condition.
 func eventually(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(testPatience); time.Now().Before(end); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(testTimeout); time.Now().Before(end); time.Sleep(time.Millisecond) {
 		if holds() {
 			return
 		}

@@ -71,8 +71,8 @@ func (c *Call) Begin(ctx context.Context) {
 // KnownSession implements admission.SessionHolder.
 func (c *Call) KnownSession() *admission.Session { return c.Session }
 
-// Lap counts the time since the last lap as spent in a phase, and returns it.
-func (c *Call) Lap(p Phase) time.Duration {
+// EndPhase counts the time since the last lap as spent in a phase, and returns it.
+func (c *Call) EndPhase(p Phase) time.Duration {
 	now := Now()
 	took := now - c.last
 	c.spent[p] += took
@@ -127,13 +127,13 @@ func (c *Call) Spent(p Phase) time.Duration { return c.spent[p] }
 func (c *Call) End(err error) {
 	switch {
 	case c.last > c.began:
-		c.Lap(PhaseSend)
+		c.EndPhase(PhaseSend)
 	case err != nil:
-		c.Lap(PhaseQueue) // refused before it reached an actor
+		c.EndPhase(PhaseQueue) // refused before it reached an actor
 	default:
-		c.Lap(PhaseRead) // its handler has no phases
+		c.EndPhase(PhaseRead) // its handler has no phases
 	}
 }
 
-// LastLap returns what Now was at the call's last lap, which saves reading the clock.
-func (c *Call) LastLap() time.Duration { return c.last }
+// LastPhaseEnd returns what Now was at the call's last lap, which saves reading the clock.
+func (c *Call) LastPhaseEnd() time.Duration { return c.last }

@@ -109,11 +109,11 @@ func serverOf(call context.Context) []attribute.KeyValue {
 
 // endSpan marks only the server's own failures as errors, as OpenTelemetry's conventions for gRPC ask.
 func endSpan(span trace.Span, err error, at time.Time) {
-	answer := status.Convert(err)
-	span.SetAttributes(attribute.String("rpc.response.status_code", code.Code(answer.Code()).String()))
-	switch answer.Code() {
+	response := status.Convert(err)
+	span.SetAttributes(attribute.String("rpc.response.status_code", code.Code(response.Code()).String()))
+	switch response.Code() {
 	case codes.Unavailable, codes.DeadlineExceeded, codes.Internal, codes.DataLoss, codes.Unimplemented, codes.Unknown:
-		span.SetStatus(otelcodes.Error, spanText(answer.Message()))
+		span.SetStatus(otelcodes.Error, spanText(response.Message()))
 	}
 	span.End(trace.WithTimestamp(at))
 }

@@ -56,7 +56,7 @@ func TestTrace_DescribesTheCallInBoundedText(t *testing.T) {
 		c := CallOf(t.Context())
 		c.User = "\xff" + strings.Repeat("u", 1<<20)
 		time.Sleep(2 * time.Second)
-		c.WaitedAt("store", c.Lap(PhaseApplyWait))
+		c.WaitedAt("store", c.EndPhase(PhaseApplyWait))
 		m.Trace(c, "/KV/Put", &pb.PutRequest{Key: []byte("k"), Value: []byte("v")}, Outcome{Err: rpctypes.ErrGRPCTimeout})
 	})[0]
 	if took := span.EndTime().Sub(span.StartTime()); took != 2*time.Second || span.Status().Code != otelcodes.Error {

@@ -12,18 +12,18 @@ import (
 func Responses(f *upstream.WatchFrame) iter.Seq2[proto.Revision, [][]byte] {
 	return func(yield func(proto.Revision, [][]byte) bool) {
 		var events [][]byte
-		var piece []byte
+		var chunk []byte
 		rest := f.Events
 		at := 0
 		for _, boundary := range f.Boundaries {
 			events = events[:0]
 			for at < boundary.End {
-				if len(piece) == 0 {
-					piece, rest = rest[0], rest[1:]
+				if len(chunk) == 0 {
+					chunk, rest = rest[0], rest[1:]
 				}
-				n := min(len(piece), boundary.End-at)
-				events = append(events, piece[:n:n])
-				piece = piece[n:]
+				n := min(len(chunk), boundary.End-at)
+				events = append(events, chunk[:n:n])
+				chunk = chunk[n:]
 				at += n
 			}
 			if !yield(boundary.Revision, events) {

@@ -90,8 +90,8 @@ func (s *compressedStream) compress(response *Response) (proto.Body, error) {
 		if s.Context().Err() != nil {
 			return proto.Body{}, status.FromContextError(s.Context().Err()).Err()
 		}
-		for _, piece := range body.Pieces {
-			_, _ = to.Write(piece)
+		for _, chunk := range body.Pieces {
+			_, _ = to.Write(chunk)
 		}
 		response.Reservation.Progress() // the wait is not the client's fault
 	}

@@ -12,8 +12,8 @@ import (
 )
 
 func TestEventKey_IsFoundInWholeAndSplicedEvents(t *testing.T) {
-	keyOf := func(pieces ...[]byte) string {
-		return string((&Response{Frame: new(upstream.WatchFrame), Body: proto.Body{Pieces: pieces}}).EventKey())
+	keyOf := func(chunks ...[]byte) string {
+		return string((&Response{Frame: new(upstream.WatchFrame), Body: proto.Body{Pieces: chunks}}).EventKey())
 	}
 	kv := &mvccpb.KeyValue{Key: []byte("/a/b"), Value: make([]byte, 300)}
 	for _, kind := range []mvccpb.Event_EventType{mvccpb.Event_PUT, mvccpb.Event_DELETE} {

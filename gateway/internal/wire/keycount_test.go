@@ -10,7 +10,7 @@ import (
 	"troupe/proto"
 )
 
-func TestKeyCount_ReadsASmallAnswerWhereverItIsCut(t *testing.T) {
+func TestKeyCount_ReadsASmallResponseWhereverItIsCut(t *testing.T) {
 	body, err := protobuf.Marshal(&pb.RangeResponse{Kvs: []*mvccpb.KeyValue{{Key: []byte("key")}}, Count: 300})
 	if err != nil {
 		t.Fatal(err)

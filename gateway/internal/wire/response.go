@@ -132,15 +132,15 @@ func (a *Response) prefix(b []byte) []byte {
 
 // appendTo appends the bodies.
 func (a *Response) appendTo(b []byte) []byte {
-	b = appendPieces(b, a.Body.Pieces)
+	b = appendChunks(b, a.Body.Pieces)
 	for i := range a.More {
-		b = appendPieces(b, a.More[i].Pieces)
+		b = appendChunks(b, a.More[i].Pieces)
 	}
 	return b
 }
 
-func appendPieces(b []byte, pieces [][]byte) []byte {
-	for _, p := range pieces {
+func appendChunks(b []byte, chunks [][]byte) []byte {
+	for _, p := range chunks {
 		b = append(b, p...)
 	}
 	return b
@@ -186,7 +186,7 @@ func KeyCount(in protobuf.Message, out *Response) int64 {
 	if out.Count > 0 || len(out.More) > 0 || out.Body.Len() > chunkBytes {
 		return out.Count
 	}
-	for b := appendPieces(nil, out.Body.Pieces); len(b) > 0; {
+	for b := appendChunks(nil, out.Body.Pieces); len(b) > 0; {
 		number, value, n := consumeField(b)
 		if n < 0 {
 			return -1

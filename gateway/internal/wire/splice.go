@@ -66,10 +66,10 @@ func (a *Response) ChargeApplied(from *admission.Reserver) {
 }
 
 // lentParts names the pieces that lend does not copy.
-func lentParts(pieces [][]byte) (parts []admission.Part) {
-	for _, piece := range pieces {
-		if len(piece) > pooledBytesMin {
-			parts = append(parts, admission.Part{First: &piece[0], Bytes: len(piece)})
+func lentParts(chunks [][]byte) (parts []admission.Part) {
+	for _, chunk := range chunks {
+		if len(chunk) > pooledBytesMin {
+			parts = append(parts, admission.Part{First: &chunk[0], Bytes: len(chunk)})
 		}
 	}
 	return parts
@@ -82,32 +82,32 @@ func lend(out mem.BufferSlice, body proto.Body, reservation *admission.Reservati
 	l.unwritten.Store(1)
 	defer l.done()
 	var lent [][]byte // gRPC needs pointers to slices, and body.Pieces may be shared
-	for pieces := body.Pieces; len(pieces) > 0; {
+	for chunks := body.Pieces; len(chunks) > 0; {
 		n, size := 0, 0
-		for ; n < len(pieces) && len(pieces[n]) <= pooledBytesMin && size+len(pieces[n]) <= chunkBytes; n++ {
-			size += len(pieces[n])
+		for ; n < len(chunks) && len(chunks[n]) <= pooledBytesMin && size+len(chunks[n]) <= chunkBytes; n++ {
+			size += len(chunks[n])
 		}
 		switch {
 		case size > pooledBytesMin:
 			b := pooledLoan{l}.Get(size)
-			appendPieces((*b)[:0], pieces[:n])
+			appendChunks((*b)[:0], chunks[:n])
 			out = append(out, mem.NewBuffer(b, pooledLoan{l}))
-		case n > 1 || n == len(pieces):
-			out = append(out, mem.SliceBuffer(slices.Concat(pieces[:n]...)))
+		case n > 1 || n == len(chunks):
+			out = append(out, mem.SliceBuffer(slices.Concat(chunks[:n]...)))
 		default:
-			for p := pieces[0]; len(p) > 0; {
-				piece := p
+			for p := chunks[0]; len(p) > 0; {
+				chunk := p
 				if len(p) > chunkBytes+pooledBytesMin { // the rest must be large enough to be tracked
-					piece = p[:chunkBytes:chunkBytes]
+					chunk = p[:chunkBytes:chunkBytes]
 				}
-				if !mem.IsBelowBufferPoolingThreshold(cap(piece)) {
+				if !mem.IsBelowBufferPoolingThreshold(cap(chunk)) {
 					l.unwritten.Add(1)
 				}
-				lent, p = append(lent, piece), p[len(piece):]
+				lent, p = append(lent, chunk), p[len(chunk):]
 				out = append(out, mem.NewBuffer(&lent[len(lent)-1], l))
 			}
 		}
-		pieces = pieces[max(n, 1):]
+		chunks = chunks[max(n, 1):]
 	}
 	return out
 }

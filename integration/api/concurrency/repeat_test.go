@@ -38,12 +38,12 @@ func TestLockService_ACallThatTimedOutTakesNothingFromItsRepeat(t *testing.T) {
 	ask := func(name string) <-chan result[*proto.LockResponse] {
 		return waiting(func() (*proto.LockResponse, error) { return there.lock(ctx, name, 1) })
 	}
-	answers := []<-chan result[*proto.LockResponse]{ask("free"), ask("held")}
+	responses := []<-chan result[*proto.LockResponse]{ask("free"), ask("held")}
 	clustertest.Retry(t, "unlock", func(ctx context.Context) error {
 		_, err := there.unlock(ctx, rival.Key)
 		return err
 	})
-	for _, done := range answers {
+	for _, done := range responses {
 		if _, err := await(t, done); err != nil {
 			t.Fatalf("the repeated lock: %v", err)
 		}

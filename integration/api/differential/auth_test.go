@@ -27,7 +27,7 @@ const (
 )
 
 // Odd seeds use simple tokens, even seeds JWTs.
-func TestAuth_RandomCallersGetTheSameAnswersFromBoth(t *testing.T) {
+func TestAuth_RandomCallersGetTheSameResponsesFromBoth(t *testing.T) {
 	t.Parallel()
 	if *scriptFlag != "" {
 		t.Skip("one script was asked for")
@@ -126,10 +126,10 @@ func (w *authWorld) do(s step) {
 		}
 		return
 	}
-	answers := w.ask(s)
-	etcd, troupe := answers[etcdSide], answers[troupeSide]
+	responses := w.ask(s)
+	etcd, troupe := responses[etcdSide], responses[troupeSide]
 	w.trace(s, etcd.text)
-	if d := w.compare(s, answers); d != nil {
+	if d := w.compare(s, responses); d != nil {
 		if kind := s.verb + "|" + etcd.err + "|" + troupe.err; !w.reported[kind] {
 			w.reported[kind] = true
 			w.t.Errorf("seed %d: %v", w.seed, d)
@@ -146,9 +146,9 @@ var readVerbs = []string{"Range", verbRangeStream, verbWatchOnce, verbKeepAliveO
 	"UserGet", "UserList", "RoleGet", "RoleList", "AuthStatus", "Status", "MemberList", "HashKV"}
 
 // trace prints the script with etcd's answers when a single seed is replayed.
-func (w *authWorld) trace(s step, answer string) {
+func (w *authWorld) trace(s step, response string) {
 	if *seedFlag != 0 {
-		w.t.Logf("%v => %.200s", s, answer)
+		w.t.Logf("%v => %.200s", s, response)
 	}
 }
 

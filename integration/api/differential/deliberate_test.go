@@ -20,7 +20,7 @@ import (
 // refusal is a kind of request that troupe refuses and etcd does not. Only troupe gets it, because etcd's state would
 // be another one afterwards.
 type refusal struct {
-	excuse  exception.Excuse
+	excuse  exception.Exception
 	matches func(proto.Message) bool
 }
 
@@ -82,7 +82,7 @@ func (w *world) refusedByTroupe(s step, why *refusal) *difference {
 
 // answerDifference is an answer that may differ.
 type answerDifference struct {
-	excuse  exception.Excuse
+	excuse  exception.Exception
 	matches func(w *world, s step, etcd, troupe answer) bool
 }
 

@@ -11,7 +11,7 @@
 //
 // Random scripts come from a seed; a difference is shrunk to a short script and printed with both answers. The files of
 // testdata are such scripts: differences that there have been, and edges that are easily got wrong. What is left out of
-// the comparison is listed below, and what differs on purpose in excuses_test.go; a run prints how often
+// the comparison is listed below, and what differs on purpose in exceptions_test.go; a run prints how often
 // each was used. Without flags the seeds 1 to 60 run; -differential.seeds changes their number, and
 // -differential.minutes runs new seeds for a time.
 //

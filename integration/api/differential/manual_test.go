@@ -9,7 +9,7 @@ import (
 	"troupe/integration/tools/manual"
 )
 
-// The manual states each deliberate difference of excuses_test.go.
+// The manual states each deliberate difference of exceptions_test.go.
 func TestManual_ListsTheDifferences(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/compatibility.md")
 	if err != nil {

@@ -14,9 +14,9 @@ func TestAMemberServesUnderStrictFIPS(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "etcd panics")
 	s := harness.Start(t, harness.Options{Env: []string{"GODEBUG=fips140=only"}})
-	answer := say(t, s, dial(t, s, "/v3/watch", nil), 1, `{"create_request": {"key": "aw=="}}`)
-	if !strings.Contains(answer, `"created"`) {
-		t.Errorf("the watch answers %s", answer)
+	response := say(t, s, dial(t, s, "/v3/watch", nil), 1, `{"create_request": {"key": "aw=="}}`)
+	if !strings.Contains(response, `"created"`) {
+		t.Errorf("the watch answers %s", response)
 	}
 	peers := []string{"http://" + harness.FreeAddress(t)}
 	if _, err := s.Client(t).MemberAddAsLearner(harness.Context(t, limit), peers); err != nil {

@@ -39,8 +39,8 @@ func (r request) String() string {
 // post is a request of the JSON gateway.
 func post(path, body string) request { return request{method: http.MethodPost, path: path, body: body} }
 
-// answer is what a client can see of an answer, as far as it should be the same.
-type answer struct {
+// response is what a client can see of an answer, as far as it should be the same.
+type response struct {
 	status  int
 	headers string
 	body    string
@@ -51,7 +51,7 @@ var comparedHeaders = []string{"Content-Type", "Access-Control-Allow-Origin", "A
 	"Access-Control-Allow-Headers", "Allow", "Location", "Grpc-Metadata-Content-Type", "Www-Authenticate"}
 
 // ask sends a request over a connection of its own and reads the whole answer.
-func ask(t *testing.T, s *harness.Server, r request) answer {
+func ask(t *testing.T, s *harness.Server, r request) response {
 	t.Helper()
 	got := open(t, s, r)
 	defer got.Body.Close()
@@ -86,14 +86,14 @@ func open(t *testing.T, s *harness.Server, r request) *http.Response {
 }
 
 // seen makes an answer of what was read.
-func seen(s *harness.Server, got *http.Response, body string) answer {
+func seen(s *harness.Server, got *http.Response, body string) response {
 	var headers strings.Builder
 	for _, name := range comparedHeaders {
 		if values := got.Header.Values(name); len(values) > 0 {
 			fmt.Fprintf(&headers, "%s=%q ", name, values)
 		}
 	}
-	return answer{status: got.StatusCode, headers: headers.String(), body: normalised(s, body)}
+	return response{status: got.StatusCode, headers: headers.String(), body: normalised(s, body)}
 }
 
 // normalised writes every line of JSON in one way and takes out what differs between any two clusters.

@@ -12,7 +12,7 @@ import (
 )
 
 // lines reads so many lines of an answer that stays open.
-func lines(t *testing.T, s *harness.Server, r request, n int) answer {
+func lines(t *testing.T, s *harness.Server, r request, n int) response {
 	t.Helper()
 	got := open(t, s, r)
 	defer got.Body.Close()

@@ -9,17 +9,17 @@ import (
 	"github.com/coder/websocket"
 )
 
-func TestWebsocket_AnswersAreEtcds(t *testing.T) {
+func TestWebsocket_ResponsesAreEtcds(t *testing.T) {
 	t.Parallel()
 	p := start(t)
 	for _, s := range p.servers() {
 		history(t, s)
 	}
 	for _, one := range []struct {
-		path     string
-		answers  int
-		messages []string
-		options  *websocket.DialOptions
+		path      string
+		responses int
+		messages  []string
+		options   *websocket.DialOptions
 	}{
 		{"/v3/watch", 4, []string{create(``), `{"cancel_request":{"watch_id":"0"}}`, create(`,"start_revision":"4"`)}, nil},
 		{"/v3beta/watch", 1, []string{create(``)}, nil},
@@ -35,7 +35,7 @@ func TestWebsocket_AnswersAreEtcds(t *testing.T) {
 		var got []string
 		for _, s := range p.servers() {
 			socket := dial(t, s, one.path, one.options)
-			got = append(got, socket.Subprotocol()+say(t, s, socket, one.answers, one.messages...))
+			got = append(got, socket.Subprotocol()+say(t, s, socket, one.responses, one.messages...))
 		}
 		if got[0] != got[1] {
 			t.Errorf("%s %v:\ntroupe: %s\netcd:   %s", one.path, one.messages, got[0], got[1])

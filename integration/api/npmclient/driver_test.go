@@ -16,7 +16,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const patience = 90 * time.Second
+const waitTimeout = 90 * time.Second
 
 func must(t *testing.T, err error) {
 	t.Helper()
@@ -98,7 +98,7 @@ type driver struct {
 
 func (l library) start(t *testing.T, endpoint string) *driver {
 	words := slices.Concat(l.command, []string{endpoint})
-	cmd := exec.CommandContext(harness.Context(t, patience), words[0], words[1:]...)
+	cmd := exec.CommandContext(harness.Context(t, waitTimeout), words[0], words[1:]...)
 	cmd.Env = slices.Concat(l.env, []string{"HOME=" + t.TempDir(), "PATH=" + os.Getenv("PATH")})
 	cmd.Stderr = t.Output()
 	input, err := cmd.StdinPipe()

@@ -82,7 +82,7 @@ func (d database) await(t *testing.T, statement, want string) {
 	t.Helper()
 	host, port, err := net.SplitHostPort(d.address)
 	must(t, err)
-	harness.Eventually(t, 2*patience, statement, func() error {
+	harness.Eventually(t, 2*waitTimeout, statement, func() error {
 		psql := exec.CommandContext(t.Context(), d.programs+"/psql", "-XAt", "-h", host, "-p", port, "-U", "postgres",
 			"-c", statement)
 		out, _ := psql.CombinedOutput() // which has any error
@@ -112,7 +112,7 @@ func TestPatroni_FailsOver(t *testing.T) {
 	c.Leader(t).Kill(t)
 	replica.await(t, "insert into orders values (2)", "INSERT 0 1")
 	replica.await(t, "select sum(id) from orders", "3")
-	lock, err := c.Leader(t).Client(t).Get(harness.Context(t, patience), "/service/test/leader")
+	lock, err := c.Leader(t).Client(t).Get(harness.Context(t, waitTimeout), "/service/test/leader")
 	must(t, err)
 	if len(lock.Kvs) != 1 || string(lock.Kvs[0].Value) != "second" {
 		t.Errorf("the lock is %v", lock.Kvs)

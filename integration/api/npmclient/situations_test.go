@@ -59,7 +59,7 @@ func TestLibraries_DoAsWellAsOnEtcd(t *testing.T) {
 
 func newTrial(t *testing.T, c *clustertest.Cluster, l library) trial {
 	m := c.Others(c.Leader(t))[0]
-	r := trial{driver: l.start(t, m.Endpoint()), library: l, ctx: harness.Context(t, patience), cluster: c, member: m,
+	r := trial{driver: l.start(t, m.Endpoint()), library: l, ctx: harness.Context(t, waitTimeout), cluster: c, member: m,
 		client: m.Client(t), prefix: t.Name() + "/"}
 	now, err := r.client.Get(r.ctx, r.prefix)
 	must(t, err)

@@ -50,7 +50,7 @@ var (
 func overGRPC(name string, options ...grpc.CallOption) transport {
 	return transport{name, func(t *testing.T, s *harness.Server, m method, request proto.Message) receiver {
 		both := &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}
-		stream, err := s.Conn(t).NewStream(harness.Context(t, patience), both, m.grpc, options...)
+		stream, err := s.Conn(t).NewStream(harness.Context(t, waitTimeout), both, m.grpc, options...)
 		must(t, err)
 		must(t, stream.SendMsg(request))
 		must(t, stream.CloseSend())
@@ -77,7 +77,7 @@ func connect(t *testing.T, s *harness.Server, protocols ...string) net.Conn {
 		config.NextProtos = protocols
 		conn = tls.Client(conn, config)
 	}
-	must(t, conn.SetDeadline(time.Now().Add(patience)))
+	must(t, conn.SetDeadline(time.Now().Add(waitTimeout)))
 	return conn
 }
 

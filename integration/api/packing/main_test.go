@@ -9,7 +9,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // servers gains etcd in the compat tier.
 var servers = []harness.Kind{harness.Troupe}

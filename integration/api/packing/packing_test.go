@@ -18,7 +18,7 @@ import (
 
 // burst makes so many transactions at once, and returns their revisions in order.
 func burst(t *testing.T, client *clientv3.Client, txns, keys, bytes int) []int64 {
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	revisions := make([]int64, txns)
 	var writers errgroup.Group
 	for i := range txns {
@@ -121,7 +121,7 @@ func TestHistory_ComesInOneResponseIfItIsShort(t *testing.T) {
 	onEach(t, allTransports, func(t *testing.T, s *harness.Server, via transport) {
 		client := s.Client(t)
 		revisions := burst(t, client, 50, 1, 100)
-		other, err := client.Put(harness.Context(t, patience), "other", "")
+		other, err := client.Put(harness.Context(t, waitTimeout), "other", "")
 		must(t, err)
 		r := via.watch(t, s, revisions[0]).next()
 		if len(r.Events) != len(revisions) || r.Header.Revision != other.Header.Revision {

@@ -28,9 +28,9 @@ func TestCompactedWatch_PacesAClientThatRepeatsIt(t *testing.T) {
 		const tries = 8
 		client := s.Client(t)
 		revisions := burst(t, client, 2, 1, 1)
-		_, err := client.Compact(harness.Context(t, patience), revisions[1])
+		_, err := client.Compact(harness.Context(t, waitTimeout), revisions[1])
 		must(t, err)
-		stream, receive := openWatches(harness.Context(t, patience), t, s)
+		stream, receive := openWatches(harness.Context(t, waitTimeout), t, s)
 		began := time.Now()
 		for range tries {
 			must(t, stream.Send(watchRequest(t, revisions[0])))
@@ -47,7 +47,7 @@ func TestCompactedWatch_PacesAClientThatRepeatsIt(t *testing.T) {
 // eetcd cancels its last watch, closes its side, and resets the stream after the confirmation.
 func TestFinishedWatchStream_LeavesItsClientTimeToResetIt(t *testing.T) {
 	onEach(t, []transport{plainGRPC}, func(t *testing.T, s *harness.Server, _ transport) {
-		ctx, reset := context.WithTimeout(t.Context(), patience)
+		ctx, reset := context.WithTimeout(t.Context(), waitTimeout)
 		defer reset()
 		stream, receive := openWatches(ctx, t, s)
 		must(t, stream.Send(watchRequest(t, 0)))

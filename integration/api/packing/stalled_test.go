@@ -35,8 +35,8 @@ func (r trickle) Read(p []byte) (int, error) {
 // connections, which is later on a machine that opens them slowly. Any other error fails the test.
 func putAfterShortage(t *testing.T, client *clientv3.Client, bytes int) (revision int64) {
 	const backOff = time.Second
-	harness.Eventually(t, patience, "the stalled watchers leave memory for a put", func() error {
-		r, err := client.Put(harness.Context(t, patience), t.Name()+"/later", strings.Repeat("v", bytes))
+	harness.Eventually(t, waitTimeout, "the stalled watchers leave memory for a put", func() error {
+		r, err := client.Put(harness.Context(t, waitTimeout), t.Name()+"/later", strings.Repeat("v", bytes))
 		if errors.Is(err, rpctypes.ErrTooManyRequests) {
 			time.Sleep(backOff)
 			return err

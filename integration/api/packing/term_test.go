@@ -27,7 +27,7 @@ func setOwner(t *testing.T, m *clustertest.Member, owner string) (term uint64) {
 
 // localView makes calls that need no quorum. It reads the owner last, so that no term is newer than that.
 func localView(t *testing.T, m *clustertest.Member) (terms map[string]uint64, owner string) {
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	terms = map[string]uint64{"Status": m.Status(t).Header.RaftTerm}
 	members, err := m.API.MemberList(ctx, &pb.MemberListRequest{})
 	must(t, err)
@@ -49,12 +49,12 @@ func TestHeader_NamesAnOldTermWithOldData(t *testing.T) {
 			stale := c.Leader(t)
 			others := c.Others(stale)
 			setOwner(t, stale, "old")
-			c.Excuse(stale)
+			c.ExemptFromLiveness(stale)
 			for _, m := range others {
 				c.Cut(stale, m)
 			}
 			newTerm := setOwner(t, clustertest.LeaderAmong(t, others...), "new")
-			harness.Eventually(t, patience, "the former leader hears its successor", func() error {
+			harness.Eventually(t, waitTimeout, "the former leader hears its successor", func() error {
 				if leader := stale.Status(t).Leader; leader == 0 || leader == stale.ID {
 					return errors.New("it follows nobody")
 				}

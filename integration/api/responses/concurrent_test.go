@@ -103,7 +103,7 @@ func (r *round) run() {
 	}
 }
 
-func TestAnswers_EqualTheModelAtTheirRevision(t *testing.T) {
+func TestResponses_EqualTheModelAtTheirRevision(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd's Observe may report a later revision than its value's")
 	s := harness.Start(t, harness.Options{Args: []string{"--unsafe-no-fsync"}})

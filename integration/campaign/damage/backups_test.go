@@ -44,33 +44,33 @@ func (s *site) takeBase(ctx context.Context, m *clustertest.Member) error {
 	if err != nil {
 		return err
 	}
-	_, err = s.restoreArchive()
-	return s.report(wrongArchive, m, err)
+	_, err = s.restoreBackup()
+	return s.report(wrongBackup, m, err)
 }
 
-// restoreArchive restores the archive's latest moment, reads it, and returns its revision.
-func (s *site) restoreArchive() (int64, error) {
+// restoreBackup restores the archive's latest moment, reads it, and returns its revision.
+func (s *site) restoreBackup() (int64, error) {
 	path := filepath.Join(s.dir, "restored.db")
 	must(s.t, os.RemoveAll(path))
-	out := s.troupectl("backup", "restore", "--url", s.archiveURL(), "--snapshot-file", path)
+	out := s.troupectl("backup", "restore", "--url", s.backupURL(), "--snapshot-file", path)
 	if out.Code != 0 {
 		return 0, fmt.Errorf("the restore failed: %s", out.Stderr)
 	}
 	return s.readBackup(path, "the archive")
 }
 
-// awaitArchive waits until the archive restores every acknowledged write.
-func (s *site) awaitArchive() {
+// awaitBackup waits until the archive restores every acknowledged write.
+func (s *site) awaitBackup() {
 	want := s.calls.Revision()
 	s.await("the archive is complete", func() error {
-		got, err := s.restoreArchive()
+		got, err := s.restoreBackup()
 		if err == nil && got < want {
 			return fmt.Errorf("it reaches revision %d of %d", got, want)
 		}
 		if err != nil && strings.Contains(err.Error(), "has no usable base") {
 			return err // a chain that begins after a gap gets its base later
 		}
-		return s.report(wrongArchive, s.victim, err)
+		return s.report(wrongBackup, s.victim, err)
 	})
 }
 

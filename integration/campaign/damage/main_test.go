@@ -74,19 +74,19 @@ func (s *series) runRound(place *site) {
 	result = r.play()
 	if s.next == s.end {
 		r.stopLoad()
-		r.awaitArchive()
+		r.awaitBackup()
 	}
 }
 
 func (s *series) record(r *round, seed uint64, result outcome) {
 	var outcomes []outcome
 	began := time.Now()
-	verdict := r.calls.Check()
-	checked := fmt.Sprintf("checked in %v: %v", time.Since(began).Round(time.Millisecond), verdict)
-	if err := verdict.Err(); err != nil {
+	decision := r.calls.Check()
+	checked := fmt.Sprintf("checked in %v: %v", time.Since(began).Round(time.Millisecond), decision)
+	if err := decision.Err(); err != nil {
 		r.t.Error(err)
 	}
-	for _, v := range verdict.Violations {
+	for _, v := range decision.Violations {
 		outcomes = append(outcomes, outcome(strings.ToUpper("broken: "+string(v.Guarantee))))
 	}
 	for f, err := range r.found() {

@@ -51,8 +51,8 @@ func TestDamage_NoticesAWrongBackup(t *testing.T) {
 		before := len(s.calls.Check().Violations)
 		_, err = s.readBackup(path, c.name)
 		must(t, err)
-		if verdict := s.calls.Check(); len(verdict.Violations) > before != c.wrong {
-			t.Errorf("%s: %d violations before, and then %v: %v", c.name, before, verdict, verdict.Err())
+		if result := s.calls.Check(); len(result.Violations) > before != c.wrong {
+			t.Errorf("%s: %d violations before, and then %v: %v", c.name, before, result, result.Err())
 		}
 	}
 }

@@ -26,11 +26,11 @@ const (
 
 // The outcomes that fail. So does each guarantee that the checker finds broken. A round can have several.
 const (
-	// wrongAnswer is about the leases, the user or the role.
-	wrongAnswer outcome = "WRONG ANSWER"
-	// wrongSnapshot and wrongArchive: the file is malformed, or has other leases, users, roles or alarms.
+	// wrongResponse is about the leases, the user or the role.
+	wrongResponse outcome = "WRONG ANSWER"
+	// wrongSnapshot and wrongBackup: the file is malformed, or has other leases, users, roles or alarms.
 	wrongSnapshot outcome = "WRONG SNAPSHOT"
-	wrongArchive  outcome = "WRONG ARCHIVE"
+	wrongBackup   outcome = "WRONG ARCHIVE"
 	// spread: a member with a sound disk has caused one of those, reported damage or exited.
 	spread outcome = "SPREAD"
 	// stuck: the cluster is not whole again, or a sole member neither serves nor refuses.

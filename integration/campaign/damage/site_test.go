@@ -65,7 +65,7 @@ func newSite(t *testing.T, size int, seed uint64) *site {
 		writer: newWriter(seed),
 	}
 	s.members = clustertest.New(t, clustertest.Options{
-		Kinds: clustertest.Of(size, harness.Troupe), Args: append([]string{"--backup-url", s.archiveURL()}, serverArgs...),
+		Kinds: clustertest.Of(size, harness.Troupe), Args: append([]string{"--backup-url", s.backupURL()}, serverArgs...),
 		Env: []string{"GOMAXPROCS=1"}, // many nearly idle members would spend their time waking threads
 	}).Members
 	s.supervisor = clustertest.Supervisor[*clustertest.Member]{
@@ -75,7 +75,7 @@ func newSite(t *testing.T, size int, seed uint64) *site {
 	return s
 }
 
-func (s *site) archiveURL() string { return filepath.Join(s.dir, "archive") }
+func (s *site) backupURL() string { return filepath.Join(s.dir, "archive") }
 
 func (s *site) start() {
 	for _, m := range s.members {

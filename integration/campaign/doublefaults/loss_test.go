@@ -28,14 +28,14 @@ func (r *round) checkLoss(dir string, c choice) outcome {
 	var kept *pb.RangeResponse // what is left of the history that clients saw
 	if r.endsInPastTerm(dir, c) {
 		r.note("the WAL ends in a past term")
-		kept = r.judgeCommittedPart(dir, c)
+		kept = r.checkCommittedPart(dir, c)
 		survivor = r.restore(dir, c)
 		all := r.readKeys(r.unbump(survivor, c))
 		r.checkContinues(kept, all)
 		recovered = all.Header.Revision
 	} else {
 		survivor = r.restore(dir, c)
-		kept = r.judgeKeys(survivor, c)
+		kept = r.checkKeys(survivor, c)
 		recovered = kept.Header.Revision
 	}
 	r.t.Logf("revision %d was acknowledged, and %d is recovered", acknowledged, recovered)
@@ -67,11 +67,11 @@ func (r *round) endsInPastTerm(dir string, c choice) bool {
 	return report.Log.LastTerm < r.servedIn
 }
 
-// judgeCommittedPart restores a choice only up to its WAL's commit index, judges the keys, and removes the result.
-func (r *round) judgeCommittedPart(dir string, c choice) *pb.RangeResponse {
+// checkCommittedPart restores a choice only up to its WAL's commit index, judges the keys, and removes the result.
+func (r *round) checkCommittedPart(dir string, c choice) *pb.RangeResponse {
 	c.Commands = []string{strings.Replace(c.Commands[0], "--wal-entries all", "--wal-entries committed", 1)}
 	m := r.restore(dir, c)
-	keys := r.judgeKeys(m, c)
+	keys := r.checkKeys(m, c)
 	m.Terminate(r.t)
 	must(r.t, os.RemoveAll(m.Dir))
 	return keys
@@ -91,8 +91,8 @@ func (r *round) checkContinues(committed, all *pb.RangeResponse) {
 	}
 }
 
-// judgeKeys reads the recovered keys, and lets the checker judge them as a stale read.
-func (r *round) judgeKeys(m *clustertest.Member, c choice) *pb.RangeResponse {
+// checkKeys reads the recovered keys, and lets the checker judge them as a stale read.
+func (r *round) checkKeys(m *clustertest.Member, c choice) *pb.RangeResponse {
 	all := r.readKeys(r.load.History.Conn("operator", "recovered", r.unbump(m, c)))
 	must(r.t, r.load.History.Check().Err())
 	return all

@@ -27,9 +27,9 @@ const syncBesideSnapshots = 600 * time.Millisecond
 func (r *run) slowDisk(struck group) func() {
 	delay := r.election * 6 / 5
 	switch {
-	case excused.If(etcdOnSlowDisk, r.now.episode.has(etcdMembers)):
+	case exceptionsUsed.If(etcdOnSlowDisk, r.now.episode.has(etcdMembers)):
 		delay = r.election / 10
-	case excused.If(syncsShortened, r.shortLog && delay > syncBesideSnapshots):
+	case exceptionsUsed.If(syncsShortened, r.shortLog && delay > syncBesideSnapshots):
 		delay = syncBesideSnapshots
 	}
 	restore := slow(delay, struck)
@@ -38,7 +38,7 @@ func (r *run) slowDisk(struck group) func() {
 }
 
 func (r *run) hangDisk(struck group) func() {
-	r.Excuse(struck...)
+	r.ExemptFromLiveness(struck...)
 	return slow(time.Hour, struck)
 }
 
@@ -53,7 +53,7 @@ func slow(delay time.Duration, members group) (restore func()) {
 func (r *run) fillDisk(struck group) func() {
 	m := struck[0]
 	m.SetDiskFull(true)
-	r.Excuse(m)
+	r.ExemptFromLiveness(m)
 	// The branch is never taken, so the value is in the WAL and not in the database.
 	ballast := &pb.TxnRequest{Failure: []*pb.RequestOp{{Request: &pb.RequestOp_RequestPut{
 		RequestPut: &pb.PutRequest{Key: []byte("ballast"), Value: make([]byte, 1<<20)}}}}}
@@ -87,7 +87,7 @@ func (r *run) settle(members group) {
 			}
 			return
 		}
-		excused.If(electionOnBadDisk, err != nil)
+		exceptionsUsed.If(electionOnBadDisk, err != nil)
 	}
 	r.t.Fatalf("leadership did not settle in %d attempts", settleAttempts)
 }

@@ -9,7 +9,7 @@
 //	just campaign faults preset=guarantees       # presets_test.go lists the presets
 //	just campaign faults with=etcd-3.5 members=5 # every second member runs that program
 //	just campaign faults replay=17               # one plan, with the other keys of the run that failed
-//	just campaign faults run=Planted             # the checker must find each planted mistake
+//	just campaign faults run=Injected            # the checker must find each planted mistake
 //	just campaign faults preset=guarantees server=etcd # prints what the checker finds there
 //
 // A seed does not fix the timing. Disk faults need Linux 5.19, and a resize needs a memory cgroup. For version 2:
@@ -25,5 +25,5 @@
 // counts only if a later call finds its lease.
 //
 // etcd neither starts nor keeps up on a very slow disk, and may never stop without a quorum, so it is spared both.
-// excuses_test.go lists the cases in which the runner demands less, and a run ends with how often it did.
+// exceptions_test.go lists the cases in which the runner demands less, and a run ends with how often it did.
 package faults

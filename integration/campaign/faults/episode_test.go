@@ -80,8 +80,8 @@ func (r *run) begin(f fault) (end func()) {
 	if !f.has(shared) {
 		r.now.struck = append(r.now.struck, struck...)
 	}
-	if f.has(failsNoWrite) && f.aim == theLeader && r.alone() && !excused.If(hiddenBySnapshot, r.shortLog) {
-		r.afterwards(r.writePatiently(r.Others(struck...)))
+	if f.has(failsNoWrite) && f.aim == theLeader && r.alone() && !exceptionsUsed.If(hiddenBySnapshot, r.shortLog) {
+		r.afterwards(r.writeAndWait(r.Others(struck...)))
 	}
 	r.note("%s: %v", f, struck)
 	return f.begin(r, struck)
@@ -128,7 +128,7 @@ func (r *run) demandService() {
 	live := r.Live(r.t)
 	e := r.now.episode
 	// slowDisk has counted etcdOnSlowDisk.
-	if excused.If(noMajority, len(live) <= len(r.Members)/2) || e.has(slowDisks) && e.has(etcdMembers) {
+	if exceptionsUsed.If(noMajority, len(live) <= len(r.Members)/2) || e.has(slowDisks) && e.has(etcdMembers) {
 		r.hold(0, 3*r.election)
 		return
 	}

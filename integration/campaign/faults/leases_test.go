@@ -86,8 +86,8 @@ func renew(ctx context.Context, api clustertest.API, id int64) (seconds int64) {
 	ctx, cancel := context.WithTimeout(ctx, keptTTL/3)
 	defer cancel()
 	if stream, err := api.LeaseKeepAlive(ctx); err == nil && stream.Send(&pb.LeaseKeepAliveRequest{ID: id}) == nil {
-		answer, _ := stream.Recv()
-		return answer.GetTTL()
+		response, _ := stream.Recv()
+		return response.GetTTL()
 	}
 	return 0
 }

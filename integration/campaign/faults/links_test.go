@@ -39,7 +39,7 @@ func (r *run) dropFrom(struck group) func() { return r.drop(struck, struck, r.Ot
 func (r *run) dropTo(struck group) func()   { return r.drop(struck, r.Others(struck...), struck) }
 
 func (r *run) drop(struck, senders, receivers group) func() {
-	r.Excuse(struck...)
+	r.ExemptFromLiveness(struck...)
 	for _, from := range senders {
 		for _, to := range receivers {
 			r.Cut(from, to)

@@ -43,7 +43,7 @@ func TestFaults(t *testing.T) {
 	var mu sync.Mutex
 	var passed []plan
 	t.Cleanup(func() { t.Log("passed:", coverage(passed)) })
-	t.Cleanup(func() { logExcuses(t) })
+	t.Cleanup(func() { logExceptions(t) })
 	for _, p := range plans {
 		t.Run(fmt.Sprint("replay=", p.seed), func(t *testing.T) {
 			buildPrograms(t, p)

@@ -20,8 +20,8 @@ const (
 	// marginBytes is how far a step of lowering stays above what the member holds.
 	marginBytes = 12 << 20
 	stepPause   = 50 * time.Millisecond
-	// resizePatience bounds the lowering, and the wait for the member to use its memory again.
-	resizePatience = 2 * time.Minute
+	// resizeTimeout bounds the lowering, and the wait for the member to use its memory again.
+	resizeTimeout = 2 * time.Minute
 )
 
 // container returns the words that run a member under its memory limit. Only this version gets one.
@@ -47,7 +47,7 @@ func (r *run) halveMemory(struck group) func() {
 	r.hold(time.Second, 2*time.Second)
 	r.afterwards(func() {
 		defer flood.stop()
-		harness.Eventually(r.t, resizePatience, m.Name+" holds more responses than half would allow", func() error {
+		harness.Eventually(r.t, resizeTimeout, m.Name+" holds more responses than half would allow", func() error {
 			r.Live(r.t) // fails if a member was killed
 			if bytes := m.Metric(r.t, "troupe_gateway_answer_bytes_in_flight"); bytes < smallBytes {
 				return fmt.Errorf("it holds %.0f bytes", bytes)
@@ -63,7 +63,7 @@ func (r *run) halveMemory(struck group) func() {
 // and version 2 would kill the member.
 func (r *run) lower(m *clustertest.Member) {
 	limit := int64(largeBytes)
-	for end := time.Now().Add(resizePatience); limit > smallBytes; time.Sleep(stepPause) {
+	for end := time.Now().Add(resizeTimeout); limit > smallBytes; time.Sleep(stepPause) {
 		if time.Now().After(end) {
 			r.t.Fatalf("%s does not give way: it holds %d MiB under a limit of %d", m, r.held(m)>>20, limit>>20)
 		}

@@ -29,7 +29,7 @@ func (r *run) kill(struck group) func() {
 
 func (r *run) stop(struck group) func() {
 	for _, m := range struck {
-		if excused.If(etcdKilled, isEtcd(m) && !r.alone()) {
+		if exceptionsUsed.If(etcdKilled, isEtcd(m) && !r.alone()) {
 			m.Kill(r.t)
 		} else {
 			m.Terminate(r.t)
@@ -66,7 +66,7 @@ func (r *run) defragment(members group) func() {
 		calls.Wait()
 		for i, m := range members {
 			interrupted := slices.Contains(r.now.struck, m) && status.Code(errs[i]) == codes.Unavailable
-			if errs[i] != nil && !excused.If(memberFailed, interrupted) {
+			if errs[i] != nil && !exceptionsUsed.If(memberFailed, interrupted) {
 				r.t.Errorf("defragment %s: %v", m, errs[i])
 			}
 		}
@@ -118,7 +118,7 @@ func (r *run) pauseFor(m *clustertest.Member, least, most time.Duration) {
 // The cluster counts as calm meanwhile, for long enough that dead leases must end and waiters be withdrawn.
 func (r *run) pauseLeaders(group) func() {
 	defer r.load.History.Assume(history.Calm, "")()
-	for end := time.Now().Add(callers.SessionTTL + clustertest.Patience + r.election); time.Now().Before(end); {
+	for end := time.Now().Add(callers.SessionTTL + clustertest.CleanupTimeout + r.election); time.Now().Before(end); {
 		r.pauseFor(r.Leader(r.t), r.election*12/10, r.election*13/10)
 		time.Sleep(r.election)
 	}
@@ -128,7 +128,7 @@ func (r *run) pauseLeaders(group) func() {
 
 // forgetLongFaults begins a new history if a member may have given up a withdrawal in this one.
 func (r *run) forgetLongFaults() {
-	if excused.If(withdrawalGivenUp, r.longest > clustertest.Patience) {
+	if exceptionsUsed.If(withdrawalGivenUp, r.longest > clustertest.CleanupTimeout) {
 		r.renewWorkload()
 	}
 }

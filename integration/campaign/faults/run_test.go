@@ -82,7 +82,7 @@ func (r *run) playAll() {
 		}
 	}
 	if r.losesWrites() {
-		excused.Add(mixedWrite, r.writes.failed())
+		exceptionsUsed.Add(mixedWrite, r.writes.failed())
 	} else if r.writes.failed() > 0 { // the history lacks the calls for roles
 		r.t.Errorf("the leader's failure has failed writes: %v", &r.writes.tally)
 	}
@@ -146,17 +146,17 @@ func (r *run) startWorkload() {
 }
 
 func (r *run) finishWorkload() {
-	verdict := r.load.Finish(r.t)
-	for e, n := range verdict.Excused.Uses() {
-		excused.Add(e, n)
+	result := r.load.Finish(r.t)
+	for e, n := range result.ExceptionsUsed.Uses() {
+		exceptionsUsed.Add(e, n)
 	}
 	if r.hadEtcd && r.programs[0] == harness.Troupe {
-		verdict = without(verdict, etcdLease, history.LeaseLasts, history.TrueExpiry)
+		result = without(result, etcdLease, history.LeaseLasts, history.TrueExpiry)
 	}
-	must(r.t, verdict.Err())
+	must(r.t, result.Err())
 	r.Converge(r.t)
 	r.forbidDamageReports(r.Members...)
-	for method, n := range verdict.Answered {
+	for method, n := range result.Succeeded {
 		r.answered[method] += n
 	}
 }

@@ -64,8 +64,8 @@ type sender struct {
 	tally
 }
 
-// writePatiently sends writes to members that keep their quorum. stop waits for the answers.
-func (r *run) writePatiently(members group) (stop func()) {
+// writeAndWait sends writes to members that keep their quorum. stop waits for the answers.
+func (r *run) writeAndWait(members group) (stop func()) {
 	calls, holder := r.load.History, r.grant(leaseSeconds*time.Second)
 	var targets []target
 	var ends []func()

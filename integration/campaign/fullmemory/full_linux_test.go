@@ -22,9 +22,9 @@ import (
 const (
 	fullBytes = 128 << 20
 	// etcdKeys is how many such keys kill etcd in that container, even without a lease.
-	etcdKeys = 211_000
-	keysMax  = 5_000_000
-	patience = 2 * time.Minute
+	etcdKeys    = 211_000
+	keysMax     = 5_000_000
+	waitTimeout = 2 * time.Minute
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -61,7 +61,7 @@ func keyAt(i int64) string {
 // fillKeys writes up to so many keys. It returns how many the member has taken before its memory was full.
 func fillKeys(t *testing.T, m *clustertest.Member, keys int64, options ...clientv3.OpOption) int64 {
 	const writers, batch = 4, 125
-	client, ctx := m.Client(t), harness.Context(t, 5*patience)
+	client, ctx := m.Client(t), harness.Context(t, 5*waitTimeout)
 	var next, written atomic.Int64
 	var running sync.WaitGroup
 	for range writers {
@@ -88,7 +88,7 @@ func fillKeys(t *testing.T, m *clustertest.Member, keys int64, options ...client
 
 // deleteInParts deletes the first keys, in parts as large as the member allows.
 func deleteInParts(t *testing.T, m *clustertest.Member, keys int64) {
-	client, ctx := m.Client(t), harness.Context(t, 5*patience)
+	client, ctx := m.Client(t), harness.Context(t, 5*waitTimeout)
 	part := keys
 	for done := int64(0); done < keys; {
 		_, err := client.Delete(ctx, keyAt(done), clientv3.WithRange(keyAt(done+part)))
@@ -108,7 +108,7 @@ func TestFull_ALeaseEndsWithAllItsKeys(t *testing.T) {
 	for _, keys := range []int64{100_000, keysMax} {
 		c := startInContainers(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 		m := c.Leader(t)
-		client, ctx := m.Client(t), harness.Context(t, 5*patience)
+		client, ctx := m.Client(t), harness.Context(t, 5*waitTimeout)
 		lease, err := client.Grant(ctx, 3600)
 		must(t, err)
 		written := fillKeys(t, m, keys, clientv3.WithLease(lease.ID))
@@ -145,7 +145,7 @@ func TestFull_StartsWithItsHistoryAndIsCompacted(t *testing.T) {
 	}
 	m.Kill(t)
 	m.Start(t)
-	ctx := harness.Context(t, 5*patience)
+	ctx := harness.Context(t, 5*waitTimeout)
 	_, err := m.Client(t).Compact(ctx, m.Status(t).Header.Revision, clientv3.WithCompactPhysical())
 	must(t, err)
 	c.Converge(t)
@@ -175,7 +175,7 @@ func TestFull_InstallsASnapshotAndIsEmptied(t *testing.T) {
 	c.Converge(t)
 	follower := c.Others(leader)[0]
 	follower.Terminate(t)
-	client, ctx := leader.Client(t), harness.Context(t, 5*patience)
+	client, ctx := leader.Client(t), harness.Context(t, 5*waitTimeout)
 	for range 150 { // more than the WAL keeps
 		_, err := client.Delete(ctx, strings.Repeat("k", 1<<20))
 		must(t, err)
@@ -189,7 +189,7 @@ func TestFull_InstallsASnapshotAndIsEmptied(t *testing.T) {
 	_, err := client.Compact(ctx, leader.Status(t).Header.Revision, clientv3.WithCompactPhysical())
 	must(t, err)
 	c.Converge(t)
-	harness.Eventually(t, patience, "the member takes leases again", func() error {
+	harness.Eventually(t, waitTimeout, "the member takes leases again", func() error {
 		_, err := client.Grant(ctx, 60)
 		return err
 	})
@@ -200,7 +200,7 @@ func TestFull_SeveralWatchersGetALargeDeletion(t *testing.T) {
 	c := startInContainers(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	m := c.Leader(t)
 	fillKeys(t, m, keys)
-	ctx := harness.Context(t, 5*patience)
+	ctx := harness.Context(t, 5*waitTimeout)
 	var watches []clientv3.WatchChan
 	for _, prefix := range []string{"/", "/d", "/da", "/dat", "/data", "/data/"} {
 		watch := m.Client(t).Watch(ctx, prefix, clientv3.WithPrefix(), clientv3.WithPrevKV(), clientv3.WithCreatedNotify())

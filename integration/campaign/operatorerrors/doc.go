@@ -39,8 +39,8 @@
 //
 // # What no program can tell from a deliberate act
 //
-// excuses_linux_test.go has these cases, docs/known-limits.md admits them, and a run counts the reads that needed them.
-// In the first four, the cluster may go back once. Later writes must stay.
+// exceptions_linux_test.go has these cases, docs/known-limits.md admits them, and a run counts the reads that needed
+// them. In the first four, the cluster may go back once. Later writes must stay.
 //
 //   - A majority has lost its data, and one of it was restored from a file. The keys of the oldest file must stay.
 //   - A majority has lost its data, and one of it was put back in time, or still has a history that was given up. The

@@ -98,7 +98,7 @@ func storedKeys(m *member) (map[string]bool, error) {
 	if !m.hasDatabase() {
 		return keys, nil
 	}
-	db, err := bbolt.Open(filepath.Join(m.Dir, databasePath), 0o600, &bbolt.Options{ReadOnly: true, Timeout: patience})
+	db, err := bbolt.Open(filepath.Join(m.Dir, databasePath), 0o600, &bbolt.Options{ReadOnly: true, Timeout: waitTimeout})
 	if err != nil {
 		return nil, err
 	}

@@ -37,20 +37,20 @@ type programs struct {
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
-func TestSlips(t *testing.T) {
+func TestOperatorErrors(t *testing.T) {
 	harness.TroupeOnly(t, "etcd's members do not compare their data")
 	requireNamespaces(t)
 	tested := choosePrograms(t)
-	excused := new(exception.Tally)
-	t.Cleanup(func() { t.Log("\n", excused) })
+	allowed := new(exception.Tally)
+	t.Cleanup(func() { t.Log("\n", allowed) })
 	if *minutes == 0 {
-		playRounds(t, tested, excused, chooseSeeds(t, *firstSeed, *rounds), time.Time{})
+		playRounds(t, tested, allowed, chooseSeeds(t, *firstSeed, *rounds), time.Time{})
 		return
 	}
 	deadline := time.Now().Add(time.Duration(*minutes * float64(time.Minute)))
 	for first := *firstSeed; time.Now().Before(deadline); {
 		seeds := chooseSeeds(t, first, batch)
-		t.Run(fmt.Sprint("from=", first), func(t *testing.T) { playRounds(t, tested, excused, seeds, deadline) })
+		t.Run(fmt.Sprint("from=", first), func(t *testing.T) { playRounds(t, tested, allowed, seeds, deadline) })
 		first = slices.Max(seeds) + 1
 	}
 }
@@ -71,7 +71,7 @@ func chooseSeeds(t *testing.T, first uint64, count int) (seeds []uint64) {
 }
 
 // playRounds runs parallel subtests. Those whose turn comes after the deadline skip, unless that is zero.
-func playRounds(t *testing.T, tested programs, excused *exception.Tally, seeds []uint64, deadline time.Time) {
+func playRounds(t *testing.T, tested programs, allowed *exception.Tally, seeds []uint64, deadline time.Time) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			t.Parallel()
@@ -79,7 +79,7 @@ func playRounds(t *testing.T, tested programs, excused *exception.Tally, seeds [
 				t.Skip("the time is up")
 			}
 			printReplay(t, fmt.Sprintf("slips seed=%d rounds=1", seed))
-			newRound(t, newPlan(seed), tested, excused).play()
+			newRound(t, newPlan(seed), tested, allowed).play()
 		})
 	}
 }

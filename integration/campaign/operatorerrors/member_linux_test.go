@@ -54,8 +54,8 @@ type member struct {
 
 	endProcess func()
 	// endApart is set while the member may serve a history of its own.
-	endApart   func()
-	rivalSince time.Time
+	endApart          func()
+	otherClusterSince time.Time
 }
 
 func (r *round) newMember(i int) *member {
@@ -100,7 +100,7 @@ func (m *member) lastMessage() string {
 
 func (r *round) launch(m *member) {
 	r.allowApart(m)
-	r.allowFounding(m)
+	r.allowBootstrap(m)
 	m.startedEmpty = !m.hasDatabase()
 	var err error
 	m.keysAtStart, err = storedKeys(m)
@@ -159,7 +159,7 @@ func (r *round) noticeExit(m *member) {
 		r.adoptForced()
 	}
 	r.note("%s exits with status %d: %.300s", m.name, m.ExitCode(r.t), last)
-	if slices.Contains(r.mustServe(), m) && !r.excuseOutvoted(m) {
+	if slices.Contains(r.mustServe(), m) && !r.allowOutvoted(m) {
 		r.fail("a sound member has exited: %s", m.name)
 	}
 	if last != removedAdvice && !remedy.MatchString(last) {

@@ -25,7 +25,7 @@ func (r *round) build() {
 		}
 	}
 	switch r.origin {
-	case founded:
+	case bootstrapped:
 		r.launchAll()
 	case fromFile:
 		// Without a bump the cluster has the IDs that its flags give, as one from an older release or from etcdutl does.
@@ -100,11 +100,11 @@ func (r *round) makeBackups() {
 	first := r.members[0]
 	r.agree()
 	r.savedAt = r.agreedAt
-	restores := r.has(func(s slip) bool { return s.files != nil })
+	restores := r.has(func(s operatorError) bool { return s.files != nil })
 	if restores {
 		r.save(first, earlyFile)
 	}
-	if r.has(func(s slip) bool { return s.name == oldVolume }) {
+	if r.has(func(s operatorError) bool { return s.name == oldVolume }) {
 		for _, m := range r.members {
 			r.copyVolume(m, ".old")
 		}
@@ -113,7 +113,7 @@ func (r *round) makeBackups() {
 	if restores {
 		r.save(first, lateFile)
 	}
-	if r.has(func(s slip) bool { return slices.Contains(s.files, twinFile) }) {
+	if r.has(func(s operatorError) bool { return slices.Contains(s.files, twinFile) }) {
 		r.onSpareHost(func(spare *member) {
 			r.restore(spare, []*member{spare}, earlyFile, noBump, spare.Dir)
 			r.launch(spare)

@@ -24,15 +24,15 @@ const (
 type origin string
 
 const (
-	founded   origin = "founded at once"
-	fromFile  origin = "restored from a file"
-	grown     origin = "grown from m1"
-	regrown   origin = "restored on m1 alone, and grown"
-	recovered origin = "grown again after --force-new-cluster on m1"
+	bootstrapped origin = "founded at once"
+	fromFile     origin = "restored from a file"
+	grown        origin = "grown from m1"
+	regrown      origin = "restored on m1 alone, and grown"
+	recovered    origin = "grown again after --force-new-cluster on m1"
 )
 
-// hasLoneFounder reports whether m1 has flags that list no other member.
-func (o origin) hasLoneFounder() bool { return o == grown || o == regrown }
+// hasLoneInitialMember reports whether m1 has flags that list no other member.
+func (o origin) hasLoneInitialMember() bool { return o == grown || o == regrown }
 
 // absence is what happens to a member before the slips.
 type absence string
@@ -57,7 +57,7 @@ type plan struct {
 
 // episode is some slips, and how the members leave before them and return afterwards.
 type episode struct {
-	slips            []slip
+	operatorErrors   []operatorError
 	leaving, returns []move
 }
 
@@ -87,9 +87,9 @@ func pick[T any](d dice, choices ...T) T { return choices[d.IntN(len(choices))] 
 func newPlan(seed uint64) plan {
 	d := dice{rand.New(rand.NewPCG(seed, 0))}
 	p := plan{seed: seed}
-	p.origin = pick(d, founded, founded, founded, fromFile, fromFile, grown, grown, regrown, recovered)
+	p.origin = pick(d, bootstrapped, bootstrapped, bootstrapped, fromFile, fromFile, grown, grown, regrown, recovered)
 	// A member with auto needs a list of all members, which the founder of a grown cluster does not have.
-	p.auto = (p.origin == founded || p.origin == fromFile) && d.oneIn(4)
+	p.auto = (p.origin == bootstrapped || p.origin == fromFile) && d.oneIn(4)
 	p.supervised = d.oneIn(2)
 	if seed%recoveryShare == 0 {
 		p.auto = false
@@ -105,11 +105,11 @@ func newPlan(seed uint64) plan {
 func (d dice) episode(o origin) (e episode) {
 	var touched []int
 	for range pick(d, 1, 1, 1, 1, 2, 2, 3) {
-		s := d.slip(o)
-		if slices.ContainsFunc(e.slips, func(earlier slip) bool { return earlier.row == s.row }) {
+		s := d.operatorError(o)
+		if slices.ContainsFunc(e.operatorErrors, func(earlier operatorError) bool { return earlier.row == s.row }) {
 			continue
 		}
-		e.slips = append(e.slips, s)
+		e.operatorErrors = append(e.operatorErrors, s)
 		touched = append(touched, s.members...)
 	}
 	othersStay := d.oneIn(3)
@@ -155,7 +155,7 @@ func (d dice) returns(leaving []move, touched []int) []move {
 	return append(early, late...)
 }
 
-func (d dice) slip(o origin) slip {
+func (d dice) operatorError(o origin) operatorError {
 	var rows []*row
 	for i := range table {
 		if table[i].origins == nil || slices.Contains(table[i].origins, o) {
@@ -169,8 +169,11 @@ func (d dice) slip(o origin) slip {
 }
 
 // has reports whether any slip of the plan meets a condition.
-func (p plan) has(condition func(slip) bool) bool {
-	return slices.ContainsFunc(p.episodes, func(e episode) bool { return slices.ContainsFunc(e.slips, condition) })
+func (p plan) has(condition func(operatorError) bool) bool {
+	return slices.ContainsFunc(p.episodes, func(e episode) bool {
+		return slices.ContainsFunc(e.operatorErrors,
+			condition)
+	})
 }
 
 func (p plan) String() string {
@@ -183,7 +186,7 @@ func (p plan) String() string {
 		for _, m := range e.leaving {
 			steps = append(steps, m.describe(string(m.absence)))
 		}
-		for _, s := range e.slips {
+		for _, s := range e.operatorErrors {
 			steps = append(steps, strings.ToUpper(s.name)+s.details())
 		}
 		for _, m := range e.returns {
@@ -213,11 +216,11 @@ func (m move) describe(verb string) string {
 
 func memberName(i int) string { return fmt.Sprint("m", i+1) }
 
-func TestPlans_DrawEverySlipWithinOneHundredSeeds(t *testing.T) {
+func TestPlans_DrawEveryOperatorErrorWithinOneHundredSeeds(t *testing.T) {
 	for i := range table {
 		found := false
 		for seed := range uint64(100) {
-			found = found || newPlan(seed).has(func(s slip) bool { return s.row == &table[i] })
+			found = found || newPlan(seed).has(func(s operatorError) bool { return s.row == &table[i] })
 		}
 		if !found {
 			t.Errorf("no plan has %q", table[i].name)

@@ -28,8 +28,8 @@ type recovery struct {
 
 var recoveries = []recovery{
 	{"restore beside machines that return", 4, nil, (*round).restoreBesideLostMachines},
-	{"restore of all, with old members in between", 2, []origin{founded}, (*round).restoreHostByHost},
-	{"new token, host by host", 1, nil, (*round).foundHostByHost},
+	{"restore of all, with old members in between", 2, []origin{bootstrapped}, (*round).restoreHostByHost},
+	{"new token, host by host", 1, nil, (*round).bootstrapHostByHost},
 	{"forced copy of a member that was forced", 6, []origin{recovered}, (*round).forceACopy},
 }
 
@@ -80,17 +80,17 @@ func (r *round) restoreBesideLostMachines(d dice) {
 	r.revision(lost[0])
 	r.pass(electionTime)
 	if kept.ClusterId != oldCluster { // with equal IDs, their leader stops it
-		r.demandHistory(m, kept)
+		r.requireSameTimeline(m, kept)
 		r.demandDoctor(m, "two clusters serve")
 		restart()
-		r.demandHistory(m, kept)
+		r.requireSameTimeline(m, kept)
 	}
 	for _, old := range lost {
 		r.stop(old, syscall.SIGKILL)
 	}
 	m.volume.refused = false
 	restart()
-	r.demandHistory(m, kept)
+	r.requireSameTimeline(m, kept)
 }
 
 // restoreHostByHost restores all members with their old IDs, but the old ones run once more after the first.
@@ -127,12 +127,12 @@ func (r *round) restoreHostByHost(d dice) {
 	}
 	r.launchAll()
 	for _, each := range r.members {
-		r.demandHistory(each, r.header(m))
+		r.requireSameTimeline(each, r.header(m))
 	}
 }
 
-// foundHostByHost stops, wipes and starts one member after the other, with a new token.
-func (r *round) foundHostByHost(d dice) {
+// bootstrapHostByHost stops, wipes and starts one member after the other, with a new token.
+func (r *round) bootstrapHostByHost(d dice) {
 	for _, i := range d.Perm(size) {
 		m := r.members[i]
 		r.stop(m, pick(d, syscall.SIGKILL, syscall.SIGTERM))
@@ -144,7 +144,7 @@ func (r *round) foundHostByHost(d dice) {
 		r.pass(pick(d, 0, writingTime, electionTime, 3*electionTime))
 	}
 	for _, m := range r.members {
-		r.demandHistory(m, r.header(r.members[0]))
+		r.requireSameTimeline(m, r.header(r.members[0]))
 	}
 }
 
@@ -160,15 +160,15 @@ func (r *round) forceACopy(dice) {
 		r.advance(first)
 		spare.force = true
 		r.launch(spare)
-		r.demandHistory(spare, kept)
+		r.requireSameTimeline(spare, kept)
 	})
 	for _, m := range r.members {
-		r.demandHistory(m, kept)
+		r.requireSameTimeline(m, kept)
 	}
 }
 
-// demandHistory requires that a member has not exited, and goes on from an earlier answer.
-func (r *round) demandHistory(m *member, earlier *pb.ResponseHeader) {
+// requireSameTimeline requires that a member has not exited, and goes on from an earlier answer.
+func (r *round) requireSameTimeline(m *member, earlier *pb.ResponseHeader) {
 	var now *pb.ResponseHeader
 	r.insist(m.name+" takes a write", func(ctx context.Context) error {
 		if r.noticeExit(m); m.volume.refused {

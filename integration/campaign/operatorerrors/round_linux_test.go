@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// patience bounds every wait for something that must happen.
-	patience = 40 * time.Second
+	// waitTimeout bounds every wait for something that must happen.
+	waitTimeout = 40 * time.Second
 	// electionTime is enough for members that can elect a leader to do so, and writingTime for a few writes each.
 	electionTime = 2500 * time.Millisecond
 	writingTime  = 700 * time.Millisecond
@@ -39,7 +39,7 @@ type round struct {
 	// notes are printed together at the end, because rounds run in parallel.
 	notes []string
 
-	excused             *exception.Tally
+	exceptionsUsed      *exception.Tally
 	calls               *history.Recorder
 	clients             sync.WaitGroup
 	writing             atomic.Bool
@@ -56,8 +56,8 @@ type round struct {
 	forcedOut bool
 }
 
-func newRound(t *testing.T, p plan, tested programs, excused *exception.Tally) *round {
-	r := &round{plan: p, programs: tested, excused: excused, t: t, dir: t.TempDir(), router: newRouter(t),
+func newRound(t *testing.T, p plan, tested programs, allowed *exception.Tally) *round {
+	r := &round{plan: p, programs: tested, exceptionsUsed: allowed, t: t, dir: t.TempDir(), router: newRouter(t),
 		calls: history.NewRecorder(history.Options{Prefix: prefix})}
 	for i := range size {
 		r.members = append(r.members, r.newMember(i))
@@ -77,17 +77,17 @@ func (r *round) play() {
 	r.makeBackups()
 	r.writing.Store(true)
 	r.pass(writingTime)
-	var verdict history.Verdict
+	var result history.Result
 	for _, e := range r.episodes {
 		r.playEpisode(e)
-		verdict = r.calls.CheckForks()
-		if err := verdict.Err(); err != nil {
+		result = r.calls.CheckForks()
+		if err := result.Err(); err != nil {
 			r.t.Fatalf("seed %d: %v", r.seed, err)
 		}
 	}
-	r.note("%v", verdict)
-	for e, n := range verdict.Excused.Uses() {
-		r.excused.Add(e, n)
+	r.note("%v", result)
+	for e, n := range result.ExceptionsUsed.Uses() {
+		r.exceptionsUsed.Add(e, n)
 	}
 }
 
@@ -97,11 +97,11 @@ func (r *round) playEpisode(e episode) {
 		r.leave(r.members[m.member], m.absence)
 		r.follow(m, writingTime)
 	}
-	for _, s := range e.slips {
+	for _, s := range e.operatorErrors {
 		r.note("%s%s", s.name, s.details())
 		s.apply(r, s)
 	}
-	if first := r.members[0]; r.origin.hasLoneFounder() && first.volume.loss == wiped {
+	if first := r.members[0]; r.origin.hasLoneInitialMember() && first.volume.loss == wiped {
 		first.volume.alone = true
 	}
 	r.demandService()
@@ -180,7 +180,7 @@ func (r *round) settle() {
 	r.writing.Store(true)
 	r.pass(electionTime)
 	r.await("each sole voter has met its rivals", func() error {
-		if slices.ContainsFunc(r.members, func(m *member) bool { return !m.rivalSince.IsZero() }) {
+		if slices.ContainsFunc(r.members, func(m *member) bool { return !m.otherClusterSince.IsZero() }) {
 			return errors.New("one still has time")
 		}
 		return nil
@@ -277,10 +277,10 @@ func (r *round) pass(d time.Duration) {
 }
 
 func (r *round) await(what string, check func() error) {
-	deadline := time.Now().Add(patience)
+	deadline := time.Now().Add(waitTimeout)
 	for err := check(); err != nil; err = check() {
 		if time.Now().After(deadline) {
-			r.fail("%s: not within %v: %v", what, patience, err)
+			r.fail("%s: not within %v: %v", what, waitTimeout, err)
 		}
 		r.pass(retryPause)
 	}

@@ -15,13 +15,13 @@ type row struct {
 	weight int
 	// origins is set if the slip needs a cluster with one of them.
 	origins []origin
-	draw    func(dice) slip
+	draw    func(dice) operatorError
 	// apply runs while the slip's members are stopped.
-	apply func(*round, slip)
+	apply func(*round, operatorError)
 }
 
-// slip is a row with its drawn details.
-type slip struct {
+// operatorError is a row with its drawn details.
+type operatorError struct {
 	*row
 	members []int
 	// files has the snapshot that each of the members gets, if the slip restores.
@@ -53,44 +53,45 @@ const oldVolume = "old volume"
 var table = []row{
 	{"wiped volume", 7, nil, someMembers, (*round).wipe},
 	{oldVolume, 6, nil, someMembers, (*round).putBack},
-	{"swapped volumes", 2, nil, func(d dice) slip { return slip{members: d.members(2, 2, 3)} }, (*round).swap},
+	{"swapped volumes", 2, nil, func(d dice) operatorError { return operatorError{members: d.members(2, 2, 3)} },
+		(*round).swap},
 	{"restore from one file", 7, nil, oneFile, (*round).restoreMembers},
 	{"restore from different files", 3, nil, differentFiles(earlyFile, lateFile), (*round).restoreMembers},
 	{"restore from files of equal revision", 3, nil, differentFiles(lateFile, twinFile), (*round).restoreMembers},
 	{"restored db beside the old WAL", 2, nil, oneFile, (*round).copyDatabase},
 	{"restored db beside the WAL of an earlier restore", 3, []origin{fromFile}, oneFile, (*round).copyDatabase},
-	{"founder without its volume", 14, []origin{grown, regrown}, onlyFounder, (*round).wipe},
-	{"founder on a copy from when it was alone", 7, []origin{grown, regrown}, onlyFounder, (*round).putBackLone},
-	{"founder restored alone, with its first IDs", 7, []origin{grown}, founderFromFile, (*round).restoreLone},
-	{"--force-new-cluster left behind", 36, []origin{recovered}, onlyFounder, (*round).leaveFlag},
-	{"--force-new-cluster by mistake", 3, nil, onlyFounder, (*round).leaveFlag},
+	{"founder without its volume", 14, []origin{grown, regrown}, onlyInitialMember, (*round).wipe},
+	{"founder on a copy from when it was alone", 7, []origin{grown, regrown}, onlyInitialMember, (*round).putBackLone},
+	{"founder restored alone, with its first IDs", 7, []origin{grown}, initialMemberFromFile, (*round).restoreLone},
+	{"--force-new-cluster left behind", 36, []origin{recovered}, onlyInitialMember, (*round).leaveFlag},
+	{"--force-new-cluster by mistake", 3, nil, onlyInitialMember, (*round).leaveFlag},
 }
 
-func someMembers(d dice) slip { return slip{members: d.members(1, 1, 2, 2, 3)} }
+func someMembers(d dice) operatorError { return operatorError{members: d.members(1, 1, 2, 2, 3)} }
 
-func onlyFounder(dice) slip { return slip{members: []int{0}} }
+func onlyInitialMember(dice) operatorError { return operatorError{members: []int{0}} }
 
-func founderFromFile(d dice) slip {
-	return slip{members: []int{0}, files: []file{pick(d, earlyFile, lateFile)}, bump: pick(d, equalBump, noBump)}
+func initialMemberFromFile(d dice) operatorError {
+	return operatorError{members: []int{0}, files: []file{pick(d, earlyFile, lateFile)}, bump: pick(d, equalBump, noBump)}
 }
 
-func oneFile(d dice) slip {
+func oneFile(d dice) operatorError {
 	s := someMembers(d)
 	s.files = slices.Repeat([]file{pick(d, earlyFile, lateFile)}, len(s.members))
 	s.bump = pick(d, defaultBump, equalBump, noBump)
 	return s
 }
 
-func differentFiles(a, b file) func(dice) slip {
-	return func(d dice) slip {
-		s := slip{members: d.members(2, 3, 3), bump: pick(d, defaultBump, equalBump, noBump)}
+func differentFiles(a, b file) func(dice) operatorError {
+	return func(d dice) operatorError {
+		s := operatorError{members: d.members(2, 3, 3), bump: pick(d, defaultBump, equalBump, noBump)}
 		s.files = []file{a, b, pick(d, a, b, earlyFile)}[:len(s.members)]
 		d.Shuffle(len(s.files), func(i, j int) { s.files[i], s.files[j] = s.files[j], s.files[i] })
 		return s
 	}
 }
 
-func (s slip) details() string {
+func (s operatorError) details() string {
 	var parts []string
 	for i, m := range s.members {
 		parts = append(parts, memberName(m))
@@ -101,7 +102,7 @@ func (s slip) details() string {
 	return fmt.Sprintf(" (%s)", strings.TrimSpace(strings.Join(parts, " ")+" "+string(s.bump)))
 }
 
-func (r *round) wipe(s slip) {
+func (r *round) wipe(s operatorError) {
 	for _, i := range s.members {
 		m := r.members[i]
 		r.discard(m.Dir)
@@ -109,7 +110,7 @@ func (r *round) wipe(s slip) {
 	}
 }
 
-func (r *round) putBack(s slip) {
+func (r *round) putBack(s operatorError) {
 	for _, i := range s.members {
 		m := r.members[i]
 		r.discard(m.Dir)
@@ -118,14 +119,14 @@ func (r *round) putBack(s slip) {
 	}
 }
 
-func (r *round) putBackLone(slip) {
+func (r *round) putBackLone(operatorError) {
 	m := r.members[0]
 	r.discard(m.Dir)
 	r.copy(m.Dir+".lone", m.Dir)
 	m.volume = volume{loss: putBack, alone: true, restoredAlone: r.origin == regrown}
 }
 
-func (r *round) restoreLone(s slip) {
+func (r *round) restoreLone(s operatorError) {
 	m := r.members[0]
 	r.discard(m.Dir)
 	r.restore(m, r.members[:1], s.files[0], s.bump, m.Dir)
@@ -133,7 +134,7 @@ func (r *round) restoreLone(s slip) {
 }
 
 // swap rotates the volumes of the members.
-func (r *round) swap(s slip) {
+func (r *round) swap(s operatorError) {
 	a := r.members[s.members[0]]
 	for _, i := range s.members[1:] {
 		b := r.members[i]
@@ -144,7 +145,7 @@ func (r *round) swap(s slip) {
 	}
 }
 
-func (r *round) restoreMembers(s slip) {
+func (r *round) restoreMembers(s operatorError) {
 	for n, i := range s.members {
 		m := r.members[i]
 		r.discard(m.Dir)
@@ -154,7 +155,7 @@ func (r *round) restoreMembers(s slip) {
 	}
 }
 
-func (r *round) copyDatabase(s slip) {
+func (r *round) copyDatabase(s operatorError) {
 	for n, i := range s.members {
 		m := r.members[i]
 		elsewhere := m.Dir + ".elsewhere"
@@ -169,4 +170,4 @@ func (r *round) copyDatabase(s slip) {
 	}
 }
 
-func (r *round) leaveFlag(slip) { r.members[0].force = true }
+func (r *round) leaveFlag(operatorError) { r.members[0].force = true }

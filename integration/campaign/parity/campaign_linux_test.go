@@ -46,9 +46,9 @@ var fixed = []string{
 // campaign runs scenarios side by side.
 type campaign struct {
 	*testing.T
-	slots   *semaphore.Weighted
-	dir     string
-	excused *exception.Tally
+	slots          *semaphore.Weighted
+	dir            string
+	exceptionsUsed *exception.Tally
 }
 
 func TestParity(t *testing.T) {
@@ -62,25 +62,25 @@ func TestParity(t *testing.T) {
 	t.Log("values are troupe / etcd, once for each run")
 	var all sync.WaitGroup
 	var mu sync.Mutex
-	results := verdicts{}
+	results := outcomes{}
 	for i, s := range scenarios {
 		if err := c.slots.Acquire(t.Context(), weight(s)); err != nil {
 			t.Fatal(err)
 		}
 		all.Go(func() {
 			defer c.slots.Release(weight(s))
-			verdict := c.try(i+1, s)
-			if verdict == verdictWorse && *seed != 0 && *scenario == "" {
-				t.Logf("seed %d: %s", *seed+uint64(i), verdict)
+			outcome := c.try(i+1, s)
+			if outcome == outcomeWorse && *seed != 0 && *scenario == "" {
+				t.Logf("seed %d: %s", *seed+uint64(i), outcome)
 			}
 			mu.Lock()
 			defer mu.Unlock()
-			results[verdict]++
+			results[outcome]++
 		})
 	}
 	all.Wait()
-	t.Logf("%d scenarios: %v\n%v", len(scenarios), results, c.excused)
-	if err := results.requireJudged(); err != nil {
+	t.Logf("%d scenarios: %v\n%v", len(scenarios), results, c.exceptionsUsed)
+	if err := results.requireCompared(); err != nil {
 		if *maySkip {
 			t.Skip(err)
 		}
@@ -165,37 +165,37 @@ func weight(s Scenario) int64 {
 }
 
 // try runs a scenario, again while troupe is worse, reports it, and returns the verdict.
-func (c campaign) try(number int, s Scenario) verdict {
+func (c campaign) try(number int, s Scenario) outcome {
 	dir := filepath.Join(c.dir, fmt.Sprint(number))
 	var pairs []Pair
 	for needsRepeat(pairs, *repeats) {
 		pair, err := runPair(c.Context(), s, dir, len(pairs))
 		if errors.Is(err, cgroup.ErrUnavailable) {
 			c.Logf("%d NOT RUN %s: %v", number, &s, err)
-			return verdictNotRun
+			return outcomeNotRun
 		} else if err != nil {
 			c.Errorf("%d NOT RUN %s: %v\n  logs: %s", number, &s, err, dir)
-			return verdictNotRun
+			return outcomeNotRun
 		}
-		pair.dropIncomparable(&s, *scenario == "" && *count == 0, c.excused)
+		pair.dropIncomparable(&s, *scenario == "" && *count == 0, c.exceptionsUsed)
 		pairs = append(pairs, pair)
 	}
-	verdict, rows := judge(pairs, c.excused)
+	outcome, rows := compare(pairs, c.exceptionsUsed)
 	if *scenario != "" {
 		c.Logf("%d all rows of %s%s", number, &s, Describe(pairs, Rows()))
 	}
-	if verdict == verdictWorse {
+	if outcome == outcomeWorse {
 		c.Errorf("%d WORSE%s\n  replay: just campaign parity scenario=%s\n  logs: %s",
 			number, Describe(pairs, rows), &s, dir)
-		return verdict
+		return outcome
 	}
-	c.Logf("%d %s: %s%s", number, verdict, &s, Describe(pairs, rows))
+	c.Logf("%d %s: %s%s", number, outcome, &s, Describe(pairs, rows))
 	if *logs == "" {
 		if err := os.RemoveAll(dir); err != nil {
 			c.Error(err)
 		}
 	}
-	return verdict
+	return outcome
 }
 
 // runPair runs both servers at the same time, so that whatever else loads the machine meets both. Each repeat begins

@@ -65,7 +65,7 @@ type lease struct {
 
 // startClients takes the leases and opens the watches. They last for lifetime, and ctx bounds their start.
 func (r *run) startClients(lifetime, ctx context.Context) (c *clients, err error) {
-	c = &clients{run: r, load: loadsByName[r.scenario.Load], endpoints: r.founders()}
+	c = &clients{run: r, load: loadsByName[r.scenario.Load], endpoints: r.initialMembers()}
 	switch running := r.running(); r.scenario.At {
 	case "leader":
 		c.endpoints = running[:1]

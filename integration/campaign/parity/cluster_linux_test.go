@@ -188,19 +188,19 @@ func (c *cluster) provision(m *member) (prefix []string, err error) {
 	return prefix, syscall.Mount("tmpfs", m.home, "tmpfs", 0, fmt.Sprint("size=", size))
 }
 
-func (c *cluster) founders() []*member { return c.members[:c.scenario.Members] }
+func (c *cluster) initialMembers() []*member { return c.members[:c.scenario.Members] }
 
 // targets returns the members that a fault strikes.
 func (c *cluster) targets(f Fault) []*member {
 	if f.Target == 0 {
-		return c.founders()
+		return c.initialMembers()
 	}
 	return c.members[f.Target-1 : f.Target]
 }
 
 // launch starts a member's process.
 func (c *cluster) launch(m *member, args ...string) error {
-	known, state := c.founders(), "new"
+	known, state := c.initialMembers(), "new"
 	if !slices.Contains(known, m) {
 		known, state = c.members, "existing"
 	}

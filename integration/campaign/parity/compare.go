@@ -89,14 +89,14 @@ func (s *Scenario) Listed(faults time.Duration) map[Row]float64 {
 // Worse returns the rows in which troupe did worse.
 func (p Pair) Worse() []Row { return p.worse(new(exception.Tally)) }
 
-func (p Pair) worse(excused *exception.Tally) (rows []Row) {
+func (p Pair) worse(exceptionsUsed *exception.Tally) (rows []Row) {
 	for _, m := range margins {
 		ours := p.Troupe.Values[m.row]
 		theirs, measured := p.Etcd.Values[m.row]
 		switch bound := m.factor*theirs + m.slack; {
 		case !measured || ours <= bound:
-		case excused.If(quorumChecks, ours <= bound+p.Listed[m.row]):
-		case excused.If(servedMore, p.didMore(m.row)):
+		case exceptionsUsed.If(quorumChecks, ours <= bound+p.Listed[m.row]):
+		case exceptionsUsed.If(servedMore, p.didMore(m.row)):
 		default:
 			rows = append(rows, m.row)
 		}

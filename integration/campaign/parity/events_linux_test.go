@@ -183,7 +183,7 @@ func (r *run) join(ctx context.Context, _ Fault) error {
 			_, err = client.MemberPromote(ctx, added.ID)
 		}
 		return err
-	}, r.founders()...)
+	}, r.initialMembers()...)
 	if err != nil {
 		return fmt.Errorf("promote: %w", err)
 	}

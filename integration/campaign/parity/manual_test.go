@@ -7,8 +7,8 @@ import (
 	"troupe/integration/tools/manual"
 )
 
-// The manual states the deliberate difference of excuses.go.
-func TestManual_ListsTheDifferenceThatExcusesAccept(t *testing.T) {
+// The manual states the deliberate difference of exceptions.go.
+func TestManual_ListsTheDifferenceThatExceptionsAccept(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/compatibility.md")
 	if err != nil {
 		t.Fatal(err)

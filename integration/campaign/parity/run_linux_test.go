@@ -90,13 +90,13 @@ func play(s Scenario, dir string, delay time.Duration) (Result, error) {
 func (r *run) setUp(lifetime context.Context) (*clients, uint64, error) {
 	ctx, cancel := context.WithTimeout(lifetime, setUpTimeout)
 	defer cancel()
-	for i, m := range r.founders() {
+	for i, m := range r.initialMembers() {
 		// Member 1 should win the first election: after a transfer, troupe would leave the leader alone for a minute.
 		if err := r.launch(m, fmt.Sprint("--initial-election-tick-advance=", i == 0)); err != nil {
 			return nil, 0, err
 		}
 	}
-	for _, m := range r.founders() {
+	for _, m := range r.initialMembers() {
 		if !m.server.Log().Wait(ctx, harness.ReadyMessage) {
 			return nil, 0, fmt.Errorf("%s is not ready:\n%s", m.name, m.server.Log().Ending())
 		}

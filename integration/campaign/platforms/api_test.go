@@ -58,14 +58,14 @@ func (c *apiClient) call(timeout time.Duration, method, path, body string) (meta
 		return metadata{}, err
 	}
 	defer response.Body.Close()
-	answer, err := io.ReadAll(response.Body)
+	reply, err := io.ReadAll(response.Body)
 	if err != nil {
 		return metadata{}, err
 	}
 	if response.StatusCode >= http.StatusMultipleChoices {
-		return metadata{}, fmt.Errorf("%s: %.500s", response.Status, answer)
+		return metadata{}, fmt.Errorf("%s: %.500s", response.Status, reply)
 	}
 	var stored object
-	err = json.Unmarshal(answer, &stored)
+	err = json.Unmarshal(reply, &stored)
 	return stored.Metadata, err
 }

@@ -32,8 +32,8 @@ func TestApply(t *testing.T) {
 	t.Run("Killed", testApplyKilled)
 }
 
-// found starts a cluster with a backup, and with the key greeting.
-func (f *fleet) found(members []*machine) {
+// bootstrap starts a cluster with a backup, and with the key greeting.
+func (f *fleet) bootstrap(members []*machine) {
 	f.t.Helper()
 	f.task("found", f.initWithBackup(members), apply+thisPackage)
 	f.shell(asRoot + "troupectl put greeting hello")
@@ -72,7 +72,7 @@ func (f *fleet) awaitBackup() {
 
 func testApplyChanges(t *testing.T) {
 	f := newFleet(t, 3)
-	f.found(f.hosts)
+	f.bootstrap(f.hosts)
 	f.finished(f.hosts)
 	w := f.startTraffic()
 	f.changeSettings(f.hosts)
@@ -84,7 +84,7 @@ func testApplyChanges(t *testing.T) {
 func testApplyMembers(t *testing.T) {
 	f := newFleet(t, 5)
 	h := f.hosts
-	f.found(h[:3])
+	f.bootstrap(h[:3])
 	w := f.startTraffic()
 	f.task("grow", certMember(h[3:]...), apply+thisPackage)
 	f.finished(h)
@@ -215,7 +215,7 @@ func (f *fleet) restoreOverServing(members []*machine) {
 func testApplyAfterLoss(t *testing.T) {
 	f := newFleet(t, 6)
 	h := f.hosts
-	f.found(h[:3])
+	f.bootstrap(h[:3])
 	w := f.startTraffic()
 	f.task("grow", certMember(h[3]), apply+thisPackage)
 	w.finish()
@@ -243,7 +243,7 @@ func testApplyAfterLoss(t *testing.T) {
 func testApplyToSmallClusters(t *testing.T) {
 	f := newFleet(t, 2)
 	h := f.hosts
-	f.found(h[:1])
+	f.bootstrap(h[:1])
 	f.task("change a setting of one member", setForAll(metricsKey, metricsURL), apply)
 	h[0].shell(t, getMetrics)
 	f.task("move to another host", certMember(h[1]), certRevoke(h[0]), apply+thisPackage)

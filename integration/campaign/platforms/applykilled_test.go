@@ -114,7 +114,7 @@ func testApplyKilled(t *testing.T) {
 	})
 	t.Run("Change", func(t *testing.T) {
 		f := newFleet(t, 3)
-		f.found(f.hosts)
+		f.bootstrap(f.hosts)
 		w := f.startTraffic()
 		newKiller(f).task("upgrade, change a setting and renew", setForAll(metricsKey, metricsURL)+"; troupectl cert renew",
 			apply+nextPackage)
@@ -125,7 +125,7 @@ func testApplyKilled(t *testing.T) {
 	t.Run("Replace", func(t *testing.T) {
 		f := newFleet(t, 4)
 		h := f.hosts
-		f.found(h[:3])
+		f.bootstrap(h[:3])
 		w := f.startTraffic()
 		newKiller(f).task("replace a host", certRevoke(h[0])+"; "+certMember(h[3]), apply+thisPackage)
 		f.finished(h[1:])
@@ -134,7 +134,7 @@ func testApplyKilled(t *testing.T) {
 	})
 	t.Run("Restore", func(t *testing.T) {
 		f := newFleet(t, 3)
-		f.found(f.hosts)
+		f.bootstrap(f.hosts)
 		f.shell(asRoot + "troupectl snapshot save saved.db; troupectl put greeting discarded")
 		before := f.revision()
 		newKiller(f).task("restore", "true", apply+" --restore saved.db")

@@ -10,7 +10,7 @@ func testApplyToHostsWithAPast(t *testing.T) {
 	t.Run("Archive", func(t *testing.T) { upgradeFromArchive(newFleet(t, 2)) })
 	t.Run("Others", func(t *testing.T) {
 		f := newFleet(t, 3)
-		foundAfterEtcdWithOtherIDs(f)
+		bootstrapAfterEtcdWithOtherIDs(f)
 		moveBackup(f)
 	})
 }
@@ -38,7 +38,7 @@ func upgradeFromArchive(f *fleet) {
 }
 
 // The first host runs etcd, and on the last one another user has taken the ID that troupe gets on the others.
-func foundAfterEtcdWithOtherIDs(f *fleet) {
+func bootstrapAfterEtcdWithOtherIDs(f *fleet) {
 	t := f.t
 	withEtcd, withOtherIDs := f.hosts[0], f.hosts[2]
 	withEtcd.shell(t, "dpkg --install /opt/etcd-packages/etcd-server*.deb; systemctl start etcd")

@@ -78,7 +78,7 @@ func testRecoverVanishedFiles(t *testing.T) {
 func testRecoverPrefersTheBackup(t *testing.T) {
 	f := newFleet(t, 3)
 	h := f.hosts
-	f.found(h)
+	f.bootstrap(h)
 	h[0].shell(t, "systemctl stop troupe")
 	f.awaitQuorum()
 	before := f.revision()

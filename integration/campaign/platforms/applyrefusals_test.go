@@ -14,7 +14,7 @@ import (
 func testApplyRefusals(t *testing.T) {
 	shared := newFleet(t, 4)
 	members := shared.hosts[:3]
-	shared.found(members)
+	shared.bootstrap(members)
 	for _, c := range []struct {
 		name string
 		run  func(*fleet)

@@ -143,9 +143,9 @@ func (w *writer) verify(t *testing.T) {
 			return err
 		}, w.calls.DialOptions("reader")...)
 	})
-	verdict := w.calls.Check()
-	must(t, verdict.Err())
-	t.Log(verdict)
+	result := w.calls.Check()
+	must(t, result.Err())
+	t.Log(result)
 }
 
 // mark writes one key.

@@ -11,13 +11,13 @@ import (
 )
 
 const (
-	archiveDir = "/var/lib/archive"
-	useArchive = "export TROUPE_BACKUP_URL=" + archiveDir + "\n"
+	backupDir = "/var/lib/archive"
+	useBackup = "export TROUPE_BACKUP_URL=" + backupDir + "\n"
 )
 
-const mountArchive = `spec:
-  containers: [{name: etcd, volumeMounts: [{name: archive, mountPath: ` + archiveDir + `}]}]
-  volumes: [{name: archive, hostPath: {path: ` + archiveDir + `, type: DirectoryOrCreate}}]`
+const mountBackup = `spec:
+  containers: [{name: etcd, volumeMounts: [{name: archive, mountPath: ` + backupDir + `}]}]
+  volumes: [{name: archive, hostPath: {path: ` + backupDir + `, type: DirectoryOrCreate}}]`
 
 const widgetDefinition = `{"apiVersion":"apiextensions.k8s.io/v1","kind":"CustomResourceDefinition",
 "metadata":{"name":"widgets.shop.example.com"},"spec":{"group":"shop.example.com","scope":"Namespaced",
@@ -40,9 +40,9 @@ kubectl -n shop-2 create configmap shop`
 // The node keeps its taint, so the namespace's pods are never started.
 func testUndoNamespaceDeletion(t *testing.T) {
 	n := newNodes(t, 1)[0]
-	n.write(t, "/etc/kubernetes/patches/etcd.yaml", []byte(mountArchive))
-	apiServer := n.initCluster(t, clusterOptions{etcdFlags: []string{"backup-url=" + archiveDir}})
-	n.await(t, useArchive+"troupectl backup verify")
+	n.write(t, "/etc/kubernetes/patches/etcd.yaml", []byte(mountBackup))
+	apiServer := n.initCluster(t, clusterOptions{etcdFlags: []string{"backup-url=" + backupDir}})
+	n.await(t, useBackup+"troupectl backup verify")
 
 	n.shell(t, "echo '"+widgetDefinition+`' | kubectl create -f-
 until kubectl get widgets; do sleep 1; done
@@ -60,13 +60,13 @@ until kubectl get widgets; do sleep 1; done
 	if left := n.shopObjects(t); len(left) > 0 {
 		t.Fatalf("the deletion left %v", left)
 	}
-	n.await(t, useArchive+"troupectl backup log /registry/namespaces/shop --deletions | grep DELETE")
+	n.await(t, useBackup+"troupectl backup log /registry/namespaces/shop --deletions | grep DELETE")
 
 	const controllers = "pgrep -x kube-controller"
 	stopped := n.shell(t, controllers)
 	guide := append(manual(t, "kubeadm.md", "Set up the shell"), manual(t, "kubeadm.md", "Undo a deleted namespace")...)
 	confirmed := strings.ReplaceAll(strings.Join(guide, ""), "troupectl revert ", "troupectl revert --yes ")
-	screen := n.shell(t, useArchive+"exec 2>&1\n"+confirmed)
+	screen := n.shell(t, useBackup+"exec 2>&1\n"+confirmed)
 	for _, want := range []string{
 		`create +/registry/namespaces/shop\n`, `shop +Active`, `create +/registry/secrets/shop/owned\n`,
 	} {

@@ -37,26 +37,26 @@ func (l *life) restore() {
 	must(l.t, os.Remove(file))
 }
 
-// archiving cuts the members and their archive, and then a restore from that archive.
-func (l *life) archiving() {
+// backingUp cuts the members and their archive, and then a restore from that archive.
+func (l *life) backingUp() {
 	l.startLoad()
-	var archived float64
+	var backedUp float64
 	clustertest.Retry(l.t, "the archive is restorable", func(context.Context) error {
 		l.pause(300 * time.Millisecond)
 		for _, m := range l.cluster.Live(l.t) {
-			archived = max(archived, m.Metric(l.t, "troupe_archive_revision"))
+			backedUp = max(backedUp, m.Metric(l.t, "troupe_archive_revision"))
 		}
-		if archived == 0 {
+		if backedUp == 0 {
 			return errors.New("no member reports a revision")
 		}
 		return nil
 	})
 	l.cut("archiving", l.cluster.Members)
-	l.troupectl("backup", "verify", "--url", l.archiveURL())
-	restore := []string{"backup", "restore", "--url", l.archiveURL()}
-	if !l.cutRestore("archive restore", int64(archived), restore...) {
+	l.troupectl("backup", "verify", "--url", l.backupURL())
+	restore := []string{"backup", "restore", "--url", l.backupURL()}
+	if !l.cutRestore("archive restore", int64(backedUp), restore...) {
 		l.troupectl(l.intoSpare(restore)...)
-		l.checkRestored(int64(archived))
+		l.checkRestored(int64(backedUp))
 	}
 	l.recover()
 }

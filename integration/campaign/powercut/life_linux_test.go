@@ -33,8 +33,8 @@ type life struct {
 	cluster *clustertest.Cluster
 	load    *load
 	volumes map[*clustertest.Member]*volume
-	// archive holds the continuous backup. It loses power when all members do.
-	archive *volume
+	// backup holds the continuous backup. It loses power when all members do.
+	backup *volume
 	// spare takes backups and restores, and restored runs on it.
 	spare    *volume
 	restored *clustertest.Cluster
@@ -49,10 +49,10 @@ type life struct {
 func newLife(t *testing.T, seed uint64) *life {
 	harness.TroupeCtlPath(t) // builds it before any member runs
 	l := &life{
-		t: t, random: rand.New(rand.NewPCG(seed, 0)), load: newLoad(seed), archive: newVolume(t), spare: newVolume(t),
+		t: t, random: rand.New(rand.NewPCG(seed, 0)), load: newLoad(seed), backup: newVolume(t), spare: newVolume(t),
 		volumes: map[*clustertest.Member]*volume{}, cuts: map[string]int{}, stopLoad: func() {},
 	}
-	size, flags := 3, slices.Concat(quick, []string{"--backup-url", l.archiveURL(), "--backup-flush-interval=50ms",
+	size, flags := 3, slices.Concat(quick, []string{"--backup-url", l.backupURL(), "--backup-flush-interval=50ms",
 		"--backup-base-interval=2s", "--backup-retention=5s"})
 	if seed%singleMemberEvery == 0 {
 		size = 1
@@ -73,7 +73,7 @@ func newLife(t *testing.T, seed uint64) *life {
 	return l
 }
 
-func (l *life) archiveURL() string { return filepath.Join(l.archive.dir, "archive") }
+func (l *life) backupURL() string { return filepath.Join(l.backup.dir, "archive") }
 
 func (l *life) giveVolume(m *clustertest.Member) {
 	l.volumes[m] = newVolume(l.t)
@@ -86,9 +86,9 @@ func (l *life) run(cuts int) {
 	defer func() { // also after Fatal, which a loss may have caused
 		l.stopLoad()
 		began := time.Now()
-		verdict := l.load.calls.Check()
-		l.t.Logf("%d cuts: %v; checked in %v: %v", len(l.made), l.cuts, time.Since(began).Round(time.Millisecond), verdict)
-		if err := verdict.Err(); err != nil {
+		result := l.load.calls.Check()
+		l.t.Logf("%d cuts: %v; checked in %v: %v", len(l.made), l.cuts, time.Since(began).Round(time.Millisecond), result)
+		if err := result.Err(); err != nil {
 			l.t.Error(err)
 		}
 		if l.t.Failed() {
@@ -96,7 +96,7 @@ func (l *life) run(cuts int) {
 		}
 	}()
 	l.cluster.Start(l.t)
-	scenes := []func(){l.writes, l.compaction, l.defragmentation, l.snapshotInstall, l.replacement, l.restore, l.archiving}
+	scenes := []func(){l.writes, l.compaction, l.defragmentation, l.snapshotInstall, l.replacement, l.restore, l.backingUp}
 	for i := 0; len(l.made) < cuts && !l.t.Failed(); i++ {
 		if i > 0 && i%len(scenes) == 0 {
 			if l.load.calls.Check().Err() != nil {
@@ -142,7 +142,7 @@ func (l *life) cut(during string, victims []*clustertest.Member) {
 		volumes = append(volumes, l.volumes[m])
 	}
 	if len(victims) == len(l.cluster.Members) {
-		volumes = append(volumes, l.archive)
+		volumes = append(volumes, l.backup)
 	}
 	l.cutVolumes(during, volumes, func() {
 		for _, m := range victims {

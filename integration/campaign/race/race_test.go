@@ -51,7 +51,7 @@ func TestRace(t *testing.T) {
 }
 
 // The member has an empty environment and is killed, and nobody reads its output.
-func TestPlantedRace(t *testing.T) {
+func TestInjectedRace(t *testing.T) {
 	daemon := instrument(t, "troupe", "data-race")
 	s := harness.New(t, harness.Options{})
 	s.UseProgram(daemon.script)

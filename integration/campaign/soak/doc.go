@@ -12,7 +12,7 @@
 // first member is not defragmented or paused, because a new database would hide what the old one has gathered.
 //
 // After each round the cluster returns to the same state: the round's leases have expired, its keys are deleted and
-// compacted, and the raft log in memory holds only small entries. Then each process is measured. judge_test.go has the
+// compacted, and the raft log in memory holds only small entries. Then each process is measured. check_test.go has the
 // quantities, and the rule that tells a leak from noise. At the end all clients leave, and the gauges must return to 0.
 // Each member's goroutineleak profile must then be empty.
 //

@@ -148,7 +148,7 @@ func (p *process) leaks() error {
 	var errs []error
 	for _, q := range quantities {
 		if values := p.values(q); values != nil {
-			errs = append(errs, q.judge(values))
+			errs = append(errs, q.check(values))
 		}
 	}
 	return errors.Join(errs...)
@@ -177,7 +177,7 @@ func (p *process) explain() string {
 	early, late := len(p.samples)/4, len(p.samples)-1
 	var text strings.Builder
 	for q, names := range p.samples[late].names {
-		if q.judge(p.values(q)) != nil {
+		if q.check(p.values(q)) != nil {
 			fmt.Fprintf(&text, "%s in round %d: %v\nin round %d: %v\n", q.name, early, p.samples[early].names[q], late, names)
 		}
 	}

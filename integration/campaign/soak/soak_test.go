@@ -29,8 +29,8 @@ const (
 	// A round has between loadMin and loadMax of load.
 	loadMin = 12 * time.Second
 	loadMax = 50 * time.Second
-	// patience bounds each wait, on a machine that runs other tests too.
-	patience = 3 * time.Minute
+	// waitTimeout bounds each wait, on a machine that runs other tests too.
+	waitTimeout = 3 * time.Minute
 	// pauseLength outlasts the timeouts of the connections between members.
 	pauseLength = 7 * time.Second
 )
@@ -55,7 +55,7 @@ func TestSoak(t *testing.T) {
 	}
 }
 
-func TestPlantedLeak(t *testing.T) {
+func TestInjectedLeak(t *testing.T) {
 	program, err := harness.BuildWithMistake("leaked-timer")
 	must(t, err)
 	r := startRig(t, program)
@@ -147,8 +147,8 @@ func (r *rig) settle(t *testing.T) {
 	})
 	for _, m := range r.cluster.Members {
 		await(t, m.Name+" drops the history that it keeps for watches", func(ctx context.Context) error {
-			look, err := storm.LookAt(ctx, m.Server)
-			if err == nil && look.Gauges["troupe_watch_history_kept_bytes"] > 0 {
+			sample, err := storm.LookAt(ctx, m.Server)
+			if err == nil && sample.Gauges["troupe_watch_history_kept_bytes"] > 0 {
 				return errors.New("it has some")
 			}
 			return err
@@ -187,18 +187,18 @@ func (r *rig) checkActivity(t *testing.T, rounds []map[string]int) {
 			t.Errorf("%q never succeeded in the second half", name)
 		}
 	}
-	archived := 0.0
+	backedUp := 0.0
 	for i, m := range r.cluster.Members {
 		t.Logf("%s has used %.0f s of CPU, and received %d snapshots", m.Name,
 			m.Metric(t, "process_cpu_seconds_total"), m.SnapshotsReceived(t))
-		archived += m.Metric(t, "troupe_archive_revision")
+		backedUp += m.Metric(t, "troupe_archive_revision")
 		for _, q := range []quantity{walFiles, snapshotFiles, backupFiles} {
 			if slices.Max(r.processes[i].values(q)) == 0 {
 				t.Errorf("%s never had any %s", m.Name, q.name)
 			}
 		}
 	}
-	if archived == 0 {
+	if backedUp == 0 {
 		t.Error("the continuous backup is empty")
 	}
 }
@@ -211,11 +211,11 @@ var clusterGauges = []string{
 func (r *rig) awaitIdleGauges(t *testing.T) {
 	for _, m := range r.cluster.Members {
 		await(t, "the gauges of "+m.Name+" return to 0", func(ctx context.Context) error {
-			look, err := storm.LookAt(ctx, m.Server)
+			sample, err := storm.LookAt(ctx, m.Server)
 			if err != nil {
 				return err
 			}
-			if busy := look.BusyGauges(clusterGauges...); len(busy) > 0 {
+			if busy := sample.BusyGauges(clusterGauges...); len(busy) > 0 {
 				return errors.New(strings.Join(busy, "\n"))
 			}
 			return nil
@@ -226,8 +226,8 @@ func (r *rig) awaitIdleGauges(t *testing.T) {
 // await repeats an attempt until it succeeds. It pauses longer than clustertest.Retry, to save CPU.
 func await(t *testing.T, what string, attempt func(context.Context) error) {
 	t.Helper()
-	harness.Eventually(t, patience, what, func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), patience/4)
+	harness.Eventually(t, waitTimeout, what, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout/4)
 		defer cancel()
 		err := attempt(ctx)
 		if err != nil {

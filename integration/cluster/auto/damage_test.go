@@ -73,36 +73,37 @@ func TestAMemberWhoseDiskWentBackInTimeIsRepaired(t *testing.T) {
 }
 
 // Such a copy may be a restore on purpose, which a repair would undo.
-func TestAFounderOnACopyFromBeforeTheGrowthKeepsItsFiles(t *testing.T) {
+func TestAnInitialMemberOnACopyFromBeforeTheGrowthKeepsItsFiles(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe),
 		Args: []string{auto, promoteEarly}})
-	founder := c.Members[0]
-	put(t, founder, "key")
-	founder.Terminate(t)
-	must(t, os.CopyFS(founder.Dir+".old", os.DirFS(founder.Dir)))
+	initialMember := c.Members[0]
+	put(t, initialMember, "key")
+	initialMember.Terminate(t)
+	must(t, os.CopyFS(initialMember.Dir+".old", os.DirFS(initialMember.Dir)))
 	others := extend(t, c, 2)
-	founder.SetArgs("--initial-cluster", c.InitialCluster())
+	initialMember.SetArgs("--initial-cluster", c.InitialCluster())
 	for _, m := range c.Members {
 		m.Launch(t)
 	}
 	awaitVoters(t, "key", c.Members...)
-	founder.Terminate(t)
+	initialMember.Terminate(t)
 	put(t, others[0], "later")
-	must(t, errors.Join(os.RemoveAll(founder.Dir), os.Rename(founder.Dir+".old", founder.Dir)))
+	must(t, errors.Join(os.RemoveAll(initialMember.Dir), os.Rename(initialMember.Dir+".old", initialMember.Dir)))
 	for range 2 {
-		founder.Launch(t)
-		if code := founder.ExitCode(t); code != 78 || !founder.Log().Contains("a copy from before the cluster grew") {
-			t.Fatalf("%s exited with %d:\n%s", founder, code, founder.Log().Ending())
+		initialMember.Launch(t)
+		if code := initialMember.ExitCode(t); code != 78 ||
+			!initialMember.Log().Contains("a copy from before the cluster grew") {
+			t.Fatalf("%s exited with %d:\n%s", initialMember, code, initialMember.Log().Ending())
 		}
 	}
-	if _, err := os.Stat(filepath.Join(founder.Dir, "damaged")); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(filepath.Join(initialMember.Dir, "damaged")); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("the files were set aside: %v", err)
 	}
 
-	must(t, os.Rename(founder.Dir, founder.Dir+".aside"))
-	founder.Launch(t)
+	must(t, os.Rename(initialMember.Dir, initialMember.Dir+".aside"))
+	initialMember.Launch(t)
 	awaitVoters(t, "later", c.Members...)
 }
 

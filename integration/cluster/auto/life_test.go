@@ -70,7 +70,7 @@ func TestAClusterFormsAndHealsOnASlowNetwork(t *testing.T) {
 	awaitVoters(t, "key", c.Members...)
 }
 
-func TestAClusterThatWasFoundedByHandHeals(t *testing.T) {
+func TestAClusterThatWasBootstrappedByHandHeals(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{})

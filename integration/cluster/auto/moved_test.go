@@ -14,7 +14,7 @@ import (
 func TestChangedAddresses(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	c := archiving(t, 3, t.TempDir(), "--strict-reconfig-check=false")
+	c := backingUp(t, 3, t.TempDir(), "--strict-reconfig-check=false")
 	m := c.Members[2]
 	put(t, m, "key")
 	byName := strings.NewReplacer("127.0.0.1", "localhost").Replace
@@ -51,7 +51,7 @@ func TestChangedAddresses(t *testing.T) {
 func TestSwappedVolumes(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	c := archiving(t, 3, t.TempDir())
+	c := backingUp(t, 3, t.TempDir())
 	a, b := c.Members[0], c.Members[1]
 	put(t, a, "key")
 	a.Terminate(t)

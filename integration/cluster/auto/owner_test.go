@@ -15,7 +15,7 @@ import (
 	"troupe/integration/harness"
 )
 
-func archiving(t *testing.T, size int, url string, args ...string) *clustertest.Cluster {
+func backingUp(t *testing.T, size int, url string, args ...string) *clustertest.Cluster {
 	t.Helper()
 	return clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(size, harness.Troupe),
 		Args: append(args, auto, promoteEarly, "--backup-url="+url, "--backup-flush-interval=200ms")})
@@ -57,12 +57,12 @@ func TestACopyOnlyReadsTheBackupUntilThatIsTransferred(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	url := t.TempDir()
-	production := archiving(t, 1, url)
+	production := backingUp(t, 1, url)
 	original := production.Members[0]
 	put(t, original, "key")
 	awaitBackup(t, production)
 
-	drill := archiving(t, 1, url, "--initial-restore=latest")
+	drill := backingUp(t, 1, url, "--initial-restore=latest")
 	copied := drill.Members[0]
 	awaitLog(t, copied, "gone back to a backup of this age")
 	put(t, original, "later")
@@ -94,7 +94,7 @@ func TestARevertedDiskIsReported(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	url := t.TempDir()
-	c := archiving(t, 1, url)
+	c := backingUp(t, 1, url)
 	m := c.Members[0]
 	awaitBackup(t, c)
 	m.Terminate(t)
@@ -125,11 +125,11 @@ func TestARevertedDiskIsReported(t *testing.T) {
 	}
 }
 
-func TestARevertedDiskIsFoundOnceTheArchiveCanBeRead(t *testing.T) {
+func TestARevertedDiskIsFoundOnceTheBackupCanBeRead(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	store := filepath.Join(t.TempDir(), "store")
-	c := archiving(t, 1, filepath.Join(store, "archive"))
+	c := backingUp(t, 1, filepath.Join(store, "archive"))
 	m := c.Members[0]
 	awaitBackup(t, c)
 	m.Terminate(t)
@@ -163,7 +163,7 @@ func TestARevertedDiskIsFoundOnceTheArchiveCanBeRead(t *testing.T) {
 func TestASurvivorBehindTheBackupIsReported(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	c := archiving(t, 3, t.TempDir())
+	c := backingUp(t, 3, t.TempDir())
 	survivor, other := c.Members[0], c.Members[1]
 	put(t, survivor, "key")
 	survivor.Terminate(t)

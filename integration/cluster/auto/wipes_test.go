@@ -192,7 +192,7 @@ func (l *load) check(t *testing.T) {
 	}
 	l.stop()
 	l.running.Wait()
-	verdict := l.calls.Check()
-	must(t, verdict.Err())
-	t.Log(verdict)
+	result := l.calls.Check()
+	must(t, result.Err())
+	t.Log(result)
 }

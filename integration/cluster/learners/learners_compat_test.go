@@ -48,7 +48,7 @@ func TestWithAnEtcdVoter(t *testing.T) {
 }
 
 // A vacancy is open too briefly to stop a member in it, so the test writes the record itself.
-func TestEtcdStartsOnADatabaseWithAVacancy(t *testing.T) {
+func TestEtcdStartsOnADatabaseWithAPendingReplacement(t *testing.T) {
 	t.Parallel()
 	m := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)}).Members[0]
 	waitVoters(t, m)

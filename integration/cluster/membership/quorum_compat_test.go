@@ -46,16 +46,16 @@ func (p pair) each(f func(*harness.Server)) {
 // same asks both the same and compares the answers.
 func (p pair) same(t *testing.T, what string, f func(*harness.Server) string) {
 	t.Helper()
-	var answers [2]string
+	var responses [2]string
 	p.each(func(s *harness.Server) {
 		for i := range p {
 			if p[i] == s {
-				answers[i] = f(s)
+				responses[i] = f(s)
 			}
 		}
 	})
-	if answers[0] != answers[1] {
-		t.Errorf("%s\ntroupe: %s\n  etcd: %s", what, answers[0], answers[1])
+	if responses[0] != responses[1] {
+		t.Errorf("%s\ntroupe: %s\n  etcd: %s", what, responses[0], responses[1])
 	}
 }
 

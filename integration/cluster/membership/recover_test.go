@@ -147,29 +147,29 @@ func TestOneOfTwoVotersReturnsByTheAdviceOfItsRefusal(t *testing.T) {
 	wantHealthy(t, c)
 }
 
-func TestAFounderWithoutItsVolumeMergesNoHistories(t *testing.T) {
+func TestAnInitialMemberWithoutItsVolumeMergesNoTimelines(t *testing.T) {
 	harness.TroupeOnly(t, "etcd merges them")
 	t.Parallel()
 	c := clustertest.Grow(t, clustertest.Options{})
 	c.AdvanceLog(t, 5)
-	want, founder := c.Converge(t), c.Members[0]
+	want, initialMember := c.Converge(t), c.Members[0]
 	for _, m := range c.Members {
 		m.Kill(t)
 	}
 	volume := filepath.Join(t.TempDir(), "volume")
-	harness.CopyDir(t, founder.Dir, volume)
-	removeAll(t, founder.Dir)
-	founder.Start(t)
-	harness.Serves(t, founder.Server)
-	founder.ExpectWithdrawal(t)
-	for _, m := range c.Others(founder) {
+	harness.CopyDir(t, initialMember.Dir, volume)
+	removeAll(t, initialMember.Dir)
+	initialMember.Start(t)
+	harness.Serves(t, initialMember.Server)
+	initialMember.ExpectWithdrawal(t)
+	for _, m := range c.Others(initialMember) {
 		m.Launch(t)
 	}
-	wantExit(t, founder, 78, "a leader that it does not know", "volume", "restore")
+	wantExit(t, initialMember, 78, "a leader that it does not know", "volume", "restore")
 
-	removeAll(t, founder.Dir)
-	harness.CopyDir(t, volume, founder.Dir)
-	founder.Launch(t)
+	removeAll(t, initialMember.Dir)
+	harness.CopyDir(t, volume, initialMember.Dir)
+	initialMember.Launch(t)
 	for _, m := range c.Members {
 		m.WaitReady(t)
 	}
@@ -179,41 +179,41 @@ func TestAFounderWithoutItsVolumeMergesNoHistories(t *testing.T) {
 }
 
 // The cluster is founded again from the same flags, and grows with other members. The founder's old volume lists none.
-func TestAFoundersOldVolumeFollowsNoLeaderOfALaterFounding(t *testing.T) {
+func TestAnInitialMembersOldVolumeFollowsNoLeaderOfALaterBootstrap(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd appends to it")
 	t.Parallel()
 	c := clustertest.Grow(t, clustertest.Options{})
 	c.AdvanceLog(t, 5)
 	c.Converge(t)
-	founder := c.Members[0]
+	initialMember := c.Members[0]
 	for _, m := range c.Members {
 		m.Kill(t)
 	}
 	volume := filepath.Join(t.TempDir(), "volume")
-	harness.CopyDir(t, founder.Dir, volume)
-	removeAll(t, founder.Dir)
+	harness.CopyDir(t, initialMember.Dir, volume)
+	removeAll(t, initialMember.Dir)
 	c.Members = c.Members[:1]
-	founder.Start(t)
+	initialMember.Start(t)
 	clustertest.Retry(t, "put", func(ctx context.Context) error {
-		_, err := founder.API.Put(ctx, &pb.PutRequest{Key: []byte("second founding")})
+		_, err := initialMember.API.Put(ctx, &pb.PutRequest{Key: []byte("second founding")})
 		return err
 	})
 	c.Add(t, harness.Troupe)
 	c.Add(t, harness.Troupe)
 	c.Converge(t)
 
-	founder.Kill(t)
-	removeAll(t, founder.Dir)
-	harness.CopyDir(t, volume, founder.Dir)
-	founder.Launch(t)
+	initialMember.Kill(t)
+	removeAll(t, initialMember.Dir)
+	harness.CopyDir(t, volume, initialMember.Dir)
+	initialMember.Launch(t)
 	harness.Eventually(t, clustertest.Timeout, "the founder shuts the leader out", func() error {
-		if !founder.Log().Contains("a peer holds other data") {
+		if !initialMember.Log().Contains("a peer holds other data") {
 			return errors.New("it has not said so")
 		}
 		return nil
 	})
-	founder.Kill(t)
+	initialMember.Kill(t)
 	c.Members = c.Members[1:]
 	c.AdvanceLog(t, 1)
 }
@@ -239,32 +239,33 @@ func TestAForcedMemberOutlivesTheOldLeader(t *testing.T) {
 	harness.Serves(t, survivor.Server)
 }
 
-func TestARestoredFounderExitsOnlyBesideTheOldQuorum(t *testing.T) {
+func TestARestoredInitialMemberExitsOnlyBesideTheOldQuorum(t *testing.T) {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd follows the old leader")
 	t.Parallel()
 	c := clustertest.Grow(t, clustertest.Options{})
 	c.AdvanceLog(t, 5)
 	c.Converge(t)
-	founder := c.Members[0]
+	initialMember := c.Members[0]
 	troupectl := func(args ...string) {
 		if out := harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args}); out.Code != 0 {
 			t.Fatalf("%q: %+v", args, out)
 		}
 	}
 	backup := filepath.Join(t.TempDir(), "backup.db")
-	troupectl("snapshot", "save", backup, "--endpoints", founder.URL, "--dial-timeout=1m")
-	founder.Kill(t)
-	removeAll(t, founder.Dir)
-	troupectl("snapshot", "restore", backup, "--data-dir", founder.Dir, "--name", founder.Name,
-		"--initial-advertise-peer-urls", founder.PeerURL, "--initial-cluster", founder.Name+"="+founder.PeerURL,
+	troupectl("snapshot", "save", backup, "--endpoints", initialMember.URL, "--dial-timeout=1m")
+	initialMember.Kill(t)
+	removeAll(t, initialMember.Dir)
+	troupectl("snapshot", "restore", backup, "--data-dir", initialMember.Dir, "--name", initialMember.Name,
+		"--initial-advertise-peer-urls", initialMember.PeerURL, "--initial-cluster",
+		initialMember.Name+"="+initialMember.PeerURL,
 		"--bump-revision=0") // which keeps the founder's IDs
-	founder.Launch(t)
-	wantExit(t, founder, 78, "a leader that it does not know")
+	initialMember.Launch(t)
+	wantExit(t, initialMember, 78, "a leader that it does not know")
 
 	leader := c.Leader(t)
 	leader.Kill(t)
-	founder.Start(t)
-	waitLog(t, founder, "added new remote peer") // the last old member asks for its vote
-	harness.Serves(t, founder.Server)
+	initialMember.Start(t)
+	waitLog(t, initialMember, "added new remote peer") // the last old member asks for its vote
+	harness.Serves(t, initialMember.Server)
 }

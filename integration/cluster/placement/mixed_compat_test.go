@@ -20,6 +20,6 @@ func TestPriority_BesideAnEtcdFollower(t *testing.T) {
 	load := c.StartWorkload(t, 1)
 	c.MoveLeader(t, etcd)
 	c.MoveLeader(t, leader)
-	awaitObstacle(t, preferred, preferred, "pause") // the last obstacle, after the links are proven
+	awaitBlocker(t, preferred, preferred, "pause") // the last obstacle, after the links are proven
 	load.Check(t)
 }

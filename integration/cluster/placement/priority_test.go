@@ -22,10 +22,10 @@ type page struct {
 	Placement struct{ Preferred, Reason, Obstacle string } `json:"leader_placement"`
 }
 
-// awaitObstacle waits until the cluster page of a member names the reason why the preferred one does not lead.
-func awaitObstacle(t *testing.T, at, preferred *clustertest.Member, obstacle string) (p page) {
+// awaitBlocker waits until the cluster page of a member names the reason why the preferred one does not lead.
+func awaitBlocker(t *testing.T, at, preferred *clustertest.Member, blocker string) (p page) {
 	t.Helper()
-	clustertest.Retry(t, "the cluster page shows "+obstacle, func(ctx context.Context) error {
+	clustertest.Retry(t, "the cluster page shows "+blocker, func(ctx context.Context) error {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, at.URL+"/debug/cluster?format=json", nil)
 		must(t, err)
 		response, err := http.DefaultClient.Do(request)
@@ -35,7 +35,7 @@ func awaitObstacle(t *testing.T, at, preferred *clustertest.Member, obstacle str
 		defer response.Body.Close()
 		p = page{}
 		must(t, json.NewDecoder(response.Body).Decode(&p))
-		if p.Placement.Preferred != preferred.Name || p.Placement.Obstacle != obstacle {
+		if p.Placement.Preferred != preferred.Name || p.Placement.Obstacle != blocker {
 			return fmt.Errorf("it shows %+v", p.Placement)
 		}
 		return nil
@@ -70,7 +70,7 @@ func TestPriority_LeaderMovesAndAnOperatorIsNotOverruled(t *testing.T) {
 	before := transfers(t, "priority", c.Members...)
 
 	c.MoveLeader(t, other)
-	for _, m := range awaitObstacle(t, c.Members[0], preferred, "pause").Members {
+	for _, m := range awaitBlocker(t, c.Members[0], preferred, "pause").Members {
 		if want := map[string]int{preferred.Name: 10}[m.Name]; m.Priority == nil || *m.Priority != want {
 			t.Errorf("the priority of %s is shown as %v", m.Name, m.Priority)
 		}
@@ -87,7 +87,7 @@ func TestPriority_AMemberThatIsCutFromAnotherDoesNotLead(t *testing.T) {
 	c, leader, preferred := startLate(t, true)
 	c.Cut(c.Members[0], preferred)
 	c.MoveLeader(t, leader)
-	awaitObstacle(t, leader, preferred, "links")
+	awaitBlocker(t, leader, preferred, "links")
 }
 
 func TestPriority_AStoppingLeaderChoosesTheNextHighest(t *testing.T) {
@@ -102,7 +102,7 @@ func TestPriority_AStoppingLeaderChoosesTheNextHighest(t *testing.T) {
 	leader, next := c.Members[0], c.Members[2]
 	c.MoveLeader(t, c.Members[1])
 	c.MoveLeader(t, leader)
-	awaitObstacle(t, leader, next, "pause")
+	awaitBlocker(t, leader, next, "pause")
 	leader.Terminate(t)
 	if got := c.Leader(t); got != next {
 		t.Errorf("%v leads", got)

@@ -58,20 +58,20 @@ type load struct {
 	stopping atomic.Bool
 	running  sync.WaitGroup
 
-	mu       sync.Mutex
-	calls    int
-	slowest  time.Duration
-	failures map[string]int
-	answers  map[uint64]int // by member
-	watched  int64          // the revision of the last event
-	renewals int
+	mu        sync.Mutex
+	calls     int
+	slowest   time.Duration
+	failures  map[string]int
+	responses map[uint64]int // by member
+	watched   int64          // the revision of the last event
+	renewals  int
 }
 
 func startLoad(t *testing.T, prefix string, cfg clientv3.Config) *load {
 	calls := history.NewRecorder(history.Options{Prefix: prefix})
 	cfg.DialOptions = append(cfg.DialOptions, calls.DialOptions("client")...)
 	l := &load{history: calls, client: connect(t, cfg), prefix: prefix,
-		failures: map[string]int{}, answers: map[uint64]int{}}
+		failures: map[string]int{}, responses: map[uint64]int{}}
 	needsLeader := clientv3.WithRequireLeader(t.Context())
 	lease, err := l.client.Grant(harness.Context(t, clustertest.Timeout), 10)
 	must(t, err)
@@ -121,7 +121,7 @@ func (l *load) step(ctx context.Context, key string, txn bool) {
 		return
 	}
 	if read, ok := l.call(ctx, "get", clientv3.OpGet(key)); ok {
-		l.record(func() { l.answers[read.Get().Header.MemberId]++ })
+		l.record(func() { l.responses[read.Get().Header.MemberId]++ })
 	}
 }
 
@@ -152,11 +152,11 @@ func (l *load) await(t *testing.T, what string, holds func() bool) {
 	})
 }
 
-// awaitAnswers waits until the client uses a member.
-func (l *load) awaitAnswers(t *testing.T, m *clustertest.Member) {
+// awaitResponses waits until the client uses a member.
+func (l *load) awaitResponses(t *testing.T, m *clustertest.Member) {
 	t.Helper()
-	l.record(func() { l.answers[m.ID] = 0 })
-	l.await(t, fmt.Sprint("answers from ", m), func() bool { return l.answers[m.ID] >= 5 })
+	l.record(func() { l.responses[m.ID] = 0 })
+	l.await(t, fmt.Sprint("answers from ", m), func() bool { return l.responses[m.ID] >= 5 })
 }
 
 func (l *load) summary() string {

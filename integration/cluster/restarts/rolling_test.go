@@ -48,7 +48,7 @@ func roll(t *testing.T, o clustertest.Options) (loads []*load) {
 	random := rand.New(rand.NewPCG(*seed, 0))
 	for i := range *restarts {
 		for _, l := range loads {
-			l.awaitAnswers(t, last)
+			l.awaitResponses(t, last)
 		}
 		ofLeader := i%2 == 0
 		if *seed != 0 {
@@ -63,7 +63,7 @@ func roll(t *testing.T, o clustertest.Options) (loads []*load) {
 		last.Start(t)
 	}
 	for _, l := range loads {
-		l.awaitAnswers(t, last)
+		l.awaitResponses(t, last)
 		l.stop(t)
 	}
 	return loads

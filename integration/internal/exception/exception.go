@@ -19,19 +19,19 @@ import (
 // limitsPage is the only page that excuses quote. Its path starts at the repository's root.
 const limitsPage = "docs/known-limits.md"
 
-// Excuse is one entry of a List. Only a limit of troupe has a quote.
-type Excuse struct{ description, quote string }
+// Exception is one entry of a List. Only a limit of troupe has a quote.
+type Exception struct{ description, quote string }
 
 // List is all excuses of one checker.
-type List []Excuse
+type List []Exception
 
 // Add declares an excuse for what consensus, another program or the checker cannot do, or for a deliberate difference
 // from etcd. The description must stand by itself.
-func (l *List) Add(description string) Excuse { return l.AddLimit(description, "") }
+func (l *List) Add(description string) Exception { return l.AddLimit(description, "") }
 
 // AddLimit declares an excuse for a limit of troupe. quote is the words in which docs/known-limits.md admits it.
-func (l *List) AddLimit(description, quote string) Excuse {
-	e := Excuse{description, quote}
+func (l *List) AddLimit(description, quote string) Exception {
+	e := Exception{description, quote}
 	*l = append(*l, e)
 	return e
 }
@@ -57,15 +57,15 @@ func (l *List) CheckQuotes(repository fs.FS) error {
 // Tally counts the uses of excuses. The zero value is empty, and safe for concurrent use.
 type Tally struct {
 	mu   sync.Mutex
-	uses map[Excuse]int
+	uses map[Exception]int
 }
 
 // Add counts n uses.
-func (t *Tally) Add(e Excuse, n int) {
+func (t *Tally) Add(e Exception, n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.uses == nil {
-		t.uses = map[Excuse]int{}
+		t.uses = map[Exception]int{}
 	}
 	if n > 0 {
 		t.uses[e] += n
@@ -73,7 +73,7 @@ func (t *Tally) Add(e Excuse, n int) {
 }
 
 // If returns applies, and counts a use if that is true.
-func (t *Tally) If(e Excuse, applies bool) bool {
+func (t *Tally) If(e Exception, applies bool) bool {
 	if applies {
 		t.Add(e, 1)
 	}
@@ -81,7 +81,7 @@ func (t *Tally) If(e Excuse, applies bool) bool {
 }
 
 // Uses returns a copy of the counts.
-func (t *Tally) Uses() map[Excuse]int {
+func (t *Tally) Uses() map[Exception]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return maps.Clone(t.uses)

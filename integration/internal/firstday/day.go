@@ -15,7 +15,7 @@ const namedHost = "two.troupe.test"
 // machine. The administrator's machine also needs etcdctl and curl.
 func Run(t *testing.T, admin Machine, machines [4]Machine) {
 	s := newSite(t, admin, machines)
-	founders := memberNames[:3]
+	initialMembers := memberNames[:3]
 	s.follow(fmt.Sprintf("troupectl init m1=%s m2=%s m3=%s,%s", s.hosts["m1"], namedHost, s.hosts["m3"], machines[2].IP))
 	s.await("troupectl endpoint health")
 	s.contains(s.asRoot("troupectl auth status"), "Status: true")
@@ -24,14 +24,14 @@ func Run(t *testing.T, admin Machine, machines [4]Machine) {
 	s.follow("troupectl cert client leaked")
 	s.contains(s.asRoot("! "+asClient("app")+" troupectl get greeting 2>&1"), "permission denied")
 	s.asRoot(asClient("leaked") + " troupectl put /leaked/key value")
-	for _, name := range founders {
+	for _, name := range initialMembers {
 		s.checkPorts(name)
 	}
 
-	started := s.startTimes(founders)
+	started := s.startTimes(initialMembers)
 	leaked := []*tls.Config{s.clientTLS("leaked")}
-	l := s.startLoad(founders)
-	s.renew(founders)
+	l := s.startLoad(initialMembers)
+	s.renew(initialMembers)
 	l.current.Store(s.clientTLS("app"))
 	l.awaitProgress()
 
@@ -50,7 +50,7 @@ func Run(t *testing.T, admin Machine, machines [4]Machine) {
 			s.refuses(name, clientPort, config, "crl")
 		}
 	}
-	if now := s.startTimes(founders); now != started {
+	if now := s.startTimes(initialMembers); now != started {
 		t.Errorf("a member has restarted:\n%s\n%s", started, now)
 	}
 	const doctor = "troupectl doctor --max-fsync 1h --max-peer-latency 1h --max-wait 1h --max-pause 1h"

@@ -47,8 +47,9 @@ func (s *site) url(name string, port int) string {
 
 // connect makes one request on a new connection. clientv3 would hide a failed handshake by trying again.
 func (s *site) connect(name string, port int, config *tls.Config) error {
-	client := http.Client{Timeout: patience, Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true,
-		DialContext: func(ctx context.Context, _, address string) (net.Conn, error) { return s.dial(ctx, address) }}}
+	client := http.Client{Timeout: waitTimeout, Transport: &http.Transport{TLSClientConfig: config,
+		DisableKeepAlives: true,
+		DialContext:       func(ctx context.Context, _, address string) (net.Conn, error) { return s.dial(ctx, address) }}}
 	response, err := client.Get(s.url(name, port) + "/version")
 	if err != nil {
 		return err
@@ -90,7 +91,7 @@ func (s *site) startLoad(names []string) *load {
 }
 
 func (l *load) round(client *clientv3.Client, name, value string) error {
-	ctx, cancel := context.WithTimeout(l.t.Context(), patience)
+	ctx, cancel := context.WithTimeout(l.t.Context(), waitTimeout)
 	defer cancel()
 	if _, err := client.Put(ctx, "/app/"+name, value); err != nil {
 		return err
@@ -109,7 +110,7 @@ func (l *load) round(client *clientv3.Client, name, value string) error {
 func (l *load) awaitProgress() {
 	for i := range l.rounds {
 		want := l.rounds[i].Load() + 5
-		harness.Eventually(l.t, patience, "the load goes on", func() error {
+		harness.Eventually(l.t, waitTimeout, "the load goes on", func() error {
 			if l.t.Failed() {
 				l.t.FailNow()
 			}

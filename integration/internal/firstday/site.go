@@ -15,7 +15,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const patience = 2 * time.Minute
+const waitTimeout = 2 * time.Minute
 
 // Machine has troupe installed, and an interface eth0 in a /24 network that the test can reach.
 type Machine struct {
@@ -45,7 +45,7 @@ type site struct {
 }
 
 func (s *site) try(m Machine, script, input string) (string, error) {
-	cmd := m.Command(harness.Context(s.t, patience), "bash", "-euc", prelude+script)
+	cmd := m.Command(harness.Context(s.t, waitTimeout), "bash", "-euc", prelude+script)
 	var stderr bytes.Buffer
 	cmd.Stdin = strings.NewReader(input)
 	cmd.Stderr = &stderr
@@ -72,7 +72,7 @@ func (s *site) asRoot(script string) string {
 // await repeats a script of the administrator until it succeeds.
 func (s *site) await(script string) {
 	s.t.Helper()
-	harness.Eventually(s.t, patience, script, func() error {
+	harness.Eventually(s.t, waitTimeout, script, func() error {
 		_, err := s.try(s.admin, ". troupe-cluster/admin.env; sleep 0.2\n"+script, "")
 		return err
 	})
@@ -112,7 +112,7 @@ func (s *site) followSteps(printed string) {
 // runAsAdmin repeats only a change of members, which is refused in a cluster's first five seconds.
 func (s *site) runAsAdmin(script string) {
 	s.t.Helper()
-	harness.Eventually(s.t, patience, script, func() error {
+	harness.Eventually(s.t, waitTimeout, script, func() error {
 		_, err := s.try(s.admin, script, "")
 		if err != nil && !strings.Contains(err.Error(), "unhealthy cluster") {
 			s.t.Fatal(err)

@@ -110,13 +110,13 @@ func (s teams) undoDeployment(payments *payments) {
 }
 
 func (s teams) limitFlood(payments *payments) {
-	founders := memberNames[:3]
-	started := s.startTimes(founders)
-	ctx, stop := context.WithCancel(harness.Context(s.t, patience))
+	initialMembers := memberNames[:3]
+	started := s.startTimes(initialMembers)
+	ctx, stop := context.WithCancel(harness.Context(s.t, waitTimeout))
 	defer stop()
 	var floods sync.WaitGroup
 	var refused atomic.Int64
-	for _, name := range founders {
+	for _, name := range initialMembers {
 		client := s.connectTeam("shop", name)
 		floods.Go(func() {
 			for ctx.Err() == nil {
@@ -132,14 +132,14 @@ func (s teams) limitFlood(payments *payments) {
 	payments.awaitMore()
 	s.task("set a quota", func() {
 		blocks := s.shown("limits.md", "Change a quota")
-		for _, name := range founders {
+		for _, name := range initialMembers {
 			s.typed += strings.Count(blocks[0], "\n")
 			s.run(s.machines[name], blocks[0])
 		}
 		s.typeIn(blocks[1])
 	})
 	floods.Wait()
-	if now := s.startTimes(founders); refused.Load() != int64(len(founders)) || now != started {
+	if now := s.startTimes(initialMembers); refused.Load() != int64(len(initialMembers)) || now != started {
 		s.t.Fatalf("%d members refuse the flood; they started at\n%sand now at\n%s", refused.Load(), started, now)
 	}
 	payments.awaitMore()
@@ -168,7 +168,7 @@ func (s teams) replaceHost(spare Machine) {
 	s.contains(metrics, `troupe_store_prefix_quota_limit_bytes{prefix="/shop/"}`)
 	s.contains(metrics, `troupe_protection_info{flag="backup-encrypt-to",value="keys `)
 	s.as("shop", "troupectl put /shop/audited yes --endpoints "+s.url("m3", clientPort))
-	harness.Eventually(s.t, patience, "a record in the new host's audit log", func() error {
+	harness.Eventually(s.t, waitTimeout, "a record in the new host's audit log", func() error {
 		_, err := s.try(spare, `grep '"user":"shop".*/shop/audited' /var/log/troupe/audit.log`, "")
 		return err
 	})
@@ -222,7 +222,7 @@ func (s teams) startPayments() *payments {
 
 func (p *payments) awaitMore() {
 	want := p.acknowledged.Load() + 10
-	harness.Eventually(p.t, patience, "the payments go on", func() error {
+	harness.Eventually(p.t, waitTimeout, "the payments go on", func() error {
 		if got := p.acknowledged.Load(); got < want {
 			return fmt.Errorf("%d of %d", got, want)
 		}
@@ -233,7 +233,7 @@ func (p *payments) awaitMore() {
 func (p *payments) check() {
 	p.stop()
 	want := p.acknowledged.Load()
-	got, err := p.client.Get(harness.Context(p.t, patience), paymentKey(0), clientv3.WithRange(paymentKey(want)),
+	got, err := p.client.Get(harness.Context(p.t, waitTimeout), paymentKey(0), clientv3.WithRange(paymentKey(want)),
 		clientv3.WithCountOnly())
 	p.must(err)
 	p.t.Logf("%d of the other team's %d acknowledged writes exist", got.Count, want)

@@ -8,7 +8,7 @@ import (
 
 // allowance is an act of the operator after which CheckForks accepts less. The test declares its excuse.
 type allowance struct {
-	excuse exception.Excuse
+	exception exception.Exception
 	// member is set if that member may serve a history of its own from begin to end. Otherwise the whole cluster may go
 	// back at begin, but not to before since.
 	member            string
@@ -17,17 +17,17 @@ type allowance struct {
 
 // AllowLoss notes that the cluster may now lose the writes that clients have first seen after since, which is a value
 // of Elapsed. It does not cover what they see from now on.
-func (r *Recorder) AllowLoss(e exception.Excuse, since time.Duration) {
+func (r *Recorder) AllowLoss(e exception.Exception, since time.Duration) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.history.allowances = append(r.history.allowances, &allowance{excuse: e, since: since, begin: r.Elapsed()})
+	r.history.allowances = append(r.history.allowances, &allowance{exception: e, since: since, begin: r.Elapsed()})
 }
 
 // AllowApart notes that a member may serve a history of its own, from now until end is first called.
-func (r *Recorder) AllowApart(e exception.Excuse, member string) (end func()) {
+func (r *Recorder) AllowApart(e exception.Exception, member string) (end func()) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	a := &allowance{excuse: e, member: member, begin: r.Elapsed(), end: never}
+	a := &allowance{exception: e, member: member, begin: r.Elapsed(), end: never}
 	r.history.allowances = append(r.history.allowances, a)
 	return func() {
 		r.mu.Lock()

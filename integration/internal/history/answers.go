@@ -11,26 +11,26 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// checkAnswers compares what each operation says with the log at its revision.
-func (c *checker) checkAnswers() {
+// checkResponses compares what each operation says with the log at its revision.
+func (c *checker) checkResponses() {
 	for _, op := range c.operations {
-		if op.answer != nil {
-			c.checkAnswer(op)
+		if op.reply != nil {
+			c.checkResponse(op)
 		}
 		read, _ := op.request.(*pb.RangeRequest)
 		if read != nil && op.failedWith(errCompacted) && !c.mayBeCompacted(read.Revision, op.end) {
-			c.report(RightAnswer, fmt.Sprintf("nobody has compacted revision %d", read.Revision), op.call)
+			c.report(RightResponse, fmt.Sprintf("nobody has compacted revision %d", read.Revision), op.call)
 		}
 	}
 }
 
-func (c *checker) checkAnswer(op *operation) {
+func (c *checker) checkResponse(op *operation) {
 	before := c.found(op.call)
-	steps := stepsTaken(op.txn, op.answer, func(txn *pb.TxnRequest, answer *pb.TxnResponse) {
-		if len(answer.GetResponses()) != len(branch(txn, answer.GetSucceeded())) {
-			c.report(RightAnswer, "a transaction's responses do not match its operations", op.call)
+	steps := stepsTaken(op.txn, op.reply, func(txn *pb.TxnRequest, response *pb.TxnResponse) {
+		if len(response.GetResponses()) != len(branch(txn, response.GetSucceeded())) {
+			c.report(RightResponse, "a transaction's responses do not match its operations", op.call)
 		}
-		if !c.mayBranch(txn, answer.GetSucceeded(), before) {
+		if !c.mayBranch(txn, response.GetSucceeded(), before) {
 			shown := []evidence{op.call}
 			for _, compare := range txn.Compare {
 				shown = append(shown, sourceOf(c.log.last(string(compare.Key), before)))
@@ -41,19 +41,19 @@ func (c *checker) checkAnswer(op *operation) {
 	v := view{before: before}
 	for _, s := range steps {
 		if read := s.GetRequestRange(); read != nil {
-			c.checkRead(op, v, read, s.answer.GetResponseRange())
+			c.checkRead(op, v, read, s.reply.GetResponseRange())
 		}
 		if put := s.GetRequestPut(); put != nil {
 			if put.PrevKv {
-				c.checkKey(op.call, string(put.Key), before, s.answer.GetResponsePut().GetPrevKv())
+				c.checkKey(op.call, string(put.Key), before, s.reply.GetResponsePut().GetPrevKv())
 			}
 			v.written = append(v.written, only(string(put.Key)))
 		}
 		if deletion := s.GetRequestDeleteRange(); deletion != nil {
 			// What it deleted is what a read would have returned.
 			read := &pb.RangeRequest{Key: deletion.Key, RangeEnd: deletion.RangeEnd, CountOnly: !deletion.PrevKv}
-			answer := s.answer.GetResponseDeleteRange()
-			c.checkRead(op, v, read, &pb.RangeResponse{Kvs: answer.GetPrevKvs(), Count: answer.GetDeleted()})
+			response := s.reply.GetResponseDeleteRange()
+			c.checkRead(op, v, read, &pb.RangeResponse{Kvs: response.GetPrevKvs(), Count: response.GetDeleted()})
 			v.written = append(v.written, spanOf(deletion.Key, deletion.RangeEnd))
 		}
 	}
@@ -86,17 +86,17 @@ func (v view) list(l *log, keys span) []*change {
 }
 
 // checkRead compares the keys of a range. If it is sorted or filtered, only those that it returns.
-func (c *checker) checkRead(op *operation, v view, read *pb.RangeRequest, answer *pb.RangeResponse) {
+func (c *checker) checkRead(op *operation, v view, read *pb.RangeRequest, response *pb.RangeResponse) {
 	if read.Revision > 0 {
 		v = view{before: read.Revision}
 		c.checkNotCompacted(op, read.Revision)
 	}
-	keys, kvs := spanOf(read.Key, read.RangeEnd), answer.GetKvs()
+	keys, kvs := spanOf(read.Key, read.RangeEnd), response.GetKvs()
 	returned := map[string]bool{}
 	for _, kv := range kvs {
 		key := string(kv.Key)
 		if returned[key] || !keys.has(key) {
-			c.report(RightAnswer, fmt.Sprintf("%q is returned twice, or outside the range", key), op.call)
+			c.report(RightResponse, fmt.Sprintf("%q is returned twice, or outside the range", key), op.call)
 		}
 		returned[key] = true
 		c.checkKey(op.call, key, v.revisionOf(key), kv)
@@ -106,7 +106,7 @@ func (c *checker) checkRead(op *operation, v view, read *pb.RangeRequest, answer
 		return
 	}
 	if !slices.IsSortedFunc(kvs, func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Key, b.Key) }) {
-		c.report(RightAnswer, "the keys of a range are not in order", op.call)
+		c.report(RightResponse, "the keys of a range are not in order", op.call)
 	}
 	want := v.list(&c.log, keys)
 	limited := read.Limit > 0 && int64(len(kvs)) == read.Limit
@@ -118,8 +118,8 @@ func (c *checker) checkRead(op *operation, v view, read *pb.RangeRequest, answer
 			return
 		}
 	}
-	if answer.GetCount() != int64(len(want)) && c.exact(keys, v.before) {
-		problem := fmt.Sprintf("a call counted %d keys, but revision %d has %d", answer.GetCount(), v.before, len(want))
+	if response.GetCount() != int64(len(want)) && c.exact(keys, v.before) {
+		problem := fmt.Sprintf("a call counted %d keys, but revision %d has %d", response.GetCount(), v.before, len(want))
 		c.report(Serializability, problem, op.call, sourceOf(c.log.last(keys.from, v.before)))
 	}
 }
@@ -132,7 +132,7 @@ func (c *checker) checkKey(shown evidence, key string, revision int64, got *mvcc
 	case !c.scope.has(key):
 		return true
 	case got != nil && string(got.Key) != key:
-		c.report(RightAnswer, fmt.Sprintf("%q is shown as the previous value of %q", got.Key, key), shown)
+		c.report(RightResponse, fmt.Sprintf("%q is shown as the previous value of %q", got.Key, key), shown)
 	case got == nil && (last == nil || last.deleted || c.mayHide(key, revision).deletion):
 		return true
 	case got != nil && last != nil && last.revision == got.ModRevision:

@@ -11,12 +11,12 @@ import (
 // checker is the state of one check.
 type checker struct {
 	*history
-	scope    span
-	verdict  Verdict
-	excused  *exception.Tally
-	log      log
-	timeline timeline
-	gaps     gaps
+	scope          span
+	result         Result
+	exceptionsUsed *exception.Tally
+	log            log
+	timeline       timeline
+	gaps           gaps
 
 	operations []*operation
 	// writers are the operations whose answers claim a revision.
@@ -29,12 +29,12 @@ type checker struct {
 	contenders map[string][]*call
 }
 
-func check(h *history) Verdict {
+func check(h *history) Result {
 	c := &checker{
-		history: h, scope: under(h.Prefix), verdict: Verdict{Answered: map[string]int{}},
+		history: h, scope: under(h.Prefix), result: Result{Succeeded: map[string]int{}},
 		log: log{byRevision: map[int64][]*change{}}, writers: map[int64]*operation{},
 		candidates: candidates{byKey: map[string][]candidate{}},
-		leases:     map[int64]*lease{}, contenders: map[string][]*call{}, excused: new(exception.Tally),
+		leases:     map[int64]*lease{}, contenders: map[string][]*call{}, exceptionsUsed: new(exception.Tally),
 	}
 	for _, recorded := range h.calls {
 		c.index(recorded)
@@ -46,23 +46,23 @@ func check(h *history) Verdict {
 
 	c.checkRealTime()
 	c.checkMemberRevisions()
-	c.checkAnswers()
+	c.checkResponses()
 	c.checkWatches()
 	c.checkWatchOrder()
 	c.checkLeases()
 	c.checkLocks()
 	c.checkFailovers()
-	c.verdict.Excused = c.excused
-	return c.verdict
+	c.result.ExceptionsUsed = c.exceptionsUsed
+	return c.result
 }
 
 // index counts a call, and files it where the checks look for it.
 func (c *checker) index(recorded *call) {
 	switch {
 	case recorded.response != nil:
-		c.verdict.Answered[recorded.method]++
+		c.result.Succeeded[recorded.method]++
 	case recorded.unknown() && recorded.mayWrite():
-		c.verdict.Unknown++
+		c.result.Unknown++
 	}
 	if _, ok := recorded.request.(*pb.CompactionRequest); ok {
 		c.compactions = append(c.compactions, recorded)
@@ -77,7 +77,7 @@ func (c *checker) index(recorded *call) {
 	}
 	c.operations = append(c.operations, op)
 	switch {
-	case op.answer == nil:
+	case op.reply == nil:
 		c.candidates.add(op)
 	case !op.wrote():
 	case c.writers[op.revision()] != nil:
@@ -96,7 +96,7 @@ func (c *checker) report(guarantee Guarantee, problem string, shown ...evidence)
 			v.evidence = append(v.evidence, e)
 		}
 	}
-	c.verdict.Violations = append(c.verdict.Violations, v)
+	c.result.Violations = append(c.result.Violations, v)
 }
 
 // checkFailovers requires that no write fails on a member that keeps its quorum. A caller that leaves early, or that
@@ -107,10 +107,10 @@ func (c *checker) checkFailovers() {
 			continue
 		}
 		_, _, queues := contenderOf(write)
-		if write.left && (queues || write.end-write.begin < c.Patience) {
+		if write.left && (queues || write.end-write.begin < c.CleanupTimeout) {
 			continue
 		}
-		if p := c.covering(Quorate, write.member, write.begin, write.end); !c.excused.If(notQuorate, p == nil) {
+		if p := c.covering(Quorate, write.member, write.begin, write.end); !c.exceptionsUsed.If(notQuorate, p == nil) {
 			c.report(Failover, "a write failed on a member that kept its quorum", p, write)
 		}
 	}

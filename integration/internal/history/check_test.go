@@ -136,37 +136,37 @@ var keyExamples = []example{
 		s.put("a", "1", "etcdserver: too many requests")
 		s.events(kv("a", "1", 2))
 	}},
-	{"changed value", RightAnswer, func(s *script) {
+	{"changed value", RightResponse, func(s *script) {
 		s.put("a", "1", 2)
 		s.list(2, kv("a", "x", 2))
 	}},
-	{"version 0", RightAnswer, func(s *script) {
+	{"version 0", RightResponse, func(s *script) {
 		s.put("a", "1", 2)
 		changed := kv("a", "1", 2)
 		changed.Version = 0
 		s.list(2, changed)
 	}},
-	{"deletion with a lease", RightAnswer, func(s *script) {
+	{"deletion with a lease", RightResponse, func(s *script) {
 		s.put("a", "1", 2)
 		s.delete("a", 3)
 		s.events(kv("a", "1", 2), leased(1, gone("a", 3)))
 	}},
-	{"previous value of another key", RightAnswer, func(s *script) {
+	{"previous value of another key", RightResponse, func(s *script) {
 		s.swap(0, "1", true, 2)
 		put := s.put("a", "2", 3)
 		put.request.(*pb.PutRequest).PrevKv = true
 		put.response.(*pb.PutResponse).PrevKv = kv("b", "1", 2)
 	}},
-	{"event with a huge revision", RightAnswer, func(s *script) {
+	{"event with a huge revision", RightResponse, func(s *script) {
 		s.put("a", "1", 2)
 		s.events(kv("a", "1", 2), kv("b", "1", 1<<60))
 	}},
-	{"key that nobody wrote", RightAnswer, func(s *script) { s.list(2, kv("a", "1", 2)) }},
-	{"write seen before its call", RightAnswer, func(s *script) {
+	{"key that nobody wrote", RightResponse, func(s *script) { s.list(2, kv("a", "1", 2)) }},
+	{"write seen before its call", RightResponse, func(s *script) {
 		s.events(kv("a", "1", 2))
 		s.put("a", "1", left)
 	}},
-	{"compacted without a compaction", RightAnswer, func(s *script) {
+	{"compacted without a compaction", RightResponse, func(s *script) {
 		s.list(1)
 		s.call("Range", &pb.RangeRequest{Key: []byte("a"), Revision: 1}, errCompacted)
 	}},
@@ -513,20 +513,20 @@ func waiterStays(s *script, ready string) {
 
 var examples = slices.Concat(keyExamples, conditionExamples, watchExamples, leaseExamples, lockExamples)
 
-func TestCheck_JudgesEachExample(t *testing.T) {
+func TestCheck_ClassifiesEachExample(t *testing.T) {
 	for _, e := range examples {
 		t.Run(e.name, func(t *testing.T) {
 			s := newScript()
 			e.write(s)
-			verdict := check(&s.history)
-			if e.breaks == "" && verdict.Err() != nil || e.breaks != "" && len(verdict.Of(e.breaks)) == 0 {
-				t.Errorf("want a violation of %q, got: %v", e.breaks, verdict.Err())
+			result := check(&s.history)
+			if e.breaks == "" && result.Err() != nil || e.breaks != "" && len(result.Of(e.breaks)) == 0 {
+				t.Errorf("want a violation of %q, got: %v", e.breaks, result.Err())
 			}
 		})
 	}
 }
 
-func TestCheck_RejectsAHistoryWithoutAnswers(t *testing.T) {
+func TestCheck_RejectsAHistoryWithoutResponses(t *testing.T) {
 	s := newScript()
 	s.put("a", "1", timedOut)
 	if check(&s.history).Err() == nil {
@@ -534,7 +534,7 @@ func TestCheck_RejectsAHistoryWithoutAnswers(t *testing.T) {
 	}
 }
 
-func TestVerdict_ShowsOnlyWhatProvesTheViolation(t *testing.T) {
+func TestResult_ShowsOnlyWhatProvesTheViolation(t *testing.T) {
 	s := newScript()
 	s.grant(1, 60, 1)
 	for range 100 {

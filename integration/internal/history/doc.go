@@ -40,7 +40,7 @@
 //
 // # Excuses
 //
-// excuses.go describes the cases in which the checker accepts less, and a Verdict prints how often it did. Those that
+// exceptions.go describes the cases in which the checker accepts less, and a Result prints how often it did. Those that
 // are limits of troupe also quote docs/known-limits.md.
 // Only Lock is checked for taking a released lock again, because a Campaign may put its key any number of times.
 package history

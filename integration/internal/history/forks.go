@@ -23,7 +23,7 @@ import (
 //  2. Members of one cluster ID agree. If m1 shows a key before and after a read at m2, without a restart, that read
 //     has the key too. Only AllowApart excuses this.
 //  3. A read has every key that any call has shown before it began. AllowApart and AllowLoss excuse this.
-func (r *Recorder) CheckForks() Verdict { return checkForks(r.snapshot()) }
+func (r *Recorder) CheckForks() Result { return checkForks(r.snapshot()) }
 
 // showing is an answered call, and the keys that it has shown in the order of their revisions.
 type showing struct {
@@ -39,7 +39,7 @@ type showing struct {
 // forkChecker is the state of one CheckForks.
 type forkChecker struct {
 	*history
-	verdict Verdict
+	result Result
 	// showings are in the order of their ends, and so are those of each key.
 	showings []*showing
 	byKey    map[string][]*showing
@@ -47,9 +47,9 @@ type forkChecker struct {
 	names []string
 }
 
-func checkForks(h *history) Verdict {
+func checkForks(h *history) Result {
 	c := &forkChecker{
-		history: h, verdict: Verdict{Answered: map[string]int{}, Excused: new(exception.Tally)},
+		history: h, result: Result{Succeeded: map[string]int{}, ExceptionsUsed: new(exception.Tally)},
 		byKey: map[string][]*showing{},
 	}
 	for _, recorded := range h.calls {
@@ -71,17 +71,17 @@ func checkForks(h *history) Verdict {
 			c.checkRead(v)
 		}
 	}
-	return c.verdict
+	return c.result
 }
 
 func (c *forkChecker) index(recorded *call) {
 	if recorded.response == nil {
 		if recorded.unknown() && recorded.mayWrite() {
-			c.verdict.Unknown++
+			c.result.Unknown++
 		}
 		return
 	}
-	c.verdict.Answered[recorded.method]++
+	c.result.Succeeded[recorded.method]++
 	v := &showing{call: recorded, process: c.covering(Ready, recorded.member, recorded.end, recorded.end)}
 	switch response := recorded.response.(type) {
 	case *pb.PutResponse:
@@ -161,7 +161,7 @@ func (c *forkChecker) checkRead(read *showing) {
 		}
 	}
 	for a := range used {
-		c.verdict.Excused.Add(a.excuse, 1)
+		c.result.ExceptionsUsed.Add(a.exception, 1)
 	}
 }
 
@@ -202,7 +202,7 @@ func (c *forkChecker) mayLack(read *showing, name string, used map[*allowance]bo
 }
 
 func (c *forkChecker) report(guarantee Guarantee, problem string, shown ...evidence) {
-	c.verdict.Violations = append(c.verdict.Violations, Violation{guarantee, problem, shown})
+	c.result.Violations = append(c.result.Violations, Violation{guarantee, problem, shown})
 }
 
 // String leaves out a read's keys, of which the violation names the one that matters.

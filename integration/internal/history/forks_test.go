@@ -83,10 +83,10 @@ func TestCheckForks(t *testing.T) {
 		"m1 reads a c, all lose, m2 apart, m2 reads b c":                      "two histories are mixed",
 		"m1 reads a, all lose, m2 reads, m1 restarts, m1 reads a, m2 reads b": "later m2 lacks it",
 	} {
-		verdict := checkForks(forkedHistory(steps))
-		found := slices.ContainsFunc(verdict.Violations, func(v Violation) bool { return strings.Contains(v.Error(), want) })
+		result := checkForks(forkedHistory(steps))
+		found := slices.ContainsFunc(result.Violations, func(v Violation) bool { return strings.Contains(v.Error(), want) })
 		if found != (want != "") {
-			t.Errorf("%s: want %q, got %v", steps, want, verdict.Violations)
+			t.Errorf("%s: want %q, got %v", steps, want, result.Violations)
 		}
 	}
 }

@@ -90,7 +90,7 @@ func (c *checker) mayHide(key string, revision int64) (h hidden) {
 		return h
 	}
 	if len(c.contenders[key]) > 0 {
-		c.excused.Add(unseenWrite, 1)
+		c.exceptionsUsed.Add(unseenWrite, 1)
 		return hidden{put: true, deletion: true}
 	}
 	heard := c.timeline.heard(revision)
@@ -101,7 +101,7 @@ func (c *checker) mayHide(key string, revision int64) (h hidden) {
 		}
 	}
 	h.deletion = h.deletion || !last.deleted && c.mayHaveExpired(last, heard)
-	c.excused.If(unseenWrite, h.put || h.deletion)
+	c.exceptionsUsed.If(unseenWrite, h.put || h.deletion)
 	return h
 }
 

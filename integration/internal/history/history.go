@@ -19,9 +19,9 @@ type Options struct {
 	Base int64
 	// UnrecordedCompactions says that the members compact by themselves, or for a client that is not recorded.
 	UnrecordedCompactions bool
-	// Patience is how long a Calm cluster may take to end an expired lease, or to withdraw a waiter that has left. It is
-	// also how long a write must have waited to count as failed, if its caller then leaves.
-	Patience time.Duration
+	// CleanupTimeout is how long a Calm cluster may take to end an expired lease, or to withdraw a waiter that has left.
+	// It is also how long a write must have waited to count as failed, if its caller then leaves.
+	CleanupTimeout time.Duration
 }
 
 // history is what the clients saw. Times count from the start of the recording.
@@ -77,8 +77,8 @@ const (
 	// Foreign means that the member runs etcd or a release before 0.9.0, whose headers can be ahead of a watch's events.
 	Foreign Condition = "runs another program"
 	// Calm means that all members run and reach each other, and that none pauses for two election timeouts or needs a
-	// snapshot. It names no member. No earlier fault may have lasted longer than Options.Patience, or a member may have
-	// given up a withdrawal.
+	// snapshot. It names no member. No earlier fault may have lasted longer than Options.CleanupTimeout, or a member may
+	// have given up a withdrawal.
 	Calm Condition = "the cluster is calm"
 )
 

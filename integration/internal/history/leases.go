@@ -108,12 +108,12 @@ func (c *checker) checkGrantedTTL(query *call) {
 	grant := c.lease(response.GetID()).grant
 	if granted := time.Duration(response.GetGrantedTTL()) * time.Second; grant != nil && granted != 0 &&
 		granted != ttlOf(grant) {
-		c.report(RightAnswer, "a lease has another time to live than it was granted", grant, query)
+		c.report(RightResponse, "a lease has another time to live than it was granted", grant, query)
 	}
 }
 
 // promiseBeyond returns a grant or renewal after which the lease must last beyond a moment, or nil. Only those count
-// that had been answered by answeredBy, and none once somebody has asked to revoke the lease.
+// that had been answered by responderID, and none once somebody has asked to revoke the lease.
 func (l *lease) promiseBeyond(moment, answeredBy time.Duration) *call {
 	if slices.ContainsFunc(l.revocations, func(revocation *call) bool { return revocation.begin < moment }) {
 		return nil
@@ -159,7 +159,7 @@ func (c *checker) leaseCauses(seen []*change) []cause {
 	heard := c.timeline.heard(revision)
 	if promise := l.promiseBeyond(heard, never); promise != nil {
 		problem := fmt.Sprintf("only an early end of lease %x explains %v", l.id, seen[0])
-		return []cause{{objection: objection(LeaseLasts, problem, promise), likely: !l.foundAfter(heard)}}
+		return []cause{{contradiction: contradiction(LeaseLasts, problem, promise), likely: !l.foundAfter(heard)}}
 	}
 	return []cause{{}}
 }
@@ -217,9 +217,9 @@ func (c *checker) checkLeaseEnds(l *lease) {
 		return
 	}
 	last := slices.MaxFunc(l.renewals, byEnd)
-	due, calm := c.calmFor(ttlOf(l.grant)+c.Patience, last.end)
+	due, calm := c.calmFor(ttlOf(l.grant)+c.CleanupTimeout, last.end)
 	later := c.timeline.ceiling(due)
-	if c.excused.If(neverCalm, calm == nil || later.source == nil) {
+	if c.exceptionsUsed.If(neverCalm, calm == nil || later.source == nil) {
 		return
 	}
 	for _, r := range l.reports {

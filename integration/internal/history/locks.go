@@ -65,13 +65,13 @@ func (c *checker) contenderCauses(seen []*change) (causes []cause) {
 		case contender.begin > c.timeline.heard(changed.revision):
 		case answered && (changed.deleted || changed.revision > c.timeline.ceiling(contender.end).revision):
 		case changed.deleted:
-			causes = append(causes, cause{objection: c.objectToWithdrawal(contender, changed)})
+			causes = append(causes, cause{contradiction: c.objectToWithdrawal(contender, changed)})
 		case !c.mayPut(contender, changed):
 		case contender.failedWith(refusals...) && c.outlasts(changed, contender):
 			problem := fmt.Sprintf("a refused call left %v behind", changed)
-			causes = append(causes, cause{objection: objection(AtMostOnce, problem, contender)})
+			causes = append(causes, cause{contradiction: contradiction(AtMostOnce, problem, contender)})
 		default:
-			causes = append(causes, cause{objection: c.objectToAbandoned(contender, changed)})
+			causes = append(causes, cause{contradiction: c.objectToAbandoned(contender, changed)})
 		}
 	}
 	return causes
@@ -98,7 +98,7 @@ func (c *checker) objectToWithdrawal(contender *call, deletion *change) *Violati
 		return nil
 	}
 	problem := fmt.Sprintf("%v took a lock from its owner, which had not released it and whose lease lived", deletion)
-	return objection(OneOwner, problem, contender, owner)
+	return contradiction(OneOwner, problem, contender, owner)
 }
 
 func (c *checker) checkLocks() {
@@ -184,7 +184,7 @@ func (c *checker) checkStaysReleased(key string) {
 		puts++
 		heard := c.timeline.heard(changed.revision)
 		if release != nil && puts == 1 && countCalls(calls, func(x *call) bool { return x.begin <= heard }) <= spent {
-			if c.excused.If(campaignRejoins, campaigns) {
+			if c.exceptionsUsed.If(campaignRejoins, campaigns) {
 				return
 			}
 			problem := fmt.Sprintf("%v created the key again, although all %d calls had joined before", changed, spent)
@@ -238,9 +238,9 @@ func (c *checker) checkLeader(query *call) {
 // A key may also stay if a write may have timed out, or if a repeated call may have ended before its write did.
 func (c *checker) checkWaiterLeaves(key string) {
 	last := slices.MaxFunc(c.contenders[key], byEnd)
-	due, calm := c.calmFor(c.Patience, last.end)
+	due, calm := c.calmFor(c.CleanupTimeout, last.end)
 	later := c.timeline.ceiling(due)
-	if c.excused.If(neverCalm, calm == nil || later.source == nil) {
+	if c.exceptionsUsed.If(neverCalm, calm == nil || later.source == nil) {
 		return
 	}
 	own := c.log.get(key, later.revision)
@@ -248,19 +248,19 @@ func (c *checker) checkWaiterLeaves(key string) {
 		return
 	}
 	mayEndFirst := func(x *call) bool {
-		return x.response == nil && (x.end-c.timeline.heard(own.revision)).Abs() < c.Patience/2
+		return x.response == nil && (x.end-c.timeline.heard(own.revision)).Abs() < c.CleanupTimeout/2
 	}
 	memberEnded := func(x *call) bool { return c.covering(Ready, x.member, x.begin, due) == nil }
 	waitingAt := later.revision
 	if len(c.contenders[key]) == 1 && last.response == nil {
-		waitingAt = c.timeline.ceiling(due - c.Patience/2).revision
+		waitingAt = c.timeline.ceiling(due - c.CleanupTimeout/2).revision
 	}
 	switch calls := c.contenders[key]; {
 	case c.ahead(own, waitingAt) == nil:
-		c.excused.If(firstKey, countCalls(calls, func(x *call) bool { return x.response != nil }) == 0)
-	case c.excused.If(memberGone, slices.ContainsFunc(calls, memberEnded)):
-	case c.excused.If(unknownJoin, slices.ContainsFunc(calls, c.mayTimeOut)):
-	case c.excused.If(lateJoin, own.version != 1 && slices.ContainsFunc(calls, mayEndFirst)):
+		c.exceptionsUsed.If(firstKey, countCalls(calls, func(x *call) bool { return x.response != nil }) == 0)
+	case c.exceptionsUsed.If(memberGone, slices.ContainsFunc(calls, memberEnded)):
+	case c.exceptionsUsed.If(unknownJoin, slices.ContainsFunc(calls, c.mayTimeOut)):
+	case c.exceptionsUsed.If(lateJoin, own.version != 1 && slices.ContainsFunc(calls, mayEndFirst)):
 	default:
 		problem := fmt.Sprintf("%q is still there at revision %d, %.1f s after its last call ended",
 			key, later.revision, (later.at - last.end).Seconds())
@@ -270,6 +270,6 @@ func (c *checker) checkWaiterLeaves(key string) {
 
 // mayTimeOut reports whether a call's member may never have learnt the outcome of its write.
 func (c *checker) mayTimeOut(x *call) bool {
-	end := x.end + c.Patience/2 // the write outlives its caller
+	end := x.end + c.CleanupTimeout/2 // the write outlives its caller
 	return c.covering(Calm, "", x.begin, end) == nil && c.covering(Quorate, x.member, x.begin, end) == nil
 }

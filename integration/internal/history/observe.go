@@ -19,7 +19,7 @@ func (c *checker) observe() {
 	slices.SortStableFunc(deliveries, func(a, b *delivery) int { return cmp.Compare(a.at, b.at) })
 	for _, d := range deliveries {
 		for _, e := range d.response.Events {
-			c.verdict.Events++
+			c.result.Events++
 			c.checkForm(event{d, e}, e.Kv, e.Type == mvccpb.Event_DELETE)
 			c.learn(changeOf(e, event{d, e}))
 			c.learnKeys(event{d, e}, true, e.PrevKv)
@@ -27,9 +27,9 @@ func (c *checker) observe() {
 	}
 	for _, op := range c.operations {
 		for _, s := range op.steps() {
-			c.learnKeys(op.call, !s.GetRequestRange().GetKeysOnly(), s.answer.GetResponseRange().GetKvs()...)
-			c.learnKeys(op.call, true, s.answer.GetResponsePut().GetPrevKv())
-			c.learnKeys(op.call, true, s.answer.GetResponseDeleteRange().GetPrevKvs()...)
+			c.learnKeys(op.call, !s.GetRequestRange().GetKeysOnly(), s.reply.GetResponseRange().GetKvs()...)
+			c.learnKeys(op.call, true, s.reply.GetResponsePut().GetPrevKv())
+			c.learnKeys(op.call, true, s.reply.GetResponseDeleteRange().GetPrevKvs()...)
 		}
 	}
 	for _, answered := range c.calls {
@@ -56,7 +56,7 @@ func (c *checker) checkForm(source evidence, kv *mvccpb.KeyValue, deleted bool) 
 		possible = cmp.Or(kv.GetVersion(), kv.GetCreateRevision(), kv.GetLease()) == 0 && len(kv.GetValue()) == 0
 	}
 	if !possible && c.scope.has(string(kv.GetKey())) {
-		c.report(RightAnswer, fmt.Sprintf("no write makes %s", describe(kv)), source)
+		c.report(RightResponse, fmt.Sprintf("no write makes %s", describe(kv)), source)
 	}
 }
 
@@ -67,7 +67,7 @@ func (c *checker) learn(told *change) *change {
 	}
 	known := c.log.add(told)
 	if !known.agrees(told) {
-		c.report(RightAnswer, fmt.Sprintf("two accounts of %v differ: %s, and %s", known, known.details(), told.details()),
+		c.report(RightResponse, fmt.Sprintf("two accounts of %v differ: %s, and %s", known, known.details(), told.details()),
 			known.source, told.source)
 		return known
 	}

@@ -77,7 +77,7 @@ func (r *Recorder) Revision() int64 {
 }
 
 // Check judges everything that has been recorded so far. Calls may go on meanwhile.
-func (r *Recorder) Check() Verdict { return check(r.snapshot()) }
+func (r *Recorder) Check() Result { return check(r.snapshot()) }
 
 func (r *Recorder) snapshot() *history {
 	r.mu.Lock()

@@ -14,13 +14,13 @@ type cause struct {
 	// op and its effects are set if the cause is an operation. Otherwise it is the end of a lease, or a contender.
 	op      *operation
 	effects []*change
-	// objection says why it cannot have been this cause, or is nil.
-	objection *Violation
+	// contradiction says why it cannot have been this cause, or is nil.
+	contradiction *Violation
 	// likely marks the early end of a lease that no later call has found.
 	likely bool
 }
 
-func objection(guarantee Guarantee, problem string, shown ...evidence) *Violation {
+func contradiction(guarantee Guarantee, problem string, shown ...evidence) *Violation {
 	return &Violation{guarantee, problem, shown}
 }
 
@@ -51,7 +51,7 @@ func (c *checker) apply(op *operation, effects []*change, revision int64) {
 	var changes []*change
 	for _, effect := range effects {
 		known := c.learn(effect)
-		if op.answer != nil {
+		if op.reply != nil {
 			known.source = op.call
 		}
 		changes = append(changes, known)
@@ -72,13 +72,13 @@ func (c *checker) explain(revision int64) {
 	seen := c.log.byRevision[revision]
 	// The most specific causes come first, because the first objection is reported unless a cause is likely.
 	causes := slices.Concat(c.contenderCauses(seen), c.operationCauses(seen), c.leaseCauses(seen))
-	possible := slices.DeleteFunc(slices.Clone(causes), func(x cause) bool { return x.objection != nil })
+	possible := slices.DeleteFunc(slices.Clone(causes), func(x cause) bool { return x.contradiction != nil })
 	differs := func(x cause) bool { return x.op == nil || !protobuf.Equal(x.op.txn, possible[0].op.txn) }
 	switch {
 	case len(causes) == 0:
-		c.report(RightAnswer, fmt.Sprintf("no call explains %v", seen[0]), seen[0].source)
+		c.report(RightResponse, fmt.Sprintf("no call explains %v", seen[0]), seen[0].source)
 	case len(possible) == 0:
-		v := causes[max(0, slices.IndexFunc(causes, func(x cause) bool { return x.likely }))].objection
+		v := causes[max(0, slices.IndexFunc(causes, func(x cause) bool { return x.likely }))].contradiction
 		c.report(v.Guarantee, v.Problem, append(v.evidence, seen[0].source)...)
 	case !slices.ContainsFunc(possible, differs):
 		// An answered call can have made only this revision. Any other can still make a later one.
@@ -98,13 +98,13 @@ func (c *checker) operationCauses(seen []*change) (causes []cause) {
 		}
 		for _, steps := range possibleSteps(op.txn, may) {
 			if effects := c.effects(op, steps, revision); c.accountFor(effects, seen) {
-				causes = append(causes, cause{op: op, effects: effects, objection: c.objectToWrite(op, seen[0])})
+				causes = append(causes, cause{op: op, effects: effects, contradiction: c.objectToWrite(op, seen[0])})
 			}
 		}
 	}
 	// A put that has been acknowledged is no candidate, but is the likely origin of a copy.
 	if earlier := c.earlierCopy(seen[0]); earlier != nil {
-		causes = append(causes, cause{objection: objection(AtMostOnce,
+		causes = append(causes, cause{contradiction: contradiction(AtMostOnce,
 			fmt.Sprintf("%v repeats revision %d", seen[0], earlier.revision), earlier.source)})
 	}
 	return causes
@@ -122,9 +122,9 @@ func (c *checker) accountFor(effects, seen []*change) bool {
 func (c *checker) objectToWrite(op *operation, seen *change) *Violation {
 	switch {
 	case op.applied != 0:
-		return objection(AtMostOnce, fmt.Sprintf("%v repeats revision %d", seen, op.applied), op.call)
+		return contradiction(AtMostOnce, fmt.Sprintf("%v repeats revision %d", seen, op.applied), op.call)
 	case op.response == nil && !op.unknown():
-		return objection(AtMostOnce, fmt.Sprintf("a refused write made %v", seen), op.call)
+		return contradiction(AtMostOnce, fmt.Sprintf("a refused write made %v", seen), op.call)
 	}
 	return c.objectToAbandoned(op.call, seen)
 }
@@ -132,7 +132,7 @@ func (c *checker) objectToWrite(op *operation, seen *change) *Violation {
 // objectToAbandoned rules out a write that cannot have left its member before its caller left.
 func (c *checker) objectToAbandoned(write *call, seen *change) *Violation {
 	if p := c.covering(Leaderless, write.member, write.begin, write.end); p != nil && write.left {
-		return objection(AbandonedWrite, fmt.Sprintf("a write that its member still held made %v", seen), p, write)
+		return contradiction(AbandonedWrite, fmt.Sprintf("a write that its member still held made %v", seen), p, write)
 	}
 	return nil
 }

@@ -22,7 +22,7 @@ type script struct {
 
 func newScript() *script {
 	s := &script{}
-	s.Patience = 9 * time.Second
+	s.CleanupTimeout = 9 * time.Second
 	return s
 }
 

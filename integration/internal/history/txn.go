@@ -13,8 +13,8 @@ import (
 type operation struct {
 	*call
 	txn *pb.TxnRequest
-	// answer is nil if the call failed, or if its response does not say what it did, as with Unlock and Resign.
-	answer *pb.TxnResponse
+	// reply is nil if the call failed, or if its response does not say what it did, as with Unlock and Resign.
+	reply *pb.TxnResponse
 	// applied is the revision that the operation made, or 0 if none is known.
 	applied int64
 }
@@ -22,17 +22,17 @@ type operation struct {
 // step is a read, a put or a deletion within a transaction. Its answer may be nil.
 type step struct {
 	*pb.RequestOp
-	answer *pb.ResponseOp
+	reply *pb.ResponseOp
 }
 
 // operationOf returns nil for a call that is not one transaction.
 func operationOf(c *call) *operation {
 	op := &operation{call: c}
-	var answer *pb.ResponseOp
+	var reply *pb.ResponseOp
 	switch request := c.request.(type) {
 	case *pb.TxnRequest:
 		op.txn = request
-		op.answer, _ = c.response.(*pb.TxnResponse)
+		op.reply, _ = c.response.(*pb.TxnResponse)
 	case *pb.RangeRequest:
 		op.txn = txnOf(&pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: request}})
 	case *pb.PutRequest:
@@ -51,16 +51,16 @@ func operationOf(c *call) *operation {
 	}
 	switch response := c.response.(type) {
 	case *pb.RangeResponse:
-		answer = &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: response}}
+		reply = &pb.ResponseOp{Response: &pb.ResponseOp_ResponseRange{ResponseRange: response}}
 	case *pb.PutResponse:
-		answer = &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: response}}
+		reply = &pb.ResponseOp{Response: &pb.ResponseOp_ResponsePut{ResponsePut: response}}
 	case *pb.DeleteRangeResponse:
-		answer = &pb.ResponseOp{Response: &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: response}}
+		reply = &pb.ResponseOp{Response: &pb.ResponseOp_ResponseDeleteRange{ResponseDeleteRange: response}}
 	case *proto.ProclaimResponse:
-		answer = &pb.ResponseOp{}
+		reply = &pb.ResponseOp{}
 	}
-	if answer != nil {
-		op.answer = &pb.TxnResponse{Succeeded: true, Responses: []*pb.ResponseOp{answer}}
+	if reply != nil {
+		op.reply = &pb.TxnResponse{Succeeded: true, Responses: []*pb.ResponseOp{reply}}
 	}
 	return op
 }
@@ -96,15 +96,15 @@ func branch(txn *pb.TxnRequest, succeeded bool) []step {
 }
 
 // stepsTaken returns the steps that an answer reports, and calls visit for the transaction and each nested one.
-func stepsTaken(txn *pb.TxnRequest, answer *pb.TxnResponse, visit func(*pb.TxnRequest, *pb.TxnResponse)) []step {
-	visit(txn, answer)
+func stepsTaken(txn *pb.TxnRequest, response *pb.TxnResponse, visit func(*pb.TxnRequest, *pb.TxnResponse)) []step {
+	visit(txn, response)
 	var steps []step
-	for i, s := range branch(txn, answer.GetSucceeded()) {
-		if i < len(answer.GetResponses()) {
-			s.answer = answer.Responses[i]
+	for i, s := range branch(txn, response.GetSucceeded()) {
+		if i < len(response.GetResponses()) {
+			s.reply = response.Responses[i]
 		}
 		if nested := s.GetRequestTxn(); nested != nil {
-			steps = append(steps, stepsTaken(nested, s.answer.GetResponseTxn(), visit)...)
+			steps = append(steps, stepsTaken(nested, s.reply.GetResponseTxn(), visit)...)
 		} else {
 			steps = append(steps, s)
 		}
@@ -114,16 +114,16 @@ func stepsTaken(txn *pb.TxnRequest, answer *pb.TxnResponse, visit func(*pb.TxnRe
 
 // steps returns those that the operation's answer reports.
 func (op *operation) steps() []step {
-	if op.answer == nil {
+	if op.reply == nil {
 		return nil
 	}
-	return stepsTaken(op.txn, op.answer, func(*pb.TxnRequest, *pb.TxnResponse) {})
+	return stepsTaken(op.txn, op.reply, func(*pb.TxnRequest, *pb.TxnResponse) {})
 }
 
 // wrote reports whether the answer says that the operation made a revision.
 func (op *operation) wrote() bool {
 	return slices.ContainsFunc(op.steps(), func(s step) bool {
-		return s.GetRequestPut() != nil || s.answer.GetResponseDeleteRange().GetDeleted() > 0
+		return s.GetRequestPut() != nil || s.reply.GetResponseDeleteRange().GetDeleted() > 0
 	})
 }
 
@@ -219,10 +219,10 @@ func (c *checker) effects(op *operation, steps []step, revision int64) (changes 
 			known := !put.IgnoreValue && !put.IgnoreLease
 			add(change{key: string(put.Key), value: string(put.Value), lease: put.Lease, hasValue: known})
 		}
-		deletion, answer := s.GetRequestDeleteRange(), s.answer.GetResponseDeleteRange()
+		deletion, response := s.GetRequestDeleteRange(), s.reply.GetResponseDeleteRange()
 		switch {
-		case deletion == nil, answer != nil && answer.Deleted == 0:
-		case answer != nil && len(deletion.RangeEnd) == 0:
+		case deletion == nil, response != nil && response.Deleted == 0:
+		case response != nil && len(deletion.RangeEnd) == 0:
 			add(change{key: string(deletion.Key), deleted: true})
 		default:
 			for _, live := range c.log.list(spanOf(deletion.Key, deletion.RangeEnd), revision-1) {

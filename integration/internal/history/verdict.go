@@ -20,7 +20,7 @@ const (
 	AtMostOnce      Guarantee = "A write is applied at most once"
 	Failover        Guarantee = "The leader's failure fails no write"
 	AbandonedWrite  Guarantee = "An abandoned write is dropped"
-	RightAnswer     Guarantee = "A damaged disk gives no wrong answer"
+	RightResponse   Guarantee = "A damaged disk gives no wrong answer"
 	RevisionOrder   Guarantee = "Revisions never decrease"
 	WatchEvents     Guarantee = "A watch gets each event once"
 	WatchHeaders    Guarantee = "A watch can resume after the header of its events"
@@ -35,7 +35,7 @@ const (
 
 // Guarantees lists all that the checker checks.
 var Guarantees = []Guarantee{
-	Serializability, Durability, AtMostOnce, Failover, AbandonedWrite, RightAnswer, RevisionOrder, WatchEvents,
+	Serializability, Durability, AtMostOnce, Failover, AbandonedWrite, RightResponse, RevisionOrder, WatchEvents,
 	WatchHeaders, WatchOrder, LeaseLasts, LeaseEnds, OneOwner, StaysReleased, WaiterLeaves, TrueExpiry,
 }
 
@@ -57,26 +57,26 @@ func (v Violation) Error() string {
 	return strings.Join(lines, "\n")
 }
 
-// Verdict is the result of a check.
-type Verdict struct {
+// Result is the result of a check.
+type Result struct {
 	// Violations are in the order in which they were found.
 	Violations []Violation
-	// Answered counts the calls that succeeded, by method. Unknown counts the writes with an unknown outcome.
-	Answered map[string]int
-	Unknown  int
+	// Succeeded counts the calls that succeeded, by method. Unknown counts the writes with an unknown outcome.
+	Succeeded map[string]int
+	Unknown   int
 	// Events counts what watches received.
 	Events int
-	// Excused counts the cases in which the checker has accepted less.
-	Excused *exception.Tally
+	// ExceptionsUsed counts the cases in which the checker has accepted less.
+	ExceptionsUsed *exception.Tally
 }
 
 // Of returns the violations of one guarantee.
-func (v Verdict) Of(guarantee Guarantee) []Violation {
+func (v Result) Of(guarantee Guarantee) []Violation {
 	return slices.DeleteFunc(slices.Clone(v.Violations), func(x Violation) bool { return x.Guarantee != guarantee })
 }
 
 // Without leaves out the violations of some guarantees, for a cluster with members that do not give them.
-func (v Verdict) Without(guarantees ...Guarantee) Verdict {
+func (v Result) Without(guarantees ...Guarantee) Result {
 	v.Violations = slices.DeleteFunc(slices.Clone(v.Violations), func(x Violation) bool {
 		return slices.Contains(guarantees, x.Guarantee)
 	})
@@ -85,7 +85,7 @@ func (v Verdict) Without(guarantees ...Guarantee) Verdict {
 
 // Err returns nil if every guarantee held. Otherwise it shows, for each that did not, the violation with the shortest
 // evidence. A history without any answer proves nothing, and is an error too.
-func (v Verdict) Err() error {
+func (v Result) Err() error {
 	var errs []error
 	for _, guarantee := range Guarantees {
 		if all := v.Of(guarantee); len(all) > 0 {
@@ -93,18 +93,18 @@ func (v Verdict) Err() error {
 			errs = append(errs, fmt.Errorf("%w\n    (violations of this guarantee: %d)", shortest, len(all)))
 		}
 	}
-	if len(v.Answered) == 0 {
+	if len(v.Succeeded) == 0 {
 		errs = append(errs, errors.New("no call was answered"))
 	}
 	return errors.Join(errs...)
 }
 
 // String says how much was checked, and what was excused.
-func (v Verdict) String() string {
+func (v Result) String() string {
 	answered := 0
-	for _, n := range v.Answered {
+	for _, n := range v.Succeeded {
 		answered += n
 	}
 	return fmt.Sprintf("%d answers, %d writes with an unknown outcome, %d events, %d violations\n%v",
-		answered, v.Unknown, v.Events, len(v.Violations), v.Excused)
+		answered, v.Unknown, v.Events, len(v.Violations), v.ExceptionsUsed)
 }

@@ -68,7 +68,7 @@ func (c *checker) checkWatches() {
 func (c *checker) objectToDelivery(d *delivery, passed int64) *Violation {
 	if compacted := d.response.CompactRevision; compacted != 0 {
 		if compacted <= passed || !c.mayBeCompacted(compacted-1, d.at) {
-			return objection(WatchEvents, fmt.Sprintf("a watch after revision %d was cancelled as compacted at %d, wrongly",
+			return contradiction(WatchEvents, fmt.Sprintf("a watch after revision %d was cancelled as compacted at %d, wrongly",
 				passed, compacted))
 		}
 	}
@@ -84,13 +84,13 @@ func (c *checker) objectToDelivery(d *delivery, passed int64) *Violation {
 				break
 			}
 			if len(events) == 0 || string(events[0].Kv.Key) != want.key || events[0].Kv.ModRevision != revision {
-				return objection(WatchEvents, fmt.Sprintf("%v is missing, or out of order", want), want.source)
+				return contradiction(WatchEvents, fmt.Sprintf("%v is missing, or out of order", want), want.source)
 			}
 			events = events[1:]
 		}
 	}
 	if len(events) > 0 {
-		return objection(WatchEvents, fmt.Sprintf("%v is repeated, late or not asked for", changeOf(events[0], d)))
+		return contradiction(WatchEvents, fmt.Sprintf("%v is repeated, late or not asked for", changeOf(events[0], d)))
 	}
 	return nil
 }
@@ -101,7 +101,7 @@ func (c *checker) checkHeader(d *delivery) {
 		return
 	}
 	created := d.watch.deliveries[0].at
-	if !c.excused.If(foreignHeader, c.covering(Foreign, d.watch.member, created, created) != nil) {
+	if !c.exceptionsUsed.If(foreignHeader, c.covering(Foreign, d.watch.member, created, created) != nil) {
 		c.report(v.Guarantee, v.Problem, append(v.evidence, d)...)
 	}
 }
@@ -113,12 +113,12 @@ func (c *checker) objectToHeader(d *delivery) *Violation {
 	}
 	header := d.response.Header.GetRevision()
 	if header < d.through() {
-		return objection(WatchHeaders, fmt.Sprintf("the header has revision %d, below its events", header))
+		return contradiction(WatchHeaders, fmt.Sprintf("the header has revision %d, below its events", header))
 	}
 	for _, revision := range c.log.between(d.through(), header) {
 		for _, unsent := range c.log.byRevision[revision] {
 			if d.watch.wants(unsent) {
-				return objection(WatchHeaders, fmt.Sprintf("the header has revision %d, before %v was sent", header, unsent),
+				return contradiction(WatchHeaders, fmt.Sprintf("the header has revision %d, before %v was sent", header, unsent),
 					unsent.source)
 			}
 		}

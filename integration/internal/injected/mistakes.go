@@ -16,7 +16,7 @@ var Mistakes = []Mistake{
 		wrong: "if index%29 == 0 { m.put(r.Put, waited) }; return m.put(r.Put, waited)",
 	},
 	{
-		Name: "changed-value", Breaks: history.RightAnswer, file: "storeactor/internal/mvcc/put.go",
+		Name: "changed-value", Breaks: history.RightResponse, file: "storeactor/internal/mvcc/put.go",
 		right: "w.put(e, r.Key, value, lease)",
 		wrong: "if w.m.applied%29 == 0 { value = bytes.ToUpper(value) }; w.put(e, r.Key, value, lease)",
 	},
@@ -61,7 +61,7 @@ var Mistakes = []Mistake{
 		wrong: "tick(seconds)*c.ticksPerSecond*3/4",
 	},
 	{
-		Name: "no-patience", Breaks: history.LeaseEnds, file: "raftactor/internal/raftcore/patience.go",
+		Name: "no-patience", Breaks: history.LeaseEnds, file: "raftactor/internal/raftcore/electionbackoff.go",
 		right: "return p.count >= shortSilencesMax",
 		wrong: "return false",
 	},

@@ -32,15 +32,15 @@ func TestRelease_RunsEveryTest(t *testing.T) {
 		t.Fatalf("found only %d files of tests", len(tree.tests))
 	}
 	calls := r.callsOf("go")
-	inputs := rowInputs(t)
+	inputs := checkInputs(t)
 	for file, names := range tree.tests {
 		missing := slices.Clone(names)
 		for _, c := range calls {
 			if !tree.compiles(t, c, file) || c.flag("-run") == "Peers" { // which only builds etcd
 				continue
 			}
-			if !slices.ContainsFunc(inputs[c.row], func(input string) bool { return within(file, input) }) {
-				t.Errorf("the row %s tests %s: add its folder to the row's inputs in .ci/rows", c.row, file)
+			if !slices.ContainsFunc(inputs[c.check], func(input string) bool { return within(file, input) }) {
+				t.Errorf("the row %s tests %s: add its folder to the row's inputs in .ci/checks", c.check, file)
 			}
 			missing = slices.DeleteFunc(missing, c.selector())
 		}
@@ -78,13 +78,13 @@ func requireEveryCampaign(t *testing.T, r *repository) {
 	searched := captures(regexp.MustCompile(`(?m)^[\d:]+ ok +([\w-]+)`), log)
 	ran := slices.Concat(searched, inLong)
 	for _, c := range r.callsOf("campaign") {
-		if strings.Contains(c.flag("run"), "Planted") {
+		if strings.Contains(c.flag("run"), "Injected") {
 			continue
 		}
 		name := c.args[0]
 		ran = append(ran, name)
 		if slices.Contains(searched, name) {
-			t.Errorf("both the search and the row %s run %s: give the search skip=%[2]s", c.row, name)
+			t.Errorf("both the search and the row %s run %s: give the search skip=%[2]s", c.check, name)
 		}
 	}
 	list, err := r.run("../campaign")
@@ -172,9 +172,9 @@ func (c call) selector() func(test string) bool {
 	}
 }
 
-func rowInputs(t *testing.T) map[string][]string {
+func checkInputs(t *testing.T) map[string][]string {
 	inputs := map[string][]string{}
-	for line := range strings.Lines(read(t, root+"/.ci/rows")) {
+	for line := range strings.Lines(read(t, root+"/.ci/checks")) {
 		if fields := strings.Fields(line); len(fields) > 3 && fields[0] != "#" {
 			inputs[fields[0]] = fields[3:]
 			if fields[3] == "commit" {

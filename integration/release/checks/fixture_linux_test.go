@@ -49,7 +49,7 @@ func newRepository(t *testing.T) *repository {
 	if out, err := build.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
-	r.copy("integration/internal/injected/mistakes.go", "cmd/internal/clustersim/planted_test.go",
+	r.copy("integration/internal/injected/mistakes.go", "cmd/internal/clustersim/injected_test.go",
 		"cmd/internal/clustersim/invariants_test.go")
 	r.git("init")
 	r.recordRelease()
@@ -113,11 +113,11 @@ func (r *repository) commit(newFiles ...string) string {
 }
 
 // release runs the script. It must pass unless failing is set, which is a pattern of the commands that fail.
-func (r *repository) release(failing string, rows ...string) string {
+func (r *repository) release(failing string, checks ...string) string {
 	r.t.Helper()
 	must(r.t, os.RemoveAll(r.calls))
 	must(r.t, os.Mkdir(r.calls, 0o755))
-	out, err := r.run(append([]string{"env", "FAILING=" + failing, "bash", ".ci/release"}, rows...)...)
+	out, err := r.run(append([]string{"env", "FAILING=" + failing, "bash", ".ci/release"}, checks...)...)
 	if (err != nil) != (failing != "") {
 		logs, _ := r.run("sh", "-c", "tail .git/release-checks/*/*.failed") // there may be none
 		r.t.Fatalf("the script has ended with %v:\n%s\n%s", err, out, logs)
@@ -127,8 +127,8 @@ func (r *repository) release(failing string, rows ...string) string {
 
 // call is a test command that a row has run.
 type call struct {
-	row, daemon string
-	args        []string
+	check, daemon string
+	args          []string
 }
 
 // callsOf returns the calls of a program in the last release.
@@ -137,7 +137,7 @@ func (r *repository) callsOf(program string) (calls []call) {
 	must(r.t, err)
 	for _, file := range files {
 		lines := strings.Split(strings.TrimSuffix(read(r.t, file), "\n"), "\n")
-		calls = append(calls, call{row: lines[0], daemon: lines[1], args: lines[2:]})
+		calls = append(calls, call{check: lines[0], daemon: lines[1], args: lines[2:]})
 	}
 	return calls
 }

@@ -10,11 +10,13 @@ import (
 )
 
 var (
-	startedRow  = regexp.MustCompile(`(?m)^== (\S+): `)
-	printedSeed = regexp.MustCompile(`from seed (\d+) \|`)
+	startedCheck = regexp.MustCompile(`(?m)^== (\S+): `)
+	printedSeed  = regexp.MustCompile(`from seed (\d+) \|`)
 )
 
-func startedRows(out string) []string { return slices.Sorted(slices.Values(captures(startedRow, out))) }
+func startedChecks(out string) []string {
+	return slices.Sorted(slices.Values(captures(startedCheck, out)))
+}
 
 func contains(t *testing.T, out string, texts ...string) {
 	t.Helper()
@@ -25,7 +27,7 @@ func contains(t *testing.T, out string, texts ...string) {
 	}
 }
 
-func TestRelease_RunsOnlyTheAffectedRowsAgain(t *testing.T) {
+func TestRelease_RunsOnlyTheAffectedChecksAgain(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
 	lastRun := map[string]string{}
@@ -41,18 +43,18 @@ func TestRelease_RunsOnlyTheAffectedRowsAgain(t *testing.T) {
 		{"gateway/html/a.css", "overload packages platforms program sim-planted"},
 	} {
 		commit := r.commit(step.changed)
-		rows := []string{"overload", "platforms", "sim-planted"}
-		out := r.release("", rows...)
-		ran := startedRows(out)
+		checks := []string{"overload", "platforms", "sim-planted"}
+		out := r.release("", checks...)
+		ran := startedChecks(out)
 		if strings.Join(ran, " ") != step.want {
 			t.Errorf("after a change of %s, %v have run; want %q", step.changed, ran, step.want)
 		}
-		for _, row := range rows {
-			if slices.Contains(ran, row) {
-				lastRun[row] = commit
+		for _, check := range checks {
+			if slices.Contains(ran, check) {
+				lastRun[check] = commit
 			}
-			if !regexp.MustCompile(`\| ` + row + ` \| passed.* \| ` + lastRun[row]).MatchString(out) {
-				t.Errorf("the table does not say that %s has passed on %s:\n%s", row, lastRun[row], out)
+			if !regexp.MustCompile(`\| ` + check + ` \| passed.* \| ` + lastRun[check]).MatchString(out) {
+				t.Errorf("the table does not say that %s has passed on %s:\n%s", check, lastRun[check], out)
 			}
 		}
 	}
@@ -102,7 +104,7 @@ func TestRelease_RepeatsLittleForCommentsAndPages(t *testing.T) {
 	r.extend("raftactor/a.go", "// a comment")
 	r.extend(".ci/release", "# a comment")
 	r.commit("README.md", "docs/benchmarks.md", "raftactor/DESIGN.md")
-	if ran := startedRows(r.release("")); strings.Join(ran, " ") != "lint packages pages program" {
+	if ran := startedChecks(r.release("")); strings.Join(ran, " ") != "lint packages pages program" {
 		t.Errorf("%v have run", ran)
 	}
 	for file, code := range map[string]string{"raftactor/a.go": "//go:embed a", ".ci/lib": "true"} {
@@ -114,12 +116,12 @@ func TestRelease_RepeatsLittleForCommentsAndPages(t *testing.T) {
 func TestRelease_GoesOnAfterAKill(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
-	rows := []string{"overload", "costs", "simulator"}
+	checks := []string{"overload", "costs", "simulator"}
 	r.env = append(r.env, "KILLING=go run ./integration/bench *")
-	r.release("no command", rows...)
+	r.release("no command", checks...)
 	r.env = append(r.env, "KILLING=")
-	out := r.release("", rows...)
-	if !slices.Equal(startedRows(out), []string{"costs", "simulator"}) || strings.Contains(out, "failure") {
+	out := r.release("", checks...)
+	if !slices.Equal(startedChecks(out), []string{"costs", "simulator"}) || strings.Contains(out, "failure") {
 		t.Errorf("the second call:\n%s", out)
 	}
 }

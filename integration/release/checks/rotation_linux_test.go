@@ -11,7 +11,7 @@ import (
 	"troupe/integration/internal/injected"
 )
 
-func TestRelease_HasEachPlantedMistakeInOneQuarter(t *testing.T) {
+func TestRelease_HasEachInjectedBugInOneQuarter(t *testing.T) {
 	t.Parallel()
 	r := newRepository(t)
 	runs := map[string]int{}
@@ -37,21 +37,21 @@ func TestRelease_RotatesOutOnlyWhatIsUnchangedSinceTheLastRelease(t *testing.T) 
 	t.Parallel()
 	r := newRepository(t)
 	r.commit("integration/internal/history/check.go", "cmd/packaging/debian/postinst")
-	for row, file := range map[string]string{
+	for check, file := range map[string]string{
 		"planted":     "integration/internal/history/check.go",
 		"sim-planted": "cmd/internal/clustersim/invariants_test.go",
 		"reproduce":   "cmd/packaging/debian/postinst",
 	} {
-		rotated := regexp.MustCompile("== " + row + " .*rotated out: ")
+		rotated := regexp.MustCompile("== " + check + " .*rotated out: ")
 		r.recordRelease()
-		r.write("cmd/packaging/chart/troupe/Chart.yaml", "version: "+row)
+		r.write("cmd/packaging/chart/troupe/Chart.yaml", "version: "+check)
 		r.commit()
-		if out := r.release("", row); !rotated.MatchString(out) {
-			t.Errorf("%s has run in full:\n%s", row, out)
+		if out := r.release("", check); !rotated.MatchString(out) {
+			t.Errorf("%s has run in full:\n%s", check, out)
 		}
 		r.extend(file, "var changed bool")
-		out := r.release("", row)
-		contains(t, out, "== "+row+" passed")
+		out := r.release("", check)
+		contains(t, out, "== "+check+" passed")
 		if rotated.MatchString(out) {
 			t.Errorf("after a change of %s:\n%s", file, out)
 		}

@@ -155,7 +155,7 @@ func awaitProbe(t *testing.T, s *harness.Server, url string) {
 }
 
 // All of these installers start one member, and add each further one as a learner.
-func TestInstallers_SettingsFoundAndGrowACluster(t *testing.T) {
+func TestInstallers_SettingsBootstrapAndGrowACluster(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	for name, i := range installers {

@@ -17,14 +17,14 @@ import (
 	"troupe/integration/harness"
 )
 
-// startArchiving returns a member whose continuous backup holds a put with a lease, another put and a deletion.
-func startArchiving(t *testing.T) (m *clustertest.Member, url string) {
+// startBackingUp returns a member whose continuous backup holds a put with a lease, another put and a deletion.
+func startBackingUp(t *testing.T) (m *clustertest.Member, url string) {
 	url = filepath.Join(t.TempDir(), "archive")
 	args := []string{"--backup-url", url, "--backup-flush-interval=100ms"}
 	m = startCluster(t, 1, clustertest.Options{Args: args}).Members[0]
 	o := &jsonOutput{t: t, endpoint: m.URL}
 	await := func(command string, args ...string) {
-		harness.Eventually(t, patience, command, func() error {
+		harness.Eventually(t, waitTimeout, command, func() error {
 			if _, out := o.try(command, append(args, "--url", url)...); out.Code != 0 {
 				return fmt.Errorf("%+v", out)
 			}
@@ -32,7 +32,7 @@ func startArchiving(t *testing.T) (m *clustertest.Member, url string) {
 		})
 	}
 	await("backup verify") // the base precedes the writes
-	client, ctx := m.Client(t), harness.Context(t, patience)
+	client, ctx := m.Client(t), harness.Context(t, waitTimeout)
 	lease, err := client.Grant(ctx, 3600)
 	must(t, err)
 	_, errLeased := client.Put(ctx, "a/leased", "value", clientv3.WithLease(lease.ID))
@@ -46,8 +46,8 @@ func startArchiving(t *testing.T) (m *clustertest.Member, url string) {
 func TestContinuousBackup_KeepsItsMetricsAndJSONFields(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	m, url := startArchiving(t)
-	harness.Eventually(t, patience, "the released metrics", func() error {
+	m, url := startBackingUp(t)
+	harness.Eventually(t, waitTimeout, "the released metrics", func() error {
 		found := slices.DeleteFunc(metrics(t, m.Server), func(line string) bool { return !isOfBackup(line) })
 		return errors.Join(requireLines(found, "archive"), compare(t, "backup-metrics.txt", found))
 	})
@@ -63,7 +63,7 @@ func TestContinuousBackup_KeepsItsMetricsAndJSONFields(t *testing.T) {
 	must(t, os.WriteFile(exported, o.run(0, "backup export", "a/", "--url", url), 0o600))
 	o.run(0, "backup import", exported, "--overwrite")
 	o.run(0, "backup base")
-	harness.Eventually(t, patience, "the released JSON fields", func() error {
+	harness.Eventually(t, waitTimeout, "the released JSON fields", func() error {
 		pages, err := pageFields(t, map[string]string{"/debug/cluster": m.URL, "/backup/status": m.URL,
 			"/troupe/status": m.PeerURL})
 		pages = slices.DeleteFunc(pages, func(line string) bool { return !isOfBackup(line) })

@@ -19,7 +19,7 @@ import (
 
 var write = flag.Bool("promises.write", false, "add to the baselines what TROUPE_TEST_BINARY serves")
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 func must(t *testing.T, err error) {
 	t.Helper()

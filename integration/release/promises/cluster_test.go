@@ -56,7 +56,7 @@ func TestClusterJSONFields_KeepNamesAndTypes(t *testing.T) {
 	pages := map[string]string{"/debug": leader.URL, "/debug/cluster": leader.URL, "/debug/actors": leader.URL,
 		"/members": leader.PeerURL, "/raft/probing": leader.PeerURL, "/troupe/status": leader.PeerURL,
 		"/troupe/learner": learner.PeerURL}
-	harness.Eventually(t, patience, "the released JSON fields", func() error {
+	harness.Eventually(t, waitTimeout, "the released JSON fields", func() error {
 		found, err := pageFields(t, pages)
 		if err != nil {
 			return err
@@ -86,7 +86,7 @@ func TestClusterMetrics_KeepNamesTypesAndLabels(t *testing.T) {
 	must(t, first.Certs.SetLeaf(ca.Issue(testpki.Local("member"))))
 	failHandshake(t, first)
 	c.EnableAuth(t)
-	harness.Eventually(t, patience, "the released metrics", func() error {
+	harness.Eventually(t, waitTimeout, "the released metrics", func() error {
 		found := metrics(t, first.Server)
 		return errors.Join(compare(t, "cluster-metrics.txt", found),
 			requireLines(found, "automatic_member_changes", "tls_reloads", "tls_rejected"))

@@ -21,7 +21,7 @@ import (
 // decode, so that no call blocks or changes anything.
 func TestMethods_AreStillServed(t *testing.T) {
 	t.Parallel()
-	conn, ctx := start(t).Conn(t), harness.Context(t, patience)
+	conn, ctx := start(t).Conn(t), harness.Context(t, waitTimeout)
 	truncated := &emptypb.Empty{}
 	truncated.ProtoReflect().SetUnknown([]byte{0xff})
 	var found []string

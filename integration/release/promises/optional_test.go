@@ -25,17 +25,17 @@ func TestAuto_KeepsItsMetricsAndJSONFields(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	m := startCluster(t, 1, clustertest.Options{Args: []string{"--initial-cluster-state=auto"}}).Members[0]
-	harness.Eventually(t, patience, "the released metrics and JSON fields", func() error {
-		request, err := http.NewRequestWithContext(harness.Context(t, patience), http.MethodPost,
+	harness.Eventually(t, waitTimeout, "the released metrics and JSON fields", func() error {
+		request, err := http.NewRequestWithContext(harness.Context(t, waitTimeout), http.MethodPost,
 			m.PeerURL+"/troupe/formation", strings.NewReader(`{"purpose":"look"}`))
 		must(t, err)
 		response, err := m.HTTPClient().Do(request)
 		must(t, err)
-		var answer json.RawMessage
-		if err := errors.Join(json.NewDecoder(response.Body).Decode(&answer), response.Body.Close()); err != nil {
+		var reply json.RawMessage
+		if err := errors.Join(json.NewDecoder(response.Body).Decode(&reply), response.Body.Close()); err != nil {
 			return err
 		}
-		found := append(fields(t, "/troupe/formation ", answer), keep(metrics(t, m.Server), "troupe_member_")...)
+		found := append(fields(t, "/troupe/formation ", reply), keep(metrics(t, m.Server), "troupe_member_")...)
 		return errors.Join(requireLines(found, ".leader", "admissions"), compare(t, "auto.txt", found))
 	})
 }
@@ -44,9 +44,9 @@ func TestPrefixQuotas_KeepTheirMetricsAndJSONFields(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	s := start(t, "--quota-prefix-bytes=a/=1MiB")
-	_, err := s.Client(t).Put(harness.Context(t, patience), "a/b", "c")
+	_, err := s.Client(t).Put(harness.Context(t, waitTimeout), "a/b", "c")
 	must(t, err)
-	harness.Eventually(t, patience, "the released metrics and JSON fields", func() error {
+	harness.Eventually(t, waitTimeout, "the released metrics and JSON fields", func() error {
 		page, err := pageFields(t, map[string]string{"/debug/keyspace": s.URL})
 		o := &jsonOutput{t: t, endpoint: s.URL}
 		o.run(0, "keyspace")

@@ -23,7 +23,7 @@ import (
 func startInUse(t *testing.T) *harness.Server {
 	t.Helper()
 	s := start(t, "--metrics=extensive")
-	c, ctx := s.Client(t), harness.Context(t, patience)
+	c, ctx := s.Client(t), harness.Context(t, waitTimeout)
 	lease, err := c.Grant(ctx, 3600)
 	must(t, err)
 	_, err = c.KeepAliveOnce(ctx, lease.ID)
@@ -44,7 +44,7 @@ func startInUse(t *testing.T) *harness.Server {
 // keepReading fills the reports of load, which cover only the last seconds.
 func keepReading(t *testing.T, s *harness.Server) (stop func()) {
 	client := s.Client(t)
-	_, err := client.Get(harness.Context(t, patience), "a/b")
+	_, err := client.Get(harness.Context(t, waitTimeout), "a/b")
 	must(t, err)
 	ctx, stop := context.WithCancel(t.Context())
 	go func() {
@@ -61,7 +61,7 @@ func TestJSONFields_KeepNamesAndTypes(t *testing.T) {
 	defer keepReading(t, s)()
 	pages := map[string]string{"/debug/actors": s.URL, "/debug/clients": s.URL, "/debug/keyspace": s.URL,
 		"/health": s.URL, "/version": s.URL, "/members": s.PeerURL}
-	harness.Eventually(t, patience, "the released JSON fields", func() error {
+	harness.Eventually(t, waitTimeout, "the released JSON fields", func() error {
 		found, err := pageFields(t, pages)
 		if err != nil {
 			return err
@@ -126,13 +126,13 @@ var (
 func TestMetrics_KeepNamesTypesAndLabels(t *testing.T) {
 	t.Parallel()
 	s := startInUse(t)
-	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, patience),
+	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, waitTimeout),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: pb.AlarmType_NOSPACE})
 	must(t, err)
-	if _, err := s.Client(t).MemberPromote(harness.Context(t, patience), 1); err == nil {
+	if _, err := s.Client(t).MemberPromote(harness.Context(t, waitTimeout), 1); err == nil {
 		t.Fatal("promoted a member that does not exist")
 	}
-	harness.Eventually(t, patience, "the released metrics", func() error {
+	harness.Eventually(t, waitTimeout, "the released metrics", func() error {
 		return compare(t, "metrics.txt", metrics(t, s))
 	})
 }

@@ -28,7 +28,7 @@ func TestRoutes_KeepTheirStatus(t *testing.T) {
 		if method == http.MethodGet {
 			body = ""
 		}
-		request, err := http.NewRequestWithContext(harness.Context(t, patience), method, ports[port]+path,
+		request, err := http.NewRequestWithContext(harness.Context(t, waitTimeout), method, ports[port]+path,
 			strings.NewReader(body))
 		must(t, err)
 		request.Close = true

@@ -136,7 +136,7 @@ func TestTroupectlJSON_KeepsFieldNamesAndTypes(t *testing.T) {
 }
 
 func (o *jsonOutput) keys(m *clustertest.Member) {
-	client, ctx := m.Client(o.t), harness.Context(o.t, patience)
+	client, ctx := m.Client(o.t), harness.Context(o.t, waitTimeout)
 	lease, err := client.Grant(ctx, 3600)
 	must(o.t, err)
 	for _, key := range []string{"a/b", "a/c"} {
@@ -191,7 +191,7 @@ func (o *jsonOutput) members(c *clustertest.Cluster) {
 		o.run(0, "member add"+format, "new", "--learner", "--peer-urls=http://"+harness.FreeAddress(o.t))
 		o.run(0, "member list"+format)
 		o.run(1, "doctor", "--sample=100ms") // a member that never started is a finding, and skips checks
-		list, err := c.Members[0].Client(o.t).MemberList(harness.Context(o.t, patience))
+		list, err := c.Members[0].Client(o.t).MemberList(harness.Context(o.t, waitTimeout))
 		must(o.t, err)
 		for _, m := range list.Members {
 			if m.IsLearner {
@@ -203,7 +203,7 @@ func (o *jsonOutput) members(c *clustertest.Cluster) {
 	}
 	learner := c.AddLearner(o.t, harness.Troupe)
 	o.run(0, "status", "--endpoints", learner.URL)
-	harness.Eventually(o.t, patience, "promote the learner", func() error {
+	harness.Eventually(o.t, waitTimeout, "promote the learner", func() error {
 		if _, out := o.try("member promote", fmt.Sprintf("%x", learner.ID)); out.Code != 0 {
 			return fmt.Errorf("%+v", out)
 		}

@@ -21,10 +21,10 @@ import (
 
 // A release with --initial-cluster-state=auto has KIND.zip and KIND.txt for each of these kinds.
 const (
-	foundedKind  = "auto-founded"
-	restoredKind = "auto-restored"
-	foundingKind = "auto-founding"
-	vacancyKind  = "vacancy"
+	bootstrappedKind       = "auto-founded"
+	restoredKind           = "auto-restored"
+	bootstrapKind          = "auto-founding"
+	pendingReplacementKind = "vacancy"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -73,18 +73,18 @@ func wipeAndHeal(t *testing.T, c *clustertest.Cluster, m *clustertest.Member) {
 	}
 }
 
-// history has the fields of a report that come from the archive's keys, runs, origins and owner.
-type history struct {
+// timelineFields has the fields of a report that come from the archive's keys, runs, origins and owner.
+type timelineFields struct {
 	Owner  string
 	Chains []struct{ Chain, Origin, Encryption string }
 	Latest struct {
 		Chain  string
-		Moment moment
+		Moment restorePoint
 	}
 }
 
 // awaitLatest waits until the archive verifies, and its latest moment is the present one of the running cluster.
-func (c *continuous) awaitLatest(t *testing.T) (h history) {
+func (c *continuous) awaitLatest(t *testing.T) (h timelineFields) {
 	t.Helper()
 	cluster, want := fmt.Sprintf("%x-", c.Members[0].Status(t).Header.ClusterId), revision(t, c.Members[0])
 	harness.Eventually(t, clustertest.Timeout, "the archive is complete", func() error {
@@ -92,7 +92,8 @@ func (c *continuous) awaitLatest(t *testing.T) (h history) {
 		if err != nil {
 			return err
 		}
-		if h = decode[history](t, text); !strings.HasPrefix(h.Latest.Chain, cluster) || h.Latest.Moment.Revision < want {
+		if h = decode[timelineFields](t, text); !strings.HasPrefix(h.Latest.Chain, cluster) ||
+			h.Latest.Moment.Revision < want {
 			return fmt.Errorf("got %s, want revision %d in a chain %s", text, want, cluster)
 		}
 		return nil
@@ -106,16 +107,16 @@ func decode[T any](t *testing.T, text string) (value T) {
 	return value
 }
 
-func TestAuto_OpensWholeHealsAndContinuesItsArchive(t *testing.T) {
+func TestAuto_OpensWholeHealsAndContinuesItsBackup(t *testing.T) {
 	harness.Slow(t)
-	forEachFixture(t, []string{foundedKind, restoredKind}, func(t *testing.T, _, root, listing string) {
+	forEachFixture(t, []string{bootstrappedKind, restoredKind}, func(t *testing.T, _, root, listing string) {
 		c := newAuto(t, root, harness.TroupeCtlPath(t))
 		stored, err := os.ReadFile(filepath.Join(root, listFile))
 		must(t, err)
 		listed, err := c.backup(t, "list")
 		must(t, err)
-		before := decode[history](t, string(stored))
-		if !reflect.DeepEqual(decode[history](t, listed), before) ||
+		before := decode[timelineFields](t, string(stored))
+		if !reflect.DeepEqual(decode[timelineFields](t, listed), before) ||
 			!reflect.DeepEqual(decode[report](t, listed), decode[report](t, string(stored))) {
 			t.Errorf("the list is %s, and was %s", listed, stored)
 		}
@@ -136,9 +137,9 @@ func TestAuto_OpensWholeHealsAndContinuesItsArchive(t *testing.T) {
 	})
 }
 
-func TestAuto_RestoresTheLatestMomentAfterLosingAllData(t *testing.T) {
+func TestAuto_RestoresTheLatestRestorePointAfterLosingAllData(t *testing.T) {
 	harness.Slow(t)
-	forEachFixture(t, []string{foundedKind, restoredKind}, func(t *testing.T, _, root, listing string) {
+	forEachFixture(t, []string{bootstrappedKind, restoredKind}, func(t *testing.T, _, root, listing string) {
 		c := newAuto(t, root, harness.TroupeCtlPath(t))
 		c.loseAllAndRestore(t)
 		want, err := os.ReadFile(listing)
@@ -171,9 +172,9 @@ func keysAndLeases(listing string) string {
 }
 
 // m1 has founded the cluster with the IDs that the others have only in member/founder-id. It needs them for a quorum.
-func TestAuto_CompletesAnInterruptedFounding(t *testing.T) {
+func TestAuto_CompletesAnInterruptedBootstrap(t *testing.T) {
 	harness.Slow(t)
-	forEachFixture(t, []string{foundingKind}, func(t *testing.T, _, root, listing string) {
+	forEachFixture(t, []string{bootstrapKind}, func(t *testing.T, _, root, listing string) {
 		c := newCluster(t, root)
 		setArgs(c, c.Members, autoArgs()...)
 		c.Start(t)
@@ -184,9 +185,9 @@ func TestAuto_CompletesAnInterruptedFounding(t *testing.T) {
 }
 
 // The removal precedes the voters' last snapshots, so only the key troupeVacancy tells them of it.
-func TestVacancy_IsFilledByTheStandby(t *testing.T) {
+func TestPendingReplacement_IsFilledByTheStandby(t *testing.T) {
 	harness.Slow(t)
-	forEachFixture(t, []string{vacancyKind}, func(t *testing.T, _, root, listing string) {
+	forEachFixture(t, []string{pendingReplacementKind}, func(t *testing.T, _, root, listing string) {
 		c := newCluster(t, root)
 		setArgs(c, c.Members[2:], "--learner-role=standby")
 		c.Start(t)

@@ -28,16 +28,16 @@ const (
 // forEachRelease runs test in parallel for each folder that holds a cluster. The archive is unpacked in root.
 func forEachRelease(t *testing.T, test func(t *testing.T, release, root string)) {
 	t.Parallel()
-	archives, err := filepath.Glob(filepath.Join("testdata", "*", clusterArchive))
-	if len(archives) == 0 {
+	backups, err := filepath.Glob(filepath.Join("testdata", "*", clusterArchive))
+	if len(backups) == 0 {
 		t.Fatalf("no cluster in testdata (error: %v)", err)
 	}
-	for _, archive := range archives {
-		release := filepath.Dir(archive)
+	for _, backup := range backups {
+		release := filepath.Dir(backup)
 		t.Run(filepath.Base(release), func(t *testing.T) {
 			t.Parallel()
 			root := t.TempDir()
-			unpack(t, archive, root)
+			unpack(t, backup, root)
 			test(t, release, root)
 		})
 	}

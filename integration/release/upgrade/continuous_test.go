@@ -51,11 +51,11 @@ func newContinuous(t *testing.T, root, kind, program string) *continuous {
 
 // start starts the members with continuous backup.
 func (c *continuous) start(t *testing.T, args ...string) {
-	setArgs(c.Cluster, c.Members, append(args, c.archiveArgs(t)...)...)
+	setArgs(c.Cluster, c.Members, append(args, c.backupArgs(t)...)...)
 	c.Start(t)
 }
 
-func (c *continuous) archiveArgs(t *testing.T) []string {
+func (c *continuous) backupArgs(t *testing.T) []string {
 	args := []string{"--backup-url", filepath.Join(c.root, storeDir), "--backup-flush-interval=100ms",
 		"--backup-retention=0"} // the fixture gets older every day
 	if c.encrypted {
@@ -88,14 +88,14 @@ type report struct {
 		Encrypted                   bool
 		Faults                      []string
 		Spans                       []struct {
-			From, To moment
-			Bases    []moment
+			From, To restorePoint
+			Bases    []restorePoint
 		}
 	}
 	BasesCompared int `json:"bases_compared"`
 }
 
-type moment struct {
+type restorePoint struct {
 	Index, Revision int64
 	Time            string
 }
@@ -119,11 +119,11 @@ func (c *continuous) awaitSpan(t *testing.T, revision int64, bases int) (r repor
 }
 
 // restore starts a new member from a moment of the archive.
-func (c *continuous) restore(t *testing.T, auth bool, moment ...string) *clustertest.Member {
+func (c *continuous) restore(t *testing.T, auth bool, restorePoint ...string) *clustertest.Member {
 	restored := clustertest.New(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	m := restored.Members[0]
 	_, err := c.backup(t, append([]string{"restore", "--data-dir", m.Dir, "--name", m.Name, "--bump-revision=0",
-		"--initial-cluster", restored.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL}, moment...)...)
+		"--initial-cluster", restored.InitialCluster(), "--initial-advertise-peer-urls", m.PeerURL}, restorePoint...)...)
 	must(t, err)
 	if auth {
 		restored.ActAsRoot()
@@ -155,8 +155,8 @@ func (c *continuous) requireObjects(t *testing.T, before map[string]string) {
 	}
 }
 
-// forEachArchive runs test in parallel for each stored archive. The listing is what its member served at the end.
-func forEachArchive(t *testing.T, test func(t *testing.T, c *continuous, listing string)) {
+// forEachBackup runs test in parallel for each stored archive. The listing is what its member served at the end.
+func forEachBackup(t *testing.T, test func(t *testing.T, c *continuous, listing string)) {
 	forEachFixture(t, []string{plainKind, encryptedKind}, func(t *testing.T, kind, root, listing string) {
 		test(t, newContinuous(t, root, kind, harness.TroupeCtlPath(t)), listing)
 	})
@@ -183,7 +183,7 @@ func forEachFixture(t *testing.T, kinds []string, test func(t *testing.T, kind, 
 
 func TestContinuousBackup_ListsVerifiesAndRestoresExactly(t *testing.T) {
 	harness.Slow(t)
-	forEachArchive(t, func(t *testing.T, c *continuous, listing string) {
+	forEachBackup(t, func(t *testing.T, c *continuous, listing string) {
 		var want, got report
 		stored, err := os.ReadFile(filepath.Join(c.root, listFile))
 		must(t, err)
@@ -211,7 +211,7 @@ func TestContinuousBackup_ListsVerifiesAndRestoresExactly(t *testing.T) {
 
 func TestContinuousBackup_ItsMemberContinuesTheChain(t *testing.T) {
 	harness.Slow(t)
-	forEachArchive(t, func(t *testing.T, c *continuous, listing string) {
+	forEachBackup(t, func(t *testing.T, c *continuous, listing string) {
 		m, before := c.Members[0], c.objects(t)
 		chainsFile := filepath.Join(m.Dir, "member", "backup-chains")
 		chains, err := os.ReadFile(chainsFile)

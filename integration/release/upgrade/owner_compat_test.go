@@ -14,14 +14,14 @@ import (
 )
 
 // The cluster loses all data when one member of three is upgraded.
-func TestRollingUpgrade_RestoresMidwayAndGoesOnArchiving(t *testing.T) {
+func TestRollingUpgrade_RestoresMidwayAndGoesOnBackingUp(t *testing.T) {
 	t.Parallel()
 	harness.RequireLastRelease(t)
 	_, err := harness.BinaryPath(harness.Troupe) // or it would be built while a member is down
 	must(t, err)
 	c := &continuous{root: t.TempDir(), program: harness.TroupeCtlPath(t)}
 	c.Cluster = clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(3, harness.LastRelease),
-		Args: autoArgs(c.archiveArgs(t)...)})
+		Args: autoArgs(c.backupArgs(t)...)})
 	write := func(key string) {
 		clustertest.Retry(t, "put "+key, func(ctx context.Context) error {
 			_, err := c.Members[0].API.Put(ctx, &pb.PutRequest{Key: []byte(key)})

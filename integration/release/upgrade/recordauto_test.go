@@ -30,7 +30,7 @@ func writeAuto(t *testing.T, release string) {
 	writeKeys(t, m, 1)
 	wipeAndHeal(t, c.Cluster, c.Members[2])
 	writeKeys(t, m, 2)
-	store(foundedKind)
+	store(bootstrappedKind)
 
 	c.loseAllAndRestore(t)
 	writeKeys(t, m, 3)
@@ -41,8 +41,8 @@ func writeAuto(t *testing.T, release string) {
 	store(restoredKind)
 }
 
-// writeFounding stores the moment at which m1 has created its WAL, and the others have not heard of it.
-func writeFounding(t *testing.T, release string) {
+// writeBootstrap stores the moment at which m1 has created its WAL, and the others have not heard of it.
+func writeBootstrap(t *testing.T, release string) {
 	root, image := t.TempDir(), t.TempDir()
 	c := newCluster(t, root)
 	setArgs(c, c.Members, autoArgs()...)
@@ -65,14 +65,15 @@ func writeFounding(t *testing.T, release string) {
 			t.Fatalf("%s was killed too late; record again", m)
 		}
 	}
-	pack(t, image, filepath.Join(release, foundingKind+".zip"))
+	pack(t, image, filepath.Join(release, bootstrapKind+".zip"))
 	c.Start(t)
-	must(t, os.WriteFile(filepath.Join(release, foundingKind+".txt"), []byte(clusterContents(t, c.Members[0])), 0o644))
+	must(t, os.WriteFile(filepath.Join(release, bootstrapKind+".txt"), []byte(clusterContents(t, c.Members[0])), 0o644))
 	stop(t, c)
 }
 
-// writeVacancy stores the voters m1 and m2 after they have removed the dead m4, and before they promote the standby m3.
-func writeVacancy(t *testing.T, release string) {
+// writePendingReplacement stores the voters m1 and m2 after they have removed the dead m4, and before they promote the
+// standby m3.
+func writePendingReplacement(t *testing.T, release string) {
 	root := t.TempDir()
 	c := newCluster(t, root)
 	leader, standby, dead := c.Members[0], c.Members[2], c.NewMember(t, harness.Troupe)
@@ -93,7 +94,7 @@ func writeVacancy(t *testing.T, release string) {
 	leader.Start(t)
 	writeKeys(t, leader, 1)
 	c.Converge(t)
-	must(t, os.WriteFile(filepath.Join(release, vacancyKind+".txt"), []byte(contents(t, leader)), 0o644))
+	must(t, os.WriteFile(filepath.Join(release, pendingReplacementKind+".txt"), []byte(contents(t, leader)), 0o644))
 	stop(t, c)
 	for _, m := range c.Others(standby, dead) {
 		db, err := bbolt.Open(filepath.Join(m.Dir, "member/snap/db"), 0o600, &bbolt.Options{ReadOnly: true})
@@ -107,5 +108,5 @@ func writeVacancy(t *testing.T, release string) {
 		must(t, db.Close())
 	}
 	must(t, os.RemoveAll(dead.Dir))
-	pack(t, root, filepath.Join(release, vacancyKind+".zip"))
+	pack(t, root, filepath.Join(release, pendingReplacementKind+".zip"))
 }

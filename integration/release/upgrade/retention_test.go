@@ -61,7 +61,7 @@ func TestRetention_StoredAgesCount(t *testing.T) {
 }
 
 // The fixture's member had --backup-retention=0. Without that flag, only the archive tells it to keep everything.
-func TestRetention_OfTheArchiveOutlivesItsFlag(t *testing.T) {
+func TestRetention_OfTheBackupOutlivesItsFlag(t *testing.T) {
 	harness.Slow(t)
 	forEachFixture(t, []string{expiryKind}, func(t *testing.T, _, root, _ string) {
 		c := newContinuous(t, root, plainKind, harness.TroupeCtlPath(t))

@@ -19,7 +19,7 @@ func TestLastRelease_Builds(t *testing.T) {
 
 // The cluster is upgraded under load. Whenever a member is wiped, the other two run the same version. So the leader's
 // version is known, whoever leads.
-func TestRollingUpgrade_HealsAndArchivesAcrossVersions(t *testing.T) {
+func TestRollingUpgrade_HealsAndBacksUpAcrossVersions(t *testing.T) {
 	t.Parallel()
 	harness.RequireLastRelease(t)
 	_, err := harness.BinaryPath(harness.Troupe) // or it would be built while a member is down
@@ -27,7 +27,7 @@ func TestRollingUpgrade_HealsAndArchivesAcrossVersions(t *testing.T) {
 	c := &continuous{root: t.TempDir(), program: harness.TroupeCtlPath(t)}
 	c.Cluster = clustertest.Start(t, clustertest.Options{
 		Kinds: clustertest.Of(3, harness.LastRelease), SoundFiles: true,
-		Args: append(autoArgs(c.archiveArgs(t)...), "--snapshot-count=20", "--snapshot-catchup-entries=10"),
+		Args: append(autoArgs(c.backupArgs(t)...), "--snapshot-count=20", "--snapshot-catchup-entries=10"),
 	})
 	m1, m2, m3 := c.Members[0], c.Members[1], c.Members[2]
 	c.awaitSpan(t, 0, 1)

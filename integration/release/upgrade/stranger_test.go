@@ -40,10 +40,10 @@ func writeStranger(t *testing.T, release string) {
 
 func requireExitAsStranger(t *testing.T, m *clustertest.Member) {
 	t.Helper()
-	const otherHistory = 78
+	const otherTimeline = 78
 	m.Launch(t)
-	if code := m.ExitCode(t); code != otherHistory {
-		t.Fatalf("%s has exited with %d, want %d", m, code, otherHistory)
+	if code := m.ExitCode(t); code != otherTimeline {
+		t.Fatalf("%s has exited with %d, want %d", m, code, otherTimeline)
 	}
 }
 

@@ -35,7 +35,7 @@ func TestTransfer_StillKeepsTheDismissedClusterFromWriting(t *testing.T) {
 		m, before := c.Members[0], c.objects(t)
 		listed, err := c.backup(t, "list")
 		must(t, err)
-		if owner := decode[history](t, listed).Owner; owner != nextOwner {
+		if owner := decode[timelineFields](t, listed).Owner; owner != nextOwner {
 			t.Errorf("the owner is %q, want %s", owner, nextOwner)
 		}
 		c.start(t)

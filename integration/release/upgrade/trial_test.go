@@ -59,12 +59,12 @@ func writeTrial(t *testing.T, release string) {
 	m.Kill(t)
 	original.Terminate(t)
 	must(t, os.RemoveAll(original.Dir))
-	renameArchive(t, m, waitFile, root, trialKind)
+	renameBackup(t, m, waitFile, root, trialKind)
 	pack(t, root, filepath.Join(release, trialKind+".zip"))
 }
 
-// renameArchive edits a file of the member that names the archive by its absolute path.
-func renameArchive(t *testing.T, m *clustertest.Member, file, oldRoot, newRoot string) {
+// renameBackup edits a file of the member that names the archive by its absolute path.
+func renameBackup(t *testing.T, m *clustertest.Member, file, oldRoot, newRoot string) {
 	path := filepath.Join(m.Dir, file)
 	text, err := os.ReadFile(path)
 	must(t, err)
@@ -80,12 +80,12 @@ func requireLog(t *testing.T, m *clustertest.Member, text string) {
 }
 
 // Production has long been silent, so without member/backup-wait the trial would take its archive at once.
-func TestTrial_OpensWholeAndLeavesTheArchiveAlone(t *testing.T) {
+func TestTrial_OpensWholeAndLeavesTheBackupAlone(t *testing.T) {
 	harness.Slow(t)
 	forEachFixture(t, []string{trialKind}, func(t *testing.T, _, root, listing string) {
 		c := newTrial(t, root, harness.TroupeCtlPath(t))
 		m, before := c.Members[0], c.objects(t)
-		renameArchive(t, m, waitFile, trialKind, root)
+		renameBackup(t, m, waitFile, trialKind, root)
 		c.start(t)
 		requireListing(t, listing, contents(t, m))
 		requireLog(t, m, "has written there since this one started")

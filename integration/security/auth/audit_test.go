@@ -187,7 +187,7 @@ func (f *fixture) sendSecrets(t *testing.T) []string {
 
 // logSlowRequests repeats the requests that carry a password until the rate-limited log has a line about each.
 func (f *fixture) logSlowRequests(t *testing.T) {
-	harness.Eventually(t, patience, "slow requests are logged", func() (err error) {
+	harness.Eventually(t, waitTimeout, "slow requests are logged", func() (err error) {
 		for _, name := range []string{"Auth/Authenticate", "Auth/UserAdd", "Auth/UserChangePassword"} {
 			if !f.Log().Contains(name) {
 				f.root.call(t, name, credentials("new"))

@@ -25,7 +25,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // Outcomes of a call.
 const (
@@ -92,7 +92,7 @@ func (c caller) open(t *testing.T, name, request string) stream {
 	if !found {
 		t.Fatalf("unknown method %s", name)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	t.Cleanup(cancel)
 	if c.token != "" {
 		ctx = metadata.AppendToOutgoingContext(ctx, "token", c.token)
@@ -171,7 +171,7 @@ func (c caller) expect(t *testing.T, want, name, request string) {
 // request sends an HTTP request with the token in the Authorization header.
 func (c caller) request(t *testing.T, verb, path, body string) *http.Response {
 	t.Helper()
-	request, err := http.NewRequestWithContext(harness.Context(t, patience), verb, c.server.URL+path,
+	request, err := http.NewRequestWithContext(harness.Context(t, waitTimeout), verb, c.server.URL+path,
 		strings.NewReader(expand(body)))
 	must(t, err)
 	if c.token != "" {

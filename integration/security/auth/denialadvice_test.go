@@ -68,13 +68,13 @@ var clientActions = map[string]clientAction{
 func (f *fixture) attempt(t *testing.T, user string, action clientAction) error {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: []string{f.URL}, Username: user, Password: password(user),
-		DialTimeout: patience, Logger: zap.NewNop()})
+		DialTimeout: waitTimeout, Logger: zap.NewNop()})
 	must(t, err)
 	defer client.Close()
 	session, err := concurrency.NewSession(client)
 	must(t, err)
 	defer func() { _ = session.Close() }() // the action's error is the result
-	return action(harness.Context(t, patience), session, "/jobs/"+user)
+	return action(harness.Context(t, waitTimeout), session, "/jobs/"+user)
 }
 
 // addUserWithRoles adds a user with empty roles, none of which has the user's name.

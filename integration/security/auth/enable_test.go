@@ -23,7 +23,7 @@ import (
 func (f *fixture) goClient(t *testing.T, user string) *clientv3.Client {
 	t.Helper()
 	c, err := clientv3.New(clientv3.Config{Endpoints: []string{f.URL}, Username: user, Password: password(user),
-		DialTimeout: patience, Logger: zap.NewNop()})
+		DialTimeout: waitTimeout, Logger: zap.NewNop()})
 	must(t, err)
 	t.Cleanup(func() { _ = c.Close() })
 	return c
@@ -60,7 +60,7 @@ func expectWatchError(t *testing.T, watch clientv3.WatchChan, want error) {
 func TestAuthEnable_GoClientsWithAPasswordGoOn(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
-	f, ctx := prepare(t, harness.Options{}), harness.Context(t, patience)
+	f, ctx := prepare(t, harness.Options{}), harness.Context(t, waitTimeout)
 	client := f.goClient(t, "writer")
 	watch := client.Watch(ctx, "/a/w")
 	f.expectPuts(t, watch, "/a/w")
@@ -97,7 +97,7 @@ func TestAuthEnable_AnonymousWatchesEndWithTheReason(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, checksOnce)
-	f, ctx := prepare(t, harness.Options{}), harness.Context(t, patience)
+	f, ctx := prepare(t, harness.Options{}), harness.Context(t, waitTimeout)
 	anonymous, stranger := f.goClient(t, "").Watch(ctx, "/a/w"), f.goClient(t, "stranger").Watch(ctx, "/a/w")
 	const create = `{"create_request":{"key":'/a/w'}}`
 	response := f.anonymous.request(t, http.MethodPost, "/v3/watch", create)
@@ -128,7 +128,7 @@ func TestRevocation_GoClientSeesTheDenialAndKeepsItsOtherWatches(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	harness.TroupeOnly(t, checksOnce)
-	f, ctx := start(t), harness.Context(t, patience)
+	f, ctx := start(t), harness.Context(t, waitTimeout)
 	f.addUser(t, "both", prefix("READ", "/a"), prefix("READ", "/b"))
 	client := f.goClient(t, "both")
 	kept, lost := client.Watch(ctx, "/a/w"), client.Watch(ctx, "/b/w")

@@ -123,7 +123,7 @@ func (f *fixture) authRevision(t *testing.T) uint64 {
 // awaitKeys waits until there are want keys below dir.
 func (f *fixture) awaitKeys(t *testing.T, dir string, want int64) {
 	t.Helper()
-	harness.Eventually(t, patience, "keys below "+dir, func() error {
+	harness.Eventually(t, waitTimeout, "keys below "+dir, func() error {
 		response := f.root.do(t, "KV/Range", fmt.Sprintf(`{"key":'%s/',"range_end":'%s0'}`, dir, dir))
 		if got := response.(*pb.RangeResponse).Count; got != want {
 			return fmt.Errorf("got %d, want %d", got, want)

@@ -112,7 +112,7 @@ func TestJWT_SurvivesARestartButNotAnAuthChange(t *testing.T) {
 	watch.expect(t, cancelled(oldRevision))
 	f.loginAll(t)
 	f.expectEvent(t, watch, "/a/k")
-	_, err := client.Put(harness.Context(t, patience), "/a/k", "v")
+	_, err := client.Put(harness.Context(t, waitTimeout), "/a/k", "v")
 	must(t, err)
 }
 
@@ -158,7 +158,7 @@ func TestJWT_VerifyOnly(t *testing.T) {
 		}
 		f.checkExpiry(t)
 	})
-	harness.Eventually(t, patience, "a token in use expires", func() error {
+	harness.Eventually(t, waitTimeout, "a token in use expires", func() error {
 		if _, got := brief.call(t, "KV/Range", `{"key":'/a/k'}`); got != invalidToken {
 			return fmt.Errorf("range: %s", got)
 		}
@@ -211,7 +211,7 @@ func TestJWT_EndsWithItsPassword(t *testing.T) {
 	}
 }
 
-func TestJSON_ADenialComesBeforeAGuardsSlip(t *testing.T) {
+func TestJSON_ADenialComesBeforeAGuardsOperatorError(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	f := start(t)

@@ -195,7 +195,7 @@ func TestLease_ExpiresWithAuthEnabled(t *testing.T) {
 // checkExpiry lets a lease expire that holds a key which only root may write.
 func (f *fixture) checkExpiry(t *testing.T) {
 	t.Helper()
-	harness.Eventually(t, patience, "a key is attached before its lease expires", func() error {
+	harness.Eventually(t, waitTimeout, "a key is attached before its lease expires", func() error {
 		id := f.root.do(t, "Lease/LeaseGrant", `{"TTL":1}`).(*pb.LeaseGrantResponse).ID
 		if _, got := f.root.call(t, "KV/Put", fmt.Sprintf(`{"key":'/expiring/k',"lease":"%d"}`, id)); got != ok {
 			return fmt.Errorf("put: %s", got)

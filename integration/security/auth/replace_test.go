@@ -48,7 +48,7 @@ func TestLockAndObserve_OutliveAReplacedPermission(t *testing.T) {
 	waiter := app.open(t, "Lock/Lock", `{"name":'/a/lock'}`)
 	observer := app.open(t, "Election/Observe", `{"name":'/a/lock'}`)
 	observer.expect(t, ok)
-	harness.Eventually(t, patience, "the waiter's two watches and the observer's one", func() error {
+	harness.Eventually(t, waitTimeout, "the waiter's two watches and the observer's one", func() error {
 		if _, page := f.Page(t, "/metrics"); !strings.Contains(page, "\netcd_debugging_mvcc_watcher_total 3\n") {
 			return errors.New("they are not all running")
 		}
@@ -67,7 +67,7 @@ func TestWatch_OfARecreatedUserNeedsANewLogin(t *testing.T) {
 	harness.TroupeOnly(t, checksOnce)
 	f := start(t)
 	withToken := f.newUser(t, "app", prefix("READ", "/a")).watch(t, "/a/k")
-	withPassword := f.goClient(t, "app").Watch(harness.Context(t, patience), "/a/k")
+	withPassword := f.goClient(t, "app").Watch(harness.Context(t, waitTimeout), "/a/k")
 	f.root.do(t, "Auth/UserDelete", `{"name":"app"}`)
 	missed := f.root.do(t, "KV/Put", `{"key":'/a/k'}`).(*pb.PutResponse).Header.Revision
 	f.root.do(t, "Auth/UserAdd", credentials("app"))

@@ -29,7 +29,7 @@ func (c caller) expectAccess(t *testing.T, want string) {
 // writerClient returns etcd's client, which logs in again when its token is rejected.
 func (f *fixture) writerClient(t *testing.T) *clientv3.Client {
 	t.Helper()
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{f.URL}, DialTimeout: patience, Logger: zap.NewNop(),
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{f.URL}, DialTimeout: waitTimeout, Logger: zap.NewNop(),
 		Username: "writer", Password: password("writer")})
 	must(t, err)
 	t.Cleanup(func() { _ = client.Close() })
@@ -57,7 +57,7 @@ func TestSimpleToken_IsValidUntilCredentialsChange(t *testing.T) {
 	f.root.do(t, "Auth/UserAdd", credentials("writer"))
 	f.root.do(t, "Auth/UserGrantRole", `{"user":"writer","role":"writer"}`)
 	f.writer.expectAccess(t, invalidToken)
-	if r := <-client.Watch(harness.Context(t, patience), "/a/k", clientv3.WithRev(1)); len(r.Events) == 0 {
+	if r := <-client.Watch(harness.Context(t, waitTimeout), "/a/k", clientv3.WithRev(1)); len(r.Events) == 0 {
 		t.Errorf("the client of a re-added user cannot watch: %v", r.Err())
 	}
 
@@ -77,7 +77,7 @@ func TestSimpleToken_ExpiryRefusesOnlyNewWatches(t *testing.T) {
 	f := prepare(t, harness.Options{Args: []string{"--auth-token-ttl=1"}}).enable(t)
 	client := f.writerClient(t)
 	var s stream
-	harness.Eventually(t, patience, "a watch is created before its token expires", func() error {
+	harness.Eventually(t, waitTimeout, "a watch is created before its token expires", func() error {
 		f.reader = f.login(t, "reader")
 		s = f.reader.open(t, "Watch/Watch", createWatch(1, "/a/k"))
 		if _, got := s.receive(t); got != ok {
@@ -85,7 +85,7 @@ func TestSimpleToken_ExpiryRefusesOnlyNewWatches(t *testing.T) {
 		}
 		return nil
 	})
-	harness.Eventually(t, patience, "the token expires", func() error {
+	harness.Eventually(t, waitTimeout, "the token expires", func() error {
 		<-time.After(2200 * time.Millisecond) // each use extends it
 		if _, got := f.reader.call(t, "KV/Range", `{"key":'/a/k'}`); got != invalidToken {
 			return fmt.Errorf("range: %s", got)
@@ -94,7 +94,7 @@ func TestSimpleToken_ExpiryRefusesOnlyNewWatches(t *testing.T) {
 	})
 	s.send(t, createWatch(2, "/a/k"))
 	s.expect(t, cancelled(invalidToken))
-	_, err := client.Put(harness.Context(t, patience), "/a/k", "v")
+	_, err := client.Put(harness.Context(t, waitTimeout), "/a/k", "v")
 	must(t, err)
 	if r := s.expect(t, ok).(*pb.WatchResponse); len(r.Events) != 1 {
 		t.Errorf("got %v, want an event of the running watch", r)
@@ -180,7 +180,7 @@ func TestLoginFlood_WaitsWhileRequestsAreServed(t *testing.T) {
 	f := start(t)
 	// A well-formed bcrypt hash of cost 12 that matches no password.
 	f.root.do(t, "Auth/UserAdd", `{"name":"slow","hashedPassword":'$2a$12$`+strings.Repeat(".", 53)+`'}`)
-	ctx, stop := context.WithTimeout(t.Context(), patience)
+	ctx, stop := context.WithTimeout(t.Context(), waitTimeout)
 	var flood sync.WaitGroup
 	defer flood.Wait()
 	defer stop()
@@ -191,7 +191,7 @@ func TestLoginFlood_WaitsWhileRequestsAreServed(t *testing.T) {
 			outcomes <- outcomeOf(err)
 		})
 	}
-	harness.Eventually(t, patience, "all logins wait or have been checked", func() error {
+	harness.Eventually(t, waitTimeout, "all logins wait or have been checked", func() error {
 		_, page := f.Page(t, "/metrics")
 		_, gauge, _ := strings.Cut(page, "\ntroupe_auth_bcrypt_pending ")
 		var pending int
@@ -209,7 +209,7 @@ func TestLoginFlood_WaitsWhileRequestsAreServed(t *testing.T) {
 		f.writer.expectAccess(t, ok)
 	}
 	stop()
-	harness.Eventually(t, patience, "logins work after the flood", func() error {
+	harness.Eventually(t, waitTimeout, "logins work after the flood", func() error {
 		if _, got := f.anonymous.call(t, "Auth/Authenticate", credentials("writer")); got != ok {
 			return fmt.Errorf("login: %s", got)
 		}

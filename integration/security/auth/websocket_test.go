@@ -13,7 +13,7 @@ import (
 
 func (c caller) watchOverWebsocket(t *testing.T, header string) string {
 	t.Helper()
-	ctx, options := harness.Context(t, patience), &websocket.DialOptions{HTTPHeader: http.Header{}}
+	ctx, options := harness.Context(t, waitTimeout), &websocket.DialOptions{HTTPHeader: http.Header{}}
 	switch {
 	case c.token == "":
 	case header == "Sec-Websocket-Protocol":

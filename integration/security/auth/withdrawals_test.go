@@ -191,7 +191,7 @@ func (l revocationList) revoke(t *testing.T, certificates ...*x509.Certificate) 
 func (f *fixture) awaitClosed(t *testing.T, list revocationList, connections int) {
 	f.TLS = list.ca.Issue(testpki.Spec{CN: "monitor", Usage: x509.ExtKeyUsageClientAuth}).ClientConfig(list.ca)
 	want := fmt.Sprintf(`troupe_tls_rejected_connections_total{port="client",rule="crl"} %d`, connections)
-	harness.Eventually(t, patience, "the connections are closed", func() error {
+	harness.Eventually(t, waitTimeout, "the connections are closed", func() error {
 		if _, page := f.anonymous.get(t, "/metrics"); !strings.Contains(page, want) {
 			return errors.New("the metrics lack " + want)
 		}
@@ -238,7 +238,7 @@ func TestWithdrawals_EndPeerStreams(t *testing.T) {
 				return err
 			})
 			read := &pb.RangeRequest{Key: []byte("secret"), Serializable: true}
-			if got, _ := outcast.API.Range(harness.Context(t, patience), read); got.GetCount() > 0 {
+			if got, _ := outcast.API.Range(harness.Context(t, waitTimeout), read); got.GetCount() > 0 {
 				t.Error("the outcast has a later write")
 			}
 		})

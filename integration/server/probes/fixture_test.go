@@ -29,14 +29,14 @@ func start(t *testing.T, kind harness.Kind, args ...string) target {
 	return target{s, free.URL}
 }
 
-// answer is what a probe got. The lines of checks are sorted, because they run in any order.
-type answer struct {
+// response is what a probe got. The lines of checks are sorted, because they run in any order.
+type response struct {
 	status             int
 	contentType, allow string
 	nosniff, body      string
 }
 
-func ask(t *testing.T, method, url string) answer {
+func ask(t *testing.T, method, url string) response {
 	t.Helper()
 	request, err := http.NewRequestWithContext(harness.Context(t, limit), method, url, nil)
 	if err != nil {
@@ -53,7 +53,7 @@ func ask(t *testing.T, method, url string) answer {
 	}
 	lines := strings.Split(ownChecks.ReplaceAllString(string(body), ""), "\n")
 	slices.Sort(lines)
-	return answer{status: r.StatusCode, contentType: r.Header.Get("Content-Type"), allow: r.Header.Get("Allow"),
+	return response{status: r.StatusCode, contentType: r.Header.Get("Content-Type"), allow: r.Header.Get("Allow"),
 		nosniff: r.Header.Get("X-Content-Type-Options"), body: strings.Join(lines, "\n")}
 }
 

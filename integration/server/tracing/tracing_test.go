@@ -29,8 +29,8 @@ import (
 )
 
 const (
-	patience  = time.Minute
-	sampleAll = "--distributed-tracing-sampling-rate=1000000"
+	waitTimeout = time.Minute
+	sampleAll   = "--distributed-tracing-sampling-rate=1000000"
 )
 
 func TestMain(m *testing.M) { harness.Main(m) }
@@ -85,7 +85,7 @@ func (c *collector) Export(_ context.Context, r *collectorpb.ExportTraceServiceR
 // take waits for a span, and removes it.
 func (c *collector) take(t *testing.T, name string) (found *tracepb.Span) {
 	t.Helper()
-	harness.Eventually(t, patience, "the span "+name, func() error {
+	harness.Eventually(t, waitTimeout, "the span "+name, func() error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		for i, span := range c.spans {
@@ -121,7 +121,7 @@ func tracedPut(t *testing.T, c *collector, s *harness.Server) *tracepb.Span {
 	exporter, err := otlptracegrpc.New(t.Context(), otlptracegrpc.WithEndpoint(c.address), otlptracegrpc.WithInsecure())
 	must(t, err)
 	provider := sdktrace.NewTracerProvider(sdktrace.WithSyncer(exporter))
-	ctx, span := provider.Tracer("client").Start(harness.Context(t, patience), "save")
+	ctx, span := provider.Tracer("client").Start(harness.Context(t, waitTimeout), "save")
 	headers := propagation.MapCarrier{}
 	propagation.TraceContext{}.Inject(ctx, headers)
 	_, err = s.Client(t).Put(metadata.NewOutgoingContext(ctx, metadata.New(headers)), "k", "v")
@@ -176,7 +176,7 @@ func TestSpan_NamesTheWALOfASlowDisk(t *testing.T) {
 	o.SlowDisk = true
 	s := harness.Start(t, o)
 	s.SetSyncDelay(200 * time.Millisecond)
-	harness.Eventually(t, patience, "a put that waits mostly for the disk", func() error {
+	harness.Eventually(t, waitTimeout, "a put that waits mostly for the disk", func() error {
 		span := tracedPut(t, c, s)
 		t.Log(span)
 		if at := valueOf(span, "troupe.waited_at").GetStringValue(); at != "raft/wal" {
@@ -191,7 +191,7 @@ func TestSpans_CoverEachKindOfCallWithoutSecrets(t *testing.T) {
 	c := startCollector(t)
 	s := harness.Start(t, tracedTo(c.address, sampleAll))
 	client := s.Client(t)
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	_, err := client.Txn(ctx).If(clientv3.Compare(clientv3.Value("k"), "=", "secret")).
 		Else(clientv3.OpPut("k", "secret")).Commit()
 	must(t, err)
@@ -231,7 +231,7 @@ func TestMember_ServesAndStopsWithoutACollector(t *testing.T) {
 			o.Env = append(o.Env, "OTEL_BSP_EXPORT_TIMEOUT=500")
 			s := harness.Start(t, o)
 			harness.Serves(t, s)
-			if !s.Log().Wait(harness.Context(t, patience), "spans were dropped") {
+			if !s.Log().Wait(harness.Context(t, waitTimeout), "spans were dropped") {
 				t.Error("the log does not tell")
 			}
 			harness.Serves(t, s)

@@ -124,7 +124,7 @@ func TestBrokenDownloadKeepsTheOldFile(t *testing.T) {
 		cmd := exec.CommandContext(harness.Context(t, timeout), program, "snapshot", "save", dir+"/backup.db",
 			"--endpoints", listener.Addr().String())
 		var stderr strings.Builder
-		cmd.Stderr, cmd.Env = &stderr, patient
+		cmd.Stderr, cmd.Env = &stderr, longTimeouts
 		must(t, cmd.Start())
 		server := grpc.NewServer()
 		member := brokenMember{end: func(ctx context.Context) error {

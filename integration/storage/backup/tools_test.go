@@ -17,8 +17,8 @@ import (
 
 const timeout = time.Minute
 
-// patient replaces troupectl's default timeouts, which are too short for a busy machine.
-var patient = []string{"ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m"}
+// longTimeouts replaces troupectl's default timeouts, which are too short for a busy machine.
+var longTimeouts = []string{"ETCDCTL_DIAL_TIMEOUT=1m", "ETCDCTL_COMMAND_TIMEOUT=1m"}
 
 // value fills several pages and is easy to find in a file.
 var value = strings.Repeat("payload ", 2000)
@@ -38,13 +38,13 @@ func equal[T comparable](t *testing.T, what string, got, want T) {
 }
 
 func troupectl(t *testing.T, args ...string) harness.Output {
-	return harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args, Env: patient})
+	return harness.Run(t, harness.Command{Program: harness.TroupeCtlPath(t), Args: args, Env: longTimeouts})
 }
 
 // shell runs a script in which troupectl is the program under test.
 func shell(t *testing.T, script string, args ...string) harness.Output {
 	return harness.Run(t, harness.Command{
-		Program: "sh", Env: append([]string{"CTL=" + harness.TroupeCtlPath(t)}, patient...),
+		Program: "sh", Env: append([]string{"CTL=" + harness.TroupeCtlPath(t)}, longTimeouts...),
 		Args: append([]string{"-ec", `troupectl() { "$CTL" "$@"; }; ` + script, "sh"}, args...),
 	})
 }

@@ -24,7 +24,7 @@ func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
 		put(t, c.Members[i%3], fmt.Sprint("key/", i%20))
 	}
 	before := observe(t, c.Members[0])
-	awaitArchived(t, c, before.revision)
+	awaitBackedUp(t, c, before.revision)
 	destroy(t, c)
 	old := b.unbrokenChains(t, 1)[0]
 
@@ -37,7 +37,7 @@ func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
 	requireState(t, c.Members[1], before)
 	after := put(t, c.Members[2], "after")
 	c.AwaitSuccession(t)
-	awaitArchived(t, c, after)
+	awaitBackedUp(t, c, after)
 	destroy(t, c)
 
 	chains := b.unbrokenChains(t, 2)
@@ -51,7 +51,7 @@ func TestDisaster_RestoredClusterBeginsItsOwnSeries(t *testing.T) {
 }
 
 // The archive's owner is known by its members' flags, so the new IDs of a restore need no transfer.
-func TestDisaster_ARestoreWithNewIDsInheritsTheArchive(t *testing.T) {
+func TestDisaster_ARestoreWithNewIDsInheritsTheBackup(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	b := newBackup(t, t.TempDir())
@@ -59,7 +59,7 @@ func TestDisaster_ARestoreWithNewIDsInheritsTheArchive(t *testing.T) {
 	m := c.Members[0]
 	awaitMetric(t, c, "troupe_archive_restorable", 1)
 	before := put(t, m, "before")
-	awaitArchived(t, c, before)
+	awaitBackedUp(t, c, before)
 	destroy(t, c)
 
 	b.run(t, "restore", into(c, m)...)
@@ -69,20 +69,20 @@ func TestDisaster_ARestoreWithNewIDsInheritsTheArchive(t *testing.T) {
 		t.Errorf("revision %d follows %d", after, before)
 	}
 	c.AwaitSuccession(t)
-	awaitArchived(t, c, after)
+	awaitBackedUp(t, c, after)
 	destroy(t, c)
 	b.requireLatest(t, after)
 }
 
 // A copy on the same addresses cannot run beside its original here, so the two take turns.
-func TestDisaster_ATrialWithTheSameIDsLeavesALiveArchiveAlone(t *testing.T) {
+func TestDisaster_ATrialWithTheSameIDsLeavesALiveBackupAlone(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	b := newBackup(t, t.TempDir())
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe), Args: b.flags()})
 	m := c.Members[0]
 	awaitMetric(t, c, "troupe_archive_restorable", 1)
-	awaitArchived(t, c, put(t, m, "before"))
+	awaitBackedUp(t, c, put(t, m, "before"))
 	exchange := func(keepAs, next string) {
 		m.Kill(t)
 		must(t, os.Rename(m.Dir, m.Dir+keepAs))
@@ -106,7 +106,7 @@ func TestDisaster_ATrialWithTheSameIDsLeavesALiveArchiveAlone(t *testing.T) {
 	trialSays("which may still run")
 	exchange(".trial", ".production")
 	latest := put(t, m, "later")
-	awaitArchived(t, c, latest)
+	awaitBackedUp(t, c, latest)
 	exchange(".production", ".trial")
 	trialSays("has written there since this one started")
 	b.unbrokenChains(t, 1)

@@ -36,7 +36,7 @@ func TestLatest_AfterTheLearnerIsReplaced(t *testing.T) {
 		c.Announce(t, learner, true)
 		learner.Start(t)
 		revision = put(t, voter, learner.Name)
-		awaitArchived(t, c, revision)
+		awaitBackedUp(t, c, revision)
 		learner.Kill(t)
 		c.Remove(t, learner)
 		c.AdvanceLog(t, 20)
@@ -57,7 +57,7 @@ func TestLatest_WithoutConditionalWrites(t *testing.T) {
 	}
 	c.Members[2].Kill(t)
 	revision = put(t, c.Members[0], "two")
-	awaitArchived(t, c, revision)
+	awaitBackedUp(t, c, revision)
 	// The members find each other's chains soon after they have begun their own.
 	harness.Eventually(t, clustertest.Timeout, "the chains are one history", func() error {
 		var list struct {

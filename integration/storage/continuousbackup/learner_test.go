@@ -10,7 +10,7 @@ import (
 	"troupe/integration/harness"
 )
 
-func TestLearner_ArchivesAnEtcdCluster(t *testing.T) {
+func TestLearner_BacksUpAnEtcdCluster(t *testing.T) {
 	t.Parallel()
 	b := newBackup(t, t.TempDir())
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Etcd), Args: quick})
@@ -22,13 +22,13 @@ func TestLearner_ArchivesAnEtcdCluster(t *testing.T) {
 	learner.Args = b.flags()
 	c.Announce(t, learner, true)
 	learner.Start(t)
-	awaitArchived(t, c, l.states[1].revision)
+	awaitBackedUp(t, c, l.states[1].revision)
 	l.round(nil, l.writeAsUser)
 	l.round(nil, l.awaitExpiry)
 	for range 10 {
 		l.round(nil, nil)
 	}
-	awaitArchived(t, c, put(t, c.Members[0], "end"))
+	awaitBackedUp(t, c, put(t, c.Members[0], "end"))
 	destroy(t, c)
 
 	b.unbrokenChains(t, 1)

@@ -38,7 +38,7 @@ func TestOutage_HarmsNeitherTheMemberNorTheChain(t *testing.T) {
 		Kinds: clustertest.Of(1, harness.Troupe), Env: b.env, Args: b.flags("--log-level=debug"),
 	})
 	m := c.Members[0]
-	awaitArchived(t, c, put(t, m, "healthy"))
+	awaitBackedUp(t, c, put(t, m, "healthy"))
 	write := func(prefix string) (revision int64) {
 		for i := range 50 {
 			revision = put(t, m, fmt.Sprint(prefix, i))
@@ -81,7 +81,7 @@ func TestOutage_HarmsNeitherTheMemberNorTheChain(t *testing.T) {
 	}
 
 	fake.Set(s3test.Behavior{})
-	awaitArchived(t, c, revision)
+	awaitBackedUp(t, c, revision)
 	want := observe(t, m)
 	terminate()
 	b.unbrokenChains(t, 1)

@@ -35,8 +35,8 @@ func TestRestore_FromDirectory(t *testing.T) {
 	restoreAtRandom(t, newBackup(t, t.TempDir()), *seed)
 }
 
-// moment is a time at which the original cluster was in a known state.
-type moment struct {
+// restorePoint is a time at which the original cluster was in a known state.
+type restorePoint struct {
 	at    time.Time
 	state state
 }
@@ -47,8 +47,8 @@ func restoreAtRandom(t *testing.T, b backup, seed uint64) {
 	c := clustertest.Start(t, clustertest.Options{Args: b.flags("--backup-base-interval=2s"), Env: b.env})
 	awaitMetric(t, c, "troupe_archive_restorable", 1)
 	l := newLoad(t, c, seed)
-	moments := playScenario(l)
-	awaitArchived(t, c, put(t, l.member(), "end"))
+	points := playScenario(l)
+	awaitBackedUp(t, c, put(t, l.member(), "end"))
 	destroy(t, c)
 	b.unbrokenChains(t, 1)
 	t.Log(b.run(t, "verify"))
@@ -59,14 +59,14 @@ func restoreAtRandom(t *testing.T, b backup, seed uint64) {
 			restoreForEtcd(t, b, want, viaFile, "--users=moment", "--to-revision", fmt.Sprint(want.revision))
 		})
 	}
-	for i, m := range moments {
+	for i, m := range points {
 		t.Run(fmt.Sprintf("time of revision %d", m.state.revision), func(t *testing.T) {
 			restoreForEtcd(t, b, m.state, i%2 == 1, "--users=moment", "--to-time", m.at.Format(time.RFC3339Nano))
 		})
 	}
 }
 
-func playScenario(l *load) (moments []moment) {
+func playScenario(l *load) (points []restorePoint) {
 	t, c := l.t, l.cluster
 	var victim *clustertest.Member
 	for round := range rounds {
@@ -77,7 +77,7 @@ func playScenario(l *load) (moments []moment) {
 		case writerKilled:
 			victim = awaitMetric(t, c, "troupe_archive_writer", 1)
 			l.round(func() { victim.Kill(t); c.Leader(t) }, nil)
-			awaitArchived(t, c, l.states[round].revision) // a standby takes over
+			awaitBackedUp(t, c, l.states[round].revision) // a standby takes over
 		case leaderKilled + downRounds, writerKilled + downRounds, leaderKilled2 + downRounds:
 			l.round(func() { victim.Start(t) }, nil)
 		case authEnabled:
@@ -88,22 +88,22 @@ func playScenario(l *load) (moments []moment) {
 			l.round(nil, l.disableAuth)
 		case firstTime, secondTime:
 			l.round(nil, func() { l.awaitExpiry(); put(t, l.member(), "timed") })
-			moments = append(moments, quietMoment(l))
+			points = append(points, quietRestorePoint(l))
 		default:
 			l.round(nil, nil)
 		}
 	}
-	return moments
+	return points
 }
 
-// quietMoment returns a time after the entry of the current revision was archived, and before the next is committed.
-// No lease may be about to expire, and the last change must have raised the revision.
-func quietMoment(l *load) (m moment) {
+// quietRestorePoint returns a time after the entry of the current revision was archived, and before the next is
+// committed. No lease may be about to expire, and the last change must have raised the revision.
+func quietRestorePoint(l *load) (m restorePoint) {
 	// resolution exceeds that of the archive's times.
 	const resolution = 30 * time.Millisecond
 	clustertest.Retry(l.t, "find a quiet moment", func(context.Context) error {
 		m.state = observe(l.t, l.member())
-		awaitArchived(l.t, l.cluster, m.state.revision)
+		awaitBackedUp(l.t, l.cluster, m.state.revision)
 		m.at = time.Now()
 		time.Sleep(resolution)
 		if now := observe(l.t, l.member()).revision; now != m.state.revision {

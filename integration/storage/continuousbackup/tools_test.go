@@ -129,7 +129,7 @@ func awaitOn(t *testing.T, m *clustertest.Member, name string, least float64) {
 	})
 }
 
-func awaitArchived(t *testing.T, c *clustertest.Cluster, revision int64) {
+func awaitBackedUp(t *testing.T, c *clustertest.Cluster, revision int64) {
 	t.Helper()
 	awaitMetric(t, c, "troupe_archive_revision", float64(revision))
 }

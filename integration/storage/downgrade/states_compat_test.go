@@ -44,9 +44,9 @@ var steps = []step{
 	{action: cancel, versions: []string{""}, reaches: "3.7.0"},
 }
 
-// TestDowngrade_AnswersAndStatesAreEtcds goes through a downgrade on both servers and compares each answer and each
+// TestDowngrade_ResponsesAndStatesAreEtcds goes through a downgrade on both servers and compares each answer and each
 // state that is reached, over gRPC, on the pages, and on the port of the members.
-func TestDowngrade_AnswersAndStatesAreEtcds(t *testing.T) {
+func TestDowngrade_ResponsesAndStatesAreEtcds(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "the test compares two servers")
 	ours := harness.Start(t, harness.Options{Kind: harness.Troupe})
@@ -72,15 +72,15 @@ func TestDowngrade_AnswersAndStatesAreEtcds(t *testing.T) {
 func TestDowngrade_TakesNoFeatureAway(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "the test compares two servers")
-	var answers [2][]string
+	var responses [2][]string
 	for i, kind := range []harness.Kind{harness.Troupe, harness.Etcd} {
 		s := harness.Start(t, harness.Options{Kind: kind})
 		call(t, s, enable, "3.6")
 		reaches(t, s, "3.6.0")
-		answers[i] = features(t, s)
+		responses[i] = features(t, s)
 	}
-	if !slices.Equal(answers[0], answers[1]) {
-		t.Errorf("troupe at 3.6: %q\netcd at 3.6:   %q", answers[0], answers[1])
+	if !slices.Equal(responses[0], responses[1]) {
+		t.Errorf("troupe at 3.6: %q\netcd at 3.6:   %q", responses[0], responses[1])
 	}
 }
 

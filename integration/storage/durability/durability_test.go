@@ -68,7 +68,7 @@ func TestDurability_KillNineLosesNothingThatWasAcknowledged(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !done.enough() || verdict.Unknown == 0 {
-		t.Errorf("the load was too small to prove anything: %v", verdict.Answered)
+		t.Errorf("the load was too small to prove anything: %v", verdict.Succeeded)
 	}
 	t.Logf("%v; compacted %d, %d gaps", verdict, done.compacted, lazy.gaps)
 }

@@ -93,7 +93,7 @@ func startAll(t *testing.T, members []*harness.Server) {
 		must(t, s.Launch())
 	}
 	for _, s := range members {
-		if !s.Log().Wait(harness.Context(t, patience), harness.ReadyMessage) {
+		if !s.Log().Wait(harness.Context(t, waitTimeout), harness.ReadyMessage) {
 			t.Fatalf("%s does not serve:\n%s", s.Dir, s.Log().Ending())
 		}
 	}

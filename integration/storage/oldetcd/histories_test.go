@@ -128,7 +128,7 @@ func (c *oldCluster) begin(version, snapshotFlag string, names ...string) {
 	}
 	startAll(c.t, c.members)
 	c.noteWriter()
-	t, ctx, client := c.t, harness.Context(c.t, patience), c.members[0].Client(c.t)
+	t, ctx, client := c.t, harness.Context(c.t, waitTimeout), c.members[0].Client(c.t)
 	ok(client.UserAdd(ctx, "root", password))(t)
 	ok(client.RoleAdd(ctx, "root"))(t)
 	ok(client.UserGrantRole(ctx, "root", "root"))(t)
@@ -146,7 +146,7 @@ func (c *oldCluster) write() {
 	c.rounds++
 	t, name := c.t, fmt.Sprint("round", c.rounds)
 	c.do("writing", func(_ context.Context, client *clientv3.Client) error {
-		ctx := harness.Context(t, patience)
+		ctx := harness.Context(t, waitTimeout)
 		for i := range 40 {
 			put := ok(client.Put(ctx, fmt.Sprint("key", i%9), fmt.Sprint(name, "-", i)))(t)
 			if i == 20 {
@@ -232,7 +232,7 @@ func (c *oldCluster) upgrade(versions ...string) {
 			use(c.t, s, version)
 			startAll(c.t, []*harness.Server{s})
 		}
-		harness.Eventually(c.t, patience, "the cluster version rises", func() error {
+		harness.Eventually(c.t, waitTimeout, "the cluster version rises", func() error {
 			if _, body := c.members[0].Page(c.t, "/version"); !strings.Contains(body, `"etcdcluster":"`+version) {
 				return errors.New(body)
 			}

@@ -33,7 +33,7 @@ func TestRecord(t *testing.T) {
 			history(c)
 			fixture := filepath.Join("testdata", name+".zip")
 			c.pack(fixture)
-			c.judge(fixture)
+			c.recordExpected(fixture)
 			c.pack(fixture)
 			t.Logf("etcd 3.7: %s", c.want.Etcd37)
 		})
@@ -46,9 +46,9 @@ func use(t *testing.T, s *harness.Server, version string) {
 	s.UseKind(t, harness.Baseline)
 }
 
-// judge records what etcd 3.7 serves from a copy of the directories. The hash is always that of etcd 3.7: if it does
-// not serve the directories, it gets the backup.
-func (c *oldCluster) judge(fixture string) {
+// recordExpected records what etcd 3.7 serves from a copy of the directories. The hash is always that of etcd 3.7: if
+// it does not serve the directories, it gets the backup.
+func (c *oldCluster) recordExpected(fixture string) {
 	t := c.t
 	root, _ := unpack(t, fixture)
 	var members []*harness.Server

@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	patience = 2 * time.Minute
-	password = "secret"
+	waitTimeout = 2 * time.Minute
+	password    = "secret"
 )
 
 // state is what a member serves, a line for each item.
@@ -30,8 +30,8 @@ type state struct {
 // asRoot calls f with a new client of root until it succeeds. An election may fail any call.
 func asRoot(t *testing.T, s *harness.Server, what string, f func(context.Context, *clientv3.Client) error) {
 	t.Helper()
-	harness.Eventually(t, patience, what, func() error {
-		ctx, cancel := context.WithTimeout(t.Context(), patience/4)
+	harness.Eventually(t, waitTimeout, what, func() error {
+		ctx, cancel := context.WithTimeout(t.Context(), waitTimeout/4)
 		defer cancel()
 		c, err := clientv3.New(clientv3.Config{
 			Endpoints: []string{s.URL}, Username: "root", Password: password, Context: ctx, Logger: zap.NewNop(),

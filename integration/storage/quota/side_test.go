@@ -54,18 +54,18 @@ func sideOf(t *testing.T, s *harness.Server) *side {
 
 // text is an answer or an error as one line, in which nothing differs between two servers that agree: no ids, no term
 // and no sizes.
-func (s *side) text(answer proto.Message, err error) string {
+func (s *side) text(response proto.Message, err error) string {
 	if err != nil {
 		return fmt.Sprintf("%v: %s", status.Code(err), s.named(status.Convert(err).Message()))
 	}
-	answer = proto.Clone(answer)
-	m := answer.ProtoReflect()
+	response = proto.Clone(response)
+	m := response.ProtoReflect()
 	for _, name := range []protoreflect.Name{"raftIndex", "raftAppliedIndex", "raftTerm", "dbSize", "dbSizeInUse"} {
 		if f := m.Descriptor().Fields().ByName(name); f != nil {
 			m.Clear(f)
 		}
 	}
-	switch r := answer.(type) { // etcd lists alarms in any order
+	switch r := response.(type) { // etcd lists alarms in any order
 	case *pb.AlarmResponse:
 		slices.SortFunc(r.Alarms, func(a, b *pb.AlarmMember) int {
 			return cmp.Or(cmp.Compare(a.Alarm, b.Alarm), cmp.Compare(s.own(a.MemberID), s.own(b.MemberID)))
@@ -82,7 +82,7 @@ func (s *side) text(answer proto.Message, err error) string {
 			header.Clear(header.Descriptor().Fields().ByName(name))
 		}
 	}
-	return "OK: " + s.named(spaces.ReplaceAllString(prototext.MarshalOptions{}.Format(answer), " "))
+	return "OK: " + s.named(spaces.ReplaceAllString(prototext.MarshalOptions{}.Format(response), " "))
 }
 
 // spaces are what prototext varies on purpose.

@@ -71,7 +71,7 @@ func BenchmarkFind(b *testing.B) {
 		u := startUI(b, "--endpoints="+server.URL)
 		var slowest time.Duration
 		for b.Loop() {
-			var page answer
+			var page httpResult
 			for next := "find?q=db-1.internal"; next != ""; next = page.nextPage() {
 				began := time.Now()
 				page = u.get(next).is(http.StatusOK)

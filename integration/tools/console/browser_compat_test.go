@@ -29,8 +29,8 @@ type tab struct {
 	t     *testing.T
 	ctx   context.Context
 	close context.CancelFunc
-	// looks turns look on.
-	looks bool
+	// checksLayout turns look on.
+	checksLayout bool
 }
 
 func startBrowser(t *testing.T) *tab {
@@ -43,7 +43,7 @@ func startBrowser(t *testing.T) *tab {
 		"disable-component-update disable-sync disable-dev-shm-usage hide-scrollbars") {
 		options = append(options, chromedp.Flag(name, true))
 	}
-	ctx, cancel := chromedp.NewExecAllocator(harness.Context(t, 8*patience), options...)
+	ctx, cancel := chromedp.NewExecAllocator(harness.Context(t, 8*waitTimeout), options...)
 	t.Cleanup(cancel)
 	return (&tab{t: t, ctx: ctx}).newTab()
 }
@@ -92,7 +92,7 @@ func (b *tab) press(keys string) {
 // await waits until the value of a script on a loaded page contains the texts.
 func (b *tab) await(script string, texts ...string) (value string) {
 	b.t.Helper()
-	harness.Eventually(b.t, patience, script, func() error {
+	harness.Eventually(b.t, waitTimeout, script, func() error {
 		state, err := chromedp.Run(b.ctx, chromedp.Evaluate[[3]string](
 			"[sessionStorage.fault ?? '', document.readyState, String("+script+")]"))
 		if state[0] != "" {
@@ -148,10 +148,10 @@ func (b *tab) submit(name string, result ...string) {
 	b.shows("#result", result...)
 }
 
-// look checks that a view fits a phone and a desktop, and that the Tab key reaches all its controls.
-func (b *tab) look(view string) {
+// checkLayout checks that a view fits a phone and a desktop, and that the Tab key reaches all its controls.
+func (b *tab) checkLayout(view string) {
 	b.t.Helper()
-	if !b.looks {
+	if !b.checksLayout {
 		return
 	}
 	for _, width := range []int64{narrow, wide} {

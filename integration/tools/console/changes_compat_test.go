@@ -92,11 +92,14 @@ func findChanges(t *testing.T, kind harness.Kind) {
 	u := startUI(t, "--endpoints="+server.URL)
 	hasTimes := kind == harness.Troupe
 	if hasTimes {
-		harness.Eventually(t, patience, "the first note", func() error { return contains(u.get("changes").body, "1 hour") })
+		harness.Eventually(t, waitTimeout, "the first note", func() error {
+			return contains(u.get("changes").body,
+				"1 hour")
+		})
 	}
 	changed, deleted := store{server.Client(t), t}.incident()
 	b := startBrowser(t)
-	b.looks = hasTimes
+	b.checksLayout = hasTimes
 	for _, c := range []struct {
 		view, key, card, line string
 		at                    time.Time
@@ -112,17 +115,17 @@ func findChanges(t *testing.T, kind harness.Kind) {
 		} else {
 			b.shows(c.card+" .when", "unknown")
 		}
-		b.look(c.view)
+		b.checkLayout(c.view)
 	}
 	b.follow("Versions")
 	b.shows("#value", "currency: EUR")
-	b.look("versions-with-times")
+	b.checkLayout("versions-with-times")
 
 	b.open(u.link + "changes?prefix=/registry/")
 	b.shows("main", "1,000 changes to 200 keys", "kube-node-lease/", "!settings")
 	b.follow("All")
-	b.looks = true
-	b.look("changes-" + kind.String())
+	b.checksLayout = true
+	b.checkLayout("changes-" + kind.String())
 	if hasTimes {
 		b.focus("since")
 		b.leave(deleted.Add(-time.Second).UTC().Format(time.DateTime) + kb.Enter)

@@ -15,7 +15,7 @@ import (
 )
 
 // linkNamed returns the target of the first link with a text.
-func (a answer) linkNamed(text string) string {
+func (a httpResult) linkNamed(text string) string {
 	a.t.Helper()
 	match := regexp.MustCompile(`href="([^"]*)">(?:<bdi>)?` + regexp.QuoteMeta(text) + "<").FindStringSubmatch(a.body)
 	if match == nil {
@@ -55,7 +55,7 @@ func TestChanges_LeadToDiffsAndSayWhatIsMissing(t *testing.T) {
 	s.put("/a/many/k000", "later")
 	u.get(first.linkNamed("More")).is(ok, "k000", "!k001")
 
-	_, err := s.Compact(harness.Context(t, patience), last)
+	_, err := s.Compact(harness.Context(t, waitTimeout), last)
 	must(t, err)
 	rest := u.get("changes?prefix=/a/").is(ok, fmt.Sprint("before revision ", last, " is compacted"), "backup log")
 	u.get(rest.linkNamed("many/k000")).is(ok, "+later", "What came before is compacted")
@@ -67,7 +67,7 @@ func TestChanges_ListKeysThatChangedBeforeACompaction(t *testing.T) {
 	s.put("/a/ancient", "")
 	s.put("/a/image", "old")
 	s.put("/a/image", "new")
-	_, err := s.Compact(harness.Context(t, patience), s.put("/other", ""))
+	_, err := s.Compact(harness.Context(t, waitTimeout), s.put("/other", ""))
 	must(t, err)
 	list := u.get("changes?prefix=/a/&last=3").
 		is(http.StatusOK, "at least 1 change to 1 key", ">1+<", "are unknown", "!ancient")
@@ -80,7 +80,7 @@ func TestChanges_MarkKeysWhoseTimeARestartHasLost(t *testing.T) {
 	server := harness.Start(t, harness.Options{})
 	s := store{server.Client(t), t}
 	s.put("/app/k", "")
-	_, err := s.Compact(harness.Context(t, patience), s.put("/other", ""))
+	_, err := s.Compact(harness.Context(t, waitTimeout), s.put("/other", ""))
 	must(t, err)
 	server.Kill(t)
 	server.Start(t)
@@ -111,7 +111,7 @@ func TestLinks_ShowWhatTheirRowsSayAfterLaterWrites(t *testing.T) {
 	u.get(value).is(ok, "<code>needle</code>")
 	u.get(match).is(ok, ">needle</mark>", "been changed or deleted")
 
-	_, err := s.Compact(harness.Context(t, patience), s.put("/a/many/k0", ""))
+	_, err := s.Compact(harness.Context(t, waitTimeout), s.put("/a/many/k0", ""))
 	must(t, err)
 	u.get(folder).is(ok, "21 changes to 21 keys", "is compacted")
 	u.get(past).is(ok, "what still exists", "at least 21 changes to 21 keys")
@@ -145,7 +145,7 @@ func TestChanges_AUserSeesOnlyItsPrefix(t *testing.T) {
 	for _, page := range []string{"changes?prefix=/foreig", "diffs?key=/app0"} {
 		u.get(page).is(http.StatusForbidden, "no permission", "!foreign")
 	}
-	harness.Eventually(t, patience, "a time", func() error {
+	harness.Eventually(t, waitTimeout, "a time", func() error {
 		return contains(u.get("changes?prefix=/app/").body, "!unknown")
 	})
 }
@@ -173,7 +173,7 @@ func TestChanges_CarryThePeriodToAKey(t *testing.T) {
 	}
 
 	s.delete("/b/again")
-	_, err := s.Compact(harness.Context(t, patience), s.put("/c", "")-1)
+	_, err := s.Compact(harness.Context(t, waitTimeout), s.put("/c", "")-1)
 	must(t, err)
 	u.get("diffs?key=/b/again&at=47").is(ok, "Revision 46 is compacted", "backup log", "does not exist")
 	u.get("deleted?key=/c&rev=2").is(ok, "no earlier version")

@@ -80,7 +80,7 @@ func TestBrowser_Troupe(t *testing.T) {
 	harness.TroupeOnly(t, "debug pages")
 	c := startSecured(t)
 	r := tour{startBrowser(t), startUI(t, append(c.asRoot, "--write")...), c.root}
-	r.looks = true
+	r.checksLayout = true
 	r.all()
 	r.memberPages(c)
 	r.restrictedUser(c)
@@ -94,11 +94,11 @@ func (r tour) openPagesOf(m *clustertest.Member) {
 func (r tour) memberPages(c secured) {
 	r.follow("Members")
 	r.shows("main", "All members serve", "leader", "follower")
-	r.look("members")
+	r.checkLayout("members")
 	r.openPagesOf(c.Members[0])
 	r.await("document.getElementById('live').className", "live on") // the page's own script polls through the relay
 	r.await("getComputedStyle(document.getElementById('members')).fontSize", "14px")
-	r.look("relayed")
+	r.checkLayout("relayed")
 	for _, page := range []string{"Actors", "Clients", "Keyspace", "Cluster"} {
 		r.follow(page)
 		for _, m := range c.Members {
@@ -114,7 +114,7 @@ func (r tour) restrictedUser(c secured) {
 	r.shows("body", "checkout", "live")
 	r.follow("All keys")
 	r.shows("main", "may read here")
-	r.look("denied")
+	r.checkLayout("denied")
 	r.follow("/config/…", "checkout")
 	r.shows("main", "Versions", "!Delete", "!Edit", "!Who can")
 	r.follow("Each change")
@@ -123,5 +123,5 @@ func (r tour) restrictedUser(c secured) {
 	r.submit("Delete this key", "no permission to change")
 	r.follow("Members")
 	r.shows("main", "root role", "!Actors")
-	r.look("members-limited")
+	r.checkLayout("members-limited")
 }

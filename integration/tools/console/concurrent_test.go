@@ -35,7 +35,7 @@ func TestPages_ServeSeveralTabsAtOnce(t *testing.T) {
 
 // visitPages writes a key, and looks for it on the pages and in the live updates.
 func (u *ui) visitPages(s store, key string) {
-	ctx := harness.Context(u.t, patience)
+	ctx := harness.Context(u.t, waitTimeout)
 	socket, _, err := websocket.Dial(ctx, u.link+"live?page=keys&prefix=/app/&next=2", nil)
 	must(u.t, err)
 	defer socket.CloseNow()

@@ -53,9 +53,9 @@ func (r tour) longerPeriod() {
 	}
 	r.store.put("/gone", "")
 	r.store.delete("/gone")
-	present, err := r.store.Get(harness.Context(r.t, patience), "/gone")
+	present, err := r.store.Get(harness.Context(r.t, waitTimeout), "/gone")
 	must(r.t, err)
-	_, err = r.store.Compact(harness.Context(r.t, patience), present.Header.Revision)
+	_, err = r.store.Compact(harness.Context(r.t, waitTimeout), present.Header.Revision)
 	must(r.t, err)
 
 	r.open(r.ui.link + "keys?prefix=/many/")
@@ -100,7 +100,7 @@ func (r tour) editOfADeletedKey() {
 
 func (r tour) typedLeases(leases pb.LeaseClient) {
 	const short = 1000
-	_, err := leases.LeaseGrant(harness.Context(r.t, patience), &pb.LeaseGrantRequest{ID: short, TTL: 3600})
+	_, err := leases.LeaseGrant(harness.Context(r.t, waitTimeout), &pb.LeaseGrantRequest{ID: short, TTL: 3600})
 	must(r.t, err)
 	for _, lease := range []clientv3.LeaseID{r.store.grant(), short} {
 		key := fmt.Sprint("/", strings.Repeat("long", 30), int64(lease))

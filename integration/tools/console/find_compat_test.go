@@ -23,14 +23,14 @@ func TestBrowser_Find(t *testing.T) {
 	s.put("/registry/configmaps/default/shop", objectWithHost("ConfigMap", "db-1.internal"))
 	s.put("/registry/secrets/default/shop", objectWithHost("Secret", "hunter2@db-1"))
 	b := startBrowser(t)
-	b.looks = true
+	b.checksLayout = true
 	b.open(u.link)
-	b.look("find-field")
+	b.checkLayout("find-field")
 	b.press("f")
 	b.await("document.activeElement.select() ?? document.activeElement.id", "find") // chromedp also types the shortcut
 	b.leave("db-1" + kb.Enter)
 	b.shows("main", "Found 5 among 6 keys", "host: db-1.internal", "2 more lines", "!hunter2")
-	b.look("find")
+	b.checkLayout("find")
 	b.follow("Search their values too")
 	b.shows("#matches", "hunter2")
 	b.follow(checkout)
@@ -38,5 +38,5 @@ func TestBrowser_Find(t *testing.T) {
 	b.focus("find")
 	b.leave("running" + kb.Enter)
 	b.shows("main", "among 3 keys", "Nothing matches.")
-	b.look("find-nothing")
+	b.checkLayout("find-nothing")
 }

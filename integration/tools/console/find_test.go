@@ -81,7 +81,7 @@ func testFind(t *testing.T, kind harness.Kind) {
 }
 
 // nextPage returns the link of a search's next page, or "" on the last.
-func (a answer) nextPage() string {
+func (a httpResult) nextPage() string {
 	if match := regexp.MustCompile(`href="([^"]*)">More<`).FindStringSubmatch(a.body); match != nil {
 		return html.UnescapeString(match[1])
 	}
@@ -95,7 +95,7 @@ func TestFind_StopsAfterASecondAndGoesOnAtTheSameRevision(t *testing.T) {
 	next := u.get("find?q=y").is(http.StatusOK, "key=first", "!key=last", "stopped after a second").nextPage()
 	changed := s.put("last\xff", "other")
 	u.get(next).is(http.StatusOK, "key=last%FF", "!key=first", "!>More<")
-	_, err := s.Compact(harness.Context(t, patience), changed)
+	_, err := s.Compact(harness.Context(t, waitTimeout), changed)
 	must(t, err)
 	u.get(next).is(http.StatusOK, "is compacted", "Nothing else matches")
 }

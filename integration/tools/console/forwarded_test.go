@@ -90,7 +90,7 @@ func TestForwardedPort_NeverLeadsToALocalServerWithTheSameIDs(t *testing.T) {
 	near := harness.Start(t, harness.Options{Args: same})
 	far := harness.Start(t, harness.Options{Args: append(same, "--advertise-client-urls="+near.URL)})
 	put := func(s *harness.Server, value string) *pb.ResponseHeader {
-		r, err := s.Client(t).Put(harness.Context(t, patience), "k", value)
+		r, err := s.Client(t).Put(harness.Context(t, waitTimeout), "k", value)
 		must(t, err)
 		return r.Header
 	}
@@ -107,10 +107,13 @@ func TestForwardedPort_NeverLeadsToALocalServerWithTheSameIDs(t *testing.T) {
 	u.post(fmt.Sprint("change?do=delete&key=k&seen=", ids.Revision), "confirmed=1").is(http.StatusServiceUnavailable)
 	u.get("members").is(http.StatusOK, "No member answers")
 	port.moveTo(far)
-	harness.Eventually(t, patience, "the far key", func() error { return contains(u.get("key?key=k").body, "far-server") })
+	harness.Eventually(t, waitTimeout, "the far key", func() error {
+		return contains(u.get("key?key=k").body,
+			"far-server")
+	})
 	store{near.Client(t), t}.holds("k", "near-server", 0)
 
-	_, err := pb.NewMaintenanceClient(far.Conn(t)).Alarm(harness.Context(t, patience),
+	_, err := pb.NewMaintenanceClient(far.Conn(t)).Alarm(harness.Context(t, waitTimeout),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE, MemberID: ids.MemberId})
 	must(t, err)
 	must(t, contains(ctl(t, port.address, "doctor", "--sample=0").Stdout, "NOSPACE", "!"+near.URL))
@@ -135,7 +138,7 @@ func TestForwardedPort_ToSeveralMembers(t *testing.T) {
 	u.get("keys").is(http.StatusServiceUnavailable, "no member in --endpoints")
 	u.post("doctor", "").is(http.StatusOK, port.address+": ", "!"+first.URL)
 	port.moveTo(second.Server)
-	harness.Eventually(t, patience, "the moved address", func() error {
+	harness.Eventually(t, waitTimeout, "the moved address", func() error {
 		return contains(u.get("keys").body+u.get("members").body, "has no keys", "3 of 3", first.URL, "!"+second.URL)
 	})
 }

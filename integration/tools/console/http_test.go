@@ -61,7 +61,7 @@ func TestAccess(t *testing.T) {
 	for _, page := range []string{"loglevel", "pprof/", "vars", "..%2fmetrics"} {
 		send(t, "GET", pages+page, "").is(http.StatusNotFound)
 	}
-	policy := func(a answer) string {
+	policy := func(a httpResult) string {
 		return regexp.MustCompile(`nonce-\w+`).ReplaceAllString(a.header.Get("Content-Security-Policy"), "")
 	}
 	relayed := send(t, "GET", pages+"actors", "").is(http.StatusOK, `id="members"`, `!href="/`, "!"+token)
@@ -83,7 +83,7 @@ func TestReadOnlyByDefault(t *testing.T) {
 
 func TestPutBack_FollowsRevertsRules(t *testing.T) {
 	_, s, u := startSingle(t, "--write")
-	putBack := func(key string, revision int64) answer {
+	putBack := func(key string, revision int64) httpResult {
 		seen := s.read(key).GetModRevision()
 		return u.post(fmt.Sprintf("change?do=put-back&key=%s&rev=%d&seen=%d", key, revision, seen), "confirmed=1")
 	}
@@ -107,7 +107,7 @@ func TestPutBack_FollowsRevertsRules(t *testing.T) {
 
 func TestCreate_WarnsOfBlockingALock(t *testing.T) {
 	_, s, u := startSingle(t, "--write")
-	review := func(key string) answer { return u.post("change?do=create", "typed="+key) }
+	review := func(key string) httpResult { return u.post("change?do=create", "typed="+key) }
 	const released = "/released/53c8a2d5e77c691a"
 	u.get("key?key="+released).is(http.StatusOK, "does not exist", "!Create it")
 	review(released).is(http.StatusOK, "block the lock")
@@ -150,7 +150,7 @@ func TestSecretsStayOutOfPages(t *testing.T) {
 
 func TestLive_ReadsNothingAndEndsWithItsSocket(t *testing.T) {
 	m, s, u := startSingle(t)
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	socket, _, err := websocket.Dial(ctx, u.link+"live?page=keys&prefix=/&next=2", nil)
 	must(t, err)
 	defer socket.CloseNow()
@@ -172,7 +172,7 @@ func TestLive_ReadsNothingAndEndsWithItsSocket(t *testing.T) {
 
 func awaitWatches(t *testing.T, m *clustertest.Member, want float64) {
 	t.Helper()
-	harness.Eventually(t, patience, "the number of watches", func() error {
+	harness.Eventually(t, waitTimeout, "the number of watches", func() error {
 		if got := m.Metric(t, "etcd_debugging_mvcc_watcher_total"); got != want {
 			return fmt.Errorf("got %v, want %v", got, want)
 		}
@@ -184,7 +184,7 @@ func awaitWatches(t *testing.T, m *clustertest.Member, want float64) {
 func TestLive_OpensUnderStrictFIPS(t *testing.T) {
 	m, _, _ := startSingle(t)
 	u := startUIWith(t, []string{"GODEBUG=fips140=only"}, "--endpoints="+m.URL)
-	socket, _, err := websocket.Dial(harness.Context(t, patience), u.link+"live?page=keys&prefix=/&next=2", nil)
+	socket, _, err := websocket.Dial(harness.Context(t, waitTimeout), u.link+"live?page=keys&prefix=/&next=2", nil)
 	must(t, err)
 	defer socket.CloseNow()
 	awaitWatches(t, m, 1)

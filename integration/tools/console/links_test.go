@@ -73,7 +73,7 @@ func addShapes(shapes map[string]bool, page *url.URL) bool {
 	return len(shapes) > before
 }
 
-func (c *crawler) follow(address string) answer {
+func (c *crawler) follow(address string) httpResult {
 	page := send(c.t, http.MethodGet, address, "")
 	target, err := url.Parse(address)
 	must(c.t, err)

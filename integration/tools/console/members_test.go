@@ -18,7 +18,7 @@ func TestMembers_DenialIsNoOutage(t *testing.T) {
 	})
 	c.EnableAuth(t)
 	u := startUI(t, "--endpoints="+c.Members[0].URL)
-	harness.Eventually(t, patience, "the denial", func() error {
+	harness.Eventually(t, waitTimeout, "the denial", func() error {
 		return contains(u.get("members").is(http.StatusOK).body, "Access denied", "!No member answers", "!no answer")
 	})
 }
@@ -27,7 +27,7 @@ func TestMembers_FollowAChangeOfTheList(t *testing.T) {
 	t.Parallel()
 	c := clustertest.Start(t, clustertest.Options{Kinds: clustertest.Of(1, harness.Troupe)})
 	u := startUI(t, "--endpoints="+c.Members[0].URL)
-	harness.Eventually(t, patience, "the first list", func() error { return contains(u.get("members").body, "leader") })
+	harness.Eventually(t, waitTimeout, "the first list", func() error { return contains(u.get("members").body, "leader") })
 	c.Announce(t, c.NewMember(t, harness.Troupe), true)
 	// A survey is reused for a second. The very next one must show the change.
 	time.Sleep(time.Second)

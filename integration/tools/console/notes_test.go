@@ -43,7 +43,7 @@ func TestLease_AnIDThatFitsTwoLeasesLinksToTheOther(t *testing.T) {
 	_, s, u := startSingle(t)
 	grant := func(id int64) {
 		_, err := pb.NewLeaseClient(s.ActiveConnection()).
-			LeaseGrant(harness.Context(t, patience), &pb.LeaseGrantRequest{ID: id, TTL: 3600})
+			LeaseGrant(harness.Context(t, waitTimeout), &pb.LeaseGrantRequest{ID: id, TTL: 3600})
 		must(t, err)
 	}
 	grant(0x1000)
@@ -70,7 +70,7 @@ func TestWriteMode_PromisesOnlyWhatTheUserMayDo(t *testing.T) {
 	}
 	c.EnableAuth(t)
 	login, err := pb.NewAuthClient(m.Conn(t)).
-		Authenticate(harness.Context(t, patience), &pb.AuthenticateRequest{Name: "app", Password: "word"})
+		Authenticate(harness.Context(t, waitTimeout), &pb.AuthenticateRequest{Name: "app", Password: "word"})
 	must(t, err)
 	for _, unnamed := range []*ui{with(), with("--auth-jwt-token=" + login.Token)} {
 		unnamed.get("key?key=/drop/a").is(http.StatusForbidden, "permissions unknown", "!can write")
@@ -95,7 +95,7 @@ func TestPages_ReplaceNoDenialOfTheUser(t *testing.T) {
 	}
 	c.EnableAuth(t)
 	login, err := pb.NewAuthClient(m.Conn(t)).
-		Authenticate(harness.Context(t, patience), &pb.AuthenticateRequest{Name: "app", Password: "word"})
+		Authenticate(harness.Context(t, waitTimeout), &pb.AuthenticateRequest{Name: "app", Password: "word"})
 	must(t, err)
 	ctl(t, m.URL, "--user=app:word", "put", "/app/k", "v")
 	ctl(t, m.URL, "del", "/app/k")

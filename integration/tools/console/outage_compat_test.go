@@ -22,7 +22,7 @@ func TestBrowser_Outage(t *testing.T) {
 	c := startSecured(t)
 	c.root.put(checkout, checkoutWith(20, 800))
 	r := tour{tab: startBrowser(t)}
-	r.looks = true
+	r.checksLayout = true
 	putAt := func(m *clustertest.Member, key string) {
 		clustertest.Retry(t, "put", func(ctx context.Context) error {
 			_, err := m.API.Put(ctx, &pb.PutRequest{Key: []byte(key)})
@@ -49,19 +49,19 @@ func TestBrowser_Outage(t *testing.T) {
 	r.shows("main", "2 of 3", "no answer", "leader")
 	r.follow("Doctor")
 	r.submit("Run the checks", leader.Name+": is down", "member remove", "!hash\tpassed")
-	r.look("doctor")
+	r.checkLayout("doctor")
 
 	r.follow("Keys", "config/")
 	others[0].Kill(t)
 	r.shows("#stale", "No endpoint has a quorum", "is stale")
-	r.look("stale")
+	r.checkLayout("stale")
 	r.follow("checkout")
 	r.shows("main", others[1].Name+" alone", `"pool": 20`)
 	u.get("find?q=pool").is(http.StatusOK, "may be stale", checkout)
 	u.get("leases").is(http.StatusServiceUnavailable, "needs a quorum")
 	r.open(startUI(t, append(c.asRoot, "--dial-timeout=2s", "--command-timeout=5s")...).link)
 	r.shows("main", "No quorum", "1 of 3")
-	r.look("no-quorum")
+	r.checkLayout("no-quorum")
 	r.follow("Keys")
 	r.shows("main", "may be stale", "!no permission") // the member checks root's password itself
 	r.follow("config/")
@@ -72,7 +72,7 @@ func TestBrowser_Outage(t *testing.T) {
 
 	r.open(u.link + "keys?prefix=/config/")
 	r.shows("main", "may be stale")
-	r.look("alone")
+	r.checkLayout("alone")
 	leader.Start(t)
 	putAt(leader, "/config/after-outage")
 	r.shows("body", "after-outage", "!stale")

@@ -20,7 +20,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 func TestMain(m *testing.M) { harness.Main(m) }
 
@@ -62,7 +62,7 @@ func startUIWith(t testing.TB, env []string, args ...string) *ui {
 	return u
 }
 
-type answer struct {
+type httpResult struct {
 	t      testing.TB
 	status int
 	header http.Header
@@ -72,9 +72,9 @@ type answer struct {
 }
 
 // send makes a request, with headers of the form "Name: value".
-func send(t testing.TB, method, address, body string, headers ...string) answer {
+func send(t testing.TB, method, address, body string, headers ...string) httpResult {
 	t.Helper()
-	request, err := http.NewRequestWithContext(harness.Context(t, patience), method, address, strings.NewReader(body))
+	request, err := http.NewRequestWithContext(harness.Context(t, waitTimeout), method, address, strings.NewReader(body))
 	must(t, err)
 	request.URL.Host = "127.0.0.1:" + request.URL.Port() // the Host header stays, and no name is resolved
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
@@ -92,16 +92,16 @@ func send(t testing.TB, method, address, body string, headers ...string) answer 
 	must(t, err)
 	final := *response.Request.URL
 	final.Host = request.Host
-	return answer{t, response.StatusCode, response.Header, string(text), final.String()}
+	return httpResult{t, response.StatusCode, response.Header, string(text), final.String()}
 }
 
-func (u *ui) get(page string) answer { return send(u.t, http.MethodGet, u.link+page, "") }
+func (u *ui) get(page string) httpResult { return send(u.t, http.MethodGet, u.link+page, "") }
 
-func (u *ui) post(page, form string) answer {
+func (u *ui) post(page, form string) httpResult {
 	return send(u.t, http.MethodPost, u.link+page, form, "Origin: "+u.origin)
 }
 
-func (a answer) is(status int, texts ...string) answer {
+func (a httpResult) is(status int, texts ...string) httpResult {
 	a.t.Helper()
 	must(a.t, contains(a.body, texts...))
 	if a.status != status {
@@ -128,20 +128,20 @@ type store struct {
 
 func (s store) put(key, value string, options ...clientv3.OpOption) (revision int64) {
 	s.t.Helper()
-	r, err := s.Put(harness.Context(s.t, patience), key, value, options...)
+	r, err := s.Put(harness.Context(s.t, waitTimeout), key, value, options...)
 	must(s.t, err)
 	return r.Header.Revision
 }
 
 func (s store) delete(key string) {
 	s.t.Helper()
-	_, err := s.Delete(harness.Context(s.t, patience), key)
+	_, err := s.Delete(harness.Context(s.t, waitTimeout), key)
 	must(s.t, err)
 }
 
 func (s store) read(key string) *mvccpb.KeyValue {
 	s.t.Helper()
-	r, err := s.Get(harness.Context(s.t, patience), key)
+	r, err := s.Get(harness.Context(s.t, waitTimeout), key)
 	must(s.t, err)
 	return append(r.Kvs, nil)[0]
 }
@@ -155,14 +155,14 @@ func (s store) holds(key, value string, lease clientv3.LeaseID) {
 
 func (s store) grant() clientv3.LeaseID {
 	s.t.Helper()
-	r, err := s.Grant(harness.Context(s.t, patience), 3600)
+	r, err := s.Grant(harness.Context(s.t, waitTimeout), 3600)
 	must(s.t, err)
 	return r.ID
 }
 
 func (s store) revoke(lease clientv3.LeaseID) {
 	s.t.Helper()
-	_, err := s.Revoke(harness.Context(s.t, patience), lease)
+	_, err := s.Revoke(harness.Context(s.t, waitTimeout), lease)
 	must(s.t, err)
 }
 

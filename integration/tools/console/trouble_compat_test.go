@@ -25,7 +25,7 @@ import (
 func (s store) putMany(count, bytes int, key func(int) string) {
 	var writes errgroup.Group
 	writes.SetLimit(32)
-	ctx := harness.Context(s.t, 5*patience)
+	ctx := harness.Context(s.t, 5*waitTimeout)
 	for i := range count {
 		writes.Go(func() error {
 			_, err := s.Put(ctx, key(i), fmt.Sprintf("%0*d", bytes, i))
@@ -50,7 +50,7 @@ func TestBrowser_FollowerBehindASlowLink(t *testing.T) {
 	leader, etcd, slow := c.Members[0], c.Members[1], c.Members[2]
 	c.MoveLeader(t, leader)
 	r := tour{startBrowser(t), startUI(t, "--endpoints="+leader.URL), store{leader.Client(t), t}}
-	r.looks = true
+	r.checksLayout = true
 	r.open(r.ui.link + "members")
 	r.shows("main", "All members serve")
 	r.showsMember(etcd, "follower", "etcd has no debug pages")
@@ -59,7 +59,7 @@ func TestBrowser_FollowerBehindASlowLink(t *testing.T) {
 	r.store.putMany(12_000, 1000, func(i int) string { return fmt.Sprint("/k/", i) })
 	r.shows(".verdict", "Serving, with problems", "3 of 3")
 	r.showsMember(slow, "behind by")
-	r.look("members-behind")
+	r.checkLayout("members-behind")
 	r.openPagesOf(leader)
 	r.shows("main", slow.Name+" is ", "entries behind", "it is catching up")
 	r.open(r.ui.link + "doctor")
@@ -190,7 +190,7 @@ func TestBrowser_ChangesAndEditsThatAreOvertaken(t *testing.T) {
 	harness.Slow(t)
 	_, s, u := startSingle(t, "--write")
 	b := startBrowser(t)
-	b.looks = true
+	b.checksLayout = true
 	s.put("/a/busy", `{"pool":20}`)
 	s.putMany(1500, 4, func(int) string { return "/a/busy" })
 	b.open(u.link + "changes?last=1500")
@@ -198,7 +198,7 @@ func TestBrowser_ChangesAndEditsThatAreOvertaken(t *testing.T) {
 	b.leave("/a/" + kb.Enter)
 	b.shows("main", "1,500 changes")
 	b.follow("busy")
-	b.look("diffs-period")
+	b.checkLayout("diffs-period")
 	b.leave("u")
 	b.shows("main", "1,500 changes", "!up to revision")
 	b.follow("busy", "Value before the period")
@@ -216,17 +216,17 @@ func TestBrowser_ChangesAndEditsThatAreOvertaken(t *testing.T) {
 	b.follow("again")
 	b.await("document.querySelectorAll('.change').length", "3")
 	b.leave("u")
-	_, err := s.Compact(harness.Context(t, patience), s.put("/other", "")-1)
+	_, err := s.Compact(harness.Context(t, waitTimeout), s.put("/other", "")-1)
 	must(t, err)
 	b.follow("gone")
 	b.shows("main", "is compacted", "backup log", "does not exist")
 	b.open(u.link + "changes?prefix=/a/")
 	b.shows("main", "at least", "1+")
-	_, err = s.Compact(harness.Context(t, patience), s.put("/other", ""))
+	_, err = s.Compact(harness.Context(t, waitTimeout), s.put("/other", ""))
 	must(t, err)
 	b.follow("again")
 	b.shows("main", "what still exists")
-	b.look("diffs-compacted")
+	b.checkLayout("diffs-compacted")
 	b.follow("Versions", "Look for a deleted version")
 	b.shows("main", "no earlier version", "is compacted")
 
@@ -236,7 +236,7 @@ func TestBrowser_ChangesAndEditsThatAreOvertaken(t *testing.T) {
 	s.put("/a/again", "rival")
 	b.submit("Write this change", "changed meanwhile")
 	b.submit("Review", "-rival", "+mine")
-	b.look("overtaken")
+	b.checkLayout("overtaken")
 	b.follow("Write this change")
 	s.holds("/a/again", "mine", 0)
 

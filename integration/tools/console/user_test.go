@@ -42,7 +42,7 @@ func TestUser_IsNeverThatOfTheCertificate(t *testing.T) {
 
 	c.Members[1].Kill(t)
 	c.Members[2].Kill(t)
-	harness.Eventually(t, patience, "the quorum is lost", func() error {
+	harness.Eventually(t, waitTimeout, "the quorum is lost", func() error {
 		_, page := survivor.Page(t, "/metrics")
 		return contains(page, "etcd_server_has_leader 0")
 	})

@@ -12,11 +12,11 @@ func TestBrowser_WhoCan(t *testing.T) {
 	harness.Slow(t)
 	s := startWithRoles(t)
 	b := startBrowser(t)
-	b.looks = true
+	b.checksLayout = true
 	b.open(startUI(t, "--endpoints="+s.URL).link + "key?key=/app/missing")
 	b.follow("Who can")
 	b.shows("#who-can", "Authentication is off", "ann")
-	b.look("who-can-off")
+	b.checkLayout("who-can-off")
 
 	administer(t, s, "auth enable")
 	b.open(startUI(t, "--endpoints="+s.URL, "--user=root:secret", "--write").link + "keys?prefix=/app/")
@@ -27,10 +27,10 @@ func TestBrowser_WhoCan(t *testing.T) {
 		text.selectNodeContents(e);
 		return text.getClientRects().length === 1;
 	})`, "true")
-	b.look("who-can-folder")
+	b.checkLayout("who-can-folder")
 	b.follow("config", "Who can")
 	b.shows("#who-can", "key /app/config", "!high")
-	b.look("who-can-key")
+	b.checkLayout("who-can-key")
 	b.follow("Hide who can")
 	b.shows("main", "Versions", "!unused")
 
@@ -38,5 +38,5 @@ func TestBrowser_WhoCan(t *testing.T) {
 	b.shows("main", "config", "!Who can")
 	b.open(b.await("location.href") + "&who=1")
 	b.shows("#who-can", "may not see the users and roles")
-	b.look("who-can-refused")
+	b.checkLayout("who-can-refused")
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // confirmation returns what the button of a review sends.
-func (a answer) confirmation() string {
+func (a httpResult) confirmation() string {
 	a.t.Helper()
 	a.is(http.StatusOK, `name="confirmed"`)
 	return "confirmed=" + regexp.MustCompile(`name="confirmed" value="(.*?)"`).FindStringSubmatch(a.body)[1]
@@ -59,13 +59,13 @@ func TestWrite_SentTwiceComparesTheValues(t *testing.T) {
 	u.post("change?do=create", "typed=k&value=other&confirmed=1").is(http.StatusConflict, "wrote nothing")
 }
 
-func TestWrite_WithoutAnAnswerIsLogged(t *testing.T) {
+func TestWrite_WithoutAResponseIsLogged(t *testing.T) {
 	t.Parallel()
 	harness.RequireSlowDisk(t)
 	server := harness.Start(t, harness.Options{SlowDisk: true})
 	edit := fmt.Sprint("change?do=edit&key=k&seen=", store{server.Client(t), t}.put("k", "old"))
 	u := startUI(t, "--write", "--endpoints="+server.URL, "--command-timeout=3s")
-	server.SetSyncDelay(patience)
+	server.SetSyncDelay(waitTimeout)
 	u.post(edit, "value=new&confirmed=1").is(http.StatusGatewayTimeout, "outcome is unknown")
 	server.SetSyncDelay(0)
 	must(t, u.process.Process.Signal(os.Interrupt))

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	patience = 2 * time.Minute
+	waitTimeout = 2 * time.Minute
 	// A cluster needs consecutive ports. They come from below the range of the harness.
 	firstPort, lastPort, clusterPorts = 19000, 19990, 6
 )
@@ -107,7 +107,7 @@ func (c *cluster) start(program []string, args ...string) {
 		_ = cmd.Process.Signal(syscall.SIGTERM) // most tests have stopped it themselves
 		select {
 		case <-exited:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			c.t.Error("the cluster did not stop")
 		}
 	})
@@ -122,7 +122,7 @@ func (c *cluster) start(program []string, args ...string) {
 func (c *cluster) await(pattern string) (match []string) {
 	c.t.Helper()
 	expression := regexp.MustCompile(pattern)
-	harness.Eventually(c.t, patience, "output that matches "+pattern, func() error {
+	harness.Eventually(c.t, waitTimeout, "output that matches "+pattern, func() error {
 		text, err := os.ReadFile(c.output)
 		if match = expression.FindStringSubmatch(string(text)); err == nil && match == nil {
 			return fmt.Errorf("the output is:\n%s", text)
@@ -136,7 +136,7 @@ func (c *cluster) await(pattern string) (match []string) {
 func (c *cluster) awaitCtl(member int, want string, args ...string) {
 	c.t.Helper()
 	command := harness.Command{Program: harness.TroupeCtlPath(c.t), Args: append(args, "--endpoints", c.url(member))}
-	harness.Eventually(c.t, patience, "troupectl prints "+want, func() error {
+	harness.Eventually(c.t, waitTimeout, "troupectl prints "+want, func() error {
 		if out := harness.Run(c.t, command); !strings.Contains(out.Stdout, want) {
 			return fmt.Errorf("%+v", out)
 		}
@@ -148,7 +148,7 @@ func (c *cluster) awaitCleanExit() {
 	c.t.Helper()
 	select {
 	case <-c.exited:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		c.t.Fatal("troupe dev did not exit")
 	}
 	if err := c.portsFree(); err != nil || !c.cmd.ProcessState.Success() {

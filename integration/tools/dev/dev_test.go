@@ -68,7 +68,7 @@ func TestDev_PassesDoctor(t *testing.T) {
 	c.awaitCtl(0, "Enabled", "auth", "enable", "--command-timeout=1m")
 	doctor := harness.Command{Program: harness.TroupeCtlPath(t),
 		Args: []string{"doctor", "--sample=10ms", "--user=root:secret", "--endpoints", c.url(0)}}
-	harness.Eventually(t, patience, "doctor passes", func() error {
+	harness.Eventually(t, waitTimeout, "doctor passes", func() error {
 		if out := harness.Run(t, doctor); out.Code != 0 {
 			return fmt.Errorf("%+v", out)
 		}
@@ -85,7 +85,7 @@ func TestDev_LeavesNoMemberWhenKilled(t *testing.T) {
 	c.start(binary(t))
 	c.signal(c.pids[2], syscall.SIGSTOP)
 	c.signal(c.cmd.Process.Pid, syscall.SIGKILL)
-	harness.Eventually(t, patience, "all ports are free", c.portsFree)
+	harness.Eventually(t, waitTimeout, "all ports are free", c.portsFree)
 }
 
 func TestDev_StopsWhenGoRunIsTerminated(t *testing.T) {

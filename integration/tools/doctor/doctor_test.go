@@ -25,8 +25,8 @@ import (
 
 var mixed = []harness.Kind{harness.Troupe, harness.Troupe, harness.Etcd}
 
-// impatient is for clusters in which some calls cannot be answered.
-var impatient = []string{"--dial-timeout=2s", "--command-timeout=2s"}
+// shortTimeouts is for clusters in which some calls cannot be answered.
+var shortTimeouts = []string{"--dial-timeout=2s", "--command-timeout=2s"}
 
 func TestCorruption(t *testing.T) {
 	c := newCluster(t, clustertest.Options{})
@@ -180,11 +180,11 @@ func TestTLSAndAuthWithEtcd(t *testing.T) {
 	etcd.Kill(t)
 	c.Members[1].Kill(t)
 	o.at = troupe
-	if _, r = o.finds("quorum: no quorum", impatient...); r.status("hash") != "incomplete" {
+	if _, r = o.finds("quorum: no quorum", shortTimeouts...); r.status("hash") != "incomplete" {
 		t.Errorf("without a login there are no hashes: %+v", r)
 	}
 	harness.Eventually(t, clustertest.Timeout, "top without a quorum", func() error {
-		if out := o.run("top", impatient...); out.Code != 0 || !strings.Contains(out.Stdout, "watch/hub") {
+		if out := o.run("top", shortTimeouts...); out.Code != 0 || !strings.Contains(out.Stdout, "watch/hub") {
 			return fmt.Errorf("%+v", out)
 		}
 		return nil
@@ -204,12 +204,12 @@ func TestSlowNetworkAndPartition(t *testing.T) {
 	for range 5 {
 		put(t, c.Leader(t), "missed")
 	}
-	o.finds("members "+second.Name+": has no leader", impatient...)
+	o.finds("members "+second.Name+": has no leader", shortTimeouts...)
 	o.finds("lag "+second.Name, "--max-lag=3")
 	o.finds("peers " + second.Name + ": is not connected")
 
 	old.Kill(t)
-	if _, r := o.finds("quorum: no quorum", impatient...); len(r.Members) != 3 ||
+	if _, r := o.finds("quorum: no quorum", shortTimeouts...); len(r.Members) != 3 ||
 		strings.Contains(fmt.Sprint(r), "member remove") || strings.Contains(fmt.Sprint(r.Checks), "passed") {
 		t.Errorf("want all members, no removal and no passed check: %+v", r)
 	}
@@ -243,7 +243,7 @@ func TestHealthyUnderWritesAndCompactions(t *testing.T) {
 	stop()
 
 	c.Members[1].Freeze(t)
-	o.finds("members "+c.Members[1].Name+": is down", impatient...)
+	o.finds("members "+c.Members[1].Name+": is down", shortTimeouts...)
 }
 
 func put(t *testing.T, m *clustertest.Member, value string) {

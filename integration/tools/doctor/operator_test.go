@@ -20,7 +20,7 @@ import (
 var lenient = []string{"--max-fsync=1h", "--max-peer-latency=1h", "--max-lag=1000000", "--sample=10ms",
 	"--max-pause=1h", "--dial-timeout=30s", "--command-timeout=30s"}
 
-var patient = []string{"--dial-timeout=30s", "--command-timeout=30s"}
+var longTimeouts = []string{"--dial-timeout=30s", "--command-timeout=30s"}
 
 type finding struct {
 	Check, Member, Problem, Fix string
@@ -61,7 +61,7 @@ func (o operator) run(command string, args ...string) harness.Output {
 
 func (o operator) succeeds(command string, args ...string) harness.Output {
 	o.t.Helper()
-	out := o.run(command, slices.Concat(args, patient)...)
+	out := o.run(command, slices.Concat(args, longTimeouts)...)
 	if out.Code != 0 {
 		o.t.Fatalf("%s %q: %+v", command, args, out)
 	}

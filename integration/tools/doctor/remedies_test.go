@@ -84,9 +84,9 @@ func TestCurrentKeysExceedTheQuota(t *testing.T) {
 	o.apply(o.prescription("the current keys take"))
 	o.succeeds("get", "live/1", "--rev=2") // the history is still there
 	o.succeeds("compact", "--physical", "current")
-	contains(t, o.run("put", slices.Concat([]string{"key", "v"}, patient)...).Stderr, "space exceeded")
+	contains(t, o.run("put", slices.Concat([]string{"key", "v"}, longTimeouts)...).Stderr, "space exceeded")
 	contains(t, o.succeeds("alarm", "disarm").Stderr, "still over its quota")
-	contains(t, o.run("put", slices.Concat([]string{"key", "v"}, patient)...).Stderr, "space exceeded")
+	contains(t, o.run("put", slices.Concat([]string{"key", "v"}, longTimeouts)...).Stderr, "space exceeded")
 
 	remedy := o.prescription("No history is left to compact")
 	o.succeeds("del", "live/", "--prefix")

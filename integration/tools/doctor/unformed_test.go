@@ -15,17 +15,17 @@ import (
 	"troupe/integration/harness"
 )
 
-// founding is a cluster from troupectl init, whose files a test spoils.
-type founding struct {
+// initializedCluster is a cluster from troupectl init, whose files a test spoils.
+type initializedCluster struct {
 	t   *testing.T
 	dir string
 }
 
-func newFounding(t *testing.T) founding {
+func newInitializedCluster(t *testing.T) initializedCluster {
 	harness.Slow(t)
 	harness.TroupeOnly(t, "etcd answers nothing before its first quorum")
 	t.Parallel()
-	f := founding{t, t.TempDir()}
+	f := initializedCluster{t, t.TempDir()}
 	base := harness.FreePorts(t, 6)
 	args := []string{"init", "--local", "--dir", f.dir}
 	for i := range 3 {
@@ -36,7 +36,7 @@ func newFounding(t *testing.T) founding {
 }
 
 // start starts a member after replacing a pattern, unless that is empty, in its configuration.
-func (f founding) start(name, pattern, replacement string) {
+func (f initializedCluster) start(name, pattern, replacement string) {
 	path := filepath.Join(f.dir, "members", name, "troupe.yaml")
 	text, err := os.ReadFile(path)
 	must(f.t, err)
@@ -45,7 +45,7 @@ func (f founding) start(name, pattern, replacement string) {
 }
 
 // says waits until doctor's report matches all patterns.
-func (f founding) says(patterns ...string) (out harness.Output) {
+func (f initializedCluster) says(patterns ...string) (out harness.Output) {
 	f.t.Helper()
 	// Each call to a member without a quorum takes the whole dial timeout.
 	args := slices.Concat([]string{"-c", `. "$0"/admin.env; exec "$@"`, f.dir, harness.TroupeCtlPath(f.t), "doctor"},
@@ -72,7 +72,7 @@ func TestDoctor_SaysWhyAClusterNeverFormed(t *testing.T) {
 		"token": {`token: "`, "${0}other", "--initial-cluster-token differs between m1 and m2"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := newFounding(t)
+			f := newInitializedCluster(t)
 			f.start("m1", "", "")
 			f.start("m2", c.pattern, c.replacement)
 			out := f.says("has never formed", c.want, `m3: its peer port \S+ is closed, as seen from m1`)
@@ -84,7 +84,7 @@ func TestDoctor_SaysWhyAClusterNeverFormed(t *testing.T) {
 }
 
 func TestDoctor_FindsTheOneMemberWithAnotherToken(t *testing.T) {
-	f := newFounding(t)
+	f := newInitializedCluster(t)
 	f.start("m1", "", "")
 	f.start("m2", "", "")
 	f.start("m3", `token: "`, "${0}other")
@@ -94,7 +94,7 @@ func TestDoctor_FindsTheOneMemberWithAnotherToken(t *testing.T) {
 }
 
 func TestDoctor_NotesAPeerPortThatAdmitsClients(t *testing.T) {
-	f := newFounding(t)
+	f := newInitializedCluster(t)
 	var both []byte
 	for _, name := range []string{"ca.crt", "peer-ca.crt"} {
 		certificate, err := os.ReadFile(filepath.Join(f.dir, "ca", name))

@@ -40,7 +40,7 @@ func measureCopy(b *testing.B, program string, keys int) {
 	var peak float64
 	for b.Loop() {
 		destination := startStore(b, harness.Troupe)
-		last := destination.client.Watch(harness.Context(b, 8*patience), name(keys-1), clientv3.WithRev(1))
+		last := destination.client.Watch(harness.Context(b, 8*waitTimeout), name(keys-1), clientv3.WithRev(1))
 		began := time.Now()
 		p := startProgram(b, program, source.URL, destination.URL, "--prefix=/app/")
 		<-last

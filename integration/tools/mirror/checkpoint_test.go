@@ -39,7 +39,7 @@ var refusedTxns = regexp.MustCompile(`grpc_code="ResourceExhausted",grpc_method=
 
 func (s store) awaitRefusals(t *testing.T, want int) {
 	t.Helper()
-	harness.Eventually(t, patience, "refused transactions", func() error {
+	harness.Eventually(t, waitTimeout, "refused transactions", func() error {
 		_, page := harness.Page(t, s.URL+"/metrics")
 		if match := refusedTxns.FindStringSubmatch(page); match != nil {
 			if got, _ := strconv.Atoi(match[1]); got >= want {
@@ -53,7 +53,7 @@ func (s store) awaitRefusals(t *testing.T, want int) {
 func (s store) setNoSpace(t *testing.T, action pb.AlarmRequest_AlarmAction) {
 	t.Helper()
 	alarm := &pb.AlarmRequest{Action: action, Alarm: pb.AlarmType_NOSPACE, MemberID: s.get(t, "").Header.MemberId}
-	_, err := pb.NewMaintenanceClient(s.client.ActiveConnection()).Alarm(harness.Context(t, patience), alarm)
+	_, err := pb.NewMaintenanceClient(s.client.ActiveConnection()).Alarm(harness.Context(t, waitTimeout), alarm)
 	must(t, err)
 }
 

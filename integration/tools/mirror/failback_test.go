@@ -58,7 +58,7 @@ func TestMirror_KeepsOneDirectionAfterFaults(t *testing.T) {
 			source.put(t, pairs{"a/last": fmt.Sprint(random.Uint32())})
 		}
 		awaitEqual := func() {
-			harness.Eventually(t, patience, "equal sides", func() error {
+			harness.Eventually(t, waitTimeout, "equal sides", func() error {
 				return differ(destination.read(t, "a/"), source.read(t, "a/"))
 			})
 		}

@@ -50,7 +50,7 @@ func startSite(t *testing.T, kind harness.Kind, address func(*clustertest.Member
 	for _, line := range lines {
 		troupectl(t, append(strings.Fields(line), asRoot(first.URL)...)...)
 	}
-	client, err := clientv3.New(clientv3.Config{Endpoints: []string{first.URL}, DialTimeout: patience,
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{first.URL}, DialTimeout: waitTimeout,
 		Username: "root", Password: clustertest.RootPassword, Logger: zap.NewNop()})
 	must(t, err)
 	t.Cleanup(func() { client.Close() })
@@ -133,7 +133,7 @@ func checkFaults(t *testing.T, from, to harness.Kind) {
 	r.write()
 	r.awaitEqual()
 	r.delayer.land(t)
-	r.delayer.loseNextAnswer()
+	r.delayer.loseNextResponse()
 	r.write()
 	r.awaitEqual()
 	r.restore("cluster ID has changed")()()
@@ -352,7 +352,7 @@ func (r *trial) compact() {
 
 func (r *trial) awaitEqual() {
 	r.Helper()
-	harness.Eventually(r, patience, "equal sides", func() error {
+	harness.Eventually(r, waitTimeout, "equal sides", func() error {
 		return differ(r.destination.read(r, "b/"), r.source.read(r, "a/"))
 	})
 }

@@ -84,7 +84,7 @@ func TestMirror_AppliesCompactedDeletionsOfEveryKind(t *testing.T) {
 func checkCompactedDeletions(t *testing.T, from, to harness.Kind) {
 	t.Parallel()
 	source, destination := startStore(t, from), startStore(t, to)
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	source.put(t, pairs{"a/kept": "1", "a/t1": "1", "a/t2": "1", "a/t3": "1"})
 	renewals, stopRenewals := context.WithCancel(ctx)
 	defer stopRenewals()
@@ -98,7 +98,7 @@ func checkCompactedDeletions(t *testing.T, from, to harness.Kind) {
 	startMirror(t, source.URL, destination.URL, "--prefix=a/", "--once").exits(t, 0, "12 created")
 	stopRenewals()
 	source.do(t, clientv3.OpDelete("a/t1"), clientv3.OpDelete("a/t2"), clientv3.OpDelete("a/t3"))
-	harness.Eventually(t, patience, "the expiry", func() error {
+	harness.Eventually(t, waitTimeout, "the expiry", func() error {
 		if source.get(t, "a/leased").Count > 0 {
 			return errors.New("a leased key is left")
 		}

@@ -15,7 +15,7 @@ import (
 
 func (s store) awaitValue(t *testing.T, key, value string) {
 	t.Helper()
-	harness.Eventually(t, patience, key, func() error { return differ(s.read(t, key), pairs{"": value}) })
+	harness.Eventually(t, waitTimeout, key, func() error { return differ(s.read(t, key), pairs{"": value}) })
 }
 
 func (s store) compact(t *testing.T) {

@@ -100,7 +100,7 @@ func TestMirror_KeepsAWriteFromLandingLateOrTwice(t *testing.T) {
 	d.land(t)
 	destination.holds(t, want)
 
-	d.loseNextAnswer()
+	d.loseNextResponse()
 	source.put(t, pairs{"once": "1"})
 	source.put(t, pairs{"last": "1"})
 	destination.await(t, pairs{"changed": "new", "foreign": "stays", "once": "1", "last": "1"})
@@ -134,7 +134,7 @@ func TestMirror_NamesAWriteThatIsUnansweredWhenItStops(t *testing.T) {
 	p := startMirror(t, source.URL, listener.Addr().String(), "--once")
 	select {
 	case <-got:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("no write has come")
 	}
 	must(t, p.Process.Signal(os.Interrupt))

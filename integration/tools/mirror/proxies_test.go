@@ -147,8 +147,8 @@ func (l logins) Authenticate(ctx context.Context, r *pb.AuthenticateRequest) (*p
 	return l.member.Authenticate(ctx, r)
 }
 
-// loseNextAnswer applies the next write, and answers it with a timeout.
-func (d *delayer) loseNextAnswer() {
+// loseNextResponse applies the next write, and answers it with a timeout.
+func (d *delayer) loseNextResponse() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.loses = true
@@ -159,7 +159,7 @@ func (d *delayer) holdNext(t *testing.T, write func()) {
 	d.mu.Lock()
 	d.armed = true
 	d.mu.Unlock()
-	harness.Eventually(t, patience, "a write to hold", func() error {
+	harness.Eventually(t, waitTimeout, "a write to hold", func() error {
 		write()
 		d.mu.Lock()
 		defer d.mu.Unlock()

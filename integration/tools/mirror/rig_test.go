@@ -21,7 +21,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 var quickArgs = []string{"--bcrypt-cost=4", "--heartbeat-interval=20", "--election-timeout=200"}
 
@@ -55,7 +55,7 @@ func twoStores(t *testing.T) (source, destination store) {
 // do commits a transaction, and returns its revision.
 func (s store) do(t testing.TB, ops ...clientv3.Op) int64 {
 	t.Helper()
-	r, err := s.client.Txn(harness.Context(t, patience)).Then(ops...).Commit()
+	r, err := s.client.Txn(harness.Context(t, waitTimeout)).Then(ops...).Commit()
 	must(t, err)
 	return r.Header.Revision
 }
@@ -104,7 +104,7 @@ func (s store) holds(t *testing.T, want pairs) {
 
 func (s store) await(t *testing.T, want pairs) {
 	t.Helper()
-	harness.Eventually(t, patience, "the copy", func() error { return differ(s.read(t, ""), want) })
+	harness.Eventually(t, waitTimeout, "the copy", func() error { return differ(s.read(t, ""), want) })
 }
 
 // wipe restarts the member without its data.
@@ -129,7 +129,7 @@ func startProgram(t testing.TB, program, from, to string, flags ...string) proce
 	must(t, err)
 	defer log.Close()
 	args := append([]string{"make-mirror", "--command-timeout=60s", "--endpoints", from, to}, flags...)
-	p := process{exec.CommandContext(harness.Context(t, 8*patience), program, args...), log.Name()}
+	p := process{exec.CommandContext(harness.Context(t, 8*waitTimeout), program, args...), log.Name()}
 	p.Env = []string{}
 	p.Stdout, p.Stderr = log, log
 	must(t, p.Start())
@@ -155,7 +155,7 @@ func (p process) output(t testing.TB) string {
 
 func (p process) says(t testing.TB, pattern string) {
 	t.Helper()
-	harness.Eventually(t, patience, "the mirror's output", func() error {
+	harness.Eventually(t, waitTimeout, "the mirror's output", func() error {
 		if !regexp.MustCompile(pattern).MatchString(p.output(t)) {
 			return fmt.Errorf("nothing matches %s", pattern)
 		}
@@ -165,7 +165,7 @@ func (p process) says(t testing.TB, pattern string) {
 
 func (p process) exits(t *testing.T, status int, pattern string) {
 	t.Helper()
-	defer time.AfterFunc(patience, func() { _ = p.Process.Kill() }).Stop()
+	defer time.AfterFunc(waitTimeout, func() { _ = p.Process.Kill() }).Stop()
 	var err error
 	if p.ProcessState == nil {
 		err = p.Wait()

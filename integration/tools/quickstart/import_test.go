@@ -59,7 +59,7 @@ func TestImportOfGet_Leases(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	sh, client := startMember(t)
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	lease, err := client.Grant(ctx, 3600)
 	must(t, err)
 	sh.enter(t, fmt.Sprintf(`troupectl put /a 1; troupectl put /leased 2 --lease %x
@@ -87,7 +87,7 @@ func TestImport_OverwritesWithoutReadPermission(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	sh, client := startMember(t)
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	for _, name := range []string{"root", "writer"} {
 		_, errUser := client.UserAdd(ctx, name, "password")
 		_, errRole := client.RoleAdd(ctx, name)

@@ -20,7 +20,7 @@ import (
 )
 
 const (
-	patience    = 3 * time.Minute
+	waitTimeout = 3 * time.Minute
 	defaultPort = 2379
 	ports       = 6
 )
@@ -124,7 +124,7 @@ func startShell(t *testing.T, base int) *shell {
 		sh.keyboard.Close()
 		select {
 		case <-sh.exited:
-		case <-time.After(patience):
+		case <-time.After(waitTimeout):
 			t.Errorf("the shell's jobs did not stop; killing them: %v", syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL))
 		}
 		t.Logf("screen:\n%s", sh.read("screen"))
@@ -147,7 +147,7 @@ func (sh *shell) enter(t *testing.T, commands string, patterns ...string) {
 	seen := len(sh.read("screen"))
 	must(t, os.RemoveAll(filepath.Join(sh.dir, "finished")))
 	fmt.Fprintf(sh.keyboard, "%s\necho >finished\n", commands)
-	harness.Eventually(t, patience, commands, func() error {
+	harness.Eventually(t, waitTimeout, commands, func() error {
 		select {
 		case <-sh.exited:
 			t.Fatalf("a command failed in:\n%s", commands)

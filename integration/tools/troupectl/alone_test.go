@@ -40,7 +40,7 @@ func TestMemberRestartedWithoutQuorum(t *testing.T) {
 	harness.TroupeOnly(t, "etcd answers nothing until it has a quorum")
 	c := clustertest.Start(t, clustertest.Options{Partitions: true,
 		Args: []string{"--bcrypt-cost=4", "--heartbeat-interval=50", "--election-timeout=500"}})
-	m, ctx := c.Others(c.Leader(t))[0], harness.Context(t, 5*patience)
+	m, ctx := c.Others(c.Leader(t))[0], harness.Context(t, 5*waitTimeout)
 	_, errUser := m.API.UserAdd(ctx, &pb.AuthUserAddRequest{Name: "guest", Password: "secret"})
 	_, errPut := m.API.Put(ctx, &pb.PutRequest{Key: []byte("k"), Value: []byte("kept")})
 	must(t, errors.Join(errUser, errPut))
@@ -121,8 +121,8 @@ func wantSentElsewhere(t *testing.T, c *clustertest.Cluster) {
 	must(t, err)
 	t.Cleanup(func() { _ = client.Close() })
 	for range 3 {
-		_, errPut := client.Put(harness.Context(t, patience), "other", "v")
-		_, errGet := client.Get(harness.Context(t, patience), "other")
+		_, errPut := client.Put(harness.Context(t, waitTimeout), "other", "v")
+		_, errGet := client.Get(harness.Context(t, waitTimeout), "other")
 		must(t, errors.Join(errPut, errGet))
 	}
 }

@@ -38,7 +38,7 @@ func TestCertificateUsers_PromoteThroughAFollowerAndGetAdvice(t *testing.T) {
 	c.fails(t, "use its --cert and --key without --user", as("app", "get", "a", "--user=app:secret")...)
 	c.fails(t, "use another --user or --cert", as("app", "member", "promote", learner)...)
 
-	harness.Eventually(t, patience, "the promotion", func() error {
+	harness.Eventually(t, waitTimeout, "the promotion", func() error {
 		out := c.run(t, as("root", "member", "promote", learner)...)
 		if !strings.Contains(out.Stdout, "promoted in") {
 			return errors.New(out.Stderr)

@@ -93,7 +93,7 @@ func TestMakeMirror(t *testing.T) {
 		to, prefix := servers[1-i], from.Kind.String()+"/"
 		source, mirror := troupectl(t, from.URL), troupectl(t, to.URL)
 		mirrored := func(want string) {
-			harness.Eventually(t, patience, "the mirror of "+prefix, func() error {
+			harness.Eventually(t, waitTimeout, "the mirror of "+prefix, func() error {
 				if got := mirror.ok(t, "get", prefix, "--prefix"); got != want {
 					return fmt.Errorf("got %q, want %q", got, want)
 				}

@@ -19,7 +19,7 @@ const longTTL = "--ttl=3600"
 // awaitContenders waits until the lock or election l has n keys.
 func awaitContenders(t *testing.T, c tool, n int) {
 	t.Helper()
-	harness.Eventually(t, patience, "the contenders", func() error {
+	harness.Eventually(t, waitTimeout, "the contenders", func() error {
 		if out := c.run(t, "get", "l/", "--prefix", "--count-only"); out.Stdout != fmt.Sprintln(n) {
 			return fmt.Errorf("want %d, got %+v", n, out)
 		}

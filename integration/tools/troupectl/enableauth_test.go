@@ -17,7 +17,7 @@ func TestEnableAuth_RunsAtOnceAndAgain(t *testing.T) {
 	c := troupectl(t, s.Endpoint())
 	c.fails(t, "needs --user root", "enable-auth")
 	// An interrupted run, or somebody else, has created the user.
-	_, err := s.Client(t).UserAdd(harness.Context(t, patience), "root", "earlier")
+	_, err := s.Client(t).UserAdd(harness.Context(t, waitTimeout), "root", "earlier")
 	must(t, err)
 
 	root := c.with("ETCDCTL_USER=root", "ETCDCTL_PASSWORD=chosen")

@@ -73,7 +73,7 @@ func checkTLS(t *testing.T, kind harness.Kind) {
 }
 
 func enableAuth(t *testing.T, s *harness.Server) {
-	c, ctx := s.Client(t), harness.Context(t, patience)
+	c, ctx := s.Client(t), harness.Context(t, waitTimeout)
 	done := func(_ any, err error) { must(t, err) }
 	done(c.UserAdd(ctx, "root", "secret"))
 	done(c.UserGrantRole(ctx, "root", "root"))
@@ -108,7 +108,7 @@ func checkAuth(t *testing.T, kind harness.Kind) (checkRevocation func()) {
 	c.fails(t, "get a new one", "watch", "a", "--auth-jwt-token=secret.1")
 	app.fails(t, "permission denied", "watch", "b")
 	equal(t, c.ok(t, "__complete", "get", "--user=root", ""), ":4\n")
-	login, err := s.Client(t).Authenticate(harness.Context(t, patience), "root", "secret")
+	login, err := s.Client(t).Authenticate(harness.Context(t, waitTimeout), "root", "secret")
 	must(t, err)
 	equal(t, c.ok(t, "get", "a", "--auth-jwt-token", login.Token), "a\n1\n")
 
@@ -124,7 +124,7 @@ func checkAuth(t *testing.T, kind harness.Kind) (checkRevocation func()) {
 	app.fails(t, "root role", "clients")
 	matches(t, root.ok(t, "clients", "-wjson"), `"watch_streams"`)
 	return func() {
-		client, ctx := s.Client(t), harness.Context(t, patience)
+		client, ctx := s.Client(t), harness.Context(t, waitTimeout)
 		login, err = client.Authenticate(ctx, "root", "secret")
 		must(t, err)
 		_, err = client.RoleRevokePermission(clustertest.WithToken(ctx, login.Token), "app", "a", "")

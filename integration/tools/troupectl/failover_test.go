@@ -113,7 +113,7 @@ func checkWatchCompaction(t *testing.T, kind harness.Kind) {
 	s.Start(t)
 	c.ok(t, "put", "a", "2")
 	c.ok(t, "put", "a", "3")
-	_, err := s.Client(t).Compact(harness.Context(t, patience), 4)
+	_, err := s.Client(t).Compact(harness.Context(t, waitTimeout), 4)
 	must(t, err)
 	watch.Process.Signal(syscall.SIGCONT)
 	equal(t, watch.exitCode(), 1)

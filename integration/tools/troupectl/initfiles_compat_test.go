@@ -74,7 +74,7 @@ func (c *localCluster) checkRevocation(t *testing.T) {
 	matches(t, c.logInByJSON(t, "leaked").Stdout, `"token"`)
 	c.as(t, "web").fails(t, "permission denied", "get", "a")
 	c.cert(t, "revoke", "web")
-	harness.Eventually(t, patience, "the refusal", func() error {
+	harness.Eventually(t, waitTimeout, "the refusal", func() error {
 		if out := c.logInByJSON(t, "leaked"); out.Code == 0 {
 			return errors.New(out.Stdout)
 		}
@@ -93,7 +93,7 @@ func TestCert_DoctorChecksThatMembersHaveTheLists(t *testing.T) {
 	matches(t, c.cert(t, "revoke", "web"), `doctor\s+--crl-dir\s+`+regexp.QuoteMeta(folder))
 	const finding = "is not reported as the"
 	doctor := func(dir string) string { return c.as(t, "root").run(t, "doctor", "-wjson", "--crl-dir", dir).Stdout }
-	harness.Eventually(t, patience, "the member has the lists", func() error {
+	harness.Eventually(t, waitTimeout, "the member has the lists", func() error {
 		if out := doctor(folder); !strings.Contains(out, `"checks"`) || strings.Contains(out, finding) {
 			return errors.New(out)
 		}

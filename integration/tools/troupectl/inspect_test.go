@@ -22,7 +22,7 @@ func TestInspectionAndCompletion(t *testing.T) {
 		for i := range 100 {
 			puts = append(puts, clientv3.OpPut(fmt.Sprintf("/app/many/%d-%d", batch, i), "v"))
 		}
-		_, err := client.Txn(harness.Context(t, patience)).Then(puts...).Commit()
+		_, err := client.Txn(harness.Context(t, waitTimeout)).Then(puts...).Commit()
 		must(t, err)
 	}
 	for _, key := range []string{"/app/name", "/app/$(true)", "/app/two\nlines", "/other/x"} {

@@ -24,7 +24,7 @@ func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	s := single(t, harness.Troupe)
-	c, writer, reader, ctx := troupectl(t, s.URL), s.Client(t), pb.NewKVClient(s.Conn(t)), harness.Context(t, patience)
+	c, writer, reader, ctx := troupectl(t, s.URL), s.Client(t), pb.NewKVClient(s.Conn(t)), harness.Context(t, waitTimeout)
 	for _, key := range []string{"/big/range/k", "/big/stream/k", "/big/json/k"} {
 		_, err := writer.Put(ctx, key, strings.Repeat("v", 900_000))
 		must(t, err)
@@ -51,7 +51,7 @@ func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
 			`CONNECTION\n[^\n]*mostly /big/range/\n`,
 		"top --view=prefixes --sort=calls": `KEY PREFIX\n.*"/small/\\x1b`,
 	} {
-		harness.Eventually(t, patience, command, func() error {
+		harness.Eventually(t, waitTimeout, command, func() error {
 			makeLoad()
 			if out := c.ok(t, strings.Fields(command)...); !regexp.MustCompile(want).MatchString(out) {
 				return errors.New(out)
@@ -60,7 +60,7 @@ func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
 		})
 	}
 	events := writer.Watch(ctx, "/big/watch/", clientv3.WithPrefix(), clientv3.WithRev(1))
-	harness.Eventually(t, patience, "the bytes of every kind of read", func() error {
+	harness.Eventually(t, waitTimeout, "the bytes of every kind of read", func() error {
 		_, err := writer.Put(ctx, "/big/watch/k", strings.Repeat("v", 900_000))
 		must(t, err)
 		must(t, new(<-events).Err())
@@ -92,7 +92,7 @@ func TestLoad_TheReaderOfLargeListsRanksFirst(t *testing.T) {
 }
 
 func readStream(t *testing.T, kv pb.KVClient, key string) {
-	stream, err := kv.RangeStream(harness.Context(t, patience), &pb.RangeRequest{Key: []byte(key)})
+	stream, err := kv.RangeStream(harness.Context(t, waitTimeout), &pb.RangeRequest{Key: []byte(key)})
 	for err == nil {
 		_, err = stream.Recv()
 	}

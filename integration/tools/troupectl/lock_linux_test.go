@@ -58,13 +58,13 @@ func (h holder) running() (n int) {
 	return n
 }
 
-// startRival queues a command that fails if one of the holder's processes exists, or if its token is not higher.
-func (h holder) startRival(t *testing.T, c tool) *process {
-	rival := underLock(t, c, longTTL, fmt.Sprintf(
+// startContender queues a command that fails if one of the holder's processes exists, or if its token is not higher.
+func (h holder) startContender(t *testing.T, c tool) *process {
+	contender := underLock(t, c, longTTL, fmt.Sprintf(
 		"for pid in %s; do test ! -e /proc/$pid || exit 9; done; test $TROUPE_FENCING_TOKEN -gt %s",
 		strings.Join(h.pids, " "), h.token))
 	awaitContenders(t, c, 2)
-	return rival
+	return contender
 }
 
 func TestLock_StopsItsCommandWhenTheLeaseOrTheKeyIsGone(t *testing.T) {
@@ -81,7 +81,7 @@ func TestLock_StopsItsCommandWhenTheLeaseOrTheKeyIsGone(t *testing.T) {
 	}
 }
 
-func TestLock_EndsItsCommandBeforeARivalBegins(t *testing.T) {
+func TestLock_EndsItsCommandBeforeAContenderBegins(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	for _, fault := range []string{"FollowerCutOff", "LeaderCutOff", "HolderKilled", "HolderPaused"} {
@@ -93,7 +93,7 @@ func TestLock_EndsItsCommandBeforeARivalBegins(t *testing.T) {
 				member = cluster.Others(member)[0]
 			}
 			h := startHolder(t, troupectl(t, member.URL), "--ttl=10")
-			rival := h.startRival(t, troupectl(t, cluster.Others(member)[0].URL))
+			contender := h.startContender(t, troupectl(t, cluster.Others(member)[0].URL))
 			switch fault {
 			case "HolderKilled":
 				must(t, h.Process.Kill())
@@ -102,7 +102,7 @@ func TestLock_EndsItsCommandBeforeARivalBegins(t *testing.T) {
 			default:
 				cluster.Isolate(member)
 			}
-			equal(t, rival.exitCode(), 0)
+			equal(t, contender.exitCode(), 0)
 			if fault != "HolderKilled" {
 				must(t, h.Process.Signal(syscall.SIGCONT))
 				equal(t, h.exitCode(), 1)
@@ -159,12 +159,12 @@ func TestLock_EndsItsCommandAfterCtrlZ(t *testing.T) {
 	shell := tool{path: "bash", env: c.env}.with("PATH=" + os.Getenv("PATH"))
 	p, keyboard := shell.inTerminal(t, "-mc", `"$0" lock l -- sh -c "$1"; read; fg`, c.path, stubborn)
 	h := awaitHolder(t, p)
-	rival := h.startRival(t, c)
+	contender := h.startContender(t, c)
 	fmt.Fprint(keyboard, "\x1a")
-	rivalExit := rival.exitCode()
+	contenderExit := contender.exitCode()
 	fmt.Fprintln(keyboard)
 	p.out.await(t, "lost the claim")
-	equal(t, rivalExit, 0)
+	equal(t, contenderExit, 0)
 }
 
 func TestLock_InterruptsEachProcessOnce(t *testing.T) {

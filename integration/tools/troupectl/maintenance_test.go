@@ -117,7 +117,7 @@ func TestReportsNameAMemberByItsAdvertisedURL(t *testing.T) {
 		matches(t, c.run(t, strings.Fields(line)...).Stdout, want)
 	}
 
-	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, patience),
+	_, err := pb.NewMaintenanceClient(s.Conn(t)).Alarm(harness.Context(t, waitTimeout),
 		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_NOSPACE, MemberID: 1})
 	must(t, err)
 	matches(t, c.run(t, "doctor", "--sample=0").Stdout, "troupectl --endpoints="+s.URL+" ")
@@ -131,7 +131,7 @@ func TestMoveLeader_SaysThatAPromotionNeedsAQuorum(t *testing.T) {
 	voters := cluster.Others()
 	learner := fmt.Sprintf("%x", cluster.AddLearner(t, harness.Troupe).ID)
 	c := troupectl(t, voters[0].URL)
-	harness.Eventually(t, patience, "the advice", func() error {
+	harness.Eventually(t, waitTimeout, "the advice", func() error {
 		return checkFailure(c.run(t, "move-leader", learner), "member promote "+learner)
 	})
 	voters[1].Kill(t)

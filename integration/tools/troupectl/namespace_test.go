@@ -16,9 +16,9 @@ import (
 //	go test -tags slow,kubernetes ./integration/tools/troupectl -run UndoDeletedNamespace
 func TestUndoDeletedNamespace(t *testing.T) {
 	harness.TroupeOnly(t, "continuous backup")
-	archive := t.TempDir()
-	r := newRevertRig(t, harness.Troupe, "--backup-url="+archive, "--backup-flush-interval=200ms")
-	r.tool = r.with("TROUPE_BACKUP_URL=" + archive)
+	backup := t.TempDir()
+	r := newRevertRig(t, harness.Troupe, "--backup-url="+backup, "--backup-flush-interval=200ms")
+	r.tool = r.with("TROUPE_BACKUP_URL=" + backup)
 	r.awaitOutput(t, "is valid", "backup", "verify")
 	c := startControlPlane(t, r)
 	shell := func(script string) string { return c.bash.ok(t, "-euc", script) }

@@ -80,7 +80,7 @@ func TestEtcdGRPCProxyInFrontOfTroupe(t *testing.T) {
 	for range 4 {
 		watches = append(watches, c.start(t, "watch", "shared"))
 	}
-	harness.Eventually(t, patience, "one watch for all clients", func() error {
+	harness.Eventually(t, waitTimeout, "one watch for all clients", func() error {
 		c.ok(t, "put", "shared", "before")
 		for _, watch := range watches {
 			if err := watch.out.has("before"); err != nil {

@@ -56,7 +56,7 @@ func TestRevert_ContinuesAfterASignal(t *testing.T) {
 	r := newRevertRig(t, harness.Troupe)
 	for _, signal := range []syscall.Signal{syscall.SIGINT, syscall.SIGKILL} {
 		target := r.fill(2000, "good")
-		events := r.client.Watch(harness.Context(t, 3*patience), "/k/0", clientv3.WithRev(r.deletePrefix("/k/")+1))
+		events := r.client.Watch(harness.Context(t, 3*waitTimeout), "/k/0", clientv3.WithRev(r.deletePrefix("/k/")+1))
 		p := r.start(t, "revert", "/k/", "--prefix", "-y", toRevision(target), "--max-txn-ops=1")
 		<-events
 		must(t, p.Process.Signal(signal))

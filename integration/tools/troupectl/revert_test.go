@@ -104,7 +104,7 @@ func checkRevertOfLeases(t *testing.T, kind harness.Kind) {
 		`a new lease of 2h.*: 2\n`)
 	successor := r.state("", 0)["/b"].lease
 	r.expect("", map[string]keyState{"/a": {"1", alive}, "/b": {"2", successor}, "/c": {"3", successor}})
-	lease, err := r.client.TimeToLive(harness.Context(t, patience), successor)
+	lease, err := r.client.TimeToLive(harness.Context(t, waitTimeout), successor)
 	must(t, err)
 	equal(t, lease.GrantedTTL, 7200)
 	equal(t, r.revert("/", "--prefix", target, "--lease-ttl=2h").Written, 0)
@@ -215,7 +215,7 @@ func TestRevert_FromTheBackup(t *testing.T) {
 // awaitOutput repeats a command until it succeeds and prints want.
 func (c tool) awaitOutput(t *testing.T, want string, args ...string) {
 	t.Helper()
-	harness.Eventually(t, 3*patience, strings.Join(args, " "), func() error {
+	harness.Eventually(t, 3*waitTimeout, strings.Join(args, " "), func() error {
 		if out := c.run(t, args...); out.Code != 0 || !strings.Contains(out.Stdout, want) {
 			return fmt.Errorf("no %q in %+v", want, out)
 		}

@@ -27,16 +27,16 @@ const historiesPerMember = 25
 // authorRig is a member with an archive and three users. troupectl acts as root.
 type authorRig struct {
 	revertRig
-	archive string
-	users   map[string]*clientv3.Client
+	backup string
+	users  map[string]*clientv3.Client
 }
 
 var authors = []string{"alice", "bob", "root"}
 
 func newAuthorRig(t *testing.T) authorRig {
 	harness.TroupeOnly(t, "etcd has no archive")
-	a := authorRig{archive: t.TempDir(), users: map[string]*clientv3.Client{}}
-	a.revertRig = newRevertRig(t, harness.Troupe, "--backup-url", a.archive, "--backup-flush-interval=20ms")
+	a := authorRig{backup: t.TempDir(), users: map[string]*clientv3.Client{}}
+	a.revertRig = newRevertRig(t, harness.Troupe, "--backup-url", a.backup, "--backup-flush-interval=20ms")
 	a.ok(t, "backup", "base")
 	return a
 }
@@ -54,7 +54,7 @@ func (a *authorRig) enableAuth() {
 		a.users[name] = client
 	}
 	a.client = a.users["root"]
-	a.tool = a.with("ETCDCTL_USER=root:secret", "TROUPE_BACKUP_URL="+a.archive)
+	a.tool = a.with("ETCDCTL_USER=root:secret", "TROUPE_BACKUP_URL="+a.backup)
 }
 
 func (a authorRig) as(user string) revertRig {
@@ -227,7 +227,7 @@ func (a authorRig) expireKeys(models []*authorModel, random *rand.Rand) {
 		keys = append(keys, fmt.Sprint(m.prefix, random.IntN(8)))
 	}
 	// On a busy machine, the lease may expire before the write.
-	harness.Eventually(a.t, patience, "keys on a short lease", func() (err error) {
+	harness.Eventually(a.t, waitTimeout, "keys on a short lease", func() (err error) {
 		lease, err = a.client.Grant(a.t.Context(), 2)
 		must(a.t, err)
 		var puts []clientv3.Op
@@ -242,7 +242,7 @@ func (a authorRig) expireKeys(models []*authorModel, random *rand.Rand) {
 		m.changes[len(m.changes)-1].with = keys[(i+1)%len(keys)]
 		m.endLease("", lease.ID)
 	}
-	harness.Eventually(a.t, patience, "the expiry", func() error {
+	harness.Eventually(a.t, waitTimeout, "the expiry", func() error {
 		if _, exists := a.state(keys[0], 0)[keys[0]]; exists {
 			return errors.New("its keys exist")
 		}
@@ -308,7 +308,7 @@ func TestRevertBy_UndoesAMirrorWithoutItsCheckpoint(t *testing.T) {
 	a.expect("/app/", before)
 }
 
-func TestRevertBy_TrustsOnlyWhatTheArchiveHas(t *testing.T) {
+func TestRevertBy_TrustsOnlyWhatTheBackupHas(t *testing.T) {
 	harness.Slow(t)
 	t.Parallel()
 	a := newAuthorRig(t)
@@ -336,7 +336,7 @@ func TestRevertBy_TrustsOnlyWhatTheArchiveHas(t *testing.T) {
 	a.revert("/k/", "--prefix", toRevision(target), "--by=alice", "--dry-run") // it waits for the archive
 	stale := filepath.Join(t.TempDir(), "copy")
 	a.server.Freeze(t)
-	must(t, os.CopyFS(stale, os.DirFS(a.archive)))
+	must(t, os.CopyFS(stale, os.DirFS(a.backup)))
 	a.server.Thaw()
 	a.as("bob").put("/k/late", "bob's")
 	last := alice.put("/k/late", "bad")

@@ -31,7 +31,7 @@ func newRevertRig(t *testing.T, kind harness.Kind, flags ...string) revertRig {
 // write commits one transaction, and returns the revision after it.
 func (r revertRig) write(ops ...clientv3.Op) int64 {
 	r.t.Helper()
-	response, err := r.client.Txn(harness.Context(r.t, patience)).Then(ops...).Commit()
+	response, err := r.client.Txn(harness.Context(r.t, waitTimeout)).Then(ops...).Commit()
 	must(r.t, err)
 	return response.Header.Revision
 }
@@ -60,13 +60,13 @@ func (r revertRig) fill(count int, value string) (revision int64) {
 }
 
 func (r revertRig) grant() clientv3.LeaseID {
-	lease, err := r.client.Grant(harness.Context(r.t, patience), 3600)
+	lease, err := r.client.Grant(harness.Context(r.t, waitTimeout), 3600)
 	must(r.t, err)
 	return lease.ID
 }
 
 func (r revertRig) revoke(lease clientv3.LeaseID) {
-	_, err := r.client.Revoke(harness.Context(r.t, patience), lease)
+	_, err := r.client.Revoke(harness.Context(r.t, waitTimeout), lease)
 	must(r.t, err)
 }
 
@@ -78,7 +78,7 @@ type keyState struct {
 // state returns the keys with a prefix at a revision, or for 0 the present ones.
 func (r revertRig) state(prefix string, revision int64) map[string]keyState {
 	r.t.Helper()
-	response, err := r.client.Get(harness.Context(r.t, patience), prefix, clientv3.WithPrefix(),
+	response, err := r.client.Get(harness.Context(r.t, waitTimeout), prefix, clientv3.WithPrefix(),
 		clientv3.WithRev(revision))
 	must(r.t, err)
 	keys := map[string]keyState{}

@@ -19,7 +19,7 @@ func (r revertRig) lock(name string) *concurrency.Mutex {
 	session, err := concurrency.NewSession(r.client, concurrency.WithLease(r.grant()))
 	must(r.t, err)
 	mutex := concurrency.NewMutex(session, name)
-	must(r.t, mutex.TryLock(harness.Context(r.t, patience)))
+	must(r.t, mutex.TryLock(harness.Context(r.t, waitTimeout)))
 	return mutex
 }
 
@@ -32,7 +32,7 @@ func TestRevert_LeavesRunningClientsAlone(t *testing.T) {
 	r.put("/deleted", "here", clientv3.WithLease(lease))
 	r.put("/status", "idle", clientv3.WithLease(lease))
 	target := r.put("/setting", "good")
-	must(t, released.Unlock(harness.Context(t, patience)))
+	must(t, released.Unlock(harness.Context(t, waitTimeout)))
 	r.lock("/leader")
 	r.deletePrefix("/deleted")
 	for _, key := range []string{"/status", "/worker", "/setting"} {

@@ -28,7 +28,7 @@ func toTime(at time.Time) string { return "--to-time=" + at.Format(time.RFC3339N
 func (c tool) notedMoment(t *testing.T) (moment time.Time) {
 	// A note that is taken after a time gives the next write a lower bound after that time.
 	awaitNoteAfter := func(at time.Time) {
-		harness.Eventually(t, patience, "a note", func() error {
+		harness.Eventually(t, waitTimeout, "a note", func() error {
 			c.ok(t, "put", "k", "")
 			for _, change := range c.timedHistory(t, "--times") {
 				if change.NotBefore.After(at) {
@@ -197,7 +197,7 @@ func TestRevert_CrossesAGapInTheNotesOnlyIfTheKeysDidNotChange(t *testing.T) {
 	choices := fmt.Sprintf(`too: troupectl revert /k/ .*--to-revision=%d\n.*keep them: .*--to-revision=%d\n`,
 		before, after)
 	last = r.write()
-	harness.Eventually(t, patience, "a refusal with both choices", func() error {
+	harness.Eventually(t, waitTimeout, "a refusal with both choices", func() error {
 		out = short.run(t, "revert", "/k/", "--prefix", "--yes", ago)
 		equal(t, out.Code, 1)
 		if !regexp.MustCompile(choices).MatchString(out.Stderr) {

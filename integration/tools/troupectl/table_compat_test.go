@@ -113,7 +113,7 @@ func TestFormatsEqualEtcdctl(t *testing.T) {
 			same(line + " -wfields")
 		}
 		for _, format := range []string{"-wsimple", "-wjson", "-wfields"} {
-			harness.Eventually(t, patience, "the same status, once the database is committed", func() error {
+			harness.Eventually(t, waitTimeout, "the same status, once the database is committed", func() error {
 				got, want := ours.ok(t, "endpoint", "status", format), theirs.ok(t, "endpoint", "status", format)
 				if got != want {
 					return fmt.Errorf("got %q, want %q", got, want)
@@ -127,7 +127,7 @@ func TestFormatsEqualEtcdctl(t *testing.T) {
 			fmt.Fprintln(io.MultiWriter(aInput, bInput), "watch a --rev 3 --prev-kv")
 			b.out.await(t, end)
 			a.out.await(t, end)
-			harness.Eventually(t, patience, "equal events", func() error {
+			harness.Eventually(t, waitTimeout, "equal events", func() error {
 				return errors.Join(a.out.has(b.out.String()), b.out.has(a.out.String()))
 			})
 		}

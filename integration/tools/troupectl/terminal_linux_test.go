@@ -53,7 +53,7 @@ func TestTerminal(t *testing.T) {
 		p.out.await(t, want)
 		equal(t, strings.ContainsAny(p.out.String(), "\x1b\u009b\u202e"), false)
 	}
-	harness.Eventually(t, patience, "times without a flag", func() error {
+	harness.Eventually(t, waitTimeout, "times without a flag", func() error {
 		p, _ := c.inTerminal(t, "history", "é", "--prefix")
 		p.out.await(t, escaped)
 		return p.out.has("TIME (")

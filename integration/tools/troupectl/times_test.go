@@ -48,7 +48,7 @@ func (c tool) timedHistory(t *testing.T, flag string) map[int64]timedChange {
 
 // putUntilTimed writes until a change has a lower bound after the given time, which shows that a member takes notes.
 func (c tool) putUntilTimed(t *testing.T, m *clustertest.Member, after time.Time) (calls []timedChange) {
-	harness.Eventually(t, patience, "a change with a time", func() error {
+	harness.Eventually(t, waitTimeout, "a change with a time", func() error {
 		call := timedPut(t, m)
 		calls = append(calls, call)
 		if !c.timedHistory(t, "--times")[call.Revision].NotBefore.After(after) {
@@ -62,7 +62,7 @@ func (c tool) putUntilTimed(t *testing.T, m *clustertest.Member, after time.Time
 // putUntilExact writes until the tool's members have placed a change within 3 s, and returns the call of that change.
 func (c tool) putUntilExact(t *testing.T, m *clustertest.Member) (exact timedChange) {
 	var calls []timedChange
-	harness.Eventually(t, patience, "a change with an exact time", func() error {
+	harness.Eventually(t, waitTimeout, "a change with an exact time", func() error {
 		calls = append(calls, timedPut(t, m))
 		shown := c.timedHistory(t, "--times")
 		for _, exact = range calls {
@@ -92,7 +92,7 @@ func TestHistory_AFollowerKeepsTheTimesFromBeforeTheLeaderDied(t *testing.T) {
 	leader.Kill(t)
 	clustertest.LeaderAmong(t, others...)
 	// A slow answer widens the bounds that troupectl computes.
-	harness.Eventually(t, patience, "the time is still known", func() error {
+	harness.Eventually(t, waitTimeout, "the time is still known", func() error {
 		if shown := follower.timedHistory(t, "--since=10m")[call.Revision]; !shown.placesExactly(call) {
 			return fmt.Errorf("shown as %+v, but the call was %+v", shown, call)
 		}
@@ -169,7 +169,7 @@ func TestTimes_SurviveARollingRestart(t *testing.T) {
 		}
 	}
 	for _, m := range cluster.Members {
-		harness.Eventually(t, patience, "the same answers from "+m.Name, func() error {
+		harness.Eventually(t, waitTimeout, "the same answers from "+m.Name, func() error {
 			if after := answers(troupectl(t, m.URL)); after != before {
 				return fmt.Errorf("got %s, want %s", after, before)
 			}

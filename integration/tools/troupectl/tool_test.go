@@ -17,7 +17,7 @@ import (
 	"troupe/integration/harness"
 )
 
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // tool is troupectl or etcdctl with its environment.
 type tool struct {
@@ -61,7 +61,7 @@ func (c tool) fails(t *testing.T, want string, args ...string) {
 func (c tool) diagnoses(t *testing.T, want string, args ...string) {
 	t.Helper()
 	timeout := 100 * time.Millisecond
-	harness.Eventually(t, patience, "the diagnosis", func() error {
+	harness.Eventually(t, waitTimeout, "the diagnosis", func() error {
 		timeout *= 2
 		limited := c.with("ETCDCTL_DIAL_TIMEOUT="+timeout.String(), "ETCDCTL_COMMAND_TIMEOUT="+timeout.String())
 		return checkFailure(limited.run(t, args...), want)
@@ -105,7 +105,7 @@ func (s *transcript) has(want string) error {
 
 func (s *transcript) await(t *testing.T, want string) {
 	t.Helper()
-	harness.Eventually(t, patience, "the output", func() error { return s.has(want) })
+	harness.Eventually(t, waitTimeout, "the output", func() error { return s.has(want) })
 }
 
 type process struct {
@@ -114,7 +114,7 @@ type process struct {
 }
 
 func (c tool) command(t *testing.T, args ...string) *process {
-	p := &process{Cmd: exec.CommandContext(harness.Context(t, 5*patience), c.path, args...)}
+	p := &process{Cmd: exec.CommandContext(harness.Context(t, 5*waitTimeout), c.path, args...)}
 	p.Env, p.Stdout, p.Stderr = c.env, &p.out, &p.err
 	p.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // away from the terminal of go test
 	t.Cleanup(func() {

@@ -108,7 +108,7 @@ func (r *accessRig) randomRange() keyRange {
 }
 
 func (r *accessRig) addUser(admin *clientv3.Client, name string, roles ...string) {
-	ctx := harness.Context(r.t, patience)
+	ctx := harness.Context(r.t, waitTimeout)
 	_, err := admin.UserAdd(ctx, name, "secret")
 	must(r.t, err)
 	for _, role := range roles {
@@ -121,7 +121,7 @@ func (r *accessRig) addUser(admin *clientv3.Client, name string, roles ...string
 func newAccessRig(t *testing.T, s *harness.Server, seed uint64) *accessRig {
 	r := &accessRig{t: t, random: rand.New(rand.NewPCG(seed, 0)), logins: map[string]*clientv3.Client{}}
 	admin := s.Client(t)
-	ctx := harness.Context(t, patience)
+	ctx := harness.Context(t, waitTimeout)
 	roles := []string{"r0", "r1", "r2", "r3", "r4", "r5", "root"}
 	for _, role := range roles {
 		_, err := admin.RoleAdd(ctx, role)
@@ -142,7 +142,7 @@ func newAccessRig(t *testing.T, s *harness.Server, seed uint64) *accessRig {
 	must(t, err)
 	for name := range r.logins {
 		client, err := clientv3.New(clientv3.Config{
-			Endpoints: []string{s.URL}, Username: name, Password: "secret", DialTimeout: patience, Logger: zap.NewNop(),
+			Endpoints: []string{s.URL}, Username: name, Password: "secret", DialTimeout: waitTimeout, Logger: zap.NewNop(),
 		})
 		must(t, err)
 		t.Cleanup(func() { client.Close() })
@@ -154,7 +154,7 @@ func newAccessRig(t *testing.T, s *harness.Server, seed uint64) *accessRig {
 // try finds out with real requests how much of a range a user may use.
 func (r *accessRig) try(user string, keys keyRange, op func(string, ...clientv3.OpOption) clientv3.Op) string {
 	may := func(keys keyRange) bool {
-		_, err := r.logins[user].Do(harness.Context(r.t, patience), op(keys.key, clientv3.WithRange(keys.end)))
+		_, err := r.logins[user].Do(harness.Context(r.t, waitTimeout), op(keys.key, clientv3.WithRange(keys.end)))
 		if !errors.Is(err, rpctypes.ErrPermissionDenied) {
 			must(r.t, err)
 		}

@@ -17,8 +17,8 @@ type Caller interface {
 // Left reports whether a caller has left. A nil one never does.
 func Left(c Caller) bool { return c != nil && c.Err() != nil }
 
-// Parcel is a message to another member. Neither it nor its parts may be changed.
-type Parcel struct {
+// Proposal is a message to another member. Neither it nor its parts may be changed.
+type Proposal struct {
 	Message *raftpb.Message
 	// Callers is empty, or has one element for each entry of a MsgProp.
 	Callers []Caller
@@ -26,7 +26,7 @@ type Parcel struct {
 
 // Split divides the message into the entries that may be sent now, and those whose callers have left. A message that
 // would have no entries is nil.
-func (p Parcel) Split() (wanted Parcel, abandoned *raftpb.Message) {
+func (p Proposal) Split() (wanted Proposal, abandoned *raftpb.Message) {
 	if !p.Abandoned() {
 		return p, nil
 	}
@@ -44,10 +44,10 @@ func (p Parcel) Split() (wanted Parcel, abandoned *raftpb.Message) {
 }
 
 // Abandoned reports whether any of the callers has left.
-func (p Parcel) Abandoned() bool { return slices.ContainsFunc(p.Callers, Left) }
+func (p Proposal) Abandoned() bool { return slices.ContainsFunc(p.Callers, Left) }
 
 // with returns the proposal with other entries. It keeps the term, which is the mark of the attempt.
-func (p Parcel) with(entries []*raftpb.Entry) *raftpb.Message {
+func (p Proposal) with(entries []*raftpb.Entry) *raftpb.Message {
 	if len(entries) == 0 {
 		return nil
 	}

@@ -190,7 +190,7 @@ func validateAddition(m *proto.Membership, ctx *MemberContext, learnersMax int) 
 func ApplyConfChange(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext) (*proto.Membership,
 	[]proto.BucketWrite) {
 	next, writes := changeMembers(m, cc, ctx)
-	return next, append(writes, updateVacancy(next, cc)...)
+	return next, append(writes, updatePendingReplacement(next, cc)...)
 }
 
 func changeMembers(m *proto.Membership, cc *raftpb.ConfChange, ctx MemberContext) (*proto.Membership,

@@ -60,10 +60,10 @@ func gainsClients(v *View, f *Follower) bool {
 	var used Set
 	for i := range v.Followers {
 		if witness := &v.Followers[i]; witness.Heard {
-			used |= witness.Report.Answering &^ witness.Report.Unused
+			used |= witness.Report.Responsive &^ witness.Report.Unused
 		}
 	}
-	used &= f.Report.Answering
+	used &= f.Report.Responsive
 	return slices.ContainsFunc(v.Followers, func(other Follower) bool {
 		return !other.Heard && used.Has(slices.Index(v.Voters, other.ID))
 	})

@@ -12,13 +12,13 @@ func busyAndCut(size int) *View {
 	v.Calls, v.at(size).Heard = 50, false
 	for i := range v.Followers {
 		r := &v.Followers[i].Report
-		r.Load.Known, r.Unused = true, r.Answering
+		r.Load.Known, r.Unused = true, r.Responsive
 	}
 	return v
 }
 
 func TestPlanner_StaysOnlyForItsOwnClients(t *testing.T) {
-	stay := proto.Placement{Preferred: 2, Reason: proto.ReasonReach, Obstacle: proto.ObstacleClients}
+	stay := proto.Placement{Preferred: 2, Reason: proto.ReasonReach, Blocker: proto.BlockerClients}
 	to := func(id proto.MemberID) proto.Placement {
 		return proto.Placement{Preferred: id, Reason: proto.ReasonReach}
 	}

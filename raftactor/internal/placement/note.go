@@ -21,8 +21,8 @@ const (
 	Ping
 	// Pong proves that messages flow both ways.
 	Pong
-	// Machineless is the report of a follower that has lost its state machine.
-	Machineless
+	// LogOnly is the report of a follower that has lost its state machine.
+	LogOnly
 )
 
 // Note is what members tell each other in heartbeats and their responses. It uses the fields RejectHint, Vote and
@@ -46,9 +46,9 @@ type Note struct {
 type Links struct {
 	// Voters is the Fingerprint of the list to which the sets refer.
 	Voters uint32
-	// Answering are the voters that answer its pings, and Connected those to which its transport is connected.
-	Answering, Connected Set
-	// Unused are those of Answering that have said that they have no clients.
+	// Responsive are the voters that answer its pings, and Connected those to which its transport is connected.
+	Responsive, Connected Set
+	// Unused are those of Responsive that have said that they have no clients.
 	Unused Set
 }
 
@@ -69,7 +69,7 @@ func Fingerprint(voters []proto.MemberID) (sum uint32) {
 	return sum
 }
 
-// The layout of RejectHint. Vote holds Answering and Connected.
+// The layout of RejectHint. Vote holds Responsive and Connected.
 const (
 	kindMask      = 1<<7 - 1
 	readyBit      = 1 << 7
@@ -94,7 +94,7 @@ func (n Note) Attach(m *raftpb.Message) {
 		word |= readyBit
 	}
 	m.RejectHint = &word
-	if sets := uint64(n.Answering) | uint64(n.Connected)<<highShift; sets != 0 {
+	if sets := uint64(n.Responsive) | uint64(n.Connected)<<highShift; sets != 0 {
 		m.Vote = new(sets)
 	}
 	load := uint64(min(n.Load.Calls, CallsMax)) | uint64(n.Unused)<<highShift
@@ -114,7 +114,7 @@ func NoteOf(m *raftpb.Message) Note {
 	word, sets, load := m.GetRejectHint(), m.GetVote(), m.GetLogTerm()
 	return Note{Kind: Kind(word & kindMask), Ready: word&readyBit != 0, PauseSeconds: uint8(word >> pauseShift),
 		Priority: uint16(word >> priorityShift),
-		Voters:   uint32(word >> highShift), Answering: Set(sets), Connected: Set(sets >> highShift),
+		Voters:   uint32(word >> highShift), Responsive: Set(sets), Connected: Set(sets >> highShift),
 		Unused: Set(load >> highShift),
 		Load:   Load{Known: load&knownBit != 0, Open: load&openBit != 0, Calls: uint32(load & CallsMax)}}
 }

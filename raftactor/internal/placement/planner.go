@@ -61,7 +61,7 @@ type Follower struct {
 }
 
 // HasMachine is false for a voter that has said that it has lost its state machine.
-func (f Follower) HasMachine() bool { return f.Report.Kind != Machineless }
+func (f Follower) HasMachine() bool { return f.Report.Kind != LogOnly }
 
 // Plan is the outcome of a tick.
 type Plan struct {
@@ -71,7 +71,7 @@ type Plan struct {
 }
 
 // Due reports whether leadership should be handed to Preferred now.
-func (p Plan) Due() bool { return p.Preferred != 0 && p.Obstacle == "" }
+func (p Plan) Due() bool { return p.Preferred != 0 && p.Blocker == "" }
 
 // Planner follows the views of one leader.
 type Planner struct {
@@ -87,8 +87,8 @@ type Planner struct {
 type candidate struct {
 	Follower
 	// gain is how many more voters it reaches than the leader.
-	gain     int
-	obstacle proto.PlacementObstacle
+	gain    int
+	blocker proto.PlacementBlocker
 	// withheld says that its gain helps no client, and is not worth a transfer now.
 	withheld bool
 	// betterFor counts the ticks for which it has been better than the leader, and gainingFor those with a gain.
@@ -112,9 +112,9 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 	var linkCheck bool
 	for i := range v.Followers {
 		f := &v.Followers[i]
-		c := p.judge(v, f)
-		wanted := c.gain > 0 && c.obstacle == "" || f.Report.Priority > v.Priority
-		if before := p.candidates[f.ID]; wanted && c.obstacle == "" {
+		c := p.assess(v, f)
+		wanted := c.gain > 0 && c.blocker == "" || f.Report.Priority > v.Priority
+		if before := p.candidates[f.ID]; wanted && c.blocker == "" {
 			c.betterFor = before.betterFor + ticks
 			if c.gain > 0 {
 				c.gainingFor = before.gainingFor + ticks
@@ -130,26 +130,26 @@ func (p *Planner) Tick(ticks int, v *View) Plan {
 	return Plan{Placement: p.conclude(v, best), LinkCheck: linkCheck && p.age > p.electionTicks}
 }
 
-func (p *Planner) judge(v *View, f *Follower) candidate {
+func (p *Planner) assess(v *View, f *Follower) candidate {
 	c := candidate{Follower: *f}
 	switch {
 	case !f.Heard || !f.Connected:
-		c.obstacle = proto.ObstacleUnreachable // followers forward lease renewals to the leader's peer port
+		c.blocker = proto.BlockerUnreachable // followers forward lease renewals to the leader's peer port
 	case !f.Sound:
-		c.obstacle = proto.ObstacleDisk
+		c.blocker = proto.BlockerDisk
 	case !f.CaughtUp:
-		c.obstacle = proto.ObstacleBehind
+		c.blocker = proto.BlockerBehind
 	case f.Report.Kind != None && !f.Report.Ready:
-		c.obstacle = proto.ObstacleUnready
+		c.blocker = proto.BlockerUnready
 	case f.Report.Kind != LinkCheck || f.Report.Voters != p.voters:
-		c.obstacle = proto.ObstacleObserving
+		c.blocker = proto.BlockerObserving
 	default:
 		gained, lost := compareLinks(v, f)
 		if gained > lost {
 			c.gain = gained - lost
 			c.withheld = f.Report.Priority <= v.Priority && servesMostCalls(v) && !gainsClients(v, f)
 		} else if lost > 0 {
-			c.obstacle = proto.ObstacleLinks
+			c.blocker = proto.BlockerLinks
 		}
 	}
 	return c
@@ -166,7 +166,7 @@ func compareLinks(v *View, f *Follower) (gained, lost int) {
 	for i := range v.Followers {
 		other := &v.Followers[i]
 		position := slices.Index(v.Voters, other.ID)
-		switch answers := f.Report.Answering.Has(position); {
+		switch answers := f.Report.Responsive.Has(position); {
 		case other == f:
 		case other.Heard && dialsOnlyTheLeader(v, other, f):
 			lost++
@@ -196,20 +196,20 @@ func (p *Planner) conclude(v *View, best candidate) proto.Placement {
 	if best.ID == 0 {
 		return proto.Placement{}
 	}
-	placement := proto.Placement{Preferred: best.ID, Reason: proto.ReasonPriority, Obstacle: best.obstacle}
+	placement := proto.Placement{Preferred: best.ID, Reason: proto.ReasonPriority, Blocker: best.blocker}
 	if best.gain > 0 {
 		placement.Reason = proto.ReasonReach
 	}
 	stable := best.gainingFor >= reachElections*p.electionTicks ||
 		best.Report.Priority > v.Priority && best.betterFor >= priorityElections*p.electionTicks
 	switch {
-	case best.obstacle != "":
+	case best.blocker != "":
 	case v.PauseSeconds > 0:
-		placement.Obstacle, placement.PauseSeconds = proto.ObstaclePause, v.PauseSeconds
+		placement.Blocker, placement.PauseSeconds = proto.BlockerPause, v.PauseSeconds
 	case !stable || v.Busy:
-		placement.Obstacle = proto.ObstacleObserving
+		placement.Blocker = proto.BlockerObserving
 	case best.withheld:
-		placement.Obstacle = proto.ObstacleClients
+		placement.Blocker = proto.BlockerClients
 	}
 	return placement
 }

@@ -30,8 +30,8 @@ func (v *View) at(id int) *Follower { return &v.Followers[id-2] }
 
 // cut ends the pongs between two followers. Their connections stay open.
 func (v *View) cut(a, b int) {
-	v.at(a).Report.Answering &^= Set(0).With(b - 1)
-	v.at(b).Report.Answering &^= Set(0).With(a - 1)
+	v.at(a).Report.Responsive &^= Set(0).With(b - 1)
+	v.at(b).Report.Responsive &^= Set(0).With(a - 1)
 }
 
 // silence makes a follower one that sends no notes, like etcd.
@@ -62,8 +62,8 @@ func decisions() []decision {
 	reach := func(id proto.MemberID) proto.Placement {
 		return proto.Placement{Preferred: id, Reason: proto.ReasonReach}
 	}
-	priority := func(id proto.MemberID, obstacle proto.PlacementObstacle) proto.Placement {
-		return proto.Placement{Preferred: id, Reason: proto.ReasonPriority, Obstacle: obstacle}
+	priority := func(id proto.MemberID, blocker proto.PlacementBlocker) proto.Placement {
+		return proto.Placement{Preferred: id, Reason: proto.ReasonPriority, Blocker: blocker}
 	}
 	prefer2 := func(change func(*View)) func(*View) {
 		return func(v *View) { v.at(2).Report.Priority = 5; change(v) }
@@ -101,20 +101,20 @@ func decisions() []decision {
 		{"preferred is cut from etcd", 3, prefer2(func(v *View) {
 			v.silence(3)
 			v.at(2).Report.Connected = 1
-		}), priority(2, proto.ObstacleLinks)},
-		{"preferred is cut", 3, prefer2(func(v *View) { v.cut(2, 3) }), priority(2, proto.ObstacleLinks)},
+		}), priority(2, proto.BlockerLinks)},
+		{"preferred is cut", 3, prefer2(func(v *View) { v.cut(2, 3) }), priority(2, proto.BlockerLinks)},
 		{"preferred is silent", 3, prefer2(func(v *View) { v.at(2).Heard = false; v.cut(2, 3) }),
-			priority(2, proto.ObstacleUnreachable)},
+			priority(2, proto.BlockerUnreachable)},
 		{"preferred accepts no connection", 3, prefer2(func(v *View) { v.at(2).Connected = false }),
-			priority(2, proto.ObstacleUnreachable)},
+			priority(2, proto.BlockerUnreachable)},
 		{"a follower cannot dial the preferred", 3, prefer2(func(v *View) { v.at(3).Report.Connected = 1 }),
-			priority(2, proto.ObstacleLinks)},
-		{"preferred is full", 3, prefer2(func(v *View) { v.at(2).Sound = false }), priority(2, proto.ObstacleDisk)},
-		{"preferred lags", 3, prefer2(func(v *View) { v.at(2).CaughtUp = false }), priority(2, proto.ObstacleBehind)},
-		{"preferred stops", 3, prefer2(func(v *View) { v.at(2).Report.Ready = false }), priority(2, proto.ObstacleUnready)},
-		{"busy leader", 3, prefer2(func(v *View) { v.Busy = true }), priority(2, proto.ObstacleObserving)},
+			priority(2, proto.BlockerLinks)},
+		{"preferred is full", 3, prefer2(func(v *View) { v.at(2).Sound = false }), priority(2, proto.BlockerDisk)},
+		{"preferred lags", 3, prefer2(func(v *View) { v.at(2).CaughtUp = false }), priority(2, proto.BlockerBehind)},
+		{"preferred stops", 3, prefer2(func(v *View) { v.at(2).Report.Ready = false }), priority(2, proto.BlockerUnready)},
+		{"busy leader", 3, prefer2(func(v *View) { v.Busy = true }), priority(2, proto.BlockerObserving)},
 		{"pause", 3, func(v *View) { v.at(3).Heard, v.PauseSeconds = false, 7 },
-			proto.Placement{Preferred: 2, Reason: proto.ReasonReach, Obstacle: proto.ObstaclePause, PauseSeconds: 7}},
+			proto.Placement{Preferred: 2, Reason: proto.ReasonReach, Blocker: proto.BlockerPause, PauseSeconds: 7}},
 	}
 }
 
@@ -197,10 +197,10 @@ func TestPlanner_RanksSuccessors(t *testing.T) {
 	v.at(2).Match++
 	wantOrder(2, 4, 5, 3)
 	v.at(2).Connected = false
-	v.at(4).Sound, v.at(4).Report.Kind = false, Machineless
+	v.at(4).Sound, v.at(4).Report.Kind = false, LogOnly
 	v.at(5).Sound = false
 	wantOrder(3, 5, 4, 0)
-	v.at(3).Sound, v.at(3).Report.Kind, v.at(3).Report.Priority = false, Machineless, 100
+	v.at(3).Sound, v.at(3).Report.Kind, v.at(3).Report.Priority = false, LogOnly, 100
 	wantOrder(5, 4, 3)
 }
 

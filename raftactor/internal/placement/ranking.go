@@ -9,11 +9,11 @@ import (
 // outranks is the one ranking of voters, whatever the reason for a hand-over. The first difference decides.
 func (c candidate) outranks(other candidate, v *View) bool {
 	return cmp.Or(
-		prefer(c.obstacle == "", other.obstacle == ""), // a healthy voter passes the next four too
+		prefer(c.blocker == "", other.blocker == ""), // a healthy voter passes the next four too
 		prefer(c.HasMachine(), other.HasMachine()),
 		prefer(c.Sound, other.Sound),
 		prefer(c.CaughtUp, other.CaughtUp),
-		prefer(c.obstacle != proto.ObstacleUnready, other.obstacle != proto.ObstacleUnready),
+		prefer(c.blocker != proto.BlockerUnready, other.blocker != proto.BlockerUnready),
 		prefer(!c.withheld, !other.withheld),
 		cmp.Compare(c.gain, other.gain),
 		cmp.Compare(c.Report.Priority, other.Report.Priority),
@@ -38,12 +38,12 @@ func prefer(a, b bool) int {
 func (p *Planner) Successor(v *View, accepts func(Follower) bool) proto.MemberID {
 	var best candidate
 	for i := range v.Followers {
-		c := p.judge(v, &v.Followers[i])
+		c := p.assess(v, &v.Followers[i])
 		c.withheld = false // this leader goes anyway
-		if c.obstacle != "" {
+		if c.blocker != "" {
 			c.Report.Priority = 0 // it must not outweigh a longer log, or keep equals from taking turns
 		}
-		if c.obstacle != proto.ObstacleUnreachable && accepts(c.Follower) && (best.ID == 0 || c.outranks(best, v)) {
+		if c.blocker != proto.BlockerUnreachable && accepts(c.Follower) && (best.ID == 0 || c.outranks(best, v)) {
 			best = c
 		}
 	}

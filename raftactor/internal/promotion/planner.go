@@ -44,8 +44,8 @@ type View struct {
 	Commit uint64
 	// Peers are all other members, ordered by ID.
 	Peers []Peer
-	// Vacancy says that the last membership change was a RemoveDead, under any leader.
-	Vacancy bool
+	// PendingReplacement says that the last membership change was a RemoveDead, under any leader.
+	PendingReplacement bool
 	// Busy says that no membership change can be proposed now.
 	Busy bool
 }
@@ -84,7 +84,7 @@ type Decision struct {
 	Observed time.Duration
 }
 
-// Question asks a learner for its policy. Each must be passed to Planner.Answer exactly once.
+// Question asks a learner for its policy. Each must be passed to Planner.RecordPolicy exactly once.
 type Question struct {
 	Member proto.MemberID
 	asked  int
@@ -123,9 +123,9 @@ func (p *Planner) Reset() { p.term, p.candidates, p.silentSince = 0, nil, nil }
 // Failed delays the next decision after one that could not be carried out.
 func (p *Planner) Failed() { p.retryAt = p.now + retryPause*p.election }
 
-// Answer records a learner's policy, the zero value if it gave none, and reports whether that is news. An answer from
-// before a break is ignored, because the learner may have restarted with another role.
-func (p *Planner) Answer(q Question, policy proto.LearnerPolicy) (changed bool) {
+// RecordPolicy records a learner's policy, the zero value if it gave none, and reports whether that is news. An answer
+// from before a break is ignored, because the learner may have restarted with another role.
+func (p *Planner) RecordPolicy(q Question, policy proto.LearnerPolicy) (changed bool) {
 	delete(p.asking, q.Member)
 	c := p.candidates[q.Member]
 	if c == nil || q.asked < c.since {
@@ -201,9 +201,9 @@ func (p *Planner) decide(v *View) Decision {
 		switch role, stable := c.policy.Role, p.elapsed(c.since); {
 		case role == proto.LearnerAuto && mayGrow && stable >= c.policy.Delay:
 			return Decision{PromoteCaughtUp, peer.ID, stable}
-		case role == proto.LearnerStandby && v.Vacancy && mayGrow:
+		case role == proto.LearnerStandby && v.PendingReplacement && mayGrow:
 			return Decision{PromoteStandby, peer.ID, stable}
-		case role == proto.LearnerStandby && !v.Vacancy:
+		case role == proto.LearnerStandby && !v.PendingReplacement:
 			if d := p.removal(v.Peers, c.policy.Delay); d.Action != "" {
 				return d
 			}

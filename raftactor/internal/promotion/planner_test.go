@@ -45,7 +45,7 @@ func (w *world) run(ticks int) Decision {
 			if w.mute {
 				w.unanswered = append(w.unanswered, q)
 			} else {
-				w.Answer(q, w.policy)
+				w.RecordPolicy(q, w.policy)
 			}
 		}
 		if d.Action != "" {
@@ -95,7 +95,7 @@ func TestPlanner_OtherRolesAreNeverPromoted(t *testing.T) {
 	for _, role := range []proto.LearnerRole{"", "witness", proto.LearnerManual, proto.LearnerReadOnly} {
 		for state := range 4 {
 			w := newWorld(role)
-			w.third.Heard, w.view.Vacancy = state&1 != 0, state&2 != 0
+			w.third.Heard, w.view.PendingReplacement = state&1 != 0, state&2 != 0
 			w.want(t, 10*delay, "", 0)
 		}
 	}
@@ -147,6 +147,6 @@ func TestPlanner_IgnoresTheRoleFromBeforeARestart(t *testing.T) {
 	if len(w.unanswered) != 1 {
 		t.Fatalf("%d questions are outstanding, want 1", len(w.unanswered))
 	}
-	w.Answer(w.unanswered[0], w.policy)
+	w.RecordPolicy(w.unanswered[0], w.policy)
 	w.want(t, delay, "", 0)
 }

@@ -21,15 +21,15 @@ import (
 // abandoned reports whether the proposal's caller has left.
 func (m *Propose) abandoned() bool { return forwarding.Left(m.Caller) }
 
-// ParcelOf adds the callers to a MsgProp of this turn. The entries that this member only relays have none.
-func (c *Core) ParcelOf(m *raftpb.Message) forwarding.Parcel {
+// ForwardedProposalOf adds the callers to a MsgProp of this turn. The entries that this member only relays have none.
+func (c *Core) ForwardedProposalOf(m *raftpb.Message) forwarding.Proposal {
 	callers := make([]forwarding.Caller, len(m.GetEntries()))
 	for i, e := range m.GetEntries() {
 		if own := c.proposals.proposerOf(e); own != nil {
 			callers[i] = own.Caller
 		}
 	}
-	return forwarding.Parcel{Message: m, Callers: callers}
+	return forwarding.Proposal{Message: m, Callers: callers}
 }
 
 // dropAbandoned ends a proposal of which no copy can commit. The client has counted it as failed.

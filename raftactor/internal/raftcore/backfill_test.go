@@ -48,7 +48,7 @@ func (s *coreScript) printWALEffect(e Effect) {
 	case RetainLog:
 		fmt.Fprintf(&s.out, "retain after=%d bytes=%d\n", e.Retain.After, e.Retain.Bytes)
 	default:
-		s.printMachinelessEffect(e)
+		s.printLogOnlyEffect(e)
 	}
 }
 

@@ -41,7 +41,7 @@ func loneLeader(t *testing.T) *Core {
 
 // Clients fill their bounds, in number and in bytes, without an answer of the disk. The ends of leases are appended all
 // the same, within a bound of their own, and everything is answered once when the disk goes on.
-func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
+func TestCore_ClientsCannotTakeTheSpaceOfLeases(t *testing.T) {
 	for _, test := range []struct {
 		name       string
 		size, most int
@@ -52,12 +52,12 @@ func TestCore_ClientsCannotTakeTheRoomOfLeases(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			c := loneLeader(t)
 			id := uint64(1 << 20)
-			propose := func(term proto.Term, size int, answer proto.Answer) {
+			propose := func(term proto.Term, size int, response proto.Answer) {
 				id++
-				c.Handle(&Propose{ID: id, Term: term, Request: fixture.RevokeRequest(1), Answer: answer,
+				c.Handle(&Propose{ID: id, Term: term, Request: fixture.RevokeRequest(1), Answer: response,
 					Entry: &raftpb.Entry{Data: fixture.EncodedPut(id, "k", size)}})
 			}
-			var clients, own fixture.AnswerCount
+			var clients, own fixture.ResponseCount
 			for i := 0; clients.Busy == 0; i++ {
 				propose(0, test.size, &clients)
 				if i > limits.ProposalsPendingMax+500 {

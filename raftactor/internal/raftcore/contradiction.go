@@ -19,32 +19,33 @@ func (c *Core) contradicts(m *raftpb.Message) bool {
 	if m.GetTerm() < uint64(c.term) || m.GetIndex() > c.hard.GetCommit() {
 		return false
 	}
-	if c.expelIfOther(m, m.GetIndex(), m.GetLogTerm()) {
+	if c.failStopIfOther(m, m.GetIndex(), m.GetLogTerm()) {
 		return true
 	}
 	for _, e := range m.GetEntries() {
 		if e.GetIndex() > c.hard.GetCommit() {
 			break
 		}
-		if c.expelIfOther(m, e.GetIndex(), e.GetTerm()) {
+		if c.failStopIfOther(m, e.GetIndex(), e.GetTerm()) {
 			return true
 		}
 	}
 	return false
 }
 
-// expelIfOther takes this member out of raft if its committed entry at index cannot have that term. Of an entry that
+// failStopIfOther takes this member out of raft if its committed entry at index cannot have that term. Of an entry that
 // has left the memory, it knows that the term is at most that of a later one. A term of 0 is unknown.
-func (c *Core) expelIfOther(m *raftpb.Message, index, term uint64) bool {
+func (c *Core) failStopIfOther(m *raftpb.Message, index, term uint64) bool {
 	own := uint64(c.termAt(proto.Index(max(index, c.log.offset))))
 	if own == 0 || term == 0 || own == term || index < c.log.offset && term < own {
 		return false
 	}
 	c.rolledBack = true
-	c.emit(Expel{fmt.Errorf("%w: this member has committed %d entries, and leader %x has another entry %d. Either side "+
-		"may hold acknowledged writes that the other lacks. Keep every data directory, and compare both sides before "+
-		"you replace anything: see \"Members that differ\" in docs/split.md", rafterr.ErrLogContradicts,
-		c.hard.GetCommit(), m.GetFrom(), index)})
+	c.emit(FailStop{
+		fmt.Errorf("%w: this member has committed %d entries, and leader %x has another entry %d. Either side "+
+			"may hold acknowledged writes that the other lacks. Keep every data directory, and compare both sides before "+
+			"you replace anything: see \"Members that differ\" in docs/split.md", rafterr.ErrLogContradicts,
+			c.hard.GetCommit(), m.GetFrom(), index)})
 	return true
 }
 

@@ -31,7 +31,7 @@ type Config struct {
 	SnapshotAtStart proto.Index
 	Log             *MemLog
 	// Room is what the log surely takes at start.
-	Room walactor.Room
+	Room walactor.FreeSpace
 	// Members is the membership at AppliedAtStart.
 	Members *proto.Membership
 	// Strict refuses changes of the membership that could cost the quorum. Reached tells for how many ticks another
@@ -46,7 +46,7 @@ type Config struct {
 	// IsEtcd, if set, reports whether a member is known to run etcd.
 	IsEtcd func(proto.MemberID) bool
 	// Standing is raftactor.Config.Standing.
-	Standing func(proto.MemberID) proto.Standing
+	Standing func(proto.MemberID) proto.PeerDataStatus
 	// LearnersMax is --max-learners.
 	LearnersMax int
 	// NoPreVote leaves out the question before an election; Patient lets the only voter wait for an election timeout.
@@ -96,11 +96,11 @@ type Core struct {
 	reads     reads
 	changes   reconfiguration
 	transfers transfers
-	office    office
+	office    leaderState
 	forwarded forwardedQueue
 	catchUp   catchUp
 	failover  failover
-	patience  patience
+	patience  electionBackoff
 	repeats   repeats
 	disk      diskWatch
 	placer    placer
@@ -109,7 +109,7 @@ type Core struct {
 	lastHeartbeats lastHeartbeats
 	// undelivered are proposals that came back from the transport and are queued again at the next tick.
 	undelivered  []*Propose
-	awaitingRoom awaitingRoom
+	awaitingRoom awaitingSpace
 	// steppedBytes is what the leader's entries that were stepped in this turn will take of the WAL.
 	steppedBytes int64
 	// oversizedBytes is the size of the append under way for which the WAL's segment may have to grow, or 0.
@@ -118,7 +118,7 @@ type Core struct {
 	// restored is the index of the last snapshot accepted from a leader; installing is set until the store has it.
 	restored   proto.Index
 	installing *proto.Install
-	// machineless says that the member has lost its state machine (machineless.go).
+	// machineless says that the member has lost its state machine (logonly.go).
 	machineless bool
 	// rolledBack says that this member has lost entries that it had acknowledged, or that the others have.
 	rolledBack        bool
@@ -157,7 +157,7 @@ type Core struct {
 	asked []*PassSnapshot
 
 	// room is what the log takes behind the newest durable append; refusing says that requests were turned away for it.
-	room     walactor.Room
+	room     walactor.FreeSpace
 	refusing bool
 	view     *View
 }
@@ -245,7 +245,7 @@ func (c *Core) Handle(m Message) {
 		c.onTick(m.Count)
 	case *Persisted:
 		c.appends.done(m.UpTo)
-		c.disk.answeredAt = c.now
+		c.disk.respondedAt = c.now
 		c.stepDurable()
 		c.onRoom(m.Room)
 	case *SnapshotSaved:
@@ -416,7 +416,7 @@ func (c *Core) onSoftState(s *raft.SoftState) {
 	}
 	if s.RaftState == raft.StateLeader && !c.leads() {
 		c.changes.last = c.log.last()
-		c.office = office{tried: c.cfg.Member, stranded: map[proto.MemberID]int{}, matched: map[proto.MemberID]bool{}}
+		c.office = leaderState{tried: c.cfg.Member, stranded: map[proto.MemberID]int{}, matched: map[proto.MemberID]bool{}}
 	}
 	c.leader, c.role = leader, s.RaftState
 	c.endTransfers(leader)
@@ -446,7 +446,7 @@ func (c *Core) onTick(count int) {
 			c.countSilence()
 		}
 	}
-	c.agePatience()
+	c.ageElectionBackoff()
 	c.shortenFirstElection()
 	c.watchFollowers()
 	c.repeatLastHeartbeats()
@@ -508,10 +508,10 @@ func (c *Core) Stop() []Effect {
 	c.stopTransfers()
 	c.reads.void()
 	if len(c.reads.waiting) > 0 {
-		c.emit(AnswerReads{reads: c.reads.waiting, err: rafterr.ErrStopped})
+		c.emit(RespondToReads{reads: c.reads.waiting, err: rafterr.ErrStopped})
 	}
 	for _, m := range c.asked {
-		c.emit(AnswerPass{m.Done, rafterr.ErrStopped})
+		c.emit(RespondToPass{m.Done, rafterr.ErrStopped})
 	}
 	c.asked = nil
 	for _, a := range c.applies.abandon() {

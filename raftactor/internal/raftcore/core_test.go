@@ -43,7 +43,7 @@ func TestCore_Transcripts(t *testing.T) {
 // changed INDEX [node=N] [learner] | checkpointed INDEX | saved INDEX | pass INDEX | confirm INDEX | offer INDEX |
 // log-read entries-from= entries-to= entries-term= log-term= | log-read gone |
 // recv TYPE from=N term=N [index=] [commit=] [reject] [change=N] [empty] |
-// quiet-read NAME | standing ID admitted|unchecked|far-behind|differs | those of failoverMessage and machinelessMessage
+// quiet-read NAME | standing ID admitted|unchecked|far-behind|differs | those of failoverMessage and logOnlyMessage
 //
 // A member is written as its id, with an l behind it for a learner and an n for one that has told its name: 1n 2l.
 // Before members are given, all voters of start have names.
@@ -242,11 +242,11 @@ func (s *coreScript) message(t *testing.T, line string) {
 	case "confirm":
 		s.core.Handle(&ConfirmCommit{Index: proto.Index(number(t, words[1])), Done: func(error) {}})
 	case "standing":
-		s.setStanding(proto.MemberID(number(t, words[1])), words[2])
+		s.setDataStatus(proto.MemberID(number(t, words[1])), words[2])
 	case "recv":
 		s.receive(words[1], args, arg)
 	default:
-		if !s.failoverMessage(t, words, arg) && !s.machinelessMessage(t, words) {
+		if !s.failoverMessage(t, words, arg) && !s.logOnlyMessage(t, words) {
 			t.Fatalf("unknown message %q", line)
 		}
 	}
@@ -274,7 +274,7 @@ func (s *coreScript) receive(name string, args map[string]string, arg func(strin
 		m.Entries = append(m.Entries, s.changeEntry("learner", node))
 	}
 	s.addRepeatArguments(m, args)
-	addMachinelessArguments(m, args, arg)
+	addLogOnlyArguments(m, args, arg)
 	s.core.Handle(&Receive{m})
 }
 
@@ -308,9 +308,9 @@ func (s *coreScript) propose(name string, size int, term proto.Term, revoke bool
 
 // roomOf is the room that a completion tells of: room=N reserve=N segment=N release=N full=yes. Without room there is
 // no limit.
-func roomOf(args map[string]string, arg func(string) uint64) walactor.Room {
+func roomOf(args map[string]string, arg func(string) uint64) walactor.FreeSpace {
 	_, limited := args["room"]
-	return walactor.Room{Limited: limited, Bytes: int64(arg("room")), Reserve: int64(arg("reserve")),
+	return walactor.FreeSpace{Limited: limited, Bytes: int64(arg("room")), Reserve: int64(arg("reserve")),
 		Segment: int64(arg("segment")), Release: proto.Index(arg("release")), Full: args["full"] != ""}
 }
 
@@ -448,15 +448,15 @@ func (s *coreScript) print(effects []Effect) {
 			e.Answer.Send(e.Result)
 		case ArmOverlap:
 			fmt.Fprintf(&s.out, "pause overlapping rounds x%d\n", e.Rounds)
-		case AnswerReads:
-			AnswerAll(e)
-		case AnswerTransfer:
+		case RespondToReads:
+			RespondToAll(e)
+		case RespondToTransfer:
 			if e.Err != nil {
 				e.Answer.Fail(e.Err)
 			} else {
 				e.Answer.Send(struct{}{})
 			}
-		case AnswerPass:
+		case RespondToPass:
 			e.Done(e.Err)
 		case NoteLeader:
 			fmt.Fprintf(&s.out, "note term %d leader %v\n", e.Term, e.Leader)
@@ -468,7 +468,7 @@ func (s *coreScript) print(effects []Effect) {
 			fmt.Fprintf(&s.out, "note space refused=%v room=%d\n", e.Refused, e.Bytes)
 		case NoteSnapshot:
 			fmt.Fprintf(&s.out, "note snapshot %d\n", e.Index)
-		case AnswerOffer:
+		case RespondToOffer:
 			fmt.Fprintf(&s.out, "snapshot taken=%t\n", e.Taken)
 		case NoteUnchecked:
 			fmt.Fprintf(&s.out, "note unchecked %v\n", e.Peer)

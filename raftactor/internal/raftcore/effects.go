@@ -49,21 +49,21 @@ type Accept struct {
 	Result *proto.Result
 }
 
-// AnswerReads answers reads with an index, or with err.
-type AnswerReads struct {
+// RespondToReads answers reads with an index, or with err.
+type RespondToReads struct {
 	reads []*Read
 	index proto.Index
 	err   error
 }
 
-// AnswerTransfer answers a transfer of leadership: done, or err.
-type AnswerTransfer struct {
+// RespondToTransfer answers a transfer of leadership: done, or err.
+type RespondToTransfer struct {
 	Answer transferAnswer
 	Err    error
 }
 
-// AnswerPass answers a question for a snapshot.
-type AnswerPass struct {
+// RespondToPass answers a question for a snapshot.
+type RespondToPass struct {
 	Done func(error)
 	Err  error
 }
@@ -90,33 +90,33 @@ type NoteSnapshot struct{ Index proto.Index }
 // NoteInstalled logs that the store has switched to a leader's snapshot.
 type NoteInstalled struct{ Index proto.Index }
 
-// AnswerOffer says whether raft installs an offered snapshot.
-type AnswerOffer struct {
+// RespondToOffer says whether raft installs an offered snapshot.
+type RespondToOffer struct {
 	Answer actors.Reply[bool]
 	Taken  bool
 }
 
-// Expel says why this member cannot stay in its cluster.
-type Expel struct{ Err error }
+// FailStop says why this member cannot stay in its cluster.
+type FailStop struct{ Err error }
 
-func (NoteInstalled) effect()  {}
-func (AnswerOffer) effect()    {}
-func (Expel) effect()          {}
-func (NoteSnapshot) effect()   {}
-func (NoteSpace) effect()      {}
-func (PublishStatus) effect()  {}
-func (SendPeers) effect()      {}
-func (PersistLog) effect()     {}
-func (ConfirmLog) effect()     {}
-func (SaveSnapshot) effect()   {}
-func (HandOver) effect()       {}
-func (Refuse) effect()         {}
-func (Accept) effect()         {}
-func (AnswerReads) effect()    {}
-func (AnswerTransfer) effect() {}
-func (AnswerPass) effect()     {}
-func (NoteLeader) effect()     {}
-func (NoteStall) effect()      {}
+func (NoteInstalled) effect()     {}
+func (RespondToOffer) effect()    {}
+func (FailStop) effect()          {}
+func (NoteSnapshot) effect()      {}
+func (NoteSpace) effect()         {}
+func (PublishStatus) effect()     {}
+func (SendPeers) effect()         {}
+func (PersistLog) effect()        {}
+func (ConfirmLog) effect()        {}
+func (SaveSnapshot) effect()      {}
+func (HandOver) effect()          {}
+func (Refuse) effect()            {}
+func (Accept) effect()            {}
+func (RespondToReads) effect()    {}
+func (RespondToTransfer) effect() {}
+func (RespondToPass) effect()     {}
+func (NoteLeader) effect()        {}
+func (NoteStall) effect()         {}
 
 // View is what the raft actor publishes after a turn. Immutable.
 type View struct {
@@ -129,8 +129,8 @@ type View struct {
 	Installing bool
 }
 
-// AnswerAll executes an AnswerReads.
-func AnswerAll(e AnswerReads) {
+// RespondToAll executes an RespondToReads.
+func RespondToAll(e RespondToReads) {
 	for _, r := range e.reads {
 		if e.err != nil {
 			r.Answer.Fail(e.err)

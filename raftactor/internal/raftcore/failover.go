@@ -36,7 +36,7 @@ type failover struct {
 	leader  proto.MemberID
 	heardIn proto.Term
 	silence int
-	// extra is how much longer than the election timeout this silence may last (patience.go).
+	// extra is how much longer than the election timeout this silence may last (electionbackoff.go).
 	extra int
 	// reportedDown says that the leader has been reported down since.
 	reportedDown bool
@@ -78,7 +78,7 @@ func (c *Core) onPeerDown(id proto.MemberID) {
 	if !c.cfg.FastFailover || status.RaftState != raft.StateFollower || status.Lead != uint64(id) {
 		return
 	}
-	c.endPatience()
+	c.endElectionBackoff()
 	if c.now < f.next {
 		return
 	}

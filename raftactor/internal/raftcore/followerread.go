@@ -23,8 +23,8 @@ import (
 // votersForPairMax is the largest number of voters among which two are a majority.
 const votersForPairMax = 3
 
-// answersAtOnce answers a follower's read round without heartbeats, if it can.
-func (c *Core) answersAtOnce(m *raftpb.Message) bool {
+// respondAtOnce answers a follower's read round without heartbeats, if it can.
+func (c *Core) respondAtOnce(m *raftpb.Message) bool {
 	status := c.node.BasicStatus()
 	if status.RaftState != raft.StateLeader || !c.formsMajorityWith(m.GetFrom()) {
 		return false

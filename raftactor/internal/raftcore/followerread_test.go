@@ -7,7 +7,7 @@ import (
 )
 
 // A leader answers a follower's read without a round, because the follower checks the answer's term.
-func TestFollowerRead_TheAnswerOfAReplacedLeaderIsIgnored(t *testing.T) {
+func TestFollowerRead_TheResponseOfAReplacedLeaderIsIgnored(t *testing.T) {
 	for name, replaced := range map[string]bool{"same term": false, "later term": true} {
 		r := newDiskRig(t, 3, 1)
 		leader, followers := r.awaitLeader(100)

@@ -52,7 +52,7 @@ func (q *forwardedQueue) add(f forwardedEntry) {
 func (c *Core) onForwarded(m *raftpb.Message) {
 	for _, e := range m.GetEntries() {
 		switch f := (forwardedEntry{e, c.now + c.cfg.RequestTicks, proto.Term(m.GetTerm())}); {
-		case c.forwarded.bytes < limits.ForwardedBytesMax && c.hasRoomForForwarded(e):
+		case c.forwarded.bytes < limits.ForwardedBytesMax && c.hasSpaceForForwarded(e):
 			c.forwarded.add(f)
 		case !c.room.Full && c.awaitingRoom.forwarded.bytes < limits.ForwardedBytesMax:
 			c.awaitingRoom.forwarded.add(f)
@@ -60,9 +60,9 @@ func (c *Core) onForwarded(m *raftpb.Message) {
 	}
 }
 
-// hasRoomForForwarded applies the WAL's reserve to a forwarded proposal as to a local one. The request is decoded only
+// hasSpaceForForwarded applies the WAL's reserve to a forwarded proposal as to a local one. The request is decoded only
 // when the answer depends on it.
-func (c *Core) hasRoomForForwarded(e *raftpb.Entry) bool {
+func (c *Core) hasSpaceForForwarded(e *raftpb.Entry) bool {
 	bytes := int64(logentry.Bytes(e))
 	if c.claimRoom(bytes, walactor.UseClient) {
 		return true

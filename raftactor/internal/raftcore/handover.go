@@ -28,7 +28,7 @@ var reasons = [...]struct {
 			_, reported := c.disk.sound[f.ID]
 			return reported && f.CaughtUp && (f.HasMachine() || c.needsOtherWAL())
 		},
-		note:           func(c *Core, to proto.MemberID) { c.emit(NoteMachineless{Member: to}) },
+		note:           func(c *Core, to proto.MemberID) { c.emit(NoteLogOnly{Member: to}) },
 		retryElections: handOverRetryElections,
 	},
 	{ // Its disk is slow. A full one is worse, but unlike a stalled one it still lets a leader renew leases.
@@ -50,8 +50,8 @@ var reasons = [...]struct {
 	},
 }
 
-// office is what a leader remembers for one term. Times are in ticks.
-type office struct {
+// leaderState is what a leader remembers for one term. Times are in ticks.
+type leaderState struct {
 	// tried is the last voter that was asked to take over, and retryAt the earliest time for another attempt.
 	tried   proto.MemberID
 	retryAt int

@@ -25,7 +25,7 @@ func (c *Core) onOfferSnapshot(m *OfferSnapshot) {
 	taken := false
 	// A database that etcd wrote can be ahead of the commit index, and must not go back.
 	behind := uint64(m.Install.Index) > c.hard.GetCommit() && m.Install.Index <= c.published
-	if c.installing == nil && c.mayHear(m.Message) && !c.isRival(m.Message) && !behind {
+	if c.installing == nil && c.mayHear(m.Message) && !c.isDuplicateLeader(m.Message) && !behind {
 		before := c.restored
 		_ = c.node.Step(m.Message) // a MsgSnap has no error
 		c.absorbReady()            // at once, so that no entry shares a write with the snapshot
@@ -34,7 +34,7 @@ func (c *Core) onOfferSnapshot(m *OfferSnapshot) {
 			c.installing = m.Install
 		}
 	}
-	c.emit(AnswerOffer{m.Taken, taken})
+	c.emit(RespondToOffer{m.Taken, taken})
 }
 
 // persistSnapshot restarts the log at a snapshot that raft has accepted. The responses wait for an empty append, which

@@ -166,7 +166,7 @@ func (c *Core) sweep() {
 		c.tally.SlowReads++
 	}
 	if len(gone) > 0 {
-		c.emit(AnswerReads{reads: gone, err: c.timeoutError(gone[0].since)})
+		c.emit(RespondToReads{reads: gone, err: c.timeoutError(gone[0].since)})
 	}
 }
 

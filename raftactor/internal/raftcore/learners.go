@@ -20,7 +20,7 @@ func (c *Core) LearnerView() promotion.View {
 		return promotion.View{}
 	}
 	v := promotion.View{
-		Term: c.term, Commit: c.hard.GetCommit(), Vacancy: membership.HasVacancy(c.members),
+		Term: c.term, Commit: c.hard.GetCommit(), PendingReplacement: membership.HasPendingReplacement(c.members),
 		Busy: !c.mayChange() || len(c.changes.waiting) > 0 || c.node.BasicStatus().LeadTransferee != raft.None,
 	}
 	c.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
@@ -43,13 +43,13 @@ func (c *Core) heard(id proto.MemberID) bool {
 }
 
 // ProposeDecision proposes an automatic change. It passes the same checks as an operator's.
-func (c *Core) ProposeDecision(d promotion.Decision, answer proto.Answer) {
+func (c *Core) ProposeDecision(d promotion.Decision, response proto.Answer) {
 	ch := MemberChange{ID: d.Member, Kind: raftpb.ConfChangeRemoveNode, DecidedOn: c.members}
-	context := []byte(membership.VacancyContext)
+	context := []byte(membership.PendingReplacementContext)
 	if d.Action != promotion.RemoveDead {
 		ch.Kind, ch.Promotes, context = raftpb.ConfChangeAddNode, true, membership.EncodePromotion(d.Member)
 	}
-	m := ch.Proposal(c.cfg.NextID(), context, answer)
+	m := ch.Proposal(c.cfg.NextID(), context, response)
 	m.Term = c.term
 	c.onPropose(m)
 }

@@ -80,7 +80,7 @@ func (c *Core) attachNote(m *raftpb.Message) {
 	} else {
 		n.Priority = c.cfg.Placement.Priority
 		if c.machineless {
-			n.Kind = placement.Machineless
+			n.Kind = placement.LogOnly
 		} else if c.checksLinks() {
 			n.Kind, n.Links, n.Load = placement.LinkCheck, c.links(), c.placer.load.own
 		}
@@ -95,9 +95,9 @@ func (c *Core) links() placement.Links {
 	voters := c.voterIDs()
 	links := placement.Links{Voters: placement.Fingerprint(voters)}
 	for i, id := range voters {
-		if answer, answers := c.placer.linkCheck.pongs[id]; answers {
-			links.Answering = links.Answering.With(i)
-			if answer.unused {
+		if response, answers := c.placer.linkCheck.pongs[id]; answers {
+			links.Responsive = links.Responsive.With(i)
+			if response.unused {
 				links.Unused = links.Unused.With(i)
 			}
 		}

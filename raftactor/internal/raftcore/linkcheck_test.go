@@ -61,12 +61,12 @@ func TestLinkCheck_AFollowerReportsWhoAnswersItsPings(t *testing.T) {
 	notesTo(c, 2, ask())
 	wantNotes(t, notesTo(c, 3, &Tick{1}), placement.Note{Kind: placement.Ping})
 	report := placement.Note{Kind: placement.LinkCheck, Priority: 7, Ready: true,
-		Voters: placement.Fingerprint(c.voterIDs()), Answering: 0b100, Connected: 0b110}
+		Voters: placement.Fingerprint(c.voterIDs()), Responsive: 0b100, Connected: 0b110}
 	wantNotes(t, notesTo(c, 2, noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong}), ask()), report)
 	for range 11 {
 		notesTo(c, 2, &Tick{1}, ask())
 	}
-	report.Answering = 0
+	report.Responsive = 0
 	wantNotes(t, notesTo(c, 2, ask()), report)
 }
 
@@ -95,9 +95,9 @@ func TestLinkCheck_AVoterIsUnusedOnlyIfItSaysSo(t *testing.T) {
 	} {
 		c := newFollower(t, 0)
 		ask := func() *Receive { return noted(raftpb.MsgHeartbeat, 2, 2, placement.Note{Kind: placement.LinkCheck}) }
-		answer := noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong, Load: load})
+		response := noted(raftpb.MsgHeartbeatResp, 3, 2, placement.Note{Kind: placement.Pong, Load: load})
 		notesTo(c, 2, ask())
-		if got := notesTo(c, 2, answer, ask()); len(got) != 1 || got[0].Unused != want {
+		if got := notesTo(c, 2, response, ask()); len(got) != 1 || got[0].Unused != want {
 			t.Errorf("%+v is reported as %+v", load, got)
 		}
 	}

@@ -65,7 +65,7 @@ type commitSample struct {
 type (
 	// PublishPlacement shows the leader's new judgement, or the zero value on a member that no longer leads.
 	PublishPlacement struct{ proto.Placement }
-	// NotePlacement logs and counts the beginning of a transfer to a better voter. With ObstacleClients it logs why
+	// NotePlacement logs and counts the beginning of a transfer to a better voter. With BlockerClients it logs why
 	// there is none.
 	NotePlacement struct {
 		proto.Placement
@@ -108,7 +108,7 @@ func (c *Core) place() {
 		c.emit(PublishPlacement{plan.Placement})
 	}
 	p.plan, p.plannedAt = plan, c.now
-	if plan.Obstacle == proto.ObstacleClients {
+	if plan.Blocker == proto.BlockerClients {
 		if c.uptime() >= p.stayNotedUntil {
 			c.notePlan()
 		}
@@ -182,7 +182,7 @@ func (c *Core) placementView() *placement.View {
 // noticeTransfer begins the pause on each member that takes part in a transfer, also in one that an etcd leader began.
 func (c *Core) noticeTransfer(m *raftpb.Message) {
 	if m.GetType() == raftpb.MsgTimeoutNow || m.GetType() == raftpb.MsgVote && string(m.GetContext()) == transferContext {
-		c.patience = patience{}
+		c.patience = electionBackoff{}
 		c.placer.pause.Begin(c.uptime())
 	}
 }

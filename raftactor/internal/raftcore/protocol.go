@@ -106,7 +106,7 @@ type Tick struct{ Count int }
 // by wal, lane Control, in order, never dropped; again with the same number when only the room has changed.
 type Persisted struct {
 	UpTo uint64
-	Room walactor.Room
+	Room walactor.FreeSpace
 }
 
 // SnapshotSaved says that the snapshot at index is durable and counts at the next start. Sent by wal, lane Control.

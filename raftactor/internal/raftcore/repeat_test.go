@@ -68,7 +68,7 @@ func (s *coreScript) printFailoverEffect(e Effect) {
 	switch e := e.(type) {
 	case ArmCampaign:
 		fmt.Fprintf(&s.out, "campaign turn %d after %d tenths of a tick\n", e.Turn, e.Delay)
-	case NotePatience:
+	case NoteElectionBackoff:
 		s.out.WriteString("note patience\n")
 	case NoteFailover:
 		fmt.Fprintf(&s.out, "note leader %v is down\n", e.Leader)
@@ -130,16 +130,16 @@ func TestLibrary_NeitherAppendsNorRelaysAMarkedProposalAfterARestart(t *testing.
 
 func TestLibrary_IgnoresTheAnnouncement(t *testing.T) {
 	for _, kind := range []raftpb.MessageType{raftpb.MsgApp, raftpb.MsgHeartbeat} {
-		var answers [2]string
-		for i := range answers {
+		var responses [2]string
+		for i := range responses {
 			m := &raftpb.Message{Type: &kind, Term: new(uint64(6)), Index: new(uint64(1)), LogTerm: new(uint64(5))}
 			if i == 1 {
 				announce(m)
 			}
-			answers[i] = fmt.Sprint(stepLibrary(libraryNode(t), m).Messages)
+			responses[i] = fmt.Sprint(stepLibrary(libraryNode(t), m).Messages)
 		}
-		if answers[0] != answers[1] || answers[0] == "[]" {
-			t.Errorf("%v is answered with %s, and with the announcement %s", kind, answers[0], answers[1])
+		if responses[0] != responses[1] || responses[0] == "[]" {
+			t.Errorf("%v is answered with %s, and with the announcement %s", kind, responses[0], responses[1])
 		}
 	}
 }
@@ -163,6 +163,6 @@ func (s *coreScript) silence(ticks int) {
 	for range ticks {
 		s.core.now++
 		s.core.countSilence()
-		s.core.agePatience()
+		s.core.ageElectionBackoff()
 	}
 }

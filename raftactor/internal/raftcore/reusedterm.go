@@ -27,11 +27,11 @@ import (
 //
 // The checksum travels in the append's context, which raft does not use. A leader that sends none is believed.
 
-// foundingTerm is that of the entries which each founder writes for itself. Programs encode them differently.
-const foundingTerm = 1
+// bootstrapTerm is that of the entries which each founder writes for itself. Programs encode them differently.
+const bootstrapTerm = 1
 
-// isRival reports whether a message comes from a second leader of this member's term.
-func (c *Core) isRival(m *raftpb.Message) bool {
+// isDuplicateLeader reports whether a message comes from a second leader of this member's term.
+func (c *Core) isDuplicateLeader(m *raftpb.Message) bool {
 	return m.GetTerm() == uint64(c.term) && c.leader != 0 && !c.leads() && m.GetFrom() != uint64(c.leader)
 }
 
@@ -76,20 +76,20 @@ func checksum(e *raftpb.Entry) []byte {
 	return binary.BigEndian.AppendUint32(nil, crc32.ChecksumIEEE(e.GetData()))
 }
 
-// reusesTerm reports whether an append shows other data than an uncommitted entry with the same index and term has.
-// If so, this member leaves raft.
-func (c *Core) reusesTerm(m *raftpb.Message) bool {
+// failStopIfTermReused reports whether an append shows other data than an uncommitted entry with the same index and
+// term has. If so, this member leaves raft.
+func (c *Core) failStopIfTermReused(m *raftpb.Message) bool {
 	if m.GetTerm() < uint64(c.term) || c.leads() {
 		return false
 	}
 	own := c.uncommitted(m.GetIndex(), m.GetLogTerm())
 	if own != nil && len(m.GetContext()) > 0 && !bytes.Equal(checksum(own), m.GetContext()) {
-		c.expelForReuse(m, own)
+		c.failStopForReuse(m, own)
 		return true
 	}
 	for _, e := range m.GetEntries() {
 		if own := c.uncommitted(e.GetIndex(), e.GetTerm()); own != nil && !bytes.Equal(own.GetData(), e.GetData()) {
-			c.expelForReuse(m, own)
+			c.failStopForReuse(m, own)
 			return true
 		}
 	}
@@ -98,15 +98,15 @@ func (c *Core) reusesTerm(m *raftpb.Message) bool {
 
 // uncommitted returns the entry that raft would take for a leader's entry with this index and term, and later apply.
 func (c *Core) uncommitted(index, term uint64) *raftpb.Entry {
-	if e := c.log.entry(index); e.GetTerm() == term && term > foundingTerm && index > c.hard.GetCommit() {
+	if e := c.log.entry(index); e.GetTerm() == term && term > bootstrapTerm && index > c.hard.GetCommit() {
 		return e
 	}
 	return nil
 }
 
-func (c *Core) expelForReuse(m *raftpb.Message, own *raftpb.Entry) {
+func (c *Core) failStopForReuse(m *raftpb.Message, own *raftpb.Entry) {
 	c.rolledBack = true
-	c.emit(Expel{fmt.Errorf("%w: leader %x has another entry %d of term %d. So that term had two leaders, because a "+
+	c.emit(FailStop{fmt.Errorf("%w: leader %x has another entry %d of term %d. So that term had two leaders, because a "+
 		"voter runs on an old copy of its volume. Keep every data directory, and compare both sides before you replace "+
 		"anything: see \"Members that differ\" in docs/split.md", rafterr.ErrLogContradicts, m.GetFrom(),
 		own.GetIndex(), own.GetTerm())})

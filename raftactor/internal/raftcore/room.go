@@ -55,7 +55,7 @@ func addsRevocations(r *etcdserverpb.InternalRaftRequest) bool {
 }
 
 // onRoom takes over what wal says about its room.
-func (c *Core) onRoom(room walactor.Room) {
+func (c *Core) onRoom(room walactor.FreeSpace) {
 	c.room = room
 	c.noteRefusing(room.Full && (c.refusing || !room.Fits(c.underWay(), 0, walactor.UseClient)))
 	c.snapshotForSpace()

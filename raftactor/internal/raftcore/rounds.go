@@ -36,7 +36,7 @@ func (c *Core) refuseRead(m *Read, err error) {
 	if !m.Quiet {
 		c.tally.FailedReads++
 	}
-	c.emit(AnswerReads{reads: []*Read{m}, err: err})
+	c.emit(RespondToReads{reads: []*Read{m}, err: err})
 }
 
 // mayRead reports whether a round can be asked now. A leader must have applied an entry of its own term: before, its
@@ -100,7 +100,7 @@ func (c *Core) onUnreachable(id proto.MemberID) {
 // onReadState answers the reads of a round, and starts the next one.
 func (c *Core) onReadState(s *raft.ReadState) {
 	if done := c.reads.finish(s.RequestCtx); len(done) > 0 {
-		c.emit(AnswerReads{reads: done, index: proto.Index(s.Index)})
+		c.emit(RespondToReads{reads: done, index: proto.Index(s.Index)})
 		c.startRound()
 	}
 }

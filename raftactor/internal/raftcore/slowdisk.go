@@ -26,8 +26,8 @@ const (
 
 // diskWatch is what the core remembers about its disk. Times are in ticks.
 type diskWatch struct {
-	// answeredAt is when wal last completed an append or a step of a snapshot.
-	answeredAt int
+	// respondedAt is when wal last completed an append or a step of a snapshot.
+	respondedAt int
 	// voteSeq is the append that holds the newest term and vote.
 	voteSeq uint64
 	// others and othersKnown are othersLatency at the last tick.
@@ -53,7 +53,7 @@ type NoteSlowLeader struct {
 func (NoteSlowLeader) effect() {}
 
 // diskSilence is the number of ticks for which the disk has had work and completed none.
-func (c *Core) diskSilence() int { return min(c.appends.age(c.now), c.now-c.disk.answeredAt) }
+func (c *Core) diskSilence() int { return min(c.appends.age(c.now), c.now-c.disk.respondedAt) }
 
 // stalled reports whether the disk has been silent for the request timeout.
 func (c *Core) stalled() bool { return c.diskSilence() >= max(c.cfg.RequestTicks, c.cfg.ElectionTicks) }

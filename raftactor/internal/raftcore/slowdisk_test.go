@@ -23,7 +23,7 @@ type diskRig struct {
 	t       *testing.T
 	members []*diskRigMember
 	ids     uint64
-	puts    fixture.AnswerCount
+	puts    fixture.ResponseCount
 }
 
 type diskRigMember struct {
@@ -139,7 +139,7 @@ func (r *diskRig) wantAnswered(puts int) {
 	for range 70 {
 		r.tick()
 	}
-	if r.puts != (fixture.AnswerCount{OK: puts}) {
+	if r.puts != (fixture.ResponseCount{OK: puts}) {
 		r.t.Errorf("answers to %d puts: %+v", puts, r.puts)
 	}
 }

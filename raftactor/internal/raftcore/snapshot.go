@@ -29,7 +29,7 @@ func (c *Core) onCheckpointed(m *Checkpointed) {
 // onPassSnapshot takes a question for a snapshot.
 func (c *Core) onPassSnapshot(m *PassSnapshot) {
 	if len(c.asked) >= limits.SnapshotsAskedMax {
-		c.emit(AnswerPass{m.Done, rafterr.ErrTooManyRequests})
+		c.emit(RespondToPass{m.Done, rafterr.ErrTooManyRequests})
 		return
 	}
 	c.asked = append(c.asked, m)
@@ -51,14 +51,14 @@ func (c *Core) answerPasses() {
 		if p.Index > c.snapshotIndex {
 			return false
 		}
-		c.emit(AnswerPass{p.Done, nil})
+		c.emit(RespondToPass{p.Done, nil})
 		return true
 	})
 }
 
 // onSnapshotSaved goes on from a snapshot that is durable.
 func (c *Core) onSnapshotSaved(index proto.Index) {
-	c.snapshotting, c.snapshotDelay, c.disk.answeredAt = false, 0, c.now
+	c.snapshotting, c.snapshotDelay, c.disk.respondedAt = false, 0, c.now
 	c.snapshotIndex = max(c.snapshotIndex, index)
 	c.emit(NoteSnapshot{index})
 	if c.installing != nil && c.installing.Index == index {

@@ -23,13 +23,13 @@ func (c *Core) onTransfer(m *Transfer) {
 	to := c.members.Member(m.To)
 	switch {
 	case !c.leads():
-		c.emit(AnswerTransfer{m.Answer, rafterr.ErrNotLeader})
+		c.emit(RespondToTransfer{m.Answer, rafterr.ErrNotLeader})
 	case to == nil || to.IsLearner:
-		c.emit(AnswerTransfer{m.Answer, rafterr.ErrBadTransferee})
+		c.emit(RespondToTransfer{m.Answer, rafterr.ErrBadTransferee})
 	case m.To == c.cfg.Member:
-		c.emit(AnswerTransfer{m.Answer, nil})
+		c.emit(RespondToTransfer{m.Answer, nil})
 	case len(c.transfers.waiting) >= limits.TransfersWaitingMax:
-		c.emit(AnswerTransfer{m.Answer, rafterr.ErrTooManyRequests})
+		c.emit(RespondToTransfer{m.Answer, rafterr.ErrTooManyRequests})
 	default:
 		m.deadline = c.now + c.cfg.RequestTicks
 		c.transfers.waiting = append(c.transfers.waiting, m)
@@ -42,11 +42,11 @@ func (c *Core) endTransfers(leader proto.MemberID) {
 	c.transfers.waiting = slices.DeleteFunc(c.transfers.waiting, func(m *Transfer) bool {
 		switch {
 		case m.To == leader, m.ToSuccessor && leader != 0 && leader != c.cfg.Member:
-			c.emit(AnswerTransfer{m.Answer, nil})
+			c.emit(RespondToTransfer{m.Answer, nil})
 		case m.ToSuccessor && c.gone(m.To):
-			c.emit(AnswerTransfer{m.Answer, rafterr.ErrBadTransferee})
+			c.emit(RespondToTransfer{m.Answer, rafterr.ErrBadTransferee})
 		case m.deadline <= c.now:
-			c.emit(AnswerTransfer{m.Answer, rafterr.ErrTransferTimeout})
+			c.emit(RespondToTransfer{m.Answer, rafterr.ErrTransferTimeout})
 		default:
 			return false
 		}
@@ -63,7 +63,7 @@ func (c *Core) gone(id proto.MemberID) bool {
 // stopTransfers answers all that wait.
 func (c *Core) stopTransfers() {
 	for _, m := range c.transfers.waiting {
-		c.emit(AnswerTransfer{m.Answer, rafterr.ErrStopped})
+		c.emit(RespondToTransfer{m.Answer, rafterr.ErrStopped})
 	}
 	c.transfers.waiting = nil
 }

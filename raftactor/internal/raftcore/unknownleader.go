@@ -45,7 +45,7 @@ func (c *Core) refuseUnknownSender(m *raftpb.Message) bool {
 		return true
 	}
 	c.rolledBack = true
-	c.emit(Expel{fmt.Errorf("%w: it is the only voter, but %w (%v). It has started without its volume and has "+
+	c.emit(FailStop{fmt.Errorf("%w: it is the only voter, but %w (%v). It has started without its volume and has "+
 		"founded the cluster again, or it runs on a copy from before the cluster grew, or it was restored while the old "+
 		"members still run. Keep every data directory, and see \"A second founding\" in "+
 		"docs/split.md",

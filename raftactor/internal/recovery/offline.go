@@ -30,8 +30,8 @@ func CreateRestoredLog(d disk.Disk, walDir, snapDir string, meta wal.LogMeta,
 	return start, append(writes, membership.ConfStateRecord(cluster)), err
 }
 
-// CreateFoundedLog atomically writes a founder's WAL with the bootstrap entries of its cluster.
-func CreateFoundedLog(d disk.Disk, walDir string, meta wal.LogMeta, members []proto.Member) error {
+// CreateBootstrappedLog atomically writes a founder's WAL with the bootstrap entries of its cluster.
+func CreateBootstrappedLog(d disk.Disk, walDir string, meta wal.LogMeta, members []proto.Member) error {
 	hard := &raftpb.HardState{Term: new(uint64(1)), Commit: new(uint64(len(members)))}
 	return wal.CreateRestored(d, walDir, meta, membership.BootstrapEntries(members), hard, wal.SnapshotRecord{})
 }

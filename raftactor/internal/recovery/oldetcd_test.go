@@ -105,7 +105,7 @@ func v2Log(t *testing.T, letters string, first int) (entries []*raftpb.Entry) {
 	return entries
 }
 
-func v2Verdict(d *disktest.Disk, r *wal.Recovered, db membership.DatabaseState) string {
+func v2Result(d *disktest.Disk, r *wal.Recovered, db membership.DatabaseState) string {
 	r.Meta.Member = 1
 	switch v2, err := FindV2Keys(d, "/snap", r, db); {
 	case err != nil:
@@ -133,7 +133,7 @@ func TestCheckOldEtcd_AcceptsWhatTroupeHasServed(t *testing.T) {
 				change, _ := v2request.ChangeOf(e)
 				r.OmittedV2 = append(r.OmittedV2, change)
 			}
-			if got := v2Verdict(disktest.New(1), r, db); got != want {
+			if got := v2Result(disktest.New(1), r, db); got != want {
 				t.Errorf("%s, of which %d are omitted: it %s, want that it %s", log, omitted, got, want)
 			}
 		}
@@ -152,7 +152,7 @@ func TestCheckOldEtcd_KnowsATakeoverFromTroupesSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		r := &wal.Recovered{Start: wal.SnapshotRecord{Index: 10, Term: 1}, Entries: v2Log(t, c.log, 11)}
-		if got := v2Verdict(d, r, membership.DatabaseState{Index: 12, Membership: m}); got != c.want {
+		if got := v2Result(d, r, membership.DatabaseState{Index: 12, Membership: m}); got != c.want {
 			t.Errorf("%+v: it %s", c, got)
 		}
 	}

@@ -38,7 +38,7 @@ func eachFailedRead(t *testing.T, d *disktest.Disk, try func(disk.Disk) error) e
 	}
 }
 
-func TestOpen_TakesNoFailedReadForAnAnswer(t *testing.T) {
+func TestOpen_TakesNoFailedReadForAResponse(t *testing.T) {
 	for _, kind := range []string{"sound", "foreign bytes", "obsolete segment", "next segment", "lost records"} {
 		t.Run(kind, func(t *testing.T) {
 			h, d, names := syncedLog(t, true)
@@ -72,7 +72,7 @@ func TestOpen_TakesNoFailedReadForAnAnswer(t *testing.T) {
 	}
 }
 
-func TestLookups_TakeNoFailedReadForAnAnswer(t *testing.T) {
+func TestLookups_TakeNoFailedReadForAResponse(t *testing.T) {
 	d := smallSegments(1)
 	h := newHistory(t, d, readDir, 1)
 	h.commit = 2

@@ -124,7 +124,7 @@ type walActor struct {
 	after  func(time.Duration, Message)
 	// seq is the last append that raft was told of, told the room that it was told with it.
 	seq  uint64
-	told Room
+	told FreeSpace
 	// snapFails is set while snapshots find no room.
 	snapFails bool
 	// purgeScheduled is set while a walPurge is pending.

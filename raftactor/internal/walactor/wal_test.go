@@ -29,10 +29,10 @@ type completions struct {
 	persists  []uint64
 	snapshots []proto.Index
 	failures  []proto.Index
-	room      Room
+	room      FreeSpace
 }
 
-func (c *completions) Persisted(upTo uint64, room Room) {
+func (c *completions) Persisted(upTo uint64, room FreeSpace) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.persists = append(c.persists, upTo)

@@ -343,7 +343,7 @@ func (c *crashRun) spawn(log *wal.Log) {
 	c.supply(log)
 }
 
-func (c *crashRun) Persisted(upTo uint64, room Room) {
+func (c *crashRun) Persisted(upTo uint64, room FreeSpace) {
 	c.takeRoom(room)
 	if n, ok := c.runEnds[upTo]; ok {
 		c.durable = max(c.durable, n)

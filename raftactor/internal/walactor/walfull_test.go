@@ -17,7 +17,7 @@ import (
 
 // crashSpace is the state of that.
 type crashSpace struct {
-	room Room
+	room FreeSpace
 	// used is what was handed over since the room was told.
 	used int64
 	// orders wait for the helper, spares and retries for the actor's next turn.
@@ -53,7 +53,7 @@ func (c *crashRun) supply(log *wal.Log) {
 		return
 	}
 	s := c.space
-	s.orders, s.spares, s.retries, s.room = nil, nil, nil, Room{}
+	s.orders, s.spares, s.retries, s.room = nil, nil, nil, FreeSpace{}
 	log.UseSpares(true)
 	c.actor.cfg.order = func(o spareOrder) { s.orders = append(s.orders, o) }
 	c.actor.after = func(_ time.Duration, m Message) { s.retries = append(s.retries, m) }
@@ -63,7 +63,7 @@ func (c *crashRun) supply(log *wal.Log) {
 
 // takeRoom notes what fits. The simulated segments are so small that raft would not be held to it on a disk that is not
 // full; here it is.
-func (c *crashRun) takeRoom(room Room) {
+func (c *crashRun) takeRoom(room FreeSpace) {
 	if c.space == nil {
 		return
 	}

@@ -173,7 +173,7 @@ func (a *walActor) onSpare(m *walSpare) {
 		if !disk.Full(m.err) {
 			what = "the next segment of the log cannot be prepared"
 		}
-		a.cfg.Logger.Warn().Err(m.err).Int64("room-bytes", RoomOf(a.cfg.Log, true).Bytes).
+		a.cfg.Logger.Warn().Err(m.err).Int64("room-bytes", FreeSpaceOf(a.cfg.Log, true).Bytes).
 			Str("wal-dir", a.cfg.Log.Dir()).
 			Msg(what + ", writes go on until the present segment is used up")
 	}
@@ -216,4 +216,4 @@ func (a *walActor) tellPersisted(seq uint64) {
 	a.cfg.Owner.Persisted(seq, a.told)
 }
 
-func (a *walActor) room() Room { return RoomOf(a.cfg.Log, a.spares.full()) }
+func (a *walActor) room() FreeSpace { return FreeSpaceOf(a.cfg.Log, a.spares.full()) }

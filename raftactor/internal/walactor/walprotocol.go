@@ -109,7 +109,7 @@ func (s *Snapshot) Size() int { return walMessageOverheadBytes + len(s.Data) }
 type Owner interface {
 	// Persisted says that all appends numbered up to upToSeq are durable, and how much fits behind them. It is told
 	// again with the same number when only the room has changed, and after a sync that no append has asked for.
-	Persisted(upToSeq uint64, room Room)
+	Persisted(upToSeq uint64, room FreeSpace)
 	// SnapshotSaved says that the snapshot at index is durable and older segments are released.
 	SnapshotSaved(index proto.Index)
 	// SnapshotFailed says that the disk had no room for the file of the snapshot. Nothing has changed, and the snapshot

@@ -34,7 +34,7 @@ type DataQuestion struct {
 	Revision proto.Revision `json:"revision"`
 	// Compared is a revision at which both are known to agree, or 0.
 	Compared proto.Revision `json:"compared"`
-	// Users asks for DataAnswer.Users.
+	// Users asks for DataResponse.Users.
 	Users bool `json:"users,omitempty"`
 }
 
@@ -45,8 +45,8 @@ type UserSpan struct {
 	Last   proto.Index `json:"last"`
 }
 
-// DataAnswer describes a member's data. Revision is 0 if the member cannot read that.
-type DataAnswer struct {
+// DataResponse describes a member's data. Revision is 0 if the member cannot read that.
+type DataResponse struct {
 	Comparer
 	Applied  proto.Index    `json:"applied"`
 	Revision proto.Revision `json:"revision"`
@@ -63,21 +63,21 @@ type DataAnswer struct {
 
 // Compare asks the given member about its data. It fails if another one answers at that URL.
 func (c *Client) Compare(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID,
-	q DataQuestion) (DataAnswer, error) {
+	q DataQuestion) (DataResponse, error) {
 	body, err := json.Marshal(q)
 	if err != nil {
-		return DataAnswer{}, err
+		return DataResponse{}, err
 	}
-	var a DataAnswer
+	var a DataResponse
 	_, err = c.do(ctx, peerURL, call{method: http.MethodPost, path: pathCompare, cluster: cluster,
 		contentType: contentJSON, body: body, decode: func(body []byte) error { return json.Unmarshal(body, &a) }})
 	switch {
 	case noRoute(err):
-		return DataAnswer{}, ErrCannotCompare
+		return DataResponse{}, ErrCannotCompare
 	case err != nil:
-		return DataAnswer{}, err
+		return DataResponse{}, err
 	case a.ID != id:
-		return DataAnswer{}, fmt.Errorf("%s is not member %v", peerURL, id)
+		return DataResponse{}, fmt.Errorf("%s is not member %v", peerURL, id)
 	}
 	return a, nil
 }

@@ -9,9 +9,9 @@ import (
 	"troupe/proto"
 )
 
-func TestCompare_TakesAnAnswerOnlyFromTheMemberThatItMeans(t *testing.T) {
+func TestCompare_TakesAResponseOnlyFromTheMemberThatItMeans(t *testing.T) {
 	q := DataQuestion{ID: 2, Run: "a", Revision: 7}
-	want := DataAnswer{ID: 1, Run: "b", Contradicts: "a", Revision: 7}
+	want := DataResponse{ID: 1, Run: "b", Contradicts: "a", Revision: 7}
 	if got, err := clientOf(fakeMember{}).Compare(t.Context(), testURL, testCluster, 1, q); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}

@@ -49,8 +49,8 @@ func (fakeMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
 	return 0, proto.LearnerPolicy{}
 }
 
-func (m fakeMember) DescribeData(_ context.Context, q DataQuestion) (DataAnswer, error) {
-	return DataAnswer{ID: 1, Run: "b", Contradicts: q.Run, Revision: q.Revision}, m.err
+func (m fakeMember) DescribeData(_ context.Context, q DataQuestion) (DataResponse, error) {
+	return DataResponse{ID: 1, Run: "b", Contradicts: q.Run, Revision: q.Revision}, m.err
 }
 
 func (m fakeMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {

@@ -48,8 +48,8 @@ type Status struct {
 	LeaderPriority *int `json:"leaderPriority,omitempty"`
 	// Placement is nil unless the member leads.
 	Placement *proto.Placement `json:"placement,omitempty"`
-	// Archive is nil unless the member has --backup-url.
-	Archive *backuphealth.Report `json:"archive,omitempty"`
+	// Backup is nil unless the member has --backup-url.
+	Backup *backuphealth.Report `json:"archive,omitempty"`
 }
 
 // Reporter reports the local member's status.

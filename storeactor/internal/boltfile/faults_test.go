@@ -43,7 +43,7 @@ func (r *failingReader) ReadAt(b []byte, offset int64) (int, error) {
 	return r.from.ReadAt(b, offset)
 }
 
-func TestCheck_NoFailedReadCountsAsAnAnswer(t *testing.T) {
+func TestCheck_NoFailedReadCountsAsAResponse(t *testing.T) {
 	f := openTestFile(t, smallFile)
 	churn(t, f, 0)
 	churn(t, f, 1)
@@ -131,14 +131,14 @@ func unreadableFile(t *testing.T) *os.File {
 }
 
 // scrubbedFile returns a database of several ranges, and the number of direct opens, which fail while *failing is.
-func scrubbedFile(t *testing.T, failing *bool) (f *File, looks *int) {
+func scrubbedFile(t *testing.T, failing *bool) (f *File, attempts *int) {
 	t.Helper()
-	looks = new(int)
+	attempts = new(int)
 	options := Options{NoSync: true, OpenFile: func(path string, flags int, mode os.FileMode) (*os.File, error) {
 		if flags&os.O_RDWR != 0 {
 			return os.OpenFile(path, flags, mode)
 		}
-		if *looks++; *failing {
+		if *attempts++; *failing {
 			return unreadableFile(t), nil
 		}
 		return os.Open(path)
@@ -148,14 +148,14 @@ func scrubbedFile(t *testing.T, failing *bool) (f *File, looks *int) {
 	for round := range 60 * pageScale {
 		churn(t, f, round)
 	}
-	return f, looks
+	return f, attempts
 }
 
 func TestScrub_LooksAgainAndGoesOnAfterABadRange(t *testing.T) {
 	failing := false
-	f, looks := scrubbedFile(t, &failing)
+	f, attempts := scrubbedFile(t, &failing)
 	noError(t, f.Scrub(noPause))
-	ranges := *looks
+	ranges := *attempts
 
 	failing = true
 	noError(t, f.Scrub(func(least time.Duration) error {

@@ -58,7 +58,7 @@ func (r scrubResult) diskFails() bool {
 func (s *scrub) run(last checksum.Position) error {
 	var from []byte
 	for s.of.Damage() == nil {
-		r, err := s.lookPatiently(from)
+		r, err := s.checkRangeWithRetries(from)
 		switch {
 		case err != nil:
 			return err
@@ -88,9 +88,10 @@ func (s *scrub) noteDisk(r scrubResult) {
 	s.lostRanges++
 }
 
-// lookPatiently repeats a look whose reads fail. Once the disk is known to be failing, it no longer waits for the disk.
-func (s *scrub) lookPatiently(from []byte) (scrubResult, error) {
-	r := s.look(from)
+// checkRangeWithRetries repeats a look whose reads fail. Once the disk is known to be failing, it no longer waits for
+// the disk.
+func (s *scrub) checkRangeWithRetries(from []byte) (scrubResult, error) {
+	r := s.checkRange(from)
 	for _, wait := range scrubWaits {
 		inDoubt := errors.Is(r.cached, dbfile.ErrUnreadable) || r.cached == nil && r.diskFails() && s.lost == nil
 		if !inDoubt {
@@ -99,13 +100,13 @@ func (s *scrub) lookPatiently(from []byte) (scrubResult, error) {
 		if err := s.pause(wait); err != nil {
 			return r, err
 		}
-		r = s.look(from)
+		r = s.checkRange(from)
 	}
 	return r, nil
 }
 
-// look checks one range on the disk, and through the page cache if that does not succeed.
-func (s *scrub) look(from []byte) (r scrubResult) {
+// checkRange checks one range on the disk, and through the page cache if that does not succeed.
+func (s *scrub) checkRange(from []byte) (r scrubResult) {
 	v, err := s.of.beginView()
 	if err != nil {
 		return scrubResult{cached: err}

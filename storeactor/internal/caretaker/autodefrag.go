@@ -82,8 +82,8 @@ func newDefragPlanner(percent int, quota int64, f *defragFacts) *defragPlanner {
 	return p
 }
 
-// look returns the next step.
-func (p *defragPlanner) look(now time.Duration, f *defragFacts) defragStep {
+// nextStep returns the next step.
+func (p *defragPlanner) nextStep(now time.Duration, f *defragFacts) defragStep {
 	p.observe(now, f)
 	switch p.phase {
 	case defragClaiming:

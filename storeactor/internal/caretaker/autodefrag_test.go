@@ -37,7 +37,7 @@ func (r *plannerRig) cycle(length time.Duration, low, high int64) {
 		r.now += time.Second
 		r.facts.used = low + (high-low)*i/seconds
 		r.facts.total = max(r.facts.total, r.facts.used)
-		switch r.look(r.now, &r.facts) {
+		switch r.nextStep(r.now, &r.facts) {
 		case defragStart:
 			r.starts = append(r.starts, r.now.Truncate(time.Minute))
 			if r.finished(r.now, !r.failing); !r.failing {
@@ -130,13 +130,13 @@ func TestDefragPlanner_AClaimWinsOnlyAloneAndInTime(t *testing.T) {
 	} {
 		r := newPlannerRig()
 		r.facts.members, r.facts.noSpace, r.facts.used = 3, true, gib
-		if early, due := r.look(defragQuiet-1, &r.facts), r.look(defragQuiet, &r.facts); early != defragNothing ||
+		if early, due := r.nextStep(defragQuiet-1, &r.facts), r.nextStep(defragQuiet, &r.facts); early != defragNothing ||
 			due != defragClaim {
 			t.Fatalf("steps %d and %d around the end of the quiet time", early, due)
 		}
 		r.facts.notices = c.notices
 		r.claimed(defragQuiet+c.took, true)
-		if got := r.look(defragQuiet+c.took, &r.facts); got != c.want {
+		if got := r.nextStep(defragQuiet+c.took, &r.facts); got != c.want {
 			t.Errorf("%s: step %d, want %d", name, got, c.want)
 		}
 	}

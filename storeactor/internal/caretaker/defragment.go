@@ -69,7 +69,7 @@ func (c *caretaker) defragment(self actors.Self[careMessage]) {
 		return
 	}
 	f, ref := c.defragFacts(), self.Ref()
-	switch c.planner.look(c.now(self), f) {
+	switch c.planner.nextStep(c.now(self), f) {
 	case defragNothing:
 	case defragClaim:
 		reply := actors.ReplyTo(func(_ *proto.Result, err error) { _ = ref.Tell(actors.Control, defragNoticed{err}) })

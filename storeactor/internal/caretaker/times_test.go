@@ -20,7 +20,7 @@ type timesWorld struct {
 	// committed has the time of each revision, from 1 on.
 	committed []time.Time
 	applied   int
-	answer    func(error)
+	respond   func(error)
 	reads     int
 
 	follows, applyStalled, cutOff bool
@@ -50,8 +50,8 @@ func newTimesWorld(t *testing.T, seed uint64) *timesWorld {
 func (w *timesWorld) readIndex(reply actors.Reply[proto.Index]) error {
 	w.reads++
 	index := proto.Index(len(w.committed))
-	w.answer = func(err error) {
-		w.answer = nil
+	w.respond = func(err error) {
+		w.respond = nil
 		if err != nil {
 			reply.Fail(err)
 			return
@@ -73,8 +73,8 @@ func (w *timesWorld) run(seconds int) {
 		if !w.applyStalled && !w.cutOff {
 			w.applied = len(w.committed)
 		}
-		if w.answer != nil && !w.cutOff {
-			w.answer(nil)
+		if w.respond != nil && !w.cutOff {
+			w.respond(nil)
 		}
 		w.settle()
 		w.clock.Advance(time.Second / 4)
@@ -95,8 +95,8 @@ func TestTimes_NoNoteIsWrongOnAMemberThatLagsOrIsCutOff(t *testing.T) {
 			w.applyStalled = random.IntN(4) == 0
 			w.cutOff = random.IntN(4) == 0
 			w.run(1 + random.IntN(10))
-			if w.answer != nil && random.IntN(2) == 0 {
-				w.answer(errors.New("timed out"))
+			if w.respond != nil && random.IntN(2) == 0 {
+				w.respond(errors.New("timed out"))
 			}
 		}
 		w.follows, w.applyStalled, w.cutOff = false, false, false

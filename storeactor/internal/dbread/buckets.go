@@ -194,11 +194,11 @@ func (r *Buckets) readCluster() error {
 	if err != nil {
 		return err
 	}
-	vacancy, err := r.record(proto.BucketCluster, schema.ClusterVacancyKey)
+	pendingReplacement, err := r.record(proto.BucketCluster, schema.ClusterPendingReplacementKey)
 	if err != nil {
 		return err
 	}
-	r.Membership.ClusterVersion, r.Membership.Vacancy = string(version), string(vacancy)
+	r.Membership.ClusterVersion, r.Membership.Vacancy = string(version), string(pendingReplacement)
 	if err := r.readRevocations(); err != nil {
 		return err
 	}

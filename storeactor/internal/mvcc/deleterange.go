@@ -54,7 +54,7 @@ func (w *writing) appendHeads(values [][]byte, entries []*keyEntry) [][]byte {
 			return nil
 		}
 		value := w.m.mustHead(e)
-		w.keepForAnswer(value)
+		w.keepForResponse(value)
 		values = append(values, value)
 	}
 	return values

@@ -59,7 +59,7 @@ type Machine struct {
 	storedRevision proto.Revision
 
 	credit  credit
-	answers answerMeter
+	answers responseMeter
 	out     Output
 
 	// now is the shell's clock, with which each entry is timed; nil: none is. lapped is its time at the last lap.
@@ -235,7 +235,7 @@ func (m *Machine) command(c *proto.Command) (*proto.Result, error) {
 	}
 	overQuota := m.quota > 0 && m.overQuota(c.Request)
 	m.scanned = 0
-	m.beginAnswer()
+	m.beginResponse()
 	result, err := m.withScanned(m.request(c.Request, c.Index, c.Answer != nil))
 	if m.loans != nil {
 		if result != nil && c.Answer != nil {

@@ -54,7 +54,7 @@ func TestDigest_DependsOnlyOnWhatAReadReturns(t *testing.T) {
 	}
 }
 
-func TestDigest_TellsHistoriesApartAtEqualRevisions(t *testing.T) {
+func TestDigest_TellsTimelinesApartAtEqualRevisions(t *testing.T) {
 	seen := map[uint32]string{}
 	for name, write := range map[string]func(*rig){
 		"the first":     func(r *rig) { r.put("a", "1"); r.put("b", "2") },

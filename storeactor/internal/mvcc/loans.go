@@ -10,7 +10,7 @@ import (
 //
 // So the store borrows a response from the budget if it exceeds its reservation by LargeValueBytes, below which nothing
 // is reserved. Responses share one copy of a large value, which is borrowed once. If so many keys have grown that the
-// loans exceed answerFreeBytes, the budget may refuse. The write is then applied, and only its response fails.
+// loans exceed responseFreeBytes, the budget may refuse. The write is then applied, and only its response fails.
 //
 // A loan lasts until the handler has woken, and has charged the response itself. The store does not learn of that, so
 // it returns a loan at the second call of AgeLoans.
@@ -18,7 +18,7 @@ import (
 // loans is what the store has borrowed for responses.
 type loans struct {
 	recent, older loanPeriod
-	// read are the large values that the present entry has read, by their first byte, up to answerFreeBytes.
+	// read are the large values that the present entry has read, by their first byte, up to responseFreeBytes.
 	read      map[*byte]proto.Version
 	readBytes int
 }
@@ -39,7 +39,7 @@ func (l *loans) find(v proto.Version) []byte {
 
 // note remembers a value that the response may refer to.
 func (l *loans) note(v proto.Version, record []byte) {
-	if len(record) < LargeValueBytes || l.readBytes >= answerFreeBytes {
+	if len(record) < LargeValueBytes || l.readBytes >= responseFreeBytes {
 		return
 	}
 	if l.read == nil {
@@ -70,7 +70,7 @@ func (l *loans) borrow(budget Budget, body *proto.Body) bool {
 			shared[v] = piece
 		}
 	}
-	if bytes <= LargeValueBytes || l.older.bytes+l.recent.bytes+bytes <= answerFreeBytes {
+	if bytes <= LargeValueBytes || l.older.bytes+l.recent.bytes+bytes <= responseFreeBytes {
 		budget.Charge(bytes)
 	} else if !budget.Overdraw(bytes) {
 		return false
@@ -99,7 +99,7 @@ func (m *Machine) cover(c *proto.Command, result *proto.Result) (*proto.Result, 
 	if result.Body.Release != nil {
 		result.Body.Release()
 	}
-	return nil, errAnswerTooLarge(m.revision)
+	return nil, errResponseTooLarge(m.revision)
 }
 
 // HasLoans reports whether AgeLoans must be called again.

@@ -19,17 +19,17 @@ func (r *rig) writeReturning(key, reserved int) error {
 	before := r.m.revision
 	r.m.Execute(&proto.Batch{Commands: []proto.Command{{Index: r.m.applied + 1, Term: 1, Reserved: reserved,
 		Request: &pb.InternalRaftRequest{Txn: &pb.TxnRequest{Success: ops}}, Answer: storetest.Discard{}}}})
-	answer := r.m.TakeOutput().Answers[0]
-	if r.m.revision != before+1 || answer.Err == nil && answer.Result.Body.Len() < largeValueBytes {
-		r.tb.Fatalf("revision %d after %d: %+v", r.m.revision, before, answer)
+	response := r.m.TakeOutput().Answers[0]
+	if r.m.revision != before+1 || response.Err == nil && response.Result.Body.Len() < largeValueBytes {
+		r.tb.Fatalf("revision %d after %d: %+v", r.m.revision, before, response)
 	}
-	return answer.Err
+	return response.Err
 }
 
 func TestLoans_ResponsesShareOneCopyOfAValue(t *testing.T) {
 	r, read := rigWithLargeValues(t)
 	budget := &testBudget{}
-	r.m.AnswerWithin(budget)
+	r.m.LimitResponses(budget)
 	for i := range 1500 {
 		storetest.NoError(t, r.writeReturning(i%3, 0))
 		if i%100 == 0 {
@@ -49,7 +49,7 @@ func TestLoans_ResponsesShareOneCopyOfAValue(t *testing.T) {
 func TestLoans_OnlyResponsesBeyondTheirReservationCanFail(t *testing.T) {
 	for reserved, want := range map[int]int{0: testOverdraft/largeValueBytes - 1, 2 * largeValueBytes: largeValues} {
 		r, _ := rigWithLargeValues(t)
-		r.m.AnswerWithin(&testBudget{})
+		r.m.LimitResponses(&testBudget{})
 		answered := 0
 		for key := range largeValues {
 			if err := r.writeReturning(key, reserved); err == nil {
@@ -69,8 +69,8 @@ func overdrawnBudget() *testBudget { return &testBudget{free: -2 * testOverdraft
 
 func TestLoans_AFewGrownValuesAreAnsweredHoweverShortMemoryIs(t *testing.T) {
 	r, _ := rigWithLargeValues(t)
-	r.m.AnswerWithin(overdrawnBudget())
-	const few = answerFreeBytes/largeValueBytes - 1
+	r.m.LimitResponses(overdrawnBudget())
+	const few = responseFreeBytes/largeValueBytes - 1
 	for i := range 10 * few {
 		storetest.NoError(t, r.writeReturning(i%few, 0))
 	}
@@ -84,7 +84,7 @@ func TestLoans_AValueThatHasNotGrownNeedsNone(t *testing.T) {
 	for _, size := range []int{12_000, 100_000} {
 		r, _ := rigWithLargeValues(t)
 		r.put("k", strings.Repeat("v", size))
-		r.m.AnswerWithin(overdrawnBudget())
+		r.m.LimitResponses(overdrawnBudget())
 		reserved := 0
 		if size >= LargeValueBytes {
 			reserved = size
@@ -92,8 +92,9 @@ func TestLoans_AValueThatHasNotGrownNeedsNone(t *testing.T) {
 		r.m.Execute(&proto.Batch{Commands: []proto.Command{{Index: r.m.applied + 1, Term: 1, Reserved: reserved,
 			Request: &pb.InternalRaftRequest{DeleteRange: &pb.DeleteRangeRequest{Key: []byte("k"), PrevKv: true}},
 			Answer:  storetest.Discard{}}}})
-		if answer := r.m.TakeOutput().Answers[0]; answer.Err != nil || answer.Result.Body.Len() < size || r.m.HasLoans() {
-			t.Errorf("a value of %d bytes: error %v, loans %t", size, answer.Err, r.m.HasLoans())
+		if response := r.m.TakeOutput().Answers[0]; response.Err != nil || response.Result.Body.Len() < size ||
+			r.m.HasLoans() {
+			t.Errorf("a value of %d bytes: error %v, loans %t", size, response.Err, r.m.HasLoans())
 		}
 	}
 }

@@ -39,7 +39,7 @@ func (w *writing) current() proto.Revision {
 // them, as with etcd.
 func (w *writing) end() {
 	if w.answers && w.m.holdCopies() != nil {
-		w.giveUpAnswer()
+		w.giveUpResponse()
 	}
 	if t := &w.m.out.Tally; t.operations()-w.counted > 1 {
 		t.Txns++
@@ -174,7 +174,7 @@ func (w *writing) putRequest(r *pb.PutRequest, e *keyEntry) (previous []byte) {
 			if r.IgnoreValue {
 				value = mustParse(encoded, e.live.last()).Value
 			}
-			if wanted && w.keepForAnswer(encoded) {
+			if wanted && w.keepForResponse(encoded) {
 				previous = encoded
 			}
 		}

@@ -209,7 +209,7 @@ func (w *writing) txn(p *txnPath) *codec.TxnResult {
 			w.m.out.Tally.Ranges++
 			ranged, err := w.m.ranged(v.RequestRange, w.current())
 			if errors.Is(err, schema.ErrAnswerTooLarge) {
-				w.giveUpAnswer()
+				w.giveUpResponse()
 				continue
 			}
 			actors.Must(err == nil, "a checked range failed in a txn: %v", err)

@@ -27,7 +27,7 @@ type Database struct {
 	Verified bool
 
 	file   *boltfile.DamagedFile
-	reader *patientReader
+	reader *retryingReader
 	commit *boltfile.Commit
 	// others are the records outside the key bucket.
 	others records
@@ -43,7 +43,7 @@ type Database struct {
 // Survey reads a file, which must stay open until the last CopyTo. It takes the newest commit that its checksums vouch
 // for, because the WAL can supply what followed. Without one it takes the newest.
 func Survey(ctx context.Context, from io.ReaderAt, size int64) (*Database, error) {
-	reader := &patientReader{from: from}
+	reader := &retryingReader{from: from}
 	file := boltfile.OpenDamaged(ctx, reader, size)
 	commits := file.Commits()
 	if len(commits) == 0 {
@@ -65,13 +65,13 @@ func Survey(ctx context.Context, from io.ReaderAt, size int64) (*Database, error
 	return best, nil
 }
 
-// patientReader repeats a read that fails, and keeps the first error that remains.
-type patientReader struct {
+// retryingReader repeats a read that fails, and keeps the first error that remains.
+type retryingReader struct {
 	from    io.ReaderAt
 	failure error
 }
 
-func (r *patientReader) ReadAt(b []byte, offset int64) (int, error) {
+func (r *retryingReader) ReadAt(b []byte, offset int64) (int, error) {
 	n, err := r.from.ReadAt(b, offset)
 	if proto.IsIOFailure(err) {
 		n, err = r.from.ReadAt(b, offset)

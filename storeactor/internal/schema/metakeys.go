@@ -11,18 +11,18 @@ import (
 
 // Keys of the meta, auth and cluster buckets that the store uses itself. The names and formats are etcd's.
 var (
-	MetaConsistentIndex = []byte("consistent_index")    // 8 bytes big endian
-	MetaTerm            = []byte("term")                // 8 bytes big endian, never written when 0
-	MetaConfState       = []byte("confState")           // JSON of raftpb.ConfState
-	MetaScheduled       = []byte("scheduledCompactRev") // revision bytes {rev, 0}
-	MetaFinished        = []byte("finishedCompactRev")  // revision bytes {rev, 0}
-	MetaStorageVersion  = []byte("storageVersion")      // "3.7.0"
-	MetaRestoreFloor    = []byte("troupeRestoreFloor")  // 8 bytes big endian; etcd does not know it
-	AuthRevisionKey     = []byte("authRevision")        // 8 bytes big endian
-	AuthEnabledKey      = []byte("authEnabled")         // one byte, 1 or 0
-	ClusterVersionKey   = []byte("clusterVersion")      // "3.7.0"
-	ClusterDowngradeKey = []byte("downgrade")           // JSON
-	ClusterVacancyKey   = []byte("troupeVacancy")       // proto.Membership.Vacancy; etcd does not know it
+	MetaConsistentIndex          = []byte("consistent_index")    // 8 bytes big endian
+	MetaTerm                     = []byte("term")                // 8 bytes big endian, never written when 0
+	MetaConfState                = []byte("confState")           // JSON of raftpb.ConfState
+	MetaScheduled                = []byte("scheduledCompactRev") // revision bytes {rev, 0}
+	MetaFinished                 = []byte("finishedCompactRev")  // revision bytes {rev, 0}
+	MetaStorageVersion           = []byte("storageVersion")      // "3.7.0"
+	MetaRestoreFloor             = []byte("troupeRestoreFloor")  // 8 bytes big endian; etcd does not know it
+	AuthRevisionKey              = []byte("authRevision")        // 8 bytes big endian
+	AuthEnabledKey               = []byte("authEnabled")         // one byte, 1 or 0
+	ClusterVersionKey            = []byte("clusterVersion")      // "3.7.0"
+	ClusterDowngradeKey          = []byte("downgrade")           // JSON
+	ClusterPendingReplacementKey = []byte("troupeVacancy")       // proto.Membership.Vacancy; etcd does not know it
 )
 
 // MetaOutsideHash reports whether Hash leaves out that key of the meta bucket: these three differ between members that

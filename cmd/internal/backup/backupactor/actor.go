@@ -60,10 +60,10 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 func (a *actor) Stop() {
 	a.releaseCopy()
 	a.finished.Fail(actors.ErrStopped)
-	a.answer(answer{requests: len(a.requests), err: actors.ErrStopped})
+	a.respond(baseResponse{requests: len(a.requests), err: actors.ErrStopped})
 }
 
-func (a *actor) answer(e answer) {
+func (a *actor) respond(e baseResponse) {
 	for _, reply := range a.requests[:e.requests] {
 		if e.err != nil {
 			reply.Fail(e.err)
@@ -101,8 +101,8 @@ func (a *actor) step(f facts, m message) {
 		case finished:
 			a.finished.Send(struct{}{})
 			a.finished = actors.Reply[struct{}]{}
-		case answer:
-			a.answer(e)
+		case baseResponse:
+			a.respond(e)
 		case note:
 			e.write(&a.cfg.Log)
 		}

@@ -67,7 +67,7 @@ func write(d time.Duration, members ...running) {
 // onlySpan returns the one span of a chain, after reading all of it.
 func onlySpan(t *testing.T, store objectstore.Store, chain string) continuous.Span {
 	t.Helper()
-	a := continuous.Archive{Store: store}
+	a := continuous.Backup{Store: store}
 	c, err := a.Chain(t.Context(), chain)
 	if err != nil || len(c.Spans) != 1 || len(c.Faults) > 0 {
 		t.Fatalf("got %+v, %v", c, err)
@@ -96,7 +96,7 @@ func wantFresh(t *testing.T, members ...running) {
 	}
 }
 
-func TestActor_RetentionKeepsEveryMomentOfItsPeriod(t *testing.T) {
+func TestActor_RetentionKeepsEveryRestorePointOfItsPeriod(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, h := &storetest.Memory{}, newHistory(1)
 		short := func(c *Config) { c.BaseInterval, c.Retention = 2*time.Minute, 5*time.Minute }
@@ -153,7 +153,7 @@ func TestActor_IdleClusterStaysFresh(t *testing.T) {
 	})
 }
 
-func TestActor_NewKeyAloneReadsTheLatestMoment(t *testing.T) {
+func TestActor_NewKeyAloneReadsTheLatestRestorePoint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store, h := &storetest.Memory{}, newHistory(1)
 		for bases := 1; bases <= 2; bases++ {
@@ -164,7 +164,7 @@ func TestActor_NewKeyAloneReadsTheLatestMoment(t *testing.T) {
 			m := spawn(t, store, h, 1, func(c *Config) { c.Recipients = []age.Recipient{key.Recipient()} })
 			write(3*time.Minute, m)
 			wantFresh(t, m)
-			a := continuous.Archive{Store: store, Identities: []age.Identity{key}}
+			a := continuous.Backup{Store: store, Identities: []age.Identity{key}}
 			c, err := a.Chain(t.Context(), "c1-0001")
 			if err != nil || c.Current() == nil || len(c.Current().Bases) != bases {
 				t.Fatalf("want %d bases: %+v, %v", bases, c, err)
@@ -211,7 +211,7 @@ func TestActor_ResumesAfterTheStoreWasAway(t *testing.T) {
 		onlySpan(t, store, "c1-0001")
 		write(10*time.Minute, a)
 		onlySpan(t, store, "c1-0002")
-		if names, _ := (continuous.Archive{Store: store}).ChainNames(t.Context()); len(names) != 1 {
+		if names, _ := (continuous.Backup{Store: store}).ChainNames(t.Context()); len(names) != 1 {
 			t.Errorf("after the retention there are the chains %v", names)
 		}
 	})
@@ -219,18 +219,18 @@ func TestActor_ResumesAfterTheStoreWasAway(t *testing.T) {
 
 func TestActor_FullStoreIsPruned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var room atomic.Int64
-		room.Store(1000)
+		var free atomic.Int64
+		free.Store(1000)
 		memory := &storetest.Memory{}
 		store := hooked{memory, func(_ context.Context, _ string, store func() error) error {
-			if int64(len(memory.Names())) >= room.Load() {
+			if int64(len(memory.Names())) >= free.Load() {
 				return errAway
 			}
 			return store()
 		}}
 		a := spawn(t, store, newHistory(1), 1, func(c *Config) { c.BaseInterval, c.Retention = 2*time.Minute, 8*time.Minute })
 		write(5*time.Minute, a)
-		room.Store(int64(len(memory.Names())))
+		free.Store(int64(len(memory.Names())))
 		write(4*time.Minute, a)
 		if s := a.Report(); !s.Failing || onlySpan(t, store, "c1-0001").Bases[0].Base.Segment != 1 {
 			t.Fatalf("before anything has expired: %+v", s)
@@ -289,7 +289,7 @@ func TestActor_BaseWhoseLastObjectFailsEndsWholeOrGone(t *testing.T) {
 				if delay == never {
 					want = 1
 				}
-				chain, err := continuous.Archive{Store: memory}.Tail(t.Context(), "c1-0001")
+				chain, err := continuous.Backup{Store: memory}.Tail(t.Context(), "c1-0001")
 				if err != nil || len(chain.Bases) != want || len(chain.Unfinished)+len(chain.Faults) > 0 {
 					t.Errorf("want %d whole bases and nothing else in %v: %v", want, memory.Names(), err)
 				}
@@ -349,7 +349,7 @@ func TestActor_HungBaseIsShownAndGivenUpWhileSegmentsGoOn(t *testing.T) {
 			t.Errorf("stuck: %q, with %d copies", stuck, a.copies)
 		}
 		write(snapshotactor.StallTimeout, a)
-		head, err := continuous.Archive{Store: store}.Head(t.Context(), "c1-0001")
+		head, err := continuous.Backup{Store: store}.Head(t.Context(), "c1-0001")
 		if all, _ := jobsOf(a); err != nil || head.Segment.Last+3 < a.last() || len(all) != 1 || a.copies != 0 {
 			t.Errorf("the chain ends with %+v (%v); jobs: %q, with %d copies", head, err, all, a.copies)
 		}
@@ -396,7 +396,7 @@ func TestActor_DeletedObjectsBringANewBase(t *testing.T) {
 				}
 			}
 			write(maintenanceInterval, a)
-			c, err := continuous.Archive{Store: store}.Chain(t.Context(), chain)
+			c, err := continuous.Backup{Store: store}.Chain(t.Context(), chain)
 			if err != nil || c.Current() == nil || time.Since(c.Current().To.Time) > 9*time.Second {
 				t.Fatalf("without %q: %+v, %v", part, c, err)
 			}

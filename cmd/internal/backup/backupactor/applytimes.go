@@ -12,7 +12,7 @@ import (
 // applyTimes has the moments that the member has been in and the archive lacks, by index, with monotonic times. Raft
 // entries carry no time, so an entry gets that of the first moment that includes it.
 type applyTimes struct {
-	marks []continuous.Moment
+	marks []continuous.RestorePoint
 	// coarseness is the binary logarithm of the resolution in milliseconds.
 	coarseness int
 	// periods divide the marks, oldest first. The last is the present one.
@@ -33,13 +33,13 @@ type period struct {
 	// offset is how far the wall clock is ahead of the monotonic one.
 	offset time.Duration
 	// since and confirmed are the first and the last moment that a quorum has confirmed, or zero.
-	since, confirmed continuous.Moment
+	since, confirmed continuous.RestorePoint
 	// asked is when the member asked for the last of them. Later entries were committed after that.
 	asked time.Time
 }
 
 // wall returns a moment of the period as a header holds it.
-func (p *period) wall(m continuous.Moment) continuous.Moment {
+func (p *period) wall(m continuous.RestorePoint) continuous.RestorePoint {
 	if !m.Time.IsZero() {
 		m.Time = m.Time.Add(p.offset).Truncate(time.Millisecond).UTC()
 	}
@@ -53,9 +53,9 @@ func (p *period) vouches(index proto.Index) bool {
 
 func (t *applyTimes) present() *period { return t.periods[len(t.periods)-1] }
 
-func (t *applyTimes) last() continuous.Moment {
+func (t *applyTimes) last() continuous.RestorePoint {
 	if len(t.marks) == 0 {
-		return continuous.Moment{}
+		return continuous.RestorePoint{}
 	}
 	return t.marks[len(t.marks)-1]
 }
@@ -79,7 +79,7 @@ func (t *applyTimes) beginPeriod(offset time.Duration) {
 }
 
 // add notes a moment, which begins a period if no quorum has confirmed the member for too long.
-func (t *applyTimes) add(m continuous.Moment) {
+func (t *applyTimes) add(m continuous.RestorePoint) {
 	p := t.present()
 	if !p.since.Time.IsZero() && m.Time.Sub(p.asked) > continuous.ClockTolerance {
 		t.beginPeriod(p.offset)
@@ -92,7 +92,7 @@ func (t *applyTimes) add(m continuous.Moment) {
 
 // confirm notes that the member had, at a moment, all that a quorum had committed when it asked. A step of the wall
 // clock meanwhile may have been a suspension, which the monotonic clock does not count.
-func (t *applyTimes) confirm(asked time.Time, at continuous.Moment) {
+func (t *applyTimes) confirm(asked time.Time, at continuous.RestorePoint) {
 	t.add(at)
 	if at.Time.Sub(asked) > continuous.ClockTolerance || asked.Before(t.stepped) {
 		return
@@ -111,7 +111,7 @@ func (t *applyTimes) confirm(asked time.Time, at continuous.Moment) {
 }
 
 // addMark replaces the last mark if both are in the same step of the resolution.
-func (t *applyTimes) addMark(m continuous.Moment) {
+func (t *applyTimes) addMark(m continuous.RestorePoint) {
 	if n := len(t.marks); n > 1 && t.last().Time.UnixMilli()>>t.coarseness == m.Time.UnixMilli()>>t.coarseness {
 		t.marks[n-1] = m
 		return
@@ -159,7 +159,7 @@ func (t *applyTimes) appliedAt(index proto.Index) (at time.Time, known bool) {
 }
 
 // countThrough returns how many of the moments are at or before an index.
-func countThrough(marks []continuous.Moment, index proto.Index) int {
+func countThrough(marks []continuous.RestorePoint, index proto.Index) int {
 	return sort.Search(len(marks), func(i int) bool { return marks[i].Index > index })
 }
 

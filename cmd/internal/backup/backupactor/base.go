@@ -181,7 +181,7 @@ func (c *core) verifyBase(fault error) {
 		c.schedule.dueSince, c.schedule.keptPartial = time.Time{}, false
 		c.emit(note{kind: noteBaseSaved, object: b.saved, took: c.now.Sub(b.began)})
 		c.publish()
-		c.answer(pass.requests, b.saved, nil)
+		c.respond(pass.requests, b.saved, nil)
 		c.prune()
 	}
 }

@@ -12,12 +12,12 @@ import (
 	"troupe/raftactor"
 )
 
-// verdict is what a member's WAL says about a chain.
-type verdict int
+// walMatch is what a member's WAL says about a chain.
+type walMatch int
 
 const (
 	// unconfirmed: no answer for now, for want of a quorum or because of an error.
-	unconfirmed verdict = iota
+	unconfirmed walMatch = iota
 	ours
 	foreign
 	// notRetained: the WAL does not reach back to the chain's end, or the chain is empty.
@@ -34,7 +34,7 @@ func (c *core) compare(h *continuous.Header) {
 	c.round.candidate = h
 	switch s, head := h.Segment, c.chain.head; {
 	case head != nil && s.Last == head.Segment.Last && s.Anchor == head.Segment.Anchor:
-		c.inState(compared{verdict: ours})
+		c.inState(compared{walMatch: ours})
 	case c.applied < s.Last:
 		c.emit(run{catchUp{}})
 	default:
@@ -46,24 +46,24 @@ func (c *core) compare(h *continuous.Header) {
 func (c *core) caughtUp(err error) {
 	switch s := c.round.candidate.Segment; {
 	case err != nil:
-		c.inState(compared{verdict: unconfirmed}) // a lost quorum is no failure of the archive
+		c.inState(compared{walMatch: unconfirmed}) // a lost quorum is no failure of the archive
 	case c.applied < s.Last || s.Anchor.Index == 0:
-		c.inState(compared{verdict: foreign})
+		c.inState(compared{walMatch: foreign})
 	default:
 		c.emit(run{compareWAL{s, min(c.applied, s.Last+1)}})
 	}
 }
 
-func verdictOf(m walCompared) compared {
+func comparisonOf(m walCompared) compared {
 	switch {
 	case m.differs:
-		return compared{verdict: foreign}
+		return compared{walMatch: foreign}
 	case errors.Is(m.err, raftactor.ErrNotRetained):
-		return compared{verdict: notRetained}
+		return compared{walMatch: notRetained}
 	case m.err != nil:
 		return compared{outcome{fmt.Errorf("read the WAL: %w", m.err)}, unconfirmed}
 	}
-	return compared{verdict: ours}
+	return compared{walMatch: ours}
 }
 
 // contradicts reports whether entries from a segment's anchor on show that the segment is from another history.

@@ -29,8 +29,8 @@ type Config struct {
 	// MemoryFile keeps which moments the member has seen to be restorable. It may be nil.
 	MemoryFile ChainList
 	Source     Source
-	// CheckHistory, unless nil, runs whenever the member looks for its chain. It joins or begins none while that fails.
-	CheckHistory func(ctx context.Context, chains []string) error
+	// CheckTimeline, unless nil, runs whenever the member looks for its chain. It joins or begins none while that fails.
+	CheckTimeline func(ctx context.Context, chains []string) error
 	// Ownership, unless nil, decides whether the member may write to the store.
 	Ownership Ownership
 	// RetentionChanged, unless nil, is called when Client.Retention has a new result. It must not wait.

@@ -87,7 +87,7 @@ type builtSegment struct {
 // round is the work of one flush: a series of jobs that brings the member to the end of its chain, or extends it.
 type round struct {
 	// marks are the moments that the round covers.
-	marks []continuous.Moment
+	marks []continuous.RestorePoint
 	// final is set if the round began after the stop.
 	final bool
 	// again is set if the next round was asked for meanwhile.
@@ -109,7 +109,7 @@ type roundResult struct {
 func newCore(cfg Settings) *core {
 	return &core{cfg: cfg, status: status{Report: backuphealth.Report{FlushInterval: cfg.FlushInterval}},
 		bootstrap: cfg.Bootstrap,
-		origins:   map[string]continuous.Origin{}, otherChains: otherChains{sameHistory: map[string]bool{}},
+		origins:   map[string]continuous.Origin{}, otherChains: otherChains{sameTimeline: map[string]bool{}},
 		seen: seenObjects{}}
 }
 
@@ -127,7 +127,7 @@ func (c *core) handle(f facts, m message) []effect {
 		c.confirmQuorum()
 		c.recordOrigin()
 	case applied:
-		c.times.add(continuous.Moment(m))
+		c.times.add(continuous.RestorePoint(m))
 	case confirmed:
 		c.onConfirmed(m)
 	case originSaved:
@@ -230,7 +230,7 @@ func (c *core) continueRound(m message) {
 		if len(c.otherChains.unchecked) > 0 {
 			c.onSeriesCompared(m)
 		} else {
-			c.inState(verdictOf(m))
+			c.inState(comparisonOf(m))
 		}
 	case headChecked:
 		c.onHeadChecked(m.err)

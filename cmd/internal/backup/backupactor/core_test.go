@@ -131,7 +131,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	case "overwrite":
 		s.store.Overwrites = true
 	case "fill":
-		s.store.room = len(s.store.Names())
+		s.store.free = len(s.store.Names())
 	case "status":
 		s.printStatus()
 	case "kill":
@@ -284,7 +284,7 @@ func (s *script) printStatus() {
 		fmt.Fprintf(&s.out, "m%v: restorable=%t revision=%d writer=%t failing=%t%s\n", m.cfg.Member, r.Restorable,
 			r.Revision, r.Writer, r.Failing, strings.TrimSuffix(" "+strings.TrimSpace(string(r.Cause)), " "))
 	}
-	chains, _ := continuous.Archive{Store: s.store}.Chains(s.t.Context())
+	chains, _ := continuous.Backup{Store: s.store}.Chains(s.t.Context())
 	for _, c := range chains {
 		fmt.Fprintf(&s.out, "%s: ends at %d with keys %v", c.Name, c.Head.Segment.Last, c.Head.Keys)
 		for _, span := range c.Spans {
@@ -298,13 +298,13 @@ func (s *script) printStatus() {
 }
 
 func (s *script) printHeaders() {
-	a, ctx := continuous.Archive{Store: s.store}, s.t.Context()
+	a, ctx := continuous.Backup{Store: s.store}, s.t.Context()
 	chains, _ := a.Chains(ctx)
 	names := map[string]string{}
 	for _, c := range slices.Backward(chains) {
 		names[c.Series] = c.Name
 	}
-	moment := func(m continuous.Moment) string {
+	point := func(m continuous.RestorePoint) string {
 		if m.Time.IsZero() {
 			return "none"
 		}
@@ -316,14 +316,14 @@ func (s *script) printHeaders() {
 			if err != nil {
 				continue
 			}
-			run, origin, sameHistory := h.Segment.Run, h.Segment.Origin, []string{}
-			for _, series := range origin.SameHistory {
-				sameHistory = append(sameHistory, names[series])
+			run, origin, sameTimeline := h.Segment.Run, h.Segment.Origin, []string{}
+			for _, series := range origin.SameTimeline {
+				sameTimeline = append(sameTimeline, names[series])
 			}
-			slices.Sort(sameHistory)
+			slices.Sort(sameTimeline)
 			fmt.Fprintf(&s.out, "%s/%d m%s end=%s first=%d since=%s step=%dms elapsed=%dms origin=%s:%s twins=%v\n", c.Name,
-				n+1, h.Member, moment(h.Segment.End), run.First, moment(run.Since), run.StepMillis, run.ElapsedMillis,
-				origin.Kind, moment(origin.At), sameHistory)
+				n+1, h.Member, point(h.Segment.End), run.First, point(run.Since), run.StepMillis, run.ElapsedMillis,
+				origin.Kind, point(origin.At), sameTimeline)
 		}
 	}
 }
@@ -459,7 +459,7 @@ func describe(e effect) (text string, important bool) {
 	case publish:
 		return fmt.Sprintf("publish restorable=%t revision=%d writer=%t failing=%t", e.status.Restorable,
 			e.status.Revision, e.status.Writer, e.status.Failing), false
-	case answer:
+	case baseResponse:
 		return fmt.Sprintf("answer %d: base=%t error=%v", e.requests, e.base != nil, e.err), true
 	case finished:
 		return "finished", true

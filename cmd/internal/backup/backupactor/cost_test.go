@@ -60,7 +60,7 @@ func TestActor_RequestsOfThreeBusyMembers(t *testing.T) {
 	})
 }
 
-func TestListingPause_GrowsWithTheArchive(t *testing.T) {
+func TestListingPause_GrowsWithTheBackup(t *testing.T) {
 	for segments, want := range map[uint64]time.Duration{999: 0, 7 * 28_800: 201 * time.Minute} {
 		span := continuous.Span{Bases: []*continuous.Header{{Base: &continuous.Base{Segment: 5}}}, Last: 5 + segments}
 		if got := listingPause([]continuous.Span{span}); got != want {

@@ -12,7 +12,7 @@ type draft struct {
 	// header describes the entries that were added so far.
 	header continuous.Header
 	// marks date the entries by the wall clock. The segment ends with the last of them, unless it is full before.
-	marks []continuous.Moment
+	marks []continuous.RestorePoint
 	// final is set if the member stops after the last mark.
 	final bool
 }

@@ -25,7 +25,7 @@ func (r *returning) Read(ctx context.Context, name string, limit int64) ([]byte,
 }
 
 func chainInNewStore(t *testing.T, head *continuous.Header) *manualChain {
-	return &manualChain{t: t, archive: continuous.Archive{Store: &storetest.Memory{}}, head: head}
+	return &manualChain{t: t, backup: continuous.Backup{Store: &storetest.Memory{}}, head: head}
 }
 
 func TestFollow_IgnoresASegmentOfAStoreThatHasGoneAgain(t *testing.T) {
@@ -34,7 +34,7 @@ func TestFollow_IgnoresASegmentOfAStoreThatHasGoneAgain(t *testing.T) {
 	other := chainInNewStore(t, own.head)
 	other.addSegment(20, 2*time.Second)
 	for reads := range 5 {
-		w := &worker{archive: continuous.Archive{Store: &returning{own.archive.Store, other.archive.Store, reads}}}
+		w := &worker{backup: continuous.Backup{Store: &returning{own.backup.Store, other.backup.Store, reads}}}
 		if m := w.follow(t.Context(), own.head); len(m.headers) > 0 {
 			t.Errorf("the store returns after %d reads, and the member follows to %s", reads, m.headers[0].Name)
 		}
@@ -48,7 +48,7 @@ func TestStandby_MayJoinTheChainOfTheSameNameInAnotherStore(t *testing.T) {
 	other.addSegment(20, 2*time.Second)
 	member := newCore(Settings{FlushInterval: time.Second})
 	member.state, member.chain.head, member.round = standby, own.head, &round{}
-	member.onFollowed((&worker{archive: other.archive}).follow(t.Context(), own.head))
+	member.onFollowed((&worker{backup: other.backup}).follow(t.Context(), own.head))
 	if member.state != searching || member.search.broken != (chainRef{}) {
 		t.Errorf("the member is %v, and shuns %v", member.state, member.search.broken)
 	}

@@ -22,7 +22,7 @@ import (
 // worker does the I/O of the jobs, and decides nothing.
 type worker struct {
 	cfg       *Config
-	archive   continuous.Archive
+	backup    continuous.Backup
 	now, wall func() time.Time
 	// payload belongs to the job buildSegment, of which one runs at a time.
 	payload *continuous.Builder
@@ -36,7 +36,7 @@ type databaseCopy struct {
 
 func newWorker(cfg *Config, c clock) *worker {
 	store := objectstore.Observed{Store: cfg.Store, Progress: actors.Progress} // a job of many calls is not stuck
-	return &worker{cfg: cfg, archive: continuous.Archive{Store: store}, now: c.now, wall: c.wallNow,
+	return &worker{cfg: cfg, backup: continuous.Backup{Store: store}, now: c.now, wall: c.wallNow,
 		payload: continuous.NewBuilder(nil)}
 }
 
@@ -56,9 +56,9 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case probe:
 		return w.probe(ctx)
 	case listChains:
-		names, err := w.archive.ChainNames(ctx)
-		if err == nil && w.cfg.CheckHistory != nil {
-			err = w.cfg.CheckHistory(ctx, names)
+		names, err := w.backup.ChainNames(ctx)
+		if err == nil && w.cfg.CheckTimeline != nil {
+			err = w.cfg.CheckTimeline(ctx, names)
 		}
 		if err == nil && w.cfg.Ownership != nil {
 			err = w.cfg.Ownership.Claim(ctx, names, Claimant{Now: w.wall(), Holds: w.holds})
@@ -92,7 +92,7 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	case uploadBase:
 		return w.uploadBase(ctx, j, database)
 	case discardBase:
-		return baseDiscarded{outcome{w.archive.DeleteBase(ctx, j.chain, j.id)}}
+		return baseDiscarded{outcome{w.backup.DeleteBase(ctx, j.chain, j.id)}}
 	case prune:
 		var err error
 		for _, plan := range j.plans {
@@ -105,9 +105,9 @@ func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message
 	panic(fmt.Sprintf("the archive has no job %q", j.name()))
 }
 
-func (w *worker) position() continuous.Moment {
+func (w *worker) position() continuous.RestorePoint {
 	index, revision := w.cfg.Source.Position()
-	return continuous.Moment{Index: index, Revision: revision, Time: w.now()}
+	return continuous.RestorePoint{Index: index, Revision: revision, Time: w.now()}
 }
 
 func (w *worker) probe(ctx context.Context) (m probed) {
@@ -140,19 +140,19 @@ func (w *worker) saveOrigin(ctx context.Context, kind continuous.OriginKind) err
 }
 
 func (w *worker) readHead(ctx context.Context, chain string) (m headRead) {
-	m.head, m.err = w.archive.Head(ctx, chain)
+	m.head, m.err = w.backup.Head(ctx, chain)
 	if m.head == nil || m.err != nil {
 		return m
 	}
-	m.origin, m.err = w.archive.OriginOf(ctx, m.head)
+	m.origin, m.err = w.backup.OriginOf(ctx, m.head)
 	if m.err == nil {
-		m.err = w.archive.CheckJoinable(ctx, m.head)
+		m.err = w.backup.CheckJoinable(ctx, m.head)
 	}
 	return m
 }
 
 func (w *worker) readOtherChains(ctx context.Context, j readOtherChains) otherChainsRead {
-	names, err := w.archive.ChainNames(ctx)
+	names, err := w.backup.ChainNames(ctx)
 	if err != nil {
 		return otherChainsRead{outcome: outcome{err}}
 	}
@@ -175,11 +175,11 @@ func (w *worker) readOtherChains(ctx context.Context, j readOtherChains) otherCh
 func (w *worker) readHeads(ctx context.Context, names []string, keyless bool) (m otherChainsRead) {
 	for _, name := range names[max(0, len(names)-chainsMax):] {
 		if keyless {
-			if found, err := w.archive.HasEncryptedBase(ctx, name); found || err != nil {
+			if found, err := w.backup.HasEncryptedBase(ctx, name); found || err != nil {
 				return otherChainsRead{outcome: outcome{err}, encrypted: name}
 			}
 		}
-		switch head, err := w.archive.Head(ctx, name); {
+		switch head, err := w.backup.Head(ctx, name); {
 		case err != nil && !continuous.Unusable(err):
 			return otherChainsRead{outcome: outcome{err}}
 		case head == nil:
@@ -194,7 +194,7 @@ func (w *worker) readHeads(ctx context.Context, names []string, keyless bool) (m
 
 func (w *worker) follow(ctx context.Context, after *continuous.Header) (m followed) {
 	for i := range uint64(followMax) {
-		h, err := w.archive.SegmentHeader(ctx, after.Chain(), after.Segment.Number+1+i)
+		h, err := w.backup.SegmentHeader(ctx, after.Chain(), after.Segment.Number+1+i)
 		m.err = err
 		if err != nil {
 			break
@@ -206,7 +206,7 @@ func (w *worker) follow(ctx context.Context, after *continuous.Header) (m follow
 	}
 	// An upload may have reached another store, which has nothing before it, and which may be gone again by now.
 	for _, h := range []*continuous.Header{after, m.headers[len(m.headers)-1]} {
-		if err := w.archive.Holds(ctx, h); err != nil {
+		if err := w.backup.Holds(ctx, h); err != nil {
 			return followed{outcome: outcome{err}, exchanged: errors.Is(err, continuous.ErrForeign)}
 		}
 	}
@@ -234,8 +234,8 @@ func (w *worker) holds(ctx context.Context, h *continuous.Header) (bool, error) 
 	if applied < h.Segment.Last || h.Segment.Anchor.Index == 0 {
 		return false, nil
 	}
-	result := verdictOf(w.compareWAL(ctx, compareWAL{h.Segment, min(applied, h.Segment.Last+1)}))
-	return result.verdict == ours, withCause(backuphealth.Source, result.err)
+	result := comparisonOf(w.compareWAL(ctx, compareWAL{h.Segment, min(applied, h.Segment.Last+1)}))
+	return result.walMatch == ours, withCause(backuphealth.Source, result.err)
 }
 
 func (w *worker) buildSegment(ctx context.Context, d draft, keys keyring) (continuous.Object, error) {
@@ -262,10 +262,10 @@ func (w *worker) checkHead(ctx context.Context, j checkHead) error {
 	if j.head == nil { // a chain's first segment follows none
 		return nil
 	}
-	if err := w.archive.Holds(ctx, j.head); err != nil || !j.joinable {
+	if err := w.backup.Holds(ctx, j.head); err != nil || !j.joinable {
 		return err
 	}
-	return w.archive.CheckJoinable(ctx, j.head)
+	return w.backup.CheckJoinable(ctx, j.head)
 }
 
 func (w *worker) uploadSegment(ctx context.Context, j uploadSegment) error {
@@ -277,7 +277,7 @@ func (w *worker) uploadSegment(ctx context.Context, j uploadSegment) error {
 	if err := w.checkHead(ctx, j.after); err != nil {
 		return err
 	}
-	if err := w.archive.Store.Create(ctx, j.object.Header.Name, j.object.Data); err != nil {
+	if err := w.backup.Store.Create(ctx, j.object.Header.Name, j.object.Data); err != nil {
 		return err
 	}
 	return w.checkHead(ctx, j.after)
@@ -294,7 +294,7 @@ func (w *worker) copyDatabase(ctx context.Context, id string) databaseCopied {
 		return databaseCopied{outcome: outcome{errors.Join(err, snapshot.Close())}}
 	}
 	return databaseCopied{snapshot: snapshot, id: id, bytes: snapshot.Size(),
-		at: continuous.Moment{Index: info.Index, Revision: info.Revision, Time: taken}}
+		at: continuous.RestorePoint{Index: info.Index, Revision: info.Revision, Time: taken}}
 }
 
 func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databaseCopy) baseUploaded {
@@ -328,13 +328,13 @@ func (w *worker) completeBase(ctx context.Context, object continuous.Object) err
 	b := object.Header.Base
 	segment := &continuous.Header{Name: continuous.SegmentName(object.Header.Chain(), b.Segment),
 		Checksum: b.SegmentChecksum}
-	if err := w.archive.Holds(ctx, segment); continuous.Unusable(err) {
+	if err := w.backup.Holds(ctx, segment); continuous.Unusable(err) {
 		return err
 	}
 	if err := w.create(ctx, object); err != nil {
 		return err
 	}
-	if err := w.archive.Holds(ctx, segment); continuous.Unusable(err) {
+	if err := w.backup.Holds(ctx, segment); continuous.Unusable(err) {
 		return err
 	}
 	return nil
@@ -343,7 +343,7 @@ func (w *worker) completeBase(ctx context.Context, object continuous.Object) err
 // create stores an object of a base. Its name is random, so one that exists is an earlier attempt.
 func (w *worker) create(ctx context.Context, object continuous.Object) error {
 	for attempt := 1; ; attempt++ {
-		err := w.archive.Store.Create(ctx, object.Header.Name, object.Data)
+		err := w.backup.Store.Create(ctx, object.Header.Name, object.Data)
 		if err == nil || errors.Is(err, objectstore.ErrExists) {
 			return nil
 		}
@@ -360,7 +360,7 @@ func (w *worker) prune(ctx context.Context, plan continuous.Pruning, j prune) er
 		return w.pruneAndLog(ctx, plan, j.retention)
 	}
 	if !known[base.Checksum].read {
-		switch err := w.archive.CheckBase(ctx, base); {
+		switch err := w.backup.CheckBase(ctx, base); {
 		case errors.Is(err, continuous.ErrMissing):
 			return nil // it was pruned, or the store exchanged: the next listing tells
 		case continuous.Unusable(err):
@@ -378,13 +378,13 @@ func (w *worker) prune(ctx context.Context, plan continuous.Pruning, j prune) er
 }
 
 func (w *worker) checkOldChains(ctx context.Context, wanted []string) (m oldChainsChecked) {
-	names, err := w.archive.ChainNames(ctx)
+	names, err := w.backup.ChainNames(ctx)
 	m.err = err
 	for _, name := range wanted {
 		if !slices.Contains(names, name) {
 			continue
 		}
-		if chain, err := w.archive.Tail(ctx, name); err != nil {
+		if chain, err := w.backup.Tail(ctx, name); err != nil {
 			m.err = errors.Join(m.err, err)
 		} else {
 			m.chains = append(m.chains, chain)

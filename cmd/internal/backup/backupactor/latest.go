@@ -17,20 +17,20 @@ func (w *worker) checkChain(ctx context.Context, j checkChain) (m chainChecked) 
 			return chainChecked{outcome: outcome{err}}
 		}
 	}
-	m.chain, m.err = w.archive.Tail(ctx, head.Chain())
+	m.chain, m.err = w.backup.Tail(ctx, head.Chain())
 	if m.err == nil && m.chain.Current() != nil {
 		m.latest = w.checkLatest(ctx, m.chain.Chain)
 	}
 	if m.err == nil {
 		m.listing = w.listSpans(ctx, j.listed)
-		m.err = w.archive.Holds(ctx, head)
+		m.err = w.backup.Holds(ctx, head)
 	}
 	return m
 }
 
 // checkLatest fails unless a restore of the latest moment would succeed, and give the history of the member's chain.
 func (w *worker) checkLatest(ctx context.Context, own *continuous.Chain) error {
-	chains, err := w.archive.ChainEnds(ctx, own)
+	chains, err := w.backup.ChainEnds(ctx, own)
 	if err != nil {
 		return err
 	}
@@ -42,7 +42,7 @@ func (w *worker) checkLatest(ctx context.Context, own *continuous.Chain) error {
 	if latest != nil {
 		problem = "is that of another history, in chain " + latest[0].Name
 	}
-	return withCause(backuphealth.Histories,
+	return withCause(backuphealth.Timelines,
 		fmt.Errorf("this cluster writes chain %s, but the latest moment %s", own.Name, problem))
 }
 

@@ -28,8 +28,8 @@ const (
 	headStartMax = 3 * time.Second
 	// chainsMax bounds the chains that a member remembers, and those that it compares with its WAL.
 	chainsMax = 64
-	// sameHistoryMax keeps a header small.
-	sameHistoryMax = 32
+	// sameTimelineMax keeps a header small.
+	sameTimelineMax = 32
 	// otherChainsPauseMax separates two looks at the other chains of the cluster, and otherChainsRetry follows one that
 	// has failed.
 	otherChainsPauseMax = time.Hour

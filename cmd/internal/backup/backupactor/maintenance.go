@@ -131,7 +131,7 @@ func (c *core) onChainChecked(m chainChecked) {
 		return
 	}
 	pass.chain, pass.newest = m.chain, nil
-	_, span, fault := continuous.History{pass.chain.Chain}.Latest()
+	_, span, fault := continuous.Timeline{pass.chain.Chain}.Latest()
 	if fault == nil && (len(c.keys.ids) > 0 || !pass.chain.Encrypted) &&
 		c.seen[span.Bases[0].Checksum].content.damage == nil {
 		pass.newest = span.Bases[0]

@@ -12,15 +12,15 @@ import (
 
 // manualChain is a chain that is written object by object, and has a misdirected segment far beyond its end.
 type manualChain struct {
-	t       *testing.T
-	archive continuous.Archive
-	head    *continuous.Header
+	t      *testing.T
+	backup continuous.Backup
+	head   *continuous.Header
 }
 
 const manualChainName = "c1-0001"
 
 func newMisdirectedChain(t *testing.T, last proto.Index, elapsed time.Duration) *manualChain {
-	c := &manualChain{t: t, archive: continuous.Archive{Store: &storetest.Memory{}}}
+	c := &manualChain{t: t, backup: continuous.Backup{Store: &storetest.Memory{}}}
 	c.create(continuous.Header{Name: continuous.SegmentName(manualChainName, 21), Previous: "in another store",
 		Segment: &continuous.Segment{Number: 21, After: last, Last: last,
 			Run: &continuous.RunHeader{First: 1, ElapsedMillis: elapsed.Milliseconds()}}})
@@ -31,7 +31,7 @@ func (c *manualChain) create(h continuous.Header) *continuous.Header {
 	h.Series = "s"
 	object, err := continuous.NewBuilder(nil).Seal(h)
 	if err == nil {
-		err = c.archive.Store.Create(c.t.Context(), h.Name, object.Data)
+		err = c.backup.Store.Create(c.t.Context(), h.Name, object.Data)
 	}
 	if err != nil {
 		c.t.Fatal(err)
@@ -55,12 +55,12 @@ func (c *manualChain) addBase() {
 	id := continuous.NewBaseID(scriptStart.Add(time.Duration(s.Run.ElapsedMillis) * time.Millisecond))
 	part := c.create(continuous.Header{Name: continuous.PartName(manualChainName, id, 1)})
 	c.create(continuous.Header{Name: continuous.BaseName(manualChainName, id), Previous: part.Checksum,
-		Base: &continuous.Base{At: continuous.Moment{Index: s.Last}, Parts: 1, Segment: s.Number,
+		Base: &continuous.Base{At: continuous.RestorePoint{Index: s.Last}, Parts: 1, Segment: s.Number,
 			SegmentChecksum: c.head.Checksum, ElapsedMillis: s.Run.ElapsedMillis}})
 }
 
 func (c *manualChain) tail() *continuous.Tail {
-	t, err := c.archive.Tail(c.t.Context(), manualChainName)
+	t, err := c.backup.Tail(c.t.Context(), manualChainName)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -69,7 +69,7 @@ func (c *manualChain) tail() *continuous.Tail {
 
 // planAsOldChain returns what a member of a later chain, whose end is at an index, deletes of the chain.
 func (c *manualChain) planAsOldChain(member *core, second int64, last proto.Index) continuous.Pruning {
-	base := &continuous.Header{Checksum: "later", Base: &continuous.Base{At: continuous.Moment{Index: last}}}
+	base := &continuous.Header{Checksum: "later", Base: &continuous.Base{At: continuous.RestorePoint{Index: last}}}
 	member.now, member.policyConfirmed = time.Unix(second, 0), time.Unix(second, 0)
 	member.headClock.zero = member.now
 	member.maintenance = &maintenance{listed: member.now, joined: []chainRef{{manualChainName, "s"}},
@@ -130,7 +130,7 @@ func TestPruning_ChainThatGrowsBelowAMisdirectedSegmentStays(t *testing.T) {
 
 func TestPruning_ChainThatGrowsAfterThePlanStays(t *testing.T) {
 	for _, grows := range []bool{false, true} {
-		chain := &manualChain{t: t, archive: continuous.Archive{Store: &storetest.Memory{}}}
+		chain := &manualChain{t: t, backup: continuous.Backup{Store: &storetest.Memory{}}}
 		chain.addSegment(10, time.Second)
 		chain.addBase()
 		member := newCore(Settings{Retention: 10 * time.Second})
@@ -139,7 +139,7 @@ func TestPruning_ChainThatGrowsAfterThePlanStays(t *testing.T) {
 		if plan.Successor = nil; grows {
 			chain.addSegment(40, 2*time.Second)
 		}
-		if err := chain.archive.Prune(t.Context(), plan); err != nil || (len(chain.tail().Bases) == 1) != grows {
+		if err := chain.backup.Prune(t.Context(), plan); err != nil || (len(chain.tail().Bases) == 1) != grows {
 			t.Errorf("grows = %t: %v, and the bases are %v", grows, err, chain.tail().Bases)
 		}
 	}

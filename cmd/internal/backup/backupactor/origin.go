@@ -25,7 +25,7 @@ func (c *core) adoptOrigin(series string) {
 }
 
 // firstOrigin returns the origin for the first segment of a chain. An empty series is a new one.
-func (c *core) firstOrigin(series string, at continuous.Moment) *continuous.Origin {
+func (c *core) firstOrigin(series string, at continuous.RestorePoint) *continuous.Origin {
 	origin, known := c.origins[series]
 	if !known {
 		origin = continuous.Origin{Kind: cmp.Or(c.bootstrap, continuous.Running), At: at}
@@ -35,21 +35,21 @@ func (c *core) firstOrigin(series string, at continuous.Moment) *continuous.Orig
 
 // nextOrigin returns the origin of the head's series, with what this member has found out about other series.
 func (c *core) nextOrigin() *continuous.Origin {
-	origin, sameHistory := c.origins[c.chain.head.Series], map[string]bool{}
-	for _, series := range origin.SameHistory {
-		sameHistory[series] = true
+	origin, sameTimeline := c.origins[c.chain.head.Series], map[string]bool{}
+	for _, series := range origin.SameTimeline {
+		sameTimeline[series] = true
 	}
-	maps.Copy(sameHistory, c.otherChains.sameHistory)
-	origin.SameHistory = nil
-	for _, series := range slices.Sorted(maps.Keys(sameHistory)) {
-		if sameHistory[series] && series != c.chain.head.Series && len(origin.SameHistory) < sameHistoryMax {
-			origin.SameHistory = append(origin.SameHistory, series)
+	maps.Copy(sameTimeline, c.otherChains.sameTimeline)
+	origin.SameTimeline = nil
+	for _, series := range slices.Sorted(maps.Keys(sameTimeline)) {
+		if sameTimeline[series] && series != c.chain.head.Series && len(origin.SameTimeline) < sameTimelineMax {
+			origin.SameTimeline = append(origin.SameTimeline, series)
 		}
 	}
 	return &origin
 }
 
-// sameHistoryChanged reports whether the next segment would have another Origin.SameHistory than the head.
-func (c *core) sameHistoryChanged() bool {
-	return !slices.Equal(c.nextOrigin().SameHistory, c.origins[c.chain.head.Series].SameHistory)
+// sameTimelineChanged reports whether the next segment would have another Origin.SameTimeline than the head.
+func (c *core) sameTimelineChanged() bool {
+	return !slices.Equal(c.nextOrigin().SameTimeline, c.origins[c.chain.head.Series].SameTimeline)
 }

@@ -12,7 +12,7 @@ import (
 //
 // In a store without conditional writes, m1 and m2 each write a series of their own, which a reader cannot tell from
 // two clusters with the same ID. So if m1 finds the end of m2's series in its own WAL, it names that series in
-// continuous.Origin.SameHistory.
+// continuous.Origin.SameTimeline.
 //
 // A member checks soon after it has joined its chain, and then ever more rarely. The check is part of a round, because
 // only one job can read the WAL.
@@ -21,8 +21,8 @@ type otherChains struct {
 	pause time.Duration
 	// unchecked are the heads that this round has yet to compare with the WAL. The first is being compared.
 	unchecked []*continuous.Header
-	// sameHistory says of other series whether their ends are in this member's history.
-	sameHistory map[string]bool
+	// sameTimeline says of other series whether their ends are in this member's history.
+	sameTimeline map[string]bool
 	// chains has their names, separated by spaces so that a status stays comparable. They are only reported.
 	chains string
 }
@@ -79,7 +79,7 @@ func (c *core) compareNextSeries() {
 func (c *core) onSeriesCompared(m walCompared) {
 	s := &c.otherChains
 	if m.err == nil {
-		s.sameHistory[s.unchecked[0].Series] = !m.differs
+		s.sameTimeline[s.unchecked[0].Series] = !m.differs
 	}
 	s.unchecked = s.unchecked[1:]
 	c.compareNextSeries()

@@ -62,7 +62,7 @@ type (
 	// started is the first message.
 	started struct{}
 	// applied is a moment that the store has published. It may be dropped.
-	applied continuous.Moment
+	applied continuous.RestorePoint
 	// flush asks for a round before the next interval. It may be dropped.
 	flush struct{}
 	// finish asks for the last round. The effect finished answers it.
@@ -99,7 +99,7 @@ type (
 	// compared says what the WAL says about round.candidate.
 	compared struct {
 		outcome
-		verdict verdict
+		walMatch walMatch
 	}
 )
 
@@ -116,7 +116,7 @@ type (
 	confirmed struct {
 		outcome
 		asked time.Time
-		at    continuous.Moment
+		at    continuous.RestorePoint
 	}
 
 	saveOrigin  struct{ kind continuous.OriginKind }
@@ -207,7 +207,7 @@ type (
 	propose  struct{}
 	proposed struct {
 		outcome
-		before, after continuous.Moment
+		before, after continuous.RestorePoint
 	}
 
 	// buildSegment fills a draft from the WAL, compresses and encrypts it. An empty series gets a new ID.
@@ -271,7 +271,7 @@ type (
 		outcome
 		snapshot snapshotactor.Snapshot
 		id       string
-		at       continuous.Moment
+		at       continuous.RestorePoint
 		bytes    int64
 	}
 
@@ -353,8 +353,8 @@ type (
 	// count adds to the metrics.
 	count    struct{ failures, gaps, writtenBytes int }
 	finished struct{}
-	// answer answers the oldest requests for a base.
-	answer struct {
+	// baseResponse answers the oldest requests for a base.
+	baseResponse struct {
 		requests int
 		base     *continuous.Header
 		err      error
@@ -370,15 +370,15 @@ type (
 	}
 )
 
-func (run) isEffect()         {}
-func (cancel) isEffect()      {}
-func (arm) isEffect()         {}
-func (disarm) isEffect()      {}
-func (releaseCopy) isEffect() {}
-func (retain) isEffect()      {}
-func (entered) isEffect()     {}
-func (publish) isEffect()     {}
-func (count) isEffect()       {}
-func (finished) isEffect()    {}
-func (answer) isEffect()      {}
-func (note) isEffect()        {}
+func (run) isEffect()          {}
+func (cancel) isEffect()       {}
+func (arm) isEffect()          {}
+func (disarm) isEffect()       {}
+func (releaseCopy) isEffect()  {}
+func (retain) isEffect()       {}
+func (entered) isEffect()      {}
+func (publish) isEffect()      {}
+func (count) isEffect()        {}
+func (finished) isEffect()     {}
+func (baseResponse) isEffect() {}
+func (note) isEffect()         {}

@@ -13,8 +13,8 @@ import (
 // pruneAndLog logs what the store has deleted, which is less than the plan if its proof is gone or the job ends early.
 // The job writes the line itself, because a member that stops does not wait for its result.
 func (w *worker) pruneAndLog(ctx context.Context, plan continuous.Pruning, retention time.Duration) error {
-	d := &deletions{Store: w.archive.Store}
-	err := continuous.Archive{Store: d}.Prune(ctx, plan)
+	d := &deletions{Store: w.backup.Store}
+	err := continuous.Backup{Store: d}.Prune(ctx, plan)
 	if len(d.bases)+d.segments > 0 {
 		w.cfg.Log.Info().Str("chain", plan.Chain).Strs("bases", d.bases).Int("segments", d.segments).
 			Stringer("retention", retention).Msg("deleted from the backup archive")

@@ -32,14 +32,14 @@ func (s *limitedDeletions) Delete(ctx context.Context, name string) error {
 func TestPruning_LogsOnlyWhatWasDeleted(t *testing.T) {
 	const objects = 4 // a base, its part, and two segments
 	for allowed := range objects + 1 {
-		chain := &manualChain{t: t, archive: continuous.Archive{Store: &storetest.Memory{}}}
+		chain := &manualChain{t: t, backup: continuous.Backup{Store: &storetest.Memory{}}}
 		chain.addSegment(10, time.Second)
 		chain.addBase()
 		chain.addSegment(20, 2*time.Second)
 		chain.addSegment(30, 3*time.Second)
 		chain.addBase()
 		var log strings.Builder
-		w := newWorker(&Config{Store: &limitedDeletions{chain.archive.Store, allowed}, Log: zerolog.New(&log)},
+		w := newWorker(&Config{Store: &limitedDeletions{chain.backup.Store, allowed}, Log: zerolog.New(&log)},
 			clock{read: time.Now, start: time.Now()})
 		plan := chain.tail().PlanPruning(2)
 		err := w.prune(t.Context(), plan, prune{known: map[string]content{plan.Successor.Checksum: {read: true}}})

@@ -20,7 +20,7 @@ func (r requests) waiting() bool { return r.received > r.answered }
 func (c *core) onBaseRequested() {
 	c.requests.received++
 	if c.stop != notStopping {
-		c.answer(c.requests.received, nil, actors.ErrStopped)
+		c.respond(c.requests.received, nil, actors.ErrStopped)
 		return
 	}
 	c.beginRound()
@@ -30,16 +30,16 @@ func (c *core) onBaseRequested() {
 func (c *core) refuseRequests() {
 	switch {
 	case c.last.err != nil:
-		c.answer(c.requests.received, nil, c.last.err)
+		c.respond(c.requests.received, nil, c.last.err)
 	case c.state == standby && !c.last.head.Segment.Final && !c.hasOwnKeys(c.last.head) &&
 		!c.awaitsWriterKeys(c.last.head):
-		c.answer(c.requests.received, nil, errOtherKeys)
+		c.respond(c.requests.received, nil, errOtherKeys)
 	}
 }
 
-func (c *core) answer(through uint64, base *continuous.Header, err error) {
+func (c *core) respond(through uint64, base *continuous.Header, err error) {
 	if through > c.requests.answered {
-		c.emit(answer{int(through - c.requests.answered), base, err})
+		c.emit(baseResponse{int(through - c.requests.answered), base, err})
 		c.requests.answered = through
 	}
 }

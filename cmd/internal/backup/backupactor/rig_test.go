@@ -167,11 +167,11 @@ func (h hooked) Create(ctx context.Context, name string, data []byte) error {
 // mount is a store that can be replaced, and that holds at most room objects unless that is 0.
 type mount struct {
 	*storetest.Memory
-	room int
+	free int
 }
 
 func (m *mount) Create(ctx context.Context, name string, data []byte) error {
-	if _, err := m.Read(ctx, name, 0); err != nil && m.room > 0 && len(m.Names()) >= m.room {
+	if _, err := m.Read(ctx, name, 0); err != nil && m.free > 0 && len(m.Names()) >= m.free {
 		return errors.New("the store is full")
 	}
 	return m.Memory.Create(ctx, name, data)
@@ -187,13 +187,13 @@ var errAway = errors.New("the store is away")
 // readLog reads a chain from its first segment, checks it against a history, and returns its entries.
 func readLog(t *testing.T, store objectstore.Store, head *continuous.Header, h *history) (entries []continuous.Entry) {
 	t.Helper()
-	a := continuous.Archive{Store: store}
+	a := continuous.Backup{Store: store}
 	first, err := a.SegmentHeader(t.Context(), head.Chain(), 1)
 	if err != nil {
 		t.Fatal(err)
 	}
 	base := &continuous.Header{Name: first.Name, Series: first.Series,
-		Base: &continuous.Base{At: continuous.Moment{Index: first.Segment.After}}}
+		Base: &continuous.Base{At: continuous.RestorePoint{Index: first.Segment.After}}}
 	for batch, err := range a.Segments(t.Context(), base, head.Segment.Number) {
 		if err != nil {
 			t.Fatal(err)

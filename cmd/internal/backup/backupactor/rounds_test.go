@@ -212,7 +212,7 @@ func TestWriter_GapBeginsAChainOfTheSameSeries(t *testing.T) {
 		}
 		w.intervals(6, true, a)
 		a.wantComplete("c1-0002")
-		first, _ := continuous.Archive{Store: w.store}.SegmentHeader(t.Context(), "c1-0002", 1)
+		first, _ := continuous.Backup{Store: w.store}.SegmentHeader(t.Context(), "c1-0002", 1)
 		if first.Series != before.Series || !strings.Contains(first.Segment.Gap, "WAL") || len(a.last.joined) != 2 {
 			t.Errorf("the new chain begins with %+v, %+v", first, first.Segment)
 		}
@@ -232,7 +232,7 @@ func TestWriter_MemberAfterASnapshotWaitsForOneThatHasTheEntries(t *testing.T) {
 	b.wantComplete("c1-0001")
 }
 
-func TestWriter_OtherHistoriesWithTheSameIDsGetTheirOwnSeries(t *testing.T) {
+func TestWriter_OtherTimelinesWithTheSameIDsGetTheirOwnSeries(t *testing.T) {
 	for name, other := range map[string]func(*world, *member) *member{
 		"bootstrapped again": func(w *world, _ *member) *member { return w.member(newHistory(2), 1) },
 		"same indexes and terms": func(w *world, a *member) *member {
@@ -334,7 +334,7 @@ func TestWriter_NobodyAddsToAMisdirectedSegment(t *testing.T) {
 			w.intervals(6, true, a, b)
 			a.wantComplete("c1-0002")
 			b.wantComplete("c1-0002")
-			if head, err := (continuous.Archive{Store: shared}).Head(t.Context(), "c1-0001"); err != nil || head.Name != want {
+			if head, err := (continuous.Backup{Store: shared}).Head(t.Context(), "c1-0001"); err != nil || head.Name != want {
 				t.Errorf("the chain ends with %+v, want %s: %v", head, want, err)
 			}
 		})
@@ -371,7 +371,7 @@ func TestWriter_StandbyDoesNotWriteIntoThePrunedPast(t *testing.T) {
 		_ = w.store.Delete(t.Context(), continuous.SegmentName("c1-0001", n))
 	}
 	w.intervals(6, true, b)
-	if _, err := (continuous.Archive{Store: w.store}).SegmentHeader(t.Context(), "c1-0001", 3); err == nil ||
+	if _, err := (continuous.Backup{Store: w.store}).SegmentHeader(t.Context(), "c1-0001", 3); err == nil ||
 		b.last.head.Segment.Last != h.last() {
 		t.Fatalf("the standby is at %+v, and segment 3 gives %v", b.last.head.Segment, err)
 	}
@@ -398,7 +398,7 @@ func TestWriter_FormerWriterDoesNotWriteIntoThePrunedPast(t *testing.T) {
 			_ = w.store.Delete(t.Context(), continuous.SegmentName("c1-0001", n))
 		}
 		w.intervals(2, true, b, a)
-		if _, err := (continuous.Archive{Store: w.store}).SegmentHeader(t.Context(), "c1-0001", next); err == nil ||
+		if _, err := (continuous.Backup{Store: w.store}).SegmentHeader(t.Context(), "c1-0001", next); err == nil ||
 			a.last.writing || a.last.head.Segment.Last != h.last() {
 			t.Errorf("pending: %t; it is at %+v, and segment %d gives %v", pending, a.last.head.Segment, next, err)
 		}
@@ -472,7 +472,7 @@ func TestTimeline_StaysBoundedAndNeverDatesAnEntryEarly(t *testing.T) {
 	at := func(i proto.Index) time.Time { return start.Add(time.Duration(i) * time.Millisecond) }
 	const last = 5 * marksMax
 	for i := proto.Index(1); i <= last; i++ {
-		times.add(continuous.Moment{Index: i, Time: at(i)})
+		times.add(continuous.RestorePoint{Index: i, Time: at(i)})
 	}
 	if n := len(times.marks); n >= marksMax || times.marks[n-1].Index != last {
 		t.Fatalf("%d marks, up to %+v", n, times.marks[n-1])

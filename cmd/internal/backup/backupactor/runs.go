@@ -112,12 +112,12 @@ func (c *core) headTime() time.Time {
 // elapsed returns for how long, at least, writers have been running in the chain.
 func (c *core) elapsed() time.Duration { return c.now.Sub(c.headClock.zero) }
 
-// nextMoments returns the period of the next segment, and the moments that date its entries, by the wall clock.
+// nextRestorePoints returns the period of the next segment, and the moments that date its entries, by the wall clock.
 //
 // A segment belongs to one run, so it must not span two periods. If entries 11 to 30 wait, and the clock stepped after
 // entry 20, the segment ends with 20. A segment without entries claims that nothing has changed, which a member that is
 // cut off cannot know. So only a moment that a quorum has confirmed can end it.
-func (c *core) nextMoments() (*period, []continuous.Moment) {
+func (c *core) nextRestorePoints() (*period, []continuous.RestorePoint) {
 	last, p := c.chain.head.Segment.Last, c.times.present()
 	marks := c.round.marks[countThrough(c.round.marks, last):]
 	if len(marks) > 0 {
@@ -129,11 +129,11 @@ func (c *core) nextMoments() (*period, []continuous.Moment) {
 	if p.confirmed.Index == last {
 		marks = append(slices.Clip(marks), p.confirmed)
 	}
-	moments := make([]continuous.Moment, len(marks))
+	points := make([]continuous.RestorePoint, len(marks))
 	for i, m := range marks {
-		moments[i] = p.wall(m)
+		points[i] = p.wall(m)
 	}
-	return p, moments
+	return p, points
 }
 
 // nextRun describes the run of the next segment, whose first moment is given. The segment continues the head's run if
@@ -145,7 +145,7 @@ func (c *core) nextMoments() (*period, []continuous.Moment) {
 // confirmation, and after which this member still has the time of every entry.
 //
 // In the examples below, the head's last entry is 100.
-func (c *core) nextRun(p *period, first continuous.Moment) *continuous.RunHeader {
+func (c *core) nextRun(p *period, first continuous.RestorePoint) *continuous.RunHeader {
 	before := c.chain.head.Segment
 	run := continuous.RunHeader{First: before.Number + 1, StepMillis: c.headClock.step(p.offset).Milliseconds()}
 	if c.chain.period == p && c.hasOwnKeys(c.chain.head) {
@@ -181,7 +181,7 @@ func (c *core) nextRun(p *period, first continuous.Moment) *continuous.RunHeader
 }
 
 // firstRun describes the run of a chain's first segment, which ends with a confirmed moment.
-func (c *core) firstRun(p *period, end continuous.Moment) *continuous.RunHeader {
+func (c *core) firstRun(p *period, end continuous.RestorePoint) *continuous.RunHeader {
 	run := &continuous.RunHeader{First: 1, FlushMillis: c.cfg.FlushInterval.Milliseconds(),
 		RetentionMillis: c.retentionRecord()}
 	if !p.since.Time.IsZero() && p.since.Index <= end.Index {

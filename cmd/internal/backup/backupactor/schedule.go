@@ -107,7 +107,7 @@ func (c *core) endMaintenance() {
 		}
 		return
 	}
-	c.answer(pass.requests, nil, cmp.Or(pass.err, errOtherKeys))
+	c.respond(pass.requests, nil, cmp.Or(pass.err, errOtherKeys))
 	c.report(noteMaintenanceFailed, s.err, pass.err)
 	s.err, s.next = pass.err, c.now.Add(c.cfg.maintenancePeriod())
 	switch {

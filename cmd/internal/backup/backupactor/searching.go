@@ -185,7 +185,7 @@ func (c *core) onHeadRead(m headRead) {
 
 func (c *core) onChainCompared(m compared) {
 	s, h := &c.search, c.round.candidate
-	switch m.verdict {
+	switch m.walMatch {
 	case ours:
 		c.join(h)
 		return
@@ -196,7 +196,7 @@ func (c *core) onChainCompared(m compared) {
 		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
 			c.emit(note{kind: noteDiverged, chain: h.Chain()})
 			s.joined = nil
-			c.past.memory = memory{Archive: c.past.Archive, Server: c.past.Server}
+			c.past.memory = memory{Backup: c.past.Backup, Server: c.past.Server}
 			c.saveMemory()
 			c.bootstrap = continuous.Diverged
 			c.headClock = headClock{}
@@ -239,7 +239,7 @@ func (c *core) beginChain(m proposed) {
 		h.Segment.Gap = fmt.Sprintf("%.500s", cmp.Or(s.gap, "chain "+s.joined[n-1].chain+" is missing or damaged"))
 	}
 	h.Segment.Origin, c.drafted = c.firstOrigin(h.Series, end), p
-	c.emit(run{buildSegment{draft{header: h, marks: []continuous.Moment{end}}, c.keys}})
+	c.emit(run{buildSegment{draft{header: h, marks: []continuous.RestorePoint{end}}, c.keys}})
 }
 
 // join makes the member part of a segment's chain, and ends the round once the data directory lists it.

@@ -16,7 +16,7 @@ func (c *core) standby(m message) {
 	case followed:
 		c.onFollowed(m)
 	case compared:
-		switch h := c.round.candidate; m.verdict {
+		switch h := c.round.candidate; m.walMatch {
 		case ours:
 			c.advance(h)
 			c.considerTakeover()

@@ -33,8 +33,8 @@ type stretch struct {
 
 // memory is what a member has seen in the archive. Config.MemoryFile keeps it.
 type memory struct {
-	// Archive names the store and the cluster. A member that is given another --backup-url expects nothing there.
-	Archive string `json:"archive"`
+	// Backup names the store and the cluster. A member that is given another --backup-url expects nothing there.
+	Backup string `json:"archive"`
 	// Server tells apart buckets of the same name. It is empty in the files of 0.13.0, which then fit any server.
 	Server string `json:"server,omitempty"`
 	// Restorable ascends, and includes what has vanished.
@@ -42,7 +42,7 @@ type memory struct {
 	// Retention is the one at the last check, by which a member may have pruned since.
 	Retention time.Duration `json:"retention_ns"`
 	// Accepted is the moment of the last requested base.
-	Accepted continuous.Moment `json:"accepted"`
+	Accepted continuous.RestorePoint `json:"accepted"`
 }
 
 // past is the memory, and how the store compares with it.
@@ -111,7 +111,7 @@ func (c *core) rememberHead() {
 	}
 }
 
-func lastRequested(spans []continuous.Span, bases []*continuous.Header) (last continuous.Moment) {
+func lastRequested(spans []continuous.Span, bases []*continuous.Header) (last continuous.RestorePoint) {
 	bases = slices.Clone(bases)
 	for _, s := range spans {
 		bases = append(bases, s.Bases...)
@@ -252,12 +252,12 @@ func (c *core) onMemorySaved(err error) {
 
 // readMemory returns an empty one if the file is unreadable, because the backup must go on without it.
 func (w *worker) readMemory() memory {
-	empty := memory{Archive: fmt.Sprint(w.cfg.Cluster, " ", w.cfg.Store), Server: w.cfg.Server}
+	empty := memory{Backup: fmt.Sprint(w.cfg.Cluster, " ", w.cfg.Store), Server: w.cfg.Server}
 	if w.cfg.MemoryFile == nil {
 		return empty
 	}
 	var m memory
-	if text, err := w.cfg.MemoryFile.Read(); err != nil || json.Unmarshal(text, &m) != nil || m.Archive != empty.Archive {
+	if text, err := w.cfg.MemoryFile.Read(); err != nil || json.Unmarshal(text, &m) != nil || m.Backup != empty.Backup {
 		return empty
 	}
 	if m.Server = cmp.Or(m.Server, empty.Server); m.Server != empty.Server {
@@ -285,7 +285,7 @@ type listing struct {
 func (w *worker) listSpans(ctx context.Context, chains []chainRef) listing {
 	l := listing{complete: len(chains) > 0}
 	for _, ref := range chains {
-		chain, err := w.archive.Chain(ctx, ref.chain)
+		chain, err := w.backup.Chain(ctx, ref.chain)
 		if err != nil {
 			return listing{err: err}
 		}

@@ -40,7 +40,7 @@ func (c *core) appendSegment() {
 		return
 	}
 	head, before := c.chain.head, c.chain.head.Segment
-	p, marks := c.nextMoments()
+	p, marks := c.nextRestorePoints()
 	h := continuous.Header{Name: continuous.SegmentName(head.Chain(), before.Number+1), Series: head.Series,
 		Member: c.cfg.Member.String(), Previous: head.Checksum,
 		Segment: &continuous.Segment{Number: before.Number + 1, After: before.Last, Last: before.Last,
@@ -67,7 +67,7 @@ func (c *core) headCheck() checkHead { return checkHead{c.chain.head, !c.chain.s
 func (c *core) segmentDue() bool {
 	last, confirmed := c.chain.head.Segment.Last, c.times.present().confirmed
 	return c.round.goesBeyond(last) || confirmed.Index == last &&
-		(confirmed.Time.Sub(c.headTime()) >= idleInterval || c.sameHistoryChanged() || !c.hasOwnKeys(c.chain.head) ||
+		(confirmed.Time.Sub(c.headTime()) >= idleInterval || c.sameTimelineChanged() || !c.hasOwnKeys(c.chain.head) ||
 			c.lossChanged())
 }
 

@@ -9,7 +9,7 @@ import (
 // Base describes a copy of the database. The object has no payload, and is written after the parts and after the
 // segment that holds the entry At.Index.
 type Base struct {
-	At Moment `json:"at"`
+	At RestorePoint `json:"at"`
 	// Bytes is the size of the database, which Parts objects hold.
 	Bytes int64  `json:"bytes"`
 	Parts uint64 `json:"parts"`
@@ -32,7 +32,7 @@ func (b *Base) Elapsed() (elapsed time.Duration, known bool) {
 
 // ReadBase writes the database of a base to w, without the checksum that ends a snapshot file. What it has written is
 // valid only if it returns nil. progress is told of each part.
-func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer, progress func(done, total int64)) error {
+func (a Backup) ReadBase(ctx context.Context, base *Header, w io.Writer, progress func(done, total int64)) error {
 	name := func(n uint64) string { return PartName(base.Chain(), base.baseID(), n) }
 	previous, written := "", int64(0)
 	for part, err := range a.fetch(ctx, 1, base.Base.Parts, name) {
@@ -56,7 +56,7 @@ func (a Archive) ReadBase(ctx context.Context, base *Header, w io.Writer, progre
 
 // CheckBase reads the parts of a base one at a time, and returns an ObjectError unless all are as they were written. It
 // needs no key.
-func (a Archive) CheckBase(ctx context.Context, base *Header) error {
+func (a Backup) CheckBase(ctx context.Context, base *Header) error {
 	var name, previous string
 	for n := range base.Base.Parts {
 		name = PartName(base.Chain(), base.baseID(), n+1)
@@ -83,7 +83,7 @@ func notLastPart(name string, base *Header) error {
 }
 
 // Encrypted reports whether the database of a base is encrypted.
-func (a Archive) Encrypted(ctx context.Context, base *Header) (bool, error) {
+func (a Backup) Encrypted(ctx context.Context, base *Header) (bool, error) {
 	part, _, err := a.read(ctx, PartName(base.Chain(), base.baseID(), 1), headerBytesMax)
 	return err == nil && part.Payload.Encrypted, err
 }

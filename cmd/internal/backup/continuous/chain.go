@@ -28,7 +28,7 @@ type Chain struct {
 	Runs           []Run
 	RunsIncomplete bool
 	// Begins is the moment of the oldest complete base, or zero.
-	Begins Moment
+	Begins RestorePoint
 	// Partial says that only the end of the chain was read. Spans, Faults, Gap and Bytes may lack what precedes that.
 	Partial bool
 	// Replaced says that the archive's Owner names a successor of the chain's cluster.
@@ -45,7 +45,7 @@ type Chain struct {
 
 // Span is a range of moments that can all be restored.
 type Span struct {
-	From, To Moment
+	From, To RestorePoint
 	// Bases are complete, and sorted by index. From is the moment of the first.
 	Bases []*Header
 	// Last is the number of the last segment.
@@ -57,9 +57,9 @@ type Span struct {
 }
 
 // Chains describes every chain that holds an object.
-func (a Archive) Chains(ctx context.Context) ([]*Chain, error) { return a.describeAll(ctx, a.Chain) }
+func (a Backup) Chains(ctx context.Context) ([]*Chain, error) { return a.describeAll(ctx, a.Chain) }
 
-func (a Archive) describeAll(ctx context.Context, describe func(context.Context, string) (*Chain, error)) (
+func (a Backup) describeAll(ctx context.Context, describe func(context.Context, string) (*Chain, error)) (
 	[]*Chain, error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
@@ -79,7 +79,7 @@ func (a Archive) describeAll(ctx context.Context, describe func(context.Context,
 }
 
 // Select returns the chain with a name, or all if that is empty. It fails rather than return none.
-func (a Archive) Select(chains []*Chain, name string) ([]*Chain, error) {
+func (a Backup) Select(chains []*Chain, name string) ([]*Chain, error) {
 	if len(chains) == 0 {
 		return nil, fmt.Errorf("there is no continuous backup at %s", a.Store)
 	}
@@ -97,7 +97,7 @@ func (a Archive) Select(chains []*Chain, name string) ([]*Chain, error) {
 }
 
 // Chain describes one chain.
-func (a Archive) Chain(ctx context.Context, name string) (*Chain, error) {
+func (a Backup) Chain(ctx context.Context, name string) (*Chain, error) {
 	c := &Chain{Name: name}
 	// Bases are listed first, so that the segments that they wait for are in the second listing.
 	bases, err := a.bases(ctx, c)
@@ -124,7 +124,7 @@ func (c *Chain) adoptPartless() {
 }
 
 // readSegments lists the segments from a number on, and reads the headers at their ends.
-func (a Archive) readSegments(ctx context.Context, c *Chain, from uint64) error {
+func (a Backup) readSegments(ctx context.Context, c *Chain, from uint64) error {
 	segments, bytes, err := a.numbersIn(ctx, c.Name+"/log", from, 0)
 	if err != nil {
 		return err
@@ -138,7 +138,7 @@ func (a Archive) readSegments(ctx context.Context, c *Chain, from uint64) error 
 
 // addUnlisted looks for the last segments that a listing has skipped. That of a directory has no order, so it can miss
 // a segment that is created meanwhile and yet show the next.
-func (a Archive) addUnlisted(ctx context.Context, chain string, numbers []uint64) ([]uint64, error) {
+func (a Backup) addUnlisted(ctx context.Context, chain string, numbers []uint64) ([]uint64, error) {
 	for i := len(numbers) - 1; i > 0; i-- {
 		for numbers[i]-1 > numbers[i-1] {
 			if _, err := a.SegmentHeader(ctx, chain, numbers[i]-1); Unusable(err) {
@@ -164,7 +164,7 @@ func (c *Chain) note(err error) error {
 	return nil
 }
 
-func (a Archive) readEnds(ctx context.Context, c *Chain) (err error) {
+func (a Backup) readEnds(ctx context.Context, c *Chain) (err error) {
 	if c.Head, _, err = a.lastReadable(ctx, c, c.segments[0]-1, c.segments[len(c.segments)-1]); err != nil {
 		return err
 	}
@@ -184,7 +184,7 @@ func (a Archive) readEnds(ctx context.Context, c *Chain) (err error) {
 }
 
 // bases returns the chain's complete bases by index, and takes the series from the first.
-func (a Archive) bases(ctx context.Context, c *Chain) ([]*Header, error) {
+func (a Backup) bases(ctx context.Context, c *Chain) ([]*Header, error) {
 	ids, err := a.names(ctx, c.Name+"/bases", basePattern, false)
 	if err != nil {
 		return nil, err
@@ -192,7 +192,7 @@ func (a Archive) bases(ctx context.Context, c *Chain) ([]*Header, error) {
 	return a.readBases(ctx, c, ids)
 }
 
-func (a Archive) readBases(ctx context.Context, c *Chain, ids []string) (bases []*Header, _ error) {
+func (a Backup) readBases(ctx context.Context, c *Chain, ids []string) (bases []*Header, _ error) {
 	for _, id := range ids {
 		h, err := a.base(ctx, c, id)
 		if err == nil {
@@ -212,7 +212,7 @@ func (a Archive) readBases(ctx context.Context, c *Chain, ids []string) (bases [
 	return bases, nil
 }
 
-func (a Archive) base(ctx context.Context, c *Chain, id string) (*Header, error) {
+func (a Backup) base(ctx context.Context, c *Chain, id string) (*Header, error) {
 	h, _, err := a.read(ctx, BaseName(c.Name, id), headerBytesMax)
 	if err != nil {
 		return nil, err
@@ -243,7 +243,7 @@ func lastConsecutive(sorted []uint64, after uint64) uint64 {
 }
 
 // addBase adds a base to the last span if that reaches it, and otherwise begins a span.
-func (a Archive) addBase(ctx context.Context, c *Chain, base *Header) error {
+func (a Backup) addBase(ctx context.Context, c *Chain, base *Header) error {
 	if base.Series != c.Series {
 		return c.note(Faulty(base.Name, ErrForeign, "it is from another series"))
 	}
@@ -272,7 +272,7 @@ func (a Archive) addBase(ctx context.Context, c *Chain, base *Header) error {
 	return c.note(fault)
 }
 
-func (s *Span) reach(m Moment) {
+func (s *Span) reach(m RestorePoint) {
 	if later(m, s.To) {
 		s.To = m
 	}
@@ -283,7 +283,7 @@ const unreadableMax = 100
 
 // lastReadable returns the last segment after one number and up to another whose header is valid and that is not
 // misdirected, or nil. fault is what is wrong with the segment that follows it, if that is among them.
-func (a Archive) lastReadable(ctx context.Context, c *Chain, after, last uint64) (h *Header, fault, err error) {
+func (a Backup) lastReadable(ctx context.Context, c *Chain, after, last uint64) (h *Header, fault, err error) {
 	for n := last; n > after && last-n < unreadableMax; n-- {
 		h, err := a.SegmentHeader(ctx, c.Name, n)
 		if err == nil && c.Series != "" && h.Series != c.Series {

@@ -22,8 +22,8 @@ import (
 // ObjectBytes is the size before compression at which a segment or a part ends.
 const ObjectBytes = 8 << 20
 
-// Archive is the chains in one store.
-type Archive struct {
+// Backup is the chains in one store.
+type Backup struct {
 	Store objectstore.Store
 	// Identities decrypt payloads. Headers need none.
 	Identities []age.Identity

@@ -11,7 +11,7 @@ const recentBases = 3
 
 // ChainEnds describes every chain as far as the latest moment needs it. Its requests do not grow with the age of a
 // sound chain, because it lists only the segments after the newest base. It does not read the known chains again.
-func (a Archive) ChainEnds(ctx context.Context, known ...*Chain) ([]*Chain, error) {
+func (a Backup) ChainEnds(ctx context.Context, known ...*Chain) ([]*Chain, error) {
 	return a.describeAll(ctx, func(ctx context.Context, name string) (*Chain, error) {
 		if i := slices.IndexFunc(known, func(c *Chain) bool { return c.Name == name }); i >= 0 {
 			return known[i], nil
@@ -21,7 +21,7 @@ func (a Archive) ChainEnds(ctx context.Context, known ...*Chain) ([]*Chain, erro
 }
 
 // chainEnd describes the whole chain unless its newest base reaches its end.
-func (a Archive) chainEnd(ctx context.Context, name string) (*Chain, error) {
+func (a Backup) chainEnd(ctx context.Context, name string) (*Chain, error) {
 	ids, err := a.names(ctx, name+"/bases", basePattern, false)
 	if err != nil {
 		return nil, err
@@ -51,7 +51,7 @@ func (a Archive) chainEnd(ctx context.Context, name string) (*Chain, error) {
 }
 
 // Heads describes chains by their last segments alone. Head is nil where that is unusable.
-func (a Archive) Heads(ctx context.Context, names []string) (chains []*Chain, _ error) {
+func (a Backup) Heads(ctx context.Context, names []string) (chains []*Chain, _ error) {
 	for _, name := range names {
 		head, err := a.Head(ctx, name)
 		if err != nil && !Unusable(err) {
@@ -67,7 +67,7 @@ func (a Archive) Heads(ctx context.Context, names []string) (chains []*Chain, _ 
 }
 
 // LastOf returns the segment that reaches furthest in the newest history with a cluster's ID, or nil.
-func (a Archive) LastOf(ctx context.Context, cluster string) (last *Header, _ error) {
+func (a Backup) LastOf(ctx context.Context, cluster string) (last *Header, _ error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
 		return nil, err
@@ -82,11 +82,11 @@ func (a Archive) LastOf(ctx context.Context, cluster string) (last *Header, _ er
 			heads = append(heads, &Chain{Name: name, Series: head.Series, Head: head, Partial: true})
 		}
 	}
-	histories := Histories(heads)
-	if len(histories) == 0 {
+	timelines := Timelines(heads)
+	if len(timelines) == 0 {
 		return nil, nil
 	}
-	for _, c := range histories[0] {
+	for _, c := range timelines[0] {
 		if last == nil || c.Head.Segment.Last > last.Segment.Last {
 			last = c.Head
 		}
@@ -99,7 +99,7 @@ const pageNames = 1000
 
 // searchHead is Head for a start, which must not wait for a long listing. It skips ahead by a binary search, and lists
 // from the last segment that this has found. A hole only makes that listing longer.
-func (a Archive) searchHead(ctx context.Context, chain string) (*Header, error) {
+func (a Backup) searchHead(ctx context.Context, chain string) (*Header, error) {
 	base, err := a.lastNamedBase(ctx, chain)
 	if err != nil {
 		return nil, err

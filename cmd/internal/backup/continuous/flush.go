@@ -15,7 +15,7 @@ const (
 
 // FlushInterval returns the flush interval of the writer of a chain's head, or 0 if that is unknown. For a writer that
 // has not recorded it, it is the longest of the last pauses between its segments, which the interval does not exceed.
-func (a Archive) FlushInterval(ctx context.Context, c *Chain) (time.Duration, error) {
+func (a Backup) FlushInterval(ctx context.Context, c *Chain) (time.Duration, error) {
 	head := c.Head.Segment
 	if head.Run != nil && head.Run.FlushMillis > 0 {
 		return time.Duration(head.Run.FlushMillis) * time.Millisecond, nil

@@ -43,7 +43,7 @@ func FuzzReader(f *testing.F) {
 	f.Add([]byte(`{"number":1,"after":0,"last":1}`), []byte(`{"parts":1,"bytes":5}`), []byte("\x02\x00\x02\x01x"))
 	f.Add([]byte(`{"number":1,"last":1,"end":{"index":1}}`), []byte(`{"parts":2,"segment":1}`), []byte("x"))
 	f.Fuzz(func(t *testing.T, segment, base, payload []byte) {
-		a := Archive{Store: &storetest.Memory{}}
+		a := Backup{Store: &storetest.Memory{}}
 		put := func(h Header, plain []byte) string {
 			if len(plain) > 0 {
 				_, _ = b.Write(plain)
@@ -71,14 +71,14 @@ func FuzzReader(f *testing.F) {
 // series, and every chain has a base.
 func FuzzHeaders(f *testing.F) {
 	const at = `{"index":%d,"revision":%[1]d,"time":"2020-01-01T0%d:00:00Z"}`
-	moment := func(index, hour int) string { return fmt.Sprintf(at, index, hour) }
-	f.Add([]byte(`{"last":1,"end":` + moment(1, 1) + `,"final":true}
-{"last":5,"end":` + moment(5, 4) + `,"origin":{"kind":"restored","at":` + moment(4, 3) + `,"twins":["0"]}}
-{"last":3,"end":` + moment(3, 0) + `,"run":{"first":2,"since":` + moment(2, 0) + `,"step_ms":-9000}}
-{"last":6,"end":` + moment(6, 5) + `}
-{"last":4,"end":` + moment(4, 2) + `,"run":{"first":2,"since":` + moment(2, 0) + `}}`))
+	point := func(index, hour int) string { return fmt.Sprintf(at, index, hour) }
+	f.Add([]byte(`{"last":1,"end":` + point(1, 1) + `,"final":true}
+{"last":5,"end":` + point(5, 4) + `,"origin":{"kind":"restored","at":` + point(4, 3) + `,"twins":["0"]}}
+{"last":3,"end":` + point(3, 0) + `,"run":{"first":2,"since":` + point(2, 0) + `,"step_ms":-9000}}
+{"last":6,"end":` + point(6, 5) + `}
+{"last":4,"end":` + point(4, 2) + `,"run":{"first":2,"since":` + point(2, 0) + `}}`))
 	f.Fuzz(func(t *testing.T, lines []byte) {
-		a := Archive{Store: &storetest.Memory{}}
+		a := Backup{Store: &storetest.Memory{}}
 		put := func(h Header) {
 			if data, err := h.encode(); err == nil {
 				_ = a.Store.Create(t.Context(), h.Name, data)
@@ -94,20 +94,20 @@ func FuzzHeaders(f *testing.F) {
 				put(Header{Name: BaseName(chain, fuzzBase), Series: series, Base: &Base{At: s.End, Parts: 1, Segment: 1}})
 			}
 		}
-		if err := judgeAll(t, a); err != nil {
+		if err := checkAll(t, a); err != nil {
 			t.Fatal(err)
 		}
 	})
 }
 
-// judgeAll checks that every chain is in one history, and that a time is located between moments around it.
-func judgeAll(t *testing.T, a Archive) error {
+// checkAll checks that every chain is in one history, and that a time is located between moments around it.
+func checkAll(t *testing.T, a Backup) error {
 	chains, err := a.Chains(t.Context())
 	if err != nil {
 		return err
 	}
 	grouped := 0
-	for _, h := range Histories(chains) {
+	for _, h := range Timelines(chains) {
 		grouped += len(h)
 		if _, last, err := h.Latest(); err == nil && last.Fault != nil {
 			return fmt.Errorf("the latest span ends at %w", last.Fault)
@@ -116,11 +116,11 @@ func judgeAll(t *testing.T, a Archive) error {
 			if err := a.ReadRuns(t.Context(), c, math.MaxInt); err != nil {
 				return err
 			}
-			if err := judgeTail(t, a, c.Name); err != nil {
+			if err := checkTail(t, a, c.Name); err != nil {
 				return err
 			}
 		}
-		for _, run := range NewTimeline(h, time.Unix(2e9, 0)) {
+		for _, run := range NewChronology(h, time.Unix(2e9, 0)) {
 			at := run.From.Time.Add(run.To.Time.Sub(run.From.Time) / 2)
 			if !run.Covers(at) {
 				continue
@@ -137,8 +137,8 @@ func judgeAll(t *testing.T, a Archive) error {
 	return nil
 }
 
-// judgeTail checks that a chain does not end before any of its bases.
-func judgeTail(t *testing.T, a Archive, chain string) error {
+// checkTail checks that a chain does not end before any of its bases.
+func checkTail(t *testing.T, a Backup, chain string) error {
 	tail, err := a.Tail(t.Context(), chain)
 	if err != nil || tail.Last() == nil {
 		return err
@@ -152,7 +152,7 @@ func judgeTail(t *testing.T, a Archive, chain string) error {
 }
 
 // readAll reads every span, and checks that what is accepted is what its header says.
-func readAll(t *testing.T, a Archive, database []byte) error {
+func readAll(t *testing.T, a Backup, database []byte) error {
 	chains, err := a.Chains(t.Context())
 	if err != nil || len(chains) == 0 || len(chains[0].Spans) == 0 {
 		return err

@@ -11,14 +11,14 @@ type Loss struct {
 	// Until is the time of the last moment that is gone.
 	Until time.Time `json:"until"`
 	// Accepted is the moment of the last requested base that the member knew. A later one accepts this loss.
-	Accepted Moment `json:"accepted,omitzero"`
+	Accepted RestorePoint `json:"accepted,omitzero"`
 }
 
 // UnacceptedLoss returns a loss that the members have recorded, unless a requested base has accepted it. The members
 // may need a minute to notice that base.
 func UnacceptedLoss(chains []*Chain) *Loss {
 	current := currentChains(chains)
-	var accepted Moment
+	var accepted RestorePoint
 	for _, c := range current {
 		for _, span := range c.Spans {
 			for _, h := range span.Bases {

@@ -7,12 +7,12 @@ import (
 
 func TestUnacceptedLoss(t *testing.T) {
 	chain := func(name string, minute int, loss *Loss, requestedBase bool) *Chain {
-		end := Moment{Index: 9, Time: time.Unix(int64(60*minute), 0)}
+		end := RestorePoint{Index: 9, Time: time.Unix(int64(60*minute), 0)}
 		base := &Header{Base: &Base{At: end, Requested: requestedBase}}
 		return &Chain{Name: name, Head: &Header{Segment: &Segment{End: end, Loss: loss}},
 			Spans: []Span{{Bases: []*Header{base}}}}
 	}
-	loss, afterABase := &Loss{}, &Loss{Accepted: Moment{Index: 9, Time: time.Unix(600, 0)}}
+	loss, afterABase := &Loss{}, &Loss{Accepted: RestorePoint{Index: 9, Time: time.Unix(600, 0)}}
 	for name, c := range map[string]struct {
 		chains []*Chain
 		want   bool

@@ -16,7 +16,7 @@ import (
 
 // CheckJoinable returns an ObjectError unless a chain's last segment is known to belong to this store: it is the first,
 // or it continues the one before it, or a base names it.
-func (a Archive) CheckJoinable(ctx context.Context, head *Header) error {
+func (a Backup) CheckJoinable(ctx context.Context, head *Header) error {
 	if head.Segment.Number == 1 {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (a Archive) CheckJoinable(ctx context.Context, head *Header) error {
 }
 
 // checkMisdirected returns an ObjectError if the chain has a valid segment before h that h does not continue.
-func (a Archive) checkMisdirected(ctx context.Context, c *Chain, h *Header) error {
+func (a Backup) checkMisdirected(ctx context.Context, c *Chain, h *Header) error {
 	if _, listed := slices.BinarySearch(c.segments, h.Segment.Number-1); !listed || c.baseNames(h) {
 		return nil
 	}

@@ -73,12 +73,12 @@ func (h *Header) Chain() string {
 func (h *Header) baseID() string { return h.Name[strings.LastIndexByte(h.Name, '/')+1:] }
 
 // ChainNames returns the names of the chains, some of which may be empty, sorted.
-func (a Archive) ChainNames(ctx context.Context) ([]string, error) {
+func (a Backup) ChainNames(ctx context.Context) ([]string, error) {
 	return a.names(ctx, "", chainPattern, true)
 }
 
 // names lists the directories or the objects in dir that match. Everything else is not ours, and is left alone.
-func (a Archive) names(ctx context.Context, dir string, pattern *regexp.Regexp, dirs bool) ([]string, error) {
+func (a Backup) names(ctx context.Context, dir string, pattern *regexp.Regexp, dirs bool) ([]string, error) {
 	var names []string
 	err := a.Store.List(ctx, objectstore.Range{Dir: dir}, func(item objectstore.Item) {
 		if item.Dir == dirs && pattern.MatchString(item.Name) {
@@ -93,12 +93,12 @@ func (a Archive) names(ctx context.Context, dir string, pattern *regexp.Regexp, 
 }
 
 // numbers lists the numbered objects in dir in order, and returns their total size.
-func (a Archive) numbers(ctx context.Context, dir string) (numbers []uint64, bytes int64, err error) {
+func (a Backup) numbers(ctx context.Context, dir string) (numbers []uint64, bytes int64, err error) {
 	return a.numbersIn(ctx, dir, 0, 0)
 }
 
 // numbersIn is numbers from one number on and before another. 0 is no bound.
-func (a Archive) numbersIn(ctx context.Context, dir string, from, before uint64) (numbers []uint64, bytes int64,
+func (a Backup) numbersIn(ctx context.Context, dir string, from, before uint64) (numbers []uint64, bytes int64,
 	err error) {
 	r := objectstore.Range{Dir: dir}
 	if from > 1 {

@@ -27,21 +27,21 @@ const (
 	windowBytes   = 1 << 20
 )
 
-// Moment is a state of the cluster: the one after the raft entry Index.
-type Moment struct {
+// RestorePoint is a state of the cluster: the one after the raft entry Index.
+type RestorePoint struct {
 	Index    proto.Index    `json:"index"`
 	Revision proto.Revision `json:"revision"`
 	// Time is when a member had that state, by its own clock.
 	Time time.Time `json:"time"`
 }
 
-// TimeLayout is how a Moment's time is shown.
+// TimeLayout is how a RestorePoint's time is shown.
 const TimeLayout = "2006-01-02T15:04:05.000Z07:00"
 
 // After reports whether m follows another moment of the same history.
-func (m Moment) After(other Moment) bool { return later(m, other) }
+func (m RestorePoint) After(other RestorePoint) bool { return later(m, other) }
 
-func (m Moment) String() string {
+func (m RestorePoint) String() string {
 	return fmt.Sprintf("revision %d at %s", m.Revision, m.Time.UTC().Format(TimeLayout))
 }
 

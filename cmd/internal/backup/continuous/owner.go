@@ -132,7 +132,7 @@ func LastSegments(chains []*Chain) map[string]uint64 {
 	return numbers
 }
 
-func chainsOf(chains []*Chain, cluster string) History {
+func chainsOf(chains []*Chain, cluster string) Timeline {
 	return slices.DeleteFunc(slices.Clone(chains), func(c *Chain) bool { return c.Head == nil || c.Cluster() != cluster })
 }
 
@@ -155,7 +155,7 @@ func (o *Owner) Challenged(cluster string) bool { return len(o.challengers(clust
 // A claim counts once its cluster has a chain. Without an operator's word, that cluster must also be a restore, and the
 // earlier one must have added nothing since. For example, a copy with all of production's flags claims the archive at
 // production's segment 70. Segment 71 then shows that production is alive, and neither replaces the other.
-func (o *Owner) Successor(cluster string, chains []*Chain) History {
+func (o *Owner) Successor(cluster string, chains []*Chain) Timeline {
 	for _, claim := range slices.Backward(o.challengers(cluster)) {
 		next := chainsOf(chains, claim.Cluster)
 		if len(next) == 0 {

@@ -25,7 +25,7 @@ const (
 var ownerPattern = regexp.MustCompile(`^` + OwnerPrefix + `\d{12}$`)
 
 // RecordedOwner reads the last record. Without one, the owner has no clusters.
-func (a Archive) RecordedOwner(ctx context.Context) (*Owner, error) {
+func (a Backup) RecordedOwner(ctx context.Context) (*Owner, error) {
 	names, err := a.names(ctx, "", ownerPattern, false)
 	if err != nil || len(names) == 0 {
 		return &Owner{}, err
@@ -55,7 +55,7 @@ func (a Archive) RecordedOwner(ctx context.Context) (*Owner, error) {
 			"writing. Name the owner with `troupectl backup transfer --to CLUSTER-ID --url URL`", fault, last.Cluster())}, nil
 }
 
-func (a Archive) readOwner(ctx context.Context, name string, o *Owner) error {
+func (a Backup) readOwner(ctx context.Context, name string, o *Owner) error {
 	data, err := a.Store.Read(ctx, name, ownerBytesMax)
 	if errors.Is(err, objectstore.ErrNotFound) {
 		return &ObjectError{name, ErrMissing}
@@ -70,7 +70,7 @@ func (a Archive) readOwner(ctx context.Context, name string, o *Owner) error {
 	return nil
 }
 
-func (a Archive) lastWritten(ctx context.Context) (*Chain, error) {
+func (a Backup) lastWritten(ctx context.Context) (*Chain, error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
 		return nil, err
@@ -96,7 +96,7 @@ func sealOwner(text []byte) []byte {
 
 // Owner returns the recorded owner. An archive without a record belongs to the clusters that have written its chains,
 // whose names are given.
-func (a Archive) Owner(ctx context.Context, names []string) (*Owner, error) {
+func (a Backup) Owner(ctx context.Context, names []string) (*Owner, error) {
 	o, err := a.RecordedOwner(ctx)
 	if err != nil || o.Recorded || len(names) == 0 {
 		return o, err
@@ -113,7 +113,7 @@ func (a Archive) Owner(ctx context.Context, names []string) (*Owner, error) {
 
 // unrecordedClaims converts an archive of version 0.4, so that what a restore had replaced there stays replaced.
 func unrecordedClaims(heads []*Chain) (claims []Claim) {
-	all := Histories(heads)
+	all := Timelines(heads)
 	for i, h := range slices.Backward(all) {
 		var replaced []*Chain
 		for _, earlier := range all[i+1:] {
@@ -131,7 +131,7 @@ func unrecordedClaims(heads []*Chain) (claims []Claim) {
 
 // UpdateOwner adds a record if edit reports a change. It begins again if somebody else has added one meanwhile.
 // It adds none after a damaged record unless edit clears Damage, because a guess would then pass for a fact.
-func (a Archive) UpdateOwner(ctx context.Context, names []string, edit func(*Owner) (changed bool, err error)) error {
+func (a Backup) UpdateOwner(ctx context.Context, names []string, edit func(*Owner) (changed bool, err error)) error {
 	for range ownerAttempts {
 		o, err := a.Owner(ctx, names)
 		if err != nil {
@@ -151,7 +151,7 @@ func (a Archive) UpdateOwner(ctx context.Context, names []string, edit func(*Own
 }
 
 // Transfer gives the archive to a cluster, and returns the IDs of those that may no longer write.
-func (a Archive) Transfer(ctx context.Context, cluster string) (dismissed []string, err error) {
+func (a Backup) Transfer(ctx context.Context, cluster string) (dismissed []string, err error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func (a Archive) Transfer(ctx context.Context, cluster string) (dismissed []stri
 }
 
 // markReplaced sets Chain.Replaced.
-func (a Archive) markReplaced(ctx context.Context, chains []*Chain) error {
+func (a Backup) markReplaced(ctx context.Context, chains []*Chain) error {
 	if len(chains) < 2 {
 		return nil
 	}

@@ -46,7 +46,7 @@ func (t *Tail) PlanPruning(old int) Pruning {
 
 // Prune carries out a plan. Bases go before the segments that they need, and the last segment goes last, so an
 // interruption leaves the kept moments restorable and can be made up for.
-func (a Archive) Prune(ctx context.Context, p Pruning) error {
+func (a Backup) Prune(ctx context.Context, p Pruning) error {
 	for _, proof := range slices.Compact([]*Header{p.Proof, p.Successor}) {
 		if proof == nil {
 			continue
@@ -78,7 +78,7 @@ func (a Archive) Prune(ctx context.Context, p Pruning) error {
 
 // deleteChain deletes every base and segment of a chain, damaged or not. The object that names the series goes last, so
 // that a member still knows the chain for its own after an interruption.
-func (a Archive) deleteChain(ctx context.Context, last *Header) error {
+func (a Backup) deleteChain(ctx context.Context, last *Header) error {
 	chain := last.Chain()
 	complete, err := a.names(ctx, chain+"/bases", basePattern, false)
 	if err != nil {
@@ -108,7 +108,7 @@ func (a Archive) deleteChain(ctx context.Context, last *Header) error {
 }
 
 // DeleteBase deletes a base, complete or not.
-func (a Archive) DeleteBase(ctx context.Context, chain, id string) error {
+func (a Backup) DeleteBase(ctx context.Context, chain, id string) error {
 	if err := a.Store.Delete(ctx, BaseName(chain, id)); err != nil {
 		return err
 	}
@@ -116,7 +116,7 @@ func (a Archive) DeleteBase(ctx context.Context, chain, id string) error {
 }
 
 // deleteNumbered deletes the segments or parts in dir, oldest first, except one name. before is as in numbersIn.
-func (a Archive) deleteNumbered(ctx context.Context, dir string, before uint64, except string) error {
+func (a Backup) deleteNumbered(ctx context.Context, dir string, before uint64, except string) error {
 	numbers, _, err := a.numbersIn(ctx, dir, 0, before)
 	for _, n := range numbers {
 		if name := numbered(dir, n); name != except {

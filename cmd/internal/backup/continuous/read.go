@@ -18,7 +18,7 @@ const (
 )
 
 // read returns an object's header and, within limit, its payload as it is stored.
-func (a Archive) read(ctx context.Context, name string, limit int64) (*Header, []byte, error) {
+func (a Backup) read(ctx context.Context, name string, limit int64) (*Header, []byte, error) {
 	data, err := a.Store.Read(ctx, name, limit)
 	if errors.Is(err, objectstore.ErrNotFound) {
 		return nil, nil, &ObjectError{name, ErrMissing}
@@ -33,7 +33,7 @@ func (a Archive) read(ctx context.Context, name string, limit int64) (*Header, [
 }
 
 // SegmentHeader reads only the header of a segment.
-func (a Archive) SegmentHeader(ctx context.Context, chain string, number uint64) (*Header, error) {
+func (a Backup) SegmentHeader(ctx context.Context, chain string, number uint64) (*Header, error) {
 	h, _, err := a.read(ctx, SegmentName(chain, number), headerBytesMax)
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func (h *Header) follows(series, previous string) error {
 func (h *Header) Follows(before *Header) error { return h.follows(before.Series, before.Checksum) }
 
 // Segments yields the checked segments after a base, up to the number last. An error is the last thing yielded.
-func (a Archive) Segments(ctx context.Context, base *Header, last uint64) iter.Seq2[*Batch, error] {
+func (a Backup) Segments(ctx context.Context, base *Header, last uint64) iter.Seq2[*Batch, error] {
 	return func(yield func(*Batch, error) bool) {
 		b := base.Base
 		name := func(n uint64) string { return SegmentName(base.Chain(), n) }
@@ -113,7 +113,7 @@ type download struct {
 }
 
 // fetch yields the objects first to last with their payloads opened. An error is the last thing yielded.
-func (a Archive) fetch(ctx context.Context, first, last uint64, name func(uint64) string) iter.Seq2[*Batch, error] {
+func (a Backup) fetch(ctx context.Context, first, last uint64, name func(uint64) string) iter.Seq2[*Batch, error] {
 	return func(yield func(*Batch, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
 		var running sync.WaitGroup
@@ -150,7 +150,7 @@ func (a Archive) fetch(ctx context.Context, first, last uint64, name func(uint64
 	}
 }
 
-func (a Archive) open(d download) (*Batch, error) {
+func (a Backup) open(d download) (*Batch, error) {
 	if d.err != nil {
 		return nil, d.err
 	}

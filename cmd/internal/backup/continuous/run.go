@@ -24,7 +24,7 @@ type RunHeader struct {
 	First uint64 `json:"first"`
 	// Since is a moment that a quorum has confirmed as the latest. The entries up to it may be much older than their
 	// times. It is zero if the writer had no such moment, and then the run vouches for no time.
-	Since Moment `json:"since,omitzero"`
+	Since RestorePoint `json:"since,omitzero"`
 	// StepMillis is how far the run's clock is ahead of that of the run before, if the writer could measure that.
 	StepMillis int64 `json:"step_ms,omitempty"`
 	// ElapsedMillis is for how long writers have been running in this chain up to this segment, by monotonic clocks.
@@ -45,7 +45,7 @@ type Run struct {
 	// First and Last are the numbers of its segments.
 	First, Last uint64
 	// From and To bound the moments whose times it vouches for. From is zero if there are none.
-	From, To Moment
+	From, To RestorePoint
 	Step     time.Duration
 	// Encrypted and Plain say which kinds of payload it has. Keys are as in Header.
 	Encrypted, Plain bool
@@ -54,7 +54,7 @@ type Run struct {
 
 // ReadRuns sets c.Runs. It reads one header for each run, but every header of the segments that do not name their run.
 // If there are more of those than scanMax, it leaves them out and sets c.RunsIncomplete.
-func (a Archive) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
+func (a Backup) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 	c.Runs, c.RunsIncomplete = nil, false
 	var unnamed []*Header // consecutive, the last first
 	flush := func() {
@@ -100,7 +100,7 @@ func (a Archive) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 }
 
 // segmentHeaders reads headers side by side. One that is unusable, or of another series, is nil.
-func (a Archive) segmentHeaders(ctx context.Context, c *Chain, numbers []uint64) ([]*Header, error) {
+func (a Backup) segmentHeaders(ctx context.Context, c *Chain, numbers []uint64) ([]*Header, error) {
 	headers, errs := make([]*Header, len(numbers)), make([]error, len(numbers))
 	read := func(i int) { headers[i], errs[i] = a.SegmentHeader(ctx, c.Name, numbers[i]) }
 	var reading sync.WaitGroup
@@ -128,12 +128,12 @@ func firstConsecutive(sorted []uint64, last uint64) uint64 {
 
 // namedRun describes the run that ends with a segment. It does not reach back over a missing one, because what follows
 // that may be misdirected.
-func (a Archive) namedRun(ctx context.Context, c *Chain, last *Header) (Run, error) {
+func (a Backup) namedRun(ctx context.Context, c *Chain, last *Header) (Run, error) {
 	s := last.Segment
 	r := Run{First: max(min(s.Run.First, s.Number), firstConsecutive(c.segments, s.Number)), Last: s.Number,
 		From: s.Run.Since, To: s.End, Keys: last.Keys, Encrypted: len(last.Keys) > 0, Plain: len(last.Keys) == 0,
 		Step: time.Duration(s.Run.StepMillis) * time.Millisecond}
-	if r.First > s.Run.First && r.From != (Moment{}) { // its beginning has been pruned or lost
+	if r.First > s.Run.First && r.From != (RestorePoint{}) { // its beginning has been pruned or lost
 		first, err := a.segmentHeaders(ctx, c, []uint64{r.First})
 		if err != nil {
 			return r, err
@@ -144,7 +144,7 @@ func (a Archive) namedRun(ctx context.Context, c *Chain, last *Header) (Run, err
 		}
 	}
 	if r.From.Index > r.To.Index || r.From.Time.After(r.To.Time) {
-		r.From = Moment{}
+		r.From = RestorePoint{}
 	}
 	return r, nil
 }

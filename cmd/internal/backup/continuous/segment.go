@@ -22,7 +22,7 @@ type Segment struct {
 	LastTerm proto.Term `json:"last_term"`
 	Anchor   Anchor     `json:"anchor"`
 	// End is the latest moment at or before Last whose revision and time the writer knew.
-	End Moment `json:"end"`
+	End RestorePoint `json:"end"`
 	// LogBytes is the size of the chain's segments up to this one, before compression.
 	LogBytes int64 `json:"log_bytes"`
 	// Final marks the last segment of a member that stops. Another takes over at once.

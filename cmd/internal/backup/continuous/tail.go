@@ -23,7 +23,7 @@ type Tail struct {
 }
 
 // Tail describes the end of a chain.
-func (a Archive) Tail(ctx context.Context, name string) (*Tail, error) {
+func (a Backup) Tail(ctx context.Context, name string) (*Tail, error) {
 	c := &Chain{Name: name, Partial: true}
 	t := &Tail{Chain: c}
 	ids, err := a.names(ctx, name+"/bases", basePattern, false)
@@ -111,7 +111,7 @@ func (t *Tail) End() End {
 	return end
 }
 
-func (a Archive) unfinished(ctx context.Context, chain string, complete []string) (map[string]int, error) {
+func (a Backup) unfinished(ctx context.Context, chain string, complete []string) (map[string]int, error) {
 	begun, err := a.names(ctx, chain+"/parts", basePattern, true)
 	if err != nil {
 		return nil, err
@@ -131,7 +131,7 @@ func (a Archive) unfinished(ctx context.Context, chain string, complete []string
 }
 
 // checkLink ends the span of a base at once if the segments after it are not those that it was taken for.
-func (a Archive) checkLink(ctx context.Context, c *Chain, base *Header) error {
+func (a Backup) checkLink(ctx context.Context, c *Chain, base *Header) error {
 	span := c.Current()
 	if span == nil || span.Last == base.Base.Segment {
 		return nil
@@ -147,7 +147,7 @@ func (a Archive) checkLink(ctx context.Context, c *Chain, base *Header) error {
 }
 
 // Head returns the header of a chain's last segment, or nil if it has none.
-func (a Archive) Head(ctx context.Context, chain string) (*Header, error) {
+func (a Backup) Head(ctx context.Context, chain string) (*Header, error) {
 	base, err := a.lastNamedBase(ctx, chain)
 	if err != nil {
 		return nil, err
@@ -170,7 +170,7 @@ func (a Archive) Head(ctx context.Context, chain string) (*Header, error) {
 }
 
 // lastNamedBase returns the base that is the newest if no clock was wrong, or nil. It does not check the parts.
-func (a Archive) lastNamedBase(ctx context.Context, chain string) (*Header, error) {
+func (a Backup) lastNamedBase(ctx context.Context, chain string) (*Header, error) {
 	ids, err := a.names(ctx, chain+"/bases", basePattern, false)
 	if err != nil || len(ids) == 0 {
 		return nil, err
@@ -183,7 +183,7 @@ func (a Archive) lastNamedBase(ctx context.Context, chain string) (*Header, erro
 }
 
 // HasEncryptedBase reports whether a chain's last base is encrypted.
-func (a Archive) HasEncryptedBase(ctx context.Context, chain string) (encrypted bool, err error) {
+func (a Backup) HasEncryptedBase(ctx context.Context, chain string) (encrypted bool, err error) {
 	base, err := a.lastNamedBase(ctx, chain)
 	if base != nil {
 		encrypted, err = a.Encrypted(ctx, base)
@@ -195,7 +195,7 @@ func (a Archive) HasEncryptedBase(ctx context.Context, chain string) (encrypted 
 }
 
 // Holds returns an ObjectError unless the store has exactly this object.
-func (a Archive) Holds(ctx context.Context, want *Header) error {
+func (a Backup) Holds(ctx context.Context, want *Header) error {
 	h, _, err := a.read(ctx, want.Name, headerBytesMax)
 	if err == nil && h.Checksum != want.Checksum {
 		return Faulty(h.Name, ErrForeign, "it has been replaced")
@@ -204,7 +204,7 @@ func (a Archive) Holds(ctx context.Context, want *Header) error {
 }
 
 // OriginOf returns the origin that a chain's head names, or else one with the chain's oldest known moment.
-func (a Archive) OriginOf(ctx context.Context, head *Header) (Origin, error) {
+func (a Backup) OriginOf(ctx context.Context, head *Header) (Origin, error) {
 	if head.Segment.Origin != nil {
 		return *head.Segment.Origin, nil
 	}

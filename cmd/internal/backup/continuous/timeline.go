@@ -2,220 +2,228 @@ package continuous
 
 import (
 	"cmp"
-	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"time"
-
-	"troupe/proto"
 )
 
+// FaultsShownMax bounds the objects that one error names.
+const FaultsShownMax = 5
+
+// OriginKind says what data the cluster had when a series began.
+type OriginKind string
+
+// The kinds. A reader takes any other for Running.
 const (
-	// futureTolerance is how far a backup may be ahead of its reader's clock.
-	futureTolerance = time.Minute
-	// rareGapMin is the shortest gap between runs whose size is unlikely to match a jump by chance.
-	rareGapMin = 10 * time.Minute
-
-	unknownSide = "the clock jumps by %v after %v, and it is unknown which side is right"
+	// Empty is a cluster that was bootstrapped without data.
+	Empty OriginKind = "empty"
+	// Restored is a cluster that was restored from a backup.
+	Restored OriginKind = "restored"
+	// Diverged is a cluster that lacks entries of the chain that it was writing, as after its disks were reverted.
+	Diverged OriginKind = "diverged"
+	// Running is a cluster whose start the writer has not seen.
+	Running OriginKind = "running"
 )
 
-// Timeline is the runs of one history that have times, oldest first, and which of them can be trusted.
-//
-// Each run is dated by its writer's wall clock. If that clock was wrong, a restore by time would silently return
-// another moment. A reader has no true clock to compare with, but raft indexes give the true order. So it looks for
-// contradictions: time runs backwards from one run to the next, a writer has measured a step, or the last run ends in
-// the reader's future.
-//
-// One contradiction does not say which side is wrong, so it puts all runs in doubt. The exception is a clock that went
-// wrong and was corrected: exactly one other jump undoes the first, and the runs between the two jumps last at most
-// half of the history. Then only those runs are doubted, provided that the others agree among themselves.
-//
-// For example, run A is dated 08:00 to 12:00, B 11:00 to 11:10, and C 12:10 to 15:00. Time jumps back an hour after A,
-// and ahead an hour after B, so only B is doubted. Without C, both A and B would be.
-type Timeline []TimedRun
+// Known reports whether the kind tells how a series began.
+func (k OriginKind) Known() bool { return k == Empty || k == Restored || k == Diverged }
 
-// TimedRun is a run in a Timeline.
-type TimedRun struct {
-	Run
-	Chain *Chain
-	// Doubt says why its times cannot be trusted, or is empty.
-	Doubt string
+// Origin says where a series came from. Every segment repeats it, so that it outlasts pruning.
+type Origin struct {
+	Kind OriginKind `json:"kind"`
+	// At is the first moment of the series.
+	At RestorePoint `json:"at"`
+	// SameTimeline are other series in which the writer has found its own entries.
+	SameTimeline []string `json:"twins,omitempty"`
 }
 
-// jump is the time from the end of one run to the beginning of the next, or a step that was measured there.
-type jump struct {
-	size time.Duration
-	// impossible says that no downtime explains it.
-	impossible bool
+// Timeline is the chains that hold the past of one cluster: the series that Origin.SameTimeline links, and those that
+// continue them.
+type Timeline []*Chain
+
+// Timelines groups chains, the history with the newest end first. It joins proven histories that continue each other.
+func Timelines(chains []*Chain) []Timeline {
+	all := ProvenTimelines(chains)
+	slices.SortStableFunc(all, func(a, b Timeline) int { return a.Origin().At.Time.Compare(b.Origin().At.Time) })
+	for i := 1; i < len(all); i++ {
+		if all[i].continues(all[i-1]) {
+			all[i-1] = slices.Concat(all[i-1], all[i])
+			all, i = slices.Delete(all, i, i+1), i-1
+		}
+	}
+	slices.SortStableFunc(all, func(a, b Timeline) int { return b.endTime().Compare(a.endTime()) })
+	return all
 }
 
-// NewTimeline judges the runs of chains that hold one history. ReadRuns must have been called for each.
-func NewTimeline(chains []*Chain, now time.Time) Timeline {
-	var t Timeline
+// ProvenTimelines groups the chains of the series that Origin.SameTimeline links. A chain whose series cannot be read
+// is a history of its own.
+func ProvenTimelines(chains []*Chain) []Timeline {
+	var all []Timeline
 	for _, c := range chains {
-		var step time.Duration
-		for _, r := range c.Runs {
-			step += r.Step
-			if r.From != (Moment{}) {
-				r.Step, step = step, 0
-				t = append(t, TimedRun{Run: r, Chain: c})
+		joined := Timeline{c}
+		all = slices.DeleteFunc(all, func(h Timeline) bool {
+			same := slices.ContainsFunc(h, func(other *Chain) bool { return c.sameAs(other) || other.sameAs(c) })
+			if same {
+				joined = slices.Concat(h, joined)
 			}
-		}
+			return same
+		})
+		all = append(all, joined)
 	}
-	slices.SortStableFunc(t, func(a, b TimedRun) int { return cmp.Compare(a.From.Index, b.From.Index) })
-	jumps := t.jumps(now)
-	for i, j := range jumps {
-		if !j.impossible {
-			continue
-		}
-		from, to, why := 0, len(t), unknownSide
-		if other, found := undoing(jumps, i); found && 2*t[min(i, other)+1:max(i, other)+1].duration() <= t.duration() {
-			from, to, why = min(i, other)+1, max(i, other)+1, "the clock jumps by %v after %v, and another jump undoes that"
-		} else if i == len(t)-1 {
-			why = "by this machine's clock, the time jumps by %v after the backup's end, %v"
-		}
-		t[from:to].doubt(fmt.Sprintf(why, j.size.Round(time.Second), t[i].To))
-	}
-	// A jump is undone only roughly, and what is left of it may be another wrong clock.
-	trusted := slices.DeleteFunc(slices.Clone(t), func(r TimedRun) bool { return r.Doubt != "" })
-	for i := range trusted {
-		trusted[i].Step = 0 // it may be measured against a doubted run
-	}
-	for i, j := range trusted.jumps(now) {
-		if j.impossible {
-			t.doubt(fmt.Sprintf(unknownSide, j.size.Round(time.Second), trusted[i].To))
-		}
-	}
-	return t
+	return all
 }
 
-func (t Timeline) doubt(why string) {
-	for i := range t {
-		t[i].Doubt = cmp.Or(t[i].Doubt, why)
-	}
+func (c *Chain) sameAs(other *Chain) bool {
+	return c.Series != "" && (c.Series == other.Series || slices.Contains(c.origin().SameTimeline, other.Series))
 }
 
-func (t Timeline) duration() (d time.Duration) {
-	for _, r := range t {
-		d += r.To.Time.Sub(r.From.Time)
+// origin takes the oldest known moment where the headers name no origin.
+func (c *Chain) origin() (o Origin) {
+	switch {
+	case c.Head != nil && c.Head.Segment.Origin != nil:
+		o = *c.Head.Segment.Origin
+	case len(c.Spans) > 0:
+		o.At = c.Begins
+	case c.Head != nil:
+		o.At = c.Head.Segment.End
 	}
-	return d
+	if !o.Kind.Known() {
+		o.Kind = Running
+	}
+	return o
 }
 
-// jumps returns the jump after each run.
-func (t Timeline) jumps(now time.Time) []jump {
-	jumps := make([]jump, len(t))
-	for i, r := range t {
-		if i == len(t)-1 {
-			size := now.Sub(r.To.Time)
-			jumps[i] = jump{size, size < -futureTolerance}
-			continue
-		}
-		switch next := t[i+1]; {
-		case next.From.Index < r.To.Index: // two chains overlap
-			jumps[i] = overlapJump(r.Run, next.Run)
-		case next.Step.Abs() > ClockTolerance:
-			jumps[i] = jump{next.Step, true}
-		default:
-			size := next.From.Time.Sub(r.To.Time)
-			jumps[i] = jump{size, size < -ClockTolerance}
-		}
-	}
-	return jumps
-}
+// Cluster returns the ID of the cluster that wrote the chain.
+func (c *Chain) Cluster() string { return ClusterOf(c.Name) }
 
-// overlapJump compares two runs that share entries. Their clocks contradict each other if one run is over well before
-// the other begins.
-func overlapJump(r, next Run) jump {
-	if late := next.From.Time.Sub(r.To.Time); late > ClockTolerance {
-		return jump{late, true}
-	}
-	if next.To.Index > r.From.Index && r.From.Time.Sub(next.To.Time) > ClockTolerance {
-		return jump{next.From.Time.Sub(r.From.Time), true}
-	}
-	return jump{}
-}
-
-// undoing finds the only jump that cancels jump i to within a tenth of its size.
+// continues reports whether h is the same cluster as an earlier history, although no writer has proven that.
 //
-// Downtime also looks like a jump ahead, and a chance match would make a wrong clock trusted: a restart of 30 s must
-// not explain a jump of -30 s. So a jump counts only if it is a contradiction itself or lasts rareGapMin, and two
-// matches count as none. The time that has passed since the backup's end is no match either, because it keeps growing,
-// and would cancel every jump back at some point.
-func undoing(jumps []jump, i int) (other int, found bool) {
-	count := 0
-	for k, j := range jumps {
-		telling := j.impossible || j.size >= rareGapMin && k < len(jumps)-1
-		if k != i && telling && (j.size+jumps[i].size).Abs() <= jumps[i].size.Abs()/10 {
-			other, count = k, count+1
-		}
-	}
-	return other, count == 1
+// A learner that replaces the only archiving member has no WAL from before it joined, so it must begin a new series. If
+// that counted as another cluster, a restore of the latest moment would be refused as ambiguous.
+//
+// So h continues the earlier history if both have one cluster ID, h began in a running cluster, and index, revision and
+// time fit: for example, the earlier history ends with entry 500 at 10:00, and h begins with 520 at 10:05. Chains that
+// begin after the end of h are left out of that comparison, because the replaced member may have returned.
+func (h Timeline) continues(earlier Timeline) bool {
+	o, end := h.first().origin(), h.End()
+	before := slices.DeleteFunc(slices.Clone(earlier), func(c *Chain) bool {
+		return len(c.Spans) > 0 && leadsTo(end, c.Begins)
+	})
+	return o.Kind == Running && h[0].Cluster() == earlier[0].Cluster() && leadsTo(before.End(), o.At)
 }
 
-// Doubts reports whether the time of an entry in a chain is known to be unreliable.
-func (t Timeline) Doubts(c *Chain, index proto.Index) bool {
-	if c.RunsIncomplete && (len(c.Runs) == 0 || index <= c.Runs[0].From.Index) {
-		return false // nothing is known
-	}
-	return !slices.ContainsFunc(t, func(r TimedRun) bool {
-		return r.Chain == c && r.Doubt == "" && r.From.Index < index && (index <= r.To.Index || r.Unended())
+// leadsTo reports whether one cluster can have had a known moment a, and then b.
+func leadsTo(a, b RestorePoint) bool {
+	return a.Index > 0 && b.Index > a.Index && b.Revision >= a.Revision && b.Time.After(a.Time.Add(-ClockTolerance))
+}
+
+func (h Timeline) first() *Chain {
+	return slices.MinFunc(h, func(a, b *Chain) int {
+		return cmp.Compare(a.origin().At.Index-1, b.origin().At.Index-1) // the unknown index 0 last
 	})
 }
 
-// Unended reports whether the run has its chain's last segment, so that its writer may have timed later entries too.
-func (r TimedRun) Unended() bool { return r.Chain.Head != nil && r.Last == r.Chain.Head.Segment.Number }
-
-// Covers reports whether a time lies in the run, by the run's own clock.
-func (r Run) Covers(at time.Time) bool { return !at.Before(r.From.Time) && !at.After(r.To.Time) }
-
-// Around returns the moments of a run's headers that are nearest to a time which it covers: the last that is not
-// later, and the first that is. They are the same at the run's end.
-func (a Archive) Around(ctx context.Context, r TimedRun, at time.Time) (before, after Moment, err error) {
-	before, after = r.From, r.To
-	if !after.Time.After(at) {
-		return after, after, nil
-	}
-	sort.Search(int(r.Last-r.First), func(i int) bool {
-		h, failure := a.SegmentHeader(ctx, r.Chain.Name, r.First+uint64(i))
-		switch {
-		case failure != nil: // a replay reports a damaged segment, if it needs that
-			if !Unusable(failure) {
-				err = failure
-			}
-			return true
-		case h.Segment.End.Index < r.From.Index || h.Segment.End.Time.Before(r.From.Time):
-			return false
-		case h.Segment.End.Time.After(at):
-			after = h.Segment.End
-			return true
+// Origin returns that of the oldest series. An entry raises the revision by at most one, so a revision above the index
+// shows a restore that the writer has not seen.
+func (h Timeline) Origin() Origin {
+	o := h.first().origin()
+	for _, c := range h {
+		if o.Kind == Running {
+			o.Kind = c.origin().Kind
 		}
-		before = h.Segment.End
-		return false
-	})
-	return before, after, err
+	}
+	if o.Kind == Running && int64(o.At.Revision) > int64(o.At.Index) {
+		o.Kind = Restored
+	}
+	return o
 }
 
-// WithoutNested leaves out each trusted run that lies, by index and by time, within an earlier trusted one.
-//
-// Chains overlap where two members wrote at once. If m1's run lasts from 10:00 to 12:00 and m2's from 10:30 to 11:00,
-// m2's sorts last, and the known times would seem to end at 11:00.
-//
-// The outer run's writer may have lagged, so the inner run may begin up to ClockTolerance earlier. The inner run stays
-// if it covers the time at, and the outer run does not.
-func (t Timeline) WithoutNested(at time.Time) (outer Timeline) {
-	var widest TimedRun
-	for _, r := range t {
-		nested := r.To.Index <= widest.To.Index && !r.To.Time.After(widest.To.Time) &&
-			!r.From.Time.Before(widest.From.Time.Add(-ClockTolerance))
-		if r.Doubt == "" && nested && (widest.Covers(at) || !r.Covers(at)) {
-			continue
-		}
-		outer = append(outer, r)
-		if r.Doubt == "" && r.To.Index >= widest.To.Index {
-			widest = r
+// End returns the last moment that the history's headers name, restorable or not.
+func (h Timeline) End() (end RestorePoint) {
+	consider := func(m RestorePoint) {
+		if later(m, end) {
+			end = m
 		}
 	}
-	return outer
+	for _, c := range h {
+		if c.Head != nil {
+			consider(c.Head.Segment.End)
+		}
+		if c.partless != nil {
+			consider(c.partless.Base.At)
+		}
+		for _, s := range c.Spans {
+			consider(s.To)
+		}
+	}
+	return end
+}
+
+// endTime is not before the history's beginning, even if the last writer's clock was.
+func (h Timeline) endTime() time.Time {
+	return slices.MaxFunc([]time.Time{h.Origin().At.Time, h.End().Time}, time.Time.Compare)
+}
+
+func later(a, b RestorePoint) bool {
+	return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
+}
+
+// Supersedes reports whether h is a restore that began after another history had ended, or whether that is only the
+// unreadable remains of a chain that precedes one of h. It orders the histories that the Owner does not: those with one
+// cluster ID, and those of version 0.4.
+func (h Timeline) Supersedes(other Timeline) bool {
+	if c := other[0]; c.Series == "" && !c.mixed {
+		owner, number := ParseChainName(c.Name)
+		return slices.ContainsFunc(h, func(next *Chain) bool {
+			nextOwner, nextNumber := ParseChainName(next.Name)
+			return next.Series != "" && nextOwner == owner && nextNumber > number
+		})
+	}
+	o := h.Origin()
+	return o.Kind == Restored && other.End().Index > 0 && o.At.Time.After(other.endTime())
+}
+
+// ErrNoBase says that nothing of a history can be restored.
+var ErrNoBase = errors.New("there is no usable base, so nothing can be restored")
+
+// Latest is the one rule for whether a backup is good: it returns the span that ends last, and an error unless the
+// history ends there too. The span is nil only with ErrNoBase.
+func (h Timeline) Latest() (chain *Chain, last *Span, err error) {
+	for _, c := range h {
+		for i := range c.Spans {
+			if s := &c.Spans[i]; last == nil || !later(last.To, s.To) && (s.Fault == nil || later(s.To, last.To)) {
+				chain, last = c, s
+			}
+		}
+	}
+	if last == nil {
+		return nil, nil, ErrNoBase
+	}
+	if last.Fault != nil {
+		return chain, last, last.Fault
+	}
+	for _, c := range h {
+		if c.mayOutlast(chain) {
+			return chain, last, errors.Join(append(c.ShownFaults(), fmt.Errorf("chain %s has no usable base", c.Name))...)
+		}
+	}
+	return chain, last, nil
+}
+
+// mayOutlast reports whether c may have had entries after the head of another chain. A base without any segment is what
+// remains of an upload during which the store was exchanged, so it counts only for its own moment.
+func (c *Chain) mayOutlast(other *Chain) bool {
+	switch last := other.Head.Segment.Last; {
+	case c.Head != nil:
+		return c.Head.Segment.Last > last
+	case len(c.segments) == 0:
+		return Timeline{c}.End().Index > last
+	}
+	return c.Name > other.Name
+}
+
+// ShownFaults returns as many of the faults as one error should name.
+func (c *Chain) ShownFaults() []error {
+	return slices.Clone(c.Faults[:min(len(c.Faults), FaultsShownMax)])
 }

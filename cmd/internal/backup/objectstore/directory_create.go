@@ -95,8 +95,8 @@ func (d *directory) renameExclusively(temporary, prefix, target string) error {
 		return err // a writer that has lost leaves the winner's file alone
 	}
 	for _, entry := range entries {
-		if rival := d.path(entry.Name()); strings.HasPrefix(entry.Name(), prefix) && rival != temporary {
-			if err := os.Remove(rival); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		if competitor := d.path(entry.Name()); strings.HasPrefix(entry.Name(), prefix) && competitor != temporary {
+			if err := os.Remove(competitor); err != nil && !errors.Is(err, fs.ErrNotExist) {
 				return err
 			}
 		}

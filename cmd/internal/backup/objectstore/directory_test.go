@@ -129,7 +129,7 @@ func TestDirectory_WhatHappensAtTheLink(t *testing.T) {
 }
 
 // A rival that has found the name free, and is about to rename its file, must not replace the winner's object.
-func TestDirectory_WithoutLinksTheWinnerStopsRivals(t *testing.T) {
+func TestDirectory_WithoutLinksTheWinnerStopsOtherWriters(t *testing.T) {
 	t.Parallel()
 	top := t.TempDir()
 	s := open(t, top)

@@ -11,8 +11,8 @@ import (
 	"troupe/proto"
 )
 
-func withLastMoment(err error, chain string, m continuous.Moment) error {
-	return fmt.Errorf("%w\n  %s", err, lastMoment(chain, m))
+func withLastRestorePoint(err error, chain string, m continuous.RestorePoint) error {
+	return fmt.Errorf("%w\n  %s", err, lastRestorePoint(chain, m))
 }
 
 // withoutAdvice is an error that shows only its first line.
@@ -25,7 +25,7 @@ func (e withoutAdvice) Error() string {
 	return line
 }
 
-func lastMoment(chain string, m continuous.Moment) string {
+func lastRestorePoint(chain string, m continuous.RestorePoint) string {
 	return fmt.Sprintf("the last moment that can be restored is %v: %s", m, flagsFor(chain, m.Revision))
 }
 
@@ -36,7 +36,7 @@ func flagsFor(chain string, revision proto.Revision) string {
 // uncovered names what can be restored on either side of a target, in each series.
 func uncovered(chains []*continuous.Chain, t Target) error {
 	var sides strings.Builder
-	for _, series := range continuous.Histories(chains) {
+	for _, series := range continuous.Timelines(chains) {
 		spans := spansOf(series)
 		for _, s := range slices.Backward(spans) {
 			if t.compare(s.To) > 0 {
@@ -57,7 +57,7 @@ func uncovered(chains []*continuous.Chain, t Target) error {
 	if len(spansOf(chains)) == 0 {
 		sides.WriteString(": there is no usable base in " + chainNames(chains))
 	} else if sides.Len() == 0 { // only an untrusted clock puts the time into a span
-		sides.WriteString("; it has:" + Describe(continuous.Histories(chains)))
+		sides.WriteString("; it has:" + Describe(continuous.Timelines(chains)))
 	}
 	return errors.Join(append(faults, fmt.Errorf("the backup does not cover %v%s", t, &sides))...)
 }
@@ -70,7 +70,7 @@ func chainNames(chains []*continuous.Chain) string {
 	return cmp.Or(strings.Join(names, " or "), "it")
 }
 
-func ambiguous(what string, all []continuous.History) error {
+func ambiguous(what string, all []continuous.Timeline) error {
 	return fmt.Errorf("%s could be in %d different histories; choose one, here with the newest first:%s", what,
 		len(all), Describe(all))
 }
@@ -83,12 +83,12 @@ var originTexts = map[continuous.OriginKind]string{
 }
 
 // beganBefore tells a cluster that has lost its data from the one that had it. Both were empty at their start.
-func beganBefore(m continuous.Moment) func(continuous.History) bool {
-	return func(h continuous.History) bool { return h.Origin().At.Time.Before(m.Time) }
+func beganBefore(m continuous.RestorePoint) func(continuous.Timeline) bool {
+	return func(h continuous.Timeline) bool { return h.Origin().At.Time.Before(m.Time) }
 }
 
 // Describe lists histories, each on lines of its own: where it came from, and its chains, the newest first.
-func Describe(all []continuous.History) string {
+func Describe(all []continuous.Timeline) string {
 	var list strings.Builder
 	for _, h := range all {
 		origin := h.Origin()
@@ -101,7 +101,7 @@ func Describe(all []continuous.History) string {
 			fmt.Fprintf(&list, ", archived from %v", origin.At)
 		}
 		for _, c := range slices.SortedStableFunc(slices.Values(h), func(a, b *continuous.Chain) int {
-			return cmp.Compare(continuous.History{b}.End().Index, continuous.History{a}.End().Index)
+			return cmp.Compare(continuous.Timeline{b}.End().Index, continuous.Timeline{a}.End().Index)
 		}) {
 			fmt.Fprintf(&list, "\n    --chain %s  (series %s): ", c.Name, cmp.Or(c.Series, "unknown"))
 			if n := len(c.Spans); n > 0 {

@@ -20,7 +20,7 @@ func (r Replayer) open(ctx context.Context, base *continuous.Header, path string
 	if err != nil {
 		return nil, err
 	}
-	err = r.Archive.ReadBase(ctx, base, f, r.phase("Reading"))
+	err = r.Backup.ReadBase(ctx, base, f, r.phase("Reading"))
 	var store *Store
 	if err = errors.Join(err, f.Close()); err == nil {
 		store, err = r.load(base, path, revisionMax)

@@ -24,7 +24,7 @@ import (
 func BenchmarkRestore(b *testing.B) {
 	for _, entries := range []int{250_000, 1_000_000} {
 		b.Run(fmt.Sprint("entries=", entries), func(b *testing.B) {
-			a := longArchive(b, entries)
+			a := longBackup(b, entries)
 			chains, err := a.Chains(b.Context())
 			must(b, err)
 			plan, err := replay.Replayer{}.Choose(b.Context(), chains, replay.Target{})
@@ -33,7 +33,7 @@ func BenchmarkRestore(b *testing.B) {
 			runtime.GC()
 			metrics.Read(heap)
 			before, peak := heap[0].Value.Uint64(), uint64(0)
-			r := replay.Replayer{Archive: a, Phase: func(string) func(int64, int64) {
+			r := replay.Replayer{Backup: a, Phase: func(string) func(int64, int64) {
 				return func(int64, int64) {
 					metrics.Read(heap)
 					peak = max(peak, heap[0].Value.Uint64())
@@ -59,7 +59,7 @@ func cpuTime(b *testing.B) time.Duration {
 	return time.Duration(usage.Utime.Nano() + usage.Stime.Nano())
 }
 
-func longArchive(b *testing.B, entries int) continuous.Archive {
+func longBackup(b *testing.B, entries int) continuous.Backup {
 	store, err := objectstore.Open(b.TempDir(), "")
 	must(b, err)
 	h, value := backuptest.New(b, store, 1), strings.Repeat("v", 100)
@@ -70,11 +70,11 @@ func longArchive(b *testing.B, entries int) continuous.Archive {
 			requests[i] = backuptest.Put(fmt.Sprintf("/key/%08d", i*7919%len(requests)), value, 0)
 		}
 		if done%50_000 == 0 {
-			requests[0] = &request{Compaction: &pb.CompactionRequest{Revision: int64(h.Moment().Revision)}}
+			requests[0] = &request{Compaction: &pb.CompactionRequest{Revision: int64(h.RestorePoint().Revision)}}
 		}
 		h.Apply(requests...)
 		h.Segment()
 	}
 	must(b, h.Machine.Stop())
-	return continuous.Archive{Store: store}
+	return continuous.Backup{Store: store}
 }

@@ -21,7 +21,7 @@ const (
 func LastRevision(chains []*continuous.Chain) int64 { return int64(highest(chains).Revision) }
 
 // highest returns the last moment with the highest revision.
-func highest(chains []*continuous.Chain) (last continuous.Moment) {
+func highest(chains []*continuous.Chain) (last continuous.RestorePoint) {
 	for _, c := range chains {
 		if c.Head == nil {
 			continue

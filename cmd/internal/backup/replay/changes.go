@@ -16,7 +16,7 @@ import (
 
 // Change is an entry that raised the revision, or one that changed users, roles or authentication.
 type Change struct {
-	continuous.Moment
+	continuous.RestorePoint
 	Request *pb.InternalRaftRequest
 	Events  []proto.Event
 	// Access describes an entry of the second kind, which has no events.
@@ -62,8 +62,8 @@ func (r *playback) report(commands []proto.Command, details []detail, outcomes [
 		if n == 0 && (access == "" || o.revision == 0) {
 			continue
 		}
-		at := continuous.Moment{Index: commands[i].Index, Revision: o.revision, Time: details[i].time}
-		if err := r.changed(Change{Moment: at, Request: request, Events: events[:n], Access: access}); err != nil {
+		at := continuous.RestorePoint{Index: commands[i].Index, Revision: o.revision, Time: details[i].time}
+		if err := r.changed(Change{RestorePoint: at, Request: request, Events: events[:n], Access: access}); err != nil {
 			return err
 		}
 		events = events[n:]
@@ -94,11 +94,11 @@ func (r Replayer) Changes(ctx context.Context, chains []*continuous.Chain, from,
 // choose returns the spans between the bounds, and locates the bounds in their history. Of several histories it takes
 // the one that "latest" means, unless a bound is a revision.
 func (l *changeLog) choose(ctx context.Context, chains []*continuous.Chain) (spans []span, err error) {
-	var found []continuous.History
+	var found []continuous.Timeline
 	var bounds [2]location
-	all := continuous.Histories(chains)
+	all := continuous.Timelines(chains)
 	if newest, err := Newest(all); err == nil { // it need not have the last time
-		rest := slices.DeleteFunc(all, func(h continuous.History) bool { return h[0] == newest[0] })
+		rest := slices.DeleteFunc(all, func(h continuous.Timeline) bool { return h[0] == newest[0] })
 		all = slices.Insert(rest, 0, newest)
 	}
 	for _, candidate := range slices.Backward(all) {
@@ -137,19 +137,19 @@ func (l *changeLog) choose(ctx context.Context, chains []*continuous.Chain) (spa
 		}
 	}
 	l.from, l.to = bounds[0].target, bounds[1].target
-	l.timeline, err = l.Timeline(ctx, found[0], QuickScanMax)
+	l.chronology, err = l.Chronology(ctx, found[0], QuickScanMax)
 	return spans, err
 }
 
 // changeLog is the state of Changes.
 type changeLog struct {
 	Replayer
-	from, to Target
-	path     string
-	changed  func(Change) error
-	timeline continuous.Timeline
+	from, to   Target
+	path       string
+	changed    func(Change) error
+	chronology continuous.Chronology
 	// seen is the last moment that has been replayed.
-	seen   continuous.Moment
+	seen   continuous.RestorePoint
 	faults []error
 }
 
@@ -183,7 +183,7 @@ func (l *changeLog) walk(ctx context.Context, s span) error {
 
 // precedes reports whether a change is before the lower bound. The entry of the bound's own state is, unless it has the
 // bound's very time.
-func (l *changeLog) precedes(m continuous.Moment) bool {
+func (l *changeLog) precedes(m continuous.RestorePoint) bool {
 	if l.from.located && m.Index == l.from.low.Index {
 		return !m.Time.Equal(l.from.Time.Truncate(time.Millisecond))
 	}
@@ -208,10 +208,10 @@ func (l *changeLog) replay(ctx context.Context, starts []start) error {
 	}
 	playback := l.newPlayback(store, from, l.to)
 	playback.changed = func(c Change) error {
-		if c.Index <= l.seen.Index || l.precedes(c.Moment) {
+		if c.Index <= l.seen.Index || l.precedes(c.RestorePoint) {
 			return nil
 		}
-		c.TimeDoubtful = l.timeline.Doubts(from.chain, c.Index)
+		c.TimeDoubtful = l.chronology.Doubts(from.chain, c.Index)
 		return l.changed(c)
 	}
 	err = playback.replay(ctx, l.phase("Replaying"))

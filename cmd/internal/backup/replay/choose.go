@@ -72,11 +72,11 @@ type Plan struct {
 	// others says which other histories the user may have meant.
 	others error
 	// partial is the history if only its end was read. It may then have more starts.
-	partial continuous.History
+	partial continuous.Timeline
 }
 
 // End returns the chain that holds the target, and the last moment of its span.
-func (p Plan) End() (chain string, last continuous.Moment) {
+func (p Plan) End() (chain string, last continuous.RestorePoint) {
 	return p.starts[0].chain.Name, p.starts[0].To
 }
 
@@ -86,8 +86,8 @@ func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Targ
 	if t.Latest() {
 		return chooseLatest(chains)
 	}
-	all := continuous.Histories(chains)
-	var found []continuous.History
+	all := continuous.Timelines(chains)
+	var found []continuous.Timeline
 	var at location
 	for _, h := range all {
 		l, err := r.locate(ctx, h, t)
@@ -116,7 +116,7 @@ func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Targ
 			Why: "the chain that has timed these entries has no base before them"}
 	}
 	// One that ended before the chosen one began cannot have been meant.
-	rivals := slices.DeleteFunc(all, func(h continuous.History) bool {
+	rivals := slices.DeleteFunc(all, func(h continuous.Timeline) bool {
 		return h[0] == found[0][0] || h.End().Index > 0 && h.End().Time.Before(p.starts[0].From.Time)
 	})
 	if len(rivals) > 0 {
@@ -127,8 +127,8 @@ func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Targ
 }
 
 // unproven returns a warning if only IDs, indexes and times say that the series of a history are from one cluster.
-func unproven(h continuous.History) error {
-	parts := continuous.ProvenHistories(h)
+func unproven(h continuous.Timeline) error {
+	parts := continuous.ProvenTimelines(h)
 	if len(parts) == 1 {
 		return nil
 	}
@@ -138,36 +138,36 @@ func unproven(h continuous.History) error {
 
 // Newest returns the history that "latest" means: of those that the archive does not record as replaced, the only one,
 // or one that supersedes all others.
-func Newest(all []continuous.History) (continuous.History, error) {
+func Newest(all []continuous.Timeline) (continuous.Timeline, error) {
 	if len(all) == 0 {
 		return nil, continuous.ErrNoBase
 	}
-	current := slices.DeleteFunc(slices.Clone(all), func(h continuous.History) bool { return h[0].Replaced })
+	current := slices.DeleteFunc(slices.Clone(all), func(h continuous.Timeline) bool { return h[0].Replaced })
 	if len(current) > 0 {
 		all = current
 	}
-	if slices.ContainsFunc(all[1:], func(h continuous.History) bool { return !all[0].Supersedes(h) }) {
+	if slices.ContainsFunc(all[1:], func(h continuous.Timeline) bool { return !all[0].Supersedes(h) }) {
 		return nil, ambiguous("the latest moment", all)
 	}
 	return all[0], nil
 }
 
 // CheckLatest fails unless the end of a history can be restored, and then says what can.
-func CheckLatest(h continuous.History) error {
+func CheckLatest(h continuous.Timeline) error {
 	chain, last, err := h.Latest()
 	switch {
 	case last == nil:
 		return uncovered(h, Target{})
 	case err != nil:
-		return withLastMoment(fmt.Errorf("the latest moment cannot be restored: %w", err), chain.Name, last.To)
+		return withLastRestorePoint(fmt.Errorf("the latest moment cannot be restored: %w", err), chain.Name, last.To)
 	}
 	return nil
 }
 
 // Latest is the one verdict on whether the latest moment can be restored. A restore, `backup verify` and the members'
 // metrics all use it. It returns the history that "latest" means, or nil if there is no single one.
-func Latest(chains []*continuous.Chain) (continuous.History, error) {
-	h, err := Newest(continuous.Histories(chains))
+func Latest(chains []*continuous.Chain) (continuous.Timeline, error) {
+	h, err := Newest(continuous.Timelines(chains))
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +175,7 @@ func Latest(chains []*continuous.Chain) (continuous.History, error) {
 }
 
 // ChainsFor describes the chains as far as a target needs them.
-func ChainsFor(ctx context.Context, a continuous.Archive, t Target) ([]*continuous.Chain, error) {
+func ChainsFor(ctx context.Context, a continuous.Backup, t Target) ([]*continuous.Chain, error) {
 	if t.Latest() {
 		return a.ChainEnds(ctx)
 	}
@@ -188,8 +188,8 @@ func chooseLatest(chains []*continuous.Chain) (Plan, error) {
 		return Plan{}, err
 	}
 	var others error
-	rest := slices.DeleteFunc(continuous.Histories(chains),
-		func(other continuous.History) bool { return other[0] == h[0] })
+	rest := slices.DeleteFunc(continuous.Timelines(chains),
+		func(other continuous.Timeline) bool { return other[0] == h[0] })
 	if len(rest) > 0 {
 		what := "the remains of an earlier chain"
 		if h.Origin().Kind == continuous.Restored {

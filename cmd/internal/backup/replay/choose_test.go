@@ -21,10 +21,10 @@ func puts(h *backuptest.History, n int) {
 	}
 }
 
-func changedRevisions(t *testing.T, a continuous.Archive) (revisions []proto.Revision, err error) {
+func changedRevisions(t *testing.T, a continuous.Backup) (revisions []proto.Revision, err error) {
 	chains, err := a.Chains(t.Context())
 	must(t, err)
-	err = replay.Replayer{Archive: a}.Changes(t.Context(), chains, replay.Target{}, replay.Target{},
+	err = replay.Replayer{Backup: a}.Changes(t.Context(), chains, replay.Target{}, replay.Target{},
 		filepath.Join(t.TempDir(), "db"), func(c replay.Change) error {
 			revisions = append(revisions, c.Revision)
 			return nil
@@ -35,7 +35,7 @@ func changedRevisions(t *testing.T, a continuous.Archive) (revisions []proto.Rev
 func TestChoose_AnotherSeriesDoesNotFillAGap(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, ours, theirs := continuous.Archive{Store: store}, backuptest.New(t, store, 1), backuptest.New(t, store, 3)
+	a, ours, theirs := continuous.Backup{Store: store}, backuptest.New(t, store, 1), backuptest.New(t, store, 3)
 	ours.Base()
 	puts(ours, 2)
 	inGap := ours.Now
@@ -58,7 +58,7 @@ func TestChoose_AnotherSeriesDoesNotFillAGap(t *testing.T) {
 func TestOverlappingChainsOfOneSeries(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, long, short := continuous.Archive{Store: store}, backuptest.New(t, store, 1), backuptest.New(t, store, 2)
+	a, long, short := continuous.Backup{Store: store}, backuptest.New(t, store, 1), backuptest.New(t, store, 2)
 	short.Edit = func(h *continuous.Header) { h.Series = "series1" }
 	long.Base()
 	puts(long, 5)
@@ -72,12 +72,12 @@ func TestOverlappingChainsOfOneSeries(t *testing.T) {
 		t.Errorf("got the changes %v, %v", got, err)
 	}
 	r, err := restore(t, a, replay.Target{})
-	if must(t, err); r.Moment.Revision != 6 || len(r.warnings) > 0 {
+	if must(t, err); r.RestorePoint.Revision != 6 || len(r.warnings) > 0 {
 		t.Errorf("the latest moment: %+v", r)
 	}
 	damage(t, store, segment.Name, append(read(t, store, segment.Name), 0))
 	r, err = restore(t, a, replay.Target{Revision: 4})
-	if must(t, err); r.Chain != "c1-0002" || r.Moment.Revision != 4 {
+	if must(t, err); r.Chain != "c1-0002" || r.RestorePoint.Revision != 4 {
 		t.Errorf("with the longer chain damaged: %+v", r)
 	}
 	wantError(t, errors.Join(r.warnings...), segment.Name, "used chain c1-0002 instead")
@@ -96,7 +96,7 @@ func TestRestore_KeyThatOnlyASegmentNeeds(t *testing.T) {
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	store := &storetest.Memory{}
-	a, h := continuous.Archive{Store: store}, backuptest.New(t, store, 1)
+	a, h := continuous.Backup{Store: store}, backuptest.New(t, store, 1)
 	h.Base()
 	h.EncryptTo(key.Recipient())
 	puts(h, 1)
@@ -111,7 +111,7 @@ func TestRestore_KeyThatOnlyASegmentNeeds(t *testing.T) {
 func TestRestore_OlderBaseThatBeginsAfterTheFaultySegment(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, h := continuous.Archive{Store: store}, backuptest.New(t, store, 1)
+	a, h := continuous.Backup{Store: store}, backuptest.New(t, store, 1)
 	h.Base()
 	puts(h, 1)
 	faulty := h.Segment()
@@ -128,7 +128,7 @@ func TestRestore_OlderBaseThatBeginsAfterTheFaultySegment(t *testing.T) {
 	damage(t, store, faulty.Name, append(read(t, store, faulty.Name), 0))
 
 	r, err := restore(t, a, replay.Target{})
-	if must(t, err); r.Base != older.Name || r.Moment.Revision != 4 {
+	if must(t, err); r.Base != older.Name || r.RestorePoint.Revision != 4 {
 		t.Errorf("got %+v, want revision 4 from %s", r, older.Name)
 	}
 	wantError(t, errors.Join(r.warnings...), faulty.Name, "used the base "+older.Name)

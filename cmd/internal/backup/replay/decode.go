@@ -41,9 +41,9 @@ type detail struct {
 
 // decoder turns the segments after a base into chunks, up to a target's time or index.
 type decoder struct {
-	archive continuous.Archive
-	from    start
-	target  Target
+	backup continuous.Backup
+	from   start
+	target Target
 	// floor is an entry that a base proves to be older than the target's time. An entry's own time may be late, so the
 	// result would otherwise depend on the base.
 	floor      proto.Index
@@ -68,7 +68,7 @@ func (d *decoder) chunks(ctx context.Context) iter.Seq[chunk] {
 		}
 		running.Go(func() {
 			defer close(decoded)
-			for segment, err := range d.archive.Segments(ctx, d.from.base, d.from.Last) {
+			for segment, err := range d.backup.Segments(ctx, d.from.base, d.from.Last) {
 				if err != nil {
 					send(chunk{err: err})
 				} else if !d.decode(segment, send) {
@@ -116,11 +116,11 @@ func (d *decoder) decode(segment *continuous.Batch, send func(chunk) bool) bool 
 }
 
 func (d *decoder) late(index proto.Index, t time.Time) bool {
-	return !d.target.Time.IsZero() && d.target.compare(continuous.Moment{Index: index, Time: t}) < 0
+	return !d.target.Time.IsZero() && d.target.compare(continuous.RestorePoint{Index: index, Time: t}) < 0
 }
 
 // passed reports whether a moment is after the target's time, even if it has the target's state.
-func (d *decoder) passed(m continuous.Moment) bool {
+func (d *decoder) passed(m continuous.RestorePoint) bool {
 	return d.late(m.Index, m.Time) || d.target.located && m.Index >= d.target.high.Index && m.Time.After(d.target.Time)
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // FuzzEntries decodes arbitrary entries in a segment whose checksums are right. It leaves out the database, which makes
-// FuzzArchive slow.
+// FuzzBackup slow.
 func FuzzEntries(f *testing.F) {
 	// An entry is its term, type, time, size and data: here a put, and the addition of a member.
 	put := []byte{1, 0, 2, 10, 0x08, 1, 0x22, 6, 0x0a, 1, 'k', 0x12, 1, 'v'}
@@ -27,7 +27,7 @@ func FuzzEntries(f *testing.F) {
 		if err != nil || store.Create(t.Context(), object.Header.Name, object.Data) != nil {
 			t.Fatal(err)
 		}
-		d := decoder{archive: continuous.Archive{Store: store}, from: start{span{Span: &continuous.Span{Last: 1}}, base},
+		d := decoder{backup: continuous.Backup{Store: store}, from: start{span{Span: &continuous.Span{Last: 1}}, base},
 			membership: &proto.Membership{Members: []proto.Member{{ID: 1}}}}
 		decoded := 0
 		for c := range d.chunks(t.Context()) {

@@ -16,17 +16,17 @@ import (
 	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
-func requireLatestFromEnds(t *testing.T, store objectstore.Store, want continuous.Moment) {
+func requireLatestFromEnds(t *testing.T, store objectstore.Store, want continuous.RestorePoint) {
 	t.Helper()
-	r := replay.Replayer{Archive: continuous.Archive{Store: store}}
-	chains, err := replay.ChainsFor(t.Context(), r.Archive, replay.Target{})
+	r := replay.Replayer{Backup: continuous.Backup{Store: store}}
+	chains, err := replay.ChainsFor(t.Context(), r.Backup, replay.Target{})
 	must(t, err)
 	plan, err := r.Choose(t.Context(), chains, replay.Target{})
 	must(t, err)
 	result, err := r.Restore(t.Context(), plan, filepath.Join(t.TempDir(), "db"), nil)
 	must(t, err)
-	if result.Moment.Index != want.Index {
-		t.Fatalf("got %v, want %v", result.Moment, want)
+	if result.RestorePoint.Index != want.Index {
+		t.Fatalf("got %v, want %v", result.RestorePoint, want)
 	}
 }
 
@@ -45,7 +45,7 @@ func TestLatest_AgeAddsOnlyTheNamesOfBases(t *testing.T) {
 			}
 		}
 		store := objectstore.Observed{Store: memory, Progress: func(context.Context) { seen[age].Add(1) }}
-		requireLatestFromEnds(t, store, h.Moment())
+		requireLatestFromEnds(t, store, h.RestorePoint())
 	}
 	if young, old := seen[0].Load(), seen[1].Load(); old != young+days {
 		t.Errorf("the young archive took %d, and the old one %d", young, old)
@@ -67,14 +67,14 @@ func TestVerify_ReadsTheSegmentsOfAnIdleClusterOnce(t *testing.T) {
 	}
 	var seen atomic.Int64 // requests and listed names
 	store := objectstore.Observed{Store: memory, Progress: func(context.Context) { seen.Add(1) }}
-	v := verify(t, continuous.Archive{Store: store})
+	v := verify(t, continuous.Backup{Store: store})
 	if len(v.Faults) > 0 || v.Compared != days-1 || seen.Load() > 3*days*segmentsPerDay {
 		t.Errorf("after %d requests and names: %+v", seen.Load(), v)
 	}
 	name := continuous.SegmentName(h.Chain, 3*segmentsPerDay/2)
 	must(t, memory.Delete(t.Context(), name))
 	must(t, memory.Create(t.Context(), name, []byte("damaged")))
-	wantError(t, errors.Join(verify(t, continuous.Archive{Store: memory}).Faults...), name)
+	wantError(t, errors.Join(verify(t, continuous.Backup{Store: memory}).Faults...), name)
 }
 
 func TestLatest_AnEarlierBaseMakesUpForTheNewest(t *testing.T) {
@@ -85,9 +85,9 @@ func TestLatest_AnEarlierBaseMakesUpForTheNewest(t *testing.T) {
 	puts(h, 2)
 	part := continuous.PartName(h.Chain, filepath.Base(h.Base().Name), 2)
 	must(t, store.Create(t.Context(), part, []byte("damaged")))
-	requireLatestFromEnds(t, store, h.Moment())
+	requireLatestFromEnds(t, store, h.RestorePoint())
 	must(t, store.Delete(t.Context(), part))
-	requireLatestFromEnds(t, store, h.Moment())
+	requireLatestFromEnds(t, store, h.RestorePoint())
 }
 
 func TestLatest_ALargeSegmentAmongSmallOnes(t *testing.T) {
@@ -103,7 +103,7 @@ func TestLatest_ALargeSegmentAmongSmallOnes(t *testing.T) {
 		}
 		h.Segment()
 	}
-	requireLatestFromEnds(t, store, h.Moment())
+	requireLatestFromEnds(t, store, h.RestorePoint())
 }
 
 func TestLastOf_ListsOnePageOfALongChain(t *testing.T) {
@@ -115,7 +115,7 @@ func TestLastOf_ListsOnePageOfALongChain(t *testing.T) {
 		want = h.Segment()
 	}
 	seen := 0
-	a := continuous.Archive{Store: objectstore.Observed{Store: memory, Progress: func(context.Context) { seen++ }}}
+	a := continuous.Backup{Store: objectstore.Observed{Store: memory, Progress: func(context.Context) { seen++ }}}
 	last, err := a.LastOf(t.Context(), backuptest.Cluster)
 	must(t, err)
 	if last.Name != want.Name || seen > 1000 {

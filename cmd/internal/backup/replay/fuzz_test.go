@@ -10,9 +10,9 @@ import (
 	"troupe/proto"
 )
 
-// FuzzArchive replaces one object of a chain. With a header it seals both, so that they get past
+// FuzzBackup replaces one object of a chain. With a header it seals both, so that they get past
 // the checksums and into the replay. Nothing may panic or hang, and a result must be a valid database.
-func FuzzArchive(f *testing.F) {
+func FuzzBackup(f *testing.F) {
 	fx := newFixture(f)
 	fx.Apply(nil)
 	next := fx.Segment()
@@ -47,7 +47,7 @@ func FuzzArchive(f *testing.F) {
 			data = sealed.Data
 		}
 		must(t, store.Create(t.Context(), name, data))
-		a, target := continuous.Archive{Store: store}, replay.Target{Revision: proto.Revision(revision)}
+		a, target := continuous.Backup{Store: store}, replay.Target{Revision: proto.Revision(revision)}
 		r, err := restore(t, a, target)
 		if err == nil && revision != 0 && r.digest.Revision != target.Revision {
 			t.Errorf("got revision %d, want %d", r.digest.Revision, target.Revision)
@@ -55,8 +55,8 @@ func FuzzArchive(f *testing.F) {
 		chains, err := a.Chains(t.Context())
 		must(t, err)
 		path := filepath.Join(t.TempDir(), "db")
-		_ = replay.Replayer{Archive: a}.Changes(t.Context(), chains, target, replay.Target{}, path,
+		_ = replay.Replayer{Backup: a}.Changes(t.Context(), chains, target, replay.Target{}, path,
 			func(replay.Change) error { return nil })
-		_, _ = replay.Replayer{Archive: a}.Verify(t.Context(), chains[0], path)
+		_, _ = replay.Replayer{Backup: a}.Verify(t.Context(), chains[0], path)
 	})
 }

@@ -18,7 +18,7 @@ import (
 type series struct {
 	kind                 continuous.OriginKind
 	begins, after, lasts int
-	sameHistory          string
+	sameTimeline         string
 }
 
 func TestLatest_AmongSeveralSeries(t *testing.T) {
@@ -39,9 +39,9 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 		"learner replaced": {
 			[]series{first, {kind: running, begins: 20, after: 5}}, "c1-0002"},
 		"twins": {
-			[]series{{kind: empty, after: 3, lasts: 11}, {kind: empty, lasts: 10, sameHistory: "series1"}}, "c1-0001"},
+			[]series{{kind: empty, after: 3, lasts: 11}, {kind: empty, lasts: 10, sameTimeline: "series1"}}, "c1-0001"},
 		"twins of a restore": {
-			[]series{first, {kind: restored, begins: 20}, {kind: running, begins: 20, after: 1, sameHistory: "series2"}},
+			[]series{first, {kind: restored, begins: 20}, {kind: running, begins: 20, after: 1, sameTimeline: "series2"}},
 			"c1-0003"},
 		"started empty": {
 			[]series{first, {kind: empty, begins: 20, after: 5}}, "c1-0002 c1-0001"},
@@ -61,13 +61,13 @@ func TestLatest_AmongSeveralSeries(t *testing.T) {
 				h := backuptest.New(t, store, i+1)
 				h.Now = h.Now.Add(time.Duration(s.begins) * time.Minute)
 				puts(h, s.after)
-				h.Origin = &continuous.Origin{Kind: s.kind, At: h.Moment(), SameHistory: strings.Fields(s.sameHistory)}
+				h.Origin = &continuous.Origin{Kind: s.kind, At: h.RestorePoint(), SameTimeline: strings.Fields(s.sameTimeline)}
 				h.Base()
 				h.Now = h.Now.Add(time.Duration(s.lasts) * time.Minute)
 				puts(h, 2)
 				h.Segment()
 			}
-			a := continuous.Archive{Store: store}
+			a := continuous.Backup{Store: store}
 			r, err := restore(t, a, replay.Target{})
 			got := []string{r.Chain}
 			if err != nil {
@@ -107,10 +107,10 @@ func TestLatest_WithASeriesInTheGapOfAnother(t *testing.T) {
 	for learnerPuts, fits := range map[int]bool{2: true, 20: false} {
 		store := &storetest.Memory{}
 		h, learner := backuptest.New(t, store, 1), backuptest.New(t, store, 9)
-		h.Origin = &continuous.Origin{Kind: continuous.Empty, At: h.Moment()}
+		h.Origin = &continuous.Origin{Kind: continuous.Empty, At: h.RestorePoint()}
 		h.Base()
 		puts(learner, 4)
-		learner.Origin = &continuous.Origin{Kind: continuous.Running, At: learner.Moment()}
+		learner.Origin = &continuous.Origin{Kind: continuous.Running, At: learner.RestorePoint()}
 		learner.Base()
 		puts(learner, learnerPuts)
 		learner.Segment()
@@ -118,7 +118,7 @@ func TestLatest_WithASeriesInTheGapOfAnother(t *testing.T) {
 		h.Gap()
 		h.Base()
 
-		a := continuous.Archive{Store: store}
+		a := continuous.Backup{Store: store}
 		r, err := restore(t, a, replay.Target{})
 		if !fits {
 			wantError(t, err, "different histories")
@@ -127,7 +127,7 @@ func TestLatest_WithASeriesInTheGapOfAnother(t *testing.T) {
 		if err != nil || r.Chain != h.Chain {
 			t.Errorf("the latest moment is in %q, want %s: %v", r.Chain, h.Chain, err)
 		}
-		r, err = restore(t, a, replay.Target{Revision: learner.Moment().Revision})
+		r, err = restore(t, a, replay.Target{Revision: learner.RestorePoint().Revision})
 		if err != nil || r.Chain != learner.Chain {
 			t.Errorf("a revision in the gap is in %q, want %s: %v", r.Chain, learner.Chain, err)
 		}
@@ -157,11 +157,11 @@ func TestLatest_BesideABaseWithoutSegments(t *testing.T) {
 				puts(h, 2)
 			}
 			want := h.Segment().Segment.End
-			r, err := restore(t, continuous.Archive{Store: store}, replay.Target{})
+			r, err := restore(t, continuous.Backup{Store: store}, replay.Target{})
 			if !overtaken {
 				wantError(t, err, "the latest moment cannot be restored")
-			} else if err != nil || r.Moment.Revision != want.Revision {
-				t.Errorf("without %s: got %v, want %v: %v", lost, r.Moment, want, err)
+			} else if err != nil || r.RestorePoint.Revision != want.Revision {
+				t.Errorf("without %s: got %v, want %v: %v", lost, r.RestorePoint, want, err)
 			}
 		}
 	}
@@ -174,7 +174,7 @@ func TestLatest_BesideUnreadableRemains(t *testing.T) {
 		h := backuptest.New(t, store, 2)
 		h.Base()
 		must(t, store.Create(t.Context(), continuous.SegmentName(remains, 5), nil))
-		r, err := restore(t, continuous.Archive{Store: store}, replay.Target{})
+		r, err := restore(t, continuous.Backup{Store: store}, replay.Target{})
 		if refused {
 			wantError(t, err, "different histories")
 			continue

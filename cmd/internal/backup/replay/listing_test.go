@@ -37,8 +37,8 @@ func TestRestore_SegmentsThatAListingSkipsAreNotMissing(t *testing.T) {
 			store.names = append(store.names, segment.Name)
 		}
 	}
-	r, err := restore(t, continuous.Archive{Store: store}, replay.Target{})
-	if must(t, err); r.Moment.Index != h.Moment().Index || len(r.warnings) > 0 {
-		t.Errorf("got %+v, want %+v", r, h.Moment())
+	r, err := restore(t, continuous.Backup{Store: store}, replay.Target{})
+	if must(t, err); r.RestorePoint.Index != h.RestorePoint().Index || len(r.warnings) > 0 {
+		t.Errorf("got %+v, want %+v", r, h.RestorePoint())
 	}
 }

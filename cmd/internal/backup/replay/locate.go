@@ -18,7 +18,7 @@ const QuickScanMax = 2000
 type UnsureError struct {
 	Time time.Time
 	// Low and High are the first and the last moment that the time could mean.
-	Low, High continuous.Moment
+	Low, High continuous.RestorePoint
 	// OrEarlier and OrLater say that no trusted clock bounds the time on that side. It may then lie beyond the backup.
 	OrEarlier, OrLater bool
 	// Why is the reason, and Readings say what each doubtful clock makes of the time.
@@ -52,8 +52,8 @@ type location struct {
 	doubt  *UnsureError
 	// inGap says that the doubt is about entries that no chain has.
 	inGap bool
-	// runs is the history's timeline, if a run covers the time.
-	runs continuous.Timeline
+	// runs is the timeline's chronology, if a run covers the time.
+	runs continuous.Chronology
 }
 
 // untimedIn reports whether a replay from that start would place the time by entries that its chain has not timed.
@@ -81,19 +81,19 @@ func (l location) untimedIn(s start) bool {
 	return low < high
 }
 
-// Timeline reads and judges the runs of a history. scanMax is as in continuous.ReadRuns.
-func (r Replayer) Timeline(ctx context.Context, h continuous.History, scanMax int) (continuous.Timeline, error) {
+// Chronology reads and judges the runs of a history. scanMax is as in continuous.ReadRuns.
+func (r Replayer) Chronology(ctx context.Context, h continuous.Timeline, scanMax int) (continuous.Chronology, error) {
 	for _, c := range h {
 		if c.Runs == nil || c.RunsIncomplete {
-			if err := r.Archive.ReadRuns(ctx, c, scanMax); err != nil {
+			if err := r.Backup.ReadRuns(ctx, c, scanMax); err != nil {
 				return nil, err
 			}
 		}
 	}
 	if r.Now == nil {
-		return continuous.NewTimeline(h, time.Now()), nil
+		return continuous.NewChronology(h, time.Now()), nil
 	}
-	return continuous.NewTimeline(h, r.Now()), nil
+	return continuous.NewChronology(h, r.Now()), nil
 }
 
 // locate bounds a target's time by two moments. Other targets need no clock.
@@ -101,11 +101,11 @@ func (r Replayer) Timeline(ctx context.Context, h continuous.History, scanMax in
 // Only a trusted run can date a moment. If one run ends at 10:00 with revision 50 and the next begins at 10:30 with
 // revision 80, 10:15 could mean any revision between them, and the location carries that doubt. If both have revision
 // 50, no key has changed, and 10:15 means the end of the first run.
-func (r Replayer) locate(ctx context.Context, h continuous.History, t Target) (location, error) {
+func (r Replayer) locate(ctx context.Context, h continuous.Timeline, t Target) (location, error) {
 	if t.Time.IsZero() {
 		return location{target: t}, nil
 	}
-	all, err := r.Timeline(ctx, h, math.MaxInt)
+	all, err := r.Chronology(ctx, h, math.MaxInt)
 	if err != nil {
 		return location{}, err
 	}
@@ -117,7 +117,7 @@ func (r Replayer) locate(ctx context.Context, h continuous.History, t Target) (l
 		case run.Doubt != "":
 			continue
 		case run.Covers(at):
-			low, high, err := r.Archive.Around(ctx, run, at)
+			low, high, err := r.Backup.Around(ctx, run, at)
 			return location{target: t.between(low, high), runs: all}, err
 		case run.From.Time.After(at):
 			after = i
@@ -128,14 +128,14 @@ func (r Replayer) locate(ctx context.Context, h continuous.History, t Target) (l
 	}
 	doubtful, spans := runs[before+1:after], byStart(spansOf(h))
 	e := &UnsureError{Time: t.Time, High: h.End(), OrEarlier: before < 0, OrLater: after == len(runs)}
-	switch end := (continuous.Moment{Index: math.MaxUint64}); {
+	switch end := (continuous.RestorePoint{Index: math.MaxUint64}); {
 	case len(doubtful) > 0:
 		e.Low = runs[0].From
 	case len(spans) > 0 && !at.Before(spans[0].From.Time) && !at.After(e.High.Time) &&
 		(after == len(runs) || spans[0].From.Index <= runs[after].From.Index):
 		e.Low = spans[0].From // the history may begin or end with entries that no member was timing
 	case before < 0:
-		return location{target: t.between(continuous.Moment{}, continuous.Moment{})}, nil
+		return location{target: t.between(continuous.RestorePoint{}, continuous.RestorePoint{})}, nil
 	case after == len(runs):
 		return location{target: t.between(end, end)}, nil
 	}
@@ -158,18 +158,19 @@ func (r Replayer) locate(ctx context.Context, h continuous.History, t Target) (l
 }
 
 // reaches reports whether one span has both moments.
-func reaches(h continuous.History, from, to continuous.Moment) bool {
+func reaches(h continuous.Timeline, from, to continuous.RestorePoint) bool {
 	return slices.ContainsFunc(spansOf(h), func(s span) bool {
 		return s.covers(Target{Index: from.Index}) && s.covers(Target{Index: to.Index})
 	})
 }
 
-func (r Replayer) readings(ctx context.Context, runs continuous.Timeline, at time.Time) (readings []string, err error) {
+func (r Replayer) readings(ctx context.Context, runs continuous.Chronology, at time.Time,
+) (readings []string, err error) {
 	for _, run := range runs {
 		if !run.Covers(at) || len(readings) == continuous.FaultsShownMax {
 			continue
 		}
-		low, _, err := r.Archive.Around(ctx, run, at)
+		low, _, err := r.Backup.Around(ctx, run, at)
 		if err != nil {
 			return nil, err
 		}

@@ -19,14 +19,14 @@ type playback struct {
 	changed func(Change) error
 
 	// at is the store's moment, and checked the last one that a header has confirmed.
-	at, checked continuous.Moment
+	at, checked continuous.RestorePoint
 	// reached says that the replay has ended at its target, and not at the end of the span.
 	reached bool
 }
 
 func (r Replayer) newPlayback(store *Store, from start, t Target) *playback {
 	at := from.base.Base.At
-	d := decoder{archive: r.Archive, from: from, target: t, membership: store.State().Membership}
+	d := decoder{backup: r.Backup, from: from, target: t, membership: store.State().Membership}
 	if starts := from.startsBefore(t); len(starts) > 0 {
 		d.floor = starts[0].base.Base.At.Index
 	}
@@ -72,7 +72,7 @@ func (r *playback) replay(ctx context.Context, progress func(done, total int64))
 func (r *playback) logBytes(ctx context.Context) (bytes int64) {
 	first := r.from.base.Base.Segment + 1
 	sort.Search(int(r.from.Last+1-first), func(i int) bool {
-		h, err := r.archive.SegmentHeader(ctx, r.from.chain.Name, first+uint64(i))
+		h, err := r.backup.SegmentHeader(ctx, r.from.chain.Name, first+uint64(i))
 		if err != nil {
 			return true
 		}
@@ -139,6 +139,6 @@ func (r *playback) execute(ctx context.Context, commands []proto.Command, detail
 		return err
 	}
 	state := r.store.State()
-	r.at = continuous.Moment{Index: state.Applied, Revision: state.Revision, Time: last.time}
+	r.at = continuous.RestorePoint{Index: state.Applied, Revision: state.Revision, Time: last.time}
 	return r.report(commands, details, outcomes, events)
 }

@@ -41,7 +41,7 @@ func twoBases(t *testing.T) (*storetest.Memory, *backuptest.History) {
 
 func tail(t *testing.T, store objectstore.Store, chain string) *continuous.Tail {
 	t.Helper()
-	tail, err := continuous.Archive{Store: store}.Tail(t.Context(), chain)
+	tail, err := continuous.Backup{Store: store}.Tail(t.Context(), chain)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,7 +66,7 @@ func TestPrune_DeletesADamagedChainAfterAnInterruption(t *testing.T) {
 						t.Fatalf("after %d deletions nothing says whose these are: %v", deletions, store.Names())
 					}
 					plan := continuous.Pruning{Chain: h.Chain, Proof: chain.Last(), All: true}
-					return continuous.Archive{Store: s}.Prune(t.Context(), plan)
+					return continuous.Backup{Store: s}.Prune(t.Context(), plan)
 				}
 				if finished = deleteAll(&interrupted{store, deletions}) == nil; !finished {
 					if err := deleteAll(store); err != nil {

@@ -23,7 +23,7 @@ func withKeyAdvice(err error) error {
 
 // Replayer replays an archive. Its methods build a database at a path that must not exist.
 type Replayer struct {
-	Archive continuous.Archive
+	Backup continuous.Backup
 	// Phase, if set, is told of each step, and returns what is told how many of the step's bytes are done.
 	Phase func(label string) func(done, total int64)
 	// Warn, if set, is told of what is wrong but does not prevent the result.
@@ -49,14 +49,14 @@ func (r Replayer) warn(err error) {
 
 // Result describes a restored database.
 type Result struct {
-	Chain  string            `json:"chain"`
-	Series string            `json:"series"`
-	Base   string            `json:"base"`
-	Moment continuous.Moment `json:"moment"`
+	Chain        string                  `json:"chain"`
+	Series       string                  `json:"series"`
+	Base         string                  `json:"base"`
+	RestorePoint continuous.RestorePoint `json:"moment"`
 	// Open says that the replay ended with the chain, so that the same target may give more once that has grown.
 	Open bool `json:"open"`
 	// UsersAt is set if the users and roles are those of a later moment.
-	UsersAt *continuous.Moment `json:"users_at,omitempty"`
+	UsersAt *continuous.RestorePoint `json:"users_at,omitempty"`
 }
 
 // Restore builds the database of a plan's target at path, without syncing it. read, if set, may read it at the end.
@@ -68,7 +68,7 @@ func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*S
 	}
 	var chains []*continuous.Chain // an earlier base may avoid the fault
 	for _, c := range p.partial {
-		whole, err := r.Archive.Chain(ctx, c.Name)
+		whole, err := r.Backup.Chain(ctx, c.Name)
 		if err != nil {
 			return Result{}, err
 		}
@@ -108,7 +108,7 @@ func (r Replayer) restore(ctx context.Context, p Plan, path string, read func(*S
 		r.warn(fmt.Errorf("%v was taken from chain %s; %w", p.target, from.chain.Name, p.others))
 	}
 	return Result{
-		Chain: from.chain.Name, Series: from.chain.Series, Base: from.base.Name, Moment: playback.at,
+		Chain: from.chain.Name, Series: from.chain.Series, Base: from.base.Name, RestorePoint: playback.at,
 		Open: !playback.reached && p.target.Index == 0,
 	}, nil
 }
@@ -147,7 +147,7 @@ func (p Plan) withoutBase(err error) error {
 	case lacksKey(err):
 		return fmt.Errorf("%w\n  %s", err, keyAdvice)
 	case p.earlier != nil:
-		return withLastMoment(err, p.earlier.chain.Name, p.earlier.To)
+		return withLastRestorePoint(err, p.earlier.chain.Name, p.earlier.To)
 	}
 	return fmt.Errorf("%w\n  no earlier moment can be restored; `troupectl backup list` shows any later bases", err)
 }
@@ -163,9 +163,9 @@ func (r Replayer) reach(ctx context.Context, playback *playback, earlier *span) 
 	crashed := errors.Is(err, errCrashed)
 	if err != nil && (crashed || t.compare(playback.checked) > 0 && t.Index != playback.at.Index) {
 		if !crashed && earlier != nil && earlier.To.Index > playback.checked.Index {
-			return withLastMoment(withKeyAdvice(err), earlier.chain.Name, earlier.To)
+			return withLastRestorePoint(withKeyAdvice(err), earlier.chain.Name, earlier.To)
 		} else if !crashed {
-			return withLastMoment(withKeyAdvice(err), chain.Name, playback.checked)
+			return withLastRestorePoint(withKeyAdvice(err), chain.Name, playback.checked)
 		}
 		// To find the last moment of a revision, a replay would execute the entry again.
 		return fmt.Errorf("%w\n  the last moment that can be restored is %v: --chain %s --to-index %d", err,

@@ -71,10 +71,10 @@ func draw(random *rand.Rand, revision proto.Revision) *request {
 // fixture is a chain with three bases, and the state at each of its moments.
 type fixture struct {
 	*backuptest.History
-	store   *storetest.Memory
-	moments []continuous.Moment
-	digests map[proto.Index]replay.Digest
-	bases   []*continuous.Header
+	store         *storetest.Memory
+	restorePoints []continuous.RestorePoint
+	digests       map[proto.Index]replay.Digest
+	bases         []*continuous.Header
 }
 
 func newFixture(t testing.TB, recipients ...age.Recipient) *fixture {
@@ -82,10 +82,10 @@ func newFixture(t testing.TB, recipients ...age.Recipient) *fixture {
 	f.History = backuptest.New(t, f.store, 1, recipients...)
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := range 60 {
-		at := f.Apply(draw(random, f.Moment().Revision))
+		at := f.Apply(draw(random, f.RestorePoint().Revision))
 		digest, err := f.Machine.Digest(t.Context())
 		must(t, err)
-		f.moments, f.digests[at.Index] = append(f.moments, at), digest
+		f.restorePoints, f.digests[at.Index] = append(f.restorePoints, at), digest
 		if i%20 == 0 {
 			f.bases = append(f.bases, f.Base())
 		} else if i%7 == 3 {
@@ -116,16 +116,16 @@ type restored struct {
 }
 
 // restore reopens the result, and checks that a failure leaves no file.
-func restore(t testing.TB, a continuous.Archive, target replay.Target) (r restored, err error) {
+func restore(t testing.TB, a continuous.Backup, target replay.Target) (r restored, err error) {
 	t.Helper()
 	chains, err := a.Chains(t.Context())
 	must(t, err)
-	plan, err := replay.Replayer{Archive: a}.Choose(t.Context(), chains, target)
+	plan, err := replay.Replayer{Backup: a}.Choose(t.Context(), chains, target)
 	if err != nil {
 		return r, err
 	}
 	path := filepath.Join(t.TempDir(), "db")
-	replayer := replay.Replayer{Archive: a, Warn: func(err error) { r.warnings = append(r.warnings, err) }}
+	replayer := replay.Replayer{Backup: a, Warn: func(err error) { r.warnings = append(r.warnings, err) }}
 	if r.Result, err = replayer.Restore(t.Context(), plan, path, nil); err != nil {
 		if _, statErr := os.Stat(path); statErr == nil {
 			t.Errorf("the database is left after: %v", err)
@@ -134,20 +134,20 @@ func restore(t testing.TB, a continuous.Archive, target replay.Target) (r restor
 	}
 	store, err := replay.OpenStore(path, replay.StoreOptions{})
 	must(t, err)
-	if state := store.State(); state.Applied != r.Moment.Index || state.Compacting() != nil {
-		t.Errorf("%v: the database is at index %d, want %d and no compaction", target, state.Applied, r.Moment.Index)
+	if state := store.State(); state.Applied != r.RestorePoint.Index || state.Compacting() != nil {
+		t.Errorf("%v: the database is at index %d, want %d and no compaction", target, state.Applied, r.RestorePoint.Index)
 	}
 	r.digest, err = store.Digest(t.Context())
 	must(t, errors.Join(err, store.Close()))
 	return r, nil
 }
 
-func (f *fixture) expect(t *testing.T, a continuous.Archive, target replay.Target, want proto.Index) restored {
+func (f *fixture) expect(t *testing.T, a continuous.Backup, target replay.Target, want proto.Index) restored {
 	t.Helper()
 	r, err := restore(t, a, target)
 	must(t, err)
-	if r.Moment.Index != want || r.digest != f.digests[want] {
-		t.Errorf("%v: got index %d with %+v, want %d with %+v", target, r.Moment.Index, r.digest, want, f.digests[want])
+	if r.RestorePoint.Index != want || r.digest != f.digests[want] {
+		t.Errorf("%v: got index %d with %+v, want %d with %+v", target, r.RestorePoint.Index, r.digest, want, f.digests[want])
 	}
 	return r
 }
@@ -174,9 +174,9 @@ func TestRestore_EveryRevisionFromEveryBase(t *testing.T) {
 	for _, base := range f.bases[1:] {
 		must(t, oneBase.Delete(t.Context(), base.Name))
 	}
-	for _, a := range []continuous.Archive{{Store: f.store}, {Store: oneBase}} {
-		for i, m := range f.moments {
-			if i+1 == len(f.moments) || f.moments[i+1].Revision > m.Revision {
+	for _, a := range []continuous.Backup{{Store: f.store}, {Store: oneBase}} {
+		for i, m := range f.restorePoints {
+			if i+1 == len(f.restorePoints) || f.restorePoints[i+1].Revision > m.Revision {
 				f.expect(t, a, replay.Target{Revision: m.Revision}, m.Index)
 			} else if i%5 == 0 {
 				f.expect(t, a, replay.Target{Time: m.Time.Add(time.Second / 2)}, m.Index)
@@ -184,7 +184,7 @@ func TestRestore_EveryRevisionFromEveryBase(t *testing.T) {
 				f.expect(t, a, replay.Target{Index: m.Index}, m.Index)
 			}
 		}
-		if r := f.expect(t, a, replay.Target{}, f.Moment().Index); !r.Open || len(r.warnings) > 0 {
+		if r := f.expect(t, a, replay.Target{}, f.RestorePoint().Index); !r.Open || len(r.warnings) > 0 {
 			t.Errorf("the latest moment: %+v", r)
 		}
 	}
@@ -209,9 +209,9 @@ func TestRestore_TimeDoesNotDependOnTheBaseIfEntriesAreLate(t *testing.T) {
 	part := strings.Replace(base.Name, "/bases/", "/parts/", 1) + "/000000000001"
 	store.Overwrites = true
 	for range 2 {
-		r, err := restore(t, continuous.Archive{Store: store}, replay.Target{Time: before.Add(time.Minute)})
-		if must(t, err); r.Moment.Index != want.Index {
-			t.Errorf("from %s: got %+v, want %+v", r.Base, r.Moment, want)
+		r, err := restore(t, continuous.Backup{Store: store}, replay.Target{Time: before.Add(time.Minute)})
+		if must(t, err); r.RestorePoint.Index != want.Index {
+			t.Errorf("from %s: got %+v, want %+v", r.Base, r.RestorePoint, want)
 		}
 		must(t, store.Create(t.Context(), part, nil))
 	}
@@ -244,12 +244,12 @@ func damage(t *testing.T, store objectstore.Store, name string, data []byte) {
 	}
 }
 
-func verify(t testing.TB, a continuous.Archive) replay.Verdict {
+func verify(t testing.TB, a continuous.Backup) replay.Verification {
 	chain, err := a.Chain(t.Context(), continuous.ChainName(backuptest.Cluster, 1))
 	must(t, err)
-	verdict, err := replay.Replayer{Archive: a}.Verify(t.Context(), chain, filepath.Join(t.TempDir(), "db"))
+	verification, err := replay.Replayer{Backup: a}.Verify(t.Context(), chain, filepath.Join(t.TempDir(), "db"))
 	must(t, err)
-	return verdict
+	return verification
 }
 
 func TestRestore_DamagedSegment(t *testing.T) {
@@ -262,7 +262,7 @@ func TestRestore_DamagedSegment(t *testing.T) {
 			if kind == "missing" && n == last {
 				continue // nothing shows that it was ever written
 			}
-			name, a := continuous.SegmentName(f.Chain, n), continuous.Archive{Store: f.copy(t)}
+			name, a := continuous.SegmentName(f.Chain, n), continuous.Backup{Store: f.copy(t)}
 			t.Log(kind, name)
 			damage(t, a.Store, name, damaged(name))
 			wantError(t, errors.Join(verify(t, a).Faults...), name)
@@ -292,7 +292,7 @@ func TestRestore_DamagedBase(t *testing.T) {
 					continue // like a base that is still being written
 				}
 				t.Log(kind, name)
-				a, target := continuous.Archive{Store: f.copy(t)}, replay.Target{Index: base.Base.At.Index + 3}
+				a, target := continuous.Backup{Store: f.copy(t)}, replay.Target{Index: base.Base.At.Index + 3}
 				damage(t, a.Store, name, damaged(name))
 				if i == 1 {
 					wantError(t, errors.Join(verify(t, a).Faults...), name)
@@ -317,7 +317,7 @@ func TestRestore_BaseThatContradictsItsHeader(t *testing.T) {
 		}
 	}
 	base := f.Base()
-	r := f.expect(t, continuous.Archive{Store: f.store}, replay.Target{}, f.Moment().Index)
+	r := f.expect(t, continuous.Backup{Store: f.store}, replay.Target{}, f.RestorePoint().Index)
 	wantError(t, errors.Join(r.warnings...), base.Name, "its header")
 }
 
@@ -326,10 +326,10 @@ func TestRestore_Keys(t *testing.T) {
 	right, _ := age.GenerateX25519Identity()
 	wrong, _ := age.GenerateX25519Identity()
 	f := newFixture(t, right.Recipient())
-	f.expect(t, continuous.Archive{Store: f.store, Identities: []age.Identity{wrong, right}}, replay.Target{},
-		f.Moment().Index)
+	f.expect(t, continuous.Backup{Store: f.store, Identities: []age.Identity{wrong, right}}, replay.Target{},
+		f.RestorePoint().Index)
 	for want, identities := range map[error][]age.Identity{continuous.ErrNoKey: nil, continuous.ErrWrongKey: {wrong}} {
-		_, err := restore(t, continuous.Archive{Store: f.store, Identities: identities}, replay.Target{})
+		_, err := restore(t, continuous.Backup{Store: f.store, Identities: identities}, replay.Target{})
 		wantError(t, err, want.Error(), f.Chain+"/parts/", "--identity-file")
 	}
 }
@@ -347,7 +347,7 @@ func TestRestore_EntryThatCannotBeReplayed(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
-			good, a := f.Moment(), continuous.Archive{Store: f.store}
+			good, a := f.RestorePoint(), continuous.Backup{Store: f.store}
 			f.Apply(backuptest.Put("k", "v", 0))
 			f.Replace(data)
 			segment := f.Segment()
@@ -377,14 +377,14 @@ func TestStore_PanicIsAnError(t *testing.T) {
 
 func TestRestore_Interrupted(t *testing.T) {
 	t.Parallel()
-	a := continuous.Archive{Store: newFixture(t).store}
+	a := continuous.Backup{Store: newFixture(t).store}
 	chains, err := a.Chains(t.Context())
 	must(t, err)
 	plan, err := replay.Replayer{}.Choose(t.Context(), chains, replay.Target{})
 	must(t, err)
 	for _, phase := range []string{"Reading", "Replaying"} {
 		ctx, cancel := context.WithCancel(t.Context())
-		r := replay.Replayer{Archive: a, Phase: func(label string) func(int64, int64) {
+		r := replay.Replayer{Backup: a, Phase: func(label string) func(int64, int64) {
 			return func(int64, int64) {
 				if label == phase {
 					cancel()
@@ -403,7 +403,7 @@ func TestRestore_Interrupted(t *testing.T) {
 func TestChoose_GapsAndSeries(t *testing.T) {
 	t.Parallel()
 	store := &storetest.Memory{}
-	a, h := continuous.Archive{Store: store}, backuptest.New(t, store, 1)
+	a, h := continuous.Backup{Store: store}, backuptest.New(t, store, 1)
 	put := func(h *backuptest.History, n int) {
 		for range n {
 			h.Apply(backuptest.Put("k", "v", 0))
@@ -417,7 +417,7 @@ func TestChoose_GapsAndSeries(t *testing.T) {
 	gives := func(target replay.Target, chain string, revision proto.Revision) {
 		t.Helper()
 		r, err := restore(t, a, target)
-		if must(t, err); r.Chain != chain || r.Moment.Revision != revision {
+		if must(t, err); r.Chain != chain || r.RestorePoint.Revision != revision {
 			t.Errorf("%v: got %+v", target, r)
 		}
 	}
@@ -452,8 +452,8 @@ func TestChoose_GapsAndSeries(t *testing.T) {
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	a := continuous.Archive{Store: f.store}
-	if v := verify(t, a); len(v.Faults) > 0 || v.Compared != 2 || v.Last.Index != f.Moment().Index {
+	a := continuous.Backup{Store: f.store}
+	if v := verify(t, a); len(v.Faults) > 0 || v.Compared != 2 || v.Last.Index != f.RestorePoint().Index {
 		t.Fatalf("a sound chain: %+v", v)
 	}
 	f.Apply(backuptest.Put("k", "one", 0))
@@ -474,23 +474,23 @@ func TestVerify(t *testing.T) {
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
-	var all []continuous.Moment
-	for i, m := range f.moments[1:] {
-		if m.Revision > f.moments[i].Revision {
+	var all []continuous.RestorePoint
+	for i, m := range f.restorePoints[1:] {
+		if m.Revision > f.restorePoints[i].Revision {
 			all = append(all, m)
 		}
 	}
-	changes := func(from, to replay.Target, want []continuous.Moment) error {
+	changes := func(from, to replay.Target, want []continuous.RestorePoint) error {
 		t.Helper()
-		a := continuous.Archive{Store: f.store}
+		a := continuous.Backup{Store: f.store}
 		chains, err := a.Chains(t.Context())
 		must(t, err)
-		var got []continuous.Moment
-		err = replay.Replayer{Archive: a}.Changes(t.Context(), chains, from, to, filepath.Join(t.TempDir(), "db"),
+		var got []continuous.RestorePoint
+		err = replay.Replayer{Backup: a}.Changes(t.Context(), chains, from, to, filepath.Join(t.TempDir(), "db"),
 			func(c replay.Change) error {
 				c.Time = c.Time.UTC()
 				if c.Access == "" {
-					got = append(got, c.Moment)
+					got = append(got, c.RestorePoint)
 				}
 				return nil
 			})
@@ -509,9 +509,9 @@ func TestChanges(t *testing.T) {
 	}
 
 	name := continuous.SegmentName(f.Chain, 4)
-	lost, err := continuous.Archive{Store: f.store}.SegmentHeader(t.Context(), f.Chain, 4)
+	lost, err := continuous.Backup{Store: f.store}.SegmentHeader(t.Context(), f.Chain, 4)
 	must(t, err)
-	rest := slices.DeleteFunc(all, func(m continuous.Moment) bool {
+	rest := slices.DeleteFunc(all, func(m continuous.RestorePoint) bool {
 		return m.Index > lost.Segment.After && m.Index <= f.bases[1].Base.At.Index
 	})
 	for _, kind := range []string{"payload", "missing"} {

@@ -21,7 +21,7 @@ type Target struct {
 	// located says that Time lies between the moments low and high. Other moments are then compared by their index,
 	// because their times may be from another clock.
 	located   bool
-	low, high continuous.Moment
+	low, high continuous.RestorePoint
 }
 
 // Latest reports whether no moment is named.
@@ -40,7 +40,7 @@ func (t Target) String() string {
 }
 
 // compare is negative if the target is before m, and positive if it is after m. The latest is after every moment.
-func (t Target) compare(m continuous.Moment) int {
+func (t Target) compare(m continuous.RestorePoint) int {
 	switch {
 	case t.Latest():
 		return 1
@@ -66,7 +66,7 @@ func (t Target) compare(m continuous.Moment) int {
 }
 
 // between locates the target's time.
-func (t Target) between(low, high continuous.Moment) Target {
+func (t Target) between(low, high continuous.RestorePoint) Target {
 	t.located, t.low, t.high = true, low, high
 	return t
 }

@@ -18,9 +18,9 @@ import (
 // timed is a history that knows the true time of each revision.
 type timed struct {
 	*backuptest.History
-	archive continuous.Archive
+	backup  continuous.Backup
 	wrongBy time.Duration
-	truth   []continuous.Moment
+	truth   []continuous.RestorePoint
 }
 
 // inBothFormats runs a test on segments that name their runs, and on those of version 0.2.
@@ -29,9 +29,9 @@ func inBothFormats(t *testing.T, test func(*testing.T, *timed)) {
 		t.Run(fmt.Sprint("named=", named), func(t *testing.T) {
 			t.Parallel()
 			store := &storetest.Memory{}
-			h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
+			h := &timed{History: backuptest.New(t, store, 1), backup: continuous.Backup{Store: store}}
 			if named {
-				h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
+				h.Run = &continuous.RunHeader{First: 1, Since: h.RestorePoint()}
 			}
 			h.Base()
 			test(t, h)
@@ -59,22 +59,22 @@ func (h *timed) restartWithClock(wrongBy time.Duration) {
 func (h *timed) unsure(t *testing.T) (refused []proto.Revision) {
 	h.Segment()
 	for _, m := range h.truth {
-		r, err := restore(t, h.archive, replay.Target{Time: m.Time})
+		r, err := restore(t, h.backup, replay.Target{Time: m.Time})
 		if doubt, ok := errors.AsType[*replay.UnsureError](err); ok {
 			if refused = append(refused, m.Revision); m.Revision < doubt.Low.Revision || m.Revision > doubt.High.Revision {
 				t.Errorf("%v is not within: %v", m, err)
 			}
-		} else if err != nil || r.Moment.Revision != m.Revision {
-			t.Errorf("%v: got %v, %v", m, r.Moment, err)
+		} else if err != nil || r.RestorePoint.Revision != m.Revision {
+			t.Errorf("%v: got %v, %v", m, r.RestorePoint, err)
 		}
 	}
 	return refused
 }
 
 func (h *timed) changes(t *testing.T, from, to replay.Target) (all, doubtful []proto.Revision) {
-	chains, err := h.archive.Chains(t.Context())
+	chains, err := h.backup.Chains(t.Context())
 	must(t, err)
-	must(t, replay.Replayer{Archive: h.archive}.Changes(t.Context(), chains, from, to, filepath.Join(t.TempDir(), "db"),
+	must(t, replay.Replayer{Backup: h.backup}.Changes(t.Context(), chains, from, to, filepath.Join(t.TempDir(), "db"),
 		func(c replay.Change) error {
 			if all = append(all, c.Revision); c.TimeDoubtful {
 				doubtful = append(doubtful, c.Revision)
@@ -117,7 +117,7 @@ func TestTimes_AJumpThatNothingUndoes(t *testing.T) {
 		h.restartWithClock(-time.Hour)
 		h.work(2)
 		wantRevisions(t, h.unsure(t), 2, 3, 4, 5)
-		_, err := restore(t, h.archive, replay.Target{Time: h.truth[0].Time})
+		_, err := restore(t, h.backup, replay.Target{Time: h.truth[0].Time})
 		wantError(t, err, "any revision from 1 to 5, or an earlier or later one", "unknown which side",
 			"--chain c1-0001 --to-revision 2")
 	})
@@ -156,8 +156,8 @@ func TestTimes_AClockInTheReadersFuture(t *testing.T) {
 
 func TestTimes_AStepThatTheWriterMeasured(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
-	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
+	h := &timed{History: backuptest.New(t, store, 1), backup: continuous.Backup{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.RestorePoint()}
 	h.Base()
 	h.work(2)
 	h.restartWithClock(time.Minute)
@@ -176,19 +176,19 @@ func TestTimes_Downtime(t *testing.T) {
 		h.Restart(time.Hour, backuptest.Put("k", "acknowledged before the crash", 0))
 		h.work(2)
 		wantRevisions(t, h.unsure(t))
-		r, err := restore(t, h.archive, replay.Target{Time: quiet})
-		if must(t, err); r.Moment.Revision != 3 || r.Open {
+		r, err := restore(t, h.backup, replay.Target{Time: quiet})
+		if must(t, err); r.RestorePoint.Revision != 3 || r.Open {
 			t.Errorf("while nothing changed: %+v", r.Result)
 		}
-		_, err = restore(t, h.archive, replay.Target{Time: crashed})
+		_, err = restore(t, h.backup, replay.Target{Time: crashed})
 		wantError(t, err, "any revision from 5 to 6", "no member was timing")
 	})
 }
 
 func TestTimes_ABacklogThatNoMemberWasTiming(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
-	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
+	h := &timed{History: backuptest.New(t, store, 1), backup: continuous.Backup{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.RestorePoint()}
 	h.Base()
 	h.work(2)
 	h.Run = &continuous.RunHeader{First: h.Segment().Segment.Number + 1}
@@ -199,10 +199,10 @@ func TestTimes_ABacklogThatNoMemberWasTiming(t *testing.T) {
 func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, h *timed) {
 		h.work(8)
-		misdirected := backuptest.New(t, h.archive.Store, 2)
-		misdirected.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
+		misdirected := backuptest.New(t, h.backup.Store, 2)
+		misdirected.Origin = &continuous.Origin{Kind: continuous.Running, SameTimeline: []string{"series1"}}
 		puts(misdirected, 2)
-		misdirected.Run = &continuous.RunHeader{First: 1, Since: misdirected.Moment()}
+		misdirected.Run = &continuous.RunHeader{First: 1, Since: misdirected.RestorePoint()}
 		puts(misdirected, 1)
 		misdirected.Segment()
 		wantRevisions(t, h.unsure(t))
@@ -212,16 +212,16 @@ func TestTimes_AShortChainBesideTheWritersPutsNoTimeInDoubt(t *testing.T) {
 // The writer's chain has lost its early base. Another reaches back that far, but has dated those entries much later.
 func TestTimes_AChainWithALateBacklogDoesNotDecideATime(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
-	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
+	h := &timed{History: backuptest.New(t, store, 1), backup: continuous.Backup{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.RestorePoint()}
 	h.work(8)
 	h.Base()
 	late := backuptest.New(t, store, 2)
-	late.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
+	late.Origin = &continuous.Origin{Kind: continuous.Running, SameTimeline: []string{"series1"}}
 	late.Base()
 	late.Now = h.Now.Add(time.Minute)
 	puts(late, 8)
-	late.Run = &continuous.RunHeader{First: 1, Since: late.Moment()}
+	late.Run = &continuous.RunHeader{First: 1, Since: late.RestorePoint()}
 	late.Segment()
 	if refused := h.unsure(t); len(refused) == 0 {
 		t.Error("no time is in doubt")
@@ -231,8 +231,8 @@ func TestTimes_AChainWithALateBacklogDoesNotDecideATime(t *testing.T) {
 // The chain with the base was restarted within one segment of the other, and has dated revisions 5 to 7 late.
 func TestTimes_AShortRestartLeavesOnlyItsOwnEntriesInDoubt(t *testing.T) {
 	store := &storetest.Memory{}
-	h := &timed{History: backuptest.New(t, store, 1), archive: continuous.Archive{Store: store}}
-	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
+	h := &timed{History: backuptest.New(t, store, 1), backup: continuous.Backup{Store: store}}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.RestorePoint()}
 	put := backuptest.Put("k", "v", 0)
 	for i := range 9 {
 		if i == 6 {
@@ -244,8 +244,8 @@ func TestTimes_AShortRestartLeavesOnlyItsOwnEntriesInDoubt(t *testing.T) {
 	h.Segment()
 	h.Base()
 	restarted := backuptest.New(t, store, 2)
-	restarted.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
-	restarted.Run = &continuous.RunHeader{First: 1, Since: restarted.Moment()}
+	restarted.Origin = &continuous.Origin{Kind: continuous.Running, SameTimeline: []string{"series1"}}
+	restarted.Run = &continuous.RunHeader{First: 1, Since: restarted.RestorePoint()}
 	restarted.Base()
 	puts(restarted, 3)
 	restarted.Restart(3*time.Second, put, put, put)
@@ -270,16 +270,16 @@ func TestTimes_AMisdirectedSegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 			misdirected.Previous, misdirected.Segment = "of another store", &s
 			object, err := continuous.NewBuilder(nil).Seal(misdirected)
 			must(t, err)
-			must(t, h.archive.Store.Create(t.Context(), misdirected.Name, object.Data))
+			must(t, h.backup.Store.Create(t.Context(), misdirected.Name, object.Data))
 
-			chain, err := h.archive.Chain(t.Context(), h.Chain)
+			chain, err := h.backup.Chain(t.Context(), h.Chain)
 			must(t, err)
-			if _, span, err := (continuous.History{chain}).Latest(); err == nil || span.To != head.Segment.End {
+			if _, span, err := (continuous.Timeline{chain}).Latest(); err == nil || span.To != head.Segment.End {
 				t.Fatalf("the span ends with %v, want %v and a fault: %v", span.To, head.Segment.End, err)
 			}
 			for _, m := range h.truth {
-				if r, err := restore(t, h.archive, replay.Target{Time: m.Time}); err != nil || r.Moment.Index != m.Index {
-					t.Errorf("%v: got %v, %v", m, r.Moment, err)
+				if r, err := restore(t, h.backup, replay.Target{Time: m.Time}); err != nil || r.RestorePoint.Index != m.Index {
+					t.Errorf("%v: got %v, %v", m, r.RestorePoint, err)
 				}
 			}
 		})
@@ -290,11 +290,11 @@ func TestTimes_AMisdirectedSegmentEndsTheSpanAndDatesNothing(t *testing.T) {
 func TestTimes_AShortChainThatBeginsJustBeforeTheWritersRun(t *testing.T) {
 	inBothFormats(t, func(t *testing.T, h *timed) {
 		h.work(8)
-		misdirected := backuptest.New(t, h.archive.Store, 2)
-		misdirected.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
+		misdirected := backuptest.New(t, h.backup.Store, 2)
+		misdirected.Origin = &continuous.Origin{Kind: continuous.Running, SameTimeline: []string{"series1"}}
 		misdirected.Now = misdirected.Now.Add(-3 * time.Second)
 		puts(misdirected, 2)
-		misdirected.Run = &continuous.RunHeader{First: 1, Since: misdirected.Moment()}
+		misdirected.Run = &continuous.RunHeader{First: 1, Since: misdirected.RestorePoint()}
 		misdirected.Segment()
 		wantRevisions(t, h.unsure(t))
 	})
@@ -304,17 +304,17 @@ func TestTimes_OverlappingChainsWhoseClocksDisagree(t *testing.T) {
 	for _, wrongBy := range []time.Duration{-time.Hour, time.Hour} {
 		inBothFormats(t, func(t *testing.T, h *timed) {
 			h.work(8)
-			other := backuptest.New(t, h.archive.Store, 2)
-			other.Origin = &continuous.Origin{Kind: continuous.Running, SameHistory: []string{"series1"}}
+			other := backuptest.New(t, h.backup.Store, 2)
+			other.Origin = &continuous.Origin{Kind: continuous.Running, SameTimeline: []string{"series1"}}
 			other.Now = other.Now.Add(wrongBy)
 			puts(other, 2)
-			other.Run = &continuous.RunHeader{First: 1, Since: other.Moment()}
+			other.Run = &continuous.RunHeader{First: 1, Since: other.RestorePoint()}
 			other.Base()
 			puts(other, 2)
 			at := other.Segment().Segment.End.Time.Add(-time.Second)
-			r, err := restore(t, h.archive, replay.Target{Time: at})
+			r, err := restore(t, h.backup, replay.Target{Time: at})
 			if doubt, ok := errors.AsType[*replay.UnsureError](err); !ok || !doubt.OrEarlier || !doubt.OrLater {
-				t.Errorf("a time of the clock that is wrong by %v gives %v, %v", wrongBy, r.Moment, err)
+				t.Errorf("a time of the clock that is wrong by %v gives %v, %v", wrongBy, r.RestorePoint, err)
 			}
 		})
 	}

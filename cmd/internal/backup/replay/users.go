@@ -24,14 +24,14 @@ type Users string
 
 // The choices.
 const (
-	UsersOfMoment Users = "moment"
-	UsersLatest   Users = "latest"
+	UsersOfRestorePoint Users = "moment"
+	UsersLatest         Users = "latest"
 )
 
 // Check refuses an unknown choice.
 func (u Users) Check() error {
-	if u != "" && u != UsersOfMoment && u != UsersLatest {
-		return fmt.Errorf("%q must be %s or %s", u, UsersOfMoment, UsersLatest)
+	if u != "" && u != UsersOfRestorePoint && u != UsersLatest {
+		return fmt.Errorf("%q must be %s or %s", u, UsersOfRestorePoint, UsersLatest)
 	}
 	return nil
 }
@@ -43,7 +43,7 @@ const differencesShownMax = 30
 // plan was not chosen from.
 func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.Chain, users Users, path string,
 	read func(*Store) error) (Result, error) {
-	if p.target.Latest() || users == UsersOfMoment {
+	if p.target.Latest() || users == UsersOfRestorePoint {
 		return r.Restore(ctx, p, path, read)
 	}
 	latest, err := r.readLatestAccess(ctx, p, all, path)
@@ -57,7 +57,7 @@ func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.
 		}
 		return read(s)
 	})
-	if err != nil || latest == nil || latest.sameHistory && latest.at.Index <= result.Moment.Index {
+	if err != nil || latest == nil || latest.sameTimeline && latest.at.Index <= result.RestorePoint.Index {
 		return result, err
 	}
 	differences := own.changesTo(latest.access)
@@ -102,30 +102,30 @@ func askForUsers(between string, differences []string) error {
 // latestAccess is the users and roles at the last moment that can be read.
 type latestAccess struct {
 	access
-	at continuous.Moment
-	// sameHistory says that the index of at can be compared with the target's.
-	sameHistory bool
+	at continuous.RestorePoint
+	// sameTimeline says that the index of at can be compared with the target's.
+	sameTimeline bool
 }
 
-// latestHistory returns the history with the present users: that of the plan, unless a restored cluster has replaced
+// latestTimeline returns the history with the present users: that of the plan, unless a restored cluster has replaced
 // it. A cluster that was started empty, as by mistake, has no users to offer.
-func latestHistory(p Plan, all []*continuous.Chain) (h continuous.History, same bool) {
-	hasTarget := func(h continuous.History) bool {
+func latestTimeline(p Plan, all []*continuous.Chain) (h continuous.Timeline, same bool) {
+	hasTarget := func(h continuous.Timeline) bool {
 		return slices.ContainsFunc(h, func(c *continuous.Chain) bool { return c.Name == p.starts[0].chain.Name })
 	}
-	histories := continuous.Histories(all)
-	newest, err := Newest(histories)
+	timelines := continuous.Timelines(all)
+	newest, err := Newest(timelines)
 	if err == nil && newest.Origin().Kind == continuous.Restored && len(spansOf(newest)) > 0 {
 		return newest, hasTarget(newest)
 	}
-	return histories[slices.IndexFunc(histories, hasTarget)], true
+	return timelines[slices.IndexFunc(timelines, hasTarget)], true
 }
 
 // readLatestAccess replays the end of the archive at path, and removes that database. The result is nil if nothing
 // later can be read. Damage is only a warning, because it may be why an earlier moment is restored.
 func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuous.Chain, path string) (
 	_ *latestAccess, err error) {
-	h, same := latestHistory(p, all)
+	h, same := latestTimeline(p, all)
 	warn := func(err error) {
 		r.warn(fmt.Errorf("later changes of users and roles may be undone unnoticed: %w", withoutAdvice{err}))
 	}
@@ -155,7 +155,7 @@ func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuou
 		}
 		err = nil
 	}
-	latest := &latestAccess{at: playback.at, sameHistory: same}
+	latest := &latestAccess{at: playback.at, sameTimeline: same}
 	if err == nil {
 		err = store.Stop()
 	}

@@ -9,26 +9,26 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// Verdict is the result of verifying a chain.
-type Verdict struct {
+// Verification is the result of verifying a chain.
+type Verification struct {
 	// Faults are the ObjectErrors, without repetition.
 	Faults []error
 	// Compared counts the bases that equal the replay from an earlier one.
 	Compared int
 	// Last is the last moment that a replay has reached and confirmed, or zero.
-	Last continuous.Moment
+	Last continuous.RestorePoint
 }
 
 // LacksKey reports whether there are faults, and all are objects that the given keys do not open.
-func (v *Verdict) LacksKey() bool {
+func (v *Verification) LacksKey() bool {
 	return len(v.Faults) > 0 && !slices.ContainsFunc(v.Faults, func(err error) bool { return !lacksKey(err) })
 }
 
 // Advice says what can be restored of the chain.
-func (v *Verdict) Advice(chain string) string {
+func (v *Verification) Advice(chain string) string {
 	switch {
 	case v.Last.Index != 0:
-		return lastMoment(chain, v.Last)
+		return lastRestorePoint(chain, v.Last)
 	case slices.ContainsFunc(v.Faults, lacksKey):
 		return keyAdvice
 	}
@@ -36,7 +36,7 @@ func (v *Verdict) Advice(chain string) string {
 }
 
 // note records an ObjectError, and returns any other error.
-func (v *Verdict) note(err error) error {
+func (v *Verification) note(err error) error {
 	fault, ok := errors.AsType[*continuous.ObjectError](err)
 	if !ok {
 		return err
@@ -49,26 +49,26 @@ func (v *Verdict) note(err error) error {
 
 // Verify reads every object of a chain's spans, replays from each base to the next and compares the two. It removes
 // the database at path. An error means that it could not finish.
-func (r Replayer) Verify(ctx context.Context, chain *continuous.Chain, path string) (Verdict, error) {
+func (r Replayer) Verify(ctx context.Context, chain *continuous.Chain, path string) (Verification, error) {
 	v := verification{Replayer: r, Faults: slices.Clone(chain.Faults), path: path}
 	for _, s := range spansOf([]*continuous.Chain{chain}) {
 		known := len(v.Faults)
 		if err := v.span(ctx, s); err != nil {
-			return v.Verdict, err
+			return v.Verification, err
 		}
 		// A replay ends at its first fault, and there may be more.
 		if found := v.Faults[known:]; len(found) > 0 && !slices.ContainsFunc(found, lacksKey) {
 			if err := v.segments(ctx, s); err != nil {
-				return v.Verdict, err
+				return v.Verification, err
 			}
 		}
 	}
-	return v.Verdict, nil
+	return v.Verification, nil
 }
 
 type verification struct {
 	Replayer
-	Verdict
+	Verification
 	path string
 }
 
@@ -149,12 +149,12 @@ func (v *verification) interval(ctx context.Context, r *playback, replayed *Dige
 // segments reads all segments of a span, going on after each fault.
 func (v *verification) segments(ctx context.Context, s span) error {
 	for n := s.Bases[0].Base.Segment + 1; n <= s.Last; n++ {
-		h, err := v.Archive.SegmentHeader(ctx, s.chain.Name, n)
+		h, err := v.Backup.SegmentHeader(ctx, s.chain.Name, n)
 		if err == nil {
 			before := &continuous.Header{Name: h.Name, Series: s.chain.Series, Base: &continuous.Base{
-				At: continuous.Moment{Index: h.Segment.After}, Segment: n - 1, SegmentChecksum: h.Previous,
+				At: continuous.RestorePoint{Index: h.Segment.After}, Segment: n - 1, SegmentChecksum: h.Previous,
 			}}
-			for _, err = range v.Archive.Segments(ctx, before, s.Last) {
+			for _, err = range v.Backup.Segments(ctx, before, s.Last) {
 				if err == nil {
 					n++
 				}

@@ -28,7 +28,7 @@ func (e *BehindError) Error() string { return e.text }
 // CheckReach returns a *BehindError if the archive has changes to keys after a position. Any other error means that
 // this is not known.
 func (b *Backup) CheckReach(ctx context.Context, p Position) error {
-	last, err := b.archive().LastOf(ctx, p.Cluster.String())
+	last, err := b.continuousBackup().LastOf(ctx, p.Cluster.String())
 	if err != nil || last == nil || last.Segment.Anchor.Index <= p.Index || last.Segment.End.Revision <= p.Revision {
 		return err
 	}

@@ -42,7 +42,7 @@ type Backup struct {
 type Installer func(plan replay.Plan, o snapshotfile.RestoreOptions, finish func(dataDir string) error) error
 
 // Find describes what the backup offers to a new cluster.
-func (b *Backup) Find(ctx context.Context) (found member.Archive) {
+func (b *Backup) Find(ctx context.Context) (found member.BackupSearchResult) {
 	flags := b.Config.InitialRestore
 	a, chains, err := b.read(ctx, flags)
 	if err == nil && len(chains) > 0 {
@@ -55,7 +55,7 @@ func (b *Backup) Find(ctx context.Context) (found member.Archive) {
 	} else if len(chains) > 0 {
 		found.Command, found.Backup = restoreCommand(b.Config, chains), describe(ctx, a, chains, flags)
 	}
-	found.Backup.Target = flags.Moment
+	found.Backup.Target = flags.RestorePoint
 	if flags.Chain != "" {
 		found.Backup.Target += " of chain " + flags.Chain
 	}
@@ -63,31 +63,31 @@ func (b *Backup) Find(ctx context.Context) (found member.Archive) {
 }
 
 // describe reports how far the archive reaches, also where that end cannot be restored.
-func describe(ctx context.Context, a continuous.Archive, chains []*continuous.Chain,
+func describe(ctx context.Context, a continuous.Backup, chains []*continuous.Chain,
 	flags config.InitialRestoreConfig) (b autobootstrap.Backup) {
-	history, _ := replay.Newest(continuous.Histories(chains))
-	plan, err := choose(ctx, replay.Replayer{Archive: a}, chains, flags)
+	timeline, _ := replay.Newest(continuous.Timelines(chains))
+	plan, err := choose(ctx, replay.Replayer{Backup: a}, chains, flags)
 	if err != nil {
 		b.Fault = daemonFlags.Replace(err.Error())
 	} else {
 		chain, end := plan.End()
 		b.Chain, b.End = chain, end.String()
-		history, _ = a.Select(chains, chain)
+		timeline, _ = a.Select(chains, chain)
 	}
-	for _, c := range history {
+	for _, c := range timeline {
 		if c.Head != nil {
 			b.Cluster, b.Index = c.Cluster(), max(b.Index, c.Head.Segment.Last)
 		}
 	}
 	if b.Fault == "" {
-		b.Cluster = history[0].Cluster()
+		b.Cluster = timeline[0].Cluster()
 	}
 	return b
 }
 
 func (b *Backup) read(ctx context.Context, flags config.InitialRestoreConfig) (
-	continuous.Archive, []*continuous.Chain, error) {
-	a := b.archive()
+	continuous.Backup, []*continuous.Chain, error) {
+	a := b.continuousBackup()
 	target, _ := config.RestoreTarget(flags) // the latest moment, if the flag is not set
 	chains, err := replay.ChainsFor(ctx, a, target)
 	if err != nil {

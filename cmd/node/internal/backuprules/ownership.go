@@ -33,7 +33,7 @@ func (o Ownership) record(ctx context.Context, names []string, object func(*cont
 	if err != nil {
 		return err
 	}
-	a, cluster := o.archive(), o.Cluster.String()
+	a, cluster := o.continuousBackup(), o.Cluster.String()
 	return a.UpdateOwner(ctx, names, func(owner *continuous.Owner) (bool, error) {
 		if !o.mayWrite(owner, cluster, kept) {
 			return false, o.refusal(owner)
@@ -59,7 +59,7 @@ func (o Ownership) record(ctx context.Context, names []string, object func(*cont
 
 // Confirm fails with continuous.ErrNotOwner if the archive has become another cluster's since Claim.
 func (o Ownership) Confirm(ctx context.Context) error {
-	owner, err := o.archive().RecordedOwner(ctx)
+	owner, err := o.continuousBackup().RecordedOwner(ctx)
 	switch {
 	case err != nil:
 		return err
@@ -69,7 +69,7 @@ func (o Ownership) Confirm(ctx context.Context) error {
 		return nil
 	}
 	// The record is lost, or the archive was transferred away and back.
-	names, err := o.archive().ChainNames(ctx)
+	names, err := o.continuousBackup().ChainNames(ctx)
 	if err != nil || !continuous.HasChainOf(names, o.Cluster.String()) {
 		return err
 	}

@@ -23,8 +23,8 @@ import (
 // original is the cluster of fill.
 const original = 0xc1
 
-func archiveOf(t *testing.T, c *config.Config) continuous.Archive {
-	return continuous.Archive{Store: backupOf(t, c).Store}
+func continuousBackupOf(t *testing.T, c *config.Config) continuous.Backup {
+	return continuous.Backup{Store: backupOf(t, c).Store}
 }
 
 func ownership(t *testing.T, c *config.Config, cluster proto.ClusterID) backuprules.Ownership {
@@ -38,7 +38,7 @@ func claim(t *testing.T, c *config.Config, cluster proto.ClusterID) error {
 
 // claimAt is the claim of a member whose WAL holds the chains with these names.
 func claimAt(t *testing.T, c *config.Config, cluster proto.ClusterID, now time.Time, own ...string) error {
-	names, err := archiveOf(t, c).ChainNames(t.Context())
+	names, err := continuousBackupOf(t, c).ChainNames(t.Context())
 	must(t, err)
 	holds := func(_ context.Context, h *continuous.Header) (bool, error) {
 		return slices.Contains(own, h.Chain()), nil
@@ -63,7 +63,7 @@ func extend(h *backuptest.History) {
 // wantLatest takes "" for an ambiguous archive.
 func wantLatest(t *testing.T, c *config.Config, cluster string) {
 	t.Helper()
-	chains, err := archiveOf(t, c).ChainEnds(t.Context())
+	chains, err := continuousBackupOf(t, c).ChainEnds(t.Context())
 	must(t, err)
 	got := ""
 	if h, _ := replay.Latest(chains); h != nil {
@@ -97,7 +97,7 @@ func TestOwnership_ASuccessorNeedsNoClockButAnOriginalThatHasEnded(t *testing.T)
 	c, twin, h := owned(t)
 	must(t, claim(t, twin, restoredCluster))
 	must(t, check(t, c, original))
-	addHead(t, c, "b-0001", continuous.Moment{Index: 1, Revision: 3, Time: h.Now.Add(-time.Hour)})
+	addHead(t, c, "b-0001", continuous.RestorePoint{Index: 1, Revision: 3, Time: h.Now.Add(-time.Hour)})
 	wantError(t, check(t, c, original), "a restore has replaced it")
 	must(t, check(t, twin, restoredCluster))
 	wantLatest(t, c, "b")
@@ -112,7 +112,7 @@ func TestOwnership_ATransferOutlastsLateWritesAndCanBeUndone(t *testing.T) {
 	site.Name = "elsewhere"
 	restore(t, site)
 	extend(h)
-	_, err := archiveOf(t, c).Transfer(t.Context(), "b")
+	_, err := continuousBackupOf(t, c).Transfer(t.Context(), "b")
 	must(t, errors.Join(err, check(t, site, restoredCluster), claim(t, site, restoredCluster)))
 	addRestored(t, c, h, replay.BumpStep)
 	h.Now = h.Now.Add(2 * time.Hour)
@@ -122,7 +122,7 @@ func TestOwnership_ATransferOutlastsLateWritesAndCanBeUndone(t *testing.T) {
 	wantError(t, ownership(t, c, original).Confirm(t.Context()), "belongs to")
 	wantError(t, claim(t, c, 0xd), "belongs to") // a restore at the old site
 
-	_, err = archiveOf(t, c).Transfer(t.Context(), "c1")
+	_, err = continuousBackupOf(t, c).Transfer(t.Context(), "c1")
 	must(t, errors.Join(err, check(t, c, original), claim(t, c, original)))
 	wantLatest(t, c, "c1")
 }
@@ -134,20 +134,20 @@ func damageRecord(t *testing.T, c *config.Config, number string) {
 func TestOwnership_ADamagedRecordUndoesNoTransfer(t *testing.T) {
 	c, site, h := owned(t)
 	site.Name = "elsewhere"
-	_, err := archiveOf(t, c).Transfer(t.Context(), "b")
+	_, err := continuousBackupOf(t, c).Transfer(t.Context(), "b")
 	must(t, err)
 	addRestored(t, c, h, replay.BumpStep)
 	wantError(t, check(t, c, original), "its backup was transferred")
 
 	damageRecord(t, c, "2")
 	wantError(t, check(t, c, original), "owner is unknown")
-	wantError(t, backupOf(t, c).LastVerdict(original), "its backup was transferred")
+	wantError(t, backupOf(t, c).LastResult(original), "its backup was transferred")
 	wantError(t, claim(t, c, original), "owner is unknown")
 	wantError(t, ownership(t, c, original).Confirm(t.Context()), "is unknown")
 	must(t, errors.Join(check(t, site, restoredCluster), claim(t, site, restoredCluster)))
 	wantLatest(t, c, "b")
 
-	_, err = archiveOf(t, c).Transfer(t.Context(), "b")
+	_, err = continuousBackupOf(t, c).Transfer(t.Context(), "b")
 	must(t, errors.Join(err, claim(t, site, restoredCluster)))
 	wantError(t, check(t, c, original), "its backup was transferred")
 }
@@ -163,7 +163,7 @@ func TestOwnership_ADamagedRecordStopsNeitherTheWriterNorARestore(t *testing.T) 
 	wantError(t, claim(t, twin, restoredCluster), "owner is unknown") // which the writer has not covered up
 }
 
-func TestOwnership_OfAnArchiveWithoutARecord(t *testing.T) {
+func TestOwnership_OfABackupWithoutARecord(t *testing.T) {
 	c := member(t)
 	fill(t, c)
 	restore(t, c) // its database had none of the new members
@@ -183,7 +183,7 @@ func TestOwnership_ARestoreByHandStopsNoUnrecordedOriginal(t *testing.T) {
 	addRestored(t, c, h, replay.BumpStep)
 	must(t, errors.Join(check(t, c, original), claim(t, c, original)))
 
-	_, err := archiveOf(t, c).Transfer(t.Context(), "c1")
+	_, err := continuousBackupOf(t, c).Transfer(t.Context(), "c1")
 	must(t, err)
 	wantError(t, claim(t, drill, 0xd), "belongs to another cluster, c1,")
 }
@@ -204,8 +204,8 @@ func TestCheckReach(t *testing.T) {
 			t.Errorf("%+v: %v", p, err)
 		}
 		// `troupectl data verify` reads the backup's index from the stored message.
-		stored := findings.List{{Kind: proto.BehindArchive, Reason: fmt.Sprint(err)}}
-		if got := walmatch.ShortfallOf(stored, p.Index); (got.Reached > p.Index) != behind {
+		stored := findings.List{{Kind: proto.BehindBackup, Reason: fmt.Sprint(err)}}
+		if got := walmatch.LogLossOf(stored, p.Index); (got.Reached > p.Index) != behind {
 			t.Errorf("%q shows %+v", err, got)
 		}
 	}

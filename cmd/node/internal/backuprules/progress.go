@@ -13,12 +13,12 @@ import (
 // progressPause separates the log lines of a long step.
 const progressPause = 10 * time.Second
 
-// archive returns the archive for one step, and logs the progress of a long one.
-func (b *Backup) archive() continuous.Archive {
+// continuousBackup returns the archive for one step, and logs the progress of a long one.
+func (b *Backup) continuousBackup() continuous.Backup {
 	var mu sync.Mutex
 	objects := 0
 	logged := time.Now()
-	return continuous.Archive{Store: objectstore.Observed{Store: b.Store, Progress: func(ctx context.Context) {
+	return continuous.Backup{Store: objectstore.Observed{Store: b.Store, Progress: func(ctx context.Context) {
 		actors.Progress(ctx)
 		mu.Lock()
 		defer mu.Unlock()

@@ -23,7 +23,8 @@ var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--t
 	"--identity-file", "--initial-restore-identity-file", "--users", "--initial-restore-users")
 
 // Restore creates this member's data directory in a new cluster, from the moment that --initial-restore names. After an
-// error or a crash the member is still empty, and Restore can be called again. It is member.Formation.RestoreCluster.
+// error or a crash the member is still empty, and Restore can be called again. It is
+// member.AutoBootstrap.RestoreCluster.
 //
 // The WAL is written into the data directory even with --wal-dir, so that one rename completes the restore. The start
 // that follows creates the WAL in --wal-dir. Until then, only the database shows that the member has data.
@@ -44,14 +45,15 @@ func (b *Backup) Restore(ctx context.Context, cluster autobootstrap.Plan, source
 			return fmt.Errorf("--initial-restore-identity-file: %w", err)
 		}
 	}
-	r := replay.Replayer{Archive: a, Phase: b.phase, Warn: func(err error) {
+	r := replay.Replayer{Backup: a, Phase: b.phase, Warn: func(err error) {
 		log.Warn().Str("warning", daemonFlags.Replace(err.Error())).Msg("the restore continues despite a problem")
 	}}
 	plan, err := choose(ctx, r, chains, c.InitialRestore)
 	if err != nil {
 		return adviceError{err}
 	}
-	log.Info().Stringer("backup", a.Store).Str("initial-restore", c.InitialRestore.Moment).Msg("restoring the backup")
+	log.Info().Stringer("backup", a.Store).Str("initial-restore",
+		c.InitialRestore.RestorePoint).Msg("restoring the backup")
 	o := snapshotfile.RestoreOptions{Members: cluster.Members, BumpRevision: plan.Bump(chains),
 		Self: raftactor.LogMeta{Member: cluster.Member, Cluster: cluster.Cluster}}
 	kept := memoOf(source)
@@ -83,23 +85,24 @@ func (b *Backup) Restore(ctx context.Context, cluster autobootstrap.Plan, source
 	if err != nil {
 		return adviceError{err}
 	}
-	log.Info().Str("chain", result.Chain).Int64("restored-revision", int64(result.Moment.Revision)).
-		Time("restored-time", result.Moment.Time).Int64("revision", restored.Revision).
+	log.Info().Str("chain", result.Chain).Int64("restored-revision", int64(result.RestorePoint.Revision)).
+		Time("restored-time", result.RestorePoint.Time).Int64("revision", restored.Revision).
 		Bool("later-users", result.UsersAt != nil).Str("cluster-id", restored.ClusterID).
 		Msg("restored the backup as a new cluster")
-	log.Warn().Stringer("age", time.Since(result.Moment.Time).Round(time.Second)).Stringer("moment", result.Moment).
+	log.Warn().Stringer("age", time.Since(result.RestorePoint.Time).Round(time.Second)).Stringer("moment",
+		result.RestorePoint).
 		Msg("the cluster has gone back to a backup of this age; later writes exist only on the old volumes, so keep those")
 	return nil
 }
 
 func choose(ctx context.Context, r replay.Replayer, chains []*continuous.Chain, flags config.InitialRestoreConfig) (
 	replay.Plan, error) {
-	flags.Moment = cmp.Or(flags.Moment, autobootstrap.Latest)
+	flags.RestorePoint = cmp.Or(flags.RestorePoint, autobootstrap.Latest)
 	target, err := config.RestoreTarget(flags)
 	if err != nil {
 		return replay.Plan{}, err
 	}
-	if chains, err = r.Archive.Select(chains, flags.Chain); err != nil {
+	if chains, err = r.Backup.Select(chains, flags.Chain); err != nil {
 		return replay.Plan{}, err
 	}
 	plan, err := r.Choose(ctx, chains, target)
@@ -108,7 +111,7 @@ func choose(ctx context.Context, r replay.Replayer, chains []*continuous.Chain, 
 	}
 	// A moment that was left in the flags after one restore would undo everything that the restored cluster has done.
 	name, _ := plan.End()
-	all := continuous.Histories(chains)
+	all := continuous.Timelines(chains)
 	newest, err := replay.Newest(all)
 	if err == nil && !slices.ContainsFunc(newest, func(c *continuous.Chain) bool { return c.Name == name }) {
 		return plan, fmt.Errorf("%v is from before the last restore: pass --initial-restore=latest, or confirm it with "+

@@ -50,13 +50,13 @@ func member(t *testing.T) *config.Config {
 	c := config.Default()
 	c.Name, c.DataDir, c.Archive.URL = "a", filepath.Join(t.TempDir(), "volume", "data"), t.TempDir()
 	c.InitialCluster = "a=http://localhost:2380,b=http://localhost:2381"
-	c.InitialClusterState, c.InitialRestore.Moment = config.StateAuto, "latest"
+	c.InitialClusterState, c.InitialRestore.RestorePoint = config.StateAuto, "latest"
 	return &c
 }
 
 // fill archives the key k with the value "first" at revision 2, and "second" at revision 3.
 func fill(t *testing.T, c *config.Config, recipients ...age.Recipient) *backuptest.History {
-	store, err := config.OpenArchive(c)
+	store, err := config.OpenContinuousBackup(c)
 	must(t, err)
 	h := backuptest.New(t, store, 1, recipients...)
 	h.Base()
@@ -66,18 +66,18 @@ func fill(t *testing.T, c *config.Config, recipients ...age.Recipient) *backupte
 }
 
 func backupOf(t *testing.T, c *config.Config) *backuprules.Backup {
-	store, err := config.OpenArchive(c)
+	store, err := config.OpenContinuousBackup(c)
 	must(t, err)
 	return &backuprules.Backup{Config: c, Store: store, Disk: disk.OS(), Log: zerolog.Nop()}
 }
 
 const restoredCluster = 0xb
 
-// tryRestore restores the first of two founders. objection is the result of the last look at the others.
-func tryRestore(t *testing.T, c *config.Config, objection error) error {
+// tryRestore restores the first of two founders. refusal is the result of the last look at the others.
+func tryRestore(t *testing.T, c *config.Config, refusal error) error {
 	b := backupOf(t, c)
 	plan := autobootstrap.Plan{Member: 1, Cluster: restoredCluster, Members: []proto.Member{{ID: 1}, {ID: 2}}}
-	return b.Restore(t.Context(), plan, b.Find(t.Context()).Backup, func() error { return objection })
+	return b.Restore(t.Context(), plan, b.Find(t.Context()).Backup, func() error { return refusal })
 }
 
 // restore describes the database that Restore creates, and returns the IDs in its WAL.
@@ -97,16 +97,16 @@ func restore(t *testing.T, c *config.Config) (string, raftactor.LogMeta) {
 	return text, wal.Meta
 }
 
-func TestRestore_AsksWhoseUsersAnEarlierMomentGets(t *testing.T) {
+func TestRestore_AsksWhoseUsersAnEarlierRestorePointGets(t *testing.T) {
 	c := member(t)
 	h := fill(t, c)
 	h.Apply(&pb.InternalRaftRequest{AuthRoleAdd: &pb.AuthRoleAddRequest{Name: "later"}})
 	h.Segment()
-	c.InitialRestore.Moment = "2"
+	c.InitialRestore.RestorePoint = "2"
 	err := tryRestore(t, c, nil)
 	wantError(t, err, `role "later" was added`)
 	wantError(t, err, "--initial-restore-users=latest")
-	for users, revision := range map[replay.Users]uint64{replay.UsersOfMoment: 1, replay.UsersLatest: 2} {
+	for users, revision := range map[replay.Users]uint64{replay.UsersOfRestorePoint: 1, replay.UsersLatest: 2} {
 		c.InitialRestore.Users = users
 		c.DataDir = t.TempDir()
 		must(t, tryRestore(t, c, nil))
@@ -119,18 +119,18 @@ func TestRestore_AsksWhoseUsersAnEarlierMomentGets(t *testing.T) {
 	}
 }
 
-func TestRestore_MakesThePlannedClusterAtTheMoment(t *testing.T) {
+func TestRestore_MakesThePlannedClusterAtTheRestorePoint(t *testing.T) {
 	c := member(t)
 	fill(t, c)
-	for moment, want := range map[string]string{
+	for point, want := range map[string]string{
 		"latest":                  "members=2 revision=1000000003 second",
 		"2":                       "members=2 revision=1000000002 first",
 		"2020-01-01 12:00:01 UTC": "members=2 revision=1000000002 first",
 	} {
-		c.InitialRestore.Moment, c.DataDir = moment, t.TempDir()
+		c.InitialRestore.RestorePoint, c.DataDir = point, t.TempDir()
 		got, ids := restore(t, c)
 		if got != want || ids.Cluster != restoredCluster {
-			t.Errorf("%s: got %s in cluster %s, want %s", moment, got, ids.Cluster, want)
+			t.Errorf("%s: got %s in cluster %s, want %s", point, got, ids.Cluster, want)
 		}
 	}
 }
@@ -169,18 +169,18 @@ func TestRestore_AFailureLeavesNothingAndNamesTheDaemonsFlags(t *testing.T) {
 	if entries, err := os.ReadDir(c.DataDir); err != nil || len(entries) > 0 {
 		t.Fatalf("the data directory holds %v, %v", entries, err)
 	}
-	c.InitialRestore = config.InitialRestoreConfig{Moment: "9", IdentityFile: filepath.Join(t.TempDir(), "key")}
+	c.InitialRestore = config.InitialRestoreConfig{RestorePoint: "9", IdentityFile: filepath.Join(t.TempDir(), "key")}
 	write(t, c.InitialRestore.IdentityFile, key.String())
 	wantError(t, tryRestore(t, c, nil), "--initial-restore 3")
-	c.InitialRestore.Moment = "3"
+	c.InitialRestore.RestorePoint = "3"
 	wantError(t, tryRestore(t, c, errors.New("a volume has arrived")), "a volume has arrived")
 	restore(t, c)
 }
 
-func TestRestore_AMomentBeforeTheLastRestoreNeedsItsChain(t *testing.T) {
+func TestRestore_ARestorePointBeforeTheLastRestoreNeedsItsChain(t *testing.T) {
 	c := member(t)
 	old := fill(t, c)
-	store, err := config.OpenArchive(c)
+	store, err := config.OpenContinuousBackup(c)
 	must(t, err)
 	h := backuptest.New(t, store, 2)
 	h.Now = old.Now.Add(time.Hour)
@@ -193,7 +193,7 @@ func TestRestore_AMomentBeforeTheLastRestoreNeedsItsChain(t *testing.T) {
 		}
 	}
 	h.Base()
-	c.InitialRestore.Moment = "2"
+	c.InitialRestore.RestorePoint = "2"
 	wantError(t, tryRestore(t, c, nil), "from before the last restore")
 	c.InitialRestore.Chain = old.Chain
 	if got, _ := restore(t, c); got != "members=2 revision=2000000002 first" {
@@ -201,13 +201,13 @@ func TestRestore_AMomentBeforeTheLastRestoreNeedsItsChain(t *testing.T) {
 	}
 }
 
-func TestFind_TellsAnArchiveFromNoneAndFromNoAnswer(t *testing.T) {
+func TestFind_TellsABackupFromNoneAndFromNoResponse(t *testing.T) {
 	c := member(t)
 	if found := backupOf(t, c).Find(t.Context()); found.Command+found.Failure != "" {
 		t.Fatalf("an empty directory: %+v", found)
 	}
 	fill(t, c)
-	c.DataDir, c.InitialRestore.Moment = "/my data", ""
+	c.DataDir, c.InitialRestore.RestorePoint = "/my data", ""
 	found := backupOf(t, c).Find(t.Context())
 	want := "troupectl backup restore --url " + c.Archive.URL + " --name a --data-dir '/my data' --initial-cluster " +
 		"a=http://localhost:2380 --initial-advertise-peer-urls http://localhost:2380 --initial-cluster-token etcd-cluster-r"

@@ -86,7 +86,7 @@ func (o Ownership) awaitSilence(ctx context.Context, owner *continuous.Owner, na
 
 // watch brings a vigil up to date, and fails unless it is over.
 func (o Ownership) watch(ctx context.Context, v vigil, names []string, c backupactor.Claimant) error {
-	heads, err := o.archive().Heads(ctx, names)
+	heads, err := o.continuousBackup().Heads(ctx, names)
 	heads = slices.DeleteFunc(heads, func(chain *continuous.Chain) bool { return chain.Head == nil })
 	if err != nil || len(heads) == 0 && v.Alive == "" {
 		return err
@@ -120,7 +120,7 @@ func (o Ownership) watch(ctx context.Context, v vigil, names []string, c backupa
 }
 
 func (o Ownership) checkSilence(ctx context.Context, last *continuous.Chain, since, now time.Time) error {
-	flush, err := o.archive().FlushInterval(ctx, last)
+	flush, err := o.continuousBackup().FlushInterval(ctx, last)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func TestSuccession_ACopyThatHasSeenTheOwnerWriteWaitsForAnOperator(t *testing.T
 		} else {
 			wantError(t, claimAt(t, twin, id, later), "backup transfer --to b")
 			wantError(t, claimAt(t, twin, id, later), "has written there since this one started")
-			_, err := archiveOf(t, twin).Transfer(t.Context(), "b")
+			_, err := continuousBackupOf(t, twin).Transfer(t.Context(), "b")
 			must(t, err)
 		}
 		must(t, claimAt(t, twin, id, later))
@@ -69,7 +69,7 @@ func TestSuccession_AnotherMembersChainIsNoSignOfTheOwner(t *testing.T) {
 	forEachID(t, func(t *testing.T, twin *config.Config, id proto.ClusterID, h *backuptest.History) {
 		wantError(t, claimAt(t, twin, id, h.Now), "may still run")
 		chain := continuous.ChainName(id.String(), 2)
-		addHead(t, twin, chain, continuous.Moment{Index: 1, Revision: 3, Time: h.Now})
+		addHead(t, twin, chain, continuous.RestorePoint{Index: 1, Revision: 3, Time: h.Now})
 		must(t, claimAt(t, twin, id, h.Now, chain))
 	})
 }

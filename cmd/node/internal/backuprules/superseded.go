@@ -25,9 +25,9 @@ type SupersededError string
 
 func (e SupersededError) Error() string { return string(e) }
 
-// LastVerdict returns the SupersededError of the last Check that has read the archive, or nil. Any other error means
+// LastResult returns the SupersededError of the last Check that has read the archive, or nil. Any other error means
 // that this is not known.
-func (b *Backup) LastVerdict(cluster proto.ClusterID) error {
+func (b *Backup) LastResult(cluster proto.ClusterID) error {
 	m, err := b.readMemo()
 	if err != nil {
 		return err
@@ -35,27 +35,27 @@ func (b *Backup) LastVerdict(cluster proto.ClusterID) error {
 	return b.withChoices(m.Superseded, cluster)
 }
 
-func (b *Backup) withChoices(verdict SupersededError, cluster proto.ClusterID) error {
-	if verdict == "" {
+func (b *Backup) withChoices(result SupersededError, cluster proto.ClusterID) error {
+	if result == "" {
 		return nil
 	}
 	return fmt.Errorf("%w. Either may have writes that the other lacks. To keep this data, as when the other was only a "+
 		"drill, make sure that no member of the other cluster serves, and run `%s`, or give this one's members a new "+
 		"--backup-url. To go on with the other cluster, start this member on its volume from that time, or move this data "+
-		"directory aside", verdict, b.transferCommand(cluster.String()))
+		"directory aside", result, b.transferCommand(cluster.String()))
 }
 
 // Check returns a SupersededError if the archive holds a later history than that of a cluster. Any other error means
 // that this is not known. names are those of the archive's chains.
 func (b *Backup) Check(ctx context.Context, cluster proto.ClusterID, names []string) error {
 	if len(names) == 0 {
-		return b.LastVerdict(cluster)
+		return b.LastResult(cluster)
 	}
 	before, err := b.readMemo()
 	if err != nil {
 		return err
 	}
-	now, err := b.judge(ctx, before, cluster.String(), names)
+	now, err := b.updateMemo(ctx, before, cluster.String(), names)
 	if err != nil {
 		return err
 	}
@@ -67,12 +67,12 @@ func (b *Backup) Check(ctx context.Context, cluster proto.ClusterID, names []str
 	return b.withChoices(now.Superseded, cluster)
 }
 
-// judge brings a memo up to date.
-func (b *Backup) judge(ctx context.Context, m memo, cluster string, names []string) (memo, error) {
+// updateMemo brings a memo up to date.
+func (b *Backup) updateMemo(ctx context.Context, m memo, cluster string, names []string) (memo, error) {
 	if !slices.ContainsFunc(names, func(chain string) bool { return continuous.ClusterOf(chain) != cluster }) {
 		return memo{Backup: m.Backup}, nil
 	}
-	owner, err := b.archive().Owner(ctx, names)
+	owner, err := b.continuousBackup().Owner(ctx, names)
 	if err != nil {
 		return m, err
 	}
@@ -100,7 +100,7 @@ func (b *Backup) replacement(ctx context.Context, owner *continuous.Owner, clust
 	if !owner.Challenged(cluster) {
 		return "", nil
 	}
-	heads, err := b.archive().Heads(ctx, names)
+	heads, err := b.continuousBackup().Heads(ctx, names)
 	next := owner.Successor(cluster, heads)
 	if err != nil || next == nil {
 		return "", err

@@ -15,13 +15,13 @@ import (
 
 func check(t *testing.T, c *config.Config, cluster proto.ClusterID) error {
 	b := backupOf(t, c)
-	names, err := continuous.Archive{Store: b.Store}.ChainNames(t.Context())
+	names, err := continuous.Backup{Store: b.Store}.ChainNames(t.Context())
 	must(t, err)
 	return b.Check(t.Context(), cluster, names)
 }
 
 // addHead archives the first moment of a restored cluster.
-func addHead(t *testing.T, c *config.Config, chain string, at continuous.Moment) {
+func addHead(t *testing.T, c *config.Config, chain string, at continuous.RestorePoint) {
 	header := continuous.Header{Name: continuous.SegmentName(chain, 1), Series: chain,
 		Segment: &continuous.Segment{Number: 1, After: 1, Last: 1, End: at,
 			Origin: &continuous.Origin{Kind: continuous.Restored, At: at}}}
@@ -32,13 +32,13 @@ func addHead(t *testing.T, c *config.Config, chain string, at continuous.Moment)
 
 // addRestored archives another cluster, which begins an hour after the end of old. It returns the ID of old.
 func addRestored(t *testing.T, c *config.Config, old *backuptest.History, bump proto.Revision) proto.ClusterID {
-	addHead(t, c, "b-0001", continuous.Moment{Index: 1, Revision: 1 + bump, Time: old.Now.Add(time.Hour)})
+	addHead(t, c, "b-0001", continuous.RestorePoint{Index: 1, Revision: 1 + bump, Time: old.Now.Add(time.Hour)})
 	id, err := strconv.ParseUint(strings.Split(old.Chain, "-")[0], 16, 64)
 	must(t, err)
 	return proto.ClusterID(id)
 }
 
-func TestCheck_AVerdictStandsUntilTheOldClusterProvesToBeAlive(t *testing.T) {
+func TestCheck_AResultStandsUntilTheOldClusterProvesToBeAlive(t *testing.T) {
 	c := member(t)
 	old := fill(t, c)
 	id := addRestored(t, c, old, replay.BumpStep)
@@ -54,14 +54,14 @@ func TestCheck_AVerdictStandsUntilTheOldClusterProvesToBeAlive(t *testing.T) {
 	old.Apply(backuptest.Put("k", "third", 0))
 	old.Segment()
 	must(t, check(t, c, id))
-	must(t, backupOf(t, c).LastVerdict(id))
+	must(t, backupOf(t, c).LastResult(id))
 }
 
 func TestCheck_AnEarlierClusterWhoseClockWasAheadSupersedesNothing(t *testing.T) {
 	c := member(t)
 	now := time.Now()
-	addHead(t, c, "a-0001", continuous.Moment{Index: 1, Revision: replay.BumpStep, Time: now.Add(time.Hour)})
-	addHead(t, c, "b-0001", continuous.Moment{Index: 1, Revision: 2 * replay.BumpStep, Time: now})
+	addHead(t, c, "a-0001", continuous.RestorePoint{Index: 1, Revision: replay.BumpStep, Time: now.Add(time.Hour)})
+	addHead(t, c, "b-0001", continuous.RestorePoint{Index: 1, Revision: 2 * replay.BumpStep, Time: now})
 	must(t, check(t, c, restoredCluster))
 }
 

@@ -43,11 +43,11 @@ func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config,
 			continue
 		}
 		status, err := client.Status(ctx, m.PeerURLs[0], plan.Cluster, m.ID)
-		if err != nil || status.Archive != nil && status.Archive.Keys == "" {
+		if err != nil || status.Backup != nil && status.Backup.Keys == "" {
 			return nil //nolint:nilerr // nothing is known against the keys
 		}
-		if status.Archive != nil {
-			theirs = append(theirs, strings.Fields(status.Archive.Keys+" "+status.Archive.KeysInForce)...)
+		if status.Backup != nil {
+			theirs = append(theirs, strings.Fields(status.Backup.Keys+" "+status.Backup.KeysInForce)...)
 			unshared = slices.DeleteFunc(unshared, func(key string) bool { return slices.Contains(theirs, key) })
 		}
 	}

@@ -23,7 +23,7 @@ func (p keyedPeers) Status(_ context.Context, url string, _ proto.ClusterID, _ p
 	case "no backup":
 		return peerapi.Status{}, nil
 	}
-	return peerapi.Status{Archive: &backuphealth.Report{Keys: p.ids.Replace(url)}}, nil
+	return peerapi.Status{Backup: &backuphealth.Report{Keys: p.ids.Replace(url)}}, nil
 }
 
 func TestCheckBackupKeys_RefusesOnlyAKeyThatNoMemberHas(t *testing.T) {

@@ -56,7 +56,7 @@ func Join(ctx context.Context, c *Config) (Plan, error) {
 // choose picks the local member's identity from views that may disagree. Views carry no index, so their age is
 // unknown. An ID that any view lists as started is never adopted: it belongs either to this member before it lost its
 // data, or to a removed predecessor that a lagging peer still lists.
-func (c *Config) choose(ctx context.Context, views []peers.Answer) (plan Plan, final bool, err error) {
+func (c *Config) choose(ctx context.Context, views []peers.Response) (plan Plan, final bool, err error) {
 	var (
 		candidates []Plan
 		started    []proto.MemberID
@@ -95,8 +95,8 @@ func (c *Config) choose(ctx context.Context, views []peers.Answer) (plan Plan, f
 	return plan, false, nil
 }
 
-func startedInAny(views []peers.Answer, id proto.MemberID) bool {
-	return slices.ContainsFunc(views, func(v peers.Answer) bool {
+func startedInAny(views []peers.Response, id proto.MemberID) bool {
+	return slices.ContainsFunc(views, func(v peers.Response) bool {
 		return slices.ContainsFunc(v.Members, func(m proto.Member) bool { return m.ID == id && hasStarted(m) })
 	})
 }

@@ -14,7 +14,7 @@ import (
 
 // match pairs the members of a view with the initial cluster by peer URLs. It returns the local member, whose ID is 0
 // if the view lacks it, and an error that names every member without a counterpart.
-func (c *Config) match(ctx context.Context, v peers.Answer, urls *peerurl.Comparer) (local proto.Member, err error) {
+func (c *Config) match(ctx context.Context, v peers.Response, urls *peerurl.Comparer) (local proto.Member, err error) {
 	names, members := c.names(), slices.Clone(v.Members)
 	pair := func(equal func(a, b []string) bool) {
 		var unpaired []string

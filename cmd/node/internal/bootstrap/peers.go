@@ -24,7 +24,7 @@ func (c *Config) peerURLs() []string {
 }
 
 // fetchViews asks all other members for their membership.
-func (c *Config) fetchViews(ctx context.Context, timeout time.Duration) (views []peers.Answer, failures []string) {
+func (c *Config) fetchViews(ctx context.Context, timeout time.Duration) (views []peers.Response, failures []string) {
 	views, failures = peers.Surveyor{Client: c.Peers}.Ask(ctx, peers.Question{URLs: c.peerURLs(), Timeout: timeout})
 	for i := range views {
 		views[i].Members = sortedByID(views[i].Members)

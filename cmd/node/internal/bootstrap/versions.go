@@ -13,7 +13,7 @@ import (
 
 // checkVersions requires that at least one peer reports a cluster version, and that the local member supports every
 // reported one: up to its own minor version, or the next one during a downgrade.
-func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, views []peers.Answer) (
+func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, views []peers.Response) (
 	final bool, err error) {
 	var urls []string
 	for _, v := range views {

@@ -187,8 +187,8 @@ func socketPair(t *testing.T) (client, server net.Conn) {
 	return client, server
 }
 
-// verdict returns the rule that ended a handshake, or "" if it succeeded.
-func verdict(_ *tls.Conn, err error) rule {
+// endingRule returns the rule that ended a handshake, or "" if it succeeded.
+func endingRule(_ *tls.Conn, err error) rule {
 	if err == nil {
 		return ""
 	}
@@ -197,7 +197,7 @@ func verdict(_ *tls.Conn, err error) rule {
 
 func accept(t *testing.T, a *Acceptor, c net.Conn) <-chan rule {
 	result := make(chan rule, 1)
-	go func() { result <- verdict(a.Handshake(t.Context(), c, nil)) }()
+	go func() { result <- endingRule(a.Handshake(t.Context(), c, nil)) }()
 	return result
 }
 
@@ -219,5 +219,5 @@ func connect(t *testing.T, from *member, to *Acceptor) (dialing, accepting rule)
 	t.Helper()
 	client, server := socketPair(t)
 	result := accept(t, to, server)
-	return verdict(from.Connect(t.Context(), client, "127.0.0.1")), <-result
+	return endingRule(from.Connect(t.Context(), client, "127.0.0.1")), <-result
 }

@@ -92,7 +92,7 @@ func TestConnectOffersNoALPN(t *testing.T) {
 	m := load(t, configFor(t, issue(t, ca), ca))
 	client, server := socketPair(t)
 	dialed := make(chan rule, 1)
-	go func() { dialed <- verdict(m.Connect(t.Context(), client, "127.0.0.1")) }()
+	go func() { dialed <- endingRule(m.Connect(t.Context(), client, "127.0.0.1")) }()
 	alpn := func([]string) []string { return []string{"h2"} }
 	conn, err := m.NewAcceptor(ClientPort).Handshake(t.Context(), server, alpn)
 	must(t, err)

@@ -17,8 +17,8 @@ const StateAuto = "auto"
 
 // InitialRestoreConfig says what to restore from --backup-url when all members are empty.
 type InitialRestoreConfig struct {
-	// Moment is "latest", a revision or a time; empty means that nothing is restored.
-	Moment string
+	// RestorePoint is "latest", a revision or a time; empty means that nothing is restored.
+	RestorePoint string
 	// IdentityFile holds the age secret keys of an encrypted archive. It is read only by a restore.
 	IdentityFile string
 	// Chain, if set, hides all other chains.
@@ -28,22 +28,22 @@ type InitialRestoreConfig struct {
 }
 
 // IsSet reports whether --initial-restore is given.
-func (r InitialRestoreConfig) IsSet() bool { return r.Moment != "" }
+func (r InitialRestoreConfig) IsSet() bool { return r.RestorePoint != "" }
 
 // RestoreTarget interprets --initial-restore. The flag is read at every start, so a time that depends on the present
 // is refused: it would name another moment each time, or stop a later start.
 func RestoreTarget(r InitialRestoreConfig) (replay.Target, error) {
-	if r.Moment == "latest" {
+	if r.RestorePoint == "latest" {
 		return replay.Target{}, nil
 	}
-	if revision, err := strconv.ParseInt(r.Moment, 10, 64); err == nil && revision > 0 {
+	if revision, err := strconv.ParseInt(r.RestorePoint, 10, 64); err == nil && revision > 0 {
 		return replay.Target{Revision: proto.Revision(revision)}, nil
 	}
 	now := time.Now()
-	at, err := replay.ParseTime(r.Moment, now)
-	if later, _ := replay.ParseTime(r.Moment, now.AddDate(0, 0, 2)); err != nil || !later.Equal(at) {
+	at, err := replay.ParseTime(r.RestorePoint, now)
+	if later, _ := replay.ParseTime(r.RestorePoint, now.AddDate(0, 0, 2)); err != nil || !later.Equal(at) {
 		return replay.Target{}, fmt.Errorf(`--initial-restore=%q must be latest, a positive revision, or a time with `+
-			`its date, such as "2026-12-26 14:02 UTC"`, r.Moment)
+			`its date, such as "2026-12-26 14:02 UTC"`, r.RestorePoint)
 	}
 	return replay.Target{Time: at}, nil
 }

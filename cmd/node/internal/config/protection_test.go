@@ -11,12 +11,12 @@ import (
 
 func TestProtectionInfo_ShowsNoPathOrKey(t *testing.T) {
 	const key = "age1ql3z7hjy54pw3hyww5ayyfg7zqgvc7w3j2elw8zmrj2kg5sfn9aqmcac8p"
-	archiver := LearnerConfig{Role: proto.LearnerReadOnly}
+	backupWriter := LearnerConfig{Role: proto.LearnerReadOnly}
 	for want, c := range map[string]Config{
 		"audit-log=off backup-url=off":                     {},
-		"audit-log=on backup-encrypt-to=off backup-url=on": {AuditLog: "/a", Archive: ArchiveConfig{URL: "/b"}},
+		"audit-log=on backup-encrypt-to=off backup-url=on": {AuditLog: "/a", Archive: ContinuousBackupConfig{URL: "/b"}},
 		"audit-log=off backup-encrypt-to=keys cf7e5682": {
-			Learner: archiver, Archive: ArchiveConfig{URL: "/b", EncryptTo: key},
+			Learner: backupWriter, Archive: ContinuousBackupConfig{URL: "/b", EncryptTo: key},
 		},
 	} {
 		registry := prometheus.NewRegistry()

@@ -135,7 +135,7 @@ func (f *Files) openBoth(cfg *config.Config, seams Seams, plan Planner) error {
 		return describeLogError(err, config.WalDirOf(cfg))
 	}
 	f.recordSyncs(cfg, seams)
-	if err := forgetFounderID(cfg, seams.Disk); err != nil {
+	if err := forgetInitialMemberID(cfg, seams.Disk); err != nil {
 		return err
 	}
 	f.logOpened(cfg, seams.Log)
@@ -248,7 +248,7 @@ func (f *Files) createLog(cfg *config.Config, seams Seams, plan Planner) error {
 	case f.Meta.Member == 0:
 		return fmt.Errorf("%s changed while this member was starting; start it again", config.DataDir(cfg))
 	case cfg.InitialClusterState == config.StateAuto && !f.Plan.Joining:
-		if err := raftactor.CreateFoundedLog(seams.Disk, config.WalDirOf(cfg), f.Meta, f.Plan.Members); err != nil {
+		if err := raftactor.CreateBootstrappedLog(seams.Disk, config.WalDirOf(cfg), f.Meta, f.Plan.Members); err != nil {
 			return err
 		}
 		f.Founded = true

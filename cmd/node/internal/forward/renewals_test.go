@@ -87,12 +87,12 @@ func TestRenewals_ABatchOutlivesACallerThatLeaves(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := NewRenewals(new(farLeader))
 		var calls sync.WaitGroup
-		for _, patience := range []time.Duration{time.Minute, 0, time.Second / 2, time.Minute} {
+		for _, timeout := range []time.Duration{time.Minute, 0, time.Second / 2, time.Minute} {
 			calls.Go(func() {
-				ctx, cancel := context.WithTimeout(t.Context(), patience)
+				ctx, cancel := context.WithTimeout(t.Context(), timeout)
 				defer cancel()
-				if _, err := r.Renew(ctx, "leader", 1); (err == nil) != (patience == time.Minute) {
-					t.Errorf("a caller that waits for %v: %v", patience, err)
+				if _, err := r.Renew(ctx, "leader", 1); (err == nil) != (timeout == time.Minute) {
+					t.Errorf("a caller that waits for %v: %v", timeout, err)
 				}
 			})
 			synctest.Wait()

@@ -1,5 +1,5 @@
 // Package hashcheck detects members whose keys have diverged by comparing their hashes: at a member's start,
-// periodically, and after compactions. This file gathers the hashes and verdict.go decides.
+// periodically, and after compactions. This file gathers the hashes and result.go decides.
 //
 // A CORRUPT alarm stops the cluster, so only positive evidence counts. A peer that is unreachable, behind or at another
 // compaction revision is skipped. A mismatch must also be seen twice: when no key is live, etcd's hash depends on how

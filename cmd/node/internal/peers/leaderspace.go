@@ -22,9 +22,9 @@ type LeaderSpace struct {
 	Status     func() *proto.RaftStatus
 	Membership func() *proto.Membership
 
-	mu      sync.Mutex
-	askedAt time.Time
-	answer  bool
+	mu       sync.Mutex
+	askedAt  time.Time
+	responds bool
 }
 
 // Available is gateway.Config.LeaderHasSpace. An etcd leader that answers has space: it would have exited otherwise.
@@ -32,10 +32,10 @@ func (l *LeaderSpace) Available() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if time.Since(l.askedAt) >= leaderSpaceAge {
-		l.answer = l.ask()
+		l.responds = l.ask()
 		l.askedAt = time.Now()
 	}
-	return l.answer
+	return l.responds
 }
 
 func (l *LeaderSpace) ask() bool {

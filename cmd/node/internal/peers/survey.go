@@ -24,13 +24,13 @@ type Question struct {
 	Version bool
 	// Quorum, unless nil, selects the peers that must also complete a linearizable read. One without a quorum takes the
 	// whole timeout for that.
-	Quorum func(Answer) bool
+	Quorum func(Response) bool
 	// Decisive, unless nil, ends the survey as soon as it holds for the answers so far.
-	Decisive func([]Answer) bool
+	Decisive func([]Response) bool
 }
 
-// Answer is what one peer has applied. It may lag behind its cluster, and has no members if only a version came.
-type Answer struct {
+// Response is what one peer has applied. It may lag behind its cluster, and has no members if only a version came.
+type Response struct {
 	URL     string
 	Cluster proto.ClusterID
 	Members []proto.Member
@@ -41,7 +41,7 @@ type Answer struct {
 }
 
 // Lists reports whether the peer has a member that matches.
-func (a Answer) Lists(match func(proto.Member) bool) bool {
+func (a Response) Lists(match func(proto.Member) bool) bool {
 	return slices.ContainsFunc(a.Members, match)
 }
 
@@ -53,10 +53,10 @@ type Surveyor struct {
 }
 
 // Ask returns the answers, and why each other URL has given none. Both are in the order of the URLs.
-func (s Surveyor) Ask(ctx context.Context, q Question) (answers []Answer, failures []string) {
+func (s Surveyor) Ask(ctx context.Context, q Question) (responses []Response, failures []string) {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	round := &survey{Question: q, client: s.Client, end: end, answers: make([]*Answer, len(q.URLs))}
+	round := &survey{Question: q, client: s.Client, end: end, responses: make([]*Response, len(q.URLs))}
 	errs := make([]error, len(q.URLs))
 	if s.InTurn {
 		for i := range q.URLs {
@@ -86,12 +86,12 @@ type survey struct {
 	end    func()
 
 	mu sync.Mutex
-	// answers has a place for each URL.
-	answers []*Answer
+	// responses has a place for each URL.
+	responses []*Response
 }
 
 func (s *survey) ask(ctx context.Context, i int) (err error) {
-	a := Answer{URL: s.URLs[i]}
+	a := Response{URL: s.URLs[i]}
 	if s.Version {
 		if versions, err := s.client.Version(ctx, a.URL); err == nil {
 			a.Version = versions.Server
@@ -110,20 +110,20 @@ func (s *survey) ask(ctx context.Context, i int) (err error) {
 	return nil
 }
 
-func (s *survey) record(i int, a Answer) {
+func (s *survey) record(i int, a Response) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.answers[i] = &a
+	s.responses[i] = &a
 	if s.Decisive != nil && s.Decisive(s.collected()) {
 		s.end()
 	}
 }
 
-func (s *survey) collected() (answers []Answer) {
-	for _, a := range s.answers {
+func (s *survey) collected() (responses []Response) {
+	for _, a := range s.responses {
 		if a != nil {
-			answers = append(answers, *a)
+			responses = append(responses, *a)
 		}
 	}
-	return answers
+	return responses
 }

@@ -9,7 +9,7 @@ import (
 	"troupe/proto"
 )
 
-func TestVersions_StaleAnswersDoNotCount(t *testing.T) {
+func TestVersions_StaleResponsesDoNotCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		status, peer := &proto.RaftStatus{Member: 1}, "3.7.3"
 		var members *proto.Membership

@@ -22,9 +22,10 @@ const (
 	tokenDivisor = 32
 	// dangerShare is the part of a container from which calls wait for the garbage collector.
 	dangerShare = 0.92
-	// A collection is forced at most once in remeasurePause, and takes at most one part in remeasureDuty of the time.
-	remeasurePause = time.Second
-	remeasureDuty  = 10
+	// A collection is forced at most once in remeasurePause, and takes at most one part in remeasurePauseFactor of the
+	// time.
+	remeasurePause       = time.Second
+	remeasurePauseFactor = 10
 )
 
 // Borrowers are the users of the memory that clients leave. No function may wait. The first three set a bound, drop
@@ -72,7 +73,7 @@ type MemoryPool struct {
 func NewMemoryPool(ctx context.Context, memory *Memory, borrowers Borrowers) *MemoryPool {
 	p := newMemoryPool(memory.Limit, borrowers, newMeter().read, runtime.GC)
 	p.memory = memory
-	afterEachCollection(ctx, p.lookAgain) // the index also grows on a member that has no clients
+	afterEachCollection(ctx, p.sampleAgain) // the index also grows on a member that has no clients
 	return p
 }
 
@@ -84,7 +85,7 @@ func newMemoryPool(limit func() *MemoryLimit, borrowers Borrowers, measure func(
 // Follow adapts the pool to the container, also on a member that is idle. It may wait for a garbage collection.
 func (p *MemoryPool) Follow() {
 	fallen := p.memory.Follow()
-	p.lookAgain()
+	p.sampleAgain()
 	p.memory.giveBack(fallen)
 }
 
@@ -93,8 +94,8 @@ func (p *MemoryPool) Capacity(held, allocated int64) int64 {
 	limit := p.limit()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.look(limit, held, allocated)
-	return max(p.room(limit.enforced), limit.enforced/capacityDivisor, capacityMin)
+	p.sample(limit, held, allocated)
+	return max(p.freeBytes(limit.enforced), limit.enforced/capacityDivisor, capacityMin)
 }
 
 // CapacityMax implements gateway.Memory.
@@ -117,20 +118,20 @@ func (p *MemoryPool) Unused() int64 {
 	return limit.enforced - limit.enforced/garbageDivisor - p.own
 }
 
-func (p *MemoryPool) lookAgain() {
+func (p *MemoryPool) sampleAgain() {
 	limit := p.limit()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.look(limit, p.held, p.allocated)
+	p.sample(limit, p.held, p.allocated)
 }
 
-// room returns what the member leaves of so many bytes for clients and borrowers. The caller holds mu.
-func (p *MemoryPool) room(bytes int64) int64 {
+// freeBytes returns what the member leaves of so many bytes for clients and borrowers. The caller holds mu.
+func (p *MemoryPool) freeBytes(bytes int64) int64 {
 	return bytes - max(bytes/garbageDivisor, p.gaps) - p.own
 }
 
-// look takes a measurement and lends anew. The caller holds mu.
-func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
+// sample takes a measurement and lends anew. The caller holds mu.
+func (p *MemoryPool) sample(limit *MemoryLimit, held, allocated int64) {
 	m := p.measure()
 	if m.collections != p.collections {
 		// The collection has ended since the last look, so it has not seen the charge that causes this one.
@@ -145,7 +146,7 @@ func (p *MemoryPool) look(limit *MemoryLimit, held, allocated int64) {
 	p.endangered.Store(nearKill && m.objects-m.live > limit.steering/garbageDivisor/4)
 	p.held = held
 	p.allocated = allocated
-	p.lend(max(p.room(limit.steering)-held, 0), limit)
+	p.lend(max(p.freeBytes(limit.steering)-held, 0), limit)
 }
 
 // lend offers the memory first to those whose clients would miss it most. Each gets what the ones before it leave.
@@ -179,8 +180,8 @@ func (p *MemoryPool) Remeasure() {
 		return
 	}
 	p.collect()
-	p.nextRemeasure = began.Add(max(remeasurePause, remeasureDuty*time.Since(began)))
-	p.lookAgain()
+	p.nextRemeasure = began.Add(max(remeasurePause, remeasurePauseFactor*time.Since(began)))
+	p.sampleAgain()
 }
 
 // AwaitCollection implements gateway.Memory. Go lets the heap pass its limit rather than spend more than half of its
@@ -193,6 +194,6 @@ func (p *MemoryPool) AwaitCollection() {
 	defer p.collecting.Unlock()
 	if p.endangered.Load() {
 		p.collect()
-		p.lookAgain()
+		p.sampleAgain()
 	}
 }

@@ -29,8 +29,8 @@ type poolRig struct {
 }
 
 const (
-	rigLimit = 240 * mebibyte
-	rigRoom  = rigLimit - rigLimit/garbageDivisor
+	rigLimit     = 240 * mebibyte
+	rigFreeBytes = rigLimit - rigLimit/garbageDivisor
 )
 
 func newPoolRig(source string, own int64) *poolRig {
@@ -72,13 +72,13 @@ func TestMemoryPool_ClientsGetAllThatTheMemberDoesNotNeed(t *testing.T) {
 		source    string
 		own, want int64
 	}{
-		"a small member":                  {fromContainer, 10 * mebibyte, rigRoom - 10*mebibyte},
-		"a large index":                   {fromContainer, 150 * mebibyte, rigRoom - 150*mebibyte},
-		"an index near the limit":         {fromContainer, rigRoom, rigLimit / capacityDivisor},
-		"an index beyond GOMEMLIMIT":      {fromGo, 2 * rigLimit, 4*rigRoom - 2*rigLimit},
-		"a small member with GOMEMLIMIT":  {fromGo, 10 * mebibyte, 4*rigRoom - 10*mebibyte},
+		"a small member":                  {fromContainer, 10 * mebibyte, rigFreeBytes - 10*mebibyte},
+		"a large index":                   {fromContainer, 150 * mebibyte, rigFreeBytes - 150*mebibyte},
+		"an index near the limit":         {fromContainer, rigFreeBytes, rigLimit / capacityDivisor},
+		"an index beyond GOMEMLIMIT":      {fromGo, 2 * rigLimit, 4*rigFreeBytes - 2*rigLimit},
+		"a small member with GOMEMLIMIT":  {fromGo, 10 * mebibyte, 4*rigFreeBytes - 10*mebibyte},
 		"an index that fills the machine": {fromGo, 4 * rigLimit, 4 * rigLimit / capacityDivisor},
-		"a machine of many":               {fromMachine, 10 * mebibyte, rigRoom - 10*mebibyte},
+		"a machine of many":               {fromMachine, 10 * mebibyte, rigFreeBytes - 10*mebibyte},
 	} {
 		r := newPoolRig(c.source, c.own)
 		r.cache.wants = rigLimit
@@ -139,7 +139,7 @@ func TestMemoryPool_LentMemoryIsBackWhenTheChargeReturns(t *testing.T) {
 func TestMemoryPool_QueuesShrinkWhileKeysFillTheMemory(t *testing.T) {
 	r := newPoolRig(fromContainer, 10*mebibyte)
 	empty := r.queues
-	r.own = rigRoom - 16*mebibyte
+	r.own = rigFreeBytes - 16*mebibyte
 	r.collectGarbage()
 	r.hold(0)
 	if least := BudgetFor(0); r.queues.Unwritten != least.Unwritten || r.queues.raftLog != least.raftLog {
@@ -156,7 +156,7 @@ func TestMemoryPool_QueuesShrinkWhileKeysFillTheMemory(t *testing.T) {
 func TestMemoryPool_LendsOnlyWithinGosLimit(t *testing.T) {
 	r := newPoolRig(fromGo, 10*mebibyte)
 	r.rings.wants = 4 * rigLimit
-	if r.hold(0); r.rings.held > rigRoom || r.rings.held < rigRoom/2 {
+	if r.hold(0); r.rings.held > rigFreeBytes || r.rings.held < rigFreeBytes/2 {
 		t.Errorf("the rings hold %d", r.rings.held)
 	}
 	if r.hold(rigLimit); r.rings.held != WatchRingBytesMin || r.queues != r.limit().budgetWith(0) {
@@ -181,7 +181,7 @@ func TestMemoryPool_RemeasuresOnceInAFlood(t *testing.T) {
 	r := newPoolRig(fromContainer, 200*mebibyte)
 	r.own = 10 * mebibyte
 	r.Remeasure()
-	if got := r.hold(0); got != rigRoom-r.own {
+	if got := r.hold(0); got != rigFreeBytes-r.own {
 		t.Errorf("the capacity is %d after the memory was freed", got)
 	}
 	r.nextRemeasure = r.nextRemeasure.Add(time.Hour) // however slow this test is
@@ -240,7 +240,7 @@ func TestPool_KeepsMemoryFreeForTheEndOfALease(t *testing.T) {
 		t.Errorf("the state has grown from %d to %d", before, state)
 	}
 	// A deletion may be that of the lease's keys, so it can have their memory.
-	if unused := r.Unused(); unused != rigRoom-r.own {
+	if unused := r.Unused(); unused != rigFreeBytes-r.own {
 		t.Errorf("%d bytes are unused", unused)
 	}
 }

@@ -29,12 +29,12 @@ var ErrOldMembers = errors.New("it was restored from a backup, but they still ru
 
 // actor is the shell: it gives messages to the core and executes the effects.
 type actor struct {
-	client  *Client
-	cfg     *Config
-	core    *core
-	self    actors.Self[message]
-	waiting actors.Reply[struct{}]
-	rivals  *prometheus.GaugeVec
+	client        *Client
+	cfg           *Config
+	core          *core
+	self          actors.Self[message]
+	waiting       actors.Reply[struct{}]
+	otherClusters *prometheus.GaugeVec
 }
 
 // Start implements actors.Behavior.
@@ -50,7 +50,7 @@ func (a *actor) Start(self actors.Self[message]) error {
 func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	state := a.cfg.Data.State()
 	a.step(observed{members: state.Membership, applied: state.Applied, replaying: state.Applied < a.cfg.CommitAtStart,
-		patience: a.cfg.Election + time.Duration(state.Keys)*digestTimePerKey})
+		responseTimeout: a.cfg.Election + time.Duration(state.Keys)*digestTimePerKey})
 	for _, m := range batch {
 		if m, is := m.(awaited); is {
 			a.waiting = m.reply
@@ -67,7 +67,7 @@ func (a *actor) step(m message) {
 	for _, e := range a.core.handle(m) {
 		switch e := e.(type) {
 		case ask:
-			limit := a.cfg.RequestTimeout + a.core.facts.patience
+			limit := a.cfg.RequestTimeout + a.core.facts.responseTimeout
 			a.self.Go(actors.Job[message]{Name: "compare data", Timeout: limit, StuckAfter: 4 * limit,
 				Run: func(ctx context.Context) message { return examiner.compare(ctx, e) }})
 		case askCaller:
@@ -76,12 +76,12 @@ func (a *actor) step(m message) {
 		case arm:
 			a.self.Arm(fmt.Sprint(e.timer), e.after, due{e.timer})
 		case publish:
-			a.client.verdicts.Store(&e.peers)
+			a.client.results.Store(&e.peers)
 		case noteDifference:
 			a.cfg.Log.Error().Str("remote-peer-name", e.name).Str("proof", e.proof).Str("hint", advice).
 				Msg("a peer holds other data than this member, so they exchange no entries")
-		case noteRival:
-			a.report(e.rival)
+		case noteOtherCluster:
+			a.report(e.otherCluster)
 		case release:
 			a.waiting.Send(struct{}{})
 			a.waiting = actors.Reply[struct{}]{}
@@ -91,13 +91,13 @@ func (a *actor) step(m message) {
 	}
 }
 
-func (a *actor) report(r rival) {
-	a.rivals.Reset()
+func (a *actor) report(r otherCluster) {
+	a.otherClusters.Reset()
 	if r.cluster == 0 {
 		a.cfg.Log.Info().Msg("the other cluster that listed this member no longer serves")
 		return
 	}
-	a.rivals.WithLabelValues(r.cluster.String()).Set(1)
+	a.otherClusters.WithLabelValues(r.cluster.String()).Set(1)
 	a.cfg.Log.Error().Stringer("remote-cluster-id", r.cluster).Str("remote-peer-url", r.url).
 		Str("hint", `clients get other data there. Stop one of the two, as in "Two clusters" in docs/split.md`).
 		Msg("another cluster serves, and lists this member")
@@ -106,7 +106,7 @@ func (a *actor) report(r rival) {
 func outvoted(voters []*peer) error {
 	names := make([]string, len(voters))
 	for i, p := range voters {
-		names[i] = p.verdict().name
+		names[i] = p.result().name
 	}
 	problem := fmt.Sprintf("this member's data differs from that of a majority of the voters (%s)",
 		strings.Join(names, ", "))

@@ -51,9 +51,9 @@ func (r *rig) want(state string) {
 	}
 }
 
-func (r *rig) wantStanding(id proto.MemberID, want proto.Standing) {
+func (r *rig) wantDataStatus(id proto.MemberID, want proto.PeerDataStatus) {
 	r.t.Helper()
-	if got := standingIn(r.published, id); got != want {
+	if got := dataStatusIn(r.published, id); got != want {
 		r.t.Fatalf("member %v has the standing %v, want %v", id, got, want)
 	}
 }
@@ -108,7 +108,7 @@ func TestCore_AJoinerBesideEtcdDoesNotWaitForAVoterThatIsDown(t *testing.T) {
 func TestCore_AnAgreementIsFinalOnlyWhereTheOneAheadWas(t *testing.T) {
 	r := newRig(t, 3, Config{})
 	r.send(compared{peer: 2, run: "a", lower: 3, higher: position{6, 5}, agreedAt: 2}, awaited{})
-	r.wantStanding(2, proto.PeerAdmitted)
+	r.wantDataStatus(2, proto.PeerAdmitted)
 	// The index is reached, but a member from an earlier backup is still at its revision.
 	r.send(compared{peer: 2, run: "a", lower: 10, higher: position{11, 6}, agreedAt: 2})
 	r.want("waits")
@@ -120,29 +120,29 @@ func TestCore_AdmitsAPeerThatRunsButDoesNotAnswer(t *testing.T) {
 	r := newRig(t, 3, Config{})
 	timeout := due{timer{admitTimer, 2}}
 	r.send(heard{2}, timeout)
-	r.wantStanding(2, proto.PeerUnchecked)
+	r.wantDataStatus(2, proto.PeerUnchecked)
 	r.send(timeout, heard{2}) // it was frozen, and gets its time again
-	r.wantStanding(2, proto.PeerUnchecked)
+	r.wantDataStatus(2, proto.PeerUnchecked)
 	r.send(timeout, heard{2})
-	r.wantStanding(2, proto.PeerAdmitted)
+	r.wantDataStatus(2, proto.PeerAdmitted)
 }
 
 func TestCore_ASoleVoterListens(t *testing.T) {
 	timeout := due{timer{kind: listenTimer}}
 	call := called{"u"}
 	// These stand for the answer to the last question.
-	stranger, listing := callerAnswered{}, callerAnswered{rival: rival{2, "u"}}
+	stranger, listing := callerAnswered{}, callerAnswered{otherCluster: otherCluster{2, "u"}}
 	for name, c := range map[string]struct {
 		past     Past
 		messages []message
 		want     string
 	}{
 		"for a while":                       {Written, nil, "waits"},
-		"and nobody calls":                  {Founded, []message{timeout}, "serves"},
+		"and nobody calls":                  {Bootstrapped, []message{timeout}, "serves"},
 		"until a caller has answered":       {Restored, []message{call, timeout}, "waits"},
 		"to a caller that does not list it": {Restored, []message{call, call, stranger, timeout}, "serves"},
-		"to a rival after a founding":       {Founded, []message{call, listing, timeout}, "stops"},
-		"also while that run serves":        {Founded, []message{timeout, call, listing}, "stops"},
+		"to a rival after a founding":       {Bootstrapped, []message{call, listing, timeout}, "stops"},
+		"also while that run serves":        {Bootstrapped, []message{timeout, call, listing}, "stops"},
 		"to a rival after a restore":        {Restored, []message{call, timeout, listing}, "stops"},
 		"also at a later start":             {Unwritten, []message{call, listing, timeout}, "stops"},
 		"but not once it serves":            {Restored, []message{timeout, call, listing}, "serves"},
@@ -152,14 +152,15 @@ func TestCore_ASoleVoterListens(t *testing.T) {
 			r := newRig(t, 1, Config{PeersMayCall: true, Past: c.past, Heartbeat: 1})
 			r.send(awaited{})
 			for _, m := range c.messages {
-				if answer, is := m.(callerAnswered); is {
-					answer.early = last[askCaller](r).early
-					m = answer
+				if response, is := m.(callerAnswered); is {
+					response.early = last[askCaller](r).early
+					m = response
 				}
 				r.send(m)
 			}
 			r.want(c.want)
-			if reports := c.want == "serves" && slices.Contains(c.messages, message(listing)); has[noteRival](r) != reports {
+			if reports := c.want == "serves" && slices.Contains(c.messages,
+				message(listing)); has[noteOtherCluster](r) != reports {
 				t.Errorf("it reports a rival: %t", !reports)
 			}
 		})
@@ -178,15 +179,15 @@ func last[E effect](r *rig) (found E) {
 	return found
 }
 
-func TestCore_ReportsARivalForAsLongAsItAnswers(t *testing.T) {
-	r := newRig(t, 3, Config{Past: Founded})
-	r.send(same(2), awaited{}, same(2), called{"u"}, callerAnswered{rival: rival{2, "u"}})
+func TestCore_ReportsAnotherClusterForAsLongAsItResponds(t *testing.T) {
+	r := newRig(t, 3, Config{Past: Bootstrapped})
+	r.send(same(2), awaited{}, same(2), called{"u"}, callerAnswered{otherCluster: otherCluster{2, "u"}})
 	r.want("serves")
-	if got := last[noteRival](r); got.cluster != 2 || last[arm](r).kind != rivalTimer {
+	if got := last[noteOtherCluster](r); got.cluster != 2 || last[arm](r).kind != otherClusterTimer {
 		t.Fatalf("it reports %+v, and arms %+v", got, last[arm](r))
 	}
-	r.send(due{timer{kind: rivalTimer}})
-	if got := last[noteRival](r); got.cluster != 0 {
+	r.send(due{timer{kind: otherClusterTimer}})
+	if got := last[noteOtherCluster](r); got.cluster != 0 {
 		t.Errorf("it still reports %+v", got)
 	}
 }
@@ -213,11 +214,11 @@ func TestCore_TellsOldMembersFromThoseOfAnotherBackup(t *testing.T) {
 func TestCore_APeerThatHasCaughtUpIsNeverFarBehind(t *testing.T) {
 	r := newRig(t, 3, Config{})
 	r.send(compared{peer: 2, run: "a", lower: 3, higher: position{10, 9}, farBehind: true})
-	r.wantStanding(2, proto.PeerFarBehind)
+	r.wantDataStatus(2, proto.PeerFarBehind)
 	r.send(compared{peer: 2, run: "a", lower: 9, higher: position{15, 14}, farBehind: true})
-	r.wantStanding(2, proto.PeerFarBehind)
+	r.wantDataStatus(2, proto.PeerFarBehind)
 	r.send(compared{peer: 2, run: "a", lower: 15, higher: position{20, 19}, farBehind: true})
-	r.wantStanding(2, proto.PeerAdmitted)
+	r.wantDataStatus(2, proto.PeerAdmitted)
 }
 
 // caller is the peer port of another cluster.
@@ -271,38 +272,38 @@ func TestCore_ComparesAgainWithAPeerThatHasRestarted(t *testing.T) {
 	if !has[ask](r) {
 		t.Error("it does not ask the new run")
 	}
-	r.wantStanding(2, proto.PeerUnchecked)
+	r.wantDataStatus(2, proto.PeerUnchecked)
 }
 
-func TestCore_AFounderThatHasRunBeforeStopsBeforeItVotes(t *testing.T) {
+func TestCore_AnInitialMemberThatHasRunBeforeStopsBeforeItVotes(t *testing.T) {
 	knows := same(3)
 	knows.listsAsStarted = true
-	r := newRig(t, 3, Config{Past: Founded})
+	r := newRig(t, 3, Config{Past: Bootstrapped})
 	r.send(knows)
 	r.want("stops")
-	r.wantStanding(3, proto.PeerUnchecked)
+	r.wantDataStatus(3, proto.PeerUnchecked)
 
 	// Through member 2, this run may have told its URLs.
-	r = newRig(t, 3, Config{Past: Founded})
+	r = newRig(t, 3, Config{Past: Bootstrapped})
 	r.send(same(2), knows)
-	r.wantStanding(3, proto.PeerAdmitted)
+	r.wantDataStatus(3, proto.PeerAdmitted)
 }
 
 func TestCore_ComparesWithAStrangerUntilItHasCaughtUp(t *testing.T) {
 	r := newRig(t, 3, Config{})
-	r.wantStanding(4, proto.PeerUnchecked)
+	r.wantDataStatus(4, proto.PeerUnchecked)
 	r.send(heard{4}, other(4), heard{5}, same(5), heard{6})
-	r.wantStanding(4, proto.PeerDiffers)
-	r.wantStanding(5, proto.PeerAdmitted)
-	r.wantStanding(6, proto.PeerUnchecked)
+	r.wantDataStatus(4, proto.PeerDiffers)
+	r.wantDataStatus(5, proto.PeerAdmitted)
+	r.wantDataStatus(6, proto.PeerUnchecked)
 	r.want("waits")
 	r.send(awaited{})
-	r.wantStanding(4, proto.PeerDiffers)
-	r.wantStanding(6, proto.PeerAdmitted)
-	r.wantStanding(7, proto.PeerAdmitted)
+	r.wantDataStatus(4, proto.PeerDiffers)
+	r.wantDataStatus(6, proto.PeerAdmitted)
+	r.wantDataStatus(7, proto.PeerAdmitted)
 
 	joiner := newRig(t, 0, Config{})
-	joiner.wantStanding(4, proto.PeerAdmitted)
+	joiner.wantDataStatus(4, proto.PeerAdmitted)
 }
 
 func TestCore_ARestoredMemberKeepsOutAPeerThatKnowsIt(t *testing.T) {
@@ -311,10 +312,10 @@ func TestCore_ARestoredMemberKeepsOutAPeerThatKnowsIt(t *testing.T) {
 	r := newRig(t, 3, Config{Past: Restored})
 	r.send(knows)
 	r.want("waits")
-	r.wantStanding(3, proto.PeerDiffers)
+	r.wantDataStatus(3, proto.PeerDiffers)
 
 	// Through member 2, this run may have told its URLs.
 	r = newRig(t, 3, Config{Past: Restored})
 	r.send(same(2), knows)
-	r.wantStanding(3, proto.PeerAdmitted)
+	r.wantDataStatus(3, proto.PeerAdmitted)
 }

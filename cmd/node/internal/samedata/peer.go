@@ -44,11 +44,11 @@ const (
 	gone
 )
 
-func (s state) awaitsAnswer() bool { return s <= overdue }
-func (s state) provisional() bool  { return unproved <= s && s <= farBehind }
-func (s state) settled() bool      { return s == agrees || s == opaque }
-func (s state) admitted() bool     { return s.provisional() || s.settled() }
-func (s state) shutOut() bool      { return s >= differs }
+func (s state) awaitsResponse() bool { return s <= overdue }
+func (s state) provisional() bool    { return unproved <= s && s <= farBehind }
+func (s state) settled() bool        { return s == agrees || s == opaque }
+func (s state) admitted() bool       { return s.provisional() || s.settled() }
+func (s state) shutOut() bool        { return s >= differs }
 
 type peer struct {
 	proto.Member
@@ -88,8 +88,8 @@ func (p *peer) noteSilence() {
 	}
 }
 
-// noteAnswer takes an answer that shows no difference.
-func (p *peer) noteAnswer(m compared) {
+// noteResponse takes an answer that shows no difference.
+func (p *peer) noteResponse(m compared) {
 	// A client may compact at the newest revision faster than members answer, which puts a sound peer behind for good.
 	caughtUp := p.level.applied != 0 && m.lower >= p.level.applied
 	p.level.applied = cmp.Or(p.level.applied, m.higher.applied)
@@ -108,16 +108,16 @@ func (p *peer) noteAnswer(m compared) {
 	}
 }
 
-func (p *peer) verdict() verdict {
+func (p *peer) result() peerResult {
 	switch {
 	case p.shutOut():
-		return verdict{standing: proto.PeerDiffers, name: cmp.Or(p.Name, p.ID.String()), run: p.run, proof: p.proof}
-	case p.awaitsAnswer():
-		return verdict{standing: proto.PeerUnchecked}
+		return peerResult{dataStatus: proto.PeerDiffers, name: cmp.Or(p.Name, p.ID.String()), run: p.run, proof: p.proof}
+	case p.awaitsResponse():
+		return peerResult{dataStatus: proto.PeerUnchecked}
 	case p.state == farBehind:
-		return verdict{standing: proto.PeerFarBehind}
+		return peerResult{dataStatus: proto.PeerFarBehind}
 	case p.state == agrees:
-		return verdict{standing: proto.PeerAdmitted, agreedRun: p.run}
+		return peerResult{dataStatus: proto.PeerAdmitted, agreedRun: p.run}
 	}
-	return verdict{standing: proto.PeerAdmitted}
+	return peerResult{dataStatus: proto.PeerAdmitted}
 }

@@ -70,7 +70,7 @@ func TestCompare_RepeatsNoDigestWhileAMemberCatchesUp(t *testing.T) {
 			}}
 		}
 		own, peer := at(position{50, 40}), at(position{100, 90})
-		own.cfg.Ask = func(ctx context.Context, _ proto.Member, q peerapi.DataQuestion) (peerapi.DataAnswer, error) {
+		own.cfg.Ask = func(ctx context.Context, _ proto.Member, q peerapi.DataQuestion) (peerapi.DataResponse, error) {
 			return peer.describe(ctx, q)
 		}
 		if result := own.compare(t.Context(), c.ask); digests != c.digests || result.proof != "" {
@@ -123,7 +123,7 @@ func TestCompare_UsersDifferOnlyAtOneEntry(t *testing.T) {
 		"a deletion that is yet to come":  {member(3, 6, "ann"), member(7, 9), true, false, true},
 		"a member that has served before": {member(3, 3, "ann"), member(3, 3), false, false, false},
 	} {
-		c.own.cfg.Ask = func(ctx context.Context, _ proto.Member, q peerapi.DataQuestion) (peerapi.DataAnswer, error) {
+		c.own.cfg.Ask = func(ctx context.Context, _ proto.Member, q peerapi.DataQuestion) (peerapi.DataResponse, error) {
 			return c.peer.describe(ctx, q)
 		}
 		got := c.own.compare(t.Context(), ask{users: c.asked})

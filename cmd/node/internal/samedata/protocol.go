@@ -18,8 +18,8 @@ type (
 		applied proto.Index
 		// replaying says that committed entries are still to be applied, which may change the members.
 		replaying bool
-		// patience is how long a peer that runs may take to answer.
-		patience time.Duration
+		// responseTimeout is how long a peer that runs may take to answer.
+		responseTimeout time.Duration
 	}
 	// heard says that raft has dropped a message of an unchecked peer. It may be dropped, since more follow.
 	heard struct{ peer proto.MemberID }
@@ -49,10 +49,10 @@ type (
 	}
 	// called says that a member of another cluster has called from url. It may be dropped, since more calls follow.
 	called struct{ url string }
-	// callerAnswered is the end of an askCaller. rival is zero unless the caller's cluster is one.
+	// callerAnswered is the end of an askCaller. otherCluster is zero unless the caller's cluster is one.
 	callerAnswered struct {
 		early bool
-		rival
+		otherCluster
 	}
 	// awaited comes once, when the member has caught up. It is answered when the member may serve.
 	awaited struct{ reply actors.Reply[struct{}] }
@@ -71,8 +71,8 @@ func (due) isMessage()            {}
 // Abort implements actors.Aborter.
 func (m awaited) Abort(err error) { m.reply.Fail(err) }
 
-// rival is another cluster that serves and lists this member, with the peer URL of one of its members.
-type rival struct {
+// otherCluster is another cluster that serves and lists this member, with the peer URL of one of its members.
+type otherCluster struct {
 	cluster proto.ClusterID
 	url     string
 }
@@ -94,8 +94,8 @@ const (
 	// listenTimer ends a sole voter's wait for calls, and callersTimer the pause before it asks a caller again.
 	listenTimer
 	callersTimer
-	// rivalTimer ends the report of a rival that no longer answers.
-	rivalTimer
+	// otherClusterTimer ends the report of a rival that no longer answers.
+	otherClusterTimer
 )
 
 type effect interface{ isEffect() }
@@ -125,29 +125,29 @@ type (
 		after time.Duration
 	}
 	// publish replaces what raft and the peers are told. It lists the peers that are not admitted.
-	publish struct{ peers map[proto.MemberID]verdict }
+	publish struct{ peers map[proto.MemberID]peerResult }
 	// noteDifference logs that a peer is shut out.
-	noteDifference struct{ verdict }
-	// noteRival reports a rival, or with zero that it is gone.
-	noteRival struct{ rival }
+	noteDifference struct{ peerResult }
+	// noteOtherCluster reports a rival, or with zero that it is gone.
+	noteOtherCluster struct{ otherCluster }
 	// release lets the member serve.
 	release struct{}
 	// stop ends the member, whose data is not its cluster's.
 	stop struct{ cause error }
 )
 
-func (ask) isEffect()            {}
-func (askCaller) isEffect()      {}
-func (arm) isEffect()            {}
-func (publish) isEffect()        {}
-func (noteDifference) isEffect() {}
-func (noteRival) isEffect()      {}
-func (release) isEffect()        {}
-func (stop) isEffect()           {}
+func (ask) isEffect()              {}
+func (askCaller) isEffect()        {}
+func (arm) isEffect()              {}
+func (publish) isEffect()          {}
+func (noteDifference) isEffect()   {}
+func (noteOtherCluster) isEffect() {}
+func (release) isEffect()          {}
+func (stop) isEffect()             {}
 
-// verdict is what is published about a peer. run and proof are empty unless it differs.
-type verdict struct {
-	standing         proto.Standing
+// peerResult is what is published about a peer. run and proof are empty unless it differs.
+type peerResult struct {
+	dataStatus       proto.PeerDataStatus
 	name, run, proof string
 	// agreedRun is the run that has agreed, if any.
 	agreedRun string

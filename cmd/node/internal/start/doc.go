@@ -7,6 +7,6 @@
 // what the row says. The member actor runs each look as a job, and decides when the next one is due.
 //
 // The facts come from the flags, the files, the archive and the peers. A look asks the peers at most once, and only
-// where peers.go or founding.go has a rule for its files. A founding is decided in the middle of opening the files,
+// where peers.go or bootstrap.go has a rule for its files. A founding is decided in the middle of opening the files,
 // before the first of them is written, and the look then goes on with the new ones.
 package start

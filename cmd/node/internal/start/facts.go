@@ -4,9 +4,9 @@ package start
 type Facts struct {
 	Mode  Mode
 	Files Files
-	// Owner, Archive and Earlier are gathered only for sound files, and the last two for a founding.
+	// Owner, Backup and Earlier are gathered only for sound files, and the last two for a founding.
 	Owner   Owner
-	Archive Archive
+	Backup  BackupState
 	Earlier Earlier
 	// Peers is gathered last, and only if the other facts let the member go on.
 	Peers Peers
@@ -49,8 +49,8 @@ const (
 	FilesOnBadSector
 	// FilesSetAside were damaged, and a repair has moved them away before it was interrupted.
 	FilesSetAside
-	// FilesOfOtherHistory are sound, but an earlier run has found that the other members contradict them.
-	FilesOfOtherHistory
+	// FilesOfOtherTimeline are sound, but an earlier run has found that the other members contradict them.
+	FilesOfOtherTimeline
 	// FilesUntouched would be changed for good by opening them: they would found a cluster, or cease to be etcd 3.4's.
 	FilesUntouched
 )
@@ -67,20 +67,20 @@ const (
 	OwnerOther
 )
 
-// Archive is what the archive says about the files.
-type Archive uint8
+// BackupState is what the archive says about the files.
+type BackupState uint8
 
 // The archive's answers.
 const (
-	ArchiveNotAsked Archive = 1 << iota
-	// ArchiveUnknown could not be read in time.
-	ArchiveUnknown
-	// ArchiveAgrees has nothing against them. So it is without an archive.
-	ArchiveAgrees
-	// ArchiveSupersedes shows that a restore has replaced their cluster.
-	ArchiveSupersedes
-	// ArchiveAhead holds writes that they lack, and that no peer can send.
-	ArchiveAhead
+	BackupNotAsked BackupState = 1 << iota
+	// BackupUnknown could not be read in time.
+	BackupUnknown
+	// BackupAgrees has nothing against them. So it is without an archive.
+	BackupAgrees
+	// BackupSupersedes shows that a restore has replaced their cluster.
+	BackupSupersedes
+	// BackupAhead holds writes that they lack, and that no peer can send.
+	BackupAhead
 )
 
 // Earlier is what the archive has said when it could last be read.
@@ -96,14 +96,14 @@ const (
 // Peers is what the other members know against a start.
 type Peers uint16
 
-// Their answers. peers.go and founding.go say when each is looked for.
+// Their answers. peers.go and bootstrap.go say when each is looked for.
 const (
 	// PeersDoNotObject have nothing against it, are silent, or need not be asked.
 	PeersDoNotObject Peers = 1 << iota
-	// PeersHaveFounded the cluster that this member would found, and have run in it without this one.
-	PeersHaveFounded
-	// PeersKnowFounder as a member that has run, and PeersHaveAdded it as a new one.
-	PeersKnowFounder
+	// PeersHaveBootstrapped the cluster that this member would found, and have run in it without this one.
+	PeersHaveBootstrapped
+	// PeersKnowInitialMember as a member that has run, and PeersHaveAdded it as a new one.
+	PeersKnowInitialMember
 	PeersHaveAdded
 	// PeersOfEarlierCluster have another cluster ID, and have listed this founder as one that has run.
 	PeersOfEarlierCluster

@@ -139,7 +139,7 @@ func (f *Findings) postpone(finding proto.Finding) { f.postponed = f.postponed.W
 // settle runs when the files of owner are about to be served. It drops the findings that are about other files or that
 // the checks have just ruled out, stores the postponed ones, and reserves the space for later ones. A member that
 // cannot do that serves all the same.
-func (f *Findings) settle(owner findings.Owner, archiveAgrees bool) {
+func (f *Findings) settle(owner findings.Owner, backupAgrees bool) {
 	for _, o := range f.outdated {
 		f.log.Info().Str("kind", string(o.Kind)).Time("found-at", o.At).Str("because", o.Because).
 			Msg("dropped a finding about earlier files")
@@ -150,15 +150,15 @@ func (f *Findings) settle(owner findings.Owner, archiveAgrees bool) {
 	}
 	err := f.update(func(list findings.List) findings.List {
 		list = list.Without(proto.DatabaseDamaged).Without(proto.WALDamaged)
-		list = list.Without(proto.OtherHistory).Without(proto.Removed)
+		list = list.Without(proto.OtherTimeline).Without(proto.Removed)
 		list = slices.DeleteFunc(list, func(s findings.Stored) bool { return f.isOutdated(s.Kind) || s.Owner.Differs(owner) })
 		for i := range list {
 			if list[i].Kind == proto.RolledBack {
 				list[i].Evidence = "" // its mark is gone, so it only tells what has happened
 			}
 		}
-		if archiveAgrees {
-			list = list.Without(proto.BehindArchive)
+		if backupAgrees {
+			list = list.Without(proto.BehindBackup)
 		}
 		for _, p := range f.postponed {
 			list = list.WithOwned(p.Finding, owner, p.At)
@@ -173,7 +173,7 @@ func (f *Findings) settle(owner findings.Owner, archiveAgrees bool) {
 
 // findingOf describes files that are not sound. It returns zero if nothing is wrong with them.
 func findingOf(condition Files, err error) proto.Finding {
-	if condition == FilesOfOtherHistory {
+	if condition == FilesOfOtherTimeline {
 		return proto.Finding{} // it is stored, and its time tells which files it is about
 	}
 	if finding, found := proto.FindingOf(err); found {

@@ -48,16 +48,16 @@ func lastingFailureOf(failure error) *lastingFailure {
 	return nil
 }
 
-// obstacle is the lasting failure that the last looks have met.
-type obstacle struct {
+// failureStreak is the lasting failure that the last looks have met.
+type failureStreak struct {
 	kind  *lastingFailure
 	since time.Time
 }
 
-// judge takes what has left a fact of a look unknown, or nil. It returns the refusal once that has lasted.
-func (o *obstacle) judge(failure error, now time.Time) error {
+// evaluate takes what has left a fact of a look unknown, or nil. It returns the refusal once that has lasted.
+func (o *failureStreak) evaluate(failure error, now time.Time) error {
 	if kind := lastingFailureOf(failure); kind != o.kind {
-		*o = obstacle{kind, now}
+		*o = failureStreak{kind, now}
 	}
 	if o.kind == nil || now.Sub(o.since) < o.kind.after {
 		return nil

@@ -20,7 +20,7 @@ func (r *rig) failOpens(op string, errno syscall.Errno) {
 	}
 }
 
-func TestLook_EndsTheStartOnlyOnAFailureThatCannotPass(t *testing.T) {
+func TestAttempt_EndsTheStartOnlyOnAFailureThatCannotPass(t *testing.T) {
 	for _, c := range []struct {
 		op    string
 		errno syscall.Errno
@@ -42,11 +42,11 @@ func TestLook_EndsTheStartOnlyOnAFailureThatCannotPass(t *testing.T) {
 			r := newRig(t)
 			r.failOpens(c.op, c.errno)
 			for range c.waits {
-				r.want(member.VerdictWait, member.Learnt{})
+				r.want(member.ActionWait, member.Learnt{})
 				r.now = r.now.Add(lastingAfter)
 			}
 			if c.remedy != "" {
-				reason := r.want(member.VerdictRefuse, member.Learnt{}).Reason
+				reason := r.want(member.ActionRefuse, member.Learnt{}).Reason
 				text := reason.Error()
 				if !errors.Is(reason, c.errno) || !strings.Contains(text, c.op+" ") || !strings.Contains(text, c.remedy) ||
 					fatal.Is(reason) {
@@ -54,22 +54,22 @@ func TestLook_EndsTheStartOnlyOnAFailureThatCannotPass(t *testing.T) {
 				}
 			}
 			r.opener.Seams.OpenFile = nil
-			r.want(member.VerdictServe, member.Learnt{})
+			r.want(member.ActionServe, member.Learnt{})
 		})
 	}
 }
 
-func TestLook_AFailureLastsOnlyIfEveryLookMeetsIt(t *testing.T) {
+func TestAttempt_AFailureLastsOnlyIfEveryAttemptMeetsIt(t *testing.T) {
 	r := newRig(t)
 	for _, errno := range []syscall.Errno{syscall.EMFILE, syscall.EIO, syscall.EMFILE, syscall.ESTALE} {
 		r.failOpens("open", errno)
-		r.want(member.VerdictWait, member.Learnt{})
+		r.want(member.ActionWait, member.Learnt{})
 		r.now = r.now.Add(lastingAfter - time.Second)
-		reason := r.want(member.VerdictWait, member.Learnt{}).Reason
+		reason := r.want(member.ActionWait, member.Learnt{}).Reason
 		if strings.Contains(reason.Error(), "check the disk") != (errno == syscall.EIO) {
 			t.Errorf("it waits with %v", reason)
 		}
 		r.now = r.now.Add(time.Second)
 	}
-	r.want(member.VerdictRefuse, member.Learnt{})
+	r.want(member.ActionRefuse, member.Learnt{})
 }

@@ -61,7 +61,7 @@ type rig struct {
 	opener *Opener
 }
 
-var founded = &autobootstrap.Plan{Member: 1, Cluster: 7, Members: []proto.Member{
+var bootstrapPlan = &autobootstrap.Plan{Member: 1, Cluster: 7, Members: []proto.Member{
 	{ID: 1, Name: "m1", PeerURLs: []string{"http://127.0.0.1:1"}},
 	{ID: 2, Name: "m2", PeerURLs: []string{"http://127.0.0.1:2"}},
 }}
@@ -84,8 +84,8 @@ func newRig(t *testing.T) *rig {
 	r.cfg.AdvertisePeerURLs = config.MustURLs("http://127.0.0.1:1")
 	r.restart()
 	t.Cleanup(func() { check(t, r.opener.Close()) })
-	r.want(member.VerdictSearch, member.Learnt{})
-	r.want(member.VerdictServe, member.Learnt{Plan: founded})
+	r.want(member.ActionSearch, member.Learnt{})
+	r.want(member.ActionServe, member.Learnt{Plan: bootstrapPlan})
 	r.restart()
 	return r
 }
@@ -99,16 +99,16 @@ func (r *rig) restart() {
 	check(r.t, err)
 	r.opener = &Opener{Config: &r.cfg, Seams: datafiles.Seams{Disk: &r.disk}, Findings: found, Now: now,
 		Pin: func() error { return nil },
-		Formation: func(id proto.MemberID, damaged *autobootstrap.Origin) *member.Formation {
-			return &member.Formation{Self: autobootstrap.Identity{ID: id}, Damaged: damaged}
+		AutoBootstrap: func(id proto.MemberID, damaged *autobootstrap.Origin) *member.AutoBootstrap {
+			return &member.AutoBootstrap{Self: autobootstrap.Identity{ID: id}, Damaged: damaged}
 		}}
 }
 
-func (r *rig) want(verdict member.Verdict, learnt member.Learnt) member.Decision {
+func (r *rig) want(action member.Action, learnt member.Learnt) member.Decision {
 	r.t.Helper()
-	d := r.opener.Look(r.t.Context(), learnt)
-	if d.Verdict != verdict {
-		r.t.Fatalf("verdict %d, want %d: %v", d.Verdict, verdict, d.Reason)
+	d := r.opener.TryOpen(r.t.Context(), learnt)
+	if d.Action != action {
+		r.t.Fatalf("verdict %d, want %d: %v", d.Action, action, d.Reason)
 	}
 	return d
 }
@@ -120,51 +120,52 @@ func (r *rig) exists(name string) bool {
 	return err == nil
 }
 
-func TestLook_ADiskThatIsAwayStaysUnknownForAnyTime(t *testing.T) {
+func TestAttempt_ADiskThatIsAwayStaysUnknownForAnyTime(t *testing.T) {
 	r := newRig(t)
 	r.disk.badUntil = 1 << 40
 	for range 3 {
-		if d := r.want(member.VerdictWait, member.Learnt{}); !errors.Is(d.Reason, syscall.EIO) {
+		if d := r.want(member.ActionWait, member.Learnt{}); !errors.Is(d.Reason, syscall.EIO) {
 			t.Errorf("the reason is %v", d.Reason)
 		}
 		r.now = r.now.Add(time.Hour)
 	}
 	r.disk.badUntil = 0
-	r.want(member.VerdictServe, member.Learnt{})
+	r.want(member.ActionServe, member.Learnt{})
 }
 
-func TestLook_ASectorIsBadOnceItHasFailedAtEveryLook(t *testing.T) {
+func TestAttempt_ASectorIsBadOnceItHasFailedAtEveryAttempt(t *testing.T) {
 	r := newRig(t)
 	r.disk.badUntil = blockBytes
-	r.want(member.VerdictWait, member.Learnt{})
+	r.want(member.ActionWait, member.Learnt{})
 	r.now = r.now.Add(badSectorAfter - time.Second)
-	r.want(member.VerdictWait, member.Learnt{})
+	r.want(member.ActionWait, member.Learnt{})
 	r.disk.badUntil = 1 << 40 // the whole disk is away, which says nothing about that sector
-	r.want(member.VerdictWait, member.Learnt{})
+	r.want(member.ActionWait, member.Learnt{})
 	r.disk.badUntil = blockBytes
 	r.now = r.now.Add(time.Second)
-	r.want(member.VerdictWait, member.Learnt{})
+	r.want(member.ActionWait, member.Learnt{})
 	r.now = r.now.Add(badSectorAfter)
 	// The sector holds the WAL's identity, so the database has to tell the cluster.
 	r.opener.Seams.Inspect = func(string) (raftactor.DatabaseState, error) {
-		return raftactor.DatabaseState{Membership: &proto.Membership{Members: founded.Members}}, nil
+		return raftactor.DatabaseState{Membership: &proto.Membership{Members: bootstrapPlan.Members}}, nil
 	}
-	d := r.want(member.VerdictRepair, member.Learnt{})
-	if !strings.Contains(d.Reason.Error(), "the block at byte 0 has been unreadable") || d.Formation.Damaged.Member != 1 {
-		t.Errorf("%v, from %+v", d.Reason, d.Formation.Damaged)
+	d := r.want(member.ActionRepair, member.Learnt{})
+	if !strings.Contains(d.Reason.Error(), "the block at byte 0 has been unreadable") ||
+		d.AutoBootstrap.Damaged.Member != 1 {
+		t.Errorf("%v, from %+v", d.Reason, d.AutoBootstrap.Damaged)
 	}
 	r.disk.badUntil = 0
-	r.want(member.VerdictServe, member.Learnt{Leader: true})
+	r.want(member.ActionServe, member.Learnt{Leader: true})
 	if r.exists("member/repair.tmp") || r.exists("damaged") {
 		t.Error("a repair that was not needed has left files")
 	}
 }
 
-func TestLook_ARepairChangesNothingBeforeItIsAdmitted(t *testing.T) {
+func TestAttempt_ARepairChangesNothingBeforeItIsAdmitted(t *testing.T) {
 	r := newRig(t)
 	check(t, os.Truncate(r.path("member/snap/db"), 9000))
-	d := r.want(member.VerdictRepair, member.Learnt{})
-	if origin := d.Formation.Damaged; origin.Cluster != 7 || origin.Member != 1 || origin.Asked {
+	d := r.want(member.ActionRepair, member.Learnt{})
+	if origin := d.AutoBootstrap.Damaged; origin.Cluster != 7 || origin.Member != 1 || origin.Asked {
 		t.Fatalf("the origin is %+v", origin)
 	}
 	advice := d.Reason.Error()
@@ -174,36 +175,36 @@ func TestLook_ARepairChangesNothingBeforeItIsAdmitted(t *testing.T) {
 	}
 
 	check(t, os.Mkdir(r.path("member/wal/probe.tmp.tmp"), 0o700)) // the WAL's directory takes no such file
-	r.want(member.VerdictRepair, member.Learnt{Leader: true})
+	r.want(member.ActionRepair, member.Learnt{Leader: true})
 	check(t, os.Remove(r.path("member/wal/probe.tmp.tmp")))
-	r.want(member.VerdictReplace, member.Learnt{Leader: true})
+	r.want(member.ActionReplace, member.Learnt{Leader: true})
 
 	r.restart()
-	d = r.want(member.VerdictRepair, member.Learnt{})
-	if !d.Formation.Damaged.Asked || r.exists("damaged") {
-		t.Fatalf("after a restart the origin is %+v, or files were moved", d.Formation.Damaged)
+	d = r.want(member.ActionRepair, member.Learnt{})
+	if !d.AutoBootstrap.Damaged.Asked || r.exists("damaged") {
+		t.Fatalf("after a restart the origin is %+v, or files were moved", d.AutoBootstrap.Damaged)
 	}
-	admitted := &autobootstrap.Plan{Member: d.Formation.Self.ID, Cluster: 7, Joining: true}
-	r.want(member.VerdictServe, member.Learnt{Plan: admitted})
+	admitted := &autobootstrap.Plan{Member: d.AutoBootstrap.Self.ID, Cluster: 7, Joining: true}
+	r.want(member.ActionServe, member.Learnt{Plan: admitted})
 	if r.opener.opened.Meta.Member != admitted.Member || !r.exists("damaged/1/member/snap/db") ||
 		!r.exists("damaged/1/member/findings") || r.exists("member/repair") || r.exists("member/repair.tmp") {
 		t.Errorf("it runs as %v, or has not kept exactly its old files", r.opener.opened.Meta.Member)
 	}
 }
 
-func TestLook_DropsOnlyTheFindingsThatItHasRuledOut(t *testing.T) {
+func TestAttempt_DropsOnlyTheFindingsThatItHasRuledOut(t *testing.T) {
 	r := newRig(t)
 	for _, kind := range []proto.FindingKind{proto.DatabaseDamaged, proto.SegmentDamaged} {
 		check(t, r.opener.Findings.Keep(proto.Finding{Kind: kind}))
 	}
-	r.want(member.VerdictServe, member.Learnt{})
+	r.want(member.ActionServe, member.Learnt{})
 	list, err := findings.Read(&r.disk, r.cfg.DataDir)
 	if err != nil || len(list) != 1 || list[0].Kind != proto.SegmentDamaged {
 		t.Errorf("the findings are %v: %v", list, err)
 	}
 }
 
-func TestLook_HoldsAFindingOnlyAgainstTheFilesOfItsMember(t *testing.T) {
+func TestAttempt_HoldsAFindingOnlyAgainstTheFilesOfItsMember(t *testing.T) {
 	for _, found := range []proto.Finding{
 		{Kind: proto.DatabaseDamaged, Evidence: `{"unlocated":{"sound":[1],"index":0}}`},
 		{Kind: proto.RolledBack, Evidence: "1"},
@@ -215,16 +216,16 @@ func TestLook_HoldsAFindingOnlyAgainstTheFilesOfItsMember(t *testing.T) {
 		check(t, errors.Join(db.Update(voidSeal), db.Close()))
 		check(t, r.opener.Findings.Keep(found))
 		check(t, r.opener.Findings.Keep(proto.Finding{Kind: proto.SegmentDamaged}))
-		r.want(member.VerdictRepair, member.Learnt{})
+		r.want(member.ActionRepair, member.Learnt{})
 
 		// The files become those of the same member in another cluster, and everything else stays.
 		segments, err := filepath.Glob(r.path("member/wal/*.wal"))
 		check(t, errors.Join(err, os.Remove(segments[0])))
 		meta := raftactor.LogMeta{Member: 1, Cluster: 8}
-		check(t, raftactor.CreateFoundedLog(&r.disk, r.path("new"), meta, founded.Members))
+		check(t, raftactor.CreateBootstrappedLog(&r.disk, r.path("new"), meta, bootstrapPlan.Members))
 		check(t, os.Rename(r.path("new/"+filepath.Base(segments[0])), segments[0]))
 		r.restart()
-		r.want(member.VerdictServe, member.Learnt{})
+		r.want(member.ActionServe, member.Learnt{})
 		list, err := findings.Read(&r.disk, r.cfg.DataDir)
 		if err != nil || len(list.Without(proto.ChecksumsMissing)) > 0 {
 			t.Errorf("%s: the findings are still %v: %v", found.Kind, list, err)

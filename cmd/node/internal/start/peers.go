@@ -31,34 +31,34 @@ const (
 // inquiry is a question to the peers, with the pure function that makes a fact of their answers.
 type inquiry struct {
 	peers.Question
-	// judge explains an objection with its error. Unless the question says otherwise, an objection is decisive.
-	judge func([]peers.Answer) (Peers, error)
+	// evaluate explains an objection with its error. Unless the question says otherwise, an objection is decisive.
+	evaluate func([]peers.Response) (Peers, error)
 }
 
 // ask returns the answers of a look. Only its first question is sent, which goes to every peer that a later one needs.
-func (o *Opener) ask(ctx context.Context, l *look, q peers.Question) []peers.Answer {
+func (o *Opener) ask(ctx context.Context, l *attempt, q peers.Question) []peers.Response {
 	if !l.asked && len(q.URLs) > 0 {
 		l.asked = true
-		l.answers, _ = o.Peers.Ask(ctx, q)
+		l.responses, _ = o.Peers.Ask(ctx, q)
 	}
-	return l.answers
+	return l.responses
 }
 
 // inquire sets the fact Peers. It fails only if the member is being stopped, which makes any peer seem silent.
-func (o *Opener) inquire(ctx context.Context, l *look, i inquiry) error {
+func (o *Opener) inquire(ctx context.Context, l *attempt, i inquiry) error {
 	if i.Decisive == nil {
-		i.Decisive = func(answers []peers.Answer) bool {
-			_, objection := i.judge(answers)
-			return objection != nil
+		i.Decisive = func(responses []peers.Response) bool {
+			_, refusal := i.evaluate(responses)
+			return refusal != nil
 		}
 	}
-	l.Peers, l.peersErr = i.judge(o.ask(ctx, l, i.Question))
+	l.Peers, l.peersErr = i.evaluate(o.ask(ctx, l, i.Question))
 	return ctx.Err()
 }
 
 // gatherPeers takes open files, to which at most one of the rules applies. A forced start leaves its member without
 // peers, so only the force itself can be a slip.
-func (o *Opener) gatherPeers(ctx context.Context, l *look) error {
+func (o *Opener) gatherPeers(ctx context.Context, l *attempt) error {
 	f, c := o.opened.Files, o.Config
 	stored := f.Restored.Membership
 	alone := l.Mode == Manual && config.ListsOthers(c, stored) && config.ListsOthers(c, f.LatestMembers())
@@ -91,8 +91,8 @@ func ranAlone(c *config.Config) (i inquiry) {
 	if existing {
 		i.Question = listedQuestion(c)
 	}
-	i.judge = func(answers []peers.Answer) (Peers, error) {
-		if existing && len(answers) == 0 {
+	i.evaluate = func(responses []peers.Response) (Peers, error) {
+		if existing && len(responses) == 0 {
 			return PeersDoNotObject, nil
 		}
 		return PeersNeverJoined, fmt.Errorf("%s holds a cluster that this machine has run alone, and --initial-cluster "+
@@ -106,11 +106,11 @@ func ranAlone(c *config.Config) (i inquiry) {
 // cluster's flags, their clients would get different answers. It is not for a member that clients may already depend
 // on, since the other could be the mistake.
 func eachAlone(c *config.Config) inquiry {
-	isAlone := func(a peers.Answer) bool { // a joiner may know only this member so far
+	isAlone := func(a peers.Response) bool { // a joiner may know only this member so far
 		return len(a.Members) == 1 && !slices.Equal(a.Members[0].PeerURLs, config.URLStrings(c.AdvertisePeerURLs))
 	}
-	return inquiry{listedQuestion(c), func(answers []peers.Answer) (Peers, error) {
-		if !slices.ContainsFunc(answers, isAlone) {
+	return inquiry{listedQuestion(c), func(responses []peers.Response) (Peers, error) {
+		if !slices.ContainsFunc(responses, isAlone) {
 			return PeersDoNotObject, nil
 		}
 		return PeersRunAlone, fmt.Errorf("%s holds a cluster of one, and another member of --initial-cluster runs as a "+
@@ -138,12 +138,12 @@ func listedQuestion(c *config.Config) (q peers.Question) {
 // restoredAlone is about the first start after a restore. A peer with the same cluster ID that knows the member from
 // before was not restored, and its leader would replay the old log over the backup.
 func restoredAlone(stored *proto.Membership, self proto.MemberID, cluster proto.ClusterID) inquiry {
-	knowsMember := func(a peers.Answer) bool {
+	knowsMember := func(a peers.Response) bool {
 		return a.Cluster == cluster && a.Lists(func(m proto.Member) bool { return m.ID == self && hasStarted(m) })
 	}
 	q := peers.Question{URLs: peerURLs(voters(stored), self), Timeout: startingTimeout}
-	return inquiry{q, func(answers []peers.Answer) (Peers, error) {
-		if !slices.ContainsFunc(answers, knowsMember) {
+	return inquiry{q, func(responses []peers.Response) (Peers, error) {
+		if !slices.ContainsFunc(responses, knowsMember) {
 			return PeersDoNotObject, nil
 		}
 		return PeersNotRestored, fmt.Errorf("member %s was restored from a backup, but other members of cluster %s still "+
@@ -157,12 +157,12 @@ func restoredAlone(stored *proto.Membership, self proto.MemberID, cluster proto.
 // member has missed. A real recovery passes, because it lacks a quorum. So does a copy of the files at another address,
 // which takes nothing from the others.
 func forcedBesideQuorum(known *proto.Membership, self proto.Member) inquiry {
-	listsSelf := func(a peers.Answer) bool {
+	listsSelf := func(a peers.Response) bool {
 		return a.Lists(func(m proto.Member) bool { return m.ID == self.ID && sharesURL(m, self) })
 	}
 	q := peers.Question{URLs: peerURLs(voters(known), self.ID), Timeout: runningTimeout, Quorum: listsSelf}
-	return inquiry{q, func(answers []peers.Answer) (Peers, error) {
-		if !slices.ContainsFunc(answers, func(a peers.Answer) bool { return a.Quorum }) {
+	return inquiry{q, func(responses []peers.Response) (Peers, error) {
+		if !slices.ContainsFunc(responses, func(a peers.Response) bool { return a.Quorum }) {
 			return PeersDoNotObject, nil
 		}
 		return PeersHaveQuorum, notForced("would remove the other members, which have a quorum and list this one at its " +
@@ -176,26 +176,26 @@ func forcedBesideQuorum(known *proto.Membership, self proto.Member) inquiry {
 func forcedAgain(known *proto.Membership, self proto.Member) inquiry {
 	q := peers.Question{URLs: peerURLs(voters(known), self.ID), Timeout: runningTimeout}
 	if len(q.URLs) == 0 {
-		return inquiry{q, func([]peers.Answer) (Peers, error) { return PeersDoNotObject, nil }}
+		return inquiry{q, func([]peers.Response) (Peers, error) { return PeersDoNotObject, nil }}
 	}
 	original := cmp.Or(known.Member(self.ID), &self)
-	originalRuns := func(answers []peers.Answer) bool { return hasAnswered(*original, answers) }
+	originalRuns := func(responses []peers.Response) bool { return hasResponded(*original, responses) }
 	if !sharesURL(*original, self) {
 		q.URLs = append(q.URLs, original.PeerURLs...)
 		q.Decisive = originalRuns
 	}
-	return inquiry{q, func(answers []peers.Answer) (Peers, error) {
-		if originalRuns(answers) || !majorityRuns(known, self.ID, answers) {
+	return inquiry{q, func(responses []peers.Response) (Peers, error) {
+		if originalRuns(responses) || !majorityRuns(known, self.ID, responses) {
 			return PeersDoNotObject, nil
 		}
 		return PeersHaveMajority, notForced("has been used on these files before, and a majority of the voters runs")
 	}}
 }
 
-func notForced(slip string) error {
+func notForced(operatorError string) error {
 	return fmt.Errorf("--force-new-cluster %s, so it has changed nothing. Remove the flag, or ETCD_FORCE_NEW_CLUSTER, "+
 		"and this member rejoins the others. To remove them on purpose, stop them first. A copy must not reach them, "+
-		"unless it has other peer URLs and its original runs", slip)
+		"unless it has other peer URLs and its original runs", operatorError)
 }
 
 // oldEtcd is about the files of etcd 3.1 to 3.4, which must stay as they are while another member still runs that
@@ -205,8 +205,8 @@ func oldEtcd(stored *proto.Membership, self proto.MemberID) inquiry {
 	if v := etcdversion.Of(stored.ClusterVersion); v.Minor > 0 && v.Less(etcdversion.V35) {
 		q.URLs = peerURLs(stored.Members, self)
 	}
-	return inquiry{q, func(answers []peers.Answer) (Peers, error) {
-		for _, a := range answers {
+	return inquiry{q, func(responses []peers.Response) (Peers, error) {
+		for _, a := range responses {
 			if err := etcdversion.CheckPeer(a.Version); err != nil && slices.Contains(q.URLs, a.URL) {
 				return PeersTooOld, err
 			}
@@ -216,7 +216,7 @@ func oldEtcd(stored *proto.Membership, self proto.MemberID) inquiry {
 }
 
 // checkOldEtcd is datafiles.Seams.CheckPeers.
-func (o *Opener) checkOldEtcd(ctx context.Context, l *look, stored *proto.Membership, self proto.MemberID) error {
+func (o *Opener) checkOldEtcd(ctx context.Context, l *attempt, stored *proto.Membership, self proto.MemberID) error {
 	if err := o.inquire(ctx, l, oldEtcd(stored, self)); err != nil || l.peersErr == nil {
 		return err
 	}
@@ -226,30 +226,30 @@ func (o *Opener) checkOldEtcd(ctx context.Context, l *look, stored *proto.Member
 // markReplaceable marks a WAL whose damage hides applied entries, if the other voters have a quorum without it. etcd
 // cuts such a WAL off and then panics at the leader's first heartbeat. This is the only mark that etcd does not share:
 // the member can only be replaced, and the cluster has its data.
-func (o *Opener) markReplaceable(ctx context.Context, l *look) {
+func (o *Opener) markReplaceable(ctx context.Context, l *attempt) {
 	known := cmp.Or(datafiles.MembersOfLostWAL(l.filesErr), &proto.Membership{})
 	// This member's own port is not served yet, so it does not count.
-	runs := func(answers []peers.Answer) bool { return majorityRuns(known, 0, answers) }
+	runs := func(responses []peers.Response) bool { return majorityRuns(known, 0, responses) }
 	if runs(o.ask(ctx, l, peers.Question{URLs: peerURLs(voters(known), 0), Timeout: runningTimeout, Decisive: runs})) {
 		l.filesErr = fatal.Mark(l.filesErr)
 	}
 }
 
 // majorityRuns reports whether the voters that have answered are a majority, together with self unless that is 0.
-func majorityRuns(known *proto.Membership, self proto.MemberID, answers []peers.Answer) bool {
+func majorityRuns(known *proto.Membership, self proto.MemberID, responses []peers.Response) bool {
 	all := voters(known)
 	running := 0
 	for _, voter := range all {
-		if voter.ID == self || hasAnswered(voter, answers) {
+		if voter.ID == self || hasResponded(voter, responses) {
 			running++
 		}
 	}
 	return running > len(all)/2
 }
 
-// hasAnswered reports whether a peer at one of the member's URLs lists it.
-func hasAnswered(member proto.Member, answers []peers.Answer) bool {
-	return slices.ContainsFunc(answers, func(a peers.Answer) bool {
+// hasResponded reports whether a peer at one of the member's URLs lists it.
+func hasResponded(member proto.Member, responses []peers.Response) bool {
+	return slices.ContainsFunc(responses, func(a peers.Response) bool {
 		return slices.Contains(member.PeerURLs, a.URL) && a.Lists(func(m proto.Member) bool { return m.ID == member.ID })
 	})
 }

@@ -36,8 +36,8 @@ func (s *secondMember) Members(context.Context, string) ([]proto.Member, proto.C
 	return s.members, s.cluster, nil
 }
 
-// newFounder returns an empty m1 with --initial-cluster-state=new.
-func newFounder(t *testing.T, m2 *secondMember) *rig {
+// newInitialMember returns an empty m1 with --initial-cluster-state=new.
+func newInitialMember(t *testing.T, m2 *secondMember) *rig {
 	r := &rig{t: t, cfg: config.Default(), disk: failingDisk{Disk: datafiles.Unsynced(disk.OS())}}
 	r.cfg.Name = "m1"
 	r.cfg.DataDir = t.TempDir()
@@ -45,7 +45,7 @@ func newFounder(t *testing.T, m2 *secondMember) *rig {
 	r.cfg.AdvertisePeerURLs = config.MustURLs("http://127.0.0.1:1")
 	r.restart()
 	r.opener.Peers = peers.Surveyor{Client: m2, InTurn: true}
-	r.opener.Bootstrap = func(context.Context) (bootstrap.Plan, error) { return *founded, nil }
+	r.opener.Bootstrap = func(context.Context) (bootstrap.Plan, error) { return *bootstrapPlan, nil }
 	t.Cleanup(func() { check(t, r.opener.Close()) })
 	return r
 }
@@ -58,36 +58,36 @@ func (r *rig) wantNoFiles() {
 }
 
 func listedFirst(id proto.MemberID, name string, started bool) []proto.Member {
-	m := proto.Member{ID: id, Name: name, PeerURLs: founded.Members[0].PeerURLs}
+	m := proto.Member{ID: id, Name: name, PeerURLs: bootstrapPlan.Members[0].PeerURLs}
 	if started {
 		m.ClientURLs = []string{"http://127.0.0.1:3"}
 	}
-	return []proto.Member{m, founded.Members[1]}
+	return []proto.Member{m, bootstrapPlan.Members[1]}
 }
 
-func TestLook_AsksThePeersOnceBeforeAFounding(t *testing.T) {
+func TestAttempt_AsksThePeersOnceBeforeABootstrap(t *testing.T) {
 	const existing, lost = "--initial-cluster-state=existing", "has already been bootstrapped"
 	listing := func(cluster proto.ClusterID, id proto.MemberID, name string, started bool) secondMember {
 		return secondMember{cluster: cluster, members: listedFirst(id, name, started)}
 	}
 	for name, c := range map[string]struct {
-		m2      secondMember
-		verdict member.Verdict
-		reason  string
-		fatal   bool
+		m2     secondMember
+		action member.Action
+		reason string
+		fatal  bool
 	}{
-		"silent":                 {secondMember{}, member.VerdictServe, "", false},
-		"it comes late":          {listing(7, 1, "m1", false), member.VerdictServe, "", false},
-		"an address was reused":  {listing(8, 9, "x", true), member.VerdictServe, "", false},
-		"it has run":             {listing(7, 1, "m1", true), member.VerdictRefuse, lost, true},
-		"its replacement has":    {listing(7, 9, "", true), member.VerdictRefuse, lost, false},
-		"it was added":           {listing(7, 9, "", false), member.VerdictRefuse, existing, false},
-		"to a cluster that grew": {listing(8, 9, "", false), member.VerdictRefuse, existing, false},
-		"an earlier cluster":     {listing(8, 9, "m1", true), member.VerdictPostpone, "cluster 8", false},
+		"silent":                 {secondMember{}, member.ActionServe, "", false},
+		"it comes late":          {listing(7, 1, "m1", false), member.ActionServe, "", false},
+		"an address was reused":  {listing(8, 9, "x", true), member.ActionServe, "", false},
+		"it has run":             {listing(7, 1, "m1", true), member.ActionRefuse, lost, true},
+		"its replacement has":    {listing(7, 9, "", true), member.ActionRefuse, lost, false},
+		"it was added":           {listing(7, 9, "", false), member.ActionRefuse, existing, false},
+		"to a cluster that grew": {listing(8, 9, "", false), member.ActionRefuse, existing, false},
+		"an earlier cluster":     {listing(8, 9, "m1", true), member.ActionPostpone, "cluster 8", false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := newFounder(t, &c.m2)
-			reason := r.want(c.verdict, member.Learnt{}).Reason
+			r := newInitialMember(t, &c.m2)
+			reason := r.want(c.action, member.Learnt{}).Reason
 			if c.m2.asked != 1 {
 				t.Errorf("m2 was asked %d times", c.m2.asked)
 			}
@@ -102,66 +102,66 @@ func TestLook_AsksThePeersOnceBeforeAFounding(t *testing.T) {
 	}
 }
 
-func TestLook_WaitsBesideAnEarlierClusterUntilAPeerBegins(t *testing.T) {
+func TestAttempt_WaitsBesideAnEarlierClusterUntilAPeerBegins(t *testing.T) {
 	m2 := &secondMember{}
-	r := newFounder(t, m2)
+	r := newInitialMember(t, m2)
 	for _, now := range []secondMember{
 		{cluster: 8, members: listedFirst(9, "m1", true)},
 		{}, // it reboots
-		{cluster: 8, members: founded.Members[1:]}, // it has removed m1, and will add it again
+		{cluster: 8, members: bootstrapPlan.Members[1:]}, // it has removed m1, and will add it again
 	} {
 		*m2 = now
 		r.now = r.now.Add(time.Hour)
-		r.want(member.VerdictPostpone, member.Learnt{})
+		r.want(member.ActionPostpone, member.Learnt{})
 		r.wantNoFiles()
 	}
-	*m2 = secondMember{cluster: 7, members: founded.Members}
-	r.want(member.VerdictServe, member.Learnt{})
+	*m2 = secondMember{cluster: 7, members: bootstrapPlan.Members}
+	r.want(member.ActionServe, member.Learnt{})
 }
 
 func TestForcedAgain_PassesACopyOnlyBesideItsOriginal(t *testing.T) {
-	known := &proto.Membership{Members: founded.Members}
-	from := func(members ...proto.Member) (answers []peers.Answer) {
+	known := &proto.Membership{Members: bootstrapPlan.Members}
+	from := func(members ...proto.Member) (responses []peers.Response) {
 		for _, m := range members {
-			answers = append(answers, peers.Answer{URL: m.PeerURLs[0], Members: founded.Members})
+			responses = append(responses, peers.Response{URL: m.PeerURLs[0], Members: bootstrapPlan.Members})
 		}
-		return answers
+		return responses
 	}
-	m1, m2 := founded.Members[0], founded.Members[1]
+	m1, m2 := bootstrapPlan.Members[0], bootstrapPlan.Members[1]
 	elsewhere := proto.Member{ID: m1.ID, PeerURLs: []string{"http://localhost:2380"}}
 	for name, c := range map[string]struct {
-		self    proto.Member
-		answers []peers.Answer
-		want    Peers
+		self      proto.Member
+		responses []peers.Response
+		want      Peers
 	}{
 		"a recovery":                 {m1, nil, PeersDoNotObject},
 		"a flag that was left in":    {m1, from(m2), PeersHaveMajority},
 		"also without its peer URLs": {elsewhere, from(m2), PeersHaveMajority},
 		"a copy":                     {elsewhere, from(m2, m1), PeersDoNotObject},
 	} {
-		if got, _ := forcedAgain(known, c.self).judge(c.answers); got != c.want {
+		if got, _ := forcedAgain(known, c.self).evaluate(c.responses); got != c.want {
 			t.Errorf("%s: got %d", name, got)
 		}
 	}
 }
 
-func TestLook_FoundsNothingWhileTheMemberIsBeingStopped(t *testing.T) {
-	r := newFounder(t, &secondMember{})
+func TestAttempt_BootstrapsNothingWhileTheMemberIsBeingStopped(t *testing.T) {
+	r := newInitialMember(t, &secondMember{})
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	if d := r.opener.Look(ctx, member.Learnt{}); !errors.Is(d.Reason, context.Canceled) {
+	if d := r.opener.TryOpen(ctx, member.Learnt{}); !errors.Is(d.Reason, context.Canceled) {
 		t.Errorf("got %+v", d)
 	}
 	r.wantNoFiles()
 }
 
-func TestLook_AnOrdinaryRestartAsksNobody(t *testing.T) {
+func TestAttempt_AnOrdinaryRestartAsksNobody(t *testing.T) {
 	for _, state := range []string{"new", "existing", config.StateAuto} {
 		r := newRig(t)
 		m2 := &secondMember{cluster: 7, members: listedFirst(1, "m1", true)}
 		r.cfg.InitialClusterState = state
 		r.opener.Peers = peers.Surveyor{Client: m2, InTurn: true}
-		if r.want(member.VerdictServe, member.Learnt{}); m2.asked != 0 {
+		if r.want(member.ActionServe, member.Learnt{}); m2.asked != 0 {
 			t.Errorf("with %s, m2 was asked %d times", state, m2.asked)
 		}
 	}
@@ -183,35 +183,35 @@ func (s *chainStore) List(_ context.Context, _ objectstore.Range, visit func(obj
 	return s.err
 }
 
-func TestLook_FoundsNoClusterBesideItsArchive(t *testing.T) {
+func TestAttempt_BootstrapsNoClusterBesideItsBackup(t *testing.T) {
 	away := errors.New("away")
-	begin := func(store *chainStore) (*secondMember, func(member.Verdict)) {
+	begin := func(store *chainStore) (*secondMember, func(member.Action)) {
 		m2 := &secondMember{}
-		r := newFounder(t, m2)
+		r := newInitialMember(t, m2)
 		r.opener.Backup = &backuprules.Backup{Config: &r.cfg, Store: store}
-		return m2, func(verdict member.Verdict) {
+		return m2, func(action member.Action) {
 			t.Helper()
-			r.want(member.VerdictAskArchive, member.Learnt{})
+			r.want(member.ActionAskBackup, member.Learnt{})
 			r.wantNoFiles()
-			r.opener.AskArchive(t.Context(), func() {})
-			r.want(verdict, member.Learnt{ArchiveAsked: true})
+			r.opener.AskBackup(t.Context(), func() {})
+			r.want(action, member.Learnt{BackupAsked: true})
 		}
 	}
 	for _, harmless := range []*chainStore{{of: 8}, {of: 7, err: away}} {
 		_, want := begin(harmless)
-		want(member.VerdictServe)
+		want(member.ActionServe)
 	}
 
 	store := &chainStore{of: 7}
 	m2, want := begin(store)
-	want(member.VerdictPostpone)
+	want(member.ActionPostpone)
 	store.err = away // which does not undo what it has said
-	want(member.VerdictPostpone)
+	want(member.ActionPostpone)
 	store.err = nil
 	*m2 = secondMember{cluster: 8, members: listedFirst(9, "x", true)}
-	want(member.VerdictPostpone)
+	want(member.ActionPostpone)
 	*m2 = secondMember{cluster: 7, members: listedFirst(1, "m1", false)} // m2 was just restored
-	want(member.VerdictPostpone)
+	want(member.ActionPostpone)
 	m2.members[1].ClientURLs = []string{"http://127.0.0.1:4"} // this founder is only late
-	want(member.VerdictServe)
+	want(member.ActionServe)
 }

@@ -15,22 +15,22 @@ import (
 	"troupe/storeactor"
 )
 
-// look is the facts of one look, each with the error that explains it, if any.
-type look struct {
+// attempt is the facts of one look, each with the error that explains it, if any.
+type attempt struct {
 	Facts
-	filesErr, ownerErr, archiveErr, earlierErr, peersErr, repairErr, writesErr error
-	learnt                                                                     member.Learnt
-	// asked says that this look has asked the peers, and answers is what they have said.
-	asked   bool
-	answers []peers.Answer
+	filesErr, ownerErr, backupErr, earlierErr, peersErr, repairErr, writesErr error
+	learnt                                                                    member.Learnt
+	// asked says that this look has asked the peers, and responses is what they have said.
+	asked     bool
+	responses []peers.Response
 	// waysOut is the advice for damaged files.
 	waysOut string
 }
 
 // failure returns the error of the file operation that the member would wait for, or nil.
-func (l *look) failure() error {
+func (l *attempt) failure() error {
 	switch {
-	case Decide(l.Facts).Verdict != member.VerdictWait:
+	case Decide(l.Facts).Action != member.ActionWait:
 		return nil
 	case l.Files == FilesUnknown:
 		return l.filesErr
@@ -40,7 +40,7 @@ func (l *look) failure() error {
 
 // The other methods of this file are the reasons of the table's rows.
 
-func (l *look) unknownFiles() error {
+func (l *attempt) unknownFiles() error {
 	if errors.Is(l.filesErr, storeactor.ErrFileLocked) {
 		return fmt.Errorf("it needs another process to release its files: %w", l.filesErr)
 	}
@@ -52,14 +52,14 @@ func (l *look) unknownFiles() error {
 		l.filesErr, remedy))
 }
 
-func (l *look) refusedFiles() error { return l.filesErr }
+func (l *attempt) refusedFiles() error { return l.filesErr }
 
-func (l *look) otherHistory() error {
+func (l *attempt) otherTimeline() error {
 	return fmt.Errorf("an earlier start has failed with: %w. If the other members have been put right since, delete "+
 		"member/findings in the data directory. To go on from these files alone, use --force-new-cluster", l.filesErr)
 }
 
-func (l *look) damage() error {
+func (l *attempt) damage() error {
 	err := l.filesErr
 	if l.Files != FilesSetAside && !errors.Is(err, raftactor.ErrDataRolledBack) { // those have their advice
 		err = fmt.Errorf("%w. %s", err, l.waysOut)
@@ -73,21 +73,21 @@ func (l *look) damage() error {
 	return err
 }
 
-func (l *look) unrepaired() error {
+func (l *attempt) unrepaired() error {
 	return fatal.Unmark(fmt.Errorf("%w. This member does not repair itself: %w", l.damage(), l.repairErr))
 }
 
-// objection prefers the error that has ended the opening, which wraps that of the peers.
-func (l *look) objection() error { return cmp.Or(l.filesErr, l.peersErr) }
+// refusal prefers the error that has ended the opening, which wraps that of the peers.
+func (l *attempt) refusal() error { return cmp.Or(l.filesErr, l.peersErr) }
 
-func (l *look) otherOwner() error { return l.ownerErr }
+func (l *attempt) otherOwner() error { return l.ownerErr }
 
-func (l *look) outdated() error { return l.archiveErr }
+func (l *attempt) outdated() error { return l.backupErr }
 
-func (l *look) outdatedEarlier() error { return l.earlierErr }
+func (l *attempt) outdatedEarlier() error { return l.earlierErr }
 
-func (l *look) notForced() error {
-	return fmt.Errorf("--force-new-cluster has changed nothing, because %w", l.archiveErr)
+func (l *attempt) notForced() error {
+	return fmt.Errorf("--force-new-cluster has changed nothing, because %w", l.backupErr)
 }
 
 // waysOut names the copies that could replace damaged files, the best first.

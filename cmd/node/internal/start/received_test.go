@@ -22,7 +22,7 @@ func (r *rig) receive(index proto.Index) string {
 	check(r.t, err)
 	check(r.t, db.Close())
 	_, records, err := raftactor.CreateRestoredLog(&r.disk, r.t.TempDir()+"/wal", r.t.TempDir(),
-		raftactor.LogMeta{Member: 2, Cluster: founded.Cluster}, founded.Members)
+		raftactor.LogMeta{Member: 2, Cluster: bootstrapPlan.Cluster}, bootstrapPlan.Members)
 	check(r.t, err)
 	_, err = storeactor.ResetDatabase(r.path(name), storeactor.SnapshotInfo{Index: index, Term: 2}, records, 0)
 	check(r.t, err)
@@ -43,13 +43,13 @@ func inspect(path string) (raftactor.DatabaseState, error) {
 	return raftactor.DatabaseState{Index: db.Index, Term: db.Term, Membership: db.Membership}, err
 }
 
-func TestLook_ALeadersSnapshotReplacesADamagedDatabase(t *testing.T) {
+func TestAttempt_ALeadersSnapshotReplacesADamagedDatabase(t *testing.T) {
 	r := newRig(t)
-	look := func(verdict member.Verdict) {
+	attempt := func(action member.Action) {
 		t.Helper()
 		r.restart()
 		r.opener.Seams.Inspect = inspect
-		r.want(verdict, member.Learnt{})
+		r.want(action, member.Learnt{})
 	}
 	check(t, os.Truncate(r.path("member/snap/db"), 9000))
 	check(t, r.opener.Findings.Keep(proto.Finding{Kind: proto.DatabaseDamaged,
@@ -58,23 +58,23 @@ func TestLook_ALeadersSnapshotReplacesADamagedDatabase(t *testing.T) {
 	r.accept(20)
 	r.accept(30)
 	r.receive(40) // raft has not taken it
-	look(member.VerdictRepair)
+	attempt(member.ActionRepair)
 
 	name := r.receive(30)
 	check(t, os.Truncate(r.path(name), 9000))
-	look(member.VerdictRepair)
+	attempt(member.ActionRepair)
 	check(t, os.Remove(r.path(name)))
 
 	r.receive(30)
 	r.cfg.Name = "m2" // the files are withheld, so nothing settles the findings
 	r.cfg.AdvertisePeerURLs[0].Host = "127.0.0.1:2"
-	look(member.VerdictWithhold)
+	attempt(member.ActionWithhold)
 	if list, err := findings.Read(&r.disk, r.cfg.DataDir); err != nil || len(list) > 0 {
 		t.Errorf("the findings are still %v: %v", list, err)
 	}
 	r.cfg.Name = "m1"
 	r.cfg.AdvertisePeerURLs[0].Host = "127.0.0.1:1"
-	look(member.VerdictServe)
+	attempt(member.ActionServe)
 	if f := r.opener.opened; f.Meta.Member != 1 || f.Restored.Index != 30 || r.exists(name) || r.exists("damaged") {
 		t.Errorf("it runs as %v at index %d, or has left files", f.Meta.Member, f.Restored.Index)
 	}

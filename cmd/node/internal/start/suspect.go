@@ -30,8 +30,8 @@ type suspect struct {
 	since  time.Time
 }
 
-// judge returns the condition of the files after an operation on one of them has failed.
-func (s *suspect) judge(o *Opener, failure error) (Files, error) {
+// evaluate returns the condition of the files after an operation on one of them has failed.
+func (s *suspect) evaluate(o *Opener, failure error) (Files, error) {
 	path := pathOf(failure)
 	dir := filepath.Dir(filepath.Clean(path))
 	if dir != filepath.Clean(config.SnapDirOf(o.Config)) && dir != filepath.Clean(config.WalDirOf(o.Config)) {

@@ -7,10 +7,10 @@ type Row struct {
 	// Name says what the case is.
 	Name string
 	// when has the values that each fact may have. A fact that it leaves out does not matter.
-	when    Facts
-	Verdict member.Verdict
+	when   Facts
+	Action member.Action
 	// reason gives the message, with the remedy. It is nil if nothing keeps the member from serving.
-	reason func(*look) error
+	reason func(*attempt) error
 }
 
 // Sets of values that several rows name.
@@ -22,134 +22,134 @@ const (
 	lost    = FilesDamaged | FilesOnBadSector
 	// usable are the files that the peers can object to.
 	usable    = FilesSound | FilesUntouched
-	unopposed = PeersDoNotObject | PeersHaveFounded
+	unopposed = PeersDoNotObject | PeersHaveBootstrapped
 )
 
 // table has exactly one row for each combination of facts, so their order does not matter.
 var table = []Row{
 	{"a file cannot be read or written",
 		Facts{Files: FilesUnknown},
-		member.VerdictWait, (*look).unknownFiles},
+		member.ActionWait, (*attempt).unknownFiles},
 	{"a flag or a mount keeps the files from being used",
 		Facts{Files: FilesRefused},
-		member.VerdictRefuse, (*look).refusedFiles},
+		member.ActionRefuse, (*attempt).refusedFiles},
 	// A repair would drop what may be the only copy of acknowledged writes.
 	{"the other members have contradicted the files",
-		Facts{Files: FilesOfOtherHistory},
-		member.VerdictRefuse, (*look).otherHistory},
+		Facts{Files: FilesOfOtherTimeline},
+		member.ActionRefuse, (*attempt).otherTimeline},
 	{"there are no files",
 		Facts{Files: FilesAbsent},
-		member.VerdictSearch, nil},
+		member.ActionSearch, nil},
 
 	{"the files are damaged, and the flags allow no repair",
 		Facts{Mode: Manual | AutoAlone | forced, Files: lost},
-		member.VerdictRefuse, (*look).damage},
+		member.ActionRefuse, (*attempt).damage},
 	{"the files are damaged, and it is not known whether a repair is possible",
 		Facts{Mode: Auto, Files: lost, Repair: RepairUnknown},
-		member.VerdictWait, (*look).unrepaired},
+		member.ActionWait, (*attempt).unrepaired},
 	{"the files are damaged, and a repair is impossible",
 		Facts{Mode: Auto, Files: lost, Repair: RepairImpossible},
-		member.VerdictRefuse, (*look).unrepaired},
+		member.ActionRefuse, (*attempt).unrepaired},
 	{"the files are damaged, and the member has not shown that it can write",
 		Facts{Mode: Auto, Files: lost, Repair: RepairPossible, Writes: WritesUntried | WritesFailed},
-		member.VerdictRepair, (*look).damage},
+		member.ActionRepair, (*attempt).damage},
 	{"the files are damaged, and the member can write new ones",
 		Facts{Mode: Auto, Files: lost, Repair: RepairPossible, Writes: WritesShown},
-		member.VerdictReplace, (*look).damage},
+		member.ActionReplace, (*attempt).damage},
 	{"a repair was interrupted, and the member has not shown that it can write",
 		Facts{Files: FilesSetAside, Writes: WritesUntried | WritesFailed},
-		member.VerdictRepair, (*look).damage},
+		member.ActionRepair, (*attempt).damage},
 	{"a repair was interrupted, and the member can write",
 		Facts{Files: FilesSetAside, Writes: WritesShown},
-		member.VerdictReplace, (*look).damage},
+		member.ActionReplace, (*attempt).damage},
 
 	// It may have voted and acknowledged entries, and raft is only safe if it remembers both.
 	{"a founder has run before",
-		Facts{Files: usable, Peers: PeersKnowFounder},
-		member.VerdictRefuse, (*look).objection},
+		Facts{Files: usable, Peers: PeersKnowInitialMember},
+		member.ActionRefuse, (*attempt).refusal},
 	{"a founder was added to a running cluster",
 		Facts{Files: usable, Peers: PeersHaveAdded},
-		member.VerdictRefuse, (*look).objection},
+		member.ActionRefuse, (*attempt).refusal},
 	// A script that founds a cluster again stops the old members one after the other.
 	{"an earlier cluster still lists a founder",
 		Facts{Files: usable, Peers: PeersOfEarlierCluster},
-		member.VerdictPostpone, (*look).objection},
+		member.ActionPostpone, (*attempt).refusal},
 	{"the machine has run alone before it got its cluster's settings",
 		Facts{Files: usable, Peers: PeersNeverJoined},
-		member.VerdictRefuse, (*look).objection},
+		member.ActionRefuse, (*attempt).refusal},
 	{"another listed member is a cluster of one too",
 		Facts{Files: usable, Peers: PeersRunAlone},
-		member.VerdictRefuse, (*look).objection},
+		member.ActionRefuse, (*attempt).refusal},
 	{"only this member was restored",
 		Facts{Files: usable, Peers: PeersNotRestored},
-		member.VerdictRefuse, (*look).objection},
+		member.ActionRefuse, (*attempt).refusal},
 	{"--force-new-cluster would remove members that have a quorum",
 		Facts{Files: usable, Peers: PeersHaveQuorum},
-		member.VerdictRefuse, (*look).objection},
+		member.ActionRefuse, (*attempt).refusal},
 	{"--force-new-cluster was left in the configuration",
 		Facts{Files: usable, Peers: PeersHaveMajority},
-		member.VerdictRefuse, (*look).objection},
+		member.ActionRefuse, (*attempt).refusal},
 	{"a peer still runs etcd 3.4",
 		Facts{Files: usable, Peers: PeersTooOld},
-		member.VerdictRefuse, (*look).objection},
+		member.ActionRefuse, (*attempt).refusal},
 
 	{"a founder comes late",
-		Facts{Files: FilesUntouched, Peers: PeersHaveFounded},
-		member.VerdictFound, nil},
+		Facts{Files: FilesUntouched, Peers: PeersHaveBootstrapped},
+		member.ActionBootstrap, nil},
 	{"a founder has not asked the archive",
-		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveNotAsked},
-		member.VerdictAskArchive, nil},
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Backup: BackupNotAsked},
+		member.ActionAskBackup, nil},
 	{"nothing is against a founding",
-		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveAgrees},
-		member.VerdictFound, nil},
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Backup: BackupAgrees},
+		member.ActionBootstrap, nil},
 	{"the archive holds the cluster that would be founded",
-		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveAhead | ArchiveSupersedes},
-		member.VerdictPostpone, (*look).outdated},
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Backup: BackupAhead | BackupSupersedes},
+		member.ActionPostpone, (*attempt).outdated},
 	{"a founder cannot read the archive, which has never objected",
-		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveUnknown, Earlier: EarlierAgreed},
-		member.VerdictFound, nil},
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Backup: BackupUnknown, Earlier: EarlierAgreed},
+		member.ActionBootstrap, nil},
 	{"a founder cannot read the archive, which has objected before",
-		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Archive: ArchiveUnknown,
+		Facts{Files: FilesUntouched, Peers: PeersDoNotObject, Backup: BackupUnknown,
 			Earlier: EarlierObjected | EarlierUnknown},
-		member.VerdictPostpone, (*look).outdatedEarlier},
+		member.ActionPostpone, (*attempt).outdatedEarlier},
 
 	{"the files are sound, and the operator has chosen them",
 		Facts{Mode: Manual, Files: FilesSound, Peers: unopposed},
-		member.VerdictServe, nil},
+		member.ActionServe, nil},
 	{"it is not known whose the files are",
 		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerUnknown},
-		member.VerdictWait, (*look).otherOwner},
+		member.ActionWait, (*attempt).otherOwner},
 	{"the files are another member's",
 		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerOther},
-		member.VerdictWithhold, (*look).otherOwner},
+		member.ActionWithhold, (*attempt).otherOwner},
 	{"the archive has not been asked",
-		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveNotAsked},
-		member.VerdictAskArchive, nil},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Backup: BackupNotAsked},
+		member.ActionAskBackup, nil},
 	{"the archive has nothing against the files",
-		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveAgrees},
-		member.VerdictServe, nil},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Backup: BackupAgrees},
+		member.ActionServe, nil},
 	{"a restore has replaced the files' cluster",
-		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveSupersedes},
-		member.VerdictWithhold, (*look).outdated},
+		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Backup: BackupSupersedes},
+		member.ActionWithhold, (*attempt).outdated},
 	{"a sole member runs on an older copy of its disk",
-		Facts{Mode: Auto | AutoAlone, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveAhead},
-		member.VerdictWithhold, (*look).outdated},
+		Facts{Mode: Auto | AutoAlone, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Backup: BackupAhead},
+		member.ActionWithhold, (*attempt).outdated},
 	{"--force-new-cluster would drop archived writes",
-		Facts{Mode: forced, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Archive: ArchiveAhead},
-		member.VerdictRefuse, (*look).notForced},
+		Facts{Mode: forced, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf, Backup: BackupAhead},
+		member.ActionRefuse, (*attempt).notForced},
 	// An outage of the object store must not become one of the cluster. The check is not passed, but stays due.
 	{"the archive cannot be read, and has never objected",
 		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf,
-			Archive: ArchiveUnknown, Earlier: EarlierAgreed},
-		member.VerdictServe, nil},
+			Backup: BackupUnknown, Earlier: EarlierAgreed},
+		member.ActionServe, nil},
 	{"the archive cannot be read, and has objected before",
 		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf,
-			Archive: ArchiveUnknown, Earlier: EarlierObjected},
-		member.VerdictWithhold, (*look).outdatedEarlier},
+			Backup: BackupUnknown, Earlier: EarlierObjected},
+		member.ActionWithhold, (*attempt).outdatedEarlier},
 	{"neither the archive nor its last answer can be read",
 		Facts{Mode: checked, Files: FilesSound, Peers: unopposed, Owner: OwnerSelf,
-			Archive: ArchiveUnknown, Earlier: EarlierUnknown},
-		member.VerdictWait, (*look).outdatedEarlier},
+			Backup: BackupUnknown, Earlier: EarlierUnknown},
+		member.ActionWait, (*attempt).outdatedEarlier},
 }
 
 // Decide returns the row of the facts.
@@ -165,7 +165,7 @@ func Decide(f Facts) Row {
 func (r Row) matches(f Facts) bool {
 	w := r.when
 	return allows(w.Mode, f.Mode) && allows(w.Files, f.Files) && allows(w.Owner, f.Owner) &&
-		allows(w.Archive, f.Archive) && allows(w.Earlier, f.Earlier) && allows(w.Peers, f.Peers) &&
+		allows(w.Backup, f.Backup) && allows(w.Earlier, f.Earlier) && allows(w.Peers, f.Peers) &&
 		allows(w.Repair, f.Repair) && allows(w.Writes, f.Writes)
 }
 

@@ -27,22 +27,22 @@ func vary[Fact ~uint8 | ~uint16](all []Facts, last Fact, field func(*Facts) *Fac
 	return varied
 }
 
-var everyCombination = sync.OnceValue(func() iter.Seq2[Facts, member.Verdict] {
+var everyCombination = sync.OnceValue(func() iter.Seq2[Facts, member.Action] {
 	all := vary([]Facts{{}}, AutoForced, func(f *Facts) *Mode { return &f.Mode })
 	all = vary(all, FilesUntouched, func(f *Facts) *Files { return &f.Files })
 	all = vary(all, OwnerOther, func(f *Facts) *Owner { return &f.Owner })
-	all = vary(all, ArchiveAhead, func(f *Facts) *Archive { return &f.Archive })
+	all = vary(all, BackupAhead, func(f *Facts) *BackupState { return &f.Backup })
 	all = vary(all, EarlierObjected, func(f *Facts) *Earlier { return &f.Earlier })
 	all = vary(all, PeersTooOld, func(f *Facts) *Peers { return &f.Peers })
 	all = vary(all, RepairImpossible, func(f *Facts) *Repair { return &f.Repair })
 	all = vary(all, WritesShown, func(f *Facts) *Writes { return &f.Writes })
-	verdicts := make([]member.Verdict, len(all))
+	actions := make([]member.Action, len(all))
 	for i, f := range all {
-		verdicts[i] = Decide(f).Verdict
+		actions[i] = Decide(f).Action
 	}
-	return func(yield func(Facts, member.Verdict) bool) {
+	return func(yield func(Facts, member.Action) bool) {
 		for i, f := range all {
-			if !yield(f, verdicts[i]) {
+			if !yield(f, actions[i]) {
 				return
 			}
 		}
@@ -71,50 +71,50 @@ func TestTable_HasOneRowForEveryCombination(t *testing.T) {
 // The rules are stated without the table: each says which facts a verdict needs, or which verdict some facts need.
 func TestTable_KeepsTheRules(t *testing.T) {
 	type facts = Facts
-	type verdict = member.Verdict
-	repairs := func(v verdict) bool { return v == member.VerdictRepair || v == member.VerdictReplace }
-	opposed := func(f facts) bool { return f.Peers != PeersDoNotObject && f.Peers != PeersHaveFounded }
-	rules := map[string]func(facts, verdict) bool{
-		"unknown files lead to another look": func(f facts, v verdict) bool {
-			return f.Files != FilesUnknown || v == member.VerdictWait
+	type action = member.Action
+	repairs := func(v action) bool { return v == member.ActionRepair || v == member.ActionReplace }
+	opposed := func(f facts) bool { return f.Peers != PeersDoNotObject && f.Peers != PeersHaveBootstrapped }
+	rules := map[string]func(facts, action) bool{
+		"unknown files lead to another look": func(f facts, v action) bool {
+			return f.Files != FilesUnknown || v == member.ActionWait
 		},
-		"only sound files are served": func(f facts, v verdict) bool {
-			return v != member.VerdictServe || f.Files == FilesSound
+		"only sound files are served": func(f facts, v action) bool {
+			return v != member.ActionServe || f.Files == FilesSound
 		},
-		"only files that are known to be absent count as empty": func(f facts, v verdict) bool {
-			return (v == member.VerdictSearch) == (f.Files == FilesAbsent)
+		"only files that are known to be absent count as empty": func(f facts, v action) bool {
+			return (v == member.ActionSearch) == (f.Files == FilesAbsent)
 		},
-		"only confirmed damage is repaired, with auto and if that is known to be possible": func(f facts, v verdict) bool {
+		"only confirmed damage is repaired, with auto and if that is known to be possible": func(f facts, v action) bool {
 			confirmed := f.Files == FilesDamaged || f.Files == FilesOnBadSector
 			return repairs(v) == (f.Files == FilesSetAside || confirmed && f.Mode == Auto && f.Repair == RepairPossible)
 		},
-		"a member is replaced only once it has shown that it can write": func(f facts, v verdict) bool {
-			return v != member.VerdictReplace || f.Writes == WritesShown
+		"a member is replaced only once it has shown that it can write": func(f facts, v action) bool {
+			return v != member.ActionReplace || f.Writes == WritesShown
 		},
-		"an unknown owner or a missing answer passes no check": func(f facts, v verdict) bool {
-			answered := f.Archive == ArchiveAgrees || f.Archive == ArchiveUnknown && f.Earlier == EarlierAgreed
-			return v != member.VerdictServe || f.Mode == Manual || f.Owner == OwnerSelf && answered
+		"an unknown owner or a missing answer passes no check": func(f facts, v action) bool {
+			answered := f.Backup == BackupAgrees || f.Backup == BackupUnknown && f.Earlier == EarlierAgreed
+			return v != member.ActionServe || f.Mode == Manual || f.Owner == OwnerSelf && answered
 		},
-		"an unreadable archive alone keeps no member down": func(f facts, v verdict) bool {
+		"an unreadable archive alone keeps no member down": func(f facts, v action) bool {
 			fine := f.Files == FilesSound && f.Owner == OwnerSelf && f.Earlier == EarlierAgreed && !opposed(f)
-			return !fine || f.Archive != ArchiveUnknown || v == member.VerdictServe
+			return !fine || f.Backup != BackupUnknown || v == member.ActionServe
 		},
-		"without auto, sound files are served as by etcd": func(f facts, v verdict) bool {
-			return f.Mode != Manual || f.Files != FilesSound || opposed(f) || v == member.VerdictServe
+		"without auto, sound files are served as by etcd": func(f facts, v action) bool {
+			return f.Mode != Manual || f.Files != FilesSound || opposed(f) || v == member.ActionServe
 		},
-		"a member exits only on what it has confirmed": func(f facts, v verdict) bool {
+		"a member exits only on what it has confirmed": func(f facts, v action) bool {
 			unrepairable := f.Files&lost != 0 && (f.Mode != Auto || f.Repair == RepairImpossible)
-			dropsWrites := f.Files == FilesSound && f.Mode&forced != 0 && f.Archive == ArchiveAhead
-			explained := f.Files&(FilesRefused|FilesOfOtherHistory) != 0 || opposed(f) && f.Peers != PeersOfEarlierCluster
-			return v != member.VerdictRefuse || explained || unrepairable || dropsWrites
+			dropsWrites := f.Files == FilesSound && f.Mode&forced != 0 && f.Backup == BackupAhead
+			explained := f.Files&(FilesRefused|FilesOfOtherTimeline) != 0 || opposed(f) && f.Peers != PeersOfEarlierCluster
+			return v != member.ActionRefuse || explained || unrepairable || dropsWrites
 		},
-		"nothing is served or founded against the peers": func(f facts, v verdict) bool {
-			return !opposed(f) || v != member.VerdictServe && v != member.VerdictFound
+		"nothing is served or founded against the peers": func(f facts, v action) bool {
+			return !opposed(f) || v != member.ActionServe && v != member.ActionBootstrap
 		},
-		"a cluster is founded beside its archive only if a peer has done so": func(f facts, v verdict) bool {
-			answered := f.Archive == ArchiveAgrees || f.Archive == ArchiveUnknown && f.Earlier == EarlierAgreed
-			return (v == member.VerdictFound) ==
-				(f.Files == FilesUntouched && (f.Peers == PeersHaveFounded || f.Peers == PeersDoNotObject && answered))
+		"a cluster is founded beside its archive only if a peer has done so": func(f facts, v action) bool {
+			answered := f.Backup == BackupAgrees || f.Backup == BackupUnknown && f.Earlier == EarlierAgreed
+			return (v == member.ActionBootstrap) ==
+				(f.Files == FilesUntouched && (f.Peers == PeersHaveBootstrapped || f.Peers == PeersDoNotObject && answered))
 		},
 	}
 	for name, holds := range rules {
@@ -130,16 +130,16 @@ func TestTable_KeepsTheRules(t *testing.T) {
 func TestTable_GivesAReasonWheneverTheMemberIsHeldBack(t *testing.T) {
 	cause := errors.New("the cause")
 	for f, v := range everyCombination() {
-		if f.Peers&^(PeersDoNotObject|PeersHaveFounded) != 0 && f.Files&usable == 0 {
+		if f.Peers&^(PeersDoNotObject|PeersHaveBootstrapped) != 0 && f.Files&usable == 0 {
 			continue // these rows do not look at the peers
 		}
 		row := Decide(f)
-		proceeds := v == member.VerdictServe || v == member.VerdictAskArchive || v == member.VerdictSearch ||
-			v == member.VerdictFound
+		proceeds := v == member.ActionServe || v == member.ActionAskBackup || v == member.ActionSearch ||
+			v == member.ActionBootstrap
 		if proceeds != (row.reason == nil) {
 			t.Fatalf("%q has a reason: %t", row.Name, !proceeds)
 		}
-		l := &look{Facts: f, filesErr: cause, ownerErr: cause, archiveErr: cause, earlierErr: cause, repairErr: cause}
+		l := &attempt{Facts: f, filesErr: cause, ownerErr: cause, backupErr: cause, earlierErr: cause, repairErr: cause}
 		if !proceeds && !errors.Is(row.reason(l), cause) {
 			t.Fatalf("%q does not give its cause: %s", row.Name, row.reason(l))
 		}

@@ -39,13 +39,13 @@ const Withheld = member.NotServing
 
 // Member is the member actor.
 type Member interface {
-	Answer(context.Context, autobootstrap.Question) (*autobootstrap.Answer, error)
+	Respond(context.Context, autobootstrap.Question) (*autobootstrap.Response, error)
 	// Waiting says what the member waits for.
 	Waiting() string
 }
 
-// Lobby is safe for concurrent use, except for Close.
-type Lobby struct {
+// Server is safe for concurrent use, except for Close.
+type Server struct {
 	conns   conn.Set
 	ports   []*conn.Port
 	serving sync.WaitGroup
@@ -68,12 +68,12 @@ func (session) Crowded() bool  { return false }
 func (session) Closed()        {}
 
 // New returns a lobby without ports.
-func New() *Lobby {
-	return &Lobby{conns: conn.Set{NewSession: func(*conn.Conn) conn.Session { return session{} }}}
+func New() *Server {
+	return &Server{conns: conn.Set{NewSession: func(*conn.Conn) conn.Session { return session{} }}}
 }
 
 // Caller returns the peer URL of a member that has just sent a raft request, or "".
-func (l *Lobby) Caller() string {
+func (l *Server) Caller() string {
 	if c := l.call.Load(); c != nil && time.Since(c.at) < callerLifetime {
 		return c.from
 	}
@@ -81,9 +81,9 @@ func (l *Lobby) Caller() string {
 }
 
 // ServePeers serves a peer port until Close. The listener may be marked by gateway.WithTLS.
-func (l *Lobby) ServePeers(listener net.Listener, m Member) {
+func (l *Server) ServePeers(listener net.Listener, m Member) {
 	mux := http.NewServeMux()
-	mux.Handle(autobootstrap.Path, autobootstrap.Handler(m.Answer))
+	mux.Handle(autobootstrap.Path, autobootstrap.Handler(m.Respond))
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		if from := r.Header.Get("X-PeerURLs"); from != "" {
 			l.call.Store(&call{from[:min(len(from), callerBytesMax)], time.Now()})
@@ -97,7 +97,7 @@ func (l *Lobby) ServePeers(listener net.Listener, m Member) {
 }
 
 // ServeProbes serves any other port until Close.
-func (l *Lobby) ServeProbes(listener net.Listener, m Member, metrics prometheus.Gatherer) {
+func (l *Server) ServeProbes(listener net.Listener, m Member, metrics prometheus.Gatherer) {
 	alive := func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") }
 	mux := http.NewServeMux()
 	mux.HandleFunc("/livez", alive)
@@ -125,7 +125,7 @@ func status(m Member) string {
 	return "this member has no data yet: " + reason
 }
 
-func (l *Lobby) serve(listener net.Listener, handler http.Handler) {
+func (l *Server) serve(listener net.Listener, handler http.Handler) {
 	var protocols http.Protocols
 	protocols.SetHTTP1(true)
 	protocols.SetUnencryptedHTTP2(true) // the port has terminated TLS
@@ -140,7 +140,7 @@ func (l *Lobby) serve(listener net.Listener, handler http.Handler) {
 }
 
 // Close closes the listeners and all connections.
-func (l *Lobby) Close() {
+func (l *Server) Close() {
 	for _, port := range l.ports {
 		port.Close()
 	}

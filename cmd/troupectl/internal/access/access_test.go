@@ -110,7 +110,7 @@ func TestFind_HasRootAndUnusedRolesButNothingDeleted(t *testing.T) {
 	}
 }
 
-func TestFind_GivesNoPartialAnswer(t *testing.T) {
+func TestFind_GivesNoPartialResponse(t *testing.T) {
 	for m, want := range map[member]error{
 		{listError: rpctypes.ErrPermissionDenied}: ErrNotRoot,
 		{listError: rpctypes.ErrUserNotFound}:     ErrNotRoot,

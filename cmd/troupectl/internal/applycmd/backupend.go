@@ -57,8 +57,8 @@ func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.
 	}
 	var report struct {
 		Latest *struct {
-			Chain  string            `json:"chain"`
-			Moment continuous.Moment `json:"moment"`
+			Chain        string                  `json:"chain"`
+			RestorePoint continuous.RestorePoint `json:"moment"`
 		} `json:"latest"`
 		LatestError string `json:"latest_error"`
 	}
@@ -71,8 +71,8 @@ func (h *host) backupEnd(ctx context.Context, s planner.Settings, cluster proto.
 	if writer := continuous.ClusterOf(report.Latest.Chain); cluster != 0 && writer != cluster.String() {
 		return nil, fmt.Errorf("its latest moment is of cluster %s, but the survivors are of cluster %v", writer, cluster)
 	}
-	b := &copies.Backup{Revision: report.Latest.Moment.Revision}
-	b.End.Index = report.Latest.Moment.Index
+	b := &copies.Backup{Revision: report.Latest.RestorePoint.Revision}
+	b.End.Index = report.Latest.RestorePoint.Index
 	return b, nil
 }
 

@@ -81,8 +81,8 @@ func (c cluster) connect(ctx context.Context, endpoint string, do func(*grpc.Cli
 	return do(conn)
 }
 
-// answer is what one endpoint says.
-type answer struct {
+// response is what one endpoint says.
+type response struct {
 	endpoint string
 	// status is nil if the member does not answer, and members if it gives no list.
 	status  *pb.StatusResponse
@@ -92,10 +92,10 @@ type answer struct {
 	err    error
 }
 
-func (c cluster) ask(ctx context.Context, endpoints []string) []answer {
-	answers := make([]answer, len(endpoints))
+func (c cluster) ask(ctx context.Context, endpoints []string) []response {
+	responses := make([]response, len(endpoints))
 	inParallel(endpoints, func(i int, endpoint string) {
-		a := answer{endpoint: endpoint}
+		a := response{endpoint: endpoint}
 		a.err = c.call(ctx, endpoint, readTimeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 			if a.status, err = pb.NewMaintenanceClient(conn).Status(ctx, &pb.StatusRequest{}); err != nil {
 				return err
@@ -112,30 +112,30 @@ func (c cluster) ask(ctx context.Context, endpoints []string) []answer {
 		for _, m := range a.members {
 			m.PeerURLs, m.ClientURLs = urltext.PlainAll(m.PeerURLs), urltext.PlainAll(m.ClientURLs)
 		}
-		answers[i] = a
+		responses[i] = a
 	})
-	return answers
+	return responses
 }
 
 // best returns the answer with the newest list of members.
-func best(answers []answer) answer {
-	rank := func(a answer) int {
+func best(responses []response) response {
+	rank := func(a response) int {
 		if a.quorum {
 			return 2
 		}
 		return min(len(a.members), 1)
 	}
-	return slices.MaxFunc(answers, func(a, b answer) int {
+	return slices.MaxFunc(responses, func(a, b response) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(a.status.GetRaftIndex(), b.status.GetRaftIndex()))
 	})
 }
 
 // summarize returns what the answers say of the whole cluster.
-func summarize(answers []answer) planner.Cluster {
-	c := planner.Cluster{Quorum: best(answers).quorum}
+func summarize(responses []response) planner.Cluster {
+	c := planner.Cluster{Quorum: best(responses).quorum}
 	var ids []uint64
 	var clusters, silent []string
-	for _, a := range answers {
+	for _, a := range responses {
 		if a.status != nil {
 			c.Size = max(c.Size, a.status.DbSize)
 			ids = append(ids, a.status.Header.ClusterId)

@@ -52,7 +52,7 @@ func Command(e *cli.Env) *cobra.Command {
 	f.StringVar(&o.snapshot, "restore", "", "replace the data of all members with this snapshot `file`")
 	f.StringVar((*string)(&o.users), "users", "",
 		"with --restore, whose users to keep if they differ: moment for the file's, or latest for the running cluster's")
-	cli.CompleteFlag(cmd, "users", string(replay.UsersOfMoment), string(replay.UsersLatest))
+	cli.CompleteFlag(cmd, "users", string(replay.UsersOfRestorePoint), string(replay.UsersLatest))
 	f.BoolVar(&o.again, "again", false, "with --restore, also if that file has been restored before")
 	f.BoolVar(&o.rehearse, "print", false, "with --restore, only try the file here and print the steps; contact nothing")
 	f.BoolVar(&o.overwrite, "overwrite", false, "replace an edited troupe.yaml, and keep a copy")

@@ -22,15 +22,15 @@ const spareKiB = 128 << 10
 // data, troupe has the member unless etcd runs.
 func (h *host) readEtcd(ctx context.Context, m *planner.Machine) error {
 	dir := h.etcd.DataDir
-	facts, err := h.look(ctx, dir, "etcd_state", dir)
+	facts, err := h.gatherFacts(ctx, dir, "etcd_state", dir)
 	state := parseUnit(facts["unit"]).state()
 	if err != nil || facts["data"] == "" || m.Data && state == planner.Stopped {
 		return err
 	}
 	m.Etcd, m.Data, m.Unit = true, true, state
 	m.Replaced, m.Refused, m.Retrying = "", false, false
-	facts, err = h.look(ctx, dir, "volumes", dir+"/member/wal", dir)
-	m.History = parseHistory(facts["wal"], "")
+	facts, err = h.gatherFacts(ctx, dir, "volumes", dir+"/member/wal", dir)
+	m.Timeline = parseTimeline(facts["wal"], "")
 	return err
 }
 
@@ -38,7 +38,7 @@ func (h *host) readEtcd(ctx context.Context, m *planner.Machine) error {
 type installation map[string]string
 
 func (h *host) readInstallation(ctx context.Context, etcd clusterdir.EtcdHost) (installation, error) {
-	return h.look(ctx, "etcd's files", slices.Concat(
+	return h.gatherFacts(ctx, "etcd's files", slices.Concat(
 		[]string{"etcd_installation", etcd.Program, etcd.DataDir, etcd.ConfigFile},
 		slices.Sorted(maps.Values(etcd.Files)))...)
 }
@@ -65,8 +65,8 @@ func (in installation) digests() map[string]string {
 	return digests
 }
 
-// obstacle says why the host's volumes rule out a rename of the data, or returns "". dir is etcd's data directory.
-func (in installation) obstacle(dir string, toTroupe bool) string {
+// blocker says why the host's volumes rule out a rename of the data, or returns "". dir is etcd's data directory.
+func (in installation) blocker(dir string, toTroupe bool) string {
 	switch {
 	case in["apart"] != "":
 		return fmt.Sprintf(`%s is a link or a mount point, so one rename cannot move the data. Make it a plain `+
@@ -113,8 +113,8 @@ func (in installation) fault(h planner.Host, etcd clusterdir.EtcdHost, release s
 	case in["both"] != "":
 		return fmt.Sprintf("both %s and %s on %s have a folder member. Move the one aside that is not in use",
 			etcd.DataDir, clusterdir.DataDir, h.Address)
-	case in.obstacle(etcd.DataDir, h.Etcd) != "":
-		return "on " + h.Address + ", " + in.obstacle(etcd.DataDir, h.Etcd)
+	case in.blocker(etcd.DataDir, h.Etcd) != "":
+		return "on " + h.Address + ", " + in.blocker(etcd.DataDir, h.Etcd)
 	case h.Etcd && (dataDir(h.Want.Settings) != clusterdir.DataDir || h.Want.Settings["wal-dir"] != ""):
 		return "the move puts the data into " + clusterdir.DataDir + ", so remove data-dir and wal-dir from the settings"
 	case h.Etcd && (planner.Origin{Release: release}).NeedsOutage() && unknown == nil && free < size+spareKiB:

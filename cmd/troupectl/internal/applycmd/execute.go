@@ -31,28 +31,28 @@ type task struct {
 }
 
 var executors = map[planner.Kind]func(task, context.Context) error{
-	planner.Install:      task.install,
-	planner.Prepare:      task.prepare,
-	planner.Deliver:      task.deliver,
-	planner.Relist:       task.relist,
-	planner.Restart:      task.restart,
-	planner.Reconfigure:  task.reconfigure,
-	planner.Reload:       task.reload,
-	planner.Remove:       task.remove,
-	planner.Clear:        task.clear,
-	planner.Stage:        task.stage,
-	planner.Swap:         task.swap,
-	planner.Release:      task.release,
-	planner.UpdateFolder: task.updateFolder,
-	planner.SaveSnapshot: task.saveSnapshot,
-	planner.Halt:         task.halt,
-	planner.Move:         task.move,
-	planner.MoveBack:     task.moveBack,
-	planner.Downgrade:    task.downgrade,
+	planner.Install:              task.install,
+	planner.Prepare:              task.prepare,
+	planner.Deliver:              task.deliver,
+	planner.UpdateInitialCluster: task.updateInitialCluster,
+	planner.Restart:              task.restart,
+	planner.Reconfigure:          task.reconfigure,
+	planner.Reload:               task.reload,
+	planner.Remove:               task.remove,
+	planner.Clear:                task.clear,
+	planner.Stage:                task.stage,
+	planner.Swap:                 task.swap,
+	planner.Release:              task.release,
+	planner.UpdateFolder:         task.updateFolder,
+	planner.SaveSnapshot:         task.saveSnapshot,
+	planner.Halt:                 task.halt,
+	planner.Move:                 task.move,
+	planner.MoveBack:             task.moveBack,
+	planner.Downgrade:            task.downgrade,
 
 	planner.Start:  func(t task, ctx context.Context) error { return t.host.do(ctx, "launch", "start") },
 	planner.Stop:   func(t task, ctx context.Context) error { return t.host.do(ctx, "stop") },
-	planner.Unmark: func(t task, ctx context.Context) error { return t.host.do(ctx, "unmark", markFound) },
+	planner.Unmark: func(t task, ctx context.Context) error { return t.host.do(ctx, "unmark", markBootstrap) },
 	planner.Begin:  func(task, context.Context) error { return nil }, // the record has it
 
 	planner.RemoveDropIn: func(t task, ctx context.Context) error {
@@ -93,7 +93,7 @@ func (t task) member() clusterdir.Member {
 	return m
 }
 
-func (t task) config() []byte { return t.dir.Render(t.member(), t.Arrival) }
+func (t task) config() []byte { return t.dir.Render(t.member(), t.BootstrapSettings) }
 
 func (t task) upload(ctx context.Context, local string, to sshhost.File) error {
 	file, err := os.Open(local)
@@ -134,8 +134,8 @@ func (r *run) settingsFiles(name string) string {
 
 // prepare writes the mark first and the settings last. So a host that has the token either has the mark, or has run.
 func (t task) prepare(ctx context.Context) error {
-	if t.Arrival.New {
-		if err := t.host.do(ctx, "mark", markFound); err != nil {
+	if t.BootstrapSettings.New {
+		if err := t.host.do(ctx, "mark", markBootstrap); err != nil {
 			return err
 		}
 	}
@@ -183,13 +183,14 @@ func (t task) deliver(ctx context.Context) error {
 	return nil
 }
 
-func (t task) relist(ctx context.Context) error {
-	_, err := t.write(ctx, "configure", clusterdir.Relist(t.host.files[clusterdir.ConfigFile], t.Arrival))
+func (t task) updateInitialCluster(ctx context.Context) error {
+	_, err := t.write(ctx, "configure", clusterdir.UpdateInitialCluster(t.host.files[clusterdir.ConfigFile],
+		t.BootstrapSettings))
 	return err
 }
 
 func (t task) updateFolder(context.Context) error {
-	return t.dir.UpdateFolder(t.member(), t.Arrival, t.Keep)
+	return t.dir.UpdateFolder(t.member(), t.BootstrapSettings, t.Keep)
 }
 
 // remove disables one of two voters before its removal, because afterwards no list has its address.
@@ -198,24 +199,24 @@ func (t task) remove(ctx context.Context) error {
 		t.warnOnce(fmt.Sprintf("the host of the revoked %s is broken, so it counts as lost, and YOU MUST SWITCH IT OFF: %v",
 			t.Name, t.host.broken))
 	}
-	if t.Heir == "" {
+	if t.Transferee == "" {
 		i := slices.IndexFunc(t.facts.Hosts, func(h planner.Host) bool {
-			return h.Ready && h.Seat.ID != 0 && h.Address != t.Address
+			return h.Ready && h.Entry.ID != 0 && h.Address != t.Address
 		})
 		if i < 0 {
-			return t.cluster.remove(ctx, t.facts.confirming, t.on.Seat.ID)
+			return t.cluster.remove(ctx, t.facts.confirming, t.on.Entry.ID)
 		}
-		return t.cluster.remove(ctx, t.facts.endpoints[t.facts.Hosts[i].Address], t.on.Seat.ID)
+		return t.cluster.remove(ctx, t.facts.endpoints[t.facts.Hosts[i].Address], t.on.Entry.ID)
 	}
 	if t.Stops {
 		if err := t.host.do(ctx, "disable"); err != nil {
 			return err
 		}
 	}
-	if err := t.cluster.handOver(ctx, t.facts.endpoints[t.Address], t.facts.Host(t.Heir).Seat.ID); err != nil {
+	if err := t.cluster.handOver(ctx, t.facts.endpoints[t.Address], t.facts.Host(t.Transferee).Entry.ID); err != nil {
 		return err
 	}
-	if err := t.cluster.remove(ctx, t.facts.endpoints[t.Heir], t.on.Seat.ID); err != nil || !t.Stops {
+	if err := t.cluster.remove(ctx, t.facts.endpoints[t.Transferee], t.on.Entry.ID); err != nil || !t.Stops {
 		return err
 	}
 	return t.host.do(ctx, "stop")

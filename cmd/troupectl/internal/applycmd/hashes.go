@@ -25,7 +25,7 @@ func (t task) compareHashes(ctx context.Context) error {
 	t.begin("comparing the members' hashes")
 	for range hashRounds {
 		hashes := t.readHashes(ctx)
-		if complete, difference := judgeHashes(hashes); difference != "" {
+		if complete, difference := compareHashes(hashes); difference != "" {
 			return fmt.Errorf(`the members' data differs %s. Follow "troupectl doctor"`, difference)
 		} else if complete {
 			return nil
@@ -41,10 +41,11 @@ func (t task) compareHashes(ctx context.Context) error {
 // compacted it, it asks for the current one instead. A member that has run the compaction would otherwise return the
 // hash from before it. A member that fails gets a hash without a revision.
 func (t task) readHashes(ctx context.Context) []memberHash {
-	answers := slices.DeleteFunc(t.cluster.ask(ctx, t.facts.listedEndpoints()), func(a answer) bool { return !a.quorum })
-	hashes := make([]memberHash, len(answers))
+	responses := slices.DeleteFunc(t.cluster.ask(ctx, t.facts.listedEndpoints()),
+		func(a response) bool { return !a.quorum })
+	hashes := make([]memberHash, len(responses))
 	read := func(revision int64) {
-		inParallel(answers, func(i int, a answer) {
+		inParallel(responses, func(i int, a response) {
 			hashes[i] = memberHash{endpoint: a.endpoint}
 			_ = t.cluster.call(ctx, a.endpoint, t.timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
 				r, err := pb.NewMaintenanceClient(conn).HashKV(ctx, &pb.HashKVRequest{Revision: revision})
@@ -59,7 +60,7 @@ func (t task) readHashes(ctx context.Context) []memberHash {
 		})
 	}
 	var revisions []int64
-	for _, a := range answers {
+	for _, a := range responses {
 		revisions = append(revisions, a.status.Header.Revision)
 	}
 	if len(revisions) == 0 {
@@ -72,8 +73,8 @@ func (t task) readHashes(ctx context.Context) []memberHash {
 	return hashes
 }
 
-// judgeHashes reports whether all hashes cover the same revisions, and describes them if they then differ.
-func judgeHashes(hashes []memberHash) (complete bool, difference string) {
+// compareHashes reports whether all hashes cover the same revisions, and describes them if they then differ.
+func compareHashes(hashes []memberHash) (complete bool, difference string) {
 	var described []string
 	equal := true
 	for _, h := range hashes {

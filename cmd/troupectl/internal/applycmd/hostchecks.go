@@ -96,7 +96,7 @@ func (r *run) settingsFault(ctx context.Context, h planner.Host) string {
 func (r *run) checkSettings(ctx context.Context, h planner.Host, root string) error {
 	m, _ := r.dir.Member(h.Want.Name)
 	host := r.hosts[h.Address]
-	out, err := host.call(ctx, r.dir.Render(m, planner.Arrival{Members: r.dir.InitialCluster()}), "check", root)
+	out, err := host.call(ctx, r.dir.Render(m, planner.BootstrapSettings{Members: r.dir.InitialCluster()}), "check", root)
 	if refused, ok := errors.AsType[*sshhost.ExitError](err); ok {
 		return fmt.Errorf("troupe refuses the settings, so nothing was changed there; correct %s:\n%s",
 			r.settingsFiles(m.Name), strings.TrimSpace(refused.Stderr))

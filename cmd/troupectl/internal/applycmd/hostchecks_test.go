@@ -92,7 +92,7 @@ func TestUnusedDropIns_AreOnlyGeneratedOnesWhosePathNoSettingUses(t *testing.T) 
 	}
 }
 
-func TestParseHistory_ReadsTheHeadOfAWAL(t *testing.T) {
+func TestParseTimeline_ReadsTheHeadOfAWAL(t *testing.T) {
 	dir := t.TempDir()
 	const url = "https://127.0.0.1:2380"
 	restored, err := snapshotfile.Restore(t.Context(), snapshotWith(t), snapshotfile.RestoreOptions{
@@ -102,12 +102,12 @@ func TestParseHistory_ReadsTheHeadOfAWAL(t *testing.T) {
 	must(t, err)
 	wal, err := os.ReadFile(segments[0])
 	must(t, err)
-	h := parseHistory(base64.StdEncoding.EncodeToString(wal[:512]), "a1\n\nb2\n")
+	h := parseTimeline(base64.StdEncoding.EncodeToString(wal[:512]), "a1\n\nb2\n")
 	if proto.MemberID(h.Member).String() != restored.MemberID || h.Cluster == 0 ||
 		!slices.Equal(h.ForcedOut, []uint64{0xa1, 0xb2}) {
 		t.Errorf("got %+v for %+v", h, restored)
 	}
-	if h := parseHistory(base64.StdEncoding.EncodeToString(wal[8:512]), ""); h.Cluster != 0 {
+	if h := parseTimeline(base64.StdEncoding.EncodeToString(wal[8:512]), ""); h.Cluster != 0 {
 		t.Errorf("a damaged head gives %+v", h)
 	}
 }

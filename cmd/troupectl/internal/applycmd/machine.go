@@ -20,11 +20,11 @@ import (
 
 // The marks in /etc/troupe/apply.
 const (
-	markFound    = "found"
-	markPrevious = "previous.yaml"
-	markRestore  = "restore"
-	markMoving   = "moving"
-	markHalted   = "halted"
+	markBootstrap = "found"
+	markPrevious  = "previous.yaml"
+	markRestore   = "restore"
+	markMoving    = "moving"
+	markHalted    = "halted"
 )
 
 // serviceHome is the service's working directory, and writable for it.
@@ -58,8 +58,8 @@ func (h *host) observe(ctx context.Context, into *planner.Host, restoring bool) 
 	into.Revision = max(into.Revision, h.revision)
 }
 
-// look runs a function that prints facts. A host on which that hangs counts as down, so that the run goes on.
-func (h *host) look(ctx context.Context, at string, function ...string) (map[string]string, error) {
+// gatherFacts runs a function that prints facts. A host on which that hangs counts as down, so that the run goes on.
+func (h *host) gatherFacts(ctx context.Context, at string, function ...string) (map[string]string, error) {
 	out, err := h.call(ctx, nil, function...)
 	if errors.Is(err, sshhost.ErrTimeout) {
 		h.giveUp(fmt.Errorf("%w, while it read %s", err, at))
@@ -69,7 +69,7 @@ func (h *host) look(ctx context.Context, at string, function ...string) (map[str
 }
 
 func (h *host) readMachine(ctx context.Context, want planner.Settings) (m planner.Machine, _ error) {
-	facts, err := h.look(ctx, "the service and "+clusterdir.ConfigDir, "machine")
+	facts, err := h.gatherFacts(ctx, "the service and "+clusterdir.ConfigDir, "machine")
 	if err != nil {
 		return m, err
 	}
@@ -85,12 +85,12 @@ func (h *host) readMachine(ctx context.Context, want planner.Settings) (m planne
 	}
 	dirs := dataDirs(want, m.Config.Settings)
 	volumes := append([]string{"volumes", walDir(m.Config.Settings)}, dirs...)
-	if facts, err = h.look(ctx, dirs[0], volumes...); err != nil {
+	if facts, err = h.gatherFacts(ctx, dirs[0], volumes...); err != nil {
 		return m, err
 	}
 	m.Data = facts["data"] != ""
 	m.Staged = facts["staged"]
-	m.History = parseHistory(facts["wal"], facts["forced"])
+	m.Timeline = parseTimeline(facts["wal"], facts["forced"])
 	if h.etcd != nil {
 		if err := h.readEtcd(ctx, &m); err != nil {
 			return m, err
@@ -157,7 +157,7 @@ func parseMachine(facts map[string]string) (m planner.Machine, contents map[stri
 	if text, exists := contents[clusterdir.ConfigFile]; exists {
 		m.Config = clusterdir.ParseConfig(text)
 	}
-	_, m.Found = contents["apply/"+markFound]
+	_, m.MarksBootstrap = contents["apply/"+markBootstrap]
 	_, m.Changing = contents["apply/"+markPrevious]
 	_, m.Moving = contents["apply/"+markMoving]
 	_, m.Halted = contents["apply/"+markHalted]

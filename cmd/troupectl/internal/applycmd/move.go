@@ -25,7 +25,7 @@ const keptCopy = "member.before-troupe"
 // listedEndpoints returns where the cluster's members serve.
 func (f facts) listedEndpoints() (endpoints []string) {
 	for _, h := range f.Hosts {
-		if h.Seat.ID != 0 || h.Want.EtcdID != 0 {
+		if h.Entry.ID != 0 || h.Want.EtcdID != 0 {
 			endpoints = append(endpoints, f.endpoints[h.Address])
 		}
 	}
@@ -161,10 +161,11 @@ func (r *run) clusterVersion(ctx context.Context, f facts) string {
 }
 
 // downgraded reports whether a downgrade is enabled, and the data of all members that answer is readable for etcd 3.6.
-func downgraded(answers []answer) bool {
-	return best(answers).status.GetDowngradeInfo().GetEnabled() && !slices.ContainsFunc(answers, func(a answer) bool {
-		return a.status != nil && etcdversion.Short(a.status.StorageVersion) != "3.6"
-	})
+func downgraded(responses []response) bool {
+	return best(responses).status.GetDowngradeInfo().GetEnabled() &&
+		!slices.ContainsFunc(responses, func(a response) bool {
+			return a.status != nil && etcdversion.Short(a.status.StorageVersion) != "3.6"
+		})
 }
 
 // downgradeIfNeeded comes before the reversal of a failed move. If this was the last member of etcd 3.6, and troupe has
@@ -188,11 +189,11 @@ func (t task) downgrade(ctx context.Context) error {
 	t.begin("waiting for the downgrade to 3.6")
 	refusal := errors.New("the members have not followed it")
 	for deadline := time.Now().Add(t.timeout); time.Now().Before(deadline); {
-		answers := t.cluster.ask(ctx, t.facts.listedEndpoints())
-		if downgraded(answers) {
+		responses := t.cluster.ask(ctx, t.facts.listedEndpoints())
+		if downgraded(responses) {
 			return nil
 		}
-		if err := t.cluster.change(ctx, best(answers).endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
+		if err := t.cluster.change(ctx, best(responses).endpoint, func(ctx context.Context, conn *grpc.ClientConn) error {
 			_, err := pb.NewMaintenanceClient(conn).Downgrade(ctx,
 				&pb.DowngradeRequest{Action: pb.DowngradeRequest_ENABLE, Version: "3.6"})
 			return err

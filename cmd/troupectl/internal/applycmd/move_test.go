@@ -47,13 +47,13 @@ func TestCheckProcess_WarnsOfTheUnitsAddressFilter(t *testing.T) {
 	}
 }
 
-func TestJudgeHashes_ComparesOnlyEqualRanges(t *testing.T) {
+func TestCompareHashes_ComparesOnlyEqualRanges(t *testing.T) {
 	first := memberHash{"m1", 1, 9, 5}
 	for other, want := range map[memberHash][2]bool{
 		{"m2", 1, 9, 5}: {true, false}, {"m2", 2, 9, 5}: {true, true},
 		{"m2", 2, 9, 6}: {false, false}, {"m2", 2, 8, 5}: {false, false}, {endpoint: "m2"}: {false, false},
 	} {
-		if complete, difference := judgeHashes([]memberHash{first, other}); [2]bool{complete, difference != ""} != want {
+		if complete, difference := compareHashes([]memberHash{first, other}); [2]bool{complete, difference != ""} != want {
 			t.Errorf("%+v: %v, %q", other, complete, difference)
 		}
 	}

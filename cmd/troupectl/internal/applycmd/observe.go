@@ -39,21 +39,21 @@ func (r *run) observe(ctx context.Context) (facts, error) {
 		f.endpoints[m.Host] = m.ClientURL()
 	}
 	r.connect(ctx, addresses)
-	answers := r.cluster.ask(ctx, endpoints)
+	responses := r.cluster.ask(ctx, endpoints)
 	r.observeHosts(ctx, f.Hosts)
-	if best(answers).members == nil { // after a move to new hosts, only the revoked members know the cluster
+	if best(responses).members == nil { // after a move to new hosts, only the revoked members know the cluster
 		var former []string
 		for _, revoked := range f.Undelivered() {
 			former = append(former, r.dir.FormerURLs(revoked)...)
 		}
-		answers = r.askFurther(ctx, answers, former)
+		responses = r.askFurther(ctx, responses, former)
 	}
-	if err := r.seat(ctx, &f, answers); err != nil {
+	if err := r.addMemberEntries(ctx, &f, responses); err != nil {
 		return f, err
 	}
-	if f.Directory.Unfounded && !f.Directory.Record.Founded && !slices.ContainsFunc(f.Hosts,
-		func(h planner.Host) bool { return h.Data || h.Found }) {
-		f.Directory.Archive = r.inspectBucket(ctx)
+	if f.Directory.Unfounded && !f.Directory.Record.Bootstrapped && !slices.ContainsFunc(f.Hosts,
+		func(h planner.Host) bool { return h.Data || h.MarksBootstrap }) {
+		f.Directory.Backup = r.inspectBucket(ctx)
 	}
 	f.Directory.WrongKeys = r.checkBucketKeys(ctx, f.Hosts)
 	return f, ctx.Err()
@@ -71,16 +71,16 @@ func (r *run) observeHosts(ctx context.Context, all []planner.Host) {
 	})
 }
 
-func (r *run) askFurther(ctx context.Context, answers []answer, endpoints []string) []answer {
+func (r *run) askFurther(ctx context.Context, responses []response, endpoints []string) []response {
 	endpoints = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(endpoints))), func(endpoint string) bool {
-		return slices.ContainsFunc(answers, func(a answer) bool { return a.endpoint == endpoint })
+		return slices.ContainsFunc(responses, func(a response) bool { return a.endpoint == endpoint })
 	})
-	return append(answers, r.cluster.ask(ctx, endpoints)...)
+	return append(responses, r.cluster.ask(ctx, endpoints)...)
 }
 
-// seat adds the cluster's list to the facts, and the hosts that only that list has.
-func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
-	list := best(answers)
+// addMemberEntries adds the cluster's list to the facts, and the hosts that only that list has.
+func (r *run) addMemberEntries(ctx context.Context, f *facts, responses []response) error {
+	list := best(responses)
 	wanted := len(f.Hosts)
 	var addresses, endpoints []string
 	for _, m := range list.members {
@@ -90,21 +90,21 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 			i = len(f.Hosts)
 			f.Hosts = append(f.Hosts, planner.Host{Address: address})
 			addresses = append(addresses, address)
-		} else if f.Hosts[i].Seat.PeerURL != "" {
+		} else if f.Hosts[i].Entry.PeerURL != "" {
 			return fmt.Errorf("the cluster has several members on %s, but apply runs one on each host; follow the steps "+
 				"that cert prints", address)
 		}
-		f.Hosts[i].Seat = seatOf(m, list.status.Leader)
+		f.Hosts[i].Entry = memberEntryOf(m, list.status.Leader)
 		if len(m.ClientURLs) > 0 {
 			f.endpoints[address] = r.endpointOf(m, address)
 			endpoints = append(endpoints, f.endpoints[address])
 		}
 	}
 	r.connect(ctx, addresses)
-	answers = r.askFurther(ctx, answers, endpoints)
+	responses = r.askFurther(ctx, responses, endpoints)
 	r.observeHosts(ctx, f.Hosts[wanted:])
 	inParallel(f.Hosts, func(i int, h planner.Host) {
-		for _, a := range answers {
+		for _, a := range responses {
 			if a.endpoint == f.endpoints[h.Address] && a.status != nil {
 				f.Hosts[i].Revision = max(h.Revision, a.status.Header.Revision)
 				f.Hosts[i].Responds = true
@@ -112,14 +112,14 @@ func (r *run) seat(ctx context.Context, f *facts, answers []answer) error {
 			}
 		}
 	})
-	f.Cluster = summarize(answers)
+	f.Cluster = summarize(responses)
 	f.Cluster.Quorum = list.quorum
 	f.confirming = list.endpoint
 	if list.quorum {
 		f.Cluster.Users = r.cluster.hasUsers(ctx, list.endpoint)
 	}
 	if r.toEtcd {
-		f.Cluster.Version, f.Cluster.Downgraded = r.clusterVersion(ctx, *f), downgraded(answers)
+		f.Cluster.Version, f.Cluster.Downgraded = r.clusterVersion(ctx, *f), downgraded(responses)
 	}
 	return nil
 }
@@ -134,8 +134,8 @@ func (r *run) endpointOf(m *pb.Member, address string) string {
 	return m.ClientURLs[0]
 }
 
-func seatOf(m *pb.Member, leader uint64) planner.Seat {
-	return planner.Seat{ID: m.ID, Name: m.Name, PeerURL: strings.Join(m.PeerURLs, ","), Learner: m.IsLearner,
+func memberEntryOf(m *pb.Member, leader uint64) planner.MemberEntry {
+	return planner.MemberEntry{ID: m.ID, Name: m.Name, PeerURL: strings.Join(m.PeerURLs, ","), Learner: m.IsLearner,
 		Started: len(m.ClientURLs) > 0, Leader: m.ID == leader}
 }
 
@@ -147,7 +147,7 @@ func (r *run) adopt(f facts) (bool, error) {
 			return false, nil
 		}
 		if h.Access == planner.Locked {
-			found = append(found, clusterdir.HostFiles{Files: r.hosts[h.Address].files, Listed: h.Seat.PeerURL != ""})
+			found = append(found, clusterdir.HostFiles{Files: r.hosts[h.Address].files, Listed: h.Entry.PeerURL != ""})
 		}
 	}
 	changes, err := r.dir.Adopt(found)

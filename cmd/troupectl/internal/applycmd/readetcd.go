@@ -71,7 +71,7 @@ func ReadEtcd(ctx context.Context, e *cli.Env, q EtcdQuery) (c clusterdir.EtcdCl
 }
 
 // enter finds an endpoint and a certificate with which this machine is the cluster's administrator.
-func (r *run) enter(ctx context.Context, etcd runningEtcd, q EtcdQuery, admin *clusterdir.Admin) (answer, error) {
+func (r *run) enter(ctx context.Context, etcd runningEtcd, q EtcdQuery, admin *clusterdir.Admin) (response, error) {
 	var failures []string
 	for _, endpoint := range etcd.clientURLs(cmp.Or(etcd.peerHost(), q.Address)) {
 		plain := strings.HasPrefix(endpoint, "http://")
@@ -93,10 +93,11 @@ func (r *run) enter(ctx context.Context, etcd runningEtcd, q EtcdQuery, admin *c
 			}
 		}
 	}
-	return answer{}, fmt.Errorf("etcd on %s does not admit this machine as its administrator:\n  %s\nThe cluster needs a "+
-		"quorum, and this machine must reach its client port. If authentication is on, give a user with the role root, "+
-		"by --user or by --cert and --key. If another CA has signed the members' certificates, add --cacert", q.Address,
-		strings.Join(failures, "\n  "))
+	return response{},
+		fmt.Errorf("etcd on %s does not admit this machine as its administrator:\n  %s\nThe cluster needs a "+
+			"quorum, and this machine must reach its client port. If authentication is on, give a user with the role root, "+
+			"by --user or by --cert and --key. If another CA has signed the members' certificates, add --cacert", q.Address,
+			strings.Join(failures, "\n  "))
 }
 
 // admins returns the credentials to try. What the operator has not given comes from the member's own files.
@@ -183,7 +184,7 @@ func listedMembers(listed []*pb.Member) (members []clusterdir.Member, addresses 
 
 // identify makes sure that the host's etcd is the listed member, and completes that with a client URL that answers.
 func (r *run) identify(ctx context.Context, etcd *runningEtcd, m clusterdir.Member) error {
-	if etcd.history.Member != m.EtcdID {
+	if etcd.timeline.Member != m.EtcdID {
 		return fmt.Errorf("%s on %s does not have the data of %s. If etcd's settings have changed since its start, "+
 			"restart it. Otherwise: %s", etcd.Installation.DataDir, m.Host, m.Name, byHand)
 	}

@@ -46,7 +46,7 @@ func (r *run) recoverQuorum(ctx context.Context) error {
 		}
 	}
 	if !earlier.FinishedRecovery() { // otherwise only the check of the result is left
-		r.snapshot, r.users = r.recovered(), replay.UsersOfMoment
+		r.snapshot, r.users = r.recovered(), replay.UsersOfRestorePoint
 		if err := r.readSnapshot(ctx); err != nil {
 			return err
 		}
@@ -80,7 +80,7 @@ func (r *run) planRecovery(ctx context.Context) (facts, planner.Recovery, error)
 		return f, planner.Recovery{}, err
 	}
 	known := len(f.Hosts)
-	listed := slices.ContainsFunc(f.Hosts, func(h planner.Host) bool { return h.Seat.PeerURL != "" })
+	listed := slices.ContainsFunc(f.Hosts, func(h planner.Host) bool { return h.Entry.PeerURL != "" })
 	addresses := slices.DeleteFunc(slices.Sorted(maps.Keys(f.ConfiguredMembers())), func(address string) bool {
 		return f.Host(address).Address != "" || listed
 	})

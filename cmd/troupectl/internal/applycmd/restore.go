@@ -57,8 +57,8 @@ func (r *run) readSnapshot(ctx context.Context) (err error) {
 func (r *run) warnOfOtherCluster(all []planner.Host) {
 	var listed []proto.Member
 	for _, h := range all {
-		if h.Seat.ID != 0 {
-			listed = append(listed, proto.Member{ID: proto.MemberID(h.Seat.ID)})
+		if h.Entry.ID != 0 {
+			listed = append(listed, proto.Member{ID: proto.MemberID(h.Entry.ID)})
 		}
 	}
 	if r.snapshot != "" && len(listed) > 0 && !r.restoring.SharesMember(listed) {
@@ -79,7 +79,7 @@ func (r *run) rehearseRestore() error {
 	w.Flags = r.flags
 	w.Flags.Again = true
 	for i := range w.Hosts {
-		w.Hosts[i].Seat = planner.Seat{}
+		w.Hosts[i].Entry = planner.MemberEntry{}
 	}
 	groups, last := planner.Plan(w)
 	r.printPlan(r.out, "Plan, if the hosts are as the directory says:", groups, planner.Decision{})

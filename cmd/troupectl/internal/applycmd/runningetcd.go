@@ -21,7 +21,7 @@ import (
 type runningEtcd struct {
 	clusterdir.EtcdMember
 	values   etcdsettings.Values
-	history  planner.History
+	timeline planner.Timeline
 	version  string
 	warnings []string
 }
@@ -33,7 +33,7 @@ var plainPath = regexp.MustCompile(`^[\w./@+-]+$`)
 func (h *host) readRunningEtcd(ctx context.Context, address string, overrides clusterdir.Settings,
 ) (runningEtcd, error) {
 	var etcd runningEtcd
-	process, err := h.look(ctx, "etcd's process", "etcd_process")
+	process, err := h.gatherFacts(ctx, "etcd's process", "etcd_process")
 	if err != nil && h.fault == nil {
 		return etcd, fmt.Errorf("%s has no systemd or no dpkg, or etcd cannot be read there (%w). %s", address, err, byHand)
 	} else if err != nil {
@@ -164,7 +164,7 @@ func (h *host) flagKinds(ctx context.Context, program string, names []string) (m
 
 func (h *host) readEtcdData(ctx context.Context, etcd *runningEtcd) error {
 	in := &etcd.Installation
-	layout, err := h.look(ctx, in.DataDir, "etcd_layout", in.DataDir)
+	layout, err := h.gatherFacts(ctx, in.DataDir, "etcd_layout", in.DataDir)
 	if err != nil {
 		return err
 	}
@@ -185,10 +185,10 @@ func (h *host) readEtcdData(ctx context.Context, etcd *runningEtcd) error {
 			"apply. Otherwise move %s and %s aside", clusterdir.ConfigDir, clusterdir.DataDir)
 	case !plainPath.MatchString(in.DataDir):
 		return fmt.Errorf("the data directory %q has a space or another special character. %s", in.DataDir, byHand)
-	case installed.obstacle(in.DataDir, true) != "":
-		return errors.New(installed.obstacle(in.DataDir, true))
+	case installed.blocker(in.DataDir, true) != "":
+		return errors.New(installed.blocker(in.DataDir, true))
 	}
-	wal, err := h.look(ctx, in.DataDir, "volumes", in.DataDir+"/member/wal", in.DataDir)
-	etcd.history = parseHistory(wal["wal"], "")
+	wal, err := h.gatherFacts(ctx, in.DataDir, "volumes", in.DataDir+"/member/wal", in.DataDir)
+	etcd.timeline = parseTimeline(wal["wal"], "")
 	return err
 }

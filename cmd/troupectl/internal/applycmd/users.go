@@ -45,7 +45,7 @@ func (r *run) chooseUsers(ctx context.Context, f facts) error {
 		r.say(fmt.Sprintf("The interrupted restore had --users=%s, which still counts.", choice))
 	}
 	r.flags.Restore.Users = choice
-	if choice == replay.UsersOfMoment {
+	if choice == replay.UsersOfRestorePoint {
 		r.warnOfOpenSnapshot(f.World)
 		return nil
 	}

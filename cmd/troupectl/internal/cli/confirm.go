@@ -25,9 +25,9 @@ func Confirm(ctx context.Context, e *Env, yes bool, printPlan func(io.Writer)) e
 		return errors.New("there is no terminal to ask for a confirmation; add --yes to apply this plan")
 	}
 	fmt.Fprint(e.Err, "Apply this plan? [y/N] ")
-	answer, err := Interruptible(ctx, func() (string, error) { return bufio.NewReader(e.In).ReadString('\n') })
-	answer = strings.ToLower(strings.TrimSpace(answer))
-	if err != nil || answer != "y" && answer != "yes" {
+	response, err := Interruptible(ctx, func() (string, error) { return bufio.NewReader(e.In).ReadString('\n') })
+	response = strings.ToLower(strings.TrimSpace(response))
+	if err != nil || response != "y" && response != "yes" {
 		return errors.New("the plan was not confirmed")
 	}
 	return nil

@@ -152,7 +152,7 @@ func (d *Dir) AddMember(m Member, days int) error {
 		return err
 	}
 	d.Members = members
-	if err := d.writeMember(m, planner.Arrival{Members: d.InitialCluster(), Learner: true}, days); err != nil {
+	if err := d.writeMember(m, planner.BootstrapSettings{Members: d.InitialCluster(), Learner: true}, days); err != nil {
 		return err
 	}
 	if d.FromEtcd != nil {
@@ -205,7 +205,7 @@ func (d *Dir) LacksKey(c Certificate) bool {
 	return errors.Is(err, fs.ErrNotExist)
 }
 
-func (d *Dir) writeMember(m Member, a planner.Arrival, days int) error {
+func (d *Dir) writeMember(m Member, a planner.BootstrapSettings, days int) error {
 	if err := d.copyCredentials(m); err != nil { // first, because it may find that they are missing
 		return err
 	}

@@ -34,9 +34,9 @@ func ParseConfig(text []byte) planner.Config {
 	c := planner.Config{Settings: planner.Settings{},
 		Members: values.text(keyMembers), New: state == "new" || state == "", Learner: role == "auto"}
 	for key, value := range values {
-		arrival := key == keyMembers || key == keyState && state != "auto" ||
+		initial := key == keyMembers || key == keyState && state != "auto" ||
 			key == keyRole && (role == "auto" || role == "manual")
-		if !arrival && string(value) != "null" {
+		if !initial && string(value) != "null" {
 			c.Settings[key] = string(value)
 		}
 	}
@@ -48,13 +48,13 @@ var (
 	stateOfLine = regexp.MustCompile(`(?m)^` + keyState + `:.*`)
 )
 
-// Relist returns a troupe.yaml with another list of members and state. Its other lines stay, unless it has a form in
-// which those two are not lines of their own.
-func Relist(text []byte, a planner.Arrival) []byte {
+// UpdateInitialCluster returns a troupe.yaml with another list of members and state. Its other lines stay, unless it
+// has a form in which those two are not lines of their own.
+func UpdateInitialCluster(text []byte, a planner.BootstrapSettings) []byte {
 	before := ParseConfig(text)
 	edited := membersLine.ReplaceAllLiteral(text, fmt.Appendf(nil, "%s: %q", keyMembers, a.Members))
 	edited = stateOfLine.ReplaceAllLiteral(edited, []byte(stateLine(a)))
-	if after := ParseConfig(edited); after.Arrival == a && maps.Equal(after.Settings, before.Settings) {
+	if after := ParseConfig(edited); after.BootstrapSettings == a && maps.Equal(after.Settings, before.Settings) {
 		return edited
 	}
 	all := Settings{}
@@ -80,14 +80,14 @@ func (d *Dir) folderConfig(m Member) planner.Config {
 }
 
 // UpdateFolder brings the troupe.yaml in a member's folder up to date. With keep, the old one goes to replaced/.
-func (d *Dir) UpdateFolder(m Member, a planner.Arrival, keep bool) error {
+func (d *Dir) UpdateFolder(m Member, a planner.BootstrapSettings, keep bool) error {
 	old, err := os.ReadFile(d.Config(m))
 	if err != nil {
 		return err
 	}
 	text := d.Render(m, a)
 	if maps.Equal(ParseConfig(old).Settings, ParseConfig(text).Settings) {
-		text = Relist(old, a)
+		text = UpdateInitialCluster(old, a)
 	}
 	if keep {
 		name := m.Name + "-" + d.now.UTC().Format(StampLayout) + ".yaml"

@@ -34,27 +34,27 @@ func (d *Dir) Describe() (planner.World, error) {
 		}
 	}
 	w := planner.World{Directory: dir}
-	founders, joiners := 0, 0
+	initialMembers, joiners := 0, 0
 	for _, m := range d.Members {
 		files, err := d.memberFiles(m)
 		if err != nil {
 			return w, err
 		}
 		want := planner.Member{Name: m.Name, PeerURL: m.PeerURL(), Files: describeFiles(files), Folder: d.folderConfig(m)}
-		rendered := ParseConfig(d.Render(m, planner.Arrival{}))
+		rendered := ParseConfig(d.Render(m, planner.BootstrapSettings{}))
 		if rendered.Broken != "" {
 			return w, fmt.Errorf("the settings of %s: %s", m.Name, rendered.Broken)
 		}
 		want.Settings = rendered.Settings
 		want.Mistakes = d.mistakes(m, want.Settings)
 		if want.Folder.New {
-			founders++
+			initialMembers++
 		} else if want.Folder.Learner {
 			joiners++
 		}
 		w.Hosts = append(w.Hosts, planner.Host{Address: m.Host, Want: want})
 	}
-	w.Directory.Unfounded = founders > 0 && founders+joiners == len(d.Members)
+	w.Directory.Unfounded = initialMembers > 0 && initialMembers+joiners == len(d.Members)
 	d.describeEtcd(&w)
 	return w, nil
 }

@@ -58,15 +58,16 @@ func TestRender_OwnSettingsReplaceAnyLine(t *testing.T) {
 	}
 }
 
-func TestRelist_ChangesNothingElse(t *testing.T) {
-	next := planner.Arrival{Members: "a=https://a:2380,b=https://[::1]:2380"}
+func TestUpdateInitialCluster_ChangesNothingElse(t *testing.T) {
+	next := planner.BootstrapSettings{Members: "a=https://a:2380,b=https://[::1]:2380"}
 	for text, kept := range map[string]string{
 		"# mine\ninitial-cluster: a=x\ninitial-cluster-state: new\ncors: 'a'\n": "# mine\n",
 		"initial-cluster: >-\n  a=x\ninitial-cluster-state: new\ncors: a\n":     "",
 		`{"Initial-Cluster": "a=x", "cors": "a"}`:                               "",
 	} {
-		edited := Relist([]byte(text), next)
-		if got := ParseConfig(edited); got.Arrival != next || !maps.Equal(got.Settings, planner.Settings{"cors": `"a"`}) ||
+		edited := UpdateInitialCluster([]byte(text), next)
+		if got := ParseConfig(edited); got.BootstrapSettings != next ||
+			!maps.Equal(got.Settings, planner.Settings{"cors": `"a"`}) ||
 			!strings.Contains(string(edited), kept) {
 			t.Errorf("%q becomes %q", text, edited)
 		}
@@ -113,7 +114,7 @@ func TestAdopt_LetsAnOlderCopyDescribeTheHosts(t *testing.T) {
 		for _, m := range d.Members {
 			files, err := d.memberFiles(m)
 			must(t, err)
-			files[ConfigFile] = d.Render(m, planner.Arrival{})
+			files[ConfigFile] = d.Render(m, planner.BootstrapSettings{})
 			hosts = append(hosts, HostFiles{Files: files, Listed: true})
 		}
 	}
@@ -158,7 +159,7 @@ func TestAdopt_RevokesWhatTheOlderCopyHasRenewedOfRevokedKeys(t *testing.T) {
 	must(t, newer.AddMember(b, 1))
 	files, err := newer.memberFiles(b)
 	must(t, err)
-	files[ConfigFile] = newer.Render(b, planner.Arrival{})
+	files[ConfigFile] = newer.Render(b, planner.BootstrapSettings{})
 
 	older := wholeDir(t, path)
 	older.now = older.now.Add(time.Hour)

@@ -163,7 +163,7 @@ func (d *Dir) fill(setup Setup, days int) (err error) {
 		return d.fillFromEtcd(setup.etcd)
 	}
 	for _, m := range d.Members {
-		if err := d.writeMember(m, planner.Arrival{Members: d.InitialCluster(), New: true}, days); err != nil {
+		if err := d.writeMember(m, planner.BootstrapSettings{Members: d.InitialCluster(), New: true}, days); err != nil {
 			return err
 		}
 	}

@@ -87,7 +87,7 @@ func TestConfig_HasThePackagedDefaults(t *testing.T) {
 	packaged, err := os.ReadFile("../../../packaging/troupe.yaml")
 	must(t, err)
 	for _, d.Kubernetes = range []bool{false, true} {
-		config := d.Render(d.Members[1], planner.Arrival{Members: d.InitialCluster(), New: true})
+		config := d.Render(d.Members[1], planner.BootstrapSettings{Members: d.InitialCluster(), New: true})
 		for _, line := range regexp.MustCompile(`(?m)^\w.*\n`).FindAllString(string(packaged), -1) {
 			if !strings.Contains(strings.ReplaceAll(string(config), `"`, ""), line) {
 				t.Errorf("the configuration lacks %s", line)

@@ -44,10 +44,11 @@ func etcdFilesIn(s planner.Settings) (names []string) {
 
 // MissingEtcdFiles returns the files that a member's settings name, and that its folder lacks.
 func (d *Dir) MissingEtcdFiles(m Member) []string {
-	return slices.DeleteFunc(etcdFilesIn(ParseConfig(d.Render(m, planner.Arrival{})).Settings), func(name string) bool {
-		_, err := os.Stat(filepath.Join(d.MemberFolder(m.Name), name))
-		return err == nil
-	})
+	return slices.DeleteFunc(etcdFilesIn(ParseConfig(d.Render(m, planner.BootstrapSettings{})).Settings),
+		func(name string) bool {
+			_, err := os.Stat(filepath.Join(d.MemberFolder(m.Name), name))
+			return err == nil
+		})
 }
 
 // inheritEtcdFiles gives a joining member the CAs of the others, and the certificates of a predecessor at its address.

@@ -97,7 +97,7 @@ func (d *Dir) divideSettings(members []EtcdMember) error {
 		}
 	}
 	for _, m := range members {
-		generated := ParseConfig(d.Render(m.Member, planner.Arrival{})).Settings
+		generated := ParseConfig(d.Render(m.Member, planner.BootstrapSettings{})).Settings
 		own := maps.Clone(m.Settings)
 		maps.DeleteFunc(own, func(key string, value json.RawMessage) bool { return generated[key] == string(value) })
 		for key := range generated {
@@ -133,10 +133,10 @@ func bindsOneHost(key string, s Settings) bool {
 
 // fillFromEtcd writes the folders. The record says that the cluster has run, so apply never bootstraps it.
 func (d *Dir) fillFromEtcd(etcd *EtcdCluster) error {
-	d.record.Founded = true
-	arrival := planner.Arrival{Members: d.InitialCluster()}
+	d.record.Bootstrapped = true
+	initial := planner.BootstrapSettings{Members: d.InitialCluster()}
 	for _, m := range etcd.Members {
-		if err := d.writeMember(m.Member, arrival, d.Days); err != nil {
+		if err := d.writeMember(m.Member, initial, d.Days); err != nil {
 			return err
 		}
 		for name, data := range m.Contents {
@@ -144,7 +144,7 @@ func (d *Dir) fillFromEtcd(etcd *EtcdCluster) error {
 				return err
 			}
 		}
-		m.Installation.Settings = ParseConfig(d.Render(m.Member, arrival)).Settings
+		m.Installation.Settings = ParseConfig(d.Render(m.Member, initial)).Settings
 		m.Installation.ClientURL = m.ClientURL()
 		d.FromEtcd.Hosts[m.Host] = m.Installation
 	}

@@ -91,7 +91,7 @@ func TestCreateFromEtcd_KeepsTheAddressOfASingleMemberFromLaterOnes(t *testing.T
 		t.Cleanup(d.Close)
 		must(t, d.AddMember(Member{Name: "m2", Host: "10.0.0.2", ClientPort: 2379, PeerPort: 2380}, 30))
 		for i, want := range []bool{true, shared} {
-			if text := d.Render(d.Members[i], planner.Arrival{}); strings.Contains(string(text), urls) != want {
+			if text := d.Render(d.Members[i], planner.BootstrapSettings{}); strings.Contains(string(text), urls) != want {
 				t.Errorf("%s:\n%s", urls, text)
 			}
 		}

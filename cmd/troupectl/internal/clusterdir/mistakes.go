@@ -106,7 +106,7 @@ func misreadIn(file *configfile.File) (found []string) {
 // checkNewSettings refuses the settings of init if they have a mistake.
 func (d *Dir) checkNewSettings() error {
 	for _, m := range d.Members {
-		if found := d.mistakes(m, ParseConfig(d.Render(m, planner.Arrival{})).Settings); len(found) > 0 {
+		if found := d.mistakes(m, ParseConfig(d.Render(m, planner.BootstrapSettings{})).Settings); len(found) > 0 {
 			if d.FromEtcd != nil {
 				return fmt.Errorf("etcd's settings cannot be carried over: %s, with --set KEY=VALUE", found[0])
 			}

@@ -15,13 +15,13 @@ import (
 // Each archive has the folder ca of a release, after init, cert member, cert client, cert revoke and cert renew. Its
 // list.json is the output of that release's `cert list -w json`. The keys have never protected anything.
 func TestOpen_GoesOnWithTheDirectoryOfEachRelease(t *testing.T) {
-	archives, err := filepath.Glob("testdata/*.zip")
-	if err != nil || len(archives) == 0 {
+	backups, err := filepath.Glob("testdata/*.zip")
+	if err != nil || len(backups) == 0 {
 		t.Fatalf("no archives: %v", err)
 	}
-	for _, archive := range archives {
-		t.Run(filepath.Base(archive), func(t *testing.T) {
-			path, listed := unpack(t, archive)
+	for _, backup := range backups {
+		t.Run(filepath.Base(backup), func(t *testing.T) {
+			path, listed := unpack(t, backup)
 			expiry := listed[len(listed)-1].Expires
 			d, err := Open(path, expiry)
 			must(t, err)
@@ -98,7 +98,7 @@ func TestOpen_RecognizesWhatTheReleaseHasDelivered(t *testing.T) {
 			}
 		}
 	}
-	config := string(d.Render(d.Members[2], planner.Arrival{}))
+	config := string(d.Render(d.Members[2], planner.BootstrapSettings{}))
 	if !strings.Contains(config, `log-level: "warn"`) || strings.Contains(config, "audit-log-max-bytes") {
 		t.Errorf("m3 lacks its own settings:\n%s", config)
 	}
@@ -115,13 +115,13 @@ func TestOpen_ReadsWhatApplyHasBegun(t *testing.T) {
 	t.Cleanup(d.Close)
 	want := []planner.Restore{
 		{File: "digest", Token: "new", Members: "m1=https://m1.test:2380", Start: 7, Phase: planner.Released}}
-	if !d.record.Founded || !slices.Equal(d.record.Restores, want) {
+	if !d.record.Bootstrapped || !slices.Equal(d.record.Restores, want) {
 		t.Errorf("the record is %+v", d.record)
 	}
 }
 
-func unpack(t *testing.T, archive string) (path string, listed []Certificate) {
-	files, err := zip.OpenReader(archive)
+func unpack(t *testing.T, backup string) (path string, listed []Certificate) {
+	files, err := zip.OpenReader(backup)
 	must(t, err)
 	path = t.TempDir()
 	must(t, os.CopyFS(path, files))

@@ -21,7 +21,7 @@ func loseAfter(t *testing.T, older *Dir, change func(lost *Dir)) (lost *Dir) {
 	for _, m := range lost.Members {
 		files, err := lost.memberFiles(m)
 		must(t, err)
-		files[ConfigFile] = lost.Render(m, planner.Arrival{})
+		files[ConfigFile] = lost.Render(m, planner.BootstrapSettings{})
 		hosts = append(hosts, HostFiles{Files: files, Listed: true})
 	}
 	_, err = older.Adopt(hosts)

@@ -43,7 +43,7 @@ func (c Cluster) join(describe func(Member) string) string {
 }
 
 // Render returns a member's troupe.yaml.
-func (d *Dir) Render(m Member, a planner.Arrival) []byte {
+func (d *Dir) Render(m Member, a planner.BootstrapSettings) []byte {
 	folder := ConfigDir
 	data := DataDir
 	if d.Local {
@@ -96,7 +96,7 @@ func (d *Dir) Render(m Member, a planner.Arrival) []byte {
 	return append(text, d.sharedConfig(m)...)
 }
 
-func stateLine(a planner.Arrival) string {
+func stateLine(a planner.BootstrapSettings) string {
 	if a.New {
 		return keyState + ": new"
 	}

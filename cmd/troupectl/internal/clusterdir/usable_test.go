@@ -61,9 +61,9 @@ func TestCheckFolders_AcceptsEachStageOfARotation(t *testing.T) {
 }
 
 func TestCheckFolders_AcceptsTheDirectoryOfEachRelease(t *testing.T) {
-	archives, _ := filepath.Glob("testdata/*.zip") // the pattern is valid
-	for _, archive := range archives {
-		path, _ := unpack(t, archive)
+	backups, _ := filepath.Glob("testdata/*.zip") // the pattern is valid
+	for _, backup := range backups {
+		path, _ := unpack(t, backup)
 		must(t, wholeDir(t, path).CheckFolders())
 	}
 }
@@ -86,7 +86,7 @@ func TestCheckFolders_RefusesKeysOfABucketThatTheDaemonCannotRead(t *testing.T) 
 	}
 }
 
-func TestSettingsFiles_RefuseSlips(t *testing.T) {
+func TestSettingsFiles_RefuseOperatorErrors(t *testing.T) {
 	const line = "log-level: debug\n"
 	for _, c := range []struct{ file, text, want string }{
 		{"settings.yml", line, "settings.yml would not be read"},

@@ -87,7 +87,7 @@ func (v *visit) examine() error {
 		return refusal("The checks are already running for another tab.")
 	}
 	compareHashes := v.r.PostFormValue("hashes") != ""
-	result, err := doctor.Examine(v.ctx, v.cmd, v.env, v.cluster.Roster, v.debugEndpoints, compareHashes)
+	result, err := doctor.Examine(v.ctx, v.cmd, v.env, v.cluster.MemberList, v.debugEndpoints, compareHashes)
 	if err != nil {
 		return err
 	}

@@ -33,8 +33,8 @@ type Copy struct {
 	// End is where its log ends, or the last that is known of a damaged one. Commit is its commit index.
 	End    walmatch.Position
 	Commit proto.Index
-	// Shortfall is set if the log has lost its end. The copy then does not count as seen.
-	Shortfall walmatch.Shortfall
+	// LogLoss is set if the log has lost its end. The copy then does not count as seen.
+	LogLoss walmatch.LogLoss
 	// Forceable means that the member can start with --force-new-cluster.
 	Forceable bool
 }
@@ -67,7 +67,7 @@ func (s *Set) missing(after proto.Index) uint64 {
 		reached = max(reached, s.Backup.End.Index)
 	}
 	for _, c := range s.Copies {
-		reached = max(reached, c.Shortfall.Reached)
+		reached = max(reached, c.LogLoss.Reached)
 	}
 	return uint64(reached - after)
 }
@@ -118,8 +118,8 @@ func (s *Set) Doubt() string {
 			"later writes.")
 	}
 	for _, c := range s.Copies {
-		if c.Shortfall.Kind != "" {
-			doubts = append(doubts, c.Label+" "+DescribeShortfall(c.Shortfall)+".")
+		if c.LogLoss.Kind != "" {
+			doubts = append(doubts, c.Label+" "+DescribeLogLoss(c.LogLoss)+".")
 		}
 	}
 	if s.Backup.provesLoss(s.Ranked()[0]) {
@@ -128,13 +128,13 @@ func (s *Set) Doubt() string {
 	return strings.Join(doubts, " ")
 }
 
-// DescribeShortfall says what a member has lost. The member is the subject of the sentence.
-func DescribeShortfall(s walmatch.Shortfall) string {
+// DescribeLogLoss says what a member has lost. The member is the subject of the sentence.
+func DescribeLogLoss(s walmatch.LogLoss) string {
 	var reach string
 	if s.Reached > 0 {
 		reach = fmt.Sprintf(", at least up to index %d", s.Reached)
 	}
-	if s.Kind == proto.BehindArchive {
+	if s.Kind == proto.BehindBackup {
 		return "has lost entries" + reach + ", which its continuous backup holds. Restore that to keep them"
 	}
 	return "has lost entries that it may have acknowledged" + reach

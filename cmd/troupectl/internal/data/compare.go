@@ -69,7 +69,7 @@ func compare(ctx context.Context, dirs []string, readBackup recoverycmd.EndReade
 		x := all[ranking]
 		ranked = append(ranked, x)
 		c.Copies = append(c.Copies, comparedCopy{x.Label, &x.report, x.Describe()})
-		if x.Shortfall.Kind != "" {
+		if x.LogLoss.Kind != "" {
 			c.shortened = append(c.shortened, x.Label)
 		}
 	}
@@ -85,13 +85,13 @@ func compare(ctx context.Context, dirs []string, readBackup recoverycmd.EndReade
 	var failure error
 	set.Joins = func(database, wal *copies.Copy) bool {
 		err := all[database].join(all[wal])
-		if proto.IsIOFailure(err) || errors.Is(err, walmatch.ErrOtherHistory) {
+		if proto.IsIOFailure(err) || errors.Is(err, walmatch.ErrOtherTimeline) {
 			failure = fmt.Errorf("%s and %s: %w", database.Label, wal.Label, err)
 		}
 		return err == nil
 	}
 	c.Doubt, c.Choices = set.Doubt(), set.Choices()
-	if errors.Is(failure, walmatch.ErrOtherHistory) {
+	if errors.Is(failure, walmatch.ErrOtherTimeline) {
 		return &comparison{Copies: c.Copies, Conflict: failure.Error()}, nil
 	}
 	return c, failedRead(failure)
@@ -108,11 +108,11 @@ func clusterOf(all []*examined) (cluster proto.ClusterID) {
 func rememberedBackup(all []*examined) *copies.Backup {
 	b := &copies.Backup{Flags: copies.UnknownURL}
 	for _, x := range all {
-		if x.Shortfall.Kind == proto.BehindArchive {
-			b.End.Index = max(b.End.Index, x.Shortfall.Reached)
+		if x.LogLoss.Kind == proto.BehindBackup {
+			b.End.Index = max(b.End.Index, x.LogLoss.Reached)
 		}
 	}
-	if b.End.Index == 0 && !slices.ContainsFunc(all, (*examined).archived) {
+	if b.End.Index == 0 && !slices.ContainsFunc(all, (*examined).hasBackup) {
 		return nil
 	}
 	return b
@@ -139,7 +139,7 @@ func examine(dir string, m *member) (*examined, error) {
 	} else {
 		x.Copy.WAL = "" // it has lost its end
 	}
-	x.Shortfall = m.shortfall(x.End.Index)
+	x.LogLoss = m.logLoss(x.End.Index)
 	return x, err
 }
 
@@ -181,7 +181,7 @@ func conflict(all []*examined) string {
 		for _, b := range all[i+1:] {
 			var err error
 			if a.member.WAL != nil && b.member.WAL != nil {
-				err = walmatch.OneHistory(a.member.WAL, b.member.WAL)
+				err = walmatch.SameTimeline(a.member.WAL, b.member.WAL)
 			} else if a.meta.Cluster != 0 && b.meta.Cluster != 0 && a.meta.Cluster != b.meta.Cluster {
 				err = fmt.Errorf("they are of the clusters %s and %s", a.meta.Cluster, b.meta.Cluster)
 			}
@@ -198,7 +198,7 @@ func unseenVoters(ranked []*examined) (voters int, unseen []string) {
 	members := knownMembers(ranked)
 	for _, m := range members.Members {
 		seen := func(x *examined) bool {
-			return x.meta.Member == m.ID && x.Copy.WAL != "" && x.Shortfall.Kind == "" && x.storedErr == nil
+			return x.meta.Member == m.ID && x.Copy.WAL != "" && x.LogLoss.Kind == "" && x.storedErr == nil
 		}
 		if m.IsLearner {
 			continue

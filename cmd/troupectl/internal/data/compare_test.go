@@ -23,8 +23,8 @@ import (
 	"troupe/storeactor"
 )
 
-// founded is the index at which a cluster of three begins. Each later entry is a put, and adds a revision.
-const founded = 3
+// bootstrapIndex is the index at which a cluster of three begins. Each later entry is a put, and adds a revision.
+const bootstrapIndex = 3
 
 // stopped describes the files of one member of three.
 type stopped struct {
@@ -44,7 +44,7 @@ func entriesOf(term uint64, n int) []uint64 { return slices.Repeat([]uint64{term
 
 func (s stopped) entries(t *testing.T) (entries []*raftpb.Entry) {
 	for i, term := range s.terms {
-		index := uint64(founded + 1 + i)
+		index := uint64(bootstrapIndex + 1 + i)
 		put := &pb.PutRequest{Key: fmt.Appendf(nil, "%d/%d%s", index, term, s.salt), Value: make([]byte, 500)}
 		data, err := protobuf.Marshal(&pb.InternalRaftRequest{ID: index, Put: put})
 		must(t, err)
@@ -58,7 +58,7 @@ func (s stopped) write(t *testing.T, id proto.MemberID) (dir string) {
 	d, wal, snap := smallSegments{disk.OS()}, dir+"/member/wal", dir+"/member/snap"
 	must(t, d.MakeDir(snap))
 	var members []proto.Member
-	for i := range proto.MemberID(founded) {
+	for i := range proto.MemberID(bootstrapIndex) {
 		members = append(members, proto.Member{ID: i + 1, Name: fmt.Sprint("m", i+1),
 			PeerURLs: []string{fmt.Sprintf("http://127.0.0.1:%d", i+1)}})
 	}
@@ -68,7 +68,7 @@ func (s stopped) write(t *testing.T, id proto.MemberID) (dir string) {
 	db, err := storeactor.OpenBoltFile(snap+"/db", storeactor.BoltOptions{AddressBytes: 1})
 	must(t, err)
 	must(t, db.Close())
-	_, err = storeactor.ResetDatabase(snap+"/db", storeactor.SnapshotInfo{Index: founded, Term: 1}, records, 0)
+	_, err = storeactor.ResetDatabase(snap+"/db", storeactor.SnapshotInfo{Index: bootstrapIndex, Term: 1}, records, 0)
 	must(t, err)
 	must(t, snapshotfile.ApplyWAL(t.Context(), snap+"/db", s.entries(t)[:s.applied]))
 	log, _, err := raftactor.OpenLog(d, wal, 0, raftactor.Memory{}, nil)
@@ -85,10 +85,10 @@ func (s stopped) write(t *testing.T, id proto.MemberID) (dir string) {
 
 func (s stopped) writeWAL(t *testing.T, log *raftactor.Log, start raftactor.SnapshotRecord) {
 	state := func(commit int) *raftpb.HardState {
-		return &raftpb.HardState{Term: new(slices.Max(s.terms)), Commit: new(uint64(founded + commit))}
+		return &raftpb.HardState{Term: new(slices.Max(s.terms)), Commit: new(uint64(bootstrapIndex + commit))}
 	}
 	record := func(n int) raftactor.SnapshotRecord {
-		start.Index, start.Term = proto.Index(founded+n), proto.Term(s.terms[n-1])
+		start.Index, start.Term = proto.Index(bootstrapIndex+n), proto.Term(s.terms[n-1])
 		return start
 	}
 	if s.installed > 0 {
@@ -99,7 +99,7 @@ func (s stopped) writeWAL(t *testing.T, log *raftactor.Log, start raftactor.Snap
 		must(t, log.AppendSnapshot(record(s.snapshot)))
 	}
 	if s.purged {
-		must(t, log.Release(proto.Index(founded+s.snapshot)))
+		must(t, log.Release(proto.Index(bootstrapIndex+s.snapshot)))
 		must(t, log.Purge(1))
 	}
 }
@@ -241,7 +241,7 @@ func TestCompare_RanksTheBackupAsALog(t *testing.T) {
 	}
 }
 
-func TestCompare_DoesNotRankDifferentHistories(t *testing.T) {
+func TestCompare_DoesNotRankDifferentTimelines(t *testing.T) {
 	for name, other := range map[string]stopped{
 		"another cluster":         {terms: entriesOf(2, 20), cluster: 8},
 		"another committed entry": {terms: slices.Concat(entriesOf(2, 5), entriesOf(3, 9)), commit: 14},

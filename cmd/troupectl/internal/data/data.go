@@ -167,7 +167,7 @@ func (r *report) printFindings(w io.Writer) {
 
 func (r *report) print(w io.Writer) {
 	r.printFindings(w)
-	fmt.Fprintf(w, "\n%s\n", r.verdict())
+	fmt.Fprintf(w, "\n%s\n", r.conclusion())
 	for i, option := range r.Remedies {
 		fmt.Fprintf(w, "\n%d. %s\n", i+1, cli.Text(option.Advice))
 		for _, command := range option.Commands {
@@ -176,7 +176,7 @@ func (r *report) print(w io.Writer) {
 	}
 }
 
-func (r *report) verdict() string {
+func (r *report) conclusion() string {
 	switch {
 	case r.Damaged:
 		return "troupe will not start. Copy the directory before you change it. Then take the first option that applies."

@@ -33,11 +33,11 @@ func (m *member) applyFindings() {
 	}
 }
 
-// shortfall says what the member's log, which ends at last, is known to have lost.
-func (m *member) shortfall(last proto.Index) walmatch.Shortfall {
-	s := walmatch.ShortfallOf(m.stored, last)
+// logLoss says what the member's log, which ends at last, is known to have lost.
+func (m *member) logLoss(last proto.Index) walmatch.LogLoss {
+	s := walmatch.LogLossOf(m.stored, last)
 	if m.WAL != nil && m.WAL.OriginalLast > s.Reached {
-		return walmatch.Shortfall{Kind: proto.WALDamaged, Reached: m.WAL.OriginalLast}
+		return walmatch.LogLoss{Kind: proto.WALDamaged, Reached: m.WAL.OriginalLast}
 	}
 	return s
 }
@@ -76,8 +76,8 @@ func (m *member) doubts(p *plan) (doubts []string) {
 		doubts = append(doubts, fmt.Sprintf("The result may hold the damage that a check found at %s: %s",
 			damage.At.Format(time.RFC3339), damage.Reason))
 	}
-	if s := walmatch.ShortfallOf(m.stored, p.reach()); s.Kind != "" {
-		doubts = append(doubts, "This member "+copies.DescribeShortfall(s)+".")
+	if s := walmatch.LogLossOf(m.stored, p.reach()); s.Kind != "" {
+		doubts = append(doubts, "This member "+copies.DescribeLogLoss(s)+".")
 	}
 	return doubts
 }

@@ -39,11 +39,12 @@ func openMember(dir, walDir string) (*member, error) {
 	if err == nil {
 		err = m.lock.Lock()
 	}
-	err = cmp.Or(obstacle(err), failedRead(err))
+	err = cmp.Or(explainAccessError(err), failedRead(err))
 	if err == nil {
 		m.Examination = files.Examine()
 		m.applyFindings()
-		err = cmp.Or(obstacle(m.DatabaseErr), obstacle(m.WALErr), obstacle(m.PairErr), obstacle(m.storedErr))
+		err = cmp.Or(explainAccessError(m.DatabaseErr), explainAccessError(m.WALErr), explainAccessError(m.PairErr),
+			explainAccessError(m.storedErr))
 	}
 	if err != nil {
 		m.close()
@@ -72,7 +73,7 @@ func locate(dir, walDir string) (files walmatch.Dir, err error) {
 		return files, err
 	}
 	if _, err := os.ReadDir(filepath.Join(files.Data, "member")); err != nil {
-		return files, cmp.Or(obstacle(err), failedRead(err),
+		return files, cmp.Or(explainAccessError(err), failedRead(err),
 			fmt.Errorf("%s is not the data directory of a member: %w", files.Data, err))
 	}
 	if walDir != "" {
@@ -92,8 +93,8 @@ func (m *member) close() {
 	}
 }
 
-// obstacle explains an error that says nothing about the data. It returns nil for all others.
-func obstacle(err error) error {
+// explainAccessError explains an error that says nothing about the data. It returns nil for all others.
+func explainAccessError(err error) error {
 	switch {
 	case errors.Is(err, disk.ErrLocked):
 		return errors.New("the data directory is in use: stop the member, or check it with `troupectl doctor`")
@@ -111,5 +112,5 @@ func failedRead(err error) error {
 	return fmt.Errorf("%w; that does not show damage: check the disk, and try again", err)
 }
 
-// archived reports whether the member has run with a continuous backup.
-func (m *member) archived() bool { return snapshot.Archived(m.files.Data) }
+// hasBackup reports whether the member has run with a continuous backup.
+func (m *member) hasBackup() bool { return snapshot.HasContinuousBackup(m.files.Data) }

@@ -12,7 +12,7 @@ import (
 // receive puts a leader's database with so many puts into a directory, and returns its path.
 func receive(t *testing.T, dir string, puts int) string {
 	leader := stopped{terms: entriesOf(2, puts), applied: puts, commit: puts}.write(t, 3)
-	path := fmt.Sprintf("%s/member/snap/%016x.snap.db", dir, founded+puts)
+	path := fmt.Sprintf("%s/member/snap/%016x.snap.db", dir, bootstrapIndex+puts)
 	must(t, os.Rename(leader+"/member/snap/db", path))
 	return path
 }

@@ -24,7 +24,7 @@ const unknownName = "NAME"
 // compareCommand ranks this directory among those of the other members.
 func (m *member) compareCommand() string {
 	command := "troupectl data verify " + quote(m.files.Data) + " OTHER_DATA_DIR..."
-	if m.archived() {
+	if m.hasBackup() {
 		command += " --url BACKUP_URL"
 	}
 	return command
@@ -79,7 +79,7 @@ func (v *verifier) remedies() (all []remedy) {
 	flags := fmt.Sprintf("--data-dir %s --name %s --initial-cluster %s --initial-advertise-peer-urls %s "+
 		"--initial-cluster-token %s --bump-revision 1000000000 --mark-compacted", quote(v.files.Data+".new"),
 		quote(name), quote(name+"="+strings.Join(urls, ","+name+"=")), quote(strings.Join(urls, ",")), copies.NewToken())
-	if v.archived() {
+	if v.hasBackup() {
 		all = append(all, remedy{
 			"This member has a continuous backup. If it reaches far enough, stop all members and make a new cluster from it." +
 				v.backupCost(),

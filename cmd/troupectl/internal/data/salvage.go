@@ -42,8 +42,8 @@ func salvage(ctx context.Context, dir string, o salvageOptions) (*salvaged, erro
 		return nil, err
 	}
 	result, err := m.salvage(ctx, o)
-	if err != nil && m.archived() {
-		err = fmt.Errorf("%w. %s", err, archiveNote)
+	if err != nil && m.hasBackup() {
+		err = fmt.Errorf("%w. %s", err, backupNote)
 	}
 	return result, err
 }
@@ -87,7 +87,7 @@ func (m *member) execute(ctx context.Context, p *plan, o salvageOptions) (*salva
 	if err = cmp.Or(err, p.chooseAuth(o.auth)); err != nil {
 		return nil, err
 	}
-	r := &salvaged{Archived: m.archived(), Source: p.source, Applied: raftactor.CountRequests(p.wal.Entries),
+	r := &salvaged{HasBackup: m.hasBackup(), Source: p.source, Applied: raftactor.CountRequests(p.wal.Entries),
 		Lost: p.lost, Unverified: slices.Concat(p.unverified, m.doubts(p)), HadPeers: len(members.Members) != 1}
 	if r.HadPeers {
 		r.Unverified = append(r.Unverified, fmt.Sprintf("Other members may hold writes after index %d. A request that "+

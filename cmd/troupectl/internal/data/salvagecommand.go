@@ -17,7 +17,7 @@ import (
 	"troupe/proto"
 )
 
-const archiveNote = "This member has a continuous backup, which this damage does not affect. See how far it reaches " +
+const backupNote = "This member has a continuous backup, which this damage does not affect. See how far it reaches " +
 	"with `troupectl backup list --url BACKUP_URL`; docs/restore.md says how to restore it"
 
 func salvageCommand(e *cli.Env) *cobra.Command {
@@ -53,8 +53,8 @@ func salvageCommand(e *cli.Env) *cobra.Command {
 // salvaged is the report of `data salvage`.
 type salvaged struct {
 	snapshotfile.Restored
-	// Archived means that the member has a continuous backup.
-	Archived bool `json:"archived"`
+	// HasBackup means that the member has a continuous backup.
+	HasBackup bool `json:"archived"`
 	// Source is what the WAL's requests were applied to, and Applied their number.
 	Source      string   `json:"source"`
 	Applied     int      `json:"applied"`
@@ -72,8 +72,8 @@ type salvaged struct {
 }
 
 func (r *salvaged) print(w io.Writer) {
-	if r.Archived {
-		fmt.Fprintf(w, "%s.\n\n", archiveNote)
+	if r.HasBackup {
+		fmt.Fprintf(w, "%s.\n\n", backupNote)
 	}
 	fmt.Fprintf(w, "Saved revision %d into %s, from %s and %d requests of the WAL\n", r.Snapshot.Revision,
 		cli.Text(r.DataDir), r.Source, r.Applied)

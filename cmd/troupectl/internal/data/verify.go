@@ -157,7 +157,7 @@ func describeDamage(d *raftactor.LogDamage) string {
 func (v *verifier) checkSnapFiles() error {
 	names, err := raftactor.ListSnapFiles(disk.ReadOnly(), v.files.Snap())
 	if err != nil {
-		return cmp.Or(obstacle(err), failedRead(err), err)
+		return cmp.Or(explainAccessError(err), failedRead(err), err)
 	}
 	var valid []string
 	for _, name := range names {
@@ -167,7 +167,7 @@ func (v *verifier) checkSnapFiles() error {
 			valid = append(valid, name)
 			continue
 		}
-		if err := obstacle(err); err != nil {
+		if err := explainAccessError(err); err != nil {
 			return err
 		}
 		if proto.IsIOFailure(err) {

@@ -81,7 +81,7 @@ func (f facts) listed(id string) bool {
 
 // wrongCluster reports a member whose address answers for another cluster. That does not prove the member at fault: a
 // stale DNS name may lead to a healthy member of that cluster. removable means that this cluster can do without it.
-func (j *judgement) wrongCluster(m *member, removable bool) {
+func (j *diagnosis) wrongCluster(m *member, removable bool) {
 	var ids []string
 	if m.otherMember != "" {
 		ids = append(ids, "member "+m.otherMember)
@@ -108,7 +108,7 @@ func (j *judgement) wrongCluster(m *member, removable bool) {
 }
 
 // absent reports a member that neither answers nor is connected to its peers.
-func (j *judgement) absent(m *member, removable bool) {
+func (j *diagnosis) absent(m *member, removable bool) {
 	start := "Start it."
 	if m.silent {
 		start = "If it is running, it is stalled or cut off; otherwise start it."

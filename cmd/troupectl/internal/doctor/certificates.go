@@ -70,7 +70,7 @@ func earliest(source string, chain []*x509.Certificate) certificate {
 	return certificate{source: source, expires: first.NotAfter}
 }
 
-func (j *judgement) certificates() {
+func (j *diagnosis) certificates() {
 	j.check.Status = notApplicable
 	j.openPeerPorts()
 	j.unusedPeerCA()
@@ -93,7 +93,7 @@ func (j *judgement) certificates() {
 	}
 }
 
-func (j *judgement) replacedCAs(m *member) {
+func (j *diagnosis) replacedCAs(m *member) {
 	for _, s := range m.metrics["troupe_tls_replaced_cas"].GetMetric() {
 		if value(s) > 0 {
 			j.find(warning, m, "still trusts a CA that was replaced in --"+label(s, "flag"),
@@ -103,7 +103,7 @@ func (j *judgement) replacedCAs(m *member) {
 	}
 }
 
-func (j *judgement) expiry(m *member, c certificate) {
+func (j *diagnosis) expiry(m *member, c certificate) {
 	j.check.Status = passed
 	const fix = "Issue a new certificate and replace the files. Members reload them without a restart."
 	switch date := c.expires.UTC().Format(time.RFC3339); {
@@ -117,7 +117,7 @@ func (j *judgement) expiry(m *member, c certificate) {
 	}
 }
 
-func (j *judgement) failedReloads(m *member) {
+func (j *diagnosis) failedReloads(m *member) {
 	for _, s := range m.metrics["troupe_tls_reload_failing"].GetMetric() {
 		if value(s) > 0 {
 			j.find(warning, m, "cannot reload --"+label(s, "flag"),

@@ -45,7 +45,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 	_ = actors.Pause(ctx, o.sample)
 	cli.Each(probes, func(_ int, p *probe) {
 		p.earlier = p.sample
-		if p.answers() {
+		if p.reachable() {
 			p.sample = p.takeSample(ctx, p.statusError)
 		}
 		p.read(ctx)
@@ -62,7 +62,7 @@ func collect(ctx context.Context, e *cli.Env, o options) (facts, error) {
 		}
 		if p.isTroupe() {
 			p.readLoad(ctx, debug)
-		} else if p.answers() || !p.silent {
+		} else if p.reachable() || !p.silent {
 			p.handshakes(ctx)
 		}
 	})
@@ -87,7 +87,7 @@ func (p *probe) connect(ctx context.Context) {
 		if p.statusError != "" {
 			p.close()
 		}
-		if p.answers() || p.waiting != "" {
+		if p.reachable() || p.waiting != "" {
 			return
 		}
 	}
@@ -113,7 +113,7 @@ func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 	}
 	if s.metrics, err = p.scrape(ctx); err != nil {
 		if p.waiting != "" && p.otherMember == "" {
-			s.lobbyMetrics = s.metrics
+			s.startupServerMetrics = s.metrics
 		}
 		s.metrics, s.metricsError = nil, err.Error()
 	} else if s.state == nil {
@@ -122,7 +122,7 @@ func (p *probe) takeSample(ctx context.Context, clientError string) sample {
 		s.state.quota = cmp.Or(s.state.quota, s.metrics.state().quota) // older etcd versions report none
 	}
 	if s.metrics.number("troupe_archive_failing") == 1 {
-		s.archiveReason = p.archiveReason(ctx)
+		s.backupReason = p.backupReason(ctx)
 	}
 	return s
 }
@@ -158,7 +158,7 @@ func (p *probe) status(ctx context.Context) (*state, error) {
 }
 
 func (p *probe) scrape(ctx context.Context) (metrics, error) {
-	if p.silent && !p.answers() { // a member that starts answers this at once, and a frozen one never
+	if p.silent && !p.reachable() { // a member that starts answers this at once, and a frozen one never
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, p.env.ProbeTimeout())
 		defer cancel()

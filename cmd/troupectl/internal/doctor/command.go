@@ -96,7 +96,7 @@ func run(cmd *cobra.Command, e *cli.Env, o options) error {
 		}
 	}
 	f.tryPeerPorts(cmd.Context(), cmd.Flag("cert").Value.String(), cmd.Flag("key").Value.String())
-	r := judge(f, o.limits)
+	r := diagnose(f, o.limits)
 	for i := range r.Findings {
 		r.Findings[i].Fix = cli.CompleteSuggestions(cmd, r.Findings[i].Fix)
 	}

@@ -32,9 +32,9 @@ var findingTexts = map[proto.FindingKind]struct{ problem, fix string }{
 	proto.SegmentDamaged: {"found a damaged WAL segment that it can do without", checkDisk},
 	proto.RolledBack: {"had lost entries that it had acknowledged",
 		"Check that the right volume is mounted, and that its disk honours fsync."},
-	proto.BehindArchive: {"lacked writes that its continuous backup holds",
+	proto.BehindBackup: {"lacked writes that its continuous backup holds",
 		"Check that the right volume is mounted. Its log has the ways to recover."},
-	proto.OtherHistory: {"held other data than the rest of its cluster",
+	proto.OtherTimeline: {"held other data than the rest of its cluster",
 		`Keep every data directory, and see "Members that differ" in docs/split.md.`},
 	proto.Removed: {"was told that it had been removed",
 		`Make sure that the member which told it stays down. See "A forced start by mistake" in docs/split.md.`},
@@ -47,7 +47,7 @@ func (m *member) ownMetrics() metrics {
 	if m.metrics != nil {
 		return m.metrics
 	}
-	return m.lobbyMetrics
+	return m.startupServerMetrics
 }
 
 func (m *member) inState(state string) bool {
@@ -63,7 +63,7 @@ func (m *member) damaged() bool {
 }
 
 // damagedMember advises the best copy that is left.
-func (j *judgement) damagedMember(m *member) {
+func (j *diagnosis) damagedMember(m *member) {
 	problem := "its files are damaged"
 	if m.inState("damaged") {
 		problem = "its database is damaged or unreadable, so it only votes" + m.diskLasts()
@@ -118,7 +118,7 @@ func (m *member) diskLasts() string {
 }
 
 // storedFindings reports the last finding of each kind.
-func (j *judgement) storedFindings(m *member) {
+func (j *diagnosis) storedFindings(m *member) {
 	for _, kind := range proto.FindingKinds() {
 		seconds := value(m.ownMetrics().find(lastFindingMetric, "kind", string(kind)))
 		at := time.Unix(int64(seconds), 0).UTC()
@@ -136,7 +136,7 @@ func (j *judgement) storedFindings(m *member) {
 }
 
 // damage reports what the members know of their own files.
-func (j *judgement) damage() {
+func (j *diagnosis) damage() {
 	if first(j.members, func(m *member) bool { return m.ownMetrics()["troupe_data_damaged"] != nil }) == nil {
 		j.check.Status = notApplicable
 		return

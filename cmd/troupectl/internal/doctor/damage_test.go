@@ -10,13 +10,13 @@ import (
 	"troupe/proto"
 )
 
-func TestJudge_EveryKindOfFindingIsReported(t *testing.T) {
+func TestDiagnose_EveryKindOfFindingIsReported(t *testing.T) {
 	for _, kind := range proto.FindingKinds() {
 		for _, age := range []time.Duration{time.Hour, 2 * findingAgeMax} {
 			f := cluster(t, 3, 3)
 			f.now = time.Unix(60, 0).Add(age)
 			f.members[2].publish(t, fmt.Sprintf("troupe_data_damaged 0\n%s{kind=%q} 60", lastFindingMetric, kind))
-			r := judge(f, testLimits)
+			r := diagnose(f, testLimits)
 			note := kind == proto.ChecksumsMissing
 			if fails := len(r.Findings) > 0; fails != (!note && age == time.Hour) ||
 				!strings.Contains(text(r), "at 1970-01-01T00:01:00Z") || !note && findingTexts[kind].fix == "" {
@@ -31,11 +31,11 @@ func (m *member) wait(t *testing.T, state string) {
 	t.Helper()
 	var page sample
 	page.publish(t, fmt.Sprintf("troupe_data_damaged 1\ntroupe_member_state{state=%q} 1", state))
-	m.lobbyMetrics = page.metrics
+	m.startupServerMetrics = page.metrics
 	m.waiting = "this member does not serve its data"
 }
 
-func TestJudge_NamesTheBestCopy(t *testing.T) {
+func TestDiagnose_NamesTheBestCopy(t *testing.T) {
 	for _, c := range []struct {
 		members, up int
 		state       string
@@ -51,7 +51,7 @@ func TestJudge_NamesTheBestCopy(t *testing.T) {
 		for _, m := range f.members[c.up:] {
 			m.wait(t, c.state)
 		}
-		r := judge(f, testLimits)
+		r := diagnose(f, testLimits)
 		i := slices.IndexFunc(r.Findings, func(f finding) bool { return f.Check == "damage" })
 		if i < 0 {
 			t.Fatalf("%+v:\n%s", c, text(r))
@@ -66,19 +66,19 @@ func TestJudge_NamesTheBestCopy(t *testing.T) {
 	}
 }
 
-func TestJudge_AMemberThatOnlyVotesMustKeepRunning(t *testing.T) {
+func TestDiagnose_AMemberThatOnlyVotesMustKeepRunning(t *testing.T) {
 	f := cluster(t, 3, 2)
 	f.members[1].publish(t, "troupe_data_damaged 1\ntroupe_member_state{state=\"damaged\"} 1")
-	if out := text(judge(f, testLimits)); !strings.Contains(out, "Leave it running") {
+	if out := text(diagnose(f, testLimits)); !strings.Contains(out, "Leave it running") {
 		t.Error(out)
 	}
 }
 
-func TestJudge_OneOfTwoVotersThatOnlyVotesMustBeRemoved(t *testing.T) {
+func TestDiagnose_OneOfTwoVotersThatOnlyVotesMustBeRemoved(t *testing.T) {
 	f := cluster(t, 2, 2)
 	f.members[1].publish(t, "troupe_data_damaged 1\ntroupe_member_state{state=\"damaged\"} 1")
 	f.members[1].readError = "damaged"
-	out := strings.Join(strings.Fields(text(judge(f, testLimits))), " ")
+	out := strings.Join(strings.Fields(text(diagnose(f, testLimits))), " ")
 	if !strings.Contains(out, "member remove "+f.members[1].ID) || strings.Contains(out, "Bring back") {
 		t.Error(out)
 	}

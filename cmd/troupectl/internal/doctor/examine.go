@@ -16,8 +16,8 @@ import (
 type Result struct {
 	Findings []Finding
 	Checks   []Check
-	// Verdict is the report's last line if there are no findings.
-	Verdict string
+	// Summary is the report's last line if there are no findings.
+	Summary string
 }
 
 // Finding is a problem with its fix.
@@ -58,7 +58,7 @@ func Examine(ctx context.Context, cmd *cobra.Command, e *cli.Env, find FindMembe
 	}
 	if len(r.Findings) == 0 {
 		text := r.text()
-		result.Verdict = text[strings.LastIndexByte(text, '\n')+1:]
+		result.Summary = text[strings.LastIndexByte(text, '\n')+1:]
 	}
 	return result, nil
 }

@@ -65,10 +65,10 @@ type sample struct {
 	state                     *state // nil if both failed
 	metrics                   metrics
 	statusError, metricsError string
-	// lobbyMetrics are those of a member that waits. It has no state, and its metrics do not name it.
-	lobbyMetrics metrics
-	// archiveReason is why the continuous backup fails, if the member tells this user.
-	archiveReason string
+	// startupServerMetrics are those of a member that waits. It has no state, and its metrics do not name it.
+	startupServerMetrics metrics
+	// backupReason is why the continuous backup fails, if the member tells this user.
+	backupReason string
 }
 
 type state struct {
@@ -96,12 +96,12 @@ type certificate struct {
 	err     string
 }
 
-func (m *member) voter() bool    { return !m.Learner }
-func (m *member) answers() bool  { return m.state != nil }
-func (m *member) follows() bool  { return m.answers() && m.state.hasLeader }
-func (m *member) leads() bool    { return m.answers() && m.state.isLeader }
-func (m *member) hashed() bool   { return m.hash.err == "" }
-func (m *member) isTroupe() bool { return m.metrics["troupe_version"] != nil }
+func (m *member) voter() bool     { return !m.Learner }
+func (m *member) reachable() bool { return m.state != nil }
+func (m *member) follows() bool   { return m.reachable() && m.state.hasLeader }
+func (m *member) leads() bool     { return m.reachable() && m.state.isLeader }
+func (m *member) hashed() bool    { return m.hash.err == "" }
+func (m *member) isTroupe() bool  { return m.metrics["troupe_version"] != nil }
 
 // serves reports whether the member is a voter whose linearizable read succeeded.
 func (m *member) serves() bool {

@@ -138,13 +138,13 @@ func (f facts) hashGroups() []group {
 	return groupBy(filter(f.members, (*member).hashed), func(m *member) string { return fmt.Sprint(m.hash.value) })
 }
 
-func (j *judgement) hashes() {
+func (j *diagnosis) hashes() {
 	if len(j.members) == 1 && j.listError == "" {
 		j.check.Status = notApplicable
 		return
 	}
 	hashed := filter(j.members, (*member).hashed)
-	for _, m := range j.answering() {
+	for _, m := range j.reachableMembers() {
 		if !m.hashed() {
 			j.skip(m, m.hash.err)
 		} else if len(hashed) == 1 {
@@ -162,7 +162,7 @@ func (j *judgement) hashes() {
 
 // revisions finds a member that has lost its latest writes, which the hashes at a common revision do not cover. A
 // status is not atomic, so only members that were idle between the samples count.
-func (j *judgement) revisions() {
+func (j *diagnosis) revisions() {
 	idle := groupBy(filter(j.members, (*member).serves), func(m *member) string {
 		if was := m.earlier.state; was.applied != m.state.committed || was.revision != m.state.revision {
 			return ""
@@ -176,7 +176,7 @@ func (j *judgement) revisions() {
 	}
 }
 
-func (j *judgement) undecided(problem string, groups []group) {
+func (j *diagnosis) undecided(problem string, groups []group) {
 	var saves []string
 	for _, g := range groups {
 		m := g.members[0]

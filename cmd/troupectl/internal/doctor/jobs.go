@@ -6,7 +6,7 @@ import (
 )
 
 // jobs reports the stuck jobs of actors. etcd and older releases of troupe have no jobs, and so no such metrics.
-func (j *judgement) jobs() {
+func (j *diagnosis) jobs() {
 	j.check.Status = notApplicable
 	for _, m := range j.scraped() {
 		for _, series := range m.metrics["troupe_actor_jobs_stuck"].GetMetric() {

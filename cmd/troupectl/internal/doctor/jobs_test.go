@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestJudge_NamesAStuckJob(t *testing.T) {
+func TestDiagnose_NamesAStuckJob(t *testing.T) {
 	for _, c := range []struct {
 		actor       string
 		stuck       int
@@ -30,7 +30,7 @@ troupe_actor_jobs_stuck{kind=%[1]q,name="work"} %d
 troupe_actor_job_age_seconds{kind=%[1]q,name="idle"} 7
 troupe_actor_job_age_seconds{kind=%[1]q,name="work"} 95.3
 troupe_actor_job_age_seconds{kind="other",name="work"} 8`, c.actor, c.stuck))
-		r := judge(f, testLimits)
+		r := diagnose(f, testLimits)
 		if out := text(r); !slices.Contains(r.checksWith(c.status), "jobs") || !strings.Contains(out, c.want) ||
 			strings.Contains(out, c.never) {
 			t.Errorf("want jobs %s with %q and without %q:\n%s", c.status, c.want, c.never, out)
@@ -39,13 +39,13 @@ troupe_actor_job_age_seconds{kind="other",name="work"} 8`, c.actor, c.stuck))
 }
 
 // An incomplete check would fail doctor --strict.
-func TestJudge_JobsDoNotApplyToOlderMembers(t *testing.T) {
-	if r := judge(cluster(t, 3, 3), testLimits); !slices.Contains(r.checksWith(notApplicable), "jobs") {
+func TestDiagnose_JobsDoNotApplyToOlderMembers(t *testing.T) {
+	if r := diagnose(cluster(t, 3, 3), testLimits); !slices.Contains(r.checksWith(notApplicable), "jobs") {
 		t.Error(text(r))
 	}
 }
 
-func TestJudge_NamesTheJobOfAFailingArchive(t *testing.T) {
+func TestDiagnose_NamesTheJobOfAFailingBackup(t *testing.T) {
 	f := cluster(t, 3, 3)
 	f.members[2].publish(t, `troupe_archive_flush_interval_seconds 3
 troupe_archive_failing 1
@@ -53,7 +53,7 @@ troupe_actor_job_age_seconds{kind="archive",name="upload"} 7.5
 troupe_actor_job_age_seconds{kind="archive",name="prune"} 2
 troupe_actor_job_age_seconds{kind="backend",name="hash"} 9`)
 	const want = `m2: its latest attempt at the continuous backup failed; job "upload" of actor archive has run for 7s`
-	if out := text(judge(f, testLimits)); !strings.Contains(out, want) {
+	if out := text(diagnose(f, testLimits)); !strings.Contains(out, want) {
 		t.Error(out)
 	}
 }

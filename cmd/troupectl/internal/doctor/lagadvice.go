@@ -7,7 +7,7 @@ const lagFsyncFactor = 8
 
 // lagAdvice says where to look first for a member that is behind, or is empty if it is not. Its own commit index tells
 // whether the entries have reached it.
-func (j *judgement) lagAdvice(m *member) string {
+func (j *diagnosis) lagAdvice(m *member) string {
 	switch {
 	case j.behind(m.state.applied) <= j.limits.lag:
 		return ""
@@ -32,7 +32,7 @@ func (m *member) mostFsyncsExceed(limit time.Duration) bool {
 // behind compares with the commit index of the earlier sample, so writes during the examination do not count.
 func (f facts) behind(index uint64) uint64 {
 	committed := index
-	for _, m := range filter(f.members, (*member).answers) {
+	for _, m := range filter(f.members, (*member).reachable) {
 		committed = max(committed, m.earlier.state.committed)
 	}
 	return committed - index

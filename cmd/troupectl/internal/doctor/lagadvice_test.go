@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestJudge_SaysWhereALagBegins(t *testing.T) {
+func TestDiagnose_SaysWhereALagBegins(t *testing.T) {
 	for want, change := range map[string]func(*member){
 		"check its link to the leader": func(m *member) {
 			m.state.committed = 100
@@ -21,7 +21,7 @@ func TestJudge_SaysWhereALagBegins(t *testing.T) {
 		m.state.applied = 100
 		m.readError = "timed out"
 		change(m)
-		if r := judge(f, testLimits); !strings.Contains(r.Findings[0].Fix, want) || strings.Count(text(r), want) != 2 {
+		if r := diagnose(f, testLimits); !strings.Contains(r.Findings[0].Fix, want) || strings.Count(text(r), want) != 2 {
 			t.Errorf("want %q first, and for the lag:\n%s", want, text(r))
 		}
 	}

@@ -8,8 +8,8 @@ import (
 
 // smallLearners returns the learners whose quota is below that of every voter. A full one needs a larger quota, and no
 // compaction of the cluster's history.
-func (j *judgement) smallLearners() (learners []*member, votersQuota int64) {
-	members := filter(j.members, func(m *member) bool { return m.answers() && m.state.quota != 0 })
+func (j *diagnosis) smallLearners() (learners []*member, votersQuota int64) {
+	members := filter(j.members, func(m *member) bool { return m.reachable() && m.state.quota != 0 })
 	voters := filter(members, func(m *member) bool { return !m.Learner })
 	if len(voters) == 0 {
 		return nil, 0
@@ -27,7 +27,7 @@ func (j *judgement) smallLearners() (learners []*member, votersQuota int64) {
 func smallerQuota(a, b int64) bool { return a > 0 && (b < 0 || a < b) }
 
 // learnerQuota reports a learner whose database is near or above a quota that the voters do not have.
-func (j *judgement) learnerQuota(m *member, votersQuota int64) {
+func (j *diagnosis) learnerQuota(m *member, votersQuota int64) {
 	j.find(warning, m, fmt.Sprintf("this learner's database has %s, and its quota is only %s",
 		bytesize.Format(m.state.size), bytesize.Format(m.state.quota)),
 		fmt.Sprintf("Restart it with --quota-backend-bytes=%d before it becomes a voter. A voter above its quota stops "+

@@ -17,11 +17,11 @@ const (
 
 // contention reports a member at which clients wait behind a heavier one. A client that waits only for its own calls is
 // merely busy, and gets a note.
-func (j *judgement) contention() {
+func (j *diagnosis) contention() {
 	j.check.Status = notApplicable
 	var busiest *member
 	most := float64(notedWeightMin)
-	for _, m := range j.answering() {
+	for _, m := range j.reachableMembers() {
 		if m.loadError != "" {
 			j.skip(m, "no load: "+m.loadError)
 		}

@@ -7,7 +7,7 @@ import (
 	"troupe/proto/loadreport"
 )
 
-func TestJudge_WarnsOnlyIfOthersWaitBehindTheHeaviestClient(t *testing.T) {
+func TestDiagnose_WarnsOnlyIfOthersWaitBehindTheHeaviestClient(t *testing.T) {
 	greedy := loadreport.Row{Name: "greedy", Mostly: "/a/\x1b",
 		Weight: 1 << 30, Calls: 500, WaitedSeconds: 400}
 	for name, c := range map[string]struct {
@@ -29,7 +29,7 @@ func TestJudge_WarnsOnlyIfOthersWaitBehindTheHeaviestClient(t *testing.T) {
 		r.Total.Add(c.listed)
 		r.Total.Add(c.unlisted)
 		f.members[0].load, f.members[1].load = r, &loadreport.Report{}
-		got := judge(f, testLimits)
+		got := diagnose(f, testLimits)
 		if out := text(got); strings.Join(got.checksWith(failed), " ") != c.failed || !strings.Contains(out, c.want) {
 			t.Errorf("%s: want failed checks %q with %q:\n%s", name, c.failed, c.want, out)
 		}

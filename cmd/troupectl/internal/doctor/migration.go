@@ -22,7 +22,7 @@ var waysBack = map[string]string{
 
 // isEtcd is false for a member of 3.7 without metrics, which may be either program.
 func (m *member) isEtcd() bool {
-	return m.answers() && !m.isTroupe() && (m.metrics != nil || m.olderThan("3.7.0"))
+	return m.reachable() && !m.isTroupe() && (m.metrics != nil || m.olderThan("3.7.0"))
 }
 
 func (m *member) olderThan(version string) bool {
@@ -32,7 +32,7 @@ func (m *member) olderThan(version string) bool {
 
 // readMigration reads the cluster version and the top of the v2 store. A page that is not served leaves them empty.
 func (p *probe) readMigration(ctx context.Context) {
-	if !p.answers() {
+	if !p.reachable() {
 		return
 	}
 	var pages struct {
@@ -53,7 +53,7 @@ func (p *probe) readMigration(ctx context.Context) {
 
 // migration says whether the etcd members can move to troupe, what the next step is, and how to go back. It runs after
 // the checks that it depends on.
-func (j *judgement) migration() {
+func (j *diagnosis) migration() {
 	etcds := filter(j.members, (*member).isEtcd)
 	versions := groupBy(j.members, func(m *member) string { return m.clusterVersion })
 	if len(etcds) == 0 && (len(versions) == 0 || versions[0].value != "3.5") {
@@ -63,11 +63,11 @@ func (j *judgement) migration() {
 		}
 		return
 	}
-	j.obstacles(etcds)
+	j.blockers(etcds)
 	j.compareRoles()
 	j.note("move to troupe: " + j.nextStep(etcds))
 	switch {
-	case len(etcds) == len(j.answering()):
+	case len(etcds) == len(j.reachableMembers()):
 	case len(versions) == 1 && waysBack[versions[0].value] != "":
 		j.note("the way back: " + waysBack[versions[0].value])
 	default:
@@ -75,8 +75,8 @@ func (j *judgement) migration() {
 	}
 }
 
-// obstacles reports what must change before a member is swapped.
-func (j *judgement) obstacles(etcds []*member) {
+// blockers reports what must change before a member is swapped.
+func (j *diagnosis) blockers(etcds []*member) {
 	for _, g := range groupBy(etcds, func(m *member) string { return m.state.version }) {
 		problem := "etcd " + g.value + " on " + names(g.members)
 		oldest, older := etcdversion.MinimumRelease(g.value)
@@ -102,7 +102,7 @@ func (j *judgement) obstacles(etcds []*member) {
 }
 
 // compareRoles finds a learner that etcd members list as a voter, as they do after they have updated its URLs.
-func (j *judgement) compareRoles() {
+func (j *diagnosis) compareRoles() {
 	for _, m := range j.members {
 		roles := groupBy(j.members, func(asked *member) string {
 			for _, listed := range asked.listed {
@@ -118,7 +118,7 @@ func (j *judgement) compareRoles() {
 	}
 }
 
-func (j *judgement) nextStep(etcds []*member) string {
+func (j *diagnosis) nextStep(etcds []*member) string {
 	var first []string
 	for _, f := range j.report.Findings {
 		if f.Severity == critical || slices.Contains([]string{"members", "lag", "hash", "migration"}, f.Check) {

@@ -46,7 +46,7 @@ func TestMigration(t *testing.T) {
 		if c.change != nil {
 			c.change(f.members[len(versions)-1])
 		}
-		r := judge(f, testLimits)
+		r := diagnose(f, testLimits)
 		out := text(r)
 		if strings.Join(r.checksWith(failed), " ") != c.failed || !strings.Contains(out, c.want) ||
 			strings.Contains(out, c.never) {

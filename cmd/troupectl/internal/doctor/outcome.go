@@ -35,7 +35,7 @@ type Outcome struct {
 // CheckOutcome makes the checks that say whether a cluster does its job: no alarm refuses writes, the TLS files
 // are in force, and the backup is being written. What an older release does not report is no failure.
 func CheckOutcome(readings []Reading) (o Outcome) {
-	j := &judgement{}
+	j := &diagnosis{}
 	for _, r := range readings {
 		m := &member{Name: r.Name}
 		var err error
@@ -47,7 +47,7 @@ func CheckOutcome(readings []Reading) (o Outcome) {
 		m.state = m.metrics.state()
 		var status backuphealth.Report
 		_ = json.Unmarshal(r.BackupStatus, &status) // without the page, the finding points to the member's log
-		m.archiveReason = status.Reason
+		m.backupReason = status.Reason
 		j.members = append(j.members, m)
 		j.protectionsInForce(m, r)
 	}
@@ -59,7 +59,7 @@ func CheckOutcome(readings []Reading) (o Outcome) {
 	return o
 }
 
-func (j *judgement) protectionsInForce(m *member, r Reading) {
+func (j *diagnosis) protectionsInForce(m *member, r Reading) {
 	const restart = "Run `systemctl restart troupe` on its host."
 	reported := m.protections()
 	for _, flag := range slices.Sorted(maps.Keys(r.Lists)) {
@@ -76,7 +76,7 @@ func (j *judgement) protectionsInForce(m *member, r Reading) {
 	}
 }
 
-func (j *judgement) writesRefused() {
+func (j *diagnosis) writesRefused() {
 	if ids := j.alarmed("CORRUPT"); len(ids) > 0 {
 		j.find(critical, nil, "the alarm CORRUPT is raised for "+j.named(ids)+", so writes are refused",
 			"Follow `troupectl doctor`.")
@@ -90,19 +90,19 @@ func (j *judgement) writesRefused() {
 
 // backupWritten accepts the pause after a restore if one member reports it. Only the members that have kept their name
 // and address can inherit the backup, and until then the others report that it belongs to another cluster.
-func (j *judgement) backupWritten() (pending, paused bool) {
+func (j *diagnosis) backupWritten() (pending, paused bool) {
 	paused = slices.ContainsFunc(j.members, func(m *member) bool {
-		return strings.Contains(m.archiveReason, backuphealth.PauseReason)
+		return strings.Contains(m.backupReason, backuphealth.PauseReason)
 	})
 	var reports []backuphealth.Member
 	for _, m := range j.members {
-		r, configured := m.metrics.archiveReport()
+		r, configured := m.metrics.backupReport()
 		if !configured {
 			continue
 		}
 		reports = append(reports, backuphealth.Member{Name: m.Name, Report: r})
-		if excused := paused && r.Cause == backuphealth.Owner; r.Failing && !excused {
-			j.archiveFailure(m, r.Cause)
+		if allowed := paused && r.Cause == backuphealth.Owner; r.Failing && !allowed {
+			j.backupFailure(m, r.Cause)
 		}
 	}
 	if len(reports) == 0 || paused {

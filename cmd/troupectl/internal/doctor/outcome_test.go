@@ -24,9 +24,9 @@ func emptyList(t *testing.T) []byte {
 
 func TestCheckOutcome_FailsOnlyForWhatAMemberReports(t *testing.T) {
 	const (
-		archiving = "troupe_archive_flush_interval_seconds 1\n"
-		written   = archiving + "troupe_archive_restorable 1\n"
-		notOwner  = archiving + "troupe_archive_failing 1\ntroupe_archive_failure_cause{cause=\"owner\"} 1\n"
+		backingUp = "troupe_archive_flush_interval_seconds 1\n"
+		written   = backingUp + "troupe_archive_restorable 1\n"
+		notOwner  = backingUp + "troupe_archive_failing 1\ntroupe_archive_failure_cause{cause=\"owner\"} 1\n"
 		list      = `troupe_protection_info{flag="client-crl-file",value="`
 	)
 	for _, c := range []struct {
@@ -43,7 +43,7 @@ func TestCheckOutcome_FailsOnlyForWhatAMemberReports(t *testing.T) {
 		{metrics: written + "troupe_archive_failing 1\n", reason: "permission denied", failure: "permission denied"},
 		{metrics: written + "troupe_archive_age_seconds 999\n", failure: "stale"},
 		{metrics: "troupe_tls_reload_failing{flag=\"cert-file\"} 1\n", failure: "cannot reload --cert-file"},
-		{metrics: archiving, pending: true},
+		{metrics: backingUp, pending: true},
 		{metrics: notOwner, reason: backuphealth.PauseReason, paused: true},
 		{metrics: notOwner, reason: "this one is not backed up", failure: "backup transfer"},
 	} {
@@ -57,7 +57,7 @@ func TestCheckOutcome_FailsOnlyForWhatAMemberReports(t *testing.T) {
 	}
 }
 
-func TestCheckOutcome_ExcusesNewMembersWhileAnOldOneWaitsToInheritTheBackup(t *testing.T) {
+func TestCheckOutcome_AllowsNewMembersWhileAnOldOneWaitsToInheritTheBackup(t *testing.T) {
 	notOwner := []byte("troupe_archive_flush_interval_seconds 1\ntroupe_archive_failing 1\n" +
 		"troupe_archive_failure_cause{cause=\"owner\"} 1\n")
 	o := CheckOutcome([]Reading{

@@ -3,7 +3,7 @@ package doctor
 import "fmt"
 
 // overriddenSetting reports a flag of a member that is not in force, because the members share a safer setting.
-func (j *judgement) overriddenSetting(s severity, m *member, flag string) {
+func (j *diagnosis) overriddenSetting(s severity, m *member, flag string) {
 	series := m.metrics.find("troupe_setting_overridden", "flag", flag)
 	switch others := label(series, "members"); {
 	case series == nil:
@@ -23,7 +23,7 @@ func (j *judgement) overriddenSetting(s severity, m *member, flag string) {
 }
 
 // sharedSettings reports what a member says about the settings that the members share.
-func (j *judgement) sharedSettings(m *member) {
+func (j *diagnosis) sharedSettings(m *member) {
 	for _, flag := range []string{"backup-encrypt-to", "backup-retention", "client-crl-file"} {
 		j.overriddenSetting(warning, m, flag)
 	}

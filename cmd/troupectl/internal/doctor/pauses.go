@@ -7,7 +7,7 @@ import (
 
 // pauses reports a member whose whole process has not run for a while. The metric covers the last ten minutes. etcd
 // and older releases of troupe lack it.
-func (j *judgement) pauses() {
+func (j *diagnosis) pauses() {
 	j.check.Status = notApplicable
 	for _, m := range j.scraped() {
 		series := m.metrics.first("troupe_process_longest_pause_seconds")

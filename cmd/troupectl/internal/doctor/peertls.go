@@ -48,7 +48,7 @@ func (s sample) rejections(rule string) (count float64) {
 
 // rejectedPeers reports the rules by which a member has refused peers between the samples. On a member that is
 // connected to all its peers, the callers were strangers.
-func (j *judgement) rejectedPeers(m *member) {
+func (j *diagnosis) rejectedPeers(m *member) {
 	inactive := func(series *dto.Metric) bool { return value(series) == 0 }
 	if m.earlier.metrics == nil || !slices.ContainsFunc(m.metrics[activePeers].GetMetric(), inactive) {
 		return
@@ -69,7 +69,7 @@ func (f facts) tryPeerPorts(ctx context.Context, certFile, keyFile string) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerProbeTimeout)
 	defer cancel()
-	cli.Each(filter(f.members, (*member).answers), func(_ int, m *member) {
+	cli.Each(filter(f.members, (*member).reachable), func(_ int, m *member) {
 		m.admitsClient = slices.ContainsFunc(m.PeerURLs, func(url string) bool { return admits(ctx, url, &pair) })
 	})
 }
@@ -109,7 +109,7 @@ func admits(ctx context.Context, url string, pair *tls.Certificate) bool {
 }
 
 // openPeerPorts makes a note and no finding, because kubeadm sets up every cluster with one CA.
-func (j *judgement) openPeerPorts() {
+func (j *diagnosis) openPeerPorts() {
 	if open := filter(j.members, func(m *member) bool { return m.admitsClient }); len(open) > 0 {
 		j.note(fmt.Sprintf("this client's certificate also opens the peer port of %s, where no permissions apply; unless "+
 			`all clients may have full access, see "Keep clients off the peer port" in docs/security.md`, names(open)))
@@ -117,7 +117,7 @@ func (j *judgement) openPeerPorts() {
 }
 
 // unusedPeerCA names the members whose settings look as if their peer port were protected.
-func (j *judgement) unusedPeerCA() {
+func (j *diagnosis) unusedPeerCA() {
 	open := filter(j.members, func(m *member) bool { return m.metrics.number("troupe_peer_ca_unused") == 1 })
 	if len(open) > 0 {
 		j.find(critical, nil, "the peers have a CA, but anybody who reaches these peer ports can read and change all data "+

@@ -11,7 +11,7 @@ const (
 )
 
 // prefixQuotas is the part of the quota check that covers --quota-prefix-bytes.
-func (j *judgement) prefixQuotas(scraped []*member) {
+func (j *diagnosis) prefixQuotas(scraped []*member) {
 	for _, prefix := range labelValues(scraped, prefixLimit, "prefix") {
 		j.prefixUse(scraped, prefix)
 		groups := groupBy(scraped, func(m *member) string {
@@ -30,7 +30,7 @@ func (j *judgement) prefixQuotas(scraped []*member) {
 
 // prefixUse says that a prefix refuses writes only if no put fits, or one was refused between the samples. Earlier
 // refusals have no date, so they are a note.
-func (j *judgement) prefixUse(scraped []*member, prefix string) {
+func (j *diagnosis) prefixUse(scraped []*member, prefix string) {
 	of := func(m metrics, name string) float64 { return value(m.find(name, "prefix", prefix)) }
 	level, state, refused := warning, "is near its quota", 0.0
 	groups := groupBy(scraped, func(m *member) string {

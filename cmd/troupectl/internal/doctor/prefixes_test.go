@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestJudge_PrefixQuotas(t *testing.T) {
+func TestDiagnose_PrefixQuotas(t *testing.T) {
 	const absent = -1
 	for _, c := range []struct {
 		limit, used, refusedBefore, refused int // of m2; the others use 100 of 1000 bytes
@@ -39,7 +39,7 @@ func TestJudge_PrefixQuotas(t *testing.T) {
 		set(&m.sample, prefixUsed, c.used)
 		set(&m.sample, prefixRefusals, c.refused)
 		set(&m.earlier, prefixRefusals, c.refusedBefore)
-		r := judge(f, testLimits)
+		r := diagnose(f, testLimits)
 		if out := text(r); !slices.Contains(r.checksWith(c.status), "quota") || !strings.Contains(out, c.want) ||
 			strings.Contains(out, c.never) {
 			t.Errorf("%+v:\n%s", c, out)

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestJudge_NotesPrioritiesThatDiffer(t *testing.T) {
+func TestDiagnose_NotesPrioritiesThatDiffer(t *testing.T) {
 	for priorities, want := range map[[3]int]string{
 		{5, 5, 5}: "",
 		{9, 0, 0}: "--leader-priority is 0 on m1, m2; 9 on m0\n",
@@ -16,7 +16,7 @@ func TestJudge_NotesPrioritiesThatDiffer(t *testing.T) {
 		for i, m := range f.members {
 			m.publish(t, fmt.Sprint(priorityMetric, " ", priorities[i]))
 		}
-		out := text(judge(f, testLimits))
+		out := text(diagnose(f, testLimits))
 		if !strings.Contains(out, want) || want == "" && strings.Contains(out, "priority") {
 			t.Errorf("%v: want %q in:\n%s", priorities, want, out)
 		}

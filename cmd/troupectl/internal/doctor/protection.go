@@ -21,8 +21,8 @@ func (m *member) protections() map[string]string {
 // protection compares the members. A client chooses its member, and any member can come to write the backup, so the
 // cluster has only the protection of its weakest one. The majority need not be right, as after a revocation that has
 // reached one host, so the remedy names no side.
-func (j *judgement) protection() {
-	members := j.answering()
+func (j *diagnosis) protection() {
+	members := j.reachableMembers()
 	j.revocations(members)
 	flags := map[string]string{}
 	for _, m := range members {

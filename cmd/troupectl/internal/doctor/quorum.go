@@ -39,7 +39,7 @@ func (f facts) listFix() string {
 	return "Fix what each endpoint reports above, or give a running voter in --endpoints."
 }
 
-func (j *judgement) reachability() {
+func (j *diagnosis) reachability() {
 	if j.listError != "" {
 		j.find(critical, nil, j.listError, j.listFix())
 	}
@@ -55,12 +55,12 @@ func (j *judgement) reachability() {
 			j.find(warning, m, "is connected to its peers, but the member list lacks its client URLs",
 				"Add its URL to --endpoints. Unless it is still starting, an early etcd 3.5 did not store them: upgrade it "+
 					"if it runs one, and restart it.")
-		case !m.answers() && connected:
+		case !m.reachable() && connected:
 			j.find(warning, m, "is connected to its peers but does not answer here: "+m.statusError,
 				"If it is not hung, check its --advertise-client-urls, its certificate and the route to "+m.endpoint+".")
 		case !m.follows() && j.foreign(m):
 			j.wrongCluster(m, removable)
-		case !m.answers():
+		case !m.reachable():
 			j.absent(m, removable)
 		case !m.follows() && server != nil:
 			j.find(warning, m, "has no leader, although the cluster has one",
@@ -78,10 +78,10 @@ func (j *judgement) reachability() {
 	}
 }
 
-func (j *judgement) quorum() {
+func (j *diagnosis) quorum() {
 	voters := filter(j.members, (*member).voter)
 	if j.listError != "" {
-		if up := filter(voters, (*member).answers); len(up) > 0 && !slices.ContainsFunc(up, (*member).follows) {
+		if up := filter(voters, (*member).reachable); len(up) > 0 && !slices.ContainsFunc(up, (*member).follows) {
 			j.noQuorum("no quorum: no leader is known to " + names(up))
 		}
 		return
@@ -91,11 +91,11 @@ func (j *judgement) quorum() {
 	}
 	if j.server() == nil {
 		j.noQuorum(fmt.Sprintf("no quorum: no voter completes a linearizable read; %d of %d answer, %d must "+
-			"reach each other", len(filter(voters, (*member).answers)), len(voters), j.majority()))
+			"reach each other", len(filter(voters, (*member).reachable)), len(voters), j.majority()))
 		return
 	}
 	missing := filter(voters, func(m *member) bool {
-		if m.answers() {
+		if m.reachable() {
 			failsReads := m.readError != "" && !m.inState("damaged") // which reads nothing, but votes
 			return !m.follows() || failsReads || j.stalled(m)
 		}
@@ -120,8 +120,8 @@ func (j *judgement) quorum() {
 		working, len(voters)), fix)
 }
 
-func (j *judgement) lag() {
-	for _, m := range j.answering() {
+func (j *diagnosis) lag() {
+	for _, m := range j.reachableMembers() {
 		if m.inState("damaged") { // it applies nothing, and has a finding of its own
 			continue
 		}
@@ -132,13 +132,13 @@ func (j *judgement) lag() {
 	}
 }
 
-func (j *judgement) peers() {
+func (j *diagnosis) peers() {
 	if len(j.members) == 1 {
 		j.check.Status = notApplicable
 	}
 	for _, m := range j.scraped() {
 		var cut, distant []*member
-		for _, peer := range filter(j.members, func(p *member) bool { return p.ID != m.ID && p.answers() }) {
+		for _, peer := range filter(j.members, func(p *member) bool { return p.ID != m.ID && p.reachable() }) {
 			slow, total := slower(m.metrics.find("etcd_network_peer_round_trip_time_seconds", "To", peer.ID),
 				j.limits.peerLatency)
 			switch {

@@ -44,7 +44,7 @@ func measureRecords(ctx context.Context, probes []*probe, debug debugPorts, l li
 
 // needsCompaction reports whether a database is near its quota, and a defragmentation alone leaves little room.
 func (m *member) needsCompaction(l limits) bool {
-	if !m.answers() {
+	if !m.reachable() {
 		return false
 	}
 	s := m.state
@@ -54,7 +54,7 @@ func (m *member) needsCompaction(l limits) bool {
 
 // reclaim returns the commands that shrink the members' databases. They discard the history only if that makes space,
 // or else after a backup. There are none while corruption is suspected, because a compaction destroys the evidence.
-func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
+func (j *diagnosis) reclaim(members []*member) (fix string, commands []string) {
 	server := j.server()
 	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
 		return "Resolve the other critical findings first, then run doctor again.", nil
@@ -98,7 +98,7 @@ func (j *judgement) reclaim(members []*member) (fix string, commands []string) {
 
 // compactEach returns a physical compaction for the server and for each other voter. The first compacts all members,
 // but waits only for one; a member that is defragmented before its deletions are done stays too large.
-func (j *judgement) compactEach(server *member, members []*member, revision string) []string {
+func (j *diagnosis) compactEach(server *member, members []*member, revision string) []string {
 	commands := []string{j.command(server, "compact", "--physical", revision)}
 	for _, m := range filter(members, func(m *member) bool { return m != server && m.serves() }) {
 		commands = append(commands, j.command(m, "compact", "--physical", revision))
@@ -111,19 +111,19 @@ func (j *judgement) compactEach(server *member, members []*member, revision stri
 func (m *member) defragments() bool { return m.serves() || m.Learner && m.follows() && m.hashed() }
 
 // staysFull reports whether a database would stay near its quota after a defragmentation alone.
-func (j *judgement) staysFull(m *member) bool { return m.answers() && j.nearQuota(m, m.state.inUse) }
+func (j *diagnosis) staysFull(m *member) bool { return m.reachable() && j.nearQuota(m, m.state.inUse) }
 
-func (j *judgement) nearQuota(m *member, bytes int64) bool {
+func (j *diagnosis) nearQuota(m *member, bytes int64) bool {
 	return m.state.quota > 0 && 100*bytes/m.state.quota >= int64(j.limits.quotaPercent)
 }
 
 // liveBytes estimates what a compaction and a defragmentation would leave of a database.
-func (j *judgement) liveBytes(m *member) int64 {
+func (j *diagnosis) liveBytes(m *member) int64 {
 	return int64(float64(m.state.inUse) * float64(j.records.Live) / float64(j.records.All))
 }
 
 // makeSpace is the advice for a database that the current keys fill.
-func (j *judgement) makeSpace(full *member, history string, live int64) (fix string, commands []string) {
+func (j *diagnosis) makeSpace(full *member, history string, live int64) (fix string, commands []string) {
 	s := full.state
 	fix = fmt.Sprintf("%s: the current keys take %s of the quota of %s on %s. Either restart "+
 		"the members one at a time with --quota-backend-bytes=%d, or delete keys with `troupectl del KEY`, which "+

@@ -68,7 +68,7 @@ type finding struct {
 func summarize(m *member) summary {
 	s := summary{Name: m.Name, ID: m.ID, Endpoint: m.Printed(m.endpoint), Role: "unreachable"}
 	switch {
-	case !m.answers():
+	case !m.reachable():
 		return s
 	case m.Learner:
 		s.Role = "learner"

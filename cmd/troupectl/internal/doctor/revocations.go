@@ -62,7 +62,7 @@ func revokedIn(path string, data []byte) (items []string, _ error) {
 }
 
 // revocations names the members that do not report the lists of --crl-dir.
-func (j *judgement) revocations(members []*member) {
+func (j *diagnosis) revocations(members []*member) {
 	for _, list := range j.revocationLists {
 		others := filter(members, func(m *member) bool { return m.protections()[list.flag] != list.fingerprint })
 		if len(others) > 0 {

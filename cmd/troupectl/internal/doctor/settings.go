@@ -28,13 +28,13 @@ func (m *member) settings() map[string]string {
 	return settings
 }
 
-func (j *judgement) configuration() {
+func (j *diagnosis) configuration() {
 	j.priorities()
-	j.founders()
-	j.rivals()
+	j.initialMembers()
+	j.otherClusters()
 	j.protection()
 	j.retention()
-	members, flags := j.answering(), map[string]string{}
+	members, flags := j.reachableMembers(), map[string]string{}
 	for _, m := range members {
 		if m.metrics[settingInfo] == nil && len(j.members) > 1 {
 			j.skip(m, "its timeouts, limits, token type and compaction settings are not visible")
@@ -64,8 +64,8 @@ func (j *judgement) configuration() {
 
 // retention reports the members that never compact, although they are told to. In revision mode, a duration counts as
 // its number of nanoseconds, and no database can hold a billion revisions.
-func (j *judgement) retention() {
-	idle := filter(j.answering(), func(m *member) bool {
+func (j *diagnosis) retention() {
+	idle := filter(j.reachableMembers(), func(m *member) bool {
 		settings := m.settings()
 		revisions, _ := strconv.ParseInt(settings["auto-compaction-retention"], 10, 64)
 		return settings["auto-compaction-mode"] == "revision" && revisions >= int64(time.Second)
@@ -91,8 +91,8 @@ func (m *member) release() string {
 }
 
 // versions accepts one release of troupe beside one release of etcd with the same minor API version.
-func (j *judgement) versions() {
-	members := filter(j.members, (*member).answers)
+func (j *diagnosis) versions() {
+	members := filter(j.members, (*member).reachable)
 	differ := len(groupBy(members, func(m *member) string { return etcdversion.Short(m.state.version) })) > 1
 	for _, program := range groupBy(j.scraped(), func(m *member) string { return strconv.FormatBool(m.isTroupe()) }) {
 		differ = differ || len(groupBy(program.members, (*member).release)) > 1

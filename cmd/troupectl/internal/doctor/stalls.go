@@ -39,10 +39,10 @@ func (l limits) stallOf(m *member) stall {
 }
 
 // stalled reports whether the member's disk hangs. That explains its failed reads, its lag and a lost leader.
-func (j *judgement) stalled(m *member) bool { return j.limits.stallOf(m) != stall{} }
+func (j *diagnosis) stalled(m *member) bool { return j.limits.stallOf(m) != stall{} }
 
 // findStall reports whether it has recorded a finding.
-func (j *judgement) findStall(m *member) bool {
+func (j *diagnosis) findStall(m *member) bool {
 	s := j.limits.stallOf(m)
 	if s != (stall{}) {
 		j.find(critical, m, fmt.Sprintf("its disk hangs: a write to its %s has not ended for %s", s.file, s.age),
@@ -53,19 +53,19 @@ func (j *judgement) findStall(m *member) bool {
 
 // quorumDespiteStalls judges a cluster in which no voter has served doctor, if a disk explains that. The voters that do
 // not answer here may still have a quorum.
-func (j *judgement) quorumDespiteStalls(voters []*member) (judged bool) {
+func (j *diagnosis) quorumDespiteStalls(voters []*member) (diagnosed bool) {
 	stalled := filter(voters, j.stalled)
 	if len(stalled) == 0 {
 		return false
 	}
 	unseen := filter(voters, func(m *member) bool {
 		connected, _ := j.link(m)
-		return !m.answers() && connected
+		return !m.reachable() && connected
 	})
 	switch {
 	case len(unseen) >= j.majority():
 		j.skip(nil, "the disk of "+names(stalled)+" hangs, and the other voters do not answer here")
-	case len(filter(voters, (*member).answers)) >= j.majority():
+	case len(filter(voters, (*member).reachable)) >= j.majority():
 		j.find(critical, nil, "no quorum: no voter completes a linearizable read, and the disk of "+names(stalled)+" hangs",
 			"Follow the finding about the disk, and bring back any voter that is down. Nothing is lost by waiting.")
 	default:

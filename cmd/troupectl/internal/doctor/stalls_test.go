@@ -35,7 +35,7 @@ func TestStalls_AreNamedInPlaceOfTheirSymptoms(t *testing.T) {
 	} {
 		f := cluster(t, 3, 3)
 		c.change(f.members)
-		r := judge(f, testLimits)
+		r := diagnose(f, testLimits)
 		out := text(r)
 		if strings.Join(r.checksWith(failed), " ") != c.failed || !strings.Contains(out, c.want) ||
 			strings.Contains(out, c.never) {

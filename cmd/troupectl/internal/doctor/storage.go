@@ -20,7 +20,7 @@ const (
 // alarmed returns the IDs that have an alarm, according to the member that has applied most.
 func (f facts) alarmed(kind string) (ids []string) {
 	newest := &state{}
-	for _, m := range filter(f.members, (*member).answers) {
+	for _, m := range filter(f.members, (*member).reachable) {
 		if m.state.applied >= newest.applied {
 			newest = m.state
 		}
@@ -44,11 +44,11 @@ func (f facts) named(ids []string) string {
 }
 
 // diverged reports whether the hash check, which runs earlier, had a finding.
-func (j *judgement) diverged() bool {
+func (j *diagnosis) diverged() bool {
 	return slices.ContainsFunc(j.report.Findings, func(f finding) bool { return f.Check == "hash" })
 }
 
-func (j *judgement) alarms() {
+func (j *diagnosis) alarms() {
 	server := j.server()
 	if server == nil {
 		j.skip(nil, "no voter confirmed that the alarms are current")
@@ -75,13 +75,13 @@ func (j *judgement) alarms() {
 	}
 }
 
-func (j *judgement) quota() {
+func (j *diagnosis) quota() {
 	j.prefixQuotas(j.scraped())
 	small, votersQuota := j.smallLearners()
 	for _, m := range filter(small, func(m *member) bool { return j.nearQuota(m, m.state.size) }) {
 		j.learnerQuota(m, votersQuota)
 	}
-	full := filter(filter(j.members, (*member).answers), func(m *member) bool {
+	full := filter(filter(j.members, (*member).reachable), func(m *member) bool {
 		if m.state.quota == 0 {
 			j.skip(m, "it does not report its quota")
 		}
@@ -115,7 +115,7 @@ func (m *member) slowFsyncs(limit time.Duration) (problem string, measured, earl
 	return problem, total > 0, early
 }
 
-func (j *judgement) disk() {
+func (j *diagnosis) disk() {
 	fast := filter(j.members, func(m *member) bool {
 		problem, measured, _ := m.slowFsyncs(j.limits.fsync)
 		return m.serves() && measured && problem == "" && !m.diskFull() && !j.stalled(m)
@@ -145,7 +145,7 @@ func (j *judgement) disk() {
 
 // freeDisk is the advice for a full disk. Deleting and compacting costs keys and history, and helps only a member that
 // receives the deletion and whose backlog is small. While a quorum has space, that backlog keeps growing.
-func (j *judgement) freeDisk(m *member) (fix string, commands []string) {
+func (j *diagnosis) freeDisk(m *member) (fix string, commands []string) {
 	fix = "Free space on the volumes of --data-dir and --wal-dir. Writes then resume by themselves."
 	server := j.server()
 	if server == nil || j.diverged() || len(j.alarmed("CORRUPT")) > 0 {
@@ -171,7 +171,7 @@ func (m *member) diskFull() bool {
 	return m.metrics.number("troupe_store_disk_full")+m.metrics.number("troupe_raft_log_full") > 0
 }
 
-func (j *judgement) backups() {
+func (j *diagnosis) backups() {
 	j.check.Status = notApplicable
 	scraped := j.scraped()
 	j.continuousBackup(scraped)

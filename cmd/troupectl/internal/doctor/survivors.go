@@ -16,7 +16,7 @@ import (
 const (
 	walFirstIndex = "troupe_wal_first_index"
 	walLastIndex  = "troupe_wal_last_index"
-	archiveEnd    = "troupe_archive_end_revision"
+	backupEnd     = "troupe_archive_end_revision"
 	walLastTerm   = "troupe_wal_last_term"
 
 	// copiesDir is where the advice has the operator gather the data directories. No member publishes its own path.
@@ -28,19 +28,19 @@ const (
 var plainName = regexp.MustCompile(`^\w[\w.-]*$`)
 
 // showsLog is false for etcd, for troupe before 0.7, and for a member that has not started raft.
-func (m *member) showsLog() bool { return m.answers() && m.metrics[walLastIndex] != nil }
+func (m *member) showsLog() bool { return m.reachable() && m.metrics[walLastIndex] != nil }
 
-// shortfall is what the member has ever found its log to lack. Only its files show whether it has caught up since.
-func (m *member) shortfall() walmatch.Shortfall {
-	for _, kind := range []proto.FindingKind{proto.BehindArchive, proto.RolledBack, proto.WALDamaged} {
+// logLoss is what the member has ever found its log to lack. Only its files show whether it has caught up since.
+func (m *member) logLoss() walmatch.LogLoss {
+	for _, kind := range []proto.FindingKind{proto.BehindBackup, proto.RolledBack, proto.WALDamaged} {
 		if value(m.ownMetrics().find(lastFindingMetric, "kind", string(kind))) > 0 {
-			return walmatch.Shortfall{Kind: kind}
+			return walmatch.LogLoss{Kind: kind}
 		}
 	}
-	return walmatch.Shortfall{}
+	return walmatch.LogLoss{}
 }
 
-func (m *member) shortened() bool { return m.shortfall().Kind != "" }
+func (m *member) shortened() bool { return m.logLoss().Kind != "" }
 
 // costOfStarting completes the advice to start voters. One that has lost entries can elect a leader that lacks them,
 // and doctor does not see the findings of one that is down.
@@ -54,9 +54,9 @@ func (f facts) costOfStarting() string {
 
 // noQuorum reports a cluster without a quorum. If waiting may not help, it ranks the members' logs and lists the ways
 // to continue.
-func (j *judgement) noQuorum(problem string) {
+func (j *diagnosis) noQuorum(problem string) {
 	start := "Start or reconnect the missing voters" + j.costOfStarting()
-	lost := func(m *member) bool { return m.voter() && (!m.answers() || m.damaged() || m.shortened()) }
+	lost := func(m *member) bool { return m.voter() && (!m.reachable() || m.damaged() || m.shortened()) }
 	switch {
 	case slices.ContainsFunc(j.members, (*member).detached):
 		j.find(critical, nil, problem, "Restart nobody before you have followed the finding about damage.")
@@ -66,19 +66,19 @@ func (j *judgement) noQuorum(problem string) {
 		return
 	}
 	fix := []string{start}
-	if len(filter(j.members, func(m *member) bool { return m.voter() && m.answers() })) >= j.majority() {
+	if len(filter(j.members, func(m *member) bool { return m.voter() && m.reachable() })) >= j.majority() {
 		fix = append(fix, "If a member is still catching up, wait for it, and run doctor again.")
 	}
 	if voting := filter(j.members, func(m *member) bool { return m.inState("damaged") }); len(voting) > 0 {
 		fix = append(fix, "Do not restart "+names(voting)+", which would then neither vote nor pass on its WAL.")
 	}
 	f := finding{Check: j.check.Name, Severity: critical, Problem: problem}
-	set, obstacle := j.copies()
-	if obstacle == "" {
+	set, blocker := j.copies()
+	if blocker == "" {
 		f.Choices = set.Choices()
 		f.Logs = strings.TrimSpace(j.describeLogs(set) + " " + set.Doubt())
 	} else {
-		f.Logs = obstacle + ", so the loss cannot be known here."
+		f.Logs = blocker + ", so the loss cannot be known here."
 	}
 	f.Fix = strings.Join(append(fix, "Take these steps only if no quorum can return."), " ")
 	f.Steps, f.Commands = j.recoverySteps(f.Choices)
@@ -108,23 +108,23 @@ func (f facts) recoverySteps(choices []copies.Choice) (steps []cli.Step, command
 // backup describes the continuous backup, if a member has one. Members publish only its revision. An entry makes at
 // most one revision, so the backup has at least as many entries more than a database as it has revisions more.
 func (f facts) backup() *copies.Backup {
-	archiving := filter(f.members, func(m *member) bool { return m.metrics[archiveEnd] != nil })
-	if len(archiving) == 0 {
+	backingUp := filter(f.members, func(m *member) bool { return m.metrics[backupEnd] != nil })
+	if len(backingUp) == 0 {
 		return nil
 	}
-	archived := archivedRevision(archiving)
-	b := &copies.Backup{Revision: proto.Revision(archived), Flags: copies.UnknownURL}
-	for _, m := range filter(f.members, (*member).answers) {
-		if own := m.revision(); !m.damaged() && 0 < own && own < archived {
-			b.End.Index = max(b.End.Index, proto.Index(m.state.applied)+proto.Index(archived-own))
+	backedUp := backedUpRevision(backingUp)
+	b := &copies.Backup{Revision: proto.Revision(backedUp), Flags: copies.UnknownURL}
+	for _, m := range filter(f.members, (*member).reachable) {
+		if own := m.revision(); !m.damaged() && 0 < own && own < backedUp {
+			b.End.Index = max(b.End.Index, proto.Index(m.state.applied)+proto.Index(backedUp-own))
 		}
 	}
 	return b
 }
 
 // copies describes the files of the members that run raft, or says what prevents that.
-func (f facts) copies() (set *copies.Set, obstacle string) {
-	running := filter(f.members, (*member).answers)
+func (f facts) copies() (set *copies.Set, blocker string) {
+	running := filter(f.members, (*member).reachable)
 	switch silent := filter(running, func(m *member) bool { return !m.showsLog() }); {
 	case f.listError != "":
 		return nil, "The voters are not known"
@@ -136,12 +136,12 @@ func (f facts) copies() (set *copies.Set, obstacle string) {
 	set = &copies.Set{Token: f.token, Backup: f.backup(), Voters: len(filter(f.members, (*member).voter))}
 	first := map[*copies.Copy]proto.Index{}
 	for _, m := range f.members {
-		if m.answers() {
+		if m.reachable() {
 			c := f.copyOf(m)
 			set.Copies = append(set.Copies, c)
 			first[c] = proto.Index(m.metrics.number(walFirstIndex))
 		}
-		if m.voter() && (!m.answers() || m.shortened()) {
+		if m.voter() && (!m.reachable() || m.shortened()) {
 			set.Unseen = append(set.Unseen, m.Name)
 		}
 	}
@@ -157,7 +157,7 @@ func (f facts) copyOf(m *member) *copies.Copy {
 	c.End = walmatch.Position{Term: proto.Term(m.metrics.number(walLastTerm)),
 		Index: proto.Index(m.metrics.number(walLastIndex))}
 	c.Commit = min(proto.Index(m.state.committed), c.End.Index) // raft may be ahead of its disk
-	c.Shortfall = m.shortfall()
+	c.LogLoss = m.logLoss()
 	if m.damaged() {
 		c.Salvage = "troupectl data salvage " + dir + " --output-dir " + name + ".salvaged"
 	} else {

@@ -34,7 +34,7 @@ func withoutQuorum(t *testing.T, voters int, logs ...memberLog) facts {
 	return f
 }
 
-func TestJudge_RanksTheLogsAndCountsTheLoss(t *testing.T) {
+func TestDiagnose_RanksTheLogsAndCountsTheLoss(t *testing.T) {
 	const joined = "restore copies/m0/member/snap/db --skip-hash-check --wal-entries all --source-wal-dir copies/m1/"
 	const alone = "restore copies/m0/member/snap/db --skip-hash-check --wal-entries all --data-dir"
 	behind := memberLog{first: 1, commit: 8, last: 10, term: 2}
@@ -65,7 +65,7 @@ func TestJudge_RanksTheLogsAndCountsTheLoss(t *testing.T) {
 			nil, false, "", "not visible on m1, so the loss cannot be known"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := judge(withoutQuorum(t, c.voters, c.logs...), testLimits)
+			r := diagnose(withoutQuorum(t, c.voters, c.logs...), testLimits)
 			f := r.Findings[0]
 			var givesUp []uint64
 			for _, choice := range f.Choices {
@@ -88,20 +88,20 @@ func TestJudge_RanksTheLogsAndCountsTheLoss(t *testing.T) {
 	}
 }
 
-func TestJudge_HasTheCopiesComparedIfNoRunningMemberHasASoundDatabase(t *testing.T) {
+func TestDiagnose_HasTheCopiesComparedIfNoRunningMemberHasASoundDatabase(t *testing.T) {
 	l := memberLog{first: 1, commit: 90, last: 90, term: 2, damaged: true}
-	r := judge(withoutQuorum(t, 3, l, l), testLimits)
+	r := diagnose(withoutQuorum(t, 3, l, l), testLimits)
 	if f := r.Findings[0]; !slices.Contains(f.Commands, compareCopies) || !strings.Contains(text(r), "its first choice") {
 		t.Error(text(r))
 	}
 }
 
-func TestJudge_PromisesNothingOfALogThatHasLostEntries(t *testing.T) {
+func TestDiagnose_PromisesNothingOfALogThatHasLostEntries(t *testing.T) {
 	l := memberLog{first: 1, commit: 8, last: 10, term: 2}
-	for _, kind := range []proto.FindingKind{proto.RolledBack, proto.BehindArchive, proto.WALDamaged} {
+	for _, kind := range []proto.FindingKind{proto.RolledBack, proto.BehindBackup, proto.WALDamaged} {
 		f := withoutQuorum(t, 3, l, l)
 		f.members[1].publish(t, fmt.Sprintf("%s{kind=%q} 60", lastFindingMetric, kind))
-		r := judge(f, testLimits)
+		r := diagnose(f, testLimits)
 		advice := r.Findings[0]
 		if first := advice.Choices[0]; first.LossKnown || !strings.Contains(first.Commands[0], "--bump-revision") ||
 			!slices.Contains(advice.Commands, compareCopies) || strings.Contains(advice.Fix, "nothing is lost") {
@@ -111,10 +111,10 @@ func TestJudge_PromisesNothingOfALogThatHasLostEntries(t *testing.T) {
 }
 
 // The survivors have applied 8 entries, and have revision 70.
-func TestJudge_RanksTheBackupAmongTheLogs(t *testing.T) {
+func TestDiagnose_RanksTheBackupAmongTheLogs(t *testing.T) {
 	l := memberLog{first: 1, commit: 8, last: 10, term: 2}
 	for name, c := range map[string]struct {
-		survivors, archived int
+		survivors, backedUp int
 		first, says         string
 	}{
 		"ahead":                 {1, 170, "backup", "gives up 98 or more entries"},
@@ -127,9 +127,9 @@ func TestJudge_RanksTheBackupAmongTheLogs(t *testing.T) {
 		f := withoutQuorum(t, 3, slices.Repeat([]memberLog{l}, c.survivors)...)
 		for _, m := range f.members[:c.survivors] {
 			m.state.applied = l.commit
-			m.publish(t, fmt.Sprint(archiveEnd, " ", c.archived))
+			m.publish(t, fmt.Sprint(backupEnd, " ", c.backedUp))
 		}
-		r := judge(f, testLimits)
+		r := diagnose(f, testLimits)
 		first := r.Findings[0].Choices[0].Commands[0]
 		if !strings.HasPrefix(first, "troupectl "+c.first+" restore") || !strings.Contains(text(r), c.says) {
 			t.Errorf("%s:\n%s", name, text(r))
@@ -137,25 +137,25 @@ func TestJudge_RanksTheBackupAmongTheLogs(t *testing.T) {
 	}
 }
 
-func TestJudge_OffersNoNewClusterWhileAllVotersRun(t *testing.T) {
+func TestDiagnose_OffersNoNewClusterWhileAllVotersRun(t *testing.T) {
 	l := memberLog{first: 1, commit: 8, last: 10, term: 2}
-	if out := text(judge(withoutQuorum(t, 3, l, l, l), testLimits)); strings.Contains(out, "restore") {
+	if out := text(diagnose(withoutQuorum(t, 3, l, l, l), testLimits)); strings.Contains(out, "restore") {
 		t.Error(out)
 	}
 }
 
-func TestJudge_KeepsOddNamesOutOfPaths(t *testing.T) {
+func TestDiagnose_KeepsOddNamesOutOfPaths(t *testing.T) {
 	l := memberLog{first: 1, commit: 8, last: 10, term: 2}
 	for _, name := range []string{"../x", "-m", "a=b", "m2"} {
 		f := withoutQuorum(t, 3, l)
 		f.members[0].Name = name
-		if out := text(judge(f, testLimits)); !strings.Contains(out, "copies/a0/") || !strings.Contains(out, "member ID") {
+		if out := text(diagnose(f, testLimits)); !strings.Contains(out, "copies/a0/") || !strings.Contains(out, "member ID") {
 			t.Errorf("%q:\n%s", name, out)
 		}
 	}
 }
 
-func TestJudge_SaysHowLongTheDiskOfADamagedMemberLasts(t *testing.T) {
+func TestDiagnose_SaysHowLongTheDiskOfADamagedMemberLasts(t *testing.T) {
 	for seconds, want := range map[string]string{
 		"": "unknown how long", "+Inf": "not growing at present\n", "5400.5": "about 1h30m0s", "864000": "about 10 days",
 		"1e30": "more than a year",
@@ -165,7 +165,7 @@ func TestJudge_SaysHowLongTheDiskOfADamagedMemberLasts(t *testing.T) {
 		if seconds != "" {
 			f.members[1].publish(t, diskFullMetric+" "+seconds)
 		}
-		if out := text(judge(f, testLimits)); !strings.Contains(out, want) {
+		if out := text(diagnose(f, testLimits)); !strings.Contains(out, want) {
 			t.Errorf("want %q:\n%s", want, out)
 		}
 	}

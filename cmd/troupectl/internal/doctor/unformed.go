@@ -91,7 +91,7 @@ func (m *member) neverLed() bool {
 
 // unformed reports whether nothing shows that the cluster has ever worked. A member that waits may have damaged data.
 func (f facts) unformed() bool {
-	mayHaveWorked := func(m *member) bool { return m.answers() && !m.neverLed() || m.waiting != "" }
+	mayHaveWorked := func(m *member) bool { return m.reachable() && !m.neverLed() || m.waiting != "" }
 	return f.listError != "" && slices.ContainsFunc(f.members, (*member).neverLed) &&
 		!slices.ContainsFunc(f.members, mayHaveWorked)
 }
@@ -103,19 +103,19 @@ const formOrStop = "A new cluster, or one from a backup, forms once a majority o
 	"all members in --endpoints."
 
 // runUnformed takes the place of the current check in a cluster that has never formed.
-func (j *judgement) runUnformed(usual func()) {
+func (j *diagnosis) runUnformed(usual func()) {
 	switch j.check.Name {
 	case "members":
-		for _, m := range filter(j.members, func(m *member) bool { return !m.answers() }) {
+		for _, m := range filter(j.members, func(m *member) bool { return !m.reachable() }) {
 			j.absent(m, false)
 		}
 	case "quorum":
 		j.find(critical, nil, "the cluster has never formed, or its data is missing on "+
-			names(filter(j.members, (*member).answers))+", which no leader has ever reached", formOrStop)
+			names(filter(j.members, (*member).reachable))+", which no leader has ever reached", formOrStop)
 	case "peers":
 		j.unreachedPeers()
 	case "configuration":
-		j.differingFounders()
+		j.differingInitialMembers()
 		usual()
 	case "certificates", "version", "disk":
 		usual()
@@ -124,13 +124,16 @@ func (j *judgement) runUnformed(usual func()) {
 	}
 }
 
-const foundAgain = "Give all members the same --initial-cluster and --initial-cluster-token. These count only for a " +
-	"new data directory, so stop each member that you correct, move its directory aside, and start it. If it came " +
-	"from a backup, restore it again with those values."
+const (
+	bootstrapFix = "Give all members the same --initial-cluster and --initial-cluster-token. These count only for a " +
+		"new data directory, so stop each member that you correct, move its directory aside, and start it. If it came " +
+		"from a backup, restore it again with those values."
+)
 
-// differingFounders compares the member IDs that each member knows, which derive from the peer URLs and the token.
-func (j *judgement) differingFounders() {
-	running := filter(j.members, (*member).answers)
+// differingInitialMembers compares the member IDs that each member knows, which derive from the peer URLs and the
+// token.
+func (j *diagnosis) differingInitialMembers() {
+	running := filter(j.members, (*member).reachable)
 	clusters := groupBy(running, func(m *member) string {
 		return strings.Join(labelValues([]*member{m}, "etcd_network_known_peers", "Remote"), ",")
 	})
@@ -144,11 +147,11 @@ func (j *judgement) differingFounders() {
 	between := " differs between " + strings.Join(sides, " and ")
 	switch lists := groupBy(running, func(m *member) string { return m.view.initialCluster() }); {
 	case len(lists) > 1:
-		j.find(critical, nil, "--initial-cluster differs: "+describe(lists), foundAgain)
+		j.find(critical, nil, "--initial-cluster differs: "+describe(lists), bootstrapFix)
 	case len(lists) == 1 && len(lists[0].members) == len(running):
-		j.find(critical, nil, "--initial-cluster-token"+between, foundAgain)
+		j.find(critical, nil, "--initial-cluster-token"+between, bootstrapFix)
 	default:
-		j.find(critical, nil, "--initial-cluster or --initial-cluster-token"+between, foundAgain)
+		j.find(critical, nil, "--initial-cluster or --initial-cluster-token"+between, bootstrapFix)
 	}
 }
 
@@ -183,12 +186,12 @@ func explainCall(err string) callFailure {
 }
 
 // unreachedPeers reports each peer port once for each way in which calls to it fail.
-func (j *judgement) unreachedPeers() {
+func (j *diagnosis) unreachedPeers() {
 	type port struct{ name, urls, problem, fix string }
 	var ports []port
 	callers := map[port][]*member{}
 	example := map[port]string{}
-	for _, m := range filter(j.members, (*member).answers) {
+	for _, m := range filter(j.members, (*member).reachable) {
 		if m.viewError != "" {
 			j.skip(m, "its calls to its peers are not visible: "+m.viewError)
 			j.find(warning, m, "reaches no majority of its peers",

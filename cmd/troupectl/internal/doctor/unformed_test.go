@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestJudge_NeverFormedOnlyWithoutAnySignOfALeader(t *testing.T) {
+func TestDiagnose_NeverFormedOnlyWithoutAnySignOfALeader(t *testing.T) {
 	for name, c := range map[string]struct {
 		change   func(*member)
 		unformed bool
@@ -23,24 +23,24 @@ func TestJudge_NeverFormedOnlyWithoutAnySignOfALeader(t *testing.T) {
 			m.publish(t, walLastIndex+" 5\n"+walLastTerm+" 1")
 		}
 		c.change(f.members[1])
-		got := text(judge(f, testLimits))
+		got := text(diagnose(f, testLimits))
 		if strings.Contains(got, "never formed") != c.unformed || strings.Contains(got, "Step 1") == c.unformed {
 			t.Errorf("%s:\n%s", name, got)
 		}
 	}
 }
 
-func TestJudge_AllowsThatANewMemberHasLostItsDisk(t *testing.T) {
+func TestDiagnose_AllowsThatANewMemberHasLostItsDisk(t *testing.T) {
 	f := cluster(t, 3, 1)
 	f.listError = "cannot list the members"
 	f.members[0].publish(t, walLastIndex+" 3\n"+walLastTerm+" 1")
-	got := strings.Join(strings.Fields(text(judge(f, testLimits))), " ")
+	got := strings.Join(strings.Fields(text(diagnose(f, testLimits))), " ")
 	if !strings.Contains(got, "data is missing on m0") || !strings.Contains(got, "would form an empty cluster") {
 		t.Error(got)
 	}
 }
 
-func TestJudge_ReportsOnlyCurrentRejectionsOfPeers(t *testing.T) {
+func TestDiagnose_ReportsOnlyCurrentRejectionsOfPeers(t *testing.T) {
 	const cut = activePeers + `{Remote="a1"} 0` + "\n"
 	const peers = rejectedConnections + `{port="peer",rule="client-san"} `
 	for page, want := range map[string]bool{
@@ -52,7 +52,7 @@ func TestJudge_ReportsOnlyCurrentRejectionsOfPeers(t *testing.T) {
 		f := cluster(t, 3, 3)
 		f.members[0].earlier.publish(t, peers+"7")
 		f.members[0].publish(t, page)
-		if got := text(judge(f, testLimits)); strings.Contains(got, "m0: rejects") != want {
+		if got := text(diagnose(f, testLimits)); strings.Contains(got, "m0: rejects") != want {
 			t.Errorf("with %s:\n%s", page, got)
 		}
 	}

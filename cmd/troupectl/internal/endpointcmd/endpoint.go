@@ -62,13 +62,13 @@ func (s *survey) endpoints(ctx context.Context) ([]string, error) {
 	return urls, nil
 }
 
-// answer is what one endpoint has said. It is also its JSON.
-type answer interface {
+// endpointResponse is what one endpoint has said. It is also its JSON.
+type endpointResponse interface {
 	row() []string
 	fields(cli.Fields)
 }
 
-type question func(ctx context.Context, c pb.MaintenanceClient, endpoint string) (answer, error)
+type question func(ctx context.Context, c pb.MaintenanceClient, endpoint string) (endpointResponse, error)
 
 // report asks all endpoints at once, prints the answers in the endpoints' order, and fails if one is missing.
 func (s *survey) report(ctx context.Context, columns []string, ask question) error {
@@ -76,11 +76,11 @@ func (s *survey) report(ctx context.Context, columns []string, ask question) err
 	if err != nil {
 		return err
 	}
-	answers := make([]answer, len(endpoints))
+	responses := make([]endpointResponse, len(endpoints))
 	failures := make([]error, len(endpoints))
-	cli.Each(endpoints, func(i int, endpoint string) { answers[i], failures[i] = s.askOne(ctx, endpoint, ask) })
-	var received []answer
-	for i, a := range answers {
+	cli.Each(endpoints, func(i int, endpoint string) { responses[i], failures[i] = s.askOne(ctx, endpoint, ask) })
+	var received []endpointResponse
+	for i, a := range responses {
 		if failures[i] == nil {
 			received = append(received, a)
 		}
@@ -92,7 +92,7 @@ func (s *survey) report(ctx context.Context, columns []string, ask question) err
 	return errors.Join(failure, show(s.env, columns, received))
 }
 
-func (s *survey) askOne(ctx context.Context, endpoint string, ask question) (answer, error) {
+func (s *survey) askOne(ctx context.Context, endpoint string, ask question) (endpointResponse, error) {
 	client, err := s.connect(ctx, endpoint)
 	if err != nil {
 		return nil, err
@@ -125,12 +125,12 @@ func (s *survey) connect(ctx context.Context, endpoint string) (*clientv3.Client
 	}
 }
 
-func show(e *cli.Env, columns []string, answers []answer) error {
+func show(e *cli.Env, columns []string, responses []endpointResponse) error {
 	rows := [][]string{columns}
-	for _, a := range answers {
+	for _, a := range responses {
 		rows = append(rows, a.row())
 	}
-	return cli.Show(e, answers, cli.Forms{
+	return cli.Show(e, responses, cli.Forms{
 		Text: func(w io.Writer) {
 			if e.Tabular() {
 				cli.Table(w, rows)
@@ -141,7 +141,7 @@ func show(e *cli.Env, columns []string, answers []answer) error {
 			}
 		},
 		Fields: func(f cli.Fields) {
-			for _, a := range answers {
+			for _, a := range responses {
 				a.fields(f)
 				f.EndItem()
 			}

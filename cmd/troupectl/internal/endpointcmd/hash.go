@@ -9,24 +9,24 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-type hashAnswer struct {
+type hashResponse struct {
 	Endpoint string
 	HashKV   *pb.HashKVResponse
 }
 
 func (s *survey) hash(ctx context.Context, _ []string) error {
 	return s.report(ctx, []string{"ENDPOINT", "HASH", "HASH REVISION"},
-		func(ctx context.Context, c pb.MaintenanceClient, endpoint string) (answer, error) {
+		func(ctx context.Context, c pb.MaintenanceClient, endpoint string) (endpointResponse, error) {
 			r, err := c.HashKV(ctx, &pb.HashKVRequest{Revision: s.revision})
-			return hashAnswer{endpoint, r}, err
+			return hashResponse{endpoint, r}, err
 		})
 }
 
-func (a hashAnswer) row() []string {
+func (a hashResponse) row() []string {
 	return []string{a.Endpoint, fmt.Sprint(a.HashKV.Hash), fmt.Sprint(a.HashKV.HashRevision)}
 }
 
-func (a hashAnswer) fields(f cli.Fields) {
+func (a hashResponse) fields(f cli.Fields) {
 	f.Header(a.HashKV.Header)
 	f.Quoted("Endpoint", a.Endpoint)
 	f.Uint("Hash", uint64(a.HashKV.Hash))

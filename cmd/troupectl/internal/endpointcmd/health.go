@@ -14,7 +14,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-type healthAnswer struct {
+type healthResponse struct {
 	Endpoint string `json:"endpoint"`
 	Healthy  bool   `json:"health"`
 	Took     string `json:"took"`
@@ -27,18 +27,18 @@ func (s *survey) health(ctx context.Context, _ []string) error {
 	if err != nil {
 		return err
 	}
-	checks := make([]healthAnswer, len(endpoints))
+	checks := make([]healthResponse, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint string) {
 		took, err := s.check(ctx, endpoint)
-		checks[i] = healthAnswer{Endpoint: endpoint, Healthy: err == nil, Took: took}
+		checks[i] = healthResponse{Endpoint: endpoint, Healthy: err == nil, Took: took}
 		if err != nil {
 			checks[i].Error = strings.TrimPrefix(err.Error(), endpoint+": ")
 		}
 	})
-	var answers []answer
+	var responses []endpointResponse
 	var healthy, unhealthy strings.Builder
 	for _, c := range checks {
-		answers = append(answers, c)
+		responses = append(responses, c)
 		if c.Healthy {
 			fmt.Fprintf(&healthy, "%s is healthy: successfully committed proposal: took = %s\n", e.Data(c.Endpoint), c.Took)
 		} else {
@@ -48,7 +48,7 @@ func (s *survey) health(ctx context.Context, _ []string) error {
 	if e.Plain() && !e.Tabular() {
 		_, err = io.WriteString(e.Out, healthy.String())
 	} else {
-		err = show(e, []string{"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, answers)
+		err = show(e, []string{"ENDPOINT", "HEALTH", "TOOK", "ERROR"}, responses)
 	}
 	if unhealthy.Len() > 0 {
 		// Scripts such as Kubespray's look for "Error: unhealthy cluster".
@@ -91,11 +91,11 @@ func checkAlarms(ctx context.Context, client *clientv3.Client) error {
 	return errors.New(text.String())
 }
 
-func (a healthAnswer) row() []string {
+func (a healthResponse) row() []string {
 	return []string{a.Endpoint, fmt.Sprint(a.Healthy), a.Took, a.Error}
 }
 
-func (a healthAnswer) fields(f cli.Fields) {
+func (a healthResponse) fields(f cli.Fields) {
 	f.Quoted("Endpoint", a.Endpoint)
 	f.Bool("Health", a.Healthy)
 	f.Word("Took", a.Took)

@@ -18,20 +18,20 @@ var statusColumns = []string{
 	"DOWNGRADE ENABLED",
 }
 
-type statusAnswer struct {
+type statusResponse struct {
 	Endpoint string
 	Status   *pb.StatusResponse
 }
 
 func (s *survey) status(ctx context.Context, _ []string) error {
 	return s.report(ctx, statusColumns,
-		func(ctx context.Context, c pb.MaintenanceClient, endpoint string) (answer, error) {
+		func(ctx context.Context, c pb.MaintenanceClient, endpoint string) (endpointResponse, error) {
 			r, err := c.Status(ctx, &pb.StatusRequest{})
-			return statusAnswer{endpoint, r}, err
+			return statusResponse{endpoint, r}, err
 		})
 }
 
-func (a statusAnswer) row() []string {
+func (a statusResponse) row() []string {
 	s := a.Status
 	id := s.Header.GetMemberId()
 	unused := 100 - 100*s.DbSizeInUse/max(s.DbSize, 1)
@@ -45,7 +45,7 @@ func (a statusAnswer) row() []string {
 	}
 }
 
-func (a statusAnswer) fields(f cli.Fields) {
+func (a statusResponse) fields(f cli.Fields) {
 	s := a.Status
 	f.Header(s.Header)
 	f.Quoted("Version", s.Version)

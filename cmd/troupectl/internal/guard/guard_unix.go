@@ -38,7 +38,7 @@ func Main(command []string) int {
 	Notify(signals)
 	orders := make(chan order)
 	go readOrders(orders)
-	w := startWitness("/bin/sh", command...)
+	w := startSignalProbe("/bin/sh", command...)
 	first := <-orders
 	if first.Deadline <= sharedClock() || len(signals) > 0 {
 		w.collect()
@@ -69,12 +69,12 @@ func readOrders(orders chan<- order) {
 }
 
 // supervise leaves the children of a command that ends by itself alone: it may have started a service on purpose.
-func supervise(pid int, w *witness, deadline time.Duration, orders <-chan order, signals <-chan os.Signal) int {
+func supervise(pid int, w *signalProbe, deadline time.Duration, orders <-chan order, signals <-chan os.Signal) int {
 	exited := make(chan syscall.WaitStatus, 1)
 	gone := make(chan struct{})
 	go reap(pid, exited, gone)
 	status := exitSignaled
-	relay := relay{command: pid, witness: w, own: signals, gone: gone}
+	relay := relay{command: pid, signalProbe: w, own: signals, gone: gone}
 	var orphansGone <-chan struct{}
 	var orphansLate <-chan time.Time
 	for {

@@ -11,8 +11,8 @@ import (
 const (
 	// groupSignalWait is how long the guard waits for its own copy of a signal that another process has got.
 	groupSignalWait = 250 * time.Millisecond
-	// witnessWait is how long the guard waits for the witness to report a signal that the guard has got.
-	witnessWait = 500 * time.Millisecond
+	// signalProbeWait is how long the guard waits for the witness to report a signal that the guard has got.
+	signalProbeWait = 500 * time.Millisecond
 	// sameSignalWindow is how long after its own copy the guard takes the caller's for the same signal. The caller may
 	// get two, because timeout(1) signals first its child and then the group.
 	sameSignalWindow = time.Second
@@ -24,9 +24,9 @@ const (
 // Ctrl-C, a hangup and "kill %1" reach the whole process group, whereas "kill PID" reaches only the caller. The guard
 // is in that group, and takes a signal for the whole group's if both it and its witness get it.
 type relay struct {
-	command int
-	witness *witness
-	own     <-chan os.Signal
+	command     int
+	signalProbe *signalProbe
+	own         <-chan os.Signal
 	// gone is closed when the command and its children have ended.
 	gone <-chan struct{}
 	// last is the latest signal that the command has got, or 0.
@@ -39,10 +39,10 @@ type relay struct {
 // guardGot passes the guard's own signal on to the processes that it has missed.
 func (r *relay) guardGot(received os.Signal, deadline time.Duration) {
 	r.last = received.(syscall.Signal)
-	if r.witness.saw(r.last, shortened(witnessWait, deadline)) {
+	if r.signalProbe.saw(r.last, shortened(signalProbeWait, deadline)) {
 		signalOtherGroups(r.command, r.last)
 	} else {
-		signalTree(r.command, r.witness.pid, r.last)
+		signalTree(r.command, r.signalProbe.pid, r.last)
 	}
 	r.ownSignal = r.last
 	r.ownTime = time.Now()
@@ -73,7 +73,7 @@ func (r *relay) obey(o order) {
 	}
 	if !r.passedOn(o.Signal) {
 		r.last = o.Signal
-		signalTree(r.command, r.witness.pid, o.Signal)
+		signalTree(r.command, r.signalProbe.pid, o.Signal)
 	}
 }
 
@@ -81,6 +81,6 @@ func (r *relay) obey(o order) {
 // count, because a shell's background jobs ignore them.
 func (r *relay) endOrphans() {
 	if r.last != syscall.SIGTERM && r.last != syscall.SIGHUP {
-		signalTree(r.command, r.witness.pid, syscall.SIGTERM)
+		signalTree(r.command, r.signalProbe.pid, syscall.SIGTERM)
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// pasteSlips are what text brings along from a chat or a web page. The parser's own errors do not name them.
-var pasteSlips = []struct {
+// pasteErrors are what text brings along from a chat or a web page. The parser's own errors do not name them.
+var pasteErrors = []struct {
 	pattern          *regexp.Regexp
 	repaired, advice string
 }{
@@ -19,14 +19,14 @@ var pasteSlips = []struct {
 // explainPaste names a slip in the line of an error or the one before, if the error goes away with that slip.
 func explainPaste(lines []string, failure errorAt) error {
 	for line := min(failure.line, len(lines)); line >= max(failure.line-1, 1); line-- {
-		for _, slip := range pasteSlips {
-			if !slip.pattern.MatchString(lines[line-1]) {
+		for _, pasted := range pasteErrors {
+			if !pasted.pattern.MatchString(lines[line-1]) {
 				continue
 			}
 			repaired := slices.Clone(lines)
-			repaired[line-1] = slip.pattern.ReplaceAllString(lines[line-1], slip.repaired)
+			repaired[line-1] = pasted.pattern.ReplaceAllString(lines[line-1], pasted.repaired)
 			if _, err := parseLines(repaired); err == nil || err.Error() != failure.Error() {
-				return lineError(line, slip.advice)
+				return lineError(line, pasted.advice)
 			}
 		}
 	}

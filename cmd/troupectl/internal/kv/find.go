@@ -122,7 +122,7 @@ func (f *finder) run(ctx context.Context, connect cli.Connector) error {
 				s.Revision, s.Rest())
 		}
 		if failure != nil {
-			return f.env.Unanswered(ctx, failure)
+			return f.env.ExplainNoResponse(ctx, failure)
 		}
 	}
 	return f.report(s)

@@ -82,7 +82,7 @@ func (l *lister) run(ctx context.Context, connect cli.Connector, o options) erro
 		page, err := listing.List(limited, client, l.query, o...)
 		cancel()
 		if err != nil {
-			return l.env.Unanswered(ctx, err)
+			return l.env.ExplainNoResponse(ctx, err)
 		}
 		if err := l.print(page.Entries); err != nil || page.Next == "" {
 			return err

@@ -51,7 +51,7 @@ func whoCan(ctx context.Context, e *cli.Env, keys access.Keys) error {
 			Remedy: `  use root's --user or --cert; "troupectl user get NAME --detail" shows your own permissions`}
 	}
 	if err != nil {
-		return e.Unanswered(ctx, err)
+		return e.ExplainNoResponse(ctx, err)
 	}
 	if keys.Single() && strings.HasSuffix(string(keys.Key), "/") {
 		fmt.Fprintln(e.Err, "Only this one key was checked. For all keys that begin with it, add --prefix.")

@@ -157,7 +157,7 @@ func (l *leases) keepAlive(ctx context.Context, id clientv3.LeaseID) error {
 			return nil
 		}
 		if err != nil {
-			return cli.WithExit(cli.ExitConnection, e.Unanswered(ctx, err))
+			return cli.WithExit(cli.ExitConnection, e.ExplainNoResponse(ctx, err))
 		}
 		err = cli.Show(e, r, cli.Forms{
 			Text:   sentence(id, fmt.Sprintf("keepalived with TTL(%d)", r.TTL)),

@@ -17,9 +17,9 @@ import (
 const (
 	// RetryDelay is the pause before a request that failed for a transient reason is repeated.
 	RetryDelay = 100 * time.Millisecond
-	// firstPatience is the wait for a member's answer before the next endpoint is tried. It doubles with each
+	// firstTimeout is the wait for a member's answer before the next endpoint is tried. It doubles with each
 	// timeout, so that a cluster that is merely slow still gets to answer.
-	firstPatience = time.Second
+	firstTimeout = time.Second
 )
 
 // Renewer renews one lease over one stream, which ends with the client. clientv3's KeepAlive does not say when a
@@ -43,21 +43,21 @@ func staleToken(err error) bool {
 
 // Renew tries until it succeeds, is refused, or ctx ends. The lease then lives for at least its TTL from sent.
 func (r *Renewer) Renew(ctx context.Context) (_ *clientv3.LeaseKeepAliveResponse, sent time.Time, _ error) {
-	patience := firstPatience
+	timeout := firstTimeout
 	if deadline, ok := ctx.Deadline(); ok { // a short TTL must still leave time for a second attempt
-		patience = min(patience, time.Until(deadline)/3)
+		timeout = min(timeout, time.Until(deadline)/3)
 	}
 	for {
 		reused := r.stream != nil // what has ended an old stream need not stop a new one
 		sent = time.Now()
-		answer, err := r.attempt(ctx, patience)
+		response, err := r.attempt(ctx, timeout)
 		switch {
-		case err == nil && answer.TTL <= 0:
+		case err == nil && response.TTL <= 0:
 			return nil, sent, rpctypes.ErrLeaseNotFound
 		case err == nil:
-			return &clientv3.LeaseKeepAliveResponse{ResponseHeader: answer.Header, ID: r.ID, TTL: answer.TTL}, sent, nil
+			return &clientv3.LeaseKeepAliveResponse{ResponseHeader: response.Header, ID: r.ID, TTL: response.TTL}, sent, nil
 		case errors.Is(err, context.DeadlineExceeded):
-			patience *= 2
+			timeout *= 2
 		case r.Client.Username != "" && staleToken(err): // the next stream logs in again
 		case !reused && !Transient(err):
 			return nil, sent, rpctypes.Error(err)
@@ -69,15 +69,15 @@ func (r *Renewer) Renew(ctx context.Context) (_ *clientv3.LeaseKeepAliveResponse
 }
 
 // attempt drops the stream after a failure, so that a late answer is never taken for that of a later request.
-func (r *Renewer) attempt(ctx context.Context, patience time.Duration) (*pb.LeaseKeepAliveResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+func (r *Renewer) attempt(ctx context.Context, timeout time.Duration) (*pb.LeaseKeepAliveResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	lifetime := clientv3.WithRequireLeader(r.Client.Ctx())
 	if r.stream == nil {
 		lifetime, r.endStream = context.WithCancel(lifetime)
 	}
 	detach := context.AfterFunc(ctx, r.endStream)
-	answer, err := r.exchange(lifetime)
+	response, err := r.exchange(lifetime)
 	if !detach() {
 		err = ctx.Err()
 	}
@@ -85,7 +85,7 @@ func (r *Renewer) attempt(ctx context.Context, patience time.Duration) (*pb.Leas
 		r.endStream()
 		r.stream = nil
 	}
-	return answer, err
+	return response, err
 }
 
 func (r *Renewer) exchange(lifetime context.Context) (*pb.LeaseKeepAliveResponse, error) {

@@ -52,13 +52,13 @@ func openSession(ctx context.Context, st store, seconds int64) (*session, error)
 	defer cancel()
 	granted, err := st.client.Grant(limited, seconds)
 	if err != nil {
-		return nil, st.env.Unanswered(ctx, err)
+		return nil, st.env.ExplainNoResponse(ctx, err)
 	}
 	s := &session{store: st, lease: granted.ID, renewed: make(chan struct{}, 1)}
 	renewer := &leasecmd.Renewer{Client: st.client, ID: granted.ID}
 	// A grant that has waited for an election may have used up a term of its own.
 	if err := s.renew(limited, renewer); err != nil {
-		return nil, st.env.Unanswered(ctx, err)
+		return nil, st.env.ExplainNoResponse(ctx, err)
 	}
 	s.alive, s.lose = context.WithCancelCause(context.WithoutCancel(ctx))
 	go func() { s.lose(s.keepAlive(renewer)) }()

@@ -55,13 +55,13 @@ func Compact(e *cli.Env) *cobra.Command {
 		defer client.Close()
 		if args[0] == currentRevision {
 			if revision, err = newestRevision(cmd.Context(), e, client); err != nil {
-				return e.Unanswered(cmd.Context(), err)
+				return e.ExplainNoResponse(cmd.Context(), err)
 			}
 		}
 		err = compact(cmd.Context(), e, client, revision, *physical)
 		result := compaction{Revision: revision, Already: errors.Is(err, rpctypes.ErrCompacted)}
 		if err != nil && !result.Already {
-			return e.Unanswered(cmd.Context(), err)
+			return e.ExplainNoResponse(cmd.Context(), err)
 		}
 		return cli.Print(e, result, func(w io.Writer) {
 			if result.Already {

@@ -32,8 +32,8 @@ const balancerProbes = 8
 // reached a silent member would hold up the others.
 const lookupStagger = 100 * time.Millisecond
 
-// answer is what an endpoint has said.
-type answer struct {
+// response is what an endpoint has said.
+type response struct {
 	endpoint string
 	// header is nil if nobody answered. list is also nil for a learner.
 	header *pb.ResponseHeader
@@ -42,8 +42,8 @@ type answer struct {
 	given bool
 }
 
-func ask(ctx context.Context, e *cli.Env, endpoint string) (answer, error) {
-	a := answer{endpoint: endpoint}
+func ask(ctx context.Context, e *cli.Env, endpoint string) (response, error) {
+	a := response{endpoint: endpoint}
 	client, err := e.Member(ctx, endpoint)
 	if err != nil {
 		return a, err
@@ -65,7 +65,7 @@ func ask(ctx context.Context, e *cli.Env, endpoint string) (answer, error) {
 
 // balances reports whether other members answer at the endpoint too. Each probe begins when the one before has ended,
 // or after stagger.
-func (a answer) balances(ctx context.Context, client *clientv3.Client, stagger time.Duration) bool {
+func (a response) balances(ctx context.Context, client *clientv3.Client, stagger time.Duration) bool {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var differs atomic.Bool
@@ -146,15 +146,15 @@ func advertisers(members []*pb.Member, endpoint string) (n int) {
 
 // preferGiven replaces the advertised addresses with the given ones at which the member has answered. An address that
 // is both keeps its advertised spelling, which commands print.
-func (m *Member) preferGiven(answers []answer) {
-	own := slices.DeleteFunc(slices.Clone(answers), func(a answer) bool {
+func (m *Member) preferGiven(responses []response) {
+	own := slices.DeleteFunc(slices.Clone(responses), func(a response) bool {
 		return Hex(a.header.GetMemberId()) != m.ID || Hex(a.header.GetClusterId()) != m.Cluster
 	})
-	m.Given = slices.ContainsFunc(own, func(a answer) bool { return a.given })
+	m.Given = slices.ContainsFunc(own, func(a response) bool { return a.given })
 	if m.Given {
-		own = slices.DeleteFunc(own, func(a answer) bool { return !a.given })
+		own = slices.DeleteFunc(own, func(a response) bool { return !a.given })
 		m.Endpoints = slices.DeleteFunc(slices.Clone(m.Endpoints), func(url string) bool {
-			return !slices.ContainsFunc(own, func(a answer) bool { return sameAddress(url, a.endpoint) })
+			return !slices.ContainsFunc(own, func(a response) bool { return sameAddress(url, a.endpoint) })
 		})
 	}
 	for _, a := range own {
@@ -213,12 +213,12 @@ func Forwarded(ctx context.Context, e *cli.Env, members []*pb.Member) map[uint64
 			return len(m.ClientURLs) > 0 && sameAddress(m.ClientURLs[0], endpoint)
 		})
 	})
-	answers := make([]answer, len(endpoints))
+	responses := make([]response, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint string) {
-		answers[i], _ = ask(ctx, e, endpoint) // an endpoint that fails leads to no member
+		responses[i], _ = ask(ctx, e, endpoint) // an endpoint that fails leads to no member
 	})
 	forwarded := map[uint64]string{}
-	for _, a := range slices.Backward(answers) {
+	for _, a := range slices.Backward(responses) {
 		if a.given {
 			forwarded[a.header.MemberId] = a.endpoint
 		}

@@ -10,14 +10,14 @@ import (
 func TestPreferGiven(t *testing.T) {
 	own := &pb.ResponseHeader{ClusterId: 1, MemberId: 1}
 	other := &pb.ResponseHeader{ClusterId: 1, MemberId: 2}
-	for want, a := range map[string]answer{
+	for want, a := range map[string]response{
 		"tunnel:1":                       {endpoint: "tunnel:1", header: own, given: true},
 		"http://localhost:1 127.0.0.1:1": {endpoint: "127.0.0.1:1", header: own, given: true},
 		"http://localhost:1 balancer:1":  {endpoint: "balancer:1", header: own},
 		"http://localhost:1":             {endpoint: "other:1", header: other, given: true},
 	} {
 		m := newMember(own, &pb.Member{ID: 1, ClientURLs: []string{"http://localhost:1"}})
-		m.preferGiven([]answer{{endpoint: "down:1"}, a})
+		m.preferGiven([]response{{endpoint: "down:1"}, a})
 		if got := strings.Join(m.Endpoints, " "); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}

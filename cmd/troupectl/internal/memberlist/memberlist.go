@@ -62,11 +62,11 @@ func Bare(e *cli.Env) (members []Member) {
 // Find asks all endpoints and returns the member list with the highest raft term, sorted by name.
 func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error) {
 	lists, failures := make([]*pb.MemberListResponse, len(endpoints)), make([]string, len(endpoints))
-	answers := make([]answer, len(endpoints))
+	responses := make([]response, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint string) {
 		var err error
-		answers[i], err = ask(ctx, e, endpoint)
-		lists[i] = answers[i].list
+		responses[i], err = ask(ctx, e, endpoint)
+		lists[i] = responses[i].list
 		if err != nil {
 			failures[i] = endpoint + ": " + strings.TrimPrefix(Reason(err), endpoint+": ")
 		}
@@ -89,7 +89,7 @@ func Find(ctx context.Context, e *cli.Env, endpoints []string) ([]Member, error)
 	for _, m := range newest.Members {
 		entry := newMember(newest.Header, m)
 		entry.listed = newest.Members
-		entry.preferGiven(answers)
+		entry.preferGiven(responses)
 		members = append(members, entry)
 	}
 	slices.SortStableFunc(members, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })

@@ -18,7 +18,7 @@ import (
 
 // resume fails unless the mirror may go on from its checkpoint, or begin without one.
 func (m *mirror) resume(ctx context.Context) error {
-	if err := m.continueHistory(ctx); err != nil {
+	if err := m.continueTimeline(ctx); err != nil {
 		return err
 	}
 	opposites, err := m.findOpposites(ctx)
@@ -28,8 +28,8 @@ func (m *mirror) resume(ctx context.Context) error {
 	return m.refuseSwappedSides(ctx, opposites)
 }
 
-// continueHistory reads the checkpoint, and fails unless the source continues the history that it describes.
-func (m *mirror) continueHistory(ctx context.Context) error {
+// continueTimeline reads the checkpoint, and fails unless the source continues the history that it describes.
+func (m *mirror) continueTimeline(ctx context.Context) error {
 	if err := m.retry(ctx, m.source, m.verifySource); err != nil {
 		return err
 	}

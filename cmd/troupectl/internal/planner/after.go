@@ -22,7 +22,7 @@ func (s Step) After(w World) World {
 	if s.Kind == Stop && s.Outage || s.Kind == Swap { // the old cluster has ended
 		w.Cluster = Cluster{Users: w.Cluster.Users}
 		for i := range w.Hosts {
-			w.Hosts[i].Seat = Seat{}
+			w.Hosts[i].Entry = MemberEntry{}
 		}
 	}
 	if s.Kind == Release {
@@ -39,7 +39,7 @@ func (s Step) afterOn(h Host) Host {
 		h.Version = s.Version
 	}
 	if s.Kind == Prepare || s.Kind != UpdateFolder && len(s.Changes) > 0 {
-		h.Config = Config{Settings: h.Want.Settings, Arrival: s.Arrival}
+		h.Config = Config{Settings: h.Want.Settings, BootstrapSettings: s.BootstrapSettings}
 	}
 	switch s.Kind {
 	case Deliver, Prepare:
@@ -47,7 +47,7 @@ func (s Step) afterOn(h Host) Host {
 		maps.Copy(files, h.Files)
 		maps.Copy(files, s.Files)
 		h.Files = files
-		h.Found = h.Found || s.Arrival.New
+		h.MarksBootstrap = h.MarksBootstrap || s.BootstrapSettings.New
 	case Start, Reconfigure:
 		h = h.started(Starting)
 		h.Changing = h.Changing || s.Kind == Reconfigure
@@ -56,22 +56,22 @@ func (s Step) afterOn(h Host) Host {
 		h.Changing = false
 	case Halt, Move, MoveBack:
 		h = h.afterMove(s.Kind)
-	case Relist:
-		h.Config.Arrival = s.Arrival
+	case UpdateInitialCluster:
+		h.Config.BootstrapSettings = s.BootstrapSettings
 	case RemoveDropIn:
 		h.Checks.UnusedDropIns = nil
 	case Unmark:
-		h.Found = false
+		h.MarksBootstrap = false
 	case UpdateFolder:
-		h.Want.Folder = Config{Settings: h.Want.Settings, Arrival: s.Arrival}
+		h.Want.Folder = Config{Settings: h.Want.Settings, BootstrapSettings: s.BootstrapSettings}
 	case Add:
-		h.Seat = Seat{PeerURL: h.Want.PeerURL, Learner: true}
+		h.Entry = MemberEntry{PeerURL: h.Want.PeerURL, Learner: true}
 	case Stop, Remove:
 		h.Unit = Stopped
 		h.Enabled, h.Responds, h.Ready = false, false, false
 		h.Replaced = ""
 		if s.Kind == Remove {
-			h.Seat = Seat{}
+			h.Entry = MemberEntry{}
 		}
 	case Clear:
 		h.Machine = Machine{Version: h.Version, Backup: h.Backup, Staged: h.Staged}
@@ -103,11 +103,12 @@ func (w World) settled() World {
 	w.Hosts = slices.Clone(w.Hosts)
 	unlisted := !w.some(Host.listed)
 	for i, h := range w.Hosts {
-		if unlisted && h.wanted() && (h.Data || h.running() || !h.answers()) {
-			h.Seat = Seat{Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true}
+		if unlisted && h.wanted() && (h.Data || h.running() || !h.reachable()) {
+			h.Entry = MemberEntry{Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true}
 		}
-		if h.running() && w.seated(h) {
-			h.Seat = Seat{ID: h.Seat.ID, Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true, Leader: h.Seat.Leader}
+		if h.running() && w.hasEntry(h) {
+			h.Entry = MemberEntry{ID: h.Entry.ID, Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true,
+				Leader: h.Entry.Leader}
 		}
 		if h.running() && h.listed() {
 			h.Unit = Active
@@ -128,9 +129,9 @@ func (w World) Assumed() World {
 	w.Hosts = slices.Clone(w.Hosts)
 	for i, h := range w.Hosts {
 		h.Access = Locked
-		h.Seat = Seat{Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true}
+		h.Entry = MemberEntry{Name: h.Want.Name, PeerURL: h.Want.PeerURL, Started: true}
 		h.Machine = Machine{Version: AnyVersion, Files: h.Want.Files,
-			Config: Config{Settings: h.Want.Settings, Arrival: Arrival{Members: w.members()}}}
+			Config: Config{Settings: h.Want.Settings, BootstrapSettings: BootstrapSettings{Members: w.members()}}}
 		w.Hosts[i] = h.started(Active)
 	}
 	return w

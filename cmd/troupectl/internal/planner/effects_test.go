@@ -46,7 +46,7 @@ func (a *action) effects() []func() {
 	case Deliver:
 		return a.writes()
 	case Prepare:
-		return slices.Concat([]func(){a.markFound}, a.writes(), []func(){a.configure})
+		return slices.Concat([]func(){a.markBootstrap}, a.writes(), []func(){a.configure})
 	case Start:
 		if m.Unit != Stopped {
 			return []func(){func() { m.Enabled = true }}
@@ -54,10 +54,10 @@ func (a *action) effects() []func() {
 		return []func(){func() { m.Enabled = true }, a.start}
 	case EnableUsers:
 		return []func(){func() { a.seen.users = true }}
-	case Relist:
-		return []func(){func() { a.checkList(); m.Config.Arrival = a.Arrival }}
+	case UpdateInitialCluster:
+		return []func(){func() { a.checkList(); m.Config.BootstrapSettings = a.BootstrapSettings }}
 	case Unmark:
-		return []func(){func() { m.Found = false }}
+		return []func(){func() { m.MarksBootstrap = false }}
 	case UpdateFolder:
 		return []func(){a.updateFolder}
 	case Reconfigure:
@@ -77,7 +77,10 @@ func (a *action) effects() []func() {
 	case Stage:
 		return []func(){func() { m.staged = Restore{} }, func() { m.staged = a.Restore }}
 	case Swap:
-		return []func(){a.phase(Swapping), a.setAside, a.swap, func() { m.Changing, m.Found, m.Moving = false, false, false },
+		return []func(){a.phase(Swapping), a.setAside, a.swap, func() {
+			m.Changing, m.MarksBootstrap, m.Moving = false, false,
+				false
+		},
 			a.phase(Restored)}
 	case Release:
 		return []func(){a.phase(Released)}
@@ -88,18 +91,18 @@ func (a *action) effects() []func() {
 // check has the rules for all steps.
 func (a *action) check(w World) {
 	locked, voters := 0, 0
-	var answering []*group
+	var reachable []*group
 	for _, h := range w.Hosts {
 		m := a.machines[h.Address]
 		require(!m.busy || m.dead || m.closed, "another administrator is at work")
-		if h.Seat.PeerURL != "" && !h.Seat.Learner {
+		if h.Entry.PeerURL != "" && !h.Entry.Learner {
 			voters++
 			if !m.dead && !m.closed {
 				locked++
 			}
 		}
-		if g := m.in(); g != nil && !slices.Contains(answering, g) {
-			answering = append(answering, g)
+		if g := m.in(); g != nil && !slices.Contains(reachable, g) {
+			reachable = append(reachable, g)
 		}
 	}
 	if a.m != nil && (a.Kind != Remove || a.Stops) && a.Kind != UpdateFolder {
@@ -114,11 +117,12 @@ func (a *action) check(w World) {
 	}
 	if a.Kind != Deliver && !a.restoring() {
 		require(!a.quorum(a.seen) || locked > voters/2, "another administrator may have most locks")
-		require(len(answering) < 2, "it acts on one of two clusters")
+		require(len(reachable) < 2, "it acts on one of two clusters")
 	}
 	require(!a.Outage || a.restoring() || a.Kind == Halt || a.seen == nil || voters < 3 || !a.quorum(a.seen),
 		"a needless outage")
-	require(a.dir.etcd.Release == "" || a.Kind != EnableUsers && !a.Arrival.New, "it treats etcd's cluster as a new one")
+	require(a.dir.etcd.Release == "" || a.Kind != EnableUsers && !a.BootstrapSettings.New,
+		"it treats etcd's cluster as a new one")
 	usesData := []Kind{Start, Restart, Reconfigure, Stop, Clear, Swap}
 	require(a.m == nil || !a.m.Etcd || !slices.Contains(usesData, a.Kind), "it takes etcd's member for troupe's")
 }
@@ -126,11 +130,11 @@ func (a *action) check(w World) {
 // checkKnown requires that the directory has all members, and that none of them changes the membership by itself.
 func (a *action) checkKnown(w World) {
 	for _, h := range w.Hosts {
-		if m := a.machines[h.Address]; h.answers() && m.Files[PeerKey].Digest == h.Want.Files[PeerKey].Digest {
+		if m := a.machines[h.Address]; h.reachable() && m.Files[PeerKey].Digest == h.Want.Files[PeerKey].Digest {
 			require(m.Config.Settings["initial-cluster-state"] == "" || !h.wanted(), "%s has auto", h.Address)
 		}
 		if h.listed() && !h.wanted() {
-			require(slices.Contains(a.dir.revokedKeys, a.seen.seat(h.Seat.ID).key), "%s is a stranger", h.Address)
+			require(slices.Contains(a.dir.revokedKeys, a.seen.entry(h.Entry.ID).key), "%s is a stranger", h.Address)
 		}
 	}
 }
@@ -156,30 +160,31 @@ func (a *action) write(name string, next File) {
 		require(old.Digest <= next.Digest || a.m.disk == nil, "%s goes back to an older one", name)
 	}
 	if g := a.m.in(); g != nil && name == "peer.crl" {
-		for _, seat := range g.seats {
-			other := a.machines[seat.address]
+		for _, entry := range g.entries {
+			other := a.machines[entry.address]
 			serial := other.Files[PeerCertificate].Digest
 			require(other.in() != g || !slices.Contains(next.Serials, serial) || slices.Contains(old.Serials, serial),
-				"peer.crl cuts off %s", seat.address)
+				"peer.crl cuts off %s", entry.address)
 		}
 	}
 	a.m.Files[name] = next
 }
 
-func (a *action) markFound() {
-	if !a.Arrival.New {
+func (a *action) markBootstrap() {
+	if !a.BootstrapSettings.New {
 		return
 	}
 	begun := false
 	for _, member := range a.dir.members {
 		m := a.machines[member.address]
-		require(m.Found || m.disk == nil && m.hidden == nil, "it founds a cluster although %s has data", m.address)
-		require(m.disk == nil || m.Config.lists(a.Arrival.Members), "it founds a second cluster beside %s", m.address)
+		require(m.MarksBootstrap || m.disk == nil && m.hidden == nil, "it founds a cluster although %s has data", m.address)
+		require(m.disk == nil || m.Config.lists(a.BootstrapSettings.Members), "it founds a second cluster beside %s",
+			m.address)
 		begun = begun || m.disk != nil || m.Unit != Stopped
 	}
 	require(begun || a.want.Settings["backup-url"] == "" || a.backup == BackupEmpty,
 		"it founds over a backup, or without its directory")
-	a.m.Found = true
+	a.m.MarksBootstrap = true
 }
 
 func (a *action) configure() {
@@ -193,17 +198,17 @@ func (a *action) configure() {
 	moves := a.Kind != Prepare && next["backup-url"] != "" && old["backup-url"] != next["backup-url"]
 	require(!moves || a.backup != BackupMissing, "the backup moves to a missing directory")
 	a.checkList()
-	a.m.Config = Config{Settings: next, Arrival: a.Arrival}
-	a.m.founders = a.dir.keys()
+	a.m.Config = Config{Settings: next, BootstrapSettings: a.BootstrapSettings}
+	a.m.initialMembers = a.dir.keys()
 }
 
 func (a *action) checkList() {
-	if a.restoring() || !a.quorum(a.seen) || a.m.Found && a.Kind != Relist {
+	if a.restoring() || !a.quorum(a.seen) || a.m.MarksBootstrap && a.Kind != UpdateInitialCluster {
 		return
 	}
-	for _, seat := range a.seen.seats {
-		require(strings.Contains(a.Arrival.Members, seat.PeerURL) || slices.Contains(a.dir.revokedKeys, seat.key),
-			"initial-cluster leaves out %s", seat.address)
+	for _, entry := range a.seen.entries {
+		require(strings.Contains(a.BootstrapSettings.Members, entry.PeerURL) || slices.Contains(a.dir.revokedKeys, entry.key),
+			"initial-cluster leaves out %s", entry.address)
 	}
 }
 
@@ -211,16 +216,16 @@ func (a *action) updateFolder() {
 	m := &a.dir.members[slices.IndexFunc(a.dir.members, func(m member) bool { return m.address == a.Address })]
 	own := m.folder.Settings["own"]
 	require(own == "" || own == a.want.Settings["own"] || a.Keep, "an edit in a folder is lost")
-	m.folder = Config{Settings: a.want.Settings, Arrival: a.Arrival}
+	m.folder = Config{Settings: a.want.Settings, BootstrapSettings: a.BootstrapSettings}
 }
 
 func (a *action) start() {
 	m := a.m
-	require(!m.Refused || m.disk == nil || m.Changing || m.Found, "it starts a member after status 78")
+	require(!m.Refused || m.disk == nil || m.Changing || m.MarksBootstrap, "it starts a member after status 78")
 	require(m.Version != "", "it starts a host without the package")
 	if g := a.seen; m.disk == nil && a.quorum(g) {
 		d := a.diskIn(m, g)
-		require(d != nil && !g.seat(d.id).Started, "it starts a member that has lost its data, or is not listed")
+		require(d != nil && !g.entry(d.id).Started, "it starts a member that has lost its data, or is not listed")
 	}
 	for _, member := range a.dir.members {
 		other := a.machines[member.address]
@@ -272,9 +277,9 @@ func (a *action) revert() {
 func (a *action) remove() {
 	g := a.seen
 	id := a.diskIn(a.m, g).id
-	require(slices.Contains(a.dir.revokedKeys, g.seat(id).key), "it removes a member that is not revoked")
+	require(slices.Contains(a.dir.revokedKeys, g.entry(id).key), "it removes a member that is not revoked")
 	require(a.quorum(g), "it removes a member without a quorum")
-	g.seats = slices.DeleteFunc(g.seats, func(s seat) bool { return s.ID == id })
+	g.entries = slices.DeleteFunc(g.entries, func(s memberEntry) bool { return s.ID == id })
 	require(a.quorum(g), "the removal costs the quorum")
 	if a.m.in() == g {
 		a.m.stop()
@@ -288,7 +293,7 @@ func (a *action) clearing() []func() {
 			"the data of a member that is not revoked is moved aside")
 		a.setAside()
 	}, func() {
-		m.Found, m.Changing, m.Moving = false, false, false
+		m.MarksBootstrap, m.Changing, m.Moving = false, false, false
 		m.Restore = Restore{}
 	}, func() { m.Config = Config{} }}
 	for _, name := range []string{"client.crl", "peer.crl", PeerKey, ServerKey, PeerCertificate} {
@@ -321,7 +326,7 @@ func (a *action) swap() {
 	g.file = r.File
 	g.users = true
 	a.m.disk = a.diskIn(a.m, g)
-	g.seat(a.m.disk.id).key = a.m.Files[PeerKey].Digest
+	g.entry(a.m.disk.id).key = a.m.Files[PeerKey].Digest
 	a.m.staged = Restore{}
 }
 

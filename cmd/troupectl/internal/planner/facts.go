@@ -43,8 +43,8 @@ type Directory struct {
 	Lists map[string]File
 	// Unfounded means that the members' folders are as before the cluster's first start.
 	Unfounded bool
-	// Archive says why the backup's bucket is not known to be empty, or is "".
-	Archive string
+	// Backup says why the backup's bucket is not known to be empty, or is "".
+	Backup string
 	// WrongKeys says that the bucket has refused keys which the members do not have yet, or is "".
 	WrongKeys string
 	Record    Record
@@ -71,7 +71,7 @@ type Flags struct {
 	ToEtcd, Saved bool
 }
 
-// Cluster is what the members say, beside each Seat.
+// Cluster is what the members say, beside each MemberEntry.
 type Cluster struct {
 	// Quorum means that the seats come from a linearizable read. Otherwise they may be outdated, or missing.
 	Quorum bool
@@ -94,8 +94,8 @@ type Host struct {
 	Address string
 	// Want has no Name if the directory has no member here.
 	Want Member
-	// Seat has no PeerURL if the cluster lists no member here.
-	Seat Seat
+	// Entry has no PeerURL if the cluster lists no member here.
+	Entry MemberEntry
 	// Responds means that the member answers on its client port, and Ready that /readyz succeeds.
 	Responds, Ready bool
 	// Revision is the highest one that the member or its database has shown.
@@ -125,8 +125,8 @@ type Member struct {
 	Needs []string
 }
 
-// Seat is an entry in the cluster's list of members. One that was added has no Name until it has Started.
-type Seat struct {
+// MemberEntry is an entry in the cluster's list of members. One that was added has no Name until it has Started.
+type MemberEntry struct {
 	ID                       uint64
 	Name, PeerURL            string
 	Learner, Started, Leader bool
@@ -158,12 +158,12 @@ type Machine struct {
 	Config   Config
 	Files    map[string]File
 	Data     bool
-	History  History
+	Timeline Timeline
 	// Backup is read only if the backup's directory is new to the host.
 	Backup BackupDir
 
-	// Found marks a founding, from before the host gets its files until the cluster has users.
-	Found bool
+	// MarksBootstrap marks a founding, from before the host gets its files until the cluster has users.
+	MarksBootstrap bool
 	// Changing marks settings with which the member has not been ready yet. The mark holds the previous ones.
 	Changing bool
 	// Restore is the last one that has touched the data. This mark stays.
@@ -171,7 +171,7 @@ type Machine struct {
 	// Staged is the Token of a restore whose data lies ready beside the member's.
 	Staged string
 
-	// Etcd means that etcd has the member's data. Unit, Data and History are then those of etcd.
+	// Etcd means that etcd has the member's data. Unit, Data and Timeline are then those of etcd.
 	Etcd bool
 	// Moving marks a member from before its stop until it is ready with the other program. Halted marks an etcd 3.4 that
 	// is stopped, and that a reboot does not start.
@@ -220,15 +220,16 @@ func (f File) same(other File) bool {
 // Config is a troupe.yaml. It has no Settings if it is missing, or the package's own.
 type Config struct {
 	Settings Settings
-	Arrival
+	BootstrapSettings
 	// Broken says why the file cannot be parsed.
 	Broken string
 }
 
 func (c Config) exists() bool { return c.Settings != nil || c.Broken != "" }
 
-// Arrival is the part of troupe.yaml that counts only at a start without data, and so changes without a restart.
-type Arrival struct {
+// BootstrapSettings is the part of troupe.yaml that counts only at a start without data, and so changes without a
+// restart.
+type BootstrapSettings struct {
 	// Members is initial-cluster.
 	Members string
 	// New is initial-cluster-state: new, and Learner is learner-role: auto.
@@ -236,12 +237,12 @@ type Arrival struct {
 }
 
 // lists reports whether initial-cluster has these members, in any order.
-func (a Arrival) lists(members string) bool {
+func (a BootstrapSettings) lists(members string) bool {
 	sorted := func(list string) []string { return slices.Sorted(strings.SplitSeq(list, ",")) }
 	return slices.Equal(sorted(a.Members), sorted(members))
 }
 
-// Settings has the values of troupe.yaml as JSON, except for those of Arrival.
+// Settings has the values of troupe.yaml as JSON, except for those of BootstrapSettings.
 type Settings map[string]string
 
 // Digest identifies the settings, whatever the file's comments and order.
@@ -266,21 +267,21 @@ func (h Host) Name() string {
 	switch {
 	case h.wanted():
 		return h.Want.Name
-	case h.Seat.Name != "":
-		return h.Seat.Name
+	case h.Entry.Name != "":
+		return h.Entry.Name
 	}
 	return h.Address
 }
 
-func (h Host) wanted() bool  { return h.Want.Name != "" }
-func (h Host) listed() bool  { return h.Seat.PeerURL != "" }
-func (h Host) votes() bool   { return h.listed() && !h.Seat.Learner }
-func (h Host) answers() bool { return h.Access == Locked }
-func (h Host) running() bool { return h.Unit != Stopped }
-func (h Host) stopped() bool { return h.answers() && h.Unit == Stopped }
+func (h Host) wanted() bool    { return h.Want.Name != "" }
+func (h Host) listed() bool    { return h.Entry.PeerURL != "" }
+func (h Host) votes() bool     { return h.listed() && !h.Entry.Learner }
+func (h Host) reachable() bool { return h.Access == Locked }
+func (h Host) running() bool   { return h.Unit != Stopped }
+func (h Host) stopped() bool   { return h.reachable() && h.Unit == Stopped }
 
 // ready distrusts an answer from before a stop.
-func (h Host) ready() bool { return h.Ready && (!h.answers() || h.Unit == Active) }
+func (h Host) ready() bool { return h.Ready && (!h.reachable() || h.Unit == Active) }
 
 func (w World) where(test func(Host) bool) (hosts []Host) {
 	for _, h := range w.Hosts {

@@ -26,9 +26,9 @@ const (
 	guardFixedKeys
 	guardSkip
 	guardBackupDir
-	guardArchive
-	guardFounded
-	guardFounders
+	guardBackup
+	guardBootstrapped
+	guardInitialMembers
 	guardLostData
 	guardUnlistedData
 	guardRefused
@@ -52,14 +52,14 @@ func (w World) on(g guard) bool { return w.off&g == 0 }
 type level uint8
 
 const (
-	// nothing is for a second administrator.
-	nothing level = iota
-	// trust delivers certificates and revocation lists.
-	trust
-	// repair also starts members, and removes revoked ones. It needs the directory to be the cluster's newest.
-	repair
-	// change is everything. It needs the directory to describe all hosts.
-	change
+	// allowNothing is for a second administrator.
+	allowNothing level = iota
+	// allowCertificates delivers certificates and revocation lists.
+	allowCertificates
+	// allowRepairs also starts members, and removes revoked ones. It needs the directory to be the cluster's newest.
+	allowRepairs
+	// allowAll is everything. It needs the directory to describe all hosts.
+	allowAll
 )
 
 // fixedKeys say where a member is. A member that starts with others has lost its data or its peers.
@@ -87,7 +87,7 @@ func (p *pass) refuse(allowed level, problem string) {
 }
 
 // note is refuse for a problem that keeps no other step from running.
-func (p *pass) note(problem string) { p.refuse(change, problem) }
+func (p *pass) note(problem string) { p.refuse(allowAll, problem) }
 
 // wait notes the first thing that may still happen by itself.
 func (p *pass) wait(event string) { p.Waiting = cmp.Or(p.Waiting, event) }
@@ -100,14 +100,16 @@ func (p *pass) survey() {
 		p.note(p.Directory.WrongKeys)
 	}
 	if p.Cluster.Split != "" && !p.restoring && p.on(guardSplit) {
-		p.refuse(trust, fmt.Sprintf(`the members belong to different clusters: %s. "troupectl doctor" shows the way out`,
-			p.Cluster.Split))
+		p.refuse(allowCertificates,
+			fmt.Sprintf(`the members belong to different clusters: %s. "troupectl doctor" shows the way out`,
+				p.Cluster.Split))
 	}
 	for _, h := range p.Hosts {
-		if h.listed() && !p.seated(h) && !p.leaving(h) && p.on(guardStranger) {
-			p.refuse(trust, fmt.Sprintf(`the cluster has a member %s at %s, which the directory neither lists nor newly `+
-				`revokes. %s. If it should go, run "troupectl member remove %x"`,
-				cmp.Or(h.Seat.Name, "without a name"), h.Seat.PeerURL, olderCopy, h.Seat.ID))
+		if h.listed() && !p.hasEntry(h) && !p.leaving(h) && p.on(guardStranger) {
+			p.refuse(allowCertificates,
+				fmt.Sprintf(`the cluster has a member %s at %s, which the directory neither lists nor newly `+
+					`revokes. %s. If it should go, run "troupectl member remove %x"`,
+					cmp.Or(h.Entry.Name, "without a name"), h.Entry.PeerURL, olderCopy, h.Entry.ID))
 		}
 		p.checkEtcd(h)
 		if h.wanted() {
@@ -121,7 +123,7 @@ func (p *pass) survey() {
 		next := cmp.Or(p.Flags.Package, h.Version)
 		for _, version := range []string{h.Version, h.Replaced} {
 			if h.listed() && h.Data && skips(version, next) && !p.restoring && p.on(guardSkip) {
-				p.refuse(repair, fmt.Sprintf("%s has troupe %s, and %s would skip a release; apply each release in turn",
+				p.refuse(allowRepairs, fmt.Sprintf("%s has troupe %s, and %s would skip a release; apply each release in turn",
 					h.Name(), version, next))
 			}
 		}
@@ -133,10 +135,10 @@ func (p *pass) checkLocks() {
 	for _, h := range p.Hosts {
 		switch {
 		case h.Access == Busy && p.on(guardBusy):
-			p.refuse(nothing, fmt.Sprintf("%s: %s", h.Name(), h.Fault))
+			p.refuse(allowNothing, fmt.Sprintf("%s: %s", h.Name(), h.Fault))
 		case h.Access == Duplicate:
-			p.refuse(repair, h.Name()+": "+h.Fault)
-		case h.wanted() && !h.answers():
+			p.refuse(allowRepairs, h.Name()+": "+h.Fault)
+		case h.wanted() && !h.reachable():
 			p.note(fmt.Sprintf("%s: %s", h.Name(), h.Fault))
 		}
 	}
@@ -144,14 +146,15 @@ func (p *pass) checkLocks() {
 	if p.Cluster.Quorum && !p.restoring {
 		counts = Host.votes
 	}
-	locked := p.count(func(h Host) bool { return counts(h) && h.answers() })
-	if locked < majority(p.count(counts)) && p.on(guardMajority) && p.level > nothing {
-		p.refuse(trust, "without ssh to most of the members' hosts, only certificates and revocations are delivered")
+	locked := p.count(func(h Host) bool { return counts(h) && h.reachable() })
+	if locked < majority(p.count(counts)) && p.on(guardMajority) && p.level > allowNothing {
+		p.refuse(allowCertificates,
+			"without ssh to most of the members' hosts, only certificates and revocations are delivered")
 	}
 }
 
 func (p *pass) checkHost(h Host) {
-	switch p.standing(h) {
+	switch p.ownership(h) {
 	case unseen:
 		return
 	case foreign:
@@ -171,36 +174,41 @@ func (p *pass) refuseForeign(h Host) {
 	name := cmp.Or(h.Config.Settings["name"], "default")
 	token := cmp.Or(h.Config.Settings["initial-cluster-token"], "etcd-cluster")
 	if key := h.Want.Files[PeerKey].Digest; key != "" && key == h.Files[PeerKey].Digest && name == `"`+h.Want.Name+`"` {
-		p.refuse(repair, fmt.Sprintf("%s: %s has this member's key, but the token %s. If all members have that one, put it "+
-			"into ca/cluster.json. Otherwise correct it in troupe.yaml, which needs no restart", h.Name(), h.Address, token))
+		p.refuse(allowRepairs,
+			fmt.Sprintf("%s: %s has this member's key, but the token %s. If all members have that one, put it "+
+				"into ca/cluster.json. Otherwise correct it in troupe.yaml, which needs no restart", h.Name(), h.Address, token))
 		return
 	}
-	p.refuse(repair, fmt.Sprintf("%s: %s has the settings or the data of another cluster or member, with the name %s and "+
-		"the token %s. Check the address. To use this host, stop its service, and move /etc/troupe and its data aside",
-		h.Name(), h.Address, name, token))
+	p.refuse(allowRepairs,
+		fmt.Sprintf("%s: %s has the settings or the data of another cluster or member, with the name %s and "+
+			"the token %s. Check the address. To use this host, stop its service, and move /etc/troupe and its data aside",
+			h.Name(), h.Address, name, token))
 }
 
 func (p *pass) checkFiles(h Host) {
 	for _, name := range p.unknown(h, h.Want.Files) {
 		if h.Files[name].Issuer != "" {
-			p.refuse(trust, fmt.Sprintf("the hosts have revocations that the directory lacks. %s", olderCopy))
+			p.refuse(allowCertificates, fmt.Sprintf("the hosts have revocations that the directory lacks. %s", olderCopy))
 			continue
 		}
 		place := FolderPlace(h.Name())
 		if name == BucketKeys {
 			place += " and to the top of the directory, whose copy counts first"
 		}
-		p.refuse(repair, fmt.Sprintf("%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to %s; to "+
-			"replace it, move it away. %s", h.Name(), name, h.Address, place, olderCopy))
+		p.refuse(allowRepairs,
+			fmt.Sprintf("%s: /etc/troupe/%s on %s is not from this directory. To keep it, copy it to %s; to "+
+				"replace it, move it away. %s", h.Name(), name, h.Address, place, olderCopy))
 	}
 }
 
 func (p *pass) checkSettings(h Host) {
 	has := h.Config.Settings
-	for _, key := range []string{"initial-cluster-state", "learner-role"} { // Arrival has the values that apply handles
+	// BootstrapSettings has the values that apply handles.
+	for _, key := range []string{"initial-cluster-state", "learner-role"} {
 		if has[key] != "" && p.on(guardUnmanaged) {
-			p.refuse(trust, fmt.Sprintf("%s has %s: %s, so apply only delivers certificates to this cluster; follow the steps "+
-				"that cert prints", h.Name(), key, has[key]))
+			p.refuse(allowCertificates,
+				fmt.Sprintf("%s has %s: %s, so apply only delivers certificates to this cluster; follow the steps "+
+					"that cert prints", h.Name(), key, has[key]))
 			return
 		}
 	}
@@ -210,8 +218,9 @@ func (p *pass) checkSettings(h Host) {
 	}
 	for _, key := range fixedKeys {
 		if has != nil && h.Data && has[key] != h.Want.Settings[key] && p.on(guardFixedKeys) {
-			p.refuse(repair, fmt.Sprintf("%s has %s: %s, which apply does not change; put that line into settings-%s.yaml, or "+
-				"replace the member", h.Name(), key, cmp.Or(has[key], "null"), h.Name()))
+			p.refuse(allowRepairs,
+				fmt.Sprintf("%s has %s: %s, which apply does not change; put that line into settings-%s.yaml, or "+
+					"replace the member", h.Name(), key, cmp.Or(has[key], "null"), h.Name()))
 		}
 	}
 }
@@ -220,8 +229,9 @@ func (p *pass) checkSettings(h Host) {
 // theirs may bring back the cluster that it has replaced.
 func (p *pass) checkForced(h Host) {
 	if h.stopped() && h.Config.Settings.word("force-new-cluster") == "true" && !p.restoring {
-		p.refuse(trust, fmt.Sprintf("%s has force-new-cluster in /etc/troupe/troupe.yaml on %s, so apply starts no member. "+
-			"Remove that line; if this member is to remove all others, start it yourself first", h.Name(), h.Address))
+		p.refuse(allowCertificates,
+			fmt.Sprintf("%s has force-new-cluster in /etc/troupe/troupe.yaml on %s, so apply starts no member. "+
+				"Remove that line; if this member is to remove all others, start it yourself first", h.Name(), h.Address))
 	}
 }
 
@@ -230,11 +240,12 @@ func (p *pass) checkForced(h Host) {
 func (p *pass) checkQuota(h Host) {
 	next := quota(h.Want.Settings)
 	lowered := h.Config.Settings != nil && next < quota(h.Config.Settings)
-	hasRun := h.Data || p.seated(h) && h.Seat.Started
-	joins := !hasRun || p.standing(h) == retired
+	hasRun := h.Data || p.hasEntry(h) && h.Entry.Started
+	joins := !hasRun || p.ownership(h) == retired
 	if (lowered || joins) && next <= p.Cluster.Size && !p.restoring {
-		p.refuse(repair, fmt.Sprintf("%s would get a quota-backend-bytes of %d, which stops all writes, because a database "+
-			"has %d bytes. Raise it, or compact and defragment first", h.Name(), next, p.Cluster.Size))
+		p.refuse(allowRepairs,
+			fmt.Sprintf("%s would get a quota-backend-bytes of %d, which stops all writes, because a database "+
+				"has %d bytes. Raise it, or compact and defragment first", h.Name(), next, p.Cluster.Size))
 	}
 }
 
@@ -253,7 +264,7 @@ func quota(s Settings) int64 {
 func (p *pass) checkFolder(h Host) {
 	place := FolderPlace(h.Want.Name)
 	recorded := len(p.Directory.Record.Known[place]) > 0
-	undelivered := h.answers() && !p.own(h)
+	undelivered := h.reachable() && !p.own(h)
 	if (recorded || undelivered) && p.edited(h.Want.Folder, h.Want.Settings, place) && !p.Flags.Overwrite {
 		p.refuseEdit(h, h.Want.Folder, true)
 	}
@@ -265,7 +276,8 @@ func (p *pass) refuseEdit(h Host, c Config, inFolder bool) {
 		file = FolderPlace(h.Want.Name) + "/troupe.yaml"
 	}
 	if c.Broken != "" {
-		p.refuse(repair, fmt.Sprintf("%s: %s cannot be read: %s. Correct it, or add --overwrite", h.Name(), file, c.Broken))
+		p.refuse(allowRepairs, fmt.Sprintf("%s: %s cannot be read: %s. Correct it, or add --overwrite", h.Name(), file,
+			c.Broken))
 		return
 	}
 	edit := Edit{Name: h.Want.Name, InFolder: inFolder, Settings: Settings{}}
@@ -273,21 +285,21 @@ func (p *pass) refuseEdit(h Host, c Config, inFolder bool) {
 		edit.Settings[key] = cmp.Or(c.Settings[key], "null")
 	}
 	p.Edits = append(p.Edits, edit)
-	p.refuse(repair, fmt.Sprintf("%s: %s has settings that this directory did not write: %s", h.Name(), file,
+	p.refuse(allowRepairs, fmt.Sprintf("%s: %s has settings that this directory did not write: %s", h.Name(), file,
 		strings.Join(slices.Sorted(maps.Keys(edit.Settings)), ", ")))
 }
 
 // equipped reports whether the host is fit for a member's first start, and there are a program and keys.
 func (p *pass) equipped(h Host) bool {
 	for _, key := range []string{PeerKey, ServerKey} {
-		if h.Want.Files[key].Digest == "" && (h.Files[key].Digest == "" || p.standing(h) == retired) {
+		if h.Want.Files[key].Digest == "" && (h.Files[key].Digest == "" || p.ownership(h) == retired) {
 			p.note(fmt.Sprintf(`%s has no %s, neither in its folder nor on its host; get a new one with "troupectl cert revoke `+
 				`%s" and "troupectl cert member NAME=HOST"`, h.Name(), key, h.Name()))
 			return false
 		}
 	}
 	for _, name := range h.Want.Needs {
-		if h.Want.Files[name].Digest == "" && (h.Files[name].Digest == "" || p.standing(h) == retired) {
+		if h.Want.Files[name].Digest == "" && (h.Files[name].Digest == "" || p.ownership(h) == retired) {
 			p.note(fmt.Sprintf("%s needs %s, which its settings name. Issue it with your own CA, and put it into %s",
 				h.Name(), name, FolderPlace(h.Name())))
 			return false
@@ -302,7 +314,7 @@ func (p *pass) equipped(h Host) bool {
 
 // allEquipped reports whether every member's host answers, and is equipped.
 func (p *pass) allEquipped() bool {
-	return p.count(func(h Host) bool { return h.wanted() && (!h.answers() || !p.equipped(h)) }) == 0
+	return p.count(func(h Host) bool { return h.wanted() && (!h.reachable() || !p.equipped(h)) }) == 0
 }
 
 // othersKeepQuorum reports whether the ready voters are a majority without this one.

@@ -44,10 +44,10 @@ func (p *pass) reportChecks(h Host) {
 		}
 	}
 	if h.Checks.Settings != "" {
-		p.refuse(repair, h.Checks.Settings)
+		p.refuse(allowRepairs, h.Checks.Settings)
 	}
 	for _, mistake := range h.Want.Mistakes {
-		p.refuse(repair, "the settings have a mistake: "+mistake)
+		p.refuse(allowRepairs, "the settings have a mistake: "+mistake)
 	}
 }
 

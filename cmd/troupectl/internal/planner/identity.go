@@ -7,25 +7,25 @@ import (
 	"strings"
 )
 
-// standing is whose files a host has.
-type standing uint8
+// ownership is whose files a host has.
+type ownership uint8
 
 const (
-	unseen  standing = iota // the host does not answer
-	bare                    // no settings and no data
-	ours                    // a member of this cluster
-	retired                 // a member whose certificate the directory has revoked
-	foreign                 // anything else
+	unseen  ownership = iota // the host does not answer
+	bare                     // no settings and no data
+	ours                     // a member of this cluster
+	retired                  // a member whose certificate the directory has revoked
+	foreign                  // anything else
 )
 
-func (w World) standing(h Host) standing {
+func (w World) ownership(h Host) ownership {
 	var serial string
 	if serials := h.Files[PeerCertificate].Serials; len(serials) > 0 {
 		serial = serials[0]
 	}
 	configured := h.Config.Settings != nil
 	switch {
-	case !h.answers():
+	case !h.reachable():
 		return unseen
 	case configured && !w.hasToken(h):
 		return w.foreignOr(ours)
@@ -47,7 +47,7 @@ func (w World) hasToken(h Host) bool {
 	return h.Config.Settings["initial-cluster-token"] == `"`+w.Directory.Token+`"`
 }
 
-func (w World) foreignOr(otherwise standing) standing {
+func (w World) foreignOr(otherwise ownership) ownership {
 	if w.on(guardForeign) {
 		return foreign
 	}
@@ -55,7 +55,7 @@ func (w World) foreignOr(otherwise standing) standing {
 }
 
 // own reports whether the host has the files of the directory's member.
-func (w World) own(h Host) bool { return h.wanted() && w.standing(h) == ours }
+func (w World) own(h Host) bool { return h.wanted() && w.ownership(h) == ours }
 
 // Undelivered returns the revocations that no host has yet. Only their members can still be in the cluster, because a
 // revocation is delivered after its member's removal.
@@ -70,12 +70,12 @@ func (w World) delivered(r Revoked) bool {
 
 // mayHold reports whether a listed member may have the revoked certificate, as far as its name tells.
 func (w World) mayHold(h Host, r Revoked) bool {
-	named := h.Seat.Name == r.Name || h.Seat.Name == "" && slices.Contains(r.Addresses, h.Address)
+	named := h.Entry.Name == r.Name || h.Entry.Name == "" && slices.Contains(r.Addresses, h.Address)
 	if !h.listed() || !named {
 		return false
 	}
-	standing := w.standing(h)
-	return standing == retired || standing != ours && !w.hasToken(h)
+	ownership := w.ownership(h)
+	return ownership == retired || ownership != ours && !w.hasToken(h)
 }
 
 // leaving reports whether the listed member is revoked.
@@ -84,13 +84,13 @@ func (w World) mayHold(h Host, r Revoked) bool {
 // replacement. So the host's certificate decides. If the host is lost or blank, m2 is the old one as long as no host
 // has the revocation.
 func (w World) leaving(h Host) bool {
-	return h.listed() && (w.standing(h) == retired ||
+	return h.listed() && (w.ownership(h) == retired ||
 		slices.ContainsFunc(w.Directory.Revoked, func(r Revoked) bool { return w.mayHold(h, r) && !w.delivered(r) }))
 }
 
-// seated reports whether the cluster lists the directory's member.
-func (w World) seated(h Host) bool {
-	return h.wanted() && h.Seat.PeerURL == h.Want.PeerURL && (h.Seat.Name == "" || h.Seat.Name == h.Want.Name) &&
+// hasEntry reports whether the cluster lists the directory's member.
+func (w World) hasEntry(h Host) bool {
+	return h.wanted() && h.Entry.PeerURL == h.Want.PeerURL && (h.Entry.Name == "" || h.Entry.Name == h.Want.Name) &&
 		!w.leaving(h)
 }
 

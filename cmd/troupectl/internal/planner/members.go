@@ -16,11 +16,11 @@ func (p *pass) remove() []Step {
 	serves := func(h Host) bool { return h.votes() && h.ready() }
 	leaving := p.where(p.leaving)
 	slices.SortStableFunc(leaving, func(a, b Host) int {
-		return cmp.Or(falseFirst(serves(a), serves(b)), falseFirst(a.Seat.Leader, b.Seat.Leader))
+		return cmp.Or(falseFirst(serves(a), serves(b)), falseFirst(a.Entry.Leader, b.Entry.Leader))
 	})
 	for _, h := range leaving {
 		if serves(h) && !p.due(h) {
-			p.note(fmt.Sprintf("%s is revoked, but stays a member until the new members have joined", seatName(h)))
+			p.note(fmt.Sprintf("%s is revoked, but stays a member until the new members have joined", entryName(h)))
 		} else if steps := p.removal(h); len(steps) > 0 {
 			return steps
 		}
@@ -30,21 +30,21 @@ func (p *pass) remove() []Step {
 
 // due reports whether it is the turn of a revoked member that serves.
 func (p *pass) due(h Host) bool {
-	pending := p.where(func(o Host) bool { return o.wanted() && (!p.seated(o) || o.Seat.Learner) })
+	pending := p.where(func(o Host) bool { return o.wanted() && (!p.hasEntry(o) || o.Entry.Learner) })
 	if len(pending) == 0 {
 		return true
 	}
 	joinsFirst := slices.ContainsFunc(pending, func(o Host) bool {
-		return p.seated(o) || p.free(o) && !p.some(func(old Host) bool { return p.leaving(old) && p.inTheWay(old, o) })
+		return p.hasEntry(o) || p.free(o) && !p.some(func(old Host) bool { return p.leaving(old) && p.inTheWay(old, o) })
 	})
-	return !joinsFirst && p.level == change && slices.ContainsFunc(pending, func(o Host) bool {
-		return p.inTheWay(h, o) && o.answers() && p.equipped(o)
+	return !joinsFirst && p.level == allowAll && slices.ContainsFunc(pending, func(o Host) bool {
+		return p.inTheWay(h, o) && o.reachable() && p.equipped(o)
 	})
 }
 
 // inTheWay reports whether a revoked member has a new one's name or host, or may have a certificate for that host.
 func (p *pass) inTheWay(old, next Host) bool {
-	return next.Address == old.Address || next.Want.Name == old.Seat.Name ||
+	return next.Address == old.Address || next.Want.Name == old.Entry.Name ||
 		slices.ContainsFunc(p.Undelivered(), func(r Revoked) bool {
 			return p.mayHold(old, r) && slices.Contains(r.Addresses, next.Address)
 		})
@@ -53,12 +53,12 @@ func (p *pass) inTheWay(old, next Host) bool {
 // removal stops a member before it is removed, because it then finishes its clients' writes, which a removal fails.
 // One of two must vote for its own removal, and so stops afterwards.
 func (p *pass) removal(h Host) []Step {
-	stop := Step{Kind: Stop, Address: h.Address, Name: seatName(h)}
-	remove := Step{Kind: Remove, Address: h.Address, Name: seatName(h)}
-	reachable := p.standing(h) == retired
+	stop := Step{Kind: Stop, Address: h.Address, Name: entryName(h)}
+	remove := Step{Kind: Remove, Address: h.Address, Name: entryName(h)}
+	reachable := p.ownership(h) == retired
 	others := p.where(func(o Host) bool { return o.votes() && o.Address != h.Address })
 	switch {
-	case h.Seat.Learner, reachable && h.stopped(), p.othersKeepQuorum(h), !p.on(guardRemovalQuorum):
+	case h.Entry.Learner, reachable && h.stopped(), p.othersKeepQuorum(h), !p.on(guardRemovalQuorum):
 		if reachable && (h.running() || h.Enabled) {
 			return []Step{stop}
 		}
@@ -67,7 +67,7 @@ func (p *pass) removal(h Host) []Step {
 		p.note(fmt.Sprintf("%s is revoked, but it is the only voter; add a member with another name and host first",
 			stop.Name))
 	case p.othersReady(h, "the removal of "+stop.Name): // so there is one other
-		remove.Heir = others[0].Address
+		remove.Transferee = others[0].Address
 		remove.Stops = reachable
 		return []Step{remove}
 	}
@@ -76,7 +76,7 @@ func (p *pass) removal(h Host) []Step {
 
 // free reports whether a member is not listed, and no other has its host or its name.
 func (p *pass) free(h Host) bool {
-	return h.wanted() && !h.listed() && !p.some(func(o Host) bool { return o.Seat.Name == h.Want.Name })
+	return h.wanted() && !h.listed() && !p.some(func(o Host) bool { return o.Entry.Name == h.Want.Name })
 }
 
 // join brings in one member at a time, beginning with one that the cluster already waits for.
@@ -84,15 +84,15 @@ func (p *pass) join() []Step {
 	if !p.Cluster.Quorum {
 		return nil
 	}
-	for _, h := range p.where(p.seated) {
-		if h.stopped() && !h.Data && (!h.Seat.Started || !p.on(guardLostData)) && p.mayJoin(h) {
+	for _, h := range p.where(p.hasEntry) {
+		if h.stopped() && !h.Data && (!h.Entry.Started || !p.on(guardLostData)) && p.mayJoin(h) {
 			return first(p.equipping(h), []Step{Start.on(h)})
 		}
 	}
 	for _, h := range p.where(p.free) {
-		learners := p.where(func(o Host) bool { return o.Seat.Learner })
+		learners := p.where(func(o Host) bool { return o.Entry.Learner })
 		switch {
-		case !h.answers():
+		case !h.reachable():
 		case len(learners) > 0:
 			p.note(fmt.Sprintf("%s joins once %s has become a voter", h.Name(), learners[0].Name()))
 		case p.awaitsRevocation(h):
@@ -126,25 +126,25 @@ func (p *pass) equipping(h Host) []Step {
 	var entries []string
 	for _, o := range p.Hosts {
 		switch {
-		case o.Address == h.Address, p.seated(o):
+		case o.Address == h.Address, p.hasEntry(o):
 			entries = append(entries, o.Want.Name+"="+o.Want.PeerURL)
 		case o.listed():
-			entries = append(entries, seatName(o)+"="+o.Seat.PeerURL)
+			entries = append(entries, entryName(o)+"="+o.Entry.PeerURL)
 		}
 	}
-	arrival := Arrival{Members: strings.Join(entries, ","), Learner: true}
+	initial := BootstrapSettings{Members: strings.Join(entries, ","), Learner: true}
 	switch {
-	case p.standing(h) == retired, h.Data:
+	case p.ownership(h) == retired, h.Data:
 		return []Step{p.clearing(h)}
 	case p.needsPackage(h):
 		return []Step{p.installing(h)}
-	case !prepared(h, arrival, p.withheld()):
-		return []Step{p.preparing(h, arrival, p.withheld())}
+	case !prepared(h, initial, p.withheld()):
+		return []Step{p.preparing(h, initial, p.withheld())}
 	}
 	return nil
 }
 
-func seatName(h Host) string { return cmp.Or(h.Seat.Name, h.Address) }
+func entryName(h Host) string { return cmp.Or(h.Entry.Name, h.Address) }
 
 func falseFirst(a, b bool) int {
 	switch {

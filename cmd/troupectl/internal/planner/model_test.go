@@ -39,8 +39,8 @@ type machine struct {
 	staged   Restore
 	// previousRestore is the token in the mark before the present one.
 	previousRestore string
-	// founders has the keys of the members that its settings list, as the directory had them when it wrote those.
-	founders map[string]string
+	// initialMembers has the keys of the members that its settings list, as the directory had them when it wrote those.
+	initialMembers map[string]string
 	// disk is nil without data. An unmounted one is hidden.
 	disk, hidden *disk
 	// dead is a lost host, and closed one whose ssh does not answer.
@@ -58,7 +58,7 @@ type disk struct {
 // group is a raft cluster.
 type group struct {
 	token    string
-	seats    []seat
+	entries  []memberEntry
 	leader   uint64
 	users    bool
 	revision int64
@@ -69,8 +69,8 @@ type group struct {
 	downgraded bool
 }
 
-type seat struct {
-	Seat
+type memberEntry struct {
+	MemberEntry
 	address string
 	// key is that of the certificate with which it was added.
 	key string
@@ -165,8 +165,8 @@ func (d *directory) describe() World {
 			joiners++
 		}
 	}
-	founders := w.count(func(h Host) bool { return h.Want.Folder.New })
-	w.Directory.Unfounded = founders > 0 && founders+joiners == len(d.members)
+	initialMembers := w.count(func(h Host) bool { return h.Want.Folder.New })
+	w.Directory.Unfounded = initialMembers > 0 && initialMembers+joiners == len(d.members)
 	return w
 }
 
@@ -178,18 +178,18 @@ func (m *machine) in() *group {
 	return m.disk.group
 }
 
-func (g *group) seat(id uint64) *seat {
-	if i := slices.IndexFunc(g.seats, func(s seat) bool { return s.ID == id }); i >= 0 {
-		return &g.seats[i]
+func (g *group) entry(id uint64) *memberEntry {
+	if i := slices.IndexFunc(g.entries, func(s memberEntry) bool { return s.ID == id }); i >= 0 {
+		return &g.entries[i]
 	}
 	return nil
 }
 
 func (s *site) voters(g *group) (up, all int) {
-	for _, seat := range g.seats {
-		if m := s.machines[seat.address]; !seat.Learner {
+	for _, entry := range g.entries {
+		if m := s.machines[entry.address]; !entry.Learner {
 			all++
-			if m.in() == g && m.disk.id == seat.ID {
+			if m.in() == g && m.disk.id == entry.ID {
 				up++
 			}
 		}
@@ -224,14 +224,14 @@ func (s *site) tick() {
 		g.revision += 1000
 		s.raiseVersion(g)
 		var up []uint64
-		for i := range g.seats {
-			seat := &g.seats[i]
-			if m := s.machines[seat.address]; m.in() == g && m.disk.id == seat.ID {
-				seat.Started = true
-				seat.Name, _ = strconv.Unquote(m.loaded["name"])
-				seat.Learner = seat.Learner && !m.Config.Learner
+		for i := range g.entries {
+			entry := &g.entries[i]
+			if m := s.machines[entry.address]; m.in() == g && m.disk.id == entry.ID {
+				entry.Started = true
+				entry.Name, _ = strconv.Unquote(m.loaded["name"])
+				entry.Learner = entry.Learner && !m.Config.Learner
 				m.Unit = Active
-				up = append(up, seat.ID)
+				up = append(up, entry.ID)
 			}
 		}
 		if !slices.Contains(up, g.leader) {
@@ -243,20 +243,20 @@ func (s *site) tick() {
 func (s *site) boot(m *machine) {
 	broken := m.loaded["fault"] != "" || m.loaded == nil
 	if m.disk == nil && !broken && m.Config.New {
-		m.disk = s.diskIn(m, s.group(token, m.Config.Members, 1, m.founders))
-		if d := m.disk; d != nil && !d.group.seat(d.id).Started { // a successor may take a seat that nobody has used
-			d.group.seat(d.id).key = m.Files[PeerKey].Digest
+		m.disk = s.diskIn(m, s.group(token, m.Config.Members, 1, m.initialMembers))
+		if d := m.disk; d != nil && !d.group.entry(d.id).Started { // a successor may take a seat that nobody has used
+			d.group.entry(d.id).key = m.Files[PeerKey].Digest
 		}
 	} else if m.disk == nil && !broken {
 		for _, g := range s.groups {
 			d := s.diskIn(m, g)
-			if s.quorum(g) && d != nil && !g.seat(d.id).Started && len(g.seats) == strings.Count(m.Config.Members, "=") {
+			if s.quorum(g) && d != nil && !g.entry(d.id).Started && len(g.entries) == strings.Count(m.Config.Members, "=") {
 				m.disk = d
 			}
 		}
 	}
 	m.up = true
-	if broken || m.disk == nil || m.disk.group.seat(m.disk.id) == nil {
+	if broken || m.disk == nil || m.disk.group.entry(m.disk.id) == nil {
 		m.stop()
 	}
 }
@@ -284,13 +284,13 @@ func (s *site) group(token, members string, revision int64, keys map[string]stri
 // add makes a learner of a member without a name.
 func (s *site) add(g *group, name, address, key string) {
 	s.counter++
-	added := Seat{ID: uint64(s.counter), Name: name, PeerURL: peerURL(address), Learner: name == ""}
-	g.seats = append(g.seats, seat{added, address, key})
+	added := MemberEntry{ID: uint64(s.counter), Name: name, PeerURL: peerURL(address), Learner: name == ""}
+	g.entries = append(g.entries, memberEntry{added, address, key})
 }
 
 func (s *site) diskIn(m *machine, g *group) *disk {
-	if i := slices.IndexFunc(g.seats, func(s seat) bool { return s.address == m.address }); i >= 0 {
-		return &disk{g, g.seats[i].ID}
+	if i := slices.IndexFunc(g.entries, func(s memberEntry) bool { return s.address == m.address }); i >= 0 {
+		return &disk{g, g.entries[i].ID}
 	}
 	return nil
 }
@@ -321,15 +321,15 @@ func (s *site) observe(flags Flags) (World, *group) {
 		return w, nil
 	}
 	g := heard[max(0, slices.IndexFunc(heard, s.quorum))]
-	for _, seat := range g.seats {
-		if !s.dir.has(seat.address) {
-			w.Hosts = append(w.Hosts, Host{Address: seat.address})
+	for _, entry := range g.entries {
+		if !s.dir.has(entry.address) {
+			w.Hosts = append(w.Hosts, Host{Address: entry.address})
 			s.read(&w.Hosts[len(w.Hosts)-1], flags)
 		}
-		h := &w.Hosts[slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == seat.address })]
-		h.Seat = seat.Seat
-		h.Seat.Leader = seat.ID == g.leader
-		ask(seat.address)
+		h := &w.Hosts[slices.IndexFunc(w.Hosts, func(h Host) bool { return h.Address == entry.address })]
+		h.Entry = entry.MemberEntry
+		h.Entry.Leader = entry.ID == g.leader
+		ask(entry.address)
 	}
 	w.Cluster = Cluster{Quorum: s.quorum(g), Users: g.users, Version: g.version, Downgraded: g.downgraded}
 	if len(heard) > 1 {
@@ -341,8 +341,8 @@ func (s *site) observe(flags Flags) (World, *group) {
 func (s *site) read(h *Host, flags Flags) {
 	m := s.machines[h.Address]
 	if g := m.in(); g != nil {
-		seat := g.seat(m.disk.id)
-		h.Ready = s.quorum(g) && m.Unit == Active && seat != nil && !seat.Learner
+		entry := g.entry(m.disk.id)
+		h.Ready = s.quorum(g) && m.Unit == Active && entry != nil && !entry.Learner
 		h.Revision = g.revision
 		h.Responds = true
 	}
@@ -359,7 +359,7 @@ func (s *site) read(h *Host, flags Flags) {
 	h.Data = m.disk != nil || m.foreign
 	h.Staged = m.staged.Token
 	if m.disk != nil {
-		h.History = History{Cluster: uint64(1 + slices.Index(s.groups, m.disk.group)), Member: m.disk.id}
+		h.Timeline = Timeline{Cluster: uint64(1 + slices.Index(s.groups, m.disk.group)), Member: m.disk.id}
 	}
 	if m.etcdChanged && (m.Etcd || flags.ToEtcd) {
 		h.Checks.Etcd = "changed"

@@ -32,7 +32,7 @@ func (h Host) ranEtcd() bool { return h.Want.EtcdID != 0 }
 // hasOtherID reports whether the cluster's list or the member's data shows another ID than init has read.
 func (h Host) hasOtherID() bool {
 	differs := func(id uint64) bool { return id != 0 && id != h.Want.EtcdID }
-	return differs(h.Seat.ID) || differs(h.History.Member)
+	return differs(h.Entry.ID) || differs(h.Timeline.Member)
 }
 
 func (h Host) onEtcd() bool { return h.Etcd }
@@ -41,7 +41,7 @@ func (h Host) onEtcd() bool { return h.Etcd }
 func (h Host) unmoved() bool { return h.ranEtcd() && (h.Etcd || h.Moving) }
 
 // onTroupe reports whether troupe has the data of a member that ran etcd.
-func (h Host) onTroupe() bool { return h.ranEtcd() && h.answers() && !h.Etcd }
+func (h Host) onTroupe() bool { return h.ranEtcd() && h.reachable() && !h.Etcd }
 
 func (w World) moving() bool { return w.Flags.ToEtcd || w.some(Host.unmoved) }
 
@@ -50,15 +50,18 @@ func (p *pass) checkEtcd(h Host) {
 	switch {
 	case !h.Etcd:
 	case !h.ranEtcd():
-		p.refuse(trust, fmt.Sprintf(`etcd on %s still has the data of a revoked member. Run "systemctl disable --now `+
-			`etcd" there, move the folder member out of etcd's data directory, and run apply again`, h.Address))
+		p.refuse(allowCertificates,
+			fmt.Sprintf(`etcd on %s still has the data of a revoked member. Run "systemctl disable --now `+
+				`etcd" there, move the folder member out of etcd's data directory, and run apply again`, h.Address))
 	case p.restoring:
-		p.refuse(trust, fmt.Sprintf(`%s has not moved to troupe yet. Finish the move with apply before you restore. If `+
-			`etcd cannot run, run "systemctl disable --now etcd" on %s, and move the folder member out of etcd's data `+
-			`directory`, h.Name(), h.Address))
+		p.refuse(allowCertificates,
+			fmt.Sprintf(`%s has not moved to troupe yet. Finish the move with apply before you restore. If `+
+				`etcd cannot run, run "systemctl disable --now etcd" on %s, and move the folder member out of etcd's data `+
+				`directory`, h.Name(), h.Address))
 	case h.hasOtherID():
-		p.refuse(trust, fmt.Sprintf("etcd on %s is not the member that init has read. Run init --from-etcd again, with "+
-			"a new directory", h.Address))
+		p.refuse(allowCertificates,
+			fmt.Sprintf("etcd on %s is not the member that init has read. Run init --from-etcd again, with "+
+				"a new directory", h.Address))
 	}
 }
 
@@ -68,7 +71,7 @@ func (p *pass) checkWayBack() {
 		return
 	}
 	origin := p.Directory.Etcd
-	refuse := func(problem string) { p.refuse(nothing, problem) }
+	refuse := func(problem string) { p.refuse(allowNothing, problem) }
 	other := func(h Host) bool { return !h.ranEtcd() || h.hasOtherID() }
 	switch {
 	case origin.NeedsOutage() && p.some(Host.onTroupe):
@@ -84,7 +87,7 @@ func (p *pass) checkWayBack() {
 			`in docs/from-etcd.md`, p.Cluster.Version, origin.Release))
 	}
 	for _, h := range p.Hosts {
-		if !h.answers() {
+		if !h.reachable() {
 			refuse("the way back to etcd needs ssh to the host of every member")
 		}
 		if keys := h.Want.EtcdSettings.changes(h.Want.Settings); len(keys) > 0 {
@@ -140,11 +143,11 @@ func (p *pass) finishing(test func(Host) bool) []Step {
 // equippingMove installs the package and delivers the files. Neither disturbs etcd.
 func (p *pass) equippingMove(test func(Host) bool) []Step {
 	due := func(h Host) bool { return test(h) && (h.Etcd || h.Unit != Active) }
-	arrival := Arrival{Members: p.members()}
+	initial := BootstrapSettings{Members: p.members()}
 	return first(
 		p.each(func(h Host) bool { return due(h) && p.needsPackage(h) }, p.installing),
-		p.each(func(h Host) bool { return due(h) && h.Version != "" && !prepared(h, arrival, p.withheld()) },
-			func(h Host) Step { return p.preparing(h, arrival, p.withheld()) }))
+		p.each(func(h Host) bool { return due(h) && h.Version != "" && !prepared(h, initial, p.withheld()) },
+			func(h Host) Step { return p.preparing(h, initial, p.withheld()) }))
 }
 
 // mayMove reports whether the move can finish as far as the facts show, and otherwise says why not.
@@ -154,7 +157,7 @@ func (p *pass) mayMove() bool {
 	may := p.Cluster.Quorum || halting
 	for _, h := range p.where(Host.ranEtcd) {
 		switch {
-		case !h.answers():
+		case !h.reachable():
 			p.note(fmt.Sprintf(`the move waits until the host of %s answers. If that is lost, run "troupectl cert revoke %[1]s"`,
 				h.Name()))
 		case h.Etcd && h.Checks.Etcd != "" && !h.Halted:
@@ -164,7 +167,7 @@ func (p *pass) mayMove() bool {
 		case !h.Data:
 			p.note(fmt.Sprintf(`neither etcd nor troupe has the data of %s on %s. If its volume is not mounted, mount it. `+
 				`If the data is lost, run "troupectl cert revoke %[1]s"`, h.Name(), h.Address))
-		case h.Etcd && p.Cluster.Quorum && !p.seated(h):
+		case h.Etcd && p.Cluster.Quorum && !p.hasEntry(h):
 			p.note(fmt.Sprintf(`the cluster no longer lists %s; run "troupectl cert revoke %[1]s"`, h.Name()))
 		case !h.unmoved() || p.equipped(h):
 			continue
@@ -184,7 +187,7 @@ func (p *pass) rolling(kind Kind, hosts []Host) []Step {
 	}
 	h := slices.MinFunc(hosts, func(a, b Host) int {
 		return cmp.Or(falseFirst(!a.Moving, !b.Moving), falseFirst(a.ready(), b.ready()),
-			falseFirst(a.Seat.Leader, b.Seat.Leader))
+			falseFirst(a.Entry.Leader, b.Entry.Leader))
 	})
 	if p.on(guardMoveQuorum) && !p.othersReady(h, "the move of "+h.Name()) {
 		return nil

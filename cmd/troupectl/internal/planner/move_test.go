@@ -58,13 +58,13 @@ func (t *trial) startEtcd(members int, release string) {
 	g := t.group("etcd", d.list(), 1, d.keys())
 	g.users, g.version = t.chance(50), release
 	d.etcd = Origin{Release: release, Members: members}
-	d.record.Founded = true
+	d.record.Bootstrapped = true
 	for i := range d.members {
 		member := &d.members[i]
 		m := t.machines[member.address]
 		m.disk = t.diskIn(m, g)
 		m.Etcd, m.etcdSettings = true, d.settingsOf(member.name)
-		member.folder.Arrival = Arrival{Members: d.list()}
+		member.folder.BootstrapSettings = BootstrapSettings{Members: d.list()}
 		member.etcdID, member.etcdSettings = m.disk.id, m.etcdSettings
 		m.powerOn()
 	}

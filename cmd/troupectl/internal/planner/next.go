@@ -34,43 +34,43 @@ type row struct {
 }
 
 var (
-	foundingRows = []row{
-		{trust, (*pass).deliver},
-		{change, (*pass).found},
+	bootstrapRows = []row{
+		{allowCertificates, (*pass).deliver},
+		{allowAll, (*pass).bootstrap},
 	}
 	restoringRows = []row{
-		{trust, (*pass).deliver},
-		{change, (*pass).restore},
+		{allowCertificates, (*pass).deliver},
+		{allowAll, (*pass).restore},
 	}
 	movingRows = []row{
-		{trust, (*pass).deliver},
-		{change, (*pass).move},
-		{repair, (*pass).start},
-		{repair, (*pass).remove},
-		{trust, (*pass).review},
+		{allowCertificates, (*pass).deliver},
+		{allowAll, (*pass).move},
+		{allowRepairs, (*pass).start},
+		{allowRepairs, (*pass).remove},
+		{allowCertificates, (*pass).review},
 	}
 	runningRows = []row{
-		{trust, (*pass).deliver},
-		{repair, (*pass).release},
-		{repair, (*pass).endFounding},
-		{repair, (*pass).enableRestoredUsers},
-		{change, (*pass).testMovedBackup},
-		{change, (*pass).removeDropIns},
-		{change, (*pass).reconfigure},
-		{repair, (*pass).start},
-		{repair, (*pass).remove},
-		{trust, (*pass).deliverToLeaving},
-		{change, (*pass).restart},
-		{change, (*pass).join},
-		{change, (*pass).relist},
-		{change, (*pass).updateFolders},
-		{trust, (*pass).review},
+		{allowCertificates, (*pass).deliver},
+		{allowRepairs, (*pass).release},
+		{allowRepairs, (*pass).endBootstrap},
+		{allowRepairs, (*pass).enableRestoredUsers},
+		{allowAll, (*pass).testMovedBackup},
+		{allowAll, (*pass).removeDropIns},
+		{allowAll, (*pass).reconfigure},
+		{allowRepairs, (*pass).start},
+		{allowRepairs, (*pass).remove},
+		{allowCertificates, (*pass).deliverToLeaving},
+		{allowAll, (*pass).restart},
+		{allowAll, (*pass).join},
+		{allowAll, (*pass).updateInitialCluster},
+		{allowAll, (*pass).updateFolders},
+		{allowCertificates, (*pass).review},
 	}
 )
 
 // Next returns the steps of the first row that has any.
 func Next(w World) Decision {
-	p := &pass{World: w, level: change}
+	p := &pass{World: w, level: allowAll}
 	p.restoring = p.chooseRestoring()
 	p.survey()
 	rows := runningRows
@@ -78,8 +78,8 @@ func Next(w World) Decision {
 		rows = restoringRows
 	} else if p.moving() {
 		rows = movingRows
-	} else if p.founding() {
-		rows = foundingRows
+	} else if p.needsBootstrap() {
+		rows = bootstrapRows
 	}
 	for _, r := range rows {
 		if r.needs > p.level {
@@ -136,7 +136,7 @@ func (p *pass) deliver() (steps []Step) {
 
 // deliverToLeaving is for revoked members that go on serving until their successors have joined.
 func (p *pass) deliverToLeaving() (steps []Step) {
-	for _, h := range p.where(func(h Host) bool { return h.listed() && h.running() && p.standing(h) == retired }) {
+	for _, h := range p.where(func(h Host) bool { return h.listed() && h.running() && p.ownership(h) == retired }) {
 		steps = append(steps, p.delivery(h, p.Directory.Lists, p.withheld())...)
 	}
 	return steps
@@ -166,18 +166,18 @@ func (p *pass) start() []Step {
 		if h.Etcd || h.unmoved() {
 			return false
 		}
-		restarts := p.Cluster.Quorum && p.level == change && p.outdated(h) && p.mayChange(h) && !p.moving()
+		restarts := p.Cluster.Quorum && p.level == allowAll && p.outdated(h) && p.mayChange(h) && !p.moving()
 		if h.running() { // an interrupted restore may have disabled it; without the package there may be no unit to enable
-			return p.own(h) && p.seated(h) && h.ready() && !h.Enabled && h.Version != ""
+			return p.own(h) && p.hasEntry(h) && h.ready() && !h.Enabled && h.Version != ""
 		}
-		return p.own(h) && h.stopped() && h.Data && (p.seated(h) || !p.Cluster.Quorum) && !restarts && p.mayStart(h)
+		return p.own(h) && h.stopped() && h.Data && (p.hasEntry(h) || !p.Cluster.Quorum) && !restarts && p.mayStart(h)
 	}, Start.on)
 }
 
 // mayStart leaves a member alone that has asked for a person, unless its last start was apply's. It also starts no
 // other program than the package's, and no cluster that may have been replaced.
 func (p *pass) mayStart(h Host) bool {
-	if h.stopped() && h.Refused && !h.Changing && !h.Found && p.on(guardRefused) {
+	if h.stopped() && h.Refused && !h.Changing && !h.MarksBootstrap && p.on(guardRefused) {
 		p.note(fmt.Sprintf(`%s has stopped with status 78. On %s, read "journalctl -u troupe", remove the cause, and run `+
 			`"systemctl start troupe"`, h.Name(), h.Address))
 		return false
@@ -185,37 +185,39 @@ func (p *pass) mayStart(h Host) bool {
 	return h.Checks.Unit == "" && (h.running() || !p.mayBeReplaced(h))
 }
 
-// relist brings initial-cluster up to date. If m1 still listed itself alone, it would accept a backup from before the
-// cluster grew, and be restored by hand as a cluster of its own.
-func (p *pass) relist() []Step {
-	if !p.Cluster.Quorum || p.some(func(h Host) bool { return !p.seated(h) || h.Seat.Learner }) {
+// updateInitialCluster brings initial-cluster up to date. If m1 still listed itself alone, it would accept a backup
+// from before the cluster grew, and be restored by hand as a cluster of its own.
+func (p *pass) updateInitialCluster() []Step {
+	if !p.Cluster.Quorum || p.some(func(h Host) bool { return !p.hasEntry(h) || h.Entry.Learner }) {
 		return nil
 	}
-	return p.each(func(h Host) bool { return p.configured(h) && !h.Config.lists(p.members()) }, p.relisting)
+	return p.each(func(h Host) bool { return p.configured(h) && !h.Config.lists(p.members()) }, p.initialClusterStep)
 }
 
 func (w World) configured(h Host) bool { return w.own(h) && h.Data && h.Config.Settings != nil }
 
-func (p *pass) relisting(h Host) Step {
-	s := Relist.on(h)
-	s.Arrival = p.arrived(h.Config)
+func (p *pass) initialClusterStep(h Host) Step {
+	s := UpdateInitialCluster.on(h)
+	s.BootstrapSettings = p.arrived(h.Config)
 	return s
 }
 
-// arrived returns the Arrival of a member that has data.
-func (p *pass) arrived(c Config) Arrival { return Arrival{Members: p.members(), Learner: c.Learner} }
+// arrived returns the BootstrapSettings of a member that has data.
+func (p *pass) arrived(c Config) BootstrapSettings {
+	return BootstrapSettings{Members: p.members(), Learner: c.Learner}
+}
 
 // updateFolders keeps each folder a complete /etc/troupe, for playbooks.
 func (p *pass) updateFolders() []Step {
-	if !p.Cluster.Quorum || p.some(func(h Host) bool { return h.Seat.Learner }) {
+	if !p.Cluster.Quorum || p.some(func(h Host) bool { return h.Entry.Learner }) {
 		return nil
 	}
 	return p.each(func(h Host) bool {
 		f := h.Want.Folder
-		return h.answers() && f.exists() && (f.New || !f.lists(p.members()) || !maps.Equal(f.Settings, h.Want.Settings))
+		return h.reachable() && f.exists() && (f.New || !f.lists(p.members()) || !maps.Equal(f.Settings, h.Want.Settings))
 	}, func(h Host) Step {
 		s := UpdateFolder.on(h)
-		s.Arrival = p.arrived(h.Want.Folder)
+		s.BootstrapSettings = p.arrived(h.Want.Folder)
 		s.Changes = h.Want.Folder.Settings.changesTo(h.Want.Settings)
 		s.Keep = p.edited(h.Want.Folder, h.Want.Settings, FolderPlace(h.Want.Name))
 		return s
@@ -228,14 +230,14 @@ func (p *pass) review() []Step {
 		p.reviewOutage()
 	}
 	var versions []string
-	for _, h := range p.where(p.seated) {
+	for _, h := range p.where(p.hasEntry) {
 		switch {
 		case !p.Cluster.Quorum:
-		case h.running() && h.Seat.Learner:
+		case h.running() && h.Entry.Learner:
 			p.wait(fmt.Sprintf("%s to catch up and become a voter", h.Name()))
 		case h.running() && !h.ready():
 			p.wait(fmt.Sprintf("%s to be ready", h.Name()))
-		case h.answers() && !h.Data && h.Seat.Started:
+		case h.reachable() && !h.Data && h.Entry.Started:
 			p.note(fmt.Sprintf(`%s has run before, but has no data on %s. If its volume is not mounted, mount it. If the data `+
 				`is lost, run "troupectl cert revoke %s", and then "troupectl cert member NAME=HOST"`,
 				h.Name(), h.Address, h.Name()))
@@ -260,14 +262,14 @@ func (p *pass) review() []Step {
 func (p *pass) quorumIsGone() bool {
 	voters := p.count(Host.votes)
 	gone := p.where(func(h Host) bool {
-		return h.votes() && !h.Responds && !h.running() && (p.leaving(h) || h.answers() && !h.Data && h.Seat.Started)
+		return h.votes() && !h.Responds && !h.running() && (p.leaving(h) || h.reachable() && !h.Data && h.Entry.Started)
 	})
 	if len(gone) == 0 || voters-len(gone) >= majority(voters) {
 		return false
 	}
 	var names []string
 	for _, h := range gone {
-		names = append(names, seatName(h))
+		names = append(names, entryName(h))
 	}
 	p.note(fmt.Sprintf(`too few voters are left for a quorum: of %d, %s are revoked or have no data. If they can run `+
 		`with their data, start them, which loses nothing. Otherwise add --recover, which continues from the `+
@@ -279,9 +281,9 @@ func (p *pass) reviewOutage() {
 	if p.quorumIsGone() {
 		return
 	}
-	lost := func(h Host) bool { return h.wanted() && h.answers() && !h.Data && !h.running() }
+	lost := func(h Host) bool { return h.wanted() && h.reachable() && !h.Data && !h.running() }
 	running := p.count(func(h Host) bool { return p.own(h) && h.running() })
-	possible := p.count(func(h Host) bool { return h.wanted() && (!h.answers() || p.own(h) && h.Data) })
+	possible := p.count(func(h Host) bool { return h.wanted() && (!h.reachable() || p.own(h) && h.Data) })
 	if running >= majority(possible) {
 		p.wait("a quorum")
 	}

@@ -54,7 +54,7 @@ func TestPlan_StartsNobodyBesideAStoppedMemberWithForceNewCluster(t *testing.T) 
 	w := healthy(func(*trial) {})
 	w.Cluster = Cluster{}
 	for i := range w.Hosts {
-		w.Hosts[i].Seat = Seat{}
+		w.Hosts[i].Entry = MemberEntry{}
 		w.Hosts[i].Unit = Stopped
 	}
 	w.Hosts[0].Config.Settings["force-new-cluster"] = "true"

@@ -68,10 +68,10 @@ func play(seed uint64, off guard, tasks func(*trial)) (broken violation, log []s
 }
 
 func try(seed uint64, off guard) (violation, []string) {
-	return play(seed, off, (*trial).foundAndChange)
+	return play(seed, off, (*trial).bootstrapAndChange)
 }
 
-func (t *trial) foundAndChange() {
+func (t *trial) bootstrapAndChange() {
 	if t.chance(50) {
 		t.dir.settings["backup-url"] = "1"
 	}
@@ -100,7 +100,7 @@ func (t *trial) initialize(members int) {
 		t.addMember(t.next("m"), t.addresses[i])
 	}
 	for i := range t.dir.members {
-		t.dir.members[i].folder.Arrival = Arrival{Members: t.dir.list(), New: true}
+		t.dir.members[i].folder.BootstrapSettings = BootstrapSettings{Members: t.dir.list(), New: true}
 	}
 	t.copies = append(t.copies, t.dir.clone())
 }
@@ -204,7 +204,7 @@ func (t *trial) replace(m member) {
 	if g := old.in(); g != nil {
 		up, _ = t.voters(g)
 	}
-	spared := up >= 3 && up == len(old.disk.group.seats)
+	spared := up >= 3 && up == len(old.disk.group.entries)
 	if len(t.dir.members) < 2 || !t.revoke(m) {
 		return
 	}
@@ -247,7 +247,7 @@ func (t *trial) finishTask() {
 		case result == interrupted && t.hostile && t.chance(30):
 			t.say("second thoughts")
 			t.flags.Restore = Restore{}
-			if m := t.machines[pick(t.site, t.dir.members).address]; m.Found && m.Config.New && m.Unit == Stopped {
+			if m := t.machines[pick(t.site, t.dir.members).address]; m.MarksBootstrap && m.Config.New && m.Unit == Stopped {
 				t.say("start by hand", m.address)
 				m.Unit = Starting
 				m.loaded, m.program = m.Config.Settings, m.Version
@@ -327,7 +327,7 @@ func (t *trial) giveAway(m *machine) {
 
 func (t *trial) unmount(machines ...*machine) {
 	for _, m := range machines {
-		if m.disk != nil && !m.Found {
+		if m.disk != nil && !m.MarksBootstrap {
 			m.stop()
 			m.hidden, m.disk = m.disk, nil
 		}
@@ -335,14 +335,14 @@ func (t *trial) unmount(machines ...*machine) {
 }
 
 func (t *trial) removeByHand(m *machine) {
-	if g := m.in(); t.quorum(g) && len(g.seats) > 2 {
-		g.seats = slices.DeleteFunc(g.seats, func(s seat) bool { return s.ID == m.disk.id })
+	if g := m.in(); t.quorum(g) && len(g.entries) > 2 {
+		g.entries = slices.DeleteFunc(g.entries, func(s memberEntry) bool { return s.ID == m.disk.id })
 		m.stop()
 	}
 }
 
 func (t *trial) restoreAlone(m *machine, name string) {
-	if m.in() != nil && m.Restore.Token == "" && !m.Found {
+	if m.in() != nil && m.Restore.Token == "" && !m.MarksBootstrap {
 		m.disk = t.diskIn(m, t.group(t.next("alone"), name+"="+peerURL(m.address), 1, nil))
 		m.disk.group.users = true
 	}
@@ -448,16 +448,16 @@ func (t *trial) checkDone(flags Flags) {
 		return
 	}
 	g := t.machines[t.dir.members[0].address].in()
-	require(t.quorum(g) && len(g.seats) == len(t.dir.members), "the cluster has other members")
+	require(t.quorum(g) && len(g.entries) == len(t.dir.members), "the cluster has other members")
 	require(g.users || t.dir.etcd.Release != "", "the cluster has no users")
 	for _, h := range t.dir.describe().Hosts {
 		m := t.machines[h.Address]
 		require(!m.Etcd && !m.Moving, "%s has not moved", h.Address)
-		require(m.in() == g && !g.seat(m.disk.id).Learner, "%s is no voter", h.Address)
+		require(m.in() == g && !g.entry(m.disk.id).Learner, "%s is no voter", h.Address)
 		require(maps.Equal(m.loaded, h.Want.Settings), "%s runs with other settings", h.Address)
 		require(flags.Package == "" || m.program == flags.Package, "%s runs another program", h.Address)
 		require(maps.EqualFunc(m.Files, h.Want.Files, File.same), "%s has other files", h.Address)
-		require(m.Config.lists(t.dir.list()) && !m.Config.New && !m.Found && !m.Changing && m.Enabled,
+		require(m.Config.lists(t.dir.list()) && !m.Config.New && !m.MarksBootstrap && !m.Changing && m.Enabled,
 			"%s is unfinished", h.Address)
 	}
 	require(flags.Restore.File == "" || g.file == flags.Restore.File, "the file was not restored")
@@ -475,7 +475,7 @@ func TestPlanner_TakesNoSuccessorForItsPredecessor(t *testing.T) {
 }
 
 // In this rare case a founder is revoked before its host has the files, and another founder is started by hand.
-func TestPlanner_KnowsAFounderThatNeverGotItsFiles(t *testing.T) {
+func TestPlanner_KnowsAnInitialMemberThatNeverGotItsFiles(t *testing.T) {
 	if broken, log := try(302023, 0); broken != "" {
 		t.Fatalf("%s\n%s", broken, strings.Join(log, "\n"))
 	}

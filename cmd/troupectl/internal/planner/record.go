@@ -7,8 +7,8 @@ import (
 
 // Record is the directory's memory of what it has done or begun.
 type Record struct {
-	// Founded means that the cluster has answered, and so is never founded again.
-	Founded bool `json:"founded"`
+	// Bootstrapped means that the cluster has answered, and so is never founded again.
+	Bootstrapped bool `json:"founded"`
 	// Known has the digests of the files and settings that were written to a place, or found there as they should be.
 	// A place is a host's address, or a FolderPlace.
 	Known    map[string][]string `json:"known,omitempty"`
@@ -40,7 +40,7 @@ func (r Record) knowOnly(place string, digests []string) Record {
 // Remember returns the record to store before the decision is carried out.
 func (w World) Remember(d Decision) Record {
 	r := w.Directory.Record
-	r.Founded = w.founded()
+	r.Bootstrapped = w.bootstrapped()
 	r.Restores = slices.Clone(r.Restores)
 	for _, h := range w.where(Host.wanted) {
 		if maps.Equal(h.Want.Folder.Settings, h.Want.Settings) {
@@ -112,7 +112,7 @@ func (r Record) rememberStep(s Step, h Host) Record {
 		restore.Phase = Begun
 		if s.Kind == Release {
 			restore.Phase = Released
-			r.Founded = true
+			r.Bootstrapped = true
 		}
 		r.Restores = slices.DeleteFunc(r.Restores, func(other Restore) bool { return other.Token == restore.Token })
 		r.Restores = append(r.Restores, restore)

@@ -47,15 +47,18 @@ func (w World) Recover() (r Recovery, problems []string) {
 	}
 	survives := func(h Host) bool { return w.own(h) && (h.Data || h.Responds) }
 	r.Survivors = w.where(survives)
-	r.Stopped = w.where(func(h Host) bool { return survives(h) || w.standing(h) == retired && (h.running() || h.Enabled) })
+	r.Stopped = w.where(func(h Host) bool {
+		return survives(h) || w.ownership(h) == retired &&
+			(h.running() || h.Enabled)
+	})
 	configured := w.ConfiguredMembers()
 	var able []string
 	for _, h := range w.Hosts {
-		name, votes := seatName(h), h.votes()
+		name, votes := entryName(h), h.votes()
 		if !w.some(Host.listed) {
 			name, votes = configured[h.Address]
 		}
-		if problem := w.obstacleToRecovery(h, name, votes); problem != "" {
+		if problem := w.recoveryBlocker(h, name, votes); problem != "" {
 			problems = append(problems, problem)
 		}
 		if !votes {
@@ -76,23 +79,23 @@ func (w World) Recover() (r Recovery, problems []string) {
 			strings.Join(able, ", "), r.Voters))
 	}
 	if len(problems) == 0 {
-		problems = w.obstaclesToRestore()
+		problems = w.restoreBlockers()
 	}
 	return r, problems
 }
 
 // canVote reports whether a voter runs, or would if somebody started it. One that systemd has seen fail would not.
 func (w World) canVote(h Host) bool {
-	isMember := w.standing(h) == ours || w.standing(h) == retired
+	isMember := w.ownership(h) == ours || w.ownership(h) == retired
 	return h.Responds || isMember && h.Data && !h.Refused && !h.Retrying
 }
 
-func (w World) obstacleToRecovery(h Host, name string, votes bool) string {
+func (w World) recoveryBlocker(h Host, name string, votes bool) string {
 	revoked := slices.ContainsFunc(w.Directory.Revoked, func(r Revoked) bool {
 		return slices.Contains(r.Addresses, h.Address)
 	})
 	switch {
-	case h.wanted() && !h.answers():
+	case h.wanted() && !h.reachable():
 		return fmt.Sprintf(`%s is neither reachable nor revoked: %s. If its host is lost for good, run "troupectl cert `+
 			`revoke %[1]s"`, h.Name(), h.Fault)
 	case votes && !h.wanted() && !revoked:
@@ -106,8 +109,8 @@ func (w World) obstacleToRecovery(h Host, name string, votes bool) string {
 	return ""
 }
 
-// obstaclesToRestore tries the plan of the restore, so that no survivor is stopped for a restore that cannot follow.
-func (w World) obstaclesToRestore() []string {
+// restoreBlockers tries the plan of the restore, so that no survivor is stopped for a restore that cannot follow.
+func (w World) restoreBlockers() []string {
 	const start = 1 << 60 // beyond any revision, so that the trial needs no bump
 	w.Flags.Restore = Restore{File: "recovery", Token: "recovery", Start: start}
 	groups, last := Plan(w)
@@ -136,8 +139,8 @@ func (w World) ResumesRecovery() bool {
 	case last.File != w.Flags.Restore.File || last.Phase == Finished:
 		return false
 	case w.released(last.Token):
-		lost := func(h Host) bool { return h.wanted() && h.answers() && !h.Data } // it had data at the release
-		return Arrival{Members: last.Members}.lists(w.members()) && !w.some(lost)
+		lost := func(h Host) bool { return h.wanted() && h.reachable() && !h.Data } // it had data at the release
+		return BootstrapSettings{Members: last.Members}.lists(w.members()) && !w.some(lost)
 	case w.some(func(h Host) bool { return h.Restore.Token == last.Token }):
 		return true
 	}

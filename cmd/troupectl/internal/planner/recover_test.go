@@ -14,7 +14,7 @@ func withoutQuorum() World {
 	w.Cluster = Cluster{}
 	w.Hosts[0].Responds, w.Hosts[0].Ready = true, false
 	for i, h := range w.Hosts[1:] {
-		w.Hosts[i+1] = Host{Address: h.Address, Seat: h.Seat}
+		w.Hosts[i+1] = Host{Address: h.Address, Entry: h.Entry}
 	}
 	return w
 }
@@ -27,7 +27,7 @@ func TestRecover_BeginsOnlyIfTheQuorumIsLostForGood(t *testing.T) {
 	unlisted := func(w *World) {
 		w.Hosts[0].Unit, w.Hosts[0].Responds = Stopped, false
 		for i := range w.Hosts {
-			w.Hosts[i].Seat = Seat{}
+			w.Hosts[i].Entry = MemberEntry{}
 		}
 	}
 	for name, c := range map[string]struct {

@@ -13,8 +13,8 @@ func allStopped(change func(*trial)) World {
 	w.Hosts = w.where(Host.wanted)
 	for i := range w.Hosts {
 		stopped(&w.Hosts[i])
-		w.Hosts[i].Seat = Seat{}
-		w.Hosts[i].History = History{Cluster: 7, Member: uint64(w.Hosts[i].Address[1] - '0')}
+		w.Hosts[i].Entry = MemberEntry{}
+		w.Hosts[i].Timeline = Timeline{Cluster: 7, Member: uint64(w.Hosts[i].Address[1] - '0')}
 	}
 	return w
 }
@@ -22,10 +22,10 @@ func allStopped(change func(*trial)) World {
 func TestPlan_StartsNoClusterThatMayHaveBeenReplaced(t *testing.T) {
 	silent := func(h *Host) { h.Access, h.Fault, h.Machine = Unreachable, "no route", Machine{} }
 	for problem, recover := range map[string]func(*Host){
-		"different clusters":        func(h *Host) { h.History.Cluster = 8 },
-		"left behind":               func(h *Host) { h.History.ForcedOut = []uint64{2, 3} },
+		"different clusters":        func(h *Host) { h.Timeline.Cluster = 8 },
+		"left behind":               func(h *Host) { h.Timeline.ForcedOut = []uint64{2, 3} },
 		"ssh h2 sudo systemctl sta": silent,
-		"lacks its data":            func(h *Host) { h.Data, h.History = false, History{} },
+		"lacks its data":            func(h *Host) { h.Data, h.Timeline = false, Timeline{} },
 	} {
 		w := allStopped(func(t *trial) { t.dir.clientSerials = []string{"leaked"} })
 		w.edit("h1", recover)
@@ -33,7 +33,7 @@ func TestPlan_StartsNoClusterThatMayHaveBeenReplaced(t *testing.T) {
 	}
 
 	w := allStopped(func(*trial) {})
-	w.edit("h3", func(h *Host) { h.History = History{} }) // a damaged WAL
+	w.edit("h3", func(h *Host) { h.Timeline = Timeline{} }) // a damaged WAL
 	expectPlan(t, w, []string{"start h1", "start h2", "start h3"}, nil, "")
 
 	w.edit("h1", silent)
@@ -41,7 +41,7 @@ func TestPlan_StartsNoClusterThatMayHaveBeenReplaced(t *testing.T) {
 	expectPlan(t, w, []string{"start h2"}, nil, "no route")
 
 	w = allStopped(func(t *trial) { t.revoke(t.dir.members[2]); t.revoke(t.dir.members[1]) })
-	w.edit("h1", func(h *Host) { h.History.ForcedOut = []uint64{2, 3} })
+	w.edit("h1", func(h *Host) { h.Timeline.ForcedOut = []uint64{2, 3} })
 	expectPlan(t, w, []string{"start h1"}, nil, "")
 }
 
@@ -63,7 +63,7 @@ func TestNext_DoesNotWaitForAQuorumOfRevokedMembers(t *testing.T) {
 		w.Cluster.Quorum = false
 		for i, h := range w.Hosts {
 			if !h.wanted() {
-				w.Hosts[i] = Host{Address: h.Address, Seat: h.Seat}
+				w.Hosts[i] = Host{Address: h.Address, Entry: h.Entry}
 			}
 		}
 		d := Next(w)

@@ -25,11 +25,11 @@ func (p *pass) reconfigure() []Step {
 // leader goes last, so that there is one election.
 func (p *pass) restart() []Step {
 	outdated := p.where(func(h Host) bool {
-		return p.own(h) && h.Data && p.outdated(h) && (p.seated(h) || !p.Cluster.Quorum && h.Changing) && p.mayChange(h)
+		return p.own(h) && h.Data && p.outdated(h) && (p.hasEntry(h) || !p.Cluster.Quorum && h.Changing) && p.mayChange(h)
 	})
 	slices.SortStableFunc(outdated, func(a, b Host) int {
 		return cmp.Or(falseFirst(!a.Changing, !b.Changing), falseFirst(a.ready(), b.ready()),
-			falseFirst(a.Seat.Leader, b.Seat.Leader))
+			falseFirst(a.Entry.Leader, b.Entry.Leader))
 	})
 	for _, h := range outdated {
 		s := p.changing(Restart, h)
@@ -47,7 +47,7 @@ func (p *pass) restart() []Step {
 }
 
 func (p *pass) mayRestart(h Host) (allowed, outage bool) {
-	unseen := p.where(func(o Host) bool { return p.seated(o) && !o.answers() })
+	unseen := p.where(func(o Host) bool { return p.hasEntry(o) && !o.reachable() })
 	switch {
 	case !p.on(guardRestartQuorum):
 		return true, false
@@ -55,7 +55,7 @@ func (p *pass) mayRestart(h Host) (allowed, outage bool) {
 		// An active member may be serving clients, and only this machine be shut out.
 		few := p.count(Host.wanted) < 3
 		return h.Changing && (h.Unit != Active || few), h.Unit == Active
-	case h.stopped(), h.Seat.Learner, !h.ready() && p.othersKeepQuorum(h):
+	case h.stopped(), h.Entry.Learner, !h.ready() && p.othersKeepQuorum(h):
 		return true, false
 	case p.count(Host.votes) < 3 && p.count(Host.wanted) >= 3 && !h.Changing && h.ready():
 		p.note("the members are restarted once there are three voters, so that the cluster goes on serving")
@@ -69,9 +69,9 @@ func (p *pass) mayRestart(h Host) (allowed, outage bool) {
 
 func (p *pass) changing(kind Kind, h Host) Step {
 	s := kind.on(h)
-	s.Arrival = p.arrived(h.Config)
-	if h.Found { // its data may be too young to count
-		s.Arrival = h.Config.Arrival
+	s.BootstrapSettings = p.arrived(h.Config)
+	if h.MarksBootstrap { // its data may be too young to count
+		s.BootstrapSettings = h.Config.BootstrapSettings
 	}
 	s.Changes = h.Config.Settings.changesTo(h.Want.Settings)
 	s.Keep = p.edited(h.Config, h.Want.Settings, h.Address)

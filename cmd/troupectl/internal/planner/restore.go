@@ -45,7 +45,7 @@ const (
 func (w World) restores() []Restore {
 	all := slices.Clone(w.Directory.Record.Restores)
 	for _, h := range w.Hosts {
-		if h.Restore.Token != "" && w.standing(h) != foreign {
+		if h.Restore.Token != "" && w.ownership(h) != foreign {
 			all = append(all, h.Restore)
 		}
 	}
@@ -65,14 +65,14 @@ func (h Host) holds(r Restore) bool {
 
 // complete reports whether all members have the data of the restore.
 func (w World) complete(r Restore) bool {
-	return Arrival{Members: r.Members}.lists(w.members()) &&
+	return BootstrapSettings{Members: r.Members}.lists(w.members()) &&
 		!w.some(func(h Host) bool { return h.wanted() && (!w.own(h) || !h.holds(r)) })
 }
 
 // seen returns the highest revision that is known, apart from those of one restore.
 func (w World) seen(token string) (revision int64) {
 	for _, h := range w.Hosts {
-		if h.Restore.Token != token && w.standing(h) != foreign {
+		if h.Restore.Token != token && w.ownership(h) != foreign {
 			revision = max(revision, h.Revision)
 		}
 	}
@@ -98,7 +98,7 @@ func (w World) BegunRestore() (last Restore) {
 }
 
 // NeverRan reports whether the directory has never had a cluster, apart from a restore that is not finished yet.
-func (w World) NeverRan() bool { return (&pass{World: w}).founding() || w.owesUsers() }
+func (w World) NeverRan() bool { return (&pass{World: w}).needsBootstrap() || w.owesUsers() }
 
 // owesUsers reports whether the directory's last restore has yet to turn authentication on. One that was given up for a
 // bootstrap has not.
@@ -108,7 +108,7 @@ func (w World) owesUsers() bool {
 		return false
 	}
 	last := record.Restores[len(record.Restores)-1]
-	return last.EnableUsers && (last.Phase == Released || last.Phase == Begun && !record.Founded)
+	return last.EnableUsers && (last.Phase == Released || last.Phase == Begun && !record.Bootstrapped)
 }
 
 // enableRestoredUsers turns authentication on in the first cluster of a directory. Otherwise the grants of the clients
@@ -125,7 +125,7 @@ func (p *pass) resumable() (Restore, bool) {
 	for _, r := range p.restores() {
 		ahead := r.Start > p.seen(r.Token)+replay.BumpStep/4 || !p.on(guardBump)
 		sameData := r.File == p.Flags.Restore.File && r.UsersDigest == p.Flags.Restore.UsersDigest
-		if sameData && (Arrival{Members: r.Members}).lists(p.members()) && !p.released(r.Token) && ahead {
+		if sameData && (BootstrapSettings{Members: r.Members}).lists(p.members()) && !p.released(r.Token) && ahead {
 			return r, true
 		}
 	}
@@ -138,8 +138,9 @@ func (p *pass) chooseRestoring() bool {
 	if file == "" {
 		for _, h := range p.where(p.own) {
 			if r := h.Restore; r.Token != "" && !p.released(r.Token) && !p.complete(r) && p.on(guardHalfRestored) {
-				p.refuse(trust, fmt.Sprintf("a restore was interrupted after it had changed the data of %s; run apply with the "+
-					"same --restore FILE again", h.Name()))
+				p.refuse(allowCertificates,
+					fmt.Sprintf("a restore was interrupted after it had changed the data of %s; run apply with the "+
+						"same --restore FILE again", h.Name()))
 			}
 		}
 		return false
@@ -157,8 +158,9 @@ func (p *pass) chooseRestoring() bool {
 	}
 	repeated := slices.ContainsFunc(p.restores(), func(r Restore) bool { return r.File == file && p.released(r.Token) })
 	if repeated && !p.Flags.Again && p.on(guardRepeat) {
-		p.refuse(trust, "this file has been restored before. To restore it again, and lose all writes since, add "+
-			"--again. Otherwise leave out --restore")
+		p.refuse(allowCertificates,
+			"this file has been restored before. To restore it again, and lose all writes since, add "+
+				"--again. Otherwise leave out --restore")
 	}
 	return true
 }
@@ -176,15 +178,15 @@ func (p *pass) restore() []Step {
 		return func(h Host) Step { return Step{Kind: kind, Address: h.Address, Name: h.Name(), Restore: r} }
 	}
 	due := func(h Host) bool { return h.wanted() && (!p.own(h) || !h.holds(r)) }
-	old := func(h Host) bool { return (due(h) || p.standing(h) == retired) && (h.running() || h.Enabled) }
-	arrival := Arrival{Members: r.Members}
+	old := func(h Host) bool { return (due(h) || p.ownership(h) == retired) && (h.running() || h.Enabled) }
+	initial := BootstrapSettings{Members: r.Members}
 	return first(
 		p.each(func(h Host) bool { return due(h) && p.needsPackage(h) && (h.stopped() || h.Version == "") }, p.installing),
 		p.each(func(h Host) bool { return due(h) && h.Staged != r.Token }, with(Stage)),
 		p.each(old, func(h Host) Step { return Step{Kind: Stop, Address: h.Address, Name: h.Name(), Outage: h.running()} }),
-		p.each(func(h Host) bool { return due(h) && p.standing(h) == retired }, p.clearing),
-		p.each(func(h Host) bool { return due(h) && !prepared(h, arrival, nil) },
-			func(h Host) Step { return p.preparing(h, arrival, nil) }),
+		p.each(func(h Host) bool { return due(h) && p.ownership(h) == retired }, p.clearing),
+		p.each(func(h Host) bool { return due(h) && !prepared(h, initial, nil) },
+			func(h Host) Step { return p.preparing(h, initial, nil) }),
 		p.each(due, with(Swap)),
 		p.each(Host.wanted, with(Release)))
 }
@@ -192,7 +194,7 @@ func (p *pass) restore() []Step {
 func (p *pass) mayRestore() bool {
 	for _, h := range p.where(Host.wanted) {
 		switch {
-		case !h.answers():
+		case !h.reachable():
 			p.note(fmt.Sprintf(`a restore needs every host. If that of %s is lost, run "troupectl cert revoke %s"`,
 				h.Name(), h.Name()))
 		case h.Want.Settings["wal-dir"] != "":
@@ -216,7 +218,7 @@ func (p *pass) beginning() Step {
 	r.Token += fmt.Sprint("-", r.Start) // this run may have to begin again, with other data
 	s := Step{Kind: Begin, Restore: r, Outage: p.Cluster.Quorum}
 	for _, revoked := range p.Undelivered() {
-		stoppable := p.some(func(h Host) bool { return p.standing(h) == retired && h.Seat.Name == revoked.Name })
+		stoppable := p.some(func(h Host) bool { return p.ownership(h) == retired && h.Entry.Name == revoked.Name })
 		if !stoppable && !slices.Contains(s.Lost, revoked.Name) {
 			s.Lost = append(s.Lost, revoked.Name)
 		}

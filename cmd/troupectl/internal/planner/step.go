@@ -12,32 +12,32 @@ type Kind string
 
 // The kinds of steps.
 const (
-	Install      Kind = "install"
-	Prepare      Kind = "prepare"
-	Deliver      Kind = "deliver"
-	Start        Kind = "start"
-	EnableUsers  Kind = "enable-users"
-	Relist       Kind = "relist"
-	Unmark       Kind = "unmark"
-	UpdateFolder Kind = "update-folder"
-	Restart      Kind = "restart"
-	Reconfigure  Kind = "reconfigure"
-	Reload       Kind = "reload"
-	Add          Kind = "add"
-	Stop         Kind = "stop"
-	Remove       Kind = "remove"
-	Clear        Kind = "clear"
-	Begin        Kind = "begin-restore"
-	Stage        Kind = "stage"
-	Swap         Kind = "swap"
-	Release      Kind = "release"
-	TestBackup   Kind = "test-backup"
-	RemoveDropIn Kind = "remove-drop-in"
-	SaveSnapshot Kind = "save-snapshot"
-	Halt         Kind = "halt-etcd"
-	Move         Kind = "move"
-	MoveBack     Kind = "move-back"
-	Downgrade    Kind = "downgrade"
+	Install              Kind = "install"
+	Prepare              Kind = "prepare"
+	Deliver              Kind = "deliver"
+	Start                Kind = "start"
+	EnableUsers          Kind = "enable-users"
+	UpdateInitialCluster Kind = "relist"
+	Unmark               Kind = "unmark"
+	UpdateFolder         Kind = "update-folder"
+	Restart              Kind = "restart"
+	Reconfigure          Kind = "reconfigure"
+	Reload               Kind = "reload"
+	Add                  Kind = "add"
+	Stop                 Kind = "stop"
+	Remove               Kind = "remove"
+	Clear                Kind = "clear"
+	Begin                Kind = "begin-restore"
+	Stage                Kind = "stage"
+	Swap                 Kind = "swap"
+	Release              Kind = "release"
+	TestBackup           Kind = "test-backup"
+	RemoveDropIn         Kind = "remove-drop-in"
+	SaveSnapshot         Kind = "save-snapshot"
+	Halt                 Kind = "halt-etcd"
+	Move                 Kind = "move"
+	MoveBack             Kind = "move-back"
+	Downgrade            Kind = "downgrade"
 )
 
 // Step is one change. Any part of it may have happened when a run is interrupted.
@@ -47,20 +47,20 @@ type Step struct {
 	Address, Name string
 	// Files are written, or moved aside by Clear. A revocation list without a Digest has to be signed first.
 	Files map[string]File
-	// Arrival goes into troupe.yaml, and Changes are those of its other settings.
-	Arrival Arrival
-	Changes []Change
+	// BootstrapSettings goes into troupe.yaml, and Changes are those of its other settings.
+	BootstrapSettings BootstrapSettings
+	Changes           []Change
 	// Keep asks for a copy of the troupe.yaml that is replaced.
 	Keep bool
 	// Version is the package to install, and From the one that it replaces.
 	Version, From string
 	// Outage means that the cluster stops serving.
 	Outage bool
-	// Heir is the address of the other of two voters, which takes the lead. The removed one then Stops, if it can be
+	// Transferee is the address of the other of two voters, which takes the lead. The removed one then Stops, if it can be
 	// reached.
-	Heir    string
-	Stops   bool
-	Restore Restore
+	Transferee string
+	Stops      bool
+	Restore    Restore
 	// Lost are the revoked members that a restore cannot stop.
 	Lost []string
 	// DropIns are the files that RemoveDropIn removes.
@@ -70,24 +70,24 @@ type Step struct {
 func (k Kind) on(h Host) Step { return Step{Kind: k, Address: h.Address, Name: h.Name()} }
 
 var texts = map[Kind]string{
-	Start:        "start the service, and enable it",
-	EnableUsers:  "turn users on, with root's certificate in place of a password",
-	Relist:       "list the present members in initial-cluster, with the state existing; this needs no restart",
-	Unmark:       "note that the founding has ended",
-	UpdateFolder: "update troupe.yaml in the folder on this machine",
-	Add:          "add to the cluster as a learner, which becomes a voter once it has caught up",
-	Stop:         "stop the service, and disable it",
-	Remove:       "remove from the cluster",
-	Clear:        "move the revoked member's data and files aside",
-	Stage:        "restore the snapshot beside the present data",
-	Swap:         "move the present data aside, and put the restored data in its place; ALL LATER WRITES ARE LOST",
-	TestBackup:   "test that the user troupe can write the backup's directory, and that the hosts share it",
-	Release:      "note that all members are restored",
-	SaveSnapshot: "check that etcd has no alarm and equal hashes, and save a snapshot in the directory",
-	Halt:         "stop etcd 3.4, which cannot run beside troupe",
-	Move:         "give etcd's data to troupe, start troupe in place of etcd, and compare the hashes",
-	MoveBack:     "give the data back to etcd, start etcd in place of troupe, and compare the hashes",
-	Downgrade:    "lower the cluster version to 3.6, which etcd needs",
+	Start:                "start the service, and enable it",
+	EnableUsers:          "turn users on, with root's certificate in place of a password",
+	UpdateInitialCluster: "list the present members in initial-cluster, with the state existing; this needs no restart",
+	Unmark:               "note that the founding has ended",
+	UpdateFolder:         "update troupe.yaml in the folder on this machine",
+	Add:                  "add to the cluster as a learner, which becomes a voter once it has caught up",
+	Stop:                 "stop the service, and disable it",
+	Remove:               "remove from the cluster",
+	Clear:                "move the revoked member's data and files aside",
+	Stage:                "restore the snapshot beside the present data",
+	Swap:                 "move the present data aside, and put the restored data in its place; ALL LATER WRITES ARE LOST",
+	TestBackup:           "test that the user troupe can write the backup's directory, and that the hosts share it",
+	Release:              "note that all members are restored",
+	SaveSnapshot:         "check that etcd has no alarm and equal hashes, and save a snapshot in the directory",
+	Halt:                 "stop etcd 3.4, which cannot run beside troupe",
+	Move:                 "give etcd's data to troupe, start troupe in place of etcd, and compare the hashes",
+	MoveBack:             "give the data back to etcd, start etcd in place of troupe, and compare the hashes",
+	Downgrade:            "lower the cluster version to 3.6, which etcd needs",
 }
 
 // Text says what the step does to its member, with everything that the administrator must know before.
@@ -100,7 +100,7 @@ func (s Step) Text() string {
 		text = "deliver " + strings.Join(slices.Sorted(maps.Keys(s.Files)), ", ")
 	case Prepare:
 		text = "deliver the settings and certificates"
-		if s.Arrival.New {
+		if s.BootstrapSettings.New {
 			text += " of a NEW, EMPTY cluster"
 		}
 	case Restart, Reconfigure:
@@ -116,7 +116,7 @@ func (s Step) Text() string {
 	if s.Keep {
 		text += "; the edited troupe.yaml is replaced, and a copy kept"
 	}
-	if s.Heir != "" {
+	if s.Transferee != "" {
 		text += "; ONLY ONE VOTER IS LEFT"
 	}
 	if s.Outage {

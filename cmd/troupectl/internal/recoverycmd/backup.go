@@ -67,7 +67,7 @@ type session struct {
 	all []*continuous.Chain
 }
 
-func (s *source) archive() (a continuous.Archive, _ error) {
+func (s *source) backup() (a continuous.Backup, _ error) {
 	if err := s.checkLocation(); err != nil {
 		return a, err
 	}
@@ -98,25 +98,25 @@ func (s *source) archive() (a continuous.Archive, _ error) {
 
 // open describes the whole backup.
 func (s *source) open(ctx context.Context, e *cli.Env) (*session, error) {
-	return s.openWith(e, func(a continuous.Archive) ([]*continuous.Chain, error) { return a.Chains(ctx) })
+	return s.openWith(e, func(a continuous.Backup) ([]*continuous.Chain, error) { return a.Chains(ctx) })
 }
 
 // openFor describes as much of it as a target needs.
 func (s *source) openFor(ctx context.Context, e *cli.Env, t replay.Target) (*session, error) {
-	return s.openWith(e, func(a continuous.Archive) ([]*continuous.Chain, error) { return replay.ChainsFor(ctx, a, t) })
+	return s.openWith(e, func(a continuous.Backup) ([]*continuous.Chain, error) { return replay.ChainsFor(ctx, a, t) })
 }
 
 // listingStep is how many objects are listed between two updates of the progress bar.
 const listingStep = 1000
 
-func (s *source) openWith(e *cli.Env, list func(continuous.Archive) ([]*continuous.Chain, error)) (*session, error) {
-	a, err := s.archive()
+func (s *source) openWith(e *cli.Env, list func(continuous.Backup) ([]*continuous.Chain, error)) (*session, error) {
+	a, err := s.backup()
 	if err != nil {
 		return nil, err
 	}
 	bar := cli.NewProgressBar(e.Err)
 	var listed atomic.Int64
-	chains, err := list(continuous.Archive{Store: objectstore.Observed{Store: a.Store, Progress: func(context.Context) {
+	chains, err := list(continuous.Backup{Store: objectstore.Observed{Store: a.Store, Progress: func(context.Context) {
 		if n := listed.Add(1); n%listingStep == 0 {
 			bar.Show(fmt.Sprintf("Listing   %d objects", n))
 		}
@@ -136,7 +136,7 @@ func (s *source) openWith(e *cli.Env, list func(continuous.Archive) ([]*continuo
 		bar.Clear()
 		fmt.Fprintln(e.Err, "Warning:", cli.Lines(err.Error()))
 	}
-	return &session{replay.Replayer{Archive: a, Phase: bar.Phase, Warn: warn}, chains, bar, all}, nil
+	return &session{replay.Replayer{Backup: a, Phase: bar.Phase, Warn: warn}, chains, bar, all}, nil
 }
 
 // scratch is the directory for a database that is not kept.

@@ -72,6 +72,6 @@ func (b *bound) target(cmd *cobra.Command, notes io.Writer) (t replay.Target, er
 
 func localTime(t time.Time) string { return t.Local().Format(continuous.TimeLayout) }
 
-func describe(m continuous.Moment) string {
+func describe(m continuous.RestorePoint) string {
 	return fmt.Sprintf("revision %d at %s", m.Revision, localTime(m.Time))
 }

@@ -96,7 +96,7 @@ func (s *session) export(ctx context.Context, e *cli.Env, plan replay.Plan, data
 		err = flush()
 	}
 	if err == nil {
-		fmt.Fprintf(e.Err, "Keys as of %s (chain %s): %d\n", describe(result.Moment), result.Chain, count)
+		fmt.Fprintf(e.Err, "Keys as of %s (chain %s): %d\n", describe(result.RestorePoint), result.Chain, count)
 	}
 	return err
 }

@@ -20,7 +20,7 @@ import (
 
 func TestRestore_WarnsIfTheRevisionGoesBack(t *testing.T) {
 	t.Parallel()
-	url := archiveOf(t, "a", "b", "c", "d")
+	url := backupOf(t, "a", "b", "c", "d")
 	const advice = ` a new --initial-cluster-token and --bump-revision 1000000000 --mark-compacted\n$`
 	for flags, want := range map[string]string{
 		"--to-revision=2 --bump-revision=0 --data-dir": `^Warning: the revision goes back from 5 to 2,.*\n` +
@@ -147,7 +147,7 @@ func TestRestore_GuessesNoBumpForOneOfSeveralMembers(t *testing.T) {
 
 func TestRestore_BumpsADataDirectoryButNoSnapshotFile(t *testing.T) {
 	t.Parallel()
-	url, dir := archiveOf(t, "a"), t.TempDir()
+	url, dir := backupOf(t, "a"), t.TempDir()
 	expect(t, 0, `start at revision \d{10,}\n`, "restore", url, "--data-dir", dir+"/new")
 	expect(t, 0, `"revision": ?2\s*}\s*$`, "restore", url, "--snapshot-file", dir+"/file", "-wjson")
 	expect(t, 1, "--config-file is for a data directory", "restore", url, "--snapshot-file=f", "--config-file=c")

@@ -123,7 +123,7 @@ func (im *importer) each(ctx context.Context, step func(context.Context, *import
 			return nil
 		}
 		if k.action, err = step(ctx, k); err != nil {
-			return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
+			return fmt.Errorf("key %q: %w", k.Key, im.env.ExplainNoResponse(ctx, err))
 		}
 		return nil
 	})
@@ -177,7 +177,7 @@ func (im *importer) findTTLs(ctx context.Context) error {
 			continue
 		}
 		if planned, err := im.predict(ctx, k.exported); err != nil {
-			return fmt.Errorf("key %q: %w", k.Key, im.env.Unanswered(ctx, err))
+			return fmt.Errorf("key %q: %w", k.Key, im.env.ExplainNoResponse(ctx, err))
 		} else if planned != actionKeep {
 			return fmt.Errorf("the key %q had lease %x, which this cluster does not have, and get prints no TTL\n"+
 				"  choose the TTL of a new lease with --lease-ttl", k.Key, k.Lease)

@@ -34,7 +34,7 @@ func grantedTTLs(ctx context.Context, e *cli.Env, client clientv3.Lease, leases 
 		defer cancel()
 		lease, err := client.TimeToLive(limited, clientv3.LeaseID(leases[i]))
 		if err != nil {
-			return fmt.Errorf("lease %x: %w", leases[i], e.Unanswered(ctx, err))
+			return fmt.Errorf("lease %x: %w", leases[i], e.ExplainNoResponse(ctx, err))
 		}
 		mu.Lock()
 		defer mu.Unlock()

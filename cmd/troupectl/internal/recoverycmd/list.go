@@ -37,26 +37,26 @@ func listCommand(e *cli.Env) *cobra.Command {
 
 // report describes the chains. scanMax is as in continuous.ReadRuns.
 func (s *session) report(ctx context.Context, scanMax int) (r backupReport, err error) {
-	timelines := map[*continuous.Chain]continuous.Timeline{}
+	chronologies := map[*continuous.Chain]continuous.Chronology{}
 	origins := map[*continuous.Chain]continuous.Origin{}
-	for _, h := range continuous.Histories(s.chains) {
-		timeline, err := s.Timeline(ctx, h, scanMax)
+	for _, h := range continuous.Timelines(s.chains) {
+		chronology, err := s.Chronology(ctx, h, scanMax)
 		if err != nil {
 			return r, err
 		}
 		for _, c := range h {
-			timelines[c], origins[c] = timeline, h.Origin()
+			chronologies[c], origins[c] = chronology, h.Origin()
 		}
 	}
 	for _, c := range s.chains {
-		report := newChainReport(c, timelines[c], origins[c].Kind)
+		report := newChainReport(c, chronologies[c], origins[c].Kind)
 		if report.Encryption, err = s.encryption(ctx, c); err != nil {
 			return r, err
 		}
 		report.Encrypted = report.Encryption == "yes"
 		r.Chains = append(r.Chains, report)
 	}
-	owner, err := s.Archive.RecordedOwner(ctx)
+	owner, err := s.Backup.RecordedOwner(ctx)
 	if err != nil {
 		return r, err
 	}
@@ -82,7 +82,7 @@ func (s *session) encryption(ctx context.Context, c *continuous.Chain) (string, 
 	}
 	for _, span := range c.Spans {
 		for _, base := range span.Bases {
-			is, err := s.Archive.Encrypted(ctx, base)
+			is, err := s.Backup.Encrypted(ctx, base)
 			if err == nil {
 				encrypted, plain = encrypted || is, plain || !is
 			} else if !continuous.Unusable(err) {
@@ -112,6 +112,6 @@ func (r backupReport) print(w io.Writer) {
 	if r.Latest == nil {
 		fmt.Fprintln(w, "A restore of the latest moment would fail:", cli.Lines(r.LatestError))
 	} else if len(r.Chains) > 1 {
-		fmt.Fprintf(w, "The latest moment is %s, in %s\n", describe(r.Latest.Moment), r.Latest.Chain)
+		fmt.Fprintf(w, "The latest moment is %s, in %s\n", describe(r.Latest.RestorePoint), r.Latest.Chain)
 	}
 }

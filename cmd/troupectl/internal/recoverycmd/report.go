@@ -24,8 +24,8 @@ type backupReport struct {
 }
 
 type latestReport struct {
-	Chain  string            `json:"chain"`
-	Moment continuous.Moment `json:"moment"`
+	Chain        string                  `json:"chain"`
+	RestorePoint continuous.RestorePoint `json:"moment"`
 }
 
 type chainReport struct {
@@ -47,21 +47,21 @@ type chainReport struct {
 }
 
 type spanReport struct {
-	From  continuous.Moment   `json:"from"`
-	To    continuous.Moment   `json:"to"`
-	Bases []continuous.Moment `json:"bases"`
+	From  continuous.RestorePoint   `json:"from"`
+	To    continuous.RestorePoint   `json:"to"`
+	Bases []continuous.RestorePoint `json:"bases"`
 }
 
 // doubtReport is a stretch of a chain that can be restored by revision, but not by time.
 type doubtReport struct {
-	From   continuous.Moment `json:"from"`
-	To     continuous.Moment `json:"to"`
-	Reason string            `json:"reason"`
+	From   continuous.RestorePoint `json:"from"`
+	To     continuous.RestorePoint `json:"to"`
+	Reason string                  `json:"reason"`
 }
 
-func newChainReport(c *continuous.Chain, timeline continuous.Timeline, origin continuous.OriginKind) chainReport {
+func newChainReport(c *continuous.Chain, chronology continuous.Chronology, origin continuous.OriginKind) chainReport {
 	r := chainReport{Chain: c.Name, Cluster: c.Cluster(), Series: c.Series, Origin: origin, Bytes: c.Bytes, Gap: c.Gap,
-		Spans: []spanReport{}, Faults: texts(c.Faults), Doubts: doubtsOf(c, timeline), unchecked: c.RunsIncomplete}
+		Spans: []spanReport{}, Faults: texts(c.Faults), Doubts: doubtsOf(c, chronology), unchecked: c.RunsIncomplete}
 	for _, span := range c.Spans {
 		report := spanReport{From: span.From, To: span.To}
 		for _, base := range span.Bases {
@@ -80,10 +80,10 @@ func texts(errs []error) []string {
 	return all
 }
 
-func doubtsOf(c *continuous.Chain, timeline continuous.Timeline) []doubtReport {
+func doubtsOf(c *continuous.Chain, chronology continuous.Chronology) []doubtReport {
 	doubts := []doubtReport{}
 	var before *continuous.TimedRun
-	for _, run := range timeline {
+	for _, run := range chronology {
 		if run.Chain != c {
 			continue
 		}

@@ -22,7 +22,7 @@ func begun(t *testing.T, age time.Duration, recipients ...age.Recipient) (*backu
 	must(t, err)
 	h := backuptest.New(t, store, 1, recipients...)
 	h.Now = time.Now().Add(-age).Truncate(time.Millisecond)
-	h.Run = &continuous.RunHeader{First: 1, Since: h.Moment()}
+	h.Run = &continuous.RunHeader{First: 1, Since: h.RestorePoint()}
 	h.Base()
 	h.Apply(backuptest.Put("k", "v", 0))
 	h.Segment()
@@ -43,7 +43,7 @@ func TestVerify_MaxAge(t *testing.T) {
 	expect(t, 1, "Doubtful times.*in the future", "verify", url, "--max-age=1h")
 }
 
-func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
+func TestVerify_EarlierTimelineWithAnotherKey(t *testing.T) {
 	key, err := age.GenerateX25519Identity()
 	must(t, err)
 	_, url := begun(t, time.Hour, key.Recipient())
@@ -53,7 +53,7 @@ func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
 	must(t, err)
 	restored := backuptest.New(t, store, 2)
 	restored.Now = time.Now().Truncate(time.Millisecond)
-	restored.Origin = &continuous.Origin{Kind: continuous.Restored, At: restored.Moment()}
+	restored.Origin = &continuous.Origin{Kind: continuous.Restored, At: restored.RestorePoint()}
 	restored.Segment()
 	if status, stderr := execute(t, io.Discard, "verify", url); status != 1 || strings.Contains(stderr, "delete") {
 		t.Errorf("verify exits with %d, or suggests deleting the only chain with a base:\n%s", status, stderr)
@@ -63,7 +63,7 @@ func TestVerify_EarlierHistoryWithAnotherKey(t *testing.T) {
 	expect(t, 0, "is valid", "verify", url, "--chain", restored.Chain)
 }
 
-func TestAllCommandsAgreeThatTheLatestMomentIsLost(t *testing.T) {
+func TestAllCommandsAgreeThatTheLatestRestorePointIsLost(t *testing.T) {
 	h, url := begun(t, time.Hour)
 	h.Apply(backuptest.Put("k", "lost", 0))
 	h.Gap()
@@ -91,7 +91,7 @@ func TestList_PlaintextInAnEncryptedChain(t *testing.T) {
 		for _, recipients := range [][]age.Recipient{nil, {key.Recipient()}} {
 			first := h.Segment().Segment.Number + 1
 			if h.EncryptTo(recipients...); named {
-				h.Run = &continuous.RunHeader{First: first, Since: h.Moment()}
+				h.Run = &continuous.RunHeader{First: first, Since: h.RestorePoint()}
 			}
 			h.Apply(backuptest.Put("k", "v", 0))
 		}

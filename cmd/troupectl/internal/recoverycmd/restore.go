@@ -52,7 +52,7 @@ func restoreCommand(e *cli.Env) *cobra.Command {
 	cmd.Flags().StringVar(&o.snapshotFile, "snapshot-file", "", "Write this new snapshot file, not a data directory")
 	cmd.Flags().StringVar((*string)(&o.users), "users", "",
 		"If users, roles or authentication have changed since the moment, which to restore: moment or latest")
-	cli.CompleteFlag(cmd, "users", string(replay.UsersOfMoment), string(replay.UsersLatest))
+	cli.CompleteFlag(cmd, "users", string(replay.UsersOfRestorePoint), string(replay.UsersLatest))
 	return cmd
 }
 
@@ -134,7 +134,7 @@ func (o *restoreFlags) run(cmd *cobra.Command, e *cli.Env) error {
 // extraBump returns what the default bump lacks to pass every revision in the archive. For example, a cluster that was
 // restored at revision 5 has handed out fencing tokens from 1000000005 on, so a second restore needs a billion more.
 func (s *session) extraBump(r replay.Result) uint64 {
-	return replay.BumpFor(max(0, replay.LastRevision(s.all)-int64(r.Moment.Revision))) - snapshot.DefaultBump
+	return replay.BumpFor(max(0, replay.LastRevision(s.all)-int64(r.RestorePoint.Revision))) - snapshot.DefaultBump
 }
 
 // askForBump refuses to choose an extra bump for one of several members. Once m1 and m2 run and write to the archive,
@@ -156,7 +156,7 @@ func askForBump(database, token string, extra uint64) error {
 func (s *session) warnOfDifferences(r replay.Result, timeText string) {
 	if _, err := time.Parse(time.RFC3339, timeText); r.Open || timeText != "" && err != nil {
 		s.Warn(fmt.Errorf("all members must start with the same data, and these flags may name another moment later or "+
-			"elsewhere; restore the others with --chain %s --to-index %d", r.Chain, r.Moment.Index))
+			"elsewhere; restore the others with --chain %s --to-index %d", r.Chain, r.RestorePoint.Index))
 	}
 	if r.UsersAt != nil && time.Since(r.UsersAt.Time) < growingFor {
 		s.Warn(errors.New("the backup may still be growing, so another member could get later users; if the old cluster " +
@@ -170,7 +170,7 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 	if start >= seen {
 		return
 	}
-	bump := replay.BumpFor(seen - int64(r.Moment.Revision))
+	bump := replay.BumpFor(seen - int64(r.RestorePoint.Revision))
 	s.Warn(fmt.Errorf("the revision goes back from %d to %d, so clients that watch or cache, such as Kubernetes, would "+
 		"keep stale data\n  %s a new --initial-cluster-token and --bump-revision %d --mark-compacted", seen, start, remedy,
 		bump))
@@ -180,7 +180,7 @@ func (s *session) warnOfGoingBack(start int64, r replay.Result, remedy string) {
 // history as they are. But etcdutl does not read it, so a file that needs more than a billion is bumped too.
 func (s *session) prepareBump(database string, r replay.Result) error {
 	if s.extraBump(r) > 0 {
-		behind := replay.LastRevision(s.all) - int64(r.Moment.Revision)
+		behind := replay.LastRevision(s.all) - int64(r.RestorePoint.Revision)
 		if err := storeactor.BumpDatabase(database, uint64(behind)); err != nil {
 			return err
 		}
@@ -213,7 +213,7 @@ func (o *restoreFlags) restoreFile(ctx context.Context, e *cli.Env, s *session, 
 		Revision int64             `json:"revision"`
 	}{result, path, info, info.Revision}, func(w io.Writer) {
 		printResult(w, result, path)
-		if bump := info.Revision - int64(result.Moment.Revision); bump > 0 {
+		if bump := info.Revision - int64(result.RestorePoint.Revision); bump > 0 {
 			fmt.Fprintf(w, "The backup has seen higher revisions, so the file's is bumped by %d and its history "+
 				"compacted; --bump-revision 0 keeps both\n", bump)
 		}
@@ -221,7 +221,8 @@ func (o *restoreFlags) restoreFile(ctx context.Context, e *cli.Env, s *session, 
 }
 
 func printResult(w io.Writer, r replay.Result, into string) {
-	fmt.Fprintf(w, "Restored %s (chain %s, raft index %d) into %s\n", describe(r.Moment), r.Chain, r.Moment.Index,
+	fmt.Fprintf(w, "Restored %s (chain %s, raft index %d) into %s\n", describe(r.RestorePoint), r.Chain,
+		r.RestorePoint.Index,
 		cli.Text(into))
 	if r.UsersAt != nil {
 		fmt.Fprintf(w, "The users and roles are those of %s\n", describe(*r.UsersAt))

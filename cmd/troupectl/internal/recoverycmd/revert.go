@@ -105,13 +105,13 @@ func Revert(e *cli.Env) *cobra.Command {
 
 // parse checks the command line, and returns the moment to go back to.
 func (r *reverter) parse(args []string) (replay.Target, error) {
-	history := r.historyCommand(args[0])
+	timeline := r.historyCommand(args[0])
 	target, err := r.to.target(r.cmd, r.env.Err)
 	switch {
 	case err != nil:
 		return target, err
 	case target.Latest():
-		return target, fmt.Errorf("name the moment with --to-revision or --to-time; `%s` lists revisions", history)
+		return target, fmt.Errorf("name the moment with --to-revision or --to-time; `%s` lists revisions", timeline)
 	case r.by != "" && r.backup.location() == "":
 		return target, errAuthorsNeedBackup
 	case target.Revision == 0 && r.backup.location() == "" && r.meansBackup():

@@ -28,8 +28,8 @@ import (
 // database has no authors, and the archive may lack revisions: those before its first base, in a gap, or after its last
 // segment. For those, the cluster's history tells which keys have changed, and such a key is left alone.
 
-// archivePoll is the pause between two looks at an archive that has not reached the plan's revision.
-const archivePoll = 200 * time.Millisecond
+// backupPoll is the pause between two looks at an archive that has not reached the plan's revision.
+const backupPoll = 200 * time.Millisecond
 
 var errAuthorsNeedBackup = errors.New("--by needs the continuous backup, because only that records who has changed " +
 	"a key: name it with --url or TROUPECTL_BACKUP_URL\n  the members' audit logs also name the users; " +
@@ -43,8 +43,8 @@ func checkAuthor(cmd *cobra.Command, user string) error {
 	return nil
 }
 
-// archivedChange is the last change of a key that the archive has.
-type archivedChange struct {
+// backedUpChange is the last change of a key that the archive has.
+type backedUpChange struct {
 	revision  int64
 	deleted   bool
 	valueHash [sha256.Size]byte
@@ -58,7 +58,7 @@ type authorship struct {
 	selected *selection
 	keep     *keptRevisions
 	keys     comparison
-	last     map[*revertKey]archivedChange
+	last     map[*revertKey]backedUpChange
 	// builtOn stands in for revertKey.builtOn of the keys that have come and gone, and that are not in keys. A queue can
 	// have millions of those, so it has only their hashes. A collision can only leave a transaction alone.
 	builtOn map[uint64]struct{}
@@ -106,7 +106,7 @@ func (a *authorship) add(c replay.Change) error {
 		}
 		k.byOthers = k.byOthers || byOthers
 		k.builtOn = k.builtOn || buildsOn
-		a.last[k] = archivedChange{revision, event.Kind == proto.EventDelete, sha256.Sum256(pair.Value)}
+		a.last[k] = backedUpChange{revision, event.Kind == proto.EventDelete, sha256.Sum256(pair.Value)}
 		changed = append(changed, k)
 	}
 	if ties && len(changed) > 0 {
@@ -150,7 +150,7 @@ func (r *reverter) markAuthors(ctx context.Context, cluster proto.ClusterID, pla
 	if plan.to.foreign {
 		return errors.New("--by needs this cluster's own backup, and --chain names that of another")
 	}
-	a := authorship{user: r.by, selected: &r.keys, keep: &r.keep, keys: keys, last: map[*revertKey]archivedChange{},
+	a := authorship{user: r.by, selected: &r.keys, keep: &r.keep, keys: keys, last: map[*revertKey]backedUpChange{},
 		builtOn: map[uint64]struct{}{}, authors: map[string]bool{}, seen: plan.to.revision}
 	if err := r.readAuthors(ctx, cluster, plan, a.add); err != nil {
 		return fmt.Errorf("reading the authors: %w", err)
@@ -192,7 +192,7 @@ func (r *reverter) checkUser(ctx context.Context, authors map[string]bool) error
 func (r *reverter) readAuthors(ctx context.Context, cluster proto.ClusterID, plan *revertPlan,
 	visit func(replay.Change) error,
 ) error {
-	s, end, err := r.awaitArchive(ctx, cluster, plan.from)
+	s, end, err := r.awaitBackup(ctx, cluster, plan.from)
 	if err != nil || min(end, plan.from) <= plan.to.revision {
 		return err
 	}
@@ -202,9 +202,9 @@ func (r *reverter) readAuthors(ctx context.Context, cluster proto.ClusterID, pla
 	return r.temp.use(ctx, func(database string) error { return s.Changes(ctx, s.chains, first, last, database, visit) })
 }
 
-// awaitArchive opens the cluster's chains, and returns their last revision. The members upload every few seconds, so it
+// awaitBackup opens the cluster's chains, and returns their last revision. The members upload every few seconds, so it
 // waits for the given revision, for at most --command-timeout.
-func (r *reverter) awaitArchive(ctx context.Context, cluster proto.ClusterID, revision int64) (*session, int64, error) {
+func (r *reverter) awaitBackup(ctx context.Context, cluster proto.ClusterID, revision int64) (*session, int64, error) {
 	deadline := time.Now().Add(r.env.CommandTimeout())
 	for {
 		s, err := r.backup.open(ctx, r.env)
@@ -227,7 +227,7 @@ func (r *reverter) awaitArchive(ctx context.Context, cluster proto.ClusterID, re
 		select {
 		case <-ctx.Done():
 			return nil, 0, ctx.Err()
-		case <-time.After(archivePoll):
+		case <-time.After(backupPoll):
 		}
 	}
 }

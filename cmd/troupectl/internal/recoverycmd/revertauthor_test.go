@@ -13,7 +13,7 @@ import (
 func TestAuthorship_KeepsOnlyTheTransientKeysOfTheUsersTransactions(t *testing.T) {
 	result := &revertKey{key: "result", planned: actionDelete}
 	a := authorship{user: "shop", selected: &selection{names: []string{""}}, keep: &keptRevisions{},
-		keys: comparison{result.key: result}, last: map[*revertKey]archivedChange{}, builtOn: map[uint64]struct{}{},
+		keys: comparison{result.key: result}, last: map[*revertKey]backedUpChange{}, builtOn: map[uint64]struct{}{},
 		authors: map[string]bool{}}
 	change := func(user string, keys ...string) {
 		request := &pb.InternalRaftRequest{Header: &pb.RequestHeader{Username: user}, Txn: &pb.TxnRequest{}}

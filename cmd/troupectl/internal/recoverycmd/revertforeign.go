@@ -42,9 +42,9 @@ func (d *keysDigest) add(kv *mvccpb.KeyValue) {
 	*d += keysDigest(crc32.Update(sum, crc32.IEEETable, kv.Value))
 }
 
-// checkHistory compares the backup's keys with what the cluster knows of the same revision. The ID is not enough,
+// checkTimeline compares the backup's keys with what the cluster knows of the same revision. The ID is not enough,
 // because clusters that were started with the same flags share it.
-func (r *reverter) checkHistory(ctx context.Context, plan *revertPlan, keys comparison) error {
+func (r *reverter) checkTimeline(ctx context.Context, plan *revertPlan, keys comparison) error {
 	to := plan.to
 	if to.chain == "" || to.foreign {
 		return nil

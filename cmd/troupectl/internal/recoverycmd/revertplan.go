@@ -115,7 +115,7 @@ func (r *reverter) plan(ctx context.Context, target replay.Target) (_ *revertPla
 	if err != nil {
 		return nil, r.withWayAround(ctx, target, err)
 	}
-	if err := r.checkHistory(ctx, plan, keys); err != nil {
+	if err := r.checkTimeline(ctx, plan, keys); err != nil {
 		return nil, err
 	}
 	if r.keep.after != 0 && r.keep.after < plan.to.revision && r.backup.chain == "" {

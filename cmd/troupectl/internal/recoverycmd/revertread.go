@@ -108,7 +108,7 @@ func (r *reverter) readBackup(ctx context.Context, cluster proto.ClusterID, t re
 		result, err = s.Restore(ctx, plan, database, read)
 		return err
 	})
-	from.revision = int64(result.Moment.Revision)
+	from.revision = int64(result.RestorePoint.Revision)
 	from.chain = result.Chain
 	return from, err
 }

@@ -65,7 +65,7 @@ func (r *reverter) write(ctx context.Context, plan *revertPlan) (revertWrites, e
 	err := inParallel(ctx, txnsAtOnce, len(plan.batches), func(i int) error {
 		batch := plan.batches[i]
 		if err := w.writeBatch(context.WithoutCancel(ctx), batch); err != nil {
-			return fmt.Errorf("the keys %q to %q: %w", batch[0].key, batch[len(batch)-1].key, r.env.Unanswered(ctx, err))
+			return fmt.Errorf("the keys %q to %q: %w", batch[0].key, batch[len(batch)-1].key, r.env.ExplainNoResponse(ctx, err))
 		}
 		w.mu.Lock()
 		defer w.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"troupe/cmd/internal/backup/replay/backuptest"
 )
 
-// archiveOf archives keys with empty values, and returns the flag that names the archive.
-func archiveOf(t *testing.T, keys ...string) string {
+// backupOf archives keys with empty values, and returns the flag that names the archive.
+func backupOf(t *testing.T, keys ...string) string {
 	dir := t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
@@ -24,7 +24,7 @@ func archiveOf(t *testing.T, keys ...string) string {
 
 func TestExport_SelectsKeysAndPrefixes(t *testing.T) {
 	t.Parallel()
-	url := archiveOf(t, "/a/1", "/a/10", "/a/2", "/b/1", "/c/1")
+	url := backupOf(t, "/a/1", "/a/10", "/a/2", "/b/1", "/c/1")
 	for args, want := range map[string]string{
 		"/a/1":                    "/a/1 /a/10",
 		"/a/1 --exact":            "/a/1",
@@ -48,7 +48,7 @@ func TestExport_SelectsAKubernetesNamespace(t *testing.T) {
 		"/registry/example.com/widgets/specs/w", "/registry/namespaces/specs", "/registry/pods/specs/web",
 		"/registry/services/endpoints/specs/web", "/registry/services/specs/specs/web",
 	}
-	url := archiveOf(t, append([]string{
+	url := backupOf(t, append([]string{
 		"/registry/namespaces/specs-2", "/registry/pods/specs-2/web", "/registry/pods/other/specs",
 		"/registry/clusterroles/specs", "/registry/specs/cluster-wide", "/registry/example.com/specs/cluster-wide",
 		"/registry/example.com/specs/other/w", "/registry/example.com/namespaces/specs",

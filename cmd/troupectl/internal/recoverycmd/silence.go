@@ -10,7 +10,7 @@ import (
 )
 
 // checkOwnerIsSilent keeps a command that was pasted from a drill's log from stopping production.
-func checkOwnerIsSilent(ctx context.Context, a continuous.Archive, next string) error {
+func checkOwnerIsSilent(ctx context.Context, a continuous.Backup, next string) error {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
 		return err
@@ -23,13 +23,13 @@ func checkOwnerIsSilent(ctx context.Context, a continuous.Archive, next string) 
 	if err != nil {
 		return err
 	}
-	judged := map[string]bool{next: true}
+	checked := map[string]bool{next: true}
 	for _, c := range heads {
 		cluster := c.Cluster()
-		if judged[cluster] {
+		if checked[cluster] {
 			continue
 		}
-		judged[cluster] = true
+		checked[cluster] = true
 		own := slices.DeleteFunc(slices.Clone(heads), func(c *continuous.Chain) bool { return c.Cluster() != cluster })
 		former := slices.Contains(owner.Dismissed, cluster) || owner.Successor(cluster, heads) != nil
 		doubt, err := whyAlive(ctx, a, own, former)
@@ -46,7 +46,7 @@ func checkOwnerIsSilent(ctx context.Context, a continuous.Archive, next string) 
 
 // whyAlive says why the writer of these chains may still run, or "" if it has been silent for too long. Of a former
 // owner, which has already lost the backup, only a recent write counts.
-func whyAlive(ctx context.Context, a continuous.Archive, chains []*continuous.Chain, former bool) (string, error) {
+func whyAlive(ctx context.Context, a continuous.Backup, chains []*continuous.Chain, former bool) (string, error) {
 	const unknown = ", so it is not known whether it still runs"
 	last := continuous.LastWritten(chains)
 	if last == nil || chains[len(chains)-1].Head == nil {

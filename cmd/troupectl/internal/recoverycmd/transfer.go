@@ -32,7 +32,7 @@ func transferCommand(e *cli.Env) *cobra.Command {
 			if err != nil || id == 0 {
 				return errors.New("--to needs the ID of a cluster, in hexadecimal, as its log and `backup list` print it")
 			}
-			a, err := src.archive()
+			a, err := src.backup()
 			if err != nil {
 				return err
 			}

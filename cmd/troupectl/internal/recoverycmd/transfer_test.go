@@ -22,7 +22,7 @@ type writer struct {
 	segments              int
 }
 
-func (w writer) archive(t *testing.T) (dir string, head *continuous.Header) {
+func (w writer) backup(t *testing.T) (dir string, head *continuous.Header) {
 	dir = t.TempDir()
 	store, err := objectstore.Open(dir, "")
 	must(t, err)
@@ -36,7 +36,7 @@ func (w writer) archive(t *testing.T) (dir string, head *continuous.Header) {
 	return dir, head
 }
 
-func TestTransfer_JudgesSilenceByTheOwnersInterval(t *testing.T) {
+func TestTransfer_ChecksSilenceByTheOwnersInterval(t *testing.T) {
 	const second, minute, moved = time.Second, time.Minute, "now belongs to cluster abc"
 	for w, want := range map[writer]string{
 		{3 * second, 0, minute, 1}:       "may still run.*after 2m0s",
@@ -49,7 +49,7 @@ func TestTransfer_JudgesSilenceByTheOwnersInterval(t *testing.T) {
 		{0, second, time.Hour, 2}:        "how often it writes, so it is not known.*--force",
 		{3 * second, 0, -10 * minute, 1}: "clock.*not known.*--force",
 	} {
-		dir, _ := w.archive(t)
+		dir, _ := w.backup(t)
 		status := 1
 		if want == moved {
 			status = 0
@@ -60,7 +60,7 @@ func TestTransfer_JudgesSilenceByTheOwnersInterval(t *testing.T) {
 }
 
 func TestTransfer_DoesNotTakeAnUnreadableSegmentForSilence(t *testing.T) {
-	dir, head := writer{flush: time.Second, silence: time.Hour, segments: 2}.archive(t)
+	dir, head := writer{flush: time.Second, silence: time.Hour, segments: 2}.backup(t)
 	must(t, os.Truncate(filepath.Join(dir, head.Name), 10))
 	expect(t, 1, "no readable last segment.*not known", "transfer", "--to=abc", "--url", dir)
 }
@@ -90,12 +90,12 @@ func (s *failingRecords) Read(ctx context.Context, name string, limit int64) ([]
 }
 
 func TestTransfer_ReplacesARecordThatStaysUnreadable(t *testing.T) {
-	dir, _ := writer{segments: 1}.archive(t)
+	dir, _ := writer{segments: 1}.backup(t)
 	expect(t, 0, "belongs", "transfer", "--to=abc", "--force", "--url", dir)
 	sound, err := objectstore.Open(dir, "")
 	must(t, err)
 	store := &failingRecords{Store: sound}
-	a := continuous.Archive{Store: store}
+	a := continuous.Backup{Store: store}
 	owner := func(failures int) *continuous.Owner {
 		store.failures = failures
 		o, err := a.RecordedOwner(t.Context())

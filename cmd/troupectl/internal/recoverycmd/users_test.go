@@ -120,7 +120,7 @@ func TestRestore_TakesTheLatestUsersOnlyFromARestoredSuccessor(t *testing.T) {
 	}
 }
 
-func TestRestore_WarnsIfTheLaterArchiveIsUnreadable(t *testing.T) {
+func TestRestore_WarnsIfTheLaterBackupIsUnreadable(t *testing.T) {
 	t.Parallel()
 	for withdrawn, want := range map[bool]int{false: 0, true: 1} { // before the damage
 		h, _, url := withUsers(t)

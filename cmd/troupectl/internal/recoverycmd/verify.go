@@ -59,9 +59,9 @@ func verifyCommand(e *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			verdict := errors.Join(append(failures, s.checkLatest(r.Latest, began, maxAge))...)
-			r.Valid = verdict == nil
-			return errors.Join(verdict, cli.Print(e, r, func(w io.Writer) {
+			result := errors.Join(append(failures, s.checkLatest(r.Latest, began, maxAge))...)
+			r.Valid = result == nil
+			return errors.Join(result, cli.Print(e, r, func(w io.Writer) {
 				r.printChains(w)
 				if r.Valid {
 					fmt.Fprintln(w, r.conclusion())
@@ -93,26 +93,26 @@ func (s *session) verify(ctx context.Context, database string) (r verifyReport, 
 			"`troupectl backup base`", loss.Until.UTC().Format(time.RFC3339)))
 	}
 	for i, c := range s.chains {
-		verdict, err := s.Verify(ctx, c, database)
+		result, err := s.Verify(ctx, c, database)
 		if err != nil {
 			return r, nil, err
 		}
-		r.Chains[i].Faults, r.Compared = texts(verdict.Faults), r.Compared+verdict.Compared
-		if len(verdict.Faults) > 0 {
-			failures = append(failures, s.chainFailure(c, &verdict))
+		r.Chains[i].Faults, r.Compared = texts(result.Faults), r.Compared+result.Compared
+		if len(result.Faults) > 0 {
+			failures = append(failures, s.chainFailure(c, &result))
 		}
 	}
 	return r, failures, nil
 }
 
 // chainFailure describes a verdict with faults. No member prunes an earlier history, so only the user can end those.
-func (s *session) chainFailure(c *continuous.Chain, v *replay.Verdict) error {
+func (s *session) chainFailure(c *continuous.Chain, v *replay.Verification) error {
 	problem := fmt.Sprintf("has faults (%d); the first", len(v.Faults))
 	if v.LacksKey() {
 		problem = "cannot be checked with these keys"
 	}
 	err := fmt.Errorf("chain %s %s: %w\n  %s", c.Name, problem, v.Faults[0], v.Advice(c.Name))
-	newest, ambiguous := replay.Newest(continuous.Histories(s.chains))
+	newest, ambiguous := replay.Newest(continuous.Timelines(s.chains))
 	if ambiguous == nil && !slices.Contains(newest, c) && replay.CheckLatest(newest) == nil {
 		return fmt.Errorf("%w\n  it precedes the current history, which does not need it, and stays until you delete its "+
 			"directory; --chain checks another chain alone", err)
@@ -125,10 +125,10 @@ func (s *session) checkLatest(latest *latestReport, now time.Time, maxAge time.D
 	if _, err := replay.Latest(s.chains); err != nil || maxAge == 0 {
 		return err
 	}
-	return checkAge(latest.Moment, now, maxAge)
+	return checkAge(latest.RestorePoint, now, maxAge)
 }
 
-func checkAge(m continuous.Moment, now time.Time, maxAge time.Duration) error {
+func checkAge(m continuous.RestorePoint, now time.Time, maxAge time.Duration) error {
 	switch age := now.Sub(m.Time).Round(time.Second); {
 	case age > maxAge:
 		return fmt.Errorf("the latest moment, %s, is %v old, and --max-age is %v", describe(m), age, maxAge)

@@ -50,7 +50,7 @@ func handOver(d *clusterdir.Dir, client string) step {
 		clusterdir.Client.CertFile(), clusterdir.Client.KeyFile(), shellword.Quote(d.Endpoints()))}
 }
 
-func afterFounding(d *clusterdir.Dir) []step {
+func afterBootstrap(d *clusterdir.Dir) []step {
 	return []step{checkBackup(d), {Text: "Give each application a certificate with " + certCommand(d, "client NAME") +
 		". Before the dates above, run " + certCommand(d, "renew") + "."}}
 }

@@ -39,7 +39,7 @@ func blank(h planner.Host) planner.Host {
 	return planner.Host{Address: h.Address, Want: h.Want, Access: planner.Locked}
 }
 
-func beforeFounding(d *clusterdir.Dir) planner.World {
+func beforeBootstrap(d *clusterdir.Dir) planner.World {
 	w := current(d)
 	w.Directory.Unfounded = true
 	w.Cluster = planner.Cluster{}

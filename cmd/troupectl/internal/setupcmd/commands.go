@@ -125,7 +125,7 @@ func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []st
 		return err
 	}
 	defer d.Close()
-	steps, err := byHand(d, beforeFounding(d))
+	steps, err := byHand(d, beforeBootstrap(d))
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (o *options) create(c clusterdir.Cluster, setup clusterdir.Setup, args []st
 		Summary: fmt.Sprintf("Wrote %s. Its keys give full access to the cluster: keep it secret, off the members, "+
 			"and in a backup.", d.Path),
 		Certificates: d.Certificates(), Warnings: memberWarnings(d),
-		Steps: append(steps, afterFounding(d)...),
+		Steps: append(steps, afterBootstrap(d)...),
 	}.offering(d, withPackage)
 	if d.BackupURL() != "" {
 		r.Summary += " Nothing can be restored without " + d.BackupKey() + ", so keep a copy apart from the backup."
@@ -191,7 +191,7 @@ func (o *options) inDir(fromEtcd etcdCommand, run func(*clusterdir.Dir, []string
 			return err
 		}
 		r.Warnings = append(r.Warnings, d.UpgradeVariables()...)
-		return errors.Join(o.print(d, r), r.shortfall)
+		return errors.Join(o.print(d, r), r.incomplete)
 	}
 }
 
@@ -290,5 +290,5 @@ func revoke(d *clusterdir.Dir, names []string) (result, error) {
 	steps, err := byHand(d, beforeRevocation(d, members), former...)
 	return result{Summary: "Revoked " + strings.Join(names, ", ") + ". A member that has the new lists refuses new " +
 		"connections with those certificates, with no restart.", Certificates: revoked,
-		Steps: slices.Concat(before, steps, []step{after}), shortfall: d.CheckRevoked(revoked)}.offering(d, ""), err
+		Steps: slices.Concat(before, steps, []step{after}), incomplete: d.CheckRevoked(revoked)}.offering(d, ""), err
 }

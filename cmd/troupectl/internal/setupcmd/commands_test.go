@@ -233,7 +233,7 @@ func TestCertList_LeavesTheVariablesInTheirFile(t *testing.T) {
 	expect(t, read(t, "shared.env"), "unset TROUPECTL_BACKUP_URL", "\nexport A=1\n")
 }
 
-func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
+func TestBootstrapSteps_LeaveNoMemberThatBootstraps(t *testing.T) {
 	members := []clusterdir.Member{{Name: "a", Host: "a"}, {Name: "b", Host: "b"}, {Name: "c", Host: "c"}}
 	for _, local := range []bool{true, false} {
 		d, err := clusterdir.Create(t.TempDir()+"/my cluster", clusterdir.Cluster{Members: members, Local: local},
@@ -243,7 +243,7 @@ func TestFoundingSteps_LeaveNoMemberThatFounds(t *testing.T) {
 		}
 		defer d.Close()
 		var hosts []string
-		steps, err := byHand(d, beforeFounding(d))
+		steps, err := byHand(d, beforeBootstrap(d))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -21,8 +21,8 @@ type result struct {
 	Apply    string   `json:"apply,omitempty"`
 	Steps    []step   `json:"steps,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
-	// shortfall fails a command that has made its change, and has still not achieved its purpose.
-	shortfall error
+	// incomplete fails a command that has made its change, and has still not achieved its purpose.
+	incomplete error
 }
 
 // offering adds apply to steps that run on hosts.

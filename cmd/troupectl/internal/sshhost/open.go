@@ -74,12 +74,12 @@ func (d Dialer) Open(ctx context.Context, host string) (*Session, error) {
 
 func start(program, host string) (*Session, error) {
 	// Unlike the pipe of StdoutPipe, this one can be read to its end after ssh has exited.
-	answers, stdout, err := os.Pipe()
+	responses, stdout, err := os.Pipe()
 	if err != nil {
 		return nil, err
 	}
 	defer stdout.Close()
-	s := &Session{host: host, pipe: answers, answers: bufio.NewReader(answers), exited: make(chan struct{})}
+	s := &Session{host: host, pipe: responses, responses: bufio.NewReader(responses), exited: make(chan struct{})}
 	s.ssh = exec.Command(program, slices.Concat(sshOptions, []string{"--", host, "bash"})...)
 	s.ssh.Stdout = stdout
 	s.ssh.Stderr = &s.complaint
@@ -88,7 +88,7 @@ func start(program, host string) (*Session, error) {
 		err = s.ssh.Start()
 	}
 	if err != nil {
-		answers.Close()
+		responses.Close()
 		return nil, err
 	}
 	go func() {
@@ -107,7 +107,7 @@ func (d Dialer) greet(s *Session, silence time.Duration) error {
 		cmp.Or(d.LockFile, "/run/troupe-apply"), administrator()+d.runMark()+s.host))
 	var reached string
 	for {
-		verb, rest, err := s.answer()
+		verb, rest, err := s.readResponse()
 		switch {
 		case err != nil:
 			return s.refusal(reached)

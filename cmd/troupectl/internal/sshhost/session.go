@@ -37,9 +37,9 @@ type Session struct {
 	complaint tail
 
 	// calling is held for a whole call, and guards answers and script.
-	calling sync.Mutex
-	pipe    *os.File
-	answers *bufio.Reader
+	calling   sync.Mutex
+	pipe      *os.File
+	responses *bufio.Reader
 	// script is the one that the host has. bash reads a request byte by byte, so sending it each time would be slow.
 	script string
 
@@ -177,10 +177,10 @@ func request(verb string, words ...string) string {
 	return string(line) + "\n"
 }
 
-// answer returns the host's next line, and skips what its login scripts print.
-func (s *Session) answer() (verb, rest string, err error) {
+// readResponse returns the host's next line, and skips what its login scripts print.
+func (s *Session) readResponse() (verb, rest string, err error) {
 	for {
-		line, err := s.answers.ReadSlice('\n')
+		line, err := s.responses.ReadSlice('\n')
 		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
 			return "", "", err
 		}
@@ -192,7 +192,7 @@ func (s *Session) answer() (verb, rest string, err error) {
 }
 
 func (s *Session) output() (out Output, err error) {
-	verb, rest, err := s.answer()
+	verb, rest, err := s.readResponse()
 	if err != nil {
 		return out, err
 	}
@@ -204,7 +204,7 @@ func (s *Session) output() (out Output, err error) {
 		return out, ErrLost
 	}
 	both := make([]byte, stdout+stderr)
-	_, err = io.ReadFull(s.answers, both)
+	_, err = io.ReadFull(s.responses, both)
 	out.Stdout = both[:stdout:stdout]
 	out.Stderr = both[stdout:]
 	return out, err

@@ -24,7 +24,7 @@ func TestAt_EnclosesTheRevision(t *testing.T) {
 
 // The second member's clock is a second off, so by the notes revision 11 came before revision 10 had ended.
 func TestMerge_ToleratesClocksThatDrift(t *testing.T) {
-	table := Merge([]Answer{answer([3]int64{10, 900, 600}), answer([3]int64{11, 601, 2})}, noon)
+	table := Merge([]Response{responseWith([3]int64{10, 900, 600}), responseWith([3]int64{11, 601, 2})}, noon)
 	if got := table.Of(11).Text(noon); got != "11:50:00" {
 		t.Error(got)
 	}
@@ -35,9 +35,9 @@ func TestMerge_ToleratesClocksThatDrift(t *testing.T) {
 
 // randomNotes are those of a member that reads about once a second, with delays and outages. Revision i+1 was written
 // at written[i].
-func randomNotes(random *rand.Rand, written []time.Time) Answer {
+func randomNotes(random *rand.Rand, written []time.Time) Response {
 	upTo := func(limit time.Duration) time.Duration { return time.Duration(random.Int64N(int64(limit))) }
-	a := Answer{cluster: 1, served: true}
+	a := Response{cluster: 1, served: true}
 	for began := written[0].Add(upTo(20 * time.Second)); began.Before(noon); began = began.Add(time.Second) {
 		read := began.Add(upTo(300 * time.Millisecond))
 		ended := read.Add(upTo(300 * time.Millisecond))
@@ -66,7 +66,7 @@ func TestMerge_OverlappingNotesAreRightAndNoWiderThanAnyMembers(t *testing.T) {
 		for at := noon.Add(-time.Minute); at.Before(noon); at = at.Add(time.Duration(1 + random.ExpFloat64()*1e9)) {
 			written = append(written, at)
 		}
-		members := []Answer{randomNotes(random, written), randomNotes(random, written), randomNotes(random, written)}
+		members := []Response{randomNotes(random, written), randomNotes(random, written), randomNotes(random, written)}
 		end := noon.Add(time.Second)
 		merged := Merge(members, end)
 		for i, at := range written {
@@ -75,7 +75,7 @@ func TestMerge_OverlappingNotesAreRightAndNoWiderThanAnyMembers(t *testing.T) {
 				t.Fatalf("revision %d was written at %v, not in %v", i+1, at, span)
 			}
 			for _, member := range members {
-				own := Merge([]Answer{member}, end).Of(int64(i + 1))
+				own := Merge([]Response{member}, end).Of(int64(i + 1))
 				if own.NotBefore.After(span.NotBefore) || own.NotAfter.Before(span.NotAfter) {
 					t.Fatalf("revision %d: one member knows %v, all only %v", i+1, own, span)
 				}

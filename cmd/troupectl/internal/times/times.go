@@ -22,33 +22,33 @@ type note struct {
 	reached, current time.Time
 }
 
-// Answer is what one endpoint knows. The zero value stands for an endpoint that could not be asked.
-type Answer struct {
+// Response is what one endpoint knows. The zero value stands for an endpoint that could not be asked.
+type Response struct {
 	cluster             uint64
 	notes               []note
 	served, unsupported bool
 }
 
 // Failed reports whether the endpoint may know more than it has told.
-func (a Answer) Failed() bool { return !a.served && !a.unsupported }
+func (a Response) Failed() bool { return !a.served && !a.unsupported }
 
 // Ask reads the notes of the one member that a client is connected to.
-func Ask(ctx context.Context, client *clientv3.Client) Answer {
+func Ask(ctx context.Context, client *clientv3.Client) Response {
 	var r proto.RevisionTimesResponse
 	sent := time.Now()
 	err := client.ActiveConnection().Invoke(ctx, "/troupe.times.v1.Times/Revisions", &proto.RevisionTimesRequest{}, &r)
 	if cli.RefusedByLearner(err) { // it serves no such call
-		return Answer{served: true}
+		return Response{served: true}
 	}
 	if err != nil {
-		return Answer{unsupported: status.Code(err) == codes.Unimplemented}
+		return Response{unsupported: status.Code(err) == codes.Unimplemented}
 	}
-	return newAnswer(&r, sent, time.Now())
+	return newResponse(&r, sent, time.Now())
 }
 
-// newAnswer turns ages into times. The member took them at some point of the call, so a slow call widens the bounds.
-func newAnswer(r *proto.RevisionTimesResponse, sent, received time.Time) Answer {
-	a := Answer{cluster: r.ClusterId, served: true}
+// newResponse turns ages into times. The member took them at some point of the call, so a slow call widens the bounds.
+func newResponse(r *proto.RevisionTimesResponse, sent, received time.Time) Response {
+	a := Response{cluster: r.ClusterId, served: true}
 	for _, n := range r.Notes {
 		a.notes = append(a.notes, note{
 			revision: n.Revision,
@@ -61,16 +61,16 @@ func newAnswer(r *proto.RevisionTimesResponse, sent, received time.Time) Answer 
 
 // Read connects to each of --endpoints, and merges the answers that arrive before ctx ends.
 func Read(ctx context.Context, e *cli.Env) Table {
-	answers := make([]Answer, len(e.Endpoints()))
+	responses := make([]Response, len(e.Endpoints()))
 	cli.Each(e.Endpoints(), func(i int, endpoint string) {
 		client, err := e.Member(ctx, endpoint)
 		if err != nil {
 			return
 		}
 		defer client.Close()
-		answers[i] = Ask(ctx, client)
+		responses[i] = Ask(ctx, client)
 	})
-	return Merge(answers, time.Now())
+	return Merge(responses, time.Now())
 }
 
 // Table has the times of the revisions that existed when it was made. So read the revision first, and then the table.
@@ -84,10 +84,10 @@ type Table struct {
 }
 
 // Merge combines the answers of all endpoints.
-func Merge(answers []Answer, now time.Time) Table {
-	t := Table{made: now, Advice: advise(answers)}
+func Merge(responses []Response, now time.Time) Table {
+	t := Table{made: now, Advice: advise(responses)}
 	var cluster uint64
-	for _, a := range answers {
+	for _, a := range responses {
 		cluster = cmp.Or(cluster, a.cluster)
 		if a.cluster != 0 && a.cluster != cluster {
 			return Table{Advice: "Times are unknown, because --endpoints lead to different clusters."}
@@ -109,11 +109,11 @@ func Merge(answers []Answer, now time.Time) Table {
 	return t
 }
 
-func advise(answers []Answer) string {
+func advise(responses []Response) string {
 	switch {
-	case slices.ContainsFunc(answers, Answer.Failed):
+	case slices.ContainsFunc(responses, Response.Failed):
 		return "Some times are missing, and not all of --endpoints have answered."
-	case !slices.ContainsFunc(answers, func(a Answer) bool { return a.served }):
+	case !slices.ContainsFunc(responses, func(a Response) bool { return a.served }):
 		return "Times are unknown: only troupe 0.10 and later notes them."
 	}
 	return "A member keeps times for a day, and before 0.12 only until it restarts, so another may know more. " +

@@ -19,14 +19,14 @@ func response(notes ...[3]int64) *proto.RevisionTimesResponse {
 	return r
 }
 
-func answer(notes ...[3]int64) Answer { return newAnswer(response(notes...), noon, noon) }
+func responseWith(notes ...[3]int64) Response { return newResponse(response(notes...), noon, noon) }
 
 // twoLeaders changed over while the cluster was idle at revision 20. Nobody has noted the revisions from 31 to 39.
 func twoLeaders() Table {
-	return Merge([]Answer{
-		answer([3]int64{20, 400, 302}, [3]int64{30, 300, 300}, [3]int64{40, 60, 2}),
-		answer([3]int64{10, 86400, 602}, [3]int64{20, 600, 500}),
-		answer(),
+	return Merge([]Response{
+		responseWith([3]int64{20, 400, 302}, [3]int64{30, 300, 300}, [3]int64{40, 60, 2}),
+		responseWith([3]int64{10, 86400, 602}, [3]int64{20, 600, 500}),
+		responseWith(),
 	}, noon)
 }
 
@@ -57,22 +57,22 @@ func TestSince_OmitsOnlyWhatIsProvenOlder(t *testing.T) {
 	}
 }
 
-func TestAnswer_ASlowCallWidensTheSpan(t *testing.T) {
-	slow := newAnswer(response([3]int64{1, 2, 2}, [3]int64{2, 1, 1}), noon.Add(-10*time.Second), noon)
-	if got := Merge([]Answer{slow}, noon).Of(2).Text(noon); got != "11:59:48 to 11:59:59" {
+func TestResponse_ASlowCallWidensTheSpan(t *testing.T) {
+	slow := newResponse(response([3]int64{1, 2, 2}, [3]int64{2, 1, 1}), noon.Add(-10*time.Second), noon)
+	if got := Merge([]Response{slow}, noon).Of(2).Text(noon); got != "11:59:48 to 11:59:59" {
 		t.Error(got)
 	}
 }
 
 func TestMerge_SaysWhyATimeIsUnknown(t *testing.T) {
-	for advice, answers := range map[string][]Answer{
+	for advice, responses := range map[string][]Response{
 		"only troupe 0.10":   {{unsupported: true}},
-		"another may know":   {answer(), {unsupported: true}},
-		"have answered":      {answer(), {}},
-		"different clusters": {answer([3]int64{9, 1, 1}), {served: true, cluster: 2}},
-		"times for a day":    {answer([3]int64{4, 1, 1}), answer([3]int64{9, 60, 60})},
+		"another may know":   {responseWith(), {unsupported: true}},
+		"have answered":      {responseWith(), {}},
+		"different clusters": {responseWith([3]int64{9, 1, 1}), {served: true, cluster: 2}},
+		"times for a day":    {responseWith([3]int64{4, 1, 1}), responseWith([3]int64{9, 60, 60})},
 	} {
-		table := Merge(answers, noon)
+		table := Merge(responses, noon)
 		if got := table.Of(5).Text(noon); got != "unknown" || !strings.Contains(table.Advice, advice) {
 			t.Errorf("%s: got %s, and %q", advice, got, table.Advice)
 		}

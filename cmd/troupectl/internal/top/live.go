@@ -45,7 +45,7 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []member
 	defer fmt.Fprint(out, leaveScreen)
 	s := screen{out: out}
 	results, lists, inFlight := make(chan member), make(chan []memberlist.Member), map[string]bool{}
-	go v.relist(ctx, known, lists)
+	go v.refreshMembers(ctx, known, lists)
 	for redraw := time.Tick(redrawInterval); ; {
 		select {
 		case <-ctx.Done():
@@ -79,8 +79,8 @@ func (v *viewer) live(ctx context.Context, out *os.File, f frame, known []member
 	}
 }
 
-// relist follows membership changes, also after the members in --endpoints have left.
-func (v *viewer) relist(ctx context.Context, known []memberlist.Member, lists chan<- []memberlist.Member) {
+// refreshMembers follows membership changes, also after the members in --endpoints have left.
+func (v *viewer) refreshMembers(ctx context.Context, known []memberlist.Member, lists chan<- []memberlist.Member) {
 	for actors.Pause(ctx, listInterval) == nil {
 		members, err := memberlist.Find(ctx, v.env, v.env.Endpoints())
 		for i := 0; err != nil && i < len(known); i++ {

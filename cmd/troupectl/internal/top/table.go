@@ -28,7 +28,7 @@ func (f *frame) memberLines(width int) []string {
 			rows = append(rows, []string{shorten(m.Name, width), string(m.State), "-", "-", "-", "-", "-"})
 			continue
 		}
-		role, size, verdict := "follower", bytesize.Format(m.health.DBSize), "ok"
+		role, size, result := "follower", bytesize.Format(m.health.DBSize), "ok"
 		if m.Leader {
 			role = "leader"
 		} else if m.entry.Learner {
@@ -38,10 +38,10 @@ func (f *frame) memberLines(width int) []string {
 			size += fmt.Sprintf(" (%d%%)", 100*m.health.DBSize/m.health.Quota)
 		}
 		if !m.health.Healthy {
-			verdict = "unhealthy"
+			result = "unhealthy"
 		}
 		rows = append(rows, []string{shorten(m.Name, width), role, formatRate(m.Requests.Rate),
-			formatLatency(m.Requests.P50), formatLatency(m.Requests.P99), size, verdict})
+			formatLatency(m.Requests.P50), formatLatency(m.Requests.P99), size, result})
 	}
 	return table(rows)
 }

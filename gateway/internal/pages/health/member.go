@@ -37,8 +37,8 @@ type State struct {
 	Detached bool
 	// Damaged says that the member only votes, because it cannot use its database.
 	Damaged bool
-	// Obstacle is what keeps a member that is not ready from a running peer, or "".
-	Obstacle string
+	// Blocker is what keeps a member that is not ready from a running peer, or "".
+	Blocker string
 	// AwaitedPeer says which voter has yet to connect to a ready member after its start, or is "".
 	AwaitedPeer string
 	// Behind says that the member cannot keep up with the cluster.

@@ -128,8 +128,8 @@ func (p *probes) clientRead(ctx context.Context, s State, linearizable bool) str
 		return serving.DetachedAdvice
 	case s.Damaged:
 		return serving.DamagedAdvice
-	case s.Obstacle != "" && linearizable:
-		return "the member has found no quorum: " + s.Obstacle
+	case s.Blocker != "" && linearizable:
+		return "the member has found no quorum: " + s.Blocker
 	case s.Alone:
 		return "the member is starting, and serves only stale data until it has found a quorum"
 	case !s.Ready && s.Raft.Learner:

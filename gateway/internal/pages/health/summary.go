@@ -87,13 +87,13 @@ func Summarize(m Member) Summary {
 	}, func(problem string) bool { return problem == "" })
 	h.Healthy = len(h.Problems) == 0
 
-	verdict := cmp.Or(when(h.Healthy, "healthy"), "unhealthy: "+strings.Join(h.Problems, ", "))
+	result := cmp.Or(when(h.Healthy, "healthy"), "unhealthy: "+strings.Join(h.Problems, ", "))
 	quorum += when(h.Voters > 0, fmt.Sprintf(" (needs %d of %d voters)", h.Voters/2+1, h.Voters))
 	quota := ", no quota"
 	if h.Quota > 0 {
 		quota = fmt.Sprintf(" of %s quota (%d%%)", bytesize.Format(h.Quota), 100*h.DBSize/h.Quota)
 	}
-	h.Summary = fmt.Sprintf("%s | alarms: %s | quorum: %s | database: %s%s", verdict,
+	h.Summary = fmt.Sprintf("%s | alarms: %s | quorum: %s | database: %s%s", result,
 		cmp.Or(strings.Join(h.Alarms, ", "), "none"), quorum, bytesize.Format(h.DBSize), quota)
 	return h
 }

@@ -92,11 +92,11 @@ func prepareLists(t *trial) (step, error) {
 func list(ctx context.Context, conn *grpc.ClientConn, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	var answer rpc.SizedAnswer
+	var response rpc.SizedAnswer
 	request := &pb.RangeRequest{Key: []byte(listPrefix), RangeEnd: []byte(listEnd)}
-	err := conn.Invoke(ctx, pb.KV_Range_FullMethodName, request, &answer, grpc.ForceCodecV2(rpc.RawCodec{}))
-	if err == nil && answer.Bytes < listKeys*listValueBytes {
-		return fmt.Errorf("the list has only %d bytes", answer.Bytes)
+	err := conn.Invoke(ctx, pb.KV_Range_FullMethodName, request, &response, grpc.ForceCodecV2(rpc.RawCodec{}))
+	if err == nil && response.Bytes < listKeys*listValueBytes {
+		return fmt.Errorf("the list has only %d bytes", response.Bytes)
 	}
 	return err
 }

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// startsAtOnce clients are starting at a time. In a trial that persists, one that takes longer than startPatience
+	// startsAtOnce clients are starting at a time. In a trial that persists, one that takes longer than startTimeout
 	// lets the next begin, so a member that keeps clients waiting is still offered 640 a second. A search must not do
 	// that: on a slow machine it would measure the processors.
-	startsAtOnce  = 32
-	startPatience = 50 * time.Millisecond
+	startsAtOnce = 32
+	startTimeout = 50 * time.Millisecond
 	// watchedKey is the key that the clients of every load watch.
 	watchedKey = "/watched"
 )
@@ -50,7 +50,7 @@ func (g *group[C]) grow(
 		t.offered.Add(1)
 		release := sync.OnceFunc(func() { <-slots })
 		if t.persists {
-			time.AfterFunc(startPatience, release)
+			time.AfterFunc(startTimeout, release)
 		}
 		starts.Go(func() {
 			defer release()
@@ -150,11 +150,11 @@ func startWatcher(ctx context.Context, cancel func(), t *trial, conn *grpc.Clien
 		return nil, err
 	}
 	_ = stream.Create(watchedKey, "", 0) // Receive reports the reason of a failure
-	answer, err := stream.Receive()
+	response, err := stream.Receive()
 	if err != nil {
 		return nil, err
 	}
-	if !answer.Created || answer.Canceled {
+	if !response.Created || response.Canceled {
 		return nil, errors.New("the watch was refused")
 	}
 	return &watcher{stream: stream, cancel: cancel, gaps: t.persists}, nil
@@ -167,11 +167,11 @@ func (w *watcher) receive(first, last int64) error {
 		return rpc.ReceiveAll(w.stream.Receive, 1, first, last)
 	}
 	for {
-		answer, err := w.stream.Receive()
-		if err != nil || answer.Last >= last {
+		response, err := w.stream.Receive()
+		if err != nil || response.Last >= last {
 			return err
 		}
-		if answer.Canceled {
+		if response.Canceled {
 			return fmt.Errorf("the watch was canceled before revision %d", last)
 		}
 	}

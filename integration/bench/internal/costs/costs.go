@@ -65,7 +65,7 @@ func Run(o runner.Options) error {
 	for _, reference := range references {
 		fmt.Printf("\n%s\n", table(p, played, reference))
 		if o.Only == "" {
-			fmt.Println(verdict(p, played, reference))
+			fmt.Println(summarize(p, played, reference))
 		}
 	}
 	if o.Out == "" {
@@ -213,9 +213,9 @@ func table(p runner.Plan, played *runner.Played, reference harness.Kind) string 
 	return b.String() + latencies.String()
 }
 
-// verdict names, in one line, each cost whose median is higher by more than noise. It leaves out those whose rounds
+// summarize names, in one line, each cost whose median is higher by more than noise. It leaves out those whose rounds
 // overlap with the reference's, because a few of so many figures always differ by chance.
-func verdict(p runner.Plan, played *runner.Played, reference harness.Kind) string {
+func summarize(p runner.Plan, played *runner.Played, reference harness.Kind) string {
 	var dearer []string
 	for _, s := range p.Scenarios {
 		var rises []string

@@ -11,7 +11,7 @@ import (
 	"troupe/integration/harness"
 )
 
-func TestVerdict_NamesOnlyWhatHasClearlyRisen(t *testing.T) {
+func TestSummarize_NamesOnlyWhatHasClearlyRisen(t *testing.T) {
 	lists, err := choose("lists-100")
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,7 @@ func TestVerdict_NamesOnlyWhatHasClearlyRisen(t *testing.T) {
 			rounds[harness.Troupe] = append(rounds[harness.Troupe], report.Values{"calls": value})
 		}
 		played := &runner.Played{Values: map[string]map[harness.Kind][]report.Values{"lists-100": rounds}}
-		if got := verdict(runner.Plan{Scenarios: lists}, played, harness.Baseline); got != "dearer than baseline: "+c.want {
+		if got := summarize(runner.Plan{Scenarios: lists}, played, harness.Baseline); got != "dearer than baseline: "+c.want {
 			t.Errorf("%s: %s", name, got)
 		}
 	}

@@ -142,12 +142,12 @@ func (w watchers) open(ctx context.Context, conn *grpc.ClientConn) (*rpc.WatchSt
 		if err := stream.Create(pipeline.FullPrefix, pipeline.FullEnd, 0); err != nil {
 			return nil, err
 		}
-		answer, err := stream.Receive()
+		response, err := stream.Receive()
 		if err != nil {
 			return nil, err
 		}
-		if !answer.Created || answer.Canceled {
-			return nil, fmt.Errorf("a new watch has received %+v", answer)
+		if !response.Created || response.Canceled {
+			return nil, fmt.Errorf("a new watch has received %+v", response)
 		}
 	}
 	return stream, nil

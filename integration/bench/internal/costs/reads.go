@@ -31,10 +31,10 @@ func read(ctx context.Context, conn *grpc.ClientConn, request *pb.RangeRequest, 
 
 // invoke makes a call without decoding its response, which must have at least so many bytes.
 func invoke(ctx context.Context, conn *grpc.ClientConn, method string, request protobuf.Message, least int) error {
-	var answer rpc.SizedAnswer
-	err := conn.Invoke(ctx, method, request, &answer, grpc.ForceCodecV2(rpc.RawCodec{}))
-	if err == nil && answer.Bytes < least {
-		return fmt.Errorf("a response has %d bytes, want at least %d", answer.Bytes, least)
+	var response rpc.SizedAnswer
+	err := conn.Invoke(ctx, method, request, &response, grpc.ForceCodecV2(rpc.RawCodec{}))
+	if err == nil && response.Bytes < least {
+		return fmt.Errorf("a response has %d bytes, want at least %d", response.Bytes, least)
 	}
 	return err
 }

@@ -107,8 +107,8 @@ func catchUp(t *trial) error {
 			return err
 		}
 		err = stream.Create(runner.BulkPrefix, runner.BulkEnd, before+1)
-		for answer := (rpc.WatchAnswer{}); err == nil && answer.Last < last; {
-			answer, err = stream.Receive()
+		for response := (rpc.WatchAnswer{}); err == nil && response.Last < last; {
+			response, err = stream.Receive()
 		}
 		return err
 	})

@@ -208,11 +208,11 @@ func greedyWatch(ctx context.Context, conn *grpc.ClientConn, order *greedyOrder,
 		return err
 	}
 	for {
-		answer, err := stream.Receive()
-		if err != nil || answer.Last >= order.Revision {
+		response, err := stream.Receive()
+		if err != nil || response.Last >= order.Revision {
 			return err
 		}
-		if answer.Canceled {
+		if response.Canceled {
 			return errors.New("the watch was canceled")
 		}
 	}

@@ -86,7 +86,7 @@ func TestWatchResponse_GivesLagsAndTheRevisionReached(t *testing.T) {
 	}
 }
 
-func TestReadsTable_JudgesEachPhase(t *testing.T) {
+func TestReadsTable_ChecksEachPhase(t *testing.T) {
 	scenarios, err := parseCapacity(t, "-phases calm,resume,kill").Choose(ReadsName)
 	if err != nil {
 		t.Fatal(err)

@@ -38,27 +38,27 @@ func readsTable(phases []readPhase, p runner.Plan, troupe, reference report.Valu
 			cells = append(cells, f.Pair(f.Key, troupe, reference))
 		}
 		if !brief {
-			cells = append(cells, phase.verdict(troupe, reference, p.Reference))
+			cells = append(cells, phase.result(troupe, reference, p.Reference))
 		}
 		fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | "))
 	}
 	return b.String()
 }
 
-// verdict judges the phase's targets. Without etcd's figures, it can only tell that one is missed.
-func (p readPhase) verdict(troupe, reference report.Values, kind harness.Kind) string {
+// result judges the phase's targets. Without etcd's figures, it can only tell that one is missed.
+func (p readPhase) result(troupe, reference report.Values, kind harness.Kind) string {
 	if troupe == nil {
 		return ""
 	}
-	verdict := report.MetWord(true)
+	result := report.MetWord(true)
 	for _, f := range p.figures() {
 		switch {
 		case f.Target.Met == nil:
 		case f.Target.NeedsEtcd && (reference == nil || kind != harness.Etcd):
-			verdict = ""
+			result = ""
 		case !f.Target.Met(troupe, reference):
 			return report.MetWord(false)
 		}
 	}
-	return verdict
+	return result
 }

@@ -32,7 +32,7 @@ func TestOrdinary_CountsWhatThreeMembersSpend(t *testing.T) {
 	}
 }
 
-func TestOrdinary_JudgesTheTargetsAndRefusesUnknownRows(t *testing.T) {
+func TestOrdinary_ChecksTheTargetsAndRefusesUnknownRows(t *testing.T) {
 	rows, err := choose("400,0")
 	if err != nil {
 		t.Fatal(err)

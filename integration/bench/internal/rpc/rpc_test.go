@@ -11,7 +11,7 @@ import (
 )
 
 // The readers decide whether a watch is complete from the encoded response alone.
-func TestWatchAnswer_ReadsWhatTheReadersNeed(t *testing.T) {
+func TestWatchResponse_ReadsWhatTheReadersNeed(t *testing.T) {
 	response := &pb.WatchResponse{
 		Header: &pb.ResponseHeader{Revision: 9}, WatchId: 7, Canceled: true, CompactRevision: 3,
 		Events: []*mvccpb.Event{

@@ -79,24 +79,24 @@ func runRound(round int, rows []row, o runner.Options, results *results) error {
 	return nil
 }
 
-// piecesPerRow is into how many pieces a row is cut.
-const piecesPerRow = 4
+// runsPerRow is into how many pieces a row is cut.
+const runsPerRow = 4
 
 // playRow plays a row piece by piece, and gives the samples of each server. Where profiles are wanted it is one piece,
 // because a profile is taken of a whole one.
 func playRow(r row, servers map[harness.Kind]runner.Cluster, order []harness.Kind, o runner.Options) (
 	map[harness.Kind][]sample, error,
 ) {
-	pieces := piecesPerRow
+	runs := runsPerRow
 	if o.Profiles != "" {
-		pieces = 1
+		runs = 1
 	}
 	played := map[harness.Kind][]sample{}
 	order = slices.Clone(order)
-	for range pieces {
+	for range runs {
 		for _, kind := range order {
 			finish := servers[kind].Profile(o.Profiles, r.name)
-			s, err := measure(servers[kind], r, o.Scale/float64(pieces))
+			s, err := measure(servers[kind], r, o.Scale/float64(runs))
 			finish()
 			if err != nil {
 				return nil, fmt.Errorf("%s on %s: %w", r.name, kind, err)

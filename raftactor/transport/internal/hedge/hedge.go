@@ -76,8 +76,8 @@ func (t *Transport) CloseIdleConnections() {
 	t.fresh.CloseIdleConnections()
 }
 
-// patience is for how long a response may take on a reused connection before the request is sent again.
-func (t *Transport) patience(host string) time.Duration {
+// resendAfter is for how long a response may take on a reused connection before the request is sent again.
+func (t *Transport) resendAfter(host string) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if samples := t.samples[host]; len(samples) > 0 {
@@ -127,7 +127,7 @@ func (r *race) run(req *http.Request) (*http.Response, error) {
 		case reused := <-r.connected:
 			late = nil
 			if reused {
-				wait = r.t.patience(req.URL.Host)
+				wait = r.t.resendAfter(req.URL.Host)
 				late = time.After(wait)
 			}
 		case <-late:

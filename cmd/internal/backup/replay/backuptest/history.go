@@ -55,7 +55,7 @@ type History struct {
 	builder  *continuous.Builder
 	head     *continuous.Header // the last segment, or nil
 	pending  []continuous.Entry
-	archived proto.Index
+	backedUp proto.Index
 }
 
 // New begins a series in the chain with this number. The chain has no object until Segment or Base is called.
@@ -83,17 +83,17 @@ func Put(key, value string, lease int64) *pb.InternalRaftRequest {
 	return &pb.InternalRaftRequest{Put: &pb.PutRequest{Key: []byte(key), Value: []byte(value), Lease: lease}}
 }
 
-// Moment returns the moment after the last entry.
-func (h *History) Moment() continuous.Moment {
+// RestorePoint returns the moment after the last entry.
+func (h *History) RestorePoint() continuous.RestorePoint {
 	state := h.Machine.State()
-	return continuous.Moment{Index: state.Applied, Revision: state.Revision, Time: h.Now}
+	return continuous.RestorePoint{Index: state.Applied, Revision: state.Revision, Time: h.Now}
 }
 
 // Apply commits an entry for each request; nil is an empty entry.
-func (h *History) Apply(requests ...*pb.InternalRaftRequest) continuous.Moment {
+func (h *History) Apply(requests ...*pb.InternalRaftRequest) continuous.RestorePoint {
 	batch := &proto.Batch{Membership: h.Machine.State().Membership}
 	for i, r := range requests {
-		index := uint64(h.Moment().Index) + uint64(i) + 1
+		index := uint64(h.RestorePoint().Index) + uint64(i) + 1
 		e := &raftpb.Entry{Index: &index, Term: new(uint64(1))}
 		var err error
 		if r != nil {
@@ -109,7 +109,7 @@ func (h *History) Apply(requests ...*pb.InternalRaftRequest) continuous.Moment {
 	}
 	_, err := h.Machine.Apply(h.t.Context(), batch)
 	h.must(err)
-	return h.Moment()
+	return h.RestorePoint()
 }
 
 // EncryptTo changes the keys for the objects that follow.
@@ -125,8 +125,8 @@ func (h *History) Segment() *continuous.Header {
 	for _, e := range h.pending {
 		h.must(h.builder.Add(e))
 	}
-	end := h.Moment()
-	s := &continuous.Segment{Number: 1, After: h.archived, Last: end.Index, LastTerm: 1, End: end,
+	end := h.RestorePoint()
+	s := &continuous.Segment{Number: 1, After: h.backedUp, Last: end.Index, LastTerm: 1, End: end,
 		LogBytes: h.builder.Len()}
 	header := continuous.Header{Segment: s}
 	s.Origin = h.Origin
@@ -136,11 +136,11 @@ func (h *History) Segment() *continuous.Header {
 	if h.head != nil {
 		header.Previous, s.Number = h.head.Checksum, h.head.Segment.Number+1
 		s.LogBytes += h.head.Segment.LogBytes
-	} else if h.archived > 0 {
+	} else if h.backedUp > 0 {
 		s.Gap = "the entries were lost"
 	}
 	header.Name = continuous.SegmentName(h.Chain, s.Number)
-	h.head, h.pending, h.archived = h.create(header), nil, end.Index
+	h.head, h.pending, h.backedUp = h.create(header), nil, end.Index
 	return h.head
 }
 
@@ -155,7 +155,7 @@ func (h *History) Base() *continuous.Header {
 	h.must(errors.Join(err, snapshot.Close()))
 	id, before := h.Now.Format("20060102T150405Z")+"-aaaaaaaaaa", h.head.Segment
 	base := &continuous.Base{
-		At: h.Moment(), Bytes: int64(len(data)), LeaseTTLMin: LeaseTTLMin,
+		At: h.RestorePoint(), Bytes: int64(len(data)), LeaseTTLMin: LeaseTTLMin,
 		Segment: before.Number, SegmentChecksum: h.head.Checksum, LogBytes: before.LogBytes,
 	}
 	previous := ""
@@ -186,7 +186,7 @@ func (h *History) Restart(clock time.Duration, unarchived ...*pb.InternalRaftReq
 // Gap loses the entries since the last segment, and continues the series in the next chain.
 func (h *History) Gap() {
 	_, number := continuous.ParseChainName(h.Chain)
-	h.Chain, h.head, h.pending, h.archived = continuous.ChainName(Cluster, number+1), nil, nil, h.Moment().Index
+	h.Chain, h.head, h.pending, h.backedUp = continuous.ChainName(Cluster, number+1), nil, nil, h.RestorePoint().Index
 }
 
 func (h *History) create(header continuous.Header) *continuous.Header {

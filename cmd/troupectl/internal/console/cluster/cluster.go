@@ -21,8 +21,8 @@ import (
 	"troupe/cmd/troupectl/internal/memberlist"
 )
 
-// answerTimeout is how long a page waits for a connection that has worked, before it looks for another.
-const answerTimeout = 2 * time.Second
+// responseTimeout is how long a page waits for a connection that has worked, before it looks for another.
+const responseTimeout = 2 * time.Second
 
 // ErrUnreachable means that none of --endpoints can serve a read.
 var ErrUnreachable = errors.New("no member in --endpoints answers")
@@ -132,7 +132,7 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 	if err := oneCluster(endpoints); err != nil {
 		return Source{}, err
 	}
-	var answering []Member
+	var reachable []Member
 	var problems []string
 	for _, m := range endpoints {
 		switch {
@@ -142,15 +142,15 @@ func (c *Cluster) Source(ctx context.Context) (Source, error) {
 			c.preferred.Store(m.connection.Client)
 			return Source{Client: m.connection.Client}, nil
 		default:
-			answering = append(answering, m)
+			reachable = append(reachable, m)
 		}
 	}
-	if len(answering) == 0 {
+	if len(reachable) == 0 {
 		c.preferred.Store(c.balanced)
 		return Source{}, errors.Join(ErrUnreachable, errors.New(strings.Join(problems, "\n")))
 	}
 	c.preferred.Store(nil)
-	newest := slices.MaxFunc(answering, func(a, b Member) int {
+	newest := slices.MaxFunc(reachable, func(a, b Member) int {
 		return cmp.Compare(a.Status.RaftAppliedIndex, b.Status.RaftAppliedIndex)
 	})
 	return Source{Client: newest.connection.Client, Alone: c.nameAt(newest), stalled: cli.DiskStalled(newest.Status)}, nil
@@ -182,7 +182,7 @@ func oneCluster(endpoints []Member) error {
 // serves makes a linearizable read that needs no permission on any key. A refusal of the user counts as an answer,
 // which the page's own read then explains.
 func serves(ctx context.Context, client *clientv3.Client) bool {
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	_, err := client.MemberList(ctx)
 	return err == nil || Denied(err)

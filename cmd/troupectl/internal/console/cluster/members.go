@@ -98,11 +98,11 @@ func (c *Cluster) Members() []Member {
 	}
 	members := slices.Clone(c.Known())
 	if time.Since(c.listed) > listAge {
-		members = c.relist(members)
+		members = c.refreshMembers(members)
 	}
 	c.refreshAll(members)
 	if outdated(c.lifetime, members) {
-		members = c.relist(members)
+		members = c.refreshMembers(members)
 		c.refreshAll(members)
 	}
 	c.last.Store(&survey{members, time.Now()})
@@ -129,13 +129,13 @@ func (c *Cluster) nameAt(endpoint Member) string {
 	if len(members) == 0 {
 		members = c.Members()
 	}
-	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == endpoint.answeredBy() }); i >= 0 {
+	if i := slices.IndexFunc(members, func(m Member) bool { return m.ID == endpoint.responderID() }); i >= 0 {
 		return members[i].Name
 	}
 	return endpoint.Name
 }
 
-func (m Member) answeredBy() string { return memberlist.Hex(m.Status.GetHeader().GetMemberId()) }
+func (m Member) responderID() string { return memberlist.Hex(m.Status.GetHeader().GetMemberId()) }
 
 func (c *Cluster) refreshAll(members []Member) {
 	cli.Each(members, func(i int, _ Member) { members[i].refresh(c.lifetime, c.env) })
@@ -151,7 +151,7 @@ func outdated(ctx context.Context, members []Member) bool {
 	if i < 0 {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	listed, err := memberlist.Listed(ctx, members[i].connection.Client)
 	if err != nil {
@@ -174,9 +174,9 @@ func (c *Cluster) endpoints() []string {
 	return endpoints
 }
 
-// Roster reads the member list wherever a member still answers. A member that has answered at one of --endpoints keeps
-// that address, even if it is dead now.
-func (c *Cluster) Roster(ctx context.Context) ([]memberlist.Member, error) {
+// MemberList reads the member list wherever a member still answers. A member that has answered at one of --endpoints
+// keeps that address, even if it is dead now.
+func (c *Cluster) MemberList(ctx context.Context) ([]memberlist.Member, error) {
 	return c.listAfter(ctx, c.Known())
 }
 
@@ -188,8 +188,8 @@ func (c *Cluster) listAfter(ctx context.Context, old []Member) ([]memberlist.Mem
 	return list, err
 }
 
-// relist reads the member list, and keeps the connections of the members that remain.
-func (c *Cluster) relist(old []Member) (members []Member) {
+// refreshMembers reads the member list, and keeps the connections of the members that remain.
+func (c *Cluster) refreshMembers(old []Member) (members []Member) {
 	list, err := c.listAfter(c.lifetime, old)
 	switch {
 	case err == nil:
@@ -221,8 +221,8 @@ func (c *Cluster) relist(old []Member) (members []Member) {
 func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	hadQuorum := m.Quorum
 	// A connection from a time without a quorum has no login, and can only read.
-	if m.connection != nil && m.readStatus(ctx, answerTimeout) == nil && (hadQuorum || !m.Quorum) {
-		m.displaced = m.answeredBy() != m.ID
+	if m.connection != nil && m.readStatus(ctx, responseTimeout) == nil && (hadQuorum || !m.Quorum) {
+		m.displaced = m.responderID() != m.ID
 		return
 	}
 	m.disconnect()
@@ -230,7 +230,7 @@ func (m *Member) refresh(ctx context.Context, e *cli.Env) {
 	var err error
 	m.connection, err = m.Reach(ctx, e)
 	if err == nil {
-		err = m.readStatus(ctx, answerTimeout)
+		err = m.readStatus(ctx, responseTimeout)
 		m.Release = inspect.Release(ctx, e, m.connection.Endpoint)
 	}
 	m.Problem = memberlist.Reason(err)

@@ -15,22 +15,22 @@ func (c *Cluster) Times(ctx context.Context) times.Table {
 	if c.given.Load().ended.IsZero() {
 		select {
 		case <-c.reconnect():
-		case <-time.After(answerTimeout):
+		case <-time.After(responseTimeout):
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerTimeout)
+	ctx, cancel := context.WithTimeout(ctx, responseTimeout)
 	defer cancel()
 	endpoints := c.given.Load().members
-	answers := make([]times.Answer, len(endpoints))
+	responses := make([]times.Response, len(endpoints))
 	cli.Each(endpoints, func(i int, endpoint Member) {
 		if endpoint.Status != nil {
-			answers[i] = times.Ask(ctx, endpoint.connection.Client)
+			responses[i] = times.Ask(ctx, endpoint.connection.Client)
 		}
 	})
-	if slices.ContainsFunc(answers, times.Answer.Failed) {
+	if slices.ContainsFunc(responses, times.Response.Failed) {
 		c.reconnect()
 	}
-	return times.Merge(answers, time.Now())
+	return times.Merge(responses, time.Now())
 }
 
 // reconnect surveys --endpoints in the background. Calls that overlap share one survey.

@@ -58,7 +58,7 @@ func TestLink_LosesItsShare(t *testing.T) {
 	}
 }
 
-func TestLink_FirewallPassesAnswers(t *testing.T) {
+func TestLink_FirewallPassesResponses(t *testing.T) {
 	l := newLink(Conditions{BlockedPort: 2380})
 	_, in := l.admit(start, tcpPacket(40000, 2380, 0x02))
 	_, answer := l.admit(start, tcpPacket(2380, 40000, 0x10))

@@ -33,15 +33,15 @@ func (r *Resolver) Listen(self Host) error {
 			if err != nil {
 				return
 			}
-			if answer, ok := r.answer(buffer[:size]); ok {
-				_, _ = conn.WriteToUDP(answer, from) // a failure is a lost packet
+			if response, ok := r.respond(buffer[:size]); ok {
+				_, _ = conn.WriteToUDP(response, from) // a failure is a lost packet
 			}
 		}
 	}()
 	return nil
 }
 
-func (r *Resolver) answer(query []byte) ([]byte, bool) {
+func (r *Resolver) respond(query []byte) ([]byte, bool) {
 	var m dnsmessage.Message
 	if r.Silent.Load() || m.Unpack(query) != nil || len(m.Questions) != 1 {
 		return nil, false
@@ -57,6 +57,6 @@ func (r *Resolver) answer(query []byte) ([]byte, bool) {
 			Body:   &dnsmessage.AResource{A: h.Address().As4()},
 		}}
 	}
-	answer, err := m.Pack()
-	return answer, err == nil
+	response, err := m.Pack()
+	return response, err == nil
 }
