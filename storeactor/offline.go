@@ -27,35 +27,55 @@ func InspectDatabase(path, evidence string) (DatabaseInfo, error) {
 	return dbread.InspectDatabase(f, evidence)
 }
 
-// HashContent returns a hash of the state in the database at path. It is the same for all members' snapshots of that
-// state, however far each has compacted its history.
-func HashContent(path string) ([]byte, error) {
+// CheckedCopy is the copy of a backup that has passed the checks of InspectDatabase. Nobody else may write to it.
+type CheckedCopy struct {
+	// DatabaseInfo describes what the backup held.
+	DatabaseInfo
+	// ContentHash is a hash of the state in the backup, or nil if CheckCopy was not asked for it. It is the same for all
+	// members' snapshots of that state, however far each has compacted its history.
+	ContentHash []byte
+
+	path      string
+	condition boltfile.Condition
+}
+
+// CheckCopy checks the copy of a backup at path. It walks the file once, for all steps of a restore.
+func CheckCopy(path string, withHash bool) (*CheckedCopy, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, dbfile.WithFinding(path, err)
 	}
-	return dbread.HashContent(f)
+	db, err := dbread.InspectForRestore(f, withHash)
+	if err != nil {
+		return nil, err
+	}
+	return &CheckedCopy{db.DatabaseInfo, db.ContentHash, path, db.Condition}, nil
 }
 
-// ResetDatabase checks the copy of a backup at path and makes it the database of a new cluster: members replace the
-// old membership, and start is its position in the new WAL. A positive bump is added to the revision, which is then
-// marked as compacted. It returns what the backup held.
+// ResetDatabase is CheckCopy followed by Reset. It returns what the backup held.
 func ResetDatabase(path string, start SnapshotInfo, members []proto.BucketWrite, bump uint64) (DatabaseInfo, error) {
-	info, err := InspectDatabase(path, "")
+	db, err := CheckCopy(path, false)
 	if err != nil {
-		return info, err
+		return DatabaseInfo{}, err
 	}
+	return db.DatabaseInfo, db.Reset(start, members, bump)
+}
+
+// Reset makes the copy the database of a new cluster: members replace the old membership, and start is its position in
+// the new WAL. A positive bump is added to the revision, which is then marked as compacted. Call it only once.
+func (c *CheckedCopy) Reset(start SnapshotInfo, members []proto.BucketWrite, bump uint64) error {
 	number := func(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 	writes := append([]proto.BucketWrite{
 		{Bucket: proto.BucketMeta, Key: schema.MetaConsistentIndex, Value: number(uint64(start.Index))},
 		{Bucket: proto.BucketMeta, Key: schema.MetaTerm, Value: number(uint64(start.Term))},
 	}, members...)
-	bumped, err := bumpWrites(info.Revision, bump)
+	bumped, err := bumpWrites(c.Revision, bump)
 	if err != nil {
-		return info, err
+		return err
 	}
 	writes = append(writes, bumped...)
-	return info, boltfile.Rewrite(path, []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}, writes)
+	membership := []proto.Bucket{proto.BucketMembers, proto.BucketMembersRemoved}
+	return boltfile.RewriteInspected(c.path, c.condition, membership, writes)
 }
 
 // BumpDatabase does only the bump of ResetDatabase, to a database that nobody has open.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 
@@ -19,6 +20,8 @@ type Condition struct {
 	TornHeader bool
 	// Verified reports that checksums cover all records.
 	Verified bool
+
+	walk *walk
 }
 
 // Inspect checks the pages, buckets and checksums of the database in f, passes its key bucket to records, calls read
@@ -48,7 +51,17 @@ func Inspect(f *os.File, evidence string, records Records, read func(dbfile.File
 		return err
 	}
 	defer view.Release()
-	return read(view, Condition{TornHeader: metas < 2, Verified: w.verified()})
+	return read(view, Condition{TornHeader: metas < 2, Verified: w.verified(), walk: w})
+}
+
+// ReadMapped calls read with the bytes of the database that Inspect has a view of. The offsets that Records got are
+// positions in those bytes, which are valid only during the call. A page that cannot be read ends read with an error.
+func ReadMapped(of dbfile.FileView, read func(file []byte) error) error {
+	v, ok := of.(*view)
+	if !ok {
+		return errors.New("the database is not a bbolt file")
+	}
+	return v.read(proto.BucketKey, func(bucket int) error { return read(v.trees[bucket].mapped) })
 }
 
 // InspectView checks the commit that a view of an open database sees, and passes its key bucket to records.
@@ -75,7 +88,7 @@ func InspectView(of dbfile.FileView, records Records) error {
 }
 
 // Rewrite empties some buckets and then stores records, in one sealed commit. The database must have passed Inspect.
-func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) (err error) {
+func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) error {
 	f, err := os.OpenFile(path, os.O_RDWR, fileMode)
 	if err != nil {
 		return err
@@ -85,11 +98,38 @@ func Rewrite(path string, empty []proto.Bucket, puts []proto.BucketWrite) (err e
 	if err != nil {
 		return err
 	}
+	return w.rewrite(f, empty, puts)
+}
+
+// RewriteInspected is Rewrite for a private copy that has not changed since Inspect found it in that condition. It
+// does not read the pages again, and stores the freelist first, so that bbolt does not read them either.
+func RewriteInspected(path string, found Condition, empty []proto.Bucket, puts []proto.BucketWrite) error {
+	f, err := os.OpenFile(path, os.O_RDWR, fileMode)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	w := found.walk
+	w.file = f
+	// A freelist for an older commit would destroy the newest.
+	if meta, _, err := newestBoltMeta(f, math.MaxInt64); err != nil || meta.record != w.meta.record {
+		return cmp.Or(err, fmt.Errorf("%s has changed since it was checked", path))
+	}
+	if w.worthStoringFreelist() {
+		if err := w.storeFreelist(path, Options{}); err != nil {
+			return err
+		}
+	}
+	return w.rewrite(f, empty, puts)
+}
+
+// rewrite commits to f, which has the database that was walked, and closes f.
+func (w *walk) rewrite(f *os.File, empty []proto.Bucket, puts []proto.BucketWrite) (err error) {
 	file, err := openDescriptor(f, bbolt.Options{
 		Timeout: lockWaitDefault, NoFreelistSync: true, PageSize: int(w.meta.pageSize),
 	})
 	if err != nil {
-		return describeOpenError(path, err)
+		return describeOpenError(f.Name(), err)
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	file.generation.committed = w.manifest()

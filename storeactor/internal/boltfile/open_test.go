@@ -29,11 +29,11 @@ type testLoader struct {
 
 func newTestLoader() Loader { return &testLoader{} }
 
-func (l *testLoader) Part() func(key, value []byte) {
+func (l *testLoader) Part() func(key, value []byte, offset int64) {
 	if l.records == nil {
 		l.records = map[string]uint32{}
 	}
-	return func(key, value []byte) {
+	return func(key, value []byte, _ int64) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.records[string(key)] = crc32.ChecksumIEEE(value)

@@ -66,11 +66,11 @@ func (r pageRef) inKeyBucket() bool { return r.parent.tree == keyTree }
 // pageChecker is one worker of a walk.
 type pageChecker struct {
 	*walk
-	record   func(key, value []byte) // nil if nobody wants the records
-	children []pageRef               // of the pages checked since the last branch began
-	earlier  [][]pageRef             // the other children on this level
-	buffer   []byte                  // the current span
-	value    []byte                  // a value that reaches beyond it
+	record   func(key, value []byte, offset int64) // nil if nobody wants the records
+	children []pageRef                             // of the pages checked since the last branch began
+	earlier  [][]pageRef                           // the other children on this level
+	buffer   []byte                                // the current span
+	value    []byte                                // a value that reaches beyond it
 
 	added      bucketSums // of the records that this worker has read
 	checksums  checksum.Builder
@@ -275,7 +275,7 @@ func (c *pageChecker) passRecord(p *boltPage, e boltElement, bucket int) error {
 		c.checksums.Add(position, crc)
 	}
 	if c.record != nil {
-		c.record(e.key, value)
+		c.record(e.key, value, p.offset+e.valueAt)
 	}
 	return nil
 }

@@ -26,8 +26,8 @@ const (
 // Records receives the records of the key bucket while the pages are checked, so that nobody has to read them again.
 type Records interface {
 	// Part is called once per worker, never concurrently. The worker passes its share of the records to the result, in
-	// no particular order. The slices are valid only during the call.
-	Part() func(key, value []byte)
+	// no particular order. The slices are valid only during the call. offset is where the value lies in the file.
+	Part() func(key, value []byte, offset int64)
 }
 
 // walk visits all reachable pages of a file, one level of the tree at a time. Each level is read in the order of the

@@ -50,10 +50,10 @@ type loadedKeys struct {
 func NewLoader() boltfile.Loader { return &keyLoader{pile: newRunPile()} }
 
 // Part implements boltfile.Records.
-func (k *keyLoader) Part() func(key, value []byte) {
+func (k *keyLoader) Part() func(key, value []byte, offset int64) {
 	part := &loadedKeys{sorter: recordSorter{pile: k.pile}}
 	k.parts = append(k.parts, part)
-	return func(key, value []byte) {
+	return func(key, value []byte, _ int64) {
 		if part.err != nil {
 			return
 		}
@@ -101,7 +101,7 @@ func EachKeyRecord(view dbfile.FileView, loaded boltfile.Loader, f func(*KeyReco
 		keys = &keyLoader{pile: newRunPile()}
 		add := keys.Part()
 		err := view.Scan(proto.BucketKey, nil, nil, func(key, value []byte) bool {
-			add(key, value)
+			add(key, value, 0)
 			return true
 		})
 		if err != nil {

@@ -61,25 +61,34 @@ func inspectSnapshot(path string) (info SnapshotInfo, err error) {
 	return info, err
 }
 
-// keyInspector checks the records of the key bucket and keeps none. It implements boltfile.Records.
-type keyInspector struct{ parts []*inspectedKeys }
+// keyInspector checks the records of the key bucket. It implements boltfile.Records.
+type keyInspector struct {
+	parts []*inspectedKeys
+	// pile, if it is not nil, gets the sorted records for hashContent. Otherwise no record is kept.
+	pile *runPile
+}
 
 // inspectedKeys is what one goroutine found.
 type inspectedKeys struct {
 	revision proto.Revision
 	err      error
+	sorter   recordSorter
 }
 
 // Part implements boltfile.Records.
-func (k *keyInspector) Part() func(key, value []byte) {
-	part := &inspectedKeys{}
+func (k *keyInspector) Part() func(key, value []byte, offset int64) {
+	part := &inspectedKeys{sorter: recordSorter{pile: k.pile}}
 	k.parts = append(k.parts, part)
-	return func(key, value []byte) {
+	return func(key, value []byte, offset int64) {
 		record, ok := parseKeyRecord(key, value)
 		if !ok && part.err == nil {
 			part.err = damagedRecord(proto.BucketKey, key, errors.New("not a revision of a key"))
 		}
 		part.revision = max(part.revision, record.Version.Main)
+		if k.pile != nil {
+			extent{offset, int64(len(value))}.storeIn(&record)
+			part.sorter.add(&record)
+		}
 	}
 }
 
@@ -122,15 +131,41 @@ type DatabaseInfo struct {
 }
 
 // InspectDatabase checks f and closes it. evidence is that of an earlier finding, or "".
-func InspectDatabase(f *os.File, evidence string) (info DatabaseInfo, err error) {
+func InspectDatabase(f *os.File, evidence string) (DatabaseInfo, error) {
+	db, err := inspectDatabase(f, evidence, &keyInspector{})
+	return db.DatabaseInfo, err
+}
+
+// Inspected is a database that has passed its checks, with what a restore needs so as not to read it again.
+type Inspected struct {
+	DatabaseInfo
+	// ContentHash is the result of hashContent, or nil if nobody has asked for it.
+	ContentHash []byte
+	// Condition is for boltfile.RewriteInspected.
+	Condition boltfile.Condition
+}
+
+// InspectForRestore is InspectDatabase for the copy of a backup. With withHash, the same walk also hashes the content.
+func InspectForRestore(f *os.File, withHash bool) (Inspected, error) {
 	var keys keyInspector
-	err = boltfile.Inspect(f, evidence, &keys, func(view dbfile.FileView, found boltfile.Condition) (err error) {
-		info, err = readDatabaseInfo(view, &keys)
-		info.TornHeader = found.TornHeader
-		info.Verified = found.Verified
+	if withHash {
+		keys.pile = newRunPile()
+	}
+	return inspectDatabase(f, "", &keys)
+}
+
+func inspectDatabase(f *os.File, evidence string, keys *keyInspector) (db Inspected, err error) {
+	err = boltfile.Inspect(f, evidence, keys, func(view dbfile.FileView, found boltfile.Condition) (err error) {
+		db.DatabaseInfo, err = readDatabaseInfo(view, keys)
+		db.TornHeader = found.TornHeader
+		db.Verified = found.Verified
+		db.Condition = found
+		if err == nil && keys.pile != nil {
+			db.ContentHash, err = hashContent(view, keys)
+		}
 		return err
 	})
-	return info, dbfile.WithFinding(f.Name(), err)
+	return db, dbfile.WithFinding(f.Name(), err)
 }
 
 // InspectView is InspectDatabase for the commit that a view of an open database sees.

@@ -59,13 +59,9 @@ func (o *RestoreOptions) members(ctx context.Context) (members []proto.Member, s
 // Unless it was updated, each member's file has the list of its own first start. So if m1 has grown to three members,
 // its file lists m1 alone, and that of m2 lists two. Restored with those lists, they would form different clusters. A
 // backup from before the growth fits the file of m1, so the refusal on m2 must speak of m1 too.
-func (o *RestoreOptions) settleVoters(database string, listed []proto.Member) error {
+func (o *RestoreOptions) settleVoters(db storeactor.DatabaseInfo, listed []proto.Member) error {
 	if !o.ClusterFromFile {
 		return nil
-	}
-	db, err := storeactor.InspectDatabase(database, "")
-	if err != nil {
-		return err
 	}
 	const askForAll = "pass --initial-cluster with all members of the new cluster, the same on every host\n" +
 		"  if another host has accepted its file, restore that again with this flag, or it forms a second cluster"
