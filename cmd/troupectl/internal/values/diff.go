@@ -3,6 +3,7 @@ package values
 import (
 	"bytes"
 	"encoding/hex"
+	"fmt"
 	"strings"
 
 	"github.com/aymanbagabas/go-udiff"
@@ -24,12 +25,28 @@ func Diff(before, after []byte) []string {
 	if !strings.HasSuffix(from, "\n") && !strings.HasSuffix(to, "\n") {
 		from, to = terminated(from), terminated(to)
 	}
+	if from == "" {
+		return addedLines(to)
+	}
 	lines, edits := hunks(udiff.Unified("before", "after", from, to))
 	if edits > exactEditsMax {
 		other, otherEdits := hunks(string(anchored.Diff("before", []byte(from), "after", []byte(to))))
 		if otherEdits < edits {
 			return other
 		}
+	}
+	return lines
+}
+
+// addedLines returns go-udiff's diff from nothing to a text that ends in a line break. The library would search for
+// common lines even then, and an import shows such a diff for each new key.
+func addedLines(text string) []string {
+	lines := []string{"@@ -0,0 +1 @@"}
+	for line := range strings.SplitSeq(strings.TrimSuffix(text, "\n"), "\n") {
+		lines = append(lines, "+"+line)
+	}
+	if count := len(lines) - 1; count > 1 {
+		lines[0] = fmt.Sprintf("@@ -0,0 +1,%d @@", count)
 	}
 	return lines
 }
