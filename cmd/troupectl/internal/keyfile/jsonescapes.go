@@ -13,12 +13,22 @@ var jsonEscape = regexp.MustCompile(`\\u[dD][89abAB]..\\u[dD][c-fC-F]..|\\.`)
 // translateJSON rewrites the two escapes of a file in JSON that the YAML parser lacks. PHP writes a slash as \/, and
 // Python an emoji as two surrogates. Other files stay as they are, since only in JSON every backslash begins an escape.
 func translateJSON(lines []string) {
-	if !json.Valid([]byte(strings.Join(lines, ""))) {
+	if !mayBeJSON(lines) || !json.Valid([]byte(strings.Join(lines, ""))) {
 		return
 	}
 	for i, line := range lines {
 		lines[i] = jsonEscape.ReplaceAllStringFunc(line, yamlEscape)
 	}
+}
+
+// mayBeJSON is false if the first character rules out JSON with a string. That saves two copies of a large file.
+func mayBeJSON(lines []string) bool {
+	for _, line := range lines {
+		if line = strings.TrimSpace(line); line != "" {
+			return strings.ContainsAny(line[:1], `{["`)
+		}
+	}
+	return false
 }
 
 func yamlEscape(escape string) string {

@@ -38,7 +38,7 @@ func expect(t *testing.T, text, prefix string, want map[string]string) {
 		"trimmed":     strings.TrimSpace(trailingBlanks.ReplaceAllString(text, "\n")),
 		"with spaces": "# ours\n---\n\n" + text + "\n\n",
 	} {
-		file, err := Parse([]byte(saved))
+		file, err := Parse(saved)
 		got := map[string]string{}
 		for _, pair := range file.Pairs {
 			got[pair.Name] = pair.Value
@@ -78,7 +78,7 @@ func FuzzFile(f *testing.F) {
 	f.Add("name", start+"  a: b\n  c: |\n    d\n  ? e\n  : !!binary AA==\n")
 	f.Fuzz(func(t *testing.T, name, value string) {
 		roundTrip(t, name, name, value)
-		_, err := Parse([]byte(value))
+		_, err := Parse(value)
 		if err != nil && !strings.HasPrefix(err.Error(), "line ") && err.Error() != "it is empty" {
 			t.Errorf("no line in %v", err)
 		}
@@ -111,7 +111,7 @@ func TestScalarsAreReadAsTyped(t *testing.T) {
 }
 
 func TestEscapesOfJSON(t *testing.T) {
-	file, err := Parse([]byte(`{"prefix": "\/p\/", "keys": {"a\/b": "\ud83d\uDE00 \\/ \\ud83d\"\u00e9", "c": 1.0}}`))
+	file, err := Parse(`{"prefix": "\/p\/", "keys": {"a\/b": "\ud83d\uDE00 \\/ \\ud83d\"\u00e9", "c": 1.0}}`)
 	want := []Pair{{"a/b", `😀 \/ \ud83d"é`, 1}, {"c", "1.0", 1}}
 	if err != nil || file.Prefix != "/p/" || !slices.Equal(file.Pairs, want) {
 		t.Errorf("%+v, %v", file, err)
@@ -160,20 +160,20 @@ func TestRefusalsNameTheLine(t *testing.T) {
 		"---\nc: x":           "second document",
 		Incomplete:            "export",
 	} {
-		_, err := Parse([]byte(start + "  a: 1\n  b: 1\n" + line + "\n# the\n# end\n"))
+		_, err := Parse(start + "  a: 1\n  b: 1\n" + line + "\n# the\n# end\n")
 		if got := fmt.Sprint(err); !strings.HasPrefix(got, "line 5: ") || !strings.Contains(got, want) {
 			t.Errorf("%q: got %v, want %q", line, err, want)
 		}
 	}
 	for _, fence := range []string{"```yaml", "```", "~~~"} {
-		_, err := Parse([]byte(fence + "\n" + start + "  a: 1\n" + fence[:3] + "\n"))
+		_, err := Parse(fence + "\n" + start + "  a: 1\n" + fence[:3] + "\n")
 		if !strings.HasPrefix(fmt.Sprint(err), "line 1: this is a Markdown fence") {
 			t.Errorf("%s: %v", fence, err)
 		}
 	}
 	wide := asUTF16(start+"  a: 😀", binary.LittleEndian)
 	for _, text := range []string{"", "---", "keys:\n  a: b", "prefix: a", "- a", wide[:len(wide)-1], wide[:len(wide)-2]} {
-		if _, err := Parse([]byte(text)); err == nil {
+		if _, err := Parse(text); err == nil {
 			t.Errorf("%q was accepted", text)
 		}
 	}

@@ -24,6 +24,9 @@ const (
 type File struct {
 	Prefix string
 	Pairs  []Pair
+
+	// inBraces reports that the keys stand between { and }.
+	inBraces bool
 }
 
 // Pair is a key of a file. Its name is without the prefix.
@@ -34,12 +37,15 @@ type Pair struct {
 
 // Parse reads every scalar as text, so that 007 and no stay as they are. It refuses whatever its writer may have meant
 // in another way than YAML does, and names the line.
-func Parse(data []byte) (File, error) {
+func Parse(data string) (File, error) {
 	lines, err := splitLines(data)
 	if err != nil {
 		return File{}, err
 	}
 	translateJSON(lines)
+	if file, ok := parseInPieces(lines, pieceLines); ok {
+		return file, nil
+	}
 	file, err := parseLines(lines)
 	if failure, ok := errors.AsType[errorAt](err); ok {
 		return File{}, explainPaste(lines, failure)
@@ -123,6 +129,7 @@ func (r *reader) file(root *yaml.Node) (file File, _ error) {
 			file.Prefix, err = r.text(value)
 		case "keys":
 			file.Pairs, err = r.pairs(value)
+			file.inBraces = value.Style&yaml.FlowStyle != 0
 		case "header", "key":
 			err = lineError(line, expectedFields+"\n  `troupectl backup import` reads the output of -w json")
 		default:

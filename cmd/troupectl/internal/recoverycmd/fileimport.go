@@ -6,12 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"runtime/debug"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
-	"go.etcd.io/etcd/api/v3/mvccpb"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"troupe/cmd/troupectl/internal/cli"
@@ -31,6 +32,10 @@ Each key is a write of its own; after a failure, run it again.`
 
 const largeImportAdvice = "export longer prefixes, or give the output of `get -w json` to `troupectl backup import`"
 
+// importGCPercent replaces Go's default of 100, with which garbage would double the memory that the file's keys take.
+// Collections are cheap here, since the keys and values have no pointers.
+const importGCPercent = 40
+
 // fileImporter is one run of import. It differs from `backup import` in its input and in the guard of each write: the
 // ModRevision and Lease of its keys are those that the cluster had for the diff.
 type fileImporter struct {
@@ -39,7 +44,7 @@ type fileImporter struct {
 	prefix, filePrefix string
 	yes, showSecrets   bool
 
-	// oldValues has the present values of the keys that differ, and unchanged counts the others.
+	// oldValues has the present values of the existing keys that differ, and unchanged counts the equal ones.
 	oldValues map[string][]byte
 	unchanged int
 }
@@ -61,6 +66,9 @@ func Import(e *cli.Env) *cobra.Command {
 		Long:    fileImportHelp,
 		Example: "  troupectl import config.yaml\n  troupectl import config.yaml --prefix /staging/ --yes",
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if os.Getenv("GOGC") == "" {
+				defer debug.SetGCPercent(debug.SetGCPercent(importGCPercent))
+			}
 			if err := im.readFile(cmd.Context(), args[0]); err != nil {
 				return fmt.Errorf("nothing was imported: %w", err)
 			}
@@ -94,11 +102,7 @@ func (im *fileImporter) readFile(ctx context.Context, path string) error {
 	if path == "-" {
 		path = "standard input"
 	}
-	var text []byte
-	_, err = cli.Interruptible(ctx, func() (_ string, err error) {
-		text, err = io.ReadAll(io.LimitReader(in, keyfile.BytesMax+1))
-		return "", err
-	})
+	text, err := cli.Interruptible(ctx, func() (string, error) { return readText(in, keyfile.BytesMax+1) })
 	if err != nil {
 		return err
 	}
@@ -111,7 +115,9 @@ func (im *fileImporter) readFile(ctx context.Context, path string) error {
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	im.choosePrefix(file.Prefix)
-	for _, pair := range file.Pairs {
+	im.input.keys = make([]importKey, 0, len(file.Pairs))
+	for i, pair := range file.Pairs {
+		file.Pairs[i] = keyfile.Pair{} // or all values would be in memory twice
 		key := im.prefix + pair.Name
 		if key == "" {
 			return fmt.Errorf("%s: line %d: a key cannot be empty, but its name and the prefix both are", path, pair.Line)
@@ -120,6 +126,18 @@ func (im *fileImporter) readFile(ctx context.Context, path string) error {
 	}
 	slices.SortFunc(im.input.keys, func(a, b importKey) int { return bytes.Compare(a.Key, b.Key) })
 	return nil
+}
+
+// readText reads at most limit bytes. For a regular file it allocates only once.
+func readText(in io.Reader, limit int64) (string, error) {
+	var text strings.Builder
+	if file, ok := in.(*os.File); ok {
+		if info, err := file.Stat(); err == nil {
+			text.Grow(int(min(info.Size(), limit)))
+		}
+	}
+	_, err := io.Copy(&text, io.LimitReader(in, limit))
+	return text.String(), err
 }
 
 func (im *fileImporter) choosePrefix(ofFile string) {
@@ -136,13 +154,13 @@ func (im *fileImporter) reviewAndWrite(ctx context.Context) error {
 	if err := im.compare(ctx); err != nil {
 		return fmt.Errorf("nothing was imported: %w", err)
 	}
-	planned := slices.Clone(im.input.keys)
-	for i, k := range planned {
-		planned[i].action = im.decide(k.exported)
-	}
-	printPlan := func(w io.Writer) { im.printPlan(ctx, w, planned) }
-	if report := im.report(planned); im.dryRun || report.Written == 0 {
-		return cli.Print(im.env, report, func(w io.Writer) {
+	printPlan := func(w io.Writer) { im.printPlan(ctx, w) }
+	isWritten := func(k importKey) bool { return !im.leavesOut(k.exported) }
+	if im.dryRun || !slices.ContainsFunc(im.input.keys, isWritten) {
+		for i, k := range im.input.keys {
+			im.input.keys[i].action = im.decide(k.exported)
+		}
+		return cli.Print(im.env, im.report(im.input.keys), func(w io.Writer) {
 			printPlan(w)
 			fmt.Fprintln(w, "Nothing was changed.")
 		})
@@ -159,31 +177,26 @@ func (im *fileImporter) compare(ctx context.Context) error {
 	if len(keys) == 0 {
 		return nil
 	}
-	present := make(map[string]*mvccpb.KeyValue, len(keys))
-	for _, k := range keys {
-		present[string(k.Key)] = nil
-	}
 	span := pager.Range{Key: keys[0].Key, End: pager.After(keys[len(keys)-1].Key)}
-	for pair, err := range pager.New(pager.From(im.env, im.client), span).All(ctx) {
+	for old, err := range pager.New(pager.From(im.env, im.client), span).All(ctx) {
 		if err != nil {
 			return err
 		}
-		if _, wanted := present[string(pair.Key)]; wanted {
-			present[string(pair.Key)] = pair
+		i, wanted := slices.BinarySearchFunc(keys, old.Key, func(k importKey, key []byte) int {
+			return bytes.Compare(k.Key, key)
+		})
+		switch {
+		case !wanted:
+		case bytes.Equal(old.Value, keys[i].Value):
+			keys[i].action = actionKeep
+		default:
+			keys[i].ModRevision = old.ModRevision
+			keys[i].Lease = old.Lease
+			im.oldValues[string(old.Key)] = old.Value
 		}
 	}
-	im.input.keys = nil
-	for _, k := range keys {
-		old := present[string(k.Key)]
-		if old != nil && bytes.Equal(old.Value, k.Value) {
-			im.unchanged++
-			continue
-		}
-		k.ModRevision = old.GetModRevision()
-		k.Lease = old.GetLease()
-		im.oldValues[string(k.Key)] = old.GetValue()
-		im.input.keys = append(im.input.keys, k)
-	}
+	im.input.keys = slices.DeleteFunc(keys, func(k importKey) bool { return k.action == actionKeep })
+	im.unchanged = len(keys) - len(im.input.keys)
 	return nil
 }
 
@@ -197,14 +210,15 @@ func (im *fileImporter) decide(pair exported) action {
 	return actionOverwrite
 }
 
-func (im *fileImporter) printPlan(ctx context.Context, w io.Writer, planned []importKey) {
+func (im *fileImporter) printPlan(ctx context.Context, w io.Writer) {
 	var display values.Display
 	counts := map[action]int{}
 	var leased, warned int
-	for _, k := range planned {
-		counts[k.action]++
-		printActions(im.env, w, []keyAction{{k.Key, k.action}})
-		if k.action == actionLock {
+	for _, k := range im.input.keys {
+		planned := im.decide(k.exported)
+		counts[planned]++
+		printAction(im.env, w, keyAction{k.Key, planned})
+		if planned == actionLock {
 			continue
 		}
 		if k.Lease != 0 {

@@ -19,8 +19,14 @@ import (
 	"troupe/proto/bytesize"
 )
 
-// importsAtOnce is how many keys are written at a time, so that they share the members' syncs.
-const importsAtOnce = 16
+// Several keys are written at a time, so that they share the members' syncs and the system calls of both sides. More
+// than importsAtOnceMin are under way only if together they stay within importBytesAtOnce, so that the last of them
+// does not time out on a slow network.
+const (
+	importsAtOnceMin  = 16
+	importsAtOnceMax  = 128
+	importBytesAtOnce = 256 << 10
+)
 
 // requestBytesDefault is the default of the members' --max-request-bytes.
 const requestBytesDefault = 3 << 19
@@ -116,7 +122,7 @@ func (im *importer) run(ctx context.Context, in io.Reader) error {
 
 // each records what step returns for each key, until one fails.
 func (im *importer) each(ctx context.Context, step func(context.Context, *importKey) (action, error)) error {
-	return inParallel(ctx, importsAtOnce, len(im.input.keys), func(i int) (err error) {
+	return inParallel(ctx, importsAtOnce(im.input.keys), len(im.input.keys), func(i int) (err error) {
 		k := &im.input.keys[i]
 		if im.leavesOut(k.exported) {
 			k.action = actionLock
@@ -129,9 +135,20 @@ func (im *importer) each(ctx context.Context, step func(context.Context, *import
 	})
 }
 
+func importsAtOnce(keys []importKey) int {
+	largest := txnBytesPerKey
+	for _, k := range keys {
+		largest = max(largest, writeBytes(k.exported))
+	}
+	return min(max(importBytesAtOnce/largest, importsAtOnceMin), importsAtOnceMax)
+}
+
+// writeBytes bounds the size of the request that writes a key. Its guard names the key too.
+func writeBytes(pair exported) int { return 2*len(pair.Key) + len(pair.Value) + txnBytesPerKey }
+
 // sizeWarning is empty unless a write will probably be refused. No call tells the members' real limit.
 func (im *importer) sizeWarning(pair exported) string {
-	size := 2*len(pair.Key) + len(pair.Value) + txnBytesPerKey // the guard names the key too
+	size := writeBytes(pair)
 	const stops = "The import would stop at this key, after it has written others."
 	switch {
 	case size > im.env.RequestBytesMax():

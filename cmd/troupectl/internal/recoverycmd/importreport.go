@@ -70,6 +70,9 @@ func newImportReport(keys []importKey, dryRun bool) importReport {
 		default:
 			r.Written++
 		}
+		if r.Keys == nil {
+			r.Keys = make([]keyAction, 0, len(keys))
+		}
 		r.Keys = append(r.Keys, keyAction{k.Key, k.action})
 	}
 	return r
@@ -99,11 +102,15 @@ func (r importReport) printLocks(w io.Writer) {
 	}
 }
 
-// printActions escapes keys even in a pipe, where a line break in one could pass for the line of another.
 func printActions(e *cli.Env, w io.Writer, keys []keyAction) {
 	out := bufio.NewWriter(w)
 	for _, k := range keys {
-		fmt.Fprintf(out, "%-9s  %s\n", k.Action, cli.Text(e.Bytes(k.Key)))
+		printAction(e, out, k)
 	}
 	_ = out.Flush() // cli.Print reports the errors of standard output
+}
+
+// printAction escapes a key even in a pipe, where a line break in it could pass for the line of another.
+func printAction(e *cli.Env, w io.Writer, k keyAction) {
+	fmt.Fprintf(w, "%-9s  %s\n", k.Action, cli.Text(e.Bytes(k.Key)))
 }
