@@ -27,10 +27,13 @@ import (
 type keysRoom struct {
 	*fakeRoom
 	kvs []*mvccpb.KeyValue
+	// piecesKeysMax, if set, ends a chunk early, as the store does after a few MiB.
+	piecesKeysMax int64
 
 	mu        sync.Mutex
 	held      int
 	heldMost  int
+	readBytes int
 	compacted int // how many more pieces behind the first are refused as compacted
 }
 
@@ -53,6 +56,9 @@ func (r *keysRoom) RangeChunk(ctx context.Context, _ *pb.RangeRequest, from []by
 	}
 	chunk := storeactor.RangeChunk{At: 8, Result: &proto.Result{Revision: 9}}
 	kvs := r.from(from)
+	if r.piecesKeysMax > 0 {
+		limit = min(limit, r.piecesKeysMax)
+	}
 	if int64(len(kvs)) > limit {
 		chunk.Next = kvs[limit].Key
 		kvs = kvs[:limit]
@@ -68,6 +74,7 @@ func (r *keysRoom) RangeChunk(ctx context.Context, _ *pb.RangeRequest, from []by
 	chunk.Keys, chunk.Bytes = int64(len(kvs)), chunk.Result.Body.Len()
 	size := chunk.Bytes
 	r.held += size
+	r.readBytes += size
 	r.heldMost = max(r.heldMost, r.held)
 	chunk.Result.Body.Release = func() {
 		r.mu.Lock()
@@ -236,6 +243,21 @@ func TestGather_CompactionThatPassesTheRange(t *testing.T) {
 	wantStatus(t, ask(8, 1), codes.OutOfRange, compacted)
 	wantStatus(t, ask(0, 1000), codes.OutOfRange, compacted)
 	eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+}
+
+func TestGather_ARangeThatCannotFitIsReadOnlyOnce(t *testing.T) {
+	const pool, value = 32 << 20, 100_000
+	for _, total := range []int{pool * 9 / 10, 10 * pool} {
+		e, store := newKeysEdge(t, pool, slices.Repeat([]int{value}, total/value)...)
+		store.piecesKeysMax = 30
+		_, err := pb.NewKVClient(e.conn).Range(within(t), &pb.RangeRequest{Key: []byte("a"), RangeEnd: []byte("z")})
+		wantCode(t, err, status.Code(rpcerr.Status(rpcerr.ErrExceedsMemory)))
+		if store.mu.Lock(); store.readBytes > pool || store.held != 0 {
+			t.Errorf("of %d bytes, %d were read and %d are still held", total, store.readBytes, store.held)
+		}
+		store.mu.Unlock()
+		eventually(t, "all bytes are back", func() bool { return e.admission.Stats().ResponseBytes == 0 })
+	}
 }
 
 // meteredRoom answers a transaction after it has reported to the call's meter that it loaded so many bytes.

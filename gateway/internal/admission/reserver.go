@@ -70,7 +70,7 @@ func (r *Reserver) Reserve(ctx context.Context, bytes int) error {
 	if g.findSpace(func() bool { return r.Try(bytes, 0) }) {
 		return nil
 	}
-	if r.kind != Watch && !couldFit(int64(bytes), g.pool.highest.Load()) {
+	if r.kind != Watch && g.ExceedsMemory(bytes) {
 		return g.refuseResponse(bytes, ErrExceedsMemory)
 	}
 	w := &waiter{reply: make(reply, 1), reservation: r.reservation(), bytes: int64(bytes)}
@@ -118,6 +118,12 @@ func (r *Reserver) CouldReserve(bytes int) bool {
 func (g *Gateway) WithGuess(known int, guess int64) int {
 	whole := g.pool.forMessages()
 	return known + int(max(min(guess, whole/4, whole/4*3-int64(known)), 0))
+}
+
+// ExceedsMemory reports whether a response of that size would not fit even into the largest pool that the member has
+// had under its present limit.
+func (g *Gateway) ExceedsMemory(bytes int) bool {
+	return !couldFit(int64(bytes), g.pool.highest.Load())
 }
 
 // RefuseResponse counts and logs a read that gets no memory, and returns ErrTooManyAnswers.

@@ -19,7 +19,9 @@ import (
 // hold fifty whole responses. A range in key order is read in pieces, so that it finds out early.
 //
 // While memory is free, a range reserves only what it has read. The size of the rest is a guess, which is far too high
-// if a few large values come before many small ones. So the guess counts only in a shortage, and is bounded.
+// if a few large values come before many small ones. So the guess counts only in a shortage, and is bounded. If a range
+// must start again and its guess exceeds that bound, the rest is measured first. A range that can never fit is then
+// refused after one attempt.
 const (
 	// pieceBytes is how much of a range is read at a time, before memory is reserved for it.
 	pieceBytes = 1 << 20
@@ -119,13 +121,34 @@ func (s *Server) readPieces(ctx context.Context, q *pb.RangeRequest, out *wire.R
 		}
 		rest := (min(out.Count, limit) - keys) * keyBytes
 		planned = s.cfg.Admission.WithGuess(bytes, rest+rest/16)
-		if refused || !done && !reserver.Try(planned, bytes) {
+		if !refused && (done || reserver.Try(planned, bytes)) {
+			continue
+		}
+		if int64(planned-bytes) >= rest {
 			return planned, nil
 		}
+		out.Release()
+		*out = wire.Response{}
+		reserver.Release()
+		return s.measureRest(ctx, piece, from, limit-keys, bytes)
 	}
 	s.noteKeyBytes(keys, keyBytes)
 	out.Prefix = out.Header.RangePrefix(from != nil, out.Count)
 	return 0, nil
+}
+
+// measureRest adds the size of up to keys keys of a range, beginning at from, to the bytes that precede them. It keeps
+// none of the values, and stops as soon as the sum is too large for this member.
+func (s *Server) measureRest(ctx context.Context, q *pb.RangeRequest, from []byte, keys int64, bytes int) (int, error) {
+	for from != nil && keys > 0 && !s.cfg.Admission.ExceedsMemory(bytes) {
+		chunk, err := s.cfg.Guard.RangeChunk(ctx, q, from, min(keys, pieceKeysMax))
+		if err != nil {
+			return 0, err
+		}
+		from, keys, bytes = chunk.Next, keys-chunk.Keys, bytes+chunk.Result.Body.Len()
+		upstream.Release(chunk.Result)
+	}
+	return bytes, nil
 }
 
 // noteKeyBytes moves the guess for a key with its value towards the mean of a response with so many keys.
