@@ -5,6 +5,7 @@
 package inorder
 
 import (
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -18,6 +19,11 @@ const (
 	// callsMax bounds those of all streams. Each has a goroutine until its result is sent. Beyond either bound, a stream
 	// waits for its own oldest call, or runs one call at a time.
 	callsMax = 4 * streamCallsMax
+	// yieldingCalls is the number of overlapping calls from which a stream yields the processor before it starts another.
+	// Calls are also slow when they queue for the CPU. A flood would then fill callsMax with goroutines, whose stacks
+	// take over 100 MiB, and complete no sooner. Yielding lets such calls finish first. It does not delay a stream whose
+	// calls wait for the network, because those calls are not runnable.
+	yieldingCalls = 256
 )
 
 // Budget counts the overlapping calls of a server. The zero value is ready for use.
@@ -53,6 +59,9 @@ func New[R any](budget *Budget, send func(R, time.Duration) error, fail func(err
 
 // Do runs a call and sends its result, possibly after it has returned. An error ends the stream.
 func (c *Calls[R]) Do(call func() (R, error)) error {
+	if len(c.unsent) > 0 && c.budget.used.Load() >= yieldingCalls {
+		runtime.Gosched()
+	}
 	for len(c.unsent) > 0 && isClosed(c.unsent[0]) {
 		c.unsent = c.unsent[1:]
 	}
