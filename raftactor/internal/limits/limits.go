@@ -89,7 +89,10 @@ const (
 	// further behind is served from the WAL or gets a snapshot.
 	LogBytesMax = wal.AppliedBytesMax
 	// LogBytesAlone is the same while no live follower needs them, if the member is alone or serves others from its WAL.
-	LogBytesAlone = 8 << 20
+	LogBytesAlone = 2 << 20
+	// RecentBytesMin is sent from the WAL to any member that etcd would serve from memory, whatever the flags and the
+	// quota are. A short interruption must not cost a snapshot.
+	RecentBytesMin = 8 << 20
 	// SnapshotBytesMin is what a snapshot counts for however small the database is: it takes round trips and syncs.
 	SnapshotBytesMin = 1 << 20
 	// CatchUpBytesMin is sent from the WAL to a follower that etcd would serve from memory. The default --max-wals keeps

@@ -64,6 +64,8 @@ func TestBacklogBytes_IsWhatIsCheaperAndFits(t *testing.T) {
 		"what etcd would send too":          {5 * mib, 5000, false, 256 * mib},
 		"etcd's memory":                     {1000 * mib, 5001, true, 64 * mib},
 		"etcd near its quota":               {2028 * mib, 100, true, 10 * mib},
+		"etcd at its quota, briefly away":   {2048 * mib, 100, true, 8 * mib},
+		"etcd at its quota, long away":      {2048 * mib, 5001, true, 0},
 		"troupe waits for a compaction too": {2028 * mib, 100, false, 2028 * mib},
 	} {
 		c := &Core{cfg: Config{CatchUpBytes: flag, QuotaBytes: quota, CatchUpEntries: 5000,

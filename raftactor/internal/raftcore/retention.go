@@ -48,18 +48,22 @@ func (c *Core) backlogBytes(id proto.MemberID, entries uint64, etcd bool) int64 
 	if c.catchUp.following[id] {
 		allowed, forEtcd = max(allowed, limits.CatchUpBytesMin), limits.CatchUpBytesMin
 	}
+	least := int64(0)
 	if entries <= c.cfg.CatchUpEntries {
 		worth = max(worth, limits.CatchUpBytesMin)
+		if c.cfg.CatchUpBytes > 0 {
+			least = limits.RecentBytesMin
+		}
 	}
 	if !etcd {
-		return min(allowed, worth)
+		return max(min(allowed, worth), least)
 	}
 	// etcd keeps appends in memory until they are applied, and applies them faster than it compacts. So they must fit
 	// under the quota, in pages that may be half empty.
 	if c.cfg.QuotaBytes > 0 {
 		forEtcd = min(forEtcd, (c.cfg.QuotaBytes-c.databaseBytes())/2)
 	}
-	return min(allowed, worth, forEtcd)
+	return max(min(allowed, worth, forEtcd), least)
 }
 
 func (c *Core) snapshotBytes() int64 { return max(c.databaseBytes(), limits.SnapshotBytesMin) }
