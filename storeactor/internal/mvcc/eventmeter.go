@@ -49,6 +49,12 @@ type deletionMeter struct {
 
 func (d *deletionMeter) exceeded() bool { return d.allowed > 0 && d.bytes > d.allowed }
 
+// spareEvents returns by how many events a full list of n should grow. append would grow a long list by a quarter at a
+// time, and so copy each event five times. The list doubles instead, as far as the allowed memory covers that.
+func (d *deletionMeter) spareEvents(n int) int {
+	return max(min(n, (d.allowed-d.bytes)/deletionEventBytes), 1)
+}
+
 func (c *collector) countDeletion(revision proto.Revision, key []byte) {
 	d := &c.deletions
 	if revision != d.revision {

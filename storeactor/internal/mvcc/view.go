@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"math"
+	"slices"
 	"sort"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -253,14 +254,20 @@ func (c *collector) take(v proto.Version, tombstone bool, record []byte, borrowe
 		return false
 	}
 	switch {
+	case c.deletions.exceeded(): // the revision is only being measured, so no event is needed
+		if tombstone {
+			c.countDeletion(v.Main, key)
+		}
+		return true
 	case tombstone:
 		record = codec.TombstoneEvent(record, v.Main)
 	case borrowed:
 		record = append(make([]byte, 0, len(record)), record...)
 	}
-	e := c.view.entry(key)
+	key = slices.Clip(schema.KeyOfRecord(record))
+	e := c.view.peek(key)
 	if e == nil {
-		e = &keyEntry{key: schema.KeyOfRecord(record)}
+		e = &keyEntry{key: key}
 	}
 	c.add(e, v, tombstone, record)
 	return true
@@ -283,6 +290,9 @@ func (c *collector) add(e *keyEntry, v proto.Version, tombstone bool, shown []by
 	}
 	if v.Main-1 >= c.view.compacted && !event.Created {
 		event.Previous = e.replacedBy(v)
+	}
+	if n := len(c.events); n == cap(c.events) {
+		c.events = slices.Grow(c.events, c.deletions.spareEvents(n))
 	}
 	c.events = append(c.events, event)
 	c.size += event.Size()
