@@ -47,7 +47,7 @@ bench *args:
 tables *args:
     for table in 'scenario=ordinary rounds=3' \
         'rounds=3 scale=0.3' 'scenario=pipeline nodes=3 rows=guarded,get scale=0.3 -tls' \
-        scenario={failover,slow-disk} 'scenario=floods rows=modest length=5s' \
+        scenario={failover,slow-disk,many-keys} 'scenario=floods rows=modest length=5s' \
         'scenario=kubernetes-5k compactions=2 phases=load,hash,restart' \
         'scenario=kubernetes-50k compactions=2 phases=load only=troupe'; \
         do just bench $table out=docs/benchmarks.md {{args}}; done

@@ -23,6 +23,7 @@ import (
 func standalone() []runner.Scenario {
 	return []runner.Scenario{
 		faults.FailoverScenario(), faults.SlowDiskScenario(), largedb.OversizedScenario(), largedb.UnreadScenario(),
+		largedb.ManyKeysScenario(),
 	}
 }
 

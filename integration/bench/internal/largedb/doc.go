@@ -1,2 +1,3 @@
-// Package largedb measures a member whose database exceeds its memory, or is not in the page cache.
+// Package largedb measures a member whose database has very many keys, exceeds its memory,
+// or is not in the page cache.
 package largedb
