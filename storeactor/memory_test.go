@@ -40,6 +40,25 @@ func TestLimitMemory_EmptiesTheCacheAndOutlastsAnInstall(t *testing.T) {
 	}
 }
 
+func TestCache_ShrinksWhileNobodyReads(t *testing.T) {
+	const value, unread, all = 10_000, 25_000, 1 << 30
+	for _, limit := range []int64{0, unread} {
+		s, answered := newStage(t, func(c *Config) { c.UnreadCacheBytes = limit }), 0
+		for period := range 2 {
+			for i := range 10 {
+				s.apply(s.batch(&answered, storetest.PutOf(fmt.Sprint(period, i), value)))
+			}
+			s.run()
+			s.clock.Advance(cacheAgePeriod)
+			s.run()
+			held := s.client.LimitMemory(all)
+			if limit == 0 && held < 10*value || limit > 0 && (held > unread || held < unread-2*value) {
+				t.Errorf("with a limit of %d, the cache holds %d bytes after period %d", limit, held, period)
+			}
+		}
+	}
+}
+
 // Otherwise each of its readers would hold a copy.
 func TestCache_TakesALargeValueThatIsReadAlthoughItIsFull(t *testing.T) {
 	const bound, large = 8 << 20, 800_000

@@ -19,6 +19,9 @@ const (
 	storeTurnBytes    = 8 << 20
 	// loanPeriod is the least time for which a response beyond its reservation stays charged to the store.
 	loanPeriod = 50 * time.Millisecond
+	// cacheAgePeriod is how long a cached value may go unread before Config.UnreadCacheBytes applies to it. Reading a
+	// full default cache from the database again costs about 15 ms of CPU, which is a thousandth of this period.
+	cacheAgePeriod = 10 * time.Second
 	// storeControlMessages and storeControlBytes bound the control lane: what the backend reports. It has at most one
 	// report per write and per compaction outstanding, and those are bounded by the credit.
 	storeControlMessages = 1 << 16

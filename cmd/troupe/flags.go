@@ -154,8 +154,9 @@ func storageFlags(fs *flag.FlagSet, o *options) {
 		"Defragment, one member at a time, when this percentage of the database has stayed unused through three "+
 			"compactions. 0 never does.")
 	fs.Int64Var(&c.ValueCacheBytes, "value-cache-bytes", c.ValueCacheBytes,
-		"Most memory for cached values; 0 means 16 MiB. A repeated list that fits takes less CPU. The cache never takes "+
-			"more than a twelfth of the free memory, and holds no value above a tenth of its size.")
+		"Most memory for cached values; 0 means 16 MiB, or 2 MiB while the values are not read. A repeated list "+
+			"that fits takes less CPU. The cache never takes more than a twelfth of the free memory, and holds no value "+
+			"above a tenth of its size.")
 	fs.UintVar(&c.BootstrapDefragMegabytes, "bootstrap-defrag-threshold-megabytes", c.BootstrapDefragMegabytes,
 		"Defragment at start if that gives back at least so many MiB; 0 never does.")
 	fs.DurationVar(&c.BatchInterval, "backend-batch-interval", 0,

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"math"
 	"slices"
 	"unsafe"
 
@@ -101,17 +102,22 @@ func (c ApplyCost) Bytes(v *View) (total int64, err error) {
 		}
 		total += recordCopies * size
 	}
+	return total + c.deletionBytes(&v.reader, math.MaxInt64), nil
+}
+
+// deletionBytes estimates the memory for the deletions. It stops counting once the estimate exceeds most.
+func (c ApplyCost) deletionBytes(r *reader, most int64) (total int64) {
 	slices.SortFunc(c.deleted, func(a, b schema.KeyRange) int { return bytes.Compare(a.From, b.From) })
 	var counted []byte // the ranges so far end here
 	for _, keys := range c.deleted {
 		if bytes.Compare(keys.From, counted) < 0 {
 			keys.From = counted
 		}
-		v.visit(keys, func(e *keyEntry) bool {
+		r.visit(keys, func(e *keyEntry) bool {
 			if e.alive() {
 				total += deletionBytes(e.key) + e.replacementBytes()
 			}
-			return true
+			return total <= most
 		})
 		if schema.OpenEnded(keys) {
 			break
@@ -120,5 +126,5 @@ func (c ApplyCost) Bytes(v *View) (total int64, err error) {
 			counted = keys.To
 		}
 	}
-	return total, nil
+	return total
 }

@@ -439,7 +439,7 @@ func TestQuota_CountsWhatTheFileWillGrowByNotWhatMemoryTakes(t *testing.T) {
 			t.Fatalf("put %d: %v", i, o.Answers[i].Err)
 		}
 	}
-	r.m.credit.take(250, o.Bytes, o.payload)
+	r.m.credit.take(creditEntry{index: 250, bytes: int64(o.Bytes), payload: int64(o.payload)})
 	if w := r.m.State().Unwritten; w < 250*60 || w > 250*200 {
 		t.Errorf("%d bytes are unwritten", w)
 	}

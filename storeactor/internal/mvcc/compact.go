@@ -178,47 +178,6 @@ func (m *Machine) CompactedPhysically(rev proto.Revision) (done chan struct{}) {
 	return done
 }
 
-// credit bounds in bytes what is on its way to the file.
-type credit struct {
-	outstanding int64
-	// payload is the keys and values in it: what the file will grow by, roughly, without what memory takes for them.
-	payload int64
-	sent    []creditEntry
-}
-
-type creditEntry struct {
-	index          proto.Index
-	bytes, payload int64
-}
-
-func (c *credit) take(index proto.Index, bytes, payload int) {
-	c.outstanding += int64(bytes)
-	c.payload += int64(payload)
-	c.sent = append(c.sent, creditEntry{index, int64(bytes), int64(payload)})
-}
-
-// settle gives back what a checkpoint holds.
-func (c *credit) settle(index proto.Index) {
-	n := 0
-	for n < len(c.sent) && c.sent[n].index <= index {
-		c.outstanding -= c.sent[n].bytes
-		c.payload -= c.sent[n].payload
-		n++
-	}
-	c.sent = append(c.sent[:0], c.sent[n:]...)
-}
-
-// Charge counts the output of a turn as on its way to the file.
-func (m *Machine) Charge(o *Output) {
-	if o.Executed {
-		o.Bytes += BackendWriteOverhead
-		m.credit.take(m.applied, o.Bytes, o.payload)
-	}
-}
-
-// Outstanding is how many bytes are on their way to the file.
-func (m *Machine) Outstanding() int64 { return m.credit.outstanding }
-
 // Checkpointed takes a checkpoint: the new handle, and with it the right to forget what the file has. The old handle
 // is to be released after the next state is published.
 func (m *Machine) Checkpointed(

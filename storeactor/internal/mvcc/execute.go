@@ -411,3 +411,6 @@ func (m *Machine) SweepCache() {
 	m.cache.GrowFor(m.keys)
 	m.cache.Sweep(cacheSweepValues + 4*m.out.puts)
 }
+
+// DropUnreadValues is valuecache.Cache.DropUnread for the machine's cache.
+func (m *Machine) DropUnreadValues(keptBytes int64) { m.cache.DropUnread(keptBytes) }

@@ -6,7 +6,7 @@ import "troupe/proto"
 const leaseEndBytesMin = 1 << 20
 
 // leaseEnds knows how much memory the deletion of each lease's keys will take. An expiry cannot be refused, so a member
-// keeps free what the largest needs. The store commits one large revision before it executes the next.
+// keeps free what the largest needs. The store commits one large deletion before it executes the next.
 type leaseEnds struct {
 	bytes map[proto.LeaseID]int64
 	large map[proto.LeaseID]struct{}

@@ -217,6 +217,20 @@ func (c *Cache) Sweep(values int) {
 	c.hand.Store(hand)
 }
 
+// DropUnread drops values that were not read since the previous call, until the cache holds at most keptBytes. It
+// visits each slot at most once, so values that are read between any two calls all stay. Store's turn only.
+func (c *Cache) DropUnread(keptBytes int64) {
+	t, hand := c.table.Load(), c.hand.Load()
+	for step := 0; step < len(t.slots) && t.bytes.Load() > keptBytes; step++ {
+		hand = (hand + 1) & int64(len(t.slots)-1)
+		slot := &t.slots[hand]
+		if value := slot.Load(); value != nil && !value.used.Swap(false) {
+			t.evict(value, slot)
+		}
+	}
+	c.hand.Store(hand)
+}
+
 // GrowFor makes two slots for each key, as far as the bound can fill them. What readers add to the old table meanwhile
 // is dropped with it. The table never shrinks, or a bound that goes up and down would rebuild it each time. Store's
 // turn only.

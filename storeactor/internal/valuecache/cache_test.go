@@ -66,6 +66,31 @@ func TestCache_KeepsWhatIsReadAndWhatIsNew(t *testing.T) {
 	}
 }
 
+func TestCache_DropUnreadKeepsWhatIsReadBetweenItsCalls(t *testing.T) {
+	const versions, read = cacheSlotsMin / 8, 10
+	c := New(1 << 30)
+	for i := range versions {
+		c.Keep(versionNumber(i), valueNumber(i))
+	}
+	all := c.Bytes()
+	if c.DropUnread(all); c.Bytes() != all {
+		t.Fatalf("%d of %d bytes are left, although all may stay", c.Bytes(), all)
+	}
+	for round := range 3 {
+		for i := range read {
+			if c.Load(versionNumber(i)) == nil {
+				t.Fatalf("round %d: value %d was dropped, although it is read", round, i)
+			}
+		}
+		if c.DropUnread(0); c.Load(versionNumber(read)) != nil {
+			t.Fatalf("round %d: an unread value stays", round)
+		}
+	}
+	if c.DropUnread(0); c.Bytes() != 0 {
+		t.Errorf("%d bytes stay after the reads have ended", c.Bytes())
+	}
+}
+
 func TestCache_KeepsItsValuesWhenItGrows(t *testing.T) {
 	const versions = cacheSlotsMin / 8
 	c := New(1 << 20)
