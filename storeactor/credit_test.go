@@ -51,8 +51,8 @@ func stageAfter(t *testing.T, deletion *pb.InternalRaftRequest) *stage {
 			s.commitAll()
 		}
 	}
-	if !s.applies(deletion) || s.client.State().Unwritten < smallCredit {
-		t.Fatalf("the deletion leaves only %d bytes unwritten", s.client.State().Unwritten)
+	if !s.applies(deletion) || s.backend.writes[len(s.backend.writes)-1].Bytes < smallCredit {
+		t.Fatal("the deletion has not used up the credit")
 	}
 	return s
 }
@@ -91,11 +91,15 @@ func TestCredit_ALargeDeletionHoldsBackOnlyOtherLargeRequests(t *testing.T) {
 func TestCredit_StillBoundsTheWritesAfterALargeDeletion(t *testing.T) {
 	const value = 1000
 	s := stageAfter(t, prefixDeletion("a"))
-	deletion := s.client.State().Unwritten
+	s.backend.writes = nil
 	for range smallCredit / value {
 		s.applies(storetest.PutOf("x", value))
 	}
-	if others := s.client.State().Unwritten - deletion; others < smallCredit || others > smallCredit+2*value {
+	others := 0
+	for _, w := range s.backend.writes {
+		others += w.Bytes
+	}
+	if others < smallCredit || others > smallCredit+2*value {
 		t.Errorf("%d bytes are unwritten beside the deletion", others)
 	}
 }
