@@ -18,7 +18,7 @@ import (
 // one belongs to a member whose limit is CPU, so the floor rises with the heap, to Go's default at largeHeapBytes.
 // Where memory is scarce the container's limit makes the collector come sooner.
 const (
-	gcInterval       = 150 * time.Millisecond
+	gcInterval       = 400 * time.Millisecond
 	heapSlackBytes   = 44 << 20
 	largeHeapBytes   = 64 << 20
 	gcPercentMin     = 50
