@@ -7,16 +7,18 @@ func TestGuides_ListTheCasesThatCheckersAccept(t *testing.T) {
 	const page = "docs/clients.md"
 	cases := []string{
 		// The key of a Lock or Campaign stays.
-		"the lock was free, or the turn of a repeated call had come",
-		"the call's write timed out",
-		"a repeated call ended before its write did",
-		"another call with the same lease has rewritten the key",
-		"the member dies, or for about a minute has no quorum",
+		"The lock was free when the call arrived",
+		"The call repeated an earlier call, and the key had reached the front of the queue",
+		"The write of the key timed out",
+		"The call repeated an earlier call, and ended before its write of the key had finished",
+		"Another call with the same lease has rewritten the key",
+		"The member dies",
+		"The member has no quorum for about a minute",
 		// A write times out when the leader fails.
-		"the member or the old leader runs etcd",
-		"no new leader commits it within the request timeout",
-		"it was lost with a connection, and the same leader stays in office",
-		"the member catches up from a snapshot meanwhile",
+		"The member that received the write, or the old leader, runs etcd",
+		"No new leader commits the write within the request timeout",
+		"The write was lost when a connection between members broke, and the leader has not changed",
+		"The member catches up from a snapshot while the write is pending",
 	}
 	for _, phrase := range Missing(sources(t)[page], cases...) {
 		t.Errorf("%s does not say %q", page, phrase)
