@@ -21,10 +21,10 @@ var (
 		"some writes time out at each snapshot")
 	hiddenBySnapshot = exceptions.AddLimit(
 		"writes are not checked at the leader's failure, because a short log makes members need snapshots",
-		"It cannot prove that while it catches up from a snapshot")
+		"cannot prove this while it catches up from a snapshot")
 	withdrawalGivenUp = exceptions.AddLimit(
 		"a new history begins after a long fault, in which a member may have given up withdrawing a waiter",
-		"A member cannot always withdraw the key of a Lock or Campaign that has ended")
+		"A member cannot always remove that key")
 )
 
 // Limits of consensus, and of a process that is struck.

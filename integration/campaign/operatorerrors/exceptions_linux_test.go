@@ -16,33 +16,33 @@ var exceptions exception.List
 // The cluster may go back once.
 var (
 	majorityRestored = exceptions.AddLimit("a majority has lost its data, and one of it was restored from a file",
-		"m1 and m2 were restored, or one was restored and the other wiped")
+		"both were restored from a backup, or one was restored and the other is empty")
 	majorityPutBack = exceptions.AddLimit(
 		"a majority has lost its data, and one of it was put back in time or has a history that was given up",
-		"they run on old copies of their volumes, or one on an empty volume")
+		"both run on old copies of their volumes, or one does and the other is empty")
 	majorityWiped = exceptions.AddLimit(
 		"a majority is wiped, and one of it starts while no member with data can be reached",
-		"m1 and m2 lost their volumes, and started while m3 was down")
+		"start without their volumes while m3 is down")
 	forgetfulVote = exceptions.AddLimit(
 		"a member with older data makes a quorum with one that is behind, while the third is away",
-		"m1 started on an old copy, and elected m2, which was behind, while m3 was away")
+		"m1 starts on an old copy of its volume, and elects m2")
 	emptyVote = exceptions.AddLimit("a wiped member restarts before it has met a peer, and elects one that is behind",
-		"An empty volume has the same effect, if m1 starts twice with `new` before it meets a peer")
+		"A member with an empty volume can cause the same loss of writes")
 )
 
 // outvoted excuses an exit.
 var outvoted = exceptions.AddLimit(
 	"a sound member exits, because one that has lost its data has elected one that was behind",
-	"Only m3 has those writes, and it may exit when it returns")
+	"Only m3 still has them, and m3 may exit when it returns")
 
 // One member may serve a history of its own.
 var (
 	initialMemberAlone = exceptions.AddLimit(
 		"a founder first starts without the grown cluster's data while no leader of that cluster can reach it",
-		"while the real leader could not reach it")
+		"for as long as the real leader cannot reach it")
 	forcedAlone = exceptions.AddLimit(
 		"--force-new-cluster is set while the other voters do not serve under their old IDs, or on a changed volume",
-		"It still had `--force-new-cluster`, and no majority answered")
+		"`--force-new-cluster` was left in m1's configuration")
 )
 
 // startTime is how long a member may need to answer its peers.
