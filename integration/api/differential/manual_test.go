@@ -22,7 +22,7 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 	differences := []string{
 		"An alarm's action, or the type of a new alarm or permission, is unknown",
 		"MemberUpdate has missing or invalid URLs. | refuses it",
-		"or taking a permission from the role `root`. | refuses it",
+		"You revoke a permission from the role `root`. | rejects the request",
 		"A stream with a compacted watch asks for progress. | answers |",
 		"RangeStream has a negative limit. | sends chunks",
 		"RangeStream has a sort target but no order. | sends each key once",
