@@ -63,10 +63,10 @@ var (
 			"end too.")
 	longSilences = newLimit("cuts, or pauses of almost two election timeouts, keep causing elections",
 		"More than two elections follow cuts of the leader's links, or pauses above 175% of the election timeout.",
-		"Each pause of the leader for about two election timeouts or more can cause an election")
+		"each pause of the leader for about two election timeouts or more, and each cut of the leader's links")
 	recurringCuts = newLimit("recurring cuts keep a dead lease",
 		"A lease that nobody renews outlasts a run in which each leader is cut off.",
-		"even if every such failure is brief")
+		"a lease may never expire while each new leader is soon cut off from the others, even briefly")
 )
 
 // Disks. The first three withhold a fault.
@@ -87,11 +87,11 @@ var (
 	successorHangs = newLimit("bad disk elected again while its successor syncs its vote",
 		"The old leader wins again, because its successor's disk hangs or can take an election timeout for a "+
 			"vote. A full one then keeps leading, and may refuse writes, until its next attempt.",
-		"If that sync takes longer than an election timeout, the old leader may win again")
+		"If the new leader needs more than an election timeout to sync its vote, the old leader may win again")
 	slowHandOver = newLimit("faults end during a hand-over to a slow successor",
 		"No working member leads when the faults end. A successor whose vote can take an election timeout was told "+
 			"to take over less than a request timeout before.",
-		"If that sync takes longer than an election timeout, the old leader may win again")
+		"If the new leader needs more than an election timeout to sync its vote, the old leader may win again")
 )
 
 // Locks. Each concerns what a failed call leaves behind.
@@ -99,19 +99,19 @@ var (
 	cleanupGivenUp = newLimit("key or lease stays after its member has given up",
 		"A failed call leaves its key or the lease that it has granted. Its member no longer serves, or "+
 			"cleanupsMin attempts to clean up have failed.",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 	rewrittenKey = newLimit("rewritten key stays",
 		"Another call has written the key last.",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 	unknownJoin = newLimit("key stays after an unknown outcome",
 		"The outcome of the call's last write is unknown.",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 	lateJoin = newLimit("key stays after a late join",
 		"Another call has created the key, and this one ended during its write.",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 	firstKey = newLimit("first key stays",
 		"The key is the first in the queue, and the call has not created it behind another.",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 )
 
 // Backups.
@@ -119,7 +119,7 @@ var (
 	formerStore = newLimit("report restored from a former store",
 		"A member's report holds only for a former store, and the new one has given it fewer than responsesToNotice"+
 			" answers.",
-		"the members still report the state of the old storage")
+		"For a few more flush intervals, the members still report the state of the old storage")
 	strayObject = newLimit("chain with an object that was meant for another store",
 		"A chain has a missing, foreign or plaintext object, because an upload has landed in an exchanged store.",
 		"An upload that was meant for the old storage can also end up in the new one")

@@ -24,7 +24,7 @@ var (
 		"cannot prove this while it catches up from a snapshot")
 	withdrawalGivenUp = exceptions.AddLimit(
 		"a new history begins after a long fault, in which a member may have given up withdrawing a waiter",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 )
 
 // Limits of consensus, and of a process that is struck.

@@ -25,9 +25,9 @@ var (
 		"start without their volumes while m3 is down")
 	forgetfulVote = exceptions.AddLimit(
 		"a member with older data makes a quorum with one that is behind, while the third is away",
-		"m1 starts on an old copy of its volume, and elects m2")
+		"While m3 is down, m1 starts on an old copy of its volume, and elects m2, which is behind")
 	emptyVote = exceptions.AddLimit("a wiped member restarts before it has met a peer, and elects one that is behind",
-		"A member with an empty volume can cause the same loss of writes")
+		"with an empty volume if it starts twice with `--initial-cluster-state=new` before it reaches a peer")
 )
 
 // outvoted excuses an exit.
@@ -42,7 +42,7 @@ var (
 		"for as long as the real leader cannot reach it")
 	forcedAlone = exceptions.AddLimit(
 		"--force-new-cluster is set while the other voters do not serve under their old IDs, or on a changed volume",
-		"`--force-new-cluster` was left in m1's configuration")
+		"m1 starts with a leftover `--force-new-cluster` while no majority of the voters responds")
 )
 
 // startTime is how long a member may need to answer its peers.

@@ -8,16 +8,16 @@ var exceptions exception.List
 var (
 	memberGone = exceptions.AddLimit(
 		"a waiter's key stays, and the member of one of its calls is not known to have stayed ready",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 	unknownJoin = exceptions.AddLimit(
 		"a waiter's key stays, and its write may have timed out",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 	lateJoin = exceptions.AddLimit(
 		"a waiter's rewritten key stays, and a repeated call may have ended before its write did",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 	firstKey = exceptions.AddLimit(
 		"the key of calls that all failed stays, because it has become the first in the queue",
-		"A member cannot always remove that key")
+		"A member cannot always remove the key of a Lock or Campaign call that has ended")
 )
 
 // A limit of the other programs in a mixed cluster.
