@@ -17,7 +17,7 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 	}
 	differences := []string{
 		"Observe is denied at its start. | reports the denial",
-		"a websocket has an `Authorization` header. | works",
+		"a websocket has an `Authorization` header. | serves the call",
 	}
 	for _, phrase := range manual.Missing(string(page), differences...) {
 		t.Errorf("DIFFERENCES.md does not say %q", phrase)

@@ -20,8 +20,8 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 		t.Fatal(err)
 	}
 	differences := []string{
-		"Certificate checks are set beside `--auto-tls`. | applies them",
-		"A CRL is in PEM. | applies it",
+		"Certificate checks are configured together with `--auto-tls`. | applies the checks",
+		"A CRL is in PEM. | applies the list",
 		"A dialed peer or an intermediate CA is revoked",
 	}
 	for _, phrase := range manual.Missing(string(page)+string(small), differences...) {

@@ -17,11 +17,11 @@ func TestManual_ListsTheDifferences(t *testing.T) {
 	}
 	differences := []string{
 		"The WAL and commit metrics follow troupe's own batching, and so does the database's size",
-		"Reading alarms, users, roles or the auth status counts as no proposal and no apply",
+		"Reading alarms, users, roles or the auth status needs no raft entry",
 		"A compacted watch no longer counts as a watcher",
 		"does not count a read just because it waits 500 ms",
 		"The health checks `peers`, `disk` and `space` add series",
-		"Those of Lock and Election exist before the first call",
+		"The gRPC series of Lock and Election exist before the first call",
 	}
 	for _, phrase := range manual.Missing(string(page), differences...) {
 		t.Errorf("DIFFERENCES.md does not say %q", phrase)
