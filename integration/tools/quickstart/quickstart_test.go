@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"troupe/integration/harness"
+	"troupe/integration/tools/manual"
 )
 
 const (
@@ -25,32 +26,57 @@ const (
 	ports       = 6
 )
 
-// outcomes lists, for each code block, what the screen and dev.log must show before the reader moves on.
-var outcomes = [][]string{
-	{`cluster is ready`},
-	{`m\d +leader`, `OK\nPUT\ngreeting\nhello\n`},
-	{`^(watch: .*\n)*greeting\nhello\n`, `PUT\ngreeting\nstill here\n`, `is down: signal: killed`},
-	{`backup\.db(?s:.*)greeting\nstill here\n`, `cluster is ready`},
-	{`http://127\.0\.0\.1:\d+/[A-Z2-7]{26}/\n`},
-}
+// quickStart holds the code blocks of the README's quick start, in their order.
+type quickStart struct{ start, putAndGet, console, save, restore string }
 
-// TestQuickStart types the code blocks into one shell. Only ports and timeouts differ from what a reader gets.
+// killLeader does what the quick start describes in words: it finds the leader in the output of troupectl status, and
+// the leader's process in the table that troupe dev prints.
+const killLeader = `LEADER=$(troupectl status | awk '$2 == "leader" {print $1}')
+kill -9 $(awk -v name=$LEADER '$1 == name && $3 ~ /^http/ {print $2}' dev.log)`
+
+// TestQuickStart types the code blocks into one shell. A command that a reader stops with Ctrl-C runs in the background
+// instead. Apart from that, only ports and timeouts differ from what a reader gets.
 func TestQuickStart(t *testing.T) {
 	t.Parallel()
 	harness.TroupeOnly(t, "troupe dev")
 	base := harness.FreePorts(t, ports)
-	blocks := readBlocks(t, base)
-	if len(blocks) != len(outcomes) {
-		t.Fatalf("the quick start has %d code blocks, but there are outcomes for %d", len(blocks), len(outcomes))
-	}
+	readme := readQuickStart(t, base)
 	sh := startShell(t, base)
-	for i, block := range blocks {
-		sh.enter(t, block, outcomes[i]...)
-	}
-	sh.enter(t, "kill $UI $DEV; wait $UI; wait $DEV", "All members have stopped")
+	const stopDev = "kill $DEV; wait $DEV"
+
+	sh.enter(t, readme.start+" >dev.log & DEV=$!", `cluster is ready`)
+	sh.enter(t, readme.putAndGet, `m\d +leader`, `OK\ngreeting\nhello\n`)
+	sh.enter(t, readme.console+" & UI=$!", `http://127\.0\.0\.1:\d+/[A-Z2-7]{26}/\n`)
+	sh.enter(t, "kill $UI; wait $UI")
+	sh.enter(t, readme.save, `backup\.db`)
+	sh.enter(t, stopDev, "All members have stopped")
+
+	sh.enter(t, "rm dev.log\n"+readme.restore+" >dev.log & DEV=$!", `Restored revision`, `cluster is ready`)
+	sh.enter(t, "troupectl get greeting", `^greeting\nhello\n`)
+	sh.enter(t, stopDev, "All members have stopped")
+}
+
+// TestQuickStartSurvivesAKilledLeader checks that reads, writes and a watch go on after the leader is killed, and that
+// a snapshot of the two remaining members restores the write that followed.
+func TestQuickStartSurvivesAKilledLeader(t *testing.T) {
+	t.Parallel()
+	harness.TroupeOnly(t, "troupe dev")
+	base := harness.FreePorts(t, ports)
+	readme := readQuickStart(t, base)
+	sh := startShell(t, base)
+	sh.enter(t, readme.start+" >dev.log & DEV=$!", `cluster is ready`)
+	sh.enter(t, readme.putAndGet)
+	sh.enter(t, "troupectl watch greeting --rev 1 & WATCH=$!", `PUT\ngreeting\nhello\n`)
+
+	sh.enter(t, killLeader+"\ntroupectl get greeting\ntroupectl put greeting 'still here'",
+		`^(watch: .*\n)*greeting\nhello\n`, `PUT\ngreeting\nstill here\n`, `is down: signal: killed`)
+
+	sh.enter(t, readme.save+"\nkill $WATCH $DEV; wait $DEV", "All members have stopped")
 	if events := strings.Count(sh.read("screen"), "PUT\n"); events != 2 {
 		t.Errorf("the watch printed %d events, want 2", events)
 	}
+	sh.enter(t, "rm -r dev.log troupe-dev.etcd\n"+readme.restore+" >dev.log & DEV=$!", `cluster is ready`)
+	sh.enter(t, "troupectl get greeting", `greeting\nstill here\n`)
 }
 
 func TestQuickStartReturnsIfDevFails(t *testing.T) {
@@ -60,24 +86,27 @@ func TestQuickStartReturnsIfDevFails(t *testing.T) {
 	base := harness.FreePorts(t, ports)
 	sh := startShell(t, base)
 	must(t, os.WriteFile(filepath.Join(sh.dir, "troupe-dev.etcd"), nil, 0o600))
-	sh.enter(t, readBlocks(t, base)[0], "not a directory")
+	sh.enter(t, "! "+readQuickStart(t, base).start, "not a directory")
 }
 
-// readBlocks returns the quick start's code, with the ports moved to base.
-func readBlocks(t *testing.T, base int) (blocks []string) {
+// readQuickStart returns the quick start's code, with the ports moved to base. No block ends with a newline.
+func readQuickStart(t *testing.T, base int) quickStart {
 	readme, err := os.ReadFile("../../../README.md")
 	must(t, err)
-	_, section, _ := strings.Cut(string(readme), "\n## Quick start\n")
-	section, _, _ = strings.Cut(section, "\n## ")
 	var moves []string
 	for i := range ports {
 		moves = append(moves, fmt.Sprint(":", defaultPort+i), fmt.Sprint(":", base+i))
 	}
-	section = strings.NewReplacer(moves...).Replace(section)
-	for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		blocks = append(blocks, match[1])
+	blocks := manual.Commands(strings.NewReplacer(moves...).Replace(string(readme)), "Quick start")
+	var q quickStart
+	fields := []*string{&q.start, &q.putAndGet, &q.console, &q.save, &q.restore}
+	if len(blocks) != len(fields) {
+		t.Fatalf("the quick start has %d code blocks, but the test knows %d", len(blocks), len(fields))
 	}
-	return blocks
+	for i, block := range blocks {
+		*fields[i] = strings.TrimSpace(block)
+	}
+	return q
 }
 
 // install returns a directory with both programs. troupe is a wrapper that moves the ports, and lengthens the
