@@ -5,22 +5,27 @@ import (
 	"sync/atomic"
 )
 
-// Fair keeps a FairQueue for each sender, and gives the actor the next message of the FairClient that has used least.
-// A client's queues share its part in the same way. route returns a message's queue and the cost that it is expected to
-// have; FairQueue.Charge corrects that later. A queue or client that has had nothing waiting starts level with the one
-// that was served last, so idleness is not saved up.
+// Fair returns a mailbox policy that shares an actor fairly among clients. Each sender has a FairQueue, which belongs
+// to a FairClient. The actor gets the next message of the client with the lowest usage, which is the total cost of the
+// messages served so far. Among that client's queues, the queue with the lowest usage goes first too. A queue or client
+// that had no waiting messages resumes at the usage of the one that was served last, so it gains no credit by being
+// idle.
 //
-// Equal shares alone would give a burst from one client beside 300 others 1/301 of the turns, however long it has
-// waited. So the oldest message goes next once messages of its own cost have overtaken it. For example, A has used
-// much and queues a1 and a2, and then B queues b1 and b2. At equal costs, the order is b1, a1, b2, a2. At least half of
-// the work is thus done in arrival order, and a message waits for at most about twice the work that was ahead of it.
-// A message that goes first for its age is not charged, or one long queue would use up the turns of its client's other
-// queues.
+// route returns a message's queue and its estimated cost. FairQueue.Charge corrects the estimate later. route runs
+// under the mailbox lock, so it must only compute. It must return the same result each time for the same message.
 //
-// At the bound, Tell returns ErrFull to the senders that hold at least an even part of the lane; at twice the bound, to
-// all. The order matters only while messages wait, so an actor uses Self.Hold to take one only when it can serve it.
+// With equal shares alone, a burst from one client among 300 others would get 1/301 of the turns, however long it had
+// waited. So the oldest message goes next once the messages that have overtaken it cost as much as it does. For
+// example, client A has a high usage and queues a1 and a2, and then client B queues b1 and b2. At equal costs, the
+// order is b1, a1, b2, a2. At least half of the work is thus done in arrival order, and a message waits for at most
+// about twice the work that was ahead of it. A message that goes first because of its age adds nothing to the usage.
+// Otherwise one long queue would use up the turns of its client's other queues.
 //
-// route runs under the mailbox lock: it computes and nothing else, and gives the same result each time.
+// Once the lane has reached the bound b, Tell returns ErrFull to the senders that hold at least an equal share of the
+// waiting messages. At twice the bound, Tell returns ErrFull to all senders.
+//
+// The policy can reorder only messages that are still in the mailbox. So an actor should use Self.Hold to leave them
+// there until it can serve one.
 func Fair[M any](b Bound, route func(M) (queue *FairQueue[M], cost int64)) Policy[M] {
 	p := single(lanePolicy[M]{mode: modeFair, bound: b, route: route})
 	if route == nil {
@@ -29,8 +34,9 @@ func Fair[M any](b Bound, route func(M) (queue *FairQueue[M], cost int64)) Polic
 	return p
 }
 
-// Hold says whether the messages of the Normal lane stay in the mailbox from now on. It is for the actor's own turn,
-// and needs Lanes. Control messages and ticks still arrive, and a retiring or restarted actor gets all.
+// Hold(true) stops the delivery of messages from the Normal lane, which stay in the mailbox until Hold(false). Control
+// messages and ticks still arrive. A hold has no effect on a retiring actor, and ends when the actor restarts. Hold may
+// be called only in the actor's own turn, and the mailbox must have two lanes (see Lanes).
 func (s Self[M]) Hold(on bool) { s.b.hold(on) }
 
 func (b *box[M]) hold(on bool) {
@@ -40,11 +46,11 @@ func (b *box[M]) hold(on bool) {
 	b.mu.Unlock()
 }
 
-// FairClient is the account of one client in one Fair lane. The zero value is ready, and the lane refers to it only
-// while it has messages there, so its owner decides how long it lives.
+// FairClient tracks how much one client has used one Fair lane. The zero value is ready to use. The lane refers to a
+// FairClient only while that client has waiting messages, so the caller decides how long the FairClient lives.
 type FairClient[M any] struct{ account account[M] }
 
-// NewQueue returns a further queue of the client.
+// NewQueue returns a new queue that belongs to the client.
 func (c *FairClient[M]) NewQueue() *FairQueue[M] {
 	return &FairQueue[M]{account[M]{parent: &c.account}}
 }
@@ -52,8 +58,8 @@ func (c *FairClient[M]) NewQueue() *FairQueue[M] {
 // FairQueue holds one sender's messages in their order.
 type FairQueue[M any] struct{ account account[M] }
 
-// Charge adds to the use of the queue and its client the difference between what a message has cost and what route
-// said. It is safe for concurrent use.
+// Charge corrects the usage of the queue and of its client once a message's real cost is known. difference is the real
+// cost minus the estimate that Fair's route function returned. Charge is safe for concurrent use.
 func (q *FairQueue[M]) Charge(difference int64) {
 	q.account.charged.Add(difference)
 	q.account.parent.charged.Add(difference)
@@ -62,31 +68,37 @@ func (q *FairQueue[M]) Charge(difference int64) {
 // fairLane is the state of a Fair lane.
 type fairLane[M any] struct {
 	account[M]
-	// arrivals has the queue of each message, from the oldest that waits. See account.taken.
+	// arrivals has one element for each message, in arrival order, which points to the message's queue. It begins with
+	// the oldest waiting message. Later elements may stand for messages that were already served; see account.taken.
 	arrivals []*account[M]
-	// overtaken is the cost served out of arrival order, less that served in order since.
+	// overtaken is the cost of the messages that were served ahead of the oldest message. Serving the oldest message
+	// subtracts its cost, down to 0.
 	overtaken int64
 }
 
-// account is a node of a lane's tree: the root, a client or a queue. All but charged is guarded by the mailbox lock.
+// account is a node in the tree of a Fair lane: the root, a client below the root, or a queue below a client. The
+// mailbox lock guards all fields except charged.
 type account[M any] struct {
 	parent *account[M]
-	// used is compared among siblings, and ticket puts the one first that has waited longer. charged is yet to be added.
+	// used is the node's usage, and the sibling with the lowest usage is served first. ticket breaks ties in favour of
+	// the sibling that has waited longer. charged sums the corrections from FairQueue.Charge that are not in used yet.
 	used, ticket int64
 	charged      atomic.Int64
 	// waiting counts the messages at or below this node.
 	waiting int
-	// index is the position in the parent's heap. taken counts a queue's elements of arrivals that wait no more.
+	// index is the node's position in its parent's heap. For a queue, taken counts its messages that have been served
+	// but still have an element in fairLane.arrivals.
 	index, taken int
 
-	// children are those with messages. level is the use at which a newcomer begins.
+	// children has the child nodes with waiting messages. level is the least usage with which a child enters that heap,
+	// and tickets is the last ticket given to a child.
 	children       accountHeap[M]
 	level, tickets int64
-	// messages are a queue's.
+	// messages holds the waiting messages if the node is a queue.
 	messages lane[M]
 }
 
-// count notes a new message in a child.
+// count records a new message in child, and adds child to the heap if it had no waiting message.
 func (a *account[M]) count(child *account[M]) {
 	child.waiting++
 	if child.waiting == 1 {
@@ -97,8 +109,11 @@ func (a *account[M]) count(child *account[M]) {
 	}
 }
 
-// least returns the child that has used least. A refund counts only once its account is first, or waits anew. It
-// takes none below the level, or a sender whose messages are mostly cancelled would stay ahead of every newcomer.
+// least returns the child with the lowest usage, after applying pending corrections at the top of the heap. A refund (a
+// negative Charge) therefore takes effect only when the child reaches the top of the heap, or enters the heap again.
+//
+// A refund never lowers a child's usage below a.level. Otherwise a sender whose messages are mostly cancelled would
+// stay ahead of every newcomer.
 func (a *account[M]) least() *account[M] {
 	for range a.children {
 		first := a.children[0]
@@ -112,16 +127,17 @@ func (a *account[M]) least() *account[M] {
 	return a.children[0]
 }
 
-// serve charges the first child for its turn.
+// serve adds the cost of one message to the usage of the child at the top of the heap.
 func (a *account[M]) serve(cost int64) {
 	child := a.children[0]
-	// The level rises even if only newcomers are served, or an endless row of them would keep the others waiting.
+	// The level rises even if only newcomers are served. Otherwise an endless stream of newcomers would starve the
+	// other children.
 	a.level = max(a.level+max(cost/int64(len(a.children)+1), 1), child.used)
 	a.tickets++
 	child.used, child.ticket = child.used+max(cost, 1), a.tickets
 }
 
-// uncount notes that a child has given up a message.
+// uncount records that a message has left child, and updates the heap.
 func (a *account[M]) uncount(child *account[M]) {
 	child.waiting--
 	if child.waiting == 0 {
@@ -131,7 +147,8 @@ func (a *account[M]) uncount(child *account[M]) {
 	}
 }
 
-// holdsItsPart reports whether a child has at least as many messages as the average one that has any.
+// holdsItsPart reports whether child has at least the average number of waiting messages, among the children that have
+// any. all is the number of waiting messages of all children.
 func (a *account[M]) holdsItsPart(child *account[M], all int) bool {
 	return child.waiting*len(a.children) >= all
 }
@@ -189,7 +206,7 @@ func (l *lane[M]) popFair(rule *lanePolicy[M], p *pools[M]) M {
 	return m
 }
 
-// accountHeap has the least use at the front.
+// accountHeap is a min-heap of accounts, ordered by usage and then by ticket.
 type accountHeap[M any] []*account[M]
 
 func (h accountHeap[M]) Len() int { return len(h) }

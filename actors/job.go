@@ -10,27 +10,31 @@ import (
 	"time"
 )
 
-// Job is work that takes too long for a turn, or may wait: a hash, an upload, a request to a peer.
+// Job is work that an actor runs in the background, because it may block or takes too long for a turn (one call of the
+// actor's Handle). Examples are a hash, an upload and a request to a peer.
 type Job[M any] struct {
-	// Name says what the job does. It is a metrics label, so it holds no ID. Jobs that run at once may share a name.
+	// Name describes the work. It is a metrics label, so it must not contain an ID. Concurrent jobs may share a name.
 	Name string
-	// Run does the work beside the actor and returns the message that reports it. It must not touch the behaviour's
-	// state. Under a Stepping dispatcher it may wait only with Await and Pause.
+	// Run does the work concurrently with the actor, and returns the message that the actor receives as the result. It
+	// must not touch the state of the actor's Behavior. In a simulation (under a Stepping dispatcher), it may block
+	// only in Ref.Await and Pause.
 	Run func(ctx context.Context) M
-	// Timeout cancels the job with context.DeadlineExceeded, by the system's clock. 0: never.
+	// Timeout is how long the job may run, by the System's clock, before its context is cancelled with
+	// context.DeadlineExceeded. 0 means no timeout.
 	Timeout time.Duration
-	// StuckAfter is how long the job may go without Progress before it is shown as stuck. That does not cancel it.
-	// 0: 30 s.
+	// StuckAfter is how long the job may run without calling Progress before the statistics show it as stuck. A stuck
+	// job is not cancelled. 0 means 30 s.
 	StuckAfter time.Duration
 }
 
-// Never is the Job.StuckAfter of a job that may rightly wait for any time.
+// Never is the value of Job.StuckAfter for a job that may wait indefinitely, and so is never shown as stuck.
 const Never = time.Duration(math.MaxInt64)
 
 // JobDispatcher is implemented by a Dispatcher that treats jobs differently from turns, to delay them for instance.
 type JobDispatcher interface {
 	Dispatcher
-	// ScheduleJob arranges for run to be called once, later. kind is the actor's, and job the job's name.
+	// ScheduleJob arranges for run to be called once, later. kind is the Spec.Kind of the job's actor, and job is the
+	// job's name.
 	ScheduleJob(kind, job string, run func())
 }
 
@@ -46,18 +50,20 @@ type job struct {
 
 type jobKey struct{}
 
-// jobPanicked is a lifecycle message: the actor is to fail as if its own turn had panicked.
+// jobPanicked is the lifecycle message that reports a job's panic. The actor then fails as if it had panicked itself.
 type jobPanicked struct {
 	generation uint32
 	err        error
 }
 
-// Go starts a job. It ends as exactly one message on the Control lane, which is admitted to a full lane too: an actor
-// bounds how many jobs it starts. A panic in the job counts as a panic of the actor (Spec.OnPanic).
+// Go starts a job. The job's result reaches the actor as exactly one message on the Control lane. That message is
+// admitted even if the lane is full, so the actor must limit how many jobs it starts. A panic in the job counts as a
+// panic of the actor (see Spec.OnPanic).
 //
-// A restart or the end of the actor cancels the job with ErrStopped, before Behavior.Stop, and does not wait for it,
-// because it may be blocked in a file system. Its message is then dropped, and aborted if it is an Aborter. Run is
-// called in any case, so it can release what it was given.
+// If the actor restarts or ends, the job's context is cancelled with ErrStopped before Behavior.Stop is called. The
+// actor does not wait for the job, which may be blocked in a file system. The job's result is then dropped, and its
+// Abort method is called if it is an Aborter. Job.Run is called even for a job that is already cancelled, so that it
+// can release any resources that it was given.
 func (s Self[M]) Go(spec Job[M]) { s.b.startJob(s.generation, spec) }
 
 func (b *box[M]) startJob(generation uint32, spec Job[M]) {
@@ -94,7 +100,7 @@ func (b *box[M]) startJob(generation uint32, spec Job[M]) {
 	}
 }
 
-// Cancel cancels the actor's jobs of that name. Each still ends as its message.
+// Cancel cancels the contexts of the actor's jobs with that name. Each of those jobs still delivers its result message.
 func (s Self[M]) Cancel(name string, cause error) { s.b.cancelJob(name, cause) }
 
 func (b *box[M]) cancelJob(name string, cause error) {
@@ -107,16 +113,16 @@ func (b *box[M]) cancelJob(name string, cause error) {
 	}
 }
 
-// Progress notes that the job whose context ctx derives from has got further, so that long work is not shown as stuck.
-// It costs one reading of the clock, and does nothing outside a job.
+// Progress records that a job is making progress, so that long work is not shown as stuck. ctx must be the job's
+// context or derive from it, and otherwise Progress does nothing. A call costs one reading of the clock.
 func Progress(ctx context.Context) {
 	if j, ok := ctx.Value(jobKey{}).(*job); ok {
 		j.progressed.Store(j.sys.now())
 	}
 }
 
-// Pause lets a job leave the processor or the disk to others for d. It returns early, with the cause, when ctx ends.
-// In a job under a Stepping dispatcher it does not wait.
+// Pause sleeps for d, so that a job leaves the processor or the disk to other work. If ctx ends, Pause returns early
+// with the context's cause. A job in a simulation (under a Stepping dispatcher) does not sleep.
 func Pause(ctx context.Context, d time.Duration) error {
 	if j, ok := ctx.Value(jobKey{}).(*job); d > 0 && (!ok || j.sys.step == nil) {
 		t := time.NewTimer(d)
@@ -163,7 +169,8 @@ func (b *box[M]) runJob(ctx context.Context, generation uint32, j *job, run func
 	}
 }
 
-// failForJob hands a job's panic to the supervisor, unless the behaviour that started the job is gone.
+// failForJob reports a job's panic to the actor's supervisor. It does nothing if the actor has restarted or ended since
+// it started the job.
 func (b *box[M]) failForJob(p *jobPanicked) {
 	b.mu.Lock()
 	current := b.generation == p.generation
@@ -177,7 +184,7 @@ func (b *box[M]) failForJob(p *jobPanicked) {
 	}
 }
 
-// jobs returns the running jobs, the oldest first. The lock is held.
+// jobs returns the running jobs, the oldest first. The caller must hold b.mu.
 func (b *box[M]) jobs() []*job {
 	if b.extra == nil {
 		return nil
@@ -185,7 +192,7 @@ func (b *box[M]) jobs() []*job {
 	return b.extra.jobs
 }
 
-// dropJob takes a job off the list. The lock is held.
+// dropJob removes j from the list of running jobs. The caller must hold b.mu.
 func (b *box[M]) dropJob(j *job) {
 	b.extra.jobs = slices.DeleteFunc(b.extra.jobs, func(other *job) bool { return other == j })
 }

@@ -6,22 +6,23 @@ import (
 	"time"
 )
 
-// JobStats is a picture of one running job.
+// JobStats describes one running job.
 type JobStats struct {
 	Name string
-	// Since is when the job was started, and Progressed when it last called Progress, or Since.
+	// Since is when the job was started. Progressed is when the job last called Progress, and equals Since if it never
+	// has.
 	Since, Progressed time.Time
-	// StuckAfter is as in the Job, with the default filled in.
+	// StuckAfter is Job.StuckAfter, with the default in place of 0.
 	StuckAfter time.Duration
 }
 
-// Stuck reports whether the job has gone without progress for longer than it should.
+// Stuck reports whether the job has made no progress for at least StuckAfter.
 func (j *JobStats) Stuck(now time.Time) bool { return now.Sub(j.Progressed) >= j.StuckAfter }
 
-// JobSums adds up the jobs of one name in the actors of one kind.
+// JobSums has the totals for the jobs of one name, over all actors of one kind.
 type JobSums struct {
 	Name string
-	// Started counts all jobs so far. Running and Stuck count the present ones.
+	// Started counts all jobs that were ever started. Running and Stuck count the jobs that are running or stuck now.
 	Started        uint64
 	Running, Stuck int
 	// Since is when the oldest running job was started; zero when there is none.
@@ -33,7 +34,7 @@ func (j *job) stats() JobStats {
 		Progressed: j.sys.base.Add(time.Duration(j.progressed.Load()))}
 }
 
-// tally adds the job to the sums of its kind, and reports whether it is stuck.
+// tally adds the job to k, the totals of its actor's kind, and reports whether the job is stuck.
 func (j *job) tally(k *KindStats, now int64) (stuck bool) {
 	s, sum := j.stats(), k.job(j.name)
 	sum.Running++
@@ -47,7 +48,7 @@ func (j *job) tally(k *KindStats, now int64) (stuck bool) {
 	return stuck
 }
 
-// job finds the sums of a job's name, making them on first use.
+// job returns the totals for the jobs of that name, and creates them on first use.
 func (k *KindStats) job(name string) *JobSums {
 	i, found := slices.BinarySearchFunc(k.Jobs, name, func(s JobSums, name string) int {
 		return cmp.Compare(s.Name, name)

@@ -5,11 +5,11 @@ import (
 	"time"
 )
 
-// mailbox is what Ref and Self need of a box, which is its only implementation.
+// mailbox is the interface through which Ref and Self use an actor's box. box is its only implementation.
 //
-// It exists for the compiler. Go compiles all methods of a generic type again in each package that can reach the type
-// through fields and signatures, even unexported ones. Behind an interface, a box is compiled only where its actor is
-// spawned. So no method here may name a generic type that leads back to box.
+// The interface saves compile time. Go compiles all methods of a generic type again in each package that can reach the
+// type through fields and signatures, even unexported ones. Behind an interface, a box is compiled only in the package
+// that spawns its actor. To keep it so, no method signature here may contain a generic type that leads back to box.
 type mailbox[M any] interface {
 	actorName() string
 	actorSystem() *System
@@ -20,7 +20,8 @@ type mailbox[M any] interface {
 	retire()
 	stop(ctx context.Context) error
 
-	// These serve Self. generation says which behaviour calls, since one that was replaced may still hold its Self.
+	// Self uses the methods below. generation identifies the calling Behavior, because a Behavior that a restart has
+	// replaced may still hold its Self.
 	listen(at Lane, on bool)
 	hold(on bool)
 	arm(generation uint32, name string, d time.Duration, m M) (stop func())

@@ -8,33 +8,37 @@ import (
 )
 
 const (
-	// pauseMin is the length from which a pause is reported.
+	// pauseMin is the length of the shortest pause that is reported.
 	pauseMin = time.Second
-	// pauseProbe is how often the system looks for one. As a multiple of raft's default tick, it wakes no idle process.
+	// pauseProbe is the interval of the timer that detects pauses. It is a multiple of raft's default tick interval, so
+	// it causes no extra wake-ups in an idle process.
 	pauseProbe = 200 * time.Millisecond
-	// A paused process may use a pauseCPUShare-th of one processor.
+	// A process counts as paused only if it uses at most 1/pauseCPUShare of one processor.
 	pauseCPUShare = 20
 )
 
-// ProcessPause is a time in which the whole process has used almost no CPU, although a timer was due.
+// ProcessPause is an interval in which the whole process was not running: a timer was overdue, and yet the process used
+// almost no CPU.
 type ProcessPause struct {
 	Ended time.Time
 	// Length is exact to a tenth of a second.
 	Length time.Duration
 }
 
-// pauses belongs to the system rather than to an actor, because it must not wait in any mailbox.
+// pauses detects and records pauses of the process. It is part of the System and not an actor, because its probes must
+// not wait in a mailbox.
 type pauses struct {
 	mu sync.Mutex
-	// probed is the system's time of the last probe, and used the process's CPU time then.
+	// probed is the time of the last probe, from System.now. used is the process's CPU time at that probe.
 	probed int64
 	used   time.Duration
 	recent []ProcessPause
-	// watched means that probes are due.
+	// watched is set while WatchPauses is active, so that a probe is expected every pauseProbe.
 	watched bool
 }
 
-// WatchPauses records pauses until stop is called. cpu returns the CPU time of the process. noted must not wait.
+// WatchPauses records pauses of the process until stop is called. cpu returns the CPU time of the process. noted is
+// called for each pause, and must not block.
 func (s *System) WatchPauses(cpu func() time.Duration, noted func(ProcessPause)) (stop func()) {
 	p := &s.pauses
 	p.mu.Lock()
@@ -55,9 +59,11 @@ func (s *System) WatchPauses(cpu func() time.Duration, noted func(ProcessPause))
 	}
 }
 
-// skipPauses moves the start of a running turn on by the pauses since then. Otherwise a turn that a pause has met would
-// seem stuck until it ends. An overdue probe counts too, since a request for a page that has waited through the pause
-// may be served before it.
+// skipPauses takes the start time of an actor's running turn, and returns it moved later by the time for which the
+// process has been paused since. Otherwise a turn that a pause has interrupted would be shown as stuck until it ends.
+//
+// An overdue probe counts as a pause too. When the process resumes, a waiting request for a debug page may be served
+// before the probe has recorded the pause.
 func (s *System) skipPauses(since int64) int64 {
 	p := &s.pauses
 	p.mu.Lock()
@@ -77,8 +83,9 @@ func (p *pauses) probe(s *System, cpu func() time.Duration) (_ ProcessPause, fou
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now, used := s.now(), cpu()
-	length := time.Duration(now-p.probed) - pauseProbe/2 // it began at some time after the last probe
-	// Until then, every processor may have been busy.
+	// The pause began at an unknown time within one interval after the last probe, so assume the middle.
+	length := time.Duration(now-p.probed) - pauseProbe/2
+	// Between the last probe and the start of the pause, every processor may have been busy.
 	allowed := pauseProbe*time.Duration(runtime.GOMAXPROCS(0)) + length/pauseCPUShare
 	found = length >= pauseMin && used-p.used <= allowed
 	p.probed = now
@@ -91,19 +98,20 @@ func (p *pauses) probe(s *System, cpu func() time.Duration) (_ ProcessPause, fou
 	return pause, true
 }
 
-// within drops the pauses that the timeline no longer covers.
+// within removes the pauses that ended more than ten minutes before now, which is as far back as the statistics go.
 func within(all []ProcessPause, now time.Time) []ProcessPause {
 	return slices.DeleteFunc(all, func(p ProcessPause) bool { return now.Sub(p.Ended) > periodsKept*PeriodLength })
 }
 
-// Pauses returns those of the last ten minutes, the oldest first.
+// Pauses returns the process's pauses of the last ten minutes, the oldest first.
 func (s *System) Pauses() []ProcessPause {
 	s.pauses.mu.Lock()
 	defer s.pauses.mu.Unlock()
 	return within(slices.Clone(s.pauses.recent), s.clock.Now())
 }
 
-// withoutPauses shortens a wait or a turn that has ended in a period by the pauses that it may contain.
+// withoutPauses returns delay minus the pauses of the process that it may include. delay is the length of a wait in a
+// mailbox or of a turn, which ended in the Period that starts at period.
 func withoutPauses(delay time.Duration, period time.Time, all []ProcessPause) time.Duration {
 	earliest, latest := period.Add(-delay), period.Add(PeriodLength+pauseProbe)
 	for _, p := range all {

@@ -1,7 +1,8 @@
 package actors
 
-// Resizable lets the bound in bytes of a lane change while its actors run. bytes must return a positive number. It runs
-// under the mailbox lock, so it only loads a value. A lower bound drops nothing that waits already.
+// Resizable returns a copy of a lane's policy whose limit in bytes can change at run time. The function bytes returns
+// the current limit, which must be positive. It runs under the mailbox lock, so it must do no more than load a value.
+// Lowering the limit drops no message that is already waiting.
 func Resizable[M any](lane Policy[M], bytes func() int64) Policy[M] {
 	if lane.p == nil {
 		return lane
@@ -14,7 +15,7 @@ func Resizable[M any](lane Policy[M], bytes func() int64) Policy[M] {
 	return Policy[M]{&resized}
 }
 
-// limit returns the bound that holds now.
+// limit returns the lane's current bound.
 func (l *lanePolicy[M]) limit() Bound {
 	if l.bytes == nil {
 		return l.bound

@@ -6,28 +6,32 @@ import (
 	"sync/atomic"
 )
 
-// ringEntryBytes is what an entry counts for in the bound of its RingSet, in addition to its own size.
+// ringEntryBytes is the fixed overhead that each entry counts against the memory limit of its RingSet.
 const ringEntryBytes = 192
 
-// RingSet is the slow-consumer policy for values that can be read again from a source, such as a database.
+// RingSet delivers values to many consumers within one memory limit, however slow the consumers are. It is for values
+// that a consumer can read again from a source, such as a database.
 //
-// A producer appends each value once to a Ring and never waits. A consumer has a Reader, with a Cursor into each ring
-// that it follows. An entry is freed when every cursor has passed it. A cursor falls off its ring when its reader lags
-// by more than its bound, or when the set is full and evicts its oldest entry. It then holds a position and no memory:
-// the consumer reads the source from there and rejoins.
+// A producer appends each value once to a Ring, and never waits. Each consumer has a Reader, with one Cursor for each
+// ring that it follows. An entry is freed when every cursor has passed it.
 //
-// V is the type of the values, T that of the tag by which a consumer knows a cursor. One mutex guards the set with its
-// rings, readers and cursors, so all their methods are safe for any goroutine.
+// A cursor loses its unread entries ("falls off" its ring) if its reader's backlog exceeds the bound per reader, or if
+// the set is full and evicts an entry that the cursor has not read. The cursor then keeps only its position. The
+// consumer reads the source from that position on, and rejoins the ring when it has caught up.
+//
+// V is the type of the values. T is the type of the tag by which a consumer identifies a cursor. One mutex guards the
+// set with its rings, readers and cursors, so all their methods are safe for concurrent use.
 type RingSet[V, T any] struct {
-	// bytesMax and held, a copy of stats.Bytes, let SetLimit skip the mutex when there is nothing to evict.
+	// bytesMax is the memory limit, and held is a copy of stats.Bytes. Both are atomic, so that SetLimit can skip the
+	// mutex when there is nothing to evict.
 	bytesMax, held atomic.Int64
 
 	mu             sync.Mutex
 	readerBound    Bound
 	oldest, newest *ringEntry[V, T]
 	stats          RingStats
-	woken          []*Reader[V, T] // to wake after unlocking
-	lagged         []func()        // to call after unlocking
+	woken          []*Reader[V, T] // readers that unlockAndWake will wake
+	lagged         []func()        // callbacks of Reader.LagsOrNotify that unlockAndWake will call
 }
 
 // RingStats describes a RingSet.
@@ -36,14 +40,16 @@ type RingStats struct {
 	Bytes int64
 	// Items sums Entry.Items over the unread entries of every cursor.
 	Items int64
-	// Behind is the number of cursors that are behind now.
+	// Behind is the number of cursors that must read from the source, because their ring lacks their next position.
 	Behind int
-	// Resyncs counts how often a cursor fell off or reached a gap.
+	// Resyncs counts how often a cursor lost its unread entries (fell off its ring) or reached a gap that the producer
+	// has missed.
 	Resyncs uint64
 }
 
-// NewRingSet returns a set that holds at most bytes, or one entry of any size. A reader may lag by perReader plus its
-// largest entry, and each cursor by one entry in any case.
+// NewRingSet returns an empty set whose entries may take at most the given number of bytes. A single entry is accepted
+// even if it is larger. perReader bounds each reader's unread entries, but the size of the reader's largest entry is
+// not counted. A cursor with nothing to read always gets the next entry, even if its reader is at that bound.
 func NewRingSet[V, T any](bytes int64, perReader Bound) *RingSet[V, T] {
 	s := &RingSet[V, T]{readerBound: perReader}
 	s.bytesMax.Store(bytes)
@@ -53,8 +59,9 @@ func NewRingSet[V, T any](bytes int64, perReader Bound) *RingSet[V, T] {
 // Limit returns the bound of the set in bytes.
 func (s *RingSet[V, T]) Limit() int64 { return s.bytesMax.Load() }
 
-// SetLimit changes the bound of the set, evicts the oldest entries until the rest fit, and returns their size.
-// Unlike Append, it makes no exception for a single large entry. It takes no lock if everything fits.
+// SetLimit changes the set's memory limit, evicts the oldest entries until the rest fit, and returns the size of the
+// remaining entries. Unlike Ring.Append, it also evicts a single entry that exceeds the limit. It takes no lock if all
+// entries fit.
 func (s *RingSet[V, T]) SetLimit(bytes int64) (held int64) {
 	s.bytesMax.Store(bytes)
 	if held = s.held.Load(); held <= bytes {
@@ -79,8 +86,9 @@ func (s *RingSet[V, T]) Stats() RingStats {
 	return s.stats
 }
 
-// wakesPerYield keeps Go's run queue short. If one event woke 100,000 readers at once, raft's heartbeats would wait
-// behind them all, for longer than an election timeout.
+// wakesPerYield is how many readers a producer wakes before it yields the processor, which keeps Go's run queue short.
+// If one event woke 100,000 readers at once, raft's heartbeats would wait behind all of them, for longer than an
+// election timeout.
 const wakesPerYield = 512
 
 func (s *RingSet[V, T]) unlockAndWake() {
@@ -101,34 +109,39 @@ func (s *RingSet[V, T]) unlockAndWake() {
 	}
 }
 
-// Entry is a value that covers the positions First to Last of the source. Positions increase along a ring, and those
-// between two entries hold nothing for it.
+// Entry is one value in a ring. It covers the positions First to Last of the source, for example a range of revisions.
+// Positions increase from entry to entry. If positions are skipped between two entries, the source has nothing for this
+// ring at those positions.
 type Entry[V any] struct {
 	Value       V
 	First, Last int64
-	// Bytes counts for the bounds, Items only for RingStats.
+	// Bytes is the value's size, which counts against the limits of the set and of each reader. Items is used only for
+	// RingStats.Items.
 	Bytes, Items int64
-	// Overhead is the memory that the value takes beyond Bytes. It counts for the set, but not for a reader's lag.
+	// Overhead is the memory that the value takes in addition to Bytes. It counts against the set's memory limit, but
+	// not against a reader's bound.
 	Overhead int64
 }
 
-// memory is what the entry counts for in its set.
+// memory returns the bytes that the entry counts against the memory limit of its RingSet.
 func (e *Entry[V]) memory() int64 { return e.Bytes + e.Overhead + ringEntryBytes }
 
 type ringEntry[V, T any] struct {
 	Entry[V]
 	gap          bool
-	cursors      int        // that read this entry next
-	offset       ringOffset // of its start
+	cursors      int        // number of cursors whose next entry is this one
+	offset       ringOffset // the ring's running totals before this entry
 	ring         *Ring[V, T]
-	next         *ringEntry[V, T] // in the ring
-	older, newer *ringEntry[V, T] // in the set
+	next         *ringEntry[V, T] // next entry in the same ring
+	older, newer *ringEntry[V, T] // neighbours in the set's list of all entries, by age
 }
 
-// ringOffset is a running total of a ring's entries. It lets a cursor drop its backlog in constant time.
+// ringOffset has running totals over all entries that were ever appended to a ring. The difference of two offsets is
+// the size of a cursor's backlog, so a cursor can drop its backlog in constant time.
 type ringOffset struct{ entries, bytes, items int64 }
 
-// Ring is one producer's sequence of entries. They are linked, so an empty ring has no buffer.
+// Ring is one producer's sequence of entries. It is a linked list and not a circular buffer, so an empty ring takes no
+// memory for entries.
 type Ring[V, T any] struct {
 	set        *RingSet[V, T]
 	head, tail *ringEntry[V, T]
@@ -138,10 +151,10 @@ type Ring[V, T any] struct {
 	end        ringOffset
 }
 
-// NewRing returns an empty ring that will receive everything after a position.
+// NewRing returns an empty ring for the values that follow the position after.
 func (s *RingSet[V, T]) NewRing(after int64) *Ring[V, T] { return &Ring[V, T]{set: s, last: after} }
 
-// Add makes a new cursor follow the ring, and reports it as ready. A closed cursor is ignored.
+// Add attaches a new cursor to the ring, and marks the cursor as ready for its Reader. A closed cursor is ignored.
 func (r *Ring[V, T]) Add(c *Cursor[V, T]) {
 	r.set.mu.Lock()
 	defer r.set.unlockAndWake()
@@ -152,8 +165,8 @@ func (r *Ring[V, T]) Add(c *Cursor[V, T]) {
 	}
 }
 
-// Skip moves a ring without joined cursors past a position and returns true, which saves making the entry.
-// Otherwise it does nothing.
+// Skip lets a producer avoid building an entry that nobody would read. If the ring keeps entries for no cursor, Skip
+// advances the ring to the position last and returns true. Otherwise it does nothing and returns false.
 func (r *Ring[V, T]) Skip(last int64) bool {
 	r.set.mu.Lock()
 	defer r.set.mu.Unlock()
@@ -167,7 +180,8 @@ func (r *Ring[V, T]) Skip(last int64) bool {
 // Append adds an entry and wakes the readers that had nothing to read.
 func (r *Ring[V, T]) Append(e Entry[V]) { r.append(&ringEntry[V, T]{Entry: e}) }
 
-// AppendIfFree is Append if the entry fits in the set without an eviction. It reports whether it did.
+// AppendIfFree is like Append, but appends e only if it fits in the set without evicting another entry. It reports
+// whether it appended e.
 func (r *Ring[V, T]) AppendIfFree(e Entry[V]) bool {
 	s := r.set
 	s.mu.Lock()
@@ -179,8 +193,8 @@ func (r *Ring[V, T]) AppendIfFree(e Entry[V]) bool {
 	return true
 }
 
-// Gap records that the producer has missed the positions first to last. A cursor that reaches the gap is behind until
-// it has passed last.
+// Gap records that the producer has missed the positions first to last. A consumer whose cursor reaches the gap must
+// read those positions from the source, and the cursor counts as behind until then.
 func (r *Ring[V, T]) Gap(first, last int64) {
 	r.append(&ringEntry[V, T]{First: first, Last: last, gap: true})
 }
@@ -207,7 +221,7 @@ func (r *Ring[V, T]) deliver(e *ringEntry[V, T]) {
 				c.notify()
 			}
 		case full:
-			c.fallOff() // moves another cursor to i
+			c.fallOff() // moves another cursor to index i of r.joined
 			continue
 		}
 		i++
@@ -238,7 +252,7 @@ func (r *Ring[V, T]) link(e *ringEntry[V, T]) {
 	s.held.Store(s.stats.Bytes)
 }
 
-// evict frees the first entry. The cursors that still need it fall off.
+// evict frees the ring's oldest entry. The cursors that have not read that entry fall off the ring.
 func (r *Ring[V, T]) evict() {
 	for i := len(r.joined) - 1; i >= 0 && r.head.cursors > 0; i-- {
 		if c := r.joined[i]; c.next == r.head {

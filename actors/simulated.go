@@ -9,10 +9,11 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// simulatedProcessors is the size of the machine under a Stepping dispatcher.
+// simulatedProcessors is the number of processors that a simulation (a Stepping dispatcher) pretends to have.
 const simulatedProcessors = 2
 
-// Processors returns GOMAXPROCS, or a constant under a Stepping dispatcher, so that a seed replays on any machine.
+// Processors returns GOMAXPROCS. In a simulation (under a Stepping dispatcher) it returns a constant, so that a seed
+// gives the same run on any machine.
 func (s *System) Processors() int {
 	if s.step != nil {
 		return simulatedProcessors
@@ -22,8 +23,9 @@ func (s *System) Processors() int {
 
 var libraryTemplate = sync.OnceValue(func() *actor.ActorSystem { return newLibrary(zerolog.Nop()) })
 
-// newSimulatedLibrary returns a library system without the 3 MB of tables that its constructor allocates, which would
-// dominate a simulation that restarts members. Only the names and guardians of actors are its own.
+// newSimulatedLibrary returns a protoactor system for a simulation. protoactor's constructor allocates 3 MB of tables,
+// which would dominate the cost of a simulation that restarts members. So this function copies a shared template
+// instead, and gives the copy only its own registry of actor names, root context and guardians.
 func newSimulatedLibrary() *actor.ActorSystem {
 	template := libraryTemplate()
 	lib, tables := *template, &actor.SliceMap{}

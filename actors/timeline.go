@@ -10,30 +10,37 @@ import (
 const (
 	// PeriodLength is the time that one Period covers.
 	PeriodLength = 5 * time.Second
-	// periodsKept makes ten minutes, in 3 KiB for each kind of actor.
+	// periodsKept is the number of periods that are kept. They cover ten minutes, and take 3 KiB for each kind of
+	// actor.
 	periodsKept = 120
-	// A kind remembers the exact times of its last longTurnsKept turns that took at least longTurnMin.
+	// For each kind of actor, the start and end times are kept of the last longTurnsKept turns that took at least
+	// longTurnMin.
 	longTurnsKept = 16
 	longTurnMin   = 20 * time.Millisecond
-	// peakBits holds 12 days in microseconds, and leaves enough bits to count laps for 300 years.
+	// peakBits is how many low bits of a cell in peaks hold the value, which is enough for 12 days in microseconds. The
+	// high bits count how often the ring has wrapped around, which is enough for 300 years.
 	peakBits = 40
 	peakMax  = 1<<peakBits - 1
 )
 
-// Period has the worst that any actor of a kind saw during PeriodLength. A wait or a turn counts when it ends, and a
-// running turn counts for the current period.
+// Period has the maximum queue depth, mailbox wait and turn length among all actors of one kind, during one interval of
+// PeriodLength. A wait or a turn counts for the period in which it ends. A turn that is still running counts for the
+// current period.
 type Period struct {
 	Start time.Time
-	// Depth is the greatest number of messages in a lane. Rings count only in the current period.
+	// Depth is the greatest number of messages in one lane of a mailbox. The backlog of a ring's Reader is included
+	// only in the current period.
 	Depth int
-	// Wait is the longest measured time in a mailbox. Every 64th message is measured and, from then on, the first that
-	// finds its actor busy. A lane to which the actor does not listen is left out, because it waits by design.
+	// Wait is the longest time that a sampled message spent in a mailbox. Every 64th message is sampled. Once a lane
+	// has had such a sample, the first message that queues up behind a busy actor is sampled too. Lanes that the actor
+	// has muted with Self.Listen are left out, because their messages wait by design.
 	Wait time.Duration
-	// Turn is the longest turn.
+	// Turn is the duration of the longest turn, which is one call of an actor's Handle.
 	Turn time.Duration
 }
 
-// timeline is the recent past of a kind. Actors write it between turns, so it needs no timer and no goroutine.
+// timeline has the last ten minutes of statistics for one kind of actor. The actors update it between their turns, so
+// it needs no timer and no goroutine.
 type timeline struct {
 	depth, waitMicros, turnMicros peaks
 
@@ -42,11 +49,13 @@ type timeline struct {
 	next      int
 }
 
-// peaks is a ring with the greatest value of each period. A cell has the number of the lap around the ring above its
-// value, so any new value exceeds one of ten minutes ago, and nobody has to clear the cells.
+// peaks is a ring buffer with the maximum value of each period. The low peakBits of a cell hold the value, and the high
+// bits hold how often the ring has wrapped around. Any new value therefore compares greater than the cell's stale
+// content from ten minutes ago, and the cells never need to be cleared.
 type peaks [periodsKept]atomic.Uint64
 
-// raise usually only reads, so the many actors of one kind do not contend.
+// raise stores value as the maximum of the period that contains now, if it exceeds the maximum so far. Most calls only
+// read the cell, so the many actors of one kind do not contend for it.
 func (p *peaks) raise(now, value int64) {
 	period := uint64(now) / uint64(PeriodLength)
 	cell, raised := &p[period%periodsKept], (period/periodsKept)<<peakBits|uint64(min(max(value, 0), peakMax))
@@ -76,7 +85,8 @@ func (t *timeline) noteTurn(began, ended int64) {
 	t.next = (t.next + 1) % longTurnsKept
 }
 
-// periods returns the recorded periods, and adds to the last what present shows.
+// periods returns the recorded periods, the oldest first. The last period also includes the current lane depths and the
+// running turn, which are taken from present.
 func (t *timeline) periods(base time.Time, now int64, present *KindStats) []Period {
 	current := max(now, 0) / int64(PeriodLength)
 	all := make([]Period, 0, periodsKept)
@@ -95,8 +105,9 @@ func (t *timeline) periods(base time.Time, now int64, present *KindStats) []Peri
 	return all
 }
 
-// BusyBetween returns a lower bound of the time between from and to that the only actor of a kind spent in turns. It
-// counts the running turn and the last 16 that took 20 ms or more.
+// BusyBetween returns a lower bound for how long an actor was handling messages between from and to. The actor is
+// identified by its kind, which must have only one actor. Only the running turn and the last 16 turns that took 20 ms
+// or more are counted.
 func (s *System) BusyBetween(kind string, from, to time.Time) time.Duration {
 	s.mu.Lock()
 	i := slices.IndexFunc(s.members, func(m member) bool { return m.family().name == kind })
