@@ -11,17 +11,20 @@ import (
 	"troupe/actors"
 )
 
-// waitingBound limits one lane of all workers together. Further callers wait for space there.
+// waitingBound limits the bcrypt jobs that wait in one mailbox lane, summed over all workers. If a worker's lane is
+// full, further callers block until it has space.
 var waitingBound = actors.Bound{Messages: 4096, Bytes: 4 << 20}
 
-// Any number of callers may wait, but their names and passwords above inputBytesFree may take inputBytesMax in all.
-// Otherwise strangers could fill the memory for requests with logins that wait.
+// Without a limit, unauthenticated clients could fill the member's memory for requests with waiting logins that have
+// huge names or passwords. So an input (name and password) that is larger than inputBytesFree counts against a total of
+// inputBytesMax, beyond which it is rejected. Any number of callers with smaller inputs may wait.
 const (
 	inputBytesFree = 1 << 10
 	inputBytesMax  = 4 << 20
 )
 
-// New passwords overtake logins, so that root can change one during a flood.
+// Hashing a new password has priority over checking a login, so that root can change a password during a flood of
+// logins.
 const (
 	hashLane  = actors.Control
 	loginLane = actors.Normal
@@ -51,11 +54,11 @@ func (j *job) Abort(err error) {
 	j.reply.Fail(err)
 }
 
-// worker is one actor of the pool. It runs one computation per turn.
+// worker is one actor of the bcrypt pool. It runs one computation at a time.
 type worker struct {
 	client *Client
 	ref    actors.Ref[message]
-	// pending counts its waiting jobs and the running one.
+	// pending counts the worker's jobs, both waiting and running.
 	pending atomic.Int64
 }
 
@@ -80,7 +83,7 @@ func (c *Client) spawnWorkers(sys *actors.System) error {
 	return nil
 }
 
-// submit gives a job to the worker that has the fewest, and waits for space in its mailbox.
+// submit queues a job at the worker with the fewest pending jobs. It blocks while that worker's mailbox is full.
 func (c *Client) submit(lane actors.Lane, j *job) {
 	byPending := func(a, b *worker) int { return cmp.Compare(a.pending.Load(), b.pending.Load()) }
 	j.worker = slices.MinFunc(c.workers, byPending)
@@ -90,8 +93,8 @@ func (c *Client) submit(lane actors.Lane, j *job) {
 	}
 }
 
-// compute runs a function on the pool; bytes is the size of its input. After an error the function may still be
-// running, so the caller must not read its results.
+// compute runs the function run on a bcrypt worker, and waits for it. bytes is the size of the function's input. If
+// compute returns an error, run may still be running, so the caller must not read the variables that run writes.
 func (c *Client) compute(ctx context.Context, lane actors.Lane, bytes int, run func()) error {
 	if bytes > inputBytesFree {
 		defer c.inputBytes.Add(-int64(bytes))
@@ -113,7 +116,8 @@ func (c *Client) pending() (jobs int64) {
 	return jobs
 }
 
-// signal makes the first worker call doTokenWork, for callers that must not wait for a sweep or for the server log.
+// signal sets the flag due, and makes the first worker call doTokenWork. The caller thus does not have to wait for a
+// sweep of the token table or for a write to the server log.
 func (c *Client) signal(due *atomic.Bool) {
 	due.Store(true)
 	c.workers[0].ref.Tick()

@@ -10,7 +10,8 @@ import (
 	"troupe/proto"
 )
 
-// Apply executes an entry of the Auth service that has passed CheckEntry. It leaves p as it is.
+// Apply executes a raft entry of the Auth service that has passed CheckEntry. It does not modify p: the outcome
+// contains the resulting policy.
 func (p *Policy) Apply(index proto.Index, r *pb.InternalRaftRequest) (proto.AuthOutcome, error) {
 	switch {
 	case r.Authenticate != nil:
@@ -47,7 +48,7 @@ func (p *Policy) respond(response gproto.Message) (proto.AuthOutcome, error) {
 	return proto.AuthOutcome{Policy: p, Response: body}, err
 }
 
-// login trusts the entry: the proposing member has checked the password.
+// login applies an Authenticate entry. It checks no password, because the member that proposed the entry has done so.
 func (p *Policy) login(index proto.Index, r *pb.InternalAuthenticateRequest) (proto.AuthOutcome, error) {
 	if !p.enabled {
 		return proto.AuthOutcome{}, ErrNotEnabled
@@ -80,8 +81,9 @@ func (p *Policy) getRole(name string) (proto.AuthOutcome, error) {
 	return p.respond(&pb.AuthRoleGetResponse{Perm: permissions})
 }
 
-// policyChange is the next policy while it is being built, with the writes that store it. Its maps are private copies;
-// the records in them are still shared, and are cloned before they are changed. A change without writes is discarded.
+// policyChange is the next Policy while Apply is building it, together with the database writes that store it. Its
+// tables of users and roles are private copies. The records in those tables are still shared with the previous policy,
+// so a record must be cloned before it is changed. Apply discards a policyChange that has no writes.
 type policyChange struct {
 	*Policy
 	writes []proto.BucketWrite

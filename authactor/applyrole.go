@@ -71,8 +71,9 @@ func (c *policyChange) grantPermission(name string, p *authpb.Permission) error 
 	p = &authpb.Permission{PermType: p.PermType, Key: bytes.Clone(p.Key), RangeEnd: bytes.Clone(p.RangeEnd)}
 	list := slices.Clone(role.record.KeyPermission)
 	byKey := func(a, b *authpb.Permission) int { return bytes.Compare(a.Key, b.Key) }
-	// etcd replaces only the first permission with this key, so a range can be listed twice. Which one is first is up to
-	// Go's unstable sort: neither a stable sort nor an insertion would store the same order.
+	// etcd looks only at the first permission with this key, and replaces it if the range end matches too. So a role
+	// can list the same range twice. Which permission comes first depends on Go's unstable sort, so this code must sort
+	// as etcd does. A stable sort or a sorted insertion would store another order.
 	if at, found := slices.BinarySearchFunc(list, p, byKey); found && bytes.Equal(list[at].RangeEnd, p.RangeEnd) {
 		list[at] = p
 	} else {

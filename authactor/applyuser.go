@@ -50,7 +50,9 @@ func (c *policyChange) setPassword(record *authpb.User, plain, hashed string) er
 		record.Password = nil
 	case hashed != "" || plain == "":
 		record.Password, err = base64.StdEncoding.DecodeString(hashed)
-	default: // only etcd before 3.5 logs plain passwords; as there, each member picks its own salt
+	default:
+		// Only etcd before 3.5 puts plaintext passwords into raft entries. As in etcd, each member then picks its own
+		// salt.
 		record.Password, err = bcrypt.GenerateFromPassword([]byte(plain), bcrypt.DefaultCost)
 	}
 	if err != nil {
@@ -76,7 +78,7 @@ func (c *policyChange) grantRole(name, role string) error {
 	if !ok {
 		return ErrUserNotFound
 	}
-	if _, ok := c.roles.Get(role); !ok && role != rootName { // the root role needs no record
+	if _, ok := c.roles.Get(role); !ok && role != rootName { // root can be granted without being added
 		return ErrRoleNotFound
 	}
 	if at, held := slices.BinarySearch(u.record.Roles, role); !held {

@@ -8,13 +8,13 @@ import (
 	"golang.org/x/crypto/blowfish" //nolint:staticcheck // deprecated as a cipher, but bcrypt is defined by it
 )
 
-// A usual bcrypt hash is "$2a$10$", a salt and a sum.
+// A bcrypt hash in the usual form is a prefix such as "$2a$10$", followed by the salt and the checksum in base64.
 const (
 	hashPrefixLength = 7
 	saltLength       = 22
-	// sumBytes is how much of the encrypted bcryptText a hash holds.
+	// sumBytes is the size of a hash's checksum, which is the first bytes of the encrypted bcryptText.
 	sumBytes = 23
-	// bcryptText is encrypted bcryptEncryptions times with the key that the rounds have derived.
+	// bcrypt derives a key from the password and the salt, and encrypts bcryptText with it bcryptEncryptions times.
 	bcryptText        = "OrpheanBeholderScryDoubt"
 	bcryptEncryptions = 64
 )
@@ -22,9 +22,13 @@ const (
 var bcryptBase64 = base64.NewEncoding("./ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789").
 	WithPadding(base64.NoPadding)
 
-// passwordMatches reports whether bcrypt.CompareHashAndPassword accepts the password. Unlike that, it calls afterRound
-// with the number of finished rounds after each of the 2^cost, which take about 60 µs each. The library has no such
-// hook, and holds its processor for the whole computation. It still gets the hashes of an unusual form.
+// passwordMatches reports whether password matches a bcrypt hash, with the same result as
+// bcrypt.CompareHashAndPassword.
+//
+// That library function cannot pause, and occupies a processor for the whole computation. So passwordMatches runs the
+// 2^cost rounds itself, which take about 60 µs each. After each round it calls afterRound with the number of finished
+// rounds, so that the caller can pause. A hash that is not in the usual form is still passed to the library, and
+// afterRound is then not called.
 func passwordMatches(hash []byte, password string, afterRound func(rounds uint64)) bool {
 	cost, salt, ok := parseUsualHash(hash)
 	if !ok {

@@ -25,14 +25,15 @@ var (
 	ErrPasswordTooLong = errors.New("authactor: the password is longer than 72 bytes")
 )
 
-// tokenTTLDefault is etcd's, for both kinds of token.
+// tokenTTLDefault is etcd's default TTL, both for simple tokens and for JWTs.
 const tokenTTLDefault = 5 * time.Minute
 
 // Config configures the auth actor. State and CatchUp are required.
 type Config struct {
 	// State returns the published policy and the applied index that it belongs to. It must not block.
 	State func() (*Policy, proto.Index)
-	// CatchUp waits until the entry at index is applied, or is known not to have been committed before the call.
+	// CatchUp waits until this member has applied the raft entry at index. It also returns once it is certain that the
+	// entry had not been committed when CatchUp was called.
 	CatchUp func(ctx context.Context, index proto.Index) error
 	// Tokens selects the kind of token.
 	Tokens TokenOptions
@@ -48,7 +49,7 @@ type Config struct {
 	Logger *zerolog.Logger
 }
 
-// Client identifies callers. It is safe for concurrent use.
+// Client checks passwords, issues tokens, and resolves tokens to users. It is safe for concurrent use.
 type Client struct {
 	cfg        Config
 	workers    []*worker
@@ -57,9 +58,10 @@ type Client struct {
 	simple     *simpleTokens
 	jwt        *jwtTokens // nil with simple tokens
 	stopping   atomic.Bool
-	// sweepDue and warningDue say what the first worker has been signalled for.
+	// sweepDue asks the first worker to sweep the table of simple tokens. warningDue asks it to log a warning about
+	// dropped tokens. See signal.
 	sweepDue, warningDue atomic.Bool
-	inputBytes           atomic.Int64 // of the callers that count against inputBytesMax
+	inputBytes           atomic.Int64 // total size of the pending inputs that count against inputBytesMax
 	computed, rejected   prometheus.Counter
 }
 
@@ -103,15 +105,18 @@ func (c *Client) registerMetrics() {
 	}, func() float64 { return float64(c.simple.count()) })
 }
 
-// Policy returns the published policy.
+// Policy returns the current auth policy, as the store has last published it.
 func (c *Client) Policy() *Policy {
 	policy, _ := c.cfg.State()
 	return policy
 }
 
-// Identify returns the owner of a token, or ErrInvalidToken, or ErrOldRevision for the JWT of an earlier password.
-// While auth is off, every token is anonymous. It waits only for a simple token whose entry is not applied here yet,
-// and can then fail with the error of Config.CatchUp.
+// Identify returns the user to whom a token belongs. It returns ErrInvalidToken for an invalid token, and
+// ErrOldRevision for a JWT that was issued for an earlier password. While authentication is off, it returns the
+// anonymous identity for every token.
+//
+// Identify blocks only for a simple token whose login entry this member has not applied yet. It then calls
+// Config.CatchUp, and returns any error from that call.
 func (c *Client) Identify(ctx context.Context, token string) (proto.Identity, error) {
 	policy, applied := c.cfg.State()
 	switch {
@@ -134,25 +139,27 @@ func (c *Client) Identify(ctx context.Context, token string) (proto.Identity, er
 	return c.simple.identify(token)
 }
 
-// LoginsApplied registers the simple tokens of applied entries. The store calls it before it publishes their state.
+// LoginsApplied registers the simple tokens of applied Authenticate entries. The store calls it before it publishes the
+// state that includes those entries.
 func (c *Client) LoginsApplied(logins []proto.Login) {
 	if c.jwt == nil {
 		c.simple.add(logins)
 	}
 }
 
-// PolicyChanged lets the actor free revoked tokens and earlier policies. It never blocks.
+// PolicyChanged starts a background sweep of the simple tokens, which frees the revoked tokens and the earlier policies
+// that tokens refer to. It never blocks.
 func (c *Client) PolicyChanged() { c.signal(&c.sweepDue) }
 
-// LimitMemory bounds the table of simple tokens, which has no bound before the first call. If it holds more, the call
-// drops the least recently used tokens before it returns, but keeps 10,000 under any limit. held is what the remaining
-// ones take.
+// LimitMemory sets the memory limit for the table of simple tokens, which is unlimited before the first call. If the
+// table exceeds the limit, LimitMemory drops the least recently used tokens before it returns, but it keeps 10,000
+// tokens under any limit. held is the size of the remaining tokens.
 //
-// It waits for no actor and no I/O, and may be called from an actor's turn.
+// LimitMemory waits for no actor and no I/O, so an actor may call it while handling a message.
 func (c *Client) LimitMemory(bytes int64) (held int64) { return c.simple.limit(bytes) }
 
-// Stop ends the actors. Waiting logins fail with actors.ErrStopped. A computation that outlasts ctx finishes on its own
-// and loses nothing, so it is no error.
+// Stop ends the bcrypt workers. Logins that are still waiting fail with actors.ErrStopped. If a bcrypt computation is
+// still running when ctx ends, Stop returns no error, because the computation finishes by itself and no data is lost.
 func (c *Client) Stop(ctx context.Context) error {
 	c.stopping.Store(true)
 	for _, w := range c.workers {

@@ -6,9 +6,10 @@ import (
 	"slices"
 )
 
-// Digest is a checksum of who may do what: whether authentication is on, the users with their roles, and the roles'
-// permissions. It leaves out the auth revision and the password hashes, which can differ among sound members of a
-// cluster that has run an old etcd. Members of different releases compare it, so it must not change.
+// Digest returns a checksum of the access rules: whether authentication is on, the users with their roles, and the
+// roles' permissions. It leaves out the auth revision and the password hashes, because those can differ between healthy
+// members of a cluster that once ran an old etcd. Members of different releases compare their digests, so the
+// computation must never change.
 func (p *Policy) Digest() uint32 {
 	var lines []string
 	if p.Enabled() {

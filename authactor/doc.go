@@ -1,10 +1,10 @@
 // Package authactor implements etcd's users, roles, permissions and tokens.
 //
-// A Policy is the replicated state: the store applies auth entries to it and publishes it with every state. Permission
-// checks are methods of that immutable value.
+// A Policy holds the replicated users, roles and permissions, and is immutable. When the store applies an auth entry,
+// it gets a new Policy, which it publishes with the rest of its state. Permission checks are methods of Policy.
 //
-// A Client turns credentials into identities. Login exchanges a password for a token, and Identify resolves a token
-// in the caller's goroutine. A small pool of actors behind the Client runs bcrypt.
+// A Client turns credentials into identities. Client.Login exchanges a password for a token. Client.Identify resolves a
+// token to its user, in the caller's goroutine. The Client runs bcrypt on a small pool of actors.
 //
-// Package audit writes the audit log. DESIGN.md has the reasons and the limits.
+// Package audit writes the audit log. DESIGN.md explains the design and its limits.
 package authactor

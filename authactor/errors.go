@@ -26,26 +26,31 @@ var (
 	ErrPermissionDenied = errors.New("authactor: permission denied")
 	// ErrOldRevision means that users or roles have changed since the caller was identified.
 	ErrOldRevision = errors.New("authactor: the caller's auth revision is old")
-	// ErrNotEnabled refuses a login while authentication is off.
+	// ErrNotEnabled is returned for a login while authentication is off.
 	ErrNotEnabled = errors.New("authactor: authentication is not enabled")
-	// ErrAuthFailed refuses a login, without saying whether the name or the password was wrong.
+	// ErrAuthFailed is returned for a login with a wrong name or password. It does not reveal which of the two was
+	// wrong.
 	ErrAuthFailed = errors.New("authactor: wrong user name or password")
 	// ErrNoPassword means that the user has no password, or that a password to store is unusable.
 	ErrNoPassword = errors.New("authactor: no usable password")
-	// ErrRootUserMissing refuses to enable authentication without a user named root.
+	// ErrRootUserMissing means that authentication cannot be enabled, because no user is named root.
 	ErrRootUserMissing = errors.New("authactor: root user does not exist")
-	// ErrRootRoleMissing refuses to enable authentication while the user root lacks the role root.
+	// ErrRootRoleMissing means that authentication cannot be enabled, because the user root lacks the role root.
 	ErrRootRoleMissing = errors.New("authactor: root user does not have root role")
-	// ErrInvalidManagement refuses a change that would lock root out, an empty key range or an overlong name.
+	// ErrInvalidManagement is returned for a change that would lock root out, for a permission on an empty key range,
+	// and for a user or role name that is too long.
 	ErrInvalidManagement = errors.New("authactor: invalid auth management")
 )
 
 // Errors of Policy.CheckEffect.
 var (
-	// ErrPasswordIgnored refuses a password for a user that was added without one.
+	// ErrPasswordIgnored is returned for an attempt to set a password for a user that was added with the NoPassword
+	// option.
 	ErrPasswordIgnored = errors.New("authactor: the user cannot have a password")
-	// ErrWiderPermissionStays refuses a grant that would not replace the role's permission on its range.
+	// ErrWiderPermissionStays is returned for a grant that should replace a role's permission on the same range, but
+	// would leave that permission in place.
 	ErrWiderPermissionStays = errors.New("authactor: the role would keep its other permission on this range")
-	// ErrRootKeepsAll refuses to take a permission from the role root.
+	// ErrRootKeepsAll is returned for an attempt to take a permission from the role root, which always has all
+	// permissions.
 	ErrRootKeepsAll = errors.New("authactor: the role root keeps all permissions")
 )

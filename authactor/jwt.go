@@ -15,41 +15,50 @@ import (
 )
 
 const (
-	// jwtBytesMax bounds what is parsed for a caller who is not authenticated yet.
+	// jwtBytesMax is the size of the largest token that is parsed. The limit is needed because the sender of a token is
+	// not authenticated yet.
 	jwtBytesMax = 64 << 10
-	// jwtCacheBytesMax bounds the text of the verified tokens that are remembered: about 18,000 with RS256.
+	// jwtCacheBytesMax bounds the total length of the verified tokens in the cache. It is enough for about 18,000 RS256
+	// tokens.
 	jwtCacheBytesMax = 8 << 20
 
 	claimUser     = "username"
 	claimRevision = "revision"
-	// claimPassword ties a token to the password for which it was issued. etcd and other issuers neither set nor read it.
+	// claimPassword is the JWT claim that ties a token to the password for which it was issued. etcd and other issuers
+	// neither set nor read this claim.
 	claimPassword = "troupe_password_id"
 )
 
 // verifiedJWT is the content of a token with a valid signature.
 type verifiedJWT struct {
 	who     proto.Identity
-	expires *jwt.NumericDate // nil: never
-	// passwordID is empty in a token from elsewhere.
+	expires *jwt.NumericDate // nil if the token never expires
+	// passwordID is the value of claimPassword. It is empty if etcd or another issuer has signed the token.
 	passwordID string
 }
 
-// passwordID tells one password of a user from another. It is no help in guessing one, because the salt stays secret.
+// passwordID returns a fingerprint of the user's password hash, which changes when the password does. The fingerprint
+// does not help to guess the password, because the hash's salt stays secret.
 func passwordID(p *Policy, user string) string {
 	sum := sha256.Sum256(p.User(user).GetPassword())
 	return hex.EncodeToString(sum[:8])
 }
 
-// outlivesPassword reports whether the token's user has got another password, or was deleted.
+// outlivesPassword reports whether the token's user has got another password, or was deleted, since the token was
+// issued.
 //
-// Access to keys needs the present auth revision, but root's other calls do not, so that a script can make two changes
-// with one token. Without this check, root's old token could set the password again. The revisions come first: a member
-// that lags does not know a new password yet, and etcd before 3.5 gave each member another hash of the same one.
+// A JWT with an old auth revision cannot access keys, but root can still use it for other calls, so that a script can
+// make two auth changes with one token. Without this check, a token for root's old password could therefore set the
+// password again.
+//
+// A different password ID alone does not prove a change. A lagging member may not have applied the token's new password
+// yet, and etcd before 3.5 gave each member a different hash of the same password. So the IDs are compared only if the
+// auth revisions show that the password may have changed after the token was issued.
 func (v verifiedJWT) outlivesPassword(p *Policy) bool {
 	return v.passwordID != "" && p.passwordMayHaveChanged(v.who) && v.passwordID != passwordID(p, v.who.User)
 }
 
-// jwtTokens signs and verifies JWTs. It remembers verified tokens, because a signature check costs more than a put.
+// jwtTokens signs and verifies JWTs. It caches verified tokens, because checking a signature costs more than a Put.
 type jwtTokens struct {
 	*jwtOptions
 	now    func() time.Time
@@ -89,7 +98,7 @@ func (j *jwtTokens) identify(p *Policy, token string) (proto.Identity, error) {
 		return proto.Identity{}, ErrInvalidToken
 	}
 	if v.outlivesPassword(p) {
-		return proto.Identity{}, ErrOldRevision // what etcd answers when this token asks for a key
+		return proto.Identity{}, ErrOldRevision // etcd returns this error when such a token is used to access a key
 	}
 	return v.who, nil
 }
@@ -103,7 +112,8 @@ func (j *jwtTokens) verify(token string) (verifiedJWT, bool) {
 	if _, err := j.parser.ParseWithClaims(token, claims, key); err != nil {
 		return verifiedJWT{}, false
 	}
-	// Some issuers write 0 for a token that never expires. etcd reads it so, but our newer library as the year 1970.
+	// Some issuers set "exp" to 0 for a token that never expires, and etcd accepts that. The newer JWT library that
+	// troupe uses would treat such a token as having expired in 1970.
 	if claims["exp"] == float64(0) {
 		delete(claims, "exp")
 	}
@@ -122,7 +132,7 @@ func (j *jwtTokens) verify(token string) (verifiedJWT, bool) {
 	return verifiedJWT{who, expires, password}, true
 }
 
-// remember caches a token, evicting arbitrary others to stay within the bound.
+// remember caches a verified token. It evicts arbitrary other tokens to stay within jwtCacheBytesMax.
 func (j *jwtTokens) remember(token string, v verifiedJWT) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

@@ -2,8 +2,8 @@ package authactor
 
 import "github.com/tidwall/btree"
 
-// nameTable maps names, in order, to users or roles. It is an interface because Go would compile the generic tree again
-// in every package that can reach it through a field.
+// nameTable is a sorted map from names to users or roles. It is an interface to save compile time: Go would compile the
+// generic B-tree again in every package that can reach the tree's type through a struct field.
 type nameTable[V policyUser | policyRole] interface {
 	Keys() []string
 	Values() []V

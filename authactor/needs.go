@@ -9,7 +9,8 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 )
 
-// needsMax bounds the ranges that explain one denial. A lease may have a million keys.
+// needsMax is how many missing permissions are listed for one denied request. Without a limit, a request on a lease
+// with a million keys could list them all.
 const needsMax = 4
 
 // Need is a permission that a request needs, and that its user lacks.
@@ -18,23 +19,26 @@ type Need struct {
 	Key, End []byte
 }
 
-// Needs is why a request was denied.
+// Needs lists the permissions that a user lacked for a denied request.
 type Needs struct {
-	// Root says that it needs the root role.
+	// Root is set if the request needs the root role.
 	Root bool
-	// Ranges share their bytes with the request. More says that some are left out.
+	// Ranges are the missing permissions on keys. Their byte slices point into the request. More is set if further
+	// missing permissions were left out because of needsMax.
 	Ranges []Need
 	More   bool
-	// PerLease says that a range is the prefix of a key which is named after its lease, as in a lock or an election.
-	// The client's next attempt has another lease, so a permission on the key itself would not help.
+	// PerLease is set if Ranges has a key's prefix in place of the key, because the key is named after its lease, as
+	// the keys of locks and elections are. The client's next attempt uses another lease and so another key, so a
+	// permission on the key itself would not help.
 	PerLease bool
 
-	// leasedKeys are the request's keys of that kind.
+	// leasedKeys are the keys that the request puts and that are named after their lease.
 	leasedKeys [][]byte
 }
 
-// NeedsOf explains a check that has failed with ErrPermissionDenied. It runs the check again on a copy of the policy
-// that notes each range instead of stopping at the first, so one grant after another need not be tried.
+// NeedsOf returns the permissions that are missing for a check that has failed with ErrPermissionDenied. It runs check
+// again on a copy of the policy that records each denied range, up to needsMax, instead of stopping at the first. An
+// administrator can thus grant the permissions together, without retrying the request after each grant.
 func (p *Policy) NeedsOf(check func(*Policy)) Needs {
 	noting := *p
 	noting.needs = new(Needs)
@@ -42,14 +46,16 @@ func (p *Policy) NeedsOf(check func(*Policy)) Needs {
 	return noting.needs.widened()
 }
 
-// notePut takes each put of the request. n is nil in an ordinary check.
+// notePut is called for each put of a request. It adds key to leasedKeys if the key ends with a slash and the lease ID
+// in hexadecimal. It does nothing if n is nil, which is the case outside NeedsOf.
 func (n *Needs) notePut(key []byte, lease int64) {
 	if n != nil && lease != 0 && bytes.HasSuffix(key, []byte("/"+strconv.FormatInt(lease, 16))) {
 		n.leasedKeys = append(n.leasedKeys, key)
 	}
 }
 
-// widened replaces each of the leasedKeys by its prefix, up to the last slash.
+// widened returns a copy of n in which a missing permission on one of the leasedKeys is replaced by a permission on
+// that key's prefix, up to and including the last slash.
 func (n *Needs) widened() Needs {
 	wide := Needs{Root: n.Root, More: n.More}
 	for _, r := range n.Ranges {
@@ -58,12 +64,14 @@ func (n *Needs) widened() Needs {
 			r.Key, r.End = slices.Concat(name, []byte{'/'}), slices.Concat(name, []byte{'/' + 1})
 			wide.PerLease = true
 		}
-		_ = wide.deny(r.Kind, r.Key, r.End) // it only joins ranges, so there is space
+		_ = wide.deny(r.Kind, r.Key, r.End) // cannot fail: wide never has more ranges than n
 	}
 	return wide
 }
 
-// deny is the result for a range without permission. n is nil in an ordinary check.
+// deny is called for a range on which the user lacks permission. In an ordinary check n is nil, and deny returns
+// ErrPermissionDenied. Under NeedsOf, deny records the range and returns nil so that the check continues, unless that
+// would exceed needsMax ranges.
 func (n *Needs) deny(kind authpb.Permission_Type, key, end []byte) error {
 	if n == nil {
 		return ErrPermissionDenied
@@ -84,7 +92,7 @@ func (n *Needs) deny(kind authpb.Permission_Type, key, end []byte) error {
 
 func (n Need) isOn(key, end []byte) bool { return bytes.Equal(n.Key, key) && bytes.Equal(n.End, end) }
 
-// Meets reports whether a user now has a permission.
+// Meets reports whether user has the permission n under this policy.
 func (p *Policy) Meets(user string, n Need) bool {
 	u, exists := p.users.Get(user)
 	has := func(kind authpb.Permission_Type) bool {
@@ -96,12 +104,17 @@ func (p *Policy) Meets(user string, n Need) bool {
 // RoleChoice is the role that should get a user's missing permissions.
 type RoleChoice struct {
 	Name string
-	// Exists and Held say which steps the role needs no longer: being added, and being granted to the user.
+	// Exists is set if the role exists, and so need not be added. Held is set if the user already holds the role, so
+	// that it need not be granted.
 	Exists, Held bool
 }
 
-// RoleToGrant chooses the user's only role, or else one that is named after the user. If a role of that name is in use
-// but not the user's, it would bring other permissions or reach other users, so the name gets a number.
+// RoleToGrant suggests the role to which an administrator should grant a user's missing permissions. If the user holds
+// exactly one role, that role is chosen. Otherwise the role is named after the user.
+//
+// A role with the user's name may already have permissions or other holders, although this user does not hold it. Using
+// it would give this user extra permissions, or give the new permissions to other users. In that case the name gets a
+// number, as in "alice-2".
 func (p *Policy) RoleToGrant(user string) RoleChoice {
 	held := p.User(user).GetRoles()
 	if len(held) == 1 {
@@ -124,8 +137,9 @@ func (p *Policy) anybodyHolds(role string) (held bool) {
 	return held
 }
 
-// KindToGrant returns the kind of permission with which a role meets a need. A grant replaces the role's permission on
-// the same range, so granting write where it has read would take that away.
+// KindToGrant returns the permission type to grant to role so that it satisfies n. That is n.Kind, or READWRITE if the
+// role has a permission of another type on the same range. A grant replaces the role's permission on the same range, so
+// granting only WRITE would take away an existing READ.
 func (p *Policy) KindToGrant(role string, n Need) authpb.Permission_Type {
 	r, _ := p.roles.Get(role)
 	if slices.ContainsFunc(r.record.GetKeyPermission(), func(held *authpb.Permission) bool {

@@ -6,17 +6,20 @@ import (
 	"runtime"
 )
 
-// pollWaiter suspends a goroutine until Go has polled the network. The zero value is ready.
+// pollWaiter suspends a goroutine until the Go runtime has polled the network, so that newly arrived requests can run.
+// The zero value is ready to use.
 //
-// Go polls only on a processor that has nothing to run, and otherwise every 10 to 20 ms. So runtime.Gosched lets no new
-// request in. A sleep does, but leaves the processor idle for a millisecond. A goroutine that waits for a readable pipe
-// is woken by the same poll that finds the requests.
+// The runtime polls when a processor has nothing to run, and otherwise only every 10 to 20 ms. So runtime.Gosched does
+// not let a new request in. A sleep does, but leaves the processor idle for a millisecond. pollWaiter instead writes a
+// byte to a pipe, and waits until the runtime reports the pipe as readable. The poll that does so also finds the new
+// requests.
 type pollWaiter struct {
 	reader, writer *os.File
 	token          [1]byte
 }
 
-// wait only yields if it gets no pipe, as when all file descriptors are in use.
+// wait blocks until the runtime has polled the network. If the pipe fails, for example because all file descriptors are
+// in use, wait falls back to runtime.Gosched.
 func (w *pollWaiter) wait() {
 	if w.awaitToken() != nil {
 		w.close()
@@ -35,7 +38,8 @@ func (w *pollWaiter) awaitToken() (err error) {
 	if err != nil {
 		return err
 	}
-	// The token is written inside Read, which forgets any readiness from before its call.
+	// The byte must be written inside the callback, because raw.Read ignores a readiness event from before it was
+	// called.
 	written := false
 	var errWrite error
 	err = raw.Read(func(uintptr) (done bool) {

@@ -2,17 +2,20 @@ package authactor
 
 import "time"
 
-// pauseRounds of bcrypt take about 0.5 ms. After them the requests that have arrived get the processor.
+// pauseRounds is the number of bcrypt rounds between two pauses, in which waiting requests get the processor. That many
+// rounds take about 0.5 ms.
 const pauseRounds = 8
 
-// pacer makes one password check give way to requests.
+// pacer pauses one bcrypt password check at short intervals, so that other requests can run.
 //
-// Go has no priorities, and lets a goroutine run for 10 ms. With a check on every processor, a write would wait that
-// long at each of its steps. So the checks pause often while they occupy more than half of the processors. A pause
-// costs little on an idle member. On a busy one it can be long, and hundreds of them would make logins time out, so a
-// check that has spent half of its time in pauses skips the next ones.
+// Go has no goroutine priorities, and lets a goroutine run for 10 ms. If every processor ran a password check, a write
+// would wait that long at each of its steps. So password checks pause while they occupy more than half of the
+// processors.
+//
+// A pause is short on an idle member, but can be long on a busy member, where hundreds of pauses would make a login
+// time out. So a check skips its pauses while it has spent more than half of its time in them.
 type pacer struct {
-	// crowded reports whether checks occupy more than half of the processors.
+	// crowded reports whether bcrypt computations occupy more than half of the processors.
 	crowded func() bool
 	now     func() time.Time
 	pause   func()
@@ -30,7 +33,7 @@ func (c *Client) newPacer(pause func()) *pacer {
 	}
 }
 
-// afterRound pauses if that is due after so many rounds.
+// afterRound is called after each bcrypt round with the number of finished rounds, and pauses if a pause is due.
 func (p *pacer) afterRound(rounds uint64) {
 	if rounds%pauseRounds != 0 || !p.crowded() {
 		return

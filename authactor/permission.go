@@ -10,7 +10,7 @@ import (
 	"go.etcd.io/etcd/api/v3/authpb"
 )
 
-// keyBound is one side of a key interval. The empty bound lies above all keys.
+// keyBound is the begin or the end of a key interval. An empty keyBound sorts after all keys.
 type keyBound []byte
 
 func (a keyBound) compare(b keyBound) int {
@@ -25,7 +25,7 @@ func (a keyBound) below(b keyBound) bool { return a.compare(b) < 0 }
 // keyInterval is the keys from begin up to, but excluding, end.
 type keyInterval struct{ begin, end keyBound }
 
-// intervalOf converts a key and range end of the API.
+// intervalOf converts a key and a range end, as etcd's API defines them, to a keyInterval.
 func intervalOf(key, end []byte) keyInterval {
 	switch string(end) {
 	case "":
@@ -38,17 +38,18 @@ func intervalOf(key, end []byte) keyInterval {
 
 func (i keyInterval) empty() bool { return !i.begin.below(i.end) }
 
-// roleIndex is the permissions of one role. All users who hold the role share it, so the memory for indexes does not
-// grow with the number of users. It is built on first use, so that a series of changes to a role costs little.
+// roleIndex is a searchable form of one role's permissions. All users who hold the role share its index, so the memory
+// for indexes does not grow with the number of users. The index is built on first use, so that a series of changes to a
+// role does not rebuild it each time.
 type roleIndex struct {
 	role  *authpb.Role
-	kinds [2]struct { // by Permission_READ and Permission_WRITE
+	kinds [2]struct { // indexed by Permission_READ and Permission_WRITE
 		once   sync.Once
-		merged []keyInterval // sorted, with a gap between any two
+		merged []keyInterval // sorted; no two intervals overlap or touch
 	}
 }
 
-// intervals lists the permissions that include kind, in stored order.
+// intervals returns the key intervals on which the role has the permission kind or READWRITE, in stored order.
 func (x *roleIndex) intervals(kind authpb.Permission_Type) []keyInterval {
 	var list []keyInterval
 	for _, p := range x.role.KeyPermission {
@@ -66,7 +67,8 @@ func (x *roleIndex) reach(kind authpb.Permission_Type, key keyBound) (end keyBou
 	return reachIn(index.merged, key)
 }
 
-// reachIn is roleIndex.reach for the result of mergeIntervals.
+// reachIn reports whether one of the intervals contains key, and returns the end of that interval. merged must be a
+// result of mergeIntervals.
 func reachIn(merged []keyInterval, key keyBound) (end keyBound, permitted bool) {
 	i := sort.Search(len(merged), func(i int) bool { return key.below(merged[i].end) })
 	if i == len(merged) || key.below(merged[i].begin) {
@@ -89,15 +91,19 @@ func mergeIntervals(list []keyInterval) (merged []keyInterval) {
 	return merged
 }
 
-// grants is the permissions of one user: those of its roles together.
+// grants has the combined permissions of all roles of one user.
 type grants struct {
 	roles []*roleIndex
 
-	// trees decide on empty and inverted ranges, by Permission_READ and Permission_WRITE. A tree's shape depends on all
-	// roles of the user, so users cannot share one. The pointers are weak, so that the trees cannot fill the memory.
+	// mu guards trees and merged, which are both indexed by Permission_READ and Permission_WRITE.
+	//
+	// trees caches the interval trees that check empty and inverted ranges (see intervalNode). A tree's shape depends
+	// on all roles of the user, so users cannot share a tree. The pointers are weak, so that the trees of many users
+	// cannot fill the memory.
 	mu    sync.Mutex
 	trees [2]weak.Pointer[intervalNode]
-	// merged are the intervals of all roles together, for checks that cross many of them. They are weak too.
+	// merged caches the merged intervals of all the user's roles, for checks that would otherwise search many roles
+	// repeatedly. These pointers are weak too.
 	merged [2]weak.Pointer[[]keyInterval]
 }
 
@@ -112,17 +118,18 @@ func (g *grants) allow(kind authpb.Permission_Type, key, end []byte) bool {
 	if wanted.empty() {
 		return g.tree(kind).covers(wanted)
 	}
-	for permitted && reach.below(wanted.end) { // another role may continue where one ends
+	for permitted && reach.below(wanted.end) { // another role may permit the keys from reach on
 		reach, permitted = search.reach(reach)
 	}
 	return permitted
 }
 
-// roleSearchesMax is the number of searches in roles' indexes after which a check uses one index of all the user's
-// roles. Otherwise a range or a lease that crosses 500 roles would search each of them 500 times.
+// roleSearchesMax is how many searches one permission check makes in the indexes of single roles before it switches to
+// a merged index of all the user's roles. Without the switch, a range or a lease whose keys are spread over 500 roles
+// would search each of those roles 500 times.
 const roleSearchesMax = 16
 
-// grantSearch looks up the keys of one check.
+// grantSearch looks up keys in a user's permissions during one permission check.
 type grantSearch struct {
 	*grants
 	kind         authpb.Permission_Type
@@ -154,8 +161,9 @@ func (g *grants) tree(kind authpb.Permission_Type) *intervalNode {
 	return untilCollected(g, &g.trees[kind], kind, newIntervalTree)
 }
 
-// untilCollected returns an index of all the user's permissions that include kind, and builds it if the garbage
-// collector has taken it from kept.
+// untilCollected returns an index of all the user's permissions that include kind. The index is cached in the weak
+// pointer kept. If there is no cached index, or the garbage collector has freed it, untilCollected calls build to make
+// a new one.
 func untilCollected[Index intervalNode | []keyInterval](g *grants, kept *weak.Pointer[Index],
 	kind authpb.Permission_Type, build func([]keyInterval) *Index) *Index {
 	g.mu.Lock()

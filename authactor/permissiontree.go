@@ -2,15 +2,18 @@ package authactor
 
 import "cmp"
 
-// intervalNode is a node of a red-black interval tree, used only when a requested range ends at or before its key.
-// etcd's search then skips subtrees that hold matches, so its verdict depends on the shape of its tree. Such a range
-// may be part of a transaction that writes, and all members must agree on whether that is allowed. This tree has the
-// same shape as etcd 3.7's: bottom-up insertion in stored order, sorted by begin and then end, ties to the right.
+// intervalNode is a node of a red-black interval tree of a user's permissions. The tree is used only to check a
+// requested range that is empty or inverted, which means that it ends at or before its start key.
+//
+// For such a range, etcd's search skips subtrees that contain matches, so its result depends on the shape of its tree.
+// The range may be part of a transaction that writes, and all members, including etcd members, must agree on whether
+// that transaction is allowed. So this tree has the same shape as the tree of etcd 3.7: permissions are inserted
+// bottom-up in stored order, sorted by begin and then by end, and equal intervals go to the right.
 type intervalNode struct {
 	keyInterval
 	children [2]*intervalNode
 	red      bool
-	maxEnd   keyBound // of the subtree
+	maxEnd   keyBound // the greatest end in this node's subtree
 }
 
 func newIntervalTree(list []keyInterval) *intervalNode {
@@ -27,7 +30,8 @@ func newIntervalTree(list []keyInterval) *intervalNode {
 
 func (n *intervalNode) isRed() bool { return n != nil && n.red }
 
-// insert returns the new root of the subtree. Two red nodes in a row are repaired by the node above them.
+// insert adds i to the subtree of n, and returns the subtree's new root. If the insertion leaves a red node with a red
+// child, the call for the red node's parent repairs that.
 func (n *intervalNode) insert(i keyInterval) *intervalNode {
 	if n == nil {
 		return &intervalNode{keyInterval: i, red: true}
@@ -52,7 +56,7 @@ func (n *intervalNode) insert(i keyInterval) *intervalNode {
 	return top
 }
 
-// rotate lifts the child on that side above n and returns it.
+// rotate makes n.children[side] the parent of n, and returns that new parent.
 func (n *intervalNode) rotate(side int) *intervalNode {
 	top := n.children[side]
 	n.children[side], top.children[1-side] = top.children[1-side], n
@@ -75,7 +79,8 @@ func (n *intervalNode) covers(wanted keyInterval) bool {
 	return wanted.begin.below(reach) && !reach.below(wanted.end)
 }
 
-// extend advances reach, the first key not yet covered, over the intervals of the subtree.
+// extend takes reach, the first key that is not yet known to be permitted, and returns it advanced past the subtree's
+// intervals that continue from there.
 func (n *intervalNode) extend(wanted keyInterval, reach keyBound) keyBound {
 	if n == nil || !reach.below(n.maxEnd) {
 		return reach
@@ -85,7 +90,9 @@ func (n *intervalNode) extend(wanted keyInterval, reach keyBound) keyBound {
 			return n.children[0].extend(wanted, reach)
 		}
 		if !wanted.begin.below(n.end) {
-			return reach // the node is both after and before the range, which hides its subtree from etcd
+			// The node begins at or after wanted.end, and ends at or before wanted.begin. etcd's search skips the whole
+			// subtree of such a node.
+			return reach
 		}
 	}
 	reach = n.children[0].extend(wanted, reach)

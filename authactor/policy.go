@@ -21,9 +21,9 @@ const (
 	revisionRecord = "authRevision" // 8 bytes, big endian
 )
 
-// Policy is the users, roles and permissions at one applied index. It is immutable, and shares what a change leaves
-// alone with its successor. Only one goroutine may call Apply; all other methods are safe for concurrent use, and
-// treat a nil *Policy as authentication being off.
+// Policy holds the users, roles and permissions as of one applied raft index. It is immutable: Apply returns a new
+// Policy, which shares all unchanged records with the old one. Only one goroutine may call Apply. All other methods are
+// safe for concurrent use. The permission checks treat a nil *Policy as authentication being off.
 type Policy struct {
 	enabled  bool
 	revision uint64
@@ -33,7 +33,8 @@ type Policy struct {
 	loadedAt uint64
 	users    nameTable[policyUser]
 	roles    nameTable[policyRole]
-	// needs is nil except in the copy of NeedsOf.
+	// needs collects the missing permissions in the copy of the policy that NeedsOf makes. It is nil in all other
+	// policies.
 	needs *Needs
 }
 
@@ -41,7 +42,8 @@ type policyUser struct {
 	record *authpb.User
 	root   bool
 	grants *grants
-	// passwordSetAt is the auth revision that added the user or last changed its password; 0 if that was before loading.
+	// passwordSetAt is the auth revision at which the user was added or its password was last changed. It is 0 if that
+	// happened before the policy was loaded from the database.
 	passwordSetAt uint64
 }
 
@@ -130,9 +132,11 @@ func (p *Policy) User(name string) *authpb.User {
 	return u.record
 }
 
-// SameCredentials reports whether a login made under an earlier policy still stands: since then the user was not
-// deleted, its password was not changed and authentication was not disabled. Of the changes that a snapshot skipped,
-// only the outcome is known, so for those the password hashes are compared.
+// SameCredentials reports whether a login that user made under the policy earlier is still valid under p. The login is
+// invalid if, in between, the user was deleted, its password was changed or authentication was disabled.
+//
+// If the member installed a raft snapshot in between, it never saw the individual changes that the snapshot replaced.
+// To cover that case, the user's password hashes in the two policies are compared too.
 func (p *Policy) SameCredentials(earlier *Policy, user string) bool {
 	if !p.Enabled() || !earlier.Enabled() {
 		return false
@@ -143,7 +147,8 @@ func (p *Policy) SameCredentials(earlier *Policy, user string) bool {
 		bytes.Equal(now.record.Password, then.record.Password)
 }
 
-// passwordMayHaveChanged is false if the user is known to have kept its password since its auth revision.
+// passwordMayHaveChanged reports whether who.User may have been deleted, or got another password, after
+// who.AuthRevision. It returns false only if this policy rules that out.
 func (p *Policy) passwordMayHaveChanged(who proto.Identity) bool {
 	u, exists := p.users.Get(who.User)
 	if !exists {

@@ -17,11 +17,13 @@ import (
 
 const (
 	secretLength = 16
-	// simpleTokenBytes is what a token counts for: 64 bytes for the simpleToken, and up to as many for its share of a map.
+	// simpleTokenBytes is the memory that one token counts against the limit: 64 bytes for the simpleToken, and up to
+	// 64 bytes for its slot in a map.
 	simpleTokenBytes = 128
-	// simpleTokensMin tokens are kept under any limit, so that logins work on a member that is short of memory.
+	// simpleTokensMin is how many tokens may be kept under any memory limit, so that logins work on a member that is
+	// short of memory.
 	simpleTokensMin = 10_000
-	// dropWarningInterval is the least time between two warnings about tokens that were dropped for memory.
+	// dropWarningInterval is the least time between two warnings about valid tokens that were dropped to free memory.
 	dropWarningInterval = time.Minute
 )
 
@@ -38,33 +40,36 @@ func newSimpleSecret() string {
 	return string(secret)
 }
 
-// simpleTokenOf derives a token as etcd members do: the secret, a dot, and the index before the login's entry.
+// simpleTokenOf returns the token of a login in etcd's format: the secret, a dot, and the raft index of the login's
+// entry minus 1.
 func simpleTokenOf(login *proto.Login) string {
 	return login.Secret + "." + strconv.FormatUint(uint64(login.Index-1), 10)
 }
 
-// simpleTokenIndex returns the index of the entry that a token claims to come from.
+// simpleTokenIndex parses a simple token, and returns the raft index of the login entry that the token refers to. The
+// boolean is false if the token is malformed.
 func simpleTokenIndex(token string) (proto.Index, bool) {
 	secret, number, _ := strings.Cut(token, ".")
 	before, err := strconv.ParseUint(number, 10, 63)
-	padded := len(number) > 1 && number[0] == '0' // a token has only one spelling
+	padded := len(number) > 1 && number[0] == '0' // reject leading zeros, so that a token has only one spelling
 	return proto.Index(before + 1), err == nil && !padded && len(secret) == secretLength
 }
 
-// simpleToken is an entry of the table.
+// simpleToken is one token in the table simpleTokens.
 type simpleToken struct {
 	secret [secretLength]byte
 	index  proto.Index
-	// user is shared by all tokens of that name, so that a token's size does not depend on it.
+	// user is the user's name. It is interned, so that a token's size does not depend on the name's length.
 	user unique.Handle[string]
-	// policy is the latest one under which the token is known to be valid.
+	// policy is the latest policy under which the token is known to be valid.
 	policy *Policy
 	// used is the time of the last use, from simpleTokens.now.
 	used         time.Duration
 	older, newer *simpleToken
 }
 
-// advance moves the token to a later policy and reports whether it is still valid there.
+// advance reports whether the token is still valid under a later policy. If it is, advance stores that policy in
+// t.policy.
 func (t *simpleToken) advance(policy *Policy) bool {
 	if policy != t.policy && !policy.SameCredentials(t.policy, t.user.Value()) {
 		return false
@@ -75,9 +80,11 @@ func (t *simpleToken) advance(policy *Policy) bool {
 
 func (t *simpleToken) unlink() { t.older.newer, t.newer.older = t.newer, t.older }
 
-// simpleTokens is the table of simple tokens. The store adds to it, requests read it and the auth actor sweeps it.
+// simpleTokens is the table of this member's simple tokens. The store adds a token when it applies a login, request
+// handlers look tokens up, and the first auth worker removes invalid tokens in sweep.
 type simpleTokens struct {
-	// state is called with mu held, so that a token never moves back to an earlier policy.
+	// state is Config.State. It must be called with mu held, so that a token's policy is never replaced by an earlier
+	// one.
 	state func() (*Policy, proto.Index)
 	clock actors.Clock
 	start time.Time
@@ -86,7 +93,7 @@ type simpleTokens struct {
 	warn func()
 	// countMax is how many tokens the memory limit allows.
 	countMax atomic.Int64
-	// dropped counts the valid tokens that were dropped for memory since the last warning.
+	// dropped counts the valid tokens that were dropped to free memory since the last warning.
 	dropped atomic.Int64
 
 	mu     sync.Mutex
@@ -104,7 +111,8 @@ func newSimpleTokens(cfg *Config, clock actors.Clock, warn func()) *simpleTokens
 	return s
 }
 
-// now returns the table's age, which takes a third of the space of a time.Time.
+// now returns the current time as the duration since the table was created. A Duration takes a third of the space of a
+// time.Time in each token.
 func (s *simpleTokens) now() time.Duration { return s.clock.Now().Sub(s.start) }
 
 func (s *simpleTokens) add(logins []proto.Login) {
@@ -113,7 +121,8 @@ func (s *simpleTokens) add(logins []proto.Login) {
 	defer s.mu.Unlock()
 	for i := range logins {
 		login := &logins[i]
-		// A member that issues JWTs proposes no secret, and anyone could guess the token derived from that.
+		// A member that issues JWTs proposes logins without a secret. Anyone could guess the simple token of such a
+		// login, so none is registered.
 		if len(login.Secret) != secretLength {
 			continue
 		}
@@ -154,7 +163,8 @@ func (s *simpleTokens) identify(text string) (proto.Identity, error) {
 	return proto.Identity{User: t.user.Value(), AuthRevision: policy.Revision()}, nil
 }
 
-// sweep drops invalid tokens and moves the others to the published policy, so that they retain no earlier one.
+// sweep removes the expired and revoked tokens. It makes the other tokens refer to the current policy, so that earlier
+// policies can be garbage collected.
 func (s *simpleTokens) sweep() {
 	now := s.now()
 	s.mu.Lock()
@@ -182,13 +192,15 @@ func (s *simpleTokens) count() int {
 	}
 }
 
-// limit sets the table's bound, drops the tokens that exceed it, and returns the bytes that are left.
+// limit sets the table's memory limit, drops the least recently used tokens that exceed it, and returns the size of the
+// remaining tokens.
 func (s *simpleTokens) limit(bytes int64) (held int64) {
 	countMax := max(bytes/simpleTokenBytes, simpleTokensMin)
 	s.countMax.Store(countMax)
 	for range s.tokens.len() - countMax {
 		now := s.now()
-		s.mu.Lock() // for one token at a time, so that requests and the store do not wait for all of them
+		// Lock for one token at a time, so that requests and the store do not wait for the whole loop.
+		s.mu.Lock()
 		s.evict(now)
 		s.mu.Unlock()
 	}
@@ -211,7 +223,8 @@ func (s *simpleTokens) evict(now time.Duration) bool {
 	return true
 }
 
-// noteDropped counts a token that is dropped before its time.
+// noteDropped counts a token that is dropped before it has expired, and asks for a warning at most once in each
+// dropWarningInterval.
 func (s *simpleTokens) noteDropped(now time.Duration) {
 	s.dropped.Add(1)
 	if now >= s.nextWarning {

@@ -17,7 +17,7 @@ import (
 
 const keyFileBytesMax = 1 << 20
 
-// These have etcd's texts.
+// These errors have the same messages as etcd's.
 var (
 	errTokenOptions = errors.New("auth: invalid auth options")
 	errMissingKey   = errors.New("auth: missing key data")
@@ -26,11 +26,14 @@ var (
 
 var jwtOptionNames = []string{"sign-method", "priv-key", "pub-key", "ttl"}
 
-// TokenOptions is a parsed --auth-token with its keys. The zero value selects simple tokens.
+// TokenOptions is the parsed value of --auth-token, with the keys from the files that it names. The zero value selects
+// simple tokens.
 type TokenOptions struct {
-	// Ignored names the options that the kind of token does not have. etcd accepts them too.
+	// Ignored lists the given options that do not exist for the selected kind of token. They are no error, because etcd
+	// accepts them too.
 	Ignored []string
-	// Warnings describe options with which etcd starts too, but which have no effect, or let no login succeed.
+	// Warnings describe options that have no effect, or that make every login fail. They are no error, because etcd
+	// also starts with them.
 	Warnings []string
 
 	jwt *jwtOptions
@@ -38,7 +41,7 @@ type TokenOptions struct {
 
 type jwtOptions struct {
 	method       jwt.SigningMethod
-	signingKey   crypto.PrivateKey // nil on a member that only verifies
+	signingKey   crypto.PrivateKey // nil if the member only verifies tokens, and issues none
 	verifyingKey crypto.PublicKey
 	ttl          time.Duration
 }
@@ -157,7 +160,8 @@ func (o *jwtOptions) setKeys(private, public []byte) error {
 	return fmt.Errorf("%w: sign-method must be EdDSA, or RS, PS, ES or HS followed by 256, 384 or 512", errTokenOptions)
 }
 
-// setKeyPair parses the PEM keys of an asymmetric method. One of the two may be empty.
+// setKeyPair parses the PEM keys of an asymmetric signing method, and stores them in o. Either private or public may be
+// empty, but not both.
 func setKeyPair[Private crypto.PrivateKey, Public crypto.PublicKey](o *jwtOptions, private, public []byte,
 	parsePrivate func([]byte) (Private, error), parsePublic func([]byte) (Public, error)) error {
 	if len(private) == 0 && len(public) == 0 {

@@ -8,16 +8,16 @@ import (
 )
 
 const (
-	// tokenShards is a prime, so that logins at regular distances in the log spread over all shards.
+	// tokenShards is a prime, so that logins whose raft indexes are evenly spaced still spread over all shards.
 	tokenShards = 61
-	// shardPeakMin is the size below which a shard is not worth copying.
+	// shardPeakMin is how many tokens a shard's map must have held before it is worth copying the map to free memory.
 	shardPeakMin = 16
 )
 
-// tokenTable finds simple tokens by the index of their entry. Only len is safe without the owner's mutex.
+// tokenTable maps the raft index of a login entry to its simple token. All methods except len require simpleTokens.mu.
 //
 // A Go map keeps its memory when entries are deleted, so a map that has lost a quarter of its entries is replaced by a
-// copy. The table has many maps, so that one copy takes little time and memory.
+// smaller copy. The table is split into many maps (shards), so that each copy takes little time and memory.
 type tokenTable struct {
 	shards [tokenShards]tokenShard
 	count  atomic.Int64
@@ -31,12 +31,12 @@ type tokenShard struct {
 
 func (t *tokenTable) len() int64 { return t.count.Load() }
 
-// get returns nil if the entry has no token.
+// get returns the token of the login entry at index, or nil.
 func (t *tokenTable) get(index proto.Index) *simpleToken {
 	return t.shards[index%tokenShards].tokens[index]
 }
 
-// add takes a token whose index is not in the table.
+// add inserts a token. The table must not have a token with the same index.
 func (t *tokenTable) add(token *simpleToken) {
 	shard := &t.shards[token.index%tokenShards]
 	if shard.tokens == nil {
@@ -60,11 +60,13 @@ func (t *tokenTable) remove(token *simpleToken) {
 	}
 }
 
-// all yields the tokens. The table may change between two of them; a token that is added meanwhile may be left out.
+// all yields the tokens. The caller may modify the table during the iteration. A token that is added during the
+// iteration may be left out.
 func (t *tokenTable) all(yield func(*simpleToken) bool) {
 	for i := range t.shards {
 		for index, token := range t.shards[i].tokens {
-			// If the shard was copied meanwhile, this is its old map, which still has tokens that were removed later.
+			// If remove has replaced the shard's map during the iteration, this loop still reads the old map. Skip the
+			// tokens that have since been removed from the new map.
 			if t.get(index) == token && !yield(token) {
 				return
 			}
