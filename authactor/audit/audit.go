@@ -1,8 +1,10 @@
-// Package audit writes the audit log: one JSON line for each record, appended to a file by an actor.
+// Package audit writes the audit log. An actor appends one line of JSON to a file for each record.
 //
-// Requests never wait for the log. A record that does not fit the mailbox, or whose write fails, is lost. Losses are
-// counted in troupe_audit_records_lost_total and, once writing works again, in a line of kind "lost". The file is
-// synced only when the actor stops. To rotate the log, rename or truncate the file, or set Config.MaxBytes.
+// Requests never wait for the audit log. A record is lost if the actor's mailbox is full or the write fails. Lost
+// records are counted in the metric troupe_audit_records_lost_total. Once writing works again, a line of kind "lost"
+// reports their number too.
+//
+// The file is synced only when the actor stops. To rotate the log, rename or truncate the file, or set Config.MaxBytes.
 package audit
 
 import (
@@ -27,26 +29,28 @@ var (
 	writeBound = actors.Bound{Messages: 1024, Bytes: 256 << 10}
 )
 
-// gatherTime is how long records wait for others after a write. Most of a single record's cost is to wake the actor and
-// to call the system.
+// gatherTime is how long the actor collects further records after a write, so that it can write them as one batch. Most
+// of the cost of writing a single record is waking the actor and making the system calls.
 const gatherTime = 20 * time.Millisecond
 
 // Config configures the audit log.
 type Config struct {
 	// Path is the file. It is created with mode 0600; its directory must exist.
 	Path string
-	// MaxBytes, unless 0, is the size at which the file gets the suffix ".old", and replaces the earlier one.
+	// MaxBytes, unless 0, is the size at which the file is rotated. It is renamed to have the suffix ".old", which
+	// replaces any earlier file of that name.
 	MaxBytes int64
 	// Metrics may be nil.
 	Metrics prometheus.Registerer
-	// Logger is told when writes start and stop failing.
+	// Logger gets a message when writes begin to fail, and when they succeed again.
 	Logger zerolog.Logger
 }
 
-// message is a record, or with flush the end of a mergeInterval. The zero value only wakes the actor.
+// message is what the audit actor receives. Usually it is an encoded record. With flush set, it marks the end of a
+// mergeInterval. The zero value only wakes the actor.
 type message struct {
 	line line
-	// brief is set if the record may be merged.
+	// brief is a short form of the record. It is set only if the record may be merged with others; see merge.go.
 	brief *recordJSON
 	flush bool
 }
@@ -64,7 +68,7 @@ type Log struct {
 	ref           actors.Ref[message]
 	clock         actors.Clock
 	written, lost prometheus.Counter
-	// unreported counts the lost records that no line mentions yet.
+	// unreported counts the lost records that no line of kind "lost" has reported yet.
 	unreported atomic.Uint64
 }
 
@@ -124,7 +128,7 @@ func (l *Log) lose(records int) {
 	l.unreported.Add(uint64(records))
 }
 
-// writer is the actor.
+// writer is the audit actor, which writes the records to the file.
 type writer struct {
 	log    *Log
 	out    io.WriteCloser

@@ -6,7 +6,8 @@ import (
 	"syscall"
 )
 
-// pathFile appends to the file that is at a path now, so renaming the file rotates the log.
+// pathFile appends to whichever file is at its path. It reopens the path if the open file was renamed or deleted, so
+// renaming the file rotates the log.
 type pathFile struct {
 	path string
 	file *os.File
@@ -48,7 +49,7 @@ func (f *pathFile) Write(p []byte) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		_ = f.file.Close() // its writes have been checked
+		_ = f.file.Close() // each write to the old file has already reported its error
 		*f = *next
 	} else {
 		f.info = info

@@ -6,17 +6,20 @@ import (
 	"time"
 )
 
-// A client needs no permission to cause a record, and can cause thousands a second. They would fill the disk, which
-// often holds the data too. So each caller has an allowance for such records. Beyond it they are counted, and one line
-// in each mergeInterval has the last of them and their number. The allowance returns after a pause.
+// A client without any permission can cause thousands of audit records a second, for example by failed logins. Those
+// records would fill the disk, which often holds the member's data too. So each caller has an allowance of
+// allowanceBytes for such records. Once the allowance is used up, the caller's records are merged: one line in each
+// mergeInterval has the last record and the number of records. A caller gets a new allowance after it has caused no
+// such record for forgetAfter.
 //
-// Neither keys, operations nor connections tell callers apart, because a client can vary them.
+// A caller is identified by the kind of record, the user and the host. Keys, operations and connections are left out,
+// because a client could vary them to get more allowances.
 const (
 	// allowanceBytes holds about 80 typical lines.
 	allowanceBytes = 16 << 10
 	mergeInterval  = 10 * time.Second
 	forgetAfter    = time.Minute
-	// callersMax bounds the allowances. Any further callers share one.
+	// callersMax is how many callers get an allowance of their own. All further callers share one allowance.
 	callersMax = 64
 )
 
@@ -28,14 +31,16 @@ type caller struct {
 type allowance struct {
 	left     int
 	lastSeen time.Time
-	// merged is the last record that was only counted, or nil.
+	// merged is the last of the records that were counted instead of written, with their number in Count. It is nil if
+	// there was no such record since the last flush.
 	merged *recordJSON
 }
 
-// merger belongs to the actor.
+// merger has the allowance of each caller. Only the audit actor uses it, so it needs no lock.
 type merger map[caller]*allowance
 
-// briefOf returns a record with at most the start of its first target. It keeps no reference to r.
+// briefOf returns a short form of r for merging. The short form has only the first target, whose key and range end are
+// cut to textBytesMax. It keeps no reference to r.
 func briefOf(r *Record) *recordJSON {
 	short := *r
 	short.Targets = nil
@@ -53,7 +58,8 @@ func briefOf(r *Record) *recordJSON {
 	return j
 }
 
-// admit returns the line to write at once, or nil if the record is only counted.
+// admit charges a record to its caller's allowance, and returns the line to write at once. It returns nil if the
+// allowance is used up, so that the record is only counted until the next flush.
 func (m merger) admit(now time.Time, full line, brief *recordJSON) line {
 	host, _, _ := net.SplitHostPort(brief.Remote) // empty for a Unix socket
 	who := caller{brief.Kind, brief.User, host}
@@ -82,7 +88,8 @@ func (m merger) admit(now time.Time, full line, brief *recordJSON) line {
 	return nil
 }
 
-// flush appends a line for each caller with counted records, and forgets the callers that have paused.
+// flush appends one line for each caller that has merged records. It also deletes the callers that have been inactive
+// for forgetAfter, which renews their allowance.
 func (m merger) flush(now time.Time, lines []byte) []byte {
 	for who, a := range m {
 		if a.merged != nil {

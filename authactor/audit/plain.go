@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// plainLine encodes the usual record, a successful write of one key in which nothing needs escaping or cutting. Every
-// write pays for its line, and reflection costs several times as much. recordJSON defines the format.
+// plainLine is a fast path that encodes the most common record: a successful write of one key, in which no text needs
+// escaping or truncation. For any other record, ok is false. Every audited write encodes a line, and encoding/json
+// costs several times as much. The output must match the format that recordJSON defines.
 func plainLine(now time.Time, r *Record) (_ line, ok bool) {
 	if len(r.Targets) != 1 || r.Error != "" || r.Revision == 0 {
 		return nil, false
@@ -35,7 +36,8 @@ func plainLine(now time.Time, r *Record) (_ line, ok bool) {
 	return bytes.Clone(append(b, "}\n"...)), true
 }
 
-// appendPlain appends a field unless it is empty. It clears ok instead if JSON would not show the text as it is.
+// appendPlain appends name and text to b, unless text is empty. If text would need escaping or truncation, it appends
+// nothing and sets *ok to false.
 func appendPlain[T ~string | ~[]byte](b []byte, name string, text T, ok *bool) []byte {
 	*ok = *ok && len(text) <= textBytesMax
 	for i := 0; *ok && i < len(text); i++ {

@@ -31,7 +31,8 @@ const (
 	AuthChange Kind = "auth-change"
 	Login      Kind = "login"
 	Denial     Kind = "denial"
-	// Maintenance is the start of a snapshot download, a defragmentation, a hash of the database or a requested base.
+	// Maintenance records the start of a snapshot download, a defragmentation, a hash of the database, or a base backup
+	// that an operator has requested.
 	Maintenance Kind = "maintenance"
 )
 
@@ -46,7 +47,8 @@ type Record struct {
 	Revision proto.Revision
 	// Error is empty if the request succeeded.
 	Error string
-	// Unprivileged says that the caller needed no permission to cause the record, so that many may be merged.
+	// Unprivileged is set if the caller needed no permission to cause the record. If one caller causes many such
+	// records, they are merged into one line.
 	Unprivileged bool
 }
 
@@ -75,7 +77,8 @@ type recordJSON struct {
 	Count          uint64         `json:"count,omitempty"`
 }
 
-// targetJSON has IDs in hexadecimal, as etcdctl prints them: many JSON readers round 64-bit numbers.
+// targetJSON is the format of a Target in a line. Lease and member IDs are hexadecimal strings, as etcdctl prints them,
+// because many JSON parsers round 64-bit numbers.
 type targetJSON struct {
 	Op             string `json:"op,omitempty"`
 	Key            string `json:"key,omitempty"`

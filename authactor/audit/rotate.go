@@ -11,10 +11,11 @@ import (
 // oldSuffix differs from logrotate's ".1", so that a rotation replaces no file of another program.
 const oldSuffix = ".old"
 
-// linksMax ends a circle of symbolic links.
+// linksMax is how many symbolic links fileBehind follows, so that a loop of links cannot make it run forever.
 const linksMax = 40
 
-// rotatingFile renames its file once that has maxBytes. The pathFile then begins a new one with the next write.
+// rotatingFile renames the log file once the file has reached maxBytes. The embedded pathFile then creates a new file
+// at the next write.
 type rotatingFile struct {
 	*pathFile
 	// maxBytes is 0 if the file is never renamed.
@@ -23,7 +24,8 @@ type rotatingFile struct {
 	failing  bool
 }
 
-// Write goes on in the same file if that cannot be renamed, because a large log is better than lost records.
+// Write appends p, and rotates the file if it has reached maxBytes. If the rename fails, writing continues in the same
+// file, because a large log is better than lost records.
 func (f *rotatingFile) Write(p []byte) (int, error) {
 	n, err := f.pathFile.Write(p)
 	if err != nil || f.maxBytes == 0 || f.info.Size()+int64(n) < f.maxBytes {
@@ -41,8 +43,11 @@ func (f *rotatingFile) Write(p []byte) (int, error) {
 	return n, nil
 }
 
-// fileBehind follows symbolic links to the file that a rotation renames. The links stay, and lead to the next one.
-// It fails for a device or a pipe, and for a descriptor such as /dev/stdout, whose file belongs to whoever opened it.
+// fileBehind follows the symbolic links at path, and returns the file that a rotation must rename. The links are left
+// in place, so they lead to the new file after the rotation.
+//
+// rotatable is false for a device or a pipe. It is also false for a file descriptor such as /dev/stdout, whose file
+// belongs to the program that opened it.
 func fileBehind(path string) (_ string, rotatable bool) {
 	for range linksMax {
 		dir, name := filepath.Split(path)
@@ -58,7 +63,7 @@ func fileBehind(path string) (_ string, rotatable bool) {
 		}
 		path = target
 		if !filepath.IsAbs(target) {
-			path = dir + "/" + target // Join would drop a ".." that follows a link
+			path = dir + "/" + target // filepath.Join would drop a ".." that follows a link
 		}
 	}
 	return "", false
