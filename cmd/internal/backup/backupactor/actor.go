@@ -8,7 +8,8 @@ import (
 	"troupe/cmd/internal/backup/snapshotactor"
 )
 
-// actor is the shell: it gives messages to the core and executes the effects.
+// actor is the shell around the core, which does no I/O itself. The actor passes each message to the core, and executes
+// the effects that the core returns.
 type actor struct {
 	cfg    *Config
 	client *Client
@@ -16,11 +17,11 @@ type actor struct {
 	core   *core
 	worker *worker
 	keys   keyChooser
-	// copy is the snapshot of the base that is being taken, or nil.
+	// copy is the database snapshot of the base backup that is being taken, or nil.
 	copy *databaseCopy
-	// finished is the reply to finish until it is answered.
+	// finished is the pending reply to a finish message.
 	finished actors.Reply[struct{}]
-	// requests are the replies to takeBase that the core has not answered, oldest first.
+	// requests are the pending replies to takeBase messages, oldest first.
 	requests []actors.Reply[*continuous.Header]
 }
 
@@ -39,7 +40,7 @@ func (a *actor) Handle(_ actors.Self[message], batch []message) {
 	for _, m := range batch {
 		switch m := m.(type) {
 		case finish:
-			a.finished.Fail(actors.ErrStopped) // an earlier request
+			a.finished.Fail(actors.ErrStopped) // fail the reply to an earlier finish message, if there is one
 			a.finished = m.reply
 		case takeBase:
 			if len(a.requests) == requestsMax {
@@ -123,7 +124,8 @@ func (a *actor) run(j job) {
 	a.self.Go(spec)
 }
 
-// releaseCopy closes the snapshot in a job, because that waits for a read and may delete a file.
+// releaseCopy closes the database snapshot in a background job, because closing waits for any read in progress and may
+// delete a file.
 func (a *actor) releaseCopy() {
 	if a.copy == nil {
 		return

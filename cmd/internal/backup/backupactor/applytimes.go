@@ -9,36 +9,43 @@ import (
 	"troupe/proto"
 )
 
-// applyTimes has the moments that the member has been in and the archive lacks, by index, with monotonic times. Raft
-// entries carry no time, so an entry gets that of the first moment that includes it.
+// applyTimes records when the member applied the entries that the backup does not contain yet. Raft entries have no
+// timestamp, but a restore by time needs one. So the member keeps marks, which are restore points with an applied index
+// and a monotonic time, sorted by index. An entry gets the time of the first mark whose index is at least the entry's.
 type applyTimes struct {
 	marks []continuous.RestorePoint
-	// coarseness is the binary logarithm of the resolution in milliseconds.
+	// coarseness sets the time resolution of the marks to 2^coarseness milliseconds. It grows when marksMax is reached.
 	coarseness int
-	// periods divide the marks, oldest first. The last is the present one.
+	// periods divides the marks into consecutive ranges, oldest first. The last element is the current period.
 	periods []*period
 	// stepped is when the wall clock was last seen to step.
 	stepped time.Time
 }
 
-// period is a time in which the wall clock did not step and the member kept up with the cluster. What the member
-// archives of it without a change of writer is a run.
+// period is a stretch of time in which the wall clock did not step and the member kept up with the cluster, so that the
+// times of its entries are consistent. The consecutive segments that the member writes for one period form a run (see
+// continuous.RunHeader).
 //
-// It ends when the wall clock steps by stepMin, or when the member notes a moment more than continuous.ClockTolerance
-// after it asked for its last confirmation. If m1 was confirmed at 12:00:00, is cut off, and applies entry 8 at
-// 12:00:30, that entry may have been committed 30 s earlier. So it belongs to a new period.
+// A period ends in two cases:
+//
+//   - The wall clock steps by stepMin or more.
+//   - The member applies an entry more than continuous.ClockTolerance after it began its last successful quorum check.
+//     For example, m1 is confirmed to be up to date at 12:00:00, is then cut off, and applies entry 8 at 12:00:30. That
+//     entry may have been committed 30 s earlier, so it belongs to a new period.
 type period struct {
-	// after is the last entry of the period before.
+	// after is the index of the previous period's last entry.
 	after proto.Index
 	// offset is how far the wall clock is ahead of the monotonic one.
 	offset time.Duration
-	// since and confirmed are the first and the last moment that a quorum has confirmed, or zero.
+	// since and confirmed are the period's first and last restore points at which a quorum check showed that the member
+	// was up to date. Both are zero before the first such check.
 	since, confirmed continuous.RestorePoint
-	// asked is when the member asked for the last of them. Later entries were committed after that.
+	// asked is when the quorum check for confirmed began. All entries after confirmed were committed after this time.
 	asked time.Time
 }
 
-// wall returns a moment of the period as a header holds it.
+// wall converts a restore point of this period from monotonic time to the form in an object's header: wall time in UTC,
+// truncated to milliseconds.
 func (p *period) wall(m continuous.RestorePoint) continuous.RestorePoint {
 	if !m.Time.IsZero() {
 		m.Time = m.Time.Add(p.offset).Truncate(time.Millisecond).UTC()
@@ -46,7 +53,8 @@ func (p *period) wall(m continuous.RestorePoint) continuous.RestorePoint {
 	return m
 }
 
-// vouches reports whether an entry of the period was applied within continuous.ClockTolerance of its commit.
+// vouches reports whether the period's entry at index is known to have been applied within continuous.ClockTolerance of
+// its commit. That holds for the entries after the period's first successful quorum check.
 func (p *period) vouches(index proto.Index) bool {
 	return !p.since.Time.IsZero() && index > p.since.Index
 }
@@ -60,7 +68,8 @@ func (t *applyTimes) last() continuous.RestorePoint {
 	return t.marks[len(t.marks)-1]
 }
 
-// setClock begins the first period, and another when the wall clock has stepped.
+// setClock takes the current clock readings. It begins a period on the first call, and whenever the wall clock has
+// stepped by stepMin or more.
 func (t *applyTimes) setClock(now time.Time, offset time.Duration) {
 	if len(t.periods) == 0 || (offset-t.present().offset).Abs() >= stepMin {
 		t.stepped = now
@@ -68,8 +77,9 @@ func (t *applyTimes) setClock(now time.Time, offset time.Duration) {
 	}
 }
 
-// beginPeriod takes over the entries of the present period if that has none, or if there are too many periods. They
-// precede its first confirmed moment, so it does not vouch for them.
+// beginPeriod begins a new period. The new period replaces the current one if that has no entries, or if periodsMax is
+// reached. In the second case it inherits the replaced period's entries. Those entries precede the new period's first
+// quorum check, so their times are not trusted (see vouches).
 func (t *applyTimes) beginPeriod(offset time.Duration) {
 	p := &period{after: t.last().Index, offset: offset}
 	if n := len(t.periods); n == periodsMax || n > 0 && t.present().after == p.after {
@@ -78,20 +88,26 @@ func (t *applyTimes) beginPeriod(offset time.Duration) {
 	t.periods = append(t.periods, p)
 }
 
-// add notes a moment, which begins a period if no quorum has confirmed the member for too long.
+// add records a restore point that the member has just reached. It first begins a new period if the period's last
+// successful quorum check began more than continuous.ClockTolerance earlier.
 func (t *applyTimes) add(m continuous.RestorePoint) {
 	p := t.present()
 	if !p.since.Time.IsZero() && m.Time.Sub(p.asked) > continuous.ClockTolerance {
 		t.beginPeriod(p.offset)
 	}
 	if m.Index > t.last().Index {
-		m.Time = latest(m.Time, t.last().Time, p.confirmed.Time) // jobs and the store read the clock side by side
+		// Jobs and the MVCC store read the clock concurrently, so their times can arrive out of order.
+		m.Time = latest(m.Time, t.last().Time, p.confirmed.Time)
 		t.addMark(m)
 	}
 }
 
-// confirm notes that the member had, at a moment, all that a quorum had committed when it asked. A step of the wall
-// clock meanwhile may have been a suspension, which the monotonic clock does not count.
+// confirm records a successful quorum check: at the restore point at, the member had applied all entries that were
+// committed before the time asked.
+//
+// The check does not count if it took longer than continuous.ClockTolerance. Nor does it count if the wall clock
+// stepped during the check. Such a step may mean that the machine was suspended, and the monotonic clock does not count
+// that time.
 func (t *applyTimes) confirm(asked time.Time, at continuous.RestorePoint) {
 	t.add(at)
 	if at.Time.Sub(asked) > continuous.ClockTolerance || asked.Before(t.stepped) {
@@ -110,7 +126,9 @@ func (t *applyTimes) confirm(asked time.Time, at continuous.RestorePoint) {
 	}
 }
 
-// addMark replaces the last mark if both are in the same step of the resolution.
+// addMark appends m to the marks. If m and the last mark fall into the same interval of 2^coarseness milliseconds, m
+// replaces that mark instead, unless it is the only one. When marksMax is reached, addMark doubles the interval and
+// thins out all marks.
 func (t *applyTimes) addMark(m continuous.RestorePoint) {
 	if n := len(t.marks); n > 1 && t.last().Time.UnixMilli()>>t.coarseness == m.Time.UnixMilli()>>t.coarseness {
 		t.marks[n-1] = m
@@ -127,7 +145,8 @@ func (t *applyTimes) addMark(m continuous.RestorePoint) {
 	}
 }
 
-// trim forgets the moments before the last one that is at or before an index.
+// trim drops the marks and periods that are not needed once the backup contains the entries up to index through. It
+// keeps the last mark at or before that index, and all later marks.
 func (t *applyTimes) trim(through proto.Index) {
 	t.marks = slices.Delete(t.marks, 0, max(0, countThrough(t.marks, through)-1))
 	if len(t.marks) < marksMax/4 {
@@ -138,7 +157,7 @@ func (t *applyTimes) trim(through proto.Index) {
 	}
 }
 
-// periodOf returns the period of a mark, and its last entry.
+// periodOf returns the period that contains the mark at index, and the index of that period's last entry.
 func (t *applyTimes) periodOf(index proto.Index) (p *period, through proto.Index) {
 	for i, next := range t.periods[1:] {
 		if index <= next.after {
@@ -148,7 +167,8 @@ func (t *applyTimes) periodOf(index proto.Index) (p *period, through proto.Index
 	return t.present(), t.last().Index
 }
 
-// appliedAt returns when the member applied an entry, if that was soon after its commit.
+// appliedAt returns when the member applied the entry at index. known is false if the marks do not cover the entry, or
+// if the member may have applied it long after its commit.
 func (t *applyTimes) appliedAt(index proto.Index) (at time.Time, known bool) {
 	i := countThrough(t.marks, index-1)
 	if index == 0 || i == len(t.marks) || i == 0 && t.marks[0].Index != index {
@@ -158,7 +178,7 @@ func (t *applyTimes) appliedAt(index proto.Index) (at time.Time, known bool) {
 	return t.marks[i].Time, p.vouches(index)
 }
 
-// countThrough returns how many of the moments are at or before an index.
+// countThrough returns how many of the marks have an index of at most index.
 func countThrough(marks []continuous.RestorePoint, index proto.Index) int {
 	return sort.Search(len(marks), func(i int) bool { return marks[i].Index > index })
 }

@@ -17,19 +17,21 @@ var (
 	errChainBehind = fmt.Errorf("the chain has not reached the base's last entry within %v", maintenanceInterval)
 )
 
-// newBase is a base that is being taken: it copies the database, uploads the parts, waits for the chain, and uploads
-// the object that completes it.
+// newBase is the state of a base backup that is being taken. The member copies the database, uploads the copy in parts,
+// and waits until the chain's segments have reached the copy's raft index. It then uploads a last object, which marks
+// the base backup as complete.
 type newBase struct {
 	id string
-	// header is that of the last object, as far as the parts are stored.
+	// header is the header for the base backup's last object. It is updated after each uploaded part.
 	header continuous.Header
-	// began is the start, and progressed the end of the last job.
+	// began is when the base backup was started, and progressed is when its last job ended.
 	began, progressed time.Time
-	// copying is set until the last part is stored, and holdsCopy while the shell has a snapshot to release.
+	// copying is set until the last part is stored. holdsCopy is set while the shell has a database snapshot open,
+	// which the core must release.
 	copying, holdsCopy bool
-	// givenUp is why the core has cancelled the running job.
+	// givenUp is the reason why checkCopy has cancelled the base backup's running job, or nil.
 	givenUp error
-	// saved is the last object once that is stored.
+	// saved is the header of the base backup's last object. It is nil until that object is stored.
 	saved *continuous.Header
 }
 
@@ -39,7 +41,7 @@ func (c *core) beginBase() {
 	c.runMaintenance(copyDatabase{c.now.Add(c.wallOffset)})
 }
 
-// checkCopy gives up a base that stalls, or whose copy takes the space that the member needs.
+// checkCopy cancels a base backup that has stalled, or whose copy of the database occupies space on a full disk.
 func (c *core) checkCopy() {
 	pass := c.maintenance
 	if pass == nil || pass.base == nil || !pass.base.copying {
@@ -58,7 +60,8 @@ func (c *core) checkCopy() {
 	c.releaseCopy()
 }
 
-// releaseCopy ends the part of a base that needs the copy of the database.
+// releaseCopy ends the copying phase of the current base backup, if there is one. It stops copyTimer, and has the
+// database snapshot closed.
 func (c *core) releaseCopy() {
 	b := c.maintenance.base
 	if b == nil {
@@ -109,18 +112,22 @@ func (c *core) uploadNextPart() {
 	}
 }
 
-// completeBase uploads the last object of a base, once the chain has reached the base's index.
+// completeBase starts the upload of a base backup's last object, and reports whether it did. It does nothing while
+// another maintenance job runs, or before the chain's segments have reached the base backup's raft index.
 //
-// For example, the base holds entry 120, and the chain ends with 100. A copy of this cluster that was made at entry 110
-// could still continue the chain with its own 111 to 130. A restore would then replay the copy's 121 to 130 onto this
-// cluster's database. Once the chain holds this cluster's 120, the copy's WAL no longer matches it.
+// Completing the base backup earlier could mix two clusters in a restore. For example, the base backup includes entry
+// 120, and the chain ends with entry 100. A clone of this cluster that was made at entry 110 could still continue the
+// chain with its own entries 111 to 130. A restore would then replay the clone's entries 121 to 130 onto this cluster's
+// database. Once the chain holds this cluster's entry 120, the clone's WAL no longer matches the chain.
 func (c *core) completeBase() bool {
 	pass, head := c.maintenance, c.last.head
 	if pass.running != nil || head == nil || head.Segment.Last < pass.base.header.Base.At.Index {
 		return false
 	}
 	c.emit(disarm{chainTimer})
-	if head.Segment.Run != nil { // a count from before this head may be ahead of its writer's
+	if head.Segment.Run != nil {
+		// Record the chain's elapsed time as of completion. A value from when the database was copied could be ahead of
+		// the elapsed time that the current head's writer has counted.
 		pass.base.header.Base.ElapsedMillis = max(1, c.elapsed().Milliseconds())
 	}
 	pass.head = head
@@ -128,7 +135,9 @@ func (c *core) completeBase() bool {
 	return true
 }
 
-// checkChainWait gives up a base that waits for the chain: a full store takes no segment until it is pruned.
+// checkChainWait fails a base backup that is still waiting for the chain to reach its index when chainTimer fires. The
+// wait might never end: a full object store accepts no segment until it is pruned, and pruning comes after the base
+// backup.
 func (c *core) checkChainWait() {
 	if pass := c.maintenance; pass != nil && pass.running == nil {
 		c.failBase(errChainBehind)
@@ -142,10 +151,12 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 	}
 	switch err := cmp.Or(b.givenUp, m.err); {
 	case err != nil && b.givenUp == nil && !b.copying && !continuous.Unusable(err):
-		// The last object may still arrive, and would be a fault without its parts. Pruning deletes them if it does not.
+		// The upload of the last object has failed, but the request may still take effect. A completed base backup
+		// without its parts would count as corruption, so the parts stay for now. Pruning deletes them if the last
+		// object has not arrived after lateArrivalMax.
 		c.seen.age(unanswered+b.id, c.now)
 		c.schedule.lateUntil = c.now.Add(lateArrivalMax)
-		c.schedule.nextPrune = time.Time{} // the parts may have filled the store
+		c.schedule.nextPrune = time.Time{} // allow pruning at once, because the parts may have filled the object store
 		pass.fail("take a base", err)
 		c.prune()
 	case err != nil:
@@ -160,8 +171,9 @@ func (c *core) onBaseUploaded(m baseUploaded) {
 	}
 }
 
-// verifyBase counts a base only if the store holds it whole, and has the segments that follow. fault is why the chain's
-// end cannot be restored.
+// verifyBase decides from a new listing of the chain whether the uploaded base backup has succeeded. It has succeeded
+// only if the object store holds all of its objects, and the segments that follow it. fault is the reason why the end
+// of the chain cannot be restored, or nil.
 func (c *core) verifyBase(fault error) {
 	pass, b, own := c.maintenance, c.maintenance.base, c.last.head.Segment.Number
 	isNewBase := func(h *continuous.Header) bool { return h.Checksum == b.saved.Checksum }
@@ -170,9 +182,13 @@ func (c *core) verifyBase(fault error) {
 		c.failBase(errBaseLost)
 	case fault != nil && (pass.writing && pass.chain.Head.Segment.Number > own ||
 		len(pass.chain.Spans) > 0 && pass.chain.Spans[0].Last >= own):
-		c.giveUpChain(fault) // it lies ahead of the member, where no base gets past it
+		// The fault lies beyond this member's position in the chain, so no base backup that it takes can bypass the
+		// fault.
+		c.giveUpChain(fault)
 	case fault != nil && len(pass.chain.Spans) > 0 && !c.schedule.keptPartial:
-		c.schedule.keptPartial = true // it restores at least its own moment, but retries must not fill the store
+		// Keep this base backup, because it can restore at least its own restore point. Later base backups with the
+		// same problem are discarded, so that retries do not fill the object store.
+		c.schedule.keptPartial = true
 		pass.fail("take a base", fault)
 		c.prune()
 	case fault != nil:
@@ -190,7 +206,7 @@ func (c *core) failBase(err error) {
 	pass := c.maintenance
 	pass.fail("take a base", err)
 	c.releaseCopy()
-	if pass.base.id == "" { // nothing is stored
+	if pass.base.id == "" { // no object has been uploaded yet
 		c.prune()
 		return
 	}

@@ -7,7 +7,8 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// causedError is a failure that is not the object store's.
+// causedError is an error with an explicit cause for the health report. It marks failures that are not ordinary errors
+// of the object store.
 type causedError struct {
 	error
 	cause backuphealth.Cause
@@ -15,7 +16,7 @@ type causedError struct {
 
 func (b causedError) Unwrap() error { return b.error }
 
-// withCause keeps a nil error, and a cause that the error has already.
+// withCause attaches a cause to err. It returns err unchanged if err is nil or already has a cause.
 func withCause(cause backuphealth.Cause, err error) error {
 	if _, known := errors.AsType[causedError](err); known || err == nil {
 		return err

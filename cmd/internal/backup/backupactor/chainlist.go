@@ -7,13 +7,15 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// chainRef names a chain that holds this member's history. The data directory lists them, oldest first, because after a
-// gap nothing else tells them from those of another cluster with the same ID.
+// chainRef identifies a chain that this member has joined, by its name and its series ID. The data directory lists
+// these chains, oldest first. The list is needed after a gap, when the WAL no longer reaches back to an old chain.
+// Nothing else then distinguishes that chain from a chain of another cluster with the same cluster ID.
 type chainRef struct{ chain, series string }
 
 func refOf(h *continuous.Header) chainRef { return chainRef{h.Chain(), h.Series} }
 
-// parseChainList skips lines that it does not understand. Without its line, a chain is only kept longer.
+// parseChainList parses the text of Config.ChainList, and skips malformed lines. Skipping is safe: the member does not
+// prune a chain that is missing from the list, so that chain is only kept longer.
 func parseChainList(text []byte) (joined []chainRef) {
 	for line := range strings.Lines(string(text)) {
 		if fields := strings.Fields(line); len(fields) == 2 {
@@ -30,7 +32,7 @@ func formatChainList(joined []chainRef) (text []byte) {
 	return text
 }
 
-// SeriesOf returns the series that a member has been part of, from the text of its ChainList.
+// SeriesOf returns the series ID of each chain that a member has joined, given the text of its Config.ChainList.
 func SeriesOf(text []byte) (series []string) {
 	for _, joined := range parseChainList(text) {
 		series = append(series, joined.series)

@@ -13,17 +13,18 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// status is what a member knows of the archive.
+// status is the state of the continuous backup as this member sees it. The core publishes it for the Client.
 type status struct {
-	// Client.Report fills in Age and CheckAge.
+	// The Age and CheckAge of this report are not set here. Client.Report computes them from asOf and checked.
 	backuphealth.Report
-	// asOf is the monotonic time of Revision, and checked the one from which CheckAge counts.
+	// asOf is the time of the newest restore point, whose revision is Report.Revision. checked is when the listing
+	// began that last checked the chain. Both times are monotonic.
 	asOf, checked time.Time
 	otherChains   string // see otherChains.chains
 	retention     time.Duration
 }
 
-// Client is the address of the archive actor.
+// Client is the handle through which the rest of the member uses the continuous backup actor.
 type Client struct {
 	ref     actors.Ref[message]
 	clock   clock
@@ -56,19 +57,20 @@ func Spawn(sys *actors.System, cfg Config) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	cfg.Source.Retain(0) // until the end of the chain is known
+	cfg.Source.Retain(0) // keep the whole WAL until the actor has found the end of its chain
 	return c, nil
 }
 
-// Flush archives what has been applied without waiting for the next interval. It never waits.
-func (c *Client) Flush() { _ = c.ref.Tell(actors.Normal, flush{}) } // the next interval makes up for a refusal
+// Flush asks the actor to back up the applied entries now, instead of at the next flush interval. It never blocks.
+func (c *Client) Flush() { _ = c.ref.Tell(actors.Normal, flush{}) } // a dropped flush only waits for the timer
 
-// Applied notes the time of a state that the store has published. It never waits, and does not wake the actor.
+// Applied records the current time as the time at which the MVCC store reached this index and revision. It never
+// blocks, and does not wake the actor.
 func (c *Client) Applied(index proto.Index, revision proto.Revision) {
 	_ = c.ref.Whisper(actors.Normal, applied{Index: index, Revision: revision, Time: c.clock.now()})
 }
 
-// Report returns what the member knows of the archive. It does not wait.
+// Report returns the state of the continuous backup as this member sees it. It does not block.
 func (c *Client) Report() backuphealth.Report {
 	s := *c.status.Load()
 	s.Keys = c.ownKeys
@@ -79,10 +81,12 @@ func (c *Client) Report() backuphealth.Report {
 	return s.Report
 }
 
-// Retention returns the retention that was in force in the last round; 0 keeps all. It does not wait.
+// Retention returns the retention that was in force in the actor's last round. 0 means that restore points are kept
+// forever. It does not block.
 func (c *Client) Retention() time.Duration { return c.status.Load().retention }
 
-// TakeBase takes a base that begins after the call, and returns once it has been found complete in the store.
+// TakeBase takes a new base backup, which begins after the call. It returns once a listing of the object store has
+// shown that the base backup is complete.
 func (c *Client) TakeBase(ctx context.Context) (backuphealth.Base, error) {
 	reply := actors.NewReply[*continuous.Header]()
 	if err := c.ref.Tell(actors.Normal, takeBase{reply}); err != nil {
@@ -97,10 +101,11 @@ func (c *Client) TakeBase(ctx context.Context) (backuphealth.Base, error) {
 		Bytes: h.Base.Bytes}, nil
 }
 
-// Stop archives what is left if the store takes it within stopTimeout, and ends the actor. The WAL must still be open.
+// Stop uploads the remaining applied entries, waiting at most stopTimeout for the object store, and then ends the
+// actor. The WAL must still be open.
 func (c *Client) Stop(ctx context.Context) error {
 	if reply := actors.NewReply[struct{}](); c.ref.Tell(actors.Normal, finish{reply}) == nil {
-		_, _ = c.ref.Await(ctx, reply) // otherwise another member or the next start archives it
+		_, _ = c.ref.Await(ctx, reply) // after a failure, another member or the next start uploads the entries
 	}
 	return c.ref.Stop(ctx)
 }

@@ -2,8 +2,9 @@ package backupactor
 
 import "time"
 
-// clock separates the monotonic clock from the wall clock. All times in the core are monotonic: the wall time of the
-// start, plus the time that has passed since. Only headers and the status have wall times.
+// clock provides monotonic time and wall time separately. All times in the core are monotonic: they are the wall time
+// at the actor's start, plus the time that has elapsed since. Wall times appear only in object headers and in the
+// status.
 type clock struct {
 	read  func() time.Time
 	start time.Time
@@ -22,8 +23,8 @@ func (c clock) wallNow() time.Time {
 	return now.Add(offset)
 }
 
-// nowAndOffset also returns how far the wall clock is ahead. One reading gives both, or a pause between two would look
-// like a step.
+// nowAndOffset returns the monotonic time, and how far the wall clock is ahead of it. Both come from one reading of the
+// clock. With two readings, a pause between them would look like a step of the wall clock.
 func (c clock) nowAndOffset() (time.Time, time.Duration) {
 	reading := c.read()
 	now, wall := c.monotonic(reading), reading.Round(0)

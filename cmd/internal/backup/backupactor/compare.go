@@ -12,24 +12,25 @@ import (
 	"troupe/raftactor"
 )
 
-// walMatch is what a member's WAL says about a chain.
+// walMatch is the result of comparing the end of a chain with the member's WAL.
 type walMatch int
 
 const (
-	// unconfirmed: no answer for now, for want of a quorum or because of an error.
+	// unconfirmed means that the comparison is not possible now, because there is no quorum or an error occurred.
 	unconfirmed walMatch = iota
 	ours
 	foreign
-	// notRetained: the WAL does not reach back to the chain's end, or the chain is empty.
+	// notRetained means that the WAL does not reach back to the chain's end.
 	notRetained
 )
 
-// compare checks that a chain that ends with this segment holds the member's history, and that the WAL continues it.
-// The state's function gets the verdict as the message compared.
+// compare starts to check that the chain that ends with segment h holds this member's timeline, and that the WAL can
+// continue the chain. The result goes to the handler of the current state, as the message compared.
 //
-// A cluster that is bootstrapped again with the same flags has the same ID, and soon the same indexes and terms. If it
-// continued the old chain, a restore would mix two clusters. Request IDs do differ, so the WAL must hold the segment's
-// anchor: if the chain's last request is 7a3 at index 90, entry 90 of the WAL must be request 7a3 too.
+// A cluster that is bootstrapped again with the same flags has the same cluster ID, and soon the same indexes and
+// terms. If it continued the old cluster's chain, a restore would mix the two clusters. But request IDs differ between
+// them. So the WAL must hold the segment's anchor, which is the chain's last entry with a request. For example, if the
+// chain's last request has the ID 7a3 at index 90, then entry 90 of the WAL must be request 7a3 too.
 func (c *core) compare(h *continuous.Header) {
 	c.round.candidate = h
 	switch s, head := h.Segment, c.chain.head; {
@@ -42,11 +43,13 @@ func (c *core) compare(h *continuous.Header) {
 	}
 }
 
-// caughtUp continues a comparison once the member has applied the candidate's entries, or all that its cluster has.
+// caughtUp continues the comparison of round.candidate with the WAL. It is called once the member has applied the
+// candidate's last entry, or all entries that its cluster has committed. err is set if the wait for those entries
+// failed.
 func (c *core) caughtUp(err error) {
 	switch s := c.round.candidate.Segment; {
 	case err != nil:
-		c.inState(compared{walMatch: unconfirmed}) // a lost quorum is no failure of the archive
+		c.inState(compared{walMatch: unconfirmed}) // a lost quorum is not reported as a backup failure
 	case c.applied < s.Last || s.Anchor.Index == 0:
 		c.inState(compared{walMatch: foreign})
 	default:
@@ -66,7 +69,8 @@ func comparisonOf(m walCompared) compared {
 	return compared{walMatch: ours}
 }
 
-// contradicts reports whether entries from a segment's anchor on show that the segment is from another history.
+// contradicts reports whether entries of the member's WAL prove that segment s belongs to another timeline. The entries
+// must begin at or after s.Anchor.Index.
 func contradicts(s *continuous.Segment, entries []*raftpb.Entry) bool {
 	for i, e := range entries {
 		at := proto.Index(e.GetIndex())
@@ -82,7 +86,8 @@ func contradicts(s *continuous.Segment, entries []*raftpb.Entry) bool {
 	return false
 }
 
-// lastAnchor identifies the last of the entries that holds a request.
+// lastAnchor returns the anchor (index, request ID and size) of the last entry that holds a request. It returns false
+// if none of the entries holds a request.
 func lastAnchor(entries []*raftpb.Entry) (continuous.Anchor, bool) {
 	for _, e := range slices.Backward(entries) {
 		if id := raftactor.RequestIDOf(e); id != 0 {

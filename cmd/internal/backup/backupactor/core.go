@@ -10,7 +10,8 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// core makes every decision of the archive actor. It has no clock, I/O, goroutine or logger.
+// core makes every decision of the continuous backup actor. It has no clock, I/O, goroutine or logger: it takes
+// messages and returns effects.
 type core struct {
 	cfg Settings
 	facts
@@ -18,7 +19,8 @@ type core struct {
 
 	state  state
 	status status
-	// newestIn is the chain of status.Revision, and keysDiffer is set while the status says that.
+	// newestIn is the chain that holds the newest restore point, status.Revision. keysDiffer is set while the chain's
+	// writer uses other encryption keys than this member, so that the difference is logged only once.
 	newestIn   chainRef
 	keysDiffer bool
 	stop       stopStage
@@ -26,9 +28,11 @@ type core struct {
 	loggedAt time.Time
 	// recordedRetention is the last continuous.RunHeader.RetentionMillis that the member has seen, or 0.
 	recordedRetention int64
-	// policyConfirmed is the last moment at which the policy is known to have been the cluster's.
+	// policyConfirmed is when the last successful quorum check began. The member has applied every change of the backup
+	// policy that was committed before that time.
 	policyConfirmed time.Time
-	// keys are those of the present round. The member had applied the entry keysSince when it began to use them.
+	// keys are the encryption keys of the current round. keysSince is the member's applied index at the time when it
+	// began to use them.
 	keys      keyring
 	keysSince proto.Index
 
@@ -36,11 +40,13 @@ type core struct {
 	// confirming is set while the job confirm runs.
 	confirming bool
 	headClock  headClock
-	// built is the last segment that this process has built, and drafted the period of the one that it is building.
+	// built identifies the last segment that this process has built. drafted is the period (see applyTimes) of the
+	// segment that is being built.
 	built   builtSegment
 	drafted *period
 
-	// bootstrap says how the data directory began, if that is known. origins has those of the series that were read.
+	// bootstrap is how the data directory was created, for example empty or by a restore, or "" if that is unknown.
+	// origins has the origin of each series whose headers the member has read, by series ID.
 	bootstrap   continuous.OriginKind
 	origins     map[string]continuous.Origin
 	otherChains otherChains
@@ -60,22 +66,27 @@ type core struct {
 	past        past
 }
 
-// position is the member's place in its chain.
+// position is the member's state in the chain that it writes or follows.
 type position struct {
-	// head is the last known segment of a chain that holds this member's history, or nil.
+	// head is the header of the chain's last known segment. It is nil while the member has no chain.
 	head *continuous.Header
-	// moved is when this member saw the head change, and checked when it last found it in the store.
+	// moved is when this member last saw the head change. checked is when it last found the head in the object store.
 	moved, checked time.Time
-	// period is that of the head if this process has written it, or nil.
+	// period is the period (see applyTimes) in which this process wrote the head. It is nil if another process wrote
+	// the head.
 	period *period
-	// storedOnce says that this process has appended the head at its first attempt.
+	// storedOnce is set if this process uploaded the head at the first attempt, so that no retry can have put the same
+	// segment into another object store.
 	storedOnce bool
-	// pending is the next segment. It is sent unchanged until the store has answered, so that a request that arrives
-	// late cannot put other content under its name.
+	// pending is the next segment, from when it is built until the object store has accepted or rejected it. Each retry
+	// sends the same bytes. An earlier request that timed out may still arrive, and must not store different content
+	// under the segment's name.
 	pending *continuous.Object
-	// lostRace is set from when another member has taken the next segment's name until the head has moved on.
+	// lostRace is set when an upload finds that the next segment's name is already taken, usually by another member. It
+	// is cleared when the head advances.
 	lostRace bool
-	// damage is set if a maintenance pass has found that no base can make the chain restorable.
+	// damage is set if a maintenance pass has found a fault in the chain that no new base backup can repair. The next
+	// round then leaves the chain.
 	damage error
 }
 
@@ -84,24 +95,27 @@ type builtSegment struct {
 	period   *period
 }
 
-// round is the work of one flush: a series of jobs that brings the member to the end of its chain, or extends it.
+// round is the work of one flush. It is a sequence of jobs with which the member either reads up to the end of its
+// chain, or appends a segment to the chain.
 type round struct {
-	// marks are the moments that the round covers.
+	// marks is a copy of applyTimes.marks from when the round began. The round backs up the entries up to the last of
+	// these restore points.
 	marks []continuous.RestorePoint
-	// final is set if the round began after the stop.
+	// final is set if the round began after the actor was asked to stop.
 	final bool
-	// again is set if the next round was asked for meanwhile.
+	// again is set if another round was requested while this round was running.
 	again bool
 	// backlog is set if work remains after the upload of the pending segment.
 	backlog bool
-	// candidate is the segment that is being compared with the WAL, and atEnd is set if a standby found none after it.
+	// candidate is the segment that is being compared with the WAL. atEnd is set if a standby has read up to the
+	// chain's last segment in this round.
 	candidate *continuous.Header
 	atEnd     bool
 }
 
 type roundResult struct {
 	head *continuous.Header
-	// headTime is the monotonic time of the head's End.
+	// headTime is head.Segment.End.Time, converted to this member's monotonic clock.
 	headTime time.Time
 	err      error
 }
@@ -113,7 +127,7 @@ func newCore(cfg Settings) *core {
 		seen: seenObjects{}}
 }
 
-// handle takes a message and returns its effects, which are valid until the next one.
+// handle processes one message and returns the resulting effects. The returned slice is valid only until the next call.
 func (c *core) handle(f facts, m message) []effect {
 	c.facts, c.out = f, c.out[:0]
 	c.times.setClock(c.now, c.wallOffset)
@@ -174,7 +188,8 @@ func (c *core) onTimer(t timer) {
 	}
 }
 
-// armFlush keeps to multiples of the interval, so that lateness does not add up.
+// armFlush sets the timer for the next round. It counts the interval from when the previous flush was due, and not from
+// now, so that delays do not add up.
 func (c *core) armFlush() {
 	c.nextFlush = c.nextFlush.Add(c.cfg.FlushInterval)
 	if !c.nextFlush.After(c.now) {
@@ -183,7 +198,7 @@ func (c *core) armFlush() {
 	c.emit(arm{flushTimer, c.nextFlush.Sub(c.now)})
 }
 
-// beginRound begins a round now, or after the one that is under way.
+// beginRound begins a round. If a round is already running, it asks for another round after that one.
 func (c *core) beginRound() {
 	if c.round != nil {
 		c.round.again = true
@@ -199,11 +214,14 @@ func (c *core) beginRound() {
 		c.forgetRestorable()
 		c.leave("the backup was transferred to another cluster")
 	case c.chain.damage != nil:
-		if c.state == writing { // a standby may join again beyond the damage, where the writer goes on
+		if c.state == writing {
+			// Only the writer marks the chain as broken. A standby may join the chain again after the corrupt object,
+			// if the writer keeps appending to it.
 			c.search.broken = refOf(c.chain.head)
 		}
 		c.lose(c.chain.damage)
-	case len(c.keys.ids) == 0 && c.chain.head != nil && encrypted(c.chain.head): // it had another member's keys
+	case len(c.keys.ids) == 0 && c.chain.head != nil && encrypted(c.chain.head):
+		// The member has no keys of its own, and the keys that it used for this chain were another member's.
 		c.refusePlaintext(c.chain.head.Chain())
 	case c.chain.pending != nil:
 		c.round.backlog = true
@@ -215,7 +233,8 @@ func (c *core) beginRound() {
 	}
 }
 
-// continueRound takes the result of a round's job. The steps that all states share are here.
+// continueRound handles the result of a round's job. It handles the results that are common to all states itself, and
+// passes the others to the handler of the current state.
 func (c *core) continueRound(m message) {
 	switch m := m.(type) {
 	case caughtUp:
@@ -257,7 +276,8 @@ func (c *core) inState(m message) {
 	}
 }
 
-// endRound ends the round until the next flush, and repeatRound begins the next one at once.
+// endRound ends the round with the result err. The next round normally begins at the next flush. repeatRound ends the
+// round, and begins the next round at once.
 func (c *core) endRound(err error) { c.closeRound(false, err) }
 func (c *core) repeatRound()       { c.closeRound(true, nil) }
 
@@ -304,7 +324,8 @@ func (c *core) enter(s state) {
 	}
 }
 
-// neededAfter returns the index after which the WAL is needed to check and continue the chain.
+// neededAfter returns the index after which the WAL must keep its entries, so that the member can compare the chain
+// with the WAL and continue the chain.
 func (c *core) neededAfter() proto.Index {
 	h := c.chain.head
 	if h == nil && c.chain.pending != nil {
@@ -319,7 +340,9 @@ func (c *core) neededAfter() proto.Index {
 	return 0
 }
 
-// report counts a failure, and logs the first, then one a minute, and the recovery.
+// report counts and logs the result err of an attempt. before is the result of the previous attempt. Every failure is
+// counted. The first failure in a row is logged, and further failures at most once a minute. A success after a failure
+// is logged as a recovery.
 func (c *core) report(kind noteKind, before, err error) {
 	switch {
 	case err != nil:

@@ -7,17 +7,19 @@ import (
 	"troupe/proto"
 )
 
-// draft is a segment that is being filled. Its methods do no I/O.
+// draft is a log segment that is being filled with entries. Its methods do no I/O.
 type draft struct {
 	// header describes the entries that were added so far.
 	header continuous.Header
-	// marks date the entries by the wall clock. The segment ends with the last of them, unless it is full before.
+	// marks are restore points with wall times, from which the entries get their timestamps. The segment ends at the
+	// last mark's index, or earlier if it becomes full.
 	marks []continuous.RestorePoint
-	// final is set if the member stops after the last mark.
+	// final is set if the member is stopping, and has nothing to back up after the last mark.
 	final bool
 }
 
-// wanted returns the range of the entries that the segment can still take, which is empty if it is complete.
+// wanted returns the range of indexes (after, through] that the segment can still take. The range is empty if the
+// segment is full or has reached its last mark.
 func (d *draft) wanted(payload *continuous.Builder) (after, through proto.Index) {
 	last := d.header.Segment.Last
 	if payload.Len() >= continuous.ObjectBytes {
@@ -28,7 +30,8 @@ func (d *draft) wanted(payload *continuous.Builder) (after, through proto.Index)
 
 func (d *draft) empty() bool { return d.header.Segment.Last == d.header.Segment.After }
 
-// add appends entries of the wanted range. Each gets the time of the first mark that includes it.
+// add appends entries, which must be in the range that wanted returned. Each entry gets the time of the first mark
+// whose index is at least the entry's.
 func (d *draft) add(payload *continuous.Builder, entries []*raftpb.Entry) error {
 	s := d.header.Segment
 	next := countThrough(d.marks, s.Last)

@@ -19,28 +19,30 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// worker does the I/O of the jobs, and decides nothing.
+// worker executes the I/O of the jobs that the core asks for. It makes no decisions.
 type worker struct {
 	cfg       *Config
 	backup    continuous.Backup
 	now, wall func() time.Time
-	// payload belongs to the job buildSegment, of which one runs at a time.
+	// payload is reused by every buildSegment job. It needs no lock, because only one such job runs at a time.
 	payload *continuous.Builder
 }
 
-// databaseCopy is what the jobs of one base share. They run one at a time.
+// databaseCopy has the database snapshot and the payload builder that the jobs of one base backup share. Those jobs run
+// one at a time.
 type databaseCopy struct {
 	snapshot snapshotactor.Snapshot
 	payload  *continuous.Builder
 }
 
 func newWorker(cfg *Config, c clock) *worker {
-	store := objectstore.Observed{Store: cfg.Store, Progress: actors.Progress} // a job of many calls is not stuck
+	// Calls of the object store count as progress, so that a job that makes many calls is not shown as stuck.
+	store := objectstore.Observed{Store: cfg.Store, Progress: actors.Progress}
 	return &worker{cfg: cfg, backup: continuous.Backup{Store: store}, now: c.now, wall: c.wallNow,
 		payload: continuous.NewBuilder(nil)}
 }
 
-// run does a job and returns its result. database is nil unless a base holds a copy.
+// run executes a job and returns its result. database is nil unless a base backup has a database snapshot open.
 func (w *worker) run(ctx context.Context, j job, database *databaseCopy) message {
 	switch j := j.(type) {
 	case confirm:
@@ -118,7 +120,9 @@ func (w *worker) probe(ctx context.Context) (m probed) {
 	m.joined = parseChainList(text)
 	m.memory = w.readMemory()
 	if w.cfg.OriginFile != nil {
-		text, _ = w.cfg.OriginFile.Read() // without it the origin is continuous.Running, from which no reader concludes much
+		// A read error is ignored. The origin then defaults to continuous.Running, which only means that the writer did
+		// not see how the cluster began.
+		text, _ = w.cfg.OriginFile.Read()
 		if kind := continuous.OriginKind(bytes.TrimSpace(text)); kind.Known() {
 			m.bootstrap = kind
 		}
@@ -128,7 +132,7 @@ func (w *worker) probe(ctx context.Context) (m probed) {
 }
 
 func (w *worker) exclusive(ctx context.Context) (bool, error) {
-	// Exclusive depends on the type of the store, which objectstore.Observed hides.
+	// Pass the unwrapped object store: Exclusive depends on its concrete type, which objectstore.Observed would hide.
 	return objectstore.Exclusive(ctx, w.cfg.Store, continuous.MarkerName, []byte(continuous.Marker))
 }
 
@@ -204,7 +208,9 @@ func (w *worker) follow(ctx context.Context, after *continuous.Header) (m follow
 	if len(m.headers) == 0 {
 		return m
 	}
-	// An upload may have reached another store, which has nothing before it, and which may be gone again by now.
+	// Another volume may have been mounted at the backup's URL while the headers were read. They may then come from an
+	// upload that landed on that volume, which lacks the earlier segments and may be unmounted again by now. So check
+	// that the object store has both the segment after and the last segment that was read.
 	for _, h := range []*continuous.Header{after, m.headers[len(m.headers)-1]} {
 		if err := w.backup.Holds(ctx, h); err != nil {
 			return followed{outcome: outcome{err}, exchanged: errors.Is(err, continuous.ErrForeign)}
@@ -225,7 +231,7 @@ func (w *worker) compareWAL(ctx context.Context, j compareWAL) walCompared {
 	return walCompared{}
 }
 
-// holds is Claimant.Holds.
+// holds implements Claimant.Holds: it reports whether the WAL proves that segment h belongs to the member's timeline.
 func (w *worker) holds(ctx context.Context, h *continuous.Header) (bool, error) {
 	if err := w.cfg.Source.Linearize(ctx); err != nil {
 		return false, withCause(backuphealth.Source, err)
@@ -246,7 +252,7 @@ func (w *worker) buildSegment(ctx context.Context, d draft, keys keyring) (conti
 	for after, through := d.wanted(w.payload); after < through; after, through = d.wanted(w.payload) {
 		entries, err := w.cfg.Source.Read(ctx, after, through)
 		if err != nil && !d.empty() {
-			break // what was read is kept, and the next segment meets the error
+			break // end this segment with the entries so far; building the next segment will hit the error again
 		} else if err != nil {
 			return continuous.Object{}, fmt.Errorf("read the WAL: %w", err)
 		}
@@ -259,7 +265,7 @@ func (w *worker) buildSegment(ctx context.Context, d draft, keys keyring) (conti
 }
 
 func (w *worker) checkHead(ctx context.Context, j checkHead) error {
-	if j.head == nil { // a chain's first segment follows none
+	if j.head == nil { // a chain's first segment has no predecessor to check
 		return nil
 	}
 	if err := w.backup.Holds(ctx, j.head); err != nil || !j.joinable {
@@ -298,7 +304,8 @@ func (w *worker) copyDatabase(ctx context.Context, id string) databaseCopied {
 }
 
 func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databaseCopy) baseUploaded {
-	began, payload := w.now(), continuous.NewBuilder(j.keys.recipients) // the last object names the keys too
+	// The last object has no payload, but its builder needs the recipients too, because the header lists the keys.
+	began, payload := w.now(), continuous.NewBuilder(j.keys.recipients)
 	if j.bytes > 0 {
 		payload = database.payload
 		payload.ResetTo(j.keys.recipients)
@@ -317,13 +324,17 @@ func (w *worker) uploadBase(ctx context.Context, j uploadBase, database *databas
 	if err != nil {
 		return baseUploaded{outcome: outcome{err}}
 	}
-	// Compression takes at most half a core. The core knows of a cancellation, which it has caused.
+	// Sleep until the job has taken twice as long as the compression, so that compression uses at most half of a
+	// processor. Pause fails only if the job was cancelled. The core needs no report of that, because it cancels jobs
+	// itself.
 	_ = actors.Pause(ctx, 2*busy-w.now().Sub(began))
 	return baseUploaded{header: object.Header, stored: len(object.Data)}
 }
 
-// completeBase stores the last object of a base, and fails if the store is not that of the base's segment. The base
-// would stay there as a fault unless it is discarded.
+// completeBase stores the last object of a base backup. Before and after the upload, it checks that the object store
+// has the segment that the base backup refers to. If that segment is missing or different, the object store has been
+// replaced, and completeBase fails so that the core discards the base backup. Otherwise the base backup would stay in
+// the wrong object store, and count as corruption there.
 func (w *worker) completeBase(ctx context.Context, object continuous.Object) error {
 	b := object.Header.Base
 	segment := &continuous.Header{Name: continuous.SegmentName(object.Header.Chain(), b.Segment),
@@ -340,7 +351,8 @@ func (w *worker) completeBase(ctx context.Context, object continuous.Object) err
 	return nil
 }
 
-// create stores an object of a base. Its name is random, so one that exists is an earlier attempt.
+// create stores an object of a base backup, in up to partAttempts attempts. The object's name is random, so ErrExists
+// means that an earlier attempt has succeeded.
 func (w *worker) create(ctx context.Context, object continuous.Object) error {
 	for attempt := 1; ; attempt++ {
 		err := w.backup.Store.Create(ctx, object.Header.Name, object.Data)
@@ -362,7 +374,7 @@ func (w *worker) prune(ctx context.Context, plan continuous.Pruning, j prune) er
 	if !known[base.Checksum].read {
 		switch err := w.backup.CheckBase(ctx, base); {
 		case errors.Is(err, continuous.ErrMissing):
-			return nil // it was pruned, or the store exchanged: the next listing tells
+			return nil // the base backup was pruned, or the object store replaced; the next listing will show which
 		case continuous.Unusable(err):
 			known[base.Checksum] = content{true, fmt.Errorf("a damaged base cannot take the place of earlier ones: %w", err)}
 		case err != nil:

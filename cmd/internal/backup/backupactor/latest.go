@@ -28,7 +28,8 @@ func (w *worker) checkChain(ctx context.Context, j checkChain) (m chainChecked) 
 	return m
 }
 
-// checkLatest fails unless a restore of the latest moment would succeed, and give the history of the member's chain.
+// checkLatest returns an error unless a restore of the backup's latest restore point would succeed, and would restore
+// the timeline of own, the member's chain.
 func (w *worker) checkLatest(ctx context.Context, own *continuous.Chain) error {
 	chains, err := w.backup.ChainEnds(ctx, own)
 	if err != nil {
@@ -46,7 +47,8 @@ func (w *worker) checkLatest(ctx context.Context, own *continuous.Chain) error {
 		fmt.Errorf("this cluster writes chain %s, but the latest moment %s", own.Name, problem))
 }
 
-// noteLatest takes the verdict of a maintenance pass.
+// noteLatest records the result of checkLatest in a maintenance pass. It logs an error unless the previous check failed
+// too.
 func (c *core) noteLatest(err error) {
 	if err != nil && c.schedule.latest == nil {
 		c.emit(note{kind: noteLatestFails, err: err})
@@ -54,8 +56,9 @@ func (c *core) noteLatest(err error) {
 	c.schedule.latest = err
 }
 
-// scheduleLatestCheck repeats a bad verdict soon, and then ever more rarely. Members that each write a series need a
-// few flushes to find that they share a history.
+// scheduleLatestCheck brings the next maintenance pass forward if checkLatest has failed. The delay begins at one flush
+// interval, and doubles with each failure. The failure is often temporary: if members write separate series of chains,
+// they need a few flushes to detect that those series hold the same timeline.
 func (c *core) scheduleLatestCheck() {
 	s := &c.schedule
 	if s.latest == nil {

@@ -9,31 +9,37 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// maintenance is a series of jobs that checks a chain, takes a base if one is due, and prunes.
+// maintenance is the state of one maintenance pass: a sequence of jobs that checks the member's chain, takes a base
+// backup if one is due, and prunes expired objects.
 type maintenance struct {
-	// head, joined and writing are from the round after which it began. head is nil only with pruneOnly.
+	// head, joined and writing record the member's state when the pass began: the last segment of its chain, the chains
+	// that it had joined, and whether it was the writer. head can be nil only if pruneOnly is set.
 	head    *continuous.Header
 	joined  []chainRef
 	writing bool
-	// pruneOnly is set while segments fail, without which no base can be completed.
+	// pruneOnly is set if the last round failed. The pass then takes no base backup, because a base backup cannot be
+	// completed while segments cannot be stored.
 	pruneOnly bool
-	// requests is the last request for a base that it answers, or 0.
+	// requests is the number of the last Client.TakeBase call that this pass responds to, or 0 if it responds to none.
 	requests uint64
-	// checkedOld is set once it has got to the earlier chains.
+	// checkedOld is set once the pass has reached its last step, which prunes the chains that the member has left.
 	checkedOld bool
 
-	// running is nil while a base waits for the chain.
+	// running is the pass's current job. It is nil while a base backup waits for the chain's segments to reach its
+	// index.
 	running job
-	// abandoned is set when the member has left the chain or stops. The maintenance pass ends with its job, and has no
-	// result.
+	// abandoned is set when the pass is cancelled, because the member has left the chain, changes its encryption keys
+	// or stops. The pass then ends as soon as its running job does, and reports no result.
 	abandoned bool
 
-	// chain is nil until it has been listed. newest is then the base from which its end can be restored, or nil.
+	// chain describes the end of the member's chain, and is nil until the pass has listed the chain. newest is the base
+	// backup from which the end of the chain can be restored, or nil.
 	chain  *continuous.Tail
 	newest *continuous.Header
-	// listed is when the last listing began. Taking a base may outdate it by hours.
+	// listed is when the pass began its last listing of the object store. If the pass takes a base backup, that listing
+	// can be hours old afterwards.
 	listed time.Time
-	// base is set if the maintenance pass has tried to take one.
+	// base is set if the pass has started a base backup, whether or not that has succeeded.
 	base *newBase
 	// err is the first failure.
 	err error
@@ -61,7 +67,7 @@ func (c *core) runMaintenance(j job) {
 	c.emit(run{j})
 }
 
-// continueMaintenance takes the result of a maintenance pass's job.
+// continueMaintenance handles the result of a maintenance pass's job.
 func (c *core) continueMaintenance(m message) {
 	pass := c.maintenance
 	pass.running = nil
@@ -97,7 +103,8 @@ func (pass *maintenance) fail(step string, err error) {
 	}
 }
 
-// abandonMaintenance cancels the maintenance pass. The next one waits for its job, so that blocked jobs cannot pile up.
+// abandonMaintenance cancels the current maintenance pass. The next pass cannot begin until the cancelled job has
+// ended, so that blocked jobs cannot pile up.
 func (c *core) abandonMaintenance(cause error) {
 	pass := c.maintenance
 	if pass == nil || pass.abandoned {
@@ -113,12 +120,15 @@ func (c *core) abandonMaintenance(cause error) {
 	c.releaseCopy()
 }
 
-// onChainChecked judges the chain by the readers' rule: before a base, and again after one.
+// onChainChecked handles the listing of the member's chain, which a pass makes at its start and again after it has
+// uploaded a base backup. It decides whether the chain is restorable by the same rule as a restore does
+// (continuous.Timeline.Latest), and starts the pass's next step.
 func (c *core) onChainChecked(m chainChecked) {
 	pass, s := c.maintenance, &c.schedule
 	pass.chain = nil
 	if m.err != nil {
-		if continuous.Unusable(m.err) { // the next round leaves the chain, unless the head was only pruned
+		if continuous.Unusable(m.err) {
+			// The object store lacks the head. The next round will leave the chain, unless the head was only pruned.
 			s.base = nil
 		}
 		s.disowned = errors.Is(m.err, continuous.ErrNotOwner)
@@ -154,7 +164,8 @@ func (c *core) onChainChecked(m chainChecked) {
 	}
 }
 
-// giveUpChain ends the maintenance pass, and makes the next round leave a chain that no base can make restorable.
+// giveUpChain is called for a chain that no new base backup can make restorable. It ends the maintenance pass, and
+// makes the next round leave the chain.
 func (c *core) giveUpChain(err error) {
 	err = withCause(backuphealth.Lost, err)
 	c.maintenance.fail("check the chain", err)

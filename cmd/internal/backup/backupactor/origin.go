@@ -8,15 +8,18 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// recordOrigin notes in the data directory how it was bootstrapped, which only the first start can tell.
+// recordOrigin saves c.bootstrap, which is how the data directory was created, in Config.OriginFile. Only the first
+// start has that information, so later starts read it from the file.
 func (c *core) recordOrigin() {
 	if c.bootstrap != "" {
 		c.emit(run{saveOrigin{c.bootstrap}})
 	}
 }
 
-// adoptOrigin drops the data directory's empty start once the member is in a series that began later. Otherwise a new
-// chain of that series, in a store that lacks the old ones, would look like another cluster.
+// adoptOrigin changes the member's recorded origin from Empty to Running when the member joins a series of chains that
+// began in an already running cluster. The member may later begin a new chain of that series, in an object store that
+// lacks the old chains. With the origin Empty, that chain would look like the backup of another, newly bootstrapped
+// cluster.
 func (c *core) adoptOrigin(series string) {
 	if c.bootstrap == continuous.Empty && c.origins[series].Kind == continuous.Running {
 		c.bootstrap = continuous.Running
@@ -24,7 +27,8 @@ func (c *core) adoptOrigin(series string) {
 	}
 }
 
-// firstOrigin returns the origin for the first segment of a chain. An empty series is a new one.
+// firstOrigin returns the origin to record in the first segment of a chain. series is "" if the chain begins a new
+// series.
 func (c *core) firstOrigin(series string, at continuous.RestorePoint) *continuous.Origin {
 	origin, known := c.origins[series]
 	if !known {
@@ -33,7 +37,8 @@ func (c *core) firstOrigin(series string, at continuous.RestorePoint) *continuou
 	return &origin
 }
 
-// nextOrigin returns the origin of the head's series, with what this member has found out about other series.
+// nextOrigin returns the origin to record in the next segment. It is the origin of the current series, with
+// SameTimeline updated from this member's comparisons of other series with its WAL.
 func (c *core) nextOrigin() *continuous.Origin {
 	origin, sameTimeline := c.origins[c.chain.head.Series], map[string]bool{}
 	for _, series := range origin.SameTimeline {

@@ -8,22 +8,24 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// otherChains is what a member knows of the other chains with its cluster's ID.
+// otherChains tracks the other chains in the object store that have this cluster's ID.
 //
-// In a store without conditional writes, m1 and m2 each write a series of their own, which a reader cannot tell from
-// two clusters with the same ID. So if m1 finds the end of m2's series in its own WAL, it names that series in
-// continuous.Origin.SameTimeline.
+// If the object store has no conditional writes, m1 and m2 each write their own series of chains. A restore could not
+// tell those two series from the backups of two clusters with the same ID. So if m1 finds the last entries of m2's
+// series in its own WAL, m1 lists that series in continuous.Origin.SameTimeline of its segments.
 //
-// A member checks soon after it has joined its chain, and then ever more rarely. The check is part of a round, because
-// only one job can read the WAL.
+// A member checks the other chains soon after it has joined its own chain, and then at growing intervals. The check is
+// part of a round, because only one job at a time can read the WAL.
 type otherChains struct {
 	next  time.Time
 	pause time.Duration
-	// unchecked are the heads that this round has yet to compare with the WAL. The first is being compared.
+	// unchecked has the last segment of each other series that this round has yet to compare with the WAL. The first
+	// element is being compared.
 	unchecked []*continuous.Header
-	// sameTimeline says of other series whether their ends are in this member's history.
+	// sameTimeline records, for each series that was compared, whether its last segment matched this member's WAL.
 	sameTimeline map[string]bool
-	// chains has their names, separated by spaces so that a status stays comparable. They are only reported.
+	// chains has the names of the other chains, which are used only in a metric. It is one string, separated by spaces,
+	// so that the status that includes it can be compared with ==.
 	chains string
 }
 
@@ -41,8 +43,11 @@ func (c *core) checkOtherChains() {
 	c.emit(run{readOtherChains{except: c.chain.head.Chain(), keyless: len(c.keys.ids) == 0}})
 }
 
-// onOtherChainsRead picks the last head of each other series. An earlier one may precede a fork. If the store has
-// failed, the rest of the round reports that.
+// onOtherChainsRead takes the last segments of the cluster's other chains, and starts to compare them with the WAL. Of
+// each series it compares only the segment with the highest index, because an earlier segment may date from before two
+// clusters diverged.
+//
+// If the chains could not be read, the round continues with its usual work, which reports a failing object store.
 func (c *core) onOtherChainsRead(m otherChainsRead) {
 	if m.err != nil {
 		c.otherChains.next = c.now.Add(min(c.otherChains.pause, otherChainsRetry))

@@ -13,16 +13,16 @@ import (
 
 var errKeysChanged = errors.New("the members have agreed on other keys")
 
-// Policy is what follows from the settings that the members with this store have published. The zero value leaves the
-// member to its own settings.
+// Policy has the backup settings that this member derives from the published settings of all members that use the same
+// object store. With the zero value, the member uses only its own settings.
 type Policy struct {
 	// OtherKeys, unless empty, are public keys that replace Config.Recipients.
 	OtherKeys []string
-	// KeysAgreed is set if all members with this store use the same keys, as of the last applied entry.
+	// KeysAgreed is set if, as of the last applied entry, all members with this object store use the same keys.
 	KeysAgreed bool
-	// AllPublished is set if the settings of every member are known.
+	// AllPublished is set if every member of the cluster has published its settings.
 	AllPublished bool
-	// OtherRetentions are those of the other members.
+	// OtherRetentions are the retention settings of the other members with this object store.
 	OtherRetentions []Retention
 }
 
@@ -50,7 +50,8 @@ type keyChooser struct {
 
 func (k *keyChooser) choose(p Policy) keyring {
 	if !slices.Equal(p.OtherKeys, k.otherKeys) {
-		recipients, _ := continuous.ParseRecipients(strings.Join(p.OtherKeys, ",")) // a later release may know more kinds
+		// A later release may publish a kind of key that this release cannot parse. The member then uses its own keys.
+		recipients, _ := continuous.ParseRecipients(strings.Join(p.OtherKeys, ","))
 		k.other, k.otherKeys = newKeyring(recipients), p.OtherKeys
 	}
 	if len(k.other.ids) == 0 {
@@ -59,15 +60,18 @@ func (k *keyChooser) choose(p Policy) keyring {
 	return k.other
 }
 
-// The keys can change with any applied entry. No entry after that one may be encrypted to the earlier keys:
+// Any applied entry can change the encryption keys, and no entry after such a change may be encrypted to the old keys.
+// Two rules ensure that:
 //
-//   - A round covers the entries that were applied when it began, so it keeps the keys of that moment.
-//   - A chain's first segment and a base contain later entries. They are given up if the keys have changed meanwhile.
+//   - A round backs up only the entries that were applied before it began. So it can use the keys from its beginning
+//     throughout.
+//   - A chain's first segment and a base backup contain entries that were applied after the round began. So they are
+//     abandoned if the keys have changed in the meantime.
 
-// keysOutdated reports whether the next round will use other keys.
+// keysOutdated reports whether the encryption keys have changed since the current or last round began.
 func (c *core) keysOutdated() bool { return !slices.Equal(c.wantedKeys.ids, c.keys.ids) }
 
-// adoptKeys runs at the beginning of a round.
+// adoptKeys runs at the beginning of a round, and switches to the encryption keys that the current policy requires.
 func (c *core) adoptKeys() {
 	if !c.keysOutdated() && c.keysSince != 0 {
 		return
@@ -77,8 +81,9 @@ func (c *core) adoptKeys() {
 	c.schedule.nextBase = time.Time{}
 }
 
-// awaitsWriterKeys reports whether the writer is about to use this member's keys. All members change their keys at the
-// same entry, and the head ends before it.
+// awaitsWriterKeys reports whether the keys of the chain's writer differ from this member's only temporarily. Members
+// that have agreed on their keys all switch at the same raft entry. So the difference is temporary if this member has
+// yet to switch, or if head ends before the index at which this member switched.
 func (c *core) awaitsWriterKeys(head *continuous.Header) bool {
 	return c.policy.KeysAgreed && (c.keysOutdated() || head.Segment.Last < c.keysSince)
 }

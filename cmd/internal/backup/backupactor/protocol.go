@@ -9,30 +9,31 @@ import (
 	"troupe/proto"
 )
 
-// state is the member's part in the archive. It changes only between two rounds.
+// state is the member's role in the continuous backup. It changes only between two rounds.
 type state uint8
 
 const (
-	// searching looks for the chain that holds the member's history, and begins one if there is none.
+	// A searching member looks for the chain that holds its cluster's timeline, and begins a chain if there is none.
 	searching state = iota
-	// standby follows the segments of another member, and takes over when they stop.
+	// A standby reads the segments that another member writes, and takes over when no more segments appear.
 	standby
-	// writing wrote the chain's last segment, and writes the next.
+	// A writing member wrote the chain's last segment, and will write the next segment too.
 	writing
 )
 
 func (s state) String() string { return [...]string{"searching", "standby", "writing"}[s] }
 
-// facts are what the member has published. The core gets them with every message.
+// facts is a sample of the clock and of the member's current state. The core does no I/O, so it gets the facts with
+// every message.
 type facts struct {
-	// now is monotonic, and wallOffset is how far the wall clock is ahead of it.
+	// now is the monotonic time, and wallOffset is how far the wall clock is ahead of now.
 	now                    time.Time
 	wallOffset             time.Duration
 	ready, alone, diskFull bool
 	applied                proto.Index
 	databaseBytes          int64
 	policy                 Policy
-	// wantedKeys are those that the policy asks for.
+	// wantedKeys are the encryption keys that the member should use under policy. The next round adopts them.
 	wantedKeys keyring
 }
 
@@ -42,32 +43,35 @@ type timer string
 const (
 	// flushTimer begins a round in every flush interval.
 	flushTimer timer = "flush"
-	// searchTimer begins a round when a member has waited long enough for another to begin a chain.
+	// searchTimer begins a round when a member without encryption keys has waited long enough for another member to
+	// begin a chain; see waitsForEncryptedChain.
 	searchTimer timer = "await other members"
-	// confirmTimer asks a quorum whether the member keeps up.
+	// confirmTimer starts the next check with a quorum that the member has applied all committed entries.
 	confirmTimer timer = "confirm"
-	// copyTimer checks a base for a stall or a full disk while it holds a copy of the database.
+	// copyTimer checks for a stalled upload or a full disk while a base backup holds a copy of the database.
 	copyTimer timer = "check copy"
-	// chainTimer limits how long a base waits for the chain to reach its index.
+	// chainTimer limits how long a base backup waits for the chain's segments to reach the base backup's raft index.
 	chainTimer timer = "await chain"
-	// stopTimer limits the last round.
+	// stopTimer limits how long the final rounds may take when the actor stops.
 	stopTimer timer = "stop"
 )
 
-// message is what the core receives. All messages share one lane, so a round covers the moments sent before it.
+// message is an input of the core. All messages share one mailbox lane and so stay in order. A round therefore covers
+// every applied message that was sent before the message that began the round.
 type message interface{ actors.Sized }
 
-// Messages from the shell, the Client and the timers.
+// Messages from the shell (the type actor), the Client and the timers.
 type (
 	// started is the first message.
 	started struct{}
-	// applied is a moment that the store has published. It may be dropped.
+	// applied reports that the MVCC store has applied the entries up to an index, with the revision and the time. It
+	// may be dropped.
 	applied continuous.RestorePoint
-	// flush asks for a round before the next interval. It may be dropped.
+	// flush asks for a round without waiting for the next flush interval. It may be dropped.
 	flush struct{}
-	// finish asks for the last round. The effect finished answers it.
+	// finish asks for the final rounds before the actor stops. The effect finished sends the reply.
 	finish struct{ reply actors.Reply[struct{}] }
-	// takeBase asks for a base. The effect answer answers it.
+	// takeBase asks for a base backup. The effect baseResponse sends the reply.
 	takeBase struct {
 		reply actors.Reply[*continuous.Header]
 	}
@@ -87,31 +91,33 @@ func (m finish) Abort(err error) { m.reply.Fail(err) }
 // Abort implements actors.Aborter.
 func (m takeBase) Abort(err error) { m.reply.Fail(err) }
 
-// outcome is part of every job's result. Results are never dropped.
+// outcome is embedded in every job's result, and has the job's error. Results are never dropped.
 type outcome struct{ err error }
 
 func (outcome) Size() int { return messageBytes }
 
-// Messages that the core gives to the function of its state.
+// Messages that the core passes to its own handler for the current state: core.searching, core.standby or core.writing.
 type (
 	// roundBegan starts the work of a round.
 	roundBegan struct{ outcome }
-	// compared says what the WAL says about round.candidate.
+	// compared has the result of comparing the segment round.candidate with the member's WAL.
 	compared struct {
 		outcome
 		walMatch walMatch
 	}
 )
 
-// job is an effect that does I/O beside the actor, and ends as one message.
+// job describes I/O that the core asks for with the effect run. The job runs in the background, and its result returns
+// to the core as one message.
 type job interface {
 	// name is shown on /debug/actors.
 	name() string
 }
 
-// The jobs that run beside all others, each followed by its result.
+// These jobs may run concurrently with all others. The type after each job is its result.
 type (
-	// confirm waits until the member has applied all that a quorum has committed, and returns that moment.
+	// confirm waits until the member has applied all entries that the cluster has committed, like a linearizable read.
+	// Its result has the time at which the wait began, and the member's restore point after the wait.
 	confirm   struct{}
 	confirmed struct {
 		outcome
@@ -130,13 +136,15 @@ func (confirm) name() string    { return "confirm quorum" }
 func (saveOrigin) name() string { return "save origin" }
 func (saveMemory) name() string { return "save memory" }
 
-// The jobs of a round, each followed by its result. One runs at a time.
+// The jobs of a round, which run one at a time. The type after each job is its result.
 type (
-	// catchUp waits like confirm, for a member that is behind a chain.
+	// catchUp waits until the member has applied all entries that the cluster has committed. It runs when a chain ends
+	// with entries that the member has not applied.
 	catchUp  struct{}
 	caughtUp struct{ outcome }
 
-	// probe reads the member's small files, and tests whether the store has conditional writes.
+	// probe reads the member's local state files (Config.ChainList, MemoryFile and OriginFile), and tests whether the
+	// object store supports conditional writes.
 	probe  struct{}
 	probed struct {
 		outcome
@@ -152,8 +160,9 @@ type (
 		names []string
 	}
 
-	// readHead reads the header of a chain's last segment, which is nil if there is none, and the chain's origin.
-	// Its error is a continuous.ObjectError if no member may add to that segment.
+	// readHead reads the header of a chain's last segment (the head), and the chain's origin. The result's head is nil
+	// if the chain has no segment. The error is a continuous.ObjectError if the head is unusable, so that no member may
+	// append to the chain.
 	readHead struct{ chain string }
 	headRead struct {
 		outcome
@@ -161,39 +170,45 @@ type (
 		origin continuous.Origin
 	}
 
-	// readOtherChains reads the heads of the cluster's other chains. For a member without keys it ends at the first chain
-	// that is encrypted.
+	// readOtherChains reads the last segment's header in each of the cluster's chains, except the chain named except.
+	// keyless is set for a member without encryption keys, and makes the job stop at the first encrypted chain.
 	readOtherChains struct {
 		except string
-		// maybeRestored looks for encryption in other clusters' chains too, because a restore changes the ID.
+		// maybeRestored makes the job also look for encrypted chains of other clusters. This cluster may have been
+		// restored from such a chain, because a restore changes the cluster ID.
 		maybeRestored bool
 		keyless       bool
 	}
 	otherChainsRead struct {
 		outcome
 		heads []*continuous.Header
-		// encrypted names such a chain of this cluster, and encryptedForeign one of another.
+		// encrypted is the name of an encrypted chain of this cluster, and encryptedForeign is the name of an encrypted
+		// chain of another cluster. Both are set only for a member without encryption keys.
 		encrypted, encryptedForeign string
 	}
 
-	// follow reads the headers after a segment, until an error or followMax.
+	// follow reads the headers of the segments that follow the segment after. It stops at the first error, such as a
+	// missing segment, or after followMax headers.
 	follow   struct{ after *continuous.Header }
 	followed struct {
 		outcome
-		// exchanged says that a segment has been replaced by a sound one. The chain that the store now has may be whole.
+		// exchanged is set if the object store has a different but valid segment in place of a segment that the member
+		// has read. The chain that is now in the object store may be intact, so the member does not mark it as broken.
 		exchanged bool
 		headers   []*continuous.Header
 	}
 
-	// checkHead tests that a segment is still stored. With joinable it also tests what the segment continues, because a
-	// writer's second attempt may have put the same segment into another store.
+	// checkHead checks that the object store still has the segment head. If joinable is set, it also checks that head
+	// belongs to the chain in this object store (continuous.Backup.CheckJoinable). Finding head does not prove that: if
+	// another volume was mounted at the backup's URL, a retried upload may have put the same segment there too.
 	checkHead struct {
 		head     *continuous.Header
 		joinable bool
 	}
 	headChecked struct{ outcome }
 
-	// compareWAL reads the WAL from a segment's anchor up to an index.
+	// compareWAL compares a segment's header with the member's WAL. It reads the WAL from the segment's anchor, which
+	// is the chain's last entry with a request, up to the index through.
 	compareWAL struct {
 		segment *continuous.Segment
 		through proto.Index
@@ -203,14 +218,16 @@ type (
 		differs bool
 	}
 
-	// propose commits a request that changes nothing, and returns the moments before and after it.
+	// propose commits a request that changes nothing. Its result has the member's restore points before and after the
+	// request.
 	propose  struct{}
 	proposed struct {
 		outcome
 		before, after continuous.RestorePoint
 	}
 
-	// buildSegment fills a draft from the WAL, compresses and encrypts it. An empty series gets a new ID.
+	// buildSegment reads the entries for a draft segment from the WAL, and compresses and encrypts them. If the draft's
+	// header has no series ID, the job generates a new one.
 	buildSegment struct {
 		draft
 		keys keyring
@@ -220,17 +237,22 @@ type (
 		object continuous.Object
 	}
 
-	// uploadSegment stores a segment between two checks of the one before it, unless that is nil. So no segment is added
-	// to another store or to the pruned past, and none counts that did get there.
+	// uploadSegment stores a segment. Before and after the upload, it checks that the object store has the previous
+	// segment, after.head, which is nil only for a chain's first segment.
+	//
+	// The first check keeps the segment out of an object store that has been replaced, and out of a part of the chain
+	// that has been pruned. If either happens during the upload, the second check fails, so that the member does not
+	// count the segment as stored.
 	uploadSegment struct {
 		object continuous.Object
 		after  checkHead
-		// contested says that another member may write the same name, so that the store is probed first.
+		// contested is set if another member may upload a segment of the same name. The job then first checks that the
+		// object store still supports conditional writes.
 		contested bool
 	}
 	segmentUploaded struct{ outcome }
 
-	// saveChainList replaces the member's list of chains.
+	// saveChainList replaces the list, in the data directory, of the chains that the member has joined.
 	saveChainList  struct{ joined []chainRef }
 	chainListSaved struct{ outcome }
 )
@@ -248,24 +270,28 @@ func (buildSegment) name() string    { return "build segment" }
 func (uploadSegment) name() string   { return "upload segment" }
 func (saveChainList) name() string   { return "save chain list" }
 
-// The jobs of a maintenance pass, each followed by its result. One runs at a time, beside that of a round.
+// The jobs of a maintenance pass. They run one at a time, but concurrently with the jobs of a round. The type after
+// each job is its result.
 type (
-	// checkChain describes the end of a chain. Its error is a continuous.ObjectError if that lacks the head.
+	// checkChain lists the chain of the segment head from its newest base backup on. The error is a
+	// continuous.ObjectError if the object store no longer has head.
 	checkChain struct {
 		head *continuous.Header
-		// listed are the chains that it also lists in full.
+		// listed are chains that the job also lists in full, to detect restore points that have vanished.
 		listed []chainRef
 	}
 	chainChecked struct {
 		outcome
 		chain *continuous.Tail
-		// latest is why a restore of the latest moment would not give this history, although the chain is sound.
+		// latest is set if this chain is intact, but a restore of the backup's latest restore point would fail, or
+		// would restore another timeline than this chain's.
 		latest  error
 		listing listing
 	}
 
-	// copyDatabase opens and checks a snapshot, and draws the ID of a base that begins at a wall time. The shell keeps the
-	// snapshot until the effect releaseCopy.
+	// copyDatabase opens a snapshot of the database for a base backup, and checks the snapshot. It also generates the
+	// base backup's ID, which contains the wall time wall. The shell keeps the snapshot open until the core emits the
+	// effect releaseCopy.
 	copyDatabase   struct{ wall time.Time }
 	databaseCopied struct {
 		outcome
@@ -275,7 +301,8 @@ type (
 		bytes    int64
 	}
 
-	// uploadBase stores an object of a base with a range of the snapshot, which is empty for the last object.
+	// uploadBase stores one object of a base backup. For a part, offset and bytes select a range of the database
+	// snapshot. For the last object, which marks the base backup as complete, bytes is 0.
 	uploadBase struct {
 		header        continuous.Header
 		offset, bytes int64
@@ -287,16 +314,17 @@ type (
 		stored int
 	}
 
-	// discardBase deletes a base that has failed. Pruning deletes what it leaves.
+	// discardBase deletes the objects of a failed base backup. Pruning later deletes any objects that remain.
 	discardBase   struct{ chain, id string }
 	baseDiscarded struct{ outcome }
 
-	// prune carries out the plans whose successor is sound. known has the content of each, by checksum. The job reads
-	// those that are unread, and returns the map.
+	// prune deletes the objects that plans select. It skips a plan whose Successor, the base backup that replaces the
+	// deleted ones, is corrupt. known has the results of earlier checks of those successors, by checksum. The job reads
+	// and checks each successor that has not been read yet, and returns the updated map.
 	prune struct {
 		plans []continuous.Pruning
 		known map[string]content
-		// retention is for the log.
+		// retention is used only in the log message about the deletion.
 		retention time.Duration
 	}
 	pruned struct {
@@ -304,7 +332,8 @@ type (
 		known map[string]content
 	}
 
-	// checkOldChains describes those of the chains that exist. Its result may have both chains and an error.
+	// checkOldChains reads the end of each named chain that still exists. If only some chains can be read, the result
+	// has both those chains and an error.
 	checkOldChains   struct{ chains []string }
 	oldChainsChecked struct {
 		outcome
@@ -319,17 +348,19 @@ func (discardBase) name() string    { return "discard base" }
 func (prune) name() string          { return "prune" }
 func (checkOldChains) name() string { return "check old chains" }
 
-// Abort implements actors.Aborter: nobody else would close the snapshot.
+// Abort implements actors.Aborter. It closes the snapshot if the actor stops before it receives this result, because
+// nothing else would close it.
 func (m databaseCopied) Abort(error) {
 	if m.snapshot != nil {
-		_ = m.snapshot.Close() // it was only read
+		_ = m.snapshot.Close() // the snapshot was only read, so an error loses nothing
 	}
 }
 
-// copyReleased ends the job of the effect releaseCopy. The core does not wait for it.
+// copyReleased is the result of the job that closes the snapshot for the effect releaseCopy. The core ignores it.
 type copyReleased struct{ outcome }
 
-// effect is what the core asks of the shell, which executes effects in order.
+// effect is an action that the core returns for the shell (the type actor) to execute. The shell executes effects in
+// order.
 type effect interface{ isEffect() }
 
 type (
@@ -338,13 +369,14 @@ type (
 		job   job
 		cause error
 	}
-	// arm replaces the timer of that name.
+	// arm starts a timer, and replaces any running timer of the same name.
 	arm struct {
 		timer timer
 		after time.Duration
 	}
 	disarm struct{ timer timer }
-	// releaseCopy closes the snapshot of the base, even while a job that reads it is blocked.
+	// releaseCopy closes the database snapshot of the current base backup, even if a job that uses the snapshot is
+	// blocked.
 	releaseCopy struct{}
 	// retain asks the WAL to keep the entries after an index.
 	retain  struct{ after proto.Index }
@@ -353,13 +385,13 @@ type (
 	// count adds to the metrics.
 	count    struct{ failures, gaps, writtenBytes int }
 	finished struct{}
-	// baseResponse answers the oldest requests for a base.
+	// baseResponse responds to the oldest waiting takeBase messages. requests is their number.
 	baseResponse struct {
 		requests int
 		base     *continuous.Header
 		err      error
 	}
-	// note is a log line. Its kind decides which fields are set.
+	// note writes a line to the server log. Which of the other fields are set depends on kind.
 	note struct {
 		kind   noteKind
 		chain  string

@@ -11,12 +11,17 @@ import (
 	"troupe/proto"
 )
 
-// baseAge returns the least age of a base in a chain with this elapsed time.
+// baseAge returns a lower bound for the age of a base backup. elapsed is the chain's current elapsed time, which is for
+// how long writers have been running in that chain.
 //
-// A wall clock that jumps a month ahead would expire all bases but the newest, so pruning uses two monotonic counts:
-// for how long this process has seen the base, and how far the chain's elapsed time has grown since the base. Both can
-// only be too low. For example, a base from hour 10 of a chain that is at hour 34 is 24 hours old, even if the cluster
-// was down for a week in between.
+// The age does not depend on the wall clock, because a clock that jumped a month ahead would expire all base backups
+// but the newest. It is the greater of two monotonic durations, neither of which can be too high:
+//
+//   - the time since this process first saw the base backup;
+//   - the growth of the chain's elapsed time since the base backup was completed.
+//
+// For example, a base backup from hour 10 of a chain that is now at hour 34 counts as 24 hours old, even if the cluster
+// was also down for a week in between.
 func (c *core) baseAge(base *continuous.Header, elapsed time.Duration) time.Duration {
 	age := c.seen.age(base.Checksum, c.now)
 	if at, known := base.Base.Elapsed(); known {
@@ -25,8 +30,12 @@ func (c *core) baseAge(base *continuous.Header, elapsed time.Duration) time.Dura
 	return age
 }
 
-// baseAges returns the least ages of a chain's bases. None is younger than one that follows it. A member that joins an
-// idle chain counts on from its last segment, which may be long before its last base, so elapsed times can go back.
+// baseAges returns a lower bound for the age of each base backup in t.Bases. No base backup gets a lower age than a
+// later one.
+//
+// The elapsed times that base backups record can decrease. A member that joins an idle chain resumes the count from the
+// chain's last segment, which may be much older than the chain's last base backup. So each base backup is aged by the
+// highest elapsed time that it or an earlier base backup has recorded.
 func (c *core) baseAges(t *continuous.Tail, elapsed time.Duration) []time.Duration {
 	ages := make([]time.Duration, len(t.Bases))
 	var highest time.Duration
@@ -41,12 +50,14 @@ func (c *core) baseAges(t *continuous.Tail, elapsed time.Duration) []time.Durati
 	return ages
 }
 
-// planPruning keeps the last base that is older than the retention and not known to be damaged, and all that follows.
-// The maintenance pass fails for as long as damage holds pruning back.
+// planPruning selects the objects of a chain to delete. It keeps the newest base backup that is older than the
+// retention and not known to be corrupt, and everything after that base backup. It also selects the parts of abandoned
+// base backups. While a corrupt base backup forces the plan to keep older objects, the maintenance pass fails.
 func (c *core) planPruning(t *continuous.Tail, elapsed time.Duration) continuous.Pruning {
 	var old int
 	var damage error
-	// Ages count as of the listing. A base may have been completed since, and need earlier segments than a listed one.
+	// Ages are computed as of the listing, and not as of now. A base backup that was completed after the listing may
+	// need earlier segments than a listed base backup does.
 	outdated := c.now.Sub(c.maintenance.listed)
 	for i, age := range c.baseAges(t, elapsed) {
 		if !c.expired(age, c.maintenance.listed) {
@@ -62,7 +73,8 @@ func (c *core) planPruning(t *continuous.Tail, elapsed time.Duration) continuous
 	}
 	plan := t.PlanPruning(old)
 	for _, id := range slices.Sorted(maps.Keys(t.Unfinished)) {
-		// The wall clock may shorten the wait, because these parts hold no moment, and restarts must not keep them.
+		// Here the wall clock may shorten the wait. Unfinished parts hold no restore point, and frequent restarts,
+		// which reset c.seen, must not keep them forever.
 		still := c.seen.age(continuous.PartName(t.Name, id, uint64(t.Unfinished[id])), c.now) - outdated
 		own, isOwn := c.seen[unanswered+id]
 		if still >= abandonedAfter || isOwn && c.maintenance.listed.Sub(own.first) >= lateArrivalMax ||
@@ -73,7 +85,9 @@ func (c *core) planPruning(t *continuous.Tail, elapsed time.Duration) continuous
 	return plan
 }
 
-// prune lets the writer prune the chain, and any member whose segment or base has failed, since the store may be full.
+// prune starts the pruning step of a maintenance pass. The current chain is normally pruned only by its writer. Another
+// member prunes it too if its last round failed or it has attempted a base backup, because the object store may be
+// full. Every member then prunes the chains that it has left.
 func (c *core) prune() {
 	if pass := c.maintenance; pass.chain != nil && (pass.writing || pass.pruneOnly || pass.base != nil) {
 		c.runPruning(c.planPruning(pass.chain, c.elapsedIn(pass.chain)))
@@ -82,8 +96,9 @@ func (c *core) prune() {
 	}
 }
 
-// runPruning has each base read once before it takes the place of others, because listings and headers miss damage in
-// it.
+// runPruning starts the job that executes the plans. Before the job deletes older base backups, it reads the whole base
+// backup that replaces them, because listings and headers do not reveal corrupt content. The results in c.seen are
+// passed along, so that each base backup is read only once.
 func (c *core) runPruning(plans ...continuous.Pruning) {
 	j := prune{plans: plans, known: map[string]content{}, retention: c.retention()}
 	for _, p := range plans {
@@ -97,7 +112,7 @@ func (c *core) runPruning(plans ...continuous.Pruning) {
 func (c *core) onPruned(m pruned) {
 	for _, base := range slices.Sorted(maps.Keys(m.known)) {
 		content := m.known[base]
-		if content.damage != nil && c.maintenance.pruneOnly { // whose failures are not logged
+		if content.damage != nil && c.maintenance.pruneOnly { // endMaintenance does not log such a pass's failure
 			c.emit(note{kind: noteMaintenanceFailed, err: content.damage})
 		}
 		c.seen.setContent(base, content)
@@ -110,7 +125,8 @@ func (c *core) onPruned(m pruned) {
 	}
 }
 
-// checkOldChains lets any member prune the chains that it was part of before.
+// checkOldChains starts the last step of a maintenance pass, which lists and prunes the chains that this member has
+// left. Standbys do this too. The pass ends at once if there is no such chain, or if the retention is unlimited.
 func (c *core) checkOldChains() {
 	pass := c.maintenance
 	var old []string
@@ -127,12 +143,13 @@ func (c *core) checkOldChains() {
 	c.runMaintenance(checkOldChains{old})
 }
 
-// pruneOldChains prunes the chains that the member has left. Each keeps its newest base until the whole chain expires.
+// pruneOldChains prunes the chains that the member has left. Each of them keeps its newest base backup until the whole
+// chain expires.
 //
-// An old chain may be the only backup, and its end may have been the cluster's state until long after it was written.
-// So it expires only if the current chain can be restored, and has had later entries for the whole retention. For
-// example, with a retention of a day, chain 1 ends on Monday and chain 2 begins on Friday: chain 1 stays until
-// Saturday.
+// An old chain may be the only usable backup. Also, its last restore point may have been the cluster's current state
+// until long after it was written. So an old chain expires only if the current chain can be restored, and has contained
+// later entries for the whole retention. For example, the retention is one day, chain 1 ends on Monday, and chain 2
+// begins on Friday. Chain 1 is then kept until Saturday.
 func (c *core) pruneOldChains(chains []*continuous.Tail) {
 	pass := c.maintenance
 	var plans []continuous.Pruning
@@ -142,10 +159,12 @@ func (c *core) pruneOldChains(chains []*continuous.Tail) {
 		}
 		switch {
 		case c.recordedRetention != 0:
-		case t.Head != nil: // a member that has begun a chain after its start has followed none
+		case t.Head != nil:
+			// A member that began a new chain right after its start has read no segment with a recorded retention, so
+			// it takes the record from the old chain.
 			c.noteRetention(t.Head)
 		case slices.ContainsFunc(c.retentions(), func(r Retention) bool { return r.Default }):
-			continue // the lost segments may have recorded a longer one
+			continue // do not prune: the chain's lost segments may have recorded a longer retention than the default
 		}
 		end := t.End()
 		if pass.chain != nil && c.readable(pass.newest, pass.head) && pass.head.Segment.Last > end.Index &&
@@ -155,7 +174,8 @@ func (c *core) pruneOldChains(chains []*continuous.Tail) {
 				Successor: pass.newest})
 			continue
 		}
-		// Another member may still add to the chain, so time counts from when it was first seen at this elapsed time.
+		// Another member may still be appending to the old chain. So this member's own clock adds only the time for
+		// which the chain's last object and elapsed time have stayed unchanged.
 		still := c.seen.age(t.Last().Checksum+t.Elapsed().String(), c.now)
 		plans = append(plans, c.planPruning(t, t.Elapsed()+still))
 	}
@@ -166,7 +186,8 @@ func (c *core) pruneOldChains(chains []*continuous.Tail) {
 	c.runPruning(plans...)
 }
 
-// laterBaseAge returns the least age of the oldest base with entries after an earlier chain's last one, or 0.
+// laterBaseAge finds the current chain's oldest base backup whose index is greater than last, and returns a lower bound
+// for its age. last is the index at which an old chain ends. The result is 0 if there is no such base backup.
 func (c *core) laterBaseAge(last proto.Index) time.Duration {
 	if t := c.maintenance.chain; t != nil {
 		for i, baseAge := range c.baseAges(t, c.elapsedIn(t)) {
@@ -178,8 +199,9 @@ func (c *core) laterBaseAge(last proto.Index) time.Duration {
 	return 0
 }
 
-// elapsedIn returns the elapsed time of the member's chain. The store may be ahead of the member, whose count begins
-// anew after segments of version 0.2.
+// elapsedIn returns the elapsed time of the member's current chain, which t describes. If the listed objects record a
+// higher elapsed time than the member's own count, it first advances that count. The member's count can be lower
+// because it restarts from zero after segments of version 0.2, which record no elapsed time.
 func (c *core) elapsedIn(t *continuous.Tail) time.Duration {
 	if ahead := t.Elapsed() - c.elapsed(); ahead > 0 {
 		c.headClock.zero = c.headClock.zero.Add(-ahead)

@@ -10,8 +10,9 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 )
 
-// pruneAndLog logs what the store has deleted, which is less than the plan if its proof is gone or the job ends early.
-// The job writes the line itself, because a member that stops does not wait for its result.
+// pruneAndLog executes a pruning plan, and logs the objects that were really deleted. Those can be fewer than planned,
+// because nothing is deleted if plan.Proof is missing, and because the job may end early. The job writes the log line
+// itself instead of leaving that to the core, because a stopping member does not wait for the job's result.
 func (w *worker) pruneAndLog(ctx context.Context, plan continuous.Pruning, retention time.Duration) error {
 	d := &deletions{Store: w.backup.Store}
 	err := continuous.Backup{Store: d}.Prune(ctx, plan)
@@ -22,7 +23,7 @@ func (w *worker) pruneAndLog(ctx context.Context, plan continuous.Pruning, reten
 	return err
 }
 
-// deletions is a store that records the IDs of the bases, and the number of segments, that are deleted through it.
+// deletions wraps an object store, and records the IDs of the deleted base backups and the number of deleted segments.
 type deletions struct {
 	objectstore.Store
 	bases    []string

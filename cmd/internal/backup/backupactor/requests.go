@@ -12,7 +12,7 @@ var (
 	errBusy      = errors.New("too many requests wait for a base already")
 )
 
-// requests counts the calls of Client.TakeBase. One base answers all that came before it began.
+// requests counts the calls of Client.TakeBase. One base backup serves all calls that arrived before it began.
 type requests struct{ received, answered uint64 }
 
 func (r requests) waiting() bool { return r.received > r.answered }
@@ -26,7 +26,8 @@ func (c *core) onBaseRequested() {
 	c.beginRound()
 }
 
-// refuseRequests answers after a round that rules a base out.
+// refuseRequests runs after each round, and fails the waiting Client.TakeBase calls if no base backup is possible. That
+// is the case if the round has failed, or if the chain's writer uses other encryption keys than this member.
 func (c *core) refuseRequests() {
 	switch {
 	case c.last.err != nil:

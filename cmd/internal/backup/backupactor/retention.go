@@ -8,26 +8,28 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// Any member may prune, so each uses the longest retention among the members with its store.
+// Any member may prune, so each member uses the longest retention among all members that share its object store.
 //
-// Hosts that are restored or replaced without --backup-retention would soon delete all but the default's week. So
-// writers also record a chosen retention in their segments, and a member that was given none takes it over.
+// An operator may restore or replace the hosts, and forget --backup-retention. The new members would then soon delete
+// everything older than the default of one week. So the writer also records an explicitly chosen retention in its
+// segments. A member without the flag uses the recorded retention if that is longer than the default.
 
-// noteRetention takes a segment's record, if it has one.
+// noteRetention stores the retention that segment h records in c.recordedRetention, if h records one.
 func (c *core) noteRetention(h *continuous.Header) {
 	if run := h.Segment.Run; run != nil && run.RetentionMillis != 0 {
 		c.recordedRetention = run.RetentionMillis
 	}
 }
 
-// retentions returns those of all members with this store.
+// retentions returns the retention settings of all members that use this object store, including this member.
 func (c *core) retentions() []Retention {
 	return append(slices.Clip(c.policy.OtherRetentions), c.ownRetention())
 }
 
 func (c *core) ownRetention() Retention { return Retention{c.cfg.Retention, c.cfg.DefaultRetention} }
 
-// resolve returns the retention that one member's setting stands for; 0 keeps all.
+// resolve returns the effective retention of one member's setting: a default is raised to the retention that the backup
+// records. 0 means that restore points are kept forever.
 func (c *core) resolve(r Retention) time.Duration {
 	switch {
 	case !r.Default || r.Age == 0:
@@ -38,7 +40,8 @@ func (c *core) resolve(r Retention) time.Duration {
 	return max(r.Age, time.Duration(c.recordedRetention)*time.Millisecond)
 }
 
-// retention is the age of the oldest moment that this member keeps; 0 keeps all.
+// retention returns how long this member keeps restore points, which is the longest effective retention of all members
+// with this object store. 0 means forever.
 func (c *core) retention() (longest time.Duration) {
 	for _, r := range c.retentions() {
 		age := c.resolve(r)
@@ -50,8 +53,9 @@ func (c *core) retention() (longest time.Duration) {
 	return longest
 }
 
-// retentionRecord is continuous.RunHeader.RetentionMillis. A member without the flag stands for the earlier record, so
-// only all members together can shorten that.
+// retentionRecord returns the retention to record in the next segment, as continuous.RunHeader.RetentionMillis. It is
+// the longest setting among the members, where a member without --backup-retention counts as having the previously
+// recorded value. So the recorded retention becomes shorter only if all members have the flag with a shorter value.
 func (c *core) retentionRecord() (longest int64) {
 	for _, r := range c.retentions() {
 		millis := cmp.Or(r.Age.Milliseconds(), continuous.KeepAll)
@@ -66,10 +70,11 @@ func (c *core) retentionRecord() (longest int64) {
 	return longest
 }
 
-// expired takes the present age of an object, and judges it as of an earlier moment.
+// expired reports whether an object that now has the given age had already outlived the retention at the earlier time
+// asOf.
 //
-// A member that is cut off does not know that another member has since got a longer retention. So that moment is no
-// later than the last one at which a quorum confirmed that the member had applied everything.
+// A member that is cut off from the cluster would not learn that another member has been given a longer retention. So
+// if the last successful quorum check (policyConfirmed) is earlier than asOf, the time of that check is used instead.
 func (c *core) expired(age time.Duration, asOf time.Time) bool {
 	age -= max(c.now.Sub(asOf), c.now.Sub(c.policyConfirmed))
 	return c.retention() > 0 && age >= c.retention()

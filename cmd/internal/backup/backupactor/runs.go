@@ -11,31 +11,41 @@ import (
 
 const unbounded = time.Duration(math.MaxInt64 / 4)
 
-// headClock relates the clock that dated the head, the chain's last segment, to this member's monotonic clock.
+// headClock relates this member's monotonic clock to the wall clock of the process that wrote the head, which is the
+// chain's last segment.
 //
-// When another member takes over a chain, the times in it jump by the difference between two wall clocks. A reader
-// cannot tell a jump forwards from downtime, and would restore the wrong moment. So a member measures the difference
-// while it follows the chain, and records it in its own run. It can only bound the difference; see compareClocks.
+// When another member takes over a chain, the timestamps in the chain jump by the difference between the two members'
+// wall clocks. A restore by time could not tell a forward jump from downtime, and would pick the wrong restore point.
+// So a standby measures the difference while it follows the chain, and records it in its segments when it takes over.
+// The measurement yields only a lower and an upper bound; see compareClocks.
 type headClock struct {
-	// chain and first name the head's run.
+	// chain and first identify the run that the head belongs to, by the chain's name and the number of the run's first
+	// segment.
 	chain string
 	first uint64
-	// The monotonic clock is ahead of the run's wall clock by at least low and at most high.
+	// This member's monotonic clock is ahead of the wall clock of the head's writer by at least low and at most high.
 	low, high time.Duration
-	// zero is when the chain's elapsed time was 0. It is never too early, so no age is too high.
+	// zero is the monotonic time at which the chain's elapsed time was 0. The estimate is never too early, so that
+	// pruning never overestimates an age.
 	zero time.Time
 }
 
-// step returns by how much a wall clock, which is offset ahead of the monotonic one, is known to be ahead of the run's.
-// Of all differences within the bounds it takes the one nearest to zero, so that uncertainty never looks like a wrong
-// clock. Bounds of 58 s and 61 s give 58 s; bounds of -1 s and 2 s give 0.
+// step returns how far this member's wall clock is known to be ahead of the wall clock of the head's writer. offset is
+// how far this member's wall clock is ahead of its monotonic clock.
+//
+// Only bounds for the difference are known. step returns the value between them that is nearest to zero, so that
+// uncertainty never looks like a wrong clock. For example, bounds of 58 s and 61 s give 58 s, and bounds of -1 s and
+// 2 s give 0.
 func (h headClock) step(offset time.Duration) time.Duration {
 	return max(h.low+offset, min(0, h.high+offset))
 }
 
-// confirmQuorum asks a quorum whether this member has applied all that is committed. An entry is dated when it is
-// applied, so only such confirmations show that its time is close to its commit. The question has its own timer: as a
-// part of the upload rounds it would wait for a hanging object store, and correct times would become doubtful.
+// confirmQuorum starts a quorum check, which waits like a linearizable read until this member has applied all committed
+// entries. An entry's timestamp in the backup is the time at which it was applied. Only regular quorum checks show that
+// this time is close to the time of the commit.
+//
+// The check has its own timer, and is not part of a round. In a round, a hanging object store would delay the check,
+// and correct timestamps would then count as untrusted.
 func (c *core) confirmQuorum() {
 	if c.confirming || c.stop != notStopping {
 		return
@@ -59,7 +69,7 @@ func (c *core) onConfirmed(m confirmed) {
 	}
 }
 
-// advance makes a segment the head.
+// advance makes segment h the head, which is the last known segment of the member's chain.
 func (c *core) advance(h *continuous.Header) {
 	c.noteRecordedLoss(h)
 	c.chain = position{head: h, moved: c.now, checked: c.now}
@@ -76,14 +86,17 @@ func (c *core) advance(h *continuous.Header) {
 	c.headClock = headClock{h.Chain(), h.Segment.Run.First, -p.offset, -p.offset, c.headClock.zero}
 }
 
-// compareClocks narrows the bounds of headClock with a segment that another process has written.
+// compareClocks narrows the bounds in c.headClock, using a segment h that another process has written.
 //
-// The segment's End says that at a time T, by the writer's clock, entry N was the latest. Members that keep up apply an
-// entry at about the same moment. So by this member's clock, T lies after it applied N, and before it read the header.
-// T also lies before it applied N+1, provided that the writer's run vouches for N: a writer that lagged may not have
-// known of N+1.
+// h.Segment.End records that entry N was the latest entry at time T, by the writer's clock. Members that keep up with
+// the cluster apply an entry at about the same time. So by this member's clock:
 //
-// For example, m1 writes that entry 7 was the latest at 12:00:00. By its own clock, m2 applied entry 7 at 12:00:58 and
+//   - T is after this member applied entry N.
+//   - T is before this member read the header.
+//   - T is before this member applied entry N+1. This bound is used only if N is at or after the run's Since, because a
+//     writer that lagged may not have had N+1 yet although it was committed.
+//
+// For example, m1 records that entry 7 was the latest at 12:00:00. By its own clock, m2 applied entry 7 at 12:00:58 and
 // entry 8 at 12:01:01. So m2's clock is between 58 s and 61 s ahead of m1's.
 func (c *core) compareClocks(h *continuous.Header) {
 	k, end, run := &c.headClock, h.Segment.End, h.Segment.Run
@@ -103,20 +116,23 @@ func (c *core) compareClocks(h *continuous.Header) {
 	}
 }
 
-// headTime returns the monotonic time of the head's End.
+// headTime returns the time of the head's last restore point, Segment.End, converted to this member's monotonic clock.
 func (c *core) headTime() time.Time {
 	offset := c.times.present().offset
 	return c.chain.head.Segment.End.Time.Add(c.headClock.step(offset) - offset)
 }
 
-// elapsed returns for how long, at least, writers have been running in the chain.
+// elapsed returns the chain's elapsed time, which is a lower bound for how long members have been writing the chain.
 func (c *core) elapsed() time.Duration { return c.now.Sub(c.headClock.zero) }
 
-// nextRestorePoints returns the period of the next segment, and the moments that date its entries, by the wall clock.
+// nextRestorePoints returns the period (see applyTimes) of the next segment, and the restore points from which the
+// segment's entries get their timestamps. The restore points have wall times.
 //
-// A segment belongs to one run, so it must not span two periods. If entries 11 to 30 wait, and the clock stepped after
-// entry 20, the segment ends with 20. A segment without entries claims that nothing has changed, which a member that is
-// cut off cannot know. So only a moment that a quorum has confirmed can end it.
+// A segment belongs to one run, so it must not span two periods. For example, if entries 11 to 30 are waiting and the
+// wall clock stepped after entry 20, the segment ends with entry 20.
+//
+// A segment without entries records that nothing has changed up to a certain time. A member that is cut off from the
+// cluster cannot know that. So such a segment ends only at a restore point that a quorum check has confirmed.
 func (c *core) nextRestorePoints() (*period, []continuous.RestorePoint) {
 	last, p := c.chain.head.Segment.Last, c.times.present()
 	marks := c.round.marks[countThrough(c.round.marks, last):]
@@ -136,15 +152,20 @@ func (c *core) nextRestorePoints() (*period, []continuous.RestorePoint) {
 	return p, points
 }
 
-// nextRun describes the run of the next segment, whose first moment is given. The segment continues the head's run if
-// this process wrote the head in the same period and with the same keys, and otherwise begins a run.
+// nextRun returns the RunHeader for the next segment. p is the segment's period, and first is its first restore point.
+// The segment continues the head's run if this process wrote the head in the same period and with the same encryption
+// keys. Otherwise the segment begins a new run.
 //
-// The difficulty is Since, after which the run vouches for times. If Since is too early, a restore by time trusts
-// entries that were dated long after their commit. If it is too late, each change of writer leaves times that cannot be
-// restored. So Since is the earliest known moment that precedes neither the head's last entry nor the period's first
-// confirmation, and after which this member still has the time of every entry.
+// The hard part is RunHeader.Since, the restore point after which a restore by time trusts the run's timestamps. If
+// Since is too early, a restore trusts entries that got their timestamp long after their commit. If Since is too late,
+// each change of writer leaves an interval that cannot be restored by time. So Since is the earliest known restore
+// point that meets three conditions:
 //
-// In the examples below, the head's last entry is 100.
+//   - It is not before the head's last entry.
+//   - It is not before the period's first successful quorum check.
+//   - This member still has the apply time of every later entry.
+//
+// In the examples inside the function, the head's last entry is 100.
 func (c *core) nextRun(p *period, first continuous.RestorePoint) *continuous.RunHeader {
 	before := c.chain.head.Segment
 	run := continuous.RunHeader{First: before.Number + 1, StepMillis: c.headClock.step(p.offset).Milliseconds()}
@@ -156,31 +177,36 @@ func (c *core) nextRun(p *period, first continuous.RestorePoint) *continuous.Run
 	run.RetentionMillis = c.retentionRecord()
 	switch since := p.wall(p.since); {
 	case !run.Since.Time.IsZero() || since.Time.IsZero():
-		// The run has its Since already, or no quorum has confirmed the period yet, so it vouches for nothing.
+		// Since needs no change. Either the run already has one, or no quorum check has succeeded in this period yet,
+		// so that none of the run's timestamps can be trusted.
 	case c.times.marks[0].Index > max(before.Last, since.Index):
-		// The chain is shorter than it was. It had reached 150, so this member has dropped the times before that.
-		// Entries 101 to 149 now get the time of 150, which is too late.
+		// The chain has become shorter. For example, it had reached entry 150, so this member dropped the apply times
+		// of the entries before 150. Entries 101 to 149 now get the time of entry 150, which is too late to be trusted.
 		run.Since = first
 	case since.Index > before.Last || since.Index == before.Last && before.End.Index < before.Last:
-		// This member was first confirmed at 120, as after a restart, and may have applied 101 to 120 late. A
-		// confirmation at 100 is used too, if the head has no moment for entry 100.
+		// This member's first quorum check succeeded after the head's last entry, for example at entry 120 after a
+		// restart. The member may have applied entries 101 to 120 long after their commit. This case also covers a
+		// first check at exactly entry 100, if the head has no restore point for entry 100.
 		run.Since = since
 	case before.End.Index == before.Last:
-		// This member has kept up since 100 or earlier, and goes on at the head's End, converted to its own clock.
-		// The conversion is inexact, so the time is kept between the confirmation and the segment's first moment.
+		// This member has kept up with the cluster since entry 100 or earlier. So Since is the head's End, converted to
+		// this member's clock. The conversion is inexact, so the time is clamped between the first quorum check and the
+		// segment's first restore point.
 		run.Since = before.End
 		run.Since.Time = latest(since.Time, before.End.Time.Add(time.Duration(run.StepMillis)*time.Millisecond))
 		if run.Since.Time.After(first.Time) {
 			run.Since.Time = first.Time
 		}
 	default:
-		// This member has kept up, but the head's End is at 90, so the head has no moment for entry 100.
+		// This member has kept up with the cluster, but the head has no restore point for its last entry: for example,
+		// its End is at entry 90 and not at entry 100. So Since is the new segment's first restore point.
 		run.Since = first
 	}
 	return &run
 }
 
-// firstRun describes the run of a chain's first segment, which ends with a confirmed moment.
+// firstRun returns the RunHeader for a chain's first segment, and starts the chain's elapsed time at 0. end is the
+// restore point at which the segment ends, which a quorum has confirmed.
 func (c *core) firstRun(p *period, end continuous.RestorePoint) *continuous.RunHeader {
 	run := &continuous.RunHeader{First: 1, FlushMillis: c.cfg.FlushInterval.Milliseconds(),
 		RetentionMillis: c.retentionRecord()}

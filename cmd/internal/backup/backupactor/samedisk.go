@@ -9,11 +9,12 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// SameDisk is a directory store that may share a file system with the member, as happens when its own is not mounted.
-// It then refuses objects before the member runs out of space.
+// SameDisk wraps an object store in a local directory, which may be on the same file system as the member's data. That
+// happens, for example, when the backup's own volume is not mounted. If the file system is shared, SameDisk rejects new
+// objects before the member runs out of disk space.
 type SameDisk struct {
 	objectstore.Store
-	// Dir is the store's directory.
+	// Dir is the object store's directory.
 	Dir    string
 	Member snapshotfile.MemberDisks
 }
@@ -21,7 +22,8 @@ type SameDisk struct {
 // Create implements objectstore.Store.
 func (s SameDisk) Create(ctx context.Context, name string, data []byte) error {
 	if full := s.Member.CheckSpace(s.Dir, int64(len(data))); full != nil {
-		// A member that starts probes the store with a name that is taken. It must get on, so that it can prune.
+		// A starting member tests for conditional writes by creating an object that already exists. That test must get
+		// ErrExists even on a full disk, or the member would never get as far as pruning, which frees space.
 		if _, err := s.Read(ctx, name, 0); err == nil {
 			return fmt.Errorf("%s: %w", name, objectstore.ErrExists)
 		}

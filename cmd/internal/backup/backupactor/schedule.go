@@ -10,36 +10,45 @@ import (
 
 var errChainLeft = errors.New("the member has left the chain")
 
-// schedule is what the maintenance passes have found in the member's chain, and when the next one is due.
+// schedule has the results of the earlier maintenance passes on the member's chain, and the times at which the next
+// pass is due.
 type schedule struct {
-	// base is the newest base from which the chain's end can be restored, given the keys, or nil.
+	// base is the newest base backup from which the end of the chain can be restored, given the keys to decrypt it. It
+	// is nil if there is none.
 	base *continuous.Header
-	// checked is when the listing that found it began.
+	// checked is when the listing of the chain began from which base was determined.
 	checked time.Time
-	// latest is chainChecked.latest, and latestRetry the pause after it.
+	// latest is the last error of checkLatest, or nil if the backup's latest restore point can be restored and is on
+	// this chain's timeline. latestRetry is the current delay until a failed check is repeated.
 	latest      error
 	latestRetry time.Duration
-	// disowned makes the next round leave the chain, because the archive has become another cluster's.
+	// disowned is set if another cluster has become the owner of the backup. The next round then leaves the chain.
 	disowned bool
-	// keptPartial is set once a base was kept from which the chain's end cannot be restored, until one succeeds.
+	// keptPartial is set once the member has kept a base backup from which the end of the chain cannot be restored.
+	// Further such base backups are discarded. A successful base backup clears the flag.
 	keptPartial bool
-	// err is the failure of the last maintenance pass, and retry the pause after it.
+	// err is the error of the last maintenance pass, or nil. retry is the current delay before a pass is repeated.
 	err   error
 	retry time.Duration
-	// next is when a maintenance pass begins at the latest, and nextBase when one may begin for a base.
+	// next is when the next periodic maintenance pass is due. nextBase is the earliest time at which a pass may begin
+	// ahead of that, because a base backup is due.
 	next, nextBase time.Time
-	// nextListing is when one lists the member's chains in full again.
+	// nextListing is when a maintenance pass next lists all of the member's chains in full, to detect vanished restore
+	// points.
 	nextListing time.Time
-	// nextPrune is when one may begin again while segments fail.
+	// nextPrune is the earliest time for the next maintenance pass while rounds are failing. Such a pass only prunes.
 	nextPrune time.Time
-	// lateUntil is how long the last object of a failed base may still arrive.
+	// lateUntil is the time until which a failed upload of a base backup's last object may still take effect.
 	lateUntil time.Time
-	// dueSince is when a standby found that a base is due, or that the unfinished ones had grown to so many parts.
+	// dueSince is when a standby began to wait for another member to take a base backup that is due. parts is the
+	// number of parts of unfinished base backups in the last listing. If that number grows, another member is
+	// uploading, and the wait begins again.
 	dueSince time.Time
 	parts    int
 }
 
-// scheduleMaintenance follows a round.
+// scheduleMaintenance runs after each round. If a maintenance pass is running, it tries to complete a base backup that
+// waits for the chain. Otherwise it begins a pass if one is due.
 func (c *core) scheduleMaintenance() {
 	if c.maintenance != nil {
 		c.completeBase()
@@ -51,7 +60,7 @@ func (c *core) scheduleMaintenance() {
 func (c *core) maintenanceDue() bool {
 	s, head := &c.schedule, c.last.head
 	periodOver := !c.now.Before(s.next)
-	if c.last.err != nil { // the store may be full, and then only pruning helps
+	if c.last.err != nil { // the round may have failed because the object store is full, and then only pruning helps
 		return periodOver && !c.now.Before(s.nextPrune) && !errors.Is(c.last.err, errUnencrypted) &&
 			!errors.Is(c.last.err, continuous.ErrNotOwner) && len(c.search.joined) > 0
 	}
@@ -62,21 +71,25 @@ func (c *core) maintenanceDue() bool {
 	return periodOver || c.hasOwnKeys(head) && (c.requests.waiting() || mayLookForBase && c.baseDue(s.base, head))
 }
 
-// baseDue reports whether a chain with this newest base and head needs another base.
+// baseDue reports whether a chain needs a new base backup. base is the chain's newest base backup or nil, and head is
+// its last segment.
 func (c *core) baseDue(base, head *continuous.Header) bool {
 	if !c.readable(base, head) || !c.hasOwnKeys(base) {
 		return true
 	}
 	age := c.baseAge(base, c.elapsed())
-	if _, known := base.Base.Elapsed(); !known { // a base that comes too early loses nothing
+	if _, known := base.Base.Elapsed(); !known {
+		// The base backup records no elapsed time, so consult the wall clock too. If a wrong clock makes the next base
+		// backup come too early, nothing is lost.
 		age = max(age, c.now.Add(c.wallOffset).Sub(base.Base.At.Time).Abs())
 	}
 	return age >= c.cfg.BaseInterval ||
 		head.Segment.LogBytes-base.Base.LogBytes > max(baseLogBytes, baseLogFactor*c.databaseBytes)
 }
 
-// takesBase decides whether a maintenance pass that has checked the chain takes a base. A standby leaves that to the
-// writer for a while.
+// takesBase decides whether the maintenance pass takes a base backup after it has checked the chain. The writer takes a
+// due base backup at once, and any member takes a requested one at once. A standby takes a due base backup only after
+// baseDelay, so that the writer can take it first.
 func (c *core) takesBase() bool {
 	pass, s, parts := c.maintenance, &c.schedule, 0
 	plaintext := len(c.keys.ids) == 0 && (pass.chain.Encrypted || encrypted(pass.chain.Head))
@@ -95,14 +108,18 @@ func (c *core) takesBase() bool {
 	return pass.writing || pass.requests > 0 || c.now.Sub(s.dueSince) >= c.cfg.baseDelay(c.databaseBytes)
 }
 
-// endMaintenance plans the next maintenance pass.
+// endMaintenance ends the maintenance pass, reports its result, and schedules the next pass.
 func (c *core) endMaintenance() {
 	pass, s := c.maintenance, &c.schedule
 	c.maintenance = nil
 	c.seen.forget(c.now.Add(-abandonedAfter))
-	if pass.pruneOnly { // its failure is not news, and must not delay the maintenance pass that follows the recovery
+	if pass.pruneOnly {
+		// The failing rounds are reported already, so a failure of this pass is not. Nor may this pass delay the full
+		// pass that follows once rounds succeed again.
 		s.nextPrune = c.now.Add(c.cfg.maintenancePeriod())
-		if pass.listed.Before(s.lateUntil) && s.lateUntil.Before(s.nextPrune) { // those parts may be what fills the store
+		if pass.listed.Before(s.lateUntil) && s.lateUntil.Before(s.nextPrune) {
+			// The parts of a failed base backup may be what fills the object store, so prune as soon as they may be
+			// deleted.
 			s.nextPrune = s.lateUntil
 		}
 		return
@@ -112,7 +129,7 @@ func (c *core) endMaintenance() {
 	s.err, s.next = pass.err, c.now.Add(c.cfg.maintenancePeriod())
 	switch {
 	case pass.err != nil || !s.dueSince.IsZero():
-		limit := min(basePause, c.cfg.baseDelay(c.databaseBytes)/2) // of a standby that waits for a base
+		limit := min(basePause, c.cfg.baseDelay(c.databaseBytes)/2) // for a standby that waits for a base backup
 		if pass.err != nil {
 			limit = maintenanceInterval
 		}

@@ -11,38 +11,48 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// search is what a member knows while it looks for the chain of its history.
+// search is the state with which a member searches the object store for the chain that holds its timeline.
 type search struct {
-	// owner begins the names of the chains that it may continue. It is empty until the store has been probed.
+	// owner is the name prefix of the chains that the member may continue. It is the cluster ID, followed by the member
+	// ID if the object store has no conditional writes. It is empty until the object store has been probed.
 	owner  string
 	joined []chainRef
-	// broken is a chain in which it has met a damaged segment. No replay gets past that, so it is not joined again.
+	// broken is a chain in which the member has found a corrupt segment. No restore can replay past that segment, so
+	// the member does not join this chain again.
 	broken chainRef
-	// gap says why the member has left its last chain.
+	// gap is the reason why the member left its last chain. The first segment of a new chain records it.
 	gap string
-	// waitingSince is when it began to wait for a chain that it cannot check, or saw its own grow to waitedFor.
+	// waitingSince is when the member began to wait for another member to continue a chain that this member cannot
+	// compare with its WAL. The wait begins again whenever the member's own last chain gets a new last segment.
+	// waitedFor is the checksum of that segment.
 	waitingSince time.Time
 	waitedFor    string
 
-	// refusal is why a member without keys does not look again before refusedUntil.
+	// refusal is the error of a member without encryption keys that has found an encrypted chain. Until refusedUntil,
+	// each round fails with this error, and does not search again.
 	refusal      error
 	refusedUntil time.Time
-	// metPlaintext is set once such a member has met a chain of its cluster, until it meets an encrypted one. Without it,
-	// the member begins no chain before headStartUntil.
+	// metPlaintext is set once a member without encryption keys has found a plaintext chain of its cluster, and is
+	// cleared when it finds an encrypted chain. While the flag is unset, such a member begins no chain before
+	// headStartUntil; see waitsForEncryptedChain.
 	metPlaintext   bool
 	headStartUntil time.Time
 
-	// untried are the numbers of the chains that this round has yet to compare, and unused is the number of a new one.
+	// untried has the numbers of the chains that this round has yet to compare with the WAL, newest first. unused is
+	// the number that a new chain would get.
 	untried []int
 	unused  int
-	// undecided is set if this round has met a chain that it cannot check.
+	// undecided is set if this round has found a chain that it cannot compare with the WAL, and that may therefore hold
+	// the member's timeline.
 	undecided bool
-	// encryptedForeign is an encrypted chain from which this cluster may have been restored. The member may then join a
-	// plaintext chain of its history, but begins none.
+	// encryptedForeign names an encrypted chain of another cluster, from which this cluster may have been restored. It
+	// is set only on a member without encryption keys. That member may still join a plaintext chain of its own
+	// timeline, but must not begin a new one.
 	encryptedForeign string
 }
 
-// searching continues the newest chain that holds the member's history, or begins one.
+// searching handles a round's messages in the state searching. The round joins the newest chain that holds the member's
+// timeline, or begins a new chain.
 func (c *core) searching(m message) {
 	switch m := m.(type) {
 	case roundBegan:
@@ -83,7 +93,8 @@ func (c *core) searching(m message) {
 	}
 }
 
-// onProbed decides whether members share a chain. That takes a store that lets only one of them create a segment.
+// onProbed handles the result of the job probe, and decides whether this member shares chains with the other members.
+// Sharing requires an object store with conditional writes, which let only one member create each segment.
 func (c *core) onProbed(m probed) {
 	c.search.joined = m.joined
 	c.past.memory = m.memory
@@ -99,7 +110,7 @@ func (c *core) onProbed(m probed) {
 	c.emit(run{listChains{}})
 }
 
-// stopSharing gives the member chains of its own, until its next start.
+// stopSharing makes the member write its own chains, whose names include its member ID, until its next start.
 func (c *core) stopSharing() {
 	c.search.owner += "-" + c.cfg.Member.String()
 	c.emit(note{kind: noteNotExclusive})
@@ -118,7 +129,9 @@ func (c *core) onListed(m chainsListed) {
 			s.untried, s.unused = append(s.untried, number), max(s.unused, number+1)
 		}
 	}
-	for _, l := range s.joined { // the store that holds them may come back
+	for _, l := range s.joined {
+		// Never reuse the number of a joined chain, even if it is missing: the volume that holds it may be mounted
+		// again.
 		if owner, number := continuous.ParseChainName(l.chain); owner == s.owner {
 			s.unused = max(s.unused, number+1)
 		}
@@ -140,8 +153,11 @@ func (c *core) onListed(m chainsListed) {
 	c.tryNextChain()
 }
 
-// tryNextChain looks at the next older chain. After the oldest, the member begins one, unless it has reason to wait:
-// another member may have the entries that it lacks, or archive one that it can compare.
+// tryNextChain reads the last segment of the next older chain. If no chain is left to try, the member begins a new
+// chain.
+//
+// If some chain could not be compared with the WAL, the member first waits for takeoverTimeout. In that time, another
+// member that still has the missing entries may continue the chain, or upload a segment that this member can compare.
 func (c *core) tryNextChain() {
 	s := &c.search
 	if len(s.untried) > 0 {
@@ -159,14 +175,17 @@ func (c *core) tryNextChain() {
 	if s.encryptedForeign != "" {
 		c.refusePlaintext(s.encryptedForeign)
 	} else if !c.waitsForEncryptedChain() {
-		c.emit(run{propose{}}) // members recognize the chain by this request
+		// A new chain begins with a request that changes nothing. Other members recognize the chain by finding that
+		// request in their WAL.
+		c.emit(run{propose{}})
 	}
 }
 
 func (c *core) onHeadRead(m headRead) {
 	switch {
 	case m.head == nil && m.err == nil || errors.Is(m.err, continuous.ErrMissing):
-		// Another member may have made the directory and be about to add the first segment, or have pruned past the head.
+		// The chain has no readable last segment for now. Another member may have created the chain's directory and be
+		// about to add the first segment, or may have pruned the segment that was being read.
 		c.search.undecided = true
 		c.tryNextChain()
 	case continuous.Unusable(m.err) || m.head != nil && c.search.broken == refOf(m.head):
@@ -193,7 +212,9 @@ func (c *core) onChainCompared(m compared) {
 		c.endRound(withCause(backuphealth.Source, m.err))
 		return
 	case foreign:
-		if s.wasLastIn(h) { // the data directory was rolled back or copied: from here on its history is another
+		if s.wasLastIn(h) {
+			// The member's own last chain does not match its WAL. So the data directory was rolled back or copied, and
+			// the member is now on another timeline.
 			c.emit(note{kind: noteDiverged, chain: h.Chain()})
 			s.joined = nil
 			c.past.memory = memory{Backup: c.past.Backup, Server: c.past.Server}
@@ -212,12 +233,13 @@ func (c *core) onChainCompared(m compared) {
 	c.tryNextChain()
 }
 
-// wasLastIn reports whether a segment is from the last chain that the member was part of.
+// wasLastIn reports whether segment h belongs to the chain that the member joined last.
 func (s *search) wasLastIn(h *continuous.Header) bool {
 	return len(s.joined) > 0 && s.joined[len(s.joined)-1] == refOf(h)
 }
 
-// beginChain builds the first segment of a chain. It continues the series of the member's last chain, if there is one.
+// beginChain builds the first segment of a new chain. If the member has joined a chain before, the new chain gets the
+// series ID of the last such chain.
 func (c *core) beginChain(m proposed) {
 	if m.err != nil {
 		c.endRound(withCause(backuphealth.Source, fmt.Errorf("begin a chain: %w", m.err)))
@@ -242,7 +264,8 @@ func (c *core) beginChain(m proposed) {
 	c.emit(run{buildSegment{draft{header: h, marks: []continuous.RestorePoint{end}}, c.keys}})
 }
 
-// join makes the member part of a segment's chain, and ends the round once the data directory lists it.
+// join makes the chain of segment h the member's chain, with h as its head. The round ends once the chain list in the
+// data directory includes the chain.
 func (c *core) join(h *continuous.Header) {
 	s := &c.search
 	c.advance(h)
@@ -264,7 +287,8 @@ func (c *core) join(h *continuous.Header) {
 	c.emit(run{saveChainList{s.joined}})
 }
 
-// leave gives up the chain. The next round looks for one again, and may find the same.
+// leave abandons the member's chain, and begins another round at once. That round searches for a chain, and may find
+// the same chain again.
 func (c *core) leave(reason string) {
 	c.emit(note{kind: noteLeft, chain: c.chain.head.Chain(), reason: reason})
 	c.search.gap = reason
@@ -272,8 +296,8 @@ func (c *core) leave(reason string) {
 	c.repeatRound()
 }
 
-// lose gives up a chain that the store does not hold as the member knew it. That is a failure, so the search waits for
-// the next round.
+// lose abandons the member's chain because objects that the member had seen are missing or changed in the object store.
+// Unlike leave, it fails the round, so the search for a chain waits for the next round.
 func (c *core) lose(err error) {
 	c.emit(note{kind: noteLost, chain: c.chain.head.Chain(), err: err})
 	c.search.gap = err.Error()
@@ -283,7 +307,8 @@ func (c *core) lose(err error) {
 	c.endRound(err)
 }
 
-// forgetChain drops all that the member believes of its chain, so that nothing is pruned or reported on that belief.
+// forgetChain cancels the maintenance pass and resets all state about the member's chain, so that nothing is pruned or
+// reported from outdated information.
 func (c *core) forgetChain() {
 	c.abandonMaintenance(errChainLeft)
 	c.chain, c.built, c.schedule = position{}, builtSegment{}, schedule{nextPrune: c.schedule.nextPrune}
