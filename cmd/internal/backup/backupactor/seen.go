@@ -5,20 +5,21 @@ import (
 	"time"
 )
 
-// seenObjects has when this process first saw each object. That bounds its age from below, whatever any wall clock
-// says.
+// seenObjects records when this process first saw each object of the backup. An object is at least as old as the time
+// since then, even if a wall clock is wrong.
 type seenObjects map[string]seenObject
 
-// unanswered precedes the ID of a base whose last object this process has failed to store.
+// unanswered is a key prefix in seenObjects. It is followed by the ID of a base backup whose last object this process
+// has failed to upload. The failed request may still take effect in the object store.
 const unanswered = "unanswered "
 
 type seenObject struct {
 	first, last time.Time
-	// content is known only for a base that pruning was about to rely on.
+	// content is filled in only for a base backup that pruning has read in full before deleting older ones.
 	content content
 }
 
-// content is what reading a whole base has shown.
+// content is the result of reading a whole base backup to check it for corruption.
 type content struct {
 	read   bool
 	damage error

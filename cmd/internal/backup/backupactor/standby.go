@@ -8,7 +8,8 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// standby reads the segments that another member has added, and writes the next one if the chain stands still.
+// standby handles the messages of a round while another member is the writer. It reads the headers of the segments that
+// the writer has added. If the chain stops growing, this member writes the next segment itself.
 func (c *core) standby(m message) {
 	switch m := m.(type) {
 	case roundBegan:

@@ -7,8 +7,10 @@ import (
 	"time"
 )
 
-// publish updates the status. After a gap the member no longer checks the chain that it has left, so it does not call
-// that restorable. The newest moment stays, and its age goes on growing.
+// publish recomputes the backup's status, and emits it if it has changed.
+//
+// If the member has left its chain because of a gap, it stops checking that chain, so the status has Restorable false.
+// The status still reports the old chain's newest restore point, whose age keeps growing.
 func (c *core) publish() {
 	s, keysErr := c.status, c.keysError()
 	if keysErr != nil && !c.keysDiffer {
@@ -26,9 +28,10 @@ func (c *core) publish() {
 		c.newestIn, s.Restorable, s.asOf = refOf(head), c.schedule.latest == nil, c.last.headTime
 		newest, p := head.Segment.End, c.times.present()
 		if c.last.err == nil && p.confirmed.Index == head.Segment.Last && p.confirmed.Time.After(s.asOf) {
-			newest, s.asOf = p.confirmed, p.confirmed.Time // nothing has changed since
+			newest, s.asOf = p.confirmed, p.confirmed.Time // no entry was committed after the head
 		}
-		// A standby may find a base before the segments that lead to it. The head may then have no base that opens.
+		// A standby may find a base backup before it has read the segments that lead up to it. Report the base backup's
+		// revision then, because the keys may open no earlier base backup from which to restore the head.
 		if at := c.schedule.base.Base.At; at.Index > newest.Index {
 			newest = at
 		}
@@ -44,5 +47,5 @@ func (c *core) publish() {
 	}
 }
 
-// forgetRestorable withdraws the newest moment from the next status.
+// forgetRestorable makes the next status drop the newest restore point that has been reported so far.
 func (c *core) forgetRestorable() { c.newestIn = chainRef{} }

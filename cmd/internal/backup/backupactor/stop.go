@@ -2,18 +2,20 @@ package backupactor
 
 import "troupe/actors"
 
-// stopStage is how far the stop has got. The last round runs in the member's state like any other.
+// stopStage is the progress of the actor's shutdown. It is separate from the state (searching, standby or writing),
+// because the final rounds run in that state like any other round.
 type stopStage uint8
 
 const (
 	notStopping stopStage = iota
-	// stopping runs rounds until the chain holds all that was applied, for at most stopTimeout.
+	// While stopping, the actor runs rounds until the chain holds every applied entry, for at most stopTimeout.
 	stopping
-	// stopped begins no round.
+	// Once stopped, the actor begins no more rounds.
 	stopped
 )
 
-// beginStop gives up the maintenance pass and flushes once more, unless the store is failing.
+// beginStop cancels the maintenance pass and begins a final round to upload the remaining entries. It skips that round
+// if the member has no chain or the last round failed.
 func (c *core) beginStop() {
 	c.stop = stopping
 	c.emit(disarm{flushTimer})
@@ -25,7 +27,8 @@ func (c *core) beginStop() {
 	c.continueStop(false)
 }
 
-// continueStop begins another round if that can help. Another member or the next start archives what is left.
+// continueStop begins another final round, unless the upload is complete, the member has no chain, or the last round
+// failed. Entries that remain are backed up by another member, or by this member after its next start.
 func (c *core) continueStop(complete bool) {
 	if complete || c.last.head == nil || c.last.err != nil {
 		c.endStop()

@@ -12,51 +12,63 @@ import (
 	"troupe/proto"
 )
 
-// A store that was not mounted, or was emptied, looks like a new one. The members begin a chain there, and the latest
-// moment is soon restorable again, but last week is gone. So is a part of it after somebody has deleted old objects.
+// This file detects restore points that have vanished from the object store.
 //
-// So each member remembers which entries it has seen to be restorable, and reports the archive as incomplete while some
-// are not. It goes on writing. The report ends when they are back, when the retention would have deleted them, or when
-// an operator accepts the loss by asking for a base. That base says so, and tells the other members.
+// An object store that was emptied, or whose volume is not mounted, looks like a new one. The members begin a new chain
+// there, and soon the latest state can be restored again, but last week's restore points are gone. Some of them are
+// also gone if somebody deletes old objects.
 //
-// The writer records the loss in its segments, so that backup verify fails too.
+// So each member remembers which entries it has seen to be restorable. While some of those are missing, the member
+// reports the backup as incomplete, and keeps writing. The report ends in three cases:
 //
-// A gap is no such loss, because its moments never were restorable.
+//   - The missing entries are restorable again.
+//   - The retention would have deleted them by now.
+//   - An operator accepts the loss by requesting a base backup. That base backup has Requested set, so the other
+//     members end their reports too.
+//
+// The writer also records the loss in its segments, so that `troupectl backup verify` fails too.
+//
+// A gap between two chains does not count as a loss, because the entries in the gap were never restorable.
 
-// stretch is consecutive entries.
+// stretch is a range of consecutive raft entries, from First to Last inclusive.
 type stretch struct {
 	First proto.Index `json:"first"`
 	Last  proto.Index `json:"last"`
-	// Until is the time of its last moment.
+	// Until is the time of the stretch's last restore point.
 	Until time.Time `json:"until"`
 }
 
-// memory is what a member has seen in the archive. Config.MemoryFile keeps it.
+// memory is a member's record of what it has seen to be restorable in the backup. It is saved in Config.MemoryFile.
 type memory struct {
-	// Backup names the store and the cluster. A member that is given another --backup-url expects nothing there.
+	// Backup names the cluster and the object store that the record is about. If the member is started with another
+	// --backup-url, the record is ignored.
 	Backup string `json:"archive"`
-	// Server tells apart buckets of the same name. It is empty in the files of 0.13.0, which then fit any server.
+	// Server is the host of the S3 endpoint, which distinguishes buckets with the same name. Files written by 0.13.0 lack
+	// the field, and match any server.
 	Server string `json:"server,omitempty"`
-	// Restorable ascends, and includes what has vanished.
+	// Restorable lists the entries that the member has seen to be restorable, in ascending order. It includes entries that
+	// have vanished since.
 	Restorable []stretch `json:"restorable"`
-	// Retention is the one at the last check, by which a member may have pruned since.
+	// Retention is the shortest retention that was in force at the last check. A member may have pruned by it since.
 	Retention time.Duration `json:"retention_ns"`
-	// Accepted is the moment of the last requested base.
+	// Accepted is the restore point of the last base backup that an operator has requested.
 	Accepted continuous.RestorePoint `json:"accepted"`
 }
 
-// past is the memory, and how the store compares with it.
+// past holds the member's record of restorable entries, and the result of comparing it with the object store.
 type past struct {
 	memory
 	vanished []stretch
-	// uncheckedSince is when the member found a loss in the head that it has not yet looked for itself, or zero.
+	// uncheckedSince is when the member read a segment in which another member had recorded a loss. It is zero if there is
+	// no such segment, or once the member has listed its chains to check for that loss itself.
 	uncheckedSince time.Time
-	// saving is set while the job saveMemory runs, and unsaved if the memory has changed since that began.
+	// saving is set while a saveMemory job runs. unsaved is set if the memory has changed since that job began.
 	saving, unsaved bool
 }
 
-// chainsToList returns the chains that the next check lists in full. After a base that is not delayed, since the reason
-// for the base may be a loss.
+// chainsToList returns the chains that the next check must list in full, or nil if no full listing is due. A listing is
+// due at once after a base backup, because a loss may have been the reason for that base backup. It is also due at once
+// if another member has recorded a loss that this member has not checked.
 func (c *core) chainsToList() []chainRef {
 	if c.maintenance.base == nil && c.past.uncheckedSince.IsZero() && c.now.Before(c.schedule.nextListing) {
 		return nil
@@ -64,7 +76,8 @@ func (c *core) chainsToList() []chainRef {
 	return c.maintenance.joined
 }
 
-// comparePast takes the result of a check that has found the member's chain.
+// comparePast updates c.past from a successful check of the member's chain. It works out which remembered entries have
+// vanished, and remembers the entries that are restorable at present.
 func (c *core) comparePast(m chainChecked) {
 	p, before := &c.past, len(c.past.vanished)
 	c.maintenance.fail("list the chains", m.listing.err)
@@ -86,7 +99,7 @@ func (c *core) comparePast(m chainChecked) {
 	p.vanished = slices.DeleteFunc(subtract(p.vanished, spans), c.mayBePruned)
 	p.Restorable = append(p.Restorable, p.vanished...)
 	for _, s := range spans {
-		if s.Fault == nil { // the base of a faulty one may be discarded
+		if s.Fault == nil { // the base backup of a faulty span may be discarded
 			p.Restorable = append(p.Restorable, stretch{s.From.Index, s.To.Index, s.To.Time})
 		}
 	}
@@ -102,7 +115,8 @@ func (c *core) comparePast(m chainChecked) {
 	}
 }
 
-// rememberHead adds the segments since the last check, before the member gives up a chain that has lost some.
+// rememberHead records the entries from the newest base backup up to the head as restorable. It is called before the
+// member gives up a chain that has lost segments, so that segments added since the last check count as lost too.
 func (c *core) rememberHead() {
 	base, end := c.schedule.base, c.chain.head.Segment.End
 	if base != nil && base.Base.At.Index < end.Index {
@@ -124,7 +138,8 @@ func lastRequested(spans []continuous.Span, bases []*continuous.Header) (last co
 	return last
 }
 
-// listingPause limits the full listings of a long archive to about one request a minute.
+// listingPause returns how long to wait until the next full listing. The pause grows with the number of segments, so
+// that listings cost about one request a minute on average.
 func listingPause(spans []continuous.Span) (pause time.Duration) {
 	for _, s := range spans {
 		pause += time.Duration((s.Last-s.Bases[0].Base.Segment)/listedPerRequest) * time.Minute
@@ -132,10 +147,11 @@ func listingPause(spans []continuous.Span) (pause time.Duration) {
 	return pause
 }
 
-// shortestRetention is the shortest one by which another member may prune. 0 keeps all.
+// shortestRetention returns the shortest retention by which another member may prune. 0 means that everything is kept.
 //
-// Members that publish their settings never go below this member's own, even if it has not yet learned of a change in
-// theirs. A writer of an earlier release prunes by the one that it records.
+// Members that publish their settings use the longest retention among them. So they never prune by less than this
+// member's own retention, even if this member has not yet learned that their settings have changed. A writer that runs
+// an earlier release prunes by the retention that it records in its segments.
 func (c *core) shortestRetention() time.Duration {
 	return shorter(c.resolve(c.ownRetention()), time.Duration(c.recordedRetention)*time.Millisecond)
 }
@@ -147,14 +163,18 @@ func shorter(a, b time.Duration) time.Duration {
 	return min(a, b)
 }
 
-// mayBePruned goes by the wall clock, unlike pruning, because a wrong answer deletes nothing.
+// mayBePruned reports whether s is old enough that pruning may have deleted it. Unlike pruning, it uses the wall clock.
+// That is safe, because a wrong result deletes nothing.
 func (c *core) mayBePruned(s stretch) bool {
 	retention := shorter(c.shortestRetention(), c.past.Retention)
 	return retention > 0 && c.now.Add(c.wallOffset).Sub(s.Until) >= retention-continuous.ClockTolerance
 }
 
-// subtract returns the parts of the stretches that are in none of the spans. A part lasts until the span after it
-// begins, and pruning keeps that span's base for as long as it is the last one older than the retention.
+// subtract returns the parts of the stretches that none of the spans covers.
+//
+// A part that precedes a span gets the time of the span's first restore point as its Until. This matches pruning, which
+// keeps the last base backup that is older than the retention: it deletes what precedes a span only once the span's
+// first base backup is that old.
 func subtract(stretches []stretch, spans []continuous.Span) []stretch {
 	for _, span := range spans {
 		var rest []stretch
@@ -189,20 +209,22 @@ func merge(stretches []stretch) (merged []stretch) {
 	return merged
 }
 
-// loss is continuous.Segment.Loss.
+// loss returns the value of continuous.Segment.Loss for the next segment that this member writes.
 func (c *core) loss() *continuous.Loss {
 	v := c.past.vanished
 	switch {
 	case len(v) > 0:
 		return &continuous.Loss{Until: v[len(v)-1].Until, Accepted: c.past.Accepted}
-	case !c.past.uncheckedSince.IsZero(): // or a member that takes over, as at a stop, would erase the record
+	// Repeat another member's record of a loss until this member has checked it. Otherwise a takeover, such as the one
+	// during a stop, would erase the record.
+	case !c.past.uncheckedSince.IsZero():
 		return c.chain.head.Segment.Loss
 	}
 	return nil
 }
 
-// noteRecordedLoss runs before a segment becomes the head. If another member has recorded a loss in it, this member
-// lists its chains at once.
+// noteRecordedLoss is called before the segment next becomes the head. If next records a loss that is new to this
+// member, noteRecordedLoss schedules a full listing of the member's chains at once.
 func (c *core) noteRecordedLoss(next *continuous.Header) {
 	isNews := next.Segment.Loss != nil && (c.chain.head == nil || c.chain.head.Segment.Loss == nil)
 	if isNews && len(c.past.vanished) == 0 {
@@ -211,17 +233,19 @@ func (c *core) noteRecordedLoss(next *continuous.Header) {
 	}
 }
 
-// lossChanged reports whether the head records another loss than this member knows of.
+// lossChanged reports whether the loss recorded in the head segment differs from the loss that this member would
+// record.
 func (c *core) lossChanged() bool {
 	recorded, own := c.chain.head.Segment.Loss, c.loss()
 	return (recorded == nil) != (own == nil) || own != nil && own.Accepted.After(recorded.Accepted)
 }
 
-// writerMissesLoss reports whether a standby must take over in order to record a loss. The writer may be a new member,
-// which has never seen the moments that are gone.
+// writerMissesLoss reports whether a standby must take over as the writer in order to record a loss. The present writer
+// may be a new member, which never saw the restore points that have vanished.
 func (c *core) writerMissesLoss() bool { return len(c.past.vanished) > 0 && c.lossChanged() }
 
-// scheduleVanishedCheck lets the report end soon after another member has taken a requested base.
+// scheduleVanishedCheck brings the next maintenance pass forward while a loss is known or suspected. The member then
+// notices soon if another member has taken a requested base backup, and stops reporting the loss.
 func (c *core) scheduleVanishedCheck() {
 	suspected := len(c.past.vanished) > 0 || !c.past.uncheckedSince.IsZero()
 	if next := c.now.Add(c.cfg.vanishedPause()); suspected && next.Before(c.schedule.next) {
@@ -250,7 +274,8 @@ func (c *core) onMemorySaved(err error) {
 	}
 }
 
-// readMemory returns an empty one if the file is unreadable, because the backup must go on without it.
+// readMemory reads Config.MemoryFile. It returns an empty memory if the file is about another cluster or object store.
+// It does the same if the file is unreadable, because the backup must continue without it.
 func (w *worker) readMemory() memory {
 	empty := memory{Backup: fmt.Sprint(w.cfg.Cluster, " ", w.cfg.Store), Server: w.cfg.Server}
 	if w.cfg.MemoryFile == nil {
@@ -274,9 +299,9 @@ func (w *worker) saveMemory(ctx context.Context, m memory) error {
 	return w.cfg.MemoryFile.Write(ctx, text)
 }
 
-// listing is what can be restored of some chains.
+// listing is the result of listing some chains in full: the spans that can be restored from them.
 type listing struct {
-	// complete is false if none were asked for, or after an error.
+	// complete is false if no chains were to be listed, or if the listing failed.
 	complete bool
 	spans    []continuous.Span
 	err      error

@@ -11,7 +11,7 @@ import (
 	"troupe/raftactor"
 )
 
-// writing appends a segment to the chain.
+// writing handles the messages of a round while this member is the writer. The round appends a segment to the chain.
 func (c *core) writing(m message) {
 	switch m := m.(type) {
 	case roundBegan:
@@ -21,7 +21,7 @@ func (c *core) writing(m message) {
 	}
 }
 
-// onHeadChecked ends a round that had nothing to write or to follow.
+// onHeadChecked handles the result of the checkHead job, and ends a round that had no segment to write.
 func (c *core) onHeadChecked(err error) {
 	if continuous.Unusable(err) {
 		c.lose(err)
@@ -33,7 +33,8 @@ func (c *core) onHeadChecked(err error) {
 	c.endRound(err)
 }
 
-// appendSegment builds the next segment if there are new entries, or if an idle cluster is due for an empty one.
+// appendSegment builds the next segment if one is due: for example, if there are new entries, or if it is time for an
+// idle cluster's empty segment. Otherwise it only checks the head.
 func (c *core) appendSegment() {
 	if !c.segmentDue() {
 		c.checkHead()
@@ -51,7 +52,8 @@ func (c *core) appendSegment() {
 	c.emit(run{buildSegment{draft{header: h, marks: marks, final: final}, c.keys}})
 }
 
-// checkHead notices a store that was emptied or replaced while there is nothing to write.
+// checkHead checks that the object store still holds the head segment. This detects an emptied or replaced object store
+// while there is nothing to write.
 func (c *core) checkHead() {
 	if c.round.final || c.state == standby && c.now.Sub(c.chain.checked) < c.cfg.takeoverTimeout() {
 		c.endRound(nil)
@@ -60,8 +62,11 @@ func (c *core) checkHead() {
 	c.emit(run{c.headCheck()})
 }
 
-// headCheck also checks that the head continues the segment before it, unless this process stored the head at its first
-// attempt. After a second attempt the same segment can be in two stores, so finding it does not identify the store.
+// headCheck returns the job that checks that the object store holds the head segment.
+//
+// If an upload is retried after another volume was mounted, the same segment can end up in two object stores. Finding
+// the head then does not prove that this is the right object store. So the job also checks that the head continues the
+// segment before it, unless this process uploaded the head at the first attempt.
 func (c *core) headCheck() checkHead { return checkHead{c.chain.head, !c.chain.storedOnce} }
 
 func (c *core) segmentDue() bool {
@@ -83,7 +88,8 @@ func (r *round) goesBeyond(index proto.Index) bool {
 	return countThrough(r.marks, index) < len(r.marks)
 }
 
-// upload makes a segment the pending one. backlog asks for the next round as soon as it is stored.
+// upload makes a newly built segment the pending one, and starts to upload it. If backlog is set, the next round begins
+// as soon as the segment is stored.
 func (c *core) upload(m segmentBuilt, backlog bool) {
 	if m.err != nil {
 		c.endRound(withCause(backuphealth.Source, m.err))
@@ -94,12 +100,16 @@ func (c *core) upload(m segmentBuilt, backlog bool) {
 	c.uploadPending()
 }
 
-// errNotExclusive ends a contested upload before it has written anything.
+// errNotExclusive aborts an upload that may race with other members, because the object store has stopped enforcing
+// conditional writes. The segment has not been written.
 var errNotExclusive = errors.New("the store no longer has conditional writes")
 
-// uploadPending has the store probed again before the member takes over or begins a shared chain. If the store has lost
-// its conditional writes since the start, two members would otherwise overwrite each other's segments. The writer needs
-// no probe, because all others then leave the chain to it.
+// uploadPending starts the upload of the pending segment.
+//
+// If the object store has lost its conditional writes since the member started, two members could overwrite each
+// other's segments. So a member tests conditional writes again before it takes over or begins a shared chain. The
+// present writer can skip the test: if conditional writes are gone, every other member fails its test and leaves the
+// chain to the writer.
 func (c *core) uploadPending() {
 	contested := c.state != writing && c.search.owner == c.cfg.Cluster.String()
 	c.emit(run{uploadSegment{object: *c.chain.pending, after: c.headCheck(), contested: contested}})
@@ -115,8 +125,8 @@ func (c *core) onNotExclusive() {
 	c.repeatRound()
 }
 
-// onUploaded takes the store's answer to the pending segment. If its name is taken, the next round reads the segment
-// that is there, which may be this member's own earlier attempt.
+// onUploaded handles the result of uploading the pending segment. If an object with the segment's name exists already,
+// the next round reads that object. It may be from this member's own earlier attempt.
 func (c *core) onUploaded(err error) {
 	object, inChain := c.chain.pending, c.chain.head != nil
 	if errors.Is(err, objectstore.ErrExists) {
