@@ -6,32 +6,35 @@ import (
 	"time"
 )
 
-// Base describes a copy of the database. The object has no payload, and is written after the parts and after the
-// segment that holds the entry At.Index.
+// Base describes a base backup, which is a copy of the database. It is stored in the header of an object without a
+// payload, which marks the base backup as complete. That object is written last: after the parts that hold the
+// database, and after the segment that holds the entry At.Index.
 type Base struct {
 	At RestorePoint `json:"at"`
-	// Bytes is the size of the database, which Parts objects hold.
+	// Bytes is the size of the database, and Parts is the number of objects that hold it.
 	Bytes int64  `json:"bytes"`
 	Parts uint64 `json:"parts"`
-	// Segment, SegmentChecksum and LogBytes are those of a segment that ends at or before At. A replay starts after it.
+	// Segment, SegmentChecksum and LogBytes are the number, the checksum and the LogBytes of a segment that ends at or
+	// before At. A replay from this base backup starts with the following segment.
 	Segment         uint64 `json:"segment"`
 	SegmentChecksum string `json:"segment_checksum"`
 	LogBytes        int64  `json:"log_bytes"`
-	// LeaseTTLMin is the cluster's least TTL of a lease, in seconds. A replay needs it to grant the same TTLs.
+	// LeaseTTLMin is the minimum lease TTL that the cluster grants, in seconds. A replay needs it to grant the same TTLs.
 	LeaseTTLMin int64 `json:"lease_ttl_min"`
-	// ElapsedMillis is the chain's RunHeader.ElapsedMillis when the base was completed. It is 0 if unknown.
+	// ElapsedMillis is the chain's RunHeader.ElapsedMillis when the base backup was completed. It is 0 if unknown.
 	ElapsedMillis int64 `json:"elapsed_ms,omitempty"`
-	// Requested says that an operator has asked for the base, and so accepted the loss of any earlier moments.
+	// Requested is set if an operator asked for this base backup. By asking, the operator accepts the loss of any earlier
+	// restore points.
 	Requested bool `json:"requested,omitempty"`
 }
 
-// Elapsed returns ElapsedMillis.
+// Elapsed returns ElapsedMillis as a duration, and whether the writer recorded it.
 func (b *Base) Elapsed() (elapsed time.Duration, known bool) {
 	return time.Duration(b.ElapsedMillis) * time.Millisecond, b.ElapsedMillis > 0
 }
 
-// ReadBase writes the database of a base to w, without the checksum that ends a snapshot file. What it has written is
-// valid only if it returns nil. progress is told of each part.
+// ReadBase writes the database of a base backup to w, without the checksum that ends a snapshot file. The output is
+// valid only if ReadBase returns nil. progress is called after each part.
 func (a Backup) ReadBase(ctx context.Context, base *Header, w io.Writer, progress func(done, total int64)) error {
 	name := func(n uint64) string { return PartName(base.Chain(), base.baseID(), n) }
 	previous, written := "", int64(0)
@@ -54,8 +57,8 @@ func (a Backup) ReadBase(ctx context.Context, base *Header, w io.Writer, progres
 	return nil
 }
 
-// CheckBase reads the parts of a base one at a time, and returns an ObjectError unless all are as they were written. It
-// needs no key.
+// CheckBase reads the parts of a base backup one at a time. It returns an ObjectError if any part is missing or differs
+// from what was written. CheckBase needs no decryption key.
 func (a Backup) CheckBase(ctx context.Context, base *Header) error {
 	var name, previous string
 	for n := range base.Base.Parts {
@@ -82,7 +85,7 @@ func notLastPart(name string, base *Header) error {
 	return Faulty(name, ErrForeign, "it is not the last part of "+base.Name)
 }
 
-// Encrypted reports whether the database of a base is encrypted.
+// Encrypted reports whether the database of a base backup is encrypted.
 func (a Backup) Encrypted(ctx context.Context, base *Header) (bool, error) {
 	part, _, err := a.read(ctx, PartName(base.Chain(), base.baseID(), 1), headerBytesMax)
 	return err == nil && part.Payload.Encrypted, err

@@ -11,46 +11,49 @@ import (
 	"troupe/proto"
 )
 
-// Chain is what the listings and a few headers say about a chain. Only a replay checks every object.
+// Chain describes one unbroken sequence of log segments with its base backups. The description comes from listings and
+// a few headers. Only a replay checks every object.
 type Chain struct {
 	Name, Series string
-	// Spans are the restorable parts, oldest first. There is one, unless objects are lost or no base is complete.
+	// Spans are the ranges that can be restored, oldest first. A chain has exactly one span, unless objects are lost or no
+	// base backup is complete.
 	Spans []Span
-	// Head is the last readable segment that is not misdirected, or nil.
+	// Head is the last readable segment, or nil. A segment that was meant for another object store does not count; see
+	// misdirected.go.
 	Head *Header
-	// Gap says why the chain before this one ended, for as long as the first segment is kept.
+	// Gap is the reason why the previous chain ended. It is empty once this chain's first segment has been pruned.
 	Gap string
-	// Faults are the ObjectErrors that were met, without repetition.
+	// Faults are the ObjectErrors found while describing the chain, without duplicates.
 	Faults []error
-	// Bytes is the stored size of the segments and the complete bases.
+	// Bytes is the stored size of the segments and the complete base backups.
 	Bytes int64
 	// Runs, oldest first, and RunsIncomplete are set by ReadRuns.
 	Runs           []Run
 	RunsIncomplete bool
-	// Begins is the moment of the oldest complete base, or zero.
+	// Begins is the restore point of the oldest complete base backup, or zero.
 	Begins RestorePoint
-	// Partial says that only the end of the chain was read. Spans, Faults, Gap and Bytes may lack what precedes that.
+	// Partial is set if only the end of the chain was read. Spans, Faults, Gap and Bytes may then omit the earlier part.
 	Partial bool
-	// Replaced says that the archive's Owner names a successor of the chain's cluster.
+	// Replaced is set if, according to the backup's Owner, another cluster has replaced the cluster that wrote this chain.
 	Replaced bool
 
 	segments []uint64
-	// baseLinks has the SegmentChecksum of each complete base.
+	// baseLinks has the SegmentChecksum of each complete base backup.
 	baseLinks []string
-	// partless is the last base whose header is valid, but whose parts are not all there, or nil.
+	// partless is the newest base backup that has a valid header but lacks some of its parts, or nil.
 	partless *Header
 	// mixed is set if an object has a valid header of another series or a newer format.
 	mixed bool
 }
 
-// Span is a range of moments that can all be restored.
+// Span is a range of a chain in which every restore point can be restored.
 type Span struct {
 	From, To RestorePoint
-	// Bases are complete, and sorted by index. From is the moment of the first.
+	// Bases are the span's complete base backups, sorted by index. From is the restore point of the first.
 	Bases []*Header
 	// Last is the number of the last segment.
 	Last uint64
-	// Fault names the object at which the span ends. It is nil if the span ends where the chain does.
+	// Fault names the missing or unusable object that cuts the span short. It is nil if the span reaches the chain's end.
 	Fault error
 
 	lastIndex proto.Index
@@ -78,7 +81,8 @@ func (a Backup) describeAll(ctx context.Context, describe func(context.Context, 
 	return chains, a.markReplaced(ctx, chains)
 }
 
-// Select returns the chain with a name, or all if that is empty. It fails rather than return none.
+// Select returns the chain with the given name, or all chains if name is empty. It returns an error if the result would
+// be empty.
 func (a Backup) Select(chains []*Chain, name string) ([]*Chain, error) {
 	if len(chains) == 0 {
 		return nil, fmt.Errorf("there is no continuous backup at %s", a.Store)
@@ -99,7 +103,8 @@ func (a Backup) Select(chains []*Chain, name string) ([]*Chain, error) {
 // Chain describes one chain.
 func (a Backup) Chain(ctx context.Context, name string) (*Chain, error) {
 	c := &Chain{Name: name}
-	// Bases are listed first, so that the segments that they wait for are in the second listing.
+	// List the base backups before the segments. A base backup is completed only after the segment with its last entry is
+	// stored, so the listing of the segments then includes that segment.
 	bases, err := a.bases(ctx, c)
 	if err != nil {
 		return nil, err
@@ -116,14 +121,16 @@ func (a Backup) Chain(ctx context.Context, name string) (*Chain, error) {
 	return c, nil
 }
 
-// adoptPartless takes the series from a base without its parts, if the chain has nothing else.
+// adoptPartless sets c.Series from a base backup that lacks parts, if the chain has no segment and no complete base
+// backup.
 func (c *Chain) adoptPartless() {
 	if c.Series == "" && len(c.segments) == 0 && c.partless != nil {
 		c.Series = c.partless.Series
 	}
 }
 
-// readSegments lists the segments from a number on, and reads the headers at their ends.
+// readSegments lists the chain's segments, starting at the number from. It then reads the headers of the last segment
+// and, if it is listed, of segment 1.
 func (a Backup) readSegments(ctx context.Context, c *Chain, from uint64) error {
 	segments, bytes, err := a.numbersIn(ctx, c.Name+"/log", from, 0)
 	if err != nil {
@@ -136,8 +143,9 @@ func (a Backup) readSegments(ctx context.Context, c *Chain, from uint64) error {
 	return a.readEnds(ctx, c)
 }
 
-// addUnlisted looks for the last segments that a listing has skipped. That of a directory has no order, so it can miss
-// a segment that is created meanwhile and yet show the next.
+// addUnlisted adds segments near the end of the chain that exist but are missing from the listing in numbers. A
+// directory is listed in no particular order. So if segments 8 and 9 are created during the listing, it can show 9 and
+// miss 8.
 func (a Backup) addUnlisted(ctx context.Context, chain string, numbers []uint64) ([]uint64, error) {
 	for i := len(numbers) - 1; i > 0; i-- {
 		for numbers[i]-1 > numbers[i-1] {
@@ -152,7 +160,7 @@ func (a Backup) addUnlisted(ctx context.Context, chain string, numbers []uint64)
 	return numbers, nil
 }
 
-// note records an ObjectError, and returns any other error.
+// note adds err to c.Faults and returns nil if err is an ObjectError. It returns any other error unchanged.
 func (c *Chain) note(err error) error {
 	if !Unusable(err) {
 		return err
@@ -178,12 +186,12 @@ func (a Backup) readEnds(ctx context.Context, c *Chain) (err error) {
 	if err == nil {
 		c.Gap = first.Segment.Gap
 	} else if Unusable(err) {
-		return nil // no replay reads it
+		return nil // no replay needs this segment, so it is not a fault
 	}
 	return err
 }
 
-// bases returns the chain's complete bases by index, and takes the series from the first.
+// bases returns the chain's complete base backups, sorted by index. It sets c.Series from the first of them.
 func (a Backup) bases(ctx context.Context, c *Chain) ([]*Header, error) {
 	ids, err := a.names(ctx, c.Name+"/bases", basePattern, false)
 	if err != nil {
@@ -234,7 +242,8 @@ func (a Backup) base(ctx context.Context, c *Chain, id string) (*Header, error) 
 	return h, nil
 }
 
-// lastConsecutive returns the last of the consecutive numbers that follow after, or after itself.
+// lastConsecutive returns the end of the unbroken sequence after+1, after+2, ... in sorted. It returns after if sorted
+// lacks after+1.
 func lastConsecutive(sorted []uint64, after uint64) uint64 {
 	for i, _ := slices.BinarySearch(sorted, after+1); i < len(sorted) && sorted[i] == after+1; i++ {
 		after++
@@ -242,7 +251,8 @@ func lastConsecutive(sorted []uint64, after uint64) uint64 {
 	return after
 }
 
-// addBase adds a base to the last span if that reaches it, and otherwise begins a span.
+// addBase adds a base backup to the chain's last span if that span reaches it. Otherwise the base backup begins a new
+// span.
 func (a Backup) addBase(ctx context.Context, c *Chain, base *Header) error {
 	if base.Series != c.Series {
 		return c.note(Faulty(base.Name, ErrForeign, "it is from another series"))
@@ -263,7 +273,9 @@ func (a Backup) addBase(ctx context.Context, c *Chain, base *Header) error {
 		span.Last, span.lastIndex = last.Segment.Number, max(b.At.Index, last.Segment.Last)
 		span.reach(last.Segment.End)
 	}
-	// A base is written after the segment that reaches it, and a chain's last segment is never pruned.
+	// A segment is missing if the chain has no head, if the head lies beyond a hole, or if the head ends before the base
+	// backup. Pruning never deletes a chain's last segment, and a base backup is completed only after a segment has
+	// reached its index.
 	if fault == nil && (c.Head == nil || end < c.Head.Segment.Number || c.Head.Segment.Last < b.At.Index) {
 		fault = &ObjectError{SegmentName(c.Name, end+1), ErrMissing}
 	}
@@ -278,11 +290,12 @@ func (s *Span) reach(m RestorePoint) {
 	}
 }
 
-// unreadableMax bounds the search for the last readable segment.
+// unreadableMax is how many segments lastReadable tries before it gives up.
 const unreadableMax = 100
 
-// lastReadable returns the last segment after one number and up to another whose header is valid and that is not
-// misdirected, or nil. fault is what is wrong with the segment that follows it, if that is among them.
+// lastReadable searches the segments with after < number <= last backwards. It returns the first one that has a valid
+// header of the chain's series and is not misdirected (see misdirected.go), or nil. If the search has skipped unusable
+// segments, fault is the error of the lowest of them.
 func (a Backup) lastReadable(ctx context.Context, c *Chain, after, last uint64) (h *Header, fault, err error) {
 	for n := last; n > after && last-n < unreadableMax; n-- {
 		h, err := a.SegmentHeader(ctx, c.Name, n)
@@ -302,7 +315,7 @@ func (a Backup) lastReadable(ctx context.Context, c *Chain, after, last uint64) 
 	return nil, fault, nil
 }
 
-// Current returns the span that ends where the chain does, or nil.
+// Current returns the span that reaches the end of the chain, or nil if there is none.
 func (c *Chain) Current() *Span {
 	if n := len(c.Spans); n > 0 && c.Spans[n-1].Fault == nil {
 		return &c.Spans[n-1]

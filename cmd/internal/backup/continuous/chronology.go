@@ -12,45 +12,53 @@ import (
 )
 
 const (
-	// futureTolerance is how far a backup may be ahead of its reader's clock.
+	// futureTolerance is how far the last time in a backup may be ahead of the reader's clock without being doubted.
 	futureTolerance = time.Minute
-	// rareGapMin is the shortest gap between runs whose size is unlikely to match a jump by chance.
+	// rareGapMin is the shortest gap between two runs that may count as the correction of a clock jump. A shorter gap,
+	// such as a restart, could match the size of a jump by chance.
 	rareGapMin = 10 * time.Minute
 
 	unknownSide = "the clock jumps by %v after %v, and it is unknown which side is right"
 )
 
-// Chronology is the runs of one history that have times, oldest first, and which of them can be trusted.
+// Chronology lists the runs of one timeline that have times, oldest first, and marks the runs whose times cannot be
+// trusted.
 //
-// Each run is dated by its writer's wall clock. If that clock was wrong, a restore by time would silently return
-// another moment. A reader has no true clock to compare with, but raft indexes give the true order. So it looks for
-// contradictions: time runs backwards from one run to the next, a writer has measured a step, or the last run ends in
-// the reader's future.
+// The times in a run come from its writer's wall clock. If that clock was wrong, a restore by time would silently
+// return the wrong restore point. A reader has no true clock to compare with, but raft indexes give the true order. So
+// the reader looks for three kinds of contradiction:
 //
-// One contradiction does not say which side is wrong, so it puts all runs in doubt. The exception is a clock that went
-// wrong and was corrected: exactly one other jump undoes the first, and the runs between the two jumps last at most
-// half of the history. Then only those runs are doubted, provided that the others agree among themselves.
+//   - Time goes backwards from one run to the next.
+//   - A writer has measured that its clock differs from the previous run's clock.
+//   - The last run ends in the reader's future.
+//
+// A single contradiction does not show which side of it is wrong, so all runs are doubted. The exception is a clock
+// that went wrong and was then corrected. It is recognized if exactly one other jump cancels the first, and the runs
+// between the two jumps last at most half of the timeline. Only those runs are then doubted, provided that the other
+// runs agree with each other.
 //
 // For example, run A is dated 08:00 to 12:00, B 11:00 to 11:10, and C 12:10 to 15:00. Time jumps back an hour after A,
-// and ahead an hour after B, so only B is doubted. Without C, both A and B would be.
+// and ahead an hour after B, so only B is doubted. Without C, both A and B would be doubted.
 type Chronology []TimedRun
 
 // TimedRun is a run in a Chronology.
 type TimedRun struct {
 	Run
 	Chain *Chain
-	// Doubt says why its times cannot be trusted, or is empty.
+	// Doubt is the reason why the run's times cannot be trusted. It is empty for a trusted run.
 	Doubt string
 }
 
-// jump is the time from the end of one run to the beginning of the next, or a step that was measured there.
+// jump is the time from the end of one run to the beginning of the next. If the next run's writer has measured a
+// difference between the two clocks, the jump is that difference.
 type jump struct {
 	size time.Duration
-	// impossible says that no downtime explains it.
+	// impossible is set if downtime cannot explain the jump, so that a clock must have been wrong.
 	impossible bool
 }
 
-// NewChronology judges the runs of chains that hold one history. ReadRuns must have been called for each.
+// NewChronology orders the runs of the chains of one timeline, and decides which runs have trustworthy times. ReadRuns
+// must have been called for each chain.
 func NewChronology(chains []*Chain, now time.Time) Chronology {
 	var t Chronology
 	for _, c := range chains {
@@ -77,10 +85,11 @@ func NewChronology(chains []*Chain, now time.Time) Chronology {
 		}
 		t[from:to].doubt(fmt.Sprintf(why, j.size.Round(time.Second), t[i].To))
 	}
-	// A jump is undone only roughly, and what is left of it may be another wrong clock.
+	// Check the trusted runs against each other. Two jumps need to cancel only roughly, and the remainder may come from
+	// another wrong clock.
 	trusted := slices.DeleteFunc(slices.Clone(t), func(r TimedRun) bool { return r.Doubt != "" })
 	for i := range trusted {
-		trusted[i].Step = 0 // it may be measured against a doubted run
+		trusted[i].Step = 0 // the step may have been measured against a doubted run
 	}
 	for i, j := range trusted.jumps(now) {
 		if j.impossible {
@@ -125,8 +134,8 @@ func (t Chronology) jumps(now time.Time) []jump {
 	return jumps
 }
 
-// overlapJump compares two runs that share entries. Their clocks contradict each other if one run is over well before
-// the other begins.
+// overlapJump returns the jump between two runs that share entries. Their clocks contradict each other if one run ends
+// more than ClockTolerance before the other begins.
 func overlapJump(r, next Run) jump {
 	if late := next.From.Time.Sub(r.To.Time); late > ClockTolerance {
 		return jump{late, true}
@@ -137,12 +146,15 @@ func overlapJump(r, next Run) jump {
 	return jump{}
 }
 
-// undoing finds the only jump that cancels jump i to within a tenth of its size.
+// undoing looks for a jump that cancels jumps[i] to within a tenth of its size. found is true if there is exactly one.
 //
-// Downtime also looks like a jump ahead, and a chance match would make a wrong clock trusted: a restart of 30 s must
-// not explain a jump of -30 s. So a jump counts only if it is a contradiction itself or lasts rareGapMin, and two
-// matches count as none. The time that has passed since the backup's end is no match either, because it keeps growing,
-// and would cancel every jump back at some point.
+// Downtime also looks like a jump ahead, and a chance match would make a reader trust a wrong clock. For example, a
+// restart that takes 30 s must not cancel a jump of -30 s. These rules prevent chance matches:
+//
+//   - A jump counts only if it is a contradiction itself, or lasts at least rareGapMin.
+//   - Two matches count as none.
+//   - The time that has passed since the end of the backup does not count. It keeps growing, so it would cancel every
+//     backward jump at some point.
 func undoing(jumps []jump, i int) (other int, found bool) {
 	count := 0
 	for k, j := range jumps {
@@ -154,24 +166,26 @@ func undoing(jumps []jump, i int) (other int, found bool) {
 	return other, count == 1
 }
 
-// Doubts reports whether the time of an entry in a chain is known to be unreliable.
+// Doubts reports whether the time that chain c records for the entry at index is known to be unreliable.
 func (t Chronology) Doubts(c *Chain, index proto.Index) bool {
 	if c.RunsIncomplete && (len(c.Runs) == 0 || index <= c.Runs[0].From.Index) {
-		return false // nothing is known
+		return false // the run of this entry was not read
 	}
 	return !slices.ContainsFunc(t, func(r TimedRun) bool {
 		return r.Chain == c && r.Doubt == "" && r.From.Index < index && (index <= r.To.Index || r.Unended())
 	})
 }
 
-// Unended reports whether the run has its chain's last segment, so that its writer may have timed later entries too.
+// Unended reports whether the run includes its chain's last segment. Its writer may then also have recorded reliable
+// times for entries after r.To.
 func (r TimedRun) Unended() bool { return r.Chain.Head != nil && r.Last == r.Chain.Head.Segment.Number }
 
-// Covers reports whether a time lies in the run, by the run's own clock.
+// Covers reports whether at lies between the run's first and last time, by the clock of the run's writer.
 func (r Run) Covers(at time.Time) bool { return !at.Before(r.From.Time) && !at.After(r.To.Time) }
 
-// Around returns the moments of a run's headers that are nearest to a time which it covers: the last that is not
-// later, and the first that is. They are the same at the run's end.
+// Around searches the segment headers of run r for the two restore points nearest to at, which r must cover. before is
+// the last restore point that is not later than at, and after is the first that is later. If at is the end of the run,
+// both are r.To.
 func (a Backup) Around(ctx context.Context, r TimedRun, at time.Time) (before, after RestorePoint, err error) {
 	before, after = r.From, r.To
 	if !after.Time.After(at) {
@@ -180,7 +194,7 @@ func (a Backup) Around(ctx context.Context, r TimedRun, at time.Time) (before, a
 	sort.Search(int(r.Last-r.First), func(i int) bool {
 		h, failure := a.SegmentHeader(ctx, r.Chain.Name, r.First+uint64(i))
 		switch {
-		case failure != nil: // a replay reports a damaged segment, if it needs that
+		case failure != nil: // a replay that needs this segment will report its corruption
 			if !Unusable(failure) {
 				err = failure
 			}
@@ -197,13 +211,13 @@ func (a Backup) Around(ctx context.Context, r TimedRun, at time.Time) (before, a
 	return before, after, err
 }
 
-// WithoutNested leaves out each trusted run that lies, by index and by time, within an earlier trusted one.
+// WithoutNested returns t without the trusted runs that lie, by index and by time, within an earlier trusted run.
 //
-// Chains overlap where two members wrote at once. If m1's run lasts from 10:00 to 12:00 and m2's from 10:30 to 11:00,
-// m2's sorts last, and the known times would seem to end at 11:00.
+// Chains overlap where two members wrote at the same time. Suppose m1's run lasts from 10:00 to 12:00, and m2's run
+// from 10:30 to 11:00. m2's run sorts last, so the known times would seem to end at 11:00.
 //
-// The outer run's writer may have lagged, so the inner run may begin up to ClockTolerance earlier. The inner run stays
-// if it covers the time at, and the outer run does not.
+// The outer run's writer may have lagged, so a run still counts as nested if it begins up to ClockTolerance before the
+// outer run. A nested run is kept if it covers the time at and the outer run does not.
 func (t Chronology) WithoutNested(at time.Time) (outer Chronology) {
 	var widest TimedRun
 	for _, r := range t {

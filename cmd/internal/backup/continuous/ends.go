@@ -5,12 +5,14 @@ import (
 	"slices"
 )
 
-// recentBases is how many of a chain's last bases are compared. Their names have the writers' wall times, so the last
-// one need not be the newest. An older one only makes the replay longer.
+// recentBases is how many of a chain's last base backups, in the order of their names, are read to find the newest. The
+// names contain the writers' wall-clock times, so the last name need not be the newest base backup. Choosing an older
+// base backup is harmless: it only makes the replay longer.
 const recentBases = 3
 
-// ChainEnds describes every chain as far as the latest moment needs it. Its requests do not grow with the age of a
-// sound chain, because it lists only the segments after the newest base. It does not read the known chains again.
+// ChainEnds describes every chain, but reads only what a restore of the latest state needs. For an intact chain it
+// lists only the segments after the newest base backup, so the number of requests does not grow with the chain's age.
+// The chains in known are returned as they are, without being read again.
 func (a Backup) ChainEnds(ctx context.Context, known ...*Chain) ([]*Chain, error) {
 	return a.describeAll(ctx, func(ctx context.Context, name string) (*Chain, error) {
 		if i := slices.IndexFunc(known, func(c *Chain) bool { return c.Name == name }); i >= 0 {
@@ -20,13 +22,14 @@ func (a Backup) ChainEnds(ctx context.Context, known ...*Chain) ([]*Chain, error
 	})
 }
 
-// chainEnd describes the whole chain unless its newest base reaches its end.
+// chainEnd describes a chain from its newest base backup on. If the chain's end cannot be restored from that base
+// backup, chainEnd describes the whole chain instead.
 func (a Backup) chainEnd(ctx context.Context, name string) (*Chain, error) {
 	ids, err := a.names(ctx, name+"/bases", basePattern, false)
 	if err != nil {
 		return nil, err
 	}
-	if len(ids) > 1+recentBases { // the first says where the chain begins
+	if len(ids) > 1+recentBases { // the first base backup is kept for Chain.Begins
 		ids = slices.Delete(ids, 1, len(ids)-recentBases)
 	}
 	c := &Chain{Name: name, Partial: true}
@@ -50,7 +53,8 @@ func (a Backup) chainEnd(ctx context.Context, name string) (*Chain, error) {
 	return c, nil
 }
 
-// Heads describes chains by their last segments alone. Head is nil where that is unusable.
+// Heads describes the named chains from their last segments alone. A chain's Head is nil if its last segment is missing
+// or unusable.
 func (a Backup) Heads(ctx context.Context, names []string) (chains []*Chain, _ error) {
 	for _, name := range names {
 		head, err := a.Head(ctx, name)
@@ -66,7 +70,8 @@ func (a Backup) Heads(ctx context.Context, names []string) (chains []*Chain, _ e
 	return chains, nil
 }
 
-// LastOf returns the segment that reaches furthest in the newest history with a cluster's ID, or nil.
+// LastOf finds the newest timeline with the given cluster ID, and returns its segment with the highest raft index. It
+// returns nil if the cluster has no readable head segment.
 func (a Backup) LastOf(ctx context.Context, cluster string) (last *Header, _ error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
@@ -97,8 +102,9 @@ func (a Backup) LastOf(ctx context.Context, cluster string) (last *Header, _ err
 // pageNames is how many names one request to S3 lists.
 const pageNames = 1000
 
-// searchHead is Head for a start, which must not wait for a long listing. It skips ahead by a binary search, and lists
-// from the last segment that this has found. A hole only makes that listing longer.
+// searchHead returns a chain's last segment, like Head, but avoids a long listing, for which a starting member must not
+// wait. It skips ahead by a binary search, and lists only from the last segment that the search has found. A missing
+// segment may end the search early, which only makes the listing longer.
 func (a Backup) searchHead(ctx context.Context, chain string) (*Header, error) {
 	base, err := a.lastNamedBase(ctx, chain)
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 )
 
-// What can be wrong with an object. Each comes inside an ObjectError.
+// These errors describe what is wrong with an object. Each is returned inside an ObjectError.
 var (
 	ErrMissing     = errors.New("is missing")
 	ErrTruncated   = errors.New("is truncated")
@@ -16,7 +16,8 @@ var (
 	ErrWrongKey    = errors.New("is encrypted to another key")
 )
 
-// ObjectError names an object that cannot be used. A store that fails to answer gives another error.
+// ObjectError reports that the named object is missing or cannot be used. A failed request to the object store is not
+// an ObjectError.
 type ObjectError struct {
 	Name string
 	Err  error

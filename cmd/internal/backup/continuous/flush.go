@@ -9,12 +9,14 @@ import (
 const (
 	// pausesRead is how many pauses between segments are read to infer a flush interval.
 	pausesRead = 32
-	// pausesMin is more than those that the beginning of a chain and its first base cut short.
+	// pausesMin is the fewest pauses from which a flush interval is inferred. It exceeds the number of pauses that are cut
+	// short by the beginning of a chain and by its first base backup.
 	pausesMin = 3
 )
 
-// FlushInterval returns the flush interval of the writer of a chain's head, or 0 if that is unknown. For a writer that
-// has not recorded it, it is the longest of the last pauses between its segments, which the interval does not exceed.
+// FlushInterval returns the flush interval of the member that wrote a chain's last segment, or 0 if it is unknown. If
+// that member did not record its interval, the result is the longest recent pause between two segments. That is an
+// upper bound of the real interval.
 func (a Backup) FlushInterval(ctx context.Context, c *Chain) (time.Duration, error) {
 	head := c.Head.Segment
 	if head.Run != nil && head.Run.FlushMillis > 0 {
@@ -43,7 +45,9 @@ func (a Backup) FlushInterval(ctx context.Context, c *Chain) (time.Duration, err
 	return max(slices.Max(pauses), 0), nil
 }
 
-// waitedBetween reports whether one process wrote two segments, and neither its stop nor a full segment hurried it.
+// waitedBetween reports whether the writer waited for at least a flush interval between the segments before and h. That
+// requires that one process wrote both, and that it did not write early because it was stopping or because a segment
+// was full.
 func waitedBetween(before, h *Header) bool {
 	sameRun := h.Segment.Run == nil || h.Segment.Run.First < h.Segment.Number
 	return sameRun && before.Member == h.Member && !before.Segment.Final && !h.Segment.Final &&

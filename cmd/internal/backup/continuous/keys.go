@@ -14,8 +14,8 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// ParseRecipients reads age public keys that are separated by commas. Its error does not repeat the text, which may be
-// a secret key given by mistake.
+// ParseRecipients parses a comma-separated list of age public keys. Its errors do not quote the list, which may contain
+// a secret key by mistake.
 func ParseRecipients(list string) ([]age.Recipient, error) {
 	if strings.TrimSpace(list) == "" {
 		return nil, nil
@@ -28,17 +28,18 @@ func ParseRecipients(list string) ([]age.Recipient, error) {
 	if err != nil {
 		return nil, errors.New("this is not a list of age public keys, which begin with age1 and are separated by commas")
 	}
-	// age refuses some mixtures, such as post-quantum keys with others.
+	// age rejects some combinations of keys, such as post-quantum keys together with ordinary keys.
 	if _, err := age.Encrypt(io.Discard, recipients...); err != nil {
 		return nil, err
 	}
 	return recipients, nil
 }
 
-// keyIDsMax keeps a header small.
+// keyIDsMax limits the number of key IDs in a header, to keep the header small.
 const keyIDsMax = 64
 
-// KeyIDs names public keys in headers: each by the first eight digits of the SHA-256 of its text. They are sorted.
+// KeyIDs returns the sorted IDs by which headers name public keys. An ID is the first eight hex digits of the SHA-256
+// of the key's text.
 func KeyIDs(recipients []age.Recipient) (ids []string) {
 	for _, r := range recipients {
 		ids = append(ids, checksum(fmt.Append(nil, r))[:8])
@@ -48,7 +49,7 @@ func KeyIDs(recipients []age.Recipient) (ids []string) {
 	return ids[:min(len(ids), keyIDsMax)]
 }
 
-// NewKey returns a public key, and the text of a file with its secret key.
+// NewKey generates an age key pair. It returns the public key, and the text of a file that holds the secret key.
 func NewKey() (public, file string, err error) {
 	identity, err := age.GenerateX25519Identity()
 	if err != nil {

@@ -5,17 +5,20 @@ import (
 	"time"
 )
 
-// Loss says that moments have vanished which a member has seen to be restorable, and which have not expired. A reader
-// cannot find that out by itself, because an emptied store looks like a new one.
+// Loss records that restore points have vanished from the backup before they expired. A member detects the loss,
+// because it has seen that they were restorable. A reader of the backup could not detect it, because an emptied object
+// store looks like a new one.
 type Loss struct {
-	// Until is the time of the last moment that is gone.
+	// Until is the time of the last restore point that has vanished.
 	Until time.Time `json:"until"`
-	// Accepted is the moment of the last requested base that the member knew. A later one accepts this loss.
+	// Accepted is the restore point of the last operator-requested base backup that the member had seen. By requesting a
+	// later base backup, an operator accepts this loss.
 	Accepted RestorePoint `json:"accepted,omitzero"`
 }
 
-// UnacceptedLoss returns a loss that the members have recorded, unless a requested base has accepted it. The members
-// may need a minute to notice that base.
+// UnacceptedLoss returns a loss that the members have recorded in their last segments, or nil. It ignores a loss that
+// an operator has accepted by requesting a base backup. The segments may still record such a loss, because the members
+// can take a minute to notice the base backup.
 func UnacceptedLoss(chains []*Chain) *Loss {
 	current := currentChains(chains)
 	var accepted RestorePoint
@@ -36,8 +39,9 @@ func UnacceptedLoss(chains []*Chain) *Loss {
 	return nil
 }
 
-// currentChains returns the chain that was written last. In a store without conditional writes, each member has chains
-// of its own, so the result also has the last one of each other member that was still writing then.
+// currentChains returns the chains that were in use when the backup was last written. Normally that is one chain. In an
+// object store without conditional writes, each member has its own chains. The result then also has the last chain of
+// every other member of the same cluster that was still writing.
 func currentChains(chains []*Chain) (current []*Chain) {
 	last := LastWritten(chains)
 	if last == nil {

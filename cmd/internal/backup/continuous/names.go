@@ -15,7 +15,8 @@ import (
 
 const baseTimeLayout = "20060102T150405Z"
 
-// Marker is the content of the object MarkerName, with which a writer tests the store. No reader needs it.
+// Marker is the content of the object MarkerName. A writer creates that object twice to test whether the object store
+// enforces conditional writes. Readers do not need it.
 const (
 	MarkerName = "troupe-archive.txt"
 	Marker     = "A continuous backup made by troupe. Read it with `troupectl backup list`.\n"
@@ -30,7 +31,7 @@ var (
 // ChainName returns the name of a chain. owner is the cluster's ID, or CLUSTER-MEMBER for the chain of one member.
 func ChainName(owner string, number int) string { return fmt.Sprintf("%s-%04d", owner, number) }
 
-// ParseChainName is the inverse of ChainName. The number is 0 for any other name.
+// ParseChainName is the inverse of ChainName. It returns the number 0 if name is not the name of a chain.
 func ParseChainName(name string) (owner string, number int) {
 	m := chainPattern.FindStringSubmatch(name)
 	if m == nil {
@@ -43,21 +44,21 @@ func ParseChainName(name string) (owner string, number int) {
 // SegmentName returns the name of a chain's segment. Numbers begin at 1.
 func SegmentName(chain string, number uint64) string { return numbered(chain+"/log", number) }
 
-// BaseName returns the name of the object that completes a base.
+// BaseName returns the name of the object that marks a base backup as complete.
 func BaseName(chain, id string) string { return chain + "/bases/" + id }
 
-// PartName returns the name of a part of a base. Numbers begin at 1.
+// PartName returns the name of a part of a base backup. Numbers begin at 1.
 func PartName(chain, id string, number uint64) string { return numbered(chain+"/parts/"+id, number) }
 
 func numbered(dir string, number uint64) string { return fmt.Sprintf("%s/%012d", dir, number) }
 
-// NewID returns a random ID, as for a series.
+// NewID returns a random ID of ten characters, such as the ID of a series.
 func NewID() string { return strings.ToLower(rand.Text()[:10]) }
 
-// NewBaseID returns the ID of a base that begins now.
+// NewBaseID returns a new ID for a base backup that begins at now.
 func NewBaseID(now time.Time) string { return now.UTC().Format(baseTimeLayout) + "-" + NewID() }
 
-// BaseBegan returns the time in the ID of a base, or zero if that is no date.
+// BaseBegan returns the start time that is encoded in the ID of a base backup, or zero if the ID has no valid time.
 func BaseBegan(id string) time.Time {
 	text, _, _ := strings.Cut(id, "-")
 	began, _ := time.Parse(baseTimeLayout, text)
@@ -72,12 +73,13 @@ func (h *Header) Chain() string {
 
 func (h *Header) baseID() string { return h.Name[strings.LastIndexByte(h.Name, '/')+1:] }
 
-// ChainNames returns the names of the chains, some of which may be empty, sorted.
+// ChainNames returns the sorted names of all chains. Some of the chains may hold no objects.
 func (a Backup) ChainNames(ctx context.Context) ([]string, error) {
 	return a.names(ctx, "", chainPattern, true)
 }
 
-// names lists the directories or the objects in dir that match. Everything else is not ours, and is left alone.
+// names returns the sorted names in dir that match pattern: directories if dirs is set, and objects otherwise. Names
+// that do not match are not part of the backup, and are ignored.
 func (a Backup) names(ctx context.Context, dir string, pattern *regexp.Regexp, dirs bool) ([]string, error) {
 	var names []string
 	err := a.Store.List(ctx, objectstore.Range{Dir: dir}, func(item objectstore.Item) {
@@ -92,12 +94,12 @@ func (a Backup) names(ctx context.Context, dir string, pattern *regexp.Regexp, d
 	return names, nil
 }
 
-// numbers lists the numbered objects in dir in order, and returns their total size.
+// numbers returns the sorted numbers of the segments or parts in dir, and their total size.
 func (a Backup) numbers(ctx context.Context, dir string) (numbers []uint64, bytes int64, err error) {
 	return a.numbersIn(ctx, dir, 0, 0)
 }
 
-// numbersIn is numbers from one number on and before another. 0 is no bound.
+// numbersIn is like numbers, but lists only the objects with from <= number < before. A bound of 0 means no limit.
 func (a Backup) numbersIn(ctx context.Context, dir string, from, before uint64) (numbers []uint64, bytes int64,
 	err error) {
 	r := objectstore.Range{Dir: dir}

@@ -27,41 +27,46 @@ const (
 	windowBytes   = 1 << 20
 )
 
-// RestorePoint is a state of the cluster: the one after the raft entry Index.
+// RestorePoint identifies the state of the cluster after the raft entry Index.
 type RestorePoint struct {
 	Index    proto.Index    `json:"index"`
 	Revision proto.Revision `json:"revision"`
-	// Time is when a member had that state, by its own clock.
+	// Time is when a member had that state, by the member's own clock.
 	Time time.Time `json:"time"`
 }
 
 // TimeLayout is how a RestorePoint's time is shown.
 const TimeLayout = "2006-01-02T15:04:05.000Z07:00"
 
-// After reports whether m follows another moment of the same history.
+// After reports whether m is later than other, comparing first the index and then the time. Both must be on the same
+// timeline.
 func (m RestorePoint) After(other RestorePoint) bool { return later(m, other) }
 
 func (m RestorePoint) String() string {
 	return fmt.Sprintf("revision %d at %s", m.Revision, m.Time.UTC().Format(TimeLayout))
 }
 
-// Header describes an object. It is never encrypted, because members that have no secret key continue the chain.
+// Header describes an object of the backup. A header is never encrypted, because members must read headers to continue
+// a chain, and they have no secret key.
 type Header struct {
-	// Name is the object's name in the archive.
+	// Name is the object's name in the object store.
 	Name string `json:"name"`
-	// Series is a random ID that the chains of one history share.
+	// Series is a random ID. A chain has the same ID as the earlier chain that it follows after a gap.
 	Series string `json:"series"`
 	// Member is the ID of the member that wrote the object.
 	Member string `json:"member"`
-	// Previous is the Checksum of the segment or part before this one. In a base it is that of the last part.
+	// Previous is the Checksum of the preceding segment or part. In the header of a base backup, it is the Checksum of the
+	// last part.
 	Previous string  `json:"previous,omitempty"`
 	Payload  Payload `json:"payload,omitzero"`
-	// Keys are the KeyIDs of the writer's recipients, also in an object without a payload. Version 0.2 wrote none.
+	// Keys are the KeyIDs of the public keys that the writer encrypts to. They are set even if the object has no payload.
+	// Version 0.2 did not write them.
 	Keys []string `json:"keys,omitempty"`
-	// Segment and Base are set in objects of that kind. A part has neither.
+	// Segment is set in a segment, and Base in the object that completes a base backup. A part has neither.
 	Segment *Segment `json:"segment,omitempty"`
 	Base    *Base    `json:"base,omitempty"`
-	// Checksum is the SHA-256 of the header, and so covers the payload and all earlier objects.
+	// Checksum is the SHA-256 of the header. The header contains Payload.SHA256 and Previous, so Checksum also covers the
+	// payload and all earlier objects.
 	Checksum string `json:"-"`
 }
 
@@ -74,13 +79,13 @@ type Payload struct {
 	Encrypted  bool  `json:"encrypted,omitempty"`
 }
 
-// Object is ready to be stored under its header's name.
+// Object is an encoded object. Data is ready to be stored under Header.Name.
 type Object struct {
 	Header *Header
 	Data   []byte
 }
 
-// Builder compresses and encrypts one payload after the other. It is not safe for concurrent use.
+// Builder builds objects one at a time, and compresses and encrypts their payloads. It is not safe for concurrent use.
 type Builder struct {
 	recipients []age.Recipient
 	compressor *zstd.Encoder
@@ -125,7 +130,7 @@ func (b *Builder) begin() (err error) {
 			return err
 		}
 	}
-	buffer := bytes.NewBuffer(make([]byte, headerBytesMax)) // room for the header
+	buffer := bytes.NewBuffer(make([]byte, headerBytesMax)) // reserves space for the header
 	var sink io.Writer = buffer
 	if len(b.recipients) > 0 {
 		if b.encrypter, err = age.Encrypt(buffer, b.recipients...); err != nil {
@@ -138,7 +143,7 @@ func (b *Builder) begin() (err error) {
 	return nil
 }
 
-// Seal returns the object with this header and the payload, and resets the Builder.
+// Seal finishes the object from the header h and the payload written so far, returns it, and resets the Builder.
 func (b *Builder) Seal(h Header) (Object, error) {
 	defer b.Reset()
 	h.Payload, h.Keys = Payload{}, KeyIDs(b.recipients)
@@ -187,7 +192,8 @@ func (h *Header) encode() ([]byte, error) {
 	return head, nil
 }
 
-// parseHeader checks the header of the object with this name, and returns it and what follows it.
+// parseHeader parses and checks the header at the start of data, which was read from the object with the given name. It
+// returns the header and the bytes after it.
 func parseHeader(name string, data []byte) (*Header, []byte, error) {
 	lines := strings.SplitN(string(data[:min(len(data), headerBytesMax)]), "\n", 4)
 	version, ours := strings.CutPrefix(lines[0], magic)
@@ -214,7 +220,7 @@ func parseHeader(name string, data []byte) (*Header, []byte, error) {
 	return h, data[len(lines[0])+len(lines[1])+len(lines[2])+3:], nil
 }
 
-// check tests that a payload is as it was stored. That needs no key.
+// check verifies the stored bytes of a payload against p's size and checksum. It needs no decryption key.
 func (p Payload) check(stored []byte) error {
 	switch {
 	case int64(len(stored)) < p.Bytes:
@@ -250,7 +256,8 @@ func (p Payload) open(stored []byte, identities []age.Identity) ([]byte, error) 
 	return plain, nil
 }
 
-// decompress trusts size only up to that of an ordinary object, so that a header alone cannot take much memory.
+// decompress decompresses a payload that must have exactly size bytes. It allocates at most twice ObjectBytes in
+// advance, so that a false size in a header cannot by itself take much memory.
 func decompress(from io.Reader, size int64) ([]byte, error) {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytes))
 	if err != nil {
@@ -258,7 +265,8 @@ func decompress(from io.Reader, size int64) ([]byte, error) {
 	}
 	defer d.Close()
 	limited := &io.LimitedReader{R: d, N: size + 1}
-	if err := d.Reset(io.MultiReader(from)); err != nil { // hides a bytes.Reader, which would be decoded unbounded
+	// MultiReader hides the type of a bytes.Reader, which zstd would decode without a size limit.
+	if err := d.Reset(io.MultiReader(from)); err != nil {
 		return nil, err
 	}
 	plain := bytes.NewBuffer(make([]byte, 0, min(size, 2*ObjectBytes)+bytes.MinRead))

@@ -8,55 +8,61 @@ import (
 	"time"
 )
 
-// ErrNotOwner says that a cluster may read an archive, but not write to it.
+// ErrNotOwner means that a cluster may read a backup, but must not write to it.
 var ErrNotOwner = errors.New("the backup belongs to another cluster")
 
-// Owner records whose an archive is.
+// Owner records which members and clusters may write to a backup.
 //
-// A cluster ID cannot say that, because a restore after a loss gets a new one, just as a drill does. What outlasts a
-// loss is the flags. So the owner is a set of members, each with its name, peer address and token, and a new cluster
-// may write only if one of its members is among them, and the earlier one has fallen silent.
+// A cluster ID cannot identify the owner. A cluster that is restored after a disaster gets a new ID, and so does a
+// trial restore. The members' flags, however, survive a disaster. So the owner is a set of members, each identified by
+// its name, peer address and cluster token. A new cluster may write only if one of its members is in that set, and the
+// earlier cluster has stopped writing.
 type Owner struct {
 	// Members maps the name of each member to its Fingerprint.
 	Members map[string]string `json:"members,omitempty"`
-	// Clusters may write, the oldest first.
+	// Clusters lists the clusters that may write, oldest first.
 	Clusters []Claim `json:"clusters"`
-	// Dismissed are the IDs of the clusters from which an operator has taken the archive.
+	// Dismissed are the IDs of the clusters that lost the backup when an operator transferred it to another cluster.
 	Dismissed []string `json:"dismissed,omitempty"`
-	// Recorded is false for an archive that only versions up to 0.4 have written.
+	// Recorded is false if the backup has no owner record, as when only versions up to 0.4 have written to it.
 	Recorded bool `json:"-"`
-	// Damage is set if the last record is unusable. It may have been a transfer, so the owner is unknown, and no earlier
-	// record counts. Clusters then has only the cluster that wrote last, which may go on with its chain.
+	// Damage is set if the last owner record is unusable. That record may have transferred the backup to another cluster,
+	// so earlier records do not count, and the owner is unknown. Clusters then contains only the cluster that wrote last,
+	// which may continue its chain.
 	Damage error `json:"-"`
 
-	// number is the highest among the archive's records.
+	// number is the highest number among the backup's owner records.
 	number uint64
 }
 
-// Claim is one cluster of the owner.
+// Claim records that one cluster may write to the backup.
 type Claim struct {
 	Cluster string `json:"cluster"`
-	// Follows has the number of the last segment of each earlier chain, at the time when this cluster began its first.
+	// Follows maps the name of each earlier chain to the number of its last segment, as of the time when this cluster
+	// began its first chain.
 	Follows map[string]uint64 `json:"follows,omitempty"`
-	// Transferred says that an operator has given the archive to this cluster.
+	// Transferred is set if an operator has transferred the backup to this cluster.
 	Transferred bool `json:"transferred,omitempty"`
-	// Unproven says that no member was recorded when this cluster came, so it may be a drill. It follows no chain.
+	// Unproven is set if this cluster was restored by hand and claimed the backup before any member was recorded as its
+	// owner. The cluster may be a trial restore, so Follows is empty, and it replaces no other cluster.
 	Unproven bool `json:"unproven,omitempty"`
 }
 
 const (
-	// IdleInterval separates the empty segments of an idle cluster.
+	// IdleInterval is the time between the empty segments that an idle cluster writes.
 	IdleInterval = time.Minute
 	// takeoverFlushes is how many flush intervals pass before a standby has replaced a writer that failed.
 	takeoverFlushes = 3
 )
 
-// Silence is how long a cluster with this flush interval must have written nothing before it counts as stopped.
+// Silence returns how long a cluster with the given flush interval must have written nothing before it counts as
+// stopped.
 func Silence(flush time.Duration) time.Duration {
 	return max(2*IdleInterval, IdleInterval+takeoverFlushes*flush)
 }
 
-// Fingerprint identifies a member by its flags. It ignores the schemes, which change when TLS is turned on.
+// Fingerprint returns a hash that identifies a member by its cluster token and peer URLs. It ignores the URLs' schemes,
+// which change when TLS is turned on.
 func Fingerprint(token string, peerURLs []string) string {
 	var addresses []string
 	for _, url := range peerURLs {
@@ -73,7 +79,7 @@ func ClusterOf(chain string) string {
 	return cluster
 }
 
-// HasChainOf reports whether one of the names is that of a chain of the cluster.
+// HasChainOf reports whether any of the named chains belongs to the cluster.
 func HasChainOf(names []string, cluster string) bool {
 	return slices.ContainsFunc(names, func(chain string) bool { return ClusterOf(chain) == cluster })
 }
@@ -90,7 +96,7 @@ func (o *Owner) ClaimOf(cluster string) *Claim {
 	return nil
 }
 
-// Doubt returns Damage, unless the cluster may go on despite it.
+// Doubt returns o.Damage, or nil if the cluster has a claim and so may keep writing despite an unusable owner record.
 func (o *Owner) Doubt(cluster string) error {
 	if o.ClaimOf(cluster) != nil {
 		return nil
@@ -98,7 +104,7 @@ func (o *Owner) Doubt(cluster string) error {
 	return o.Damage
 }
 
-// Newest returns the ID of the cluster that has claimed the archive last, or "".
+// Newest returns the ID of the cluster that claimed the backup last, or "" if there is none.
 func (o *Owner) Newest() string {
 	if len(o.Clusters) == 0 {
 		return ""
@@ -106,8 +112,9 @@ func (o *Owner) Newest() string {
 	return o.Clusters[len(o.Clusters)-1].Cluster
 }
 
-// Succeed makes a cluster that is about to begin its first chain the newest, and reports whether that is a change. It
-// drops the claims of clusters whose chains are gone.
+// Succeed makes a cluster the newest claimant, before that cluster begins its first chain. heads describes the existing
+// chains. Succeed reports whether it has changed o. If so, it has also dropped the claims of clusters that have no
+// chain left.
 func (o *Owner) Succeed(cluster string, heads []*Chain) (changed bool) {
 	claim := Claim{Cluster: cluster, Follows: LastSegments(heads)}
 	if o.Newest() == cluster {
@@ -136,7 +143,7 @@ func chainsOf(chains []*Chain, cluster string) Timeline {
 	return slices.DeleteFunc(slices.Clone(chains), func(c *Chain) bool { return c.Head == nil || c.Cluster() != cluster })
 }
 
-// challengers returns the claims that may have replaced a cluster.
+// challengers returns the claims of the clusters that may have replaced the given cluster.
 func (o *Owner) challengers(cluster string) []Claim {
 	if slices.Contains(o.Dismissed, cluster) {
 		return o.Clusters
@@ -147,14 +154,18 @@ func (o *Owner) challengers(cluster string) []Claim {
 	})
 }
 
-// Challenged reports whether Successor can find anything, so that the heads are worth reading.
+// Challenged reports whether another cluster may have replaced the given cluster. If not, Successor would return nil,
+// and the caller need not read the chains' last segments for it.
 func (o *Owner) Challenged(cluster string) bool { return len(o.challengers(cluster)) > 0 }
 
-// Successor returns the chains of the cluster that has replaced another, or nil.
+// Successor returns the chains of the cluster that has replaced the given cluster, or nil if none has.
 //
-// A claim counts once its cluster has a chain. Without an operator's word, that cluster must also be a restore, and the
-// earlier one must have added nothing since. For example, a copy with all of production's flags claims the archive at
-// production's segment 70. Segment 71 then shows that production is alive, and neither replaces the other.
+// A later claim counts only once its cluster has a chain. If an operator has transferred the backup away from the given
+// cluster, that is enough. Otherwise the later cluster must have been restored from a backup, and the given cluster
+// must have added no segment since the claim.
+//
+// For example, a trial restore with all of production's flags claims the backup when production is at segment 70.
+// Production then writes segment 71, which shows that it is alive. Neither cluster replaces the other.
 func (o *Owner) Successor(cluster string, chains []*Chain) Timeline {
 	for _, claim := range slices.Backward(o.challengers(cluster)) {
 		next := chainsOf(chains, claim.Cluster)

@@ -15,16 +15,16 @@ import (
 )
 
 const (
-	// OwnerPrefix begins the names of the numbered records of the Owner. The last one counts.
+	// OwnerPrefix begins the names of the numbered objects that record the Owner. Only the highest number counts.
 	OwnerPrefix   = "troupe-owner-"
 	ownerBytesMax = 16 << 20
-	// ownerAttempts is more than the members that can change the record at once.
+	// ownerAttempts limits the attempts of UpdateOwner. It exceeds the number of members that can race to add a record.
 	ownerAttempts = 16
 )
 
 var ownerPattern = regexp.MustCompile(`^` + OwnerPrefix + `\d{12}$`)
 
-// RecordedOwner reads the last record. Without one, the owner has no clusters.
+// RecordedOwner reads the last owner record. If there is no record, it returns an Owner without clusters.
 func (a Backup) RecordedOwner(ctx context.Context) (*Owner, error) {
 	names, err := a.names(ctx, "", ownerPattern, false)
 	if err != nil || len(names) == 0 {
@@ -36,7 +36,8 @@ func (a Backup) RecordedOwner(ctx context.Context) (*Owner, error) {
 	if a.readOwner(ctx, name, o) == nil {
 		return o, nil
 	}
-	// The record is at fault only if it fails again after the store has answered for other objects.
+	// The failure may be an outage of the object store. So read other objects, and then the record again. The record
+	// counts as unusable only if the other reads succeed and it fails a second time.
 	last, err := a.lastWritten(ctx)
 	if err != nil {
 		return nil, err
@@ -48,7 +49,7 @@ func (a Backup) RecordedOwner(ctx context.Context) (*Owner, error) {
 	case ctx.Err() != nil || last == nil && !Unusable(fault):
 		return nil, fault
 	case last == nil:
-		return &Owner{number: number}, nil // there is nothing to own
+		return &Owner{number: number}, nil // no chain has a head, so there is nothing to own
 	}
 	return &Owner{Recorded: true, number: number, Clusters: []Claim{{Cluster: last.Cluster()}},
 		Damage: fmt.Errorf("the backup's owner is unknown, because %w. Only cluster %s, which wrote last, goes on "+
@@ -94,8 +95,8 @@ func sealOwner(text []byte) []byte {
 	return fmt.Appendln(lines, checksum(lines))
 }
 
-// Owner returns the recorded owner. An archive without a record belongs to the clusters that have written its chains,
-// whose names are given.
+// Owner returns the recorded owner. A backup without an owner record belongs to the clusters that have written its
+// chains. names lists those chains.
 func (a Backup) Owner(ctx context.Context, names []string) (*Owner, error) {
 	o, err := a.RecordedOwner(ctx)
 	if err != nil || o.Recorded || len(names) == 0 {
@@ -111,7 +112,8 @@ func (a Backup) Owner(ctx context.Context, names []string) (*Owner, error) {
 	return o, err
 }
 
-// unrecordedClaims converts an archive of version 0.4, so that what a restore had replaced there stays replaced.
+// unrecordedClaims derives the claims for a backup that has no owner record, as written by version 0.4. If a restored
+// cluster counted as having replaced an earlier cluster there, the claims preserve that.
 func unrecordedClaims(heads []*Chain) (claims []Claim) {
 	all := Timelines(heads)
 	for i, h := range slices.Backward(all) {
@@ -129,8 +131,11 @@ func unrecordedClaims(heads []*Chain) (claims []Claim) {
 	return claims
 }
 
-// UpdateOwner adds a record if edit reports a change. It begins again if somebody else has added one meanwhile.
-// It adds none after a damaged record unless edit clears Damage, because a guess would then pass for a fact.
+// UpdateOwner reads the owner, calls edit on it, and writes a new owner record if edit reports a change. It starts over
+// if another process has added a record meanwhile.
+//
+// If the last record is unusable, the owner is only a guess, and a new record would make that guess look like a fact.
+// So UpdateOwner then writes nothing, unless edit clears Damage.
 func (a Backup) UpdateOwner(ctx context.Context, names []string, edit func(*Owner) (changed bool, err error)) error {
 	for range ownerAttempts {
 		o, err := a.Owner(ctx, names)
@@ -150,7 +155,7 @@ func (a Backup) UpdateOwner(ctx context.Context, names []string, edit func(*Owne
 	return fmt.Errorf("the owner of %s keeps changing, or listings do not show its last record", a.Store)
 }
 
-// Transfer gives the archive to a cluster, and returns the IDs of those that may no longer write.
+// Transfer makes a cluster the only owner of the backup. It returns the IDs of the clusters that must stop writing.
 func (a Backup) Transfer(ctx context.Context, cluster string) (dismissed []string, err error) {
 	names, err := a.ChainNames(ctx)
 	if err != nil {
@@ -161,7 +166,7 @@ func (a Backup) Transfer(ctx context.Context, cluster string) (dismissed []strin
 			return false, fmt.Errorf("there is no continuous backup at %s", a.Store)
 		}
 		o.Damage = nil
-		o.Members = nil // some may be a dismissed cluster's; the new owner's add themselves
+		o.Members = nil // some may belong to a dismissed cluster; the new owner's members add themselves
 		for _, claim := range o.Clusters {
 			o.Dismissed = append(o.Dismissed, claim.Cluster)
 		}

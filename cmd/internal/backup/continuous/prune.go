@@ -5,24 +5,27 @@ import (
 	"slices"
 )
 
-// Pruning says what to delete of a chain.
+// Pruning is a plan of what to delete from one chain.
 type Pruning struct {
 	Chain string
-	// Proof, unless nil, is an object without which nothing is deleted: the store is then not the one of the plan.
+	// Proof, if not nil, is an object that must still exist unchanged. Otherwise nothing is deleted, because the object
+	// store may not be the one for which the plan was made.
 	Proof *Header
-	// Bases are IDs, and SegmentsBefore is the number of the first segment that is kept.
+	// Bases are the IDs of the base backups to delete. SegmentsBefore is the number of the first segment to keep.
 	Bases          []string
 	SegmentsBefore uint64
-	// All deletes the whole chain, whose Tail.Last is Proof. If End is set, the chain must still end there.
+	// All deletes the whole chain. Proof must then be the chain's Tail.Last. If End is set, the chain is deleted only if
+	// it still ends there.
 	All bool
 	End End
-	// Successor, unless nil, is a second proof: the base that makes the deleted ones dispensable. With All it is in
-	// another chain.
+	// Successor, if not nil, is the base backup that makes the deleted ones unnecessary. Like Proof, it must still exist
+	// unchanged. If All is set, Successor is in another chain.
 	Successor *Header
 }
 
-// PlanPruning selects what precedes the last of the first old bases. It never selects the newest base or the last
-// segment.
+// PlanPruning plans what to delete from the chain. old is the number of base backups at the start of t.Bases that have
+// expired. The plan keeps the last of those, and deletes the base backups and segments before it. It never deletes the
+// newest base backup or the last segment.
 func (t *Tail) PlanPruning(old int) Pruning {
 	p := Pruning{Chain: t.Name}
 	if old == 0 {
@@ -44,20 +47,21 @@ func (t *Tail) PlanPruning(old int) Pruning {
 	return p
 }
 
-// Prune carries out a plan. Bases go before the segments that they need, and the last segment goes last, so an
-// interruption leaves the kept moments restorable and can be made up for.
+// Prune carries out a plan. It deletes base backups before the segments that they need, and a chain's last segment at
+// the very end. So after an interruption, the restore points that were to be kept can still be restored, and a later
+// call can finish the work.
 func (a Backup) Prune(ctx context.Context, p Pruning) error {
 	for _, proof := range slices.Compact([]*Header{p.Proof, p.Successor}) {
 		if proof == nil {
 			continue
 		}
 		if err := a.Holds(ctx, proof); Unusable(err) {
-			return nil // or another member has pruned further
+			return nil // the object store was replaced, or another member has pruned further
 		} else if err != nil {
 			return err
 		}
 	}
-	if p.End != (End{}) { // a member may have taken the chain up again while the successor was read
+	if p.End != (End{}) { // a member may have appended to the chain while the successor was being read
 		if t, err := a.Tail(ctx, p.Chain); err != nil || t.Last() == nil || t.End() != p.End {
 			return err
 		}
@@ -76,8 +80,9 @@ func (a Backup) Prune(ctx context.Context, p Pruning) error {
 	return a.deleteNumbered(ctx, p.Chain+"/log", p.SegmentsBefore, "")
 }
 
-// deleteChain deletes every base and segment of a chain, damaged or not. The object that names the series goes last, so
-// that a member still knows the chain for its own after an interruption.
+// deleteChain deletes every base backup and segment of a chain, including corrupt ones. The object last, whose header
+// names the chain's series, is deleted at the very end. After an interruption, a member can therefore still recognize
+// the chain as its own.
 func (a Backup) deleteChain(ctx context.Context, last *Header) error {
 	chain := last.Chain()
 	complete, err := a.names(ctx, chain+"/bases", basePattern, false)
@@ -107,7 +112,7 @@ func (a Backup) deleteChain(ctx context.Context, last *Header) error {
 	return a.Store.Delete(ctx, last.Name)
 }
 
-// DeleteBase deletes a base, complete or not.
+// DeleteBase deletes a base backup, whether it is complete or not.
 func (a Backup) DeleteBase(ctx context.Context, chain, id string) error {
 	if err := a.Store.Delete(ctx, BaseName(chain, id)); err != nil {
 		return err
@@ -115,7 +120,8 @@ func (a Backup) DeleteBase(ctx context.Context, chain, id string) error {
 	return a.deleteNumbered(ctx, chain+"/parts/"+id, 0, "")
 }
 
-// deleteNumbered deletes the segments or parts in dir, oldest first, except one name. before is as in numbersIn.
+// deleteNumbered deletes the segments or parts in dir whose numbers are below before, oldest first. If before is 0,
+// there is no limit. The object named except is kept.
 func (a Backup) deleteNumbered(ctx context.Context, dir string, before uint64, except string) error {
 	numbers, _, err := a.numbersIn(ctx, dir, 0, before)
 	for _, n := range numbers {

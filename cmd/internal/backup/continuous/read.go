@@ -10,14 +10,16 @@ import (
 )
 
 const (
-	// readAhead is how many objects are downloaded at a time. It hides the latency of a store behind the replay.
+	// readAhead is how many objects are downloaded at a time, so that the replay need not wait for each request.
 	readAhead = 6
-	// smallReadAhead takes its place while objects have at most smallBytes. A day has 28,800 segments.
+	// smallReadAhead replaces readAhead as long as the objects have at most smallBytes. A replay may need very many small
+	// objects: a busy cluster writes 28,800 segments a day.
 	smallReadAhead = 48
 	smallBytes     = 256 << 10
 )
 
-// read returns an object's header and, within limit, its payload as it is stored.
+// read reads at most limit bytes of an object. It returns the header, and as much of the payload as it has read, still
+// compressed and encrypted.
 func (a Backup) read(ctx context.Context, name string, limit int64) (*Header, []byte, error) {
 	data, err := a.Store.Read(ctx, name, limit)
 	if errors.Is(err, objectstore.ErrNotFound) {
@@ -52,7 +54,7 @@ func (h *Header) checkSegment(number uint64) error {
 	return nil
 }
 
-// follows checks that the object is the successor of the one with that checksum.
+// follows checks that the object is in the given series, and directly follows the object whose checksum is previous.
 func (h *Header) follows(series, previous string) error {
 	switch {
 	case h.Series != series:
@@ -63,10 +65,11 @@ func (h *Header) follows(series, previous string) error {
 	return nil
 }
 
-// Follows checks that a segment is the successor of another.
+// Follows returns an ObjectError unless the segment h directly follows the segment before.
 func (h *Header) Follows(before *Header) error { return h.follows(before.Series, before.Checksum) }
 
-// Segments yields the checked segments after a base, up to the number last. An error is the last thing yielded.
+// Segments downloads, checks and yields the segments that follow a base backup, up to the number last. It stops after
+// yielding an error.
 func (a Backup) Segments(ctx context.Context, base *Header, last uint64) iter.Seq2[*Batch, error] {
 	return func(yield func(*Batch, error) bool) {
 		b := base.Base
@@ -89,7 +92,8 @@ func (a Backup) Segments(ctx context.Context, base *Header, last uint64) iter.Se
 	}
 }
 
-// check verifies a segment's place in the chain and its entries. before is nil for the first one after the base.
+// check verifies a segment's place in the chain, and its entries. before is the preceding segment, or nil if this is
+// the first segment after the base backup.
 func (b *Batch) check(base *Header, number uint64, previous string, before *Segment) error {
 	if err := b.follows(base.Series, previous); err != nil {
 		return err
@@ -112,7 +116,8 @@ type download struct {
 	err    error
 }
 
-// fetch yields the objects first to last with their payloads opened. An error is the last thing yielded.
+// fetch yields the objects numbered first to last, with their payloads decrypted and decompressed. It stops after
+// yielding an error.
 func (a Backup) fetch(ctx context.Context, first, last uint64, name func(uint64) string) iter.Seq2[*Batch, error] {
 	return func(yield func(*Batch, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)

@@ -9,59 +9,67 @@ import (
 )
 
 const (
-	// ClockTolerance is the difference between clocks, and the lag of a writer, that goes unnoticed.
+	// ClockTolerance is the largest difference between two clocks, and the largest lag of a writer, that is tolerated
+	// without doubting the recorded times.
 	ClockTolerance = 5 * time.Second
-	// silenceMax ends a run among segments that do not name theirs. An idle writer adds a segment every minute.
+	// silenceMax is the longest pause within a run, when runs are inferred from segments without a RunHeader. Even an idle
+	// writer adds a segment every minute.
 	silenceMax = 2 * time.Minute
-	// scanWidth is how many headers of such segments are read at a time.
+	// scanWidth is how many headers are read at a time from segments without a RunHeader.
 	scanWidth = 32
 )
 
-// RunHeader is what a segment says about its run: the consecutive segments that one process has written, with one set
-// of keys, while its clock did not step and it kept up with the cluster.
+// RunHeader describes the run that a segment belongs to. A run is a range of consecutive segments that one process has
+// written with one set of encryption keys. During a run, the writer's wall clock did not jump, and the writer kept up
+// with the cluster.
 type RunHeader struct {
 	// First is the number of the run's first segment.
 	First uint64 `json:"first"`
-	// Since is a moment that a quorum has confirmed as the latest. The entries up to it may be much older than their
-	// times. It is zero if the writer had no such moment, and then the run vouches for no time.
+	// Since is the restore point after which the run's times are reliable. A quorum has confirmed that it was the latest
+	// state. Entries up to Since may have been committed long before their recorded times. Since is zero if the writer had
+	// no such confirmation, and then none of the run's times is reliable.
 	Since RestorePoint `json:"since,omitzero"`
-	// StepMillis is how far the run's clock is ahead of that of the run before, if the writer could measure that.
+	// StepMillis is how far this run's clock is ahead of the previous run's clock, if the writer could measure that.
 	StepMillis int64 `json:"step_ms,omitempty"`
-	// ElapsedMillis is for how long writers have been running in this chain up to this segment, by monotonic clocks.
+	// ElapsedMillis is the total running time of the chain's writers up to this segment, measured by monotonic clocks.
 	ElapsedMillis int64 `json:"elapsed_ms"`
-	// KeysAfter is the last segment before the run that names other keys, or 0.
+	// KeysAfter is the number of the last segment before this run that was written with different keys, or 0.
 	KeysAfter uint64 `json:"keys_after,omitempty"`
-	// FlushMillis is the writer's flush interval. Versions up to 0.5 wrote none.
+	// FlushMillis is the writer's flush interval. Versions up to 0.5 did not write it.
 	FlushMillis int64 `json:"flush_ms,omitempty"`
-	// RetentionMillis is the retention that an operator has chosen, if the writer knows one. KeepAll stands for no limit.
+	// RetentionMillis is the retention that an operator has chosen, or 0 if the writer knows of no choice. KeepAll means
+	// no limit.
 	RetentionMillis int64 `json:"retention_ms,omitempty"`
 }
 
-// KeepAll is a value of RunHeader.RetentionMillis.
+// KeepAll is the value of RunHeader.RetentionMillis for an unlimited retention.
 const KeepAll = -1
 
-// Run is what a chain still holds of a run.
+// Run describes the segments of a run that are still in the chain; see RunHeader.
 type Run struct {
-	// First and Last are the numbers of its segments.
+	// First and Last are the numbers of the run's first and last segment.
 	First, Last uint64
-	// From and To bound the moments whose times it vouches for. From is zero if there are none.
+	// From and To bound the restore points for which the run has reliable times. From is zero if there are none.
 	From, To RestorePoint
 	Step     time.Duration
-	// Encrypted and Plain say which kinds of payload it has. Keys are as in Header.
+	// Encrypted is set if the run has encrypted payloads, and Plain if it has unencrypted ones. Keys is Header.Keys.
 	Encrypted, Plain bool
 	Keys             []string
 }
 
-// ReadRuns sets c.Runs. It reads one header for each run, but every header of the segments that do not name their run.
-// If there are more of those than scanMax, it leaves them out and sets c.RunsIncomplete.
+// ReadRuns sets c.Runs. For segments that have a RunHeader, it reads one header per run. For segments without a
+// RunHeader, it must read every header. If there are more such segments than scanMax, ReadRuns skips them and sets
+// c.RunsIncomplete.
 func (a Backup) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 	c.Runs, c.RunsIncomplete = nil, false
-	var unnamed []*Header // consecutive, the last first
+	var unnamed []*Header // consecutive segments without a RunHeader, newest first
 	flush := func() {
 		c.Runs, unnamed = append(c.Runs, inferRuns(unnamed)...), nil
 	}
 	left := c.segments
-	if c.Head != nil { // a misdirected segment's run would pass for that of the segments before it
+	// Ignore segments after the head. Such a segment may be misdirected, and its RunHeader would then wrongly be applied
+	// to the segments before it.
+	if c.Head != nil {
 		head, _ := slices.BinarySearch(left, c.Head.Segment.Number)
 		left = left[:head+1]
 	}
@@ -99,7 +107,8 @@ func (a Backup) ReadRuns(ctx context.Context, c *Chain, scanMax int) error {
 	return nil
 }
 
-// segmentHeaders reads headers side by side. One that is unusable, or of another series, is nil.
+// segmentHeaders reads the headers of the numbered segments concurrently. The result has nil for a segment that is
+// unusable or belongs to another series.
 func (a Backup) segmentHeaders(ctx context.Context, c *Chain, numbers []uint64) ([]*Header, error) {
 	headers, errs := make([]*Header, len(numbers)), make([]error, len(numbers))
 	read := func(i int) { headers[i], errs[i] = a.SegmentHeader(ctx, c.Name, numbers[i]) }
@@ -120,20 +129,20 @@ func (a Backup) segmentHeaders(ctx context.Context, c *Chain, numbers []uint64) 
 	return headers, nil
 }
 
-// firstConsecutive returns the first of the consecutive numbers that end with last.
+// firstConsecutive returns the start of the unbroken sequence of numbers in sorted that ends with last.
 func firstConsecutive(sorted []uint64, last uint64) uint64 {
 	end, _ := slices.BinarySearch(sorted, last)
 	return sorted[sort.Search(end, func(i int) bool { return last-sorted[i] == uint64(end-i) })]
 }
 
-// namedRun describes the run that ends with a segment. It does not reach back over a missing one, because what follows
-// that may be misdirected.
+// namedRun describes the run that ends with the segment last, from that segment's RunHeader. The result does not reach
+// back across a missing segment, because the segments after a hole may have been meant for another object store.
 func (a Backup) namedRun(ctx context.Context, c *Chain, last *Header) (Run, error) {
 	s := last.Segment
 	r := Run{First: max(min(s.Run.First, s.Number), firstConsecutive(c.segments, s.Number)), Last: s.Number,
 		From: s.Run.Since, To: s.End, Keys: last.Keys, Encrypted: len(last.Keys) > 0, Plain: len(last.Keys) == 0,
 		Step: time.Duration(s.Run.StepMillis) * time.Millisecond}
-	if r.First > s.Run.First && r.From != (RestorePoint{}) { // its beginning has been pruned or lost
+	if r.First > s.Run.First && r.From != (RestorePoint{}) { // the run's first segments were pruned or lost
 		first, err := a.segmentHeaders(ctx, c, []uint64{r.First})
 		if err != nil {
 			return r, err
@@ -149,7 +158,8 @@ func (a Backup) namedRun(ctx context.Context, c *Chain, last *Header) (Run, erro
 	return r, nil
 }
 
-// inferRuns divides consecutive segments that do not name their runs. Both lists have the last first.
+// inferRuns groups consecutive segments that have no RunHeader into runs. Both the headers and the result are ordered
+// newest first.
 func inferRuns(headers []*Header) (runs []Run) {
 	var before *Header
 	for _, h := range slices.Backward(headers) {

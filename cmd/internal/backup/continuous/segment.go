@@ -12,32 +12,32 @@ import (
 	"troupe/proto"
 )
 
-// Segment describes an object that holds the entries after After, up to Last. One without entries records that nothing
-// has changed.
+// Segment describes an object that holds the raft entries with After < index <= Last. A segment without entries records
+// that nothing has changed.
 type Segment struct {
 	Number uint64      `json:"number"`
 	After  proto.Index `json:"after"`
 	Last   proto.Index `json:"last"`
-	// LastTerm and Anchor let a member check that the chain holds its own history.
+	// LastTerm and Anchor let a member check that the chain's entries are the same as those in its own WAL.
 	LastTerm proto.Term `json:"last_term"`
 	Anchor   Anchor     `json:"anchor"`
-	// End is the latest moment at or before Last whose revision and time the writer knew.
+	// End is the latest restore point at or before the entry Last whose revision and time the writer knew.
 	End RestorePoint `json:"end"`
 	// LogBytes is the size of the chain's segments up to this one, before compression.
 	LogBytes int64 `json:"log_bytes"`
-	// Final marks the last segment of a member that stops. Another takes over at once.
+	// Final marks the last segment that a member writes when it stops. Another member then takes over at once.
 	Final bool `json:"final,omitempty"`
-	// Gap says, in the first segment of a chain, why the chain before it could not be continued.
+	// Gap is the reason why the previous chain could not be continued. Only a chain's first segment has it.
 	Gap string `json:"gap,omitempty"`
-	// Loss is set while the writer knows that restorable moments have vanished.
+	// Loss is set while the writer knows that restore points have vanished from the backup.
 	Loss *Loss `json:"loss,omitempty"`
 	// Run and Origin are nil in segments of version 0.2.
 	Run    *RunHeader `json:"run,omitempty"`
 	Origin *Origin    `json:"origin,omitempty"`
 }
 
-// Anchor identifies the last entry that holds a request. A request's ID derives from the clock, so two clusters differ
-// in it even if they have the same cluster ID, index and term.
+// Anchor identifies the last raft entry that holds a request. Request IDs derive from the clock, so two clusters have
+// different anchors even if they have the same cluster ID, index and term.
 type Anchor struct {
 	Index   proto.Index     `json:"index"`
 	Request proto.RequestID `json:"request,string"`
@@ -47,7 +47,7 @@ type Anchor struct {
 // Entry is a committed raft entry.
 type Entry struct {
 	*raftpb.Entry
-	// Time is when the writer had applied the entry. It was committed no later.
+	// Time is when the writer had applied the entry. The entry was committed at or before that time.
 	Time time.Time
 }
 
@@ -96,7 +96,7 @@ func cutRecord(plain []byte) (r record, rest []byte, err error) {
 	return record{fields[0], fields[1], elapsed, plain[:size:size]}, plain[size:], nil
 }
 
-// checkEntries verifies that a payload holds exactly the entries that its header names.
+// checkEntries verifies that the payload plain holds exactly the entries after s.After, up to s.Last.
 func (s *Segment) checkEntries(plain []byte) (err error) {
 	index := s.After
 	for ; len(plain) > 0; index++ {
@@ -114,16 +114,16 @@ func (s *Segment) checkEntries(plain []byte) (err error) {
 type Batch struct {
 	*Header
 	plain []byte
-	// skip is the last entry that the base holds.
+	// skip is the index of the last entry that the base backup already contains.
 	skip proto.Index
 }
 
-// Entries yields the segment's entries that follow the base. Their data shares the segment's memory.
+// Entries yields the segment's entries that the base backup does not contain. Their data shares the segment's memory.
 func (b *Batch) Entries() iter.Seq[Entry] {
 	return func(yield func(Entry) bool) {
 		var millis int64
 		for plain, index := b.plain, b.Segment.After+1; len(plain) > 0; index++ {
-			r, rest, _ := cutRecord(plain) // checkEntries has passed
+			r, rest, _ := cutRecord(plain) // cannot fail, because checkEntries has passed
 			plain, millis = rest, millis+r.elapsed
 			if index <= b.skip {
 				continue

@@ -9,16 +9,18 @@ import (
 	"troupe/proto"
 )
 
-// Tail is what a writer needs to know of a chain. Reading it lists only the segments from the newest base on.
+// Tail describes the end of a chain and its base backups, which is all that a writer needs. To build it, only the
+// segments from the newest base backup on are listed.
 type Tail struct {
-	// Chain has at most the span of the newest base.
+	// Chain has at most one span, which begins at the newest base backup.
 	*Chain
-	// Bases are all complete bases of the series, by index, and Damaged the IDs of those that are unusable.
+	// Bases are all complete base backups of the chain's series, sorted by index. Damaged has the IDs of the unusable base
+	// backups.
 	Bases   []*Header
 	Damaged []string
-	// Unfinished has the number of parts of each base that has not been completed.
+	// Unfinished maps the ID of each incomplete base backup to the number of parts stored so far.
 	Unfinished map[string]int
-	// Encrypted says so of the newest base.
+	// Encrypted is set if the newest base backup is encrypted.
 	Encrypted bool
 }
 
@@ -61,8 +63,9 @@ func (a Backup) Tail(ctx context.Context, name string) (*Tail, error) {
 	return t, a.checkLink(ctx, c, newest)
 }
 
-// Elapsed returns the highest elapsed time of the bases and the head. A head after a hole does not count: it may be a
-// misdirected segment, with the time of another store's chain.
+// Elapsed returns the chain's running time: the highest ElapsedMillis among its base backups and its head segment. The
+// head does not count if a segment before it is missing. Such a head may have been meant for another object store, and
+// would have the running time of that store's chain.
 func (t *Tail) Elapsed() time.Duration {
 	var millis int64
 	if t.Head != nil && t.Head.Segment.Run != nil && t.Current() != nil {
@@ -74,8 +77,10 @@ func (t *Tail) Elapsed() time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
-// Last returns the object that shows whose chain this is: the head, or if that is lost the newest base. It is nil if
-// there is none, or if the base may be misdirected in another cluster's chain.
+// Last returns the object whose header shows which series the chain belongs to. That is the head segment or, if the
+// head is lost, the newest base backup. Last returns nil if the chain has neither. It also returns nil if the head is
+// lost and the chain has objects of another series or a newer format: the base backup may then have landed in another
+// cluster's chain by mistake.
 func (t *Tail) Last() *Header {
 	switch {
 	case t.Head != nil || t.mixed:
@@ -86,17 +91,18 @@ func (t *Tail) Last() *Header {
 	return t.partless
 }
 
-// End is where a chain ends. It changes whenever a segment is added, even below a misdirected segment that stays the
-// head.
+// End identifies where a chain ends, so that a caller can detect that the chain has grown. End changes whenever a
+// segment is added. That holds even if a misdirected segment with a higher number remains the head.
 type End struct {
-	// Index is the highest entry that the chain is known to hold.
+	// Index is the highest raft index that the chain is known to hold.
 	Index proto.Index
-	// Last is the checksum of Tail.Last, and Segment the number of the last segment that the newest base reaches.
+	// Last is the checksum of Tail.Last. Segment is the number of the last segment that a replay from the newest base
+	// backup can reach.
 	Last    string
 	Segment uint64
 }
 
-// End returns the end of a chain whose Last is not nil.
+// End returns the end of the chain. t.Last must not return nil.
 func (t *Tail) End() End {
 	last := t.Last()
 	end := End{Last: last.Checksum}
@@ -130,7 +136,8 @@ func (a Backup) unfinished(ctx context.Context, chain string, complete []string)
 	return unfinished, nil
 }
 
-// checkLink ends the span of a base at once if the segments after it are not those that it was taken for.
+// checkLink checks that the first segment to replay after a base backup continues the segment that the base backup
+// names. If it does not, checkLink shortens the span to the base backup alone, and records the fault.
 func (a Backup) checkLink(ctx context.Context, c *Chain, base *Header) error {
 	span := c.Current()
 	if span == nil || span.Last == base.Base.Segment {
@@ -169,7 +176,8 @@ func (a Backup) Head(ctx context.Context, chain string) (*Header, error) {
 	return h, err
 }
 
-// lastNamedBase returns the base that is the newest if no clock was wrong, or nil. It does not check the parts.
+// lastNamedBase returns the base backup whose name sorts last, which is the newest unless a clock was wrong. It returns
+// nil if there is no base backup, or if that header is unusable. It does not check the parts.
 func (a Backup) lastNamedBase(ctx context.Context, chain string) (*Header, error) {
 	ids, err := a.names(ctx, chain+"/bases", basePattern, false)
 	if err != nil || len(ids) == 0 {
@@ -182,7 +190,7 @@ func (a Backup) lastNamedBase(ctx context.Context, chain string) (*Header, error
 	return h, err
 }
 
-// HasEncryptedBase reports whether a chain's last base is encrypted.
+// HasEncryptedBase reports whether a chain's last base backup is encrypted.
 func (a Backup) HasEncryptedBase(ctx context.Context, chain string) (encrypted bool, err error) {
 	base, err := a.lastNamedBase(ctx, chain)
 	if base != nil {
@@ -194,7 +202,7 @@ func (a Backup) HasEncryptedBase(ctx context.Context, chain string) (encrypted b
 	return encrypted, err
 }
 
-// Holds returns an ObjectError unless the store has exactly this object.
+// Holds returns an ObjectError unless the object store has an object with the name and header checksum of want.
 func (a Backup) Holds(ctx context.Context, want *Header) error {
 	h, _, err := a.read(ctx, want.Name, headerBytesMax)
 	if err == nil && h.Checksum != want.Checksum {
@@ -203,7 +211,8 @@ func (a Backup) Holds(ctx context.Context, want *Header) error {
 	return err
 }
 
-// OriginOf returns the origin that a chain's head names, or else one with the chain's oldest known moment.
+// OriginOf returns the Origin that is recorded in a chain's head segment. If the head records none, OriginOf returns an
+// Origin of the kind Running, at the chain's oldest known restore point.
 func (a Backup) OriginOf(ctx context.Context, head *Header) (Origin, error) {
 	if head.Segment.Origin != nil {
 		return *head.Segment.Origin, nil

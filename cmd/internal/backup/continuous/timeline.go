@@ -8,13 +8,13 @@ import (
 	"time"
 )
 
-// FaultsShownMax bounds the objects that one error names.
+// FaultsShownMax is the most faulty objects that one error message lists.
 const FaultsShownMax = 5
 
-// OriginKind says what data the cluster had when a series began.
+// OriginKind describes what data the cluster had when a series began.
 type OriginKind string
 
-// The kinds. A reader takes any other for Running.
+// The values of OriginKind. A reader treats an unknown value as Running.
 const (
 	// Empty is a cluster that was bootstrapped without data.
 	Empty OriginKind = "empty"
@@ -26,23 +26,25 @@ const (
 	Running OriginKind = "running"
 )
 
-// Known reports whether the kind tells how a series began.
+// Known reports whether k records how the series began, which is true of Empty, Restored and Diverged.
 func (k OriginKind) Known() bool { return k == Empty || k == Restored || k == Diverged }
 
-// Origin says where a series came from. Every segment repeats it, so that it outlasts pruning.
+// Origin describes how a series began. Every segment repeats it, so that it survives the pruning of old segments.
 type Origin struct {
 	Kind OriginKind `json:"kind"`
-	// At is the first moment of the series.
+	// At is the first restore point of the series.
 	At RestorePoint `json:"at"`
-	// SameTimeline are other series in which the writer has found its own entries.
+	// SameTimeline lists other series whose last entries the writer has found in its own WAL. That proves that they are
+	// backups of the same cluster.
 	SameTimeline []string `json:"twins,omitempty"`
 }
 
-// Timeline is the chains that hold the past of one cluster: the series that Origin.SameTimeline links, and those that
-// continue them.
+// Timeline is the set of chains that hold the past of one cluster. It consists of the series that Origin.SameTimeline
+// links to each other, and of later series that continue them.
 type Timeline []*Chain
 
-// Timelines groups chains, the history with the newest end first. It joins proven histories that continue each other.
+// Timelines groups chains into timelines, and puts the timeline with the newest end first. It starts from
+// ProvenTimelines, and merges each timeline into the previous one if it appears to continue it.
 func Timelines(chains []*Chain) []Timeline {
 	all := ProvenTimelines(chains)
 	slices.SortStableFunc(all, func(a, b Timeline) int { return a.Origin().At.Time.Compare(b.Origin().At.Time) })
@@ -56,8 +58,8 @@ func Timelines(chains []*Chain) []Timeline {
 	return all
 }
 
-// ProvenTimelines groups the chains of the series that Origin.SameTimeline links. A chain whose series cannot be read
-// is a history of its own.
+// ProvenTimelines groups chains that have the same series, or whose series Origin.SameTimeline links. A chain whose
+// series cannot be read forms a timeline of its own.
 func ProvenTimelines(chains []*Chain) []Timeline {
 	var all []Timeline
 	for _, c := range chains {
@@ -78,7 +80,8 @@ func (c *Chain) sameAs(other *Chain) bool {
 	return c.Series != "" && (c.Series == other.Series || slices.Contains(c.origin().SameTimeline, other.Series))
 }
 
-// origin takes the oldest known moment where the headers name no origin.
+// origin returns the Origin that is recorded in the chain's head segment. If none is recorded, the result has the kind
+// Running and the chain's oldest known restore point.
 func (c *Chain) origin() (o Origin) {
 	switch {
 	case c.Head != nil && c.Head.Segment.Origin != nil:
@@ -97,14 +100,22 @@ func (c *Chain) origin() (o Origin) {
 // Cluster returns the ID of the cluster that wrote the chain.
 func (c *Chain) Cluster() string { return ClusterOf(c.Name) }
 
-// continues reports whether h is the same cluster as an earlier history, although no writer has proven that.
+// continues reports whether h appears to be from the same cluster as an earlier timeline, although no writer has proven
+// that.
 //
-// A learner that replaces the only archiving member has no WAL from before it joined, so it must begin a new series. If
-// that counted as another cluster, a restore of the latest moment would be refused as ambiguous.
+// Suppose m1 is the only member that writes the backup, and the learner m2 replaces it. m2 has no WAL from before it
+// joined, so it must begin a new series. If that series counted as another cluster, a restore of the latest state would
+// be rejected as ambiguous.
 //
-// So h continues the earlier history if both have one cluster ID, h began in a running cluster, and index, revision and
-// time fit: for example, the earlier history ends with entry 500 at 10:00, and h begins with 520 at 10:05. Chains that
-// begin after the end of h are left out of that comparison, because the replaced member may have returned.
+// So h continues the earlier timeline if all of these hold:
+//
+//   - Both have the same cluster ID.
+//   - h began in a cluster that was already running.
+//   - The index, revision and time at the start of h can follow the end of the earlier timeline. For example, the
+//     earlier timeline ends with entry 500 at 10:00, and h begins with entry 520 at 10:05.
+//
+// The last test ignores those chains of the earlier timeline that begin after the end of h, because m1 may have
+// returned and written them.
 func (h Timeline) continues(earlier Timeline) bool {
 	o, end := h.first().origin(), h.End()
 	before := slices.DeleteFunc(slices.Clone(earlier), func(c *Chain) bool {
@@ -113,19 +124,23 @@ func (h Timeline) continues(earlier Timeline) bool {
 	return o.Kind == Running && h[0].Cluster() == earlier[0].Cluster() && leadsTo(before.End(), o.At)
 }
 
-// leadsTo reports whether one cluster can have had a known moment a, and then b.
+// leadsTo reports whether one cluster can have passed first through the restore point a, and then through b. It returns
+// false if a is unknown (index 0).
 func leadsTo(a, b RestorePoint) bool {
 	return a.Index > 0 && b.Index > a.Index && b.Revision >= a.Revision && b.Time.After(a.Time.Add(-ClockTolerance))
 }
 
 func (h Timeline) first() *Chain {
 	return slices.MinFunc(h, func(a, b *Chain) int {
-		return cmp.Compare(a.origin().At.Index-1, b.origin().At.Index-1) // the unknown index 0 last
+		return cmp.Compare(a.origin().At.Index-1, b.origin().At.Index-1) // an unknown index, 0, wraps and sorts last
 	})
 }
 
-// Origin returns that of the oldest series. An entry raises the revision by at most one, so a revision above the index
-// shows a restore that the writer has not seen.
+// Origin returns the origin of the timeline's oldest series. If its kind is Running, the kind comes from another chain
+// of the timeline that records one.
+//
+// An entry raises the revision by at most one. So if the first revision is above the first index, the cluster was
+// restored, even though no writer saw the restore. Origin then reports Restored in place of Running.
 func (h Timeline) Origin() Origin {
 	o := h.first().origin()
 	for _, c := range h {
@@ -139,7 +154,7 @@ func (h Timeline) Origin() Origin {
 	return o
 }
 
-// End returns the last moment that the history's headers name, restorable or not.
+// End returns the last restore point that any header of the timeline mentions, even if it cannot be restored.
 func (h Timeline) End() (end RestorePoint) {
 	consider := func(m RestorePoint) {
 		if later(m, end) {
@@ -160,7 +175,8 @@ func (h Timeline) End() (end RestorePoint) {
 	return end
 }
 
-// endTime is not before the history's beginning, even if the last writer's clock was.
+// endTime returns the time of the timeline's end. If the last writer's clock puts the end before the timeline's
+// beginning, endTime returns the time of the beginning.
 func (h Timeline) endTime() time.Time {
 	return slices.MaxFunc([]time.Time{h.Origin().At.Time, h.End().Time}, time.Time.Compare)
 }
@@ -169,9 +185,14 @@ func later(a, b RestorePoint) bool {
 	return cmp.Or(cmp.Compare(a.Index, b.Index), a.Time.Compare(b.Time)) > 0
 }
 
-// Supersedes reports whether h is a restore that began after another history had ended, or whether that is only the
-// unreadable remains of a chain that precedes one of h. It orders the histories that the Owner does not: those with one
-// cluster ID, and those of version 0.4.
+// Supersedes reports whether the timeline h has taken the place of the timeline other. That is so in two cases:
+//
+//   - h is a restored cluster that began after other had ended.
+//   - other is only the unreadable remains of a chain, and h has a readable chain with the same name prefix and a
+//     higher number.
+//
+// Supersedes orders the timelines that the Owner record cannot order: those with the same cluster ID, and those that
+// version 0.4 wrote.
 func (h Timeline) Supersedes(other Timeline) bool {
 	if c := other[0]; c.Series == "" && !c.mixed {
 		owner, number := ParseChainName(c.Name)
@@ -184,11 +205,12 @@ func (h Timeline) Supersedes(other Timeline) bool {
 	return o.Kind == Restored && other.End().Index > 0 && o.At.Time.After(other.endTime())
 }
 
-// ErrNoBase says that nothing of a history can be restored.
+// ErrNoBase means that a timeline has no usable base backup, so nothing of it can be restored.
 var ErrNoBase = errors.New("there is no usable base, so nothing can be restored")
 
-// Latest is the one rule for whether a backup is good: it returns the span that ends last, and an error unless the
-// history ends there too. The span is nil only with ErrNoBase.
+// Latest returns the timeline's span that ends last, and the chain of that span. It also returns an error if the
+// timeline may continue beyond that span, so that its latest state cannot be restored. The span is nil only if the
+// error is ErrNoBase. Every check of whether a backup is healthy uses this rule.
 func (h Timeline) Latest() (chain *Chain, last *Span, err error) {
 	for _, c := range h {
 		for i := range c.Spans {
@@ -211,8 +233,10 @@ func (h Timeline) Latest() (chain *Chain, last *Span, err error) {
 	return chain, last, nil
 }
 
-// mayOutlast reports whether c may have had entries after the head of another chain. A base without any segment is what
-// remains of an upload during which the store was exchanged, so it counts only for its own moment.
+// mayOutlast reports whether c may have held entries beyond the head segment of the chain other.
+//
+// A chain that has a base backup but no segment is left over from an upload during which the object store was replaced.
+// Such a chain counts only up to the restore point of its base backup.
 func (c *Chain) mayOutlast(other *Chain) bool {
 	switch last := other.Head.Segment.Last; {
 	case c.Head != nil:
@@ -223,7 +247,7 @@ func (c *Chain) mayOutlast(other *Chain) bool {
 	return c.Name > other.Name
 }
 
-// ShownFaults returns as many of the faults as one error should name.
+// ShownFaults returns the chain's first FaultsShownMax faults, for use in an error message.
 func (c *Chain) ShownFaults() []error {
 	return slices.Clone(c.Faults[:min(len(c.Faults), FaultsShownMax)])
 }
