@@ -17,10 +17,10 @@ import (
 	"troupe/proto/printable"
 )
 
-// keys sign S3 requests. Only temporary keys have a token.
+// keys are the credentials that sign S3 requests. Only temporary credentials have a token.
 type keys struct{ id, secret, token string }
 
-// redact removes the keys from a text. Servers repeat the access key, and sometimes the token, in their errors.
+// redact removes the keys from text. Servers quote the access key, and sometimes the token, in their error messages.
 func (k keys) redact(text string) string {
 	for _, key := range []string{k.token, k.secret, k.id} {
 		if key != "" {
@@ -36,7 +36,8 @@ type keySource func(ctx context.Context) (keys, error)
 var errNoCredentials = errors.New("no S3 credentials: give a credentials file, set AWS_ACCESS_KEY_ID and " +
 	"AWS_SECRET_ACCESS_KEY, or add credentials=instance to the URL to use the role of this machine or pod")
 
-// chooseKeys picks one source. It never falls back to another, which would act under an identity nobody chose.
+// chooseKeys picks one source of credentials. If that source fails, there is no fallback to another source, because
+// requests would then run under an identity that nobody chose.
 func chooseKeys(file string, instance bool, transport *http.Transport) (keySource, error) {
 	env := keys{getenv("AWS_ACCESS_KEY_ID"), getenv("AWS_SECRET_ACCESS_KEY"), getenv("AWS_SESSION_TOKEN")}
 	switch f := chooseFile(file); {
@@ -54,7 +55,8 @@ func chooseKeys(file string, instance bool, transport *http.Transport) (keySourc
 	return noKeys(errNoCredentials), nil
 }
 
-// chooseFile returns the file that has the keys, or nil if the variables have them or there is no home directory.
+// chooseFile returns the credentials file to use. It returns nil if no file is given and the keys are in environment
+// variables, or if it would use ~/.aws/credentials and there is no home directory.
 func chooseFile(given string) *keyFile {
 	if given == "" && getenv("AWS_ACCESS_KEY_ID")+getenv("AWS_SECRET_ACCESS_KEY") != "" {
 		return nil
@@ -78,7 +80,7 @@ func instanceKeys(transport *http.Transport) keySource {
 	transport = transport.Clone()
 	transport.Proxy = func(r *http.Request) (*url.URL, error) {
 		if ip, err := netip.ParseAddr(r.URL.Hostname()); err == nil && ip.IsLinkLocalUnicast() {
-			return nil, nil // a proxy would get the keys of its own machine
+			return nil, nil // through a proxy, the metadata service would return the keys of the proxy's machine
 		}
 		return http.ProxyFromEnvironment(r)
 	}

@@ -58,7 +58,7 @@ func (d *directory) Read(ctx context.Context, name string, limit int64) ([]byte,
 	return data, nil
 }
 
-// List reads all names, but saves the stat of those outside the range.
+// List implements Store. It reads all names in the directory, but calls stat only for names inside the range.
 func (d *directory) List(ctx context.Context, r Range, visit func(Item)) error {
 	if err := checkName(r.Dir); r.Dir != "" && err != nil {
 		return err
@@ -96,9 +96,10 @@ func listDir(ctx context.Context, dir string, r Range, visit func(Item)) error {
 	return ctx.Err()
 }
 
-// visitEntry skips an entry that is special or gone. It follows symbolic links.
+// visitEntry calls visit for a directory or a regular file, following symbolic links. It skips special files, and
+// entries that were deleted after the listing.
 func visitEntry(dir string, entry fs.DirEntry, visit func(Item)) error {
-	if entry.IsDir() { // it needs no stat
+	if entry.IsDir() { // a directory needs no stat
 		visit(Item{Name: entry.Name(), Dir: true})
 		return nil
 	}
@@ -114,7 +115,8 @@ func visitEntry(dir string, entry fs.DirEntry, visit func(Item)) error {
 	return nil
 }
 
-// Delete does not sync: an object that returns after a power failure can be deleted again.
+// Delete implements Store. It does not sync, because an object that reappears after a power failure can simply be
+// deleted again.
 func (d *directory) Delete(ctx context.Context, name string) error {
 	if err := errors.Join(checkName(name), ctx.Err()); err != nil {
 		return err

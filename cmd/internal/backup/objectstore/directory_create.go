@@ -16,14 +16,16 @@ import (
 )
 
 const (
-	// temporaryPrefix begins the names of unfinished objects. They all lie in the top directory, which is small, so
-	// that finding them is cheap and they never keep another directory from being removed.
+	// temporaryPrefix begins the names of the temporary files of unfinished objects. All of these files are in the top
+	// directory. That directory is small, so they are cheap to find, and they never prevent the removal of a subdirectory.
 	temporaryPrefix = ".troupe-part-"
-	// abandonedAge is when a temporary file is removed. A writer that was only slow starts again.
+	// abandonedAge is the age at which a temporary file is removed. If the file's writer was only slow, it starts over.
 	abandonedAge = time.Hour
-	// syncBytes bounds the unsynced data, which would otherwise delay the fsync of a WAL on the same disk.
+	// syncBytes is how much is written between two syncs. More unsynced data would delay the fsync of a WAL on the same
+	// disk.
 	syncBytes = 8 << 20
-	// createAttemptsMax bounds the races that one Create may lose against others that remove files and directories.
+	// createAttemptsMax limits how often Create tries when concurrent calls keep removing its temporary file or its
+	// directories.
 	createAttemptsMax = 50
 )
 
@@ -39,7 +41,8 @@ func (d *directory) Create(ctx context.Context, name string, data []byte) error 
 		if err == nil {
 			return d.syncParents(name)
 		}
-		// Another writer removed the temporary file, or Delete a directory, possibly in the middle of MkdirAll.
+		// These errors indicate a race: another writer removed the temporary file, or Delete removed a parent directory,
+		// possibly in the middle of MkdirAll.
 		raced := errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrExist) || errors.Is(err, syscall.ESTALE)
 		if !raced || attempt == createAttemptsMax {
 			return err
@@ -63,7 +66,7 @@ func (d *directory) create(ctx context.Context, name string, data []byte) error 
 	if err != nil {
 		return err
 	}
-	defer func() { _ = os.Remove(f.Name()) }() // else a sweep removes it
+	defer func() { _ = os.Remove(f.Name()) }() // if this fails, a later sweep removes the file
 	d.sweep(f)
 	if err := errors.Join(writeSynced(ctx, f, data), f.Close()); err != nil {
 		return err
@@ -73,7 +76,7 @@ func (d *directory) create(ctx context.Context, name string, data []byte) error 
 	}
 	err = d.link(f.Name(), target)
 	switch {
-	case err == nil || sameFile(f.Name(), target): // NFS reports an error if it had to repeat the request
+	case err == nil || sameFile(f.Name(), target): // NFS can report a link that succeeded as failed, after a retry
 		return nil
 	case errors.Is(err, fs.ErrExist):
 		return fmt.Errorf("%s: %w", target, ErrExists)
@@ -83,16 +86,20 @@ func (d *directory) create(ctx context.Context, name string, data []byte) error 
 	return err
 }
 
-// renameExclusively stands in for link. It needs no lock, which a killed process could leave behind: it removes the
-// temporary files of all other writers of the name, and only then checks that the name is free. Of two writers at least
-// one sees the other's file. Either it removes that file, and the other's rename fails, or it finds the name taken.
+// renameExclusively renames temporary to target unless target exists. It replaces link on file systems without hard
+// links. It uses no lock, because a killed process could leave a lock behind.
+//
+// Instead, it first removes the temporary files of all other writers of the same object, and only then checks that
+// target is free. If two writers race, at least one of them sees the other's file. If that file is still temporary, the
+// writer removes it, and the other's rename fails. If it has been renamed already, the writer finds that target is
+// taken.
 func (d *directory) renameExclusively(temporary, prefix, target string) error {
 	entries, err := os.ReadDir(d.top)
 	if err != nil {
 		return err
 	}
 	if _, err := os.Lstat(temporary); err != nil {
-		return err // a writer that has lost leaves the winner's file alone
+		return err // another writer removed this file and won, so do not remove the winner's file
 	}
 	for _, entry := range entries {
 		if competitor := d.path(entry.Name()); strings.HasPrefix(entry.Name(), prefix) && competitor != temporary {
@@ -107,8 +114,9 @@ func (d *directory) renameExclusively(temporary, prefix, target string) error {
 	return os.Rename(temporary, target)
 }
 
-// sweep removes abandoned temporary files, once in abandonedAge. It measures their age against a new file, because a
-// file server's clock may differ from ours. What fails is tried again the next time.
+// sweep removes abandoned temporary files, at most once per abandonedAge. It measures their age against the newly
+// created file fresh, because a file server's clock may differ from the local clock. Errors are ignored, and the next
+// sweep tries again.
 func (d *directory) sweep(fresh *os.File) {
 	now := time.Now()
 	if now.Sub(time.Unix(d.swept.Load(), 0)).Abs() < abandonedAge {
@@ -130,8 +138,8 @@ func (d *directory) sweep(fresh *os.File) {
 	}
 }
 
-// syncParents syncs every directory from the object's up to the top, since a process that has just made one of them
-// may not have synced it yet.
+// syncParents syncs every directory from the object's own up to the top directory. Another process may have just
+// created one of them, and not synced it yet.
 func (d *directory) syncParents(name string) error {
 	for name != "." {
 		name = path.Dir(name)

@@ -5,9 +5,11 @@ import (
 	"errors"
 )
 
-// Exclusive reports whether only one of several concurrent calls of Create can succeed. It finds that out by creating
-// an object twice, so data must be the same in all calls with that name. Each call asks anew: Ceph 16 stops
-// enforcing the condition when versioning is turned on.
+// Exclusive reports whether s enforces conditional writes, so that only one of several concurrent Create calls for a
+// name can succeed. It tests this by creating the object name twice. All calls with the same name must therefore pass
+// the same data.
+//
+// The result is not cached, because it can change: Ceph 16 stops enforcing the condition when versioning is turned on.
 func Exclusive(ctx context.Context, s Store, name string, data []byte) (bool, error) {
 	b, isBucket := s.(*bucket)
 	var before int64
@@ -19,7 +21,8 @@ func Exclusive(ctx context.Context, s Store, name string, data []byte) (bool, er
 		if err != nil && !errors.Is(err, ErrExists) {
 			return false, err
 		}
-		// After a retry, Create takes an object with the same data for its own, so only the server's response tells.
+		// For a bucket, count the server's rejections instead of looking at err. After a retry, Create treats an existing
+		// object with the same data as its own, and returns nil.
 		if isBucket && b.enforced.Load() > before || !isBucket && err != nil {
 			return true, nil
 		}

@@ -2,10 +2,11 @@ package objectstore
 
 import "context"
 
-// Observed is a Store that reports each answer and each listed item, so that long work can be told from silence.
+// Observed is a Store that calls Progress after each call and for each listed item. This lets the caller distinguish a
+// long job from a stalled one.
 type Observed struct {
 	Store
-	// Progress gets the context of the call. Calls may be concurrent.
+	// Progress receives the context of the Store call. It may be called concurrently.
 	Progress func(context.Context)
 }
 

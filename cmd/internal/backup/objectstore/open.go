@@ -13,9 +13,11 @@ var (
 	errLocation   = errors.New("the URL must be a path, file:///PATH or s3://BUCKET/PREFIX")
 )
 
-// Open returns the store at a path, file:///PATH or s3://BUCKET/PREFIX?PARAMETERS. It does not touch the store and
-// reads no credentials. Its errors do not repeat the URL, in which a user may have put a secret.
+// Open returns the object store at location, which is a path, file:///PATH or s3://BUCKET/PREFIX?PARAMETERS.
 // credentialsFile, if set, holds S3 keys in the format of ~/.aws/credentials.
+//
+// Open does not access the object store, and reads no credentials. Its errors do not quote the URL, because a user may
+// have put a secret in it.
 func Open(location, credentialsFile string) (Store, error) {
 	if isBucket(location) {
 		return openBucket(location, credentialsFile)
@@ -31,7 +33,8 @@ func isBucket(location string) bool {
 	return strings.EqualFold(schemePattern.FindString(location), "s3:")
 }
 
-// LocalDir returns the absolute path of the directory that a URL names, if it names one.
+// LocalDir returns the absolute path of the local directory that location names. ok is false if location is a bucket or
+// is invalid.
 func LocalDir(location string) (path string, ok bool) {
 	path, err := parseDir(location)
 	return path, err == nil

@@ -21,9 +21,9 @@ import (
 )
 
 const (
-	// rangeBytesMax keeps the end of a range within what every server can parse.
+	// rangeBytesMax limits the end offset in a Range header to a number that every server can parse.
 	rangeBytesMax = 1<<31 - 1
-	// reserveBytesMax bounds the memory that a response gets before its data has arrived.
+	// reserveBytesMax limits the memory that is allocated for a response before its data has arrived.
 	reserveBytesMax = 16 << 20
 )
 
@@ -34,11 +34,13 @@ type bucket struct {
 	transport *http.Transport
 	// stallTimeout and firstPause are the defaults, except in tests.
 	stallTimeout, firstPause time.Duration
-	// region is the configured one until the server names another.
+	// region starts as the configured region, and changes if an error response names another region.
 	region atomic.Pointer[string]
-	// unconditional is set once the server has refused If-None-Match and accepted the same request without it.
+	// unconditional is set once the server has rejected If-None-Match as not implemented, and has accepted the same
+	// request without that header.
 	unconditional atomic.Bool
-	// enforced counts the writes that the server has refused because of If-None-Match.
+	// enforced counts the writes that the server has rejected because of If-None-Match, that is, because the object
+	// existed.
 	enforced atomic.Int64
 }
 
@@ -60,7 +62,7 @@ func openBucket(location, credentialsFile string) (Store, error) {
 
 func (b *bucket) String() string { return b.url("") }
 
-// Server returns the host of a bucket's endpoint, which Store.String leaves out. It is empty for a directory.
+// Server returns the host of a bucket's endpoint, which Store.String omits. It returns "" for a directory.
 func Server(s Store) string {
 	if b, isBucket := s.(*bucket); isBucket {
 		return b.config.endpoint.Host
@@ -93,15 +95,16 @@ func (b *bucket) Create(ctx context.Context, name string, data []byte) error {
 	return b.wrap("writing", name, err)
 }
 
-// put stores an object if its name is free. The server checks that if conditional is set.
+// put stores an object if its name is free. If conditional is set, the server checks the name. Otherwise put checks it
+// with a separate request first.
 func (b *bucket) put(ctx context.Context, name string, data []byte, conditional bool) error {
-	// This turns off chunked signatures, which many servers lack. The hash of the whole body is signed instead.
+	// Turn off chunked signatures, which many servers do not support. The hash of the whole body is signed instead.
 	options := minio.PutObjectOptions{DisableContentSha256: true}
 	if conditional {
 		options.SetMatchETagExcept("*")
 	}
 	var md5Sum [md5.Size]byte
-	fips140.WithoutEnforcement(func() { md5Sum = md5.Sum(data) }) // it only detects damage on the way
+	fips140.WithoutEnforcement(func() { md5Sum = md5.Sum(data) }) // MD5 only detects corruption in transit
 	sha256Sum := sha256.Sum256(data)
 	sent, maybeStored := false, false
 	err := b.call(ctx, func(ctx context.Context, c minio.Core) error {
@@ -125,7 +128,7 @@ func (b *bucket) put(ctx context.Context, name string, data []byte, conditional 
 	if !errors.Is(err, ErrExists) || !maybeStored {
 		return err
 	}
-	// The object may be our own, from an attempt whose response was lost.
+	// The existing object may be from an earlier attempt of this call, whose response was lost. Compare the contents.
 	stored, err := b.read(ctx, name, int64(len(data))+1)
 	if errors.Is(err, ErrNotFound) || err == nil && !bytes.Equal(stored, data) {
 		return ErrExists
@@ -149,7 +152,8 @@ func (b *bucket) read(ctx context.Context, name string, limit int64) (data []byt
 	return data, err
 }
 
-// get also serves to see whether an object exists: a response to HEAD would not tell a missing bucket from it.
+// get reads up to limit bytes of an object in one attempt. It is also used to test whether an object exists, because
+// the response to a HEAD request would not distinguish a missing object from a missing bucket.
 func (b *bucket) get(ctx context.Context, c minio.Core, name string, limit int64) ([]byte, error) {
 	var options minio.GetObjectOptions
 	options.Set("Range", fmt.Sprintf("bytes=0-%d", min(max(limit, 1), rangeBytesMax)-1))
@@ -179,7 +183,8 @@ func (b *bucket) get(ctx context.Context, c minio.Core, name string, limit int64
 	return data.Bytes(), nil
 }
 
-// List relies on the order of an S3 listing only to end early, and works with a server that ignores start-after.
+// List implements Store. It relies on the sort order of an S3 listing only to stop early, and it also works with a
+// server that ignores start-after.
 func (b *bucket) List(ctx context.Context, r Range, visit func(Item)) error {
 	if err := checkName(r.Dir); r.Dir != "" && err != nil {
 		return err
@@ -227,7 +232,7 @@ func pageItems(page minio.ListBucketV2Result, prefix string) []Item {
 	items := make([]Item, 0, len(page.Contents)+len(page.CommonPrefixes))
 	add := func(key string, size int64) {
 		rest, inside := strings.CutPrefix(key, prefix)
-		// Consoles mark a folder with an object that is named like the prefix.
+		// Skip an object whose key is the prefix itself. Web consoles create such objects to represent folders.
 		if name, _, dir := strings.Cut(rest, "/"); inside && name != "" {
 			items = append(items, Item{Name: name, Dir: dir, Bytes: size})
 		}
@@ -247,7 +252,7 @@ func (b *bucket) Delete(ctx context.Context, name string) error {
 	}
 	return b.wrap("deleting", name, b.call(ctx, func(ctx context.Context, c minio.Core) error {
 		err := c.RemoveObject(ctx, b.config.bucket, b.config.prefix+name, minio.RemoveObjectOptions{})
-		// Not every server responds with 204, as the library expects.
+		// The library expects status 204, but some servers respond with 200, or with NoSuchKey for a missing object.
 		if isNoSuchKey(err) || minio.ToErrorResponse(err).StatusCode == http.StatusOK {
 			return nil
 		}

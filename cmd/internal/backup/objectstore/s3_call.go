@@ -20,42 +20,47 @@ import (
 const (
 	// defaultStallTimeout ends a request that has neither sent nor received anything for this long.
 	defaultStallTimeout = 10 * time.Second
-	// The pause doubles, and the library adds up to 200 ms to each, so all attempts take about two seconds.
+	// defaultFirstPause is the pause before the first retry. The pause doubles for each retry, and the S3 library adds up
+	// to 200 ms to each, so all attempts together take about two seconds.
 	defaultFirstPause = 50 * time.Millisecond
 	attemptsMax       = 6
-	// stallsMax allows a second attempt, since a firewall may have dropped an idle connection.
+	// stallsMax is the number of stalled attempts after which a call fails. It allows one retry, because a firewall may
+	// have dropped an idle connection.
 	stallsMax = 2
-	// messageRunesMax bounds the server's text in an error.
+	// messageRunesMax limits how much of the server's message an error quotes.
 	messageRunesMax = 400
 )
 
 var errStalled = errors.New("the server made no progress")
 
-// transientCodes come with a status of 400 or 409. ConditionalRequestConflict means that another write of the name is
-// under way, which may yet fail: only the next attempt tells whether the object exists.
+// transientCodes are the S3 error codes that are retried although their status is 400 or 409.
+// ConditionalRequestConflict means that another write of the same name is in progress. That write may still fail, so
+// only a retry shows whether the object exists.
 var transientCodes = []string{
 	"ConditionalRequestConflict", "OperationAborted", "RequestTimeout", "IncompleteBody", "BadDigest",
 	"XAmzContentSHA256Mismatch", "ExpiredToken",
 }
 
-// requestError is a failed request. It wraps nothing, because the library's errors may hold credentials.
+// requestError is the error of a failed request. It does not wrap the S3 library's error, which may contain
+// credentials.
 type requestError struct {
 	text, code string
-	// status is 0 without a response.
+	// status is the HTTP status, or 0 if there was no response.
 	status    int
 	transient bool
 }
 
 func (e *requestError) Error() string { return e.text }
 
-// notImplemented reports whether the server lacks a feature of the request. Alibaba OSS says that with status 400.
+// notImplemented reports whether err means that the server does not support a feature of the request. The error code is
+// checked as well as the status, because Alibaba OSS sends NotImplemented with status 400.
 func notImplemented(err error) bool {
 	e, ok := errors.AsType[*requestError](err)
 	return ok && (e.status == http.StatusNotImplemented || e.code == "NotImplemented")
 }
 
-// isNoSuchKey reports whether the server itself said so. The library makes up that code for any 404 without an S3 error
-// document, such as a proxy's.
+// isNoSuchKey reports whether the S3 server itself responded with NoSuchKey. The S3 library also uses that code for any
+// 404 without an S3 error document, such as a 404 from a proxy. Those do not count.
 func isNoSuchKey(err error) bool {
 	response := minio.ToErrorResponse(err)
 	return response.Code == minio.NoSuchKey && response.XMLName.Local != ""
@@ -64,7 +69,7 @@ func isNoSuchKey(err error) bool {
 // request is one attempt at an operation.
 type request func(ctx context.Context, c minio.Core) error
 
-// call repeats a request after transient errors.
+// call runs a request, and retries it after a transient error or a stall.
 func (b *bucket) call(ctx context.Context, do request) error {
 	for attempt, stalls := 1, 0; ; attempt++ {
 		err := b.attempt(ctx, do)
@@ -83,8 +88,9 @@ func (b *bucket) call(ctx context.Context, do request) error {
 	}
 }
 
-// attempt makes a request with a client of its own, which costs microseconds. That binds the context to the library's
-// calls that take none, and tells which keys to remove from an error.
+// attempt runs a request once, with a new S3 client. Creating a client costs only microseconds, and has two benefits.
+// The client's transport applies ctx even to library calls that take no context. And attempt knows which keys the
+// request used, so it can remove them from an error.
 func (b *bucket) attempt(ctx context.Context, do request) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -130,7 +136,8 @@ func (b *bucket) attempt(ctx context.Context, do request) error {
 	return failure
 }
 
-// classify describes an error of the library without the keys.
+// classify converts an error of the S3 library into a requestError. It decides whether the error is transient, and
+// removes the keys k from the text.
 func classify(err error, k keys) *requestError {
 	e := &requestError{text: err.Error()}
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {

@@ -19,15 +19,16 @@ import (
 )
 
 const (
-	// unsentBytesMax bounds what waits in the kernel to be sent. With its default of megabytes, an upload over a slow
-	// link would look stalled while the buffer drains.
+	// unsentBytesMax limits the data that waits in the kernel to be sent. The kernel's default is several megabytes. While
+	// such a buffer drains over a slow link, the upload would seem to have stalled.
 	unsentBytesMax = 64 << 10
-	// idleConnectionsMax covers the parallel reads of a restore.
+	// idleConnectionsMax is enough to reuse the connections of all parallel reads of a restore.
 	idleConnectionsMax = 48
 	idleTimeout        = 30 * time.Second
 )
 
-// newTransport speaks only HTTP/1.1, where cancelling a stalled request also drops its connection.
+// newTransport returns an HTTP transport that uses only HTTP/1.1. With HTTP/1.1, cancelling a stalled request also
+// closes its connection.
 func newTransport(c s3Config) (*http.Transport, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	if c.caFile != "" && c.endpoint.Scheme == "https" {
@@ -46,7 +47,7 @@ func newTransport(c s3Config) (*http.Transport, error) {
 			config.RootCAs.AddCert(certificate)
 		}
 	}
-	// A dial outlives its request, so it needs timeouts of its own.
+	// A dial continues after its request has been cancelled, so it needs timeouts of its own.
 	dialer := &net.Dialer{Timeout: 2 * defaultStallTimeout, Control: limitUnsent}
 	return &http.Transport{
 		Proxy: http.ProxyFromEnvironment, DialContext: dialer.DialContext, TLSClientConfig: config,
@@ -57,11 +58,11 @@ func newTransport(c s3Config) (*http.Transport, error) {
 
 func limitUnsent(_, _ string, c syscall.RawConn) error {
 	return c.Control(func(fd uintptr) {
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax) // sandboxes may lack it
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentBytesMax) // may fail in a sandbox
 	})
 }
 
-// watchedTransport runs requests under a context, and reports whenever they move data.
+// watchedTransport runs every request under ctx, and calls progress whenever a request sends or receives data.
 type watchedTransport struct {
 	ctx      context.Context
 	next     http.RoundTripper
@@ -93,7 +94,8 @@ type watchedBody struct {
 }
 
 func (b *watchedBody) Read(p []byte) (int, error) {
-	// A read of a chunked body returns only when the chunk ends or p is full.
+	// Limit the size of each read, so that progress is reported often enough. A read of a chunked body returns only when
+	// the chunk ends or p is full.
 	n, err := b.ReadCloser.Read(p[:min(len(p), unsentBytesMax)])
 	if n > 0 {
 		b.progress()

@@ -17,7 +17,7 @@ import (
 	"troupe/proto/urltext"
 )
 
-// s3Config is what an s3:// URL and the environment say about a bucket.
+// s3Config is the configuration of a bucket, taken from an s3:// URL and from environment variables.
 type s3Config struct {
 	bucket string
 	// prefix is empty or ends with a slash.
@@ -26,7 +26,7 @@ type s3Config struct {
 	region   string
 	lookup   minio.BucketLookupType
 	caFile   string
-	// instance selects the credentials of the cloud's machine or pod.
+	// instance selects the credentials that the cloud provides to this machine or pod.
 	instance bool
 }
 
@@ -35,7 +35,8 @@ var (
 	lookups        = map[string]minio.BucketLookupType{
 		"": minio.BucketLookupAuto, "path": minio.BucketLookupPath, "virtual": minio.BucketLookupDNS,
 	}
-	// wordPattern matches an unknown parameter's name that can be repeated, because it does not look like a key.
+	// wordPattern matches names of unknown URL parameters that are safe to quote in an error, because they do not look
+	// like a secret key.
 	wordPattern   = regexp.MustCompile(`^[a-zA-Z][a-zA-Z_-]{0,18}$`)
 	regionPattern = regexp.MustCompile(`^[\w.:-]{1,64}$`)
 
@@ -44,7 +45,7 @@ var (
 )
 
 func parseS3(location string) (c s3Config, err error) {
-	// A secret with a slash hides the user information from url.Parse.
+	// Search for the @ directly. If the secret contains a slash, url.Parse does not recognize the user information.
 	if strings.Contains(location, "@") {
 		return c, errUserinfo
 	}
@@ -105,7 +106,7 @@ func parseParameters(raw string) (url.Values, error) {
 			return nil, fmt.Errorf("unknown URL parameter %s: the parameters are %s", name,
 				strings.Join(parameterNames, ", "))
 		case len(values) > 1 || values[0] == "":
-			// An endpoint from an unset shell variable must not send the backup to AWS.
+			// Reject an empty value. Otherwise endpoint=$VAR with an unset shell variable would send the backup to AWS.
 			return nil, fmt.Errorf("the URL parameter %s needs exactly one value", name)
 		}
 	}
@@ -126,5 +127,6 @@ func parseEndpoint(parameter string) (url.URL, error) {
 	return url.URL{Scheme: u.Scheme, Host: u.Host}, nil
 }
 
-// getenv drops the newline that a value from a file or a Kubernetes secret often has.
+// getenv returns an environment variable without surrounding white space. A value that comes from a file or a
+// Kubernetes secret often ends with a newline.
 func getenv(name string) string { return strings.TrimSpace(os.Getenv(name)) }

@@ -11,19 +11,20 @@ import (
 	"time"
 )
 
-// Errors of a Store. They are wrapped.
+// A Store returns these errors wrapped, so test for them with errors.Is.
 var (
 	ErrNotFound = errors.New("the object does not exist")
 	ErrExists   = errors.New("the object exists already")
 )
 
-// Store holds objects under names such as a/b/c. It is safe for concurrent use. A call ends with its context, unless it
-// is blocked in a file system. No error holds a credential.
+// Store holds objects under names such as a/b/c. It is safe for concurrent use. A call returns when its context ends,
+// unless the call is blocked in a file system. Errors never contain credentials.
 type Store interface {
-	// Create stores a whole object durably, or nothing. It returns ErrExists if the name is taken. Some S3 servers cannot
-	// check that, and replace the object.
+	// Create stores the whole object durably, or stores nothing. It returns ErrExists if the name is taken. Some S3
+	// servers cannot check that, and replace the existing object.
 	Create(ctx context.Context, name string, data []byte) error
-	// Read returns the first limit bytes of an object, or all of a shorter one, or ErrNotFound.
+	// Read returns the first limit bytes of an object, or the whole object if it is shorter. It returns ErrNotFound if the
+	// object does not exist.
 	Read(ctx context.Context, name string, limit int64) ([]byte, error)
 	// List calls visit for each item of a range, in no particular order. A directory that does not exist is empty.
 	List(ctx context.Context, r Range, visit func(Item)) error
@@ -33,7 +34,8 @@ type Store interface {
 	String() string
 }
 
-// Range selects what lies directly in a directory; "" is the top. After and Before bound the names, unless empty.
+// Range selects the items directly inside the directory Dir; "" is the top directory. After and Before are exclusive
+// bounds for the items' names. An empty bound means no limit.
 type Range struct{ Dir, After, Before string }
 
 // Contains reports whether the name of an item lies strictly between the bounds.
@@ -43,13 +45,14 @@ func (r Range) Contains(name string) bool {
 
 // Item is an object or a directory in a listing. A directory may be empty.
 type Item struct {
-	// Name is the last element of the name.
+	// Name is the last element of the item's path.
 	Name  string
 	Dir   bool
 	Bytes int64
 }
 
-// checkName refuses names that would leave the top, or that stores would treat differently.
+// checkName rejects names that would escape the top directory, or that a directory and a bucket would treat
+// differently.
 func checkName(name string) error {
 	if !fs.ValidPath(name) || name == "." || strings.HasPrefix(name, temporaryPrefix) {
 		return fmt.Errorf("%q is not a valid name of an object", name)
@@ -57,7 +60,7 @@ func checkName(name string) error {
 	return nil
 }
 
-// pause waits for between half of d and d, so that rivals do not retry in step.
+// pause waits for a random time between d/2 and d, so that competing writers do not retry at the same instant.
 func pause(ctx context.Context, d time.Duration) error {
 	select {
 	case <-ctx.Done():

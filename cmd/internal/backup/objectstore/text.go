@@ -8,10 +8,11 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// plainText undoes what editors and web pages do to keys and certificates. A member that cannot read those still
-// serves, so a refusal would leave it without a backup.
+// plainText undoes the changes that editors and web pages make to keys and certificates: byte order marks, carriage
+// returns, curly quotes, invisible characters and special spaces. Rejecting such a file would be worse, because a
+// member that cannot read it still serves clients, but has no backup.
 func plainText(data []byte) []byte {
-	text, _, _ := transform.Bytes(xunicode.BOMOverride(transform.Nop), data) // it replaces, and never fails
+	text, _, _ := transform.Bytes(xunicode.BOMOverride(transform.Nop), data) // replaces invalid bytes, and never fails
 	return bytes.Map(func(r rune) rune {
 		switch {
 		case r == '\r':
