@@ -14,12 +14,13 @@ import (
 	"troupe/proto"
 )
 
-// access is who may do what at one moment.
+// access is the state of authentication, users and roles at one restore point.
 type access struct {
-	// records are those of the three auth buckets. The other fields are decoded from them.
+	// records are the contents of the three auth buckets. users, roles and passwords are decoded from them.
 	records []proto.BucketWrite
 	enabled bool
-	// users has each user's roles, and roles each role's permissions, in words.
+	// users maps each user to its roles, and roles maps each role to its permissions. The values are phrases for messages,
+	// such as `the role "admin"`.
 	users, roles map[string][]string
 	passwords    map[string][]byte
 }
@@ -54,7 +55,7 @@ func decodeAccess(enabled bool, records []proto.BucketWrite) (access, error) {
 	return a, nil
 }
 
-// changesTo describes every difference from a later state.
+// changesTo returns one sentence for each difference between a and the later state.
 func (a access) changesTo(later access) (changes []string) {
 	if a.enabled != later.enabled {
 		changes = append(changes, "authentication was turned "+map[bool]string{true: "on", false: "off"}[later.enabled])
@@ -68,7 +69,8 @@ func (a access) changesTo(later access) (changes []string) {
 	return append(changes, compareHolders("role", a.roles, later.roles)...)
 }
 
-// compareHolders describes how users or roles, and what each of them holds, have changed.
+// compareHolders describes which users were added or deleted, and which roles they have gained or lost. With the kind
+// "role", it does the same for roles and their permissions.
 func compareHolders(kind string, before, after map[string][]string) (changes []string) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))
 	slices.Sort(names)
@@ -117,8 +119,8 @@ func describeRange(key, end []byte) string {
 	return fmt.Sprintf("the keys from %q up to %q", key, end)
 }
 
-// describeAccessChange puts a request that changes users, roles or authentication into words, without any password. It
-// returns "" for any other request.
+// describeAccessChange describes a request that changes users, roles or authentication. The description never contains
+// a password. It is "" for any other request.
 func describeAccessChange(r *pb.InternalRaftRequest) string {
 	switch {
 	case r == nil:

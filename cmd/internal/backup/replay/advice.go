@@ -15,7 +15,7 @@ func withLastRestorePoint(err error, chain string, m continuous.RestorePoint) er
 	return fmt.Errorf("%w\n  %s", err, lastRestorePoint(chain, m))
 }
 
-// withoutAdvice is an error that shows only its first line.
+// withoutAdvice wraps an error and shows only its first line, which omits any advice on the following lines.
 type withoutAdvice struct{ error }
 
 func (e withoutAdvice) Unwrap() error { return e.error }
@@ -33,7 +33,8 @@ func flagsFor(chain string, revision proto.Revision) string {
 	return fmt.Sprintf("--chain %s --to-revision %d", chain, revision)
 }
 
-// uncovered names what can be restored on either side of a target, in each series.
+// uncovered returns the error for a target that the backup does not cover. For each timeline, the error names the
+// nearest restore points before and after the target.
 func uncovered(chains []*continuous.Chain, t Target) error {
 	var sides strings.Builder
 	for _, series := range continuous.Timelines(chains) {
@@ -56,7 +57,7 @@ func uncovered(chains []*continuous.Chain, t Target) error {
 	}
 	if len(spansOf(chains)) == 0 {
 		sides.WriteString(": there is no usable base in " + chainNames(chains))
-	} else if sides.Len() == 0 { // only an untrusted clock puts the time into a span
+	} else if sides.Len() == 0 { // the target time lies inside a span, but only by an untrusted clock
 		sides.WriteString("; it has:" + Describe(continuous.Timelines(chains)))
 	}
 	return errors.Join(append(faults, fmt.Errorf("the backup does not cover %v%s", t, &sides))...)
@@ -82,12 +83,14 @@ var originTexts = map[continuous.OriginKind]string{
 	continuous.Running:  "a cluster whose start was not archived",
 }
 
-// beganBefore tells a cluster that has lost its data from the one that had it. Both were empty at their start.
+// beganBefore returns a predicate that is true of timelines that began before m. Describe uses it to distinguish the
+// original cluster from a later cluster that lost its data, since both have the origin Empty.
 func beganBefore(m continuous.RestorePoint) func(continuous.Timeline) bool {
 	return func(h continuous.Timeline) bool { return h.Origin().At.Time.Before(m.Time) }
 }
 
-// Describe lists histories, each on lines of its own: where it came from, and its chains, the newest first.
+// Describe formats timelines for a message. Each timeline gets one line for its origin, and then one line for each of
+// its chains, newest first.
 func Describe(all []continuous.Timeline) string {
 	var list strings.Builder
 	for _, h := range all {

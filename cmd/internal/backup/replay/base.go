@@ -13,7 +13,8 @@ import (
 	"troupe/storeactor"
 )
 
-// open downloads a base to path, which must not exist, and loads it. After an error the file is gone.
+// open downloads a base backup to path, which must not exist, and opens it as a Store. If the download or the opening
+// fails, the file is removed.
 func (r Replayer) open(ctx context.Context, base *continuous.Header, path string, revisionMax proto.Revision) (
 	*Store, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -35,7 +36,7 @@ func (r Replayer) load(base *continuous.Header, path string, revisionMax proto.R
 	store, err := OpenStore(path, StoreOptions{LeaseTTLMin: base.Base.LeaseTTLMin, revisionMax: revisionMax,
 		openFile: r.OpenFile})
 	if errors.Is(err, storeactor.ErrFileDamaged) {
-		cause, _, _ := strings.Cut(err.Error(), "; ") // the advice that follows is for a member
+		cause, _, _ := strings.Cut(err.Error(), "; ") // drops the advice, which applies only to a member's database
 		return nil, continuous.Faulty(base.Name, continuous.ErrAltered, "its database is invalid: "+cause)
 	} else if err != nil {
 		return nil, err
@@ -58,7 +59,8 @@ func removeFile(path string) error {
 // discard closes a store and removes its database.
 func discard(store *Store, path string) error { return errors.Join(store.Close(), removeFile(path)) }
 
-// openFirst opens the first sound base, and warns of the others.
+// openFirst tries the base backups in starts in order, and opens the first usable one. It then warns of each that it
+// has skipped.
 func (r Replayer) openFirst(ctx context.Context, starts []start, path string, revisionMax proto.Revision) (
 	*Store, start, error) {
 	var faults []error

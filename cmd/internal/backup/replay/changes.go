@@ -19,13 +19,14 @@ type Change struct {
 	continuous.RestorePoint
 	Request *pb.InternalRaftRequest
 	Events  []proto.Event
-	// Access describes an entry of the second kind, which has no events.
+	// Access describes a change to users, roles or authentication. Such a change has no Events.
 	Access string
-	// TimeDoubtful says that the backup cannot vouch for Time.
+	// TimeDoubtful is set if Time is known to be unreliable.
 	TimeDoubtful bool
 }
 
-// outcome is the revision after a request, or 0 if that failed. It implements proto.Answer.
+// outcome receives the revision after a request has been applied. The revision stays 0 if the request failed. outcome
+// implements proto.Answer.
 type outcome struct{ revision proto.Revision }
 
 func (o *outcome) Fail(error) {}
@@ -37,7 +38,8 @@ func (o *outcome) Send(r *proto.Result) {
 	}
 }
 
-// awaitOutcomes asks for the answers of the commands that can change keys or access.
+// awaitOutcomes returns one outcome per command. For each command that can change keys, users, roles or authentication,
+// it makes the store send the result to that outcome.
 func awaitOutcomes(commands []proto.Command) []outcome {
 	outcomes := make([]outcome, len(commands))
 	for i := range commands {
@@ -50,7 +52,8 @@ func awaitOutcomes(commands []proto.Command) []outcome {
 	return outcomes
 }
 
-// report gives the events of each revision to the first command that was answered with it.
+// report calls r.changed for each command that changed keys or access. Several commands can have the same revision in
+// their outcomes. The first of them created that revision, so it gets the revision's events.
 func (r *playback) report(commands []proto.Command, details []detail, outcomes []outcome, events []proto.Event) error {
 	for i, o := range outcomes {
 		request := commands[i].Request
@@ -71,8 +74,11 @@ func (r *playback) report(commands []proto.Command, details []detail, outcomes [
 	return nil
 }
 
-// Changes calls f for each change between two bounds, which are included; a zero bound is open. It warns of gaps, and
-// goes on after a damaged object with the next base, but then ends with an error. It removes the database at path.
+// Changes calls f for each change between the bounds from and to, inclusive. A zero bound means no limit. Changes
+// replays the backup into a temporary database at path, and removes that database afterwards.
+//
+// A gap in the backup causes a warning. After a corrupt object, Changes continues with the next base backup, and
+// returns an error at the end.
 func (r Replayer) Changes(ctx context.Context, chains []*continuous.Chain, from, to Target, path string,
 	f func(Change) error) error {
 	l := changeLog{Replayer: r, from: from, to: to, path: path, changed: f}
@@ -91,13 +97,14 @@ func (r Replayer) Changes(ctx context.Context, chains []*continuous.Chain, from,
 	return withKeyAdvice(errors.Join(l.faults...))
 }
 
-// choose returns the spans between the bounds, and locates the bounds in their history. Of several histories it takes
-// the one that "latest" means, unless a bound is a revision.
+// choose returns the spans between the bounds l.from and l.to, and locates both bounds in the timeline of those spans.
+// If several timelines have such spans, choose takes the timeline that Newest returns. If a bound is a revision,
+// however, several timelines are an error.
 func (l *changeLog) choose(ctx context.Context, chains []*continuous.Chain) (spans []span, err error) {
 	var found []continuous.Timeline
 	var bounds [2]location
 	all := continuous.Timelines(chains)
-	if newest, err := Newest(all); err == nil { // it need not have the last time
+	if newest, err := Newest(all); err == nil { // put it first, even if another timeline ends at a later time
 		rest := slices.DeleteFunc(all, func(h continuous.Timeline) bool { return h[0] == newest[0] })
 		all = slices.Insert(rest, 0, newest)
 	}
@@ -148,12 +155,13 @@ type changeLog struct {
 	path       string
 	changed    func(Change) error
 	chronology continuous.Chronology
-	// seen is the last moment that has been replayed.
+	// seen is the last restore point that has been replayed.
 	seen   continuous.RestorePoint
 	faults []error
 }
 
-// walk reports the changes of a span. It begins at the last base before the lower bound, or else at the first.
+// walk reports the changes in one span. It replays from the last base backup before the lower bound or, if there is
+// none, from the span's first base backup.
 func (l *changeLog) walk(ctx context.Context, s span) error {
 	var starts []start
 	for _, base := range s.Bases {
@@ -181,8 +189,10 @@ func (l *changeLog) walk(ctx context.Context, s span) error {
 	return nil
 }
 
-// precedes reports whether a change is before the lower bound. The entry of the bound's own state is, unless it has the
-// bound's very time.
+// precedes reports whether the change at m is before the lower bound, and so must not be reported.
+//
+// A bound that is a time has been located at or after the entry l.from.low. That entry itself counts as before the
+// bound, unless its time equals the bound to the millisecond.
 func (l *changeLog) precedes(m continuous.RestorePoint) bool {
 	if l.from.located && m.Index == l.from.low.Index {
 		return !m.Time.Equal(l.from.Time.Truncate(time.Millisecond))
@@ -190,7 +200,7 @@ func (l *changeLog) precedes(m continuous.RestorePoint) bool {
 	return !l.from.Latest() && l.from.compare(m) > 0
 }
 
-// noBase wraps the errors of all bases that were tried.
+// noBase is the error when no base backup could be opened. It wraps the errors of all that were tried.
 type noBase struct{ error }
 
 func (e noBase) Unwrap() error { return e.error }

@@ -10,7 +10,7 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// span is a span with its chain.
+// span is a continuous.Span together with its chain.
 type span struct {
 	*continuous.Span
 	chain *continuous.Chain
@@ -24,7 +24,7 @@ func (s span) covers(t Target) bool {
 	return t.compare(s.From) >= 0 && t.compare(to) <= 0
 }
 
-// spansOf returns the spans of one series, sorted by their ends.
+// spansOf returns the spans of the given chains, sorted by their ends.
 func spansOf(series []*continuous.Chain) (spans []span) {
 	for _, c := range series {
 		for i := range c.Spans {
@@ -37,14 +37,16 @@ func spansOf(series []*continuous.Chain) (spans []span) {
 	return spans
 }
 
-// byStart sorts spans by their starts, which is another order if chains overlap.
+// byStart returns the spans sorted by their starts. If chains overlap, this order can differ from the order of their
+// ends.
 func byStart(spans []span) []span {
 	return slices.SortedStableFunc(slices.Values(spans), func(a, b span) int {
 		return cmp.Compare(a.From.Index, b.From.Index)
 	})
 }
 
-// surrounds reports whether a series has moments on both sides of a target, which may be in one of its gaps.
+// surrounds reports whether the chains have restore points on both sides of a target. The target itself may lie in a
+// gap between them.
 func surrounds(series []*continuous.Chain, t Target) bool {
 	began, continued := false, false
 	for _, c := range series {
@@ -56,32 +58,34 @@ func surrounds(series []*continuous.Chain, t Target) bool {
 	return began && continued
 }
 
-// start is a base from which a replay can begin.
+// start is a base backup from which a replay can begin, together with its span.
 type start struct {
 	span
 	base *continuous.Header
 }
 
-// Plan says how a target is reached.
+// Plan describes how a replay reaches a target.
 type Plan struct {
 	target Target
-	// starts are tried in order, until a base is sound.
+	// starts are tried in order, until one of the base backups can be opened.
 	starts []start
-	// earlier ends before the starts. It is offered if no base is sound.
+	// earlier is the last span that ends before the target, or nil. If no base backup in starts can be opened, the error
+	// suggests this span's end.
 	earlier *span
-	// others says which other histories the user may have meant.
+	// others is a warning that lists other timelines that the user may have meant, or nil.
 	others error
-	// partial is the history if only its end was read. It may then have more starts.
+	// partial is the target's timeline if only the ends of its chains were read, and otherwise nil. Reading the whole
+	// chains may then find more starts.
 	partial continuous.Timeline
 }
 
-// End returns the chain that holds the target, and the last moment of its span.
+// End returns the name of the chain that holds the target, and the last restore point of the target's span.
 func (p Plan) End() (chain string, last continuous.RestorePoint) {
 	return p.starts[0].chain.Name, p.starts[0].To
 }
 
-// Choose plans the replay to a target. It refuses to guess a history or a time, and to give less than was asked for.
-// Its errors name the flags of `troupectl backup` that would work.
+// Choose plans the replay to a target. It returns an error rather than guess which timeline is meant, guess which state
+// a time means, or restore less than was requested. Its errors suggest flags of `troupectl backup` that would work.
 func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Target) (Plan, error) {
 	if t.Latest() {
 		return chooseLatest(chains)
@@ -115,7 +119,8 @@ func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Targ
 		return Plan{}, &UnsureError{Time: t.Time, Low: at.target.low, High: at.target.high,
 			Why: "the chain that has timed these entries has no base before them"}
 	}
-	// One that ended before the chosen one began cannot have been meant.
+	// Warn of the other timelines. Leave out any that ended before the chosen span began, because the user cannot have
+	// meant those.
 	rivals := slices.DeleteFunc(all, func(h continuous.Timeline) bool {
 		return h[0] == found[0][0] || h.End().Index > 0 && h.End().Time.Before(p.starts[0].From.Time)
 	})
@@ -126,7 +131,8 @@ func (r Replayer) Choose(ctx context.Context, chains []*continuous.Chain, t Targ
 	return p, nil
 }
 
-// unproven returns a warning if only IDs, indexes and times say that the series of a history are from one cluster.
+// unproven returns a warning if no writer has proven that all series of the timeline are from one cluster. They were
+// then grouped only because their cluster IDs, indexes and times fit together.
 func unproven(h continuous.Timeline) error {
 	parts := continuous.ProvenTimelines(h)
 	if len(parts) == 1 {
@@ -136,8 +142,9 @@ func unproven(h continuous.Timeline) error {
 		"one cluster wrote them:%s", Describe(parts))
 }
 
-// Newest returns the history that "latest" means: of those that the archive does not record as replaced, the only one,
-// or one that supersedes all others.
+// Newest returns the timeline that a restore of "latest" uses. It ignores timelines whose cluster is recorded as
+// replaced, unless that is true of all. If several timelines remain, the first must supersede all the others, or Newest
+// returns an error.
 func Newest(all []continuous.Timeline) (continuous.Timeline, error) {
 	if len(all) == 0 {
 		return nil, continuous.ErrNoBase
@@ -152,7 +159,8 @@ func Newest(all []continuous.Timeline) (continuous.Timeline, error) {
 	return all[0], nil
 }
 
-// CheckLatest fails unless the end of a history can be restored, and then says what can.
+// CheckLatest returns an error unless the end of a timeline can be restored. The error names the last restore point
+// that can be restored, if there is one.
 func CheckLatest(h continuous.Timeline) error {
 	chain, last, err := h.Latest()
 	switch {
@@ -164,8 +172,9 @@ func CheckLatest(h continuous.Timeline) error {
 	return nil
 }
 
-// Latest is the one verdict on whether the latest moment can be restored. A restore, `backup verify` and the members'
-// metrics all use it. It returns the history that "latest" means, or nil if there is no single one.
+// Latest returns an error unless the latest state of the backup can be restored. Restores, `backup verify` and the
+// members' metrics all use this one check. Latest also returns the timeline that "latest" means, or nil if there is no
+// such timeline or it is ambiguous.
 func Latest(chains []*continuous.Chain) (continuous.Timeline, error) {
 	h, err := Newest(continuous.Timelines(chains))
 	if err != nil {
@@ -174,7 +183,8 @@ func Latest(chains []*continuous.Chain) (continuous.Timeline, error) {
 	return h, CheckLatest(h)
 }
 
-// ChainsFor describes the chains as far as a target needs them.
+// ChainsFor describes the backup's chains in enough detail to restore a target. For the latest state, it reads only
+// their ends.
 func ChainsFor(ctx context.Context, a continuous.Backup, t Target) ([]*continuous.Chain, error) {
 	if t.Latest() {
 		return a.ChainEnds(ctx)
@@ -212,7 +222,7 @@ func chooseLatest(chains []*continuous.Chain) (Plan, error) {
 	return p, nil
 }
 
-// plan finds the bases for a target among spans that are sorted by their ends.
+// plan finds the base backups from which a target can be reached. spans must be sorted by their ends.
 func plan(spans []span, t Target) Plan {
 	p := Plan{target: t}
 	for i, s := range slices.Backward(spans) {
@@ -225,7 +235,7 @@ func plan(spans []span, t Target) Plan {
 	return p
 }
 
-// startsBefore returns the bases that are not after the target, newest first.
+// startsBefore returns the span's base backups that are not after the target, newest first.
 func (s span) startsBefore(t Target) (starts []start) {
 	for _, base := range slices.Backward(s.Bases) {
 		if t.compare(base.Base.At) >= 0 {

@@ -14,43 +14,46 @@ import (
 )
 
 const (
-	// A chunk is large enough to hide the hand-over to the store, and small enough to let compactions keep up.
+	// These limits make a chunk large enough that the cost of passing it to the store does not matter, and small enough
+	// that compactions can keep up.
 	chunkEntriesMax = 1024
 	chunkBytesMax   = 1 << 20
-	// chunksAhead is how many decoded chunks may wait.
+	// chunksAhead is how many decoded chunks may wait to be executed.
 	chunksAhead = 4
 )
 
-// chunk is consecutive entries of one segment, or none. The segment's End is never in the middle of one.
+// chunk holds zero or more consecutive decoded entries of one segment. A chunk never continues past the entry of the
+// segment's End, so the replay can check its revision there.
 type chunk struct {
-	segment  *continuous.Header // nil if it could not be read
+	segment  *continuous.Header // nil if the segment could not be read
 	commands []proto.Command
 	details  []detail // one for each command
-	// reached says that the target's time or index excludes what follows.
+	// reached is set if the entries after this chunk are beyond the target's time or index.
 	reached bool
-	// err is what follows the commands.
+	// err is the error that stopped the decoding after the chunk's commands.
 	err error
 }
 
-// detail is what a command lacks of its entry.
+// detail holds the data of a raft entry that its proto.Command does not include.
 type detail struct {
 	time       time.Time
 	bytes      int
-	membership *proto.Membership // after the entry
+	membership *proto.Membership // the membership after the entry
 }
 
-// decoder turns the segments after a base into chunks, up to a target's time or index.
+// decoder turns the segments after a base backup into chunks, up to a target's time or index.
 type decoder struct {
 	backup continuous.Backup
 	from   start
 	target Target
-	// floor is an entry that a base proves to be older than the target's time. An entry's own time may be late, so the
-	// result would otherwise depend on the base.
+	// floor is the index of the newest base backup that is not after the target. Entries up to floor are always replayed,
+	// even if their recorded times are after the target's time. Those times may be too late, so without floor the result
+	// would depend on which base backup the replay starts from.
 	floor      proto.Index
 	membership *proto.Membership
 }
 
-// chunks decodes in a goroutine, ahead of the caller.
+// chunks yields the decoded chunks. A goroutine decodes them ahead of the caller.
 func (d *decoder) chunks(ctx context.Context) iter.Seq[chunk] {
 	return func(yield func(chunk) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -119,7 +122,8 @@ func (d *decoder) late(index proto.Index, t time.Time) bool {
 	return !d.target.Time.IsZero() && d.target.compare(continuous.RestorePoint{Index: index, Time: t}) < 0
 }
 
-// passed reports whether a moment is after the target's time, even if it has the target's state.
+// passed reports whether the restore point m is after the target's time. Unlike late, it is also true if m has the same
+// state as the target, but a later time.
 func (d *decoder) passed(m continuous.RestorePoint) bool {
 	return d.late(m.Index, m.Time) || d.target.located && m.Index >= d.target.high.Index && m.Time.After(d.target.Time)
 }

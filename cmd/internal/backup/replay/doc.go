@@ -1,7 +1,8 @@
-// Package replay rebuilds a cluster's database at a moment of a continuous backup, offline and with a member's own
-// state machine. No timer runs, so a lease ends only where the log revokes it.
+// Package replay rebuilds a cluster's database at a restore point of a continuous backup. It works offline, with the
+// same state machine that a member uses. No timers run, so a lease ends only where the log revokes it.
 //
-// Choose finds the bases from which a target can be reached. A replay downloads one and then has three stages: a
-// goroutine reads and decodes segments, the store executes one batch at a time, and its backend commits without
-// syncing. The revision is compared with the End of each segment.
+// Choose finds the base backups from which a target can be reached. A replay downloads one of them, and then runs three
+// stages concurrently: a goroutine reads and decodes segments, the store executes one batch of entries at a time, and
+// the store's backend commits without syncing. As a check, the replay compares its revision with the End that each
+// segment records.
 package replay

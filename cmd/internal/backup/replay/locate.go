@@ -11,17 +11,21 @@ import (
 	"troupe/cmd/internal/backup/continuous"
 )
 
-// QuickScanMax is how many headers of segments that name no run are read where no result depends on them.
+// QuickScanMax is the scanMax of continuous.Backup.ReadRuns for callers that use the runs only for display. It limits
+// how many headers are read from old segments that do not record their run.
 const QuickScanMax = 2000
 
-// UnsureError says that a backup cannot vouch for the state at a time.
+// UnsureError means that the backup's recorded times are not reliable enough to tell which state the cluster had at
+// Time.
 type UnsureError struct {
 	Time time.Time
-	// Low and High are the first and the last moment that the time could mean.
+	// Low and High are the first and the last restore point that Time could mean.
 	Low, High continuous.RestorePoint
-	// OrEarlier and OrLater say that no trusted clock bounds the time on that side. It may then lie beyond the backup.
+	// OrEarlier is set if no trusted run precedes Time, and OrLater if none follows it. Time may then lie before the
+	// backup's beginning, or after its end.
 	OrEarlier, OrLater bool
-	// Why is the reason, and Readings say what each doubtful clock makes of the time.
+	// Why is the reason for the doubt. Readings has one line for each doubted run that covers Time. The line names the
+	// restore point that Time means if that run's clock was right.
 	Why      string
 	Readings []string
 }
@@ -46,21 +50,25 @@ func (e *UnsureError) summary() string {
 		e.High.Revision, beyond, e.Why)
 }
 
-// location is where a target lies in one history.
+// location is the position of a target in one timeline.
 type location struct {
 	target Target
 	doubt  *UnsureError
-	// inGap says that the doubt is about entries that no chain has.
+	// inGap is set if the doubt concerns entries in a gap, which no chain holds.
 	inGap bool
-	// runs is the timeline's chronology, if a run covers the time.
+	// runs is the timeline's chronology if a trusted run covers the target's time, and otherwise nil.
 	runs continuous.Chronology
 }
 
-// untimedIn reports whether a replay from that start would place the time by entries that its chain has not timed.
+// untimedIn reports whether a replay from s could stop at the wrong entry, because the chain of s has no reliable times
+// around the target's time.
 //
-// Say that m1's chain puts the time between revisions 80 and 83, but has lost the base before them. m2's chain has
-// one, but m2 wrote those entries after a restart, and dated them then. Its replay would stop at 80, whatever the time.
-// So the time must lie in a run of m2's own chain, or else the runs around it must leave only one revision.
+// Suppose m1's chain places the time between revisions 80 and 83, but has lost the base backup before them. m2's chain
+// has such a base backup. But m2 wrote those entries after a restart, so they all have the time of the restart. A
+// replay of m2's chain would stop at revision 80, whatever the target's time.
+//
+// So s is usable only if the time lies in a trusted run of its own chain, or if the trusted runs on both sides of the
+// time leave only one possible revision.
 func (l location) untimedIn(s start) bool {
 	if l.runs == nil {
 		return false
@@ -81,7 +89,8 @@ func (l location) untimedIn(s start) bool {
 	return low < high
 }
 
-// Chronology reads and judges the runs of a history. scanMax is as in continuous.ReadRuns.
+// Chronology reads the runs of a timeline, and decides which of them have trustworthy times. scanMax is passed to
+// continuous.Backup.ReadRuns.
 func (r Replayer) Chronology(ctx context.Context, h continuous.Timeline, scanMax int) (continuous.Chronology, error) {
 	for _, c := range h {
 		if c.Runs == nil || c.RunsIncomplete {
@@ -96,11 +105,11 @@ func (r Replayer) Chronology(ctx context.Context, h continuous.Timeline, scanMax
 	return continuous.NewChronology(h, r.Now()), nil
 }
 
-// locate bounds a target's time by two moments. Other targets need no clock.
+// locate finds the two restore points between which a target's time lies. It returns a target without a time unchanged.
 //
-// Only a trusted run can date a moment. If one run ends at 10:00 with revision 50 and the next begins at 10:30 with
-// revision 80, 10:15 could mean any revision between them, and the location carries that doubt. If both have revision
-// 50, no key has changed, and 10:15 means the end of the first run.
+// Only the times of trusted runs are used. Suppose one run ends at 10:00 with revision 50, and the next begins at 10:30
+// with revision 80. Then 10:15 could mean any revision between the two, and the result has doubt set. If both runs have
+// revision 50 there, no key has changed in between, and 10:15 means the end of the first run.
 func (r Replayer) locate(ctx context.Context, h continuous.Timeline, t Target) (location, error) {
 	if t.Time.IsZero() {
 		return location{target: t}, nil
@@ -133,7 +142,7 @@ func (r Replayer) locate(ctx context.Context, h continuous.Timeline, t Target) (
 		e.Low = runs[0].From
 	case len(spans) > 0 && !at.Before(spans[0].From.Time) && !at.After(e.High.Time) &&
 		(after == len(runs) || spans[0].From.Index <= runs[after].From.Index):
-		e.Low = spans[0].From // the history may begin or end with entries that no member was timing
+		e.Low = spans[0].From // the timeline may begin or end with entries that have no reliable times
 	case before < 0:
 		return location{target: t.between(continuous.RestorePoint{}, continuous.RestorePoint{})}, nil
 	case after == len(runs):
@@ -157,7 +166,7 @@ func (r Replayer) locate(ctx context.Context, h continuous.Timeline, t Target) (
 	return location{target: t, doubt: e}, err
 }
 
-// reaches reports whether one span has both moments.
+// reaches reports whether a single span of the timeline covers both restore points.
 func reaches(h continuous.Timeline, from, to continuous.RestorePoint) bool {
 	return slices.ContainsFunc(spansOf(h), func(s span) bool {
 		return s.covers(Target{Index: from.Index}) && s.covers(Target{Index: to.Index})

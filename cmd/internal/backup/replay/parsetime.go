@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// TimeForms lists what ParseTime reads.
+// TimeForms lists the formats that ParseTime accepts, for use in messages.
 const TimeForms = `"2026-12-26 14:02[:05] [UTC|+0100]", RFC 3339, a date, "[yesterday] 14:02", ` +
 	`"10 minutes ago", 90m, 2d or @SECONDS`
 
@@ -19,15 +19,15 @@ var (
 )
 
 var (
-	// dayAndClock matches a day, a time of day and a zone in lower case, each of which may be missing. A name after an
-	// offset, as in "+0100 CET", adds nothing.
+	// dayAndClock matches a day, a time of day and a time zone, all in lower case. Each of the three may be missing. A
+	// zone name after an offset, as in "+0100 CET", is accepted and ignored.
 	dayAndClock = regexp.MustCompile(`^(\d{4}-\d\d-\d\d|today|yesterday)?[ t]?` +
 		`(\d\d?:\d\d(?::\d\d(?:[.,]\d+)?)?(?: ?[ap]m)?)? ?(?:(z|utc|gmt)|([+-]\d\d(?::?\d\d)?)(?: [a-z]{3,5})?)?$`)
 	// zoneName matches a time of day that is followed by a name such as CET or Europe/Berlin.
 	zoneName = regexp.MustCompile(`\d:\d\d(?:[.,]\d+)?(?: ?[ap]m)? (?:[a-z]{3,5}|[a-z]+/[a-z_/]+)$`)
-	// unixSeconds has too few digits for milliseconds.
+	// unixSeconds matches @SECONDS. It allows at most 11 digits, so that a timestamp in milliseconds does not match.
 	unixSeconds = regexp.MustCompile(`^@(\d{1,11})(?:\.(\d{1,9}))?$`)
-	// amountAndUnit matches the first part of a duration.
+	// amountAndUnit matches the first amount and unit of a duration, such as "1h" in "1h30m".
 	amountAndUnit = regexp.MustCompile(`^(\d+\.?\d*|\.\d+|an? ) ?([a-zµμ]+),? ?(?:and )?`)
 )
 
@@ -44,7 +44,8 @@ var durationUnits = map[string]time.Duration{
 // agoMax keeps a sum of durations from overflowing.
 const agoMax = 100 * 365 * day
 
-// ParseTime reads a time without a zone in that of now. Its errors continue a sentence that begins with the text.
+// ParseTime parses a time in one of the TimeForms. A time without a zone is taken to be in the zone of now. An error is
+// phrased to follow the input in a sentence, as in `"soon" is not a time`.
 func ParseTime(text string, now time.Time) (time.Time, error) {
 	text = strings.Join(strings.Fields(text), " ")
 	if ago, ok := parseAgo(text); ok {
@@ -62,7 +63,8 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 		return time.Time{}, errNotATime
 	}
 	date, clock, zone := match[1], match[2], match[3]+match[4]
-	// Without a time of day, "yesterday" could be its start, its end or 24 hours ago, and "-14:02" no offset.
+	// Without a time of day, some input is ambiguous. "yesterday" could mean the day's start, its end or 24 hours ago. In
+	// "2026-12-26-14:02", the "-14:02" is probably a time of day, and not a zone offset.
 	if clock == "" && (date == "today" || date == "yesterday") {
 		return time.Time{}, fmt.Errorf("needs a time of day, as in %q", date+" 14:02")
 	}
@@ -81,7 +83,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 	switch {
 	case err != nil:
 		return time.Time{}, err
-	case t.IsZero(): // it would mean the latest moment
+	case t.IsZero(): // in a Target, the zero time would mean the latest state
 		return time.Time{}, errNotATime
 	case date == "" && t.After(now):
 		return time.Time{}, fmt.Errorf("is still to come today, since it is now %s; add a date, or write %q",
@@ -92,7 +94,7 @@ func ParseTime(text string, now time.Time) (time.Time, error) {
 
 // parseAgo reads a positive duration such as "1h30m", "-2d" or "1 hour 30 minutes ago".
 func parseAgo(text string) (ago time.Duration, ok bool) {
-	if strings.Contains(text+" ", "M ") { // elsewhere 1M is a month
+	if strings.Contains(text+" ", "M ") { // in other tools, 1M means a month and not a minute
 		return 0, false
 	}
 	text = strings.TrimPrefix(strings.TrimSuffix(strings.ToLower(text), " ago"), "-")
@@ -114,7 +116,7 @@ func parseAgo(text string) (ago time.Duration, ok bool) {
 	return ago, ago > 0
 }
 
-// ParseDuration reads what time.ParseDuration does, and positive durations with days or weeks.
+// ParseDuration accepts everything that time.ParseDuration accepts, and also positive durations with days or weeks.
 func ParseDuration(text string) (time.Duration, error) {
 	if d, err := time.ParseDuration(text); err == nil {
 		return d, nil
@@ -137,7 +139,7 @@ func parseZone(zone string, local *time.Location) (*time.Location, bool) {
 	return time.FixedZone("", offset), err == nil
 }
 
-// parseWall returns what a calendar and a clock show, as a time in UTC.
+// parseWall parses a date and a time of day without applying a time zone. It returns them as a time in UTC.
 func parseWall(date, clock string, now time.Time) (time.Time, bool) {
 	today := time.Date(now.Year(), now.Month(), now.Day(), 0, 0, 0, 0, time.UTC)
 	switch date {
@@ -154,7 +156,8 @@ func parseWall(date, clock string, now time.Time) (time.Time, bool) {
 	return time.Time{}, false
 }
 
-// inZone returns the moment at which a zone's clocks show wall. time.Date would guess if there are two, or none.
+// inZone returns the instant at which the clocks in zone show the date and time of wall. When the clocks change, a time
+// can occur twice or not at all. inZone then returns an error, whereas time.Date would guess.
 func inZone(wall time.Time, zone *time.Location) (time.Time, error) {
 	reading := func(near time.Time) (t time.Time, occurs bool) {
 		_, offset := near.In(zone).Zone()

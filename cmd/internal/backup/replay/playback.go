@@ -11,16 +11,17 @@ import (
 	"troupe/proto"
 )
 
-// playback is one replay from a base.
+// playback is the state of one replay from a base backup.
 type playback struct {
 	decoder
 	store *Store
-	// changed, if set, is told of each revision.
+	// changed, if set, is called for each Change that the replay applies.
 	changed func(Change) error
 
-	// at is the store's moment, and checked the last one that a header has confirmed.
+	// at is the restore point that the store has reached. checked is the last restore point whose revision has matched the
+	// header of a segment or of the base backup.
 	at, checked continuous.RestorePoint
-	// reached says that the replay has ended at its target, and not at the end of the span.
+	// reached is set if the replay has stopped at its target, rather than at the end of the span.
 	reached bool
 }
 
@@ -68,7 +69,7 @@ func (r *playback) replay(ctx context.Context, progress func(done, total int64))
 	return nil
 }
 
-// logBytes returns LogBytes of the segment that holds the target. It is only for showing progress.
+// logBytes returns the LogBytes of the segment that holds the target. The result is used only to show progress.
 func (r *playback) logBytes(ctx context.Context) (bytes int64) {
 	first := r.from.base.Base.Segment + 1
 	sort.Search(int(r.from.Last+1-first), func(i int) bool {
@@ -85,7 +86,8 @@ func (r *playback) logBytes(ctx context.Context) (bytes int64) {
 	return bytes
 }
 
-// check compares the revision with the End of a segment, if the store is there.
+// check compares the store's revision with the revision in a segment's End. It does nothing unless the store is exactly
+// at the index of End.
 func (r *playback) check(segment *continuous.Header) error {
 	end := segment.Segment.End
 	if end.Index != r.at.Index {
@@ -102,15 +104,18 @@ func (r *playback) check(segment *continuous.Header) error {
 	return nil
 }
 
-// apply executes a chunk. An entry raises the revision by at most one, so a batch with no more entries than revisions
-// are left cannot pass the target. At the target each entry goes alone, and the store drops the one that passes it.
+// apply executes a chunk's commands in batches, without passing a target revision.
+//
+// An entry raises the revision by at most one. So if n revisions are left until the target, a batch of n entries cannot
+// pass it. Once the store is at the target revision, apply sends the entries one at a time. The store discards the
+// first entry that would pass the target, and halts.
 func (r *playback) apply(ctx context.Context, c chunk) error {
 	for commands, details := c.commands, c.details; len(commands) > 0; {
 		n := len(commands)
 		if r.target.Revision != 0 {
 			left := r.target.Revision - r.at.Revision
 			n = int(min(proto.Revision(n), max(left, 1)))
-			if left == 0 { // a halted store does not finish a compaction
+			if left == 0 { // finish any compaction first, because the next entry may halt the store
 				if err := r.store.settle(ctx); err != nil {
 					return err
 				}

@@ -15,7 +15,7 @@ import (
 	"troupe/proto"
 )
 
-// chunkKeys is how many keys are read at a time. Each value may have megabytes.
+// chunkKeys is how many keys are read at a time. It is small, because each value may be megabytes long.
 const chunkKeys = 64
 
 // Keys calls f for each key from key up to end, in order. end is a range_end of etcd's API.
@@ -45,19 +45,22 @@ func release(r *proto.Result) {
 	}
 }
 
-// Digest is equal for databases with the same keys, history, leases, users and roles.
+// Digest summarizes a database. Two databases with the same keys, old revisions, leases, users and roles have equal
+// digests.
 type Digest struct {
 	Revision, Compacted proto.Revision
 	Keys, Leases, Auth  uint32
 }
 
-// Digest reads the whole database. The store must not have been stopped. It does not use HashKV, whose result at the
-// revision of a compaction depends on whether this process has run that.
+// Digest reads the whole database and returns its digest. The store must not have been stopped.
+//
+// Digest does not use HashKV. At the revision of a compaction, the result of HashKV depends on whether this process ran
+// that compaction.
 func (s *Store) Digest(ctx context.Context) (Digest, error) {
 	if err := s.settle(ctx); err != nil {
 		return Digest{}, err
 	}
-	committed, err := s.Snapshot(ctx) // it waits for a commit, and copies nothing
+	committed, err := s.Snapshot(ctx) // only to wait for a commit; this copies nothing
 	if err != nil {
 		return Digest{}, err
 	}

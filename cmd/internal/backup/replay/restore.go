@@ -13,7 +13,8 @@ import (
 
 const keyAdvice = "nothing can be restored without the secret key: pass it with --identity-file"
 
-// withKeyAdvice keeps an object that only lacks its key from passing for a lost one.
+// withKeyAdvice adds advice to err if an object could not be decrypted for lack of the right key. Without the advice,
+// the user could think that the object is lost.
 func withKeyAdvice(err error) error {
 	if !lacksKey(err) {
 		return err
@@ -21,16 +22,18 @@ func withKeyAdvice(err error) error {
 	return fmt.Errorf("%w\n  to read it, pass --identity-file with a file that holds its secret key", err)
 }
 
-// Replayer replays an archive. Its methods build a database at a path that must not exist.
+// Replayer replays a continuous backup. Its methods build a database at a path that must not exist.
 type Replayer struct {
 	Backup continuous.Backup
-	// Phase, if set, is told of each step, and returns what is told how many of the step's bytes are done.
+	// Phase, if set, is called at the start of each step, with the step's label. It returns a function that receives the
+	// step's progress in bytes.
 	Phase func(label string) func(done, total int64)
-	// Warn, if set, is told of what is wrong but does not prevent the result.
+	// Warn, if set, is called for each problem that does not prevent the result.
 	Warn func(error)
 	// Now, if set, replaces this machine's clock.
 	Now func() time.Time
-	// OpenFile, if set, opens a downloaded base in place of bbolt. The cluster simulator's bases are model databases.
+	// OpenFile, if set, opens a downloaded base backup in place of bbolt. The cluster simulator needs this, because its
+	// base backups are not bbolt files.
 	OpenFile func(path string) (storeactor.File, error)
 }
 
@@ -53,20 +56,21 @@ type Result struct {
 	Series       string                  `json:"series"`
 	Base         string                  `json:"base"`
 	RestorePoint continuous.RestorePoint `json:"moment"`
-	// Open says that the replay ended with the chain, so that the same target may give more once that has grown.
+	// Open is set if the replay stopped at the end of the chain. Once the chain has grown, a restore of the same target
+	// may include more entries.
 	Open bool `json:"open"`
-	// UsersAt is set if the users and roles are those of a later moment.
+	// UsersAt is set if the users and roles were taken from a later restore point. It is that restore point.
 	UsersAt *continuous.RestorePoint `json:"users_at,omitempty"`
 }
 
-// Restore builds the database of a plan's target at path, without syncing it. read, if set, may read it at the end.
-// After an error the file is gone.
+// Restore builds the database for a plan's target at path, without syncing it. If read is set, it is called with the
+// finished store. After an error, the file is removed.
 func (r Replayer) Restore(ctx context.Context, p Plan, path string, read func(*Store) error) (Result, error) {
 	result, err := r.restore(ctx, p, path, read)
 	if p.partial == nil || !continuous.Unusable(err) {
 		return result, err
 	}
-	var chains []*continuous.Chain // an earlier base may avoid the fault
+	var chains []*continuous.Chain // read the whole chains, because an earlier base backup may avoid the fault
 	for _, c := range p.partial {
 		whole, err := r.Backup.Chain(ctx, c.Name)
 		if err != nil {
@@ -113,8 +117,10 @@ func (r Replayer) restore(ctx context.Context, p Plan, path string, read func(*S
 	}, nil
 }
 
-// restoreElsewhere answers the fault of a replay with the untried bases that may not need the faulty segment: those of
-// other chains, and those that begin at a later segment. Two members that take bases at once can leave such a pair.
+// restoreElsewhere retries a restore after a replay has failed. failed is where that replay began, and fault is its
+// error. restoreElsewhere tries the remaining base backups that may not need the faulty segment: those in other chains,
+// and those whose replay begins at a later segment. An older base backup can begin at a later segment if two members
+// took base backups at the same time.
 func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed start, fault error, path string,
 	read func(*Store) error) (Result, error) {
 	p.starts = slices.DeleteFunc(slices.Clone(p.starts[slices.Index(p.starts, failed)+1:]), func(s start) bool {
@@ -139,7 +145,7 @@ func (r Replayer) restoreElsewhere(ctx context.Context, p Plan, failed start, fa
 	return result, nil
 }
 
-// withoutBase adds what else can be restored to the errors of all of a plan's bases.
+// withoutBase takes the error from opening a plan's base backups, and adds advice on what can be restored instead.
 func (p Plan) withoutBase(err error) error {
 	switch {
 	case !continuous.Unusable(err):
@@ -152,8 +158,9 @@ func (p Plan) withoutBase(err error) error {
 	return fmt.Errorf("%w\n  no earlier moment can be restored; `troupectl backup list` shows any later bases", err)
 }
 
-// reach replays to the target. A fault beyond a confirmed moment that is the target is only a warning. earlier,
-// if not nil, is offered after a fault if it goes further than the replay.
+// reach replays to the target. If the replay meets a faulty object after it has reached and checked the target, reach
+// only warns. A fault before that is an error, which names the last restore point that can be restored. earlier, if not
+// nil, is another span. The error names that span's end if it goes further than the replay did.
 func (r Replayer) reach(ctx context.Context, playback *playback, earlier *span) error {
 	t, chain := playback.target, playback.from.chain
 	err := playback.replay(ctx, r.phase("Replaying"))
@@ -167,7 +174,8 @@ func (r Replayer) reach(ctx context.Context, playback *playback, earlier *span) 
 		} else if !crashed {
 			return withLastRestorePoint(withKeyAdvice(err), chain.Name, playback.checked)
 		}
-		// To find the last moment of a revision, a replay would execute the entry again.
+		// Suggest --to-index. With --to-revision, the replay would look for the last entry with that revision, and so execute
+		// the crashing entry again.
 		return fmt.Errorf("%w\n  the last moment that can be restored is %v: --chain %s --to-index %d", err,
 			playback.checked, chain.Name, playback.checked.Index)
 	}

@@ -18,11 +18,13 @@ import (
 )
 
 const (
-	// fullDiskPoll is how often a wait looks for a full disk, on which the store would wait for space.
+	// fullDiskPoll is how often Store.wait checks for a full disk. Without the check it would hang, because the store
+	// waits until there is space again.
 	fullDiskPoll = 100 * time.Millisecond
-	// unwrittenBytes is the backend's credit. No commit waits for a sync, so more would only take memory.
+	// unwrittenBytes is how much data may wait for the backend to write it before the store pauses. Commits do not wait
+	// for a sync here, so a higher limit would only use more memory.
 	unwrittenBytes = 16 << 20
-	// Nobody else waits for the disk, so compactions delete in large steps and hardly pause.
+	// A replay has no clients that wait for the disk, so compactions delete in large batches and hardly pause.
 	compactionBatch = 10_000
 	compactionPause = time.Microsecond
 )
@@ -34,7 +36,7 @@ var (
 
 // StoreOptions configures OpenStore.
 type StoreOptions struct {
-	// LeaseTTLMin is the least TTL in seconds that the cluster granted.
+	// LeaseTTLMin is the minimum lease TTL, in seconds, that the cluster granted.
 	LeaseTTLMin int64
 	// revisionMax is storeactor.Config.RevisionMax.
 	revisionMax proto.Revision
@@ -42,8 +44,8 @@ type StoreOptions struct {
 	openFile func(path string) (storeactor.File, error)
 }
 
-// Store is a member's state machine on a database that nobody else uses. It never syncs. It is not safe for concurrent
-// use.
+// Store runs a member's state machine offline, on a database that no other process uses. It never syncs the database.
+// It is not safe for concurrent use.
 type Store struct {
 	client  *storeactor.Client
 	file    storeactor.File
@@ -51,19 +53,22 @@ type Store struct {
 	alive   context.Context // ends when an actor has panicked
 	applied chan struct{}
 	halted  chan struct{}
-	// events belongs to the store actor from Apply until applied is signalled.
+	// events holds the events of the current batch. Only the store actor may access it from the start of Apply until
+	// applied is signalled.
 	events []proto.Event
 	stop   func() error
 
 	backendCrashed atomic.Bool
 }
 
-// confirmedLog lets the store commit at once: a failed replay is discarded as a whole.
+// confirmedLog stands in for the WAL, and confirms every commit at once. That is safe, because the database of a failed
+// replay is discarded as a whole.
 type confirmedLog struct{}
 
 func (confirmedLog) ConfirmCommit(_ proto.Index, done func(error)) { done(nil) }
 
-// OpenStore checks the pages of the database at path and loads its index. It creates a database that does not exist.
+// OpenStore checks the pages of the database at path, and loads its index. If the database does not exist, OpenStore
+// creates it.
 func OpenStore(path string, o StoreOptions) (*Store, error) {
 	if o.openFile == nil {
 		o.openFile = openUnsynced
@@ -93,7 +98,7 @@ func OpenStore(path string, o StoreOptions) (*Store, error) {
 		CompactionBatch: compactionBatch, CompactionPause: compactionPause,
 		Notify: storeactor.Notify{
 			Events:  func(b *proto.EventBatch) { s.events = b.Events },
-			Applied: func(proto.Index) { s.applied <- struct{}{} }, // one batch is outstanding, so there is room
+			Applied: func(proto.Index) { s.applied <- struct{}{} }, // never blocks: only one batch is outstanding
 			Halted:  sync.OnceFunc(func() { close(s.halted) }),
 		},
 	})
@@ -116,8 +121,8 @@ func openUnsynced(path string) (storeactor.File, error) {
 // State returns the state after the last batch.
 func (s *Store) State() *storeactor.State { return s.client.State() }
 
-// Apply executes a batch that is not empty, answers its commands and returns its events. After an error the store can
-// only be closed.
+// Apply executes a non-empty batch, sends the results of its commands, and returns its events. After an error, the
+// store can only be closed.
 func (s *Store) Apply(ctx context.Context, b *proto.Batch) ([]proto.Event, error) {
 	s.events = nil
 	if err := s.client.Apply(b); err != nil {
@@ -129,7 +134,8 @@ func (s *Store) Apply(ctx context.Context, b *proto.Batch) ([]proto.Event, error
 	return s.events, nil
 }
 
-// settle waits until compactions have deleted their records, so that the database depends only on the entries.
+// settle waits until pending compactions have deleted their records. The database's content then depends only on the
+// applied entries, and not on timing.
 func (s *Store) settle(ctx context.Context) error {
 	if done := s.State().Compacting(); done != nil {
 		return s.wait(ctx, done)
@@ -154,20 +160,20 @@ func (s *Store) wait(ctx context.Context, done <-chan struct{}) error {
 	return storeactor.ErrDiskFull
 }
 
-// Snapshot returns the database as of the last batch, which the caller closes.
+// Snapshot returns a snapshot of the database as of the last batch. The caller must close the snapshot.
 func (s *Store) Snapshot(ctx context.Context) (*storeactor.Snapshot, error) {
 	return s.client.StreamSnapshot(ctx)
 }
 
-// Stop writes all that was applied to the database. The store stays readable.
+// Stop writes all applied entries to the database file. The store stays readable.
 func (s *Store) Stop() error { return s.stop() }
 
 // Close releases the database, which is complete only if Stop has succeeded.
 func (s *Store) Close() error {
-	_ = s.stop() // a caller that keeps the database has seen this error
+	_ = s.stop() // a caller that keeps the database has already got this error from Stop
 	s.poll.Stop()
 	if s.backendCrashed.Load() {
-		return context.Cause(s.alive) // it may be inside a write transaction, so the file cannot be closed
+		return context.Cause(s.alive) // the backend may be inside a write transaction, so the file cannot be closed
 	}
 	return s.file.Close()
 }

@@ -9,22 +9,23 @@ import (
 	"troupe/proto"
 )
 
-// Target names a moment by at most one of its fields. The zero value is the latest moment.
+// Target selects the restore point to restore. At most one of Time, Revision and Index may be set. The zero Target
+// selects the latest restore point.
 type Target struct {
-	// Time is the moment before the first entry with a later time.
+	// Time selects the state just before the first entry with a later time.
 	Time time.Time
-	// Revision is the last moment with this revision.
+	// Revision selects the last state that has this revision.
 	Revision proto.Revision
-	// Index is the moment after this entry.
+	// Index selects the state after the raft entry with this index.
 	Index proto.Index
 
-	// located says that Time lies between the moments low and high. Other moments are then compared by their index,
-	// because their times may be from another clock.
+	// located is set once Time is known to lie between the restore points low and high. Restore points outside that range
+	// are then compared with the target by index, because their times may come from another clock.
 	located   bool
 	low, high continuous.RestorePoint
 }
 
-// Latest reports whether no moment is named.
+// Latest reports whether t selects the latest restore point, which means that none of its fields is set.
 func (t Target) Latest() bool { return t.Time.IsZero() && t.Revision == 0 && t.Index == 0 }
 
 func (t Target) String() string {
@@ -39,7 +40,8 @@ func (t Target) String() string {
 	return t.Time.UTC().Format(continuous.TimeLayout)
 }
 
-// compare is negative if the target is before m, and positive if it is after m. The latest is after every moment.
+// compare returns a negative number if the target is before m, a positive number if it is after m, and otherwise 0. The
+// latest target is after every restore point.
 func (t Target) compare(m continuous.RestorePoint) int {
 	switch {
 	case t.Latest():
@@ -49,7 +51,8 @@ func (t Target) compare(m continuous.RestorePoint) int {
 	case t.Index != 0:
 		return cmp.Compare(t.Index, m.Index)
 	}
-	byTime := t.Time.Truncate(time.Millisecond).Compare(m.Time.Truncate(time.Millisecond)) // as times are shown
+	// Compare in milliseconds, which is the precision with which times are shown to the user.
+	byTime := t.Time.Truncate(time.Millisecond).Compare(m.Time.Truncate(time.Millisecond))
 	switch {
 	case !t.located:
 		return byTime
@@ -65,7 +68,7 @@ func (t Target) compare(m continuous.RestorePoint) int {
 	return byTime
 }
 
-// between locates the target's time.
+// between returns a copy of t whose time is located between the restore points low and high.
 func (t Target) between(low, high continuous.RestorePoint) Target {
 	t.located, t.low, t.high = true, low, high
 	return t

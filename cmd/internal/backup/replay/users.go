@@ -12,23 +12,25 @@ import (
 	"troupe/storeactor"
 )
 
-// A restore to an earlier moment would bring back a user who has been deleted since, and every revoked permission.
-// Taking the latest users is no safe default either: after a break-in they include the intruder. So if the two differ,
-// the operator must choose.
+// A restore to an earlier point would bring back users who have been deleted since, and permissions that have been
+// revoked. Taking the latest users is not a safe default either, because after a break-in they include the intruder. So
+// if the users and roles differ between the two points, the operator must choose.
 //
-// The two states are compared, rather than the entries between them. That also finds a change in a gap of the archive
-// or after an earlier restore, and reads only the newest base with its segments.
+// The code compares the two states, and does not scan the entries between them. That also finds a change that happened
+// in a gap of the backup, or after an earlier restore. And to get the latest state, it needs to read only the newest
+// base backup and the segments after it.
 
-// Users says which users, roles and state of authentication a restore gets. Empty means that nobody has chosen.
+// Users selects where a restore takes the users, the roles and the state of authentication from: the restore point or
+// the latest state. The empty value means that the operator has not chosen.
 type Users string
 
-// The choices.
+// The values of Users.
 const (
 	UsersOfRestorePoint Users = "moment"
 	UsersLatest         Users = "latest"
 )
 
-// Check refuses an unknown choice.
+// Check returns an error if u is neither empty nor a known value.
 func (u Users) Check() error {
 	if u != "" && u != UsersOfRestorePoint && u != UsersLatest {
 		return fmt.Errorf("%q must be %s or %s", u, UsersOfRestorePoint, UsersLatest)
@@ -36,11 +38,12 @@ func (u Users) Check() error {
 	return nil
 }
 
-// differencesShownMax bounds the lines of a refusal.
+// differencesShownMax limits how many differences the error of askForUsers lists.
 const differencesShownMax = 30
 
-// RestoreCluster is Restore for a database that will serve clients. all are the archive's chains, also those that the
-// plan was not chosen from.
+// RestoreCluster is Restore for a database that will serve clients. If the users and roles at the target differ from
+// the latest ones, users decides which to keep, and an empty choice is an error. all must have every chain of the
+// backup, including those that were not passed to Choose.
 func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.Chain, users Users, path string,
 	read func(*Store) error) (Result, error) {
 	if p.target.Latest() || users == UsersOfRestorePoint {
@@ -76,8 +79,8 @@ func (r Replayer) RestoreCluster(ctx context.Context, p Plan, all []*continuous.
 	return result, nil
 }
 
-// RequireSameAccess fails, and asks for --users, unless two databases have the same users, roles and state of
-// authentication. between names the two.
+// RequireSameAccess returns an error that asks for --users, unless two databases have the same users, roles and state
+// of authentication. between is the phrase that names the two databases in the error.
 func RequireSameAccess(earlier, later storeactor.DatabaseInfo, between string) error {
 	before, errBefore := decodeAccess(earlier.AuthEnabled, earlier.AuthRecords)
 	after, errAfter := decodeAccess(later.AuthEnabled, later.AuthRecords)
@@ -99,16 +102,17 @@ func askForUsers(between string, differences []string) error {
 		strings.Join(differences, "\n    "))
 }
 
-// latestAccess is the users and roles at the last moment that can be read.
+// latestAccess holds the users and roles at the last restore point that can be read.
 type latestAccess struct {
 	access
 	at continuous.RestorePoint
-	// sameTimeline says that the index of at can be compared with the target's.
+	// sameTimeline is set if at is on the target's timeline, so that their indexes can be compared.
 	sameTimeline bool
 }
 
-// latestTimeline returns the history with the present users: that of the plan, unless a restored cluster has replaced
-// it. A cluster that was started empty, as by mistake, has no users to offer.
+// latestTimeline returns the timeline that has the present users, and whether it is the timeline of the plan's target.
+// The result is the target's timeline, unless a restored cluster has replaced it. A newer cluster that was started
+// empty, perhaps by mistake, is ignored, because it did not inherit the users.
 func latestTimeline(p Plan, all []*continuous.Chain) (h continuous.Timeline, same bool) {
 	hasTarget := func(h continuous.Timeline) bool {
 		return slices.ContainsFunc(h, func(c *continuous.Chain) bool { return c.Name == p.starts[0].chain.Name })
@@ -121,8 +125,9 @@ func latestTimeline(p Plan, all []*continuous.Chain) (h continuous.Timeline, sam
 	return timelines[slices.IndexFunc(timelines, hasTarget)], true
 }
 
-// readLatestAccess replays the end of the archive at path, and removes that database. The result is nil if nothing
-// later can be read. Damage is only a warning, because it may be why an earlier moment is restored.
+// readLatestAccess returns the latest users and roles. It replays the end of the backup into a temporary database at
+// path, and removes that database afterwards. The result is nil if nothing later than the target can be read.
+// Corruption in the backup only causes a warning, because it may be the very reason for restoring an earlier point.
 func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuous.Chain, path string) (
 	_ *latestAccess, err error) {
 	h, same := latestTimeline(p, all)
@@ -137,7 +142,7 @@ func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuou
 		return nil, nil
 	}
 	quiet := r
-	quiet.Warn = nil // an older base leads to the same end
+	quiet.Warn = nil // a skipped base backup does not matter: an older one leads to the same state
 	store, from, err := quiet.openFirst(ctx, end.starts, path, 0)
 	if continuous.Unusable(err) {
 		warn(err)
@@ -150,7 +155,7 @@ func (r Replayer) readLatestAccess(ctx context.Context, p Plan, all []*continuou
 	if continuous.Unusable(err) {
 		warn(err)
 		if errors.Is(err, errCrashed) {
-			_ = store.Close() // it repeats the crash
+			_ = store.Close() // Close would only report the same crash again
 			return nil, removeFile(path)
 		}
 		err = nil

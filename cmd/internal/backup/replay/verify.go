@@ -11,20 +11,21 @@ import (
 
 // Verification is the result of verifying a chain.
 type Verification struct {
-	// Faults are the ObjectErrors, without repetition.
+	// Faults are the ObjectErrors that were found, without duplicates.
 	Faults []error
-	// Compared counts the bases that equal the replay from an earlier one.
+	// Compared counts the base backups that were found equal to the result of a replay from an earlier base backup.
 	Compared int
-	// Last is the last moment that a replay has reached and confirmed, or zero.
+	// Last is the last restore point that a replay has reached and checked against a header, or zero.
 	Last continuous.RestorePoint
 }
 
-// LacksKey reports whether there are faults, and all are objects that the given keys do not open.
+// LacksKey reports whether there is at least one fault, and every fault is an object that the given keys cannot
+// decrypt.
 func (v *Verification) LacksKey() bool {
 	return len(v.Faults) > 0 && !slices.ContainsFunc(v.Faults, func(err error) bool { return !lacksKey(err) })
 }
 
-// Advice says what can be restored of the chain.
+// Advice returns a sentence for the user about what can still be restored from the chain.
 func (v *Verification) Advice(chain string) string {
 	switch {
 	case v.Last.Index != 0:
@@ -35,7 +36,7 @@ func (v *Verification) Advice(chain string) string {
 	return "nothing of it can be restored"
 }
 
-// note records an ObjectError, and returns any other error.
+// note adds err to v.Faults and returns nil if err is an ObjectError. It returns any other error unchanged.
 func (v *Verification) note(err error) error {
 	fault, ok := errors.AsType[*continuous.ObjectError](err)
 	if !ok {
@@ -47,8 +48,10 @@ func (v *Verification) note(err error) error {
 	return nil
 }
 
-// Verify reads every object of a chain's spans, replays from each base to the next and compares the two. It removes
-// the database at path. An error means that it could not finish.
+// Verify reads every object of a chain's spans. It replays from each base backup to the next, and compares the result
+// with that next base backup. It uses a temporary database at path, and removes it afterwards.
+//
+// Faults in the backup are listed in the Verification. An error means that Verify could not finish.
 func (r Replayer) Verify(ctx context.Context, chain *continuous.Chain, path string) (Verification, error) {
 	v := verification{Replayer: r, Faults: slices.Clone(chain.Faults), path: path}
 	for _, s := range spansOf([]*continuous.Chain{chain}) {
@@ -56,7 +59,7 @@ func (r Replayer) Verify(ctx context.Context, chain *continuous.Chain, path stri
 		if err := v.span(ctx, s); err != nil {
 			return v.Verification, err
 		}
-		// A replay ends at its first fault, and there may be more.
+		// A replay stops at its first fault. Read all the span's segments to find any further faults.
 		if found := v.Faults[known:]; len(found) > 0 && !slices.ContainsFunc(found, lacksKey) {
 			if err := v.segments(ctx, s); err != nil {
 				return v.Verification, err
@@ -73,8 +76,8 @@ type verification struct {
 }
 
 func (v *verification) span(ctx context.Context, s span) error {
-	var sound *continuous.Header // the last base that could be opened
-	var replayed *Digest         // of the replay up to the next base
+	var sound *continuous.Header // the last base backup that could be opened
+	var replayed *Digest         // the digest after the replay up to the next base backup
 	for i, base := range s.Bases {
 		var next Target
 		if i+1 < len(s.Bases) {
@@ -82,7 +85,7 @@ func (v *verification) span(ctx context.Context, s span) error {
 		}
 		store, err := v.open(ctx, base, v.path, 0)
 		if continuous.Unusable(err) && !lacksKey(err) && sound != nil {
-			_ = v.note(err) // an ObjectError
+			_ = v.note(err) // note returns nil for an ObjectError
 			base, replayed = sound, nil
 			store, err = v.open(ctx, base, v.path, 0)
 		}
@@ -103,8 +106,11 @@ func (v *verification) span(ctx context.Context, s span) error {
 	return nil
 }
 
-// untilIdleBase ends the span at the base with position next, if no entry lies between from and that. A replay stops
-// only at an entry beyond its target, so from each base of an idle cluster it would read all later segments.
+// untilIdleBase returns s cut off at the base backup s.Bases[next], if that has the same index as the base backup from.
+// Otherwise it returns s unchanged.
+//
+// A replay stops only when it reads an entry beyond its target, and an idle cluster's segments have no entries. Without
+// the cut, the replay from each base backup of an idle cluster would read all later segments.
 func (s span) untilIdleBase(from *continuous.Header, next int) span {
 	if next < len(s.Bases) && s.Bases[next].Base.At.Index == from.Base.At.Index {
 		s.Span = new(*s.Span)
@@ -114,8 +120,9 @@ func (s span) untilIdleBase(from *continuous.Header, next int) span {
 	return s
 }
 
-// interval compares a base with the replay that led to it, if any, and returns the digest at the playback's target, if
-// any.
+// interval verifies one base backup and the segments up to the next. If replayed is not nil, it is the digest of the
+// previous replay, and interval compares the base backup with it. interval then runs the playback r, and returns the
+// digest at r's target. The digest is nil if r runs to the end of the span.
 func (v *verification) interval(ctx context.Context, r *playback, replayed *Digest) (*Digest, error) {
 	if replayed != nil {
 		own, err := r.store.Digest(ctx)
@@ -146,7 +153,7 @@ func (v *verification) interval(ctx context.Context, r *playback, replayed *Dige
 	return &digest, nil
 }
 
-// segments reads all segments of a span, going on after each fault.
+// segments reads and checks all segments of a span. It records each fault, and continues with the next segment.
 func (v *verification) segments(ctx context.Context, s span) error {
 	for n := s.Bases[0].Base.Segment + 1; n <= s.Last; n++ {
 		h, err := v.Backup.SegmentHeader(ctx, s.chain.Name, n)
