@@ -9,15 +9,16 @@ import (
 	"troupe/actors"
 )
 
-// The delay after a failure doubles between these, but never exceeds the interval.
+// The delay before retrying a failed backup starts at retryMin, and doubles up to retryMax. It never exceeds the backup
+// interval.
 const retryMin, retryMax = 10 * time.Second, 15 * time.Minute
 
-// actor runs one job at a time, so that blocked jobs cannot pile up.
+// actor takes the scheduled backups. It runs one job at a time, so that blocked jobs cannot pile up.
 type actor struct {
 	cfg    *Config
 	client *Client
 	self   actors.Self[message]
-	// The first backup is taken once it is due and the member is ready.
+	// ready is set once the member serves clients, and due when the backup timer fires. A backup begins when both are set.
 	ready, due bool
 	retry      time.Duration
 	attempt    *attempt // nil between backups
@@ -28,10 +29,11 @@ type attempt struct {
 	job    string
 	series *series
 	began  time.Time
-	// moved is set by the job, and movedAt is when the actor last found it set.
+	// The job sets moved whenever it makes progress. movedAt is when the actor last found moved set, or started the job.
 	moved   atomic.Bool
 	movedAt time.Time
-	// givenUp is the reason for which the job was cancelled, and the failure already counted.
+	// givenUp is the reason why the actor has cancelled the job, or nil. If it is set, the failure has already been
+	// counted.
 	givenUp error
 }
 
@@ -75,8 +77,8 @@ func (a *actor) start(job actors.Job[message]) {
 	a.self.Go(job)
 }
 
-// check gives the backup up if it has stalled or the member needs the space. The failure counts at once, because the
-// job may never return.
+// check cancels the running backup if it has stalled, or if the member's disk is full. It counts the failure at once,
+// because the cancelled job may never return.
 func (a *actor) check() {
 	t, now := a.attempt, a.self.Now()
 	if t == nil || t.givenUp != nil {
@@ -108,13 +110,13 @@ func (a *actor) onListed(m listed) {
 	}
 }
 
-// resume continues the schedule of earlier runs. s is nil if the directory is unreadable, which the first attempt
-// reports.
+// resume schedules the first backup after a start, based on the age of the newest existing backup. s is nil if the
+// backup directory is unreadable. The first attempt then reports that error.
 func (a *actor) resume(s *series) {
 	if s != nil && len(s.files) > 0 {
 		now := a.self.Now()
-		if age := now.Sub(s.newest().taken); age >= 0 { // else the clock went back, and the age is unknown
-			a.client.newest.Store(new(now.Add(-age))) // on the monotonic clock from here on
+		if age := now.Sub(s.newest().taken); age >= 0 { // a negative age means that the clock went back
+			a.client.newest.Store(new(now.Add(-age))) // derived from now, so it follows the monotonic clock
 			a.schedule(a.cfg.Interval - age)
 			return
 		}
@@ -146,7 +148,7 @@ func (a *actor) onWritten(m written) {
 	a.cfg.Log.Info().Str("path", m.path).Int64("revision", int64(m.revision)).Int64("bytes", m.bytes).
 		Stringer("took", a.client.age()).Msg("saved a scheduled backup")
 	a.retry = retryMin
-	// A backup that takes longer than the interval is still followed by a pause.
+	// Wait for at least half the interval, even if the backup took longer than the interval.
 	a.schedule(max(a.cfg.Interval-a.client.age(), a.cfg.Interval/2))
 }
 
@@ -164,7 +166,7 @@ func (a *actor) countFailure(err error) {
 	a.cfg.Log.Warn().Err(err).Str("backup-dir", a.cfg.Dir).Msg("scheduled backup failed; the existing backups are kept")
 }
 
-// schedule ends the attempt, and arms the next.
+// schedule ends the current attempt, and sets the timer for the next backup.
 func (a *actor) schedule(after time.Duration) {
 	a.attempt = nil
 	a.self.Disarm("check")

@@ -1,6 +1,8 @@
-// Package snapshotactor is the actor that writes a member's scheduled backups. A backup is three jobs in a row: list
-// the directory, take and check a snapshot, write it. Only jobs touch the backup directory, and a stop does not wait
-// for them, so a stalled backup disk cannot delay the member.
+// Package snapshotactor is the actor that writes a member's scheduled backups. A backup consists of three jobs in a
+// row: list the backup directory, take and check a snapshot, and write the snapshot to a file.
+//
+// Only the jobs access the backup directory, and stopping the actor does not wait for them. So a stalled backup disk
+// cannot delay the member.
 package snapshotactor
 
 import (
@@ -17,7 +19,7 @@ import (
 	"troupe/storeactor"
 )
 
-// mailbox holds one message each from Ready, the two timers and the job.
+// mailbox is large enough for one message each from Client.Ready, the two timers and the running job.
 var mailbox = actors.Bound{Messages: 16, Bytes: 16 << 10}
 
 // Config configures the actor.
@@ -28,9 +30,10 @@ type Config struct {
 	Keep int
 	// Name is the member's name.
 	Name string
-	// SeriesFile is the path in the data directory that holds the ID by which the member recognizes its backups.
+	// SeriesFile is the path of a file in the data directory. The file holds the random ID by which the member recognizes
+	// its own backups.
 	SeriesFile string
-	// Disks are those that a backup must not fill.
+	// Disks are the member's data and WAL file systems, which a backup must not fill.
 	Disks   snapshotfile.MemberDisks
 	Source  Source
 	Log     zerolog.Logger
@@ -53,16 +56,17 @@ type Snapshot interface {
 	Inspect() (storeactor.DatabaseInfo, error)
 }
 
-// Client is the way to the actor.
+// Client is the handle through which other code controls the actor.
 type Client struct {
 	ref      actors.Ref[message]
 	clock    actors.Clock
-	newest   atomic.Pointer[time.Time] // of the newest backup, or the start
+	newest   atomic.Pointer[time.Time] // when the newest backup was taken, or else when the actor started
 	failures prometheus.Counter
 	failing  prometheus.Gauge
 }
 
-// Spawn starts the actor. From Ready on, it takes a backup whenever the newest one is older than the interval.
+// Spawn starts the actor. Once Client.Ready has been called, the actor takes a backup whenever the newest backup is
+// older than the interval.
 func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
 	c = &Client{
 		clock: sys.Clock(),
@@ -93,10 +97,10 @@ func Spawn(sys *actors.System, cfg Config) (c *Client, err error) {
 
 func (c *Client) age() time.Duration { return c.clock.Now().Sub(*c.newest.Load()) }
 
-// Ready says that the member serves. It may be called again.
+// Ready tells the actor that the member serves clients, so that backups may begin. It may be called more than once.
 func (c *Client) Ready() { c.ref.Tick() }
 
-// Retire is Stop for a caller that must not wait.
+// Retire begins to stop the actor, like Stop, but does not wait.
 func (c *Client) Retire() { c.ref.Retire() }
 
 // Stop ends the actor, and cancels a backup that is under way.

@@ -36,13 +36,15 @@ func inspectJob(cfg *Config) actors.Job[message] {
 	}}
 }
 
-// writeJob adds the snapshot to the series, closes it, and deletes the oldest backups.
+// writeJob returns the job that writes the snapshot as the next backup file, deletes the oldest backups, and closes the
+// snapshot.
 func writeJob(cfg *Config, s *series, taken time.Time, from inspected, moved func(context.Context),
 ) actors.Job[message] {
 	return actors.Job[message]{Name: "write backup", Run: func(ctx context.Context) message {
 		snapshot, progress := from.snapshot, func(_, _ int64) { moved(ctx) }
 		defer snapshot.Close()
-		// This frees the space on the member's disk even if a write to the backup disk never returns.
+		// Also close the snapshot as soon as the job is cancelled. That frees its space on the member's disk, even if a write
+		// to the backup disk never returns.
 		defer context.AfterFunc(ctx, func() { _ = snapshot.Close() })()
 		m := written{path: s.nextPath(taken, from.revision), revision: from.revision, bytes: snapshot.Size()}
 		m.err = snapshotfile.Write(ctx, m.path, func(w io.Writer) error {

@@ -5,12 +5,13 @@ import "troupe/proto"
 type message interface{ isMessage() }
 
 type (
-	// ready is Client.Ready.
+	// ready is sent by Client.Ready.
 	ready struct{}
-	// backupDue and checkDue are the timers: of the next backup, and of the next look at the one under way.
+	// backupDue and checkDue come from timers. backupDue starts the next backup. checkDue makes the actor check the
+	// running backup for a stall or a full disk.
 	backupDue struct{}
 	checkDue  struct{}
-	// listed, inspected and written end the three jobs.
+	// listed, inspected and written are the results of listJob, inspectJob and writeJob.
 	listed struct {
 		series *series
 		err    error

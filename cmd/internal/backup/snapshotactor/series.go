@@ -25,7 +25,7 @@ const (
 	timeLayout   = "20060102T150405Z"
 	nameBytesMax = 100
 	idLength     = 10
-	// namesMax bounds the member's names that are remembered. The oldest are forgotten.
+	// namesMax is how many of the member's past names are remembered. Beyond that, the oldest names are dropped.
 	namesMax = 1000
 )
 
@@ -34,12 +34,14 @@ var (
 	unsafeName = regexp.MustCompile(`^[.-]|[^\w.-]`)
 )
 
-// series is the backups of one data directory, named MEMBER-TIME-revREVISION-ID-NUMBER.db. The ID is random and lives
-// in the data directory, because a cluster that is bootstrapped again with the same flags has the same member and
-// cluster IDs as the one that was lost.
+// series is the set of backup files that were made from one data directory. They are named
+// MEMBER-TIME-revREVISION-ID-NUMBER.db.
+//
+// ID is random, and is stored in the data directory. The member ID and cluster ID could not serve instead: if a lost
+// cluster is bootstrapped again with the same flags, it gets the same IDs.
 type series struct {
 	dir, member, id string
-	files           []file // oldest first, by number: the clock may have jumped
+	files           []file // oldest first; sorted by number and not by time, because the clock may have jumped
 }
 
 type file struct {
@@ -49,7 +51,8 @@ type file struct {
 	number   int64
 }
 
-// openSeries lists the member's backups and removes the temporary files that it left when it last stopped.
+// openSeries lists the member's backups. It also removes temporary files that the member's interrupted backups have
+// left behind.
 func openSeries(ctx context.Context, c *Config) (*series, error) {
 	id, err := seriesID(ctx, snapshotfile.StateFile(c.SeriesFile))
 	if err != nil {
@@ -77,7 +80,7 @@ func openSeries(ctx context.Context, c *Config) (*series, error) {
 			continue
 		}
 		if partial.MatchString(entry.Name()) {
-			_ = os.Remove(filepath.Join(c.Dir, entry.Name())) // tried again before the next backup
+			_ = os.Remove(filepath.Join(c.Dir, entry.Name())) // a failed removal is retried before the next backup
 		}
 		if m := complete.FindStringSubmatch(entry.Name()); m != nil {
 			taken, timeErr := time.Parse(timeLayout, m[1])
@@ -92,7 +95,8 @@ func openSeries(ctx context.Context, c *Config) (*series, error) {
 	return s, nil
 }
 
-// seriesID reads the ID. If it is missing or damaged, a new series begins.
+// seriesID reads the series ID from f. If the ID is missing or invalid, seriesID stores a new random ID, which begins a
+// new series.
 func seriesID(ctx context.Context, f snapshotfile.StateFile) (string, error) {
 	text, err := f.Read()
 	if err != nil {
@@ -106,9 +110,11 @@ func seriesID(ctx context.Context, f snapshotfile.StateFile) (string, error) {
 	return id, f.Write(ctx, []byte(id+"\n"))
 }
 
-// memberNames returns the names under which this data directory has saved backups, and records the present one. A
-// member that is named after its host may get a new name at each boot. Matching the series' ID alone would also match a
-// file that an operator has given a prefix in order to keep it.
+// memberNames returns all member names under which this data directory has saved backups, and adds the present name to
+// f. There can be several, because a member that is named after its host may get a new name at each boot.
+//
+// openSeries matches files by these names as well as by the series ID. Matching by the ID alone would also match a file
+// that an operator has renamed with a prefix in order to keep it.
 func memberNames(ctx context.Context, f snapshotfile.StateFile, present string) ([]string, error) {
 	text, err := f.Read()
 	if err != nil {
@@ -122,7 +128,7 @@ func memberNames(ctx context.Context, f snapshotfile.StateFile, present string) 
 	return names, f.Write(ctx, []byte(strings.Join(names, "\n")+"\n"))
 }
 
-// newest returns the zero file if there is none.
+// newest returns the newest backup, or the zero file if there is none.
 func (s *series) newest() file {
 	if len(s.files) == 0 {
 		return file{}
@@ -135,8 +141,8 @@ func (s *series) nextPath(taken time.Time, revision proto.Revision) string {
 		s.member, taken.UTC().Format(timeLayout), revision, s.id, s.newest().number+1))
 }
 
-// prune deletes all but the newest keep of the listed files. It spares those ahead of revision, which show that the
-// data directory was rolled back.
+// prune deletes the files in s.files, except for the newest keep files. It also keeps every file with a higher revision
+// than the given one. Such a file shows that the data directory has been rolled back.
 func (s *series) prune(log *zerolog.Logger, keep int, revision proto.Revision) {
 	for _, f := range s.files[:max(0, len(s.files)-keep)] {
 		if f.revision > revision {

@@ -7,16 +7,18 @@ import (
 )
 
 const (
-	// StallTimeout must cover the check of the largest database, which reports no progress.
+	// StallTimeout is how long a backup may go without progress before it is aborted. It must be long enough to check the
+	// largest database, because that check reports no progress.
 	StallTimeout = 15 * time.Minute
-	// CheckInterval separates two calls of AbortReason, and so bounds how long a Snapshot stays on a full disk.
+	// CheckInterval is the time between two calls of AbortReason. It limits how long a Snapshot keeps its space after the
+	// disk has become full.
 	CheckInterval = 250 * time.Millisecond
 )
 
 var errDiskFull = errors.New("the member's disk is full, and writes need the space that a backup takes")
 
-// AbortReason returns why a scheduled or continuous backup must release its Snapshot, which takes space on the member's
-// disk, or nil.
+// AbortReason returns an error if a scheduled or continuous backup must be aborted, because the member's disk is full
+// or the backup has stalled. The caller must then release its Snapshot, which takes space on the member's disk.
 func AbortReason(diskFull bool, sinceProgress time.Duration) error {
 	switch {
 	case diskFull:
