@@ -13,8 +13,8 @@ import (
 	"troupe/storeactor"
 )
 
-// Create makes a backup of a database that build creates, and need not sync. It replaces nothing, and leaves nothing
-// after a failure.
+// Create writes a backup file at path. It calls build to create the database in a temporary directory; build need not
+// sync it. Create never replaces an existing file, and leaves nothing behind after a failure.
 func Create(ctx context.Context, path string, build func(database string) error, progress Progress) (
 	info Info, err error) {
 	if err := requireAbsent(path); err != nil {

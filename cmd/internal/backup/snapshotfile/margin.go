@@ -20,7 +20,8 @@ type MemberDisks struct {
 	FreeBytes func(dir string) int64
 }
 
-// CheckSpace fails if a file of that size in backupDir would take space that the member needs.
+// CheckSpace returns an error if backupDir is on the same file system as the member's data or WAL, and a file of the
+// given size would leave less than marginBytes free there.
 func (d MemberDisks) CheckSpace(backupDir string, bytes int64) error {
 	for _, dir := range d.Dirs {
 		if free := d.FreeBytes(dir); free-marginBytes < bytes && sameFileSystem(dir, backupDir) {
@@ -32,7 +33,8 @@ func (d MemberDisks) CheckSpace(backupDir string, bytes int64) error {
 	return nil
 }
 
-// sameFileSystem takes the nearest existing parent for a path that does not exist.
+// sameFileSystem reports whether two paths are on the same file system. If path does not exist, its nearest existing
+// parent is used.
 func sameFileSystem(existing, path string) bool {
 	var a, b unix.Stat_t
 	for unix.Stat(path, &b) != nil {

@@ -9,8 +9,9 @@ import (
 const uncomparedWarning = "the database's own WAL is not beside it or cannot be read, so it may hold later writes, " +
 	"and only the terms and member IDs show that the files have one history"
 
-// joinOtherWAL returns the log that brings the database at path up to the end of another member's WAL. It returns nil
-// if nothing shows that the source is another member's: it may be the member's own --wal-dir.
+// joinOtherWAL handles a restore of one member's database, at path, with another member's WAL, source. It returns the
+// log that brings the database up to the end of that WAL. It returns nil if nothing shows that source belongs to
+// another member, because source may then be the member's own --wal-dir.
 func joinOtherWAL(path string, db raftactor.DatabaseState, source walmatch.Source) (log *raftactor.Recovered,
 	warning string, err error) {
 	dir, err := walBeside(path)
@@ -29,7 +30,8 @@ func joinOtherWAL(path string, db raftactor.DatabaseState, source walmatch.Sourc
 	return log, warning, err
 }
 
-// ownWAL returns the WAL in dir, or nil if it is unreadable or the leftover of an earlier cluster.
+// ownWAL returns the WAL in dir, which lies beside the database. It returns nil if dir is empty, or if the WAL is
+// unreadable or is left over from an earlier cluster.
 func ownWAL(dir string, db raftactor.DatabaseState, other raftactor.LogMeta) *raftactor.Recovered {
 	if dir == "" {
 		return nil

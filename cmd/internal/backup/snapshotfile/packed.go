@@ -6,7 +6,8 @@ import (
 	"io"
 )
 
-// packings are the formats in which people keep backups. A database has zeros where each has its magic number.
+// packings are the compression and archive formats in which people commonly keep backups. A bbolt database has zeros at
+// the offsets of these magic numbers, so it never matches by accident.
 var packings = []struct {
 	offset                int
 	magic, format, unpack string
@@ -20,7 +21,7 @@ var packings = []struct {
 	{257, "ustar", "tar", "tar -xf"},
 }
 
-// checkUnpacked refuses a compressed file or an archive.
+// checkUnpacked returns an error if f is compressed, or is a zip or tar archive.
 func checkUnpacked(f io.ReaderAt) error {
 	head := make([]byte, sectorBytes)
 	_, _ = f.ReadAt(head, 0) // a short or unreadable file fails the checks that follow

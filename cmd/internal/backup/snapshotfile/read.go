@@ -1,5 +1,6 @@
 // Package snapshotfile writes, verifies and restores backups in etcd's format: a bbolt database followed by its
-// SHA-256. All of it streams, and nothing gets its final name before it is complete and synced.
+// SHA-256. Files are streamed, and never held in memory. A file gets its final name only after it is complete and
+// synced.
 package snapshotfile
 
 import (
@@ -18,7 +19,8 @@ import (
 )
 
 const (
-	// sectorBytes divides the size of every database, so the remainder shows whether a checksum follows.
+	// The size of every database is a multiple of sectorBytes. So the remainder of a file's size shows whether a checksum
+	// follows the database.
 	sectorBytes = 512
 	bufferBytes = 1 << 20
 )
@@ -26,7 +28,7 @@ const (
 // ErrNoChecksum means that a file does not end with a checksum.
 var ErrNoChecksum = errors.New("the file does not end with a checksum: it is truncated, or not a snapshot")
 
-// Progress is told how many bytes of a pass over a file are done. It may be nil.
+// Progress is a callback that receives how many bytes of a pass over a file are done. It may be nil.
 type Progress func(done, total int64)
 
 // Info describes a backup.
@@ -39,7 +41,8 @@ type Info struct {
 	AuthEnabled    bool     `json:"auth_enabled"`
 	ClusterVersion string   `json:"cluster_version"`
 	Alarms         []string `json:"alarms,omitempty"`
-	// Members are those of the cluster that the backup is from. A database has no cluster ID.
+	// Members are the member IDs of the cluster that the backup is from. They identify that cluster, because a database
+	// does not contain the cluster ID.
 	Members []proto.MemberID `json:"-"`
 }
 
@@ -73,8 +76,8 @@ func Verify(ctx context.Context, path string, skipHash bool, progress Progress) 
 	return info, nil
 }
 
-// VerifyChecksum checks only the checksum. Unlike Verify it does not map the file: a page fault on a stalled disk
-// would block the garbage collector, and with it the whole process.
+// VerifyChecksum checks only the checksum of a backup. Unlike Verify, it does not map the file into memory. A page
+// fault on a stalled disk would block the garbage collector, and with it the whole process.
 func VerifyChecksum(ctx context.Context, path string, progress Progress) error {
 	_, err := extract(ctx, io.Discard, path, false, progress)
 	return err
@@ -82,7 +85,7 @@ func VerifyChecksum(ctx context.Context, path string, progress Progress) error {
 
 func hasChecksum(size int64) bool { return size%sectorBytes == sha256.Size }
 
-// extract copies the database in a backup to w and compares its checksum.
+// extract copies the database from the backup at path to w, and verifies the checksum unless skipHash is set.
 func extract(ctx context.Context, w io.Writer, path string, skipHash bool, progress Progress) (info Info, err error) {
 	f, err := disk.ReadOnly().Open(path)
 	if err != nil {
@@ -119,7 +122,7 @@ func extract(ctx context.Context, w io.Writer, path string, skipHash bool, progr
 	return info, nil
 }
 
-// Copy copies a database of the given size to w and returns the checksum that follows it in a backup.
+// Copy copies a database of the given size to w. It returns the database's SHA-256, which a backup file has at its end.
 func Copy(ctx context.Context, w io.Writer, from io.ReaderAt, size int64, progress Progress) ([]byte, error) {
 	sum, buffer := sha256.New(), make([]byte, min(size, bufferBytes))
 	for done := int64(0); done < size; {

@@ -12,7 +12,7 @@ import (
 	"troupe/raftactor"
 )
 
-// leaseTTLMin is the least TTL in seconds that a member with the default election timeout grants.
+// leaseTTLMin is the minimum lease TTL, in seconds, that a member with the default election timeout grants.
 const leaseTTLMin = 2
 
 // ApplyWAL applies entries to the database at path, without syncing it.

@@ -19,7 +19,8 @@ type WALEntries string
 
 // The values of --wal-entries.
 const (
-	// WALAuto applies what is proven to be committed, and refuses if the operator has to choose.
+	// WALAuto applies the entries that are proven to be committed. If the safe choice is not clear, the restore fails and
+	// asks the operator to pass another value.
 	WALAuto WALEntries = "auto"
 	// WALAll also applies the entries after the commit index.
 	WALAll WALEntries = "all"
@@ -35,10 +36,11 @@ const withoutWAL = "--wal-entries=none restores the database alone, and loses th
 type SourceWAL struct {
 	// Dir is empty if no WAL was used.
 	Dir string `json:"dir,omitempty"`
-	// Applied and Dropped count requests that the database lacked.
+	// Applied and Dropped count the WAL's requests that were not yet in the database: those that the restore applied, and
+	// those that it discarded.
 	Applied int `json:"applied"`
 	Dropped int `json:"dropped"`
-	// Warning says which acknowledged writes may be missing.
+	// Warning describes which acknowledged writes may be missing.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -61,7 +63,8 @@ func (o *RestoreOptions) choseEntries() bool {
 
 func (o *RestoreOptions) requiresWAL() bool { return o.choseEntries() || o.SourceWALDir != "" }
 
-// walBeside returns member/wal for a file in member/snap, if that holds a WAL.
+// walBeside returns the directory member/wal that belongs to a database file in member/snap. It returns "" if the file
+// is elsewhere, or if that directory holds no WAL.
 func walBeside(path string) (string, error) {
 	path, err := filepath.Abs(path)
 	if err == nil {
@@ -77,8 +80,8 @@ func walBeside(path string) (string, error) {
 	return dir, nil
 }
 
-// applySourceWAL brings the copy of a member's database up to date with a WAL, which it only reads. It
-// returns nil for a backup, which is complete.
+// applySourceWAL applies a WAL's entries to database, which is a copy of the member's database file source. The WAL is
+// only read. If source is a backup file, it is complete already, and applySourceWAL returns nil.
 func (o *RestoreOptions) applySourceWAL(ctx context.Context, source, database string, info Info, members int) (
 	*SourceWAL, error) {
 	required := o.requiresWAL()
@@ -161,9 +164,12 @@ func (o *RestoreOptions) readSourceWAL(source, dir string, db raftactor.Database
 	return wal, "", nil
 }
 
-// applyEntries chooses the entries and applies them. The commit index reaches the WAL late, so the last acknowledged
-// writes follow it. A sole voter would commit everything there. Another member cannot tell them from writes that no
-// quorum accepted.
+// applyEntries chooses which of the WAL's entries to apply to the database, and applies them.
+//
+// The commit index is written to the WAL late, so the last acknowledged writes lie after the recorded commit index. If
+// the member was the only voter, it would commit all of those entries, so they can be applied. In a larger cluster, one
+// member's WAL does not distinguish them from writes that no quorum accepted, so the operator must choose with
+// --wal-entries.
 func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string, wal *raftactor.Recovered,
 	db raftactor.DatabaseState, members int) (*SourceWAL, error) {
 	sole, err := raftactor.SoleVoter(wal, db)
@@ -183,7 +189,7 @@ func (o *RestoreOptions) applyEntries(ctx context.Context, database, dir string,
 			"prove which of them were acknowledged. --wal-entries=all keeps them, including any that timed out; "+
 			"--wal-entries=committed loses them", dir, tail)
 	case all > 0 && members > 1 && o.SourceWALDir == "":
-		// Members that were given the database alone would start with other data at the same index.
+		// If other new members were restored from the database alone, they would start with different data at the same index.
 		return nil, fmt.Errorf("the WAL in %s holds %d requests that the database lacks, and all new members must start "+
 			"with the same data. To keep them, give every member a copy of the database and the WAL, and pass "+
 			"--wal-entries=all; %s", dir, all, withoutWAL)

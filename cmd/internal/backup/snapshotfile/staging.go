@@ -13,16 +13,17 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// stagingName is fixed so that only one of two concurrent restores can create it.
+// stagingName is the name of a restore's temporary directory. The name is fixed, so that only one of two concurrent
+// restores can create the directory.
 const stagingName = "restore.part"
 
-// staging builds a member's files under a temporary name. That name is inside the target directories, which may be
-// mount points.
+// staging builds a restored member's files in temporary directories. These are inside the data directory and the WAL
+// directory, and not beside them, because those two may be mount points.
 type staging struct {
 	dataDir, walDir string
 	separateWAL     bool
 	parents         []string // directories that did not exist, outermost first
-	owned           []string // what discard deletes with its content
+	owned           []string // paths that discard deletes recursively
 }
 
 func newStaging(dataDir, walDir string) (*staging, error) {
@@ -42,7 +43,8 @@ func newStaging(dataDir, walDir string) (*staging, error) {
 	return s, cmp.Or(RequireEmpty(dataDir), requireOnly(walDir, ".tmp", ".broken"))
 }
 
-// RequireEmpty accepts a directory that is absent, empty, or the root of a new file system.
+// RequireEmpty returns an error unless dir is absent, is empty, or holds only lost+found, like the root of a new file
+// system.
 func RequireEmpty(dir string) error { return requireOnly(dir) }
 
 // requireOnly is RequireEmpty, except that it also accepts names with one of the extensions.
@@ -61,8 +63,8 @@ func requireOnly(dir string, extensions ...string) error {
 
 func (s *staging) snap() string { return filepath.Join(s.dataDir, stagingName, "snap") }
 
-// StagingOf returns the temporary directory around the database that RestoreFrom asks for. One rename makes it the
-// member's.
+// StagingOf returns the temporary directory that contains database, the path that RestoreFrom passes to its build
+// function. At the end of the restore, this directory is renamed to the data directory's "member".
 func StagingOf(database string) string { return filepath.Dir(filepath.Dir(database)) }
 
 func (s *staging) wal() string {
@@ -93,8 +95,9 @@ func (s *staging) noteMissing(dir string) {
 	}
 }
 
-// commit moves the files into place. A separate WAL goes first: no server starts from it without its database, whereas
-// etcd would bootstrap over a database without a WAL.
+// commit moves the restored files to their final names. If the WAL has a separate directory, it is moved first, so that
+// an interruption is safe. No server starts from a WAL without its database, whereas etcd would bootstrap a new member
+// over a database without a WAL.
 func (s *staging) commit() error {
 	if s.separateWAL {
 		segments, err := os.ReadDir(s.wal())
@@ -129,7 +132,7 @@ func (s *staging) discard() (err error) {
 		err = errors.Join(err, os.RemoveAll(path))
 	}
 	for _, dir := range slices.Backward(s.parents) {
-		_ = os.Remove(dir) // it stays if another process has put something into it
+		_ = os.Remove(dir) // fails, as intended, if another process has put something into dir
 	}
 	return err
 }

@@ -11,8 +11,9 @@ import (
 	"troupe/storeactor"
 )
 
-// checkStoredFinding refuses the copy of a member's database if it holds damage that this member has found. The
-// checksums do not show that once another program has written to the file.
+// checkStoredFinding returns an error if copied, the copy of the member's database at path, still has corruption that
+// the member has recorded in member/findings. The database's checksums are not enough: they stop showing the corruption
+// once another program has written to the file.
 func checkStoredFinding(path, copied string) error {
 	if walmatch.IsReceived(path) {
 		return nil
@@ -22,7 +23,8 @@ func checkStoredFinding(path, copied string) error {
 		return err
 	}
 	dataDir := filepath.Dir(filepath.Dir(snapDir))
-	// Only the WAL beside the database can show whose that is. The restore may have been given another member's.
+	// Use the WAL beside the database to decide which findings apply. Only that WAL shows which member the database
+	// belongs to. The WAL that was passed to the restore may be another member's.
 	stored, _, err := walmatch.Dir{Disk: disk.ReadOnly(), Data: dataDir}.Findings()
 	damage, _ := stored.Of(proto.DatabaseDamaged)
 	if err != nil || damage.Evidence == "" {

@@ -10,8 +10,9 @@ import (
 	"os"
 )
 
-// Stream passes the backup that fill writes on to w. It writes the final checksum only if that is right, so whoever
-// overlooks the error still has no file that would pass for a backup.
+// Stream calls fill to produce a backup, and passes the bytes on to w. It holds back the checksum at the end, and
+// writes it only if it matches the data. So even if a user overlooks the error, the output cannot be mistaken for a
+// valid backup.
 func Stream(w io.Writer, fill func(io.Writer) error) (size int64, err error) {
 	s := &checkedWriter{to: w, sum: sha256.New()}
 	if err := fill(s); err != nil {
@@ -24,7 +25,8 @@ func Stream(w io.Writer, fill func(io.Writer) error) (size int64, err error) {
 	return s.size, err
 }
 
-// checkedWriter holds back the last bytes, which may be the checksum, and hashes the others.
+// checkedWriter holds back the last 32 bytes written, which may be the checksum. It hashes all earlier bytes and passes
+// them on.
 type checkedWriter struct {
 	to   io.Writer
 	sum  hash.Hash

@@ -10,11 +10,13 @@ import (
 	"path/filepath"
 )
 
-// syncBytes bounds the unsynced data, which would otherwise delay the fsync of a WAL on the same disk.
+// syncBytes is how much is written between two syncs. More unsynced data would delay the fsync of a WAL on the same
+// disk.
 const syncBytes = 8 << 20
 
-// Write creates or replaces path atomically, with mode 0600. fill writes to the temporary file .NAME.NUMBER.part in the
-// same directory, which is synced and passed to check, if that is not nil. After a failure it is removed.
+// Write creates or replaces the file at path atomically, with mode 0600. fill writes the content to the temporary file
+// .NAME.NUMBER.part in the same directory. Write syncs that file, passes its path to check if check is not nil, and
+// then renames it. After a failure, the temporary file is removed.
 func Write(ctx context.Context, path string, fill func(io.Writer) error, check func(temporary string) error) error {
 	if info, err := os.Lstat(path); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s exists and is not a regular file", path)
@@ -64,10 +66,10 @@ func syncPath(path string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// StateFile is the path of a small file in which a member keeps what it knows of its backups.
+// StateFile is the path of a small file in which a member stores state about its backups.
 type StateFile string
 
-// Read returns what was last written, or nothing.
+// Read returns the file's content, or nil if the file does not exist.
 func (f StateFile) Read() ([]byte, error) {
 	text, err := os.ReadFile(string(f))
 	if errors.Is(err, fs.ErrNotExist) {
