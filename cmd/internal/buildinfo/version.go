@@ -9,7 +9,7 @@ import (
 // Number is troupe's version. The release script reads this line.
 const Number = "0.14.0"
 
-// Compatible is the etcd version whose behaviour this version has.
+// Compatible is the version of etcd whose behaviour this version of troupe matches.
 const Compatible = "3.7.5"
 
 const shortHashLength = 7
