@@ -1,5 +1,5 @@
-// Package configfile reads the daemon's --config-file by etcd's rules. The daemon gives the keys their meaning, and a
-// restore takes those that describe the member.
+// Package configfile parses the daemon's --config-file by etcd's rules. It does not interpret the keys. The daemon does
+// that, and a restore reads the keys that describe the member.
 package configfile
 
 import (
@@ -25,18 +25,20 @@ type File struct {
 	Written map[string]json.RawMessage
 	// Folded is the whole file as a JSON object whose keys are in lower case.
 	Folded json.RawMessage
-	// Warnings name the parts of the file that do not count.
+	// Warnings describe the parts of the file that are ignored.
 	Warnings []string
 }
 
-// laterDocument matches a YAML document marker that follows content or another marker, and precedes content.
+// laterDocument matches a file with a second YAML document: a document marker that has content or another marker before
+// it, and content after it.
 var laterDocument = regexp.MustCompile(`(?ms)^[ \t]*[\w"'{-].*^(---|\.\.\.)\s.*^[ \t]*[\w"'{]`)
 
-// Read parses a file. A key that is there twice counts with its last value, as with etcd, and is warned about.
+// Read reads and parses a configuration file. If a key occurs twice, its last value is used, as in etcd, and a warning
+// is added.
 func Read(path string) (*File, error) {
 	text, err := readBounded(path)
 	if err != nil {
-		return nil, fmt.Errorf("--config-file: %w", err) // which names the path
+		return nil, fmt.Errorf("--config-file: %w", err) // err already names the path
 	}
 	return Parse(path, text)
 }
@@ -62,16 +64,17 @@ func Parse(path string, text []byte) (*File, error) {
 	return f, nil
 }
 
-// HasLaterDocument reports whether the file has settings after its first YAML document. Those do not count.
+// HasLaterDocument reports whether the file has settings after its first YAML document. Such settings are ignored.
 func (f *File) HasLaterDocument() bool {
 	return laterDocument.Match(bytes.TrimPrefix(f.Text, []byte("\ufeff")))
 }
 
-// bytesMax is hundreds of times the size of a file with every key. It keeps a database that was named by mistake from
-// exhausting the memory.
+// bytesMax limits the size of a configuration file, so that a database that is passed by mistake cannot exhaust the
+// memory. It is hundreds of times the size of a file that sets every key.
 const bytesMax = 4 << 20
 
-// foldedLevels is deeper than any setting. Each level parses all that is below it again.
+// foldedLevels is the nesting depth down to which foldKeys lowers the case of keys. No setting is nested that deeply.
+// The depth is limited because each level parses everything below it again.
 const foldedLevels = 8
 
 func readBounded(path string) ([]byte, error) {
@@ -90,22 +93,22 @@ func readBounded(path string) ([]byte, error) {
 // Value returns the string under a top-level key, or "" if the key is missing or empty.
 func (f *File) Value(key string) (value string, err error) {
 	var values map[string]json.RawMessage
-	_ = json.Unmarshal(f.Folded, &values) // Read has checked it
+	_ = json.Unmarshal(f.Folded, &values) // Parse has checked that Folded is valid
 	if raw := values[key]; raw != nil && json.Unmarshal(raw, &value) != nil {
 		return "", fmt.Errorf("--config-file %s: %s=%s: want a string", f.Path, key, raw)
 	}
 	return value, nil
 }
 
-// Entry is a string in the file. Section has the keys that lead to Key, joined by dots.
+// Entry is a string value in the file. Section is the path of the keys above Key, joined by dots.
 type Entry struct{ Section, Key, Value string }
 
-// Strings returns every string that is written down and not blank, also in the parts that do not count: later
-// documents, and keys that a repetition has replaced.
+// Strings returns every non-blank string value in the file. That includes values that are otherwise ignored: those in
+// later YAML documents, and those that a repeated key overrides.
 func (f *File) Strings() (entries []Entry) {
 	decoder := goyaml.NewDecoder(bytes.NewReader(f.Text))
 	for {
-		var document goyaml.MapSlice // unlike a map, it keeps repeated keys
+		var document goyaml.MapSlice // unlike a map, a MapSlice keeps repeated keys
 		if decoder.Decode(&document) != nil {
 			return entries
 		}
@@ -131,8 +134,10 @@ func stringsOf(section string, items goyaml.MapSlice) (entries []Entry) {
 
 func (f *File) warn(text string) { f.Warnings = append(f.Warnings, "--config-file "+f.Path+": "+text) }
 
-// foldKeys lowers the case of all keys of a JSON object, which etcd matches in any case. As in etcd, of two spellings
-// the last in byte order counts, unless it has no value, and objects are merged.
+// foldKeys converts all keys of a JSON object to lower case, because etcd matches keys regardless of case.
+//
+// If a key occurs in two spellings, foldKeys follows etcd. The spelling that is last in byte order wins, unless its
+// value is null. If both values are objects, they are merged.
 func (f *File) foldKeys(body json.RawMessage, levels int) json.RawMessage {
 	var object map[string]json.RawMessage
 	if levels == 0 || json.Unmarshal(body, &object) != nil || object == nil {
@@ -148,11 +153,12 @@ func (f *File) foldKeys(body json.RawMessage, levels int) json.RawMessage {
 		}
 		folded[lower] = value
 	}
-	body, _ = json.Marshal(folded) // its values are JSON already
+	body, _ = json.Marshal(folded) // cannot fail: the values are valid JSON
 	return body
 }
 
-// overlay returns the value that results from reading later over earlier.
+// overlay returns the value of a key that is set first to earlier and then to later. A later null changes nothing, two
+// objects are merged, and otherwise later wins.
 func overlay(earlier, later json.RawMessage) json.RawMessage {
 	var merged, entries map[string]json.RawMessage
 	switch {
@@ -168,13 +174,15 @@ func overlay(earlier, later json.RawMessage) json.RawMessage {
 	return later
 }
 
-// assignment matches a line of an environment file, and flagAssignment one of a command line or an INI file.
+// assignment matches a line of an environment file, such as NAME=value. flagAssignment matches a line of a command line
+// or an INI file, such as --name=value.
 var (
 	assignment     = regexp.MustCompile(`^(export )?[A-Z][A-Z0-9_]*=`)
 	flagAssignment = regexp.MustCompile(`^-*[a-z][a-z0-9_-]* ?=`)
 )
 
-// syntaxHint points to the first leftover of copying and pasting in a file that does not parse.
+// syntaxHint returns a hint for the error about a file that does not parse, or "". The hint names the first line with a
+// typical copy-and-paste mistake, such as a tab or a Markdown fence.
 func syntaxHint(text []byte) string {
 	for i, line := range strings.Split(string(text), "\n") {
 		switch line = strings.TrimLeft(line, " "); {
