@@ -1,11 +1,14 @@
-// Package findings reads and writes member/findings, in which a member keeps what its checks have found.
+// Package findings reads and writes the file member/findings. A finding is a record of a fault, such as corruption,
+// that one of the member's checks has found.
 //
-// The file has two slots of a fixed size, which are filled before anything is found. A write replaces the older slot in
-// place. So it needs no new space on a full disk, and a crash during it leaves the newer slot whole. A slot is one
-// line: the CRC-32 of a JSON object in hexadecimal, a space, that object, and spaces up to the slot's size.
+// The file has two slots of a fixed size, whose disk space is allocated before any fault is found. A write overwrites
+// the older slot in place. So a write needs no new space on a full disk, and a crash during a write leaves the newer
+// slot intact. A slot is one line: the CRC-32 of a JSON object in hexadecimal, a space, the JSON object, and padding
+// with spaces up to the slot's size.
 //
-// etcd, its tools and troupe before 0.6.0 leave the file alone, also when they replace the files that it speaks of.
-// Package walmatch tells which findings still count. 0.6.0 ignores a finding's "owner", and drops it when it writes.
+// etcd, its tools and troupe before 0.6.0 never update the file, even when they replace the database or WAL that a
+// finding is about. So a finding can be outdated, and package walmatch decides which findings still apply. troupe 0.6.0
+// ignores a finding's "owner" field, and drops the field when it writes the file.
 package findings
 
 import (
@@ -27,24 +30,25 @@ import (
 
 const (
 	slotBytes = 16 << 10
-	// textBytesMax bounds each text of a finding, so that one of every kind fits a slot.
+	// textBytesMax limits the File, Place and Reason of a finding, so that a slot can hold one finding of every kind.
 	textBytesMax = 600
 )
 
-// Stored is a finding with the time at which it was last made.
+// Stored is a finding as the file holds it. At is when the fault was last found.
 type Stored struct {
 	proto.Finding
 	At    time.Time `json:"at"`
 	Owner Owner     `json:"owner,omitzero"`
 }
 
-// Owner is the member in whose files a finding was made, as its WAL names it.
+// Owner identifies the member in whose files a fault was found. The IDs come from the member's WAL.
 type Owner struct {
 	Member  proto.MemberID  `json:"member"`
 	Cluster proto.ClusterID `json:"cluster"`
 }
 
-// Unknown reports whether 0.6.0 has stored the finding, or no WAL could be read.
+// Unknown reports whether the owner was not recorded. That happens if troupe 0.6.0 stored the finding, or if no WAL
+// could be read.
 func (o Owner) Unknown() bool { return o == Owner{} }
 
 // Differs reports whether two owners are known to be different members.
@@ -62,7 +66,7 @@ func (l List) Of(kind proto.FindingKind) (_ Stored, found bool) {
 	return l[i], true
 }
 
-// Without returns a copy that lacks the finding of a kind.
+// Without returns a copy of l without the finding of the given kind.
 func (l List) Without(kind proto.FindingKind) List {
 	return slices.DeleteFunc(slices.Clone(l), func(s Stored) bool { return s.Kind == kind })
 }
@@ -70,8 +74,8 @@ func (l List) Without(kind proto.FindingKind) List {
 // With is WithOwned for a finding whose owner is unknown.
 func (l List) With(f proto.Finding, at time.Time) List { return l.WithOwned(f, Owner{}, at) }
 
-// WithOwned returns a copy in which a finding replaces that of its kind. One without evidence keeps the earlier
-// evidence, unless that is another member's.
+// WithOwned returns a copy of l in which f replaces any earlier finding of the same kind. If f has no Evidence, it
+// inherits the Evidence of the earlier finding, unless that finding is known to belong to another member.
 func (l List) WithOwned(f proto.Finding, owner Owner, at time.Time) List {
 	if earlier, found := l.Of(f.Kind); found && f.Evidence == "" && !earlier.Owner.Differs(owner) {
 		f.Evidence = earlier.Evidence
@@ -84,7 +88,8 @@ func (l List) WithOwned(f proto.Finding, owner Owner, at time.Time) List {
 	return append(l.Without(f.Kind), Stored{f, at.UTC().Truncate(time.Second), owner})
 }
 
-// slot is the content of one half of the file. An even sequence number belongs to the first half.
+// slot is the content of one half of the file. Slots with an even Sequence are stored in the first half, and those with
+// an odd Sequence in the second.
 type slot struct {
 	Sequence uint64 `json:"sequence"`
 	Findings List   `json:"findings"`
@@ -93,7 +98,8 @@ type slot struct {
 // Path returns the path of the file in a data directory.
 func Path(dataDir string) string { return filepath.Join(dataDir, "member", "findings") }
 
-// Read returns the stored findings. A file that is missing holds none, and one that cannot be read is an error.
+// Read returns the stored findings. It returns none if the file does not exist, and an error if the file cannot be
+// read.
 func Read(d disk.Disk, dataDir string) (List, error) {
 	file, err := d.Open(Path(dataDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -101,12 +107,13 @@ func Read(d disk.Disk, dataDir string) (List, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	defer func() { _ = file.Close() }() // it was only read
+	defer func() { _ = file.Close() }() // the file was only read, so a failed close loses nothing
 	content, _, err := readSlots(file)
 	return newestOf(content).Findings, err
 }
 
-// Update replaces the findings by what change makes of them, durably. It creates the file with its space if necessary.
+// Update calls change with the stored findings, and durably stores the result. If the file does not exist, Update
+// creates it at its full size.
 func Update(d disk.Disk, dataDir string, change func(List) List) error {
 	file, err := d.Open(Path(dataDir))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -125,8 +132,12 @@ func Update(d disk.Disk, dataDir string, change func(List) List) error {
 	return d.SyncDir(filepath.Dir(Path(dataDir)), disk.CreateDir)
 }
 
-// update first writes the file again as it reads it, filled to its size. If an earlier sync has failed, the newer slot
-// is only in the page cache, and the older one is all that a reboot would leave.
+// update stores the result of change in the older slot. It reports whether the findings have changed or the file has
+// grown.
+//
+// Before that, update writes the file's present content back, padded to its full size, and syncs it. If an earlier sync
+// failed, the newer slot may be only in the page cache. The older slot would then be the only one on disk, and it must
+// not be overwritten until the newer slot is safe.
 func update(file disk.File, change func(List) List) (changed bool, err error) {
 	content, size, err := readSlots(file)
 	if err != nil {
@@ -154,8 +165,9 @@ func writeSynced(file disk.File, content []byte, offset int64) error {
 	return file.Sync(disk.Open)
 }
 
-// readSlots returns both slots, and the size of the file. What it lacks is spaces, because a hole or an unwritten
-// extent can need space when it is filled.
+// readSlots returns the content of both slots, and the size of the file. If the file is too short, the content is
+// padded with spaces. Writing those spaces allocates the disk space, whereas a hole or an unwritten extent can need new
+// space when it is filled later.
 func readSlots(file disk.File) (content []byte, size int, err error) {
 	content = make([]byte, 2*slotBytes)
 	size, err = file.ReadAt(content, 0)
@@ -165,7 +177,7 @@ func readSlots(file disk.File) (content []byte, size int, err error) {
 	return append(content[:size], bytes.Repeat([]byte{' '}, 2*slotBytes-size)...), size, nil
 }
 
-// newestOf returns the valid slot that was written last, or a zero one.
+// newestOf returns the valid slot with the highest Sequence, or the zero slot if neither is valid.
 func newestOf(content []byte) (newest slot) {
 	for line := range slices.Chunk(content, slotBytes) {
 		if s, valid := decode(line); valid && s.Sequence > newest.Sequence {
