@@ -1,4 +1,5 @@
-// Package peerurl compares peer URLs, which may name one endpoint by different hosts.
+// Package peerurl compares peer URLs. Two URLs with different hosts, such as a DNS name and its IP address, may name
+// the same endpoint.
 package peerurl
 
 import (
@@ -12,7 +13,8 @@ import (
 	"troupe/proto/urltext"
 )
 
-// LookupTimeout leaves the system resolver, which waits 5 s for a name server, time to try the next one.
+// LookupTimeout limits one DNS lookup. The system resolver waits 5 s for a name server, and this limit gives the
+// resolver time to try the next server.
 const LookupTimeout = 15 * time.Second
 
 // Resolver looks up DNS records. *net.Resolver implements it.
@@ -21,12 +23,13 @@ type Resolver interface {
 	LookupSRV(ctx context.Context, service, proto, name string) (string, []*net.SRV, error)
 }
 
-// Comparer compares peer URLs during one attempt. It looks a host up at most once, and only if the text leaves
-// the answer open: a pod's name often does not resolve until the pod is ready.
+// Comparer compares peer URLs. It caches the result of each DNS lookup, even a failure, so use a new Comparer for each
+// attempt. It looks a host up only if comparing the URLs as text is not enough, because a pod's name often does not
+// resolve until the pod is ready.
 type Comparer struct {
 	resolver  Resolver
 	addresses map[string][]netip.Addr
-	// LookupErr is that of the last lookup that failed.
+	// LookupErr is the error of the last DNS lookup that failed, or nil.
 	LookupErr error
 }
 
@@ -88,7 +91,8 @@ func (u *Comparer) lookup(ctx context.Context, host string) []netip.Addr {
 	return ips
 }
 
-// ErrorSuffix names the failed lookup that may explain a mismatch.
+// ErrorSuffix returns a text to append to an error about URLs that do not match. The text describes the last failed DNS
+// lookup, which may explain the mismatch. It is "" if no lookup has failed.
 func (u *Comparer) ErrorSuffix() string {
 	if u.LookupErr == nil {
 		return ""
