@@ -12,12 +12,15 @@ const begin = "-----BEGIN"
 var (
 	// ErrNoPEM is the error of a file without a single PEM block.
 	ErrNoPEM = errors.New("found no PEM block")
-	// ErrDamaged marks a part that cannot be parsed. The file may still be being written.
+	// ErrDamaged is wrapped by the error for a part of a file that cannot be parsed. Another program may still be writing
+	// the file.
 	ErrDamaged = errors.New("truncated or damaged")
 )
 
-// Decode returns all blocks, or an error that wraps ErrNoPEM. pem.Decode skips damaged blocks, which makes a
-// half-written bundle look like a shorter one, so damaged reports whether more blocks begin than decode.
+// Decode returns all PEM blocks in data. If there is none, it returns an error that wraps ErrNoPEM.
+//
+// pem.Decode silently skips damaged blocks, so a half-written bundle would look like a valid, shorter bundle. The
+// result damaged is therefore true if data has more BEGIN lines than blocks that could be decoded.
 func Decode(data []byte) (blocks []*pem.Block, damaged bool, _ error) {
 	begun := 0
 	for line := range bytes.Lines(data) {
@@ -34,7 +37,7 @@ func Decode(data []byte) (blocks []*pem.Block, damaged bool, _ error) {
 	return blocks, begun > len(blocks), nil
 }
 
-// guessContent says what a file without PEM blocks seems to hold.
+// guessContent describes, for an error message, what a file without PEM blocks seems to contain.
 func guessContent(data []byte) string {
 	starts := func(prefix string) bool { return bytes.HasPrefix(data, []byte(prefix)) }
 	switch {

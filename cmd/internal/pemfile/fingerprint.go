@@ -9,8 +9,9 @@ import (
 // EmptyFingerprint is the Fingerprint of no items.
 const EmptyFingerprint = "none"
 
-// Fingerprint is a short hash of the CAs or the revoked certificates in a file, in any order. Members publish it, and
-// doctor compares it with other members' and with a file's.
+// Fingerprint returns the number and a short hash of items, which are the CAs or the revoked certificates in a file.
+// Their order does not matter. Each member publishes the fingerprints of its files, and `troupectl doctor` compares
+// them between members, and with the fingerprint of a file.
 func Fingerprint(items []string) string {
 	if len(items) == 0 {
 		return EmptyFingerprint
@@ -20,5 +21,6 @@ func Fingerprint(items []string) string {
 	return fmt.Sprintf("%d with hash %x", len(items), sum[:6])
 }
 
-// RevokedItem names a revoked certificate for Fingerprint. The serial number is in hexadecimal.
+// RevokedItem returns the item that stands for a revoked certificate in a call of Fingerprint. serial is in
+// hexadecimal.
 func RevokedItem(serial, issuer string) string { return serial + " " + issuer }

@@ -2,13 +2,13 @@ package pemfile
 
 import "strings"
 
-// The common names of the CAs that `troupectl init` makes begin like this, in all releases.
+// The common names of the CAs that `troupectl init` creates begin with these prefixes, in all releases.
 const (
 	InitClientCA = "troupe client CA "
 	InitPeerCA   = "troupe peer CA "
 )
 
-// IsInitCA reports whether a common name is that of a CA from `troupectl init`.
+// IsInitCA reports whether commonName belongs to a CA that `troupectl init` has created.
 func IsInitCA(commonName string) bool {
 	return strings.HasPrefix(commonName, InitClientCA) || strings.HasPrefix(commonName, InitPeerCA)
 }

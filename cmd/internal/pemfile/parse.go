@@ -15,11 +15,12 @@ const typeCertificate = "CERTIFICATE"
 
 var errBlockDamaged = fmt.Errorf("a PEM block is %w", ErrDamaged)
 
-// Certificates is the usable part of a file.
+// Certificates holds the certificates of a PEM file that could be parsed.
 type Certificates struct {
 	// List has at least one certificate.
 	List []*x509.Certificate
-	// Skipped, if not nil, says what is missing from List.
+	// Skipped describes the blocks of the file that were left out of List because of a problem. It is nil if there are
+	// none.
 	Skipped error
 }
 
@@ -32,8 +33,9 @@ func (c Certificates) Pool() *x509.CertPool {
 	return pool
 }
 
-// ParseBundle parses a CA file. As in etcd, every block that holds exactly one certificate counts, whatever its label.
-// A TRUSTED CERTIFICATE with trust settings does not: they can forbid the very use that we would make of it.
+// ParseBundle parses a CA file. As in etcd, it accepts every PEM block that contains exactly one certificate, whatever
+// the block's label. It skips a TRUSTED CERTIFICATE block that has OpenSSL trust settings, because those settings may
+// forbid the purpose for which troupe would trust the certificate.
 func ParseBundle(data []byte) (Certificates, error) {
 	blocks, damaged, err := Decode(data)
 	if err != nil {
@@ -69,8 +71,9 @@ func noCertificate(firstType string) error {
 	return fmt.Errorf("found no PEM block of type %s; the first has the type %.64q", typeCertificate, firstType)
 }
 
-// ParsePair parses a certificate chain and its key. As in etcd, the pair also presents the certificates after the
-// first that Go cannot parse, because other TLS libraries may.
+// ParsePair parses a certificate chain and its private key. The first certificate must be parseable. As in etcd, a
+// later certificate that Go cannot parse stays in the tls.Certificate and is sent in handshakes, because the TLS
+// library at the other end may be able to parse it.
 func ParsePair(chain, key []byte) (tls.Certificate, Certificates, error) {
 	c, err := parseChain(chain)
 	if err != nil {
