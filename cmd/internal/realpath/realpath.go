@@ -3,7 +3,8 @@ package realpath
 
 import "path/filepath"
 
-// Of makes a path absolute, and resolves the links in the part of it that exists.
+// Of makes path absolute, and resolves its symbolic links. If only a leading part of path exists, Of resolves the links
+// in that part, and keeps the rest as it is.
 func Of(path string) string {
 	absolute, err := filepath.Abs(path)
 	if err != nil {
