@@ -9,12 +9,14 @@ import (
 
 var (
 	plain = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-	// unprintable takes in the character after a line break, because a shell drops those at the end of $(...).
-	// It includes the backtick, with which messages enclose a command.
+	// unprintable matches the characters that Quote writes as octal escapes inside $(printf ...). A match of line breaks
+	// includes the character after them, because a shell drops line breaks at the end of $(...). The backtick matches too,
+	// because troupe's messages enclose commands in backticks.
 	unprintable = regexp.MustCompile(`(\n+[^\n]|[^\pL\pM\pN\pP\pS \n]|[\x60\x{FFFD}])+`)
 )
 
-// Quote returns s as one word of a POSIX shell. The word is printable, except for line breaks at the end of s.
+// Quote quotes s so that a POSIX shell reads it as one word. The result contains only printable characters, except for
+// any line breaks at the end of s.
 func Quote(s string) string {
 	if plain.MatchString(s) {
 		return s
