@@ -14,7 +14,7 @@ import (
 	"troupe/storeactor"
 )
 
-// lostError is a refusal that only lost data explains.
+// lostError wraps a reason to refuse a member's files for which the only explanation is that data has been lost.
 type lostError struct{ error }
 
 func (e lostError) Unwrap() error { return e.error }
@@ -26,9 +26,12 @@ func IsDamage(err error) bool {
 	return errors.As(err, &lost) || errors.Is(err, raftactor.ErrLogDamaged) || errors.Is(err, storeactor.ErrFileDamaged)
 }
 
-// confirm marks an error of Match as damage, unless the directory of another member or an outdated copy explains it.
+// confirm takes an error of Match, and wraps it in a lostError if it proves that data has been lost. If the WAL
+// directory of another member, or an outdated copy of the files, can explain the mismatch, confirm returns err
+// unchanged.
 func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseState) error {
-	// etcd may apply an entry before it has synced it. Only a WAL that troupe wrote must reach its database.
+	// etcd may apply an entry before it has synced the entry to the WAL, so etcd's database can be ahead of its WAL
+	// without any loss. That is a sign of corruption only if troupe wrote the WAL, which wal.Noted shows.
 	lost := errors.Is(err, raftactor.ErrFileAheadOfLog) && wal.Noted && (wal.Repaired || wal.OriginalLast > 0)
 	if errors.Is(err, raftactor.ErrFileBehindLog) {
 		var failure error
@@ -42,10 +45,15 @@ func (d Dir) confirm(err error, wal *raftactor.Recovered, db raftactor.DatabaseS
 	return err
 }
 
-// LostSyncedEvidence is the Evidence of a finding whose LogDamage is LostSynced.
+// LostSyncedEvidence is the Evidence of a finding that a WAL has lost records that were already synced
+// (raftactor.LogDamage.LostSynced).
 const LostSyncedEvidence = "synced records are missing"
 
-// checkRefusedCopy refuses the copy of a WAL that ends before its note, if the original was refused for that.
+// checkRefusedCopy keeps a WAL that has lost synced records from being accepted just because its files were copied.
+//
+// The sync point file records how far the WAL was synced, and a start refuses a WAL that ends before that point. The
+// file does not count for a copy of the WAL, so the copy would pass. checkRefusedCopy therefore returns an error for
+// such a copy if a stored finding shows that the original was refused for that reason.
 func (d Dir) checkRefusedCopy(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if wal.OriginalLast == 0 {
 		return nil
@@ -65,9 +73,11 @@ func (d Dir) checkRefusedCopy(wal *raftactor.Recovered, db raftactor.DatabaseSta
 		filepath.Join(d.WALDir(), raftactor.SyncPointFile))}
 }
 
-// LostWAL is for a WAL directory without segments. It returns an error for which IsDamage holds if a member of this
-// database last synced its WAL there, which rules out a wrong flag and a missing mount. Otherwise it returns nil, or
-// the error of a failed read.
+// LostWAL examines a WAL directory that has no segments. If the directory's sync point file shows that a member of db's
+// cluster last synced its WAL there, neither a wrong flag nor a missing mount can be the cause. LostWAL then returns an
+// error for which IsDamage is true, unless db has just been restored or matches a second WAL.
+//
+// In all other cases LostWAL returns nil, or the error of a failed read.
 func (d Dir) LostWAL(db raftactor.DatabaseState) error {
 	writer, err := raftactor.LookUpLastLogWriter(d.Disk, d.WALDir())
 	if err != nil || db.Membership.Member(writer.Member) == nil || JustRestored(db) {
@@ -80,8 +90,9 @@ func (d Dir) LostWAL(db raftactor.DatabaseState) error {
 		writer.Member)}
 }
 
-// LostBoth is for a directory with neither a WAL nor an applied entry. It returns an error for which IsDamage holds if
-// a .snap file shows that a member has had data there. Otherwise it returns nil, or the error of a failed listing.
+// LostBoth examines a data directory that has no WAL, and no database with an applied entry. If a .snap file shows that
+// a member once had data there, LostBoth returns an error for which IsDamage is true. Otherwise it returns nil, or the
+// error of listing the directory.
 func (d Dir) LostBoth() error {
 	names, err := d.Disk.List(d.Snap())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -94,7 +105,7 @@ func (d Dir) LostBoth() error {
 		"those of a member with data. Check --wal-dir, or delete them to start empty", d.WALDir(), d.Snap())}
 }
 
-// SalvageCommand returns the shell command that saves what is readable into a new directory.
+// SalvageCommand returns the troupectl command that saves the member's readable data into a new directory.
 func (d Dir) SalvageCommand() string {
 	word := func(path, suffix string) string {
 		if absolute, err := filepath.Abs(path); err == nil {
@@ -109,7 +120,8 @@ func (d Dir) SalvageCommand() string {
 	return command
 }
 
-// wrote reports whether the WAL is known to be that of the data directory.
+// wrote reports whether wal is known to belong to this data directory. A WAL in DefaultWAL always does. A WAL elsewhere
+// does if the data directory has the .snap file of the WAL's last snapshot.
 func (d Dir) wrote(wal *raftactor.Recovered) (bool, error) {
 	separate, err := d.separateWAL()
 	if err != nil || !separate {

@@ -1,8 +1,9 @@
-// Package walmatch decides whether a WAL and a database belong together, for a starting member and for the offline
-// tools. It changes nothing.
+// Package walmatch decides whether a WAL and a database belong together. Both a starting member and the offline
+// commands of troupectl use it. It changes no file.
 //
-// etcd's database carries no member or cluster ID, and a restore with the old token repeats the IDs in the WAL. So the
-// rules look for contradictions between the two, and accept a pair that shows none.
+// Comparing IDs is not enough: etcd's database contains no member ID or cluster ID of its own, and a restore with the
+// old cluster token writes the same IDs into the new WAL. So the package looks for contradictions between the WAL and
+// the database, and accepts the pair if it finds none.
 package walmatch
 
 import (
@@ -27,7 +28,7 @@ var ErrReplacedWAL = errors.New("the data directory holds a WAL of its own, whic
 // Dir locates the files of one member.
 type Dir struct {
 	Disk raftactor.Disk
-	// Data is the data directory. WAL is --wal-dir; empty means DefaultWAL.
+	// Data is the data directory. WAL is the value of --wal-dir; if it is empty, the WAL is in DefaultWAL.
 	Data, WAL string
 }
 
@@ -37,7 +38,8 @@ func (d Dir) Snap() string { return filepath.Join(d.Data, "member", "snap") }
 // DefaultWAL returns the WAL directory of a member without --wal-dir.
 func (d Dir) DefaultWAL() string { return filepath.Join(d.Data, "member", "wal") }
 
-// SeparateWAL reports whether the WAL is known to be elsewhere than in DefaultWAL.
+// SeparateWAL reports whether --wal-dir names another directory than DefaultWAL. It returns false if an I/O error
+// prevents the check.
 func (d Dir) SeparateWAL() bool {
 	separate, _ := d.separateWAL()
 	return separate
@@ -62,18 +64,20 @@ func (d Dir) WALDir() string { return cmp.Or(d.WAL, d.DefaultWAL()) }
 // Database returns the path of the database.
 func (d Dir) Database() string { return filepath.Join(d.Snap(), "db") }
 
-// JustRestored reports whether a restore wrote the database and no entry has been applied to it since. A new cluster's
-// database is at the same position after its bootstrap entries, but has no cluster version yet.
+// JustRestored reports whether a restore wrote the database, and no entry has been applied to it since. Such a database
+// is at term 1, and its index equals its number of members. The database of a new cluster is at the same position after
+// the bootstrap entries, but differs in that it has no cluster version yet.
 func JustRestored(db raftactor.DatabaseState) bool {
 	return db.Term == 1 && db.Index == proto.Index(len(db.Membership.Members)) && db.Membership.ClusterVersion != ""
 }
 
-// Unused reports whether a WAL is as a restore wrote it: it holds no later entry and no later vote.
+// Unused reports whether a WAL is still as a restore wrote it, without any later entry or vote.
 func Unused(wal *raftactor.Recovered) bool {
 	return wal.Start.Index > 0 && wal.Last() == wal.Start.Index && wal.HardState.GetTerm() == 1
 }
 
-// Installing reports whether the database is about to be replaced by a leader's snapshot, from which the WAL starts.
+// Installing reports whether the installation of a leader's snapshot is unfinished: the WAL already starts from that
+// snapshot, but the received database has not yet replaced db.
 func (d Dir) Installing(wal *raftactor.Recovered, db raftactor.DatabaseState) (bool, error) {
 	if db.Index >= wal.Start.Index {
 		return false, nil
@@ -81,7 +85,8 @@ func (d Dir) Installing(wal *raftactor.Recovered, db raftactor.DatabaseState) (b
 	return d.inSnapDir(ReceivedDatabase(wal))
 }
 
-// ReceivedDatabase returns the file name of the leader's database at the WAL's last snapshot.
+// ReceivedDatabase returns the name of the file in which a member stores the database that a leader has sent for the
+// WAL's last snapshot record.
 func ReceivedDatabase(wal *raftactor.Recovered) string {
 	return fmt.Sprintf("%016x%s", uint64(wal.Start.Index), receivedSuffix)
 }
@@ -94,8 +99,8 @@ func (d Dir) inSnapDir(name string) (bool, error) {
 	return slices.Contains(names, name), err
 }
 
-// Match returns the contradiction between a WAL and a database, or nil. The WAL must have been read with the
-// database's index.
+// Match returns an error if a WAL and a database contradict each other. The caller must have passed db.Index as the
+// applied index when it read the WAL.
 func Match(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 	m, self := db.Membership, wal.Meta.Member
 	switch {
@@ -120,22 +125,25 @@ func Match(wal *raftactor.Recovered, db raftactor.DatabaseState) error {
 	return nil
 }
 
-// Overtaken reports whether the WAL holds another entry at the database's index than the database has applied. Beyond
-// the commit index that is no contradiction: a crash of etcd can leave it, and the leader replaces the entry.
+// Overtaken reports whether the WAL's entry at db.Index has another term than the entry that the database has applied
+// there. If db.Index is beyond the WAL's commit index, this is not a contradiction: a crash of etcd can leave the files
+// in that state, and the leader will replace the WAL's entry.
 func Overtaken(wal *raftactor.Recovered, db raftactor.DatabaseState) bool {
 	term := wal.TermAt(db.Index)
 	return db.Term != 0 && term != 0 && term != db.Term
 }
 
-// onlyConfChanges reports whether the WAL holds the whole history, and nothing but conf changes up to index.
+// onlyConfChanges reports whether the WAL holds the log from its very first entry, and all entries up to index are conf
+// changes.
 func onlyConfChanges(wal *raftactor.Recovered, index proto.Index) bool {
 	other := func(e *raftpb.Entry) bool { return e.GetType() != raftpb.EntryConfChange }
 	return wal.Start.Index == 0 && proto.Index(len(wal.OmittedChanges)) == wal.After &&
 		!slices.ContainsFunc(wal.Entries[:index-wal.After], other)
 }
 
-// LookUpSecondWAL returns the WAL in DefaultWAL if the member runs with another one and the database matches it too. It
-// returns nil for a leftover that is outdated, damaged or from another cluster, and an error for a failed read.
+// LookUpSecondWAL looks for a second WAL, which is a WAL in DefaultWAL although --wal-dir names another directory. It
+// returns the second WAL only if that matches db. It returns nil for a leftover WAL that is outdated, corrupt or from
+// another cluster. It returns an error only if a read fails.
 func (d Dir) LookUpSecondWAL(db raftactor.DatabaseState) (*raftactor.Recovered, error) {
 	if separate, err := d.separateWAL(); db.Index == 0 || !separate {
 		return nil, err
@@ -150,19 +158,23 @@ func (d Dir) LookUpSecondWAL(db raftactor.DatabaseState) (*raftactor.Recovered, 
 	return second, nil
 }
 
-// SecondWAL is LookUpSecondWAL for a caller that only gives advice: it returns nil after a failed read, too.
+// SecondWAL is like LookUpSecondWAL, but returns nil if a read fails. It is for callers that only give advice.
 func (d Dir) SecondWAL(db raftactor.DatabaseState) *raftactor.Recovered {
 	second, _ := d.LookUpSecondWAL(db)
 	return second
 }
 
-// MatchBoth is Match for a member that may have a second WAL, which is the result of SecondWAL. A restore without
-// --wal-dir leaves one. So does copying the WAL to its own volume, but then the two tell the same history.
+// MatchBoth is like Match, but also considers second, which is the result of SecondWAL and may be nil. It returns
+// ErrReplacedWAL if the database belongs to second rather than to wal.
+//
+// A second WAL has two usual causes. A restore that was run without --wal-dir writes its new WAL into the data
+// directory, so the WAL in --wal-dir is outdated. Or an operator has copied the WAL to a volume of its own and left the
+// original behind. That is harmless, and the committed entries of the two WALs then agree.
 func (d Dir) MatchBoth(wal, second *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if err := Match(wal, db); err != nil || second == nil {
 		return d.confirm(err, wal, db)
 	}
-	// The .snap file ties the second WAL to this database's directory.
+	// The second WAL counts only if the .snap file of its last snapshot is in this database's directory.
 	found, err := d.inSnapDir(SnapFile(second))
 	if err != nil || !found {
 		return err

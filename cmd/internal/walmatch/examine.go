@@ -14,8 +14,8 @@ import (
 	"troupe/storeactor"
 )
 
-// Check returns why a member does not start on a WAL and a database that are each readable, or nil. second is the
-// result of SecondWAL.
+// Check returns the reason why a member must not start on a WAL and a database that are each readable, or nil. second
+// is the result of SecondWAL.
 func (d Dir) Check(wal, second *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if err := d.MatchBoth(wal, second, db); err != nil {
 		return err
@@ -26,24 +26,28 @@ func (d Dir) Check(wal, second *raftactor.Recovered, db raftactor.DatabaseState)
 	return raftactor.CheckOldEtcd(d.Disk, d.Snap(), wal, db)
 }
 
-// Examination is what a start would find in a member's files, apart from what depends on its flags and peers.
+// Examination is the result of the checks that a starting member runs on its files. It leaves out the checks that
+// depend on the member's flags or peers.
 type Examination struct {
-	// Database is nil if the file at DatabasePath is missing, empty or unusable. While a leader's snapshot is being
-	// installed, both describe that.
+	// Database describes the file at DatabasePath. It is nil if that file is missing, empty or unusable. If the
+	// installation of a leader's snapshot is unfinished, both fields refer to the received database.
 	Database     *storeactor.DatabaseInfo
 	DatabasePath string
-	// WAL is nil if it is missing or unusable. Second is the result of SecondWAL.
+	// WAL is nil if the member's WAL is missing or unusable. Second is the result of SecondWAL.
 	WAL, Second *raftactor.Recovered
-	// DatabaseErr, WALErr and PairErr are why a start refuses the database, the WAL, and the two together.
+	// DatabaseErr is the reason why a start would refuse the database, and WALErr why it would refuse the WAL. PairErr is
+	// the reason why the two do not belong together.
 	DatabaseErr, WALErr, PairErr error
-	// ObsoleteErr is what is wrong with a database that the leader's snapshot at DatabasePath replaces.
+	// ObsoleteErr is set if the member's own database is unusable, but a leader's snapshot at DatabasePath replaces it. It
+	// is the error of the unusable database.
 	ObsoleteErr error
 }
 
-// Refusal returns why a start refuses the files, or nil.
+// Refusal returns the reason why a start would refuse the files, or nil.
 func (x *Examination) Refusal() error { return cmp.Or(x.DatabaseErr, x.WALErr, x.PairErr) }
 
-// State describes the database, or an empty one.
+// State returns the position and the membership of the database. If Database is nil, it returns the state of an empty
+// database.
 func (x *Examination) State() raftactor.DatabaseState {
 	if x.Database == nil {
 		return raftactor.DatabaseState{Membership: &proto.Membership{}}
@@ -51,7 +55,7 @@ func (x *Examination) State() raftactor.DatabaseState {
 	return raftactor.DatabaseState{Index: x.Database.Index, Term: x.Database.Term, Membership: x.Database.Membership}
 }
 
-// Examine runs the checks of a start, in its order, without its repairs.
+// Examine runs the checks that a starting member runs on its files, in the same order, but repairs nothing.
 func (d Dir) Examine() *Examination {
 	x := &Examination{DatabasePath: d.Database()}
 	info, err := os.Stat(x.DatabasePath)
@@ -85,7 +89,8 @@ func (x *Examination) inspectDatabase() {
 	}
 }
 
-// inspectReplacement turns to the leader's database that a start would put in the place of an unusable one.
+// inspectReplacement is called if the database is unusable. If a start would replace that database with one received
+// from a leader, inspectReplacement makes x describe the received database instead.
 func (x *Examination) inspectReplacement(d Dir) {
 	received := Examination{ObsoleteErr: x.DatabaseErr}
 	path, err := d.Replacement(x.DatabaseErr, func(path string) (raftactor.DatabaseState, error) {
@@ -115,7 +120,7 @@ func (x *Examination) inspectWAL(d Dir) {
 	case applied == 0:
 		x.WALErr = d.LostBoth()
 	case JustRestored(db) && (x.Second == nil || Unused(x.Second)):
-		x.WALErr = nil // the start creates it
+		x.WALErr = nil // a start creates the WAL for a restored database
 	default:
 		x.WALErr = cmp.Or(d.LostWAL(db),
 			fmt.Errorf("%s holds no WAL; before you repair anything, check that --wal-dir is the member's", d.WALDir()))

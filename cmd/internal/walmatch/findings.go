@@ -13,21 +13,28 @@ import (
 	"troupe/storeactor"
 )
 
-// A finding is about the files that were in the data directory when it was made. member/findings can outlive those:
-// troupe 0.5 repairs a member without knowing it, and an operator replaces only member/snap and member/wal. Its
-// evidence must then not be held against the new files.
+// A finding is a stored record of a fault in a member's files. It applies only to the files that were in the data
+// directory when the fault was found, but the file member/findings can outlive those files. For example, troupe 0.5
+// repairs a member without updating member/findings, or an operator replaces only member/snap and member/wal. The old
+// finding must not make a start refuse the new files.
 //
-// Neither the inode nor the content tells the new files from the old. A copy of damaged files is still damaged, and so
-// is what another program has written on top of them. Nor does the member ID suffice: a restore with the old token
-// repeats it, and 0.6.0 has not stored it. So a finding counts unless the files show one of the origins in the table.
+// There is no simple way to tell new files from old ones:
+//
+//   - A new inode proves nothing, because a copy of corrupt files is still corrupt.
+//   - New content proves nothing, because the files stay corrupt when another program writes more to them.
+//   - The member ID is not enough. A restore with the old cluster token repeats the ID, and troupe 0.6.0 did not store
+//     the ID with a finding.
+//
+// So a finding applies unless the files show one of the signs in the table replacements.
 
 // clockMargin covers the rounding of a finding's time, which is stored in whole seconds.
 const clockMargin = time.Second
 
-// present describes the files that are in the directory now. What cannot be determined is zero.
+// present describes the files that are currently in the data directory. A field whose value cannot be determined is
+// zero.
 type present struct {
 	owner findings.Owner
-	// log is valid if traced is set.
+	// log describes where the WAL comes from. It is valid only if traced is true.
 	log    raftactor.LogOrigin
 	traced bool
 	db     raftactor.DatabaseState
@@ -35,8 +42,8 @@ type present struct {
 	verified bool
 }
 
-// replacements are the ways in which files show that a finding is not about them. index is the raft index that the
-// finding's files had reached, or 0 if that is not known.
+// replacements lists the signs that the current files have replaced the files in which a stored finding was made. The
+// argument index of shown is the raft index that the finding's files had reached, or 0 if that is not known.
 var replacements = []struct {
 	because string
 	shown   func(s findings.Stored, index proto.Index, p *present) bool
@@ -50,23 +57,26 @@ var replacements = []struct {
 	{"the WAL was begun later", func(s findings.Stored, _ proto.Index, p *present) bool {
 		return p.log.BeganAfter(s.At.Add(clockMargin))
 	}},
-	// No program lowers both indexes. Evidence may name the index after the database's own.
+	// No program that runs on the files lowers both the database's index and the WAL's last index. The comparison adds 1
+	// because the finding's evidence may contain the index that follows the database's own.
 	{"the files are an earlier copy", func(_ findings.Stored, index proto.Index, p *present) bool {
 		return p.traced && max(p.db.Index, p.log.Last)+1 < index
 	}},
 	{"a leader's snapshot has replaced the database", func(_ findings.Stored, index proto.Index, p *present) bool {
 		return 0 < index && index < p.log.Installed && p.log.Installed <= p.db.Index
 	}},
-	// Only 0.5.0 would have computed checksums over the damage. Later releases honour the finding.
+	// Valid checksums show that the database is not the corrupt one, unless troupe 0.5.0 has computed them over the
+	// corruption. Later releases obey the finding instead, and IdentitiesNoted shows that a later release wrote the WAL.
 	{"the database is a checked copy from elsewhere", func(s findings.Stored, index proto.Index, p *present) bool {
 		return s.Kind == proto.DatabaseDamaged && 0 < index && p.verified && p.log.IdentitiesNoted
 	}},
-	// Neither bbolt nor 0.5.0 reads past such a page, so no program can have computed checksums over it.
+	// Neither bbolt nor troupe 0.5.0 reads past a page with a wrong header. So no program can have computed valid
+	// checksums for a database that still has that page.
 	{"the page with the wrong header is gone", func(s findings.Stored, _ proto.Index, p *present) bool {
 		return p.verified && strings.Contains(s.Reason, "has a wrong header") && !strings.Contains(s.Evidence, "records")
 	}},
 
-	// The last two stand in for the owner that 0.6.0 has not stored.
+	// The last two signs are for findings of troupe 0.6.0, which did not store the owner of the files.
 	{"the member has joined later", func(s findings.Stored, index proto.Index, p *present) bool {
 		return s.Owner.Unknown() && 0 < index && index < p.log.Joined
 	}},
@@ -79,18 +89,20 @@ var replacements = []struct {
 // Outdated is a stored finding about files that have been replaced.
 type Outdated struct {
 	findings.Stored
-	// Because says what shows that.
+	// Because describes the sign which shows that the files have been replaced.
 	Because string
 }
 
-// Findings returns the stored findings about the files that the directory holds, and the others. If a read of those
-// files fails, it returns the error, and all findings as their own.
+// Findings reads the findings that are stored in the data directory. It returns those that apply to the current files
+// as own, and those about files that have since been replaced as outdated. If reading the WAL or the database fails,
+// Findings returns the error, and all stored findings as own.
 func (d Dir) Findings() (own findings.List, outdated []Outdated, _ error) {
 	stored, err := findings.Read(d.Disk, d.Data)
 	if err != nil || len(stored) == 0 {
 		return nil, nil, err
 	}
-	// A finding without evidence refuses nothing, so it is not worth reading all files for.
+	// A finding without evidence never makes a start refuse the files. If there are only such findings, reading the whole
+	// WAL and database is not worth the time.
 	thorough := slices.ContainsFunc(stored, func(s findings.Stored) bool { return s.Evidence != "" })
 	p, err := d.describeWAL(thorough)
 	if err == nil && thorough {
@@ -109,7 +121,8 @@ func (d Dir) Findings() (own findings.List, outdated []Outdated, _ error) {
 	return own, outdated, nil
 }
 
-// Owner returns whose WAL the directory holds. That is unknown if no segment has a readable head.
+// Owner returns the member ID and the cluster ID that are recorded in the WAL. Both are 0 if no WAL segment has a
+// readable header.
 func (d Dir) Owner() (findings.Owner, error) {
 	meta, err := raftactor.LookUpLogMeta(d.Disk, d.WALDir())
 	return findings.Owner{Member: meta.Member, Cluster: meta.Cluster}, onlyIOFailure(err)
@@ -134,14 +147,14 @@ func (d Dir) describeDatabase(p *present) error {
 		p.db = raftactor.DatabaseState{Index: db.Index, Term: db.Term, Membership: db.Membership}
 		p.verified = db.Verified
 	}
-	if errors.Is(err, storeactor.ErrFileLocked) { // it may be free again when the caller opens it
+	if errors.Is(err, storeactor.ErrFileLocked) { // the lock may be gone when the caller opens the database
 		return err
 	}
 	return onlyIOFailure(err)
 }
 
-// onlyIOFailure drops the error of a file that is missing or damaged. Such a file shows nothing about its origin, and
-// the check that follows reports it.
+// onlyIOFailure returns err if it is an I/O failure, and nil if it means that a file is missing or corrupt. A missing
+// or corrupt file shows nothing about its origin, and the caller's next check reports the problem.
 func onlyIOFailure(err error) error {
 	if proto.IsIOFailure(err) {
 		return err
@@ -149,7 +162,8 @@ func onlyIOFailure(err error) error {
 	return nil
 }
 
-// replaces returns what shows that a finding is about other files, or "".
+// replaces returns the sign which shows that the current files have replaced the files of the finding s. It returns ""
+// if s still applies.
 func (p *present) replaces(s findings.Stored) (because string) {
 	index := indexOf(s)
 	for _, r := range replacements {
@@ -160,10 +174,12 @@ func (p *present) replaces(s findings.Stored) (because string) {
 	return ""
 }
 
-// walEnd finds the index in the reason of a finding with LostSyncedEvidence. 0.6.0 has stored it nowhere else.
+// walEnd extracts the WAL's last index from the Reason of a finding with LostSyncedEvidence. troupe 0.6.0 stored that
+// index only in this text.
 var walEnd = regexp.MustCompile(`the WAL ends at index (\d+)`)
 
-// indexOf returns the raft index that the files of a finding had reached, or 0.
+// indexOf returns the raft index that a member's files had reached when the finding s was made, or 0 if that is not
+// known.
 func indexOf(s findings.Stored) proto.Index {
 	if s.Kind == proto.DatabaseDamaged {
 		return storeactor.EvidenceIndex(s.Evidence)

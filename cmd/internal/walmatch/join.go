@@ -11,34 +11,38 @@ import (
 	"troupe/raftactor"
 )
 
-// Reasons why Join refuses a WAL of the right history.
+// Reasons why Join can refuse a WAL even though it is from the same timeline as the database.
 var (
-	// ErrGap means that neither the database, its own WAL nor the other WAL holds some entries.
+	// ErrGap means that some entries are missing between the database and the other member's WAL, and that the database's
+	// own WAL cannot supply them.
 	ErrGap = errors.New("there is a gap")
-	// ErrOwnWALAhead means that the database's own WAL may hold acknowledged writes which the other WAL lacks.
+	// ErrOwnWALAhead means that the database's own WAL may hold acknowledged writes that the other member's WAL lacks.
 	ErrOwnWALAhead = errors.New("the database's own WAL is ahead of it")
 )
 
-// Source is a sound WAL and the directory from which it was read.
+// Source is an intact WAL and the directory from which it was read.
 type Source struct {
 	Disk raftactor.Disk
 	Dir  string
 	WAL  *raftactor.Recovered
 }
 
-// Join returns the log that brings one member's database up to the end of another member's WAL. own is the WAL of the
-// database's member, or nil if that is lost.
+// Join returns the log that brings the database of one member up to the end of another member's WAL, which is source.
+// own is the WAL of the member that the database comes from, or nil if that WAL is lost.
 //
-// A database holds only committed entries, so any later log of its history continues it. The source may have taken a
-// snapshot since then, but its segments usually still hold the entries. If they begin too late, own fills the gap.
+// A database contains only committed entries, so any later log from the same timeline can continue it. The source
+// member may have taken a raft snapshot after the database's index, but its WAL segments usually still contain the
+// entries that are needed. If those segments begin too late, Join takes the missing entries from own.
 //
-// Either WAL may end with entries that never committed. If m1 led term 2, was cut off and appended entries 11 to 50,
-// while m2 committed 11 to 20 in term 3, then m2's log is ahead, although it is shorter. So m2's WAL continues m1's
-// database, and m1's entries 11 to 50 are dropped. The reverse is refused, because it would lose 11 to 20.
+// Either WAL may end with entries that were never committed. Suppose that m1 led term 2, was cut off, and appended
+// entries 11 to 50, while m2 committed other entries 11 to 20 in term 3. Then m2's log is ahead, although it is
+// shorter. Join continues m1's database with m2's WAL, and drops m1's entries 11 to 50. It refuses to continue m2's
+// database with m1's WAL, because that would lose m2's committed entries 11 to 20.
 func Join(db raftactor.DatabaseState, own *raftactor.Recovered, source Source) (*raftactor.Recovered, error) {
 	from := db.Index
 	if own != nil {
-		from = min(from, own.After) // the more they overlap, the surer it is that they are of one history
+		// The more the two WALs overlap, the better checkAhead can verify that they are from the same timeline.
+		from = min(from, own.After)
 	}
 	read, err := raftactor.ReachBackInLog(source.Disk, source.Dir, source.WAL, from)
 	if err != nil {
@@ -70,14 +74,14 @@ func Join(db raftactor.DatabaseState, own *raftactor.Recovered, source Source) (
 	return &log, nil
 }
 
-// checkAhead requires that log has every entry of own that may be committed.
+// checkAhead returns an error unless log contains every entry of own that may have been committed.
 func checkAhead(log, own *raftactor.Recovered) error {
 	if err := SameTimeline(log, own); err != nil {
 		return err
 	}
 	differs := firstDifference(log, own)
 	switch {
-	case differs > 0 && differs <= commitOf(log): // own's tail was replaced
+	case differs > 0 && differs <= commitOf(log): // committed entries of log have replaced the end of own
 		return nil
 	case differs > 0 && differs <= commitOf(own):
 		return fmt.Errorf("%w: it has committed another entry at index %d", ErrOwnWALAhead, differs)
@@ -87,8 +91,8 @@ func checkAhead(log, own *raftactor.Recovered) error {
 	return nil
 }
 
-// fillGap puts the entries of own in front of a log that begins after the database's index. The last of them must be
-// committed, or have the term that the log continues from.
+// fillGap prepends entries of own to log, which begins after the database's index. The last prepended entry must either
+// be committed in own, or have the term log.AfterTerm. Otherwise fillGap returns ErrGap.
 func fillGap(log, own *raftactor.Recovered, db raftactor.DatabaseState) error {
 	reach := db.Index
 	if own != nil && own.After <= db.Index {
@@ -105,7 +109,8 @@ func fillGap(log, own *raftactor.Recovered, db raftactor.DatabaseState) error {
 	return nil
 }
 
-// checkOrigin refuses a log whose beginning or whose member shows that the database is another cluster's.
+// checkOrigin returns an error if log and db come from different clusters. It detects two cases: db was restored after
+// log was written, or the member that wrote log appears neither in db's membership nor in a later entry.
 func checkOrigin(d raftactor.Disk, log *raftactor.Recovered, db raftactor.DatabaseState) error {
 	if len(db.Membership.Members) == 0 {
 		return errors.New("the database has no members")

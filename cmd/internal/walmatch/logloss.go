@@ -8,23 +8,28 @@ import (
 	"troupe/proto"
 )
 
-// LogLoss says that a member's log has lost its end, although it may pass all checks. So it does not show what the
-// member has acknowledged. The zero value says that nothing is known to be lost.
+// LogLoss records that a member's log has lost entries at its end, although the log may pass all checks. The member may
+// therefore have acknowledged entries that are not in the log. The zero value means that no loss is known.
 type LogLoss struct {
 	Kind proto.FindingKind
-	// Reached is an index that the log has once had, or 0 if none is known. It may have gone further.
+	// Reached is an index that the log once contained, or 0 if none is known. The log may have been even longer.
 	Reached proto.Index
 }
 
-// reachedIn finds that index in the reason of a finding. No release has stored it elsewhere.
+// reachedIn has, for each kind of finding, the pattern that extracts LogLoss.Reached from the finding's Reason. No
+// release stores that index anywhere else.
 var reachedIn = map[proto.FindingKind]*regexp.Regexp{
 	proto.RolledBack:   regexp.MustCompile(`knows that it had (\d+)`),
 	proto.BehindBackup: regexp.MustCompile(`the backup with index (\d+)`),
 	proto.WALDamaged:   regexp.MustCompile(`had reached index (\d+)`),
 }
 
-// LogLossOf returns the largest loss that a member's own findings show of a log that ends at last. A start on the
-// files clears the evidence of RolledBack, but brings no entry back. So that finding counts until the log catches up.
+// LogLossOf returns the largest loss of log entries that a member's own findings record. last is the index at which the
+// member's log ends.
+//
+// A finding counts while it has evidence, and also while the log ends before the index that it once reached. The second
+// condition is needed because starting a member on the files clears the evidence of a RolledBack finding, but does not
+// bring the lost entries back.
 func LogLossOf(own findings.List, last proto.Index) (largest LogLoss) {
 	for _, s := range own {
 		pattern := reachedIn[s.Kind]
@@ -45,6 +50,6 @@ func indexIn(pattern *regexp.Regexp, reason string) proto.Index {
 	if match == nil {
 		return 0
 	}
-	index, _ := strconv.ParseUint(match[1], 10, 64) // it was printed from such a number
+	index, _ := strconv.ParseUint(match[1], 10, 64) // cannot fail, because the digits were printed from a uint64
 	return proto.Index(index)
 }

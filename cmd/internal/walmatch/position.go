@@ -19,7 +19,7 @@ type Position struct {
 	Index proto.Index
 }
 
-// EndOf returns the position of a WAL's last entry.
+// EndOf returns the term and the index of a WAL's last entry.
 func EndOf(wal *raftactor.Recovered) Position { return Position{wal.TermAt(wal.Last()), wal.Last()} }
 
 // Compare orders logs as a raft election does: by the last term, and then by the last index. A longer log of an earlier
@@ -35,7 +35,8 @@ func SameTimeline(a, b *raftactor.Recovered) error {
 	if a.Meta.Cluster != b.Meta.Cluster {
 		return fmt.Errorf("%w: they are of the clusters %s and %s", ErrOtherTimeline, a.Meta.Cluster, b.Meta.Cluster)
 	}
-	// One leader writes one entry per index, and no leader replaces a committed entry.
+	// Two WALs of one timeline cannot differ at an index where both have the same term, because a leader writes one entry
+	// per index. Nor can they differ at an index that both have committed, because no leader replaces a committed entry.
 	if i := firstDifference(a, b); i > 0 && (a.TermAt(i) == b.TermAt(i) || i <= min(commitOf(a), commitOf(b))) {
 		return fmt.Errorf("%w: their entries at index %d differ", ErrOtherTimeline, i)
 	}
