@@ -58,7 +58,8 @@ func (t *Troupe) authState() (*authactor.Policy, proto.Index) {
 	return policy, state.Applied
 }
 
-// catchUp is authactor.Config.CatchUp. An index that does not exist costs one read round.
+// catchUp is authactor.Config.CatchUp: it waits until the entry at index is applied. If index is beyond this member's
+// commit index, the entry may not exist at all, so catchUp waits for one linearizable read instead.
 func (t *Troupe) catchUp(ctx context.Context, index proto.Index) error {
 	return t.Serving.LimitWait(ctx, time.Now(), func(ctx context.Context) error {
 		if index <= t.Raft.Status().Commit {
@@ -68,7 +69,7 @@ func (t *Troupe) catchUp(ctx context.Context, index proto.Index) error {
 	})
 }
 
-// requireRoot checks the token of a call that another member has forwarded.
+// requireRoot returns an error unless token grants root access. It is for calls that another member has forwarded.
 func (t *Troupe) requireRoot(ctx context.Context, token string) (err error) {
 	var who proto.Identity
 	if token != "" {
@@ -79,7 +80,8 @@ func (t *Troupe) requireRoot(ctx context.Context, token string) (err error) {
 	return t.Auth.Policy().CheckRoot(who)
 }
 
-// stopAudit drains the audit log. A stalled audit disk does not fail the shutdown.
+// stopAudit writes the pending records of the audit log, and stops it. If the audit log's disk is stalled, stopAudit
+// only logs that, so that the shutdown does not fail.
 func (t *Troupe) stopAudit(ctx context.Context) error {
 	if err := t.audit.Stop(ctx); err != nil {
 		t.log.Error().Err(err).Msg("the audit log is stalled; its last records are lost")

@@ -21,7 +21,8 @@ import (
 	"troupe/raftactor"
 )
 
-// searching is what a member without usable files needs to find its cluster. It is start.Env.AutoBootstrap.
+// searching returns the function for start.Env.AutoBootstrap. That function builds the dependencies with which a member
+// that has no usable files searches for its cluster under --initial-cluster-state=auto.
 func (t *Troupe) searching(ports *startupserver.Server, seams Seams,
 ) func(proto.MemberID, *autobootstrap.Origin) *member.AutoBootstrap {
 	c := &t.cfg
@@ -32,7 +33,7 @@ func (t *Troupe) searching(ports *startupserver.Server, seams Seams,
 			f.SettingsError = seams.FoundingSlip
 			f.KeepID = func(id proto.MemberID) error { return datafiles.KeepInitialMemberID(c, seams.Disk, id) }
 			f.HasData = func() bool {
-				exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // a failure shows when the WAL is made
+				exists, _ := raftactor.LogExists(seams.Disk, config.WalDirOf(c)) // creating the WAL reports a disk error later
 				return exists
 			}
 			f.FindBackup = func(context.Context) member.BackupSearchResult { return member.BackupSearchResult{} }
@@ -45,7 +46,8 @@ func (t *Troupe) searching(ports *startupserver.Server, seams Seams,
 	}
 }
 
-// admitting is what a member with data needs to answer those without.
+// admitting returns the dependencies with which a member that has data responds to members without data, and admits
+// them to its cluster.
 func (t *Troupe) admitting(seams Seams) *member.AutoBootstrap {
 	return t.autoBootstrap(t.Meta.Member, seams, func(f *member.AutoBootstrap) {
 		f.Cluster, f.LearnersMax = t.Meta.Cluster, t.cfg.MaxLearners
@@ -73,7 +75,8 @@ func (t *Troupe) autoBootstrap(id proto.MemberID, seams Seams, complete func(*me
 	return f
 }
 
-// openStartupServer lends the sockets to the lobby, until the function that it returns is called.
+// openStartupServer lends the member's sockets to the startup server, which responds to peers and health probes while
+// the member's data is not open yet. The returned function stops that server, and takes the sockets back.
 func (t *Troupe) openStartupServer(ports *startupserver.Server, m startupserver.Member, bound *sockets.Listeners,
 ) (closeStartupServer func() error) {
 	var lent []*sockets.Socket

@@ -15,15 +15,19 @@ import (
 )
 
 const (
-	// uncheckedPause separates two attempts at an archive that the start could not read.
+	// uncheckedPause is the time between two attempts to check a continuous backup that could not be read at the start.
 	uncheckedPause = 2 * time.Second
-	// leaderCheckPause separates two looks for a leader, and backupEndPause two reads of the archive without one.
+	// leaderCheckPause is the time between two checks of whether the member has a leader. backupEndPause is the time
+	// between two reads of the continuous backup while the member has no leader.
 	leaderCheckPause = time.Second
 	backupEndPause   = time.Minute
 )
 
-// timelineChecks makes up for a check that the start had to leave out. The archive actor checks too before it writes,
-// but it does nothing on a member that lacks a quorum, or whose store is read-only.
+// timelineChecks returns a periodic job for a member that could not read the continuous backup at its start. The job
+// retries the skipped check of whether the backup shows the member's data to be outdated.
+//
+// backupactor runs the same check before it writes. That is not enough, because backupactor does nothing while the
+// member lacks a quorum, or if the object store is read-only.
 func (t *Troupe) timelineChecks() []member.PeriodicJob {
 	if t.history == nil || !t.history.Due() {
 		return nil
@@ -34,12 +38,13 @@ func (t *Troupe) timelineChecks() []member.PeriodicJob {
 				return
 			}
 			if chains, err := (continuous.Backup{Store: t.backup.Store}).ChainNames(ctx); err == nil {
-				_ = t.checkTimeline(ctx, chains) // after a failure the check stays due
+				_ = t.checkTimeline(ctx, chains) // after a failure, Due stays true and the next run tries again
 			}
 		}}}
 }
 
-// checkTimeline stops a running member whose data the archive shows to be outdated.
+// checkTimeline compares a running member's data with the continuous backup, and stops the member if the backup shows
+// that the data is outdated.
 func (t *Troupe) checkTimeline(ctx context.Context, chains []string) error {
 	err := t.history.Check(ctx, chains)
 	cause := fmt.Errorf("%s%w", member.NotServing, err)
@@ -51,8 +56,9 @@ func (t *Troupe) checkTimeline(ctx context.Context, chains []string) error {
 	return err
 }
 
-// backupEndChecks tell doctor how far the archive reaches while there is no leader. The archive actor cannot, because
-// it needs a quorum to recognize its chain.
+// backupEndChecks returns a periodic job that exports the last revision of the continuous backup as a metric while the
+// member has no leader. `troupectl doctor` reads that metric. backupactor cannot report the revision then, because it
+// needs a quorum to recognize its own chain in the backup.
 func (t *Troupe) backupEndChecks() []member.PeriodicJob {
 	if t.backup == nil {
 		return nil
@@ -60,7 +66,7 @@ func (t *Troupe) backupEndChecks() []member.PeriodicJob {
 	end := prometheus.NewGauge(prometheus.GaugeOpts{Name: "troupe_archive_end_revision",
 		Help: "Last archived revision of this cluster, read while the member has no leader; otherwise 0."})
 	t.Registry.MustRegister(end)
-	next := time.Now().Add(t.cfg.Election) // every start begins without a leader
+	next := time.Now().Add(t.cfg.Election) // no member has a leader right after its start, so wait for an election
 	return []member.PeriodicJob{{Name: "find the backup's end", Every: leaderCheckPause, StuckAfter: actors.Never,
 		Always: true,
 		Run: func(ctx context.Context) {
@@ -74,7 +80,8 @@ func (t *Troupe) backupEndChecks() []member.PeriodicJob {
 		}}}
 }
 
-// backedUpRevision returns 0 if it is not known, and warns if the member is behind it.
+// backedUpRevision returns the last revision of this cluster in the continuous backup, or 0 if that is not known. It
+// logs a warning if the member has no leader and is behind that revision.
 func (t *Troupe) backedUpRevision(ctx context.Context) proto.Revision {
 	last, err := continuous.Backup{Store: t.backup.Store}.LastOf(ctx, t.Meta.Cluster.String())
 	if err != nil || last == nil {

@@ -11,7 +11,7 @@ import (
 	"troupe/raftactor/transport"
 )
 
-// dialConfig says how this member connects to its peers.
+// dialConfig returns the settings with which this member connects to its peers.
 func dialConfig(c *Config, tls transport.Connector) transport.DialConfig {
 	var hosts []string
 	for _, u := range c.AdvertisePeerURLs {
@@ -21,7 +21,8 @@ func dialConfig(c *Config, tls transport.Connector) transport.DialConfig {
 		Routes: transport.NewRoutes(hosts)}
 }
 
-// newTransport makes the transport. seeds are the peers that a new member knows of before its log names them.
+// newTransport creates the peer transport. seeds are the peers that a new member can contact before its log contains
+// the membership.
 func (t *Troupe) newTransport(seeds []proto.Member) error {
 	var err error
 	t.transport, err = transport.New(t.System, transport.Config{
@@ -39,9 +40,15 @@ func (t *Troupe) newTransport(seeds []proto.Member) error {
 	return nil
 }
 
-// RemovedBy stops a member that a peer has told of its removal. A forced one also keeps its later starts from running
-// raft; any other is in a majority's logs. A peer that has never run beside these files speaks of a history that a
-// restore has ended.
+// RemovedBy stops this member because peer has reported that the member was removed from the cluster. forced is true if
+// --force-new-cluster has removed it.
+//
+// An ordinary removal is in the logs of a majority, but a forced removal is not. Suppose that m1 has forced m2 and m3
+// out. If m2 and m3 were restarted while m1 is down, they would form a quorum of their own. So for a forced removal,
+// RemovedBy also stores a finding that keeps later starts from running raft.
+//
+// RemovedBy stores no finding if this member's database lists peer as a member that has never started. The peer then
+// reports a removal from an older timeline, which a restore has ended.
 func (t *Troupe) RemovedBy(peer proto.MemberID, forced bool) {
 	var teller *proto.Member
 	if members := t.Membership(); members != nil {

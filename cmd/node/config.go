@@ -13,7 +13,7 @@ type (
 	Config = config.Config
 	// TLSConfig holds the TLS settings for clients or for peers.
 	TLSConfig = config.TLSConfig
-	// DiscoveryConfig tells a member without a WAL where to look up its initial cluster.
+	// DiscoveryConfig holds the settings with which a member without a WAL looks up its initial cluster.
 	DiscoveryConfig = config.DiscoveryConfig
 	// LearnerConfig holds the --learner-* flags.
 	LearnerConfig = config.LearnerConfig
@@ -26,14 +26,15 @@ type (
 // Default is the configuration of `troupe` without any flag.
 func Default() Config { return config.Default() }
 
-// ParseURLs reads a comma-separated list of URLs and says which one is wrong. An empty list gives nil.
+// ParseURLs parses a comma-separated list of URLs. Its error names the invalid URL. It returns nil for an empty list.
 func ParseURLs(s string) ([]url.URL, error) { return config.ParseURLs(s) }
 
 // URLStrings is the inverse of ParseURLs, one string for each URL.
 func URLStrings(urls []url.URL) []string { return config.URLStrings(urls) }
 
-// RetentionWarning explains an --auto-compaction-retention by which nothing is ever compacted. It is "" for any other.
+// RetentionWarning returns a warning if --auto-compaction-retention has a value with which nothing is ever compacted,
+// such as a negative number. Otherwise it returns "".
 func RetentionWarning(c *Config) string { return config.RetentionWarning(c) }
 
-// OpenURLs returns those that other machines can reach.
+// OpenURLs returns the URLs that other machines can reach, which excludes loopback addresses and Unix sockets.
 func OpenURLs(urls []url.URL) []url.URL { return config.OpenURLs(urls) }

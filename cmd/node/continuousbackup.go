@@ -62,7 +62,7 @@ func (t *Troupe) spawnBackupActor(f *datafiles.Files, seams Seams) error {
 	if t.history != nil {
 		cfg.CheckTimeline = t.checkTimeline
 	}
-	if seams.Simulation == nil { // whose data directory is not on disk
+	if seams.Simulation == nil { // a simulated member has no data directory on the real disk
 		cfg.OriginFile = snapshotfile.StateFile(filepath.Join(config.DataDir(c), "member", "backup-origin"))
 		cfg.MemoryFile = snapshotfile.StateFile(filepath.Join(config.DataDir(c), "member", "backup-moments"))
 	} else if seams.Simulation.Backup != nil {
@@ -99,5 +99,6 @@ func (s continuousBackupSource) DatabaseBytes() int64 { return s.t.Store.Sizes()
 func (s continuousBackupSource) Propose(ctx context.Context) error { return s.t.publish(ctx) }
 
 func (s continuousBackupSource) Retain(after proto.Index) {
-	_ = s.Tail.Retain(after, config.WALCatchUpBytes(&s.t.cfg), s.DatabaseBytes()) // repeated in every flush interval
+	// The error can be ignored, because backupactor calls Retain again in every flush interval.
+	_ = s.Tail.Retain(after, config.WALCatchUpBytes(&s.t.cfg), s.DatabaseBytes())
 }

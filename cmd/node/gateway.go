@@ -12,7 +12,7 @@ import (
 	"troupe/gateway"
 )
 
-// newGateway puts the gateway in front of the actors.
+// newGateway creates the gateway, which serves client requests by calling the member's actors.
 func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server, error) {
 	c := &t.cfg
 	space := &peers.LeaderSpace{Client: t.peers, Cluster: t.Meta.Cluster, Status: t.Raft.Status, Membership: t.Membership}
@@ -44,7 +44,8 @@ func newGateway(t *Troupe, seams Seams, memory gateway.Memory) (*gateway.Server,
 		Peers: t.peers, PeerVersions: t.peerVersions().Poll, Reporter: localMember{t}, Archive: backup,
 		RequestTimeout: config.RequestTimeout(c), Serving: t.Serving,
 		LeaderHasSpace: space.Available, CannotDialLeader: t.cannotDialLeader, RevisionTimes: t.Care.RevisionTimes,
-		// A member that joins does not know the voters yet.
+		// HoldConnections makes clients use other members while this one catches up. A joining member needs that too, but
+		// hasOtherVoters is false for it until it has received the membership.
 		HoldConnections: t.hasOtherVoters() || !t.restarted && c.InitialClusterState == "existing" ||
 			c.InitialClusterState == config.StateAuto && !t.votes(),
 	})
@@ -71,7 +72,8 @@ func (t *Troupe) cannotDialLeader() bool {
 	return !reached
 }
 
-// queues counts the calls that wait elsewhere than in a mailbox, by what they wait for.
+// queues returns the number of calls that are waiting outside the actors' mailboxes. The keys of the map name what the
+// calls wait for.
 func (t *Troupe) queues() map[string]int64 {
 	queues := t.Raft.Queues()
 	queues["leader_reply"] = t.forwarding.Load()
@@ -80,7 +82,7 @@ func (t *Troupe) queues() map[string]int64 {
 	return queues
 }
 
-// serveAll serves every socket in its own goroutine; a failure of one ends the member.
+// serveAll serves every socket in its own goroutine. If serving any socket fails, the member stops.
 func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
 	serve := func(l net.Listener, with func(net.Listener) error) {
 		go func() {
@@ -114,7 +116,7 @@ func (t *Troupe) serveAll(edge *gateway.Server, bound *sockets.Listeners) {
 	serveGroup(bound.Debug, t.tls.client.NewAcceptor(certs.DebugPort), edge.ServeDebug)
 }
 
-// borrowers are the caches and queues that use the memory that clients leave.
+// borrowers returns the functions that resize the caches and queues, which may use the memory that clients do not need.
 func borrowers(t *Troupe) process.Borrowers {
 	return process.Borrowers{Tokens: t.Auth.LimitMemory, WatchRings: t.Watch.LimitMemory,
 		ValueCache:      func(bytes int64) int64 { return t.Store.LimitMemory(min(bytes, config.ValueCacheBytes(&t.cfg))) },

@@ -15,10 +15,12 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// hashBytesPerSecond is the slowest hashing by a peer that is waited for.
+// hashBytesPerSecond is the lowest speed at which a peer is expected to hash its database. The timeout of a request for
+// a peer's hash is computed from it.
 const hashBytesPerSecond = 100 << 20
 
-// hashChecks are the enabled periodic and compaction checks.
+// hashChecks returns a periodic job for each hash comparison that the flags enable: the comparison of the members'
+// current hashes, and the comparison of their hashes at compactions.
 func (t *Troupe) hashChecks() (periodicJobs []member.PeriodicJob) {
 	add := func(name string, every time.Duration, check func(context.Context) error) {
 		run := func(ctx context.Context) {
@@ -26,7 +28,7 @@ func (t *Troupe) hashChecks() (periodicJobs []member.PeriodicJob) {
 				t.log.Warn().Err(err).Msg("failed to compare the hashes of the members")
 			}
 		}
-		// A check waits for the backend's hash job, which shows its own progress.
+		// This job is never reported as stuck. It waits for the store's hash job, which reports its own progress.
 		periodicJobs = append(periodicJobs, member.PeriodicJob{Name: name, Every: every, StuckAfter: actors.Never, Run: run})
 	}
 	if t.cfg.CorruptCheckTime > 0 {

@@ -12,7 +12,7 @@ import (
 
 var errLearnerUnreachable = errors.New("the learner is not connected")
 
-// LearnerPolicy is what this member answers when the leader asks for its role.
+// LearnerPolicy returns the learner role and the quota that this member reports when the leader asks for them.
 func (t *Troupe) LearnerPolicy() proto.LearnerPolicy {
 	policy := config.Policy(config.LearnerOf(&t.cfg))
 	policy.QuotaBytes = config.Quota(&t.cfg)
@@ -24,13 +24,15 @@ func (m localMember) LearnerPolicy() (proto.MemberID, proto.LearnerPolicy) {
 	return m.t.Meta.Member, m.t.LearnerPolicy()
 }
 
-// askLearner is raftactor.Config.LearnerPolicy. The zero policy stands for any failure.
+// askLearner is raftactor.Config.LearnerPolicy: it asks the learner m for its policy. It returns the zero policy if the
+// request fails for any reason.
 func (t *Troupe) askLearner(ctx context.Context, m proto.Member) proto.LearnerPolicy {
 	policy, _ := t.policyOf(ctx, &m)
 	return t.unlessOverQuota(policy)
 }
 
-// policyOf asks a learner for its policy. Each of its URLs gets an equal share of the time.
+// policyOf asks a learner for its policy. It tries the learner's peer URLs in turn, and gives each URL an equal share
+// of the timeout.
 func (t *Troupe) policyOf(ctx context.Context, m *proto.Member) (proto.LearnerPolicy, error) {
 	if _, reached := t.transport.Reached(m.ID); reached {
 		for _, url := range m.PeerURLs {
@@ -48,9 +50,12 @@ func (t *Troupe) policyOf(ctx context.Context, m *proto.Member) (proto.LearnerPo
 	return proto.LearnerPolicy{}, errLearnerUnreachable
 }
 
-// promote carries out a requested promotion, or returns ErrNotLeader if it must be forwarded. A follower checks the
-// role too, because the leader may be etcd. A learner that does not answer has the role that it last reported, and is
-// refused only if the quorum would need it.
+// promote promotes the learner id at a client's request. It returns ErrNotLeader if the request must be forwarded to
+// the leader.
+//
+// promote refuses a read-only learner. A follower makes that check too, because the leader may run etcd, which has no
+// learner roles. If the learner does not respond, promote uses the role that the learner last reported. An unresponsive
+// learner with any other role is refused only if the quorum would depend on it after the promotion.
 func (t *Troupe) promote(ctx context.Context, id proto.MemberID) (*proto.Membership, error) {
 	var readOnly bool
 	var err error
@@ -65,7 +70,7 @@ func (t *Troupe) promote(ctx context.Context, id proto.MemberID) (*proto.Members
 			Msg("refused to promote a read-only learner")
 		return nil, raftactor.ErrLearnerReadOnly
 	case !s.IsLeader() && (s.Leader != 0 || err != nil):
-		// The other checks are the leader's: a follower may not have applied the addition of the learner yet.
+		// Leave the other checks to the leader, because a follower may not have applied the addition of the learner yet.
 		return nil, raftactor.ErrNotLeader
 	case err != nil && !t.canSpareNewVoter():
 		t.Raft.CountRefusedPromotion(raftactor.ErrLearnerNotReady)
@@ -74,7 +79,8 @@ func (t *Troupe) promote(ctx context.Context, id proto.MemberID) (*proto.Members
 	return t.Raft.ChangeMembers(ctx, raftactor.PromoteMember, proto.Member{ID: id})
 }
 
-// canSpareNewVoter reports whether the connected voters alone would be a quorum with one more voter.
+// canSpareNewVoter reports whether the voters that are connected now would still be a quorum if the cluster gained one
+// more voter that is unreachable.
 func (t *Troupe) canSpareNewVoter() bool {
 	voters, connected := 1, 0
 	for _, m := range t.Membership().Members {
@@ -89,7 +95,8 @@ func (t *Troupe) canSpareNewVoter() bool {
 	return connected > voters/2
 }
 
-// warnOfUnusedRole only warns, because the quorum may depend on this member.
+// warnOfUnusedRole logs a warning if --learner-role asks this member to stay a learner, but the member is already a
+// voter. That is not an error, because the quorum may depend on this member.
 func (t *Troupe) warnOfUnusedRole() {
 	if config.StaysLearner(t.cfg.Learner) && !t.Raft.Status().Learner {
 		t.log.Warn().Str("role", string(t.cfg.Learner.Role)).Msg("--learner-role has no effect: this member is a voter")

@@ -12,11 +12,13 @@ import (
 	"troupe/storeactor"
 )
 
-// A NOSPACE alarm stops the writes of all members. No write needs a learner, so a learner that was started with a
-// smaller quota than its cluster's must not raise one. As a voter it would, so it is not promoted automatically.
+// A NOSPACE alarm stops writes on all members. No write depends on a learner, so a learner that was started with a
+// smaller quota than the rest of its cluster must not raise that alarm. The same member would raise the alarm as soon
+// as it became a voter. So a learner whose database exceeds its quota is not promoted automatically.
 
-// unlessLearner returns the store's callback for a write that exceeds the quota. A member that is not in the membership
-// yet is replaying the writes from before it was added.
+// unlessLearner returns the callback that the store calls when a write exceeds the quota. On a voter, the callback
+// calls raiseAlarm. On a learner, it only logs one warning. On a member that is not in its own membership yet, it does
+// nothing, because that member is replaying the writes from before it was added.
 func (t *Troupe) unlessLearner(raiseAlarm func()) func() {
 	warn := sync.OnceFunc(func() {
 		t.log.Warn().Int64("quota-backend-bytes", config.Quota(&t.cfg)).Msg("the database of this learner exceeds its " +
@@ -33,11 +35,15 @@ func (t *Troupe) unlessLearner(raiseAlarm func()) func() {
 	}
 }
 
-// unlessOverQuota replaces a learner's role by manual if this member's database exceeds that learner's quota. The
-// learner calls it for its own file. The leader calls it too, because a learner that is still installing a snapshot
-// counts as caught up, and does not know yet how large its database will be.
+// unlessOverQuota prevents the automatic promotion of a learner whose quota is too small. If this member's database
+// exceeds the quota in policy, it returns a policy with the manual role. Otherwise it returns policy unchanged.
 //
-// A promotion does no harm while NOSPACE is raised anyway, and such a cluster must still be able to replace a voter.
+// The learner calls unlessOverQuota to check its own database. The leader calls it too, with the learner's policy. That
+// is needed because a learner that is still installing a snapshot counts as caught up, but cannot yet tell how large
+// its database will be.
+//
+// While the NOSPACE alarm is already raised, the policy stays unchanged. A promotion does no harm then, and such a
+// cluster must still be able to replace a voter.
 func (t *Troupe) unlessOverQuota(policy proto.LearnerPolicy) proto.LearnerPolicy {
 	state := t.Store.State()
 	automatic := policy.Role == proto.LearnerAuto || policy.Role == proto.LearnerStandby
@@ -49,7 +55,7 @@ func (t *Troupe) unlessOverQuota(policy proto.LearnerPolicy) proto.LearnerPolicy
 	return policy
 }
 
-// askSimulatedLearner is askLearner for a simulation. It returns nil if the simulation asks no learners.
+// askSimulatedLearner is the counterpart of askLearner in a simulation. It returns nil if ask is nil.
 func (t *Troupe) askSimulatedLearner(ask raftactor.AskLearner) raftactor.AskLearner {
 	if ask == nil {
 		return nil

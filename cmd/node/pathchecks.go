@@ -10,10 +10,11 @@ import (
 	"troupe/cmd/node/member"
 )
 
-// pathCheckPause separates two looks at the paths.
+// pathCheckPause is the time between two checks that the configured paths still lead to the member's open files.
 const pathCheckPause = time.Second
 
-// withAbsoluteDirs keeps the paths valid when a host program changes its working directory.
+// withAbsoluteDirs makes the paths of the data directory and the WAL directory absolute. They then stay valid if a
+// program that embeds the member changes its working directory.
 func withAbsoluteDirs(cfg Config) Config {
 	if dir, err := filepath.Abs(config.DataDir(&cfg)); err == nil {
 		cfg.DataDir = dir
@@ -24,7 +25,11 @@ func withAbsoluteDirs(cfg Config) Config {
 	return cfg
 }
 
-// pathChecks detaches the member after two findings in a row. Replacing a symbolic link can explain a single one.
+// pathChecks returns a periodic job that checks whether the member's files are still at their configured paths. If the
+// files are gone in two checks in a row, the job detaches the member, which then leaves raft. One failed check is not
+// enough, because somebody may just be replacing a symbolic link.
+//
+// If repairs have kept old files, pathChecks also returns a job that updates the metric for those files.
 func (t *Troupe) pathChecks() []member.PeriodicJob {
 	if t.place.Pinned == nil {
 		return nil
@@ -38,7 +43,7 @@ func (t *Troupe) pathChecks() []member.PeriodicJob {
 		suspected = path != ""
 	}
 	periodicJobs := []member.PeriodicJob{{Name: "check the paths", Every: pathCheckPause, Always: true, Run: check}}
-	if t.findings.CountKept() { // only a start sets files aside
+	if t.findings.CountKept() { // only a start moves files to damaged/N, so their number cannot grow later
 		periodicJobs = append(periodicJobs, member.PeriodicJob{Name: "look for damaged files", Every: pathCheckPause,
 			Always: true,
 			Run:    func(context.Context) { t.findings.CountKept() }})

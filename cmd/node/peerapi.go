@@ -16,7 +16,7 @@ import (
 	"troupe/storeactor"
 )
 
-// peerHandler serves the paths of the peer port that are not raft's.
+// peerHandler returns the handler for all HTTP paths of the peer port except those of the raft transport.
 func (t *Troupe) peerHandler() http.Handler {
 	api := peerapi.NewHandler(t.Meta.Cluster, localMember{t})
 	api = peerapi.WithTimes(api, t.Meta.Cluster, t.Compare.Run(), t.Care.RevisionTimes)
@@ -32,7 +32,8 @@ func (t *Troupe) peerHandler() http.Handler {
 // localMember implements peerapi.Member.
 type localMember struct{ t *Troupe }
 
-// Membership is raft's if the database is lost, because the store then publishes no change.
+// Membership returns the membership that the store has applied. If the database is corrupt or unreadable, the store
+// publishes no further changes, so Membership returns raft's membership instead.
 func (m localMember) Membership() *proto.Membership {
 	if m.t.Store.Damage() != nil {
 		return m.t.Raft.Members()
@@ -52,8 +53,8 @@ func (m localMember) Versions() peerapi.Versions {
 	return v
 }
 
-// Linearize also waits for the commit index: the read index of a sole voter is its applied index, which a learner may
-// have passed.
+// Linearize waits for a read index, and then also until this member has applied its commit index. The second wait is
+// for a cluster's only voter. Its read index is just its applied index, and a learner may already have applied more.
 func (m localMember) Linearize(ctx context.Context) error {
 	if err := m.t.Serving.Linearize(ctx, func() {}); err != nil {
 		return err
@@ -74,8 +75,9 @@ func (m localMember) Promote(ctx context.Context, id proto.MemberID) (*proto.Mem
 	return m.t.promote(ctx, id)
 }
 
-// Renew answers only when the committed entries are applied, because the caller may have acknowledged a revocation
-// among them. It extends the lease before it waits, so that a slow apply does not let the lease expire.
+// Renew renews a lease on the leader. It returns only after the entries that were committed before the call are
+// applied, because another member may already have acknowledged a revocation of the lease among those entries. Renew
+// extends the lease before it waits, so that a slow apply does not let the lease expire.
 func (m localMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error) {
 	committed := m.t.Raft.Status().Commit
 	if m.t.Store.State().Applied < committed {
@@ -84,7 +86,7 @@ func (m localMember) Renew(ctx context.Context, id proto.LeaseID) (int64, error)
 			return 0, err
 		}
 		if state := m.t.Store.State(); state.Applied >= committed {
-			lease, _ := state.Lease(id) // renewing again could take a second round trip
+			lease, _ := state.Lease(id) // read the TTL, because renewing again could take a second round trip
 			return min(ttl, lease.TTL), nil
 		}
 		if err := m.waitApplied(ctx, committed); err != nil {
@@ -105,8 +107,9 @@ func (m localMember) TimeToLive(ctx context.Context, id proto.LeaseID, keys bool
 	return lease, err
 }
 
-// waitApplied waits as long as any request. With a shorter limit, a leader that lags by a slow sync would fail every
-// attempt, because each waits for a newer index.
+// waitApplied waits until the entry at index is applied, for up to the full request timeout. A shorter limit with
+// retries would not work: each retry waits for a newer index, so every attempt would fail on a leader that stays one
+// slow disk sync behind.
 func (m localMember) waitApplied(ctx context.Context, index proto.Index) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, config.RequestTimeout(&m.t.cfg), raftactor.ErrTimeout)
 	defer cancel()
@@ -129,7 +132,8 @@ func peerHash(h storeactor.HashResult) peerapi.Hash {
 	return peerapi.Hash{Sum: h.Hash, Revision: h.HashRevision, Compacted: h.CompactRevision, Current: h.Revision}
 }
 
-// peerApplied is member.Config.PeerApplied. An etcd member does not say how far it is, and counts if it answers.
+// peerApplied is member.Config.PeerApplied: it reports whether another voter has applied index and is not behind. An
+// etcd member does not report its applied index, so any response from an etcd member counts as a yes.
 func (t *Troupe) peerApplied(ctx context.Context, index proto.Index) bool {
 	return peers.AnyOtherVoter(ctx, t.Membership(), t.Meta.Member, t.cfg.Election,
 		func(ctx context.Context, id proto.MemberID, url string) bool {

@@ -7,7 +7,7 @@ import (
 	"troupe/raftactor/transport/peerapi"
 )
 
-// Status implements peerapi.Reporter. It reads published state only.
+// Status implements peerapi.Reporter. It only reads state that the actors have published, and so waits for no actor.
 func (m localMember) Status() peerapi.Status {
 	raft, state := m.t.Raft.Status(), m.t.Store.State()
 	s := peerapi.Status{
@@ -44,8 +44,8 @@ func (m localMember) Status() peerapi.Status {
 // BackupReport returns the state of the continuous backup. The member must have --backup-url.
 func (t *Troupe) BackupReport() backuphealth.Report { return t.archive.Report() }
 
-// DiskFull reports whether this member refuses writes for lack of space on the disk of its WAL or database. A
-// damaged database is not written any more, so what it reported last does not count.
+// DiskFull reports whether this member refuses writes because the disk of its WAL or of its database is full. The
+// member does not write to a corrupt database, so DiskFull ignores the last status of such a database.
 func (m localMember) DiskFull() bool {
 	return m.t.Raft.Status().LogFull || m.t.Store.FileStatus().Full() && m.t.Store.Damage() == nil
 }

@@ -12,17 +12,18 @@ import (
 
 var _ gateway.Memory = (*process.MemoryPool)(nil)
 
-// resources connects the memory and the processors that the process may use to what is sized by them.
+// resources adapts the member's memory pool and gateway to the memory and the processors that the process may use.
 type resources struct {
 	memory *process.Memory
-	// processors is nil if a host program controls them.
+	// processors is nil if the member is embedded in another program, which then controls GOMAXPROCS.
 	processors *process.Processors
-	// These are set before the member actor begins its duties.
+	// pool and gateway are set before the member actor starts its periodic jobs.
 	pool    *process.MemoryPool
 	gateway *gateway.Server
 }
 
-// newResources tunes the process until ctx ends, unless that is shared with a host program.
+// newResources tunes Go's runtime for the member, and keeps tuning the garbage collector until ctx ends. If shared is
+// true, the member is embedded in another program, and newResources changes no setting of the process.
 func newResources(ctx context.Context, log *zerolog.Logger, shared bool) *resources {
 	if shared {
 		return &resources{memory: process.SharedMemory(log)}
@@ -34,7 +35,8 @@ func newResources(ctx context.Context, log *zerolog.Logger, shared bool) *resour
 	return r
 }
 
-// periodicJobs follow a container that is resized. A nil r, as in a simulation, has none.
+// periodicJobs returns the job that adapts the member when the CPU or memory limit of its container changes. It returns
+// nil if r is nil, as in a simulation.
 func (r *resources) periodicJobs() []member.PeriodicJob {
 	if r == nil {
 		return nil
@@ -50,7 +52,8 @@ func (r *resources) follow(context.Context) {
 	r.pool.Follow()
 }
 
-// leftForCache is datafiles.Seams.CacheBytes.
+// leftForCache returns the function for datafiles.Seams.CacheBytes, which reports how much memory is left for the page
+// cache. It returns nil if r is nil.
 func (r *resources) leftForCache() func() int64 {
 	if r == nil {
 		return nil

@@ -12,7 +12,7 @@ import (
 
 var errNoResponse = errors.New("the peer does not answer")
 
-// simulatedPeers is Simulation.Peer as a peers.Client.
+// simulatedPeers adapts the function Simulation.Peer to the interface peers.Client.
 type simulatedPeers func(peerURL string) *Troupe
 
 func (s simulatedPeers) Members(_ context.Context, peerURL string) ([]proto.Member, proto.ClusterID, error) {
@@ -47,7 +47,7 @@ func (simulatedPeers) DowngradeEnabled(context.Context, string) (bool, error) {
 	return false, errNoResponse
 }
 
-// surveyed is a Simulation as peers.Surveyed.
+// surveyed adapts a Simulation to the interface peers.Surveyed.
 type surveyed struct{ *Simulation }
 
 func (t *Troupe) surveyor(seams Seams) peers.Surveyor {
@@ -71,7 +71,8 @@ func (s surveyed) Version(_ context.Context, peerURL string) (peerapi.Versions, 
 	return peerapi.Versions{Server: s.PeerVersion(peerURL)}, nil
 }
 
-// DowngradeEnabled takes a peer that has a leader to have a quorum.
+// DowngradeEnabled reports that no downgrade is enabled. A real peer needs a quorum to respond to this request. The
+// simulated peer is assumed to have a quorum if it has a leader, and otherwise does not respond.
 func (s surveyed) DowngradeEnabled(_ context.Context, peerURL string) (bool, error) {
 	if peer := s.Peer(peerURL); peer == nil || peer.Raft.Status().Leader == 0 {
 		return false, errNoResponse
@@ -79,7 +80,7 @@ func (s surveyed) DowngradeEnabled(_ context.Context, peerURL string) (bool, err
 	return false, nil
 }
 
-// askInTurn is peers.AnyOtherVoter without goroutines.
+// askInTurn replaces peers.AnyOtherVoter in a simulation. It asks the voters one after another, without goroutines.
 func askInTurn(ctx context.Context, members *proto.Membership, self proto.MemberID, _ time.Duration,
 	ask func(ctx context.Context, id proto.MemberID, peerURL string) bool) bool {
 	for _, m := range members.Members {

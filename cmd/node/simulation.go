@@ -17,19 +17,22 @@ import (
 )
 
 // Simulation replaces the peer network of a member, so that a whole cluster can run in one process. It works with
-// Assemble, not with Run. Peers are assumed to run this member's version. All but Backup, FailStop, Peer, Store
-// and Install are required; the last two only with --initial-cluster-state=auto.
+// Assemble, but not with Run. Peers are assumed to run the same version as this member.
+//
+// AskLearner, FailStop, StoreConfig, Backup, Store, Install, OwnerSilence, Peer and PeerVersion may be nil.
+// AutoBootstrap is needed only with --initial-cluster-state=auto, and Searching only if the start can be delayed. The
+// other functions and Transport are required.
 type Simulation struct {
 	// Identity and Members replace the cluster discovery of a first start. Members is sorted by ID.
 	Identity raftactor.LogMeta
 	Members  []proto.Member
-	// Transport replaces the peer transport. It delivers to Troupe.Raft.
+	// Transport replaces the peer transport. It must deliver incoming messages to the receiver's Troupe.Raft.
 	Transport raftactor.Transport
-	// AskLearner replaces the request for a peer's Troupe.LearnerPolicy.
+	// AskLearner replaces the network request that calls Troupe.LearnerPolicy on a peer.
 	AskLearner raftactor.AskLearner
-	// Compare replaces the request for a peer's Troupe.Compare.Describe. It may take time.
+	// Compare replaces the network request that calls Troupe.Compare.Describe on a peer. It may take time to return.
 	Compare func(context.Context, proto.Member, peerapi.DataQuestion) (peerapi.DataResponse, error)
-	// FailStop replaces what the member does when raft says that it must exit. It must not wait.
+	// FailStop replaces the handler that stops the member when raft reports that the member must exit. It must not block.
 	FailStop func(error)
 	// InspectSnapshot replaces storeactor.InspectSnapshot for a file on Seams.Disk.
 	InspectSnapshot func(path string) (storeactor.SnapshotInfo, error)
@@ -37,31 +40,38 @@ type Simulation struct {
 	StoreConfig func(*storeactor.Config)
 	// Notify wraps the store's notifications.
 	Notify func(storeactor.Notify) storeactor.Notify
-	// ReadIndex wraps the read round by which the lease actor confirms leadership.
+	// ReadIndex wraps the read index request with which the lease actor confirms that this member is still the leader.
 	ReadIndex func(round func(done func(error))) func(done func(error))
 	// LeaseCheckpointInterval replaces the time between the checkpoints of a lease, unless it is 0.
 	LeaseCheckpointInterval time.Duration
-	// Backup changes what the archive actor reads and writes: its store, its list of chains and its source.
+	// Backup edits the configuration of backupactor, to replace its object store, its list of chains or its source of
+	// data.
 	Backup func(backupactor.Config) backupactor.Config
-	// Store replaces the object store at --backup-url, and Install the files that --initial-restore writes.
+	// Store replaces the object store at --backup-url. Install replaces the step of --initial-restore that writes the
+	// restored files.
 	Store   objectstore.Store
 	Install backuprules.Installer
-	// OwnerSilence, unless nil, replaces continuous.Silence.
+	// OwnerSilence, unless nil, replaces continuous.Silence, the time for which a backup's owner must have written nothing
+	// before another cluster may take the backup over.
 	OwnerSilence func(flush time.Duration) time.Duration
-	// AutoBootstrap replaces the requests to peers and the backup URL of --initial-cluster-state=auto. Searching is given
-	// the member actor when it begins to answer before its files are open.
+	// AutoBootstrap edits the dependencies of --initial-cluster-state=auto, to replace the requests to peers and the reads
+	// of the backup. Searching is called with the member actor if the start is delayed, so that the simulation can deliver
+	// requests to that actor before the member's files are open.
 	AutoBootstrap func(*member.AutoBootstrap)
 	Searching     func(*member.Client)
-	// Peer returns the member that answers a question at a peer URL, or nil. It may take time. Without it, a member that
-	// has lost its database asks the network, and one that starts gets no answer.
+	// Peer returns the member that responds to a request at peerURL, or nil if none does. It may take time to return. If
+	// Peer is nil, a member that has lost its database sends its requests over the real network, and a starting member
+	// gets no response from any peer.
 	Peer func(peerURL string) *Troupe
-	// PeerVersion, unless nil, returns the etcd version that a starting member is told by a peer that has answered.
+	// PeerVersion, unless nil, returns the etcd version that the peer at peerURL reports to a starting member.
 	PeerVersion func(peerURL string) string
-	// Waits makes Assemble wait as Run does while the files cannot be read or are withheld. Otherwise it fails then.
+	// Waits decides what Assemble does if the member's files cannot be read, or may not be served yet. If Waits is true,
+	// Assemble waits, as Run does. Otherwise Assemble fails.
 	Waits bool
 }
 
-// bootstrapper returns how a member without a WAL and without auto finds its cluster.
+// bootstrapper returns the function that determines the IDs and the peers of a member that has no WAL, and that runs
+// without --initial-cluster-state=auto.
 func bootstrapper(cfg *Config, peers *peerapi.Client, seams Seams) func(context.Context) (bootstrap.Plan, error) {
 	return func(ctx context.Context) (bootstrap.Plan, error) {
 		if s := seams.Simulation; s != nil {
@@ -72,7 +82,8 @@ func bootstrapper(cfg *Config, peers *peerapi.Client, seams Seams) func(context.
 	}
 }
 
-// waitApplied is the store's WaitApplied, which blocks its goroutine. A simulation must step until that is not needed.
+// waitApplied waits until the store has applied the entry at index. Store.WaitApplied blocks its goroutine, which would
+// stall a simulation. So in a simulation, waitApplied first runs the actors step by step until the entry is applied.
 func (t *Troupe) waitApplied(ctx context.Context, index proto.Index) error {
 	for t.steps != nil && t.Store.State().Applied < index && ctx.Err() == nil {
 		if !t.steps.Step() {

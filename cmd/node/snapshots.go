@@ -11,7 +11,7 @@ import (
 	"troupe/storeactor"
 )
 
-// database is the store as raftactor.Database.
+// database adapts the store to the interface raftactor.Database.
 type database struct {
 	store   *storeactor.Client
 	inspect func(path string) (storeactor.SnapshotInfo, error)
@@ -34,7 +34,9 @@ func databaseState(info storeactor.SnapshotInfo) raftactor.DatabaseState {
 	return raftactor.DatabaseState{Index: info.Index, Term: info.Term, Membership: info.Membership}
 }
 
-// snapshots stops the member at a snapshot that it can never install, or the leader would send it again and again.
+// snapshots wraps raft's receiver of snapshots. It stops the member if the leader sends a snapshot that the member can
+// never install, because etcd 3.5 or older keeps a part of the data only in its v2 store. Otherwise the leader would
+// send the snapshot again and again.
 type snapshots struct {
 	*raftactor.Snapshots
 	t *Troupe

@@ -9,7 +9,7 @@ import (
 	"troupe/watchactor"
 )
 
-// history is the store's published state as watchactor reads it.
+// history adapts the store's published state to the interface watchactor.History.
 type history struct{ store *storeactor.Client }
 
 // Position is part of watchactor.History.
@@ -18,7 +18,7 @@ func (h history) Position() (revision, compacted proto.Revision) {
 	return s.Revision, s.Compacted
 }
 
-// past is the history of one view, as a watchactor.Past.
+// past adapts one fixed view of the store to the interface watchactor.Past.
 type past struct{ *storeactor.View }
 
 // Position is part of watchactor.History.
@@ -42,11 +42,13 @@ func (v past) Events(r watchactor.Range, from, through proto.Revision, bytes, al
 	}
 }
 
-// Prefetch is part of watchactor.Past. It does nothing, because a rescue reads each value once.
+// Prefetch is part of watchactor.Past. It does nothing, because watchactor uses a Past only to copy events before a
+// compaction deletes them, and reads each value just once for that.
 func (past) Prefetch(iter.Seq[proto.Version]) {}
 
-// Events is part of watchactor.History. When the file's owner has just cut the handle off there is nothing to read for
-// a moment: the stream comes again, because its turn must not wait.
+// Events is part of watchactor.History. If the store has just cut off the view's read handle, Events returns no events
+// and no error, and the watch stream tries again later. Events does not wait for a new handle, because it runs in an
+// actor's turn, which must not block.
 func (h history) Events(r watchactor.Range, from, through proto.Revision, bytes, allowed int) (
 	[]proto.Event, proto.Revision, int, error) {
 	v := h.store.View()

@@ -10,8 +10,9 @@ import (
 
 var errNotCompared = errors.New("the peer is not known to have this member's history")
 
-// inheritTimes runs just before the member is ready, because a rolling restart then goes on to the next member. The
-// member does not wait for the answers.
+// inheritTimes makes the caretaker ask each other member for the times that it has recorded for past revisions. It does
+// not wait for the responses. It runs just before this member becomes ready, because a rolling restart then goes on to
+// stop the next member.
 func (t *Troupe) inheritTimes() {
 	members := t.Membership()
 	if members == nil {
@@ -24,7 +25,8 @@ func (t *Troupe) inheritTimes() {
 	}
 }
 
-// peerTimes returns storeactor.CareConfig.PeerTimes.
+// peerTimes returns the function for storeactor.CareConfig.PeerTimes, which asks a peer for the times that it has
+// recorded for past revisions.
 func (t *Troupe) peerTimes(seams Seams) func(context.Context, proto.MemberID) ([]*proto.RevisionNote, error) {
 	ask := t.peers.Times
 	if s := seams.Simulation; s != nil {
@@ -35,7 +37,8 @@ func (t *Troupe) peerTimes(seams Seams) func(context.Context, proto.MemberID) ([
 		if peer == nil {
 			return nil, nil
 		}
-		// A member that was restored, or has lost its volume, has other revisions under the same numbers.
+		// On a peer that was restored, or has lost its volume, the same revision numbers stand for other writes. So ask only
+		// a peer process whose data the compare actor has found to match this member's.
 		run := t.Compare.AgreedRun(id)
 		if run == "" {
 			return nil, errNotCompared

@@ -19,8 +19,8 @@ func (s tlsSets) reload() {
 func loadTLS(cfg *Config, seams Seams) (sets tlsSets, err error) {
 	client, peer := config.TLSSides(cfg)
 	if cfg.Discovery.SRVDomain != "" && peer.TrustedCAFile == "" {
-		// A forged SRV record could name any host with a publicly trusted certificate. As in etcd, a member that takes its
-		// peers from DNS therefore makes them prove the domain.
+		// A forged SRV record could name any host that has a publicly trusted certificate. So, as in etcd, a new member that
+		// finds its peers through DNS requires their certificates to be valid for the discovery domain.
 		restart, err := raftactor.LogExists(seams.Disk, config.WalDirOf(cfg))
 		if err != nil {
 			return sets, err

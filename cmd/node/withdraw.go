@@ -22,33 +22,40 @@ import (
 	"troupe/storeactor"
 )
 
-// A running member withdraws from service in two cases, and then stays for as long as the cluster needs it:
+// A running member withdraws from service in two cases. It stops most of its actors, but its process keeps running for
+// as long as the cluster needs it.
 //
-//   - It is detached: its files have left their path, so the next start would not find them. It leaves raft, so that it
-//     acknowledges nothing more. Its open database may be the only copy, so it still serves a snapshot.
-//   - Its database is damaged or unreadable. It applies nothing more, but its WAL is sound, so it stays in raft.
+//   - The member is detached: its files were deleted, moved or mounted over, so the next start would not find them. The
+//     member leaves raft, so that it acknowledges no more writes. It still serves snapshots, because its open database
+//     may be the only copy of the data.
+//   - The member's database is corrupt or unreadable. The member applies no more entries. It stays in raft, because its
+//     WAL is intact.
 
-// The phases that a member does not stop when it withdraws.
+// These lists name the shutdown phases (see phases.go) whose actors keep running when a member withdraws from service.
 var (
 	keptWhenDetached = []string{"member", "auth", "watch", "store", "audit"}
 	keptWhenDamaged  = slices.Concat(keptWhenDetached, []string{"compare", "raft", "transport"})
 )
 
-// withdrawal runs at most once, and not after the final stop has begun.
+// withdrawal tracks the partial stop with which a member withdraws from service. That stop runs at most once, and never
+// after the member's final stop has begun.
 type withdrawal struct {
 	once    sync.Once
 	running atomic.Bool
-	// kept are the phases that it has left running, or nil if it has not run. It may be read after once.
+	// kept names the phases that the withdrawal has left running. It is nil if there was no withdrawal. Read it only after
+	// once.Do has returned.
 	kept []string
 }
 
-// withdraw is member.Withdraw.
+// withdraw implements the task member.Withdraw. It hands leadership over, and stops the actors that a detached or
+// damaged member must not run.
 func (t *Troupe) withdraw(ctx context.Context) error {
 	if !t.Serving.Detached() {
 		t.Raft.LoseMachine() // raft hands leadership over by itself, when another member can take it
 	} else if t.Raft.Status().IsLeader() && t.hasOtherVoters() {
 		limited, cancel := context.WithTimeout(ctx, 2*t.cfg.Election)
-		_ = t.stepDown(limited) // it logs a failure, after which the others elect a leader, or raft tries again
+		// stepDown logs its own failure. After a failure, the other members elect a leader, or raft retries the transfer.
+		_ = t.stepDown(limited)
 		cancel()
 	}
 	w := &t.withdrawal
@@ -67,8 +74,9 @@ func (t *Troupe) withdraw(ctx context.Context) error {
 	return nil
 }
 
-// remaining returns the phases that the withdrawal has left, after waiting for it or ruling it out. A simulation
-// must step instead of waiting.
+// remaining returns the phases that the final stop still has to run. If a withdrawal is in progress, remaining waits
+// for it to finish. If none has begun, remaining prevents one from beginning. A simulation cannot block, so there
+// remaining runs the actors with steps instead of waiting.
 func (w *withdrawal) remaining(phases []actors.Phase, steps actors.Stepping) []actors.Phase {
 	for steps != nil && w.running.Load() {
 		if !steps.Step() {
@@ -82,7 +90,9 @@ func (w *withdrawal) remaining(phases []actors.Phase, steps actors.Stepping) []a
 	return slices.DeleteFunc(phases, func(p actors.Phase) bool { return !slices.Contains(w.kept, p.Name) })
 }
 
-// replaceableCheck returns member.CheckReplaceable.
+// replaceableCheck returns the function for the task member.CheckReplaceable, which a member runs repeatedly after it
+// has withdrawn from service. The function returns nil while the member must keep running, and otherwise an error that
+// explains why the member may stop.
 func (t *Troupe) replaceableCheck(seams Seams) func(context.Context) error {
 	database := &start.Rereader{Disk: seams.Disk, Path: config.FilePathOf(&t.cfg)}
 	relief := &peers.Relief{Client: t.peers, Self: t.Meta, Timeout: config.RequestTimeout(&t.cfg),
@@ -106,7 +116,8 @@ func (t *Troupe) replaceableCheck(seams Seams) func(context.Context) error {
 	}
 }
 
-// forecastDisk notes the growth of a WAL that no snapshot shortens any more.
+// forecastDisk records the WAL's growth and the free space on its disk, to estimate when that disk will be full. A
+// member with a corrupt database takes no raft snapshots, so its WAL only grows.
 func (t *Troupe) forecastDisk(seams Seams) {
 	free := seams.Disk.FreeBytes(config.WalDirOf(&t.cfg))
 	if t.Raft.Status().LogFull {
@@ -115,8 +126,13 @@ func (t *Troupe) forecastDisk(seams Seams) {
 	t.forecast.Observe(t.System.Clock().Now(), t.Raft.AppendedBytes(), free)
 }
 
-// checkDetached asks through formation. A detached member does not answer its peers, so if all lose their directories,
-// the last quorum among them stays.
+// checkDetached returns an error if this detached member should stop, so that it can be started again. That is the case
+// if the member's paths lead to a database and a WAL again. If automatic repair is enabled, it is also the case if the
+// other members have a quorum without this one. checkDetached asks them through the endpoint of package autobootstrap.
+//
+// A detached member does not respond to its peers, so it does not count towards the quorum in their checks. So if all
+// members lose their directories, a quorum of them keeps running. For example, m1 is detached first, and stops because
+// m2 and m3 still serve. If m2 and m3 are then detached too, neither finds a quorum without itself, so neither stops.
 func (t *Troupe) checkDetached(ctx context.Context) error {
 	if err := t.place.CheckRefilled(); err != nil || !repair.Enabled(&t.cfg) {
 		return err
@@ -137,7 +153,8 @@ func (t *Troupe) checkDetached(ctx context.Context) error {
 		"so start it again to let it rejoin")
 }
 
-// report is storeactor.Config.Found and raftactor.Config.Found.
+// report passes a fault that the store or raft has found in the member's files to the member actor. It is
+// storeactor.Config.Found and raftactor.Config.Found.
 func (t *Troupe) report(f proto.Finding) {
 	var cause error
 	if f.Kind == proto.DatabaseDamaged || f.Kind == proto.FileUnreadable {
@@ -146,8 +163,11 @@ func (t *Troupe) report(f proto.Finding) {
 	t.Member.Report(f, cause)
 }
 
-// failStop is raftactor.Config.FailStop. It drops raft's advice to replace the member whose data this is, if that is
-// another member.
+// failStop stops the member when raft reports that the member must exit. It is raftactor.Config.Expelled.
+//
+// For ErrDataRolledBack, raft's error advises replacing the member that the data belongs to. If the data directory
+// belongs to another member than the flags describe, that advice would name the wrong member, so failStop reports the
+// mix-up instead.
 func (t *Troupe) failStop(err error) {
 	if errors.Is(err, raftactor.ErrUnknownLeader) {
 		t.contradicted(err)
