@@ -10,17 +10,18 @@ import (
 	"troupe/raftactor"
 )
 
-// Admission is what a leader knows about a request to join.
+// Admission holds the facts from which a leader decides whether a candidate, which is a member without data, may join
+// the cluster.
 type Admission struct {
 	Leader, Candidate Identity
 	// Members is the current membership.
 	Members *proto.Membership
-	// Replies are those from URLs.
+	// Replies are the results of asking at the URLs that the method URLs returns.
 	Replies     []Reply
 	LearnersMax int
 }
 
-// Change is one step of an admission.
+// Change is one membership change that is needed to admit a candidate.
 type Change struct {
 	Verb   raftactor.MemberVerb
 	Member proto.Member
@@ -34,7 +35,8 @@ func (e DuplicateError) Error() string { return string(e) }
 // ErrAdmitted means that the candidate is a member already.
 var ErrAdmitted = errors.New("it is a member already")
 
-// Check refuses a candidate on its own words, before anybody is asked.
+// Check makes the checks that need only the candidate's request and the membership. The leader calls it before it asks
+// any other member. It returns ErrAdmitted if the candidate is a member already.
 func (a *Admission) Check() error {
 	switch c := &a.Candidate; {
 	case c.ID == 0 || len(c.PeerURLs()) == 0:
@@ -50,7 +52,8 @@ func (a *Admission) Check() error {
 	return nil
 }
 
-// URLs returns where the leader must ask before it decides: at the candidate and at all other members.
+// URLs returns the peer URLs at which the leader must ask before it decides. They are the URLs of the candidate and of
+// all members other than the leader.
 func (a *Admission) URLs() []string {
 	urls := slices.Clone(a.Candidate.PeerURLs())
 	for _, m := range a.Members.Members {
@@ -62,7 +65,9 @@ func (a *Admission) URLs() []string {
 	return slices.Compact(urls)
 }
 
-// Next returns the next change: the removal of the candidate's predecessor, or its addition.
+// Next returns the next membership change that the leader must make to admit the candidate. If the candidate replaces
+// an old member at the same peer URL, the change removes that member. Otherwise the change adds the candidate. An error
+// means that the leader must make no change now.
 func (a *Admission) Next() (Change, error) {
 	c := &a.Candidate
 	old, err := a.predecessor()
@@ -86,7 +91,8 @@ func (a *Admission) Next() (Change, error) {
 	added := proto.Member{ID: c.ID, PeerURLs: c.PeerURLs(), IsLearner: learner}
 	err = a.checkLists(func(list *Identity) bool {
 		if !c.StaysLearner && !overlap(list.ListedURLs(), added.PeerURLs) {
-			// A majority, so that one of them can still be replaced.
+			// The candidate will be a voter outside this list. The listed voters must remain a strict majority, and not just
+			// half, so that one of them can still be replaced.
 			inside, outside := a.split(list, append(next, added))
 			return inside > outside
 		}
@@ -98,8 +104,10 @@ func (a *Admission) Next() (Change, error) {
 	return Change{raftactor.AddMember, added}, err
 }
 
-// predecessor returns the member whose peer URL the candidate has taken over, or nil. Silence at another URL does not
-// prove that a member is gone, so the name alone replaces nobody.
+// predecessor returns the member whose peer URL the candidate has taken over, or nil.
+//
+// If a member has the candidate's name but another peer URL, predecessor returns an error instead. That member may
+// still be running at its own URL, even if it does not respond at the moment.
 func (a *Admission) predecessor() (old *proto.Member, err error) {
 	c := &a.Candidate
 	for i := range a.Members.Members {
@@ -125,11 +133,15 @@ func (a *Admission) predecessor() (old *proto.Member, err error) {
 	return old, nil
 }
 
-// joinsAsLearner lets one candidate in at a time. A predecessor may go meanwhile: the learner before it may not be
-// promoted while a voter is dead.
+// joinsAsLearner decides whether the candidate joins as a learner or as a voter. It returns an error if the candidate
+// must wait. removal is true if the next change only removes the candidate's predecessor.
 //
-// A standby or a dead learner can hold the last slot of --max-learners for ever. Neither may be removed, because a
-// silent learner may only be rebooting. The candidate then joins as a voter, if the others are a quorum without it.
+// Candidates join one at a time, so a candidate waits while another learner is still to be promoted. The removal of a
+// predecessor does not wait, because the promotion of that learner may be refused while a dead voter is in the cluster.
+//
+// A standby or a dead learner can occupy the last slot of --max-learners for ever. The leader may remove neither,
+// because an unresponsive learner may only be rebooting. The candidate then joins directly as a voter, provided that
+// the running voters are a quorum without it, and that its role is not to stay a learner.
 func (a *Admission) joinsAsLearner(members []proto.Member, removal bool) (bool, error) {
 	var learners []string
 	voters, running := 1, 0
@@ -156,7 +168,8 @@ func (a *Admission) joinsAsLearner(members []proto.Member, removal bool) (bool, 
 	return free, nil
 }
 
-// responseOf returns what a member has said itself, or nil.
+// responseOf returns the response of the member m. It returns nil if nobody has responded at m's peer URLs, or if a
+// process with another ID has.
 func (a *Admission) responseOf(m *proto.Member) *Response {
 	if r := replyAt(a.Replies, m.PeerURLs); r.Response != nil && r.Response.ID == m.ID {
 		return r.Response
@@ -164,8 +177,11 @@ func (a *Admission) responseOf(m *proto.Member) *Response {
 	return nil
 }
 
-// checkLists requires safe of every list whose members could found a cluster together. Such a list has a member in
-// every quorum, so the answers of a quorum show them all.
+// checkLists calls safe for each --initial-cluster list whose members could bootstrap a new cluster together if they
+// all lost their data. It returns an error if safe returns false for any such list.
+//
+// Every quorum contains a member of each such list. So checkLists requires responses from a quorum, and can then be
+// sure that it has seen all the lists.
 func (a *Admission) checkLists(safe func(list *Identity) bool) error {
 	known := []*Identity{&a.Leader}
 	for _, r := range a.Replies {
@@ -190,7 +206,9 @@ func (a *Admission) checkLists(safe func(list *Identity) bool) error {
 	return nil
 }
 
-// checkHeard requires a reply from a quorum. A member that runs without auto founds nothing by these rules.
+// checkHeard returns an error unless a quorum of the voters has replied. A member that runs without
+// --initial-cluster-state=auto counts as having replied, because it never bootstraps a cluster by the rules of this
+// package.
 func (a *Admission) checkHeard() error {
 	voters, heard := 0, 0
 	for _, m := range a.Members.Members {
@@ -209,7 +227,8 @@ func (a *Admission) checkHeard() error {
 	return nil
 }
 
-// split counts the voters that a list has, and the members outside of it that vote or may come to vote.
+// split divides members by the --initial-cluster of list. inside is the number of voters that are listed there. outside
+// is the number of unlisted members that are voters, or that are learners which may be promoted.
 func (a *Admission) split(list *Identity, members []proto.Member) (inside, outside int) {
 	for _, m := range members {
 		switch listed, response := overlap(list.ListedURLs(), m.PeerURLs), a.responseOf(&m); {
@@ -222,7 +241,8 @@ func (a *Admission) split(list *Identity, members []proto.Member) (inside, outsi
 	return inside, outside
 }
 
-// outsidersRule reports whether the members outside a list are a quorum by themselves.
+// outsidersRule reports whether the members that are not in the --initial-cluster of list would be a quorum by
+// themselves.
 func (a *Admission) outsidersRule(list *Identity, members []proto.Member) bool {
 	inside, outside := a.split(list, members)
 	return outside > inside

@@ -10,46 +10,52 @@ import (
 	"troupe/raftactor"
 )
 
-// Conclusion is what a member without data concludes from one round of answers.
+// Conclusion is what a member without data concludes from one round of responses from its peers.
 type Conclusion uint8
 
-// The verdicts.
+// The possible conclusions.
 const (
-	// Wait means that the answers allow nothing yet.
+	// Wait means that the responses allow no action yet, so the member asks again later.
 	Wait Conclusion = iota
-	// AllEmpty means that every listed member has answered, has no data, and has the same list.
+	// AllEmpty means that every member in --initial-cluster has responded, has no data, and has the same list and token.
 	AllEmpty
-	// Enroll means that a cluster runs, whose leader must be asked.
+	// Enroll means that a cluster is running, and that the member must ask its leader to be admitted.
 	Enroll
-	// Adopt means that a cluster lists the member's ID.
+	// Adopt means that a running cluster already has the member's ID in its membership, so the member can join it.
 	Adopt
-	// Renew means that the member's ID was removed before it was used.
+	// Renew means that the cluster removed the member's ID before the member had joined, so the member needs a new ID.
 	Renew
-	// Refuse means that another process runs under the member's name.
+	// Refuse means that the member must not start, because another running member has its name or its peer URL.
 	Refuse
 )
 
-// Finding is a verdict with what follows from it.
+// Finding is a Conclusion, with the details that the member needs to act on it.
 type Finding struct {
 	Conclusion Conclusion
-	// Reason says what the member waits for. With AllEmpty it is empty if this member may found the cluster.
+	// Reason tells the operator what the member is waiting for. With AllEmpty, Reason is empty if this member may
+	// bootstrap the cluster.
 	Reason string
-	// Plan is the cluster to adopt. With AllEmpty it is the one to found, and zero unless that is up to this member.
+	// Plan is, with Adopt, the cluster to join. With AllEmpty, Plan is the cluster to bootstrap, and is zero unless this
+	// member is the one that bootstraps it.
 	Plan Plan
-	// IDs are those of all listed members, if they are empty. Called says that one of them is being called.
+	// IDs and Called are set with AllEmpty. IDs has the IDs of all listed members. Called is true if any of those members
+	// is receiving raft requests from an existing cluster.
 	IDs    []proto.MemberID
 	Called bool
-	// Source is what the new cluster begins from, or nil while none may be founded.
+	// Source is the backup from which the new cluster begins, and points to a zero Backup if the cluster begins empty.
+	// Source is nil while no cluster may be bootstrapped.
 	Source *Backup
-	// Earlier is the member whose backup the operator must restore, or "".
+	// Earlier is the name of the member whose backup the operator must restore by hand, or "".
 	Earlier string
-	// LeaderURLs are where to enroll.
+	// LeaderURLs is set with Enroll. It has the peer URLs of the leader that the member must ask to be admitted.
 	LeaderURLs []string
-	// Replaced says that the cluster has removed the member that the damaged files belong to.
+	// Replaced is true if this member has damaged files, and the cluster has already removed the member ID that those
+	// files belong to.
 	Replaced bool
 }
 
-// Assess judges the replies to a question, which was sent to self.ListedURLs or to a leader.
+// Assess decides what the member self, which has no data, does next. replies are the results of one Question, which was
+// sent either to self.ListedURLs or to a leader.
 func Assess(self *Identity, replies []Reply) Finding {
 	var running []*Response
 	replies = genuine(replies, self.Listed)
@@ -71,7 +77,8 @@ func Assess(self *Identity, replies []Reply) Finding {
 	return assessEmpty(self, replies)
 }
 
-// Refusal says why the replies to a Join have not admitted the member. They are those of a leader's URLs.
+// Refusal returns a message that explains why a leader has not admitted the member. replies are the results of sending
+// a Join question to the leader's peer URLs.
 func Refusal(replies []Reply) string {
 	replies = genuine(replies, nil)
 	for _, r := range replies {
@@ -114,7 +121,8 @@ func assessCluster(self *Identity, running []*Response) Finding {
 	}
 	for _, a := range running {
 		i := slices.IndexFunc(a.Members, func(m proto.Member) bool { return m.ID == a.Leader })
-		// The predecessor of this member may be remembered as the leader. A member that says so of itself knows best.
+		// A peer may still report this member's predecessor, which had the same peer URL, as the leader. Skip such a
+		// response. Among the other responses, prefer one from a member that reports itself as the leader.
 		if i < 0 || len(a.Members[i].PeerURLs) == 0 || overlap(a.Members[i].PeerURLs, self.PeerURLs()) {
 			continue
 		}
@@ -125,8 +133,12 @@ func assessCluster(self *Identity, running []*Response) Finding {
 	return found
 }
 
-// adopt writes the founders' first entries too, if it can, so that the others are a quorum without the first of them.
-// The ID of a cluster that began empty is a hash of the founders' IDs.
+// adopt returns the plan for joining the cluster of the response a, whose membership already contains id.
+//
+// If the cluster began empty and still has exactly its initial members, the plan is not Joining, and the member writes
+// the bootstrap entries into its own log. The other initial members can then form a quorum even if the member that
+// bootstrapped the cluster is down. adopt recognizes this case by the cluster ID, which for a cluster that began empty
+// is a hash of the initial members' IDs.
 func adopt(id proto.MemberID, a *Response) Plan {
 	members := slices.SortedFunc(slices.Values(a.Members), byID)
 	return Plan{Member: id, Cluster: a.Cluster, Members: members, Joining: raftactor.NewClusterID(members) != a.Cluster}
@@ -140,7 +152,7 @@ func assessEmpty(self *Identity, replies []Reply) Finding {
 	var missing []string
 	for _, name := range self.names() {
 		r := replyAt(replies, self.Listed[name])
-		// A member may not reach its own URL.
+		// A member may be unable to reach its own peer URL, so it does not depend on a response from itself.
 		if name == self.Name && (r.Response == nil || r.Response.ID == self.ID && r.Response.Backup == nil) {
 			r.Response = &Response{Identity: *self, Stage: Ready, Backup: &Backup{}}
 		}
@@ -165,7 +177,7 @@ func assessEmpty(self *Identity, replies []Reply) Finding {
 		found.plan(self, responses, responses[slices.IndexFunc(responses, votes)], Backup{})
 	case newest.Backup.Target != "" && votes(newest):
 		found.plan(self, responses, newest, *newest.Backup)
-	default: // A command on every member would invite a restore on each, which makes as many clusters.
+	default: // Only one member prints the command, because a restore on each member would create separate clusters.
 		found.Earlier = newest.Name
 		found.Reason = "all members are empty, but --backup-url holds a backup. Restore it on " + newest.Name +
 			" alone, which prints the command"
@@ -175,7 +187,8 @@ func assessEmpty(self *Identity, replies []Reply) Finding {
 
 func votes(a *Response) bool { return !a.StaysLearner }
 
-// plan completes the finding for a new cluster, which one member founds once all have accepted its source.
+// plan completes f for a new cluster that begins from source. Only initialMember gets a Plan. It bootstraps the cluster
+// once all members have accepted source, and until then f.Reason names the members that have not.
 func (f *Finding) plan(self *Identity, responses []*Response, initialMember *Response, source Backup) {
 	var voters []proto.Member
 	var unready []string
@@ -198,13 +211,15 @@ func (f *Finding) plan(self *Identity, responses []*Response, initialMember *Res
 	slices.SortFunc(voters, byID)
 	f.Plan = Plan{Member: self.ID, Cluster: raftactor.NewClusterID(voters), Members: voters}
 	if source != (Backup{}) {
-		// Another ID tells adopt that the log does not begin empty. It differs for each founder and source, so that two
-		// restores among the same members can never pass for one cluster.
+		// A restored cluster gets an ID that is not the hash of its members' IDs, which shows adopt that the log does not
+		// begin empty. The ID depends on the restoring member and on the source. So two restores among the same members can
+		// never be mistaken for one cluster.
 		f.Plan.Cluster = proto.ClusterID(raftactor.NewMemberID(self.PeerURLs(), fmt.Sprint(f.Plan.Cluster, source)))
 	}
 }
 
-// whyNotEmpty returns why a reply does not show a listed member to be empty, or "".
+// whyNotEmpty returns "" if the reply r shows that the listed member name has no data, and has the same token and list
+// as self. Otherwise it returns the reason why that member does not count as empty.
 func whyNotEmpty(self *Identity, name string, r Reply) string {
 	switch a := r.Response; {
 	case a == nil:

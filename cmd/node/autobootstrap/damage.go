@@ -7,21 +7,25 @@ import (
 	"troupe/proto"
 )
 
-// A member whose files are damaged is replaced like one without data, with three differences:
+// A member whose files are damaged joins its cluster again in the same way as a member without data, with three
+// differences:
 //
-//   - It never counts as empty. If m1 is damaged while m2 and m3 lose their volumes, its files may hold the only copy
-//     of a write, and a new or restored cluster would bury that.
-//   - It joins only the cluster that its files came from. Only that one is sure to have all that they held.
-//   - It stays out if an operator has removed it, as a sound member would. The removal that it has asked for itself
-//     does not count, nor does --force-new-cluster, which removes all members in order to get a quorum.
+//   - The damaged member never counts as empty. Suppose that m1 is damaged while m2 and m3 lose their volumes. m1's
+//     files may then hold the only copy of a write, and a new or restored cluster would lose that write.
+//   - The damaged member joins only the cluster that its files came from. Only that cluster is sure to have all the
+//     data that the files held.
+//   - The damaged member stays out if an operator has removed it, just as a healthy member would. Two kinds of removal
+//     do not keep it out. One is the removal that the member has itself requested in order to be replaced. The other is
+//     a removal by --force-new-cluster, which removes all other members only to regain a quorum.
 
-// Origin is what damaged files still tell about their cluster: its ID, or else the IDs of its members.
+// Origin identifies the cluster that a member's damaged files come from. It contains the cluster ID if that could still
+// be read, and otherwise the IDs of the cluster's members.
 type Origin struct {
 	Cluster proto.ClusterID  `json:"cluster,omitempty"`
 	Members []proto.MemberID `json:"members,omitempty"`
-	// Member is the ID that the files belong to, or 0 if they do not tell.
+	// Member is the member ID that the files belong to, or 0 if it could not be read.
 	Member proto.MemberID `json:"-"`
-	// Asked says that the member may have asked a leader to replace it.
+	// Asked is true if this member may already have asked a leader to replace it.
 	Asked bool `json:"-"`
 }
 
@@ -32,7 +36,7 @@ func (o *Origin) matches(a *Response) bool {
 	return slices.ContainsFunc(a.Members, func(m proto.Member) bool { return slices.Contains(o.Members, m.ID) })
 }
 
-// AssessDamaged is Assess for a member with damaged files. Its verdict is never AllEmpty.
+// AssessDamaged is like Assess, but for a member with damaged files. It never concludes AllEmpty.
 func AssessDamaged(self *Identity, origin *Origin, replies []Reply) Finding {
 	var running []*Response
 	for _, r := range genuine(replies, self.Listed) {
@@ -54,19 +58,20 @@ func AssessDamaged(self *Identity, origin *Origin, replies []Reply) Finding {
 		return Finding{Conclusion: Wait, Reason: fmt.Sprintf("member %s has been removed from the cluster, so it does not "+
 			"join again by itself; to let it, move the data directory aside", origin.Member)}
 	}
-	found := Assess(self, replies) // which waits unless all are in one cluster
+	found := Assess(self, replies) // Assess concludes Wait unless all running members are in one cluster
 	found.Replaced = removed
 	return found
 }
 
-// isWantedBy reports whether an answer shows that the removal of a damaged member was not meant to keep it out.
+// isWantedBy reports whether the response a shows that the removal of the damaged member i was not meant to keep i out.
+// That is the case if --force-new-cluster has removed i, or if a member with i's peer URL has been added again.
 func (i *Identity) isWantedBy(a *Response) bool {
 	addedAgain := slices.ContainsFunc(a.Members, func(m proto.Member) bool { return overlap(m.PeerURLs, i.PeerURLs()) })
 	return a.FormerForcedOut || a.FormerRemoved && addedAgain
 }
 
-// QuorumWithout reports whether the replies show a leader of a cluster that a majority of its voters follows, without
-// counting one member.
+// QuorumWithout reports whether cluster has a quorum without the member absent. The replies must show a leader, and a
+// majority of the voters must report that leader. absent counts as a voter that has not responded.
 func QuorumWithout(absent proto.MemberID, cluster proto.ClusterID, replies []Reply) bool {
 	responses := map[proto.MemberID]*Response{}
 	for _, r := range genuine(replies, nil) {

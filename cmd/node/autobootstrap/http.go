@@ -16,20 +16,22 @@ import (
 	"troupe/proto/urltext"
 )
 
-// Path is the route on the peer port. Only members that run with auto have it.
+// Path is the HTTP path on the peer port to which a Question is posted. Only members that run with
+// --initial-cluster-state=auto serve it.
 const Path = "/troupe/formation"
 
 const (
-	// bodyBytesMax bounds a question and an answer, and errorBytesMax what is kept of an error response.
+	// bodyBytesMax limits the size of a Question and of a Response. errorBytesMax limits how much of the body of an HTTP
+	// error is quoted in the returned error.
 	bodyBytesMax  = 256 << 10
 	errorBytesMax = 256
 )
 
-// ErrNotAuto is the reply of etcd, and of a member with another --initial-cluster-state. Both serve the peer port only
-// when they have data.
+// ErrNotAuto is the error of a request to a peer that does not serve Path. Such a peer runs etcd, or troupe with
+// another --initial-cluster-state. In both cases the peer has data, because it would not serve its peer port otherwise.
 var ErrNotAuto = errors.New("it runs without --initial-cluster-state=auto")
 
-// Handler serves Path with a member's answers.
+// Handler returns the HTTP handler for Path. The handler calls answer for each Question, and sends the result as JSON.
 func Handler(answer func(context.Context, Question) (*Response, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Method != http.MethodPost {
@@ -52,7 +54,7 @@ func Handler(answer func(context.Context, Question) (*Response, error)) http.Han
 	}
 }
 
-// AskAll sends a question to all URLs at once, and returns the replies in their order.
+// AskAll sends a question to all URLs at once, and returns the replies in the order of urls.
 func AskAll(ctx context.Context, client *http.Client, urls []string, q Question, timeout time.Duration) []Reply {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

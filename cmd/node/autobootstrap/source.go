@@ -8,32 +8,42 @@ import (
 	"troupe/proto"
 )
 
-// Latest is the Target of a member that leaves the choice of the moment to the rules.
+// Latest is the Backup.Target of a member with --initial-restore=latest. It lets the rules of this package choose the
+// restore point.
 const Latest = "latest"
 
-// Backup is what a member's --backup-url offers to a new cluster. The zero value is nothing.
+// Backup describes the data at a member's --backup-url from which a new cluster could be restored. The zero value means
+// that there is no such data.
 type Backup struct {
-	// Target is the member's --initial-restore with its chain, or "" without that flag.
+	// Target is the member's --initial-restore, followed by its --initial-restore-chain if that is set. Target is "" if
+	// the member has neither flag.
 	Target string `json:"target,omitempty"`
-	// Cluster has written the history that would be restored, up to the entry Index. It is "" if that is not known.
+	// Cluster is the ID of the cluster that wrote the timeline to be restored, or "" if that is not known. Index is the
+	// last raft index of that timeline in the backup.
 	Cluster string      `json:"cluster,omitempty"`
 	Index   proto.Index `json:"index,omitempty"`
-	// Chain and End name the end of that history for the operator.
+	// Chain and End are for messages to the operator. They name the chain and the restore point at which the restored data
+	// would end.
 	Chain string `json:"chain,omitempty"`
 	End   string `json:"end,omitempty"`
-	// Fault says why the backup cannot be read, or why the target cannot be restored from it.
+	// Fault explains why the backup cannot be read, or why Target cannot be restored from it. It is "" if there is no
+	// problem.
 	Fault string `json:"fault,omitempty"`
 }
 
-// Chosen reports whether the operator has named a moment or a chain, and so accepts the loss of all that came later.
+// Chosen reports whether the operator has named a specific restore point or chain. By doing so, the operator accepts
+// the loss of all later writes.
 func (b *Backup) Chosen() bool { return b.Target != "" && b.Target != Latest }
 
-// newestBackup returns the member from whose backup a new cluster must begin, or nil if it begins empty. Otherwise it
-// says why that cannot be decided.
+// newestBackup returns the response of the member from whose backup a new cluster must be restored, or nil if the
+// cluster begins empty. If that cannot be decided, it returns the reason as blocker.
 //
-// Members may each have an archive of their own. If m1 was down for the last hour before the loss, its archive lacks
-// writes that the archive of m2 holds. So every member reports where its archive ends, and the one that reaches
-// furthest is restored. Indexes can be compared only within one cluster. All other cases are for the operator.
+// Each member may have a continuous backup of its own. Suppose that m1 was down for the last hour before all members
+// lost their data. Then m1's backup lacks writes that m2's backup has. So every member reports the raft index at which
+// its backup ends, and the backup with the highest index is restored.
+//
+// Indexes can be compared only within one cluster. If the backups end with different clusters, or if a backup that may
+// be the newest is unusable, the operator must decide.
 func newestBackup(responses []*Response) (newest *Response, blocker string) {
 	var wanted Backup
 	var offers []*Response
@@ -77,7 +87,8 @@ func newestBackup(responses []*Response) (newest *Response, blocker string) {
 	return newest, ""
 }
 
-// fitness ranks members whose backups end at the same entry.
+// fitness breaks the tie between members whose backups end at the same raft index. The member with the highest result
+// is preferred for the restore.
 func (a *Response) fitness() int {
 	switch {
 	case a.Backup.Fault != "":
