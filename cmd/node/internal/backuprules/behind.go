@@ -8,25 +8,27 @@ import (
 	"troupe/proto"
 )
 
-// Position is how far a member's data reaches.
+// Position is the point in a cluster's log at which a member's data ends.
 type Position struct {
 	Cluster proto.ClusterID `json:"cluster"`
-	// Index is the last entry that the member would keep. Revision is that of its database, which may lag.
+	// Index is the last raft entry that the member would keep. Revision is the revision of the member's database, which
+	// may not have applied all entries up to Index.
 	Index    proto.Index    `json:"index"`
 	Revision proto.Revision `json:"revision"`
 }
 
-// BehindError says that the archive holds writes that a member lacks, and that no peer can send it.
+// BehindError means that the continuous backup contains writes that a member lacks, and that no peer can send to the
+// member.
 type BehindError struct {
-	// Last is the archive's last segment.
+	// Last is the header of the cluster's last log segment in the backup.
 	Last *continuous.Header
 	text string
 }
 
 func (e *BehindError) Error() string { return e.text }
 
-// CheckReach returns a *BehindError if the archive has changes to keys after a position. Any other error means that
-// this is not known.
+// CheckReach returns a *BehindError if the continuous backup contains changes to keys that come after the position p.
+// Any other error means that the check could not be made.
 func (b *Backup) CheckReach(ctx context.Context, p Position) error {
 	last, err := b.continuousBackup().LastOf(ctx, p.Cluster.String())
 	if err != nil || last == nil || last.Segment.Anchor.Index <= p.Index || last.Segment.End.Revision <= p.Revision {

@@ -11,12 +11,15 @@ import (
 	"troupe/proto"
 )
 
-// ErrClusterInBackup means that a member would found a cluster that has run before.
+// ErrClusterInBackup means that a member is about to bootstrap a cluster that, according to the continuous backup, has
+// already run.
 var ErrClusterInBackup = errors.New("--backup-url holds a backup of the cluster that it would found")
 
-// CheckBootstrap fails with ErrClusterInBackup if the archive has a chain of the planned cluster, or of one that a
-// restore has made from the same flags. Any other error means that the answer is not known. It calls answered whenever
-// the object store has answered.
+// CheckBootstrap checks that the cluster which a member plans to bootstrap has not run before. It returns
+// ErrClusterInBackup if the continuous backup has a chain of the planned cluster, or belongs to a cluster that was
+// restored with the same flags as this member has. Any other error means that the check could not be made.
+//
+// CheckBootstrap calls answered after each response from the object store.
 func (b *Backup) CheckBootstrap(ctx context.Context, planned proto.ClusterID, answered func()) error {
 	a := continuous.Backup{Store: objectstore.Observed{Store: b.Store, Progress: func(context.Context) { answered() }}}
 	chains, err := a.ChainNames(ctx)

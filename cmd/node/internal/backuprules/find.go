@@ -1,8 +1,9 @@
-// Package backuprules decides what the archive at --backup-url means for a member: whether its cluster may write to
-// the archive, whether a restore has replaced its data, and whether that is behind the archive.
+// Package backuprules compares a member with the continuous backup at its --backup-url. It decides whether the member's
+// cluster may write to the backup, whether a restore has replaced the member's data, and whether that data is behind
+// the backup. A backup consists of chains, and each chain is one unbroken series of base backups and log segments.
 //
-// With --initial-cluster-state=auto it also describes the archive to the other members, and restores it when all are
-// empty. Package autobootstrap decides whether to restore, and on which member.
+// With --initial-cluster-state=auto, the package also describes the backup to the other members, and restores it when
+// no member has data. Package autobootstrap decides whether to restore, and on which member.
 package backuprules
 
 import (
@@ -27,21 +28,23 @@ import (
 	"troupe/raftactor"
 )
 
-// Backup is a member's --backup-url.
+// Backup gives a member access to the continuous backup at its --backup-url.
 type Backup struct {
 	Config *config.Config
 	Store  objectstore.Store
 	Disk   raftactor.Disk
 	Log    zerolog.Logger
-	// Install, unless nil, replaces the replay into the data directory.
+	// Install, unless nil, replaces the step of Restore that replays the backup into the data directory. Simulations set
+	// it.
 	Install Installer
 }
 
-// Installer replays a plan into the member's data directory. Just before the directory becomes the member's, it calls
-// finish with the directory's present name, and gives up if that fails.
+// Installer restores the backup that plan describes into the member's data directory. It builds the files in a staging
+// directory. Just before it moves them into place, it calls finish with the path of the staging directory. If finish
+// fails, the Installer gives up.
 type Installer func(plan replay.Plan, o snapshotfile.RestoreOptions, finish func(dataDir string) error) error
 
-// Find describes what the backup offers to a new cluster.
+// Find reads the continuous backup, and describes the data from which a new cluster could be restored.
 func (b *Backup) Find(ctx context.Context) (found member.BackupSearchResult) {
 	flags := b.Config.InitialRestore
 	a, chains, err := b.read(ctx, flags)
@@ -62,7 +65,8 @@ func (b *Backup) Find(ctx context.Context) (found member.BackupSearchResult) {
 	return found
 }
 
-// describe reports how far the archive reaches, also where that end cannot be restored.
+// describe returns the cluster and the raft index at which the continuous backup ends. It returns them even if the
+// backup cannot be restored up to that end, and then also sets Fault.
 func describe(ctx context.Context, a continuous.Backup, chains []*continuous.Chain,
 	flags config.InitialRestoreConfig) (b autobootstrap.Backup) {
 	timeline, _ := replay.Newest(continuous.Timelines(chains))
@@ -88,7 +92,7 @@ func describe(ctx context.Context, a continuous.Backup, chains []*continuous.Cha
 func (b *Backup) read(ctx context.Context, flags config.InitialRestoreConfig) (
 	continuous.Backup, []*continuous.Chain, error) {
 	a := b.continuousBackup()
-	target, _ := config.RestoreTarget(flags) // the latest moment, if the flag is not set
+	target, _ := config.RestoreTarget(flags) // the latest restore point, if --initial-restore is not set
 	chains, err := replay.ChainsFor(ctx, a, target)
 	if err != nil {
 		return a, nil, fmt.Errorf("read the backup at %s: %w", b.Store, err)
@@ -110,13 +114,14 @@ func restoreCommand(c *config.Config, chains []*continuous.Chain) string {
 	}
 	add("--chain", c.InitialRestore.Chain)
 	add("--users", string(c.InitialRestore.Users))
-	target, _ := config.RestoreTarget(c.InitialRestore) // the latest moment, if the flag is not set
+	target, _ := config.RestoreTarget(c.InitialRestore) // the latest restore point, if --initial-restore is not set
 	if target.Revision != 0 {
 		add("--to-revision", fmt.Sprint(target.Revision))
 	} else if !target.Time.IsZero() {
 		add("--to-time", target.Time.Format(time.RFC3339Nano))
 	}
-	// Each restored cluster adds a chain, so the token is new for each restore and yet the same in each log line.
+	// The new cluster token contains a hash of the chains' names. Each restored cluster adds a chain, so the token differs
+	// for each restore. Unlike a random token, it stays the same each time that this command is logged.
 	names := sha256.New()
 	for _, chain := range chains {
 		fmt.Fprintln(names, chain.Name)

@@ -14,11 +14,13 @@ import (
 	"troupe/raftactor/disk"
 )
 
-// stagingName is inside the data directory, which may be a mount point.
+// stagingName is the directory in which a restore builds the new files. It is inside the data directory, because the
+// data directory may be a mount point, and a rename cannot cross file systems.
 const stagingName = "initial-restore.part"
 
-// install has build create a data directory, and renames its member directory into the real one. That may hold other
-// files, such as an audit log or self-signed certificates.
+// install calls build to create a complete data directory in a staging directory. It then moves only the subdirectory
+// "member" into the real data directory, because the real one may already contain other files, such as an audit log or
+// self-signed certificates.
 func install(c *config.Config, build func(dataDir string) error) (err error) {
 	dataDir := config.DataDir(c)
 	if err := disk.OS().MakeDir(dataDir); err != nil {
@@ -29,7 +31,8 @@ func install(c *config.Config, build func(dataDir string) error) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, dir.Close()) }()
-	// The lock tells the staging directory of a crashed restore from that of a running one.
+	// Holding the lock proves that no other restore is running. So an existing staging directory is left over from a
+	// crash, and can be removed.
 	if err := unix.Flock(int(dir.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
 		return fmt.Errorf("lock %s, into which another process may be restoring: %w", dataDir, err)
 	}
@@ -52,7 +55,8 @@ func install(c *config.Config, build func(dataDir string) error) (err error) {
 	return dir.Sync()
 }
 
-// removeEmptyTree removes a directory that holds nothing but directories, as an interrupted first start leaves it.
+// removeEmptyTree removes dir if it contains nothing but directories, as after an interrupted first start. It fails if
+// dir contains a file.
 func removeEmptyTree(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

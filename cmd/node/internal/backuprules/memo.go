@@ -10,23 +10,29 @@ import (
 	"troupe/proto"
 )
 
-// memo is the file member/backup-check. It counts only for the backup that it names.
+// memo is the content of the file member/backup-check, in which a member stores the facts that it needs to check its
+// data against the continuous backup. A memo is ignored unless its field Backup names the member's current backup.
 type memo struct {
 	Backup string `json:"backup"`
-	// Source is what the cluster was founded from, until the archive is seen to have a chain of the cluster.
+	// Source is the backup from which the cluster was bootstrapped. It is cleared once the member sees a chain of its own
+	// cluster in the backup.
 	Source *autobootstrap.Backup `json:"source,omitempty"`
-	// Successor lets the member claim an archive that records no owner, as those of version 0.4 do. It is set if an
-	// operator has restored this directory, or if the restored database had one of the new cluster's members.
+	// Successor allows the member to claim a backup that has no owner record, such as one written by troupe 0.4. Successor
+	// is set if an operator has restored this data directory by hand. It is also set by --initial-restore if the restored
+	// database had a member with the same name and address as a member of the new cluster.
 	Successor bool `json:"successor,omitempty"`
-	// ByHand is set in the first case, in which nothing tells a drill from the owner's successor.
+	// ByHand is set if an operator has restored this data directory by hand. The member then cannot tell whether its
+	// cluster is a trial restore, or really replaces the backup's owner.
 	ByHand bool `json:"by_hand,omitempty"`
-	// Superseded is the result of the last check. It stands while the archive cannot be read, or looks empty.
+	// Superseded is the result of the last Check, and is "" if the member's data was current. That result remains in force
+	// while the backup cannot be read, or looks empty.
 	Superseded SupersededError `json:"superseded,omitempty"`
 }
 
 func memoPath(dataDir string) string { return filepath.Join(dataDir, "member", "backup-check") }
 
-// readMemo fails only if the disk does. It takes a file that makes no sense for none, so that it keeps no member down.
+// readMemo reads the file member/backup-check. It returns an error only for an I/O failure. It treats a file with
+// invalid content like a missing file, so that such a file never keeps the member from starting.
 func (b *Backup) readMemo() (m memo, _ error) {
 	text, err := datafiles.ReadSmall(b.Disk, memoPath(config.DataDir(b.Config)))
 	if proto.IsIOFailure(err) {
@@ -44,7 +50,8 @@ func (b *Backup) writeMemo(dataDir string, m memo) error {
 	return datafiles.WriteSmall(b.Disk, memoPath(dataDir), text)
 }
 
-// KeepSource records what a new cluster begins from, unless the operator has chosen that.
+// KeepSource records in the memo the backup from which a new cluster begins, so that Check can later detect whether
+// that backup has grown. If the operator has chosen a specific restore point or chain, KeepSource records no source.
 func (b *Backup) KeepSource(dataDir string, source autobootstrap.Backup) error {
 	return b.writeMemo(dataDir, memoOf(source))
 }
@@ -56,7 +63,8 @@ func memoOf(source autobootstrap.Backup) memo {
 	return memo{Source: &source}
 }
 
-// NoteRestored is called at the first start of a restored data directory. One without a memo was restored by hand.
+// NoteRestored records that the data directory was restored. It is called at the first start of such a directory.
+// --initial-restore writes a memo, so NoteRestored marks a directory without a memo as restored by hand.
 func (b *Backup) NoteRestored() error {
 	if v, err := b.readVigil(); err != nil {
 		return err

@@ -13,21 +13,24 @@ import (
 	"troupe/proto"
 )
 
-// Ownership is the right of a member's cluster to write to the archive. It implements backupactor.Ownership.
+// Ownership decides whether a member's cluster may write to the continuous backup, and records the cluster as the
+// backup's owner. It implements backupactor.Ownership.
 type Ownership struct {
 	*Backup
 	Cluster proto.ClusterID
-	// Silence is continuous.Silence, except in a simulation.
+	// Silence returns how long the previous owner must have written nothing before this cluster may take the backup over.
+	// It is continuous.Silence, except in a simulation.
 	Silence func(flush time.Duration) time.Duration
 }
 
-// Claim records the cluster and this member as the archive's owner, or fails with continuous.ErrNotOwner. names are
-// those of the archive's chains.
+// Claim records this cluster and this member in the backup's owner record. It fails with continuous.ErrNotOwner if the
+// cluster may not write to the backup, or not yet. names are the names of the backup's chains.
 func (o Ownership) Claim(ctx context.Context, names []string, c backupactor.Claimant) error {
 	return o.record(ctx, names, func(owner *continuous.Owner) error { return o.awaitSilence(ctx, owner, names, c) })
 }
 
-// record is Claim. object may fail for an owner that this member could succeed.
+// record updates the backup's owner record for Claim and Confirm. If mayWrite allows this member to write, record calls
+// object with the current owner. object can still prevent the update by returning an error.
 func (o Ownership) record(ctx context.Context, names []string, object func(*continuous.Owner) error) error {
 	kept, err := o.readMemo()
 	if err != nil {
@@ -57,7 +60,7 @@ func (o Ownership) record(ctx context.Context, names []string, object func(*cont
 	})
 }
 
-// Confirm fails with continuous.ErrNotOwner if the archive has become another cluster's since Claim.
+// Confirm fails with continuous.ErrNotOwner if another cluster has become the backup's owner since Claim.
 func (o Ownership) Confirm(ctx context.Context) error {
 	owner, err := o.continuousBackup().RecordedOwner(ctx)
 	switch {
@@ -68,7 +71,8 @@ func (o Ownership) Confirm(ctx context.Context) error {
 	case owner.Members[o.Config.Name] != "":
 		return nil
 	}
-	// The record is lost, or the archive was transferred away and back.
+	// The owner record does not list this member. Either the record was lost, or the backup was transferred to another
+	// cluster and back. Record the member again.
 	names, err := o.continuousBackup().ChainNames(ctx)
 	if err != nil || !continuous.HasChainOf(names, o.Cluster.String()) {
 		return err
@@ -90,7 +94,7 @@ func (b *Backup) transferCommand(cluster string) string {
 	return "troupectl backup transfer --to " + cluster + " " + b.sourceFlags()
 }
 
-// sourceFlags name the backup to troupectl.
+// sourceFlags returns the troupectl flags that select this backup, for commands that are printed in messages.
 func (b *Backup) sourceFlags() string {
 	flags := "--url " + shellword.Quote(b.Config.Archive.URL)
 	if file := b.Config.Archive.CredentialsFile; file != "" {
@@ -99,8 +103,8 @@ func (b *Backup) sourceFlags() string {
 	return flags
 }
 
-// mayWrite reports whether this member may write to the archive for a cluster. The memo counts only if the
-// archive records no owner.
+// mayWrite reports whether this member may write to the backup on behalf of cluster. The memo kept matters only if the
+// backup has no owner record.
 func (b *Backup) mayWrite(owner *continuous.Owner, cluster string, kept memo) bool {
 	switch {
 	case len(owner.Clusters) == 0 || owner.ClaimOf(cluster) != nil:
@@ -121,8 +125,9 @@ func (b *Backup) fingerprint() string {
 	return continuous.Fingerprint(b.Config.InitialClusterToken, config.URLStrings(b.Config.AdvertisePeerURLs))
 }
 
-// addMembers records this member's flags, and reports whether they are new. It adds the other listed members, which
-// saves each a record, but never overrules what one has said of itself.
+// addMembers adds the fingerprint of this member's flags to owner, and reports whether that changed owner. It also adds
+// the other members in --initial-cluster, so that each of them need not write an owner record of its own. It never
+// overwrites another member's existing entry, because that member may have recorded the entry itself.
 func (b *Backup) addMembers(owner *continuous.Owner) (changed bool) {
 	if b.isMemberOf(owner) {
 		return false
@@ -131,7 +136,8 @@ func (b *Backup) addMembers(owner *continuous.Owner) (changed bool) {
 		owner.Members = map[string]string{}
 	}
 	owner.Members[b.Config.Name] = b.fingerprint()
-	listed, _ := config.ParseCluster(b.Config.InitialCluster) // a member with data may have any value there
+	// The error is ignored, because a member that has data may run with an invalid --initial-cluster.
+	listed, _ := config.ParseCluster(b.Config.InitialCluster)
 	for name, urls := range listed {
 		if owner.Members[name] == "" && listed[b.Config.Name] != nil {
 			owner.Members[name] = continuous.Fingerprint(b.Config.InitialClusterToken, urls)
@@ -140,7 +146,8 @@ func (b *Backup) addMembers(owner *continuous.Owner) (changed bool) {
 	return true
 }
 
-// sharesMember reports whether a restored database had a member with the name and the address of a new one.
+// sharesMember reports whether any member in a restored database has the same name and peer addresses as a member of
+// the planned new cluster.
 func sharesMember(restored, planned []proto.Member) bool {
 	return slices.ContainsFunc(restored, func(old proto.Member) bool {
 		return slices.ContainsFunc(planned, func(m proto.Member) bool {

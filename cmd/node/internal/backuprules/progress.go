@@ -10,10 +10,11 @@ import (
 	"troupe/cmd/internal/backup/objectstore"
 )
 
-// progressPause separates the log lines of a long step.
+// progressPause is the time between two log lines about the progress of a long read or restore.
 const progressPause = 10 * time.Second
 
-// continuousBackup returns the archive for one step, and logs the progress of a long one.
+// continuousBackup returns a handle on the continuous backup, for use in one operation. If that operation takes long,
+// the handle logs how many objects have been read.
 func (b *Backup) continuousBackup() continuous.Backup {
 	var mu sync.Mutex
 	objects := 0
@@ -30,7 +31,8 @@ func (b *Backup) continuousBackup() continuous.Backup {
 	}}}
 }
 
-// phase is replay.Replayer.Phase.
+// phase is replay.Replayer.Phase. It returns a function that logs the progress of one phase of a restore, at most once
+// per progressPause.
 func (b *Backup) phase(label string) func(done, total int64) {
 	logged := time.Now()
 	return func(done, total int64) {

@@ -18,16 +18,17 @@ import (
 	"troupe/raftactor"
 )
 
-// daemonFlags rewrites advice that names the flags of troupectl.
+// daemonFlags rewrites error messages that name flags of troupectl, so that they name the daemon's equivalent flags.
 var daemonFlags = strings.NewReplacer("--chain", "--initial-restore-chain", "--to-revision", "--initial-restore",
 	"--identity-file", "--initial-restore-identity-file", "--users", "--initial-restore-users")
 
-// Restore creates this member's data directory in a new cluster, from the moment that --initial-restore names. After an
-// error or a crash the member is still empty, and Restore can be called again. It is
+// Restore creates this member's data directory for a new cluster, from the restore point that --initial-restore names.
+// After an error or a crash the member still has no data, and Restore can be called again. Restore is
 // member.AutoBootstrap.RestoreCluster.
 //
-// The WAL is written into the data directory even with --wal-dir, so that one rename completes the restore. The start
-// that follows creates the WAL in --wal-dir. Until then, only the database shows that the member has data.
+// Restore writes the WAL into the data directory even if --wal-dir is set, so that a single rename completes the
+// restore. The following start creates the WAL in --wal-dir. Until then, only the database shows that the member has
+// data.
 func (b *Backup) Restore(ctx context.Context, cluster autobootstrap.Plan, source autobootstrap.Backup,
 	confirm func() error) error {
 	c, log := b.Config, b.Log
@@ -109,7 +110,9 @@ func choose(ctx context.Context, r replay.Replayer, chains []*continuous.Chain, 
 	if err != nil {
 		return plan, err
 	}
-	// A moment that was left in the flags after one restore would undo everything that the restored cluster has done.
+	// Refuse a restore point from before the last restore, unless the operator has also named its chain. The operator may
+	// have left that restore point in the flags by mistake, and restoring it again would undo all writes of the cluster
+	// that was restored from it.
 	name, _ := plan.End()
 	all := continuous.Timelines(chains)
 	newest, err := replay.Newest(all)
@@ -120,7 +123,7 @@ func choose(ctx context.Context, r replay.Replayer, chains []*continuous.Chain, 
 	return plan, nil
 }
 
-// adviceError names the daemon's flags.
+// adviceError wraps the error of a failed restore. In its message, the daemon's flags replace troupectl's flags.
 type adviceError struct{ error }
 
 func (e adviceError) Error() string {

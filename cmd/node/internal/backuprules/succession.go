@@ -1,9 +1,15 @@
 package backuprules
 
-// A trial restore can have all of production's flags, and with --bump-revision even its cluster ID. What tells it from
-// a real restore is that production goes on writing, once a minute even when idle. So a new cluster serves at once, but
-// writes to an archive only after that has stood still for continuous.Silence. Its first base then has all that it has
-// taken meanwhile. If the archive grows first, the cluster is a copy, and stays one when production is down later.
+// This file decides when a new cluster may take over a continuous backup that another cluster has written.
+//
+// A trial restore must not take over the backup of the production cluster. But a trial restore can have all of
+// production's flags, and with --bump-revision even production's cluster ID. The only difference from a real restore is
+// that production keeps writing to the backup, which it does once a minute even when idle.
+//
+// So a new cluster serves clients at once, but writes to the backup only after the backup has been unchanged for
+// continuous.Silence. The cluster's first base backup then contains all the writes that it has accepted during the
+// wait. If the backup grows during the wait, the new cluster counts as a copy and does not write there, even if
+// production goes down later.
 
 import (
 	"context"
@@ -22,18 +28,23 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// vigil is the file member/backup-wait, as JSON. It exists from the first start of a restored data directory, or the
-// first look of a new cluster at another's archive, until the cluster may write there. A file that makes no sense
-// counts as none.
+// vigil is the content of the JSON file member/backup-wait. It holds the state of a new cluster's wait for the previous
+// owner of the continuous backup to stop writing.
+//
+// The file is created at the first start of a restored data directory, or when a new cluster first reads a backup of
+// another cluster. It is removed once the cluster may write to the backup. A file with invalid content is treated like
+// a missing file.
 type vigil struct {
-	// Restored says that chains with the member's cluster ID may be those of the cluster that it was restored from.
+	// Restored is true if the data directory was restored. Chains with this member's cluster ID may then belong to the
+	// original cluster, because a restore can repeat the ID.
 	Restored bool `json:"restored,omitempty"`
-	// Backup is the archive of which the other fields speak, or empty before the first look.
+	// Backup names the continuous backup that the following fields describe. It is empty until the member has first read
+	// the backup.
 	Backup string `json:"backup,omitempty"`
-	// Heads has the number of each chain's last segment at the time Since.
+	// Heads maps the name of each chain to the number that its last segment had at the time Since.
 	Heads map[string]uint64 `json:"heads,omitempty"`
 	Since time.Time         `json:"since,omitzero"`
-	// Alive is a cluster that has written since.
+	// Alive is the ID of a cluster that has written to the backup after the time Since, or "".
 	Alive string `json:"alive,omitempty"`
 }
 
@@ -60,7 +71,8 @@ func (b *Backup) writeVigil(v vigil) error {
 	return datafiles.WriteSmall(b.Disk, vigilPath(b.Config), text)
 }
 
-// awaitSilence fails with continuous.ErrNotOwner while another cluster may still write to the archive.
+// awaitSilence fails with continuous.ErrNotOwner while another cluster may still be writing to the backup. It does not
+// block.
 func (o Ownership) awaitSilence(ctx context.Context, owner *continuous.Owner, names []string, c backupactor.Claimant,
 ) error {
 	v, err := o.readVigil()
@@ -72,7 +84,9 @@ func (o Ownership) awaitSilence(ctx context.Context, owner *continuous.Owner, na
 	if v.Backup != "" {
 		known = slices.Collect(maps.Keys(v.Heads))
 	}
-	// A claim or a chain with this ID is the word of an operator or of another member, unless the ID is inherited.
+	// If the backup already has a claim or a chain with this cluster's ID, an operator or another member has settled the
+	// ownership, and there is no need to wait. That does not hold if the ID was inherited through a restore, because the
+	// claim or the chain may then be the original cluster's.
 	inherited := v.Restored && continuous.HasChainOf(known, cluster) && !slices.Contains(owner.Dismissed, v.Alive)
 	if len(names) > 0 && (inherited || owner.ClaimOf(cluster) == nil && !continuous.HasChainOf(names, cluster)) {
 		if err := o.watch(ctx, v, names, c); err != nil {
@@ -84,7 +98,8 @@ func (o Ownership) awaitSilence(ctx context.Context, owner *continuous.Owner, na
 	return o.Disk.RemoveAll(vigilPath(o.Config))
 }
 
-// watch brings a vigil up to date, and fails unless it is over.
+// watch compares the backup with the state v of the wait, and stores any change to v. It returns nil if the wait is
+// over, so that this cluster may write to the backup.
 func (o Ownership) watch(ctx context.Context, v vigil, names []string, c backupactor.Claimant) error {
 	heads, err := o.continuousBackup().Heads(ctx, names)
 	heads = slices.DeleteFunc(heads, func(chain *continuous.Chain) bool { return chain.Head == nil })
@@ -94,7 +109,8 @@ func (o Ownership) watch(ctx context.Context, v vigil, names []string, c backupa
 	grown := ""
 	for _, chain := range heads {
 		if chain.Cluster() == o.Cluster.String() {
-			if ours, err := c.Holds(ctx, chain.Head); ours || err != nil { // another member has ended the wait
+			// If this cluster has written the chain's last segment, another of its members has already finished the wait.
+			if ours, err := c.Holds(ctx, chain.Head); ours || err != nil {
 				return err
 			}
 		}
@@ -125,7 +141,7 @@ func (o Ownership) checkSilence(ctx context.Context, last *continuous.Chain, sin
 		return err
 	}
 	wrote := last.Head.Segment.End.Time
-	if since.Before(wrote) { // its clock is ahead
+	if since.Before(wrote) { // the writer's clock is ahead of this member's
 		wrote = since
 	}
 	end := wrote.Add(o.Silence(flush))

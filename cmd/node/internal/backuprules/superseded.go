@@ -12,21 +12,24 @@ import (
 	"troupe/proto"
 )
 
-// A volume that was missing during a restore can come back, and nothing on it shows what has happened since. Only the
-// archive does. So a member reads the archive before it takes part in raft, and again before it writes there:
+// A volume that was missing during a restore can come back later. Nothing on that volume shows that its cluster has
+// been replaced; only the continuous backup does. So a member checks the backup before it takes part in raft, and again
+// before it writes to the backup. There are two rules:
 //
-//   - The archive's owner record must name no successor of its cluster.
-//   - If the archive has no chain of its cluster yet, it must still end where it did when the cluster was founded.
-//     Otherwise the old volumes have come back and served in between, and this cluster lacks their writes. That does
-//     not apply to a copy of another cluster, whose original is expected to go on.
+//   - The backup's owner record must not name a successor of the member's cluster.
+//   - If the backup has no chain of the member's cluster yet, the backup must still end where it ended when that
+//     cluster was bootstrapped. If the backup has grown, the old volumes have come back and served in the meantime, and
+//     the member's cluster lacks their writes. This rule does not apply if the member's cluster is a copy of another
+//     cluster, because the original is expected to keep writing.
 
-// SupersededError says that the archive holds a later history than the member's data.
+// SupersededError means that the continuous backup contains a later timeline than the member's data, for example
+// because a restore has replaced the member's cluster.
 type SupersededError string
 
 func (e SupersededError) Error() string { return string(e) }
 
-// LastResult returns the SupersededError of the last Check that has read the archive, or nil. Any other error means
-// that this is not known.
+// LastResult returns the stored result of the last Check that could read the backup, which is a SupersededError or nil.
+// Any other error means that the stored result could not be read.
 func (b *Backup) LastResult(cluster proto.ClusterID) error {
 	m, err := b.readMemo()
 	if err != nil {
@@ -45,8 +48,8 @@ func (b *Backup) withChoices(result SupersededError, cluster proto.ClusterID) er
 		"directory aside", result, b.transferCommand(cluster.String()))
 }
 
-// Check returns a SupersededError if the archive holds a later history than that of a cluster. Any other error means
-// that this is not known. names are those of the archive's chains.
+// Check returns a SupersededError if the continuous backup contains a later timeline than the given cluster's. Any
+// other error means that the check could not be made. names are the names of the backup's chains.
 func (b *Backup) Check(ctx context.Context, cluster proto.ClusterID, names []string) error {
 	if len(names) == 0 {
 		return b.LastResult(cluster)
@@ -67,7 +70,7 @@ func (b *Backup) Check(ctx context.Context, cluster proto.ClusterID, names []str
 	return b.withChoices(now.Superseded, cluster)
 }
 
-// updateMemo brings a memo up to date.
+// updateMemo checks cluster against the backup, and returns the memo m with the result of that check in Superseded.
 func (b *Backup) updateMemo(ctx context.Context, m memo, cluster string, names []string) (memo, error) {
 	if !slices.ContainsFunc(names, func(chain string) bool { return continuous.ClusterOf(chain) != cluster }) {
 		return memo{Backup: m.Backup}, nil
@@ -77,7 +80,7 @@ func (b *Backup) updateMemo(ctx context.Context, m memo, cluster string, names [
 		return m, err
 	}
 	if owner.Damage != nil {
-		return m, owner.Doubt(cluster) // the last verdict stands
+		return m, owner.Doubt(cluster) // the owner record is corrupt, so keep the previous result
 	}
 	replaced, err := b.replacement(ctx, owner, cluster, names)
 	claim := owner.ClaimOf(cluster)
@@ -85,7 +88,7 @@ func (b *Backup) updateMemo(ctx context.Context, m memo, cluster string, names [
 	case err != nil:
 	case replaced != "" || continuous.HasChainOf(names, cluster) || claim != nil && claim.Transferred:
 		m = memo{Backup: m.Backup, Superseded: replaced}
-	case m.Source == nil: // deleting this cluster's chains does not make its data current
+	case m.Source == nil: // keep the previous result: deleting this cluster's chains does not make its data current
 	case b.mayWrite(owner, cluster, m) || !owner.Recorded && m.Source.Cluster == "":
 		m.Superseded, err = b.grownSince(ctx, m.Source, cluster)
 	default:
@@ -94,7 +97,9 @@ func (b *Backup) updateMemo(ctx context.Context, m memo, cluster string, names [
 	return m, err
 }
 
-// replacement reads the chains only if the owner record calls for that, because it delays every start.
+// replacement returns a SupersededError if another cluster has succeeded cluster as the backup's owner, and otherwise
+// "". It reads the ends of the chains only if the owner record lists a possible successor, because reading them would
+// delay every start.
 func (b *Backup) replacement(ctx context.Context, owner *continuous.Owner, cluster string, names []string) (
 	SupersededError, error) {
 	if !owner.Challenged(cluster) {
@@ -128,7 +133,7 @@ func (b *Backup) grownSince(ctx context.Context, source *autobootstrap.Backup, c
 		"one was founded; `troupectl backup list %s` shows them", b.Store, b.sourceFlags())), nil
 }
 
-// IsSuperseded reports whether an error of Check is a verdict.
+// IsSuperseded reports whether an error of Check is a SupersededError, as opposed to a failure to make the check.
 func IsSuperseded(err error) bool {
 	_, is := errors.AsType[SupersededError](err)
 	return is
