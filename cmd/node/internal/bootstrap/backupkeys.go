@@ -18,19 +18,22 @@ type StatusClient interface {
 	Status(ctx context.Context, peerURL string, cluster proto.ClusterID, id proto.MemberID) (peerapi.Status, error)
 }
 
-// CheckBackupKeys refuses a member that is about to join without data, if it would encrypt the backup to a key that no
-// other member has.
+// CheckBackupKeys returns an error if a member that is about to join without data would encrypt the continuous backup
+// to a key that no other member uses.
 //
-// Say that a key has leaked, and m1 to m3 have got a new one. A year later m4 joins with settings that nobody has
-// updated. Once m4 comes to write the backup, the leaked key reads every secret again.
+// Suppose that a key has leaked, and that m1, m2 and m3 have been given a new one. A year later, m4 joins with old
+// settings that still contain the leaked key. As soon as m4 writes the backup, the leaked key can decrypt every secret
+// again.
 //
-// The members' agreement on their keys does not replace this check, because a new member votes too. After two such
-// hosts have replaced m2 and m3, the leaked key would have a majority.
+// The members also agree on the backup's keys by majority, but that does not replace this check, because a new member
+// takes part in that majority. If two hosts with the old settings replaced m2 and m3, the leaked key would have a
+// majority.
 //
-// The member joins if another one is silent or does not name its keys, because that one may have the key. With auto
-// it joins too: a rollout may bring a new key and an empty volume at once, and its old voter is gone by now.
+// The check passes if another member does not respond or does not report its keys, because that member may use the key.
+// The check is skipped with --initial-cluster-state=auto. There a rollout may bring a new key and an empty volume at
+// once, and the voter that this member replaces has already been removed.
 func CheckBackupKeys(ctx context.Context, client StatusClient, c *config.Config, plan Plan) error {
-	recipients, _ := continuous.ParseRecipients(c.Archive.EncryptTo) // Validate has reported the error
+	recipients, _ := continuous.ParseRecipients(c.Archive.EncryptTo) // Validate has already reported any error
 	if !plan.Joining || c.Archive.URL == "" || c.InitialClusterState == config.StateAuto {
 		return nil
 	}

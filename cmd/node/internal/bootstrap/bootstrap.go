@@ -22,8 +22,9 @@ import (
 	"troupe/proto"
 )
 
-// Plan is the identity that a member creates its WAL with. If it is Joining, the cluster already runs. Members then
-// only tells the transport where the peers are: the raft log starts empty, and the membership arrives from the leader.
+// Plan is the identity with which a member creates its WAL. If Joining is true, the cluster is already running. Members
+// is then used only to give the transport the peers' addresses: the raft log starts empty, and the membership arrives
+// from the leader.
 type Plan = autobootstrap.Plan
 
 // Config describes the local member and the cluster it expects.
@@ -50,8 +51,8 @@ type Config struct {
 
 func (c *Config) names() []string { return slices.Sorted(maps.Keys(c.Cluster)) }
 
-// retry calls attempt until it succeeds, reports a final error or RetryTimeout has passed, and returns its last error.
-// It logs the message whenever the error changes.
+// retry calls attempt until attempt succeeds, attempt reports that its error is final, or RetryTimeout has passed. It
+// returns the error of the last attempt. It logs message whenever the error differs from the previous one.
 func (c *Config) retry(ctx context.Context, message string, attempt func() (final bool, err error)) error {
 	deadline := time.Now().Add(c.RetryTimeout)
 	logged := ""
@@ -73,8 +74,8 @@ func (c *Config) retry(ctx context.Context, message string, attempt func() (fina
 	}
 }
 
-// DataLost is the error for a member that has run before. It may have voted and acknowledged entries, and raft is
-// only safe if it remembers both.
+// DataLost returns the error for a member that has run before, but has no WAL. Such a member must not start with its
+// old ID. It may have voted and acknowledged entries, and raft is safe only if a member remembers both.
 func DataLost(id proto.MemberID, name string, peerURLs []string) error {
 	return fmt.Errorf("member %s has already been bootstrapped, but its WAL is missing: check --data-dir and --wal-dir; "+
 		"if the data is lost, run `troupectl member remove %s` and `troupectl member add %s --learner --peer-urls=%s`, "+

@@ -64,8 +64,9 @@ func For(ctx context.Context, c *config.Config, peers *peerapi.Client, log zerol
 	return NewCluster(ctx, cfg)
 }
 
-// discoverCluster returns the peer URLs by member name, from the v3 discovery service. The member is checked before
-// it registers, because a registration takes a slot for good.
+// discoverCluster gets the initial cluster from the v3 discovery service, as a map from member names to peer URLs. It
+// validates this member's flags before it registers the member, because a registration permanently takes one of the
+// cluster's slots in the service.
 func discoverCluster(ctx context.Context, c *config.Config, log zerolog.Logger) (map[string][]string, error) {
 	switch {
 	case c.InitialClusterState == "existing":

@@ -15,8 +15,9 @@ import (
 	"troupe/proto"
 )
 
-// slowRequestTimeout is etcd's limit for a request. It applies once no peer has answered within the shorter one, which
-// keeps a dead peer from delaying every join.
+// slowRequestTimeout is the timeout that etcd uses for a request to a peer. Join begins with the shorter
+// Config.RequestTimeout, so that one dead peer does not delay every join. It switches to slowRequestTimeout after a
+// round in which no peer has responded in time.
 const slowRequestTimeout = 10 * time.Second
 
 // Join returns the plan for a member that was added to a running cluster. It retries for RetryTimeout, because
@@ -42,7 +43,7 @@ func Join(ctx context.Context, c *Config) (Plan, error) {
 			return final, err
 		}
 		if err := c.checkLearners(plan.Members); err != nil {
-			return false, fatal.Mark(err) // the view may predate a promotion
+			return false, fatal.Mark(err) // retry, because the peer may not have applied a promotion yet
 		}
 		final, err = c.checkVersions(ctx, plan.Cluster, views)
 		return final, fatal.Mark(err)
@@ -53,9 +54,11 @@ func Join(ctx context.Context, c *Config) (Plan, error) {
 	return plan, nil
 }
 
-// choose picks the local member's identity from views that may disagree. Views carry no index, so their age is
-// unknown. An ID that any view lists as started is never adopted: it belongs either to this member before it lost its
-// data, or to a removed predecessor that a lagging peer still lists.
+// choose picks the local member's identity from views, which are the memberships that the peers have reported. The
+// views may disagree, and they carry no raft index, so choose cannot tell which is the newest.
+//
+// choose never takes an ID that any view lists as already started. Such an ID belongs either to this member before it
+// lost its data, or to a removed predecessor that a lagging peer still lists.
 func (c *Config) choose(ctx context.Context, views []peers.Response) (plan Plan, final bool, err error) {
 	var (
 		candidates []Plan
@@ -78,7 +81,8 @@ func (c *Config) choose(ctx context.Context, views []peers.Response) (plan Plan,
 		if mismatch != nil {
 			return Plan{}, false, fatal.Mark(mismatch)
 		}
-		// A peer that did not answer may know that the member has been replaced.
+		// The error is final only if all peers have responded. A peer that has not may have a newer membership, in which this
+		// member has been replaced.
 		return Plan{}, len(views) == len(c.peerURLs()), DataLost(started[0], c.Name, c.Cluster[c.Name])
 	}
 	plan = candidates[0]
@@ -89,7 +93,7 @@ func (c *Config) choose(ctx context.Context, views []peers.Response) (plan Plan,
 				other.Cluster)
 		}
 		if countLearners(other.Members) < countLearners(plan.Members) {
-			plan = other // it has applied more promotions
+			plan = other // the view with fewer learners has applied more promotions
 		}
 	}
 	return plan, false, nil
@@ -101,7 +105,8 @@ func startedInAny(views []peers.Response, id proto.MemberID) bool {
 	})
 }
 
-// checkLearners refuses a cluster whose additions of learners this member would reject when it applies them.
+// checkLearners returns an error if the cluster has more learners than this member's --max-learners allows. The member
+// would reject the addition of those learners when it applied the log.
 func (c *Config) checkLearners(members []proto.Member) error {
 	if n := countLearners(members); n > c.MaxLearners {
 		return fmt.Errorf("membership: too many learner members in cluster: it has %d and --max-learners is %d; "+

@@ -12,8 +12,9 @@ import (
 	"troupe/proto"
 )
 
-// match pairs the members of a view with the initial cluster by peer URLs. It returns the local member, whose ID is 0
-// if the view lacks it, and an error that names every member without a counterpart.
+// match pairs the members in v, which is the membership that one peer has reported, with the entries of the initial
+// cluster by their peer URLs. It returns the local member's entry in v, whose ID is 0 if there is none. If any member
+// on either side has no counterpart, match also returns an error that names all such members.
 func (c *Config) match(ctx context.Context, v peers.Response, urls *peerurl.Comparer) (local proto.Member, err error) {
 	names, members := c.names(), slices.Clone(v.Members)
 	pair := func(equal func(a, b []string) bool) {
@@ -44,7 +45,8 @@ func (c *Config) match(ctx context.Context, v peers.Response, urls *peerurl.Comp
 		v.Cluster, v.URL, reason, c.describeDifference(names, members), urls.ErrorSuffix())
 }
 
-// describeDifference lists the names that only the initial cluster has and the members that only the cluster has.
+// describeDifference returns the text of an error about a mismatch. names are the members that only --initial-cluster
+// has, and members are those that only the running cluster has.
 func (c *Config) describeDifference(names []string, members []proto.Member) string {
 	var parts []string
 	for _, name := range names {

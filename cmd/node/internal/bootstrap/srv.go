@@ -11,12 +11,12 @@ import (
 	"troupe/cmd/internal/peerurl"
 )
 
-// LookupSRV builds the initial cluster from the SRV records of a domain; suffix, if not empty, extends the service
-// names. Records that match an advertised peer URL get the local member's name, and the others are numbered until
-// their members publish a name. It does not read c.Cluster.
+// LookupSRV builds the initial cluster from the SRV records of domain, and does not read c.Cluster. suffix, if not
+// empty, is appended to the service names. A record that matches one of the advertised peer URLs gets the local
+// member's name. Each other record gets a number as its name, until that member publishes its real name.
 //
-// Unlike etcd, it keeps records whose target does not resolve. Dropping them would let members that start while DNS
-// is being filled found separate clusters.
+// Unlike etcd, LookupSRV keeps a record whose target does not resolve. Otherwise members that start while the DNS
+// entries are still being created would see different lists, and would bootstrap separate clusters.
 func LookupSRV(ctx context.Context, c *Config, domain, suffix string) (cluster map[string][]string, err error) {
 	if suffix != "" {
 		suffix = "-" + suffix

@@ -11,8 +11,9 @@ import (
 	"troupe/proto/etcdversion"
 )
 
-// checkVersions requires that at least one peer reports a cluster version, and that the local member supports every
-// reported one: up to its own minor version, or the next one during a downgrade.
+// checkVersions returns an error unless at least one peer reports a cluster version, and the local member supports
+// every reported cluster version. The member supports cluster versions up to its own minor version. While a downgrade
+// is enabled, it also supports the next minor version. final is true if a retry cannot help.
 func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, views []peers.Response) (
 	final bool, err error) {
 	var urls []string
@@ -30,7 +31,7 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 		}
 		running, ok := etcdversion.Parse(v.Cluster)
 		if !ok {
-			continue // "not_decided"
+			continue // the peer reports "not_decided"
 		}
 		decided = true
 		if running.Major == local.Major && !local.Less(running) {
@@ -38,7 +39,8 @@ func (c *Config) checkVersions(ctx context.Context, cluster proto.ClusterID, vie
 		}
 		final = true
 		if running.Previous() == local {
-			// Asked only when it matters: the answer needs a quorum, which adding a second voter has just taken away.
+			// Ask about a downgrade only in this case, because a peer needs a quorum to respond. If this member was just added
+			// as the second voter, the cluster has no quorum until the member starts.
 			enabled := askAll(ctx, urls, c.RequestTimeout, c.Peers.DowngradeEnabled)
 			if slices.Contains(enabled, true) {
 				continue
