@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// Side selects one of the two sets of TLS flags.
+// Side selects one of a member's two sets of TLS flags: those for clients, or those for peers.
 type Side string
 
 // The sides of a member.
@@ -17,7 +17,7 @@ const (
 	Peer   Side = "peer"
 )
 
-// flag returns the name that a TLS flag has on this side, given the peer flag's name without its prefix.
+// flag returns the name of a TLS flag on this side. name is the name of the peer flag without its prefix "peer-".
 func (s Side) flag(name string) string {
 	if s == Peer || name == "crl-file" || name == "cert-allowed-hostname" {
 		return string(s) + "-" + name
@@ -29,15 +29,19 @@ func (s Side) flag(name string) string {
 type Flags struct {
 	// CertFile and KeyFile are the certificate chain and the private key that listeners present, in PEM.
 	CertFile, KeyFile string
-	// ClientCertFile and ClientKeyFile replace them when dialing. Only peers are dialed.
+	// ClientCertFile and ClientKeyFile, if set, replace CertFile and KeyFile for outgoing connections. A member makes such
+	// connections only to its peers.
 	ClientCertFile, ClientKeyFile string
-	// TrustedCAFile verifies the other end and implies ClientCertAuth. CRLFile lists revoked certificates.
+	// TrustedCAFile contains the CAs that verify the certificate of the other end. Setting it implies ClientCertAuth.
+	// CRLFile lists revoked certificates.
 	TrustedCAFile, CRLFile string
-	// ClientCertAuth requires a certificate of callers. Without TrustedCAFile, the system's CAs verify it.
+	// ClientCertAuth makes callers present a certificate. Without TrustedCAFile, that certificate is verified against the
+	// system's CAs.
 	ClientCertAuth bool
 	// AllowedCNs or AllowedHostnames, if not empty, admit only certificates with one of these names.
 	AllowedCNs, AllowedHostnames []string
-	// SkipClientSANVerification admits callers of the peer or metrics port from addresses their certificate lacks.
+	// SkipClientSANVerification turns off the check, on the peer port and the metrics port, that a caller's certificate
+	// covers the address from which the caller connects.
 	SkipClientSANVerification bool
 	// AutoTLS creates a self-signed certificate if CertFile is empty. Peers are not verified then.
 	AutoTLS bool
@@ -48,19 +52,20 @@ func (f Flags) VerifiesClients() bool { return f.ClientCertAuth || f.TrustedCAFi
 
 func (f Flags) selfSigned() bool { return f.AutoTLS && f.CertFile == "" }
 
-// Config describes one side.
+// Config holds all TLS settings of one side of a member: the side for clients, or the side for peers.
 type Config struct {
 	Flags
 	Protocol
 	Side Side
 	// Listen and Advertise are the side's URLs, with and without TLS.
 	Listen, Advertise []url.URL
-	// Metrics and Debug are those of Listen that do not serve the API.
+	// Metrics and Debug are the URLs in Listen that serve metrics or debug pages instead of the API.
 	Metrics, Debug []url.URL
 	// AutoDir and AutoYears are the directory and the validity of a self-signed certificate.
 	AutoDir   string
 	AutoYears uint
-	// ServerName, if set, is the name that dialed peers must prove, instead of the host in their URL.
+	// ServerName, if set, is the name for which the certificate of a dialed peer must be valid, instead of the host in the
+	// peer's URL.
 	ServerName string
 	Resolver   Resolver
 }
@@ -70,10 +75,12 @@ func IsTLS(u url.URL) bool { return u.Scheme == "https" || u.Scheme == "unixs" }
 
 func (c *Config) listensWithTLS() bool { return slices.ContainsFunc(c.Listen, IsTLS) }
 
-// inUse reports whether a handshake can need the side's files. Any member may have to dial a peer with TLS.
+// inUse reports whether any handshake can need this side's TLS files. That is always true for the peer side, because a
+// member may have to dial a peer with TLS even if it does not listen with TLS itself.
 func (c *Config) inUse() bool { return c.Side == Peer || c.listensWithTLS() }
 
-// dropsChecks reports whether the flags ask to verify peers that this member's own certificate could not pass.
+// dropsChecks reports whether the flags that verify peers are ignored because of --peer-auto-tls. The member's own
+// self-signed certificate could not pass such a verification.
 func (c *Config) dropsChecks() bool {
 	return c.Side == Peer && c.selfSigned() && c.hasChecks() &&
 		(c.listensWithTLS() || slices.ContainsFunc(c.Advertise, IsTLS))
@@ -87,7 +94,8 @@ func (c *Config) Enforced() Flags {
 	return c.Flags
 }
 
-// Validate refuses flags that are incomplete or contradictory, unless they are unused. It reads no file.
+// Validate returns an error for flags that are incomplete or contradict each other, unless those flags are not used. It
+// reads no file.
 func (c *Config) Validate() error {
 	flag := c.Side.flag
 	secure := slices.IndexFunc(c.Listen, IsTLS)
@@ -95,7 +103,7 @@ func (c *Config) Validate() error {
 	case secure >= 0 && c.CertFile == "" && !c.AutoTLS:
 		u, purpose := c.Listen[secure], string(c.Side)
 		if slices.Contains(c.Metrics, u) {
-			purpose = "metrics secure" // etcd's words
+			purpose = "metrics secure" // the wording of etcd's error
 		} else if slices.Contains(c.Debug, u) {
 			purpose = "debug"
 		}
@@ -134,7 +142,7 @@ func (c *Config) restriction() string {
 
 func (c *Config) allowedCNSetting() string {
 	if c.Side == Client {
-		return "client-transport-security.allowed-cn" // there is no such flag
+		return "client-transport-security.allowed-cn" // this setting exists only in the configuration file
 	}
 	return "--peer-cert-allowed-cn"
 }
@@ -187,7 +195,8 @@ func (c *Config) WrongScheme(u url.URL) bool {
 	return !served(u.Scheme) && (u.Scheme == "http" && served("https") || u.Scheme == "https" && served("http"))
 }
 
-// Protocol holds the flags that both sides share. The zero value means TLS 1.2 or later with Go's cipher suites.
+// Protocol holds the TLS flags that apply to both clients and peers. The zero value means TLS 1.2 or later, with Go's
+// default cipher suites.
 type Protocol struct {
 	MinVersion, MaxVersion string
 	CipherSuites           []string
@@ -214,7 +223,8 @@ func (p Protocol) tlsConfig() (*tls.Config, error) {
 	c := &tls.Config{
 		MinVersion: max(lowest, tls.VersionTLS12), MaxVersion: highest,
 		SessionTicketsDisabled: true,
-		// Small first records help browsers render early. Here they would only cost system calls.
+		// By default, Go sends small TLS records first, which helps browsers render a page early. For a member, small records
+		// would only cost more system calls.
 		DynamicRecordSizingDisabled: true,
 	}
 	for _, name := range p.CipherSuites {

@@ -12,8 +12,9 @@ import (
 	"troupe/cmd/node/internal/revocations"
 )
 
-// countedSerialBits is the length up to which a serial number may come from a counter, so that several CAs use it.
-// A longer one is random or a time, and names its certificate whoever has signed the list.
+// countedSerialBits is the length of the longest serial number that is assumed to come from a CA's counter. Several CAs
+// may have issued such a short number. A longer number is random or a timestamp, so it identifies one certificate no
+// matter which CA has signed the revocation list.
 const countedSerialBits = 32
 
 var errRevocationsLost = errors.New("revocations are missing")
@@ -25,15 +26,22 @@ type crl struct {
 	issuer string
 }
 
-// revoked has the lists that revoke a certificate, by its serial number in hexadecimal.
+// revoked maps the serial number of a certificate, in hexadecimal, to the revocation lists that contain that number.
 type revoked map[string][]*crl
 
-// find returns a revoked certificate of the other end, or nil.
+// find returns a revoked certificate from the other end of a connection, or nil if there is none.
 //
-// etcd compares only serial numbers. If two CAs count from 1, revoking the first one's number 2 then also shuts out the
-// second one's. Here a presented certificate is spared if its number is short and the list is none of its CAs'.
-// An indirect list revokes the certificates of other CAs, so its entries match by serial number alone, as in etcd.
-// An intermediate from the CA bundle, which etcd does not check, needs a list of its own issuer.
+// etcd compares only serial numbers. If two CAs both count from 1, revoking certificate 2 of the first CA makes etcd
+// reject certificate 2 of the second CA as well. To avoid that, a certificate that the other end has presented matches
+// a list with its serial number only in these cases:
+//
+//   - The serial number is longer than countedSerialBits.
+//   - The list comes from the certificate's issuer, or from a CA above the issuer.
+//   - The list is indirect. An indirect list revokes certificates of other CAs, so the number alone decides, as in
+//     etcd.
+//
+// Unlike etcd, find also checks an intermediate CA that comes from the CA bundle. Only a list from that intermediate's
+// own issuer can revoke it.
 func (r revoked) find(state tls.ConnectionState) *x509.Certificate {
 	for _, c := range state.PeerCertificates {
 		for _, list := range r[c.SerialNumber.Text(16)] {
@@ -51,7 +59,7 @@ func (r revoked) find(state tls.ConnectionState) *x509.Certificate {
 	return nil
 }
 
-// isAbove reports whether the list is from the issuer of c, or from a CA above that in one of the chains.
+// isAbove reports whether the list comes from the issuer of c, or from a CA above that issuer in one of the chains.
 func (l *crl) isAbove(c *x509.Certificate, chains [][]*x509.Certificate) bool {
 	isFrom := func(ca *x509.Certificate) bool { return l.isFrom(ca.Subject.String(), ca.SubjectKeyId) }
 	for _, chain := range chains {
@@ -62,12 +70,14 @@ func (l *crl) isAbove(c *x509.Certificate, chains [][]*x509.Certificate) bool {
 	return l.isFrom(c.Issuer.String(), c.AuthorityKeyId)
 }
 
-// isFrom accepts the name or the key, because a CA that was renewed may have kept only one of them.
+// isFrom reports whether the list was issued by the CA with this name or this key ID. One match is enough, because a
+// renewed CA may have kept only its name or only its key.
 func (l *crl) isFrom(name string, keyID []byte) bool {
 	return l.issuer == name || len(keyID) > 0 && bytes.Equal(l.AuthorityKeyId, keyID)
 }
 
-// sameSeries reports whether the numbers of two lists can be compared. A new CA of the same name counts from 1 again.
+// sameSeries reports whether two lists have the same issuer name and the same key ID, so that their CRL numbers can be
+// compared. The name is not enough, because a new CA with the same name counts from 1 again.
 func (l *crl) sameSeries(other *crl) bool {
 	return l.issuer == other.issuer && bytes.Equal(l.AuthorityKeyId, other.AuthorityKeyId)
 }
@@ -77,7 +87,9 @@ func (l *crl) version() revocations.Version {
 		AddsOnly: pemfile.IsInitCA(l.Issuer.CommonName)}
 }
 
-// supersedes compares two lists of one series. Without a key ID, a new CA cannot be told from its namesake.
+// supersedes reports whether l replaces earlier, so that a revocation that l lacks has been taken back. Both lists must
+// be of the same series (see sameSeries). Lists without a key ID may come from two CAs with the same name, so for such
+// lists a later date counts as well as a higher number.
 func (l *crl) supersedes(earlier *crl) bool {
 	return l.version().Supersedes(earlier.version(), len(l.AuthorityKeyId) == 0)
 }
@@ -103,7 +115,9 @@ func (m *material) hasDeltaWithoutBase() bool {
 	})
 }
 
-// outlasts reports whether the revocations of l stay in force although the next file lacks them. bundle may be nil.
+// outlasts reports whether the revocations of the list l stay in force although next, the new CRL file, lacks them. If
+// next has lists of the same series as l, the revocations stay unless one of those lists supersedes l. Otherwise they
+// stay if the CA that has signed l is in bundle. bundle may be nil.
 func (l *crl) outlasts(next, bundle *material) bool {
 	if slices.ContainsFunc(next.lists, l.sameSeries) {
 		return !slices.ContainsFunc(next.lists, func(n *crl) bool { return n.sameSeries(l) && n.supersedes(l) })
@@ -111,20 +125,27 @@ func (l *crl) outlasts(next, bundle *material) bool {
 	return l.signerIn(bundle) != nil
 }
 
-// inForce is the revocations that apply. It is immutable.
+// inForce holds the revocations that currently apply: those in the CRL file, and those kept from earlier versions of
+// the file. It is immutable.
 //
-// Only a later list of the same CA takes a revocation back. Suppose that list 2 has revoked app, and the file is then
-// replaced by list 1 from a backup, by a list 2 that revokes another client in a copy of the CA's directory, or by a
-// file without a list of that CA. The new file applies, but app stays revoked while its CA is in the bundle. The reload
-// counts as failing meanwhile, because a restart knows only the file. The same holds if the later list is partial: a
-// delta list, or a list for another scope, can lack app although app is still revoked.
+// Only a later list from the same CA takes a revocation back. Suppose that list 2 has revoked the client app, and that
+// the file is then replaced by one of the following:
+//
+//   - List 1, from a backup.
+//   - Another list 2, which was made in a copy of the CA's directory and revokes a different client.
+//   - A file without any list from that CA.
+//   - A later list that is partial. A delta list, or a list for another scope, can lack app although app is still
+//     revoked.
+//
+// In each case the new file takes effect, but app stays revoked for as long as its CA is in the bundle. The reload is
+// reported as failing during that time, because a restarted member would have only the revocations in the file.
 type inForce struct {
 	file, bundle *material
-	// kept is what the file lacks.
+	// kept has the earlier revocations that are missing from file, but still apply.
 	kept revoked
 }
 
-// all is empty for nil.
+// all returns the revocations in the file and the kept revocations. It returns nil if f is nil.
 func (f *inForce) all() []revoked {
 	if f == nil {
 		return nil
@@ -132,7 +153,8 @@ func (f *inForce) all() []revoked {
 	return []revoked{f.file.revoked, f.kept}
 }
 
-// next returns what is in force with these files. f may be nil.
+// next returns the revocations that are in force after the CRL file or the CA bundle has changed to file and bundle. f
+// may be nil.
 func (f *inForce) next(file, bundle *material) *inForce {
 	kept := revoked{}
 	outlasts := map[*crl]bool{}
@@ -155,8 +177,8 @@ func (f *inForce) next(file, bundle *material) *inForce {
 	return &inForce{file, bundle, kept}
 }
 
-// updateRevocations follows the CRL file and the bundle, and fails while the file lacks a revocation that is in force.
-// The caller holds s.mu.
+// updateRevocations updates s.revoked if the CRL file or the CA bundle has changed. It returns an error for as long as
+// the CRL file lacks a revocation that is still in force. The caller holds s.mu.
 func (s *Set) updateRevocations() error {
 	file, bundle, f := s.crl.loaded(), s.ca.loaded(), s.revoked.Load()
 	if file == nil {

@@ -7,16 +7,18 @@ import (
 	"time"
 )
 
-// A member never sees the files of its clients, only the certificates with which they connect. It counts those that
-// are in the last tenth of their life. /metrics needs no login, so only the server log says whose they are.
+// A member cannot read its clients' certificate files, and sees only the certificates with which clients connect. It
+// counts the client certificates that are in the last tenth of their validity period, and exports that count as a
+// metric. /metrics needs no login, so the owners of those certificates are named only in the server's log.
 const (
 	lastPartOfLife = 10
-	// expiringMemory keeps a client in the count between its connections, as that of an hourly job.
+	// expiringMemory is how long a certificate stays in the count after it was last in use. That keeps a client such as an
+	// hourly job in the count between its connections.
 	expiringMemory = 2 * time.Hour
 	expiringMax    = 1024
 )
 
-// expiringClients has the time at which each such certificate was last in use.
+// expiringClients records when each client certificate that expires soon was last in use.
 type expiringClients struct {
 	mu   sync.Mutex
 	seen map[issued]time.Time
@@ -24,8 +26,11 @@ type expiringClients struct {
 
 type issued struct{ issuer, serial string }
 
-// note records that a certificate is in use, and reports whether it is expiring and was not known as such. One that has
-// expired can only be that of an old connection, whose client may long have a new one.
+// note records that the certificate c is in use, if c expires soon. It returns true if c was not recorded before, and
+// has been recorded now.
+//
+// note ignores a certificate that has already expired. Such a certificate can only belong to an old connection, whose
+// client may have got a new certificate long ago.
 func (e *expiringClients) note(c *x509.Certificate, now time.Time) (first bool) {
 	if left := c.NotAfter.Sub(now); left < 0 || left > c.NotAfter.Sub(c.NotBefore)/lastPartOfLife {
 		return false
@@ -44,7 +49,8 @@ func (e *expiringClients) note(c *x509.Certificate, now time.Time) (first bool) 
 	return !known
 }
 
-// count forgets the certificates that are no longer in use.
+// count returns the number of expiring certificates, after it has dropped those that were not in use for
+// expiringMemory.
 func (e *expiringClients) count(now time.Time) int {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -58,7 +64,8 @@ func (s *Set) noteClient(c *x509.Certificate, now time.Time) {
 	}
 }
 
-// checkClients looks at the open connections too, because one may last for months after its handshake.
+// checkClients updates the metric of expiring client certificates. It includes the certificates of all open
+// connections, because a connection may last for months after its handshake.
 func (s *Set) checkClients(now time.Time) {
 	if s.cfg.Side != Client || !s.HasFiles() {
 		return

@@ -2,21 +2,23 @@ package certs
 
 import "troupe/cmd/internal/pemfile"
 
-// The fingerprints that are no hash.
+// Special fingerprints, for a file that is not configured or has no entries, and for a file that could not be loaded.
 const (
 	fingerprintNone     = pemfile.EmptyFingerprint
 	fingerprintUnloaded = "unreadable"
 )
 
-// Fingerprints describes whom the side admits, by the flag that decides it. Members that admit the same callers have
-// the same values, however their files are named, ordered or encoded. A renewed CA or a reissued list changes nothing.
+// Fingerprints summarizes which callers this side admits. It maps the name of each flag that decides this to a short
+// description or hash. Members that admit the same callers have the same values, no matter how their files are named,
+// ordered or encoded. Renewing a CA with the same name and key, or reissuing a CRL with the same entries, changes no
+// value.
 func (s *Set) Fingerprints() map[string]string {
 	required := "not required"
 	if s.cfg.listensWithTLS() && s.cfg.VerifiesClients() {
 		required = "required"
 	}
 	found := map[string]string{s.cfg.Side.flag("client-cert-auth"): required}
-	if required != "required" { // then no file keeps anybody out
+	if required != "required" { // without client certificates, the CA file and the CRL reject no caller
 		return found
 	}
 	for _, u := range s.cfg.Listen {

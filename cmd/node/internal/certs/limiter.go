@@ -11,13 +11,16 @@ import (
 )
 
 const (
-	// handshakeTimeout outlasts six retransmissions in a row. The peer transport sets a shorter limit of its own.
+	// handshakeTimeout limits an incoming handshake. It is long enough for six TCP retransmissions in a row. The peer
+	// transport sets a shorter limit of its own.
 	handshakeTimeout = 2 * time.Minute
-	// peerPendingMax bounds the unfinished handshakes of the peer port, which the gateway's budget does not cover.
+	// peerPendingMax limits the number of unfinished handshakes on the peer port. That port needs its own limit because
+	// the gateway's memory budget does not cover it.
 	peerPendingMax = 1024
 	slotsMax       = 256
-	// slotTime is the longest that a handshake keeps its slot. After that it waits for the network and not for a
-	// processor, so 1,280 handshakes can begin each second whatever the round trip.
+	// slotTime is the longest time for which a handshake holds one of the limiter's slots. A handshake that takes longer
+	// is waiting for the network, and needs no processor. With slotsMax slots, at least 1,280 handshakes can therefore
+	// begin each second, however long the round trips are.
 	slotTime = 200 * time.Millisecond
 )
 
@@ -26,22 +29,26 @@ var (
 	errOverload = errors.New("too many TLS handshakes are in progress, and this one was among the slowest")
 )
 
-// limiter bounds handshakes in two stages. On the peer port each unfinished one is pending, which bounds memory;
-// there old handshakes yield to new ones, so stalled connections cannot lock others out. One whose ClientHello has
-// arrived also waits for a slot, so that a burst does not take the processors from everything else.
+// limiter limits TLS handshakes in two ways.
+//
+// On the peer port, it limits the number of unfinished handshakes, which bounds their memory. At that limit, a new
+// handshake aborts the oldest one, so that stalled connections cannot lock other peers out.
+//
+// On every port, a handshake must also wait for a slot once its ClientHello has arrived. That keeps a burst of
+// handshakes from taking the processors away from all other work.
 type limiter struct {
 	pendingMax int
 	slots      chan struct{}
 
 	mu      sync.Mutex
-	pending list.List // of context.CancelCauseFunc, oldest first
+	pending list.List // the context.CancelCauseFunc of each unfinished handshake, oldest first
 }
 
 func newLimiter(pendingMax, slots int) *limiter {
 	return &limiter{pendingMax: pendingMax, slots: make(chan struct{}, slots)}
 }
 
-// enter registers a pending handshake. At the limit it aborts the oldest one.
+// enter registers an unfinished handshake. If there are already pendingMax of them, enter aborts the oldest.
 func (l *limiter) enter(abort context.CancelCauseFunc) (leave func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -56,7 +63,7 @@ func (l *limiter) enter(abort context.CancelCauseFunc) (leave func()) {
 	}
 }
 
-// acquire waits for a slot, which is held until ctx ends or for slotTime.
+// acquire waits for a free slot. The slot is released when ctx ends, or after slotTime at the latest.
 func (l *limiter) acquire(ctx context.Context) error {
 	select {
 	case l.slots <- struct{}{}:

@@ -15,7 +15,9 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// Within logInterval, each port and rule logs at most loggedCallersMax callers, each of them once.
+// These constants limit the log lines about rejected connections. Within logInterval, at most loggedCallersMax callers
+// are logged for each port and rule, and each caller only once. A line lists at most loggedNamesMax DNS names of a
+// certificate, and as many IP addresses.
 const (
 	logInterval      = 30 * time.Second
 	loggedCallersMax = 10
@@ -29,7 +31,7 @@ type Monitor struct {
 	replaced            *prometheus.GaugeVec
 	expiringClients     *prometheus.GaugeVec
 	reloads, rejections *prometheus.CounterVec
-	waiting             atomic.Int64 // handshakes without a slot
+	waiting             atomic.Int64 // the number of handshakes that wait for a slot
 
 	mu     sync.Mutex
 	since  time.Time
@@ -113,7 +115,7 @@ func (m *Monitor) shouldLog(t topic, caller string, now time.Time) bool {
 	return true
 }
 
-// describe adds the fields that identify a certificate.
+// describe adds the fields that identify the certificate c to a log line.
 func describe(line *zerolog.Event, c *x509.Certificate) *zerolog.Event {
 	var names, addresses []string
 	for _, name := range c.DNSNames[:min(len(c.DNSNames), loggedNamesMax)] {
@@ -128,5 +130,5 @@ func describe(line *zerolog.Event, c *x509.Certificate) *zerolog.Event {
 
 func serial(c *x509.Certificate) string { return clip(c.SerialNumber.Text(16)) }
 
-// clip bounds text that an unauthenticated caller controls.
+// clip shortens text to 1,024 characters. It is for text that an unauthenticated caller controls.
 func clip(text string) string { return fmt.Sprintf("%.1024s", text) }

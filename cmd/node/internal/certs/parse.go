@@ -13,7 +13,7 @@ import (
 
 // material is the parsed content of a key pair, a CA bundle or a CRL. It is immutable.
 type material struct {
-	certificates []*x509.Certificate // of a pair or a bundle
+	certificates []*x509.Certificate // the chain of a key pair, or the CAs of a bundle
 	pair         tls.Certificate
 	pool         *x509.CertPool
 	lists        []*crl
@@ -32,8 +32,8 @@ func parseBundle(contents [][]byte) (*material, error) {
 	return &material{certificates: bundle.List, pool: bundle.Pool(), skipped: bundle.Skipped}, err
 }
 
-// parseCRL parses one or more lists in DER or PEM. As in etcd, their signatures and dates are not checked, and anything
-// may follow a list in DER.
+// parseCRL parses one or more revocation lists in DER or PEM. As in etcd, it checks neither their signatures nor their
+// dates, and it tolerates arbitrary bytes after a list in DER.
 func parseCRL(contents [][]byte) (*material, error) {
 	der := contents[0]
 	blocks, damaged, err := pemfile.Decode(der)
@@ -73,7 +73,7 @@ func parseCRL(contents [][]byte) (*material, error) {
 	return m, nil
 }
 
-// checkComplete fails for content with a damaged part.
+// checkComplete returns an error if a part of the file was truncated or corrupt.
 func (m *material) checkComplete() error {
 	if errors.Is(m.skipped, pemfile.ErrDamaged) {
 		return m.skipped

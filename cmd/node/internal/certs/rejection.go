@@ -31,14 +31,14 @@ const (
 	ruleTimeout         rule = "timeout"
 	ruleOverload        rule = "overload"
 	ruleProtocol        rule = "protocol"
-	// ruleClosed is a connection that just ended, as those of TCP health checks do.
+	// ruleClosed means that the connection simply ended during the handshake, as the connections of TCP health checks do.
 	ruleClosed rule = "closed"
 )
 
 // rejection is the error of a failed handshake.
 type rejection struct {
 	rule        rule
-	certificate *x509.Certificate // of the other end; nil if it is not the cause
+	certificate *x509.Certificate // the other end's certificate, or nil if no certificate caused the failure
 	cause       error
 }
 

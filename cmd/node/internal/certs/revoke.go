@@ -13,33 +13,35 @@ import (
 	"troupe/proto"
 )
 
-// etcd checks a certificate only in the handshake, so a revoked client keeps its watches, and a revoked member its raft
-// streams, for as long as their connections last. Here Poll checks every open connection against each new list and
-// bundle. A certificate that has expired or was renewed closes nothing.
+// etcd checks a certificate only during the handshake. So a revoked client keeps its watches, and a revoked member
+// keeps its raft streams, for as long as their connections last. In troupe, Poll checks every open connection again
+// whenever the revocations or the CA bundle change. The expiry or the renewal of a certificate closes no connection.
 //
-// A revoked certificate's connections are closed at once. Those of a removed CA are not: at the last step of an
-// ordinary rotation that is nearly all connections, and their owners have new certificates. So they are asked to
-// reconnect, which fails no request, and are closed after reconnectGrace.
+// The connections of a revoked certificate are closed at once. The connections whose CA was removed from the bundle are
+// not. At the last step of an ordinary CA rotation, that would hit nearly all connections, although their owners
+// already have new certificates. So those owners are first asked to reconnect, which fails no request, and their
+// connections are closed after reconnectGrace.
 
-// reconnectGrace is how long the requests on a removed CA's connection have to finish.
+// reconnectGrace is how long the requests on a connection have to finish after the connection's CA was removed.
 const reconnectGrace = 5 * time.Second
 
 var errCARemoved = errors.New("the connection was opened with a certificate whose CA is no longer trusted")
 
 // Reconnecter is a socket whose protocol can move the client to a new connection.
 type Reconnecter interface {
-	// AskToReconnect does not wait, and may be called again.
+	// AskToReconnect asks the client to move to a new connection. It does not block, and may be called repeatedly.
 	AskToReconnect()
 }
 
-// openConns are the connections with a certificate. Their owners close the sockets below them without telling
-// the Set, so the pointers are weak, and an entry goes once its connection has been collected.
+// openConns tracks the open connections whose other end has presented a certificate. The owner of a connection closes
+// the underlying socket without notifying the Set. So the map holds weak pointers, and an entry is dropped once its
+// connection has been garbage collected.
 type openConns struct {
 	mu    sync.Mutex
 	conns map[weak.Pointer[tls.Conn]]*openConn
-	// checking is held while they are checked.
+	// checking is held while checkOpen checks the connections.
 	checking sync.Mutex
-	// warnedStranded is what stranded has last warned of. checking guards it.
+	// warnedStranded holds the files for which Set.stranded has last logged its warning. It is guarded by checking.
 	warnedStranded strandedFiles
 }
 
@@ -47,18 +49,19 @@ type openConn struct {
 	port Port
 	// leaf is the certificate of the other end.
 	leaf *x509.Certificate
-	// opening is this member's end.
+	// opening records the key pairs and the address that this member had at the handshake.
 	opening opening
 
-	// openConns.checking guards the rest.
+	// The remaining fields are guarded by openConns.checking.
 
-	// passed is empty at first, because a reload may have overtaken the handshake.
+	// passed holds the rules against which the connection was last checked. It is zero for a new connection, so that the
+	// next Poll checks the connection again: the files may have been reloaded during the handshake.
 	passed rules
-	// asked is when it was first asked to reconnect, or zero.
+	// asked is the time at which the connection was first asked to reconnect, or zero.
 	asked time.Time
 }
 
-// rules is what a connection is checked against.
+// rules holds the revocations and the trusted CAs against which an open connection is checked.
 type rules struct {
 	revoked *inForce
 	trust   *trust
@@ -83,7 +86,7 @@ func (o *openConns) certificates() (leaves []*x509.Certificate) {
 	return leaves
 }
 
-// openings returns the distinct openings of the connections.
+// openings returns the distinct values of openConn.opening among the open connections.
 func (o *openConns) openings() map[opening]bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -94,7 +97,8 @@ func (o *openConns) openings() map[opening]bool {
 	return all
 }
 
-// unchecked returns the connections that have not passed these rules.
+// unchecked returns the open connections that have not been checked against the current rules. It also drops the
+// entries of connections that have been garbage collected.
 func (o *openConns) unchecked(current rules) map[*tls.Conn]*openConn {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -108,7 +112,7 @@ func (o *openConns) unchecked(current rules) map[*tls.Conn]*openConn {
 	return unchecked
 }
 
-// checkOpen ends the connections that the lists or the bundle no longer admit.
+// checkOpen ends the open connections whose certificate has been revoked, or whose CA is no longer trusted.
 func (s *Set) checkOpen(now time.Time) {
 	s.open.checking.Lock()
 	defer s.open.checking.Unlock()
@@ -130,15 +134,20 @@ func (s *Set) checkOpen(now time.Time) {
 			refusal = &rejection{ruleTrustedCA, c.leaf, errCARemoved}
 		}
 		c.passed = current
-		// The socket is closed directly, because a TLS alert could wait for a client that does not read.
+		// Close the underlying socket, and not the tls.Conn. Closing the tls.Conn sends a TLS alert, which could block if the
+		// client does not read.
 		if refusal != nil && conn.NetConn().Close() == nil {
 			s.monitor.reject(c.port, conn, refusal)
 		}
 	}
 }
 
-// askToReconnect ends a peer's connection in the direction of its requests. The member that serves it then closes it
-// after what it is writing, and the one that has dialed reads to the end, so no raft message is lost.
+// askToReconnect asks for conn to be replaced by a new connection, without failing a request. If the socket is a
+// Reconnecter, askToReconnect uses the socket's own protocol.
+//
+// A peer connection is instead half-closed, in the direction from the dialing member to the serving member. The serving
+// member then finishes what it is writing and closes the connection, and the dialing member reads to the end. So no
+// raft message is lost.
 func (c *openConn) askToReconnect(conn *tls.Conn, now time.Time) {
 	first := c.asked.IsZero()
 	if first {
@@ -149,24 +158,26 @@ func (c *openConn) askToReconnect(conn *tls.Conn, now time.Time) {
 		socket.AskToReconnect()
 	case interface{ CloseRead() error }:
 		if c.port != peerDial {
-			_ = socket.CloseRead() // it fails if the connection has ended
+			_ = socket.CloseRead() // fails if the connection has already ended
 			return
 		}
 	}
 	if c.port == peerDial && first {
-		go func() { _ = conn.CloseWrite() }() // it waits for a write in progress, at most until the socket is closed
+		// CloseWrite runs in a goroutine because it waits for a write in progress, at most until the socket is closed.
+		go func() { _ = conn.CloseWrite() }()
 	}
 }
 
-// admits reports whether the CA of an open connection is still trusted. It is true if no bundle has verified it.
+// admits reports whether the CA of an open connection is still trusted. It also returns true if the connection's
+// certificate was never verified against a CA bundle.
 func (t *trust) admits(state tls.ConnectionState) bool {
 	stays := func(c *x509.Certificate) bool { return !t.lacks(c) }
 	return t == nil || len(state.VerifiedChains) == 0 ||
 		slices.ContainsFunc(slices.Concat(state.VerifiedChains...), stays) ||
-		t.verifies(state.PeerCertificates) // as when a root has taken the place of its intermediate
+		t.verifies(state.PeerCertificates) // for example, the bundle now has the root instead of the intermediate CA
 }
 
-// verifies takes a leaf and its intermediates.
+// verifies reports whether a trusted CA verifies presented, which is a leaf certificate followed by its intermediates.
 func (t *trust) verifies(presented []*x509.Certificate) bool { return len(t.chains(presented)) > 0 }
 
 // chains returns the chains from a leaf through its intermediates to a trusted CA, for any key usage.
@@ -176,6 +187,6 @@ func (t *trust) chains(presented []*x509.Certificate) [][]*x509.Certificate {
 	for _, c := range presented[1:] {
 		options.Intermediates.AddCert(c)
 	}
-	chains, _ := presented[0].Verify(options) // there are none after an error
+	chains, _ := presented[0].Verify(options) // chains is empty after an error
 	return chains
 }

@@ -26,7 +26,8 @@ const autoYearsMax = 5000
 func (c *Config) autoCertFile() string { return filepath.Join(c.AutoDir, "cert.pem") }
 func (c *Config) autoKeyFile() string  { return filepath.Join(c.AutoDir, "key.pem") }
 
-// ensureSelfSigned creates a key pair, unless there is one that has not expired.
+// ensureSelfSigned creates a self-signed certificate and its key in AutoDir, unless that directory already has a pair
+// that has not expired.
 func (c *Config) ensureSelfSigned(now time.Time, log zerolog.Logger) error {
 	switch pair, err := tls.LoadX509KeyPair(c.autoCertFile(), c.autoKeyFile()); {
 	case err == nil && now.Before(pair.Leaf.NotAfter):
@@ -55,7 +56,8 @@ func (c *Config) ensureSelfSigned(now time.Time, log zerolog.Logger) error {
 	return nil
 }
 
-// generate returns a certificate for the hosts of the side's URLs and its key, both in DER.
+// generate returns a new self-signed certificate and its private key, both in DER. The certificate covers the hosts of
+// this side's listen URLs and advertised URLs.
 func (c *Config) generate(now time.Time) (cert, key []byte, err error) {
 	template := &x509.Certificate{
 		Subject:   pkix.Name{Organization: []string{"etcd"}},

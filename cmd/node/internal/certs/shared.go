@@ -15,10 +15,14 @@ import (
 	"troupe/proto"
 )
 
-// The client side refuses the certificates that any member's list has revoked. The peer side does not: a new member's
-// folder can revoke a member that the quorum still needs, and without a quorum no list could take that back.
+// Members share their revocation lists for clients through raft, so each member rejects a client certificate that any
+// member's list has revoked.
+//
+// The lists for peers are not shared. The files with which a new member is set up can revoke the certificate of a
+// member that the quorum still needs. If all members applied that revocation, the cluster would lose its quorum, and
+// without a quorum no later list could take the revocation back.
 
-// examplesMax keeps a log line short.
+// examplesMax limits how many serial numbers NotInOwnFile returns, to keep the log line about them short.
 const examplesMax = 20
 
 // sharing connects a Set to the revocations that raft replicates.
@@ -26,29 +30,32 @@ type sharing struct {
 	published func() *proto.Revocations
 	decoder   *revocations.Decoder
 
-	// mu guards the result of OwnLists, and the files from which it was made.
+	// mu guards own, which is the cached result of OwnLists, and file and bundle, from which own was computed.
 	mu           sync.Mutex
 	file, bundle *material
 	own          *OwnLists
 }
 
-// OwnLists is what a member can share of its CRL file. It is immutable.
+// OwnLists is the part of a member's CRL file that the member can share with the other members. It is immutable.
 type OwnLists struct {
-	// Lists are signed by a trusted CA, and within revocations.ListMax.
+	// Lists has the lists that are signed by a CA in the bundle, and have at most revocations.ListMax entries.
 	Lists []*revocations.List
-	// Unsigned and TooLong count the revocations of the other lists, which apply only on this member.
+	// Unsigned counts the revocations in lists that no CA in the bundle has signed, and TooLong those in lists with too
+	// many entries. These revocations are not shared, and apply only on this member.
 	Unsigned, TooLong int
 }
 
-// Share makes the Set refuse the published revocations too. published must not wait.
+// Share makes the Set also reject the certificates that the members' shared revocations list. published returns those
+// revocations, and must not block.
 func (s *Set) Share(published func() *proto.Revocations, decoder *revocations.Decoder) {
 	s.shared.Store(&sharing{published: published, decoder: decoder, own: &OwnLists{}})
 }
 
-// CloseRevoked ends the open connections that the revocations no longer admit, without waiting for the next Poll.
+// CloseRevoked checks the open connections at once, without waiting for the next Poll, and closes those whose
+// certificate has been revoked.
 func (s *Set) CloseRevoked() { s.checkOpen(time.Now()) }
 
-// sharedRevocations returns nil before Share.
+// sharedRevocations returns the revocations that the members have shared. It returns nil until Share has been called.
 func (s *Set) sharedRevocations() *proto.Revocations {
 	if shared := s.shared.Load(); shared != nil {
 		return shared.published()
@@ -56,12 +63,14 @@ func (s *Set) sharedRevocations() *proto.Revocations {
 	return nil
 }
 
-// signerID is revocations.List.Signer. A CA and its renewal have the same one.
+// signerID returns the ID of a CA for revocations.List.Signer. The ID is a hash of the CA's subject and public key, so
+// a renewed CA keeps its ID.
 func signerID(ca *x509.Certificate) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256(slices.Concat(ca.RawSubject, ca.RawSubjectPublicKeyInfo)))
 }
 
-// OwnLists may be called after Share. It returns the same pointer until the CRL file or the CA bundle changes.
+// OwnLists returns the revocation lists that this member can share. It must not be called before Share. It returns the
+// same pointer until the CRL file or the CA bundle changes.
 func (s *Set) OwnLists() *OwnLists {
 	shared, file, bundle := s.shared.Load(), s.crl.loaded(), s.ca.loaded()
 	shared.mu.Lock()
@@ -72,8 +81,9 @@ func (s *Set) OwnLists() *OwnLists {
 	return shared.own
 }
 
-// shareable checks the signatures, which a member otherwise ignores, as etcd does. A list from anybody else could take
-// back a revocation on all members, or add one that no CA can take back.
+// shareable selects the lists in a CRL file that may be shared with the other members. For its own use a member ignores
+// the signature of a list, as etcd does, but a shared list must be signed by a CA in bundle. Otherwise a list from
+// anybody could take back a revocation on all members, or add a revocation that no CA can take back.
 func shareable(file, bundle *material) *OwnLists {
 	own := &OwnLists{}
 	if file == nil {
@@ -100,8 +110,8 @@ func shareable(file, bundle *material) *OwnLists {
 	return own
 }
 
-// NotInOwnFile counts the shared revocations by CAs in the bundle that the member's CRL file lacks. It also returns
-// the serial numbers of the first few.
+// NotInOwnFile counts the shared revocations that are missing from this member's CRL file. It considers only the
+// records of CAs that are in the member's bundle. It also returns the first examplesMax of the missing serial numbers.
 func (s *Set) NotInOwnFile(records []*revocations.Record) (count int, examples []string) {
 	var own revoked
 	if file := s.crl.loaded(); file != nil {
@@ -124,11 +134,11 @@ func (s *Set) NotInOwnFile(records []*revocations.Record) (count int, examples [
 	return count, examples
 }
 
-// findShared returns a certificate of the other end that a shared record revokes, or nil.
+// findShared returns a certificate from the other end of a connection that a shared revocation record revokes, or nil.
 //
-// The records of a CA stay in the database for good, but apply only while this member trusts that CA. Otherwise they
-// match as in revoked.find, except that the signer is known by its key. So a new CA with the same name, which counts
-// from 1 again, is not affected.
+// The records of a CA stay in the database for ever, but they apply only while this member trusts that CA. A record
+// matches a certificate by the same rules as a list in revoked.find, except that the record identifies its CA by the
+// public key. So the record does not affect a new CA with the same name, whose serial numbers start from 1 again.
 func (s *Set) findShared(state tls.ConnectionState) *x509.Certificate {
 	shared, t := s.shared.Load(), s.trust.Load()
 	if shared == nil || t == nil {
@@ -140,7 +150,7 @@ func (s *Set) findShared(state tls.ConnectionState) *x509.Certificate {
 	}
 	signers := maps.Clone(t.signers)
 	for _, chain := range state.VerifiedChains {
-		for _, ca := range chain[1:] { // the caller may have sent an intermediate CA that only other members have
+		for _, ca := range chain[1:] { // the caller may have sent an intermediate CA that is only in other members' bundles
 			signers[signerID(ca)] = ca
 		}
 	}
@@ -162,7 +172,8 @@ func (s *Set) findShared(state tls.ConnectionState) *x509.Certificate {
 	return nil
 }
 
-// isBelow reports whether a CA has signed one of the certificates. A root's signature of itself does not count.
+// isBelow reports whether ca has signed one of the certificates in chain. The signature of a root CA on its own
+// certificate does not count.
 func isBelow(ca *x509.Certificate, chain []*x509.Certificate) bool {
 	return slices.ContainsFunc(chain, func(c *x509.Certificate) bool {
 		return !sameCA(c, ca) && bytes.Equal(c.RawIssuer, ca.RawSubject) &&

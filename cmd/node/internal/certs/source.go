@@ -17,10 +17,11 @@ import (
 // file is the file that a flag names.
 type file struct {
 	flag, path string
-	seen       os.FileInfo // at the last read; nil if that failed
+	seen       os.FileInfo // the file's metadata at the last read, or nil if that read failed
 }
 
-// changed follows symbolic links, so it also detects a link that was pointed elsewhere.
+// changed reports whether the file may have changed since the last read, judging by its metadata. It follows symbolic
+// links, so it also detects a link that points to another file than before.
 func (f *file) changed() bool {
 	info, err := os.Stat(f.path)
 	return err != nil || f.seen == nil || !os.SameFile(info, f.seen) || info.Size() != f.seen.Size() ||
@@ -36,7 +37,8 @@ func (f *file) read() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A pipe cannot be read again, and opening it could block every handshake.
+	// Accept only a regular file or /dev/null. A pipe cannot be read a second time, and opening one could block every
+	// handshake.
 	if !info.Mode().IsRegular() && f.path != os.DevNull {
 		return nil, errors.New("not a regular file")
 	}
@@ -49,17 +51,18 @@ func (f *file) read() ([]byte, error) {
 
 func (f *file) String() string { return "--" + f.flag + " " + f.path }
 
-// source is a group of files that are replaced together, and their last valid content. Set.mu guards all but current.
+// source is a group of files that are reloaded together, such as a certificate and its key, with their last valid
+// content. Set.mu guards all fields except current.
 type source struct {
 	files   []*file
 	parse   func(contents [][]byte) (*material, error)
 	current atomic.Pointer[material] // nil until the files have been valid once
-	// checkUsable can refuse content that is valid, in favour of the previous content.
+	// checkUsable returns an error if the previous content should stay in use, although the new content is valid.
 	checkUsable func(src *source, previous, next *material, now time.Time) error
 
-	contents [][]byte // that current was parsed from
+	contents [][]byte // the bytes from which current was parsed
 	failure  string   // the reload error that was logged last
-	// warning is the last message about the validity period, and warned its time.
+	// warning is the last warning that was logged about a certificate's validity period, and warned is when it was logged.
 	warning string
 	warned  time.Time
 }
@@ -96,8 +99,9 @@ func (s *source) load(now time.Time) (replaced bool, err error) {
 	return true, nil
 }
 
-// checkReplaces refuses content with a fault that the content in use does not have. Anything may replace a key pair
-// that is outside its validity period.
+// checkReplaces returns an error if the new content m must not replace previous, the content in use. That is the case
+// if m has a corrupt part and previous has none, or if m is a key pair outside its validity period. If previous is
+// itself a key pair outside its validity period, any content may replace it.
 func (m *material) checkReplaces(previous *material, now time.Time) error {
 	if previous.checkLeafDates(now) == nil {
 		if err := m.checkComplete(); err != nil && previous.checkComplete() == nil {
@@ -108,7 +112,7 @@ func (m *material) checkReplaces(previous *material, now time.Time) error {
 	return nil
 }
 
-// checkLeafDates fails for a key pair that is outside its validity period.
+// checkLeafDates returns an error if m is a key pair whose leaf certificate has expired or is not valid yet.
 func (m *material) checkLeafDates(now time.Time) error {
 	if m.pair.PrivateKey == nil {
 		return nil

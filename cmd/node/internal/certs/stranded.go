@@ -10,24 +10,27 @@ import (
 	"github.com/rs/zerolog"
 )
 
-// A member is stranded if its peers would reject the certificates that it has now. That happens when the old CA is
-// removed before the certificates are replaced, or when the new certificates have a mistake. If all members are
-// stranded, only their open connections keep the quorum. So a stranded member does not close the peer connections of a
-// removed CA until its files have been corrected. It still closes the connections of a revoked certificate.
+// A member is stranded if its peers would reject its current certificates. That happens when an operator removes the
+// old CA before replacing the certificates, or when the new certificates contain a mistake.
+//
+// If all members are stranded, no new peer connection can be opened, and the quorum depends on the connections that are
+// already open. So a stranded member keeps the peer connections of a removed CA open until its files have been
+// corrected. It still closes the connections of a revoked certificate.
 
 var (
 	errOwnUntrusted = errors.New("the certificate is not trusted")
 	errOwnRevoked   = errors.New("the certificate is revoked")
 )
 
-// ownPairs are the key pairs of the member at one time. Either is nil if the member has none.
+// ownPairs holds the key pairs that the member uses at one time, for incoming and for outgoing connections. A field is
+// nil if the member has no such pair.
 type ownPairs struct{ serving, dialing *material }
 
 func (s *Set) ownPairs() ownPairs {
 	return ownPairs{s.serving.loaded(), cmp.Or(s.dialing.loaded(), s.serving.loaded())}
 }
 
-// opening describes the member's end of a connection at its handshake.
+// opening records the key pairs and the local address that the member had when it opened or accepted a connection.
 type opening struct {
 	own ownPairs
 	// from is the IP address from which the member has dialed. It is empty for an accepted connection or a Unix socket.
@@ -42,14 +45,15 @@ func (s *Set) openingOf(conn *tls.Conn, port Port) opening {
 	return o
 }
 
-// strandedFiles are the files with which a member is stranded.
+// strandedFiles identifies the trusted CAs and the key pairs with which a member was found to be stranded, so that the
+// warning is logged only once for them.
 type strandedFiles struct {
 	trust *trust
 	own   ownPairs
 }
 
-// stranded reports whether the member should keep the connections that t no longer admits, and logs that once for each
-// set of files.
+// stranded reports whether peers would reject this member's current certificates. If so, the member should keep its
+// open peer connections even if t does not trust their CA. stranded logs a warning once for each combination of files.
 // The caller holds s.open.checking.
 func (s *Set) stranded(t *trust) bool {
 	if s.cfg.Side != Peer {
@@ -69,8 +73,11 @@ func (s *Set) stranded(t *trust) bool {
 	return true
 }
 
-// whyStranded ignores a requirement that the member already failed when it opened its connections. The peers evidently
-// do not enforce that one, and a removed CA must not keep its connections for ever because of it.
+// whyStranded returns the reason why peers would reject the member's key pairs own, or nil.
+//
+// A pair that is untrusted or revoked is always a reason. Any other requirement is ignored if the member already failed
+// it when it opened its connections. The peers evidently do not enforce such a requirement, and it must not keep the
+// connections of a removed CA open for ever.
 func (s *Set) whyStranded(t *trust, own ownPairs) error {
 	for _, pair := range []*material{own.serving, own.dialing} {
 		switch {
@@ -89,8 +96,9 @@ func (s *Set) whyStranded(t *trust, own ownPairs) error {
 	return nil
 }
 
-// faultSince returns a requirement of peers that the member met at an earlier handshake and fails now, or nil. It
-// assumes that the peers have the same TLS flags as this member.
+// faultSince checks whether the member's current key pairs, now, fail a requirement of the peers that the key pairs of
+// an earlier handshake, then, have met. It returns the error of the first such requirement, or nil. It assumes that the
+// peers have the same TLS flags as this member.
 func (s *Set) faultSince(then opening, now ownPairs) error {
 	allowedName := func(pair *material) error { return s.checkAllowedNames(pair.certificates[0]) }
 	serving := append(s.requirements(s.serving), allowedName)

@@ -12,34 +12,43 @@ import (
 // replacedCAGrace is how long a CA stays trusted after another has taken its place in the bundle.
 const replacedCAGrace = time.Hour
 
-// trust is the CAs that handshakes accept. It is immutable.
+// trust holds the CAs that handshakes accept: those in the CA bundle, and those that were recently replaced. It is
+// immutable.
 //
-// etcd reads its bundle only at the start. So playbooks overwrite it first, then replace the certificates, and restart
-// last. To follow the file at once would lock out every client and peer in between. What becomes of a CA that leaves
-// the bundle therefore depends on the rest of the change:
+// etcd reads its CA bundle only when it starts. So playbooks for etcd first overwrite the bundle, then replace the
+// certificates, and restart the members last. If troupe stopped trusting the old CA at once, it would lock out every
+// client and peer between those steps. What happens to a CA that leaves the bundle therefore depends on whether the
+// same change adds a CA:
 //
-//	[old]      to [new]  A CA is added, which nobody could use so far. The old one stays for replacedCAGrace.
-//	[old, new] to [new]  None is added, so this is a withdrawal. It applies at once.
+//   - If [old] becomes [new], the change adds a CA that nobody could use so far. The old CA stays trusted for
+//     replacedCAGrace.
+//   - If [old, new] becomes [new], the change adds no CA, so its purpose is to remove the old one. The trust in the old
+//     CA ends at once.
 //
-// A replaced CA that returns does not count as added, so undoing a wrong bundle withdraws that at once. The member's
-// own certificate plays no part: clients may have another CA, and peers get their certificates at other times.
+// A replaced CA that returns to the bundle during its grace period does not count as added. So if an operator changes
+// [old] to [wrong] and back to [old], the trust in the wrong CA ends at once.
+//
+// The member's own certificate plays no part in these rules, because clients may have another CA, and peers get their
+// new certificates at other times.
 type trust struct {
 	bundle   *material
 	replaced []replacedCA
 	pool     *x509.CertPool
-	// signers has the CAs of the pool by their signerID.
+	// signers maps the signerID of each CA in pool to that CA.
 	signers map[string]*x509.Certificate
 }
 
-// replacedCA has left the bundle, and is still trusted.
+// replacedCA is a CA that has been replaced in the bundle, but stays trusted until its grace period ends.
 type replacedCA struct {
 	certificate *x509.Certificate
 	until       time.Time
-	// revoked is what was in force then, or nil. The new CA's list must not readmit those whom it revoked.
+	// revoked holds the revocations that were in force when the CA was replaced, or nil. They still apply to this CA's
+	// certificates, so that loading the new CA's CRL does not admit revoked callers again.
 	revoked *inForce
 }
 
-// sameCA also holds for a CA and its renewal, which verify the same certificates.
+// sameCA reports whether two CA certificates have the same subject and public key. That is also true for a CA and its
+// renewal, which verify the same certificates.
 func sameCA(a, b *x509.Certificate) bool {
 	return bytes.Equal(a.RawSubject, b.RawSubject) && bytes.Equal(a.RawSubjectPublicKeyInfo, b.RawSubjectPublicKeyInfo)
 }
@@ -53,7 +62,8 @@ func (t *trust) lacks(ca *x509.Certificate) bool {
 		!slices.ContainsFunc(t.replaced, func(r replacedCA) bool { return sameCA(r.certificate, ca) })
 }
 
-// replacedBy returns the CAs whose grace period begins with the next bundle. t may be nil.
+// replacedBy returns the CAs that get a grace period when next becomes the bundle. If next adds a CA, these are all CAs
+// of the current bundle that next lacks. If next adds no CA, there are none. t may be nil.
 func (t *trust) replacedBy(next *material) []*x509.Certificate {
 	if t == nil || !slices.ContainsFunc(next.certificates, t.lacks) {
 		return nil
@@ -62,7 +72,7 @@ func (t *trust) replacedBy(next *material) []*x509.Certificate {
 	return slices.DeleteFunc(slices.Clone(t.bundle.certificates), stays)
 }
 
-// replacedCAs is empty for a nil trust.
+// replacedCAs returns the CAs that are in their grace period. t may be nil.
 func (t *trust) replacedCAs() []replacedCA {
 	if t == nil {
 		return nil
@@ -70,7 +80,8 @@ func (t *trust) replacedCAs() []replacedCA {
 	return t.replaced
 }
 
-// updateTrust follows a new bundle, and ends the grace periods that are over. The caller holds s.mu.
+// updateTrust updates s.trust if the CA bundle has changed, or if the grace period of a replaced CA is over. The caller
+// holds s.mu.
 func (s *Set) updateTrust(now time.Time) {
 	bundle := s.ca.loaded()
 	before := s.trust.Load()
@@ -106,7 +117,8 @@ func (s *Set) updateTrust(now time.Time) {
 	s.trust.Store(next)
 }
 
-// revocationsFor returns the revocations that apply to verified chains.
+// revocationsFor returns the revocations that apply to a connection with these verified chains. They are the current
+// revocations, and those that were kept with any replaced CA in the chains.
 func (s *Set) revocationsFor(chains [][]*x509.Certificate) []revoked {
 	all := s.revoked.Load().all()
 	for _, r := range s.trust.Load().replacedCAs() {
