@@ -10,17 +10,19 @@ import (
 	"google.golang.org/grpc"
 )
 
-// hashRounds bounds the attempts to hash all members between two compactions.
+// hashRounds limits how often apply tries to get comparable hashes from all members. An attempt fails if, for example,
+// a compaction falls between the responses of two members.
 const hashRounds = 10
 
-// memberHash is what one member has returned for a revision.
+// memberHash is one member's response to HashKV. revision is 0 if the member has returned no usable hash.
 type memberHash struct {
 	endpoint            string
 	hash                uint32
 	revision, compacted int64
 }
 
-// compareHashes fails if the members that answer have different keys at one revision.
+// compareHashes returns an error if the members that confirm a quorum have different keys at the same revision, or if
+// their hashes cannot be compared within hashRounds attempts.
 func (t task) compareHashes(ctx context.Context) error {
 	t.begin("comparing the members' hashes")
 	for range hashRounds {
@@ -37,9 +39,12 @@ func (t task) compareHashes(ctx context.Context) error {
 	return fmt.Errorf(`the members' hashes could not be compared in %d attempts. "troupectl doctor" says why`, hashRounds)
 }
 
-// readHashes asks the members that answer for the lowest of their revisions. If they are all at that revision and have
-// compacted it, it asks for the current one instead. A member that has run the compaction would otherwise return the
-// hash from before it. A member that fails gets a hash without a revision.
+// readHashes calls HashKV on each member that confirms a quorum, for the lowest of those members' current revisions.
+//
+// A hash for a compacted revision is not comparable: a member that has run the compaction returns the hash from before
+// the compaction. That happens if the cluster is idle and has been compacted at its current revision. So if any member
+// returns no usable hash, readHashes asks all of them again, each for its current revision. A member whose call fails
+// gets a memberHash with revision 0.
 func (t task) readHashes(ctx context.Context) []memberHash {
 	responses := slices.DeleteFunc(t.cluster.ask(ctx, t.facts.listedEndpoints()),
 		func(a response) bool { return !a.quorum })
@@ -73,7 +78,8 @@ func (t task) readHashes(ctx context.Context) []memberHash {
 	return hashes
 }
 
-// compareHashes reports whether all hashes cover the same revisions, and describes them if they then differ.
+// compareHashes sets complete if there are hashes, and all of them have the same revision and the same compacted
+// revision. If such comparable hashes differ, difference lists each endpoint's hash.
 func compareHashes(hashes []memberHash) (complete bool, difference string) {
 	var described []string
 	equal := true

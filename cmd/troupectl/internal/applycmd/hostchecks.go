@@ -20,7 +20,8 @@ import (
 	"troupe/proto/urltext"
 )
 
-// checkHost makes the checks that change nothing on a member's host. The planner decides what a failure holds back.
+// checkHost runs the read-only checks of a member's host: its systemd unit, settings, ports and etcd installation. The
+// planner decides which steps a failed check blocks.
 func (r *run) checkHost(ctx context.Context, h planner.Host) planner.Checks {
 	host := r.hosts[h.Address]
 	c := planner.Checks{
@@ -28,7 +29,7 @@ func (r *run) checkHost(ctx context.Context, h planner.Host) planner.Checks {
 		Backup: r.backupFaults[h.Address], BackupPending: r.backupFaults == nil && backupDir(h.Want.Settings) != "",
 	}
 	c.Etcd = r.etcdFault(ctx, h)
-	if r.toEtcd { // the way back must stay open if troupe or its settings are at fault
+	if r.toEtcd { // a fault in troupe or its settings must not block apply --to-etcd
 		return planner.Checks{Etcd: c.Etcd}
 	}
 	if h.Data && !h.Etcd && host.unit["LoadState"] == "not-found" && r.flags.Package == "" {
@@ -38,7 +39,7 @@ func (r *run) checkHost(ctx context.Context, h planner.Host) planner.Checks {
 		c.Settings = r.settingsFault(ctx, h)
 	}
 	if unbound := unboundAddresses(h); len(unbound) > 0 && !h.Etcd {
-		out, _ := host.call(ctx, nil, "listeners") // without the list, a taken port shows at the start
+		out, _ := host.call(ctx, nil, "listeners") // if this fails, a port conflict shows when the member starts
 		facts := parseFacts(out)
 		c.Ports = portFault(h.Address, unbound, foreignListeners(facts["sockets"], facts["uid"]))
 	}
@@ -46,8 +47,8 @@ func (r *run) checkHost(ctx context.Context, h planner.Host) planner.Checks {
 }
 
 var (
-	// packagedCommand matches a command line that runs the package's program with troupe.yaml, also behind a wrapper
-	// such as numactl.
+	// packagedCommand matches a command line that runs the Debian package's troupe binary with /etc/troupe/troupe.yaml.
+	// The binary may be started through a wrapper such as numactl.
 	packagedCommand = regexp.MustCompile(`(^| )(/usr)?/bin/troupe ` + configArgument)
 	usesConfig      = regexp.MustCompile(` ` + configArgument)
 	startCommand    = regexp.MustCompile(`argv\[\]=(.*?) ;`)
@@ -55,8 +56,8 @@ var (
 
 const configArgument = `(.* )?--?config-file[ =]/etc/troupe/troupe\.yaml( |$)`
 
-// fault says why the unit would not run the package's program with troupe.yaml. A host without a unit has no fault yet,
-// and is checked again once the package is installed.
+// fault returns the reason why the systemd unit would not run the packaged troupe binary with troupe.yaml, or "". It
+// also returns "" for a host that has no unit yet. Such a host is checked again once the package is installed.
 func (u unit) fault(address string) string {
 	if u["LoadState"] == "masked" {
 		return fmt.Sprintf(`the unit troupe is masked on %s; run "systemctl unmask troupe" there`, address)
@@ -74,9 +75,12 @@ func (u unit) fault(address string) string {
 		cmp.Or(strings.Join(files, ", "), `see "systemctl cat troupe"`))
 }
 
-// settingsFault lets the host's program judge settings with which it has not run yet. If --package replaces that
-// program, the installation makes this check with the new one. A restore installs only after it has stopped the
-// cluster, so there a running member's old program judges too.
+// settingsFault runs `troupe check` on the host, for settings with which the member has not run yet. It returns the
+// reason why troupe rejects the settings, or "".
+//
+// If --package will replace the host's troupe binary, the check is skipped here, because the install step runs it with
+// the new binary. The exception is a running member during --restore. A restore installs the package only after it has
+// stopped the cluster, so the old binary checks the settings first, while the cluster still serves.
 func (r *run) settingsFault(ctx context.Context, h planner.Host) string {
 	host := r.hosts[h.Address]
 	installed := h.Version != "" || h.Data && !h.Etcd
@@ -92,7 +96,8 @@ func (r *run) settingsFault(ctx context.Context, h planner.Host) string {
 	return ""
 }
 
-// checkSettings lets the program under a root directory judge a member's settings, and passes its warnings on.
+// checkSettings validates a member's settings with `troupe check` on the host, and prints that command's warnings. It
+// runs the binary usr/bin/troupe under the directory root, or the installed binary if root is "".
 func (r *run) checkSettings(ctx context.Context, h planner.Host, root string) error {
 	m, _ := r.dir.Member(h.Want.Name)
 	host := r.hosts[h.Address]
@@ -117,13 +122,13 @@ var (
 	listenURL = regexp.MustCompile(`https?://[^,"\s]+`)
 )
 
-// listenAddresses returns where a member with these settings listens.
+// listenAddresses returns the addresses and ports on which a member with these settings listens.
 func listenAddresses(s planner.Settings) (all []netip.AddrPort) {
 	for _, key := range listenKeys {
 		for _, text := range listenURL.FindAllString(s[key], -1) {
 			u, err := urltext.Parse(text)
 			if err != nil {
-				continue // troupe check refuses it
+				continue // `troupe check` reports an invalid URL
 			}
 			if address, err := netip.ParseAddrPort(strings.Replace(u.Host, "localhost:", "127.0.0.1:", 1)); err == nil {
 				all = append(all, address)
@@ -133,7 +138,8 @@ func listenAddresses(s planner.Settings) (all []netip.AddrPort) {
 	return all
 }
 
-// unboundAddresses returns the addresses of the directory's settings whose ports the host's member does not hold yet.
+// unboundAddresses returns the listen addresses in the member's desired settings, except those whose port the running
+// member already listens on. For a stopped member, it returns all of them.
 func unboundAddresses(h planner.Host) []netip.AddrPort {
 	held := listenAddresses(h.Config.Settings)
 	return slices.DeleteFunc(listenAddresses(h.Want.Settings), func(want netip.AddrPort) bool {
@@ -142,7 +148,8 @@ func unboundAddresses(h planner.Host) []netip.AddrPort {
 	})
 }
 
-// foreignListeners reads lines of /proc/net/tcp and tcp6, and leaves out the sockets of the user troupe.
+// foreignListeners parses lines of /proc/net/tcp and /proc/net/tcp6, and returns the addresses of the sockets that do
+// not belong to the user troupe.
 func foreignListeners(sockets, troupeUID string) (all []netip.AddrPort) {
 	const addressField, uidField = 1, 7
 	for line := range strings.Lines(sockets) {
@@ -153,7 +160,8 @@ func foreignListeners(sockets, troupeUID string) (all []netip.AddrPort) {
 		ipText, portText, _ := strings.Cut(fields[addressField], ":")
 		words, _ := hex.DecodeString(ipText)
 		var raw []byte
-		for word := range slices.Chunk(words[:len(words)&^3], 4) { // each word is in the byte order of amd64 and arm64
+		// The kernel prints each 32-bit word in host byte order, which is little-endian on amd64 and arm64.
+		for word := range slices.Chunk(words[:len(words)&^3], 4) {
 			raw = binary.BigEndian.AppendUint32(raw, binary.LittleEndian.Uint32(word))
 		}
 		ip, valid := netip.AddrFromSlice(raw)
@@ -178,8 +186,9 @@ func portFault(address string, wanted, taken []netip.AddrPort) string {
 	return ""
 }
 
-// unusedDropIns returns those of a host's drop-ins that apply has written for a directory that no setting uses. A
-// drop-in with any other text is the administrator's.
+// unusedDropIns returns the paths of the systemd drop-ins that apply wrote for a backup directory which no setting in s
+// uses any more. A drop-in whose text differs from the generated text belongs to the administrator, and is never
+// returned.
 func unusedDropIns(dropIns map[string]string, s planner.Settings) (unused []string) {
 	for _, file := range slices.Sorted(maps.Keys(dropIns)) {
 		dir, generated := clusterdir.DropInDir(dropIns[file])

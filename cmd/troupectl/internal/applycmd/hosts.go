@@ -19,27 +19,29 @@ var (
 	hostFunctions string
 	//go:embed etcd.bash
 	etcdFunctions string
-	// functions is the script of all that apply does on a host. Its first argument names the function.
+	// functions is the Bash script with everything that apply does on a host. The script's first argument names the shell
+	// function to run.
 	functions = etcdFunctions + hostFunctions
 )
 
-// service has the functions that show a program's unit and log, and the page that says whether it is ready.
+// service describes how to inspect troupe or etcd on a host. unit and log name the shell functions that print the
+// systemd unit's state and the log. readiness is the HTTP path that succeeds once the member is ready.
 type service struct{ unit, log, readiness string }
 
-// etcd has no /readyz before 3.5.11.
+// etcdService uses /health, because etcd has no /readyz before 3.5.11.
 var troupeService, etcdService = service{"unit", "log", "/readyz"}, service{"etcd_unit", "etcd_log", "/health"}
 
-// lockAttempts is how often a run tries hosts that another has locked, lockPause apart.
+// connect makes up to lockAttempts attempts, lockPause apart, to open a host that another run of apply has locked.
 const (
 	lockAttempts = 6
 	lockPause    = 500 * time.Millisecond
 )
 
-// A volume that hangs must not block the run, so the host kills each command at a limit.
+// The time limits after which a host kills a shell function. Without them, a hung volume would block apply forever.
 const (
-	// readLimit is for the functions that only look at the host, or touch the backup's directory.
+	// readLimit is for the shell functions that only read the host's state, or that access the backup directory.
 	readLimit = 30 * time.Second
-	// changeLimit exceeds the three minutes in which systemd ends a service that does not stop.
+	// changeLimit is the default. It exceeds the three minutes after which systemd kills a service that does not stop.
 	changeLimit = 5 * time.Minute
 	// bulkLimit is for dpkg, and for the functions that read a whole database.
 	bulkLimit = time.Hour
@@ -56,29 +58,31 @@ func limitOf(function string) time.Duration {
 	return changeLimit
 }
 
-// host is a session, or the reason why there is none. A host that has failed is not tried again in the same run.
+// host holds the ssh session to one machine, or in fault the reason why there is no usable session. A host that has
+// failed is not tried again in the same run of apply.
 type host struct {
 	session *sshhost.Session
 	fault   error
-	// broken is the cause of the fault, if ssh works and the run has given up on the host.
+	// broken is the error that was passed to giveUp. It is set only if ssh works, but the run has stopped using the host.
 	broken error
 	// files has the content of troupe.yaml, the certificates and the revocation lists, as last read.
 	files map[string][]byte
-	// unit and dropIns, which has the text of each drop-in for a backup by its path, are as last read too.
+	// unit is the systemd unit's state as last read. dropIns maps the path of each systemd drop-in for a backup directory
+	// to the drop-in's text, also as last read.
 	unit    unit
 	dropIns map[string]string
-	// etcd is the installation that init has read here, or nil.
+	// etcd is the etcd installation that `troupectl init --from-etcd` found on this host, or nil.
 	etcd *clusterdir.EtcdHost
-	// settingsAccepted means that the program which the member will run has accepted the directory's settings.
+	// settingsAccepted is set once `troupe check` on this host has accepted the settings from the cluster directory.
 	settingsAccepted bool
-	// backupHangs spares the run another wait for the backup's directory.
+	// backupHangs is set once a read of the backup directory has timed out, so that readBackupDir does not wait again.
 	backupHangs bool
-	// revision is that of the stopped member's database, once revisionRead.
+	// revision is the revision of the stopped member's database. It is valid only if revisionRead is set.
 	revision     int64
 	revisionRead bool
 }
 
-// call runs a function of host.bash, and returns its output.
+// call runs a shell function of host.bash or etcd.bash on the host, and returns the function's standard output.
 func (h *host) call(ctx context.Context, input []byte, function ...string) (string, error) {
 	if h.fault != nil {
 		return "", h.fault
@@ -96,7 +100,7 @@ func (h *host) do(ctx context.Context, function ...string) error {
 	return err
 }
 
-// giveUp makes the rest of the run treat a broken host like one that is down.
+// giveUp marks a host as broken although ssh still works. The rest of the run treats the host as if it were down.
 func (h *host) giveUp(cause error) {
 	if h.fault == nil {
 		h.broken = cause
@@ -105,12 +109,14 @@ func (h *host) giveUp(cause error) {
 	}
 }
 
-// hosts are by address.
+// hosts maps each machine's address to its host.
 type hosts map[string]*host
 
-// connect opens the sessions that have not been tried.
+// connect opens an ssh session to each address that this run has not tried yet. A session holds its host's lock.
 //
-// Two runs that begin together may each get some of the locks. The one that lacks the first host's gives way.
+// Two runs of apply that start together may each get some of the locks: run A locks m1, and run B locks m2 and m3. So
+// that one of them can proceed, the first reachable host decides. B lacks the lock of m1, and stops trying at once. A
+// holds that lock, and retries m2 and m3.
 func (r *run) connect(ctx context.Context, addresses []string) {
 	if r.hosts == nil {
 		r.hosts = hosts{}

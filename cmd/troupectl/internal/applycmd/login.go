@@ -14,7 +14,7 @@ import (
 	"troupe/proto"
 )
 
-// clusterOf returns the administrator's access to the directory's cluster.
+// clusterOf returns a cluster value with the administrator's credentials from the cluster directory d.
 func clusterOf(d *clusterdir.Dir) (c cluster) {
 	if d.FromEtcd == nil {
 		c.tls, c.fault = d.RootTLS()
@@ -36,7 +36,7 @@ func clusterAs(admin clusterdir.Admin, plain bool) cluster {
 	return c
 }
 
-// login has the metadata that names the user of one connection.
+// login holds the gRPC metadata, a token or a name and password, that authenticates the calls on one connection.
 type login struct{ metadata map[string]string }
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
@@ -47,8 +47,12 @@ func (l *login) GetRequestMetadata(context.Context, ...string) (map[string]strin
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (*login) RequireTransportSecurity() bool { return false }
 
-// logIn gets a token for one connection, because a member forgets its tokens when it restarts. A login needs a quorum.
-// Without one, the calls carry the password, which troupe accepts for its status and a stale snapshot.
+// logIn authenticates on conn, and returns the metadata to send with each call. Each connection gets a new token,
+// because a member's tokens become invalid when the member restarts. The metadata is nil if authentication is off.
+//
+// A login needs a quorum. If the login fails for any other reason than a wrong name or password, the metadata carries
+// the name and the password instead of a token. troupe accepts those for Status and for a stale snapshot, which is a
+// snapshot taken without a quorum.
 func (c cluster) logIn(ctx context.Context, conn *grpc.ClientConn) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(clientv3.WithRequireLeader(ctx), readTimeout)
 	defer cancel()

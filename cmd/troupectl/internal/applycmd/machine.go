@@ -18,7 +18,7 @@ import (
 	"troupe/cmd/troupectl/internal/sshhost"
 )
 
-// The marks in /etc/troupe/apply.
+// The names of the marker files in /etc/troupe/apply, in which apply records the progress of an operation on a host.
 const (
 	markBootstrap = "found"
 	markPrevious  = "previous.yaml"
@@ -27,10 +27,10 @@ const (
 	markHalted    = "halted"
 )
 
-// serviceHome is the service's working directory, and writable for it.
+// serviceHome is the working directory of the troupe service. The service can write there.
 const serviceHome = "/var/lib/troupe"
 
-// observe fills in what the host shows over ssh.
+// observe reads the host's state over ssh, and stores the result in into.
 func (h *host) observe(ctx context.Context, into *planner.Host, restoring bool) {
 	machine, err := h.readMachine(ctx, into.Want.Settings)
 	switch {
@@ -51,14 +51,17 @@ func (h *host) observe(ctx context.Context, into *planner.Host, restoring bool) 
 	oldData := into.Data && into.Restore.Phase != planner.Restored
 	if restoring && oldData && into.Unit == planner.Stopped && !h.revisionRead {
 		var info snapshotfile.Info
-		out, _ := h.call(ctx, nil, "database", dataDir(into.Config.Settings)) // a damaged one shows no revision
+		// If the database is corrupt, this call fails and the revision stays 0.
+		out, _ := h.call(ctx, nil, "database", dataDir(into.Config.Settings))
 		_ = json.Unmarshal([]byte(out), &info)
 		h.revision, h.revisionRead = info.Revision, true
 	}
 	into.Revision = max(into.Revision, h.revision)
 }
 
-// gatherFacts runs a function that prints facts. A host on which that hangs counts as down, so that the run goes on.
+// gatherFacts runs a shell function that prints names and values, and returns them as a map. If the function times out,
+// the host is treated as down, so that the run can continue with the other hosts. at names what was being read, for the
+// error message.
 func (h *host) gatherFacts(ctx context.Context, at string, function ...string) (map[string]string, error) {
 	out, err := h.call(ctx, nil, function...)
 	if errors.Is(err, sshhost.ErrTimeout) {
@@ -118,7 +121,7 @@ func (h *host) readBackupDir(ctx context.Context, dir string) planner.BackupDir 
 	return planner.BackupEmpty
 }
 
-// parseFacts reads the output of fact in host.bash.
+// parseFacts parses the output of the shell function fact in host.bash: names and values, each followed by a zero byte.
 func parseFacts(out string) map[string]string {
 	facts := map[string]string{}
 	for pair := range slices.Chunk(strings.Split(out, "\x00"), 2) {
@@ -169,7 +172,7 @@ func parseMachine(facts map[string]string) (m planner.Machine, contents map[stri
 	return m, contents, nil
 }
 
-// unit has the properties that systemctl shows.
+// unit holds the properties of a systemd unit, as `systemctl show` prints them.
 type unit map[string]string
 
 func parseUnit(text string) unit {
@@ -181,7 +184,8 @@ func parseUnit(text string) unit {
 	return u
 }
 
-// state counts a unit with a queued job as starting, because systemctl --no-block returns before the job runs.
+// state returns whether the unit is stopped, starting or active. A unit with a queued systemd job counts as starting,
+// because `systemctl --no-block` returns before the job runs.
 func (u unit) state() planner.Unit {
 	idle := u["Job"] == "" || u["Job"] == "0"
 	switch active := u["ActiveState"]; {
@@ -193,7 +197,7 @@ func (u unit) state() planner.Unit {
 	return planner.Starting
 }
 
-// dataDir returns where a member with these settings has its data.
+// dataDir returns the data directory of a member with these settings.
 func dataDir(s planner.Settings) string {
 	if s == nil {
 		return clusterdir.DataDir
@@ -201,12 +205,12 @@ func dataDir(s planner.Settings) string {
 	return servicePath(cmp.Or(s.Text("data-dir"), cmp.Or(s.Text("name"), "default")+".etcd"))
 }
 
-// walDir returns where a member with these settings has its WAL.
+// walDir returns the WAL directory of a member with these settings.
 func walDir(s planner.Settings) string {
 	return servicePath(cmp.Or(s.Text("wal-dir"), dataDir(s)+"/member/wal"))
 }
 
-// servicePath makes a path of the settings absolute.
+// servicePath resolves a path from the settings against the service's working directory.
 func servicePath(dir string) string {
 	if path.IsAbs(dir) {
 		return path.Clean(dir)
@@ -214,12 +218,13 @@ func servicePath(dir string) string {
 	return path.Join(serviceHome, dir)
 }
 
-// dataDirs returns where a host should have its data, and where it may have some.
+// dataDirs returns the data directory of the desired settings and, if it differs, the data directory of the host's
+// current settings.
 func dataDirs(want, has planner.Settings) []string {
 	return slices.Compact([]string{dataDir(want), dataDir(has)})
 }
 
-// backupDir returns the directory of the continuous backup, or "".
+// backupDir returns the directory of the continuous backup, or "" if the backup is off or goes to a bucket.
 func backupDir(s planner.Settings) string {
 	if url := s.Text("backup-url"); url != "" {
 		if dir, isDir := objectstore.LocalDir(url); isDir {
@@ -229,5 +234,5 @@ func backupDir(s planner.Settings) string {
 	return ""
 }
 
-// inDataVolume reports whether the service can create and write a directory by itself.
+// inDataVolume reports whether dir is under serviceHome, where the service can create and write it without help.
 func inDataVolume(dir string) bool { return strings.HasPrefix(dir, serviceHome+"/") }

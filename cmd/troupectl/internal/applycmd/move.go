@@ -19,10 +19,11 @@ import (
 	"troupe/proto/etcdversion"
 )
 
-// keptCopy is the name of etcd 3.4's own copy of its data, beside the folder member.
+// keptCopy names the copy of etcd 3.4's data that apply makes before troupe takes the data over. The copy lies beside
+// the folder "member" in etcd's data directory.
 const keptCopy = "member.before-troupe"
 
-// listedEndpoints returns where the cluster's members serve.
+// listedEndpoints returns the client URLs of the members that are in the member list, or that ran etcd at init.
 func (f facts) listedEndpoints() (endpoints []string) {
 	for _, h := range f.Hosts {
 		if h.Entry.ID != 0 || h.Want.EtcdID != 0 {
@@ -32,7 +33,8 @@ func (f facts) listedEndpoints() (endpoints []string) {
 	return endpoints
 }
 
-// saveSnapshot makes the checks that need all of etcd's members, before the first one stops.
+// saveSnapshot runs before the first etcd member is stopped for the move to troupe. It checks that no member reports an
+// error and that the members' hashes agree, and then saves a snapshot in the cluster directory.
 func (t task) saveSnapshot(ctx context.Context) error {
 	for _, a := range t.cluster.ask(ctx, t.facts.listedEndpoints()) {
 		if problems := a.status.GetErrors(); len(problems) > 0 {
@@ -49,7 +51,8 @@ func (t task) saveSnapshot(ctx context.Context) error {
 	return nil
 }
 
-// saveSnapshot replaces the file only by one that is sound.
+// saveSnapshot downloads a snapshot from endpoint to file. An existing file is replaced only after the download has
+// passed verification.
 func (c cluster) saveSnapshot(ctx context.Context, endpoint, file string, stale bool) error {
 	return c.connect(ctx, endpoint, func(conn *grpc.ClientConn) error {
 		return snapshotfile.Write(ctx, file, func(w io.Writer) error {
@@ -68,7 +71,9 @@ func (t task) halt(ctx context.Context) error {
 	return nil
 }
 
-// move gives a member to troupe. If that fails, it gives the member back to etcd, and ends the run.
+// move switches one member from etcd to troupe, and compares the members' hashes. If either fails, move switches the
+// member back to etcd, and returns an error that ends the run. It does not switch back to etcd 3.4, which cannot open
+// troupe's files, nor after an interrupt or the loss of the host.
 func (t task) move(ctx context.Context) error {
 	outage := t.facts.Directory.Etcd.NeedsOutage()
 	failure := t.startTroupe(ctx)
@@ -97,7 +102,9 @@ func (t task) move(ctx context.Context) error {
 		"Or add --to-etcd to take back the members that have moved", failure, t.Name)
 }
 
-// moveBack gives a member to etcd. If etcd does not come up, troupe gets the member again.
+// moveBack switches one member from troupe back to etcd. If etcd does not become ready, moveBack returns an error.
+// Before that, it starts troupe on the data again, unless the run was interrupted, the host was lost, or etcd already
+// had the data before this step.
 func (t task) moveBack(ctx context.Context) error {
 	failure := t.startEtcd(ctx)
 	switch {
@@ -140,10 +147,10 @@ func (t task) startEtcd(ctx context.Context) error {
 	return t.host.do(ctx, "end_give_back", etcd.DataDir)
 }
 
-// version returns the cluster version as the member at an endpoint knows it, such as 3.5, or "".
+// version returns the cluster version, such as 3.5, that the member at endpoint reports, or "" if it reports none.
 func (c cluster) version(ctx context.Context, endpoint string, settings planner.Settings) string {
 	var versions struct{ EtcdCluster string }
-	page, _ := c.get(ctx, endpoint, settings, "/version") // a member that does not answer has none
+	page, _ := c.get(ctx, endpoint, settings, "/version") // an unreachable member yields ""
 	_ = json.Unmarshal(page, &versions)
 	if _, known := etcdversion.Parse(versions.EtcdCluster); !known {
 		return ""
@@ -160,7 +167,8 @@ func (r *run) clusterVersion(ctx context.Context, f facts) string {
 	return slices.Max(versions)
 }
 
-// downgraded reports whether a downgrade is enabled, and the data of all members that answer is readable for etcd 3.6.
+// downgraded reports whether a downgrade is enabled, and every member that has responded has storage version 3.6, which
+// etcd 3.6 can read.
 func downgraded(responses []response) bool {
 	return best(responses).status.GetDowngradeInfo().GetEnabled() &&
 		!slices.ContainsFunc(responses, func(a response) bool {
@@ -168,8 +176,9 @@ func downgraded(responses []response) bool {
 		})
 }
 
-// downgradeIfNeeded comes before the reversal of a failed move. If this was the last member of etcd 3.6, and troupe has
-// run on it, then the cluster version has risen or is about to.
+// downgradeIfNeeded prepares the return of a member to etcd 3.6 after its move to troupe has failed. If the member was
+// the last to run etcd 3.6, and troupe has already run on it, then the cluster version has risen to 3.7 or is about to.
+// etcd 3.6 could not rejoin such a cluster, so the cluster is downgraded first.
 func (t task) downgradeIfNeeded(ctx context.Context) error {
 	othersHaveEtcd := slices.ContainsFunc(t.facts.Hosts, func(h planner.Host) bool {
 		return h.Etcd && h.Address != t.Address
@@ -184,7 +193,8 @@ func (t task) downgradeIfNeeded(ctx context.Context) error {
 	return t.downgrade(ctx)
 }
 
-// downgrade repeats its request, because the cluster refuses that until its version has risen to 3.7.
+// downgrade enables a downgrade to 3.6, and waits until the members have followed it. It repeats the request, because
+// the cluster rejects the request until the cluster version has risen to 3.7.
 func (t task) downgrade(ctx context.Context) error {
 	t.begin("waiting for the downgrade to 3.6")
 	refusal := errors.New("the members have not followed it")
@@ -208,7 +218,7 @@ func (t task) downgrade(ctx context.Context) error {
 		refusal)
 }
 
-// moveNotes returns what the administrator must know before a move to troupe, beside its steps.
+// moveNotes returns the warnings to print below a plan that moves members from etcd to troupe.
 func (r *run) moveNotes(groups [][]planner.Step) (notes []string) {
 	if !slices.ContainsFunc(groups, func(steps []planner.Step) bool { return steps[0].Kind == planner.Move }) {
 		return nil

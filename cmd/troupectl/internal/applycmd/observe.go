@@ -12,19 +12,20 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// facts are the planner's, and where the members serve.
+// facts holds the planner's input, together with the members' client URLs.
 type facts struct {
 	planner.World
-	// endpoints are the client URLs, by address.
+	// endpoints maps each host's address to the client URL of its member.
 	endpoints map[string]string
-	// confirming is the endpoint with the newest list of members, which has a quorum if any has.
+	// confirming is the endpoint that returned the newest member list. If any endpoint has a quorum, this endpoint does.
 	confirming string
 }
 
-// observe reads everything anew.
+// observe reads the current state of the cluster directory, the cluster and the hosts.
 //
-// The cluster comes before the hosts. Otherwise a member that starts in between would seem to have run and to have no
-// data.
+// The cluster must be read before the hosts. Suppose that the hosts came first, and that the new member m3 started
+// between the two reads. Its host would show no data, while the member list would show that m3 has started. m3 would
+// then look like a member that has lost its data.
 func (r *run) observe(ctx context.Context) (facts, error) {
 	w, err := r.dir.Describe()
 	if err != nil {
@@ -41,7 +42,8 @@ func (r *run) observe(ctx context.Context) (facts, error) {
 	r.connect(ctx, addresses)
 	responses := r.cluster.ask(ctx, endpoints)
 	r.observeHosts(ctx, f.Hosts)
-	if best(responses).members == nil { // after a move to new hosts, only the revoked members know the cluster
+	// If all members are being replaced, only the revoked members can return the member list.
+	if best(responses).members == nil {
 		var former []string
 		for _, revoked := range f.Undelivered() {
 			former = append(former, r.dir.FormerURLs(revoked)...)
@@ -78,7 +80,8 @@ func (r *run) askFurther(ctx context.Context, responses []response, endpoints []
 	return append(responses, r.cluster.ask(ctx, endpoints)...)
 }
 
-// addMemberEntries adds the cluster's list to the facts, and the hosts that only that list has.
+// addMemberEntries adds the cluster's member list and status to f. If a listed member is on a host that the cluster
+// directory lacks, such as a revoked member, that host is read and added too.
 func (r *run) addMemberEntries(ctx context.Context, f *facts, responses []response) error {
 	list := best(responses)
 	wanted := len(f.Hosts)
@@ -124,8 +127,10 @@ func (r *run) addMemberEntries(ctx context.Context, f *facts, responses []respon
 	return nil
 }
 
-// endpointOf returns where a listed member serves. One from etcd may advertise a URL that only its own host can use, so
-// there the URL that init has tried counts, also after a restore or a revocation.
+// endpointOf returns the client URL at which this machine can reach a listed member. That is normally the member's
+// first advertised URL. But a member taken over from etcd may advertise a URL that only its own host can use, such as
+// localhost. For such a member, endpointOf returns the URL that worked for init, also after a restore or after the
+// member was revoked.
 func (r *run) endpointOf(m *pb.Member, address string) string {
 	if etcd, found := r.dir.EtcdHost(address); found && etcd.Settings.Text("name") == m.Name &&
 		slices.Contains(strings.Split(etcd.Settings.Text("advertise-client-urls"), ","), m.ClientURLs[0]) {
@@ -139,7 +144,8 @@ func memberEntryOf(m *pb.Member, leader uint64) planner.MemberEntry {
 		Started: len(m.ClientURLs) > 0, Leader: m.ID == leader}
 }
 
-// adopt takes what a lost copy of the directory has given to the hosts. It reports whether that was anything.
+// adopt implements --adopt. It updates this older copy of the cluster directory with the members, certificates and
+// revocations that a newer, lost copy has delivered to the hosts. It reports whether the directory has changed.
 func (r *run) adopt(f facts) (bool, error) {
 	var found []clusterdir.HostFiles
 	for _, h := range f.Hosts {

@@ -14,7 +14,7 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// progressInterval is how long a run may be silent.
+// progressInterval is the time between two progress lines for a slow activity.
 const progressInterval = 5 * time.Second
 
 func (r *run) say(lines ...string) {
@@ -41,7 +41,7 @@ func (r *run) warnOnce(warning string) {
 	}
 }
 
-// begin names what the run does from now on. While that is "", it shows no progress.
+// begin sets the activity that progress lines name from now on. An empty activity turns the progress lines off.
 func (r *run) begin(activity string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -50,7 +50,8 @@ func (r *run) begin(activity string) {
 	}
 }
 
-// showProgress reports each activity that takes long, until stop is called.
+// showProgress prints a line every progressInterval while the current activity has lasted at least that long, until
+// stop is called.
 func (r *run) showProgress() (stop func()) {
 	done := make(chan struct{})
 	go func() {
@@ -72,7 +73,8 @@ func (r *run) showProgress() (stop func()) {
 
 func describe(s planner.Step) string { return describeAll([]planner.Step{s})[0] }
 
-// describeAll returns a line for each text, with the members that it applies to.
+// describeAll returns the lines that describe the steps. Steps with the same text share one line, which begins with the
+// names of their members.
 func describeAll(steps []planner.Step) (lines []string) {
 	var texts []string
 	names := map[string][]string{}
@@ -83,7 +85,7 @@ func describeAll(steps []planner.Step) (lines []string) {
 		}
 		name := s.Name
 		if s.Kind == planner.Stop || s.Kind == planner.Remove || s.Kind == planner.Prepare {
-			name += " at " + s.Address // two members may have the name
+			name += " at " + s.Address // a revoked member and its replacement may have the same name
 		}
 		names[text] = append(names[text], name)
 	}
@@ -122,14 +124,15 @@ func (r *run) failure(d planner.Decision) error {
 	return errors.New(strings.Join(slices.Concat(d.Problems, r.adoption(d.Edits)), "\n"))
 }
 
-// adoption returns the lines that would make the directory agree with edited files. A line that all members have is for
-// settings.yaml.
+// adoption returns advice for an operator who has edited troupe.yaml files by hand: which lines to put into the cluster
+// directory's settings files in order to keep the edits. An edit that all members have belongs in settings.yaml, if
+// that file may contain the key. Any other edit belongs in the member's settings-NAME.yaml.
 func (r *run) adoption(edits []planner.Edit) (text []string) {
 	if len(edits) == 0 {
 		return nil
 	}
 	byMember := map[string]planner.Settings{}
-	for _, inFolder := range []bool{true, false} { // a host's value counts over its folder's
+	for _, inFolder := range []bool{true, false} { // an edit on the host overrides an edit in members/NAME/
 		for _, edit := range edits {
 			if byMember[edit.Name] == nil {
 				byMember[edit.Name] = planner.Settings{}

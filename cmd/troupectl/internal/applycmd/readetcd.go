@@ -19,20 +19,21 @@ import (
 	"troupe/proto/urltext"
 )
 
-// byHand ends the refusal of a cluster that apply cannot move.
+// byHand is appended to the errors about an etcd cluster that apply cannot move to troupe.
 const byHand = `Move this cluster by hand, as "Swap the binary" in docs/migrating.md shows`
 
-// EtcdQuery says which etcd cluster ReadEtcd is to read.
+// EtcdQuery specifies which etcd cluster ReadEtcd reads.
 type EtcdQuery struct {
-	// Address is that of any member's host, for ssh.
+	// Address is the ssh address of any one member's host.
 	Address string
-	// Admin may lack the CA and the certificate. A member's own files then stand in.
+	// Admin holds the administrator's credentials. If it has no CA or no client certificate, ReadEtcd uses the TLS files
+	// of the member at Address instead.
 	Admin clusterdir.Admin
-	// Overrides take the place of etcd's settings.
+	// Overrides replace the etcd settings with the same keys.
 	Overrides clusterdir.Settings
 }
 
-// ReadEtcd reads a running etcd cluster and its hosts for init, and changes nothing on them.
+// ReadEtcd reads a running etcd cluster and its hosts for `troupectl init --from-etcd`. It changes nothing on them.
 func ReadEtcd(ctx context.Context, e *cli.Env, q EtcdQuery) (c clusterdir.EtcdCluster, warnings []string, _ error) {
 	r := &run{env: e, out: e.Err, id: rand.Text()}
 	defer r.hosts.close()
@@ -41,7 +42,7 @@ func ReadEtcd(ctx context.Context, e *cli.Env, q EtcdQuery) (c clusterdir.EtcdCl
 	if err != nil {
 		return c, nil, err
 	}
-	r.hosts.close() // the cluster may know that host under another address
+	r.hosts.close() // the member list may have another address for the first host
 	r.hosts = nil
 	list, err := r.enter(ctx, first, q, &c.Admin)
 	if err != nil {
@@ -70,7 +71,8 @@ func ReadEtcd(ctx context.Context, e *cli.Env, q EtcdQuery) (c clusterdir.EtcdCl
 	return c, warnings, err
 }
 
-// enter finds an endpoint and a certificate with which this machine is the cluster's administrator.
+// enter tries the member's client URLs with each candidate set of credentials, until etcd accepts this machine as an
+// administrator. It stores the working credentials in admin and r.cluster, and returns that endpoint's response.
 func (r *run) enter(ctx context.Context, etcd runningEtcd, q EtcdQuery, admin *clusterdir.Admin) (response, error) {
 	var failures []string
 	for _, endpoint := range etcd.clientURLs(cmp.Or(etcd.peerHost(), q.Address)) {
@@ -100,7 +102,8 @@ func (r *run) enter(ctx context.Context, etcd runningEtcd, q EtcdQuery, admin *c
 			strings.Join(failures, "\n  "))
 }
 
-// admins returns the credentials to try. What the operator has not given comes from the member's own files.
+// admins returns the sets of credentials to try. If the operator has given no CA or no client certificate, the etcd
+// member's own TLS files are used in their place.
 func (e runningEtcd) admins(given clusterdir.Admin, plain bool) []clusterdir.Admin {
 	if plain {
 		return []clusterdir.Admin{{User: given.User, Password: given.Password}}
@@ -135,7 +138,8 @@ func isLocal(host string) bool {
 	return host == "" || host == "localhost" || ip.IsLoopback() || ip.IsUnspecified()
 }
 
-// clientURLs returns where this machine may reach the member. The host's address stands in for a local one.
+// clientURLs returns the member's advertised client URLs. In each URL, a host that works only locally, such as
+// localhost or 0.0.0.0, is replaced by address.
 func (e runningEtcd) clientURLs(address string) (urls []string) {
 	for text := range strings.SplitSeq(cmp.Or(e.values.Text("advertise-client-urls"), "http://localhost:2379"), ",") {
 		u, err := urltext.Parse(strings.TrimSpace(text))
@@ -152,7 +156,8 @@ func (e runningEtcd) clientURLs(address string) (urls []string) {
 	return urls
 }
 
-// listedMembers returns the members without their client URLs, in the order of their names.
+// listedMembers converts etcd's member list, sorted by name, and fails for a cluster that apply cannot manage. The
+// returned members have no valid client URL yet; identify adds that.
 func listedMembers(listed []*pb.Member) (members []clusterdir.Member, addresses []string, _ error) {
 	slices.SortFunc(listed, func(a, b *pb.Member) int { return cmp.Compare(a.Name, b.Name) })
 	for _, entry := range listed {
@@ -182,7 +187,8 @@ func listedMembers(listed []*pb.Member) (members []clusterdir.Member, addresses 
 	return members, addresses, nil
 }
 
-// identify makes sure that the host's etcd is the listed member, and completes that with a client URL that answers.
+// identify checks that the etcd on the host has the data of the listed member m. It then finds a client URL at which m
+// responds, and stores m with that URL, and m's version, in etcd.
 func (r *run) identify(ctx context.Context, etcd *runningEtcd, m clusterdir.Member) error {
 	if etcd.timeline.Member != m.EtcdID {
 		return fmt.Errorf("%s on %s does not have the data of %s. If etcd's settings have changed since its start, "+
@@ -208,7 +214,8 @@ func (r *run) identify(ctx context.Context, etcd *runningEtcd, m clusterdir.Memb
 		m.Name, strings.Join(failures, "; "))
 }
 
-// commonRelease returns the members' major and minor version, if troupe can take over from that.
+// commonRelease returns the major and minor etcd version that all members run, such as 3.5. It fails if the members
+// differ, or if troupe cannot safely take over from their version.
 func commonRelease(members []runningEtcd, hasUsers bool) (string, error) {
 	release := etcdversion.Short(members[0].version)
 	for _, m := range members {

@@ -20,8 +20,10 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// --recover makes a snapshot of the best survivor, and then goes on as --restore does with that file. The file and the
-// survivors' stale snapshots stay in the directory, so that the run after an interrupted one finds them.
+// `apply --recover` handles a lost quorum. It builds the snapshot recovery/recovered.db from the surviving member with
+// the best data, and then restores that file as --restore does. Before it stops a survivor, it saves a "stale" snapshot
+// of it, which needs no quorum. All these files stay in the cluster directory, so that the next run can continue an
+// interrupted recovery.
 
 func (r *run) recoveryFile(name ...string) string {
 	return filepath.Join(r.dir.Path, "recovery", filepath.Join(name...))
@@ -31,7 +33,8 @@ func (r *run) recovered() string { return r.recoveryFile("recovered.db") }
 
 func stamp() string { return time.Now().UTC().Format(clusterdir.StampLayout) }
 
-// recoverQuorum makes the file unless an interrupted run has, and restores it.
+// recoverQuorum builds recovered.db, unless it continues an interrupted recovery that has already built that file. It
+// then restores recovered.db on all members.
 func (r *run) recoverQuorum(ctx context.Context) error {
 	earlier, err := r.observeEarlierRecovery(ctx)
 	if err != nil {
@@ -40,12 +43,12 @@ func (r *run) recoverQuorum(ctx context.Context) error {
 	if earlier.ResumesRecovery() || earlier.FinishedRecovery() {
 		r.say("Continuing the interrupted recovery.")
 	} else {
-		r.flags.Again = true // an earlier recovery may have made the same file
+		r.flags.Again = true // restore even if an earlier recovery has restored an identical file
 		if err := r.makeRecovered(ctx); err != nil || r.dryRun {
 			return err
 		}
 	}
-	if !earlier.FinishedRecovery() { // otherwise only the check of the result is left
+	if !earlier.FinishedRecovery() { // a finished recovery needs only the final checks
 		r.snapshot, r.users = r.recovered(), replay.UsersOfRestorePoint
 		if err := r.readSnapshot(ctx); err != nil {
 			return err
@@ -57,7 +60,8 @@ func (r *run) recoverQuorum(ctx context.Context) error {
 	return r.endRecovery()
 }
 
-// observeEarlierRecovery returns the facts for a restore of the file that an earlier run has left, or none.
+// observeEarlierRecovery looks for a recovered.db from an earlier run. If the file exists, it reads the facts as if the
+// file had been passed to --restore. Otherwise it returns empty facts.
 func (r *run) observeEarlierRecovery(ctx context.Context) (facts, error) {
 	info, err := snapshotfile.Verify(ctx, r.recovered(), false, nil)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -73,7 +77,8 @@ func (r *run) observeEarlierRecovery(ctx context.Context) (facts, error) {
 	return r.observe(ctx)
 }
 
-// planRecovery also reads the hosts of revoked members that no running member lists.
+// planRecovery reads the facts, and returns the recovery that they allow. If no member returns a member list, it also
+// reads the other hosts in the survivors' initial-cluster setting, which are the hosts of revoked members.
 func (r *run) planRecovery(ctx context.Context) (facts, planner.Recovery, error) {
 	f, err := r.observe(ctx)
 	if err != nil {
@@ -110,7 +115,7 @@ func (r *run) makeRecovered(ctx context.Context) error {
 	if err := cli.Confirm(ctx, r.env, r.yes, func(out io.Writer) { r.printRecovery(out, recovery) }); err != nil {
 		return err
 	}
-	if !r.yes { // the quorum may have come back during the question
+	if !r.yes { // the quorum may have returned while apply waited for the confirmation
 		if f, recovery, err = r.planRecovery(ctx); err != nil {
 			return err
 		}
@@ -122,7 +127,7 @@ func (r *run) makeRecovered(ctx context.Context) error {
 		return fmt.Errorf("%w\nThe survivors are stopped, and their data is unchanged. Their copies are in %s", err,
 			r.recoveryFile())
 	}
-	return os.RemoveAll(r.recoveryFile("copies")) // the hosts keep the old data
+	return os.RemoveAll(r.recoveryFile("copies")) // the original data stays on the hosts
 }
 
 func hostNames(hosts []planner.Host) string {
@@ -166,7 +171,8 @@ func (r *run) printRecovery(out io.Writer, recovery planner.Recovery) {
 	say("")
 }
 
-// stopSurvivors first saves what each one has open, because a member whose files have vanished holds the only copy.
+// stopSurvivors saves a snapshot of each survivor that still responds, and then stops the survivors. The snapshots come
+// first, because a running member whose files were deleted may hold the only copy of the data in its open files.
 func (r *run) stopSurvivors(ctx context.Context, f facts, recovery planner.Recovery) error {
 	if err := os.MkdirAll(r.recoveryFile(), 0o700); err != nil {
 		return err
@@ -196,8 +202,8 @@ func (r *run) stopSurvivors(ctx context.Context, f facts, recovery planner.Recov
 	return nil
 }
 
-// endRecovery puts the files of a recovery aside once the cluster serves. A recovery months later would otherwise take
-// the old snapshots for those of its own survivors.
+// endRecovery renames the folder recovery/ to recovery-TIME/ once the cluster serves again. Otherwise a recovery months
+// later would mistake the old snapshots for snapshots of its own survivors.
 func (r *run) endRecovery() error {
 	kept := r.recoveryFile() + "-" + stamp()
 	if err := os.Rename(r.recoveryFile(), kept); errors.Is(err, fs.ErrNotExist) {

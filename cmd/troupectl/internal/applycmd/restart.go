@@ -10,7 +10,8 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// change gives the member its program and settings, and restarts it. It returns the ID of the start before.
+// change installs the step's package and settings, if it has any, and restarts the member. It returns the systemd
+// invocation ID from before the restart, by which awaitReady tells the new process from the old.
 func (t task) change(ctx context.Context) (invocation string, err error) {
 	if t.Version != "" {
 		err = t.install(ctx)
@@ -39,7 +40,8 @@ func (t task) reload(ctx context.Context) error {
 	return err
 }
 
-// restart puts the previous settings back if the member does not become ready, and then ends the run.
+// restart changes and restarts a member, and waits until the member is ready. If the member does not become ready,
+// restart puts the previous settings back, and returns an error that ends the run.
 func (t task) restart(ctx context.Context) error {
 	before, err := t.change(ctx)
 	if err != nil {
@@ -69,7 +71,8 @@ func (t task) restart(ctx context.Context) error {
 	return fmt.Errorf("%w\n%s", failure, advice)
 }
 
-// awaitReady waits for a start after the one with the given ID.
+// awaitReady waits until the member is ready in a process whose systemd invocation ID differs from before. It fails if
+// the service stops, or after --timeout.
 func (t task) awaitReady(ctx context.Context, s service, before string, settings planner.Settings) error {
 	t.begin("waiting for " + t.Name + " to be ready")
 	for deadline := time.Now().Add(t.timeout); time.Now().Before(deadline); {
@@ -78,7 +81,7 @@ func (t task) awaitReady(ctx context.Context, s service, before string, settings
 			return err
 		}
 		switch u := parseUnit(out); {
-		case u["InvocationID"] == before && u["SubState"] == "auto-restart": // the failure before the restart
+		case u["InvocationID"] == before && u["SubState"] == "auto-restart": // the old process's failure; keep waiting
 		case u.state() == planner.Stopped:
 			return errors.New("it has stopped after its restart")
 		case u.state() == planner.Active && u["InvocationID"] != before &&

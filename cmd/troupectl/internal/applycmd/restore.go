@@ -18,11 +18,12 @@ import (
 	"troupe/proto"
 )
 
-// scratch returns the place for copies of databases. It is inside the directory, which is secret and locked, and where
-// the next run finds what a killed one has left.
+// scratch returns the folder for temporary copies of databases. The folder is inside the cluster directory, because
+// that directory is private and locked, and because the next run finds and removes what a killed run has left there.
 func (r *run) scratch() string { return filepath.Join(r.dir.Path, "restore.tmp") }
 
-// readSnapshot restores the file on this machine, which proves it and gives the least bump.
+// readSnapshot does a trial restore of the snapshot file on this machine. The trial proves that the file is intact, and
+// yields the lowest revision at which the restored cluster may start, including the revision bump.
 func (r *run) readSnapshot(ctx context.Context) (err error) {
 	scratch := r.scratch()
 	if err := os.RemoveAll(scratch); err != nil {
@@ -53,7 +54,8 @@ func (r *run) readSnapshot(ctx context.Context) (err error) {
 	return nil
 }
 
-// warnOfOtherCluster is no refusal, because each restore gives the members new IDs.
+// warnOfOtherCluster prints a warning if the snapshot contains none of the cluster's current member IDs. That is not an
+// error: each restore gives the members new IDs, so the snapshot may just predate an earlier restore.
 func (r *run) warnOfOtherCluster(all []planner.Host) {
 	var listed []proto.Member
 	for _, h := range all {
@@ -67,7 +69,8 @@ func (r *run) warnOfOtherCluster(all []planner.Host) {
 	}
 }
 
-// rehearseRestore prints the plan for hosts that have lost their data.
+// rehearseRestore implements --restore with --print. It contacts no host, and prints the plan for hosts that match the
+// cluster directory but have lost their data.
 func (r *run) rehearseRestore() error {
 	w, err := r.dir.Describe()
 	if err != nil {
@@ -86,7 +89,8 @@ func (r *run) rehearseRestore() error {
 	return r.failure(last)
 }
 
-// stage gives the bump and the token, so that hosts with different releases get the same cluster.
+// stage uploads the snapshot, and restores it into a staging folder beside the member's data. It passes the revision
+// bump and the cluster token explicitly, so that hosts with different troupectl releases build the same cluster.
 func (t task) stage(ctx context.Context) error {
 	dir := dataDir(t.on.Want.Settings)
 	if err := t.host.do(ctx, "staging", dir); err != nil {
@@ -114,7 +118,7 @@ func (t task) stage(ctx context.Context) error {
 
 func (t task) mark(phase planner.Phase) string {
 	t.Restore.Phase = phase
-	text, _ := json.Marshal(t.Restore) // it has only strings and numbers
+	text, _ := json.Marshal(t.Restore) // cannot fail: only strings and numbers
 	return string(text)
 }
 

@@ -14,22 +14,27 @@ import (
 	"troupe/proto/backuphealth"
 )
 
-// A failure must last to count: a member may be slow to load a file, and retries a failed backup by itself.
+// The waiting times of checkMembers. A failed check is reported only if it persists, because a member may be slow to
+// load a file, and retries a failed backup by itself.
 const (
-	// settleTime is how long a failure may last after the last step, and recheckTime in a run without steps.
+	// settleTime is how long a check may keep failing after the run's last step. recheckTime applies instead if the run
+	// has taken no step.
 	settleTime  = 20 * time.Second
 	recheckTime = 5 * time.Second
-	// loadTime is how long after a delivery a member has either loaded the files or reported that it cannot.
+	// loadTime is the time, after apply has delivered files to a member, within which the member either loads them or
+	// reports that it cannot.
 	loadTime = 3 * time.Second
-	// firstBaseTime outlasts the timeouts of a bucket that does not answer. The first base of a large database takes
-	// longer, which is no failure.
+	// firstBaseTime is how long apply waits for the first base backup. It exceeds the timeouts of an unresponsive bucket,
+	// so such a bucket shows as a failure. The first base backup of a large database may take longer, which causes only a
+	// warning.
 	firstBaseTime = time.Minute
 )
 
-// finish ends a run that has no step left. It says "Done" only after it has checked what the steps have achieved.
+// finish ends a run that has no step left. It prints "Done" only after it has checked the backup directory, the
+// installations and the members' health.
 //
-// That each member runs the installed program with troupe.yaml needs no check here. Any other process is among the
-// planner's facts, and so has led to a restart or to a problem.
+// finish need not check that each member runs the installed binary with troupe.yaml. The planner's facts show any other
+// process, so the planner has already restarted that member or reported a problem.
 func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error {
 	err := errors.Join(r.failure(last), r.dir.SaveRecord(f.Remember(last)))
 	if f.BackupApplied() && !r.toEtcd {
@@ -54,7 +59,8 @@ func (r *run) finish(ctx context.Context, f facts, last planner.Decision) error 
 	return nil
 }
 
-// checkSharing tests the backup's directory in every run, because a host may have lost its mount at a reboot.
+// checkSharing tests that all hosts can write and read the shared backup directory. It does so in every run of apply,
+// because a host may have lost the mount at a reboot.
 func (r *run) checkSharing(ctx context.Context, f facts) error {
 	faults := r.testBackup(ctx, f.Hosts, false)
 	if len(faults) == 0 {
@@ -70,20 +76,21 @@ func (r *run) checkSharing(ctx context.Context, f facts) error {
 		"mounted, one at a time, and run apply again")
 }
 
-// checkInstallations looks on the hosts for what the members' metrics do not show.
+// checkInstallations checks each host for two faults that the members' metrics do not show: a troupe binary that is not
+// the package's, and a backup directory that the systemd unit makes read-only.
 func (r *run) checkInstallations(ctx context.Context, f facts) error {
 	errs := make([]error, len(f.Hosts))
 	inParallel(f.Hosts, func(i int, h planner.Host) {
 		if h.Want.Name != "" && h.Access == planner.Locked {
 			dir := backupDir(h.Want.Settings)
-			found, _ := r.hosts[h.Address].call(ctx, nil, "installation", dir) // checkSharing reports a directory that hangs
+			found, _ := r.hosts[h.Address].call(ctx, nil, "installation", dir) // checkSharing reports a hung directory
 			errs[i] = installationFaults(h, dir, found)
 		}
 	})
 	return errors.Join(errs...)
 }
 
-// installationFaults explains the output of the function installation in host.bash.
+// installationFaults turns found, the output of the shell function installation in host.bash, into errors with advice.
 func installationFaults(h planner.Host, backupDir, found string) (err error) {
 	if strings.Contains(found, "foreign-program") {
 		err = fmt.Errorf(`%s: /usr/bin/troupe on %s is not the package's program. Remove any diversion that `+
@@ -98,7 +105,8 @@ func installationFaults(h planner.Host, backupDir, found string) (err error) {
 	return err
 }
 
-// checkMembers asks the members until doctor's checks pass, or a failure has lasted. It writes no key.
+// checkMembers polls the members until the checks that apply shares with `troupectl doctor` pass. It returns an error
+// if a check still fails after settleTime, or after recheckTime in a run without steps. It writes no key.
 func (r *run) checkMembers(ctx context.Context, f facts) error {
 	failureTime, pendingTime := recheckTime, time.Duration(0)
 	if len(r.report.Done) > 0 {
@@ -168,7 +176,8 @@ func (r *run) read(ctx context.Context, h planner.Host, endpoint string) (_ doct
 	}
 	reading.Metrics, err = r.cluster.get(ctx, endpoint, s, "/metrics")
 	if reading.BacksUp {
-		reading.BackupStatus, _ = r.cluster.get(ctx, endpoint, s, backuphealth.StatusPath) // it only adds the reason
+		// The status page only adds the reason for a failing backup, so an error is ignored.
+		reading.BackupStatus, _ = r.cluster.get(ctx, endpoint, s, backuphealth.StatusPath)
 	}
 	return reading, err
 }

@@ -17,7 +17,8 @@ import (
 	"troupe/cmd/troupectl/internal/planner"
 )
 
-// runningEtcd is what init has read of the etcd on one host. It has no Member and no version until identify.
+// runningEtcd holds what `troupectl init --from-etcd` has read about the etcd on one host. The fields Member and
+// version are empty until identify sets them.
 type runningEtcd struct {
 	clusterdir.EtcdMember
 	values   etcdsettings.Values
@@ -26,10 +27,11 @@ type runningEtcd struct {
 	warnings []string
 }
 
-// plainPath matches the paths that need no quoting in the files for systemd.
+// plainPath matches the paths that need no quoting in a systemd unit file.
 var plainPath = regexp.MustCompile(`^[\w./@+-]+$`)
 
-// readRunningEtcd reads the settings from the process, and not from the unit, which may compute them in any way.
+// readRunningEtcd reads the settings and the data layout of the etcd on this host. It takes the arguments and the
+// environment from the running process, because the systemd unit may compute them in any way.
 func (h *host) readRunningEtcd(ctx context.Context, address string, overrides clusterdir.Settings,
 ) (runningEtcd, error) {
 	var etcd runningEtcd
@@ -55,7 +57,7 @@ func (h *host) readRunningEtcd(ctx context.Context, address string, overrides cl
 	return etcd, err
 }
 
-// checkProcess refuses the layouts in which apply cannot put troupe in the place of etcd.
+// checkProcess returns an error if etcd runs in a way that apply cannot replace with troupe, such as in a container.
 func (e *runningEtcd) checkProcess(process map[string]string) error {
 	u := parseUnit(process["unit"])
 	bound := strings.TrimSpace(u["BoundBy"] + " " + u["RequisiteOf"])
@@ -85,7 +87,7 @@ func (e *runningEtcd) checkProcess(process map[string]string) error {
 }
 
 func zeroSeparated(encoded string) []string {
-	text, _ := base64.StdEncoding.DecodeString(encoded) // the host's base64 has written it
+	text, _ := base64.StdEncoding.DecodeString(encoded) // cannot fail: the host's base64 command wrote the text
 	return strings.Split(strings.TrimSuffix(string(text), "\x00"), "\x00")
 }
 

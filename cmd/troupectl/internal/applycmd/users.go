@@ -23,12 +23,13 @@ import (
 	"troupe/storeactor"
 )
 
-// A snapshot has the users of its time, so restoring it can give back access that was withdrawn since. Taking the
-// running cluster's users is no safe default either, because after a break-in they include the intruder. So if the two
-// differ, the operator chooses with --users, as for `backup restore`.
+// A snapshot contains the users and roles of the time when it was taken, so restoring it can bring back access that has
+// been revoked since. Keeping the running cluster's users is not a safe default either, because after a break-in they
+// include the intruder. So if the two differ, the operator must choose with --users, as for `troupectl backup restore`.
 
-// usersFile keeps the running cluster's users in the directory during a restore with --users=latest. The run after an
-// interrupted one may find that cluster stopped.
+// usersFile is the file in the cluster directory that holds the running cluster's users during a restore with
+// --users=latest. If the restore is interrupted, the next run needs this file, because the old cluster may be stopped
+// by then.
 const usersFile = "restore-users"
 
 // replacesData reports whether the plan restores the snapshot on any host.
@@ -37,7 +38,8 @@ func replacesData(w planner.World) bool {
 	return slices.ContainsFunc(groups, func(steps []planner.Step) bool { return steps[0].Kind == planner.Swap })
 }
 
-// chooseUsers settles whose users the restored cluster gets, or fails because the operator must choose.
+// chooseUsers decides whether the restored cluster gets the snapshot's users or the running cluster's users. It returns
+// an error if the two differ and the operator has not chosen with --users.
 func (r *run) chooseUsers(ctx context.Context, f facts) error {
 	begun := f.BegunRestore()
 	choice := cmp.Or(r.users, begun.Users)
@@ -56,7 +58,7 @@ func (r *run) chooseUsers(ctx context.Context, f facts) error {
 		return ctx.Err()
 	case err != nil && choice == replay.UsersLatest:
 		return r.resumeUsers(ctx, begun, err)
-	case errors.As(err, new(*fs.PathError)): // this machine has failed, and not the cluster
+	case errors.As(err, new(*fs.PathError)): // a local file error, not a failure of the cluster
 		return fmt.Errorf("the cluster's users cannot be compared with the snapshot's: %w. Remove the cause, or pass "+
 			"--users=moment for the snapshot's users", err)
 	case err != nil && (!f.NeverRan() || r.restoring.AuthEnabled):
@@ -79,7 +81,8 @@ func (r *run) warnOfOpenSnapshot(w planner.World) {
 	}
 }
 
-// readCluster downloads a snapshot of the running cluster, because no other call returns the users' passwords.
+// readCluster downloads a snapshot of the running cluster and reads the users from it, because no other API call
+// returns the users' password hashes.
 func (r *run) readCluster(ctx context.Context, f facts) (info storeactor.DatabaseInfo, _ error) {
 	if !slices.ContainsFunc(f.Hosts, func(h planner.Host) bool { return h.Responds }) {
 		return info, errors.New("no member answers")
@@ -108,7 +111,8 @@ func (r *run) requireSameUsers(latest storeactor.DatabaseInfo) error {
 	return replay.RequireSameAccess(own, latest, r.snapshot+" and the running cluster")
 }
 
-// resumeUsers takes the users that an interrupted run has kept. unreadable says why the cluster cannot give them.
+// resumeUsers handles --users=latest when the cluster's users cannot be read. It uses the users that an interrupted run
+// has saved in usersFile, and fails if there are none. unreadable is the error from reading the cluster.
 func (r *run) resumeUsers(ctx context.Context, begun planner.Restore, unreadable error) error {
 	var records []proto.BucketWrite
 	text, err := os.ReadFile(filepath.Join(r.dir.Path, usersFile))
@@ -119,9 +123,10 @@ func (r *run) resumeUsers(ctx context.Context, begun planner.Restore, unreadable
 	return r.replaceUsers(ctx, records)
 }
 
-// replaceUsers makes the hosts get a copy of the snapshot that has these users, roles and state of authentication.
+// replaceUsers writes a copy of the snapshot in which records replace the users, the roles and whether authentication
+// is on. The hosts then get that copy instead of the original file.
 func (r *run) replaceUsers(ctx context.Context, records []proto.BucketWrite) error {
-	text, _ := json.Marshal(records) // they have only numbers and bytes
+	text, _ := json.Marshal(records) // cannot fail: only numbers and bytes
 	r.flags.Restore.UsersDigest = fmt.Sprintf("%x", sha256.Sum256(text))
 	if r.dryRun {
 		return nil
@@ -157,7 +162,7 @@ func copyDatabase(ctx context.Context, from, to string, size int64) error {
 	}, nil)
 }
 
-// forgetUsers removes the passwords' hashes from the directory, once all members have the restored data.
+// forgetUsers removes usersFile, which contains password hashes. It is called once all members have the restored data.
 func (r *run) forgetUsers() error {
 	if err := os.Remove(filepath.Join(r.dir.Path, usersFile)); !errors.Is(err, fs.ErrNotExist) {
 		return err
