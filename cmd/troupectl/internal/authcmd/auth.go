@@ -27,7 +27,8 @@ func Auth(e *cli.Env) *cobra.Command {
 			func(ctx context.Context, _ []string) error { return showStatus(ctx, e) }))
 }
 
-// toggle prints the same line in every format, as etcdctl does.
+// toggle turns authentication on or off by calling do. As etcdctl does, it prints the same plain line whatever the
+// output format.
 func toggle(ctx context.Context, e *cli.Env, state string, do request) error {
 	if _, err := cli.Call(ctx, e, e.Admin, do); err != nil {
 		return err

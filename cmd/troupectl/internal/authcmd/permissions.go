@@ -29,7 +29,7 @@ func showRole(e *cli.Env, name string, r *clientv3.AuthRoleGetResponse) error {
 	lines := slices.Concat([]string{"Role " + e.Data(name)}, reads, writes)
 	return show(e, (*pb.AuthRoleGetResponse)(r), lines, func(f cli.Fields) {
 		for _, p := range r.Perm {
-			f.Word("PermType", " "+p.PermType.String()) // etcdctl has this second space
+			f.Word("PermType", " "+p.PermType.String()) // etcdctl also prints two spaces before this value
 			f.Quoted("Key", string(p.Key))
 			f.Quoted("RangeEnd", string(p.RangeEnd))
 		}

@@ -1,4 +1,5 @@
-// Package authcmd implements user, role and auth, with etcdctl's arguments, output and exit statuses.
+// Package authcmd implements troupectl's user, role and auth commands, with etcdctl's arguments, output and exit
+// statuses.
 package authcmd
 
 import (
@@ -35,7 +36,8 @@ func change(ctx context.Context, e *cli.Env, outcome string, do request) error {
 	return show(e, r, []string{e.Data(outcome)}, func(cli.Fields) {})
 }
 
-// show prints a response. lines are its plain form, and fields writes what follows its header.
+// show prints a response in the format of -w. lines is the plain text output. For -w fields, the function fields writes
+// the fields that follow the response's header.
 func show(e *cli.Env, r response, lines []string, fields func(cli.Fields)) error {
 	return cli.Show(e, r, cli.Forms{
 		Protobuf: r,

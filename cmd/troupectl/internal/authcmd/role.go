@@ -78,12 +78,13 @@ func (o *roles) get(ctx context.Context, args []string) error {
 	return showRole(o.env, args[0], r)
 }
 
-// bounds interprets KEY [END]. An empty KEY stands for the lowest key.
+// bounds converts the arguments KEY [END], with --prefix and --from-key, into a key range. An empty KEY means the
+// lowest key.
 func (o *roles) bounds(args []string) (key, end string, err error) {
 	switch {
 	case o.prefix && o.fromKey, (o.prefix || o.fromKey) && len(args) > 1:
 		return "", "", cli.Usage("use only one of END, --prefix and --from-key")
-	case args[0] == "" && len(args) > 1: // etcdctl ignores END here, so obeying it would widen a script's grant
+	case args[0] == "" && len(args) > 1: // etcdctl ignores END here, so using END would widen a script's grant
 		return "", "", cli.Usage(`the key is empty; name the first key, or select all with "" --prefix`)
 	case o.prefix:
 		end = clientv3.GetPrefixRangeEnd(args[0])

@@ -86,10 +86,11 @@ func (u *users) passwd(ctx context.Context, args []string) error {
 	})
 }
 
-// cannotLogIn reports whether a user is known to have the option --no-password. etcd then acknowledges a new
-// password and drops it, where troupe refuses. Only a login reveals the option, while authentication is on.
+// cannotLogIn reports whether a user is known to have been added with --no-password. troupe rejects a new password for
+// such a user, but etcd reports success and discards the password. The only way to detect the option is to attempt a
+// login, and that works only while authentication is on.
 func cannotLogIn(ctx context.Context, c *clientv3.Client, name, password string) bool {
-	if c.Username == name { // it has just logged in
+	if c.Username == name { // this client has just logged in as that user
 		return false
 	}
 	_, err := c.Authenticate(ctx, name, password)
