@@ -8,7 +8,7 @@ import (
 	"troupe/cmd/troupectl/internal/cli"
 )
 
-// Gaps returns a sentence for each reason why the summary lacks changes.
+// Gaps returns a sentence for the user about each reason why the summary is incomplete.
 func (s *Summary) Gaps() (sentences []string) {
 	if s.Compacted != 0 {
 		sentences = append(sentences, fmt.Sprintf("The history before revision %d is compacted, so "+
@@ -26,8 +26,9 @@ func (s *Summary) Gaps() (sentences []string) {
 	return sentences
 }
 
-// RevertCommand returns the command that puts a key back as it was before a revision. It is empty for a key with a
-// NUL byte: a shell would drop that byte, and so name another key.
+// RevertCommand returns the troupectl command that restores a key to its state just before the given revision. It
+// returns "" for a key that contains a NUL byte, because a shell would drop that byte, and the command would then
+// revert another key.
 func RevertCommand(e *cli.Env, key string, revision int64) string {
 	switch {
 	case strings.Contains(key, "\x00"):
@@ -38,7 +39,7 @@ func RevertCommand(e *cli.Env, key string, revision int64) string {
 	return e.CommandLine(fmt.Sprintf("revert %s --to-revision=%d", shellword.Quote(key), revision-1))
 }
 
-// RevertCaution returns what to read before reverting a key, if anything.
+// RevertCaution returns a warning to show with the revert command for a Kubernetes key, and "" for any other key.
 func RevertCaution(key string) string {
 	if !strings.HasPrefix(key, "/registry/") {
 		return ""

@@ -1,5 +1,8 @@
 package changes
 
-// Period is the revisions from First to Last. A longer period has a lower or equal First, and so lists every key that
-// a shorter one does. For that, a period that begins before all known times begins at revision 1.
+// Period is the range of revisions from First to Last, inclusive.
+//
+// When a user picks a period by time, going further back must never raise First, so that the longer period lists every
+// key that the shorter period lists. Therefore a start time that is earlier than all recorded revision times gives
+// First the value 1.
 type Period struct{ First, Last int64 }

@@ -1,5 +1,5 @@
-// Package changes groups the events of a range by key, for history --summary and the console. A key that is written
-// every second then takes one row, like the key that somebody has changed once.
+// Package changes groups the watch events of a key range by key, for `troupectl history --summary` and the web console.
+// Each key gets one row, so a key that is written every second does not crowd out a key that was changed once.
 package changes
 
 import (
@@ -11,8 +11,9 @@ import (
 )
 
 const (
-	// summaryBytesMax bounds a Summary, in which a key takes its name and keyOverheadBytes: about 100,000 keys.
-	// Until its last Trim, a Summary may have twice as many, so that it sorts them rarely.
+	// summaryBytesMax limits the size of a Summary. Each key counts as the length of its name plus keyOverheadBytes, so
+	// about 100,000 keys fit. Add lets a Summary grow to twice this limit before it calls Trim, because each Trim sorts
+	// all keys.
 	summaryBytesMax  = 16 << 20
 	keyOverheadBytes = 120
 )
@@ -27,7 +28,8 @@ const (
 	Deleted Kind = "deleted"
 )
 
-// KindOf returns the kind of the change that left a key as given. A deleted key is nil or has version 0.
+// KindOf returns the kind of a change, given the key's state after the change. For a deletion, after is nil or has
+// version 0.
 func KindOf(after *mvccpb.KeyValue) Kind {
 	switch after.GetVersion() {
 	case 0:
@@ -38,32 +40,36 @@ func KindOf(after *mvccpb.KeyValue) Kind {
 	return Changed
 }
 
-// Key is the last change of a key, with the number of all its changes.
+// Key describes the last change of one key, and counts all of that key's changes.
 type Key struct {
 	Name     string
 	Kind     Kind
 	Revision int64
 	Count    int64
-	// Recreated says that one of the changes follows a deletion.
+	// Recreated means that the key was deleted and then written again within the summarized events.
 	Recreated bool
 }
 
-// Summary keeps no values. Its zero value is empty.
+// Summary collects the last change and the number of changes of each key. It stores no values. The zero Summary is
+// empty and ready for use.
 type Summary struct {
-	// Compacted, unless 0, is the revision before which the cluster no longer had the wanted events. Of that
-	// time, the summary has only the changes whose values are still current.
+	// Compacted is 0, or the compacted revision if the cluster no longer had all requested events. Of the changes before
+	// that revision, the summary contains only those that wrote a value which is still current. Such changes are found by
+	// scanning the keys.
 	Compacted int64
-	// Unexamined, unless empty, is the key from which on even those are missing, and Stopped says why.
+	// Unexamined is empty, or the key at which the scan for changes before Compacted stopped early. Those changes are
+	// missing for the keys from Unexamined on. Stopped is the error that ended the scan.
 	Unexamined string
 	Stopped    error
-	// Dropped, unless 0, is the revision up to which keys and counts are incomplete, because the keys were too many.
+	// Dropped is 0, or the highest revision among the keys that Trim has dropped because there were too many. Keys and
+	// counts are incomplete up to that revision.
 	Dropped int64
 
 	keys  map[string]Key
 	bytes int
 }
 
-// Add takes the events of each key in the order of their revisions.
+// Add adds one event to the summary. The events of each key must be added in the order of their revisions.
 func (s *Summary) Add(event *mvccpb.Event) {
 	if s.keys == nil {
 		s.keys = map[string]Key{}
@@ -83,7 +89,8 @@ func (s *Summary) Add(event *mvccpb.Event) {
 	}
 }
 
-// Join trims and adds a summary of other keys. Each has had its own bound, so the keys of neither displace the other's.
+// Join trims other, and adds its keys to s. The two summaries must have no key in common. Join does not trim the
+// result: each summary has been limited separately, so the keys of one never displace the keys of the other.
 func (s *Summary) Join(other *Summary) {
 	if s.keys == nil {
 		s.keys = map[string]Key{}
@@ -94,8 +101,9 @@ func (s *Summary) Join(other *Summary) {
 	s.Dropped = max(s.Dropped, other.Dropped)
 }
 
-// Trim keeps the newest keys that fit the bound. Call it after the last Add. Otherwise the number of keys depends on
-// when Add has last trimmed them, and a longer period can list fewer.
+// Trim drops the least recently changed keys until the summary fits summaryBytesMax. Call it after the last Add.
+// Otherwise the number of keys would depend on when Add last trimmed the summary, and a longer period could list fewer
+// keys than a shorter one.
 func (s *Summary) Trim() {
 	if s.bytes <= summaryBytesMax {
 		return
