@@ -13,9 +13,10 @@ import (
 	"google.golang.org/grpc"
 )
 
-// After the first endpoint has named its cluster, the others get --dial-timeout divided by one of these. A silent
-// endpoint then costs a write 50 ms by default. One that slow is unlikely to get the request, which goes to the first
-// connection that is ready.
+// These divisors limit how long the comparison of the endpoints' cluster IDs waits for a slow endpoint. After the first
+// endpoint has responded, the others get --dial-timeout divided by the divisor. With the default timeout, an
+// unresponsive endpoint therefore delays a write by 50 ms. Skipping so slow an endpoint is a small risk: the real
+// request goes to the first connection that is ready, so that endpoint is unlikely to receive it.
 const (
 	writeGraceDivisor = 40
 	adminGraceDivisor = 4
@@ -24,8 +25,8 @@ const (
 // ErrSeveralClusters means that the endpoints report different cluster IDs.
 var ErrSeveralClusters = errors.New("the endpoints belong to different clusters")
 
-// CompareClusters returns ErrSeveralClusters, with each cluster's endpoints and the remedy, unless the headers name
-// one cluster. The header of an endpoint that did not answer is nil.
+// CompareClusters returns ErrSeveralClusters if the headers contain more than one cluster ID. The error lists each
+// cluster's endpoints, and gives advice. headers[i] is from endpoints[i], and is nil if that endpoint did not respond.
 func CompareClusters(endpoints []string, headers []*pb.ResponseHeader) error {
 	var clusters []uint64
 	members := map[uint64][]string{}
@@ -51,22 +52,25 @@ func CompareClusters(endpoints []string, headers []*pb.ResponseHeader) error {
 		ErrSeveralClusters, &list)
 }
 
-// OneCluster fails with ErrSeveralClusters if the endpoints that answer promptly belong to different clusters.
+// OneCluster fails with ErrSeveralClusters if the endpoints that respond promptly belong to different clusters.
 func (e *Env) OneCluster(ctx context.Context) error {
 	return e.oneCluster(ctx, e.dialTimeout/adminGraceDivisor)
 }
 
-// Admin is Client for a change to the cluster itself, which must not reach another cluster by chance.
+// Admin is like Client, but fails if the endpoints belong to different clusters. Use it for a change to the cluster
+// itself, such as to its members or users, which must not reach the wrong cluster.
 func (e *Env) Admin(ctx context.Context) (*clientv3.Client, error) {
 	return e.checkedClient(ctx, e.dialTimeout/adminGraceDivisor)
 }
 
-// Writer is Admin for a write or an export of keys, which must stay cheap.
+// Writer is like Admin, but waits less for slow endpoints. Use it to write or export keys, where the check must add
+// little delay.
 func (e *Env) Writer(ctx context.Context) (*clientv3.Client, error) {
 	return e.checkedClient(ctx, e.dialTimeout/writeGraceDivisor)
 }
 
-// checkedClient compares the clusters while it connects.
+// checkedClient calls Client, and concurrently checks that the endpoints belong to one cluster. After the first
+// endpoint has responded to that check, the others have the time grace to respond.
 func (e *Env) checkedClient(ctx context.Context, grace time.Duration) (*clientv3.Client, error) {
 	comparing, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -103,7 +107,7 @@ func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
 			return
 		}
 		defer client.Close()
-		// A refusal also starts the clock: an anonymous user may be refused everywhere.
+		// A rejection also starts the grace period, because every endpoint may reject an anonymous user.
 		if headers[i], err = header(ctx, client.ActiveConnection()); !Unavailable(err) {
 			time.AfterFunc(grace, cancel)
 		}
@@ -111,7 +115,7 @@ func (e *Env) oneCluster(ctx context.Context, grace time.Duration) error {
 	return CompareClusters(e.endpoints, headers)
 }
 
-// unconnected returns a client that does not log in. Unlike open, it waits for nothing.
+// unconnected returns a client that does not log in. Unlike open, it does not wait for a connection.
 func (e *Env) unconnected(ctx context.Context, endpoint string) (*clientv3.Client, error) {
 	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{endpoint}, Context: ctx, MaxUnaryRetries: 1})
 	if err != nil {
@@ -126,8 +130,9 @@ func statusHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeade
 	return response.GetHeader(), err
 }
 
-// watchHeader needs no login, which would cost each member a password check. A member refuses a watch from a negative
-// revision, and names its cluster in that answer. etcd's grpc-proxy names none.
+// watchHeader gets a response header from a member without logging in, because a login would cost each member a
+// password check. It requests a watch from a negative revision. The member rejects the watch, but includes its cluster
+// ID in the response. etcd's grpc-proxy includes no cluster ID, so the header is then nil.
 func watchHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -135,9 +140,10 @@ func watchHeader(ctx context.Context, conn *grpc.ClientConn) (*pb.ResponseHeader
 	if err != nil {
 		return nil, err
 	}
-	// An older etcd that has never compacted accepts -1, and other watchers then miss events.
+	// Use -2, because an older etcd that has never compacted accepts -1, which makes its other watchers miss events.
 	create := &pb.WatchCreateRequest{Key: []byte{0}, StartRevision: -2}
-	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // as Recv fails
+	// If Send fails, Recv returns the error.
+	_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 	response, err := stream.Recv()
 	if response.GetHeader().GetClusterId() == 0 {
 		return nil, err

@@ -8,7 +8,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// Leaf returns a command that takes between least and most arguments, none of which is a file.
+// Leaf returns a command without subcommands that takes between least and most arguments. The shell offers no file
+// names as completions for them.
 func Leaf(use, short string, least, most int, run func(ctx context.Context, args []string) error) *cobra.Command {
 	return &cobra.Command{
 		Use: use, Short: short, ValidArgsFunction: cobra.NoFileCompletions,
@@ -19,7 +20,7 @@ func Leaf(use, short string, least, most int, run func(ctx context.Context, args
 	}
 }
 
-// Parent returns a command that only holds others.
+// Parent returns a command that only groups the given subcommands.
 func Parent(name, short string, children ...*cobra.Command) *cobra.Command {
 	var names []string
 	for _, child := range children {

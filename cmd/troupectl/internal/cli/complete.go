@@ -12,8 +12,8 @@ import (
 // Suggester returns the completions of a partly typed argument.
 type Suggester func(ctx context.Context, c *clientv3.Client, typed string) ([]string, cobra.ShellCompDirective)
 
-// Complete completes a command's first argument from the cluster. It never prompts, and gives up silently after
-// --dial-timeout.
+// Complete returns a shell completion function for a command's first argument, which suggest looks up in the cluster.
+// The function never prompts for a password, and returns no completions after an error or after --dial-timeout.
 func (e *Env) Complete(suggest Suggester) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, typed string) ([]string, cobra.ShellCompDirective) {
 		e.completing = true
@@ -42,8 +42,8 @@ func CompleteFlag(cmd *cobra.Command, flag string, values ...string) {
 	cobra.CheckErr(cmd.RegisterFlagCompletionFunc(flag, complete))
 }
 
-// ShellSafe reports whether a word needs no quoting and is not a flag. Other words are not offered as completions:
-// anybody may have written them, and completion scripts evaluate the command line.
+// ShellSafe reports whether a word needs no shell quoting and does not look like a flag. Only such words may be offered
+// as completions, because any client may have chosen a key's name, and completion scripts evaluate the command line.
 func ShellSafe(word string) bool {
 	return !strings.HasPrefix(word, "-") && !strings.ContainsFunc(word, func(r rune) bool {
 		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("/._-:@+,", r)

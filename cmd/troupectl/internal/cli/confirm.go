@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// Confirm prints the plan, and fails unless the user agrees. It reads no answer from a pipe, which may carry the rest
-// of a script.
+// Confirm prints the plan, and returns an error unless yes is set or the user agrees at a prompt. It prompts only if
+// standard input is a terminal, because a pipe may carry the rest of a shell script.
 func Confirm(ctx context.Context, e *Env, yes bool, printPlan func(io.Writer)) error {
 	out := bufio.NewWriter(e.Out)
 	if e.JSON() || !yes && !IsTerminal(e.Out) && IsTerminal(e.Err) {
-		out.Reset(e.Err) // whoever is asked must see the plan
+		out.Reset(e.Err) // keep the plan out of JSON output, and visible to the user who is asked
 	}
 	printPlan(out)
 	if err := out.Flush(); err != nil || yes {

@@ -25,7 +25,7 @@ func (e *Env) TLSFiles() (ca, cert, key string) { return e.caFile, e.certFile, e
 func (e *Env) loadTLS() (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: e.skipVerify}
 	if !e.insecureDiscovery {
-		config.ServerName = e.srvDomain // the host names come from DNS, which is not authenticated
+		config.ServerName = e.srvDomain // host names from SRV records cannot be trusted, so verify the domain
 	}
 	if e.caFile != "" {
 		bundle, err := pemfile.ReadBundle(e.caFile)
@@ -51,7 +51,8 @@ func (e *Env) loadTLS() (*tls.Config, error) {
 	return config, nil
 }
 
-// TLSAddress returns the host and port of an endpoint that is reached with TLS over TCP. It may lack a scheme.
+// TLSAddress returns an endpoint's HOST:PORT. ok reports whether the endpoint is reached with TLS over TCP. The
+// endpoint need not have a scheme.
 func (e *Env) TLSAddress(endpoint string) (address string, ok bool) {
 	t, err := e.parseEndpoint(endpoint)
 	return t.address, err == nil && t.secure && t.network == "tcp"
@@ -63,7 +64,8 @@ func (e *Env) warnOfSkipped(flag, path string, c pemfile.Certificates) {
 	}
 }
 
-// parseCredentials splits name:password. With a separate password, the name may contain a colon.
+// parseCredentials splits a --user of the form name:password. If the password is given separately, and both values come
+// from flags or both from variables, the user is not split, so that a name may contain a colon.
 func (e *Env) parseCredentials() error {
 	if e.user != "" && e.token != "" {
 		return errors.New("use either --user or --auth-jwt-token, not both")
@@ -81,8 +83,8 @@ func (e *Env) parseCredentials() error {
 	return nil
 }
 
-// AskPassword prompts for the password if it is missing, at most once. Connecting does so too; a command calls it
-// before it takes over the terminal.
+// AskPassword prompts for the password, at most once, if --user is set without one. The methods that connect call
+// AskPassword themselves. A command that takes over the terminal must call it before doing so.
 func (e *Env) AskPassword(ctx context.Context) error {
 	e.prompt.Do(func() {
 		if e.user == "" || e.password != "" {
@@ -98,15 +100,16 @@ func (e *Env) AskPassword(ctx context.Context) error {
 	return e.promptErr
 }
 
-// TakeCredentials returns the user and the password, with which later connections do not log in. It must be called
-// before any other method.
+// TakeCredentials returns the user and the password, and removes them from e, so that e's later connections do not log
+// in. It must be called before any other method.
 func (e *Env) TakeCredentials(ctx context.Context) (user, password string, err error) {
 	err = e.AskPassword(ctx)
 	user, password, e.user, e.password = e.user, e.password, "", ""
 	return user, password, err
 }
 
-// ReadPassword uses the controlling terminal, because standard input and output may carry data.
+// ReadPassword prompts for a password without echo. It uses the controlling terminal, because standard input and output
+// may carry data.
 func ReadPassword(ctx context.Context, prompt string) (string, error) {
 	tty, err := os.OpenFile("/dev/tty", os.O_RDWR, 0)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 
 var leadingZeros = regexp.MustCompile(`^\+?0+(\d)`)
 
-// Decimal makes an integer flag read 000100 as 100, which pflag takes for octal.
+// Decimal makes an integer flag ignore leading zeros, so that 000100 means 100. pflag would parse that as octal.
 func Decimal(f *pflag.Flag) { f.Value = decimal{f.Value} }
 
 type decimal struct{ pflag.Value }

@@ -14,7 +14,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// Destination is a second cluster. It shares the first one's timeouts and size limits, but no credential or TLS flag.
+// Destination holds the connection flags for a second cluster, to which a command copies data. The destination shares
+// the first cluster's timeouts and size limits, but none of its credentials or TLS flags.
 type Destination struct{ env Env }
 
 // AddFlags declares the --dest flags.
@@ -63,20 +64,22 @@ var (
 	quotedCommand = regexp.MustCompile(`"(troupectl) ([a-z-]+)[^"\n]*"`)
 )
 
-// ForDestination rewrites a message about a connection with the destination's flags. It unquotes suggested commands,
-// which CompleteSuggestions would aim at the first cluster.
+// ForDestination rewrites a connection error's message so that it names the --dest flags instead of the global flags.
+// It also shortens each suggested troupectl command and removes its quotes. Otherwise CompleteSuggestions would add the
+// first cluster's connection flags to that command.
 func ForDestination(message string) string {
 	return destinationNames.Replace(quotedCommand.ReplaceAllString(message, "$1 $2 there"))
 }
 
-// SharesEndpoint reports whether both environments name one address. It resolves no name but localhost.
+// SharesEndpoint reports whether e and other have an endpoint address in common. It treats localhost as 127.0.0.1, but
+// resolves no other host name.
 func (e *Env) SharesEndpoint(other *Env) bool {
 	return slices.ContainsFunc(e.addresses(), func(a string) bool { return slices.Contains(other.addresses(), a) })
 }
 
 func (e *Env) addresses() (all []string) {
 	for _, endpoint := range e.endpoints {
-		t, _ := e.parseEndpoint(endpoint) // resolveEndpoints has checked it
+		t, _ := e.parseEndpoint(endpoint) // resolveEndpoints has validated the endpoint
 		if host, port, err := net.SplitHostPort(strings.ToLower(t.address)); err == nil {
 			if slices.Contains([]string{"", "localhost", "0.0.0.0"}, host) {
 				host = "127.0.0.1"

@@ -21,7 +21,7 @@ type target struct {
 	secure           bool
 }
 
-// parseEndpoint accepts what clientv3 does, and decides on TLS as it does.
+// parseEndpoint accepts the same forms of endpoint as clientv3, and decides in the same way whether to use TLS.
 func (e *Env) parseEndpoint(endpoint string) (target, error) {
 	t := target{network: "tcp", address: endpoint, secure: e.wantsTLS()}
 	scheme, rest, _ := strings.Cut(endpoint, ":")
@@ -41,8 +41,9 @@ func (e *Env) parseEndpoint(endpoint string) (target, error) {
 	return t, nil
 }
 
-// checkEndpoint parses an endpoint that may come from the member list. A user who asked for TLS must not have
-// credentials sent in the clear because a member advertises a plaintext URL.
+// checkEndpoint parses an endpoint that may come from the member list instead of from the user. It rejects a plaintext
+// endpoint if the user has given credentials, and has named only TLS endpoints. Otherwise a member that advertises an
+// http URL would make troupectl send the credentials unencrypted.
 func (e *Env) checkEndpoint(endpoint string) (target, error) {
 	t, err := e.parseEndpoint(endpoint)
 	if err == nil && !t.secure && e.user+e.token != "" && !slices.ContainsFunc(e.endpoints, e.plaintext) {
@@ -79,7 +80,8 @@ func (e *Env) resolveEndpoints(ctx context.Context) error {
 
 type lookupSRV func(ctx context.Context, service, protocol, domain string) (string, []*net.SRV, error)
 
-// discover replaces the endpoints with the domain's TLS endpoints or, if it has none, its plaintext ones.
+// discover replaces the endpoints with the TLS endpoints in the domain's SRV records. If that lookup fails, it uses the
+// plaintext endpoints, provided that --insecure-discovery is on and no flag asks for TLS.
 func (e *Env) discover(ctx context.Context, lookup lookupSRV) error {
 	ctx, cancel := context.WithTimeout(ctx, e.commandTimeout)
 	defer cancel()

@@ -84,7 +84,7 @@ func New(root *cobra.Command) *Env {
 	root.SetFlagErrorFunc(flagError)
 	root.PersistentPreRunE = func(cmd *cobra.Command, _ []string) error {
 		if cmd.Name() == cobra.ShellCompRequestCmd {
-			return nil // its flags are not parsed yet; see Complete
+			return nil // the completed command's flags are not parsed yet, so Complete calls prepare
 		}
 		if err := e.prepare(cmd.Context()); err != nil {
 			return err
@@ -99,7 +99,7 @@ func (e *Env) prepare(ctx context.Context) error {
 	if err := e.readVariables(); err != nil {
 		return err
 	}
-	e.dialTimeout = cmp.Or(e.dialTimeout, e.commandTimeout) // to etcdctl, 0 means no limit of its own
+	e.dialTimeout = cmp.Or(e.dialTimeout, e.commandTimeout) // as in etcdctl, 0 means no separate dial timeout
 	switch {
 	case e.dialTimeout <= 0 || e.commandTimeout <= 0:
 		return errors.New("--dial-timeout and --command-timeout must be positive")
@@ -127,14 +127,15 @@ func (e *Env) readVariables() (err error) {
 
 // Timeout limits ctx to --command-timeout.
 func (e *Env) Timeout(ctx context.Context) (context.Context, context.CancelFunc) {
-	_ = e.AskPassword(ctx) // typing must not use up the timeout; connecting reports the error
+	_ = e.AskPassword(ctx) // prompt before the timeout starts; a later connection attempt returns any error
 	return context.WithTimeout(ctx, e.commandTimeout)
 }
 
 // CommandTimeout returns --command-timeout.
 func (e *Env) CommandTimeout() time.Duration { return e.commandTimeout }
 
-// TimeoutOr is Timeout for a slow request: fallback applies unless the user has set --command-timeout.
+// TimeoutOr is like Timeout, but for a slow request. It limits ctx to fallback, unless the user has set
+// --command-timeout.
 func (e *Env) TimeoutOr(ctx context.Context, fallback time.Duration) (context.Context, context.CancelFunc) {
 	if e.flags.Changed("command-timeout") || os.Getenv("ETCDCTL_COMMAND_TIMEOUT") != "" {
 		return e.Timeout(ctx)

@@ -16,14 +16,15 @@ const learnerAdvice = "this member is a learner; name a voting member in --endpo
 
 const permissionDenied = "etcdserver: permission denied"
 
-// certificateRemedy is for a denial in a cluster that takes certificates, where root may have no password. The command
-// has no quotes, because CompleteSuggestions would add the denied user's certificate to it.
+// certificateRemedy is the advice for "permission denied" if the user has passed --cert. In such a cluster, root may
+// have no password. The suggested command is not in quotes, because CompleteSuggestions would otherwise add the denied
+// user's certificate to it.
 const certificateRemedy = "use another --user or --cert; administration needs the root role. With root's " +
 	"certificate, as from admin.env, this grants a key: troupectl role grant-permission ROLE readwrite KEY"
 
 var errInterrupted = errors.New("interrupted")
 
-// AdvisedError is an error with a remedy of its own, to which Execute adds no general one.
+// AdvisedError is an error that carries its own advice. Execute adds no advice from the table remedies to it.
 type AdvisedError struct {
 	Cause  error
 	Remedy string
@@ -31,7 +32,8 @@ type AdvisedError struct {
 
 func (e AdvisedError) Error() string { return e.Cause.Error() + "\n" + e.Remedy }
 
-// remedies is keyed by part of an error's text, because a canceled watch carries only that.
+// remedies lists the advice that Execute prints for well-known errors. An entry matches by a substring of the error's
+// text, because a canceled watch reports only a text, and no error value.
 var remedies = []struct{ cause, remedy string }{
 	{"user name is empty", "authentication is enabled; log in with --user"},
 	{"for no password user", "a user that was added with --no-password never has one, even after user passwd; " +
@@ -109,15 +111,16 @@ func Unavailable(err error) bool {
 	code := status.Code(err)
 	if refusal, ok := errors.AsType[rpctypes.EtcdError](rpctypes.Error(err)); ok {
 		if errors.Is(refusal, rpctypes.ErrUnhealthy) {
-			return false // a membership change was refused
+			return false // the cluster has deliberately rejected a membership change
 		}
 		code = refusal.Code()
 	}
 	return code == codes.Unavailable || code == codes.DeadlineExceeded || errors.Is(err, context.DeadlineExceeded)
 }
 
-// OutcomeUnknown reports whether a write that has failed may have taken effect, or may still do so. Besides a timeout,
-// that is an interrupt and a broken stream. etcd reports some of its own timeouts only by their text.
+// OutcomeUnknown reports whether a write that returned err may nevertheless have taken effect, or may still do so. That
+// is the case if err is Unavailable, which includes timeouts, or is an interrupt or a broken stream. The error's text
+// is checked too, because etcd reports some of its own timeouts without a matching gRPC code.
 func OutcomeUnknown(err error) bool {
 	code := status.Code(err)
 	return Unavailable(err) || errors.Is(err, context.Canceled) || code == codes.Canceled || code == codes.Internal ||
@@ -129,7 +132,8 @@ func RefusedByLearner(err error) bool {
 	return err != nil && strings.Contains(err.Error(), "not supported for learner")
 }
 
-// flagError removes the value from a mistyped flag, since it may be a password.
+// flagError formats an error in parsing the flags. It removes the value of a mistyped flag from the message, because
+// the value may be a password.
 func flagError(cmd *cobra.Command, err error) error {
 	message, _, _ := strings.Cut(err.Error(), " in -")
 	if strings.HasPrefix(message, "bad flag syntax") {
@@ -138,7 +142,8 @@ func flagError(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("%s\n  see \"%s --help\"; arguments that begin with - go after --", message, cmd.CommandPath())
 }
 
-// Args accepts between least and most arguments. It does not repeat them, since a stray one may be a password.
+// Args accepts between least and most arguments. Its error does not print the arguments, because a stray argument may
+// be a password.
 func Args(least, most int) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) < least || len(args) > most {

@@ -24,7 +24,8 @@ type exitError struct {
 
 func (e exitError) Unwrap() error { return e.error }
 
-// WithExit gives an error an exit status, which counts in commands with DetailedExits. A nil error stays nil.
+// WithExit attaches an exit status to an error. The status is used only by commands marked with DetailedExits. A nil
+// error stays nil.
 func WithExit(status int, err error) error {
 	if err == nil {
 		return nil
@@ -35,7 +36,8 @@ func WithExit(status int, err error) error {
 // Usage returns an error about a command's arguments.
 func Usage(message string) error { return WithExit(ExitUsage, errors.New(message)) }
 
-// DetailedExits lets a command and its subcommands exit as etcdctl does. The others have promised 1 for every error.
+// DetailedExits makes a command and its subcommands use etcdctl's exit statuses, as attached by WithExit. All other
+// commands exit with 1 for those errors, and must keep doing so for compatibility.
 func DetailedExits(cmd *cobra.Command) *cobra.Command {
 	annotate(cmd, detailedExits)
 	return cmd

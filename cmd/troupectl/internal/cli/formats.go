@@ -22,7 +22,8 @@ var (
 	formats       = append(slices.Clone(commonFormats), FormatFields, FormatProtobuf)
 )
 
-// Offer declares that a command and its subcommands print further formats, for which they use Show.
+// Offer declares that a command and its subcommands support further output formats, such as FormatFields. Such a
+// command must print with Show.
 func Offer(cmd *cobra.Command, further ...string) *cobra.Command {
 	for _, format := range further {
 		annotate(cmd, format)
@@ -30,7 +31,8 @@ func Offer(cmd *cobra.Command, further ...string) *cobra.Command {
 	return cmd
 }
 
-// checkFormat runs before the command, so that a write is not made and then reported as failed.
+// checkFormat returns an error if the command does not support the format of -w. It runs before the command, so that a
+// write is not made and then reported as failed.
 func (e *Env) checkFormat(cmd *cobra.Command) error {
 	offered := slices.DeleteFunc(slices.Clone(formats), func(format string) bool {
 		return !slices.Contains(commonFormats, format) && !annotated(cmd, format)
@@ -47,14 +49,15 @@ func (e *Env) checkFormat(cmd *cobra.Command) error {
 // Plain reports whether the output is text for people.
 func (e *Env) Plain() bool { return e.format == "simple" || e.Tabular() }
 
-// Forms are the forms of a result other than JSON. Those that the command does not Offer stay nil.
+// Forms holds a result's representations for the output formats other than JSON. Fields and Protobuf stay nil unless
+// the command has declared that format with Offer.
 type Forms struct {
 	Text     func(io.Writer)
 	Fields   func(Fields)
 	Protobuf proto.Message
 }
 
-// Show is Print for a command that offers further formats.
+// Show is like Print, but also handles -w fields and -w protobuf.
 func Show[T any](e *Env, value T, forms Forms) error {
 	switch e.format {
 	case FormatFields:

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// shortenHelp leaves the global flags out of the subcommands' help, where they would scroll the command's own flags
-// off the screen. It is for terminals only: scripts and pagers get the whole text.
+// shortenHelp leaves the global flags out of each subcommand's help, where they would scroll the subcommand's own flags
+// off the screen. It is used only if the output is a terminal, so scripts and pagers get the full help.
 func shortenHelp(root *cobra.Command) {
 	full := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
@@ -27,16 +27,17 @@ func shortenHelp(root *cobra.Command) {
 // helpColumns is the width at which the help wraps a flag's description.
 const helpColumns = 120
 
-// addFlagHelp writes a map that cobra shares among all commands.
+// addFlagHelp registers the template function flagHelp. It runs only once, because it writes to a global map in cobra.
 var addFlagHelp = sync.OnceFunc(func() { cobra.AddTemplateFunc("flagHelp", flagHelp) })
 
-// tidyFlagHelp changes how the help of all commands lists flags.
+// tidyFlagHelp makes the help of all commands list their flags with flagHelp.
 func tidyFlagHelp(root *cobra.Command) {
 	addFlagHelp()
 	root.SetUsageTemplate(strings.ReplaceAll(root.UsageTemplate(), "Flags.FlagUsages", "Flags | flagHelp"))
 }
 
-// plainSwitch hides the method IsBoolFlag, for which pflag would list a switch as --name[=true|false].
+// plainSwitch wraps a boolean flag's value to hide its method IsBoolFlag. With that method, pflag's help would list the
+// flag as --name[=true|false] instead of --name.
 type plainSwitch struct{ pflag.Value }
 
 func flagHelp(flags *pflag.FlagSet) string {

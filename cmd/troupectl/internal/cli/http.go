@@ -33,13 +33,14 @@ func (e *HTTPError) Error() string {
 
 func (e *HTTPError) text() string { return Text(strings.TrimSpace(string(e.Body))) }
 
-// Get fetches a path, which may include a query, with the TLS settings and credentials of the gRPC clients. Unless ctx
-// has a deadline, --command-timeout applies. A status other than 200 is an *HTTPError.
+// Get sends an HTTP GET for path, which may include a query, to an endpoint. It uses the same TLS settings and
+// credentials as the gRPC clients. If ctx has no deadline, --command-timeout applies. For a status other than 200, the
+// error wraps an *HTTPError.
 func (e *Env) Get(ctx context.Context, endpoint, path string) ([]byte, error) {
 	return e.request(ctx, http.MethodGet, endpoint, path)
 }
 
-// Post is Get for a request that changes something. It sends no body.
+// Post is like Get, but sends a POST without a body.
 func (e *Env) Post(ctx context.Context, endpoint, path string) ([]byte, error) {
 	return e.request(ctx, http.MethodPost, endpoint, path)
 }

@@ -11,19 +11,20 @@ import (
 	"troupe/cmd/internal/pemfile"
 )
 
-// keyPair is the client's certificate and key. A mirror, a watch or the console can outlive the certificate with which
-// it started, so each handshake reads the files again, as in etcdctl.
+// keyPair holds the client's certificate and key. A long-running command, such as a mirror, a watch or the web console,
+// can outlive the certificate with which it started. So each TLS handshake reads the files again, as in etcdctl.
 type keyPair struct {
 	warnings io.Writer
 
 	mu         sync.Mutex
 	chain, key pemSource
 	lastGood   *tls.Certificate
-	// failing limits the warnings to one until the files are usable again.
+	// failing is set while the files are unusable, so that only the first failure prints a warning.
 	failing bool
 }
 
-// load needs mu once handshakes have begun.
+// load reads the certificate and the key, and stores them in lastGood if they are usable. Once TLS handshakes have
+// begun, the caller must hold mu.
 func (p *keyPair) load() (pemfile.Certificates, error) {
 	if err := cmp.Or(p.chain.refresh(), p.key.refresh()); err != nil {
 		return pemfile.Certificates{}, err
@@ -35,8 +36,9 @@ func (p *keyPair) load() (pemfile.Certificates, error) {
 	return chain, err
 }
 
-// current returns the last good pair while the files are unusable, as in the middle of a renewal. It ignores which CAs
-// the member asks for, so that the member's log says what is wrong with the certificate.
+// current reloads the certificate and the key for a TLS handshake. While the files are unusable, as in the middle of a
+// renewal, it returns the last usable pair. It sends the certificate even if the member asks for other CAs, so that the
+// member's log shows what is wrong with the certificate.
 func (p *keyPair) current(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -49,13 +51,14 @@ func (p *keyPair) current(*tls.CertificateRequestInfo) (*tls.Certificate, error)
 	return p.lastGood, nil
 }
 
-// pemSource is a file with what it held when it was last read.
+// pemSource is a PEM file's path, with the content that was last read from it.
 type pemSource struct {
 	path    string
 	content []byte
 }
 
-// refresh reads a pipe only once, because a second read would find it empty, or wait for a writer.
+// refresh reads the file again. A pipe, or any other file that is not regular, is read only once, because a second read
+// would find it empty or would wait for a writer.
 func (s *pemSource) refresh() error {
 	info, err := os.Stat(s.path)
 	if err == nil && !info.Mode().IsRegular() && s.content != nil {

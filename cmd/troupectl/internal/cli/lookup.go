@@ -11,12 +11,12 @@ func (e *Env) Host(endpoint string) string {
 	if err != nil || t.network != "tcp" {
 		return ""
 	}
-	host, _, _ := net.SplitHostPort(t.address) // parseEndpoint has checked it
+	host, _, _ := net.SplitHostPort(t.address) // parseEndpoint has validated the address
 	return host
 }
 
-// lookupFails reports whether the endpoint has a host name that cannot be resolved. To gRPC, a silent DNS server looks
-// like a silent member.
+// lookupFails reports whether the endpoint has a host name that cannot be resolved. The separate lookup is needed
+// because gRPC reports the same timeout for an unresponsive DNS server as for an unresponsive member.
 func (e *Env) lookupFails(ctx context.Context, resolver *net.Resolver, endpoint string) bool {
 	host := e.Host(endpoint)
 	if host == "" {

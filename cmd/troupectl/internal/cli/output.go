@@ -26,7 +26,8 @@ func (e *Env) Tabular() bool { return e.format == "table" }
 // Hex reports whether the user asked for --hex.
 func (e *Env) Hex() bool { return e.hex }
 
-// WithJSONOutput returns a copy of the environment whose commands print JSON to w. Call AskPassword first.
+// WithJSONOutput returns a copy of the environment whose commands print JSON to w. Call AskPassword first, so that the
+// copy has the password.
 func (e *Env) WithJSONOutput(w io.Writer) *Env {
 	redirected := *e
 	redirected.Out = w
@@ -128,7 +129,7 @@ func (e *Env) Data(s string) string {
 	return s
 }
 
-// Bytes returns a key as get prints it: with --hex as \xNN, and otherwise as Data does.
+// Bytes formats a key as `troupectl get` prints it: each byte as \xNN with --hex, and otherwise as Data does.
 func (e *Env) Bytes(data []byte) string {
 	if !e.hex {
 		return e.Data(string(data))

@@ -22,16 +22,20 @@ func (c passwordCredentials) GetRequestMetadata(context.Context, ...string) (map
 	return map[string]string{proto.UserMetadata: c.user, proto.PasswordMetadata: c.password}, nil
 }
 
-// RequireTransportSecurity implements credentials.PerRPCCredentials. A login would use the same connection.
+// RequireTransportSecurity implements credentials.PerRPCCredentials. It allows plaintext, because an ordinary login
+// would send the password over the same connection.
 func (passwordCredentials) RequireTransportSecurity() bool { return false }
 
-// voidToken keeps a client with --user from acting as the user of its certificate, who may be root.
+// voidToken prevents a client that has both --user and a certificate from acting as the certificate's user, who may be
+// root.
 //
-// A member takes the certificate's user whenever a call has no token. That is so if the client connected while there
-// was no quorum for a login, or while authentication was off. So each call carries an invalid token, under the name
-// that members read only if the real one is missing. The member refuses it, and the client logs in if it can.
+// A member authenticates a call by its certificate whenever the call has no token. A client has no token if it
+// connected while there was no quorum for a login, or while authentication was off. So voidToken adds an invalid token
+// to each call, under a metadata key that members read only if the real token is missing. The member rejects the
+// invalid token, and the client then logs in if it can.
 //
-// The calls about members are exempt, because status and doctor must work on etcd without a quorum.
+// Calls to the Maintenance and Cluster services get no such token, because `troupectl status` and `troupectl doctor`
+// must work against etcd without a quorum.
 type voidToken struct{}
 
 // GetRequestMetadata implements credentials.PerRPCCredentials.
@@ -48,8 +52,10 @@ func (voidToken) GetRequestMetadata(ctx context.Context, _ ...string) (map[strin
 // RequireTransportSecurity implements credentials.PerRPCCredentials.
 func (voidToken) RequireTransportSecurity() bool { return false }
 
-// withoutLogin connects to a member that cannot grant a login. troupe checks the password itself then. etcd does not:
-// it shows its status to a certificate's user, and otherwise the error is the finding.
+// withoutLogin connects to a member that cannot process a login, for example because it has no quorum. The client sends
+// the name and the password with each call, and a troupe member checks them locally. etcd ignores them, but returns its
+// status to a client with a certificate. If etcd rejects the client as anonymous, withoutLogin returns found as the
+// error.
 func (e *Env) withoutLogin(ctx context.Context, found *Finding) (*clientv3.Client, error) {
 	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{found.endpoint}})
 	if err != nil {

@@ -26,49 +26,55 @@ import (
 // probeTimeoutMin leaves time for a diagnosis when --dial-timeout is very short.
 const probeTimeoutMin = 2 * time.Second
 
-// Finding is the state of an endpoint. As an error, it names the problem and the remedy.
+// Finding is the state of one endpoint, as Probe has found it. It is also an error, whose text gives the problem and
+// advice.
 type Finding struct {
-	// Reachable means that a member answered.
+	// Reachable means that a member has responded, even if with an error.
 	Reachable bool
 	// NoQuorum means that the member has no leader, or cannot reach a majority.
 	NoQuorum bool
-	// DiskStalled means that the member's disk does not answer. It cannot tell whether there is a quorum then.
+	// DiskStalled means that the member's disk is unresponsive. NoQuorum is then false, because such a member cannot tell
+	// whether the cluster has a quorum.
 	DiskStalled bool
-	// Silent means that the call timed out, and BadCertificate that one side rejected the other's certificate.
+	// Silent means that the call timed out. BadCertificate means that one side rejected the other's certificate.
 	Silent, BadCertificate bool
-	// Waiting is what the member says if it runs but waits to take part in a cluster.
+	// Waiting is the member's own explanation, from /readyz, if it is running but waits before it takes part in a cluster,
+	// for example for a repair of its data.
 	Waiting string
 
 	endpoint, text string
-	// hint follows text. It is about the address, so it does not suit a caller that gives its own advice.
+	// hint is advice about the endpoint's address, which Error appends to text. Cause leaves it out, for callers that give
+	// their own advice.
 	hint       string
 	needsLogin bool
-	// behind means that the member sends its clients away although the cluster works.
+	// behind means that the member cannot keep up with a working cluster, and tells its clients to use another endpoint.
 	behind bool
 }
 
-// tryElsewhere is the text by which a member sends a client to another.
+// tryElsewhere is the error text with which a member makes clientv3 retry on another endpoint.
 const tryElsewhere = "there is no connection available"
 
-// Stale reports whether the member serves only local data, and no logins: it has no quorum, or cannot keep up.
+// Stale reports whether the member can serve only its local data, and cannot process a login. That is so if it has no
+// quorum, has a stalled disk, or cannot keep up with the cluster.
 func (f *Finding) Stale() bool { return f.NoQuorum || f.DiskStalled || f.behind }
 
 func (f *Finding) Error() string { return f.Cause() + f.hint }
 
-// Cause is Error without advice about the address.
+// Cause returns the same text as Error, without the advice about the endpoint's address.
 func (f *Finding) Cause() string { return Text(f.endpoint + ": " + f.text) }
 
-// ExpectDenial marks calls that a command goes on without. Their denials then do not replace that of a real client with
-// the same user or address in "troupectl clients".
+// ExpectDenial returns a context for calls that may be denied without harm, because the command continues anyway.
+// `troupectl clients` shows each client's last denial, and members leave the marked calls out of that. Otherwise such a
+// call would hide the denial of a real client with the same user or address.
 func ExpectDenial(ctx context.Context) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, proto.ProbeMetadata, "true")
 }
 
-// ProbeTimeout is how long Probe waits for an answer.
+// ProbeTimeout returns how long Probe waits for a response.
 func (e *Env) ProbeTimeout() time.Duration { return max(e.dialTimeout, probeTimeoutMin) }
 
-// Probe examines an endpoint without logging in. It is needed because clientv3 retries until its deadline, and then
-// reports only the deadline.
+// Probe finds out the state of an endpoint, without logging in. It is needed to explain a failure, because clientv3
+// retries until its deadline and then reports only that the deadline was exceeded.
 func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	f := &Finding{endpoint: endpoint}
 	config, err := e.configure(ctx, clientv3.Config{Endpoints: []string{endpoint}})
@@ -83,7 +89,7 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 		return f
 	}
 	defer client.Close()
-	// The caller's deadline has often just passed.
+	// Probe often runs because the caller's deadline has just passed.
 	caller := withoutDeadline(ctx)
 	ctx, cancel := context.WithTimeout(ExpectDenial(caller), e.ProbeTimeout())
 	defer cancel()
@@ -132,18 +138,21 @@ func (e *Env) Probe(ctx context.Context, endpoint string) *Finding {
 	return f
 }
 
-// DiskStalled reports whether a member's status, which may be nil, says that its disk does not answer.
+// DiskStalled reports whether a member's status response, which may be nil, contains the error for an unresponsive
+// disk.
 func DiskStalled(r *pb.StatusResponse) bool {
 	return slices.Contains(r.GetErrors(), proto.DiskStalledText)
 }
 
-// failsDiskCheck is DiskStalled for a member that tells its status only after a login.
+// failsDiskCheck detects a stalled disk through /readyz/disk. It replaces DiskStalled for a member that returns its
+// status only after a login.
 func (e *Env) failsDiskCheck(ctx context.Context, config clientv3.Config) bool {
 	page := e.failedProbe(ctx, config, "/readyz/disk")
 	return page != nil && strings.Contains(page.text(), "disk failed")
 }
 
-// failedProbe returns the answer to a path that needs no login, unless that is none or a success.
+// failedProbe sends an HTTP GET for path, without credentials, and returns the response if its status is not 200. It
+// returns nil after a success, and also if there is no response.
 func (e *Env) failedProbe(ctx context.Context, config clientv3.Config, path string) *HTTPError {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeoutMin)
 	defer cancel()
@@ -152,10 +161,12 @@ func (e *Env) failedProbe(ctx context.Context, config clientv3.Config, path stri
 	return page
 }
 
-// saysDetached recognizes the error in the status of a member whose files have vanished. It includes the remedy.
+// saysDetached reports whether text, an error in a member's status, means that the member's data files were moved or
+// deleted while it was running. That text already includes advice.
 func saysDetached(text string) bool { return strings.Contains(text, "no longer at their path") }
 
-// notServing asks the health service, which troupe answers while it starts and other calls wait.
+// notServing reports whether the gRPC health service returns NOT_SERVING. A troupe member responds to that service
+// while it is still starting, when its other calls block.
 func notServing(ctx context.Context, client *clientv3.Client) bool {
 	if client.ActiveConnection().GetState() != connectivity.Ready {
 		return false
@@ -166,8 +177,9 @@ func notServing(ctx context.Context, client *clientv3.Client) bool {
 	return err == nil && r.Status == healthpb.HealthCheckResponse_NOT_SERVING
 }
 
-// explainHTTP describes a port that closes gRPC connections, but answers HTTP. A member that waits does so, and its
-// first words tell its answer from a proxy's.
+// explainHTTP sets f.text for a port that closes gRPC connections but responds to HTTP. A member behaves like that
+// while it waits to take part in a cluster. Its /readyz page then begins with "this member ", which distinguishes the
+// page from a proxy's error page. A status of 404 or 401 indicates a debug or peer port instead.
 func (e *Env) explainHTTP(ctx context.Context, f *Finding, config clientv3.Config) {
 	switch page := e.failedProbe(ctx, config, "/readyz"); {
 	case page == nil:
@@ -179,12 +191,14 @@ func (e *Env) explainHTTP(ctx context.Context, f *Finding, config clientv3.Confi
 	}
 }
 
-// anonymous matches the text, because etcd reports this error with different codes and prefixes.
+// anonymous reports whether err is etcd's rejection of a call without a user. It matches the text, because etcd reports
+// this error with different codes and prefixes.
 func anonymous(err error) bool {
 	return err != nil && strings.HasSuffix(err.Error(), "user name is empty")
 }
 
-// withoutDeadline revives a context whose deadline has passed.
+// withoutDeadline returns a context that is not done, with ctx's values, if ctx's deadline has passed. Otherwise it
+// returns ctx.
 func withoutDeadline(ctx context.Context) context.Context {
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return context.WithoutCancel(ctx)
@@ -192,15 +206,16 @@ func withoutDeadline(ctx context.Context) context.Context {
 	return ctx
 }
 
-// explainConnection describes a failed connection. gRPC passes on only the text of the cause.
+// explainConnection fills in f for a failed connection. It matches on the text of cause, because gRPC does not pass on
+// the underlying error value.
 func (e *Env) explainConnection(f *Finding, cause string, secure bool) {
 	check := "; check --endpoints"
-	if !slices.Contains(e.endpoints, f.endpoint) { // it is from the member list
+	if !slices.Contains(e.endpoints, f.endpoint) { // the endpoint is from the member list
 		check = "; check the member's --advertise-client-urls"
 	}
 	switch _, dial, failed := strings.Cut(cause, "dial "); {
 	case strings.Contains(cause, "lookup "), strings.Contains(cause, "produced zero addresses"):
-		f.text = "its host name does not resolve" // a refused connection is then the DNS server's
+		f.text = "its host name does not resolve" // checked first: "connection refused" here is about the DNS server
 		f.hint = check + " and the DNS"
 	case strings.Contains(cause, "connection refused"), strings.Contains(cause, "no such file"):
 		f.text, f.hint = "nobody is listening", "; start the member, or"+check[1:]

@@ -19,7 +19,7 @@ const (
 
 // ProgressBar redraws one line of a terminal. It writes nothing to files and pipes.
 type ProgressBar struct {
-	terminal *os.File // nil if there is none
+	terminal *os.File // nil if the output is not a terminal
 }
 
 // NewProgressBar returns a bar that draws on w, if that is a terminal.

@@ -8,7 +8,7 @@ import (
 // Step is one thing that an operator has to do.
 type Step struct {
 	Text string `json:"text"`
-	// Command has its words quoted by shellword.
+	// Command is a shell command line, whose words are already quoted with the package shellword.
 	Command string `json:"command,omitempty"`
 }
 

@@ -12,10 +12,12 @@ import (
 	"troupe/cmd/internal/shellword"
 )
 
-// A command that a message suggests must reach the same cluster or backup as the one that has printed it. Otherwise
-// "troupectl member remove" would go to whatever listens on the default endpoint.
+// Error messages often suggest another troupectl command. That command must reach the same cluster or backup as the
+// command that printed the message, so the flags below are added to it. Otherwise a suggested "troupectl member remove"
+// would go to whatever listens on the default endpoint.
 var (
-	// connectionFlags leave out the password and the token. Env has already cut any password from --user.
+	// connectionFlags omits --password and --auth-jwt-token, so that no secret is printed. Env has already removed any
+	// password from the value of --user.
 	connectionFlags = []string{
 		"endpoints", "discovery-srv", "discovery-srv-name", "insecure-discovery", "cacert", "cert", "key",
 		"insecure-skip-tls-verify", "insecure-transport", "user",
@@ -43,22 +45,24 @@ func FlagWords(f *pflag.Flag) (words []string) {
 	return words
 }
 
-// Connects reports whether another shell needs a flag to connect as this command does. A variable may have set it.
+// Connects reports whether the global flag f must be included in a printed command, so that the command connects as
+// this one does when it is run in another shell. That includes a flag whose value came from an ETCDCTL_* variable.
 func (e *Env) Connects(f *pflag.Flag) bool {
 	switch {
 	case !slices.Contains(connectionFlags, f.Name):
 		return false
 	case f.Changed:
 		return true
-	case f.Name == "endpoints" && e.srvDomain != "": // they were discovered
+	case f.Name == "endpoints" && e.srvDomain != "": // the endpoints came from SRV records
 		return false
-	case f.Name == "user" && os.Getenv("ETCDCTL_USER") != e.user: // the flag would hide the variable's password
+	case f.Name == "user" && os.Getenv("ETCDCTL_USER") != e.user: // --user would hide ETCDCTL_USER's password
 		return false
 	}
 	return f.Value.String() != f.DefValue
 }
 
-// CommandLine returns a troupectl command for the same cluster. The arguments must be quoted.
+// CommandLine returns a troupectl command line with the given arguments, and with the flags that connect to the same
+// cluster. The caller must already have quoted the arguments for a shell.
 func (e *Env) CommandLine(arguments string) string {
 	words := []string{"troupectl", arguments}
 	e.flags.VisitAll(func(f *pflag.Flag) {
@@ -69,8 +73,9 @@ func (e *Env) CommandLine(arguments string) string {
 	return strings.Join(words, " ")
 }
 
-// CompleteSuggestions adds to each quoted troupectl command in a message the flags with which the running command has
-// named its cluster or its backup. Variables need no repeating.
+// CompleteSuggestions finds each quoted troupectl command in message, and adds the connection and backup flags from the
+// running command's own command line. It does not add values from environment variables, because those still apply in
+// the user's shell.
 func CompleteSuggestions(running *cobra.Command, message string) string {
 	return suggestion.ReplaceAllStringFunc(message, func(quoted string) string {
 		quote := quoted[:1]
@@ -83,7 +88,7 @@ func CompleteSuggestions(running *cobra.Command, message string) string {
 		if !offline.MatchString(command) {
 			names = slices.Concat(connectionFlags, backupFlags)
 		}
-		// Flags go last, unless -- ends them.
+		// Append the flags, unless the command contains " -- ". In that case, insert them after the subcommand's name.
 		head := command
 		if strings.Contains(command, " -- ") {
 			head = suggested.CommandPath()

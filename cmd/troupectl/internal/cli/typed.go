@@ -14,8 +14,9 @@ const (
 	keyDelete = 0x7f
 )
 
-// readTyped reads a line from a terminal in raw mode, with the editing keys of its usual mode. The line editor of
-// x/term would drop a tab, and read beyond the line, which loses the second of two pasted lines.
+// readTyped reads one line from a terminal in raw mode, and handles the usual editing keys itself. It does not use the
+// line editor of x/term for two reasons. That editor drops tabs. It also reads beyond the end of the line, and so loses
+// the second of two pasted lines.
 func readTyped(terminal io.Reader) (string, error) {
 	var line []byte
 	var key [1]byte

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// UserName returns the name under which members know this client: that of --user, in the token, or in the certificate.
-// It is empty if there is none. Nothing is verified.
+// UserName returns the user that this client acts as: the name from --user, or else the name in the token, or else the
+// certificate's common name. It returns "" if there is none. It verifies neither the token nor the certificate.
 func (e *Env) UserName() string {
 	if e.user != "" {
 		return e.user
